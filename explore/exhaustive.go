@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -98,7 +99,7 @@ func (x Exhaustive) Run() (*Enumeration, error) {
 		Windows: c.windows, Runs: c.all.Runs, Same: c.all.Same, Steps: c.all.Steps, Visited: c.all.Visited, Unstruck: c.all.Unstruck,
 		Failures: c.all.failures, Undecided: c.all.Undecided, Units: c.units.written(),
 	}
-	e.Complete, err = unlessStopped(err)
+	e.Complete, err = search.Completed(err)
 	return e, err
 }
 

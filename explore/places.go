@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -94,7 +95,7 @@ func (x Places) Run() (*Reached, error) {
 	result := &Reached{
 		Declared: len(declared), Runs: all.Runs, Steps: all.Steps, Undecided: all.Undecided, Failures: all.failures, Units: units.written(),
 	}
-	if result.Complete, err = unlessStopped(err); result.Complete {
+	if result.Complete, err = search.Completed(err); result.Complete {
 		x.judge(result, declared, made, all.Covered)
 	}
 	return result, err

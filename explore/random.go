@@ -2,10 +2,9 @@ package explore
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -18,7 +17,7 @@ type Search struct {
 	Covered *Covered
 	// without their journals, which can be hundreds of megabytes: Shrink writes them again
 	Failures  []Failure `json:"-"`
-	Failed    []int     // numbers of the runs that failed, from 0; only Random tells them
+	Failed    []int     // numbers of the runs that failed, from 0
 	Undecided int       // deliveries whose history could not be decided
 	Complete  bool      // false when a limit cut it short
 }
@@ -46,13 +45,6 @@ type Random struct {
 	Limits Limits
 }
 
-// seeded draws from a seed.
-type seeded struct{ generator *rand.PCG }
-
-func (s seeded) Below(n int, _ string) int { return int(s.generator.Uint64() % uint64(n)) }
-
-func newSeeded(seed uint64, run int) seeded { return seeded{rand.NewPCG(seed, uint64(run))} }
-
 // Case is a load with a plan and a seed: all that a run is made of.
 type Case struct {
 	Workload scenarios.Workload
@@ -62,7 +54,7 @@ type Case struct {
 
 func drawCase(s Source) Case {
 	w := DrawWorkload(s)
-	c := Case{w, DrawPlan(s, w, DrawSwarm(s)), uint64(s.Below(1<<32, "seed"))}
+	c := Case{w, DrawPlan(s, w, DrawSwarm(s)), search.Seed(s)}
 	c.Workload.MongoDB = DrawVersion(s)
 	return c
 }
@@ -76,67 +68,60 @@ func (c Case) Run(bug scenarios.Bug) (*scenarios.Run, error) {
 }
 
 // Case is what the run with the number is made of, from 0.
-func (r Random) Case(run int) Case {
-	c := drawCase(newSeeded(r.Seed, run))
+func (r Random) Case(run int) Case { return r.strategy().Case(run) }
+
+func (r Random) strategy() search.Strategy[Case] {
 	if r.Depth > 0 {
-		c.Plan.Schedule, c.Plan.Depth, c.Plan.Steps = faults.Priorities, r.Depth, expectedSteps
+		return cases(r.Seed).PCT(r.Runs, r.Depth, expectedSteps)
 	}
-	return c
+	return cases(r.Seed).Random(r.Runs)
 }
 
-// round is how many runs go beside each other before what they found is put together, in order: the
-// result does not depend on the number of cores.
-const round = 64
+// cases is the engine's search space: workloads with plans.
+func cases(seed uint64) search.Space[Case] {
+	return search.Space[Case]{
+		Seed:     seed,
+		Generate: func(s search.Source) Case { return drawCase(s) },
+		Fault: func(s search.Source, c Case) faults.Fault {
+			return drawFault(s, terrainOf(c.Workload), Everything())
+		},
+		Parts: func(c *Case) (*faults.Plan, *uint64) { return &c.Plan, &c.Seed },
+	}
+}
 
 // Run explores. Runs is the limit, or Limits.Budget if that is less.
 func (r Random) Run() (*Search, error) {
-	search := &Search{Covered: NewCovered()}
-	tally := newTally(r.Limits)
-	var err error
-	runs, failures := r.Shard.runs(r.Runs), 0
-	for at := 0; at < runs && err == nil; at += round {
-		err = search.round(tally, r.Bug, min(round, runs-at), func(i int) Case { return r.Case(r.Shard.run(at + i)) }, func(i, _ int) {
-			if len(search.Failures) > failures {
-				failures = len(search.Failures)
-				search.Failed = append(search.Failed, r.Shard.run(at+i))
-			}
-		})
-	}
-	search.Runs, search.Steps, search.Undecided = tally.runs, tally.steps, tally.undecided
-	search.Complete, err = unlessStopped(err)
-	return search, err
+	return runCases(r.strategy(), r.Shard, r.Limits, loads(r.Bug))
 }
 
-// round runs some cases. learn is told, in order, how many new cells each reached.
-func (s *Search) round(tally *tally, bug scenarios.Bug, n int, draw func(i int) Case, learn func(i, fresh int)) error {
-	return s.run(tally, n, func(i int) (Subject, faults.Plan, uint64) {
-		c := draw(i)
-		return Load{c.Workload, bug}, c.Plan, c.Seed
-	}, learn)
+func loads(bug scenarios.Bug) func(Case) Subject {
+	return func(c Case) Subject { return Load{c.Workload, bug} }
 }
 
-// run runs what is drawn, on all cores.
-func (s *Search) run(tally *tally, n int, draw func(i int) (Subject, faults.Plan, uint64), learn func(i, fresh int)) error {
-	// Journals can be long, so what is not needed of a run is let go at once.
-	done := make([]*Search, n)
-	err := Each(n, func(i int) error {
-		subject, plan, seed := draw(i)
-		outcome, err := subject.Run(plan, seed, nil)
+func runCases(strategy search.Strategy[Case], shard Shard, limits Limits, subjectOf func(Case) Subject) (*Search, error) {
+	all, tally := &Search{Covered: NewCovered()}, newTally(limits)
+	err := search.Run(strategy, search.Shard(shard), func(c Case) (*Search, error) {
+		subject := subjectOf(c)
+		outcome, err := subject.Run(c.Plan, c.Seed, nil)
 		if err != nil {
-			return fmt.Errorf("%s: %w", plan, err)
+			return nil, fmt.Errorf("%s: %w", c.Plan, err)
 		}
-		done[i] = seen(subject, outcome)
-		return tally.addLast(outcome)
+		return seen(subject, outcome), tally.addLast(outcome)
+	}, func(number int, one *Search) bool {
+		if all.keep(one.Failures); len(one.Failures) > 0 {
+			all.Failed = append(all.Failed, number)
+		}
+		return all.add(one) > 0
 	})
-	for i, one := range done {
-		if one == nil {
-			continue
-		}
-		s.Longest, s.Most = max(s.Longest, one.Longest), max(s.Most, one.Most)
-		s.keep(one.Failures)
-		learn(i, s.Covered.Merge(one.Covered))
-	}
-	return err
+	all.Complete, err = search.Completed(err)
+	return all, err
+}
+
+// add merges the figures of other runs, and returns how much of their coverage is new.
+func (s *Search) add(other *Search) (fresh int) {
+	s.Runs, s.Steps, s.Undecided = s.Runs+other.Runs, s.Steps+other.Steps, s.Undecided+other.Undecided
+	s.Longest, s.Most = max(s.Longest, other.Longest), max(s.Most, other.Most)
+	return s.Covered.Merge(other.Covered)
 }
 
 // keep adds the failures of one run, and lets go of its journal.
@@ -149,11 +134,12 @@ func (s *Search) keep(failures []Failure) {
 
 // seen is what a single run has shown.
 func seen(subject Subject, outcome *Outcome) *Search {
-	one := &Search{Covered: NewCovered(), Longest: outcome.Journal.Steps(), Most: outcome.Journal.Tasks()}
-	one.Covered.Add(outcome.Journal)
-	for _, violation := range outcome.Violations {
-		one.Failures = append(one.Failures, Failure{fmt.Sprintf("seed %d", outcome.Seed), subject, outcome, violation})
+	j := outcome.Journal
+	one := &Search{
+		Runs: 1, Steps: j.Steps(), Undecided: outcome.Undecided, Longest: j.Steps(), Most: j.Tasks(),
+		Covered: NewCovered(), Failures: failuresOf(fmt.Sprintf("seed %d", outcome.Seed), subject, outcome),
 	}
+	one.Covered.Add(j)
 	return one
 }
 
@@ -168,58 +154,7 @@ type Coverage struct {
 
 // Run explores. Runs is the limit, or Limits.Budget if that is less.
 func (c Coverage) Run() (*Search, error) {
-	search := &Search{Covered: NewCovered()}
-	tally := newTally(c.Limits)
-	var corpus []Case
-	var err error
-	for at := 0; at < c.Runs && err == nil; at += round {
-		known := slices.Clip(corpus)
-		n := min(round, c.Runs-at)
-		drawn := make([]Case, n)
-		err = search.round(tally, c.Bug, n, func(i int) Case {
-			source := newSeeded(c.Seed, at+i)
-			if len(known) == 0 || source.Below(4, "afresh") == 0 {
-				drawn[i] = drawCase(source)
-			} else {
-				drawn[i] = changed(source, known[source.Below(len(known), "parent")])
-			}
-			return drawn[i]
-		}, func(i, fresh int) {
-			if fresh > 0 {
-				corpus = append(corpus, drawn[i])
-			}
-		})
-	}
-	search.Runs, search.Steps, search.Undecided = tally.runs, tally.steps, tally.undecided
-	search.Complete, err = unlessStopped(err)
-	return search, err
-}
-
-// mostFaults bounds what changing adds up to.
-const mostFaults = 6
-
-// changed is a case like the other, but for one thing.
-func changed(s Source, c Case) Case {
-	all := slices.Clone(c.Plan.Faults)
-	at := 0
-	if len(all) > 0 {
-		at = s.Below(len(all), "which")
-	}
-	switch what := s.Below(5, "change"); {
-	case what == 0 || len(all) == 0:
-		c.Seed = uint64(s.Below(1<<32, "seed"))
-		all = append(all, drawFault(s, terrainOf(c.Workload), Everything()))
-	case what == 1:
-		all = slices.Delete(all, at, at+1)
-	case what == 2:
-		all[at].Occurrence = between(s, 1, 12, "occurrence")
-	case what == 3:
-		all[at] = drawFault(s, terrainOf(c.Workload), Everything())
-	default:
-		all = append(all, drawFault(s, terrainOf(c.Workload), Everything()))
-	}
-	c.Plan.Faults = all[:min(len(all), mostFaults)]
-	return c
+	return runCases(cases(c.Seed).Guided(c.Runs), Shard{}, c.Limits, loads(c.Bug))
 }
 
 // Plans draws a plan for each run of one subject.
@@ -233,16 +168,8 @@ type Plans struct {
 
 // Run explores.
 func (p Plans) Run() (*Search, error) {
-	search := &Search{Covered: NewCovered()}
-	tally := newTally(p.Limits)
-	var err error
-	for at := 0; at < p.Runs && err == nil; at += round {
-		err = search.run(tally, min(round, p.Runs-at), func(i int) (Subject, faults.Plan, uint64) {
-			source := newSeeded(p.Seed, at+i)
-			return p.Subject, DrawPlanIn(source, p.Terrain, DrawSwarm(source)), uint64(source.Below(1<<32, "seed"))
-		}, func(int, int) {})
-	}
-	search.Runs, search.Steps, search.Undecided = tally.runs, tally.steps, tally.undecided
-	search.Complete, err = unlessStopped(err)
-	return search, err
+	plans := search.Space[Case]{Seed: p.Seed, Generate: func(s search.Source) Case {
+		return Case{Plan: DrawPlanIn(s, p.Terrain, DrawSwarm(s)), Seed: search.Seed(s)}
+	}}
+	return runCases(plans.Random(p.Runs), Shard{}, p.Limits, func(Case) Subject { return p.Subject })
 }

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/scenarios"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // Schedules tries every order of tasks that deviates from the default at up to Bound steps, each
@@ -48,17 +48,17 @@ func (s Schedules) Run() (*Orders, error) {
 	orders := &Orders{
 		Total: all.Total, Pruned: all.Pruned, Runs: all.Runs, Steps: all.Steps, Failures: all.failures, Undecided: all.Undecided, Units: units.written(),
 	}
-	orders.Complete, err = unlessStopped(err)
+	orders.Complete, err = search.Completed(err)
 	return orders, err
 }
 
 // explore runs the plan, then every deviation from it that comes after those it has. Each of the
 // first deviations, with all that follow it, is a unit.
 func (s Schedules) explore(base Base, plan faults.Plan, bound int, all *Unit, units *division, tally *tally) error {
-	var ready []choicePoint
+	var ready []search.ChoicePoint
 	subject := base.Subject(s.Bug)
 	outcome, err := subject.Run(plan, s.Seed, func(step int, tasks []int) {
-		ready = append(ready, choicePoint{step, tasks})
+		ready = append(ready, search.ChoicePoint{Step: step, Tasks: tasks})
 	})
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func (s Schedules) explore(base Base, plan faults.Plan, bound int, all *Unit, un
 	if err := tally.add(outcome); err != nil || bound == 0 {
 		return err
 	}
-	deviations, total := worthwhile(outcome.Journal, ready, lastChoice(plan))
+	deviations, total := search.Deviations(outcome.Journal, ready, lastChoice(plan))
 	all.Total += total
 	all.Pruned += total - len(deviations)
 	made, err := units.each(len(deviations), itself, func(i int, unit *Unit) error {
@@ -84,86 +84,4 @@ func lastChoice(plan faults.Plan) int {
 		return 0
 	}
 	return plan.Choices[len(plan.Choices)-1].Step
-}
-
-// choicePoint is a step at which several tasks are ready.
-type choicePoint struct {
-	step  int
-	tasks []int
-}
-
-// worthwhile lists the deviations after a step that do not merely swap steps that commute, and
-// counts all.
-func worthwhile(j *journal.Journal, points []choicePoint, after int) (deviations []faults.Choice, total int) {
-	steps := footprints(j)
-	for _, point := range points {
-		if point.step <= after {
-			continue
-		}
-		for take := 1; take < len(point.tasks); take++ {
-			total++
-			if steps.overtakesDependent(point.step, point.tasks[take]) {
-				deviations = append(deviations, faults.Choice{Step: point.step, Take: take})
-			}
-		}
-	}
-	return deviations, total
-}
-
-// footprint is what a step of a run touched.
-type footprint struct {
-	task, process int
-	reads, writes []string // collections
-	everything    bool     // it moved the clock, or something befell a process
-}
-
-type footprintList []footprint // by step, from 1
-
-func footprints(j *journal.Journal) footprintList {
-	steps := make(footprintList, j.Steps()+2)
-	collection := map[int]string{} // of the command that a task has under way; looked up only
-	for _, event := range j.Events {
-		f := &steps[event.Step]
-		switch event.Kind {
-		case journal.Resumed:
-			f.task, f.process = event.Task, event.Process
-		case journal.Wrote, journal.Deleted, journal.Expired:
-			f.writes = append(f.writes, event.Data.(*journal.Write).Collection)
-		case journal.Applied:
-			f.reads = append(f.reads, collection[event.Task])
-		case journal.Issued:
-			collection[event.Task] = event.Data.(*journal.Command).Collection
-		case journal.Advanced, journal.FaultStruck, journal.ProcessStarted, journal.ProcessDied, journal.ProcessFrozen, journal.ProcessThawed,
-			journal.ProcessClosing, journal.ProcessClosed, journal.StreamOpened, journal.StreamFailed:
-			f.everything = true
-		}
-	}
-	return steps
-}
-
-// overtakesDependent tells whether the task's next step, taken at the step instead, would overtake
-// one that it depends on.
-func (l footprintList) overtakesDependent(step int, task int) bool {
-	at := step
-	for at < len(l) && l[at].task != task {
-		at++
-	}
-	if at == len(l) {
-		return true // it never had its turn: nothing is known
-	}
-	for _, overtaken := range l[step:at] {
-		if overtaken.depends(&l[at]) {
-			return true
-		}
-	}
-	return false
-}
-
-func (f *footprint) depends(other *footprint) bool {
-	return f.everything || other.everything || f.process == other.process ||
-		touch(f.writes, other.writes) || touch(f.writes, other.reads) || touch(f.reads, other.writes)
-}
-
-func touch(a, b []string) bool {
-	return slices.ContainsFunc(a, func(collection string) bool { return slices.Contains(b, collection) })
 }

@@ -13,20 +13,6 @@ type Shard struct {
 	Of     int
 }
 
-// runs is how many of all runs belong to the shard.
-func (s Shard) runs(all int) int {
-	if s.Of == 0 {
-		return all
-	}
-	return (all - s.Number + s.Of - 1) / s.Of
-}
-
-// run is the number of the shard's i-th run among all.
-func (s Shard) run(i int) int { return i*max(1, s.Of) + s.Number }
-
-// has tells whether a part of the search belongs to the shard.
-func (s Shard) has(part int) bool { return part%max(1, s.Of) == s.Number }
-
 // ErrShards is wrapped by errors about shards that do not make up a search.
 var ErrShards = errors.New("explore: shards")
 
@@ -35,9 +21,7 @@ var ErrShards = errors.New("explore: shards")
 func (r Random) Merge(shards []*Search) (*Search, error) {
 	whole := &Search{Covered: NewCovered(), Complete: true}
 	for _, part := range shards {
-		whole.Covered.Merge(part.Covered)
-		whole.Runs, whole.Steps, whole.Undecided = whole.Runs+part.Runs, whole.Steps+part.Steps, whole.Undecided+part.Undecided
-		whole.Longest, whole.Most = max(whole.Longest, part.Longest), max(whole.Most, part.Most)
+		whole.add(part)
 		whole.Complete = whole.Complete && part.Complete
 		whole.Failed = append(whole.Failed, part.Failed...)
 	}

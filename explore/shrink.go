@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -16,58 +16,43 @@ type Simpler interface {
 	Simpler() iter.Seq[Subject]
 }
 
-// How much shrinking tries.
-const (
-	// seeds for each simpler load: what a schedule draws means something else there
-	reseeds    = 6
-	otherSeeds = 40        // when priorities are given up for decisions that stand for themselves
-	mostSteps  = 3_000_000 // of the scheduler, for one failure
-)
-
-// shrinking is the state of making one failure small.
-type shrinking struct {
-	property string
-	subject  Subject
-	smallest *Outcome
-	steps    int
-}
-
-// try tells whether the property is violated, too, by another run, and takes it if it is.
-func (s *shrinking) try(subject Subject, plan faults.Plan, seed uint64) bool {
-	if s.steps > mostSteps {
-		return false
-	}
-	outcome, err := subject.Run(plan, seed, nil)
-	if err != nil {
-		return false
-	}
-	if s.steps += outcome.Journal.Steps(); !outcome.Violates(s.property) {
-		outcome.Journal.Recycle()
-		return false
-	}
-	s.subject, s.smallest = subject, outcome
-	return true
-}
-
 // Shrink returns a small failure of the same property. First the load becomes simpler and faults
 // are dropped, while orders are drawn as before, from a few seeds; then the scheduling decisions
 // are spelled out and dropped. In the end removing any one fault or scheduling decision makes the
 // run hold, unless shrinking took too many steps.
 func (f *Failure) Shrink() *Failure {
-	s := &shrinking{property: f.Violation.Property, subject: f.Subject, smallest: f.Outcome}
-	if f.Outcome.Journal == nil {
-		s.try(f.Subject, f.Outcome.Plan, f.Outcome.Seed)
-		s.steps = 0 // as if it had been kept
+	smallest := f.Outcome
+	s := search.Shrinker[Subject]{
+		Subject: f.Subject, Trial: search.Trial{Plan: smallest.Plan, Seed: smallest.Seed},
+		Listed: smallest.Listed(), Simpler: simpler,
 	}
-	for s.simplifyLoad() || s.dropFault() {
+	s.Run = func(subject Subject, trial search.Trial) search.Verdict {
+		outcome, err := subject.Run(trial.Plan, trial.Seed, nil)
+		if err != nil {
+			return search.Verdict{}
+		}
+		steps := outcome.Journal.Steps()
+		if !outcome.Violates(f.Violation.Property) {
+			outcome.Journal.Recycle()
+			return search.Verdict{Steps: steps}
+		}
+		smallest = outcome
+		return search.Verdict{Fails: true, Steps: steps, Listed: outcome.Listed()}
 	}
-	subject, seed := s.subject, s.smallest.Seed
-	listed := s.smallest.Listed()
-	if s.try(subject, listed, seed) { // it does, or the world is not deterministic
-		scenarios.Shrink(listed, func(plan faults.Plan) bool { return s.try(subject, plan, seed) })
+	if smallest.Journal == nil {
+		s.Run(s.Subject, s.Trial)
 	}
-	i := slices.IndexFunc(s.smallest.Violations, func(v properties.Violation) bool { return v.Property == s.property })
-	return &Failure{f.Name, s.subject, s.smallest, s.smallest.Violations[i]}
+	s.Shrink()
+	same := func(v properties.Violation) bool { return v.Property == f.Violation.Property }
+	violation := smallest.Violations[slices.IndexFunc(smallest.Violations, same)]
+	return &Failure{f.Name, s.Subject, smallest, violation}
+}
+
+func simpler(subject Subject) iter.Seq[Subject] {
+	if s, is := subject.(Simpler); is {
+		return s.Simpler()
+	}
+	return func(func(Subject) bool) {}
 }
 
 // ShrinkEach shrinks the first failure of each property, on all cores.
@@ -79,62 +64,6 @@ func ShrinkEach(failures []Failure) []*Failure {
 		return nil
 	})
 	return smallest
-}
-
-// anySeed tries a run with the seed that failed, and with others.
-func (s *shrinking) anySeed(subject Subject, plan faults.Plan) bool {
-	seed := s.smallest.Seed
-	for i := range uint64(reseeds) {
-		if s.try(subject, plan, seed+i) {
-			return true
-		}
-		if plan.Schedule == "" || plan.Schedule == faults.Listed {
-			return false // nothing of the order is drawn
-		}
-	}
-	return false
-}
-
-func (s *shrinking) simplifyLoad() bool {
-	load, ok := s.subject.(Simpler)
-	if !ok {
-		return false
-	}
-	for simpler := range load.Simpler() {
-		if s.anySeed(simpler, s.smallest.Plan) {
-			return true
-		}
-	}
-	return false
-}
-
-func (s *shrinking) dropFault() bool {
-	plan := s.smallest.Plan
-	for i := range plan.Faults {
-		fewer := plan
-		fewer.Faults = slices.Delete(slices.Clone(plan.Faults), i, i+1)
-		if s.anySeed(s.subject, fewer) {
-			return true
-		}
-	}
-	if plan.Schedule != "" && plan.Schedule != faults.Listed {
-		plain := plan
-		plain.Schedule, plain.Depth, plain.Steps = faults.Listed, 0, 0
-		return s.try(s.subject, plain, s.smallest.Seed) || plan.Schedule == faults.Priorities && s.otherOrders(plain)
-	}
-	return false
-}
-
-// otherOrders looks for the failure among orders of which each decision stands for itself:
-// priorities decide almost every step, and no decision can be left out alone.
-func (s *shrinking) otherOrders(plan faults.Plan) bool {
-	plan.Schedule = faults.Seeded
-	for seed := range uint64(otherSeeds) {
-		if s.try(s.subject, plan, seed) {
-			return true
-		}
-	}
-	return false
 }
 
 // Simpler implements Simpler: fewer topics, events, processes, and less that handlers do.

@@ -3,6 +3,7 @@ package explore
 import (
 	"fmt"
 
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -98,7 +99,7 @@ func (u *Unit) readAgain(bug scenarios.Bug) error {
 
 // division says which units of a search are made here. Those of the zero value are all.
 type division struct {
-	shard Shard
+	shard search.Shard
 	found Units // by all shards: nothing is left to be made
 	bug   scenarios.Bug
 	made  Units // by the shard; nil if there is none
@@ -106,7 +107,7 @@ type division struct {
 }
 
 func newDivision(shard Shard, found Units, bug scenarios.Bug) *division {
-	d := &division{shard: shard, found: found, bug: bug}
+	d := &division{shard: search.Shard(shard), found: found, bug: bug}
 	if shard.Of > 0 {
 		d.made = Units{}
 	}
@@ -123,7 +124,7 @@ func (d *division) each(n int, part func(i int) int, work func(i int, unit *Unit
 			if units[i] = d.found[d.next]; units[i] == nil {
 				return nil, fmt.Errorf("%w: none has made unit %d of the search: another version?", ErrShards, d.next)
 			}
-		case d.made != nil && d.shard.has(part(i)):
+		case d.made != nil && d.shard.Has(part(i)):
 			d.made[d.next] = units[i]
 		}
 		d.next++
@@ -132,7 +133,7 @@ func (d *division) each(n int, part func(i int) int, work func(i int, unit *Unit
 		switch {
 		case d.found != nil:
 			return units[i].readAgain(d.bug)
-		case d.shard.has(part(i)):
+		case d.shard.Has(part(i)):
 			defer d.forget(units[i])
 			return work(i, units[i])
 		}

@@ -1,0 +1,90 @@
+package search
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// ChoicePoint is a step at which several tasks are ready.
+type ChoicePoint struct {
+	Step  int
+	Tasks []int
+}
+
+// Deviations lists the deviations after a step that do not merely swap steps that commute, and
+// counts all.
+func Deviations(j *journal.Journal, points []ChoicePoint, after int) (deviations []faults.Choice, total int) {
+	steps := footprints(j)
+	for _, point := range points {
+		if point.Step <= after {
+			continue
+		}
+		for take := 1; take < len(point.Tasks); take++ {
+			total++
+			if steps.overtakesDependent(point.Step, point.Tasks[take]) {
+				deviations = append(deviations, faults.Choice{Step: point.Step, Take: take})
+			}
+		}
+	}
+	return deviations, total
+}
+
+// footprint is what a step of a run touched.
+type footprint struct {
+	task, process int
+	reads, writes []string // collections
+	everything    bool     // it moved the clock, or something befell a process
+}
+
+type footprintList []footprint // by step, from 1
+
+func footprints(j *journal.Journal) footprintList {
+	steps := make(footprintList, j.Steps()+2)
+	collection := map[int]string{} // of the command that a task has under way; looked up only
+	for _, event := range j.Events {
+		f := &steps[event.Step]
+		switch event.Kind {
+		case journal.Resumed:
+			f.task, f.process = event.Task, event.Process
+		case journal.Wrote, journal.Deleted, journal.Expired:
+			f.writes = append(f.writes, event.Data.(*journal.Write).Collection)
+		case journal.Applied:
+			f.reads = append(f.reads, collection[event.Task])
+		case journal.Issued:
+			collection[event.Task] = event.Data.(*journal.Command).Collection
+		case journal.Advanced, journal.FaultStruck, journal.ProcessStarted, journal.ProcessDied, journal.ProcessFrozen, journal.ProcessThawed,
+			journal.ProcessClosing, journal.ProcessClosed, journal.StreamOpened, journal.StreamFailed:
+			f.everything = true
+		}
+	}
+	return steps
+}
+
+// overtakesDependent tells whether the task's next step, taken at the step instead, would overtake
+// one that it depends on.
+func (l footprintList) overtakesDependent(step int, task int) bool {
+	at := step
+	for at < len(l) && l[at].task != task {
+		at++
+	}
+	if at == len(l) {
+		return true // it never had its turn: nothing is known
+	}
+	for _, overtaken := range l[step:at] {
+		if overtaken.depends(&l[at]) {
+			return true
+		}
+	}
+	return false
+}
+
+func (f *footprint) depends(other *footprint) bool {
+	return f.everything || other.everything || f.process == other.process ||
+		touch(f.writes, other.writes) || touch(f.writes, other.reads) || touch(f.reads, other.writes)
+}
+
+func touch(a, b []string) bool {
+	return slices.ContainsFunc(a, func(collection string) bool { return slices.Contains(b, collection) })
+}

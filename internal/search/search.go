@@ -1,0 +1,81 @@
+// Package search chooses, shards and shrinks plans. It knows nothing of what they run on: the
+// caller runs a case, and reports a journal and a verdict.
+//
+// A [Strategy] numbers its cases, and [Run] runs them on all cores. Which cases are tried depends
+// on the seed alone, not on the number of cores, unless a [Budget] ends the search.
+package search
+
+import (
+	"runtime"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fencepost-sim/fencepost/faults"
+)
+
+// Trial is what decides a run of a given subject.
+type Trial struct {
+	Plan faults.Plan
+	Seed uint64
+}
+
+// Shard is one of several equal parts of a search. The zero value is the whole.
+type Shard struct {
+	Number int // from 0
+	Of     int
+}
+
+// Has reports whether the case with the number belongs to the shard.
+func (s Shard) Has(number int) bool { return number%max(1, s.Of) == s.Number }
+
+// Share is how many of count cases belong to the shard.
+func (s Shard) Share(count int) int {
+	of := max(1, s.Of)
+	return (count - s.Number + of - 1) / of
+}
+
+// round is how many cases run in parallel before their results are collected.
+const round = 64
+
+// Run runs the shard's cases of a strategy, until one returns an error. collect gets each result
+// that is not nil, in order, and reports whether that run reached something new.
+func Run[Case, Result any](
+	s Strategy[Case], shard Shard,
+	run func(Case) (*Result, error), collect func(number int, result *Result) (novel bool),
+) (err error) {
+	for first, share := 0, shard.Share(s.Count); first < share && err == nil; first += round {
+		n := min(round, share-first)
+		number := func(i int) int { return (first+i)*max(1, shard.Of) + shard.Number }
+		cases, results := make([]Case, n), make([]*Result, n)
+		err = Each(n, func(i int) (err error) {
+			cases[i] = s.Case(number(i))
+			results[i], err = run(cases[i])
+			return err
+		})
+		for i, result := range results {
+			if result != nil && collect(number(i), result) && s.Learn != nil {
+				s.Learn(cases[i])
+			}
+		}
+	}
+	return err
+}
+
+// Each calls work with the numbers from 0 to n-1 on all cores, and starts none after an error.
+func Each(n int, work func(i int) error) error {
+	var workers errgroup.Group
+	var next atomic.Int64
+	for range min(n, runtime.GOMAXPROCS(0)) {
+		workers.Go(func() error {
+			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
+				if err := work(i); err != nil {
+					next.Store(int64(n))
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return workers.Wait()
+}

@@ -1,0 +1,105 @@
+package search
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/faults"
+)
+
+// Limits of shrinking one failure.
+const (
+	reseeds    = 6         // seeds per simplification: a random schedule means something else there
+	otherSeeds = 40        // to replace a PCT schedule
+	mostSteps  = 3_000_000 // of the scheduler
+)
+
+// Verdict is what the shrinker needs to know about a run.
+type Verdict struct {
+	Fails  bool        // in the same way as the original
+	Steps  int         // of the scheduler
+	Listed faults.Plan // repeats a failing run without a random schedule
+}
+
+// Shrinker makes a failing run small. Its last failing run is the result.
+type Shrinker[Subject any] struct {
+	// Subject, Trial and Listed are the smallest failure so far.
+	Subject Subject
+	Trial   Trial
+	Listed  faults.Plan
+
+	Run     func(Subject, Trial) Verdict
+	Simpler func(Subject) iter.Seq[Subject]
+	steps   int
+}
+
+// Shrink first simplifies the subject and drops faults, under the original kind of schedule. Then
+// it lists the scheduling decisions, and drops those.
+func (s *Shrinker[Subject]) Shrink() {
+	for s.simplifySubject() || s.dropFault() || s.simplifySchedule() {
+	}
+	fails := func(plan faults.Plan) bool { return s.try(s.Subject, plan, s.Trial.Seed) }
+	if listed := s.Listed; fails(listed) { // it does, unless the subject is nondeterministic
+		ShrinkPlan(listed, fails)
+	}
+}
+
+func (s *Shrinker[Subject]) try(subject Subject, plan faults.Plan, seed uint64) bool {
+	if s.steps > mostSteps {
+		return false
+	}
+	verdict := s.Run(subject, Trial{plan, seed})
+	if s.steps += verdict.Steps; verdict.Fails {
+		s.Subject, s.Trial, s.Listed = subject, Trial{plan, seed}, verdict.Listed
+	}
+	return verdict.Fails
+}
+
+func random(plan faults.Plan) bool { return plan.Schedule != "" && plan.Schedule != faults.Listed }
+
+func (s *Shrinker[Subject]) trySeeds(subject Subject, plan faults.Plan, first, count uint64) bool {
+	if !random(plan) {
+		count = 1
+	}
+	for i := range count {
+		if s.try(subject, plan, first+i) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *Shrinker[Subject]) simplifySubject() bool {
+	for simpler := range s.Simpler(s.Subject) {
+		if s.trySeeds(simpler, s.Trial.Plan, s.Trial.Seed, reseeds) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *Shrinker[Subject]) dropFault() bool {
+	for i := range s.Trial.Plan.Faults {
+		fewer := s.Trial.Plan
+		fewer.Faults = slices.Delete(slices.Clone(fewer.Faults), i, i+1)
+		if s.trySeeds(s.Subject, fewer, s.Trial.Seed, reseeds) {
+			return true
+		}
+	}
+	return false
+}
+
+// simplifySchedule tries the default order. For PCT it then tries seeded orders: priorities decide
+// almost every step, so none of their decisions can be dropped alone.
+func (s *Shrinker[Subject]) simplifySchedule() bool {
+	plan, pct := s.Trial.Plan, s.Trial.Plan.Schedule == faults.Priorities
+	if !random(plan) {
+		return false
+	}
+	plan.Schedule, plan.Depth, plan.Steps = faults.Listed, 0, 0
+	if s.try(s.Subject, plan, s.Trial.Seed) {
+		return true
+	}
+	plan.Schedule = faults.Seeded
+	return pct && s.trySeeds(s.Subject, plan, 0, otherSeeds)
+}
