@@ -1,0 +1,52 @@
+package http
+
+import (
+	"runtime"
+	"sync"
+)
+
+// simOwner is part of every Transport. The first user gets the Transport itself, and every other
+// process a clone, so that a client in a package variable shares no connections.
+type simOwner struct {
+	first, cloned sync.Once
+	process       *runtime.SimProcess
+	outside       *Transport
+}
+
+func (t *Transport) simOwn() *Transport {
+	p := runtime.SimCurrent()
+	t.sim.first.Do(func() {
+		if DefaultTransport != RoundTripper(t) {
+			t.sim.process = p
+		}
+	})
+	switch p {
+	case t.sim.process:
+		return t
+	case nil:
+		t.sim.cloned.Do(func() { t.sim.outside = t.Clone() })
+		return t.sim.outside
+	}
+	own, known := p.Locals[t].(*Transport)
+	if !known {
+		own = t.Clone()
+		p.Locals[t] = own
+	}
+	return own
+}
+
+// simRoundTrip lets the simulation answer for hosts that are handlers, not processes.
+func (t *Transport) simRoundTrip(request *Request) (*Response, error) {
+	if p := runtime.SimCurrent(); p != nil && request.URL != nil {
+		if system, is := p.System.(interface {
+			Served(host string) RoundTripper
+		}); is {
+			if served := system.Served(request.URL.Hostname()); served != nil {
+				return served.RoundTrip(request)
+			}
+		}
+	}
+	return t.simOwn().roundTrip(request)
+}
+
+func simProcess() bool { return runtime.SimCurrent() != nil }

@@ -1,0 +1,259 @@
+package runtime
+
+// The seeded scheduler. Waking a goroutine of a simulation only queues it. When synctest finds the
+// bubble idle, one is picked at random. Preemption, garbage collection and system calls never pass
+// the turn on, so whoever has the turn may use simWorld without a lock.
+
+import (
+	"internal/runtime/atomic"
+	"unsafe"
+)
+
+const (
+	waitReasonSimTurn waitReason = 100 + iota
+	waitReasonSimLock
+)
+
+// simWorld is part of every bubble.
+type simWorld struct {
+	on, began   bool
+	ended       atomic.Bool
+	main        guintptr // called Begin
+	start       int64
+	preemptible func(pc uintptr) bool
+
+	// turn and maps restart at each turn. Code that fills a cache runs in the first simulation
+	// only, and must not shift the numbers of later turns.
+	order, turn, user simStream
+	maps              uint64
+
+	all, queue, picked guintptr // queue and picked are guarded by the bubble's mutex
+	lastID             int
+	holds, waits       []simLockRequest
+}
+
+// simState is part of every goroutine.
+type simState struct {
+	process        *SimProcess
+	id             int
+	previous, next guintptr // in simWorld.all
+	behind         guintptr // in simWorld.queue
+	queued, killed bool
+	doomed         bool  // killed and picked: the next resumption is its last
+	ran            int64 // when it last had the turn
+	spins          int   // calls of Gosched at that time
+}
+
+// SimHooks is how the harness finds the overlay.
+func (*Frames) SimHooks() *SimHooks {
+	h := new(SimHooks)
+	*h = SimHooks{
+		Begin: simBegin, End: simEnd, Enter: SimEnter, Current: SimCurrent, Kill: simKill,
+		Blocked: simBlocked, Outside: simOutside,
+	}
+	return h
+}
+
+// SimTestBinary is set by package testing.
+var SimTestBinary bool
+
+func simRefuseProduction() {
+	if !SimTestBinary {
+		print("this program was built with Fencepost's runtime overlay, which is for tests only\n")
+		exit(2)
+	}
+}
+
+//go:nosplit
+func simOf(gp *g) *simWorld {
+	if b := gp.bubble; b != nil && b.sim.on {
+		return &b.sim
+	}
+	return nil
+}
+
+// SimOn reports whether the caller is in a simulation.
+func SimOn() bool { return simOf(getg()) != nil }
+
+func simBegin(seed uint64, preemptible func(uintptr) bool) {
+	synctestWait()
+	gp := getg()
+	gp.timer = nil // its tie-breaker is not seeded
+	w, s := &gp.bubble.sim, simStream(seed)
+	w.order, w.turn, w.user = simStream(s.next()), simStream(s.next()), simStream(s.next())
+	w.main.set(gp)
+	w.maps, w.start, w.preemptible = s.next(), gp.bubble.now, preemptible
+	w.on, w.began = true, true
+}
+
+func simEnd() {
+	gp := getg()
+	w := simOf(gp)
+	gp.sim.process = nil
+	w.kill(nil)
+	synctestWait()
+	w.on = false
+	w.ended.Store(true)
+}
+
+type simCall struct {
+	run  func()
+	done uint32
+}
+
+func (c *simCall) Run() {
+	defer semrelease(&c.done)
+	c.run()
+}
+
+// simOutside waits on a semaphore, which synctest counts as running: the caller keeps the turn.
+func simOutside(run func()) {
+	gp, call := getg(), new(simCall)
+	call.run = run
+	bubble := gp.bubble
+	gp.bubble = nil
+	SimGo(call)
+	gp.bubble = bubble
+	semacquire(&call.done)
+}
+
+// SimGo is set by package sync. A goroutine that the runtime starts itself counts as a system one.
+var SimGo func(interface{ Run() })
+
+func simAdopt(child, parent *g) {
+	w := simOf(parent)
+	if w == nil {
+		return
+	}
+	w.lastID++
+	child.sim = simState{process: parent.sim.process, id: w.lastID, next: w.all}
+	if p := child.sim.process; p != nil {
+		p.Spawned++
+		child.sim.killed = p.Dead // a timer of a dead process has fired
+	}
+	if w.all != 0 {
+		w.all.ptr().sim.previous.set(child)
+	}
+	w.all.set(child)
+}
+
+func simForget(gp *g) {
+	if s := &gp.sim; s.id != 0 {
+		if s.previous != 0 {
+			s.previous.ptr().sim.next = s.next
+		} else {
+			gp.bubble.sim.all = s.next
+		}
+		if s.next != 0 {
+			s.next.ptr().sim.previous = s.previous
+		}
+	}
+	gp.sim = simState{}
+}
+
+// simQueue queues a goroutine instead of waking it. One that is not durably blocked has kept the
+// turn, and is woken as usual.
+func simQueue(gp *g) bool {
+	w, reason := simOf(gp), gp.waitreason
+	if w == nil || !reason.isIdleInSynctest() || w.picked.ptr() == gp ||
+		reason == waitReasonSynctestRun || reason == waitReasonSynctestWait {
+		return false
+	}
+	lock(&gp.bubble.mu)
+	if !gp.sim.queued {
+		gp.sim.queued, gp.sim.behind = true, w.queue
+		w.queue.set(gp)
+	}
+	unlock(&gp.bubble.mu)
+	return true
+}
+
+// simHandOff reports whether a goroutine takes the turn from one that is leaving this thread. No
+// other thread needs to wake up for it.
+func simHandOff(gp *g) bool {
+	w := simOf(gp)
+	if w == nil || !gp.waitreason.isIdleInSynctest() {
+		return false
+	}
+	lock(&gp.bubble.mu)
+	w.picked = 0
+	unlock(&gp.bubble.mu)
+	return true
+}
+
+// simPick chooses the next goroutine if none has the turn. Killed ones come first, so that they
+// leave the queues of channels before anybody can send to them.
+func (b *synctestBubble) simPick() *g {
+	w := &b.sim
+	if !w.on || w.picked != 0 || b.active > 0 || b.running > 0 {
+		return nil
+	}
+	var chosen *guintptr
+	candidates := uint64(0)
+	for at := &w.queue; *at != 0; at = &at.ptr().sim.behind {
+		s := &at.ptr().sim
+		if s.killed {
+			chosen = at
+			break
+		}
+		if p := s.process; p == nil || !p.Frozen && !p.Halted {
+			if candidates++; candidates == 1 || w.order.next()%candidates == 0 {
+				chosen = at
+			}
+		}
+	}
+	if chosen == nil {
+		return nil
+	}
+	gp := chosen.ptr()
+	w.picked, *chosen = *chosen, gp.sim.behind
+	gp.sim.queued, gp.sim.doomed = false, gp.sim.killed
+	if gp.sim.ran != b.now {
+		gp.sim.ran, gp.sim.spins = b.now, 0
+	}
+	w.turn = simStream(w.order.next())
+	w.maps = w.turn.next()
+	return gp
+}
+
+func simYield() {
+	gopark(func(gp *g, _ unsafe.Pointer) bool { return simQueue(gp) },
+		nil, waitReasonSimTurn, traceBlockSync, 1)
+}
+
+// simGosched lets time pass in a loop that polls: it may be waiting for a timer or a reply.
+func simGosched() {
+	const mostSpins, pause = 100, 10e6
+	gp := getg()
+	if gp.sim.spins++; gp.sim.spins > mostSpins && gp.sim.process != nil {
+		timeSleep(pause)
+		return
+	}
+	simYield()
+}
+
+// simSites caches preemptible: a program counter, shifted left, and the answer in the lowest bit.
+var simSites [1 << 12]atomic.Uint64
+
+// SimPreempt may switch goroutines before the lock or channel operation that pc calls.
+func SimPreempt(pc uintptr) {
+	gp := getg()
+	if gp.sim.process == nil || gp != gp.m.curg || gp.m.locks > 0 {
+		return
+	}
+	w := simOf(gp)
+	if w == nil || w.queue == 0 {
+		return
+	}
+	slot := &simSites[pc%uintptr(len(simSites))]
+	site := slot.Load()
+	if site>>1 != uint64(pc) {
+		if site = uint64(pc) << 1; w.preemptible(pc) {
+			site |= 1
+		}
+		slot.Store(site)
+	}
+	if site&1 == 1 && w.turn.next()%2 == 0 {
+		simYield()
+	}
+}

@@ -1,0 +1,5 @@
+package testing
+
+import "runtime"
+
+func init() { runtime.SimTestBinary = Testing() }

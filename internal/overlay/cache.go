@@ -1,0 +1,93 @@
+package overlay
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// cache is a folder whose entries are named after their contents. Stable paths let Go's build cache
+// hit, and parallel builds can share it.
+type cache string
+
+func openCache() (cache, error) {
+	folder, err := os.UserCacheDir()
+	if err != nil {
+		return "", fmt.Errorf("no folder for the runtime overlay: %w", err)
+	}
+	folder = filepath.Join(folder, "fencepost", "overlay")
+	return cache(folder), os.MkdirAll(folder, 0o700)
+}
+
+// entry returns the path of an entry. If it is missing, create makes it at a temporary path.
+func (c cache) entry(key string, create func(path string) error) (path string, created bool, err error) {
+	sum := sha256.Sum256([]byte(key))
+	path = filepath.Join(string(c), fmt.Sprintf("%x", sum[:10]))
+	if _, err := os.Stat(path); err == nil {
+		return path, false, nil
+	}
+	temporary, err := os.MkdirTemp(string(c), "unfinished-")
+	if err != nil {
+		return "", false, err
+	}
+	defer os.RemoveAll(temporary)
+	unfinished := filepath.Join(temporary, "entry")
+	if err := create(unfinished); err != nil {
+		return "", false, err
+	}
+	renaming := os.Rename(unfinished, path) // fails if a parallel build was faster
+	if _, err := os.Stat(path); err != nil {
+		return "", false, errors.Join(renaming, err)
+	}
+	return path, true, nil
+}
+
+// folder stores files side by side.
+func (c cache) folder(files map[string]string) (path string, created bool, err error) {
+	key := ""
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		key += name + "\x00" + files[name] + "\x00"
+	}
+	return c.entry(key, func(path string) error {
+		err := os.Mkdir(path, 0o700)
+		for name, text := range files {
+			err = errors.Join(err, os.WriteFile(filepath.Join(path, name), []byte(text), 0o600))
+		}
+		return err
+	})
+}
+
+// link returns another path for a folder that never changes. Without symbolic links it is a copy.
+func (c cache) link(folder string) (string, error) {
+	path, _, err := c.entry(folder, func(path string) error {
+		if os.Symlink(folder, path) == nil {
+			return nil
+		}
+		return os.CopyFS(path, os.DirFS(folder))
+	})
+	return path, err
+}
+
+// overlay stores the files, and returns the argument of -overlay.
+func (c cache) overlay(files map[string]string) (path string, created bool, err error) {
+	index := struct{ Replace map[string]string }{map[string]string{}}
+	for original, text := range files {
+		name := filepath.Base(original)
+		folder, _, err := c.folder(map[string]string{name: text})
+		if err != nil {
+			return "", false, err
+		}
+		index.Replace[original] = filepath.Join(folder, name)
+	}
+	text, err := json.Marshal(index)
+	if err != nil {
+		return "", false, err
+	}
+	path, created, err = c.folder(map[string]string{"overlay.json": string(text)})
+	return filepath.Join(path, "overlay.json"), created, err
+}

@@ -1,0 +1,135 @@
+package overlay
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// patchLibraries adds the libraries that the module uses to the overlay.
+func (b *build) patchLibraries(progress io.Writer) error {
+	if !b.workspace() && (b.GOMOD == "" || b.GOMOD == os.DevNull) {
+		return nil // go test will say that there is no module
+	}
+	roots, err := b.libraryRoots()
+	if err != nil {
+		return err
+	}
+	var replacements []string
+	for _, l := range libraries {
+		root := roots[l.module]
+		if root == "" || b.fallback != "" && !l.dialer {
+			continue
+		}
+		text, err := patch(root, l.file, l.edits)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // this version lacks the feature
+		} else if err != nil {
+			fmt.Fprintf(progress, "fencepost: %s is not fully simulated: %v\n", l.module, err)
+			continue
+		}
+		if b.downloaded(root) {
+			if root, err = b.cache.link(root); err != nil {
+				return err
+			}
+			replacements = append(replacements, "-replace="+l.module+"="+root)
+		}
+		b.files[filepath.Join(root, l.file)] = text
+	}
+	if len(replacements) == 0 {
+		return nil
+	}
+	return b.replace(replacements)
+}
+
+func (b *build) workspace() bool { return b.GOWORK != "" && b.GOWORK != "off" }
+
+// libraryRoots returns the folders of the libraries, by module. It asks for packages, because that
+// downloads a missing module and also finds a vendored one.
+func (b *build) libraryRoots() (map[string]string, error) {
+	list := []string{"list", "-e", "-find", "-f", "{{.ImportPath}}={{.Dir}}"}
+	if mode, given := b.flag("mod"); given { // -mod=mod would add the libraries to go.mod
+		list = append(list, "-mod="+strings.Replace(mode, "mod", "readonly", 1))
+	}
+	for _, l := range libraries {
+		list = append(list, path.Join(l.module, path.Dir(l.file)))
+	}
+	out, err := goOutput(list...)
+	roots := map[string]string{}
+	for line := range strings.Lines(string(out)) {
+		name, folder, _ := strings.Cut(strings.TrimSpace(line), "=")
+		for _, l := range libraries {
+			if folder != "" && name == path.Join(l.module, path.Dir(l.file)) {
+				roots[l.module] = folder[:len(folder)-len(name)+len(l.module)]
+			}
+		}
+	}
+	return roots, err
+}
+
+// replace makes the go command read an edited copy of go.mod or go.work.
+func (b *build) replace(edits []string) error {
+	own, _ := b.flag("modfile")
+	kind, original, sums := "mod", cmp.Or(own, b.GOMOD), "go.sum"
+	if b.workspace() {
+		kind, original, sums = "work", b.GOWORK, "go.work.sum"
+		absolute, err := absolutePaths(original)
+		if err != nil {
+			return err
+		}
+		edits = append(absolute, edits...)
+	}
+	edited, err := goOutput(slices.Concat([]string{kind, "edit", "-print"}, edits, []string{original})...)
+	if err != nil {
+		return err
+	}
+	checksums, err := os.ReadFile(strings.TrimSuffix(original, ".mod") + ".sum")
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	folder, _, err := b.cache.folder(map[string]string{"go." + kind: string(edited), sums: string(checksums)})
+	if file := filepath.Join(folder, "go."+kind); b.workspace() {
+		b.env = append(b.env, "GOWORK="+file)
+	} else {
+		b.flags = append(b.flags, "-modfile="+file)
+	}
+	return err
+}
+
+// absolutePaths returns the edits that keep a go.work valid in another folder.
+func absolutePaths(file string) (edits []string, err error) {
+	text, err := goOutput("work", "edit", "-json", file)
+	if err != nil {
+		return nil, err
+	}
+	var work struct {
+		Use     []struct{ DiskPath string }
+		Replace []struct {
+			Old, New struct{ Path, Version string }
+		}
+	}
+	if err := json.Unmarshal(text, &work); err != nil {
+		return nil, err
+	}
+	folder := filepath.Dir(file)
+	for _, use := range work.Use {
+		if !filepath.IsAbs(use.DiskPath) {
+			edits = append(edits, "-dropuse="+use.DiskPath, "-use="+filepath.Join(folder, use.DiskPath))
+		}
+	}
+	for _, replace := range work.Replace {
+		if replace.New.Version == "" && !filepath.IsAbs(replace.New.Path) {
+			old := strings.TrimSuffix(replace.Old.Path+"@"+replace.Old.Version, "@")
+			edits = append(edits, "-replace="+old+"="+filepath.Join(folder, replace.New.Path))
+		}
+	}
+	return edits, nil
+}

@@ -1,0 +1,155 @@
+// Package overlay builds tests against a patched Go runtime, in which ordinary Go follows the seed
+// of a simulation.
+//
+// The patch is generated from the installed toolchain, and passed to the go command with -overlay.
+// Neither the toolchain nor the user's module changes. std.go lists the edits, _std holds the code
+// that they call, and package hooks is the interface that the harness sees.
+package overlay
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+const (
+	// Variable turns the runtime overlay off if it is "off".
+	Variable = "FENCEPOST_OVERLAY"
+	// fallbackVariable tells a test why it was built without the runtime overlay.
+	fallbackVariable = "FENCEPOST_OVERLAY_FALLBACK"
+)
+
+// Fallback returns why the running test was built without the runtime overlay. It is empty if
+// nobody asked for the overlay.
+func Fallback() string { return os.Getenv(fallbackVariable) }
+
+// toolchain is what go env reports.
+type toolchain struct {
+	GOROOT, GOVERSION, GOMODCACHE, GOMOD, GOWORK, GOFLAGS, GOEXE string
+}
+
+// build is a go command in preparation.
+type build struct {
+	toolchain
+	cache    cache
+	program  string
+	given    []string // the user's flags, GOFLAGS first
+	flags    []string
+	env      []string
+	files    map[string]string // of the overlay: contents by path
+	fallback string
+}
+
+// Test returns the command "go test ARGUMENTS" with the overlay, for the module in the current
+// folder. If the overlay cannot be used, tests are built without it, and say so. Notices, such as
+// that of a first build, go to progress.
+func Test(ctx context.Context, arguments []string, progress io.Writer) (*exec.Cmd, error) {
+	b, err := prepare(arguments, progress)
+	if err != nil {
+		return nil, err
+	}
+	return b.test(ctx, arguments), nil
+}
+
+func prepare(arguments []string, progress io.Writer) (*build, error) {
+	b := &build{program: "go", files: map[string]string{}}
+	settings, err := goOutput("env", "-json")
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal(settings, &b.toolchain); err != nil {
+		return nil, fmt.Errorf("go env: %w", err)
+	}
+	b.given = append(strings.Fields(b.GOFLAGS), arguments...)
+	if b.cache, err = openCache(); err != nil {
+		return nil, err
+	}
+	if err := b.patchRuntime(); err != nil {
+		b.fallback = err.Error()
+		fmt.Fprintf(progress, "fencepost: building without the runtime overlay: %s\n", b.fallback)
+	}
+	if _, own := b.flag("overlay"); own {
+		return b, nil
+	}
+	if err := b.patchLibraries(progress); err != nil {
+		return nil, err
+	}
+	file, created, err := b.cache.overlay(b.files)
+	if created && b.fallback == "" {
+		fmt.Fprintf(progress, "fencepost: compiling %s with the deterministic runtime. "+
+			"The first build can take a few minutes; Go caches it.\n", b.GOVERSION)
+	}
+	// Vet would analyze the whole patched standard library again.
+	b.flags = append(b.flags, "-overlay="+file, "-vet=off")
+	return b, err
+}
+
+// flag returns the last value that the user gave a flag of the go command.
+func (b *build) flag(name string) (value string, given bool) {
+	for i, argument := range b.given {
+		key, text, assigned := strings.Cut(strings.Replace(argument, "--", "-", 1), "=")
+		if key == "-args" {
+			break
+		}
+		if key == "-"+name {
+			if value, given = text, true; !assigned && i+1 < len(b.given) {
+				value = b.given[i+1]
+			}
+		}
+	}
+	return value, given
+}
+
+func (b *build) patchRuntime() (err error) {
+	if os.Getenv(Variable) == "off" {
+		return errors.New(Variable + " is off")
+	}
+	for _, name := range []string{"race", "msan", "asan", "overlay"} {
+		if value, given := b.flag(name); given && value != "false" {
+			return fmt.Errorf("it cannot be combined with -%s", name)
+		}
+	}
+	root := b.GOROOT
+	if b.downloaded(root) {
+		if root, err = b.cache.link(root); err != nil {
+			return err
+		}
+	}
+	files, err := stdFiles(root, b.GOVERSION)
+	if err != nil {
+		return err
+	}
+	if b.files = files; root != b.GOROOT {
+		b.program = filepath.Join(root, "bin", "go"+b.GOEXE)
+		b.env = append(b.env, "GOROOT="+root, "GOTOOLCHAIN=local")
+	}
+	return nil
+}
+
+// downloaded reports whether a folder is in the module cache. Go refuses overlays there, so such a
+// folder is used through a link.
+func (b *build) downloaded(folder string) bool {
+	relative, err := filepath.Rel(b.GOMODCACHE, folder)
+	return err == nil && filepath.IsLocal(relative)
+}
+
+func (b *build) test(ctx context.Context, arguments []string) *exec.Cmd {
+	command := exec.CommandContext(ctx, b.program, slices.Concat([]string{"test"}, b.flags, arguments)...)
+	command.Env = slices.Concat(os.Environ(), b.env, []string{fallbackVariable + "=" + b.fallback})
+	return command
+}
+
+func goOutput(arguments ...string) ([]byte, error) {
+	out, err := exec.Command("go", arguments...).Output()
+	if failed, is := errors.AsType[*exec.ExitError](err); is {
+		err = fmt.Errorf("go %s: %s", arguments[0], strings.TrimSpace(string(failed.Stderr)))
+	}
+	return out, err
+}
