@@ -12,20 +12,21 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/fencepost-sim/fencepost/internal/garbage"
+	"github.com/fencepost-sim/fencepost/internal/localmongo"
 )
 
 // The environment of tests that run on a real MongoDB, too.
 const (
-	// Which is "container", or "container=IMAGE".
-	Which = "FENCEPOST_MONGODB"
+	// Which is "local", "local=3", "container" or "container=IMAGE".
+	Which = localmongo.KindVariable
 	// Address names a replica set by its connection string, in the place of a container.
-	Address = "FENCEPOST_MONGODB_URI"
+	Address = localmongo.URIVariable
 )
 
 // missing says why there is no MongoDB for these tests.
-var missing = fmt.Sprintf("%s is not %q, and %s names no MongoDB", Which, "container", Address)
+var missing = fmt.Sprintf("needs a real MongoDB; set %s=local or %s", Which, Address)
 
-// TestMain runs the tests of a package that calls URI, with a container if the environment asks for
+// TestMain runs the tests of a package that calls URI, with a server if the environment asks for
 // one. Like goleak's, it fails if goroutines are left.
 func TestMain(m *testing.M) {
 	garbage.CollectSeldom()
@@ -40,7 +41,7 @@ func TestMain(m *testing.M) {
 	}
 	goleak.VerifyTestMain(m, goleak.IgnoreCurrent(), goleak.Cleanup(func(code int) {
 		if err := remove(); err != nil {
-			fmt.Fprintf(os.Stderr, "remove the container: %v\n", err)
+			fmt.Fprintf(os.Stderr, "remove the server: %v\n", err)
 			code = 1
 		}
 		os.Exit(code)
@@ -53,8 +54,18 @@ func prepare() (remove func() error, err error) {
 	switch {
 	case which == "" || os.Getenv(Address) != "":
 		return remove, nil
+	case which == "local":
+		config, err := localmongo.Parse(os.Getenv(Which), 1)
+		if err != nil {
+			return remove, err
+		}
+		set, err := localmongo.Start(context.Background(), config)
+		if err != nil {
+			return remove, err
+		}
+		return set.Close, os.Setenv(Address, set.URI())
 	case which != "container":
-		return remove, fmt.Errorf("%q; allowed: container, container=IMAGE", which)
+		return remove, errors.New("allowed: local, local=3, container, container=IMAGE")
 	case image == "":
 		image = Image
 	}
