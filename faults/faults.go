@@ -54,6 +54,11 @@ const (
 
 	RedisFailover    Kind = "redis-failover"
 	PostgresFailover Kind = "postgres-failover"
+
+	Terminate Kind = "terminate"
+
+	// LoseRequest is LoseCall under the name that the backends use.
+	LoseRequest = LoseCall
 )
 
 // Position is where around a point a fault strikes.
@@ -92,9 +97,11 @@ type Entry struct {
 	Breaks string
 	// Shrinks says how a plan with the fault is made simpler.
 	Shrinks string
+	// Alias is a second name that plans may use.
+	Alias string
 }
 
-// Catalogue is every fault, one a line.
+// Catalogue lists the faults that every simulated run supports. See also UserCode.
 var Catalogue = []Entry{
 	{Kind: Crash, What: "kill the process and restart it",
 		Positions: Positions, Span: "restarts in", Zero: "never restarts", Shrinks: "remove; first occurrence"},
@@ -106,7 +113,7 @@ var Catalogue = []Entry{
 		Positions: []Position{Before}, Shrinks: "remove; first occurrence"},
 	{Kind: LoseReply, What: "lose the reply: it happened, the caller gets a network error",
 		Positions: []Position{Unanswered}, Shrinks: "remove; first occurrence"},
-	{Kind: Refuse, What: "the server refuses every command of this step, whoever sends it, with an error that says so",
+	{Kind: Refuse, Alias: "refuse", What: "the server refuses every command of this step, whoever sends it, with an error that says so",
 		Positions: []Position{Before}, Span: "for", Shrinks: "remove; first occurrence"},
 	{Kind: Conflict, What: "the server gives up one write because of another one: WriteConflict, or PostgreSQL's serialization_failure; nothing of it happened",
 		Positions: []Position{Before}, Shrinks: "remove; first occurrence"},
@@ -145,7 +152,7 @@ var Catalogue = []Entry{
 	{Kind: FailWatch, What: "break the change stream", Stream: true, Shrinks: "remove; first occurrence"},
 	{Kind: Forget, What: "end the change stream because the oplog no longer has its place (ChangeStreamHistoryLost): what it did not show is never shown", Stream: true,
 		Shrinks: "remove; first occurrence"},
-	{Kind: Failover, What: "the primary hands everything over and steps down; until another is elected, the database can be reached by nobody",
+	{Kind: Failover, Alias: "stepdown", What: "the primary hands everything over and steps down; until another is elected, the database can be reached by nobody",
 		Positions: []Position{Before, Unanswered}, Span: "elected after", Shrinks: "remove; first occurrence"},
 	{Kind: Rollback, What: "the primary loses the other members, so that nothing that it writes is acknowledged; another is elected; " +
 		"the process does not notice for as long again; then the old one steps down, and what it wrote is rolled back",
@@ -162,13 +169,30 @@ var Catalogue = []Entry{
 		Positions: Positions, Breaks: "effects in PostgreSQL, if commits are lost", Shrinks: "remove; first occurrence"},
 }
 
+// UserCode lists the faults that only simtest injects. The engine's search leaves them out.
+var UserCode = []Entry{
+	{Kind: Terminate, What: "send SIGTERM, kill the process after a grace period, and restart it",
+		Positions: Positions, Span: "grace period", Shrinks: "remove; first occurrence"},
+}
+
 // Lookup returns the entry of a kind.
 func Lookup(kind Kind) (Entry, bool) {
-	i := slices.IndexFunc(Catalogue, func(e Entry) bool { return e.Kind == kind })
-	if i < 0 {
-		return Entry{}, false
+	for _, table := range [][]Entry{Catalogue, UserCode} {
+		if i := slices.IndexFunc(table, func(e Entry) bool { return e.Kind == kind }); i >= 0 {
+			return table[i], true
+		}
 	}
-	return Catalogue[i], true
+	return Entry{}, false
+}
+
+// Canonical resolves an alias. It returns any other name unchanged.
+func (k Kind) Canonical() Kind {
+	for _, entry := range Catalogue {
+		if k != "" && entry.Alias == string(k) {
+			return entry.Kind
+		}
+	}
+	return k
 }
 
 // Fault is one thing that goes wrong, once.
@@ -234,9 +258,9 @@ func (f Fault) Validate() error {
 }
 
 func kinds() string {
-	names := make([]string, len(Catalogue))
-	for i, entry := range Catalogue {
-		names[i] = string(entry.Kind)
+	var names []string
+	for _, entry := range slices.Concat(Catalogue, UserCode) {
+		names = append(names, string(entry.Kind))
 	}
 	return strings.Join(names, ", ")
 }

@@ -2,11 +2,11 @@ package faults
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/textfile"
 )
 
 // Schedule says who decides what runs next.
@@ -95,7 +95,7 @@ func scheduleNames() string {
 func (f Fault) String() string {
 	var b strings.Builder
 	b.WriteString(string(f.Kind))
-	field := func(key, value string) { b.WriteString(" " + key + "=" + value) }
+	field := func(key, value string) { b.WriteString(" " + key + "=" + textfile.Quote(value)) }
 	field("process", f.Process)
 	if f.Point != "" {
 		field("point", f.Point)
@@ -132,94 +132,4 @@ func (p Plan) String() string {
 		fmt.Fprintf(&b, "choose step=%d take=%d\n", choice.Step, choice.Take)
 	}
 	return b.String()
-}
-
-// Parse reads a plan. Empty lines and lines that begin with # are passed over. Errors name the
-// line.
-func Parse(text string) (Plan, error) {
-	var plan Plan
-	for number, line := range strings.Split(text, "\n") {
-		line = strings.TrimSpace(line)
-		if line == "" || strings.HasPrefix(line, "#") {
-			continue
-		}
-		if err := plan.parseLine(line); err != nil {
-			return Plan{}, fmt.Errorf("line %d: %w", number+1, err)
-		}
-	}
-	return plan, plan.Validate()
-}
-
-func (p *Plan) parseLine(line string) error {
-	words := strings.Fields(line)
-	switch {
-	case words[0] == "schedule" && len(words) > 1:
-		p.Schedule = Schedule(words[1])
-		return numbers("schedule", words[2:], map[string]*int{"depth": &p.Depth, "steps": &p.Steps})
-	case words[0] == "fault" && len(words) > 1:
-		fault, err := ParseFault(words[1:])
-		p.Faults = append(p.Faults, fault)
-		return err
-	case words[0] == "choose":
-		choice, err := parseChoice(words[1:])
-		p.Choices = append(p.Choices, choice)
-		return err
-	}
-	return fmt.Errorf("%w: %q; allowed: schedule …, fault …, choose …", ErrInvalid, line)
-}
-
-// ParseFault reads the words of a fault: its kind and fields like process=worker-1.
-func ParseFault(words []string) (Fault, error) {
-	fault := Fault{Kind: Kind(words[0]), Occurrence: 1}
-	entry, known := Lookup(fault.Kind)
-	if known && entry.Stream {
-		fault.Count = 1
-	}
-	for _, word := range words[1:] {
-		key, value, _ := strings.Cut(word, "=")
-		var err error
-		switch key {
-		case "process":
-			fault.Process = value
-		case "point":
-			fault.Point = value
-		case "position":
-			fault.Position = Position(value)
-		case "occurrence":
-			fault.Occurrence, err = strconv.Atoi(value)
-		case "span":
-			fault.Span, err = time.ParseDuration(value)
-		case "count":
-			if fault.Count = All; value != "all" {
-				fault.Count, err = strconv.Atoi(value)
-			}
-		default:
-			err = fmt.Errorf("allowed: process, point, position, occurrence, span, count")
-		}
-		if err != nil {
-			return fault, fmt.Errorf("%w: fault field %q: %v", ErrInvalid, word, err)
-		}
-	}
-	return fault, fault.Validate()
-}
-
-func parseChoice(words []string) (choice Choice, err error) {
-	err = numbers("choice", words, map[string]*int{"step": &choice.Step, "take": &choice.Take})
-	return choice, err
-}
-
-// numbers reads words like step=3 into the fields with their names.
-func numbers(what string, words []string, fields map[string]*int) error {
-	for _, word := range words {
-		key, value, _ := strings.Cut(word, "=")
-		field := fields[key]
-		if field == nil {
-			return fmt.Errorf("%w: %s field %q; allowed: %s", ErrInvalid, what, word, strings.Join(slices.Sorted(maps.Keys(fields)), ", "))
-		}
-		var err error
-		if *field, err = strconv.Atoi(value); err != nil {
-			return fmt.Errorf("%w: %s field %q: %v", ErrInvalid, what, word, err)
-		}
-	}
-	return nil
 }

@@ -18,13 +18,13 @@ func anyFault(t *rapid.T) Fault {
 	entry := rapid.SampledFrom(Catalogue).Draw(t, "entry")
 	fault := Fault{
 		Kind:       entry.Kind,
-		Process:    rapid.SampledFrom([]string{"worker-1", "worker-2", "publisher"}).Draw(t, "process"),
+		Process:    rapid.StringN(1, 20, -1).Draw(t, "process"),
 		Occurrence: rapid.IntRange(1, 9).Draw(t, "occurrence"),
 	}
 	if entry.Stream {
 		fault.Count = rapid.SampledFrom([]int{All, 1, 2, 7}).Draw(t, "count")
 	} else {
-		fault.Point = rapid.SampledFrom([]string{"attempt.claim", "effect.perform"}).Draw(t, "point")
+		fault.Point = rapid.SampledFrom([]string{"attempt.claim", "net.send.worker 1"}).Draw(t, "point")
 		fault.Position = rapid.SampledFrom(entry.Positions).Draw(t, "position")
 	}
 	if entry.Span != "" {
@@ -60,7 +60,7 @@ func TestPlanTextIsReadBackAsTheSamePlan(t *testing.T) {
 func TestMalformedPlansNameTheLineTheFieldAndWhatIsAllowed(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"fault explode process=w", `kind "explode"; allowed: crash, freeze`},
-		{"\nfault crash point=x position=after", "line 2: faults: invalid: crash: process is empty"},
+		{"\nfault crash process= point=x position=after", "line 2: faults: invalid: crash: process is empty"},
 		{"fault crash process=w position=after", "point is empty"},
 		{"schedule priorities", "depth=0 steps=0; allowed: depth 1 to 100, steps 1 and more"},
 		{"schedule seeded depth=2", "allowed: depth and steps only for priorities"},
@@ -74,7 +74,7 @@ func TestMalformedPlansNameTheLineTheFieldAndWhatIsAllowed(t *testing.T) {
 		{"fault drop-notifications process=w count=0", "count 0; allowed: all"},
 		{"fault crash process=w colour=red", `fault field "colour=red"`},
 		{"schedule alphabetic", `schedule "alphabetic"; allowed: listed, seeded`},
-		{"choose step=0 take=1", "choice step=0 take=1"},
+		{"#\nchoose step=0 take=1", "line 2: faults: invalid: choice step=0 take=1"},
 		{"choose step=x take=1", `choice field "step=x"`},
 		{"wait 5s", `"wait 5s"; allowed: schedule`},
 	} {
@@ -83,4 +83,29 @@ func TestMalformedPlansNameTheLineTheFieldAndWhatIsAllowed(t *testing.T) {
 			t.Errorf("Parse(%q) = %v; want ErrInvalid with %q", c.text, err, c.want)
 		}
 	}
+}
+
+func TestBothSpellingsGiveTheSamePlan(t *testing.T) {
+	const want = "fault failover process=any point=driver.insert position=before occurrence=1 span=2s\n"
+	for _, text := range []string{want, "\ufeff\r\n\tstepdown command='insert' for=2s # why\r\n"} {
+		if plan, err := Parse(text); err != nil || plan.String() != want {
+			t.Errorf("%q: got %s, %v", text, plan, err)
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add("schedule priorities depth=2 steps=9\nchoose step=1 take=2")
+	f.Add(`fault crash process="a b" point=x span=1s # why`)
+	f.Add("drop-notifications count=all")
+	f.Fuzz(func(t *testing.T, text string) {
+		plan, err := Parse(text)
+		if err != nil {
+			return
+		}
+		again, err := Parse(plan.String())
+		if err != nil || plan.Validate() != nil || again.String() != plan.String() {
+			t.Errorf("wrote %q, read %q, %v", plan, again, err)
+		}
+	})
 }

@@ -6,11 +6,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/textfile"
 )
 
 // A plan that has failed a test is worth keeping: "simrun gate" has it written to a file beside the
@@ -22,8 +25,43 @@ const (
 	keptFolder   = "testdata/simtest"
 )
 
-func keptIn(test string) string {
-	return filepath.Join(keptFolder, strings.Trim(unfit.ReplaceAllString(test, "-"), "-"))
+func keptIn(test string) string { return filepath.Join(keptFolder, fileName(test)) }
+
+// keptPlans lists the plans of a test, including those in its folder of version 0.1.
+func keptPlans(test string) (paths []string, err error) {
+	folders := []string{keptIn(test)}
+	if old := slug(test); old != fileName(test) && len(old) <= 255 {
+		folders = append(folders, filepath.Join(keptFolder, old))
+	}
+	for _, folder := range folders {
+		files, err := os.ReadDir(folder)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		for _, file := range files {
+			path := filepath.Join(folder, file.Name())
+			if !file.IsDir() && file.Name()[0] != '.' && isPlanOf(path, test) {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return paths, nil
+}
+
+var (
+	seedLine = regexp.MustCompile(`(?m)^seed \d+$`)
+	testLine = regexp.MustCompile(`(?m)^# test: (\S+)`)
+)
+
+// isPlanOf skips other files, and the plans of another test that has the same folder, as TestA/b-c
+// and TestA/b/c do. A broken .txt file counts, so that it is reported.
+func isPlanOf(path, test string) bool {
+	text, _ := textfile.Read(path, textfile.Plan)
+	owner := testLine.FindStringSubmatch(text)
+	if owner != nil && owner[1] != test && strings.EqualFold(keptIn(owner[1]), filepath.Dir(path)) {
+		return false
+	}
+	return filepath.Ext(path) == ".txt" || seedLine.MatchString(text)
 }
 
 // keep writes the plan of a failure, if that is wanted, and says where it is.
@@ -32,7 +70,8 @@ func keep(test string, failure *explore.Failure) string {
 		return ""
 	}
 	path := filepath.Join(keptIn(test), failure.Outcome.Journal.Hash()[:8]+".txt")
-	text := fmt.Sprintf("# %s\nseed %d\n%s", failure.Violation, failure.Outcome.Seed, failure.Outcome.Plan)
+	comment := strings.ReplaceAll(strings.Join(strings.Fields(failure.Violation.String()), " "), "\x00", "")
+	text := fmt.Sprintf("# %s\n# test: %s\nseed %d\n%s", comment, test, failure.Outcome.Seed, failure.Outcome.Plan)
 	err := os.MkdirAll(filepath.Dir(path), 0o777)
 	if err == nil {
 		err = os.WriteFile(path, []byte(text), 0o666)
@@ -46,12 +85,11 @@ func keep(test string, failure *explore.Failure) string {
 // checkKept tries the plans that are kept for the test, and tells whether one fails.
 func checkKept(t testing.TB, options Options, build func(w *World)) (failed bool) {
 	t.Helper()
-	files, err := os.ReadDir(keptIn(t.Name()))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	paths, err := keptPlans(t.Name())
+	if err != nil {
 		t.Fatal(err)
 	}
-	for _, file := range files {
-		path := filepath.Join(keptIn(t.Name()), file.Name())
+	for _, path := range paths {
 		if err := options.read(path); err != nil {
 			t.Fatal(err)
 		}
@@ -64,23 +102,44 @@ func checkKept(t testing.TB, options Options, build func(w *World)) (failed bool
 			t.Errorf("%s fails again: %s", path, Describe(&failure)+reportOf(t.Name(), &failure))
 		}
 		for _, fault := range report.Unstruck {
-			t.Logf("%s has no use any more: the run never comes to where this fault strikes: %s", path, fault)
+			t.Logf("%s has no use any more: this fault is never injected: %s", path, fault)
 		}
 	}
 	return failed
 }
 
+var (
+	planLine = regexp.MustCompile(`^(fault|choose|schedule)\s|^[a-z-]+\s+(command|point|process)=`)
+	// Version 0.1 did not quote process names.
+	unquotedProcess = regexp.MustCompile(`^(fault \S+ process=)([^"'“‘][^=#]*[^=#\s])( (?:point|occurrence)=.*)`)
+)
+
 // read takes the seed and the plan from a file.
 func (o *Options) read(path string) error {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path, textfile.Plan)
 	if err != nil {
 		return err
 	}
-	_, rest, _ := strings.Cut(strings.ReplaceAll(string(text), "\r\n", "\n"), "\nseed ") // Git may have made them
-	seed, plan, _ := strings.Cut(rest, "\n")
-	if o.Seed, err = strconv.ParseUint(seed, 10, 64); err != nil {
-		return fmt.Errorf("%w: %s: its second line is not a seed; allowed: seed NUMBER", ErrInvalid, path)
+	// The plan keeps its line numbers for errors. Even without faults it is not empty.
+	lines := slices.Repeat([]string{"#"}, strings.Count(text, "\n")+1)
+	seeded := false
+	for number, line := range textfile.Lines(text) {
+		switch words, _ := textfile.Words(line); {
+		case !seeded && len(words) == 2 && words[0] == "seed":
+			seeded = true
+			if o.Seed, err = strconv.ParseUint(words[1], 10, 64); err != nil {
+				return fmt.Errorf("%w: %s: line %d: %q; allowed: seed NUMBER", ErrInvalid, path, number, line)
+			}
+		case seeded || planLine.MatchString(line): // otherwise the rest of a multi-line violation
+			if parts := unquotedProcess.FindStringSubmatch(line); parts != nil {
+				line = parts[1] + textfile.Quote(parts[2]) + parts[3]
+			}
+			lines[number-1] = line
+		}
 	}
-	o.Plan = "# a plan without faults is one, too\n" + plan
+	if !seeded {
+		return fmt.Errorf("%w: %s: no seed; add a line like: seed 1", ErrInvalid, path)
+	}
+	o.Plan = strings.Join(lines, "\n")
 	return nil
 }

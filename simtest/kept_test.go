@@ -8,7 +8,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/fstest"
 	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
 )
 
 // noted is a test that notes what is said in the place of failing.
@@ -75,5 +78,45 @@ func TestAnUpdateThatTakesAwayMayHaveHappenedWithoutAnAnswer(t *testing.T) {
 	_ = sum.Add(nil, -5, func() error { return os.ErrDeadlineExceeded })
 	if sum.least != 5 || sum.most != 10 {
 		t.Errorf("allowed are %d to %d, want 5 to 10", sum.least, sum.most)
+	}
+}
+
+func TestEveryTestNameGetsItsOwnFolder(t *testing.T) {
+	long, seen := strings.Repeat("x", 300), map[string]bool{}
+	for _, test := range []string{"T", "T/заказ", "T/оплата", "T/1+1", "T/1*1", long + "a", long + "b"} {
+		name := fileName(test)
+		if seen[name] || len(name) > 200 || unfit.MatchString(name) {
+			t.Errorf("%s: folder %s", test, name)
+		}
+		seen[name] = true
+	}
+}
+
+func TestKeptPlansOfAnyReleaseAndEditorAreRead(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const rest = " point=driver.insert position=before occurrence=1 span=1s\n"
+	const want = `fault crash process="worker 1"` + rest
+	err := os.CopyFS(keptFolder+"/TestKept", fstest.MapFS{
+		"released.txt": {Data: []byte("# it died\nsecond line\nseed 7\nfault crash process=worker 1" + rest)},
+		"edited.txt":   {Data: []byte("\ufeff\r\n seed\t7 # why\r\n\r\n" + want)},
+		"parents.txt":  {Data: []byte("# test: TestKept\nseed 1\n")},
+		".DS_Store":    {},
+		"README.md":    {Data: []byte("Plans.")},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	paths, err := keptPlans("TestKept/заказ")
+	if err != nil || len(paths) != 2 {
+		t.Fatalf("got %q, %v", paths, err)
+	}
+	for _, path := range paths {
+		var options Options
+		if err := options.read(path); err != nil {
+			t.Fatal(err)
+		}
+		if plan, err := faults.Parse(options.Plan); plan.String() != want || options.Seed != 7 {
+			t.Errorf("%s: seed %d, plan %s, %v", path, options.Seed, plan, err)
+		}
 	}
 }

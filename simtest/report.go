@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"crypto/sha256"
 	"errors"
 	"flag"
 	"fmt"
@@ -20,13 +21,25 @@ var reportTo = flag.String("simtest.report", os.Getenv("FENCEPOST_REPORT"), "wri
 // unfit are characters that a file's name should not have.
 var unfit = regexp.MustCompile(`[^A-Za-z0-9_.-]+`)
 
+func slug(name string) string { return strings.Trim(unfit.ReplaceAllString(name, "-"), "-") }
+
+// fileName makes a portable file name. It adds a hash if more than separators would be lost.
+func fileName(name string) string {
+	const maxLength = 150
+	short := slug(name)
+	if len(short) <= maxLength && short == strings.NewReplacer("/", "-", " ", "-").Replace(name) {
+		return short
+	}
+	return fmt.Sprintf("%.*s-%.4x", maxLength, short, sha256.Sum256([]byte(name)))
+}
+
 // reportOf writes the page of a failure, if one is asked for, and says where it is.
 func reportOf(test string, failure *explore.Failure) string {
 	if *reportTo == "" || failure.Outcome.Journal == nil {
 		return ""
 	}
 	tests := strings.TrimSuffix(filepath.Base(os.Args[0]), ".test") // packages share the folder
-	name := strings.Trim(unfit.ReplaceAllString(tests+"-"+test+"-"+failure.Violation.Property, "-"), "-") + ".html"
+	name := fileName(tests+"-"+test+"-"+failure.Violation.Property) + ".html"
 	path, err := filepath.Abs(filepath.Join(*reportTo, name))
 	if err == nil {
 		err = writePage(path, test, failure)

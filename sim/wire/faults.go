@@ -4,32 +4,34 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/methods"
+	"github.com/fencepost-sim/fencepost/internal/textfile"
 )
 
 // Faults that a server has planned before any client connects. They are for trying clients of any
 // language: fail points, which drivers' own tests use, are set by a client.
 
-// FaultKind names what goes wrong.
+// FaultKind is the name or alias of a fault in [faults.Catalogue] that the server can inject.
 type FaultKind string
 
 const (
 	// LoseRequest ends the connection before the command is run.
-	LoseRequest FaultKind = "lose-request"
+	LoseRequest = FaultKind(faults.LoseRequest)
 	// LoseReply runs the command and ends the connection without a reply.
-	LoseReply FaultKind = "lose-reply"
+	LoseReply = FaultKind(faults.LoseReply)
 	// Refuse answers with an error in the place of running the command.
 	Refuse FaultKind = "refuse"
 	// StepDown makes the primary a secondary, before a command is run or at a time.
 	StepDown FaultKind = "stepdown"
 	// DropNotifications leaves events out of change streams.
-	DropNotifications FaultKind = "drop-notifications"
+	DropNotifications = FaultKind(faults.Drop)
 )
 
 var faultKinds = []FaultKind{LoseRequest, LoseReply, Refuse, StepDown, DropNotifications}
@@ -68,45 +70,49 @@ const (
 // ErrFault is wrapped by errors about a fault that cannot be.
 var ErrFault = errors.New("wire: invalid fault")
 
-// ParseFaults reads a plan: one fault a line, its kind and fields like command=insert. Empty lines
-// and lines that begin with # are passed over. Errors name the line, the field, its value and what
-// is allowed.
+// ParseFaults reads a plan, one fault a line; docs/faults.md has the grammar. Errors name the line,
+// the field, its value and what is allowed.
 func ParseFaults(text string) (plan []Fault, err error) {
-	for number, line := range strings.Split(text, "\n") {
-		words := strings.Fields(line)
-		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
-			continue
-		}
-		fault, err := parseFault(words)
+	for number, line := range textfile.Lines(text) {
+		fault, err := parseFault(line)
 		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", number+1, err)
+			return nil, fmt.Errorf("line %d: %w: %w", number, ErrFault, err)
 		}
 		plan = append(plan, fault)
 	}
 	return plan, nil
 }
 
-func parseFault(words []string) (Fault, error) {
-	f := Fault{Kind: FaultKind(words[0]), Occurrence: 1, Count: 1}
-	switch f.Kind {
-	case Refuse:
+func parseFault(line string) (Fault, error) {
+	words, err := textfile.Words(line)
+	if err != nil {
+		return Fault{}, err
+	}
+	spec, err := faultspec.Parse(words,
+		"command", "collection", "occurrence", "count", "after", "for", "code", "process", "position")
+	if err != nil {
+		return Fault{}, err
+	}
+	f := Fault{
+		Kind: FaultKind(spec.Kind), Command: strings.TrimPrefix(spec.Point, faultspec.CommandPrefix),
+		Collection: spec.Collection, Occurrence: spec.Occurrence, Count: spec.Count,
+		After: spec.After, For: spec.Span, Code: spec.Code,
+	}
+	for _, kind := range faultKinds {
+		if faults.Kind(kind).Canonical() == faults.Kind(spec.Kind) {
+			f.Kind = kind
+		}
+	}
+	if !spec.Has("count") {
+		f.Count = 1
+	}
+	if f.Kind == Refuse && !spec.Has("code") {
 		f.Code = defaultCode
-	case StepDown:
+	}
+	if f.Kind == StepDown && !spec.Has("for") {
 		f.For = 5 * time.Second
 	}
-	var given []string
-	for _, word := range words[1:] {
-		key, value, _ := strings.Cut(word, "=")
-		err := f.set(key, value)
-		if err == nil && slices.Contains(given, key) {
-			err = fmt.Errorf("%s is given twice; allowed: once", key)
-		}
-		if err != nil {
-			return f, fmt.Errorf("%w: field %q: %w", ErrFault, word, err)
-		}
-		given = append(given, key)
-	}
-	return f, f.validate(given)
+	return f, f.validate(&spec)
 }
 
 // String returns the fault as a line of a plan.
@@ -118,7 +124,7 @@ func (f Fault) String() string {
 		}
 	}
 	add("command", f.Command, f.Command != "")
-	add("collection", f.Collection, f.Collection != "")
+	add("collection", textfile.Quote(f.Collection), f.Collection != "")
 	add("occurrence", f.Occurrence, f.Occurrence > 1)
 	add("count", f.Count, f.Count > 1)
 	add("count", "all", f.Count == All)
@@ -128,44 +134,19 @@ func (f Fault) String() string {
 	return line
 }
 
-func (f *Fault) set(key, value string) (err error) {
-	switch key {
-	case "command":
-		f.Command = value
-	case "collection":
-		f.Collection = value
-	case "occurrence":
-		f.Occurrence, err = strconv.Atoi(value)
-	case "count":
-		if f.Count = All; value != "all" {
-			f.Count, err = strconv.Atoi(value)
-		}
-		// All is a number too, but not one to be written
-		if err == nil && value != "all" && f.Count < 1 {
-			err = errors.New("allowed: all, or 1 and more")
-		}
-	case "after":
-		f.After, err = time.ParseDuration(value)
-	case "for":
-		f.For, err = time.ParseDuration(value)
-	case "code":
-		var code int64
-		code, err = strconv.ParseInt(value, 10, 32)
-		f.Code = int32(code)
-	default:
-		err = errors.New("allowed: command, collection, occurrence, count, after, for, code")
-	}
-	return err
-}
-
 // validate checks what was given: the rest has its default.
-func (f *Fault) validate(given []string) error {
-	has := func(key string) bool { return slices.Contains(given, key) }
+func (f *Fault) validate(spec *faultspec.Spec) error {
+	has := spec.Has
+	entry, _ := faults.Lookup(faults.Kind(f.Kind).Canonical())
 	problem := ""
 	_, known := commands[f.Command]
 	switch timed := has("after") || has("for"); {
 	case !slices.Contains(faultKinds, f.Kind):
 		problem = fmt.Sprintf("allowed: %v", faultKinds)
+	case has("process") && spec.Process != faults.AnyProcess:
+		problem = "the server cannot tell processes apart; allowed: process=any"
+	case has("position") && slices.Index(entry.Positions, faults.Position(spec.Position)) != 0:
+		problem = fmt.Sprintf("the server cannot inject it at position %q; leave that out", spec.Position)
 	case f.Kind == DropNotifications && (has("command") || timed):
 		problem = "command, after and for do not go with it; allowed: collection, occurrence, count"
 	case f.Kind == StepDown && has("after") == has("command"):
@@ -186,7 +167,7 @@ func (f *Fault) validate(given []string) error {
 		problem = fmt.Sprintf("code %d; allowed: 1 and more, with refuse", f.Code)
 	}
 	if problem != "" {
-		return fmt.Errorf("%w: %s: %s", ErrFault, f.Kind, problem)
+		return fmt.Errorf("%s: %s", f.Kind, problem)
 	}
 	return nil
 }

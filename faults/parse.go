@@ -1,0 +1,89 @@
+package faults
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/textfile"
+)
+
+// Parse reads a plan; docs/faults.md has the grammar. Errors name the line.
+func Parse(text string) (Plan, error) {
+	var plan Plan
+	for number, line := range textfile.Lines(text) {
+		if err := plan.parseLine(line); err != nil {
+			return Plan{}, fmt.Errorf("line %d: %w", number, err)
+		}
+	}
+	return plan, nil
+}
+
+func (p *Plan) parseLine(line string) error {
+	words, err := textfile.Words(line)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	switch _, isKind := Lookup(Kind(words[0]).Canonical()); {
+	case words[0] == "schedule" && len(words) > 1:
+		p.Schedule = Schedule(words[1])
+		err := numbers("schedule", words[2:], map[string]*int{"depth": &p.Depth, "steps": &p.Steps})
+		return cmp.Or(err, Plan{Schedule: p.Schedule, Depth: p.Depth, Steps: p.Steps}.Validate())
+	case words[0] == "fault" || isKind:
+		fault, err := ParseFault(words)
+		p.Faults = append(p.Faults, fault)
+		return err
+	case words[0] == "choose":
+		var choice Choice
+		err := numbers("choice", words[1:], map[string]*int{"step": &choice.Step, "take": &choice.Take})
+		p.Choices = append(p.Choices, choice)
+		return cmp.Or(err, Plan{Choices: []Choice{choice}}.Validate())
+	}
+	return fmt.Errorf("%w: %.80q; allowed: schedule …, fault …, choose …", ErrInvalid, line)
+}
+
+// ParseFault reads the words of a fault: its kind, and unquoted fields like process=worker-1.
+// The defaults are any process, the first occurrence, and the kind's first position.
+func ParseFault(words []string) (Fault, error) {
+	spec, err := faultspec.Parse(words, "process", "point", "position", "occurrence", "span", "count")
+	if err != nil {
+		return Fault{}, fmt.Errorf("%w: fault %w", ErrInvalid, err)
+	}
+	if spec.Point == faultspec.CommandPrefix+"any" {
+		return Fault{}, fmt.Errorf("%w: command=any is only for simrun serve; name a command", ErrInvalid)
+	}
+	fault := Fault{
+		Kind: Kind(spec.Kind).Canonical(), Process: spec.Process, Point: spec.Point,
+		Position: Position(spec.Position), Occurrence: spec.Occurrence, Span: spec.Span, Count: spec.Count,
+	}
+	entry, _ := Lookup(fault.Kind)
+	if !spec.Has("process") {
+		fault.Process = AnyProcess
+	}
+	if !spec.Has("position") && len(entry.Positions) > 0 {
+		fault.Position = entry.Positions[0]
+	}
+	if !spec.Has("count") && entry.Stream {
+		fault.Count = 1
+	}
+	return fault, fault.Validate()
+}
+
+// numbers reads words like step=3 into the fields with their names.
+func numbers(what string, words []string, fields map[string]*int) (err error) {
+	for _, word := range words {
+		key, value, _ := strings.Cut(word, "=")
+		field := fields[key]
+		if field == nil {
+			allowed := strings.Join(slices.Sorted(maps.Keys(fields)), ", ")
+			return fmt.Errorf("%w: %s field %q; allowed: %s", ErrInvalid, what, word, allowed)
+		}
+		if *field, err = faultspec.Number(value); err != nil {
+			return fmt.Errorf("%w: %s field %q: %w", ErrInvalid, what, word, err)
+		}
+	}
+	return nil
+}
