@@ -201,7 +201,11 @@ func (r *record) applied(c *call, reply bson.D) {
 	if c.returned > 0 && answer.Documents > 0 {
 		c = r.late(c)
 	}
-	c.answered = 1 + r.add(c.event(journal.Applied, &journal.Reply{Point: c.point, Documents: answer.Documents, Error: problem}))
+	place := r.add(c.event(journal.Applied, &journal.Reply{Point: c.point, Documents: answer.Documents, Error: problem}))
+	if isDeposed(reply) || document.Has(reply, "writeConcernError") {
+		return // The write may be rolled back, and applied again by the next primary.
+	}
+	c.answered = 1 + place
 	c.operation, _ = document.Get(reply, "operationTime").(bson.Timestamp)
 	c.documents = answer.Documents
 }

@@ -1,8 +1,10 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -105,7 +107,7 @@ func (r *record) follow(ctx context.Context, stream *mongo.ChangeStream) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	return fmt.Errorf("chaos: the change stream ended: %w", stream.Err())
+	return inconclusive(fmt.Errorf("the change stream ended: %w", cmp.Or(stream.Err(), io.EOF)))
 }
 
 func (r *record) take(n *notification) {

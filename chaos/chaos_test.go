@@ -31,7 +31,7 @@ func TestASeedDrawsTheSameFaultsAndAllOfThemCanBe(t *testing.T) {
 	of := func(seed uint64) (all []faults.Fault) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		for range 2000 {
-			_, fault := draw(random)
+			_, fault := defaultMix.next(random)
 			all = append(all, fault)
 		}
 		return all

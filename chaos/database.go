@@ -1,11 +1,13 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,45 +15,57 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 	"go.mongodb.org/mongo-driver/v2/mongo/readpref"
+	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
 	"go.mongodb.org/mongo-driver/v2/x/mongo/driver/connstring"
 
 	"github.com/fencepost-sim/fencepost/internal/document"
+	"github.com/fencepost-sim/fencepost/internal/redact"
 )
 
 // database is the MongoDB of a run, as chaos itself reaches it: not through a gate.
 type database struct {
 	*mongo.Database
-	uri    *connstring.ConnString
-	tls    *tls.Config
-	direct string // the only address that may be asked; empty if the set says which
-	set    string // its name
+	uri *connstring.ConnString
+	tls *tls.Config
+	set string // its name; empty behind mongos
 }
 
 // ErrDatabase is wrapped by errors about a MongoDB that cannot serve a run.
 var ErrDatabase = errors.New("chaos: database")
 
-// patience is how long a database may take to answer when a run begins.
-const patience = 15 * time.Second
+// ErrInconclusive is wrapped by errors of runs that cannot be judged: a fault could not be
+// injected, or the record is incomplete.
+var ErrInconclusive = errors.New("inconclusive")
 
-// connect connects to a replica set.
+func inconclusive(cause error) error {
+	return fmt.Errorf("%w: %w: %w", ErrInconclusive, ErrDatabase, cause)
+}
+
+// patience is how long a database may take to answer. It covers an election with
+// MongoDB's default timeouts.
+const patience = 30 * time.Second
+
+// connect connects to a replica set, or to the routers of a sharded cluster.
 func connect(ctx context.Context, uri, name string) (*database, error) {
 	parsed, err := connstring.ParseAndValidate(uri)
 	if err != nil {
+		// The driver's error may quote a secret, so take the one for the redacted string.
+		if _, err = connstring.ParseAndValidate(redact.URI(uri)); err == nil {
+			err = errors.New("a password or secret option is malformed; percent-encode it")
+		}
 		return nil, fmt.Errorf("%w: the connection string: %w", ErrDatabase, err)
 	}
-	settings := options.Client().SetServerSelectionTimeout(patience).ApplyURI(uri)
+	settings := options.Client().SetServerSelectionTimeout(patience).ApplyURI(uri).
+		SetWriteConcern(writeconcern.Majority())
 	client, err := mongo.Connect(settings)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDatabase, err)
 	}
 	d := &database{Database: client.Database(name), uri: parsed, tls: settings.TLSConfig}
-	if parsed.DirectConnection {
-		d.direct = parsed.Hosts[0]
-	}
 	hello, err := d.hello(ctx)
 	d.set = document.Text(hello, "setName")
-	if err == nil && d.set == "" {
-		err = errors.New("it is no replica set: chaos reads change streams, which a standalone does not have")
+	if err == nil && d.set == "" && document.Text(hello, "msg") != "isdbgrid" {
+		err = errors.New("a standalone has no change streams; use a replica set or a sharded cluster")
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%w: %w", ErrDatabase, err), client.Disconnect(ctx))
@@ -63,13 +77,17 @@ func connect(ctx context.Context, uri, name string) (*database, error) {
 // is still to be done.
 func (d *database) refuseUsed(ctx context.Context) error {
 	used, err := d.ListCollectionNames(ctx, bson.D{{Key: "name", Value: bson.D{{Key: "$regex", Value: `\.(events|subscriptions)$`}}}})
+	if hasCode(err, codeUnauthorized) {
+		return fmt.Errorf("%w: not authorized on %s; use --database to name a database on which "+
+			"the user has the role readWrite", ErrDatabase, d.Name())
+	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrDatabase, err)
 	}
 	for _, name := range used {
 		switch err := d.Collection(name).FindOne(ctx, bson.D{}).Err(); {
 		case err == nil:
-			return fmt.Errorf("%w: %s has documents in %s, of an earlier run or of your service; allowed: a database without, so drop it first", ErrDatabase, d.Name(), name)
+			return fmt.Errorf("%w: %s already has documents in %s; a run needs an unused database, so drop it first", ErrDatabase, d.Name(), name)
 		case !errors.Is(err, mongo.ErrNoDocuments):
 			return fmt.Errorf("%w: %w", ErrDatabase, err)
 		}
@@ -87,16 +105,30 @@ func (d *database) admin(ctx context.Context, command bson.D) *mongo.SingleResul
 	return d.Client().Database("admin").RunCommand(ctx, command, options.RunCmd().SetReadPreference(readpref.Primary()))
 }
 
-// dial connects to the primary.
-func (d *database) dial(ctx context.Context) (net.Conn, error) {
-	address := d.direct
-	if address == "" {
-		hello, err := d.hello(ctx)
-		if err != nil {
-			return nil, err
+func (d *database) isRouter() bool { return d.set == "" }
+
+func isWritable(hello bson.D) bool {
+	return document.Get(hello, "isWritablePrimary") == true || document.Get(hello, "ismaster") == true
+}
+
+// dial connects to the primary, or to the first router that is up: cursors belong to one router.
+func (d *database) dial(ctx context.Context) (conn net.Conn, err error) {
+	if d.uri.DirectConnection || d.isRouter() {
+		for _, address := range d.uri.Hosts {
+			if conn, err = d.dialAddress(ctx, address); err == nil {
+				break
+			}
 		}
-		address = document.Text(hello, "me")
+		return conn, err
 	}
+	hello, err := d.hello(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return d.dialAddress(ctx, cmp.Or(document.Text(hello, "primary"), document.Text(hello, "me")))
+}
+
+func (d *database) dialAddress(ctx context.Context, address string) (net.Conn, error) {
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		address = net.JoinHostPort(address, "27017")
 	}
@@ -118,7 +150,10 @@ func (d *database) through(gate string) string {
 	if at := strings.LastIndex(rest, "@"); at >= 0 {
 		credentials = rest[:at+1]
 	}
-	settings := []string{"replicaSet=" + d.set}
+	var settings []string
+	if !d.isRouter() {
+		settings = append(settings, "replicaSet="+d.set)
+	}
 	if d.uri.Username != "" && d.uri.AuthSource != "" {
 		settings = append(settings, "authSource="+d.uri.AuthSource) // the default is the database
 	}
@@ -140,22 +175,27 @@ func isForServers(setting string) bool {
 	return false
 }
 
-// stepDown makes the primary step down, also if nobody else can take over. Then it is elected again
-// when the time is over.
-func (d *database) stepDown(ctx context.Context, span time.Duration) error {
-	seconds := int(max(1, span.Round(time.Second)/time.Second))
-	command := bson.D{{Key: "replSetStepDown", Value: seconds}, {Key: "secondaryCatchUpPeriodSecs", Value: min(seconds, 1)}}
-	err := d.admin(ctx, command).Err()
-	if refused := (mongo.CommandError{}); errors.As(err, &refused) && refused.Code == noElectableSecondary {
-		err = d.admin(ctx, append(command, bson.E{Key: "force", Value: true})).Err()
+// drop removes the database. The role readWrite may only drop collections, which is as good.
+func (d *database) drop(ctx context.Context) error {
+	if err := d.awaitPrimary(ctx); err != nil {
+		return err
 	}
-	if err != nil && !mongo.IsNetworkError(err) { // a primary may hang up when it steps down
-		return fmt.Errorf("%w: it refuses to step down: %w", ErrDatabase, err)
+	if err := d.Drop(ctx); !hasCode(err, codeUnauthorized) {
+		return err
 	}
-	return nil
+	names, err := d.ListCollectionNames(ctx, bson.D{})
+	for _, name := range names {
+		err = cmp.Or(err, d.Collection(name).Drop(ctx))
+	}
+	return err
 }
 
-const noElectableSecondary = 262
+const codeUnauthorized = 13
+
+func hasCode(err error, codes ...int64) bool {
+	refused, ok := errors.AsType[mongo.CommandError](err)
+	return ok && slices.Contains(codes, int64(refused.Code))
+}
 
 // ahead is by how much the database's clock differs from ours, as far as it can be told.
 func (d *database) ahead(ctx context.Context) (time.Duration, error) {

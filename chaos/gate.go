@@ -86,7 +86,7 @@ func (k *link) pass(request wire.Frame) (goesOn bool) {
 		return answer != nil && k.answer(answer)
 	}
 	if where := document.Text(body, "$db"); isStep(body) && where != k.run.database.Name() && where != "admin" {
-		k.run.complain(fmt.Errorf("%w: %s works on the database %q, and its connection string names %q: say which it is (--database)", ErrWorker, k.name, where, k.run.database.Name()))
+		k.run.complain(fmt.Errorf("%w: %s works on the database %q, but its connection string names %q; set --database", ErrWorker, k.name, where, k.run.database.Name()))
 		return false
 	}
 	k.run.busy.RLock()
@@ -124,7 +124,7 @@ func (k *link) pass(request wire.Frame) (goesOn bool) {
 
 // conflict is how a server gives a write up because of another one.
 var conflict = bson.D{
-	{Key: "ok", Value: 0.0}, {Key: "errmsg", Value: "a fault: the write gives way to another"}, {Key: "code", Value: int32(112)},
+	{Key: "ok", Value: 0.0}, {Key: "errmsg", Value: "injected write conflict"}, {Key: "code", Value: int32(112)},
 	{Key: "codeName", Value: "WriteConflict"},
 }
 
@@ -136,13 +136,15 @@ func (k *link) greet(request wire.Frame) (goesOn bool) {
 		return false
 	}
 	gate := k.client.LocalAddr().String()
-	primary := document.Get(hello, "isWritablePrimary") == true || document.Get(hello, "ismaster") == true
+	primary := isWritable(hello)
 	hello = slices.DeleteFunc(hello, func(e bson.E) bool {
 		return slices.Contains([]string{"hosts", "passives", "arbiters", "primary", "me", "compression"}, e.Key)
 	})
-	hello = append(hello, bson.D{{Key: "hosts", Value: bson.A{gate}}, {Key: "me", Value: gate}}...)
-	if primary {
-		hello = append(hello, bson.E{Key: "primary", Value: gate})
+	if !k.run.database.isRouter() {
+		hello = append(hello, bson.D{{Key: "hosts", Value: bson.A{gate}}, {Key: "me", Value: gate}}...)
+		if primary {
+			hello = append(hello, bson.E{Key: "primary", Value: gate})
+		}
 	}
 	reply, err := request.Reply(hello)
 	// behind a server that is not the primary any more there is another one

@@ -29,7 +29,7 @@ func Serve(command ...string) (uri string, end func() error, err error) {
 	line, err := bufio.NewReader(out).ReadString('\n')
 	at := strings.Index(line, "mongodb://")
 	if err != nil || at < 0 {
-		return "", nil, fmt.Errorf("%w: the model did not start: %w%s", ErrDatabase, errors.Join(err, server.Process.Kill(), server.Wait()), said.quoted())
+		return "", nil, fmt.Errorf("%w: the model did not start: %w%s", ErrDatabase, errors.Join(err, server.Process.Kill(), server.Wait()), said.quoted(""))
 	}
 	return strings.TrimSpace(line[at:]), func() error {
 		return errors.Join(server.Process.Signal(syscall.SIGTERM), server.Wait())

@@ -11,7 +11,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+	"unicode"
 
+	"github.com/fencepost-sim/fencepost/internal/child"
+	"github.com/fencepost-sim/fencepost/internal/redact"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -43,6 +46,7 @@ type life struct {
 	gate    net.Listener
 	gone    chan struct{} // closed when it has ended
 
+	killGroup  func()
 	goroutines atomic.Int64 // as it tells itself
 
 	links   []*link
@@ -85,7 +89,7 @@ func (p *process) live(ctx context.Context) error {
 			failures = 0
 		}
 		if failures == mostFailures {
-			return fmt.Errorf("%w: %s has ended %d times and subscribed to nothing: %v%s", ErrWorker, p.name, failures, problem, p.said.quoted())
+			return fmt.Errorf("%w: %s exited %d times without subscribing: %v%s", ErrWorker, p.name, failures, problem, p.said.quoted(p.run.options.URI))
 		}
 		p.run.during(pause, func() {})
 	}
@@ -109,11 +113,10 @@ func (p *process) begin(ctx context.Context, number int) (*life, error) {
 	l.command = p.launch(l)
 	l.command.Stderr = &l.said
 	l.command.WaitDelay = time.Second // for children that outlive it
-	apart(l.command)
 	p.run.record.tell(journal.ProcessStarted, p.index, &journal.Life{Number: number})
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err := l.command.Start(); err != nil {
+	if l.killGroup, err = child.StartGroup(l.command); err != nil {
 		return nil, errors.Join(err, gate.Close())
 	}
 	p.now = l
@@ -160,7 +163,7 @@ func (l *life) outlive() {
 	for waited := time.Duration(0); killed == "" && waited < closeLimit && l.signal(0) == nil; waited += look {
 		sleep(l.run.context, look)
 	}
-	_ = l.signal(syscall.SIGKILL)
+	l.killGroup()
 }
 
 // look is how often somebody looks whether something has come to be of which there are no news.
@@ -240,11 +243,16 @@ func (t *tail) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-func (t *tail) quoted() string {
+// quoted is the text for an error message, without the secrets of the connection string.
+func (t *tail) quoted(uri string) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.text) == 0 {
+	text := string(t.text)
+	if len(text) == mostSaid { // The first word may be the end of a secret.
+		text = strings.TrimLeftFunc(text, func(r rune) bool { return !unicode.IsSpace(r) })
+	}
+	if text == "" {
 		return ""
 	}
-	return "\n  " + strings.ReplaceAll(strings.TrimSpace(string(t.text)), "\n", "\n  ")
+	return "\n  " + strings.ReplaceAll(strings.TrimSpace(redact.Log(text, uri)), "\n", "\n  ")
 }

@@ -9,6 +9,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/document"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -29,10 +30,11 @@ type record struct {
 // round is the record of a part of a run that can be judged alone: it ends when everything that was
 // published has ended.
 type round struct {
-	entries []entry
-	calls   []*call
-	changes []change
-	reason  string // why it ended
+	entries  []entry
+	calls    []*call
+	changes  []change
+	injected []faults.Fault
+	reason   string // why it ended
 }
 
 // entry is one thing that was seen. Without a kind it only keeps a place.
@@ -177,6 +179,9 @@ func (o *round) journal(processes []string, start journal.Start) *journal.Journa
 		if entry.event.Kind != 0 && !bygone(&entry.event) {
 			add(entry.at, entry.event)
 		}
+	}
+	for ; next < len(moments); next++ { // seen after the last entry
+		add(moments[next].at, o.changes[next].event())
 	}
 	add(j.Events[len(j.Events)-1].Time, journal.Event{Kind: journal.RunEnded, Data: &journal.End{Reason: o.reason}})
 	return j

@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -35,6 +36,11 @@ type Options struct {
 	Service *Service
 	// Say gets what happens at once, a line each; nil means nobody.
 	Say io.Writer
+	// Primary, if set, lets random runs also kill and pause the primary.
+	Primary Primary
+	// Warn, if set, gets problems that leave the verdict valid: a kind of fault that the database
+	// does not allow, or a failed cleanup. Without it, the latter is returned as an error.
+	Warn func(warning string)
 }
 
 // publisher is the process that publishes.
@@ -52,12 +58,14 @@ type run struct {
 	reports   string // the address for them
 	tasks     sync.WaitGroup
 	underway  atomic.Int64 // faults whose end lies ahead
+	failovers atomic.Int64 // those of them that hit the primary
 	opening   atomic.Bool  // the first workers are not ready yet
 	skew      time.Duration
 	slow      atomic.Int64 // the longest that the machine stood still, in nanoseconds
 
 	busy   sync.RWMutex // held by everybody who is at work on something that the record tells of
 	saying sync.Mutex
+	outage sync.Mutex // one member is down at a time
 
 	problems chan error
 }
@@ -65,7 +73,7 @@ type run struct {
 // start connects to the database, and begins to follow it.
 func start(ctx context.Context, options Options, workload scenarios.Workload) (r *run, err error) {
 	if runtime.GOOS == "windows" {
-		return nil, errors.New("chaos: processes cannot be stopped and continued on this system; allowed: Unix")
+		return nil, errors.New("chaos: pausing processes needs Linux or macOS")
 	}
 	r = &run{options: options, workload: workload, context: ctx, problems: make(chan error, 1)}
 	name := options.Database
@@ -166,9 +174,40 @@ func (r *record) published(topics []scenarios.TopicLoad) []int {
 // settle waits until everything that was published has ended, every process is there, and no fault
 // is under way. It reports whether that came to be in time.
 func (r *run) settle(patience time.Duration, published func() bool) (settled bool, err error) {
-	return r.wait(patience, func() bool {
+	quiet := func() bool {
 		return published() && r.underway.Load() == 0 && r.idle(false) == nil && r.record.open() == 0
-	})
+	}
+	for deadline := time.Now().Add(patience); ; {
+		inTime, err := r.wait(time.Until(deadline), quiet)
+		if err != nil {
+			return false, err
+		}
+		// The change stream lags: it may not have shown the last event, or the last completion.
+		if err := r.catchUp(); err != nil {
+			return false, err
+		}
+		if settled = quiet(); settled || !inTime {
+			return settled, nil
+		}
+	}
+}
+
+// catchUp waits until the record has every write that was acknowledged before the call.
+func (r *run) catchUp() error {
+	ctx, cancel := context.WithTimeoutCause(r.context, settleTime,
+		inconclusive(fmt.Errorf("the change stream is more than %v behind", settleTime)))
+	defer cancel()
+	if _, err := r.database.Collection(markCollection).InsertOne(ctx, bson.D{}); err != nil {
+		return cmp.Or(context.Cause(r.context), inconclusive(err))
+	}
+	select {
+	case <-r.record.marks:
+		return nil
+	case err := <-r.problems:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 // wait waits until something has come to be, and reports whether it did in time.
@@ -227,15 +266,8 @@ func (r *record) standing(l *life) int {
 func (r *run) turn(reason string) (*round, error) {
 	r.busy.Lock()
 	defer r.busy.Unlock()
-	if _, err := r.database.Collection(markCollection).InsertOne(r.context, bson.D{}); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrDatabase, err)
-	}
-	select {
-	case <-r.record.marks:
-	case err := <-r.problems:
+	if err := r.catchUp(); err != nil {
 		return nil, err
-	case <-r.context.Done():
-		return nil, context.Cause(r.context)
 	}
 	over := r.record.turn(r.processes)
 	over.reason = reason
@@ -270,14 +302,8 @@ func (r *run) close() (reason string) {
 	return reason
 }
 
-// release gives back what the run has taken.
-func (r *run) release(cancel context.CancelFunc) error {
-	dropping, enough := context.WithTimeout(context.WithoutCancel(r.context), patience)
-	defer enough()
-	var err error
-	if r.options.Database == "" {
-		err = r.database.Drop(dropping)
-	}
+// release stops the processes, and only then drops the database: they would create it again.
+func (r *run) release(cancel context.CancelFunc) (err error) {
 	cancel()
 	for _, p := range r.processes {
 		if l := p.present(0); l != nil {
@@ -285,7 +311,19 @@ func (r *run) release(cancel context.CancelFunc) error {
 		}
 	}
 	r.tasks.Wait()
-	return errors.Join(err, r.database.Client().Disconnect(dropping))
+	ctx, stop := context.WithTimeout(context.WithoutCancel(r.context), patience)
+	defer stop()
+	if r.options.Database == "" {
+		if err = r.database.drop(ctx); err != nil {
+			err = fmt.Errorf("could not drop the database %s: %w", r.database.Name(), err)
+		}
+	}
+	err = errors.Join(err, r.database.Client().Disconnect(ctx))
+	if err != nil && r.options.Warn != nil {
+		r.options.Warn(err.Error())
+		return nil
+	}
+	return err
 }
 
 // lease is how long one lasts: as the load says, or as one has seen.

@@ -39,6 +39,11 @@ func Scenario(ctx context.Context, options Options, scenario *scenarios.Scenario
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, r.release(cancel)) }()
+	if slices.ContainsFunc(plan.Faults, func(f faults.Fault) bool { return hitsPrimary(f.Kind) }) {
+		if why := r.database.whyNoStepDown(ctx); why != "" {
+			return nil, fmt.Errorf("%w: %s", ErrInconclusive, why)
+		}
+	}
 	r.faults.add(plan.Faults...)
 	r.man(workload.Replicas)
 	r.begin(r.processes...)

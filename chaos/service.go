@@ -65,7 +65,7 @@ func Window(scenario string) (faults.Fault, error) {
 		}
 		known = append(known, w.scenario)
 	}
-	return faults.Fault{}, fmt.Errorf("%w: nobody sees from outside of a service when to do %s; allowed: %s", ErrUnfit, scenario, strings.Join(known, ", "))
+	return faults.Fault{}, fmt.Errorf("%w: the injection point of %s is not visible from outside a service; allowed: %s", ErrUnfit, scenario, strings.Join(known, ", "))
 }
 
 // version is the command for the i-th worker: its turn, or the next version once it is replaced.

@@ -5,13 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
-	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -84,6 +81,10 @@ func Storm(ctx context.Context, options Options, plan Plan, judge func(*Round) e
 	if options.Service != nil && options.Service.Replace {
 		r.tasks.Go(func() { r.replace(plan.Duration) })
 	}
+	var mix faultMix
+	if len(plan.Faults) == 0 {
+		mix = r.faultMix()
+	}
 	random, until := rand.New(rand.NewPCG(plan.Seed, 0)), time.Now().Add(plan.Duration)
 	for number := 1; ; number++ {
 		began := time.Now()
@@ -95,7 +96,7 @@ func Storm(ctx context.Context, options Options, plan Plan, judge func(*Round) e
 		if len(plan.Faults) > 0 {
 			r.awaitFaults(end)
 		} else {
-			r.rage(random, end)
+			r.injectRandom(mix, random, end)
 		}
 		round, err := r.finish(last)
 		if err != nil {
@@ -123,8 +124,8 @@ func (r *run) open() error {
 		return err
 	}
 	if p := r.idle(true); !ready && p != nil {
-		return fmt.Errorf("%w: %s has not subscribed to anything in %v: see that it works on the connection string that it is given%s",
-			ErrWorker, p.name, startTime, p.said.quoted())
+		return fmt.Errorf("%w: %s did not subscribe within %v; check that it uses the connection string that it is given%s",
+			ErrWorker, p.name, startTime, p.said.quoted(r.options.URI))
 	}
 	r.opening.Store(false)
 	r.begin(r.processes[source])
@@ -137,11 +138,14 @@ func (r *run) open() error {
 // storm on a busy machine would have none.
 const firstWaits = 10 * time.Second
 
-// rage lets one fault after another strike until a time.
-func (r *run) rage(random *rand.Rand, until time.Time) {
+// injectRandom injects one fault after another until a time.
+func (r *run) injectRandom(mix faultMix, random *rand.Rand, until time.Time) {
 	for end := until.Add(firstWaits); r.goesOn(end); end = until {
-		pause, fault := draw(random)
+		pause, fault := mix.next(random)
 		sleep(r.context, pause)
+		for hitsPrimary(fault.Kind) && r.failovers.Load() > 0 && r.goesOn(end) {
+			sleep(r.context, look)
+		}
 		r.faults.add(fault)
 		for waited := time.Duration(0); r.goesOn(end) && len(r.faults.left()) > 0; waited += look {
 			if sleep(r.context, look); waited >= mostWaited {
@@ -191,7 +195,7 @@ func (r *run) finish(last bool) (*Round, error) {
 		source.stay()
 		r.begin(source)
 	}
-	return &Round{Settled: settled, Events: events, Faults: over.faults(), Slow: time.Duration(r.slow.Load()), Vitals: vitals, Journal: r.journal(over)}, nil
+	return &Round{Settled: settled, Events: events, Faults: over.injected, Slow: time.Duration(r.slow.Load()), Vitals: vitals, Journal: r.journal(over)}, nil
 }
 
 // count is how many events there are in this round.
@@ -199,80 +203,4 @@ func (r *record) count() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.events)
-}
-
-func (o *round) faults() (struck []faults.Fault) {
-	for _, entry := range o.entries {
-		if fault, is := entry.event.Data.(*journal.Fault); is {
-			struck = append(struck, fault.Fault)
-		}
-	}
-	return struck
-}
-
-// drawn says how often a kind of fault is drawn, and how long it lasts.
-var drawn = []struct {
-	kind              faults.Kind
-	weight            int
-	shortest, longest time.Duration
-}{
-	{faults.Crash, 8, 50 * time.Millisecond, time.Second},
-	{faults.Freeze, 4, 500 * time.Millisecond, 5 * time.Second}, // a lease lasts 2 s
-	{faults.Stall, 4, 100 * time.Millisecond, 3 * time.Second},
-	{faults.LoseCall, 3, 0, 0},
-	{faults.LoseReply, 4, 0, 0},
-	{faults.Partition, 3, 100 * time.Millisecond, 4 * time.Second},
-	{faults.Late, 2, 10 * time.Millisecond, time.Second},
-	{faults.Conflict, 1, 0, 0},
-	{faults.Failover, 1, time.Second, 2 * time.Second},
-	{Restart, 2, 0, 0},
-}
-
-// draw draws a fault, and the pause before it. Everything is drawn anew each time, so that what
-// comes next never depends on what came of the fault before.
-func draw(random *rand.Rand) (pause time.Duration, fault faults.Fault) {
-	pause = time.Duration(random.IntN(700)) * time.Millisecond
-	total := 0
-	for _, d := range drawn {
-		total += d.weight
-	}
-	chosen, at := drawn[0], random.IntN(total)
-	for _, d := range drawn {
-		if chosen = d; at < d.weight {
-			break
-		}
-		at -= d.weight
-	}
-	fault = faults.Fault{Kind: chosen.kind, Process: faults.AnyProcess, Occurrence: 1, Position: faults.Before}
-	points := places(chosen.kind)
-	fault.Point = points[random.IntN(len(points))]
-	if entry, known := faults.Lookup(chosen.kind); known {
-		fault.Position = entry.Positions[random.IntN(len(entry.Positions))]
-	}
-	if span := chosen.longest - chosen.shortest; span > 0 {
-		fault.Span = (chosen.shortest + time.Duration(random.Int64N(int64(span)))).Round(10 * time.Millisecond)
-	}
-	return pause, fault
-}
-
-// seldom are steps that processes at work come to so seldom that a fault would wait for nothing.
-var seldom = []store.Point{
-	protocol.CreateCollection, protocol.CreateIndexes, protocol.PublishVerify, protocol.EventRestamp, protocol.EventSettle, protocol.EventDoubt,
-	protocol.SubscriptionCreate, protocol.SubscriptionReplace, protocol.DiscoveryMark, protocol.AttemptRelease, protocol.DeliveryFail, protocol.LeftoverEnd,
-}
-
-// places are the points at which a kind of fault can strike while processes are at work.
-func places(kind faults.Kind) (points []string) {
-	for _, step := range protocol.Steps() {
-		if step.Write && !slices.Contains(seldom, step.Point) {
-			points = append(points, string(step.Point))
-		}
-	}
-	switch kind {
-	case faults.Conflict, faults.Late:
-		return points // what a server does with a command
-	case faults.LoseCall, faults.LoseReply:
-		return append(points, protocol.Effect)
-	}
-	return append(points, protocol.UserSteps...)
 }

@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -130,9 +131,10 @@ func (l *life) around(point string, task int, happen, hangUp func()) fate {
 // strike makes a fault happen. To kill a process after it has seen a reply is the same as to kill
 // it before: nobody can tell, since it has not done anything with the reply.
 func (l *life) strike(fault faults.Fault, task int, hangUp func()) fate {
-	r := l.run
+	r, recorded := l.run, &journal.Fault{Fault: fault}
 	r.record.mu.Lock()
-	r.record.add(journal.Event{Kind: journal.FaultStruck, Process: l.index, Task: task, Data: &journal.Fault{Fault: fault}})
+	r.record.injected = append(r.record.injected, fault)
+	r.record.add(journal.Event{Kind: journal.FaultStruck, Process: l.index, Task: task, Data: recorded})
 	r.record.mu.Unlock()
 	r.say(l.name, fault)
 	switch fault.Kind {
@@ -157,8 +159,8 @@ func (l *life) strike(fault faults.Fault, task int, hangUp func()) fate {
 		return unheard
 	case faults.Conflict:
 		return refused
-	case faults.Failover:
-		r.tasks.Go(func() { r.complain(r.database.stepDown(r.context, fault.Span)) })
+	case faults.Failover, KillPrimary, PausePrimary:
+		l.failOver(recorded)
 	case Restart:
 		l.leave(false)
 	}
@@ -171,8 +173,8 @@ func (r *run) say(process string, fault faults.Fault) {
 		return
 	}
 	lasts := ""
-	if entry, _ := faults.Lookup(fault.Kind); fault.Span > 0 && entry.Span != "" {
-		lasts = fmt.Sprintf(", %s %v", entry.Span, fault.Span)
+	if entry, _ := faults.Lookup(fault.Kind); fault.Span > 0 {
+		lasts = fmt.Sprintf(", %s %v", cmp.Or(entry.Span, "for"), fault.Span)
 	}
 	r.saying.Lock()
 	defer r.saying.Unlock()

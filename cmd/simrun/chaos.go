@@ -8,8 +8,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"time"
@@ -19,7 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/chaos"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/container"
+	"github.com/fencepost-sim/fencepost/internal/chaosrun"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -36,6 +34,8 @@ const chaosUsage = `  simrun chaos                   faults strike real processe
       --mongodb WHICH            model: the model of MongoDB, in a process of its own (default)
                                  mongodb://…: a replica set of yours; the run makes a database there, and drops it in the end.
                                  It leaves one that --database names, which must not have events of an engine yet
+                                 env, or env=NAME: the same, read from FENCEPOST_MONGODB_URI or NAME
+                                 local, or local=1: a throw-away replica set of three members, or one (needs mongod)
                                  container, or container=IMAGE: MongoDB in a container (default mongo:8)
       --worker COMMAND           your own service instead of the built-in worker; given twice, half of the processes run each.
                                  It gets its connection string in FENCEPOST_MONGODB_URI
@@ -51,59 +51,54 @@ const chaosUsage = `  simrun chaos                   faults strike real processe
 
 // storm is what the command line of chaos asks for.
 type storm struct {
-	scenario *scenarios.Scenario // nil for drawn faults
-	variant  scenarios.Variant
-	plan     chaos.Plan
-	service  chaos.Service
-	database string // of the service
-	mongodb  string
-	mutant   *mutants.Mutant
-	save     string
-	report   string
-	args     []string
+	chaosrun.Config
+	mutant *mutants.Mutant
+	report string
 }
 
 func parseChaos(args []string) (s *storm, err error) {
-	s = &storm{plan: chaos.Plan{Workers: 4, Duration: 30 * time.Second, Seed: 1}, args: args}
+	s = &storm{}
+	s.Plan, s.Again = chaos.Plan{Workers: 4, Duration: 30 * time.Second, Seed: 1}, chaosAgain(args)
 	flags := flag.NewFlagSet("simrun chaos", flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	name := flags.String("scenario", "", "")
 	variant := flags.String("variant", scenarios.DefaultVariant.String(), "")
 	flags.Func("duration", "", func(text string) (err error) {
-		if s.plan.Duration, err = time.ParseDuration(text); err != nil || s.plan.Duration < time.Second {
+		if s.Plan.Duration, err = time.ParseDuration(text); err != nil || s.Plan.Duration < time.Second {
 			return errors.New("allowed: a duration of a second and more, like 30s")
 		}
 		return nil
 	})
-	wholeNumber(flags, "workers", &s.plan.Workers, 1, 100)
-	seedNumber(flags, &s.plan.Seed)
-	flags.StringVar(&s.mongodb, "mongodb", "model", "")
+	wholeNumber(flags, "workers", &s.Plan.Workers, 1, 100)
+	seedNumber(flags, &s.Plan.Seed)
+	flags.StringVar(&s.MongoDB, "mongodb", "model", "")
 	flags.Func("worker", "", func(command string) error {
-		s.service.Workers = append(s.service.Workers, command)
+		s.Service.Workers = append(s.Service.Workers, command)
 		return notBlank(command, "a shell command that runs your service")
 	})
 	flags.Func("publish", "", func(text string) error {
 		topic, data, _ := strings.Cut(text, "=")
-		s.service.Events = append(s.service.Events, chaos.Event{Topic: topic, Data: data})
+		s.Service.Events = append(s.Service.Events, chaos.Event{Topic: topic, Data: data})
 		var document bson.D
 		if err := bson.UnmarshalExtJSON([]byte(data), false, &document); err != nil || strings.TrimSpace(topic) == "" {
 			return errors.New(`allowed: a topic and an object, like order.created={"number": 1}`)
 		}
 		return nil
 	})
-	switchFlag(flags, "replace", &s.service.Replace)
-	flags.StringVar(&s.service.Load, "load", "", "")
-	flags.StringVar(&s.service.URIVariable, "uri-env", "", "")
-	flags.StringVar(&s.database, "database", "", "")
+	switchFlag(flags, "replace", &s.Service.Replace)
+	flags.StringVar(&s.Service.Load, "load", "", "")
+	flags.StringVar(&s.Service.URIVariable, "uri-env", "", "")
+	flags.StringVar(&s.Database, "database", "", "")
 	mutant := flags.String("mutant", "", "")
-	flags.StringVar(&s.save, "save", "found", "")
+	flags.StringVar(&s.Save, "save", "found", "")
 	reportFolder(flags, &s.report)
 	if err := parseFlags(flags, args); err != nil {
 		return nil, err
 	}
-	if !databases.MatchString(s.mongodb) {
-		return nil, fmt.Errorf("%w: --mongodb %q; allowed: model, mongodb://…, container, container=IMAGE", errUsage, s.mongodb)
+	if err := chaosrun.CheckMongoDB(s.MongoDB); err != nil {
+		return nil, fmt.Errorf("%w: %w", errUsage, err)
 	}
+	s.Mutant = *mutant
 	if s.mutant, err = lookupMutant(*mutant); err != nil {
 		return nil, err
 	}
@@ -127,18 +122,18 @@ func parseChaos(args []string) (s *storm, err error) {
 			return nil, fmt.Errorf("%w: --%s does not go with --scenario", errUsage, other)
 		}
 	}
-	if s.scenario, err = scenarios.Lookup(*name); err != nil {
+	if s.Scenario, err = scenarios.Lookup(*name); err != nil {
 		return nil, err
 	}
-	if s.variant, err = scenarios.ParseVariant(*variant); err != nil {
+	if s.Variant, err = scenarios.ParseVariant(*variant); err != nil {
 		return nil, err
 	}
 	if given["worker"] {
 		var fault faults.Fault
-		fault, err = chaos.Window(s.scenario.Name)
-		s.plan.Faults = []faults.Fault{fault}
+		fault, err = chaos.Window(s.Scenario.Name)
+		s.Plan.Faults = []faults.Fault{fault}
 	} else {
-		err = chaos.Fits(s.scenario, s.variant)
+		err = chaos.Fits(s.Scenario, s.Variant)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: --scenario: %w", errUsage, err)
@@ -148,7 +143,7 @@ func parseChaos(args []string) (s *storm, err error) {
 
 // checkService refuses a service that has nothing to do, and work without a service.
 func (s *storm) checkService(given map[string]bool) error {
-	for _, other := range []string{"publish", "load", "uri-env", "database", "replace"} {
+	for _, other := range []string{"publish", "load", "uri-env", "replace"} {
 		if given[other] && !given["worker"] {
 			return fmt.Errorf("%w: --%s goes with --worker, which names your service", errUsage, other)
 		}
@@ -156,7 +151,7 @@ func (s *storm) checkService(given map[string]bool) error {
 	switch {
 	case given["worker"] && given["mutant"]:
 		return fmt.Errorf("%w: --mutant is for the built-in worker, and does not go with --worker", errUsage)
-	case s.service.Replace && len(s.service.Workers) < 2:
+	case s.Service.Replace && len(s.Service.Workers) < 2:
 		return fmt.Errorf("%w: --replace needs another version; allowed: --worker OLD --worker NEW", errUsage)
 	case given["worker"] && given["publish"] == given["load"]:
 		return fmt.Errorf("%w: --worker needs events; allowed: either --publish TOPIC=JSON, or --load COMMAND", errUsage)
@@ -181,14 +176,14 @@ func runChaos(args []string, out, problems io.Writer) (holds bool, err error) {
 	}
 	ctx, stop := untilStopped()
 	defer stop()
-	said, err := s.run(ctx, out)
+	said, err := s.Run(ctx, out)
 	if err != nil {
 		return false, err
 	}
 	if s.report != "" {
-		err = errors.Join(said.write(s.report), sayReport(out, s.report))
+		err = errors.Join(said.Write(s.report), sayReport(out, s.report))
 	}
-	return said.holds(), err
+	return said.Holds(), err
 }
 
 // untilStopped lasts until somebody ends the command, or closes its terminal: the processes that it
@@ -199,53 +194,6 @@ func untilStopped() (context.Context, context.CancelFunc) {
 		signals = append(signals, syscall.SIGHUP)
 	}
 	return signal.NotifyContext(context.Background(), signals...)
-}
-
-// run starts the processes, lets faults strike, and says what came of it.
-func (s *storm) run(ctx context.Context, out io.Writer) (said *chaosReport, err error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	options := chaos.Options{Database: s.database, Self: []string{self, "work"}}
-	if s.mutant != nil {
-		options.Self = append(options.Self, s.mutant.Name)
-	}
-	said = &chaosReport{again: s.again()}
-	if len(s.service.Workers) > 0 {
-		options.Service, said.judged = &s.service, chaos.Judged
-	}
-	uri, end, err := s.connect(ctx, self)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, end()) }()
-	options.URI = uri
-	act := s.rage
-	switch {
-	case s.scenario != nil && options.Service != nil:
-		act = s.strikeService
-	case s.scenario != nil:
-		act = s.strikeOnce
-	}
-	return said, act(ctx, options, out, said)
-}
-
-// databases are those that --mongodb takes.
-var databases = regexp.MustCompile(`^(model|container|container=.+|mongodb(\+srv)?://.+)$`)
-
-// connect starts the database, if it is not there already, and says how to end it.
-func (s *storm) connect(ctx context.Context, self string) (uri string, end func() error, err error) {
-	which, image, _ := strings.Cut(s.mongodb, "=")
-	switch {
-	case s.mongodb == "model":
-		return chaos.Serve(self, "model", "--listen", "127.0.0.1:0", "--members", "3")
-	case which != "container":
-		return s.mongodb, func() error { return nil }, nil
-	case image == "":
-		image = container.Image
-	}
-	return container.Start(ctx, image)
 }
 
 // work is the main function of a worker process.
@@ -266,62 +214,14 @@ func work(args []string) error {
 	})
 }
 
-// where says on what the processes work.
-func (s *storm) where() string {
-	switch {
-	case s.mongodb == "model":
-		return "the model of MongoDB in a process of its own"
-	case strings.HasPrefix(s.mongodb, "container"):
-		return "MongoDB in a container"
-	}
-	return "your MongoDB"
-}
-
-// again is the line that does the same.
-func (s *storm) again() string {
+// chaosAgain is the line that does the same.
+func chaosAgain(args []string) string {
 	line := self() + " chaos"
-	for _, word := range s.args {
+	for _, word := range args {
 		if strings.ContainsAny(word, " \t\"'{}$&|;<>()*?") {
 			word = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 		}
 		line += " " + word
 	}
 	return line
-}
-
-// strikeOnce runs a scenario.
-func (s *storm) strikeOnce(ctx context.Context, options chaos.Options, out io.Writer, said *chaosReport) error {
-	fmt.Fprintf(out, "%s: %s\n%s, real processes on %s\n\n%s\n\nAll times are %d times shorter than in the simulation: a lease lasts 2 s, not 30.\n\n",
-		s.scenario.Name, s.scenario.Title, s.variant, s.where(), wrap(s.scenario.Story, 100), chaos.Faster)
-	result, err := chaos.Scenario(ctx, options, s.scenario, s.variant)
-	if err != nil {
-		return err
-	}
-	return said.ofScenario(out, result)
-}
-
-// strikeService does to a worker of a service what a scenario does.
-func (s *storm) strikeService(ctx context.Context, options chaos.Options, out io.Writer, said *chaosReport) error {
-	fmt.Fprintf(out, "%s: %s\n%d processes of your service on %s\n\n", s.scenario.Name, s.scenario.Title, s.plan.Workers, s.where())
-	return chaos.Storm(ctx, options, s.plan, func(round *chaos.Round) error { return said.ofService(out, s.scenario, round) })
-}
-
-// rage lets drawn faults strike.
-func (s *storm) rage(ctx context.Context, options chaos.Options, out io.Writer, said *chaosReport) error {
-	fmt.Fprintf(out, "%d workers and a publisher, real processes on %s, for %v.\nThe seed %d draws the same faults in the same order every time. "+
-		"When they strike, and what comes of them, differs.\n\n", s.plan.Workers, s.where(), s.plan.Duration, s.plan.Seed)
-	options.Say = out
-	err := chaos.Storm(ctx, options, s.plan, func(round *chaos.Round) error {
-		return said.ofRound(out, round, func(write func(io.Writer) error) (string, error) {
-			if err := os.MkdirAll(s.save, 0o777); err != nil {
-				return "", fmt.Errorf("--save: %w", err)
-			}
-			path := filepath.Join(s.save, fmt.Sprintf("chaos-seed-%d-round-%d-%s.txt", s.plan.Seed, round.Number, round.Journal.Hash()[:8]))
-			return path, writeFile(path, write)
-		})
-	})
-	if err != nil {
-		return err
-	}
-	return said.ofStorm(out)
 }

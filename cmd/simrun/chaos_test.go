@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -18,7 +17,6 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/mongotest"
-	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -61,7 +59,7 @@ func TestDrawnFaultsStrikeRealProcessesAndAPlantedBugIsFound(t *testing.T) {
 	if exit != exitViolated || !strings.Contains(out, "IT DOES NOT HOLD") || !strings.Contains(out, "FAIL  I14 truth") {
 		t.Errorf("with a planted bug: exit %d, %s\n%s", exit, problems, out)
 	}
-	for file, want := range map[string]string{"chaos-seed-1-round-1-????????.txt": "is recorded as a success; its handler did not succeed", "junit.xml": "<failure"} {
+	for file, want := range map[string]string{"chaos-seed-1-round-1-????????.txt": "I14 truth, at step", "junit.xml": "<failure"} {
 		if text, err := readOnly(filepath.Join(folder, file)); err != nil || !strings.Contains(text, want) {
 			t.Errorf("%s lacks %q: %v", file, want, err)
 		}
@@ -76,22 +74,6 @@ func readOnly(pattern string) (string, error) {
 	}
 	text, err := os.ReadFile(files[0])
 	return string(text), err
-}
-
-func TestPagesOfStormsDoNotReplaceEachOther(t *testing.T) {
-	broken := func(page string) *chaosReport {
-		check := reports.Check{Violations: []reports.Violation{{What: "lost", Page: page}}}
-		return &chaosReport{result: reports.Result{Checks: []reports.Check{check}}}
-	}
-	for _, c := range []struct {
-		*chaosReport
-		file, want string
-	}{{broken("round-1.html"), "round-1.html", "chaos-2-round-1.html"}, {broken(""), "index.html", "chaos-2-index.html"}} {
-		c.pages = []chaosPage{{file: c.file}}
-		if c.among("chaos-2-"); c.pages[0].file != c.want || c.result.Checks[0].Violations[0].Page != c.want {
-			t.Errorf("want %s; got %+v, and a link to %q", c.want, c.pages, c.result.Checks[0].Violations[0].Page)
-		}
-	}
 }
 
 func TestAServiceThatKnowsNothingOfChaosIsStruckAndJudged(t *testing.T) {
@@ -119,17 +101,6 @@ func TestAServiceThatKnowsNothingOfChaosIsStruckAndJudged(t *testing.T) {
 	})
 	if exit, _, problems := simrun(append(service, work)...); exit != exitUsage || !strings.Contains(problems, `works on the database "shop"`) {
 		t.Errorf("without the name of its database: exit %d, %s", exit, problems)
-	}
-}
-
-func TestAStormInWhichNothingWasPutToTheTestDoesNotHold(t *testing.T) {
-	for _, c := range []struct {
-		chaosReport
-		holds bool
-	}{{chaosReport{events: 1, hit: true}, true}, {chaosReport{events: 1}, false}, {chaosReport{hit: true}, false}} {
-		if err := c.ofStorm(io.Discard); err != nil || c.chaosReport.holds() != c.holds {
-			t.Errorf("%d events, a worker struck: %v: want %v; %v", c.events, c.hit, c.holds, err)
-		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/chaosrun"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -36,7 +37,7 @@ type gate struct {
 	failures []explore.Failure // of scenarios
 	seen     *reports.Sweep
 	kept     []string // files of plans that have failed tests
-	pages    []chaosPage
+	pages    []chaosrun.Page
 }
 
 func runGate(args []string, out, problems io.Writer) (holds bool, err error) {
@@ -104,7 +105,9 @@ func (g *gate) run(ctx context.Context) (holds bool, err error) {
 		}
 		g.say(part.name, g.results[before:], time.Since(began))
 	}
-	holds = !slices.ContainsFunc(g.results, func(r reports.Result) bool { return r.Status() == reports.Violated })
+	holds = !slices.ContainsFunc(g.results, func(r reports.Result) bool {
+		return r.Status() == reports.Violated || r.Kind == "chaos" && r.Status() == reports.Skipped // inconclusive
+	})
 	if g.Report != "" {
 		err = g.write()
 	}
@@ -183,7 +186,7 @@ func count(tests bool, results []reports.Result) string {
 // write writes the reports. Failures of scenarios are made small first.
 func (g *gate) write() error {
 	tally := &variantTally{request: &request{report: g.Report, seen: g.seen}, results: g.results, failures: g.failures}
-	if err := errors.Join(tally.write(g.found...), writePages(g.Report, g.pages)); err != nil {
+	if err := errors.Join(tally.write(g.found...), chaosrun.WritePages(g.Report, g.pages)); err != nil {
 		return err
 	}
 	return sayReport(g.out, g.Report)
@@ -362,13 +365,13 @@ func (g *gate) planChaos() (run func(context.Context) error, err error) {
 // rage runs scenarios beside each other, since they mostly wait for leases to run out, and storms
 // and services alone.
 func (g *gate) rage(ctx context.Context, storms []*storm) error {
-	said := make([]*chaosReport, len(storms))
+	said := make([]*chaosrun.Report, len(storms))
 	var beside errgroup.Group
 	beside.SetLimit(4)
 	for i, s := range storms {
-		if s.scenario != nil && len(s.service.Workers) == 0 {
+		if s.Scenario != nil && len(s.Service.Workers) == 0 {
 			beside.Go(func() (err error) {
-				said[i], err = s.run(ctx, io.Discard)
+				said[i], err = s.Run(ctx, io.Discard)
 				return err
 			})
 		}
@@ -379,12 +382,12 @@ func (g *gate) rage(ctx context.Context, storms []*storm) error {
 	for i, s := range storms {
 		if said[i] == nil {
 			var err error
-			if said[i], err = s.run(ctx, io.Discard); err != nil {
+			if said[i], err = s.Run(ctx, io.Discard); err != nil {
 				return err
 			}
 		}
-		said[i].among(fmt.Sprintf("chaos-%d-", i+1))
-		g.results, g.pages = append(g.results, said[i].result), append(g.pages, said[i].pages...)
+		said[i].PrefixPages(fmt.Sprintf("chaos-%d-", i+1))
+		g.results, g.pages = append(g.results, said[i].Result), append(g.pages, said[i].Pages...)
 	}
 	return nil
 }

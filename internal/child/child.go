@@ -23,6 +23,22 @@ type Process struct {
 // Start starts cmd. Its process group is killed when it exits, or when this process does. Do not
 // call cmd.Wait.
 func Start(cmd *exec.Cmd) (*Process, error) {
+	release, err := StartGroup(cmd)
+	if err != nil {
+		return nil, err
+	}
+	p := &Process{cmd: cmd, done: make(chan struct{})}
+	go func() {
+		defer close(p.done)
+		p.err = cmd.Wait()
+		release()
+	}()
+	return p, nil
+}
+
+// StartGroup is Start for a caller that waits for cmd itself. The process group may outlive its
+// leader, until release is called or this process exits.
+func StartGroup(cmd *exec.Cmd) (release func(), err error) {
 	dog, err := watch(`read group || exit; read _; kill -s KILL -- "-$group"`)
 	if err != nil {
 		return nil, err
@@ -32,17 +48,11 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 		dog.release()
 		return nil, err
 	}
-	err = dog.tell(strconv.Itoa(cmd.Process.Pid))
-	p := &Process{cmd: cmd, done: make(chan struct{})}
-	go func() {
-		defer close(p.done)
-		p.err = cmd.Wait()
+	if err := dog.tell(strconv.Itoa(cmd.Process.Pid)); err != nil {
 		dog.release()
-	}()
-	if err != nil {
-		return nil, errors.Join(err, p.Kill())
+		return nil, errors.Join(err, signalGroup(cmd.Process, os.Kill), cmd.Wait())
 	}
-	return p, nil
+	return dog.release, nil
 }
 
 // Done is closed when the process has exited.

@@ -1,0 +1,102 @@
+package chaos
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// weightedFault says how often a kind of fault is chosen, and how long it lasts.
+type weightedFault struct {
+	kind              faults.Kind
+	weight            int
+	shortest, longest time.Duration
+}
+
+type faultMix []weightedFault
+
+var defaultMix = faultMix{
+	{faults.Crash, 8, 50 * time.Millisecond, time.Second},
+	{faults.Freeze, 4, 500 * time.Millisecond, 5 * time.Second}, // a lease lasts 2 s
+	{faults.Stall, 4, 100 * time.Millisecond, 3 * time.Second},
+	{faults.LoseCall, 3, 0, 0},
+	{faults.LoseReply, 4, 0, 0},
+	{faults.Partition, 3, 100 * time.Millisecond, 4 * time.Second},
+	{faults.Late, 2, 10 * time.Millisecond, time.Second},
+	{faults.Conflict, 1, 0, 0},
+	{faults.Failover, 1, time.Second, 2 * time.Second},
+	{Restart, 2, 0, 0},
+}
+
+var primaryMix = faultMix{
+	{KillPrimary, 2, 500 * time.Millisecond, 3 * time.Second},
+	{PausePrimary, 2, time.Second, 5 * time.Second}, // with or without an election
+}
+
+// faultMix has the faults that the run's database allows.
+func (r *run) faultMix() faultMix {
+	mix := slices.Clone(defaultMix)
+	if r.options.Primary != nil {
+		mix = append(mix, primaryMix...)
+	}
+	why := r.database.whyNoStepDown(r.context)
+	if why == "" {
+		return mix
+	}
+	if r.options.Warn != nil {
+		r.options.Warn("no failover was injected: " + why)
+	}
+	return slices.DeleteFunc(mix, func(f weightedFault) bool { return f.kind == faults.Failover })
+}
+
+// next chooses a fault and the pause before it. Neither depends on what earlier faults caused.
+func (mix faultMix) next(random *rand.Rand) (pause time.Duration, fault faults.Fault) {
+	pause = time.Duration(random.IntN(700)) * time.Millisecond
+	total := 0
+	for _, d := range mix {
+		total += d.weight
+	}
+	chosen, at := mix[0], random.IntN(total)
+	for _, d := range mix {
+		if chosen = d; at < d.weight {
+			break
+		}
+		at -= d.weight
+	}
+	fault = faults.Fault{Kind: chosen.kind, Process: faults.AnyProcess, Occurrence: 1, Position: faults.Before}
+	points := places(chosen.kind)
+	fault.Point = points[random.IntN(len(points))]
+	if entry, known := faults.Lookup(chosen.kind); known {
+		fault.Position = entry.Positions[random.IntN(len(entry.Positions))]
+	}
+	if span := chosen.longest - chosen.shortest; span > 0 {
+		fault.Span = (chosen.shortest + time.Duration(random.Int64N(int64(span)))).Round(10 * time.Millisecond)
+	}
+	return pause, fault
+}
+
+// seldom are steps that processes at work come to so seldom that a fault would wait for nothing.
+var seldom = []store.Point{
+	protocol.CreateCollection, protocol.CreateIndexes, protocol.PublishVerify, protocol.EventRestamp, protocol.EventSettle, protocol.EventDoubt,
+	protocol.SubscriptionCreate, protocol.SubscriptionReplace, protocol.DiscoveryMark, protocol.AttemptRelease, protocol.DeliveryFail, protocol.LeftoverEnd,
+}
+
+// places are the points at which a kind of fault can strike while processes are at work.
+func places(kind faults.Kind) (points []string) {
+	for _, step := range protocol.Steps() {
+		if step.Write && !slices.Contains(seldom, step.Point) {
+			points = append(points, string(step.Point))
+		}
+	}
+	switch kind {
+	case faults.Conflict, faults.Late:
+		return points // what a server does with a command
+	case faults.LoseCall, faults.LoseReply:
+		return append(points, protocol.Effect)
+	}
+	return append(points, protocol.UserSteps...)
+}

@@ -1,0 +1,64 @@
+// Package redact removes the secrets of connection strings from output. It does not use a URL
+// parser, because the strings that end up in error messages are those that do not parse.
+package redact
+
+import (
+	"net/url"
+	"regexp"
+	"strings"
+)
+
+// Mask stands in for a secret. It is valid in a URI, and needs no quoting in a shell.
+const Mask = "xxxxx"
+
+const secretOption = `(?i)([?&;]\w*(?:password|secret|token|authMechanismProperties)=)`
+
+var (
+	userinfo = regexp.MustCompile(`(?s)^((?:[\w+.-]*:/+)?[^:]*:)(.*)@`)
+	option   = regexp.MustCompile(secretOption + `([^&]*)`)
+	// In free text, a connection string ends at white space or at a closing quote.
+	embedded = regexp.MustCompile(`(?:[\w+.-]+:?//|(?i:mongo)[\w+]*:)\S*[^\s"']`)
+)
+
+// URI masks the password and the secret options of one connection string, even a malformed one.
+func URI(uri string) string {
+	uri = option.ReplaceAllString(uri, "${1}"+Mask)
+	if from, to := password(uri); from < to {
+		return uri[:from] + Mask + uri[to:]
+	}
+	return uri
+}
+
+// password finds the password. It runs to the last "@", in case it was not percent-encoded.
+func password(uri string) (from, to int) {
+	at := userinfo.FindStringSubmatchIndex(uri)
+	if at == nil {
+		return 0, 0
+	}
+	if from = at[4]; strings.HasPrefix(uri[from:], "//") && strings.Count(uri[:from], ":") == 1 {
+		return 0, 0 // The only colon is the scheme's.
+	}
+	return from, at[5]
+}
+
+// Text masks the secrets of every connection string in a text. Known connection strings are masked
+// however malformed they are.
+func Text(text string, known ...string) string {
+	for _, uri := range known {
+		text = strings.ReplaceAll(text, uri, URI(uri))
+	}
+	return embedded.ReplaceAllStringFunc(text, URI)
+}
+
+// Log is Text for the output of a program that was given uri, and may print the password alone.
+func Log(text, uri string) string {
+	uri = option.ReplaceAllString(uri, "")
+	if from, to := password(uri); from < to {
+		secret := uri[from:to]
+		text = strings.ReplaceAll(text, secret, Mask)
+		if plain, err := url.PathUnescape(secret); err == nil {
+			text = strings.ReplaceAll(text, plain, Mask)
+		}
+	}
+	return Text(text)
+}

@@ -1,0 +1,37 @@
+package redact
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestSecretsAreMaskedAndTheRestIsKept(t *testing.T) {
+	for _, form := range []string{
+		"mongodb://me:$@a:1,b:2/shop?w=1", "mongodb+srv://me:$@a", "mongdb://me:$@a",
+		"mongodb:/me:$@a", "mongodb//me:$@a", "me:$@a:1", "redis://:$@a",
+		"mongodb://a:1/?tlsCertificateKeyFilePassword=$&w=1",
+		"mongodb://me:$@a/?w=1&SSLCLIENTCERTIFICATEKEYPASSWORD=$",
+		"mongodb://a/?authMechanismProperties=$",
+		"mongodb://me@a:1/", "mongodb://a:1/?replicaSet=rs", "container=mongo:8", "",
+	} {
+		for _, secret := range []string{"hunter2", "p%40ss", "a@b", "a/b?c", "a:b", "a b", `a'"b`} {
+			uri, want := strings.ReplaceAll(form, "$", secret), strings.ReplaceAll(form, "$", Mask)
+			if got := URI(uri); got != want {
+				t.Errorf("URI(%q) = %q, want %q", uri, got, want)
+			}
+			var known []string
+			if strings.Contains(uri, " ") || strings.HasPrefix(uri, "me:") {
+				known = []string{uri}
+			}
+			if got := Text("run '"+uri+"' as me@home", known...); got != "run '"+want+"' as me@home" {
+				t.Errorf("Text with %q = %q", uri, got)
+			}
+		}
+	}
+}
+
+func TestALoggedPasswordIsMasked(t *testing.T) {
+	if got := Log("tried p@ss, p%40ss", "mongodb://me:p%40ss@a"); got != "tried xxxxx, xxxxx" {
+		t.Error(got)
+	}
+}
