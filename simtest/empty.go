@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -35,4 +36,48 @@ func provesSomething(j *journal.Journal) error {
 		problem = "no handler was called; is the topic that is published the one that is subscribed, and is OffsetReset Earliest?"
 	}
 	return fmt.Errorf("%w: %s", ErrNothingHappens, problem)
+}
+
+// tellsNothing refuses a world of ordinary code that would pass whatever happens.
+func (s subject) tellsNothing(j *journal.Journal) error {
+	switch {
+	case s.seen.promises.Load() == 0:
+		return fmt.Errorf("%w: there is no invariant; say what must hold with World.Always, World.Finally, or a helper such as World.ExactlyOnce", ErrNothingHappens)
+	case len(commandSites(j)) == 0 && (!s.seen.concurrent.Load() || s.seen.unreached() != ""):
+		return fmt.Errorf("%w: no process called a database or a server, so no fault can be injected%s", ErrNothingHappens, lastReport(j))
+	}
+	for i, name := range j.Processes {
+		if failing(j, i+1) {
+			return fmt.Errorf("%w: process %s fails again and again, even without faults%s", ErrNothingHappens, name, lastReport(j))
+		}
+	}
+	return nil
+}
+
+// failing tells whether a process ends with an error again and again, and comes no further in its
+// last life than in those before.
+func failing(j *journal.Journal, process int) bool {
+	commands, most, exits, closing := 0, 0, 0, false
+	var began, longest, end time.Duration
+	for i := range j.Events {
+		event := &j.Events[i]
+		if !closing {
+			end = event.Time
+		}
+		switch {
+		case event.Kind == journal.ProcessClosing: // those of others count, too
+			closing = true
+		case event.Process != process:
+		case event.Kind == journal.ProcessStarted:
+			commands, began = 0, event.Time
+		case event.Kind == journal.Issued:
+			commands++
+		case event.Kind == journal.ProcessDied && event.Data.(*journal.End).Reason == "done":
+			return false // its main function has returned
+		case event.Kind == journal.ProcessDied:
+			exits++
+			most, longest = max(most, commands), max(longest, event.Time-began)
+		}
+	}
+	return exits > 2 && commands <= most && end-began <= longest+time.Second
 }

@@ -28,9 +28,9 @@ func TestTheLastLineSaysHowFarTheSearchWent(t *testing.T) {
 		plan  string
 		lives int // that are allowed
 	}{
-		`^no failure in \d+ runs: (\d+) of \d+ single faults, 2 of 2 faults in recoveries, 2 of 2 drawn orders, 2 of 2 pairs of faults tried$`: {"", 9},
-		`^stopped at the first failure, after \d+ runs \(\d+ of \d+ single faults tried\)$`:                                                    {"", 1},
-		`^stopped at the first failure, after 2 runs$`:                                                                                         {"", 0},
+		`^no failure in \d+ runs: (\d+) of \d+ single faults, 2 of 2 faults in recoveries, 2 of 2 random schedules, 2 of 2 pairs of faults tried$`: {"", 9},
+		`^stopped at the first failure, after \d+ runs \(\d+ of \d+ single faults tried\)$`:                                                        {"", 1},
+		`^stopped at the first failure, after 2 runs$`:                                                                                             {"", 0},
 		`^only the given plan was run$`: {crash, 1},
 	} {
 		test := &said{TB: t}

@@ -83,10 +83,10 @@ func TestALockThatIsRightPasses(t *testing.T) {
 func TestOrdinaryWorldsThatProveNothingAreRefused(t *testing.T) {
 	hold := func(w *simtest.World) { w.Finally("all is well", func() error { return nil }) }
 	for want, build := range map[string]func(*simtest.World){
-		"nothing is promised": func(w *simtest.World) {
+		"there is no invariant": func(w *simtest.World) {
 			w.Go("a", func(ctx context.Context, p *simtest.Process) error { return p.Mongo().Ping(ctx, nil) })
 		},
-		"no process asked anything": func(w *simtest.World) {
+		"no process called": func(w *simtest.World) {
 			hold(w)
 			w.Go("a", func(context.Context, *simtest.Process) error { return nil })
 		},
@@ -175,7 +175,7 @@ func TestAPromiseThatNobodyReportsToIsRefused(t *testing.T) {
 func TestAConnectionStringThatLeadsNowhereIsExplained(t *testing.T) {
 	for name, connected := range map[string]func(p *simtest.Process) *options.ClientOptions{
 		"":               func(p *simtest.Process) *options.ClientOptions { return options.Client().SetDialer(p.Dialer()) },
-		"connect.Main(m": func(*simtest.Process) *options.ClientOptions { return options.Client().SetDialer(&net.Dialer{}) },
+		"simtest.Main(m": func(*simtest.Process) *options.ClientOptions { return options.Client().SetDialer(&net.Dialer{}) },
 	} {
 		report, err := simtest.Explore(simtest.Options{Runs: simtest.NoRuns}, func(w *simtest.World) {
 			pinged := w.AtMostOnce("pinged once")

@@ -29,11 +29,11 @@ type Process struct {
 // an error, or after a panic, it is started again a second later. After a crash main runs again,
 // from the beginning, so what must outlive the process is kept outside.
 //
-// Nobody may wait for a mutex (sync.Once has one, too) whose holder sleeps or waits for a database:
-// time stands still then, and the test is ended. A channel of size 1 does the same without that.
+// Under the deterministic runtime (see Main) the name is also the process's host name, and a panic
+// is a finding. Without it, no goroutine may wait for a mutex whose holder is blocked.
 //
-// The context is done when the run is over. A run is over when all main functions have returned,
-// and at the latest after Options.Limit.
+// The context is cancelled by SIGTERM, and when the run is over: when all main functions have
+// returned, and at the latest after Options.Limit.
 func (w *World) Go(name string, main func(ctx context.Context, p *Process) error) {
 	if main == nil {
 		panic(fmt.Sprintf("simtest: process %q has no main function", name))

@@ -1,57 +1,61 @@
 package simtest
 
+// Recovery code runs only after a fault, so it is tested least. The search finds its calls in the
+// runs of single faults, and injects a second fault at each.
+
 import (
-	"time"
+	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// recovery finds the commands that processes send only after a fault, and strikes at them, too:
-// code that cleans up runs seldom, and is tested less.
-type recovery struct {
-	usual map[[2]string]int // how often each process comes to each point without a fault; looked up only
-	alone []faults.Fault
-	after [][]place // by single fault: what came of it
-	plans []faults.Plan
-}
-
-func newRecovery(usual []place, alone []faults.Fault) *recovery {
-	r := &recovery{usual: map[[2]string]int{}, alone: alone, after: make([][]place, len(alone))}
-	for _, p := range usual {
-		r.usual[[2]string{p.process, p.point}] = p.occurrence
-	}
-	return r
-}
-
-// mostUnusual is how many commands of a process at a point are taken in that go beyond the usual
-// ones. Further ones are most likely questions that are asked again and again.
+// mostUnusual is how many visits to a point count beyond those of the fault-free run. Later ones
+// are most likely polls.
 const mostUnusual = 3
 
-// note takes in the run of a single fault. Runs go on beside each other.
-func (r *recovery) note(i int, j *journal.Journal) {
-	for _, p := range places(j) {
-		if beyond := p.occurrence - r.usual[[2]string{p.process, p.point}]; beyond > 0 && beyond <= mostUnusual {
-			r.after[i] = append(r.after[i], p)
-		}
-	}
+// unusual lists the calls of a run that the fault-free one does not have.
+func (h *hunt) unusual(j *journal.Journal) []site {
+	return slices.DeleteFunc(commandSites(j), func(s site) bool {
+		beyond := s.occurrence - h.usual[visit{process: s.process, point: s.point}]
+		return beyond < 1 || beyond > mostUnusual
+	})
 }
 
-// plan makes the plans, and returns how many there are. Each command is struck after the first
-// fault that led to it.
-func (r *recovery) plan(spans []time.Duration) int {
-	cause, where := map[spot]faults.Fault{}, []place(nil)
-	for i, after := range r.after {
-		for _, p := range after {
-			if _, known := cause[p.spot]; !known {
-				cause[p.spot] = r.alone[i]
-				where = append(where, p)
+// probes are the single faults whose recoveries are searched: the most telling ones, and a crash at
+// every call. Every shard has to run them, to arrive at the same list of plans.
+func (h *hunt) probes() (all []faults.Fault) {
+	const mostTelling = 300
+	for i, fault := range h.alone {
+		if i < mostTelling || fault.Kind == faults.Crash && fault.Position == faults.Unanswered {
+			all = append(all, fault)
+		}
+	}
+	return all
+}
+
+// recoveries pairs each fault in a recovery with the first fault that led there.
+func (h *hunt) recoveries(most int) {
+	if most == 0 {
+		return
+	}
+	missing := slices.DeleteFunc(h.probes(), func(f faults.Fault) bool {
+		_, known := h.aftermath[f]
+		return known
+	})
+	h.stage("probes of other shards", h.each(missing), search.Shard{})
+	cause, sites := map[visit]faults.Fault{}, []site(nil)
+	for _, probe := range h.probes() {
+		for _, s := range h.aftermath[probe] {
+			if _, known := cause[s.visit]; !known {
+				cause[s.visit], sites = probe, append(sites, s)
 			}
 		}
 	}
-	for _, fault := range singles(where, spans) {
-		first := cause[spot{fault.Process, fault.Point, fault.Occurrence}]
-		r.plans = append(r.plans, faults.Plan{Faults: []faults.Fault{first, fault}})
-	}
-	return len(r.plans)
+	seconds := h.singles(sites)
+	h.try("faults in recoveries", min(most, len(seconds)), func(i int) search.Trial {
+		second := seconds[i]
+		return h.with(cause[visit{second.Process, second.Point, second.Occurrence}], second)
+	})
 }

@@ -67,7 +67,7 @@ func ofUsers(event *journal.Event) bool {
 	case *journal.Write:
 		point = data.Point
 	}
-	return strings.HasPrefix(point, "driver.") || strings.HasPrefix(point, "http.") || event.Kind == journal.ProcessDied || event.Kind == journal.Remarked
+	return backendOf(point) != ofEngine || event.Kind == journal.ProcessDied || event.Kind == journal.Remarked
 }
 
 type story struct {
@@ -169,7 +169,9 @@ func (s *story) answer(task int, reply *journal.Reply) string {
 	switch number := s.number[task]; {
 	case reply.Error != "":
 		return shorten(reply.Error, 80)
-	case strings.HasPrefix(reply.Point, "http."):
+	case backendOf(reply.Point) == ofNetwork:
+		return "sent"
+	case backendOf(reply.Point) == ofHTTP:
 		return fmt.Sprintf("status %d", number)
 	case number == 1:
 		return "1 document"

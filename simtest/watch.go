@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/simos"
 )
 
 // patience is the pause between two looks at a run that takes long. The clock is the machine's:
@@ -37,20 +39,22 @@ func watched(run func()) {
 
 // advice says what to do about a goroutine that stands still.
 func advice(where string) string {
+	waitsForMutex := strings.HasPrefix(where, "[sync.Mutex.") || strings.HasPrefix(where, "[sync.RWMutex.")
 	switch {
-	case strings.HasPrefix(where, "[sync.Mutex."), strings.HasPrefix(where, "[sync.RWMutex."):
-		return "somebody waits for a mutex (sync.Once has one, too) whose holder waits for the database, sleeps, or is dead. Virtual time stands still meanwhile: testing/synctest takes no " +
-			"notice of such a wait. Hold a channel of size 1 in its place: lock with c <- struct{}{}, and unlock with <-c."
+	case waitsForMutex && simos.Available():
+		return "a goroutine waits for a mutex that is held outside its simulation. " +
+			"Create the mutex in the main function of the process."
+	case waitsForMutex:
+		return "a goroutine waits for a mutex whose holder is blocked, so virtual time cannot advance. " + notSimulated()
 	case strings.HasPrefix(where, "[chan "), strings.HasPrefix(where, "[select]"):
-		return "somebody waits for a channel that was made outside of the simulated world, such as a variable of a package. It outlives crashes, and what the dead had locked with it " +
-			"stays locked. Make the channel in the main function of the process."
+		return "a goroutine waits for a channel from outside the simulation, such as a variable of a package. " +
+			"Create the channel in the main function of the process."
+	case strings.HasPrefix(where, "[running]"):
+		return "a goroutine spins without a pause, so virtual time cannot advance. MongoDB's driver does so when a " +
+			"client in use is disconnected with a deadline: use p.Mongo, or disconnect without a deadline."
 	}
-	if strings.HasPrefix(where, "[running]") {
-		return "somebody asks again and again without a pause, so that virtual time stands still, and what it waits for never comes. MongoDB's driver does so when a client " +
-			"is disconnected with a deadline while others use it: use p.Mongo, which nobody has to disconnect, or disconnect without a deadline."
-	}
-	return "somebody waits for something outside of the simulated world, which stands still until it goes on. Reach databases with p.Mongo, or with p.URI and " +
-		"p.Dialer, and other systems with p.HTTPClient."
+	return "a goroutine waits for real I/O, so virtual time cannot advance. Reach MongoDB with p.Mongo or p.URI, " +
+		"and other systems with World.Serve. " + notSimulated()
 }
 
 // resolve lets Go read how this machine looks up names. If a simulated process were the first to

@@ -39,9 +39,9 @@ func TestATaskThatWaitsForSomethingElseIsFound(t *testing.T) {
 	}
 }
 
-// TestWhoeverWaitsForAMutexHearsOfChannels has two goroutines that want the same mutex, and the one
+// TestWhoeverWaitsForAMutexIsFound has two goroutines that want the same mutex, and the one
 // that has it sleeps.
-func TestWhoeverWaitsForAMutexHearsOfChannels(t *testing.T) {
+func TestWhoeverWaitsForAMutexIsFound(t *testing.T) {
 	var mutex sync.Mutex
 	var shared sync.RWMutex
 	for want, wait := range map[string]func(){
@@ -59,7 +59,7 @@ func TestWhoeverWaitsForAMutexHearsOfChannels(t *testing.T) {
 		mutex.Unlock()
 		shared.Unlock()
 		<-over
-		if !strings.HasPrefix(where, want) || !strings.Contains(advice(where), "channel of size 1") {
+		if !strings.HasPrefix(where, want) || !strings.Contains(advice(where), "waits for a mutex") {
 			t.Errorf("want %q: found %q, and the advice is %q", want, where, advice(where))
 		}
 	}

@@ -30,12 +30,23 @@ func Unlock(ctx context.Context, locks *mongo.Collection) error {
 	return err
 }
 
-// LockInTime is Lock for work that takes up to 15 s. An answer that comes late is worth nothing:
-// the lock may be somebody else's soon.
+// LockInTime takes the lock for work of up to 15 s. Only the server's clock decides when a lease is
+// over, since the clocks of processes differ. A late reply does not count: the lock may be
+// somebody else's soon.
 func LockInTime(ctx context.Context, locks *mongo.Collection, owner string) (bool, error) {
 	asked := time.Now()
-	locked, err := Lock(ctx, locks, owner)
-	return locked && time.Since(asked) < 15*time.Second, err
+	free := bson.M{"$lt": bson.A{"$until", "$$NOW"}} // also if the document is new
+	ifFree := func(then any, otherwise string) bson.M { return bson.M{"$cond": bson.A{free, then, otherwise}} }
+	attempt := bson.NewObjectID()
+	take := bson.A{bson.M{"$set": bson.M{
+		"owner":   ifFree(bson.M{"$literal": owner}, "$owner"),
+		"attempt": ifFree(attempt, "$attempt"),
+		"until":   ifFree(bson.M{"$add": bson.A{"$$NOW", 30_000}}, "$until"),
+	}}}
+	var lock struct{ Attempt bson.ObjectID }
+	upsert := options.FindOneAndUpdate().SetUpsert(true).SetReturnDocument(options.After)
+	err := locks.FindOneAndUpdate(ctx, bson.M{"_id": "lock"}, take, upsert).Decode(&lock)
+	return lock.Attempt == attempt && time.Since(asked) < 15*time.Second, err
 }
 
 // UnlockOwn gives the lock back if it is still the owner's.

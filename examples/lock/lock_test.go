@@ -13,7 +13,10 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	simtest.Setup()
+	goleak.VerifyTestMain(m)
+}
 
 type (
 	locking   func(ctx context.Context, locks *mongo.Collection, owner string) (bool, error)

@@ -47,6 +47,16 @@ func stdFiles(goroot, goVersion string) (map[string]string, error) {
 	})
 }
 
+var importSys = imports("simsys", "internal/runtime/sys")
+
+// preemptMethods lets the scheduler switch goroutines before each exported method of the types.
+func preemptMethods(types string) []edit {
+	return []edit{importRuntime, importSys, {
+		`(?m)^func \(\w+ \*(?:` + types + `)\) [A-Z].*?\{`,
+		"${0} simrt.SimPreempt(simsys.GetCallerPC());", anyTimes,
+	}}
+}
+
 func stdEdits(release string) map[string][]edit {
 	const (
 		preempt   = "SimPreempt(sys.GetCallerPC())"
@@ -97,7 +107,7 @@ func stdEdits(release string) map[string][]edit {
 			prologue("selectnbsend", preempt), prologue("selectnbrecv", preempt),
 		},
 		"runtime/select.go": {
-			imports("simsys", "internal/runtime/sys"),
+			importSys,
 			prologue("selectgo", "SimPreempt(simsys.GetCallerPC())"),
 			replace("getg().bubble != cas.c.bubble", "§ && simCrossing(cas.c)"),
 			replace("cheaprandn(uint32(norder + 1))", "simTie() % uint32(norder+1)"),
@@ -129,12 +139,17 @@ func stdEdits(release string) map[string][]edit {
 		hashKeys:                       {replace("bootstrapRand()", "(uint64(i+1) * 0x9e3779b97f4a7c15)").repeated(2)},
 		"internal/runtime/maps/map.go": {replace("m.seed = uintptr(rand())", "m.seed = 1").repeated(4)},
 
-		"sync/mutex.go":   {renameLocks.repeated(3)},
-		"sync/rwmutex.go": {renameLocks.repeated(6), {`(\n\tw +)Mutex`, "${1}realMutex", 1}},
-		"sync/map.go": {
-			importRuntime, imports("simsys", "internal/runtime/sys"),
-			{`(?m)^func \(m \*Map\) .*\{$`, "${0} simrt.SimPreempt(simsys.GetCallerPC())", anyTimes},
+		"sync/mutex.go": {renameLocks.repeated(3)},
+		"sync/rwmutex.go": {
+			renameLocks.repeated(6), {`(\n\tw +)Mutex`, "${1}realMutex", 1},
+			importSys, replace("(r).RLock()", "(r).simRLock(simsys.GetCallerPC())"),
 		},
+		"sync/map.go":          preemptMethods("Map"),
+		"sync/once.go":         preemptMethods("Once"),
+		"sync/cond.go":         preemptMethods("Cond"),
+		"sync/waitgroup.go":    preemptMethods("WaitGroup"),
+		"sync/atomic/type.go":  preemptMethods("Bool|U?[Ii]nt(?:32|64)"),
+		"sync/atomic/value.go": preemptMethods("Value"),
 		"sync/pool.go": {
 			prologue("(p *Pool) Put", "if own := p.sim(); own != nil { own.put(x); return }"),
 			prologue("(p *Pool) Get", "if own := p.sim(); own != nil { return own.get(p.New) }"),

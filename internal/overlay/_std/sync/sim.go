@@ -79,9 +79,11 @@ func (rw *RWMutex) Unlock() {
 	rw.realUnlock()
 }
 
-func (rw *RWMutex) RLock() {
+func (rw *RWMutex) RLock() { rw.simRLock(sys.GetCallerPC()) }
+
+func (rw *RWMutex) simRLock(pc uintptr) {
 	if runtime.SimOn() {
-		runtime.SimLock(rw.simReader(), sys.GetCallerPC(), true)
+		runtime.SimLock(rw.simReader(), pc, true)
 	}
 	rw.realRLock()
 }

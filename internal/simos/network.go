@@ -1,0 +1,221 @@
+package simos
+
+// Names, listeners and dialing. Each process is a host under its own name.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// The injection points of the network. The name of the other host follows.
+const (
+	PointDial = "net.dial."
+	PointSend = "net.send."
+)
+
+const firstEphemeralPort = 40000
+
+var errProtocol = errors.New("the simulated network has TCP only")
+
+// ipOf is in 198.18.0.0/16, which RFC 2544 reserves for tests. The services are on loopback.
+func ipOf(host int) net.IP {
+	if host == 0 {
+		return net.IPv4(127, 0, 0, 1)
+	}
+	return net.IPv4(198, 18, byte(host>>8), byte(host))
+}
+
+// resolve returns the number of a host: 0 for loopback.
+func (k *Kernel) resolve(name string) (int, error) {
+	ip := net.ParseIP(name)
+	if name == "" || ip.IsLoopback() || ip.IsUnspecified() {
+		return 0, nil
+	}
+	for host, known := range k.hosts {
+		if strings.EqualFold(known, strings.TrimSuffix(name, ".")) || ip.Equal(ipOf(host)) {
+			return host, nil
+		}
+	}
+	if !slices.Contains(k.Unknown, name) {
+		k.Unknown = append(k.Unknown, name)
+	}
+	problem := "no such host in the simulated network, which has: " + strings.Join(k.hosts, ", ")
+	return 0, &net.DNSError{Err: problem, Name: name, IsNotFound: true}
+}
+
+func (k *Kernel) parse(network, address string) (host, port int, err error) {
+	if !strings.HasPrefix(network, "tcp") {
+		return 0, 0, errProtocol
+	}
+	name, service, err := net.SplitHostPort(address)
+	if err != nil {
+		return 0, 0, err
+	}
+	port, named := map[string]int{"": 0, "http": 80, "https": 443}[service]
+	if !named {
+		if port, err = strconv.Atoi(service); err != nil || port < 0 || port > 65535 {
+			return 0, 0, &net.AddrError{Err: "invalid port", Addr: address}
+		}
+	}
+	host, err = k.resolve(name)
+	return host, port, err
+}
+
+func (k *Kernel) ephemeral(host int) *net.TCPAddr {
+	k.lastPort++
+	return &net.TCPAddr{IP: ipOf(host), Port: k.lastPort}
+}
+
+func (k *Kernel) listenerAt(host, port int) *listener {
+	for _, l := range k.listeners {
+		if l.owner.host == host && l.address.Port == port {
+			return l
+		}
+	}
+	return nil
+}
+
+// Lookup is net.LookupHost.
+func (p *Process) Lookup(name string) (net.IP, error) {
+	host, err := p.kernel.resolve(name)
+	return ipOf(host), err
+}
+
+// Listen is net.Listen. Every listener is reachable under its process's name.
+func (p *Process) Listen(network, address string) (net.Listener, error) {
+	k := p.kernel
+	host, port, err := k.parse(network, address)
+	switch {
+	case err != nil:
+	case host != 0 && host != p.host:
+		err = os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)
+	case k.listenerAt(p.host, port) != nil:
+		err = os.NewSyscallError("bind", syscall.EADDRINUSE)
+	default:
+		l := &listener{owner: p, address: k.ephemeral(p.host)}
+		l.address.Port = cmp.Or(port, l.address.Port)
+		k.listeners = append(k.listeners, l)
+		return l, nil
+	}
+	return nil, &net.OpError{Op: "listen", Net: network, Err: err}
+}
+
+// Dial is net.Dial. Loopback leads to the process itself, or else to the services.
+func (p *Process) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if backend, err := p.kernel.Connect(ctx, p, network, address); backend != nil || err != nil {
+		return backend, err
+	}
+	c, err := p.dial(ctx, network, address)
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Net: network, Addr: namedAddress(address), Err: err}
+	}
+	return c, nil
+}
+
+type namedAddress string
+
+func (namedAddress) Network() string  { return "tcp" }
+func (a namedAddress) String() string { return string(a) }
+
+var errRefused = os.NewSyscallError("connect", syscall.ECONNREFUSED)
+
+func (p *Process) dial(ctx context.Context, network, address string) (*conn, error) {
+	k := p.kernel
+	host, port, err := k.parse(network, address)
+	switch {
+	case err != nil:
+		return nil, err
+	case host == 0 && k.listenerAt(p.host, port) != nil:
+		host = p.host
+	case host == 0 && k.listenerAt(0, port) == nil:
+		if !slices.Contains(k.Unknown, address) {
+			k.Unknown = append(k.Unknown, address)
+		}
+		return nil, fmt.Errorf("%w (simulated: dial another process by its name)", errRefused)
+	}
+	var delay time.Duration
+	what := fmt.Sprintf("connect to %s:%d", k.hosts[host], port)
+	if p.linkTo(host).Send(PointDial+k.hosts[host], what, func(d time.Duration) { delay = d }) != nil {
+		return nil, errRefused
+	}
+	if l := k.listenerAt(host, port); l != nil {
+		delay = max(delay, p.cutOffFrom(l.owner))
+	}
+	if delay > 0 {
+		select {
+		case <-time.After(delay):
+		case <-ctx.Done():
+		}
+	}
+	l := k.listenerAt(host, port)
+	if l == nil || ctx.Err() != nil {
+		return nil, cmp.Or(ctx.Err(), errRefused)
+	}
+	client := &conn{owner: p, address: k.ephemeral(p.host)}
+	client.peer = &conn{owner: l.owner, address: l.address, peer: client}
+	p.conns = append(p.conns, client)
+	l.owner.conns = append(l.owner.conns, client.peer)
+	l.backlog = append(l.backlog, client.peer)
+	l.changed.signal()
+	return client, nil
+}
+
+func (p *Process) linkTo(host int) Link {
+	if host == p.host {
+		return unfailing{}
+	}
+	return p.Link
+}
+
+// cutOffFrom is how much longer a partition separates two processes.
+func (p *Process) cutOffFrom(other *Process) time.Duration {
+	return max(p.linkTo(other.host).PartitionedFor(), other.linkTo(p.host).PartitionedFor())
+}
+
+type listener struct {
+	owner   *Process
+	address *net.TCPAddr
+	backlog []*conn
+	closed  bool
+	changed event
+}
+
+func (l *listener) Accept() (net.Conn, error) {
+	for len(l.backlog) == 0 {
+		if l.closed {
+			return nil, &net.OpError{Op: "accept", Net: "tcp", Addr: l.address, Err: net.ErrClosed}
+		}
+		l.changed.wait(l.owner.kernel, time.Time{})
+	}
+	c := l.backlog[0]
+	l.backlog = l.backlog[1:]
+	return c, nil
+}
+
+func (l *listener) Addr() net.Addr { return l.address }
+
+func (l *listener) Close() error {
+	if l.closed {
+		return &net.OpError{Op: "close", Net: "tcp", Addr: l.address, Err: net.ErrClosed}
+	}
+	l.close()
+	return nil
+}
+
+func (l *listener) close() {
+	for _, c := range l.backlog {
+		c.reset()
+	}
+	l.closed, l.backlog = true, nil
+	l.owner.kernel.listeners = without(l.owner.kernel.listeners, l)
+	l.changed.signal()
+}

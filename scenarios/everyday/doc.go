@@ -1,0 +1,3 @@
+// Package everyday holds bugs in everyday Go, each as a faulty and a fixed twin, and the tests of
+// what the deterministic runtime simulates.
+package everyday

@@ -1,0 +1,77 @@
+package everyday
+
+// Writers draw a position and then store their event. A projection that has gone on to a higher
+// position never sees a lower one that is stored later. The fixed twin does both in a transaction.
+
+import (
+	"context"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+	"go.mongodb.org/mongo-driver/v2/mongo/readconcern"
+
+	"github.com/fencepost-sim/fencepost/internal/twins"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+type gapEvent struct {
+	ID  string `bson:"_id"`
+	Pos int
+}
+
+func gapAppend(ctx context.Context, db *mongo.Database, id string) (any, error) {
+	var head gapEvent
+	if err := db.Collection("head").FindOneAndUpdate(ctx, bson.M{"_id": "all"}, bson.M{"$inc": bson.M{"pos": 1}}).Decode(&head); err != nil {
+		return nil, err
+	}
+	return db.Collection("events").InsertOne(ctx, gapEvent{id, head.Pos})
+}
+
+func gapWorld(fixed bool) func(*simtest.World) {
+	return func(w *simtest.World) {
+		projected, seen := w.AtLeastOnce("each event is projected", "a", "b"), map[string]bool{}
+		w.Insert("head", gapEvent{"all", 1})
+		w.Until(func() bool { return len(seen) == 2 })
+		for _, name := range []string{"a", "b"} {
+			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
+				time.Sleep(rand.N(500 * time.Millisecond))
+				session, err := p.Mongo().StartSession()
+				if err != nil {
+					return err
+				}
+				defer session.EndSession(ctx)
+				add := func(ctx context.Context) (any, error) { return gapAppend(ctx, p.Database(), name) }
+				if fixed {
+					_, err = session.WithTransaction(ctx, add)
+				} else {
+					_, err = add(ctx)
+				}
+				if mongo.IsDuplicateKeyError(err) {
+					return nil
+				}
+				return err
+			})
+		}
+		w.Go("projection", func(ctx context.Context, p *simtest.Process) error {
+			events := p.Database().Collection("events", options.Collection().SetReadConcern(readconcern.Majority()))
+			for at := 0; ctx.Err() == nil; {
+				var event gapEvent
+				if events.FindOne(ctx, bson.M{"pos": bson.M{"$gt": at}}, options.FindOne().SetSort(bson.M{"pos": 1})).Decode(&event) != nil {
+					time.Sleep(time.Second + rand.N(time.Second))
+					continue
+				}
+				projected.Did(p, event.ID)
+				seen[event.ID], at = true, event.Pos
+			}
+			return nil
+		})
+	}
+}
+
+func TestPositionGap(t *testing.T) {
+	twins.Check(t, "each event is projected", gapWorld(false), gapWorld(true))
+}

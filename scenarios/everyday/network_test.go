@@ -1,0 +1,165 @@
+package everyday
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	health "google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/fencepost-sim/fencepost/internal/twins"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+// protocol is an unmodified server and its client.
+type protocol struct {
+	serve func(charge func()) error
+	call  func(ctx context.Context) error
+}
+
+// paying has a shop that retries until the bank answers. The fixed bank knows a repeated request.
+func paying(over protocol, idempotent bool) func(*simtest.World) {
+	return func(w *simtest.World) {
+		var ledger sync.Mutex
+		charges, paid := 0, false
+		w.Until(func() bool { return paid })
+		w.Finally("one charge", func() error {
+			if charges != 1 {
+				return fmt.Errorf("%d charges", charges)
+			}
+			return nil
+		})
+		w.Go("bank", func(context.Context, *simtest.Process) error {
+			return over.serve(func() {
+				ledger.Lock()
+				defer ledger.Unlock()
+				if charges == 0 || !idempotent {
+					charges++
+				}
+			})
+		})
+		w.Go("shop", func(ctx context.Context, _ *simtest.Process) error {
+			ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+			defer cancel()
+			err := over.call(ctx)
+			paid = err == nil
+			return err
+		})
+	}
+}
+
+var packageClient = &http.Client{Transport: &http.Transport{}}
+
+func post(ctx context.Context, client *http.Client, url string) (string, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, nil)
+	if err != nil {
+		return "", err
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	return string(body), err
+}
+
+var overHTTP = protocol{
+	serve: func(charge func()) error {
+		return http.ListenAndServe(":8080", http.HandlerFunc(func(http.ResponseWriter, *http.Request) { charge() }))
+	},
+	call: func(ctx context.Context) error {
+		_, err := post(ctx, packageClient, "http://bank:8080/charge")
+		return err
+	},
+}
+
+func TestHTTPBetweenProcesses(t *testing.T) {
+	twins.Check(t, "one charge", paying(overHTTP, false), paying(overHTTP, true))
+}
+
+func TestADelayedRequestArrivesAfterItsSenderGaveUp(t *testing.T) {
+	twins.NeedRuntime(t)
+	for _, kind := range []string{"stall", "partition"} {
+		plan := "fault " + kind + " process=shop point=net.send.bank position=before span=20s"
+		report, err := simtest.Explore(simtest.Options{Plan: plan}, paying(overHTTP, false))
+		if err != nil || len(report.Failures) != 1 {
+			t.Fatalf("%s: %v, %v", kind, report, err)
+		}
+		contains(t, simtest.Describe(&report.Failures[0]), "2 charges", "send to bank: POST /charge", "deadline exceeded")
+	}
+}
+
+// bankService borrows a service that comes with gRPC, so that the test needs no generated code.
+type bankService struct {
+	health.UnimplementedHealthServer
+	charge func()
+}
+
+func (b bankService) Check(context.Context, *health.HealthCheckRequest) (*health.HealthCheckResponse, error) {
+	b.charge()
+	return &health.HealthCheckResponse{}, nil
+}
+
+func TestGRPCBetweenProcesses(t *testing.T) {
+	overGRPC := protocol{
+		serve: func(charge func()) error {
+			listener, err := net.Listen("tcp", ":9000")
+			if err != nil {
+				return err
+			}
+			server := grpc.NewServer()
+			health.RegisterHealthServer(server, bankService{charge: charge})
+			return server.Serve(listener)
+		},
+		call: func(ctx context.Context) error {
+			conn, err := grpc.NewClient("bank:9000", grpc.WithTransportCredentials(insecure.NewCredentials()))
+			if err != nil {
+				return err
+			}
+			defer conn.Close()
+			_, err = health.NewHealthClient(conn).Check(ctx, &health.HealthCheckRequest{})
+			return err
+		},
+	}
+	twins.Check(t, "one charge", paying(overGRPC, false), paying(overGRPC, true))
+}
+
+func TestTheTestsOwnServersAreReachable(t *testing.T) {
+	answers := ""
+	runPlan(t, "", func(w *simtest.World) {
+		hello := http.HandlerFunc(func(out http.ResponseWriter, _ *http.Request) { fmt.Fprint(out, "hello ") })
+		secure := httptest.NewTLSServer(hello)
+		w.Serve("bank.example", hello)
+		w.Go("a", func(ctx context.Context, _ *simtest.Process) error {
+			first, err1 := post(ctx, http.DefaultClient, "https://bank.example/")
+			second, err2 := post(ctx, secure.Client(), secure.URL)
+			answers = fmt.Sprint(first, second, errors.Join(err1, err2))
+			return nil
+		})
+	})
+	contains(t, answers, "hello hello <nil>")
+}
+
+func TestNothingLeadsToTheRealNetwork(t *testing.T) {
+	outside := httptest.NewServer(nil)
+	defer outside.Close()
+	address := outside.Listener.Addr().(*net.TCPAddr)
+	runPlan(t, "", alone(func(context.Context, *simtest.Process, *simtest.Wrong) error {
+		_, byPort := net.Dial("tcp", address.String())
+		_, bySocket := net.DialTCP("tcp", nil, address)
+		_, byName := net.Dial("tcp", "nowhere.invalid:80")
+		contains(t, fmt.Sprint(byPort, bySocket, byName), "dial another process by its name",
+			"no real sockets", "no such host in the simulated network, which has: localhost, a")
+		return nil
+	}))
+}

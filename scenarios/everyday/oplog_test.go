@@ -1,0 +1,85 @@
+package everyday
+
+// A mirror was away for longer than the oplog reaches, and tries its old token for ever. The fixed
+// twin forgets the token then, and copies everything anew.
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+
+	"github.com/fencepost-sim/fencepost/internal/twins"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+func oplogMirror(ctx context.Context, db *mongo.Database, apply func(string)) error {
+	state, items, key := db.Collection("state"), db.Collection("items"), bson.M{"_id": "mirror"}
+	var saved struct{ Token bson.Raw }
+	if err := state.FindOne(ctx, key).Decode(&saved); err != nil && !errors.Is(err, mongo.ErrNoDocuments) {
+		return err
+	}
+	opts := options.ChangeStream()
+	if saved.Token != nil {
+		opts.SetResumeAfter(saved.Token)
+	}
+	stream, err := items.Watch(ctx, mongo.Pipeline{}, opts)
+	if err != nil {
+		return err
+	}
+	defer stream.Close(context.Background())
+	if saved.Token == nil {
+		var ids []string
+		res := items.Distinct(ctx, "_id", bson.M{})
+		if err := res.Err(); err != nil {
+			return err
+		}
+		if err := res.Decode(&ids); err != nil {
+			return err
+		}
+		for _, id := range ids {
+			apply(id)
+		}
+	}
+	for stream.Next(ctx) {
+		apply(stream.Current.Lookup("documentKey", "_id").StringValue())
+		if _, err := state.ReplaceOne(ctx, key, bson.M{"token": stream.ResumeToken()}, options.Replace().SetUpsert(true)); err != nil {
+			return err
+		}
+	}
+	return stream.Err()
+}
+
+func oplogWorld(fixed bool) func(*simtest.World) {
+	return func(w *simtest.World) {
+		ids := []string{"x", "y", "z"}
+		mirrored, seen := w.AtLeastOnce("each item is mirrored", ids...), map[string]bool{}
+		w.Until(func() bool { return len(seen) == len(ids) })
+		w.Go("mirror", func(ctx context.Context, p *simtest.Process) error {
+			err := oplogMirror(ctx, p.Database(), func(id string) { mirrored.Did(p, id); seen[id] = true })
+			var server mongo.ServerError
+			if fixed && errors.As(err, &server) && (server.HasErrorCode(286) || server.HasErrorCode(280) || server.HasErrorCode(136)) {
+				_, forgot := p.Database().Collection("state").DeleteOne(ctx, bson.M{"_id": "mirror"})
+				return errors.Join(err, forgot)
+			}
+			return err
+		})
+		w.Go("app", func(ctx context.Context, p *simtest.Process) error {
+			for _, id := range ids {
+				time.Sleep(time.Second)
+				if _, err := p.Database().Collection("items").InsertOne(ctx, bson.M{"_id": id}); err != nil && !mongo.IsDuplicateKeyError(err) {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+}
+
+func TestOplogLoss(t *testing.T) {
+	twins.Check(t, "each item is mirrored", oplogWorld(false), oplogWorld(true))
+}

@@ -1,0 +1,267 @@
+package everyday
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+	"go.uber.org/goleak"
+
+	"github.com/fencepost-sim/fencepost/internal/twins"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+func TestMain(m *testing.M) {
+	simtest.Setup()
+	goleak.VerifyTestMain(m)
+}
+
+type mainFunc = func(ctx context.Context, p *simtest.Process, wrong *simtest.Wrong) error
+
+// alone is a world of one process.
+func alone(main mainFunc) func(*simtest.World) {
+	return func(w *simtest.World) {
+		wrong := w.Never("something wrong")
+		w.Go("a", func(ctx context.Context, p *simtest.Process) error { return main(ctx, p, wrong) })
+	}
+}
+
+func write(ctx context.Context, p *simtest.Process) error {
+	_, err := p.Database().Collection("notes").InsertOne(ctx, bson.M{})
+	return err
+}
+
+func together(functions ...func()) {
+	var all sync.WaitGroup
+	for _, f := range functions {
+		all.Go(f)
+	}
+	all.Wait()
+}
+
+func contains(t *testing.T, text string, wanted ...string) {
+	t.Helper()
+	for _, want := range wanted {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %q in %s", want, text)
+		}
+	}
+}
+
+// runPlan runs one plan, which must not fail.
+func runPlan(t *testing.T, plan string, build func(*simtest.World)) {
+	t.Helper()
+	twins.NeedRuntime(t)
+	simtest.Check(t, simtest.Options{Plan: "\n" + plan}, build)
+}
+
+var packageMutex sync.Mutex
+
+func TestMutexesMayBeHeldAcrossCallsAndCrashes(t *testing.T) {
+	twins.Passes(t, func(w *simtest.World) {
+		var state sync.RWMutex
+		inside, done := w.AtMostOne("one goroutine is inside"), w.AtLeastOnce("it ends", "work")
+		w.Always("a check may lock too", func() error {
+			state.RLock()
+			defer state.RUnlock()
+			return nil
+		})
+		w.Go("a", func(ctx context.Context, p *simtest.Process) error {
+			work := func() {
+				packageMutex.Lock()
+				defer packageMutex.Unlock()
+				state.Lock()
+				defer state.Unlock()
+				inside.Enter(p)
+				_ = write(ctx, p) // only an injection point
+				inside.Leave(p)
+			}
+			together(work, work)
+			done.Did(p, "work")
+			return nil
+		})
+	})
+}
+
+func TestARaceInsideOneProcessIsFound(t *testing.T) {
+	counting := func(atomically bool) func(*simtest.World) {
+		return alone(func(_ context.Context, p *simtest.Process, wrong *simtest.Wrong) error {
+			var mutex sync.Mutex
+			count := 0
+			increment := func() {
+				mutex.Lock()
+				defer mutex.Unlock()
+				read := count
+				if !atomically {
+					mutex.Unlock()
+					read = max(read, 0)
+					mutex.Lock()
+				}
+				count = read + 1
+			}
+			if together(increment, increment); count != 2 {
+				wrong.Saw(p, "a lost update")
+			}
+			return nil
+		})
+	}
+	twins.Check(t, "something wrong", counting(false), counting(true))
+}
+
+func nested(outer, inner sync.Locker) func() {
+	return func() {
+		outer.Lock()
+		defer outer.Unlock()
+		inner.Lock()
+		defer inner.Unlock()
+	}
+}
+
+func TestADeadlockIsAFindingWithItsStacks(t *testing.T) {
+	for name, row := range map[string]struct {
+		stacks int
+		main   func(a, b *sync.RWMutex)
+	}{
+		"lock order": {2, func(a, b *sync.RWMutex) { together(nested(a, b), nested(b, a)) }},
+		"recursive read lock": {2, func(a, b *sync.RWMutex) {
+			together(nested(a.RLocker(), a.RLocker()), nested(b, a))
+		}},
+		"missing unlock": {1, func(a, _ *sync.RWMutex) { together(a.Lock, a.Lock) }},
+		"no receiver":    {2, func(_, _ *sync.RWMutex) { together(func() { make(chan int) <- 1 }) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			said := twins.Fails(t, "no process deadlocks", alone(func(context.Context, *simtest.Process, *simtest.Wrong) error {
+				row.main(new(sync.RWMutex), new(sync.RWMutex))
+				return nil
+			}))
+			if strings.Count(said, "\n  goroutine ") != row.stacks {
+				t.Errorf("want %d stacks: %s", row.stacks, said)
+			}
+		})
+	}
+}
+
+func TestAPanicIsAFindingWithItsPlan(t *testing.T) {
+	for _, call := range []func(...func()){together, func(f ...func()) { f[0]() }} {
+		world := alone(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
+			call(func() {
+				if err := write(ctx, p); err != nil {
+					panic("cannot write")
+				}
+			})
+			return nil
+		})
+		contains(t, twins.Fails(t, "no process panics", world), "cannot write", "process_test.go:", "fault ")
+		simtest.Check(t, simtest.Options{AllowPanics: true, Runs: 1}, world)
+	}
+}
+
+func TestExitEndsOneProcessAndRunsNoDeferredFunction(t *testing.T) {
+	lives := 0
+	runPlan(t, "", alone(func(_ context.Context, p *simtest.Process, _ *simtest.Wrong) error {
+		defer t.Error("a deferred function ran")
+		if lives = p.Life(); lives == 1 {
+			together(func() { log.New(io.Discard, "", 0).Fatal("fatal") })
+		}
+		os.Exit(0)
+		return nil
+	}))
+	if lives != 2 {
+		t.Errorf("%d lives, want a restart after status 1 and none after status 0", lives)
+	}
+}
+
+func TestAProcessThatIgnoresSIGTERMIsKilled(t *testing.T) {
+	var starts []time.Time
+	const plan = "fault terminate process=a point=driver.insert position=after span=10s"
+	runPlan(t, plan, alone(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
+		starts = append(starts, time.Now())
+		defer time.Sleep(time.Minute)
+		return write(ctx, p)
+	}))
+	if len(starts) != 2 || starts[1].Sub(starts[0]).Round(time.Second) != 11*time.Second {
+		t.Errorf("started at %v", starts)
+	}
+}
+
+func TestEachProcessHasItsOwnIdentityAndClock(t *testing.T) {
+	identities := func() map[string][]string {
+		all := map[string][]string{}
+		runPlan(t, "fault set-clock process=b point=process.start position=before span=25s", func(w *simtest.World) {
+			for _, name := range []string{"a", "b"} {
+				w.Go(name, func(context.Context, *simtest.Process) error {
+					host, err := os.Hostname()
+					all[host] = []string{
+						time.Now().UTC().Format(time.TimeOnly), fmt.Sprint(os.Getpid()),
+						bson.NewObjectID().Hex()[8:18], uuid.Must(uuid.NewV7()).String(),
+					}
+					return err
+				})
+			}
+		})
+		return all
+	}
+	first := identities()
+	if again := identities(); fmt.Sprint(first) != fmt.Sprint(again) || first["b"][0] != "00:00:25" {
+		t.Fatalf("%v, then %v", first, again)
+	}
+	for i, value := range first["a"] {
+		if value == first["b"][i] {
+			t.Errorf("both have %s", value)
+		}
+	}
+}
+
+func TestClockSkewStaysWithinItsBound(t *testing.T) {
+	twins.NeedRuntime(t)
+	for _, bound := range []time.Duration{simtest.NoSkew, 500 * time.Millisecond} {
+		simtest.Check(t, simtest.Options{ClockSkew: bound, Runs: 5}, skewWorld(skewByOwnClock))
+	}
+}
+
+func TestCodeMayConnectByAConnectionStringAlone(t *testing.T) {
+	report := twins.Passes(t, alone(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
+		client, err := mongo.Connect(options.Client().ApplyURI(p.URI()))
+		if err == nil {
+			_, err = client.Database("app").Collection("notes").InsertOne(ctx, bson.M{})
+		}
+		return err
+	}))
+	if report.Windows != 1 {
+		t.Errorf("%d calls reached the database", report.Windows)
+	}
+}
+
+func TestStateFromOutsideFailsOneTestWithTheLine(t *testing.T) {
+	twins.NeedRuntime(t)
+	var client *mongo.Client
+	outside := make(chan error)
+	for want, main := range map[string]mainFunc{
+		"made in another run": func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
+			if client == nil {
+				client = p.Mongo()
+			}
+			return client.Ping(ctx, nil)
+		},
+		"made outside the simulation": func(context.Context, *simtest.Process, *simtest.Wrong) error {
+			return <-outside
+		},
+	} {
+		_, err := simtest.Explore(simtest.Options{}, alone(main))
+		if !errors.Is(err, simtest.ErrInvalid) {
+			t.Fatalf("%s: %v", want, err)
+		}
+		contains(t, err.Error(), want, "process_test.go:", "main function of the process")
+	}
+}

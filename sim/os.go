@@ -1,0 +1,114 @@
+package sim
+
+// The world's side of package simos: packets, exits and SIGTERM of ordinary processes.
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/sim/internal/port"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// PointProcessStart is the injection point before the main function of World.Go. A clock that is
+// set there is wrong from the first instruction.
+const PointProcessStart = "process.start"
+
+// link implements simos.Link.
+type link struct{ connection }
+
+// Contact lets package simtest reach the world on behalf of any goroutine of the process.
+func (l *link) Contact() *Contact { return &Contact{l.connection} }
+
+func (l *link) PartitionedFor() time.Duration {
+	return l.process.cutOffUntil - l.process.world.bubble.Now()
+}
+
+// Send differs from a call in that nobody waits for the packet: a stall or a partition delays it,
+// and it arrives even if the sender has given up or died.
+func (l *link) Send(point, what string, deliver func(time.Duration)) (err error) {
+	// the context is never done
+	_ = l.Ask(context.Background(), "", point, func() string { return what }, func() {
+		w, t := l.begin()
+		c := call{w, t, elsewhere, port.Message{Point: point, Kind: what}}
+		c.issue()
+		t.sending = true
+		occurrence := w.reach(t, point)
+		lost := w.strike(t, point, occurrence, faults.Before) || slices.Contains(w.refusals, point)
+		if !lost {
+			deliver(t.delay)
+			c.applied(0, nil)
+			lost = w.strike(t, point, occurrence, faults.Unanswered)
+		}
+		problem := ""
+		if lost {
+			err, problem = ErrNoAnswer, "the connection was reset"
+		}
+		c.reply(journal.Answered, 0, problem)
+		w.strike(t, point, occurrence, faults.After)
+	})
+	return err
+}
+
+func (l *link) Exit(failure error, report func()) {
+	p, w := l.process, l.process.world
+	l.life.others.Post(func() {
+		if l.life.over {
+			return
+		}
+		w.spawn(p, "exit", func() {
+			if failure != nil {
+				p.Report(failure)
+			}
+			if w.closing {
+				p.kill(DiedByExit, 0)
+				return
+			}
+			if report(); failure != nil {
+				p.fail(DiedByExit)
+				return
+			}
+			p.finish()
+		})
+	})
+}
+
+// finish ends a process that has succeeded. After SIGTERM its replacement starts.
+func (p *Process) finish() {
+	restart := time.Duration(0)
+	if p.instance.terminated {
+		restart = superviseAfter
+	}
+	p.kill("done", restart)
+}
+
+// terminate sends SIGTERM, and SIGKILL after the grace period. After a reply the signal comes a
+// moment later, so that it finds the process at work on what it was told.
+func (p *Process) terminate(position faults.Position, grace time.Duration) {
+	w, life := p.world, p.instance
+	signal := func() {
+		switch life.terminated = true; {
+		case life.over:
+		case life.others != nil:
+			p.stopOthers()
+		default:
+			p.close()
+		}
+	}
+	if position == faults.After {
+		w.during(time.Millisecond, signal)
+	} else {
+		signal()
+	}
+	w.during(grace, func() {
+		if !life.over {
+			life.os.CheckDeadlock()
+			p.kill(string(faults.Crash), superviseAfter)
+		}
+	})
+}
+
+// updateOS shows the process's state to its ordinary goroutines.
+func (p *Process) updateOS() { p.instance.os.Set(p.clock.wrong, p.frozen > 0) }

@@ -1,0 +1,138 @@
+package simtest
+
+// What a search covered, and what it did not: a green result is worth only that much.
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/overlay"
+	"github.com/fencepost-sim/fencepost/internal/simos"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// Report is the result of Explore.
+type Report struct {
+	Windows  int // injection points of the fault-free run
+	Runs     int
+	Failures []explore.Failure
+	Unstruck []faults.Fault   // of Options.Plan: they were not triggered
+	Journal  *journal.Journal // of the run of Options.Plan
+	Stages   []string         // what was run
+	Cut      string           // what the search has left out; empty if it was finished
+	Warning  string           // of nondeterminism, or of an address that led nowhere
+
+	Ineffective []string               // faults of Options.Plan that did nothing, with the reason
+	Tried       map[faults.Kind]int    // how often each fault was injected
+	NotTried    map[faults.Kind]string // the other faults, with the reason
+}
+
+// CutShort begins the line of a test's log that says that a search was not finished. go test shows
+// it with -v; simrun test and simrun gate always do.
+const CutShort = "searched only in part: "
+
+const addMain = "add func TestMain(m *testing.M) { simtest.Main(m) }"
+
+// notSimulated is empty under the deterministic runtime.
+func notSimulated() string {
+	if simos.Available() {
+		return ""
+	}
+	return "Mutexes, goroutine order, randomness, clock skew, signals and sockets are not simulated " +
+		"without the deterministic runtime: " + cmp.Or(overlay.Fallback(), addMain) + "."
+}
+
+func (h *hunt) notTried() map[faults.Kind]string {
+	reasons := map[faults.Kind]string{}
+	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
+		switch kind := entry.Kind; {
+		case h.report.Tried[kind] > 0:
+		case !h.options.allows(kind):
+			reasons[kind] = "turned off"
+		case !simos.Available() && (kind == faults.SetClock || kind == faults.Terminate):
+			reasons[kind] = "not simulated"
+		case slices.ContainsFunc(h.alone, func(f faults.Fault) bool { return f.Kind == kind }):
+			reasons[kind] = "not reached"
+		case slices.ContainsFunc(h.injections, func(in injection) bool { return in.kind == kind }),
+			!h.engine && needs[kind].what == anEngine.what:
+			reasons[kind] = "no injection point"
+		default:
+			reasons[kind] = "only by Options.Plan"
+		}
+	}
+	return reasons
+}
+
+func (r *Report) log(t testing.TB, given bool) {
+	t.Helper()
+	for _, line := range []string{notSimulated(), r.faults(), r.extent(given), r.Warning} {
+		if line != "" {
+			t.Log(line)
+		}
+	}
+	if r.Cut != "" {
+		t.Log(CutShort + r.Cut)
+		notify(t, CutShort+r.Cut)
+	}
+	if r.Warning != "" && len(r.Failures) == 0 {
+		notify(t, r.Warning)
+	}
+}
+
+func (r *Report) faults() string {
+	if r.Tried == nil {
+		return ""
+	}
+	var tried []string
+	for _, kind := range slices.Sorted(maps.Keys(r.Tried)) {
+		tried = append(tried, fmt.Sprintf("%s %d", kind, r.Tried[kind]))
+	}
+	byReason := map[string][]string{}
+	for _, kind := range slices.Sorted(maps.Keys(r.NotTried)) {
+		byReason[r.NotTried[kind]] = append(byReason[r.NotTried[kind]], string(kind))
+	}
+	text := "faults tried: " + cmp.Or(strings.Join(tried, ", "), "none")
+	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+		text += fmt.Sprintf("\nnot tried (%s): %s", reason, strings.Join(byReason[reason], ", "))
+	}
+	return text
+}
+
+func (r *Report) extent(given bool) string {
+	tried := strings.Join(r.Stages, ", ")
+	switch {
+	case given:
+		return "only the given plan was run"
+	case len(r.Failures) == 0:
+		return fmt.Sprintf("no failure in %d runs: %s tried", r.Runs, cmp.Or(tried, "no plan"))
+	case tried == "":
+		return fmt.Sprintf("stopped at the first failure, after %d runs", r.Runs)
+	}
+	return fmt.Sprintf("stopped at the first failure, after %d runs (%s tried)", r.Runs, tried)
+}
+
+// notify appends to the file that simrun test prints, since go test hides a passing test's log.
+func notify(t testing.TB, note string) {
+	name := os.Getenv("FENCEPOST_NOTES")
+	if name == "" {
+		return
+	}
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err == nil {
+		tests := strings.TrimSuffix(filepath.Base(os.Args[0]), ".test")
+		_, err = fmt.Fprintf(file, "%s %s: %s\n", tests, t.Name(), note)
+		err = errors.Join(err, file.Close())
+	}
+	if err != nil {
+		t.Errorf("FENCEPOST_NOTES: %v", err)
+	}
+}

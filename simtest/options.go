@@ -1,0 +1,168 @@
+package simtest
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/sim"
+)
+
+// Options adjusts Check. The zero value injects every fault at each call, then tries 100 faults in
+// recovery code, 100 random schedules and 100 pairs of faults. In a world with an engine it
+// injects a crash at every step, then tries 100 random plans.
+//
+// A field that names an environment variable takes its default from there.
+type Options struct {
+	// Seed is the random seed. Default 1, or FENCEPOST_SEED.
+	Seed uint64
+	// Runs is the number of plans in each random stage. Default 100; NoRuns for none. With an
+	// engine they leave out faults that no handler can survive, such as deleting unhandled events.
+	Runs int
+	// Pairs tries a hundred times as many pairs of faults. With an engine it injects a second
+	// crash after each first one, which takes minutes.
+	Pairs bool
+	// Plan, if set, is the only plan to run, as a failure printed it. Check fails if one of its
+	// faults is not triggered or has no effect.
+	Plan string
+	// Budget bounds the search, in real time. Default 20 s, or FENCEPOST_BUDGET. The default search
+	// of a world with an engine always runs to its end.
+	Budget time.Duration
+	// Limit is the virtual time after which a run must be over, at least 1 ms. Default 4 hours with
+	// an engine. Without one it is 5 minutes, or three times the longest lease, up to 3 hours.
+	Limit time.Duration
+	// Lease is how long a dead process may hold something, such as a lock. Faults are tried that
+	// last longer. Default: what documents and commands show.
+	Lease time.Duration
+	// Through is the engines' way to the database; see sim.Config.
+	Through func(w *sim.World) func(p *sim.Process) Store
+
+	// Strategy replaces the default stages. Default FENCEPOST_STRATEGY.
+	Strategy Strategy
+	// Long goes on with random, PCT and coverage-guided plans until Budget is spent. Default
+	// FENCEPOST_LONG.
+	Long bool
+	// Shard runs one part of the search, such as "0/8" to "7/8". Default FENCEPOST_SHARD.
+	Shard string
+	// ClockSkew bounds how far a process's wall clock is off. Default 30 s; NoSkew for none.
+	ClockSkew time.Duration
+	// Without lists faults that the search leaves out.
+	Without []faults.Kind
+	// AllowPanics treats a panic as an ordinary crash, not as a finding.
+	AllowPanics bool
+}
+
+// Strategy is a way to choose plans.
+type Strategy string
+
+// The strategies are those of simrun explore.
+const (
+	// Places injects each fault alone at each injection point.
+	Places Strategy = "places"
+	// Exhaustive adds every single change of the schedule, and every pair of faults.
+	Exhaustive Strategy = "exhaustive"
+	// Random tries plans of several faults under random schedules.
+	Random Strategy = "random"
+	// PCT is Random with priority scheduling, which finds bugs of few ordering constraints.
+	PCT Strategy = "pct"
+	// Coverage mutates the plans that led to new sequences of calls.
+	Coverage Strategy = "coverage"
+)
+
+const (
+	// NoRuns, as Options.Runs, leaves the random plans out.
+	NoRuns = -1
+	// NoSkew, as Options.ClockSkew, keeps all clocks right.
+	NoSkew time.Duration = -1
+)
+
+// Virtual times after which a run must be over. That of ordinary code is the least; see longer.
+const (
+	defaultLimit  = 4 * time.Hour
+	ordinaryLimit = 5 * time.Minute
+)
+
+func invalid[T any](name string, value T, allowed string) error {
+	return fmt.Errorf("%w: %s: %v; allowed: %s", ErrInvalid, name, value, allowed)
+}
+
+// fromEnvironment sets a field that is zero.
+func fromEnvironment[T comparable](field *T, name, allowed string, parse func(string) (T, error)) error {
+	text := os.Getenv(name)
+	if text == "" {
+		return nil
+	}
+	value, err := parse(text)
+	if err != nil {
+		return invalid(name, text, allowed)
+	}
+	*field = cmp.Or(*field, value)
+	return nil
+}
+
+// resolved returns the options with their defaults.
+func (o Options) resolved() (Options, error) {
+	if o.Plan != "" {
+		o.Seed = cmp.Or(o.Seed, 1) // a plan belongs to its seed
+	}
+	o.Strategy = cmp.Or(o.Strategy, Strategy(os.Getenv("FENCEPOST_STRATEGY")))
+	o.Shard = cmp.Or(o.Shard, os.Getenv("FENCEPOST_SHARD"))
+	parseSeed := func(text string) (uint64, error) { return strconv.ParseUint(text, 10, 64) }
+	err := cmp.Or(
+		fromEnvironment(&o.Seed, "FENCEPOST_SEED", "a positive number", parseSeed),
+		fromEnvironment(&o.Budget, "FENCEPOST_BUDGET", "a duration, such as 10m", time.ParseDuration),
+		fromEnvironment(&o.Long, "FENCEPOST_LONG", "true or false", strconv.ParseBool),
+	)
+	err = cmp.Or(err, o.check())
+	o.Seed, o.Runs = cmp.Or(o.Seed, 1), max(0, cmp.Or(o.Runs, 100))
+	o.Budget, o.ClockSkew = cmp.Or(o.Budget, 20*time.Second), cmp.Or(o.ClockSkew, 30*time.Second)
+	return o, err
+}
+
+func (o Options) check() error {
+	_, validShard := o.shard()
+	switch {
+	case o.Runs < NoRuns:
+		return invalid("Options.Runs", o.Runs, "1 or more, 0 for 100, NoRuns")
+	case o.Budget < 0:
+		return invalid("Options.Budget", o.Budget, "a positive duration, 0 for 20s")
+	case o.Limit < 0 || o.Limit > 0 && o.Limit < time.Millisecond:
+		return invalid("Options.Limit", o.Limit, "at least 1ms, 0 for the default")
+	case o.Lease < 0:
+		return invalid("Options.Lease", o.Lease, "a positive duration, 0 for what runs show")
+	case o.ClockSkew < NoSkew:
+		return invalid("Options.ClockSkew", o.ClockSkew, "a positive duration, 0 for 30s, NoSkew")
+	case !validShard:
+		return invalid("Options.Shard or FENCEPOST_SHARD", o.Shard, "I/N with I from 0 to N-1, such as 0/8")
+	case o.Strategy != "" && strategies[o.Strategy] == nil:
+		names := fmt.Sprint(slices.Sorted(maps.Keys(strategies)))
+		return invalid("Options.Strategy or FENCEPOST_STRATEGY", o.Strategy, names)
+	}
+	for _, kind := range o.Without {
+		if _, known := faults.Lookup(kind); !known {
+			return invalid("Options.Without", kind, "the kinds of package faults")
+		}
+	}
+	return nil
+}
+
+func (o Options) shard() (shard explore.Shard, valid bool) {
+	if o.Shard == "" {
+		return shard, true
+	}
+	first, second, _ := strings.Cut(o.Shard, "/")
+	number, err := strconv.Atoi(first)
+	of, _ := strconv.Atoi(second) // 0 if it is no number
+	return explore.Shard{Number: number, Of: of}, err == nil && number >= 0 && number < of
+}
+
+func (o Options) allows(kind faults.Kind) bool {
+	return !slices.Contains(o.Without, kind) && (kind != faults.SetClock || o.ClockSkew != NoSkew)
+}

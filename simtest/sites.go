@@ -1,0 +1,140 @@
+package simtest
+
+// Where faults can be injected into a run, and which have an effect there.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/simos"
+	"github.com/fencepost-sim/fencepost/sim"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// backend is the first part of the name of an injection point.
+type backend string
+
+const (
+	ofMongo   backend = "driver"
+	ofHTTP    backend = "http"
+	ofNetwork backend = "net"
+	ofProcess backend = "process"
+	ofEngine  backend = "" // the steps of its protocol
+)
+
+func backendOf(point string) backend {
+	first, _, _ := strings.Cut(point, ".")
+	if b := backend(first); slices.Contains([]backend{ofMongo, ofHTTP, ofNetwork, ofProcess}, b) {
+		return b
+	}
+	return ofEngine
+}
+
+// visit is one time that a process comes to an injection point. Without a point it is a
+// notification of the process's change streams.
+type visit struct {
+	process, point string
+	occurrence     int
+}
+
+// site is a visit with the command that was sent there, if any.
+type site struct {
+	visit
+	command string
+}
+
+func (s site) of(b backend) bool     { return s.point != "" && backendOf(s.point) == b }
+func (s site) says(text string) bool { return strings.Contains(s.command, text) }
+
+// commandSites lists the calls of a run, in order.
+func commandSites(j *journal.Journal) (all []site) {
+	counts := map[visit]int{}
+	for i := range j.Events {
+		if command, is := j.Events[i].Data.(*journal.Command); is && command.Point != "" {
+			at := visit{process: j.ProcessName(j.Events[i].Process), point: command.Point}
+			counts[at]++
+			at.occurrence = counts[at]
+			all = append(all, site{at, command.Name})
+		}
+	}
+	return all
+}
+
+// firstNotifications is how many of a process's notifications are sites.
+const firstNotifications = 4
+
+// allSites adds the start of each process, and notifications.
+func allSites(j *journal.Journal) []site {
+	all := commandSites(j)
+	for _, process := range j.Processes {
+		all = append(all, site{visit: visit{process, sim.PointProcessStart, 1}})
+		if slices.ContainsFunc(all, func(s site) bool { return s.process == process && s.command == "watch" }) {
+			for n := range firstNotifications {
+				all = append(all, site{visit: visit{process, "", n + 1}})
+			}
+		}
+	}
+	return all
+}
+
+// need is what a fault needs to have an effect.
+type need struct {
+	what string
+	met  func(s site, engine bool) bool // engine: the world has one
+}
+
+var (
+	aCall    = need{"a call", func(s site, _ bool) bool { return !s.of(ofProcess) }}
+	anEngine = need{"an engine", func(_ site, engine bool) bool { return engine }}
+	aCommand = need{"a MongoDB command", func(s site, _ bool) bool { return s.of(ofMongo) || s.of(ofEngine) }}
+	aGuard   = need{"a guard of simrun's scenarios", func(site, bool) bool { return false }}
+)
+
+// needs has the faults that do not work everywhere.
+var needs = map[faults.Kind]need{
+	faults.LoseCall: aCall, faults.LoseReply: aCall, faults.Refuse: aCall,
+	faults.Conflict: aCommand, faults.Gap: aCommand, faults.Late: aCommand,
+	faults.Drift: anEngine, faults.Unlock: anEngine, faults.Delete: anEngine, faults.Resign: anEngine,
+	faults.RedisFailover: aGuard, faults.PostgresFailover: aGuard,
+	faults.Torn:  {"a query of the engine", func(s site, _ bool) bool { return s.of(ofEngine) }},
+	faults.Apart: {"an upsert", func(s site, _ bool) bool { return s.says(" upsert") || s.of(ofEngine) }},
+	faults.Stale: {"a read from a secondary", func(s site, _ bool) bool { return s.says(" readPreference ") }},
+	faults.SetClock: {"the deterministic runtime: " + addMain,
+		func(_ site, engine bool) bool { return engine || simos.Available() }},
+}
+
+func effective(kind faults.Kind, s site, engine bool) bool {
+	n, limited := needs[kind]
+	return !limited || n.met(s, engine)
+}
+
+// ineffective lists the faults of a run that fired where they do nothing, each with the reason.
+func ineffective(j *journal.Journal) (all []string) {
+	commands, engine := map[int]string{}, hasEngine(j) // by task
+	for i := range j.Events {
+		switch event := &j.Events[i]; data := event.Data.(type) {
+		case *journal.Command:
+			commands[event.Task] = data.Name
+		case *journal.Fault:
+			if !effective(data.Kind, site{visit{point: data.Point}, commands[event.Task]}, engine) {
+				all = append(all, fmt.Sprintf("%s; it needs %s", data.Fault, needs[data.Kind].what))
+			}
+		}
+	}
+	return all
+}
+
+// injected lists the faults that fired in a run.
+func injected(j *journal.Journal) (all []faults.Fault) {
+	for i := range j.Events {
+		switch data := j.Events[i].Data.(type) {
+		case *journal.Fault:
+			all = append(all, data.Fault)
+		case *journal.Obstacle:
+			all = append(all, data.Fault)
+		}
+	}
+	return all
+}

@@ -1,0 +1,134 @@
+package simtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+func insertNote(ctx context.Context, p *Process) error {
+	_, err := p.Database().Collection("notes").InsertOne(ctx, bson.M{})
+	return err
+}
+
+func harmless(w *World) {
+	w.Never("anything")
+	w.Go("a", insertNote)
+}
+
+func explored(t *testing.T, options Options, build func(*World)) *Report {
+	t.Helper()
+	report, err := Explore(options, build)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return report
+}
+
+func TestEveryStrategyFindsAWriteThatIsRepeated(t *testing.T) {
+	for strategy := range strategies {
+		report := explored(t, Options{Strategy: strategy}, func(w *World) {
+			w.Go("a", insertNote)
+			w.Finally("one note", func() error {
+				if n := len(w.Documents("notes")); n > 1 {
+					return fmt.Errorf("%d notes", n)
+				}
+				return nil
+			})
+		})
+		if len(report.Failures) == 0 {
+			t.Errorf("%s: %v", strategy, report.Stages)
+		}
+	}
+}
+
+// One process has to overtake twelve calls of the other, which random choices hardly ever do.
+func TestPCTFindsAnOrderWithoutAnyFault(t *testing.T) {
+	options := Options{Strategy: PCT}
+	for _, in := range injections(&journal.Journal{}, options) {
+		options.Without = append(options.Without, in.kind)
+	}
+	report := explored(t, options, func(w *World) {
+		late := w.Never("a late start")
+		w.Go("reader", func(ctx context.Context, p *Process) error {
+			n, err := p.Database().Collection("notes").CountDocuments(ctx, bson.M{})
+			if n == 12 {
+				late.Saw(p, "all notes")
+			}
+			return err
+		})
+		w.Go("writer", func(ctx context.Context, p *Process) (err error) {
+			for range 12 {
+				err = errors.Join(err, insertNote(ctx, p))
+			}
+			return err
+		})
+	})
+	if len(report.Failures) == 0 || len(report.Tried) > 0 || report.NotTried[faults.Crash] != "turned off" {
+		t.Errorf("%+v", report)
+	}
+}
+
+func TestTwoShardsTogetherTryThePlansOfOneSearch(t *testing.T) {
+	plans := func(strategy Strategy, shard string) map[string]bool {
+		var mutex sync.Mutex
+		tried := map[string]bool{}
+		explored(t, Options{Strategy: strategy, Shard: shard, Runs: 40, Budget: time.Hour}, func(w *World) {
+			mutex.Lock()
+			defer mutex.Unlock()
+			tried[fmt.Sprint(w.faults)] = true
+			harmless(w)
+		})
+		return tried
+	}
+	for _, strategy := range []Strategy{"", PCT} {
+		whole, first, second := plans(strategy, ""), plans(strategy, "0/2"), plans(strategy, "1/2")
+		if len(first) == len(whole) || len(second) == len(whole) {
+			t.Errorf("%q: a shard ran all %d plans", strategy, len(whole))
+		}
+		if maps.Copy(first, second); !maps.Equal(first, whole) {
+			t.Errorf("%q: the shards ran %d plans, the whole search %d", strategy, len(first), len(whole))
+		}
+	}
+}
+
+func TestALongSearchSpendsItsBudget(t *testing.T) {
+	t.Setenv("FENCEPOST_LONG", "1")
+	t.Setenv("FENCEPOST_BUDGET", "1500ms")
+	began := time.Now()
+	report := explored(t, Options{Runs: NoRuns}, harmless)
+	if time.Since(began) < 1500*time.Millisecond {
+		t.Errorf("it ended early, after %v", report.Stages)
+	}
+}
+
+func TestAFaultWithoutEffectIsReported(t *testing.T) {
+	for kind, want := range map[string]string{"clock-drift": "an engine", "torn-upsert": "an upsert", "stall": ""} {
+		plan := "fault " + kind + " process=a point=driver.insert position=before span=1s"
+		_, got, _ := strings.Cut(strings.Join(explored(t, Options{Plan: plan}, harmless).Ineffective, ""), "it needs ")
+		if got != want {
+			t.Errorf("%s needs %q, want %q", kind, got, want)
+		}
+	}
+}
+
+func TestABadEnvironmentVariableIsRefused(t *testing.T) {
+	for name, value := range map[string]string{"SHARD": "2/2", "BUDGET": "5", "STRATEGY": "fast", "SEED": "-1"} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv("FENCEPOST_"+name, value)
+			if _, err := Explore(Options{}, harmless); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), name) {
+				t.Error(err)
+			}
+		})
+	}
+}

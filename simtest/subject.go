@@ -1,0 +1,179 @@
+package simtest
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/bubble"
+	"github.com/fencepost-sim/fencepost/internal/simos"
+	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/scenarios"
+	"github.com/fencepost-sim/fencepost/sim"
+	"github.com/fencepost-sim/fencepost/sim/mongodriver"
+)
+
+// subject runs the worlds that a function builds.
+type subject struct {
+	options Options
+	build   func(w *World)
+	seen    *observations
+	silence *silence
+}
+
+// observations are facts about the last world that its journal does not show.
+type observations struct {
+	promises   atomic.Int64
+	concurrent atomic.Bool // a process started a goroutine
+	unheard    atomic.Bool // nobody connected to a URI that it gave out
+	unknown    atomic.Pointer[string]
+}
+
+func (o *observations) note(w *World, kernel *simos.Kernel) {
+	o.promises.Store(int64(len(w.always) + len(w.finally)))
+	o.concurrent.Store(kernel.Concurrent())
+	o.unheard.Store(w.clients.Unheard())
+	if kernel != nil && kernel.Unknown != nil {
+		o.unknown.Store(new(strings.Join(kernel.Unknown, ", ")))
+	}
+}
+
+// unreached warns of code that did not get to its database or server.
+func (o *observations) unreached() string {
+	if unknown := o.unknown.Load(); unknown != nil {
+		return "a process dialed " + *unknown + ", which the simulated network does not have: " +
+			"use p.URI() for MongoDB, and add other hosts with World.Go or World.Serve"
+	}
+	if o.unheard.Load() && !simos.Available() {
+		return "a connection string of p.URI led nowhere: " + addMain + ", or give the client p.Dialer()"
+	}
+	return ""
+}
+
+// begin is when worlds begin: the database's clock and time.Now agree.
+var begin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// Run implements explore.Subject.
+func (s subject) Run(plan faults.Plan, seed uint64, watch explore.Watch) (*explore.Outcome, error) {
+	return s.inBubble(sim.Config{Plan: plan, Seed: seed, Watch: watch}, nil)
+}
+
+// Trace implements explore.Traced.
+func (s subject) Trace(plan faults.Plan, seed uint64, issuing func(event int, asked []uintptr)) error {
+	_, err := s.inBubble(sim.Config{Plan: plan, Seed: seed}, issuing)
+	return err
+}
+
+func (s subject) inBubble(config sim.Config, issuing func(int, []uintptr)) (outcome *explore.Outcome, err error) {
+	watched(func() {
+		bubble.Run(func() {
+			labelled(config.Plan, config.Seed, func() { outcome, err = s.run(config, issuing) })
+		})
+	})
+	return outcome, err
+}
+
+func (s subject) run(config sim.Config, issuing func(int, []uintptr)) (_ *explore.Outcome, err error) {
+	time.Sleep(time.Until(begin))
+	w := &World{given: s.options.Limit, lease: s.options.Lease, least: ordinaryLimit, faults: config.Plan.Faults}
+	kernel := simos.Begin(w.kernelConfig(config.Seed, s.options.AllowPanics))
+	defer kernel.End()
+	config.Start, config.Limit, config.Through = begin, cmp.Or(w.given, defaultLimit), s.options.Through
+	config.InBubble, config.Kernel, config.Done, config.Always = true, kernel, w.done, w.checkAlways
+	config.Finally = func() { // before the remaining goroutines are released
+		w.judge()
+		s.seen.note(w, kernel)
+		s.silence.note(w.listeners)
+	}
+	if w.World, err = sim.New(config); err != nil {
+		return nil, err
+	}
+	w.clients = mongodriver.In(w.World)
+	defer w.clients.Close()
+	w.Issuing(issuing)
+	kernel.Services().Run(func() { s.build(w) })
+	if len(w.Journal().Processes) == 0 {
+		return nil, fmt.Errorf("%w: the world has no process; allowed: at least one, added with World.Go", ErrInvalid)
+	}
+	if w.ordinary && w.given == 0 {
+		w.LimitTo(w.least, w.longer)
+	}
+	if w.Run(); w.misuse != nil {
+		return nil, w.misuse
+	}
+	return w.outcome(config), nil
+}
+
+func (w *World) outcome(config sim.Config) *explore.Outcome {
+	j := w.Journal()
+	run := &scenarios.Run{
+		Seed: config.Seed, Plan: config.Plan, Journal: j, Deviations: w.Deviations(), Unstruck: w.Unstruck(),
+	}
+	outcome := &explore.Outcome{Run: run}
+	switch {
+	case !hasEngine(j):
+	case j.Ended() == brokenPromise: // cut short, so unfinished work is no violation
+		outcome.Violations = properties.CheckPrefix(j).Violations
+	default:
+		outcome = explore.Judge(run)
+	}
+	// The user's invariants first: the rest may follow from them.
+	outcome.Violations = append(w.violations, outcome.Violations...)
+	return outcome
+}
+
+// The invariants of every world under the deterministic runtime.
+const (
+	noPanic    = "no process panics"
+	noDeadlock = "no process deadlocks"
+)
+
+const misuseAdvice = "A package variable outlives crashes, and all runs share it. " +
+	"Create clients, channels and contexts in the main function of the process."
+
+func (w *World) kernelConfig(seed uint64, allowPanics bool) simos.Config {
+	finding := func(invariant string, allowed bool) func(string) {
+		return func(what string) {
+			if !allowed && len(w.violations) == 0 {
+				w.violate(invariant, what)
+				w.End(brokenPromise)
+			}
+		}
+	}
+	return simos.Config{
+		Seed: seed, Panic: finding(noPanic, allowPanics), Deadlock: finding(noDeadlock, false),
+		Misuse: func(what string) {
+			w.misuse = cmp.Or(w.misuse, fmt.Errorf("%w: %s\n%s", ErrInvalid, what, misuseAdvice))
+			w.End("cannot be simulated")
+		},
+		Served: func(from *simos.Process, host string) http.RoundTripper {
+			if contact := contactOf(from); contact != nil && w.servers[host] != nil {
+				return &transport{w, contact}
+			}
+			return nil
+		},
+		Connect: func(ctx context.Context, _ *simos.Process, network, address string) (net.Conn, error) {
+			return mongodriver.Dialer{Next: noBackend{}}.DialContext(ctx, network, address)
+		},
+	}
+}
+
+// contactOf returns nil for the test's own services.
+func contactOf(p *simos.Process) *sim.Contact {
+	if link, is := p.Link.(interface{ Contact() *sim.Contact }); is {
+		return link.Contact()
+	}
+	return nil
+}
+
+// noBackend leaves an address to the simulated network.
+type noBackend struct{}
+
+func (noBackend) DialContext(context.Context, string, string) (net.Conn, error) { return nil, nil }
