@@ -18,10 +18,9 @@
 // extend, complete or release it. A claim whose owner died lapses, and the next request takes it
 // over: a crash blocks a key for one lease at the most.
 //
-// This package is the guard itself. What it guards has packages of its own, so that a program links
-// no more than it uses: once (a function, a webhook, a saga step, a consumer), httpidem, grpcidem,
-// durable (events, inside a PostgreSQL transaction), engineidem and enginepg (handlers of the
-// delivery engine). Who writes a store needs package claims.
+// Adapters are in subpackages: once (functions, webhooks, saga steps), httpidem, grpcidem, and
+// engineidem, enginemongo and enginepg (handlers of the delivery engine). Claims are stored by
+// redisstore or mongoclaims; package claims has the interface for other stores.
 //
 // # What is promised, and what is not
 //

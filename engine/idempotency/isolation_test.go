@@ -25,19 +25,21 @@ var programs = []struct {
 	without []string
 }{
 	{"the guard alone", []string{"."}, []string{
-		"net/http", "github.com/redis/", "github.com/jackc/", "go.mongodb.org/", "google.golang.org/", "go.opentelemetry.io/", ours, ours + "/idempotency/redisport", ours + "/idempotency/once",
+		"github.com/redis/", "github.com/jackc/", mongoDriver, "google.golang.org/grpc", ours + "/idempotency/redisport", ours + "/idempotency/once",
 	}},
 	{"HTTP with Redis", []string{"./httpidem", "./redisstore", "./lease"}, []string{
-		"github.com/jackc/", "github.com/go-chi/", "go.mongodb.org/", "google.golang.org/", "go.opentelemetry.io/", ours, ours + "/idempotency/once",
+		"github.com/jackc/", "github.com/go-chi/", mongoDriver, "google.golang.org/grpc", ours + "/idempotency/once",
 	}},
 	{"events in PostgreSQL", []string{"./durable"}, []string{
-		"net/http", "github.com/redis/", "go.mongodb.org/", "google.golang.org/", "go.opentelemetry.io/", ours, ours + "/idempotency/once",
+		"github.com/redis/", mongoDriver, "google.golang.org/grpc", ours + "/idempotency/once",
 	}},
 	{"a function, a webhook, a consumer", []string{"./once", "./redisstore"}, []string{
-		"google.golang.org/grpc", "github.com/jackc/", "go.mongodb.org/", "go.opentelemetry.io/", ours, "net/http",
+		"google.golang.org/grpc", "github.com/jackc/", mongoDriver,
 	}},
 	{"a test in the simulator", []string{"../../simtest"}, []string{"github.com/redis/"}}, // whose driver is a quarter of a first build
 }
+
+const mongoDriver = "go.mongodb.org/mongo-driver/v2/mongo"
 
 // ours is the engine, whose name ends without a slash: package engine itself.
 const ours = "github.com/fencepost-sim/fencepost/engine"

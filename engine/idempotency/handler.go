@@ -1,8 +1,4 @@
-// Package engineidem guards handlers of the delivery engine.
-//
-//	// an event that comes again gets the outcome of the first time
-//	_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, engineidem.Handler(guard, charge))
-package engineidem
+package idempotency
 
 import (
 	"context"
@@ -11,10 +7,10 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
-	"github.com/fencepost-sim/fencepost/engine/idempotency"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/unstored"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 )
+
+// errHandlerFailed makes Do release the key, whatever the Classifier would say.
+var errHandlerFailed = errors.New("idempotency: the handler failed")
 
 // askAgain is how often an attempt asks for a claim that it cannot have yet.
 const askAgain = time.Second
@@ -37,32 +33,32 @@ const askAgain = time.Second
 // retries.
 //
 // It panics with a *ConfigurationError if one of the two is nil.
-func Handler[T any](g *idempotency.Guard, handler engine.Handler[T]) engine.Handler[T] {
+func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 	switch {
 	case g == nil:
-		panic(&idempotency.ConfigurationError{Field: "guard", Value: nil, Allowed: "a guard of New"})
+		panic(&ConfigurationError{Field: "guard", Value: nil, Allowed: "a guard of New"})
 	case handler == nil:
-		panic(&idempotency.ConfigurationError{Field: "handler", Value: nil, Allowed: "a handler"})
+		panic(&ConfigurationError{Field: "handler", Value: nil, Allowed: "a handler"})
 	}
 	return func(ctx context.Context, event engine.Event[T]) error {
-		key := once.Event{Group: event.ConsumerGroup, Topic: event.Topic, ID: event.ID}
+		key := Event{Group: event.ConsumerGroup, Topic: event.Topic, ID: event.ID}
 		for asked := 1; ; asked++ {
 			called, failed := false, error(nil)
-			_, err := once.ConsumerWorker(ctx, g, key, func(ctx context.Context) error {
+			_, err := ConsumerWorker(ctx, g, key, func(ctx context.Context) error {
 				called = true
 				if failed = handler(ctx, event); failed != nil {
-					return unstored.ErrFailed // whatever its class: the engine decides whether there is a retry
+					return errHandlerFailed // whatever its class: the engine decides whether there is a retry
 				}
 				return nil
 			})
-			if errors.Is(err, unstored.ErrFailed) {
+			if errors.Is(err, errHandlerFailed) {
 				return failed
 			}
 			wait := worthWaiting(err)
 			if called || wait == 0 || !g.Pause(ctx, wait) {
 				return err
 			}
-			if errors.Is(err, idempotency.ErrUnavailable) && asked&(asked-1) == 0 {
+			if errors.Is(err, ErrUnavailable) && asked&(asked-1) == 0 {
 				g.Report(fmt.Errorf("idempotency: event %s waits: %w", event.ID, err))
 			}
 		}
@@ -72,12 +68,12 @@ func Handler[T any](g *idempotency.Guard, handler engine.Handler[T]) engine.Hand
 // worthWaiting says after what time a claim that was not granted may be, or zero if asking again
 // makes no sense.
 func worthWaiting(err error) time.Duration {
-	var held *idempotency.InFlightError
-	var version *idempotency.VersionError
+	var held *InFlightError
+	var version *VersionError
 	switch {
 	case errors.As(err, &held):
 		return max(time.Millisecond, min(held.RetryAfter, askAgain))
-	case errors.Is(err, idempotency.ErrUnavailable) && !errors.Is(err, idempotency.ErrClosed) && !errors.As(err, &version):
+	case errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrClosed) && !errors.As(err, &version):
 		return askAgain
 	}
 	return 0

@@ -1,12 +1,4 @@
-// Package once runs a function once for its key, under a guard of package idempotency.
-//
-//	receipt, outcome, err := once.Do(ctx, guard, idempotency.Op{Key: key}, once.JSON[Receipt](),
-//		func(ctx context.Context) (Receipt, error) { return charge(ctx, order) })
-//
-// [Do] takes any key. [Webhook], [ConsumerWorker] and [SagaStep] are Do with the key that fits.
-// What the function returns is judged by its gRPC code ([NewClassifier]): a success and a refusal
-// are stored and replayed, and after any other error the next call runs the function again.
-package once
+package idempotency
 
 import (
 	"context"
@@ -14,16 +6,15 @@ import (
 	"fmt"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
-	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 )
 
 // Outcome tells how a guarded call came to its answer.
 type Outcome struct {
-	Claim    claims.Claim      // of this execution; zero for replays
-	Replayed bool              // the function was not run: the answer is an earlier execution's
-	Takeover bool              // an earlier execution died, and may have done its work
-	Class    idempotency.Class // of what the function returned, or had returned
+	Claim    claims.Claim // of this execution; zero for replays
+	Replayed bool         // the function was not run: the answer is an earlier execution's
+	Takeover bool         // an earlier execution died, and may have done its work
+	Class    Class        // of what the function returned, or had returned
 	// Stored is false if the next call with the key will not find this outcome: after a Transport
 	// error, or because of StoreError.
 	Stored bool
@@ -66,7 +57,7 @@ func (none) Decode([]byte) (struct{}, error) { return struct{}{}, nil }
 // stored, and any other error releases the key, as do a panic and runtime.Goexit. The Classifier is
 // not asked about the cause with which the function's context has ended, nor about ErrLostClaim,
 // ErrInFlight and ErrUnavailable: they release the key. The error itself is returned unchanged.
-func Do[T any](ctx context.Context, g *idempotency.Guard, op idempotency.Op, codec Codec[T], function func(context.Context) (T, error)) (value T, outcome Outcome, err error) {
+func Do[T any](ctx context.Context, g *Guard, op Op, codec Codec[T], function func(context.Context) (T, error)) (value T, outcome Outcome, err error) {
 	if err := checkCall(codec, function); err != nil {
 		return value, outcome, err
 	}
@@ -102,43 +93,43 @@ func Do[T any](ctx context.Context, g *idempotency.Guard, op idempotency.Op, cod
 func checkCall[T any](codec Codec[T], function func(context.Context) (T, error)) error {
 	switch {
 	case codec == nil:
-		return &idempotency.ConfigurationError{Field: "codec", Value: nil, Allowed: "a Codec, for example JSON"}
+		return &ConfigurationError{Field: "codec", Value: nil, Allowed: "a Codec, for example JSON"}
 	case function == nil:
-		return &idempotency.ConfigurationError{Field: "function", Value: nil, Allowed: "a function"}
+		return &ConfigurationError{Field: "function", Value: nil, Allowed: "a function"}
 	}
 	return nil
 }
 
 func replay[T any](result claims.Result, codec Codec[T]) (value T, outcome Outcome, err error) {
-	outcome = Outcome{Replayed: true, Stored: true, Class: idempotency.Succeeded}
+	outcome = Outcome{Replayed: true, Stored: true, Class: Succeeded}
 	switch result.Kind {
 	case claims.Success:
 		value, err = codec.Decode(result.Payload)
 		if err != nil {
-			err = fmt.Errorf("%w: the stored result is unreadable: %w", idempotency.ErrResultNotStored, err)
+			err = fmt.Errorf("%w: the stored result is unreadable: %w", ErrResultNotStored, err)
 		}
 	case claims.Rejection:
-		outcome.Class = idempotency.Application
+		outcome.Class = Application
 		err = replayed(result)
 	default:
-		err = idempotency.ErrResultNotStored
+		err = ErrResultNotStored
 	}
 	return value, outcome, err
 }
 
 // settle stores or releases, by the class of what the function returned.
-func settle[T any](ctx context.Context, x *idempotency.Execution, codec Codec[T], value T, err error, class idempotency.Class) Outcome {
+func settle[T any](ctx context.Context, x *Execution, codec Codec[T], value T, err error, class Class) Outcome {
 	outcome := Outcome{Claim: x.Claim(), Takeover: x.Takeover(), Class: class}
 	result := claims.Result{Kind: claims.Success}
 	switch outcome.Class {
-	case idempotency.Succeeded:
+	case Succeeded:
 		payload, encodeErr := codec.Encode(value)
 		// the work is done: it must not be done again
 		if result.Payload = payload; encodeErr != nil {
 			result = claims.Result{Kind: claims.NotStored}
 			outcome.StoreError = fmt.Errorf("idempotency: the result of %s cannot be stored: %w", x.Claim().Key, encodeErr)
 		}
-	case idempotency.Application:
+	case Application:
 		result = rejection(err)
 	default:
 		_ = x.Release(ctx) // it was reported

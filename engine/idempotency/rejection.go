@@ -1,4 +1,4 @@
-package once
+package idempotency
 
 import (
 	"fmt"
@@ -6,7 +6,6 @@ import (
 
 	spb "google.golang.org/genproto/googleapis/rpc/status"
 
-	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 
 	"google.golang.org/grpc/codes"
@@ -53,7 +52,7 @@ func rejection(err error) claims.Result {
 func replayed(r claims.Result) error {
 	stored := &spb.Status{}
 	if err := proto.Unmarshal(r.Payload, stored); err != nil {
-		return fmt.Errorf("%w: the stored rejection is unreadable: %w", idempotency.ErrResultNotStored, err)
+		return fmt.Errorf("%w: the stored rejection is unreadable: %w", ErrResultNotStored, err)
 	}
 	return &ReplayedRejection{Code: codes.Code(stored.GetCode()), Message: stored.GetMessage(), Details: r.Payload}
 }

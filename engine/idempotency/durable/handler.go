@@ -1,11 +1,4 @@
-// Package enginepg handles events of the delivery engine once, inside a transaction of PostgreSQL.
-//
-//	_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, enginepg.PgxHandler(executor,
-//		func(ctx context.Context, tx pgx.Tx, order engine.Event[Order]) error {
-//			_, err := tx.Exec(ctx, "INSERT INTO invoices …", order.Data.Number)
-//			return err
-//		}))
-package enginepg
+package durable
 
 import (
 	"context"
@@ -14,22 +7,21 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 )
 
 // EventOf names an event of the engine for its consumer group: the topic is "topic#group", since
 // several groups may share the database. If either is missing the Topic is empty, which Consume
 // refuses.
-func EventOf[T any](event engine.Event[T]) durable.Event {
+func EventOf[T any](event engine.Event[T]) Event {
 	if event.Topic == "" || event.ConsumerGroup == "" {
-		return durable.Event{ID: event.ID, Time: event.CreatedAt}
+		return Event{ID: event.ID, Time: event.CreatedAt}
 	}
-	return durable.Event{ID: event.ID, Topic: event.Topic + "#" + event.ConsumerGroup, Time: event.CreatedAt}
+	return Event{ID: event.ID, Topic: event.Topic + "#" + event.ConsumerGroup, Time: event.CreatedAt}
 }
 
 // waiting is EventOf for a handler: no retry is spent on what is not the handler's failure.
-func waiting[T any](event engine.Event[T]) durable.Event {
+func waiting[T any](event engine.Event[T]) Event {
 	e := EventOf(event)
 	e.Wait = true
 	return e
@@ -40,10 +32,10 @@ func waiting[T any](event engine.Event[T]) durable.Event {
 // group that the engine delivers at least once.
 //
 // An attempt that finds another one's transaction open, or cannot reach PostgreSQL to claim, waits
-// (durable.Event.Wait). Once the handler was called, its attempt ends with whatever Consume says.
+// (Event.Wait). Once the handler was called, its attempt ends with whatever Consume says.
 //
 // It panics with a *idempotency.ConfigurationError if one of the two is nil.
-func Handler[T any](c *durable.Consumer, handler func(ctx context.Context, tx pgport.Tx, event engine.Event[T]) error) engine.Handler[T] {
+func Handler[T any](c *Consumer, handler func(ctx context.Context, tx pgport.Tx, event engine.Event[T]) error) engine.Handler[T] {
 	switch {
 	case c == nil:
 		panic(&idempotency.ConfigurationError{Field: "consumer", Value: nil, Allowed: "a consumer of durable.Over"})
@@ -57,7 +49,7 @@ func Handler[T any](c *durable.Consumer, handler func(ctx context.Context, tx pg
 }
 
 // PgxHandler is Handler with pgx's transaction, and panics as it does.
-func PgxHandler[T any](x *durable.Executor, handler func(ctx context.Context, tx pgx.Tx, event engine.Event[T]) error) engine.Handler[T] {
+func PgxHandler[T any](x *Executor, handler func(ctx context.Context, tx pgx.Tx, event engine.Event[T]) error) engine.Handler[T] {
 	switch {
 	case x == nil:
 		panic(&idempotency.ConfigurationError{Field: "executor", Value: nil, Allowed: "an executor of durable.NewPgxExecutor"})

@@ -1,11 +1,10 @@
-package once
+package idempotency
 
 import (
 	"context"
 	"errors"
 	"fmt"
 
-	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/framed"
 )
 
@@ -17,27 +16,27 @@ type Event struct {
 }
 
 // Key is the key of the event: it is the same in every replica and every attempt.
-func (e Event) Key() idempotency.Key {
-	return idempotency.Key("evt:" + framed.Digest("fencepost.idempotency.event.v1", e.Group, e.Topic, e.ID))
+func (e Event) Key() Key {
+	return Key("evt:" + framed.Digest("fencepost.idempotency.event.v1", e.Group, e.Topic, e.ID))
 }
 
 // ConsumerWorker runs the function once for each event of a group. A duplicate is answered with
 // nil, so that it is acknowledged; a replayed rejection with the *ReplayedRejection.
-func ConsumerWorker(ctx context.Context, g *idempotency.Guard, e Event, function func(context.Context) error) (Outcome, error) {
+func ConsumerWorker(ctx context.Context, g *Guard, e Event, function func(context.Context) error) (Outcome, error) {
 	for _, field := range []struct{ name, value string }{{"Event.Group", e.Group}, {"Event.Topic", e.Topic}, {"Event.ID", e.ID}} {
 		if field.value == "" {
-			return Outcome{}, &idempotency.ConfigurationError{Field: field.name, Value: field.value, Allowed: "a text that is not empty"}
+			return Outcome{}, &ConfigurationError{Field: field.name, Value: field.value, Allowed: "a text that is not empty"}
 		}
 	}
 	return run(ctx, g, e.Key(), function)
 }
 
 // run is Do for functions without a result.
-func run(ctx context.Context, g *idempotency.Guard, key idempotency.Key, function func(context.Context) error) (Outcome, error) {
+func run(ctx context.Context, g *Guard, key Key, function func(context.Context) error) (Outcome, error) {
 	if function == nil {
-		return Outcome{}, &idempotency.ConfigurationError{Field: "function", Value: nil, Allowed: "a function"}
+		return Outcome{}, &ConfigurationError{Field: "function", Value: nil, Allowed: "a function"}
 	}
-	_, outcome, err := Do(ctx, g, idempotency.Op{Key: key}, none{}, func(ctx context.Context) (struct{}, error) {
+	_, outcome, err := Do(ctx, g, Op{Key: key}, none{}, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, function(ctx)
 	})
 	return outcome, err
@@ -53,15 +52,15 @@ type Delivery struct {
 }
 
 // Key is the key of the delivery.
-func (d Delivery) Key() idempotency.Key {
-	return idempotency.Key("hook:" + framed.Digest("fencepost.idempotency.webhook.v1", d.Provider, d.ID))
+func (d Delivery) Key() Key {
+	return Key("hook:" + framed.Digest("fencepost.idempotency.webhook.v1", d.Provider, d.ID))
 }
 
 // Webhook runs the function once for each delivery of a provider.
-func Webhook(ctx context.Context, g *idempotency.Guard, d Delivery, function func(context.Context) error) (Outcome, error) {
+func Webhook(ctx context.Context, g *Guard, d Delivery, function func(context.Context) error) (Outcome, error) {
 	for _, field := range []struct{ name, value string }{{"Delivery.Provider", d.Provider}, {"Delivery.ID", d.ID}} {
 		if field.value == "" {
-			return Outcome{}, &idempotency.ConfigurationError{Field: field.name, Value: field.value, Allowed: "a text that is not empty"}
+			return Outcome{}, &ConfigurationError{Field: field.name, Value: field.value, Allowed: "a text that is not empty"}
 		}
 	}
 	outcome, err := run(ctx, g, d.Key(), function)
@@ -90,19 +89,19 @@ type Step struct {
 
 // Key is the key of the half step. Both halves of all steps of a saga lie in one slot of a Redis
 // Cluster.
-func (s Step) Key() idempotency.Key {
+func (s Step) Key() Key {
 	const domain = "fencepost.idempotency.saga.v1"
-	return idempotency.Key(fmt.Sprintf("saga:{%s}:%s", framed.Digest(domain, s.Saga)[:32], framed.Digest(domain, s.Saga, s.Step, string(s.Phase))))
+	return Key(fmt.Sprintf("saga:{%s}:%s", framed.Digest(domain, s.Saga)[:32], framed.Digest(domain, s.Saga, s.Step, string(s.Phase))))
 }
 
 func (s Step) check() error {
 	switch {
 	case s.Saga == "":
-		return &idempotency.ConfigurationError{Field: "Step.Saga", Value: s.Saga, Allowed: "a text that is not empty"}
+		return &ConfigurationError{Field: "Step.Saga", Value: s.Saga, Allowed: "a text that is not empty"}
 	case s.Step == "":
-		return &idempotency.ConfigurationError{Field: "Step.Step", Value: s.Step, Allowed: "a text that is not empty"}
+		return &ConfigurationError{Field: "Step.Step", Value: s.Step, Allowed: "a text that is not empty"}
 	case s.Phase != Action && s.Phase != Compensate:
-		return &idempotency.ConfigurationError{Field: "Step.Phase", Value: s.Phase, Allowed: "Action or Compensate"}
+		return &ConfigurationError{Field: "Step.Phase", Value: s.Phase, Allowed: "Action or Compensate"}
 	}
 	return nil
 }
@@ -120,7 +119,7 @@ func (s Step) check() error {
 // compensation that comes later does nothing. So let the TTL be longer than a saga can last. To a
 // store that has lost its data, as Redis can, an action was never begun either. So actions do not
 // run without the store, also under Config.FailOpen.
-func SagaStep[T any](ctx context.Context, g *idempotency.Guard, s Step, codec Codec[T], function func(context.Context) (T, error)) (value T, outcome Outcome, err error) {
+func SagaStep[T any](ctx context.Context, g *Guard, s Step, codec Codec[T], function func(context.Context) (T, error)) (value T, outcome Outcome, err error) {
 	if err := s.check(); err != nil {
 		return value, outcome, err
 	}
@@ -133,8 +132,8 @@ func SagaStep[T any](ctx context.Context, g *idempotency.Guard, s Step, codec Co
 			return value, outcome, err
 		}
 		if !ran {
-			return value, Outcome{Replayed: true, Stored: true, Class: idempotency.Succeeded}, nil
+			return value, Outcome{Replayed: true, Stored: true, Class: Succeeded}, nil
 		}
 	}
-	return Do(ctx, g, idempotency.Op{Key: s.Key(), Remember: s.Phase == Action}, codec, function)
+	return Do(ctx, g, Op{Key: s.Key(), Remember: s.Phase == Action}, codec, function)
 }
