@@ -84,10 +84,11 @@ func check(release, source string, current []*types.Package) error {
 	report := apidiff.ModuleChanges(
 		&apidiff.Module{Path: module, Packages: released},
 		&apidiff.Module{Path: module, Packages: current})
+	moved, members := movedTypes(released, current)
 	var broken []string
 	var problems []error
-	for _, change := range report.Changes {
-		if change.Compatible {
+	for _, change := range slices.Concat(report.Changes, members) {
+		if change.Compatible || moved.explain(change) {
 			continue
 		}
 		broken = append(broken, change.Message)

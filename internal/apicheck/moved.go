@@ -1,0 +1,72 @@
+package main
+
+// apidiff reports a type that moved to another package as changed, even if an alias keeps its old
+// name. Such a type is compared with its new definition instead.
+
+import (
+	"go/types"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/exp/apidiff"
+)
+
+// moves maps the old and the new qualified name of each moved type to its bare name.
+type moves map[string]string
+
+// movedTypes also returns the changes to the fields and methods of those types.
+func movedTypes(released, current []*types.Package) (moved moves, members []apidiff.Change) {
+	moved = moves{}
+	for _, old := range released {
+		i := slices.IndexFunc(current, func(p *types.Package) bool { return p.Path() == old.Path() })
+		if i < 0 {
+			continue
+		}
+		for _, name := range old.Scope().Names() {
+			was, isType := old.Scope().Lookup(name).(*types.TypeName)
+			target := aliasTarget(current[i], name)
+			if !isType || was.IsAlias() || target == nil {
+				continue
+			}
+			moved[old.Path()+"."+name], moved[target.Path()+"."+name] = name, name
+			about := regexp.MustCompile(`^(\(\*)?` + name + `\b`)
+			for _, change := range apidiff.Changes(old, target).Changes {
+				if about.MatchString(change.Message) {
+					change.Message = "." + strings.TrimPrefix(old.Path(), module) + "." + change.Message
+					members = append(members, change)
+				}
+			}
+		}
+	}
+	return moved, members
+}
+
+// aliasTarget returns the other package whose type of the same name p exports, or nil.
+func aliasTarget(p *types.Package, name string) *types.Package {
+	alias, ok := p.Scope().Lookup(name).(*types.TypeName)
+	if !ok || !alias.IsAlias() || !alias.Exported() {
+		return nil
+	}
+	if named, ok := types.Unalias(alias.Type()).(*types.Named); ok && named.Obj().Name() == name {
+		return named.Obj().Pkg()
+	}
+	return nil
+}
+
+var (
+	changedType = regexp.MustCompile(`: changed from (.+) to (.+)$`)
+	qualified   = regexp.MustCompile(regexp.QuoteMeta(module) + `[\w/]*\.\w+`)
+)
+
+// explain reports whether the change is only in the package of moved types.
+func (m moves) explain(change apidiff.Change) bool {
+	message := qualified.ReplaceAllStringFunc(change.Message, func(name string) string {
+		if bare, ok := m[name]; ok {
+			return bare
+		}
+		return name
+	})
+	sides := changedType.FindStringSubmatch(strings.ReplaceAll(message, " any]", "]"))
+	return sides != nil && sides[1] == sides[2]
+}
