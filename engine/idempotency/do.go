@@ -7,6 +7,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/annex"
 )
 
 // Outcome tells how a guarded call came to its answer.
@@ -131,6 +132,9 @@ func settle[T any](ctx context.Context, x *Execution, codec Codec[T], value T, e
 		}
 	case Application:
 		result = rejection(err)
+		if source, ok := codec.(annex.Source); ok {
+			result.Payload = append(result.Payload, source.Annex()...)
+		}
 	default:
 		_ = x.Release(ctx) // it was reported
 		return outcome

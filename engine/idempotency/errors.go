@@ -14,6 +14,8 @@ var (
 	ErrInFlight = errors.New("idempotency_in_flight")
 	// ErrBodyMismatch means that the key was used before with another request.
 	ErrBodyMismatch = errors.New("idempotency_key_body_mismatch")
+	// ErrKeyRequired means that a request has no key, and the adapter's RequireKey is set.
+	ErrKeyRequired = errors.New("idempotency_key_required")
 	// ErrKeyInvalid means that the key of the request is malformed.
 	ErrKeyInvalid = errors.New("idempotency_key_invalid")
 	// ErrTenantRequired and ErrActorRequired mean that the request does not say on whose behalf it

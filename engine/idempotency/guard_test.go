@@ -852,7 +852,7 @@ func TestWrongOptionsAreNamedWithTheirValueAndWhatIsAllowed(t *testing.T) {
 func TestWrongOptionsAreWrittenAsInTheSource(t *testing.T) {
 	for want, value := range map[string]any{
 		`"world"`: idempotency.BucketScope("world"), "1h30m0s": 90 * time.Minute, "missing": nil, "-1": -1, "0.95": 0.95, "false": false,
-		`["/a" "b"]`: []string{"/a", "b"}, "of type *idemtest.Memory": &idemtest.Memory{}, "of type once.Event": once.Event{},
+		`["/a" "b"]`: []string{"/a", "b"}, "of type *idemtest.Memory": &idemtest.Memory{}, "of type idempotency.Event": once.Event{},
 	} {
 		err := &idempotency.ConfigurationError{Field: "Options.X", Value: value, Allowed: "another"}
 		if got := err.Error(); got != "idempotency: Options.X is "+want+"; allowed: another" {

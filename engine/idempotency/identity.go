@@ -69,21 +69,22 @@ const (
 	TenantScope BucketScope = "tenant" // all actors of a tenant share one
 )
 
-// ParseKey checks a key that a client sent: 1 to 255 visible ASCII characters, or the same as a
-// quoted string of RFC 8941, which is equal to its bare form. Else ErrKeyInvalid.
+// ParseKey checks a key that a client sent: 1 to 255 visible ASCII characters, or a quoted string
+// of RFC 8941, which may also contain spaces and equals its bare form. Else ErrKeyInvalid.
 func ParseKey(text string) (string, error) {
+	lowest := byte('!')
 	if len(text) > 0 && text[0] == '"' {
 		bare, ok := unquote(text)
 		if !ok {
 			return "", ErrKeyInvalid
 		}
-		text = bare
+		text, lowest = bare, ' '
 	}
 	if len(text) == 0 || len(text) > 255 {
 		return "", ErrKeyInvalid
 	}
 	for i := range len(text) {
-		if text[i] < 0x21 || text[i] > 0x7E {
+		if text[i] < lowest || text[i] > '~' {
 			return "", ErrKeyInvalid
 		}
 	}

@@ -68,7 +68,7 @@ func TestC04KeysAreVisibleASCIIOrTheSameQuoted(t *testing.T) {
 	for text, want := range map[string]string{
 		"a": "a", "8e03978e-40d5-43e8-bc93-6894a57f9324": "8e03978e-40d5-43e8-bc93-6894a57f9324", longest: longest,
 		`"a"`: "a", `"` + longest + `"`: longest, `"a\"b\\c"`: `a"b\c`, "~!": "~!", `a"b`: `a"b`,
-		"": "", `""`: "", "a b": "", "a\tb": "", "é": "", longest + "k": "", `"a`: "", `"`: "", `"a"b`: "", `"a\n"`: "", `"a\`: "", "\x7f": "", `"a b"`: "",
+		"": "", `""`: "", "a b": "", "a\tb": "", "é": "", longest + "k": "", `"a`: "", `"`: "", `"a"b`: "", `"a\n"`: "", `"a\`: "", "\x7f": "", `"a b"`: "a b",
 	} {
 		got, err := ParseKey(text)
 		if got != want || (err == nil) != (want != "") {

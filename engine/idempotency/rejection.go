@@ -28,7 +28,8 @@ func (e *ReplayedRejection) Error() string {
 // GRPCStatus makes status.FromError and the classifier see the original status.
 func (e *ReplayedRejection) GRPCStatus() *status.Status {
 	stored := &spb.Status{}
-	if proto.Unmarshal(e.Details, stored) == nil && stored.GetCode() == int32(e.Code) {
+	withoutAnnex := proto.UnmarshalOptions{DiscardUnknown: true}
+	if withoutAnnex.Unmarshal(e.Details, stored) == nil && stored.GetCode() == int32(e.Code) {
 		return status.FromProto(stored)
 	}
 	return status.New(e.Code, e.Message)

@@ -9,7 +9,7 @@
 //
 // A success, and an error that the guard's Classifier calls the application's, are stored and
 // replayed with the header metadata idempotency-replayed: true. Any other error frees the key.
-// Metadata that the handler itself has sent is not stored: a replay comes without it.
+// The handler's header and trailer metadata are replayed too, except for set-cookie.
 //
 // Errors of the guard are gRPC statuses whose message is the text of the error of package
 // idempotency: INVALID_ARGUMENT for a malformed key or a missing identity, ABORTED with RetryInfo
@@ -83,6 +83,9 @@ type Options struct {
 	// may have been made. By default the handler goes on, until its claim ends, and the repetition
 	// gets its answer.
 	CancelWithClient bool
+	// RequireKey rejects a call of a guarded method that has no key, with INVALID_ARGUMENT. By
+	// default the handler runs unguarded.
+	RequireKey bool
 }
 
 // fullName is what a call names its method by. Another spelling would guard nothing.
@@ -123,7 +126,11 @@ type interceptor struct {
 func (i *interceptor) intercept(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	incoming, _ := metadata.FromIncomingContext(ctx)
 	ours, theirs := incoming.Get(KeyMetadata), incoming.Get(AlternateKeyMetadata)
-	if len(ours)+len(theirs) == 0 || !(i.options.AllMethods || slices.Contains(i.options.Methods, info.FullMethod)) {
+	guarded := i.options.AllMethods || slices.Contains(i.options.Methods, info.FullMethod)
+	switch hasKey := len(ours)+len(theirs) > 0; {
+	case guarded && !hasKey && i.options.RequireKey:
+		return nil, statusOf(idempotency.ErrKeyRequired)
+	case !guarded || !hasKey:
 		return handler(ctx, request)
 	}
 	op, err := i.op(ctx, request, info.FullMethod, ours, theirs)
@@ -131,18 +138,22 @@ func (i *interceptor) intercept(ctx context.Context, request any, info *grpc.Una
 		return nil, statusOf(err)
 	}
 	op.Detached = !i.options.CancelWithClient
+	stream := newRecorder(ctx, info.FullMethod)
 	// if it ran, the error is the handler's, and goes to the client as it is
 	ran, lost := false, false
-	answer, outcome, err := once.Do(ctx, i.guard, op, messages{}, func(ctx context.Context) (any, error) {
+	answer, outcome, err := once.Do(ctx, i.guard, op, messages{stream}, func(ctx context.Context) (any, error) {
 		ran = true
 		began := time.Now()
-		answer, err := handler(ctx, request)
+		answer, err := handler(stream.install(ctx), request)
 		i.pace(info.FullMethod).Took(time.Since(began))
 		lost = stoppedBy(ctx, err)
 		return answer, err
 	})
 	switch {
 	case outcome.Replayed:
+		if rejection, ok := errors.AsType[*once.ReplayedRejection](err); ok {
+			stream.replay(rejection.Details)
+		}
 		// fails only when headers were sent
 		_ = grpc.SetHeader(ctx, metadata.Pairs(ReplayedMetadata, "true"))
 	case outcome.StoreError != nil || outcome.Unguarded:
@@ -243,9 +254,9 @@ func fingerprint(request any) (claims.Fingerprint, error) {
 }
 
 // messages stores answers with their type, so that a replay needs no knowledge of the method.
-type messages struct{}
+type messages struct{ *recorder }
 
-func (messages) Encode(answer any) ([]byte, error) {
+func (m messages) Encode(answer any) ([]byte, error) {
 	message, ok := answer.(proto.Message)
 	if !ok {
 		return nil, fmt.Errorf("grpcidem: the answer is a %T, not a protobuf message", answer)
@@ -254,14 +265,16 @@ func (messages) Encode(answer any) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return proto.Marshal(packed)
+	stored, err := proto.Marshal(packed)
+	return append(stored, m.Annex()...), err
 }
 
-func (messages) Decode(stored []byte) (any, error) {
+func (m messages) Decode(stored []byte) (any, error) {
 	packed := &anypb.Any{}
 	if err := proto.Unmarshal(stored, packed); err != nil {
 		return nil, err
 	}
+	m.replay(stored)
 	return packed.UnmarshalNew()
 }
 
@@ -270,6 +283,7 @@ var statuses = []struct {
 	err  error
 	code codes.Code
 }{
+	{idempotency.ErrKeyRequired, codes.InvalidArgument},
 	{idempotency.ErrKeyInvalid, codes.InvalidArgument},
 	{idempotency.ErrTenantRequired, codes.InvalidArgument},
 	{idempotency.ErrActorRequired, codes.InvalidArgument},

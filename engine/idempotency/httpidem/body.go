@@ -23,6 +23,8 @@ const (
 	wholeLabel = "c1" // c1:digest, of the body's meaning
 	startLabel = "s2" // s2:n:digest, of the first n bytes: the handler has read no more
 	longLabel  = "l2" // l2:n:digest, of all n bytes of a body that is not held in memory
+	formLabel  = "f1" // f1:digest, of a form that outer middleware has parsed
+	rawLabel   = "r1" // r1:n:digest, of the first n raw bytes; only release d7c17bf wrote it
 )
 
 // requestBody is what the middleware knows about a request's body.
@@ -31,6 +33,7 @@ type requestBody struct {
 	contentType      string
 	// known before the handler runs; empty for large bodies
 	fingerprint claims.Fingerprint
+	form        claims.Fingerprint // replaces it, if set; see hashParsedForm
 
 	original io.ReadCloser
 	read     []byte       // the whole body, if it fits into memory
@@ -203,7 +206,7 @@ func (h *hashing) seal() claims.Fingerprint {
 // final is the fingerprint to store with the answer: empty if the one of the claim stands. The
 // handler has returned.
 func (b *requestBody) final() claims.Fingerprint {
-	if b.partial == nil {
+	if b.partial == nil || b.form != "" {
 		return ""
 	}
 	return b.partial.seal()
@@ -258,7 +261,9 @@ func (b *requestBody) matches(stored claims.Fingerprint) (bool, error) {
 	switch {
 	case stored == "" || b.skip:
 		return true, nil
-	case label == startLabel || label == longLabel:
+	case label == formLabel:
+		return b.form == stored, nil
+	case label == startLabel || label == longLabel || label == rawLabel:
 		length, _, _ := strings.Cut(rest, ":")
 		n, err := strconv.ParseInt(length, 10, 64)
 		if err != nil {

@@ -9,7 +9,11 @@ import (
 // canonical name, however the handler wrote it.
 type HeaderPolicy func(name string) bool
 
-func (p HeaderPolicy) stores(l line) bool { return p(http.CanonicalHeaderKey(l.name)) }
+// stores also keeps a removal that the policy does not cover: it has no value to leak.
+func (p HeaderPolicy) stores(l line) bool {
+	name := http.CanonicalHeaderKey(l.name)
+	return p(name) || len(l.values) == 0 && !slices.Contains(never, name)
+}
 
 // replayed are the headers that AllowList stores.
 var replayed = []string{"Content-Type", "Content-Encoding", "Content-Language", "Location", "Etag", "Last-Modified", "Link"}

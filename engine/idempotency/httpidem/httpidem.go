@@ -56,6 +56,7 @@
 package httpidem
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -284,8 +285,14 @@ func clientKey(ours, theirs []string) (string, error) {
 
 func (m *mount) serve(w http.ResponseWriter, r *http.Request, key claims.Key) {
 	body := m.readBody(r)
+	if err := body.hashParsedForm(r); err != nil {
+		m.guard.Report(err)
+		problem(w, idempotency.ErrUnavailable)
+		return
+	}
 	execution, stored, err := m.guard.Begin(r.Context(), idempotency.Op{
-		Key: key, Fingerprint: body.fingerprint, Detached: !m.options.CancelWithClient, FailOpen: m.options.FailOpen,
+		Key: key, Fingerprint: cmp.Or(body.form, body.fingerprint),
+		Detached: !m.options.CancelWithClient, FailOpen: m.options.FailOpen,
 	})
 	switch {
 	case m.options.FailOpen && m.guard.MayRunUnguarded(r.Context(), err):

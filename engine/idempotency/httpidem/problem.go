@@ -11,7 +11,7 @@ import (
 )
 
 // ErrKeyRequired means that a request has no key, and Options.RequireKey wants one.
-var ErrKeyRequired = errors.New("idempotency_key_required")
+var ErrKeyRequired = idempotency.ErrKeyRequired
 
 // ErrReplayForbidden means that Options.Revalidate has refused a replay.
 var ErrReplayForbidden = errors.New("idempotency_replay_forbidden")
@@ -28,9 +28,9 @@ var problems = []struct {
 	{idempotency.ErrActorRequired, http.StatusBadRequest, "The request names no actor."},
 	{idempotency.ErrInFlight, http.StatusConflict, "A request with this idempotency key is being processed."},
 	{idempotency.ErrOutcomeUnknown, http.StatusConflict, "An earlier request with this idempotency key was interrupted; its outcome is unknown."},
-	{idempotency.ErrResultNotStored, http.StatusConflict, "A request with this idempotency key was processed; its answer was not stored."},
+	{idempotency.ErrResultNotStored, http.StatusConflict, "A request with this idempotency key was processed; its response was not stored."},
 	{idempotency.ErrBodyMismatch, http.StatusUnprocessableEntity, "The idempotency key was used for another request."},
-	{ErrReplayForbidden, http.StatusForbidden, "The stored answer may not be seen any more."},
+	{ErrReplayForbidden, http.StatusForbidden, "Access to the stored response is denied."},
 	{idempotency.ErrUnavailable, http.StatusServiceUnavailable, "Idempotency cannot be guaranteed at the moment. This request was not run; an earlier one with this key may have been."},
 }
 

@@ -38,7 +38,7 @@ type recorder struct {
 func newRecorder(client http.ResponseWriter, options *Options) *recorder {
 	w := &recorder{client: client, options: options, header: http.Header{}}
 	if outer := client.Header(); len(outer) > 0 {
-		w.outer = maps.Clone(outer)
+		w.outer = outer.Clone() // deep: the handler may edit a value in place
 		maps.Copy(w.header, outer)
 	}
 	return w
@@ -244,8 +244,24 @@ func (w *recorder) encode() []byte {
 			values, set := w.outer[l.name]
 			return set && slices.Equal(values, l.values)
 		})
+		own = append(own, w.deleted()...)
 	}
 	return encodeResponse(w.status, own, w.options.ReplayHeaders, w.body)
+}
+
+// deleted returns the outer middleware's headers that the handler removed, as lines without values.
+func (w *recorder) deleted() (lines []line) {
+	for name := range w.outer {
+		if slices.ContainsFunc(w.sent.lines, func(l line) bool { return l.name == name }) {
+			continue
+		}
+		removed := line{name: name}
+		if name == "Content-Type" && len(w.body) > 0 && w.sent.get("Content-Encoding") == "" {
+			removed.values = []string{http.DetectContentType(w.body)} // as net/http does
+		}
+		lines = append(lines, removed)
+	}
+	return lines
 }
 
 // send answers, or adds the trailers of an answer that is on its way.

@@ -58,8 +58,11 @@ const boundaries = 64 << 10
 // streamMatches compares as much of the body as the first handler has read.
 func (b *requestBody) streamMatches(stored claims.Fingerprint, label string, n int64) (bool, error) {
 	h, most := b.beginStream(), n
-	if label == longLabel {
+	switch label {
+	case longLabel:
 		most += boundaries // what is longer still is another body
+	case rawLabel:
+		h = &streamHash{hash: b.begin(rawLabel)}
 	}
 	read, err := io.Copy(h, io.LimitReader(b.reader(), most))
 	return err == nil && (label == longLabel || read == n) && h.print(label, n) == stored, err

@@ -49,9 +49,9 @@ var (
 	// model it is the same statement with one more value.
 	ClaimAndRestore = &Statement{Claim.Name, Claim.SQL + ` RETURNING set_config('lock_timeout', $3, true)`}
 	// Sweep deletes up to $2 claims that are older than $1 microseconds, and leaves alone what
-	// others are sweeping.
-	Sweep = &Statement{"sweep", `DELETE FROM consumed_events WHERE ctid IN (
-  SELECT ctid FROM consumed_events WHERE consumed_at < now() - $1 * interval '1 microsecond'
+	// others are sweeping. It deletes by primary key, since a ctid repeats across partitions.
+	Sweep = &Statement{"sweep", `DELETE FROM consumed_events WHERE (event_id, topic) IN (
+  SELECT event_id, topic FROM consumed_events WHERE consumed_at < now() - $1 * interval '1 microsecond'
   ORDER BY consumed_at LIMIT $2 FOR UPDATE SKIP LOCKED)`}
 )
 

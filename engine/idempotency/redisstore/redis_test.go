@@ -438,7 +438,8 @@ func TestR15TheStoreNeedsNeitherPostgresNorAWebServer(t *testing.T) {
 // The rights that docs/idempotency.md gives to a user of Redis are enough, and none is too many.
 func TestTheDocumentedRightsAreEnough(t *testing.T) {
 	address := testserver.Redis(t)
-	admin := testserver.RedisClient(t, address)
+	admin := redis.NewClient(&redis.Options{Addr: address, DB: 1})
+	defer admin.Close()
 	page, err := os.ReadFile("../../../docs/idempotency.md")
 	if err != nil {
 		t.Fatal(err)
@@ -455,7 +456,8 @@ func TestTheDocumentedRightsAreEnough(t *testing.T) {
 		if err := errors.Join(admin.Do(t.Context(), arguments...).Err(), admin.FlushAll(t.Context()).Err()); err != nil {
 			t.Fatal(err)
 		}
-		client := redis.NewClient(&redis.Options{Addr: address, Username: "billing", Password: "secret", ContextTimeoutEnabled: true, DisableIdentity: true})
+		client := redis.NewClient(&redis.Options{Addr: address, Username: "billing", Password: "secret",
+			DB: 1, ClientName: "billing-1", ContextTimeoutEnabled: true})
 		defer client.Close()
 		g, err := redisstore.Init(t.Context(), client, "billing", idempotency.Config{DisableSweeper: true, OnError: func(error) {}})
 		if err != nil {
