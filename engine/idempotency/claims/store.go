@@ -15,7 +15,7 @@ import (
 // store puts its own prefix before it.
 type Key string
 
-// Store keeps one record a key. Each method is one atomic step, and one round trip. Implementations
+// Store keeps one record a key. Each method is one atomic step. Implementations
 // are safe for use by several tasks at once, and bound the time of each call themselves.
 //
 // Leases are judged by the store's clock alone. An error that is none of this package's says

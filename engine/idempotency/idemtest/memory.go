@@ -140,20 +140,7 @@ func (m *Memory) SweepTurn(ctx context.Context, request claims.SweepRequest) (cl
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now := m.now()
-	m.sweeper = m.sweeper.Live(now)
-	turn := claims.SweepTurn{}
-	cursor := string(request.Cursor)
-	switch {
-	case request.Finish:
-		turn.Held = m.sweeper.Release(now, request.Token, &cursor)
-	case request.Save:
-		turn.Held = m.sweeper.Renew(now, request.Token, request.Lease, &cursor)
-	default:
-		turn.Held, _ = m.sweeper.Acquire(now, request.Token, request.Lease)
-	}
-	turn.Cursor = claims.Cursor(m.sweeper.Cursor)
-	return turn, nil
+	return m.sweeper.SweepTurn(m.now(), request), nil
 }
 
 // Len tells how many records there are, expired ones included.

@@ -66,6 +66,23 @@ func (l *Lease) Release(now time.Time, token claims.Token, cursor *string) bool 
 	return true
 }
 
+// SweepTurn is the transition of Store.SweepTurn.
+func (l *Lease) SweepTurn(now time.Time, request claims.SweepRequest) claims.SweepTurn {
+	*l = l.Live(now)
+	turn := claims.SweepTurn{}
+	cursor := string(request.Cursor)
+	switch {
+	case request.Finish:
+		turn.Held = l.Release(now, request.Token, &cursor)
+	case request.Save:
+		turn.Held = l.Renew(now, request.Token, request.Lease, &cursor)
+	default:
+		turn.Held, _ = l.Acquire(now, request.Token, request.Lease)
+	}
+	turn.Cursor = claims.Cursor(l.Cursor)
+	return turn
+}
+
 func (l *Lease) keep(ms int64, ttl time.Duration) {
 	l.TTL = ttl.Milliseconds()
 	l.Until = ms + l.TTL

@@ -1,0 +1,165 @@
+// Package enginemongo makes a handler's MongoDB writes happen exactly once per event. It commits a
+// marker with the event's ID in the same transaction, and skips events that have one.
+//
+//	guard, err := enginemongo.Init(ctx, database, enginemongo.Options{})
+//	_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, enginemongo.Handler(guard,
+//		func(ctx context.Context, order engine.Event[Order]) error {
+//			_, err := database.Collection("invoices").InsertOne(ctx, order.Data)
+//			return err
+//		}))
+//
+// Only writes that use the handler's context and the guard's client are in the transaction.
+// Anything else that the handler does can happen again. The handler must finish within the server's
+// transactionLifetimeLimitSeconds (60 by default), and must not use its context concurrently.
+package enginemongo
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+	"go.mongodb.org/mongo-driver/v2/mongo/readconcern"
+	"go.mongodb.org/mongo-driver/v2/mongo/readpref"
+	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/host"
+	"github.com/fencepost-sim/fencepost/engine/idempotency"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/majority"
+)
+
+// Options configures a Guard. The zero value is the default.
+type Options struct {
+	// Collection holds the markers. Default "consumed_events".
+	Collection string
+	// Retention is how long a marker is kept. An event that is redelivered later is handled again.
+	// Default 30 days, at least 1 hour.
+	Retention time.Duration
+	// OnError is told why an attempt is waiting. It must not block. Default: slog.Default.
+	OnError func(error)
+	// Host provides timers. Default host.New.
+	Host host.Host
+}
+
+// Guard runs handlers in transactions. It is safe for concurrent use and needs no shutdown.
+type Guard struct {
+	markers *mongo.Collection
+	options Options
+}
+
+// Init creates the marker collection and its TTL index, unless they exist. Transactions need a
+// replica set or a sharded cluster.
+func Init(ctx context.Context, database *mongo.Database, o Options) (*Guard, error) {
+	if o.Retention = cmp.Or(o.Retention, 30*24*time.Hour); o.Retention < time.Hour {
+		return nil, &idempotency.ConfigurationError{
+			Field: "Options.Retention", Value: o.Retention, Allowed: "at least 1h, or 0 for 30 days",
+		}
+	}
+	if o.OnError == nil {
+		o.OnError = func(err error) { slog.Error("fencepost: enginemongo", slog.Any("error", err)) }
+	}
+	if o.Host == nil {
+		o.Host = host.New(host.Options{})
+	}
+	markers, err := majority.Collection(database, cmp.Or(o.Collection, "consumed_events"))
+	if err != nil {
+		return nil, err
+	}
+	if err := majority.EnsureTTL(ctx, markers); err != nil {
+		return nil, err
+	}
+	return &Guard{markers, o}, nil
+}
+
+// retryDelay is the wait before a blocked attempt tries again.
+const retryDelay = time.Second
+
+// Handler runs the handler in a transaction, unless its consumer group has committed the event
+// before. An error or a panic aborts the transaction. After a transient error, such as a write
+// conflict, the driver runs the handler again: return database errors, or wrap them with %w.
+//
+// While another transaction holds the event, or MongoDB is unreachable, the attempt waits and uses
+// up no retry. Handler panics with a *idempotency.ConfigurationError if an argument is nil.
+func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
+	switch {
+	case g == nil:
+		panic(&idempotency.ConfigurationError{Field: "guard", Allowed: "a guard from Init"})
+	case handler == nil:
+		panic(&idempotency.ConfigurationError{Field: "handler", Allowed: "a handler"})
+	}
+	return func(ctx context.Context, event engine.Event[T]) error {
+		if event.ID == "" {
+			return &idempotency.ConfigurationError{Field: "Event.ID", Value: "", Allowed: "a non-empty string"}
+		}
+		id := bson.D{
+			{Key: "group", Value: event.ConsumerGroup},
+			{Key: "topic", Value: event.Topic},
+			{Key: "event", Value: event.ID},
+		}
+		for try := 1; ; try++ {
+			err := g.consume(ctx, id, func(ctx context.Context) error { return handler(ctx, event) })
+			if !errors.Is(err, errBlocked) {
+				return err
+			}
+			g.options.Host.Enter(func() { _ = g.options.Host.Sleep(ctx, retryDelay) })
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+			if try&(try-1) == 0 { // powers of two keep a long outage out of the log
+				g.options.OnError(fmt.Errorf("enginemongo: event %s is waiting: %w", event.ID, err))
+			}
+		}
+	}
+}
+
+// errBlocked replaces a transient error of the marker's write. Without the driver's label,
+// WithTransaction leaves the retry to Handler, which has no time limit.
+var errBlocked = errors.New("another transaction holds the event, or MongoDB is unavailable")
+
+func (g *Guard) consume(ctx context.Context, id bson.D, handle func(context.Context) error) error {
+	session, err := g.markers.Database().Client().StartSession()
+	if err != nil {
+		return fmt.Errorf("enginemongo: starting a session: %w", err)
+	}
+	defer session.EndSession(context.WithoutCancel(ctx)) // aborts after a panic
+	settings := options.Transaction().SetReadPreference(readpref.Primary()).
+		SetReadConcern(readconcern.Snapshot()).SetWriteConcern(writeconcern.Majority())
+	_, err = session.WithTransaction(ctx, func(inside context.Context) (any, error) {
+		first, err := g.mark(inside, id)
+		if err != nil || !first {
+			return nil, err
+		}
+		if err := handle(inside); err != nil {
+			return nil, err
+		}
+		if !session.TransactionRunning() { // the driver would report success, even after an abort
+			return nil, errors.New("enginemongo: the handler must not commit or abort the transaction")
+		}
+		return nil, nil
+	}, settings)
+	return err
+}
+
+// mark writes the marker and reports whether it is new. A duplicate writes and commits too: the
+// marker that it finds may not have reached a majority, and a failover could still roll it back.
+func (g *Guard) mark(ctx context.Context, id bson.D) (first bool, err error) {
+	update := bson.A{bson.M{"$set": bson.D{
+		{Key: "deliveries", Value: bson.M{"$add": bson.A{bson.M{"$ifNull": bson.A{"$deliveries", 0}}, 1}}},
+		{Key: "expiresAt", Value: bson.M{"$add": bson.A{"$$NOW", g.options.Retention.Milliseconds()}}},
+	}}}
+	result, err := g.markers.UpdateByID(ctx, id, update, options.UpdateOne().SetUpsert(true))
+	if err == nil {
+		return result.UpsertedCount == 1, nil
+	}
+	labeled, ok := errors.AsType[mongo.LabeledError](err)
+	if ok && labeled.HasErrorLabel("TransientTransactionError") || mongo.IsTimeout(err) {
+		return false, fmt.Errorf("%w: %v", errBlocked, err)
+	}
+	return false, fmt.Errorf("enginemongo: writing the event's marker: %w", err)
+}

@@ -1,0 +1,121 @@
+package enginemongo_test
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/idempotency"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
+	"github.com/fencepost-sim/fencepost/internal/testmongo"
+)
+
+type event = engine.Event[int]
+
+// shop writes an invoice for each event. Each subtest has its own event, named after it.
+type shop struct {
+	guard    *enginemongo.Guard
+	invoices *mongo.Collection
+	waiting  chan error
+}
+
+// deliver calls then inside the transaction, after the write.
+func (s shop) deliver(t *testing.T, group string, then func(context.Context) error) (err error) {
+	defer func() {
+		if value := recover(); value != nil {
+			err = value.(error)
+		}
+	}()
+	return enginemongo.Handler(s.guard, func(ctx context.Context, e event) error {
+		if _, err := s.invoices.InsertOne(ctx, bson.M{"event": e.ID}); err != nil || then == nil {
+			return err
+		}
+		return then(ctx)
+	})(t.Context(), event{ID: t.Name(), Topic: "orders", ConsumerGroup: group})
+}
+
+func (s shop) expect(t *testing.T, want int64, deliveries ...error) {
+	t.Helper()
+	got, err := s.invoices.CountDocuments(t.Context(), bson.M{"event": t.Name()})
+	if err = errors.Join(append(deliveries, err)...); got != want || err != nil {
+		t.Errorf("got %d invoices, %v; want %d", got, err, want)
+	}
+}
+
+func (s shop) perGroup(t *testing.T) {
+	s.expect(t, 1, s.deliver(t, "billing", nil), s.deliver(t, "billing", nil))
+	s.expect(t, 2, s.deliver(t, "audit", nil))
+	expiring, err := s.invoices.Database().Collection("consumed_events").CountDocuments(t.Context(), bson.M{
+		"_id.event": t.Name(),
+		"expiresAt": bson.M{"$gt": time.Now().AddDate(0, 0, 29), "$lt": time.Now().AddDate(0, 0, 31)},
+	})
+	if expiring != 2 {
+		t.Errorf("%d markers expire in 30 days, %v; want 2", expiring, err)
+	}
+}
+
+func (s shop) afterFailures(t *testing.T) {
+	for name, fail := range map[string]func(context.Context) error{
+		"error": func(context.Context) error { return errors.New("declined") },
+		"panic": func(context.Context) error { panic(errors.New("declined")) },
+		"abort": func(ctx context.Context) error { return mongo.SessionFromContext(ctx).AbortTransaction(ctx) },
+		"duplicate key": func(ctx context.Context) error {
+			_, err := s.invoices.InsertMany(ctx, []bson.M{{"_id": 1}, {"_id": 1}})
+			return err
+		},
+	} {
+		if s.deliver(t, "billing", fail) == nil {
+			t.Errorf("%s: the event was acknowledged", name)
+		}
+		s.expect(t, 0)
+	}
+	s.expect(t, 1, s.deliver(t, "billing", nil))
+}
+
+func (s shop) concurrently(t *testing.T) {
+	second := make(chan error, 1)
+	overlap := sync.OnceFunc(func() {
+		go func() { second <- s.deliver(t, "billing", nil) }()
+		select {
+		case <-s.waiting:
+		case err := <-second:
+			second <- errors.Join(errors.New("the second attempt did not wait"), err)
+		}
+	})
+	first := s.deliver(t, "billing", func(context.Context) error { overlap(); return nil })
+	if first != nil {
+		t.Fatal(first)
+	}
+	s.expect(t, 1, <-second)
+}
+
+func TestAnEventIsCommittedOnce(t *testing.T) {
+	testmongo.Both(t, func(t *testing.T, uri string) {
+		database, waiting := testmongo.Database(t, uri), make(chan error, 16)
+		guard, err := enginemongo.Init(t.Context(), database, enginemongo.Options{
+			OnError: func(err error) { waiting <- err },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := shop{guard, database.Collection("invoices"), waiting}
+		t.Run("per consumer group", s.perGroup)
+		t.Run("after failures", s.afterFailures)
+		t.Run("by concurrent attempts", s.concurrently)
+	})
+}
+
+func TestInvalidArgumentsAreNamed(t *testing.T) {
+	for field, options := range map[string]enginemongo.Options{"database": {}, "Options.Retention": {Retention: 30}} {
+		_, err := enginemongo.Init(t.Context(), nil, options)
+		if invalid, ok := errors.AsType[*idempotency.ConfigurationError](err); !ok || invalid.Field != field {
+			t.Errorf("%s: got %v", field, err)
+		}
+	}
+}

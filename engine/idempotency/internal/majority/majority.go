@@ -1,0 +1,35 @@
+// Package majority opens the collections in which the MongoDB guards keep their records.
+package majority
+
+import (
+	"context"
+	"fmt"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+	"go.mongodb.org/mongo-driver/v2/mongo/readpref"
+	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
+
+	"github.com/fencepost-sim/fencepost/engine/idempotency"
+)
+
+// Collection reads from the primary and writes with w:majority, whatever the client's defaults.
+func Collection(database *mongo.Database, name string) (*mongo.Collection, error) {
+	if database == nil {
+		return nil, &idempotency.ConfigurationError{Field: "database", Allowed: "a *mongo.Database"}
+	}
+	return database.Collection(name, options.Collection().
+		SetWriteConcern(writeconcern.Majority()).SetReadPreference(readpref.Primary())), nil
+}
+
+// EnsureTTL creates the collection and its TTL index on expiresAt, unless they exist.
+func EnsureTTL(ctx context.Context, c *mongo.Collection) error {
+	_, err := c.Indexes().CreateOne(ctx, mongo.IndexModel{
+		Keys: bson.M{"expiresAt": 1}, Options: options.Index().SetExpireAfterSeconds(0),
+	})
+	if err != nil {
+		return fmt.Errorf("mongodb: creating the TTL index of %s: %w", c.Name(), err)
+	}
+	return nil
+}

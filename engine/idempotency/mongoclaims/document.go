@@ -1,0 +1,119 @@
+package mongoclaims
+
+// A document is {_id: "service:key", version, value, readAt, expiresAt}. The transitions of package
+// record run in the client, and a compare-and-swap on value makes each atomic.
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+
+	"github.com/fencepost-sim/fencepost/engine/idempotency"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/record"
+)
+
+const version = 1
+
+// keepFree is how long the document of a free key stays. It holds the last fence, since the
+// server's clock counts milliseconds and could repeat one.
+const keepFree = time.Hour
+
+type document struct {
+	Version int       `bson:"version"`
+	Value   bson.Raw  `bson:"value"`
+	ReadAt  time.Time `bson:"readAt"`
+}
+
+// storedRecord fixes the stored field names of a record.Record.
+type storedRecord struct {
+	State       record.State       `bson:"state"`
+	Token       claims.Token       `bson:"token"`
+	Fence       uint64             `bson:"fence"`
+	LeaseUntil  int64              `bson:"leaseUntil"`
+	Lease       int64              `bson:"lease"`
+	Fingerprint claims.Fingerprint `bson:"fingerprint"`
+	Result      claims.Result      `bson:"result"`
+	Pin         bool               `bson:"pin"`
+	Ran         bool               `bson:"ran"`
+	Expires     int64              `bson:"expires"`
+}
+
+// operation bounds a call, and keeps it out of any transaction in the caller's context.
+func (s *Store) operation(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(mongo.NewSessionContext(ctx, nil), s.timeout)
+}
+
+func (s *Store) transition(ctx context.Context, key claims.Key, step func(time.Time, *record.Record)) error {
+	return modify(ctx, s, s.service+":"+string(key), func(now time.Time, stored *storedRecord) int64 {
+		r := record.Record(*stored).Live(now)
+		r.Fence = stored.Fence
+		step(now, &r)
+		r.Fence = max(r.Fence, stored.Fence)
+		*stored = storedRecord(r)
+		if r.State == record.Absent {
+			return now.Add(keepFree).UnixMilli()
+		}
+		return r.Expires
+	})
+}
+
+// modify applies change to a document's value, and starts again if another writer came between.
+// change returns when the document expires, in Unix milliseconds.
+func modify[T storedRecord | storedLease](ctx context.Context, s *Store, id string,
+	change func(now time.Time, value *T) int64) error {
+	ctx, cancel := s.operation(ctx)
+	defer cancel()
+	for {
+		current, err := s.read(ctx, id)
+		if err != nil {
+			return fmt.Errorf("mongodb: reading %s: %w", id, err)
+		}
+		if current.Version != version {
+			return &idempotency.VersionError{Key: claims.Key(id), Version: strconv.Itoa(current.Version)}
+		}
+		var value T
+		if err := bson.Unmarshal(current.Value, &value); err != nil {
+			return fmt.Errorf("mongodb: decoding %s: %w", id, err)
+		}
+		expires := change(current.ReadAt, &value)
+		next, err := bson.Marshal(value)
+		if err != nil || bytes.Equal(next, current.Value) {
+			return err
+		}
+		swapped, err := s.collection.UpdateOne(ctx,
+			bson.D{{Key: "_id", Value: id}, {Key: "value", Value: current.Value}},
+			bson.M{"$set": bson.D{
+				{Key: "value", Value: bson.Raw(next)}, {Key: "expiresAt", Value: bson.DateTime(expires)},
+			}})
+		if err != nil {
+			return fmt.Errorf("mongodb: writing %s: %w", id, err)
+		}
+		if swapped.MatchedCount == 1 {
+			return nil
+		}
+	}
+}
+
+// read is a write, for two reasons: it returns the server's time, and w:majority then proves that
+// the value is current and cannot be rolled back. $$NOW would not do: it is fixed when the command
+// starts, so it can be older than the value.
+func (s *Store) read(ctx context.Context, id string) (current document, err error) {
+	update := bson.D{
+		{Key: "$currentDate", Value: bson.M{"readAt": true}},
+		{Key: "$setOnInsert", Value: bson.D{
+			{Key: "version", Value: version},
+			{Key: "value", Value: bson.D{}},
+			{Key: "expiresAt", Value: time.Now().Add(keepFree)},
+		}},
+	}
+	upsert := options.FindOneAndUpdate().SetUpsert(true).SetReturnDocument(options.After)
+	err = s.collection.FindOneAndUpdate(ctx, bson.M{"_id": id}, update, upsert).Decode(&current)
+	return current, err
+}

@@ -1,0 +1,136 @@
+package mongoclaims_test
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+
+	"github.com/fencepost-sim/fencepost/engine/idempotency"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/mongoclaims"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
+	"github.com/fencepost-sim/fencepost/internal/testmongo"
+	"github.com/fencepost-sim/fencepost/mongotest"
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestTheStoreKeepsTheContract(t *testing.T) {
+	testmongo.Both(t, func(t *testing.T, uri string) {
+		database := testmongo.Database(t, uri)
+		idemtest.Contract(t, func(t *testing.T) idemtest.Subject {
+			// Earlier subtests leave the records of other services in the collection.
+			store, err := mongoclaims.New(database, rand.Text(), mongoclaims.Options{CallTimeout: time.Minute})
+			check(t, err)
+			check(t, store.Check(t.Context()))
+			return idemtest.Subject{Store: store, Pass: time.Sleep}
+		})
+	})
+}
+
+// service counts the executions of a guarded function.
+type service struct {
+	guard *idempotency.Guard
+	runs  atomic.Int64
+}
+
+func start(t *testing.T, database *mongo.Database) *service {
+	guard, err := mongoclaims.Init(t.Context(), database, "billing", idempotency.Config{})
+	check(t, err)
+	t.Cleanup(func() { check(t, guard.Shutdown(context.Background())) })
+	return &service{guard: guard}
+}
+
+func (s *service) charge(ctx context.Context, key idempotency.Key, receipt string) (string, error) {
+	got, _, err := once.Do(ctx, s.guard, idempotency.Op{Key: key}, once.JSON[string](),
+		func(context.Context) (string, error) { s.runs.Add(1); return receipt, nil })
+	return got, err
+}
+
+func (s *service) expectReplay(t *testing.T, key idempotency.Key) {
+	t.Helper()
+	got, err := s.charge(t.Context(), key, "second")
+	if runs := s.runs.Swap(0); got != "first" || err != nil || runs != 1 {
+		t.Errorf("%s: got %q, %v after %d runs; want a replay of one run", key, got, err, runs)
+	}
+}
+
+func TestAKeyIsExecutedOnce(t *testing.T) {
+	testmongo.Both(t, func(t *testing.T, uri string) {
+		database := testmongo.Database(t, uri)
+		s, ctx := start(t, database), t.Context()
+		t.Run("by concurrent callers", func(t *testing.T) {
+			for range 10 {
+				key := idempotency.Key(rand.Text())
+				var callers sync.WaitGroup
+				for range 8 {
+					callers.Go(func() {
+						if _, err := s.charge(ctx, key, "first"); err != nil && !errors.Is(err, idempotency.ErrInFlight) {
+							t.Error(err)
+						}
+					})
+				}
+				callers.Wait()
+				s.expectReplay(t, key)
+			}
+		})
+		t.Run("inside a transaction that aborts", func(t *testing.T) {
+			session, err := database.Client().StartSession()
+			check(t, err)
+			check(t, session.StartTransaction())
+			_, err = s.charge(mongo.NewSessionContext(ctx, session), "aborted", "first")
+			check(t, err)
+			session.EndSession(ctx)
+			s.expectReplay(t, "aborted")
+		})
+		t.Run("if its result is too large", func(t *testing.T) {
+			_, err := s.charge(ctx, "large", strings.Repeat("x", 16<<20))
+			check(t, err)
+			if _, err := s.charge(ctx, "large", ""); !errors.Is(err, idempotency.ErrResultNotStored) {
+				t.Errorf("got %v", err)
+			}
+		})
+		t.Run("if a later release stored it", func(t *testing.T) {
+			_, err := database.Collection("idempotency_claims").InsertOne(ctx, bson.M{"_id": "billing:new", "version": 2})
+			check(t, err)
+			_, err = s.charge(ctx, "new", "")
+			if _, ok := errors.AsType[*idempotency.VersionError](err); !ok {
+				t.Errorf("got %v", err)
+			}
+		})
+	})
+}
+
+func TestALostReplyCausesNoSecondExecution(t *testing.T) {
+	for _, command := range []string{"findAndModify", "update"} {
+		s := start(t, testmongo.Database(t, mongotest.Options{Faults: "lose-reply command=" + command}.Start(t)))
+		_, err := s.charge(t.Context(), "key", "first")
+		check(t, err)
+		s.expectReplay(t, "key")
+	}
+}
+
+func TestInvalidArgumentsAreNamed(t *testing.T) {
+	_, database := mongoclaims.New(nil, "billing", mongoclaims.Options{})
+	_, name := mongoclaims.New(nil, "a:b", mongoclaims.Options{})
+	_, timeout := mongoclaims.New(nil, "billing", mongoclaims.Options{CallTimeout: 5})
+	_, store := mongoclaims.Init(t.Context(), nil, "billing", idempotency.Config{Store: &idemtest.Memory{}})
+	for field, err := range map[string]error{"database": database, "serviceID": name, "CallTimeout": timeout, "Store": store} {
+		if !errors.Is(err, idempotency.ErrConfiguration) || !strings.Contains(err.Error(), field) {
+			t.Errorf("%s: got %v", field, err)
+		}
+	}
+}
