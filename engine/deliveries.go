@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"hash/fnv"
@@ -54,7 +55,8 @@ func (d *deliveries) afterError(ctx context.Context, topic *topicState, delivery
 		return false, err
 	}
 	policy := topic.subscription.policy
-	terminal := attempt.errorCode == CodeEventExpired ||
+	advice := decodeAdvice(attempt.failure)
+	terminal := attempt.errorCode == CodeEventExpired || advice.permanent ||
 		policy.delivery == string(AtMostOnce) ||
 		attempt.number > policy.maxRetries
 	if terminal {
@@ -65,6 +67,9 @@ func (d *deliveries) afterError(ctx context.Context, topic *topicState, delivery
 		return changed, err
 	}
 	delay := policy.delayAfter(attempt.number) + d.apart(attempt)
+	if advice.hasDelay {
+		delay = advice.delay
+	}
 	created, err := d.createAttempt(ctx, protocol.AttemptRetry, delivery, attempt.number+1, attempt.endedAt, after(attempt.endedAt, delay))
 	d.news.dueIn(delay, topic) // it may be there although the answer says otherwise
 	if created {
@@ -76,7 +81,8 @@ func (d *deliveries) afterError(ctx context.Context, topic *topicState, delivery
 // delayAfter is the wait between attempt n and n+1.
 func (p policy) delayAfter(n int64) time.Duration {
 	grown := min(math.Pow(p.multiplier, float64(n-1)), math.MaxFloat64) // no delay stays none
-	return time.Duration(min(float64(p.retryDelay)*grown, float64(century.Milliseconds()))) * time.Millisecond
+	longest := cmp.Or(p.maxDelay, century.Milliseconds())
+	return time.Duration(min(float64(p.retryDelay)*grown, float64(longest))) * time.Millisecond
 }
 
 // apart is how much longer an event waits whose worker is lost once more. An event that kills its

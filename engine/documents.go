@@ -122,6 +122,10 @@ func decodeSubscription(stored bson.D) (s subscriptionDocument) {
 			s.policy.maxRetries = document.Integer(field.Value)
 		case "retryDelayMs":
 			s.policy.retryDelay = document.Integer(field.Value)
+		case "maxRetryDelayMs":
+			if number(document.Get(stored, "maxRetryDelayVersion")) == number(document.Get(stored, "configVersion")) {
+				s.policy.maxDelay = document.Integer(field.Value)
+			}
 		case "retryBackoffMultiplier":
 			s.policy.multiplier = number(field.Value)
 		case "cursorSequence":

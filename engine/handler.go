@@ -30,6 +30,7 @@ func (o outcome) problem() string {
 // failure is the error record of an attempt.
 type failure struct {
 	code, name, message, stack string
+	advice                     retryAdvice
 }
 
 // Longest texts that an error record holds, in bytes: an oversized error must not make the write
@@ -49,7 +50,7 @@ func (f failure) document() bson.D {
 	if f.stack != "" {
 		document = append(document, is("stack", bounded(f.stack, longestStack)))
 	}
-	return document
+	return append(document, f.advice.fields()...)
 }
 
 func bounded(text string, most int) string {
@@ -90,14 +91,15 @@ func guard(handler func() error, unfinished *failure) (result *failure) {
 	defer func() {
 		if value := recover(); value != nil {
 			host.Rethrow(value)
-			result = &failure{CodeHandlerError, "panic", describe(value), panicStack()}
+			result = &failure{code: CodeHandlerError, name: "panic", message: describe(value), stack: panicStack()}
 		}
 	}()
 	err := handler()
 	if err == nil {
 		return nil
 	}
-	return &failure{code: CodeHandlerError, name: fmt.Sprintf("%T", err), message: describe(err)}
+	advice, cause := adviceOf(err)
+	return &failure{code: CodeHandlerError, name: fmt.Sprintf("%T", cause), message: describe(cause), advice: advice}
 }
 
 // unreadable stands for a value whose own methods panic.

@@ -238,6 +238,8 @@ type SubscribeOptions struct {
 	// MaxConcurrency is how many handlers of this topic run at once in this process. Default
 	// Options.Workers; always 1 for an ordered topic.
 	MaxConcurrency int
+	// MaxRetryDelay caps the backoff. It must be at least RetryDelay and 1 ms. Default: no cap.
+	MaxRetryDelay time.Duration
 }
 
 func (o SubscribeOptions) withDefaults(workers int) (SubscribeOptions, error) {
@@ -302,6 +304,12 @@ func (o *SubscribeOptions) retryDefaults() error {
 	if !(o.RetryMultiplier > 0) || math.IsInf(o.RetryMultiplier, 0) {
 		return &ConfigurationError{"SubscribeOptions.RetryMultiplier", o.RetryMultiplier, "a finite number above zero"}
 	}
+	if o.MaxRetryDelay != 0 {
+		if least := max(o.RetryDelay, time.Millisecond); o.MaxRetryDelay < least || o.MaxRetryDelay > century {
+			return &ConfigurationError{"SubscribeOptions.MaxRetryDelay", o.MaxRetryDelay, fmt.Sprintf("%v to 100 years, or 0 for no cap", least)}
+		}
+		return nil
+	}
 	grows := o.MaxRetries - 1 // so many times
 	wait := float64(o.RetryDelay) * math.Pow(o.RetryMultiplier, float64(grows))
 	if o.MaxRetries > 0 && o.RetryDelay > 0 && !(wait <= float64(century)) {
@@ -323,6 +331,7 @@ func (o SubscribeOptions) policy(retention time.Duration) policy {
 		maxRetries:  int64(o.MaxRetries),
 		retryDelay:  o.RetryDelay.Milliseconds(),
 		multiplier:  o.RetryMultiplier,
+		maxDelay:    o.MaxRetryDelay.Milliseconds(),
 		retention:   max(1, retention.Milliseconds()),
 	}
 	if retention == KeepForever {
@@ -335,4 +344,5 @@ func (o SubscribeOptions) policy(retention time.Duration) policy {
 func (o *SubscribeOptions) adopt(p policy) {
 	o.Version, o.OffsetReset, o.MaxRetries = int(p.version), OffsetReset(p.offsetReset), int(p.maxRetries)
 	o.RetryDelay, o.RetryMultiplier = time.Duration(p.retryDelay)*time.Millisecond, p.multiplier
+	o.MaxRetryDelay = time.Duration(p.maxDelay) * time.Millisecond
 }

@@ -19,6 +19,7 @@ type policy struct {
 	maxRetries  int64
 	retryDelay  int64   // milliseconds
 	multiplier  float64 // of retryDelay, for each further attempt
+	maxDelay    int64   // milliseconds; zero for no cap
 	// of history, in milliseconds; keptForever; zero where a Pulse replica stored the subscription,
 	// which does not say
 	retention int64
@@ -115,6 +116,9 @@ func (s *subscriptions) refusedPolicy(topic string, wanted, stored policy, how s
 func (p policy) String() string {
 	text := fmt.Sprintf("ordered: %v, offsetReset: %s, delivery: %s, maxRetries: %d, retryDelayMs: %d, retryBackoffMultiplier: %v",
 		p.ordered, p.offsetReset, p.delivery, p.maxRetries, p.retryDelay, p.multiplier)
+	if p.maxDelay > 0 {
+		text += fmt.Sprintf(", maxRetryDelayMs: %d", p.maxDelay)
+	}
 	switch p.retention {
 	case 0:
 	case keptForever:
@@ -165,11 +169,17 @@ func (s *subscriptions) expiry(topic *topicState, ended bson.DateTime) bson.Date
 // changing are the fields of a subscription that a newer version of the policy may change, beside
 // offsetReset.
 func (p policy) changing() bson.D {
-	return bson.D{
+	fields := bson.D{
 		is("maxRetries", p.maxRetries),
 		is("retryDelayMs", p.retryDelay),
 		is("retryBackoffMultiplier", p.multiplier),
 		is("historyRetentionMs", p.retention),
 		is("configVersion", p.version),
 	}
+	if p.maxDelay > 0 {
+		// The cap names its version: a release that does not know it leaves it behind when it
+		// replaces the policy.
+		fields = append(fields, is("maxRetryDelayMs", p.maxDelay), is("maxRetryDelayVersion", p.version))
+	}
+	return fields
 }

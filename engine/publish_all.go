@@ -17,6 +17,7 @@ import (
 type Message[T any] struct {
 	Data    T
 	Headers map[string]string
+	Key     string // see PublishOptions.Key
 }
 
 // PublishAll stores many events, with one command for every thousand, and returns their IDs in the
@@ -38,7 +39,7 @@ func (t Topic[T]) PublishAll(ctx context.Context, e *Engine, messages []Message[
 		if events[i].data, err = t.encode(message.Data); err != nil {
 			return nil, fmt.Errorf("%w (message %d of %d)", err, i+1, len(messages))
 		}
-		events[i].headers = map[string]string{}
+		events[i].headers, events[i].key = map[string]string{}, message.Key
 		maps.Copy(events[i].headers, message.Headers)
 		maps.Copy(events[i].headers, traced) // as Publish does, also for an event that is passed on
 	}
@@ -65,6 +66,7 @@ func (e *Engine) tellPublished(ctx context.Context, topic string, events int, id
 type newEvent struct {
 	data    bson.RawValue
 	headers map[string]string
+	key     string
 }
 
 // What one command carries at the most. A server takes messages of 48 MB.
@@ -102,18 +104,33 @@ func together(events []newEvent) (count int) {
 func (e *Engine) publishTogether(ctx context.Context, topic string, events []newEvent) (ids []string, err error) {
 	command := store.Command{Point: protocol.Publish, Kind: store.Update, Collection: e.collections.events, Unordered: true}
 	inTransaction, all := e.inTransaction(ctx), bson.A{}
+	unkeyed, keys := bson.A{}, map[string]bool{} // looked up only
 	for _, event := range events {
-		id, fields := e.host.NewID(), e.eventFields(topic, event.data, event.headers)
-		if inTransaction {
+		id, fields := e.eventID(topic, event.key), e.eventFields(topic, event.data, event.headers)
+		ids = append(ids, id)
+		switch {
+		case event.key == "":
+			unkeyed = append(unkeyed, id)
+		case keys[event.key]:
+			continue
+		default:
+			keys[event.key] = true
+		}
+		if inTransaction || event.key != "" {
 			fields = unsettled(fields)
 		}
-		ids, all = append(ids, id), append(all, id)
+		all = append(all, id)
 		filter, update := storing(id, fields)
 		command.Statements = append(command.Statements, store.Statement{Filter: filter, Update: update, Upsert: true})
 	}
 	them := bson.D{is("_id", bson.D{is("$in", all)})}
 	if inTransaction { // see publishInTransaction
-		_, err := e.run(ctx, command)
+		if len(keys) > 0 {
+			command.Statements, err = e.withoutStored(ctx, command.Statements, them)
+		}
+		if err == nil && len(command.Statements) > 0 {
+			_, err = e.run(ctx, command)
+		}
 		return ids, err
 	}
 	sent := e.host.Monotonic()
@@ -122,8 +139,8 @@ func (e *Engine) publishTogether(ctx context.Context, topic string, events []new
 		return nil, err
 	}
 	// what was answered so soon cannot have been stamped long before; a stamp counts whole seconds
-	if e.host.Monotonic()-sent >= (visibilityWindow-1)*time.Second {
-		if err := e.restampLate(ctx, them, visible); err != nil {
+	if len(unkeyed) > 0 && e.host.Monotonic()-sent >= (visibilityWindow-1)*time.Second {
+		if err := e.restampLate(ctx, bson.D{is("_id", bson.D{is("$in", unkeyed)})}, visible); err != nil {
 			return nil, err
 		}
 	}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -38,13 +39,17 @@ type Event[T any] struct {
 }
 
 // Handler does the work for one event. An error, a panic, or a runtime.Goexit makes the attempt
-// fail, and the next is made after the retry delay. When ctx is done the lease is lost, or the
-// engine gives up closing; context.Cause tells which.
+// fail, and the next is made after the retry delay; see also [Permanent] and [RetryAfter]. When ctx
+// is done the lease is lost, or the engine gives up closing; context.Cause tells which.
 type Handler[T any] func(ctx context.Context, event Event[T]) error
 
 // PublishOptions configures one publication.
 type PublishOptions struct {
 	Headers map[string]string
+	// Key makes the publication idempotent. While the topic has an event with this key (see
+	// Options.EventRetention), publishing again stores nothing and returns the same ID, even if the
+	// data differs. Never reuse a key for another event. Default: none.
+	Key string
 }
 
 // Publish stores an event and returns its ID. When it returns without an error the event is
@@ -52,7 +57,8 @@ type PublishOptions struct {
 //
 // If the outcome of the write is unknown (a lost connection), Publish sends the same event again
 // under the same ID, which cannot store it twice. If it still fails, the event may or may not be
-// stored, and publishing again makes a second event with another ID.
+// stored, and publishing again makes a second event with another ID, unless it has a
+// PublishOptions.Key.
 func (t Topic[T]) Publish(ctx context.Context, e *Engine, data T, options ...PublishOptions) (id string, err error) {
 	if err := checkTopic(t.name); err != nil {
 		return "", err
@@ -61,13 +67,21 @@ func (t Topic[T]) Publish(ctx context.Context, e *Engine, data T, options ...Pub
 	if err != nil {
 		return "", err
 	}
-	headers := map[string]string{}
+	headers, key := map[string]string{}, ""
 	for _, option := range options {
 		maps.Copy(headers, option.Headers)
+		key = cmp.Or(option.Key, key)
 	}
 	ctx, span := e.publishSpan(ctx, t.name, headers)
 	e.host.Enter(func() {
-		id, err = e.publish(ctx, t.name, encoded, headers)
+		if key == "" {
+			id, err = e.publish(ctx, t.name, encoded, headers)
+			return
+		}
+		var ids []string
+		if ids, err = e.publishAll(ctx, t.name, []newEvent{{encoded, headers, key}}); err == nil {
+			id = ids[0]
+		}
 	})
 	endSpan(span, errorText(err))
 	if e.observer != nil {

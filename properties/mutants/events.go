@@ -256,7 +256,7 @@ var ofEvents = []Mutant{
 		Workload: scenarios.Workload{
 			Replicas: 2, Publishers: 2, TransactionFor: 20 * time.Second, Topics: []scenarios.TopicLoad{{Events: 4, Together: 2, Pause: 5 * time.Second}},
 		},
-		Source: []Rewrite{{"if inTransaction {\n\t\t\tfields = unsettled(fields)", "if false {\n\t\t\tfields = unsettled(fields)"}},
+		Source: []Rewrite{{`inTransaction || event.key != ""`, `event.key != ""`}},
 		Faults: []faults.Fault{{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}}, // streams tell, too
 	},
 }
