@@ -1,0 +1,99 @@
+// Command bench compares the engine with a bare findAndModify queue and with River, on real servers.
+// It drains a backlog of no-op jobs, then times isolated ones. run.sh starts the servers.
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+var (
+	queues   = flag.String("queues", "unordered,ordered,bare,river", "queues to measure")
+	fleets   = flag.String("fleets", "1x4,1x64,4x16", "fleets to measure, as PROCESSESxWORKERS")
+	jobs     = flag.Int("jobs", 3000, "size of the backlog; an ordered topic gets a tenth")
+	isolated = flag.Int("isolated", 50, "isolated jobs to time in each round")
+	rounds   = flag.Int("rounds", 3, "rounds; the table shows the median throughput")
+	baseline = flag.String("baseline", "", "this program built on another engine, for paired runs")
+	consumer = flag.String("consumer", "", "internal: run as a consumer process")
+)
+
+func main() {
+	log.SetFlags(0)
+	flag.Parse()
+	run := compare
+	if *consumer != "" {
+		run = consume
+	}
+	if err := run(context.Background()); err != nil {
+		log.Fatal("bench: ", err)
+	}
+}
+
+// row is one line of the table.
+type row struct {
+	label, program, queue string
+	processes, workers    int
+
+	rates     []float64
+	latencies []time.Duration
+	heap      uint64
+}
+
+func plan() (rows []*row, err error) {
+	if *jobs < 10 || *isolated < 1 || *rounds < 1 {
+		return nil, errors.New("-jobs must be at least 10, -isolated and -rounds at least 1")
+	}
+	self, err := os.Executable()
+	for fleet := range strings.SplitSeq(*fleets, ",") {
+		var processes, workers int
+		if _, err := fmt.Sscanf(fleet, "%dx%d", &processes, &workers); err != nil || min(processes, workers) < 1 {
+			return nil, fmt.Errorf("fleet %q is not PROCESSESxWORKERS, such as 4x16", fleet)
+		}
+		for queue := range strings.SplitSeq(*queues, ",") {
+			current := row{label: queue, program: self, queue: queue, processes: processes, workers: workers}
+			rows = append(rows, &current)
+			if old := current; *baseline != "" && strings.HasSuffix(queue, "ordered") {
+				old.label, old.program = queue+" (baseline)", *baseline
+				rows = append(rows, &old)
+			}
+		}
+	}
+	return rows, err
+}
+
+// compare interleaves the rows, so that a change in the machine's load affects them alike.
+func compare(ctx context.Context) error {
+	rows, err := plan()
+	if err != nil {
+		return err
+	}
+	for range *rounds {
+		for _, r := range rows {
+			if err := r.measure(ctx); err != nil {
+				return fmt.Errorf("%s, %dx%d: %w", r.label, r.processes, r.workers, err)
+			}
+		}
+	}
+	fmt.Println("| queue | processes × workers | jobs/s | p50 ms | p99 ms | peak live heap of a process, MiB |")
+	fmt.Println("|---|---|---|---|---|---|")
+	for _, r := range rows {
+		ms := func(p int) float64 { return percentile(r.latencies, p).Seconds() * 1000 }
+		fmt.Printf("| %s | %d × %d | %.0f | %.1f | %.1f | %.1f |\n",
+			r.label, r.processes, r.workers, percentile(r.rates, 50), ms(50), ms(99), float64(r.heap)/(1<<20))
+	}
+	return nil
+}
+
+// percentile uses the nearest rank.
+func percentile[T cmp.Ordered](values []T, p int) T {
+	slices.Sort(values)
+	return values[(len(values)*p+99)/100-1]
+}
