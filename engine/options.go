@@ -88,6 +88,9 @@ type Options struct {
 
 	// Host is the machine. Default host.New: goroutines, the wall clock, UUIDv7.
 	Host host.Host
+
+	// Deprecated: ignored. Publishers detect events that become visible late.
+	VisibilityWindow time.Duration
 }
 
 const (
