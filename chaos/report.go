@@ -31,6 +31,7 @@ var reported = []struct {
 	{journal.HandlerEnded, protocol.HandlerEnd, func() journal.Data { return &journal.Attempt{} }},
 	{journal.HandlerCancelled, "", func() journal.Data { return &journal.Attempt{} }},
 	{journal.EffectPerformed, protocol.Effect, func() journal.Data { return &journal.Effect{} }},
+	{journal.Answered, "", func() journal.Data { return &journal.Reply{} }},
 	{journal.ErrorReported, "", func() journal.Data { return &journal.Problem{} }},
 	{journal.EngineOpened, "", func() journal.Data { return &journal.Engine{} }},
 	{journal.Subscribed, "", func() journal.Data { return &journal.Subscription{} }},

@@ -27,6 +27,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
 	"github.com/fencepost-sim/fencepost/internal/observe"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -69,7 +70,7 @@ func Work(plant func(store.Store) store.Store) error {
 		return err
 	}
 	defer func() { _ = client.Disconnect(context.Background()) }()
-	eng, err := engine.Open(ctx, w.options(plant(mongostore.New(client.Database(uri.Database)))))
+	eng, err := engine.Open(ctx, w.options(plant(reportingStore{mongostore.New(client.Database(uri.Database)), w})))
 	if err != nil {
 		return err
 	}
@@ -115,6 +116,24 @@ type worker struct {
 }
 
 var _ observe.Observer = (*worker)(nil)
+
+// reportingStore reports failures that can leave a lease behind. The proxy cannot see those in
+// which the driver sends nothing, or stops waiting.
+type reportingStore struct {
+	*mongostore.Store
+	worker *worker
+}
+
+func (s reportingStore) Run(ctx context.Context, command store.Command) (store.Reply, error) {
+	reply, err := s.Store.Run(ctx, command)
+	switch point := command.Point; point {
+	case protocol.AttemptRelease, protocol.OrderRelease, protocol.OrderLease:
+		if err != nil {
+			_ = s.worker.tell("", journal.Answered, &journal.Reply{Point: string(point), Error: err.Error()})
+		}
+	}
+	return reply, err
+}
 
 func (w *worker) options(store store.Store) engine.Options {
 	o := engine.Options{

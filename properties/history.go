@@ -31,7 +31,7 @@ const (
 	expires // done by the TTL monitor
 )
 
-var verbNames = [...]string{"claims", "renews", "gives back", "succeeds", "fails", "reads back", "reaps", "sweeps up", "creates", "ends with", "unlocks", "expires"}
+var verbNames = [...]string{"claims", "renews", "releases", "succeeds", "fails", "reads back", "reaps", "sweeps up", "creates", "ends with", "unlocks", "expires"}
 
 // verbs are the steps whose questions and answers make a history.
 var verbs = map[store.Point]verb{ // looked up only
@@ -161,7 +161,7 @@ func (h *history) leaseEnd(s *State, event *journal.Event, point store.Point) ti
 	if point == protocol.OrderClaim {
 		lease /= 10
 	}
-	return asked.Truncate(time.Millisecond) + lease - s.slack
+	return s.earliest(asked.Truncate(time.Millisecond)) + lease
 }
 
 // looked up only

@@ -4,8 +4,9 @@ import "github.com/fencepost-sim/fencepost/sim/journal"
 
 var noLoss = Property{
 	ID: "I1", Name: "no-loss",
-	Statement: "A publication that is acknowledged is stored, and every such event reaches a terminal delivery in every subscribed group.",
-	New:       func() Checker { return &lossless{open: map[int]bool{}} },
+	Statement: "Every acknowledged event is stored, and its delivery completes in every " +
+		"subscribed group.",
+	New: func() Checker { return &lossless{open: map[int]bool{}} },
 }
 
 type lossless struct {
@@ -15,7 +16,9 @@ type lossless struct {
 
 func (l *lossless) Observe(s *State, event *journal.Event) {
 	if s.Unstored {
-		s.Violate("a publication of %s is acknowledged, and nothing was stored", s.Journal.ProcessName(event.Process))
+		s.Violate("expected the event that %s published to be stored; "+
+			"saw an acknowledgement, but no event",
+			s.Journal.ProcessName(event.Process))
 	}
 	switch event.Kind {
 	case journal.ProcessStarted:
@@ -36,7 +39,8 @@ func (l *lossless) Finish(s *State) {
 		}
 		for _, subscription := range s.Subscriptions {
 			if s.Deserves(subscription, event) && !delivered(s, subscription.Group, event.ID) {
-				s.Violate("event %s was acknowledged, and group %s has no ended delivery of it", event.ID, subscription.Group)
+				s.Violate("expected acknowledged event %s to reach group %s; saw no completed delivery",
+					event.ID, subscription.Group)
 			}
 		}
 	}

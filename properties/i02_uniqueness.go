@@ -4,7 +4,8 @@ import "github.com/fencepost-sim/fencepost/sim/journal"
 
 var uniqueness = Property{
 	ID: "I2", Name: "uniqueness",
-	Statement:     "At any time there is at most one subscription of a group to a topic, one delivery for a group and event, and one attempt for a delivery and number.",
+	Statement: "Convergence: however replicas race, they end up with one record of each " +
+		"subscription, delivery and attempt.",
 	SkipsCommands: true,
 	New:           func() Checker { return unique{} },
 }
@@ -16,7 +17,9 @@ func (unique) Observe(s *State, _ *journal.Event) {
 		now := s.Delivery.After
 		for _, other := range s.Deliveries {
 			if other != now && other.Group == now.Group && other.EventID == now.EventID && !other.Gone {
-				s.Violate("group %s has a second delivery of event %s", now.Group, now.EventID)
+				s.Violate("expected convergence on one delivery to group %s of event %s; "+
+					"saw a second delivery",
+					now.Group, now.EventID)
 			}
 		}
 	}
@@ -24,7 +27,9 @@ func (unique) Observe(s *State, _ *journal.Event) {
 		now := s.Subscription.After
 		for _, other := range s.Subscriptions {
 			if other != now && other.Group == now.Group && other.Topic == now.Topic {
-				s.Violate("group %s has a second subscription to topic %s", now.Group, now.Topic)
+				s.Violate("expected convergence on one subscription of group %s to topic %s; "+
+					"saw a second subscription",
+					now.Group, now.Topic)
 			}
 		}
 	}
@@ -32,7 +37,8 @@ func (unique) Observe(s *State, _ *journal.Event) {
 		now := s.Attempt.After
 		for _, other := range s.AttemptsOf(now.DeliveryID) {
 			if other != now && other.Number == now.Number && !other.Gone {
-				s.Violate("delivery %s has a second attempt %d", now.DeliveryID, now.Number)
+				s.Violate("expected exactly one next attempt for delivery %s; saw a second attempt %d",
+					now.DeliveryID, now.Number)
 			}
 		}
 	}

@@ -2,9 +2,12 @@ package properties
 
 import "github.com/fencepost-sim/fencepost/sim/journal"
 
+// That covers renewing, releasing, completing, starting the handler and moving the cursor. Only an
+// expired lease is taken over or reaped, and its handler is cancelled first. Cursors never move
+// back. A process writes only for its own group and topics.
 var fencing = Property{
 	ID: "I3", Name: "fencing",
-	Statement:     "Only the holder of a lease renews it, gives it back, completes its attempt, starts its handler, or moves the cursor, unless nobody discovers; no cursor goes back; only an expired lease is reaped, and the handler's context is cancelled before; a held one is not taken. Nobody writes what belongs to another group, or to a topic to which it has not subscribed.",
+	Statement:     "Fencing: only the current holder of a lease can act under it.",
 	SkipsCommands: true,
 	New:           func() Checker { return fence{} },
 }
@@ -15,9 +18,10 @@ func (fence) Observe(s *State, event *journal.Event) {
 	checkMember(s, event)
 	if event.Kind == journal.HandlerStarted {
 		// A real process can be stopped between its look at the lease and the start.
-		stopped := s.slack > 0 && s.Frozen(event.Process)
-		if h := s.Running(event); h != nil && !stopped && !s.heldLease(h, s.Now-s.slack) {
-			s.Violate("%s starts the handler of attempt %d of delivery %s without holding its lease",
+		stopped := !s.exact() && s.Frozen(event.Process)
+		if h := s.Running(event); h != nil && !stopped && !s.heldLease(h, s.earliest(s.Now)) {
+			s.Violate("expected handlers to start only under a lease; "+
+				"saw %s start attempt %d of delivery %s without holding its lease",
 				s.Journal.ProcessName(event.Process), h.Number, h.DeliveryID)
 		}
 		return
@@ -31,7 +35,8 @@ func (fence) Observe(s *State, event *journal.Event) {
 	before, now := s.Attempt.Before, s.Attempt.After
 	if before.Token == "" {
 		if now.Status != "pending" && !leftover(now) {
-			s.Violate("%s completes attempt %d of delivery %s (%s), which nobody has leased",
+			s.Violate("expected only a lease holder to complete an attempt; "+
+				"saw %s complete attempt %d of delivery %s (%s), which is not leased",
 				s.Journal.ProcessName(event.Process), now.Number, now.DeliveryID, pointOf(event))
 		}
 		return
@@ -43,18 +48,24 @@ func (fence) Observe(s *State, event *journal.Event) {
 		// The worker itself gave up; I14 checks that it had reason to.
 	case now.Code == "worker_lost":
 		checkCancelled(s, now)
-		if before.LockedUntil > s.Now+s.slack {
-			s.Violate("%s reaps attempt %d of delivery %s, whose lease ends in %v", writer, now.Number, now.DeliveryID, before.LockedUntil-s.Now)
+		if before.LockedUntil > s.latest(s.Now) {
+			s.Violate("expected only expired leases to be reaped; "+
+				"saw %s reap attempt %d of delivery %s with %v left",
+				writer, now.Number, now.DeliveryID, before.LockedUntil-s.Now)
 		}
 	case now.Token != "" && now.Token != before.Token:
-		s.Violate("%s takes attempt %d of delivery %s, which is locked", writer, now.Number, now.DeliveryID)
-	case leftover(now) && before.LockedUntil <= s.Now+s.slack:
+		s.Violate("expected claims to skip leased attempts; saw %s take attempt %d of delivery %s",
+			writer, now.Number, now.DeliveryID)
+	case leftover(now) && before.LockedUntil <= s.latest(s.Now):
 		// Whoever claimed it is gone.
 	case !holds:
-		s.Violate("%s writes attempt %d of delivery %s (%s), whose lease is held by %s",
+		s.Violate("expected a stale write to be fenced off; "+
+			"saw %s write attempt %d of delivery %s (%s), whose lease is held by %s",
 			writer, now.Number, now.DeliveryID, pointOf(event), s.Journal.ProcessName(holder.Process))
 	case now.Status != "pending" && holder.Task != event.Task:
-		s.Violate("task %d of %s completes attempt %d of delivery %s, which task %d claimed", event.Task, writer, now.Number, now.DeliveryID, holder.Task)
+		s.Violate("expected only the claimer to complete an attempt; "+
+			"saw task %d of %s complete attempt %d of delivery %s, which task %d claimed",
+			event.Task, writer, now.Number, now.DeliveryID, holder.Task)
 	}
 }
 
@@ -65,7 +76,8 @@ func pointOf(event *journal.Event) string { return event.Data.(*journal.Write).P
 func checkMember(s *State, event *journal.Event) {
 	check := func(what, group, topic string) {
 		if !s.Member(s.Author(event), group, topic) {
-			s.Violate("%s writes %s of group %s (%s), to whose topic %s it has not subscribed",
+			s.Violate("expected writes only from subscribers; "+
+				"saw %s write %s of group %s (%s) without subscribing to topic %s",
 				s.Journal.ProcessName(event.Process), what, group, pointOf(event), topic)
 		}
 	}
@@ -93,25 +105,32 @@ func checkTopic(s *State, c *Change[Subscription], event *journal.Event) {
 	} {
 		taken := lease.now.Token != "" && lease.now.Token != lease.before.Token
 		switch holds := s.holds(lease.before.Token, event); {
-		case taken && lease.before.Until > s.Now+s.slack:
-			s.Violate("%s takes the %s lease of topic %s, which is held for another %v", writer, lease.name, c.After.Topic, lease.before.Until-s.Now)
+		case taken && lease.before.Until > s.latest(s.Now):
+			s.Violate("expected only expired leases to be taken over; "+
+				"saw %s take the %s lease of topic %s with %v left",
+				writer, lease.name, c.After.Topic, lease.before.Until-s.Now)
 		case !taken && lease.now != lease.before && !holds && !settles(s, c):
-			s.Violate("%s renews or gives back the %s lease of topic %s (%s), which is not its own", writer, lease.name, c.After.Topic, pointOf(event))
+			s.Violate("expected only the holder to renew or release a lease; "+
+				"saw %s change the %s lease of topic %s (%s)",
+				writer, lease.name, c.After.Topic, pointOf(event))
 		}
 	}
 	switch before, now := c.Before.Cursors, c.After.Cursors; {
 	case now == before:
 	case now.Sequenced.Before(before.Sequenced), now.Legacy.Before(before.Legacy):
-		s.Violate("%s sets the cursor of topic %s back", writer, c.After.Topic)
+		s.Violate("expected cursors to move forward; saw %s move the cursor of topic %s back",
+			writer, c.After.Topic)
 	case !s.holds(c.Before.Discovery.Token, event) && !settles(s, c):
-		s.Violate("%s moves the cursor of topic %s without the discovery lease", writer, c.After.Topic)
+		s.Violate("expected only the holder of the discovery lease to move a cursor; "+
+			"saw %s move that of topic %s",
+			writer, c.After.Topic)
 	}
 }
 
 // settles tells whether the cursor is moved while nobody has the discovery lease. Whoever had it
 // loses the token.
 func settles(s *State, c *Change[Subscription]) bool {
-	return c.After.Cursors != c.Before.Cursors && c.Before.Discovery.Until <= s.Now+s.slack && c.After.Discovery == Lease{}
+	return c.After.Cursors != c.Before.Cursors && c.Before.Discovery.Until <= s.latest(s.Now) && c.After.Discovery == Lease{}
 }
 
 // holds tells whether the lease with the token belongs to the process, in the life, that did the
@@ -126,7 +145,8 @@ func (s *State) holds(token string, event *journal.Event) bool {
 func checkCancelled(s *State, attempt *Attempt) {
 	for _, h := range s.Handlers {
 		if !h.Ended && h.DeliveryID == attempt.DeliveryID && h.Number == attempt.Number && !h.Cancelled && !s.Frozen(h.Process) && s.Forced == 0 {
-			s.Violate("attempt %d of delivery %s is taken from %s, whose handler runs and was not told",
+			s.Violate("expected the handler to be cancelled before attempt %d of delivery %s is reaped; "+
+				"saw it still running in %s",
 				attempt.Number, attempt.DeliveryID, s.Journal.ProcessName(h.Process))
 		}
 	}

@@ -4,7 +4,7 @@ import "github.com/fencepost-sim/fencepost/sim/journal"
 
 var terminal = Property{
 	ID: "I4", Name: "terminal",
-	Statement:     "A terminal status, of a delivery or an attempt, never changes.",
+	Statement:     "The outcome of a completed delivery or attempt never changes.",
 	SkipsCommands: true,
 	New:           func() Checker { return unchanging{} },
 }
@@ -13,11 +13,12 @@ type unchanging struct{}
 
 func (unchanging) Observe(s *State, _ *journal.Event) {
 	if c := s.Delivery; c != nil && c.Before.Terminal() && c.Before.Status != c.After.Status {
-		s.Violate("delivery %s had ended as %s and becomes %s", c.After.ID, c.Before.Status, c.After.Status)
+		s.Violate("expected delivery %s to stay %s; saw it become %s",
+			c.After.ID, c.Before.Status, c.After.Status)
 	}
 	if c := s.Attempt; c != nil && c.Before != nil && c.Before.Status != "pending" &&
 		(c.Before.Status != c.After.Status || c.Before.Code != c.After.Code) {
-		s.Violate("attempt %d of delivery %s had ended as %s %s and becomes %s %s",
+		s.Violate("expected attempt %d of delivery %s to stay %s %s; saw it become %s %s",
 			c.After.Number, c.After.DeliveryID, c.Before.Status, c.Before.Code, c.After.Status, c.After.Code)
 	}
 }

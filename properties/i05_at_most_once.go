@@ -2,9 +2,11 @@ package properties
 
 import "github.com/fencepost-sim/fencepost/sim/journal"
 
+// A group starts afresh if its subscription is deleted and retention has removed the delivery.
 var atMostOnce = Property{
 	ID: "I5", Name: "at-most-once",
-	Statement:     "Under at-most-once a handler starts at most once for each group and event, unless somebody deletes the subscription, and retention the delivery.",
+	Statement: "With at-most-once delivery, a group's handler starts at most once for each " +
+		"event.",
 	SkipsCommands: true,
 	New:           func() Checker { return single{} },
 }
@@ -27,7 +29,8 @@ func (single) Observe(s *State, event *journal.Event) {
 		}
 	}
 	if starts > 1 {
-		s.Violate("group %s starts the handler for event %s for the %d. time", started.Group, started.Event, starts)
+		s.Violate("expected group %s to start the handler for event %s at most once; saw %d starts",
+			started.Group, started.Event, starts)
 	}
 }
 

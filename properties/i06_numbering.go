@@ -9,9 +9,12 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
+// Attempts are numbered from 1 without gaps, and each starts one handler. None follows a completed
+// delivery. A repeatedly lost worker adds up to a lock timeout to the backoff.
 var numbering = Property{
 	ID: "I6", Name: "numbering",
-	Statement:     "Each attempt starts one handler. Attempts are numbered from 1 without gaps, to at most one more than the retries; each follows a failed one after the wait that the policy says, or up to a lock timeout later if a worker was lost again, and none is made after the delivery has ended.",
+	Statement: "Exactly one next attempt follows a failed one, after the policy's backoff, " +
+		"until the retries run out.",
 	SkipsCommands: true,
 	New:           func() Checker { return &numbers{} },
 }
@@ -28,7 +31,8 @@ type numbers struct {
 func (n *numbers) checkStart(s *State, started *Handler) {
 	for _, other := range s.Handlers {
 		if other != started && other.DeliveryID == started.DeliveryID && other.Number == started.Number && !n.unlocked {
-			s.Violate("a second handler starts for attempt %d of delivery %s", started.Number, started.DeliveryID)
+			s.Violate("expected one handler for attempt %d of delivery %s; saw a second one start",
+				started.Number, started.DeliveryID)
 		}
 	}
 }
@@ -45,8 +49,10 @@ func (n *numbers) Observe(s *State, event *journal.Event) {
 	}
 	now := s.Attempt.After
 	if before := s.Attempt.Before; before != nil {
-		if before.Token == "" && now.Token != "" && s.Now+s.slack < now.Due {
-			s.Violate("attempt %d of delivery %s is claimed %v before it is due", now.Number, now.DeliveryID, now.Due-s.Now)
+		if before.Token == "" && now.Token != "" && s.latest(s.Now) < now.Due {
+			s.Violate("expected attempt %d of delivery %s to wait for its backoff; "+
+				"saw it claimed %v early",
+				now.Number, now.DeliveryID, now.Due-s.Now)
 		}
 		return
 	}
@@ -62,17 +68,24 @@ func (n *numbers) Observe(s *State, event *journal.Event) {
 		return
 	}
 	if int(now.Number) != len(earlier)+1 {
-		s.Violate("delivery %s has %d attempts and gets one with number %d", now.DeliveryID, len(earlier), now.Number)
+		s.Violate("expected exactly one next attempt for delivery %s, which has %d; "+
+			"saw one numbered %d",
+			now.DeliveryID, len(earlier), now.Number)
 	} else if len(earlier) > 0 && earlier[len(earlier)-1].Status != "error" {
-		s.Violate("delivery %s gets attempt %d although attempt %d is %s", now.DeliveryID, now.Number, now.Number-1, earlier[len(earlier)-1].Status)
+		s.Violate("expected a retry only after a failure; "+
+			"saw delivery %s get attempt %d while attempt %d is %s",
+			now.DeliveryID, now.Number, now.Number-1, earlier[len(earlier)-1].Status)
 	}
 	if subscription != nil {
 		checkPolicy(s, s.policies(subscription, event.Process), earlier, now)
 	}
 	if delivery == nil {
-		s.Violate("attempt %d is made for delivery %s, which never was", now.Number, now.DeliveryID)
+		s.Violate("expected attempt %d to belong to a delivery; saw that delivery %s never existed",
+			now.Number, now.DeliveryID)
 	} else if delivery.Terminal() {
-		s.Violate("attempt %d is made for delivery %s, which has ended as %s", now.Number, now.DeliveryID, delivery.Status)
+		s.Violate("expected no attempt after completion; "+
+			"saw attempt %d for delivery %s, which completed as %s",
+			now.Number, now.DeliveryID, delivery.Status)
 	}
 }
 
@@ -92,7 +105,8 @@ func checkPolicy(s *State, policies []Policy, earlier []*Attempt, now *Attempt) 
 // from the second time on, by up to a lock timeout.
 func (p Policy) objects(earlier []*Attempt, now *Attempt, apart time.Duration) string {
 	if now.Number > p.MaxRetries+1 {
-		return fmt.Sprintf("delivery %s gets attempt %d; %d retries are allowed", now.DeliveryID, now.Number, p.MaxRetries)
+		return fmt.Sprintf("expected at most %d retries of delivery %s; saw attempt %d",
+			p.MaxRetries, now.DeliveryID, now.Number)
 	}
 	n := len(earlier)
 	if n == 0 {
@@ -103,8 +117,8 @@ func (p Policy) objects(earlier []*Attempt, now *Attempt, apart time.Duration) s
 		apart = 0
 	}
 	if due := (earlier[n-1].EndedAt + wait).Truncate(time.Millisecond); now.Due < due || now.Due > due+apart {
-		return fmt.Sprintf("attempt %d of delivery %s is due at %v; attempt %d ended at %v, and the wait is %v",
-			now.Number, now.DeliveryID, now.Due, n, earlier[n-1].EndedAt, wait)
+		return fmt.Sprintf("expected attempt %d of delivery %s to be due at %v, after a backoff of %v; saw %v",
+			now.Number, now.DeliveryID, due, wait, now.Due)
 	}
 	return ""
 }
@@ -113,7 +127,9 @@ func (n *numbers) Finish(s *State) {
 	for _, leftover := range n.leftovers {
 		for _, h := range s.Handlers {
 			if h.DeliveryID == leftover.DeliveryID && h.Number == leftover.Number && h.Started > s.DeliveryOf(h.DeliveryID).Ended {
-				s.Violate("the handler ran for attempt %d of delivery %s, which was gone", leftover.Number, leftover.DeliveryID)
+				s.Violate("expected no handler to run for a removed delivery; "+
+					"saw one for attempt %d of delivery %s",
+					leftover.Number, leftover.DeliveryID)
 			}
 		}
 	}

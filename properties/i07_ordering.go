@@ -8,9 +8,11 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
+// A handler starts only when every earlier event that was visible before its own has completed,
+// retries included. It may overlap only with a handler that has lost its lease.
 var ordering = Property{
 	ID: "I7", Name: "ordering",
-	Statement:     "Events have their places in the order in which their publisher was told of them. In an ordered topic a handler starts only when every earlier event that was visible before it has ended, also while one waits for its retry, and never beside another that holds its lease.",
+	Statement:     "An ordered topic handles its events one at a time, in publication order.",
 	SkipsCommands: true,
 	New:           func() Checker { return &ordered{last: map[published]*Event{}} },
 }
@@ -41,7 +43,9 @@ func (o *ordered) checkTold(s *State, event *journal.Event) {
 		return
 	}
 	if before := o.last[by]; before != nil && this.First.Before(before.First) {
-		s.Violate("event %s was published after event %s, and has its place before it", this.ID, before.ID)
+		s.Violate("expected event %s to be ordered after event %s, as published; "+
+			"saw it ordered before",
+			this.ID, before.ID)
 	}
 	o.last[by] = this
 }
@@ -71,7 +75,8 @@ func (o *ordered) Observe(s *State, event *journal.Event) {
 			continue
 		}
 		if other != started && !other.Ended && other.Group == started.Group && other.Topic == started.Topic && s.HoldsLease(other) {
-			s.Violate("the handler for event %s starts beside the one for event %s, which holds its lease", started.EventID, other.EventID)
+			s.Violate("expected one handler at a time; saw event %s start while event %s holds its lease",
+				started.EventID, other.EventID)
 		}
 	}
 	this := s.EventOf(started.EventID)
@@ -86,7 +91,8 @@ func (o *ordered) Observe(s *State, event *journal.Event) {
 		}
 		torn := this.First.Legacy() && o.from <= earlier.Stored && earlier.Stored <= o.to && o.to > 0
 		if !torn && !s.unseen(earlier, started.DeliveryID) && !delivered(s, started.Group, earlier.ID) {
-			s.Violate("the handler for event %s starts although the earlier event %s has not ended", started.EventID, earlier.ID)
+			s.Violate("expected event %s to wait for the earlier event %s; saw its handler start",
+				started.EventID, earlier.ID)
 		}
 	}
 }

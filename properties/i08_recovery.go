@@ -5,13 +5,16 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
+// The bound is the sum of what backoffs, leases, polls and handlers may take. The engine then
+// idles.
 var recovery = Property{
 	ID: "I8", Name: "recovery",
-	Statement:     "After the last fault every delivery ends within a bound: what its retries, leases, polls and handlers may take; and the run comes to rest.",
+	Statement:     "Once faults stop, every delivery completes within a bounded time.",
 	SkipsCommands: true,
 	New: func() Checker {
 		return &bounded{unheard: map[string]bool{}, shown: map[string]bool{}, back: map[topicOf]time.Duration{}}
@@ -33,10 +36,6 @@ type topicOf struct{ group, topic string }
 
 // duty is what a group has to do with an event.
 type duty struct{ group, event string }
-
-// probesEvery is how many lock timeouts lie between two looks for legacy events of a process that
-// knows of none: whoever was not told of one finds it then.
-const probesEvery = 4
 
 func (b *bounded) Observe(s *State, event *journal.Event) {
 	if event.Kind == journal.HandlerEnded {
@@ -60,7 +59,7 @@ func (b *bounded) Observe(s *State, event *journal.Event) {
 		}
 	}
 	if event.Kind == journal.RunEnded && s.Ended == sim.EndedStepLimit {
-		s.Violate("the run does not come to rest: a busy loop")
+		s.Violate("expected the run to become idle; saw a busy loop")
 	}
 }
 
@@ -112,9 +111,9 @@ func (b *bounded) unpromised(s *State, event *Event) bool {
 	return !event.Acknowledged && s.late(event) && !b.shown[event.ID]
 }
 
-// late tells whether the event became visible when cursors may have passed its stamp, 5 s later.
+// late tells whether the event became visible when cursors may have passed its stamp.
 func (s *State) late(event *Event) bool {
-	return !event.First.Legacy() && s.start.Add(event.Stored).Unix() >= int64(event.First.Sequence.T)+5
+	return !event.First.Legacy() && s.start.Add(event.Stored).Unix() >= int64(event.First.Sequence.T)+protocol.VisibilitySeconds
 }
 
 func (b *bounded) checkEvent(s *State, subscription *Subscription, event *Event, bound time.Duration) {
@@ -127,9 +126,13 @@ func (b *bounded) checkEvent(s *State, subscription *Subscription, event *Event,
 	}
 	switch {
 	case ended > since+bound:
-		s.Violate("the delivery of event %s to group %s ended %v after the last fault; the bound is %v", event.ID, subscription.Group, ended-since, bound)
+		s.Violate("expected event %[1]s to complete in group %[2]s within %[4]v of the last fault; "+
+			"saw it take %[3]v",
+			event.ID, subscription.Group, ended-since, bound)
 	case ended < 0 && s.Now > since+bound:
-		s.Violate("the delivery of event %s to group %s has not ended %v after the last fault; the bound is %v", event.ID, subscription.Group, s.Now-since, bound)
+		s.Violate("expected event %[1]s to complete in group %[2]s within %[4]v of the last fault; "+
+			"saw it pending after %[3]v",
+			event.ID, subscription.Group, s.Now-since, bound)
 	}
 }
 
@@ -137,7 +140,7 @@ func (b *bounded) checkEvent(s *State, subscription *Subscription, event *Event,
 func (b *bounded) probe(s *State, event *Event) (longest time.Duration) {
 	if event.Position.Legacy() && b.unheard[event.ID] {
 		for _, engine := range s.Engines {
-			longest = max(longest, probesEvery*engine.LockTimeout)
+			longest = max(longest, protocol.SweepLeases*engine.LockTimeout)
 		}
 	}
 	return longest
@@ -149,11 +152,11 @@ func (b *bounded) bound(s *State, subscription *Subscription) time.Duration {
 	var lock, poll, polite time.Duration
 	for i, engine := range s.Engines {
 		if i > 0 && engine.Process != s.Engines[0].Process {
-			polite = politeness
+			polite = protocol.MaxDiscoveryDelay
 		}
 		lock, poll = max(lock, engine.LockTimeout), max(poll, engine.PollInterval)
 	}
-	if len(s.struck) == 0 && s.Forced == 0 && s.slack == 0 {
+	if len(s.struck) == 0 && s.punctual() {
 		lock = 0 // where nothing went wrong, no lease has to run out
 		if !b.left {
 			// and nobody has to wait for a poll: publications, retries and free workers wake those
@@ -176,9 +179,6 @@ func (b *bounded) bound(s *State, subscription *Subscription) time.Duration {
 	}
 	return sum
 }
-
-// politeness is how long a process leaves an event to others before it helps.
-const politeness = 250 * time.Millisecond
 
 // instants is what all turns of ordinary goroutines may take together: each takes a microsecond.
 const instants = time.Millisecond

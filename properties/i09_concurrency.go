@@ -8,7 +8,8 @@ import (
 
 var concurrency = Property{
 	ID: "I9", Name: "concurrency",
-	Statement:     "No process runs more handlers of a topic at once than its MaxConcurrency, or more in all than its Workers.",
+	Statement: "A process never runs more handlers at once than MaxConcurrency and Workers " +
+		"allow.",
 	SkipsCommands: true,
 	New:           func() Checker { return limited{} },
 }
@@ -18,7 +19,8 @@ type limited struct{}
 func (limited) Observe(s *State, event *journal.Event) {
 	if event.Kind == journal.HandlerEnded { // which knows what was asked for
 		if ended := event.Data.(*journal.Attempt); strings.HasPrefix(ended.Error, journal.TooMany) {
-			s.Violate("%s: %s", s.Journal.ProcessName(event.Process), ended.Error)
+			s.Violate("expected %s to respect its concurrency limits; saw %s",
+				s.Journal.ProcessName(event.Process), ended.Error)
 		}
 	}
 	if event.Kind != journal.HandlerStarted {
@@ -31,7 +33,8 @@ func (limited) Observe(s *State, event *journal.Event) {
 		}
 	}
 	if most, known := s.limit(event.Process, started); known && running > most {
-		s.Violate("%s runs %d handlers of topic %s; the limit is %d", s.Journal.ProcessName(event.Process), running, started.Topic, most)
+		s.Violate("expected %[1]s to run at most %[4]d handlers of topic %[3]s; saw %[2]d",
+			s.Journal.ProcessName(event.Process), running, started.Topic, most)
 	}
 }
 

@@ -7,9 +7,12 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
+// A completed delivery and its attempts soon get one expiry: completion plus retention. A
+// subscription lists the events that it skips only until its cursor has passed them.
 var retention = Property{
 	ID: "I10", Name: "retention",
-	Statement:     "Events are kept for as long as their publisher's engine was told. Nothing else carries an expiry date before its delivery has ended; an ended delivery and its attempts carry the same one, its end plus the retention, soon unless the processes are told to close before. A subscription names the events that were there before it only until its cursor has passed them.",
+	Statement: "Events and history are kept for the configured retention, and pending " +
+		"deliveries never expire.",
 	SkipsCommands: true,
 	New:           func() Checker { return &dated{} },
 }
@@ -28,7 +31,8 @@ func (d *dated) Observe(s *State, event *journal.Event) {
 			moved := c.After.Cursors.Legacy != c.Before.Cursors.Legacy
 			return !c.After.Cursors.passed(place) || place.Legacy() != moved
 		}) {
-		s.Violate("the subscription of group %s to topic %s still names the %d events that were there before it, and its cursor has passed them",
+		s.Violate("expected group %s to drop the skip list of topic %s once its cursor has passed; "+
+			"saw %d entries",
 			c.After.Group, c.After.Topic, len(c.After.Skipped))
 	}
 	if c := s.Delivery; c != nil {
@@ -36,10 +40,13 @@ func (d *dated) Observe(s *State, event *journal.Event) {
 	}
 	if c := s.Attempt; c != nil && c.After.Expires != 0 {
 		if delivery := s.DeliveryOf(c.After.DeliveryID); delivery != nil && !delivery.Terminal() {
-			s.Violate("attempt %d of delivery %s carries an expiry date, and the delivery is pending", c.After.Number, c.After.DeliveryID)
+			s.Violate("expected no expiry while a delivery is pending; "+
+				"saw one on attempt %d of delivery %s",
+				c.After.Number, c.After.DeliveryID)
 		}
 		if c.After.Status == "pending" {
-			s.Violate("attempt %d of delivery %s is pending and carries an expiry date", c.After.Number, c.After.DeliveryID)
+			s.Violate("expected no expiry on a pending attempt; saw one on attempt %d of delivery %s",
+				c.After.Number, c.After.DeliveryID)
 		}
 	}
 }
@@ -47,14 +54,16 @@ func (d *dated) Observe(s *State, event *journal.Event) {
 func checkExpiry(s *State, before, after *Delivery) {
 	switch {
 	case before != nil && before.Expires != 0 && after.Expires != before.Expires:
-		s.Violate("delivery %s had its expiry date, and it is changed or taken away", after.ID)
+		s.Violate("expected the expiry of delivery %s to be final; saw it changed or removed",
+			after.ID)
 	case after.Expires == 0:
 	case !after.Terminal():
-		s.Violate("delivery %s is pending and carries an expiry date", after.ID)
+		s.Violate("expected no expiry on a pending delivery; saw one on delivery %s", after.ID)
 	default:
 		kept := time.Duration(after.Expires-after.EndedAt) * time.Millisecond
 		if !slices.ContainsFunc(s.Engines, func(e *Engine) bool { return e.Retention == kept }) {
-			s.Violate("delivery %s expires %v after its end; no engine has that retention", after.ID, kept)
+			s.Violate("expected delivery %s to be kept for the configured retention; saw %v",
+				after.ID, kept)
 		}
 	}
 }
@@ -76,7 +85,8 @@ func checkEventExpiry(s *State, event *Event) {
 		}
 	}
 	if published {
-		s.Violate("event %s expires %v after it was stored; its publisher has no engine with that retention", event.ID, kept)
+		s.Violate("expected event %s to be kept for its publisher's retention; saw %v",
+			event.ID, kept)
 	}
 }
 
@@ -100,11 +110,12 @@ func (d *dated) Finish(s *State) {
 			continue
 		}
 		if delivery.Expires == 0 && max(delivery.Ended, s.LastFault)+patience+s.Forced < d.closing {
-			s.Violate("delivery %s has ended and carries no expiry date", delivery.ID)
+			s.Violate("expected an expiry on completed delivery %s; saw none", delivery.ID)
 		}
 		for _, attempt := range s.AttemptsOf(delivery.ID) {
 			if delivery.Expires != 0 && !attempt.Gone && attempt.Status != "pending" && attempt.Expires != delivery.Expires {
-				s.Violate("attempt %d of delivery %s expires at another date than the delivery", attempt.Number, delivery.ID)
+				s.Violate("expected attempt %d to expire with delivery %s; saw a different expiry",
+					attempt.Number, delivery.ID)
 			}
 		}
 	}

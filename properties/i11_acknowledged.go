@@ -6,9 +6,11 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
+// After retention has removed the delivery, this needs the subscription not to be deleted, and the
+// publisher to have stopped retrying.
 var acknowledged = Property{
 	ID: "I11", Name: "acknowledged",
-	Statement:     "No handler starts for a group and event whose success was recorded, unless retention has deleted the delivery, and somebody the subscription, or the publisher was still trying to store the event.",
+	Statement:     "Once its success is recorded, an event is not handled again in that group.",
 	SkipsCommands: true,
 	New:           func() Checker { return &done{succeeded: map[string]success{}} },
 }
@@ -34,7 +36,9 @@ func (d *done) Observe(s *State, event *journal.Event) {
 	}
 	started := event.Data.(*journal.Attempt)
 	if had, known := d.succeeded[started.Group+"\x00"+started.Event]; known && !s.beginsAnew(had.delivery, had.at) {
-		s.Violate("the handler of group %s starts for event %s, whose success was recorded", started.Group, started.Event)
+		s.Violate("expected no redelivery after a recorded success; "+
+			"saw group %s handle event %s again",
+			started.Group, started.Event)
 	}
 }
 

@@ -7,16 +7,23 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
+// A process with a free slot for an unordered topic starts only a bounded number of other topics'
+// handlers first. An attempt that appears while a claim is in flight may be missed by that claim.
 var fairness = Property{
 	ID: "I12", Name: "fairness",
-	Statement: "While an attempt of an unordered topic is due, a process with a free slot for it starts only a bounded number of other topics' handlers first. Of a topic's attempts the one is claimed that was due first.",
-	New:       func() Checker { return &fair{} },
+	Statement: "No due attempt starves: topics take turns, and a claim takes the oldest " +
+		"attempt that was already waiting.",
+	New: func() Checker {
+		return &fair{requested: map[string]time.Duration{}, waiting: map[string]time.Duration{}}
+	},
 }
 
 // fair counts, for each process and topic, how many handlers of other topics started while the
 // topic waited.
 type fair struct {
-	queues []*queue
+	queues    []*queue
+	requested map[string]time.Duration // when a claim was sent, by token; looked up only
+	waiting   map[string]time.Duration // since when an attempt is unclaimed; looked up only
 }
 
 type queue struct {
@@ -36,9 +43,18 @@ func (f *fair) Observe(s *State, event *journal.Event) {
 		if reply := event.Data.(*journal.Reply); reply.Point == string(protocol.AttemptClaim) && reply.Error != "" {
 			f.claimFailed(s, event.Process)
 		}
+	case journal.Called:
+		if question := event.Data.(*journal.Question); question.Point == string(protocol.AttemptClaim) {
+			if _, resent := f.requested[question.Token]; !resent {
+				f.requested[question.Token] = event.Time
+			}
+		}
 	case journal.Wrote:
+		if s.Attempt != nil && s.Attempt.After.Token == "" {
+			f.waiting[s.Attempt.After.ID] = event.Time
+		}
 		if s.Attempt != nil && pointOf(event) == string(protocol.AttemptClaim) {
-			checkOldest(s, event.Process, s.Attempt)
+			f.checkOldest(s, event.Process, s.Attempt)
 		}
 	case journal.HandlerStarted:
 		f.started(s, event.Process, event.Data.(*journal.Attempt))
@@ -47,14 +63,17 @@ func (f *fair) Observe(s *State, event *journal.Event) {
 
 // checkOldest looks whether an attempt was passed over that was due before the one that is claimed.
 // While the replica set is in trouble, the journal does not tell what the claim has seen.
-func checkOldest(s *State, process int, claim *Change[Attempt]) {
+func (f *fair) checkOldest(s *State, process int, claim *Change[Attempt]) {
 	now := claim.After
 	if s.allStruck || claim.Before == nil || claim.Before.Token != "" || now.Token == "" {
 		return
 	}
 	for _, other := range s.Attempts {
-		if other.Due < now.Due && other.Status == "pending" && other.Token == "" && !other.Gone && other.Topic == now.Topic && other.Group == now.Group {
-			s.Violate("%s claims an attempt of topic %s that was due at %v, and passes over one that was due at %v", s.Journal.ProcessName(process), now.Topic, now.Due, other.Due)
+		if other.Due < now.Due && other.Status == "pending" && other.Token == "" && !other.Gone && other.Topic == now.Topic && other.Group == now.Group &&
+			f.waiting[other.ID] <= f.requested[now.Token] {
+			s.Violate("expected %s to claim the oldest waiting attempt of topic %s; "+
+				"saw it take one due at %v before one due at %v",
+				s.Journal.ProcessName(process), now.Topic, now.Due, other.Due)
 			return
 		}
 	}
@@ -72,7 +91,8 @@ func (f *fair) started(s *State, process int, attempt *journal.Attempt) {
 		default:
 			q.at = s.Now
 			if q.passed++; q.passed > patience*others {
-				s.Violate("%s started %d handlers of other topics while an attempt of topic %s was due",
+				s.Violate("expected topics to take turns; "+
+					"saw %s start %d handlers of other topics while topic %s was due",
 					s.Journal.ProcessName(process), q.passed, q.limit.Topic)
 				q.passed = 0
 			}
@@ -120,7 +140,7 @@ func (q *queue) waits(s *State) bool {
 	}
 	for _, attempt := range s.Attempts {
 		if attempt.Topic == q.limit.Topic && attempt.Group == q.group && attempt.Status == "pending" &&
-			attempt.Token == "" && attempt.Due+s.slack <= s.Now && !attempt.Gone {
+			attempt.Token == "" && s.latest(attempt.Due) <= s.Now && !attempt.Gone {
 			return true
 		}
 	}

@@ -10,9 +10,11 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
+// It fails only at its deadline, and then cancels the handlers. Unsubscribing also stops new work.
 var closing = Property{
 	ID: "I13", Name: "closing",
-	Statement: "Closing waits for the handlers that run, lets nothing run afterwards, and does not linger when they are done. It fails only if its time is over before they are done; then they are told. Once a process is told to close, or has unsubscribed, it begins nothing more.",
+	Statement: "Close waits for running handlers, starts no new ones, and returns promptly " +
+		"when they are done.",
 	New: func() Checker {
 		return &drained{asked: map[int]allowance{}, left: map[subscriber]time.Duration{}, done: map[int]time.Duration{}}
 	},
@@ -69,13 +71,15 @@ func (d *drained) Observe(s *State, event *journal.Event) {
 		d.closed = append(d.closed, Claimer{Process: event.Process, Life: s.Life(event.Process)})
 		for _, h := range s.Handlers {
 			if !h.Ended && h.Process == event.Process {
-				s.Violate("%s has closed, and the handler for event %s still runs", s.Journal.ProcessName(event.Process), h.EventID)
+				s.Violate("expected %s to wait for its handlers on Close; "+
+					"saw the one for event %s still running",
+					s.Journal.ProcessName(event.Process), h.EventID)
 			}
 		}
 	case journal.HandlerEnded, journal.EngineOpened: // it can be opened after the process was told
 		d.done[event.Process] = event.Time
 	case journal.HandlerStarted:
-		d.goesOn(s, event.Process, "a handler starts")
+		d.goesOn(s, event.Process, "a handler start")
 		d.checkLeft(s, event.Process, event.Data.(*journal.Attempt))
 	case journal.Issued:
 		point := event.Data.(*journal.Command).Point
@@ -85,7 +89,7 @@ func (d *drained) Observe(s *State, event *journal.Event) {
 		d.goesOn(s, event.Process, point)
 	case journal.RunEnded:
 		if s.Ended == sim.EndedCloseLimit && s.Now > s.LastFault { // else somebody may still wait for a server
-			s.Violate("the processes were told to close, and had not done so in time")
+			s.Violate("expected all processes to close in time; saw some still running")
 		}
 	}
 }
@@ -97,14 +101,17 @@ func (d *drained) checkTime(s *State, event *journal.Event) {
 	slow := s.Forced > 0 || s.Struck(event.Process)
 	switch {
 	case problem == "" && given.patience > 0 && took > given.patience && !slow:
-		s.Violate("%s had %v to close, and took %v", who, given.patience, took)
-	case problem == "" && event.Time > max(given.since, d.done[event.Process])+lingering+s.slack && !slow:
-		s.Violate("%s was told to close at %v, has had nothing to do since %v, and closes only now", who, given.since, d.done[event.Process])
+		s.Violate("expected %s to close within %v; saw it take %v", who, given.patience, took)
+	case problem == "" && s.earliest(event.Time) > max(given.since, d.done[event.Process])+lingering && !slow:
+		s.Violate("expected %s to close promptly after the request at %v; saw it idle since %v",
+			who, given.since, d.done[event.Process])
 	case problem == "":
 	case given.patience == 0:
-		s.Violate("%s could take any time to close, and is told: %s", who, problem)
+		s.Violate("expected %s to close without an error, as it had no deadline; saw %s",
+			who, problem)
 	case took < given.patience || !strings.Contains(problem, context.DeadlineExceeded.Error()):
-		s.Violate("%s had %v to close, and is told after %v: %s", who, given.patience, took, problem)
+		s.Violate("expected Close in %s to fail only at its deadline of %v; saw it fail after %v: %s",
+			who, given.patience, took, problem)
 	default:
 		d.gaveUp = append(d.gaveUp, event.Process)
 	}
@@ -118,7 +125,9 @@ func (d *drained) checkTold(s *State, process int) {
 	d.gaveUp = slices.DeleteFunc(d.gaveUp, func(other int) bool { return other == process })
 	for _, h := range s.Handlers {
 		if h.Process == process && h.Life == s.Life(process) && !h.Returned && !h.Cancelled {
-			s.Violate("%s gives up closing, and the handler for event %s is not told", s.Journal.ProcessName(process), h.EventID)
+			s.Violate("expected %s to cancel its handlers when Close timed out; "+
+				"saw the one for event %s not cancelled",
+				s.Journal.ProcessName(process), h.EventID)
 		}
 	}
 }
@@ -126,22 +135,26 @@ func (d *drained) checkTold(s *State, process int) {
 // checkLeft looks whether a process takes work that it wants no more. One that stood still can have
 // begun before.
 func (d *drained) checkLeft(s *State, process int, started *journal.Attempt) {
-	if _, thawed := s.thawed[process]; thawed || s.Forced > 0 || s.slack > 0 {
+	if _, thawed := s.thawed[process]; thawed || !s.punctual() {
 		return
 	}
 	who := s.Journal.ProcessName(process)
 	if at, left := d.left[subscriber{process, started.Group, started.Topic}]; left && at < s.Now {
-		s.Violate("%s starts the handler for event %s of topic %s, from which it unsubscribed at %v", who, started.Event, started.Topic, at)
+		s.Violate("expected no new work after unsubscribing; "+
+			"saw %s start event %s of topic %s, which it left at %v",
+			who, started.Event, started.Topic, at)
 	}
 	if asked, closing := d.asked[process]; closing && asked.since < s.Now {
-		s.Violate("%s starts the handler for event %s; it was told to close at %v", who, started.Event, asked.since)
+		s.Violate("expected no new work after Close; saw %s start event %s after the request at %v",
+			who, started.Event, asked.since)
 	}
 }
 
 func (d *drained) goesOn(s *State, process int, what string) {
 	for _, closed := range d.closed {
 		if closed.Process == process && closed.Life == s.Life(process) {
-			s.Violate("%s has closed, and goes on: %s", s.Journal.ProcessName(process), what)
+			s.Violate("expected no activity in %s after Close; saw %s",
+				s.Journal.ProcessName(process), what)
 		}
 	}
 }
@@ -159,7 +172,8 @@ func (d *drained) checkTasks(s *State, event *journal.Event) {
 	}
 	for _, t := range d.tasks {
 		if opened == 1 && t.process == event.Process && t.task != event.Task && t.name != "main" && t.name != "close" {
-			s.Violate("%s has closed, and its task %q goes on", s.Journal.ProcessName(event.Process), t.name)
+			s.Violate("expected no task in %s after Close; saw %q",
+				s.Journal.ProcessName(event.Process), t.name)
 		}
 	}
 }

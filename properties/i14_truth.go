@@ -10,9 +10,11 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
+// A delivery completes as its last attempt did, and fails only when no retry is left. Without a
+// fault, no lease is lost and no error is reported. The engine never panics.
 var truth = Property{
 	ID: "I14", Name: "truth",
-	Statement:     "Handlers get what was published. The recorded outcome of an attempt is what its handler did; a delivery ends as its last attempt did, and as an error only when no attempt is left. Nobody loses a lease without cause, and where nothing goes wrong nothing is reported as an error. The engine never panics.",
+	Statement:     "Handlers get what was published, and the history records what they really did.",
 	SkipsCommands: true,
 	New:           func() Checker { return &honest{} },
 }
@@ -28,7 +30,8 @@ func (h *honest) Observe(s *State, event *journal.Event) {
 		h.reported = append(h.reported, event)
 		if problem := event.Data.(*journal.Problem).Error; strings.Contains(problem, "panic in the engine") ||
 			strings.HasPrefix(problem, journal.NotAsPublished) && s.deposed < s.Now { // else it may ask a primary of yesterday
-			s.Violate("%s: %s", s.Journal.ProcessName(event.Process), problem)
+			s.Violate("expected no panic or corrupt event in %s; saw %s",
+				s.Journal.ProcessName(event.Process), problem)
 		}
 	case journal.ProcessDied:
 		reason := event.Data.(*journal.End).Reason
@@ -37,7 +40,8 @@ func (h *honest) Observe(s *State, event *journal.Event) {
 		h.troubled = true
 	case journal.HandlerEnded:
 		if ended := event.Data.(*journal.Attempt); strings.HasPrefix(ended.Error, journal.NotAsPublished) {
-			s.Violate("the handler of event %s gets %s", ended.Event, ended.Error)
+			s.Violate("expected the handler to get event %s as published; saw %s",
+				ended.Event, ended.Error)
 		}
 	case journal.HandlerCancelled:
 		checkCause(s, event.Process, event.Data.(*journal.Attempt))
@@ -56,7 +60,8 @@ func (h *honest) Observe(s *State, event *journal.Event) {
 // checkCause looks whether a handler is told that its lease is lost without a reason.
 func checkCause(s *State, process int, cancelled *journal.Attempt) {
 	if strings.Contains(cancelled.Error, "lease lost") && s.Forced == 0 && !s.mayLoseLease(process, s.Now, s.isOrdered(cancelled.Group, cancelled.Topic)) {
-		s.Violate("the handler of attempt %d of delivery %s is told that its lease is lost; %s lives and nothing was done to it",
+		s.Violate("expected attempt %d of delivery %s to keep its lease; "+
+			"saw it cancelled in %s, which had no fault",
 			cancelled.Number, cancelled.Delivery, s.Journal.ProcessName(process))
 	}
 }
@@ -68,26 +73,33 @@ func checkDates(s *State, c *Change[Attempt]) {
 	delivery := s.DeliveryOf(now.DeliveryID)
 	switch {
 	case c.Before == nil && delivery != nil && now.CreatedAt < delivery.CreatedAt-time.Hour: // an answer can come late
-		s.Violate("attempt %d of delivery %s says that it was made at %v, and its delivery at %v", now.Number, now.DeliveryID, now.CreatedAt, delivery.CreatedAt)
+		s.Violate("expected attempt %d to be no older than delivery %s; "+
+			"saw creation times of %v and %v",
+			now.Number, now.DeliveryID, now.CreatedAt, delivery.CreatedAt)
 	case now.Token == "" && now.LockedUntil != 0:
-		s.Violate("attempt %d of delivery %s has no worker, and says that it is leased until %v", now.Number, now.DeliveryID, now.LockedUntil)
+		s.Violate("expected no lease on unclaimed attempt %d of delivery %s; saw one until %v",
+			now.Number, now.DeliveryID, now.LockedUntil)
 	case now.Token == "":
-	case now.LockedUntil > s.Now+s.longestLease()+s.slack:
-		s.Violate("attempt %d of delivery %s is leased until %v, for longer than anybody's lock timeout", now.Number, now.DeliveryID, now.LockedUntil)
+	case now.LockedUntil > s.latest(s.Now)+s.longestLease():
+		s.Violate("expected attempt %d of delivery %s to be leased for at most a lock timeout; "+
+			"saw a lease until %v",
+			now.Number, now.DeliveryID, now.LockedUntil)
 	case now.Token != before.Token:
 		if now.StartedAt != now.LockedAt || now.LockedAt != now.HeartbeatAt {
-			s.Violate("attempt %d of delivery %s is leased, and says that it was started at %v, locked at %v, and that its worker was seen at %v",
+			s.Violate("expected one claim time on attempt %d of delivery %s; "+
+				"saw startedAt %v, lockedAt %v and heartbeatAt %v",
 				now.Number, now.DeliveryID, now.StartedAt, now.LockedAt, now.HeartbeatAt)
 		}
-	case now.LockedUntil > before.LockedUntil && now.HeartbeatAt <= before.HeartbeatAt && s.Now.Truncate(time.Millisecond) > before.HeartbeatAt+s.slack && !s.allStruck:
-		s.Violate("the lease of attempt %d of delivery %s is renewed, and its worker is said to have been seen last at %v",
+	case now.LockedUntil > before.LockedUntil && now.HeartbeatAt <= before.HeartbeatAt && s.Now.Truncate(time.Millisecond) > s.latest(before.HeartbeatAt) && !s.allStruck:
+		s.Violate("expected a renewal of attempt %d of delivery %s to advance heartbeatAt; "+
+			"saw it stay at %v",
 			now.Number, now.DeliveryID, now.HeartbeatAt)
 	}
 }
 
 func checkAttempt(s *State, attempt *Attempt, event *journal.Event) {
 	if attempt.Token != "" && attempt.Took != attempt.EndedAt-attempt.StartedAt {
-		s.Violate("attempt %d of delivery %s is recorded to have taken %v; it took %v",
+		s.Violate("expected attempt %[1]d of delivery %[2]s to record a duration of %[4]v; saw %[3]v",
 			attempt.Number, attempt.DeliveryID, attempt.Took, attempt.EndedAt-attempt.StartedAt)
 	}
 	var last *Handler
@@ -99,46 +111,61 @@ func checkAttempt(s *State, attempt *Attempt, event *journal.Event) {
 	switch {
 	case attempt.Status == "success":
 		if last == nil || !last.Returned || last.Error != "" {
-			s.Violate("attempt %d of delivery %s is recorded as a success; its handler did not succeed", attempt.Number, attempt.DeliveryID)
+			s.Violate("expected a successful handler, as attempt %d of delivery %s is recorded as a success; "+
+				"saw none",
+				attempt.Number, attempt.DeliveryID)
 		}
 	case attempt.Code == "handler_error":
 		if last == nil || !last.Returned || last.Error == "" {
-			s.Violate("attempt %d of delivery %s is recorded as the handler's error; its handler did not fail", attempt.Number, attempt.DeliveryID)
+			s.Violate("expected a failed handler, as attempt %d of delivery %s is recorded as handler_error; "+
+				"saw none",
+				attempt.Number, attempt.DeliveryID)
 		} else if last.Cancelled {
-			s.Violate("attempt %d of delivery %s is recorded as the handler's error; it failed after its context was cancelled", attempt.Number, attempt.DeliveryID)
+			s.Violate("expected worker_lost for attempt %d of delivery %s, whose handler was cancelled; "+
+				"saw handler_error",
+				attempt.Number, attempt.DeliveryID)
 		}
 	case attempt.Code == "worker_lost":
 		holder := s.Claimer(attempt.Token)
 		gaveUp := holder.Process == event.Process && holder.Task == event.Task
 		if gaveUp && (last == nil || !last.Cancelled || last.Error == "") {
-			s.Violate("attempt %d of delivery %s is given up by %s, whose handler was not stopped or succeeded",
+			s.Violate("expected attempt %d of delivery %s to record its handler's outcome; "+
+				"saw %s give it up",
 				attempt.Number, attempt.DeliveryID, s.Journal.ProcessName(holder.Process))
 		}
 		// who gives up has been told so, which checkCause has judged
 		if !gaveUp && s.Forced == 0 && !s.mayLoseLease(holder.Process, s.Attempt.Before.LockedUntil, s.isOrdered(attempt.Group, attempt.Topic)) && s.Life(holder.Process) == holder.Life {
-			s.Violate("attempt %d of delivery %s is recorded as lost; %s lives and nothing was done to it",
+			s.Violate("expected attempt %d of delivery %s to keep its lease; "+
+				"saw worker_lost, though %s had no fault",
 				attempt.Number, attempt.DeliveryID, s.Journal.ProcessName(holder.Process))
 		}
 	case attempt.Code == "event_expired":
 		if stored := s.EventOf(attempt.EventID); stored != nil && !stored.Gone {
-			s.Violate("attempt %d of delivery %s is recorded as expired; the event %s is there", attempt.Number, attempt.DeliveryID, attempt.EventID)
+			s.Violate("expected event_expired on attempt %d of delivery %s only for a missing event; "+
+				"saw event %s stored",
+				attempt.Number, attempt.DeliveryID, attempt.EventID)
 		}
 		if last != nil {
-			s.Violate("attempt %d of delivery %s is recorded as expired; its handler ran", attempt.Number, attempt.DeliveryID)
+			s.Violate("expected no handler for attempt %d of delivery %s, recorded as event_expired; "+
+				"saw one run",
+				attempt.Number, attempt.DeliveryID)
 		}
 	case leftover(attempt):
 		if delivery := s.DeliveryOf(attempt.DeliveryID); delivery != nil && !delivery.Gone && !delivery.Terminal() {
-			s.Violate("attempt %d of delivery %s is recorded as left over; the delivery is pending", attempt.Number, attempt.DeliveryID)
+			s.Violate("expected attempt %d of pending delivery %s to run; saw it discarded as orphaned",
+				attempt.Number, attempt.DeliveryID)
 		}
 	case attempt.Code == "":
-		s.Violate("attempt %d of delivery %s failed without a code", attempt.Number, attempt.DeliveryID)
+		s.Violate("expected an error code on failed attempt %d of delivery %s; saw none",
+			attempt.Number, attempt.DeliveryID)
 	}
 }
 
 func checkDelivery(s *State, delivery *Delivery, process int) {
 	attempts := s.AttemptsOf(delivery.ID)
 	if len(attempts) == 0 {
-		s.Violate("delivery %s ends as %s without an attempt", delivery.ID, delivery.Status)
+		s.Violate("expected an attempt before delivery %s completes as %s; saw none",
+			delivery.ID, delivery.Status)
 		return
 	}
 	last, subscription := attempts[len(attempts)-1], s.SubscriptionOf(delivery.Group, delivery.Topic)
@@ -146,13 +173,16 @@ func checkDelivery(s *State, delivery *Delivery, process int) {
 		last = attempts[before] // by the former policy there was no other
 	}
 	if last.Status != delivery.Status {
-		s.Violate("delivery %s ends as %s; its last attempt is %s", delivery.ID, delivery.Status, last.Status)
+		s.Violate("expected delivery %s to complete as its last attempt did; "+
+			"saw %s after an attempt that is %s",
+			delivery.ID, delivery.Status, last.Status)
 	}
 	if delivery.Status != "error" || subscription == nil || subscription.AtMostOnce || last.Code == "event_expired" {
 		return
 	}
 	if !slices.ContainsFunc(s.policies(subscription, process), func(p Policy) bool { return last.Number > p.MaxRetries }) {
-		s.Violate("delivery %s ends as error after attempt %d; %d retries are allowed", delivery.ID, last.Number, subscription.MaxRetries)
+		s.Violate("expected delivery %[1]s to get %[3]d retries; saw it fail after attempt %[2]d",
+			delivery.ID, last.Number, subscription.MaxRetries)
 	}
 }
 
@@ -161,6 +191,7 @@ func (h *honest) Finish(s *State) {
 		return
 	}
 	for _, event := range h.reported {
-		s.Violate("%s reports an error at step %d, and nothing went wrong: %s", s.Journal.ProcessName(event.Process), event.Step, event.Data.(*journal.Problem).Error)
+		s.Violate("expected no error without a fault; saw %s report one at step %d: %s",
+			s.Journal.ProcessName(event.Process), event.Step, event.Data.(*journal.Problem).Error)
 	}
 }

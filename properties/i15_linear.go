@@ -2,15 +2,17 @@ package properties
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
+// Each claim, renewal, release, completion and reap takes effect at one instant between request and
+// reply. One without a reply takes effect at any later time, or never.
 var linear = Property{
 	ID: "I15", Name: "linear",
-	Statement: "What workers are told of a delivery's lease and of its end can be put into one order in which every claim, renewal, release, completion and reaping takes effect at once, somewhere between question and answer, as on a single machine; what was asked and never answered takes effect at any later time or never.",
-	New:       func() Checker { return &linearity{newHistory()} },
+	Statement: "Lease operations are linearizable: workers get the replies that a single " +
+		"machine could have given.",
+	New: func() Checker { return &linearity{newHistory()} },
 }
 
 // linearity is the only property that takes the clients' word: all others look at what the database
@@ -47,13 +49,13 @@ func explain(s *State, operations []*operation) {
 	if guilty.token != "" {
 		what += " under token " + guilty.token
 	}
-	answer := "and is told that it is done"
+	answer := "success"
 	if guilty.result == missed {
-		answer = "and is told that there is nothing to be done"
+		answer = "no match"
 	}
 	if guilty.astray {
-		answer = "and is told of another"
+		answer = "a different attempt"
 	}
-	s.violateAt(guilty.step, guilty.at, "%s, of delivery %s: no order of what was asked explains the answer that %s got here, which %s, %s",
-		strings.TrimSpace(what), guilty.delivery, who, verbNames[guilty.verb], answer)
+	s.violateAt(guilty.step, guilty.at, "expected a linearizable lease history for delivery %s; "+
+		"saw a reply that no order explains: %s %s, and gets %s", guilty.delivery, who, what, answer)
 }

@@ -3,326 +3,240 @@ package properties
 import (
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
+// A worker runs, completes or releases its claim before it claims again or shuts down. If the
+// release fails, or overtakes the claim, the process retries before the lease expires. A process
+// owes nothing for its earlier lives.
 var givingBack = Property{
 	ID: "I16", Name: "giving back",
-	Statement: "Before a worker claims again, or its process has closed, it has run what it claimed, or given it back, or ended it: a lost reply or a failed read spends no attempt and holds up no topic.",
-	New:       func() Checker { return &keptClaims{orders: map[int]heldOrder{}, closes: map[int]time.Duration{}} },
+	Statement: "A live worker releases the leases that it cannot use, so a lost reply or a failed " +
+		"read costs no attempt and blocks no topic.",
+	New: func() Checker {
+		return &releases{
+			requested: map[int]claimRequest{}, orders: map[int]heldOrder{}, shutdowns: map[int]shutdown{},
+		}
+	},
 }
 
-// keptClaims knows what tasks have claimed and not dealt with. A task may not know it, since the
-// reply was lost.
-//
-// A claim that the server runs after its worker has given up is nothing that the worker can know of
-// before it claims again. It must be given back before its lease is over.
-type keptClaims struct {
-	held     []heldClaim
-	expected []lateClaim
-	late     []heldClaim
-	released []heldClaim     // what tasks are giving back
-	unsent   []failedRelease // of real processes only
-	// until when a process may close, if it may take only so long; looked up only
-	closes map[int]time.Duration
-	orders map[int]heldOrder // ordering leases, by the task that has taken one; looked up only
-	owed   []owedOrder       // that are being given back, or could not be
+type releases struct {
+	requested map[int]claimRequest // by task, until it gives the claim up; looked up only
+	held      []heldClaim          // to be dealt with before the task moves on
+	releasing []heldClaim          // a release is in flight
+	abandoned []heldClaim          // to be released before the lease expires
+	failures  []clientFailure
+	shutdowns map[int]shutdown // by process, for its current life; looked up only
+
+	orders map[int]heldOrder // by task
+	owed   []owedOrder
 }
 
-// owedOrder is an ordering lease that a task gives back.
-type owedOrder struct {
-	process, task int
-	token         string
-	subscription  *Subscription
-	failed        bool // so it must be tried again
-	at            time.Duration
-}
-
-// heldOrder is the right to go on with an ordered topic.
-type heldOrder struct {
-	process int
-	lease   *Subscription
-	token   string
-	since   time.Duration
-	until   time.Duration
-	late    bool // the server gives it when its task has given up
-	told    bool // the task knows what came of its command; before, a driver may send that again
-	failed  bool // and so it may at once, when the server has gone
-	at      time.Duration
-}
-
-// failedRelease is a claim or a lease that could not be given back. A real driver can fail before
-// it sends anything: then only the process tells of it, and not which one it was.
-type failedRelease struct {
-	process int
-	what    store.Point
-	at      time.Duration
-}
-
-// lateClaim is one that the server will run at a time. unheld: its process will be gone by then, or
-// is going.
-type lateClaim struct {
-	process, task int
-	at            time.Duration
-	unheld        bool
-	applied       bool // what it wrote may show later, when a majority has it
+type claimRequest struct {
+	token string
+	at    time.Duration
 }
 
 type heldClaim struct {
-	task    int
-	attempt Attempt
-	since   time.Duration // when its worker had to give it back, and could not
+	process, task int
+	attempt       Attempt
+	since         time.Duration // when it was requested; once abandoned, when a retry became due
 }
 
-func (k *keptClaims) Observe(s *State, event *journal.Event) {
-	k.checkOwed(s)
+type shutdown struct {
+	deadline time.Duration // zero for none
+	done     bool
+}
+
+// clientFailure is a failed command that a real process reports itself, without a task. Its driver
+// may have sent nothing, so the journal may have no other trace of it.
+type clientFailure struct {
+	process int
+	point   store.Point
+	at      time.Duration
+}
+
+func (r *releases) Observe(s *State, event *journal.Event) {
+	r.checkOrderRetries(s)
 	switch event.Kind {
+	case journal.ProcessStarted:
+		delete(r.shutdowns, event.Process)
+	case journal.ProcessClosing:
+		closing := r.shutdowns[event.Process]
+		if timeout, limited := event.Data.(*journal.Pause); limited {
+			closing.deadline = event.Time + timeout.Span
+		}
+		r.stop(event.Process, closing)
 	case journal.ProcessClosed:
-		if event.Data.(*journal.Problem).Error == "" { // else it had no time
-			k.checkClosed(s, event)
+		if event.Data.(*journal.Problem).Error == "" { // Otherwise it ran out of time.
+			r.checkHeld(s, "close", func(c heldClaim) bool { return c.process == event.Process })
+			r.checkOrdersAtClose(s, event.Process)
 		}
-		k.gone(s, event.Process)
+		fallthrough
 	case journal.ProcessDied:
-		k.gone(s, event.Process)
+		r.stop(event.Process, shutdown{done: true})
 	case journal.FaultStruck:
-		switch fault := event.Data.(*journal.Fault); {
-		case fault.Kind == faults.Late && isClaim(fault.Point):
-			k.expected = append(k.expected, lateClaim{process: event.Process, task: event.Task, at: event.Time + fault.Span})
-		case fault.Kind == faults.Late && fault.Point == string(protocol.OrderLease):
-			k.orders[event.Task] = heldOrder{process: event.Process, late: true}
-		}
+		r.orderDelayed(event)
 	case journal.Wrote:
-		if s.Attempt != nil {
-			k.wrote(s, event, s.Attempt.After)
-		}
-		if c := s.Subscription; c != nil && pointOf(event) == string(protocol.OrderLease) && !k.orders[event.Task].late {
-			k.orders[event.Task] = heldOrder{process: event.Process, lease: c.After, token: c.After.Order.Token, since: event.Time, until: c.After.Order.Until}
-		}
+		r.wrote(s, event)
 	case journal.HandlerStarted:
 		started := event.Data.(*journal.Attempt)
-		k.forget(func(h heldClaim) bool {
-			return h.attempt.DeliveryID == started.Delivery && h.attempt.Number == started.Number && s.Claimer(h.attempt.Token).Process == event.Process
+		take(&r.held, func(c heldClaim) bool {
+			return c.process == event.Process &&
+				c.attempt.DeliveryID == started.Delivery && c.attempt.Number == started.Number
 		})
-	case journal.ProcessClosing:
-		k.leave(s, event.Process)
-		if given, is := event.Data.(*journal.Pause); is {
-			k.closes[event.Process] = event.Time + given.Span
-		}
-	case journal.ProcessStarted:
-		delete(k.closes, event.Process)
-	case journal.Applied:
-		k.applied(event, event.Data.(*journal.Reply))
-	case journal.Answered:
-		switch reply := event.Data.(*journal.Reply); store.Point(reply.Point) {
-		case protocol.AttemptRelease:
-			k.answered(event, reply.Error != "")
-		case protocol.OrderRelease:
-			k.returned(event, reply.Error != "")
-		case protocol.OrderLease:
-			if order, held := k.orders[event.Task]; held {
-				order.told, order.failed, order.at = true, reply.Error != "", event.Time
-				k.orders[event.Task] = order
-			}
-		}
-	case journal.ErrorReported:
-		for _, what := range []store.Point{protocol.AttemptRelease, protocol.OrderRelease} {
-			if s.slack > 0 && strings.Contains(event.Data.(*journal.Problem).Error, string(what)) {
-				k.unsent = append(k.unsent, failedRelease{event.Process, what, event.Time})
-			}
-		}
-	case journal.Called:
-		// not when it is issued: a driver sends a claim again whose reply it has lost
-		if point := event.Data.(*journal.Question).Point; isClaim(point) {
-			k.goesOn(s, event, point)
+	case journal.Called: // Not Issued: a driver resends a claim whose reply it has lost.
+		if question := event.Data.(*journal.Question); isClaim(question.Point) {
+			r.sends(s, event, store.Point(question.Point))
+			r.requested[event.Task] = claimRequest{question.Token, event.Time}
 		}
 	case journal.Issued:
 		if point := event.Data.(*journal.Command).Point; !isClaim(point) {
-			k.goesOn(s, event, point)
+			r.sends(s, event, store.Point(point))
+		}
+	case journal.Answered:
+		r.answered(s, event, event.Data.(*journal.Reply))
+	}
+}
+
+// stop ends a process's duty to retry and, once it is gone, all its duties.
+func (r *releases) stop(process int, state shutdown) {
+	r.shutdowns[process] = state
+	its := func(c heldClaim) bool { return c.process == process }
+	take(&r.abandoned, its)
+	r.owed = slices.DeleteFunc(r.owed, func(o owedOrder) bool { return o.process == process })
+	if state.done {
+		take(&r.held, its)
+		take(&r.releasing, its)
+		maps.DeleteFunc(r.orders, func(_ int, o heldOrder) bool { return o.process == process })
+	}
+}
+
+func (r *releases) wrote(s *State, event *journal.Event) {
+	// A command can be applied after its sender has died, and even after the restart.
+	alive := s.Author(event).Life == s.Life(event.Process) && !r.shutdowns[event.Process].done
+	switch point := pointOf(event); {
+	case alive && s.Subscription != nil && point == string(protocol.OrderLease):
+		r.orderAcquired(event, s.Subscription.After)
+	case s.Attempt == nil || s.Attempt.After.Token == "":
+	case !isClaim(point):
+		r.checkExpired(s, s.Attempt)
+	case alive:
+		request := r.requested[event.Task]
+		claim := heldClaim{event.Process, event.Task, *s.Attempt.After, request.at}
+		if request.token == claim.attempt.Token {
+			r.held = append(r.held, claim)
+		} else {
+			r.abandon(s, claim)
 		}
 	}
 }
 
-func (k *keptClaims) wrote(s *State, event *journal.Event, attempt *Attempt) {
-	if attempt.Token == "" {
-		return
-	}
-	if isClaim(pointOf(event)) {
-		i := slices.IndexFunc(k.expected, func(l lateClaim) bool { return l.task == event.Task && l.applied })
-		claim := heldClaim{event.Task, *attempt, event.Time}
-		if i < 0 {
-			k.held = append(k.held, claim)
-			return
-		}
-		if !k.expected[i].unheld {
-			k.late = append(k.late, claim)
-		}
-		k.expected = slices.Delete(k.expected, i, i+1)
-		return
-	}
-	kept := slices.IndexFunc(k.late, func(h heldClaim) bool { return h.attempt.Token == attempt.Token })
-	if kept < 0 || attempt.Code != "worker_lost" || s.Attempt.Before.Status != "pending" {
-		return
-	}
-	// A fault that was over after the claim had arrived can have kept it from being given back. So
-	// can a database that said so late that the lease was over: no lease is shorter than a tenth of
-	// the lock timeout, and within that it is tried twice.
-	since, claimer := k.late[kept].since, s.Claimer(attempt.Token).Process
-	inTime := since+s.shortestLease(claimer)/10 <= s.Attempt.Before.LockedUntil+time.Millisecond
-	if s.Forced == 0 && inTime && s.LastFault <= since+time.Millisecond {
-		s.Violate("attempt %d of event %s for group %s counts as failed: its worker had given up, and the claim was there at %v; %s did not give it back",
-			attempt.Number, attempt.EventID, attempt.Group, since, s.Journal.ProcessName(claimer))
+func (r *releases) abandon(s *State, claim heldClaim) {
+	if _, closing := r.shutdowns[claim.process]; !closing {
+		claim.since = s.Now
+		r.abandoned = append(r.abandoned, claim)
 	}
 }
 
-// applied takes in that the server has run a late claim, which may have found nothing.
-func (k *keptClaims) applied(event *journal.Event, reply *journal.Reply) {
-	i := slices.IndexFunc(k.expected, func(l lateClaim) bool { return l.task == event.Task && l.at == event.Time })
-	switch {
-	case i < 0 || !isClaim(reply.Point):
-	case reply.Documents > 0 || strings.Contains(reply.Error, "waiting for replication"): // for which nobody waits
-		k.expected[i].applied = true
+func (r *releases) sends(s *State, event *journal.Event, point store.Point) {
+	if deadline := r.shutdowns[event.Process].deadline; deadline > 0 && s.Now >= deadline {
+		return // No time is left to release anything.
+	}
+	mine := func(c heldClaim) bool { return c.task == event.Task }
+	switch point {
+	case protocol.AttemptRelease:
+		delete(r.requested, event.Task)
+		r.releasing = append(r.releasing, take(&r.held, mine)...)
+	case protocol.AttemptSucceed, protocol.AttemptFail:
+		take(&r.held, mine)
+	case protocol.OrderRelease:
+		r.orderReleasing(event)
+	case protocol.AttemptClaim, protocol.OrderClaim, protocol.OrderPeek, protocol.OrderLease:
+		delete(r.requested, event.Task)
+		r.checkHeld(s, "move on to "+string(point), mine)
+		r.checkOrderHeld(s, event, point)
+	}
+}
+
+func (r *releases) answered(s *State, event *journal.Event, reply *journal.Reply) {
+	switch point, failed := store.Point(reply.Point), reply.Error != ""; {
+	case s.selfReported(event):
+		r.failures = append(r.failures, clientFailure{event.Process, point, event.Time})
+	case point == protocol.AttemptRelease:
+		for _, claim := range take(&r.releasing, func(c heldClaim) bool { return c.task == event.Task }) {
+			if failed {
+				r.abandon(s, claim)
+			}
+		}
 	default:
-		k.expected = slices.Delete(k.expected, i, i+1)
+		r.orderAnswered(event, point, failed)
 	}
 }
 
-// answered takes in what came of giving a claim back. If nobody knows, it must be given back again.
-func (k *keptClaims) answered(event *journal.Event, failed bool) {
-	for _, claim := range k.released {
-		if claim.task == event.Task && failed {
-			claim.since = event.Time
-			k.late = append(k.late, claim)
-		}
-	}
-	k.released = slices.DeleteFunc(k.released, func(h heldClaim) bool { return h.task == event.Task })
-}
+// selfReported tells a clientFailure from a reply that was seen on the wire.
+func (s *State) selfReported(answer *journal.Event) bool { return answer.Task == 0 && !s.exact() }
 
-// leave takes in that nobody will be there to give a process's claims back.
-func (k *keptClaims) leave(s *State, process int) {
-	for i := range k.expected {
-		k.expected[i].unheld = k.expected[i].unheld || k.expected[i].process == process
-	}
-	k.late = slices.DeleteFunc(k.late, func(h heldClaim) bool { return s.Claimer(h.attempt.Token).Process == process })
-	k.owed = slices.DeleteFunc(k.owed, func(o owedOrder) bool { return o.process == process })
-}
-
-// gone forgets a process, with what it had no time to give back.
-func (k *keptClaims) gone(s *State, process int) {
-	k.leave(s, process)
-	k.forget(func(h heldClaim) bool { return s.Claimer(h.attempt.Token).Process == process })
-	maps.DeleteFunc(k.orders, func(_ int, order heldOrder) bool { return order.process == process })
-}
-
-// checkClosed looks whether a process that has closed has given back what it held.
-func (k *keptClaims) checkClosed(s *State, event *journal.Event) {
-	who := s.Journal.ProcessName(event.Process)
-	for _, claim := range k.held {
-		if s.Claimer(claim.attempt.Token).Process == event.Process && !k.tried(event, protocol.AttemptRelease, claim.since) {
-			s.Violate("%s has closed, and keeps attempt %d of event %s for group %s, which it has claimed and not run",
-				who, claim.attempt.Number, claim.attempt.EventID, claim.attempt.Group)
-		}
-	}
-	for _, task := range slices.Sorted(maps.Keys(k.orders)) {
-		order := k.orders[task]
-		if order.process != event.Process || order.lease == nil || order.lease.gone || order.lease.Order.Token != order.token {
-			continue
-		}
-		if left := order.lease.Order.Until - s.Now; left > 0 && !k.tried(event, protocol.OrderRelease, order.since) {
-			s.Violate("%s has closed, and keeps the ordering lease of topic %s: nobody else can go on with it for %v", who, order.lease.Topic, left)
-		}
-	}
-}
-
-// returned takes in what came of giving an ordering lease back.
-func (k *keptClaims) returned(event *journal.Event, failed bool) {
-	for i := range k.owed {
-		if o := &k.owed[i]; o.task == event.Task && failed {
-			o.failed, o.at = true, event.Time
-		}
-	}
-	k.owed = slices.DeleteFunc(k.owed, func(o owedOrder) bool { return o.task == event.Task && !o.failed })
-}
-
-// checkOwed looks whether a lease that could not be given back is tried again soon: twice within a
-// tenth of the lock timeout.
-func (k *keptClaims) checkOwed(s *State) {
-	k.owed = slices.DeleteFunc(k.owed, func(o owedOrder) bool {
-		if !o.failed {
-			return false
-		}
-		lease := o.subscription.Order
-		over := o.subscription.gone || lease.Token != o.token || lease.Until <= s.Now
-		if !over && s.Forced == 0 && s.Now > max(o.at, s.LastFault)+s.shortestLease(o.process)/10+time.Millisecond {
-			s.Violate("%s could not give back the ordering lease of topic %s at %v, and does not try again: nobody else can go on with it for %v",
-				s.Journal.ProcessName(o.process), o.subscription.Topic, o.at, lease.Until-s.Now)
-			return true
-		}
-		return over
+func (r *releases) failedSince(process int, point store.Point, since time.Duration) bool {
+	return slices.ContainsFunc(r.failures, func(f clientFailure) bool {
+		return f.process == process && f.point == point && f.at >= since
 	})
 }
 
-func (k *keptClaims) goesOn(s *State, event *journal.Event, point string) {
-	if until, closing := k.closes[event.Process]; closing && s.Now >= until {
-		return // it has no time left to give anything back
-	}
-	mine := func(h heldClaim) bool { return h.task == event.Task }
-	switch store.Point(point) {
-	case protocol.AttemptRelease:
-		if i := slices.IndexFunc(k.held, mine); i >= 0 {
-			k.released = append(k.released, k.held[i])
+// checkHeld judges the claims that a worker leaves behind.
+func (r *releases) checkHeld(s *State, action string, which func(heldClaim) bool) {
+	for _, claim := range take(&r.held, which) {
+		if r.failedSince(claim.process, protocol.AttemptRelease, claim.since) {
+			r.abandon(s, claim)
+			continue
 		}
-		k.forget(mine)
-	case protocol.OrderRelease:
-		if order := k.orders[event.Task]; !order.late {
-			if order.lease != nil {
-				k.owed = append(k.owed, owedOrder{process: event.Process, task: event.Task, token: order.token, subscription: order.lease})
-			}
-			delete(k.orders, event.Task)
-		}
-	case protocol.AttemptSucceed, protocol.AttemptFail:
-		k.forget(mine)
-	case protocol.AttemptClaim, protocol.OrderClaim, protocol.OrderPeek, protocol.OrderLease:
-		if i := slices.IndexFunc(k.held, mine); i >= 0 && k.tried(event, protocol.AttemptRelease, k.held[i].since) {
-			k.held[i].since = event.Time
-			k.late = append(k.late, k.held[i])
-			k.forget(mine)
-		} else if i >= 0 {
-			kept := k.held[i].attempt
-			s.Violate("a worker of %s goes on to %s and keeps attempt %d of event %s for group %s, which it has claimed and not run: until the lease is over nobody else can, and then it counts as failed",
-				s.Journal.ProcessName(event.Process), point, kept.Number, kept.EventID, kept.Group)
-			k.forget(mine)
-		}
-		order := k.orders[event.Task]
-		again := point == string(protocol.OrderLease) && (!order.told || order.failed && order.at == event.Time)
-		if order.until > s.Now && point != string(protocol.OrderClaim) && !again &&
-			!k.tried(event, protocol.OrderRelease, order.since) {
-			s.Violate("a worker of %s goes on to %s and keeps the ordering lease of topic %s: nobody else can go on with it for %v",
-				s.Journal.ProcessName(event.Process), point, order.lease.Topic, order.until-s.Now)
-			delete(k.orders, event.Task)
-		}
+		s.Violate("expected %s to run or release attempt %d of event %s for group %s; saw it %s",
+			s.Journal.ProcessName(claim.process), claim.attempt.Number, claim.attempt.EventID,
+			claim.attempt.Group, action)
 	}
 }
 
-// tried tells whether the process could not send what gives something back that it has had since
-// then. It must do so later.
-func (k *keptClaims) tried(event *journal.Event, what store.Point, since time.Duration) bool {
-	i := slices.IndexFunc(k.unsent, func(f failedRelease) bool { return f.process == event.Process && f.what == what && f.at >= since })
-	if i >= 0 {
-		k.unsent = slices.Delete(k.unsent, i, i+1)
+// checkExpired judges an abandoned claim that is reaped: did its process have a fault-free chance
+// to release it?
+func (r *releases) checkExpired(s *State, change *Change[Attempt]) {
+	a := change.After
+	i := slices.IndexFunc(r.abandoned, func(c heldClaim) bool {
+		return c.attempt.ID == a.ID && c.attempt.Token == a.Token
+	})
+	if i < 0 || a.Code != "worker_lost" || change.Before.Status != "pending" {
+		return
 	}
-	return i >= 0
+	claim := r.abandoned[i]
+	hadTime := s.retryDeadline(claim.process, claim.since) <= change.Before.LockedUntil+time.Millisecond
+	if hadTime && s.Forced == 0 && s.LastFault <= claim.since+time.Millisecond {
+		s.Violate("expected %s to release attempt %d of event %s for group %s, abandoned at %v; "+
+			"saw its lease expire, which costs an attempt",
+			s.Journal.ProcessName(claim.process), a.Number, a.EventID, a.Group, claim.since)
+	}
 }
 
-func (k *keptClaims) forget(which func(heldClaim) bool) { k.held = slices.DeleteFunc(k.held, which) }
+// retryDeadline is when a release must have been retried: within a tenth of the lock timeout.
+func (s *State) retryDeadline(process int, since time.Duration) time.Duration {
+	return s.latest(since + s.shortestLease(process)/10)
+}
+
+// take removes the matching claims from a list, and returns them.
+func take(claims *[]heldClaim, which func(heldClaim) bool) (taken []heldClaim) {
+	for _, claim := range *claims {
+		if which(claim) {
+			taken = append(taken, claim)
+		}
+	}
+	*claims = slices.DeleteFunc(*claims, which)
+	return taken
+}
 
 func isClaim(point string) bool {
 	return point == string(protocol.AttemptClaim) || point == string(protocol.OrderClaim)
 }
 
-func (k *keptClaims) Finish(*State) {}
+func (*releases) Finish(*State) {}

@@ -8,9 +8,12 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
+// Publish fails only after a fault, never because its event is already stored, and stores no other
+// event. Subscribe refuses a duplicate or a closed engine, returns the policy in force, and never
+// downgrades it. A new group that starts at the latest event gets none from before.
 var answers = Property{
 	ID: "I17", Name: "answers",
-	Statement: "A publication fails only if something went wrong, and never because it is stored; one that succeeds stores nothing else. A process gets no second subscription to a topic, and none after it has closed; the options that it is told are those in force, and no older version replaces them. A new group that asked for the latest gets nothing from before.",
+	Statement: "Publish and Subscribe return what really happened.",
 	New: func() Checker {
 		return &told{calls: map[int]time.Duration{}, began: map[groupTopic]time.Duration{}, named: map[string]bool{}, answered: map[int]int{}}
 	},
@@ -43,7 +46,8 @@ func (a *told) Observe(s *State, event *journal.Event) {
 		a.asked = nil
 	}
 	if c := s.Subscription; c != nil && c.Before != nil && c.After.version < c.Before.version {
-		s.Violate("%s replaces version %d of the policy of group %s for topic %s by version %d",
+		s.Violate("expected policy versions to rise; "+
+			"saw %s replace version %d for group %s and topic %s with version %d",
 			s.Journal.ProcessName(event.Process), c.Before.version, c.After.Group, c.After.Topic, c.After.version)
 	}
 	if c := s.Subscription; c != nil && c.Before == nil {
@@ -74,11 +78,12 @@ func (a *told) Observe(s *State, event *journal.Event) {
 		a.answer(event)
 		switch told, who := event.Data.(*journal.Publication), s.Journal.ProcessName(event.Process); {
 		case strings.Contains(told.Error, "E11000"):
-			s.Violate("%s is told that its publication has failed, since it is stored: %s", who, told.Error)
+			s.Violate("expected Publish in %s to succeed, as its event is stored; saw %s",
+				who, told.Error)
 		case strings.Contains(told.Error, "idempotency_claim_lost"): // a guard has ended the caller's context
-		case told.Error != "" && !told.InTransaction && s.Forced == 0 && s.slack == 0 && // real publishers give up, too
+		case told.Error != "" && !told.InTransaction && s.punctual() && // real publishers give up, too
 			!s.mayLose(event.Process, event.Time) && !slices.Contains(a.closed, event.Process):
-			s.Violate("%s is told that its publication has failed, and nothing went wrong: %s", who, told.Error)
+			s.Violate("expected Publish in %s to succeed without a fault; saw %s", who, told.Error)
 		}
 	case journal.Subscribed:
 		a.checkSubscription(s, event, event.Data.(*journal.Subscription))
@@ -112,10 +117,13 @@ func (a *told) checkSubscription(s *State, event *journal.Event, given *journal.
 		}
 	}
 	if have >= engines {
-		s.Violate("%s is given a second subscription of group %s to topic %s", process, given.Group, given.Topic)
+		s.Violate("expected a duplicate Subscribe to fail; "+
+			"saw %s get a second subscription of group %s to topic %s",
+			process, given.Group, given.Topic)
 	}
 	if engines == 1 && slices.Contains(a.closed, event.Process) {
-		s.Violate("%s has closed, and is given a subscription of group %s to topic %s", process, given.Group, given.Topic)
+		s.Violate("expected Subscribe to fail after Close; saw %s subscribe group %s to topic %s",
+			process, given.Group, given.Topic)
 	}
 	a.subscribed = append(a.subscribed, this)
 	upToDate := slices.Contains(a.asked, event.Task)
@@ -126,7 +134,8 @@ func (a *told) checkSubscription(s *State, event *journal.Event, given *journal.
 		return // nothing is retried, or what was slow was overtaken by a newer policy
 	}
 	if upToDate && (given.MaxRetries != stored.MaxRetries || given.RetryDelay != stored.RetryDelay) {
-		s.Violate("%s is told that group %s retries events of topic %s %d times, first after %v; in force are %d and %v",
+		s.Violate("expected %[1]s to get the policy of group %[2]s for topic %[3]s, %[6]d retries after %[7]v; "+
+			"saw %[4]d after %[5]v",
 			process, given.Group, given.Topic, given.MaxRetries, given.RetryDelay, stored.MaxRetries, stored.RetryDelay)
 	}
 }
@@ -137,7 +146,8 @@ func (a *told) checkSubscription(s *State, event *journal.Event, given *journal.
 func (a *told) Finish(s *State) {
 	for _, event := range s.Events { // ordinary code has no task
 		if task := event.author.Task; task != 0 && !a.named[event.ID] && a.answered[task] > event.step {
-			s.Violate("event %s is stored, and whoever published it knows only of others", event.ID)
+			s.Violate("expected Publish to store only the events that it returns; saw event %s as well",
+				event.ID)
 		}
 	}
 	for _, delivery := range s.Deliveries {
@@ -146,7 +156,8 @@ func (a *told) Finish(s *State) {
 			continue
 		}
 		if began := a.began[groupTopic{delivery.Group, delivery.Topic}]; event.Stored < began {
-			s.Violate("group %s began at %v with the latest of topic %s, and gets event %s, stored at %v",
+			s.Violate("expected group %s, which started at %v with the latest of topic %s, to get nothing older; "+
+				"saw event %s, stored at %v",
 				delivery.Group, began, delivery.Topic, event.ID, event.Stored)
 		}
 	}

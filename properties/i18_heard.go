@@ -10,9 +10,10 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
+// That includes a handler's outcome that is discarded because its lease was lost.
 var heard = Property{
 	ID: "I18", Name: "heard",
-	Statement: "Somebody hears of each command that fails: the caller who waits for it, or else whoever reads the reports. They also tell of a handler whose outcome does not count.",
+	Statement: "No failure is silent: it is returned to the caller, or reported to OnError.",
 	New:       func() Checker { return &unheard{reaped: map[string]bool{}, loops: map[int]bool{}} },
 }
 
@@ -47,11 +48,14 @@ func (u *unheard) Observe(s *State, event *journal.Event) {
 	case journal.Issued:
 		point := event.Data.(*journal.Command).Point
 		u.again(event.Task, point)
-		if s.slack > 0 { // of real processes nobody sees which task sends a read once more
+		if !s.exact() { // of real processes nobody sees which task sends a read once more
 			u.forget(func(f silence) bool { return f.process == event.Process && f.point == point })
 		}
 		u.waiting = append(u.waiting, Claimer{Process: event.Process, Task: event.Task})
 	case journal.Answered:
+		if s.selfReported(event) {
+			return
+		}
 		u.waiting = slices.DeleteFunc(u.waiting, func(c Claimer) bool { return c.Task == event.Task })
 		u.answered(event, event.Data.(*journal.Reply))
 	case journal.EngineOpened, journal.Subscribed, journal.Published:
@@ -118,7 +122,8 @@ func (u *unheard) told(s *State, event *journal.Event) {
 	well := publication == nil || publication.Error == ""
 	u.asked = slices.DeleteFunc(u.asked, func(f silence) bool {
 		if well && f.task == event.Task {
-			s.Violate("%s is told that all went well (%s), after %s has failed: %s", s.Journal.ProcessName(event.Process), event.Kind, f.point, f.answer)
+			s.Violate("expected an error in %s; saw success (%s) after %s failed: %s",
+				s.Journal.ProcessName(event.Process), event.Kind, f.point, f.answer)
 		}
 		return f.task == event.Task
 	})
@@ -151,8 +156,9 @@ func (f silence) isIn(report string) bool {
 // something back first reports after that.
 func (u *unheard) check(s *State, process int) {
 	for _, f := range u.failures {
-		if f.process == process && f.at < s.Now && !slices.Contains(u.waiting, Claimer{Process: process, Task: f.task}) {
-			s.Violate("%s failed in %s at %v, and nobody heard of it: %s", f.point, s.Journal.ProcessName(process), f.at, f.answer)
+		if f.process == process && s.latest(f.at) < s.Now && !slices.Contains(u.waiting, Claimer{Process: process, Task: f.task}) {
+			s.Violate("expected a report that %s failed in %s at %v; saw none for: %s",
+				f.point, s.Journal.ProcessName(process), f.at, f.answer)
 		}
 	}
 }
@@ -166,7 +172,8 @@ func (u *unheard) checkOutcomes(s *State, process int) {
 		}
 		for _, attempt := range s.AttemptsOf(o.attempt.Delivery) {
 			if attempt.Number == o.attempt.Number && u.reaped[attempt.ID] {
-				s.Violate("the handler of attempt %d of delivery %s returned in %s at %v; that does not count, and nobody heard of it",
+				s.Violate("expected a report that the outcome of attempt %d of delivery %s, returned in %s at %v, was discarded; "+
+					"saw none",
 					attempt.Number, attempt.DeliveryID, s.Journal.ProcessName(process), o.at)
 			}
 		}

@@ -144,7 +144,7 @@ func (s *State) Claimer(token string) Claimer { return s.claimers[token] }
 // their turn yet.
 func (s *State) Frozen(process int) bool {
 	thawed, was := s.thawed[process]
-	return s.frozen[process] || (was && thawed+s.slack >= s.Now)
+	return s.frozen[process] || (was && s.latest(thawed) >= s.Now)
 }
 
 // Struck tells whether a fault has struck the process.
@@ -159,7 +159,7 @@ func (s *State) mayLose(process int, at time.Duration) bool {
 			longest = max(longest, e.LockTimeout)
 		}
 	}
-	return s.Struck(process) && max(s.allDisturbed, s.disturbed[process]) >= at-longest-s.slack
+	return s.Struck(process) && max(s.allDisturbed, s.disturbed[process]) >= s.earliest(at)-longest
 }
 
 // Author is who did the event. A write is in the journal when a majority has it: a process may have

@@ -49,7 +49,7 @@ func (s *State) isOrdered(group, topic string) bool {
 // mayLoseLease tells whether the process can have lost the lease of an attempt at a time. In an
 // ordered topic one can begin with little time left: there a single failure is enough.
 func (s *State) mayLoseLease(process int, at time.Duration, ordered bool) bool {
-	if s.slack > 0 || s.allStruck {
+	if !s.exact() || s.allStruck {
 		return s.mayLose(process, at)
 	}
 	risk, since := s.riskOf(process), at-s.longestLease()

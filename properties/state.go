@@ -38,7 +38,7 @@ type State struct {
 	LastFault     time.Duration
 	Forced        time.Duration // by how much the clock was moved while tasks were ready
 	start         time.Time
-	slack         time.Duration // if moments are not exact, as in a run of real processes
+	slack         time.Duration // see clock.go
 	step          int
 	verdict       *Verdict
 	events        map[string]*Event
@@ -100,7 +100,8 @@ func (s *State) apply(event *journal.Event) {
 	switch event.Kind {
 	case journal.RunStarted:
 		start := event.Data.(*journal.Start)
-		s.start, s.slack = time.UnixMilli(start.Clock), start.Slack
+		s.start = time.UnixMilli(start.Clock)
+		s.tolerate(start.Slack)
 	case journal.RunEnded:
 		s.Ended = event.Data.(*journal.End).Reason
 	case journal.Advanced:
@@ -162,9 +163,6 @@ func (s *State) apply(event *journal.Event) {
 	}
 }
 
-// mostApart is what is excused by routers whose clocks differ. Leases bear no more.
-const mostApart = time.Second
-
 func (s *State) faultStruck(event *journal.Event, fault *journal.Fault) {
 	s.struck[event.Process] = true
 	span := fault.Span
@@ -178,7 +176,7 @@ func (s *State) faultStruck(event *journal.Event, fault *journal.Fault) {
 		span *= 2 // until another is elected, and then until the last has noticed
 	case faults.Router:
 		// another process can have a router that is as wrong the other way
-		s.slack = max(s.slack, min(2*max(span, -span), mostApart))
+		s.tolerate(min(2*span.Abs(), maxRouterSkew))
 		span = 0
 	case faults.SetClock, faults.Drift:
 		span = 0 // it is no time that passes

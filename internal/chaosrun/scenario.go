@@ -9,6 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/chaos"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -59,7 +60,7 @@ func (r *Report) addRun(out io.Writer, run *scenarios.Run, first reports.Check, 
 	fmt.Fprint(out, "\n", summary)
 	for _, check := range r.Result.Checks {
 		if len(check.Violations) == 0 {
-			fmt.Fprintf(out, "  ok    %s\n", check.Title())
+			fmt.Fprintf(out, "  ok    %s\n", properties.Label(check.ID, check.Name))
 		}
 	}
 	for _, line := range violationLines(r.Result.Checks...) {

@@ -1,0 +1,13 @@
+package protocol
+
+import "time"
+
+// Timing bounds that the engine guarantees, and that the invariants hold it to.
+const (
+	// VisibilitySeconds is how long cursors stay behind an event's timestamp.
+	VisibilitySeconds = 5
+	// MaxDiscoveryDelay is how long a replica may leave a new event to the others.
+	MaxDiscoveryDelay = 250 * time.Millisecond
+	// SweepLeases is the number of lock timeouts between scans for rare work, such as legacy events.
+	SweepLeases = 4
+)

@@ -1,0 +1,22 @@
+package properties
+
+import "time"
+
+// Journal times are exact in a simulation. They are not for real processes, or behind routers whose
+// clocks differ. An invariant then compares with the end of the interval that favours the engine.
+
+// maxRouterSkew is the most that leases are guaranteed to tolerate.
+const maxRouterSkew = time.Second
+
+// tolerate widens the interval around every time to at least slack.
+func (s *State) tolerate(slack time.Duration) { s.slack = max(s.slack, slack) }
+
+// exact reports whether the journal's times can be taken literally.
+func (s *State) exact() bool { return s.slack == 0 }
+
+// earliest and latest bound the true time of something that the journal has at t.
+func (s *State) earliest(t time.Duration) time.Duration { return t - s.slack }
+func (s *State) latest(t time.Duration) time.Duration   { return t + s.slack }
+
+// punctual reports whether times are exact, and no runnable task was ever kept waiting.
+func (s *State) punctual() bool { return s.exact() && s.Forced == 0 }
