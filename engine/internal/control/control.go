@@ -1,0 +1,66 @@
+// Package control is the stored protocol between operators (package operate) and replicas.
+//
+// A retry reopens a failed delivery and sets its RetriedAfter to the number of its last attempt.
+// The number is copied to its attempts. It only grows, so it is a fencing token: a write that was
+// decided before the retry, such as a failure or an expiry date, no longer matches.
+package control
+
+import (
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+const (
+	// RetriedAfter is a field of deliveries and attempts. It is absent until the first retry.
+	RetriedAfter = "retriedAfter"
+	// Paused is a boolean field of subscriptions.
+	Paused = "paused"
+	// OwnerSuffix ends the lockOwner of workers that follow this protocol.
+	OwnerSuffix = "/2"
+)
+
+// NotRetriedSince matches unless an operator has retried after that attempt or a later one.
+func NotRetriedSince(attempt int64) bson.E {
+	return is(RetriedAfter, bson.D{is("$not", bson.D{is("$gte", attempt)})})
+}
+
+// Retry is a delivery that an operator has reopened.
+type Retry struct {
+	Delivery, Event, Group, Topic string
+	After                         int64 // the number of its last attempt
+	At                            bson.DateTime
+}
+
+// KeepAttempts removes the expiry of the earlier attempts. It must precede CreateAttempt, whose
+// document tells reconciliation that nothing is left to do.
+func (r Retry) KeepAttempts(history string) store.Command {
+	return store.Command{
+		Point: protocol.RetryKeep, Kind: store.Update, Collection: history, Multi: true,
+		Filter: bson.D{
+			is("deliveryId", r.Delivery),
+			is("attempt", bson.D{is("$lte", r.After)}),
+			NotRetriedSince(r.After),
+		},
+		Update: bson.D{
+			is("$set", bson.D{is(RetriedAfter, r.After)}),
+			is("$unset", bson.D{is("expiresAt", "")}),
+		},
+	}
+}
+
+// CreateAttempt inserts the next attempt, due at once. The unique index admits only one.
+func (r Retry) CreateAttempt(history, id string) store.Command {
+	return store.Command{
+		Point: protocol.RetryAttempt, Kind: store.Insert, Collection: history,
+		Documents: []bson.D{{
+			is("_id", id), is("deliveryId", r.Delivery), is("eventId", r.Event),
+			is("consumerGroup", r.Group), is("topic", r.Topic),
+			is("attempt", r.After+1), is("status", "pending"), is(RetriedAfter, r.After),
+			is("createdAt", r.At), is("nextAttemptAt", r.At),
+		}},
+	}
+}
+
+func is(key string, value any) bson.E { return bson.E{Key: key, Value: value} }
