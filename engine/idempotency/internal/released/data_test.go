@@ -1,0 +1,141 @@
+package released
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/idempotency"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testserver"
+	"github.com/fencepost-sim/fencepost/internal/testmongo"
+)
+
+// downtime is how long ago the release seems to have stopped. Stored times are moved to fit, so
+// that leases have lapsed and nothing has expired.
+const downtime = 2 * time.Minute
+
+func eachRelease(t *testing.T, file string, test func(t *testing.T, fixture []byte)) {
+	for _, release := range []string{"d7c17bf", "8c02526"} {
+		t.Run(release, func(t *testing.T) { test(t, must(os.ReadFile(filepath.Join("testdata", release, file)))) })
+	}
+}
+
+func moveTimes(document bson.D, seconds int64) {
+	for i, field := range document {
+		switch value := field.Value.(type) {
+		case bson.D:
+			moveTimes(value, seconds)
+		case bson.DateTime:
+			if value > 0 {
+				document[i].Value = value + bson.DateTime(seconds*1000)
+			}
+		case bson.Timestamp:
+			if value.T > 0 {
+				document[i].Value = bson.Timestamp{T: value.T + uint32(seconds), I: value.I}
+			}
+		}
+	}
+}
+
+func TestTheEngineFinishesTheWorkOfARelease(t *testing.T) {
+	testmongo.Both(t, func(t *testing.T, uri string) {
+		eachRelease(t, "mongodb.json", func(t *testing.T, text []byte) {
+			var fixture mongoFixture
+			check(bson.UnmarshalExtJSON(text, true, &fixture))
+			database, shift := testmongo.Database(t, uri), time.Since(fixture.Recorded)-downtime
+			for _, c := range fixture.Collections {
+				indexes := bson.D{{Key: "createIndexes", Value: c.Name}, {Key: "indexes", Value: c.Indexes}}
+				check(database.RunCommand(t.Context(), indexes).Err())
+				for _, document := range c.Documents {
+					moveTimes(document, int64(shift.Seconds()))
+					must(database.Collection(c.Name).InsertOne(t.Context(), document))
+				}
+			}
+			var mu sync.Mutex
+			eng, handled := openEngine(t, database), map[string][]string{}
+			for _, topic := range topics {
+				subscribe(t, eng, topic, func(_ context.Context, e engine.Event[int]) error {
+					mu.Lock()
+					defer mu.Unlock()
+					handled[topic] = append(handled[topic], fmt.Sprintf("%d#%d", e.Data, e.Attempt))
+					return nil
+				})
+				must(engine.NewTopic[int](topic).Publish(t.Context(), eng, 3))
+			}
+			await(t, database, "deliveries", bson.M{"status": "success"}, int64(3*len(topics)))
+			check(eng.Close(t.Context()))
+			slices.Sort(handled["running-unordered"])
+			for topic, want := range map[string]string{ // event#attempt
+				"done": "3#1", "retrying": "1#2 2#1 3#1", "running": "1#2 2#1 3#1",
+				"running-unordered": "1#2 2#2 3#1", "undiscovered": "1#1 2#1 3#1",
+			} {
+				if got := strings.Join(handled[topic], " "); got != want {
+					t.Errorf("%s: handled %s, want %s", topic, got, want)
+				}
+			}
+		})
+	})
+}
+
+func TestTheGuardHonoursTheRedisRecordsOfARelease(t *testing.T) {
+	eachRelease(t, "redis.json", func(t *testing.T, text []byte) {
+		var fixture redisFixture
+		check(json.Unmarshal(text, &fixture))
+		client := testserver.RedisClient(t, testserver.Redis(t))
+		for key, fields := range fixture.Hashes {
+			for field, value := range fields {
+				check(client.HSet(t.Context(), key, field, must(strconv.Unquote(value))).Err())
+			}
+		}
+		moveLease := func(by time.Duration) {
+			check(client.HIncrBy(t.Context(), "idem:billing:running", "u", by.Milliseconds()).Err())
+		}
+		a := startApp(t, client, "new")
+		want := []string{"old", "old", "old", "old", "200 /1 old", "200 /1 old"}
+		if got := a.requests(); !slices.Equal(got, want) || a.effects != 0 {
+			t.Errorf("got %q with %d effects, want replays", got, a.effects)
+		}
+		for key, body := range map[string]string{"small": "{}", "large": strings.Repeat("2", 100)} {
+			if got := a.post(key, body); !strings.HasPrefix(got, "422") {
+				t.Errorf("another %s body: got %s", key, got)
+			}
+		}
+		if _, err := a.saga("hotel", "action"); !errors.Is(err, idempotency.ErrCompensated) {
+			t.Errorf("an action after its compensation: got %v", err)
+		}
+		moveLease(time.Since(fixture.Recorded))
+		if _, err := a.do("running", a.charge); !errors.Is(err, idempotency.ErrInFlight) {
+			t.Errorf("a live claim: got %v", err)
+		}
+		moveLease(-downtime)
+		if must(a.do("running", a.charge)) != "new" || must(a.saga("flight", "compensate")) != "new" {
+			t.Error("the lapsed claim or the compensation did not run")
+		}
+		check(a.guard.Sweep(t.Context()))
+	})
+}
+
+func TestTheGuardHonoursThePostgresRowsOfARelease(t *testing.T) {
+	address := testserver.Postgres(t)
+	eachRelease(t, "postgres.sql", func(t *testing.T, dump []byte) {
+		connection := must(pgx.Connect(t.Context(), address))
+		defer connection.Close(t.Context())
+		must(connection.Exec(t.Context(), "DROP TABLE IF EXISTS consumed_events;"+string(dump)))
+		if got := consume(t, address, "1", "2", "3", "3"); !slices.Equal(got, []string{"3"}) {
+			t.Errorf("handled %q, want only the new event", got)
+		}
+	})
+}
