@@ -14,7 +14,7 @@ import (
 
 func TestAKeyThatIsClaimedAnewForALateOutcomeKeepsItsFingerprint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.BeforeApply}}
+		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}}
 		g, runs := open(t, idempotency.Config{Store: store, DisableSweeper: true}), 0
 		request := idempotency.Op{Key: "late", Fingerprint: "p1:aaaa"}
 		if _, outcome, err := once.Do(t.Context(), g, request, once.JSON[int](), counted(&runs)); err != nil || outcome.Stored {
@@ -39,7 +39,7 @@ func TestAKeyThatIsClaimedAnewForALateOutcomeKeepsItsFingerprint(t *testing.T) {
 // The sweeper is nobody, also if it comes before the first COMPLETE.
 func TestAnOutcomeWhoseClaimWasSweptIsStoredAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepExtend: idemtest.BeforeApply}}
+		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepExtend: idemtest.LoseRequest}}
 		g, runs := open(t, idempotency.Config{Store: store, DisableSweeper: true}), 0
 		_, outcome, err := do(t, g, func(context.Context) (int, error) {
 			runs++

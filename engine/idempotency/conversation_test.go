@@ -130,7 +130,7 @@ func after(span time.Duration, err error) func(context.Context) (int, error) {
 func always(steps ...idemtest.Step) map[idemtest.Step]idemtest.Failure {
 	failures := map[idemtest.Step]idemtest.Failure{}
 	for _, step := range steps {
-		failures[step] = idemtest.BeforeApply
+		failures[step] = idemtest.LoseRequest
 	}
 	return failures
 }
@@ -187,7 +187,7 @@ var conversations = []struct {
 	}},
 	{"the store has lost the claim, and the answer to the next one is lost", idempotency.Config{}, nil, func(c *talk) {
 		c.Script = map[idemtest.Step][]idemtest.Failure{
-			idemtest.StepClaim: {idemtest.None, idemtest.AfterApply}, idemtest.StepComplete: {idemtest.BeforeApply, idemtest.BeforeApply, idemtest.BeforeApply},
+			idemtest.StepClaim: {idemtest.None, idemtest.LoseReply}, idemtest.StepComplete: {idemtest.LoseRequest, idemtest.LoseRequest, idemtest.LoseRequest},
 		}
 		c.call(works)
 		c.memory.Flush()
@@ -229,7 +229,7 @@ var conversations = []struct {
 		time.Sleep(2 * time.Minute)
 	}},
 	{"the store gives a pinned key free after a while", pinned, nil, func(c *talk) {
-		c.Script = map[idemtest.Step][]idemtest.Failure{idemtest.StepRelease: {idemtest.BeforeApply, idemtest.BeforeApply, idemtest.BeforeApply}}
+		c.Script = map[idemtest.Step][]idemtest.Failure{idemtest.StepRelease: {idemtest.LoseRequest, idemtest.LoseRequest, idemtest.LoseRequest}}
 		c.call(fails)
 		time.Sleep(time.Minute)
 	}},
@@ -286,7 +286,7 @@ var conversations = []struct {
 		time.Sleep(time.Second)
 	}},
 	{"the store falls silent while a pinned key is given back again and again", pinned, always(idemtest.StepClaim), func(c *talk) {
-		c.Script = map[idemtest.Step][]idemtest.Failure{idemtest.StepRelease: {idemtest.None, idemtest.None, idemtest.None, idemtest.None, idemtest.None, idemtest.BeforeApply}}
+		c.Script = map[idemtest.Step][]idemtest.Failure{idemtest.StepRelease: {idemtest.None, idemtest.None, idemtest.None, idemtest.None, idemtest.None, idemtest.LoseRequest}}
 		c.call(works)
 		time.Sleep(2 * time.Minute)
 	}},
@@ -297,7 +297,7 @@ var conversations = []struct {
 	}},
 	{"one of two pinned keys is given back when the guard is shut down", pinned, nil, func(c *talk) {
 		c.Script = map[idemtest.Step][]idemtest.Failure{
-			idemtest.StepClaim: {idemtest.AfterApply, idemtest.AfterApply}, idemtest.StepRelease: {idemtest.BeforeApply, idemtest.None, idemtest.BeforeApply},
+			idemtest.StepClaim: {idemtest.LoseReply, idemtest.LoseReply}, idemtest.StepRelease: {idemtest.LoseRequest, idemtest.None, idemtest.LoseRequest},
 		}
 		for n := range 2 {
 			c.callFor(c.Context(), idempotency.Op{Key: claims.Key(fmt.Sprint("key ", n))}, works)
@@ -340,7 +340,7 @@ var conversations = []struct {
 	}},
 	{"the function returns while a heartbeat is under way, and its outcome is lost once", idempotency.Config{}, nil, func(c *talk) {
 		c.slow = map[idemtest.Step]time.Duration{idemtest.StepExtend: 3 * time.Second}
-		c.Script = map[idemtest.Step][]idemtest.Failure{idemtest.StepComplete: {idemtest.BeforeApply}}
+		c.Script = map[idemtest.Step][]idemtest.Failure{idemtest.StepComplete: {idemtest.LoseRequest}}
 		c.call(after(11*time.Second, nil))
 	}},
 	{"the function returns while a heartbeat hangs for as long as a lease", idempotency.Config{}, nil, func(c *talk) {
@@ -365,7 +365,7 @@ var conversations = []struct {
 		c.note("swept: %v", c.guard.Sweep(c.Context()))
 	}},
 	{"the sweeper cannot give its turn back", sweeper, nil, func(c *talk) {
-		c.Script = map[idemtest.Step][]idemtest.Failure{idemtest.StepSweepTurn: {idemtest.None, idemtest.BeforeApply}}
+		c.Script = map[idemtest.Step][]idemtest.Failure{idemtest.StepSweepTurn: {idemtest.None, idemtest.LoseRequest}}
 		c.note("swept: %v", c.guard.Sweep(c.Context()))
 	}},
 }

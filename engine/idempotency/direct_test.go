@@ -211,7 +211,7 @@ func TestAnOwnerStopsATenthBeforeItsLeaseEnds(t *testing.T) {
 	for _, answer := range []time.Duration{0, 20 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			g, claimed := open(t, idempotency.Config{Store: &idemtest.Failing{
-				Store: late{&idemtest.Memory{}, answer}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepExtend: idemtest.BeforeApply},
+				Store: late{&idemtest.Memory{}, answer}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepExtend: idemtest.LoseRequest},
 			}}), time.Now()
 			_, _, err := do(t, g, func(ctx context.Context) (int, error) {
 				<-ctx.Done()

@@ -68,7 +68,7 @@ func TestAPinnedKeyIsGivenBackWhenTheStoreAnswersAgain(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			memory := &idemtest.Memory{}
 			store := &idemtest.Failing{Store: memory, Always: map[idemtest.Step]idemtest.Failure{
-				idemtest.StepClaim: idemtest.AfterApply, idemtest.StepRelease: idemtest.BeforeApply,
+				idemtest.StepClaim: idemtest.LoseReply, idemtest.StepRelease: idemtest.LoseRequest,
 			}}
 			g := open(t, idempotency.Config{Store: store, Stale: idempotency.Pin, DisableSweeper: true})
 			if _, _, err := g.Begin(t.Context(), op); err == nil {
@@ -94,7 +94,7 @@ func TestTheKeysToGiveBackAreBounded(t *testing.T) {
 		const most, more = 10_000, 5
 		memory, given := &idemtest.Memory{}, 0
 		store := &idemtest.Failing{Store: memory, Always: map[idemtest.Step]idemtest.Failure{
-			idemtest.StepClaim: idemtest.AfterApply, idemtest.StepRelease: idemtest.BeforeApply,
+			idemtest.StepClaim: idemtest.LoseReply, idemtest.StepRelease: idemtest.LoseRequest,
 		}}
 		g := open(t, idempotency.Config{Store: store, Stale: idempotency.Pin, DisableSweeper: true, OnError: func(err error) {
 			if strings.Contains(err.Error(), "may stay claimed") {

@@ -49,7 +49,7 @@ func do(t *testing.T, g *idempotency.Guard, function func(context.Context) (int,
 // TestAnOutageThatRefusesTwoHeartbeatsCostsNoClaim lasts for 21 s of a lease of 30 s.
 func TestAnOutageThatRefusesTwoHeartbeatsCostsNoClaim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepExtend: idemtest.BeforeApply}}
+		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepExtend: idemtest.LoseRequest}}
 		g := open(t, idempotency.Config{Store: store, OnError: func(error) {}})
 		time.AfterFunc(21*time.Second, store.Recover)
 		_, outcome, err := do(t, g, func(ctx context.Context) (int, error) {
@@ -110,7 +110,7 @@ func dies(t *testing.T, store claims.Store, policy idempotency.StalePolicy) {
 	t.Helper()
 	g, err := idempotency.New(idempotency.Config{
 		Store: &idemtest.Failing{Store: store, Always: map[idemtest.Step]idemtest.Failure{
-			idemtest.StepExtend: idemtest.BeforeApply, idemtest.StepRelease: idemtest.BeforeApply,
+			idemtest.StepExtend: idemtest.LoseRequest, idemtest.StepRelease: idemtest.LoseRequest,
 		}}, Stale: policy,
 	})
 	if err != nil {
@@ -297,7 +297,7 @@ func TestAStaleOwnerIsToldBeforeAnotherCanStartAndCannotStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Memory{}
 		cut := open(t, idempotency.Config{Store: &idemtest.Failing{
-			Store: store, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepExtend: idemtest.BeforeApply},
+			Store: store, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepExtend: idemtest.LoseRequest},
 		}})
 		other, runs := open(t, idempotency.Config{Store: store}), 0
 		value, outcome, err := do(t, cut, func(ctx context.Context) (int, error) {
@@ -342,7 +342,7 @@ func TestAnOwnerIsToldAtItsNextHeartbeatThatItsClaimIsGone(t *testing.T) {
 func TestC10AnUnknownClaimIsGivenBackAndNothingRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Failing{Store: &idemtest.Memory{}, Script: map[idemtest.Step][]idemtest.Failure{
-			idemtest.StepClaim: {idemtest.AfterApply},
+			idemtest.StepClaim: {idemtest.LoseReply},
 		}}
 		g, runs := open(t, idempotency.Config{Store: store}), 0
 		if _, _, err := do(t, g, counted(&runs)); !errors.Is(err, idempotency.ErrUnavailable) || !errors.Is(err, idemtest.ErrInjected) || runs != 0 {
@@ -394,7 +394,7 @@ func TestC10WithoutTheStoreNothingRunsUnlessFailOpen(t *testing.T) {
 	for _, failOpen := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{
-				idemtest.StepClaim: idemtest.BeforeApply,
+				idemtest.StepClaim: idemtest.LoseRequest,
 			}}
 			g, runs := open(t, idempotency.Config{Store: store, FailOpen: failOpen}), 0
 			_, outcome, err := do(t, g, counted(&runs))
@@ -512,7 +512,7 @@ func TestC09AnOutcomeIsStoredAlthoughTheCallerIsGone(t *testing.T) {
 
 func TestC09StoringIsTriedThreeTimesAndAClaimIsKeptAfterwards(t *testing.T) {
 	for tries, stored := range map[int]bool{2: true, 3: false} {
-		for _, failure := range []idemtest.Failure{idemtest.BeforeApply, idemtest.AfterApply} {
+		for _, failure := range []idemtest.Failure{idemtest.LoseRequest, idemtest.LoseReply} {
 			synctest.Test(t, func(t *testing.T) {
 				memory := &idemtest.Memory{}
 				script := []idemtest.Failure{failure, failure, failure}[:tries]
@@ -636,7 +636,7 @@ func TestAResultThatCannotBeWrittenIsNotExecutedAgain(t *testing.T) {
 func TestC09AStoreThatIsAwayForHalfALeaseCostsNoSecondRun(t *testing.T) {
 	for away := time.Second; away <= 15*time.Second; away += time.Second {
 		synctest.Test(t, func(t *testing.T) {
-			failing := idemtest.BeforeApply
+			failing := idemtest.LoseRequest
 			store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{
 				idemtest.StepComplete: failing, idemtest.StepExtend: failing,
 			}}
@@ -664,7 +664,7 @@ func TestC09AStoreThatIsAwayForHalfALeaseCostsNoSecondRun(t *testing.T) {
 // overwritten.
 func TestC09ALateOutcomeDoesNotReplaceThatOfATakeover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.BeforeApply}}
+		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}}
 		away := open(t, idempotency.Config{Store: store, DisableSweeper: true})
 		runs := 0
 		if _, outcome, _ := do(t, away, counted(&runs)); outcome.Stored {
@@ -687,7 +687,7 @@ func TestC09ALateOutcomeDoesNotReplaceThatOfATakeover(t *testing.T) {
 // the outcome still counts.
 func TestC09ALateOutcomeSurvivesASweep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.BeforeApply}}
+		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}}
 		g, runs := open(t, idempotency.Config{Store: store, DisableSweeper: true}), 0
 		time.Sleep(time.Hour) // a guard can be older than an outcome may get
 		if _, outcome, _ := do(t, g, counted(&runs)); outcome.Stored {
@@ -708,7 +708,7 @@ func TestC09ALateOutcomeSurvivesASweep(t *testing.T) {
 // Whoever holds the key when the late outcome comes, after a sweep, is left alone.
 func TestC09ALateOutcomeLeavesTheNextOwnerAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.BeforeApply}}
+		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}}
 		g, runs := open(t, idempotency.Config{Store: store, DisableSweeper: true}), 0
 		_, _, _ = do(t, g, counted(&runs))
 		time.Sleep(time.Minute)
@@ -738,7 +738,7 @@ func TestACallerWhoHasGoneIsNoOutage(t *testing.T) {
 
 func TestC09ALateOutcomeIsGivenUpAfterMaxHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.BeforeApply}}
+		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}}
 		g := open(t, idempotency.Config{Store: store, DisableSweeper: true, MaxHold: time.Minute})
 		_, _, _ = do(t, g, counted(new(int)))
 		time.Sleep(2 * time.Minute)
@@ -752,7 +752,7 @@ func TestC09ALateOutcomeIsGivenUpAfterMaxHold(t *testing.T) {
 
 func TestC09AStoreThatRefusesAnOutcomeForLongIsNotAskedWithoutPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.BeforeApply}}
+		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}}
 		g := open(t, idempotency.Config{Store: store, DisableSweeper: true, MaxHold: time.Hour})
 		_, _, _ = do(t, g, counted(new(int)))
 		time.Sleep(time.Hour)
@@ -768,7 +768,7 @@ func TestWhatNobodyIsToldIsLogged(t *testing.T) {
 	log := slog.New(slog.NewTextHandler(logged, nil))
 	for _, given := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			lost, config := idemtest.BeforeApply, idempotency.Config{DisableSweeper: true}
+			lost, config := idemtest.LoseRequest, idempotency.Config{DisableSweeper: true}
 			config.Store = &idemtest.Failing{Store: &idemtest.Memory{}, Script: map[idemtest.Step][]idemtest.Failure{idemtest.StepRelease: {lost, lost, lost}}}
 			if logged.Reset(); given {
 				config.Logger = log
@@ -791,7 +791,7 @@ func TestWhatNobodyIsToldIsLogged(t *testing.T) {
 
 func TestAnOwnerThatLivesDoesNotLeaveItsKeyPinned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepRelease: idemtest.BeforeApply}}
+		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepRelease: idemtest.LoseRequest}}
 		g, runs := open(t, idempotency.Config{Store: store, Stale: idempotency.Pin}), 0
 		if _, _, err := do(t, g, func(context.Context) (int, error) { return 0, io.ErrUnexpectedEOF }); !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Fatal(err)

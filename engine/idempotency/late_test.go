@@ -18,7 +18,7 @@ func TestAShortOutageCostsNothingAfterALongFunction(t *testing.T) {
 	for step, result := range map[idemtest.Step]error{idemtest.StepComplete: nil, idemtest.StepRelease: io.ErrUnexpectedEOF} {
 		t.Run(string(step), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{step: idemtest.BeforeApply}}
+				store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{step: idemtest.LoseRequest}}
 				g := open(t, idempotency.Config{Store: store, MaxHold: time.Minute, Stale: idempotency.Pin})
 				_, _, err := do(t, g, func(context.Context) (int, error) {
 					time.Sleep(62 * time.Second)
@@ -45,7 +45,7 @@ func TestAnOutcomeWaitsForAClaimThatMayBeInNobodysHands(t *testing.T) {
 		t.Run(when, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				memory, runs := &idemtest.Memory{}, 0
-				store := &idemtest.Failing{Store: memory, Always: map[idemtest.Step]idemtest.Failure{lost: idemtest.BeforeApply}}
+				store := &idemtest.Failing{Store: memory, Always: map[idemtest.Step]idemtest.Failure{lost: idemtest.LoseRequest}}
 				g := open(t, idempotency.Config{Store: store, DisableSweeper: true})
 				repetition := claims.ClaimRequest{Token: claims.Token{1}, Lease: g.Config().Lease, TTL: time.Hour, Fingerprint: op.Fingerprint}
 				takeOver := func() {

@@ -160,7 +160,7 @@ func TestR03ShutdownTriesToStoreALateOutcomeUntilItsClaimLapses(t *testing.T) {
 		{time.Hour, time.Hour, 32 * time.Second, 0, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.BeforeApply}}
+			store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}}
 			g := open(t, idempotency.Config{Store: store, DisableSweeper: true})
 			_, _, _ = do(t, g, counted(new(int)))
 			time.AfterFunc(c.away, store.Recover)
@@ -220,7 +220,7 @@ func TestR03ShutdownReportsEveryPinnedKeyThatMayStayClaimed(t *testing.T) {
 // A call may end when the guard is closing already, and the store be away for a moment.
 func TestR03ShutdownWaitsForALateOutcomeOfACallThatEndsAfterIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		lost := []idemtest.Failure{idemtest.BeforeApply, idemtest.BeforeApply, idemtest.BeforeApply}
+		lost := []idemtest.Failure{idemtest.LoseRequest, idemtest.LoseRequest, idemtest.LoseRequest}
 		store := &idemtest.Failing{Store: &idemtest.Memory{}, Script: map[idemtest.Step][]idemtest.Failure{idemtest.StepComplete: lost}}
 		g := open(t, idempotency.Config{Store: store, DisableSweeper: true})
 		go func() {

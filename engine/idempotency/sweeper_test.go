@@ -239,7 +239,7 @@ func TestAFailingPassIsReportedGivesItsTurnBackAndKeepsItsCursor(t *testing.T) {
 		memory := &idemtest.Memory{}
 		litter(t, memory, 100)
 		store := &idemtest.Failing{Store: memory, Script: map[idemtest.Step][]idemtest.Failure{
-			idemtest.StepSweep: {idemtest.None, idemtest.None, idemtest.BeforeApply},
+			idemtest.StepSweep: {idemtest.None, idemtest.None, idemtest.LoseRequest},
 		}}
 		var reported []error
 		g := open(t, idempotency.Config{Store: store, OnError: func(err error) { reported = append(reported, err) }, Sweeper: idempotency.SweeperConfig{

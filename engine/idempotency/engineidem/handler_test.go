@@ -56,7 +56,7 @@ func TestC15AnAttemptThatFindsAnotherInFlightWaitsAndSpendsNoRetry(t *testing.T)
 func TestC10AnAttemptThatCannotReachTheStoreWaitsAndReports(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		// the first two are reported, then the fourth
-		lost := []idemtest.Failure{idemtest.BeforeApply, idemtest.AfterApply, idemtest.BeforeApply}
+		lost := []idemtest.Failure{idemtest.LoseRequest, idemtest.LoseReply, idemtest.LoseRequest}
 		store := &idemtest.Failing{Store: &idemtest.Memory{}, Script: map[idemtest.Step][]idemtest.Failure{idemtest.StepClaim: lost}}
 		calls, reported := 0, 0
 		g := open(t, idempotency.Config{Store: store, DisableSweeper: true, OnError: func(err error) {

@@ -250,13 +250,13 @@ func TestR16AnApplicationErrorIsReplayedWithItsDetailsAndATransportErrorIsNot(t 
 
 func TestR16WithoutTheStoreTheCallIsUnavailable(t *testing.T) {
 	s := serve(t, guarded, charged)
-	s.store.Always = map[idemtest.Step]idemtest.Failure{idemtest.StepClaim: idemtest.BeforeApply}
+	s.store.Always = map[idemtest.Step]idemtest.Failure{idemtest.StepClaim: idemtest.LoseRequest}
 	s.expect(codes.Unavailable, "idempotency_unavailable", 0, s.call(1, usual...))
 }
 
 func TestC09AnAnswerThatCouldNotBeStoredSaysSo(t *testing.T) {
 	s := serve(t, guarded, charged)
-	s.store.Always = map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.BeforeApply}
+	s.store.Always = map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}
 	if a := s.expect(codes.OK, "", 1, s.call(1, usual...)); len(a.header.Get("idempotency-stored")) != 1 {
 		t.Errorf("got %+v", a)
 	}

@@ -224,7 +224,7 @@ func (s *sent) SetHeader(header metadata.MD) error {
 }
 
 func TestAnAnswerOfAnOutageSaysThatItIsNotStored(t *testing.T) {
-	store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepClaim: idemtest.BeforeApply}}
+	store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepClaim: idemtest.LoseRequest}}
 	guard := over(t, idempotency.Config{Store: store, FailOpen: true, OnError: func(error) {}})
 	intercept, client := grpcidem.UnaryServerInterceptor(guard, grpcidem.Options{AllMethods: true}), &sent{}
 	ctx := grpc.NewContextWithServerTransportStream(call{"t", "a", "k", method}.context(t), client)

@@ -287,7 +287,7 @@ func TestR30C04MalformedKeysAre400(t *testing.T) {
 func TestC02TheFirstThingThatIsWrongIsTheAnswer(t *testing.T) {
 	s := serve(t, httpidem.Options{}, created)
 	invalid, noTenant, noActor := header("Idempotency-Key", ""), without("Tenant"), without("Actor")
-	s.store.Always = map[idemtest.Step]idemtest.Failure{idemtest.StepClaim: idemtest.BeforeApply}
+	s.store.Always = map[idemtest.Step]idemtest.Failure{idemtest.StepClaim: idemtest.LoseRequest}
 	s.expect(201, "", 1, method("QUERY"), invalid, noTenant)
 	s.expect(400, "idempotency_key_invalid", 1, invalid, noTenant, noActor)
 	s.expect(400, "idempotency_tenant_required", 1, noTenant, noActor)
@@ -414,7 +414,7 @@ func (w watched) Read([]byte) (int, error) { *w.read = true; return 0, errors.Ne
 func (w watched) Close() error             { return nil }
 
 func TestC10WithoutTheStoreTheAnswerIs503UnlessFailOpen(t *testing.T) {
-	down := map[idemtest.Step]idemtest.Failure{idemtest.StepClaim: idemtest.BeforeApply}
+	down := map[idemtest.Step]idemtest.Failure{idemtest.StepClaim: idemtest.LoseRequest}
 	closed := serve(t, httpidem.Options{}, created)
 	closed.store.Always = down
 	if a := closed.expect(503, "idempotency_unavailable", 0); a.header.Get("Retry-After") == "" {
@@ -464,7 +464,7 @@ func TestC10AMountThatFailsOpenUsesAStoreThatMayForget(t *testing.T) {
 
 func TestC09AnAnswerThatCouldNotBeStoredIsDeliveredAndSaysSo(t *testing.T) {
 	s := serve(t, httpidem.Options{}, created)
-	s.store.Always = map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.BeforeApply}
+	s.store.Always = map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}
 	if a := s.expect(201, "", 1); a.header.Get("Idempotency-Stored") != "false" || a.body != `{"echo":{"amount":1}}` {
 		t.Errorf("got %+v", a)
 	}

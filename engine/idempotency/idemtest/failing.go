@@ -29,8 +29,8 @@ type Failure uint8
 // The failures. A caller cannot tell them apart.
 const (
 	None        Failure = iota
-	BeforeApply         // the request was lost: nothing happened
-	AfterApply          // the reply was lost: it happened
+	LoseRequest         // the request was lost: nothing happened
+	LoseReply           // the reply was lost: it happened
 )
 
 // ErrInjected is what a Failing store answers.
@@ -80,9 +80,9 @@ func (f *Failing) next(step Step) Failure {
 
 func failing[T any](f *Failing, step Step, call func() (T, error)) (answer T, err error) {
 	switch f.next(step) {
-	case BeforeApply:
+	case LoseRequest:
 		return answer, ErrInjected
-	case AfterApply:
+	case LoseReply:
 		_, _ = call()
 		return answer, ErrInjected
 	}

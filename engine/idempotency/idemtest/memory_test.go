@@ -41,7 +41,7 @@ func TestR70TheZeroValueOfTheStoreInMemoryWorks(t *testing.T) {
 
 func TestR70TheFailingStoreFailsBeforeAndAfterApply(t *testing.T) {
 	request := claims.ClaimRequest{Lease: time.Hour, TTL: time.Hour}
-	for failure, records := range map[idemtest.Failure]int{idemtest.BeforeApply: 0, idemtest.AfterApply: 1} {
+	for failure, records := range map[idemtest.Failure]int{idemtest.LoseRequest: 0, idemtest.LoseReply: 1} {
 		memory := &idemtest.Memory{}
 		f := &idemtest.Failing{Store: memory, Script: map[idemtest.Step][]idemtest.Failure{idemtest.StepClaim: {failure}}}
 		if _, err := f.Claim(t.Context(), "req:1", request); !errors.Is(err, idemtest.ErrInjected) {
@@ -84,7 +84,7 @@ func TestR70EveryStepCanFail(t *testing.T) {
 		},
 	}
 	for step := range steps {
-		f := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{step: idemtest.AfterApply}}
+		f := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{step: idemtest.LoseReply}}
 		for other, also := range steps {
 			if err := also(f); errors.Is(err, idemtest.ErrInjected) != (other == step) {
 				t.Errorf("with %s failing, %s returned %v", step, other, err)

@@ -202,7 +202,7 @@ func TestC15ACompensationFollowsAnActionThatMayHaveHadItsEffect(t *testing.T) {
 
 func TestACompensationIsNotDoneBecauseNobodyCanTellWhetherItsActionWas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, runs := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepTombstone: idemtest.BeforeApply}}, 0
+		store, runs := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepTombstone: idemtest.LoseRequest}}, 0
 		g := open(t, idempotency.Config{Store: store})
 		if _, _, err := sagaStep(t, g, once.Action, new(int)); err != nil {
 			t.Fatal(err)
@@ -229,7 +229,7 @@ func TestSagaStepsThatMakeNoSenseAreRefused(t *testing.T) {
 
 func TestAnActionDoesNotRunWithoutTheStoreSinceItsCompensationWouldNotKnow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, runs := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepClaim: idemtest.BeforeApply}}, 0
+		store, runs := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepClaim: idemtest.LoseRequest}}, 0
 		g := open(t, idempotency.Config{Store: store, FailOpen: true})
 		if _, _, err := sagaStep(t, g, once.Action, &runs); !errors.Is(err, idempotency.ErrUnavailable) || runs != 0 {
 			t.Errorf("%v, %d runs", err, runs)

@@ -15,7 +15,7 @@ func ExampleFailing() {
 	ctx, client, failing := context.Background(), redistest.NewMemory(), &redistest.Failing{}
 	defer client.Close()
 	client.AddHook(failing)
-	failing.Next("incr", redistest.TimeoutBefore, redistest.TimeoutAfter)
+	failing.Next("incr", redistest.LoseRequest, redistest.LoseReply)
 	for range 3 {
 		fmt.Println(client.Incr(ctx, "visits").Result())
 	}

@@ -17,17 +17,17 @@ type Failure uint8
 // The failures. The client cannot tell the two timeouts apart. They come at once: no test has to
 // wait for them.
 const (
-	None          Failure = iota
-	Refuse                // the server cannot be reached: nothing happened
-	TimeoutBefore         // the request was lost: nothing happened
-	TimeoutAfter          // the reply was lost: it happened
+	None        Failure = iota
+	Refuse              // the server cannot be reached: nothing happened
+	LoseRequest         // the request was lost: nothing happened
+	LoseReply           // the reply was lost: it happened
 )
 
 // Failing is a hook that makes a go-redis client fail:
 //
 //	failing := &redistest.Failing{}
 //	client.AddHook(failing)
-//	failing.Next("set", redistest.TimeoutAfter)
+//	failing.Next("set", redistest.LoseReply)
 //
 // Commands go by their names, "set" for example, in any case; the empty name means all. A pipeline,
 // or a transaction, goes by the name of its first command, and fails as a whole. The zero value
@@ -116,7 +116,7 @@ func (f *Failing) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 		switch failure {
 		case None:
 			return next(ctx, command)
-		case TimeoutAfter:
+		case LoseReply:
 			_ = next(ctx, command.Clone()) // the reply is lost with the copy
 		}
 		return failure.err()
@@ -130,7 +130,7 @@ func (f *Failing) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Proc
 		if failure == None {
 			return next(ctx, commands)
 		}
-		if failure == TimeoutAfter {
+		if failure == LoseReply {
 			copies := make([]redis.Cmder, len(commands))
 			for i, command := range commands {
 				copies[i] = command.Clone()

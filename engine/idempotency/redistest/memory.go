@@ -3,7 +3,7 @@
 //
 //	client, failing := redistest.NewMemory(), &redistest.Failing{}
 //	client.AddHook(failing)
-//	failing.Next("incr", redistest.TimeoutAfter) // it is done, and the caller does not hear of it
+//	failing.Next("incr", redistest.LoseReply) // it is done, and the caller does not hear of it
 //
 // [Memory] is a client whose server lives in the process of the test. [Failing] is a hook that
 // makes a client fail as the test tells it, be its server in memory or real.

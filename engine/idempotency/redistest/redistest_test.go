@@ -81,7 +81,7 @@ func TestKeysOfTheClientInMemoryExpireByTheClockOfABubble(t *testing.T) {
 
 func TestR70EachFailureOfAClientDoesWhatItSays(t *testing.T) {
 	for failure, applied := range map[redistest.Failure]string{
-		redistest.None: "1", redistest.Refuse: "", redistest.TimeoutBefore: "", redistest.TimeoutAfter: "1",
+		redistest.None: "1", redistest.Refuse: "", redistest.LoseRequest: "", redistest.LoseReply: "1",
 	} {
 		for name, increment := range map[string]func(c redis.Cmdable) error{
 			"command":  func(c redis.Cmdable) error { return c.Incr(t.Context(), "n").Err() },
@@ -94,7 +94,7 @@ func TestR70EachFailureOfAClientDoesWhatItSays(t *testing.T) {
 				failing.Next("INCR", failure)
 				err := increment(client)
 				var network net.Error
-				timeout := failure == redistest.TimeoutBefore || failure == redistest.TimeoutAfter
+				timeout := failure == redistest.LoseRequest || failure == redistest.LoseReply
 				if (err != nil) != (failure != redistest.None) || timeout != (errors.As(err, &network) && network.Timeout()) || (failure == redistest.Refuse) != errors.Is(err, syscall.ECONNREFUSED) {
 					t.Errorf("the client got %v", err)
 				}

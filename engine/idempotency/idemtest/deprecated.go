@@ -1,0 +1,7 @@
+package idemtest
+
+// Deprecated: use [LoseRequest] and [LoseReply].
+const (
+	BeforeApply = LoseRequest
+	AfterApply  = LoseReply
+)

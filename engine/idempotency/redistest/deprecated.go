@@ -1,0 +1,7 @@
+package redistest
+
+// Deprecated: use [LoseRequest] and [LoseReply].
+const (
+	TimeoutBefore = LoseRequest
+	TimeoutAfter  = LoseReply
+)
