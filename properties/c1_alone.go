@@ -4,8 +4,10 @@ import "github.com/fencepost-sim/fencepost/sim/journal"
 
 var alone = Property{
 	ID: "C-I", Name: "alone", Stores: []string{inRedis, inPostgres, inPostgresAlone},
-	Statement: "No two executions for one event run at once, unless one was paused beyond its lease, Redis lost data, a transaction was cut off from PostgreSQL, or what was told to stop did not.",
-	New:       func() Checker { return overlap{} },
+	Statement: "Two executions of one event never overlap. " +
+		"This holds unless one is paused beyond its lease, ignores cancellation " +
+		"or loses its transaction, or the store loses data.",
+	New: func() Checker { return overlap{} },
 }
 
 type overlap struct{}
@@ -23,7 +25,8 @@ func (overlap) Observe(s *State, event *journal.Event) {
 		if g.Store != inRedis && g.wasHindered(x.Process) {
 			continue // its transaction is gone
 		}
-		s.Violate("%s begins to execute event %s while %s does", s.Journal.ProcessName(event.Process), now.EventID, s.Journal.ProcessName(x.Process))
+		s.Violate("expected one execution at a time; saw %s start event %s while %s ran it",
+			s.Journal.ProcessName(event.Process), now.EventID, s.Journal.ProcessName(x.Process))
 	}
 }
 

@@ -4,8 +4,10 @@ import "github.com/fencepost-sim/fencepost/sim/journal"
 
 var oneEffect = Property{
 	ID: "C-III", Name: "one-effect", Stores: []string{inRedis},
-	Statement: "An event has one effect at the most, unless a process dies between the effect and COMPLETE, the handler fails after its effect, or what excuses C-I or C-II did.",
-	New:       func() Checker { return once{} },
+	Statement: "An event has at most one effect. " +
+		"This holds unless the handler crashes or fails between the effect and storing its result, " +
+		"or a condition of C-I or C-II is not met.",
+	New: func() Checker { return once{} },
 }
 
 type once struct{}
@@ -23,7 +25,8 @@ func (once) Observe(s *State, event *journal.Event) {
 		if window := g.window(s, x, now); window != "" {
 			s.Note("event %s has a second effect: %s %s", event.Data.(*journal.Effect).Key, s.Journal.ProcessName(x.Process), window)
 		} else {
-			s.Violate("%s performs another effect of event %s, without excuse", s.Journal.ProcessName(event.Process), event.Data.(*journal.Effect).Key)
+			s.Violate("expected at most one effect; saw %s repeat that of event %s",
+				s.Journal.ProcessName(event.Process), event.Data.(*journal.Effect).Key)
 		}
 	}
 }

@@ -3,41 +3,38 @@ package properties
 import "github.com/fencepost-sim/fencepost/sim/journal"
 
 var exactlyOnce = Property{
-	ID: "D1", Name: "exactly-once", Stores: []string{inPostgres},
-	Statement: "An event that is acknowledged has exactly one committed effect, unless PostgreSQL forgot commits; and no event ever has two, even then, if claim and effect are one transaction.",
-	New:       func() Checker { return exact{} },
+	ID: "D1", Name: "exactly-once", Stores: []string{inPostgres, inMongoDB},
+	Statement: "A handler's transactional writes are committed exactly once per acknowledged event. " +
+		"If PostgreSQL loses commits there may be none, but never two.",
+	New: func() Checker { return exact{} },
 }
 
-type exact struct{}
+// exact counts committed effects by group and event. A commit can complete after its handler died.
+type exact map[[2]string]int
 
-func (exact) Observe(s *State, event *journal.Event) {
+func (committed exact) Observe(s *State, event *journal.Event) {
 	if s.Guards == nil {
 		return
+	}
+	of := func(delivery string) [2]string {
+		d := s.DeliveryOf(delivery)
+		return [2]string{d.Group, d.EventID}
 	}
 	switch event.Kind {
 	case journal.EffectPerformed:
 		effect := event.Data.(*journal.Effect)
-		if n := s.effectsOf(effect.Delivery); n > 1 {
-			s.Violate("effect %d of event %s is committed", n, effect.Key)
+		key := of(effect.Delivery)
+		if committed[key]++; committed[key] > 1 {
+			s.Violate("expected one committed effect of event %s; saw %d", effect.Key, committed[key])
 		}
+	case journal.EffectForgotten:
+		committed[of(event.Data.(*journal.Effect).Delivery)]--
 	case journal.HandlerEnded:
 		ended := event.Data.(*journal.Attempt)
-		if n := s.effectsOf(ended.Delivery); ended.Error == "" && n != 1 && (n > 1 || !s.Guards.DataLost) {
-			s.Violate("event %s is acknowledged with %d committed effects", ended.Event, n)
+		if ended.Error == "" && committed[of(ended.Delivery)] == 0 && !s.Guards.DataLost {
+			s.Violate("expected one committed effect of acknowledged event %s; saw none", ended.Event)
 		}
 	}
-}
-
-// effectsOf counts the effects that the group's handlers of an event have had. They may belong to
-// more than one delivery, if somebody has deleted the subscription.
-func (s *State) effectsOf(delivery string) (count int) {
-	this := s.DeliveryOf(delivery)
-	for _, h := range s.Handlers {
-		if h.EventID == this.EventID && h.Group == this.Group {
-			count += h.Effects
-		}
-	}
-	return count
 }
 
 func (exact) Finish(*State) {}

@@ -4,8 +4,9 @@ import "github.com/fencepost-sim/fencepost/sim/journal"
 
 var atMostOne = Property{
 	ID: "D2", Name: "at-most-one", Stores: []string{inPostgresAlone},
-	Statement: "An event whose claim commits alone has one effect at the most: it may have none, and is lost then. Unless PostgreSQL forgot the claim.",
-	New:       func() Checker { return lossy{} },
+	Statement: "An event whose claim commits first has at most one effect, and may be lost. " +
+		"This holds unless PostgreSQL loses the claim.",
+	New: func() Checker { return lossy{} },
 }
 
 type lossy struct{}
@@ -18,7 +19,8 @@ func (lossy) Observe(s *State, event *journal.Event) {
 	case journal.EffectPerformed:
 		effect := event.Data.(*journal.Effect)
 		if n := s.effectsOf(effect.Delivery); n > 1 && !s.Guards.DataLost {
-			s.Violate("event %s has effect number %d", effect.Key, n)
+			s.Violate("expected at most one effect of event %s; saw %d",
+				effect.Key, n)
 		}
 	case journal.HandlerEnded:
 		ended := event.Data.(*journal.Attempt)
@@ -29,3 +31,15 @@ func (lossy) Observe(s *State, event *journal.Event) {
 }
 
 func (lossy) Finish(*State) {}
+
+// effectsOf counts the effects that the group's handlers of an event have had. They may belong to
+// more than one delivery, if somebody has deleted the subscription.
+func (s *State) effectsOf(delivery string) (count int) {
+	this := s.DeliveryOf(delivery)
+	for _, h := range s.Handlers {
+		if h.EventID == this.EventID && h.Group == this.Group {
+			count += h.Effects
+		}
+	}
+	return count
+}

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -151,9 +152,9 @@ func TestACrashAnywhereRepeatsAnEffectOnlyWhereItsGuardSaysSo(t *testing.T) {
 // outcome.
 func ofGuard(w explore.Window) bool {
 	migrates := slices.Contains([]string{
-		"redis.check", "postgres.migration-lock", "postgres.create-table", "postgres.shape", "postgres.create-index", "postgres.commit-migration",
+		"driver.createIndexes", "redis.check", "postgres.migration-lock", "postgres.create-table", "postgres.shape", "postgres.create-index", "postgres.commit-migration",
 	}, w.Point)
-	return !migrates && slices.ContainsFunc([]string{"redis.", "postgres.", "handler.", "effect.", "attempt.succeed"}, func(prefix string) bool {
+	return !migrates && slices.ContainsFunc([]string{"redis.", "postgres.", "driver.", "handler.", "effect.", "attempt.succeed"}, func(prefix string) bool {
 		return strings.HasPrefix(w.Point, prefix)
 	})
 }
@@ -173,13 +174,13 @@ func TestAnyPairOfCrashesRepeatsAnEffectOnlyWhereItsGuardSaysSo(t *testing.T) {
 }
 
 // The same plan, without a guard and with each: crash where an unguarded effect would happen twice.
-func TestTheSameRunShowsTwoEffectsWithoutAGuardAndOneUnderPostgres(t *testing.T) {
+func TestTheSameRunShowsTwoEffectsWithoutAGuardAndOneInATransaction(t *testing.T) {
 	for _, place := range behindTheEffect[scenarios.Unguarded] {
 		position, point, _ := strings.Cut(place, " ")
 		plan := faults.Plan{Faults: []faults.Fault{{
 			Kind: faults.Crash, Process: faults.AnyProcess, Point: point, Position: faults.Position(position), Occurrence: 1, Span: 5 * time.Second,
 		}}}
-		want := map[scenarios.Guard]int{scenarios.Unguarded: 2, scenarios.Redis: 1, scenarios.Postgres: 1}
+		want := map[scenarios.Guard]int{scenarios.Unguarded: 2, scenarios.Redis: 1, scenarios.Postgres: 1, scenarios.MongoDB: 1}
 		if point == protocol.Effect {
 			want[scenarios.Redis] = 2 // before COMPLETE
 		}
@@ -191,6 +192,49 @@ func TestTheSameRunShowsTwoEffectsWithoutAGuardAndOneUnderPostgres(t *testing.T)
 			if o := scenarios.Outcomes(run.Journal)[0]; o.Effects != effects || len(run.Unstruck) > 0 {
 				t.Errorf("crash %s, guard %s: %d effects, want %d; not struck: %v", place, guard, o.Effects, effects, run.Unstruck)
 			}
+		}
+	}
+}
+
+func TestTheMongoDBGuardHasOneEffectInEveryCrashWindow(t *testing.T) {
+	base := guarded(scenarios.MongoDB, scenarios.Work{})
+	for _, c := range []tally{
+		crashEverywhere(t, base, 1, nil),
+		crashEverywhere(t, base, 2, ofGuard),
+		crashEverywhere(t, guarded(scenarios.MongoDB, scenarios.Work{FailFirst: 1}), 1, ofGuard),
+	} {
+		inCommit := c.visited[explore.Cell{Point: "driver.commitTransaction", Position: faults.Unanswered}]
+		if c.effects[1] != c.runs || !inCommit {
+			t.Errorf("runs by number of effects: %v; a crash during the commit: %t", c.effects, inCommit)
+		}
+	}
+}
+
+var mongoPlans = flag.Uint64("mongodb-plans", 200, "random plans to run under the MongoDB guard")
+
+type pcgSource struct{ *rand.Rand }
+
+func (s pcgSource) Below(n int, _ string) int { return s.IntN(n) }
+
+func TestTheMongoDBGuardKeepsEveryInvariantUnderRandomFaults(t *testing.T) {
+	workload := guarded(scenarios.MongoDB, scenarios.Work{Time: time.Second}).Workload
+	workload.Topics[0].Events = 2
+	base, err := workload.Run(faults.Plan{}, 1, scenarios.Bug{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	terrain := explore.TerrainOf(base.Journal)
+	inTransaction := []string{"driver.update", "driver.insert", "driver.commitTransaction"}
+	terrain.Strict = false
+	terrain.Points = append(terrain.Points, slices.Repeat(inTransaction, 10)...) // most faults go there
+	for seed := range *mongoPlans {
+		plan := explore.DrawPlanIn(pcgSource{rand.New(rand.NewPCG(seed, 1))}, terrain, explore.Everything())
+		run, err := workload.Run(plan, seed, scenarios.Bug{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if found := properties.Violations(run.Journal); len(found) > 0 {
+			t.Fatalf("seed %d: %s\n%s", seed, found[0], plan)
 		}
 	}
 }

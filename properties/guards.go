@@ -23,6 +23,7 @@ const (
 	inRedis         = "redis"
 	inPostgres      = "postgres"
 	inPostgresAlone = "postgres-claim-alone"
+	inMongoDB       = "mongodb"
 )
 
 // applicable lists the properties of the run: of the engine, and of its guard if there is one.
@@ -48,7 +49,7 @@ func Everything() []Property { return slices.Concat(All, Guarded) }
 
 // Guards is the fold of what guards and their stores did.
 type Guards struct {
-	Store      string // "redis", "postgres" or "postgres-claim-alone"
+	Store      string // "redis", "mongodb", "postgres" or "postgres-claim-alone"
 	Lease      time.Duration
 	Executions []*Execution // every start, in order
 	DataLost   bool         // the store has forgotten writes

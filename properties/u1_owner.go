@@ -8,8 +8,9 @@ import (
 
 var owned = Property{
 	ID: "U1", Name: "owner", Stores: []string{inRedis},
-	Statement: "Nobody but its owner changes a claim: heartbeats, COMPLETE and RELEASE come from the process that claimed; only a lapsed claim is swept or taken over; a result is never changed. The fence grows with every owner, also when Redis has forgotten the last one.",
-	New:       func() Checker { return &ownership{last: map[string]fencedAt{}} },
+	Statement: "Only its owner changes a live claim, and a stored result never changes. " +
+		"The fencing token grows with each owner, even after Redis loses data.",
+	New: func() Checker { return &ownership{last: map[string]fencedAt{}} },
 }
 
 type ownership struct {
@@ -35,18 +36,23 @@ func (o *ownership) Observe(s *State, event *journal.Event) {
 	lapsed := before.LeaseUntil <= s.Now || g.clockSet
 	switch step := g.last; {
 	case before.State == "C":
-		s.Violate("%s changes the result under %s (%s)", who, step.Key, pointOf(event))
+		s.Violate("expected a stored result to be final; saw %s change %s (%s)",
+			who, step.Key, pointOf(event))
 	case before.State == "":
 		if step.Name != "claim" {
-			s.Violate("%s writes a record under %s that nobody has claimed (%s)", who, step.Key, pointOf(event))
+			s.Violate("expected a claim before any write; saw %s write unclaimed key %s (%s)",
+				who, step.Key, pointOf(event))
 		}
 	case step.Name == "claim" && before.Token != g.Claim.After.Token && !lapsed:
-		s.Violate("%s takes the claim of %s over, whose lease ends in %v", who, step.Key, before.LeaseUntil-s.Now)
+		s.Violate("expected a takeover only after the lease; saw %s take %s with %v left",
+			who, step.Key, before.LeaseUntil-s.Now)
 	case step.Name == "sweep" && !lapsed:
-		s.Violate("%s sweeps the claim of %s, whose lease ends in %v", who, step.Key, before.LeaseUntil-s.Now)
+		s.Violate("expected a sweep only after the lease; saw %s sweep %s with %v left",
+			who, step.Key, before.LeaseUntil-s.Now)
 	case step.Name == "extend" || step.Name == "complete" || step.Name == "release":
 		if o := g.owners[before.Token]; o == nil || o.Process != event.Process || o.Life != s.Life(event.Process) {
-			s.Violate("%s changes the claim of %s (%s), which is not its own", who, step.Key, pointOf(event))
+			s.Violate("expected only the owner to change a claim; saw %s change %s (%s)",
+				who, step.Key, pointOf(event))
 		}
 	}
 }
@@ -60,7 +66,8 @@ func (o *ownership) checkFence(s *State, event *journal.Event) {
 	sameInstant := claim.Fence == before.fence && s.Now.Truncate(time.Microsecond) == before.at.Truncate(time.Microsecond)
 	asked := claim.Token == before.token && claim.Fence == before.fence // again, by the same owner
 	if claim.Fence <= before.fence && !sameInstant && !asked && !s.Guards.clockSet {
-		s.Violate("%s gets the claim of %s with fence %d; the owner before had %d", s.Journal.ProcessName(event.Process), claim.Key, claim.Fence, before.fence)
+		s.Violate("expected a growing fencing token; saw %s claim %s with %d after %d",
+			s.Journal.ProcessName(event.Process), claim.Key, claim.Fence, before.fence)
 	}
 	o.last[claim.Key] = fencedAt{claim.Token, claim.Fence, s.Now}
 }

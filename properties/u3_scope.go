@@ -4,7 +4,7 @@ import "github.com/fencepost-sim/fencepost/sim/journal"
 
 var scoped = Property{
 	ID: "U3", Name: "scope", Stores: []string{inRedis},
-	Statement: "A handler gets the replay of its own event, topic and consumer group only.",
+	Statement: "A handler never gets the result of another event, topic or consumer group.",
 	New:       func() Checker { return ownScope{} },
 }
 
@@ -17,7 +17,8 @@ func (ownScope) Observe(s *State, event *journal.Event) {
 	}
 	h, x := s.Running(event), g.byToken(g.records[g.Script.Key].Token)
 	if h != nil && x != nil && !x.of(h.Group, h.Topic, h.EventID) {
-		s.Violate("the handler of event %s gets the replay of event %s", h.EventID, x.EventID)
+		s.Violate("expected the result of event %s; saw a replay of event %s",
+			h.EventID, x.EventID)
 	}
 }
 

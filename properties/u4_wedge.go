@@ -8,8 +8,9 @@ import (
 
 var unwedged = Property{
 	ID: "U4", Name: "no-wedge", Stores: []string{inRedis},
-	Statement: "A claim under which nobody works blocks its key for one lease at the most, and one that was granted when its owner had given up for little longer than that took.",
-	New:       func() Checker { return free{} },
+	Statement: "An abandoned claim blocks its key for at most one lease. " +
+		"A claim that is granted after its caller timed out is released promptly.",
+	New: func() Checker { return free{} },
 }
 
 type free struct{}
@@ -21,11 +22,11 @@ func (free) Observe(s *State, event *journal.Event) {
 	}
 	o := g.owners[g.records[g.Script.Key].Token]
 	if o != nil && !o.working && o.late > 0 && s.Now > o.left+o.late+giveBackSlack && !g.hampered(s, o.Process) {
-		s.Violate("%s is refused %s, which %s was granted %v after it had given up, and has not given back for %v",
+		s.Violate("expected a late claim to be released; saw %s blocked on %s, which %s got %v late and kept for %v",
 			s.Journal.ProcessName(event.Process), g.Script.Key, s.Journal.ProcessName(o.Process), o.late, s.Now-o.left)
 	}
 	if o != nil && !o.working && s.Now > o.left+g.Lease {
-		s.Violate("%s is refused %s, under which nobody has worked for %v; the lease is %v",
+		s.Violate("expected an abandoned claim to expire; saw %s blocked on %s after %v, with a lease of %v",
 			s.Journal.ProcessName(event.Process), g.Script.Key, s.Now-o.left, g.Lease)
 	}
 }

@@ -4,7 +4,7 @@ import "github.com/fencepost-sim/fencepost/sim/journal"
 
 var releasedLate = Property{
 	ID: "U5", Name: "release", Stores: []string{inRedis},
-	Statement: "A claim is released only after what it protects has returned.",
+	Statement: "A key is not released while its handler is running.",
 	New:       func() Checker { return returnedFirst{} },
 }
 
@@ -16,7 +16,8 @@ func (returnedFirst) Observe(s *State, event *journal.Event) {
 		return
 	}
 	if x := g.byToken(g.Claim.Before.Token); x != nil && !x.Over() {
-		s.Violate("%s releases the claim of event %s while its execution runs", s.Journal.ProcessName(event.Process), x.EventID)
+		s.Violate("expected a release after the handler returned; saw %s release event %s while it ran",
+			s.Journal.ProcessName(event.Process), x.EventID)
 	}
 }
 

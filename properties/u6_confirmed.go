@@ -4,7 +4,7 @@ import "github.com/fencepost-sim/fencepost/sim/journal"
 
 var confirmed = Property{
 	ID: "U6", Name: "confirmed", Stores: []string{inRedis, inPostgres, inPostgresAlone},
-	Statement: "Nothing that is guarded runs without a claim that its store has confirmed.",
+	Statement: "A guarded handler runs only after the store has confirmed its claim.",
 	New:       func() Checker { return answeredFirst{} },
 }
 
@@ -17,7 +17,8 @@ func (answeredFirst) Observe(s *State, event *journal.Event) {
 	}
 	asked, x := g.asked[event.Task], g.ofHandler[event.Task]
 	if asked == nil || !asked.answered || !g.Granted(asked.reply) || asked.token != x.Token {
-		s.Violate("%s runs what is guarded for event %s without a confirmed claim", s.Journal.ProcessName(event.Process), x.EventID)
+		s.Violate("expected a confirmed claim; saw %s execute event %s without one",
+			s.Journal.ProcessName(event.Process), x.EventID)
 	}
 }
 

@@ -4,7 +4,7 @@ import "github.com/fencepost-sim/fencepost/sim/journal"
 
 var patient = Property{
 	ID: "U7", Name: "patience", Stores: []string{inRedis, inPostgres},
-	Statement: "No attempt fails because another execution of its event is under way, or because the claim cannot be asked for: it waits, so that retries are spent on the handler's failures only.",
+	Statement: "An event uses up no retry while it waits for its claim.",
 	New:       func() Checker { return waits{} },
 }
 
@@ -22,7 +22,8 @@ func (waits) Observe(s *State, event *journal.Event) {
 	if g.Store == inPostgres && g.hindered[anyProcess] {
 		return // PostgreSQL refuses what it will refuse again
 	}
-	s.Violate("attempt %d of event %s fails before anything was executed: %s", h.Number, h.EventID, h.Error)
+	s.Violate("expected attempt %d of event %s to wait for its claim; saw it fail: %s",
+		h.Number, h.EventID, h.Error)
 }
 
 func (waits) Finish(*State) {}

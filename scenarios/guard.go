@@ -7,14 +7,18 @@ import (
 	"strings"
 	"time"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/engineidem"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginepg"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/sim"
+	"github.com/fencepost-sim/fencepost/sim/mongodriver"
 	"github.com/fencepost-sim/fencepost/sim/pgsim"
 )
 
@@ -30,18 +34,22 @@ const (
 	Postgres Guard = "postgres"
 	// PostgresClaimAlone commits the claim before the effect, which is somewhere else.
 	PostgresClaimAlone Guard = "postgres-claim-alone"
+	// MongoDB makes the effect a document in the transaction that marks the event.
+	MongoDB Guard = "mongodb"
 )
 
-// Guards lists them all.
+// Guards are those that a random workload chooses from. MongoDB is not among them, so that a seed
+// keeps naming the same workload.
 var Guards = []Guard{Unguarded, Redis, Postgres, PostgresClaimAlone}
 
 // ParseGuard reads a guard.
 func ParseGuard(text string) (Guard, error) {
-	if slices.Contains(Guards, Guard(text)) {
+	all := append(slices.Clone(Guards), MongoDB)
+	if slices.Contains(all, Guard(text)) {
 		return Guard(text), nil
 	}
-	names := make([]string, len(Guards))
-	for i, guard := range Guards {
+	names := make([]string, len(all))
+	for i, guard := range all {
 		names[i] = string(guard)
 	}
 	return "", fmt.Errorf("%w guard %q; allowed: %s", ErrUnknown, text, strings.Join(names, ", "))
@@ -74,6 +82,8 @@ func (r replica) guard(ctx context.Context, p *sim.Process) (protect, error) {
 		return r.redisGuard(ctx, p)
 	case Postgres, PostgresClaimAlone:
 		return r.postgresGuard(ctx, p)
+	case MongoDB:
+		return r.mongoGuard(ctx, p)
 	}
 	return func(t task) engine.Handler[Order] { return t.with(outside) }, nil
 }
@@ -126,5 +136,32 @@ func (r replica) postgresGuard(ctx context.Context, p *sim.Process) (protect, er
 				return err
 			}))(ctx, event)
 		})
+	}, nil
+}
+
+func (r replica) mongoGuard(ctx context.Context, p *sim.Process) (protect, error) {
+	client, err := mongodriver.In(p.World()).Connect(p)
+	if err != nil {
+		return nil, err
+	}
+	database := client.Database(sim.Database)
+	guard, err := enginemongo.Init(ctx, database, enginemongo.Options{Host: p.Host(), OnError: p.Report})
+	if err != nil {
+		return nil, err
+	}
+	p.GuardOpened(string(r.Guard), 0)
+	effects := database.Collection(sim.EffectCollection)
+	return func(t task) engine.Handler[Order] {
+		return func(ctx context.Context, event engine.Event[Order]) error {
+			return enginemongo.Handler(guard, func(transaction context.Context, event engine.Event[Order]) error {
+				// Only the effect joins the transaction: the engine publishes through another client.
+				return sim.Guarded(t.with(func(ctx context.Context, key string) error {
+					return sim.DocumentEffect(ctx, key, func(effect bson.D) error {
+						_, err := effects.InsertOne(transaction, effect)
+						return err
+					})
+				}))(ctx, event)
+			})(ctx, event)
+		}
 	}, nil
 }

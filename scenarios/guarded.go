@@ -9,8 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// guarded are the scenarios of handlers under a guard: the crash windows of the guards'
-// specification.
+// guarded are the scenarios of handlers under a guard: one for each crash window.
 var guarded = []Scenario{
 	{
 		Name:  "idem-crash-after-claim",

@@ -66,6 +66,8 @@ func inAnyOrder(w scenarios.Workload) scenarios.Workload {
 
 var inPostgres = scenarios.Workload{Replicas: 2, Guard: scenarios.Postgres}
 
+var inMongoDB = scenarios.Workload{Replicas: 2, Guard: scenarios.MongoDB}
+
 func strike(kind faults.Kind, position faults.Position, point string, span time.Duration) []faults.Fault {
 	return []faults.Fault{{Kind: kind, Process: faults.AnyProcess, Point: point, Position: position, Occurrence: 1, Span: span}}
 }
@@ -73,7 +75,7 @@ func strike(kind faults.Kind, position faults.Position, point string, span time.
 // overtaken stops an owner at its first heartbeat until another has taken its claim over.
 var overtaken = strike(faults.Freeze, faults.Before, "redis.extend", 45*time.Second)
 
-// ofGuards are the holes of the guards' specification.
+// ofGuards are the mutants of the guards.
 var ofGuards = []Mutant{
 	{
 		Name: "complete-by-anyone", What: "COMPLETE does not look at the token: a stale owner stores its outcome over another's claim", Caught: "U1",
@@ -235,6 +237,16 @@ var ofGuards = []Mutant{
 		Name: "commit-unread", What: "nobody looks whether COMMIT succeeded", Caught: "D1",
 		Workload: inPostgres, Faults: strike(faults.LoseCall, faults.Before, "postgres.commit", 0),
 		Postgres: func(inner pgport.DB) pgport.DB { return &changedDB{inner, nil, nil, true} },
+	},
+	{
+		Name: "marker-ignored", What: "an event that has a marker in MongoDB is handled again", Caught: "D1",
+		Workload: inMongoDB, Faults: strike(faults.Crash, faults.After, protocol.HandlerEnd, 5*time.Second),
+		Package: "engine/idempotency/enginemongo", Source: []Rewrite{{`UpsertedCount == 1`, `UpsertedCount <= 1`}},
+	},
+	{
+		Name: "write-outside-transaction", What: "the handler's writes commit without the marker", Caught: "D1",
+		Workload: inMongoDB, Faults: strike(faults.Crash, faults.After, protocol.Effect, 5*time.Second),
+		Package: "engine/idempotency/enginemongo", Source: []Rewrite{{`handle(inside)`, `handle(ctx)`}},
 	},
 }
 

@@ -1,0 +1,55 @@
+package sim
+
+import (
+	"context"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/document"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/sim/mongosim"
+)
+
+// EffectCollection is the MongoDB collection whose documents count as side effects.
+const EffectCollection = "sim.effects"
+
+// DocumentEffect performs a side effect that is a write in MongoDB. insert must store the document
+// in EffectCollection. The journal records the effect when a majority has it, so one in an aborted
+// transaction never happened. It panics in a world with Config.InBubble.
+func DocumentEffect(ctx context.Context, key string, insert func(bson.D) error) error {
+	r, err := fromContext(ctx)
+	if err != nil {
+		return err
+	}
+	w := r.process.world
+	w.onlyTasks("DocumentEffect")
+	occurrence := w.reach(w.current, protocol.Effect)
+	if w.strike(w.current, protocol.Effect, occurrence, faults.Before) {
+		return ErrNoAnswer
+	}
+	err = insert(bson.D{
+		{Key: "_id", Value: r.process.Host().NewID()},
+		{Key: "key", Value: key},
+		{Key: "delivery", Value: r.delivery},
+		{Key: "attempt", Value: int64(r.attempt)},
+	})
+	if w.strike(w.current, protocol.Effect, occurrence, faults.Unanswered) {
+		err = ErrNoAnswer
+	}
+	w.strike(w.current, protocol.Effect, occurrence, faults.After)
+	return err
+}
+
+func (w *World) recordDocumentEffect(by author, entry *mongosim.Entry) {
+	if entry.Collection != EffectCollection || entry.Before != nil {
+		return
+	}
+	effect := &journal.Effect{
+		Name: "document", Row: true,
+		Key: document.Text(entry.After, "key"), Delivery: document.Text(entry.After, "delivery"),
+	}
+	effect.Number, _ = document.Get(entry.After, "attempt").(int64)
+	w.record(journal.Event{Kind: journal.EffectPerformed, Process: by.process, Task: by.task, Data: effect})
+}
