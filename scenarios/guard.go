@@ -154,7 +154,7 @@ func (r replica) mongoGuard(ctx context.Context, p *sim.Process) (protect, error
 	return func(t task) engine.Handler[Order] {
 		return func(ctx context.Context, event engine.Event[Order]) error {
 			return enginemongo.Handler(guard, func(transaction context.Context, event engine.Event[Order]) error {
-				// Only the effect joins the transaction: the engine publishes through another client.
+				// Only the effect joins the transaction: the engine has another client.
 				return sim.Guarded(t.with(func(ctx context.Context, key string) error {
 					return sim.DocumentEffect(ctx, key, func(effect bson.D) error {
 						_, err := effects.InsertOne(transaction, effect)

@@ -74,7 +74,7 @@ const (
 // It is for adapters; Do and its siblings call it for everybody else.
 func (g *Guard) Begin(ctx context.Context, op Op) (*Execution, *Stored, error) {
 	if op.Key == "" {
-		return nil, nil, &ConfigurationError{"Op.Key", op.Key, "a key that is not empty"}
+		return nil, nil, &ConfigurationError{"Op.Key", op.Key, "a non-empty key"}
 	}
 	if op.Detached { // also from a caller who has gone before the claim is sent
 		ctx = context.WithoutCancel(ctx)
@@ -128,7 +128,7 @@ func (x *Execution) begin() {
 	case claims.Tombstoned:
 		x.err = ErrCompensated
 	default:
-		x.err = fmt.Errorf("%w: the store answered a claim with state %d", ErrUnavailable, x.found.State)
+		x.err = fmt.Errorf("%w: the store returned the unknown claim state %d", ErrUnavailable, x.found.State)
 	}
 }
 
@@ -147,7 +147,7 @@ func (x *Execution) checkAnswer() {
 		return
 	}
 	if now := x.guard.host.Monotonic(); now >= x.guard.deadline(x.begun) {
-		x.err = fmt.Errorf("the claim was granted after %v, when its lease of %v was over or about to end", now-x.begun, x.guard.config.Lease)
+		x.err = fmt.Errorf("the claim was granted after %v, when its lease of %v had expired or was about to", now-x.begun, x.guard.config.Lease)
 	}
 }
 

@@ -93,7 +93,7 @@ func (g *Guard) giveAllBack() {
 // giveUp names a key that may block its requests for long.
 func (d *doubt) giveUp() {
 	if d.pinned() {
-		d.execution.guard.report(fmt.Errorf("key %s may stay claimed until its TTL is over: %w", d.execution.claim.Key, d.err))
+		d.execution.guard.report(fmt.Errorf("key %s may stay claimed until its TTL expires: %w", d.execution.claim.Key, d.err))
 	}
 }
 

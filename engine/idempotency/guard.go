@@ -108,7 +108,7 @@ const (
 // says it cannot be trusted: callers get ErrUnavailable.
 func New(config Config) (*Guard, error) {
 	if config.Store == nil {
-		return nil, &ConfigurationError{"Config.Store", nil, "a store, for example of package redisstore"}
+		return nil, &ConfigurationError{"Config.Store", nil, "a store, for example from package redisstore"}
 	}
 	if config.Stale > Pin {
 		return nil, &ConfigurationError{"Config.Stale", config.Stale, "Reexecute or Pin"}
@@ -239,7 +239,7 @@ func (g *Guard) Shutdown(ctx context.Context) (err error) {
 		// as long as something is held, somebody watches
 		for g.sweeping || g.watching || g.calls > 0 || g.late > 0 {
 			if ctx.Err() != nil {
-				err = fmt.Errorf("idempotency: shutdown: %d executions still run, %d are being claimed, stored or given back: %w", len(g.held), g.calls+g.late, context.Cause(ctx))
+				err = fmt.Errorf("idempotency: shutdown: %d executions still run, %d are being claimed, stored or released: %w", len(g.held), g.calls+g.late, context.Cause(ctx))
 				return
 			}
 			g.changed.Wait(ctx, -1)

@@ -904,7 +904,7 @@ func TestAPanicOfTheCodecIsADeathAfterTheEffectAndHoldsNothing(t *testing.T) {
 			_, _, _ = once.Do(t.Context(), g, op, panickingCodec{}, charge)
 		}()
 		if _, _, err := once.Do(t.Context(), g, op, once.JSON[int](), charge); !errors.Is(err, idempotency.ErrInFlight) || runs != 1 {
-			t.Errorf("at once: %v after %d runs; want that what was done is not given free", err, runs)
+			t.Errorf("at once: %v after %d runs; want that what was done could not be released", err, runs)
 		}
 		time.Sleep(30 * time.Second)
 		if _, outcome, err := once.Do(t.Context(), g, op, once.JSON[int](), charge); err != nil || !outcome.Takeover {

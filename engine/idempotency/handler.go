@@ -36,7 +36,7 @@ const askAgain = time.Second
 func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 	switch {
 	case g == nil:
-		panic(&ConfigurationError{Field: "guard", Value: nil, Allowed: "a guard of New"})
+		panic(&ConfigurationError{Field: "guard", Value: nil, Allowed: "a guard from idempotency.New"})
 	case handler == nil:
 		panic(&ConfigurationError{Field: "handler", Value: nil, Allowed: "a handler"})
 	}

@@ -32,7 +32,7 @@ func (x *Execution) releaseLate() {
 		return !errors.Is(late.err, ErrLostClaim)
 	}, func(late *Execution) {
 		if late.err != nil && !errors.Is(late.err, ErrLostClaim) {
-			late.guard.report(fmt.Errorf("key %s, fence %d, is not given free: %w", late.claim.Key, late.claim.Fence, late.err))
+			late.guard.report(fmt.Errorf("key %s, fence %d, could not be released: %w", late.claim.Key, late.claim.Fence, late.err))
 		}
 	})
 }

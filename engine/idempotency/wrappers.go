@@ -25,7 +25,7 @@ func (e Event) Key() Key {
 func ConsumerWorker(ctx context.Context, g *Guard, e Event, function func(context.Context) error) (Outcome, error) {
 	for _, field := range []struct{ name, value string }{{"Event.Group", e.Group}, {"Event.Topic", e.Topic}, {"Event.ID", e.ID}} {
 		if field.value == "" {
-			return Outcome{}, &ConfigurationError{Field: field.name, Value: field.value, Allowed: "a text that is not empty"}
+			return Outcome{}, &ConfigurationError{Field: field.name, Value: field.value, Allowed: "a non-empty string"}
 		}
 	}
 	return run(ctx, g, e.Key(), function)
@@ -60,7 +60,7 @@ func (d Delivery) Key() Key {
 func Webhook(ctx context.Context, g *Guard, d Delivery, function func(context.Context) error) (Outcome, error) {
 	for _, field := range []struct{ name, value string }{{"Delivery.Provider", d.Provider}, {"Delivery.ID", d.ID}} {
 		if field.value == "" {
-			return Outcome{}, &ConfigurationError{Field: field.name, Value: field.value, Allowed: "a text that is not empty"}
+			return Outcome{}, &ConfigurationError{Field: field.name, Value: field.value, Allowed: "a non-empty string"}
 		}
 	}
 	outcome, err := run(ctx, g, d.Key(), function)
@@ -97,9 +97,9 @@ func (s Step) Key() Key {
 func (s Step) check() error {
 	switch {
 	case s.Saga == "":
-		return &ConfigurationError{Field: "Step.Saga", Value: s.Saga, Allowed: "a text that is not empty"}
+		return &ConfigurationError{Field: "Step.Saga", Value: s.Saga, Allowed: "a non-empty string"}
 	case s.Step == "":
-		return &ConfigurationError{Field: "Step.Step", Value: s.Step, Allowed: "a text that is not empty"}
+		return &ConfigurationError{Field: "Step.Step", Value: s.Step, Allowed: "a non-empty string"}
 	case s.Phase != Action && s.Phase != Compensate:
 		return &ConfigurationError{Field: "Step.Phase", Value: s.Phase, Allowed: "Action or Compensate"}
 	}

@@ -68,5 +68,13 @@ func (m moves) explain(change apidiff.Change) bool {
 		return name
 	})
 	sides := changedType.FindStringSubmatch(strings.ReplaceAll(message, " any]", "]"))
-	return sides != nil && sides[1] == sides[2]
+	if sides == nil || sides[1] != sides[2] {
+		return false
+	}
+	for _, name := range m {
+		if strings.Contains(sides[1], name) {
+			return true
+		}
+	}
+	return false
 }

@@ -47,7 +47,7 @@ var (
 	// knows whether it was consumed.
 	ErrTooOld = errors.New("durable: event is older than the retention of claims")
 	// ErrShape means that the table is there and is not what this package needs.
-	ErrShape = errors.New("durable: table consumed_events has another shape")
+	ErrShape = errors.New("durable: table consumed_events has an unexpected schema")
 )
 
 // Event names an event.
@@ -64,9 +64,9 @@ type Event struct {
 func (e Event) check() error {
 	switch {
 	case e.ID == "":
-		return &idempotency.ConfigurationError{Field: "Event.ID", Value: e.ID, Allowed: "a text that is not empty"}
+		return &idempotency.ConfigurationError{Field: "Event.ID", Value: e.ID, Allowed: "a non-empty string"}
 	case e.Topic == "":
-		return &idempotency.ConfigurationError{Field: "Event.Topic", Value: e.Topic, Allowed: "a text that is not empty"}
+		return &idempotency.ConfigurationError{Field: "Event.Topic", Value: e.Topic, Allowed: "a non-empty string"}
 	}
 	return nil
 }
@@ -303,7 +303,7 @@ func (c *Consumer) admit(e Event) error {
 // Handler consumes is not seen here.
 func (c *Consumer) Worker(topic string, function func(ctx context.Context, tx pgport.Tx, e Event) error) (func(ctx context.Context, e Event) (Outcome, error), error) {
 	if topic == "" {
-		return nil, &idempotency.ConfigurationError{Field: "topic", Value: topic, Allowed: "a name that is not empty"}
+		return nil, &idempotency.ConfigurationError{Field: "topic", Value: topic, Allowed: "a non-empty name"}
 	}
 	if function == nil {
 		return nil, noFunction()

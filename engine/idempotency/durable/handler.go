@@ -38,7 +38,7 @@ func waiting[T any](event engine.Event[T]) Event {
 func Handler[T any](c *Consumer, handler func(ctx context.Context, tx pgport.Tx, event engine.Event[T]) error) engine.Handler[T] {
 	switch {
 	case c == nil:
-		panic(&idempotency.ConfigurationError{Field: "consumer", Value: nil, Allowed: "a consumer of durable.Over"})
+		panic(&idempotency.ConfigurationError{Field: "consumer", Value: nil, Allowed: "a consumer from durable.Over"})
 	case handler == nil:
 		panic(&idempotency.ConfigurationError{Field: "handler", Value: nil, Allowed: "a handler"})
 	}
@@ -52,7 +52,7 @@ func Handler[T any](c *Consumer, handler func(ctx context.Context, tx pgport.Tx,
 func PgxHandler[T any](x *Executor, handler func(ctx context.Context, tx pgx.Tx, event engine.Event[T]) error) engine.Handler[T] {
 	switch {
 	case x == nil:
-		panic(&idempotency.ConfigurationError{Field: "executor", Value: nil, Allowed: "an executor of durable.NewPgxExecutor"})
+		panic(&idempotency.ConfigurationError{Field: "executor", Value: nil, Allowed: "an executor from durable.NewPgxExecutor"})
 	case handler == nil:
 		panic(&idempotency.ConfigurationError{Field: "handler", Value: nil, Allowed: "a handler"})
 	}

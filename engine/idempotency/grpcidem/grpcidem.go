@@ -106,7 +106,7 @@ func UnaryServerInterceptor(g *idempotency.Guard, options Options) grpc.UnarySer
 	options.Methods = slices.Clone(options.Methods)
 	switch {
 	case g == nil:
-		panic(&idempotency.ConfigurationError{Field: "guard", Value: nil, Allowed: "a guard of idempotency.New"})
+		panic(&idempotency.ConfigurationError{Field: "guard", Value: nil, Allowed: "a guard from idempotency.New"})
 	case options.Scope != idempotency.ActorScope && options.Scope != idempotency.TenantScope:
 		panic(&idempotency.ConfigurationError{Field: "Options.Scope", Value: options.Scope, Allowed: "ActorScope or TenantScope"})
 	case slices.ContainsFunc(options.Methods, func(name string) bool { return !fullName.MatchString(name) }):
@@ -259,7 +259,7 @@ type messages struct{ *recorder }
 func (m messages) Encode(answer any) ([]byte, error) {
 	message, ok := answer.(proto.Message)
 	if !ok {
-		return nil, fmt.Errorf("grpcidem: the answer is a %T, not a protobuf message", answer)
+		return nil, fmt.Errorf("grpcidem: the response is a %T, not a protobuf message", answer)
 	}
 	packed, err := anypb.New(message)
 	if err != nil {

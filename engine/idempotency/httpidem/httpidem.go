@@ -169,7 +169,7 @@ func (o Options) withDefaults() (Options, error) {
 // written in code.
 func New(g *idempotency.Guard, options Options) func(http.Handler) http.Handler {
 	if g == nil {
-		panic(&idempotency.ConfigurationError{Field: "guard", Value: nil, Allowed: "a guard of idempotency.New"})
+		panic(&idempotency.ConfigurationError{Field: "guard", Value: nil, Allowed: "a guard from idempotency.New"})
 	}
 	options, err := options.withDefaults()
 	if err != nil {

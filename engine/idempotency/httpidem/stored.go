@@ -52,7 +52,7 @@ func appendText(to []byte, text string) []byte {
 func sendStored(w http.ResponseWriter, r *http.Request, encoded []byte) error {
 	d := decoder{left: encoded}
 	if version := d.bytes(1); len(version) != 1 || version[0] != storedVersion {
-		return fmt.Errorf("%w: the stored answer has an unknown format", idempotency.ErrResultNotStored)
+		return fmt.Errorf("%w: the stored response has an unknown format", idempotency.ErrResultNotStored)
 	}
 	status, lines := d.number(), d.number()
 	fields := http.Header{}
@@ -64,13 +64,13 @@ func sendStored(w http.ResponseWriter, r *http.Request, encoded []byte) error {
 		}
 	}
 	if d.broken || status < 200 || status > 999 {
-		return fmt.Errorf("%w: the stored answer is damaged", idempotency.ErrResultNotStored)
+		return fmt.Errorf("%w: the stored response is corrupt", idempotency.ErrResultNotStored)
 	}
 	body := d.left
 	if fields.Get("Content-Encoding") == "gzip" && !acceptsGzip(r) {
 		plain, err := unzipped(body)
 		if err != nil {
-			return fmt.Errorf("%w: the stored answer is damaged: %w", idempotency.ErrResultNotStored, err)
+			return fmt.Errorf("%w: the stored response is corrupt: %w", idempotency.ErrResultNotStored, err)
 		}
 		fields.Del("Content-Encoding")
 		body = plain

@@ -92,7 +92,7 @@ func New(client redis.UniversalClient, name string, options Options) (*Single, e
 // Over returns the lease with the name on a port.
 func Over(port redisport.Port, name string, options Options) (*Single, error) {
 	if port == nil {
-		return nil, &idempotency.ConfigurationError{Field: "port", Value: nil, Allowed: "a port, for example of package goredis"}
+		return nil, &idempotency.ConfigurationError{Field: "port", Value: nil, Allowed: "a port, for example from package goredis"}
 	}
 	if !names.MatchString(name) {
 		return nil, &idempotency.ConfigurationError{Field: "name", Value: name, Allowed: "1 to 200 letters, digits, '.', '_', ':' and '-'"}

@@ -34,7 +34,7 @@ var counters = []struct {
 // is the attribute fencepost.guard, which tells the guards of a process apart.
 func Observe(meter metric.Meter, guard *idempotency.Guard, name string) error {
 	if meter == nil || guard == nil {
-		return fmt.Errorf("metrics: meter %v, guard %v; allowed: both", meter != nil, guard != nil)
+		return fmt.Errorf("metrics: a meter and a guard are required; got %v and %v", meter != nil, guard != nil)
 	}
 	attributes := metric.WithAttributes(attribute.String("fencepost.guard", name))
 	instruments := make([]metric.Observable, len(counters))

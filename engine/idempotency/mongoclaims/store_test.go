@@ -17,6 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/mongoclaims"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
+	"github.com/fencepost-sim/fencepost/internal/localmongo"
 	"github.com/fencepost-sim/fencepost/internal/testmongo"
 	"github.com/fencepost-sim/fencepost/mongotest"
 )
@@ -121,6 +122,20 @@ func TestALostReplyCausesNoSecondExecution(t *testing.T) {
 		check(t, err)
 		s.expectReplay(t, "key")
 	}
+}
+
+func TestAResultSurvivesTheLossOfThePrimary(t *testing.T) {
+	set := localmongo.ForTest(t, localmongo.Config{Members: 3})
+	database := testmongo.Database(t, set.URI())
+	s := start(t, database)
+	primary, err := set.Primary(t.Context())
+	check(t, err)
+	_, err = s.charge(t.Context(), "key", "first")
+	check(t, err)
+	check(t, primary.Kill())
+	_, err = database.Collection("probe").InsertOne(t.Context(), bson.D{}) // waits for the election
+	check(t, err)
+	s.expectReplay(t, "key")
 }
 
 func TestInvalidArgumentsAreNamed(t *testing.T) {

@@ -83,7 +83,7 @@ func Milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseco
 func Span(text string) (time.Duration, error) {
 	ms, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		err = fmt.Errorf("redis: a span of milliseconds: %w", err)
+		err = fmt.Errorf("redis: parsing a duration: %w", err)
 	}
 	return time.Duration(ms) * time.Millisecond, err
 }

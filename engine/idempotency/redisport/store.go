@@ -31,7 +31,7 @@ var services = regexp.MustCompile(`^[A-Za-z0-9._-]{1,100}$`)
 // makes one.
 func NewStore(port Port, serviceID string) (*Store, error) {
 	if port == nil {
-		return nil, &idempotency.ConfigurationError{Field: "port", Value: nil, Allowed: "a port, for example of package goredis"}
+		return nil, &idempotency.ConfigurationError{Field: "port", Value: nil, Allowed: "a port, for example from package goredis"}
 	}
 	if !services.MatchString(serviceID) {
 		return nil, &idempotency.ConfigurationError{Field: "serviceID", Value: serviceID, Allowed: "1 to 100 letters, digits, '.', '_' and '-'"}
