@@ -1,9 +1,7 @@
 package chaos
 
 import (
-	"bytes"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -27,13 +25,15 @@ type call struct {
 	writes     bool
 	questions  []*journal.Question
 	request    wire.Frame
+	asked      int            // place in the record at which it was first sent
 	answered   int            // place in the record behind its answer; 0 if none came
 	operation  bson.Timestamp // the database's time when it was done, or later
 	documents  int64
-	again      bool // it was sent twice
-	heard      int  // place in the record of the answer that its process got; 0 if none came
-	returned   int  // place in the record of what the engine was told
-	spare      int  // the first of the places in the record that are kept for late
+	modified   string // the ID of the document that findAndModify returned
+	again      bool   // it was sent twice
+	heard      int    // place in the record of the answer that its process got; 0 if none came
+	returned   int    // place in the record of what the engine was told
+	spare      int    // the first of the places in the record that are kept for late
 }
 
 // writing are the commands that change documents.
@@ -75,7 +75,7 @@ func (r *record) ask(l *life, request wire.Frame, body bson.D) *call {
 		return earlier
 	}
 	c := &call{
-		life: l, task: r.taskOf(l, command), point: string(command.Point), collection: command.Collection,
+		life: l, asked: len(r.entries), task: r.taskOf(l, command), point: string(command.Point), collection: command.Collection,
 		writes: slices.Contains(writing, body[0].Key), questions: sim.QuestionsOf(command),
 	}
 	if c.request = request; c.writes {
@@ -207,7 +207,7 @@ func (r *record) applied(c *call, reply bson.D) {
 	}
 	c.answered = 1 + place
 	c.operation, _ = document.Get(reply, "operationTime").(bson.Timestamp)
-	c.documents = answer.Documents
+	c.documents, c.modified = answer.Documents, document.Text(answer.Document, "_id")
 }
 
 // late is the first sending of a command that the server runs after the second, which found nothing
@@ -269,81 +269,4 @@ func answerOf(point string, reply bson.D) (answer *journal.Answer, problem strin
 		answer.Document = first(cursor, "firstBatch")
 	}
 	return answer, ""
-}
-
-// authors knows whose command changed which document.
-type authors struct {
-	// by collection and the database's time; what changes nothing is answered with that of another
-	exact map[string][]*call
-	// others, by collection, may have written before the time in their answer, if one came: what
-	// was sent twice can be answered with that of another. They are in the order of these times.
-	others map[string][]*call
-}
-
-// authors is for when the round is over.
-func (o *round) authors() authors {
-	a := authors{map[string][]*call{}, map[string][]*call{}}
-	for _, c := range o.calls {
-		if c.operation.IsZero() || c.again || c.documents > 1 {
-			a.others[c.collection] = append(a.others[c.collection], c)
-		}
-		if !c.operation.IsZero() && !c.again && c.documents > 0 {
-			key := fmt.Sprint(c.collection, c.operation)
-			a.exact[key] = append(a.exact[key], c)
-		}
-	}
-	for _, others := range a.others {
-		slices.SortStableFunc(others, func(a, b *call) int { return a.latest().Compare(b.latest()) })
-	}
-	return a
-}
-
-// latest is until when the command can have written.
-func (c *call) latest() bson.Timestamp {
-	if c.operation.IsZero() {
-		return bson.Timestamp{T: math.MaxUint32}
-	}
-	return c.operation
-}
-
-// of returns the command that made a change, or nil: the database itself, or somebody who does not
-// come through a gate.
-func (a authors) of(c *change) *call {
-	exact, others := a.exact[fmt.Sprint(c.write.Collection, c.time)], a.others[c.write.Collection]
-	first, _ := slices.BinarySearchFunc(others, c.time, func(other *call, at bson.Timestamp) int { return other.latest().Compare(at) })
-	// who takes a lease names it, and so does who gives it back
-	given := slices.Concat(c.fields, c.given)
-	for _, words := range [][]string{slices.Concat(given, c.held), given} {
-		for _, candidate := range exact {
-			if candidate.names(words) {
-				return candidate
-			}
-		}
-		for _, candidate := range others[first:] {
-			if candidate.names(words) && candidate.mentions(c) {
-				return candidate
-			}
-		}
-	}
-	if len(exact) == 1 {
-		return exact[0] // a server can tell of a change in other words than the command
-	}
-	return nil
-}
-
-// names tells whether all of the words are in the command.
-func (c *call) names(words []string) bool {
-	return !slices.ContainsFunc(words, func(word string) bool { return !bytes.Contains(c.request, []byte(word)) })
-}
-
-// mentions tells whether the command names the document, or what it belongs to, or its lease.
-func (c *call) mentions(change *change) bool {
-	d := change.write.Document
-	ids := []string{change.write.Key, document.Text(d, "lockToken"), document.Text(d, "deliveryId"), document.Text(d, "eventId")}
-	for _, id := range append(ids, change.held...) {
-		if id != "" && bytes.Contains(c.request, []byte(id)) {
-			return true
-		}
-	}
-	return false
 }

@@ -368,6 +368,26 @@ func TestWhoTakesALeaseNamesItsToken(t *testing.T) {
 	}
 }
 
+// After a failover no reply says who wrote, and a request for a lease names the same fields.
+func TestARenewalIsAttributedToTheCommandWithItsToken(t *testing.T) {
+	r := newRecord()
+	var renewal *call
+	for index, token := range []string{"hers", "mine"} {
+		body := retryable("findAndModify", "x.subscriptions", protocol.OrderHeartbeat, token)
+		renewal = r.ask(&life{process: &process{index: index + 1}}, []byte("s orderedLockedUntil "+token), body)
+		r.applied(renewal, bson.D{{Key: "code", Value: int32(11602)}, {Key: "operationTime", Value: bson.Timestamp{T: 6}}})
+	}
+	n := notification{Operation: "update", Time: bson.Timestamp{T: 7}}
+	n.Namespace.Coll, n.Key.ID = "x.subscriptions", "s"
+	n.Update.Set = bson.D{{Key: "orderedLockedUntil", Value: bson.DateTime(9)}}
+	r.documents["x.subscriptions s"] = bson.D{{Key: "orderedLockToken", Value: "mine"}}
+	r.take(&n)
+	events := r.round.journal([]string{"other", "holder"}, journal.Start{}).Events
+	if last := events[len(events)-2]; last.Kind != journal.Wrote || last.Task != renewal.task {
+		t.Errorf("the journal ends with %+v, want a write by task %d", last, renewal.task)
+	}
+}
+
 // TestWhoGivesAClaimBackNamesItsToken, which the document does not have afterwards.
 func TestWhoGivesAClaimBackNamesItsToken(t *testing.T) {
 	r := newRecord()

@@ -24,12 +24,12 @@ type Primary interface {
 
 // Faults of random runs that have Options.Primary.
 const (
-	KillPrimary  faults.Kind = "kill-primary"
-	PausePrimary faults.Kind = "pause-primary"
+	killPrimary  faults.Kind = "kill-primary"
+	pausePrimary faults.Kind = "pause-primary"
 )
 
 func hitsPrimary(kind faults.Kind) bool {
-	return kind == faults.Failover || kind == KillPrimary || kind == PausePrimary
+	return kind == faults.Failover || kind == killPrimary || kind == pausePrimary
 }
 
 // failOver takes the primary away in the background. To the invariants that is a failover, whatever
@@ -38,9 +38,9 @@ func (l *life) failOver(recorded *journal.Fault) {
 	r, fault := l.run, recorded.Fault
 	inject := r.database.stepDown
 	switch fault.Kind {
-	case KillPrimary:
+	case killPrimary:
 		inject = r.options.Primary.Kill
-	case PausePrimary:
+	case pausePrimary:
 		inject = r.options.Primary.Pause
 	}
 	if fault.Kind != faults.Failover {

@@ -33,8 +33,8 @@ var defaultMix = faultMix{
 }
 
 var primaryMix = faultMix{
-	{KillPrimary, 2, 500 * time.Millisecond, 3 * time.Second},
-	{PausePrimary, 2, time.Second, 5 * time.Second}, // with or without an election
+	{killPrimary, 2, 500 * time.Millisecond, 3 * time.Second},
+	{pausePrimary, 2, time.Second, 5 * time.Second}, // with or without an election
 }
 
 // faultMix has the faults that the run's database allows.

@@ -159,7 +159,7 @@ func (l *life) strike(fault faults.Fault, task int, hangUp func()) fate {
 		return unheard
 	case faults.Conflict:
 		return refused
-	case faults.Failover, KillPrimary, PausePrimary:
+	case faults.Failover, killPrimary, pausePrimary:
 		l.failOver(recorded)
 	case Restart:
 		l.leave(false)

@@ -2,7 +2,9 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"time"
 
@@ -38,10 +40,36 @@ func (e *Engine) checkCluster(ctx context.Context) error {
 	return err
 }
 
-// checkUnsharded tries to claim an attempt of nobody, and to end such a delivery. Where the
+// checkUnsharded uses collStats, which the role readWrite allows. If that is refused, or a custom
+// Store does not know it, the check falls back to probeUnsharded.
+func (e *Engine) checkUnsharded(ctx context.Context) error {
+	for _, collection := range e.indexes() {
+		reply, err := e.run(ctx, store.Command{
+			Point: protocol.TryServer, Kind: store.CollStats, Collection: collection.name,
+		})
+		switch {
+		case errors.Is(err, store.ErrUnknownOutcome):
+			return err
+		case err != nil:
+			e.log(slog.LevelWarn, "fencepost: cannot verify that "+collection.name+
+				" is not sharded: "+err.Error())
+			return e.probeUnsharded(ctx)
+		case document.Get(reply.Document, "sharded") == true:
+			return fmt.Errorf("%w: %s is sharded", e.errSharded(), collection.name)
+		}
+	}
+	return nil
+}
+
+func (e *Engine) errSharded() error {
+	return &ConfigurationError{"Options.CollectionPrefix", e.options.CollectionPrefix,
+		"collections that are not sharded"}
+}
+
+// probeUnsharded tries to claim an attempt of nobody, and to end such a delivery. Where the
 // collection is sharded, a server before MongoDB 7.0 refuses that, since the filter does not name
 // the shard.
-func (e *Engine) checkUnsharded(ctx context.Context) error {
+func (e *Engine) probeUnsharded(ctx context.Context) error {
 	for _, try := range []store.Command{
 		{Collection: e.collections.history, Filter: bson.D{is("consumerGroup", nobody), is("topic", nobody), is("status", statusPending)}},
 		{Collection: e.collections.deliveries, Filter: bson.D{is("_id", nobody)}},
@@ -49,7 +77,7 @@ func (e *Engine) checkUnsharded(ctx context.Context) error {
 		try.Point, try.Kind, try.Update = protocol.TryServer, store.FindAndModify, bson.D{is("$set", bson.D{is("topic", nobody)})}
 		_, err := e.run(ctx, try)
 		if store.HasCode(err, codeShardKeyNotFound) {
-			return fmt.Errorf("%w: %w", &ConfigurationError{"Options.CollectionPrefix", e.options.CollectionPrefix, "collections that are not sharded"}, err)
+			return fmt.Errorf("%w: %w", e.errSharded(), err)
 		}
 		if err != nil {
 			return err

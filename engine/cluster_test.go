@@ -3,17 +3,22 @@ package engine_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/document"
+	"github.com/fencepost-sim/fencepost/internal/localmongo"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -25,13 +30,20 @@ type cluster struct {
 	store.Store
 	apart   time.Duration
 	sharded string // the collection that is
+	noStats bool   // collStats is refused, and so is a write without the shard key
 	asked   *int
 	process *sim.Process
 	takes   time.Duration // one way or the other
 }
 
 func (c cluster) Run(ctx context.Context, command store.Command) (store.Reply, error) {
-	if c.sharded != "" && command.Kind == store.FindAndModify && strings.HasSuffix(command.Collection, c.sharded) {
+	if command.Kind == store.CollStats {
+		if c.noStats {
+			return store.Reply{}, &store.Error{Code: 13, Message: "not authorized"}
+		}
+		return store.Reply{Document: bson.D{{Key: "sharded", Value: command.Collection == "orionjs.pulse"+c.sharded}}}, nil
+	}
+	if c.noStats && c.sharded != "" && command.Kind == store.FindAndModify && strings.HasSuffix(command.Collection, c.sharded) {
 		return store.Reply{}, &store.Error{Code: 61, Message: "Query for sharded findAndModify must contain the shard key"}
 	}
 	if command.Kind != store.Hello {
@@ -57,8 +69,10 @@ func TestAShardedClusterIsToldWhatItMustBe(t *testing.T) {
 		{cluster{apart: 300 * time.Millisecond}, ""},
 		{cluster{takes: 400 * time.Millisecond}, ""},
 		{cluster{apart: 400 * time.Millisecond}, "routers' clocks differ by 400ms\"; allowed: at most 300ms"},
-		{cluster{sharded: ".history"}, "allowed: collections that are not sharded"},
-		{cluster{sharded: ".deliveries"}, "allowed: collections that are not sharded"},
+		{cluster{noStats: true}, ""},
+		{cluster{sharded: ".events"}, "orionjs.pulse.events is sharded"},
+		{cluster{sharded: ".history", noStats: true}, "allowed: collections that are not sharded"},
+		{cluster{sharded: ".deliveries", noStats: true}, "allowed: collections that are not sharded"},
 	} {
 		inside(t, func(ctx context.Context, p *sim.Process) {
 			c.cluster.Store, c.cluster.asked, c.cluster.process = p.Store(), new(int), p
@@ -94,5 +108,35 @@ func TestRoutersWhoseClocksDifferTooMuchBreakLeases(t *testing.T) {
 	}
 	if len(properties.Violations(run.Journal)) == 0 {
 		t.Error("nothing was violated")
+	}
+}
+
+func TestOpenOnMongoDBRefusesShardedCollections(t *testing.T) {
+	client, err := mongo.Connect(options.Client().ApplyURI(localmongo.RouterForTest(t)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx := t.Context()
+	defer client.Disconnect(ctx)
+	// Each shard key is compatible with the collection's unique index.
+	for name, key := range map[string]string{
+		"events": "_id", "subscriptions": "consumerGroup", "deliveries": "consumerGroup",
+		"history": "deliveryId", "unrelated": "_id",
+	} {
+		for _, command := range []bson.D{
+			{{Key: "enableSharding", Value: name}},
+			{{Key: "shardCollection", Value: name + ".orionjs.pulse." + name}, {Key: "key", Value: bson.M{key: 1}}},
+		} {
+			if err := client.Database("admin").RunCommand(ctx, command).Err(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		eng, err := engine.Open(ctx, engine.Options{ConsumerGroup: "a", Store: mongostore.New(client.Database(name))})
+		if err == nil {
+			err = eng.Close(ctx)
+		}
+		if name == "unrelated" && err != nil || name != "unrelated" && !strings.Contains(fmt.Sprint(err), "sharded") {
+			t.Errorf("with %s sharded: %v", name, err)
+		}
 	}
 }

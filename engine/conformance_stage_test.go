@@ -100,7 +100,7 @@ var jobs = engine.NewTopic[string]("jobs")
 // until waits for the condition, and fails the test if it does not come true.
 func (s *stage) until(what string, condition func() bool) {
 	s.Helper()
-	for waited := time.Duration(0); waited < slowdown*30*time.Second; waited += 10 * time.Millisecond {
+	for waited := time.Duration(0); waited < max(slowdown*30, 5*s.scale())*time.Second; waited += 10 * time.Millisecond {
 		if condition() {
 			return
 		}
@@ -213,7 +213,7 @@ func performActually(t *testing.T, name string, open func(*testing.T) *actual, p
 	t.Run(name, func(t *testing.T) {
 		platform := open(t)
 		t.Parallel()
-		ctx, cancel := context.WithTimeout(context.Background(), slowdown*time.Minute)
+		ctx, cancel := context.WithTimeout(context.Background(), platform.scale()*10*time.Second)
 		defer cancel()
 		defer platform.close()
 		play(&stage{platform: platform, T: t, ctx: ctx})
@@ -355,7 +355,12 @@ func (a *actual) dropIndex(collection, name string) {
 	}
 }
 
-func (a *actual) scale() time.Duration { return 6 * slowdown }
+func (a *actual) scale() time.Duration {
+	if a.server == nil {
+		return 40 // Each heartbeat waits for the disk. The shortest lease is then 3.6 s.
+	}
+	return 6 * slowdown
+}
 
 // expire does what the TTL monitor does, which takes its time on a MongoDB.
 func (a *actual) expire() {

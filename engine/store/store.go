@@ -43,12 +43,13 @@ const (
 	CreateIndexes    Kind = "createIndexes"   // Indexes
 	ListIndexes      Kind = "listIndexes"     // → Reply.Documents, one index specification each
 	Hello            Kind = "hello"           // on the admin database → Reply.Document
+	CollStats        Kind = "collStats"       // sent only to mongos → Reply.Document
 )
 
 // Writes reports whether the operation can change the database.
 func (k Kind) Writes() bool {
 	switch k {
-	case Find, Aggregate, ListCollections, ListIndexes, Hello:
+	case Find, Aggregate, ListCollections, ListIndexes, Hello, CollStats:
 		return false
 	}
 	return true

@@ -57,8 +57,7 @@ func (m *Member) Restart() error {
 	defer log.Close()
 	host, port, _ := strings.Cut(m.Address, ":")
 	cmd := exec.Command(m.program, append([]string{
-		"--replSet", setName, "--bind_ip", host, "--port", port, "--dbpath", m.dir,
-		"--nounixsocket", "--quiet", "--oplogSize", "256", "--wiredTigerCacheSizeGB", "0.25",
+		"--bind_ip", host, "--port", port, "--nounixsocket", "--quiet",
 		"--setParameter", "enableTestCommands=1",
 		"--setParameter", "diagnosticDataCollectionEnabled=false",
 	}, m.config.Args...)...)
@@ -68,6 +67,13 @@ func (m *Member) Restart() error {
 		m.Process = process
 	}
 	return err
+}
+
+func (m *Member) close() error {
+	// Sessions on a server that is about to be deleted are not worth waiting for.
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return errors.Join(m.Kill(), m.client.Disconnect(ctx))
 }
 
 func (m *Member) logPath() string { return filepath.Join(m.dir, "mongod.log") }

@@ -22,13 +22,10 @@ import (
 // ProgramVariable names the mongod to run, instead of the one on PATH.
 const ProgramVariable = "FENCEPOST_MONGOD"
 
-// ElectionTimeout is how long secondaries wait for a silent primary. MongoDB's default is 10 s.
-const ElectionTimeout = 2 * time.Second
+// electionTimeout is how long secondaries wait for a silent primary. MongoDB's default is 10 s.
+const electionTimeout = 2 * time.Second
 
-const (
-	setName     = "fencepost"
-	waitTimeout = 2 * time.Minute
-)
+const waitTimeout = 2 * time.Minute
 
 // ErrNotInstalled is wrapped by the error of a machine without mongod.
 var ErrNotInstalled = errors.New("mongod was not found")
@@ -39,6 +36,8 @@ type Config struct {
 	Members int
 	// Args and Env are added to those of each mongod.
 	Args, Env []string
+
+	name string // of the replica set
 }
 
 // Parse reads "local=1" or "local=3". A plain "local" has the given number of members.
@@ -64,6 +63,7 @@ func Find() (string, error) {
 // Set is a running replica set.
 type Set struct {
 	Members []*Member
+	name    string
 	remove  func() error
 }
 
@@ -77,9 +77,13 @@ func Start(ctx context.Context, config Config) (*Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Set{remove: remove}
+	s := &Set{name: cmp.Or(config.name, "fencepost"), remove: remove}
 	for i := range cmp.Or(config.Members, 1) {
-		member, err := startMember(program, filepath.Join(dir, strconv.Itoa(i)), config)
+		data, config := filepath.Join(dir, strconv.Itoa(i)), config
+		config.Args = append([]string{
+			"--replSet", s.name, "--dbpath", data, "--oplogSize", "256", "--wiredTigerCacheSizeGB", "0.25",
+		}, config.Args...)
+		member, err := startMember(program, data, config)
 		if err != nil {
 			return nil, errors.Join(err, s.Close())
 		}
@@ -99,8 +103,8 @@ func (s *Set) initiate(ctx context.Context) error {
 	for i, m := range s.Members {
 		members = append(members, bson.M{"_id": i, "host": m.Address})
 	}
-	config := bson.M{"_id": setName, "members": members, "settings": bson.M{
-		"electionTimeoutMillis": ElectionTimeout.Milliseconds(), "heartbeatIntervalMillis": 500,
+	config := bson.M{"_id": s.name, "members": members, "settings": bson.M{
+		"electionTimeoutMillis": electionTimeout.Milliseconds(), "heartbeatIntervalMillis": 500,
 	}}
 	err := s.Members[0].run(ctx, bson.E{Key: "replSetInitiate", Value: config}).Err()
 	if err != nil {
@@ -115,7 +119,7 @@ func (s *Set) URI() string {
 	for _, m := range s.Members {
 		hosts = append(hosts, m.Address)
 	}
-	return "mongodb://" + strings.Join(hosts, ",") + "/?replicaSet=" + setName
+	return "mongodb://" + strings.Join(hosts, ",") + "/?replicaSet=" + s.name
 }
 
 // Ready waits until one member is primary and the others are secondaries.
@@ -143,11 +147,8 @@ func (s *Set) Primary(ctx context.Context) (primary *Member, err error) {
 
 // Close kills the members and removes their data.
 func (s *Set) Close() (err error) {
-	// Sessions on a server that is about to be deleted are not worth waiting for.
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
 	for _, m := range s.Members {
-		err = errors.Join(err, m.Kill(), m.client.Disconnect(ctx))
+		err = errors.Join(err, m.close())
 	}
 	return errors.Join(err, s.remove())
 }

@@ -84,6 +84,7 @@ var operations = map[store.Kind]func(*Store, context.Context, store.Command) (st
 	store.CreateIndexes:    (*Store).createIndexes,
 	store.ListIndexes:      (*Store).listIndexes,
 	store.Hello:            (*Store).hello,
+	store.CollStats:        (*Store).collStats,
 }
 
 // Run runs one command. An error that the server answered with is a *store.Error, whose Cause is
@@ -346,6 +347,11 @@ func (s *Store) hello(ctx context.Context, c store.Command) (store.Reply, error)
 	primary := options.RunCmd().SetReadPreference(readpref.Primary())
 	raw, err := s.database.Client().Database("admin").RunCommand(ctx, command, primary).Raw()
 	return documentReply(raw, err)
+}
+
+func (s *Store) collStats(ctx context.Context, c store.Command) (store.Reply, error) {
+	command := bson.D{{Key: "collStats", Value: c.Collection}, {Key: "comment", Value: comment(c.Point)}}
+	return documentReply(s.database.RunCommand(ctx, command).Raw())
 }
 
 // comment is what the server sees of a point. An empty one is sent as an empty string.
