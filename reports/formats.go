@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 )
 
@@ -82,11 +83,21 @@ func writeJSON(out io.Writer, results []Result) error {
 	return encoder.Encode(document)
 }
 
+// formula matches cells that a spreadsheet would evaluate.
+var formula = regexp.MustCompile(`^\s*[=+@-]`)
+
 // writeCSV writes a line for each check that holds, and for each violation.
 func writeCSV(out io.Writer, results []Result) error {
 	w := csv.NewWriter(out)
 	// What cannot be written, Error tells in the end.
-	line := func(fields ...string) { _ = w.Write(fields) }
+	line := func(fields ...string) {
+		for i, field := range fields {
+			if formula.MatchString(field) {
+				fields[i] = "'" + field
+			}
+		}
+		_ = w.Write(fields)
+	}
 	line("kind", "name", "runs", "failed", "check", "status", "step", "virtual_seconds", "what", "line", "reproduce")
 	for _, r := range results {
 		head := []string{r.Kind, r.Name, strconv.Itoa(r.Runs), strconv.Itoa(r.Failed)}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"unicode"
 )
 
 // mostMarkdown is how many bytes a summary may have: GitHub refuses a step's summary of more than
@@ -59,30 +60,46 @@ func inTotal(counts map[Status]int) string {
 var marks = map[Status]string{Holds: "✅", Violated: "❌", Skipped: "⚪"}
 
 func writeRow(b *strings.Builder, r *Result) {
-	said := r.Skipped + r.Note
+	said := inCell(r.Skipped + r.Note)
 	if said != "" {
 		said += "<br>"
 	}
 	for i := range r.Checks {
 		if violations := r.Checks[i].Violations; len(violations) > 0 {
-			said += fmt.Sprintf("**%s** %s<br>", r.Checks[i].Title(), shorten(violations[0].What))
+			said += fmt.Sprintf("**%s** %s<br>", inCell(r.Checks[i].Title()), inCell(shorten(violations[0].What)))
 		}
 	}
 	runs := fmt.Sprint(r.Runs)
 	if r.Failed > 0 && r.Runs > 1 {
 		runs = fmt.Sprintf("%d, %d failed", r.Runs, r.Failed)
 	}
-	fmt.Fprintf(b, "| %s | %s | %s | %s |\n", marks[r.Status()], inCell(strings.TrimSpace(r.Kind+" "+r.Name)), runs, inCell(strings.TrimSuffix(said, "<br>")))
+	fmt.Fprintf(b, "| %s | %s | %s | %s |\n", marks[r.Status()], inCell(strings.TrimSpace(r.Kind+" "+r.Name)), runs, strings.TrimSuffix(said, "<br>"))
 }
 
-// inCell keeps a text from ending its cell, and from being HTML or a mention of somebody.
+// inCell escapes text with character references, which work in both Markdown and HTML.
 func inCell(text string) string {
-	text = strings.NewReplacer("|", `\|`, "\n", " ", "\r", " ", "<", "&lt;", "@", "&#64;").Replace(text)
-	return strings.ReplaceAll(text, "&lt;br>", "<br>")
+	var b strings.Builder
+	for _, r := range text {
+		switch {
+		case unicode.IsControl(r):
+			b.WriteByte(' ')
+		case strings.ContainsRune("\\`*_[]<>&|~@#$", r):
+			fmt.Fprintf(&b, "&#%d;", r)
+		default:
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
 }
 
-// fence is longer than any row of backquotes that a story has.
-const fence = "``````"
+// fenceFor returns a code fence that the text cannot close.
+func fenceFor(text string) string {
+	fence := "```"
+	for strings.Contains(text, fence) {
+		fence += fence
+	}
+	return fence
+}
 
 // storiesOf has one for each run of the result that violated something, folded.
 func storiesOf(r *Result) (stories []string) {
@@ -95,7 +112,9 @@ func storiesOf(r *Result) (stories []string) {
 			}
 			known = violation.Story
 			title := inCell(r.Checks[i].Title() + ": " + shorten(violation.What))
-			stories = append(stories, fmt.Sprintf("\n<details><summary>%s</summary>\n\n%stext\n%s%s\n\n</details>\n", title, fence, violation.details(), fence))
+			details := violation.details()
+			fence := fenceFor(details)
+			stories = append(stories, fmt.Sprintf("\n<details><summary>%s</summary>\n\n%stext\n%s%s\n\n</details>\n", title, fence, details, fence))
 		}
 	}
 	return stories

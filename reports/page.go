@@ -1,6 +1,7 @@
 package reports
 
 import (
+	"cmp"
 	"embed"
 	"encoding/json"
 	"fmt"
@@ -34,11 +35,20 @@ type Page struct {
 
 // PageOf is the page of a run that Checked has checked. The bug is the one that was planted in it.
 func PageOf(run *scenarios.Run, bug scenarios.Bug, result Result) *Page {
-	p := &Page{Result: result, Run: run, Subject: explore.Load{Workload: run.Workload, Bug: bug}}
+	p := &Page{Result: result, Run: run, Subject: rerun(run, bug)}
 	if outcome := explore.Judge(run); len(outcome.Violations) > 0 {
 		p.Failure = &explore.Failure{Subject: p.Subject, Outcome: outcome, Violation: outcome.Violations[0]}
 	}
 	return p
+}
+
+// rerun returns the subject that repeats the run; nil for a stored journal, which this build would
+// attribute to the wrong source lines.
+func rerun(run *scenarios.Run, bug scenarios.Bug) explore.Subject {
+	if run.StoredHash != "" {
+		return nil
+	}
+	return explore.Load{Workload: run.Workload, Bug: bug}
 }
 
 // PageOfFailure is the page of a run that a search has found.
@@ -137,7 +147,7 @@ func (p *Page) Write(out io.Writer) error {
 	scale := lanes.scale()
 	d := pageData{
 		Title: p.Result.Name, Seed: fmt.Sprint(p.Run.Seed), Status: p.Result.Status(), Checks: p.Result.Checks, Plan: planLines(p.Run),
-		Reproduce: p.Result.Reproduce, Hash: j.Hash(), Steps: j.Steps(), Units: scale.units, Kinds: map[string]bool{},
+		Reproduce: p.Result.Reproduce, Hash: cmp.Or(p.Run.StoredHash, j.Hash()), Steps: j.Steps(), Units: scale.units, Kinds: map[string]bool{},
 		Lanes: lanes.byProcess(j, scale, p.Evidence), Instants: scale.instants(), Window: windowOf(j),
 	}
 	if s := p.Run.Scenario; s != nil {

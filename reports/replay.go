@@ -2,20 +2,23 @@ package reports
 
 import (
 	"bufio"
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"strconv"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/journalfile"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// replayVersion is the version of the file. A file of another version is refused, not misread: the
-// journal's encoding and the meaning of steps go with it.
-const replayVersion = "fencepost-replay 3"
+const (
+	replayMagic = "fencepost-replay"
+	// buildComment is a comment so that older releases can read the file.
+	buildComment = "# build "
+)
 
 // ErrReplayFile is wrapped by every error about a replay file that cannot be read.
 var ErrReplayFile = errors.New("reports: replay file")
@@ -34,6 +37,10 @@ type Replay struct {
 	// must hold whatever the steps are.
 	Hash  string
 	Lines []string
+	// Build identifies the program that wrote the journal, if that is known.
+	Build string
+
+	format2 bool // Lines are in the encoding of format 2
 }
 
 // NewReplay records a run with its journal.
@@ -57,7 +64,10 @@ func NewRegression(run *scenarios.Run) *Replay {
 // Write writes the file.
 func (r *Replay) Write(out io.Writer) error {
 	w := bufio.NewWriter(out)
-	fmt.Fprintln(w, replayVersion)
+	fmt.Fprintln(w, replayMagic, r.format())
+	if r.Build != "" {
+		fmt.Fprintln(w, buildComment+r.Build)
+	}
 	if r.Scenario != "" {
 		fmt.Fprintf(w, "scenario %s\nvariant %s\n", r.Scenario, r.Variant)
 		if r.Through != scenarios.ThroughModel {
@@ -79,92 +89,49 @@ func (r *Replay) Write(out io.Writer) error {
 	return w.Flush()
 }
 
-// IsReplay tells whether the file begins as those that Write wrote, in whatever version.
-func IsReplay(path string) bool {
-	file, err := os.Open(path)
-	if err != nil {
-		return false
+func (r *Replay) format() int {
+	if r.format2 {
+		return 2
 	}
-	defer file.Close()
-	begin := make([]byte, len("fencepost-replay "))
-	_, err = io.ReadFull(file, begin)
-	return err == nil && string(begin) == "fencepost-replay "
+	return 3
 }
 
-// ReadReplay reads a file that Write wrote. Errors name the line.
-func ReadReplay(in io.Reader) (*Replay, error) {
-	scanner := bufio.NewScanner(in)
-	scanner.Buffer(nil, 64<<20)
-	if !scanner.Scan() || scanner.Text() != replayVersion {
-		return nil, fmt.Errorf("%w: line 1 is %.60q; allowed: %q%s", ErrReplayFile, scanner.Text(), replayVersion, advice(scanner.Text()))
+// Verify checks the stored journal against the stored hash.
+func (r *Replay) Verify() error {
+	digest := sha256.New()
+	for _, line := range r.Lines {
+		fmt.Fprintln(digest, line)
 	}
-	r := &Replay{}
-	var plan strings.Builder
-	seen := map[string]bool{}
-	for number := 2; scanner.Scan(); number++ {
-		if scanner.Text() == "journal" {
-			break
-		}
-		key, _, _ := strings.Cut(scanner.Text(), " ")
-		seen[key] = true
-		if err := r.readHeader(scanner.Text(), &plan); err != nil {
-			return nil, fmt.Errorf("%w: line %d: %w", ErrReplayFile, number, err)
-		}
+	if hash := hex.EncodeToString(digest.Sum(nil)); len(r.Lines) > 0 && hash != r.Hash {
+		return fmt.Errorf("%w: the journal was changed or truncated: its hash is %s, not %s",
+			ErrReplayFile, hash, r.Hash)
 	}
-	for scanner.Scan() {
-		r.Lines = append(r.Lines, scanner.Text())
-	}
-	var err error
-	if r.Plan, err = faults.Parse(plan.String()); err != nil {
-		return nil, fmt.Errorf("%w: plan: %w", ErrReplayFile, err)
-	}
-	if err := scanner.Err(); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrReplayFile, err)
-	}
-	if (!seen["workload"] && !(seen["scenario"] && seen["variant"])) || !seen["seed"] {
-		return nil, fmt.Errorf("%w: it is cut short: scenario and variant, or workload, and a seed are needed", ErrReplayFile)
-	}
-	if (r.Hash == "") != (len(r.Lines) == 0) {
-		return nil, fmt.Errorf("%w: it is cut short: the hash and the journal go together", ErrReplayFile)
-	}
-	return r, nil
+	return nil
 }
 
-// advice says what to do with a file of another version.
-func advice(version string) string {
-	switch {
-	case version == "fencepost-replay 2":
-		return ". Journals were written in another way then: to run the same plan again without comparing, put the allowed line " +
-			"in its place, and delete everything from the line that begins with \"hash\" on"
-	case strings.HasPrefix(version, "fencepost-replay "):
-		return ". Another version of Fencepost has written the file, and can replay it"
+// Stored returns the run as it was saved. It runs nothing, so it works for any build's file.
+func (r *Replay) Stored() (*scenarios.Run, error) {
+	if len(r.Lines) == 0 {
+		return nil, fmt.Errorf("%w: it has no journal", ErrReplayFile)
 	}
-	return ""
-}
-
-func (r *Replay) readHeader(line string, plan *strings.Builder) (err error) {
-	key, value, _ := strings.Cut(line, " ")
-	switch key {
-	case "scenario":
-		r.Scenario = value
-	case "workload":
-		r.Workload, err = scenarios.ParseWorkload(value)
-	case "variant":
-		r.Variant, err = scenarios.ParseVariant(value)
-	case "guard":
-		r.Guard, err = scenarios.ParseGuard(value)
-	case "through":
-		r.Through, err = scenarios.ParseThrough(value)
-	case "seed":
-		if r.Seed, err = strconv.ParseUint(value, 10, 64); err != nil {
-			err = fmt.Errorf("seed %q; allowed: a whole number from 0 to 18446744073709551615", value)
+	decoder := journalfile.Decoder{Format: r.format()}
+	for i, line := range r.Lines {
+		if err := decoder.Add(line); err != nil {
+			return nil, fmt.Errorf("%w: event %d: %w", ErrReplayFile, i+1, err)
 		}
-	case "hash":
-		r.Hash = value
-	default:
-		plan.WriteString(line + "\n")
 	}
-	return err
+	if err := r.Verify(); err != nil {
+		return nil, err
+	}
+	run := &scenarios.Run{
+		Variant: r.Variant, Workload: r.Workload, Guard: r.Guard, Seed: r.Seed, Plan: r.Plan,
+		Journal: &decoder.Journal, StoredHash: r.Hash,
+	}
+	if scenario, err := scenarios.Lookup(r.Scenario); err == nil {
+		run.Scenario, run.Workload = scenario, scenario.Workload.In(r.Variant)
+		run.Workload.Guard, run.Workload.Through = cmp.Or(r.Guard, run.Workload.Guard), r.Through
+	}
+	return run, nil
 }
 
 // Again runs the recorded run again, with the bug that was planted when it was recorded. The error

@@ -83,9 +83,8 @@ func TestReplayFilesAreReadAsTheyWereWritten(t *testing.T) {
 
 func TestBrokenReplayFilesAreRefusedWithTheLine(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
-		{"", "line 1"},
+		{"", "cut short"},
 		{"something else\n", `"something else"`},
-		{"fencepost-replay 2\nworkload {}\nseed 1\nhash ab\njournal\n{}\n", `delete everything from the line that begins with "hash" on`},
 		{"fencepost-replay 4\nworkload {}\n", "Another version of Fencepost"},
 		{"fencepost-replay 3\nseed x\njournal\n{}\n", "line 2"},
 		{"fencepost-replay 3\nvariant often\njournal\n{}\n", "line 2"},

@@ -188,7 +188,7 @@ type teller struct {
 func (t *teller) violation(v properties.Violation) Violation {
 	if t.callers == nil {
 		if t.subject == nil {
-			t.subject = explore.Load{Workload: t.run.Workload, Bug: t.bug}
+			t.subject = rerun(t.run, t.bug)
 		}
 		t.callers = explore.CallersOf(t.subject, &explore.Outcome{Run: t.run})
 		t.listen()

@@ -1,6 +1,7 @@
 package reports
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/internal/shell"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -44,7 +46,7 @@ type PropertyResult struct {
 func Summarize(run *scenarios.Run) *Summary {
 	s := &Summary{
 		Scenario: "a load of its own", Guard: string(run.Guard), Seed: run.Seed,
-		Plan: planLines(run), Hash: run.Journal.Hash(), Steps: run.Journal.Steps(),
+		Plan: planLines(run), Hash: cmp.Or(run.StoredHash, run.Journal.Hash()), Steps: run.Journal.Steps(),
 		Events: scenarios.Outcomes(run.Journal), Compared: run.Compared(), Unexpected: run.Unexpected(), Reproduce: Reproduce(run),
 	}
 	for _, fault := range run.Unstruck {
@@ -74,13 +76,14 @@ func planLines(run *scenarios.Run) []string {
 	return strings.FieldsFunc(run.Plan.String(), func(r rune) bool { return r == '\n' })
 }
 
-// Reproduce is the command line that repeats a run of a scenario's own plan. For a run of a load of
-// its own it is empty: that is repeated from a file.
+// Reproduce is the command line that repeats a run from a file, or of a scenario's own plan. It is
+// empty for a custom workload that is not saved.
 func Reproduce(run *scenarios.Run) string {
-	if run.Scenario == nil {
-		return ""
+	if run.Scenario == nil || run.Command != "" {
+		return run.Command
 	}
-	line := fmt.Sprintf("go run ./cmd/simrun --scenario %s --variant %s --seed %d", run.Scenario.Name, run.Variant, run.Seed)
+	line := shell.Simrun("--scenario", run.Scenario.Name, "--variant", run.Variant.String(),
+		"--seed", fmt.Sprint(run.Seed))
 	if run.Guard != "" {
 		line += " --guard " + string(run.Guard)
 	}

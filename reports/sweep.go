@@ -58,7 +58,9 @@ func (s *Sweep) Add(outcome *explore.Outcome) {
 	covered := explore.NewCovered()
 	covered.Add(outcome.Journal)
 	this := example{run: *outcome.Run, violated: len(outcome.Violations) > 0, steps: outcome.Journal.Steps()}
-	this.run.Journal, this.run.Deviations = nil, nil
+	if this.run.StoredHash == "" { // it can be run again
+		this.run.Journal, this.run.Deviations = nil, nil
+	}
 	took, recovers := recoveryOf(outcome.Journal)
 	this.took = took
 	s.mutex.Lock()
@@ -211,7 +213,7 @@ func (s *Sweep) overview(folder string, results []Result) (*overview, error) {
 
 // write makes the run again and writes its page.
 func (e example) write(path string, bug scenarios.Bug) error {
-	run, err := e.run.Workload.Run(e.run.Plan, e.run.Seed, bug)
+	run, err := e.withJournal(bug)
 	if err != nil {
 		return err
 	}
@@ -333,4 +335,15 @@ func (s *Sweep) struck(searched bool) (all []taken) {
 		all = append(all, taken{string(entry.Kind), what, times, missing[string(entry.Kind)]})
 	}
 	return all
+}
+
+func (e example) withJournal(bug scenarios.Bug) (*scenarios.Run, error) {
+	if e.run.Journal != nil {
+		return &e.run, nil
+	}
+	run, err := e.run.Workload.Run(e.run.Plan, e.run.Seed, bug)
+	if err == nil {
+		run.Command = e.run.Command
+	}
+	return run, err
 }

@@ -138,6 +138,11 @@ type Run struct {
 	Deviations []faults.Choice
 	// Unstruck are faults that did not find their place.
 	Unstruck []faults.Fault
+	// StoredHash is the hash of the saved run that Journal was read from. It is empty if this build
+	// made the journal.
+	StoredHash string
+	// Command is the command line that repeats a run from a file.
+	Command string
 }
 
 // Options adjusts a run of a scenario.

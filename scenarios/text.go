@@ -2,7 +2,9 @@ package scenarios
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -70,10 +72,43 @@ func ParseWorkload(text string) (w Workload, err error) {
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&w); err != nil {
-		return Workload{}, fmt.Errorf("scenarios: workload: %w", err)
+		return Workload{}, fmt.Errorf("scenarios: workload: %s", explain(err))
 	}
 	if _, err := decoder.Token(); err != io.EOF {
 		return Workload{}, fmt.Errorf("scenarios: workload: something follows the object; allowed: nothing")
 	}
-	return w, nil
+	return w, w.checkLimits()
+}
+
+// explain words a JSON error without Go's types.
+func explain(err error) string {
+	if wrong, is := errors.AsType[*json.UnmarshalTypeError](err); is {
+		return fmt.Sprintf(`%s cannot be this %s; write for example {"Replicas":3}, and durations in nanoseconds`,
+			cmp.Or(wrong.Field, "it"), wrong.Value)
+	}
+	return strings.TrimPrefix(err.Error(), "json: ")
+}
+
+// checkLimits refuses a workload whose size can only be a mistake.
+func (w Workload) checkLimits() (err error) {
+	limit := func(name string, value, most int) {
+		if err == nil && value > most {
+			err = fmt.Errorf("scenarios: workload: %s is %d; the limit is %d", name, value, most)
+		}
+	}
+	limit("Replicas", w.Replicas, 1000)
+	limit("Standby", w.Standby, 1000)
+	limit("Publishers", w.Publishers, 1000)
+	limit("Workers", w.Workers, 10_000)
+	limit("Replicas × Workers", w.Replicas*w.Workers, 10_000)
+	limit("the number of Topics", len(w.Topics), 1000)
+	events := 0
+	for _, topic := range w.Topics {
+		limit("Events", topic.Events, 100_000)
+		limit("Together", topic.Together, 100_000)
+		limit("Publish", topic.Do.Publish, 1000)
+		events += max(1, topic.Events) * max(1, w.Publishers)
+	}
+	limit("Events × Publishers over all topics", events, 100_000)
+	return err
 }

@@ -1,0 +1,136 @@
+package reports
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/textfile"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+// IsReplay tells whether the file begins like a saved run of any format.
+func IsReplay(path string) bool {
+	file, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer file.Close()
+	head, _ := textfile.Decode(io.LimitReader(file, 64<<10), textfile.Plan)
+	for _, line := range textfile.Lines(head) {
+		return strings.Fields(line)[0] == replayMagic
+	}
+	return false
+}
+
+var buildLine = regexp.MustCompile(`(?m)^` + buildComment + `(\w+)`)
+
+// ReadReplay reads a saved run of format 2 or 3. Errors name the line.
+func ReadReplay(in io.Reader) (*Replay, error) {
+	text, err := textfile.Decode(in, textfile.Recording)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrReplayFile, err)
+	}
+	r := replayReader{seen: map[string]bool{}}
+	for number, line := range textfile.Lines(text) {
+		if err := r.read(number, line); err != nil {
+			return nil, fmt.Errorf("%w: line %d: %w", ErrReplayFile, number, err)
+		}
+	}
+	if match := buildLine.FindStringSubmatch(text[:min(len(text), 1024)]); match != nil {
+		r.Build = match[1]
+	}
+	r.Plan, err = faults.Parse(r.plan.String())
+	switch {
+	case err != nil:
+	case !r.seen["seed"] || !r.seen["workload"] && !(r.seen["scenario"] && r.seen["variant"]):
+		err = errors.New("it is cut short: scenario and variant, or workload, and a seed are needed")
+	case (r.Hash == "") != (len(r.Lines) == 0):
+		err = errors.New("it is cut short: the hash and the journal go together")
+	default:
+		return &r.Replay, nil
+	}
+	return nil, fmt.Errorf("%w: %w", ErrReplayFile, err)
+}
+
+type replayReader struct {
+	Replay
+	seen     map[string]bool
+	plan     strings.Builder // padded, so that its line numbers are those of the file
+	planLine int
+}
+
+func (r *replayReader) read(number int, line string) (err error) {
+	if r.seen["journal"] {
+		if line[0] != '{' {
+			return fmt.Errorf("%.60q is not a journal event; put the plan before the hash", line)
+		}
+		r.Lines = append(r.Lines, line)
+		return nil
+	}
+	key, value, err := splitHeader(line)
+	if len(r.seen) == 0 && (key != replayMagic || value != "2" && value != "3") {
+		advice := ""
+		if key == replayMagic {
+			advice = ". Another version of Fencepost wrote the file, and can replay it"
+		}
+		return fmt.Errorf(`%.60q; allowed: "%s 3" or 2%s`, line, replayMagic, advice)
+	}
+	if err != nil {
+		return err
+	}
+	if r.seen[key] {
+		return fmt.Errorf("%s is given twice; allowed: once", key)
+	}
+	switch key {
+	case replayMagic:
+		r.format2 = value == "2"
+	case "scenario":
+		r.Scenario = value
+	case "workload":
+		r.Workload, err = scenarios.ParseWorkload(value)
+	case "variant":
+		r.Variant, err = scenarios.ParseVariant(strings.ReplaceAll(value, " ", ""))
+	case "guard":
+		r.Guard, err = scenarios.ParseGuard(value)
+	case "through":
+		r.Through, err = scenarios.ParseThrough(value)
+	case "seed":
+		if r.Seed, err = strconv.ParseUint(value, 10, 64); err != nil {
+			err = fmt.Errorf("seed %q; allowed: a whole number from 0 to 18446744073709551615", value)
+		}
+	case "hash":
+		r.Hash = value
+	case "journal":
+	default:
+		r.plan.WriteString(strings.Repeat("\n", number-r.planLine-1) + line + "\n")
+		r.planLine = number
+		return nil
+	}
+	r.seen[key] = true
+	return err
+}
+
+// splitHeader returns the first word of a line, and the rest without quotes and comment.
+func splitHeader(line string) (key, value string, err error) {
+	if value, is := strings.CutPrefix(line, "workload"); is { // JSON has its own quoting
+		value = strings.TrimSpace(value)
+		var object json.RawMessage
+		if json.NewDecoder(strings.NewReader(value)).Decode(&object) == nil &&
+			strings.HasPrefix(strings.TrimSpace(value[len(object):]), "#") {
+			value = string(object)
+		}
+		return "workload", value, nil
+	}
+	words, err := textfile.Words(line)
+	if err != nil {
+		return "", "", err
+	}
+	return words[0], strings.Join(words[1:], " "), nil
+}

@@ -1,0 +1,110 @@
+package reports
+
+import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+func TestReleasedRunsOpenFromTheirJournals(t *testing.T) {
+	for name, want := range map[string]string{
+		"crash-after-side-effect": "records E1, attempt 1: worker_lost",
+		"idem-stale-owner-fenced": "redis.claim: takeover",
+		"pg-failover-forgets":     `side effect "row" is`,
+		"failover-rollback":       "member 2 is elected primary",
+		"dropped-notification":    "notification about E1: drop-notifications",
+	} {
+		for _, file := range []string{name + ".2.txt.gz", name + ".3.txt.gz"} {
+			t.Run(file, func(t *testing.T) {
+				packed, _ := os.ReadFile("testdata/released/" + file)
+				in, err := gzip.NewReader(bytes.NewReader(packed))
+				if err != nil {
+					t.Fatal(err)
+				}
+				saved, err := ReadReplay(in)
+				if err != nil {
+					t.Fatal(err)
+				}
+				run, err := saved.Stored()
+				if err != nil {
+					t.Fatal(err)
+				}
+				var page, timeline strings.Builder
+				err = errors.Join(
+					PageOf(run, scenarios.Bug{}, Checked(run, scenarios.Bug{})).Write(&page),
+					Timeline(&timeline, run.Journal), Moment(io.Discard, run.Journal, 300))
+				if err != nil || !strings.Contains(timeline.String(), want) || !strings.Contains(page.String(), saved.Hash) {
+					t.Errorf("%v; want %q in\n%s", err, want, &timeline)
+				}
+				if found := properties.Violations(run.Journal); len(found) > 0 {
+					t.Errorf("the run passed when it was saved, and now: %v", found)
+				}
+			})
+		}
+	}
+}
+
+// A new field or kind of event must be added to internal/journalfile.
+func TestAStoredJournalEncodesToTheSameLines(t *testing.T) {
+	for _, scenario := range scenarios.All {
+		run, err := scenario.Run(scenarios.Options{Seed: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		saved := NewReplay(run)
+		stored, err := saved.Stored()
+		if err == nil {
+			err = stored.Journal.Compare(saved.Lines)
+		}
+		if err != nil {
+			t.Errorf("%s: %v", scenario.Name, err)
+		}
+	}
+}
+
+const savedPlan = "fencepost-replay 3\nworkload {\"Replicas\":2}\nseed 7\n" +
+	"fault stall process=any point=attempt.claim position=before occurrence=1 span=5s\n"
+
+func TestAnEditedPlanIsReadOrRefusedAtItsLine(t *testing.T) {
+	for _, c := range []struct{ from, to, refusal string }{
+		{"fencepost", "\ufeff# why\n\nfencepost", ""},
+		{"\n", " # why\r\n\r\n  ", ""},
+		{" ", "\t", ""},
+		{"5s", "5 s", "line 4: "},
+		{"seed 7", "seed 7\nseed 8", "line 4: seed is given twice"},
+		{":2", ":100000000", "line 2: scenarios: workload: Replicas is 100000000; the limit is 1000"},
+		{":2", `:"two"`, "Replicas cannot be this string"},
+	} {
+		var got strings.Builder
+		saved, err := ReadReplay(strings.NewReader(strings.ReplaceAll(savedPlan, c.from, c.to)))
+		if err == nil {
+			err = saved.Write(&got)
+		}
+		if c.refusal == "" && got.String() != savedPlan || !strings.Contains(fmt.Sprint(err), c.refusal) {
+			t.Errorf("%q: got %q, %v", c.to, &got, err)
+		}
+	}
+}
+
+func FuzzReadReplay(f *testing.F) {
+	const event = `{"step":1,"kind":"wrote","process":"a","document":{"a":{"$binary":{"hex":"00","subType":"00"}}}}`
+	f.Add(savedPlan + "hash 0\njournal\n" + event)
+	f.Add("fencepost-replay 2\nworkload {}\nseed 1\nhash 0\njournal\n" + `{"step":1,"kind":"fault-struck"}`)
+	f.Fuzz(func(t *testing.T, text string) {
+		saved, err := ReadReplay(strings.NewReader(text))
+		if err == nil {
+			_, err = saved.Stored()
+		}
+		if err != nil && !errors.Is(err, ErrReplayFile) {
+			t.Error(err)
+		}
+	})
+}
