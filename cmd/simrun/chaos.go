@@ -3,13 +3,8 @@ package main
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"io"
-	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -17,66 +12,51 @@ import (
 	"github.com/fencepost-sim/fencepost/chaos"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/campaign"
 	"github.com/fencepost-sim/fencepost/internal/chaosrun"
-	"github.com/fencepost-sim/fencepost/properties/mutants"
-	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
+	"github.com/fencepost-sim/fencepost/internal/redact"
+	"github.com/fencepost-sim/fencepost/internal/shell"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// The command chaos does to real processes what scenarios do to simulated ones.
+var chaosCommand = &command{
+	use:     "chaos",
+	summary: "Inject faults into real processes",
+	details: `It runs built-in workers, or your service, with real signals and sockets.
 
-const chaosUsage = `  simrun chaos                   faults strike real processes: real signals and sockets, and the official driver
-      --scenario NAME            kill a worker in the crash window of this scenario, and see the others recover; also one of your service
-      --variant V                its configuration, one of "simrun list" (default at-least-once,ordered,3)
-      --duration D               without a scenario: so long, drawn faults strike workers under load (default 30s)
-      --workers N                how many (default 4)
-      --seed N                   draws the faults, in the same order every time (default 1)
-      --mongodb WHICH            model: the model of MongoDB, in a process of its own (default)
-                                 mongodb://…: a replica set of yours; the run makes a database there, and drops it in the end.
-                                 It leaves one that --database names, which must not have events of an engine yet
-                                 env, or env=NAME: the same, read from FENCEPOST_MONGODB_URI or NAME
-                                 local, or local=1: a throw-away replica set of three members, or one (needs mongod)
-                                 container, or container=IMAGE: MongoDB in a container (default mongo:8)
-      --worker COMMAND           your own service instead of the built-in worker; given twice, half of the processes run each.
-                                 It gets its connection string in FENCEPOST_MONGODB_URI
-      --replace                  … all begin with the first, and are replaced one by one by the second, as in a rolling upgrade
-      --uri-env NAME             … or in this variable
-      --database NAME            … if it works on a certain database (default: the one that its connection string names)
-      --publish TOPIC=JSON       what is published for it, again and again; may be given several times
-      --load COMMAND             … or a program that makes its events
-      --mutant NAME              plant a bug in the workers (see simrun mutants), to see it found
-      --save DIR                 where the records of rounds that fail are written (default found; it is made if needed)
-      --report DIR               the result in formats for other programs, as of a scenario
-`
-
-// storm is what the command line of chaos asks for.
-type storm struct {
-	chaosrun.Config
-	mutant *mutants.Mutant
-	report string
+Values of --mongodb:
+  model               the MongoDB model, in a process of its own
+  local, local=1      a temporary replica set of 3 members, or 1; needs mongod
+  container[=IMAGE]   MongoDB in Docker (default mongo:8)
+  env[=NAME]          the URI in FENCEPOST_MONGODB_URI, or in NAME
+  mongodb://...       your replica set; a database is created and dropped`,
+	examples: `  simrun chaos --scenario crash-after-side-effect
+  simrun chaos --worker ./billing --publish 'order.created={"number": 1}'`,
+	quiet:     true,
+	graceful:  true,
+	longLived: true,
+	new:       func() action { return &chaosOptions{} },
 }
 
-func parseChaos(args []string) (s *storm, err error) {
-	s = &storm{}
-	s.Plan, s.Again = chaos.Plan{Workers: 4, Duration: 30 * time.Second, Seed: 1}, chaosAgain(args)
-	flags := flag.NewFlagSet("simrun chaos", flag.ContinueOnError)
-	flags.SetOutput(io.Discard)
-	name := flags.String("scenario", "", "")
-	variant := flags.String("variant", scenarios.DefaultVariant.String(), "")
-	flags.Func("duration", "", func(text string) (err error) {
-		if s.Plan.Duration, err = time.ParseDuration(text); err != nil || s.Plan.Duration < time.Second {
-			return errors.New("allowed: a duration of a second and more, like 30s")
-		}
-		return nil
-	})
-	wholeNumber(flags, "workers", &s.Plan.Workers, 1, 100)
-	seedNumber(flags, &s.Plan.Seed)
-	flags.StringVar(&s.MongoDB, "mongodb", "model", "")
-	flags.Func("worker", "", func(command string) error {
+type chaosOptions struct {
+	chaosrun.Config
+	scenario, variant, report string
+}
+
+func (s *chaosOptions) define(f *flagSet) {
+	s.Plan = chaos.Plan{Workers: 4, Duration: 30 * time.Second, Seed: 1}
+	s.MongoDB, s.Save, s.variant = "model", "found", scenarios.DefaultVariant.String()
+	f.text(&s.scenario, "scenario", "NAME", "inject this scenario's fault, not random ones", scenarioNames()...)
+	f.text(&s.variant, "variant", "V", "the scenario's configuration")
+	f.duration(&s.Plan.Duration, "duration", "how long random faults are injected")
+	f.number(&s.Plan.Workers, "workers", 1, 100, "number of worker processes")
+	f.seed(&s.Plan.Seed, "random seed of the fault sequence")
+	f.text(&s.MongoDB, "mongodb", "WHICH", "the server; see above")
+	f.custom("worker", "COMMAND", "", "your service; repeat it to mix versions", func(command string) error {
 		s.Service.Workers = append(s.Service.Workers, command)
 		return notBlank(command, "a shell command that runs your service")
 	})
-	flags.Func("publish", "", func(text string) error {
+	f.custom("publish", "TOPIC=JSON", "", "event to publish as load; repeatable", func(text string) error {
 		topic, data, _ := strings.Cut(text, "=")
 		s.Service.Events = append(s.Service.Events, chaos.Event{Topic: topic, Data: data})
 		var document bson.D
@@ -85,50 +65,52 @@ func parseChaos(args []string) (s *storm, err error) {
 		}
 		return nil
 	})
-	switchFlag(flags, "replace", &s.Service.Replace)
-	flags.StringVar(&s.Service.Load, "load", "", "")
-	flags.StringVar(&s.Service.URIVariable, "uri-env", "", "")
-	flags.StringVar(&s.Database, "database", "", "")
-	mutant := flags.String("mutant", "", "")
-	flags.StringVar(&s.Save, "save", "found", "")
-	reportFolder(flags, &s.report)
-	if err := parseFlags(flags, args); err != nil {
-		return nil, err
+	f.toggle(&s.Service.Replace, "replace", "rolling upgrade from the first --worker to the second")
+	f.text(&s.Service.Load, "load", "COMMAND", "program that publishes the load")
+	f.text(&s.Service.URIVariable, "uri-env", "NAME", "variable for your service's URI (default FENCEPOST_MONGODB_URI)")
+	f.text(&s.Database, "database", "NAME", "database to use and keep; it must have no events yet")
+	f.text(&s.Save, "save", "DIR", "folder for the records of failed rounds")
+	f.plant()
+	f.report(&s.report)
+}
+
+func (s *chaosOptions) check(c *call) (err error) {
+	s.Again = chaosAgain(c.line)
+	if c.flags.mutant != nil {
+		s.Mutant = c.flags.mutant.Name
+	}
+	if s.Plan.Duration < time.Second {
+		return fmt.Errorf("--duration %v; allowed: a duration of a second and more", s.Plan.Duration)
 	}
 	if err := chaosrun.CheckMongoDB(s.MongoDB); err != nil {
-		return nil, fmt.Errorf("%w: %w", errUsage, err)
+		return err
 	}
-	s.Mutant = *mutant
-	if s.mutant, err = lookupMutant(*mutant); err != nil {
-		return nil, err
-	}
-	given := map[string]bool{}
-	flags.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	given := c.flags.Changed
 	if err := s.checkService(given); err != nil {
-		return nil, err
+		return err
 	}
-	if !given["scenario"] {
-		if given["variant"] {
-			return nil, fmt.Errorf("%w: --variant goes with --scenario", errUsage)
+	if !given("scenario") {
+		if given("variant") {
+			return errors.New("--variant goes with --scenario")
 		}
-		return s, nil
+		return nil
 	}
 	others := []string{"duration", "seed", "workers"}
-	if given["worker"] {
+	if given("worker") {
 		others = []string{"duration", "seed", "variant", "replace"}
 	}
 	for _, other := range others {
-		if given[other] {
-			return nil, fmt.Errorf("%w: --%s does not go with --scenario", errUsage, other)
+		if given(other) {
+			return fmt.Errorf("--%s does not go with --scenario", other)
 		}
 	}
-	if s.Scenario, err = scenarios.Lookup(*name); err != nil {
-		return nil, err
+	if s.Scenario, err = scenarios.Lookup(s.scenario); err != nil {
+		return err
 	}
-	if s.Variant, err = scenarios.ParseVariant(*variant); err != nil {
-		return nil, err
+	if s.Variant, err = scenarios.ParseVariant(s.variant); err != nil {
+		return err
 	}
-	if given["worker"] {
+	if given("worker") {
 		var fault faults.Fault
 		fault, err = chaos.Window(s.Scenario.Name)
 		s.Plan.Faults = []faults.Fault{fault}
@@ -136,25 +118,25 @@ func parseChaos(args []string) (s *storm, err error) {
 		err = chaos.Fits(s.Scenario, s.Variant)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: --scenario: %w", errUsage, err)
+		return fmt.Errorf("--scenario: %w", err)
 	}
-	return s, nil
+	return nil
 }
 
 // checkService refuses a service that has nothing to do, and work without a service.
-func (s *storm) checkService(given map[string]bool) error {
+func (s *chaosOptions) checkService(given func(flag string) bool) error {
 	for _, other := range []string{"publish", "load", "uri-env", "replace"} {
-		if given[other] && !given["worker"] {
-			return fmt.Errorf("%w: --%s goes with --worker, which names your service", errUsage, other)
+		if given(other) && !given("worker") {
+			return fmt.Errorf("--%s goes with --worker, which names your service", other)
 		}
 	}
 	switch {
-	case given["worker"] && given["mutant"]:
-		return fmt.Errorf("%w: --mutant is for the built-in worker, and does not go with --worker", errUsage)
+	case given("worker") && given("mutant"):
+		return errors.New("--mutant is for the built-in worker, and does not go with --worker")
 	case s.Service.Replace && len(s.Service.Workers) < 2:
-		return fmt.Errorf("%w: --replace needs another version; allowed: --worker OLD --worker NEW", errUsage)
-	case given["worker"] && given["publish"] == given["load"]:
-		return fmt.Errorf("%w: --worker needs events; allowed: either --publish TOPIC=JSON, or --load COMMAND", errUsage)
+		return errors.New("--replace needs another version; allowed: --worker OLD --worker NEW")
+	case given("worker") && given("publish") == given("load"):
+		return errors.New("--worker needs events; allowed: either --publish TOPIC=JSON, or --load COMMAND")
 	}
 	return nil
 }
@@ -166,45 +148,28 @@ func notBlank(text, allowed string) error {
 	return nil
 }
 
-func runChaos(args []string, out, problems io.Writer) (holds bool, err error) {
-	s, err := parseChaos(args)
+func (s *chaosOptions) run(ctx context.Context, c *call) error {
+	report, err := s.Run(ctx, c.out)
 	if err != nil {
-		return false, err
-	}
-	if s.mutant != nil && !planting.Here(s.mutant) {
-		return elsewhere(s.mutant, append([]string{"chaos"}, args...), out, problems)
-	}
-	ctx, stop := untilStopped()
-	defer stop()
-	said, err := s.Run(ctx, out)
-	if err != nil {
-		return false, err
+		return err
 	}
 	if s.report != "" {
-		err = errors.Join(said.Write(s.report), sayReport(out, s.report))
+		err = errors.Join(report.Write(s.report), campaign.SayReport(c.out, s.report))
 	}
-	return said.Holds(), err
+	return verdict(report.Holds(), err)
 }
 
-// untilStopped lasts until somebody ends the command, or closes its terminal: the processes that it
-// has started must not outlive it.
-func untilStopped() (context.Context, context.CancelFunc) {
-	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) { // by nohup
-		signals = append(signals, syscall.SIGHUP)
-	}
-	return signal.NotifyContext(context.Background(), signals...)
-}
+var workCommand = &command{use: "work", args: anyOperands, longLived: true, new: withoutFlags(work).new}
 
 // work is the main function of a worker process.
-func work(args []string) error {
+func work(_ context.Context, c *call) error {
 	bug := scenarios.Bug{}
-	if len(args) > 0 {
-		mutant, err := lookupMutant(args[0])
+	if len(c.args) > 0 {
+		mutant, err := lookupMutant(c.args[0])
 		if err != nil {
 			return err
 		}
-		bug = bugOf(mutant)
+		bug = campaign.BugOf(mutant)
 	}
 	return chaos.Work(func(inner store.Store) store.Store {
 		if bug.Decorate == nil {
@@ -214,14 +179,16 @@ func work(args []string) error {
 	})
 }
 
-// chaosAgain is the line that does the same.
-func chaosAgain(args []string) string {
-	line := self() + " chaos"
-	for _, word := range args {
-		if strings.ContainsAny(word, " \t\"'{}$&|;<>()*?") {
-			word = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+// chaosAgain is the command line, without secrets.
+func chaosAgain(line []string) string {
+	args := []string{"chaos"}
+	for _, word := range line {
+		if flag, uri, _ := strings.Cut(word, "="); strings.TrimLeft(flag, "-") == "mongodb" && uri != "" {
+			word = flag + "=" + redact.URI(uri)
+		} else if strings.HasPrefix(word, "mongodb") {
+			word = redact.URI(word)
 		}
-		line += " " + word
+		args = append(args, redact.Text(word))
 	}
-	return line
+	return shell.Simrun(args...)
 }

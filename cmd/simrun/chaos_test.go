@@ -105,7 +105,7 @@ func TestAServiceThatKnowsNothingOfChaosIsStruckAndJudged(t *testing.T) {
 }
 
 func TestAClosedTerminalEndsTheRun(t *testing.T) {
-	ctx, stop := untilStopped()
+	ctx, stop := untilStopped(t.Context())
 	defer stop()
 	if signal.Ignored(syscall.SIGHUP) {
 		return // these tests outlive their terminal, and so must a run

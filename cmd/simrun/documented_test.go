@@ -2,9 +2,9 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,7 +15,7 @@ import (
 // documented finds the command lines of simrun in the pages of the tree.
 func documented(t *testing.T) (lines []string) {
 	t.Helper()
-	command := regexp.MustCompile("(?m)^go run (?:\\./cmd/simrun|github\\.com/fencepost-sim/fencepost/cmd/simrun)(?:@latest)? ([^#>\n]*)")
+	command := regexp.MustCompile("(?m)^(?:go run \\S+/cmd/|go tool )?simrun(?:@latest)? ([^#>\n]*)")
 	err := filepath.WalkDir("../..", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".md" {
 			return err
@@ -49,24 +49,14 @@ func TestTheDocumentedCommandsWork(t *testing.T) {
 	for _, line := range lines {
 		words := shellWords(line)
 		var err error
-		switch rest := words[1:]; words[0] {
-		case "list", "--scenario", "replay":
+		switch words[0] {
+		case "list", "help", "--help", "completion", "--scenario", "replay":
 			var problems bytes.Buffer
 			if exit := run(words, &bytes.Buffer{}, &problems); exit != exitHolds {
 				t.Errorf("%s: exit %d, %s", line, exit, problems.String())
 			}
-		case "explore":
-			_, err = parseExplore(rest)
-		case "mutate":
-			_, err = parseMutate(rest)
-		case "serve":
-			_, err = parseServe(rest)
-		case "chaos":
-			_, err = parseChaos(rest)
 		default:
-			if !slices.Contains(append(commandNames(), "--help"), words[0]) {
-				t.Errorf("%s: there is no such command", line)
-			}
+			err = parseLine(words)
 		}
 		if err != nil {
 			t.Errorf("%s: %v", line, err)
@@ -76,9 +66,9 @@ func TestTheDocumentedCommandsWork(t *testing.T) {
 
 func TestAWrongWordIsAnsweredWithTheRightOne(t *testing.T) {
 	for line, want := range map[string]string{
-		"exlpore":                           "did you mean explore?",
+		"exlpore":                           "Did you mean this?\n\texplore",
 		"--scenario crash-after-sideeffect": "did you mean crash-after-side-effect?",
-		"--scenaro no-faults":               "did you mean --scenario? Allowed: --guard",
+		"--scenaro no-faults":               "did you mean --scenario?",
 		"--scenario crash-after":            "did you mean crash-after-side-effect or crash-after-history-success or crash-after-history-error? \"simrun list\"",
 		"explore --strateg random":          "did you mean --strategy?",
 	} {
@@ -87,20 +77,24 @@ func TestAWrongWordIsAnsweredWithTheRightOne(t *testing.T) {
 			t.Errorf("%s: %d, %s", line, exit, problems.String())
 		}
 	}
-	if answer := suggestion("somethingelse", commandNames()); answer != "" {
+	if answer := suggestion("somethingelse", scenarioNames()); answer != "" {
 		t.Errorf("nothing is near, and the answer is %q", answer)
 	}
 }
 
-func TestBashCompletesScenarios(t *testing.T) {
-	var script bytes.Buffer
-	if exit := run([]string{"completion", "bash"}, &script, &bytes.Buffer{}); exit != exitHolds {
-		t.Fatal(exit)
+func TestScenariosAreCompleted(t *testing.T) {
+	if _, out, problems := simrun("__complete", "--scenario", "crash"); !strings.Contains(out, "\ncrash-after-side-effect\n") {
+		t.Error(out, problems)
 	}
-	script.WriteString("COMP_WORDS=(simrun --scenario crash-after-s); COMP_CWORD=2; _simrun; echo \"${COMPREPLY[@]}\"\n")
-	shell := exec.Command("bash", "--norc")
-	shell.Stdin = &script
-	if said, err := shell.CombinedOutput(); err != nil || strings.TrimSpace(string(said)) != "crash-after-side-effect" {
-		t.Errorf("%s, %v", said, err)
+}
+
+// parseLine checks a command line without running it.
+func parseLine(words []string) (err error) {
+	words = commandFirst(words)
+	if cmd := findCommand(words); cmd.name() != words[0] {
+		err = errors.New("there is no such command")
+	} else if !cmd.raw {
+		_, err = parse[action](cmd, words[1:])
 	}
+	return err
 }

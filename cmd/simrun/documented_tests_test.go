@@ -18,7 +18,7 @@ type testLine struct {
 }
 
 var (
-	testCommand = regexp.MustCompile("go test ([^`#>\"\n]*)")
+	goTestLine  = regexp.MustCompile("go test ([^`#>\"\n]*)")
 	ownFlag     = regexp.MustCompile(`flag\.\w+\("([\w.-]+)"`)
 	testedName  = regexp.MustCompile(`(?m)^func ((?:Test|Benchmark|Fuzz)\w+)\(`)
 	subtestName = regexp.MustCompile(`\.Run\("([^"]+)"`)
@@ -36,7 +36,7 @@ func documentedTests(t *testing.T) (lines []testLine) {
 			return err
 		}
 		page, err := os.ReadFile(path)
-		for _, match := range testCommand.FindAllSubmatch(page, -1) {
+		for _, match := range goTestLine.FindAllSubmatch(page, -1) {
 			line := testLine{page: path, text: strings.TrimSpace(string(match[1])), flags: map[string]string{}}
 			words := shellWords(strings.TrimSuffix(line.text, "--")) // of a comment's end
 			for i := 0; i < len(words); i++ {

@@ -23,7 +23,7 @@ func TestAnInterruptedSearchSaysWhatItHasFound(t *testing.T) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		interrupt()
 		var out, problems strings.Builder
-		holds, err := x.run(ctx, &out, &problems)
+		holds, err := x.Run(ctx, &out, &problems)
 		if err != nil || holds || !strings.Contains(out.String(), row.want) || !strings.Contains(out.String(), " runs, ") {
 			t.Errorf("%v: %v, %v\n%s", row.args, holds, err, out.String())
 		}

@@ -2,36 +2,75 @@ package main
 
 import (
 	"errors"
-	"flag"
 	"fmt"
+	"io"
+	"slices"
 	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/fencepost-sim/fencepost/properties/mutants"
 )
 
-// parseFlags parses the arguments of a command that takes nothing but flags.
-func parseFlags(flags *flag.FlagSet, args []string) error {
-	if err := flags.Parse(args); err != nil {
-		return fmt.Errorf("%w: %w", errUsage, withAllowed(err, flags))
-	}
-	if flags.NArg() > 0 {
-		return fmt.Errorf("%w: %s takes no arguments; got %q", errUsage, flags.Name(), flags.Args())
-	}
-	return nil
+// mostRuns is how many runs one command takes; more would not fit into memory.
+const mostRuns = 1_000_000
+
+// flagSet defines flags whose errors say what is allowed. A flag's default is the value that its
+// variable has when it is defined.
+type flagSet struct {
+	*pflag.FlagSet
+	choices map[string][]string // for completion
+	mutant  *mutants.Mutant     // of --mutant
 }
 
-// wholeNumber defines a flag for a number within bounds.
-func wholeNumber(flags *flag.FlagSet, name string, value *int, low, high int) {
-	flags.Func(name, "", func(text string) error {
-		n, err := strconv.Atoi(text)
-		if err != nil || n < low || n > high {
-			return fmt.Errorf("allowed: a whole number from %d to %d", low, high)
-		}
-		*value = n
+func newFlagSet() *flagSet {
+	set := pflag.NewFlagSet("simrun", pflag.ContinueOnError)
+	set.SetOutput(io.Discard)
+	return &flagSet{FlagSet: set, choices: map[string][]string{}}
+}
+
+// checkedValue is a pflag.Value that remembers its text.
+type checkedValue struct {
+	text, kind string
+	set        func(string) error
+}
+
+func (v *checkedValue) String() string { return v.text }
+func (v *checkedValue) Type() string   { return v.kind }
+func (v *checkedValue) Set(text string) error {
+	v.text = text
+	return v.set(text)
+}
+
+// custom defines a flag whose value is called kind in the help.
+func (f *flagSet) custom(name, kind, initial, usage string, set func(string) error) {
+	f.Var(&checkedValue{initial, kind, set}, name, usage)
+}
+
+func (f *flagSet) text(value *string, name, kind, usage string, choices ...string) {
+	if len(choices) > 0 {
+		f.choices[name] = choices
+	}
+	f.custom(name, kind, *value, usage, func(text string) error {
+		*value = text
 		return nil
 	})
 }
 
-func seedNumber(flags *flag.FlagSet, value *uint64) {
-	flags.Func("seed", "", func(text string) (err error) {
+func (f *flagSet) number(value *int, name string, low, high int, usage string) {
+	f.custom(name, "N", strconv.Itoa(*value), usage, func(text string) (err error) {
+		if *value, err = strconv.Atoi(text); err != nil || *value < low || *value > high {
+			return fmt.Errorf("allowed: a whole number from %d to %d", low, high)
+		}
+		return nil
+	})
+}
+
+func (f *flagSet) seed(value *uint64, usage string) {
+	f.custom("seed", "N", fmt.Sprint(*value), usage, func(text string) (err error) {
 		if *value, err = strconv.ParseUint(text, 10, 64); err != nil {
 			return errors.New("allowed: a whole number from 0 to 18446744073709551615")
 		}
@@ -39,12 +78,86 @@ func seedNumber(flags *flag.FlagSet, value *uint64) {
 	})
 }
 
-// switchFlag defines a flag that is on or off.
-func switchFlag(flags *flag.FlagSet, name string, value *bool) {
-	flags.BoolFunc(name, "", func(text string) (err error) {
+func (f *flagSet) duration(value *time.Duration, name, usage string) {
+	initial := strings.TrimPrefix(value.String(), "0s")
+	f.custom(name, "D", initial, usage, func(text string) (err error) {
+		if *value, err = time.ParseDuration(text); err != nil || *value <= 0 {
+			return errors.New("allowed: a duration above zero, like 60s")
+		}
+		return nil
+	})
+}
+
+func (f *flagSet) toggle(value *bool, name, usage string) {
+	f.custom(name, "bool", strconv.FormatBool(*value), usage, func(text string) (err error) {
 		if *value, err = strconv.ParseBool(text); err != nil {
 			return errors.New("allowed: true, false")
 		}
 		return nil
 	})
+	f.Lookup(name).NoOptDefVal = "true"
+}
+
+func (f *flagSet) json(value *bool) { f.toggle(value, "json", "print the result as JSON") }
+
+func (f *flagSet) report(folder *string) {
+	const usage = "write HTML, JUnit, SARIF, JSON, CSV and Markdown reports"
+	f.custom("report", "DIR", "", usage, func(path string) error {
+		if *folder = path; path == "" {
+			return errors.New("allowed: a folder, which is made if needed")
+		}
+		return nil
+	})
+}
+
+// plant defines --mutant.
+func (f *flagSet) plant() {
+	f.choices["mutant"] = mutants.Names()
+	f.custom("mutant", "NAME", "", `enable a known bug; see "simrun mutants"`, func(name string) (err error) {
+		f.mutant, err = lookupMutant(name)
+		return err
+	})
+}
+
+// doubleDashes rewrites -flag as --flag, and leaves the values of flags alone.
+func (f *flagSet) doubleDashes(args []string) []string {
+	args = slices.Clone(args)
+	for i := 0; i < len(args) && args[i] != "--"; i++ {
+		if len(args[i]) <= 2 || args[i][0] != '-' {
+			continue
+		}
+		name := strings.TrimPrefix(args[i][1:], "-")
+		args[i] = "--" + name
+		if flag := f.Lookup(name); flag != nil && flag.NoOptDefVal == "" {
+			i++
+		}
+	}
+	return args
+}
+
+// explain rewords an error of pflag.
+func (f *flagSet) explain(err error) error {
+	if invalid, is := errors.AsType[*pflag.InvalidValueError](err); is {
+		return fmt.Errorf("--%s %q: %w", invalid.GetFlag().Name, invalid.GetValue(), invalid.Unwrap())
+	}
+	if missing, is := errors.AsType[*pflag.NotExistError](err); is {
+		var names []string
+		f.VisitAll(func(flag *pflag.Flag) { names = append(names, "--"+flag.Name) })
+		return fmt.Errorf("%w%s", err, suggestion("--"+missing.GetSpecifiedName(), names))
+	}
+	return err
+}
+
+// suggestion offers the known words that cobra finds similar.
+func suggestion(word string, known []string) string {
+	const most = 5
+	words := &cobra.Command{SuggestionsMinimumDistance: 2}
+	for _, name := range known {
+		words.AddCommand(&cobra.Command{Use: name, RunE: showHelpAndFail})
+	}
+	similar := words.SuggestionsFor(word)
+	if len(similar) == 0 || len(similar) > most {
+		return ""
+	}
+	return "; did you mean " + strings.Join(similar, " or ") + "?"
 }

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/gate"
 )
 
 func gateFileOf(t *testing.T, text string) string {
@@ -63,7 +65,7 @@ func TestOld(t *testing.T)   { t.Log("testdata/simtest/TestOld/1.txt has no use 
 	if exit != exitViolated {
 		t.Errorf("exit %d, %s", exit, problems)
 	}
-	for _, want := range []string{"TestBad/one: x_test.go:6: two holders", "reproduce go test example -run '^TestBad$/^one$'", "places were reached", "tests      1 of 6 tests hold, 3 SKIPPED, 2 FAILED", "after 1 of 9 single faults", "TestOld/1.txt has no use", "THE GATE IS CLOSED"} {
+	for _, want := range []string{"TestBad/one: x_test.go:6: two holders", "reproduce simrun test example -run '^TestBad$/^one$'", "injection points were reached", "tests      1 of 6 tests passed, 3 SKIPPED, 2 FAILED", "after 1 of 9 single faults", "TestOld/1.txt has no use", "THE GATE IS CLOSED"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("it lacks %q:\n%s", want, out)
 		}
@@ -94,7 +96,7 @@ func TestAGateSaysWhyAPackageFailsWithoutAFailingTest(t *testing.T) {
 		}
 	}
 	exit, out, problems := simrun("gate", gateFileOf(t, "tests: {packages: [./...]}"))
-	for _, want := range []string{"cannot use \"text\"", "go test example/torn\n", "panic: no lock", "go test example/crashed -run '^TestStuck$'\n"} {
+	for _, want := range []string{"cannot use \"text\"", "simrun test example/torn\n", "panic: no lock", "simrun test example/crashed -run '^TestStuck$'\n"} {
 		if exit != exitViolated || !strings.Contains(out, want) {
 			t.Errorf("exit %d, %s; it lacks %q:\n%s", exit, problems, want, out)
 		}
@@ -122,32 +124,58 @@ func TestAGateFileIsWrittenOnceAndWhatItDoesNotKnowIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := strings.NewReplacer("# chaos:", "chaos:", "# scenarios:", "scenarios:", "# search:", "search:", "# mutants:", "mutants:", "\n#   ", "\n  ").Replace(string(text))
-	file, err := readGate(gateFileOf(t, all))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if parts, err := (&gate{gateFile: file}).plan(); err != nil || len(parts) != 5 {
-		t.Errorf("%d parts, %v", len(parts), err)
+	if _, err := gate.Read(gateFileOf(t, all), gateCommands); err != nil {
+		t.Error(err)
 	}
 	for text, want := range map[string]string{
-		"tests: {packages: [x], budgets: 1s}":            `line 1: field "tests.budgets"; allowed: packages, budget, timeout`,
-		"search:\n  - strategy: places\n    run: 3":      `line 3: field "search[0].run"; allowed: strategy, runs, seed, depth, coverage`,
-		"scenarios: [{names: [monday]}]":                 "scenarios: ",
+		"tests: {packages: [x], budgets: 1s}":            `line 1: tests.budgets: unknown key; allowed: packages, budget, timeout`,
+		"search:\n  - strategy: places\n    run: 3":      `line 3: search[0].run: unknown key; allowed: strategy, runs, seed, depth, coverage`,
+		"scenarios: [{names: [monday]}]":                 "line 1: scenarios[0].names[0]: ",
 		"scenarios: [{variants: all}]":                   "names is empty",
 		"# tests: {packages: [x]}":                       "lists nothing to check",
 		"search: [{strategy: guess}]":                    `--strategy "guess"; allowed: exhaustive`,
 		"search: [{strategy: orders, coverage: 3}]":      "allowed: places, random",
 		"mutants: [none]":                                "allowed: scan-skips-first",
 		"chaos: [{scenario: wrong-clocks}]":              "allowed: no-faults",
-		"tests: {packages: [./...], budget: soon}":       `budget "soon"; allowed: a duration`,
+		"tests: {packages: [./...], budget: soon}":       `budget: "soon"; allowed: a duration`,
 		"tests: {budget: 1s}":                            "packages is empty",
 		"report: out":                                    "lists nothing to check",
-		"chaos: 7":                                       "cannot unmarshal",
+		"chaos: 7":                                       `line 1: chaos: write "key: value"`,
+		"mutants: all\n---\nsearch: {}":                  "line 2: a second YAML document",
+		"search:\n  runs: 1\n  coverage: 0.9":            "line 3: search.coverage: 0.9 looks like a fraction; write a percentage: 90",
+		"search: {coverage: .nan}":                       "0 to 100",
+		"search:\n  depth: 2\n  runs: x":                 "line 3: search.runs: ",
+		"search: {}\n\nsearch: {}":                       "line 3: search: already given in line 1",
+		"search: {runs: [1, 2]}":                         "write a single value",
+		"search: &a [*a]":                                `write "key: value"`,
+		"search: {<<: {run: 1}}":                         `unknown merged keys ["run"]`,
 		"tests: {packages: [./...]}\nchaos: [{seed: x}]": "allowed: a whole number",
 	} {
 		exit, _, problems := simrun("gate", gateFileOf(t, text))
 		if exit != exitUsage || !strings.Contains(problems, want) {
 			t.Errorf("%s: exit %d, %s; want %q", text, exit, problems, want)
 		}
+	}
+}
+
+func TestOrdinaryYAMLFormsMeanTheSame(t *testing.T) {
+	for _, text := range []string{
+		"scenarios:\n  names: no-faults\n  runs: 2",
+		"\ufeff---\r\nscenarios:\r\n- names: ['no-faults'] # why\r\n  runs: \"2\"\r\nchaos:\r\n---\r\n",
+		"scenarios:\n- &one {names: [no-faults]}\n- <<: *one\n  seed: 2",
+		"scenarios: [&one {names: no-faults}, *one]",
+		`{"scenarios": [{"names": ["no-faults"], "runs": 2}]}`,
+	} {
+		if exit, out, problems := simrun("gate", gateFileOf(t, text)); exit != exitHolds || !strings.Contains(out, "in 2 runs") {
+			t.Errorf("%q: exit %d, %s%s", text, exit, out, problems)
+		}
+	}
+}
+
+func TestSourceMutantsAreSkippedOutsideACheckout(t *testing.T) {
+	t.Chdir(t.TempDir())
+	exit, out, problems := simrun("gate", gateFileOf(t, "mutants: [no-margin, publish-stores-nothing]"))
+	if exit != exitHolds || !strings.Contains(out, "1 of 2 passed, 1 SKIPPED") {
+		t.Errorf("exit %d, %s%s", exit, out, problems)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/campaign"
 )
 
 func TestShardsMergedAreTheSameBytesAsOneSearch(t *testing.T) {
@@ -63,43 +64,43 @@ func TestShardsThatDrawNothingMergedAreTheSameBytesAsOneSearch(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, strategy := range []string{"orders", "exhaustive"} {
 		args := []string{"--strategy", strategy, "--depth", "1", "--mutant", "acknowledge-in-flight"}
-		search := func(change func(*exploration)) string {
+		search := func(change func(*campaign.Search)) string {
 			x, err := parseExplore(args)
 			if err != nil {
 				t.Fatal(err)
 			}
-			load := x.mutant.Workload
+			load := x.Mutant.Workload
 			load.Replicas = 1
-			x.bases, x.limits.Failures = []explore.Base{{Name: "small", Workload: load}}, 0
+			x.Bases, x.Limits.Failures = []explore.Base{{Name: "small", Workload: load}}, 0
 			change(x)
 			var out, problems strings.Builder
-			if x.shard.Of > 0 {
-				_, err = x.runShard(t.Context(), args, &out, &problems)
+			if x.Shard.Of > 0 {
+				_, err = x.RunShard(t.Context(), args, &out, &problems)
 			} else {
-				_, err = x.run(t.Context(), &out, &problems)
+				_, err = x.Run(t.Context(), &out, &problems)
 			}
 			if err != nil || problems.Len() > 0 {
 				t.Fatal(strategy, err, problems.String())
 			}
 			return out.String()
 		}
-		want := search(func(*exploration) {})
+		want := search(func(*campaign.Search) {})
 		if strategy != "orders" && !strings.Contains(want, "FAIL") {
 			t.Errorf("%s has not found the planted bug:\n%s", strategy, want)
 		}
 		var files []string
 		for number := range 2 {
-			out := search(func(x *exploration) { x.shard = explore.Shard{Number: number, Of: 2} })
+			out := search(func(x *campaign.Search) { x.Shard = explore.Shard{Number: number, Of: 2} })
 			files = append(files, fmt.Sprint(strategy, number, ".json"))
 			if err := os.WriteFile(files[number], []byte(out), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
-		shards, err := readShards(files)
+		shards, err := campaign.ReadShards(files)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := search(func(x *exploration) { x.take(shards) }); got != want {
+		if got := search(func(x *campaign.Search) { x.Merge(shards) }); got != want {
 			t.Errorf("%s: merged:\n%s\nwant\n%s", strategy, got, want)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/campaign"
 	"github.com/fencepost-sim/fencepost/scenarios/museum"
 )
 
@@ -51,7 +52,7 @@ func TestOneExhibitIsShownUpToTheBrokenPromise(t *testing.T) {
 
 func TestTheFixedTwinUnderManySeedsAsJSON(t *testing.T) {
 	exit, out, _ := simrun("museum", "sidekiq-4611", "--fixed", "--runs", "20", "--seed", "5", "--json")
-	var s shown
+	var s campaign.Exhibited
 	if err := json.Unmarshal([]byte(out), &s); err != nil || exit != exitHolds || s.Runs != 20 || !s.Fixed || !s.AsLabel || s.Broken != "" || s.Finished == 0 {
 		t.Errorf("exit %d, %v\n%s", exit, err, out)
 	}

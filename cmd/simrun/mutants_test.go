@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/campaign"
 	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
 )
 
@@ -19,8 +20,10 @@ func TestAMutantOfTheSourceThatNoRunShowsEndsWell(t *testing.T) {
 
 func TestMutantsOfTheSourceSayOutsideOfACheckoutWhatTheyNeed(t *testing.T) {
 	t.Chdir(t.TempDir())
-	defer func(shared func(context.Context, io.Writer) (*planting.Program, func() error, error)) { build = shared }(build)
-	build = buildAnew
+	defer func(shared func(context.Context, io.Writer) (*planting.Program, func() error, error)) {
+		campaign.BuildMutants = shared
+	}(campaign.BuildMutants)
+	campaign.BuildMutants = buildAnew
 	for _, args := range [][]string{
 		{"mutants"}, {"mutants", "--only", "no-margin"}, {"explore", "--mutant", "no-margin"}, {"replay", "run.txt", "--mutant", "no-margin"},
 	} {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -10,7 +11,9 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/gate"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/shell"
 	"github.com/fencepost-sim/fencepost/internal/textfile"
 )
 
@@ -74,5 +77,53 @@ func TestReleasedFaultAndPointNames(t *testing.T) {
 		if !slices.Contains(points, point) {
 			t.Errorf("injection point %s is gone", point)
 		}
+	}
+}
+
+func TestReleasedFlags(t *testing.T) {
+	for _, line := range releasedLines(t, "flags.txt") {
+		name, flags, _ := strings.Cut(line, ":")
+		defined := findCommand(strings.Fields(name)[1:]).newCall().flags
+		for _, flag := range strings.Fields(flags) {
+			if defined.Lookup(flag) == nil {
+				t.Errorf("%s --%s is gone", name, flag)
+			}
+		}
+	}
+}
+
+func TestReleasedGateFiles(t *testing.T) {
+	for _, name := range []string{"init.yaml", "every-key.yaml"} {
+		if _, err := gate.Read("testdata/released/"+name, gateCommands); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestRunsOfOtherBuildsAreShownAndJudgedAnew(t *testing.T) {
+	dir := t.TempDir()
+	old := filepath.Join(dir, "index.txt")
+	const fixture = "../../reports/testdata/released/crash-after-side-effect.2.txt.gz"
+	if exit, out := sh(t, "(gzip -dc "+fixture+"; echo) >"+shell.Quote(old)); exit != 0 {
+		t.Fatal(out)
+	}
+	for want, args := range map[string][]string{
+		"another build saved this run": {"replay", old},
+		"after step 300 of ":           {"replay", old, "--at", "300", "--report", t.TempDir()},
+		"holds     index":              {"report", dir},
+	} {
+		if exit, out, problems := simrun(args...); exit != exitHolds || !strings.Contains(out, want) {
+			t.Errorf("%q: exit %d, %s%s", args, exit, out, problems)
+		}
+	}
+	if page, err := os.ReadFile(filepath.Join(dir, "index-2.html")); !bytes.Contains(page, []byte("0d3cdf53")) {
+		t.Errorf("the page is not of the saved journal: %v", err)
+	}
+}
+
+func TestTheSameBuildMustRepeatItsRun(t *testing.T) {
+	exit, _, problems := simrun("replay", saved(t, t.TempDir(), "no-faults"), "--mutant", "publish-stores-nothing")
+	if exit != exitViolated || !strings.Contains(problems, "the runs differ at step") {
+		t.Errorf("exit %d, %s", exit, problems)
 	}
 }

@@ -2,57 +2,48 @@ package main
 
 import (
 	"context"
-	"flag"
+	"errors"
 	"fmt"
-	"io"
 	"net"
-	"os"
-	"os/signal"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
+	"github.com/fencepost-sim/fencepost/chaos"
+	"github.com/fencepost-sim/fencepost/internal/textfile"
 	"github.com/fencepost-sim/fencepost/sim/dumps"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 	"github.com/fencepost-sim/fencepost/sim/wire"
 )
 
-// The command serve stands in for a MongoDB, so that clients of any language can be tried on the
-// model.
-
-const serveUsage = `  simrun serve                   a MongoDB model for any driver, until it is interrupted
-      --listen HOST:PORT         where (default 127.0.0.1:27027); port 0 takes a free one
-      --replica-set NAME         the name of its replica set: letters, digits, '.', '_' and '-' (default rs0)
-      --members N                how many members it has, 1 to 7, on consecutive ports (default 1)
-      --version X.Y              the release of MongoDB that it behaves as: 4.4, 5.0, 6.0, 7.0 or 8.0 (default 8.0)
-      --standalone               a server outside of a replica set: no transactions, no change streams; not with --replica-set
-      --seed N                   decides what MongoDB leaves open: the order among equals (default 0: as inserted)
-      --load DIR                 begin with what mongodump has written there
-      --dump DIR                 at the end, write everything there as mongodump does
-      --faults PLAN              a file that says what goes wrong, one fault a line:
-          lose-request command=update occurrence=2             the connection ends before the second update is run
-          lose-reply command=insert collection=orders count=3  … after the insert was run, for the first three into orders
-          refuse command=find code=13 after=5s for=10s         an error instead of an answer, 5 s after the start and for 10 s
-          stepdown command=insert occurrence=4 for=2s          the primary steps down before the fourth insert, and is back 2 s later
-          stepdown after=1m                                    … a minute after the start (other members take over at once)
-          drop-notifications collection=orders count=all       change streams do not show what happens to orders
-                                 command: any, or a name as the wire protocol has it; each field once; unless given, occurrence
-                                 and count are 1, the code of refuse is 13 (Unauthorized), and for of stepdown is 5s
-`
-
-func serve(args []string, out, problems io.Writer) error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	return serveUntil(ctx, args, out, problems)
+var serveCommand = &command{
+	use:     "serve",
+	summary: "Serve the MongoDB model to any driver",
+	details: `A fault plan has one fault a line (see docs/faults.md):
+  lose-request command=update occurrence=2
+  lose-reply command=insert collection=orders count=3
+  refuse command=find code=13 after=5s for=10s
+  stepdown after=1m for=2s
+  drop-notifications collection=orders count=all`,
+	examples: `  simrun serve --members 3 --faults plan.txt
+  simrun serve --load dump --dump dump`,
+	graceful:  true,
+	longLived: true,
+	new:       func() action { return &serveOptions{} },
 }
 
-func serveUntil(ctx context.Context, args []string, out, problems io.Writer) error {
-	o, err := parseServe(args)
-	if err != nil {
-		return err
+// modelCommand is serve as a child of chaos.
+var modelCommand = &command{
+	use: "model", graceful: true, longLived: true,
+	new: func() action { return &serveOptions{child: true} },
+}
+
+func (o *serveOptions) run(ctx context.Context, c *call) error {
+	if o.child {
+		chaos.EndWithParent()
 	}
+	out, problems := c.out, c.problems
 	server := wire.NewServer(wire.Options{
 		Model: o.model(), Report: func(err error) { fmt.Fprintf(problems, "simrun: %v\n", err) },
 		Faults: o.faults, Struck: func(fault wire.Fault, command string) {
@@ -62,7 +53,7 @@ func serveUntil(ctx context.Context, args []string, out, problems io.Writer) err
 	defer server.Close()
 	if o.load != "" {
 		if err := dumps.Load(server, o.load); err != nil {
-			return fmt.Errorf("%w: serve: --load: %w", errUsage, err)
+			return fmt.Errorf("serve: --load: %w", err)
 		}
 	}
 	listeners, err := o.open(ctx)
@@ -75,7 +66,7 @@ func serveUntil(ctx context.Context, args []string, out, problems io.Writer) err
 	fmt.Fprintf(out, "serving the MongoDB model on %s\n", o.connectionString(listeners))
 	err = server.Serve(ctx, listeners...)
 	for _, fault := range server.Unstruck() {
-		fmt.Fprintf(problems, "simrun: this fault never struck: %v\n", fault)
+		fmt.Fprintf(problems, "simrun: fault not triggered: %v\n", fault)
 	}
 	if o.dump != "" && err == nil {
 		server.Close() // what clients were told is stored must be in the dump
@@ -94,64 +85,61 @@ type serveOptions struct {
 	seed       uint64
 	faults     []wire.Fault
 	load, dump string // folders
+
+	listen, release, plan string // as given
+	child                 bool
 }
 
-func parseServe(args []string) (o serveOptions, err error) {
-	flags := flag.NewFlagSet("simrun serve", flag.ContinueOnError)
-	flags.SetOutput(io.Discard)
-	listen := flags.String("listen", "127.0.0.1:27027", "")
-	flags.StringVar(&o.name, "replica-set", "rs0", "")
-	flags.IntVar(&o.members, "members", 1, "")
-	flags.BoolVar(&o.standalone, "standalone", false, "")
-	version := flags.String("version", "", "")
-	seedNumber(flags, &o.seed)
-	plan := flags.String("faults", "", "")
-	flags.StringVar(&o.load, "load", "", "")
-	flags.StringVar(&o.dump, "dump", "", "")
-	if err := flags.Parse(args); err != nil {
-		return o, fmt.Errorf("%w: serve: %w", errUsage, withAllowed(err, flags))
+func (o *serveOptions) define(f *flagSet) {
+	o.listen, o.name = "127.0.0.1:27027", "rs0"
+	f.text(&o.listen, "listen", "HOST:PORT", "address; port 0 picks a free one")
+	f.text(&o.name, "replica-set", "NAME", "name of the replica set")
+	f.IntVar(&o.members, "members", 1, "`N` members, 1 to 7, on consecutive ports")
+	f.toggle(&o.standalone, "standalone", "no replica set, transactions or change streams")
+	f.text(&o.release, "version", "X.Y", "behave as MongoDB 4.4, 5.0, 6.0, 7.0 or 8.0 (default)")
+	f.seed(&o.seed, "random seed for unspecified orders (default: insertion order)")
+	f.text(&o.plan, "faults", "FILE", "fault plan")
+	f.text(&o.load, "load", "DIR", "load a mongodump at the start")
+	f.text(&o.dump, "dump", "DIR", "write a mongodump at the end")
+}
+
+func (o *serveOptions) check(c *call) (err error) {
+	if o.faults, err = readFaults(o.plan); err != nil {
+		return fmt.Errorf("serve: --faults: %w", err)
 	}
-	if o.faults, err = readFaults(*plan); err != nil {
-		return o, fmt.Errorf("%w: serve: --faults: %w", errUsage, err)
+	if o.version, err = mongosim.ParseVersion(o.release); err != nil {
+		return fmt.Errorf("serve: --version: %w", err)
 	}
-	if o.version, err = mongosim.ParseVersion(*version); err != nil {
-		return o, fmt.Errorf("%w: serve: --version: %w", errUsage, err)
-	}
-	host, port, err := net.SplitHostPort(*listen)
+	host, port, err := net.SplitHostPort(o.listen)
 	if err == nil {
 		o.host = host
 		o.port, err = strconv.Atoi(port)
 	}
 	if err != nil {
-		return o, fmt.Errorf("%w: --listen %q is not HOST:PORT: %w", errUsage, *listen, err)
+		return fmt.Errorf("--listen %q is not HOST:PORT: %w", o.listen, err)
 	}
-	if flags.NArg() > 0 {
-		return o, fmt.Errorf("%w: serve takes no arguments; got %q", errUsage, flags.Args())
-	}
-	named := false
-	flags.Visit(func(f *flag.Flag) { named = named || f.Name == "replica-set" })
-	return o, o.check(named)
+	return o.checkTopology(c.flags.Changed("replica-set"))
 }
 
 // setName is what a replica set can be called here: what needs no escaping in a connection string.
 var setName = regexp.MustCompile(`^[A-Za-z0-9._-]+$`)
 
-// check refuses options that do not go together. named: the replica set was given a name.
-func (o *serveOptions) check(named bool) error {
+// checkTopology refuses conflicting options. named: the replica set was given a name.
+func (o *serveOptions) checkTopology(named bool) error {
 	highest := 65535 - (o.members - 1) // the last member must have a port too
 	switch {
 	case o.members < 1 || o.members > 7:
-		return fmt.Errorf("%w: --members is %d; allowed: 1 to 7", errUsage, o.members)
+		return fmt.Errorf("--members is %d; allowed: 1 to 7", o.members)
 	case o.port < 0 || o.port > highest:
-		return fmt.Errorf("%w: --listen has port %d, with --members %d; allowed: ports 0 to %d", errUsage, o.port, o.members, highest)
+		return fmt.Errorf("--listen has port %d, with --members %d; allowed: ports 0 to %d", o.port, o.members, highest)
 	case !setName.MatchString(o.name):
-		return fmt.Errorf("%w: --replica-set is %q; allowed: letters, digits, '.', '_' and '-', one at least", errUsage, o.name)
+		return fmt.Errorf("--replica-set is %q; allowed: letters, digits, '.', '_' and '-', one at least", o.name)
 	case o.standalone && named:
-		return fmt.Errorf("%w: --standalone with --replica-set %s; allowed: one of them", errUsage, o.name)
+		return fmt.Errorf("--standalone with --replica-set %s; allowed: one of them", o.name)
 	case o.standalone && o.members > 1:
-		return fmt.Errorf("%w: --standalone goes with one member; got --members %d", errUsage, o.members)
+		return fmt.Errorf("--standalone goes with one member; got --members %d", o.members)
 	case o.standalone && slices.ContainsFunc(o.faults, func(f wire.Fault) bool { return f.Kind == wire.StepDown }):
-		return fmt.Errorf("%w: --faults has a stepdown, and --standalone has nobody who could step down", errUsage)
+		return errors.New("--faults has a stepdown, and --standalone has nobody who could step down")
 	}
 	return nil
 }
@@ -160,11 +148,11 @@ func readFaults(path string) ([]wire.Fault, error) {
 	if path == "" {
 		return nil, nil
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path, textfile.Plan)
 	if err != nil {
 		return nil, err
 	}
-	plan, err := wire.ParseFaults(string(text))
+	plan, err := wire.ParseFaults(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

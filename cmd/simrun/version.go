@@ -1,26 +1,37 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"fmt"
-	"io"
 	"runtime/debug"
 )
 
-// version is that of the next release, or of this one.
+// version is for builds from a checkout: that of the next release, or of this one.
 const version = "v0.1.0"
 
-func printVersion(args []string, out io.Writer) error {
-	if len(args) > 0 {
-		return fmt.Errorf("%w: version takes no arguments; got %q", errUsage, args)
+var versionCommand = &command{
+	use:      "version",
+	summary:  "Print the version",
+	examples: `  simrun version`,
+	new:      withoutFlags(printVersion).new,
+}
+
+func printVersion(_ context.Context, c *call) error {
+	info, _ := debug.ReadBuildInfo()
+	_, err := fmt.Fprintln(c.out, "simrun", versionOf(cmp.Or(info, &debug.BuildInfo{})))
+	return err
+}
+
+func versionOf(info *debug.BuildInfo) string {
+	if info.Main.Sum != "" { // installed from a module proxy
+		return info.Main.Version
 	}
 	commit := "unknown commit"
-	if info, ok := debug.ReadBuildInfo(); ok {
-		for _, setting := range info.Settings {
-			if setting.Key == "vcs.revision" {
-				commit = setting.Value
-			}
+	for _, setting := range info.Settings {
+		if setting.Key == "vcs.revision" {
+			commit = setting.Value
 		}
 	}
-	_, err := fmt.Fprintf(out, "simrun %s (%s)\n", version, commit)
-	return err
+	return fmt.Sprintf("%s (%s)", version, commit)
 }

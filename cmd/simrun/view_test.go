@@ -29,7 +29,7 @@ func TestViewServesThePageOfASavedRun(t *testing.T) {
 	said, out := io.Pipe()
 	over := make(chan error)
 	go func() {
-		over <- errors.Join(viewUntil(ctx, []string{path, "--no-browser"}, out, io.Discard), out.Close())
+		over <- errors.Join(execute(ctx, []string{"view", path, "--no-browser"}, out, io.Discard), out.Close())
 	}()
 	line, err := bufio.NewReader(said).ReadString('\n')
 	address := regexp.MustCompile(`http://127\.0\.0\.1:\d+/`).FindString(line)

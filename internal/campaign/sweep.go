@@ -1,4 +1,4 @@
-package main
+package campaign
 
 import (
 	"crypto/sha256"
@@ -11,6 +11,9 @@ import (
 	"sync"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/shell"
+	"github.com/fencepost-sim/fencepost/internal/terminal"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -32,19 +35,19 @@ type finished struct {
 
 // sweep runs every variant with every seed, a world on each core, and reads the results in order,
 // so that what it prints does not depend on the number of cores.
-func (r *request) sweep(out, problems io.Writer) (holds bool, err error) {
+func (r *Scenario) sweep(out, problems io.Writer) (holds bool, err error) {
 	result := &sweepResult{
-		Scenario: r.scenario.Name, Seeds: [2]uint64{r.seed, r.seed + uint64(r.runs) - 1}, Schedule: r.schedule, First: []*reports.Summary{},
+		Scenario: r.Scenario.Name, Seeds: [2]uint64{r.Seed, r.Seed + uint64(r.Runs) - 1}, Schedule: r.Schedule, First: []*reports.Summary{},
 		Reproduce: r.commandLine(),
 	}
-	for _, variant := range r.variants {
+	for _, variant := range r.Variants {
 		result.Variants = append(result.Variants, variant.String())
 	}
-	total := r.runs * len(r.variants)
-	progress := newProgress(problems, total)
+	total := r.Runs * len(r.Variants)
+	progress := terminal.NewProgress(problems, total)
 	digest := sha256.New()
-	tally := &variantTally{request: r}
-	if r.report != "" {
+	tally := &variantTally{Scenario: r}
+	if r.Report != "" {
 		r.seen = &reports.Sweep{}
 	}
 	var first *scenarios.Run
@@ -66,9 +69,9 @@ func (r *request) sweep(out, problems io.Writer) (holds bool, err error) {
 				first = one.failed
 			}
 		}
-		progress.show(result.Runs, result.Failed)
+		progress.Show(result.Runs, result.Failed)
 	}
-	defer progress.clear()
+	defer progress.Clear()
 	result.Holds = result.Failed == 0
 	result.Hash = hex.EncodeToString(digest.Sum(nil))
 	if first != nil {
@@ -76,32 +79,39 @@ func (r *request) sweep(out, problems io.Writer) (holds bool, err error) {
 			return false, err
 		}
 	}
-	progress.say("writing reports")
-	if err := tally.write(); err != nil {
+	progress.Say("writing reports")
+	if err := r.writeReport(tally); err != nil {
 		return false, err
 	}
-	progress.clear()
-	if r.json {
-		return result.Failed == 0, writeJSON(out, result)
+	progress.Clear()
+	if r.JSON {
+		return result.Failed == 0, WriteJSON(out, result)
 	}
-	return result.Failed == 0, errors.Join(result.writeText(out), sayReport(out, r.report))
+	return result.Failed == 0, errors.Join(result.writeText(out), SayReport(out, r.Report))
 }
 
 // commandLine repeats the sweep.
-func (r *request) commandLine() string {
+func (r *Scenario) commandLine() string {
 	variant := "all"
-	if len(r.variants) == 1 {
-		variant = r.variants[0].String()
+	if len(r.Variants) == 1 {
+		variant = r.Variants[0].String()
 	}
-	line := fmt.Sprintf("go run ./cmd/simrun --scenario %s --variant %s --seed %d --runs %d --schedule %s", r.scenario.Name, variant, r.seed, r.runs, r.schedule)
-	return strings.Join(append([]string{line}, words("guard", string(r.guard), "through", string(r.through))...), " ")
+	args := []string{"--scenario", r.Scenario.Name, "--variant", variant, "--seed", fmt.Sprint(r.Seed),
+		"--runs", fmt.Sprint(r.Runs), "--schedule", string(r.Schedule)}
+	if r.Guard != "" {
+		args = append(args, "--guard", string(r.Guard))
+	}
+	if r.Through != scenarios.ThroughModel {
+		args = append(args, "--through", string(r.Through))
+	}
+	return shell.Simrun(args...)
 }
 
 // window is how many runs may be ahead of the one that is read next.
 const window = 1024
 
 // inOrder starts a worker on each core and yields the runs in the order of variant and seed.
-func (r *request) inOrder(total int) func(yield func(finished) bool) {
+func (r *Scenario) inOrder(total int) func(yield func(finished) bool) {
 	return func(yield func(finished) bool) {
 		order := make(chan chan finished, window)
 		jobs := make(chan job)
@@ -146,8 +156,8 @@ type job struct {
 	done  chan finished
 }
 
-func (r *request) one(index int) finished {
-	variant, seed := r.variants[index/r.runs], r.seed+uint64(index%r.runs)
+func (r *Scenario) one(index int) finished {
+	variant, seed := r.Variants[index/r.Runs], r.Seed+uint64(index%r.Runs)
 	run, err := r.run(variant, seed)
 	if err != nil {
 		return finished{index: index, err: err}
@@ -158,7 +168,7 @@ func (r *request) one(index int) finished {
 	if r.seen != nil {
 		r.seen.Add(judged)
 	}
-	if r.report != "" && index%r.runs == 0 {
+	if r.seen != nil && index%r.Runs == 0 {
 		checked := reports.Checked(run, scenarios.Bug{})
 		result.checked = &checked
 	}
@@ -175,7 +185,7 @@ func (s *sweepResult) writeText(out io.Writer) error {
 	fmt.Fprintf(&b, "%s: %d runs (seeds %d to %d of %s), %d steps, %d failed\n",
 		s.Scenario, s.Runs, s.Seeds[0], s.Seeds[1], strings.Join(s.Variants, " "), s.Steps, s.Failed)
 	if s.Holds {
-		fmt.Fprintf(&b, "all properties held in every run, and all came out as the scenario expects\n")
+		fmt.Fprintf(&b, "all invariants held in every run, and all outcomes were as expected\n")
 	}
 	if s.Undecided > 0 {
 		fmt.Fprintf(&b, "%d deliveries had a history that could not be decided (I15)\n", s.Undecided)
@@ -191,20 +201,18 @@ func (s *sweepResult) writeText(out io.Writer) error {
 	return err
 }
 
-// wrap breaks a text into lines.
-func wrap(text string, width int) string {
-	var b strings.Builder
-	length := 0
-	for _, word := range strings.Fields(text) {
-		if length > 0 && length+1+len(word) > width {
-			b.WriteString("\n")
-			length = 0
-		} else if length > 0 {
-			b.WriteString(" ")
-			length++
-		}
-		b.WriteString(word)
-		length += len(word)
-	}
-	return b.String()
+// sweepResult is the result of many runs, for machines.
+type sweepResult struct {
+	Scenario  string             `json:"scenario"`
+	Variants  []string           `json:"variants"`
+	Seeds     [2]uint64          `json:"seeds"` // first and last
+	Runs      int                `json:"runs"`
+	Steps     int                `json:"steps"`
+	Hash      string             `json:"hash"` // over the hashes of all runs, in order
+	Failed    int                `json:"failed"`
+	Undecided int                `json:"undecided"` // deliveries whose history could not be decided
+	Holds     bool               `json:"holds"`
+	Schedule  faults.Schedule    `json:"schedule"`
+	Reproduce string             `json:"reproduce"`
+	First     []*reports.Summary `json:"failures"` // the first few
 }

@@ -1,4 +1,4 @@
-package main
+package mutate
 
 import (
 	"cmp"
@@ -58,12 +58,12 @@ func (t *tests) prepare(ctx context.Context, source *mistakes.Source, say func(s
 		return err
 	}
 	for i, judge := range judges {
-		say("building the tests of " + judge.Path + " with the mistakes")
+		say("building the tests of " + judge.Path + " with the mutants")
 		program := filepath.Join(t.scratch, fmt.Sprintf("%s%d.exe", path.Base(t.tested.Path), i))
 		if err := source.Build(ctx, rewrite.Target{Package: judge.Path, Test: true, Output: program, Watched: true}); err != nil {
 			return err
 		}
-		say("running each test of " + judge.Path + " without a mistake")
+		say("running each test of " + judge.Path + " for a baseline")
 		found, err := t.survey(ctx, source, judge, program)
 		if err != nil {
 			return err
@@ -186,8 +186,20 @@ func (t *tests) try(ctx context.Context, one *mistakes.Mistake, budget time.Dura
 			return result, nil
 		}
 		result.Trials += len(group)
-		if result.Found, result.By, err = t.ask(ctx, one.Name, group, max(budget, slower*took)); err != nil || result.Found != "" {
+		found, by, err := t.ask(ctx, one.Name, group, max(budget, slower*took))
+		if found != "" {
+			result.Found, result.By = found, by
+		}
+		if err != nil || found != "" && found != goldenDiffers {
 			return result, err
+		}
+		if found == goldenDiffers { // a real assertion may kill it too
+			name, _, _ := strings.Cut(by, "/")
+			rest := slices.DeleteFunc(slices.Clone(group), func(one *test) bool { return one.name == name })
+			if len(rest) < len(group) {
+				reaching, result.Trials = append(rest, reaching...), result.Trials-len(rest)
+				continue
+			}
 		}
 		spent += works // as without a mistake
 	}
@@ -249,6 +261,11 @@ const forTests = 3
 // slower is how many times as long as without a mistake tests may take, beside others.
 const slower = 5
 
+const goldenDiffers = "a golden file differs"
+
+// offersUpdate recognizes a golden-file test by its advice to rerun with -update.
+var offersUpdate = regexp.MustCompile(`\s--?update\b`)
+
 var failed = regexp.MustCompile(`(?m)^\s*--- FAIL: (\S+)`)
 
 // run runs tests in one process that has the mistake, and tells what failed.
@@ -272,6 +289,9 @@ func (t *tests) run(ctx context.Context, mistake string, group []*test, patience
 		return "the tests do not end", "a limit of time", nil
 	case errors.As(err, &ended):
 		if match := failed.FindSubmatch(said); match != nil {
+			if offersUpdate.Match(said) {
+				return goldenDiffers, string(match[1]), nil
+			}
 			return "a test fails", string(match[1]), nil
 		}
 		return err.Error(), "the tests", nil

@@ -1,4 +1,6 @@
-package main
+// Package terminal adds colours, line wrapping and progress to output that goes to a terminal.
+// Files and pipes get plain text.
+package terminal
 
 import (
 	"bytes"
@@ -15,12 +17,9 @@ import (
 	"golang.org/x/term"
 )
 
-// What people see who sit at a terminal: colours, lines that fit, and how far something is. Files
-// and pipes get the plain text.
-
-// columns is how wide the terminal is to which out leads; zero if it leads to none.
-func columns(out io.Writer) int {
-	if p, is := out.(*painter); is {
+// Columns is how wide the terminal is to which out leads; zero if it leads to none.
+func Columns(out io.Writer) int {
+	if p, is := out.(*Painter); is {
 		return p.width
 	}
 	file, is := out.(*os.File)
@@ -34,8 +33,8 @@ func columns(out io.Writer) int {
 	return width
 }
 
-// painter colours text and breaks its lines, on the way to a terminal.
-type painter struct {
+// Painter colours text and breaks its lines, on the way to a terminal.
+type Painter struct {
 	out    io.Writer
 	width  int
 	colour bool
@@ -44,17 +43,17 @@ type painter struct {
 	data   bool // it is JSON, and stays as it is
 }
 
-// forTerminal returns out itself if it leads to no terminal.
-func forTerminal(out io.Writer) io.Writer {
-	width := columns(out)
+// Decorate returns out itself if it leads to no terminal.
+func Decorate(out io.Writer) io.Writer {
+	width := Columns(out)
 	if width == 0 {
 		return out
 	}
-	return &painter{out: out, width: width, colour: os.Getenv("NO_COLOR") == ""}
+	return &Painter{out: out, width: width, colour: os.Getenv("NO_COLOR") == ""}
 }
 
 // Write implements io.Writer. It passes on whole lines.
-func (p *painter) Write(text []byte) (int, error) {
+func (p *Painter) Write(text []byte) (int, error) {
 	if !p.begun && len(text) > 0 {
 		p.begun, p.data = true, text[0] == '{' || text[0] == '['
 	}
@@ -80,8 +79,8 @@ func (p *painter) Write(text []byte) (int, error) {
 	return len(text), err
 }
 
-// flush writes what no line break has ended.
-func (p *painter) flush() error {
+// Flush writes what no line break has ended.
+func (p *Painter) Flush() error {
 	_, err := p.out.Write(p.rest)
 	p.rest = nil
 	return err
@@ -107,8 +106,8 @@ func paint(line string) string {
 	return line
 }
 
-// command is a line that people copy.
-var copied = regexp.MustCompile(`go run |^(?:journal|hash of all journals|report) `)
+// copied matches a line that people copy.
+var copied = regexp.MustCompile(`go run |simrun |^ *reproduce |^(?:journal|hash of all journals|report) `)
 
 // gaps are where a column ends.
 var gaps = regexp.MustCompile(`\S {2,}\S`)
@@ -139,8 +138,8 @@ func fold(line string, width int) (lines []string) {
 // soon is how long something may take without a word about how far it is.
 const soon = 2 * time.Second
 
-// progress says on a terminal how far something is that takes longer than people like.
-type progress struct {
+// Progress says on a terminal how far something is that takes longer than people like.
+type Progress struct {
 	out   io.Writer // nil if nobody looks
 	width int
 	total int
@@ -151,15 +150,15 @@ type progress struct {
 	appear bool
 }
 
-func newProgress(out io.Writer, total int) *progress {
-	p := &progress{total: total, width: columns(out)}
+func NewProgress(out io.Writer, total int) *Progress {
+	p := &Progress{total: total, width: Columns(out)}
 	if p.width > 0 {
 		p.out, p.timer = out, time.AfterFunc(soon, p.begin)
 	}
 	return p
 }
 
-func (p *progress) begin() {
+func (p *Progress) begin() {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	if p.out != nil {
@@ -168,17 +167,17 @@ func (p *progress) begin() {
 	}
 }
 
-func (p *progress) draw() {
+func (p *Progress) draw() {
 	text := []rune(p.text)
 	fmt.Fprintf(p.out, "\r%s\x1b[K", string(text[:min(len(text), p.width-1)]))
 }
 
-func (p *progress) show(done, failed int) {
-	p.say(fmt.Sprintf("%3d %%  %d of %d runs, %d failed", done*100/p.total, done, p.total, failed))
+func (p *Progress) Show(done, failed int) {
+	p.Say(fmt.Sprintf("%3d %%  %d of %d runs, %d failed", done*100/p.total, done, p.total, failed))
 }
 
-// say replaces what was said before.
-func (p *progress) say(what string) {
+// Say replaces what was said before.
+func (p *Progress) Say(what string) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	percent, _, _ := strings.Cut(what, "%")
@@ -189,8 +188,8 @@ func (p *progress) say(what string) {
 	}
 }
 
-// clear takes it away. What comes after it is not shown.
-func (p *progress) clear() {
+// Clear takes it away. What comes after it is not shown.
+func (p *Progress) Clear() {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	if p.timer != nil {
@@ -200,16 +199,4 @@ func (p *progress) clear() {
 		fmt.Fprint(p.out, "\r\x1b[K")
 	}
 	p.appear, p.out = false, nil
-}
-
-// judging are the commands that --quiet is for.
-var judging = []string{"replay", "report", "explore", "mutants", "mutate", "museum", "selfcheck", "chaos", "gate", "merge"}
-
-// quietly takes the flag --quiet from the arguments of commands that say whether something holds.
-func quietly(args []string) (rest []string, quiet bool) {
-	if len(args) == 0 || !strings.HasPrefix(args[0], "-") && !slices.Contains(judging, args[0]) {
-		return args, false
-	}
-	rest = slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "--quiet" || arg == "-quiet" })
-	return rest, len(rest) < len(args)
 }

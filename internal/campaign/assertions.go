@@ -1,4 +1,4 @@
-package main
+package campaign
 
 import (
 	"io"
@@ -10,11 +10,11 @@ import (
 )
 
 // writeAssertions writes what the search has asserted to the file that was asked for, if one was.
-func (x *exploration) writeAssertions(result *explored) error {
-	if x.assertions == "" {
+func (x *Search) writeAssertions(result *explored) error {
+	if x.Assertions == "" {
 		return nil
 	}
-	return writeFile(x.assertions, func(out io.Writer) error { return reports.WriteAssertions(out, result.assertions()) })
+	return writeFile(x.Assertions, func(out io.Writer) error { return reports.WriteAssertions(out, result.assertions()) })
 }
 
 // assertions are all properties, and all declared places and branches of recovery if the strategy

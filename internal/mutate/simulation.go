@@ -1,4 +1,4 @@
-package main
+package mutate
 
 import (
 	"context"
@@ -50,7 +50,7 @@ type simulation struct {
 }
 
 func (s *simulation) prepare(ctx context.Context, source *mistakes.Source, say func(string)) error {
-	say("building a program with the mistakes")
+	say("building a program with the mutants")
 	if err := source.Build(ctx, rewrite.Target{Package: command, Output: s.program, Watched: true}); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (s *simulation) prepare(ctx context.Context, source *mistakes.Source, say f
 		child.Env = append(os.Environ(), rewrite.Switch+"="+mutation, "GOMAXPROCS=1")
 		return child
 	}}
-	say("running everything without a mistake")
+	say("running the baseline")
 	failing, err := s.hunter.Survey(ctx, allTrials(s.drawn))
 	for _, one := range failing {
 		s.failing = append(s.failing, one.Trial.String()+": "+one.Violation)

@@ -1,4 +1,4 @@
-package main
+package gate
 
 import (
 	"bufio"
@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
@@ -17,24 +16,16 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/overlay"
+	"github.com/fencepost-sim/fencepost/internal/shell"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// planTests runs the packages' own tests with "go test".
-func (g *gate) planTests() (run func(context.Context) error, err error) {
-	if len(g.Tests.Packages) == 0 {
-		if g.Tests.Budget != "" || g.Tests.Timeout != "" {
-			return nil, fmt.Errorf("%w: packages is empty; allowed: a list for go test, like [./...]", errUsage)
-		}
-		return nil, nil
-	}
-	for field, value := range map[string]string{"budget": g.Tests.Budget, "timeout": g.Tests.Timeout} {
-		if d, err := time.ParseDuration(value); value != "" && (err != nil || d <= 0) {
-			return nil, fmt.Errorf("%w: %s %q; allowed: a duration above zero, like 20s", errUsage, field, value)
-		}
-	}
-	return g.test, nil
+// testSuite is the section "tests".
+type testSuite struct {
+	packages        []string
+	budget, timeout string
 }
 
 // testEvent is a line of "go test -json" (go doc test2json).
@@ -44,13 +35,16 @@ type testEvent struct {
 	Elapsed                       float64
 }
 
-func (g *gate) test(ctx context.Context) error {
-	args := []string{"test", "-json"}
-	if g.Tests.Timeout != "" {
-		args = append(args, "-timeout", g.Tests.Timeout)
+func (g *Gate) test(ctx context.Context, suite testSuite) error {
+	args := []string{"-json"}
+	if suite.timeout != "" {
+		args = append(args, "-timeout", suite.timeout)
 	}
-	command := exec.CommandContext(ctx, "go", append(args, g.Tests.Packages...)...)
-	command.Env = append(os.Environ(), "FENCEPOST_KEEP=yes", "FENCEPOST_BUDGET="+g.Tests.Budget)
+	command, err := overlay.Test(ctx, append(args, suite.packages...), g.problems)
+	if err != nil {
+		return err
+	}
+	command.Env = append(command.Environ(), "FENCEPOST_KEEP=yes", "FENCEPOST_BUDGET="+suite.budget)
 	if g.Report != "" {
 		folder, err := filepath.Abs(g.Report)
 		if err != nil {
@@ -84,9 +78,9 @@ func (g *gate) test(ctx context.Context) error {
 	}
 	if !slices.ContainsFunc(tested.results, func(r reports.Result) bool { return len(r.Checks) > 0 || r.Skipped != "" }) {
 		none := reports.Check{Name: "there are tests", Violations: []reports.Violation{{What: "no test ran; write one, or leave tests out of the file"}}}
-		tested.results = []reports.Result{{Kind: "go test", Name: strings.Join(g.Tests.Packages, " "), Checks: []reports.Check{none}}}
+		tested.results = []reports.Result{{Kind: "go test", Name: strings.Join(suite.packages, " "), Checks: []reports.Check{none}}}
 	}
-	g.results, g.kept = append(g.results, tested.results...), tested.kept
+	g.findings.Results, g.kept = append(g.findings.Results, tested.results...), append(g.kept, tested.kept...)
 	return nil
 }
 
@@ -108,7 +102,7 @@ func (t *testResults) take(event testEvent) {
 	i := slices.IndexFunc(t.results, func(r reports.Result) bool { return r.Name == event.Package })
 	if i < 0 {
 		i = len(t.results)
-		t.results = append(t.results, reports.Result{Kind: "go test", Name: event.Package, Reproduce: "go test " + event.Package})
+		t.results = append(t.results, reports.Result{Kind: "go test", Name: event.Package, Reproduce: shell.Simrun("test", event.Package)})
 	}
 	result := &t.results[i]
 	switch event.Action {
@@ -123,13 +117,13 @@ func (t *testResults) take(event testEvent) {
 	default:
 		return
 	}
-	check := reports.Check{Name: event.Test}
+	check, failed := reports.Check{Name: event.Test}, []string{event.Test}
 	if event.Action == "skip" && event.Test == "" && strings.Contains(t.said[key], "[no test files]") {
 		t.results = slices.Delete(t.results, i, i+1)
 		return
 	}
 	if event.Action == "skip" { // it counts as nothing that holds
-		skipped := reports.Result{Kind: "go test", Name: strings.TrimSpace(key), Skipped: complaint(t.said[key])}
+		skipped := reports.Result{Kind: "go test", Name: strings.TrimSpace(key), Skipped: reason(t.said[key], t.folder(event.Package))}
 		if event.Test == "" {
 			*result = skipped
 		} else {
@@ -143,14 +137,19 @@ func (t *testResults) take(event testEvent) {
 		if event.Action != "fail" || result.Status() == reports.Violated {
 			return
 		}
-		event.Test = t.broken(event, key)
+		failed = t.broken(event, key)
 	}
 	if event.Action == "fail" {
-		again := "go test " + event.Package
-		if event.Test != "" {
-			again += fmt.Sprintf(" -run '^%s$'", strings.ReplaceAll(event.Test, "/", "$/^"))
+		again := result.Reproduce
+		if len(failed) > 0 {
+			again += " -run " + shell.Quote(shell.RunPattern(failed...))
 		}
-		what := complaint(t.said[key])
+		what := reason(t.said[key], t.folder(event.Package))
+		if what == noReason && slices.ContainsFunc(result.Checks, func(c reports.Check) bool {
+			return len(c.Violations) > 0 && strings.HasPrefix(c.Name, event.Test+"/")
+		}) {
+			what = "a subtest failed"
+		}
 		check.Violations = []reports.Violation{{What: what, Story: t.said[key], Lines: t.lines(event, what), Reproduce: again, Page: pageIn(t.said[key])}}
 	}
 	for _, match := range keptLine.FindAllStringSubmatch(t.said[key], -1) {
@@ -166,9 +165,8 @@ func (t *testResults) take(event testEvent) {
 
 // broken adds to what a package has said why it failed without a failing test: it was not compiled,
 // or a test never ended, because of a panic or the time limit. It names the tests to run again.
-func (t *testResults) broken(event testEvent, key string) (tests string) {
+func (t *testResults) broken(event testEvent, key string) (outer []string) {
 	text := t.said[event.FailedBuild]
-	var outer []string
 	for _, test := range t.running[event.Package] {
 		text += t.said[event.Package+" "+test]
 		if !strings.Contains(test, "/") {
@@ -176,10 +174,7 @@ func (t *testResults) broken(event testEvent, key string) (tests string) {
 		}
 	}
 	t.said[key] = text + t.said[key]
-	if len(outer) > 1 {
-		return "(" + strings.Join(outer, "|") + ")"
-	}
-	return strings.Join(outer, "")
+	return outer
 }
 
 // cutShort finds what simtest says of a search that the budget has ended, and of a kept plan that
@@ -228,21 +223,4 @@ func pageIn(output string) string {
 		return filepath.Base(match[1])
 	}
 	return ""
-}
-
-// panics is how the Go runtime says why a program has ended.
-var panics = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
-
-// complaint is the first line of a test's output that says what is wrong.
-func complaint(output string) string {
-	if panicked := panics.FindString(output); panicked != "" {
-		return panicked
-	}
-	for line := range strings.Lines(output) {
-		line = strings.TrimSpace(line)
-		if line != "" && !strings.HasPrefix(line, "=== ") && !strings.HasPrefix(line, "--- ") && !strings.HasPrefix(line, "# ") {
-			return line
-		}
-	}
-	return "it does not say why"
 }

@@ -1,0 +1,129 @@
+package campaign
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+// Findings collects the results of several campaigns for one report.
+type Findings struct {
+	Results []reports.Result
+
+	seen     reports.Sweep
+	found    []reports.Found   // shrunk and saved
+	failures []explore.Failure // not shrunk yet
+}
+
+// AddScenario runs the scenario.
+func (f *Findings) AddScenario(ctx context.Context, r *Scenario) error {
+	r.seen = &f.seen
+	tally := &variantTally{Scenario: r}
+	for one := range r.inOrder(r.Runs * len(r.Variants)) {
+		if err := cmp.Or(one.err, ctx.Err()); err != nil {
+			return err
+		}
+		tally.add(one)
+	}
+	f.Results, f.failures = append(f.Results, tally.results...), append(f.failures, tally.failures...)
+	return nil
+}
+
+// AddSearch runs the search, which must reach the given percentage of the injection points.
+func (f *Findings) AddSearch(ctx context.Context, x *Search, coverage float64, problems io.Writer) error {
+	x.seen = &f.seen
+	explored, err := x.search(ctx, problems)
+	if err != nil {
+		return err
+	}
+	result, found := x.result(explored)
+	if coverage > 0 {
+		result.Checks = append(result.Checks, explored.minimumCoverage(coverage))
+	}
+	f.Results, f.found = append(f.Results, result), append(f.found, found...)
+	return nil
+}
+
+// Write writes all reports into the folder.
+func (f *Findings) Write(folder string) error {
+	found, err := saveShrunk(folder, f.failures)
+	if err != nil {
+		return err
+	}
+	return f.seen.WriteFiles(folder, f.Results, append(f.found, found...))
+}
+
+func (r *Scenario) writeReport(tally *variantTally) error {
+	if r.Report == "" {
+		return nil
+	}
+	found, err := saveShrunk(r.Report, tally.failures)
+	if err != nil {
+		return err
+	}
+	return r.seen.WriteFiles(r.Report, tally.results, found)
+}
+
+func saveShrunk(folder string, failures []explore.Failure) (found []reports.Found, err error) {
+	if err := os.MkdirAll(folder, 0o777); err != nil {
+		return nil, err
+	}
+	for _, smallest := range explore.ShrinkEach(failures) {
+		path := filepath.Join(folder, "found-"+smallest.Outcome.Journal.Hash()[:8]+".txt")
+		if err := writeReplay(path, smallest.Outcome.Run); err != nil {
+			return nil, err
+		}
+		found = append(found, reports.Found{Failure: smallest, Reproduce: reproduceFile(path, nil)})
+	}
+	return found, nil
+}
+
+// variantTally joins the runs of a sweep to a result for each variant.
+type variantTally struct {
+	*Scenario
+	results  []reports.Result
+	failures []explore.Failure
+}
+
+// add takes in the next run, in order.
+func (t *variantTally) add(one finished) {
+	if t.seen == nil {
+		return
+	}
+	if one.checked != nil {
+		one.checked.Reproduce = t.commandLine()
+		t.results = append(t.results, *one.checked)
+		if one.failed != nil {
+			t.failed(one.failed)
+		}
+		return
+	}
+	result := &t.results[len(t.results)-1]
+	if one.failed != nil {
+		t.failed(one.failed)
+	}
+	switch {
+	case one.failed == nil:
+		result.Runs++
+	case result.Failed < shownFailures:
+		result.Add(reports.Checked(one.failed, BugOf(nil)))
+	default:
+		result.Runs++
+		result.Failed++
+	}
+}
+
+// failed keeps the first failure of each property.
+func (t *variantTally) failed(run *scenarios.Run) {
+	outcome := explore.Judge(run)
+	for _, violation := range outcome.Violations {
+		t.failures = append(t.failures, explore.Failure{Subject: explore.Load{Workload: run.Workload}, Outcome: outcome, Violation: violation})
+	}
+	t.failures = explore.PerProperty(t.failures)
+}

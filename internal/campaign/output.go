@@ -1,0 +1,74 @@
+package campaign
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/properties/mutants"
+	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+// WriteJSON writes a result as JSON that people can read, too.
+func WriteJSON(out io.Writer, value any) error {
+	encoder := json.NewEncoder(out)
+	encoder.SetIndent("", "  ")
+	return encoder.Encode(value)
+}
+
+// writeFile makes a file of what write writes. What cannot be written to the end is an error.
+func writeFile(path string, write func(io.Writer) error) (err error) {
+	file, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if closed := file.Close(); err == nil {
+			err = closed
+		}
+	}()
+	return write(file)
+}
+
+// writeTrace writes a run for tracing tools, if a file is asked for.
+func writeTrace(path string, run *scenarios.Run) error {
+	if path == "" {
+		return nil
+	}
+	return writeFile(path, func(out io.Writer) error { return reports.WriteTrace(out, run.Journal) })
+}
+
+// SayReport names what is in the folder.
+func SayReport(out io.Writer, folder string) error {
+	if folder == "" {
+		return nil
+	}
+	var others []string
+	for _, format := range reports.Formats {
+		if format.File != "index.html" {
+			others = append(others, format.File)
+		}
+	}
+	_, err := fmt.Fprintf(out, "report    open %s; also written: %s\n", filepath.Join(folder, "index.html"), strings.Join(others, ", "))
+	return err
+}
+
+// reportRun writes the page of a run beside the formats for machines.
+func reportRun(folder string, run *scenarios.Run, mutant *mutants.Mutant) error {
+	if folder == "" {
+		return nil
+	}
+	bug := BugOf(mutant)
+	result := reports.Checked(run, bug)
+	if mutant != nil {
+		result.Name = fmt.Sprintf("mutant %s (%s)", mutant.Name, mutant.What)
+	}
+	if err := reports.WriteFiles(folder, []reports.Result{result}); err != nil {
+		return err
+	}
+	return writeFile(filepath.Join(folder, "index.html"), reports.PageOf(run, bug, result).Write)
+}

@@ -1,0 +1,30 @@
+# What "simrun gate" checks. Every section is optional.
+
+# Your tests. The budget limits the search of each simtest.Check. A failing plan is saved in
+# testdata/simtest beside the test: commit it, and it runs first from then on.
+tests:
+  packages: [./...]
+  budget: 20s
+  timeout: 10m
+
+# Your service as real processes, with faults injected. Give it short leases.
+# chaos:
+#   - duration: 1m                    # or scenario: crash-after-side-effect
+#     worker: ["./billing --lock-timeout 2s"]
+#     publish: ['order.created={"number": 1}']
+#     mongodb: model                  # or local, env, container
+
+# Fencepost's own engine, simulated. These checks are deterministic.
+# scenarios:
+#   - names: [all]                    # see "simrun list"
+#     variants: all
+#     runs: 10                        # seeds for each variant
+# search:
+#   - strategy: places                # every fault at every injection point
+#   - strategy: random
+#     runs: 1000
+#     coverage: 25                    # minimum percentage of injection points reached
+# mutants: [success-without-token]    # known bugs that the invariants must catch
+
+# HTML (index.html), JUnit, SARIF, Markdown, JSON and CSV.
+report: fencepost-report

@@ -1,0 +1,7 @@
+package terminal
+
+import (
+	"io"
+)
+
+func OfWidth(out io.Writer, width int) *Painter { return &Painter{out: out, width: width} }
