@@ -1,5 +1,5 @@
 name: Fencepost
-description: Finds what breaks when processes die, in Go code that works on MongoDB
+description: Deterministic simulation testing and fault injection for Go
 inputs:
   file:
     description: What to check, as "simrun gate --init" writes it

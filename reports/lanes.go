@@ -232,7 +232,7 @@ func (l *lanes) order(s *properties.State, event *journal.Event) {
 		if lease.Token != "" {
 			l.begin(key, &bar{
 				Kind: "order", token: lease.Token, until: lease.Until,
-				Title: fmt.Sprintf("has the turn of topic %s, by token %s", now.Topic, l.names.short[lease.Token]),
+				Title: fmt.Sprintf("holds the ordering lease of topic %s, with token %s", now.Topic, l.names.short[lease.Token]),
 			}, event)
 		}
 	}

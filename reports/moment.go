@@ -86,7 +86,7 @@ func momentOf(j *journal.Journal, step int) *moment {
 func (p *processMoment) observe(event *journal.Event) {
 	switch event.Kind {
 	case journal.ProcessStarted:
-		p.state, p.tasks = fmt.Sprintf("runs (life %d)", event.Data.(*journal.Life).Number), nil
+		p.state, p.tasks = fmt.Sprintf("runs (incarnation %d)", event.Data.(*journal.Life).Number), nil
 	case journal.ProcessDied:
 		p.state, p.tasks = "is dead ("+event.Data.(*journal.End).Reason+")", nil
 	case journal.ProcessFrozen:
@@ -98,7 +98,7 @@ func (p *processMoment) observe(event *journal.Event) {
 	case journal.ProcessClosed:
 		p.state = "has closed an engine"
 	case journal.TaskStarted:
-		p.tasks = append(p.tasks, taskMoment{event.Task, event.Data.(*journal.Task).Name, "has not had its turn yet"})
+		p.tasks = append(p.tasks, taskMoment{event.Task, event.Data.(*journal.Task).Name, "has not been scheduled yet"})
 	case journal.TaskEnded:
 		p.tasks = slices.DeleteFunc(p.tasks, func(t taskMoment) bool { return t.id == event.Task })
 	default:
@@ -113,7 +113,7 @@ func (p *processMoment) observe(event *journal.Event) {
 func (t *taskMoment) observe(event *journal.Event) {
 	switch event.Kind {
 	case journal.Resumed:
-		if t.doing == "has not had its turn yet" {
+		if t.doing == "has not been scheduled yet" {
 			t.doing = "has begun"
 		}
 	case journal.Issued:

@@ -238,9 +238,9 @@ func subjectOf(event *journal.Event, names *names, about map[int]string) string 
 func plainly(event *journal.Event, changed string, names *names) string {
 	switch data := event.Data.(type) {
 	case *journal.Command:
-		return strings.TrimSpace(fmt.Sprintf("asks for %s: %s %s", data.Point, data.Name, kindOf(data.Collection)))
+		return strings.TrimSpace(fmt.Sprintf("sends %s: %s %s", data.Point, data.Name, kindOf(data.Collection)))
 	case *journal.Reply:
-		text := "has the answer to " + data.Point
+		text := "receives the reply to " + data.Point
 		if event.Kind == journal.Applied {
 			text = fmt.Sprintf("%s is applied: %s", data.Point, plural(int(data.Documents), "document"))
 		}
@@ -255,7 +255,7 @@ func plainly(event *journal.Event, changed string, names *names) string {
 	case *journal.Task:
 		return "task " + data.Name + " begins"
 	case *journal.Notification:
-		return "is told of " + names.in(data.Key)
+		return "is notified of " + names.in(data.Key)
 	}
 	return ""
 }

@@ -3,9 +3,7 @@ package reports_test
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"math"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -17,31 +15,13 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/garbage"
 	"github.com/fencepost-sim/fencepost/internal/golden"
 	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/reports/internal/sample"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
 func TestMain(m *testing.M) {
 	garbage.CollectSeldom()
-	exit := m.Run()
-	stopChromium()
-	if err := goleak.Find(); err != nil && exit == 0 {
-		fmt.Fprintln(os.Stderr, err)
-		exit = 1
-	}
-	os.Exit(exit)
-}
-
-func run(t *testing.T, name string) *scenarios.Run {
-	t.Helper()
-	scenario, err := scenarios.Lookup(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	run, err := scenario.Run(scenarios.Options{Seed: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return run
+	goleak.VerifyTestMain(m)
 }
 
 // TestTheTimelineReadsAsItDid keeps the words, and with them the schedule of every scenario in the
@@ -50,7 +30,7 @@ func TestTheTimelineReadsAsItDid(t *testing.T) {
 	for _, scenario := range scenarios.All {
 		t.Run(scenario.Name, func(t *testing.T) {
 			var timeline bytes.Buffer
-			if err := reports.Timeline(&timeline, run(t, scenario.Name).Journal); err != nil {
+			if err := reports.Timeline(&timeline, sample.Run(t, scenario.Name).Journal); err != nil {
 				t.Fatal(err)
 			}
 			golden.Compare(t, filepath.Join("testdata", scenario.Name+".txt"), timeline.String())
@@ -59,7 +39,7 @@ func TestTheTimelineReadsAsItDid(t *testing.T) {
 }
 
 func TestReplayFilesAreReadAsTheyWereWritten(t *testing.T) {
-	recorded := reports.NewReplay(run(t, "crash-after-side-effect"))
+	recorded := reports.NewReplay(sample.Run(t, "crash-after-side-effect"))
 	var file bytes.Buffer
 	if err := recorded.Write(&file); err != nil {
 		t.Fatal(err)
@@ -113,7 +93,7 @@ func TestASummarySaysWhatDidNotStrikeAndWhyNothingIsCompared(t *testing.T) {
 	if err := reports.Summarize(run).WriteText(&text); err != nil {
 		t.Fatal(err)
 	}
-	for _, line := range []string{"did not strike, since nothing came to its place: write-conflict", "no scenario says that of this load"} {
+	for _, line := range []string{"fault not triggered: write-conflict", "the workload is not a scenario"} {
 		if !strings.Contains(text.String(), line) {
 			t.Errorf("%q is missing in\n%s", line, text.String())
 		}
@@ -123,7 +103,7 @@ func TestASummarySaysWhatDidNotStrikeAndWhyNothingIsCompared(t *testing.T) {
 func TestTheSameRunGivesTheSamePage(t *testing.T) {
 	pages := [2]bytes.Buffer{}
 	for i := range pages {
-		run := run(t, "two-groups")
+		run := sample.Run(t, "two-groups")
 		if err := reports.PageOf(run, scenarios.Bug{}, reports.Checked(run, scenarios.Bug{})).Write(&pages[i]); err != nil {
 			t.Fatal(err)
 		}
@@ -146,7 +126,7 @@ func TestASummaryReadsAsItDid(t *testing.T) {
 	const want = `E  group billing: handler starts: 2, side effects: 2, idempotency keys: 1, attempts: 1 worker_lost, 2 success, delivery: success
 E  executions under the guard: 1
 
-  --    did not strike, since nothing came to its place: crash process=any
+  --    fault not triggered: crash process=any
   FAIL  side effects: 2, expected 1
   ok    I1   no-loss
   note  I1    a crash excuses it
@@ -163,7 +143,7 @@ reproduce go run ./cmd/simrun
 
 // TestARunThatCannotBeMadeAgainHasItsPage does without what only another run could tell.
 func TestARunThatCannotBeMadeAgainHasItsPage(t *testing.T) {
-	run, bug := planted(t, "success-without-token")
+	run, bug := sample.Mutant(t, "success-without-token")
 	var page strings.Builder
 	if err := reports.PageOfRecord(run, reports.Checked(run, bug)).Write(&page); err != nil {
 		t.Fatal(err)
@@ -175,7 +155,7 @@ func TestARunThatCannotBeMadeAgainHasItsPage(t *testing.T) {
 
 // TestLanesShowWhatOutlivesItsLease has a worker whose lease runs out under its handler.
 func TestLanesShowWhatOutlivesItsLease(t *testing.T) {
-	run := run(t, "heartbeat-stall")
+	run := sample.Run(t, "heartbeat-stall")
 	var page bytes.Buffer
 	if err := reports.PageOf(run, scenarios.Bug{}, reports.Checked(run, scenarios.Bug{})).Write(&page); err != nil {
 		t.Fatal(err)
@@ -205,7 +185,7 @@ func TestLanesShowWhatOutlivesItsLease(t *testing.T) {
 // TestPagesAreSmall looks at the page of every scenario.
 func TestPagesAreSmall(t *testing.T) {
 	for i := range scenarios.All {
-		run := run(t, scenarios.All[i].Name)
+		run := sample.Run(t, scenarios.All[i].Name)
 		var page bytes.Buffer
 		if err := reports.PageOf(run, scenarios.Bug{}, reports.Checked(run, scenarios.Bug{})).Write(&page); err != nil || page.Len() > 300_000 {
 			t.Errorf("%s: %d bytes, %v", scenarios.All[i].Name, page.Len(), err)

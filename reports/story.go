@@ -77,7 +77,7 @@ func broken(property string) string {
 	if idOf(property) != "" {
 		return property + " is violated"
 	}
-	return "Broken promise: " + property
+	return "Invariant violated: " + property
 }
 
 // until is the last event of the violation's step.
@@ -170,7 +170,7 @@ func withTurn(story []told, turn explore.NoReturn, j *journal.Journal) []told {
 	case turn.Fault != nil:
 		line.Text = "From here on nothing could prevent it. Without this fault it does not happen."
 	default:
-		line.Text = "From here on nothing could prevent it. Another task had its turn first; in the default order it does not happen."
+		line.Text = "From here on nothing could prevent it. Another task was scheduled first; in the default order it does not happen."
 	}
 	if turn.Later > 0 {
 		line.Text += " Without all that went wrong later, it still does."

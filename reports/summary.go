@@ -45,7 +45,7 @@ type PropertyResult struct {
 // Summarize checks all properties and the scenario's expectation.
 func Summarize(run *scenarios.Run) *Summary {
 	s := &Summary{
-		Scenario: "a load of its own", Guard: string(run.Guard), Seed: run.Seed,
+		Scenario: "custom workload", Guard: string(run.Guard), Seed: run.Seed,
 		Plan: planLines(run), Hash: cmp.Or(run.StoredHash, run.Journal.Hash()), Steps: run.Journal.Steps(),
 		Events: scenarios.Outcomes(run.Journal), Compared: run.Compared(), Unexpected: run.Unexpected(), Reproduce: Reproduce(run),
 	}
@@ -116,14 +116,14 @@ func (s *Summary) WriteText(out io.Writer) error {
 	b.WriteString("\n")
 	atLeastOnce := strings.HasPrefix(s.Variant, string(engine.AtLeastOnce))
 	if again := slices.ContainsFunc(s.Events, func(event scenarios.Outcome) bool { return event.Effects > 1 }); again && atLeastOnce && s.Holds {
-		b.WriteString("A side effect happened more than once. The engine promises at least once, so no promise of it is broken:\n\n")
+		b.WriteString("A side effect happened more than once. At-least-once delivery allows that:\n\n")
 	}
 	for _, fault := range s.Unstruck {
-		fmt.Fprintf(&b, "  --    did not strike, since nothing came to its place: %s\n", fault)
+		fmt.Fprintf(&b, "  --    fault not triggered: %s\n", fault)
 	}
 	switch {
 	case !s.Compared && s.Variant == "":
-		b.WriteString("  --    not compared with what must come out: no scenario says that of this load\n")
+		b.WriteString("  --    no expected outcome: the workload is not a scenario\n")
 	case !s.Compared:
 		b.WriteString("  --    not compared with what the scenario expects, since this run has another guard\n")
 	case len(s.Unexpected) == 0:
@@ -134,7 +134,7 @@ func (s *Summary) WriteText(out io.Writer) error {
 	}
 	for _, p := range s.Properties {
 		if p.Holds {
-			name := p.Name
+			name := strings.TrimPrefix(properties.Label(p.ID, p.Name), p.ID+" ")
 			if p.ID == "I5" && atLeastOnce {
 				name += " (not asked for in this run)"
 			}

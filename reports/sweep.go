@@ -330,7 +330,7 @@ func (s *Sweep) struck(searched bool) (all []taken) {
 		}
 		what := entry.What
 		if n := declared[string(entry.Kind)]; n > 0 {
-			what += fmt.Sprintf(" (at %d of %d places)", reached[string(entry.Kind)], n)
+			what += fmt.Sprintf(" (at %d of %d injection points)", reached[string(entry.Kind)], n)
 		}
 		all = append(all, taken{string(entry.Kind), what, times, missing[string(entry.Kind)]})
 	}

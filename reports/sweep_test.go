@@ -9,6 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/reports/internal/sample"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -63,7 +64,7 @@ func TestASweepLeadsToAnExampleOfEachCrashWindow(t *testing.T) {
 }
 
 func TestASweepGroupsWhatWasViolated(t *testing.T) {
-	run, bug := planted(t, "success-without-token")
+	run, bug := sample.Mutant(t, "success-without-token")
 	seen, outcome, subject := &reports.Sweep{Bug: bug}, explore.Judge(run), explore.Load{Workload: run.Workload, Bug: bug}
 	seen.Add(outcome)
 	var found []reports.Found

@@ -60,7 +60,7 @@ func (t *timeline) sentence(event *journal.Event) string {
 	switch event.Kind {
 	case journal.ProcessStarted:
 		if life := event.Data.(*journal.Life).Number; life > 1 {
-			return fmt.Sprintf("starts again (life %d)", life)
+			return fmt.Sprintf("restarts (incarnation %d)", life)
 		}
 		return "starts"
 	case journal.TaskEnded:
@@ -105,7 +105,7 @@ func (t *timeline) sentence(event *journal.Event) string {
 		return fmt.Sprintf("member %d is elected primary", event.Data.(*journal.Member).Number)
 	case journal.WritesRolledBack:
 		member := event.Data.(*journal.Member)
-		return fmt.Sprintf("member %d follows, and takes back what only it had: %d writes", member.Number, member.Undone)
+		return fmt.Sprintf("member %d rejoins as a secondary, and rolls back %d writes", member.Number, member.Undone)
 	case journal.RunEnded:
 		return "the run ends: " + event.Data.(*journal.End).Reason
 	}
@@ -212,7 +212,7 @@ func (t *timeline) written(write *journal.Write) string {
 	case string(protocol.AttemptClaim), string(protocol.OrderClaim):
 		return "leases " + what
 	case string(protocol.AttemptRelease):
-		return "gives back " + what
+		return "releases " + what
 	case string(protocol.AttemptSucceed), string(protocol.AttemptFail), string(protocol.Reap):
 		return fmt.Sprintf("records %s: %s", what, outcome(d))
 	case string(protocol.DeliverySucceed), string(protocol.DeliveryFail):

@@ -168,7 +168,7 @@ func (r *Run) Unexpected() (differences []string) {
 	}
 	for _, fault := range r.Unstruck {
 		if fault.Count == 0 {
-			differ("fault "+fault.String(), "did not strike", "to strike")
+			differ("fault "+fault.String(), "not triggered", "to fire")
 		}
 	}
 	for _, o := range outcomes {

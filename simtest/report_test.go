@@ -46,7 +46,7 @@ func TestAFailureNamesItsPage(t *testing.T) {
 	}
 	before, _, _ := strings.Cut(string(source), "InsertOne(")
 	line := fmt.Sprintf("simtest/report_test.go:%d", strings.Count(before, "\n")+1)
-	for _, want := range []string{"There is an order.", line, "Broken promise: nothing is ordered", "orders 1 is now {}"} {
+	for _, want := range []string{"There is an order.", line, "Invariant violated: nothing is ordered", "orders 1 is now {}"} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the page lacks %q", want)
 		}

@@ -67,7 +67,7 @@ func TestAWrongVisitIsExplained(t *testing.T) {
 		{[]string{"museum", "mona-lisa"}, "solid-queue-589"},
 		{[]string{"museum", "river-1302", "--runs", "0"}, "1 to 1000000"},
 		{[]string{"museum", "river-1302", "--seed", "-1"}, "0 to 18446744073709551615"},
-		{[]string{"museum", "--fixed", "river-1302"}, "river-1302"},
+		{[]string{"museum", "a", "b"}, "takes one name"},
 	} {
 		if exit, _, problems := simrun(c.args...); exit != exitUsage || !strings.Contains(problems, c.want) {
 			t.Errorf("%v: exit %d, %s", c.args, exit, problems)

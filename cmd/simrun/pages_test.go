@@ -68,7 +68,7 @@ func TestWhatThePagesShowIsWhatTheCommandsSay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	command := regexp.MustCompile(`(?m)^go run \./cmd/simrun (--scenario .*)\n\z`)
+	command := regexp.MustCompile(`(?m)^(?:go run \./cmd/|go tool )?simrun (--scenario .*)\n\z`)
 	compared := 0
 	for _, page := range append(pages, "../../README.md", "../../scenarios/README.md") {
 		before := block{}

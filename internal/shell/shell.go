@@ -47,7 +47,7 @@ func Simrun(args ...string) string { return strings.TrimSpace(simrun() + " " + J
 func simrun() string {
 	const program = module + "/cmd/simrun"
 	info, _ := debug.ReadBuildInfo()
-	running := info != nil && info.Path == program
+	running := info != nil && info.Path == program && !strings.HasSuffix(os.Args[0], ".test")
 	dir, _ := os.Getwd()
 	root, goMod := findModule(dir)
 	switch checkout := ownModule.MatchString(goMod); {

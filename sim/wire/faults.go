@@ -105,6 +105,8 @@ func parseFault(line string) (Fault, error) {
 	}
 	if !spec.Has("count") {
 		f.Count = 1
+	} else if f.Count < 1 && !slices.Contains(words, "count=all") {
+		return f, fmt.Errorf(`field "count=%d": allowed: all, or 1 and more`, f.Count)
 	}
 	if f.Kind == Refuse && !spec.Has("code") {
 		f.Code = defaultCode
@@ -161,8 +163,6 @@ func (f *Fault) validate(spec *faultspec.Spec) error {
 		problem = fmt.Sprintf("after %v; allowed: 0 and more", f.After)
 	case f.Occurrence < 1:
 		problem = fmt.Sprintf("occurrence %d; allowed: 1 and more", f.Occurrence)
-	case f.Count != All && f.Count < 1:
-		problem = fmt.Sprintf("count %d; allowed: all, or 1 and more", f.Count)
 	case has("code") && (f.Kind != Refuse || f.Code < 1):
 		problem = fmt.Sprintf("code %d; allowed: 1 and more, with refuse", f.Code)
 	}

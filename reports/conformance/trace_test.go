@@ -1,4 +1,4 @@
-package reports_test
+package conformance
 
 import (
 	"bytes"
@@ -11,11 +11,12 @@ import (
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
 	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/reports/internal/sample"
 )
 
 // TestTheTraceIsReadByOpenTelemetry reads it as its collector does, and Jaeger with it.
 func TestTheTraceIsReadByOpenTelemetry(t *testing.T) {
-	run := run(t, "heartbeat-stall")
+	run := sample.Run(t, "heartbeat-stall")
 	text := written(t, func(out *bytes.Buffer) error { return reports.WriteTrace(out, run.Journal) })
 	traces, err := (&ptrace.JSONUnmarshaler{}).UnmarshalTraces(text)
 	if err != nil {
@@ -48,7 +49,7 @@ func TestTheTraceIsReadByOpenTelemetry(t *testing.T) {
 // TestTheTraceIsOneOfChrome checks what its format demands: each beginning has its end, and nothing
 // on a thread overlaps.
 func TestTheTraceIsOneOfChrome(t *testing.T) {
-	run := run(t, "heartbeat-stall")
+	run := sample.Run(t, "heartbeat-stall")
 	text := written(t, func(out *bytes.Buffer) error { return reports.WriteTrace(out, run.Journal) })
 	if !bytes.HasPrefix(text, []byte(`{"traceEvents":[`)) {
 		t.Errorf("it begins with %.40s", text)

@@ -1,4 +1,4 @@
-package reports_test
+package conformance
 
 import (
 	"bytes"
@@ -26,6 +26,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/reports/internal/sample"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -157,7 +158,7 @@ func page(t *testing.T, run *scenarios.Run, bug scenarios.Bug) (address string) 
 }
 
 func TestTheSliderMovesAndDocumentsChange(t *testing.T) {
-	crash := run(t, "crash-after-history-error")
+	crash := sample.Run(t, "crash-after-history-error")
 	b, address := open(t), page(t, crash, scenarios.Bug{})
 	b.show(address, 1000)
 	struck := crash.Journal.Events[slices.IndexFunc(crash.Journal.Events, func(e journal.Event) bool { return e.Kind == journal.FaultStruck })].Step
@@ -190,7 +191,7 @@ func TestTheSliderMovesAndDocumentsChange(t *testing.T) {
 }
 
 func TestFiltersAndAddressesLeadToTheSamePlace(t *testing.T) {
-	b, address := open(t), page(t, run(t, "heartbeat-stall"), scenarios.Bug{})
+	b, address := open(t), page(t, sample.Run(t, "heartbeat-stall"), scenarios.Bug{})
 	b.show(address+"#step=620&process=worker-2&point=attempt.reap&all=1", 1000)
 	rows := func() []string { return ask[[]string](b, `[...list.querySelectorAll('li')].map(row => row.innerText)`) }
 	shown := rows()
@@ -213,8 +214,8 @@ func TestFiltersAndAddressesLeadToTheSamePlace(t *testing.T) {
 
 func TestNothingIsWiderThanTheWindow(t *testing.T) {
 	b := open(t)
-	violated, bug := planted(t, "success-without-token")
-	for _, address := range []string{page(t, run(t, "two-groups"), scenarios.Bug{}), page(t, violated, bug)} {
+	violated, bug := sample.Mutant(t, "success-without-token")
+	for _, address := range []string{page(t, sample.Run(t, "two-groups"), scenarios.Bug{}), page(t, violated, bug)} {
 		for _, width := range []int64{400, 1000, 1600} {
 			b.show(address, width)
 			if wide := ask[int64](b, `document.documentElement.scrollWidth`); wide > width {
@@ -226,7 +227,7 @@ func TestNothingIsWiderThanTheWindow(t *testing.T) {
 
 func TestAViolationIsToldAsAStory(t *testing.T) {
 	b := open(t)
-	violated, bug := planted(t, "success-without-token")
+	violated, bug := sample.Mutant(t, "success-without-token")
 	b.show(page(t, violated, bug), 1000)
 	story := ask[string](b, `document.querySelector('.story').innerText`)
 	for _, want := range []string{
@@ -271,7 +272,7 @@ func TestTwentyThousandStepsStayFluent(t *testing.T) {
 		slices.Sort(took)
 		return took[10]
 	}
-	few, many := move(run(t, "two-groups")), move(long)
+	few, many := move(sample.Run(t, "two-groups")), move(long)
 	t.Logf("a move takes %.1f ms, and %.1f ms among %d steps", few, many, long.Journal.Steps())
 	if many > 8*few+16 {
 		t.Error("the page of a long run is slow")
@@ -326,13 +327,13 @@ var pictures = flag.Bool("pictures", false, "write the pictures in docs anew")
 // TestTheReadmesPicturesAreSmall takes them; go test ./reports -run Pictures -pictures keeps them.
 func TestTheReadmesPicturesAreSmall(t *testing.T) {
 	b := open(t)
-	violated, bug := planted(t, "success-without-token")
+	violated, bug := sample.Mutant(t, "success-without-token")
 	light := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "light"}}}
 	if _, err := chromedp.Call(b.tab, emulation.SetEmulatedMedia, light); err != nil {
 		t.Fatal(err)
 	}
 	for name, address := range map[string]string{
-		"report-run.png": page(t, run(t, "crash-after-history-error"), scenarios.Bug{}), "report-mutant.png": page(t, violated, bug),
+		"report-run.png": page(t, sample.Run(t, "crash-after-history-error"), scenarios.Bug{}), "report-mutant.png": page(t, violated, bug),
 	} {
 		b.show(address, 1000)
 		b.do(chromedp.EmulateViewport(1000, 705))
@@ -346,7 +347,7 @@ func TestTheReadmesPicturesAreSmall(t *testing.T) {
 		if !*pictures {
 			continue
 		}
-		if err := os.WriteFile(filepath.Join("../docs", name), picture, 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join("../../docs", name), picture, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -1,10 +1,11 @@
-package reports_test
+package conformance
 
 import (
 	"bytes"
 	"encoding/csv"
 	"go/constant"
 	"go/types"
+	"html"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,33 +24,18 @@ import (
 	"golang.org/x/tools/go/packages"
 
 	"github.com/fencepost-sim/fencepost/properties"
-	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/reports/internal/sample"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
-
-// planted runs a mutant under the plan that shows it.
-func planted(t *testing.T, name string) (*scenarios.Run, scenarios.Bug) {
-	t.Helper()
-	m := &mutants.All[slices.Index(mutants.Names(), name)]
-	kill, err := m.Hunt(scenarios.Shrink)
-	if err != nil {
-		t.Fatal(err)
-	}
-	run, err := m.Workload.Run(kill.Plan, kill.Seed, m.Bug())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return run, m.Bug()
-}
 
 // everything is a result of each sort: one that holds, one that does not, and others as a gate has
 // them, with all that formats have to escape.
 func everything(t *testing.T) []reports.Result {
 	t.Helper()
-	violated, bug := planted(t, "success-without-token")
+	violated, bug := sample.Mutant(t, "success-without-token")
 	return []reports.Result{
-		reports.Checked(run(t, "crash-after-history-error"), scenarios.Bug{}),
+		reports.Checked(sample.Run(t, "crash-after-history-error"), scenarios.Bug{}),
 		reports.Checked(violated, bug),
 		{Kind: "go test", Name: "./...", Took: 1500 * time.Millisecond, Checks: []reports.Check{{
 			Name: "TestA|B", Violations: []reports.Violation{{What: "got <a> & \"b\"\n\x00 | c, want ``` \u2028"}, {What: "again"}},
@@ -136,7 +122,7 @@ func TestSARIFIsValidAndPointsAtTheSource(t *testing.T) {
 		t.Errorf("the path has %d steps", len(flow))
 	}
 	place := log.Runs[0].Results[at].Locations[0].PhysicalLocation
-	source, err := os.ReadFile(filepath.Join("..", *place.ArtifactLocation.URI))
+	source, err := os.ReadFile(filepath.Join("../..", *place.ArtifactLocation.URI))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +132,7 @@ func TestSARIFIsValidAndPointsAtTheSource(t *testing.T) {
 }
 
 func TestJSONIsAsItsSchemaSays(t *testing.T) {
-	schema, err := os.ReadFile("../docs/results.schema.json")
+	schema, err := os.ReadFile("../../docs/results.schema.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -228,5 +214,20 @@ func TestEveryFormatIsTheSameEachTime(t *testing.T) {
 		if second, err := os.ReadFile(filepath.Join(two, format.File)); err != nil || !bytes.Equal(first, second) {
 			t.Errorf("%s differs, %v", format.File, err)
 		}
+	}
+}
+
+func TestUsersTextStaysText(t *testing.T) {
+	const what = "=1+1 [a link](#x) *stars* _low_ `code` <br> a|b \\ &amp; ~~gone~~"
+	violation := reports.Violation{What: what, Story: "````````\n# heading\n"}
+	results := []reports.Result{{Name: "@all", Checks: []reports.Check{{Name: "T", Violations: []reports.Violation{violation}}}}}
+	var page strings.Builder
+	err := goldmark.New(goldmark.WithExtensions(extension.GFM)).Convert(formatted(t, "summary.md", results), &page)
+	if err != nil || !strings.Contains(page.String(), html.EscapeString(what)) || strings.Contains(page.String(), "<h1>") {
+		t.Error(&page, err)
+	}
+	rows, err := csv.NewReader(bytes.NewReader(formatted(t, "results.csv", results))).ReadAll()
+	if err != nil || rows[1][1] != "'@all" || rows[1][8] != "'"+what {
+		t.Error(rows, err)
 	}
 }

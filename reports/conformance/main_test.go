@@ -1,0 +1,24 @@
+// Package conformance checks reports in a browser, against schemas, and with the parsers of other
+// projects. It is a module of its own, so that users do not depend on those.
+package conformance
+
+import (
+	"fmt"
+	"os"
+	"testing"
+
+	"go.uber.org/goleak"
+
+	"github.com/fencepost-sim/fencepost/internal/garbage"
+)
+
+func TestMain(m *testing.M) {
+	garbage.CollectSeldom()
+	exit := m.Run()
+	stopChromium()
+	if err := goleak.Find(); err != nil && exit == 0 {
+		fmt.Fprintln(os.Stderr, err)
+		exit = 1
+	}
+	os.Exit(exit)
+}
