@@ -131,6 +131,11 @@ func (s *Server) aggregate(database string, a Aggregation, stages []bson.D) ([]b
 }
 
 func (r *aggregation) run(steps []step, documents []bson.D) (out []bson.D, err error) {
+	if r.server.nesting > maxViews {
+		return nil, refuse(232, "Maximum number of nested sub-pipelines exceeded. Limit is %d", maxViews)
+	}
+	r.server.nesting++
+	defer func() { r.server.nesting-- }()
 	for _, next := range steps {
 		if documents, err = next(r, documents); err != nil {
 			return nil, err
@@ -190,8 +195,13 @@ func (s *Server) stepsOf(a Aggregation, rest []bson.D) (steps []step, err error)
 	return p.steps, nil
 }
 
+const maxStages = 1000 // as on a server
+
 // parseSteps compiles a pipeline. sourced: its first stage must bring the documents.
 func parseSteps(stages []bson.D, sourced bool) ([]step, error) {
+	if len(stages) > maxStages {
+		return nil, refuse(7749501, "Pipeline length must be no longer than %d stages", maxStages)
+	}
 	steps := make([]step, len(stages))
 	for i, d := range stages {
 		if len(d) != 1 {
@@ -210,6 +220,10 @@ func parseSteps(stages []bson.D, sourced bool) ([]step, error) {
 		var err error
 		if steps[i], err = parseStep(name, d[0].Value); err != nil {
 			return nil, err
+		}
+		// A server computes nothing for documents beyond the limit, so they cause no errors.
+		for j := i; name == "$limit" && j > 0 && slices.Contains(documentStages, stages[j-1][0].Key); j-- {
+			steps[j-1], steps[j] = steps[j], steps[j-1]
 		}
 	}
 	if sourced && len(stages) == 0 {
@@ -252,10 +266,13 @@ var documentStages = []string{"$set", "$addFields", "$unset", "$project", "$repl
 
 func each(run stage) step {
 	return func(r *aggregation, in []bson.D) ([]bson.D, error) {
-		out := make([]bson.D, len(in))
+		out, room := make([]bson.D, len(in)), budget(maxStageSize)
 		for i, d := range in {
 			var err error
-			if out[i], err = run(d, r.at); err != nil {
+			if out[i], err = run(d, r.at); err == nil {
+				err = room.spend(out[i])
+			}
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -271,7 +288,7 @@ func parseMatch(_ string, value any) (step, error) {
 	n, err := parseFilter(filter)
 	return func(r *aggregation, in []bson.D) ([]bson.D, error) {
 		out := []bson.D{}
-		matches, err := r.at.collation.matcher(&n)
+		matches, err := n.matcher(r.at.collation)
 		if err != nil {
 			return nil, err
 		}
@@ -377,13 +394,16 @@ func parseFacet(_ string, value any) (step, error) {
 		}
 	}
 	return func(r *aggregation, in []bson.D) ([]bson.D, error) {
-		out := make(bson.D, len(d))
+		out, room := make(bson.D, len(d)), budget(maxValueSize)
 		for i := range d {
 			found, err := r.run(facets[i], in)
 			if err != nil {
 				return nil, err
 			}
 			out[i] = bson.E{Key: d[i].Key, Value: arrayOfDocuments(found)}
+			if err := room.spend(out[i].Value); err != nil {
+				return nil, err
+			}
 		}
 		return []bson.D{out}, nil
 	}, nil

@@ -23,6 +23,13 @@ func (m *modifiers) apply(before bson.D, q *query, inserting bool) (bson.D, bool
 		if c.operator.name == "$setOnInsert" && !inserting {
 			continue
 		}
+		if c.operator == renameOperator {
+			if exists, err := m.checkRename(c); err != nil {
+				return nil, false, err
+			} else if !exists {
+				continue
+			}
+		}
 		// Only an insert may have such names. Source: manual, "Field Names with Periods and Dollar
 		// Signs", "Insert operations".
 		if c.parts[0][0] == '$' && !inserting {
@@ -76,7 +83,7 @@ func (m *modifiers) applyHere(d bson.D, c *change, field string, q *query) (bson
 	case i < 0:
 		i, d = len(d), append(d, bson.E{Key: field})
 	}
-	did := c.operator.always || !identical(old, value)
+	did := c.modifies(old, value)
 	if did {
 		m.wrote(c, old, value)
 	}
@@ -188,7 +195,7 @@ func (m *modifiers) applyInArray(a bson.A, c *change, name string, parts []strin
 		if value, err = c.operator.compute(m, c, old, q.at); isMissing(value) {
 			value = nil // $unset of an array's element leaves null in its place
 		}
-		if did = c.operator.always || !identical(old, value); did {
+		if did = c.modifies(old, value); did {
 			m.wrote(c, old, value)
 		}
 		if m.before50 && did && err == nil {
@@ -203,9 +210,19 @@ func (m *modifiers) applyInArray(a bson.A, c *change, name string, parts []strin
 	if err != nil || !did {
 		return a, false, err
 	}
+	if i >= len(a) {
+		m.wroteBeyond(len(parts))
+	}
 	for len(copied) <= i {
 		copied = append(copied, nil)
 	}
 	copied[i] = value
 	return copied, true, nil
+}
+
+// modifies reports whether a server counts the write. It does for a $push that sorts, or whose
+// elements $slice drops again.
+func (c *change) modifies(old, value any) bool {
+	pushes := c.operator.name == "$push" && (len(c.push.each) > 0 || c.push.sort != nil)
+	return c.operator.always || pushes || !identical(old, value)
 }

@@ -75,8 +75,8 @@ func evaluateRange(_ string, values []any) (any, error) {
 	if step == 0 {
 		return nil, refuse(34449, "$range requires a non-zero step value")
 	}
-	if (end-start)/step > maxDocumentSize/2 {
-		return nil, refuse(146, "$range would use too much memory")
+	if err := checkSize(int((end - start) / step * elementCost)); err != nil {
+		return nil, err
 	}
 	out := bson.A{}
 	for n := start; step > 0 && n < end || step < 0 && n > end; n += step {

@@ -103,7 +103,7 @@ func (s *Server) tail(database string, request *Request) (*Tail, error) {
 	if rules != nil && comparesInFilter(filter) != "" {
 		return nil, unmodelled("$expr with a collation in a tailable cursor")
 	}
-	if t.match, err = rules.matcher(&n); err != nil {
+	if t.match, err = n.matcher(rules); err != nil {
 		return nil, err
 	}
 	if len(request.Projection) > 0 {

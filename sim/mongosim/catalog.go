@@ -176,6 +176,10 @@ func (c *catalog) undo(e *Entry) error {
 		return on.insert(e.Before)
 	case Create:
 		c.remove(on)
+	case CreateIndexes:
+		for _, definition := range e.Detail.Indexes {
+			on.dropIndex(definition.Name)
+		}
 	}
 	return nil
 }
@@ -193,9 +197,10 @@ func (c *catalog) rename(on *collection, database, name string) {
 type settings struct {
 	// recordPreImages: change streams can show documents as they were before a change.
 	recordPreImages bool
-	view            *viewOn // nil for a collection
-	capped          *limits // nil without
-	collation       bson.D  // of what names none itself
+	view            *viewOn    // nil for a collection
+	capped          *limits    // nil without
+	validator       *validator // nil without
+	collation       bson.D     // of what names none itself
 	// document is what listCollections shows as options.
 	document bson.D
 }

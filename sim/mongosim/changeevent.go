@@ -142,6 +142,11 @@ func (st *Stream) operation(e *Entry) any {
 	return nil
 }
 
+// UUID identifies the collection that has the name now.
+func (s *Server) UUID(database, name string) bson.Binary {
+	return s.uuid(&Entry{Time: s.clusterTime, Database: database, Collection: name})
+}
+
 // uuid tells apart the collections that had the same name at different times: by when each was
 // created.
 func (s *Server) uuid(e *Entry) bson.Binary {

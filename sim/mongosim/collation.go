@@ -136,19 +136,19 @@ type collated struct {
 	parts    []collated // of a junction
 }
 
-// condition folds the values of a condition.
-func (c *collation) condition(n *node) (out collated, err error) {
+// foldCondition folds the values of a condition.
+func foldCondition(c *collation, n *node) (out collated, err error) {
 	out.node = *n
 	switch n.op {
 	case opAnd, opOr, opNor, opNot:
 		out.parts = make([]collated, len(n.children))
 		for i := range n.children {
-			if out.parts[i], err = c.condition(&n.children[i]); err != nil {
+			if out.parts[i], err = foldCondition(c, &n.children[i]); err != nil {
 				return out, err
 			}
 		}
 		return out, nil
-	case opExpr, opRegex:
+	case opExpr, opSchema, opRegex:
 		out.original = true
 		return out, nil
 	case opIn:
@@ -156,7 +156,7 @@ func (c *collation) condition(n *node) (out collated, err error) {
 			return out, unmodelled("regular expressions in $in with a collation")
 		}
 	case opElemMatchValue, opElemMatchObject:
-		if out.node.children, err = c.elements(n.children); err != nil {
+		if out.node.children, err = foldElements(c, n.children); err != nil {
 			return out, err
 		}
 	}
@@ -164,8 +164,8 @@ func (c *collation) condition(n *node) (out collated, err error) {
 	return out, nil
 }
 
-// elements folds the conditions of $elemMatch.
-func (c *collation) elements(nodes []node) ([]node, error) {
+// foldElements folds the conditions of $elemMatch.
+func foldElements(c *collation, nodes []node) ([]node, error) {
 	folded := slices.Clone(nodes)
 	for i := range folded {
 		n := &folded[i]
@@ -174,7 +174,7 @@ func (c *collation) elements(nodes []node) ([]node, error) {
 		}
 		var err error
 		if n.value = c.fold(n.value); n.children != nil {
-			if n.children, err = c.elements(n.children); err != nil {
+			if n.children, err = foldElements(c, n.children); err != nil {
 				return nil, err
 			}
 		}
@@ -206,11 +206,11 @@ func (n *collated) matches(d, folded bson.D, at *moment) (bool, error) {
 
 // matcher returns the function that tells whether a document matches. Without a collation it is the
 // condition's own.
-func (c *collation) matcher(n *node) (func(d bson.D, at *moment) (bool, error), error) {
+func (n *node) matcher(c *collation) (func(d bson.D, at *moment) (bool, error), error) {
 	if c == nil {
 		return n.matches, nil
 	}
-	condition, err := c.condition(n)
+	condition, err := foldCondition(c, n)
 	return func(d bson.D, at *moment) (bool, error) { return condition.matches(d, c.document(d), at) }, err
 }
 
@@ -229,7 +229,7 @@ func (q *query) collate(request *Request) (err error) {
 // are of no use to it.
 func (c *collection) findCollated(q *query) ([]*record, error) {
 	rules := q.at.collation
-	filter, err := rules.condition(&q.filter)
+	filter, err := foldCondition(rules, &q.filter)
 	if err != nil {
 		return nil, err
 	}
@@ -381,6 +381,9 @@ func checkIndexOptions(x store.Index) (shown bson.D, err error) {
 	for _, field := range options {
 		switch field.Key {
 		case "background": // which has no effect since MongoDB 4.2, and is kept
+			shown = append(shown, field)
+		case "weights", "default_language", "language_override", "textIndexVersion",
+			"2dsphereIndexVersion", "wildcardProjection":
 			shown = append(shown, field)
 		case "collation":
 			rules, err := indexCollation(options)

@@ -70,6 +70,7 @@ type collection struct {
 	scan           uint64
 	weight         int64 // bytes of the documents, if it is capped
 	settings       settings
+	spares         []spareCopy
 }
 
 var idDesign = newDesign(store.Index{Name: "_id_", Keys: bson.D{{Key: "_id", Value: int32(1)}}})

@@ -133,3 +133,11 @@ func withoutDecimals(f func(string, []any) (any, error)) func(string, []any) (an
 		return f(name, values)
 	}
 }
+
+// isMultiple divides as decimals, so that 0.3 is a multiple of 0.1. The divisor is not zero.
+func isMultiple(v, divisor any) bool {
+	x, okX := scale(v)
+	y, okY := scale(divisor)
+	return okX && okY &&
+		new(big.Rat).Quo(decimalRational(x.value()), decimalRational(y.value())).IsInt()
+}

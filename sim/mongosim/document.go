@@ -206,3 +206,25 @@ func truth(v any) bool {
 	}
 	return true
 }
+
+// visitPath visits the values at a path, as $lookup and distinct see them. An array stands for its
+// elements, unless the next component is a position in it.
+func visitPath(v any, path []string, visit func(any)) {
+	switch a, isArray := v.(bson.A); {
+	case isMissing(v):
+	case len(path) == 0 && isArray:
+		for _, e := range a {
+			visit(e)
+		}
+	case len(path) == 0:
+		visit(v)
+	default:
+		if _, numeric := arrayIndex(path[0]); numeric || !isArray {
+			visitPath(inside(v, path[0]), path[1:], visit)
+			return
+		}
+		for _, e := range a {
+			visitPath(inside(e, path[0]), path[1:], visit)
+		}
+	}
+}

@@ -47,6 +47,10 @@ const (
 	codeNoMatchingDocument        = 47
 	codeChangeStreamFatal         = 280
 	codeWriteConflict             = 112
+	codeQueryPlanKilled           = 175
+	codeValidationFailure         = 121
+	codeExceededMemoryLimit       = 146
+	codeQueryFeatureNotAllowed    = 224
 	codeTransactionTooOld         = 225
 	codeSnapshotTooOld            = 239
 	codeSnapshotUnavailable       = 246
@@ -101,6 +105,7 @@ var codeNames = map[int32]string{
 	133:   "FailedToSatisfyReadPreference",
 	134:   "ReadConcernMajorityNotAvailableYet",
 	136:   "CappedPositionLost",
+	146:   "ExceededMemoryLimit",
 	148:   "ReadConcernMajorityNotEnabled",
 	150:   "StaleEpoch",
 	166:   "CommandNotSupportedOnView",
@@ -108,9 +113,11 @@ var codeNames = map[int32]string{
 	168:   "InvalidPipelineOperator",
 	169:   "ViewDepthLimitExceeded",
 	171:   "CannotIndexParallelArrays",
+	175:   "QueryPlanKilled",
 	189:   "PrimarySteppedDown",
 	197:   "InvalidIndexSpecificationOption",
 	206:   "NoSuchSession",
+	224:   "QueryFeatureNotAllowed",
 	225:   "TransactionTooOld",
 	234:   "RetryChangeStream",
 	237:   "CursorKilled",

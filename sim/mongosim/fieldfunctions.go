@@ -65,7 +65,7 @@ func parseSetField(name string, value any) (expression, error) {
 			return expression{}, refuse(4161106, "%s requires 'field' to evaluate to a constant", name)
 		}
 	}
-	return parseArguments(&function{name: name, strict: evaluateSetField}, bson.A{literal(field), input, to})
+	return parseArguments(&function{name: name, strict: evaluateSetField, builds: true}, bson.A{literal(field), input, to})
 }
 
 func evaluateSetField(name string, values []any) (any, error) {

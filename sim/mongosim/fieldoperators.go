@@ -2,26 +2,44 @@ package mongosim
 
 import (
 	"math"
+	"strings"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-func computeRename(m *modifiers, c *change, old any, _ *moment) (any, error) {
+// checkRename reports whether the source of a $rename exists. Neither end may lie in an array.
+func (m *modifiers) checkRename(c *change) (exists bool, err error) {
+	from := c.operand.([]string)
 	var v any = m.before
-	for _, component := range c.operand.([]string) {
-		switch inner := v.(type) {
-		case bson.D:
-			v = get(inner, component)
-		case bson.A:
-			return nil, refuse(codeBadValue, "The source field cannot be an array element")
-		default:
-			return old, nil
+	inArray := false
+	for _, part := range from {
+		_, numeric := arrayIndex(part)
+		if kind := classOf(v); kind == classArray && numeric {
+			inArray = true
+		} else if kind != classObject {
+			return false, refuse(codePathNotViable,
+				"cannot use the part (%s) of (%s) to traverse the element (%s)",
+				part, strings.Join(from, "."), format(v))
+		}
+		if v = inside(v, part); isMissing(v) {
+			return false, nil
 		}
 	}
-	if isMissing(v) {
-		return old, nil
+	if inArray {
+		return false, refuse(codeBadValue, "The source field cannot be an array element")
 	}
-	return v, nil
+	v = m.before
+	for _, part := range c.parts {
+		if classOf(v) == classArray {
+			return false, refuse(codeBadValue, "The destination field cannot be an array element")
+		}
+		v = inside(v, part)
+	}
+	return true, nil
+}
+
+func computeRename(m *modifiers, c *change, _ any, _ *moment) (any, error) {
+	return follow(m.before, c.operand.([]string)), nil
 }
 
 func computeSet(_ *modifiers, c *change, _ any, _ *moment) (any, error) { return c.operand, nil }

@@ -19,6 +19,7 @@ const (
 	opTrue
 	opFalse
 	opExpr
+	opSchema
 	opEq
 	opGt
 	opGte
@@ -52,6 +53,7 @@ type details struct {
 	types    []string
 	divisor  int64
 	modulus  int64
+	schema   schema
 }
 
 // parseFilter compiles a canonical filter. The root is always opAnd.
@@ -98,7 +100,10 @@ func parseTopLevel(nodes []node, name string, value any) ([]node, error) {
 			return nil, refuse(codeFailedToParse, "%s must be an integer value of 1", name)
 		}
 		return append(nodes, node{op: map[string]operator{"$alwaysTrue": opTrue, "$alwaysFalse": opFalse}[name]}), nil
-	case "$where", "$text", "$jsonSchema", "$sampleRate":
+	case "$jsonSchema":
+		valid, err := parseSchema(value)
+		return append(nodes, node{op: opSchema, details: &details{schema: valid}}), err
+	case "$where", "$text", "$sampleRate":
 		return nil, unmodelled(name)
 	}
 	return nil, refuse(codeBadValue,
@@ -154,6 +159,9 @@ func on(path string, op operator, value any) node {
 }
 
 func parseField(nodes []node, path string, value any) ([]node, error) {
+	if err := checkPathLength(path); err != nil {
+		return nil, err
+	}
 	operators, ok := isOperators(value)
 	if !ok {
 		return parseEquality(nodes, path, value)
@@ -177,4 +185,14 @@ func parseEquality(nodes []node, path string, value any) ([]node, error) {
 		return nil, refuse(codeBadValue, "cannot compare to undefined")
 	}
 	return append(nodes, on(path, opEq, value)), nil
+}
+
+// usesExpr reports whether $expr occurs in the filter.
+func (n *node) usesExpr() bool {
+	for i := range n.children {
+		if n.children[i].usesExpr() {
+			return true
+		}
+	}
+	return n.op == opExpr
 }

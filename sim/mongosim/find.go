@@ -16,7 +16,8 @@ func (c *collection) find(q *query, plan *Plan) ([]*record, error) {
 		if id, ok := q.exactID(); ok && q.natural == 0 && len(q.hintKeys) == 0 && (q.hint == "" || q.hint == "_id_") {
 			return c.findByID(q, id)
 		}
-		if c.size <= smallCollection && !q.hinted() && q.natural == 0 {
+		small := c.size <= 1 || c.size <= smallCollection && len(q.sort) > 0
+		if small && !q.resumable && !q.hinted() && q.natural == 0 {
 			return c.collect(q, access{ordered: len(q.sort) == 0}, &Plan{})
 		}
 		plan = &Plan{}
@@ -76,7 +77,13 @@ func (c *collection) byID(id any) *record {
 // collect scans, matches, and brings into order.
 func (c *collection) collect(q *query, a access, plan *Plan) ([]*record, error) {
 	w := &winners{q: q, sorted: !a.ordered || a.index == nil && q.natural == 0 && c.seed != 0}
+	if q.resumable && a.ordered {
+		q.streamed = new(a)
+	}
 	err := c.visit(a, plan, func(r *record) (more bool, err error) {
+		if q.passed != nil && q.passed(r) {
+			return true, nil
+		}
 		plan.DocsExamined++
 		ok, err := q.filter.matches(r.document, q.at)
 		if !ok || err != nil {

@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
@@ -61,8 +63,8 @@ func init() { // the table refers to functions that refer to it
 		"$toString": strict(1, 1, evaluateToString),
 
 		"$concat":       strict(0, -1, evaluateConcat),
-		"$toLower":      strict(1, 1, changeCase(strings.ToLower)),
-		"$toUpper":      strict(1, 1, changeCase(strings.ToUpper)),
+		"$toLower":      strict(1, 1, changeCase(unicode.ToLower)),
+		"$toUpper":      strict(1, 1, changeCase(unicode.ToUpper)),
 		"$mergeObjects": strict(0, -1, evaluateMergeObjects),
 		"$in":           strict(2, 2, evaluateIn),
 		"$size":         strict(1, 1, evaluateSize),
@@ -77,6 +79,9 @@ func init() { // the table refers to functions that refer to it
 	}
 	for name, f := range functions {
 		f.name = name
+	}
+	for _, name := range []string{"$concat", "$concatArrays", "$setUnion", "$objectToArray"} {
+		functions[name].builds = true
 	}
 	namedArguments = map[string]func(string, any) (expression, error){
 		"$cond":     parseCond,
@@ -261,9 +266,9 @@ func parseLet(_ string, value any) (expression, error) {
 		names, arguments = append(names, v.Key), append(arguments, v.Value)
 	}
 	return parseArguments(&function{name: "$let", lazy: func(args []expression, s *scope) (any, error) {
-		inner := s
+		inner, room := s, budget(maxValueSize)
 		for i, name := range names {
-			v, err := args[i].in(s)
+			v, err := args[i].within(s, &room)
 			if err != nil {
 				return nil, err
 			}
@@ -317,9 +322,10 @@ func parseEach(name string, value any, body string, collect func(out bson.A, ele
 		if !ok {
 			return nil, refuse(16883, "input to %s must be an array not %s", name, typeName(v))
 		}
-		out := bson.A{}
+		out, room := bson.A{}, budget(maxValueSize)
 		for _, element := range elements {
-			result, err := args[1].in(&scope{root: s.root, at: s.at, name: as, value: element, outer: s})
+			inner := &scope{root: s.root, at: s.at, name: as, value: element, outer: s}
+			result, err := args[1].within(inner, &room)
 			if err != nil {
 				return nil, err
 			}
@@ -361,7 +367,7 @@ func evaluateConcat(_ string, values []any) (any, error) {
 	return b.String(), nil
 }
 
-func changeCase(change func(string) string) func(string, []any) (any, error) {
+func changeCase(change func(rune) rune) func(string, []any) (any, error) {
 	return func(name string, values []any) (any, error) {
 		if absent(values[0]) {
 			return "", nil
@@ -370,7 +376,7 @@ func changeCase(change func(string) string) func(string, []any) (any, error) {
 		if !ok {
 			return nil, unmodelled(name + " of " + typeName(values[0]))
 		}
-		return change(s), nil
+		return mapASCII(change, s), nil
 	}
 }
 
@@ -456,4 +462,15 @@ func evaluateConcatArrays(_ string, values []any) (any, error) {
 		out = append(out, a...)
 	}
 	return out, nil
+}
+
+// mapASCII changes the case as servers do: of ASCII letters only.
+func mapASCII(change func(rune) rune, s string) string {
+	out := []byte(s)
+	for i, b := range out {
+		if b < utf8.RuneSelf {
+			out[i] = byte(change(rune(b)))
+		}
+	}
+	return string(out)
 }

@@ -117,6 +117,7 @@ func (r *aggregation) group(in []bson.D, id *expression, fields []grouped) ([]bs
 	}
 	var groups []*group
 	byKey := map[string]*group{}
+	room := budget(maxStageSize)
 	for _, d := range in {
 		v, err := id.evaluate(d, r.at)
 		if err != nil {
@@ -132,6 +133,9 @@ func (r *aggregation) group(in []bson.D, id *expression, fields []grouped) ([]bs
 		key := keyOf(folded)
 		g := byKey[key]
 		if g == nil {
+			if err := room.spend(v); err != nil {
+				return nil, err
+			}
 			g = &group{id: v}
 			for _, f := range fields {
 				g.sums = append(g.sums, f.make())
@@ -140,6 +144,9 @@ func (r *aggregation) group(in []bson.D, id *expression, fields []grouped) ([]bs
 		}
 		for i, f := range fields {
 			v, err := f.value.evaluate(d, r.at)
+			if err == nil {
+				err = room.spend(v)
+			}
 			if err == nil {
 				err = g.sums[i].add(v)
 			}

@@ -46,7 +46,7 @@ func TestIndexConflicts(t *testing.T) {
 		{"a zero direction", store.Index{Name: "y", Keys: doc("c", 0)}, codeCannotCreateIndex, 2},
 		{"no keys", store.Index{Name: "y"}, codeCannotCreateIndex, 2},
 		{"an unknown kind", store.Index{Name: "y", Keys: doc("c", "tree")}, codeCannotCreateIndex, 2},
-		{"a text index", store.Index{Name: "y", Keys: doc("c", "text")}, codeNotImplemented, 2},
+		{"a 2d index", store.Index{Name: "y", Keys: doc("c", "2d")}, codeNotImplemented, 2},
 		{"partial with $ne", store.Index{Name: "y", Keys: doc("c", 1), Partial: doc("c", doc("$ne", 1))}, codeCannotCreateIndex, 2},
 		{"partial with $exists: false", store.Index{Name: "y", Keys: doc("c", 1), Partial: doc("c", doc("$exists", false))}, codeCannotCreateIndex, 2},
 		{"partial and sparse", store.Index{Name: "y", Keys: doc("c", 1), Partial: doc("c", 1), Sparse: true}, codeCannotCreateIndex, 2},

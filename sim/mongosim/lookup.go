@@ -1,6 +1,7 @@
 package mongosim
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -82,7 +83,7 @@ func lookupText(field bson.E) (string, error) {
 }
 
 func (j *join) run(r *aggregation, in []bson.D) ([]bson.D, error) {
-	out := make([]bson.D, len(in))
+	out, room := make([]bson.D, len(in)), budget(maxStageSize)
 	for i, d := range in {
 		found, err := j.joined(r, d)
 		if err != nil {
@@ -93,7 +94,10 @@ func (j *join) run(r *aggregation, in []bson.D) ([]bson.D, error) {
 			return nil, err
 		}
 		s := r.at.on(d)
-		if out[i], err = addFields(d, additions, &s); err != nil {
+		if out[i], err = addFields(d, additions, &s); err == nil {
+			err = room.spend(out[i])
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -145,21 +149,20 @@ func (j *join) joined(r *aggregation, d bson.D) ([]bson.D, error) {
 	return inner.run(steps, documents)
 }
 
-// condition matches the foreign documents: any element of a local array will do; a missing field is
-// null.
+// condition matches the foreign documents: any local value will do, and none counts as null.
 func (j *join) condition(d bson.D) bson.E {
-	local := follow(d, splitPath(j.local))
-	operator := "$eq"
-	switch v := local.(type) {
-	case missing:
-		local = nil
-	case bson.A:
-		operator = "$in"
-		local = v
-	case bson.Regex:
-		operator, local = "$in", bson.A{v}
+	var local bson.A
+	visitPath(d, splitPath(j.local), func(v any) { local = append(local, v) })
+	if len(local) == 0 {
+		local = bson.A{nil}
 	}
-	return bson.E{Key: j.foreign, Value: bson.D{{Key: operator, Value: local}}}
+	if !slices.ContainsFunc(local, func(v any) bool { return classOf(v) == classRegex }) {
+		return bson.E{Key: j.foreign, Value: bson.D{{Key: "$in", Value: local}}}
+	}
+	for i, v := range local { // $in would take it for a pattern
+		local[i] = bson.D{{Key: j.foreign, Value: bson.D{{Key: "$eq", Value: v}}}}
+	}
+	return bson.E{Key: "$or", Value: local}
 }
 
 func parseUnwind(_ string, value any) (step, error) {
@@ -197,6 +200,9 @@ func parseUnwind(_ string, value any) (step, error) {
 	if !strings.HasPrefix(path, "$") {
 		return nil, refuse(28818, "path option to $unwind stage should be prefixed with a '$': %s", path)
 	}
+	if err := cmp.Or(checkPathLength(path), checkPathLength(index)); err != nil {
+		return nil, err
+	}
 	u := unwinding{parts: splitPath(path[1:]), index: index, keepEmpty: keepEmpty}
 	return u.run, nil
 }
@@ -208,7 +214,7 @@ type unwinding struct {
 }
 
 func (u *unwinding) run(_ *aggregation, in []bson.D) ([]bson.D, error) {
-	out := []bson.D{}
+	out, room := []bson.D{}, budget(maxStageSize)
 	for _, d := range in {
 		var v any = d
 		for _, part := range u.parts {
@@ -216,6 +222,10 @@ func (u *unwinding) run(_ *aggregation, in []bson.D) ([]bson.D, error) {
 			v = get(inner, part)
 		}
 		a, isArray := v.(bson.A)
+		// Each result has its own names and values, but shares their content.
+		if err := room.reserve(len(a) * (len(d) + 4*len(u.parts)) * 2 * elementCost); err != nil {
+			return nil, err
+		}
 		switch {
 		case isArray && len(a) > 0:
 			for i, e := range a {
@@ -294,14 +304,7 @@ func distinct(documents []bson.D, path []string, rules *collation) bson.A {
 		}
 	}
 	for _, d := range documents {
-		v := follow(d, path)
-		if a, ok := v.(bson.A); ok {
-			for _, e := range a {
-				add(e)
-			}
-		} else if !isMissing(v) {
-			add(v)
-		}
+		visitPath(d, path, add)
 	}
 	slices.SortFunc(found, func(x, y value) int { return strings.Compare(x.key, y.key) })
 	values := make(bson.A, len(found))

@@ -69,6 +69,8 @@ func (n *node) matches(d bson.D, at *moment) (bool, error) {
 		return !ok, err
 	case opTrue, opFalse:
 		return n.op == opTrue, nil
+	case opSchema:
+		return n.schema(d), nil
 	case opExpr:
 		v, err := n.expr.evaluate(d, at)
 		return truth(v), err
@@ -118,7 +120,7 @@ func (n *node) walkArray(a bson.A, rest []string, at *moment) (bool, error) {
 		return false, nil
 	}
 	if len(rest) == 1 {
-		return n.leaf(a[i], at)
+		return n.test(a[i], at) // an array at that position does not stand for its elements
 	}
 	switch a[i].(type) {
 	case bson.D, bson.A:

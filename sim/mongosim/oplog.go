@@ -1,6 +1,8 @@
 package mongosim
 
 import (
+	"slices"
+
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
@@ -29,7 +31,7 @@ const (
 // they are how a simulation sees what was done.
 type Entry struct {
 	Time bson.Timestamp
-	// place among the entries with the same time, which a transaction makes
+	// place among the entries with the same time, which a transaction or a batch makes
 	Index                uint32
 	Term                 int64 // of the primary that made it
 	Wall                 bson.DateTime
@@ -44,6 +46,13 @@ type Entry struct {
 	Origin               *Statement // of a retryable write or a transaction; otherwise nil
 	Detail               *Detail    // of operations on collections and indexes, and of some updates
 }
+
+func (e *Entry) concerns(database, name string) bool {
+	return e.Database == database && e.Collection == name ||
+		e.Operation == Rename && e.Detail.Database == database && e.Detail.Collection == name
+}
+
+func (e *Entry) onDocument() bool { return e.Before != nil || e.After != nil }
 
 // Detail is what an operation did that neither names nor documents tell.
 type Detail struct {
@@ -64,7 +73,7 @@ func (s *Server) log(e Entry) {
 		t.entries = append(t.entries, e)
 		return
 	}
-	e.Time = s.tick()
+	s.assignTime(&e)
 	s.append(e)
 }
 
@@ -117,4 +126,17 @@ func (s *Server) LastWrite() bson.Timestamp {
 		return bson.Timestamp{}
 	}
 	return s.oplog.last().Time
+}
+
+// EverCreated reports whether the server has created such a collection, even if it is gone now.
+func (s *Server) EverCreated(database, name string) bool {
+	creates := func(e *Entry) bool {
+		return (e.Operation == Create || e.Operation == Rename) && e.concerns(database, name)
+	}
+	for i := s.oplog.first; i < s.oplog.length; i++ {
+		if creates(s.oplog.at(i)) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(s.oplog.created, func(e Entry) bool { return creates(&e) })
 }

@@ -171,6 +171,7 @@ func parseAddition(tree []addition, path string, parts []string, value any) ([]a
 
 func addFields(d bson.D, additions []addition, s *scope) (bson.D, error) {
 	out := append(make(bson.D, 0, len(d)+len(additions)), d...)
+	room := budget(maxValueSize)
 	for i := range additions {
 		a := &additions[i]
 		at := position(out, a.name)
@@ -180,6 +181,9 @@ func addFields(d bson.D, additions []addition, s *scope) (bson.D, error) {
 			v, err = a.value.in(s)
 		} else {
 			v, err = addInside(get(out, a.name), a.inner, s)
+		}
+		if err == nil {
+			err = room.spend(v)
 		}
 		switch {
 		case err != nil:
@@ -203,10 +207,13 @@ func addInside(v any, additions []addition, s *scope) (any, error) {
 	case bson.D:
 		return addFields(v, additions, s)
 	case bson.A:
-		out := make(bson.A, len(v))
+		out, room := make(bson.A, len(v)), budget(maxValueSize)
 		for i := range v {
 			var err error
-			if out[i], err = addInside(v[i], additions, s); err != nil {
+			if out[i], err = addInside(v[i], additions, s); err == nil {
+				err = room.spend(out[i])
+			}
+			if err != nil {
 				return nil, err
 			}
 		}

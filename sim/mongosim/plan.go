@@ -27,6 +27,10 @@ type query struct {
 	// hintKeys is a hint by key pattern.
 	hintKeys bson.D
 	at       *moment
+
+	resumable bool               // a cursor may continue the scan
+	streamed  *access            // how, if it is resumable and needed no sort in memory
+	passed    func(*record) bool // records that earlier batches have covered, or nil
 }
 
 // access is one way to find the documents of a query.
@@ -51,7 +55,7 @@ const maxLead = 8
 type interval struct{ start, end string }
 
 // smallCollection is the number of documents up to which a scan is quicker than choosing an index.
-// What is found does not depend on it.
+// That holds for sorted queries only: without a sort, the index decides the order.
 const smallCollection = 8
 
 // choose picks the index. A server lets its candidates race and remembers the winner (manual,
@@ -61,7 +65,11 @@ const smallCollection = 8
 func (c *collection) choose(q *query) (access, error) {
 	scan := access{ordered: len(q.sort) == 0}
 	if d := q.hintKeys; len(d) == 1 && d[0].Key == "$natural" {
-		return access{backward: isDescending(d[0].Value), ordered: len(q.sort) == 0}, nil
+		backward := isDescending(d[0].Value)
+		if q.natural = 1; backward {
+			q.natural = -1
+		}
+		return access{backward: backward, ordered: len(q.sort) == 0}, nil
 	}
 	if q.natural != 0 {
 		return access{backward: q.natural < 0, ordered: true}, nil
@@ -76,6 +84,9 @@ func (c *collection) choose(q *query) (access, error) {
 		})
 		if i < 0 {
 			return scan, hintError(q.hint + format(q.hintKeys))
+		}
+		if kind := c.indexes[i].kind; kind != "" {
+			return scan, unmodelled("a hint for a " + kind + " index")
 		}
 		if c.indexes[i].collation != nil {
 			return scan, nil
@@ -110,7 +121,7 @@ func hintError(hint string) error {
 
 // complete reports whether the index holds every document that the query can match.
 func (x *index) complete(q *query) bool {
-	if x.collation != nil {
+	if x.collation != nil || x.kind != "" {
 		return false // it has other keys
 	}
 	if x.partial != nil && !implies(q.filter.children, q.demands, x.partial) {

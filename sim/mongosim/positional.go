@@ -1,6 +1,8 @@
 package mongosim
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -143,9 +145,20 @@ func (m *modifiers) resolve(c *change, q *query, inserting bool) ([]string, erro
 	return parts, nil
 }
 
+var evaluationOrder = []operator{
+	opAnd, opOr, opElemMatchObject, opElemMatchValue, opSize, opNot, opNor,
+	opEq, opLte, opLt, opGt, opGte, opRegex, opMod, opExists, opIn, opType,
+}
+
 // matchedElement returns the position of the array element by which the filter matches. If several
-// conditions are about arrays, the last of them counts (src/mongo/db/matcher/match_details.h).
+// conditions are about arrays, the last counts, after the server has sorted them by operator and
+// path.
 func matchedElement(nodes []node, d bson.D, at *moment) (position int, found bool) {
+	nodes = slices.Clone(nodes)
+	slices.SortStableFunc(nodes, func(a, b node) int {
+		rank := slices.Index(evaluationOrder, a.op) - slices.Index(evaluationOrder, b.op)
+		return cmp.Or(rank, strings.Compare(a.path, b.path))
+	})
 	for i := range nodes {
 		n := &nodes[i]
 		switch n.op {
@@ -162,7 +175,7 @@ func matchedElement(nodes []node, d bson.D, at *moment) (position int, found boo
 					break
 				}
 			}
-		case opNor, opNot, opTrue, opFalse, opExpr:
+		case opNor, opNot, opTrue, opFalse, opExpr, opSchema:
 		default:
 			if p, ok := n.element(get(d, n.field), n.rest, at); ok {
 				position, found = p, true
@@ -201,7 +214,7 @@ func (n *node) element(v any, rest []string, at *moment) (int, bool) {
 func (n *node) matchesAt(e any, rest []string, at *moment) bool {
 	var ok bool
 	switch {
-	case n.op == opElemMatchObject || n.op == opElemMatchValue:
+	case len(rest) == 0 && (n.op == opElemMatchObject || n.op == opElemMatchValue):
 		ok, _ = n.matchesElement(bson.A{e}, at)
 	case n.op == opSize:
 	case len(rest) > 0:

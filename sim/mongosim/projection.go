@@ -22,18 +22,6 @@ type projected struct {
 	inner []projected
 }
 
-// compileProjection reads the projection of a command; an empty one is nil.
-func compileProjection(specification bson.D) (*projection, error) {
-	if len(specification) == 0 {
-		return nil, nil
-	}
-	canonical, err := normalizeDocument(specification)
-	if err != nil {
-		return nil, err
-	}
-	return parseProjection(canonical)
-}
-
 func parseProjection(nested bson.D) (*projection, error) {
 	p := &projection{keepID: true, fields: make([]projected, 0, len(nested))}
 	d, err := withPaths(make(bson.D, 0, len(nested)), "", nested)

@@ -34,7 +34,8 @@ func (r *replacement) apply(before bson.D, _ *query, inserting bool) (bson.D, bo
 		}
 	}
 	after = stampZeros(after, r.stamp)
-	return after, !identicalDocuments(before, after), nil
+	// A server compares before it adds the _id, so a replacement without one is always a write.
+	return after, !identicalDocuments(before, r.document) || !identicalDocuments(before, after), nil
 }
 
 // stampZeros puts the server's time in the place of an empty timestamp at the top level, except in

@@ -132,10 +132,5 @@ func (s *Server) Repeat(e *Entry, request *Request) (Outcome, error) {
 	if !request.ReturnBefore && e.Operation != Delete {
 		o.Document = e.After
 	}
-	show, err := compileProjection(request.Projection)
-	if show == nil || err != nil || o.Document == nil {
-		return o, err
-	}
-	o.Document, err = show.apply(o.Document, s.moment())
-	return o, err
+	return o, nil // a server does not apply the projection again
 }

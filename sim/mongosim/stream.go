@@ -19,6 +19,7 @@ type Stream struct {
 	next        int    // number of the next oplog entry to look at
 	ended       *Entry // the drop or rename that the stream has not yet shown its invalidation for
 	done        bool
+	foreign     bool   // the resume token is of an event that this stream does not show
 	invalidated bson.D // token of the invalidation
 	split       *splitting
 }
@@ -131,6 +132,8 @@ func (st *Stream) start() error {
 				return refuse(codeChangeStreamFatal, "To resume from a split event, the $changeStream pipeline must include a $changeStreamSplitLargeEvent stage")
 			}
 			st.next, st.split.skip = st.next-1, int(p.fragment)
+		} else if p.kind == tokenEvent {
+			st.resumeAfter(p)
 		}
 	case st.request.StartAt != nil:
 		st.next = s.from(*st.request.StartAt)
@@ -139,6 +142,28 @@ func (st *Stream) start() error {
 		return HistoryLost()
 	}
 	return nil
+}
+
+// resumeAfter looks for the token's event. A server replays it through the pipeline, and fails when
+// a later event comes out first.
+func (st *Stream) resumeAfter(p resumePoint) {
+	if st.next <= st.server.oplog.first {
+		return
+	}
+	e := st.server.oplog.at(st.next - 1)
+	if !e.Time.Equal(p.time) || e.Index != p.index {
+		return // this member has not replicated it yet
+	}
+	if st.foreign = !st.concerns(e); st.foreign {
+		return
+	}
+	if st.ends(e) {
+		st.ended = e
+	}
+	if len(st.stages) > 0 {
+		event, err := st.filtered(e, p.token())
+		st.foreign = event == nil && err == nil
+	}
 }
 
 // HistoryLost is what a change stream ends with whose place the oplog no longer has
@@ -268,10 +293,14 @@ func (st *Stream) advance(wanted bool) (e *Entry, token, event bson.D, err error
 			st.ended = e
 		}
 		token = resumePoint{time: e.Time, index: e.Index, kind: tokenEvent}.token()
-		if !wanted {
+		if !wanted && !st.foreign {
 			return e, token, nil, nil
 		}
-		if event, err = st.filtered(e, token); event != nil || err != nil {
+		if event, err = st.filtered(e, token); event != nil && st.foreign {
+			return nil, nil, nil, refuse(codeChangeStreamFatal,
+				"cannot resume stream; the resume token was not found. %s", format(token))
+		}
+		if event != nil || err != nil {
 			return e, token, event, err
 		}
 		if st.ended != nil {

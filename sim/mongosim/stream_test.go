@@ -112,7 +112,7 @@ func TestStreamsFailWithMongoDBsCodes(t *testing.T) {
 		code   int32
 	}{
 		{New(Options{Standalone: true}), store.Watch{}, 40573},
-		{s, store.Watch{ResumeAfter: doc("_data", "82zz")}, codeInvalidResumeToken},
+		{s, store.Watch{ResumeAfter: doc("_data", "82ff")}, codeInvalidResumeToken},
 		{s, store.Watch{ResumeAfter: doc("x", 1)}, codeInvalidResumeToken},
 		{s, store.Watch{Pipeline: []bson.D{doc("$foo", 1)}}, 40324},
 		{s, store.Watch{Pipeline: []bson.D{doc("$sort", doc("x", 1))}}, codeIllegalOperation},
@@ -388,7 +388,7 @@ func TestAnEventTellsWhatTheServerLogs(t *testing.T) {
 		{before: doc("a", a{0, 1}), update: doc("$push", doc("a", doc("$each", a{2}, "$sort", 1))), updated: doc("a", a{0, 1, 2})},
 		{before: doc("a", a{0, 1}), update: doc("$push", doc("a", doc("$each", a{2}, "$slice", -2))), updated: doc("a", a{1, 2})},
 		{before: doc("a", a{0, 1}), update: doc("$push", doc("a", doc("$each", a{2}, "$slice", -9))), updated: doc("a.2", 2)},
-		{before: doc("a", a{0, 1}), update: doc("$addToSet", doc("a", 2)), updated: doc("a", a{0, 1, 2})},
+		{before: doc("a", a{0, 1}), update: doc("$addToSet", doc("a", 2)), updated: doc("a.2", 2)},
 		{before: doc("a", a{doc("n", 1), doc("n", 2)}), update: doc("$inc", doc("a.$[].n", 1)), updated: doc("a", a{doc("n", 2), doc("n", 3)})},
 		{before: doc("a", a{doc("n", 1, "m", 0), doc("n", 2)}), update: doc("$max", doc("a.$[].n", 2)), updated: doc("a.0", doc("n", 2, "m", 0))},
 		{before: doc("a", a{doc("n", 1, "m", 0)}), update: doc("$max", doc("a.$[].n", 2)), updated: doc("a.0.n", 2)},

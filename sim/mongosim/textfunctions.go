@@ -2,6 +2,7 @@ package mongosim
 
 import (
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -41,6 +42,9 @@ func evaluateSplit(_ string, values []any) (any, error) {
 		return nil, refuse(40086, "$split requires an expression that evaluates to a string as a second argument, found: %s", typeName(values[1]))
 	case by == "":
 		return nil, refuse(40087, "$split requires a non-empty separator")
+	}
+	if err := checkSize(strings.Count(text, by) * elementCost); err != nil {
+		return nil, err
 	}
 	parts := bson.A{}
 	for part := range strings.SplitSeq(text, by) {
@@ -132,7 +136,7 @@ func evaluateCompareCase(name string, values []any) (any, error) {
 		return nil, err
 	}
 	y, err := written(name, values[1])
-	return int32(strings.Compare(strings.ToUpper(x), strings.ToUpper(y))), err
+	return int32(strings.Compare(mapASCII(unicode.ToUpper, x), mapASCII(unicode.ToUpper, y))), err
 }
 
 func evaluateIndexOfBytes(name string, values []any) (any, error) {
@@ -234,7 +238,14 @@ func parseReplace(name string, value any) (expression, error) {
 		if null {
 			return nil, nil
 		}
-		return strings.Replace(texts[0], texts[1], texts[2], map[string]int{"$replaceOne": 1, "$replaceAll": -1}[name]), nil
+		n := strings.Count(texts[0], texts[1])
+		if name == "$replaceOne" {
+			n = min(n, 1)
+		}
+		if err := checkSize(len(texts[0]) + n*(len(texts[2])-len(texts[1]))); err != nil {
+			return nil, err
+		}
+		return strings.Replace(texts[0], texts[1], texts[2], n), nil
 	})
 }
 

@@ -1,6 +1,7 @@
 package mongosim
 
 import (
+	"encoding/hex"
 	"fmt"
 	"strconv"
 
@@ -45,6 +46,9 @@ func parseToken(d bson.D) (resumePoint, error) {
 		return bad()
 	}
 	data, ok := get(d, "_data").(string)
+	if _, err := hex.DecodeString(data); err != nil {
+		return resumePoint{}, refuse(codeFailedToParse, "resume token is not a valid hex string")
+	}
 	if !ok || len(data) != 28 && len(data) != 32 || data[:2] != "82" {
 		return bad()
 	}

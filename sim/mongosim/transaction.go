@@ -19,10 +19,14 @@ import (
 
 // Transaction is a multi-document transaction under way.
 type Transaction struct {
+	// ReadConcern is the level that the client began it with. The model does not read it.
+	ReadConcern string
+
 	view
 	session string
 	number  int64
 	entries []Entry
+	removed []*record // by its Delete entries, in their order
 	state   transactionState
 	expires time.Time
 	commit  bson.Timestamp
@@ -168,6 +172,25 @@ func (s *Server) createdMeanwhile(t *Transaction) error {
 	return nil
 }
 
+// checkCatalogUnchanged refuses a transaction's write to a collection that was dropped,
+// renamed or altered after the transaction's snapshot.
+func (s *Server) checkCatalogUnchanged(database, name string) error {
+	if s.transaction == nil || s.isBefore(V70) {
+		return nil
+	}
+
+	for i := s.transaction.position; i < s.oplog.length; i++ {
+		if e := s.oplog.at(i); e.concerns(database, name) && !e.onDocument() {
+			if e.Operation == Create {
+				return nil // the transaction creates it too, and the commit conflicts
+			}
+			return writeConflict(fmt.Sprintf(
+				"Unable to write to collection '%s.%s' due to catalog changes", database, name))
+		}
+	}
+	return nil
+}
+
 // Abort ends the transaction without a trace.
 func (s *Server) Abort(now time.Time, t *Transaction) error {
 	s.now = now
@@ -186,7 +209,8 @@ func (s *Server) abort(t *Transaction) {
 }
 
 func (s *Server) close(t *Transaction) {
-	t.copies, t.entries = catalog{}, nil
+	s.keepCopies(t)
+	t.copies, t.entries, t.removed = catalog{}, nil, nil
 	for i, other := range s.open {
 		if other == t {
 			s.open = append(s.open[:i:i], s.open[i+1:]...)

@@ -96,6 +96,9 @@ func (m *modifiers) add(operator *modifier, path string, operand any) error {
 	if path == "" {
 		return refuse(codeEmptyFieldName, "An empty update path is not valid.")
 	}
+	if err := checkPathLength(path); err != nil {
+		return err
+	}
 	m.changes = append(m.changes, change{operator: operator, path: path, parts: m.split(path), operand: operand})
 	c := &m.changes[len(m.changes)-1] // in its place at once: a variable would be an allocation
 	for i, part := range c.parts {

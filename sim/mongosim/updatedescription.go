@@ -49,7 +49,7 @@ type difference struct {
 }
 
 // wrote remembers that an operator has written a whole document or array over another. Only what
-// $push appends is logged by itself. Source: src/mongo/db/update/push_node.cpp, logUpdate.
+// $push or $addToSet appends is logged by itself.
 func (m *modifiers) wrote(c *change, old, value any) {
 	switch value := value.(type) {
 	case bson.D:
@@ -58,7 +58,7 @@ func (m *modifiers) wrote(c *change, old, value any) {
 		}
 	case bson.A:
 		old, same := old.(bson.A)
-		if !same || c.operator.name == "$push" && c.push.appends(len(old), len(value)) {
+		if !same || c.operator.name == "$addToSet" || c.push != nil && c.push.appends(len(old), len(value)) {
 			return
 		}
 	default:
@@ -69,7 +69,8 @@ func (m *modifiers) wrote(c *change, old, value any) {
 
 // appends reports whether $push has only added to the end of an array.
 func (p *pushOptions) appends(before, after int) bool {
-	return before > 0 && p.sort == nil && after == before+len(p.each) && (p.position == nil || *p.position > int64(before))
+	return before > 0 && p.sort == nil && after == before+len(p.each) &&
+		(p.position == nil || *p.position > int64(before))
 }
 
 // wroteElements remembers what a server logs if a path stood for several elements of an array: the
@@ -196,10 +197,26 @@ func (d *difference) arrays(path []any, before, after bson.A) int {
 		if i < len(before) {
 			old = before[i]
 		}
-		if !identical(old, element) {
+		if !d.isPadding(path, i, old) && !identical(old, element) {
 			n, _ := d.value(below(path, int32(i)), old, element)
 			bytes += 3 + digits(i) + n
 		}
 	}
 	return bytes
+}
+
+// isPadding reports whether a new element only fills the gap before one that an operator has set.
+func (d *difference) isPadding(path []any, i int, old any) bool {
+	return isMissing(old) && d.isWhole(below(path, padded)) && !d.isWhole(below(path, int32(i)))
+}
+
+// padded, after the path of an array in Detail.Whole, says that its new elements are listed there
+// one by one. No update path has an empty component.
+const padded = ""
+
+// wroteBeyond remembers an element that was set past the end of an array. rest is the length of
+// the path from that element on.
+func (m *modifiers) wroteBeyond(rest int) {
+	element := m.place[:len(m.place)-rest+1]
+	m.whole = append(m.whole, slices.Clone(element), append(slices.Clone(element[:len(element)-1]), padded))
 }

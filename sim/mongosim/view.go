@@ -27,13 +27,18 @@ func (v *view) lookup(database, name string) *collection {
 	later := v.server.oplog.since(v.position)
 	for i := range later {
 		e := &later[i]
-		if e.Database != database || e.Collection != name && (e.Operation != Rename || e.Detail.Collection != name) {
+		if !e.concerns(database, name) {
 			continue
 		}
 		switch e.Operation {
 		case Create:
 			return nil
 		case Insert, Update, Replace, Delete, Noop, DropDatabase:
+		case CreateIndexes, DropIndexes, Modify:
+			if !v.server.isBefore(V70) { // which reads the catalog of the snapshot's time
+				continue
+			}
+			fallthrough
 		default:
 			v.failure = refuse(codeSnapshotUnavailable,
 				"Unable to read from a snapshot due to pending collection catalog changes to %s.%s; please retry the operation.", database, name)
@@ -43,6 +48,9 @@ func (v *view) lookup(database, name string) *collection {
 	live := v.server.catalog.lookup(database, name)
 	if live == nil {
 		return nil
+	}
+	if c := v.reuseCopy(live); c != nil {
+		return c
 	}
 	c := live.clone()
 	v.copies.add(c)

@@ -97,7 +97,7 @@ func TestStatisticsCountWhatThereIs(t *testing.T) {
 		t.Error("a collection that does not exist has documents")
 	}
 	c.code(d("collStats", "v"), 166)
-	c.code(d("collStats", "c", "scale", int32(0)), 51024)
+	c.code(d("collStats", "c", "scale", int32(0)), codeBadValue)
 	c.code(d("aggregate", "c", "cursor", d(), "pipeline", bson.A{d("$collStats", d("latencyStats", d()))}), codeNotImplemented)
 	// Source: manual, "listIndexes" of indexes that were built with background.
 	if index := c.ok(d("listIndexes", "c")).Lookup("cursor", "firstBatch", "1").Document(); !index.Lookup("background").Boolean() {

@@ -158,7 +158,7 @@ func (a *arguments) number64(key string) int64 {
 func (a *arguments) notNegative(key string) int64 {
 	n := a.number64(key)
 	if n < 0 {
-		a.fail(refuse(51024, "BSON field '%s' value must be >= 0, actual value '%d'", key, n))
+		a.fail(refuse(codeNegative, "BSON field '%s' value must be >= 0, actual value '%d'", key, n))
 	}
 	return n
 }
@@ -175,4 +175,14 @@ func (a *arguments) index(key string) (name string, keys bson.D) {
 		a.fail(refuse(codeFailedToParse, "Hint must be a string or an object"))
 	}
 	return "", nil
+}
+
+// pick returns those of the named fields that are given.
+func (a *arguments) pick(keys ...string) (fields bson.D) {
+	for _, field := range a.document {
+		if slices.Contains(keys, field.Key) {
+			fields = append(fields, field)
+		}
+	}
+	return fields
 }

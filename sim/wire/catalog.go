@@ -13,6 +13,7 @@ import (
 // the same names.
 
 func (r *request) create() (bson.D, error) {
+	r.checkCreateAllowed()
 	collection := r.collection()
 	var options bson.D
 	for _, field := range r.document {
@@ -69,8 +70,14 @@ func (r *request) listCollections() (bson.D, error) {
 	q := &mongosim.Request{Command: store.Command{Point: r.point, Kind: store.ListCollections, Filter: r.embedded("filter")}}
 	nameOnly, size := r.flag("nameOnly"), r.cursorBatch()
 	var found mongosim.Outcome
+	var uuids []bson.Binary
 	err := r.locked(func() (err error) {
 		found, err = r.model.Execute(r.caller(), r.database, q)
+		for _, d := range found.Documents {
+			if name, _ := d[0].Value.(string); !nameOnly {
+				uuids = append(uuids, r.model.UUID(r.database, name))
+			}
+		}
 		return err
 	})
 	if err != nil {
@@ -90,7 +97,7 @@ func (r *request) listCollections() (bson.D, error) {
 			documents[i] = append(documents[i], bson.E{Key: "info", Value: bson.D{{Key: "readOnly", Value: true}}})
 			continue
 		}
-		documents[i] = append(documents[i], bson.E{Key: "info", Value: bson.D{{Key: "readOnly", Value: false}}},
+		documents[i] = append(documents[i], bson.E{Key: "info", Value: bson.D{{Key: "readOnly", Value: false}, {Key: "uuid", Value: uuids[i]}}},
 			bson.E{Key: "idIndex", Value: bson.D{{Key: "v", Value: int32(2)}, {Key: "key", Value: bson.D{{Key: "_id", Value: int32(1)}}}, {Key: "name", Value: "_id_"}}})
 	}
 	return r.firstBatch(&cursor{namespace: r.database + ".$cmd.listCollections", rest: documents}, size, false)
@@ -133,6 +140,7 @@ func (r *request) listDatabases() (bson.D, error) {
 }
 
 func (r *request) createIndexes() (bson.D, error) {
+	r.checkCreateAllowed()
 	r.need("indexes")
 	// source: jstests/noPassthrough/commit_quorum_standalones.js
 	if _, given := find(r.document, "commitQuorum"); given && r.model.Standalone() {
@@ -167,6 +175,11 @@ func (r *request) createIndexes() (bson.D, error) {
 	return reply, nil
 }
 
+var specialIndexOptions = []string{
+	"wildcardProjection", "weights", "default_language", "language_override", "textIndexVersion",
+	"2dsphereIndexVersion",
+}
+
 // ParseIndex reads the specification of an index as createIndexes takes it and listIndexes gives
 // it.
 func ParseIndex(specification bson.D) (store.Index, error) {
@@ -174,10 +187,10 @@ func ParseIndex(specification bson.D) (store.Index, error) {
 	known := fieldSet{
 		known: []string{"key", "name", "unique", "sparse", "hidden", "expireAfterSeconds", "partialFilterExpression", "v", "background", "ns", "collation"},
 		unserved: []string{
-			"wildcardProjection", "weights", "default_language", "language_override", "textIndexVersion", "2dsphereIndexVersion",
 			"bits", "min", "max", "storageEngine", "prepareUnique", "clustered", "dropDups",
 		},
 	}
+	known.known = append(known.known, specialIndexOptions...)
 	if err := a.only("createIndexes.indexes", known); err != nil {
 		if store.HasCode(err, codeUnknownField) {
 			return store.Index{}, refuse(codeInvalidIndexOption, "Error in specification %s: %s", mongosim.Format(specification), err.Error())
@@ -211,6 +224,7 @@ func ParseIndex(specification bson.D) (store.Index, error) {
 	if collation := a.embedded("collation"); collation != nil {
 		index.Options = append(index.Options, bson.E{Key: "collation", Value: collation})
 	}
+	index.Options = append(index.Options, a.pick(specialIndexOptions...)...)
 	if has(specification, "expireAfterSeconds") {
 		seconds := int32(min(a.number64("expireAfterSeconds"), 1<<31-1))
 		index.ExpireAfterSeconds = &seconds
@@ -295,6 +309,7 @@ func (r *request) modification() (m mongosim.Modification, err error) {
 		m.Images = &enabled
 		r.fail(a.err)
 	}
+	m.Validation = r.pick("validator", "validationLevel", "validationAction")
 	if !has(r.document, "index") {
 		return m, r.err
 	}

@@ -22,7 +22,7 @@ type command struct {
 // generic are the fields that every command may have.
 var generic = []string{
 	"$db", "lsid", "txnNumber", "autocommit", "startTransaction", "$clusterTime", "$readPreference", "readConcern", "writeConcern",
-	"comment", "maxTimeMS", "apiVersion", "apiStrict", "apiDeprecationErrors",
+	"stmtId", "comment", "maxTimeMS", "apiVersion", "apiStrict", "apiDeprecationErrors",
 }
 
 func (c *command) fieldSet(name string) fieldSet {
@@ -66,7 +66,7 @@ var (
 	}}
 	buildInfoCommand     = command{run: (*request).buildInfo}
 	findAndModifyCommand = command{run: (*request).findAndModify, retryable: true, transaction: true, writes: true, fields: []string{
-		"query", "sort", "update", "remove", "new", "upsert", "fields", "hint", "arrayFilters", "let", "bypassDocumentValidation", "stmtId", "collation",
+		"query", "sort", "update", "remove", "new", "upsert", "fields", "hint", "arrayFilters", "let", "bypassDocumentValidation", "collation",
 	}}
 	collStatsCommand    = command{run: (*request).collectionStats, fields: []string{"scale"}}
 	dbStatsCommand      = command{run: (*request).databaseStats, fields: []string{"scale", "freeStorage"}}
@@ -104,11 +104,11 @@ func init() { // the table refers to functions that refer to it
 		"abortTransaction":  {run: (*request).abortTransaction, admin: true, retryable: true, transaction: true, writes: true, fields: []string{"recoveryToken"}},
 
 		"insert": {run: (*request).insert, retryable: true, transaction: true, writes: true,
-			fields: []string{"documents", "ordered", "bypassDocumentValidation", "stmtId", "bypassEmptyTsReplacement"}},
+			fields: []string{"documents", "ordered", "bypassDocumentValidation", "bypassEmptyTsReplacement"}},
 		"update": {run: (*request).update, retryable: true, transaction: true, writes: true,
-			fields: []string{"updates", "ordered", "let", "bypassDocumentValidation", "stmtId", "bypassEmptyTsReplacement"}},
+			fields: []string{"updates", "ordered", "let", "bypassDocumentValidation", "bypassEmptyTsReplacement"}},
 		"delete": {run: (*request).delete, retryable: true, transaction: true, writes: true,
-			fields: []string{"deletes", "ordered", "let", "stmtId"}},
+			fields: []string{"deletes", "ordered", "let"}},
 		"findAndModify": findAndModifyCommand, "findandmodify": findAndModifyCommand,
 		"bulkWrite": {run: (*request).bulkWrite, admin: true, retryable: true, transaction: true, writes: true, fields: []string{
 			"ops", "nsInfo", "ordered", "errorsOnly", "let", "cursor", "bypassDocumentValidation"}},
@@ -128,15 +128,18 @@ func init() { // the table refers to functions that refer to it
 
 		"create": {run: (*request).create, transaction: true, writes: true, fields: []string{
 			"changeStreamPreAndPostImages", "idIndex", "viewOn", "pipeline", "capped", "size", "max", "collation",
+			"validator", "validationLevel", "validationAction",
 		}, unserved: []string{
-			"timeseries", "expireAfterSeconds", "clusteredIndex", "validator", "validationLevel", "validationAction",
+			"timeseries", "expireAfterSeconds", "clusteredIndex",
 			"storageEngine", "indexOptionDefaults", "encryptedFields", "autoIndexId",
 		}},
 		"drop":             {run: (*request).drop, writes: true, fields: []string{"encryptedFields"}},
 		"dropDatabase":     {run: (*request).dropDatabase, writes: true},
 		"renameCollection": {run: (*request).renameCollection, admin: true, writes: true, fields: []string{"to", "dropTarget"}},
-		"collMod": {run: (*request).collMod, writes: true, fields: []string{"index", "changeStreamPreAndPostImages"}, unserved: []string{
-			"validator", "validationLevel", "validationAction", "viewOn", "pipeline", "cappedSize", "cappedMax", "expireAfterSeconds", "timeseries",
+		"collMod": {run: (*request).collMod, writes: true, fields: []string{
+			"index", "changeStreamPreAndPostImages", "validator", "validationLevel", "validationAction",
+		}, unserved: []string{
+			"viewOn", "pipeline", "cappedSize", "cappedMax", "expireAfterSeconds", "timeseries",
 		}},
 		"collStats": collStatsCommand, "collstats": collStatsCommand,
 		"dbStats": dbStatsCommand, "dbstats": dbStatsCommand,

@@ -34,6 +34,8 @@ type cursor struct {
 	node      *node // that has it: no other member knows of it
 	namespace string
 	rest      []bson.D
+	scan      *mongosim.Cursor // that finds what comes after rest, or nil
+	short     bool             // opened with Choices.ShortBatches
 	of        *mongosim.Handle // the collection without which there is no rest, or nil
 	stream    Events
 	failure   error // that the stream ended with, after the events that have been sent
@@ -172,12 +174,12 @@ func (r *request) nextBatch(id int64, namespace string, size int) (reply bson.D,
 		return nil, nil, nil, err
 	}
 	if c.stream == nil {
-		batch, rest, err := take(c.rest, size)
+		batch, err := r.fetch(c, size)
 		if err != nil {
 			r.forget(id)
 			return nil, nil, nil, err
 		}
-		if c.rest = rest; len(rest) == 0 {
+		if c.exhausted() {
 			delete(r.cursors, id)
 			id = 0
 		}
@@ -196,6 +198,24 @@ func (r *request) nextBatch(id int64, namespace string, size int) (reply bson.D,
 		c.awaited++
 	}
 	return r.cursorReply(id, namespace, "nextBatch", batch, c.stream.Token()), waitsFor, r.changed, nil
+}
+
+func (c *cursor) exhausted() bool { return len(c.rest) == 0 && c.scan == nil }
+
+// fetch takes the next batch of a find or aggregate. The caller holds the lock.
+func (r *request) fetch(c *cursor, size int) (batch bson.A, err error) {
+	if c.short {
+		size = 1
+	}
+	if len(c.rest) == 0 && c.scan != nil {
+		caller := r.caller()
+		caller.Behind = nil // the cursor stays on the member that opened it
+		if c.rest, c.scan, err = c.scan.Next(caller, size); err != nil {
+			return nil, err
+		}
+	}
+	batch, c.rest, err = take(c.rest, size)
+	return batch, err
 }
 
 // planKilled says why nothing more can be read of the cursor's collection: it was dropped, or has

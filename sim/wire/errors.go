@@ -34,12 +34,16 @@ const (
 	codeNotImplemented        = 238
 	codeTransactionTooOld     = 225
 	codeSnapshotTooOld        = 239
+	codeSnapshotUnavailable   = 246
 	codeNoSuchTransaction     = 251
+	codeTransactionCommitted  = 256
 	codeNotInTransaction      = 263
 	codeFailPointSetFailed    = 266
 	codeUnsupportedOpQuery    = 352
 	codeTooLarge              = 10334
 	codeInterruptedAtShutdown = 11600
+	codeInterrupted           = 11601
+	codeNegative              = 51024
 	codeSearchNotEnabled      = 31082
 	codeDuplicateField        = 40413
 	codeUnknownField          = 40415
@@ -88,6 +92,9 @@ func errorFields(answer *store.Error) bson.D {
 	if answer.KeyPattern != nil {
 		fields = append(fields, bson.E{Key: "keyPattern", Value: answer.KeyPattern}, bson.E{Key: "keyValue", Value: answer.KeyValue})
 	}
+	if invalid, ok := errors.AsType[*mongosim.ValidationError](answer.Cause); ok {
+		fields = append(fields, bson.E{Key: "errInfo", Value: invalid.Info})
+	}
 	return fields
 }
 
@@ -97,7 +104,6 @@ const (
 	labelResumable   = store.LabelResumableChangeStream
 	labelTransient   = store.LabelTransientTransaction
 	labelUnresumable = "NonResumableChangeStreamError"
-	labelNothingDone = "NoWritesPerformed"
 )
 
 // Classes of codes. Source: the categories in src/mongo/base/error_codes.yml.
@@ -122,9 +128,7 @@ func (r *request) labels(code int32) (labels []string) {
 	}
 	if r.retries() && slices.Contains(retriable, code) {
 		labels = append(labels, labelRetryable)
-		if !r.wrote {
-			labels = append(labels, labelNothingDone)
-		}
+
 	}
 	switch {
 	case r.stream && slices.Contains(resumable, code):
@@ -145,6 +149,9 @@ func (r *request) complete(reply bson.D, err error, struck *failPoint) bson.D {
 	var labels []string
 	if err != nil {
 		answer := asServerError(err)
+		if answer.Code == codeNegative && struck == nil && !r.model.Version().Before(mongosim.V80) {
+			answer = refuse(codeBadValue, "%s", answer.Message)
+		}
 		reply = errorReply(answer)
 		if struck != nil && struck.name == "failCommand" {
 			r.stream = false // it strikes before the server knows what the command is about

@@ -30,6 +30,8 @@ type Surroundings struct {
 	Secondary *mongosim.ReadBehind
 	// Watch, if set, puts something between a change stream that is opened and the client.
 	Watch func(stream *mongosim.Stream) Events
+	// Choices decide what a server may do in several ways.
+	Choices Choices
 }
 
 // Events is where a cursor takes the events of a change stream from: a *mongosim.Stream, or
@@ -118,6 +120,9 @@ func (r *request) clock() time.Time {
 
 // between lets others come between two statements of a batch.
 func (r *request) between(place int) {
+	if r.inserts != nil && r.inserts.SharedTime {
+		return // a server writes them together
+	}
 	if around := r.connection.around; around != nil && place > 0 {
 		around.Between()
 	}

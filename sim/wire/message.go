@@ -9,6 +9,8 @@ import (
 	"io"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/internal/rawbson"
 )
 
 // The codec of messages. Source: MongoDB's manual, "MongoDB Wire Protocol", and the driver
@@ -157,48 +159,11 @@ func takeDocument(b []byte) (bson.D, []byte, error) {
 	if length < 5 || length > int64(len(b)) {
 		return nil, nil, malformed("a document of %d bytes", length)
 	}
-	raw := bson.Raw(b[:length])
-	if err := validate(raw, 0); err != nil {
-		return nil, nil, err
-	}
-	document := bson.D{}
-	if err := bson.Unmarshal(raw, &document); err != nil {
+	document, err := rawbson.Decode(b[:length])
+	if err != nil {
 		return nil, nil, malformed("%v", err)
 	}
 	return document, b[length:], nil
-}
-
-// maxDepth is how deep servers let BSON nest when they parse it; what is stored may nest half as
-// deep.
-const maxDepth = 200
-
-// validate checks the structure of a document without following it deeper than allowed, which
-// could exhaust the stack.
-func validate(raw bson.Raw, depth int) error {
-	if depth > maxDepth {
-		return malformed("documents nest deeper than %d levels", maxDepth)
-	}
-	elements, err := raw.Elements()
-	if err != nil {
-		return malformed("%v", err)
-	}
-	for _, element := range elements {
-		value := element.Value()
-		inner, isDocument := value.DocumentOK()
-		if !isDocument {
-			if array, isArray := value.ArrayOK(); isArray {
-				inner, isDocument = bson.Raw(array), true
-			}
-		}
-		if isDocument {
-			if err := validate(inner, depth+1); err != nil {
-				return err // says already what is wrong, and would say so again at every level
-			}
-		} else if err := value.Validate(); err != nil {
-			return malformed("%v", err)
-		}
-	}
-	return nil
 }
 
 // takeSequence reads a kind-1 section: its size, the name of the field that it stands for, and

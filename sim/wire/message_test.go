@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/internal/rawbson"
 )
 
 // encode makes a message of an opcode and what follows the header.
@@ -75,7 +77,7 @@ func TestSectionsInAnyOrderMakeOneBody(t *testing.T) {
 
 func TestMalformedMessagesAreRefused(t *testing.T) {
 	deep := bson.D{}
-	for range maxDepth + 1 {
+	for range rawbson.MaxDepth + 1 {
 		deep = bson.D{{Key: "in", Value: deep}}
 	}
 	tooLong := encode(opMsg, flags(0), body(ping))

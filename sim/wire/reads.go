@@ -23,13 +23,20 @@ func (r *request) find() (bson.D, error) {
 	if r.flag("tailable") || r.flag("awaitData") {
 		return r.tail(q, size, single)
 	}
+	return r.openCursor(q, size, single)
+}
+
+func (r *request) openCursor(q *mongosim.Request, size int, single bool) (bson.D, error) {
 	c := &cursor{namespace: r.database + "." + q.Collection}
-	err := r.locked(func() error {
-		found, err := r.model.Execute(r.caller(), r.database, q)
-		// a snapshot has the collection also when it is gone
-		if c.rest = found.Documents; !r.read.snapshot {
+	err := r.locked(func() (err error) {
+		if !r.read.snapshot { // a snapshot has the collection also when it is gone
 			c.of = r.model.Handle(r.database, q.Collection)
 		}
+		first := r.shortened(size, single)
+		if single || r.read.snapshot || r.isBehind() {
+			first = math.MaxInt
+		}
+		c.rest, c.scan, err = r.model.Find(r.caller(), r.database, q, first)
 		return err
 	})
 	if err != nil {
@@ -42,13 +49,19 @@ func (r *request) find() (bson.D, error) {
 func (r *request) firstBatch(c *cursor, size int, single bool) (bson.D, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if !single && (r.name == "find" || r.name == "aggregate") {
+		if size > 1 && (len(c.rest) > 1 || c.scan != nil) {
+			r.possible(ShortBatches)
+		}
+		size, c.short = r.shortened(size, single), r.choices().ShortBatches
+	}
 	batch, rest, err := take(c.rest, size)
 	if err != nil {
 		return nil, err
 	}
 	c.rest = rest
 	id := int64(0)
-	if len(rest) > 0 && !single {
+	if !c.exhausted() && !single {
 		id = r.keep(c)
 	}
 	return r.cursorReply(id, c.namespace, "firstBatch", batch, nil), nil
@@ -139,6 +152,9 @@ func (r *request) aggregate() (bson.D, error) {
 	if mongosim.Writes(pipeline) {
 		r.goToPrimary()
 	}
+	if q := r.asFind(a); q != nil {
+		return r.openCursor(q, size, false)
+	}
 	var documents []bson.D
 	err := r.locked(func() (err error) {
 		documents, err = r.model.Aggregate(r.caller(), r.database, a)
@@ -151,6 +167,30 @@ func (r *request) aggregate() (bson.D, error) {
 		a.Collection = "$cmd.aggregate"
 	}
 	return r.firstBatch(&cursor{namespace: r.database + "." + a.Collection, rest: documents}, size, false)
+}
+
+// asFind returns the find that a server runs for a pipeline of at most $match and $sort, or nil.
+// Its cursor sees later writes, while other pipelines read ahead.
+func (r *request) asFind(a mongosim.Aggregation) *mongosim.Request {
+	q := &mongosim.Request{Let: a.Let, HintKeys: a.HintKeys, Collation: a.Collation}
+	q.Point, q.Kind, q.Collection, q.Hint = r.point, store.Find, a.Collection, a.Hint
+	for i, stage := range a.Pipeline {
+		if len(stage) != 1 || q.Sort != nil {
+			return nil
+		}
+		switch body, ok := stage[0].Value.(bson.D); {
+		case stage[0].Key == "$match" && ok && i == 0:
+			q.Filter = body
+		case stage[0].Key == "$sort" && len(body) > 0 && !has(body, "$natural"):
+			q.Sort = body
+		default:
+			return nil
+		}
+	}
+	if a.Collection == "" {
+		return nil
+	}
+	return q
 }
 
 // goToPrimary lets the primary run a pipeline that writes. (A secondary of MongoDB reads itself,

@@ -29,6 +29,7 @@ type request struct {
 	numbered    bool
 	transaction bool // the command belongs to one
 	current     *mongosim.Transaction
+	inserts     *mongosim.Progress // of an insert command
 	write       writeConcern
 	read        readConcern
 
@@ -187,7 +188,9 @@ func (r *request) run() (bson.D, error) {
 	if err := r.awaitClusterTime(); err != nil {
 		return nil, err
 	}
-	return r.command.run(r)
+	reply, err := r.command.run(r)
+	r.abortOn(err, reply)
+	return reply, err
 }
 
 // caller is on whose behalf the model runs a read, or a write that is not numbered.
@@ -196,6 +199,7 @@ func (r *request) caller() mongosim.Caller {
 		Now: r.now(), Transaction: r.current, SecondaryOK: r.secondaryOK(),
 		Majority: r.read.level == "majority" || r.read.level == "linearizable",
 	}
+	c.BypassValidation = r.flag("bypassDocumentValidation")
 	if r.router != nil {
 		c.Router = r.router()
 	}

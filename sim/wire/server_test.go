@@ -171,7 +171,7 @@ func TestWhatIsNotServedIsRefused(t *testing.T) {
 	c.code(d("aggregate", "c", "cursor", d(), "pipeline", bson.A{d("$geo", d())}), 40324)
 	c.code(d("aggregate", "c", "cursor", d(), "pipeline", bson.A{d("$changeStream", int32(1))}), 50808)
 	c.code(d("find", "c", "filter", "text"), codeTypeMismatch)
-	c.code(d("find", "c", "batchSize", int32(-1)), 51024)
+	c.code(d("find", "c", "batchSize", int32(-1)), codeBadValue)
 	c.code(d("find", "c", "lsid", lsid(1), "txnNumber", int64(1)), codeNotARetryableWrite)
 	c.ok(d("ping", int32(1)))
 }

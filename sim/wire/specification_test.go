@@ -1,12 +1,15 @@
 package wire
 
 import (
+	// The suites that are run are tests of these packages; importing one makes the module, and what
+	// its tests need, a dependency.
 	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
+	_ "go.mongodb.org/mongo-driver/mongo/integration/unified"
 	"maps"
 	"net"
 	"os"
@@ -19,10 +22,6 @@ import (
 	"sync"
 	"testing"
 
-	// The suites that are run are tests of these packages; importing one makes the module, and what
-	// its tests need, a dependency.
-	_ "go.mongodb.org/mongo-driver/mongo/integration/unified"
-
 	"github.com/fencepost-sim/fencepost/internal/golden"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
@@ -30,7 +29,7 @@ import (
 // MongoDB publishes what its drivers and servers must do as test files, which the module of the
 // official driver's version 1 carries along with the runners for both of their formats. Those
 // runners, unchanged, run here against this server as they run against MongoDB, and
-// SPECIFICATIONS.md says for every file what came out. The test fails when the table and the run
+// SPECIFICATIONS.md says for every folder what came out. The test fails when the table and the run
 // differ.
 //
 // go test ./sim/wire -run Specifications -update writes the table anew. Without -all or -update
@@ -103,7 +102,6 @@ var unmodelled = []struct{ cases, reason string }{
 	{`^collection-management/timeseries-collection\.json`, "time series collections are refused"},
 	{`^collection-management/clustered-indexes\.json`, "clustered collections are refused"},
 	{`^collection-management/modifyCollection-errorResponse\.json`, "prepareUnique is refused"},
-	{`/findOneAndUpdate-errorResponse\.json/.*document_validation`, "validators are refused"},
 }
 
 func TestSpecificationsOfMongoDBHoldAsTheTableSays(t *testing.T) {
@@ -275,37 +273,47 @@ type count struct {
 	reasons               map[string]int // why cases do not apply
 }
 
-var skipped = regexp.MustCompile(`(?m)^\s*\S+\.go:\d+: (.*)$`)
+func (c *count) add(other count) {
+	c.cases, c.passed, c.failed = c.cases+other.cases, c.passed+other.passed, c.failed+other.failed
+	for reason, n := range other.reasons {
+		c.reasons[reason] += n
+	}
+}
 
 func writeTable(t *testing.T, table *strings.Builder, testdata string, results map[string]result) (failed []string) {
 	var files strings.Builder
-	var total count
+	total := count{reasons: map[string]int{}}
 	cases := casesOf(results)
 	for _, f := range folders {
 		names, err := filepath.Glob(filepath.Join(testdata, f.folder, "*.json"))
 		if err != nil || len(names) == 0 {
 			t.Fatalf("no files in %s: %v", f.folder, err)
 		}
+		folder := count{reasons: map[string]int{}}
 		for _, name := range names {
 			file := path.Join(f.folder, filepath.Base(name))
 			c, broken := judge(t, name, file, f.prefix+filepath.Base(name), cases, results)
 			failed = append(failed, broken...)
-			total.cases, total.passed, total.failed = total.cases+c.cases, total.passed+c.passed, total.failed+c.failed
-			fmt.Fprintf(&files, "| %s | %d | %d | %d | %s |\n", file, c.passed, c.failed, c.cases-c.passed-c.failed, listReasons(c.reasons))
+			folder.add(c)
 		}
+		total.add(folder)
+		fmt.Fprintf(&files, "| %s | %d | %d | %d |\n",
+			f.folder, folder.passed, folder.failed, folder.cases-folder.passed-folder.failed)
 	}
 	applicable := total.passed + total.failed
 	fmt.Fprintf(table, `# MongoDB's specification tests on sim/wire
 
-The files of %s in its testdata folder, run by that module's own runners against a replica set of three
-members and a standalone behind this server. Written by "go test ./sim/wire -run Specifications -update"; with -all instead, that test fails when a run differs.
+The tests and runners of %s run unchanged against the
+model, as a standalone and as a replica set of three.
+
+    go test ./sim/wire -run Specifications -all    # -update rewrites this page
 
 %d cases; %d apply, of which %d pass and %d fail.
 
-| file | pass | fail | not applicable | why not |
-|---|---|---|---|---|
+| folder | pass | fail | not applicable |
+|---|---|---|---|
 `, specificationModule+"@"+goTool(t, "list", "-m", "-f", "{{.Version}}", specificationModule), total.cases, applicable, total.passed, total.failed)
-	table.WriteString(files.String())
+	fmt.Fprintf(table, "%s\nWhy cases do not apply:\n\n%s", &files, listReasons(total.reasons))
 	return failed
 }
 
@@ -378,25 +386,21 @@ func notModelled(name string) string {
 	return ""
 }
 
-// reasonOf is why the runner skipped a test: the first line that it says.
+// reasonOf classifies why the runner skipped a test.
 func reasonOf(r result) string {
-	found := skipped.FindStringSubmatch(r.output)
-	if found == nil {
-		return "the runner skips it"
+	switch {
+	case strings.Contains(r.output, "server version"):
+		return "they need another server version"
+	case strings.Contains(r.output, "topology kind"):
+		return "they need a sharded cluster or a load balancer"
 	}
-	text := found[1]
-	for _, noise := range []string{
-		"skipping due to environmental constraints: no matching RunOnBlock; comparison errors: ", "skipping due to known failure: ", "skipping for reason: ",
-	} {
-		text = strings.ReplaceAll(text, noise, "")
-	}
-	return strings.NewReplacer("|", "/", "[", "", "]", "").Replace(text)
+	return "the driver's runner skips them"
 }
 
 func listReasons(reasons map[string]int) string {
 	var out []string
 	for _, reason := range slices.Sorted(maps.Keys(reasons)) {
-		out = append(out, fmt.Sprintf("%s (%d)", reason, reasons[reason]))
+		out = append(out, fmt.Sprintf("- %s (%d)\n", reason, reasons[reason]))
 	}
-	return strings.Join(out, "; ")
+	return strings.Join(out, "")
 }

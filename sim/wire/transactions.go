@@ -1,6 +1,9 @@
 package wire
 
 import (
+	"errors"
+	"slices"
+
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
@@ -63,11 +66,41 @@ func (r *request) enterTransaction() (err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if has(r.document, "startTransaction") {
-		r.current, err = r.model.Begin(r.now(), r.session, r.number)
+		if r.current, err = r.model.Begin(r.now(), r.session, r.number); err == nil {
+			level, _ := find(r.embedded("readConcern"), "level")
+			r.current.ReadConcern, _ = level.(string)
+		}
 		return err
 	}
 	r.current, err = r.model.Continue(r.now(), r.session, r.number)
 	return err
+}
+
+// checkCreateAllowed refuses create and createIndexes in a transaction that does not read "local".
+func (r *request) checkCreateAllowed() {
+	if t := r.current; t != nil && t.ReadConcern != "" && t.ReadConcern != "local" {
+		r.fail(refuse(codeInvalidOptions,
+			"Command %s does not support this transaction's read concern %s", r.name, t.ReadConcern))
+	}
+}
+
+// parseErrors are found before a server enters the transaction, and so leave it open.
+var parseErrors = []int32{
+	codeBadValue, codeTypeMismatch, codeInvalidLength,
+	codeDuplicateField, codeMissingField, codeUnknownField, codeNegative,
+}
+
+// abortOn aborts the transaction of a command that failed, and wakes the writes that wait for it.
+func (r *request) abortOn(err error, reply bson.D) {
+	if r.current == nil || err == nil && !has(reply, "writeErrors") || errors.Is(err, ErrHangUp) {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err != nil && !slices.Contains(parseErrors, asServerError(err).Code) {
+		_ = r.model.Abort(r.now(), r.current) // fails if the model has aborted it already
+	}
+	r.wake()
 }
 
 func (r *request) commitTransaction() (bson.D, error) {

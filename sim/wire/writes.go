@@ -16,9 +16,11 @@ import (
 func (r *request) statement(place int, database string, q *mongosim.Request) (outcome mongosim.Outcome, repeated bool, err error) {
 	q.Point = r.point
 	caller := r.caller()
+	caller.Progress = r.progress(q)
 	retryable := r.numbered && !r.transaction
 	if retryable {
 		caller.Statement = &mongosim.Statement{Session: r.session, Number: r.number, Place: int32(place)}
+		caller.Statement.Place += int32(r.number64("stmtId"))
 	}
 	others := r.betweenUpsert(q)
 	if others != nil {
@@ -47,11 +49,14 @@ func (r *request) statement(place int, database string, q *mongosim.Request) (ou
 		}
 		return err
 	}
-	if err = r.locked(run); errors.Is(err, mongosim.ErrNothingFound) {
+	if err = r.yielding(run); errors.Is(err, mongosim.ErrNothingFound) {
 		others()
 		// The pause stands for a moment, however long it is, so $$NOW does not stay behind.
 		caller.Part, caller.Now = mongosim.Insertion, r.now()
 		err = r.locked(run)
+	}
+	if outcome.Matched > 1 && !r.transaction {
+		r.wroteMany(q.Kind)
 	}
 	return outcome, repeated, err
 }
@@ -76,6 +81,11 @@ func checkBatch(length int) error {
 	return nil
 }
 
+var commandErrors = []int32{
+	codeMaxTimeMSExpired, codeIllegalOperation, codeNotInTransaction, codeInvalidNamespace,
+	codeSnapshotUnavailable, codeTransactionCommitted,
+}
+
 // ofStatement tells the error of a single statement, which the reply lists under writeErrors, from
 // that of a command. What labels an error, or says that the server lost its role, is about the
 // command; in a transaction, every error that ends it.
@@ -84,7 +94,7 @@ func ofStatement(err error) (answer *store.Error, single bool) {
 	if errors.As(err, &whole) || !errors.As(err, &answer) || len(answer.Labels) > 0 {
 		return nil, false
 	}
-	if slices.Contains(roles, answer.Code) || slices.Contains([]int32{codeMaxTimeMSExpired, codeIllegalOperation, codeNotInTransaction, codeInvalidNamespace}, answer.Code) {
+	if slices.Contains(roles, answer.Code) || slices.Contains(commandErrors, answer.Code) {
 		return nil, false
 	}
 	return answer, true
