@@ -4,23 +4,22 @@
 package dumps
 
 import (
-	"bufio"
-	"compress/gzip"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/internal/rawbson"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 	"github.com/fencepost-sim/fencepost/sim/wire"
 )
@@ -47,54 +46,24 @@ var serversOwn = []string{"admin", "config", "local"}
 
 // Load stores everything that lies in the folder: DATABASE/COLLECTION.bson and its
 // COLLECTION.metadata.json, if there is one. Both may end in .gz. An error names the file; what was
-// loaded before it stays.
+// loaded before it stays. Validators apply to later writes, not to the documents of the dump.
 func Load(server *wire.Server, folder string) error {
-	files := 0
-	err := filepath.WalkDir(folder, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			return err
-		}
-		path = dataOf(path)
-		name := strings.TrimSuffix(filepath.Base(path), gzipSuffix)
-		if !strings.HasSuffix(name, dataSuffix) {
-			return nil
-		}
-		database := filepath.Base(filepath.Dir(path))
-		if filepath.Dir(path) == filepath.Clean(folder) || slices.Contains(serversOwn, database) {
-			return nil // mongodump --oplog writes its oplog.bson there
-		}
-		collection, err := url.PathUnescape(strings.TrimSuffix(name, dataSuffix))
-		if err == nil {
-			files++
-			err = load(server, path, database, collection)
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", path, err)
-		}
-		return nil
-	})
-	if err == nil && files == 0 {
-		err = fmt.Errorf("%s: no file DATABASE/COLLECTION%s in it; mongodump --out writes such a folder", folder, dataSuffix)
+	files, err := list(folder)
+	if err != nil {
+		return err
 	}
-	return err
-}
-
-// dataOf returns the file of the documents for one that describes a view, which has none. All
-// others it returns as they are.
-func dataOf(path string) string {
-	base, zipped := strings.CutSuffix(path, gzipSuffix)
-	base, described := strings.CutSuffix(base, metadataSuffix)
-	if !described {
-		return path
+	if _, err := os.Stat(filepath.Join(folder, prelude)); err != nil && len(files) == 0 {
+		return fmt.Errorf("%s: no file DATABASE/COLLECTION%s in it; mongodump --out writes such a folder", folder, dataSuffix)
 	}
-	data := base + dataSuffix
-	if zipped {
-		data += gzipSuffix
+	if err := checkSize(files); err != nil {
+		return err
 	}
-	if _, err := os.Stat(data); err == nil {
-		return path // the documents will come, or have come
+	for _, f := range files {
+		if err := load(server, f.path, f.database, f.name); err != nil {
+			return fmt.Errorf("%s: %w", f.path, err)
+		}
 	}
-	return data
+	return nil
 }
 
 // batch is how many documents are stored at once.
@@ -105,10 +74,7 @@ func load(server *wire.Server, path, database, name string) error {
 	if err != nil {
 		return err
 	}
-	indexes, err := indexesOf(described)
-	if err != nil {
-		return err
-	}
+
 	t := target{server, database, name}
 	if described.Type == view {
 		return t.create(described.Options)
@@ -121,10 +87,16 @@ func load(server *wire.Server, path, database, name string) error {
 	if err := t.create(described.Options); err != nil {
 		return err
 	}
-	if err := t.fill(file); err != nil || len(indexes) == 0 {
+	if err := t.fill(file); err != nil {
 		return err
 	}
-	return t.run(store.Command{Kind: store.CreateIndexes, Indexes: indexes})
+	for _, specification := range described.Indexes {
+		if err := t.index(specification); err != nil {
+			return fmt.Errorf("index %s: %w; to load without it, remove it from %s",
+				mongosim.Format(specification), err, metadataOf(path))
+		}
+	}
+	return nil
 }
 
 // target is a collection that is loaded.
@@ -142,7 +114,10 @@ func (t target) create(options bson.D) (err error) {
 
 func (t target) run(command store.Command) (err error) {
 	command.Collection = t.name
-	t.server.Do(func(model *mongosim.Server) { _, err = model.Run(time.Now(), t.database, command) })
+	t.server.Do(func(model *mongosim.Server) {
+		caller := mongosim.Caller{Now: time.Now(), BypassValidation: true}
+		_, err = model.Execute(caller, t.database, &mongosim.Request{Command: command})
+	})
 	return err
 }
 
@@ -176,23 +151,19 @@ func next(file io.Reader) (document bson.D, err error) {
 		return nil, err
 	}
 	size := binary.LittleEndian.Uint32(length)
-	if size < 5 || size > 48<<20 {
-		return nil, fmt.Errorf("a document says that it has %d bytes: this is no BSON, or it is damaged", size)
+	if size < 5 || size > maxDocumentSize {
+		return nil, fmt.Errorf("a document says that it has %d bytes: this is no BSON, or it is damaged (the limit is 16 MiB)", size)
 	}
 	raw := make([]byte, size)
 	copy(raw, length)
 	if _, err := io.ReadFull(file, raw[4:]); err != nil {
 		return nil, errors.New("the file ends inside of a document")
 	}
-	return document, bson.Unmarshal(raw, &document)
+	return rawbson.Decode(raw)
 }
 
 func readMetadata(path string) (described metadata, err error) {
-	base, zipped := strings.CutSuffix(path, gzipSuffix)
-	name := strings.TrimSuffix(base, dataSuffix) + metadataSuffix
-	if zipped {
-		name += gzipSuffix
-	}
+	name := metadataOf(path)
 	file, err := open(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return described, nil
@@ -200,7 +171,14 @@ func readMetadata(path string) (described metadata, err error) {
 		return described, err
 	}
 	defer file.Close()
-	text, err := io.ReadAll(file)
+	decoded := transform.NewReader(file, unicode.BOMOverride(transform.Nop)) // it may be hand-edited
+	text, err := io.ReadAll(io.LimitReader(decoded, maxDocumentSize+1))
+	if len(text) > maxDocumentSize {
+		err = errors.New("the file is larger than the limit of 16 MiB")
+	}
+	if err == nil {
+		err = json.Unmarshal(text, new(json.RawMessage)) // limits the depth of arrays too
+	}
 	if err == nil {
 		err = bson.UnmarshalExtJSON(text, false, &described)
 	}
@@ -210,36 +188,10 @@ func readMetadata(path string) (described metadata, err error) {
 	return described, nil
 }
 
-func indexesOf(described metadata) (indexes []store.Index, err error) {
-	for _, specification := range described.Indexes {
-		index, err := wire.ParseIndex(specification)
-		if err != nil {
-			return nil, err
-		}
-		if index.Name != "_id_" {
-			indexes = append(indexes, index)
-		}
+func (t target) index(specification bson.D) error {
+	index, err := wire.ParseIndex(specification)
+	if err != nil || index.Name == "_id_" {
+		return err
 	}
-	return indexes, nil
-}
-
-// open reads a file, which may be compressed.
-func open(path string) (io.ReadCloser, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	if !strings.HasSuffix(path, gzipSuffix) {
-		return buffered{bufio.NewReader(file), file}, nil
-	}
-	unzipped, err := gzip.NewReader(bufio.NewReader(file))
-	if err != nil {
-		return nil, errors.Join(err, file.Close())
-	}
-	return buffered{unzipped, file}, nil
-}
-
-type buffered struct {
-	io.Reader
-	io.Closer
+	return t.run(store.Command{Kind: store.CreateIndexes, Indexes: []store.Index{index}})
 }

@@ -1,12 +1,14 @@
 package dumps
 
 import (
-	"bufio"
 	"errors"
+	"fmt"
+	"io/fs"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -17,17 +19,82 @@ import (
 )
 
 // Write writes all databases but the server's own into the folder, which it makes if necessary.
-// Files of the same names are replaced.
+// It replaces the files of the server's collections, and removes those of collections that the
+// server has dropped or renamed. Other files stay.
 func Write(server *wire.Server, folder string) error {
 	var collections []collection
+	var version [3]int32
 	var err error
-	server.Do(func(model *mongosim.Server) { collections, err = read(model) })
+	server.Do(func(model *mongosim.Server) {
+		collections, err = read(model)
+		version = model.Version().Numbers()
+	})
+	if err != nil {
+		return err
+	}
 	for _, c := range collections {
-		if err == nil {
-			err = c.write(folder)
+		if err := c.write(folder); err != nil {
+			return err
+		}
+	}
+	if len(collections) == 0 {
+		content := fmt.Appendf(nil, `{"ServerVersion":"%d.%d.%d"}`, version[0], version[1], version[2])
+		if err := replace(filepath.Join(folder, prelude), content); err != nil {
+			return err
+		}
+	}
+	return removeStale(server, folder, collections)
+}
+
+// removeStale removes what would bring back old data at the next Load: the files of dropped
+// collections, and compressed or differently escaped files of the written ones.
+func removeStale(server *wire.Server, folder string, written []collection) error {
+	files, err := list(folder)
+	for _, f := range files {
+		// A deeper folder is another dump, such as a backup.
+		stale := filepath.Dir(filepath.Dir(f.path)) == filepath.Clean(folder) &&
+			!slices.ContainsFunc(written, func(c collection) bool {
+				return strings.EqualFold(c.name, f.name) &&
+					sameFile(c.path(folder)+metadataSuffix, metadataOf(f.path))
+			})
+		if stale {
+			server.Do(func(model *mongosim.Server) { stale = model.EverCreated(f.database, f.name) })
+		}
+		if stale {
+			err = errors.Join(err, remove(f.path), remove(metadataOf(f.path)))
 		}
 	}
 	return err
+}
+
+// sameFile also holds for names that differ only in case, where the file system ignores it.
+func sameFile(a, b string) bool {
+	x, errX := os.Stat(a)
+	y, errY := os.Stat(b)
+	return errX == nil && errY == nil && os.SameFile(x, y)
+}
+
+func remove(path string) error {
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// replace keeps the old file until the new one is complete.
+func replace(path string, content []byte) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	mode := fs.FileMode(0o644)
+	if old, err := os.Stat(path); err == nil {
+		mode = old.Mode().Perm()
+	}
+	partial := path + ".partial"
+	if err := os.WriteFile(partial, content, mode); err != nil {
+		return errors.Join(err, remove(partial))
+	}
+	return os.Rename(partial, path)
 }
 
 // collection is what one collection held at one moment.
@@ -76,32 +143,29 @@ func read(model *mongosim.Server) (collections []collection, err error) {
 	return collections, nil
 }
 
+func (c collection) path(folder string) string {
+	return filepath.Join(folder, c.database, url.PathEscape(c.name))
+}
+
 func (c collection) write(folder string) error {
-	path := filepath.Join(folder, c.database, url.PathEscape(c.name))
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
+	path := c.path(folder)
 	described, err := bson.MarshalExtJSON(c.metadata, true, false)
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(path+metadataSuffix, described, 0o644); err != nil {
+	if err := replace(path+metadataSuffix, described); err != nil {
 		return err
 	}
 	if c.metadata.Type == view {
-		return nil
+		return remove(path + dataSuffix)
 	}
-	file, err := os.Create(path + dataSuffix)
-	if err != nil {
-		return err
-	}
-	out := bufio.NewWriter(file)
+	var content []byte
 	for _, document := range c.documents {
 		raw, err := bson.Marshal(document)
 		if err != nil {
-			return errors.Join(err, file.Close())
+			return err
 		}
-		_, _ = out.Write(raw) // Flush returns the error
+		content = append(content, raw...)
 	}
-	return errors.Join(out.Flush(), file.Close())
+	return replace(path+dataSuffix, content)
 }

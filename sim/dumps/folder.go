@@ -1,0 +1,125 @@
+package dumps
+
+import (
+	"bufio"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+const (
+	maxDumpSize     = 1 << 30 // uncompressed; the model needs several times as much memory
+	maxDocumentSize = 16 << 20
+)
+
+// prelude is mongodump's file about the whole dump. It tells an empty dump from a wrong folder.
+const prelude = "prelude.json"
+
+// dumped is a collection in a folder. A view has no file at its path, only metadata.
+type dumped struct{ path, database, name string }
+
+func list(folder string) (files []dumped, err error) {
+	// With the separator, a folder that is a symbolic link is followed.
+	root := filepath.Clean(folder) + string(filepath.Separator)
+	err = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		path = dataOf(path)
+		name, ok := strings.CutSuffix(strings.TrimSuffix(filepath.Base(path), gzipSuffix), dataSuffix)
+		database := filepath.Base(filepath.Dir(path))
+		atRoot := filepath.Dir(path) == filepath.Clean(folder) // as oplog.bson is
+		if !ok || atRoot || slices.Contains(serversOwn, database) {
+			return nil
+		}
+		if name, err = url.PathUnescape(name); err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+		files = append(files, dumped{path, database, name})
+		return nil
+	})
+	return files, err
+}
+
+// dataOf returns the file of the documents for one that describes a view, which has none. All
+// others it returns as they are.
+func dataOf(path string) string {
+	base, zipped := strings.CutSuffix(path, gzipSuffix)
+	base, described := strings.CutSuffix(base, metadataSuffix)
+	if !described {
+		return path
+	}
+	data := base + dataSuffix
+	if zipped {
+		data += gzipSuffix
+	}
+	if _, err := os.Stat(data); err == nil {
+		return path // the documents will come, or have come
+	}
+	return data
+}
+
+func metadataOf(path string) string {
+	base := strings.TrimSuffix(path, gzipSuffix)
+	return strings.TrimSuffix(base, dataSuffix) + metadataSuffix + path[len(base):]
+}
+
+// checkSize refuses a dump that is too large before any of it is in memory.
+func checkSize(files []dumped) error {
+	total := int64(0)
+	for _, f := range files {
+		size, err := uncompressedSize(f.path)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("%s: %w", f.path, err)
+		}
+		if total += size; total > maxDumpSize {
+			return fmt.Errorf("%s: the dump is larger than the limit of 1 GiB; "+
+				"select less with mongodump --collection or --query", f.path)
+		}
+	}
+	return nil
+}
+
+func uncompressedSize(path string) (int64, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return 0, err
+	}
+	if !strings.HasSuffix(path, gzipSuffix) {
+		return info.Size(), nil
+	}
+	file, err := open(path)
+	if err != nil {
+		return 0, err
+	}
+	defer file.Close()
+	return io.Copy(io.Discard, io.LimitReader(file, maxDumpSize+1))
+}
+
+// open reads a file, which may be compressed.
+func open(path string) (io.ReadCloser, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	if !strings.HasSuffix(path, gzipSuffix) {
+		return buffered{bufio.NewReader(file), file}, nil
+	}
+	unzipped, err := gzip.NewReader(bufio.NewReader(file))
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return buffered{unzipped, file}, nil
+}
+
+type buffered struct {
+	io.Reader
+	io.Closer
+}
