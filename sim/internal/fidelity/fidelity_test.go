@@ -1,0 +1,136 @@
+// Package fidelity is the differential test of the MongoDB model. It sends the same commands to the
+// model and to a real server, and compares the replies and the stored documents.
+//
+// With FENCEPOST_MONGODB=local it starts a mongod, and the model takes that server's version.
+// Otherwise it uses the recorded answers of MongoDB 8.0.
+package fidelity
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+
+	"github.com/fencepost-sim/fencepost/internal/localmongo"
+	"github.com/fencepost-sim/fencepost/mongotest"
+)
+
+var (
+	record    = flag.Bool("record", false, "store the answers of the live server, which must be 8.0")
+	seed      = flag.Uint64("seed", 1, "of the generated cases")
+	generated = flag.Int("cases", 1500, "how many cases to generate")
+)
+
+const (
+	recordedVersion = "8.0"
+	recording       = "testdata/answers-" + recordedVersion + ".bson.gz"
+)
+
+// reference gives the right answers.
+type reference struct {
+	version string
+	live    *mongo.Client
+	answers map[string][]bson.D // by the digest of the case
+}
+
+func TestTheModelAnswersLikeMongoDB(t *testing.T) {
+	server := openReference(t)
+	model := connect(t, mongotest.Options{Version: server.version}.Start(t))
+	known := knownDifferences(t, server.version)
+	compare := func(t *testing.T, cases []testCase) {
+		count := map[verdict]int{}
+		for _, c := range cases {
+			got, where := judge(server.answer(t, c), run(t, model, c))
+			count[got]++
+			want := cmp.Or(known[c.name], same)
+			// The grammar has operators that the model lacks, on purpose.
+			if got != want && (got != refused || !strings.HasPrefix(c.name, "generated/")) {
+				t.Errorf("%s: %s, want %s\n%s\n%s", c.name, got, want, where, c)
+			}
+		}
+		t.Logf("MongoDB %s, %d cases: %d same, %d refused, %d with another error, %d silently different",
+			server.version, len(cases), count[same], count[refused], count[otherError], count[silent])
+	}
+	t.Run("written", func(t *testing.T) { compare(t, writtenCases(t)) })
+	t.Run("generated", func(t *testing.T) { compare(t, generatedCases(t, *seed, *generated)) })
+	if *record {
+		server.save(t)
+	}
+}
+
+func knownDifferences(t *testing.T, version string) map[string]verdict {
+	known := map[string]verdict{}
+	for _, line := range lines(t, "known.txt") {
+		fields := strings.SplitN(line, " ", 3)
+		if fields[0] == "*" || slices.Contains(strings.Split(fields[0], ","), version) {
+			known[fields[2]] = verdict(fields[1])
+		}
+	}
+	return known
+}
+
+func openReference(t *testing.T) *reference {
+	r := &reference{version: recordedVersion, answers: map[string][]bson.D{}}
+	// The cases drop databases and set fail points, so only a server of their own will do.
+	if strings.HasPrefix(os.Getenv(localmongo.KindVariable), "local") {
+		r.live = connect(t, localmongo.ForTest(t, localmongo.Config{Members: 1}).URI())
+		build := send(t.Context(), r.live.Database("admin"), doc("buildInfo", 1))
+		r.version = regexp.MustCompile(`^\d+\.\d+`).FindString(fmt.Sprint(get(build, "version")))
+		return r
+	}
+	file, err := os.Open(recording)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	unzipped, err := gzip.NewReader(file)
+	if err == nil {
+		err = bson.NewDecoder(bson.NewDocumentReader(unzipped)).Decode(&r.answers)
+	}
+	if err != nil {
+		t.Fatalf("%s: %v", recording, err)
+	}
+	return r
+}
+
+func (r *reference) answer(t *testing.T, c testCase) []bson.D {
+	if r.live != nil {
+		r.answers[c.digest()] = run(t, r.live, c)
+	}
+	answers, ok := r.answers[c.digest()]
+	if !ok {
+		t.Fatalf("%s has no recorded answers; run with %s=local, and -record to keep them",
+			c.name, localmongo.KindVariable)
+	}
+	return answers
+}
+
+func (r *reference) save(t *testing.T) {
+	if r.live == nil || r.version != recordedVersion {
+		t.Fatalf("-record needs %s=local and a mongod %s", localmongo.KindVariable, recordedVersion)
+	}
+	var sorted bson.D
+	for _, digest := range slices.Sorted(maps.Keys(r.answers)) {
+		sorted = append(sorted, bson.E{Key: digest, Value: r.answers[digest]})
+	}
+	var content bytes.Buffer
+	zipped := gzip.NewWriter(&content)
+	err := errors.Join(bson.NewEncoder(bson.NewDocumentWriter(zipped)).Encode(sorted), zipped.Close())
+	if err == nil {
+		err = os.WriteFile(recording, content.Bytes(), 0o644)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
