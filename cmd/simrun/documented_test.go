@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/fencepost-sim/fencepost/faults"
 )
 
 // documented finds the command lines of simrun in the pages of the tree.
@@ -97,4 +99,16 @@ func parseLine(words []string) (err error) {
 		_, err = parse[action](cmd, words[1:])
 	}
 	return err
+}
+
+func TestEveryFaultIsDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../docs/faults.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
+		if !strings.Contains(string(page), "`"+string(entry.Kind)+"`") {
+			t.Errorf("docs/faults.md lacks %s", entry.Kind)
+		}
+	}
 }

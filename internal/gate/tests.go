@@ -44,7 +44,10 @@ func (g *Gate) test(ctx context.Context, suite testSuite) error {
 	if err != nil {
 		return err
 	}
-	command.Env = append(command.Environ(), "FENCEPOST_KEEP=yes", "FENCEPOST_BUDGET="+suite.budget)
+	command.Env = append(command.Environ(), "FENCEPOST_KEEP=yes")
+	if suite.budget != "" {
+		command.Env = append(command.Env, "FENCEPOST_BUDGET="+suite.budget)
+	}
 	if g.Report != "" {
 		folder, err := filepath.Abs(g.Report)
 		if err != nil {
