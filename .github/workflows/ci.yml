@@ -19,6 +19,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2 # for MongoDB
       - run: .ci/run
 
   # The action that others use, on this repository.
