@@ -24,7 +24,7 @@ func (committed exact) Observe(s *State, event *journal.Event) {
 	case journal.EffectPerformed:
 		effect := event.Data.(*journal.Effect)
 		key := of(effect.Delivery)
-		if committed[key]++; committed[key] > 1 {
+		if committed[key]++; committed[key] > 1 && effect.Row { // others are outside the transaction
 			s.Violate("expected one committed effect of event %s; saw %d", effect.Key, committed[key])
 		}
 	case journal.EffectForgotten:

@@ -22,7 +22,7 @@ func TestR13C15AConsumerWorkerRunsOncePerGroupTopicAndEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, runs := open(t, idempotency.Config{}), 0
 		work := func(context.Context) error { runs++; return nil }
-		events := []once.Event{{"g", "t", "1"}, {"g", "t", "2"}, {"g", "u", "1"}, {"h", "t", "1"}}
+		events := []once.Event{{Group: "g", Topic: "t", ID: "1"}, {Group: "g", Topic: "t", ID: "2"}, {Group: "g", Topic: "u", ID: "1"}, {Group: "h", Topic: "t", ID: "1"}}
 		for round := range 2 {
 			for _, e := range events {
 				if outcome, err := once.ConsumerWorker(t.Context(), g, e, work); err != nil || outcome.Replayed != (round == 1) {
@@ -33,7 +33,7 @@ func TestR13C15AConsumerWorkerRunsOncePerGroupTopicAndEvent(t *testing.T) {
 		if runs != len(events) {
 			t.Errorf("%d runs", runs)
 		}
-		for _, e := range []once.Event{{"", "t", "1"}, {"g", "", "1"}, {"g", "t", ""}} {
+		for _, e := range []once.Event{{Group: "", Topic: "t", ID: "1"}, {Group: "g", Topic: "", ID: "1"}, {Group: "g", Topic: "t", ID: ""}} {
 			if _, err := once.ConsumerWorker(t.Context(), g, e, work); !errors.Is(err, idempotency.ErrConfiguration) {
 				t.Errorf("%+v: %v", e, err)
 			}
@@ -219,7 +219,7 @@ func TestACompensationIsNotDoneBecauseNobodyCanTellWhetherItsActionWas(t *testin
 
 func TestSagaStepsThatMakeNoSenseAreRefused(t *testing.T) {
 	g := open(t, idempotency.Config{DisableSweeper: true})
-	for _, step := range []once.Step{{"", "a", once.Action}, {"s", "", once.Action}, {"s", "a", "undo"}} {
+	for _, step := range []once.Step{{Saga: "", Step: "a", Phase: once.Action}, {Saga: "s", Step: "", Phase: once.Action}, {Saga: "s", Step: "a", Phase: "undo"}} {
 		_, _, err := once.SagaStep(t.Context(), g, step, once.JSON[int](), counted(new(int)))
 		if !errors.Is(err, idempotency.ErrConfiguration) {
 			t.Errorf("%+v: %v", step, err)
