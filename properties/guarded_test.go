@@ -210,6 +210,17 @@ func TestTheMongoDBGuardHasOneEffectInEveryCrashWindow(t *testing.T) {
 	}
 }
 
+func TestTheMongoDBGuardFailsAHandlerThatOutlastsItsTransaction(t *testing.T) {
+	slow := guarded(scenarios.MongoDB, scenarios.Work{Time: 2 * time.Minute}).Workload
+	run, err := slow.Run(faults.Plan{}, 1, scenarios.Bug{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if o := scenarios.Outcomes(run.Journal)[0]; o.Status != "error" || o.Effects != 0 || o.Executions != o.Starts {
+		t.Errorf("got %+v, want one execution per attempt and no effect", o)
+	}
+}
+
 var mongoPlans = flag.Uint64("mongodb-plans", 200, "random plans to run under the MongoDB guard")
 
 type pcgSource struct{ *rand.Rand }

@@ -80,6 +80,10 @@ func Init(ctx context.Context, database *mongo.Database, o Options) (*Guard, err
 // retryDelay is the wait before a blocked attempt tries again.
 const retryDelay = time.Second
 
+// rerunFor is how long an attempt reruns aborted transactions. The server labels one that took too
+// long as transient, although every rerun will end the same way.
+const rerunFor = time.Minute
+
 // Handler runs the handler in a transaction, unless its consumer group has committed the event
 // before. An error or a panic aborts the transaction. After a transient error, such as a write
 // conflict, the driver runs the handler again: return database errors, or wrap them with %w.
@@ -130,7 +134,13 @@ func (g *Guard) consume(ctx context.Context, id bson.D, handle func(context.Cont
 	defer session.EndSession(context.WithoutCancel(ctx)) // aborts after a panic
 	settings := options.Transaction().SetReadPreference(readpref.Primary()).
 		SetReadConcern(readconcern.Snapshot()).SetWriteConcern(writeconcern.Majority())
+	deadline, ran := g.monotonic()+rerunFor, false
 	_, err = session.WithTransaction(ctx, func(inside context.Context) (any, error) {
+		if ran && g.monotonic() >= deadline {
+			return nil, fmt.Errorf("enginemongo: no commit within %v: the handler exceeds "+
+				"transactionLifetimeLimitSeconds, keeps conflicting, or ignores a database error", rerunFor)
+		}
+		ran = true
 		first, err := g.mark(inside, id)
 		if err != nil || !first {
 			return nil, err
@@ -144,6 +154,11 @@ func (g *Guard) consume(ctx context.Context, id bson.D, handle func(context.Cont
 		return nil, nil
 	}, settings)
 	return err
+}
+
+func (g *Guard) monotonic() (now time.Duration) {
+	g.options.Host.Enter(func() { now = g.options.Host.Monotonic() })
+	return now
 }
 
 // mark writes the marker and reports whether it is new. A duplicate writes and commits too: the
