@@ -48,6 +48,8 @@ func injections(baseline *journal.Journal, o Options) []injection {
 	return []injection{
 		{faults.LoseReply, unanswered, call, span(0)},
 		{faults.Crash, unanswered, call, span(restart)},
+		{faults.RedisFailover, after, call, span(0)},
+		{faults.PostgresFailover, after, call, span(0)},
 		{faults.Apart, before, mongo, span(retry)},
 		{faults.Stale, before, mongo, span(retry)},
 		{faults.Partition, before, call, lasting},
@@ -78,6 +80,9 @@ func injections(baseline *journal.Journal, o Options) []injection {
 // time, then for the second, and so on.
 func (h *hunt) singles(sites []site) (all []faults.Fault) {
 	for _, in := range h.injections {
+		if !h.seen.searches(in.kind) {
+			continue
+		}
 		for _, s := range sites {
 			if !in.fits(s) || !effective(in.kind, s, false) || !h.options.allows(in.kind) {
 				continue

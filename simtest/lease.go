@@ -34,9 +34,31 @@ func leases(j *journal.Journal) (all []time.Duration) {
 			all = append(all, inDocument(data.Document, begin.Add(event.Time))...)
 		case *journal.Command:
 			all = append(all, inCommand(data.Name, begin.Add(event.Time))...)
+			if ofStore(data.Point) {
+				all = append(all, inStore(data.Name)...)
+			}
+		case *journal.Remark:
+			all = append(all, inStore(data.Text)...)
 		}
 	}
 	return slices.DeleteFunc(all, isNoLease)
+}
+
+// Durations in what Redis and PostgreSQL put into the journal.
+var (
+	relative = regexp.MustCompile(`(?:expires in |= now[+-]|= interval )([0-9][0-9.hms]+)`)
+	interval = regexp.MustCompile(`(?i)'([0-9.]+) ?(ms|s|m|h)(?:ec|econd|in|inute|our)?s?'`)
+)
+
+func inStore(text string) (all []time.Duration) {
+	for _, pattern := range []*regexp.Regexp{relative, interval} {
+		for _, match := range pattern.FindAllStringSubmatch(text, -1) {
+			if d, err := time.ParseDuration(strings.ToLower(strings.Join(match[1:], ""))); err == nil {
+				all = append(all, d)
+			}
+		}
+	}
+	return all
 }
 
 // ofTimes are names of fields that hold durations.

@@ -17,20 +17,25 @@ import (
 type backend string
 
 const (
-	ofMongo   backend = "driver"
-	ofHTTP    backend = "http"
-	ofNetwork backend = "net"
-	ofProcess backend = "process"
-	ofEngine  backend = "" // the steps of its protocol
+	ofMongo    backend = "driver"
+	ofHTTP     backend = "http"
+	ofNetwork  backend = "net"
+	ofProcess  backend = "process"
+	ofRedis    backend = "redis"
+	ofPostgres backend = "postgres"
+	ofEngine   backend = "" // the steps of its protocol
 )
 
 func backendOf(point string) backend {
 	first, _, _ := strings.Cut(point, ".")
-	if b := backend(first); slices.Contains([]backend{ofMongo, ofHTTP, ofNetwork, ofProcess}, b) {
+	if b := backend(first); slices.Contains([]backend{ofMongo, ofHTTP, ofNetwork, ofProcess, ofRedis, ofPostgres}, b) {
 		return b
 	}
 	return ofEngine
 }
+
+// ofStore reports whether a sim.Relay serves the point.
+func ofStore(point string) bool { return backendOf(point) == ofRedis || backendOf(point) == ofPostgres }
 
 // visit is one time that a process comes to an injection point. Without a point it is a
 // notification of the process's change streams.
@@ -89,7 +94,6 @@ var (
 	aCall    = need{"a call", func(s site, _ bool) bool { return !s.of(ofProcess) }}
 	anEngine = need{"an engine", func(_ site, engine bool) bool { return engine }}
 	aCommand = need{"a MongoDB command", func(s site, _ bool) bool { return s.of(ofMongo) || s.of(ofEngine) }}
-	aGuard   = need{"a guard of simrun's scenarios", func(site, bool) bool { return false }}
 )
 
 // needs has the faults that do not work everywhere.
@@ -97,7 +101,9 @@ var needs = map[faults.Kind]need{
 	faults.LoseCall: aCall, faults.LoseReply: aCall, faults.Refuse: aCall,
 	faults.Conflict: aCommand, faults.Gap: aCommand, faults.Late: aCommand,
 	faults.Drift: anEngine, faults.Unlock: anEngine, faults.Delete: anEngine, faults.Resign: anEngine,
-	faults.RedisFailover: aGuard, faults.PostgresFailover: aGuard,
+	faults.RedisFailover:    {"a Redis command", func(s site, _ bool) bool { return s.of(ofRedis) }},
+	faults.PostgresFailover: {"a PostgreSQL statement", func(s site, _ bool) bool { return s.of(ofPostgres) }},
+
 	faults.Torn:  {"a query of the engine", func(s site, _ bool) bool { return s.of(ofEngine) }},
 	faults.Apart: {"an upsert", func(s site, _ bool) bool { return s.says(" upsert") || s.of(ofEngine) }},
 	faults.Stale: {"a read from a secondary", func(s site, _ bool) bool { return s.says(" readPreference ") }},

@@ -3,12 +3,14 @@ package simtest
 import (
 	"fmt"
 	"io"
+	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -18,6 +20,29 @@ import (
 // they were told; of engines, the steps of their protocol.
 func tell(out io.Writer, j *journal.Journal, evidence []int) error {
 	return j.Tell(out, sentences(j, evidence))
+}
+
+// tellFailure is tell with the source line of each Redis command and SQL statement.
+func tellFailure(out io.Writer, failure *explore.Failure) error {
+	j := failure.Outcome.Journal
+	if !slices.ContainsFunc(commandSites(j), func(s site) bool { return ofStore(s.point) }) {
+		return tell(out, j, evidence(j, failure.Violation))
+	}
+	callers := explore.CallersOf(failure.Subject, failure.Outcome)
+	sentence, index := sentences(j, evidence(j, failure.Violation)), -1
+	untold := map[int][]explore.Line{} // by task
+	return j.Tell(out, func(event *journal.Event) string {
+		index++
+		if command, is := event.Data.(*journal.Command); is && ofStore(command.Point) {
+			untold[event.Task] = callers.Lines(index)
+		}
+		text := sentence(event)
+		if lines := untold[event.Task]; text != "" && len(lines) > 0 {
+			delete(untold, event.Task)
+			text += fmt.Sprintf("  (%s:%d)", path.Base(lines[0].File), lines[0].Line)
+		}
+		return text
+	})
 }
 
 // sentences returns what tell says about events, which it is told of in order. The evidence is
@@ -76,10 +101,18 @@ type story struct {
 	number  map[int]int64  // of documents, or the status of an answer; by task
 	// by step of the question: the answer came at the same moment, and nothing went wrong between
 	prompt map[int]bool
+	// by task: a command of Redis or PostgreSQL, whose result follows as a remark
+	relayed map[int]*relayed
+}
+
+type relayed struct {
+	prompt bool
+	result string
 }
 
 func newStory(j *journal.Journal) *story {
 	s := &story{journal: j, asked: map[int]string{}, number: map[int]int64{}, prompt: map[int]bool{}}
+	s.relayed = map[int]*relayed{}
 	issued := map[int]*journal.Event{} // by task
 	for i := range j.Events {
 		switch event := &j.Events[i]; event.Kind {
@@ -100,6 +133,10 @@ func (s *story) sentence(event *journal.Event) string {
 	switch data := event.Data.(type) {
 	case *journal.Command:
 		s.asked[event.Task] = strings.TrimSpace(data.Collection + " " + data.Name)
+		if ofStore(data.Point) {
+			s.asked[event.Task] = abbreviate(data.Name)
+			s.relayed[event.Task] = &relayed{prompt: s.prompt[event.Step]}
+		}
 		if s.prompt[event.Step] {
 			return ""
 		}
@@ -113,7 +150,14 @@ func (s *story) sentence(event *journal.Event) string {
 	case *journal.Write:
 		return written(event.Kind, data)
 	case *journal.Remark:
-		return data.Text
+		command := s.relayed[event.Task]
+		if command == nil {
+			return data.Text
+		}
+		if command.result = data.Text; command.prompt {
+			return ""
+		}
+		return "● the server runs " + shorten(s.asked[event.Task], 40) + " → " + data.Text
 	case *journal.Fault:
 		return "✗ FAULT: " + inWords(data.Fault)
 	case *journal.Member:
@@ -169,6 +213,8 @@ func (s *story) answer(task int, reply *journal.Reply) string {
 	switch number := s.number[task]; {
 	case reply.Error != "":
 		return shorten(reply.Error, 80)
+	case s.relayed[task] != nil:
+		return s.relayed[task].result
 	case backendOf(reply.Point) == ofNetwork:
 		return "sent"
 	case backendOf(reply.Point) == ofHTTP:
@@ -205,6 +251,14 @@ func shorten(text string, most int) string {
 		return string(runes[:most]) + "…"
 	}
 	return text
+}
+
+// abbreviate shortens a long statement, and keeps its first parameters.
+func abbreviate(command string) string {
+	if statement, parameters, has := strings.Cut(command, " -- "); has {
+		return shorten(statement, 160) + " -- " + shorten(parameters, 100)
+	}
+	return shorten(command, 200)
 }
 
 func briefValue(value any) string {

@@ -34,11 +34,13 @@ type observations struct {
 	concurrent atomic.Bool // a process started a goroutine
 	unheard    atomic.Bool // nobody connected to a URI that it gave out
 	unknown    atomic.Pointer[string]
+	failovers  atomic.Pointer[[]faults.Kind] // that its stores want searched
 }
 
 func (o *observations) note(w *World, kernel *simos.Kernel) {
 	o.promises.Store(int64(len(w.always) + len(w.finally)))
 	o.concurrent.Store(kernel.Concurrent())
+	o.failovers.Store(new(w.stores.failovers))
 	o.unheard.Store(w.clients.Unheard())
 	if kernel != nil && kernel.Unknown != nil {
 		o.unknown.Store(new(strings.Join(kernel.Unknown, ", ")))
@@ -49,7 +51,8 @@ func (o *observations) note(w *World, kernel *simos.Kernel) {
 func (o *observations) unreached() string {
 	if unknown := o.unknown.Load(); unknown != nil {
 		return "a process dialed " + *unknown + ", which the simulated network does not have: " +
-			"use p.URI() for MongoDB, and add other hosts with World.Go or World.Serve"
+			"use p.URI() for MongoDB, simredis or simpostgres for those stores, " +
+			"and add other hosts with World.Go or World.Serve"
 	}
 	if o.unheard.Load() && !simos.Available() {
 		return "a connection string of p.URI led nowhere: " + addMain + ", or give the client p.Dialer()"
@@ -85,9 +88,12 @@ func (s subject) run(config sim.Config, issuing func(int, []uintptr)) (_ *explor
 	w := &World{given: s.options.Limit, lease: s.options.Lease, least: ordinaryLimit, faults: config.Plan.Faults}
 	kernel := simos.Begin(w.kernelConfig(config.Seed, s.options.AllowPanics))
 	defer kernel.End()
+	w.stores = stores{world: w, kernel: kernel, seed: config.Seed}
+	defer w.stores.each((*sim.Relay).Close)
 	config.Start, config.Limit, config.Through = begin, cmp.Or(w.given, defaultLimit), s.options.Through
 	config.InBubble, config.Kernel, config.Done, config.Always = true, kernel, w.done, w.checkAlways
 	config.Finally = func() { // before the remaining goroutines are released
+		w.stores.each((*sim.Relay).Disconnect)
 		w.judge()
 		s.seen.note(w, kernel)
 		s.silence.note(w.listeners)
@@ -98,7 +104,9 @@ func (s subject) run(config sim.Config, issuing func(int, []uintptr)) (_ *explor
 	w.clients = mongodriver.In(w.World)
 	defer w.clients.Close()
 	w.Issuing(issuing)
-	kernel.Services().Run(func() { s.build(w) })
+	if w.populate(s.build); w.misuse != nil {
+		return nil, w.misuse
+	}
 	if len(w.Journal().Processes) == 0 {
 		return nil, fmt.Errorf("%w: the world has no process; allowed: at least one, added with World.Go", ErrInvalid)
 	}
@@ -149,6 +157,7 @@ func (w *World) kernelConfig(seed uint64, allowPanics bool) simos.Config {
 	}
 	return simos.Config{
 		Seed: seed, Panic: finding(noPanic, allowPanics), Deadlock: finding(noDeadlock, false),
+		Stores: &w.stores,
 		Misuse: func(what string) {
 			w.misuse = cmp.Or(w.misuse, fmt.Errorf("%w: %s\n%s", ErrInvalid, what, misuseAdvice))
 			w.End("cannot be simulated")

@@ -18,6 +18,7 @@ type conn struct {
 	address *net.TCPAddr
 	inbox   []segment
 	changed event
+	onClose func() // of a Socket
 
 	closed, broken              bool
 	readDeadline, writeDeadline time.Time
@@ -134,6 +135,9 @@ func (c *conn) close() {
 	c.closed, c.owner.conns = true, without(c.owner.conns, c)
 	c.transmit(segment{end: io.EOF}, 0)
 	c.changed.signal()
+	if c.onClose != nil {
+		c.onClose()
+	}
 }
 
 func (c *conn) LocalAddr() net.Addr  { return c.address }

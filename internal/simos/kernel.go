@@ -14,6 +14,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/backend"
 	"github.com/fencepost-sim/fencepost/internal/overlay/hooks"
 )
 
@@ -29,6 +30,8 @@ type Config struct {
 	Served func(from *Process, host string) http.RoundTripper
 	// Connect dials a backend. It returns nil, nil for an address that is not a backend's.
 	Connect func(ctx context.Context, from *Process, network, address string) (net.Conn, error)
+	// Stores is where Redis and PostgreSQL attach.
+	Stores backend.World
 }
 
 // Kernel runs the processes of one simulation.
@@ -41,6 +44,7 @@ type Kernel struct {
 	processes []*Process // every life
 	hosts     []string
 	listeners []*listener
+	endpoints []*Endpoint
 	lastPort  int
 	// never is part of every wait for the network. It tells the deadlock check that another
 	// process can end the wait.

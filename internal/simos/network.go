@@ -86,6 +86,9 @@ func (k *Kernel) listenerAt(host, port int) *listener {
 
 // Lookup is net.LookupHost.
 func (p *Process) Lookup(name string) (net.IP, error) {
+	if ip := p.kernel.storeIP(name); ip != nil {
+		return ip, nil
+	}
 	host, err := p.kernel.resolve(name)
 	return ipOf(host), err
 }
@@ -111,6 +114,9 @@ func (p *Process) Listen(network, address string) (net.Listener, error) {
 
 // Dial is net.Dial. Loopback leads to the process itself, or else to the services.
 func (p *Process) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if store := p.kernel.endpointAt(address); store != nil {
+		return store.connect(ctx, p)
+	}
 	if backend, err := p.kernel.Connect(ctx, p, network, address); backend != nil || err != nil {
 		return backend, err
 	}

@@ -14,12 +14,17 @@ import (
 	"net"
 
 	"github.com/alicebob/miniredis/v2"
-	"github.com/alicebob/miniredis/v2/server"
 	"github.com/redis/go-redis/v9"
+
+	store "github.com/fencepost-sim/fencepost/internal/backend/redis"
+	"github.com/fencepost-sim/fencepost/internal/simos"
 )
 
 // Memory is a go-redis client on a server of its own, in this process and without a network. It
 // runs Lua scripts, and works inside a bubble of testing/synctest.
+//
+// If it is made in a world of package simtest, under the deterministic runtime, each process has
+// its own connections, and faults are injected at every command.
 type Memory struct {
 	*redis.Client
 	// Server is for what a client cannot do, such as SetTime. Keys expire by its clock.
@@ -28,21 +33,20 @@ type Memory struct {
 
 // NewMemory starts the server. Close ends both.
 func NewMemory() *Memory {
-	s := miniredis.NewMiniRedis()
-	s.ClockTTL(true)
-	dial := func(context.Context, string, string) (net.Conn, error) {
-		inner, err := s.Dial()
+	s := store.New()
+	options := &redis.Options{Addr: address, ContextTimeoutEnabled: true, DisableIdentity: true}
+	options.Dialer = func(context.Context, string, string) (net.Conn, error) {
+		inner, err := s.Data.Dial()
 		if err != nil {
 			return nil, err
 		}
 		return newBuffered(inner), nil
 	}
-	if first, err := s.Dial(); err == nil { // it starts the server, which cannot fail without a port
-		_ = first.Close()
+	if process := simos.Current(); process != nil {
+		options.Dialer = s.AttachShared(process.Stores())
+		options.PoolSize = 256 // a killed process never returns its connections
 	}
-	s.Server().SetPreHook(info)
-	client := redis.NewClient(&redis.Options{Addr: address, Dialer: dial, ContextTimeoutEnabled: true, DisableIdentity: true})
-	return &Memory{client, s}
+	return &Memory{redis.NewClient(options), s.Data}
 }
 
 // address is nobody's. It has numbers, since go-redis would look a name up, which a bubble of
@@ -53,20 +57,4 @@ const address = "127.0.0.1:6379"
 func (m *Memory) Close() error {
 	defer m.Server.Close()
 	return m.Client.Close()
-}
-
-// info answers INFO for the sections that the guards ask for and miniredis lacks.
-func info(peer *server.Peer, command string, args ...string) bool {
-	if command != "INFO" || len(args) != 1 {
-		return false
-	}
-	switch args[0] {
-	case "memory":
-		peer.WriteBulk("# Memory\r\nmaxmemory:0\r\nmaxmemory_policy:noeviction\r\n")
-	case "server":
-		peer.WriteBulk("# Server\r\nrun_id:memory\r\n")
-	default:
-		return false
-	}
-	return true
 }

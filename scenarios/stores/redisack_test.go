@@ -1,0 +1,69 @@
+package stores
+
+// A worker moves each task to a list of active ones, and removes it from there when it is done.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/idempotency/redistest"
+	"github.com/fencepost-sim/fencepost/internal/twins"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+type ackWorker struct {
+	checksAck bool // it does not drop the error of LREM
+	rescans   bool // it looks for active tasks again before it ends
+}
+
+func (a ackWorker) world(w *simtest.World) {
+	rdb := redistest.NewMemory()
+	must(rdb.Server.Push("waiting", "t1", "t2"))
+	w.Finally("no task stays active", func() error {
+		if left, _ := rdb.Server.List("active"); len(left) > 0 {
+			return fmt.Errorf("%v do", left)
+		}
+		return nil
+	})
+	done := w.AtLeastOnce("each task is done", "t1", "t2")
+	w.Go("worker", func(ctx context.Context, p *simtest.Process) (err error) {
+		for err == nil { // what an earlier life has left
+			err = rdb.LMove(ctx, "active", "waiting", "left", "left").Err()
+		}
+		if !errors.Is(err, redis.Nil) {
+			return err
+		}
+		for {
+			task, err := rdb.LMove(ctx, "waiting", "active", "left", "right").Result()
+			if errors.Is(err, redis.Nil) && a.rescans {
+				task, err = rdb.LIndex(ctx, "active", 0).Result()
+			}
+			if errors.Is(err, redis.Nil) {
+				return nil
+			} else if err != nil {
+				return err
+			}
+			time.Sleep(time.Second)
+			if _, err := p.Database().Collection("results").InsertOne(ctx, bson.M{"task": task}); err != nil {
+				return err
+			}
+			done.Did(p, task)
+			if err := rdb.LRem(ctx, "active", 0, task).Err(); err != nil && a.checksAck {
+				return err
+			}
+		}
+	})
+}
+
+func TestRedisAck(t *testing.T) {
+	contains(t, twins.Fails(t, "no task stays active", ackWorker{}.world), "point=redis.lrem")
+	// go-redis repeats an LMOVE whose reply was lost, so the worker never hears of the first task.
+	contains(t, twins.Fails(t, "no task stays active", ackWorker{checksAck: true}.world), "point=redis.lmove")
+	twins.Passes(t, ackWorker{checksAck: true, rescans: true}.world)
+}

@@ -1,0 +1,284 @@
+package sim
+
+import (
+	"cmp"
+	"context"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/backend"
+	"github.com/fencepost-sim/fencepost/internal/simos"
+	"github.com/fencepost-sim/fencepost/sim/internal/port"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// relayConn is one connection to a store. As with TCP, a stall or a partition delays data, and what
+// was sent arrives even if the sender has given up or died.
+type relayConn struct {
+	relay   *Relay
+	owner   *link // nil for the test's own services
+	socket  *simos.Socket
+	session backend.Session
+
+	unparsed []byte
+	queue    []*relayed // the first is under way
+	held     []byte     // its reply, and what the server has pushed since
+
+	closed bool // by the client
+	ended  bool // the server takes no more requests
+}
+
+// relayed is a request on its way.
+type relayed struct {
+	backend.Request
+	stage   relayStage
+	call    call
+	asker   []uintptr
+	problem string
+	waited  bool // Run has returned, so a reply has to restart runDirectly
+}
+
+type relayStage int
+
+const (
+	atClient relayStage = iota
+	inTransit
+	atServer
+	replied
+)
+
+func (c *relayConn) at(stage relayStage) bool { return len(c.queue) > 0 && c.queue[0].stage == stage }
+
+// write runs on the client's goroutine.
+func (c *relayConn) write(data []byte) error {
+	if c.ended {
+		return nil // the next read fails
+	}
+	var asker []uintptr
+	if c.relay.world.issuing != nil {
+		asker = make([]uintptr, 64)
+		asker = asker[:runtime.Callers(2, asker)]
+	}
+	idle := len(c.queue) == 0
+	for c.unparsed = append(c.unparsed, data...); len(c.unparsed) > 0; {
+		request, length, err := c.session.Parse(c.unparsed)
+		if err != nil {
+			c.relay.fail(err)
+			return err
+		}
+		if length == 0 {
+			break
+		}
+		c.unparsed, c.queue = c.unparsed[length:], append(c.queue, &relayed{Request: request, asker: asker})
+	}
+	switch {
+	case c.owner == nil:
+		if c.relay.useDirectly(c.runDirectly); c.at(atServer) && !c.ended && simos.Current() == nil {
+			c.relay.useDirectly(c.abort)
+			return backend.ErrWouldBlock
+		}
+	case idle && len(c.queue) > 0:
+		c.owner.life.others.Post(c.next)
+	}
+	return nil
+}
+
+func (c *relayConn) runDirectly() {
+	for c.at(atClient) && !c.ended {
+		r := c.queue[0]
+		r.stage = atServer
+		r.Run(false)
+		r.waited = true
+	}
+}
+
+// next starts a task for the first request.
+func (c *relayConn) next() {
+	if c.hangUp(); len(c.queue) > 0 && !c.ended && !c.owner.life.over {
+		c.relay.world.spawn(c.owner.process, cmp.Or(c.queue[0].Point, "protocol"), c.exchange)
+	}
+}
+
+func (c *relayConn) exchange() {
+	w, t := c.owner.begin()
+	r, occurrence := c.queue[0], reached{}
+	r.call = call{w, t, elsewhere, port.Message{Point: r.Point, Kind: r.Text}}
+	if t.asker, t.sending = r.asker, true; r.Point != "" {
+		r.call.issue()
+		occurrence = w.reach(t, r.Point)
+	}
+	if lost := c.roundTrip(r, occurrence); lost != "" {
+		r.problem, c.held = lost, nil
+		c.socket.End(true)
+		c.endSession()
+	} else if c.closed {
+		r.problem = clientGone
+	}
+	if r.Point != "" {
+		r.call.reply(journal.Answered, 0, r.problem)
+		c.inject(r, occurrence, faults.After)
+	}
+	if r.stage == replied {
+		w.wakes = append(w.wakes, wake{c.owner.life, c.deliver, true})
+	}
+}
+
+const clientGone = "the client has closed the connection"
+
+// roundTrip returns why there is no reply, or "".
+func (c *relayConn) roundTrip(r *relayed, occurrence reached) (lost string) {
+	w, t := c.owner.begin()
+	if c.inject(r, occurrence, faults.Before) {
+		return lostRequest
+	}
+	r.stage = inTransit
+	if delay := c.delay(t); delay > 0 {
+		w.during(delay, c.arrive)
+	} else {
+		c.arrive()
+	}
+	for r.stage != replied && !c.ended {
+		t.suspend()
+	}
+	switch {
+	case r.stage != replied && c.closed:
+		return clientGone
+	case r.stage != replied:
+		return lostConnection
+	case c.inject(r, occurrence, faults.Unanswered):
+		return lostReply
+	}
+	for until := w.now + c.delay(t); w.now < until; {
+		t.sleep(context.Background(), until-w.now, nil)
+	}
+	return ""
+}
+
+// delay is how long stalls and partitions hold the next packet back.
+func (c *relayConn) delay(t *task) time.Duration {
+	delay := max(t.delay, c.owner.PartitionedFor())
+	t.delay = 0
+	return delay
+}
+
+// inject is World.strike with the store's own failover.
+func (c *relayConn) inject(r *relayed, occurrence reached, position faults.Position) (lost bool) {
+	w, t := c.owner.begin()
+	i := slices.IndexFunc(w.pending, func(f faults.Fault) bool {
+		return f.Kind == c.relay.failover && f.Point == r.Point && f.Position == position &&
+			occurrence.meets(f, t.process.name)
+	})
+	if i >= 0 {
+		fault := w.pending[i]
+		w.pending = slices.Delete(w.pending, i, i+1)
+		w.recordFault(t, fault)
+		c.relay.use(func() {
+			c.relay.Disconnect()
+			c.relay.store.Failover(fault)
+		})
+	}
+	return w.strike(t, r.Point, occurrence, position) || i >= 0
+}
+
+func (c *relayConn) arrive() {
+	if r := c.queue[0]; !c.ended {
+		r.stage = atServer
+		c.relay.use(func() { r.Run(slices.Contains(c.relay.world.refusals, r.Point)) })
+		c.hangUp()
+	}
+}
+
+// Reply implements backend.Client.
+func (c *relayConn) Reply(reply backend.Reply) {
+	w, r := c.relay.world, c.queue[0]
+	if c.owner == nil {
+		c.socket.Deliver(reply.Data)
+		if c.queue = c.queue[1:]; len(c.queue) > 0 && r.waited {
+			w.after(0, func() { c.relay.use(c.runDirectly) })
+		}
+		return
+	}
+	c.resume()
+	r.stage, r.problem, c.held = replied, reply.Error, reply.Data
+	w.changes++
+	switch {
+	case r.Point != "":
+		r.call.reply(journal.Applied, reply.Rows, reply.Error)
+		w.noteWrite(c.owner.process.index)
+		w.note(journal.Remarked, r.call.task, &journal.Remark{Text: cmp.Or(reply.Error, reply.Text)})
+	case reply.Error != "" && r.Text != "":
+		w.note(journal.Remarked, r.call.task, &journal.Remark{Text: r.Text + " → " + reply.Error})
+	}
+}
+
+// resume wakes the task that waits for the server.
+func (c *relayConn) resume() {
+	waits := c.owner != nil && !c.owner.life.over && (c.at(inTransit) || c.at(atServer))
+	if w := c.relay.world; waits && w.ended == "" && c.queue[0].call.task != w.current {
+		w.makeReady(c.queue[0].call.task)
+	}
+}
+
+func (c *relayConn) deliver() {
+	c.socket.Deliver(c.held)
+	if c.queue, c.held = c.queue[1:], nil; c.ended {
+		c.socket.End(false)
+	}
+	c.next()
+}
+
+// Push implements backend.Client.
+func (c *relayConn) Push(data []byte) {
+	if c.at(replied) {
+		c.held = append(c.held, data...)
+	} else {
+		c.socket.Deliver(data)
+	}
+}
+
+// Drop implements backend.Client.
+func (c *relayConn) Drop() {
+	if !c.ended && !c.at(replied) {
+		c.socket.End(false)
+		c.resume()
+	}
+	c.ended = true
+}
+
+func (c *relayConn) abort() {
+	c.session.Abort()
+	c.Drop()
+}
+
+// close runs on the client's goroutine, or on the one that kills its process.
+func (c *relayConn) close() {
+	if c.owner == nil {
+		c.relay.useDirectly(c.abort)
+		return
+	}
+	c.owner.life.others.Post(func() {
+		c.closed = true
+		c.hangUp()
+	})
+}
+
+// hangUp tells the server of a closed connection, behind the requests that were sent on it.
+func (c *relayConn) hangUp() {
+	switch delay := c.owner.PartitionedFor(); {
+	case !c.closed || c.ended || c.at(inTransit):
+	case c.at(atClient) && !c.owner.life.over:
+	case delay > 0:
+		c.relay.world.after(delay, c.hangUp)
+	default:
+		c.endSession()
+	}
+}
+
+func (c *relayConn) endSession() {
+	if !c.ended {
+		c.Drop()
+		c.relay.use(c.session.Hangup)
+	}
+}

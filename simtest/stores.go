@@ -1,0 +1,83 @@
+package simtest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	store "github.com/fencepost-sim/fencepost/internal/backend"
+	"github.com/fencepost-sim/fencepost/internal/simos"
+	"github.com/fencepost-sim/fencepost/sim"
+)
+
+// stores are the Redis and PostgreSQL servers of a world. It implements backend.World.
+type stores struct {
+	world     *World
+	kernel    *simos.Kernel
+	seed      uint64
+	relays    []*sim.Relay
+	failovers []faults.Kind
+}
+
+// Stores is where packages simredis and simpostgres attach. Tests do not call it.
+func (w *World) Stores() store.World {
+	if w.stores.kernel == nil {
+		w.stores.refuse(errors.New("simredis and simpostgres need the deterministic runtime. " + notSimulated()))
+	}
+	return &w.stores
+}
+
+// populate runs the test's function. After a store has failed, its panic is only a consequence.
+func (w *World) populate(build func(*World)) {
+	defer func() {
+		if w.misuse != nil {
+			_ = recover()
+		}
+	}()
+	w.stores.kernel.Services().Run(func() { build(w) })
+}
+
+func (s *stores) refuse(err error) {
+	s.Fail(err)
+	panic(err)
+}
+
+func (s *stores) Attach(server store.Store, config store.Config) func() net.Conn {
+	relay := s.world.Relay(server, config.Failover, s.Fail)
+	if s.relays = append(s.relays, relay); config.Search {
+		s.failovers = append(s.failovers, config.Failover)
+	}
+	var endpoint *simos.Endpoint
+	dial := func() net.Conn { return relay.Dial(cmp.Or(simos.Current(), s.kernel.Services()), endpoint) }
+	endpoint, err := s.kernel.Bind(config.Address, dial)
+	if err != nil {
+		s.refuse(err)
+	}
+	return dial
+}
+
+func (s *stores) Fail(err error) {
+	s.world.misuse = cmp.Or(s.world.misuse, fmt.Errorf("%w: %w", ErrInvalid, err))
+	s.world.End("cannot be simulated")
+}
+
+func (s *stores) Seed() uint64           { return s.seed }
+func (s *stores) Faults() []faults.Fault { return s.world.faults }
+
+func (s *stores) each(do func(*sim.Relay)) {
+	for _, relay := range s.relays {
+		do(relay)
+	}
+}
+
+// searches is false for a failover that no store has asked for.
+func (o *observations) searches(kind faults.Kind) bool {
+	if kind != faults.RedisFailover && kind != faults.PostgresFailover {
+		return true
+	}
+	wanted := o.failovers.Load()
+	return wanted != nil && slices.Contains(*wanted, kind)
+}
