@@ -25,7 +25,7 @@ func TestWorkflowsPassActionlint(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	errors, err := linter.LintFiles([]string{"../.github/workflows/ci.yml", "../.github/workflows/release.yml", "github-search.yml"}, project)
+	errors, err := linter.LintFiles([]string{"../.github/workflows/ci.yml", "../.github/workflows/release.yml", "github-search.yml", "github-tests.yml"}, project)
 	if err != nil || len(errors) > 0 {
 		t.Errorf("%v\n%s", err, said.String())
 	}
@@ -92,5 +92,15 @@ func TestTheJobForGitLabCallsTheGateAndShowsItsReport(t *testing.T) {
 	words[len(words)-1] = t.TempDir()
 	if out, err := simrun(t, words...); err == nil || !strings.Contains(out, "there is no fencepost.yaml") {
 		t.Errorf("simrun %q: %v\n%s", words, err, out)
+	}
+}
+
+func TestTheJobForUsersTestsHasAShardForEachIndex(t *testing.T) {
+	var job batchv1.Job
+	read(t, "kubernetes-tests.yaml", &job)
+	env := job.Spec.Template.Spec.Containers[0].Env
+	want := fmt.Sprintf("$(%s)/%d", env[0].Name, *job.Spec.Completions)
+	if env[1].Name != "FENCEPOST_SHARD" || env[1].Value != want {
+		t.Errorf("%+v, want the shard %s", env[1], want)
 	}
 }

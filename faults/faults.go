@@ -55,7 +55,11 @@ const (
 	RedisFailover    Kind = "redis-failover"
 	PostgresFailover Kind = "postgres-failover"
 
-	Terminate Kind = "terminate"
+	Terminate    Kind = "terminate"
+	HalfOpen     Kind = "half-open"
+	ShortBatches Kind = "short-batches"
+	TornWrite    Kind = "torn-write"
+	PartialWrite Kind = "partial-write"
 
 	// LoseRequest is LoseCall under the name that the backends use.
 	LoseRequest = LoseCall
@@ -173,6 +177,14 @@ var Catalogue = []Entry{
 var UserCode = []Entry{
 	{Kind: Terminate, What: "send SIGTERM, kill the process after a grace period, and restart it",
 		Positions: Positions, Span: "grace period", Shrinks: "remove; first occurrence"},
+	{Kind: HalfOpen, What: "drop everything on one TCP connection without telling either end",
+		Positions: []Position{Before}, Span: "times out after", Shrinks: "remove; first occurrence"},
+	{Kind: ShortBatches, What: "the cursor returns one document a batch, and sees later writes",
+		Positions: []Position{Before}, Shrinks: "remove; first occurrence"},
+	{Kind: TornWrite, What: "others run after the first document of a write of many",
+		Positions: []Position{Before}, Span: "for", Shrinks: "remove; first occurrence"},
+	{Kind: PartialWrite, What: "updateMany or deleteMany is interrupted after its first document",
+		Positions: []Position{Before}, Shrinks: "remove; first occurrence"},
 }
 
 // Lookup returns the entry of a kind.

@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/sim/internal/port"
+	"github.com/fencepost-sim/fencepost/sim/journal"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
@@ -94,6 +95,26 @@ func (c *connection) Secondary() *mongosim.ReadBehind {
 		return nil
 	}
 	return &mongosim.ReadBehind{Time: w.ServerNow().Add(-w.current.behind), Least: w.given}
+}
+
+// Injected implements port.Connection.
+func (c *connection) Injected(kind faults.Kind) (_ faults.Fault, fired bool) {
+	w := c.process.world
+	if w.current == nil || !slices.ContainsFunc(w.config.Plan.Faults, func(f faults.Fault) bool { return f.Kind == kind }) {
+		return faults.Fault{}, false
+	}
+	for _, event := range slices.Backward(w.journal.Events) {
+		if event.Task != w.current.id {
+			continue
+		}
+		if fault, is := event.Data.(*journal.Fault); is && fault.Kind == kind {
+			return fault.Fault, true
+		}
+		if event.Kind == journal.Issued || event.Kind == journal.TaskStarted {
+			break
+		}
+	}
+	return faults.Fault{}, false
 }
 
 func (c *connection) Pause() {

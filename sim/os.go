@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/simos"
 	"github.com/fencepost-sim/fencepost/sim/internal/port"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -37,7 +38,9 @@ func (l *link) Send(point, what string, deliver func(time.Duration)) (err error)
 		t.sending = true
 		occurrence := w.reach(t, point)
 		lost := w.strike(t, point, occurrence, faults.Before) || slices.Contains(w.refusals, point)
-		if !lost {
+		if fault, fired := l.Injected(faults.HalfOpen); fired {
+			err = simos.HalfOpen(fault.Span)
+		} else if !lost {
 			deliver(t.delay)
 			c.applied(0, nil)
 			lost = w.strike(t, point, occurrence, faults.Unanswered)

@@ -87,6 +87,7 @@ func TestACrashGivesNobodyAnEmptyResult(t *testing.T) {
 // and two whose processes have ended. They use variables of the world whenever they have an answer,
 // and the race detector looks at that, too.
 func TestLoopsEndAfterTheRun(t *testing.T) {
+	ofTheFallback(t)
 	for _, pause := range []time.Duration{time.Second, 10 * time.Second, 10 * time.Minute} {
 		var ended atomic.Int64
 		used, together := false, false

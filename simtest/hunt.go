@@ -29,9 +29,9 @@ type hunt struct {
 	missed   string // crashes that did not fire
 
 	injections []injection
-	alone      []faults.Fault          // every injection at every site of the baseline
-	usual      map[visit]int           // visits to each point in the baseline
-	aftermath  map[faults.Fault][]site // the unusual calls after a single fault
+	alone      []faults.Fault // every injection at every site of the baseline
+	usual      map[visit]int  // visits to each point in the baseline
+	aftermath  map[faults.Fault]aftermath
 	covered    map[digest.Sum]bool
 }
 
@@ -41,7 +41,7 @@ func (s subject) search(baseline *journal.Journal, report *Report) error {
 	h := &hunt{
 		subject: s, baseline: baseline, engine: hasEngine(baseline), shard: search.Shard(shard),
 		deadline: deadline, report: report, injections: injections(baseline, o),
-		usual: map[visit]int{}, aftermath: map[faults.Fault][]site{}, covered: map[digest.Sum]bool{},
+		usual: map[visit]int{}, aftermath: map[faults.Fault]aftermath{}, covered: map[digest.Sum]bool{},
 	}
 	h.alone, report.Tried = h.singles(allSites(baseline)), map[faults.Kind]int{}
 	for _, at := range commandSites(baseline) {
@@ -82,7 +82,7 @@ type summary struct {
 	plan     faults.Plan
 	failures []explore.Failure
 	injected []faults.Fault
-	unusual  []site
+	after    *aftermath // of a single fault
 	features []digest.Sum
 }
 
@@ -119,7 +119,10 @@ func (h *hunt) summarize(trial search.Trial, guided bool) (*summary, error) {
 	j := outcome.Journal
 	run := &summary{
 		plan: trial.Plan, failures: h.failures(fmt.Sprintf("seed %d", trial.Seed), outcome),
-		injected: injected(j), unusual: h.unusual(j),
+		injected: injected(j),
+	}
+	if len(trial.Plan.Faults) == 1 && trial.Plan.Schedule == "" {
+		run.after = new(h.aftermathOf(trial.Plan.Faults[0], j))
 	}
 	if guided {
 		run.features = features(j)
@@ -135,8 +138,8 @@ func (h *hunt) collect(_ int, run *summary) (novel bool) {
 	for _, fault := range run.injected {
 		h.report.Tried[fault.Kind]++
 	}
-	if len(run.plan.Faults) == 1 && run.plan.Schedule == "" {
-		h.aftermath[run.plan.Faults[0]] = run.unusual
+	if run.after != nil {
+		h.aftermath[run.plan.Faults[0]] = *run.after
 	}
 	known := len(h.covered)
 	for _, feature := range run.features {

@@ -23,6 +23,8 @@ const (
 	election = 5 * time.Second
 	grace    = 30 * time.Second // between SIGTERM and SIGKILL, as in Kubernetes
 	retry    = time.Second      // shorter than the driver waits for a server
+
+	retransmission = 15 * time.Minute // until Linux gives up on a silent peer
 )
 
 // injections lists what to try in a world with this fault-free run, the most telling first.
@@ -36,6 +38,7 @@ func injections(baseline *journal.Journal, o Options) []injection {
 		request   = func(s site) bool { return call(s) && !s.of(ofNetwork) } // a packet has no reply
 		mongo     = func(s site) bool { return s.of(ofMongo) }
 		contended = func(s site) bool { return mongo(s) && transactions }
+		many      = func(s site) bool { return s.documents > 1 }
 		stream    = func(s site) bool { return s.point == "" }
 		start     = func(s site) bool { return s.of(ofProcess) }
 		early     = func(s site) bool { return call(s) && s.occurrence <= 2 }
@@ -52,6 +55,9 @@ func injections(baseline *journal.Journal, o Options) []injection {
 		{faults.PostgresFailover, after, call, span(0)},
 		{faults.Apart, before, mongo, span(retry)},
 		{faults.Stale, before, mongo, span(retry)},
+		{faults.ShortBatches, before, many, span(0)},
+		{faults.PartialWrite, before, many, span(0)},
+		{faults.TornWrite, before, many, lasting},
 		{faults.Partition, before, call, lasting},
 		{faults.Stall, before, call, lasting},
 		{faults.Crash, after, request, span(restart)},
@@ -71,6 +77,7 @@ func injections(baseline *journal.Journal, o Options) []injection {
 		{faults.Terminate, unanswered, signalled, span(grace)},
 		{faults.SetClock, before, start, span(skew, -skew, skew/10, -skew/10)},
 		{faults.SetClock, after, early, span(skew, -skew)}, // a step, as NTP makes one
+		{faults.HalfOpen, before, early, span(retransmission)},
 		{faults.FailWatch, "", stream, span(0)},
 		{faults.Forget, "", stream, span(0)},
 	}

@@ -333,6 +333,7 @@ func TestAServerMayCutTheConnection(t *testing.T) {
 
 // TestAPanicAndAnErrorStartAProcessAgain has a process whose first two lives end badly.
 func TestAPanicAndAnErrorStartAProcessAgain(t *testing.T) {
+	ofTheFallback(t)
 	wrong := once(t, "schedule listed", func(w *simtest.World) {
 		lives := 0
 		w.Go("a", func(ctx context.Context, p *simtest.Process) error {

@@ -70,7 +70,7 @@ func TestALockThatLooksRightIsFoundOut(t *testing.T) {
 
 func TestALockThatIsRightPasses(t *testing.T) {
 	began := time.Now()
-	report, err := simtest.Explore(simtest.Options{}, lock(true))
+	report, err := simtest.Explore(simtest.Options{ClockSkew: simtest.NoSkew}, lock(true))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,6 +173,7 @@ func TestAPromiseThatNobodyReportsToIsRefused(t *testing.T) {
 }
 
 func TestAConnectionStringThatLeadsNowhereIsExplained(t *testing.T) {
+	ofTheFallback(t)
 	for name, connected := range map[string]func(p *simtest.Process) *options.ClientOptions{
 		"":               func(p *simtest.Process) *options.ClientOptions { return options.Client().SetDialer(p.Dialer()) },
 		"simtest.Main(m": func(*simtest.Process) *options.ClientOptions { return options.Client().SetDialer(&net.Dialer{}) },

@@ -15,12 +15,27 @@ import (
 // are most likely polls.
 const mostUnusual = 3
 
-// unusual lists the calls of a run that the fault-free one does not have.
-func (h *hunt) unusual(j *journal.Journal) []site {
-	return slices.DeleteFunc(commandSites(j), func(s site) bool {
-		beyond := s.occurrence - h.usual[visit{process: s.process, point: s.point}]
-		return beyond < 1 || beyond > mostUnusual
-	})
+// aftermath is what followed a single fault.
+type aftermath struct {
+	unusual []site // calls that the fault-free run does not have
+	next    visit  // of the same process
+}
+
+func (h *hunt) aftermathOf(fault faults.Fault, j *journal.Journal) (after aftermath) {
+	var previous visit
+	for _, s := range commandSites(j) {
+		if beyond := s.occurrence - h.usual[visit{process: s.process, point: s.point}]; beyond > 0 && beyond <= mostUnusual {
+			after.unusual = append(after.unusual, s)
+		}
+		if s.process != fault.Process {
+			continue
+		}
+		if previous == (visit{fault.Process, fault.Point, fault.Occurrence}) {
+			after.next = s.visit
+		}
+		previous = s.visit
+	}
+	return after
 }
 
 // probes are the single faults whose recoveries are searched: the most telling ones, and a crash at
@@ -47,7 +62,7 @@ func (h *hunt) recoveries(most int) {
 	h.stage("probes of other shards", h.each(missing), search.Shard{})
 	cause, sites := map[visit]faults.Fault{}, []site(nil)
 	for _, probe := range h.probes() {
-		for _, s := range h.aftermath[probe] {
+		for _, s := range h.aftermath[probe].unusual {
 			if _, known := cause[s.visit]; !known {
 				cause[s.visit], sites = probe, append(sites, s)
 			}
@@ -58,4 +73,19 @@ func (h *hunt) recoveries(most int) {
 		second := seconds[i]
 		return h.with(cause[visit{second.Process, second.Point, second.Occurrence}], second)
 	})
+}
+
+// staleCrashes kills a process just after a delayed call. What it has recorded then may be out of
+// date, which shows only if it dies before it catches up.
+func (h *hunt) staleCrashes(most int) {
+	var trials []search.Trial
+	for _, probe := range h.probes() {
+		if next := h.aftermath[probe].next; probe.Kind == faults.Stall && next.point != "" && h.options.allows(faults.Crash) {
+			trials = append(trials, h.with(probe, faults.Fault{
+				Kind: faults.Crash, Process: next.process, Point: next.point, Occurrence: next.occurrence,
+				Position: faults.Before, Span: restart,
+			}))
+		}
+	}
+	h.stage("crashes after delays", search.Enumerate(trials[:min(most, len(trials))]), h.shard)
 }

@@ -47,7 +47,8 @@ type visit struct {
 // site is a visit with the command that was sent there, if any.
 type site struct {
 	visit
-	command string
+	command   string
+	documents int64 // that it read or wrote
 }
 
 func (s site) of(b backend) bool     { return s.point != "" && backendOf(s.point) == b }
@@ -55,13 +56,18 @@ func (s site) says(text string) bool { return strings.Contains(s.command, text) 
 
 // commandSites lists the calls of a run, in order.
 func commandSites(j *journal.Journal) (all []site) {
-	counts := map[visit]int{}
+	counts, latest := map[visit]int{}, map[int]int{} // latest: the site of each task
 	for i := range j.Events {
-		if command, is := j.Events[i].Data.(*journal.Command); is && command.Point != "" {
-			at := visit{process: j.ProcessName(j.Events[i].Process), point: command.Point}
+		event := &j.Events[i]
+		if command, is := event.Data.(*journal.Command); is && command.Point != "" {
+			at := visit{process: j.ProcessName(event.Process), point: command.Point}
 			counts[at]++
-			at.occurrence = counts[at]
-			all = append(all, site{at, command.Name})
+			at.occurrence, latest[event.Task] = counts[at], len(all)
+			all = append(all, site{visit: at, command: command.Name})
+		} else if event.Kind == journal.Applied {
+			if at, known := latest[event.Task]; known {
+				all[at].documents = event.Data.(*journal.Reply).Documents
+			}
 		}
 	}
 	return all
@@ -96,6 +102,12 @@ var (
 	aCommand = need{"a MongoDB command", func(s site, _ bool) bool { return s.of(ofMongo) || s.of(ofEngine) }}
 )
 
+func aPoint(prefixes ...string) need {
+	return need{"the point " + strings.Join(prefixes, " or "), func(s site, _ bool) bool {
+		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(s.point, prefix) })
+	}}
+}
+
 // needs has the faults that do not work everywhere.
 var needs = map[faults.Kind]need{
 	faults.LoseCall: aCall, faults.LoseReply: aCall, faults.Refuse: aCall,
@@ -104,9 +116,13 @@ var needs = map[faults.Kind]need{
 	faults.RedisFailover:    {"a Redis command", func(s site, _ bool) bool { return s.of(ofRedis) }},
 	faults.PostgresFailover: {"a PostgreSQL statement", func(s site, _ bool) bool { return s.of(ofPostgres) }},
 
-	faults.Torn:  {"a query of the engine", func(s site, _ bool) bool { return s.of(ofEngine) }},
-	faults.Apart: {"an upsert", func(s site, _ bool) bool { return s.says(" upsert") || s.of(ofEngine) }},
-	faults.Stale: {"a read from a secondary", func(s site, _ bool) bool { return s.says(" readPreference ") }},
+	faults.Torn:         {"a query of the engine", func(s site, _ bool) bool { return s.of(ofEngine) }},
+	faults.Apart:        {"an upsert", func(s site, _ bool) bool { return s.says(" upsert") || s.of(ofEngine) }},
+	faults.Stale:        {"a read from a secondary", func(s site, _ bool) bool { return s.says(" readPreference ") }},
+	faults.HalfOpen:     aPoint(simos.PointSend),
+	faults.ShortBatches: aPoint("driver.find", "driver.aggregate"),
+	faults.TornWrite:    aPoint("driver.insert", "driver.update", "driver.delete"),
+	faults.PartialWrite: aPoint("driver.update", "driver.delete"),
 	faults.SetClock: {"the deterministic runtime: " + addMain,
 		func(_ site, engine bool) bool { return engine || simos.Available() }},
 }
@@ -124,7 +140,7 @@ func ineffective(j *journal.Journal) (all []string) {
 		case *journal.Command:
 			commands[event.Task] = data.Name
 		case *journal.Fault:
-			if !effective(data.Kind, site{visit{point: data.Point}, commands[event.Task]}, engine) {
+			if !effective(data.Kind, site{visit: visit{point: data.Point}, command: commands[event.Task]}, engine) {
 				all = append(all, fmt.Sprintf("%s; it needs %s", data.Fault, needs[data.Kind].what))
 			}
 		}

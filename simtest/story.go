@@ -183,7 +183,7 @@ func (s *story) ofProcess(event *journal.Event) string {
 	switch data := event.Data.(type) {
 	case *journal.Life:
 		if data.Number > 1 {
-			return fmt.Sprintf("starts again (life %d)", data.Number)
+			return fmt.Sprintf("restarts (incarnation %d)", data.Number)
 		}
 		return "starts"
 	case *journal.End:
@@ -203,7 +203,7 @@ func (s *story) ofProcess(event *journal.Event) string {
 	case journal.ProcessThawed:
 		return "thaws"
 	case journal.ProcessClosing:
-		return "is told to stop"
+		return "gets SIGTERM"
 	}
 	return ""
 }

@@ -36,6 +36,7 @@ func (h *hunt) standard() {
 	}
 	h.places()
 	h.recoveries(pairs)
+	h.staleCrashes(pairs)
 	h.try("random schedules", o.Runs, func(i int) search.Trial {
 		plan := faults.Plan{Schedule: faults.Seeded}
 		if i%2 == 1 && len(h.alone) > 0 {

@@ -115,6 +115,7 @@ func stdEdits(release string) map[string][]edit {
 				"if !allSynctest && simMortal() { selunlock(scases, lockorder); SimMisuse(simForeignChannel) }; §"),
 		},
 		"runtime/sema.go": {
+			replace(`fatal("semaphore wake of`, `SimMisuse("a Cond that a parallel run uses too"); §`).repeated(2),
 			prologue("sync_runtime_SemacquireWaitGroup",
 				`if !synctestDurable { SimMisuse("a WaitGroup in a package variable") }`),
 		},

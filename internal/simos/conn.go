@@ -10,18 +10,19 @@ import (
 	"time"
 )
 
-// conn is one end of a TCP connection. Its buffers have no limit, so a frozen peer never blocks a
-// writer. As with TCP, a partition holds data back and loses none.
+// conn is one end of a TCP connection. A partition holds data back and loses none.
 type conn struct {
 	owner   *Process
 	peer    *conn
 	address *net.TCPAddr
 	inbox   []segment
+	unread  int // bytes in the inbox
 	changed event
 	onClose func() // of a Socket
 
 	closed, broken              bool
 	readDeadline, writeDeadline time.Time
+	timesOut                    time.Time // if it is half-open
 }
 
 // segment is data on its way, or the end of the stream.
@@ -40,6 +41,14 @@ func (c *conn) failure(operation string, err error) error {
 
 func passed(at time.Time) bool { return !at.IsZero() && time.Until(at) <= 0 }
 
+// earlier treats the zero time as never.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
 func (c *conn) Read(into []byte) (int, error) {
 	for {
 		until := c.readDeadline
@@ -51,8 +60,8 @@ func (c *conn) Read(into []byte) (int, error) {
 		case len(c.inbox) == 0:
 		case passed(c.inbox[0].arrives):
 			return c.take(into)
-		case until.IsZero() || c.inbox[0].arrives.Before(until):
-			until = c.inbox[0].arrives
+		default:
+			until = earlier(until, c.inbox[0].arrives)
 		}
 		c.changed.wait(c.owner.kernel, until)
 	}
@@ -61,33 +70,75 @@ func (c *conn) Read(into []byte) (int, error) {
 func (c *conn) take(into []byte) (int, error) {
 	first := &c.inbox[0]
 	n := copy(into, first.data)
+	if c.unread -= n; c.unread+n >= bufferSize {
+		c.peer.changed.signal()
+	}
 	if first.data = first.data[n:]; len(first.data) == 0 && first.end == nil {
 		c.inbox = c.inbox[1:]
 	}
 	return n, first.end
 }
 
+// bufferSize is how much unread data blocks the next write.
+const bufferSize = 1 << 20
+
+func (c *conn) awaitRoom() error {
+	for {
+		switch {
+		case c.closed:
+			return net.ErrClosed
+		case c.broken:
+			return syscall.EPIPE
+		case passed(c.timesOut):
+			return syscall.ETIMEDOUT
+		case passed(c.writeDeadline):
+			return os.ErrDeadlineExceeded
+		case c.peer.unread < bufferSize || c.refused():
+			return nil
+		}
+		c.changed.wait(c.owner.kernel, earlier(c.writeDeadline, c.timesOut))
+	}
+}
+
+// refused reports whether the peer answers data with a reset.
+func (c *conn) refused() bool { return c.peer.closed && c.timesOut.IsZero() }
+
 func (c *conn) Write(data []byte) (int, error) {
-	switch {
-	case c.closed:
-		return 0, c.failure("write", net.ErrClosed)
-	case c.broken:
-		return 0, c.failure("write", syscall.EPIPE)
-	case passed(c.writeDeadline):
-		return 0, c.failure("write", os.ErrDeadlineExceeded)
-	case len(data) == 0:
+	if err := c.awaitRoom(); err != nil {
+		return 0, c.failure("write", err)
+	}
+	if len(data) == 0 {
 		return 0, nil
 	}
 	to, packet := c.peer.owner, segment{data: bytes.Clone(data)}
 	what := fmt.Sprintf("send to %s: %s", to.state.Host, preview(data))
 	err := c.owner.linkTo(to.host).Send(PointSend+to.state.Host, what, func(delay time.Duration) {
-		c.broken = c.broken || c.peer.closed
+		c.broken = c.broken || c.refused()
 		c.transmit(packet, delay)
 	})
-	if err != nil {
+	if timeout, is := err.(HalfOpen); is {
+		c.timeOut(time.Duration(timeout))
+		c.peer.timeOut(min(time.Duration(timeout), keepAlive))
+	} else if err != nil {
 		c.reset() // the write has left the buffer: the next call hears of it
 	}
 	return len(data), nil
+}
+
+// HalfOpen is the error of Link.Send after which a connection carries nothing more. It is the time
+// until the sender gives up retransmitting.
+type HalfOpen time.Duration
+
+func (HalfOpen) Error() string { return "the connection is half-open" }
+
+// keepAlive is when Go's default probes give up on an idle connection.
+const keepAlive = 150 * time.Second
+
+// timeOut ends the inbox, so that nothing that is sent later can be read.
+func (c *conn) timeOut(after time.Duration) {
+	c.timesOut = earlier(c.timesOut, time.Now().Add(after))
+	c.inbox = append(c.inbox, segment{arrives: c.timesOut, end: c.failure("read", syscall.ETIMEDOUT)})
+	c.changed.signal()
 }
 
 // preview shows the first line of a text protocol, without a query string, which may hold secrets.
@@ -105,6 +156,7 @@ func preview(data []byte) string {
 func (c *conn) transmit(s segment, delay time.Duration) {
 	s.arrives = time.Now().Add(max(delay, c.owner.cutOffFrom(c.peer.owner)))
 	c.peer.inbox = append(c.peer.inbox, s)
+	c.peer.unread += len(s.data)
 	c.peer.changed.signal()
 }
 
@@ -156,6 +208,7 @@ func (c *conn) SetReadDeadline(at time.Time) error {
 
 func (c *conn) SetWriteDeadline(at time.Time) error {
 	c.writeDeadline = at
+	c.changed.signal()
 	return nil
 }
 

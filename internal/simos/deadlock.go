@@ -52,15 +52,20 @@ func (p *Process) deadlocked(stacks bool) []goroutine {
 			return chain
 		}
 	}
-	if p.inMain && graph.asleep() {
+	if p.asleep(graph) {
 		return graph.goroutines
 	}
 	return nil
 }
 
-func (w waitGraph) stuck(g goroutine) bool {
+// internal reports whether only its own process can wake a goroutine.
+func (w waitGraph) internal(g goroutine) bool {
 	shared := func(h hooks.SimHolder) bool { return h.Process != w.process }
-	return !g.External && !slices.ContainsFunc(g.Holders, shared) && w.now-g.Since >= int64(stuckAfter)
+	return !g.External && !slices.ContainsFunc(g.Holders, shared)
+}
+
+func (w waitGraph) stuck(g goroutine) bool {
+	return w.internal(g) && w.now-g.Since >= int64(stuckAfter)
 }
 
 func sending(g goroutine) bool { return strings.HasPrefix(g.Wait, "chan send") }
@@ -90,10 +95,28 @@ func (w waitGraph) follow(chain []goroutine, visited map[int]bool) []goroutine {
 	return nil
 }
 
-// asleep reports whether nothing can wake the process, although its main function has work left. A
-// main function that blocks on purpose receives, or selects.
-func (w waitGraph) asleep() bool {
-	busy := func(g goroutine) bool { return sending(g) || strings.HasPrefix(g.Wait, "sync.") || g.Holders != nil }
-	return len(w.goroutines) > 0 && busy(w.goroutines[0]) &&
-		!slices.ContainsFunc(w.goroutines, func(g goroutine) bool { return !w.stuck(g) })
+// MayIdle says that the process has work that none of its goroutines waits for: an engine, or a
+// signal that is not simulated. p may be nil.
+func (p *Process) MayIdle() {
+	if p != nil {
+		p.mayIdle = true
+	}
+}
+
+// asleep reports whether nothing can wake the process any more, not even SIGTERM. If the signal has
+// stopped its workers, a main function that still receives may be blocking on purpose.
+func (p *Process) asleep(w waitGraph) bool {
+	if !p.inMain || p.mayIdle || p.terminated == 0 || len(w.goroutines) == 0 {
+		return false
+	}
+	woken := func(g goroutine) bool { return g.Since >= p.terminated }
+	unmoved := len(w.goroutines) == p.population && !slices.ContainsFunc(w.goroutines, woken)
+	unfinished := unmoved || len(p.sigterm) > 0
+	for _, g := range w.goroutines {
+		if !w.internal(g) {
+			return false
+		}
+		unfinished = unfinished || sending(g) || strings.HasPrefix(g.Wait, "sync.") || g.Holders != nil
+	}
+	return unfinished && !strings.HasPrefix(w.goroutines[0].Wait, "select (no cases)")
 }

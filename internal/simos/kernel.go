@@ -54,7 +54,7 @@ type Kernel struct {
 // Link is how one life of a process reaches the simulated world.
 type Link interface {
 	// Send takes a packet through an injection point. Unless the packet is lost, it calls deliver
-	// with the delay that faults add. An error resets the connection.
+	// with the delay that faults add. An error other than HalfOpen resets the connection.
 	Send(point, what string, deliver func(delay time.Duration)) error
 	// PartitionedFor is how much longer the process's machine is cut off.
 	PartitionedFor() time.Duration

@@ -22,6 +22,10 @@ type Process struct {
 	inMain  bool
 	conns   []*conn
 	sigterm []chan<- os.Signal
+
+	terminated int64 // when it first got SIGTERM
+	population int   // of goroutines, at that time
+	mayIdle    bool
 }
 
 // Current returns the process of the calling goroutine, or nil.
@@ -110,6 +114,9 @@ func (p *Process) Terminate() {
 	if p == nil {
 		return
 	}
+	if p.terminated == 0 {
+		p.terminated, p.population = time.Now().UnixNano(), len(hooks.Runtime.Blocked(&p.state, false))
+	}
 	for _, c := range p.sigterm {
 		select {
 		case c <- syscall.SIGTERM:
@@ -124,7 +131,9 @@ func includesSIGTERM(signals []os.Signal) bool {
 
 // Notify is signal.Notify.
 func (p *Process) Notify(c chan<- os.Signal, signals []os.Signal) {
-	if includesSIGTERM(signals) && !slices.Contains(p.sigterm, c) {
+	if !includesSIGTERM(signals) {
+		p.MayIdle()
+	} else if !slices.Contains(p.sigterm, c) {
 		p.sigterm = append(p.sigterm, c)
 	}
 }

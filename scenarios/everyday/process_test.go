@@ -265,3 +265,14 @@ func TestStateFromOutsideFailsOneTestWithTheLine(t *testing.T) {
 		contains(t, err.Error(), want, "process_test.go:", "main function of the process")
 	}
 }
+
+func TestAMainFunctionThatBlocksOnPurposeIsNoDeadlock(t *testing.T) {
+	twins.Passes(t, alone(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
+		forever := make(chan error)
+		go func() {
+			_ = write(ctx, p) // only an injection point
+			<-ctx.Done()
+		}()
+		return <-forever
+	}))
+}

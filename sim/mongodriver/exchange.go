@@ -12,6 +12,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/bubble"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/internal/port"
@@ -241,10 +242,30 @@ func (e *exchange) isCommitted() bool {
 	return e.name == "commitTransaction" && e.transaction() == e.committed[e.session]
 }
 
+// surroundings turn the faults at this command into the server's behaviour.
+func (e *exchange) surroundings(between func()) wire.Surroundings {
+	c := e.connection
+	around := wire.Surroundings{
+		Wait: e.wait, Between: between, BetweenUpsert: c.BetweenUpsert(), Secondary: c.Secondary(), Watch: e.watch,
+	}
+	around.Choices.SharedTime = e.step == nil // an engine's journal must equal that of the direct way
+	_, around.Choices.ShortBatches = c.Injected(faults.ShortBatches)
+	_, around.Choices.StopHalfway = c.Injected(faults.PartialWrite)
+	if torn, fired := c.Injected(faults.TornWrite); fired {
+		around.Choices.Interleave = true
+		around.Between = func() {
+			between()
+			c.Sleep(context.Background(), torn.Span)
+			torn.Span = 0
+		}
+	}
+	return around
+}
+
 // answer lets the server run the command.
 func (e *exchange) answer(between func()) (number int64, err error) {
 	var body bson.D
-	e.reply, body, e.failure = e.link().Answer(wire.Surroundings{Wait: e.wait, Between: between, BetweenUpsert: e.connection.BetweenUpsert(), Secondary: e.connection.Secondary(), Watch: e.watch}, e.request)
+	e.reply, body, e.failure = e.link().Answer(e.surroundings(between), e.request)
 	if e.failure != nil {
 		return 0, e.failure
 	}

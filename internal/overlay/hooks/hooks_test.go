@@ -152,8 +152,8 @@ func killBlockedGoroutines(t *testing.T, shared *sync.RWMutex) {
 		}
 	})
 	time.Sleep(time.Second)
-	if blocked := rt.Blocked(p, true); len(blocked) != 10 {
-		t.Errorf("%d goroutines are blocked, want 10", len(blocked))
+	if blocked := rt.Blocked(p, true); len(blocked) != 11 {
+		t.Errorf("%d goroutines are blocked, want 10 and a timer", len(blocked))
 	}
 	rt.Kill(p)
 	synctest.Wait()

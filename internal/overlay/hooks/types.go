@@ -66,7 +66,8 @@ type SimHooks = struct {
 	// Kill destroys a process's goroutines without running their deferred functions, and unlocks
 	// the mutexes that they hold.
 	Kill func(*SimProcess)
-	// Blocked lists the goroutines of a process. Stacks are costly, so they are optional.
+	// Blocked lists the goroutines of a process, and one more if a timer is going to start one.
+	// Stacks are costly, so they are optional.
 	Blocked func(p *SimProcess, stacks bool) []SimGoroutine
 	// Outside runs a function outside the bubble, in real time. The simulation waits for it.
 	Outside func(func())

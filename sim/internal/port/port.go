@@ -10,6 +10,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
@@ -40,6 +41,8 @@ type Connection interface {
 	// Secondary is what the secondary has that answers the running task's read, or nil if it does
 	// not lag.
 	Secondary() *mongosim.ReadBehind
+	// Injected returns the fault of a kind that has fired at the running task's call.
+	Injected(faults.Kind) (fault faults.Fault, fired bool)
 	// Sleep lets virtual time pass, until ctx is done at the latest.
 	Sleep(ctx context.Context, wait time.Duration)
 	// Pause gives way to the other tasks that are ready.

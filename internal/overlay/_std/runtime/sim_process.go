@@ -207,6 +207,11 @@ func simBlocked(p *SimProcess, stacks bool) (all []SimGoroutine) {
 		}
 		all = append(all, one)
 	}
+	for _, pending := range getg().bubble.timers.heap {
+		if t := pending.timer; t.simProcess == p && !t.isChan && t.when > 0 {
+			return append(all, SimGoroutine{ID: -1, Wait: "time.AfterFunc", External: true})
+		}
+	}
 	return all
 }
 

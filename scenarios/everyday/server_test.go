@@ -1,0 +1,90 @@
+package everyday
+
+// Programs that rely on what MongoDB usually does, but does not guarantee.
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/twins"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+type item struct{ N int }
+
+func withItems(main mainFunc) func(*simtest.World) {
+	return func(w *simtest.World) {
+		w.Insert("items", item{}, item{}, item{})
+		alone(main)(w)
+	}
+}
+
+func TestTheSearchTriesShortBatches(t *testing.T) {
+	said := twins.Fails(t, "something wrong", withItems(func(ctx context.Context, p *simtest.Process, wrong *simtest.Wrong) error {
+		cursor, err := p.Database().Collection("items").Find(ctx, bson.M{})
+		if err == nil && cursor.RemainingBatchLength() != 3 {
+			wrong.Saw(p, "a first batch that is not everything")
+		}
+		return err
+	}))
+	contains(t, said, "fault short-batches")
+}
+
+func TestAWriteOfManyDocumentsIsNotAtomic(t *testing.T) {
+	for fault, when := range map[string]func(*simtest.World, string, func() error){
+		"partial-write": (*simtest.World).Finally, "torn-write": (*simtest.World).Always,
+	} {
+		without := simtest.Options{}
+		if fault == "torn-write" {
+			without.Without = []faults.Kind{faults.PartialWrite}
+		}
+		report, err := simtest.Explore(without, func(w *simtest.World) {
+			withItems(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
+				_, err := p.Database().Collection("items").UpdateMany(ctx, bson.M{}, bson.M{"$inc": bson.M{"n": 1}})
+				return err
+			})(w)
+			when(w, "all are equal", func() error {
+				if items := simtest.Documents[item](w, "items"); items[0] != items[2] {
+					return fmt.Errorf("%v", items)
+				}
+				return nil
+			})
+		})
+		if err != nil || len(report.Failures) == 0 {
+			t.Fatal(fault, report, err)
+		}
+		contains(t, report.Failures[0].Outcome.Plan.String(), fault)
+	}
+}
+
+func TestACheckpointByClusterTimeLosesEvents(t *testing.T) {
+	said := twins.Fails(t, "each event", func(w *simtest.World) {
+		seen, next := w.AtLeastOnce("each event is seen", "x", "y"), &bson.Timestamp{T: 1}
+		w.Until(func() bool { return w.Now() > 20*time.Second+w.LastFault() })
+		w.Go("consumer", func(ctx context.Context, p *simtest.Process) error {
+			from := options.ChangeStream().SetStartAtOperationTime(next)
+			stream, err := p.Database().Collection("items").Watch(ctx, mongo.Pipeline{}, from)
+			for ; err == nil && stream.Next(ctx); err = write(ctx, p) {
+				seen.Did(p, stream.Current.Lookup("documentKey", "_id").StringValue())
+				seconds, increment := stream.Current.Lookup("clusterTime").Timestamp()
+				next = &bson.Timestamp{T: seconds, I: increment + 1}
+			}
+			return fmt.Errorf("the stream ended: %v", err)
+		})
+		w.Go("app", func(ctx context.Context, p *simtest.Process) error {
+			_, err := p.Database().Collection("items").InsertMany(ctx, []bson.M{{"_id": "x"}, {"_id": "y"}})
+			if mongo.IsDuplicateKeyError(err) {
+				return nil
+			}
+			return err
+		})
+	})
+	contains(t, said, "y: 0 times", "fault crash process=consumer")
+}
