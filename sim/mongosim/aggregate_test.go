@@ -6,6 +6,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 func stages(list ...bson.D) []bson.D { return list }
@@ -72,7 +73,7 @@ func TestAggregationStages(t *testing.T) {
 	}{
 		"unknown stage":        {stages(doc("$foo", 1)), 40324},
 		"two stages in one":    {stages(doc("$match", doc(), "$limit", 1)), 40323},
-		"a stage not modelled": {stages(doc("$graphLookup", doc())), codeNotImplemented},
+		"a stage not modelled": {stages(doc("$graphLookup", doc())), mongoerr.NotImplemented},
 		"pick none":            {stages(doc("$group", doc("_id", nil, "x", doc("$firstN", doc("input", "$n", "n", 0))))), 5787908},
 		"pick by nothing":      {stages(doc("$group", doc("_id", nil, "x", doc("$top", doc("output", "$n"))))), 5788005},
 		"unknown accumulator":  {stages(doc("$group", doc("_id", nil, "x", doc("$foo", 1)))), 15952},
@@ -151,22 +152,22 @@ func TestPositionalUpdates(t *testing.T) {
 		"matched by elem":   {filter: doc("d", doc("$elemMatch", doc("k", 2, "n", 2))), update: doc("$unset", doc("d.$.n", "")), want: doc("_id", 1, "a", a{1, 2, 3}, "d", a{doc("k", 1, "n", 1), doc("k", 2)})},
 		"every element":     {filter: doc("_id", 1), update: doc("$mul", doc("a.$[]", 2)), want: doc("_id", 1, "a", a{2, 4, 6}, "d", a{doc("k", 1, "n", 1), doc("k", 2, "n", 2)})},
 		"filtered":          {filter: doc("_id", 1), update: doc("$set", doc("a.$[big]", 0, "d.$[e].n", 7)), filters: []bson.D{doc("big", doc("$gte", 2)), doc("e.k", 1)}, want: doc("_id", 1, "a", a{1, 0, 0}, "d", a{doc("k", 1, "n", 7), doc("k", 2, "n", 2)})},
-		"no match":          {filter: doc("_id", 1), update: doc("$set", doc("a.$", 1)), code: codeBadValue},
-		"no filter":         {filter: doc("_id", 1), update: doc("$set", doc("a.$[x]", 1)), code: codeBadValue},
-		"unused filter":     {filter: doc("_id", 1), update: doc("$set", doc("x", 1)), filters: []bson.D{doc("x", 1)}, code: codeFailedToParse},
-		"filter twice":      {filter: doc("_id", 1), update: doc("$set", doc("a.$[x]", 1)), filters: []bson.D{doc("x", 1), doc("x", 2)}, code: codeFailedToParse},
-		"not an array":      {filter: doc("_id", 1), update: doc("$set", doc("_id.$[]", 1)), code: codeBadValue},
-		"array is missing":  {filter: doc("_id", 1), update: doc("$set", doc("z.$[]", 1)), code: codeBadValue},
+		"no match":          {filter: doc("_id", 1), update: doc("$set", doc("a.$", 1)), code: mongoerr.BadValue},
+		"no filter":         {filter: doc("_id", 1), update: doc("$set", doc("a.$[x]", 1)), code: mongoerr.BadValue},
+		"unused filter":     {filter: doc("_id", 1), update: doc("$set", doc("x", 1)), filters: []bson.D{doc("x", 1)}, code: mongoerr.FailedToParse},
+		"filter twice":      {filter: doc("_id", 1), update: doc("$set", doc("a.$[x]", 1)), filters: []bson.D{doc("x", 1), doc("x", 2)}, code: mongoerr.FailedToParse},
+		"not an array":      {filter: doc("_id", 1), update: doc("$set", doc("_id.$[]", 1)), code: mongoerr.BadValue},
+		"array is missing":  {filter: doc("_id", 1), update: doc("$set", doc("z.$[]", 1)), code: mongoerr.BadValue},
 		"one element only":  {filter: doc("_id", 1), update: doc("$set", doc("a.$[x]", 0, "a.$[y]", 9)), filters: []bson.D{doc("x", 1), doc("y", doc("$gt", 2))}, want: doc("_id", 1, "a", a{0, 2, 9}, "d", a{doc("k", 1, "n", 1), doc("k", 2, "n", 2)})},
 		"two fields of it":  {filter: doc("d.k", 2), update: doc("$set", doc("d.$.k", 7, "d.1.n", 8)), want: doc("_id", 1, "a", a{1, 2, 3}, "d", a{doc("k", 1, "n", 1), doc("k", 7, "n", 8)})},
 		"both of two":       {filter: doc("_id", 1), update: doc("$set", doc("d.$[].k", 7, "d.$[e].n", 8)), filters: []bson.D{doc("e.k", 2)}, want: doc("_id", 1, "a", a{1, 2, 3}, "d", a{doc("k", 7, "n", 1), doc("k", 7, "n", 8)})},
-		"every and some":    {filter: doc("_id", 1), update: doc("$set", doc("a.$[x]", 0, "a.$[]", 9)), filters: []bson.D{doc("x", 1)}, code: codeConflictingUpdate},
-		"some and some":     {filter: doc("_id", 1), update: doc("$set", doc("a.$[x]", 0, "a.$[y]", 9)), filters: []bson.D{doc("x", doc("$gt", 1)), doc("y", 2)}, code: codeConflictingUpdate},
-		"some and inside":   {filter: doc("_id", 1), update: doc("$set", doc("d.$[x]", 0, "d.$[].n", 9)), filters: []bson.D{doc("x.k", 1)}, code: codeConflictingUpdate},
-		"some and a field":  {filter: doc("_id", 1), update: doc("$set", doc("a.$[x]", 0, "a.9", 9)), filters: []bson.D{doc("x", 7)}, code: codeConflictingUpdate},
-		"matched and named": {filter: doc("a", 2), update: doc("$set", doc("a.$", 0, "a.1", 9)), code: codeConflictingUpdate},
+		"every and some":    {filter: doc("_id", 1), update: doc("$set", doc("a.$[x]", 0, "a.$[]", 9)), filters: []bson.D{doc("x", 1)}, code: mongoerr.ConflictingUpdate},
+		"some and some":     {filter: doc("_id", 1), update: doc("$set", doc("a.$[x]", 0, "a.$[y]", 9)), filters: []bson.D{doc("x", doc("$gt", 1)), doc("y", 2)}, code: mongoerr.ConflictingUpdate},
+		"some and inside":   {filter: doc("_id", 1), update: doc("$set", doc("d.$[x]", 0, "d.$[].n", 9)), filters: []bson.D{doc("x.k", 1)}, code: mongoerr.ConflictingUpdate},
+		"some and a field":  {filter: doc("_id", 1), update: doc("$set", doc("a.$[x]", 0, "a.9", 9)), filters: []bson.D{doc("x", 7)}, code: mongoerr.ConflictingUpdate},
+		"matched and named": {filter: doc("a", 2), update: doc("$set", doc("a.$", 0, "a.1", 9)), code: mongoerr.ConflictingUpdate},
 		"matched not named": {filter: doc("a", 2), update: doc("$set", doc("a.$", 0, "a.2", 9)), want: doc("_id", 1, "a", a{1, 0, 9}, "d", a{doc("k", 1, "n", 1), doc("k", 2, "n", 2)})},
-		"first in the path": {filter: doc("_id", 1), update: doc("$set", doc("$.a", 1)), code: codeBadValue},
+		"first in the path": {filter: doc("_id", 1), update: doc("$set", doc("$.a", 1)), code: mongoerr.BadValue},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := New(Options{})

@@ -7,6 +7,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/expr"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/matcher"
 )
 
 // few draws from a small set of values of all shapes, so that filters often match.
@@ -15,7 +18,7 @@ var few = rapid.Map(rapid.SampledFrom([]any{
 	doc("b", 1), doc("b", nil), doc("b", bson.A{0, 2}), doc("c", 1), bson.A{doc("b", 0), doc("b", 2)}, bson.A{doc("b", 1, "c", 2), doc("c", 0)},
 	bson.MinKey{}, bson.MaxKey{},
 }), func(v any) any {
-	out, _, err := normalize(v)
+	out, _, err := bsonval.Normalize(v)
 	if err != nil {
 		panic(err)
 	}
@@ -42,18 +45,18 @@ func filters(depth int) *rapid.Generator[bson.D] {
 			value := few
 			switch rapid.IntRange(0, 13).Draw(t, "operator") {
 			case 0, 1, 2:
-				if v := value.Draw(t, "equal"); classOf(v) != classUndefined && classOf(v) != classRegex {
+				if v := value.Draw(t, "equal"); bsonval.ClassOf(v) != bsonval.ClassUndefined && bsonval.ClassOf(v) != bsonval.ClassRegex {
 					out = append(out, bson.E{Key: path, Value: doc("$eq", v)})
 				}
 			case 3, 4, 5:
 				op := rapid.SampledFrom([]string{"$gt", "$gte", "$lt", "$lte"}).Draw(t, "comparison")
-				if v := value.Draw(t, "bound"); classOf(v) != classUndefined && classOf(v) != classRegex {
+				if v := value.Draw(t, "bound"); bsonval.ClassOf(v) != bsonval.ClassUndefined && bsonval.ClassOf(v) != bsonval.ClassRegex {
 					out = append(out, bson.E{Key: path, Value: doc(op, v)})
 				}
 			case 6, 7:
 				list := bson.A{}
 				for _, v := range rapid.SliceOfN(value, 0, 3).Draw(t, "list") {
-					if _, operators := isOperators(v); !operators {
+					if _, operators := matcher.IsOperators(v); !operators {
 						list = append(list, v)
 					}
 				}
@@ -148,7 +151,7 @@ func TestIndexesAgreeWithAScan(t *testing.T) {
 }
 
 func canonicalDocument(d bson.D) bson.D {
-	out, err := normalizeDocument(d)
+	out, err := bsonval.NormalizeDocument(d)
 	if err != nil {
 		panic(err)
 	}
@@ -157,17 +160,17 @@ func canonicalDocument(d bson.D) bson.D {
 
 func checkAgreement(t *rapid.T, c *collection) {
 	filter := canonicalDocument(filters(2).Draw(t, "filter"))
-	root, err := parseFilter(filter)
+	root, err := matcher.Parse(filter)
 	if err != nil {
 		return // not a filter
 	}
-	q := query{filter: root, at: &moment{now: 1}}
+	q := query{filter: root, at: &expr.Moment{Now: 1}}
 	var order bson.D
 	for _, path := range rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"a", "b", "c", "a.b"}), 0, 2, rapid.ID[string]).Draw(t, "sort") {
 		order = append(order, bson.E{Key: path, Value: int32(rapid.SampledFrom([]int{1, -1}).Draw(t, "sort direction"))})
 	}
 	order = append(order, bson.E{Key: "_id", Value: int32(rapid.SampledFrom([]int{1, -1}).Draw(t, "last direction"))})
-	if err := parseSort(&q, order); err != nil {
+	if q.sort, _, err = bsonval.ParseSort(order); err != nil {
 		t.Fatal(err)
 	}
 	q.limit = rapid.IntRange(0, 4).Draw(t, "limit")
@@ -177,8 +180,8 @@ func checkAgreement(t *rapid.T, c *collection) {
 	if wantErr != nil || gotErr != nil {
 		return // an error can depend on which documents are looked at
 	}
-	if compare(identities(got), identities(want)) != 0 {
-		t.Fatalf("filter %s sort %s: index %q found %s, a scan %s", format(filter), format(order), plan.Index,
-			format(identities(got)), format(identities(want)))
+	if bsonval.Compare(identities(got), identities(want)) != 0 {
+		t.Fatalf("filter %s sort %s: index %q found %s, a scan %s", bsonval.Format(filter), bsonval.Format(order), plan.Index,
+			bsonval.Format(identities(got)), bsonval.Format(identities(want)))
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 )
 
 // Idle replicas ask the same again and again. As long as nobody writes, the answer stays the same,
@@ -49,5 +51,5 @@ func (s *Server) answer(database string, a Aggregation) ([]bson.D, error) {
 
 func (old *answer) isTo(database string, a *Aggregation) bool {
 	return old.database == database && old.collection == a.Collection && old.hint == a.Hint &&
-		slices.EqualFunc(old.pipeline, a.Pipeline, identicalDocuments)
+		slices.EqualFunc(old.pipeline, a.Pipeline, bsonval.IdenticalDocuments)
 }

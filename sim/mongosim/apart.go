@@ -3,9 +3,10 @@ package mongosim
 import (
 	"errors"
 
-	"go.mongodb.org/mongo-driver/v2/bson"
-
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/matcher"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // A server looks for the document of an upsert, and inserts one in a storage transaction of its
@@ -54,33 +55,20 @@ func (s *Server) inPart(part Part, database string, request *Request) (Outcome, 
 // src/mongo/db/ops/write_ops_exec.cpp, shouldRetryDuplicateKeyException.
 func (s *Server) looksAgain(request *Request, err error) bool {
 	var duplicate *store.Error
-	if !errors.As(err, &duplicate) || duplicate.Code != codeDuplicateKey || !request.Upsert || request.Multi {
+	if !errors.As(err, &duplicate) || duplicate.Code != mongoerr.DuplicateKey || !request.Upsert || request.Multi {
 		return false
 	}
 	q, err := s.compile(request)
-	if err != nil || !onlyEqualities(&q.filter) {
+	if err != nil || !matcher.OnlyEqualities(&q.filter) {
 		return false
 	}
-	wanted, err := appendEqualities(nil, &q.filter)
+	wanted, err := matcher.AppendEqualities(nil, &q.filter)
 	if err != nil || len(wanted) != len(duplicate.KeyPattern) {
 		return false
 	}
 	for _, field := range duplicate.KeyPattern {
-		value := get(duplicate.KeyValue, field.Key)
-		if i := position(wanted, field.Key); i < 0 || !equal(wanted[i].Value, value) {
-			return false
-		}
-	}
-	return true
-}
-
-func onlyEqualities(n *node) bool {
-	for i := range n.children {
-		switch child := &n.children[i]; {
-		case child.op == opEq:
-		case child.op == opIn && len(child.value.(bson.A)) == 1 && child.details == nil: // a server makes an equality of it
-		case child.op == opAnd && onlyEqualities(child):
-		default:
+		value := bsonval.Get(duplicate.KeyValue, field.Key)
+		if i := bsonval.Position(wanted, field.Key); i < 0 || !bsonval.Equal(wanted[i].Value, value) {
 			return false
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 )
 
 // TestUpsertsThatRaceEndAsOnAServer lets another client do the same upsert between the search and
@@ -63,7 +64,7 @@ func TestUpsertsThatRaceEndAsOnAServer(t *testing.T) {
 				if row.documents == 1 && !row.duplicate {
 					counted = 2
 				}
-				if n := get(reply.Documents[0], "n"); n != counted {
+				if n := bsonval.Get(reply.Documents[0], "n"); n != counted {
 					t.Errorf("n is %v, want %d", n, counted)
 				}
 				if err := upsert(Search); err != nil {

@@ -4,6 +4,12 @@ import (
 	"math"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/agg"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/expr"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/matcher"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // Capped collections keep the order of insertion, and make room for new documents by deleting the
@@ -15,27 +21,27 @@ type limits struct{ bytes, documents int64 } // 0 documents is no limit
 // parseCapped reads the options of create about a capped collection. It returns them as
 // listCollections shows them.
 func parseCapped(options bson.D) (*limits, bson.D, error) {
-	size, most := get(options, "size"), get(options, "max")
-	if !truth(get(options, "capped")) {
-		if !isMissing(size) || !isMissing(most) {
-			return nil, nil, refuse(codeInvalidOptions, "the 'capped' field needs to be true when either the 'size' or 'max' fields are present")
+	size, most := bsonval.Get(options, "size"), bsonval.Get(options, "max")
+	if !bsonval.Truth(bsonval.Get(options, "capped")) {
+		if !bsonval.IsMissing(size) || !bsonval.IsMissing(most) {
+			return nil, nil, mongoerr.New(mongoerr.InvalidOptions, "the 'capped' field needs to be true when either the 'size' or 'max' fields are present")
 		}
 		return nil, options, nil
 	}
-	bytes, ok := wholeNumber(size)
+	bytes, ok := bsonval.WholeNumber(size)
 	if !ok || bytes < 1 || bytes > 1<<50 {
-		return nil, nil, refuse(codeInvalidOptions, "the 'size' field is required when 'capped' is true: a number from 1 to 2^50")
+		return nil, nil, mongoerr.New(mongoerr.InvalidOptions, "the 'size' field is required when 'capped' is true: a number from 1 to 2^50")
 	}
 	// Source: manual, "create", size.
 	l := &limits{bytes: max(4096, (bytes+255)/256*256)}
-	if !isMissing(most) {
-		if l.documents, ok = wholeNumber(most); !ok || l.documents > math.MaxInt32 {
-			return nil, nil, refuse(codeBadValue, "max in a capped collection has to be < 2^31 or not set")
+	if !bsonval.IsMissing(most) {
+		if l.documents, ok = bsonval.WholeNumber(most); !ok || l.documents > math.MaxInt32 {
+			return nil, nil, mongoerr.New(mongoerr.BadValue, "max in a capped collection has to be < 2^31 or not set")
 		}
 		l.documents = max(0, l.documents)
 	}
 	shown := append(bson.D{}, options...)
-	shown[position(shown, "size")].Value = narrow(l.bytes)
+	shown[bsonval.Position(shown, "size")].Value = bsonval.Narrow(l.bytes)
 	return l, shown, nil
 }
 
@@ -71,8 +77,8 @@ type Tail struct {
 	server *Server
 	of     *collection
 	last   *record // that it has looked at, or nil
-	match  func(d bson.D, at *moment) (bool, error)
-	show   *projection
+	match  func(d bson.D, at *expr.Moment) (bool, error)
+	show   *agg.Projection
 	let    bson.D
 	skip   int64 // documents that match and are not wanted
 }
@@ -87,31 +93,31 @@ func (s *Server) Tail(caller Caller, database string, request *Request) (t *Tail
 }
 
 func (s *Server) tail(database string, request *Request) (*Tail, error) {
-	filter, err := normalizeDocument(request.Filter)
+	filter, err := bsonval.NormalizeDocument(request.Filter)
 	if err != nil {
 		return nil, err
 	}
 	t := &Tail{server: s, let: request.Let, skip: request.Skip}
-	n, err := parseFilter(filter)
+	n, err := matcher.Parse(filter)
 	if err != nil {
 		return nil, err
 	}
-	rules, err := parseCollation(s.inherit(database, request.Collection, request.Collation))
+	rules, err := bsonval.ParseCollation(s.inherit(database, request.Collection, request.Collation))
 	if err != nil {
 		return nil, err
 	}
 	if rules != nil && comparesInFilter(filter) != "" {
-		return nil, unmodelled("$expr with a collation in a tailable cursor")
+		return nil, mongoerr.Unmodelled("$expr with a collation in a tailable cursor")
 	}
-	if t.match, err = n.matcher(rules); err != nil {
+	if t.match, err = n.Matcher(rules); err != nil {
 		return nil, err
 	}
 	if len(request.Projection) > 0 {
-		specification, err := normalizeDocument(request.Projection)
+		specification, err := bsonval.NormalizeDocument(request.Projection)
 		if err != nil {
 			return nil, err
 		}
-		if t.show, err = parseProjection(specification); err != nil {
+		if t.show, err = agg.ParseProjection(specification); err != nil {
 			return nil, err
 		}
 	}
@@ -120,9 +126,9 @@ func (s *Server) tail(database string, request *Request) (*Tail, error) {
 	case t.of == nil:
 		return nil, nil
 	case t.of.settings.capped == nil:
-		return nil, refuse(codeBadValue, "error processing query: ns=%s: tailable cursor requested on non capped collection", t.of.namespace())
-	case len(sort) > 0 && (len(sort) != 1 || sort[0].Key != "$natural" || isDescending(sort[0].Value)):
-		return nil, refuse(codeBadValue, "cannot use tailable option with a sort other than {$natural: 1}")
+		return nil, mongoerr.New(mongoerr.BadValue, "error processing query: ns=%s: tailable cursor requested on non capped collection", t.of.namespace())
+	case len(sort) > 0 && (len(sort) != 1 || sort[0].Key != "$natural" || bsonval.IsDescending(sort[0].Value)):
+		return nil, mongoerr.New(mongoerr.BadValue, "cannot use tailable option with a sort other than {$natural: 1}")
 	}
 	return t, nil
 }
@@ -135,12 +141,12 @@ func (t *Tail) NextEvent() (bson.D, error) {
 	next := t.of.first
 	if t.last != nil {
 		if t.of.byID(t.last.document[0].Value) != t.last {
-			return nil, refuse(codeCappedPositionLost, "CollectionScan died due to failure to restore tailable cursor position. Last seen record id: RecordId(%d)",
+			return nil, mongoerr.New(mongoerr.CappedPositionLost, "CollectionScan died due to failure to restore tailable cursor position. Last seen record id: RecordId(%d)",
 				t.last.sequence)
 		}
 		next = t.last.next
 	}
-	q := &query{at: &moment{}}
+	q := &query{at: &expr.Moment{}}
 	*q.at = *t.server.moment()
 	if err := q.let(t.let); err != nil {
 		return nil, err
@@ -159,7 +165,7 @@ func (t *Tail) NextEvent() (bson.D, error) {
 		if t.show == nil {
 			return next.document, nil
 		}
-		return t.show.apply(next.document, q.at)
+		return t.show.Apply(next.document, q.at)
 	}
 	return nil, nil
 }
@@ -177,6 +183,6 @@ func (s *Server) cappedInTransaction(c *collection) error {
 	if c.settings.capped == nil {
 		return nil
 	}
-	return transient(refuse(codeNotInTransaction,
+	return transient(mongoerr.New(codeNotInTransaction,
 		"Collection '%s' is a capped collection. Writes in transactions are not allowed on capped collections.", c.namespace()))
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // catalog is a set of databases with their collections, in the order in which they were created.
@@ -114,7 +116,7 @@ func (c *catalog) apply(e *Entry, seed uint64) error {
 		if e.ID == nil {
 			return nil // about a collection that is gone, or the whole database
 		}
-		return refuse(codeNamespaceNotFound, "no collection %s.%s for an entry of the oplog", e.Database, e.Collection)
+		return mongoerr.New(mongoerr.NamespaceNotFound, "no collection %s.%s for an entry of the oplog", e.Database, e.Collection)
 	}
 	switch e.Operation {
 	case Create:

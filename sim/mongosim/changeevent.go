@@ -4,6 +4,10 @@ import (
 	"encoding/binary"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/updates"
 )
 
 // describe makes the document of a change event. Source: manual, "Change Events".
@@ -28,7 +32,7 @@ func (st *Stream) describe(e *Entry, token bson.D) (bson.D, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !isMissing(full) {
+	if !bsonval.IsMissing(full) {
 		event = append(event, bson.E{Key: "fullDocument", Value: full})
 	}
 	event = append(event, bson.E{Key: "ns", Value: namespace(e.Database, e.Collection)})
@@ -45,7 +49,7 @@ func (st *Stream) describe(e *Entry, token bson.D) (bson.D, error) {
 		event = append(event, bson.E{Key: "operationDescription", Value: description})
 	}
 	before, err := st.beforeChange(e)
-	if !isMissing(before) {
+	if !bsonval.IsMissing(before) {
 		event = append(event, bson.E{Key: "fullDocumentBeforeChange", Value: before})
 	}
 	return event, err
@@ -66,7 +70,7 @@ func (st *Stream) fullDocument(e *Entry, operation Operation) (any, error) {
 		return e.After, nil
 	case Update:
 	default:
-		return missing{}, nil
+		return bsonval.Missing{}, nil
 	}
 	switch st.request.FullDocument {
 	case "updateLookup":
@@ -85,13 +89,13 @@ func (st *Stream) fullDocument(e *Entry, operation Operation) (any, error) {
 		}
 		return nil, nil
 	}
-	return missing{}, nil
+	return bsonval.Missing{}, nil
 }
 
 // beforeChange is the document before the change, as far as the stream wants it.
 func (st *Stream) beforeChange(e *Entry) (any, error) {
 	if e.Operation != Update && e.Operation != Replace && e.Operation != Delete {
-		return missing{}, nil
+		return bsonval.Missing{}, nil
 	}
 	switch st.request.BeforeChange {
 	case "whenAvailable", "required":
@@ -99,16 +103,16 @@ func (st *Stream) beforeChange(e *Entry) (any, error) {
 			return e.Before, nil
 		}
 		if st.request.BeforeChange == "required" {
-			return missing{}, noImage("pre", e)
+			return bsonval.Missing{}, noImage("pre", e)
 		}
 		return nil, nil
 	}
-	return missing{}, nil
+	return bsonval.Missing{}, nil
 }
 
 func noImage(which string, e *Entry) error {
-	return refuse(codeNoMatchingDocument, "Change stream was configured to require a %s-image for all update, delete and replace events, "+
-		"but the %s-image was not found for event: { ns: %s.%s, documentKey: { _id: %s } }", which, which, e.Database, e.Collection, format(e.ID))
+	return mongoerr.New(mongoerr.NoMatchingDocument, "Change stream was configured to require a %s-image for all update, delete and replace events, "+
+		"but the %s-image was not found for event: { ns: %s.%s, documentKey: { _id: %s } }", which, which, e.Database, e.Collection, bsonval.Format(e.ID))
 }
 
 // operation is what an event says of an operation on a collection or its indexes.
@@ -163,7 +167,22 @@ func (s *Server) uuid(e *Entry) bson.Binary {
 		look(s.oplog.at(i))
 	}
 	name := e.Database + "." + e.Collection
-	data := binary.BigEndian.AppendUint64(nil, scramble(uint64(created.T)<<32|uint64(created.I), name))
-	data = binary.BigEndian.AppendUint64(data, scramble(s.options.Seed, name))
+	data := binary.BigEndian.AppendUint64(nil, bsonval.Scramble(uint64(created.T)<<32|uint64(created.I), name))
+	data = binary.BigEndian.AppendUint64(data, bsonval.Scramble(s.options.Seed, name))
 	return bson.Binary{Subtype: bson.TypeBinaryUUID, Data: data}
+}
+
+// update returns as which operation a stream shows the entry, and of an update what has changed.
+func (st *Stream) update(e *Entry) (Operation, bson.D) {
+	if e.Operation != Update {
+		return e.Operation, nil
+	}
+	var whole [][]string
+	if e.Detail != nil {
+		whole = e.Detail.Whole
+	}
+	if d := updates.Describe(e.Before, e.After, whole, e.Piped, st.request.Expanded); d != nil {
+		return Update, d
+	}
+	return Replace, nil
 }

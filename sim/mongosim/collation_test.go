@@ -7,6 +7,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 func collating(strength int) bson.D { return doc("locale", "en", "strength", strength) }
@@ -85,7 +87,7 @@ func TestEveryOperationTakesACollation(t *testing.T) {
 	if n := execute(t, s, Request{Command: store.Command{Kind: store.Update, Filter: doc("n", "B"), Update: doc("$set", doc("u", 1)), Multi: true}, Collation: rules}).Modified; n != 2 {
 		t.Errorf("%d documents were updated", n)
 	}
-	if d := execute(t, s, Request{Command: store.Command{Kind: store.FindAndModify, Filter: doc("n", "c"), Update: doc("$set", doc("u", 2))}, Collation: rules}).Document; compare(get(d, "_id"), int32(2)) != 0 {
+	if d := execute(t, s, Request{Command: store.Command{Kind: store.FindAndModify, Filter: doc("n", "c"), Update: doc("$set", doc("u", 2))}, Collation: rules}).Document; bsonval.Compare(bsonval.Get(d, "_id"), int32(2)) != 0 {
 		t.Errorf("found %v", d)
 	}
 	if n := execute(t, s, Request{Command: store.Command{Kind: store.Delete, Filter: doc("n", "A"), Multi: true}, Collation: rules}).Matched; n != 1 {
@@ -101,11 +103,11 @@ func TestAUniqueIndexWithACollationTakesEachTextOnce(t *testing.T) {
 		run(t, s, store.Command{Kind: store.CreateIndexes, Collection: "c", Indexes: []store.Index{unique}})
 	}
 	insert(t, s, doc("_id", 1, "n", "Ann"), doc("_id", 2, "n", "Änn"))
-	err := fail(t, s, codeDuplicateKey, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 3, "n", "ANN")}})
+	err := fail(t, s, mongoerr.DuplicateKey, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 3, "n", "ANN")}})
 	if !strings.Contains(err.Message, `index: n collation: { locale: "en"`) || !strings.Contains(err.Message, `dup key: { n: "0x`) {
 		t.Errorf("got %s", err.Message)
 	}
-	fail(t, s, codeDuplicateKey, store.Command{Kind: store.Update, Collection: "c", Filter: doc("_id", 2), Update: doc("$set", doc("n", "ann"))})
+	fail(t, s, mongoerr.DuplicateKey, store.Command{Kind: store.Update, Collection: "c", Filter: doc("_id", 2), Update: doc("$set", doc("n", "ann"))})
 	for i := range 20 { // so that an index would be used if it could
 		insert(t, s, doc("n", i))
 	}
@@ -113,9 +115,9 @@ func TestAUniqueIndexWithACollationTakesEachTextOnce(t *testing.T) {
 	same(t, ids(find(t, s, doc("n", "ann"))), a{})
 	simple := unique
 	simple.Options = nil
-	fail(t, s, codeIndexKeySpecsConflict, store.Command{Kind: store.CreateIndexes, Collection: "c", Indexes: []store.Index{simple}})
+	fail(t, s, mongoerr.IndexKeySpecsConflict, store.Command{Kind: store.CreateIndexes, Collection: "c", Indexes: []store.Index{simple}})
 	listed := run(t, s, store.Command{Kind: store.ListIndexes, Collection: "c"}).Documents[1]
-	same(t, get(listed, "collation"), doc("locale", "en", "caseLevel", false, "caseFirst", "off", "strength", 2, "numericOrdering", false,
+	same(t, bsonval.Get(listed, "collation"), doc("locale", "en", "caseLevel", false, "caseFirst", "off", "strength", 2, "numericOrdering", false,
 		"alternate", "non-ignorable", "maxVariable", "punct", "normalization", false, "backwards", false, "version", "57.1"))
 }
 
@@ -127,7 +129,7 @@ func TestWhatNamesNoCollationHasThatOfTheCollection(t *testing.T) {
 	}
 	run(t, s, store.Command{Kind: store.CreateIndexes, Collection: "c", Indexes: []store.Index{{Name: "n", Keys: doc("n", 1), Unique: true}}})
 	insert(t, s, doc("_id", 1, "n", "Ann"), doc("_id", 2, "n", "Bob"))
-	fail(t, s, codeDuplicateKey, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 3, "n", "ANN")}})
+	fail(t, s, mongoerr.DuplicateKey, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 3, "n", "ANN")}})
 	same(t, ids(find(t, s, doc("n", "ann"))), a{1})
 	simple := execute(t, s, Request{Command: store.Command{Kind: store.Find, Filter: doc("n", "ann")}, Collation: doc("locale", "simple")})
 	same(t, ids(simple.Documents), a{})
@@ -145,13 +147,13 @@ func TestWhatNamesNoCollationHasThatOfTheCollection(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if d, err := tail.NextEvent(); err != nil || compare(get(d, "_id"), int32(2)) != 0 {
+	if d, err := tail.NextEvent(); err != nil || bsonval.Compare(bsonval.Get(d, "_id"), int32(2)) != 0 {
 		t.Errorf("a tailable cursor found %v, %v", d, err)
 	}
 	if n := run(t, s, store.Command{Kind: store.Update, Collection: "c", Filter: doc("n", "bob"), Update: doc("$set", doc("m", 1))}).Matched; n != 1 {
 		t.Errorf("%d documents were updated", n)
 	}
-	fail(t, s, codeNotImplemented, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", "text")}})
+	fail(t, s, mongoerr.NotImplemented, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", "text")}})
 }
 
 func TestACollationThatIsNotModelledIsRefused(t *testing.T) {
@@ -161,18 +163,18 @@ func TestACollationThatIsNotModelledIsRefused(t *testing.T) {
 		request Request
 		code    int32
 	}{
-		"strength 4":      {Request{Collation: collating(4)}, codeNotImplemented},
-		"strength 6":      {Request{Collation: collating(6)}, codeBadValue},
-		"case level":      {Request{Collation: doc("locale", "en", "caseLevel", true)}, codeNotImplemented},
-		"own rules":       {Request{Collation: doc("locale", "da")}, codeNotImplemented},
-		"no language":     {Request{Collation: doc("locale", "en-US-")}, codeBadValue},
+		"strength 4":      {Request{Collation: collating(4)}, mongoerr.NotImplemented},
+		"strength 6":      {Request{Collation: collating(6)}, mongoerr.BadValue},
+		"case level":      {Request{Collation: doc("locale", "en", "caseLevel", true)}, mongoerr.NotImplemented},
+		"own rules":       {Request{Collation: doc("locale", "da")}, mongoerr.NotImplemented},
+		"no language":     {Request{Collation: doc("locale", "en-US-")}, mongoerr.BadValue},
 		"no locale":       {Request{Collation: doc("strength", 1)}, 40414},
 		"unknown field":   {Request{Collation: doc("locale", "en", "level", 1)}, 40415},
-		"simple and more": {Request{Collation: doc("locale", "simple", "strength", 1)}, codeBadValue},
-		"expression":      {Request{Command: store.Command{Filter: doc("$expr", doc("$eq", a{"$n", "x"}))}, Collation: collating(1)}, codeNotImplemented},
-		"pull":            {Request{Command: store.Command{Kind: store.Update, Update: doc("$pull", doc("n", "X"))}, Collation: collating(1)}, codeNotImplemented},
+		"simple and more": {Request{Collation: doc("locale", "simple", "strength", 1)}, mongoerr.BadValue},
+		"expression":      {Request{Command: store.Command{Filter: doc("$expr", doc("$eq", a{"$n", "x"}))}, Collation: collating(1)}, mongoerr.NotImplemented},
+		"pull":            {Request{Command: store.Command{Kind: store.Update, Update: doc("$pull", doc("n", "X"))}, Collation: collating(1)}, mongoerr.NotImplemented},
 		"positional": {Request{Command: store.Command{Kind: store.Update, Filter: doc("n", "X"), Update: doc("$set", doc("n.$", "y"))},
-			Collation: collating(1)}, codeNotImplemented},
+			Collation: collating(1)}, mongoerr.NotImplemented},
 	} {
 		row.request.Collection = "c"
 		if row.request.Kind == "" {
@@ -183,7 +185,7 @@ func TestACollationThatIsNotModelledIsRefused(t *testing.T) {
 		}
 	}
 	for _, stage := range []bson.D{doc("$lookup", doc()), doc("$set", doc("a", doc("$eq", a{"$n", "x"}))), doc("$match", doc("$expr", doc("$gt", a{"$n", "$m"})))} {
-		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "c", Collation: collating(1), Pipeline: stages(stage)}); !store.HasCode(err, codeNotImplemented) {
+		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "c", Collation: collating(1), Pipeline: stages(stage)}); !store.HasCode(err, mongoerr.NotImplemented) {
 			t.Errorf("%v: %v", stage, err)
 		}
 	}

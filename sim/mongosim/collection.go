@@ -6,6 +6,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // record is one stored document. Records form a list in natural order.
@@ -96,7 +98,7 @@ func (c *collection) insert(d bson.D) error {
 	c.sequence++
 	r := &record{document: d, keys: keys, sequence: c.sequence, tie: c.sequence, previous: c.last}
 	if c.seed != 0 {
-		r.tie = scramble(c.seed, keys[0].first)
+		r.tie = bsonval.Scramble(c.seed, keys[0].first)
 	}
 	if c.last == nil {
 		c.first = r
@@ -106,24 +108,12 @@ func (c *collection) insert(d bson.D) error {
 	c.last = r
 	c.size++
 	if c.settings.capped != nil {
-		c.weight += int64(size(d))
+		c.weight += int64(bsonval.Size(d))
 	}
 	for i, x := range c.indexes {
 		x.add(r, keys[i])
 	}
 	return nil
-}
-
-// scramble hashes an encoded _id with the seed (FNV-1a, then the finalizer of MurmurHash3: both
-// public domain).
-func scramble(seed uint64, id string) uint64 {
-	h := seed ^ 0xcbf29ce484222325
-	for i := range len(id) {
-		h = (h ^ uint64(id[i])) * 0x100000001b3
-	}
-	h = (h ^ h>>33) * 0xff51afd7ed558ccd
-	h = (h ^ h>>33) * 0xc4ceb9fe1a85ec53
-	return h ^ h>>33
 }
 
 // replace stores a new version of a document under the same _id.
@@ -154,7 +144,7 @@ func (c *collection) replace(r *record, d bson.D) error {
 		}
 	}
 	if c.settings.capped != nil {
-		c.weight += int64(size(d) - size(r.document))
+		c.weight += int64(bsonval.Size(d) - bsonval.Size(r.document))
 	}
 	r.document = d
 	return nil
@@ -176,7 +166,7 @@ func (c *collection) remove(r *record) {
 	}
 	c.size--
 	if c.settings.capped != nil {
-		c.weight -= int64(size(r.document))
+		c.weight -= int64(bsonval.Size(r.document))
 	}
 }
 
@@ -201,7 +191,7 @@ func (c *collection) checkUnique(x *index, keys keySet, self *record, d bson.D) 
 func (c *collection) duplicate(x *index, d bson.D, key string) error {
 	name := x.Name
 	if x.collation != nil {
-		d, name = x.collation.document(d), name+" collation: "+format(x.collation.options)
+		d, name = x.collation.Document(d), name+" collation: "+bsonval.Format(x.collation.Options)
 	}
 	values := x.valuesOf(d, key)
 	text := "{"
@@ -210,10 +200,10 @@ func (c *collection) duplicate(x *index, d bson.D, key string) error {
 		if key, is := v.(string); is && x.collation != nil {
 			v = fmt.Sprintf("0x%x", key) // a server knows no more
 		}
-		text += []string{" ", ", "}[min(i, 1)] + x.Keys[i].Key + ": " + format(v)
+		text += []string{" ", ", "}[min(i, 1)] + x.Keys[i].Key + ": " + bsonval.Format(v)
 		value[i] = bson.E{Key: x.Keys[i].Key, Value: v}
 	}
-	err := refuse(codeDuplicateKey,
+	err := mongoerr.New(mongoerr.DuplicateKey,
 		"E11000 duplicate key error collection: %s index: %s dup key: %s }", c.namespace(), name, text)
 	err.KeyPattern, err.KeyValue = x.Keys, value
 	return err

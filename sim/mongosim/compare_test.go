@@ -8,6 +8,8 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"pgregory.net/rapid"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 )
 
 func decimal(text string) bson.Decimal128 {
@@ -39,11 +41,11 @@ func TestValuesOfAllTypesHaveOneOrder(t *testing.T) {
 		for j := range ascending {
 			x, y := canonical(t, ascending[i]), canonical(t, ascending[j])
 			want := max(-1, min(1, i-j))
-			if got := compare(x, y); got != want {
-				t.Errorf("compare(%s, %s) = %d, want %d", format(x), format(y), got, want)
+			if got := bsonval.Compare(x, y); got != want {
+				t.Errorf("compare(%s, %s) = %d, want %d", bsonval.Format(x), bsonval.Format(y), got, want)
 			}
-			if got := strings.Compare(keyOf(x), keyOf(y)); got != want {
-				t.Errorf("the keys of %s and %s compare %d, want %d", format(x), format(y), got, want)
+			if got := strings.Compare(bsonval.KeyOf(x), bsonval.KeyOf(y)); got != want {
+				t.Errorf("the keys of %s and %s compare %d, want %d", bsonval.Format(x), bsonval.Format(y), got, want)
 			}
 		}
 	}
@@ -57,8 +59,8 @@ func TestEqualNumbersOfAllTypesAreOneKey(t *testing.T) {
 		{int64(1<<62 + 1), decimal("4611686018427387905")},
 	} {
 		for _, x := range equals {
-			if keyOf(x) != keyOf(equals[0]) || compare(x, equals[0]) != 0 {
-				t.Errorf("%s differs from %s", format(x), format(equals[0]))
+			if bsonval.KeyOf(x) != bsonval.KeyOf(equals[0]) || bsonval.Compare(x, equals[0]) != 0 {
+				t.Errorf("%s differs from %s", bsonval.Format(x), bsonval.Format(equals[0]))
 			}
 		}
 	}
@@ -98,7 +100,7 @@ func values(depth int) *rapid.Generator[any] {
 			return documents(depth-1).Draw(t, "document")
 		}
 	}), func(v any) any {
-		out, _, err := normalize(v)
+		out, _, err := bsonval.Normalize(v)
 		if err != nil {
 			panic(err)
 		}
@@ -121,20 +123,20 @@ func documents(depth int) *rapid.Generator[bson.D] {
 func TestComparisonIsATotalOrderThatKeysFollow(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		x, y, z := values(2).Draw(t, "x"), values(2).Draw(t, "y"), values(2).Draw(t, "z")
-		if compare(x, y) != -compare(y, x) {
+		if bsonval.Compare(x, y) != -bsonval.Compare(y, x) {
 			t.Fatal("not antisymmetric")
 		}
-		if compare(x, y) <= 0 && compare(y, z) <= 0 && compare(x, z) > 0 {
+		if bsonval.Compare(x, y) <= 0 && bsonval.Compare(y, z) <= 0 && bsonval.Compare(x, z) > 0 {
 			t.Fatal("not transitive")
 		}
-		if strings.Compare(keyOf(x), keyOf(y)) != compare(x, y) {
-			t.Fatalf("keys disagree on %s and %s", format(x), format(y))
+		if strings.Compare(bsonval.KeyOf(x), bsonval.KeyOf(y)) != bsonval.Compare(x, y) {
+			t.Fatalf("keys disagree on %s and %s", bsonval.Format(x), bsonval.Format(y))
 		}
-		down := bytes.Compare(appendKey(nil, x, true), appendKey(nil, y, true))
-		if down != -compare(x, y) {
-			t.Fatalf("descending keys disagree on %s and %s", format(x), format(y))
+		down := bytes.Compare(bsonval.AppendKey(nil, x, true), bsonval.AppendKey(nil, y, true))
+		if down != -bsonval.Compare(x, y) {
+			t.Fatalf("descending keys disagree on %s and %s", bsonval.Format(x), bsonval.Format(y))
 		}
-		if identical(x, y) && compare(x, y) != 0 {
+		if bsonval.Identical(x, y) && bsonval.Compare(x, y) != 0 {
 			t.Fatal("identical but not equal")
 		}
 	})
@@ -147,16 +149,16 @@ func TestSizeIsThatOfTheEncoding(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if size(document) != len(encoded) {
-			t.Fatalf("size is %d, encoding has %d bytes", size(document), len(encoded))
+		if bsonval.Size(document) != len(encoded) {
+			t.Fatalf("size is %d, encoding has %d bytes", bsonval.Size(document), len(encoded))
 		}
 		var decoded bson.D
 		if err := bson.Unmarshal(encoded, &decoded); err != nil {
 			t.Fatal(err)
 		}
-		again, err := normalizeDocument(decoded)
-		if err != nil || !identical(again, document) {
-			t.Fatalf("%s came back as %s", format(document), format(again))
+		again, err := bsonval.NormalizeDocument(decoded)
+		if err != nil || !bsonval.Identical(again, document) {
+			t.Fatalf("%s came back as %s", bsonval.Format(document), bsonval.Format(again))
 		}
 	})
 }

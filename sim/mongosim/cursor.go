@@ -6,6 +6,9 @@ import (
 	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // Cursor is a find that continues where its last batch ended. Like a server's, it sees writes made
@@ -92,7 +95,7 @@ func (cur *Cursor) resume(c *collection, q *query) ([]*record, error) {
 	a, i := cur.access, cur.indexIn(c)
 	if cur.index != "" {
 		if i < 0 {
-			return nil, refuse(codeQueryPlanKilled,
+			return nil, mongoerr.New(mongoerr.QueryPlanKilled,
 				"query plan killed :: index '%s' dropped", cur.index)
 		}
 		a.index = c.indexes[i]
@@ -100,9 +103,9 @@ func (cur *Cursor) resume(c *collection, q *query) ([]*record, error) {
 	if cur.last != nil && cur.seen == nil {
 		for j := range a.intervals {
 			if in := &a.intervals[j]; a.backward {
-				in.end = min(in.end, cur.key+above)
+				in.End = min(in.End, cur.key+bsonval.Above)
 			} else {
-				in.start = max(in.start, cur.key)
+				in.Start = max(in.Start, cur.key)
 			}
 		}
 	}

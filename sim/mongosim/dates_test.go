@@ -7,6 +7,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 func date(t testing.TB, text string) bson.DateTime {
@@ -26,7 +28,7 @@ func evaluated(t *testing.T, expression any) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return get(found[0], "v"), nil
+	return bsonval.Get(found[0], "v"), nil
 }
 
 // Source of each row: manual, the page on the operator, whose examples they are.
@@ -106,11 +108,11 @@ func TestDatesAreTakenApartAndPutTogether(t *testing.T) {
 	} {
 		got, err := evaluated(t, row.expression)
 		if err != nil {
-			t.Errorf("%s: %v", format(canonical(t, row.expression)), err)
+			t.Errorf("%s: %v", bsonval.Format(canonical(t, row.expression)), err)
 			continue
 		}
-		if !identical(canonical(t, got), canonical(t, row.want)) {
-			t.Errorf("%s: got %s, want %s", format(canonical(t, row.expression)), format(got), format(canonical(t, row.want)))
+		if !bsonval.Identical(canonical(t, got), canonical(t, row.want)) {
+			t.Errorf("%s: got %s, want %s", bsonval.Format(canonical(t, row.expression)), bsonval.Format(got), bsonval.Format(canonical(t, row.want)))
 		}
 	}
 }
@@ -141,13 +143,13 @@ func TestWhatIsWrongWithADateIsSaid(t *testing.T) {
 		{doc("$dateFromParts", doc("year", 0)), 40523},
 		{doc("$dateFromParts", doc("year", "x")), 40515},
 		{doc("$dateFromParts", doc("year", 2017, "day", 40000)), 31034},
-		{doc("$dateFromString", doc("dateString", "an old one")), codeConversionFailure},
-		{doc("$dateFromString", doc("dateString", "2018-02-30", "format", "%Y-%m-%d")), codeConversionFailure},
-		{doc("$dateFromString", doc("dateString", "2018-02-03 x", "format", "%Y-%m-%d")), codeConversionFailure},
-		{doc("$dateFromString", doc("dateString", "2018-02-03T00:00:00Z", "timezone", "Europe/Paris")), codeConversionFailure},
-		{doc("$dateFromString", doc("dateString", "last of May, 5 o'clock", "onError", 1)), codeNotImplemented},
+		{doc("$dateFromString", doc("dateString", "an old one")), mongoerr.ConversionFailure},
+		{doc("$dateFromString", doc("dateString", "2018-02-30", "format", "%Y-%m-%d")), mongoerr.ConversionFailure},
+		{doc("$dateFromString", doc("dateString", "2018-02-03 x", "format", "%Y-%m-%d")), mongoerr.ConversionFailure},
+		{doc("$dateFromString", doc("dateString", "2018-02-03T00:00:00Z", "timezone", "Europe/Paris")), mongoerr.ConversionFailure},
+		{doc("$dateFromString", doc("dateString", "last of May, 5 o'clock", "onError", 1)), mongoerr.NotImplemented},
 		{doc("$dateAdd", doc("startDate", at, "unit", "day")), 5166402},
-		{doc("$dateAdd", doc("startDate", at, "unit", "days", "amount", 1)), codeFailedToParse},
+		{doc("$dateAdd", doc("startDate", at, "unit", "days", "amount", 1)), mongoerr.FailedToParse},
 		{doc("$dateAdd", doc("startDate", at, "unit", "day", "amount", 1.5)), 5166405},
 		{doc("$dateAdd", doc("startDate", "x", "unit", "day", "amount", 1)), 5166403},
 		{doc("$dateSubtract", doc("startDate", at, "unit", "day", "amount", int64(-1<<63))), 5976500},
@@ -158,7 +160,7 @@ func TestWhatIsWrongWithADateIsSaid(t *testing.T) {
 		{doc("$dateTrunc", doc("date", at, "unit", "week", "startOfWeek", "x")), 5439016},
 	} {
 		if got, err := evaluated(t, row.expression); !store.HasCode(err, row.code) {
-			t.Errorf("%s: got %v, %v; want code %d", format(canonical(t, row.expression)), got, err, row.code)
+			t.Errorf("%s: got %v, %v; want code %d", bsonval.Format(canonical(t, row.expression)), got, err, row.code)
 		}
 	}
 }

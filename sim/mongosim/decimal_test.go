@@ -6,6 +6,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 const nines = "9999999999999999999999999999999999" // 34 of them
@@ -37,13 +39,13 @@ func TestMoneyInDecimalsIsCounted(t *testing.T) {
 	s := New(Options{})
 	insert(t, s, doc("_id", 1, "price", decimal("19.90")), doc("_id", 2, "price", decimal("0.10")), doc("_id", 3, "price", 1))
 	run(t, s, updateOne(doc("_id", 1), doc("$inc", doc("price", decimal("0.10")), "$mul", doc("none", decimal("1.25")), "$max", doc("most", decimal("7.0")))))
-	if got, want := s.Documents("db", "c")[0], doc("_id", int32(1), "price", decimal("20.00"), "most", decimal("7.0"), "none", decimal("0.00")); !identical(got, want) {
-		t.Errorf("got %s", format(got))
+	if got, want := s.Documents("db", "c")[0], doc("_id", int32(1), "price", decimal("20.00"), "most", decimal("7.0"), "none", decimal("0.00")); !bsonval.Identical(got, want) {
+		t.Errorf("got %s", bsonval.Format(got))
 	}
 	group := doc("_id", nil, "sum", doc("$sum", "$price"), "mean", doc("$avg", "$price"), "least", doc("$min", "$price"), "most", doc("$max", "$price"))
 	found := run(t, s, store.Command{Kind: store.Aggregate, Collection: "c", Pipeline: stages(doc("$group", group))}).Documents[0]
-	if want := doc("_id", nil, "sum", decimal("21.10"), "mean", decimal("7.033333333333333333333333333333333"), "least", decimal("0.10"), "most", decimal("20.00")); !identical(found, want) {
-		t.Errorf("got %s", format(found))
+	if want := doc("_id", nil, "sum", decimal("21.10"), "mean", decimal("7.033333333333333333333333333333333"), "least", decimal("0.10"), "most", decimal("20.00")); !bsonval.Identical(found, want) {
+		t.Errorf("got %s", bsonval.Format(found))
 	}
 }
 
@@ -53,8 +55,8 @@ func TestWhatTheModelCannotDoWithDecimalsItRefuses(t *testing.T) {
 		doc("$abs", d), doc("$floor", d), doc("$ceil", d), doc("$round", d), doc("$trunc", a{d, 1}), doc("$sqrt", d), doc("$pow", a{d, 2}), doc("$mod", a{d, 2}),
 		doc("$add", a{d, 0.5}), doc("$sum", a{0.5, d}), doc("$add", a{"$$NOW", d}), doc("$subtract", a{"$$NOW", d}), doc("$multiply", a{d, decimal("NaN")}),
 	} {
-		if _, err := evaluate(t, expression, bson.D{}); code(err) != codeNotImplemented {
-			t.Errorf("%s: %v", format(canonical(t, expression)), err)
+		if _, err := evaluate(t, expression, bson.D{}); code(err) != mongoerr.NotImplemented {
+			t.Errorf("%s: %v", bsonval.Format(canonical(t, expression)), err)
 		}
 	}
 }

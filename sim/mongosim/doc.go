@@ -11,12 +11,15 @@
 // scan without a sort finds documents. Code that relies on insertion order works with seed zero and
 // fails with others.
 //
-// Three things are simpler than on a server. An update or deletion of many documents is atomic. A
-// cursor of package wire shows the collection as it was at the find. And an upsert looks and
-// inserts in one step, unless the caller asks for each [Part].
+// A command is atomic unless the caller asks for a server's smaller steps: [Progress] for writes of
+// many documents, [Cursor] for reads in batches, and [Part] for upserts.
 //
-// The reference is MongoDB 8.0: its manual, the driver specifications, and the server's published
-// source. Comments name the source of a fact; no text or code of theirs is copied. Operators that
+// This package has storage, query plans, sessions, transactions, change streams and replication.
+// The query language lies in internal packages that know none of these. From the bottom up they are
+// mongoerr, bsonval, expr, matcher, agg and updates.
+//
+// The reference is MongoDB 8.0, to which sim/internal/fidelity compares the model.
+// Comments name the source of a fact; no text or code of theirs is copied. Operators that
 // MongoDB knows and the model does not are refused with code 238 (NotImplemented), never ignored;
 // what MongoDB does not know gets MongoDB's own error.
 package mongosim

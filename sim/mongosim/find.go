@@ -4,12 +4,13 @@ import (
 	"bytes"
 	"slices"
 
-	"go.mongodb.org/mongo-driver/v2/bson"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/matcher"
 )
 
 // find returns the records that match, in order and up to the limit. plan, if not nil, learns how.
 func (c *collection) find(q *query, plan *Plan) ([]*record, error) {
-	if q.at.collation != nil {
+	if q.at.Collation != nil {
 		return c.findCollated(q)
 	}
 	if plan == nil {
@@ -42,10 +43,10 @@ func (c *collection) find(q *query, plan *Plan) ([]*record, error) {
 
 // exactID returns the _id that the filter demands.
 func (q *query) exactID() (id any, ok bool) {
-	for i := range q.filter.children {
-		n := &q.filter.children[i]
-		if n.op == opEq && n.path == "_id" && classOf(n.value) != classArray && n.value != nil {
-			return n.value, true
+	for i := range q.filter.Children {
+		n := &q.filter.Children[i]
+		if n.Op == matcher.OpEq && n.Path == "_id" && bsonval.ClassOf(n.Value) != bsonval.ClassArray && n.Value != nil {
+			return n.Value, true
 		}
 	}
 	return nil, false
@@ -56,7 +57,7 @@ func (c *collection) findByID(q *query, id any) ([]*record, error) {
 	if r == nil {
 		return nil, nil
 	}
-	ok, err := q.filter.matches(r.document, q.at)
+	ok, err := q.filter.Matches(r.document, q.at)
 	if !ok || err != nil {
 		return nil, err
 	}
@@ -65,7 +66,7 @@ func (c *collection) findByID(q *query, id any) ([]*record, error) {
 
 func (c *collection) byID(id any) *record {
 	x := c.indexes[0]
-	key, entries := appendValue(x.buffer[:0], id), &x.entries
+	key, entries := bsonval.AppendValue(x.buffer[:0], id), &x.entries
 	x.buffer = key
 	e, ok := entries.at(entries.search(func(e entry) bool { return e.key < string(key) }))
 	if !ok || e.key != string(key) {
@@ -85,7 +86,7 @@ func (c *collection) collect(q *query, a access, plan *Plan) ([]*record, error) 
 			return true, nil
 		}
 		plan.DocsExamined++
-		ok, err := q.filter.matches(r.document, q.at)
+		ok, err := q.filter.Matches(r.document, q.at)
 		if !ok || err != nil {
 			return true, err
 		}
@@ -124,7 +125,7 @@ func (w *winners) add(r *record) (more bool, err error) {
 		return true, w.compete(r)
 	}
 	from := len(w.keys)
-	if w.keys, err = sortKey(slices.Grow(w.keys, keyRoom), r.document, w.q.sort); err != nil {
+	if w.keys, err = bsonval.SortKey(slices.Grow(w.keys, bsonval.KeyRoom), r.document, w.q.sort); err != nil {
 		return false, err
 	}
 	w.found = append(w.found, candidate{r, from, len(w.keys)})
@@ -133,7 +134,7 @@ func (w *winners) add(r *record) (more bool, err error) {
 
 // compete keeps the record if it is better than the best so far.
 func (w *winners) compete(r *record) (err error) {
-	if w.key, err = sortKey(slices.Grow(w.key[:0], keyRoom), r.document, w.q.sort); err != nil {
+	if w.key, err = bsonval.SortKey(slices.Grow(w.key[:0], bsonval.KeyRoom), r.document, w.q.sort); err != nil {
 		return err
 	}
 	if w.best != nil {
@@ -171,25 +172,6 @@ func (w *winners) result() []*record {
 	return out
 }
 
-// sortKey encodes what a document is sorted by: of an array its smallest element, descending its
-// largest. Source: manual, "Comparison/Sort Order", "Arrays".
-func sortKey(b []byte, d bson.D, fields []indexField) ([]byte, error) {
-	if key, single := appendPlainKey(b, d, fields); single {
-		return key, nil
-	}
-	rows, err := expand(d, fields)
-	if err != nil {
-		return b, refuse(codeBadValue, "cannot sort with keys that are parallel arrays")
-	}
-	var least []byte
-	for i, row := range rows {
-		if key := encodeRow(nil, row, fields); i == 0 || bytes.Compare(key, least) < 0 {
-			least = key
-		}
-	}
-	return append(b, least...), nil
-}
-
 // visit calls a function for each record, at most once, until it wants no more.
 func (c *collection) visit(a access, plan *Plan, each func(r *record) (more bool, err error)) error {
 	if a.index == nil {
@@ -225,15 +207,15 @@ func (c *collection) visit(a access, plan *Plan, each func(r *record) (more bool
 	return nil
 }
 
-func (c *collection) visitInterval(a access, in interval, plan *Plan, each func(r *record) (bool, error)) (bool, error) {
+func (c *collection) visitInterval(a access, in matcher.Interval, plan *Plan, each func(r *record) (bool, error)) (bool, error) {
 	entries := &a.index.entries
-	p, step := entries.seek(in.start), entries.next
+	p, step := entries.seek(in.Start), entries.next
 	if a.backward {
-		p, step = entries.previous(entries.seek(in.end)), entries.previous
+		p, step = entries.previous(entries.seek(in.End)), entries.previous
 	}
 	for {
 		e, ok := entries.at(p)
-		if !ok || !a.backward && e.key >= in.end || a.backward && e.key < in.start {
+		if !ok || !a.backward && e.key >= in.End || a.backward && e.key < in.Start {
 			return true, nil
 		}
 		plan.KeysExamined++

@@ -20,10 +20,10 @@ func (s *Server) Reserve(now time.Time) bson.Timestamp {
 // Stamped gives the first write of a command that runs inside a timestamp that was reserved before.
 // The others of a batch come after it, each with a storage transaction and a time of its own.
 func (s *Server) Stamped(reserved bson.Timestamp, inside func()) {
-	s.modifiers.stamp = func() bson.Timestamp {
-		s.modifiers.stamp = s.tick
+	s.modifiers.Stamp = func() bson.Timestamp {
+		s.modifiers.Stamp = s.tick
 		return reserved
 	}
-	defer func() { s.modifiers.stamp = s.tick }()
+	defer func() { s.modifiers.Stamp = s.tick }()
 	inside()
 }

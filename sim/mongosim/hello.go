@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 )
 
 // Limits that a server announces. Source: MongoDB manual, "hello".
@@ -41,7 +43,7 @@ func (s *Server) hello() bson.D {
 		d = append(d, bson.E{Key: "electionId", Value: electionID(s.term)})
 	}
 	return append(d,
-		bson.E{Key: "maxBsonObjectSize", Value: int32(maxDocumentSize)},
+		bson.E{Key: "maxBsonObjectSize", Value: int32(bsonval.MaxDocumentSize)},
 		bson.E{Key: "maxMessageSizeBytes", Value: int32(maxMessageSizeBytes)},
 		bson.E{Key: "maxWriteBatchSize", Value: int32(maxWriteBatchSize)},
 		bson.E{Key: "localTime", Value: bson.NewDateTimeFromTime(s.now.Add(s.router))},

@@ -8,6 +8,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 func createIndexes(indexes ...store.Index) store.Command {
@@ -30,26 +32,26 @@ func TestIndexConflicts(t *testing.T) {
 		{"the same", base, 0, 2},
 		{"the same but hidden", store.Index{Name: "x", Keys: base.Keys, Hidden: true}, 0, 2},
 		{"equal numbers in the key pattern", store.Index{Name: "x", Keys: doc("a", int64(1), "b", -1.0)}, 0, 2},
-		{"another name", store.Index{Name: "y", Keys: base.Keys}, codeIndexOptionsConflict, 2},
-		{"the name with another order", store.Index{Name: "x", Keys: doc("b", -1, "a", 1)}, codeIndexKeySpecsConflict, 2},
-		{"the name with another direction", store.Index{Name: "x", Keys: doc("a", 1, "b", 1)}, codeIndexKeySpecsConflict, 2},
-		{"the name but unique", store.Index{Name: "x", Keys: base.Keys, Unique: true}, codeIndexKeySpecsConflict, 2},
-		{"the name but sparse", store.Index{Name: "x", Keys: base.Keys, Sparse: true}, codeIndexKeySpecsConflict, 2},
-		{"the name but partial", store.Index{Name: "x", Keys: base.Keys, Partial: doc("a", 1)}, codeIndexKeySpecsConflict, 2},
+		{"another name", store.Index{Name: "y", Keys: base.Keys}, mongoerr.IndexOptionsConflict, 2},
+		{"the name with another order", store.Index{Name: "x", Keys: doc("b", -1, "a", 1)}, mongoerr.IndexKeySpecsConflict, 2},
+		{"the name with another direction", store.Index{Name: "x", Keys: doc("a", 1, "b", 1)}, mongoerr.IndexKeySpecsConflict, 2},
+		{"the name but unique", store.Index{Name: "x", Keys: base.Keys, Unique: true}, mongoerr.IndexKeySpecsConflict, 2},
+		{"the name but sparse", store.Index{Name: "x", Keys: base.Keys, Sparse: true}, mongoerr.IndexKeySpecsConflict, 2},
+		{"the name but partial", store.Index{Name: "x", Keys: base.Keys, Partial: doc("a", 1)}, mongoerr.IndexKeySpecsConflict, 2},
 		{"another name and unique", store.Index{Name: "y", Keys: base.Keys, Unique: true}, 0, 3},
 		{"another name and sparse", store.Index{Name: "y", Keys: base.Keys, Sparse: true}, 0, 3},
 		{"another name and direction", store.Index{Name: "y", Keys: doc("a", 1, "b", 1)}, 0, 3},
 		{"the _id index under any name", store.Index{Name: "mine", Keys: doc("_id", 1)}, 0, 2},
-		{"the _id index with an option", store.Index{Name: "_id_", Keys: doc("_id", 1), Unique: true}, codeInvalidIndexOption, 2},
-		{"a compound TTL index", store.Index{Name: "y", Keys: doc("a", 1, "c", 1), ExpireAfterSeconds: seconds(1)}, codeCannotCreateIndex, 2},
-		{"a negative expiry", store.Index{Name: "y", Keys: doc("c", 1), ExpireAfterSeconds: seconds(-1)}, codeCannotCreateIndex, 2},
-		{"a zero direction", store.Index{Name: "y", Keys: doc("c", 0)}, codeCannotCreateIndex, 2},
-		{"no keys", store.Index{Name: "y"}, codeCannotCreateIndex, 2},
-		{"an unknown kind", store.Index{Name: "y", Keys: doc("c", "tree")}, codeCannotCreateIndex, 2},
-		{"a 2d index", store.Index{Name: "y", Keys: doc("c", "2d")}, codeNotImplemented, 2},
-		{"partial with $ne", store.Index{Name: "y", Keys: doc("c", 1), Partial: doc("c", doc("$ne", 1))}, codeCannotCreateIndex, 2},
-		{"partial with $exists: false", store.Index{Name: "y", Keys: doc("c", 1), Partial: doc("c", doc("$exists", false))}, codeCannotCreateIndex, 2},
-		{"partial and sparse", store.Index{Name: "y", Keys: doc("c", 1), Partial: doc("c", 1), Sparse: true}, codeCannotCreateIndex, 2},
+		{"the _id index with an option", store.Index{Name: "_id_", Keys: doc("_id", 1), Unique: true}, mongoerr.InvalidIndexOption, 2},
+		{"a compound TTL index", store.Index{Name: "y", Keys: doc("a", 1, "c", 1), ExpireAfterSeconds: seconds(1)}, mongoerr.CannotCreateIndex, 2},
+		{"a negative expiry", store.Index{Name: "y", Keys: doc("c", 1), ExpireAfterSeconds: seconds(-1)}, mongoerr.CannotCreateIndex, 2},
+		{"a zero direction", store.Index{Name: "y", Keys: doc("c", 0)}, mongoerr.CannotCreateIndex, 2},
+		{"no keys", store.Index{Name: "y"}, mongoerr.CannotCreateIndex, 2},
+		{"an unknown kind", store.Index{Name: "y", Keys: doc("c", "tree")}, mongoerr.CannotCreateIndex, 2},
+		{"a 2d index", store.Index{Name: "y", Keys: doc("c", "2d")}, mongoerr.NotImplemented, 2},
+		{"partial with $ne", store.Index{Name: "y", Keys: doc("c", 1), Partial: doc("c", doc("$ne", 1))}, mongoerr.CannotCreateIndex, 2},
+		{"partial with $exists: false", store.Index{Name: "y", Keys: doc("c", 1), Partial: doc("c", doc("$exists", false))}, mongoerr.CannotCreateIndex, 2},
+		{"partial and sparse", store.Index{Name: "y", Keys: doc("c", 1), Partial: doc("c", 1), Sparse: true}, mongoerr.CannotCreateIndex, 2},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			s := New(Options{})
@@ -66,13 +68,13 @@ func TestIndexConflicts(t *testing.T) {
 	}
 	s := New(Options{})
 	run(t, s, createIndexes(store.Index{Name: "ttl", Keys: doc("e", 1), ExpireAfterSeconds: seconds(1)}))
-	fail(t, s, codeIndexOptionsConflict, createIndexes(store.Index{Name: "ttl", Keys: doc("e", 1), ExpireAfterSeconds: seconds(2)}))
-	fail(t, s, codeIndexOptionsConflict, createIndexes(store.Index{Name: "ttl", Keys: doc("e", 1)}))
+	fail(t, s, mongoerr.IndexOptionsConflict, createIndexes(store.Index{Name: "ttl", Keys: doc("e", 1), ExpireAfterSeconds: seconds(2)}))
+	fail(t, s, mongoerr.IndexOptionsConflict, createIndexes(store.Index{Name: "ttl", Keys: doc("e", 1)}))
 }
 
 func TestIndexesAreListedWithOnlyTheirOptions(t *testing.T) {
 	s := New(Options{})
-	fail(t, s, codeNamespaceNotFound, store.Command{Kind: store.ListIndexes, Collection: "c"})
+	fail(t, s, mongoerr.NamespaceNotFound, store.Command{Kind: store.ListIndexes, Collection: "c"})
 	run(t, s, createIndexes(
 		store.Index{Keys: doc("a", 1, "b.c", -1), Unique: true},
 		store.Index{Name: "ttl", Keys: doc("e", 1), ExpireAfterSeconds: seconds(0)},
@@ -96,18 +98,18 @@ func TestUniqueness(t *testing.T) {
 		second bson.D
 		code   int32
 	}{
-		{"missing is null", store.Index{Keys: doc("k", 1), Unique: true}, doc(), doc("k", nil), codeDuplicateKey},
-		{"equal numbers of other types", store.Index{Keys: doc("k", 1), Unique: true}, doc("k", 7), doc("k", decimal("7.0")), codeDuplicateKey},
-		{"descending", store.Index{Keys: doc("k", -1), Unique: true}, doc("k", "x"), doc("k", "x"), codeDuplicateKey},
+		{"missing is null", store.Index{Keys: doc("k", 1), Unique: true}, doc(), doc("k", nil), mongoerr.DuplicateKey},
+		{"equal numbers of other types", store.Index{Keys: doc("k", 1), Unique: true}, doc("k", 7), doc("k", decimal("7.0")), mongoerr.DuplicateKey},
+		{"descending", store.Index{Keys: doc("k", -1), Unique: true}, doc("k", "x"), doc("k", "x"), mongoerr.DuplicateKey},
 		{"one of two fields differs", store.Index{Keys: doc("k", 1, "l", 1), Unique: true}, doc("k", 1, "l", 1), doc("k", 1, "l", 2), 0},
 		{"sparse skips the missing", store.Index{Keys: doc("k", 1), Unique: true, Sparse: true}, doc(), doc(), 0},
-		{"sparse holds null", store.Index{Keys: doc("k", 1), Unique: true, Sparse: true}, doc("k", nil), doc("k", nil), codeDuplicateKey},
+		{"sparse holds null", store.Index{Keys: doc("k", 1), Unique: true, Sparse: true}, doc("k", nil), doc("k", nil), mongoerr.DuplicateKey},
 		{"outside of the partial filter", store.Index{Keys: doc("k", 1), Unique: true, Partial: doc("on", true)}, doc("k", 1, "on", true), doc("k", 1), 0},
-		{"inside of the partial filter", store.Index{Keys: doc("k", 1), Unique: true, Partial: doc("on", true)}, doc("k", 1, "on", true), doc("k", 1, "on", true), codeDuplicateKey},
-		{"an element of an array", store.Index{Keys: doc("k", 1), Unique: true}, doc("k", a{1, 2}), doc("k", 2), codeDuplicateKey},
+		{"inside of the partial filter", store.Index{Keys: doc("k", 1), Unique: true, Partial: doc("on", true)}, doc("k", 1, "on", true), doc("k", 1, "on", true), mongoerr.DuplicateKey},
+		{"an element of an array", store.Index{Keys: doc("k", 1), Unique: true}, doc("k", a{1, 2}), doc("k", 2), mongoerr.DuplicateKey},
 		{"the same element twice in one document", store.Index{Keys: doc("k", 1), Unique: true}, doc("k", a{1, 1}), doc("k", 2), 0},
-		{"in documents of an array", store.Index{Keys: doc("k.x", 1), Unique: true}, doc("k", a{doc("x", 1)}), doc("k", doc("x", 1)), codeDuplicateKey},
-		{"parallel arrays", store.Index{Keys: doc("k", 1, "l", 1)}, doc("k", a{1}, "l", 1), doc("k", a{1}, "l", a{1}), codeCannotIndexParallelArrays},
+		{"in documents of an array", store.Index{Keys: doc("k.x", 1), Unique: true}, doc("k", a{doc("x", 1)}), doc("k", doc("x", 1)), mongoerr.DuplicateKey},
+		{"parallel arrays", store.Index{Keys: doc("k", 1, "l", 1)}, doc("k", a{1}, "l", 1), doc("k", a{1}, "l", a{1}), mongoerr.CannotIndexParallelArrays},
 		{"two fields of one array", store.Index{Keys: doc("k.x", 1, "k.y", 1)}, doc(), doc("k", a{doc("x", 1, "y", 2), doc("x", 2)}), 0},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -149,7 +151,7 @@ func TestDuplicateKeysOfManyTypesAreWrittenAsServersDo(t *testing.T) {
 		s := New(Options{})
 		run(t, s, createIndexes(store.Index{Keys: doc("k", 1), Unique: true}))
 		insert(t, s, doc("_id", 1, "k", row.value))
-		err := fail(t, s, codeDuplicateKey, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 2, "k", row.value)}})
+		err := fail(t, s, mongoerr.DuplicateKey, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 2, "k", row.value)}})
 		if want := "E11000 duplicate key error collection: db.c index: k_1 dup key: { k: " + row.want + " }"; err.Message != want {
 			t.Errorf("got %s, want %s", err.Message, want)
 		}
@@ -198,7 +200,7 @@ func TestPlansAreThoseAServerWouldChoose(t *testing.T) {
 		command := store.Command{Kind: store.Find, Collection: "c", Filter: row.filter, Sort: row.sort, Limit: row.limit}
 		got, err := s.Explain("db", command)
 		if err != nil || got != row.want {
-			t.Errorf("%s sort %s: %+v %v, want %+v", format(canonical(t, row.filter)), format(canonical(t, row.sort)), got, err, row.want)
+			t.Errorf("%s sort %s: %+v %v, want %+v", bsonval.Format(canonical(t, row.filter)), bsonval.Format(canonical(t, row.sort)), got, err, row.want)
 		}
 	}
 	hinted := store.Command{Kind: store.Find, Collection: "c", Filter: doc("topic", "t"), Hint: "created"}
@@ -207,7 +209,7 @@ func TestPlansAreThoseAServerWouldChoose(t *testing.T) {
 	}
 	for _, unknown := range []string{"nothing", "hidden"} {
 		hinted.Hint = unknown
-		fail(t, s, codeBadValue, hinted)
+		fail(t, s, mongoerr.BadValue, hinted)
 	}
 }
 

@@ -7,17 +7,21 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/expr"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/matcher"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 func matchesDocument(t testing.TB, filter, document bson.D) bool {
 	t.Helper()
-	n, err := parseFilter(canonical(t, filter).(bson.D))
+	n, err := matcher.Parse(canonical(t, filter).(bson.D))
 	if err != nil {
-		t.Fatalf("%s: %v", format(canonical(t, filter)), err)
+		t.Fatalf("%s: %v", bsonval.Format(canonical(t, filter)), err)
 	}
-	ok, err := n.matches(canonical(t, document).(bson.D), &moment{now: 1000, replicated: true})
+	ok, err := n.Matches(canonical(t, document).(bson.D), &expr.Moment{Now: 1000, Replicated: true})
 	if err != nil {
-		t.Fatalf("%s: %v", format(canonical(t, filter)), err)
+		t.Fatalf("%s: %v", bsonval.Format(canonical(t, filter)), err)
 	}
 	return ok
 }
@@ -82,12 +86,12 @@ func TestFiltersMatchWhatTheManualSays(t *testing.T) {
 	for _, row := range matching {
 		for _, document := range row.yes {
 			if !matchesDocument(t, row.filter, document) {
-				t.Errorf("%s: %s does not match %s", row.source, format(canonical(t, row.filter)), format(canonical(t, document)))
+				t.Errorf("%s: %s does not match %s", row.source, bsonval.Format(canonical(t, row.filter)), bsonval.Format(canonical(t, document)))
 			}
 		}
 		for _, document := range row.no {
 			if matchesDocument(t, row.filter, document) {
-				t.Errorf("%s: %s matches %s", row.source, format(canonical(t, row.filter)), format(canonical(t, document)))
+				t.Errorf("%s: %s matches %s", row.source, bsonval.Format(canonical(t, row.filter)), bsonval.Format(canonical(t, document)))
 			}
 		}
 	}
@@ -100,28 +104,28 @@ func TestMalformedFiltersAreRefusedAlsoWithoutDocuments(t *testing.T) {
 		filter bson.D
 		code   int32
 	}{
-		{doc("f", doc("$foo", 1)), codeBadValue},
-		{doc("$foo", 1), codeBadValue},
-		{doc("f", doc("$gt", 1, "x", 1)), codeBadValue},
-		{doc("f", doc("$in", 1)), codeBadValue},
-		{doc("f", doc("$in", a{doc("$gt", 1)})), codeBadValue},
-		{doc("$or", a{}), codeBadValue},
-		{doc("$or", a{1}), codeBadValue},
-		{doc("f", doc("$not", 1)), codeBadValue},
-		{doc("f", doc("$mod", a{0, 1})), codeBadValue},
-		{doc("f", doc("$all", a{doc("$elemMatch", doc("x", 1)), 1})), codeBadValue},
-		{doc("f", doc("$all", a{1, doc("$elemMatch", doc("x", 1))})), codeBadValue},
-		{doc("f", doc("$all", a{doc("$gt", 1)})), codeBadValue},
-		{doc("f", doc("$size", -1)), codeFailedToParse},
-		{doc("f", doc("$type", "text")), codeBadValue},
-		{doc("f", doc("$options", "i")), codeBadValue},
+		{doc("f", doc("$foo", 1)), mongoerr.BadValue},
+		{doc("$foo", 1), mongoerr.BadValue},
+		{doc("f", doc("$gt", 1, "x", 1)), mongoerr.BadValue},
+		{doc("f", doc("$in", 1)), mongoerr.BadValue},
+		{doc("f", doc("$in", a{doc("$gt", 1)})), mongoerr.BadValue},
+		{doc("$or", a{}), mongoerr.BadValue},
+		{doc("$or", a{1}), mongoerr.BadValue},
+		{doc("f", doc("$not", 1)), mongoerr.BadValue},
+		{doc("f", doc("$mod", a{0, 1})), mongoerr.BadValue},
+		{doc("f", doc("$all", a{doc("$elemMatch", doc("x", 1)), 1})), mongoerr.BadValue},
+		{doc("f", doc("$all", a{1, doc("$elemMatch", doc("x", 1))})), mongoerr.BadValue},
+		{doc("f", doc("$all", a{doc("$gt", 1)})), mongoerr.BadValue},
+		{doc("f", doc("$size", -1)), mongoerr.FailedToParse},
+		{doc("f", doc("$type", "text")), mongoerr.BadValue},
+		{doc("f", doc("$options", "i")), mongoerr.BadValue},
 		{doc("f", doc("$regex", "(")), 51091},
-		{doc("$expr", doc("$foo", 1)), codeInvalidPipelineOperator},
+		{doc("$expr", doc("$foo", 1)), mongoerr.InvalidPipelineOperator},
 		{doc("$expr", doc("$eq", a{1})), 16020},
-		{doc("$expr", doc("$and", a{doc("$eq", a{"$f", 1}), doc("$toLong", "no number")})), codeConversionFailure},
+		{doc("$expr", doc("$and", a{doc("$eq", a{"$f", 1}), doc("$toLong", "no number")})), mongoerr.ConversionFailure},
 		{doc("$expr", "$$nothing"), 17276},
-		{doc("$where", "true"), codeNotImplemented},
-		{doc("$expr", doc("$eq", a{doc("$function", doc()), 1})), codeNotImplemented},
+		{doc("$where", "true"), mongoerr.NotImplemented},
+		{doc("$expr", doc("$eq", a{doc("$function", doc()), 1})), mongoerr.NotImplemented},
 	} {
 		if row.code == 17276 {
 			insert(t, s, doc("_id", 1)) // a variable is looked up when it is evaluated
@@ -130,20 +134,20 @@ func TestMalformedFiltersAreRefusedAlsoWithoutDocuments(t *testing.T) {
 	}
 }
 
-func evaluate(t testing.TB, expr any, document bson.D) (any, error) {
+func evaluate(t testing.TB, source any, document bson.D) (any, error) {
 	t.Helper()
-	e, err := parseExpression(canonical(t, expr))
+	e, err := expr.Parse(canonical(t, source))
 	if err != nil {
 		return nil, err
 	}
-	return e.evaluate(canonical(t, document).(bson.D), &moment{now: 1000, clusterTime: bson.Timestamp{T: 1, I: 2}, replicated: true})
+	return e.Evaluate(canonical(t, document).(bson.D), &expr.Moment{Now: 1000, ClusterTime: bson.Timestamp{T: 1, I: 2}, Replicated: true})
 }
 
 // Source of each: MongoDB manual, "Aggregation Operators", the page of the operator.
 func TestExpressionsHaveTheirDocumentedValues(t *testing.T) {
 	date := bson.DateTime(500)
 	document := doc("n", 5, "d", date, "s", "x", "list", a{1, 2, 3}, "in", doc("x", 1), "docs", a{doc("x", 1), doc("y", 2), doc("x", 3)}, "null", nil)
-	for _, row := range []struct{ expr, want any }{
+	for _, row := range []struct{ source, want any }{
 		{"$n", 5}, {"$$ROOT.n", 5}, {"$$CURRENT.in.x", 1}, {"$docs.x", a{1, 3}}, {"$$NOW", bson.DateTime(1000)}, {"$$CLUSTER_TIME", bson.Timestamp{T: 1, I: 2}},
 		{doc("$literal", "$n"), "$n"}, {a{"$n", "$nothing"}, a{5, nil}}, {doc("k", "$n", "gone", "$nothing"), doc("k", 5)},
 		{doc("$add", a{"$n", int64(1)}), int64(6)}, {doc("$add", a{"$d", 10}), date + 10}, {doc("$add", a{"$n", nil}), nil},
@@ -163,27 +167,27 @@ func TestExpressionsHaveTheirDocumentedValues(t *testing.T) {
 		{doc("$map", doc("input", "$list", "in", doc("$add", a{"$$this", "$n"}))), a{6, 7, 8}},
 		{doc("$let", doc("vars", doc("v", "$n"), "in", doc("$multiply", a{"$$v", "$$v"}))), 25},
 	} {
-		got, err := evaluate(t, row.expr, document)
+		got, err := evaluate(t, row.source, document)
 		want := canonical(t, row.want)
-		if err != nil || !identical(got, want) {
-			t.Errorf("%s = %s, %v; want %s", format(canonical(t, row.expr)), format(got), err, format(want))
+		if err != nil || !bsonval.Identical(got, want) {
+			t.Errorf("%s = %s, %v; want %s", bsonval.Format(canonical(t, row.source)), bsonval.Format(got), err, bsonval.Format(want))
 		}
 	}
 }
 
 func TestExpressionsFailWithMongoDBsCodes(t *testing.T) {
 	for _, row := range []struct {
-		expr any
-		code int32
+		source any
+		code   int32
 	}{
-		{doc("$add", a{"x", 1}), codeTypeMismatch}, {doc("$add", a{"$$NOW", "$$NOW"}), 16612}, {doc("$subtract", a{1, "x"}), codeTypeMismatch},
-		{doc("$divide", a{1, 0}), codeBadValue}, {doc("$size", "x"), 17124}, {doc("$in", a{1, 1}), 40081}, {doc("$concat", a{1}), 16702},
+		{doc("$add", a{"x", 1}), mongoerr.TypeMismatch}, {doc("$add", a{"$$NOW", "$$NOW"}), 16612}, {doc("$subtract", a{1, "x"}), mongoerr.TypeMismatch},
+		{doc("$divide", a{1, 0}), mongoerr.BadValue}, {doc("$size", "x"), 17124}, {doc("$in", a{1, 1}), 40081}, {doc("$concat", a{1}), 16702},
 		{doc("$switch", doc("branches", a{doc("case", false, "then", 1)})), 40066}, {doc("$toDate", "x"), 241}, {doc("x", 1, "$y", 2), 15983}, {"$", 16872},
 	} {
-		_, err := evaluate(t, row.expr, bson.D{})
+		_, err := evaluate(t, row.source, bson.D{})
 		var server *store.Error
 		if !errors.As(err, &server) || server.Code != row.code {
-			t.Errorf("%s: %v, want code %d", format(canonical(t, row.expr)), err, row.code)
+			t.Errorf("%s: %v, want code %d", bsonval.Format(canonical(t, row.source)), err, row.code)
 		}
 	}
 }
@@ -203,29 +207,29 @@ func FuzzFilter(f *testing.F) {
 		if bson.Unmarshal(filterBytes, &filter) != nil || bson.Unmarshal(documentBytes, &document) != nil {
 			return
 		}
-		filter, err := normalizeDocument(filter)
+		filter, err := bsonval.NormalizeDocument(filter)
 		if err != nil {
 			return
 		}
-		if document, err = normalizeDocument(document); err != nil {
+		if document, err = bsonval.NormalizeDocument(document); err != nil {
 			return
 		}
-		n, err := parseFilter(filter)
-		if err != nil {
-			mustBeServerError(t, err)
-			return
-		}
-		at := &moment{}
-		got, err := n.matches(document, at)
+		n, err := matcher.Parse(filter)
 		if err != nil {
 			mustBeServerError(t, err)
 			return
 		}
-		not := negation(n)
-		if opposite, _ := not.matches(document, at); opposite == got {
+		at := &expr.Moment{}
+		got, err := n.Matches(document, at)
+		if err != nil {
+			mustBeServerError(t, err)
+			return
+		}
+		not := matcher.Negation(n)
+		if opposite, _ := not.Matches(document, at); opposite == got {
 			t.Fatal("a filter and its negation agree")
 		}
-		predicates(nil, n.children, at)
+		matcher.Predicates(nil, n.Children, at)
 	})
 }
 

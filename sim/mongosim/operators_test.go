@@ -7,6 +7,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // Source of each row: manual, the page on the operator.
@@ -92,8 +94,8 @@ func TestOperatorsOnTextArraysAndNumbers(t *testing.T) {
 		{doc("$convert", doc("input", nil, "to", "int", "onNull", 0)), 0},
 	} {
 		got, err := evaluated(t, row.expression)
-		if want := canonical(t, row.want); err != nil || !identical(canonical(t, got), want) {
-			t.Errorf("%s: got %s, %v; want %s", format(canonical(t, row.expression)), format(got), err, format(want))
+		if want := canonical(t, row.want); err != nil || !bsonval.Identical(canonical(t, got), want) {
+			t.Errorf("%s: got %s, %v; want %s", bsonval.Format(canonical(t, row.expression)), bsonval.Format(got), err, bsonval.Format(want))
 		}
 	}
 }
@@ -110,12 +112,12 @@ func TestOperatorsRefuseWhatTheyCannotTake(t *testing.T) {
 		{doc("$regexMatch", doc("input", 1, "regex", "a")), 51104}, {doc("$slice", a{1, 1}), 28724}, {doc("$slice", a{a{}, 1, 0}), 28729},
 		{doc("$range", a{0, 5, 0}), 34449}, {doc("$objectToArray", 1), 40390}, {doc("$arrayToObject", a{a{1}}), 40398}, {doc("$setUnion", a{1}), 17043},
 		{doc("$reduce", doc("input", a{}, "in", 1)), 40078}, {doc("$reduce", doc("input", 1, "initialValue", 1, "in", 1)), 40080},
-		{doc("$sortArray", doc("input", a{}, "sortBy", 2)), codeBadValue}, {doc("$round", a{1.5, 101}), 51083}, {doc("$sqrt", -1), 28714},
-		{doc("$pow", a{0, -1}), 28764}, {doc("$pow", a{2, 0.5}), codeNotImplemented}, {doc("$toObjectId", "x"), codeConversionFailure},
-		{doc("$convert", doc("input", 1, "to", "decimal")), codeNotImplemented},
+		{doc("$sortArray", doc("input", a{}, "sortBy", 2)), mongoerr.BadValue}, {doc("$round", a{1.5, 101}), 51083}, {doc("$sqrt", -1), 28714},
+		{doc("$pow", a{0, -1}), 28764}, {doc("$pow", a{2, 0.5}), mongoerr.NotImplemented}, {doc("$toObjectId", "x"), mongoerr.ConversionFailure},
+		{doc("$convert", doc("input", 1, "to", "decimal")), mongoerr.NotImplemented},
 	} {
 		if got, err := evaluated(t, row.expression); !store.HasCode(err, row.code) {
-			t.Errorf("%s: got %v, %v; want code %d", format(canonical(t, row.expression)), got, err, row.code)
+			t.Errorf("%s: got %v, %v; want code %d", bsonval.Format(canonical(t, row.expression)), got, err, row.code)
 		}
 	}
 }
@@ -135,7 +137,7 @@ func TestBucketsGroupByRange(t *testing.T) {
 		40199: doc("groupBy", "$born", "boundaries", a{1, 3}, "default", 2), 40197: doc("by", 1),
 	} {
 		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "c", Pipeline: stages(doc("$bucket", options))}); !store.HasCode(err, code) {
-			t.Errorf("%s: %v", format(canonical(t, options)), err)
+			t.Errorf("%s: %v", bsonval.Format(canonical(t, options)), err)
 		}
 	}
 }
@@ -156,12 +158,12 @@ func TestAProjectionShortensArrays(t *testing.T) {
 		"match, others": {doc("n.$", 1, "born", 1), doc("_id", 1, "born", 1842, "n", a{3})},
 	} {
 		found := run(t, s, store.Command{Kind: store.Find, Collection: "c", Filter: doc("_id", 1, "n", 3), Projection: row.projection}).Documents
-		if !identicalDocuments(found[0], canonical(t, row.want).(bson.D)) {
-			t.Errorf("%s: got %s", name, format(found[0]))
+		if !bsonval.IdenticalDocuments(found[0], canonical(t, row.want).(bson.D)) {
+			t.Errorf("%s: got %s", name, bsonval.Format(found[0]))
 		}
 	}
 	text := run(t, s, store.Command{Kind: store.Find, Collection: "c", Filter: doc("_id", 2), Projection: doc("n", doc("$slice", 1))})
 	same(t, text.Documents, []bson.D{doc("_id", 2, "n", "x")})
 	fail(t, s, 51246, store.Command{Kind: store.Find, Collection: "c", Filter: doc("_id", 1), Projection: doc("n.$", 1)})
-	fail(t, s, codeNotImplemented, store.Command{Kind: store.Find, Collection: "c", Projection: doc("a.b", doc("$slice", 1))})
+	fail(t, s, mongoerr.NotImplemented, store.Command{Kind: store.Find, Collection: "c", Projection: doc("a.b", doc("$slice", 1))})
 }

@@ -2,36 +2,20 @@ package mongosim
 
 import (
 	"cmp"
-	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/agg"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/expr"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/updates"
 )
 
-// The stages that write: $out and $merge. Sources: manual, the pages of the same names.
-
-// output is where $out and $merge write.
-func output(name string, value any) (database, collection string, err error) {
-	switch v := value.(type) {
-	case string:
-		return "", v, nil
-	case bson.D:
-		db, okDB := get(v, "db").(string)
-		coll, okColl := get(v, "coll").(string)
-		if okDB && okColl {
-			return db, coll, nil
-		}
-	}
-	return "", "", refuse(codeFailedToParse, "%s needs the name of a collection, or an object with db and coll", name)
-}
-
-func parseOut(name string, value any) (step, error) {
-	database, collection, err := output(name, value)
-	return func(r *aggregation, in []bson.D) ([]bson.D, error) {
-		defer r.server.seeNewest()()
-		return []bson.D{}, r.server.supplant(cmp.Or(database, r.database), collection, in)
-	}, err
+func (h *pipelineHost) Replace(database, collection string, documents []bson.D) error {
+	defer h.server.seeNewest()()
+	return h.server.supplant(cmp.Or(database, h.database), collection, documents)
 }
 
 // seeNewest is for what writes: a pipeline may have read what a majority had. The function that it
@@ -56,7 +40,7 @@ func (s *Server) supplant(database, name string, documents []bson.D) error {
 			return notOnView(old)
 		}
 		if old.settings.capped != nil {
-			return refuse(17152, "namespace '%s' is capped so it can't be used for $out", old.namespace())
+			return mongoerr.New(17152, "namespace '%s' is capped so it can't be used for $out", old.namespace())
 		}
 		if err := s.busy(old); err != nil {
 			return err
@@ -93,108 +77,54 @@ func (s *Server) fill(c *collection, indexes []*index, documents []bson.D) error
 }
 
 func (s *Server) storeResult(c *collection, d bson.D) error {
-	if isMissing(get(d, "_id")) {
+	if bsonval.IsMissing(bsonval.Get(d, "_id")) {
 		d = append(bson.D{{Key: "_id", Value: s.newID()}}, d...)
 	}
-	return s.store(c, withIDFirst(d))
+	return s.store(c, bsonval.WithIDFirst(d))
 }
 
-// merging is a compiled $merge on _id.
-type merging struct {
-	database, collection string
-	matched, unmatched   string
-}
-
-func parseMerge(name string, value any) (step, error) {
-	m := merging{matched: "merge", unmatched: "insert"}
-	into := value
-	if d, ok := value.(bson.D); ok {
-		into = get(d, "into")
-		for _, field := range d {
-			text, isText := field.Value.(string)
-			switch field.Key {
-			case "into":
-			case "on":
-				if fields, several := field.Value.(bson.A); text != "_id" && !(several && len(fields) == 1 && fields[0] == "_id") {
-					return nil, unmodelled("$merge on other fields than _id")
-				}
-			case "whenMatched":
-				if m.matched = text; !isText {
-					return nil, unmodelled("$merge with a pipeline")
-				}
-			case "whenNotMatched":
-				m.unmatched = text
-			case "let":
-				return nil, unmodelled("$merge with let")
-			default:
-				return nil, refuse(40415, "BSON field '$merge.%s' is an unknown field.", field.Key)
-			}
+func (h *pipelineHost) Merge(m *agg.Merging, in []bson.D) error {
+	s := h.server
+	defer s.seeNewest()()
+	c := s.create(cmp.Or(m.Database, h.database), m.Collection)
+	if c.settings.view != nil {
+		return notOnView(c)
+	}
+	for _, d := range in {
+		var existing *record
+		if id := bsonval.Get(d, "_id"); !bsonval.IsMissing(id) {
+			existing = c.byID(id)
 		}
-	}
-	if err := m.check(); err != nil {
-		return nil, err
-	}
-	var err error
-	m.database, m.collection, err = output(name, into)
-	return m.run, err
-}
-
-// check refuses modes that a server does not know. Source:
-// src/mongo/db/pipeline/document_source_merge.cpp.
-func (m *merging) check() error {
-	switch {
-	case !slices.Contains([]string{"replace", "merge", "keepExisting", "fail"}, m.matched):
-		return refuse(codeBadValue, "Enumeration value '%s' for field '$merge.whenMatched' is not a valid value.", m.matched)
-	case !slices.Contains([]string{"insert", "discard", "fail"}, m.unmatched):
-		return refuse(codeBadValue, "Enumeration value '%s' for field '$merge.whenNotMatched' is not a valid value.", m.unmatched)
-	case m.unmatched != "insert" && (m.matched == "keepExisting" || m.matched == "fail"):
-		return refuse(51181, "Combination of $merge modes 'whenMatched: %s' and 'whenNotMatched: %s' is not supported", m.matched, m.unmatched)
+		if err := s.mergeOne(m, c, existing, d); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-func (m *merging) run(r *aggregation, in []bson.D) ([]bson.D, error) {
-	s := r.server
-	defer s.seeNewest()()
-	c := s.create(cmp.Or(m.database, r.database), m.collection)
-	if c.settings.view != nil {
-		return nil, notOnView(c)
-	}
-	for _, d := range in {
-		var existing *record
-		if id := get(d, "_id"); !isMissing(id) {
-			existing = c.byID(id)
-		}
-		if err := m.one(s, c, existing, d); err != nil {
-			return nil, err
-		}
-	}
-	return []bson.D{}, nil
-}
-
-func (m *merging) one(s *Server, c *collection, existing *record, d bson.D) error {
+func (s *Server) mergeOne(m *agg.Merging, c *collection, existing *record, d bson.D) error {
 	if existing == nil {
-		switch m.unmatched {
+		switch m.Unmatched {
 		case "insert":
 			return s.storeResult(c, d)
 		case "discard":
 			return nil
 		}
-		return refuse(13113, "$merge could not find a matching document in the target collection for at least one document in the source collection")
+		return mongoerr.New(13113, "$merge could not find a matching document in the target collection for at least one document in the source collection")
 	}
-	switch m.matched {
+	switch m.Matched {
 	case "keepExisting":
 		return nil
 	case "fail":
-		return c.duplicate(c.indexes[0], d, keyOf(get(d, "_id")))
+		return c.duplicate(c.indexes[0], d, bsonval.KeyOf(bsonval.Get(d, "_id")))
 	case "merge":
-		merged, err := evaluateMergeObjects("$merge", []any{existing.document, d})
+		merged, err := expr.EvaluateMergeObjects("$merge", []any{existing.document, d})
 		if err != nil {
 			return err
 		}
 		d = merged.(bson.D)
 	}
 	q := &query{at: s.moment()}
-	_, err := s.change(c, existing, &replacement{document: d, stamp: s.modifiers.stamp}, q)
+	_, err := s.change(c, existing, &updates.Replacement{Document: d, Stamp: s.modifiers.Stamp}, q)
 	return err
 }

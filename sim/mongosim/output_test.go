@@ -6,6 +6,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // Source: manual, "$out", "Replace Existing Collection" and "Index Constraints".
@@ -26,7 +27,7 @@ func TestOutReplacesTheDocumentsAndNothingElseOrNothingAtAll(t *testing.T) {
 		most int
 		code int32
 		want bson.D
-	}{{2, codeDuplicateKey, doc("_id", 9)}, {1, 0, doc("_id", 1, "x", 1)}} {
+	}{{2, mongoerr.DuplicateKey, doc("_id", 9)}, {1, 0, doc("_id", 1, "x", 1)}} {
 		pipeline := stages(doc("$sort", doc("_id", 1)), doc("$limit", row.most), doc("$out", "old"))
 		if _, err := m[0].Aggregate(Caller{Now: noon, Majority: true}, "db", Aggregation{Collection: "c", Pipeline: pipeline}); code(err) != row.code {
 			t.Errorf("%d documents: %v", row.most, err)
@@ -50,7 +51,7 @@ func TestMergeByID(t *testing.T) {
 		name  string
 		value any
 		code  int32
-	}{{"on", "_id", 0}, {"on", a{"_id"}, 0}, {"on", a{"x"}, codeNotImplemented}, {"let", doc("v", 1), codeNotImplemented}, {"lte", 1, 40415}} {
+	}{{"on", "_id", 0}, {"on", a{"_id"}, 0}, {"on", a{"x"}, mongoerr.NotImplemented}, {"let", doc("v", 1), mongoerr.NotImplemented}, {"lte", 1, 40415}} {
 		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "c", Pipeline: stages(doc("$merge", doc("into", "into", row.name, row.value)))}); code(err) != row.code {
 			t.Errorf("%s: %v: %v", row.name, row.value, err)
 		}
@@ -60,8 +61,8 @@ func TestMergeByID(t *testing.T) {
 		matched, unmatched string
 		code               int32
 	}{
-		{"replace", "fail", 0}, {"merge", "discard", 0}, {"keepExisting", "insert", 0}, {"fail", "insert", codeDuplicateKey},
-		{"keep", "insert", codeBadValue}, {"merge", "", codeBadValue}, {"keepExisting", "discard", 51181}, {"fail", "fail", 51181},
+		{"replace", "fail", 0}, {"merge", "discard", 0}, {"keepExisting", "insert", 0}, {"fail", "insert", mongoerr.DuplicateKey},
+		{"keep", "insert", mongoerr.BadValue}, {"merge", "", mongoerr.BadValue}, {"keepExisting", "discard", 51181}, {"fail", "fail", 51181},
 	} {
 		stage := doc("$merge", doc("into", "into", "whenMatched", row.matched, "whenNotMatched", row.unmatched))
 		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "c", Pipeline: stages(stage)}); code(err) != row.code {

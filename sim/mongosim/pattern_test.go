@@ -3,6 +3,8 @@ package mongosim
 import (
 	"strings"
 	"testing"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 )
 
 // What PCRE says (pcre2pattern(3)), and Go's regular expressions do not.
@@ -32,13 +34,13 @@ func TestRegularExpressionsAreThoseOfPCRE(t *testing.T) {
 		{`^\$5\.00$`, "", []string{"$5.00"}, []string{"5.00"}},
 		{`É`, "i", []string{"é"}, nil},
 	} {
-		compiled, err := compileRegex(row.pattern, row.options)
+		compiled, err := bsonval.CompileRegex(row.pattern, row.options)
 		if err != nil {
 			t.Errorf("%s: %v", row.pattern, err)
 			continue
 		}
 		for i, text := range append(row.yes, row.no...) {
-			if got, err := compiled.match(text); err != nil || got != (i < len(row.yes)) {
+			if got, err := compiled.Match(text); err != nil || got != (i < len(row.yes)) {
 				t.Errorf("/%s/%s on %q: %v, %v", row.pattern, row.options, text, got, err)
 			}
 		}
@@ -46,11 +48,11 @@ func TestRegularExpressionsAreThoseOfPCRE(t *testing.T) {
 }
 
 func TestAnOrdinaryPatternTakesLinearTime(t *testing.T) {
-	compiled, err := compileRegex(`^(a+)+$`, "")
+	compiled, err := bsonval.CompileRegex(`^(a+)+$`, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := compiled.match(strings.Repeat("a", 100_000) + "!"); got || err != nil {
+	if got, err := compiled.Match(strings.Repeat("a", 100_000) + "!"); got || err != nil {
 		t.Error(got, err)
 	}
 }

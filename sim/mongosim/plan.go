@@ -5,6 +5,12 @@ import (
 	"strings"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/expr"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/matcher"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/updates"
 )
 
 // Plan says how a command finds its documents.
@@ -18,15 +24,15 @@ type Plan struct {
 
 // query is what a command looks for.
 type query struct {
-	filter  node
-	demands []predicate // what the filter demands of paths
-	sort    []indexField
+	filter  matcher.Node
+	demands []matcher.Predicate // what the filter demands of paths
+	sort    []bsonval.KeyField
 	natural int // 1 or -1: {$natural: …}
 	limit   int // 0 is no limit
 	hint    string
 	// hintKeys is a hint by key pattern.
 	hintKeys bson.D
-	at       *moment
+	at       *expr.Moment
 
 	resumable bool               // a cursor may continue the scan
 	streamed  *access            // how, if it is resumable and needed no sort in memory
@@ -36,23 +42,20 @@ type query struct {
 // access is one way to find the documents of a query.
 type access struct {
 	index     *index // nil for a scan of the collection
-	intervals []interval
+	intervals []matcher.Interval
 	backward  bool
 	ordered   bool // the documents come in the order that was asked for
 	merged    bool // a server would get the order by merging the intervals
 	score     int
 
-	lead    [maxLead]*predicate // equalities on the leading fields
-	leading int                 // how many
-	next    span                // range on the field after them
-	ranged  bool                // whether there is one
+	lead    [maxLead]*matcher.Predicate // equalities on the leading fields
+	leading int                         // how many
+	next    matcher.Span                // range on the field after them
+	ranged  bool                        // whether there is one
 }
 
 // maxLead is the number of leading fields whose equalities are used.
 const maxLead = 8
-
-// interval is a range of index keys, from the first to before the end.
-type interval struct{ start, end string }
 
 // smallCollection is the number of documents up to which a scan is quicker than choosing an index.
 // That holds for sorted queries only: without a sort, the index decides the order.
@@ -65,7 +68,7 @@ const smallCollection = 8
 func (c *collection) choose(q *query) (access, error) {
 	scan := access{ordered: len(q.sort) == 0}
 	if d := q.hintKeys; len(d) == 1 && d[0].Key == "$natural" {
-		backward := isDescending(d[0].Value)
+		backward := bsonval.IsDescending(d[0].Value)
 		if q.natural = 1; backward {
 			q.natural = -1
 		}
@@ -74,19 +77,19 @@ func (c *collection) choose(q *query) (access, error) {
 	if q.natural != 0 {
 		return access{backward: q.natural < 0, ordered: true}, nil
 	}
-	q.demands = predicates(q.demands, q.filter.children, q.at)
+	q.demands = matcher.Predicates(q.demands, q.filter.Children, q.at)
 	if c.size > largeCollection {
-		q.demands = absences(q.demands, q.filter.children)
+		q.demands = matcher.Absences(q.demands, q.filter.Children)
 	}
 	if q.hinted() {
 		i := slices.IndexFunc(c.indexes, func(x *index) bool {
-			return !x.Hidden && (x.Name == q.hint || q.hint == "" && compareDocuments(x.Keys, q.hintKeys) == 0)
+			return !x.Hidden && (x.Name == q.hint || q.hint == "" && bsonval.CompareDocuments(x.Keys, q.hintKeys) == 0)
 		})
 		if i < 0 {
-			return scan, hintError(q.hint + format(q.hintKeys))
+			return scan, hintError(q.hint + bsonval.Format(q.hintKeys))
 		}
 		if kind := c.indexes[i].kind; kind != "" {
-			return scan, unmodelled("a hint for a " + kind + " index")
+			return scan, mongoerr.Unmodelled("a hint for a " + kind + " index")
 		}
 		if c.indexes[i].collation != nil {
 			return scan, nil
@@ -111,10 +114,12 @@ func (c *collection) choose(q *query) (access, error) {
 	return best, nil
 }
 
+func (q *query) selection() updates.Selection { return updates.Selection{Filter: &q.filter, At: q.at} }
+
 func (q *query) hinted() bool { return q.hint != "" || len(q.hintKeys) > 0 }
 
 func hintError(hint string) error {
-	return refuse(codeBadValue,
+	return mongoerr.New(mongoerr.BadValue,
 		"error processing query: planner returned error :: caused by :: hint provided does not correspond "+
 			"to an existing index (%s)", hint)
 }
@@ -124,11 +129,11 @@ func (x *index) complete(q *query) bool {
 	if x.collation != nil || x.kind != "" {
 		return false // it has other keys
 	}
-	if x.partial != nil && !implies(q.filter.children, q.demands, x.partial) {
+	if x.partial != nil && !matcher.Implies(q.filter.Children, q.demands, x.partial) {
 		return false
 	}
-	return !x.Sparse || slices.ContainsFunc(q.demands, func(p predicate) bool {
-		return !p.missing && !p.aggregation && slices.ContainsFunc(x.fields, func(f indexField) bool { return f.path == p.path })
+	return !x.Sparse || slices.ContainsFunc(q.demands, func(p matcher.Predicate) bool {
+		return !p.Missing && !p.Aggregation && slices.ContainsFunc(x.fields, func(f bsonval.KeyField) bool { return f.Path == p.Path })
 	})
 }
 
@@ -142,17 +147,17 @@ func (x *index) consider(q *query) access {
 	a := access{index: x}
 	combinations := 1
 	for a.leading < min(len(x.fields), maxLead) {
-		p := x.equality(q.demands, x.fields[a.leading].path)
-		if p == nil || combinations*len(p.spans) > maxIntervals {
+		p := x.equality(q.demands, x.fields[a.leading].Path)
+		if p == nil || combinations*len(p.Spans) > maxIntervals {
 			break
 		}
-		combinations *= len(p.spans)
+		combinations *= len(p.Spans)
 		a.lead[a.leading] = p
 		a.leading++
 		a.score += 10
 	}
 	if a.leading < len(x.fields) {
-		if a.next, a.ranged = x.rangeOn(q.demands, x.fields[a.leading].path); a.ranged {
+		if a.next, a.ranged = x.rangeOn(q.demands, x.fields[a.leading].Path); a.ranged {
 			a.score += 5
 		}
 	} else if x.unique() && combinations == 1 {
@@ -189,29 +194,29 @@ func (a *access) build() {
 	fields := a.index.fields
 	prefixes := []string{""}
 	for i := range a.leading {
-		prefixes = extend(prefixes, a.lead[i].spans, fields[i].descending)
+		prefixes = matcher.Extend(prefixes, a.lead[i].Spans, fields[i].Descending)
 	}
-	a.intervals = make([]interval, len(prefixes))
+	a.intervals = make([]matcher.Interval, len(prefixes))
 	for i, prefix := range prefixes {
 		if a.ranged {
-			a.intervals[i] = a.next.interval(prefix, fields[a.leading].descending)
+			a.intervals[i] = a.next.Interval(prefix, fields[a.leading].Descending)
 		} else {
-			a.intervals[i] = interval{prefix, prefix + above}
+			a.intervals[i] = matcher.Interval{Start: prefix, End: prefix + bsonval.Above}
 		}
 	}
-	slices.SortFunc(a.intervals, func(x, y interval) int { return strings.Compare(x.start, y.start) })
+	slices.SortFunc(a.intervals, func(x, y matcher.Interval) int { return strings.Compare(x.Start, y.Start) })
 }
 
 // single reports whether the field is bound to one value.
-func (a *access) single(i int) bool { return i < a.leading && len(a.lead[i].spans) == 1 }
+func (a *access) single(i int) bool { return i < a.leading && len(a.lead[i].Spans) == 1 }
 
 // gives walks the sort order along the index's fields. Fields bound to a single value do not
 // matter; with merging neither do fields bound to a few.
-func (a *access) gives(sort []indexField, merging bool) (gives, backward bool) {
+func (a *access) gives(sort []bsonval.KeyField, merging bool) (gives, backward bool) {
 	fields := a.index.fields
 	i, decided := 0, false
 	for _, s := range sort {
-		at := slices.IndexFunc(fields, func(f indexField) bool { return f.path == s.path })
+		at := slices.IndexFunc(fields, func(f bsonval.KeyField) bool { return f.Path == s.Path })
 		if at < 0 {
 			return false, false
 		}
@@ -224,7 +229,7 @@ func (a *access) gives(sort []indexField, merging bool) (gives, backward bool) {
 		if i != at {
 			return false, false
 		}
-		against := fields[i].descending != s.descending
+		against := fields[i].Descending != s.Descending
 		if decided && against != backward {
 			return false, false
 		}
@@ -235,9 +240,9 @@ func (a *access) gives(sort []indexField, merging bool) (gives, backward bool) {
 }
 
 // equality returns the demand that binds the path to the fewest values.
-func (x *index) equality(demands []predicate, path string) (best *predicate) {
+func (x *index) equality(demands []matcher.Predicate, path string) (best *matcher.Predicate) {
 	for i := range demands {
-		if p := &demands[i]; p.path == path && p.points && x.takes(p) && (best == nil || len(p.spans) < len(best.spans)) {
+		if p := &demands[i]; p.Path == path && p.Points && x.takes(p) && (best == nil || len(p.Spans) < len(best.Spans)) {
 			best = p
 		}
 	}
@@ -245,98 +250,23 @@ func (x *index) equality(demands []predicate, path string) (best *predicate) {
 }
 
 // takes: an index with arrays in it cannot serve $expr, which compares whole arrays.
-func (x *index) takes(p *predicate) bool { return !p.aggregation || !x.multikey }
+func (x *index) takes(p *matcher.Predicate) bool { return !p.Aggregation || !x.multikey }
 
 // rangeOn intersects the ranges on a path. With arrays in the index, two ranges may be met by two
 // elements, so that only one can be used.
-func (x *index) rangeOn(demands []predicate, path string) (s span, found bool) {
+func (x *index) rangeOn(demands []matcher.Predicate, path string) (s matcher.Span, found bool) {
 	for i := range demands {
 		p := &demands[i]
-		if p.path != path || !x.takes(p) {
+		if p.Path != path || !x.takes(p) {
 			continue
 		}
-		t := p.hull().spans[0]
+		t := p.Hull().Spans[0]
 		switch {
 		case !found:
 			s, found = t, true
 		case !x.multikey:
-			s = s.intersect(t)
+			s = s.Intersect(t)
 		}
 	}
 	return s, found
-}
-
-func (s span) intersect(t span) span {
-	if t.low > s.low || t.low == s.low && t.lowOpen {
-		s.low, s.lowOpen = t.low, t.lowOpen
-	}
-	if t.high < s.high || t.high == s.high && t.highOpen {
-		s.high, s.highOpen = t.high, t.highOpen
-	}
-	return s
-}
-
-func extend(prefixes []string, points []span, descending bool) []string {
-	if len(prefixes) == 1 && len(points) == 1 {
-		prefixes[0] += directed(points[0].low, descending)
-		return prefixes
-	}
-	out := make([]string, 0, len(prefixes)*len(points))
-	for _, prefix := range prefixes {
-		for _, p := range points {
-			out = append(out, prefix+directed(p.low, descending))
-		}
-	}
-	return out
-}
-
-func directed(key string, descending bool) string {
-	if !descending {
-		return key
-	}
-	b := []byte(key)
-	invert(b)
-	return string(b)
-}
-
-func (s span) interval(prefix string, descending bool) interval {
-	low, high, lowOpen, highOpen := s.low, s.high, s.lowOpen, s.highOpen
-	if descending {
-		low, high, lowOpen, highOpen = directed(s.high, true), directed(s.low, true), s.highOpen, s.lowOpen
-	}
-	i := interval{prefix + low, prefix + high}
-	if lowOpen {
-		i.start += above
-	}
-	if !highOpen {
-		i.end += above
-	}
-	return i
-}
-
-// parseSort compiles a canonical sort order.
-func parseSort(q *query, sort bson.D) error {
-	if len(sort) == 0 {
-		return nil
-	}
-	for _, field := range sort {
-		if _, meta := field.Value.(bson.D); meta {
-			return unmodelled("sorting by " + format(field.Value))
-		}
-		n, _ := truncated(field.Value) // as servers do
-		switch {
-		case classOf(field.Value) != classNumber:
-			return refuse(15974, "Illegal key in $sort specification: %s: %s", field.Key, format(field.Value))
-		case n != 1 && n != -1:
-			return refuse(15975, "$sort key ordering must be 1 (for ascending) or -1 (for descending)")
-		case field.Key == "$natural" && len(sort) == 1:
-			q.natural = int(n)
-			return nil
-		}
-		if err := checkFieldPath(field.Key, splitPath(field.Key)); err != nil {
-			return err
-		}
-	}
-	q.sort = fieldsOf(sort)
-	return nil
 }

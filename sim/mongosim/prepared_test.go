@@ -6,6 +6,11 @@ import (
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/agg"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/expr"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/matcher"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/updates"
 )
 
 // alike are documents of which many have the same form, and others nearly.
@@ -68,22 +73,22 @@ func TestWhatIsCompiledOnceIsTheSameAsCompiledAnew(t *testing.T) {
 	if reused < len(filters) {
 		t.Errorf("filters: %d of the conditions were used again", reused)
 	}
-	var updates []bson.D
+	var changes []bson.D
 	for _, d := range alike {
-		updates = append(updates, bson.D{{Key: "$set", Value: d}})
+		changes = append(changes, bson.D{{Key: "$set", Value: d}})
 	}
 	for _, v := range likeValues {
-		updates = append(updates, bson.D{{Key: "$set", Value: bson.D{{Key: "a", Value: v}}}})
+		changes = append(changes, bson.D{{Key: "$set", Value: bson.D{{Key: "a", Value: v}}}})
 	}
-	updates = append(updates, bson.D{{Key: "$unset", Value: "a"}}, bson.D{{Key: "$unset", Value: "b"}})
-	reused = everyPair(t, updates, func(p *prepared, d bson.D) (any, error) {
+	changes = append(changes, bson.D{{Key: "$unset", Value: "a"}}, bson.D{{Key: "$unset", Value: "b"}})
+	reused = everyPair(t, changes, func(p *prepared, d bson.D) (any, error) {
 		u, err := p.stages([]bson.D{d})
 		if err != nil {
 			return nil, err
 		}
-		return u.(pipeline)[0].set, nil
+		return u.(updates.Pipeline)[0].Set, nil
 	}, func(p *prepared) any { return first(p.pipeline) })
-	if reused < len(updates) {
+	if reused < len(changes) {
 		t.Errorf("pipelines: %d were used again", reused)
 	}
 }
@@ -91,20 +96,20 @@ func TestWhatIsCompiledOnceIsTheSameAsCompiledAnew(t *testing.T) {
 // forget what was put into the expressions last: it says nothing about what they do.
 func forget(compiled any) {
 	switch c := compiled.(type) {
-	case []node:
+	case []matcher.Node:
 		for i := range c {
-			forget(c[i].expr)
+			forget(c[i].Expr)
 		}
-	case []addition:
+	case []agg.Addition:
 		for i := range c {
-			forget(c[i].value)
+			forget(c[i].Value)
 		}
-	case *expression:
-		for i := 0; c != nil && i < len(c.args); i++ {
-			forget(&c.args[i])
+	case *expr.Expression:
+		for i := 0; c != nil && i < len(c.Args); i++ {
+			forget(&c.Args[i])
 		}
 		if c != nil {
-			c.given = nil
+			c.Given = nil
 		}
 	}
 }

@@ -1,5 +1,7 @@
 package mongosim
 
+import "github.com/fencepost-sim/fencepost/sim/mongosim/internal/matcher"
+
 // In a large collection it matters which index a query takes, so the model is closer to a server
 // there. In the small ones of simulated worlds the simple ranking is quicker, and finds the same.
 
@@ -34,10 +36,10 @@ func (c *collection) race(q *query, ranked access) access {
 }
 
 // between counts the entries in the intervals, up to a limit.
-func (s *ordered) between(intervals []interval, limit int) (count int) {
+func (s *ordered) between(intervals []matcher.Interval, limit int) (count int) {
 	for _, i := range intervals {
-		for p := s.seek(i.start); count < limit; p = s.next(p) {
-			if e, ok := s.at(p); !ok || e.key >= i.end {
+		for p := s.seek(i.Start); count < limit; p = s.next(p) {
+			if e, ok := s.at(p); !ok || e.key >= i.End {
 				break
 			}
 			count++
@@ -46,33 +48,20 @@ func (s *ordered) between(intervals []interval, limit int) (count int) {
 	return count
 }
 
-// absences adds that the filter demands fields to be missing: an index holds null for them.
-func absences(out []predicate, nodes []node) []predicate {
-	for i := range nodes {
-		switch n := &nodes[i]; {
-		case n.op == opAnd:
-			out = absences(out, n.children)
-		case n.op == opNot && len(n.children) == 1 && n.children[0].op == opExists:
-			out = append(out, predicate{path: n.children[0].path, spans: []span{pointAt(nil)}, points: true, missing: true})
-		}
-	}
-	return out
-}
-
 // branches returns the alternatives of a filter that is one $or, each of which a server looks up in
 // an index of its own. Source: manual, "$or", "$or Clauses and Indexes".
-func (q *query) branches() []node {
-	if q.hinted() || q.natural != 0 || len(q.filter.children) != 1 || q.filter.children[0].op != opOr {
+func (q *query) branches() []matcher.Node {
+	if q.hinted() || q.natural != 0 || len(q.filter.Children) != 1 || q.filter.Children[0].Op != matcher.OpOr {
 		return nil
 	}
-	return q.filter.children[0].children
+	return q.filter.Children[0].Children
 }
 
 // union finds the records of each branch, and brings them together.
-func (c *collection) union(q *query, branches []node, plan *Plan) ([]*record, error) {
+func (c *collection) union(q *query, branches []matcher.Node, plan *Plan) ([]*record, error) {
 	w, seen := &winners{q: q, sorted: true}, map[*record]bool{} // looked up only
 	for i := range branches {
-		part := &query{filter: node{op: opAnd, children: branches[i : i+1]}, sort: q.sort, limit: q.limit, at: q.at}
+		part := &query{filter: matcher.Node{Op: matcher.OpAnd, Children: branches[i : i+1]}, sort: q.sort, limit: q.limit, at: q.at}
 		var how Plan
 		found, err := c.find(part, &how)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // ReplicaSet is a group of servers that replicate the primary's oplog. Nothing happens in it by
@@ -302,9 +303,9 @@ func (s *Server) checkRole(writes, secondaryOK bool) error {
 	case s.role == primary:
 		return nil
 	case writes:
-		return refuse(codeNotWritablePrimary, "not primary")
+		return mongoerr.New(mongoerr.NotWritablePrimary, "not primary")
 	case !secondaryOK:
-		return refuse(codeNotPrimaryNoSecondaryOk, "not primary and secondaryOk=false")
+		return mongoerr.New(mongoerr.NotPrimaryNoSecondaryOk, "not primary and secondaryOk=false")
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // Source of the rules: manual, "Replica Set Elections", "Rollbacks During Replica Set Failover",
@@ -48,9 +49,9 @@ func TestSecondariesAreStaleUntilTheyReplicate(t *testing.T) {
 	set.ReplicateAll(noon)
 	same(t, read(t, m[1], stale), []bson.D{doc("_id", 1), doc("_id", 2)})
 	same(t, run(t, m[2], store.Command{Kind: store.ListIndexes, Collection: "c"}).Documents, run(t, m[0], store.Command{Kind: store.ListIndexes, Collection: "c"}).Documents)
-	fail(t, m[1], codeNotWritablePrimary, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 3)}})
+	fail(t, m[1], mongoerr.NotWritablePrimary, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 3)}})
 	_, err := m[1].Execute(Caller{Now: noon}, "db", &Request{Command: store.Command{Kind: store.Find, Collection: "c"}})
-	if code(err) != codeNotPrimaryNoSecondaryOk {
+	if code(err) != mongoerr.NotPrimaryNoSecondaryOk {
 		t.Errorf("a read that wants the primary: %v", err)
 	}
 }
@@ -178,12 +179,12 @@ func TestSteppingDownAbortsOpenTransactions(t *testing.T) {
 	if set.Primary() != nil {
 		t.Error("there is still a primary")
 	}
-	if err := m[0].Commit(noon, in); code(err) != codeNotWritablePrimary {
+	if err := m[0].Commit(noon, in); code(err) != mongoerr.NotWritablePrimary {
 		t.Errorf("committed on a secondary: %v", err)
 	}
 	set.ReplicateAll(noon)
 	elect(t, set, 0)
-	if err := m[0].Commit(noon, in); code(err) != codeNoSuchTransaction {
+	if err := m[0].Commit(noon, in); code(err) != mongoerr.NoSuchTransaction {
 		t.Errorf("committed after the return: %v", err)
 	}
 }

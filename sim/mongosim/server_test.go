@@ -8,6 +8,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // noon is the server's wall clock in most tests.
@@ -55,8 +57,8 @@ func find(t testing.TB, s *Server, filter bson.D) []bson.D {
 
 func same(t testing.TB, got, want any) {
 	t.Helper()
-	if compare(canonical(t, got), canonical(t, want)) != 0 {
-		t.Errorf("got %s, want %s", format(canonical(t, got)), format(canonical(t, want)))
+	if bsonval.Compare(canonical(t, got), canonical(t, want)) != 0 {
+		t.Errorf("got %s, want %s", bsonval.Format(canonical(t, got)), bsonval.Format(canonical(t, want)))
 	}
 }
 
@@ -69,7 +71,7 @@ func canonical(t testing.TB, v any) any {
 		}
 		v = out
 	}
-	out, _, err := normalize(v)
+	out, _, err := bsonval.Normalize(v)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,7 +95,7 @@ func TestLeaseIsTakenByOneOnly(t *testing.T) {
 	}
 	same(t, run(t, s, lease).Document, doc("_id", "s", "until", noon.Add(time.Second), "token", "t1"))
 	if got := run(t, s, lease).Document; got != nil {
-		t.Fatalf("the lease was taken twice: %s", format(got))
+		t.Fatalf("the lease was taken twice: %s", bsonval.Format(got))
 	}
 	reply, err := s.Run(noon.Add(time.Second), "db", lease)
 	if err != nil || reply.Document == nil {
@@ -112,7 +114,7 @@ func TestPublishingUpsertIsStampedByTheServer(t *testing.T) {
 		t.Fatalf("upserted %v", got)
 	}
 	same(t, s.Documents("db", "c"), []bson.D{doc("_id", "e", "sequence", bson.Timestamp{T: uint32(noon.Unix()), I: 1}, "topic", "t")})
-	fail(t, s, codeDuplicateKey, publish)
+	fail(t, s, mongoerr.DuplicateKey, publish)
 }
 
 func TestDuplicateKeyErrorNamesIndexAndValue(t *testing.T) {
@@ -121,7 +123,7 @@ func TestDuplicateKeyErrorNamesIndexAndValue(t *testing.T) {
 		{Name: "pair", Keys: doc("a", 1, "b", -1), Unique: true},
 	}})
 	insert(t, s, doc("_id", 1, "a", "x"))
-	err := fail(t, s, codeDuplicateKey, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 2, "a", "x", "b", nil)}})
+	err := fail(t, s, mongoerr.DuplicateKey, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 2, "a", "x", "b", nil)}})
 	if want := `E11000 duplicate key error collection: db.c index: pair dup key: { a: "x", b: null }`; err.Message != want {
 		t.Errorf("got %s", err.Message)
 	}

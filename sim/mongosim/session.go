@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // What a server remembers of a session, so that a write which is sent twice is applied once. Every
@@ -68,21 +69,21 @@ func (m *memory) start(number int64) {
 // remember sessions.
 func (s *Server) Executed(statement *Statement) (*Entry, error) {
 	if s.options.Standalone {
-		return nil, refuse(codeIllegalOperation, "Transaction numbers are only allowed on a replica set member or mongos")
+		return nil, mongoerr.New(mongoerr.IllegalOperation, "Transaction numbers are only allowed on a replica set member or mongos")
 	}
 	m := s.session(statement.Session)
 	switch {
 	case statement.Number < m.number && m.transaction != nil:
-		return nil, refuse(codeTransactionTooOld, "Cannot start transaction with { txnNumber: %d } on session %x because a newer transaction "+
+		return nil, mongoerr.New(mongoerr.TransactionTooOld, "Cannot start transaction with { txnNumber: %d } on session %x because a newer transaction "+
 			"with txnNumber %d has already started on this session.", statement.Number, statement.Session, m.number)
 	case statement.Number < m.number:
-		return nil, refuse(codeTransactionTooOld, "Retryable write with txnNumber %d is prohibited on session %x because a newer "+
+		return nil, mongoerr.New(mongoerr.TransactionTooOld, "Retryable write with txnNumber %d is prohibited on session %x because a newer "+
 			"retryable write with txnNumber %d has already started on this session.", statement.Number, statement.Session, m.number)
 	case statement.Number > m.number:
 		s.leave(m)
 		m.start(statement.Number)
 	case m.transaction != nil || m.committed:
-		return nil, refuse(50767+10, "Cannot run a retryable write with the txnNumber %d of a transaction", statement.Number)
+		return nil, mongoerr.New(50767+10, "Cannot run a retryable write with the txnNumber %d of a transaction", statement.Number)
 	}
 	i, found := m.find(statement.Place)
 	if !found {

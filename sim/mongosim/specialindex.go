@@ -7,6 +7,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // Text, hashed, wildcard and 2dsphere indexes can be created, listed and dropped, so that
@@ -18,7 +20,7 @@ func indexKind(keys bson.D) string {
 		if kind, ok := key.Value.(string); ok {
 			return kind
 		}
-		if last(key.Key) == "$**" {
+		if bsonval.LastComponent(key.Key) == "$**" {
 			return "wildcard"
 		}
 	}
@@ -28,16 +30,16 @@ func indexKind(keys bson.D) string {
 // checkSpecial returns the definition as listIndexes shows it.
 func checkSpecial(x store.Index) (store.Index, error) {
 	switch kind := indexKind(x.Keys); {
-	case kind != "text" && position(x.Options, "weights") >= 0:
-		return x, refuse(codeCannotCreateIndex, "'weights' is only allowed in a text index")
-	case kind != "wildcard" && position(x.Options, "wildcardProjection") >= 0:
-		return x, refuse(codeBadValue, "'wildcardProjection' is only allowed in a wildcard index")
+	case kind != "text" && bsonval.Position(x.Options, "weights") >= 0:
+		return x, mongoerr.New(mongoerr.CannotCreateIndex, "'weights' is only allowed in a text index")
+	case kind != "wildcard" && bsonval.Position(x.Options, "wildcardProjection") >= 0:
+		return x, mongoerr.New(mongoerr.BadValue, "'wildcardProjection' is only allowed in a wildcard index")
 	case kind == "hashed" && x.Unique:
-		return x, refuse(16764, "Currently hashed indexes cannot guarantee uniqueness.")
+		return x, mongoerr.New(16764, "Currently hashed indexes cannot guarantee uniqueness.")
 	case kind == "wildcard" && (x.Unique || x.Sparse || x.ExpireAfterSeconds != nil):
-		return x, refuse(codeCannotCreateIndex, "A wildcard index cannot be unique, sparse or TTL")
+		return x, mongoerr.New(mongoerr.CannotCreateIndex, "A wildcard index cannot be unique, sparse or TTL")
 	case kind != "" && (x.Unique || x.ExpireAfterSeconds != nil):
-		return x, unmodelled("a unique or TTL index of type " + kind)
+		return x, mongoerr.Unmodelled("a unique or TTL index of type " + kind)
 	case kind == "2dsphere":
 		x.Options = withDefault(x.Options, "2dsphereIndexVersion", int32(3))
 	case kind == "text":
@@ -47,7 +49,7 @@ func checkSpecial(x store.Index) (store.Index, error) {
 }
 
 func withDefault(d bson.D, name string, v any) bson.D {
-	if position(d, name) >= 0 {
+	if bsonval.Position(d, name) >= 0 {
 		return d
 	}
 	return append(slices.Clip(d), bson.E{Key: name, Value: v})
@@ -55,7 +57,7 @@ func withDefault(d bson.D, name string, v any) bson.D {
 
 // textDefinition moves the text fields from the key pattern to the weights.
 func textDefinition(x store.Index) store.Index {
-	weights, _ := get(x.Options, "weights").(bson.D)
+	weights, _ := bsonval.Get(x.Options, "weights").(bson.D)
 	var keys bson.D
 	for _, key := range x.Keys {
 		if key.Value != "text" {
@@ -69,7 +71,7 @@ func textDefinition(x store.Index) store.Index {
 	}
 	weights = append(bson.D{}, weights...)
 	slices.SortFunc(weights, func(a, b bson.E) int { return strings.Compare(a.Key, b.Key) })
-	x.Keys, x.Options = keys, replaceAt(x.Options, []string{"weights"}, weights)
+	x.Keys, x.Options = keys, bsonval.ReplaceAt(x.Options, []string{"weights"}, weights)
 	x.Options = withDefault(x.Options, "default_language", "english")
 	x.Options = withDefault(x.Options, "language_override", "language")
 	x.Options = withDefault(x.Options, "textIndexVersion", int32(3))
@@ -81,8 +83,8 @@ func (x *index) checkIndexable(d bson.D) error {
 	if x.kind != "hashed" {
 		return nil
 	}
-	if _, single := appendPlainKey(nil, d, x.fields); !single {
-		return refuse(16766, "hashed indexes do not currently support array values")
+	if _, single := bsonval.AppendPlainKey(nil, d, x.fields); !single {
+		return mongoerr.New(16766, "hashed indexes do not currently support array values")
 	}
 	return nil
 }

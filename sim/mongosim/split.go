@@ -6,6 +6,9 @@ import (
 	"strings"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // $changeStreamSplitLargeEvent sends an event that no reply could hold in several fragments.
@@ -13,7 +16,7 @@ import (
 // change_stream_split_event_helpers.cpp.
 
 // maxEventSize is what an event may have without being split.
-const maxEventSize = maxDocumentSize + 8*1024
+const maxEventSize = bsonval.MaxDocumentSize + 8*1024
 
 type splitting struct {
 	pending []bson.D
@@ -28,9 +31,9 @@ func (st *Stream) nextFragment() (bson.D, error) {
 		if event == nil || err != nil {
 			return nil, err
 		}
-		if size(event) <= maxEventSize {
+		if bsonval.Size(event) <= maxEventSize {
 			if s.skip > 0 {
-				return nil, refuse(codeChangeStreamFatal, "Attempted to resume from a split event fragment, but the event in the resumed stream was not "+
+				return nil, mongoerr.New(mongoerr.ChangeStreamFatal, "Attempted to resume from a split event fragment, but the event in the resumed stream was not "+
 					"large enough to be split")
 			}
 			return event, nil
@@ -48,7 +51,7 @@ func (st *Stream) nextFragment() (bson.D, error) {
 // fragments takes an event apart, the smallest fields first. A field is never split.
 func fragments(event bson.D, place resumePoint) ([]bson.D, error) {
 	fields := slices.DeleteFunc(slices.Clone(event), func(f bson.E) bool { return f.Key == "_id" })
-	weight := func(f bson.E) int { return size(bson.D{f}) }
+	weight := func(f bson.E) int { return bsonval.Size(bson.D{f}) }
 	slices.SortFunc(fields, func(x, y bson.E) int { return cmp.Or(weight(x)-weight(y), strings.Compare(x.Key, y.Key)) })
 	const frame = 200 // of the token and splitEvent
 	var out []bson.D
@@ -56,7 +59,7 @@ func fragments(event bson.D, place resumePoint) ([]bson.D, error) {
 	for _, field := range fields {
 		n := weight(field)
 		if n+frame > maxEventSize {
-			return nil, refuse(7182500, "Splitting change event failed: fragment size %d is greater than maximum allowed fragment size %d",
+			return nil, mongoerr.New(7182500, "Splitting change event failed: fragment size %d is greater than maximum allowed fragment size %d",
 				n+frame, maxEventSize)
 		}
 		if used+n > maxEventSize {

@@ -2,6 +2,9 @@ package mongosim
 
 import (
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // How much there is in collections and databases. Sources: manual, "collStats", "dbStats" and
@@ -23,33 +26,33 @@ func (s *Server) CollectionStats(database, name string, scale int64) (bson.D, er
 func (c *collection) stats(scale int64) bson.D {
 	data, keys := c.bytes()
 	stats := bson.D{
-		{Key: "ns", Value: c.namespace()}, {Key: "size", Value: narrow(data / scale)}, {Key: "count", Value: narrow(int64(c.size))},
+		{Key: "ns", Value: c.namespace()}, {Key: "size", Value: bsonval.Narrow(data / scale)}, {Key: "count", Value: bsonval.Narrow(int64(c.size))},
 	}
 	if c.size > 0 {
-		stats = append(stats, bson.E{Key: "avgObjSize", Value: narrow(data / int64(c.size))})
+		stats = append(stats, bson.E{Key: "avgObjSize", Value: bsonval.Narrow(data / int64(c.size))})
 	}
 	sizes, total := bson.D{}, int64(0)
 	for i, x := range c.indexes {
-		sizes, total = append(sizes, bson.E{Key: x.Name, Value: narrow(keys[i] / scale)}), total+keys[i]
+		sizes, total = append(sizes, bson.E{Key: x.Name, Value: bsonval.Narrow(keys[i] / scale)}), total+keys[i]
 	}
 	capped := c.settings.capped
 	stats = append(stats,
-		bson.E{Key: "numOrphanDocs", Value: int32(0)}, bson.E{Key: "storageSize", Value: narrow(data / scale)},
+		bson.E{Key: "numOrphanDocs", Value: int32(0)}, bson.E{Key: "storageSize", Value: bsonval.Narrow(data / scale)},
 		bson.E{Key: "freeStorageSize", Value: int32(0)}, bson.E{Key: "capped", Value: capped != nil})
 	if capped != nil {
-		stats = append(stats, bson.E{Key: "max", Value: narrow(capped.documents)}, bson.E{Key: "maxSize", Value: narrow(capped.bytes / scale)})
+		stats = append(stats, bson.E{Key: "max", Value: bsonval.Narrow(capped.documents)}, bson.E{Key: "maxSize", Value: bsonval.Narrow(capped.bytes / scale)})
 	}
 	return append(stats,
 		bson.E{Key: "nindexes", Value: int32(len(c.indexes))}, bson.E{Key: "indexBuilds", Value: bson.A{}},
-		bson.E{Key: "totalIndexSize", Value: narrow(total / scale)}, bson.E{Key: "totalSize", Value: narrow((data + total) / scale)},
-		bson.E{Key: "indexSizes", Value: sizes}, bson.E{Key: "scaleFactor", Value: narrow(scale)})
+		bson.E{Key: "totalIndexSize", Value: bsonval.Narrow(total / scale)}, bson.E{Key: "totalSize", Value: bsonval.Narrow((data + total) / scale)},
+		bson.E{Key: "indexSizes", Value: sizes}, bson.E{Key: "scaleFactor", Value: bsonval.Narrow(scale)})
 }
 
 // bytes are the sizes of the documents, and of the keys of each index.
 func (c *collection) bytes() (data int64, keys []int64) {
 	keys = make([]int64, len(c.indexes))
 	for r := c.first; r != nil; r = r.next {
-		data += int64(size(r.document))
+		data += int64(bsonval.Size(r.document))
 		for i := range r.keys {
 			r.keys[i].each(func(key string) { keys[i] += int64(len(key)) })
 		}
@@ -84,44 +87,10 @@ func (s *Server) DatabaseStats(database string, scale int64) bson.D {
 	}
 }
 
-// parseCollStats is for $collStats, of which the model knows the sizes and the count. How long
-// commands took is nothing that it could tell.
-func parseCollStats(_ string, value any) (step, error) {
-	d, ok := value.(bson.D)
-	if !ok {
-		return nil, refuse(40166, "$collStats must take a nested object but found: $collStats: %s", format(value))
+func (h *pipelineHost) Stats(scale int64) (bson.D, error) {
+	c := h.server.catalog.lookup(h.database, h.collection)
+	if c == nil {
+		return nil, mongoerr.New(mongoerr.NamespaceNotFound, "Collection [%s.%s] not found.", h.database, h.collection)
 	}
-	for _, field := range d {
-		switch inner, is := field.Value.(bson.D); {
-		case field.Key == "latencyStats", field.Key == "queryExecStats":
-			return nil, unmodelled("$collStats with " + field.Key)
-		case field.Key != "count" && field.Key != "storageStats":
-			return nil, refuse(40415, "BSON field '$collStats.%s' is an unknown field.", field.Key)
-		case !is:
-			return nil, refuse(codeTypeMismatch, "BSON field '$collStats.%s' is the wrong type '%s', expected type 'object'", field.Key, typeName(field.Value))
-		case field.Key == "storageStats":
-			if n, ok := wholeNumber(get(inner, "scale")); position(inner, "scale") >= 0 && (!ok || n < 1) {
-				return nil, refuse(51024, "BSON field 'scale' value must be >= 1, actual value '%s'", format(get(inner, "scale")))
-			}
-		}
-	}
-	return func(r *aggregation, _ []bson.D) ([]bson.D, error) {
-		c := r.server.catalog.lookup(r.database, r.collection)
-		if c == nil {
-			return nil, refuse(codeNamespaceNotFound, "Collection [%s.%s] not found.", r.database, r.collection)
-		}
-		out := bson.D{{Key: "ns", Value: c.namespace()}, {Key: "localTime", Value: r.at.time()}}
-		if storage, asked := get(d, "storageStats").(bson.D); asked {
-			scale := int64(1)
-			if n, ok := wholeNumber(get(storage, "scale")); ok {
-				scale = n
-			}
-			stats := c.stats(scale)
-			out = append(out, bson.E{Key: "storageStats", Value: stats[1:]}) // without ns
-		}
-		if position(d, "count") >= 0 {
-			out = append(out, bson.E{Key: "count", Value: narrow(int64(c.size))})
-		}
-		return []bson.D{out}, nil
-	}, nil
+	return c.stats(scale), nil
 }

@@ -7,6 +7,10 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/agg"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/matcher"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // Stream is a change stream on one collection, a database, or everything. It reads the oplog when
@@ -26,8 +30,8 @@ type Stream struct {
 
 // streamStage is one stage after $changeStream: a condition, or a change of the event's document.
 type streamStage struct {
-	match *node
-	run   stage
+	match *matcher.Node
+	run   agg.Stage
 }
 
 // StreamRequest is a store.Watch with what drivers can ask for and the engine does not.
@@ -52,7 +56,7 @@ func (s *Server) OpenStream(database string, watch store.Watch) (*Stream, error)
 // Stream opens a change stream.
 func (s *Server) Stream(database string, request StreamRequest) (*Stream, error) {
 	if s.options.Standalone {
-		return nil, refuse(40573, "The $changeStream stage is only supported on replica sets")
+		return nil, mongoerr.New(40573, "The $changeStream stage is only supported on replica sets")
 	}
 	if err := request.check(); err != nil {
 		return nil, err
@@ -75,7 +79,7 @@ func (s *Server) Stream(database string, request StreamRequest) (*Stream, error)
 // compile compiles the pipeline, unless the last stream of the same step had the same.
 func (st *Stream) compile() error {
 	p, given := st.server.preparedFor(st.request.Point), st.request.Pipeline
-	if slices.EqualFunc(p.watched, given, identicalDocuments) {
+	if slices.EqualFunc(p.watched, given, bsonval.IdenticalDocuments) {
 		st.stages = p.changes
 		return nil
 	}
@@ -98,13 +102,13 @@ func (r *StreamRequest) check() error {
 		}
 	}
 	if given > 1 {
-		return refuse(40674, "Only one type of resume option is allowed, but multiple were found.")
+		return mongoerr.New(40674, "Only one type of resume option is allowed, but multiple were found.")
 	}
 	if !slices.Contains([]string{"", "default", "updateLookup", "whenAvailable", "required"}, r.FullDocument) {
-		return refuse(codeBadValue, "Enumeration value '%s' for field '$changeStream.fullDocument' is not a valid value.", r.FullDocument)
+		return mongoerr.New(mongoerr.BadValue, "Enumeration value '%s' for field '$changeStream.fullDocument' is not a valid value.", r.FullDocument)
 	}
 	if !slices.Contains([]string{"", "off", "whenAvailable", "required"}, r.BeforeChange) {
-		return refuse(codeBadValue, "Enumeration value '%s' for field '$changeStream.fullDocumentBeforeChange' is not a valid value.", r.BeforeChange)
+		return mongoerr.New(mongoerr.BadValue, "Enumeration value '%s' for field '$changeStream.fullDocumentBeforeChange' is not a valid value.", r.BeforeChange)
 	}
 	return nil
 }
@@ -123,13 +127,13 @@ func (st *Stream) start() error {
 			return err
 		}
 		if p.kind == tokenInvalidate && st.request.ResumeAfter != nil {
-			return refuse(codeInvalidResumeToken,
+			return mongoerr.New(mongoerr.InvalidResumeToken,
 				"Attempting to resume a change stream using 'resumeAfter' is not allowed from an invalidate notification.")
 		}
 		st.next = s.after(p.time, p.index)
 		if p.fragment > 0 {
 			if st.split == nil {
-				return refuse(codeChangeStreamFatal, "To resume from a split event, the $changeStream pipeline must include a $changeStreamSplitLargeEvent stage")
+				return mongoerr.New(mongoerr.ChangeStreamFatal, "To resume from a split event, the $changeStream pipeline must include a $changeStreamSplitLargeEvent stage")
 			}
 			st.next, st.split.skip = st.next-1, int(p.fragment)
 		} else if p.kind == tokenEvent {
@@ -169,7 +173,7 @@ func (st *Stream) resumeAfter(p resumePoint) {
 // HistoryLost is what a change stream ends with whose place the oplog no longer has
 // (ChangeStreamHistoryLost). No driver resumes it.
 func HistoryLost() error {
-	return refuse(codeHistoryLost,
+	return mongoerr.New(mongoerr.HistoryLost,
 		"Executor error during getMore :: caused by :: Resume of change stream was not possible, as the "+
 			"resume point may no longer be in the oplog.")
 }
@@ -177,42 +181,42 @@ func HistoryLost() error {
 // addStage compiles a stage after $changeStream. Source: manual, "Change Streams", "Modify Change
 // Stream Output".
 func (st *Stream) addStage(d bson.D) error {
-	d, err := normalizeDocument(d)
+	d, err := bsonval.NormalizeDocument(d)
 	if err != nil {
 		return err
 	}
 	if st.split != nil {
-		return refuse(7182802, "$changeStreamSplitLargeEvent must be the last stage in the pipeline")
+		return mongoerr.New(7182802, "$changeStreamSplitLargeEvent must be the last stage in the pipeline")
 	}
 	if len(d) != 1 {
-		return refuse(40323, "A pipeline stage specification object must contain exactly one field.")
+		return mongoerr.New(40323, "A pipeline stage specification object must contain exactly one field.")
 	}
 	switch name := d[0].Key; name {
 	case "$match":
 		filter, ok := d[0].Value.(bson.D)
 		if !ok {
-			return refuse(15959, "the match filter must be an expression in an object")
+			return mongoerr.New(15959, "the match filter must be an expression in an object")
 		}
-		n, err := parseFilter(filter)
+		n, err := matcher.Parse(filter)
 		st.stages = append(st.stages, streamStage{match: &n})
 		return err
 	case "$project", "$addFields", "$set", "$unset", "$replaceRoot", "$replaceWith":
-		run, err := parseStage(name, d[0].Value)
+		run, err := agg.ParseStage(name, d[0].Value)
 		st.stages = append(st.stages, streamStage{run: run})
 		return err
 	case "$changeStreamSplitLargeEvent":
 		if options, ok := d[0].Value.(bson.D); !ok || len(options) > 0 {
-			return refuse(7182800, "%s spec should be an empty object", name)
+			return mongoerr.New(7182800, "%s spec should be an empty object", name)
 		}
 		st.split = &splitting{}
 		return nil
 	case "$redact":
-		return unmodelled(name)
+		return mongoerr.Unmodelled(name)
 	default:
-		if slices.Contains(strings.Fields(otherStages), name) {
-			return refuse(codeIllegalOperation, "%s is not permitted in a $changeStream pipeline", name)
+		if slices.Contains(strings.Fields(agg.OtherStages), name) {
+			return mongoerr.New(mongoerr.IllegalOperation, "%s is not permitted in a $changeStream pipeline", name)
 		}
-		return refuse(40324, "Unrecognized pipeline stage name: '%s'", name)
+		return mongoerr.New(40324, "Unrecognized pipeline stage name: '%s'", name)
 	}
 }
 
@@ -225,10 +229,10 @@ func (st *Stream) Next() (change store.Change, available bool, err error) {
 	operation, _ := st.update(e)
 	change = store.Change{Token: token, Operation: string(operation), Time: e.Time}
 	if event != nil {
-		change.Document, _ = get(event, "fullDocument").(bson.D)
-		change.Key, _ = get(event, "documentKey").(bson.D)
-		change.Operation, _ = get(event, "operationType").(string)
-		change.Time, _ = get(event, "clusterTime").(bson.Timestamp)
+		change.Document, _ = bsonval.Get(event, "fullDocument").(bson.D)
+		change.Key, _ = bsonval.Get(event, "documentKey").(bson.D)
+		change.Operation, _ = bsonval.Get(event, "operationType").(string)
+		change.Time, _ = bsonval.Get(event, "clusterTime").(bson.Timestamp)
 		return change, true, nil
 	}
 	switch operation {
@@ -297,8 +301,8 @@ func (st *Stream) advance(wanted bool) (e *Entry, token, event bson.D, err error
 			return e, token, nil, nil
 		}
 		if event, err = st.filtered(e, token); event != nil && st.foreign {
-			return nil, nil, nil, refuse(codeChangeStreamFatal,
-				"cannot resume stream; the resume token was not found. %s", format(token))
+			return nil, nil, nil, mongoerr.New(mongoerr.ChangeStreamFatal,
+				"cannot resume stream; the resume token was not found. %s", bsonval.Format(token))
 		}
 		if event != nil || err != nil {
 			return e, token, event, err
@@ -370,8 +374,8 @@ func (st *Stream) filtered(e *Entry, token bson.D) (bson.D, error) {
 	if event == nil || err != nil || len(st.stages) == 0 {
 		return event, err
 	}
-	if id, ok := get(event, "_id").(bson.D); !ok || !identical(id, token) {
-		return nil, refuse(codeChangeStreamFatal,
+	if id, ok := bsonval.Get(event, "_id").(bson.D); !ok || !bsonval.Identical(id, token) {
+		return nil, mongoerr.New(mongoerr.ChangeStreamFatal,
 			"Encountered an event whose _id field, which contains the resume token, was modified by the pipeline.")
 	}
 	return event, nil
@@ -382,7 +386,7 @@ func (st *Stream) pass(event bson.D) (bson.D, error) {
 	at := st.server.moment()
 	for i := range st.stages {
 		if n := st.stages[i].match; n != nil {
-			if ok, err := n.matches(event, at); !ok || err != nil {
+			if ok, err := n.Matches(event, at); !ok || err != nil {
 				return nil, err
 			}
 			continue

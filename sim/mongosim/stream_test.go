@@ -9,6 +9,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 func watch(t testing.TB, s *Server, w store.Watch) *Stream {
@@ -112,11 +114,11 @@ func TestStreamsFailWithMongoDBsCodes(t *testing.T) {
 		code   int32
 	}{
 		{New(Options{Standalone: true}), store.Watch{}, 40573},
-		{s, store.Watch{ResumeAfter: doc("_data", "82ff")}, codeInvalidResumeToken},
-		{s, store.Watch{ResumeAfter: doc("x", 1)}, codeInvalidResumeToken},
+		{s, store.Watch{ResumeAfter: doc("_data", "82ff")}, mongoerr.InvalidResumeToken},
+		{s, store.Watch{ResumeAfter: doc("x", 1)}, mongoerr.InvalidResumeToken},
 		{s, store.Watch{Pipeline: []bson.D{doc("$foo", 1)}}, 40324},
-		{s, store.Watch{Pipeline: []bson.D{doc("$sort", doc("x", 1))}}, codeIllegalOperation},
-		{s, store.Watch{Pipeline: []bson.D{doc("$match", doc("$foo", 1))}}, codeBadValue},
+		{s, store.Watch{Pipeline: []bson.D{doc("$sort", doc("x", 1))}}, mongoerr.IllegalOperation},
+		{s, store.Watch{Pipeline: []bson.D{doc("$match", doc("$foo", 1))}}, mongoerr.BadValue},
 	} {
 		row.watch.Collection = "c"
 		if _, err := row.server.OpenStream("db", row.watch); code(err) != row.code {
@@ -124,10 +126,10 @@ func TestStreamsFailWithMongoDBsCodes(t *testing.T) {
 		}
 	}
 	s.ForgetHistory(s.OplogLen() - 1)
-	if _, err := s.OpenStream("db", store.Watch{Collection: "c", ResumeAfter: token}); code(err) != codeHistoryLost {
+	if _, err := s.OpenStream("db", store.Watch{Collection: "c", ResumeAfter: token}); code(err) != mongoerr.HistoryLost {
 		t.Errorf("an old token: %v", err)
 	}
-	if _, _, err := st.Next(); code(err) != codeHistoryLost {
+	if _, _, err := st.Next(); code(err) != mongoerr.HistoryLost {
 		t.Errorf("a stream that fell behind: %v", err)
 	}
 	if len(s.OplogSince(0)) != 4 {
@@ -149,13 +151,13 @@ func TestATrimmedOplogServesWhatIsNew(t *testing.T) {
 		t.Errorf("%d of %d entries are held", held, s.OplogLen())
 	}
 	same(t, s.uuid(s.oplog.last()), uuid)
-	if _, _, err := behind.Next(); code(err) != codeHistoryLost {
+	if _, _, err := behind.Next(); code(err) != mongoerr.HistoryLost {
 		t.Errorf("a stream that fell behind: %v", err)
 	}
 	from := func(at bson.Timestamp) (*Stream, error) {
 		return s.Stream("db", StreamRequest{Watch: store.Watch{Collection: "c"}, StartAt: &at})
 	}
-	if _, err := from(begin); code(err) != codeHistoryLost {
+	if _, err := from(begin); code(err) != mongoerr.HistoryLost {
 		t.Errorf("an old time: %v", err)
 	}
 	last, err := from(s.LastWrite())
@@ -165,7 +167,7 @@ func TestATrimmedOplogServesWhatIsNew(t *testing.T) {
 	same(t, next(t, last).Key, doc("_id", 1000))
 	find := everything()
 	find.Collection = "c"
-	if _, err := s.Execute(Caller{Now: noon, At: &ReadAt{Time: begin}}, "db", &Request{Command: find}); code(err) != codeSnapshotTooOld {
+	if _, err := s.Execute(Caller{Now: noon, At: &ReadAt{Time: begin}}, "db", &Request{Command: find}); code(err) != mongoerr.SnapshotTooOld {
 		t.Errorf("an old snapshot: %v", err)
 	}
 }
@@ -191,7 +193,7 @@ func TestADropInvalidatesTheStream(t *testing.T) {
 			t.Errorf("after the end: %v", err)
 		}
 	}
-	if _, err := s.OpenStream("db", store.Watch{Collection: "c", ResumeAfter: last.Token}); code(err) != codeInvalidResumeToken {
+	if _, err := s.OpenStream("db", store.Watch{Collection: "c", ResumeAfter: last.Token}); code(err) != mongoerr.InvalidResumeToken {
 		t.Errorf("resumed after an invalidate event: %v", err)
 	}
 	if len(s.Documents("db", "c")) != 0 {
@@ -246,7 +248,7 @@ func TestAnEventShowsTheDocumentThatExpired(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	same(t, get(event, "fullDocumentBeforeChange"), doc("_id", 1, "at", noon))
+	same(t, bsonval.Get(event, "fullDocumentBeforeChange"), doc("_id", 1, "at", noon))
 }
 
 func TestTheLogicalClockNeverGoesBack(t *testing.T) {
@@ -265,13 +267,13 @@ func TestTheLogicalClockNeverGoesBack(t *testing.T) {
 	}
 	var before bson.Timestamp
 	for _, document := range s.Documents("db", "c") {
-		stamp := get(document, "stamp").(bson.Timestamp)
+		stamp := bsonval.Get(document, "stamp").(bson.Timestamp)
 		if !stamp.After(before) {
 			t.Error("a stamp is not later than the one before")
 		}
 		before = stamp
 		// only the top level is stamped
-		same(t, get(document, "in"), doc("stamp", bson.Timestamp{}))
+		same(t, bsonval.Get(document, "in"), doc("stamp", bson.Timestamp{}))
 	}
 }
 
@@ -287,7 +289,7 @@ func TestAReservedTimestampBecomesVisibleLate(t *testing.T) {
 	s.Stamped(early, func() { run(t, s, publish("early start")) })
 	run(t, s, publish("last"))
 	documents := s.Documents("db", "c")
-	stamp := func(i int) bson.Timestamp { return get(documents[i], "sequence").(bson.Timestamp) }
+	stamp := func(i int) bson.Timestamp { return bsonval.Get(documents[i], "sequence").(bson.Timestamp) }
 	if !stamp(0).After(stamp(1)) || !stamp(2).After(stamp(0)) || stamp(1) != early {
 		t.Errorf("stamps are %v, %v, %v", stamp(0), stamp(1), stamp(2))
 	}
@@ -297,10 +299,10 @@ func TestHelloDescribesTheServer(t *testing.T) {
 	for _, standalone := range []bool{false, true} {
 		s := New(Options{Standalone: standalone})
 		hello := run(t, s, store.Command{Kind: store.Hello}).Document
-		same(t, get(hello, "localTime"), noon)
-		same(t, get(hello, "isWritablePrimary"), true)
-		if isMissing(get(hello, "setName")) != standalone {
-			t.Errorf("setName is %v", get(hello, "setName"))
+		same(t, bsonval.Get(hello, "localTime"), noon)
+		same(t, bsonval.Get(hello, "isWritablePrimary"), true)
+		if bsonval.IsMissing(bsonval.Get(hello, "setName")) != standalone {
+			t.Errorf("setName is %v", bsonval.Get(hello, "setName"))
 		}
 	}
 }
@@ -315,7 +317,7 @@ func TestUnorderedInsertsGoOn(t *testing.T) {
 	}
 	reply, err = s.Run(noon, "db", store.Command{Kind: store.Insert, Collection: "d", Documents: documents, Unordered: true})
 	if !errors.As(err, &server) || server.Index != 1 || len(server.Others) != 1 || server.Others[0].Index != 2 ||
-		server.Others[0].Code != codeInvalidIDField || reply.Inserted != 2 {
+		server.Others[0].Code != mongoerr.InvalidIDField || reply.Inserted != 2 {
 		t.Errorf("unordered: %v, %d inserted", err, reply.Inserted)
 	}
 }
@@ -334,13 +336,13 @@ func TestServersMakeAnIDWhereThereIsNone(t *testing.T) {
 
 func TestUnknownCommandsAndNamesAreRefused(t *testing.T) {
 	s := New(Options{})
-	fail(t, s, codeCommandNotFound, store.Command{Kind: "foo", Collection: "c"})
-	fail(t, s, codeInvalidNamespace, store.Command{Kind: store.Find})
-	fail(t, s, codeInvalidLength, store.Command{Kind: store.Insert, Collection: "c"})
-	fail(t, s, codeFailedToParse, store.Command{Kind: store.Update, Collection: "c"})
-	fail(t, s, codeBadValue, store.Command{Kind: store.Find, Collection: "c", Filter: bson.D{{Key: "x", Value: bson.M{"a": 1}}}})
+	fail(t, s, mongoerr.CommandNotFound, store.Command{Kind: "foo", Collection: "c"})
+	fail(t, s, mongoerr.InvalidNamespace, store.Command{Kind: store.Find})
+	fail(t, s, mongoerr.InvalidLength, store.Command{Kind: store.Insert, Collection: "c"})
+	fail(t, s, mongoerr.FailedToParse, store.Command{Kind: store.Update, Collection: "c"})
+	fail(t, s, mongoerr.BadValue, store.Command{Kind: store.Find, Collection: "c", Filter: bson.D{{Key: "x", Value: bson.M{"a": 1}}}})
 	fail(t, s, 15975, store.Command{Kind: store.Find, Collection: "c", Sort: doc("x", 2)})
-	if _, err := s.Run(noon, "", store.Command{Kind: store.Find, Collection: "c"}); code(err) != codeInvalidNamespace {
+	if _, err := s.Run(noon, "", store.Command{Kind: store.Find, Collection: "c"}); code(err) != mongoerr.InvalidNamespace {
 		t.Error(err)
 	}
 }
@@ -364,8 +366,8 @@ func TestValuesAreEncodedAsTheDriverDoes(t *testing.T) {
 		{Key: "documents", Value: bson.A{bson.D{{Key: "x", Value: int32(1)}}}}, {Key: "strings", Value: bson.A{"s"}}, {Key: "pointer", Value: "p"}, {Key: "nil", Value: nil},
 		{Key: "null", Value: nil}, {Key: "struct", Value: bson.D{{Key: "x", Value: int32(7)}}}, {Key: "kind", Value: "find"},
 	}
-	if got := s.Documents("db", "c")[0]; !identical(got, want) {
-		t.Errorf("got %s\nwant %s", format(got), format(want))
+	if got := s.Documents("db", "c")[0]; !bsonval.Identical(got, want) {
+		t.Errorf("got %s\nwant %s", bsonval.Format(got), bsonval.Format(want))
 	}
 }
 
@@ -412,12 +414,12 @@ func TestAnEventTellsWhatTheServerLogs(t *testing.T) {
 			t.Fatal(err)
 		}
 		if row.updated == nil {
-			same(t, get(event, "operationType"), "replace")
-			same(t, get(event, "fullDocument"), s.Documents("db", "c")[0])
+			same(t, bsonval.Get(event, "operationType"), "replace")
+			same(t, bsonval.Get(event, "fullDocument"), s.Documents("db", "c")[0])
 			continue
 		}
-		description, _ := get(event, "updateDescription").(bson.D)
-		same(t, get(description, "updatedFields"), row.updated)
-		same(t, get(description, "removedFields"), append(a{}, row.removed...))
+		description, _ := bsonval.Get(event, "updateDescription").(bson.D)
+		same(t, bsonval.Get(description, "updatedFields"), row.updated)
+		same(t, bsonval.Get(description, "removedFields"), append(a{}, row.removed...))
 	}
 }

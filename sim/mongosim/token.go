@@ -6,6 +6,9 @@ import (
 	"strconv"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // A resume token names a place in the oplog. It looks like a server's: a document with one string
@@ -39,15 +42,15 @@ func (p resumePoint) token() bson.D {
 
 func parseToken(d bson.D) (resumePoint, error) {
 	bad := func() (resumePoint, error) {
-		return resumePoint{}, refuse(codeInvalidResumeToken, "Invalid resume token: %s", format(d))
+		return resumePoint{}, mongoerr.New(mongoerr.InvalidResumeToken, "Invalid resume token: %s", bsonval.Format(d))
 	}
-	d, err := normalizeDocument(d)
+	d, err := bsonval.NormalizeDocument(d)
 	if err != nil {
 		return bad()
 	}
-	data, ok := get(d, "_data").(string)
+	data, ok := bsonval.Get(d, "_data").(string)
 	if _, err := hex.DecodeString(data); err != nil {
-		return resumePoint{}, refuse(codeFailedToParse, "resume token is not a valid hex string")
+		return resumePoint{}, mongoerr.New(mongoerr.FailedToParse, "resume token is not a valid hex string")
 	}
 	if !ok || len(data) != 28 && len(data) != 32 || data[:2] != "82" {
 		return bad()

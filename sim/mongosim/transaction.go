@@ -9,6 +9,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // Transactions see the data as it was when they began, and their own writes. Of two that change the
@@ -59,16 +61,16 @@ func (t *Transaction) gone() error {
 // without is the error of a statement whose transaction is not there.
 func (t *Transaction) without(format string) error {
 	if t.state == committed {
-		return refuse(codeTransactionCommitted, "Transaction with { txnNumber: %d } has been committed.", t.number)
+		return mongoerr.New(mongoerr.TransactionCommitted, "Transaction with { txnNumber: %d } has been committed.", t.number)
 	}
-	return transient(refuse(codeNoSuchTransaction, format, t.number))
+	return transient(mongoerr.New(mongoerr.NoSuchTransaction, format, t.number))
 }
 
 // Begin starts the transaction with the number in a session. What the session did before has ended.
 func (s *Server) Begin(now time.Time, session string, number int64) (*Transaction, error) {
 	s.now = now
 	if s.options.Standalone {
-		return nil, refuse(codeIllegalOperation, "Transaction numbers are only allowed on a replica set member or mongos")
+		return nil, mongoerr.New(mongoerr.IllegalOperation, "Transaction numbers are only allowed on a replica set member or mongos")
 	}
 	if err := s.checkRole(true, false); err != nil {
 		return nil, transient(err)
@@ -79,7 +81,7 @@ func (s *Server) Begin(now time.Time, session string, number int64) (*Transactio
 		return nil, tooOld(session, number, m.number)
 	case number == m.number:
 		if m.transaction == nil || m.transaction.state != aborted || len(m.statements) > 0 {
-			return nil, refuse(50911, "Cannot start a transaction at given transaction number %d a transaction with the same number is in state %s",
+			return nil, mongoerr.New(50911, "Cannot start a transaction at given transaction number %d a transaction with the same number is in state %s",
 				number, m.describe())
 		}
 	}
@@ -91,7 +93,7 @@ func (s *Server) Begin(now time.Time, session string, number int64) (*Transactio
 }
 
 func tooOld(session string, number, newest int64) error {
-	return refuse(codeTransactionTooOld, "Cannot start transaction with { txnNumber: %d } on session %x because a newer transaction "+
+	return mongoerr.New(mongoerr.TransactionTooOld, "Cannot start transaction with { txnNumber: %d } on session %x because a newer transaction "+
 		"with txnNumber %d has already started on this session.", number, session, newest)
 }
 
@@ -112,14 +114,14 @@ func (s *Server) Continue(now time.Time, session string, number int64) (*Transac
 	s.now = now
 	s.expireTransactions()
 	if s.options.Standalone {
-		return nil, refuse(codeIllegalOperation, "Transaction numbers are only allowed on a replica set member or mongos")
+		return nil, mongoerr.New(mongoerr.IllegalOperation, "Transaction numbers are only allowed on a replica set member or mongos")
 	}
 	m := s.session(session)
 	switch {
 	case number < m.number:
 		return nil, tooOld(session, number, m.number)
 	case number > m.number || m.transaction == nil && !m.committed:
-		return nil, transient(refuse(codeNoSuchTransaction, "Given transaction number %d does not match any in-progress transactions. "+
+		return nil, transient(mongoerr.New(mongoerr.NoSuchTransaction, "Given transaction number %d does not match any in-progress transactions. "+
 			"The active transaction number is %d", number, m.number))
 	case m.committed:
 		return &Transaction{session: session, number: number, state: committed, commit: s.LastWrite()}, nil
@@ -250,7 +252,7 @@ const labelTransient = store.LabelTransientTransaction
 const onDocument = "Write conflict during plan execution and yielding is disabled."
 
 func writeConflict(why string) error {
-	return transient(refuse(codeWriteConflict, "Caused by :: %s :: Please retry your operation or multi-document transaction.", why))
+	return transient(mongoerr.New(mongoerr.WriteConflict, "Caused by :: %s :: Please retry your operation or multi-document transaction.", why))
 }
 
 // codeNotInTransaction is OperationNotSupportedInTransaction.
@@ -277,7 +279,7 @@ func (s *Server) indexable(database string, request *Request) error {
 	default:
 		return nil
 	}
-	return refuse(codeNotInTransaction, "Cannot create new indexes on %s collection %s in a multi-document transaction.", fault, c.namespace())
+	return mongoerr.New(codeNotInTransaction, "Cannot create new indexes on %s collection %s in a multi-document transaction.", fault, c.namespace())
 }
 
 // lacksAny reports whether a collection has not all of the indexes. Whoever builds them says what
@@ -324,7 +326,7 @@ func (s *Server) guard(c *collection, id any, after bson.D) error {
 		return err
 	}
 	for i := t.position; i < s.oplog.length; i++ {
-		if e := s.oplog.at(i); e.ID != nil && e.Collection == c.name && e.Database == c.database && equal(e.ID, id) {
+		if e := s.oplog.at(i); e.ID != nil && e.Collection == c.name && e.Database == c.database && bsonval.Equal(e.ID, id) {
 			return writeConflict(onDocument)
 		}
 	}
@@ -342,7 +344,7 @@ func (t *Transaction) holds(c *collection, id any, after bson.D) bool {
 		if e.Collection != c.name || e.Database != c.database || e.ID == nil {
 			continue
 		}
-		if equal(e.ID, id) {
+		if bsonval.Equal(e.ID, id) {
 			return true
 		}
 		for _, x := range c.indexes {
@@ -359,7 +361,7 @@ func (t *Transaction) holds(c *collection, id any, after bson.D) bool {
 func (s *Server) taken(t *Transaction, c *collection, id any, after bson.D) bool {
 	for i := t.position; i < s.oplog.length; i++ {
 		e := s.oplog.at(i)
-		if e.After == nil || e.Collection != c.name || e.Database != c.database || equal(e.ID, id) {
+		if e.After == nil || e.Collection != c.name || e.Database != c.database || bsonval.Equal(e.ID, id) {
 			continue
 		}
 		for _, x := range c.indexes {

@@ -7,6 +7,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // Source of the rules: manual, "Transactions" and "Production Considerations".
@@ -93,10 +94,10 @@ func TestAnAbortedTransactionLeavesNoTrace(t *testing.T) {
 	if len(s.Documents("db", "c")) != 0 || s.OplogLen() != 0 {
 		t.Error("something is there")
 	}
-	if err := s.Commit(noon, in); code(err) != codeNoSuchTransaction {
+	if err := s.Commit(noon, in); code(err) != mongoerr.NoSuchTransaction {
 		t.Errorf("committed afterwards: %v", err)
 	}
-	if _, err := within(s, in, everything()); code(err) != codeNoSuchTransaction {
+	if _, err := within(s, in, everything()); code(err) != mongoerr.NoSuchTransaction {
 		t.Errorf("used afterwards: %v", err)
 	}
 }
@@ -112,10 +113,10 @@ func TestOfTwoTransactionsOnOneDocumentTheFirstWriterGoesOn(t *testing.T) {
 		}
 		_, err := within(s, two, set(1, 2))
 		var answer *store.Error
-		if code(err) != codeWriteConflict || !errors.As(err, &answer) || !answer.HasLabel(store.LabelTransientTransaction) {
+		if code(err) != mongoerr.WriteConflict || !errors.As(err, &answer) || !answer.HasLabel(store.LabelTransientTransaction) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if err := s.Commit(noon, two); code(err) != codeNoSuchTransaction {
+		if err := s.Commit(noon, two); code(err) != mongoerr.NoSuchTransaction {
 			t.Errorf("%s: the loser can commit: %v", name, err)
 		}
 	}
@@ -126,15 +127,15 @@ func TestUniqueKeysOfOpenTransactionsConflict(t *testing.T) {
 	run(t, s, createIndexes(store.Index{Name: "x", Keys: doc("x", 1), Unique: true}))
 	one, two := begin(t, s, "a", 1), begin(t, s, "b", 1)
 	must(t, s, one, set(1, 7))
-	if _, err := within(s, two, set(2, 7)); code(err) != codeWriteConflict {
+	if _, err := within(s, two, set(2, 7)); code(err) != mongoerr.WriteConflict {
 		t.Errorf("a key that another transaction holds: %v", err)
 	}
 	three := begin(t, s, "c", 1)
 	commit(t, s, one)
-	if _, err := within(s, three, set(3, 7)); code(err) != codeWriteConflict {
+	if _, err := within(s, three, set(3, 7)); code(err) != mongoerr.WriteConflict {
 		t.Errorf("a key that was committed after the snapshot: %v", err)
 	}
-	if _, err := within(s, begin(t, s, "d", 1), set(4, 7)); code(err) != codeDuplicateKey {
+	if _, err := within(s, begin(t, s, "d", 1), set(4, 7)); code(err) != mongoerr.DuplicateKey {
 		t.Errorf("a key in the snapshot: %v", err)
 	}
 }
@@ -165,20 +166,20 @@ func TestATransactionEndsWithItsTimeItsErrorsAndItsSession(t *testing.T) {
 		t.Errorf("it outlives its time: %v", err)
 	}
 	failed := begin(t, s, "b", 1)
-	if _, err := within(s, failed, store.Command{Kind: store.Insert, Documents: []bson.D{doc("_id", 1)}}); code(err) != codeDuplicateKey {
+	if _, err := within(s, failed, store.Command{Kind: store.Insert, Documents: []bson.D{doc("_id", 1)}}); code(err) != mongoerr.DuplicateKey {
 		t.Fatal(err)
 	}
 	left := begin(t, s, "c", 1)
 	begin(t, s, "c", 2)
 	for name, in := range map[string]*Transaction{"time": late, "error": failed, "session": left} {
-		if err := s.Commit(noon, in); code(err) != codeNoSuchTransaction {
+		if err := s.Commit(noon, in); code(err) != mongoerr.NoSuchTransaction {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := s.Begin(noon, "c", 1); code(err) != codeTransactionTooOld {
+	if _, err := s.Begin(noon, "c", 1); code(err) != mongoerr.TransactionTooOld {
 		t.Errorf("an old number: %v", err)
 	}
-	if _, err := New(Options{Standalone: true}).Begin(noon, "a", 1); code(err) != codeIllegalOperation {
+	if _, err := New(Options{Standalone: true}).Begin(noon, "a", 1); code(err) != mongoerr.IllegalOperation {
 		t.Errorf("on a standalone: %v", err)
 	}
 }
@@ -197,7 +198,7 @@ func TestToCommitAgainIsASuccess(t *testing.T) {
 	if s.OplogLen() != length {
 		t.Error("committed twice")
 	}
-	if err := s.Abort(noon, again); code(err) != codeTransactionCommitted {
+	if err := s.Abort(noon, again); code(err) != mongoerr.TransactionCommitted {
 		t.Errorf("aborted afterwards: %v", err)
 	}
 }
@@ -211,7 +212,7 @@ func TestACollectionAndItsIndexesCanBeMadeInATransaction(t *testing.T) {
 		t.Error("others see it before it is committed")
 	}
 	commit(t, s, in)
-	fail(t, s, codeDuplicateKey, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 2, "x", 1)}})
+	fail(t, s, mongoerr.DuplicateKey, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 2, "x", 1)}})
 }
 
 func TestATransactionBuildsIndexesOnlyOnAnEmptyCollectionOfItsOwn(t *testing.T) {
@@ -229,7 +230,7 @@ func TestATransactionBuildsIndexesOnlyOnAnEmptyCollectionOfItsOwn(t *testing.T) 
 		"empty, but older":         {prepare: []store.Command{{Kind: store.CreateCollection}}, index: x, code: codeNotInTransaction},
 		"an index that exists":     {prepare: []store.Command{set(1, 1), createIndexes(x)}, index: x},
 		"another than exists":      {prepare: []store.Command{set(1, 1), createIndexes(x)}, index: y, code: codeNotInTransaction},
-		"a bad definition":         {prepare: []store.Command{set(1, 1)}, index: store.Index{Name: "z", Keys: doc()}, code: codeCannotCreateIndex},
+		"a bad definition":         {prepare: []store.Command{set(1, 1)}, index: store.Index{Name: "z", Keys: doc()}, code: mongoerr.CannotCreateIndex},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := New(Options{})
@@ -262,7 +263,7 @@ func TestASnapshotReadSeesThePast(t *testing.T) {
 	}
 	same(t, past.Documents, []bson.D{doc("_id", 1, "x", 1)})
 	s.ForgetHistory(s.OplogLen())
-	if _, err := s.Execute(Caller{Now: noon, At: &ReadAt{Time: then}}, "db", &Request{Command: find}); code(err) != codeSnapshotTooOld {
+	if _, err := s.Execute(Caller{Now: noon, At: &ReadAt{Time: then}}, "db", &Request{Command: find}); code(err) != mongoerr.SnapshotTooOld {
 		t.Errorf("beyond the history: %v", err)
 	}
 }
@@ -293,10 +294,10 @@ func TestAStatementThatIsSentAgainIsRecognised(t *testing.T) {
 			t.Errorf("%+v is taken for it: %v", other, err)
 		}
 	}
-	if _, err := s.Executed(statement); code(err) != codeTransactionTooOld {
+	if _, err := s.Executed(statement); code(err) != mongoerr.TransactionTooOld {
 		t.Errorf("a number that is over: %v", err)
 	}
-	if _, err := New(Options{Standalone: true}).Executed(statement); code(err) != codeIllegalOperation {
+	if _, err := New(Options{Standalone: true}).Executed(statement); code(err) != mongoerr.IllegalOperation {
 		t.Errorf("on a standalone: %v", err)
 	}
 }
@@ -317,7 +318,7 @@ func TestATransactionDoesNotCommitACollectionThatSomebodyElseHasCreated(t *testi
 			others(s)
 		}
 		var answer *store.Error
-		if err := s.Commit(noon, in); !errors.As(err, &answer) || answer.Code != codeWriteConflict || !answer.HasLabel(store.LabelTransientTransaction) {
+		if err := s.Commit(noon, in); !errors.As(err, &answer) || answer.Code != mongoerr.WriteConflict || !answer.HasLabel(store.LabelTransientTransaction) {
 			t.Errorf("%s: %v", name, err)
 		}
 		same(t, s.Documents("db", "c"), []bson.D{doc("_id", 2, "x", 7)})

@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/matcher"
 )
 
 // ExpireTTL is one pass of the TTL monitor at the given time of the server's clock: it deletes
@@ -56,12 +59,12 @@ func (x *index) expired(now bson.DateTime, most int) []*record {
 		return nil
 	}
 	latest := now - bson.DateTime(*x.ExpireAfterSeconds)*1000
-	in := rangeOf(opLte, latest, string([]byte{byte(classDate)}), "").interval("", x.fields[0].descending)
+	in := matcher.RangeOf(matcher.OpLte, latest, string([]byte{byte(bsonval.ClassDate)}), "").Interval("", x.fields[0].Descending)
 	var records []*record
 	seen := map[*record]bool{}
-	for p := x.entries.seek(in.start); ; p = x.entries.next(p) {
+	for p := x.entries.seek(in.Start); ; p = x.entries.next(p) {
 		e, ok := x.entries.at(p)
-		if !ok || e.key >= in.end || len(records) >= most {
+		if !ok || e.key >= in.End || len(records) >= most {
 			return records
 		}
 		if x.multikey {
@@ -80,16 +83,16 @@ func (x *index) nextExpiry() (bson.DateTime, bool) {
 	}
 	var e entry
 	var ok bool
-	if x.fields[0].descending {
-		e, ok = x.entries.at(x.entries.previous(x.entries.seek(directed(string([]byte{byte(classDate)}), true) + above)))
+	if x.fields[0].Descending {
+		e, ok = x.entries.at(x.entries.previous(x.entries.seek(matcher.Directed(string([]byte{byte(bsonval.ClassDate)}), true) + bsonval.Above)))
 	} else {
-		e, ok = x.entries.at(x.entries.seek(string([]byte{byte(classDate)})))
+		e, ok = x.entries.at(x.entries.seek(string([]byte{byte(bsonval.ClassDate)})))
 	}
 	if !ok {
 		return 0, false
 	}
-	key := directed(e.key, x.fields[0].descending)
-	if class(key[0]) != classDate {
+	key := matcher.Directed(e.key, x.fields[0].Descending)
+	if bsonval.Class(key[0]) != bsonval.ClassDate {
 		return 0, false
 	}
 	date := bson.DateTime(binary.BigEndian.Uint64([]byte(key[1:9])) ^ 1<<63)

@@ -7,6 +7,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 func updateOne(filter, update bson.D) store.Command {
@@ -78,11 +80,11 @@ func TestUpdateOperatorsDoWhatTheManualSays(t *testing.T) {
 			if reply.Matched != 1 || reply.Modified != modified || s.OplogLen()-wrote != int(modified) {
 				t.Errorf("matched %d, modified %d, logged %d", reply.Matched, reply.Modified, s.OplogLen()-wrote)
 			}
-			if got := s.Documents("db", "c")[0]; !identical(got, want) {
-				t.Errorf("got %s, want %s", format(got), format(want))
+			if got := s.Documents("db", "c")[0]; !bsonval.Identical(got, want) {
+				t.Errorf("got %s, want %s", bsonval.Format(got), bsonval.Format(want))
 			}
-			if first := s.OplogSince(1)[0].After; !identical(first, before) {
-				t.Errorf("the version before was changed in place: %s", format(first))
+			if first := s.OplogSince(1)[0].After; !bsonval.Identical(first, before) {
+				t.Errorf("the version before was changed in place: %s", bsonval.Format(first))
 			}
 		})
 	}
@@ -94,34 +96,34 @@ func TestUpdatesAreRefusedWithMongoDBsCodes(t *testing.T) {
 		update bson.D
 		code   int32
 	}{
-		{doc("$set", doc("a", 1, "a.b", 1)), codeConflictingUpdate},
-		{doc("$set", doc("a", 1), "$inc", doc("a", 1)), codeConflictingUpdate},
-		{doc("$rename", doc("x", "y"), "$set", doc("x", 1)), codeConflictingUpdate},
-		{doc("$rename", doc("x", "x.y")), codeBadValue},
-		{doc("$rename", doc("x.y", "x")), codeBadValue},
-		{doc("$rename", doc("f.$[]", "x")), codeBadValue},
-		{doc("$rename", doc("s", "f.$")), codeBadValue},
-		{doc("$inc", doc("s", 1)), codeTypeMismatch},
-		{doc("$inc", doc("x", "1")), codeTypeMismatch},
-		{doc("$push", doc("s", 1)), codeBadValue},
-		{doc("$push", doc("f", doc("$each", 1))), codeBadValue},
-		{doc("$foo", doc("x", 1)), codeFailedToParse},
-		{doc("$set", 1), codeFailedToParse},
-		{doc("$set", doc("s.x", 1)), codePathNotViable},
-		{doc("$set", doc("f.x", 1)), codePathNotViable},
-		{doc("$pull", doc("f.x", 1)), codePathNotViable},
-		{doc("$pullAll", doc("s.x", a{1})), codePathNotViable},
-		{doc("$pop", doc("f.0.x", 1)), codePathNotViable},
-		{doc("$set", doc("", 1)), codeEmptyFieldName},
-		{doc("$set", doc("a..b", 1)), codeEmptyFieldName},
-		{doc("$set", doc("$x", 1)), codeDollarPrefixedFieldName},
-		{doc("$set", doc("_id", 2)), codeImmutableField},
-		{doc("$unset", doc("_id", "")), codeImmutableField},
-		{doc("_id", 2, "x", 1), codeImmutableField},
-		{doc("$currentDate", doc("x", doc("$type", "time"))), codeBadValue},
-		{doc("$pop", doc("f", 2)), codeFailedToParse},
-		{doc("$inc", doc("l", 1)), codeBadValue},
-		{doc("$set", doc("f.$", 1)), codeBadValue},
+		{doc("$set", doc("a", 1, "a.b", 1)), mongoerr.ConflictingUpdate},
+		{doc("$set", doc("a", 1), "$inc", doc("a", 1)), mongoerr.ConflictingUpdate},
+		{doc("$rename", doc("x", "y"), "$set", doc("x", 1)), mongoerr.ConflictingUpdate},
+		{doc("$rename", doc("x", "x.y")), mongoerr.BadValue},
+		{doc("$rename", doc("x.y", "x")), mongoerr.BadValue},
+		{doc("$rename", doc("f.$[]", "x")), mongoerr.BadValue},
+		{doc("$rename", doc("s", "f.$")), mongoerr.BadValue},
+		{doc("$inc", doc("s", 1)), mongoerr.TypeMismatch},
+		{doc("$inc", doc("x", "1")), mongoerr.TypeMismatch},
+		{doc("$push", doc("s", 1)), mongoerr.BadValue},
+		{doc("$push", doc("f", doc("$each", 1))), mongoerr.BadValue},
+		{doc("$foo", doc("x", 1)), mongoerr.FailedToParse},
+		{doc("$set", 1), mongoerr.FailedToParse},
+		{doc("$set", doc("s.x", 1)), mongoerr.PathNotViable},
+		{doc("$set", doc("f.x", 1)), mongoerr.PathNotViable},
+		{doc("$pull", doc("f.x", 1)), mongoerr.PathNotViable},
+		{doc("$pullAll", doc("s.x", a{1})), mongoerr.PathNotViable},
+		{doc("$pop", doc("f.0.x", 1)), mongoerr.PathNotViable},
+		{doc("$set", doc("", 1)), mongoerr.EmptyFieldName},
+		{doc("$set", doc("a..b", 1)), mongoerr.EmptyFieldName},
+		{doc("$set", doc("$x", 1)), mongoerr.DollarPrefixedFieldName},
+		{doc("$set", doc("_id", 2)), mongoerr.ImmutableField},
+		{doc("$unset", doc("_id", "")), mongoerr.ImmutableField},
+		{doc("_id", 2, "x", 1), mongoerr.ImmutableField},
+		{doc("$currentDate", doc("x", doc("$type", "time"))), mongoerr.BadValue},
+		{doc("$pop", doc("f", 2)), mongoerr.FailedToParse},
+		{doc("$inc", doc("l", 1)), mongoerr.BadValue},
+		{doc("$set", doc("f.$", 1)), mongoerr.BadValue},
 	} {
 		s := New(Options{})
 		before := doc("_id", 1, "s", "x", "f", a{1}, "l", int64(1<<63-1))
@@ -129,7 +131,7 @@ func TestUpdatesAreRefusedWithMongoDBsCodes(t *testing.T) {
 		fail(t, s, row.code, updateOne(doc("_id", 1), row.update))
 		same(t, s.Documents("db", "c"), []bson.D{before})
 		if s.OplogLen() != 2 { // create, insert
-			t.Errorf("%s was logged", format(canonical(t, row.update)))
+			t.Errorf("%s was logged", bsonval.Format(canonical(t, row.update)))
 		}
 	}
 }
@@ -157,8 +159,8 @@ func TestPipelineUpdates(t *testing.T) {
 		insert(t, s, append(doc("_id", 1), row.before...))
 		run(t, s, store.Command{Kind: store.Update, Collection: "c", Filter: doc("_id", 1), Pipeline: row.pipeline})
 		want := canonical(t, append(doc("_id", 1), row.after...))
-		if got := s.Documents("db", "c")[0]; !identical(got, want) {
-			t.Errorf("%s: got %s, want %s", format(canonical(t, row.pipeline[0])), format(got), format(want))
+		if got := s.Documents("db", "c")[0]; !bsonval.Identical(got, want) {
+			t.Errorf("%s: got %s, want %s", bsonval.Format(canonical(t, row.pipeline[0])), bsonval.Format(got), bsonval.Format(want))
 		}
 	}
 }
@@ -170,8 +172,8 @@ func TestPipelineUpdatesAreRefusedWithMongoDBsCodes(t *testing.T) {
 		stage bson.D
 		code  int32
 	}{
-		{doc("$foo", doc()), 40324}, {doc("$match", doc()), codeInvalidOptions}, {doc("$set", doc("x", doc("$foo", 1))), codeInvalidPipelineOperator},
-		{doc("$set", doc("x", 1), "$unset", "y"), 40323}, {doc("$replaceWith", "$x"), 40228}, {doc("$set", doc("_id", 2)), codeImmutableField},
+		{doc("$foo", doc()), 40324}, {doc("$match", doc()), mongoerr.InvalidOptions}, {doc("$set", doc("x", doc("$foo", 1))), mongoerr.InvalidPipelineOperator},
+		{doc("$set", doc("x", 1), "$unset", "y"), 40323}, {doc("$replaceWith", "$x"), 40228}, {doc("$set", doc("_id", 2)), mongoerr.ImmutableField},
 		{doc("$set", doc("a", 1, "a.b", 2)), 31249},
 	} {
 		fail(t, s, row.code, store.Command{Kind: store.Update, Collection: "c", Filter: doc("_id", 1), Pipeline: []bson.D{row.stage}})
@@ -195,29 +197,29 @@ func TestUpsertsStartFromTheFiltersEqualities(t *testing.T) {
 		if reply.Matched != 0 || reply.Upserted != any(int32(1)) {
 			t.Errorf("matched %d, upserted %v", reply.Matched, reply.Upserted)
 		}
-		if got, want := s.Documents("db", "c")[0], canonical(t, row.want); !identical(got, want) {
-			t.Errorf("got %s, want %s", format(got), format(want))
+		if got, want := s.Documents("db", "c")[0], canonical(t, row.want); !bsonval.Identical(got, want) {
+			t.Errorf("got %s, want %s", bsonval.Format(got), bsonval.Format(want))
 		}
 	}
 	s := New(Options{})
-	fail(t, s, codeNotSingleValueField, store.Command{Kind: store.Update, Collection: "c", Upsert: true,
+	fail(t, s, mongoerr.NotSingleValueField, store.Command{Kind: store.Update, Collection: "c", Upsert: true,
 		Filter: doc("$and", a{doc("x", 1), doc("x", 2)}), Update: doc("$set", doc("y", 1))})
 }
 
 func TestDocumentsHaveALargestSizeAndDepth(t *testing.T) {
 	s := New(Options{})
-	big := make([]byte, maxDocumentSize)
-	fail(t, s, codeBadValue, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 1, "x", big)}})
+	big := make([]byte, bsonval.MaxDocumentSize)
+	fail(t, s, mongoerr.BadValue, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 1, "x", big)}})
 	insert(t, s, doc("_id", 1))
 	fail(t, s, 17419, updateOne(doc("_id", 1), doc("$set", doc("x", big))))
 	upsert := updateOne(doc("_id", 2), doc("$set", doc("x", big)))
 	upsert.Upsert = true
 	fail(t, s, 17420, upsert)
 	deep := bson.D{}
-	for range maxDepth {
+	for range bsonval.MaxDepth {
 		deep = doc("x", deep)
 	}
-	fail(t, s, codeOverflow, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{deep}})
+	fail(t, s, mongoerr.Overflow, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{deep}})
 }
 
 func TestManyDocumentsAreUpdatedAndDeleted(t *testing.T) {
@@ -271,15 +273,15 @@ func FuzzUpdate(f *testing.F) {
 		}
 		if err != nil {
 			mustBeServerError(t, err)
-			if !identical(before, after) {
+			if !bsonval.Identical(before, after) {
 				t.Fatal("a refused update was applied")
 			}
 			return
 		}
-		if reply.Modified == 0 && !identical(before, after) {
+		if reply.Modified == 0 && !bsonval.Identical(before, after) {
 			t.Fatal("an update changed something and says that it did not")
 		}
-		if !equal(after[0].Value, before[0].Value) {
+		if !bsonval.Equal(after[0].Value, before[0].Value) {
 			t.Fatal("the _id changed")
 		}
 	})
@@ -294,7 +296,7 @@ func TestAnUpsertMayInsertAFieldWhoseNameBeginsWithADollar(t *testing.T) {
 	}
 	run(t, s, upsert)
 	same(t, run(t, s, store.Command{Kind: store.Find, Collection: "c"}).Documents, []bson.D{doc("_id", 1, "$hotel", 320, "phone", 25)})
-	fail(t, s, codeDollarPrefixedFieldName, upsert)
+	fail(t, s, mongoerr.DollarPrefixedFieldName, upsert)
 }
 
 // Source: src/mongo/db/update/update_leaf_node.cpp and unset_node.h.

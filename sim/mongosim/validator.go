@@ -4,13 +4,18 @@ import (
 	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/expr"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/matcher"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // validator is the rule that a collection's documents must match. Source: manual, "Schema
 // Validation".
 type validator struct {
 	source   bson.D
-	filter   node
+	filter   matcher.Node
 	moderate bool // documents that are invalid already may be updated
 }
 
@@ -20,7 +25,7 @@ type ValidationError struct {
 	Info bson.D
 }
 
-func (e *ValidationError) Error() string { return format(e.Info) }
+func (e *ValidationError) Error() string { return bsonval.Format(e.Info) }
 
 // parseValidator reads a collection's options. It returns nil if they reject nothing.
 func parseValidator(options bson.D) (*validator, error) {
@@ -29,14 +34,14 @@ func parseValidator(options bson.D) (*validator, error) {
 		return nil, err
 	}
 	action, err := enumOption(options, "validationAction", "error", "warn")
-	if err != nil || position(options, "validator") < 0 {
+	if err != nil || bsonval.Position(options, "validator") < 0 {
 		return nil, err
 	}
-	source, ok := get(options, "validator").(bson.D)
+	source, ok := bsonval.Get(options, "validator").(bson.D)
 	if !ok {
-		return nil, refuse(codeTypeMismatch, "BSON field 'validator' must be an object")
+		return nil, mongoerr.New(mongoerr.TypeMismatch, "BSON field 'validator' must be an object")
 	}
-	filter, err := parseFilter(source)
+	filter, err := matcher.Parse(source)
 	if err != nil || level == "off" || action == "warn" {
 		return nil, err
 	}
@@ -45,28 +50,28 @@ func parseValidator(options bson.D) (*validator, error) {
 
 // enumOption returns one of the allowed values, by default the first.
 func enumOption(options bson.D, name string, allowed ...string) (string, error) {
-	given := get(options, name)
-	if isMissing(given) {
+	given := bsonval.Get(options, name)
+	if bsonval.IsMissing(given) {
 		return allowed[0], nil
 	}
 	if word, _ := given.(string); slices.Contains(allowed, word) {
 		return word, nil
 	}
-	return "", refuse(codeBadValue,
-		"Enumeration value %s for field '%s' is not a valid value.", format(given), name)
+	return "", mongoerr.New(mongoerr.BadValue,
+		"Enumeration value %s for field '%s' is not a valid value.", bsonval.Format(given), name)
 }
 
 // withValidation applies the validation options of collMod, which also spells out the defaults.
 func (s settings) withValidation(changes bson.D) (settings, error) {
-	changes, err := normalizeDocument(changes)
+	changes, err := bsonval.NormalizeDocument(changes)
 	if err != nil {
 		return s, err
 	}
 	for _, field := range changes {
 		if d, ok := field.Value.(bson.D); ok && len(d) == 0 {
-			field.Value = missing{}
+			field.Value = bsonval.Missing{}
 		}
-		s.document = replaceAt(s.document, []string{field.Key}, field.Value)
+		s.document = bsonval.ReplaceAt(s.document, []string{field.Key}, field.Value)
 	}
 	s.document = withDefault(s.document, "validationLevel", "strict")
 	s.document = withDefault(s.document, "validationAction", "error")
@@ -80,22 +85,22 @@ func (s *Server) validate(c *collection, r *record, d bson.D) error {
 	if v == nil || s.unvalidated {
 		return nil
 	}
-	rules, err := parseCollation(c.settings.collation)
+	rules, err := bsonval.ParseCollation(c.settings.collation)
 	if err != nil {
 		return err
 	}
-	matches, err := v.filter.matcher(rules)
+	matches, err := v.filter.Matcher(rules)
 	if err != nil {
 		return err
 	}
 	valid := func(d bson.D) bool {
-		ok, err := matches(d, &moment{now: bson.NewDateTimeFromTime(s.now)})
+		ok, err := matches(d, &expr.Moment{Now: bson.NewDateTimeFromTime(s.now)})
 		return ok && err == nil
 	}
 	if valid(d) || v.moderate && r != nil && !valid(r.document) {
 		return nil
 	}
-	failure := refuse(codeValidationFailure, "Document failed validation")
+	failure := mongoerr.New(mongoerr.ValidationFailure, "Document failed validation")
 	failure.Cause = &ValidationError{bson.D{
 		{Key: "failingDocumentId", Value: d[0].Value},
 		{Key: "details", Value: bson.D{{Key: "specifiedAs", Value: v.source}}},

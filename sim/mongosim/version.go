@@ -6,6 +6,9 @@ import (
 	"strings"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/agg"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // Version is the release of MongoDB that a server behaves as. Empty is the newest. Older ones
@@ -115,62 +118,18 @@ func (v Version) shows(request *StreamRequest) error {
 	switch {
 	case !v.Before(V60):
 	case request.Expanded:
-		return refuse(40415, "BSON field '$changeStream.showExpandedEvents' is an unknown field.")
+		return mongoerr.New(40415, "BSON field '$changeStream.showExpandedEvents' is an unknown field.")
 	case request.FullDocument == "whenAvailable" || request.FullDocument == "required":
-		return refuse(codeBadValue, "Enumeration value '%s' for field '$changeStream.fullDocument' is not a valid value.", request.FullDocument)
+		return mongoerr.New(mongoerr.BadValue, "Enumeration value '%s' for field '$changeStream.fullDocument' is not a valid value.", request.FullDocument)
 	case request.BeforeChange != "" && request.BeforeChange != "off":
-		return unmodelled("fullDocumentBeforeChange before MongoDB 6.0") // where nothing documents it
+		return mongoerr.Unmodelled("fullDocumentBeforeChange before MongoDB 6.0") // where nothing documents it
 	}
 	return v.knows(request.Pipeline)
 }
 
 func unrecognized(name string) error {
-	if _, stage := stepTable[name]; stage {
-		return refuse(40324, "Unrecognized pipeline stage name: '%s'", name)
+	if _, stage := agg.StepTable[name]; stage {
+		return mongoerr.New(40324, "Unrecognized pipeline stage name: '%s'", name)
 	}
-	return refuse(codeInvalidPipelineOperator, "Unrecognized expression '%s'", name)
-}
-
-// storable refuses what no update could store before MongoDB 5.0: a field whose name begins with a
-// dollar sign, unless it belongs to a DBRef. Source: src/mongo/db/update/storage_validation.cpp at
-// that time.
-func storable(v any, path string) error {
-	switch v := v.(type) {
-	case bson.A:
-		return storable(arrayAsDocument(v), path)
-	case bson.D:
-		for i := range v {
-			if err := storableField(v, i, strings.TrimPrefix(path+"."+v[i].Key, ".")); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// storableField is storable for one field of a document, whose path is given.
-func storableField(d bson.D, i int, path string) error {
-	if strings.HasPrefix(d[i].Key, "$") && !isReference(d, i) {
-		return refuse(codeDollarPrefixedFieldName, "The dollar ($) prefixed field '%s' in '%s' is not valid for storage.", d[i].Key, path)
-	}
-	return storable(d[i].Value, path)
-}
-
-// insertable does the same for an insert, which was checked at the top level only. Source:
-// src/mongo/db/ops/insert.cpp at that time.
-func insertable(d bson.D) error {
-	for _, field := range d {
-		if strings.HasPrefix(field.Key, "$") {
-			return refuse(codeBadValue, "Document can't have $ prefixed field names: %s", field.Key)
-		}
-	}
-	return nil
-}
-
-// isReference reports whether a field is one of those of a DBRef, in its place: $ref, $id, and
-// perhaps $db.
-func isReference(d bson.D, i int) bool {
-	place := slices.Index([]string{"$ref", "$id", "$db"}, d[i].Key)
-	first := i - place
-	return place >= 0 && first >= 0 && first+1 < len(d) && d[first].Key == "$ref" && d[first+1].Key == "$id"
+	return mongoerr.New(mongoerr.InvalidPipelineOperator, "Unrecognized expression '%s'", name)
 }

@@ -8,6 +8,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 func TestAVersionRefusesWhatCameLater(t *testing.T) {
@@ -23,21 +25,21 @@ func TestAVersionRefusesWhatCameLater(t *testing.T) {
 		code    int32
 		command store.Command
 	}{
-		{V50, codeDollarPrefixedFieldName, upsert(doc("$setOnInsert", deep))},
-		{V50, codeDollarPrefixedFieldName, upsert(doc("$set", deep))},
-		{V50, codeDollarPrefixedFieldName, upsert(deep)},
-		{V50, codeDollarPrefixedFieldName, store.Command{Kind: store.Update, Collection: "old", Filter: bson.D{}, Update: doc("$set", deep)}},
-		{V50, codeDollarPrefixedFieldName, store.Command{Kind: store.Update, Collection: "old", Filter: bson.D{}, Update: doc("$set", doc("list.0", doc("$x", 1)))}},
-		{V50, codeDollarPrefixedFieldName, store.Command{Kind: store.Update, Collection: "old", Filter: bson.D{}, Pipeline: []bson.D{doc("$set", doc("n", 1))}}},
+		{V50, mongoerr.DollarPrefixedFieldName, upsert(doc("$setOnInsert", deep))},
+		{V50, mongoerr.DollarPrefixedFieldName, upsert(doc("$set", deep))},
+		{V50, mongoerr.DollarPrefixedFieldName, upsert(deep)},
+		{V50, mongoerr.DollarPrefixedFieldName, store.Command{Kind: store.Update, Collection: "old", Filter: bson.D{}, Update: doc("$set", deep)}},
+		{V50, mongoerr.DollarPrefixedFieldName, store.Command{Kind: store.Update, Collection: "old", Filter: bson.D{}, Update: doc("$set", doc("list.0", doc("$x", 1)))}},
+		{V50, mongoerr.DollarPrefixedFieldName, store.Command{Kind: store.Update, Collection: "old", Filter: bson.D{}, Pipeline: []bson.D{doc("$set", doc("n", 1))}}},
 		{V44, 0, store.Command{Kind: store.Update, Collection: "old", Filter: bson.D{}, Update: doc("$set", doc("n", 1))}},
 		{V44, 0, upsert(doc("$set", doc("other", doc("$ref", "c", "$id", 1, "$db", "d"))))},
-		{V50, codeBadValue, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("$price", 1)}}},
+		{V50, mongoerr.BadValue, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("$price", 1)}}},
 		{V44, 0, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{deep}}},
-		{V50, codeFailedToParse, upsert(doc("$set", doc("n", 1), "$unset", bson.D{}))},
-		{V50, codeInvalidPipelineOperator, aggregate(doc("$set", doc("x", doc("$getField", "a.b"))))},
-		{V60, codeInvalidPipelineOperator, aggregate(doc("$set", doc("x", doc("$sortArray", doc("input", a{2, 1}, "sortBy", 1)))))},
+		{V50, mongoerr.FailedToParse, upsert(doc("$set", doc("n", 1), "$unset", bson.D{}))},
+		{V50, mongoerr.InvalidPipelineOperator, aggregate(doc("$set", doc("x", doc("$getField", "a.b"))))},
+		{V60, mongoerr.InvalidPipelineOperator, aggregate(doc("$set", doc("x", doc("$sortArray", doc("input", a{2, 1}, "sortBy", 1)))))},
 		{V44, 0, aggregate(doc("$set", doc("x", doc("$literal", doc("$getField", 1)))))},
-		{V70, codeNamespaceExists, store.Command{Kind: store.CreateCollection, Collection: "old"}},
+		{V70, mongoerr.NamespaceExists, store.Command{Kind: store.CreateCollection, Collection: "old"}},
 	} {
 		for _, version := range Versions {
 			s := New(Options{Version: version})
@@ -81,7 +83,7 @@ func TestStreamsShowWhatTheVersionHas(t *testing.T) {
 		}
 		insert(t, s, doc("_id", 1))
 		event, err := stream.NextEvent()
-		if has := !isMissing(get(event, "wallTime")); err != nil || has == version.Before(V60) {
+		if has := !bsonval.IsMissing(bsonval.Get(event, "wallTime")); err != nil || has == version.Before(V60) {
 			t.Errorf("%s: got %v, %v", version, event, err)
 		}
 		for _, request := range []StreamRequest{{Expanded: true}, {FullDocument: "whenAvailable"}, {BeforeChange: "whenAvailable"}} {

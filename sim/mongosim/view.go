@@ -4,6 +4,9 @@ import (
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // view is the data as it was at a point of the oplog, for snapshot reads, transactions, and
@@ -40,7 +43,7 @@ func (v *view) lookup(database, name string) *collection {
 			}
 			fallthrough
 		default:
-			v.failure = refuse(codeSnapshotUnavailable,
+			v.failure = mongoerr.New(mongoerr.SnapshotUnavailable,
 				"Unable to read from a snapshot due to pending collection catalog changes to %s.%s; please retry the operation.", database, name)
 			return nil
 		}
@@ -100,14 +103,14 @@ func (s *Server) snapshot(caller *Caller) (*view, error) {
 	switch {
 	case caller.At != nil:
 		if s.options.Standalone {
-			return nil, refuse(codeIllegalOperation, "node needs to be a replica set member to use readConcern: snapshot")
+			return nil, mongoerr.New(mongoerr.IllegalOperation, "node needs to be a replica set member to use readConcern: snapshot")
 		}
 		if caller.At.Time.After(s.clusterTime) {
-			return nil, refuse(codeInvalidOptions, "readConcern atClusterTime value must not be greater than the current clusterTime.")
+			return nil, mongoerr.New(mongoerr.InvalidOptions, "readConcern atClusterTime value must not be greater than the current clusterTime.")
 		}
 		position := s.after(caller.At.Time, ^uint32(0))
 		if position < s.history {
-			return nil, refuse(codeSnapshotTooOld, "Read timestamp %s is older than the oldest available timestamp.", format(caller.At.Time))
+			return nil, mongoerr.New(mongoerr.SnapshotTooOld, "Read timestamp %s is older than the oldest available timestamp.", bsonval.Format(caller.At.Time))
 		}
 		return s.viewAt(position), nil
 	case caller.Behind != nil:

@@ -6,6 +6,9 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/agg"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 // Views: names for what a pipeline makes of a collection. Source: manual, "Views".
@@ -20,37 +23,37 @@ type viewOn struct {
 const maxViews = 20
 
 func notOnView(c *collection) error {
-	return refuse(codeCommandNotSupportedOnView, "Namespace %s is a view, not a collection", c.namespace())
+	return mongoerr.New(mongoerr.CommandNotSupportedOnView, "Namespace %s is a view, not a collection", c.namespace())
 }
 
 // parseView reads the options of create that define a view.
 func parseView(options bson.D) (*viewOn, error) {
-	source, pipeline := get(options, "viewOn"), get(options, "pipeline")
-	if isMissing(source) {
-		if !isMissing(pipeline) {
-			return nil, refuse(codeInvalidOptions, "'pipeline' cannot be specified without 'viewOn'")
+	source, pipeline := bsonval.Get(options, "viewOn"), bsonval.Get(options, "pipeline")
+	if bsonval.IsMissing(source) {
+		if !bsonval.IsMissing(pipeline) {
+			return nil, mongoerr.New(mongoerr.InvalidOptions, "'pipeline' cannot be specified without 'viewOn'")
 		}
 		return nil, nil
 	}
 	name, ok := source.(string)
 	if !ok || name == "" {
-		return nil, refuse(codeBadValue, "'viewOn' cannot be empty")
+		return nil, mongoerr.New(mongoerr.BadValue, "'viewOn' cannot be empty")
 	}
-	if position(options, "capped") >= 0 {
-		return nil, refuse(codeInvalidOptions, "Cannot create a view with the option 'capped'")
+	if bsonval.Position(options, "capped") >= 0 {
+		return nil, mongoerr.New(mongoerr.InvalidOptions, "Cannot create a view with the option 'capped'")
 	}
 	v := &viewOn{source: name}
-	if isMissing(pipeline) {
+	if bsonval.IsMissing(pipeline) {
 		return v, nil
 	}
 	var err error
-	if v.pipeline, err = documentsOf(pipeline, "'pipeline' must be an array"); err != nil {
+	if v.pipeline, err = agg.DocumentsOf(pipeline, "'pipeline' must be an array"); err != nil {
 		return nil, err
 	}
-	if err := refuseStages(v.pipeline, codeOptionNotSupportedOnView, "The aggregation stage %s is not supported in a view", "$out", "$merge", "$changeStream"); err != nil {
+	if err := agg.RefuseStages(v.pipeline, mongoerr.OptionNotSupportedOnView, "The aggregation stage %s is not supported in a view", "$out", "$merge", "$changeStream"); err != nil {
 		return nil, err
 	}
-	_, err = parseSteps(v.pipeline, false)
+	_, err = agg.ParseSteps(v.pipeline, false)
 	return v, err
 }
 
@@ -58,10 +61,10 @@ func parseView(options bson.D) (*viewOn, error) {
 func (s *Server) checkView(database, name string, v *viewOn) error {
 	for depth := 1; v != nil; depth++ {
 		if v.source == name {
-			return refuse(codeGraphContainsCycle, "View cycle detected: %s.%s", database, name)
+			return mongoerr.New(mongoerr.GraphContainsCycle, "View cycle detected: %s.%s", database, name)
 		}
 		if depth > maxViews {
-			return refuse(codeViewDepthLimitExceeded, "View depth too deep: limit is %d", maxViews)
+			return mongoerr.New(mongoerr.ViewDepthLimitExceeded, "View depth too deep: limit is %d", maxViews)
 		}
 		c := s.lookup(database, v.source)
 		if c == nil {
@@ -87,8 +90,8 @@ func (s *Server) findInView(database string, request *Request) (store.Reply, err
 	if len(request.Filter) > 0 {
 		stage("$match", request.Filter)
 	}
-	if position(request.Sort, "$natural") >= 0 {
-		return store.Reply{}, refuse(codeInvalidPipelineOperator, "Sort option $natural is not supported on views")
+	if bsonval.Position(request.Sort, "$natural") >= 0 {
+		return store.Reply{}, mongoerr.New(mongoerr.InvalidPipelineOperator, "Sort option $natural is not supported on views")
 	}
 	if len(request.Sort) > 0 {
 		stage("$sort", request.Sort)

@@ -6,6 +6,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
 func create(s *Server, name string, options ...any) error {
@@ -31,7 +33,7 @@ func TestAViewIsReadLikeACollectionAndNeverWritten(t *testing.T) {
 		"of $unionWith": stages(doc("$match", doc("n", 9)), doc("$unionWith", "upper"), doc("$count", "n")),
 	} {
 		found, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "open", Pipeline: pipeline})
-		if want := map[string]int{"by itself": 2}[name]; err != nil || len(found) != 1 || compare(get(found[0], "n"), int32(max(want, 1))) != 0 {
+		if want := map[string]int{"by itself": 2}[name]; err != nil || len(found) != 1 || bsonval.Compare(bsonval.Get(found[0], "n"), int32(max(want, 1))) != 0 {
 			t.Errorf("%s: %v, %v", name, found, err)
 		}
 	}
@@ -40,14 +42,14 @@ func TestAViewIsReadLikeACollectionAndNeverWritten(t *testing.T) {
 		{Kind: store.FindAndModify, Update: doc("$set", doc("n", 1))}, {Kind: store.CreateIndexes, Indexes: []store.Index{{Keys: doc("n", 1)}}}, {Kind: store.ListIndexes},
 	} {
 		write.Collection = "open"
-		fail(t, s, codeCommandNotSupportedOnView, write)
+		fail(t, s, mongoerr.CommandNotSupportedOnView, write)
 	}
 	for _, stage := range []string{"$out", "$merge"} {
-		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "c", Pipeline: stages(doc(stage, "open"))}); !store.HasCode(err, codeCommandNotSupportedOnView) {
+		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "c", Pipeline: stages(doc(stage, "open"))}); !store.HasCode(err, mongoerr.CommandNotSupportedOnView) {
 			t.Errorf("%s: %v", stage, err)
 		}
 	}
-	if _, err := s.OpenStream("db", store.Watch{Collection: "open"}); !store.HasCode(err, codeCommandNotSupportedOnView) {
+	if _, err := s.OpenStream("db", store.Watch{Collection: "open"}); !store.HasCode(err, mongoerr.CommandNotSupportedOnView) {
 		t.Errorf("a change stream on a view: %v", err)
 	}
 	same(t, run(t, s, store.Command{Kind: store.ListCollections, Filter: doc("type", "view", "name", "upper")}).Documents,
@@ -64,14 +66,14 @@ func TestAViewThatCannotBeIsRefused(t *testing.T) {
 		options []any
 		code    int32
 	}{
-		"of itself":        {[]any{"viewOn", "v"}, codeGraphContainsCycle},
-		"of nothing":       {[]any{"viewOn", ""}, codeBadValue},
-		"without viewOn":   {[]any{"pipeline", a{}}, codeInvalidOptions},
-		"that writes":      {[]any{"viewOn", "c", "pipeline", a{doc("$out", "x")}}, codeOptionNotSupportedOnView},
+		"of itself":        {[]any{"viewOn", "v"}, mongoerr.GraphContainsCycle},
+		"of nothing":       {[]any{"viewOn", ""}, mongoerr.BadValue},
+		"without viewOn":   {[]any{"pipeline", a{}}, mongoerr.InvalidOptions},
+		"that writes":      {[]any{"viewOn", "c", "pipeline", a{doc("$out", "x")}}, mongoerr.OptionNotSupportedOnView},
 		"of an odd stage":  {[]any{"viewOn", "c", "pipeline", a{doc("$odd", 1)}}, 40324},
-		"of a fixed size":  {[]any{"viewOn", "c", "capped", true, "size", 4096}, codeInvalidOptions},
-		"size, not capped": {[]any{"size", 4096}, codeInvalidOptions},
-		"capped, no size":  {[]any{"capped", true}, codeInvalidOptions},
+		"of a fixed size":  {[]any{"viewOn", "c", "capped", true, "size", 4096}, mongoerr.InvalidOptions},
+		"size, not capped": {[]any{"size", 4096}, mongoerr.InvalidOptions},
+		"capped, no size":  {[]any{"capped", true}, mongoerr.InvalidOptions},
 	} {
 		if err := create(s, "w", row.options...); !store.HasCode(err, row.code) {
 			t.Errorf("%s: got %v, want code %d", name, err, row.code)
@@ -89,7 +91,7 @@ func inserted(t *testing.T, s *Server, ids ...int) {
 func ids(documents []bson.D) bson.A {
 	found := a{}
 	for _, d := range documents {
-		found = append(found, get(d, "_id"))
+		found = append(found, bsonval.Get(d, "_id"))
 	}
 	return found
 }
@@ -151,7 +153,7 @@ func TestATailableCursorSeesWhatIsAdded(t *testing.T) {
 	expect := func(want any) {
 		t.Helper()
 		got, err := tail.NextEvent()
-		if err != nil || got == nil && want != nil || got != nil && compare(canonical(t, get(got, "_id")), canonical(t, want)) != 0 {
+		if err != nil || got == nil && want != nil || got != nil && bsonval.Compare(canonical(t, bsonval.Get(got, "_id")), canonical(t, want)) != 0 {
 			t.Fatalf("got %v, %v; want %v", got, err, want)
 		}
 	}
@@ -161,11 +163,11 @@ func TestATailableCursorSeesWhatIsAdded(t *testing.T) {
 	expect(3)
 	expect(nil)
 	inserted(t, s, 4, 5, 6) // 3 is gone: what came after it may be, too
-	if _, err := tail.NextEvent(); !store.HasCode(err, codeCappedPositionLost) {
+	if _, err := tail.NextEvent(); !store.HasCode(err, mongoerr.CappedPositionLost) {
 		t.Errorf("got %v", err)
 	}
 	insert(t, s, doc("_id", 1))
-	if _, err := s.Tail(Caller{Now: noon}, "db", &Request{Command: store.Command{Collection: "c"}}); !store.HasCode(err, codeBadValue) {
+	if _, err := s.Tail(Caller{Now: noon}, "db", &Request{Command: store.Command{Collection: "c"}}); !store.HasCode(err, mongoerr.BadValue) {
 		t.Errorf("a collection that is not capped: %v", err)
 	}
 }
@@ -183,11 +185,11 @@ func TestASampleComesFromTheSeed(t *testing.T) {
 	first, err := sample(1, 5)
 	again, _ := sample(1, 5)
 	other, _ := sample(2, 5)
-	if err != nil || len(first) != 5 || !identicalArrays(first, again) || identicalArrays(first, other) {
+	if err != nil || len(first) != 5 || !bsonval.IdenticalArrays(first, again) || bsonval.IdenticalArrays(first, other) {
 		t.Errorf("%v, %v, %v, %v", first, again, other, err)
 	}
 	all, _ := sample(3, 99)
-	sortElements(all, int32(1))
+	bsonval.SortElements(all, int32(1))
 	for i, id := range all {
 		if len(all) != 50 || id != int32(i) {
 			t.Fatalf("a sample of more than there is: %v", all)
@@ -224,14 +226,14 @@ func TestALargeEventIsSplit(t *testing.T) {
 	next := func(stream *Stream, fragment, of int, fields ...string) (token bson.D) {
 		t.Helper()
 		event, err := stream.NextEvent()
-		if err != nil || size(event) > maxEventSize {
-			t.Fatalf("%d bytes, %v", size(event), err)
+		if err != nil || bsonval.Size(event) > maxEventSize {
+			t.Fatalf("%d bytes, %v", bsonval.Size(event), err)
 		}
 		if of > 0 {
-			same(t, get(event, "splitEvent"), doc("fragment", fragment, "of", of))
+			same(t, bsonval.Get(event, "splitEvent"), doc("fragment", fragment, "of", of))
 		}
 		for _, field := range fields {
-			if position(event, field) < 0 {
+			if bsonval.Position(event, field) < 0 {
 				t.Errorf("fragment %d lacks %s", fragment, field)
 			}
 		}
@@ -244,11 +246,11 @@ func TestALargeEventIsSplit(t *testing.T) {
 	next(open(first), 2, 2)
 	next(open(second), 0, 0, "fullDocumentBeforeChange")
 	request.Pipeline = stages(doc("$unset", "fullDocument"), doc("$changeStreamSplitLargeEvent", doc()))
-	if _, err := open(first).NextEvent(); !store.HasCode(err, codeChangeStreamFatal) {
+	if _, err := open(first).NextEvent(); !store.HasCode(err, mongoerr.ChangeStreamFatal) {
 		t.Errorf("resumed in the middle of an event that is no longer large: %v", err)
 	}
 	request.Pipeline, request.ResumeAfter = nil, first
-	if _, err := s.Stream("db", request); !store.HasCode(err, codeChangeStreamFatal) {
+	if _, err := s.Stream("db", request); !store.HasCode(err, mongoerr.ChangeStreamFatal) {
 		t.Errorf("resumed in the middle of an event without the stage: %v", err)
 	}
 	request.Pipeline, request.ResumeAfter = stages(doc("$changeStreamSplitLargeEvent", doc()), doc("$match", doc())), nil

@@ -1,0 +1,3 @@
+// Package agg compiles and runs aggregation stages and projections. It reaches collections only
+// through [Database].
+package agg

@@ -1,0 +1,135 @@
+package bsonval
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/dlclark/regexp2/v2"
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
+)
+
+// pattern is a regular expression, for one of two engines.
+type Pattern struct {
+	linear       *regexp.Regexp
+	backtracking *regexp2.Regexp
+}
+
+// matches: a regular expression matches strings, and a stored regular expression that is the same.
+// The error says that it could not be decided.
+func (p Pattern) Matches(v, same any) (bool, error) {
+	switch v := v.(type) {
+	case string:
+		return p.Match(v)
+	case bson.Symbol:
+		return p.Match(string(v))
+	case bson.Regex:
+		return v == same, nil
+	}
+	return false, nil
+}
+
+func (p Pattern) Match(text string) (bool, error) {
+	if p.linear != nil {
+		return p.linear.MatchString(text), nil
+	}
+	matched, err := p.backtracking.MatchString(text)
+	if err != nil {
+		return false, mongoerr.New(51156, "Error occurred while executing regular expression: %v", err)
+	}
+	return matched, nil
+}
+
+// compileRegex makes what MongoDB does with PCRE (manual, "$regex"). Go's engine does most of it,
+// in linear time. What it lacks, such as look-ahead and back references, a backtracking engine
+// does, which has no limit of time: a deterministic model has no clock for one.
+func CompileRegex(text, options string) (Pattern, error) {
+	flags := ""
+	for _, o := range options {
+		switch o {
+		case 'i', 'm', 's', 'x':
+			flags += string(o)
+		case 'u': // the server always reads UTF-8
+		default:
+			return Pattern{}, mongoerr.New(51108, "invalid flag in regex options: %c", o)
+		}
+	}
+	translated, simple := translate(text, strings.Contains(flags, "m") || inlineMultiline.MatchString(text))
+	if flags != "" {
+		translated = "(?" + flags + ")" + translated
+	}
+	if simple && !strings.Contains(flags, "x") {
+		if compiled, err := regexp.Compile(translated); err == nil {
+			return Pattern{linear: compiled}, nil
+		}
+	}
+	compiled, err := regexp2.Compile(translated, regexp2.RE2)
+	if err != nil {
+		return Pattern{}, mongoerr.New(51091, "Regular expression is invalid: %v", err)
+	}
+	return Pattern{backtracking: compiled}, nil
+}
+
+// inlineMultiline finds the option m inside of a pattern.
+var inlineMultiline = regexp.MustCompile(`\(\?[a-z]*m`)
+
+// The white space of PCRE has the vertical tab, which both engines leave out.
+const (
+	space    = `\t-\r `
+	notSpace = `\x00-\x08\x0e-\x1f!-\x{10ffff}`
+)
+
+// translate rewrites what PCRE means by something else: white space, and $, which also matches
+// before a line feed at the end. It tells whether Go's engine can have the result, should it know
+// the rest of the syntax.
+func translate(text string, multiline bool) (translated string, simple bool) {
+	var b strings.Builder
+	simple = true
+	class := 0 // position of the [ that is open, from 1
+	for i := 0; i < len(text); i++ {
+		c := text[i]
+		switch {
+		case c == '\\' && i+1 < len(text):
+			i++
+			b.WriteString(escape(text[i], class > 0))
+		case class > 0:
+			b.WriteByte(c)
+			if c == ']' && i > class && text[class:i] != "^" { // as the first character it is one of the class
+				class = 0
+			} else if c == '[' && i+1 < len(text) && text[i+1] == ':' {
+				if end := strings.Index(text[i:], ":]"); end > 0 { // [:alpha:]
+					b.WriteString(text[i+1 : i+end+2])
+					i += end + 1
+				}
+			}
+		case c == '[':
+			b.WriteByte(c)
+			class = i + 1
+		case c == '$' && !multiline:
+			if i == len(text)-1 {
+				b.WriteString(`(?:\n?\z)`)
+			} else {
+				b.WriteString(`(?=\n?\z)`)
+				simple = false
+			}
+		default:
+			b.WriteByte(c)
+		}
+	}
+	return b.String(), simple
+}
+
+func escape(c byte, inClass bool) string {
+	switch {
+	case c == 's' && inClass:
+		return space
+	case c == 's':
+		return "[" + space + "]"
+	case c == 'S' && inClass:
+		return notSpace
+	case c == 'S':
+		return "[^" + space + "]"
+	}
+	return `\` + string(rune(c))
+}

@@ -1,0 +1,2 @@
+// Package expr compiles and evaluates aggregation expressions and accumulators.
+package expr

@@ -1,0 +1,97 @@
+package matcher
+
+import (
+	"slices"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/expr"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
+)
+
+// collated is a condition that is to be met with a collation. Regular expressions have none: they
+// see the document itself.
+type collated struct {
+	node     Node
+	original bool
+	parts    []collated // of a junction
+}
+
+// foldCondition folds the values of a condition.
+func FoldCondition(c *bsonval.Collation, n *Node) (out collated, err error) {
+	out.node = *n
+	switch n.Op {
+	case OpAnd, OpOr, opNor, opNot:
+		out.parts = make([]collated, len(n.Children))
+		for i := range n.Children {
+			if out.parts[i], err = FoldCondition(c, &n.Children[i]); err != nil {
+				return out, err
+			}
+		}
+		return out, nil
+	case opExpr, opSchema, opRegex:
+		out.original = true
+		return out, nil
+	case opIn:
+		if n.details != nil {
+			return out, mongoerr.Unmodelled("regular expressions in $in with a collation")
+		}
+	case opElemMatchValue, OpElemMatchObject:
+		if out.node.Children, err = foldElements(c, n.Children); err != nil {
+			return out, err
+		}
+	}
+	out.node.Value = c.Fold(n.Value)
+	return out, nil
+}
+
+// foldElements folds the conditions of $elemMatch.
+func foldElements(c *bsonval.Collation, nodes []Node) ([]Node, error) {
+	folded := slices.Clone(nodes)
+	for i := range folded {
+		n := &folded[i]
+		if n.Op == opExpr || n.Op == opRegex || n.details != nil && n.Op == opIn {
+			return nil, mongoerr.Unmodelled("expressions in $elemMatch with a collation")
+		}
+		var err error
+		if n.Value = c.Fold(n.Value); n.Children != nil {
+			if n.Children, err = foldElements(c, n.Children); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return folded, nil
+}
+
+func (n *collated) Matches(d, folded bson.D, at *expr.Moment) (bool, error) {
+	switch n.node.Op {
+	case OpAnd, OpOr, opNor, opNot:
+	default:
+		if n.original {
+			return n.node.Matches(d, at)
+		}
+		return n.node.Matches(folded, at)
+	}
+	decisive := n.node.Op == OpOr || n.node.Op == opNor
+	for i := range n.parts {
+		ok, err := n.parts[i].Matches(d, folded, at)
+		if err != nil {
+			return false, err
+		}
+		if ok == decisive {
+			return n.node.Op == OpOr || n.node.Op == opNot && !ok, nil
+		}
+	}
+	return n.node.Op == OpAnd || n.node.Op == opNor, nil
+}
+
+// matcher returns the function that tells whether a document matches. Without a collation it is the
+// condition's own.
+func (n *Node) Matcher(c *bsonval.Collation) (func(d bson.D, at *expr.Moment) (bool, error), error) {
+	if c == nil {
+		return n.Matches, nil
+	}
+	condition, err := FoldCondition(c, n)
+	return func(d bson.D, at *expr.Moment) (bool, error) { return condition.Matches(d, c.Document(d), at) }, err
+}

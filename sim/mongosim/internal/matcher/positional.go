@@ -1,0 +1,99 @@
+package matcher
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/expr"
+)
+
+// Locate returns the position that the positional operator $ stands for.
+func (n *Node) Locate(d bson.D, at *expr.Moment) (position int, found bool) {
+	return matchedElement(n.Children, d, at)
+}
+
+var evaluationOrder = []operator{
+	OpAnd, OpOr, OpElemMatchObject, opElemMatchValue, opSize, opNot, opNor,
+	OpEq, OpLte, opLt, opGt, opGte, opRegex, opMod, OpExists, opIn, opType,
+}
+
+// matchedElement returns the position of the array element by which the filter matches. If several
+// conditions are about arrays, the last counts, after the server has sorted them by operator and
+// path.
+func matchedElement(nodes []Node, d bson.D, at *expr.Moment) (position int, found bool) {
+	nodes = slices.Clone(nodes)
+	slices.SortStableFunc(nodes, func(a, b Node) int {
+		rank := slices.Index(evaluationOrder, a.Op) - slices.Index(evaluationOrder, b.Op)
+		return cmp.Or(rank, strings.Compare(a.Path, b.Path))
+	})
+	for i := range nodes {
+		n := &nodes[i]
+		switch n.Op {
+		case OpAnd:
+			if p, ok := matchedElement(n.Children, d, at); ok {
+				position, found = p, true
+			}
+		case OpOr:
+			for j := range n.Children {
+				if ok, _ := n.Children[j].Matches(d, at); ok {
+					if p, ok := matchedElement(n.Children[j:j+1], d, at); ok {
+						position, found = p, true
+					}
+					break
+				}
+			}
+		case opNor, opNot, opTrue, opFalse, opExpr, opSchema:
+		default:
+			if p, ok := n.element(bsonval.Get(d, n.field), n.rest, at); ok {
+				position, found = p, true
+			}
+		}
+	}
+	return position, found
+}
+
+// element follows the rest of a path to the first array, and finds the first of its elements that
+// matches.
+func (n *Node) element(v any, rest []string, at *expr.Moment) (int, bool) {
+	switch v := v.(type) {
+	case bson.D:
+		if len(rest) > 0 {
+			return n.element(bsonval.Get(v, rest[0]), rest[1:], at)
+		}
+	case bson.A:
+		if len(rest) > 0 {
+			if i, numeric := bsonval.ArrayIndex(rest[0]); numeric && i < len(v) {
+				if p, ok := n.element(v[i], rest[1:], at); ok {
+					return p, true
+				}
+			}
+		}
+		for i, e := range v {
+			if n.matchesAt(e, rest, at) {
+				return i, true
+			}
+		}
+	}
+	return 0, false
+}
+
+// matchesAt tests one element of an array.
+func (n *Node) matchesAt(e any, rest []string, at *expr.Moment) bool {
+	var ok bool
+	switch {
+	case len(rest) == 0 && (n.Op == OpElemMatchObject || n.Op == opElemMatchValue):
+		ok, _ = n.matchesElement(bson.A{e}, at)
+	case n.Op == opSize:
+	case len(rest) > 0:
+		if d, isDocument := e.(bson.D); isDocument {
+			ok, _ = n.walk(d, rest, at)
+		}
+	default:
+		ok, _ = n.test(e, at)
+	}
+	return ok
+}

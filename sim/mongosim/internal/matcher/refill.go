@@ -1,0 +1,100 @@
+package matcher
+
+import (
+	"strings"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+)
+
+// refillConditions puts the values of a filter into compiled conditions, and reports whether its
+// form was the same. If it was not, the conditions are of no use any more.
+func RefillConditions(nodes []Node, filter bson.D) bool {
+	for _, field := range filter {
+		if len(nodes) == 0 {
+			return false
+		}
+		same, count := nodes[0].refillJunction(field.Key, field.Value), 1
+		if operators, are := IsOperators(field.Value); are && !strings.HasPrefix(field.Key, "$") {
+			same, count = refillOperators(nodes, field.Key, operators), len(operators)
+		}
+		if !same {
+			return false
+		}
+		nodes = nodes[count:]
+	}
+	return len(nodes) == 0
+}
+
+// refillJunction is for all fields of a filter but those with operators.
+func (n *Node) refillJunction(name string, value any) bool {
+	switch name {
+	case "$expr":
+		return n.Op == opExpr && n.Expr.Refill(value)
+	case "$and", "$or", "$nor":
+		branches, are := value.(bson.A)
+		if !are || n.Op != junctions[name] || len(branches) != len(n.Children) {
+			return false
+		}
+		for i := range branches {
+			branch, is := branches[i].(bson.D)
+			if !is || !RefillConditions(n.Children[i].Children, branch) {
+				return false
+			}
+		}
+		return true
+	}
+	return n.refill(name, OpEq, value)
+}
+
+func refillOperators(nodes []Node, path string, operators bson.D) bool {
+	if len(nodes) < len(operators) {
+		return false
+	}
+	for i, o := range operators {
+		if !nodes[i].refillOperator(path, o.Key, o.Value) {
+			return false
+		}
+	}
+	return true
+}
+
+func (n *Node) refillOperator(path, name string, value any) bool {
+	switch name {
+	case "$eq":
+		return n.refill(path, OpEq, value)
+	case "$gt", "$gte", "$lt", "$lte":
+		return n.refill(path, comparisons[name], value)
+	case "$in":
+		return n.refillList(path, value)
+	case "$exists":
+		if value == false {
+			return n.Op == opNot && len(n.Children) == 1 && n.Children[0].refillOperator(path, name, true)
+		}
+		return value == true && n.Op == OpExists && n.Path == path
+	}
+	return false
+}
+
+func (n *Node) refill(path string, op operator, value any) (same bool) {
+	if n.Op != op || n.Path != path {
+		return false
+	}
+	n.Value, same = bsonval.Plain(value)
+	return same
+}
+
+func (n *Node) refillList(path string, value any) bool {
+	list, is := value.(bson.A)
+	if !is || list == nil || n.Op != opIn || n.Path != path || n.details != nil {
+		return false
+	}
+	for _, v := range list {
+		if _, is := bsonval.Plain(v); !is {
+			return false
+		}
+	}
+	n.Value, _, _ = bsonval.Normalize(value) // which plain values cannot fail
+	return true
+}

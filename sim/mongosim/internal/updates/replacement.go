@@ -1,0 +1,57 @@
+package updates
+
+import (
+	"slices"
+	"strings"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
+)
+
+// replacement is an update that names the whole new document. The _id stays.
+type Replacement struct {
+	Document bson.D
+	Stamp    func() bson.Timestamp
+}
+
+func parseReplacement(d bson.D, stamp func() bson.Timestamp) (Updater, error) {
+	for _, field := range d {
+		if strings.HasPrefix(field.Key, "$") {
+			return nil, mongoerr.New(mongoerr.DollarPrefixedFieldName,
+				"The dollar ($) prefixed field '%s' in '%s' is not allowed in the context of an "+
+					"update's replacement document. Consider using an aggregation pipeline with $replaceWith.", field.Key, field.Key)
+		}
+	}
+	return &Replacement{d, stamp}, nil
+}
+
+func (r *Replacement) Apply(before bson.D, _ Selection, inserting bool) (bson.D, bool, error) {
+	after := r.Document
+	if id := bsonval.Get(before, "_id"); !bsonval.IsMissing(id) {
+		if given := bsonval.Get(after, "_id"); bsonval.IsMissing(given) {
+			after = append(bson.D{{Key: "_id", Value: id}}, after...)
+		} else if !inserting || !bsonval.Equal(given, id) {
+			after = bsonval.WithIDFirst(after) // a changed _id is refused by the caller
+		}
+	}
+	after = StampZeros(after, r.Stamp)
+	// A server compares before it adds the _id, so a replacement without one is always a write.
+	return after, !bsonval.IdenticalDocuments(before, r.Document) || !bsonval.IdenticalDocuments(before, after), nil
+}
+
+// stampZeros puts the server's time in the place of an empty timestamp at the top level, except in
+// _id. Source: manual, "BSON Types", "Timestamps".
+func StampZeros(d bson.D, stamp func() bson.Timestamp) bson.D {
+	copied := false
+	for i := range d {
+		if t, ok := d[i].Value.(bson.Timestamp); ok && t.IsZero() && d[i].Key != "_id" {
+			if !copied {
+				d, copied = slices.Clone(d), true
+			}
+			d[i].Value = stamp()
+		}
+	}
+	return d
+}

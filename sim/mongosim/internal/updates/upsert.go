@@ -1,0 +1,60 @@
+package updates
+
+import (
+	"slices"
+	"strings"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/matcher"
+	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
+)
+
+// seedDocument sets the fields that the filter demands to equal a value, in the order of their
+// paths (src/mongo/db/update/update_driver.cpp keeps them in a sorted map). A whole new document
+// takes only the _id.
+func SeedDocument(filter *matcher.Node, u Updater) (bson.D, error) {
+	equalities, err := matcher.AppendEqualities(nil, filter)
+	if err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(equalities, func(a, b bson.E) int { return strings.Compare(a.Key, b.Key) })
+	for i := 1; i < len(equalities); i++ {
+		a, b := equalities[i-1].Key, equalities[i].Key
+		if a == b || strings.HasPrefix(b, a+".") {
+			return nil, mongoerr.New(mongoerr.NotSingleValueField,
+				"cannot infer query fields to set, path '%s' is matched twice", a)
+		}
+	}
+	_, whole := u.(*Replacement)
+	seed := make(bson.D, 0, len(equalities)+8)
+	for _, e := range equalities {
+		if whole && e.Key != "_id" {
+			continue
+		}
+		if seed, err = plant(seed, e.Key, bsonval.SplitPath(e.Key), e.Value); err != nil {
+			return nil, err
+		}
+	}
+	return seed, nil
+}
+
+// plant sets a value in a document under construction, making the documents on the way.
+func plant(d bson.D, path string, parts []string, value any) (bson.D, error) {
+	i := bsonval.Position(d, parts[0])
+	if len(parts) == 1 {
+		return append(d, bson.E{Key: parts[0], Value: value}), nil
+	}
+	if i < 0 {
+		i, d = len(d), append(d, bson.E{Key: parts[0], Value: bson.D{}})
+	}
+	inner, ok := d[i].Value.(bson.D)
+	if !ok {
+		return nil, mongoerr.New(mongoerr.NotSingleValueField,
+			"cannot infer query fields to set, path '%s' is matched twice", path)
+	}
+	inner, err := plant(inner, path, parts[1:], value)
+	d[i].Value = inner
+	return d, err
+}
