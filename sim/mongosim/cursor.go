@@ -24,7 +24,7 @@ type Cursor struct {
 	left    int    // documents until the limit
 	access  access // without its index, which may belong to another copy of the collection
 	index   string
-	natural bool
+	natural int
 	last    *record         // only its place in the order is read
 	key     string          // of last in the index
 	seen    map[string]bool // encoded _ids, where a document has several keys
@@ -62,7 +62,7 @@ func (cur *Cursor) scan(c *collection, q *query, skip int) ([]*record, error) {
 	if err != nil || q.streamed == nil || len(found)-skip < cur.size {
 		return found[skip:], err
 	}
-	cur.open, cur.access, cur.natural = true, *q.streamed, q.natural != 0
+	cur.open, cur.access, cur.natural = true, *q.streamed, q.natural
 	cur.left = cmp.Or(q.limit, math.MaxInt)
 	if x := cur.access.index; x != nil {
 		cur.index, cur.access.index = x.Name, nil
@@ -109,7 +109,13 @@ func (cur *Cursor) resume(c *collection, q *query) ([]*record, error) {
 			}
 		}
 	}
-	q.limit = min(cur.size, cur.left)
+	if a.index != nil && a.index.multikey && cur.seen == nil { // since the last batch
+		cur.seen = map[string]bool{}
+		if cur.last != nil {
+			cur.seen[cur.last.keys[0].first] = true
+		}
+	}
+	q.limit, q.natural = min(cur.size, cur.left), cur.natural
 	q.passed = func(r *record) bool { return cur.passed(r, i) }
 	found, err := c.collect(q, a, &Plan{})
 	cur.advance(c, found)
@@ -125,7 +131,7 @@ func (cur *Cursor) passed(r *record, index int) bool {
 		return false // the intervals start at the key
 	case r.keys[0].first == cur.last.keys[0].first:
 		return true
-	case cur.natural:
+	case cur.natural != 0:
 		return r.sequence < cur.last.sequence != cur.access.backward
 	}
 	return r.before(cur.last) != cur.access.backward

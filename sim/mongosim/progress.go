@@ -67,8 +67,10 @@ func (s *Server) writeEach(
 	}
 	found = slices.DeleteFunc(found, func(r *record) bool { return p.done[r.keys[0].first] })
 	length := s.batchLength(operation)
-	for batch := range slices.Chunk(found, length) {
-		slices.Reverse(batch) // as a server deletes a batch
+	if length > 1 && !s.isBefore(V80) {
+		for batch := range slices.Chunk(found, length) {
+			slices.Reverse(batch) // as a server deletes a batch
+		}
 	}
 	for i, r := range found {
 		var err error

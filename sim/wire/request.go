@@ -127,7 +127,7 @@ func (r *request) prepare() error {
 	if comment, ok := r.value("comment").(string); ok {
 		r.point = store.Point(comment)
 	}
-	if err := r.only(r.name, command.fieldSet(r.name)); err != nil {
+	if err := r.only(r.name, command.fieldSet(r.name)); err != nil && !r.parsesLate() {
 		return err
 	}
 	if err := r.checkAge(); err != nil {
@@ -187,6 +187,9 @@ func (r *request) run() (bson.D, error) {
 	}
 	if err := r.awaitClusterTime(); err != nil {
 		return nil, err
+	}
+	if r.parsesLate() {
+		r.fail(r.only(r.name, r.command.fieldSet(r.name)))
 	}
 	reply, err := r.command.run(r)
 	r.abortOn(err, reply)

@@ -90,6 +90,11 @@ var parseErrors = []int32{
 	codeDuplicateField, codeMissingField, codeUnknownField, codeNegative,
 }
 
+// parsesLate reports whether a server parses the command only inside of its transaction.
+func (r *request) parsesLate() bool {
+	return r.name == "find" && has(r.document, "autocommit") && r.model.Version().Before(mongosim.V80)
+}
+
 // abortOn aborts the transaction of a command that failed, and wakes the writes that wait for it.
 func (r *request) abortOn(err error, reply bson.D) {
 	if r.current == nil || err == nil && !has(reply, "writeErrors") || errors.Is(err, ErrHangUp) {
@@ -97,7 +102,7 @@ func (r *request) abortOn(err error, reply bson.D) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err != nil && !slices.Contains(parseErrors, asServerError(err).Code) {
+	if err != nil && (r.parsesLate() || !slices.Contains(parseErrors, asServerError(err).Code)) {
 		_ = r.model.Abort(r.now(), r.current) // fails if the model has aborted it already
 	}
 	r.wake()

@@ -12,7 +12,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -51,21 +50,24 @@ func TestTheModelAnswersLikeMongoDB(t *testing.T) {
 	compare := func(t *testing.T, cases []testCase) {
 		count := map[verdict]int{}
 		for _, c := range cases {
-			got, where := judge(server.answer(t, c), run(t, model, c))
-			count[got]++
-			want := cmp.Or(known[c.name], same)
-			// The grammar has operators that the model lacks, on purpose.
-			if got != want && (got != refused || !strings.HasPrefix(c.name, "generated/")) {
-				t.Errorf("%s: %s, want %s\n%s\n%s", c.name, got, want, where, c)
-			}
+			t.Run(strings.ReplaceAll(strings.TrimPrefix(c.name, "generated/"), "/", ":"), func(t *testing.T) {
+				got, where := judge(server.answer(t, c), run(t, model, c))
+				count[got]++
+				want := cmp.Or(known[c.name], same)
+				// The grammar has operators that the model lacks, on purpose.
+				if got != want && (got != refused || !strings.HasPrefix(c.name, "generated/")) {
+					t.Errorf("%s: %s, want %s\n%s\n%s", c.name, got, want, where, c)
+				}
+			})
 		}
-		t.Logf("MongoDB %s, %d cases: %d same, %d refused, %d with another error, %d silently different",
-			server.version, len(cases), count[same], count[refused], count[otherError], count[silent])
+		t.Logf("MongoDB %s: %d same, %d refused, %d with another error, %d silently different",
+			server.version, count[same], count[refused], count[otherError], count[silent])
 	}
-	t.Run("written", func(t *testing.T) { compare(t, writtenCases(t)) })
-	t.Run("generated", func(t *testing.T) { compare(t, generatedCases(t, *seed, *generated)) })
+	written, random := writtenCases(t), generatedCases(t, *seed, *generated)
+	t.Run("written", func(t *testing.T) { compare(t, written) })
+	t.Run("generated", func(t *testing.T) { compare(t, random) })
 	if *record {
-		server.save(t)
+		server.save(t, slices.Concat(written, random))
 	}
 }
 
@@ -87,7 +89,6 @@ func openReference(t *testing.T) *reference {
 		r.live = connect(t, localmongo.ForTest(t, localmongo.Config{Members: 1}).URI())
 		build := send(t.Context(), r.live.Database("admin"), doc("buildInfo", 1))
 		r.version = regexp.MustCompile(`^\d+\.\d+`).FindString(fmt.Sprint(get(build, "version")))
-		return r
 	}
 	file, err := os.Open(recording)
 	if err != nil {
@@ -116,17 +117,20 @@ func (r *reference) answer(t *testing.T, c testCase) []bson.D {
 	return answers
 }
 
-func (r *reference) save(t *testing.T) {
+// save keeps the old answers of cases that -run has left out.
+func (r *reference) save(t *testing.T, cases []testCase) {
 	if r.live == nil || r.version != recordedVersion {
 		t.Fatalf("-record needs %s=local and a mongod %s", localmongo.KindVariable, recordedVersion)
 	}
-	var sorted bson.D
-	for _, digest := range slices.Sorted(maps.Keys(r.answers)) {
-		sorted = append(sorted, bson.E{Key: digest, Value: r.answers[digest]})
+	var all bson.D
+	for _, c := range cases {
+		if answers, ok := r.answers[c.digest()]; ok {
+			all = append(all, doc(c.digest(), answers)...)
+		}
 	}
 	var content bytes.Buffer
 	zipped := gzip.NewWriter(&content)
-	err := errors.Join(bson.NewEncoder(bson.NewDocumentWriter(zipped)).Encode(sorted), zipped.Close())
+	err := errors.Join(bson.NewEncoder(bson.NewDocumentWriter(zipped)).Encode(all), zipped.Close())
 	if err == nil {
 		err = os.WriteFile(recording, content.Bytes(), 0o644)
 	}

@@ -39,6 +39,7 @@ type Modifiers struct {
 	Whole      [][]string            // see Detail
 	Stamp      func() bson.Timestamp // takes the next time of the logical clock
 	Before50   bool                  // the server is older than MongoDB 5.0
+	Before80   bool
 }
 
 // change is one operator on one path.

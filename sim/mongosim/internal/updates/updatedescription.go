@@ -49,7 +49,7 @@ type difference struct {
 }
 
 // wrote remembers that an operator has written a whole document or array over another. Only what
-// $push or $addToSet appends is logged by itself.
+// $push appends is logged by itself, and since MongoDB 8.0 what $addToSet does.
 func (m *Modifiers) wrote(c *change, old, value any) {
 	switch value := value.(type) {
 	case bson.D:
@@ -58,7 +58,8 @@ func (m *Modifiers) wrote(c *change, old, value any) {
 		}
 	case bson.A:
 		old, same := old.(bson.A)
-		if !same || c.operator.name == "$addToSet" || c.push != nil && c.push.appends(len(old), len(value)) {
+		if !same || c.operator.name == "$addToSet" && !m.Before80 ||
+			c.operator.name == "$push" && c.push.appends(len(old), len(value)) {
 			return
 		}
 	default:
