@@ -75,7 +75,7 @@ var deliveries = []Scenario{
 	{
 		Name:  "heartbeat-stall",
 		Title: "a worker's heartbeat hangs, it loses its lease, and its late success is fenced out",
-		Story: "The handler works for 45 s and does not look at its context. Its first heartbeat hangs, so its lease of 30 s expires: the attempt " +
+		Story: "The handler works for 45 s and ignores its context. Its first heartbeat hangs, so its lease of 30 s expires: the attempt " +
 			"becomes worker_lost and another worker runs the next one. When the stale handler returns, its success carries a token that no " +
 			"longer matches, and is refused.",
 		Workload: Workload{Topics: []TopicLoad{{Do: Work{Time: 45 * time.Second, Stubborn: true}}}},
@@ -116,8 +116,8 @@ var deliveries = []Scenario{
 	{
 		Name:  "late-claim",
 		Title: "the server runs a claim after its worker has given it back",
-		Story: "The connection breaks under a claim. The worker gives back what it may have claimed, and there is nothing yet: the server, which was slow, " +
-			"runs the claim 10 ms later. The worker gives it back again, and no attempt is spent, also under at-most-once.",
+		Story: "The connection breaks under a claim. The worker releases what it may have claimed, and there is nothing yet: the server, which was slow, " +
+			"runs the claim 10 ms later. The worker releases it again, and no attempt is spent, also under at-most-once.",
 		Faults: []faults.Fault{
 			{Kind: faults.Late, Process: faults.AnyProcess, Point: string(protocol.OrderClaim), Position: faults.Before, Occurrence: 1, Span: 10 * time.Millisecond},
 		},
@@ -127,7 +127,7 @@ var deliveries = []Scenario{
 		Name:  "failed-reads",
 		Title: "the read between the claim and the handler fails",
 		Story: "Twice the reply to the read of the delivery and its event is lost. That is not the handler's failure: each time the " +
-			"worker gives the attempt back, and no attempt is spent, also under at-most-once.",
+			"worker releases the attempt, and no attempt is spent, also under at-most-once.",
 		Faults: []faults.Fault{
 			{
 				Kind: faults.LoseReply, Process: faults.AnyProcess, Point: string(protocol.EventRead),
@@ -143,7 +143,7 @@ var deliveries = []Scenario{
 	{
 		Name:  "refused-reads",
 		Title: "the server refuses the read of the event for ten seconds",
-		Story: "Somebody has taken away the permission to read events. Each worker gives the attempt back, waits longer each time, and tries again: no " +
+		Story: "Somebody has taken away the permission to read events. Each worker releases the attempt, waits longer each time, and tries again: no " +
 			"attempt is spent, and nobody asks without pause.",
 		Faults: []faults.Fault{{
 			Kind: faults.Refuse, Process: faults.AnyProcess, Point: string(protocol.EventRead),
@@ -169,7 +169,7 @@ var deliveries = []Scenario{
 	{
 		Name:  "failed-discovery",
 		Title: "the request that creates the delivery is lost",
-		Story: "The discoverer does not know whether the delivery was created. It gives its lease back at once, and a poll interval later somebody discovers " +
+		Story: "The discoverer does not know whether the delivery was created. It releases its lease at once, and a poll interval later somebody discovers " +
 			"the event again.",
 		Faults: []faults.Fault{{
 			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.DeliveryCreate),
@@ -215,7 +215,7 @@ var deliveries = []Scenario{
 		Name:  "router-clocks",
 		Title: "a sharded cluster whose routers' clocks differ, and a worker that is cut off under its handler",
 		Story: "Leases are timed by the router that a command comes through. One worker's is 0.15 s behind, another's is as much ahead: each finds the other's " +
-			"lease expired too early or too late. The margin of a tenth is longer, so the handler is told in time.",
+			"lease expired too early or too late. The margin of a tenth is longer, so the handler is cancelled in time.",
 		Workload: Workload{Topics: []TopicLoad{{Do: Work{Time: time.Minute}}}},
 		Faults: []faults.Fault{
 			{
@@ -237,7 +237,7 @@ var deliveries = []Scenario{
 		Name:  "legacy-publishers",
 		Title: "publishers of Pulse before 4.4, one of them with a clock that is five minutes behind",
 		Story: "Their events have no sequence, and are found by the publisher's clock. The second event is stamped five minutes before the first, and stored a minute after it. " +
-			"The group's cursor keeps ten minutes' distance to the present and looks back: both are delivered.",
+			"The group's cursor keeps ten minutes' distance to the present and rescans: both are delivered.",
 		Workload: Workload{Publishers: 2, LegacyPublishers: 2},
 		Faults: []faults.Fault{
 			{Kind: faults.SetClock, Process: "publisher-2", Point: string(protocol.ListCollections), Position: faults.Before, Occurrence: 1, Span: -5 * time.Minute},
@@ -248,7 +248,7 @@ var deliveries = []Scenario{
 	{
 		Name:  "slow-clocks",
 		Title: "the clocks of a worker run 8 % slow, and it is cut off under its handler",
-		Story: "By its own clock the worker has its lease for longer than the database grants it. It keeps a tenth of it as a margin: its handler is told in time, " +
+		Story: "By its own clock the worker has its lease for longer than the database grants it. It keeps a tenth of it as a margin: its handler is cancelled in time, " +
 			"before another worker starts.",
 		Workload: Workload{Topics: []TopicLoad{{Do: Work{Time: time.Minute}}}},
 		Faults: []faults.Fault{
@@ -267,7 +267,7 @@ var deliveries = []Scenario{
 		Name:  "visibility-gap",
 		Title: "an event becomes visible after a later one",
 		Story: "The database has stamped the first event, and makes it visible 2 s later, when the second has long been seen. The " +
-			"cursor keeps a distance to the present, and each pass looks back: the first is found.",
+			"cursor keeps a distance to the present, and each pass rescans: the first is found.",
 		Workload: Workload{Publishers: 2},
 		Faults: []faults.Fault{{
 			Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish),
@@ -312,7 +312,7 @@ var deliveries = []Scenario{
 		Name:  "failover-rollback",
 		Title: "the success is recorded on a primary that is cut off, and rolled back",
 		Story: "The primary loses the other members, and the worker records its success there. 8 s later another is elected, which knows nothing of it, and the " +
-			"worker does not notice for 8 s more. A majority never had the success, so the worker is never told of it. It is taken back, and the worker " +
+			"worker does not notice for 8 s more. A majority never had the success, so the worker is never told of it. It is rolled back, and the worker " +
 			"records it again, under the lease that it still has.",
 		Faults: []faults.Fault{{
 			Kind: faults.Rollback, Process: faults.AnyProcess, Point: string(protocol.AttemptSucceed),
@@ -333,10 +333,10 @@ var deliveries = []Scenario{
 	},
 	{
 		Name:  "late-behind-lag",
-		Title: "an event becomes visible late, and replication lags while discovery looks back",
+		Title: "an event becomes visible late, and replication lags while discovery rescans",
 		Story: "The database has stamped the first event, and commits it 4 s later. In between the other members begin to lag, for 4.5 s. Discovery, which polls every 7 s, " +
-			"looks back meanwhile: it sees what a majority has, which is older than the clock, and not the event. The cursor relies on a look only as far as a write " +
-			"was acknowledged before it: the first event is found by the next look.",
+			"rescans meanwhile: it sees what a majority has, which is older than the clock, and not the event. The cursor relies on a scan only as far as a write " +
+			"was acknowledged before it: the first event is found by the next scan.",
 		Workload: Workload{Publishers: 2, PollInterval: 7 * time.Second, Topics: []TopicLoad{{Events: 2, Pause: 3500 * time.Millisecond}}},
 		Faults: []faults.Fault{
 			{
@@ -413,7 +413,7 @@ var deliveries = []Scenario{
 	{
 		Name:  "indexes-dropped",
 		Title: "an operator drops the indexes while the engine works",
-		Story: "All but the unique ones are gone, on which the promises rest: queries read whole collections, and nothing expires. Everything is delivered as if they were there. " +
+		Story: "All but the unique ones are gone, on which the guarantees rest: queries read whole collections, and nothing expires. Everything is delivered as if they were there. " +
 			"The next engine that starts builds them again.",
 		Faults: []faults.Fault{{
 			Kind: faults.DropIndex, Process: faults.AnyProcess, Point: string(protocol.Publish), Position: faults.After, Occurrence: 1,

@@ -100,7 +100,14 @@ func ReadShards(files []string) (shards []*ShardFile, err error) {
 		file := &ShardFile{}
 		err = json.Unmarshal([]byte(text), file)
 		shards = append(shards, file)
+		syntax, _ := errors.AsType[*json.SyntaxError](err)
+		field, _ := errors.AsType[*json.UnmarshalTypeError](err)
 		switch {
+		case syntax != nil:
+			line := 1 + strings.Count(text[:syntax.Offset], "\n")
+			return nil, fmt.Errorf("%s: line %d: %w; save only the output of explore --shard", path, line, err)
+		case field != nil && field.Field != "":
+			return nil, fmt.Errorf("%s: %s cannot be this %s; run the shard again", path, field.Field, field.Value)
 		case err != nil || file.Version != shardVersion || (file.Search == nil) == (file.Units == nil),
 			file.Shard.Number < 0 || file.Shard.Number >= file.Shard.Of:
 			return nil, fmt.Errorf("%s is not a shard that this version has written; allowed: what explore --shard writes", path)

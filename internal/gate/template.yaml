@@ -23,7 +23,7 @@ tests:
 #   - strategy: places                # every fault at every injection point
 #   - strategy: random
 #     runs: 1000
-#     coverage: 25                    # minimum percentage of injection points reached
+#     coverage: 5                     # minimum percentage of injection points reached
 # mutants: [success-without-token]    # known bugs that the invariants must catch
 
 # HTML (index.html), JUnit, SARIF, Markdown, JSON and CSV.
