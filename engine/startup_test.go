@@ -293,7 +293,13 @@ func TestWhateverTheServerForbidsAtTheStartIsTold(t *testing.T) {
 				if router {
 					server = cluster{Store: server, asked: new(int), process: p}
 				}
-				isNth := func(store.Command) bool { sent++; return sent == nth }
+				isNth := func(c store.Command) bool {
+					if c.Kind == store.CollStats {
+						return false // Optional: existing roles may lack it. See cluster_test.go.
+					}
+					sent++
+					return sent == nth
+				}
 				_, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: picky{server, 13, isNth}})
 				if more = sent >= nth; more != store.HasCode(err, 13) || !more && err != nil {
 					t.Errorf("command %d of %d is forbidden, and the engine says %v", nth, sent, err)

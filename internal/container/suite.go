@@ -39,13 +39,18 @@ func TestMain(m *testing.M) {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", Which, err)
 		os.Exit(1)
 	}
-	goleak.VerifyTestMain(m, goleak.IgnoreCurrent(), goleak.Cleanup(func(code int) {
-		if err := remove(); err != nil {
-			fmt.Fprintf(os.Stderr, "remove the server: %v\n", err)
-			code = 1
-		}
-		os.Exit(code)
-	}))
+	before := goleak.IgnoreCurrent()
+	code := m.Run()
+	// The server goes first: the clients that monitor a local one keep starting goroutines.
+	if err = remove(); err == nil && code == 0 {
+		err = goleak.Find(before, goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"),
+			goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop")) // Docker's client
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		code = 1
+	}
+	os.Exit(code)
 }
 
 func prepare() (remove func() error, err error) {
