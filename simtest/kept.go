@@ -99,7 +99,10 @@ func checkKept(t testing.TB, options Options, build func(w *World)) (failed bool
 		}
 		for _, failure := range explore.PerProperty(report.Failures) {
 			failed = true
-			t.Errorf("%s fails again: %s", path, Describe(&failure)+reportOf(t.Name(), &failure))
+			t.Errorf("%s fails again: %s", path, Describe(&failure)+replayLine(t.Name(), &failure)+reportOf(t.Name(), &failure))
+		}
+		for _, fault := range report.Ineffective {
+			t.Logf("%s: this fault has no effect: %s", path, fault)
 		}
 		for _, fault := range report.Unstruck {
 			t.Logf("%s has no use any more: this fault is never injected: %s", path, fault)

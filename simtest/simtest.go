@@ -66,7 +66,7 @@ func Setup() { overlay.Rebuild() }
 // Check searches for a run that violates an invariant, and fails the test with it.
 func Check(t testing.TB, options Options, build func(w *World)) {
 	t.Helper()
-	if options.Plan == "" && checkKept(t, options, build) {
+	if options = options.withReplay(); options.Plan == "" && checkKept(t, options, build) {
 		return
 	}
 	report, err := Explore(options, build)
@@ -77,7 +77,7 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 		if options.Plan == "" && options.allows(faults.Crash) {
 			smallest = plainest(smallest)
 		}
-		t.Error(Describe(smallest) + reportOf(t.Name(), smallest) + keep(t.Name(), smallest))
+		t.Error(Describe(smallest) + replayLine(t.Name(), smallest) + reportOf(t.Name(), smallest) + keep(t.Name(), smallest))
 	}
 	for _, fault := range report.Unstruck {
 		t.Errorf("the run never came to the injection point of this fault of Options.Plan: %s", fault)

@@ -127,7 +127,8 @@ var stateOf = regexp.MustCompile(`^goroutine \d+ \[([^,\]]+)[^\]]*\]:`)
 func waitingTask(goroutines []string) string {
 	for _, goroutine := range goroutines {
 		state := stateOf.FindStringSubmatch(goroutine)
-		if state == nil || slices.Contains(goingOn, state[1]) {
+		// The relay to PostgreSQL has its own timeouts.
+		if state == nil || slices.Contains(goingOn, state[1]) || strings.Contains(goroutine, "/internal/backend/postgres.") {
 			continue
 		}
 		head, stack, _ := strings.Cut(goroutine, "\n")

@@ -18,11 +18,14 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/overlay/hooks"
 )
 
+// Rebuilds tells whether the test has called Rebuild, and so works with plain go test.
+var Rebuilds bool
+
 // Rebuild builds the running test again with the overlay, runs it with the same arguments, and
 // exits with its status. It returns if the caller is to run the tests itself: it has the overlay
 // already, or cannot get it.
 func Rebuild() {
-	if hooks.Runtime != nil || Fallback() != "" {
+	if Rebuilds = true; hooks.Runtime != nil || Fallback() != "" {
 		return
 	}
 	if flag.Parse(); flag.Lookup("test.list").Value.String() != "" {

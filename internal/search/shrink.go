@@ -101,5 +101,5 @@ func (s *Shrinker[Subject]) simplifySchedule() bool {
 		return true
 	}
 	plan.Schedule = faults.Seeded
-	return pct && s.trySeeds(s.Subject, plan, 0, otherSeeds)
+	return pct && s.trySeeds(s.Subject, plan, 1, otherSeeds) // to users, seed 0 means the default
 }

@@ -1,5 +1,7 @@
 // Package connect is for tests of code that connects to MongoDB with nothing but a connection
 // string. It does the same as simtest.Main, which new tests should call.
+//
+//	func TestMain(m *testing.M) { connect.Main(m) }
 package connect
 
 import (
