@@ -115,18 +115,21 @@ func numberOf(body bson.D) string {
 // workers name themselves and their tokens. The caller holds the lock.
 func (r *record) taskOf(l *life, command store.Command) int {
 	token, owner := document.Text(command.Filter, "lockToken"), ""
+	batch := len(sim.QuestionsOf(command)) > 1 // for several workers, which then share its token
 	if len(command.Pipeline) > 0 {
 		set, _ := document.Get(command.Pipeline[0], "$set").(bson.D)
 		if owner = document.Text(set, "lockOwner"); owner != "" {
 			task := r.task(l, owner)
-			r.tasks[l.named(document.Text(set, "lockToken"))] = task
+			if !batch {
+				r.tasks[l.named(document.Text(set, "lockToken"))] = task
+			}
 			return task
 		}
 	}
-	if token == "" || command.Point == protocol.AttemptHeartbeat { // which has a task of its own
+	task, known := r.tasks[l.named(token)]
+	if token == "" || !known || batch || command.Point == protocol.AttemptHeartbeat { // which has a task of its own
 		return r.newTask(l)
 	}
-	task := r.task(l, token)
 	if command.Point == protocol.AttemptRelease {
 		// Whoever gives it back once more is somebody else: the worker has gone on.
 		delete(r.tasks, l.named(token))

@@ -31,7 +31,7 @@ func begunUntil(event eventDocument) bson.DateTime {
 // others may have to come first.
 func (d *discovery) canBegin(topic *topicState, look look) bool {
 	free := min(d.work.free(), topic.options.MaxConcurrency-topic.running)
-	return look.few && topic.options.Unordered && len(look.late) == 0 && len(look.fresh) <= free &&
+	return look.few && topic.options.Unordered && !topic.subscription.paused && len(look.late) == 0 && len(look.fresh) <= free &&
 		!slices.ContainsFunc(look.fresh, func(event eventDocument) bool {
 			return event.unsettled || isLate(event.sequence, d.heard)
 		})

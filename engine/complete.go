@@ -12,23 +12,80 @@ import (
 )
 
 // succeed acknowledges the attempt, and has the delivery ended while the worker goes on. In an
-// ordered topic it ends the delivery itself, since the next event has to wait for that.
+// ordered topic it ends the delivery itself, to make the next one the head, unless it prefetches.
 func (x *execution) succeed() error {
+	w := x.workers
+	own := &success{execution: x}
+	switch {
+	case x.prefetched:
+		w.succeedAll([]*success{own})
+	case x.order == nil:
+		w.successes.do(w.core, own, x.topic.running > 1, func(batch []*success) {
+			if len(batch) == 1 {
+				own.done, own.err = true, x.succeedAlone()
+				return
+			}
+			w.succeedAll(batch)
+		})
+	}
+	if !own.done {
+		return x.succeedAlone()
+	}
+	return own.err
+}
+
+func (x *execution) succeedAlone() error {
 	w := x.workers
 	ended, err := x.complete(protocol.AttemptSucceed, statusSuccess, nil)
 	if err != nil {
 		return err
 	}
-	if x.order == nil {
-		w.endings.add(x.delivery, ended)
+	if x.succeeded = true; x.order == nil {
+		w.endings.add(ending{delivery: x.delivery, attempt: ended})
 		return nil
 	}
 	_, err = w.deliveries.finishSuccess(w.context, ended)
 	return err
 }
 
-// fail records why the attempt failed, then creates the next one or ends the delivery: crash
-// windows 22 to 27.
+// success is one worker's part in a batch of acknowledgements.
+type success struct {
+	*execution
+	done bool
+	err  error
+}
+
+// succeedAll acknowledges attempts with one command, each fenced by its token. The reply only
+// counts matches. Unless all matched, each worker goes on alone and learns its own outcome.
+func (w *workers) succeedAll(batch []*success) {
+	var statements []store.Statement
+	for _, claimed := range groupBy(batch, func(s *success) string { return s.token }) {
+		ids := among("_id", claimed, func(s *success) string { return s.attempt.id })
+		statements = append(statements, store.Statement{
+			Filter:   bson.D{ids, is("status", statusPending), is("lockToken", claimed[0].token)},
+			Pipeline: completion(statusSuccess, nil), Multi: true,
+		})
+	}
+	for _, s := range batch {
+		s.sent = true
+	}
+	reply, err := w.run(w.context, store.Command{
+		Point: protocol.AttemptSucceed, Kind: store.Update, Collection: w.collections.history,
+		Statements: statements, Unordered: true, Hint: indexID,
+	})
+	if err != nil || int(reply.Matched) < len(batch) {
+		w.report(err)
+		return
+	}
+	for _, s := range batch {
+		if s.done, s.succeeded = true, true; s.prefetched {
+			s.topic.succeeded = append(s.topic.succeeded, s.delivery.id)
+		}
+		w.endings.add(ending{s.delivery, s.attempt, reply.Time})
+	}
+}
+
+// fail records why the attempt failed, then creates the next one or ends the delivery.
 func (x *execution) fail(why failure) error {
 	ended, err := x.complete(protocol.AttemptFail, statusError, &why)
 	if err == nil {
@@ -57,6 +114,7 @@ func (x *execution) complete(point store.Point, status string, why *failure) (at
 	command := store.Command{
 		Point: point, Kind: store.FindAndModify, Collection: w.collections.history,
 		Filter:   x.fence(),
+		Hint:     indexID,
 		Pipeline: completion(status, why),
 	}
 	// Not until x.deadline: heartbeats that get through would push that away for ever.
@@ -68,7 +126,7 @@ func (x *execution) complete(point store.Point, status string, why *failure) (at
 			ended := decodeAttempt(reply.Document)
 			w.attemptEnded(ended)
 			return ended, nil
-		case err == nil && try > 0:
+		case err == nil && (try > 0 || x.sent):
 			ended, err := x.verify(status, why)
 			if err != nil && !errors.Is(err, ErrLeaseLost) {
 				w.deliveries.tear(x.delivery.id)
@@ -119,6 +177,7 @@ func (x *execution) verify(status string, why *failure) (attemptDocument, error)
 	if found == nil || (why != nil && ended.errorCode != why.code) {
 		return attemptDocument{}, x.leaseLost("its " + status + " was fenced out, and the event may be handled again")
 	}
+	w.attemptEnded(ended)
 	return ended, nil
 }
 

@@ -146,6 +146,7 @@ func (c *coordinator) pipeline(q question) []bson.D {
 		{is("$sort", byEvent)},
 		{is("$limit", int64(c.options.ReconcileBatch))},
 		{is("$unionWith", bson.D{is("coll", c.collections.events), is("pipeline", q.kind.batch(q.alternatives(), fieldsOf(q.whole), q.limit))})},
+		c.unionPaused(),
 	}
 }
 
@@ -159,6 +160,7 @@ func (c *coordinator) poll(q question) (pending []deliveryDocument, events []eve
 		return nil, nil, err
 	}
 	c.discovery.hear(reply.Time)
+	reply.Documents = c.takePaused(q.topics, reply.Documents)
 	deliveries := slices.IndexFunc(reply.Documents, func(found bson.D) bool { return !document.Has(found, "eventId") })
 	if deliveries < 0 {
 		deliveries = len(reply.Documents)
@@ -200,7 +202,7 @@ func (c *coordinator) recoverDeliveries(pending []deliveryDocument) (repaired bo
 
 // sweepEvery is how many lock timeouts lie between two looks for what is out of place and in
 // nobody's way: leftovers, and ended deliveries whose worker died before they had their dates.
-const sweepEvery = 4
+const sweepEvery = protocol.SweepLeases
 
 func (c *coordinator) untilNextPass() time.Duration {
 	next := c.nextPass

@@ -40,6 +40,8 @@ type core struct {
 	openedAt   time.Duration
 	lastSecond uint32 // that a reply has told
 
+	missingIndexes map[string]time.Duration // by name: until when it is not hinted; looked up only
+
 	closing bool
 	tasks   int         // running tasks
 	spare   []*exchange // that no command uses
@@ -58,6 +60,8 @@ func newCore(options Options) (*core, error) {
 			deliveries:    options.CollectionPrefix + ".deliveries",
 			history:       options.CollectionPrefix + ".history",
 		},
+		missingIndexes: map[string]time.Duration{},
+
 		ofGroup:   is("consumerGroup", options.ConsumerGroup),
 		leaseEnd:  endAfter(options.LockTimeout),
 		briefly:   endAfter(options.LockTimeout / 10),
@@ -96,8 +100,8 @@ type exchange struct {
 	send    func()
 }
 
-// run sends one command, outside the turn.
-func (c *core) run(ctx context.Context, command store.Command) (store.Reply, error) {
+// roundTrip sends one command, outside the turn.
+func (c *core) roundTrip(ctx context.Context, command store.Command) (store.Reply, error) {
 	var x *exchange
 	if last := len(c.spare) - 1; last >= 0 {
 		x, c.spare = c.spare[last], c.spare[:last]
@@ -146,7 +150,7 @@ func (c *core) hearTime(at bson.Timestamp) {
 
 // report passes an error that no caller gets to OnError, which may do what it likes.
 func (c *core) report(err error) {
-	if err == nil {
+	if err == nil || err == errBatchFailed {
 		return
 	}
 	c.host.GiveWay(func() {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/control"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -70,6 +71,7 @@ func (d *deliveries) afterError(ctx context.Context, topic *topicState, delivery
 	if advice.hasDelay {
 		delay = advice.delay
 	}
+	delivery.retriedAfter = max(delivery.retriedAfter, attempt.retriedAfter) // it was read earlier
 	created, err := d.createAttempt(ctx, protocol.AttemptRetry, delivery, attempt.number+1, attempt.endedAt, after(attempt.endedAt, delay))
 	d.news.dueIn(delay, topic) // it may be there although the answer says otherwise
 	if created {
@@ -93,9 +95,13 @@ func (d *deliveries) apart(attempt attemptDocument) time.Duration {
 	if attempt.errorCode != CodeWorkerLost || attempt.number < 2 {
 		return 0
 	}
-	own := fnv.New32a()
-	_, _ = io.WriteString(own, attempt.id) // which never fails
-	return time.Duration(own.Sum32()) * time.Millisecond % d.options.LockTimeout
+	return time.Duration(hash(attempt.id)) * time.Millisecond % d.options.LockTimeout
+}
+
+func hash(id string) uint32 {
+	sum := fnv.New32a()
+	_, _ = io.WriteString(sum, id) // which never fails
+	return sum.Sum32()
 }
 
 // createAttempt inserts attempt number n unless it exists: replicas that repair the same gap
@@ -117,14 +123,14 @@ func (d *deliveries) newAttempt(delivery deliveryDocument, n int64, now, due bso
 
 // attempt is what an attempt that nobody has claimed says, without its dates.
 func (c *core) attempt(delivery deliveryDocument, n int64) bson.D {
-	return bson.D{
+	return append(bson.D{
 		is("deliveryId", delivery.id),
 		is("eventId", delivery.eventID),
 		c.ofGroup,
 		is("topic", delivery.topic),
 		is("attempt", n),
 		is("status", statusPending),
-	}
+	}, delivery.retryToken()...)
 }
 
 // finishSuccess ends a delivery whose attempt succeeded. Any replica may do it; a delivery that has
@@ -149,7 +155,7 @@ func ended(status string, attempt attemptDocument) bson.D {
 
 // unended matches the attempt's delivery as long as nobody has ended it.
 func unended(attempt attemptDocument) bson.D {
-	return bson.D{is("_id", attempt.deliveryID), is("status", statusPending)}
+	return bson.D{is("_id", attempt.deliveryID), is("status", statusPending), control.NotRetriedSince(attempt.number)}
 }
 
 func (d *deliveries) finishDelivery(ctx context.Context, point store.Point, attempt attemptDocument, update bson.D) (changed bool, err error) {
@@ -157,6 +163,7 @@ func (d *deliveries) finishDelivery(ctx context.Context, point store.Point, atte
 		Point: point, Kind: store.FindAndModify, Collection: d.collections.deliveries,
 		Filter: unended(attempt),
 		Update: update,
+		Hint:   indexID,
 	})
 	if reply.Document == nil {
 		return false, err

@@ -5,6 +5,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/control"
 	"github.com/fencepost-sim/fencepost/internal/document"
 )
 
@@ -86,6 +87,7 @@ func (e eventDocument) now() bson.Timestamp {
 type subscriptionDocument struct {
 	id     string
 	policy policy
+	paused bool
 
 	cursor       cursor
 	legacyCursor cursor
@@ -108,6 +110,8 @@ func decodeSubscription(stored bson.D) (s subscriptionDocument) {
 		switch field.Key {
 		case "_id":
 			s.id, _ = field.Value.(string)
+		case control.Paused:
+			s.paused, _ = field.Value.(bool)
 		case "ordered":
 			s.policy.ordered, _ = field.Value.(bool)
 		case "offsetReset":
@@ -170,6 +174,7 @@ type deliveryDocument struct {
 	place        bson.Timestamp
 	legacy       bool // the event has no sequence
 	eventCreated bson.DateTime
+	retriedAfter int64 // see package control
 }
 
 // ended is when the delivery ended; those of early Pulse versions do not say.
@@ -201,6 +206,8 @@ func decodeDelivery(document bson.D) (d deliveryDocument) {
 			d.restamped, _ = field.Value.(bson.Timestamp)
 		case "eventSequence":
 			d.place, _ = field.Value.(bson.Timestamp)
+		case control.RetriedAfter:
+			d.retriedAfter = int64(number(field.Value))
 		case "eventLegacy":
 			d.legacy, _ = field.Value.(bool)
 		case "eventCreatedAt":
@@ -225,6 +232,8 @@ type attemptDocument struct {
 	endedAt    bson.DateTime
 	errorCode  string
 	failure    bson.D
+
+	retriedAfter int64 // see package control
 }
 
 func decodeAttempt(stored bson.D) (a attemptDocument) {
@@ -242,6 +251,8 @@ func decodeAttempt(stored bson.D) (a attemptDocument) {
 			a.number = document.Integer(field.Value)
 		case "status":
 			a.status, _ = field.Value.(string)
+		case control.RetriedAfter:
+			a.retriedAfter = document.Integer(field.Value)
 		case "lockToken":
 			a.lockToken, _ = field.Value.(string)
 		case "createdAt":
@@ -258,6 +269,14 @@ func decodeAttempt(stored bson.D) (a attemptDocument) {
 		}
 	}
 	return a
+}
+
+func decodeAttempts(documents []bson.D) []attemptDocument {
+	attempts := make([]attemptDocument, len(documents))
+	for i, document := range documents {
+		attempts[i] = decodeAttempt(document)
+	}
+	return attempts
 }
 
 // list makes an array of one value of each item, for $in and $nin.

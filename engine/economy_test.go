@@ -37,7 +37,10 @@ func (m metered) Run(ctx context.Context, c store.Command) (store.Reply, error) 
 // inBatches fails the test if a process reads more at once than a batch, after a publication of so
 // many events.
 func inBatches(t *testing.T, batch, published int) func(store.Point, []bson.D) {
-	most := map[store.Point]int{protocol.PublishStamps: published, protocol.DiscoveryLate: 10 * batch}
+	most := map[store.Point]int{
+		protocol.PublishStamps: published, protocol.DiscoveryLate: 10 * batch,
+		protocol.AttemptScan: 16 * 4, protocol.AttemptRead: 256, // by workers, not by discovery
+	}
 	return func(point store.Point, documents []bson.D) {
 		if n := len(documents) - 1; n > cmp.Or(most[point], batch) {
 			t.Errorf("%s reads %d documents", point, n)

@@ -20,11 +20,13 @@ type execution struct {
 	lease        // of the attempt
 	order *lease // the topic's ordering lease; nil for unordered topics
 
-	refused  bool // claimed, but not to be run
-	lost     bool // the database said that the lease is somebody else's
-	finished bool // no more heartbeats
-	outcome  *outcome
-	signal   host.Signal
+	lost       bool // the database said that the lease is somebody else's
+	sent       bool // a batch may have recorded its outcome
+	succeeded  bool // its success is recorded
+	prefetched bool // see order_prefetch.go
+	finished   bool // no more heartbeats
+	outcome    *outcome
+	signal     host.Signal
 }
 
 // run executes the attempt and writes what came of it.

@@ -45,8 +45,13 @@ func TestWhatACommandReadsDoesNotGrow(t *testing.T) {
 func readLittle(t *testing.T, unordered bool) {
 	examined := handleSome(t, backlog(t, 5000, unordered), 100, unordered)
 	for point, look := range examined.looks {
+		most := 60.0
+		switch point {
+		case protocol.AttemptScan, protocol.AttemptRead, protocol.OrderHead, protocol.EventRead, protocol.DeliverySucceed:
+			most = 600 // a key and a document for each of a batch
+		}
 		// a server tries several plans for a moment, and finds another than the model for this one
-		if mean := examined.mean(point); mean > 60 && point != protocol.LeftoverScan {
+		if mean := examined.mean(point); mean > most && point != protocol.LeftoverScan {
 			t.Errorf("%s: %d commands, and each looked at %.0f keys and documents", point, look[0], mean)
 		}
 	}

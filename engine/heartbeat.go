@@ -80,6 +80,7 @@ func (x *execution) renewAttempt() (held bool, err error) {
 	reply, err := w.run(w.context, store.Command{
 		Point: protocol.AttemptHeartbeat, Kind: store.Update, Collection: w.collections.history,
 		Filter:   x.fence(),
+		Hint:     indexID,
 		Pipeline: []bson.D{{is("$set", bson.D{is("heartbeatAt", "$$NOW"), is("lockedUntil", renewedEnd("lockedUntil", w.under(x.order)))})}},
 	})
 	return reply.Matched > 0, err

@@ -30,7 +30,7 @@ func (d *discovery) materialize(ctx context.Context, topic *topicState, lease *d
 				continue
 			}
 		}
-		created, late := d.createDeliveries(ctx, batch, lease.now, lease.ends)
+		created, late := d.writeDeliveries(ctx, batch, len(batch) > 1, lease.now, lease.ends)
 		d.wasNeeded(len(created) > 0)
 		if err := d.createFirstAttempts(ctx, topic, created, lease.now); err != nil || late != nil {
 			return errors.Join(late, err)
@@ -46,12 +46,23 @@ var errTooLate = fmt.Errorf("%w: materialization came too late: the next look do
 // that exist already are their creator's. From a time on, by the database's clock, none is created:
 // the error is errTooLate then. now is a date or "$$NOW".
 func (d *discovery) createDeliveries(ctx context.Context, events []eventDocument, now any, until bson.DateTime) (created []deliveryDocument, err error) {
+	return d.writeDeliveries(ctx, events, false, now, until)
+}
+
+// writeDeliveries is createDeliveries. fresh says that the deliveries are unlikely to exist, and
+// that now is a date.
+func (d *discovery) writeDeliveries(ctx context.Context, events []eventDocument, fresh bool, now any, until bson.DateTime) (created []deliveryDocument, err error) {
+	hint := indexDelivery
 	deliveries := make([]deliveryDocument, len(events))
 	statements := make([]store.Statement, len(events))
 	for i, event := range events {
 		deliveries[i] = deliveryDocument{id: d.host.NewID(), eventID: event.id, topic: event.topic, status: statusPending}
 		deliveries[i].place, deliveries[i].restamped = event.place(), event.now()
 		deliveries[i].eventCreated, deliveries[i].legacy = event.createdAt, event.legacy()
+		if fresh {
+			statements[i], hint = d.insertDelivery(deliveries[i], now, until), ""
+			continue
+		}
 		statements[i] = store.Statement{
 			Filter:   bson.D{d.ofGroup, is("eventId", event.id)},
 			Pipeline: []bson.D{{is("$set", newDelivery(deliveries[i], now, until))}},
@@ -59,7 +70,8 @@ func (d *discovery) createDeliveries(ctx context.Context, events []eventDocument
 		}
 	}
 	reply, err := d.run(ctx, store.Command{
-		Point: protocol.DeliveryCreate, Kind: store.Update, Collection: d.collections.deliveries, Statements: statements, Unordered: true,
+		Point: protocol.DeliveryCreate, Kind: store.Update, Collection: d.collections.deliveries,
+		Statements: statements, Unordered: true, Hint: hint,
 	})
 	for i, id := range reply.Upserts {
 		if id != nil {
@@ -88,28 +100,46 @@ func (d *discovery) createDeliveries(ctx context.Context, events []eventDocument
 // delivery after its lease has ended, when another may have discovered the event, and retention
 // forgotten it (W4).
 func newDelivery(delivery deliveryDocument, now any, until bson.DateTime) bson.D {
-	fields := bson.D{
-		is("_id", delivery.id),
-		is("topic", delivery.topic),
-		is("eventCreatedAt", delivery.eventCreated),
-		is("eventSequence", delivery.place),
-	}
-	if !delivery.restamped.IsZero() {
-		fields = append(fields, is("eventRestamped", delivery.restamped))
-	}
-	if delivery.legacy {
-		fields = append(fields, is("eventLegacy", true))
-	}
 	set := bson.D{
 		is("status", bson.D{is("$ifNull", bson.A{"$status", inTime(statusPending, until)})}),
 		is("createdAt", bson.D{is("$ifNull", bson.A{"$createdAt", now})}),
 		is("updatedAt", bson.D{is("$ifNull", bson.A{"$updatedAt", now})}),
 	}
-	for _, field := range fields {
+	for _, field := range delivery.identity() {
 		literal := bson.D{is("$literal", field.Value)}
 		set = append(set, is(field.Key, bson.D{is("$ifNull", bson.A{"$" + field.Key, literal})}))
 	}
 	return set
+}
+
+// insertDelivery is an insert with the fence of newDelivery, which only an upsert can carry. By _id
+// it needs no query plan, and the unique index refuses a second delivery. Multi spares the server
+// the bookkeeping of a retryable write.
+func (c *core) insertDelivery(delivery deliveryDocument, now any, until bson.DateTime) store.Statement {
+	fields := append(delivery.identity(), c.ofGroup, is("eventId", delivery.eventID),
+		is("status", statusPending), is("createdAt", now), is("updatedAt", now))
+	merged := bson.D{is("$mergeObjects", bson.A{inTime(bson.D{is("$literal", fields)}, until), "$$ROOT"})}
+	return store.Statement{
+		Filter: bson.D{is("_id", delivery.id)}, Pipeline: []bson.D{{is("$replaceWith", merged)}},
+		Upsert: true, Multi: true,
+	}
+}
+
+// identity is what a delivery stores about itself and its event.
+func (d deliveryDocument) identity() bson.D {
+	fields := bson.D{
+		is("_id", d.id),
+		is("topic", d.topic),
+		is("eventCreatedAt", d.eventCreated),
+		is("eventSequence", d.place),
+	}
+	if !d.restamped.IsZero() {
+		fields = append(fields, is("eventRestamped", d.restamped))
+	}
+	if d.legacy {
+		fields = append(fields, is("eventLegacy", true))
+	}
+	return fields
 }
 
 // inTime is the value until a time by the database's clock, and refuses the update from then on.

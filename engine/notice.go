@@ -21,7 +21,7 @@ import (
 // How long a process waits after a notice that is for others, as a rule.
 const (
 	leastPatience = 10 * time.Millisecond
-	mostPatience  = 250 * time.Millisecond
+	mostPatience  = protocol.MaxDiscoveryDelay
 )
 
 // notice is an event that a change stream has shown, and that is left to others for a moment.

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -33,6 +34,7 @@ func (w *workers) claimOrdered(ctx context.Context, topic *topicState, owner str
 		// usually somebody else is at it
 		return nil, w.subscriptions.ensureStillSubscribed(ctx, topic)
 	}
+	topic.prefetch = prefetch{expires: w.host.Monotonic() + prefetchLifetime}
 	x, head, err := w.claimHead(ctx, topic, owner, lease)
 	if x == nil {
 		err = errors.Join(err, w.leaveHead(ctx, topic, lease, head))
@@ -42,6 +44,7 @@ func (w *workers) claimOrdered(ctx context.Context, topic *topicState, owner str
 
 // leaveHead gives the ordering lease back. head is what could not be claimed, or nil.
 func (w *workers) leaveHead(ctx context.Context, topic *topicState, lease *lease, head *deliveryDocument) error {
+	topic.prefetch = prefetch{}
 	w.report(w.subscriptions.giveBack(ctx, topic, orderingLease, lease.token))
 	if head == nil {
 		return nil
@@ -50,8 +53,7 @@ func (w *workers) leaveHead(ctx context.Context, topic *topicState, lease *lease
 }
 
 // following claims the next head of an ordered topic under the lease that the execution before it
-// held, as long as nothing else waits for a worker; otherwise the topics take turns. In the end it
-// gives the lease back.
+// held, unless another topic needs the worker. In the end it releases the lease.
 func (w *workers) following(x *execution, owner string, failed error) (next *execution, err error) {
 	if x.order == nil {
 		return nil, nil
@@ -63,16 +65,26 @@ func (w *workers) following(x *execution, owner string, failed error) (next *exe
 	fresh := w.host.Monotonic()+w.options.LockTimeout/2 < x.order.deadline
 	var head *deliveryDocument
 	switch {
-	case goOn && (w.work.waiting() || !fresh || !topic.hasMore):
+	case goOn && (w.othersStarve(topic) || !fresh || !topic.hasMore):
 		w.work.suspect() // the topic has its turn again
 	case goOn:
-		next, head, err = w.claimHead(w.context, topic, owner, x.order)
+		if next, err = w.claimPrefetched(w.context, x, owner); next == nil && err == nil {
+			next, head, err = w.claimHead(w.context, topic, owner, x.order)
+		}
 		topic.hasMore = next != nil
 	}
 	if next == nil {
 		err = errors.Join(err, w.leaveHead(w.context, topic, x.order, head))
 	}
 	return next, err
+}
+
+// othersStarve tells whether work waits, and may be of a topic that has no worker. An ordered topic
+// can use only one, so it does not yield to a topic that has some.
+func (w *workers) othersStarve(topic *topicState) bool {
+	return len(w.work.offers) > 0 || w.work.waiting() && slices.ContainsFunc(w.subscriptions.topics, func(other *topicState) bool {
+		return other != topic && other.subscribed && w.need(other) == unserved
+	})
 }
 
 // claimHead leases the attempt of the topic's head. If x is nil, head is what could not be claimed,
@@ -83,7 +95,10 @@ func (w *workers) claimHead(ctx context.Context, topic *topicState, owner string
 	if head == nil {
 		return nil, nil, err
 	}
-	x, err = w.claim(ctx, topic, owner, lease, protocol.OrderClaim, bson.D{is("deliveryId", head.id)})
+	x = &execution{workers: w, topic: topic, order: lease}
+	x, err = x.claim(ctx, owner, store.Command{
+		Point: protocol.OrderClaim, Filter: claimable(is("deliveryId", head.id)), Sort: byDate, Hint: indexAttempts,
+	}, nil)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -94,11 +109,7 @@ func (w *workers) claimHead(ctx context.Context, topic *topicState, owner string
 // place first, by us or by another process, and then the head is read again: it may be another one.
 func (w *workers) head(ctx context.Context, topic *topicState, point store.Point) (*deliveryDocument, error) {
 	for placed := ""; ; {
-		found, err := w.findOne(ctx, store.Command{
-			Point: point, Collection: w.collections.deliveries,
-			Filter: w.pendingIn(topic),
-			Sort:   inOrder,
-		})
+		found, err := w.findOne(ctx, w.headQuery(topic, point))
 		if found == nil {
 			return nil, err
 		}
@@ -107,9 +118,21 @@ func (w *workers) head(ctx context.Context, topic *topicState, point store.Point
 			return &head, nil
 		}
 		placed = head.id
-		if err := w.discovery.placeForeign(ctx, topic); err != nil {
+		if err := w.discovery.placeForeign(ctx, topic, head); err != nil {
 			return nil, err
 		}
+	}
+}
+
+// headQuery finds the deliveries that still have to run, in order.
+func (w *workers) headQuery(topic *topicState, point store.Point) store.Command {
+	filter := w.pendingIn(topic)
+	if len(topic.succeeded) > 0 {
+		filter = append(filter, is("_id", bson.D{is("$nin", list(topic.succeeded, func(id string) string { return id }))}))
+	}
+	return store.Command{
+		Point: point, Kind: store.Find, Collection: w.collections.deliveries,
+		Filter: filter, Sort: inOrder, Hint: indexHead,
 	}
 }
 

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -14,17 +15,20 @@ import (
 // overtake others that were published before them. Those whose events are gone stay without.
 //
 // To materialize an event again adds what its delivery lacks, and changes nothing else.
-func (d *discovery) placeForeign(ctx context.Context, topic *topicState) error {
+func (d *discovery) placeForeign(ctx context.Context, topic *topicState, head deliveryDocument) error {
 	reply, err := d.run(ctx, store.Command{
 		Point: protocol.OrderHead, Kind: store.Find, Collection: d.collections.deliveries,
 		Filter: append(d.pendingIn(topic), is("eventSequence", absent)),
-		Sort:   inOrder, // so the head is among them
+		Sort:   inOrder,
 		Limit:  int64(d.options.DiscoveryBatch),
 	})
 	if len(reply.Documents) == 0 {
 		return err
 	}
 	ids := list(decodeDeliveries(reply.Documents), func(delivery deliveryDocument) string { return delivery.eventID })
+	if !slices.Contains(ids, any(head.eventID)) { // newer ones can have pushed it off the page
+		ids = append(ids, head.eventID)
+	}
 	events, err := d.findEvents(ctx, protocol.DiscoveryFetch, &topic.feed, ofEvents, 0, bson.D{is("_id", bson.D{is("$in", ids)})})
 	if len(events) == 0 { // retention has removed them
 		return err

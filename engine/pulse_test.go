@@ -33,7 +33,7 @@ func TestEventsThatPulseHasMaterializedKeepTheirPlaceInAnOrderedTopic(t *testing
 		w.Add("process", func(ctx context.Context, p *sim.Process) error {
 			eng, err := p.Open(ctx, engine.Options{
 				ConsumerGroup: "billing", DiscoveryBatch: batch, ReconcileBatch: batch, Store: metered{p.Store(), func(point store.Point, found []bson.D) {
-					if point == protocol.OrderHead && len(found)-1 > batch {
+					if point == protocol.OrderHead && len(found)-1 > max(batch, 4) { // 4 are prefetched
 						t.Errorf("%s reads %d documents, and a batch has %d", point, len(found)-1, batch)
 					}
 				}},

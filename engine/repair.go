@@ -92,7 +92,7 @@ type survey struct {
 	repaired  bool
 	locked    bool // attempts that are leased, or were
 	claimable bool // attempts that wait to be claimed, now or later
-	ready     bool // attempts that wait to be claimed, and were due from the beginning
+	ready     bool // attempts that were due from the beginning, or whose success lets the next one run
 }
 
 func (s survey) and(other survey) survey {
@@ -191,6 +191,7 @@ func (r *repair) repairPending(ctx context.Context, pending []deliveryDocument) 
 	for _, document := range reply.Documents {
 		attempt := decodeAttempt(document)
 		attempts[attempt.deliveryID] = append(attempts[attempt.deliveryID], attempt)
+		seen.ready = seen.ready || attempt.status == statusSuccess
 		if attempt.status == statusPending {
 			free := attempt.lockToken == ""
 			seen = seen.and(survey{locked: !free, claimable: free, ready: free && attempt.dueAt <= attempt.createdAt})
@@ -236,6 +237,9 @@ var (
 func (r *repair) repairDelivery(ctx context.Context, delivery deliveryDocument, attempts []attemptDocument) (repaired bool, err error) {
 	missing := ""
 	switch succeeded := slices.IndexFunc(attempts, func(a attemptDocument) bool { return a.status == statusSuccess }); {
+	case delivery.awaitsRetry(attempts):
+		missing = "attempt after an operator's retry"
+		repaired, err = r.completeRetry(ctx, delivery)
 	case len(attempts) == 0:
 		missing = "first attempt"
 		repaired, err = r.deliveries.createAttempt(ctx, protocol.AttemptCreate, delivery, 1, delivery.createdAt, delivery.createdAt)

@@ -61,10 +61,7 @@ func (r *repair) overdueAttempts(ctx context.Context) ([]attemptDocument, error)
 	if err != nil {
 		return nil, err
 	}
-	attempts := make([]attemptDocument, len(reply.Documents))
-	for i, document := range reply.Documents {
-		attempts[i] = decodeAttempt(document)
-	}
+	attempts := decodeAttempts(reply.Documents)
 	r.sweptTo = ""
 	if len(attempts) == r.options.ReconcileBatch {
 		r.sweptTo = attempts[len(attempts)-1].id

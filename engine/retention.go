@@ -191,34 +191,41 @@ func (r *retention) scanUndated(ctx context.Context, topics bson.A, abandoned bo
 }
 
 func (r *retention) dateAttempts(ctx context.Context, deliveries []deliveryDocument) error {
-	return r.date(ctx, protocol.RetentionAttempts, r.collections.history, deliveries, func(delivery deliveryDocument) store.Statement {
-		return r.expireAttempts(delivery.id, r.subscriptions.expiry(r.subscriptions.find(delivery.topic), delivery.ended()))
-	})
+	command := store.Command{Point: protocol.RetentionAttempts, Collection: r.collections.history, Hint: indexAttempts}
+	return r.date(ctx, command, "deliveryId", deliveries, r.expireAttempts)
 }
 
 func (r *retention) dateDeliveries(ctx context.Context, deliveries []deliveryDocument) error {
-	return r.date(ctx, protocol.RetentionDelivery, r.collections.deliveries, deliveries, func(delivery deliveryDocument) store.Statement {
+	command := store.Command{Point: protocol.RetentionDelivery, Collection: r.collections.deliveries, Hint: indexID}
+	return r.date(ctx, command, "_id", deliveries, func(ids bson.E, expires bson.DateTime) store.Statement {
 		return store.Statement{
-			Filter: bson.D{is("_id", delivery.id), is("expiresAt", absent)},
-			Update: bson.D{is("$set", bson.D{is("expiresAt", r.subscriptions.expiry(r.subscriptions.find(delivery.topic), delivery.ended()))})},
+			Filter: bson.D{ids, is("expiresAt", absent)},
+			Update: bson.D{is("$set", bson.D{is("expiresAt", expires)})},
+			Multi:  true,
 		}
 	})
 }
 
-func (r *retention) date(ctx context.Context, point store.Point, collection string, deliveries []deliveryDocument, write func(deliveryDocument) store.Statement) error {
-	statements := make([]store.Statement, len(deliveries))
-	for i, delivery := range deliveries {
-		statements[i] = write(delivery)
+// date sends one statement for all deliveries with the same expiry. field holds their IDs.
+func (r *retention) date(ctx context.Context, command store.Command, field string, deliveries []deliveryDocument, write func(bson.E, bson.DateTime) store.Statement) error {
+	expiry := func(d deliveryDocument) bson.DateTime {
+		return r.subscriptions.expiry(r.subscriptions.find(d.topic), d.ended())
 	}
-	_, err := r.run(ctx, store.Command{Point: point, Kind: store.Update, Collection: collection, Statements: statements, Unordered: true})
+	command.Kind, command.Unordered = store.Update, true
+	values := func(d deliveryDocument) [2]int64 { return [2]int64{int64(expiry(d)), d.retriedAfter} }
+	for _, alike := range groupBy(deliveries, values) {
+		ids := among(field, alike, func(d deliveryDocument) string { return d.id })
+		command.Statements = append(command.Statements, alike[0].unlessRetried(write(ids, expiry(alike[0]))))
+	}
+	_, err := r.run(ctx, command)
 	return err
 }
 
 // expireAttempts dates the attempts of an ended delivery that have ended; one that is left over is
 // dated when it is ended (W23).
-func (r *retention) expireAttempts(deliveryID string, expires bson.DateTime) store.Statement {
+func (r *retention) expireAttempts(ofDeliveries bson.E, expires bson.DateTime) store.Statement {
 	return store.Statement{
-		Filter: bson.D{is("deliveryId", deliveryID), is("status", bson.D{is("$in", bson.A{statusSuccess, statusError})})},
+		Filter: bson.D{ofDeliveries, is("status", bson.D{is("$in", bson.A{statusSuccess, statusError})})},
 		Update: bson.D{is("$set", bson.D{is("expiresAt", expires)})},
 		Multi:  true,
 	}
@@ -232,16 +239,17 @@ func (r *retention) expireLeftover(ctx context.Context, attempt attemptDocument,
 	if r.subscriptions.keepsForever(topic) {
 		return nil
 	}
+	delivery.retriedAfter = max(delivery.retriedAfter, attempt.retriedAfter)
 	ended := attempt.endedAt
 	if delivery.id != "" {
 		ended = delivery.ended()
 	}
 	_, err := r.run(ctx, store.Command{
 		Point: protocol.RetentionAttempts, Kind: store.Update, Collection: r.collections.history,
-		Statements: []store.Statement{r.expireAttempts(attempt.deliveryID, r.subscriptions.expiry(topic, ended))},
+		Statements: []store.Statement{delivery.unlessRetried(r.expireAttempts(is("deliveryId", attempt.deliveryID), r.subscriptions.expiry(topic, ended)))},
 	})
 	if err != nil { // no look would find what belongs to no delivery
-		r.rememberDateless(topic, deliveryDocument{id: attempt.deliveryID, topic: attempt.topic, endedAt: ended})
+		r.rememberDateless(topic, deliveryDocument{id: attempt.deliveryID, topic: attempt.topic, endedAt: ended, retriedAfter: delivery.retriedAfter})
 	}
 	return err
 }

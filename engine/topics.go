@@ -25,6 +25,12 @@ type topicState struct {
 	feed        // of events with a sequence
 	legacy feed // of those without
 
+	claims    claimQueue
+	idleUntil int // see idleRounds
+	prefetch  prefetch
+	// deliveries of an ordered topic whose success is recorded, and that wait in endings
+	succeeded []string
+
 	subscription subscriptionDocument
 	beforeStart  []cursor // that the cursor has not passed: see latest.go
 	options      SubscribeOptions

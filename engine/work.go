@@ -16,12 +16,14 @@ type work struct {
 	offers  []*offer // for whoever of them comes first
 	// the topic of each attempt that this process has made claimable, and that no worker has gone
 	// for yet
-	known []*topicState
-	added int  // how many it has made claimable so far
-	maybe bool // there may be others: a pass has seen some, or one was found by chance
-	calls int  // how often somebody has said so, of known ones or of others
-	turn  rotation
-	last  *topicState // in which somebody has found an attempt
+	known  []*topicState
+	added  int  // how many it has made claimable so far
+	maybe  bool // there may be others: a pass has seen some, or one was found by chance
+	calls  int  // how often somebody has said so, of known ones or of others
+	turn   rotation
+	last   *topicState // in which somebody has found an attempt
+	rounds int         // claim commands that found something
+	streak int         // claims in a row that found something by chance
 }
 
 // offer is an event for one of this process's workers: its delivery exists, and the worker makes
@@ -104,7 +106,11 @@ func (w *work) done(t ticket, found bool) {
 	case t.offer != nil:
 	case found && t.topic == nil:
 		w.suspect()
+		if w.streak++; w.streak >= backlogStreak && w.last.options.Unordered {
+			w.atLeast(w.last, 2) // a batch, whose scan shows how many there are
+		}
 	case !found:
+		w.streak = 0
 		w.known = w.known[max(0, len(w.known)-(w.added-t.added)):]
 	}
 }
@@ -112,16 +118,33 @@ func (w *work) done(t ticket, found bool) {
 // claimable wakes the workers for so many attempts of the topic. Of an ordered topic only the head
 // can be claimed; who executes the head goes on with the next.
 func (w *work) claimable(topic *topicState, attempts int) {
+	if attempts > 0 {
+		topic.idleUntil = 0
+	}
 	w.added += attempts
 	w.calls += attempts
 	switch {
 	case attempts == 0:
 	case topic.options.Unordered:
-		w.known = append(w.known, slices.Repeat([]*topicState{topic}, attempts)...)
+		room := mostKnown - len(w.known)
+		w.maybe = w.maybe || attempts > room
+		w.known = append(w.known, slices.Repeat([]*topicState{topic}, min(attempts, room))...)
 		w.signal.Broadcast()
 	case topic.running > 0:
 		topic.skipped = true
 	default:
 		w.suspect()
 	}
+}
+
+const (
+	// mostKnown bounds the memory of a backlog.
+	mostKnown = 10_000
+	// backlogStreak is how many chance finds in a row suggest a backlog that another process created.
+	backlogStreak = 3
+)
+
+// atLeast makes sure that so many workers will claim.
+func (w *work) atLeast(topic *topicState, workers int) {
+	w.claimable(topic, max(0, workers-len(w.known)))
 }

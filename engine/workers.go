@@ -1,15 +1,12 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 
-	"go.mongodb.org/mongo-driver/v2/bson"
-
-	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/internal/document"
-	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/engine/internal/control"
 )
 
 // workers claim attempts and execute them.
@@ -24,11 +21,14 @@ type workers struct {
 	discovery     *discovery
 	repair        *repair
 	doubts        *doubts
+
+	successes batcher[*success]
 }
 
 // workLoop is a worker: it claims one attempt, executes it, and claims the next.
 func (w *workers) workLoop() {
 	owner, failures := w.host.NewID(), 0
+	owner = owner[:max(0, len(owner)-len(control.OwnerSuffix))] + control.OwnerSuffix
 	for !w.closing || len(w.work.offers) > 0 {
 		if !w.work.waiting() {
 			w.news.gatherNoMore()
@@ -73,17 +73,24 @@ func (w *workers) acquire(ctx context.Context, owner string, ticket ticket) (*ex
 	if ticket.offer != nil {
 		return w.begin(ctx, ticket.offer, owner)
 	}
-	var failures error
+	var failures, backOff error
 	topics := w.subscriptions.rotated(&w.work.turn)
 	if likely := slices.Index(topics, ticket.topic); likely > 0 && ticket.topic != w.work.last {
 		topics[0], topics[likely] = topics[likely], topics[0] // else it is the others' turn
 	}
+	slices.SortStableFunc(topics, func(a, b *topicState) int { return w.need(a) - w.need(b) })
 	for _, topic := range topics {
+		if topic.subscription.paused {
+			continue
+		}
 		if topic.running >= topic.options.MaxConcurrency {
 			topic.skipped = true
 			continue
 		}
 		execution, err := w.claimFrom(ctx, topic, owner, ticket)
+		if err == errBatchFailed {
+			err, backOff = nil, errBatchFailed
+		}
 		failures = errors.Join(failures, err)
 		if execution != nil {
 			w.work.last = topic
@@ -94,7 +101,7 @@ func (w *workers) acquire(ctx context.Context, owner string, ticket ticket) (*ex
 			return execution, nil
 		}
 	}
-	return nil, failures
+	return nil, cmp.Or(failures, backOff)
 }
 
 // claimFrom takes a slot of the topic, and keeps it if there is an attempt to run. Also a panic, of
@@ -110,158 +117,29 @@ func (w *workers) claimFrom(ctx context.Context, topic *topicState, owner string
 	if !topic.options.Unordered {
 		claim = w.claimOrdered
 	}
-	return claim(ctx, topic, owner)
+	execution, err = claim(ctx, topic, owner)
+	if topic.idleUntil = 0; execution == nil && err == nil {
+		topic.idleUntil = w.work.rounds + idleRounds
+	}
+	return execution, err
 }
 
-// claimUnordered takes any attempt of the topic that is due.
-func (w *workers) claimUnordered(ctx context.Context, topic *topicState, owner string) (*execution, error) {
-	return w.claim(ctx, topic, owner, nil, protocol.AttemptClaim, bson.D{
-		w.ofGroup,
-		is("topic", topic.name),
-	})
-}
+// idleRounds is for how many claims of other topics a topic without work is tried last.
+const idleRounds = 8
 
-var byDate = bson.D{is("nextAttemptAt", int32(1)), is("createdAt", int32(1))}
+// The order in which a free worker tries topics.
+const (
+	unserved = iota // it may have work, and has no worker
+	served
+	idle
+)
 
-// claim leases the first due attempt that the filter matches, and makes sure that it may run. order
-// is the ordering lease, or nil. However little is left of that one, there is time to give back
-// what was claimed too late to begin.
-func (w *workers) claim(ctx context.Context, topic *topicState, owner string, order *lease, point store.Point, which bson.D) (*execution, error) {
-	x := &execution{workers: w, topic: topic, order: order}
-	return x.claim(ctx, owner, store.Command{
-		Point: point,
-		Filter: append(which,
-			is("status", statusPending),
-			is("lockToken", absent),
-			isDue),
-		Sort: byDate,
-	}, nil)
-}
-
-// claim sends the command, which finds or makes an attempt, and leases it to the worker. It returns
-// nil if there was none, or if it may not run.
-func (x *execution) claim(ctx context.Context, owner string, command store.Command, fields bson.D) (*execution, error) {
-	w := x.workers
-	x.token, x.signal = w.host.NewID(), w.host.NewSignal()
-	x.deadline = w.deadline(w.host.Monotonic())
-	if x.order != nil {
-		x.deadline = min(x.deadline, x.order.deadline)
-	}
-	command.Kind, command.Collection = store.FindAndModify, w.collections.history
-	command.Pipeline = []bson.D{{is("$set", append(fields,
-		is("startedAt", "$$NOW"),
-		is("lockOwner", owner),
-		is("lockToken", x.token),
-		is("lockedAt", "$$NOW"),
-		is("lockedUntil", bson.D{is("$max", bson.A{w.under(x.order), w.briefly})}),
-		is("heartbeatAt", "$$NOW"),
-	))}}
-	reply, err := w.run(ctx, command)
-	tooLate := store.HasCode(err, store.CodeConversionFailure) // for begin to make the attempt
-	if tooLate {
-		w.report(err)
-	}
-	if tooLate || store.IsDuplicateKey(err) { // another process has made it, or will
-		w.work.suspect()
-		return nil, nil
-	}
-	if err != nil {
-		// It may have been applied, or may be later: give it back by the token, which only we know
-		// (W11).
-		w.report(w.doubts.settle(ctx, err, x.release))
-		return nil, err
-	}
-	if reply.Document == nil {
-		return nil, nil
-	}
-	x.attempt = decodeAttempt(reply.Document)
-	if err := x.admit(ctx, reply.Time); x.refused {
-		return nil, err
-	}
-	return x, nil
-}
-
-// admit reads the event, and checks that the claimed attempt belongs to a delivery that is still
-// open, and that this process still wants it. If not, it gives the attempt back, or closes it.
-//
-// With the event in hand the delivery is new, and this its first attempt.
-func (x *execution) admit(ctx context.Context, claimed bson.Timestamp) (err error) {
-	w := x.workers
-	var found bson.D
-	isNew := x.event != nil
-	if !isNew {
-		found, err = x.readEvent(ctx, claimed)
-	}
+func (w *workers) need(topic *topicState) int {
 	switch {
-	case err != nil:
-		x.refuse(ctx) // a database that does not answer is not the handler's failure
-		return err
-	case !x.topic.subscribed || w.closing:
-		x.refuse(ctx)
-		return nil
-	case isNew:
-		return nil
+	case w.work.rounds < topic.idleUntil, topic.subscription.paused:
+		return idle
+	case topic.running > 0:
+		return served
 	}
-	x.delivery = decodeDelivery(found) // without a status, if it is gone
-	if x.delivery.status != statusPending {
-		x.refused = true
-		return x.closeLeftover(ctx, x.delivery)
-	}
-	return nil
-}
-
-// readEvent reads the event, and returns the delivery. Both come with one command. Through another
-// router it could ask a primary that is none any more, and that lacks what the claim has seen.
-func (x *execution) readEvent(ctx context.Context, claimed bson.Timestamp) (delivery bson.D, err error) {
-	w := x.workers
-	reply, err := w.run(ctx, store.Command{
-		Point: protocol.EventRead, Kind: store.Aggregate, Collection: w.collections.deliveries,
-		Pipeline: []bson.D{
-			{is("$match", bson.D{is("_id", x.attempt.deliveryID)})},
-			{is("$unionWith", bson.D{
-				is("coll", w.collections.events),
-				is("pipeline", bson.A{bson.D{is("$match", bson.D{is("_id", x.attempt.eventID)})}}),
-			})},
-		},
-		After: claimed,
-	})
-	for _, found := range reply.Documents {
-		if document.Get(found, "eventId") != nil {
-			delivery = found
-			continue
-		}
-		event := decodeEvent(found)
-		x.event = &event
-	}
-	return delivery, err
-}
-
-// refuse gives a claimed attempt back without having run it: no attempt is spent.
-func (x *execution) refuse(ctx context.Context) {
-	x.refused = true
-	_, err := x.release(ctx)
-	if err != nil {
-		x.workers.doubts.add(x.release)
-	}
-	x.workers.report(err)
-}
-
-// release takes the lock from whatever pending attempt carries the token. It is fenced by the
-// token, so an attempt that was reaped meanwhile stays as it is.
-func (x *execution) release(ctx context.Context) (held bool, err error) {
-	w := x.workers
-	reply, err := w.run(ctx, store.Command{
-		Point: protocol.AttemptRelease, Kind: store.Update, Collection: w.collections.history,
-		Filter: bson.D{
-			w.ofGroup,
-			is("topic", x.topic.name),
-			is("status", statusPending),
-			is("lockToken", x.token),
-		},
-		Update: bson.D{is("$unset", bson.D{
-			is("startedAt", ""), is("lockOwner", ""), is("lockToken", ""),
-			is("lockedAt", ""), is("lockedUntil", ""), is("heartbeatAt", ""),
-		})},
-	})
-	return reply.Matched > 0, err
+	return unserved
 }

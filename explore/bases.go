@@ -62,6 +62,8 @@ func Bases() []Base {
 		{Name: "in a row", Workload: load(scenarios.TopicLoad{Events: 5, Pause: 2 * time.Second})},
 		{Name: "together", Workload: load(scenarios.TopicLoad{Events: 3, Together: 3})},
 		{Name: "together, answer lost", Workload: load(scenarios.TopicLoad{Events: 3, Together: 3}), Plan: lost(faults.LoseReply, faults.Unanswered, protocol.Publish, 0)},
+		{Name: "batch", Workload: backlog(3, unordered)},
+		{Name: "prefetch", Workload: backlog(4, engine.SubscribeOptions{})},
 		{Name: "two groups", Workload: scenarios.Workload{Groups: 2, Replicas: 1}},
 		{Name: "two topics apart", Workload: scenarios.Workload{Replicas: 2, Partial: true, Topics: []scenarios.TopicLoad{{Name: "a"}, {Name: "b", Options: unordered}}}},
 		{Name: "comes back", Workload: scenarios.Workload{Replicas: 1, LeaveAt: time.Second, PublishAt: 2 * time.Second}},
@@ -100,4 +102,12 @@ var forgotten = scenarios.Workload{
 func latest(w scenarios.Workload) scenarios.Workload {
 	w.Latest, w.PublishAt = true, time.Second
 	return w
+}
+
+// backlog has its events waiting when the consumers start.
+func backlog(events int, options engine.SubscribeOptions) scenarios.Workload {
+	return scenarios.Workload{
+		Replicas: 2, JoinAt: time.Second,
+		Topics: []scenarios.TopicLoad{{Events: events, Together: events, Options: options}},
+	}
 }

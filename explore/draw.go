@@ -102,6 +102,14 @@ func DrawWorkload(s Source) scenarios.Workload {
 		}
 		w.Topics = append(w.Topics, topic)
 	}
+	w.Keyed = oneOf(s, "keyed", false, false, false, true)
+	// Pulse's deliveries expire without regard to the cursor, so they need a long retention.
+	w.PulseLike = w.HistoryRetention <= 0 && oneOf(s, "Pulse-like", false, false, false, true)
+	if oneOf(s, "backlog", false, false, false, false, true) { // for batches, prefetching and many pages
+		topic := &w.Topics[0]
+		topic.Events, topic.Together, topic.Options.MaxConcurrency = 12, 6, 3
+		topic.Do = scenarios.Work{Time: oneOf(s, "quick work", 0, 2*time.Millisecond)}
+	}
 	return w
 }
 
@@ -132,15 +140,26 @@ func drawTopic(s Source, name string, lock time.Duration) scenarios.TopicLoad {
 			Publish:   oneOf(s, "publish", 0, 0, 0, 1, 3),
 		},
 	}
+	switch oneOf(s, "retry advice", "", "", "", "permanent", "after", "cap") {
+	case "permanent":
+		topic.Do.Permanent = true
+	case "after":
+		topic.Do.RetryAfter = 700 * time.Millisecond
+	case "cap":
+		topic.Options.MaxRetryDelay = 2500 * time.Millisecond
+	}
 	if yes(s, "at most once") {
 		topic.Options.Delivery, topic.Options.MaxRetries = engine.AtMostOnce, 0
 	}
 	return topic
 }
 
-// DrawPlan draws up to four faults for the load, and a schedule.
+// DrawPlan draws up to six faults for the load, and a schedule.
 func DrawPlan(s Source, w scenarios.Workload, swarm Swarm) faults.Plan {
-	return DrawPlanIn(s, terrainOf(w), swarm)
+	terrain := terrainOf(w)
+	plan := DrawPlanIn(s, terrain, swarm)
+	plan.Faults = append(plan.Faults, followUps(s, terrain, swarm)...)
+	return plan
 }
 
 // DrawPlanIn draws up to four faults, and a schedule.
@@ -294,6 +313,12 @@ func drawFault(s Source, t Terrain, swarm Swarm) faults.Fault {
 	if fault.Kind == faults.Router { // as much as leases bear
 		fault.Span = oneOf(s, "router", -t.Lock/100, t.Lock/100)
 	}
+	if fault.Kind == faults.SlowDatabase {
+		fault.Span = oneOf(s, "latency", 10*time.Millisecond, min(max(t.Lock/40, time.Millisecond), time.Second))
+	}
+	if fault.Kind == faults.PartialBatch {
+		fault.Count = between(s, 1, 2, "applied")
+	}
 	if fault.Kind == faults.Late {
 		fault.Span = min(fault.Span, time.Minute)
 	}
@@ -320,6 +345,14 @@ var finds = []string{
 	string(protocol.DiscoveryScan), string(protocol.DiscoveryLate), string(protocol.DiscoveryLegacy), string(protocol.DiscoveryFetch),
 	string(protocol.DiscoveryKnown), string(protocol.DiscoveryAsk), string(protocol.SubscriptionLatest), string(protocol.ReconcileScan),
 	string(protocol.ReconcileAttempts), string(protocol.ReconcileUndated), string(protocol.LeftoverScan), string(protocol.LeftoverDeliveries),
+	string(protocol.AttemptScan), string(protocol.OrderHead),
+}
+
+// batches are the steps that can write several documents.
+var batches = []string{
+	string(protocol.Publish), string(protocol.EventRestamp), string(protocol.EventSettle), string(protocol.DeliveryCreate),
+	string(protocol.AttemptCreate), string(protocol.AttemptClaim), string(protocol.AttemptRelease), string(protocol.AttemptSucceed),
+	string(protocol.DeliverySucceed), string(protocol.RetentionAttempts), string(protocol.RetentionDelivery),
 }
 
 // upserts are the steps that insert what they do not find.
@@ -342,6 +375,8 @@ func (t Terrain) pointsFor(kind faults.Kind) []string {
 		return slices.DeleteFunc(slices.Clone(t.Points), func(point string) bool { return !writes(point) })
 	case faults.Torn:
 		return slices.DeleteFunc(slices.Clone(t.Points), func(point string) bool { return !slices.Contains(finds, point) })
+	case faults.PartialBatch:
+		return slices.DeleteFunc(slices.Clone(t.Points), func(point string) bool { return !slices.Contains(batches, point) })
 	case faults.Apart:
 		return slices.DeleteFunc(slices.Clone(t.Points), func(point string) bool { return !slices.Contains(upserts, point) })
 	case faults.Late:

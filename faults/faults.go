@@ -48,6 +48,9 @@ const (
 	Resign    Kind = "delete-subscriptions"
 	DropIndex Kind = "drop-indexes"
 
+	SlowDatabase Kind = "slow-database"
+	PartialBatch Kind = "partial-batch"
+
 	Failover Kind = "failover"
 	Rollback Kind = "failover-rollback"
 	Lag      Kind = "replication-lag"
@@ -156,6 +159,10 @@ var Catalogue = []Entry{
 	{Kind: FailWatch, What: "break the change stream", Stream: true, Shrinks: "remove; first occurrence"},
 	{Kind: Forget, What: "end the change stream because the oplog no longer has its place (ChangeStreamHistoryLost): what it did not show is never shown", Stream: true,
 		Shrinks: "remove; first occurrence"},
+	{Kind: SlowDatabase, What: "delay every reply of MongoDB to the process by the span, for a hundred spans",
+		Positions: []Position{Before}, Span: "each reply takes", Most: time.Minute, Shrinks: "remove; first occurrence"},
+	{Kind: PartialBatch, What: "apply a batch of the engine to its first count documents only (default 1); the caller gets a network error",
+		Positions: []Position{Before}, Shrinks: "remove; first occurrence"},
 	{Kind: Failover, Alias: "stepdown", What: "the primary hands everything over and steps down; until another is elected, the database can be reached by nobody",
 		Positions: []Position{Before, Unanswered}, Span: "elected after", Shrinks: "remove; first occurrence"},
 	{Kind: Rollback, What: "the primary loses the other members, so that nothing that it writes is acknowledged; another is elected; " +
@@ -221,6 +228,9 @@ type Fault struct {
 	// means every one from Occurrence on.
 	Count int
 }
+
+// SlowSpans is how many times its span a SlowDatabase fault lasts.
+const SlowSpans = 100
 
 // AnyProcess, as Fault.Process, is whichever process gets there; occurrences then count over all of
 // them.

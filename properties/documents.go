@@ -9,6 +9,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/internal/document"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -28,6 +29,7 @@ type Event struct {
 	First        Position // before it got another stamp
 	Stored       time.Duration
 	Expires      bson.DateTime
+	key          string // of its publication, if a workload gave it one
 	prefix       string // of the collections in which it is
 	author       Claimer
 	step         int // in which it was stored
@@ -69,6 +71,7 @@ type Policy struct {
 	MaxRetries int64
 	RetryDelay time.Duration
 	Multiplier float64
+	MaxDelay   time.Duration // zero for no cap
 }
 
 // policies lists those by which the process may decide now: also the one that was replaced, if the
@@ -175,6 +178,7 @@ type Attempt struct {
 	LockedAt     time.Duration
 	HeartbeatAt  time.Duration
 	EndedAt      time.Duration
+	advice       advice
 	Took         time.Duration
 	Expires      bson.DateTime
 	Gone         bool
@@ -201,6 +205,8 @@ func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 			prefix: strings.TrimSuffix(write.Collection, ".events"), author: s.Author(event),
 		}
 		stored.Expires, _ = document.Get(write.Document, "expiresAt").(bson.DateTime)
+		headers, _ := document.Get(write.Document, "headers").(bson.D)
+		stored.key = document.Text(headers, protocol.KeyHeader)
 		s.events[write.Key] = stored
 		s.Events = append(s.Events, stored)
 	} else if stored.noted == 0 {
@@ -243,6 +249,9 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 		RetryDelay: time.Duration(integer(write.Document, "retryDelayMs")) * time.Millisecond,
 	}
 	policy.Multiplier, _ = document.Get(write.Document, "retryBackoffMultiplier").(float64)
+	if integer(write.Document, "maxRetryDelayVersion") == integer(write.Document, "configVersion") {
+		policy.MaxDelay = time.Duration(integer(write.Document, "maxRetryDelayMs")) * time.Millisecond
+	}
 	if policy != now.Policy {
 		now.former, now.replaced, now.Policy = now.Policy, event.Time, policy
 	}
@@ -300,7 +309,7 @@ func (s *State) wroteAttempt(event *journal.Event, write *journal.Write) {
 	}
 	now.Expires, _ = document.Get(d, "expiresAt").(bson.DateTime)
 	if failure, ok := document.Get(d, "error").(bson.D); ok {
-		now.Code = document.Text(failure, "code")
+		now.Code, now.advice = document.Text(failure, "code"), storedAdvice(failure)
 	}
 	s.Attempt = &Change[Attempt]{}
 	if known == nil {

@@ -1,6 +1,9 @@
 package properties
 
-import "github.com/fencepost-sim/fencepost/sim/journal"
+import (
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
 
 // That covers renewing, releasing, completing, starting the handler and moving the cursor. Only an
 // expired lease is taken over or reaped, and its handler is cancelled first. Cursors never move
@@ -9,13 +12,24 @@ var fencing = Property{
 	ID: "I3", Name: "fencing",
 	Statement:     "Fencing: only the current holder of a lease can act under it.",
 	SkipsCommands: true,
-	New:           func() Checker { return fence{} },
+	New:           func() Checker { return fence{completing: map[leaseOf]bool{}} },
 }
 
-type fence struct{}
+type fence struct {
+	completing map[leaseOf]bool // the leases under which an outcome was sent; looked up only
+}
 
-func (fence) Observe(s *State, event *journal.Event) {
+type leaseOf struct{ attempt, token string }
+
+func isCompletion(point string) bool {
+	return point == string(protocol.AttemptSucceed) || point == string(protocol.AttemptFail)
+}
+
+func (f fence) Observe(s *State, event *journal.Event) {
 	checkMember(s, event)
+	if question, ok := event.Data.(*journal.Question); ok && isCompletion(question.Point) {
+		f.completing[leaseOf{question.Key, question.Token}] = true
+	}
 	if event.Kind == journal.HandlerStarted {
 		// A real process can be stopped between its look at the lease and the start.
 		stopped := !s.exact() && s.Frozen(event.Process)
@@ -44,7 +58,7 @@ func (fence) Observe(s *State, event *journal.Event) {
 	holder, holds := s.Claimer(before.Token), s.holds(before.Token, event)
 	writer := s.Journal.ProcessName(event.Process)
 	switch {
-	case now.Code == "worker_lost" && holds && holder.Task == event.Task:
+	case now.Code == "worker_lost" && holds && isCompletion(pointOf(event)) && f.completing[leaseOf{now.ID, before.Token}]:
 		// The worker itself gave up; I14 checks that it had reason to.
 	case now.Code == "worker_lost":
 		checkCancelled(s, now)
@@ -62,10 +76,10 @@ func (fence) Observe(s *State, event *journal.Event) {
 		s.Violate("expected a stale write to be fenced off; "+
 			"saw %s write attempt %d of delivery %s (%s), whose lease is held by %s",
 			writer, now.Number, now.DeliveryID, pointOf(event), s.Journal.ProcessName(holder.Process))
-	case now.Status != "pending" && holder.Task != event.Task:
+	case now.Status != "pending" && !f.completing[leaseOf{now.ID, before.Token}]:
 		s.Violate("expected only the claimer to complete an attempt; "+
-			"saw task %d of %s complete attempt %d of delivery %s, which task %d claimed",
-			event.Task, writer, now.Number, now.DeliveryID, holder.Task)
+			"saw %s complete attempt %d of delivery %s without its current token",
+			writer, now.Number, now.DeliveryID)
 	}
 }
 

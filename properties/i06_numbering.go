@@ -113,6 +113,13 @@ func (p Policy) objects(earlier []*Attempt, now *Attempt, apart time.Duration) s
 		return ""
 	}
 	wait := p.delays(n) - p.delays(n-1)
+	switch asked := earlier[n-1].advice; {
+	case asked.permanent:
+		return fmt.Sprintf("expected no retry of delivery %s after a permanent error; saw attempt %d",
+			now.DeliveryID, now.Number)
+	case asked.hasDelay:
+		wait = asked.delay
+	}
 	if n == 1 || earlier[n-1].Code != "worker_lost" {
 		apart = 0
 	}

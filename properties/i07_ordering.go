@@ -1,6 +1,7 @@
 package properties
 
 import (
+	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -90,7 +91,7 @@ func (o *ordered) Observe(s *State, event *journal.Event) {
 			continue
 		}
 		torn := this.First.Legacy() && o.from <= earlier.Stored && earlier.Stored <= o.to && o.to > 0
-		if !torn && !s.unseen(earlier, started.DeliveryID) && !delivered(s, started.Group, earlier.ID) {
+		if !torn && !s.unseen(earlier, started.DeliveryID) && !delivered(s, started.Group, earlier.ID) && !s.succeeded(started.Group, earlier.ID) {
 			s.Violate("expected event %s to wait for the earlier event %s; saw its handler start",
 				started.EventID, earlier.ID)
 		}
@@ -104,4 +105,12 @@ func (*ordered) Finish(*State) {}
 func (s *State) unseen(event *Event, delivery string) bool {
 	created := s.DeliveryOf(delivery)
 	return s.late(event) && !s.inTransaction[event.ID] && created != nil && (event.noted == 0 || event.noted > created.step)
+}
+
+// succeeded tells whether the event's success is recorded. It is final, even before the delivery
+// says so.
+func (s *State) succeeded(group, event string) bool {
+	return slices.ContainsFunc(s.Attempts, func(a *Attempt) bool {
+		return a.EventID == event && a.Group == group && a.Status == "success"
+	})
 }

@@ -164,7 +164,10 @@ func (b *bounded) bound(s *State, subscription *Subscription) time.Duration {
 			poll = 0
 		}
 	}
-	sum := s.Forced + polite + instants
+	sum := s.Forced + polite + protocol.MaxEndingDelay + instants
+	for _, attempt := range s.Attempts {
+		sum += attempt.advice.delay
+	}
 	for _, other := range s.Subscriptions {
 		if other.Group != subscription.Group {
 			continue
@@ -195,7 +198,11 @@ func (b *bounded) attemptsMade(s *State, subscription *Subscription, event *Even
 // delays sums the waits before so many retries.
 func (p Policy) delays(retries int) (sum time.Duration) {
 	for n := range retries {
-		sum += time.Duration(float64(p.RetryDelay) * math.Pow(p.Multiplier, float64(n)))
+		delay := float64(p.RetryDelay) * math.Pow(p.Multiplier, float64(n))
+		if p.MaxDelay > 0 {
+			delay = min(delay, float64(p.MaxDelay))
+		}
+		sum += time.Duration(delay)
 	}
 	return sum
 }

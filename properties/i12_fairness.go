@@ -14,7 +14,10 @@ var fairness = Property{
 	Statement: "No due attempt starves: topics take turns, and a claim takes the oldest " +
 		"attempt that was already waiting.",
 	New: func() Checker {
-		return &fair{requested: map[string]time.Duration{}, waiting: map[string]time.Duration{}}
+		return &fair{
+			requested: map[string]time.Duration{}, waiting: map[string]time.Duration{},
+			named: map[string]bool{}, asked: map[int]int64{}, lost: map[int]time.Duration{},
+		}
 	},
 }
 
@@ -24,6 +27,9 @@ type fair struct {
 	queues    []*queue
 	requested map[string]time.Duration // when a claim was sent, by token; looked up only
 	waiting   map[string]time.Duration // since when an attempt is unclaimed; looked up only
+	named     map[string]bool          // attempts that a claim has named, and the tokens of such claims; looked up only
+	asked     map[int]int64            // by task: how many attempts its claim names; looked up only
+	lost      map[int]time.Duration    // by process: when it last lost a race; looked up only
 }
 
 type queue struct {
@@ -48,7 +54,16 @@ func (f *fair) Observe(s *State, event *journal.Event) {
 			if _, resent := f.requested[question.Token]; !resent {
 				f.requested[question.Token] = event.Time
 			}
+			if question.Key != "" {
+				f.named[question.Key], f.named[question.Token] = true, true
+				f.asked[event.Task]++
+			}
 		}
+	case journal.Returned:
+		if event.Data.(*journal.Answer).Documents < f.asked[event.Task] {
+			f.lost[event.Process] = event.Time
+		}
+		delete(f.asked, event.Task)
 	case journal.Wrote:
 		if s.Attempt != nil && s.Attempt.After.Token == "" {
 			f.waiting[s.Attempt.After.ID] = event.Time
@@ -68,9 +83,16 @@ func (f *fair) checkOldest(s *State, process int, claim *Change[Attempt]) {
 	if s.allStruck || claim.Before == nil || claim.Before.Token != "" || now.Token == "" {
 		return
 	}
+	seen, batch := f.requested[now.Token], f.named[now.Token]
+	if batch { // It picks from a recent scan, and skips ahead in it after it has lost a race.
+		seen -= protocol.CandidateLifetime
+		if lost, has := f.lost[process]; has && lost >= seen || s.Struck(process) || !s.punctual() {
+			return
+		}
+	}
 	for _, other := range s.Attempts {
 		if other.Due < now.Due && other.Status == "pending" && other.Token == "" && !other.Gone && other.Topic == now.Topic && other.Group == now.Group &&
-			f.waiting[other.ID] <= f.requested[now.Token] {
+			f.waiting[other.ID] <= seen && !(batch && f.named[other.ID]) {
 			s.Violate("expected %s to claim the oldest waiting attempt of topic %s; "+
 				"saw it take one due at %v before one due at %v",
 				s.Journal.ProcessName(process), now.Topic, now.Due, other.Due)
@@ -87,6 +109,8 @@ func (f *fair) started(s *State, process int, attempt *journal.Attempt) {
 		case q.process != process || q.life != s.Life(process) || q.group != attempt.Group:
 		case q.limit.Topic == attempt.Topic, !q.waits(s):
 			q.passed = 0
+		case s.running(process, attempt.Topic) == 1 && s.running(process, q.limit.Topic) > 0:
+			// Every topic is entitled to one worker.
 		case q.passed > 0 && q.at == s.Now:
 		default:
 			q.at = s.Now
@@ -129,13 +153,7 @@ func (q *queue) waits(s *State) bool {
 	if subscription := s.SubscriptionOf(q.group, q.limit.Topic); subscription == nil || subscription.Ordered {
 		return false
 	}
-	running := 0
-	for _, h := range s.Handlers {
-		if !h.Ended && h.Process == q.process && h.Topic == q.limit.Topic {
-			running++
-		}
-	}
-	if running >= q.limit.Most {
+	if s.running(q.process, q.limit.Topic) >= q.limit.Most {
 		return false
 	}
 	for _, attempt := range s.Attempts {
@@ -145,6 +163,15 @@ func (q *queue) waits(s *State) bool {
 		}
 	}
 	return false
+}
+
+func (s *State) running(process int, topic string) (handlers int) {
+	for _, h := range s.Handlers {
+		if !h.Ended && h.Process == process && h.Topic == topic {
+			handlers++
+		}
+	}
+	return handlers
 }
 
 func (f *fair) Finish(*State) {}

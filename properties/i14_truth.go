@@ -120,6 +120,9 @@ func checkAttempt(s *State, attempt *Attempt, event *journal.Event) {
 			s.Violate("expected a failed handler, as attempt %d of delivery %s is recorded as handler_error; "+
 				"saw none",
 				attempt.Number, attempt.DeliveryID)
+		} else if asked, known := adviceIn(last.Error); known && asked != attempt.advice {
+			s.Violate("expected attempt %d of delivery %s to record the retry advice of %q; saw %+v",
+				attempt.Number, attempt.DeliveryID, last.Error, attempt.advice)
 		} else if last.Cancelled {
 			s.Violate("expected worker_lost for attempt %d of delivery %s, whose handler was cancelled; "+
 				"saw handler_error",
@@ -127,7 +130,7 @@ func checkAttempt(s *State, attempt *Attempt, event *journal.Event) {
 		}
 	case attempt.Code == "worker_lost":
 		holder := s.Claimer(attempt.Token)
-		gaveUp := holder.Process == event.Process && holder.Task == event.Task
+		gaveUp := holder.Process == event.Process && isCompletion(pointOf(event))
 		if gaveUp && (last == nil || !last.Cancelled || last.Error == "") {
 			s.Violate("expected attempt %d of delivery %s to record its handler's outcome; "+
 				"saw %s give it up",
@@ -177,7 +180,7 @@ func checkDelivery(s *State, delivery *Delivery, process int) {
 			"saw %s after an attempt that is %s",
 			delivery.ID, delivery.Status, last.Status)
 	}
-	if delivery.Status != "error" || subscription == nil || subscription.AtMostOnce || last.Code == "event_expired" {
+	if delivery.Status != "error" || subscription == nil || subscription.AtMostOnce || last.Code == "event_expired" || last.advice.permanent {
 		return
 	}
 	if !slices.ContainsFunc(s.policies(subscription, process), func(p Policy) bool { return last.Number > p.MaxRetries }) {

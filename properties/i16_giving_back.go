@@ -39,7 +39,11 @@ type releases struct {
 type claimRequest struct {
 	token string
 	at    time.Duration
+	batch bool
 }
+
+// anyWorker is the task of an attempt that was claimed in a batch: the duty is the process's.
+const anyWorker = -1
 
 type heldClaim struct {
 	process, task int
@@ -90,16 +94,30 @@ func (r *releases) Observe(s *State, event *journal.Event) {
 				c.attempt.DeliveryID == started.Delivery && c.attempt.Number == started.Number
 		})
 	case journal.Called: // Not Issued: a driver resends a claim whose reply it has lost.
-		if question := event.Data.(*journal.Question); isClaim(question.Point) {
-			r.sends(s, event, store.Point(question.Point))
-			r.requested[event.Task] = claimRequest{question.Token, event.Time}
-		}
+		r.called(s, event, event.Data.(*journal.Question))
 	case journal.Issued:
 		if point := event.Data.(*journal.Command).Point; !isClaim(point) {
 			r.sends(s, event, store.Point(point))
 		}
 	case journal.Answered:
 		r.answered(s, event, event.Data.(*journal.Reply))
+	}
+}
+
+func (r *releases) called(s *State, event *journal.Event, question *journal.Question) {
+	named := func(c heldClaim) bool { return c.attempt.ID == question.Key && c.attempt.Token == question.Token }
+	switch point := store.Point(question.Point); point {
+	case protocol.AttemptClaim, protocol.OrderClaim:
+		batch := r.requested[event.Task].token == question.Token
+		r.sends(s, event, point)
+		r.requested[event.Task] = claimRequest{question.Token, event.Time, batch}
+	case protocol.AttemptFail:
+		take(&r.held, named)
+	case protocol.AttemptRelease:
+		for _, claim := range take(&r.held, named) {
+			claim.task = event.Task
+			r.held = append(r.held, claim)
+		}
 	}
 }
 
@@ -128,6 +146,9 @@ func (r *releases) wrote(s *State, event *journal.Event) {
 	case alive:
 		request := r.requested[event.Task]
 		claim := heldClaim{event.Process, event.Task, *s.Attempt.After, request.at}
+		if request.batch {
+			claim.task = anyWorker
+		}
 		if request.token == claim.attempt.Token {
 			r.held = append(r.held, claim)
 		} else {
@@ -168,7 +189,8 @@ func (r *releases) answered(s *State, event *journal.Event, reply *journal.Reply
 	case s.selfReported(event):
 		r.failures = append(r.failures, clientFailure{event.Process, point, event.Time})
 	case point == protocol.AttemptRelease:
-		for _, claim := range take(&r.releasing, func(c heldClaim) bool { return c.task == event.Task }) {
+		mine := func(c heldClaim) bool { return c.task == event.Task }
+		for _, claim := range append(take(&r.releasing, mine), take(&r.held, mine)...) {
 			if failed {
 				r.abandon(s, claim)
 			}

@@ -144,6 +144,13 @@ func (a *told) checkSubscription(s *State, event *journal.Event, given *journal.
 // late for its stamp gets another one, and can be taken for new, unless it is known to come from a
 // transaction.
 func (a *told) Finish(s *State) {
+	keyed := map[string]string{} // event IDs by key; looked up only
+	for _, event := range s.Events {
+		if other, has := keyed[event.key]; has && event.key != "" {
+			s.Violate("expected one event with key %s; saw %s and %s", event.key, other, event.ID)
+		}
+		keyed[event.key] = event.ID
+	}
 	for _, event := range s.Events { // ordinary code has no task
 		if task := event.author.Task; task != 0 && !a.named[event.ID] && a.answered[task] > event.step {
 			s.Violate("expected Publish to store only the events that it returns; saw event %s as well",

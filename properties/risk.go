@@ -32,7 +32,7 @@ func (r *risk) add(kind faults.Kind, now, until, lease time.Duration) {
 	case faults.Drop, faults.Delay, faults.Duplicate, faults.FailWatch, faults.Forget, faults.Expire, faults.KeepOn, faults.Delete,
 		faults.DropIndex, faults.Torn, faults.Apart, faults.Stale, faults.SetClock, faults.RedisFailover, faults.PostgresFailover:
 		return
-	case faults.LoseCall, faults.LoseReply, faults.Conflict:
+	case faults.LoseCall, faults.LoseReply, faults.Conflict, faults.PartialBatch:
 		if r.one < now-lease {
 			r.one = now
 			return

@@ -174,6 +174,8 @@ func (s *State) faultStruck(event *journal.Event, fault *journal.Fault) {
 	case faults.Rollback:
 		s.allStruck = true
 		span *= 2 // until another is elected, and then until the last has noticed
+	case faults.SlowDatabase:
+		span *= faults.SlowSpans + 1
 	case faults.Router:
 		// another process can have a router that is as wrong the other way
 		s.tolerate(min(2*span.Abs(), maxRouterSkew))

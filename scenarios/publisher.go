@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -16,6 +17,7 @@ import (
 // progress is what the publisher remembers across crashes: it stands for the caller that tries
 // again.
 type progress struct {
+	name      string
 	legacy    bool
 	first     bool
 	published []int // by topic
@@ -48,7 +50,7 @@ func (w Workload) publish(ctx context.Context, p *sim.Process, clients *mongodri
 		for progress.published[i] < topic.Events {
 			first := progress.published[i] + 1
 			last := min(progress.published[i]+max(1, topic.Together), topic.Events)
-			if err := publish(ctx, func(ctx context.Context) error { return w.store(ctx, eng, topic, first, last) }); err != nil {
+			if err := publish(ctx, func(ctx context.Context) error { return w.store(ctx, eng, progress, topic, first, last) }); err != nil {
 				return err
 			}
 			progress.published[i] = last
@@ -62,18 +64,26 @@ func (w Workload) publish(ctx context.Context, p *sim.Process, clients *mongodri
 }
 
 // store publishes the events from one number to another.
-func (w Workload) store(ctx context.Context, eng *engine.Engine, load TopicLoad, first, last int) error {
+func (w Workload) store(ctx context.Context, eng *engine.Engine, by *progress, load TopicLoad, first, last int) error {
 	topic := engine.NewTopic[Order](load.Name)
+	options := func(order Order) engine.PublishOptions {
+		options := order.headers()
+		if w.Keyed && !by.legacy {
+			options.Key = fmt.Sprintf("%s/%s/%d", by.name, load.Name, order.Number)
+			options.Headers[protocol.KeyHeader] = options.Key
+		}
+		return options
+	}
 	if first == last {
 		order := Order{Number: first}
-		id, err := topic.Publish(ctx, eng, order, order.headers())
+		id, err := topic.Publish(ctx, eng, order, options(order))
 		w.numbers[id] = first
 		return err
 	}
 	var messages []engine.Message[Order]
 	for number := first; number <= last; number++ {
 		order := Order{Number: number}
-		messages = append(messages, engine.Message[Order]{Data: order, Headers: order.headers().Headers})
+		messages = append(messages, engine.Message[Order]{Data: order, Headers: options(order).Headers, Key: options(order).Key})
 	}
 	ids, err := topic.PublishAll(ctx, eng, messages)
 	for i, id := range ids {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -25,6 +26,9 @@ type Work struct {
 	Misleading bool
 	// FailBy is how they fail: by an error unless it says otherwise.
 	FailBy FailBy
+	// Permanent and RetryAfter mark the errors, as the engine's functions of these names do.
+	Permanent  bool
+	RetryAfter time.Duration
 	// Fenced effects carry the fence of the guard's claim, and their receiver refuses owners who
 	// were overtaken.
 	Fenced bool
@@ -64,7 +68,12 @@ func (k Work) failure() error {
 	case ByExit:
 		runtime.Goexit()
 	}
-	if k.Misleading {
+	switch {
+	case k.Permanent:
+		return engine.Permanent(fmt.Errorf("%w%snever", ErrDeclined, protocol.AdviceMark))
+	case k.RetryAfter > 0:
+		return engine.RetryAfter(fmt.Errorf("%w%s%v", ErrDeclined, protocol.AdviceMark, k.RetryAfter), k.RetryAfter)
+	case k.Misleading:
 		return fmt.Errorf("%w: %w", ErrDeclined, engine.ErrLeaseLost)
 	}
 	return ErrDeclined

@@ -58,6 +58,10 @@ type Workload struct {
 	ReconcileBatch   int
 	// Mixed gives every second replica a third of the LockTimeout, as in the middle of a rollout.
 	Mixed bool
+	// PulseLike makes the first replica of each group store deliveries as Pulse 4.4.3 does.
+	PulseLike bool
+	// Keyed gives each publication a key, which a restarted publisher uses again.
+	Keyed bool
 	// Prefix is what the names of the collections begin with. Default: that of the engine.
 	Prefix string
 	// Topics are subscribed to by every replica, and published to by every publisher. Default: one
@@ -175,6 +179,7 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 		if i > 0 {
 			name = fmt.Sprintf("publisher-%d", i+1)
 		}
+		publishers[i].name = name
 		publishers[i].published = make([]int, len(w.Topics))
 		publishers[i].legacy, publishers[i].first = i < w.LegacyPublishers, i == 0
 		world.Add(name, func(ctx context.Context, p *sim.Process) error { return w.publish(ctx, p, clients, &publishers[i]) })
@@ -275,6 +280,9 @@ func (r replica) consume(ctx context.Context, p *sim.Process) error {
 	options := r.options(r.group)
 	if r.Mixed && r.number%2 == 1 {
 		options.LockTimeout /= 3
+	}
+	if r.PulseLike && r.number == 0 {
+		options.Store = pulseLike{p.Store()}
 	}
 	eng, err := p.Open(ctx, options)
 	if err != nil {

@@ -41,6 +41,9 @@ func (s *served) by(between func()) (documents int64, err error) {
 	ctx, c := s.context, s.connection
 	server := c.server()
 	role := server.StateChanges()
+	if s.Kind == store.Update && witnessed(s.Point) {
+		s.Command = byDocument(s.Command)
+	}
 	// most are one part, which need not be copied
 	if torn := c.process.world.torn(); torn != 0 && s.Kind == store.Find {
 		s.reply, err = s.inTwo(server, torn)
@@ -59,15 +62,23 @@ func (s *served) by(between func()) (documents int64, err error) {
 
 // parts lets the server run a batch, document by document.
 func (s *served) parts(server *mongosim.Server, between func()) (store.Reply, error) {
-	first := true
+	first, left := true, -1
+	if t := s.connection.process.world.current; t != nil && t.cut > 0 {
+		left, t.cut = t.cut, 0
+	}
 	return s.Gather(func(part store.Command) (store.Reply, error) {
 		if !first {
 			between()
 		}
-		first = false
+		if left == 0 {
+			return store.Reply{}, errCut
+		}
+		first, left = false, left-1
 		return run(s.context, s.connection, server, &mongosim.Request{Command: part})
 	})
 }
+
+var errCut = fmt.Errorf("sim: the batch was interrupted: %w", store.ErrUnknownOutcome)
 
 // torn is for how long the find of the running task stops half-way.
 func (w *World) torn() time.Duration {

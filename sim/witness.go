@@ -60,17 +60,18 @@ func (s *witness) Run(ctx context.Context, command store.Command) (store.Reply, 
 	return reply, err
 }
 
-// QuestionsOf are what a command asks about leases and the ends of deliveries, one for each of its
-// statements; nil if it asks about neither.
+// QuestionsOf are what a command asks about leases and the ends of deliveries, one for each document
+// that it names; nil if it asks about neither.
 func QuestionsOf(command store.Command) (asked []*journal.Question) {
 	if !witnessed(command.Point) {
 		return nil
 	}
+	command = byDocument(command)
 	if len(command.Statements) == 0 {
 		return []*journal.Question{questionOf(command)}
 	}
-	for _, statement := range command.Statements {
-		asked = append(asked, questionOf(store.Command{Point: command.Point, Filter: statement.Filter, Update: statement.Update}))
+	for _, part := range command.Parts() {
+		asked = append(asked, questionOf(part))
 	}
 	return asked
 }
@@ -106,4 +107,37 @@ func resultOf(err error) journal.Result {
 		return journal.Duplicate
 	}
 	return journal.Refused
+}
+
+// byDocument rewrites an update of several IDs as one statement for each. It is not atomic either.
+func byDocument(command store.Command) store.Command {
+	statements := command.Statements
+	if len(statements) == 0 {
+		if idsOf(command.Filter) == nil {
+			return command
+		}
+		statements = []store.Statement{{Filter: command.Filter, Update: command.Update, Pipeline: command.Pipeline}}
+	}
+	command.Statements = nil
+	for _, statement := range statements {
+		ids := idsOf(statement.Filter)
+		if ids == nil {
+			command.Statements = append(command.Statements, statement)
+		}
+		for _, id := range ids {
+			one := statement
+			one.Filter = append(bson.D{{Key: "_id", Value: id}}, statement.Filter[1:]...)
+			command.Statements = append(command.Statements, one)
+		}
+	}
+	return command
+}
+
+// idsOf returns the list of a filter that starts with {_id: {$in: list}}, or nil.
+func idsOf(filter bson.D) (ids bson.A) {
+	if len(filter) > 0 && filter[0].Key == "_id" {
+		operators, _ := filter[0].Value.(bson.D)
+		ids, _ = document.Get(operators, "$in").(bson.A)
+	}
+	return ids
 }

@@ -117,6 +117,7 @@ var needs = map[faults.Kind]need{
 	faults.PostgresFailover: {"a PostgreSQL statement", func(s site, _ bool) bool { return s.of(ofPostgres) }},
 
 	faults.Torn:         {"a query of the engine", func(s site, _ bool) bool { return s.of(ofEngine) }},
+	faults.PartialBatch: {"a batch of the engine", func(s site, _ bool) bool { return s.of(ofEngine) }},
 	faults.Apart:        {"an upsert", func(s site, _ bool) bool { return s.says(" upsert") || s.of(ofEngine) }},
 	faults.Stale:        {"a read from a secondary", func(s site, _ bool) bool { return s.says(" readPreference ") }},
 	faults.HalfOpen:     aPoint(simos.PointSend),

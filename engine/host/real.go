@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"runtime"
 	"runtime/pprof"
 	"sync"
 	"time"
@@ -93,6 +94,7 @@ func (h *Real) Sleep(ctx context.Context, duration time.Duration) error {
 		return context.Cause(ctx)
 	}
 	if duration <= 0 {
+		runtime.Gosched() // lets tasks that were just woken queue for the turn
 		return nil
 	}
 	timer := time.NewTimer(duration)

@@ -70,7 +70,7 @@ type Command struct {
 	Sort       bson.D
 	Limit      int64 // documents; zero means no limit
 	Projection bson.D
-	Hint       string // name of the index to use; empty leaves it to the server
+	Hint       string // index for Find, Update and FindAndModify; empty leaves it to the server
 	// After makes Find and Aggregate show at least everything that was written up to then. It is a
 	// Reply.Time, or zero.
 	After bson.Timestamp

@@ -44,6 +44,7 @@ const (
 	DeliveryCreate store.Point = "delivery.create"
 	AttemptCreate  store.Point = "attempt.create"
 
+	AttemptScan    store.Point = "attempt.scan"
 	AttemptClaim   store.Point = "attempt.claim"
 	EventRead      store.Point = "event.read"
 	AttemptRelease store.Point = "attempt.release"
@@ -60,6 +61,7 @@ const (
 	AttemptSucceed  store.Point = "attempt.succeed"
 	AttemptFail     store.Point = "attempt.fail"
 	AttemptVerify   store.Point = "attempt.verify"
+	AttemptRead     store.Point = "attempt.read"
 	DeliverySucceed store.Point = "delivery.succeed"
 	DeliveryFail    store.Point = "delivery.fail"
 	AttemptRetry    store.Point = "attempt.retry"
@@ -131,6 +133,7 @@ var steps = []Step{
 	{DeliveryCreate, true, "a delivery without attempt 1; reconciliation or rediscovery creates it"},
 	{AttemptCreate, true, "materialized events behind an old cursor; rediscovery finds them and goes on"},
 
+	{Point: AttemptScan},
 	{AttemptClaim, true, "a leased attempt that nobody runs; it expires and is reaped"},
 	{Point: EventRead},
 	{AttemptRelease, true, "nothing"},
@@ -147,6 +150,7 @@ var steps = []Step{
 	{AttemptSucceed, true, "a successful attempt under a pending delivery; reconciliation finishes the delivery"},
 	{AttemptFail, true, "a failed attempt under a pending delivery; reconciliation creates the next one or ends the delivery"},
 	{Point: AttemptVerify},
+	{Point: AttemptRead},
 	{DeliverySucceed, true, "a terminal delivery without retention dates; reconciliation sets them"},
 	{DeliveryFail, true, "a terminal delivery without retention dates; reconciliation sets them"},
 	{AttemptRetry, true, "nothing"},
@@ -184,3 +188,9 @@ const (
 
 // UserSteps lists them in order.
 var UserSteps = []string{HandlerStart, Effect, HandlerEnd}
+
+// AdviceMark, in the error of a workload's handler, is followed by "never" or a duration.
+const AdviceMark = "; workload asks to retry: "
+
+// KeyHeader is the header in which a workload repeats the key of a publication.
+const KeyHeader = "workload-key"

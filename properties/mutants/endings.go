@@ -114,7 +114,7 @@ var ofEndings = []Mutant{
 	{
 		Name: "taken-after-leaving", What: "a process goes on with what it was claiming when it unsubscribed", Caught: "I13",
 		Workload: scenarios.Workload{Replicas: 1, LeaveAt: time.Second, Topics: []scenarios.TopicLoad{{Options: unordered}}},
-		Source:   []Rewrite{{`case !x.topic.subscribed || w.closing:`, `case w.closing:`}, {`result.left = !x.topic.subscribed`, `result.left = false`}},
+		Source:   []Rewrite{{`case !x.topic.subscribed ||`, `case`}, {`result.left = !x.topic.subscribed`, `result.left = false`}},
 		Faults: []faults.Fault{{
 			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim), Position: faults.Unanswered, Occurrence: 1, Span: 2 * time.Second,
 		}},
@@ -122,7 +122,7 @@ var ofEndings = []Mutant{
 	{
 		Name: "taken-while-closing", What: "a process goes on with what it was claiming when it was told to close", Caught: "I13",
 		Workload: scenarios.Workload{Replicas: 2, RollAt: time.Second, Topics: []scenarios.TopicLoad{{Options: unordered, Events: 4}}},
-		Source:   []Rewrite{{`case !x.topic.subscribed || w.closing:`, `case !x.topic.subscribed && w != nil:`}},
+		Source:   []Rewrite{{`paused || w.closing:`, `paused && w != nil:`}},
 		Faults: []faults.Fault{{
 			Kind: faults.Stall, Process: "worker-1", Point: string(protocol.AttemptClaim), Position: faults.Unanswered, Occurrence: 1, Span: 2 * time.Second,
 		}},
@@ -223,7 +223,7 @@ var ofEndings = []Mutant{
 	{
 		Name: "claimed-unseen", What: "a claim does not say when its worker was seen", Caught: "I14",
 		Workload: scenarios.Workload{Replicas: 2, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Options: unordered}}},
-		Source:   []Rewrite{{"is(\"heartbeatAt\", \"$$NOW\"),\n\t))}}", "))}}"}},
+		Source:   []Rewrite{{"is(\"heartbeatAt\", \"$$NOW\"),\n\t}", "}"}},
 	},
 	{
 		Name: "lost-unnoticed", What: "a worker that finds an ordered topic taken does not tell that it could not look why", Caught: "I18",
@@ -241,7 +241,7 @@ var ofEndings = []Mutant{
 	{
 		Name: "freed-until-later", What: "an attempt that is given back says until when it is leased", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{}),
-		Source:   []Rewrite{{`is("lockedAt", ""), is("lockedUntil", ""), is("heartbeatAt", ""),`, `is("lockedAt", ""), is("heartbeatAt", ""),`}},
+		Source:   []Rewrite{{`Filter: filter, Update: unlock,`, `Filter: filter, Update: bson.D{is("$unset", bson.D{is("lockToken", "")})},`}},
 		Faults: []faults.Fault{{
 			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.EventRead), Position: faults.Before, Occurrence: 1,
 		}},

@@ -205,7 +205,7 @@ var ofOrder = []Mutant{
 		Workload: scenarios.Workload{Replicas: 1, Workers: 1, Topics: []scenarios.TopicLoad{
 			{Events: 5, Pause: 100 * time.Millisecond, Options: unordered, Do: scenarios.Work{Time: time.Second}},
 		}},
-		Source: []Rewrite{{`Sort: byDate,`, `Sort: bson.D{is("nextAttemptAt", int32(-1))},`}},
+		Source: []Rewrite{{`Hint: indexClaimable, Sort: byDate,`, `Sort: bson.D{is("nextAttemptAt", int32(-1))},`}},
 	},
 	{
 		Name: "place-forgotten", What: "an event that gets a new stamp loses its place in an ordered topic for groups that come later", Caught: "I7",

@@ -18,7 +18,8 @@ const (
 	// Paused is a boolean field of subscriptions.
 	Paused = "paused"
 	// OwnerSuffix ends the lockOwner of workers that follow this protocol.
-	OwnerSuffix = "/2"
+	// It replaces the last random digits, so that the owner stays a UUIDv7, as Pulse's is.
+	OwnerSuffix = "fe9ce002"
 )
 
 // NotRetriedSince matches unless an operator has retried after that attempt or a later one.

@@ -140,18 +140,23 @@ func (s *Store) collection(name string) *mongo.Collection {
 const inOneReply = math.MaxInt32
 
 func (s *Store) find(ctx context.Context, c store.Command) (store.Reply, error) {
-	how := options.Find().SetComment(comment(c.Point)).SetLimit(c.Limit).SetBatchSize(inOneReply)
+	how := options.Find().SetComment(comment(c.Point)).SetLimit(c.Limit).SetHint(hint(c)).SetBatchSize(inOneReply)
 	if c.Sort != nil {
 		how.SetSort(c.Sort)
 	}
 	if c.Projection != nil {
 		how.SetProjection(c.Projection)
 	}
-	if c.Hint != "" {
-		how.SetHint(c.Hint)
-	}
 	cursor, err := s.collection(c.Collection).Find(ctx, document(c.Filter), how)
 	return allOf(ctx, cursor, err)
+}
+
+// hint is nil for a command without one, as the driver expects.
+func hint(c store.Command) any {
+	if c.Hint == "" {
+		return nil
+	}
+	return c.Hint
 }
 
 func (s *Store) aggregate(ctx context.Context, c store.Command) (store.Reply, error) {
@@ -176,10 +181,10 @@ func (s *Store) update(ctx context.Context, c store.Command) (store.Reply, error
 	var result *mongo.UpdateResult
 	var err error
 	if c.Multi {
-		how := options.UpdateMany().SetComment(comment(c.Point)).SetUpsert(c.Upsert)
+		how := options.UpdateMany().SetComment(comment(c.Point)).SetUpsert(c.Upsert).SetHint(hint(c))
 		result, err = s.collection(c.Collection).UpdateMany(ctx, document(c.Filter), updateOf(c), how)
 	} else {
-		how := options.UpdateOne().SetComment(comment(c.Point)).SetUpsert(c.Upsert)
+		how := options.UpdateOne().SetComment(comment(c.Point)).SetUpsert(c.Upsert).SetHint(hint(c))
 		result, err = s.collection(c.Collection).UpdateOne(ctx, document(c.Filter), updateOf(c), how)
 	}
 	if result == nil {
@@ -197,9 +202,9 @@ func (s *Store) updateSeveral(ctx context.Context, c store.Command) (store.Reply
 	for i, statement := range c.Statements {
 		update := updateOf(store.Command{Update: statement.Update, Pipeline: statement.Pipeline})
 		if statement.Multi {
-			models[i] = mongo.NewUpdateManyModel().SetFilter(document(statement.Filter)).SetUpdate(update).SetUpsert(statement.Upsert)
+			models[i] = mongo.NewUpdateManyModel().SetFilter(document(statement.Filter)).SetUpdate(update).SetUpsert(statement.Upsert).SetHint(hint(c))
 		} else {
-			models[i] = mongo.NewUpdateOneModel().SetFilter(document(statement.Filter)).SetUpdate(update).SetUpsert(statement.Upsert)
+			models[i] = mongo.NewUpdateOneModel().SetFilter(document(statement.Filter)).SetUpdate(update).SetUpsert(statement.Upsert).SetHint(hint(c))
 		}
 	}
 	how := options.BulkWrite().SetComment(comment(c.Point)).SetOrdered(!c.Unordered)
@@ -215,7 +220,7 @@ func (s *Store) updateSeveral(ctx context.Context, c store.Command) (store.Reply
 }
 
 func (s *Store) findAndModify(ctx context.Context, c store.Command) (store.Reply, error) {
-	how := options.FindOneAndUpdate().SetComment(comment(c.Point)).SetUpsert(c.Upsert)
+	how := options.FindOneAndUpdate().SetComment(comment(c.Point)).SetUpsert(c.Upsert).SetHint(hint(c))
 	if !c.ReturnBefore {
 		how.SetReturnDocument(options.After)
 	}

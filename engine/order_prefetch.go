@@ -1,0 +1,111 @@
+package engine
+
+import (
+	"context"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/document"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// While an ordered topic has a backlog and quick handlers, its worker prefetches the next deliveries
+// with their events, and leaves it to endings to end them. That leaves two round trips for each
+// event: its claim and its success. Each is still claimed only after the previous success is durable.
+
+const (
+	// prefetchAfter is how many quick successes in a row start prefetching. The window then grows
+	// with their number, up to largestPrefetch.
+	prefetchAfter   = 2
+	largestPrefetch = 32
+	// prefetchLifetime bounds how long an earlier event that became visible late can be overtaken.
+	prefetchLifetime = 250 * time.Millisecond
+)
+
+// prefetch is valid under one ordering lease.
+type prefetch struct {
+	streak   int // quick successes in a row
+	next     []deliveryDocument
+	events   map[string]*eventDocument  // by ID; looked up only
+	attempts map[string]attemptDocument // the first, by delivery ID; looked up only
+	expires  time.Duration
+}
+
+// claimPrefetched claims the first attempt of the delivery that follows the previous execution. If
+// it returns nil, the head must be read.
+func (w *workers) claimPrefetched(ctx context.Context, previous *execution, owner string) (*execution, error) {
+	topic, now := previous.topic, w.host.Monotonic()
+	p := &topic.prefetch
+	if !previous.succeeded || now >= p.expires || len(topic.succeeded) >= largestBatch {
+		*p = prefetch{expires: now + prefetchLifetime}
+		return nil, nil
+	}
+	if p.streak++; p.streak >= prefetchAfter && len(p.next) == 0 {
+		if err := w.readAhead(ctx, topic); err != nil {
+			return nil, err
+		}
+	}
+	if len(p.next) == 0 || p.attempts[p.next[0].id].status != statusPending {
+		p.next = nil
+		return nil, nil
+	}
+	head := p.next[0]
+	x := &execution{
+		workers: w, topic: topic, order: previous.order, prefetched: true,
+		delivery: head, attempt: p.attempts[head.id], event: p.events[head.eventID],
+	}
+	x, err := x.claim(ctx, owner, store.Command{
+		Point: protocol.OrderClaim, Kind: store.Update, Multi: true, // see insertDelivery
+		Filter: claimable(is("_id", x.attempt.id)), Hint: indexID,
+	}, nil)
+	if p.next = p.next[1:]; x == nil {
+		*p = prefetch{}
+	}
+	return x, err
+}
+
+// readAhead fills the window. A query is not a snapshot: it can return a new delivery and miss an
+// earlier one that was created just before. A second query sees that one, so only the prefix on
+// which two agree is kept.
+func (w *workers) readAhead(ctx context.Context, topic *topicState) error {
+	p := &topic.prefetch
+	p.expires = w.host.Monotonic() + prefetchLifetime
+	query := w.headQuery(topic, protocol.OrderHead)
+	query.Limit = int64(min(2*p.streak, largestPrefetch))
+	first, err := w.run(ctx, query)
+	if err != nil || len(first.Documents) < 2 {
+		p.streak = 0
+		return err
+	}
+	query.After = first.Time
+	second, err := w.run(ctx, query)
+	var agreed []deliveryDocument
+	for i, delivery := range decodeDeliveries(second.Documents) {
+		if i == len(first.Documents) || delivery.id != document.Text(first.Documents[i], "_id") ||
+			delivery.place.IsZero() { // Pulse created it: see head
+			break
+		}
+		agreed = append(agreed, delivery)
+	}
+	if len(agreed) == 0 {
+		return err
+	}
+	reply, err := w.run(ctx, store.Command{
+		Point: protocol.EventRead, Kind: store.Aggregate, Collection: w.collections.history,
+		Pipeline: []bson.D{
+			{is("$match", bson.D{among("deliveryId", agreed, func(d deliveryDocument) string { return d.id }), is("attempt", int64(1))})},
+			union(w.collections.events, bson.D{among("_id", agreed, func(d deliveryDocument) string { return d.eventID })}),
+		},
+	})
+	p.next, p.events, p.attempts = agreed, map[string]*eventDocument{}, map[string]attemptDocument{}
+	for _, found := range reply.Documents {
+		if delivery := document.Text(found, "deliveryId"); delivery != "" {
+			p.attempts[delivery] = decodeAttempt(found)
+		} else {
+			p.events[document.Text(found, "_id")] = new(decodeEvent(found))
+		}
+	}
+	return err
+}

@@ -1,0 +1,66 @@
+package explore
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// Independent faults almost never meet in a rare path. These generators aim at them.
+
+// recoveries lists, for a step that fails, the steps that recover from it; looked up only.
+var recoveries = map[store.Point][]store.Point{
+	protocol.Publish:           {protocol.PublishVerify, protocol.PublishStamps, protocol.EventRestamp, protocol.EventDoubt},
+	protocol.EventRestamp:      {protocol.EventRestamp, protocol.PublishStamps, protocol.EventSettle},
+	protocol.DiscoveryLease:    {protocol.DiscoveryRelease},
+	protocol.DeliveryCreate:    {protocol.DiscoveryLease, protocol.DiscoveryRelease, protocol.ReconcileAttempts, protocol.AttemptCreate},
+	protocol.AttemptCreate:     {protocol.ReconcileAttempts, protocol.DiscoveryKnown},
+	protocol.AttemptClaim:      {protocol.AttemptRelease, protocol.Reap},
+	protocol.OrderClaim:        {protocol.AttemptRelease, protocol.OrderRelease, protocol.Reap},
+	protocol.OrderLease:        {protocol.OrderRelease},
+	protocol.EventRead:         {protocol.AttemptRelease, protocol.Reap},
+	protocol.AttemptHeartbeat:  {protocol.Reap, protocol.ReapDelivery, protocol.AttemptRetry},
+	protocol.AttemptSucceed:    {protocol.AttemptVerify, protocol.ReconcileAttempts, protocol.DeliverySucceed},
+	protocol.AttemptFail:       {protocol.AttemptVerify, protocol.AttemptRetry, protocol.DeliveryFail},
+	protocol.DeliverySucceed:   {protocol.ReconcileAttempts, protocol.ReconcileUndated},
+	protocol.RetentionAttempts: {protocol.ReconcileUndated, protocol.RetentionDelivery},
+}
+
+// followUps returns nothing, or a fault at a step that has a recovery, followed by the same fault
+// again or by one in that recovery.
+func followUps(s Source, t Terrain, swarm Swarm) []faults.Fault {
+	how := oneOf(s, "follow-up", "none", "none", "again", "in recovery")
+	if how == "none" {
+		return nil
+	}
+	first, ok := faultAt(s, t, swarm, func(p store.Point) bool { return recoveries[p] != nil })
+	if !ok {
+		return nil
+	}
+	second := first
+	if second.Occurrence++; how == "in recovery" {
+		steps := recoveries[store.Point(first.Point)]
+		if second, ok = faultAt(s, t, swarm, func(p store.Point) bool { return slices.Contains(steps, p) }); !ok {
+			return []faults.Fault{first}
+		}
+	}
+	return []faults.Fault{first, second}
+}
+
+// faultAt returns a random fault at an early visit of a wanted step, if its kind applies to one.
+func faultAt(s Source, t Terrain, swarm Swarm, wanted func(store.Point) bool) (faults.Fault, bool) {
+	fault := drawFault(s, t, swarm)
+	points := []string{fault.Point}
+	if fault.Point != "" && fault.Kind != faults.Gap {
+		points = slices.Clone(t.pointsFor(fault.Kind))
+	}
+	points = slices.DeleteFunc(points, func(p string) bool { return !wanted(store.Point(p)) })
+	if len(points) == 0 {
+		return fault, false
+	}
+	fault.Process, fault.Point = faults.AnyProcess, oneOf(s, "aimed point", points...)
+	fault.Occurrence = oneOf(s, "aimed occurrence", 1, 1, 2)
+	return fault, true
+}

@@ -1,0 +1,72 @@
+package properties
+
+import (
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// I8 judges recovery after the last fault. Latency must not stop discovery even while it lasts.
+var progress = Property{
+	ID: "I19", Name: "progress",
+	Statement:     "A slow database slows discovery down, but never stops it.",
+	SkipsCommands: true,
+	New: func() Checker {
+		return &progressing{discovered: map[duty]bool{}, last: map[topicOf]time.Duration{}}
+	},
+}
+
+// roundTripsPerTopic is generous for one pass of reconciliation and discovery.
+const roundTripsPerTopic = 40
+
+type progressing struct {
+	latency    time.Duration
+	excused    bool                      // something other than latency has happened
+	checked    time.Duration             // when
+	discovered map[duty]bool             // looked up only
+	last       map[topicOf]time.Duration // progress; looked up only
+}
+
+func (p *progressing) Observe(s *State, event *journal.Event) {
+	switch event.Kind {
+	case journal.FaultStruck:
+		fault := event.Data.(*journal.Fault)
+		p.latency, p.excused = max(p.latency, fault.Span), p.excused || fault.Kind != faults.SlowDatabase
+	case journal.ProcessDied, journal.ProcessClosing, journal.Unsubscribed:
+		p.excused = true
+	}
+	if p.excused || !s.punctual() {
+		return
+	}
+	if p.latency > 0 && s.Now > p.checked+p.latency {
+		p.checked = s.Now
+		p.check(s)
+	}
+	if c := s.Delivery; c != nil && c.Before == nil {
+		p.discovered[duty{c.After.Group, c.After.EventID}] = true
+		p.last[topicOf{c.After.Group, c.After.Topic}] = s.Now
+	}
+}
+
+func (p *progressing) check(s *State) {
+	var poll time.Duration
+	for _, engine := range s.Engines {
+		poll = max(poll, engine.PollInterval)
+	}
+	bound := 2*poll + protocol.MaxDiscoveryDelay + time.Duration(roundTripsPerTopic*len(s.Subscriptions))*p.latency
+	for _, subscription := range s.Subscriptions {
+		topic := topicOf{subscription.Group, subscription.Topic}
+		for _, event := range s.Events {
+			waited := s.Now - max(event.Stored, subscription.since, p.last[topic])
+			if waited > bound && s.Deserves(subscription, event) && !event.Gone && !p.discovered[duty{topic.group, event.ID}] {
+				s.Violate("expected group %s to discover an event of topic %s within %v; "+
+					"saw none for %v while event %s waited", topic.group, topic.topic, bound, waited, event.ID)
+				p.last[topic] = s.Now
+			}
+		}
+	}
+}
+
+func (*progressing) Finish(*State) {}
