@@ -19,6 +19,9 @@ func SeedDocument(filter *matcher.Node, u Updater) (bson.D, error) {
 	if err != nil {
 		return nil, err
 	}
+	if _, whole := u.(*Replacement); whole {
+		equalities = slices.DeleteFunc(equalities, func(e bson.E) bool { return e.Key != "_id" })
+	}
 	slices.SortStableFunc(equalities, func(a, b bson.E) int { return strings.Compare(a.Key, b.Key) })
 	for i := 1; i < len(equalities); i++ {
 		a, b := equalities[i-1].Key, equalities[i].Key
@@ -27,12 +30,10 @@ func SeedDocument(filter *matcher.Node, u Updater) (bson.D, error) {
 				"cannot infer query fields to set, path '%s' is matched twice", a)
 		}
 	}
-	_, whole := u.(*Replacement)
+
 	seed := make(bson.D, 0, len(equalities)+8)
 	for _, e := range equalities {
-		if whole && e.Key != "_id" {
-			continue
-		}
+
 		if seed, err = plant(seed, e.Key, bsonval.SplitPath(e.Key), e.Value); err != nil {
 			return nil, err
 		}
