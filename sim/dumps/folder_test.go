@@ -71,6 +71,18 @@ func TestValidatorsAndSpecialIndexesSurviveLoadAndWrite(t *testing.T) {
 	})
 }
 
+func TestAnUnmodelledValidatorLoadsAndRefusesWrites(t *testing.T) {
+	const options = `{"options": {"validator": {"flags": {"$bitsAllSet": 1}}}}`
+	folder := folderWith(t, map[string]string{"c.bson": oneDocument, "c.metadata.json": options})
+	loaded(t, folder).Do(func(model *mongosim.Server) {
+		insert := store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{{}}}
+		_, err := model.Run(time.Now(), "shop", insert)
+		if n := model.Count("shop", "c"); n != 1 || !store.HasCode(err, 238) {
+			t.Errorf("%d documents, insert: %v; want 1 and error 238", n, err)
+		}
+	})
+}
+
 func TestDroppedCollectionsStayDropped(t *testing.T) {
 	folder := folderWith(t, map[string]string{
 		"a.bson": oneDocument, "b.bson.gz": zipped(t, oneDocument), "c.bson": oneDocument, "notes.txt": "",

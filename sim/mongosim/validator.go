@@ -5,6 +5,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/expr"
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/matcher"
@@ -17,6 +18,8 @@ type validator struct {
 	source   bson.D
 	filter   matcher.Node
 	moderate bool // documents that are invalid already may be updated
+	// unmodelled refuses each write. The collection can still be created, loaded and read.
+	unmodelled error
 }
 
 // ValidationError is the Cause of a DocumentValidationFailure (121).
@@ -42,10 +45,13 @@ func parseValidator(options bson.D) (*validator, error) {
 		return nil, mongoerr.New(mongoerr.TypeMismatch, "BSON field 'validator' must be an object")
 	}
 	filter, err := matcher.Parse(source)
-	if err != nil || level == "off" || action == "warn" {
+	if err != nil && !store.HasCode(err, mongoerr.NotImplemented) {
 		return nil, err
 	}
-	return &validator{source, filter, level == "moderate"}, nil
+	if level == "off" || action == "warn" {
+		return nil, nil
+	}
+	return &validator{source, filter, level == "moderate", err}, nil
 }
 
 // enumOption returns one of the allowed values, by default the first.
@@ -84,6 +90,9 @@ func (s *Server) validate(c *collection, r *record, d bson.D) error {
 	v := c.settings.validator
 	if v == nil || s.unvalidated {
 		return nil
+	}
+	if v.unmodelled != nil {
+		return mongoerr.Unmodelled("the validator of " + c.namespace() + ": " + v.unmodelled.Error())
 	}
 	rules, err := bsonval.ParseCollation(c.settings.collation)
 	if err != nil {
