@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"runtime"
 	"slices"
 	"time"
@@ -76,7 +77,9 @@ func (c *relayConn) write(data []byte) error {
 	switch {
 	case c.owner == nil:
 		if c.relay.useDirectly(c.runDirectly); c.at(atServer) && !c.ended && simos.Current() == nil {
-			c.relay.useDirectly(c.abort)
+			if c.relay.useDirectly(c.abort); c.relay.world.ended != "" { // it cannot be put off
+				c.relay.fail(fmt.Errorf("%s: %w", c.queue[0].Text, backend.ErrWouldBlock))
+			}
 			return backend.ErrWouldBlock
 		}
 	case idle && len(c.queue) > 0:

@@ -80,4 +80,4 @@ type World interface {
 }
 
 // ErrWouldBlock fails a request of a check that has to wait: checks run on the scheduler.
-var ErrWouldBlock = errors.New("a check cannot wait for a process")
+var ErrWouldBlock = errors.New("a check cannot wait for a lock or for data")

@@ -1,0 +1,96 @@
+package postgres
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/fencepost-sim/fencepost/internal/backend"
+)
+
+// batch is the messages of one request. It executes at most one statement, so a fault can fall
+// between two statements of a pipeline.
+type batch struct {
+	portal
+	data      []byte
+	last      byte // the type of its last message
+	described []*statement
+	refused   bool
+}
+
+// portal is a statement with its parameters.
+type portal struct{ point, text string }
+
+func (b *batch) endsTransaction() bool {
+	return slices.Contains([]string{"commit", "end", "rollback", "abort"}, strings.ToLower(strings.TrimRight(b.text, "; ")))
+}
+
+// cutBatch returns nil for an incomplete batch.
+func cutBatch(data []byte) (messages []message, size int) {
+	executes := false
+	for m := cut(data); m != nil; m = cut(data[size:]) {
+		if executes && m[0] != 'S' && m[0] != 'H' {
+			return messages, size
+		}
+		messages, size, executes = append(messages, m), size+len(m), m[0] == 'E'
+		if !strings.ContainsRune("PBDECd", rune(m[0])) {
+			return messages, size
+		}
+	}
+	return nil, 0
+}
+
+func (c *session) Parse(data []byte) (backend.Request, int, error) {
+	if !c.started {
+		return c.parseStartup(data)
+	}
+	messages, size := cutBatch(data)
+	b := &batch{data: bytes.Clone(data[:size])}
+	for _, m := range messages {
+		if err := c.add(b, m); err != nil {
+			return backend.Request{}, 0, fmt.Errorf("a PostgreSQL client sent a malformed message: %w", err)
+		}
+	}
+	if b.last == 'E' {
+		b.data = append(b.data, encode(&pgproto3.Flush{})...)
+	}
+	return backend.Request{Point: b.point, Text: b.text, Run: func(refused bool) { c.run(b, refused) }}, size, nil
+}
+
+func (c *session) add(b *batch, m message) (err error) {
+	switch b.last = m[0]; m[0] {
+	case 'Q':
+		b.portal = newStatement(m.text(), nil).portal
+	case 'P':
+		var parse pgproto3.Parse
+		err = parse.Decode(m.body())
+		prepared := newStatement(parse.Query, parse.ParameterOIDs)
+		c.statements[parse.Name], b.text = prepared, prepared.text
+	case 'D':
+		if name, is := strings.CutPrefix(m.text(), "S"); is {
+			b.described = append(b.described, c.statement(name))
+		}
+	case 'B':
+		var bind pgproto3.Bind
+		err = bind.Decode(m.body())
+		c.portals[bind.DestinationPortal] = c.statement(bind.PreparedStatement).bind(&bind)
+	case 'E':
+		b.portal = cmp.Or(c.portals[m.text()], portal{"postgres.fetch", "fetch " + m.text()})
+	case 'c':
+		b.portal = portal{"postgres.copy-done", "end of COPY data"}
+	case 'F':
+		b.portal = portal{"postgres.call", "function call"}
+	}
+	return err
+}
+
+func (c *session) statement(name string) *statement {
+	if known := c.statements[name]; known != nil {
+		return known
+	}
+	return newStatement("execute "+name, nil) // prepared in SQL
+}

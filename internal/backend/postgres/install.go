@@ -1,0 +1,111 @@
+package postgres
+
+import (
+	"cmp"
+	_ "embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+)
+
+var errUnavailable = errors.New("PostgreSQL is not available")
+
+// installation is the server's programs.
+type installation struct {
+	bin   string
+	major int
+}
+
+// The releases whose exported symbols and timeout numbers the preload relies on.
+const oldest, newest = 14, 18
+
+var usualPlaces = []string{
+	"/usr/lib/postgresql/*/bin", "/usr/pgsql-*/bin", "/usr/lib/postgresql*/bin", "/usr/libexec/postgresql*",
+	"/usr/local/pgsql/bin",
+}
+
+// Installed returns why this machine has no server, or nil.
+func Installed() error {
+	_, err := locate()
+	return err
+}
+
+func locate() (installation, error) {
+	if runtime.GOOS != "linux" {
+		return installation{}, fmt.Errorf("%w on %s: run the test on Linux, or in a Linux container",
+			errUnavailable, runtime.GOOS)
+	}
+	folders, where := filepath.SplitList(os.Getenv("PATH")), "PATH or the usual places"
+	for _, pattern := range usualPlaces {
+		matches, _ := filepath.Glob(pattern) // the patterns are valid
+		slices.Reverse(matches)
+		folders = append(folders, matches...)
+	}
+	folders = slices.DeleteFunc(folders, func(folder string) bool { return !filepath.IsAbs(folder) })
+	if given := os.Getenv("FENCEPOST_POSTGRES_BIN"); given != "" {
+		absolute, _ := filepath.Abs(given)
+		folders, where = []string{absolute}, given
+	}
+	for _, folder := range folders {
+		program, err := filepath.EvalSymlinks(folder + "/postgres")
+		if err != nil {
+			continue
+		}
+		found := installation{bin: filepath.Dir(program)}
+		version, _ := exec.Command(program, "--version").Output()
+		_, _ = fmt.Sscanf(string(version), "postgres (PostgreSQL) %d", &found.major) // else 0
+		if found.major >= oldest && found.major <= newest {
+			return found, nil
+		}
+	}
+	return installation{}, fmt.Errorf("%w: no postgres %d to %d in %s: install it (apt-get install postgresql), "+
+		"or set FENCEPOST_POSTGRES_BIN to the folder of postgres and initdb", errUnavailable, oldest, newest, where)
+}
+
+//go:embed preload/lockstep.c
+var lockstep string
+
+func (i installation) compilePreload(output string) error {
+	compiler := strings.Fields(cmp.Or(strings.TrimSpace(os.Getenv("CC")), "cc"))
+	cmd := exec.Command(compiler[0], append(compiler[1:],
+		"-O1", "-shared", "-fPIC", fmt.Sprint("-DMAJOR=", i.major), "-o", output, "-xc", "-")...)
+	if cmd.Err != nil {
+		return fmt.Errorf("%w: virtual time needs a C compiler: install one (apt-get install gcc), or set CC: %w",
+			errUnavailable, cmd.Err)
+	}
+	cmd.Stdin = strings.NewReader(lockstep)
+	return run(cmd)
+}
+
+// command leaves out the test's environment: PGDATA, PGPORT and the locale must not matter.
+func (i installation) command(dir, program string, args ...string) *exec.Cmd {
+	cmd := exec.Command(filepath.Join(i.bin, program), args...)
+	cmd.Dir, cmd.Env = dir, []string{"TZ=UTC", "LD_LIBRARY_PATH=" + os.Getenv("LD_LIBRARY_PATH")}
+	unprivileged(cmd)
+	return cmd
+}
+
+func run(cmd *exec.Cmd) error {
+	if output, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w\n%s", cmd.Path, err, output)
+	}
+	return nil
+}
+
+const nobody = 65534
+
+// handOver gives a folder to the user that the server runs as.
+func handOver(dir string) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		return cmp.Or(err, os.Lchown(path, nobody, nobody))
+	})
+}

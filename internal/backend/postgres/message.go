@@ -1,0 +1,72 @@
+package postgres
+
+import (
+	"encoding/binary"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/fencepost-sim/fencepost/internal/backend"
+)
+
+// message is one of the wire protocol: a type, a length and a body.
+type message []byte
+
+const headerSize = 5
+
+func (m message) body() []byte { return m[headerSize:] }
+
+// text is the string at the start of the body.
+func (m message) text() string {
+	text, _, _ := strings.Cut(string(m.body()), "\x00")
+	return text
+}
+
+// cut returns the first message, or nil if it is incomplete.
+func cut(data []byte) message {
+	if len(data) < headerSize {
+		return nil
+	}
+	size := max(headerSize, 1+int(binary.BigEndian.Uint32(data[1:]))) // the server refuses less
+	if len(data) < size {
+		return nil
+	}
+	return data[:size:size]
+}
+
+func find(all []message, kind byte) message {
+	for _, m := range all {
+		if m[0] == kind {
+			return m
+		}
+	}
+	return nil
+}
+
+func encode(messages ...pgproto3.Message) (data []byte) {
+	for _, m := range messages {
+		data, _ = m.Encode(data) // only a message of a gigabyte fails
+	}
+	return data
+}
+
+func errorMessage(severity, code, text string) message {
+	return encode(&pgproto3.ErrorResponse{Severity: severity, SeverityUnlocalized: severity, Code: code, Message: text})
+}
+
+func replyOf(output []message) backend.Reply {
+	reply := backend.Reply{Text: "OK"}
+	for _, m := range output {
+		switch reply.Data = append(reply.Data, m...); m[0] {
+		case 'C':
+			reply.Text = m.text()
+			reply.Rows, _ = strconv.ParseInt(reply.Text[strings.LastIndexByte(reply.Text, ' ')+1:], 10, 64)
+		case 'E':
+			var failure pgproto3.ErrorResponse
+			_ = failure.Decode(m.body()) // the server's own output
+			reply.Error = failure.Code + " " + failure.Message
+		}
+	}
+	return reply
+}

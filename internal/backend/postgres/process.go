@@ -1,0 +1,165 @@
+package postgres
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+)
+
+// patience bounds each wait for the server, in real time.
+const patience = 15 * time.Second
+
+var errSilent = fmt.Errorf("no answer in %v of real time", patience)
+
+// process is a backend in lockstep; see preload/lockstep.c.
+type process struct {
+	server      *server
+	parameters  map[string]string
+	greeting    []message
+	data, turns socket
+	unsent      []byte
+	received    []byte // the start of a message
+
+	due       int64  // its next timeout
+	waitEvent uint32 // what it sleeps on
+	signals   int    // server.signals after its last turn
+
+	spare, exited bool
+}
+
+const (
+	never                   = math.MaxInt64
+	clientRead, clientWrite = 0x06000000, 0x06000001 // wait events
+)
+
+func (s *server) connect(parameters map[string]string) *process {
+	p := &process{server: s, parameters: parameters, turns: -1}
+	s.processes = append(s.processes, p)
+	if err := p.adopt(); err != nil {
+		s.fail(fmt.Errorf("connect: %w", err))
+		p.close()
+	}
+	return p
+}
+
+func (p *process) adopt() (err error) {
+	s := p.server
+	if p.data, err = newSocket(s.path(".s.PGSQL.5432"), false); err != nil {
+		return err
+	}
+	p.data.write(encode(&pgproto3.StartupMessage{ProtocolVersion: protocol30, Parameters: p.parameters}))
+	for find(p.greeting, 'Z') == nil {
+		if err := p.data.await(); err != nil {
+			return err
+		}
+		if p.greeting, err = p.receive(p.greeting); find(p.greeting, 'E') != nil {
+			p.close()
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	s.share(adoptOffset, int64(binary.BigEndian.Uint32(find(p.greeting, 'K').body())))
+	defer s.share(adoptOffset, 0)
+	p.data.write(encode(&pgproto3.Sync{})) // makes it wait anew
+	if p.turns, err = s.turns.accept(); err != nil {
+		return fmt.Errorf("the server has not loaded LD_PRELOAD. It must be linked dynamically, "+
+			"and TMPDIR must allow execution: %w", err)
+	}
+	p.awaitReport()
+	p.turn(nil, 0)
+	return nil
+}
+
+// receive appends the messages that have arrived.
+func (p *process) receive(all []message) (_ []message, err error) {
+	var buffer [8192]byte
+	for n := len(buffer); n == len(buffer); {
+		n, err = p.data.read(buffer[:])
+		p.received = append(p.received, buffer[:n]...)
+	}
+	for m := cut(p.received); m != nil; m = cut(p.received) {
+		all, p.received = append(all, m), p.received[len(m):]
+	}
+	return all, err
+}
+
+// turn sends data and a signal, lets the backend run until it sleeps, and returns its output.
+func (p *process) turn(data []byte, signal syscall.Signal) (output []message) {
+	for p.unsent = append(p.unsent, data...); !p.exited; signal = 0 {
+		if len(p.unsent) > 0 {
+			p.unsent = p.unsent[p.data.write(p.unsent):]
+		}
+		p.turns.write([]byte{byte(signal)})
+		alive := p.awaitReport()
+		if output, _ = p.receive(output); !alive {
+			if find(output, 'E') == nil && signal != syscall.SIGTERM {
+				p.server.fail(errors.New("a backend has crashed"))
+			}
+			p.close()
+		}
+		if p.waitEvent != clientWrite && (p.waitEvent != clientRead || len(p.unsent) == 0) {
+			break
+		}
+	}
+	return output
+}
+
+func (p *process) awaitReport() (alive bool) {
+	s := p.server
+	if s.failure != nil {
+		return false
+	}
+	if err := p.turns.await(); err != nil {
+		s.fail(fmt.Errorf("%w. Virtual time stands still while a statement computes: give it less work", err))
+		return false
+	}
+	var report [16]byte
+	n, _ := p.turns.read(report[:])
+	order := binary.NativeEndian
+	if alive = n == len(report); !alive || order.Uint32(report[12:]) != 0 {
+		s.signals++
+	}
+	p.due, p.waitEvent, p.signals = int64(order.Uint64(report[:])), order.Uint32(report[8:]), s.signals
+	return alive
+}
+
+// runnable reports whether a turn could change anything.
+func (p *process) runnable() bool { return p.signals != p.server.signals || p.due <= p.server.now }
+
+// query runs a statement of the harness, and returns its first value.
+func (p *process) query(sql string) string {
+	var row pgproto3.DataRow
+	if m := find(p.turn(encode(&pgproto3.Query{String: sql}), 0), 'D'); m != nil && row.Decode(m.body()) == nil {
+		return string(row.Values[0])
+	}
+	return ""
+}
+
+// recycle ends the session of a backend that is ready for a query.
+func (p *process) recycle() {
+	output := p.turn(encode(&pgproto3.Query{String: "rollback"}, &pgproto3.Query{String: "discard all"}), 0)
+	if p.spare = find(output, 'E') == nil && p.waitEvent == clientRead && p.due == never; !p.spare {
+		p.terminate()
+	}
+}
+
+// terminate returns when the backend has released its locks.
+func (p *process) terminate() {
+	if p.turn(nil, syscall.SIGTERM); !p.exited {
+		p.server.fail(fmt.Errorf("a backend cannot exit: wait event %#x", p.waitEvent))
+	}
+}
+
+func (p *process) close() {
+	p.exited = true
+	p.data.close()
+	p.turns.close()
+	p.server.processes = slices.DeleteFunc(p.server.processes, func(other *process) bool { return other == p })
+}

@@ -1,0 +1,69 @@
+-- Runs after the user's schema. It records the initial data, and defines how to restore it.
+create schema fencepost;
+set search_path = pg_catalog;
+
+create table fencepost.tables as
+select oid::regclass as name, null::text as restore from pg_class
+where relkind = 'r' and relpersistence <> 't'
+	and relnamespace::regnamespace::text not in ('pg_catalog', 'information_schema', 'fencepost');
+
+create table fencepost.sequences (name regclass, value bigint, called boolean);
+
+do $$
+declare
+	t regclass;
+	columns text;
+begin
+	for t in select name from fencepost.tables where pg_relation_size(name) > 0 loop
+		select string_agg(quote_ident(attname), ', ') into columns from pg_attribute
+		where attrelid = t and attnum > 0 and not attisdropped and attgenerated = '';
+		execute format('create table fencepost.seed_%s as select %s from only %s', t::oid, columns, t);
+		update fencepost.tables set restore = format(
+			'insert into %s (%s) overriding system value table fencepost.seed_%s', t, columns, t::oid)
+		where name = t;
+	end loop;
+	for t in select oid from pg_class where relkind = 'S' and relpersistence <> 't' loop
+		execute format('insert into fencepost.sequences select %s, last_value, is_called from %s', t::oid, t);
+	end loop;
+end $$;
+
+-- A sequence, because it takes no part in the user's transactions.
+create sequence fencepost.schema_changed;
+
+-- Returns false if the server has to be replaced. Unlike DELETE, TRUNCATE also resets the order of
+-- rows and the planner's estimates.
+create function fencepost.reset(everything boolean) returns boolean language plpgsql
+set session_replication_role = replica as $$
+declare
+	command text;
+begin
+	if not everything and (
+		(select is_called from fencepost.schema_changed) or exists (table pg_largeobject_metadata)
+	) then
+		return false;
+	end if;
+	select 'truncate ' || string_agg(name::text, ', ') || ' cascade' into command
+	from fencepost.tables where everything or pg_relation_size(name) > 0;
+	execute coalesce(command, '');
+	for command in select restore from fencepost.tables where restore is not null loop
+		execute command;
+	end loop;
+	perform setval(name, value, called) from fencepost.sequences;
+	return true;
+end $$;
+
+create function fencepost.note_ddl() returns event_trigger language plpgsql security definer as $$
+begin
+	if tg_event = 'sql_drop' then
+		perform from pg_event_trigger_dropped_objects() where original and not is_temporary;
+	else
+		perform from pg_event_trigger_ddl_commands() where schema_name is distinct from 'pg_temp';
+	end if;
+	if found then
+		perform setval('fencepost.schema_changed', 1);
+	end if;
+end $$;
+
+create event trigger fencepost_create on ddl_command_end execute function fencepost.note_ddl();
+create event trigger fencepost_drop on sql_drop execute function fencepost.note_ddl();
+reset search_path;

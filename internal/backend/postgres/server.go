@@ -1,0 +1,181 @@
+package postgres
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/child"
+)
+
+// server is a running PostgreSQL.
+type server struct {
+	dir        string
+	postmaster *child.Process
+	shared     *os.File // the clock, and the backend to adopt
+	turns      socket   // adopted backends connect here
+	now        int64
+	processes  []*process
+	runs       int
+	signals    int   // counts the turns that may have woken another backend
+	altered    bool  // in a way that no reset undoes
+	failure    error // the first
+}
+
+// settings trade durability for speed, and turn off what would run beside a statement.
+var settings = []string{
+	"listen_addresses=", "port=5432", "fsync=off", "full_page_writes=off", "wal_level=minimal",
+	"max_wal_senders=0", "max_wal_size=1GB", "checkpoint_timeout=1d", "wal_init_zero=off",
+	"shared_buffers=16MB", "dynamic_shared_memory_type=mmap", "max_connections=200",
+	"autovacuum=off", "track_counts=off", "jit=off", "max_worker_processes=0",
+	"max_parallel_workers_per_gather=0", "max_logical_replication_workers=0", "bgwriter_lru_maxpages=0",
+	"synchronize_seqscans=off", "restart_after_crash=off", "update_process_title=off",
+	"log_min_messages=fatal", "log_min_error_statement=panic",
+}
+
+// setupTime is the clock while the schema is applied: when every world begins.
+var setupTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// start runs a server on the folder data in dir.
+func (c *Cluster) start(dir string) (*server, error) {
+	s := &server{dir: dir}
+	log, logErr := os.Create(s.path("log"))
+	defer log.Close()
+	var sharedErr, turnsErr error
+	s.shared, sharedErr = os.Create(s.path("clock"))
+	s.turns, turnsErr = newSocket(s.path("turns"), true)
+	s.setClock(setupTime)
+	s.share(adoptOffset, 0)
+
+	cmd := c.command(dir, "postgres", "-D", s.path("data"), "-k", dir)
+	for _, setting := range settings {
+		cmd.Args = append(cmd.Args, "-c", setting)
+	}
+	if c.major >= 18 {
+		cmd.Args = append(cmd.Args, "-c", "io_method=sync")
+	}
+	cmd.Stderr = log
+	cmd.Env = append(cmd.Env, "LD_PRELOAD="+c.preload(),
+		"FENCEPOST_CLOCK="+s.path("clock"), "FENCEPOST_TURNS="+s.path("turns"))
+	err := cmp.Or(logErr, sharedErr, turnsErr, s.failure, handOver(dir))
+	if err == nil {
+		s.postmaster, err = child.Start(cmd)
+	}
+	if err == nil {
+		err = s.awaitReady()
+	}
+	if err != nil {
+		s.fail(fmt.Errorf("start: %w", err))
+		return nil, errors.Join(s.failure, s.stop(false))
+	}
+	return s, nil
+}
+
+func (s *server) path(name string) string { return filepath.Join(s.dir, name) }
+
+// awaitReady reads postmaster.pid, as pg_ctl does.
+func (s *server) awaitReady() error {
+	const segmentLine, statusLine = 6, 7
+	for timeout := time.After(time.Minute); ; {
+		content, _ := os.ReadFile(s.path("data/postmaster.pid")) // it may not exist yet
+		lines := strings.Split(string(content), "\n")
+		if len(lines) > statusLine && strings.TrimSpace(lines[statusLine]) == "ready" {
+			var key uint64
+			var segment int
+			if _, err := fmt.Sscan(lines[segmentLine], &key, &segment); err != nil {
+				return err
+			}
+			return freeOnExit(segment)
+		}
+		select {
+		case <-s.postmaster.Done():
+			return errors.New("the server has exited")
+		case <-timeout:
+			return errors.New("the server is not ready after a minute")
+		case <-time.After(2 * time.Millisecond):
+		}
+	}
+}
+
+// stop writes a checkpoint only if the data is kept.
+func (s *server) stop(keepData bool) (err error) {
+	if s.postmaster != nil {
+		signal := syscall.SIGQUIT
+		if keepData {
+			signal = syscall.SIGINT
+		}
+		err = s.postmaster.Signal(signal)
+		select {
+		case <-s.postmaster.Done():
+		case <-time.After(time.Minute):
+			err = errors.Join(errors.New("PostgreSQL has not stopped after a minute"), s.postmaster.Kill())
+		}
+	}
+	for len(s.processes) > 0 {
+		s.processes[0].close()
+	}
+	s.turns.close()
+	return errors.Join(err, s.shared.Close())
+}
+
+func (s *server) fail(err error) {
+	if s.failure == nil {
+		log, _ := os.ReadFile(s.path("log"))
+		s.failure = fmt.Errorf("PostgreSQL: %w\n%s", err, log[max(0, len(log)-1000):])
+	}
+}
+
+// The fields of the shared file.
+const clockOffset, adoptOffset = 0, 8
+
+func (s *server) share(offset, value int64) {
+	if _, err := s.shared.WriteAt(binary.NativeEndian.AppendUint64(nil, uint64(value)), offset); err != nil {
+		s.fail(err)
+	}
+}
+
+func (s *server) setClock(now time.Time) {
+	if micros := now.UnixMicro(); micros != s.now {
+		s.now = micros
+		s.share(clockOffset, micros)
+	}
+}
+
+// take returns a backend with these startup parameters. Starting one costs more than most runs, so
+// they are reused. If the server refuses, the backend has exited and its greeting says why.
+func (s *server) take(parameters map[string]string) *process {
+	const mostSpare = 40
+	spare := slices.DeleteFunc(slices.Clone(s.processes), func(p *process) bool { return !p.spare })
+	for _, p := range spare {
+		if maps.Equal(p.parameters, parameters) {
+			// The turn shows whether pg_terminate_backend has hit it.
+			if p.turn(nil, 0); !p.exited {
+				p.spare = false
+				return p
+			}
+		}
+	}
+	if len(spare) > mostSpare {
+		spare[0].terminate()
+	}
+	return s.connect(parameters)
+}
+
+// reset restores the initial data, and reports whether the server can be used again.
+func (s *server) reset() bool {
+	const mostRuns = 1000 // the catalogs and the write-ahead log grow with each reset
+	if s.runs++; s.altered || s.failure != nil || s.runs >= mostRuns {
+		return false
+	}
+	admin := s.take(map[string]string{"user": "postgres", "application_name": "fencepost"})
+	admin.spare = true
+	return admin.query("select fencepost.reset(false)") == "t"
+}

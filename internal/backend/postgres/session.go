@@ -1,0 +1,129 @@
+package postgres
+
+import (
+	"encoding/binary"
+	"regexp"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/fencepost-sim/fencepost/internal/backend"
+)
+
+// session implements backend.Session.
+type session struct {
+	store   *store
+	client  backend.Client
+	id      uint32 // the process ID that the client sees
+	process *process
+
+	started    bool // the startup message is parsed
+	statements map[string]*statement
+	portals    map[string]portal
+
+	running *batch
+	output  []message // of the running batch
+	synced  bool      // the backend is ready for a query
+	gone    bool      // the client has hung up
+}
+
+func (c *session) run(b *batch, refused bool) {
+	switch {
+	case b.last == 'X':
+		c.Abort()
+		c.reject()
+	case refused:
+		c.refuse(b)
+	default:
+		c.running, c.synced = b, false
+		c.turn(b.data, 0)
+	}
+}
+
+// refuse sends a syntax error in place of a statement, so that the server aborts the transaction.
+func (c *session) refuse(b *batch) {
+	const invalid = "refused"
+	var data []byte
+	switch b.last {
+	case 'Q', 'F':
+		data = encode(&pgproto3.Query{String: invalid})
+	case 'c':
+		data = encode(&pgproto3.CopyFail{})
+	case 'S':
+		data = encode(&pgproto3.Parse{Name: invalid, Query: invalid}, &pgproto3.Sync{})
+	default:
+		data = encode(&pgproto3.Parse{Name: invalid, Query: invalid})
+	}
+	if b.endsTransaction() && c.synced { // a failed COMMIT leaves none open
+		c.output = slices.DeleteFunc(c.process.turn(encode(&pgproto3.Query{String: "rollback"}), 0),
+			func(m message) bool { return m[0] == 'C' || m[0] == 'Z' })
+	}
+	c.run(&batch{data: data, refused: true}, false)
+}
+
+// turn lets the backend run. A request is complete when the backend waits for the client again.
+func (c *session) turn(data []byte, signal syscall.Signal) {
+	p := c.process
+	p.server.setClock(time.Now())
+	c.output = append(c.output, p.turn(data, signal)...)
+	if p.waitEvent != clientRead && !p.exited {
+		return
+	}
+	for i, m := range c.output {
+		c.output[i] = c.inspect(m)
+	}
+	if c.running != nil {
+		c.client.Reply(replyOf(c.output))
+	} else if len(c.output) > 0 {
+		c.client.Push(replyOf(c.output).Data)
+	}
+	if c.running, c.output = nil, nil; p.exited || c.gone {
+		c.Abort()
+		c.client.Drop()
+	}
+}
+
+// lasting matches the tags of commands whose effect neither a reset nor its event triggers cover.
+var lasting = regexp.MustCompile(`^(ANALYZE|VACUUM|CLUSTER|REINDEX|\w+ (ROLE|SYSTEM|DATABASE|TABLESPACE|OWNED))`)
+
+// inspect follows the state of the session, and returns the message as the client gets it.
+func (c *session) inspect(m message) message {
+	switch b := c.running; {
+	case m[0] == 'Z':
+		c.synced = true
+	case m[0] == 'A':
+		binary.BigEndian.PutUint32(m.body(), c.store.ids[binary.BigEndian.Uint32(m.body())])
+	case m[0] == 'C' && lasting.Match(m.body()):
+		c.store.server.altered = true
+	case b == nil:
+	case m[0] == 'E' && b.refused:
+		return errorMessage("ERROR", "53200", "out of memory")
+	case m[0] == 't' && len(b.described) > 0:
+		var description pgproto3.ParameterDescription
+		_ = description.Decode(m.body()) // the server's own output
+		b.described[0].types, b.described = description.ParameterOIDs, b.described[1:]
+	}
+	return m
+}
+
+// Hangup leaves a waiting statement alone: PostgreSQL notices only when it next reads or writes.
+func (c *session) Hangup() {
+	if c.gone = true; c.running == nil {
+		c.Abort()
+	}
+}
+
+func (c *session) Abort() {
+	switch {
+	case c.process == nil:
+		return
+	case c.synced:
+		c.process.recycle()
+	default:
+		c.process.terminate()
+	}
+	c.process = nil
+	c.store.sessions = slices.DeleteFunc(c.store.sessions, func(other *session) bool { return other == c })
+}

@@ -1,0 +1,123 @@
+package postgres
+
+// How statements appear in the journal. Nothing here changes what the server gets.
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/jackc/pgx/v5/pgtype"
+)
+
+type statement struct {
+	portal
+	types  []uint32
+	secret bool
+}
+
+var (
+	literal          = regexp.MustCompile(`(?s)[eE]'(?:[^'\\]|\\.|'')*'|'[^']*'|\$[a-zA-Z_]*\$.*\$[a-zA-Z_]*\$`)
+	literalOrComment = regexp.MustCompile(`(?s)'[^']*'|--[^\n]*|/\*.*?\*/`)
+)
+
+func newStatement(sql string, types []uint32) *statement {
+	if strings.Contains(sql, "--") || strings.Contains(sql, "/*") {
+		sql = literalOrComment.ReplaceAllStringFunc(sql, func(match string) string {
+			if match[0] == '\'' {
+				return match
+			}
+			return " "
+		})
+	}
+	if sql = strings.Join(strings.Fields(sql), " "); sql == "" || sql == ";" {
+		sql = "ping"
+	}
+	lower := strings.ToLower(sql)
+	secret := strings.Contains(lower, "password") || strings.Contains(lower, "secret")
+	if secret {
+		sql = literal.ReplaceAllString(sql, "'…'")
+	}
+	return &statement{portal{pointOf(lower), sql}, types, secret}
+}
+
+// pointOf names a statement by its verb and its first table, such as postgres.update.jobs.
+func pointOf(sql string) string {
+	var words []string
+	for i, part := range strings.Split(strings.ReplaceAll(sql, `"`, ""), "'") {
+		if i%2 == 0 { // outside literals
+			words = append(words, strings.FieldsFunc(part, func(r rune) bool {
+				return r != '_' && r != '.' && !unicode.IsLetter(r) && !unicode.IsDigit(r)
+			})...)
+		}
+	}
+	if len(words) == 0 {
+		return "postgres.statement"
+	}
+	for i, word := range words[1:] {
+		if slices.Contains([]string{"from", "into", "update", "copy"}, words[i]) && word != "select" {
+			return "postgres." + words[0] + "." + word
+		}
+	}
+	return "postgres." + words[0]
+}
+
+func (s *statement) bind(bind *pgproto3.Bind) portal {
+	if len(bind.Parameters) == 0 || s.secret {
+		return s.portal
+	}
+	var shown []string
+	for i, value := range bind.Parameters {
+		var oid uint32
+		if i < len(s.types) {
+			oid = s.types[i]
+		}
+		formats := bind.ParameterFormatCodes
+		inBinary := len(formats) > 0 && formats[min(i, len(formats)-1)] == pgtype.BinaryFormatCode
+		shown = append(shown, fmt.Sprintf("$%d = %s", i+1, describeParameter(oid, inBinary, value)))
+	}
+	return portal{s.point, s.text + " -- " + strings.Join(shown, ", ")}
+}
+
+// describeParameter shows times relative to now: the search learns the length of leases from them.
+func describeParameter(oid uint32, inBinary bool, value []byte) string {
+	switch {
+	case value == nil:
+		return "NULL"
+	case oid == pgtype.XIDOID, oid == pgtype.XID8OID:
+		return "xid" // they differ from run to run
+	case !inBinary, oid == pgtype.TextOID, oid == pgtype.VarcharOID:
+		return fmt.Sprintf("%.40q", value)
+	}
+	var padded [16]byte
+	copy(padded[:], value)
+	number := int64(binary.BigEndian.Uint64(padded[:]))
+	switch oid {
+	case pgtype.BoolOID:
+		return fmt.Sprint(number != 0)
+	case pgtype.Int2OID, pgtype.Int4OID, pgtype.Int8OID:
+		return fmt.Sprint(number >> max(0, 64-8*len(value)))
+	case pgtype.Float8OID:
+		return fmt.Sprint(math.Float64frombits(uint64(number)))
+	case pgtype.UUIDOID:
+		return pgtype.UUID{Bytes: padded, Valid: true}.String()
+	case pgtype.IntervalOID:
+		if binary.BigEndian.Uint64(padded[8:]) == 0 { // no days or months
+			return fmt.Sprint("interval ", time.Duration(number)*time.Microsecond)
+		}
+	case pgtype.TimestampOID, pgtype.TimestamptzOID:
+		const year2000 = 946684800e6
+		at := time.UnixMicro(number + year2000)
+		if ahead := time.Until(at).Round(time.Millisecond); ahead.Abs() <= 24*time.Hour {
+			return strings.Replace("now+"+ahead.String(), "+-", "-", 1)
+		}
+		return at.UTC().Format(time.RFC3339)
+	}
+	return fmt.Sprintf("%d bytes", len(value))
+}

@@ -1,0 +1,67 @@
+package postgres
+
+import (
+	"errors"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/backend"
+	"github.com/fencepost-sim/fencepost/internal/overlay/hooks"
+)
+
+// store is a server during one run. It implements backend.Store.
+type store struct {
+	cluster  *Cluster
+	server   *server
+	world    backend.World
+	sessions []*session // those with a backend, oldest first
+	lastID   uint32
+	ids      map[uint32]uint32 // of sessions, by the real ID of their process
+}
+
+// Attach adds a server with the initial data to a world.
+func (c *Cluster) Attach(w backend.World, address string) (dial func() net.Conn, err error) {
+	s := &store{cluster: c, world: w, ids: map[uint32]uint32{}}
+	if hooks.Runtime.Outside(func() { s.server, err = c.acquire() }); err != nil {
+		return nil, err
+	}
+	return w.Attach(s, backend.Config{Address: address, Failover: faults.PostgresFailover, Search: true}), nil
+}
+
+func (s *store) Open(client backend.Client) backend.Session {
+	s.lastID++
+	return &session{
+		store: s, client: client, id: s.lastID,
+		statements: map[string]*statement{}, portals: map[string]portal{},
+	}
+}
+
+func (s *store) Settle() (next time.Time) {
+	s.server.setClock(time.Now())
+	for {
+		i := slices.IndexFunc(s.sessions, func(c *session) bool { return c.process.runnable() })
+		if i < 0 {
+			break
+		}
+		s.sessions[i].turn(nil, 0)
+	}
+	if s.server.failure != nil {
+		s.world.Fail(s.server.failure)
+	}
+	for _, c := range s.sessions {
+		if due := c.process.due; due != never && (next.IsZero() || due < next.UnixMicro()) {
+			next = time.UnixMicro(due)
+		}
+	}
+	return next
+}
+
+func (s *store) Failover(fault faults.Fault) {
+	if fault.Count != 0 {
+		s.world.Fail(errors.New("postgres-failover cannot lose commits of a real server: remove its count"))
+	}
+}
+
+func (s *store) Close() { hooks.Runtime.Outside(func() { s.cluster.release(s.server) }) }

@@ -1,0 +1,94 @@
+// Package simpostgres adds a real PostgreSQL server to the worlds of package simtest.
+//
+//	server := simpostgres.Start(t, simpostgres.Options{Schema: "create table orders (id text)"})
+//	simtest.Check(t, simtest.Options{}, func(w *simtest.World) {
+//		db := server.In(w)
+//		w.Go("shop", func(ctx context.Context, p *simtest.Process) error { return run(ctx, db.URL()) })
+//		w.Finally("the order is stored", func() error {
+//			return checkOrders(simpostgres.Values[string](db, "select id from orders"))
+//		})
+//	})
+//
+// Any driver works. now() and the server's timeouts follow virtual time, and every statement is an
+// injection point, such as postgres.insert.orders. The package needs Linux, PostgreSQL 14 to 18, a
+// C compiler and the deterministic runtime; see simtest.Main.
+package simpostgres
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/fencepost-sim/fencepost/internal/backend/postgres"
+	"github.com/fencepost-sim/fencepost/internal/simos"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+// Options adjusts Start. Every run begins with the tables and rows that Schema and Setup leave.
+type Options struct {
+	// Schema is SQL that runs once.
+	Schema string
+	// Setup runs once after Schema, outside the simulation. Use it for a migration tool.
+	Setup func(ctx context.Context, url string) error
+	// Addr is the host and port in the simulated network. Set it for code with a fixed address, or
+	// for a second server. Default postgres.invalid:5432.
+	Addr string
+}
+
+// Server is PostgreSQL with a schema, for any number of runs.
+type Server struct {
+	cluster *postgres.Cluster
+	address string
+	checks  *pgx.ConnConfig
+}
+
+// Start prepares a server in a temporary folder, which lasts until the test ends. Call it outside
+// the function that builds the world. It fails the test if the machine cannot run the server.
+//
+// FENCEPOST_POSTGRES_BIN names the folder of postgres and initdb. By default they are looked for on
+// PATH and where Linux distributions put them.
+func Start(t testing.TB, options Options) *Server {
+	t.Helper()
+	if simos.Current() != nil {
+		panic("simpostgres: call Start before simtest.Check, and Server.In inside it")
+	}
+	checks, err := pgx.ParseConfig("postgres://postgres@checks.invalid/postgres?sslmode=disable")
+	if err != nil {
+		t.Fatal("simpostgres:", err)
+	}
+	cluster, err := postgres.NewCluster(options.Schema, options.Setup)
+	if err != nil {
+		t.Fatal("simpostgres:", err)
+	}
+	t.Cleanup(func() {
+		if err := cluster.Close(); err != nil {
+			t.Error("simpostgres:", err)
+		}
+	})
+	return &Server{cluster, cmp.Or(options.Addr, "postgres.invalid:5432"), checks}
+}
+
+// Database is the server in one run.
+type Database struct {
+	server *Server
+	dial   func() net.Conn
+	conn   *pgx.Conn // of Exec, Rows and Values
+}
+
+// In adds the database to a world. Call it in the function that builds the world.
+func (s *Server) In(w *simtest.World) *Database {
+	dial, err := s.cluster.Attach(w.Stores(), s.address)
+	if err != nil {
+		w.Stores().Fail(err)
+		panic(err) // simtest reports the failure instead
+	}
+	return &Database{server: s, dial: dial}
+}
+
+// URL returns the connection string for processes.
+func (db *Database) URL() string {
+	return "postgres://postgres@" + db.server.address + "/postgres?sslmode=disable"
+}
