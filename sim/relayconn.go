@@ -76,16 +76,29 @@ func (c *relayConn) write(data []byte) error {
 	}
 	switch {
 	case c.owner == nil:
-		if c.relay.useDirectly(c.runDirectly); c.at(atServer) && !c.ended && simos.Current() == nil {
-			if c.relay.useDirectly(c.abort); c.relay.world.ended != "" { // it cannot be put off
-				c.relay.fail(fmt.Errorf("%s: %w", c.queue[0].Text, backend.ErrWouldBlock))
-			}
-			return backend.ErrWouldBlock
-		}
+		return c.writeDirectly()
 	case idle && len(c.queue) > 0:
 		c.owner.life.others.Post(c.next)
 	}
 	return nil
+}
+
+// writeDirectly runs the requests of the test's own code. That of a check cannot wait.
+func (c *relayConn) writeDirectly() (err error) {
+	r, isCheck := c.relay, simos.Current() == nil
+	r.useDirectly(func() {
+		if c.runDirectly(); c.at(atServer) {
+			r.store.Settle()
+		}
+		if isCheck && c.at(atServer) && !c.ended {
+			err = fmt.Errorf("%s: %w", c.queue[0].Text, backend.ErrWouldBlock)
+			c.abort()
+		}
+	})
+	if err != nil && r.world.ended != "" { // a final check cannot be put off
+		r.fail(err)
+	}
+	return err
 }
 
 func (c *relayConn) runDirectly() {

@@ -12,7 +12,7 @@ import (
 func Postgres(t testing.TB, options simpostgres.Options) *simpostgres.Server {
 	t.Helper()
 	NeedRuntime(t)
-	if err := postgres.Installed(); err != nil && os.Getenv("CI") == "" {
+	if err := postgres.Installed(); err != nil && os.Getenv("CI") != "true" {
 		t.Skip(err)
 	}
 	return simpostgres.Start(t, options)

@@ -133,7 +133,7 @@ var postgresScripts = []script[*pgx.Conn]{
 		"00s a: 53200; 00s a: 0"},
 	{"refused commit", "fault refuse process=a point=postgres.commit position=before span=1s",
 		all(steps("begin", first, "commit", total)), "00s a: 53200; 00s a: 0"},
-	{"lost commit", "fault lose-call process=a point=postgres.commit position=before", commitThenRead,
+	{"lost commit", "fault lose-request process=a point=postgres.commit position=before", commitThenRead,
 		"00s a: lost; 02s b: 0; 10s b: 0"},
 	{"lost reply to a commit", "fault lose-reply process=a point=postgres.commit position=unanswered", commitThenRead,
 		"00s a: lost; 02s b: 1; 10s b: 1"},

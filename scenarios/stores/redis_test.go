@@ -88,7 +88,7 @@ var redisScripts = []script[*redis.Client]{
 	{"crash in a transaction", "fault crash process=a point=redis.exec position=before",
 		all(transaction, commands("3s", "?get n")), "03s b: <nil>"},
 	// go-redis retries in the next three.
-	{"lost request", "fault lose-call process=a point=redis.incr position=before", incrThenRead, "01s b: 1; 30s b: 1"},
+	{"lost request", "fault lose-request process=a point=redis.incr position=before", incrThenRead, "01s b: 1; 30s b: 1"},
 	{"lost reply", "fault lose-reply process=a point=redis.incr position=unanswered", incrThenRead, "01s b: 2; 30s b: 2"},
 	{"stall", "fault stall process=a point=redis.incr position=before span=20s", incrThenRead, "01s b: <nil>; 30s b: 2"},
 	{"refusal", "fault refuse process=a point=redis.incr position=before span=20s", incrThenRead,
