@@ -25,7 +25,7 @@ func Describe(failure *explore.Failure) string {
 		return head
 	}
 	var story strings.Builder
-	if err := tell(&story, failure.Outcome.Journal, evidence(failure.Outcome.Journal, failure.Violation)); err != nil {
+	if err := tellFailure(&story, failure); err != nil {
 		return head + err.Error() // a strings.Builder does not fail
 	}
 	return head + abridge(story.String())

@@ -56,7 +56,8 @@ func (h *hunt) notTried() map[faults.Kind]string {
 	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
 		switch kind := entry.Kind; {
 		case h.report.Tried[kind] > 0:
-		case !h.options.allows(kind):
+		case !h.options.allows(kind), kind == faults.RedisFailover && !h.seen.searches(kind) &&
+			slices.ContainsFunc(commandSites(h.baseline), func(s site) bool { return s.of(ofRedis) }):
 			reasons[kind] = "turned off"
 		case !simos.Available() && (kind == faults.SetClock || kind == faults.Terminate):
 			reasons[kind] = "not simulated"

@@ -3,12 +3,14 @@ package simtest
 import (
 	"context"
 	"fmt"
+	"net"
 	"sync"
 
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/internal/simos"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/mongodriver"
 )
@@ -85,7 +87,12 @@ func (p *Process) URI() string {
 }
 
 // Dialer leads the connections of a client to the simulated world.
-func (p *Process) Dialer() mongodriver.Dialer { return mongodriver.Dialer{} }
+func (p *Process) Dialer() mongodriver.Dialer {
+	if simos.Available() { // other addresses lead into the simulated network
+		return mongodriver.Dialer{Next: &net.Dialer{}}
+	}
+	return mongodriver.Dialer{}
+}
 
 // Engine opens an engine of package engine, which is closed when the process ends.
 func (p *Process) Engine(ctx context.Context, options engine.Options) (*engine.Engine, error) {

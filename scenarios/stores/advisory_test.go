@@ -16,7 +16,9 @@ import (
 )
 
 func lead(ctx context.Context, p *simtest.Process, leaders *simtest.Holders, fixed bool) error {
-	conn, err := pgx.Connect(ctx, "postgres://app@127.0.0.1:28300/app?sslmode=disable&connect_timeout=5")
+	config := must(pgx.ParseConfig("postgres://app@127.0.0.1:28300/app?sslmode=disable&connect_timeout=5"))
+	config.DialFunc = p.Dialer().DialContext
+	conn, err := pgx.ConnectConfig(ctx, config)
 	if err != nil {
 		return err
 	}

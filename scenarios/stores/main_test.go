@@ -4,10 +4,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redis/go-redis/v9/logging"
+
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-func TestMain(m *testing.M) { simtest.Main(m) }
+func TestMain(m *testing.M) {
+	logging.Disable()
+	simtest.Main(m)
+}
 
 func must[T any](value T, err error) T {
 	if err != nil {

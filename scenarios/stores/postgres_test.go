@@ -161,12 +161,27 @@ func TestPostgres(t *testing.T) {
 		})
 	}
 	t.Run("checks", func(t *testing.T) { testChecks(t, server) })
+	t.Run("faults outlast a lease", func(t *testing.T) {
+		for until, args := range map[string][]any{"now() + interval '2 minutes'": nil, "now() + $1": {2 * time.Minute}} {
+			outlastsLease(t, func(w *simtest.World) func(context.Context) error {
+				db := server.In(w)
+				return func(ctx context.Context) error {
+					conn, err := pgx.Connect(ctx, db.URL())
+					if err == nil {
+						_, err = conn.Exec(ctx, "select "+until, args...)
+					}
+					return err
+				}
+			})
+		}
+	})
 	t.Run("unsupported", func(t *testing.T) {
 		connects := func(parameters string) func(*simtest.World) {
 			return func(w *simtest.World) {
 				server.In(w)
 				w.Go("a", func(ctx context.Context, _ *simtest.Process) error {
 					_, err := pgx.Connect(ctx, "host=postgres.invalid "+parameters)
+					sleep(60)
 					return err
 				})
 			}

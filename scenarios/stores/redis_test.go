@@ -132,13 +132,13 @@ func TestRedisFailoverIsSearchedOnRequest(t *testing.T) {
 			w.Go("a", func(ctx context.Context, _ *simtest.Process) error {
 				options := must(redis.ParseURL(server.URL()))
 				options.Password = "hunter2"
-				return redis.NewClient(options).Set(ctx, "k", "v", time.Hour).Err()
+				return redis.NewClient(options).Set(ctx, "k", "v", 0).Err()
 			})
 		}
 	}
 	twins.Passes(t, world(false))
 	description := twins.Fails(t, "the key is stored", world(true))
-	contains(t, description, "redis-failover", "SET k v ex 3600 → OK (expires in 1h0m0s)  (redis_test.go:")
+	contains(t, description, "redis-failover", "SET k v → OK  (redis_test.go:")
 	if strings.Contains(description, "hunter2") {
 		t.Error("the password is shown:", description)
 	}
@@ -172,4 +172,13 @@ func TestRedisExplainsWhatItLacks(t *testing.T) {
 	contains(t, sends("cache:1", "*1\r\n$8\r\nJSON.GET\r\n"), "no command JSON.GET")
 	contains(t, sends("cache", ""), "not a host and a port")
 	contains(t, sends("", ""), "two stores")
+}
+
+func TestFaultsOutlastALeaseThatAScriptSets(t *testing.T) {
+	outlastsLease(t, func(*simtest.World) func(context.Context) error {
+		client := redistest.NewMemory()
+		return func(ctx context.Context) error {
+			return client.Eval(ctx, "return redis.call('set', KEYS[1], 1, 'ex', 120)", all("lock")).Err()
+		}
+	})
 }

@@ -78,3 +78,17 @@ func refusal(t *testing.T, plan string, build func(*simtest.World)) string {
 	})
 	return fmt.Sprint(err)
 }
+
+// outlastsLease requires that the search delays a process beyond the two minutes that it asks for.
+func outlastsLease(t *testing.T, store func(*simtest.World) (acquire func(context.Context) error)) {
+	contains(t, twins.Fails(t, "the lease runs out", func(w *simtest.World) {
+		acquire, late := store(w), w.Never("the lease runs out")
+		w.Go("a", func(ctx context.Context, p *simtest.Process) error {
+			err := acquire(ctx)
+			if w.Now() > 2*time.Minute {
+				late.Saw(p, "it has")
+			}
+			return err
+		})
+	}), "span=2m30s")
+}

@@ -1,0 +1,47 @@
+package postgres
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestStatementsInTheJournal(t *testing.T) {
+	for sql, want := range map[string]portal{
+		"-- ping": {"postgres.ping", "ping"},
+		"-- name: It's\nUPDATE \"Jobs\"\n\tSET a = '--'": {"postgres.update.jobs", `UPDATE "Jobs" SET a = '--'`},
+		"select 'from x' from (select 1 from s.t) u":     {"postgres.select.s.t", "select 'from x' from (select 1 from s.t) u"},
+		`alter role a password E'x\'y'`:                  {"postgres.alter", "alter role a password '…'"},
+		"alter role a password $p$x$p$":                  {"postgres.alter", "alter role a password '…'"},
+		"()":                                             {"postgres.statement", "()"},
+	} {
+		if got := newStatement(sql, nil).portal; got != want {
+			t.Errorf("%q: %q, want %q", sql, got, want)
+		}
+	}
+}
+
+func TestAFailedStartSaysWhyAndLeavesNothing(t *testing.T) {
+	if err := Installed(); err != nil && os.Getenv("CI") != "true" {
+		t.Skip(err)
+	}
+	dir, err := os.MkdirTemp("", "") // that of t.TempDir is long, and closed to other users
+	if err != nil || os.Chmod(dir, 0o755) != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("TMPDIR", dir)
+	fails := func(want string) {
+		if _, err := NewCluster("create tabel t ()", nil); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("want %q, got %v", want, err)
+		}
+	}
+	fails(`Options.Schema: ERROR: syntax error at or near "tabel"`)
+	t.Setenv("CC", "no-such-compiler")
+	fails("needs a C compiler")
+	t.Setenv("FENCEPOST_POSTGRES_BIN", dir)
+	fails("apt-get install postgresql")
+	if err := os.Remove(dir); err != nil {
+		t.Error(err)
+	}
+}
