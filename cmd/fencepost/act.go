@@ -1,0 +1,167 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/human"
+)
+
+func (a *app) retry() *cobra.Command {
+	var (
+		which    selection
+		ref      operate.Ref
+		request  operate.Request
+		all, yes bool
+	)
+	command := &cobra.Command{
+		Use: "retry {EVENT | --all}", Short: "Give failed deliveries their next attempt",
+		Example: `  fencepost retry --all --group billing --error 503 --reason "provider is back"`,
+		Args: func(command *cobra.Command, args []string) error {
+			if len(args) > 1 || all == (len(args) == 1) {
+				return errors.New("expected either one event ID or --all")
+			}
+			for _, name := range []string{"topic", "state", "error", "since", "until"} {
+				if !all && command.Flags().Changed(name) {
+					return fmt.Errorf("--%s needs --all", name)
+				}
+			}
+			return which.parse()
+		},
+		RunE: a.connected(func(ctx context.Context, c *operate.Client, args []string) error {
+			if all {
+				return a.retryAll(ctx, c, which.Filter, request, yes)
+			}
+			ref.Group, ref.EventID = which.Group, args[0]
+			result, err := c.Retry(ctx, ref, request)
+			return a.report("retry", request, result, err)
+		}),
+	}
+	which.addFlags(command, operate.Failed, operate.Skipped)
+	attemptFlag(command, &ref)
+	requestFlags(command, &request)
+	command.Flags().BoolVar(&all, "all", false, "retry all that match")
+	command.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	command.MarkFlagsMutuallyExclusive("all", "attempt")
+	return command
+}
+
+func (a *app) retryAll(
+	ctx context.Context, c *operate.Client, filter operate.Filter, request operate.Request, yes bool,
+) error {
+	if err := request.Validate(); err != nil {
+		return err
+	}
+	if !yes && !request.DryRun {
+		plan, err := c.RetryAll(ctx, filter, operate.Request{DryRun: true})
+		if err != nil || plan.Changed == 0 {
+			return a.report("retry", operate.Request{DryRun: true}, plan, err)
+		}
+		a.printCaveats(plan)
+		fmt.Fprintln(a.errOut, human.Outcome("retry", plan, true))
+		if err := a.confirm(ctx); err != nil {
+			return err
+		}
+		filter.Until = plan.Until
+	}
+	result, err := c.RetryAll(ctx, filter, request)
+	if err != nil && !result.Until.IsZero() && !request.DryRun {
+		return fmt.Errorf("%w\nRetried at least %s. To go on, repeat the command with --until %s",
+			err, human.Deliveries(result.Changed), result.Until.Format(time.RFC3339Nano))
+	}
+	return a.report("retry", request, result, err)
+}
+
+func (a *app) confirm(ctx context.Context) error {
+	if !a.interactive {
+		return invalid("there is no terminal to ask; pass --yes")
+	}
+	fmt.Fprint(a.errOut, "Continue? [y/N] ")
+	answers := make(chan string, 1)
+	go func() { // so that Ctrl-C ends the wait
+		line, _ := bufio.NewReader(a.in).ReadString('\n')
+		answers <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case answer := <-answers:
+		if answer == "y" || answer == "yes" {
+			return nil
+		}
+	case <-ctx.Done():
+	}
+	return errors.New("cancelled; nothing was changed")
+}
+
+func (a *app) skip() *cobra.Command {
+	var ref operate.Ref
+	var request operate.Request
+	command := &cobra.Command{
+		Use: "skip EVENT", Short: "End the delivery that blocks an ordered topic", Args: oneEvent,
+		RunE: a.connected(func(ctx context.Context, c *operate.Client, args []string) error {
+			ref.EventID = args[0]
+			result, err := c.Skip(ctx, ref, request)
+			return a.report("skip", request, result, err)
+		}),
+	}
+	groupFlag(command, &ref)
+	attemptFlag(command, &ref)
+	requestFlags(command, &request)
+	return command
+}
+
+func (a *app) topicAction(
+	kind, summary string,
+	act func(*operate.Client, context.Context, operate.Scope, operate.Request) (operate.Result, error),
+) *cobra.Command {
+	var scope operate.Scope
+	var request operate.Request
+	command := &cobra.Command{
+		Use: kind + " --group GROUP --topic TOPIC", Short: summary, Args: cobra.NoArgs,
+		RunE: a.connected(func(ctx context.Context, c *operate.Client, _ []string) error {
+			result, err := act(c, ctx, scope, request)
+			return a.report(kind, request, result, err)
+		}),
+	}
+	scopeFlags(command, &scope)
+	requestFlags(command, &request)
+	return command
+}
+
+func (a *app) report(kind string, request operate.Request, result operate.Result, err error) error {
+	switch {
+	case err != nil && request.DryRun:
+		return err
+	case err != nil && result.Changed > 0:
+		return fmt.Errorf("%w\nThe %s is stored, and a replica will complete it", err, kind)
+	case errors.Is(err, store.ErrUnknownOutcome):
+		return fmt.Errorf("%w\nThe %s may have taken effect: check with show or status", err, kind)
+	case err != nil:
+		return err
+	}
+	a.printCaveats(result)
+	err = output(a, result, func(w io.Writer, r operate.Result) {
+		row(w, human.Outcome(kind, r, request.DryRun))
+	})
+	if err == nil && len(result.Refused) > 0 {
+		return fmt.Errorf("%w: some deliveries cannot be retried", operate.ErrRefused)
+	}
+	return err
+}
+
+func (a *app) printCaveats(result operate.Result) {
+	for _, warning := range result.Warnings {
+		row(a.errOut, "Warning: "+warning+".")
+	}
+	for _, refusal := range result.Refused {
+		row(a.errOut, human.Deliveries(refusal.Count)+" left out: "+refusal.Reason+".")
+	}
+}

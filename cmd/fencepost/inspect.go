@@ -1,0 +1,66 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fencepost-sim/fencepost/engine/operate"
+)
+
+func (a *app) status() *cobra.Command {
+	var scope operate.Scope
+	command := &cobra.Command{
+		Use: "status", Short: "Count deliveries by group, topic and state", Args: cobra.NoArgs,
+		RunE: a.connected(func(ctx context.Context, c *operate.Client, _ []string) error {
+			topics, err := c.Overview(ctx, scope)
+			if err != nil {
+				return err
+			}
+			return output(a, topics, printStatus)
+		}),
+	}
+	scopeFlags(command, &scope)
+	return command
+}
+
+func (a *app) list() *cobra.Command {
+	var which selection
+	var query operate.Query
+	command := &cobra.Command{
+		Use: "list", Short: "List deliveries in a state, oldest first", Args: cobra.NoArgs,
+		Example: "  fencepost list --group billing --error 503 --since 2h",
+		RunE: a.connected(func(ctx context.Context, c *operate.Client, _ []string) error {
+			if err := which.parse(); err != nil {
+				return err
+			}
+			query.Filter = which.Filter
+			page, err := c.List(ctx, query)
+			if err != nil {
+				return err
+			}
+			return output(a, page, printPage)
+		}),
+	}
+	which.addFlags(command, operate.States()...)
+	command.Flags().IntVar(&query.Limit, "limit", 50, "page size, at most 500")
+	command.Flags().StringVar(&query.After, "after", "", "the `token` of the previous page")
+	return command
+}
+
+func (a *app) show() *cobra.Command {
+	var ref operate.Ref
+	command := &cobra.Command{
+		Use: "show EVENT", Short: "Show a delivery with its event and attempts", Args: oneEvent,
+		RunE: a.connected(func(ctx context.Context, c *operate.Client, args []string) error {
+			ref.EventID = args[0]
+			detail, err := c.Show(ctx, ref)
+			if err != nil {
+				return err
+			}
+			return output(a, detail, printDetail)
+		}),
+	}
+	groupFlag(command, &ref)
+	return command
+}

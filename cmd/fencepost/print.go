@@ -1,0 +1,151 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"unicode"
+
+	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/internal/human"
+)
+
+// output prints a value as JSON, or as text with aligned columns.
+func output[T any](a *app, value T, text func(io.Writer, T)) error {
+	if a.json {
+		encoder := json.NewEncoder(a.out)
+		encoder.SetIndent("", "  ")
+		encoder.SetEscapeHTML(false)
+		return encoder.Encode(value)
+	}
+	buffered := bufio.NewWriter(a.out) // keeps the first error
+	table := tabwriter.NewWriter(buffered, 0, 0, 2, ' ', 0)
+	text(table, value)
+	return cmp.Or(table.Flush(), buffered.Flush())
+}
+
+func row(w io.Writer, cells ...string) {
+	for i, cell := range cells {
+		cells[i] = printable(cell)
+	}
+	fmt.Fprintln(w, strings.Join(cells, "\t"))
+}
+
+// printable escapes control characters, so that stored text cannot drive the terminal.
+func printable(text string) string {
+	var safe strings.Builder
+	for _, r := range text {
+		if unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) {
+			safe.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		} else {
+			safe.WriteRune(r)
+		}
+	}
+	return safe.String()
+}
+
+func printableLines(text string) string {
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		lines[i] = printable(line)
+	}
+	return strings.Join(lines, "\n")
+}
+
+func printStatus(w io.Writer, topics []operate.TopicStatus) {
+	row(w, "GROUP", "TOPIC", "UNDISCOVERED", "QUEUED", "RUNNING", "ABANDONED", "RETRYING", "FAILED",
+		"SKIPPED", "OLDEST")
+	var notes []string
+	for _, t := range topics {
+		cells := []string{t.Group, t.Topic}
+		for _, n := range []int{t.Undiscovered, t.Queued, t.Running, t.Abandoned, t.Retrying, t.Failed, t.Skipped} {
+			cells = append(cells, human.Count(n))
+		}
+		row(w, append(cells, human.Age(t.OldestAge))...)
+		name := t.Topic + " in " + t.Group
+		if t.Paused {
+			note := name + " is paused"
+			if n := len(t.Actions); n > 0 {
+				note += " " + describeAction(t.Actions[n-1])
+			}
+			notes = append(notes, note)
+		}
+		if t.Head != "" && t.Retrying+t.Abandoned > 0 {
+			notes = append(notes, name+" is blocked by event "+t.Head)
+		}
+	}
+	for i, note := range notes {
+		if i == 0 {
+			row(w)
+		}
+		row(w, note)
+	}
+}
+
+func describeAction(a operate.Action) string {
+	return fmt.Sprintf("by %s at %s: %s", a.By, human.Time(a.At), a.Reason)
+}
+
+func printPage(w io.Writer, page operate.Page) {
+	if len(page.Deliveries) == 0 {
+		row(w, "No deliveries match.")
+	} else {
+		row(w, "EVENT", "GROUP", "TOPIC", "STATE", "ATTEMPT", "ENDED OR DUE", "LAST ERROR")
+	}
+	for _, d := range page.Deliveries {
+		failure := cmp.Or(d.Error, &operate.Failure{Message: "-"})
+		row(w, d.EventID, d.Group, d.Topic, string(d.State), strconv.Itoa(d.Attempt),
+			human.Time(cmp.Or(d.EndedAt, d.DueAt)), human.Shorten(80, failure.Message))
+	}
+	if page.Next != "" {
+		fmt.Fprintln(w, "\nFor the next page, add --after", page.Next)
+	}
+}
+
+func printDetail(w io.Writer, d operate.Detail) {
+	row(w, "Event", d.EventID)
+	row(w, "Group", d.Group)
+	row(w, "Topic", d.Topic)
+	row(w, "State", string(d.State))
+	row(w, "Published", human.Time(d.PublishedAt))
+	if d.Paused {
+		row(w, "Note", "the topic is paused")
+	}
+	if d.Head == d.EventID {
+		row(w, "Note", "head of an ordered topic: later events wait for it")
+	} else if d.Head != "" {
+		row(w, "Waits for", d.Head)
+	}
+	for _, action := range d.Actions {
+		row(w, "Action", action.Kind+" "+describeAction(action))
+	}
+	row(w)
+	row(w, "ATTEMPT", "STATE", "DUE", "ENDED", "ERROR")
+	for _, a := range d.Attempts {
+		failure := "-"
+		if a.Error != nil {
+			failure = a.Error.Code + ": " + a.Error.Message
+		}
+		row(w, strconv.Itoa(a.Number), string(a.State), human.Time(a.DueAt), human.Time(a.EndedAt), failure)
+	}
+	if d.Error != nil {
+		printBlock(w, "Stack", strings.ReplaceAll(d.Error.Stack, "\t", "    "))
+	}
+	if d.Event == nil {
+		printBlock(w, "Payload", "The event has expired.")
+		return
+	}
+	printBlock(w, "Headers", human.JSON(d.Event.Headers))
+	printBlock(w, "Payload", human.JSON(d.Event.Data))
+}
+
+func printBlock(w io.Writer, title, text string) {
+	if text != "" {
+		fmt.Fprintf(w, "\n%s:\n%s\n", title, printableLines(text))
+	}
+}

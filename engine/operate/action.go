@@ -1,0 +1,97 @@
+package operate
+
+import (
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+)
+
+// Request says who acts and why. Both are required, and are stored by the write that commits.
+type Request struct {
+	By, Reason string
+	// DryRun reports what would happen and writes nothing. It needs neither By nor Reason.
+	DryRun bool
+}
+
+const (
+	maxText     = 500 // characters of By and Reason
+	keptActions = 20  // in one document
+)
+
+// Validate returns the error that an action would return about the request.
+func (r Request) Validate() error {
+	for _, field := range [][2]string{{"the operator's name", r.By}, {"a reason", r.Reason}} {
+		switch name, text := field[0], field[1]; {
+		case strings.TrimSpace(text) == "" && !r.DryRun:
+			return fmt.Errorf("%w: %s is required", ErrInvalid, name)
+		case !utf8.ValidString(text) || utf8.RuneCountInString(text) > maxText:
+			return fmt.Errorf("%w: %s must be at most %d characters of UTF-8", ErrInvalid, name, maxText)
+		}
+	}
+	return nil
+}
+
+// record is the field of a pipeline update that appends the action to the document.
+func (r Request) record(kind string) bson.E {
+	action := bson.D{
+		is("kind", kind), is("at", "$$NOW"),
+		is("by", doc("$literal", r.By)), is("reason", doc("$literal", r.Reason)),
+	}
+	all := doc("$concatArrays", bson.A{doc("$ifNull", bson.A{"$actions", bson.A{}}), bson.A{action}})
+	return is("actions", doc("$slice", bson.A{all, int32(-keptActions)}))
+}
+
+// Action is the record of what an operator did.
+type Action struct {
+	Kind   string    `json:"kind" bson:"kind"` // retry, skip, pause or resume
+	By     string    `json:"by" bson:"by"`
+	Reason string    `json:"reason" bson:"reason"`
+	At     time.Time `json:"at" bson:"at"`
+}
+
+// Result is what an action did, or would do. Beside an error, it is what is known to be done.
+type Result struct {
+	// Changed counts deliveries or topics, and Unchanged those for which it was done already.
+	Changed   int `json:"changed"`
+	Unchanged int `json:"unchanged"`
+	// Refused lists what RetryAll left out. The other actions return ErrRefused.
+	Refused  []Refusal `json:"refused,omitempty"`
+	Warnings []string  `json:"warnings,omitempty"`
+	// Until is the bound that RetryAll used.
+	Until time.Time `json:"until,omitzero"`
+}
+
+// Refusal counts the deliveries that were left out for one reason.
+type Refusal struct {
+	Reason string `json:"reason"`
+	Count  int    `json:"count"`
+}
+
+func (r *Result) refuse(reason string) {
+	for i := range r.Refused {
+		if r.Refused[i].Reason == reason {
+			r.Refused[i].Count++
+			return
+		}
+	}
+	r.Refused = append(r.Refused, Refusal{reason, 1})
+}
+
+func (r *Result) warn(s subscription, text string) {
+	r.Warnings = append(r.Warnings, s.describe()+" "+text)
+}
+
+func refused(format string, values ...any) error {
+	return fmt.Errorf("%w: %s", ErrRefused, fmt.Sprintf(format, values...))
+}
+
+// asRead matches a counter that is absent while it is zero.
+func asRead(field string, value int64) bson.E {
+	if value == 0 {
+		return is(field, nil)
+	}
+	return is(field, value)
+}

@@ -1,0 +1,137 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+)
+
+// Filter selects deliveries.
+type Filter struct {
+	Scope
+	// State defaults to Failed.
+	State State
+	// ErrorContains is a text in the error's message or code, in any case. It needs the state Failed
+	// or Skipped.
+	ErrorContains string
+	// Since (inclusive) and Until (exclusive) bound when the delivery ended.
+	Since, Until time.Time
+}
+
+func (f Filter) withDefaults() (Filter, error) {
+	f.State = cmp.Or(f.State, Failed)
+	problem := ""
+	switch bounded := !f.Since.IsZero() || !f.Until.IsZero(); {
+	case !slices.Contains(States(), f.State):
+		problem = fmt.Sprintf("state %q is not one of %v", f.State, States())
+	case f.ErrorContains != "" && !f.State.Retryable():
+		problem = "only failed and skipped deliveries can be searched by error"
+	case !utf8.ValidString(f.ErrorContains) || strings.ContainsRune(f.ErrorContains, 0):
+		problem = "the error text must be UTF-8 without NUL"
+	case bounded && !f.State.Retryable() && f.State != Succeeded:
+		problem = fmt.Sprintf("since and until need deliveries that have ended, not %s ones", f.State)
+	case !f.Until.IsZero() && f.Since.After(f.Until):
+		problem = "since is later than until"
+	default:
+		return f, nil
+	}
+	return f, fmt.Errorf("%w: %s", ErrInvalid, problem)
+}
+
+// conditions are for the deliveries collection, without the scope.
+func (f Filter) conditions() (all bson.D) {
+	switch f.State {
+	case Failed:
+		all = bson.D{is("status", statusError), is("error.code", doc("$ne", CodeSkipped))}
+	case Skipped:
+		all = bson.D{is("status", statusError), is("error.code", CodeSkipped)}
+	case Succeeded:
+		all = doc("status", statusSuccess)
+	default:
+		all = doc("status", statusPending)
+	}
+	if f.ErrorContains != "" {
+		text := bson.Regex{Pattern: regexp.QuoteMeta(f.ErrorContains), Options: "i"}
+		all = append(all, is("$or", bson.A{doc("error.message", text), doc("error.code", text)}))
+	}
+	var ended bson.D
+	if !f.Since.IsZero() {
+		ended = append(ended, is("$gte", f.Since))
+	}
+	if !f.Until.IsZero() {
+		ended = append(ended, is("$not", doc("$gte", f.Until))) // early Pulse stores no end
+	}
+	if ended != nil {
+		all = append(all, is("endedAt", ended))
+	}
+	return all
+}
+
+// Query asks for one page of deliveries.
+type Query struct {
+	Filter
+	// After is the Next of the previous page.
+	After string
+	// Limit is the size of the page. Default 50, at most 500.
+	Limit int
+}
+
+// Page lists deliveries by group and topic, oldest first.
+type Page struct {
+	Deliveries []Delivery `json:"deliveries"`
+	// Next is empty on the last page. Other pages can be short, if deliveries change meanwhile.
+	Next string `json:"next,omitempty"`
+}
+
+const (
+	defaultLimit = 50
+	maxLimit     = 500
+)
+
+// List returns a page. Paging neither repeats nor omits a delivery that keeps its state.
+func (c *Client) List(ctx context.Context, q Query) (Page, error) {
+	filter, err := q.withDefaults()
+	if err != nil {
+		return Page{}, err
+	}
+	if q.Limit < 0 || q.Limit > maxLimit {
+		return Page{}, fmt.Errorf("%w: limit %d is not from 1 to %d", ErrInvalid, q.Limit, maxLimit)
+	}
+	after, err := parsePosition(q.After)
+	if err != nil {
+		return Page{}, err
+	}
+	limit := cmp.Or(q.Limit, defaultLimit)
+	found, err := c.scanAll(ctx, filter, after, limit+1)
+	if err != nil {
+		return Page{}, err
+	}
+	page := Page{Deliveries: []Delivery{}}
+	if len(found) > limit {
+		found, page.Next = found[:limit], found[limit-1].token()
+	}
+	stored, err := c.load(ctx, filter, found)
+	for _, d := range stored {
+		if s := d.summary(); s.State == filter.State || filter.State == Pending {
+			page.Deliveries = append(page.Deliveries, s)
+		}
+	}
+	slices.SortStableFunc(page.Deliveries, func(a, b Delivery) int { return a.compare(b.Scope) })
+	return page, err
+}
+
+// load reads the deliveries of a scan that still match the filter.
+func (c *Client) load(ctx context.Context, f Filter, found []position) ([]storedDelivery, error) {
+	if len(found) == 0 {
+		return nil, nil
+	}
+	ids := among("_id", found, func(p position) string { return cmp.Or(p.DeliveryID, p.ID) })
+	return read[storedDelivery](ctx, c, c.joinAttempts(append(f.conditions(), ids), summaryAttempts))
+}

@@ -1,0 +1,58 @@
+// Package operate inspects an engine's deliveries, and retries, skips, pauses and resumes them.
+// It talks only to the database, so it needs no running engine. docs/operating.md is the manual.
+//
+// One fenced write commits each action. If the caller dies after it, any replica completes the
+// action. After an error that wraps [store.ErrUnknownOutcome], repeat the call.
+package operate
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/fencepost-sim/fencepost/engine/host"
+	"github.com/fencepost-sim/fencepost/engine/store"
+)
+
+var (
+	// ErrInvalid is wrapped by errors about arguments.
+	ErrInvalid = errors.New("invalid argument")
+	// ErrNotFound is wrapped if there is no such subscription or delivery.
+	ErrNotFound = errors.New("not found")
+	// ErrRefused is wrapped if the stored state does not allow an action. Nothing was changed.
+	ErrRefused = errors.New("refused")
+)
+
+// Options configure a [Client].
+type Options struct {
+	// Store is the engine's database, for example mongostore.New(database).
+	Store store.Store
+	// CollectionPrefix is that of the engine. Default "orionjs.pulse".
+	CollectionPrefix string
+	// Host supplies IDs. Only a simulation sets it.
+	Host host.Host
+}
+
+// Client is safe for concurrent use. It creates no collection and no index.
+type Client struct {
+	store store.Store
+	host  host.Host
+
+	events, subscriptions, deliveries, history string
+}
+
+// New returns a client. It does not connect.
+func New(o Options) (*Client, error) {
+	if o.Store == nil {
+		return nil, fmt.Errorf("%w: Options.Store is nil", ErrInvalid)
+	}
+	if o.Host == nil {
+		o.Host = host.New(host.Options{})
+	}
+	prefix := cmp.Or(o.CollectionPrefix, "orionjs.pulse")
+	return &Client{
+		store: o.Store, host: o.Host,
+		events: prefix + ".events", subscriptions: prefix + ".subscriptions",
+		deliveries: prefix + ".deliveries", history: prefix + ".history",
+	}, nil
+}

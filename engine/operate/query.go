@@ -1,0 +1,92 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/document"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// Stored states of deliveries and attempts.
+const (
+	statusPending = "pending"
+	statusSuccess = "success"
+	statusError   = "error"
+)
+
+// The engine's indexes that queries name, where several would fit.
+const (
+	indexOrder   = "pulse_deliveries_sequence_acquisition"
+	indexDue     = "pulse_history_pending_acquisition"
+	indexLeased  = "fencepost_history_claimable"
+	indexPending = "fencepost_history_pending"
+)
+
+// codeBadValue is the server's answer to a hint that names no index.
+const codeBadValue = 2
+
+func is(key string, value any) bson.E { return bson.E{Key: key, Value: value} }
+
+// doc is a document with one field, such as an operator or a stage.
+func doc(key string, value any) bson.D { return bson.D{is(key, value)} }
+
+func ascending(fields ...string) (keys bson.D) {
+	for _, field := range fields {
+		keys = append(keys, is(field, int32(1)))
+	}
+	return keys
+}
+
+func descending(field string) bson.D { return doc(field, int32(-1)) }
+
+// among matches the field against one value of each item.
+func among[T any](field string, items []T, value func(T) string) bson.E {
+	values := make(bson.A, len(items))
+	for i, item := range items {
+		values[i] = value(item)
+	}
+	return is(field, doc("$in", values))
+}
+
+// withNow adds the database's clock to each document. The operator's own clock decides nothing.
+var withNow = doc("$addFields", doc("now", "$$NOW"))
+
+// read runs a query, or an aggregation if it has a pipeline, and decodes the documents.
+func read[T any](ctx context.Context, c *Client, query store.Command) ([]T, error) {
+	query.Point, query.Kind = protocol.OperatorRead, store.Find
+	if query.Pipeline != nil {
+		query.Kind = store.Aggregate
+	}
+	reply, err := c.store.Run(ctx, query)
+	if query.Hint != "" && store.HasCode(err, codeBadValue) { // Pulse lacks some indexes
+		query.Hint = ""
+		reply, err = c.store.Run(ctx, query)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", query.Collection, err)
+	}
+	found := make([]T, len(reply.Documents))
+	for i, stored := range reply.Documents {
+		raw, err := bson.Marshal(stored)
+		if err == nil {
+			err = bson.Unmarshal(raw, &found[i])
+		}
+		if err != nil {
+			id := document.Get(stored, "_id")
+			return nil, fmt.Errorf("decoding document %v of %s: %w", id, query.Collection, err)
+		}
+	}
+	return found, nil
+}
+
+func (c *Client) write(ctx context.Context, command store.Command) (store.Reply, error) {
+	reply, err := c.store.Run(ctx, command)
+	if err != nil {
+		err = fmt.Errorf("%s: %w", command.Point, err)
+	}
+	return reply, err
+}

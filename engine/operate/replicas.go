@@ -1,0 +1,53 @@
+package operate
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/control"
+	"github.com/fencepost-sim/fencepost/engine/store"
+)
+
+const (
+	// sampledAttempts is how many running and ended attempts are searched for old replicas.
+	sampledAttempts = 50
+	// upgradeGrace is for how long only new replicas must have claimed until old ones count as gone.
+	upgradeGrace = time.Hour
+)
+
+// warnOfOldReplicas adds a warning if the topic's latest attempts were claimed by a replica that
+// predates operator actions. Replicas do not register, so their claims are the only evidence.
+func (c *Client) warnOfOldReplicas(ctx context.Context, s subscription, r *Result, risk string) error {
+	var newest, newestOld time.Time
+	for _, query := range []store.Command{
+		{Filter: s.match(is("status", statusPending), is("lockToken", doc("$gt", ""))), Hint: indexLeased},
+		{Filter: s.match(is("status", doc("$in", bson.A{statusSuccess, statusError}))), Hint: indexDue},
+	} {
+		query.Collection, query.Projection = c.history, ascending("lockOwner", "startedAt")
+		query.Sort, query.Limit = descending("nextAttemptAt"), sampledAttempts
+		attempts, err := read[Attempt](ctx, c, query)
+		if err != nil {
+			return err
+		}
+		for _, a := range attempts {
+			if a.StartedAt.After(newest) {
+				newest = a.StartedAt
+			}
+			if a.StartedAt.After(newestOld) && !strings.HasSuffix(a.Worker, control.OwnerSuffix) {
+				newestOld = a.StartedAt
+			}
+		}
+	}
+	const old = "Pulse or an older Fencepost"
+	switch {
+	case newest.IsZero():
+		r.warn(s, "has no attempts that show what its replicas run: "+old+" "+risk)
+	case newest.Sub(newestOld) < upgradeGrace:
+		at := newestOld.UTC().Format(time.RFC3339)
+		r.warn(s, "was handled by "+old+" at "+at+": such a replica "+risk)
+	}
+	return nil
+}

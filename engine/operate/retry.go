@@ -1,0 +1,230 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/control"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// retryBatch is how many deliveries share the commands of a bulk retry.
+const retryBatch = 200
+
+// Retry gives a failed or skipped delivery its next attempt, with the same event ID. Retries that
+// its policy has left still apply; it gets no new ones. Concurrent calls create one attempt.
+//
+// It refuses an expired event and an at-most-once subscription.
+func (c *Client) Retry(ctx context.Context, ref Ref, request Request) (r Result, err error) {
+	if err := request.Validate(); err != nil {
+		return r, err
+	}
+	d, s, err := c.resolve(ctx, ref, 1)
+	if err != nil {
+		return r, err
+	}
+	switch now := d.summary(); {
+	case ref.Attempt > 0 && ref.Attempt < now.Attempt && ref.Attempt <= d.lastRetry(),
+		ref.Attempt <= d.RetriedAfter && d.RetriedAfter > 0 && !now.State.Retryable():
+		return Result{Unchanged: 1}, nil
+	case !now.State.Retryable():
+		return r, refused("the delivery's state is %s, not failed or skipped", now.State)
+	case ref.Attempt > 0 && ref.Attempt != now.Attempt:
+		return r, refused("the latest attempt is %d, not %d", now.Attempt, ref.Attempt)
+	}
+	if err := c.warnOfRetry(ctx, s, &r); err != nil {
+		return r, err
+	}
+	err = c.retry(ctx, s, []storedDelivery{d}, request, &r)
+	if len(r.Refused) > 0 {
+		return Result{}, refused("%s", r.Refused[0].Reason)
+	}
+	return r, err
+}
+
+// RetryAll retries the deliveries that match, oldest first. Filter.Until defaults to now. Pass the
+// [Result.Until] of a dry run or of an interrupted call, to leave out what has failed since.
+func (c *Client) RetryAll(ctx context.Context, f Filter, request Request) (r Result, err error) {
+	f, err = f.withDefaults()
+	if err := cmp.Or(err, request.Validate()); err != nil {
+		return r, err
+	}
+	if !f.State.Retryable() {
+		return r, fmt.Errorf("%w: %s deliveries cannot be retried", ErrInvalid, f.State)
+	}
+	all, err := c.subscriptionsIn(ctx, f.Scope)
+	if err != nil {
+		return r, err
+	}
+	if now := all[0].Now; f.Until.IsZero() || f.Until.After(now) {
+		f.Until = now
+	}
+	r.Until = f.Until
+	for _, s := range all {
+		if err := c.retryTopic(ctx, s, f, request, &r); err != nil {
+			return r, err
+		}
+	}
+	return r, nil
+}
+
+func (c *Client) retryTopic(ctx context.Context, s subscription, f Filter, request Request, r *Result) error {
+	for after := (position{}); ; {
+		found, err := c.scan(ctx, s, f, after, retryBatch)
+		if err != nil || len(found) == 0 {
+			return err
+		}
+		if after.ID == "" {
+			if err := c.warnOfRetry(ctx, s, r); err != nil {
+				return err
+			}
+		}
+		batch, err := c.load(ctx, f, found)
+		if err == nil {
+			err = c.retry(ctx, s, batch, request, r)
+		}
+		if err != nil || len(found) < retryBatch {
+			return err
+		}
+		after = found[len(found)-1]
+	}
+}
+
+func (c *Client) warnOfRetry(ctx context.Context, s subscription, r *Result) error {
+	if s.atMostOnce() {
+		return nil // it will be refused
+	}
+	if s.Paused {
+		r.warn(s, "is paused: the retry waits until it is resumed")
+	}
+	if s.Ordered {
+		r.warn(s, "is ordered: a retried event runs next, although later ones may have run")
+	}
+	return c.warnOfOldReplicas(ctx, s, r,
+		"can fail the delivery again without running it, or let it expire; check the outcome")
+}
+
+// retry reopens those of a subscription's failed deliveries that can run again.
+func (c *Client) retry(
+	ctx context.Context, s subscription, batch []storedDelivery, request Request, r *Result,
+) error {
+	events, err := read[storedEvent](ctx, c, store.Command{
+		Collection: c.events, Projection: ascending("expiresAt"),
+		Filter: bson.D{among("_id", batch, func(d storedDelivery) string { return d.EventID })},
+	})
+	if err != nil {
+		return err
+	}
+	var chosen []storedDelivery
+	reopen := store.Command{Point: protocol.RetryReopen, Kind: store.Update, Collection: c.deliveries}
+	for _, d := range batch {
+		if d.lastRetry() > d.RetriedAfter {
+			r.Unchanged++
+		} else if reason := d.retryObstacle(s, events); reason != "" {
+			r.refuse(reason)
+		} else {
+			chosen, reopen.Statements = append(chosen, d), append(reopen.Statements, d.reopen(request))
+		}
+	}
+	if request.DryRun || len(chosen) == 0 {
+		r.Changed += len(chosen)
+		return nil
+	}
+	reply, err := c.write(ctx, reopen)
+	if err != nil {
+		return err
+	}
+	r.Changed += int(reply.Matched)
+	query := c.joinAttempts(bson.D{among("_id", chosen, func(d storedDelivery) string { return d.ID })}, 1)
+	query.After = reply.Time
+	current, err := read[storedDelivery](ctx, c, query)
+	if err != nil {
+		return err
+	}
+	missed := len(chosen) - int(reply.Matched)
+	gone := min(missed, len(chosen)-len(current))
+	for range gone {
+		r.refuse(historyExpired)
+	}
+	r.Unchanged += missed - gone
+	return c.createAttempts(ctx, current)
+}
+
+// lastRetry also sees a retry that came between the reads of the delivery and of its attempts.
+func (d storedDelivery) lastRetry() int { return max(d.RetriedAfter, d.last().RetriedAfter) }
+
+const historyExpired = "the delivery's history has expired"
+
+// retryObstacle returns why the delivery cannot run again, or "".
+func (d storedDelivery) retryObstacle(s subscription, events []storedEvent) string {
+	expired := func(at time.Time) bool { return !at.IsZero() && !at.After(d.Now) }
+	event := slices.IndexFunc(events, func(e storedEvent) bool { return e.ID == d.EventID })
+	switch {
+	case s.atMostOnce():
+		return "the subscription is at-most-once, and a retry could run its handler twice"
+	case event < 0 || expired(events[event].ExpiresAt):
+		return "the event has expired, so there is no payload to deliver"
+	case expired(d.ExpiresAt) || d.summary().Attempt == 0:
+		return historyExpired
+	case d.last().Status == statusSuccess:
+		return "the latest attempt has succeeded"
+	case d.last().Status == statusPending:
+		return "a replica has yet to close a leftover attempt; try again in a few minutes"
+	}
+	return ""
+}
+
+// reopen commits a retry. It matches only the failure that was read.
+func (d storedDelivery) reopen(request Request) store.Statement {
+	return store.Statement{
+		Filter: bson.D{
+			is("_id", d.ID), is("status", statusError), asRead("finalAttempt", int64(d.FinalAttempt)),
+		},
+		Pipeline: []bson.D{
+			doc("$set", bson.D{
+				is("status", statusPending), is(control.RetriedAfter, int64(d.summary().Attempt)),
+				is("updatedAt", "$$NOW"), request.record("retry"),
+			}),
+			doc("$unset", bson.A{"expiresAt", "endedAt", "finalAttempt", "error"}),
+		},
+	}
+}
+
+// createAttempts completes retries. Reconciliation would too, but slowly in a backlog, and an older
+// replica would fail the delivery again.
+func (c *Client) createAttempts(ctx context.Context, deliveries []storedDelivery) error {
+	keep := store.Command{Point: protocol.RetryKeep, Kind: store.Update, Collection: c.history}
+	create := store.Command{
+		Point: protocol.RetryAttempt, Kind: store.Insert, Collection: c.history, Unordered: true,
+	}
+	for _, d := range deliveries {
+		if d.Status != statusPending || d.last().Number > d.RetriedAfter {
+			continue
+		}
+		retry := control.Retry{
+			Delivery: d.ID, Event: d.EventID, Group: d.Group, Topic: d.Topic,
+			After: int64(d.RetriedAfter), At: d.UpdatedAt,
+		}
+		one := retry.KeepAttempts(c.history)
+		keep.Statements = append(keep.Statements,
+			store.Statement{Filter: one.Filter, Update: one.Update, Multi: one.Multi})
+		create.Documents = append(create.Documents,
+			retry.CreateAttempt(c.history, c.host.NewID()).Documents...)
+	}
+	if len(create.Documents) == 0 {
+		return nil
+	}
+	if _, err := c.write(ctx, keep); err != nil {
+		return err
+	}
+	if _, err := c.write(ctx, create); !store.IsDuplicateKey(err) {
+		return err
+	}
+	return nil
+}

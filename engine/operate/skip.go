@@ -1,0 +1,114 @@
+package operate
+
+import (
+	"context"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/control"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/document"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// Skip ends the delivery at the head of an ordered topic, so that the next event can run. The
+// caller names the event, so a repeated call cannot skip its successor. [Client.Retry] undoes it.
+//
+// It refuses while a worker holds the attempt: the handler could overlap with the next one.
+func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (r Result, err error) {
+	if err := request.Validate(); err != nil {
+		return r, err
+	}
+	d, s, err := c.resolve(ctx, ref, 1)
+	if err != nil {
+		return r, err
+	}
+	if d.skipped() {
+		return Result{Unchanged: 1}, nil
+	}
+	if err := c.checkSkip(ctx, s, d, ref); err != nil {
+		return r, err
+	}
+	if s.atMostOnce() {
+		r.warn(s, "is at-most-once: a skipped event cannot be retried")
+	}
+	if err := c.warnOfOldReplicas(ctx, s, &r, "can run the event once more"); err != nil {
+		return r, err
+	}
+	if request.DryRun {
+		r.Changed = 1
+		return r, nil
+	}
+	reply, err := c.write(ctx, c.skipAttempt(d.last(), request))
+	if err != nil {
+		return r, err
+	}
+	if reply.Document != nil {
+		r.Changed = 1
+		_, err = c.write(ctx, c.skipDelivery(d, reply.Document))
+		return r, err
+	}
+	if d, _, err = c.resolve(ctx, ref, 1); err != nil {
+		return r, err
+	}
+	if !d.skipped() {
+		return r, refused("a worker claimed the attempt first; pause the topic, then skip")
+	}
+	return Result{Unchanged: 1}, nil
+}
+
+func (d storedDelivery) skipped() bool {
+	return d.last().state(d.Now) == Skipped && d.last().Number > d.RetriedAfter
+}
+
+func (c *Client) checkSkip(ctx context.Context, s subscription, d storedDelivery, ref Ref) error {
+	switch now := d.summary(); {
+	case !s.Ordered:
+		return refused("%s is unordered, so no event blocks it", s.describe())
+	case d.Status != statusPending:
+		return refused("the delivery has already %s", now.State)
+	case ref.Attempt > 0 && ref.Attempt != now.Attempt:
+		return refused("the latest attempt is %d, not %d", now.Attempt, ref.Attempt)
+	case now.State == Running:
+		return refused("attempt %d is running; pause the topic, and skip when it has ended", now.Attempt)
+	case now.State == Abandoned || now.State == Pending:
+		return refused("a replica must recover the delivery first; pause the topic, and keep one running")
+	}
+	head, err := c.head(ctx, d.Scope)
+	if err == nil && head != d.EventID {
+		return refused("the head of the topic is event %q, not %q", head, d.EventID)
+	}
+	return err
+}
+
+// skipAttempt commits a skip. It races with a claim for the same document, so only one succeeds.
+// Replicas take the result for a permanent failure.
+func (c *Client) skipAttempt(attempt storedAttempt, request Request) store.Command {
+	failure := bson.D{
+		is("code", CodeSkipped), is("name", "Skipped"), is("permanent", true),
+		is("message", "skipped by "+request.By+": "+request.Reason),
+	}
+	return store.Command{
+		Point: protocol.SkipAttempt, Kind: store.FindAndModify, Collection: c.history,
+		Filter: bson.D{
+			is("_id", attempt.ID), is("status", statusPending), is("lockToken", doc("$exists", false)),
+		},
+		Pipeline: []bson.D{doc("$set", bson.D{
+			is("status", statusError), is("endedAt", "$$NOW"), is("error", doc("$literal", failure)),
+			request.record("skip"),
+		})},
+	}
+}
+
+// skipDelivery ends the delivery as reconciliation would.
+func (c *Client) skipDelivery(d storedDelivery, attempt bson.D) store.Command {
+	number, ended := int64(d.last().Number), document.Get(attempt, "endedAt")
+	return store.Command{
+		Point: protocol.SkipDelivery, Kind: store.Update, Collection: c.deliveries,
+		Filter: bson.D{is("_id", d.ID), is("status", statusPending), control.NotRetriedSince(number)},
+		Update: doc("$set", bson.D{
+			is("status", statusError), is("finalAttempt", number), is("endedAt", ended),
+			is("updatedAt", ended), is("error", document.Get(attempt, "error")),
+		}),
+	}
+}
