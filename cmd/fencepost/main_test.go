@@ -1,0 +1,114 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
+	"github.com/fencepost-sim/fencepost/internal/outage"
+	"github.com/fencepost-sim/fencepost/internal/testmongo"
+	"github.com/fencepost-sim/fencepost/mongotest"
+)
+
+// call is a command line, and what it must print and return.
+type call struct {
+	args   string
+	code   int
+	text   string
+	answer string // with one, there is a terminal
+}
+
+func (c call) check(t *testing.T, uri string) (printed string) {
+	t.Helper()
+	var out, errOut bytes.Buffer
+	a := &app{
+		in: strings.NewReader(c.answer), out: &out, errOut: &errOut, interactive: c.answer != "",
+		getenv: func(name string) string { return map[string]string{uriVariable: uri}[name] },
+	}
+	code := a.run(t.Context(), strings.Fields(c.args))
+	printed = out.String() + errOut.String()
+	if code != c.code || !strings.Contains(printed, c.text) {
+		t.Errorf("%s: exit %d, want %d and %q in\n%s", c.args, code, c.code, c.text, printed)
+	}
+	if a.json && !json.Valid(out.Bytes()) {
+		t.Errorf("%s: not JSON: %s", c.args, &out)
+	}
+	return printed
+}
+
+func TestCommands(t *testing.T) {
+	uri := mongotest.Start(t)
+	database := testmongo.Database(t, uri)
+	shop, err := outage.Start(t.Context(), mongostore.New(database))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer shop.Close()
+	order, head := shop.Orders[0], shop.Entries[0]
+	for _, c := range []call{
+		{"status", 0, "blocked by event " + head, ""},
+		{"status --json", 0, `"failed": 7`, ""},
+		{"status --prefix other", 1, "collection prefix", ""},
+		{"status -g biling", 1, `group "biling"`, ""},
+		{"stats", 2, "Did you mean", ""},
+		{"list --limit 2 --since 1h", 0, "add --after", ""},
+		{"list --json --state skipped", 0, `"deliveries": []`, ""},
+		{"list --state dead", 2, "failed", ""},
+		{"list --since 2026-01-02", 2, "zone", ""},
+		{"show " + order, 2, "name one", ""},
+		{"show " + head, 0, `"number": 1041`, ""},
+		{"show --json -g mail " + order, 0, "mailbox full", ""},
+		{"retry " + order, 2, "reason", ""},
+		{"retry -r x", 2, "--all", ""},
+		{"retry -r x -g mail " + order, 3, "at-most-once", ""},
+		{"retry -r x -g billing --attempt 2 " + order, 0, "Retried 1 delivery.", ""},
+		{"retry -r x -g billing --attempt 2 " + order, 0, "already retried", ""},
+		{"retry -r x --all --yes --group=", 2, "--group is empty", ""},
+		{"retry -r x --all", 2, "--yes", ""},
+		{"retry -r x --all", 1, "would retry 6 deliveries", "\n"},
+		{"retry --dry-run --all -g billing", 0, "would retry 6", ""},
+		{"retry -r x --all --error 1042", 0, "Retried 1 delivery.", "Y\r\n"},
+		{"retry -r x --all --yes --json", 3, `"changed": 5`, ""},
+		{"pause -g billing -t ledger.entry -r \x1b[2J", 0, "Paused", ""},
+		{"status", 0, `\x1b[2J`, ""},
+		{"skip -r x " + head, 0, "Skipped", ""},
+		{"resume -g billing -t ledger.entry -r x", 0, "Resumed", ""},
+		{"console --listen :0", 2, tokenVariable, ""},
+	} {
+		c.args += " --database " + database.Name()
+		c.check(t, uri)
+	}
+	if err := shop.Await(t.Context(), operate.Scope{Group: "billing"}, operate.Succeeded, 2*outage.Orders-1); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestBadConnectionStringsKeepTheirSecrets(t *testing.T) {
+	for uri, text := range map[string]string{
+		"":                                   "set " + uriVariable,
+		"mongodb://u:zzsecret@localhost":     "--database",
+		"mongodb://u:%zzsecret@localhost/db": "percent-encoded",
+		"mongodb://u:a@zzsecret@localhost/d": "percent-encoded",
+		"mongo://u:zzsecret@localhost/db":    "scheme",
+	} {
+		if printed := (call{"status", 2, text, ""}).check(t, uri); strings.Contains(printed, "zz") {
+			t.Errorf("leaked: %s", printed)
+		}
+	}
+}
+
+func TestItLinksNothingOfTheSimulator(t *testing.T) {
+	linked, err := exec.Command("go", "list", "-deps", ".").Output()
+	if err != nil || !bytes.Contains(linked, []byte("engine/operate")) {
+		t.Fatalf("%v: %s", err, linked)
+	}
+	harness := regexp.MustCompile(`/fencepost/(sim|faults|properties|scenarios|reports|explore|chaos).*`)
+	if found := harness.FindAll(linked, -1); found != nil {
+		t.Errorf("it links %s", found)
+	}
+}

@@ -1,0 +1,143 @@
+package operate_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
+	"github.com/fencepost-sim/fencepost/internal/outage"
+)
+
+func TestAnOutageIsRetriedOnceAndForOneGroup(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		c, first := s.Client, billing(s.Orders[0])
+		s.changes(1, 0)(c.Retry(ctx, first, dryRun))
+		var changed atomic.Int64
+		var operators sync.WaitGroup
+		for range 8 {
+			operators.Go(func() { changed.Add(int64(must(c.Retry(ctx, first, request)).Changed)) })
+		}
+		operators.Wait()
+		s.await(outage.Billing, operate.Succeeded, 1)
+		d := must(c.Show(ctx, first))
+		if changed.Load() != 1 || len(d.Attempts) != 3 || d.Error != nil || len(d.Actions) != 1 ||
+			d.Actions[0].By != request.By || d.Actions[0].Reason != request.Reason {
+			s.Errorf("%d operators retried: %+v", changed.Load(), d)
+		}
+
+		must(s.collection("events").DeleteOne(ctx, bson.M{"_id": s.Orders[1]}))
+		s.fails(operate.ErrRefused, "expired")(c.Retry(ctx, billing(s.Orders[1]), request))
+		s.changes(0, 0)(c.RetryAll(ctx, operate.Filter{ErrorContains: ".*"}, request))
+		s.changes(0, 0)(c.RetryAll(ctx, operate.Filter{Until: time.Now().Add(-time.Hour)}, request))
+		s.changes(1, 0)(c.RetryAll(ctx, operate.Filter{ErrorContains: "ORDER 1043"}, request))
+		r := s.changes(outage.Orders-3, 0)(c.RetryAll(ctx, operate.Filter{}, request))
+		if len(r.Refused) != 2 || len(r.Warnings) != 0 {
+			s.Errorf("want the expired and the at-most-once one left out: %+v", r)
+		}
+		s.await(outage.Billing, operate.Succeeded, outage.Orders-1)
+		if n := must(s.collection("history").CountDocuments(ctx, bson.M{"consumerGroup": "mail"})); n != outage.Orders {
+			s.Errorf("the other group has %d attempts", n)
+		}
+	})
+}
+
+func TestSkipUnblocksATopicAndRetryUndoesIt(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		c, head := s.Client, billing(s.Entries[0])
+		s.changes(1, 0)(c.Skip(ctx, head, dryRun))
+		s.changes(1, 0)(c.Skip(ctx, head, request))
+		s.changes(0, 1)(c.Skip(ctx, head, request))
+		s.await(outage.Ledger, operate.Succeeded, outage.Orders-1)
+		s.changes(0, 0)(c.RetryAll(ctx, operate.Filter{Scope: outage.Ledger}, request))
+
+		s.changes(1, 0)(c.Pause(ctx, outage.Ledger, request))
+		head.Attempt = 2
+		r := s.changes(1, 0)(c.Retry(ctx, head, request))
+		if text := fmt.Sprint(r.Warnings); !strings.Contains(text, "paused") || !strings.Contains(text, "ordered") {
+			s.Errorf("warnings: %s", text)
+		}
+		s.changes(0, 1)(c.Retry(ctx, head, request))
+		s.fails(operate.ErrRefused, "not 2")(c.Skip(ctx, head, request))
+		if a := must(c.Show(ctx, head)).Actions; len(a) != 2 || a[0].Kind != "skip" || a[1].Kind != "retry" {
+			s.Errorf("actions: %+v", a)
+		}
+	})
+}
+
+func TestRefusalsAndWarningsNameTheirCause(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		c, order := s.Client, billing(s.Orders[0])
+		refused, invalid := operate.ErrRefused, operate.ErrInvalid
+		s.fails(refused, "at-most-once")(c.Retry(ctx, operate.Ref{Group: "mail", EventID: s.Orders[0]}, request))
+		s.fails(refused, "queued")(c.Retry(ctx, billing(s.Entries[1]), request))
+		s.fails(refused, "unordered")(c.Skip(ctx, order, request))
+		s.fails(refused, s.Entries[0])(c.Skip(ctx, billing(s.Entries[1]), request))
+		s.fails(invalid, `["billing" "mail"]`)(c.Retry(ctx, operate.Ref{EventID: s.Orders[0]}, request))
+		s.fails(invalid, "reason")(c.Retry(ctx, order, operate.Request{By: "oncall", Reason: " "}))
+		s.fails(invalid, "topic")(c.Pause(ctx, operate.Scope{Group: "billing"}, request))
+		s.fails(invalid, "succeeded")(c.RetryAll(ctx, operate.Filter{State: operate.Succeeded}, request))
+		s.fails(operate.ErrNotFound, "nope")(c.Retry(ctx, billing("nope"), request))
+		order.Attempt = 7
+		s.fails(refused, "not 7")(c.Retry(ctx, order, request))
+
+		for age, warnings := range map[time.Duration]int{time.Minute: 1, 2 * time.Hour: 0} {
+			must(s.collection("history").UpdateMany(ctx, bson.M{"eventId": s.Orders[0]},
+				bson.M{"$set": bson.M{"lockOwner": "old", "startedAt": time.Now().Add(-age)}}))
+			if r := must(c.Pause(ctx, outage.Billing, dryRun)); len(r.Warnings) != warnings {
+				s.Errorf("an old replica claimed %v ago: %q", age, r.Warnings)
+			}
+		}
+	})
+}
+
+func TestOverviewAndPagesAgreeWithoutWorkers(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		must(0, s.Close())
+		publisher := must(engine.Open(ctx, engine.Options{
+			Store: mongostore.New(s.database), ConsumerGroup: "shop", Logger: slog.New(slog.DiscardHandler),
+		}))
+		defer publisher.Close(ctx)
+		must(engine.NewTopic[int](outage.Ledger.Topic).Publish(ctx, publisher, 1))
+		for i, lease := range []time.Duration{time.Hour, -time.Hour} {
+			must(s.collection("history").UpdateOne(ctx, bson.M{"eventId": s.Entries[1+i]},
+				bson.M{"$set": bson.M{"lockToken": "t", "lockedUntil": time.Now().Add(lease)}}))
+		}
+		// As Pulse stores them: no sequence, and none of Fencepost's indexes.
+		must(s.collection("deliveries").UpdateMany(ctx,
+			bson.M{"eventId": bson.M{"$in": append(s.Orders[:3:3], s.Entries[0])}},
+			bson.M{"$unset": bson.M{"eventSequence": ""}, "$set": bson.M{"eventCreatedAt": time.Now().Add(-time.Hour)}}))
+		must(0, s.collection("history").Indexes().DropOne(ctx, "fencepost_history_pending"))
+
+		l := must(s.Client.Overview(ctx, outage.Ledger))[0]
+		counts := []int{l.Undiscovered, l.Queued, l.Running, l.Abandoned, l.Retrying, l.Failed}
+		if !slices.Equal(counts, []int{1, 4, 1, 1, 1, 0}) || l.Head != s.Entries[0] || l.OldestAge < 3599 {
+			s.Errorf("overview: %+v", l)
+		}
+		for state, want := range map[operate.State][]string{
+			operate.Failed: append(slices.Clone(s.Orders), s.Orders[0]), operate.Succeeded: s.Orders[1:],
+			operate.Pending: s.Entries, operate.Retrying: s.Entries[:1], operate.Running: s.Entries[1:2],
+			operate.Abandoned: s.Entries[2:3], operate.Queued: s.Entries[3:], operate.Skipped: nil,
+		} {
+			for _, limit := range []int{1, 2, 50} {
+				got := listAll(ctx, s.Client, operate.Filter{State: state}, limit)
+				if state == operate.Queued { // in the order of their attempts, which replicas race to create
+					slices.Sort(got)
+				}
+				if !slices.Equal(got, want) {
+					s.Errorf("%s in pages of %d: got %q, want %q", state, limit, got, want)
+				}
+			}
+		}
+	})
+}
