@@ -55,8 +55,10 @@ type Subscription struct {
 	Skipped   []Position // events that were there when the group began with the latest
 	Order     Lease      // the right to run the topic's head
 	Discovery Lease      // the right to move the cursor
-	gone      bool       // deleted by an operator, and not stored again yet
-	again     again      // if it was
+	paused    bool
+	switched  time.Duration // when it was last paused or resumed
+	gone      bool          // deleted by an operator, and not stored again yet
+	again     again         // if it was
 }
 
 // again is how a subscription came back that an operator had deleted. The zero value is for one
@@ -156,6 +158,7 @@ type Delivery struct {
 	EndedAt      bson.DateTime // as recorded
 	Gone         bool
 	step         int // in which it was created
+	retry        retry
 }
 
 // Terminal tells whether the delivery has ended.
@@ -195,6 +198,7 @@ func (s *State) wrote(event *journal.Event, write *journal.Write) {
 	case strings.HasSuffix(write.Collection, ".history"):
 		s.wroteAttempt(event, write)
 	}
+	s.operated(event, write)
 }
 
 func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {

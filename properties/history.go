@@ -29,9 +29,11 @@ const (
 	ends
 	unlocks // done by an operator
 	expires // done by the TTL monitor
+	reopens // an operator's retry
+	skips
 )
 
-var verbNames = [...]string{"claims", "renews", "releases", "succeeds", "fails", "reads back", "reaps", "sweeps up", "creates", "ends with", "unlocks", "expires"}
+var verbNames = [...]string{"claims", "renews", "releases", "succeeds", "fails", "reads back", "reaps", "sweeps up", "creates", "ends with", "unlocks", "expires", "reopens after", "skips"}
 
 // verbs are the steps whose questions and answers make a history.
 var verbs = map[store.Point]verb{ // looked up only
@@ -112,6 +114,9 @@ func (h *history) observe(s *State, event *journal.Event) {
 	case journal.Expired:
 		h.expired(s, event, event.Data.(*journal.Write).Key)
 	case journal.Wrote:
+		if operatorStep(event) {
+			h.operated(s, event)
+		}
 		if s.Attempt != nil {
 			h.wrote(s.Attempt, event, event.Data.(*journal.Write).Point)
 		}

@@ -2,6 +2,7 @@ package properties
 
 import "github.com/fencepost-sim/fencepost/sim/journal"
 
+// A paused topic owes its deliveries only once it is resumed.
 var noLoss = Property{
 	ID: "I1", Name: "no-loss",
 	Statement: "Every acknowledged event is stored, and its delivery completes in every " +
@@ -38,7 +39,7 @@ func (l *lossless) Finish(s *State) {
 			continue
 		}
 		for _, subscription := range s.Subscriptions {
-			if s.Deserves(subscription, event) && !delivered(s, subscription.Group, event.ID) {
+			if s.Deserves(subscription, event) && !subscription.paused && !delivered(s, subscription.Group, event.ID) {
 				s.Violate("expected acknowledged event %s to reach group %s; saw no completed delivery",
 					event.ID, subscription.Group)
 			}

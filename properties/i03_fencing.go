@@ -7,7 +7,8 @@ import (
 
 // That covers renewing, releasing, completing, starting the handler and moving the cursor. Only an
 // expired lease is taken over or reaped, and its handler is cancelled first. Cursors never move
-// back. A process writes only for its own group and topics.
+// back. A replica writes only for its own group and topics. An operator holds no lease, and so can
+// skip only an attempt that has none.
 var fencing = Property{
 	ID: "I3", Name: "fencing",
 	Statement:     "Fencing: only the current holder of a lease can act under it.",
@@ -48,7 +49,7 @@ func (f fence) Observe(s *State, event *journal.Event) {
 	}
 	before, now := s.Attempt.Before, s.Attempt.After
 	if before.Token == "" {
-		if now.Status != "pending" && !leftover(now) {
+		if now.Status != "pending" && !leftover(now) && !skipped(s.Attempt, event) {
 			s.Violate("expected only a lease holder to complete an attempt; "+
 				"saw %s complete attempt %d of delivery %s (%s), which is not leased",
 				s.Journal.ProcessName(event.Process), now.Number, now.DeliveryID, pointOf(event))
@@ -96,7 +97,7 @@ func checkMember(s *State, event *journal.Event) {
 		}
 	}
 	switch {
-	case event.Process == 0:
+	case event.Process == 0, event.Kind == journal.Wrote && operatorStep(event): // no replica
 	case s.Delivery != nil:
 		check("a delivery", s.Delivery.After.Group, s.Delivery.After.Topic)
 	case s.Attempt != nil:

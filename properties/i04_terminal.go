@@ -4,15 +4,15 @@ import "github.com/fencepost-sim/fencepost/sim/journal"
 
 var terminal = Property{
 	ID: "I4", Name: "terminal",
-	Statement:     "The outcome of a completed delivery or attempt never changes.",
+	Statement:     "An outcome never changes; only an operator's retry reopens a failed delivery.",
 	SkipsCommands: true,
 	New:           func() Checker { return unchanging{} },
 }
 
 type unchanging struct{}
 
-func (unchanging) Observe(s *State, _ *journal.Event) {
-	if c := s.Delivery; c != nil && c.Before.Terminal() && c.Before.Status != c.After.Status {
+func (unchanging) Observe(s *State, event *journal.Event) {
+	if c := s.Delivery; c != nil && c.Before.Terminal() && c.Before.Status != c.After.Status && !reopened(c, event) {
 		s.Violate("expected delivery %s to stay %s; saw it become %s",
 			c.After.ID, c.Before.Status, c.After.Status)
 	}

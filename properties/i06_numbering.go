@@ -10,7 +10,8 @@ import (
 )
 
 // Attempts are numbered from 1 without gaps, and each starts one handler. None follows a completed
-// delivery. A repeatedly lost worker adds up to a lock timeout to the backoff.
+// delivery. A repeatedly lost worker adds up to a lock timeout to the backoff. An operator's retry
+// grants exactly one attempt, due at once, and the delivery cannot complete without it.
 var numbering = Property{
 	ID: "I6", Name: "numbering",
 	Statement: "Exactly one next attempt follows a failed one, after the policy's backoff, " +
@@ -44,6 +45,10 @@ func (n *numbers) Observe(s *State, event *journal.Event) {
 	case journal.HandlerStarted:
 		n.checkStart(s, s.Handlers[len(s.Handlers)-1])
 	}
+	if c := s.Delivery; c != nil && c.After.Terminal() && c.After.retry.after > 0 &&
+		int64(len(s.AttemptsOf(c.After.ID))) <= c.After.retry.after {
+		s.Violate("expected a next attempt for retried delivery %s; saw it complete without one", c.After.ID)
+	}
 	if s.Attempt == nil {
 		return
 	}
@@ -76,7 +81,12 @@ func (n *numbers) Observe(s *State, event *journal.Event) {
 			"saw delivery %s get attempt %d while attempt %d is %s",
 			now.DeliveryID, now.Number, now.Number-1, earlier[len(earlier)-1].Status)
 	}
-	if subscription != nil {
+	if delivery != nil && now.Number > 1 && now.Number == delivery.retry.after+1 {
+		if now.Due != delivery.retry.at {
+			s.Violate("expected the retry of delivery %s to be due at %v; saw %v",
+				now.DeliveryID, delivery.retry.at, now.Due)
+		}
+	} else if subscription != nil {
 		checkPolicy(s, s.policies(subscription, event.Process), earlier, now)
 	}
 	if delivery == nil {

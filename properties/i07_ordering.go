@@ -11,6 +11,7 @@ import (
 
 // A handler starts only when every earlier event that was visible before its own has completed,
 // retries included. It may overlap only with a handler that has lost its lease.
+// An event that an operator retries has had its turn: it still runs alone, but out of order.
 var ordering = Property{
 	ID: "I7", Name: "ordering",
 	Statement:     "An ordered topic handles its events one at a time, in publication order.",
@@ -91,7 +92,7 @@ func (o *ordered) Observe(s *State, event *journal.Event) {
 			continue
 		}
 		torn := this.First.Legacy() && o.from <= earlier.Stored && earlier.Stored <= o.to && o.to > 0
-		if !torn && !s.unseen(earlier, started.DeliveryID) && !delivered(s, started.Group, earlier.ID) && !s.succeeded(started.Group, earlier.ID) {
+		if !torn && !s.unseen(earlier, started.DeliveryID) && !s.hadItsTurn(started.Group, earlier.ID) && !s.succeeded(started.Group, earlier.ID) {
 			s.Violate("expected event %s to wait for the earlier event %s; saw its handler start",
 				started.EventID, earlier.ID)
 		}

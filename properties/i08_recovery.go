@@ -11,7 +11,7 @@ import (
 )
 
 // The bound is the sum of what backoffs, leases, polls and handlers may take. The engine then
-// idles.
+// idles. After an operator's action the time starts anew, and a paused topic has no bound.
 var recovery = Property{
 	ID: "I8", Name: "recovery",
 	Statement:     "Once faults stop, every delivery completes within a bounded time.",
@@ -92,7 +92,7 @@ func (b *bounded) Finish(s *State) {
 			continue
 		}
 		for _, subscription := range s.Subscriptions {
-			if !s.Deserves(subscription, event) {
+			if !s.Deserves(subscription, event) || subscription.paused {
 				continue
 			}
 			bound, known := bounds[subscription.Group]
@@ -117,7 +117,7 @@ func (s *State) late(event *Event) bool {
 }
 
 func (b *bounded) checkEvent(s *State, subscription *Subscription, event *Event, bound time.Duration) {
-	since := max(event.Stored, s.LastFault, subscription.since, b.back[topicOf{subscription.Group, subscription.Topic}])
+	since := max(event.Stored, s.LastFault, s.lastAction, subscription.since, b.back[topicOf{subscription.Group, subscription.Topic}])
 	ended := time.Duration(-1)
 	for _, delivery := range b.deliveries[duty{subscription.Group, event.ID}] {
 		if delivery.Terminal() {
@@ -158,7 +158,7 @@ func (b *bounded) bound(s *State, subscription *Subscription) time.Duration {
 	}
 	if len(s.struck) == 0 && s.punctual() {
 		lock = 0 // where nothing went wrong, no lease has to run out
-		if !b.left {
+		if !b.left && s.lastAction == 0 {
 			// and nobody has to wait for a poll: publications, retries and free workers wake those
 			// who wait
 			poll = 0

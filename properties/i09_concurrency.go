@@ -6,6 +6,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
+// A paused topic allows no new handler, from one poll interval after the pause.
 var concurrency = Property{
 	ID: "I9", Name: "concurrency",
 	Statement: "A process never runs more handlers at once than MaxConcurrency and Workers " +
@@ -31,6 +32,10 @@ func (limited) Observe(s *State, event *journal.Event) {
 		if !h.Ended && h.Process == event.Process && h.Topic == started.Topic && h.Group == started.Group {
 			running++
 		}
+	}
+	if topic := s.SubscriptionOf(started.Group, started.Topic); topic != nil && topic.paused && s.knowsSwitch(event.Process, topic) {
+		s.Violate("expected no handler of paused topic %s; saw %s start one %v after the pause",
+			started.Topic, s.Journal.ProcessName(event.Process), s.Now-topic.switched)
 	}
 	if most, known := s.limit(event.Process, started); known && running > most {
 		s.Violate("expected %[1]s to run at most %[4]d handlers of topic %[3]s; saw %[2]d",

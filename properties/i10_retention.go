@@ -9,6 +9,7 @@ import (
 
 // A completed delivery and its attempts soon get one expiry: completion plus retention. A
 // subscription lists the events that it skips only until its cursor has passed them.
+// A retry removes the expiry: from the delivery at once, from its attempts before the next one.
 var retention = Property{
 	ID: "I10", Name: "retention",
 	Statement: "Events and history are kept for the configured retention, and pending " +
@@ -38,8 +39,11 @@ func (d *dated) Observe(s *State, event *journal.Event) {
 	if c := s.Delivery; c != nil {
 		checkExpiry(s, c.Before, c.After)
 	}
+	if c := s.Attempt; c != nil && c.Before == nil {
+		checkKept(s, s.DeliveryOf(c.After.DeliveryID))
+	}
 	if c := s.Attempt; c != nil && c.After.Expires != 0 {
-		if delivery := s.DeliveryOf(c.After.DeliveryID); delivery != nil && !delivery.Terminal() {
+		if delivery := s.DeliveryOf(c.After.DeliveryID); delivery != nil && s.underWay(delivery) {
 			s.Violate("expected no expiry while a delivery is pending; "+
 				"saw one on attempt %d of delivery %s",
 				c.After.Number, c.After.DeliveryID)
@@ -51,9 +55,21 @@ func (d *dated) Observe(s *State, event *journal.Event) {
 	}
 }
 
+// underWay reports whether the delivery is pending and, if it was retried, has its next attempt.
+func (s *State) underWay(d *Delivery) bool {
+	return !d.Terminal() && int64(len(s.AttemptsOf(d.ID))) > d.retry.after
+}
+
+func checkKept(s *State, d *Delivery) {
+	expires := func(a *Attempt) bool { return a.Expires != 0 && !a.Gone }
+	if d != nil && d.retry.after > 0 && s.underWay(d) && slices.ContainsFunc(s.AttemptsOf(d.ID), expires) {
+		s.Violate("expected retried delivery %s to keep its attempts; saw one with an expiry", d.ID)
+	}
+}
+
 func checkExpiry(s *State, before, after *Delivery) {
 	switch {
-	case before != nil && before.Expires != 0 && after.Expires != before.Expires:
+	case before != nil && after.Terminal() && before.Expires != 0 && after.Expires != before.Expires:
 		s.Violate("expected the expiry of delivery %s to be final; saw it changed or removed",
 			after.ID)
 	case after.Expires == 0:

@@ -150,7 +150,7 @@ func (f *fair) grow(s *State) {
 // waits tells whether an attempt of the queue's topic is due and the process has a free slot for
 // it.
 func (q *queue) waits(s *State) bool {
-	if subscription := s.SubscriptionOf(q.group, q.limit.Topic); subscription == nil || subscription.Ordered {
+	if subscription := s.SubscriptionOf(q.group, q.limit.Topic); subscription == nil || subscription.Ordered || s.heldBack(q.process, subscription) {
 		return false
 	}
 	if s.running(q.process, q.limit.Topic) >= q.limit.Most {

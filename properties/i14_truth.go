@@ -12,6 +12,7 @@ import (
 
 // A delivery completes as its last attempt did, and fails only when no retry is left. Without a
 // fault, no lease is lost and no error is reported. The engine never panics.
+// An operator's action records who did it and why.
 var truth = Property{
 	ID: "I14", Name: "truth",
 	Statement:     "Handlers get what was published, and the history records what they really did.",
@@ -36,6 +37,8 @@ func (h *honest) Observe(s *State, event *journal.Event) {
 	case journal.ProcessDied:
 		reason := event.Data.(*journal.End).Reason
 		h.troubled = h.troubled || reason != sim.DiedByExit && reason != sim.DiedByPanic // its own doing is no excuse
+	case journal.Wrote:
+		checkRecorded(s, event)
 	case journal.StreamFailed:
 		h.troubled = true
 	case journal.HandlerEnded:

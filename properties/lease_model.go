@@ -8,7 +8,8 @@ import "time"
 // An attempt is claimed by a token while nobody holds it; its lease is renewed, given back and
 // completed by that token alone; it is reaped when its lease is over. The next attempt exists once
 // one has failed. The delivery ends once, as an attempt has ended; a claim never takes a lease that
-// has lapsed over, since what has lapsed is reaped first.
+// has lapsed over, since what has lapsed is reaped first. An operator can fail an attempt that
+// nobody holds, and reopen a failed delivery, which only a later attempt can end again.
 //
 // Time: a client does not know when the server renewed its lease, only that it asked before. So a
 // lease lasts at least until the question plus its length, or in an ordered topic as long as the
@@ -35,6 +36,7 @@ type leaseState struct {
 	until    time.Duration
 	earlier  *pastAttempt
 	status   string // of the delivery, when it has ended
+	reopened int64  // after which attempt
 	swept    bool   // retention has removed some of it: nothing is judged any more
 	over     bool   // all is said: what has not taken effect never will
 }
@@ -104,13 +106,19 @@ func (st leaseState) step(o *operation) (next leaseState, can bool) {
 		can = st.phase == failed && o.number == st.last()+1
 		next = st.followed()
 	case ends:
-		can = st.status == "" && st.endedAs(o.number, o.status)
+		can = st.status == "" && o.number > st.reopened && st.endedAs(o.number, o.status)
 		next.status = o.status
 	case unlocks:
 		can = st.phase == leased && o.number == st.last()
 		next.phase, next.token, next.until = unclaimed, "", 0
+	case reopens:
+		can = st.status == "error"
+		next.status, next.reopened = "", o.number
+	case skips:
+		can = st.phase == unclaimed && o.number == st.last()
+		next.phase = failed
 	case expires:
-		can = st.status != ""
+		can = st.status != "" || st.reopened == st.last()
 		next.swept = true
 	}
 	return next, can
@@ -119,7 +127,7 @@ func (st leaseState) step(o *operation) (next leaseState, can bool) {
 // followed is the state with one more attempt.
 func (st leaseState) followed() leaseState {
 	past := &pastAttempt{st.last(), st.token, st.earlier}
-	return leaseState{attempts: st.attempts + 1, earlier: past, status: st.status, over: st.over}
+	return leaseState{attempts: st.attempts + 1, earlier: past, status: st.status, reopened: st.reopened, over: st.over}
 }
 
 // refuses tells whether an operation can have found nothing to do. A claim and a reap name no
@@ -132,7 +140,7 @@ func (st *leaseState) refuses(o *operation) bool {
 	case retries:
 		return o.number <= st.last()
 	case ends:
-		return st.status != ""
+		return st.status != "" || st.reopened > 0 && o.number <= st.reopened
 	}
 	return true
 }

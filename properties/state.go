@@ -37,6 +37,7 @@ type State struct {
 	Ended         string // the reason, once the run has ended
 	LastFault     time.Duration
 	Forced        time.Duration // by how much the clock was moved while tasks were ready
+	lastAction    time.Duration // of an operator
 	start         time.Time
 	slack         time.Duration // see clock.go
 	step          int

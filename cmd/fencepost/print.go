@@ -75,7 +75,7 @@ func printStatus(w io.Writer, topics []operate.TopicStatus) {
 			}
 			notes = append(notes, note)
 		}
-		if t.Head != "" && t.Retrying+t.Abandoned > 0 {
+		if t.Blocked() {
 			notes = append(notes, name+" is blocked by event "+t.Head)
 		}
 	}

@@ -36,6 +36,11 @@ type TopicStatus struct {
 	Actions []Action `json:"actions,omitempty"`
 }
 
+// Blocked reports whether the topic is ordered and waits for a retry or for a lost worker.
+func (t TopicStatus) Blocked() bool {
+	return t.Head != "" && t.Running == 0 && t.Retrying+t.Abandoned > 0
+}
+
 // Overview returns the subscriptions in the scope, sorted by group and topic. Its cost grows with
 // the pending and failed deliveries, and not with those that have succeeded.
 func (c *Client) Overview(ctx context.Context, scope Scope) ([]TopicStatus, error) {

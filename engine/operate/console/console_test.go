@@ -84,7 +84,7 @@ func TestAccess(t *testing.T) {
 		{options: locked, header: bearer, host: "Queue.test:443", remote: far, status: 200},
 		{options: locked, header: basic, path: "retry-all", status: 200, text: `value="oncall"`},
 		{options: console.Options{Authenticate: func(*http.Request) (string, bool) { return "", false }}, status: 403},
-		{status: 200, text: "8 deliveries failed"}, // none of the above has acted
+		{status: 200, text: "8 deliveries failed, 1 topic is blocked"}, // none of the above has acted
 	} {
 		x.check(t, shop)
 	}

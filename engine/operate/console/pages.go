@@ -18,9 +18,18 @@ func (c *console) overview(r *http.Request) (view, error) {
 	if err != nil {
 		return view{}, err
 	}
-	failed := 0
+	return view{template: "overview", Title: headline(topics), Topics: topics}, nil
+}
+
+func headline(topics []operate.TopicStatus) string {
+	var failed, blocked, paused int
 	for _, t := range topics {
 		failed += t.Failed
+		if t.Paused {
+			paused++
+		} else if t.Blocked() {
+			blocked++
+		}
 	}
 	title := human.Deliveries(failed) + " failed"
 	if failed == 0 {
@@ -28,7 +37,17 @@ func (c *console) overview(r *http.Request) (view, error) {
 	} else if failed >= operate.MaxCount {
 		title = "At least " + title
 	}
-	return view{template: "overview", Title: title, Topics: topics}, nil
+	return title + topicsThatAre("blocked", blocked) + topicsThatAre("paused", paused)
+}
+
+func topicsThatAre(what string, n int) string {
+	switch n {
+	case 0:
+		return ""
+	case 1:
+		return ", 1 topic is " + what
+	}
+	return fmt.Sprintf(", %d topics are %s", n, what)
 }
 
 func (c *console) list(r *http.Request) (v view, err error) {

@@ -1,0 +1,171 @@
+package operate_test
+
+import (
+	"flag"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/control"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+var seeds = flag.Uint64("seeds", 1, "how many schedules each fault is injected under")
+
+// faultsAtEachStep are injected one at a time.
+var faultsAtEachStep = []faults.Fault{
+	{Kind: faults.Crash, Position: faults.Before, Span: 2 * time.Second},
+	{Kind: faults.Crash, Position: faults.Unanswered, Span: 2 * time.Second},
+	{Kind: faults.Crash, Position: faults.After, Span: 2 * time.Second},
+	{Kind: faults.LoseReply, Position: faults.Unanswered},
+	{Kind: faults.Late, Position: faults.Before, Span: 10 * time.Second},
+	{Kind: faults.Freeze, Position: faults.Before, Span: 10 * time.Second},
+	{Kind: faults.Rollback, Position: faults.Before, Span: 2 * time.Second},
+}
+
+// contested are the steps of an action, and those of replicas that can race with one.
+var contested = regexp.MustCompile(`^(operator\.|retention\.|delivery\.fail|attempt\.retry|order\.claim)`)
+
+// windows returns each fault at each contested command of the run without them.
+func (in incident) windows(seed uint64) (all []faults.Fault) {
+	w, _ := in.run(seed)
+	visits := map[[2]string]int{}
+	for _, event := range w.Journal().Events {
+		if event.Kind != journal.Issued {
+			continue
+		}
+		process, point := w.Journal().ProcessName(event.Process), event.Data.(*journal.Command).Point
+		if process == "auditor" || !contested.MatchString(point) || in.faults != nil && process == "operator-1" {
+			continue
+		}
+		visits[[2]string{process, point}]++
+		for _, fault := range faultsAtEachStep {
+			fault.Process, fault.Point, fault.Occurrence = process, point, visits[[2]string{process, point}]
+			all = append(all, fault)
+		}
+	}
+	return all
+}
+
+func TestActionsSurviveAFaultAtEveryStep(t *testing.T) {
+	runs, crashed := 0, map[string]int{}
+	for _, in := range incidents() {
+	incident:
+		for seed := range *seeds {
+			if _, problems := in.run(seed); problems != nil {
+				t.Errorf("%s, seed %d: %s", in.name, seed, problems[0])
+				break
+			}
+			for _, fault := range in.windows(seed) {
+				w, problems := in.run(seed, fault)
+				if problems != nil {
+					t.Errorf("%s, seed %d, %v: %s", in.name, seed, fault, problems[0])
+					break incident
+				}
+				if slices.Contains(w.Unstruck(), fault) {
+					if fault.Kind == faults.Crash {
+						t.Errorf("%s, seed %d: never fired: %v", in.name, seed, fault)
+					}
+				} else if runs++; fault.Kind == faults.Crash {
+					crashed[fault.Point]++
+				}
+			}
+		}
+	}
+	for _, step := range protocol.OperatorSteps() {
+		if crashed[string(step.Point)] == 0 {
+			t.Errorf("no crash at %s", step.Point)
+		}
+	}
+	t.Logf("%d runs with a fault; crashes by step: %v", runs, crashed)
+}
+
+var pairs = flag.Int("pairs", 10, "how many random pairs of faults each incident gets")
+
+func TestActionsSurviveRandomPairsOfFaults(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 1))
+	for _, in := range incidents() {
+		windows := in.windows(0)
+		pick := func() faults.Fault {
+			fault := windows[random.IntN(len(windows))]
+			fault.Span = fault.Span * time.Duration(1+random.IntN(10)) / 10
+			return fault
+		}
+		for seed := range uint64(*pairs) {
+			pair := []faults.Fault{pick(), pick()}
+			if _, problems := in.run(seed, pair...); problems != nil {
+				t.Errorf("%s, seed %d, %v: %s", in.name, seed, pair, problems[0])
+				break
+			}
+		}
+	}
+}
+
+// unfenced drops a condition from the filters of a step.
+func unfenced(point store.Point, field string) func(*store.Command) {
+	drop := func(filter bson.D) bson.D {
+		return slices.DeleteFunc(slices.Clone(filter), func(e bson.E) bool { return e.Key == field })
+	}
+	return func(c *store.Command) {
+		if c.Point == point {
+			c.Filter, c.Statements = drop(c.Filter), slices.Clone(c.Statements)
+			for i := range c.Statements {
+				c.Statements[i].Filter = drop(c.Statements[i].Filter)
+			}
+		}
+	}
+}
+
+func TestEachSafeguardHasAMutantThatIsKilled(t *testing.T) {
+	for _, m := range []struct {
+		name, incident, killer string
+		mutate                 func(*store.Command)
+	}{
+		{"stale failure", "retry at 3s", "I15 ", unfenced(protocol.DeliveryFail, control.RetriedAfter)},
+		{"stale skip", "skip, then retry", "I15 ", unfenced(protocol.SkipDelivery, control.RetriedAfter)},
+		{"stale retry", "retry at 3s, two operators", "I6 ", unfenced(protocol.RetryReopen, "finalAttempt")},
+		{"stale delivery expiry", "retry at 15s", "I10 ", unfenced(protocol.RetentionDelivery, control.RetriedAfter)},
+		{"stale attempt expiry", "retry at 15s", "I10 ", unfenced(protocol.RetentionAttempts, control.RetriedAfter)},
+		{"stale keep", "retry all", "I10 ", unfenced(protocol.RetryKeep, control.RetriedAfter)},
+		{"skip of a running attempt", "skip", "I3 ", unfenced(protocol.SkipAttempt, "lockToken")},
+		{"stale pause", "pause, unordered true", "audit", unfenced(protocol.TopicPause, "pauseRevision")},
+		{"attempts not kept", "retry all", "I10 ", func(c *store.Command) {
+			if c.Point == protocol.RetryKeep {
+				c.Collection = "elsewhere"
+			}
+		}},
+		{"pause not polled", "pause, unordered true", "I9 ", func(c *store.Command) {
+			if c.Point == protocol.ReconcileScan && c.Pipeline != nil {
+				unpaused := bson.D{{Key: "$match", Value: bson.D{{Key: control.Paused, Value: nil}}}}
+				c.Pipeline = append(slices.Clone(c.Pipeline), unpaused)
+			}
+		}},
+		{"skip not recorded", "skip", "I14 ", func(c *store.Command) {
+			if c.Point == protocol.SkipAttempt {
+				c.Pipeline = append(c.Pipeline, bson.D{{Key: "$unset", Value: "actions"}})
+			}
+		}},
+	} {
+		all := incidents()
+		in := all[slices.IndexFunc(all, func(in incident) bool { return in.name == m.incident })]
+		in.mutate = m.mutate
+		kills := func(fault faults.Fault) bool {
+			if fault.Kind != faults.Late && fault.Kind != faults.Freeze {
+				return false
+			}
+			_, problems := in.run(0, fault)
+			return slices.ContainsFunc(problems, func(p string) bool { return strings.HasPrefix(p, m.killer) })
+		}
+		if !slices.ContainsFunc(in.windows(0), kills) {
+			t.Errorf("%s: not killed by %s", m.name, m.killer)
+		}
+	}
+}

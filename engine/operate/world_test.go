@@ -1,0 +1,147 @@
+package operate_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/sim"
+)
+
+var jobs = operate.Scope{Group: "billing", Topic: "job"}
+
+// incident is a simulated run: two replicas, three events, and operators that all follow one script.
+// An operator repeats a step after an error, and never comes back after a crash.
+type incident struct {
+	name      string
+	options   engine.SubscribeOptions
+	spacing   time.Duration // between publications
+	handle    func(ctx context.Context, event engine.Event[int]) error
+	operators int
+	script    []step
+	faults    []faults.Fault
+	// judge returns what is wrong at the end.
+	judge  func(o outcome) string
+	mutate func(*store.Command)
+}
+
+type step struct {
+	at  time.Duration
+	act func(ctx context.Context, c *operate.Client, firstEvent string) (operate.Result, error)
+}
+
+// outcome is what the operators were told, and what an auditor finds later.
+type outcome struct {
+	changed  int  // sum of all results
+	finished bool // an operator got through the script
+	topic    operate.TopicStatus
+	events   []operate.Detail
+}
+
+const auditAt = 60 * time.Second
+
+func (in incident) run(seed uint64, more ...faults.Fault) (w *sim.World, problems []string) {
+	plan := faults.Plan{Schedule: faults.Seeded, Faults: slices.Concat(in.faults, more)}
+	w = must(sim.New(sim.Config{
+		Seed: seed, Plan: plan, Limit: auditAt + time.Second,
+		Decorate: func(_ string, inner store.Store) store.Store { return mutated{inner, in.mutate} },
+	}))
+	var o outcome
+	ids := make([]string, 3)
+	w.Add("worker-1", in.work)
+	w.Add("worker-2", in.work)
+	w.Add("auditor", func(ctx context.Context, p *sim.Process) error { return in.audit(ctx, p, ids, &o) })
+	for n := range in.operators {
+		w.Add(fmt.Sprint("operator-", n+1), func(ctx context.Context, p *sim.Process) error {
+			return in.operate(ctx, p, ids, &o)
+		})
+	}
+	for _, violation := range properties.Violations(w.Run()) {
+		problems = append(problems, violation.String())
+	}
+	if len(o.events) < len(ids) {
+		return w, append(problems, "the audit did not finish")
+	}
+	if problem := in.judge(o); problem != "" {
+		problems = append(problems, "audit: "+problem)
+	}
+	return w, problems
+}
+
+var (
+	jobTopic      = engine.NewTopic[int](jobs.Topic)
+	engineOptions = engine.Options{
+		ConsumerGroup: jobs.Group, Workers: 2, LockTimeout: 6 * time.Second, PollInterval: time.Second,
+	}
+)
+
+func (in incident) work(ctx context.Context, p *sim.Process) error {
+	e, err := p.Open(ctx, engineOptions)
+	if err == nil {
+		in.options.OffsetReset = engine.Earliest
+		_, err = jobTopic.Subscribe(ctx, e, in.options, in.handle)
+	}
+	return err
+}
+
+func clientOf(p *sim.Process) *operate.Client {
+	return must(operate.New(operate.Options{Store: p.Store(), Host: p.Host()}))
+}
+
+func sleepUntil(ctx context.Context, p *sim.Process, at time.Duration) error {
+	return p.Sleep(ctx, max(0, at-p.World().Now()))
+}
+
+func (in incident) audit(ctx context.Context, p *sim.Process, ids []string, o *outcome) error {
+	e := must(p.Open(ctx, engineOptions))
+	for n := range ids {
+		for stored := false; !stored; {
+			id, err := jobTopic.Publish(ctx, e, n, engine.PublishOptions{Key: fmt.Sprint(n)})
+			ids[n], stored = id, err == nil
+			must(0, p.Sleep(ctx, in.spacing))
+		}
+	}
+	must(0, sleepUntil(ctx, p, auditAt))
+	o.topic = must(clientOf(p).Overview(ctx, jobs))[0]
+	for _, id := range ids {
+		o.events = append(o.events, must(clientOf(p).Show(ctx, billing(id))))
+	}
+	return nil
+}
+
+func (in incident) operate(ctx context.Context, p *sim.Process, ids []string, o *outcome) error {
+	if p.Incarnation() > 1 {
+		return nil
+	}
+	for _, step := range in.script {
+		for at := step.at; ; at = p.World().Now() + time.Second {
+			if at > auditAt-20*time.Second || sleepUntil(ctx, p, at) != nil {
+				return nil
+			}
+			result, err := step.act(ctx, clientOf(p), ids[0])
+			if o.changed += result.Changed; err == nil {
+				break
+			}
+		}
+	}
+	o.finished = true
+	return nil
+}
+
+type mutated struct {
+	store.Store
+	change func(*store.Command)
+}
+
+func (m mutated) Run(ctx context.Context, command store.Command) (store.Reply, error) {
+	if m.change != nil {
+		m.change(&command)
+	}
+	return m.Store.Run(ctx, command)
+}
