@@ -58,9 +58,6 @@ func (a *app) retry() *cobra.Command {
 func (a *app) retryAll(
 	ctx context.Context, c *operate.Client, filter operate.Filter, request operate.Request, yes bool,
 ) error {
-	if err := request.Validate(); err != nil {
-		return err
-	}
 	if !yes && !request.DryRun {
 		plan, err := c.RetryAll(ctx, filter, operate.Request{DryRun: true})
 		if err != nil || plan.Changed == 0 {

@@ -19,7 +19,7 @@ func (a *app) console() *cobra.Command {
 	var o console.Options
 	var listen string
 	command := &cobra.Command{
-		Use: "console", Short: "Serve the same as a web page", Args: cobra.NoArgs,
+		Use: "console", Short: "Serve the web console", Args: cobra.NoArgs,
 		Long: "Serve a web page, read-only by default. Beyond loopback it needs " + tokenVariable + ".\n" +
 			"Sign in with your name, and the token as password. Put a proxy with TLS in front of it.",
 		RunE: a.connected(func(ctx context.Context, c *operate.Client, _ []string) error {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os/user"
 	"time"
@@ -51,7 +52,12 @@ func requestFlags(command *cobra.Command, request *operate.Request) {
 	flags.StringVarP(&request.Reason, "reason", "r", "", "why, for the record (required)")
 	flags.StringVar(&request.By, "by", loginName(), "who, for the record")
 	flags.BoolVar(&request.DryRun, "dry-run", false, "say what would happen, and change nothing")
-	command.MarkFlagsOneRequired("reason", "dry-run")
+	command.PreRunE = func(*cobra.Command, []string) error {
+		if request.Reason == "" && !request.DryRun {
+			return errors.New("say why with --reason; it is stored with the action")
+		}
+		return request.Validate()
+	}
 }
 
 func loginName() string {

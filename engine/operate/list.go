@@ -18,8 +18,8 @@ type Filter struct {
 	Scope
 	// State defaults to Failed.
 	State State
-	// ErrorContains is a text in the error's message or code, in any case. It needs the state Failed
-	// or Skipped.
+	// ErrorContains is a text in the error's message or code, in any case. It needs the state
+	// Failed or Skipped.
 	ErrorContains string
 	// Since (inclusive) and Until (exclusive) bound when the delivery ended.
 	Since, Until time.Time

@@ -1,6 +1,11 @@
 // Package operate inspects an engine's deliveries, and retries, skips, pauses and resumes them.
 // It talks only to the database, so it needs no running engine. docs/operating.md is the manual.
 //
+//	client, err := operate.New(operate.Options{Store: mongostore.New(database)})
+//	...
+//	result, err := client.RetryAll(ctx, operate.Filter{ErrorContains: "503"},
+//		operate.Request{By: "oncall", Reason: "provider is back"})
+//
 // One fenced write commits each action. If the caller dies after it, any replica completes the
 // action. After an error that wraps [store.ErrUnknownOutcome], repeat the call.
 package operate

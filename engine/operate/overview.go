@@ -19,8 +19,8 @@ type TopicStatus struct {
 	Ordered    bool `json:"ordered"`
 	AtMostOnce bool `json:"atMostOnce"`
 	Paused     bool `json:"paused"`
-	// Undiscovered events are newer than all of the group's deliveries. They pile up while no replica
-	// runs. Events without a sequence, from Pulse before 4.4, do not count.
+	// Undiscovered events are newer than all of the group's deliveries. They pile up while no
+	// replica runs. Events without a sequence, from Pulse before 4.4, do not count.
 	Undiscovered int `json:"undiscovered"`
 	Queued       int `json:"queued"`
 	Running      int `json:"running"`

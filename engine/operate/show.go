@@ -18,8 +18,8 @@ type Ref struct {
 	// Group may be empty if only one group has the event.
 	Group   string
 	EventID string
-	// Attempt, unless zero, fences an action: it is the [Delivery.Attempt] that the operator saw. Set
-	// it so that a repeated retry does nothing, even if the first one has failed again by then.
+	// Attempt, unless zero, fences an action: it is the [Delivery.Attempt] that the operator saw.
+	// Set it so that a repeated retry does nothing, even if the first one has failed again by then.
 	Attempt int
 }
 
@@ -34,7 +34,8 @@ type Event struct {
 type Detail struct {
 	Delivery
 	Paused bool `json:"paused"`
-	// Head is the event that its topic handles next, if that is ordered and the delivery is pending.
+	// Head is the event that its topic handles next, if that is ordered and the delivery is
+	// pending.
 	Head     string    `json:"head,omitempty"`
 	Event    *Event    `json:"event"`             // nil if it has expired
 	Attempts []Attempt `json:"attempts"`          // the latest 100, oldest first

@@ -16,8 +16,8 @@ import (
 
 var jobs = operate.Scope{Group: "billing", Topic: "job"}
 
-// incident is a simulated run: two replicas, three events, and operators that all follow one script.
-// An operator repeats a step after an error, and never comes back after a crash.
+// incident is a simulated run: two replicas, three events, and operators that all follow one
+// script. An operator repeats a step after an error, and never comes back after a crash.
 type incident struct {
 	name      string
 	options   engine.SubscribeOptions

@@ -17,11 +17,11 @@ import (
 type Options struct {
 	// AllowActions enables retry, skip, pause and resume.
 	AllowActions bool
-	// Token, of at least 16 characters, admits other machines. Every request must then carry it as a
-	// bearer token or as the password of HTTP Basic authentication.
+	// Token, of at least 16 characters, admits other machines. Every request must then carry it as
+	// a bearer token or as the password of HTTP Basic authentication.
 	Token string
-	// Authenticate replaces Token in an application that has its own login. The name that it returns
-	// is recorded with actions.
+	// Authenticate replaces Token in an application that has its own login. The name that it
+	// returns is recorded with actions.
 	Authenticate func(*http.Request) (name string, ok bool)
 	// Hosts are the DNS names under which it is reached. They need Token or Authenticate.
 	Hosts []string
