@@ -15,8 +15,10 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
 	"github.com/fencepost-sim/fencepost/internal/outage"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
 func TestAnOutageIsRetriedOnceAndForOneGroup(t *testing.T) {
@@ -138,6 +140,28 @@ func TestOverviewAndPagesAgreeWithoutWorkers(t *testing.T) {
 					s.Errorf("%s in pages of %d: got %q, want %q", state, limit, got, want)
 				}
 			}
+		}
+	})
+}
+
+func TestARetryOutlivesItsOperatorAndItsEarlierAttempts(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		dying, die := context.WithCancel(ctx)
+		defer die()
+		committed := false
+		c := must(operate.New(operate.Options{Store: mutated{mongostore.New(s.database), func(c *store.Command) {
+			if committed {
+				die()
+			} else if committed = c.Point == protocol.RetryReopen; committed {
+				must(s.collection("history").DeleteMany(ctx, bson.M{"eventId": s.Orders[0]}))
+			}
+		}}}))
+		if r, err := c.Retry(dying, billing(s.Orders[0]), request); err == nil || r.Changed != 1 {
+			s.Fatalf("got %+v, %v; want an error after the change", r, err)
+		}
+		s.await(outage.Billing, operate.Succeeded, 1)
+		if d := must(s.Client.Show(ctx, billing(s.Orders[0]))); len(d.Attempts) != 1 || d.Attempt != 3 {
+			s.Errorf("want only attempt 3: %+v", d)
 		}
 	})
 }
