@@ -19,10 +19,7 @@ func (b *build) patchLibraries(progress io.Writer) error {
 	if !b.workspace() && (b.GOMOD == "" || b.GOMOD == os.DevNull) {
 		return nil // go test will say that there is no module
 	}
-	roots, err := b.libraryRoots()
-	if err != nil {
-		return err
-	}
+	roots := b.libraryRoots()
 	var replacements []string
 	for _, l := range libraries {
 		root := roots[l.module]
@@ -54,25 +51,24 @@ func (b *build) workspace() bool { return b.GOWORK != "" && b.GOWORK != "off" }
 
 // libraryRoots returns the folders of the libraries, by module. It asks for packages, because that
 // downloads a missing module and also finds a vendored one.
-func (b *build) libraryRoots() (map[string]string, error) {
-	list := []string{"list", "-e", "-find", "-f", "{{.ImportPath}}={{.Dir}}"}
+func (b *build) libraryRoots() map[string]string {
+	list := []string{"list", "-e", "-find", "-f", "{{.Dir}}"}
 	if mode, given := b.flag("mod"); given { // -mod=mod would add the libraries to go.mod
 		list = append(list, "-mod="+strings.Replace(mode, "mod", "readonly", 1))
 	}
-	for _, l := range libraries {
-		list = append(list, path.Join(l.module, path.Dir(l.file)))
-	}
-	out, err := goOutput(list...)
 	roots := map[string]string{}
-	for line := range strings.Lines(string(out)) {
-		name, folder, _ := strings.Cut(strings.TrimSpace(line), "=")
-		for _, l := range libraries {
-			if folder != "" && name == path.Join(l.module, path.Dir(l.file)) {
-				roots[l.module] = folder[:len(folder)-len(name)+len(l.module)]
-			}
+	for _, l := range libraries {
+		if _, asked := roots[l.module]; asked {
+			continue
 		}
+		// One at a time: go list fails for a module that only a dependency requires, which no test
+		// can then import. Any other failure is for go test to report.
+		name := path.Join(l.module, path.Dir(l.file))
+		out, _ := goOutput(append(list, name)...)
+		below := filepath.FromSlash(strings.TrimPrefix(name, l.module))
+		roots[l.module] = strings.TrimSuffix(strings.TrimSpace(string(out)), below)
 	}
-	return roots, err
+	return roots
 }
 
 // replace makes the go command read an edited copy of go.mod or go.work.

@@ -65,7 +65,8 @@ func TestBuild(t *testing.T) {
 	t.Log("dialer:", topology.Changed(), "runtime:", patched, uuid.Must(uuid.NewV7()))
 }
 `,
-	"fencepost/go.mod": "module github.com/fencepost-sim/fencepost\n\ngo 1.26.0\n",
+	// The first driver is in the module graph, but not in the app's go.mod.
+	"fencepost/go.mod": "module github.com/fencepost-sim/fencepost\n\ngo 1.26.0\n\nrequire " + driverV1 + " v1.17.10\n",
 	"go.work":          "go 1.26.0\n\nuse ./app\n\nreplace " + driverV2 + " => ./driver\n",
 }
 
