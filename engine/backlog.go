@@ -60,7 +60,7 @@ func (e *Engine) Backlog(ctx context.Context) (all []Backlog, err error) {
 
 func (c *core) backlogOf(ctx context.Context, topic *topicState) (Backlog, error) {
 	ours := bson.D{c.ofGroup, is("topic", topic.name)}
-	seen := topic.frontier().sequence // by this process; others may have got further
+	seen := topic.Frontier().Sequence // by this process; others may have got further
 	behind := is("sequence", bson.D{is("$gt", seen)})
 	// As a rule, what was stamped anew since was taken in (late.go). It comes last.
 	inPlace := bson.D{is("$match", bson.D{is("firstSequence", bson.D{is("$not", bson.D{is("$lte", seen)})})})}

@@ -7,6 +7,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
@@ -24,38 +25,30 @@ import (
 // can be created on the short way. No cursor passes an event before the visibility window is over,
 // and nothing is forgotten before that. So what does not exist by then never existed.
 func begunUntil(event eventDocument) bson.DateTime {
-	return bson.DateTime(event.sequence.T+visibilityWindow) * 1000
+	return bson.DateTime(event.Sequence.T+discovery.Window) * 1000
 }
 
-// canBegin tells whether all new events can take the short way. In an ordered topic none can, since
-// others may have to come first.
-func (d *discovery) canBegin(topic *topicState, look look) bool {
-	free := min(d.work.free(), topic.options.MaxConcurrency-topic.running)
-	return look.few && topic.options.Unordered && !topic.subscription.paused && len(look.late) == 0 && len(look.fresh) <= free &&
-		!slices.ContainsFunc(look.fresh, func(event eventDocument) bool {
-			return event.unsettled || isLate(event.sequence, d.heard)
-		})
+func (p *feedPort) FreeWorkers() int {
+	if !p.few || p.topic.subscription.paused {
+		return 0
+	}
+	return min(p.work.free(), p.topic.options.MaxConcurrency-p.topic.running)
 }
 
-// begin creates the deliveries of new events, and hands them to workers. It returns false if it
-// came too late for that, and they must take the long way.
-func (d *discovery) begin(ctx context.Context, topic *topicState, feed *feed, events []eventDocument) (begun bool, err error) {
-	created, err := d.createInSlots(ctx, topic, events)
-	if errAttempts := d.giveAll(ctx, topic, events, created); errors.Is(err, errTooLate) {
-		return false, errAttempts
-	} else if err = errors.Join(err, errAttempts); err != nil {
-		return true, err
+func (p *feedPort) Start(events []eventDocument) (int, bool, error) {
+	created, err := p.createInSlots(p.ctx, p.topic, events)
+	errAttempts := p.giveAll(p.ctx, p.topic, events, created)
+	if errors.Is(err, errTooLate) {
+		return len(created), false, errAttempts
 	}
-	d.wasNeeded(len(created) > 0)
-	for _, event := range events {
-		d.remember(feed, event)
+	if err = errors.Join(err, errAttempts); err == nil {
+		p.wasNeeded(len(created) > 0)
 	}
-	feed.mine = feed.mine || len(created) > 0
-	return true, nil
+	return len(created), true, err
 }
 
 // createInSlots creates the deliveries, and takes a slot of the topic for each.
-func (d *discovery) createInSlots(ctx context.Context, topic *topicState, events []eventDocument) (created []deliveryDocument, err error) {
+func (d *discoverer) createInSlots(ctx context.Context, topic *topicState, events []eventDocument) (created []deliveryDocument, err error) {
 	topic.running += len(events) // before the call gives the turn away
 	defer func() {               // also if the Store panics
 		for range len(events) - len(created) {
@@ -67,16 +60,16 @@ func (d *discovery) createInSlots(ctx context.Context, topic *topicState, events
 
 // giveAll hands the deliveries to workers. If these have found something else meanwhile, what is
 // left gets attempts that anybody can claim.
-func (d *discovery) giveAll(ctx context.Context, topic *topicState, events []eventDocument, created []deliveryDocument) error {
+func (d *discoverer) giveAll(ctx context.Context, topic *topicState, events []eventDocument, created []deliveryDocument) error {
 	given := min(len(created), max(0, d.work.free()))
 	for _, delivery := range created[:given] {
-		event := slices.IndexFunc(events, func(event eventDocument) bool { return event.id == delivery.eventID })
+		event := slices.IndexFunc(events, func(event eventDocument) bool { return event.ID == delivery.eventID })
 		d.work.give(&offer{topic, delivery, events[event]})
 	}
 	for range created[given:] {
 		d.work.freeSlot(topic, true)
 	}
-	now := min(bson.DateTime(events[0].sequence.T)*1000, bson.NewDateTimeFromTime(d.host.Now())) // the stamp's clock may be far ahead
+	now := min(bson.DateTime(events[0].Sequence.T)*1000, bson.NewDateTimeFromTime(d.host.Now())) // the stamp's clock may be far ahead
 	return d.createFirstAttempts(ctx, topic, created[given:], now)
 }
 
@@ -93,7 +86,7 @@ func (w *workers) begin(ctx context.Context, o *offer, owner string) (x *executi
 		}
 	}()
 	first := &execution{workers: w, topic: o.topic, delivery: o.delivery}
-	if o.event.whole {
+	if o.event.Whole {
 		first.event = &o.event
 	}
 	fields := bson.D{is("createdAt", inTime("$$NOW", begunUntil(o.event))), is("nextAttemptAt", "$$NOW")}

@@ -107,8 +107,8 @@ func (x *execution) closeLeftover(ctx context.Context, delivery deliveryDocument
 // write it, once.
 //
 // When the outcome of the write itself is unknown it is sent again for a lock timeout, and if it
-// then matches nothing, our own token is read back to learn whether an earlier sending was applied
-// (W8). A failing database never becomes a failed handler.
+// then matches nothing, our own token is read back to learn whether an earlier sending was applied.
+// A failing database never becomes a failed handler.
 func (x *execution) complete(point store.Point, status string, why *failure) (attemptDocument, error) {
 	w := x.workers
 	command := store.Command{

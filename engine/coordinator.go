@@ -19,7 +19,7 @@ type coordinator struct {
 	news          *news
 	subscriptions *subscriptions
 	retention     *retention
-	discovery     *discovery
+	discovery     *discoverer
 	repair        *repair
 
 	turn      rotation
@@ -56,6 +56,9 @@ func (c *coordinator) coordinate() {
 		}
 		c.lastPass = now
 		expected := len(c.news.announced)
+		for _, announced := range c.news.announced {
+			announced.topic.quiet = quiet{}
+		}
 		c.news.ready, c.news.announced = false, nil
 		if full {
 			c.nextPass = c.host.Monotonic() + c.options.PollInterval
@@ -83,23 +86,31 @@ func (c *coordinator) pass(full bool, expected int) {
 	c.report(c.discovery.markDoubtful(c.context))
 	topics := c.subscriptions.rotated(&c.turn)
 	few := 0 < expected && expected <= c.work.free()
-	looks, err := c.look(topics, full, few)
+	scanned := topics
+	if !full {
+		scanned = slices.DeleteFunc(slices.Clone(topics), c.discovery.isQuiet)
+	}
+	looks, err := c.look(scanned, full, few)
 	if err != nil {
 		c.news.ready = c.news.ready || full // look for new events at once, at least
 		c.report(err)
 		return
 	}
-	for i, topic := range topics {
+	for i, topic := range scanned {
+		if looks[i].probe {
+			continue
+		}
 		more, err := c.discovery.discover(c.context, topic, &topic.feed, looks[i])
 		switch {
 		case more:
 			c.news.ready = true
 		case err == nil:
-			err = c.discovery.markDiscovered(c.context, topic, looks[i].at)
+			err = c.discovery.markDiscovered(c.context, topic, looks[i].Began)
 		}
 		c.report(err) // one topic's trouble is not the others'
 	}
 	c.report(c.discovery.discoverLegacy(c.context, topics))
+	c.report(c.discovery.checkClock())
 	c.news.forgetSeen()
 }
 
@@ -167,7 +178,7 @@ func (c *coordinator) poll(q question) (pending []deliveryDocument, events []eve
 	}
 	events = decodeEvents(reply.Documents[deliveries:])
 	for i := range events {
-		events[i].whole = q.whole
+		events[i].Whole = q.whole
 	}
 	return c.repair.takePending(decodeDeliveries(reply.Documents[:deliveries])), events, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/golden"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -43,6 +44,10 @@ func (c *costs) count(t *testing.T, run *scenarios.Run, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+	// A lost event must not pass for a saving, least of all with -update.
+	if found := properties.Violations(run.Journal); len(found) > 0 {
+		t.Fatalf("%s\n%s\n%s", found[0], run.Workload, run.Plan)
 	}
 	declared := protocol.Steps()
 	for i := range run.Journal.Events {

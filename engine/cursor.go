@@ -1,9 +1,8 @@
 package engine
 
 import (
-	"cmp"
-	"context"
 	"fmt"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -11,77 +10,30 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// cursor is a position in one of a topic's feeds: the last event that was materialized. One of
-// sequence and createdAt is zero. Equals are told apart by event id.
-type cursor struct {
-	sequence  bson.Timestamp
-	createdAt bson.DateTime // of a legacy event
-	eventID   string
-}
-
-// compare orders positions, first by sequence or creation, then by event id. The zero cursor is
-// before everything, also before what was created in 1969.
-func (c cursor) compare(other cursor) int {
-	switch {
-	case c == other:
-		return 0
-	case c == (cursor{}):
-		return -1
-	case other == (cursor{}):
-		return 1
-	}
-	return cmp.Or(c.sequence.Compare(other.sequence), cmp.Compare(c.createdAt, other.createdAt), cmp.Compare(c.eventID, other.eventID))
-}
-
-// passed tells whether the cursor is at the event or behind it.
-func (c cursor) passed(event cursor) bool { return c.compare(event) >= 0 }
-
-// settle moves the cursor over what was materialized, when a look from the cursor on has found
-// nothing else that is left to do. So there is no need for the discovery lease: the cursor moves if
-// it still stands where the look began, and if nobody is discovering. Else this process learns
-// where it stands, and looks again later.
-//
-// A discoverer whose lease is over, and who does not know it yet, loses its token by the move, as
-// it would to another discoverer: it cannot set the cursor back.
-func (d *discovery) settle(ctx context.Context, topic *topicState, feed *feed, look look) error {
-	if !d.shouldSettle(feed) {
-		return nil
-	}
-	to := d.safeCursor(feed, feed.cursor, look, nil)
-	if to == feed.cursor {
-		return nil
-	}
-	reply, err := d.run(ctx, store.Command{
-		Point: protocol.CursorSettle, Kind: store.FindAndModify, Collection: d.collections.subscriptions,
-		Filter:   bson.D{is("_id", topic.subscription.id)},
-		Pipeline: []bson.D{{is("$set", d.settlement(topic, feed, to))}},
+func (p *feedPort) SwapCursor(from, to cursor) (cursor, error) {
+	reply, err := p.run(p.ctx, store.Command{
+		Point: protocol.CursorSettle, Kind: store.FindAndModify, Collection: p.collections.subscriptions,
+		Filter:   bson.D{is("_id", p.topic.subscription.id)},
+		Pipeline: []bson.D{{is("$set", cursorSwap(p.topic, p.feed, from, to))}},
 	})
 	if err != nil {
-		return err
+		return from, err
 	}
 	if reply.Document == nil {
-		return d.subscriptions.ensureStillSubscribed(ctx, topic)
+		return from, p.subscriptions.ensureStillSubscribed(p.ctx, p.topic)
 	}
 	stored := decodeSubscription(reply.Document)
-	topic.learn(stored.policy)
-	if stored.cursorIn(feed) != feed.cursor {
-		feed.moveCursor(stored.cursorIn(feed))
-		// what ended before may have its dates now
-		d.retention.undated = d.retention.undated || d.retention.moreUndated
+	p.topic.learn(stored.policy)
+	if stored.cursorIn(p.feed) != from {
+		p.retention.cursorMoved()
 	}
-	return nil
+	return stored.cursorIn(p.feed), nil
 }
 
-// shouldSettle leaves the cursor to whoever has materialized the events, unless this process needs
-// to know that it has moved, or has too much to remember.
-func (d *discovery) shouldSettle(feed *feed) bool {
-	return feed.mine || d.retention.waits() || len(feed.horizon.seen) > fewSeen
-}
-
-// settlement is what a settlement sets.
-func (d *discovery) settlement(topic *topicState, feed *feed, to cursor) bson.D {
+// cursorSwap has the condition in the update, so that the reply always shows the stored cursor.
+func cursorSwap(topic *topicState, feed *feed, from, to cursor) bson.D {
 	set := bson.D{is("updatedAt", "$$NOW")}
-	moves := bson.D{is("$and", bson.A{feed.standsAt(feed.cursor), discoveryLease.isOver.Value})}
+	moves := bson.D{is("$and", bson.A{feed.standsAt(from), discoveryLease.isOver.Value})}
 	choose := func(field string, value any) {
 		set = append(set, is(field, bson.D{is("$cond", bson.A{moves, value, "$" + field})}))
 	}
@@ -98,7 +50,7 @@ func (d *discovery) settlement(topic *topicState, feed *feed, to cursor) bson.D 
 func (f *feed) standsAt(at cursor) bson.D {
 	if at == (cursor{}) {
 		// there is none
-		return bson.D{is("$lte", bson.A{"$" + f.storedCursor(cursor{eventID: "any"})[0].Key, nil})}
+		return bson.D{is("$lte", bson.A{"$" + f.storedCursor(cursor{EventID: "any"})[0].Key, nil})}
 	}
 	conditions := bson.A{}
 	for _, field := range f.storedCursor(at) {
@@ -107,14 +59,13 @@ func (f *feed) standsAt(at cursor) bson.D {
 	return bson.D{is("$and", conditions)}
 }
 
-// advance moves the cursor and gives the lease back in one write, fenced by the lease.
-func (d *discovery) advance(ctx context.Context, topic *topicState, feed *feed, lease *discovering, to cursor) error {
-	passed := topic.skippedUntil(feed, to)
-	reply, err := d.run(ctx, store.Command{
-		Point: protocol.CursorAdvance, Kind: store.Update, Collection: d.collections.subscriptions,
-		Filter: discoveryLease.heldBy(topic, lease.token),
+func (p *feedPort) Advance(to cursor) error {
+	passed := p.topic.skippedUntil(p.feed, to)
+	reply, err := p.run(p.ctx, store.Command{
+		Point: protocol.CursorAdvance, Kind: store.Update, Collection: p.collections.subscriptions,
+		Filter: discoveryLease.heldBy(p.topic, p.lease.token),
 		Update: bson.D{
-			is("$set", append(feed.storedCursor(to), feed.moved.stored()...)),
+			is("$set", append(p.feed.storedCursor(to), p.feed.storedMoved()...)),
 			is("$currentDate", bson.D{is("updatedAt", true)}),
 			is("$unset", append(passed, discoveryLease.fields()...)),
 		},
@@ -123,15 +74,20 @@ func (d *discovery) advance(ctx context.Context, topic *topicState, feed *feed, 
 		return err
 	}
 	if reply.Matched == 0 {
-		return fmt.Errorf("%w: another worker discovers topic %s", ErrLeaseLost, topic.name)
+		return p.leaseLost()
 	}
-	feed.moveCursor(to)
 	if passed != nil {
-		topic.beforeStart = nil
+		p.topic.beforeStart = nil
 	}
-	// what ended before may have its dates now
-	d.retention.undated = d.retention.undated || d.retention.moreUndated
+	p.retention.cursorMoved()
 	return nil
+}
+
+func (f *feed) storedMoved() bson.D {
+	if f.Moved.Key.IsZero() { // an update would write the present
+		return nil
+	}
+	return bson.D{is("movedPlace", f.Moved.Key), is("movedAt", f.Moved.At)}
 }
 
 // storedCursor is how the subscription tells where the group stands in the feed. Both pairs of
@@ -140,8 +96,31 @@ func (f *feed) storedCursor(at cursor) bson.D {
 	switch {
 	case at == (cursor{}):
 		return nil // an inserted timestamp of zero would become the present
-	case !f.byCreation:
-		return bson.D{is("cursorSequence", at.sequence), is("cursorSequenceEventId", at.eventID)}
+	case !f.Legacy:
+		return bson.D{is("cursorSequence", at.Sequence), is("cursorSequenceEventId", at.EventID)}
 	}
-	return bson.D{is("cursorCreatedAt", at.createdAt), is("cursorEventId", at.eventID)}
+	return bson.D{is("cursorCreatedAt", at.CreatedAt), is("cursorEventId", at.EventID)}
+}
+
+// stuckClock is a cluster time, and when it was first heard.
+type stuckClock struct {
+	at     bson.Timestamp
+	since  time.Duration
+	writes int // checks that found a later time within the same second, a minute apart
+}
+
+// checkClock reports a cluster time whose seconds stand still while writes go on, as after a primary
+// whose clock was ahead. Cursors must then wait: no replica can tell that an event is late.
+func (d *discoverer) checkClock() error {
+	switch now := d.host.Monotonic(); {
+	case d.heard.T != d.stuck.at.T:
+		d.stuck = stuckClock{at: d.heard, since: now}
+	case d.heard.I > d.stuck.at.I && now-d.stuck.since >= time.Minute:
+		if d.stuck = (stuckClock{d.heard, now, d.stuck.writes + 1}); d.stuck.writes%60 == 3 {
+			return fmt.Errorf("fencepost: cluster time is stuck at %s, ahead of the primary's clock; "+
+				"events are delivered, but cursors and history expiry wait until then",
+				time.Unix(int64(d.heard.T), 0).UTC().Format(time.RFC3339))
+		}
+	}
+	return nil
 }

@@ -44,7 +44,7 @@ func (d *deliveries) tear(ids ...string) {
 // afterError decides what follows a failed attempt: the next one, or the end of the delivery.
 // Whoever finds a failed attempt under a pending delivery calls it (the worker itself, the reaper,
 // reconciliation), and all come to the same result: the due date counts from the date at which the
-// attempt ended, not from the repair (W25). The group's policy is read anew: a replica with an
+// attempt ended, not from the repair. The group's policy is read anew: a replica with an
 // older program follows the newer one. It reports whether it changed anything.
 func (d *deliveries) afterError(ctx context.Context, topic *topicState, delivery deliveryDocument, attempt attemptDocument) (changed bool, err error) {
 	defer func() {

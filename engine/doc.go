@@ -23,7 +23,7 @@
 // the group repairs: an expired lease is reaped ([CodeWorkerLost]), and five kinds of half-written
 // state are reconciled.
 //
-// # What is promised, and what is not
+// # Guarantees
 //
 // Delivery is at least once unless the subscription asks for at most once. At-least-once delivery
 // cannot know whether an external side effect happened before a machine disappeared: the handler
@@ -42,11 +42,49 @@
 // workers therefore never decide who owns what. Only the publication date of an event comes from
 // its publisher.
 //
-// # Compatibility
+// # Stored fields
 //
-// Collections, documents and indexes are those of Pulse 4.4.3 (TypeScript), so that replicas of
-// both kinds can drain one database. Events without a sequence, which only replicas older than 4.4
-// publish, are found by their publisher's clock (Options.LegacyWindow), and come in no promised
-// order with others. Pulse ignores what is added: eventSequence on deliveries, which orders them,
-// with the index that serves it, and eventLegacy.
+// Collections and indexes are those of Pulse 4.4.3 (TypeScript), so replicas of both kinds can share
+// a database. Pulse ignores the fields with a star. Each document has a string _id, a topic and a
+// createdAt; all but events have a consumerGroup. TTL indexes delete by expiresAt.
+//
+// events, one for each publication:
+//
+//	data, headers, expiresAt
+//	sequence         its stamp: a cluster time. Absent in legacy events (Pulse before 4.4)
+//	firstSequence*   its first stamp, if it was restamped
+//	unsettled*       discovery still has to check that the stamp became visible in time
+//
+// subscriptions, one for each group and topic:
+//
+//	ordered, offsetReset, delivery, maxRetries, retryDelayMs, retryBackoffMultiplier,
+//	historyRetentionMs*, configVersion*      the policy
+//	maxRetryDelayMs*, maxRetryDelayVersion*  the backoff cap, and the configVersion it belongs to
+//	cursorSequence, cursorSequenceEventId    the cursor
+//	cursorCreatedAt, cursorEventId           the cursor of legacy events
+//	skipped*                 events after the cursor that predate a group that began with Latest
+//	movedPlace*, movedAt*    up to which first stamp restamped events had deliveries, and when
+//	discoveredAt*            when the group last scanned
+//	undiscovered*            from, until, foundBy: see UndiscoveredError
+//	discoveryLockOwner, discoveryLockToken, discoveryLockedUntil   the discovery lease
+//	orderedLockOwner, orderedLockToken, orderedLockedUntil         the ordering lease
+//	paused*, actions*        an operator's pause, and who did what and why
+//	updatedAt
+//
+// deliveries, one for each group and event:
+//
+//	eventId, eventCreatedAt, updatedAt, expiresAt
+//	status                         pending, success or error
+//	finalAttempt, endedAt, error   copied from the last attempt
+//	eventSequence*                 the event's first stamp, which orders the topic
+//	eventRestamped*                its current stamp, if that is another
+//	eventLegacy*                   it has none
+//	retriedAfter*, actions*        the attempt after which an operator retried, and the audit trail
+//
+// history, one for each attempt:
+//
+//	deliveryId, eventId, attempt, status, nextAttemptAt, retriedAfter*, expiresAt
+//	lockOwner, lockToken, lockedAt, lockedUntil, heartbeatAt   the lease; a batch shares a token
+//	startedAt, endedAt, durationMs
+//	error   code, name, message, stack, permanent*, retryAfterMs*
 package engine

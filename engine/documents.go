@@ -6,6 +6,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/control"
+	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
 	"github.com/fencepost-sim/fencepost/internal/document"
 )
 
@@ -26,41 +27,25 @@ var (
 	byID = bson.D{is("_id", int32(1))}
 )
 
-// eventDocument is a row of the events collection.
-type eventDocument struct {
-	id        string
-	topic     string
-	data      any
-	headers   bson.D
-	createdAt bson.DateTime
-	sequence  bson.Timestamp
-	first     bson.Timestamp // its first stamp, if sequence is another
-	restamped bson.Timestamp // its stamp by now, if sequence is another
-	// it was published in a transaction, and nobody has looked yet whether its stamp came in time
-	unsettled bool
-	whole     bool // data and headers were read, too
-	moved     bool // it was found by its place, and will be found by its stamp
-}
-
 func decodeEvent(document bson.D) (event eventDocument) {
 	for _, field := range document {
 		switch field.Key {
 		case "_id":
-			event.id, _ = field.Value.(string)
+			event.ID, _ = field.Value.(string)
 		case "topic":
-			event.topic, _ = field.Value.(string)
+			event.Topic, _ = field.Value.(string)
 		case "data":
-			event.data = field.Value
+			event.Data = field.Value
 		case "headers":
-			event.headers, _ = field.Value.(bson.D)
+			event.Headers, _ = field.Value.(bson.D)
 		case "createdAt":
-			event.createdAt, _ = field.Value.(bson.DateTime)
+			event.CreatedAt, _ = field.Value.(bson.DateTime)
 		case "sequence":
-			event.sequence, _ = field.Value.(bson.Timestamp)
+			event.Sequence, _ = field.Value.(bson.Timestamp)
 		case "firstSequence":
-			event.first, _ = field.Value.(bson.Timestamp)
+			event.First, _ = field.Value.(bson.Timestamp)
 		case "unsettled":
-			event.unsettled, _ = field.Value.(bool)
+			event.Marked, _ = field.Value.(bool)
 		}
 	}
 	return event
@@ -74,14 +59,6 @@ func decodeEvents(documents []bson.D) []eventDocument {
 	return events
 }
 
-// now is the event's stamp by now, if that is not its place.
-func (e eventDocument) now() bson.Timestamp {
-	if e.restamped.IsZero() && !e.first.IsZero() {
-		return e.sequence
-	}
-	return e.restamped
-}
-
 // subscriptionDocument is a row of the subscriptions collection: one for each consumer group and
 // topic, kept for ever.
 type subscriptionDocument struct {
@@ -91,18 +68,8 @@ type subscriptionDocument struct {
 
 	cursor       cursor
 	legacyCursor cursor
-	skipped      []cursor // that were there when the group began with the latest: see latest.go
-	moved        moved    // how far the group has looked for events that were stamped anew
-}
-
-// legacy tells whether the event has no sequence.
-func (e eventDocument) legacy() bool { return e.sequence.IsZero() }
-
-func (e eventDocument) position() cursor {
-	if e.legacy() {
-		return cursor{createdAt: e.createdAt, eventID: e.id}
-	}
-	return cursor{sequence: e.sequence, eventID: e.id}
+	skipped      []cursor        // that were there when the group began with the latest: see latest.go
+	moved        discovery.Moved // how far the group has looked for events that were stamped anew
 }
 
 func decodeSubscription(stored bson.D) (s subscriptionDocument) {
@@ -133,17 +100,17 @@ func decodeSubscription(stored bson.D) (s subscriptionDocument) {
 		case "retryBackoffMultiplier":
 			s.policy.multiplier = number(field.Value)
 		case "cursorSequence":
-			s.cursor.sequence, _ = field.Value.(bson.Timestamp)
+			s.cursor.Sequence, _ = field.Value.(bson.Timestamp)
 		case "cursorSequenceEventId":
-			s.cursor.eventID, _ = field.Value.(string)
+			s.cursor.EventID, _ = field.Value.(string)
 		case "cursorCreatedAt":
-			s.legacyCursor.createdAt, _ = field.Value.(bson.DateTime)
+			s.legacyCursor.CreatedAt, _ = field.Value.(bson.DateTime)
 		case "cursorEventId":
-			s.legacyCursor.eventID, _ = field.Value.(string)
+			s.legacyCursor.EventID, _ = field.Value.(string)
 		case "movedPlace":
-			s.moved.place, _ = field.Value.(bson.Timestamp)
+			s.moved.Key, _ = field.Value.(bson.Timestamp)
 		case "movedAt":
-			s.moved.at, _ = field.Value.(bson.Timestamp)
+			s.moved.At, _ = field.Value.(bson.Timestamp)
 		case "skipped":
 			s.skipped = decodeSkipped(field.Value)
 		}
@@ -153,7 +120,7 @@ func decodeSubscription(stored bson.D) (s subscriptionDocument) {
 
 // cursorIn is where the group stands in the feed.
 func (s subscriptionDocument) cursorIn(feed *feed) cursor {
-	if feed.byCreation {
+	if feed.Legacy {
 		return s.legacyCursor
 	}
 	return s.cursor

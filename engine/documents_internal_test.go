@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
 )
 
 // TestWhatIsStoredIsRead has a value of its own in each field. Numbers have the types that Pulse
@@ -15,7 +17,7 @@ func TestWhatIsStoredIsRead(t *testing.T) {
 		{decodeEvent(bson.D{
 			is("_id", "e"), is("topic", "t"), is("data", 1), is("headers", bson.D{is("h", "v")}), is("createdAt", bson.DateTime(2)),
 			is("sequence", at(3)), is("firstSequence", at(4)), is("unsettled", true),
-		}), eventDocument{id: "e", topic: "t", data: 1, headers: bson.D{is("h", "v")}, createdAt: 2, sequence: at(3), first: at(4), unsettled: true}},
+		}), eventDocument{ID: "e", Topic: "t", Data: 1, Headers: bson.D{is("h", "v")}, CreatedAt: 2, Sequence: at(3), First: at(4), Marked: true}},
 		{decodeSubscription(bson.D{
 			is("_id", "s"), is("ordered", true), is("offsetReset", "latest"), is("delivery", "at-most-once"), is("configVersion", int32(1)),
 			is("historyRetentionMs", int64(2)), is("maxRetries", float64(3)), is("retryDelayMs", int32(4)), is("retryBackoffMultiplier", int32(5)),
@@ -23,8 +25,8 @@ func TestWhatIsStoredIsRead(t *testing.T) {
 			is("movedPlace", at(8)), is("movedAt", at(9)), is("skipped", bson.A{bson.D{is("_id", "e10"), is("sequence", at(10))}}),
 		}), subscriptionDocument{
 			id: "s", policy: policy{version: 1, ordered: true, offsetReset: "latest", delivery: "at-most-once", maxRetries: 3, retryDelay: 4, multiplier: 5, retention: 2},
-			cursor: cursor{sequence: at(6), eventID: "e6"}, legacyCursor: cursor{createdAt: 7, eventID: "e7"},
-			skipped: []cursor{{sequence: at(10), eventID: "e10"}}, moved: moved{at(8), at(9)},
+			cursor: cursor{Sequence: at(6), EventID: "e6"}, legacyCursor: cursor{CreatedAt: 7, EventID: "e7"},
+			skipped: []cursor{{Sequence: at(10), EventID: "e10"}}, moved: discovery.Moved{Key: at(8), At: at(9)},
 		}},
 		{decodeDelivery(bson.D{
 			is("_id", "d"), is("eventId", "e"), is("topic", "t"), is("status", "error"), is("createdAt", bson.DateTime(1)), is("updatedAt", bson.DateTime(2)),

@@ -12,7 +12,7 @@ import (
 // doubts are the claims and leases that were asked for without an answer, and that the database
 // does not have. Their commands may still be on the way: the database can run them after their
 // worker has given up and gone on. Then nobody would know that they are held, so they are given
-// back again and again, until they can arrive no more (W11).
+// back again and again, until they can arrive no more.
 type doubts struct {
 	*core
 	work     *work

@@ -51,7 +51,7 @@ func (x *execution) finish() {
 }
 
 // handle runs the handler in a task of its own and waits for it, cancelling its context at the
-// deadline of the lease: before anybody else can start (W6).
+// deadline of the lease: before anybody else can start.
 func (x *execution) handle(event eventDocument) error {
 	w := x.workers
 	ctx, cancel := context.WithCancelCause(context.WithValue(w.context, handlerOf{}, w.core))
@@ -82,7 +82,7 @@ func (x *execution) record(outcome outcome) error {
 		if outcome.left {
 			return nil
 		}
-		return x.leaseLost("the lease ran out before the handler started")
+		return x.leaseLost("the lease expired before the handler started")
 	case x.lost:
 		return x.leaseLost("the handler's outcome is dropped")
 	case outcome.failure == nil:

@@ -34,7 +34,7 @@ type failure struct {
 }
 
 // Longest texts that an error record holds, in bytes: an oversized error must not make the write
-// that records it fail (W18).
+// that records it fail.
 const (
 	longestName    = 256
 	longestMessage = 2048
@@ -63,7 +63,7 @@ func bounded(text string, most int) string {
 
 // call runs the handler unless the lease or the subscription is over, and notes the outcome
 // whatever the handler does: return, panic with any value, or end its goroutine (as t.FailNow
-// does). Nothing gives the turn away between the check and the start (W7).
+// does). Nothing gives the turn away between the check and the start.
 func (x *execution) call(ctx context.Context, deliver deliverFunc, event eventDocument) {
 	w := x.workers
 	result := outcome{}
@@ -105,7 +105,7 @@ func guard(handler func() error, unfinished *failure) (result *failure) {
 // unreadable stands for a value whose own methods panic.
 const unreadable = "(unreadable value)"
 
-// describe writes a value that a stranger made, whose methods may panic (W27).
+// describe writes a value that a stranger made, whose methods may panic.
 func describe(value any) (text string) {
 	defer func() {
 		if recovered := recover(); recovered != nil {

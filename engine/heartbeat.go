@@ -35,7 +35,7 @@ func (x *execution) heartbeat() {
 // lease that keeps others from its topic.
 //
 // A lease is lost when no document matches the token. That a document matched but did not change
-// (equal dates within one millisecond) is not a loss (W2).
+// (equal dates within one millisecond) is not a loss.
 func (x *execution) renew() error {
 	w := x.workers
 	asked := w.host.Monotonic()

@@ -7,6 +7,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
@@ -28,14 +29,14 @@ func (s *subscriptions) latestStart(ctx context.Context, topic string) (fields b
 		return nil, err
 	}
 	var skipped []cursor
-	for _, feed := range []feed{{byCreation: true}, {}} {
+	for _, feed := range []feed{newFeed(true), newFeed(false)} {
 		start, recent, err := s.startOf(ctx, topic, &feed, now)
 		if err != nil {
 			return nil, err
 		}
 		fields = append(fields, feed.storedCursor(start)...)
 		for _, event := range recent {
-			skipped = append(skipped, event.position())
+			skipped = append(skipped, event.Position())
 		}
 	}
 	return append(fields, storedSkipped(skipped)...), nil
@@ -48,8 +49,8 @@ func storedSkipped(events []cursor) bson.D {
 	}
 	skipped := make(bson.A, len(events))
 	for i, event := range events {
-		feed := feed{byCreation: event.sequence.IsZero()}
-		skipped[i] = bson.D{is("_id", event.eventID), is(feed.field(), feed.value(event))}
+		feed := newFeed(event.Sequence.IsZero())
+		skipped[i] = bson.D{is("_id", event.EventID), is(feed.field(), feed.value(event))}
 	}
 	return bson.D{is("skipped", skipped)}
 }
@@ -62,7 +63,7 @@ func (s *subscriptions) startOf(ctx context.Context, topic string, feed *feed, n
 	}
 	before, err := s.newest(ctx, topic, feed, 1, "$lt", now)
 	if len(before) > 0 {
-		start = before[0].position()
+		start = before[0].Position()
 	}
 	return start, recent, err
 }
@@ -72,7 +73,7 @@ func (s *subscriptions) startOf(ctx context.Context, topic string, feed *feed, n
 func (s *subscriptions) newest(ctx context.Context, topic string, feed *feed, limit int64, side string, now bson.Timestamp) ([]eventDocument, error) {
 	reply, err := s.run(ctx, store.Command{
 		Point: protocol.SubscriptionLatest, Kind: store.Find, Collection: s.collections.events,
-		Filter:     append(feed.only(), is("topic", topic), is(feed.field(), bson.D{is(side, feed.value(s.windowStart(now)))})),
+		Filter:     append(feed.only(), is("topic", topic), is(feed.field(), bson.D{is(side, feed.value(discovery.WindowStart(now, s.options.LegacyWindow)))})),
 		Projection: bson.D{is(feed.field(), int32(1))},
 		Sort:       bson.D{is(feed.field(), int32(-1)), is("_id", int32(-1))},
 		Limit:      limit,
@@ -93,7 +94,7 @@ func (s *subscriptions) settleAll(ctx context.Context, topic string) (now bson.T
 			Filter: there, Projection: ofEvents, Limit: mostTogether,
 		})
 		if err == nil {
-			err = s.settleStamps(ctx, decodeEvents(reply.Documents), reply.Time)
+			err = discovery.ConfirmStamps(stamper{ctx, s.collections.events, s.run}, decodeEvents(reply.Documents), reply.Time)
 		}
 		if now.IsZero() { // what comes later is new for the group
 			now = reply.Time
@@ -101,7 +102,7 @@ func (s *subscriptions) settleAll(ctx context.Context, topic string) (now bson.T
 			there = append(there, is("$or", bson.A{bson.D{is("sequence", before)}, bson.D{is("firstSequence", before)}}))
 		}
 		switch {
-		case errors.Is(err, errRestamped): // by others, who will have settled them in a moment
+		case errors.Is(err, discovery.ErrRestamped): // by others, who will have settled them in a moment
 		case err != nil || len(reply.Documents) < mostTogether:
 			return reply.Time, err
 		}
@@ -112,7 +113,7 @@ func decodeSkipped(value any) (skipped []cursor) {
 	list, _ := value.(bson.A)
 	for _, entry := range list {
 		event, _ := entry.(bson.D)
-		skipped = append(skipped, decodeEvent(event).position())
+		skipped = append(skipped, decodeEvent(event).Position())
 	}
 	return skipped
 }
@@ -121,9 +122,9 @@ func decodeSkipped(value any) (skipped []cursor) {
 func (t *topicState) skip(events []cursor) {
 	t.beforeStart = nil
 	for _, event := range slices.Backward(events) { // the oldest first: the horizon is in that order
-		if feed := t.feedOf(event); !feed.cursor.passed(event) {
-			feed.horizon.add(event, 0)
-			feed.mine = true // see that the cursor passes them
+		if feed := t.feedOf(event); !feed.Cursor.Passed(event) {
+			feed.Remember(event, 0)
+			feed.Owned = true // see that the cursor passes them
 			t.beforeStart = append(t.beforeStart, event)
 		}
 	}
@@ -134,7 +135,7 @@ func (t *topicState) skip(events []cursor) {
 func (t *topicState) skippedUntil(feed *feed, to cursor) bson.D {
 	if len(t.beforeStart) == 0 || slices.ContainsFunc(t.beforeStart, func(event cursor) bool {
 		other := t.feedOf(event)
-		return !other.cursor.passed(event) && !(other == feed && to.passed(event))
+		return !other.Cursor.Passed(event) && !(other == feed && to.Passed(event))
 	}) {
 		return nil
 	}

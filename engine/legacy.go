@@ -1,21 +1,16 @@
 package engine
 
 import (
-	"cmp"
 	"context"
-	"math"
 	"slices"
-	"strings"
 	"time"
-
-	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
 // Publishers of Pulse before 4.4 give their events no sequence: they carry only the time of the
 // publisher's clock. Such legacy events are found by that time, as Pulse finds them, behind a
 // cursor of their own in the same fields. Since clocks differ, the cursor keeps a distance to the
-// present, the legacy window, and a look back finds what was stamped earlier and stored later
-// (W20): it is the same machinery as for late visibility.
+// present, the legacy window, and a look back finds what was stamped earlier and stored later:
+// it is the same machinery as for late visibility.
 //
 // Little of this burdens those who have no such publishers: a process looks for legacy events when
 // it subscribes, when a change stream opens or shows one, and every few lock timeouts; in every
@@ -26,7 +21,7 @@ import (
 // the earlier one goes first.
 
 // discoverLegacy materializes the legacy events of the topics when it is time to look for them.
-func (d *discovery) discoverLegacy(ctx context.Context, topics []*topicState) error {
+func (d *discoverer) discoverLegacy(ctx context.Context, topics []*topicState) error {
 	now := d.host.Monotonic()
 	// one may have been subscribed since the last pass began
 	isNew := func(topic *topicState) bool { return !topic.legacyLooked }
@@ -46,7 +41,7 @@ func (d *discovery) discoverLegacy(ctx context.Context, topics []*topicState) er
 			d.news.ready = true
 			d.nextLegacy = now
 		}
-		if err != nil || len(topic.legacy.horizon.seen) > 0 {
+		if err != nil || len(topic.legacy.Seen) > 0 {
 			// after an error not before the next pass
 			d.nextLegacy = min(d.nextLegacy, now+d.options.PollInterval)
 		}
@@ -55,7 +50,7 @@ func (d *discovery) discoverLegacy(ctx context.Context, topics []*topicState) er
 	return nil
 }
 
-func (d *discovery) legacyPause() time.Duration {
+func (d *discoverer) legacyPause() time.Duration {
 	if !d.listening {
 		return d.options.PollInterval
 	}
@@ -65,55 +60,37 @@ func (d *discovery) legacyPause() time.Duration {
 // One lease serves both feeds of a topic, so who holds it for one of them may have kept another
 // worker from the other: leftToOther is what that worker does, and lookAtOther what the holder does
 // afterwards.
-func (d *discovery) leftToOther(feed *feed) {
-	if feed.byCreation {
-		feed.left = true
+func (d *discoverer) leftToOther(topic *topicState, feed *feed) {
+	if feed.Legacy {
+		topic.legacyLeft = true
 		d.nextLegacy = min(d.nextLegacy, d.host.Monotonic()+d.options.PollInterval)
 	}
 }
 
-func (d *discovery) lookAtOther(topic *topicState, feed *feed) {
+func (d *discoverer) lookAtOther(topic *topicState, feed *feed) {
 	switch {
-	case feed.byCreation:
-		feed.left = false
+	case feed.Legacy:
+		topic.legacyLeft = false
 		d.news.ready = true
-	case topic.legacy.left:
-		topic.legacy.left = false
+	case topic.legacyLeft:
+		topic.legacyLeft = false
 		d.nextLegacy = d.host.Monotonic()
 	}
-}
-
-// place is where the delivery of the event stands among the others of an ordered topic. It is never
-// zero, which a server may replace by the present, and the years that a timestamp cannot hold count
-// as the nearest that it can.
-func (e eventDocument) place() bson.Timestamp {
-	switch {
-	case !e.first.IsZero():
-		return e.first
-	case !e.legacy():
-		return e.sequence
-	}
-	at := min(max(e.createdAt, 0), math.MaxUint32*1000+999)
-	return bson.Timestamp{T: uint32(at / 1000), I: uint32(at%1000) + 1}
-}
-
-func (e eventDocument) comparePlace(other eventDocument) int {
-	return cmp.Or(e.place().Compare(other.place()), strings.Compare(e.id, other.id))
 }
 
 // passed tells whether the group's cursor is at the delivery's event or behind it.
 func (t *topicState) passed(delivery deliveryDocument) bool {
 	feed, event := t.place(delivery)
-	return feed.cursor.passed(event)
+	return feed.Cursor.Passed(event)
 }
 
 // place is where the delivery's event stands, or stood.
 func (t *topicState) place(delivery deliveryDocument) (*feed, cursor) {
 	if delivery.legacy {
-		return &t.legacy, cursor{createdAt: delivery.eventCreated, eventID: delivery.eventID}
+		return &t.legacy, cursor{CreatedAt: delivery.eventCreated, EventID: delivery.eventID}
 	}
 	if !delivery.restamped.IsZero() {
-		return &t.feed, cursor{sequence: delivery.restamped, eventID: delivery.eventID}
+		return &t.feed, cursor{Sequence: delivery.restamped, EventID: delivery.eventID}
 	}
-	return &t.feed, cursor{sequence: delivery.place, eventID: delivery.eventID}
+	return &t.feed, cursor{Sequence: delivery.place, EventID: delivery.eventID}
 }

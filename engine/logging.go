@@ -25,8 +25,8 @@ func (c *core) logFailure(attempt attemptDocument, next time.Duration, final boo
 		slog.String("code", attempt.errorCode), slog.String("error", document.Text(attempt.failure, "message")),
 	}
 	if final {
-		c.log(slog.LevelError, "fencepost: a delivery has failed for good", attributes...)
+		c.log(slog.LevelError, "fencepost: delivery failed permanently", attributes...)
 		return
 	}
-	c.log(slog.LevelWarn, "fencepost: an attempt has failed", append(attributes, slog.Duration("next", next))...)
+	c.log(slog.LevelWarn, "fencepost: attempt failed", append(attributes, slog.Duration("next", next))...)
 }

@@ -58,8 +58,8 @@ func TestFailedAttemptsAndDeliveriesAreLogged(t *testing.T) {
 	failed := "group=billing topic=order.created event=" + id + " attempt=%d code=handler_error error=$.amount: declined"
 	want := []string{
 		"INFO fencepost: started group=billing workers=4 change streams=true",
-		"WARN fencepost: an attempt has failed " + fmt.Sprintf(failed, 1) + " next=1s",
-		"ERROR fencepost: a delivery has failed for good " + fmt.Sprintf(failed, 2),
+		"WARN fencepost: attempt failed " + fmt.Sprintf(failed, 1) + " next=1s",
+		"ERROR fencepost: delivery failed permanently " + fmt.Sprintf(failed, 2),
 		"INFO fencepost: stopped group=billing",
 	}
 	if !slices.Equal(logged, want) {

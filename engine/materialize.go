@@ -9,30 +9,35 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/document"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// materialize turns events into deliveries, each with its first attempt. It
-// can be repeated at will, since the unique indexes keep one delivery for each group and event, and
-// one attempt for each delivery and number. A delivery that is left without its attempt is
-// completed by reconciliation.
-func (d *discovery) materialize(ctx context.Context, topic *topicState, lease *discovering, events []eventDocument) error {
-	for batch := range slices.Chunk(events, d.options.DiscoveryBatch) {
+// Materialize creates deliveries, each with its first attempt. The unique indexes make it
+// idempotent. Reconciliation completes a delivery that is left without its attempt.
+func (p *feedPort) Materialize(events []eventDocument) error {
+	for batch := range slices.Chunk(events, p.options.DiscoveryBatch) {
 		if len(batch) > 1 { // for one, writing is as cheap as asking
-			unknown, err := d.unknownEvents(ctx, batch)
+			if err := p.keepLease(); err != nil {
+				return err
+			}
+			unknown, err := p.unknownEvents(p.ctx, batch)
 			if err != nil {
 				return err
 			}
 			if len(unknown) < len(batch) {
-				d.work.suspect() // another replica has made attempts that we may claim
+				p.work.suspect() // another replica has created attempts that we may claim
 			}
 			if batch = unknown; len(batch) == 0 {
 				continue
 			}
 		}
-		created, late := d.writeDeliveries(ctx, batch, len(batch) > 1, lease.now, lease.ends)
-		d.wasNeeded(len(created) > 0)
-		if err := d.createFirstAttempts(ctx, topic, created, lease.now); err != nil || late != nil {
+		if err := p.keepLease(); err != nil {
+			return err
+		}
+		created, late := p.writeDeliveries(p.ctx, batch, len(batch) > 1, p.granted, p.lease.ends)
+		p.wasNeeded(len(created) > 0)
+		if err := p.createFirstAttempts(p.ctx, p.topic, created, p.granted); err != nil || late != nil {
 			return errors.Join(late, err)
 		}
 	}
@@ -40,31 +45,31 @@ func (d *discovery) materialize(ctx context.Context, topic *topicState, lease *d
 }
 
 // errTooLate says that the database has refused to create deliveries.
-var errTooLate = fmt.Errorf("%w: materialization came too late: the next look does it", ErrLeaseLost)
+var errTooLate = fmt.Errorf("%w: delivery.create missed its deadline; retrying on the next scan", ErrLeaseLost)
 
 // createDeliveries returns the deliveries that it has created, also if there is an error: those
 // that exist already are their creator's. From a time on, by the database's clock, none is created:
 // the error is errTooLate then. now is a date or "$$NOW".
-func (d *discovery) createDeliveries(ctx context.Context, events []eventDocument, now any, until bson.DateTime) (created []deliveryDocument, err error) {
+func (d *discoverer) createDeliveries(ctx context.Context, events []eventDocument, now any, until bson.DateTime) (created []deliveryDocument, err error) {
 	return d.writeDeliveries(ctx, events, false, now, until)
 }
 
 // writeDeliveries is createDeliveries. fresh says that the deliveries are unlikely to exist, and
 // that now is a date.
-func (d *discovery) writeDeliveries(ctx context.Context, events []eventDocument, fresh bool, now any, until bson.DateTime) (created []deliveryDocument, err error) {
+func (d *discoverer) writeDeliveries(ctx context.Context, events []eventDocument, fresh bool, now any, until bson.DateTime) (created []deliveryDocument, err error) {
 	hint := indexDelivery
 	deliveries := make([]deliveryDocument, len(events))
 	statements := make([]store.Statement, len(events))
 	for i, event := range events {
-		deliveries[i] = deliveryDocument{id: d.host.NewID(), eventID: event.id, topic: event.topic, status: statusPending}
-		deliveries[i].place, deliveries[i].restamped = event.place(), event.now()
-		deliveries[i].eventCreated, deliveries[i].legacy = event.createdAt, event.legacy()
+		deliveries[i] = deliveryDocument{id: d.host.NewID(), eventID: event.ID, topic: event.Topic, status: statusPending}
+		deliveries[i].place, deliveries[i].restamped = event.OrderKey(), event.NewStamp()
+		deliveries[i].eventCreated, deliveries[i].legacy = event.CreatedAt, event.Legacy()
 		if fresh {
 			statements[i], hint = d.insertDelivery(deliveries[i], now, until), ""
 			continue
 		}
 		statements[i] = store.Statement{
-			Filter:   bson.D{d.ofGroup, is("eventId", event.id)},
+			Filter:   bson.D{d.ofGroup, is("eventId", event.ID)},
 			Pipeline: []bson.D{{is("$set", newDelivery(deliveries[i], now, until))}},
 			Upsert:   true,
 		}
@@ -98,7 +103,7 @@ func (d *discovery) writeDeliveries(ctx context.Context, events []eventDocument,
 // newDelivery is the update that fills a delivery which does not exist yet and leaves one that
 // exists alone. It is fenced by the database's clock: a discoverer that was paused cannot create a
 // delivery after its lease has ended, when another may have discovered the event, and retention
-// forgotten it (W4).
+// forgotten it.
 func newDelivery(delivery deliveryDocument, now any, until bson.DateTime) bson.D {
 	set := bson.D{
 		is("status", bson.D{is("$ifNull", bson.A{"$status", inTime(statusPending, until)})}),
@@ -152,7 +157,7 @@ func inTime(value any, until bson.DateTime) bson.D {
 var refuseLate = bson.D{is("$toLong", bson.D{is("$concat", bson.A{"too late to materialize", bson.D{is("$ifNull", bson.A{"$none", ""})}})})}
 
 // createFirstAttempts inserts attempt number 1 of each.
-func (d *discovery) createFirstAttempts(ctx context.Context, topic *topicState, deliveries []deliveryDocument, now bson.DateTime) error {
+func (d *discoverer) createFirstAttempts(ctx context.Context, topic *topicState, deliveries []deliveryDocument, now bson.DateTime) error {
 	if len(deliveries) == 0 {
 		return nil
 	}
@@ -177,4 +182,24 @@ func (d *discovery) createFirstAttempts(ctx context.Context, topic *topicState, 
 		}
 	}
 	return err
+}
+
+// unknownEvents leaves out the events that other replicas have materialized: one read instead of a
+// write for each.
+func (d *discoverer) unknownEvents(ctx context.Context, events []eventDocument) ([]eventDocument, error) {
+	ids := list(events, func(event eventDocument) string { return event.ID })
+	reply, err := d.run(ctx, store.Command{
+		Point: protocol.DiscoveryKnown, Kind: store.Find, Collection: d.collections.deliveries,
+		Filter:     bson.D{d.ofGroup, is("eventId", bson.D{is("$in", ids)})},
+		Projection: bson.D{is("eventId", int32(1))},
+		Hint:       indexDelivery,
+	})
+	if err != nil {
+		return nil, err
+	}
+	known := map[string]bool{} // looked up only
+	for _, delivery := range reply.Documents {
+		known[document.Text(delivery, "eventId")] = true
+	}
+	return slices.DeleteFunc(slices.Clone(events), func(event eventDocument) bool { return known[event.ID] }), nil
 }

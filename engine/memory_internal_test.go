@@ -53,13 +53,6 @@ func TestWhatMayWaitForHoursIsBounded(t *testing.T) {
 	if len(news.due) != mostDue || news.due[mostDue-1].at != mostDue-1 {
 		t.Errorf("%d retries are remembered, want the first %d", len(news.due), mostDue)
 	}
-	discovery := &discovery{core: shared, news: news}
-	for n := range uint32(mostNoticed + 5) {
-		discovery.lookFor(topic, eventDocument{id: fmt.Sprint(n), sequence: bson.Timestamp{T: 1, I: n + 1}})
-	}
-	if len(topic.noticed) != mostNoticed {
-		t.Errorf("%d events are remembered, want %d", len(topic.noticed), mostNoticed)
-	}
 	deliveries := &deliveries{core: shared}
 	for n := range mostTorn + 5 {
 		deliveries.tear("first", fmt.Sprint(n))
@@ -80,7 +73,7 @@ func TestTornDeliveriesAreTakenAFewAtATime(t *testing.T) {
 		t.Errorf("%d are left for the next pass, want 3; %v", len(repair.deliveries.torn), err)
 	}
 	for _, before := range []int{mostTorn/2 - 1, mostTorn / 2} {
-		discovery := &discovery{
+		discovery := &discoverer{
 			core: &core{host: halted{}, store: unanswered{meanwhile: func() {}}}, work: &work{signal: unheard{}}, deliveries: &deliveries{torn: make([]string, before)},
 		}
 		_, err := discovery.createDeliveries(t.Context(), make([]eventDocument, 1), nil, 0)
@@ -163,7 +156,7 @@ func TestAProcessLooksForDeliveriesWithoutDatesUntilThereAreNone(t *testing.T) {
 		{true, true, true, true}, {true, true, false, false}, {true, false, false, false},
 		{false, false, true, true}, {false, false, false, false},
 	} {
-		topic.more = want.backlog
+		topic.Backlog = want.backlog
 		more, err := r.repairUndated(t.Context(), false)
 		if more || err != nil || r.waiting != want.waits || r.undated != want.undated || r.moreUndated != want.hides {
 			t.Errorf("pass %d: %v, %v; %v, %v, %v, want %+v", n, more, err, r.waiting, r.undated, r.moreUndated, want)
@@ -173,7 +166,7 @@ func TestAProcessLooksForDeliveriesWithoutDatesUntilThereAreNone(t *testing.T) {
 	if _, err := r.repairUndated(t.Context(), false); err == nil || !r.undated {
 		t.Errorf("without an answer: %v, and it looks again %v", err, r.undated)
 	}
-	if !topic.mine || len(topic.horizon.seen) != 1 {
+	if !topic.Owned || len(topic.Seen) != 1 {
 		t.Errorf("the cursor is not led past the event: %+v", topic.feed)
 	}
 }
@@ -197,8 +190,8 @@ func TestABacklogIsLookedThroughForEventsThatNobodyKnows(t *testing.T) {
 	topic := &topicState{name: "orders"}
 	ended := []deliveryDocument{{topic: "orders", eventID: "a", place: bson.Timestamp{T: 1}}, {topic: "orders", eventID: "b", place: bson.Timestamp{T: 2}}}
 	feed, known := topic.place(ended[1])
-	feed.more = true
-	feed.horizon.add(known, 0)
+	feed.Backlog = true
+	feed.Remember(known, 0)
 	retention := &retention{subscriptions: &subscriptions{topics: []*topicState{topic}}}
 	if !retention.leadCursorPast(ended) || retention.leadCursorPast(ended[1:]) {
 		t.Error("it waits for what is known, or not for what is unknown")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
+	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
 )
 
 // news is what the coordinator waits for.
@@ -47,12 +48,12 @@ func (n *news) gatherNoMore() {
 // forgetSeen drops the announcements that came during a pass and of events that the pass has seen.
 // Of many it drops none: looking once more is cheaper than looking them up.
 func (n *news) forgetSeen() {
-	if len(n.announced) > fewSeen {
+	if len(n.announced) > discovery.FewSeen {
 		return
 	}
 	n.announced = slices.DeleteFunc(n.announced, func(a announcement) bool {
-		isIt := func(at cursor) bool { return at.eventID == a.eventID }
-		return slices.ContainsFunc(a.topic.horizon.seen, isIt) || slices.ContainsFunc(a.topic.legacy.horizon.seen, isIt)
+		isIt := func(at cursor) bool { return at.EventID == a.eventID }
+		return slices.ContainsFunc(a.topic.Seen, isIt) || slices.ContainsFunc(a.topic.legacy.Seen, isIt)
 	})
 }
 

@@ -32,13 +32,13 @@ type notice struct {
 }
 
 // notice wakes the coordinator for an event that discovery has not seen, now or later.
-func (d *discovery) notice(topic *topicState, event eventDocument) {
-	feed, at := topic.feedOf(event.position()), event.position()
+func (d *discoverer) notice(topic *topicState, event eventDocument) {
+	feed, at := topic.feedOf(event.Position()), event.Position()
 	switch {
-	case feed.knows(at) && event.unsettled: // every look finds it, wherever the cursor stands
-		d.news.announce(topic, event.id)
-	case feed.knows(at):
-	case d.patience > 0 && !event.unsettled && !feed.byCreation:
+	case feed.Knows(at) && event.Marked: // every look finds it, wherever the cursor stands
+		d.news.announce(topic, event.ID)
+	case feed.Knows(at):
+	case d.patience > 0 && !event.Marked && !feed.Legacy:
 		d.notices = append(d.notices, notice{d.host.Monotonic() + d.patience, topic, event})
 		d.news.signal.Broadcast()
 	default:
@@ -47,43 +47,41 @@ func (d *discovery) notice(topic *topicState, event eventDocument) {
 }
 
 // lookFor has discovery look at once.
-func (d *discovery) lookFor(topic *topicState, event eventDocument) {
-	feed := topic.feedOf(event.position())
-	if len(feed.noticed) < mostNoticed {
-		feed.noticed = append(feed.noticed, event.position())
-	}
-	if feed.byCreation {
+func (d *discoverer) lookFor(topic *topicState, event eventDocument) {
+	feed := topic.feedOf(event.Position())
+	feed.Notice(event.Position())
+	if feed.Legacy {
 		d.nextLegacy = 0
 	}
-	d.news.announce(topic, event.id)
+	d.news.announce(topic, event.ID)
 }
 
 // wasNeeded learns from who has discovered an event.
-func (d *discovery) wasNeeded(needed bool) {
+func (d *discoverer) wasNeeded(needed bool) {
 	if d.patience = min(mostPatience, max(leastPatience, 2*d.patience)); needed {
 		d.patience = 0
 	}
 }
 
 // noticesDue tells whether it is time to ask.
-func (d *discovery) noticesDue() bool {
+func (d *discoverer) noticesDue() bool {
 	return len(d.notices) > 0 && d.notices[0].at <= d.host.Monotonic()
 }
 
 // askAround asks which of the noticed events others have discovered by now, and looks for the rest.
-func (d *discovery) askAround(ctx context.Context) error {
+func (d *discoverer) askAround(ctx context.Context) error {
 	notices := slices.DeleteFunc(d.notices, func(n notice) bool { // a poll may have come first
-		return n.topic.feedOf(n.event.position()).knows(n.event.position())
+		return n.topic.feedOf(n.event.Position()).Knows(n.event.Position())
 	})
 	d.notices = nil
 	if len(notices) == 0 {
 		return nil
 	}
-	discovered, err := d.discovered(ctx, list(notices, func(n notice) string { return n.event.id }))
+	discovered, err := d.discovered(ctx, list(notices, func(n notice) string { return n.event.ID }))
 	needed := false
 	for _, notice := range notices {
-		if discovered[notice.event.id] {
-			d.remember(notice.topic.feedOf(notice.event.position()), notice.event)
+		if discovered[notice.event.ID] {
+			d.remember(notice.topic.feedOf(notice.event.Position()), notice.event)
 			continue
 		}
 		needed = true
@@ -93,34 +91,13 @@ func (d *discovery) askAround(ctx context.Context) error {
 	return err
 }
 
-// leaveOut takes out of a look what others have discovered, so that no lease is taken for it. It
-// tells whether there was any.
-func (d *discovery) leaveOut(ctx context.Context, feed *feed, look *look) (leftOut bool, err error) {
-	events := append(slices.Clone(look.late), look.fresh...)
-	if len(events) == 0 || slices.ContainsFunc(events, func(e eventDocument) bool { return e.unsettled }) {
-		return false, nil
-	}
-	discovered, err := d.discovered(ctx, list(events, func(e eventDocument) string { return e.id }))
-	if err != nil {
-		return false, err
-	}
-	known := func(event eventDocument) bool {
-		if discovered[event.id] {
-			d.remember(feed, event)
-		}
-		return discovered[event.id]
-	}
-	look.late, look.fresh = slices.DeleteFunc(look.late, known), slices.DeleteFunc(look.fresh, known)
-	return len(look.late)+len(look.fresh) < len(events), nil
-}
-
-func (d *discovery) remember(feed *feed, event eventDocument) {
-	feed.horizon.add(event.position(), d.host.Monotonic()+d.options.PollInterval)
+func (d *discoverer) remember(feed *feed, event eventDocument) {
+	feed.Remember(event.Position(), d.host.Monotonic()+d.options.PollInterval)
 }
 
 // discovered asks which of the events have attempts, and wakes the workers if there is one that
 // nobody has claimed.
-func (d *discovery) discovered(ctx context.Context, ids bson.A) (map[string]bool, error) {
+func (d *discoverer) discovered(ctx context.Context, ids bson.A) (map[string]bool, error) {
 	reply, err := d.run(ctx, store.Command{
 		Point: protocol.DiscoveryAsk, Kind: store.Find, Collection: d.collections.history,
 		Filter:     bson.D{is("eventId", bson.D{is("$in", ids)}), d.ofGroup},

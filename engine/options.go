@@ -236,7 +236,7 @@ type SubscribeOptions struct {
 	RetryDelay time.Duration
 	// RetryMultiplier multiplies the wait before each further attempt. Default 2. The longest wait
 	// may not exceed 100 years. An event whose worker is lost twice waits for up to a lock timeout
-	// more: see "An event that kills its process" in the package's README.
+	// more: see "Poison events" in the package's README.
 	RetryMultiplier float64
 	// MaxConcurrency is how many handlers of this topic run at once in this process. Default
 	// Options.Workers; always 1 for an ordered topic.

@@ -53,7 +53,7 @@ func (s *subscriptions) agree(ctx context.Context, topic string, wanted policy) 
 			return stored, err
 		}
 	}
-	return stored, fmt.Errorf("fencepost: the policy of group %s for topic %s is being replaced by others all the time", s.options.ConsumerGroup, topic)
+	return stored, fmt.Errorf("fencepost: the policy of group %s for topic %s keeps changing concurrently", s.options.ConsumerGroup, topic)
 }
 
 // refuseNewerPulse keeps events from being lost in silence: Pulse 4.5 and later has passed them,

@@ -98,7 +98,7 @@ func (s restless) Run(ctx context.Context, c store.Command) (store.Reply, error)
 // TestAPolicyIsReplacedAfterOthersHaveReplacedIt has a group with two topics, of which one gets a
 // new policy.
 func TestAPolicyIsReplacedAfterOthersHaveReplacedIt(t *testing.T) {
-	for others, want := range map[int]string{9: "", 10: "is being replaced by others all the time"} {
+	for others, want := range map[int]string{9: "", 10: "keeps changing concurrently"} {
 		inside(t, func(ctx context.Context, p *sim.Process) {
 			old, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 			for _, topic := range []engine.Topic[int]{engine.NewTopic[int]("order.paid"), orders} {

@@ -8,6 +8,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
@@ -31,7 +32,7 @@ func (e *Engine) publish(ctx context.Context, topic string, data any, headers ma
 	if err != nil {
 		return "", err
 	}
-	if !stored.stamp.IsZero() && isLate(stored.stamp, stored.at) {
+	if !stored.stamp.IsZero() && discovery.IsLate(stored.stamp, stored.at) {
 		if err := e.restamp(ctx, id, stored.stamp); err != nil {
 			return "", err
 		}
@@ -84,7 +85,7 @@ func (e *Engine) storeEvent(ctx context.Context, id string, fields bson.D) (stor
 	}
 	reply, err := e.send(ctx, command)
 	if duplicate := err; store.IsDuplicateKey(err) {
-		// The ID is ours alone: an earlier sending of this command has stored it (W12). A majority
+		// The ID is ours alone: an earlier sending of this command has stored it. A majority
 		// may not have it yet. A write that changes nothing waits for that.
 		reply, err = e.run(ctx, store.Command{
 			Point: protocol.PublishVerify, Kind: store.FindAndModify, Collection: e.collections.events,
@@ -94,7 +95,7 @@ func (e *Engine) storeEvent(ctx context.Context, id string, fields bson.D) (stor
 			err = duplicate
 		}
 	}
-	return publication{decodeEvent(reply.Document).sequence, reply.Time}, err
+	return publication{decodeEvent(reply.Document).Sequence, reply.Time}, err
 }
 
 // send sends a publication, and again while its outcome is unknown.

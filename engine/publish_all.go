@@ -8,6 +8,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/observe"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -139,7 +140,7 @@ func (e *Engine) publishTogether(ctx context.Context, topic string, events []new
 		return nil, err
 	}
 	// what was answered so soon cannot have been stamped long before; a stamp counts whole seconds
-	if len(unkeyed) > 0 && e.host.Monotonic()-sent >= (visibilityWindow-1)*time.Second {
+	if len(unkeyed) > 0 && e.host.Monotonic()-sent >= (discovery.Window-1)*time.Second {
 		if err := e.restampLate(ctx, bson.D{is("_id", bson.D{is("$in", unkeyed)})}, visible); err != nil {
 			return nil, err
 		}
@@ -182,10 +183,10 @@ func (e *Engine) restampLate(ctx context.Context, them bson.D, visible bson.Time
 		After:      visible,
 	})
 	for _, event := range decodeEvents(reply.Documents) {
-		if !isLate(event.sequence, visible) {
+		if !discovery.IsLate(event.Sequence, visible) {
 			break
 		}
-		if err := e.restamp(ctx, event.id, event.sequence); err != nil {
+		if err := e.restamp(ctx, event.ID, event.Sequence); err != nil {
 			return err
 		}
 	}

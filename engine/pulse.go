@@ -15,7 +15,7 @@ import (
 // overtake others that were published before them. Those whose events are gone stay without.
 //
 // To materialize an event again adds what its delivery lacks, and changes nothing else.
-func (d *discovery) placeForeign(ctx context.Context, topic *topicState, head deliveryDocument) error {
+func (d *discoverer) placeForeign(ctx context.Context, topic *topicState, head deliveryDocument) error {
 	reply, err := d.run(ctx, store.Command{
 		Point: protocol.OrderHead, Kind: store.Find, Collection: d.collections.deliveries,
 		Filter: append(d.pendingIn(topic), is("eventSequence", absent)),

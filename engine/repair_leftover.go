@@ -14,7 +14,7 @@ import (
 // removed it. One comes to be when a process that repairs a delivery is paused between reading and
 // writing, for so long that meanwhile the delivery was finished, and forgotten. It can do no harm,
 // since a worker looks at the delivery before it starts a handler; but in an ordered topic no
-// worker would ever look at it, and it would stay for ever (W23).
+// worker would ever look at it, and it would stay for ever.
 
 // sweep ends the leftovers among the attempts that have been due for longer than a lock timeout,
 // the next few in each pass. One that was claimed, by a worker that died before it could look at

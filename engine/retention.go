@@ -31,7 +31,7 @@ type retention struct {
 // something left to do.
 //
 // A delivery is what keeps its event from being discovered again, so it gets its date only when the
-// group's cursor has passed the event (W5). Who moves the cursor looks for what has waited for
+// group's cursor has passed the event. Who moves the cursor looks for what has waited for
 // that. It reports whether it has dated some and there may be more.
 //
 // abandoned asks only for those that ended a lock timeout ago: whoever ended the others will date
@@ -63,6 +63,9 @@ func (r *retention) repairUndated(ctx context.Context, abandoned bool) (more boo
 	err = r.giveDates(ctx, ready)
 	return full && err == nil, err
 }
+
+// cursorMoved notes that deliveries which had to wait may get their expiry now.
+func (r *retention) cursorMoved() { r.undated = r.undated || r.moreUndated }
 
 // waits tells whether this process has ended deliveries that get their dates when the cursor has
 // moved.
@@ -150,12 +153,12 @@ func (r *retention) leadCursorPast(ended []deliveryDocument) (waits bool) {
 			continue
 		}
 		feed, event := topic.place(delivery)
-		if feed.more { // the events in front of it come first
-			waits = waits || !feed.knows(event)
+		if feed.Backlog { // the events in front of it come first
+			waits = waits || !feed.Knows(event)
 			continue
 		}
-		if feed.mine = true; !feed.knows(event) {
-			feed.horizon.add(event, 0)
+		if feed.Owned = true; !feed.Knows(event) {
+			feed.Remember(event, 0)
 		}
 	}
 	return waits
@@ -222,7 +225,7 @@ func (r *retention) date(ctx context.Context, command store.Command, field strin
 }
 
 // expireAttempts dates the attempts of an ended delivery that have ended; one that is left over is
-// dated when it is ended (W23).
+// dated when it is ended.
 func (r *retention) expireAttempts(ofDeliveries bson.E, expires bson.DateTime) store.Statement {
 	return store.Statement{
 		Filter: bson.D{ofDeliveries, is("status", bson.D{is("$in", bson.A{statusSuccess, statusError})})},

@@ -17,7 +17,7 @@ import (
 // reported, and goes on after the poll interval where it was. If it cannot, because the oplog is
 // too short, or too long to be read within the client's timeout, it begins anew: whatever it
 // missed, polling finds.
-func (d *discovery) listen() {
+func (d *discoverer) listen() {
 	var seen bson.D
 	var got time.Duration // monotonic time at which it was seen
 	for !d.closing {
@@ -45,7 +45,7 @@ const longestResume = 10 * time.Minute
 
 // listenFrom follows the change stream after a place, or from now on. It returns the place where
 // the stream has failed.
-func (d *discovery) listenFrom(ctx context.Context, place bson.D) (seen bson.D, err error) {
+func (d *discoverer) listenFrom(ctx context.Context, place bson.D) (seen bson.D, err error) {
 	var stream store.Stream
 	d.host.GiveWay(func() {
 		stream, err = d.store.Watch(ctx, store.Watch{
@@ -73,7 +73,7 @@ func (d *discovery) listenFrom(ctx context.Context, place bson.D) (seen bson.D, 
 			return seen, d.streamError(err)
 		}
 		event := decodeEvent(change.Document)
-		if topic := d.subscriptions.find(event.topic); topic != nil && topic.subscribed {
+		if topic := d.subscriptions.find(event.Topic); topic != nil && topic.subscribed {
 			d.notice(topic, event)
 			d.doubt(event, change.Time)
 		}
@@ -90,7 +90,7 @@ var ofNewEvents = func() bson.D {
 	return append(fields, is("fullDocument._id", int32(1)))
 }()
 
-func (d *discovery) streamError(err error) error {
+func (d *discoverer) streamError(err error) error {
 	if d.closing {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
@@ -47,7 +48,7 @@ func (e *Engine) subscribe(ctx context.Context, name string, options SubscribeOp
 	}
 	topic := e.subscriptions.find(name)
 	if topic == nil {
-		topic = &topicState{name: name, legacy: feed{byCreation: true}}
+		topic = &topicState{name: name, legacy: newFeed(true)}
 		e.subscriptions.topics = append(e.subscriptions.topics, topic)
 	}
 	if topic.subscribed || topic.subscribing {
@@ -70,9 +71,14 @@ func (e *Engine) subscribe(ctx context.Context, name string, options SubscribeOp
 	}
 	options.adopt(stored.policy)
 	topic.subscription = stored
-	topic.moveCursor(stored.cursor)
-	topic.legacy.moveCursor(stored.legacyCursor)
-	topic.more, topic.legacy.more = true, true // nobody has looked yet
+	topic.Config = discovery.Config{
+		Ordered: !options.Unordered, Page: e.options.DiscoveryBatch, IndexPage: indexPages * e.options.DiscoveryBatch,
+		Poll: e.options.PollInterval, LegacyWindow: e.options.LegacyWindow,
+	}
+	topic.legacy.Config = topic.Config
+	topic.SetCursor(stored.cursor)
+	topic.legacy.SetCursor(stored.legacyCursor)
+	topic.Backlog, topic.legacy.Backlog = true, true // nobody has looked yet
 	topic.skip(stored.skipped)
 	topic.options, topic.deliver = options, deliver
 	e.subscriptions.setSubscribed(topic, true)
@@ -110,7 +116,7 @@ func (s *subscriptions) ensureSubscription(ctx context.Context, topic string, wa
 
 // ensureStillSubscribed stores the group's subscription again if somebody has deleted it, from
 // where this process has seen the cursor: without it every worker of the group would wait for ever,
-// in silence (W22). The error that it returns then is for OnError.
+// in silence. The error that it returns then is for OnError.
 //
 // It is called when somebody else has the topic's lease, and looks once in a poll interval.
 func (s *subscriptions) ensureStillSubscribed(ctx context.Context, topic *topicState) error {
@@ -126,9 +132,9 @@ func (s *subscriptions) ensureStillSubscribed(ctx context.Context, topic *topicS
 		}
 		return err
 	}
-	document := append(s.subscriptionFields(topic.name, topic.subscription.policy), topic.storedCursor(topic.cursor)...)
-	document = append(document, topic.legacy.storedCursor(topic.legacy.cursor)...)
-	document = append(document, topic.moved.stored()...)
+	document := append(s.subscriptionFields(topic.name, topic.subscription.policy), topic.storedCursor(topic.Cursor)...)
+	document = append(document, topic.legacy.storedCursor(topic.legacy.Cursor)...)
+	document = append(document, topic.storedMoved()...)
 	document = append(document, storedSkipped(topic.beforeStart)...)
 	_, err = s.run(ctx, store.Command{
 		Point: protocol.SubscriptionCreate, Kind: store.Insert, Collection: s.collections.subscriptions,

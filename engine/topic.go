@@ -168,28 +168,28 @@ type deliverFunc func(context.Context, eventDocument, attemptDocument) error
 
 func decode[T any](group string, stored eventDocument, attempt attemptDocument) (event Event[T], err error) {
 	event = Event[T]{
-		ID:            stored.id,
-		Topic:         stored.topic,
-		CreatedAt:     stored.createdAt.Time(),
+		ID:            stored.ID,
+		Topic:         stored.Topic,
+		CreatedAt:     stored.CreatedAt.Time(),
 		Attempt:       int(attempt.number),
 		DeliveryID:    attempt.deliveryID,
 		ConsumerGroup: group,
 	}
-	if len(stored.headers) > 0 {
-		event.Headers = make(map[string]string, len(stored.headers))
-		for _, header := range stored.headers {
+	if len(stored.Headers) > 0 {
+		event.Headers = make(map[string]string, len(stored.Headers))
+		for _, header := range stored.Headers {
 			event.Headers[header.Key], _ = header.Value.(string)
 		}
 	}
-	if stored.data == nil { // null or absent: a nil pointer, map or slice was published
+	if stored.Data == nil { // null or absent: a nil pointer, map or slice was published
 		return event, nil
 	}
-	kind, bytes, err := bson.MarshalValue(stored.data)
+	kind, bytes, err := bson.MarshalValue(stored.Data)
 	if err == nil {
 		err = bson.RawValue{Type: kind, Value: bytes}.Unmarshal(&event.Data)
 	}
 	if err != nil {
-		return event, fmt.Errorf("fencepost: topic %s: event %s does not fit %T: %w", stored.topic, stored.id, event.Data, err)
+		return event, fmt.Errorf("fencepost: topic %s: event %s does not fit %T: %w", stored.Topic, stored.ID, event.Data, err)
 	}
 	return event, nil
 }

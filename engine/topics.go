@@ -25,9 +25,11 @@ type topicState struct {
 	feed        // of events with a sequence
 	legacy feed // of those without
 
-	claims    claimQueue
-	idleUntil int // see idleRounds
-	prefetch  prefetch
+	quiet      quiet
+	legacyLeft bool // legacy events were left to a lease holder, who may not have scanned them
+	claims     claimQueue
+	idleUntil  int // see idleRounds
+	prefetch   prefetch
 	// deliveries of an ordered topic whose success is recorded, and that wait in endings
 	succeeded []string
 

@@ -12,8 +12,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// An event that expires before the group has looked leaves nothing behind: no delivery, no attempt
-// (W9). Nobody can say afterwards whether there was one, since it is gone with its
+// An event that expires before the group has looked leaves nothing behind: no delivery, no attempt.
+// Nobody can say afterwards whether there was one, since it is gone with its
 // ID. What can be said is that nobody looked for longer than events are kept. So the group
 // remembers, by the database's clock, until when it has seen everything, and whoever finds that
 // this was too long ago reports it, once, and leaves it written down.
@@ -29,7 +29,7 @@ type UndiscoveredError struct {
 }
 
 func (e *UndiscoveredError) Error() string {
-	return fmt.Sprintf("fencepost: events of topic %s that were published from %s to %s may have expired before group %s has seen them: nobody of it looked",
+	return fmt.Sprintf("fencepost: events of topic %s that were published from %s to %s may have expired before group %s discovered them: none of its replicas was scanning",
 		e.Topic, e.From.UTC().Format(time.RFC3339), e.Until.UTC().Format(time.RFC3339), e.ConsumerGroup)
 }
 
@@ -41,7 +41,7 @@ var wasDiscovered = bson.D{is("$gt", bson.A{"$discoveredAt", nil})}
 
 // markDiscovered writes down that everything was seen that was there when the look began, and
 // reports a gap before it. The first mark comes a poll interval after Subscribe.
-func (d *discovery) markDiscovered(ctx context.Context, topic *topicState, looked time.Duration) error {
+func (d *discoverer) markDiscovered(ctx context.Context, topic *topicState, looked time.Duration) error {
 	now := d.host.Monotonic()
 	if d.options.EventRetention == KeepForever || now < topic.nextMark {
 		return nil

@@ -60,7 +60,7 @@ func TestAGroupThatWasAwayForLongerThanEventsAreKeptIsTold(t *testing.T) {
 	reports, handled, w := awayFor(t, 20*time.Minute, 5*time.Minute)
 	if handled != 0 || len(reports) != 1 || !strings.Contains(reports[0], "from 2026-01-01T00:00:") ||
 		!strings.Contains(reports[0], " to 2026-01-01T00:1") ||
-		!strings.Contains(reports[0], "may have expired before group billing has seen them") {
+		!strings.Contains(reports[0], "may have expired before group billing discovered them") {
 		t.Errorf("%d handled, reported %q", handled, reports)
 	}
 	stored := w.Model().Documents(sim.Database, "orionjs.pulse.subscriptions")

@@ -74,9 +74,9 @@ func TestWhoRunsAnOrderedTopicGoesOnWithIt(t *testing.T) {
 // these has found something else by the time the deliveries exist.
 func TestWhatNoWorkerTakesKeepsNoSlot(t *testing.T) {
 	shared, work := &core{host: halted{}, store: silent{}}, &work{signal: unheard{}, resting: 1}
-	discovery := &discovery{core: shared, work: work, deliveries: &deliveries{core: shared}}
+	discovery := &discoverer{core: shared, work: work, deliveries: &deliveries{core: shared}}
 	topic := &topicState{running: 2, options: SubscribeOptions{Unordered: true}}
-	err := discovery.giveAll(t.Context(), topic, []eventDocument{{id: "a"}, {id: "b"}}, []deliveryDocument{{eventID: "a"}, {eventID: "b"}})
+	err := discovery.giveAll(t.Context(), topic, []eventDocument{{ID: "a"}, {ID: "b"}}, []deliveryDocument{{eventID: "a"}, {eventID: "b"}})
 	if err != nil || len(work.offers) != 1 || topic.running != 1 {
 		t.Errorf("%d events are with workers, and hold %d slots; want one of each; %v", len(work.offers), topic.running, err)
 	}

@@ -18,7 +18,7 @@ type workers struct {
 	retention     *retention
 	deliveries    *deliveries
 	endings       *endings
-	discovery     *discovery
+	discovery     *discoverer
 	repair        *repair
 	doubts        *doubts
 

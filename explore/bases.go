@@ -62,6 +62,7 @@ func Bases() []Base {
 		{Name: "in a row", Workload: load(scenarios.TopicLoad{Events: 5, Pause: 2 * time.Second})},
 		{Name: "together", Workload: load(scenarios.TopicLoad{Events: 3, Together: 3})},
 		{Name: "together, answer lost", Workload: load(scenarios.TopicLoad{Events: 3, Together: 3}), Plan: lost(faults.LoseReply, faults.Unanswered, protocol.Publish, 0)},
+		{Name: "slow discoverer", Workload: scenarios.Workload{}, Plan: lost(faults.Stall, faults.Unanswered, protocol.DiscoveryLease, 1500*time.Millisecond)},
 		{Name: "batch", Workload: backlog(3, unordered)},
 		{Name: "prefetch", Workload: backlog(4, engine.SubscribeOptions{})},
 		{Name: "two groups", Workload: scenarios.Workload{Groups: 2, Replicas: 1}},

@@ -12,7 +12,7 @@ import (
 var fairness = Property{
 	ID: "I12", Name: "fairness",
 	Statement: "No due attempt starves: topics take turns, and a claim takes the oldest " +
-		"attempt that was already waiting.",
+		"attempt that was already waiting, unless it avoids another process's batch.",
 	New: func() Checker {
 		return &fair{
 			requested: map[string]time.Duration{}, waiting: map[string]time.Duration{},

@@ -8,7 +8,7 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// TestRunsThatOnceFoundABugHold runs every plan that once failed and was kept. Their stories are in
+// TestRunsThatOnceFoundABugHold runs every plan that once failed and was kept. The bugs are listed in
 // scenarios/README.md.
 func TestRunsThatOnceFoundABugHold(t *testing.T) {
 	names := trials.Regressions()
@@ -24,6 +24,9 @@ func TestRunsThatOnceFoundABugHold(t *testing.T) {
 			run, err := recorded.Again(scenarios.Bug{})
 			if err != nil {
 				t.Fatal(err)
+			}
+			for _, fault := range run.Unstruck {
+				t.Errorf("fault not triggered, so the plan no longer tests its bug: %s", fault)
 			}
 			for _, violation := range properties.Violations(run.Journal) {
 				t.Error(violation)

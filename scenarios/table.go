@@ -431,6 +431,17 @@ var deliveries = []Scenario{
 		Expect: once,
 	},
 	{
+		Name:     "slow-database",
+		Title:    "every reply takes 700 ms while transactions keep publishing",
+		Story:    "Each event needs a new stamp, so a discovery pass outlasts its lease. The lease is renewed, and deliveries keep coming.",
+		Workload: Workload{TransactionFor: 5 * time.Second, Topics: []TopicLoad{{Events: 24, Together: 2}}},
+		Faults: []faults.Fault{{
+			Kind: faults.SlowDatabase, Process: "worker-1", Point: string(protocol.ReconcileScan),
+			Position: faults.Before, Occurrence: 1, Span: 700 * time.Millisecond,
+		}},
+		Expect: once,
+	},
+	{
 		Name:  "two-groups",
 		Title: "every consumer group gets the event, whatever befalls another",
 		Story: "Two groups consume the topic. A process of the second is cut off from the database for 20 s, from its start. The first group is not " +

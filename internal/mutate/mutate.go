@@ -26,7 +26,7 @@ import (
 // mutated are the packages that are mutated by default: those that simulated runs go through.
 var mutated = []string{
 	module + "engine", module + "engine/idempotency", module + "engine/idempotency/once", module + "engine/idempotency/durable", module + "engine/idempotency/record",
-	module + "engine/idempotency/redisport",
+	module + "engine/idempotency/redisport", module + "engine/internal/discovery",
 }
 
 const module = "github.com/fencepost-sim/fencepost/"

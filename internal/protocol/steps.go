@@ -34,6 +34,7 @@ const (
 	DiscoveryLegacy  store.Point = "discovery.legacy"
 	DiscoveryFetch   store.Point = "discovery.fetch"
 	DiscoveryLease   store.Point = "discovery.lease"
+	DiscoveryRenew   store.Point = "discovery.renew"
 	DiscoveryKnown   store.Point = "discovery.known"
 	DiscoveryAsk     store.Point = "discovery.ask"
 	DiscoveryRelease store.Point = "discovery.release"
@@ -123,6 +124,7 @@ var steps = []Step{
 	{Point: DiscoveryLegacy},
 	{Point: DiscoveryFetch},
 	{DiscoveryLease, true, "a discovery lease; it expires"},
+	{DiscoveryRenew, true, "a renewed discovery lease; it expires"},
 	{Point: DiscoveryKnown},
 	{Point: DiscoveryAsk},
 	{DiscoveryRelease, true, "nothing"},

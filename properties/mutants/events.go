@@ -37,7 +37,7 @@ var ofEvents = []Mutant{
 	{
 		Name: "publish-fails-in-vain", What: "a publisher is told of an error although its event is stored and nothing went wrong", Caught: "I17",
 		Workload: scenarios.Workload{CloseAt: time.Minute}, // it is published again every second
-		Source:   []Rewrite{{`.sequence, reply.Time}, err`, `.sequence, reply.Time}, errors.Join(err, errRestamped)`}},
+		Source:   []Rewrite{{`.Sequence, reply.Time}, err`, `.Sequence, reply.Time}, errors.Join(err, discovery.ErrRestamped)`}},
 	},
 	{
 		Name: "transaction-stores-nothing", What: "an event that is published in a transaction is not stored", Caught: "I1",
@@ -65,23 +65,14 @@ var ofEvents = []Mutant{
 			{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All},
 			crash(string(protocol.CursorAdvance)),
 		},
-		Source: []Rewrite{{
-			`if err := d.materialize(`,
-			`if target != lease.cursor {
-				if err := d.advance(ctx, topic, feed, lease, target); err != nil {
-					return err
-				}
-			}
-			if err := d.materialize(`,
-		}},
+		Package: discoveryPackage,
+		Source:  []Rewrite{{`if err := p.Port.Materialize(`, `if target != lease.Cursor { _ = p.Port.Advance(target) }; if err := p.Port.Materialize(`}},
 	},
 	{
 		Name: "no-horizon", What: "the cursor moves to the newest event that is visible", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2},
-		Source: []Rewrite{
-			{`if !look.back && len(feed.horizon.seen) > 0`, `if false`},
-			{`d.settled(event, look.covers)`, `(true || d.settled(event, look.covers))`},
-		},
+		Package:  discoveryPackage,
+		Source:   []Rewrite{{`if !s.rescanned && len(f.Seen) > 0`, `if false`}, {`covered && old`, `covered && (true || old)`}},
 		Faults: []faults.Fault{{
 			Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish),
 			Position: faults.Before, Occurrence: 1, Span: 2 * time.Second,
@@ -100,8 +91,8 @@ var ofEvents = []Mutant{
 		Name: "late-answer-trusted", What: "a publisher does not ask how long the server took between stamp and write", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}}},
 		Source: []Rewrite{
-			{`!stored.stamp.IsZero() && isLate(stored.stamp, stored.at)`, `false`},
-			{`event.unsettled || event.legacy() || !isLate(event.sequence, visible)`, `true`},
+			{`!stored.stamp.IsZero() && discovery.IsLate(stored.stamp, stored.at)`, `false`},
+			{`event.Marked || event.Legacy() || !discovery.IsLate(event.Sequence, visible)`, `true`},
 		},
 		Faults: []faults.Fault{{
 			Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish),
@@ -112,8 +103,8 @@ var ofEvents = []Mutant{
 		Name: "one-new-stamp", What: "an event that became visible late gets a new stamp, and nobody asks whether that one was in time", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 12, Pause: 5 * time.Second}}},
 		Source: []Rewrite{
-			{"!isLate(stamp, reply.Time) {", "true {"},
-			{`event.unsettled || event.legacy() || !isLate(event.sequence, visible)`, `true`}, // nor do change streams tell
+			{"!discovery.IsLate(stamp, reply.Time) {", "true {"},
+			{`event.Marked || event.Legacy() || !discovery.IsLate(event.Sequence, visible)`, `true`}, // nor do change streams tell
 		},
 		Faults: []faults.Fault{
 			{Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1, Span: 20 * time.Second},
@@ -137,7 +128,8 @@ var ofEvents = []Mutant{
 	{
 		Name: "legacy-trusted", What: "the cursor moves to the newest legacy event, as if publishers had one clock", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, LegacyPublishers: 2},
-		Source:   []Rewrite{{`return event.createdAt < start.createdAt`, `return true`}},
+		Package:  discoveryPackage,
+		Source:   []Rewrite{{`old = event.CreatedAt < start.CreatedAt`, `old = true`}},
 		Faults: []faults.Fault{
 			{Kind: faults.SetClock, Process: "publisher", Point: string(protocol.ListCollections), Position: faults.Before, Occurrence: 1, Span: -5 * time.Minute},
 			{Kind: faults.Freeze, Process: "publisher", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1, Span: time.Minute},
@@ -146,7 +138,8 @@ var ofEvents = []Mutant{
 	{
 		Name: "scan-age-ignored", What: "the cursor moves by a scan that was made long before its lease", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 1, Publishers: 2},
-		Source:   []Rewrite{{`target := d.safeCursor`, `look.covers.T = uint32(lease.now.Time().Unix()); target := d.safeCursor`}}, Seeds: 200,
+		Package:  discoveryPackage,
+		Source:   []Rewrite{{`target := f.safeCursor`, `s.AsOf.T = p.Port.ClusterTime().T + uint32((p.Port.Now() - s.Began).Seconds()); target := f.safeCursor`}}, Seeds: 200,
 		Faults: []faults.Fault{
 			{
 				Kind: faults.Gap, Process: "publisher-2", Point: string(protocol.Publish),
@@ -173,7 +166,7 @@ var ofEvents = []Mutant{
 				Position: faults.Before, Occurrence: 2, Span: 20 * time.Second,
 			},
 		},
-		Source: []Rewrite{{`covers: d.heard`, `covers: bson.Timestamp{T: uint32(d.host.Now().Unix())}`}},
+		Source: []Rewrite{{`BeginScan(d.host.Monotonic(), d.heard)`, `BeginScan(d.host.Monotonic(), bson.Timestamp{T: uint32(d.host.Now().Unix())})`}},
 	},
 	{
 		Name: "policy-set-back", What: "a replica with an older policy replaces the newer one", Caught: "I17",
@@ -202,7 +195,7 @@ var ofEvents = []Mutant{
 	{
 		Name: "latest-from-a-transaction", What: "a new group that asked for the latest gets an event again that a long transaction published before", Caught: "I17",
 		Workload: scenarios.Workload{Replicas: 1, Latest: true, TransactionFor: 7 * time.Second, JoinAt: 8 * time.Second},
-		Source:   []Rewrite{{`err = s.settleStamps(ctx, decodeEvents(reply.Documents), reply.Time)`, `_ = s.settleStamps`}},
+		Source:   []Rewrite{{`s.run}, decodeEvents(reply.Documents),`, `s.run}, nil,`}},
 	},
 	{
 		Name: "settled-and-restamped", What: "an event gets a new stamp although another process has settled its stamp", Caught: "I17",
@@ -224,7 +217,7 @@ var ofEvents = []Mutant{
 		Source:   []Rewrite{{`options.adopt(stored.policy)`, ``}},
 	},
 	{
-		Name: "stored-and-failed", What: "a publication whose reply was lost, and which is sent again, fails because it is stored (W12)", Caught: "I17",
+		Name: "stored-and-failed", What: "a publication whose reply was lost, and which is sent again, fails because it is stored", Caught: "I17",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
 		Source:   []Rewrite{{"reply, err = e.run(ctx, store.Command{\n\t\t\tPoint: protocol.PublishVerify", "reply, _ = e.run(ctx, store.Command{\n\t\t\tPoint: protocol.PublishVerify"}},
 		Faults: []faults.Fault{{
@@ -243,8 +236,8 @@ var ofEvents = []Mutant{
 		Name: "together-and-late", What: "of events that are published together nobody asks whether they became visible in time", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 6, Together: 2, Pause: 5 * time.Second}}},
 		Source: []Rewrite{
-			{`if !isLate(event.sequence, visible) {`, `if true {`},
-			{`event.unsettled || event.legacy() || !isLate(event.sequence, visible)`, `true`}, // nor do change streams tell
+			{`if !discovery.IsLate(event.Sequence, visible) {`, `if true {`},
+			{`event.Marked || event.Legacy() || !discovery.IsLate(event.Sequence, visible)`, `true`}, // nor do change streams tell
 		},
 		Faults: []faults.Fault{{
 			Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish),

@@ -20,7 +20,7 @@ var ofLeases = []Mutant{
 		Name: "delivery-not-unique", What: "the unique index on group and event is missing, and a late discoverer is not refused", Caught: "I2",
 		Command: at(statements(func(s store.Statement) store.Statement {
 			s = unfenced(s) // and an upsert finds nothing that it could be unique with
-			s.Filter = bson.D{{Key: "consumerGroup", Value: "billing"}, {Key: "eventId", Value: document.Get(s.Filter, "eventId")}, {Key: "$expr", Value: false}}
+			s.Filter = bson.D{{Key: "consumerGroup", Value: "billing"}, {Key: "eventId", Value: document.Get(s.Filter, "eventId")}, {Key: "never", Value: bson.D{{Key: "$exists", Value: true}}}}
 			return s
 		}), protocol.DeliveryCreate),
 		Workload: topics(scenarios.TopicLoad{}), Faults: []faults.Fault{stall(protocol.DeliveryCreate, 40*time.Second)},
@@ -243,7 +243,7 @@ var ofLeases = []Mutant{
 		Name: "begun-too-late", What: "a worker may begin with an event that was delivered and forgotten", Caught: "I5",
 		Workload: scenarios.Workload{Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}}},
 		Faults:   []faults.Fault{stall(protocol.DeliveryCreate, 150*time.Second)},
-		Source:   []Rewrite{{`event.sequence.T+visibilityWindow)`, `event.sequence.T+3600)`}},
+		Source:   []Rewrite{{`event.Sequence.T+discovery.Window)`, `event.Sequence.T+3600)`}},
 	},
 	{
 		Name: "begun-without-looking", What: "a worker that stood still may make the first attempt of a delivery that was forgotten", Caught: "I5",
@@ -278,7 +278,7 @@ var ofLeases = []Mutant{
 		}, protocol.DeliverySucceed),
 	},
 	{
-		Name: "claim-kept", What: "a claim whose reply was lost is not given back: the lease runs out, and an attempt is spent that nobody has made (W11)", Caught: "I16",
+		Name: "claim-kept", What: "a claim whose reply was lost is not given back: the lease runs out, and an attempt is spent that nobody has made", Caught: "I16",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
 		Faults: []faults.Fault{{
 			Kind: faults.LoseReply, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim), Position: faults.Unanswered, Occurrence: 1,
@@ -286,7 +286,7 @@ var ofLeases = []Mutant{
 		Swallow: claimKept, Seeds: 20,
 	},
 	{
-		Name: "late-claim-kept", What: "a claim that the server runs after its worker has given it back is not given back again (W11)", Caught: "I16",
+		Name: "late-claim-kept", What: "a claim that the server runs after its worker has given it back is not given back again", Caught: "I16",
 		Workload: scenarios.Workload{Replicas: 1, Topics: []scenarios.TopicLoad{{Options: unordered}}},
 		Source:   []Rewrite{{`if !held && errors.Is(asked,`, `if held && errors.Is(asked,`}},
 		Faults: []faults.Fault{{

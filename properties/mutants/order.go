@@ -37,7 +37,7 @@ var ofOrder = []Mutant{
 	{
 		Name: "legacy-left", What: "a worker leaves legacy events to the holder of the discovery lease, who looks for others", Caught: "I8",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, LegacyPublishers: 1},
-		Source:   []Rewrite{{`feed.left = true`, `return`}, eager}, Seeds: 2000,
+		Source:   []Rewrite{{`topic.legacyLeft = true`, `return`}, eager}, Seeds: 2000,
 	},
 	{
 		Name: "full-of-known", What: "a look that is full of what others have discovered is taken for the end", Caught: "I8",
@@ -46,7 +46,8 @@ var ofOrder = []Mutant{
 			LegacyPublishers: 2, LegacyWindow: 15 * time.Minute, Publishers: 2,
 			Topics: []scenarios.TopicLoad{{Events: 2, Pause: 700 * time.Millisecond}},
 		},
-		Source: []Rewrite{{`return look.full && leftOut, d.settle(`, `return look.full && leftOut && false, d.settle(`}}, Seeds: 2000,
+		Package: discoveryPackage,
+		Source:  []Rewrite{{`return s.full && dropped,`, `return s.full && dropped && false,`}}, Seeds: 2000,
 	},
 	{
 		Name: "legacy-hurried", What: "discovery goes on at once after it failed for legacy events", Caught: "I8",
@@ -64,7 +65,8 @@ var ofOrder = []Mutant{
 	{
 		Name: "notice-forgotten", What: "an event that a change stream shows behind what was seen waits for the next look", Caught: "I8",
 		Workload: scenarios.Workload{Replicas: 1, Publishers: 2, LegacyPublishers: 2, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 10, Options: unordered}}}, Seeds: 100,
-		Source: []Rewrite{{`|| feed.passedOver()`, `|| feed.passedOver() && false`}},
+		Package: discoveryPackage,
+		Source:  []Rewrite{{`|| f.noticedStraggler()`, `|| f.noticedStraggler() && false`}},
 	},
 	{
 		Name: "number-skipped", What: "the next attempt's number is one too high", Caught: "I6",
@@ -102,8 +104,13 @@ var ofOrder = []Mutant{
 	},
 	{
 		Name: "head-left", What: "who found the head's attempt not made yet leaves it to who found the ordering lease taken", Caught: "I8",
-		Workload: scenarios.Workload{Replicas: 3, Workers: 1, PollInterval: 3 * time.Second, Topics: []scenarios.TopicLoad{{Events: 4, Do: scenarios.Work{Publish: 3}}}}, Seeds: 5000, Known: 1974,
-		Source: []Rewrite{{`if seen.ready`, `if seen.ready && false`}, eager},
+		Workload: scenarios.Workload{Replicas: 2, Workers: 1, PollInterval: 3 * time.Second, HistoryRetention: engine.KeepForever, Topics: []scenarios.TopicLoad{{Events: 1, Do: scenarios.Work{Publish: 3}}}}, Seeds: 200,
+		Source: []Rewrite{
+			{`if seen.ready`, `if seen.ready && false`}, eager,
+			// two short delays widen the race
+			{`documents := make([]bson.D, len(deliveries))`, `_ = d.host.Sleep(ctx, batchDelay); documents := make([]bson.D, len(deliveries))`},
+			{`w.report(w.subscriptions.giveBack(`, `if head != nil { _ = w.host.Sleep(ctx, 2*batchDelay) }; w.report(w.subscriptions.giveBack(`},
+		},
 	},
 	{
 		Name: "late-ones-last", What: "an ordered topic does not look for late events before it goes on", Caught: "I7",
@@ -115,7 +122,8 @@ var ofOrder = []Mutant{
 			},
 			{Kind: faults.Drop, Process: "worker-1", Occurrence: 3, Count: 1},
 		},
-		Source: []Rewrite{{`urgent := news`, `urgent := false && news`}},
+		Package: discoveryPackage,
+		Source:  []Rewrite{{`urgent := news`, `urgent := false && news`}},
 	},
 	{
 		Name: "success-rows-ignored", What: "reconciliation does not see successful attempts", Caught: "I8",
@@ -215,6 +223,7 @@ var ofOrder = []Mutant{
 	{
 		Name: "moved-away", What: "a full batch is delivered before an event whose place is in front of it, and whose stamp comes later", Caught: "I7",
 		Workload: movedAway,
-		Source:   []Rewrite{{`feed.byCreation || !look.full {`, `true {`}}, Seeds: 200,
+		Package:  discoveryPackage,
+		Source:   []Rewrite{{`!p.Scan.full && !p.torn {`, `true {`}}, Seeds: 200,
 	},
 }

@@ -42,7 +42,7 @@ var retryAtMostOnce = []Rewrite{{
 // breaks nothing, but processes get into each other's way more often.
 var eager = Rewrite{`2*d.patience)); needed {`, `2*d.patience)); true {`}
 
-// claimKept gives nothing back that was claimed and cannot be run (upstream weakness W11).
+// claimKept gives nothing back that was claimed and cannot be run.
 func claimKept(c store.Command) (store.Reply, bool) {
 	return store.Reply{}, c.Point == protocol.AttemptRelease
 }
@@ -51,7 +51,7 @@ var unlock = faults.Fault{Kind: faults.Unlock, Process: faults.AnyProcess, Point
 
 // All mutants: those of the engine, by the property that must catch them, those that mix up groups,
 // and those of the guards.
-var All = slices.Concat(ofEvents, ofLeases, ofOrder, ofEndings, mixedGroups(), ofAnswers, ofGuards)
+var All = slices.Concat(ofEvents, ofLeases, ofOrder, ofEndings, mixedGroups(), ofAnswers, ofBatches, ofAdvice, ofDiscovery, ofGuards)
 
 // movedAway has two groups find events of long transactions, one after the other.
 var movedAway = scenarios.Workload{

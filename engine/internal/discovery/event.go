@@ -1,0 +1,88 @@
+package discovery
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+)
+
+// Position is a point in a feed. One of Sequence and CreatedAt is zero.
+type Position struct {
+	Sequence  bson.Timestamp
+	CreatedAt bson.DateTime // of a legacy event
+	EventID   string
+}
+
+// Compare orders positions. The zero Position is before all others, even those created in 1969.
+func (p Position) Compare(other Position) int {
+	switch {
+	case p == other:
+		return 0
+	case p == (Position{}):
+		return -1
+	case other == (Position{}):
+		return 1
+	}
+	return cmp.Or(p.Sequence.Compare(other.Sequence), cmp.Compare(p.CreatedAt, other.CreatedAt),
+		cmp.Compare(p.EventID, other.EventID))
+}
+
+// Passed reports whether p is at or after the event.
+func (p Position) Passed(event Position) bool { return p.Compare(event) >= 0 }
+
+// Event is a document of the events collection.
+type Event struct {
+	ID        string
+	Topic     string
+	Data      any
+	Headers   bson.D
+	Whole     bool // Data and Headers were read
+	CreatedAt bson.DateTime
+	Sequence  bson.Timestamp // its stamp when it was read
+	First     bson.Timestamp // its first stamp, if Sequence is another
+	Restamped bson.Timestamp // the stamp that this process has given it since
+	Marked    bool
+
+	moved bool // found by its order key; a later scan will reach its position
+}
+
+// Legacy reports whether the event has no stamp, like those of Pulse before 4.4.
+func (e Event) Legacy() bool { return e.Sequence.IsZero() }
+
+// Position is where the event was when it was read.
+func (e Event) Position() Position {
+	if e.Legacy() {
+		return Position{CreatedAt: e.CreatedAt, EventID: e.ID}
+	}
+	return Position{Sequence: e.Sequence, EventID: e.ID}
+}
+
+// OrderKey is never zero, which a server may replace by the present. Years that a timestamp cannot
+// hold are clamped.
+func (e Event) OrderKey() bson.Timestamp {
+	if !e.Legacy() {
+		return cmp.Or(e.First, e.Sequence)
+	}
+	at := min(max(e.CreatedAt, 0), math.MaxUint32*1000+999)
+	return bson.Timestamp{T: uint32(at / 1000), I: uint32(at%1000) + 1}
+}
+
+// NewStamp is the current stamp, or zero if that is the order key.
+func (e Event) NewStamp() bson.Timestamp {
+	if e.Restamped.IsZero() && !e.First.IsZero() {
+		return e.Sequence
+	}
+	return e.Restamped
+}
+
+func (e Event) in(events []Event) bool {
+	return slices.ContainsFunc(events, func(other Event) bool { return other.ID == e.ID })
+}
+
+func isMarked(e Event) bool     { return e.Marked }
+func byPosition(a, b Event) int { return a.Position().Compare(b.Position()) }
+func byOrderKey(a, b Event) int {
+	return cmp.Or(a.OrderKey().Compare(b.OrderKey()), cmp.Compare(a.ID, b.ID))
+}

@@ -1,0 +1,221 @@
+package discovery
+
+import (
+	"errors"
+	"slices"
+)
+
+// Pass takes a feed from a finished scan to deliveries and a new cursor. The feed may be stale: the
+// lease brings the true cursor, and a move without the lease is a compare-and-swap.
+type Pass struct {
+	Feed *Feed
+	Scan Scan
+	Port Port
+
+	torn bool // a transaction committed between the scan and the rescan
+}
+
+// Run reports whether the caller should scan again at once.
+func (p *Pass) Run() (again bool, err error) {
+	f, s := p.Feed, &p.Scan
+	if !s.rescanned && f.needsRescan(p.Port.Now(), !s.Empty()) {
+		if usable, err := p.rescan(); !usable {
+			return err == nil, err
+		}
+	}
+	dropped, err := p.dropDelivered()
+	if err != nil {
+		return false, err
+	}
+	if s.Empty() {
+		return s.full && dropped, p.swapCursor()
+	}
+	if p.fitsFastPath() {
+		created, inTime, err := p.Port.Start(s.fresh)
+		if err != nil {
+			return false, err
+		}
+		if inTime {
+			p.remember(s.fresh...)
+			f.Owned = f.Owned || created > 0
+			return s.full, p.swapCursor()
+		}
+	}
+	lease, err := p.Port.Acquire()
+	if lease == nil {
+		if err == nil && len(s.stragglers) > 0 {
+			f.nextRescan = 0 // the holder may die, and a scan from the frontier would miss them
+		}
+		return false, err
+	}
+	again, advanced, err := p.underLease(lease)
+	if !advanced {
+		err = errors.Join(err, p.Port.Release())
+	}
+	return again && err == nil, err
+}
+
+// rescan adds the stragglers between the cursor and the frontier to the scan.
+func (p *Pass) rescan() (usable bool, err error) {
+	f, s, marked := p.Feed, &p.Scan, p.Scan.stragglers
+	f.noticed = nil
+	f.scheduleRescan(p.Port.Now(), s)
+	if s.stragglers, err = p.findStragglers(); err != nil {
+		return false, err
+	}
+	s.rescanned = true
+	if p.torn = f.Ordered && s.missed(marked); p.torn {
+		// Earlier events of that transaction may be before the cursor. Starting over would find
+		// them, but never ends while transactions commit faster than the database answers.
+		earlier, err := p.Port.Marked(f.Cursor, f.Page)
+		if err != nil || s.endsEarly() || len(earlier) == f.Page {
+			f.nextRescan = 0
+			return false, err
+		}
+		marked = append(marked, earlier...)
+	}
+	s.join(f, marked)
+	return true, nil
+}
+
+// findStragglers reads index keys, as many as the event rate times the window.
+func (p *Pass) findStragglers() (stragglers []Event, err error) {
+	f, s := p.Feed, &p.Scan
+	var unseen []Position
+	for at, more := f.Cursor, true; more; {
+		page, err := p.Port.Positions(at, s.frontier, s.AsOf, f.IndexPage)
+		if err != nil {
+			return nil, err
+		}
+		for _, at = range page {
+			if s.frontier.Passed(at) && !f.hasSeen(at) {
+				unseen = append(unseen, at)
+			}
+		}
+		more = len(page) == f.IndexPage
+	}
+	for page := range slices.Chunk(unseen, f.IndexPage) {
+		events, err := p.Port.Fetch(page)
+		if err != nil {
+			return nil, err
+		}
+		stragglers = append(stragglers, events...)
+	}
+	return stragglers, nil
+}
+
+// dropDelivered saves the lease for events that other processes have discovered.
+func (p *Pass) dropDelivered() (dropped bool, err error) {
+	s := &p.Scan
+	events := slices.Concat(s.stragglers, s.fresh)
+	if len(events) == 0 || slices.ContainsFunc(events, isMarked) {
+		return false, nil
+	}
+	delivered, err := p.Port.Delivered(events)
+	if err != nil {
+		return false, err
+	}
+	drop := func(event Event) bool {
+		if delivered[event.ID] {
+			p.remember(event)
+			dropped = true
+		}
+		return delivered[event.ID]
+	}
+	s.stragglers, s.fresh = slices.DeleteFunc(s.stragglers, drop), slices.DeleteFunc(s.fresh, drop)
+	return dropped, nil
+}
+
+func (p *Pass) remember(events ...Event) {
+	for _, event := range events {
+		p.Feed.Remember(event.Position(), p.Port.Now()+p.Feed.Poll)
+	}
+}
+
+// fitsFastPath is for a few events within the window. No cursor has passed them, so no delivery of
+// theirs can have expired, which is what the lease otherwise guards against.
+func (p *Pass) fitsFastPath() bool {
+	s := &p.Scan
+	return !p.Feed.Ordered && len(s.stragglers) == 0 && len(s.fresh) <= p.Port.FreeWorkers() &&
+		!slices.ContainsFunc(s.fresh, func(event Event) bool {
+			return event.Marked || IsLate(event.Sequence, p.Port.ClusterTime())
+		})
+}
+
+// swapCursor moves the cursor over events that have deliveries. It leaves that to the process that
+// created them, unless this one waits for it or has too much to remember.
+func (p *Pass) swapCursor() error {
+	f := p.Feed
+	to := f.safeCursor(p.Scan, nil)
+	if to == f.Cursor || !f.Owned && !p.Port.CursorWanted() && len(f.Seen) <= FewSeen {
+		return nil
+	}
+	stored, err := p.Port.SwapCursor(f.Cursor, to)
+	if err == nil && stored != f.Cursor {
+		f.SetCursor(stored)
+	}
+	return err
+}
+
+func (p *Pass) underLease(lease *Lease) (again, advanced bool, err error) {
+	f, s := p.Feed, &p.Scan
+	f.SetCursor(lease.Cursor)
+	if !f.Legacy && lease.Moved.At.After(f.Moved.At) {
+		f.Moved = lease.Moved
+	}
+	events, moved, err := p.withRestamped(slices.Concat(s.stragglers, s.fresh))
+	if err != nil {
+		return false, false, err
+	}
+	err = ConfirmStamps(p.Port, events, p.Port.ClusterTime())
+	events = slices.DeleteFunc(events, func(event Event) bool {
+		at := event.Position()
+		return !event.Marked && (lease.Cursor.Passed(at) || slices.Contains(lease.Skipped, at))
+	})
+	slices.SortStableFunc(events, byOrderKey) // workers may take the first at once
+	if errors.Is(err, ErrRestamped) {
+		// A faster group can win this race every time, so deliver what precedes the disputed events.
+		f.nextRescan = 0
+		return true, false, p.Port.Materialize(events[:slices.IndexFunc(events, isMarked)])
+	}
+	if err != nil {
+		return false, false, err
+	}
+	target := f.safeCursor(*s, events)
+	if err := p.Port.Materialize(events); err != nil {
+		return false, false, err
+	}
+	f.Owned, f.Moved = true, moved
+	for _, event := range events {
+		if !lease.Cursor.Passed(event.Position()) && !event.moved {
+			p.remember(event)
+		}
+	}
+	if target == lease.Cursor {
+		return s.full || p.torn, false, nil
+	}
+	if err = p.Port.Advance(target); err == nil {
+		f.SetCursor(target)
+	}
+	return s.full || p.torn, err == nil, err
+}
+
+// withRestamped adds the events that an ordered topic must run before some of those found, but
+// whose new stamps lie beyond the scan.
+func (p *Pass) withRestamped(found []Event) ([]Event, Moved, error) {
+	f := p.Feed
+	if !f.Ordered || f.Legacy || !p.Scan.full && !p.torn {
+		return found, f.Moved, nil
+	}
+	next := Moved{f.Moved.Key, p.Port.ClusterTime()}
+	for _, event := range found {
+		if key := event.OrderKey(); key.After(next.Key) {
+			next.Key = key
+		}
+	}
+	beyond, err := p.Port.Restamped(found[len(found)-1].Sequence, next.Key, f.Moved)
+	for i := range beyond {
+		beyond[i].moved = true
+	}
+	return append(found, beyond...), next, err
+}

@@ -1,0 +1,54 @@
+package discovery
+
+import (
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+)
+
+// Port is the database and the process, as one pass over one feed sees them. Queries return events
+// by position. A write that fails may have been applied, also in part.
+type Port interface {
+	Stamper
+
+	// Now is the monotonic clock, and ClusterTime the newest time that a query has returned.
+	Now() time.Duration
+	ClusterTime() bson.Timestamp
+
+	// Positions lists those after one position, up to the stamp of another.
+	Positions(after, upTo Position, asOf bson.Timestamp, limit int) ([]Position, error)
+	Fetch(events []Position) ([]Event, error)
+	// Marked returns marked events up to the stamp of a position.
+	Marked(upTo Position, limit int) ([]Event, error)
+	// Restamped returns the events with a stamp after the given one and an order key up to key. It
+	// may leave out what done covers.
+	Restamped(after, key bson.Timestamp, done Moved) ([]Event, error)
+	// Delivered returns IDs of events that have deliveries. It may leave any out.
+	Delivered(events []Event) (map[string]bool, error)
+
+	// FreeWorkers is how many events can take the fast path.
+	FreeWorkers() int
+	// Start is the fast path: it creates deliveries without the lease, and hands them to workers.
+	// It returns inTime only if none was refused because the visibility window had ended.
+	Start(events []Event) (created int, inTime bool, err error)
+
+	// Acquire takes the topic's discovery lease, or returns nil if another process has it.
+	Acquire() (*Lease, error)
+	// Materialize creates deliveries in the given order, fenced by the lease.
+	Materialize(events []Event) error
+	// Advance stores the cursor and releases the lease, fenced by it.
+	Advance(to Position) error
+	Release() error
+	// SwapCursor stores the cursor if it is still at from and nobody has the lease. It revokes an
+	// expired lease, and returns the stored cursor.
+	SwapCursor(from, to Position) (Position, error)
+	// CursorWanted reports whether something else in the process waits for the cursor.
+	CursorWanted() bool
+}
+
+// Lease is the subscription's state when the lease was granted.
+type Lease struct {
+	Cursor  Position
+	Moved   Moved
+	Skipped []Position // events from before a group that started with the latest
+}

@@ -1,0 +1,87 @@
+package discovery
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// Window is the visibility window, in seconds of cluster time.
+const Window = protocol.VisibilitySeconds
+
+// IsLate reports whether a cursor may have passed the stamp before the event was visible.
+func IsLate(stamp, visible bson.Timestamp) bool {
+	return int64(visible.T) >= int64(stamp.T)+Window
+}
+
+// WindowStart is where the windows of both feeds begin at a time. Earlier events are all visible,
+// or get new stamps. legacy is how far the clocks of legacy publishers may be off.
+func WindowStart(at bson.Timestamp, legacy time.Duration) Position {
+	return Position{
+		Sequence:  bson.Timestamp{T: max(at.T, Window) - Window},
+		CreatedAt: bson.NewDateTimeFromTime(time.Unix(int64(at.T), 0).Add(-legacy)),
+	}
+}
+
+// Stamper writes marked events. A write matches an event only while it is marked and has the stamp
+// that the caller knows.
+type Stamper interface {
+	Restamp(events []*Event) (matched int, visible bson.Timestamp, err error)
+	// ReadStamps returns stamps by event ID, as of a cluster time or later.
+	ReadStamps(events []*Event, asOf bson.Timestamp) (map[string]bson.Timestamp, error)
+	Unmark(events []*Event) (matched int, err error)
+}
+
+// ErrRestamped says that another process is confirming the same events.
+var ErrRestamped = errors.New("fencepost: event was restamped concurrently")
+
+// ConfirmStamps gives the marked events stamps that no cursor has passed, and unmarks them. They
+// were visible at the given time. It must precede their deliveries, which record the final stamp
+// and are kept until the cursor has passed it.
+func ConfirmStamps(db Stamper, events []Event, visible bson.Timestamp) error {
+	var marked, late []*Event
+	for i := range events {
+		if event := &events[i]; event.Marked {
+			if marked = append(marked, event); IsLate(event.Sequence, visible) {
+				late = append(late, event)
+			}
+		}
+	}
+	if len(marked) == 0 {
+		return nil
+	}
+	if err := restamp(db, late); err != nil {
+		return err
+	}
+	matched, err := db.Unmark(marked)
+	if err == nil && matched < len(marked) {
+		return ErrRestamped
+	}
+	return err
+}
+
+// restamp repeats until each new stamp became visible in time.
+func restamp(db Stamper, late []*Event) error {
+	for len(late) > 0 {
+		matched, visible, err := db.Restamp(late)
+		if err != nil {
+			return err
+		}
+		stamps, err := db.ReadStamps(late, visible)
+		if err != nil {
+			return err
+		}
+		if matched < len(late) || len(stamps) < len(late) {
+			return ErrRestamped
+		}
+		late = slices.DeleteFunc(late, func(event *Event) bool {
+			event.Restamped = stamps[event.ID]
+			return !IsLate(event.Restamped, visible)
+		})
+	}
+	return nil
+}

@@ -1,0 +1,141 @@
+package engine_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/sim"
+	"github.com/fencepost-sim/fencepost/sim/mongodriver"
+)
+
+// slowStore delays each reply, and shows each command to a test.
+type slowStore struct {
+	store.Store
+	process *sim.Process
+	latency time.Duration
+	see     func(store.Command)
+}
+
+func (s *slowStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+	reply, err := s.Store.Run(ctx, c)
+	if s.see != nil {
+		s.see(c)
+	}
+	if s.latency > 0 {
+		_ = s.process.Sleep(ctx, s.latency)
+	}
+	return reply, err
+}
+
+// counted subscribes a handler that works for a while, and counts its successes.
+func counted(ctx context.Context, t *testing.T, eng *engine.Engine, topic engine.Topic[int], unordered bool, work time.Duration) *int {
+	t.Helper()
+	handled, options := 0, engine.SubscribeOptions{Unordered: unordered, OffsetReset: engine.Earliest}
+	if _, err := topic.Subscribe(ctx, eng, options, func(ctx context.Context, _ engine.Event[int]) error {
+		defer func() { handled++ }()
+		return sim.Sleep(ctx, work)
+	}); err != nil {
+		t.Error(err)
+	}
+	return &handled
+}
+
+// A transaction begins every second and stays open for six. Each reply takes 700 ms.
+func TestASlowDatabaseDoesNotStarveTransactionalTopics(t *testing.T) {
+	for _, unordered := range []bool{true, false} {
+		w, err := sim.New(sim.Config{Limit: 66 * time.Second})
+		if err != nil {
+			t.Fatal(err)
+		}
+		clients := mongodriver.In(w)
+		for i := range 6 {
+			w.Add(fmt.Sprint("publisher-", i), func(ctx context.Context, p *sim.Process) error {
+				shared, inTransaction, err := clients.Transactions(p)
+				if err != nil {
+					return err
+				}
+				eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "shop", Store: shared, ChangeStreams: engine.ChangeStreamsDisabled})
+				err = errors.Join(err, p.Sleep(ctx, time.Duration(i)*time.Second))
+				for n := 0; n < 10 && err == nil; n++ {
+					err = inTransaction(ctx, func(ctx context.Context) error {
+						_, err := orders.Publish(ctx, eng, n)
+						return errors.Join(err, p.Sleep(ctx, 6*time.Second))
+					})
+				}
+				return err
+			})
+		}
+		w.Add("worker", func(ctx context.Context, p *sim.Process) error {
+			slow := &slowStore{Store: p.Store(), process: p}
+			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: slow})
+			if err == nil {
+				counted(ctx, t, eng, orders, unordered, 0)
+				slow.latency = 700 * time.Millisecond
+			}
+			return err
+		})
+		w.Run()
+		n := len(w.Model().Documents(sim.Database, "orionjs.pulse.deliveries"))
+		if t.Logf("unordered %v: %d of 60 events discovered", unordered, n); n < 45 {
+			t.Error("want at least 45")
+		}
+	}
+}
+
+func TestAnOrderedTopicKeepsAWorkerBesideABusyUnorderedOne(t *testing.T) {
+	inside(t, func(ctx context.Context, p *sim.Process) {
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		reports := engine.NewTopic[int]("reports")
+		slow, quick := counted(ctx, t, eng, reports, true, 10*time.Second), counted(ctx, t, eng, orders, false, 10*time.Millisecond)
+		for _, topic := range []engine.Topic[int]{reports, orders} {
+			_, failed := topic.PublishAll(ctx, eng, make([]engine.Message[int], 100))
+			err = errors.Join(err, failed, p.Sleep(ctx, 6*time.Second))
+		}
+		if err != nil || *quick != 100 || *slow != 4 {
+			t.Errorf("%d ordered and %d unordered events handled, want 100 and 4; %v", *quick, *slow, err)
+		}
+	})
+}
+
+// The publisher is another engine, so without change streams only the probe finds its events.
+func TestAScanNamesOnlyTopicsThatHaveEvents(t *testing.T) {
+	for streams, wait := range map[engine.ChangeStreams]time.Duration{
+		engine.ChangeStreamsAuto: time.Millisecond, engine.ChangeStreamsDisabled: 3 * time.Second,
+	} {
+		inside(t, func(ctx context.Context, p *sim.Process) {
+			watched := &slowStore{Store: p.Store()}
+			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: watched, ChangeStreams: streams})
+			publisher, other := p.Open(ctx, engine.Options{ConsumerGroup: "shop"})
+			if err = errors.Join(err, other); err != nil {
+				t.Fatal(err)
+			}
+			for i := range 30 {
+				counted(ctx, t, eng, engine.NewTopic[int](fmt.Sprint("idle-", i)), true, 0)
+			}
+			handled := counted(ctx, t, eng, orders, true, 0)
+			for i, key := range []string{"", "marked"} {
+				_ = p.Sleep(ctx, 20*time.Second)
+				watched.see = func(c store.Command) {
+					scans := c.Point == protocol.DiscoveryScan || c.Point == protocol.ReconcileScan
+					if n := strings.Count(fmt.Sprint(c.Filter, c.Pipeline), `"topic"`); scans && n > 8 {
+						t.Errorf("%s: %s has %d branches", streams, c.Point, n)
+					}
+				}
+				_, err := orders.Publish(ctx, publisher, i, engine.PublishOptions{Key: key})
+				if err = errors.Join(err, p.Sleep(ctx, wait)); err != nil || *handled != i+1 {
+					t.Errorf("%s: %d of %d events handled; %v", streams, *handled, i+1, err)
+				}
+			}
+		})
+	}
+}

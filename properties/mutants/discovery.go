@@ -1,0 +1,55 @@
+package mutants
+
+import (
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+const discoveryPackage = "engine/internal/discovery"
+
+func inject(kind faults.Kind, point store.Point, occurrence int, span time.Duration) faults.Fault {
+	fault := stall(point, span)
+	fault.Kind, fault.Occurrence = kind, occurrence
+	return fault
+}
+
+// ofDiscovery are bugs in rare paths of discovery.
+var ofDiscovery = []Mutant{
+	{
+		Name: "discovery-not-renewed", What: "a slow discovery pass does not renew its lease", Caught: "I19",
+		Workload: scenarios.Workload{TransactionFor: 5 * time.Second, Topics: []scenarios.TopicLoad{{Events: 40, Together: 2}}},
+		Faults:   []faults.Fault{inject(faults.SlowDatabase, protocol.ReconcileScan, 1, time.Second)},
+		Source:   []Rewrite{{`if p.lease.deadline-asked > p.lease.span/2 {`, `if true {`}},
+	},
+	{
+		Name: "pulse-head-unordered", What: "a delivery of Pulse runs first because its order key was not filled in", Caught: "I7",
+		Workload: scenarios.Workload{
+			DiscoveryBatch: 1, JoinAt: 500 * time.Millisecond, Keyed: true, Publishers: 2, PulseLike: true, Workers: 1,
+			Topics: []scenarios.TopicLoad{{Name: "topic-1", Events: 9}},
+		},
+		Source: []Rewrite{{`ids = append(ids, head.eventID)`, ``}}, Seeds: 50,
+	},
+	{
+		Name: "rescan-one-page", What: "the scan for stragglers reads its first page only", Caught: "I1",
+		Workload: scenarios.Workload{Publishers: 2, DiscoveryBatch: 1, Topics: []scenarios.TopicLoad{{Events: 12, Options: unordered}}},
+		Faults:   []faults.Fault{inject(faults.Gap, protocol.Publish, 15, 2*time.Second)},
+		Package:  discoveryPackage,
+		Source:   []Rewrite{{`more = len(page) == f.IndexPage`, `more = false`}},
+	},
+	{
+		Name: "refused-and-remembered", What: "the fast path remembers an event whose delivery was refused", Caught: "I1",
+		Workload: scenarios.Workload{PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Options: unordered}}},
+		Faults:   []faults.Fault{stall(protocol.DeliveryCreate, 10*time.Second)},
+		Source:   []Rewrite{{`return len(created), false, errAttempts`, `return len(created), true, errAttempts`}},
+	},
+	{
+		Name: "first-stamp-overwritten", What: "a second new stamp replaces an event's order key", Caught: "I7",
+		Workload: scenarios.Workload{Keyed: true, JoinAt: 10 * time.Second, PollInterval: 20 * time.Second, Topics: []scenarios.TopicLoad{{Events: 2, Together: 2}}},
+		Faults:   []faults.Fault{inject(faults.PartialBatch, protocol.EventRestamp, 1, 0), inject(faults.LoseCall, protocol.PublishStamps, 1, 0)},
+		Source:   []Rewrite{{`is("$min", bson.D{is("firstSequence"`, `is("$set", bson.D{is("firstSequence"`}},
+	},
+}
