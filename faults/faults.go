@@ -60,6 +60,7 @@ const (
 
 	Terminate    Kind = "terminate"
 	HalfOpen     Kind = "half-open"
+	SplitPacket  Kind = "split-packet"
 	ShortBatches Kind = "short-batches"
 	TornWrite    Kind = "torn-write"
 	PartialWrite Kind = "partial-write"
@@ -186,6 +187,8 @@ var UserCode = []Entry{
 		Positions: Positions, Span: "grace period", Shrinks: "remove; first occurrence"},
 	{Kind: HalfOpen, What: "drop everything on one TCP connection without telling either end",
 		Positions: []Position{Before}, Span: "times out after", Shrinks: "remove; first occurrence"},
+	{Kind: SplitPacket, What: "one TCP write arrives in two reads",
+		Positions: []Position{Before}, Shrinks: "remove; first occurrence"},
 	{Kind: ShortBatches, What: "the cursor returns one document a batch, and sees later writes",
 		Positions: []Position{Before}, Shrinks: "remove; first occurrence"},
 	{Kind: TornWrite, What: "others run after the first document of a write of many",

@@ -29,7 +29,7 @@ func (l *link) PartitionedFor() time.Duration {
 
 // Send differs from a call in that nobody waits for the packet: a stall or a partition delays it,
 // and it arrives even if the sender has given up or died.
-func (l *link) Send(point, what string, deliver func(time.Duration)) (err error) {
+func (l *link) Send(point, what string, deliver func(simos.Transit)) (err error) {
 	// the context is never done
 	_ = l.Ask(context.Background(), "", point, func() string { return what }, func() {
 		w, t := l.begin()
@@ -41,7 +41,8 @@ func (l *link) Send(point, what string, deliver func(time.Duration)) (err error)
 		if fault, fired := l.Injected(faults.HalfOpen); fired {
 			err = simos.HalfOpen(fault.Span)
 		} else if !lost {
-			deliver(t.delay)
+			_, split := l.Injected(faults.SplitPacket)
+			deliver(simos.Transit{Delay: t.delay, Split: split})
 			c.applied(0, nil)
 			lost = w.strike(t, point, occurrence, faults.Unanswered)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/internal/simos"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -88,6 +89,8 @@ func cause(one, two string) string {
 		return kind
 	}
 	switch {
+	case simos.Available():
+		return "runs share something, such as a package variable or a file"
 	case numbers.ReplaceAllString(one, "0") == numbers.ReplaceAllString(two, "0") && kind(one) == `"advanced"`:
 		return "somebody waits for a random time, or runs share something"
 	case dates.ReplaceAllString(one, "") == dates.ReplaceAllString(two, ""):

@@ -77,6 +77,7 @@ func injections(baseline *journal.Journal, o Options) []injection {
 		{faults.Terminate, unanswered, signalled, span(grace)},
 		{faults.SetClock, before, start, span(skew, -skew, skew/10, -skew/10)},
 		{faults.SetClock, after, early, span(skew, -skew)}, // a step, as NTP makes one
+		{faults.SplitPacket, before, call, span(0)},
 		{faults.HalfOpen, before, early, span(retransmission)},
 		{faults.FailWatch, "", stream, span(0)},
 		{faults.Forget, "", stream, span(0)},

@@ -78,7 +78,7 @@ func (p *Process) Mongo(opts ...*options.ClientOptions) *mongo.Client {
 func (p *Process) Database() *mongo.Database { return p.Mongo().Database(sim.Database) }
 
 // URI returns a connection string for code that connects by itself, with either version of
-// MongoDB's driver. The client needs Dialer, too:
+// MongoDB's driver. Without Main, the client needs Dialer too:
 //
 //	client, err := mongo.Connect(ctx, options.Client().ApplyURI(p.URI()).SetDialer(p.Dialer()))
 func (p *Process) URI() string {

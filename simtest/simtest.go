@@ -77,7 +77,7 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 		if options.Plan == "" && options.allows(faults.Crash) {
 			smallest = plainest(smallest)
 		}
-		t.Error(Describe(smallest) + replayLine(t.Name(), smallest) + reportOf(t.Name(), smallest) + keep(t.Name(), smallest))
+		t.Error("violated: " + Describe(smallest) + replayLine(t.Name(), smallest) + reportOf(t.Name(), smallest) + keep(t.Name(), smallest))
 	}
 	for _, fault := range report.Unstruck {
 		t.Errorf("the run never came to the injection point of this fault of Options.Plan: %s", fault)
@@ -164,6 +164,9 @@ func (s subject) twice() (whole *explore.Outcome, warning string, err error) {
 	again, err := s.Run(faults.Plan{}, s.options.Seed, nil)
 	if err != nil {
 		return nil, "", err
+	}
+	if again.Violates(noPanic) && !first.Violates(noPanic) { // as registering a flag or a metric twice does
+		return nil, "", fmt.Errorf("%w: only in the second run, %s\n%s", ErrInvalid, again.Violations[0].What, misuseAdvice)
 	}
 	if warning = difference(first.Journal, again.Journal); warning == "" {
 		if one, two := fmt.Sprint(first.Violations), fmt.Sprint(again.Violations); one != two {

@@ -121,6 +121,7 @@ var needs = map[faults.Kind]need{
 	faults.Apart:        {"an upsert", func(s site, _ bool) bool { return s.says(" upsert") || s.of(ofEngine) }},
 	faults.Stale:        {"a read from a secondary", func(s site, _ bool) bool { return s.says(" readPreference ") }},
 	faults.HalfOpen:     aPoint(simos.PointSend),
+	faults.SplitPacket:  aPoint(simos.PointSend),
 	faults.ShortBatches: aPoint("driver.find", "driver.aggregate"),
 	faults.TornWrite:    aPoint("driver.insert", "driver.update", "driver.delete"),
 	faults.PartialWrite: aPoint("driver.update", "driver.delete"),

@@ -86,7 +86,7 @@ func (s subject) inBubble(config sim.Config, issuing func(int, []uintptr)) (outc
 func (s subject) run(config sim.Config, issuing func(int, []uintptr)) (_ *explore.Outcome, err error) {
 	time.Sleep(time.Until(begin))
 	w := &World{given: s.options.Limit, lease: s.options.Lease, least: ordinaryLimit, faults: config.Plan.Faults}
-	kernel := simos.Begin(w.kernelConfig(config.Seed, s.options.AllowPanics))
+	kernel := simos.Begin(w.kernelConfig(config.Seed, s.options))
 	defer kernel.End()
 	w.stores = stores{world: w, kernel: kernel, seed: config.Seed}
 	defer w.stores.each((*sim.Relay).Close)
@@ -144,9 +144,9 @@ const (
 )
 
 const misuseAdvice = "A package variable outlives crashes, and all runs share it. " +
-	"Create clients, channels and contexts in the main function of the process."
+	"Create clients, channels and registries in the main function of the process, and use its ctx."
 
-func (w *World) kernelConfig(seed uint64, allowPanics bool) simos.Config {
+func (w *World) kernelConfig(seed uint64, o Options) simos.Config {
 	finding := func(invariant string, allowed bool) func(string) {
 		return func(what string) {
 			if !allowed && len(w.violations) == 0 {
@@ -156,7 +156,8 @@ func (w *World) kernelConfig(seed uint64, allowPanics bool) simos.Config {
 		}
 	}
 	return simos.Config{
-		Seed: seed, Panic: finding(noPanic, allowPanics), Deadlock: finding(noDeadlock, false),
+		Seed: seed, Quiet: o.Plan == "",
+		Panic: finding(noPanic, o.AllowPanics), Deadlock: finding(noDeadlock, false),
 		Stores: &w.stores,
 		Misuse: func(what string) {
 			w.misuse = cmp.Or(w.misuse, fmt.Errorf("%w: %s\n%s", ErrInvalid, what, misuseAdvice))

@@ -96,6 +96,10 @@ func stdEdits(release string) map[string][]edit {
 				"${0}; if gp.sim.doomed { simDestroy(gp) }", 1},
 			prologue("gdestroy", "simForget(gp)"),
 		},
+		"runtime/debug.go": { // pools that are sized by the cores must replay on any machine
+			prologue("GOMAXPROCS", "if SimCurrent() != nil { return 4 }"),
+			prologue("NumCPU", "if SimCurrent() != nil { return 4 }"),
+		},
 		"runtime/mgc.go": {keepTurn},
 		"runtime/chan.go": {
 			replace("bubble   *synctestBubble", "§; simMaker int"),
@@ -145,10 +149,14 @@ func stdEdits(release string) map[string][]edit {
 			renameLocks.repeated(6), {`(\n\tw +)Mutex`, "${1}realMutex", 1},
 			importSys, replace("(r).RLock()", "(r).simRLock(simsys.GetCallerPC())"),
 		},
-		"sync/map.go":          preemptMethods("Map"),
-		"sync/once.go":         preemptMethods("Once"),
-		"sync/cond.go":         preemptMethods("Cond"),
-		"sync/waitgroup.go":    preemptMethods("WaitGroup"),
+		"sync/map.go":  preemptMethods("Map"),
+		"sync/once.go": preemptMethods("Once"),
+		"sync/cond.go": preemptMethods("Cond"),
+		"sync/waitgroup.go": append(preemptMethods("WaitGroup"),
+			replace("sema  uint32", "§; simulated bool"),
+			prologue("(wg *WaitGroup) Add", "if wg.simAbandoned() { return }"),
+			prologue("(wg *WaitGroup) Wait", "if wg.simAbandoned() { return }"),
+		),
 		"sync/atomic/type.go":  preemptMethods("Bool|U?[Ii]nt(?:32|64)"),
 		"sync/atomic/value.go": preemptMethods("Value"),
 		"sync/pool.go": {
@@ -172,6 +180,7 @@ func stdEdits(release string) map[string][]edit {
 		},
 
 		"os/tempfile.go": {replace("runtime_rand runtime.rand", "runtime_rand runtime.simRealRand")},
+		"os/file.go":     {prologue("(f *File) Write", "if f.simMuted() { return len(b), nil }")},
 		"os/proc.go":     {prologue("Exit", "runtime.SimDie(runtime.SimDeath{Code: code})")},
 		"os/exec.go":     {prologue("Getpid", "if p := runtime.SimCurrent(); p != nil { return p.PID }")},
 		"os/sys.go": {
@@ -205,6 +214,11 @@ func stdEdits(release string) map[string][]edit {
 			replace("return DefaultResolver.lookupTXT(", "return DefaultResolver.LookupTXT("),
 		},
 		"net/http/roundtrip.go": {replace("return t.roundTrip(req)", "return t.simRoundTrip(req)")},
+		"net/http/server.go": {
+			prologue("(mux *ServeMux) register", "mux = mux.simOwn()"),
+			prologue("(mux *ServeMux) ServeHTTP", "mux = mux.simFor(r)"),
+			prologue("(sh serverHandler) ServeHTTP", "if simProcess() { defer simReportPanic() }"),
+		},
 		"net/http/transport.go": {
 			replace("type Transport struct {", "§ sim simOwner"),
 			prologue("(t *Transport) CloseIdleConnections", "t = t.simOwn()"),

@@ -112,9 +112,13 @@ func (c *conn) Write(data []byte) (int, error) {
 	}
 	to, packet := c.peer.owner, segment{data: bytes.Clone(data)}
 	what := fmt.Sprintf("send to %s: %s", to.state.Host, preview(data))
-	err := c.owner.linkTo(to.host).Send(PointSend+to.state.Host, what, func(delay time.Duration) {
+	err := c.owner.linkTo(to.host).Send(PointSend+to.state.Host, what, func(t Transit) {
 		c.broken = c.broken || c.refused()
-		c.transmit(packet, delay)
+		if half := len(data) / 2; t.Split && half > 0 {
+			c.transmit(segment{data: packet.data[:half]}, t.Delay)
+			packet.data, t.Delay = packet.data[half:], t.Delay+time.Millisecond
+		}
+		c.transmit(packet, t.Delay)
 	})
 	if timeout, is := err.(HalfOpen); is {
 		c.timeOut(time.Duration(timeout))

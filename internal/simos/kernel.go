@@ -24,6 +24,8 @@ func Available() bool { return hooks.Runtime != nil }
 // Config connects a kernel with its test.
 type Config struct {
 	Seed uint64
+	// Quiet discards what processes print: a search would repeat it thousands of times.
+	Quiet bool
 	// Panic and Deadlock report findings. Misuse reports code that cannot be simulated.
 	Panic, Deadlock, Misuse func(what string)
 	// Served returns the transport to a host that is an http.Handler, or nil.
@@ -54,13 +56,19 @@ type Kernel struct {
 // Link is how one life of a process reaches the simulated world.
 type Link interface {
 	// Send takes a packet through an injection point. Unless the packet is lost, it calls deliver
-	// with the delay that faults add. An error other than HalfOpen resets the connection.
-	Send(point, what string, deliver func(delay time.Duration)) error
+	// with what faults do to it. An error other than HalfOpen resets the connection.
+	Send(point, what string, deliver func(Transit)) error
 	// PartitionedFor is how much longer the process's machine is cut off.
 	PartitionedFor() time.Duration
 	// Exit ends the process, with a failure or with nil. It calls report first, unless the run is
 	// closing. It does not block.
 	Exit(failure error, report func())
+}
+
+// Transit is what happens to a packet on its way.
+type Transit struct {
+	Delay time.Duration
+	Split bool // its second half arrives later
 }
 
 // Begin makes the caller's synctest bubble a simulation. It returns nil without the overlay.
@@ -125,8 +133,8 @@ const servicesHost = "localhost"
 // unfailing is the Link of the services, and of connections within a process.
 type unfailing struct{}
 
-func (unfailing) Send(_, _ string, deliver func(time.Duration)) error {
-	deliver(0)
+func (unfailing) Send(_, _ string, deliver func(Transit)) error {
+	deliver(Transit{})
 	return nil
 }
 

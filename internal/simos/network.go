@@ -150,7 +150,7 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 	}
 	var delay time.Duration
 	what := fmt.Sprintf("connect to %s:%d", k.hosts[host], port)
-	if p.linkTo(host).Send(PointDial+k.hosts[host], what, func(d time.Duration) { delay = d }) != nil {
+	if p.linkTo(host).Send(PointDial+k.hosts[host], what, func(t Transit) { delay = t.Delay }) != nil {
 		return nil, errRefused
 	}
 	if l := k.listenerAt(host, port); l != nil {

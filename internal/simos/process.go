@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -107,6 +108,18 @@ func (p *Process) died(death hooks.SimDeath) {
 	default:
 		p.Exit(nil, p.CheckDeadlock)
 	}
+}
+
+// Panicked reports the panic of an HTTP handler. The process survives it.
+func (p *Process) Panicked(value any) {
+	p.kernel.Panic(fmt.Sprintf("an HTTP handler of %s panics: %v%s", p.state.Host, value, formatStack(callers())))
+}
+
+// Muted is asked before each write to standard output or error. A test's own log is never muted.
+func (p *Process) Muted() bool {
+	return p.kernel.Quiet && !slices.ContainsFunc(callers(), func(pc uintptr) bool {
+		return strings.HasPrefix(runtime.FuncForPC(pc).Name(), "testing.")
+	})
 }
 
 // Terminate delivers SIGTERM, the only simulated signal. p may be nil.

@@ -75,7 +75,8 @@ func post(ctx context.Context, client *http.Client, url string) (string, error) 
 
 var overHTTP = protocol{
 	serve: func(charge func()) error {
-		return http.ListenAndServe(":8080", http.HandlerFunc(func(http.ResponseWriter, *http.Request) { charge() }))
+		http.HandleFunc("POST /charge", func(http.ResponseWriter, *http.Request) { charge() })
+		return http.ListenAndServe(":8080", nil)
 	},
 	call: func(ctx context.Context) error {
 		_, err := post(ctx, packageClient, "http://bank:8080/charge")
@@ -139,6 +140,7 @@ func TestTheTestsOwnServersAreReachable(t *testing.T) {
 	runPlan(t, "", func(w *simtest.World) {
 		hello := http.HandlerFunc(func(out http.ResponseWriter, _ *http.Request) { fmt.Fprint(out, "hello ") })
 		secure := httptest.NewTLSServer(hello)
+		t.Cleanup(secure.Close)
 		w.Serve("bank.example", hello)
 		w.Go("a", func(ctx context.Context, _ *simtest.Process) error {
 			first, err1 := post(ctx, http.DefaultClient, "https://bank.example/")
@@ -162,4 +164,38 @@ func TestNothingLeadsToTheRealNetwork(t *testing.T) {
 			"no real sockets", "no such host in the simulated network, which has: localhost, a")
 		return nil
 	}))
+}
+
+func TestAPanicOfAnHTTPHandlerIsAFinding(t *testing.T) {
+	broken := overHTTP
+	broken.serve = func(func()) error { return overHTTP.serve(func() { panic("no ledger") }) }
+	contains(t, twins.Fails(t, "no process panics", paying(broken, true)), "HTTP handler of bank", "no ledger")
+}
+
+func TestOneReadMayReturnPartOfAWrite(t *testing.T) {
+	framing := func(read func(io.Reader, []byte) (int, error)) func(*simtest.World) {
+		return func(w *simtest.World) {
+			alone(func(_ context.Context, p *simtest.Process, wrong *simtest.Wrong) error {
+				conn, err := net.Dial("tcp", "greeter:7")
+				if err != nil {
+					return err
+				}
+				if n, err := read(conn, make([]byte, 5)); err == nil && n < 5 {
+					wrong.Saw(p, "half a message")
+				}
+				return nil
+			})(w)
+			w.Go("greeter", func(context.Context, *simtest.Process) error {
+				listener, err := net.Listen("tcp", ":7")
+				for err == nil {
+					var conn net.Conn
+					if conn, err = listener.Accept(); err == nil {
+						_, err = io.WriteString(conn, "hello")
+					}
+				}
+				return err
+			})
+		}
+	}
+	twins.Check(t, "something wrong", framing(io.Reader.Read), framing(io.ReadFull))
 }

@@ -3,10 +3,12 @@ package everyday
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"log"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -246,13 +248,17 @@ func TestCodeMayConnectByAConnectionStringAlone(t *testing.T) {
 func TestStateFromOutsideFailsOneTestWithTheLine(t *testing.T) {
 	twins.NeedRuntime(t)
 	var client *mongo.Client
-	outside := make(chan error)
+	outside, flags := make(chan error), flag.NewFlagSet("", flag.PanicOnError)
 	for want, main := range map[string]mainFunc{
 		"made in another run": func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
 			if client == nil {
 				client = p.Mongo()
 			}
 			return client.Ping(ctx, nil)
+		},
+		"only in the second run": func(context.Context, *simtest.Process, *simtest.Wrong) error {
+			flags.String("port", "", "")
+			return nil
 		},
 		"made outside the simulation": func(context.Context, *simtest.Process, *simtest.Wrong) error {
 			return <-outside
@@ -275,4 +281,24 @@ func TestAMainFunctionThatBlocksOnPurposeIsNoDeadlock(t *testing.T) {
 		}()
 		return <-forever
 	}))
+}
+
+func TestOnlyAReplayPrints(t *testing.T) {
+	twins.NeedRuntime(t)
+	file, err := os.CreateTemp(t.TempDir(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	defer func(stderr *os.File) { os.Stderr = stderr }(os.Stderr)
+	os.Stderr = file
+	printing := alone(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
+		fmt.Fprint(os.Stderr, runtime.NumCPU(), runtime.GOMAXPROCS(0), " cores")
+		return write(ctx, p)
+	})
+	twins.Passes(t, printing)
+	runPlan(t, "", printing)
+	if text, _ := os.ReadFile(file.Name()); string(text) != "4 4 cores" {
+		t.Errorf("printed %q", text)
+	}
 }

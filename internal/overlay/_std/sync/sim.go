@@ -127,3 +127,13 @@ func (p *simPool) get(create func() any) (item any) {
 	}
 	return item
 }
+
+// simAbandoned reports whether cleanup code uses a WaitGroup whose goroutines were destroyed with
+// their simulation.
+func (wg *WaitGroup) simAbandoned() bool {
+	if runtime.SimOn() {
+		wg.simulated = true
+		return false
+	}
+	return wg.simulated && wg.state.Load()&waitGroupBubbleFlag != 0
+}

@@ -50,3 +50,39 @@ func (t *Transport) simRoundTrip(request *Request) (*Response, error) {
 }
 
 func simProcess() bool { return runtime.SimCurrent() != nil }
+
+// simOwn gives each process its own DefaultServeMux.
+func (mux *ServeMux) simOwn() *ServeMux {
+	p := runtime.SimCurrent()
+	if p == nil || mux != DefaultServeMux {
+		return mux
+	}
+	if p.Locals[mux] == nil {
+		p.Locals[mux] = NewServeMux()
+	}
+	return p.Locals[mux].(*ServeMux)
+}
+
+// simFor also keeps the routes that init functions have registered.
+func (mux *ServeMux) simFor(request *Request) *ServeMux {
+	own := mux.simOwn()
+	if own == mux {
+		return mux
+	}
+	_, ownPattern := own.Handler(request)
+	if _, shared := mux.Handler(request); len(shared) > len(ownPattern) {
+		return mux
+	}
+	return own
+}
+
+// simReportPanic shows the simulation a handler's panic, which the server is about to swallow.
+func simReportPanic() {
+	if value := recover(); value != nil {
+		system, is := runtime.SimCurrent().System.(interface{ Panicked(any) })
+		if is && value != ErrAbortHandler {
+			system.Panicked(value)
+		}
+		panic(value)
+	}
+}
