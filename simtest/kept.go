@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/explore"
@@ -104,11 +105,29 @@ func checkKept(t testing.TB, options Options, build func(w *World)) (failed bool
 		for _, fault := range report.Ineffective {
 			t.Logf("%s: this fault has no effect: %s", path, fault)
 		}
-		for _, fault := range report.Unstruck {
-			t.Logf("%s has no use any more: this fault is never injected: %s", path, fault)
-		}
+		logIfStale(t, path, report)
 	}
 	return failed
+}
+
+// plansInUse maps a running test and a kept plan to whether a Check has used the plan.
+var plansInUse sync.Map
+
+// logIfStale waits for the test's end, because the plan may belong to another of its Checks.
+func logIfStale(t testing.TB, path string, report *Report) {
+	t.Helper()
+	key, used := [2]string{t.Name(), path}, len(report.Unstruck) == 0 || len(report.Failures) > 0
+	if _, known := plansInUse.LoadOrStore(key, used); known {
+		plansInUse.CompareAndSwap(key, false, used)
+		return
+	}
+	t.Cleanup(func() {
+		t.Helper()
+		if used, _ := plansInUse.LoadAndDelete(key); used == false {
+			t.Logf("%s has no use any more: delete or edit it. This fault is never injected: %s",
+				path, report.Unstruck[0])
+		}
+	})
 }
 
 var (

@@ -120,3 +120,26 @@ func TestKeptPlansOfAnyReleaseAndEditorAreRead(t *testing.T) {
 		}
 	}
 }
+
+type logCounter struct {
+	testing.TB
+	logs int
+}
+
+func (c *logCounter) Logf(string, ...any) { c.logs++ }
+
+func TestAPlanIsStaleOnlyIfNoCheckOfItsTestUsesIt(t *testing.T) {
+	used, unused := &Report{}, &Report{Unstruck: []faults.Fault{{Kind: faults.Crash}}}
+	for want, checks := range [][]*Report{0: {unused, used, unused}, 1: {unused, unused}} {
+		var counter logCounter
+		t.Run("", func(t *testing.T) {
+			counter.TB = t
+			for _, report := range checks {
+				logIfStale(&counter, "plan.txt", report)
+			}
+		})
+		if counter.logs != want {
+			t.Errorf("reported as stale %d times, want %d", counter.logs, want)
+		}
+	}
+}

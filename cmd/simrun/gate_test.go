@@ -65,7 +65,7 @@ func TestOld(t *testing.T)   { t.Log("testdata/simtest/TestOld/1.txt has no use 
 	if exit != exitViolated {
 		t.Errorf("exit %d, %s", exit, problems)
 	}
-	for _, want := range []string{"TestBad/one: x_test.go:6: two holders", "reproduce simrun test example -run '^TestBad$/^one$'", "injection points were reached", "tests      1 of 6 tests passed, 3 SKIPPED, 2 FAILED", "after 1 of 9 single faults", "TestOld/1.txt has no use", "THE GATE IS CLOSED"} {
+	for _, want := range []string{"TestBad/one: x_test.go:6: two holders", "reproduce simrun test example -run '^TestBad$/^one$'", "injection points were reached", "tests      2 of 7 tests passed, 3 SKIPPED, 2 FAILED", "after 1 of 9 single faults", "TestOld/1.txt has no use", "THE GATE IS CLOSED"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("it lacks %q:\n%s", want, out)
 		}
@@ -168,6 +168,16 @@ func TestOrdinaryYAMLFormsMeanTheSame(t *testing.T) {
 	} {
 		if exit, out, problems := simrun("gate", gateFileOf(t, text)); exit != exitHolds || !strings.Contains(out, "in 2 runs") {
 			t.Errorf("%q: exit %d, %s%s", text, exit, out, problems)
+		}
+	}
+}
+
+func TestAnEmptySectionIsReported(t *testing.T) {
+	for _, section := range []string{"tests:", "tests: {}", "tests: {packages: []}", "chaos:"} {
+		file := gateFileOf(t, "scenarios: {names: no-faults}\n"+section)
+		exit, out, problems := simrun("gate", file, "--report", t.TempDir())
+		if exit != exitHolds || strings.Count(out, "the section is empty") != 1 {
+			t.Errorf("%s: exit %d, %s%s", section, exit, out, problems)
 		}
 	}
 }

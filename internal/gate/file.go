@@ -21,6 +21,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/chaosrun"
 	"github.com/fencepost-sim/fencepost/internal/textfile"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
+	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -73,11 +74,16 @@ func (r reader) read(text string) error {
 		return err
 	}
 	file := root.fields("scenarios", "search", "mutants", "chaos", "tests", "report")
+	var empty []stage
 	add := func(name string, read func([]value) []step) {
 		if entries := file[name].items(); len(entries) > 0 {
 			if steps := read(entries); len(steps) > 0 {
 				r.stages = append(r.stages, stage{name, steps})
+				return
 			}
+		}
+		if file[name].given {
+			empty = append(empty, stage{name, []step{r.skip(name)}})
 		}
 	}
 	add("scenarios", r.scenarios)
@@ -89,7 +95,18 @@ func (r reader) read(text string) error {
 	if *root.err == nil && len(r.stages) == 0 {
 		return errors.New("it lists nothing to check; allowed: scenarios, search, mutants, chaos, tests")
 	}
+	r.stages = append(r.stages, empty...)
 	return *root.err
+}
+
+// skip reports an empty section: its author may expect a bare "tests:" to run all tests.
+func (r reader) skip(section string) step {
+	return func(context.Context) error {
+		r.findings.Results = append(r.findings.Results, reports.Result{
+			Kind: "section", Name: section, Skipped: "the section is empty; fill it in or remove it",
+		})
+		return nil
+	}
 }
 
 // parseEntry passes the fields to a command as flags, and blames an error on the first field that

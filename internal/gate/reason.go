@@ -27,12 +27,17 @@ func reason(output, folder string) string {
 	if panicked := panics.FindString(output); panicked != "" {
 		return panicked
 	}
-	last := ""
-	for _, m := range message.FindAllStringSubmatch(output, -1) {
+	last, messages := "", message.FindAllStringSubmatch(output, -1)
+	for _, m := range messages {
+		if replayLine.MatchString(m[4]) { // a simtest failure, whatever its search logged before
+			return fmt.Sprintf("%s:%s: %s", m[1], m[2], m[3])
+		}
+	}
+	for _, m := range messages {
 		text := cmp.Or(strings.TrimSpace(m[3]), strings.Join(strings.Fields(m[4]), " "))
 		text = fmt.Sprintf("%s:%s: %s", m[1], m[2], text)
 		switch source := sourceLine(filepath.Join(folder, m[1]), m[2]); {
-		case logCall.MatchString(source):
+		case logCall.MatchString(source), strings.HasPrefix(m[3], "faults tried: "):
 		case failCall.MatchString(source), m[4] != "": // a helper's failure usually has details
 			return text
 		default:

@@ -63,7 +63,7 @@ func (g *Gate) test(ctx context.Context, suite testSuite) error {
 	if err := command.Start(); err != nil {
 		return err
 	}
-	tested := &testResults{said: map[string]string{}, running: map[string][]string{}, module: moduleHere(ctx)}
+	tested := &testResults{said: map[string][]byte{}, running: map[string][]string{}, module: moduleHere(ctx)}
 	lines := bufio.NewScanner(out)
 	lines.Buffer(nil, 1<<24)
 	for lines.Scan() {
@@ -90,7 +90,7 @@ func (g *Gate) test(ctx context.Context, suite testSuite) error {
 // testResults puts together what go test tells, a result for each package.
 type testResults struct {
 	results []reports.Result
-	said    map[string]string   // by package and test, and by what is compiled
+	said    map[string][]byte   // by package and test, and by what is compiled
 	running map[string][]string // by package: tests that have not ended
 	module  string              // that the packages belong to, if it is known
 	kept    []string            // files of plans that have failed
@@ -99,7 +99,7 @@ type testResults struct {
 func (t *testResults) take(event testEvent) {
 	key := event.Package + " " + event.Test
 	if event.Package == "" {
-		t.said[event.ImportPath] += event.Output
+		t.said[event.ImportPath] = append(t.said[event.ImportPath], event.Output...)
 		return
 	}
 	i := slices.IndexFunc(t.results, func(r reports.Result) bool { return r.Name == event.Package })
@@ -110,7 +110,7 @@ func (t *testResults) take(event testEvent) {
 	result := &t.results[i]
 	switch event.Action {
 	case "output":
-		t.said[key] += event.Output
+		t.said[key] = append(t.said[key], event.Output...)
 		return
 	case "run":
 		t.running[event.Package] = append(t.running[event.Package], event.Test)
@@ -120,13 +120,15 @@ func (t *testResults) take(event testEvent) {
 	default:
 		return
 	}
+	output := string(t.said[key])
+	delete(t.said, key)
 	check, failed := reports.Check{Name: event.Test}, []string{event.Test}
-	if event.Action == "skip" && event.Test == "" && strings.Contains(t.said[key], "[no test files]") {
+	if event.Action == "skip" && event.Test == "" && strings.Contains(output, "[no test files]") {
 		t.results = slices.Delete(t.results, i, i+1)
 		return
 	}
 	if event.Action == "skip" { // it counts as nothing that holds
-		skipped := reports.Result{Kind: "go test", Name: strings.TrimSpace(key), Skipped: reason(t.said[key], t.folder(event.Package))}
+		skipped := reports.Result{Kind: "go test", Name: strings.TrimSpace(key), Skipped: reason(output, t.folder(event.Package))}
 		if event.Test == "" {
 			*result = skipped
 		} else {
@@ -140,49 +142,62 @@ func (t *testResults) take(event testEvent) {
 		if event.Action != "fail" || result.Status() == reports.Violated {
 			return
 		}
-		failed = t.broken(event, key)
+		var cause string
+		cause, failed = t.broken(event)
+		output = cause + output
 	}
 	if event.Action == "fail" {
 		again := result.Reproduce
 		if len(failed) > 0 {
 			again += " -run " + shell.Quote(shell.RunPattern(failed...))
 		}
-		what := reason(t.said[key], t.folder(event.Package))
+		// The kept plan stays on the CI machine, and a shorter local search may miss the failure.
+		if replay := replayLine.FindStringSubmatch(output); replay != nil && event.Test != "" {
+			again += replay[1]
+		}
+		what := reason(output, t.folder(event.Package))
 		if what == noReason && slices.ContainsFunc(result.Checks, func(c reports.Check) bool {
 			return len(c.Violations) > 0 && strings.HasPrefix(c.Name, event.Test+"/")
 		}) {
 			what = "a subtest failed"
 		}
-		check.Violations = []reports.Violation{{What: what, Story: t.said[key], Lines: t.lines(event, what), Reproduce: again, Page: pageIn(t.said[key])}}
+		check.Violations = []reports.Violation{{What: what, Story: output, Lines: t.lines(event, what), Reproduce: again, Page: pageIn(output)}}
 	}
-	for _, match := range keptLine.FindAllStringSubmatch(t.said[key], -1) {
+	for _, match := range keptLine.FindAllStringSubmatch(output, -1) {
 		t.kept = append(t.kept, path.Join(t.folder(event.Package), match[1]))
 	}
-	if cut := cutShort.FindString(t.said[key]); cut != "" && event.Action == "pass" {
+	for _, stale := range stalePlan.FindAllString(output, -1) {
+		t.results = append(t.results,
+			reports.Result{Kind: "go test", Name: key + " (kept plan)", Skipped: stale})
+	}
+	if cut := cutShort.FindString(output); cut != "" && event.Action == "pass" {
 		t.results = append(t.results, reports.Result{Kind: "go test", Name: strings.TrimSpace(key), Skipped: cut})
 		return
 	}
-	delete(t.said, key)
-	result.Checks = append(result.Checks, check)
+	t.results[i].Checks = append(t.results[i].Checks, check)
 }
 
-// broken adds to what a package has said why it failed without a failing test: it was not compiled,
+// broken returns why a package failed without a failing test: it was not compiled,
 // or a test never ended, because of a panic or the time limit. It names the tests to run again.
-func (t *testResults) broken(event testEvent, key string) (outer []string) {
-	text := t.said[event.FailedBuild]
+func (t *testResults) broken(event testEvent) (text string, outer []string) {
+	text = string(t.said[event.FailedBuild])
 	for _, test := range t.running[event.Package] {
-		text += t.said[event.Package+" "+test]
+		text += string(t.said[event.Package+" "+test])
 		if !strings.Contains(test, "/") {
 			outer = append(outer, test)
 		}
 	}
-	t.said[key] = text + t.said[key]
-	return outer
+	return text, outer
 }
 
-// cutShort finds what simtest says of a search that the budget has ended, and of a kept plan that
-// strikes nobody: what was not tried does not hold.
-var cutShort = regexp.MustCompile(regexp.QuoteMeta(simtest.CutShort) + `[^\n]*|\S+ has no use any more: [^\n]*`)
+// cutShort finds what simtest says of a search that the budget has ended.
+var cutShort = regexp.MustCompile(regexp.QuoteMeta(simtest.CutShort) + `[^\n]*`)
+
+// stalePlan finds a kept plan whose fault is no longer injected. The search still ran.
+var stalePlan = regexp.MustCompile(`\S+ has no use any more: [^\n]*`)
+
+// replayLine captures the flags that replay a simtest failure.
+var replayLine = regexp.MustCompile(`(?m)^\s*reproduce .*?( -simtest\.seed=.*)$`)
 
 // moduleHere is the module of the current folder; empty if there is none.
 func moduleHere(ctx context.Context) string {

@@ -16,10 +16,11 @@ const maxItems = 1000
 
 // value is a place in the file. Its node is nil if the key is missing or empty.
 type value struct {
-	node *yaml.Node
-	name string // like search[0].runs
-	line int
-	err  *error // the first error in the file
+	node  *yaml.Node
+	name  string // like search[0].runs
+	line  int
+	given bool   // the key is there, even if it is empty
+	err   *error // the first error in the file
 }
 
 func (v value) fail(format string, args ...any) {
@@ -80,7 +81,9 @@ func (v value) fields(keys ...string) map[string]value {
 		if node.Kind == 0 {
 			node.Tag = "!!null"
 		}
-		fields[key] = v.child(&node, strings.TrimPrefix(v.name+"."+key, "."))
+		field := v.child(&node, strings.TrimPrefix(v.name+"."+key, "."))
+		field.given = node.Kind != 0
+		fields[key] = field
 		delete(nodes, key)
 	}
 	if len(nodes) > 0 {
