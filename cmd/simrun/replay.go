@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,10 +49,10 @@ func (o *replayOptions) run(_ context.Context, c *call) error {
 }
 
 var reportCommand = &command{
-	use:      "report DIR...",
-	summary:  "Write reports for folders of saved runs",
+	use:      "report DIR|FILE...",
+	summary:  "Write reports for saved runs",
 	examples: `  simrun report found --to out`,
-	args:     operands{1, math.MaxInt, "folders with saved runs"},
+	args:     operands{1, math.MaxInt, "folders or files with saved runs"},
 	quiet:    true,
 	new:      func() action { return &reportOptions{} },
 }
@@ -61,10 +60,10 @@ var reportCommand = &command{
 type reportOptions struct{ to string }
 
 func (o *reportOptions) define(f *flagSet) {
-	f.text(&o.to, "to", "DIR", "output folder (default: the first one)")
+	f.text(&o.to, "to", "DIR", "output folder (default: the first DIR, or fencepost-report)")
 	f.plant()
 }
 
 func (o *reportOptions) run(_ context.Context, c *call) error {
-	return verdict(campaign.ReportSaved(c.args, cmp.Or(o.to, c.args[0]), c.flags.mutant, c.out))
+	return verdict(campaign.ReportSaved(c.args, o.to, c.flags.mutant, c.out))
 }

@@ -73,6 +73,15 @@ func TestReportWritesAPageForEachSavedRun(t *testing.T) {
 	}
 }
 
+func TestReportTakesASingleRun(t *testing.T) {
+	folder := t.TempDir()
+	exit, _, problems := simrun("report", saved(t, folder, "no-faults"))
+	_, err := os.Stat(filepath.Join(folder, "fencepost-report", "no-faults.html"))
+	if exit != exitHolds || err != nil {
+		t.Errorf("exit %d, %s, %v", exit, problems, err)
+	}
+}
+
 func TestWhatCannotBeShownIsRefused(t *testing.T) {
 	empty := t.TempDir()
 	for _, c := range []struct {

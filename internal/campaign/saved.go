@@ -38,11 +38,17 @@ func Pages(path string, mutant *mutants.Mutant) (http.Handler, error) {
 	}), nil
 }
 
-// ReportSaved writes a page for each saved run in the folders, and an overview.
+// ReportSaved writes a page for each saved run in the folders or files, and an overview. By
+// default they go into the first folder, or into "fencepost-report" beside the first file.
 func ReportSaved(folders []string, to string, mutant *mutants.Mutant, out io.Writer) (holds bool, err error) {
 	paths, err := savedRuns(folders)
 	if err != nil {
 		return false, err
+	}
+	if to == "" {
+		if to = folders[0]; isFile(to) {
+			to = filepath.Join(filepath.Dir(to), "fencepost-report")
+		}
 	}
 	if err := os.MkdirAll(to, 0o777); err != nil {
 		return false, err
@@ -81,6 +87,10 @@ func ReportSaved(folders []string, to string, mutant *mutants.Mutant, out io.Wri
 // savedRuns finds the files that begin as saved runs do.
 func savedRuns(folders []string) (paths []string, err error) {
 	for _, folder := range folders {
+		if isFile(folder) {
+			paths = append(paths, folder)
+			continue
+		}
 		entries, err := os.ReadDir(folder)
 		if err != nil {
 			return nil, err
@@ -96,6 +106,11 @@ func savedRuns(folders []string) (paths []string, err error) {
 		return nil, fmt.Errorf("no run is saved in %s; --save writes some", strings.Join(folders, ", "))
 	}
 	return paths, nil
+}
+
+func isFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.IsDir()
 }
 
 // pageName returns an unused file name that can stand in a link.
