@@ -98,12 +98,13 @@ func (r *run) replace(within time.Duration) {
 // program launches a shell command of a service.
 func (r *run) program(command func() string) func(l *life) *exec.Cmd {
 	return func(l *life) *exec.Cmd {
-		variable := r.options.Service.URIVariable
-		if variable == "" {
-			variable = URIVariable
-		}
+		uri := r.database.through(l.gate.Addr().String())
 		program := exec.CommandContext(r.context, "sh", "-c", command())
-		program.Env = append(os.Environ(), variable+"="+r.database.through(l.gate.Addr().String()))
+		// An inherited URIVariable may name a production server, so it is always overwritten.
+		program.Env = append(os.Environ(), URIVariable+"="+uri)
+		if variable := r.options.Service.URIVariable; variable != "" {
+			program.Env = append(program.Env, variable+"="+uri)
+		}
 		return program
 	}
 }

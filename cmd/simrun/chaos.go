@@ -28,7 +28,7 @@ Values of --mongodb:
   model               the MongoDB model, in a process of its own
   local, local=1      a temporary replica set of 3 members, or 1; needs mongod
   container[=IMAGE]   MongoDB in Docker (default mongo:8)
-  env[=NAME]          the URI in FENCEPOST_MONGODB_URI, or in NAME
+  env[=NAME]          the URI in FENCEPOST_TEST_MONGODB_URI, or in NAME
   mongodb://...       your replica set; a database is created and dropped`,
 	examples: `  simrun chaos --scenario crash-after-side-effect
   simrun chaos --worker ./billing --publish 'order.created={"number": 1}'`,

@@ -72,6 +72,14 @@ func TestChaosRedactsMalformedConnectionStrings(t *testing.T) {
 	expectChaos(t, exitUsage, "CHAOS_UNSET is not set", "--mongodb", "env=CHAOS_UNSET")
 }
 
+func TestChaosIgnoresTheOperatorsServer(t *testing.T) {
+	t.Setenv("FENCEPOST_MONGODB_URI", "production")
+	t.Setenv("FENCEPOST_TEST_MONGODB_URI", "")
+	expectChaos(t, exitUsage, "FENCEPOST_TEST_MONGODB_URI is not set", "--mongodb", "env")
+	expectChaos(t, exitUsage, "exit status 7", "--uri-env", "OWN", "--load", "sleep 9",
+		"--worker", `test "$FENCEPOST_MONGODB_URI" = "$OWN" && exit 7`)
+}
+
 func TestChaosOnMongoDBRecoversFromEveryCrash(t *testing.T) {
 	uri := localmongo.ForTest(t, localmongo.Config{Members: 3}).URI()
 	t.Setenv(localmongo.URIVariable, uri)

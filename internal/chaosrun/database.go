@@ -47,7 +47,7 @@ func openDatabase(ctx context.Context, spec, simrun string) (d database, err err
 	case "local":
 		return openLocal(ctx, spec)
 	case "env":
-		name := cmp.Or(argument, chaos.URIVariable)
+		name := cmp.Or(argument, localmongo.URIVariable)
 		if d.uri = strings.TrimSpace(os.Getenv(name)); d.uri == "" {
 			err = fmt.Errorf("--mongodb %s: the environment variable %s is not set", spec, name)
 		}

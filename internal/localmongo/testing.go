@@ -10,8 +10,9 @@ import (
 const (
 	// KindVariable is "local" (one member) or "local=3". See also package container.
 	KindVariable = "FENCEPOST_MONGODB"
-	// URIVariable names an existing replica set, and wins over KindVariable.
-	URIVariable = "FENCEPOST_MONGODB_URI"
+	// URIVariable names an existing test server, and wins over KindVariable. It is not the variable
+	// of the fencepost command, which operators point at production.
+	URIVariable = "FENCEPOST_TEST_MONGODB_URI"
 )
 
 // Requested reports whether the environment asks for a server that URI can provide.

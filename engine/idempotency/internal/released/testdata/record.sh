@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Records what a release stores. Needs redis-server, PostgreSQL and an empty MongoDB replica set.
-# Usage: FENCEPOST_MONGODB_URI=... record.sh COMMIT
+# Usage: FENCEPOST_TEST_MONGODB_URI=... record.sh COMMIT
 set -euo pipefail
 cd "$(dirname "$0")"
 export FIXTURES=$PWD/$1

@@ -26,7 +26,7 @@ func save(name string, data []byte) {
 
 func TestRecordMongoDB(t *testing.T) {
 	ctx := t.Context()
-	client := must(mongo.Connect(options.Client().ApplyURI(os.Getenv("FENCEPOST_MONGODB_URI"))))
+	client := must(mongo.Connect(options.Client().ApplyURI(os.Getenv("FENCEPOST_TEST_MONGODB_URI"))))
 	database := client.Database("fixture_" + filepath.Base(os.Getenv("FIXTURES")))
 	eng, running := openEngine(t, database), make(chan bool, 8)
 	for _, topic := range topics {
