@@ -88,6 +88,14 @@ func TestCommands(t *testing.T) {
 	}
 }
 
+func TestJSONEscapesControlCharacters(t *testing.T) {
+	var out bytes.Buffer
+	err := output(&app{out: &out, json: true}, "é\n\x1b\x7f\u009b\u202e", nil)
+	if want := `"é\n\u001b\u007f\u009b\u202e"` + "\n"; err != nil || out.String() != want {
+		t.Errorf("got %q, %v; want %q", &out, err, want)
+	}
+}
+
 func TestBadConnectionStringsKeepTheirSecrets(t *testing.T) {
 	for uri, text := range map[string]string{
 		"":                                   "set " + uriVariable,

@@ -18,10 +18,17 @@ import (
 // output prints a value as JSON, or as text with aligned columns.
 func output[T any](a *app, value T, text func(io.Writer, T)) error {
 	if a.json {
-		encoder := json.NewEncoder(a.out)
+		var encoded strings.Builder
+		encoder := json.NewEncoder(&encoded)
 		encoder.SetIndent("", "  ")
 		encoder.SetEscapeHTML(false)
-		return encoder.Encode(value)
+		if err := encoder.Encode(value); err != nil {
+			return err
+		}
+		// The encoder escapes only C0 controls. Go's escapes for the rest are JSON's, but for DEL.
+		safe := printableLines(strings.ReplaceAll(encoded.String(), "\x7f", `\u007f`))
+		_, err := io.WriteString(a.out, safe)
+		return err
 	}
 	buffered := bufio.NewWriter(a.out) // keeps the first error
 	table := tabwriter.NewWriter(buffered, 0, 0, 2, ' ', 0)
