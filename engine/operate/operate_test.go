@@ -103,6 +103,26 @@ func TestRefusalsAndWarningsNameTheirCause(t *testing.T) {
 	})
 }
 
+func TestOverviewCountsLateEventsWithoutADelivery(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		must(0, s.Close())
+		now, topic := uint32(time.Now().Unix()), outage.Ledger.Topic
+		old, fresh := bson.Timestamp{T: now - 3600, I: 1}, bson.Timestamp{T: now + 1, I: 1}
+		must(s.collection("events").InsertMany(ctx, []bson.M{
+			{"_id": "committed late", "topic": topic, "sequence": bson.Timestamp{T: now - 600}, "unsettled": true},
+			{"_id": "restamped", "topic": topic, "sequence": fresh, "firstSequence": old},
+			{"_id": "new", "topic": topic, "sequence": fresh, "unsettled": true},
+		}))
+		// These two have deliveries.
+		for i, fields := range []bson.M{{"unsettled": true}, {"sequence": fresh, "firstSequence": old}} {
+			must(s.collection("events").UpdateByID(ctx, s.Entries[i], bson.M{"$set": fields}))
+		}
+		if l := must(s.Client.Overview(ctx, outage.Ledger))[0]; l.Undiscovered != 3 || l.OldestAge < 3599 {
+			s.Errorf("want 3 undiscovered events, the oldest of an hour: %+v", l)
+		}
+	})
+}
+
 func TestOverviewAndPagesAgreeWithoutWorkers(t *testing.T) {
 	inShop(t, func(ctx context.Context, s shop) {
 		must(0, s.Close())

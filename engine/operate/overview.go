@@ -19,8 +19,8 @@ type TopicStatus struct {
 	Ordered    bool `json:"ordered"`
 	AtMostOnce bool `json:"atMostOnce"`
 	Paused     bool `json:"paused"`
-	// Undiscovered events are newer than all of the group's deliveries. They pile up while no
-	// replica runs. Events without a sequence, from Pulse before 4.4, do not count.
+	// Undiscovered events have no delivery yet. They pile up while no replica runs.
+	// Events without a sequence, from Pulse before 4.4, do not count.
 	Undiscovered int `json:"undiscovered"`
 	Queued       int `json:"queued"`
 	Running      int `json:"running"`
@@ -61,31 +61,35 @@ func (c *Client) Overview(ctx context.Context, scope Scope) ([]TopicStatus, erro
 type counter struct {
 	into       *int
 	collection string
-	filter     bson.D
+	stages     bson.A
 }
+
+func matching(filter bson.D) bson.A { return bson.A{doc("$match", filter)} }
 
 func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error) {
 	t := TopicStatus{
 		Scope: s.Scope, Ordered: s.Ordered, AtMostOnce: s.atMostOnce(), Paused: s.Paused,
 		Actions: s.Actions,
 	}
-	undiscovered, err := c.undiscovered(ctx, s)
+	newer, late, err := c.undiscovered(ctx, s)
 	if err != nil {
 		return t, err
 	}
 	counters := []counter{
-		{&t.Undiscovered, c.events, undiscovered},
-		{&t.Queued, c.history, s.match(waitingFilter(Queued, s.Now)...)},
-		{&t.Running, c.history, s.match(waitingFilter(Running, s.Now)...)},
-		{&t.Abandoned, c.history, s.match(waitingFilter(Abandoned, s.Now)...)},
-		{&t.Retrying, c.history, s.match(waitingFilter(Retrying, s.Now)...)},
-		{&t.Failed, c.deliveries, s.match(Filter{State: Failed}.conditions()...)},
-		{&t.Skipped, c.deliveries, s.match(Filter{State: Skipped}.conditions()...)},
+		{&t.Undiscovered, c.events, newer},
+		{&t.Undiscovered, c.events, late},
+		{&t.Queued, c.history, matching(s.match(waitingFilter(Queued, s.Now)...))},
+		{&t.Running, c.history, matching(s.match(waitingFilter(Running, s.Now)...))},
+		{&t.Abandoned, c.history, matching(s.match(waitingFilter(Abandoned, s.Now)...))},
+		{&t.Retrying, c.history, matching(s.match(waitingFilter(Retrying, s.Now)...))},
+		{&t.Failed, c.deliveries, matching(s.match(Filter{State: Failed}.conditions()...))},
+		{&t.Skipped, c.deliveries, matching(s.match(Filter{State: Skipped}.conditions()...))},
 	}
 	rows, err := read[statusRow](ctx, c, c.statusQuery(s, counters))
 	for _, row := range rows {
 		if row.Count > 0 {
-			*counters[row.Counter].into = row.Count
+			into := counters[row.Counter].into
+			*into = min(*into+row.Count, MaxCount)
 		} else if s.Ordered {
 			t.Head = row.EventID
 		}
@@ -118,37 +122,54 @@ func (c *Client) statusQuery(s subscription, counters []counter) store.Command {
 	for i, counter := range counters {
 		pipeline = append(pipeline, doc("$unionWith", bson.D{
 			is("coll", counter.collection),
-			is("pipeline", bson.A{
-				doc("$match", counter.filter),
+			is("pipeline", append(counter.stages,
 				doc("$limit", int32(MaxCount)),
 				doc("$group", bson.D{
 					is("_id", nil), is("counter", doc("$first", int32(i))),
-					is("count", doc("$sum", int32(1))), is("eventSequence", doc("$min", "$sequence")),
+					is("count", doc("$sum", int32(1))),
+					is("eventSequence", doc("$min", doc("$ifNull", bson.A{"$firstSequence", "$sequence"}))),
 				}),
-			}),
+			)),
 		}))
 	}
 	return store.Command{Collection: c.deliveries, Pipeline: pipeline}
 }
 
-// undiscovered returns the filter for events after the group's newest delivery. The stored cursor
-// alone would not do: it trails discovery by some seconds.
-func (c *Client) undiscovered(ctx context.Context, s subscription) (bson.D, error) {
+// mostLate bounds the events whose delivery an overview looks up one by one.
+const mostLate = 10_000
+
+// undiscovered returns the stages that find events without a delivery. Most are newer than the
+// group's newest delivery; the stored cursor would not do, as it trails discovery by some seconds.
+// Late events, such as those of a long transaction, are older, and are marked or restamped.
+func (c *Client) undiscovered(ctx context.Context, s subscription) (newer, late bson.A, err error) {
 	newest, err := read[position](ctx, c, store.Command{
 		Collection: c.deliveries, Filter: s.match(anyStatus),
 		Sort: descending("eventSequence"), Hint: indexOrder, Limit: 1,
 	})
 	known := []bson.Timestamp{s.Cursor}
-	if len(newest) > 0 && newest[0].Sequence != nil {
-		known = append(known, *newest[0].Sequence)
-	}
 	for _, event := range s.Excluded {
 		known = append(known, event.Sequence)
 	}
-	seen := slices.MaxFunc(known, bson.Timestamp.Compare)
-	return bson.D{
-		is("topic", s.Topic), is("sequence", doc("$gt", seen)),
-		is("firstSequence", doc("$not", doc("$lte", seen))), // a late event gets a second stamp
+	passed := slices.MaxFunc(known, bson.Timestamp.Compare)
+	seen := passed
+	if len(newest) > 0 && newest[0].Sequence != nil && newest[0].Sequence.After(seen) {
+		seen = *newest[0].Sequence
+	}
+	topic, older := is("topic", s.Topic), doc("$lte", seen)
+	newer = matching(bson.D{
+		topic, is("sequence", doc("$gt", seen)), is("firstSequence", doc("$not", older)),
+	})
+	return newer, bson.A{
+		doc("$match", doc("$or", bson.A{
+			bson.D{topic, is("unsettled", true), is("sequence", older)},
+			bson.D{topic, is("sequence", doc("$gt", passed)), is("firstSequence", older)},
+		})),
+		doc("$limit", int32(mostLate)),
+		doc("$lookup", bson.D{
+			is("from", c.deliveries), is("localField", "_id"), is("foreignField", "eventId"),
+			is("pipeline", matching(doc("consumerGroup", s.Group))), is("as", "deliveries"),
+		}),
+		doc("$match", doc("deliveries", doc("$size", int32(0)))),
 	}, err
 }
 
