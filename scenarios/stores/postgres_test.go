@@ -107,6 +107,10 @@ var postgresScripts = []script[*pgx.Conn]{
 		time.AfterFunc(3*time.Second, func() { _ = a.client.PgConn().CancelRequest(a) })
 		steps("select pg_sleep(60)", total)(a)
 	}), "03s a: 57014; 03s a: 0"},
+	// The view also lists the spare backends of earlier runs, so its row count does not replay.
+	{"an operator ends all sessions", "", all(steps("select pg_advisory_lock(1)", "5s", first), steps("1s",
+		"select count(pg_terminate_backend(pid)) from pg_stat_activity where datname = 'postgres' and pid <> pg_backend_pid()",
+		"?select pg_try_advisory_lock(1)")), "01s b: true; 05s a: 57P01"},
 	{"notify", "", all(func(a *pg) {
 		steps("listen jobs")(a)
 		got := must(a.client.WaitForNotification(a))

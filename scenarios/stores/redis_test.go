@@ -81,6 +81,13 @@ var redisScripts = []script[*redis.Client]{
 		a.say(must(a.client.XReadGroup(a, read).Result())[0].Messages[0].ID)
 	}), "04s b: 2-1; 04s c: 2-1"},
 	{"pubsub", "", all(subscribes, commands("2s", "?publish news x", "1s", "?publish news y")), "02s a: x; 02s b: 1; 03s b: 0"},
+	{"a burst from a script", "", all(func(a *rd) {
+		messages := a.client.PSubscribe(a, "n*").Channel()
+		a.say((<-messages).Payload, (<-messages).Payload, (<-messages).Payload)
+	}, func(a *rd) {
+		sleep(7)
+		a.client.Eval(a, "for i = 1, 3 do redis.call('publish', 'news', i) end", nil)
+	}), "07s a: 1 2 3"},
 	{"a partition delays a message", "fault partition process=a point=redis.subscribe position=unanswered span=6s",
 		all(subscribes, commands("2s", "publish news x")), "06s a: x"},
 	{"crash before", "fault crash process=a point=redis.incr position=before", incrThenRead, "01s b: <nil>; 30s b: <nil>"},

@@ -1,145 +1,146 @@
 package wild
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
+	"log/slog"
 	"os"
 	"os/exec"
-	"reflect"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9/logging"
+
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/connect"
+	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 )
 
-func TestMain(m *testing.M) { connect.Main(m) }
-
-// hunt is a promise of a library, and a world in which it must keep it.
-type hunt struct {
-	module  string
-	part    string
-	promise string
-	// source is where the library makes the promise.
-	source string
-	// breaks says in plain words what breaks the promise; empty if nothing was found.
-	breaks string
-	// known is what the library's issues say about it.
-	known string
-	build func(w *simtest.World)
+func TestMain(m *testing.M) {
+	logging.Disable()
+	slog.SetDefault(quiet)
+	connect.Main(m)
 }
 
-var hunts = slices.Concat(migrateHunts, daprHunts, seaweedHunts, langchainHunts)
+// hunt is a guarantee of a library, and a world that tests it.
+type hunt struct {
+	module, part string
+	promise      string
+	source       string // where the library gives the guarantee
+	breaks       string // empty if nothing was found
+	known        string // what the library's issue tracker says
 
-var update = flag.Bool("update", false, "write the record anew")
+	build func(*simtest.World)
+	// A world with PostgreSQL has these instead.
+	schema  *simpostgres.Options
+	buildOn func(*simtest.World, *simpostgres.Database)
+}
+
+var hunts = slices.Concat(
+	migrateHunts, daprHunts, seaweedHunts, langchainHunts,
+	riverHunts, gueHunts, watermillHunts, redsyncHunts, guardHunts,
+)
+
+var (
+	update = flag.Bool("update", false, "rewrite the rows of the tests that run")
+	budget = flag.Duration("budget", time.Minute, "bound the search for each row")
+)
 
 const record = "README.md"
 
-// TestTheRecordIsTrue runs every hunt. What the record says is broken must break, with a plan that
-// stands the test of being run again, and nothing else may.
+// TestTheRecordIsTrue requires that what the record calls broken breaks, and nothing else.
 func TestTheRecordIsTrue(t *testing.T) {
-	var rows strings.Builder
 	for _, h := range hunts {
-		t.Run(h.part, func(t *testing.T) {
-			began := time.Now()
-			report, err := simtest.Explore(simtest.Options{Budget: time.Minute}, h.build)
-			if err != nil {
-				t.Fatal(err)
-			}
-			took, shown := time.Since(began), "–"
-			plan := "nothing was found"
-			if report.Cut != "" {
-				plan += " in the part that was searched"
-			}
-			if len(report.Failures) > 0 {
-				smallest := report.Failures[0].Shrink()
-				plan, shown = "`"+planOf(smallest)+"`", fmt.Sprintf("%.1f s", took.Seconds())
-				t.Logf("%d runs, %v\n%s", report.Runs, took, simtest.Describe(smallest))
-			} else {
-				t.Logf("%d runs, %v: %v", report.Runs, took, report.Stages)
-			}
-			if found := len(report.Failures) > 0; found != (h.breaks != "") {
-				t.Errorf("found: %t; the record says: %q", found, h.breaks)
-			}
-			fmt.Fprintf(&rows, "| %s %s | %s | [%s](%s) | %s | %s | %s | %d | %s |\n",
-				h.module, version(t, h.module), h.part, h.promise, h.source, orNothing(h.breaks), plan, shown, linesOf(t, h.build), orNothing(h.known))
-		})
+		t.Run(h.part, func(t *testing.T) { h.checkRow(t, h.search(t)) })
 	}
-	checkRecord(t, rows.String())
 }
 
-func orNothing(text string) string {
-	if text == "" {
-		return "–"
+// search returns the result as the record shows it.
+func (h hunt) search(t *testing.T) string {
+	options := simtest.Options{Budget: *budget}
+	if h.schema != nil {
+		options.Limit = 5 * time.Minute // a stuck queue would poll for hours
+		server := twins.Postgres(t, *h.schema)
+		h.build = func(w *simtest.World) { h.buildOn(w, server.In(w)) }
 	}
-	return text
+	report, err := simtest.Explore(options, h.build)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if t.Log(report.Runs, "runs:", report.Stages); report.Warning != "" {
+		t.Error(report.Warning)
+	}
+	if found := len(report.Failures) > 0; found != (h.breaks != "") {
+		t.Errorf("found: %t; the record says: %q", found, h.breaks)
+	}
+	switch {
+	case len(report.Failures) > 0:
+		smallest := report.Failures[0].Shrink()
+		description := simtest.Describe(smallest)
+		if t.Log(description); strings.Contains(description, "does not repeat") {
+			t.Error("the failure does not replay")
+		}
+		if h.schema != nil {
+			replaysExactly(t, smallest)
+		}
+		return fmt.Sprintf("%s `%s`", h.breaks, planOf(smallest))
+	case report.Cut != "":
+		return fmt.Sprintf("Nothing found in %d plans, when the time budget ended the search.", report.Runs)
+	}
+	return fmt.Sprintf("Nothing found in %d plans.", report.Runs)
 }
 
-// planOf writes the faults of a failure; none if the order alone breaks the promise.
+// replaysExactly checks that a real server gives the same journal every time.
+func replaysExactly(t *testing.T, failure *explore.Failure) {
+	hash := failure.Outcome.Journal.Hash()
+	err := explore.Each(100, func(i int) error {
+		again, err := failure.Subject.Run(failure.Outcome.Plan, failure.Outcome.Seed, nil)
+		if err == nil && again.Journal.Hash() != hash {
+			err = fmt.Errorf("replay %d differs", i)
+		}
+		return err
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}
+
 func planOf(failure *explore.Failure) string {
 	var lines []string
 	for _, fault := range failure.Outcome.Plan.Faults {
 		lines = append(lines, fault.String())
 	}
-	if len(lines) == 0 {
-		return "no fault"
-	}
-	return strings.Join(lines, "; ")
+	return cmp.Or(strings.Join(lines, "; "), "no fault")
 }
 
-// linesOf counts the lines of a world.
-func linesOf(t *testing.T, build func(w *simtest.World)) (lines int) {
-	t.Helper()
-	file, first := runtime.FuncForPC(reflect.ValueOf(build).Pointer()).FileLine(reflect.ValueOf(build).Pointer())
-	set := token.NewFileSet()
-	source, err := parser.ParseFile(set, file, nil, 0)
-	if err != nil {
-		t.Fatal(err)
+func moduleField(module, field string) string {
+	return strings.TrimSpace(string(must(exec.Command("go", "list", "-m", "-f", "{{."+field+"}}", module).Output())))
+}
+
+// checkRow compares all but plans and their number, which change with the search.
+func (h hunt) checkRow(t *testing.T, result string) {
+	library := strings.TrimPrefix(h.module, "github.com/")
+	if h.module != fencepost {
+		library += " " + moduleField(h.module, "Version")
 	}
-	ast.Inspect(source, func(node ast.Node) bool {
-		if function, is := node.(*ast.FuncLit); is && set.Position(function.Pos()).Line == first {
-			lines = set.Position(function.End()).Line - first + 1
+	head := fmt.Sprintf("| %s | %s | [%s](%s) | ", library, h.part, h.promise, h.source)
+	content := string(must(os.ReadFile(record)))
+	if !*update || t.Failed() {
+		if !strings.Contains(content, head+cmp.Or(h.breaks, "Nothing found")) {
+			t.Errorf("%s lacks this row: write it with -update", record)
 		}
-		return lines == 0
-	})
-	return lines
-}
-
-// version is that of a module of which the test is built.
-func version(t *testing.T, module string) string {
-	t.Helper()
-	out, err := exec.Command("go", "list", "-m", "-f", "{{.Version}}", module).Output()
-	if err != nil {
-		t.Fatal(err)
+		return
 	}
-	return strings.TrimSpace(string(out))
-}
-
-// checkRecord compares the table with what the runs have shown.
-func checkRecord(t *testing.T, rows string) {
-	t.Helper()
-	content, err := os.ReadFile(record)
-	if err != nil {
-		t.Fatal(err)
+	lines, row := strings.SplitAfter(content, "\n"), head+result+" | "+cmp.Or(h.known, "–")+" |\n"
+	if i := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, " | "+h.part+" | ") }); i >= 0 {
+		lines[i] = row
+	} else {
+		lines = append(lines, row)
 	}
-	const head = "| --- | --- | --- | --- | --- | --- | --- | --- |\n"
-	before, after, found := strings.Cut(string(content), head)
-	end := strings.Index(after+"\n\n", "\n\n") + 1
-	switch {
-	case !found:
-		t.Fatalf("%s has no table", record)
-	case *update:
-		if err := os.WriteFile(record, []byte(before+head+rows+after[min(end, len(after)):]), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	case strings.Count(after[:min(end, len(after))], "\n") != len(hunts):
-		t.Errorf("%s lists other promises than the test has: write it anew with -update", record)
-	}
+	must(0, os.WriteFile(record, []byte(strings.Join(lines, "")), 0o600))
 }

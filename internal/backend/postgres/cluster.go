@@ -1,5 +1,5 @@
-// Package postgres makes real PostgreSQL servers the stores of simulated worlds. A preloaded library
-// gives their backends virtual time, and lets one run at a time.
+// Package postgres makes real PostgreSQL servers the stores of simulated worlds. A preloaded
+// library gives their backends virtual time, and lets one run at a time.
 package postgres
 
 import (
