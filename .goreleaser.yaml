@@ -1,4 +1,4 @@
-# A release: simrun for Linux and macOS, on GitHub. .github/workflows/release.yml runs it when a tag is
+# A release: both commands for Linux and macOS. .github/workflows/release.yml runs it when a tag is
 # pushed. "goreleaser check" checks this file, "goreleaser build --snapshot" tries it.
 version: 2
 project_name: simrun
@@ -9,12 +9,18 @@ before:
     - sh -c '{{ if .IsSnapshot }}true{{ else }}go run ./cmd/simrun version | grep -F "simrun {{ .Tag }} "{{ end }}'
 
 builds:
-  - main: ./cmd/simrun
+  - &command
+    id: simrun
+    main: ./cmd/simrun
     env: [CGO_ENABLED=0]
     flags: [-trimpath]
     goos: [linux, darwin]
     goarch: [amd64, arm64]
     mod_timestamp: "{{ .CommitTimestamp }}" # the same source gives the same bytes
+  - <<: *command
+    id: fencepost
+    main: ./cmd/fencepost
+    binary: fencepost
 
 archives:
   - files: [LICENSE, README.md, CHANGELOG.md]

@@ -16,7 +16,8 @@ var forUsers = []string{
 	"engine/idempotency", "engine/idempotency/claims", "engine/idempotency/durable", "engine/idempotency/engineidem",
 	"engine/idempotency/enginepg", "engine/idempotency/grpcidem", "engine/idempotency/httpidem", "engine/idempotency/idemtest",
 	"engine/idempotency/lease", "engine/idempotency/metrics", "engine/idempotency/once", "engine/idempotency/redisstore",
-	"engine/idempotency/redistest",
+	"engine/idempotency/redistest", "engine/idempotency/enginemongo", "engine/idempotency/mongoclaims",
+	"engine/operate", "engine/operate/console", "simtest/simredis", "simtest/simpostgres",
 	"mongotest", "reports", "sim", "simtest", "simtest/connect", "simtest/mongov1",
 }
 
