@@ -26,7 +26,7 @@ func (p *feedPort) Materialize(events []eventDocument) error {
 				return err
 			}
 			if len(unknown) < len(batch) {
-				p.work.suspect() // another replica has created attempts that we may claim
+				p.work.suspectIn(p.topic) // another replica has created attempts that we may claim
 			}
 			if batch = unknown; len(batch) == 0 {
 				continue

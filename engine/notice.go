@@ -101,13 +101,14 @@ func (d *discoverer) discovered(ctx context.Context, ids bson.A) (map[string]boo
 	reply, err := d.run(ctx, store.Command{
 		Point: protocol.DiscoveryAsk, Kind: store.Find, Collection: d.collections.history,
 		Filter:     bson.D{is("eventId", bson.D{is("$in", ids)}), d.ofGroup},
-		Projection: bson.D{is("eventId", int32(1)), is("status", int32(1)), is("lockToken", int32(1))},
+		Projection: up("eventId", "topic", "status", "lockToken"),
 	})
 	discovered := map[string]bool{} // looked up only
 	for _, attempt := range reply.Documents {
 		discovered[document.Text(attempt, "eventId")] = true
-		if document.Text(attempt, "status") == statusPending && !document.Has(attempt, "lockToken") {
-			d.work.suspect()
+		topic := d.subscriptions.find(document.Text(attempt, "topic"))
+		if topic != nil && document.Text(attempt, "status") == statusPending && !document.Has(attempt, "lockToken") {
+			d.work.suspectIn(topic)
 		}
 	}
 	return discovered, err

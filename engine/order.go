@@ -66,7 +66,7 @@ func (w *workers) following(x *execution, owner string, failed error) (next *exe
 	var head *deliveryDocument
 	switch {
 	case goOn && (w.othersStarve(topic) || !fresh || !topic.hasMore):
-		w.work.suspect() // the topic has its turn again
+		w.work.suspectIn(topic) // the topic has its turn again
 	case goOn:
 		if next, err = w.claimPrefetched(w.context, x, owner); next == nil && err == nil {
 			next, head, err = w.claimHead(w.context, topic, owner, x.order)

@@ -208,6 +208,9 @@ func (r *repair) repairPending(ctx context.Context, pending []deliveryDocument) 
 // In an unordered topic that can take a moment (endings.go), but not until the next look.
 func (r *repair) isBeingEnded(delivery deliveryDocument) bool {
 	topic := r.subscriptions.find(delivery.topic)
+	if topic != nil && slices.Contains(topic.succeeded, delivery.id) {
+		return true
+	}
 	if topic == nil || !topic.options.Unordered || slices.Contains(r.left, delivery.id) {
 		return false
 	}

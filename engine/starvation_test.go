@@ -139,3 +139,30 @@ func TestAScanNamesOnlyTopicsThatHaveEvents(t *testing.T) {
 		})
 	}
 }
+
+func TestEmptyTopicsAreNotProbedAfterEachEvent(t *testing.T) {
+	inside(t, func(ctx context.Context, p *sim.Process) {
+		const events = 200
+		claims := 0
+		watched := &slowStore{Store: p.Store(), see: func(c store.Command) {
+			if c.Point == protocol.AttemptClaim || c.Point == protocol.AttemptScan {
+				claims++
+			}
+		}}
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: watched, Workers: 64})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := range 7 {
+			counted(ctx, t, eng, engine.NewTopic[int](fmt.Sprint("idle-", i)), true, 0)
+		}
+		handled := counted(ctx, t, eng, orders, false, 0)
+		for i := range events {
+			_, failed := orders.Publish(ctx, eng, i)
+			err = errors.Join(err, failed, p.Sleep(ctx, 20*time.Millisecond))
+		}
+		if err != nil || *handled != events || claims > events/4 {
+			t.Errorf("%d events handled, with %d claims in empty topics; %v", *handled, claims, err)
+		}
+	})
+}

@@ -29,6 +29,8 @@ type topicState struct {
 	legacyLeft bool // legacy events were left to a lease holder, who may not have scanned them
 	claims     claimQueue
 	idleUntil  int // see idleRounds
+	alerts     int // how often it may have got work
+	emptyAt    int // work.version when the last claim began, if that found nothing
 	prefetch   prefetch
 	// deliveries of an ordered topic whose success is recorded, and that wait in endings
 	succeeded []string

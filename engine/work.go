@@ -22,6 +22,7 @@ type work struct {
 	calls  int  // how often somebody has said so, of known ones or of others
 	turn   rotation
 	last   *topicState // in which somebody has found an attempt
+	alerts int         // how often any topic may have got work
 	rounds int         // claim commands that found something
 	streak int         // claims in a row that found something by chance
 }
@@ -44,6 +45,20 @@ type ticket struct {
 
 // suspect says that there may be something to claim.
 func (w *work) suspect() {
+	w.alerts++
+	w.callWorker()
+}
+
+// suspectIn is suspect for one topic.
+func (w *work) suspectIn(topic *topicState) {
+	topic.alerts++
+	w.callWorker()
+}
+
+// version changes whenever the topic may have got work. It is never zero.
+func (w *work) version(topic *topicState) int { return 1 + w.alerts + topic.alerts }
+
+func (w *work) callWorker() {
 	w.calls++
 	w.lookAgain()
 }
@@ -105,7 +120,7 @@ func (w *work) done(t ticket, found bool) {
 	switch {
 	case t.offer != nil:
 	case found && t.topic == nil:
-		w.suspect()
+		w.callWorker()
 		if w.streak++; w.streak >= backlogStreak && w.last.options.Unordered {
 			w.atLeast(w.last, 2) // a batch, whose scan shows how many there are
 		}
@@ -119,7 +134,7 @@ func (w *work) done(t ticket, found bool) {
 // can be claimed; who executes the head goes on with the next.
 func (w *work) claimable(topic *topicState, attempts int) {
 	if attempts > 0 {
-		topic.idleUntil = 0
+		topic.alerts++
 	}
 	w.added += attempts
 	w.calls += attempts
@@ -133,7 +148,7 @@ func (w *work) claimable(topic *topicState, attempts int) {
 	case topic.running > 0:
 		topic.skipped = true
 	default:
-		w.suspect()
+		w.callWorker()
 	}
 }
 

@@ -80,7 +80,7 @@ func (w *workers) acquire(ctx context.Context, owner string, ticket ticket) (*ex
 	}
 	slices.SortStableFunc(topics, func(a, b *topicState) int { return w.need(a) - w.need(b) })
 	for _, topic := range topics {
-		if topic.subscription.paused {
+		if w.need(topic) == idle {
 			continue
 		}
 		if topic.running >= topic.options.MaxConcurrency {
@@ -117,26 +117,28 @@ func (w *workers) claimFrom(ctx context.Context, topic *topicState, owner string
 	if !topic.options.Unordered {
 		claim = w.claimOrdered
 	}
+	version := w.work.version(topic)
 	execution, err = claim(ctx, topic, owner)
-	if topic.idleUntil = 0; execution == nil && err == nil {
-		topic.idleUntil = w.work.rounds + idleRounds
+	if topic.emptyAt = 0; execution == nil && err == nil {
+		topic.emptyAt, topic.idleUntil = version, w.work.rounds+idleRounds*len(w.subscriptions.topics)
 	}
 	return execution, err
 }
 
-// idleRounds is for how many claims of other topics a topic without work is tried last.
+// idleRounds is for how many turns of the other topics an empty one is skipped, unless this process
+// hears of work for it.
 const idleRounds = 8
 
 // The order in which a free worker tries topics.
 const (
 	unserved = iota // it may have work, and has no worker
 	served
-	idle
+	idle // not tried
 )
 
 func (w *workers) need(topic *topicState) int {
 	switch {
-	case w.work.rounds < topic.idleUntil, topic.subscription.paused:
+	case topic.emptyAt == w.work.version(topic) && w.work.rounds < topic.idleUntil, topic.subscription.paused:
 		return idle
 	case topic.running > 0:
 		return served

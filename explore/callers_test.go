@@ -63,7 +63,7 @@ func TestAStepLeadsToItsCommandOrToTheLastFault(t *testing.T) {
 	source := CallersOf(Load{Workload: run.Workload}, outcome)
 	struck := slices.IndexFunc(run.Journal.Events, func(e journal.Event) bool { return e.Kind == journal.FaultStruck })
 	handled := slices.IndexFunc(run.Journal.Events, func(e journal.Event) bool { return e.Kind == journal.HandlerStarted })
-	if lines := source.At(run.Journal.Events[handled].Step); len(lines) == 0 || lines[0].File != "engine/workers.go" {
+	if lines := source.At(run.Journal.Events[handled].Step); len(lines) == 0 || lines[0].File != "engine/claim.go" {
 		t.Errorf("the start of a handler leads to %v", lines)
 	}
 	for step, what := range map[int]string{

@@ -434,7 +434,7 @@ var deliveries = []Scenario{
 		Name:     "slow-database",
 		Title:    "every reply takes 700 ms while transactions keep publishing",
 		Story:    "Each event needs a new stamp, so a discovery pass outlasts its lease. The lease is renewed, and deliveries keep coming.",
-		Workload: Workload{TransactionFor: 5 * time.Second, Topics: []TopicLoad{{Events: 24, Together: 2}}},
+		Workload: Workload{Workers: 1, TransactionFor: 5 * time.Second, Topics: []TopicLoad{{Events: 24, Together: 2}}},
 		Faults: []faults.Fault{{
 			Kind: faults.SlowDatabase, Process: "worker-1", Point: string(protocol.ReconcileScan),
 			Position: faults.Before, Occurrence: 1, Span: 700 * time.Millisecond,

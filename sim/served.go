@@ -42,6 +42,7 @@ func (s *served) by(between func()) (documents int64, err error) {
 	server := c.server()
 	role := server.StateChanges()
 	if s.Kind == store.Update && witnessed(s.Point) {
+		// Through the driver such an update is one step, so this way has more interleavings.
 		s.Command = byDocument(s.Command)
 	}
 	// most are one part, which need not be copied
