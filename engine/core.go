@@ -10,6 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/observe"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
 // core is what every part of an engine uses: its options, its way to the machine and to the
@@ -166,7 +167,7 @@ func (c *core) supervise(pass func() error) (err error) {
 	defer func() {
 		if value := recover(); value != nil {
 			host.Rethrow(value)
-			err = fmt.Errorf("fencepost: panic in the engine: %s", describe(value))
+			err = fmt.Errorf("fencepost: %s: %s", protocol.Panicked, describe(value))
 		}
 	}()
 	return pass()

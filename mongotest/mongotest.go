@@ -75,7 +75,7 @@ func (o Options) Start(t testing.TB) (uri string) {
 			t.Errorf("mongotest: %v", err)
 		}
 		for _, fault := range server.Unstruck() {
-			t.Errorf("mongotest: this fault never struck: %v", fault)
+			t.Errorf("mongotest: this fault was never injected: %v", fault)
 		}
 	})
 	return "mongodb://" + strings.Join(hosts, ",") + "/?replicaSet=rs0&" + monitoring

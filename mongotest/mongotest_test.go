@@ -89,7 +89,7 @@ func TestAFaultThatNeverStrikesFailsTheTest(t *testing.T) {
 	for _, end := range f.ends {
 		end()
 	}
-	if len(f.errors) != 1 || !strings.Contains(f.errors[0], "never struck") {
+	if len(f.errors) != 1 || !strings.Contains(f.errors[0], "never injected") {
 		t.Errorf("errors: %q", f.errors)
 	}
 }

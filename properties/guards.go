@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/document"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -151,7 +150,7 @@ func (s *State) guard(event *journal.Event) {
 	case journal.ExecutionCancelled:
 		// that the engine's lease is lost does not concern the claim
 		if x := g.running(event); x != nil {
-			x.Cancelled = strings.Contains(event.Data.(*journal.Attempt).Error, idempotency.ErrLostClaim.Error()) || g.wasHindered(x.Process)
+			x.Cancelled = causeClaimLost.in(event.Data.(*journal.Attempt).Error) || g.wasHindered(x.Process)
 		}
 	case journal.EffectPerformed:
 		if x := g.running(event); x != nil {

@@ -1,8 +1,6 @@
 package properties
 
 import (
-	"strings"
-
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -19,7 +17,7 @@ type limited struct{}
 
 func (limited) Observe(s *State, event *journal.Event) {
 	if event.Kind == journal.HandlerEnded { // which knows what was asked for
-		if ended := event.Data.(*journal.Attempt); strings.HasPrefix(ended.Error, journal.TooMany) {
+		if ended := event.Data.(*journal.Attempt); causeTooMany.begins(ended.Error) {
 			s.Violate("expected %s to respect its concurrency limits; saw %s",
 				s.Journal.ProcessName(event.Process), ended.Error)
 		}

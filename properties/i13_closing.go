@@ -1,9 +1,7 @@
 package properties
 
 import (
-	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/sim"
@@ -109,7 +107,7 @@ func (d *drained) checkTime(s *State, event *journal.Event) {
 	case given.patience == 0:
 		s.Violate("expected %s to close without an error, as it had no deadline; saw %s",
 			who, problem)
-	case took < given.patience || !strings.Contains(problem, context.DeadlineExceeded.Error()):
+	case took < given.patience || !causeDeadline.in(problem):
 		s.Violate("expected Close in %s to fail only at its deadline of %v; saw it fail after %v: %s",
 			who, given.patience, took, problem)
 	default:

@@ -3,7 +3,6 @@ package properties
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/sim"
@@ -29,8 +28,8 @@ func (h *honest) Observe(s *State, event *journal.Event) {
 	switch event.Kind {
 	case journal.ErrorReported:
 		h.reported = append(h.reported, event)
-		if problem := event.Data.(*journal.Problem).Error; strings.Contains(problem, "panic in the engine") ||
-			strings.HasPrefix(problem, journal.NotAsPublished) && s.deposed < s.Now { // else it may ask a primary of yesterday
+		if problem := event.Data.(*journal.Problem).Error; causeEnginePanic.in(problem) ||
+			causeWrongPayload.begins(problem) && s.deposed < s.Now { // else it may ask a primary of yesterday
 			s.Violate("expected no panic or corrupt event in %s; saw %s",
 				s.Journal.ProcessName(event.Process), problem)
 		}
@@ -42,7 +41,7 @@ func (h *honest) Observe(s *State, event *journal.Event) {
 	case journal.StreamFailed:
 		h.troubled = true
 	case journal.HandlerEnded:
-		if ended := event.Data.(*journal.Attempt); strings.HasPrefix(ended.Error, journal.NotAsPublished) {
+		if ended := event.Data.(*journal.Attempt); causeWrongPayload.begins(ended.Error) {
 			s.Violate("expected the handler to get event %s as published; saw %s",
 				ended.Event, ended.Error)
 		}
@@ -62,7 +61,7 @@ func (h *honest) Observe(s *State, event *journal.Event) {
 
 // checkCause looks whether a handler is told that its lease is lost without a reason.
 func checkCause(s *State, process int, cancelled *journal.Attempt) {
-	if strings.Contains(cancelled.Error, "lease lost") && s.Forced == 0 && !s.mayLoseLease(process, s.Now, s.isOrdered(cancelled.Group, cancelled.Topic)) {
+	if causeLeaseLost.in(cancelled.Error) && s.Forced == 0 && !s.mayLoseLease(process, s.Now, s.isOrdered(cancelled.Group, cancelled.Topic)) {
 		s.Violate("expected attempt %d of delivery %s to keep its lease; "+
 			"saw it cancelled in %s, which had no fault",
 			cancelled.Number, cancelled.Delivery, s.Journal.ProcessName(process))

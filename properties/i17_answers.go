@@ -77,10 +77,10 @@ func (a *told) Observe(s *State, event *journal.Event) {
 	case journal.Published:
 		a.answer(event)
 		switch told, who := event.Data.(*journal.Publication), s.Journal.ProcessName(event.Process); {
-		case strings.Contains(told.Error, "E11000"):
+		case causeDuplicateKey.in(told.Error):
 			s.Violate("expected Publish in %s to succeed, as its event is stored; saw %s",
 				who, told.Error)
-		case strings.Contains(told.Error, "idempotency_claim_lost"): // a guard has ended the caller's context
+		case causeClaimLost.in(told.Error): // a guard has ended the caller's context
 		case told.Error != "" && !told.InTransaction && s.punctual() && // real publishers give up, too
 			!s.mayLose(event.Process, event.Time) && !slices.Contains(a.closed, event.Process):
 			s.Violate("expected Publish in %s to succeed without a fault; saw %s", who, told.Error)

@@ -108,9 +108,8 @@ func (u *unheard) answered(event *journal.Event, reply *journal.Reply) {
 		return // not the engine's
 	}
 	// that something is there already is an answer, and so is that it is too late to make it
-	isAnswer := slices.ContainsFunc([]string{"E11000", "(NamespaceExists)", "(ConversionFailure)"}, func(code string) bool {
-		return strings.Contains(reply.Error, code)
-	})
+	isAnswer := causeDuplicateKey.in(reply.Error) || causeNamespaceExists.in(reply.Error) ||
+		causeConversionFailure.in(reply.Error)
 	if reply.Error != "" && !isAnswer {
 		*failures = append(*failures, silence{process: event.Process, task: event.Task, at: event.Time, point: reply.Point, answer: reply.Error})
 	}

@@ -3,7 +3,6 @@ package properties
 import (
 	"fmt"
 	"math"
-	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -152,7 +151,7 @@ func (s *State) apply(event *journal.Event) {
 		case reply.Point != "driver.commitTransaction":
 		case reply.Error == "":
 			s.committed(event.Task)
-		case strings.HasPrefix(reply.Error, "(NoSuchTransaction)"): // the client begins it again
+		case causeNoSuchTransaction.begins(reply.Error): // the client begins it again
 			delete(s.uncommitted, event.Task)
 		}
 	case journal.HandlerStarted:

@@ -33,7 +33,7 @@ var guarded = []Scenario{
 		Name:  "idem-crash-after-complete",
 		Title: "Redis: the worker dies after COMPLETE, before the engine records the success",
 		Story: "The outcome is stored. The next attempt gets it replayed: the handler's function is not called, and the customer is charged once. With --guard none " +
-			"the crash cannot strike, since there is no COMPLETE; crash-after-side-effect shows what happens then.",
+			"the crash is not triggered, since there is no COMPLETE; crash-after-side-effect shows what happens then.",
 		Workload: Workload{Guard: Redis},
 		Faults:   []faults.Fault{crash("redis.complete", faults.After)},
 		Expect:   afterLostExecution(1, 1, 1, 1),

@@ -1,5 +1,5 @@
 // Package scenarios holds named runs: a workload, a plan of faults, and what must come out. The
-// first five are the rows of the crash table in the specification; see README.md for all of them,
+// first five are the rows of the crash table; see README.md for all of them,
 // and for the runs that once found a bug.
 package scenarios
 
@@ -88,7 +88,7 @@ type Scenario struct {
 	Expect func(Variant) Expectation
 }
 
-// CrashRow is a row of the specification's crash table, by the names of the points between which
+// CrashRow is a row of the crash table, by the names of the points between which
 // the process dies.
 type CrashRow struct {
 	After, Before string // points: the last that happened, the first that did not

@@ -92,9 +92,9 @@ func cause(one, two string) string {
 	case simos.Available():
 		return "runs share something, such as a package variable or a file"
 	case numbers.ReplaceAllString(one, "0") == numbers.ReplaceAllString(two, "0") && kind(one) == `"advanced"`:
-		return "somebody waits for a random time, or runs share something"
+		return "a goroutine waits for a random time, or runs share something"
 	case dates.ReplaceAllString(one, "") == dates.ReplaceAllString(two, ""):
-		return "a time differs: somebody has waited for a random time before, as MongoDB's driver does before it runs a transaction again"
+		return "a time differs: a goroutine has waited for a random time before, as MongoDB's driver does before it runs a transaction again"
 	case numbers.ReplaceAllString(one, "0") == numbers.ReplaceAllString(two, "0"):
 		return "a number differs: a random one, or one that runs share"
 	case kind(one) == kind(two):

@@ -240,7 +240,7 @@ func (w *World) tooShort() string {
 		seen[[2]string{write.Collection, write.Key}] = true
 		for _, lease := range inDocument(write.Document, begin.Add(event.Time)) {
 			if lease > w.limit()/3 && lease > w.Now()-event.Time && lease <= 24*time.Hour {
-				return over + fmt.Sprintf(", and %s %s shows a time of %v: if somebody waits for that, let runs last longer",
+				return over + fmt.Sprintf(", and %s %s shows a time of %v: if a process waits for that, let runs last longer",
 					write.Collection, write.Key, lease.Round(time.Second))
 			}
 		}

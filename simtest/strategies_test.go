@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -130,5 +131,17 @@ func TestABadEnvironmentVariableIsRefused(t *testing.T) {
 				t.Error(err)
 			}
 		})
+	}
+}
+
+func TestAProcessMayBeNamedLikeTheWildcard(t *testing.T) {
+	report := explored(t, Options{Plan: "fault crash process=any point=driver.insert position=before"}, func(w *World) {
+		harmless(w)
+		w.Go("any", insertNote)
+	})
+	events := report.Journal.Events
+	i := slices.IndexFunc(events, func(e journal.Event) bool { return e.Kind == journal.FaultStruck })
+	if i < 0 || report.Journal.ProcessName(events[i].Process) != "any" {
+		t.Error("the fault missed the process")
 	}
 }

@@ -196,3 +196,6 @@ const AdviceMark = "; workload asks to retry: "
 
 // KeyHeader is the header in which a workload repeats the key of a publication.
 const KeyHeader = "workload-key"
+
+// Panicked marks the error with which the engine reports a panic of its own.
+const Panicked = "panic in the engine"

@@ -7,7 +7,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/redissim/holes"
 )
 
-// Mutant is a hole of the specification's section 3, planted to prove that the invariants find it:
+// Mutant is a known weakness of guards, planted to prove that the invariants find it:
 // a hole in what Redis is asked to do (package holes), or one of those below, which are in the
 // guard.
 type Mutant string

@@ -1,4 +1,4 @@
-// Package holes holds the weaknesses of the specification's section 3 that live in what Redis is
+// Package holes holds the known weaknesses of guards that live in what Redis is
 // asked to do, planted to prove that the invariants find them: each lets a server run one script as
 // if the hole were not closed.
 package holes
