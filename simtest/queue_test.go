@@ -78,7 +78,7 @@ func TestAQueueThatDoesAJobTwiceIsExplained(t *testing.T) {
 	}
 	_, said, _ := strings.Cut(test.said, "(")
 	job := regexp.MustCompile(`job-\d`).FindString(said)
-	_, story, _ := strings.Cut(string(page), "How it came to this")
+	_, story, _ := strings.Cut(string(page), "Path to the violation")
 	story, lanes, _ := strings.Cut(story, "</section>")
 	for _, want := range []string{"▶ did " + job + "<", "● jobs " + job + " is now {state: &#34;new&#34;, until: 00:0"} {
 		if n := strings.Count(story, want); n != 2 {
