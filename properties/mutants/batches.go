@@ -23,8 +23,8 @@ var ofBatches = []Mutant{
 	},
 	{
 		Name: "batch-unfenced", What: "a batch of successes is written without its tokens", Caught: "I3",
-		Workload: backlog(unordered, scenarios.Work{Time: time.Second}), Faults: []faults.Fault{unlock},
-		Source: []Rewrite{{`, is("lockToken", claimed[0].token)`, ``}},
+		Workload: backlog(unordered, scenarios.Work{Time: time.Second}),
+		Source:   []Rewrite{{`, is("lockToken", claimed[0].token)`, ``}},
 	},
 	{
 		Name: "batch-believed", What: "workers run candidates that another process has claimed", Caught: "I3",
