@@ -1,5 +1,5 @@
-// Command bench compares the engine with a bare findAndModify queue and with River, on real servers.
-// It drains a backlog of no-op jobs, then times isolated ones. run.sh starts the servers.
+// Command bench compares the engine with a bare findAndModify queue and with River, on real
+// servers. It drains a backlog of no-op jobs, then times isolated ones. run.sh starts the servers.
 package main
 
 import (

@@ -46,7 +46,8 @@ var unlock = bson.D{is("$unset", bson.D{
 })}
 
 // claim sends the command, which finds or creates an attempt, and leases it to the worker. It
-// returns nil if there was none, or if it may not run. An Update is for an attempt that x already has.
+// returns nil if there was none, or if it may not run. An Update is for an attempt that x already
+// has.
 func (x *execution) claim(ctx context.Context, owner string, command store.Command, fields bson.D) (*execution, error) {
 	w := x.workers
 	x.token, x.signal = w.host.NewID(), w.host.NewSignal()

@@ -109,8 +109,8 @@ type stuckClock struct {
 	writes int // checks that found a later time within the same second, a minute apart
 }
 
-// checkClock reports a cluster time whose seconds stand still while writes go on, as after a primary
-// whose clock was ahead. Cursors must then wait: no replica can tell that an event is late.
+// checkClock reports a cluster time whose seconds stand still while writes go on, as after a
+// primary whose clock was ahead. Cursors must then wait: no replica can tell that an event is late.
 func (d *discoverer) checkClock() error {
 	switch now := d.host.Monotonic(); {
 	case d.heard.T != d.stuck.at.T:

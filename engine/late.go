@@ -11,9 +11,9 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// An event that becomes visible late needs a new stamp: see package discovery. Outside a transaction
-// its publisher compares the stamp with the time of the write. If the publisher dies first, the
-// change stream shows both times, and a consumer marks the event.
+// An event that becomes visible late needs a new stamp: see package discovery. Outside a
+// transaction its publisher compares the stamp with the time of the write. If the publisher dies
+// first, the change stream shows both times, and a consumer marks the event.
 
 // restamp gives an event a new stamp until one is visible in time, or somebody else has changed the
 // event.

@@ -11,9 +11,10 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// While an ordered topic has a backlog and quick handlers, its worker prefetches the next deliveries
-// with their events, and leaves it to endings to end them. That leaves two round trips for each
-// event: its claim and its success. Each is still claimed only after the previous success is durable.
+// While an ordered topic has a backlog and quick handlers, its worker prefetches the next
+// deliveries with their events, and leaves it to endings to end them. That leaves two round trips
+// for each event: its claim and its success. Each is still claimed only after the previous success
+// is durable.
 
 const (
 	// prefetchAfter is how many quick successes in a row start prefetching. The window then grows

@@ -8,9 +8,10 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
 )
 
-// Each topic adds three branches to a scan, and the server plans each branch. So a process with many
-// topics leaves out those that had no events. A poll probes all of them with two branches, from the
-// start of the visibility window. A probe moves no cursor: a hit only ends the topic's quiet.
+// Each topic adds three branches to a scan, and the server plans each branch. So a process with
+// many topics leaves out those that had no events. A poll probes all of them with two branches,
+// from the start of the visibility window. A probe moves no cursor: a hit only ends the topic's
+// quiet.
 
 // manyTopics is from how many topics on that pays.
 const manyTopics = 5

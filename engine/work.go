@@ -155,7 +155,8 @@ func (w *work) claimable(topic *topicState, attempts int) {
 const (
 	// mostKnown bounds the memory of a backlog.
 	mostKnown = 10_000
-	// backlogStreak is how many chance finds in a row suggest a backlog that another process created.
+	// backlogStreak is how many chance finds in a row suggest a backlog that another process
+	// created.
 	backlogStreak = 3
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// TestRunsThatOnceFoundABugHold runs every plan that once failed and was kept. The bugs are listed in
-// scenarios/README.md.
+// TestRunsThatOnceFoundABugHold runs every plan that once failed and was kept. The bugs are listed
+// in scenarios/README.md.
 func TestRunsThatOnceFoundABugHold(t *testing.T) {
 	names := trials.Regressions()
 	if len(names) == 0 {

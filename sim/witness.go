@@ -60,8 +60,8 @@ func (s *witness) Run(ctx context.Context, command store.Command) (store.Reply, 
 	return reply, err
 }
 
-// QuestionsOf are what a command asks about leases and the ends of deliveries, one for each document
-// that it names; nil if it asks about neither.
+// QuestionsOf are what a command asks about leases and the ends of deliveries, one for each
+// document that it names; nil if it asks about neither.
 func QuestionsOf(command store.Command) (asked []*journal.Question) {
 	if !witnessed(command.Point) {
 		return nil

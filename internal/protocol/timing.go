@@ -8,10 +8,12 @@ const (
 	VisibilitySeconds = 5
 	// MaxDiscoveryDelay is how long a replica may leave a new event to the others.
 	MaxDiscoveryDelay = 250 * time.Millisecond
-	// MaxEndingDelay is how long a delivery whose attempt has succeeded waits for others to end with.
+	// MaxEndingDelay is how long a delivery whose attempt has succeeded waits for others to end
+	// with.
 	MaxEndingDelay = 50 * time.Millisecond
 	// CandidateLifetime is how long batched claims pick from the result of one scan.
 	CandidateLifetime = time.Second
-	// SweepLeases is the number of lock timeouts between scans for rare work, such as legacy events.
+	// SweepLeases is the number of lock timeouts between scans for rare work, such as legacy
+	// events.
 	SweepLeases = 4
 )

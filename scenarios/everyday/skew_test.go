@@ -1,7 +1,7 @@
 package everyday
 
-// A leader writes the end of its lease by its own clock, and rivals judge it by theirs. A rival whose
-// clock is ahead takes a healthy lease. The fixed twin lets the server's clock decide.
+// A leader writes the end of its lease by its own clock, and rivals judge it by theirs. A rival
+// whose clock is ahead takes a healthy lease. The fixed twin lets the server's clock decide.
 
 import (
 	"context"

@@ -174,7 +174,8 @@ func (p *Pass) underLease(lease *Lease) (again, advanced bool, err error) {
 	})
 	slices.SortStableFunc(events, byOrderKey) // workers may take the first at once
 	if errors.Is(err, ErrRestamped) {
-		// A faster group can win this race every time, so deliver what precedes the disputed events.
+		// A faster group can win this race every time, so deliver what precedes the disputed
+		// events.
 		f.nextRescan = 0
 		return true, false, p.Port.Materialize(events[:slices.IndexFunc(events, isMarked)])
 	}
