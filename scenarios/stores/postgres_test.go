@@ -135,6 +135,8 @@ var postgresScripts = []script[*pgx.Conn]{
 	{"pipeline", "", all(pipeline), "00s a: ok; 00s a: 2"},
 	{"refusal in a pipeline", "fault refuse process=a point=postgres.insert.log position=before span=1s", all(pipeline),
 		"00s a: 53200; 00s a: 0"},
+	{"lost reply to a pipeline", "fault lose-reply process=a point=postgres.update.accounts position=unanswered occurrence=2",
+		all(pipeline, steps("1s", total)), "00s a: lost; 00s a: lost; 01s b: 2"},
 	{"refused commit", "fault refuse process=a point=postgres.commit position=before span=1s",
 		all(steps("begin", first, "commit", total)), "00s a: 53200; 00s a: 0"},
 	{"lost commit", "fault lose-request process=a point=postgres.commit position=before", commitThenRead,
@@ -165,20 +167,7 @@ func TestPostgres(t *testing.T) {
 		})
 	}
 	t.Run("checks", func(t *testing.T) { testChecks(t, server) })
-	t.Run("faults outlast a lease", func(t *testing.T) {
-		for until, args := range map[string][]any{"now() + interval '2 minutes'": nil, "now() + $1": {2 * time.Minute}} {
-			outlastsLease(t, func(w *simtest.World) func(context.Context) error {
-				db := server.In(w)
-				return func(ctx context.Context) error {
-					conn, err := pgx.Connect(ctx, db.URL())
-					if err == nil {
-						_, err = conn.Exec(ctx, "select "+until, args...)
-					}
-					return err
-				}
-			})
-		}
-	})
+	t.Run("faults outlast a lease", func(t *testing.T) { testIntervals(t, server) })
 	t.Run("unsupported", func(t *testing.T) {
 		connects := func(parameters string) func(*simtest.World) {
 			return func(w *simtest.World) {

@@ -177,6 +177,8 @@ func TestRedisExplainsWhatItLacks(t *testing.T) {
 	}
 	contains(t, sends("cache:1", "PING\r\n"), "TLS and inline commands")
 	contains(t, sends("cache:1", "*1\r\n$8\r\nJSON.GET\r\n"), "no command JSON.GET")
+	contains(t, sends("cache:1", "*3\r\n$4\r\nEVAL\r\n$15\r\nredis.call('x')\r\n$1\r\n0\r\n"), "a script calls")
+	contains(t, sends("cache:1", "*2\r\n$10\r\nPSUBSCRIBE\r\n$12\r\n__keyevent@*\r\n"), "no keyspace")
 	contains(t, sends("cache", ""), "not a host and a port")
 	contains(t, sends("", ""), "two stores")
 }

@@ -64,7 +64,7 @@ func (c *session) Parse(data []byte) (backend.Request, int, error) {
 func (c *session) add(b *batch, m message) (err error) {
 	switch b.last = m[0]; m[0] {
 	case 'Q':
-		b.portal = newStatement(m.text(), nil).portal
+		b.portal = newStatement(m.text(), nil).bind(&pgproto3.Bind{})
 	case 'P':
 		var parse pgproto3.Parse
 		err = parse.Decode(m.body())

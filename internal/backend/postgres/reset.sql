@@ -2,6 +2,12 @@
 create schema fencepost;
 set search_path = pg_catalog;
 
+-- From here on, UUIDs follow random(), which each session seeds.
+create or replace function gen_random_uuid() returns uuid language sql volatile as $$
+	select fencepost_uuid(random()::text)
+$$;
+drop sequence information_schema.fencepost_uuids;
+
 create table fencepost.tables as
 select oid::regclass as name, null::text as restore from pg_class
 where relkind = 'r' and relpersistence <> 't'

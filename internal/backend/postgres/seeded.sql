@@ -1,5 +1,28 @@
--- Runs before the user's schema. Random UUIDs follow random(), which each session seeds.
+-- Runs before the user's schema. Setup's sessions have no seed, so its UUIDs follow a sequence until
+-- reset.sql takes over. The sequence is where migration tools do not look.
+create sequence information_schema.fencepost_uuids;
+grant usage on information_schema.fencepost_uuids to public;
+
+create function pg_catalog.fencepost_uuid(text) returns uuid language sql immutable as $$
+	select overlay(overlay(md5($1) placing '4' from 13) placing '8' from 17)::uuid
+$$;
+
 alter function pg_catalog.gen_random_uuid() rename to unseeded_random_uuid;
 create function pg_catalog.gen_random_uuid() returns uuid language sql volatile as $$
-	select overlay(overlay(md5(random()::text) placing '4' from 13) placing '8' from 17)::uuid
+	select fencepost_uuid(nextval('information_schema.fencepost_uuids')::text)
 $$;
+
+-- uuid-ossp and pgcrypto bring generators of their own.
+create function pg_catalog.fencepost_seed() returns event_trigger language plpgsql
+security definer set search_path = pg_catalog as $$
+declare
+	generator regprocedure;
+begin
+	for generator in select oid from pg_proc where prosrc in ('uuid_generate_v4', 'pg_random_uuid') loop
+		execute format('create or replace function %s returns uuid language sql volatile as %L',
+			generator, 'select pg_catalog.gen_random_uuid()');
+	end loop;
+end $$;
+
+create event trigger fencepost_seed on ddl_command_end when tag in ('CREATE EXTENSION')
+execute function pg_catalog.fencepost_seed();

@@ -47,7 +47,10 @@ var setupTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 // start runs a server on the folder data in dir.
 func (c *Cluster) start(dir string) (*server, error) {
 	s := &server{dir: dir}
-	log, logErr := os.Create(s.path("log"))
+	log, err := os.Create(s.path("log"))
+	if err != nil {
+		return nil, err
+	}
 	defer log.Close()
 	var sharedErr, turnsErr error
 	s.shared, sharedErr = os.Create(s.path("clock"))
@@ -65,7 +68,7 @@ func (c *Cluster) start(dir string) (*server, error) {
 	cmd.Stderr = log
 	cmd.Env = append(cmd.Env, "LD_PRELOAD="+c.preload(),
 		"FENCEPOST_CLOCK="+s.path("clock"), "FENCEPOST_TURNS="+s.path("turns"))
-	err := cmp.Or(logErr, sharedErr, turnsErr, s.failure, handOver(dir))
+	err = cmp.Or(sharedErr, turnsErr, s.failure, handOver(dir))
 	if err == nil {
 		s.postmaster, err = child.Start(cmd)
 	}

@@ -84,7 +84,8 @@ func (c *session) connect(startup pgproto3.StartupMessage, refused bool) {
 		c.reject(p.greeting...)
 		return
 	}
-	p.query(fmt.Sprintf("select setseed(%f)", rand.New(rand.NewPCG(s.world.Seed(), uint64(c.id))).Float64()))
+	// With all digits: two sessions with one seed would generate the same UUIDs.
+	p.query(fmt.Sprintf("select setseed(%g)", rand.New(rand.NewPCG(s.world.Seed(), uint64(c.id))).Float64()))
 	c.process, c.synced, s.sessions = p, true, append(s.sessions, c)
 	var greeting []message
 	if startup.ProtocolVersion != protocol30 {

@@ -8,6 +8,7 @@ import (
 	"math"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -69,10 +70,10 @@ func pointOf(sql string) string {
 }
 
 func (s *statement) bind(bind *pgproto3.Bind) portal {
-	if len(bind.Parameters) == 0 || s.secret {
+	if s.secret {
 		return s.portal
 	}
-	var shown []string
+	var values, shown []string
 	for i, value := range bind.Parameters {
 		var oid uint32
 		if i < len(s.types) {
@@ -80,7 +81,11 @@ func (s *statement) bind(bind *pgproto3.Bind) portal {
 		}
 		formats := bind.ParameterFormatCodes
 		inBinary := len(formats) > 0 && formats[min(i, len(formats)-1)] == pgtype.BinaryFormatCode
-		shown = append(shown, fmt.Sprintf("$%d = %s", i+1, describeParameter(oid, inBinary, value)))
+		values = append(values, describeParameter(oid, inBinary, value))
+		shown = append(shown, fmt.Sprintf("$%d = %s", i+1, values[i]))
+	}
+	if shown = append(shown, explainIntervals(s.text, values)...); len(shown) == 0 {
+		return s.portal
 	}
 	return portal{s.point, s.text + " -- " + strings.Join(shown, ", ")}
 }
@@ -104,7 +109,7 @@ func describeParameter(oid uint32, inBinary bool, value []byte) string {
 	case pgtype.Int2OID, pgtype.Int4OID, pgtype.Int8OID:
 		return fmt.Sprint(number >> max(0, 64-8*len(value)))
 	case pgtype.Float8OID:
-		return fmt.Sprint(math.Float64frombits(uint64(number)))
+		return strconv.FormatFloat(math.Float64frombits(uint64(number)), 'g', 15, 64)
 	case pgtype.UUIDOID:
 		return pgtype.UUID{Bytes: padded, Valid: true}.String()
 	case pgtype.IntervalOID:

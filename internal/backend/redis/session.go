@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -52,13 +53,20 @@ func (c *session) run(command []string) {
 		return
 	}
 	reply := c.store.write(c.peer, command)
+	if strings.HasPrefix(reply, "-") && strings.Contains(reply, "Unknown Redis command called from script") {
+		c.store.world.Fail(fmt.Errorf("a script calls a command that the embedded Redis (miniredis) "+
+			"lacks: avoid it in this test, or add it with Server().Register: %s", describeCommand(command)))
+	}
 	switch command[0] {
 	case "MULTI":
 		c.inMulti = c.inMulti || reply == ok
 	case "EXEC", "DISCARD":
 		c.inMulti = false
 	case "SUBSCRIBE", "PSUBSCRIBE":
-		c.subscribed = true
+		if c.subscribed = true; slices.ContainsFunc(command, isKeyspaceChannel) {
+			c.store.world.Fail(errors.New("the embedded Redis (miniredis) sends no keyspace " +
+				"notifications: poll in this test, or publish to a channel of your own"))
+		}
 	case "SELECT":
 		if reply == ok {
 			c.db, _ = strconv.Atoi(command[1]) // the server has accepted it
@@ -72,6 +80,11 @@ func (c *session) run(command []string) {
 		c.Abort()
 		c.client.Drop()
 	}
+}
+
+func isKeyspaceChannel(name string) bool {
+	return slices.ContainsFunc([]string{"__keyspace@", "__keyevent@", "__key*"},
+		func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // probes are commands that managed servers lack too, so clients expect an error.
@@ -108,6 +121,7 @@ func (c *session) reply(command []string, data string) {
 			reply.Text += fmt.Sprintf(" (expires in %v)", ttl.Round(time.Millisecond))
 		}
 	}
+	reply.Text += explainDurations(command, time.Now())
 	c.client.Reply(reply)
 }
 

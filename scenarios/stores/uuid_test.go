@@ -1,0 +1,39 @@
+package stores
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/fencepost-sim/fencepost/internal/twins"
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
+)
+
+// A printed plan is replayed on another server, after another Setup.
+func TestUUIDsReplayOnAnotherServer(t *testing.T) {
+	const insert = "insert into ids values (gen_random_uuid()), (uuid_generate_v4()), (public.gen_random_uuid())"
+	fill := func(ctx context.Context, url string) error {
+		conn := must(pgx.Connect(ctx, url))
+		must(conn.Exec(ctx, insert))
+		return conn.Close(ctx)
+	}
+	generate := func() (ids []string) {
+		server := twins.Postgres(t, simpostgres.Options{Setup: fill, Schema: `create extension pgcrypto;
+			create extension "uuid-ossp"; create table ids (id uuid primary key);` + insert})
+		simtest.Check(t, simtest.Options{Plan: "\n"}, func(w *simtest.World) {
+			db := server.In(w)
+			w.Go("a", func(ctx context.Context, _ *simtest.Process) error { return fill(ctx, db.URL()) })
+			w.Finally("read", func() error {
+				ids = simpostgres.Values[string](db, "select id::text from ids")
+				return nil
+			})
+		})
+		return ids
+	}
+	if one, other := generate(), generate(); len(one) != 9 || !slices.Equal(one, other) {
+		t.Errorf("want the same 9 UUIDs:\n%v\n%v", one, other)
+	}
+}
