@@ -12,7 +12,7 @@ import (
 
 // A worker runs, completes or releases its claim before it claims again or shuts down. If the
 // release fails, or overtakes the claim, the process retries before the lease expires. A process
-// owes nothing for its earlier lives.
+// owes nothing for its earlier lives, nor for a lease that ended before it learned that it had it.
 var givingBack = Property{
 	ID: "I16", Name: "giving back",
 	Statement: "A live worker releases the leases that it cannot use, so a lost reply or a failed " +
@@ -49,6 +49,7 @@ type heldClaim struct {
 	process, task int
 	attempt       Attempt
 	since         time.Duration // when it was requested; once abandoned, when a retry became due
+	reaped        bool
 }
 
 type shutdown struct {
@@ -143,9 +144,12 @@ func (r *releases) wrote(s *State, event *journal.Event) {
 	case s.Attempt == nil || s.Attempt.After.Token == "":
 	case !isClaim(point):
 		r.checkExpired(s, s.Attempt)
+		for i, c := range r.held {
+			r.held[i].reaped = c.reaped || c.attempt.ID == s.Attempt.After.ID && point == string(protocol.Reap)
+		}
 	case alive:
 		request := r.requested[event.Task]
-		claim := heldClaim{event.Process, event.Task, *s.Attempt.After, request.at}
+		claim := heldClaim{event.Process, event.Task, *s.Attempt.After, request.at, false}
 		if request.batch {
 			claim.task = anyWorker
 		}
@@ -195,6 +199,8 @@ func (r *releases) answered(s *State, event *journal.Event, reply *journal.Reply
 				r.abandon(s, claim)
 			}
 		}
+	case point == protocol.EventRead && r.requested[event.Task].batch: // shows which leases it has
+		take(&r.held, func(c heldClaim) bool { return c.reaped && c.attempt.Token == r.requested[event.Task].token })
 	default:
 		r.orderAnswered(event, point, failed)
 	}

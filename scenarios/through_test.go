@@ -24,7 +24,7 @@ var plans = flag.Int("through-plans", 5, "random plans to run straight to the mo
 var allVariants = flag.Bool("all", false, "run every variant of each scenario through the driver, instead of two")
 
 // onTheWire are the faults that the driver sees, and does something about.
-var onTheWire = []faults.Kind{faults.LoseCall, faults.LoseReply, faults.Late, faults.Torn, faults.Partition, faults.FailWatch, faults.Forget, faults.Failover, faults.Rollback}
+var onTheWire = []faults.Kind{faults.LoseCall, faults.LoseReply, faults.Late, faults.PartialBatch, faults.Torn, faults.Partition, faults.FailWatch, faults.Forget, faults.Failover, faults.Rollback}
 
 // troubled tells whether a request, a reply or a change stream was lost in the run. So is the reply
 // to a write that becomes visible while the members lag: nobody is left that could wait.

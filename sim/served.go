@@ -41,9 +41,8 @@ func (s *served) by(between func()) (documents int64, err error) {
 	ctx, c := s.context, s.connection
 	server := c.server()
 	role := server.StateChanges()
-	if s.Kind == store.Update && witnessed(s.Point) {
-		// Through the driver such an update is one step, so this way has more interleavings.
-		s.Command = byDocument(s.Command)
+	if s.Kind == store.Update { // a command is large to copy
+		s.Command = interleaved(s.Command)
 	}
 	// most are one part, which need not be copied
 	if torn := c.process.world.torn(); torn != 0 && s.Kind == store.Find {

@@ -22,8 +22,10 @@ type witness struct {
 }
 
 // InTransaction implements store.Transactional.
-func (s *witness) InTransaction(ctx context.Context) bool {
-	inner, can := s.Store.(store.Transactional)
+func (s *witness) InTransaction(ctx context.Context) bool { return inTransaction(ctx, s.Store) }
+
+func inTransaction(ctx context.Context, s store.Store) bool {
+	inner, can := s.(store.Transactional)
 	return can && inner.InTransaction(ctx)
 }
 
@@ -140,4 +142,21 @@ func idsOf(filter bson.D) (ids bson.A) {
 		ids, _ = document.Get(operators, "$in").(bson.A)
 	}
 	return ids
+}
+
+// interleaved lets others run between the documents of a batch of leases or outcomes.
+func interleaved(command store.Command) store.Command {
+	if command.Kind == store.Update && witnessed(command.Point) {
+		return byDocument(command)
+	}
+	return command
+}
+
+// interleaving gives the way of Config.Through the same steps as the direct one.
+type interleaving struct{ store.Store }
+
+func (s interleaving) InTransaction(ctx context.Context) bool { return inTransaction(ctx, s.Store) }
+
+func (s interleaving) Run(ctx context.Context, command store.Command) (store.Reply, error) {
+	return s.Store.Run(ctx, interleaved(command))
 }

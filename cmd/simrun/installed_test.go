@@ -58,7 +58,7 @@ func TestPrintedCommandsFailInTheSameWayWhenInstalled(t *testing.T) {
 		{"simrun explore --runs 3 --shard 0/1" + bug + " >0.json; simrun merge 0.json", "FAIL  I", exitViolated},
 		{edited + " >'my plan'; simrun replay 'my plan'", "FAIL  handler starts: 1", exitViolated},
 		{"simrun chaos --scenario crash-after-history-error --mutant failure-as-success", "FAIL", exitViolated},
-		{"simrun test ./...", "charged twice", exitViolated},
+		{"simrun test -run TestRestart", "charged twice", exitViolated},
 		{"simrun gate --init && simrun gate", "charged twice", exitViolated},
 		// These two show a duplicate or a known bug, and succeed in doing so.
 		{"simrun --scenario crash-after-side-effect", "side effects: 2", exitHolds},
