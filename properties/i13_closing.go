@@ -58,6 +58,7 @@ func (d *drained) Observe(s *State, event *journal.Event) {
 	case journal.Subscribed:
 		given := event.Data.(*journal.Subscription)
 		delete(d.left, subscriber{event.Process, given.Group, given.Topic})
+		d.done[event.Process] = event.Time // Close is timed from its call, after which Subscribe fails
 	case journal.Unsubscribed:
 		left := event.Data.(*journal.Subscription)
 		d.left[subscriber{event.Process, left.Group, left.Topic}] = event.Time
