@@ -39,7 +39,7 @@ func (f *Feed) EndScan(s *Scan, found []Event, full bool) {
 		switch at := event.Position(); {
 		case !s.frontier.Passed(at):
 			s.fresh = append(s.fresh, event)
-		case !f.hasSeen(at):
+		case event.Marked || !f.hasSeen(at): // until it is unmarked, it takes room in every scan
 			s.stragglers = append(s.stragglers, event)
 		}
 	}

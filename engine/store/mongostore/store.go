@@ -107,10 +107,13 @@ func (s *Store) Run(ctx context.Context, command store.Command) (store.Reply, er
 	}
 	defer session.EndSession(ctx)
 	reply, err := run(s, mongo.NewSessionContext(ctx, session), command)
+	if err = translate(err); errors.Is(err, store.ErrUnknownOutcome) {
+		reply.Upserted, reply.Upserts = nil, nil // no majority has them, so they may be rolled back
+	}
 	if at := session.OperationTime(); at != nil {
 		reply.Time = *at
 	}
-	return reply, translate(err)
+	return reply, err
 }
 
 // InTransaction tells whether the context carries a session with an open transaction, as that of a
