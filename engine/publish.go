@@ -3,8 +3,10 @@ package engine
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -91,11 +93,22 @@ func (e *Engine) storeEvent(ctx context.Context, id string, fields bson.D) (stor
 			Point: protocol.PublishVerify, Kind: store.FindAndModify, Collection: e.collections.events,
 			Filter: bson.D{is("_id", id)}, Update: bson.D{is("$unset", bson.D{is("verified", "")})}, Projection: command.Projection,
 		})
-		if err == nil && reply.Document == nil { // a unique index that somebody has added refuses it
-			err = duplicate
+		if err == nil && reply.Document == nil {
+			err = whyMissing(duplicate)
 		}
 	}
 	return publication{decodeEvent(reply.Document).Sequence, reply.Time}, err
+}
+
+// whyMissing explains an event that was refused as a duplicate and is not stored. Either a unique
+// index that somebody has added refuses it, or a failover has rolled back an earlier sending.
+func whyMissing(duplicate error) error {
+	otherIndex := func(e *store.Error) bool { return !strings.Contains(e.Message, " index: _id_ ") }
+	server, _ := errors.AsType[*store.Error](duplicate)
+	if otherIndex(server) || slices.ContainsFunc(server.Others, otherIndex) {
+		return duplicate
+	}
+	return fmt.Errorf("fencepost: %s: %w: an event is missing after it was sent again", protocol.Publish, store.ErrUnknownOutcome)
 }
 
 // send sends a publication, and again while its outcome is unknown.

@@ -167,7 +167,7 @@ func (e *Engine) storeTogether(ctx context.Context, command store.Command, them 
 		Filter: them, Update: bson.D{is("$unset", bson.D{is("verified", "")})},
 	})
 	if err == nil && int(verified.Matched) < len(command.Statements) {
-		err = duplicate
+		err = whyMissing(duplicate)
 	}
 	return verified.Time, err
 }
