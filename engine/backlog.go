@@ -2,13 +2,9 @@ package engine
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
-	"go.opentelemetry.io/otel/attribute"
-	"go.opentelemetry.io/otel/metric"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/document"
@@ -23,7 +19,8 @@ const MostCounted = 10_000
 type Backlog struct {
 	Topic string
 	// Undiscovered events have been published, and no process of the group has taken them in.
-	// Those without a sequence, of Pulse before 4.4, do not count.
+	// Those without a sequence, of Pulse before 4.4, do not count. While discovery has over
+	// MostCounted restamped events to scan, it is at least 1.
 	Undiscovered int
 	// Waiting events wait for a worker, for their retry, or for the events before them.
 	Waiting int
@@ -62,8 +59,13 @@ func (c *core) backlogOf(ctx context.Context, topic *topicState) (Backlog, error
 	ours := bson.D{c.ofGroup, is("topic", topic.name)}
 	seen := topic.Frontier().Sequence // by this process; others may have got further
 	behind := is("sequence", bson.D{is("$gt", seen)})
-	// As a rule, what was stamped anew since was taken in (late.go). It comes last.
-	inPlace := bson.D{is("$match", bson.D{is("firstSequence", bson.D{is("$not", bson.D{is("$lte", seen)})})})}
+	older := bson.D{is("$lte", seen)}
+	inPlace := is("firstSequence", bson.D{is("$not", older)})
+	// A late event's position does not tell whether it has a delivery, so each is looked up.
+	late := bson.D{is("$or", bson.A{
+		bson.D{is("topic", topic.name), is("unsettled", true), is("sequence", older)},
+		bson.D{is("topic", topic.name), behind, is("firstSequence", older)},
+	})}
 	discovered := is("eventSequence", bson.D{is("$gt", seen)})
 	states := bson.A{statusPending, statusSuccess, statusError}
 
@@ -74,7 +76,8 @@ func (c *core) backlogOf(ctx context.Context, topic *topicState) (Backlog, error
 	}{
 		{c.collections.history, counted("running", "", append(c.pendingIn(topic), is("lockToken", bson.D{is("$gt", "")})))},
 		{c.collections.deliveries, counted("failed", "", append(ours, is("status", statusError)))},
-		{c.collections.events, counted("behind", "sequence", bson.D{is("topic", topic.name), behind}, inPlace)},
+		{c.collections.events, counted("behind", "sequence", bson.D{is("topic", topic.name), behind}, bson.D{is("$match", bson.D{inPlace})})},
+		{c.collections.events, c.countUndelivered(late)},
 		{c.collections.deliveries, counted("discovered", "", append(ours, is("status", bson.D{is("$in", states)}), discovered))},
 	} {
 		pipeline = append(pipeline, bson.D{is("$unionWith", bson.D{is("coll", other.collection), is("pipeline", other.stages)})})
@@ -100,6 +103,30 @@ func counted(what, oldest string, match bson.D, then ...bson.D) []bson.D {
 	return append(append(stages, then...), bson.D{is("$group", group)})
 }
 
+// countUndelivered counts the matching events that have no delivery. If it reaches its limit, it
+// counts at least one, since the rest is unknown.
+func (c *core) countUndelivered(events bson.D) []bson.D {
+	ifMissing := func(value any) bson.D {
+		return bson.D{is("$cond", bson.A{bson.D{is("$size", "$deliveries")}, nil, value})}
+	}
+	full := bson.D{is("$toInt", bson.D{is("$eq", bson.A{"$read", int32(MostCounted)})})}
+	return []bson.D{
+		{is("$match", events)},
+		{is("$limit", int32(MostCounted))},
+		{is("$project", up("sequence", "firstSequence"))},
+		{is("$lookup", bson.D{
+			is("from", c.collections.deliveries), is("localField", "_id"), is("foreignField", "eventId"),
+			is("pipeline", bson.A{bson.D{is("$match", bson.D{c.ofGroup})}}), is("as", "deliveries"),
+		})},
+		{is("$group", bson.D{
+			is("_id", "late"), is("read", bson.D{is("$sum", int32(1))}),
+			is("n", bson.D{is("$sum", ifMissing(int32(1)))}),
+			is("oldest", bson.D{is("$min", ifMissing(bson.D{is("$min", bson.A{"$firstSequence", "$sequence"})}))}),
+		})},
+		{is("$set", bson.D{is("now", "$$NOW"), is("n", bson.D{is("$max", bson.A{"$n", full})})})},
+	}
+}
+
 func backlogFrom(topic string, counts []bson.D) Backlog {
 	n, age := map[string]int{}, map[string]time.Duration{} // looked up only
 	for _, count := range counts {
@@ -117,65 +144,6 @@ func backlogFrom(topic string, counts []bson.D) Backlog {
 	if b.Undiscovered > 0 {
 		b.Age = max(b.Age, age["behind"])
 	}
+	b.Undiscovered, b.Age = min(b.Undiscovered+n["late"], MostCounted), max(b.Age, age["late"])
 	return b
-}
-
-// measureBacklog lets the meter ask for the backlog whenever it collects, until the engine closes.
-//
-// Like OpenTelemetry's own, a meter may let nobody register or unregister while it collects, and
-// what it collects waits for the engine's turn. So both happen without the turn.
-func (e *Engine) measureBacklog() (err error) {
-	if e.options.Meter != nil {
-		e.host.GiveWay(func() { e.unmeasure, err = e.registerBacklog() })
-	}
-	return err
-}
-
-func (e *Engine) endMeasuring() {
-	if e.options.Meter == nil {
-		return
-	}
-	e.task("unmeasure", func() {
-		var err error
-		e.host.GiveWay(func() { err = e.unmeasure() })
-		e.report(err)
-	})
-}
-
-func (e *Engine) registerBacklog() (end func() error, err error) {
-	defer func() {
-		if err != nil {
-			err = fmt.Errorf("fencepost: Options.Meter: %w", err)
-		}
-	}()
-	events, err := e.options.Meter.Int64ObservableGauge("fencepost.backlog.events",
-		metric.WithDescription("Events that the group has not done yet, by state, and those that have failed for good."), metric.WithUnit("{event}"))
-	if err != nil {
-		return nil, err
-	}
-	age, err := e.options.Meter.Float64ObservableGauge("fencepost.backlog.age",
-		metric.WithDescription("How long the oldest event has been there that has not ended."), metric.WithUnit("s"))
-	if err != nil {
-		return nil, err
-	}
-	registration, err := e.options.Meter.RegisterCallback(func(ctx context.Context, o metric.Observer) error {
-		all, err := e.Backlog(ctx)
-		for _, b := range all {
-			for _, part := range []struct {
-				state string
-				n     int
-			}{{"undiscovered", b.Undiscovered}, {"waiting", b.Waiting}, {"running", b.Running}, {"failed", b.Failed}} {
-				o.ObserveInt64(events, int64(part.n), e.labels(b.Topic, attribute.String("fencepost.state", part.state)))
-			}
-			o.ObserveFloat64(age, b.Age.Seconds(), e.labels(b.Topic))
-		}
-		if errors.Is(err, ErrClosed) { // it is about to be unregistered
-			return nil
-		}
-		return err
-	}, events, age)
-	if err != nil {
-		return nil, err
-	}
-	return registration.Unregister, nil
 }

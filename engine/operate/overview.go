@@ -78,6 +78,8 @@ func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error
 	counters := []counter{
 		{&t.Undiscovered, c.events, newer},
 		{&t.Undiscovered, c.events, late},
+		// Those that are not looked up count as one, so that zero means none.
+		{&t.Undiscovered, c.events, bson.A{late[0], doc("$skip", int32(mostLate)), doc("$limit", int32(1))}},
 		{&t.Queued, c.history, matching(s.match(waitingFilter(Queued, s.Now)...))},
 		{&t.Running, c.history, matching(s.match(waitingFilter(Running, s.Now)...))},
 		{&t.Abandoned, c.history, matching(s.match(waitingFilter(Abandoned, s.Now)...))},
