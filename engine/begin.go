@@ -22,10 +22,10 @@ import (
 // event's stamp tells as well: see begunUntil.
 
 // begunUntil is until when, by the database's clock, a delivery of the event and its first attempt
-// can be created on the short way. No cursor passes an event before the visibility window is over,
-// and nothing is forgotten before that. So what does not exist by then never existed.
-func begunUntil(event eventDocument) bson.DateTime {
-	return bson.DateTime(event.Sequence.T+discovery.Window) * 1000
+// can be created on the short way. No history expires before that (see retention.expiry), so what
+// does not exist by then never existed.
+func begunUntil(stamp bson.Timestamp) bson.DateTime {
+	return bson.DateTime(stamp.T+discovery.Window) * 1000
 }
 
 func (p *feedPort) FreeWorkers() int {
@@ -55,7 +55,7 @@ func (d *discoverer) createInSlots(ctx context.Context, topic *topicState, event
 			d.work.freeSlot(topic, true)
 		}
 	}()
-	return d.createDeliveries(ctx, events, "$$NOW", begunUntil(events[0]))
+	return d.createDeliveries(ctx, events, "$$NOW", begunUntil(events[0].Sequence))
 }
 
 // giveAll hands the deliveries to workers. If these have found something else meanwhile, what is
@@ -89,7 +89,7 @@ func (w *workers) begin(ctx context.Context, o *offer, owner string) (x *executi
 	if o.event.Whole {
 		first.event = &o.event
 	}
-	fields := bson.D{is("createdAt", inTime("$$NOW", begunUntil(o.event))), is("nextAttemptAt", "$$NOW")}
+	fields := bson.D{is("createdAt", inTime("$$NOW", begunUntil(o.event.Sequence))), is("nextAttemptAt", "$$NOW")}
 	for _, field := range w.attempt(o.delivery, 1) {
 		fields = append(fields, is(field.Key, bson.D{is("$literal", field.Value)}))
 	}

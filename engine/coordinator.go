@@ -110,7 +110,9 @@ func (c *coordinator) pass(full bool, expected int) {
 		c.report(err) // one topic's trouble is not the others'
 	}
 	c.report(c.discovery.discoverLegacy(c.context, topics))
-	c.report(c.discovery.checkClock())
+	if full {
+		c.report(c.discovery.checkClock(c.context))
+	}
 	c.news.forgetSeen()
 }
 
@@ -163,14 +165,13 @@ func (c *coordinator) pipeline(q question) []bson.D {
 
 // poll is all that an idle process asks in a poll interval.
 func (c *coordinator) poll(q question) (pending []deliveryDocument, events []eventDocument, err error) {
-	reply, err := c.run(c.context, store.Command{
+	reply, err := c.discovery.read(c.context, store.Command{
 		Point: protocol.ReconcileScan, Kind: store.Aggregate, Collection: c.collections.deliveries,
-		Pipeline: c.ask(q), After: c.discovery.heard,
+		Pipeline: c.ask(q), After: c.discovery.clock.Time,
 	})
 	if err != nil {
 		return nil, nil, err
 	}
-	c.discovery.hear(reply.Time)
 	reply.Documents = c.takePaused(q.topics, reply.Documents)
 	deliveries := slices.IndexFunc(reply.Documents, func(found bson.D) bool { return !document.Has(found, "eventId") })
 	if deliveries < 0 {

@@ -1,9 +1,6 @@
 package engine
 
 import (
-	"fmt"
-	"time"
-
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
@@ -100,27 +97,4 @@ func (f *feed) storedCursor(at cursor) bson.D {
 		return bson.D{is("cursorSequence", at.Sequence), is("cursorSequenceEventId", at.EventID)}
 	}
 	return bson.D{is("cursorCreatedAt", at.CreatedAt), is("cursorEventId", at.EventID)}
-}
-
-// stuckClock is a cluster time, and when it was first heard.
-type stuckClock struct {
-	at     bson.Timestamp
-	since  time.Duration
-	writes int // checks that found a later time within the same second, a minute apart
-}
-
-// checkClock reports a cluster time whose seconds stand still while writes go on, as after a
-// primary whose clock was ahead. Cursors must then wait: no replica can tell that an event is late.
-func (d *discoverer) checkClock() error {
-	switch now := d.host.Monotonic(); {
-	case d.heard.T != d.stuck.at.T:
-		d.stuck = stuckClock{at: d.heard, since: now}
-	case d.heard.I > d.stuck.at.I && now-d.stuck.since >= time.Minute:
-		if d.stuck = (stuckClock{d.heard, now, d.stuck.writes + 1}); d.stuck.writes%60 == 3 {
-			return fmt.Errorf("fencepost: cluster time is stuck at %s, ahead of the primary's clock; "+
-				"events are delivered, but cursors and history expiry wait until then",
-				time.Unix(int64(d.heard.T), 0).UTC().Format(time.RFC3339))
-		}
-	}
-	return nil
 }

@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -19,6 +20,7 @@ import (
 // event.
 func (c *core) restamp(ctx context.Context, id string, stamp bson.Timestamp) error {
 	for {
+		sent := c.host.Monotonic()
 		reply, err := c.run(ctx, store.Command{
 			Point: protocol.EventRestamp, Kind: store.FindAndModify, Collection: c.collections.events,
 			Filter:     bson.D{is("_id", id), is("sequence", stamp)},
@@ -28,10 +30,15 @@ func (c *core) restamp(ctx context.Context, id string, stamp bson.Timestamp) err
 		if err != nil || reply.Document == nil {
 			return err
 		}
-		if stamp = decodeEvent(reply.Document).Sequence; !discovery.IsLate(stamp, reply.Time) {
+		if stamp = decodeEvent(reply.Document).Sequence; !c.written(sent, reply.Time).IsLate(stamp) {
 			return nil
 		}
 	}
+}
+
+// written describes a write whose reply has just arrived.
+func (c *core) written(sent time.Duration, visible bson.Timestamp) discovery.Write {
+	return discovery.Write{Visible: visible, Took: c.host.Monotonic() - sent}
 }
 
 // stampNow lets the server write its logical clock into the event.
@@ -76,11 +83,13 @@ type stamper struct {
 	ctx        context.Context
 	collection string
 	do         func(context.Context, store.Command) (store.Reply, error)
+	monotonic  func() time.Duration
 }
 
-func (s stamper) Restamp(events []*eventDocument) (int, bson.Timestamp, error) {
+func (s stamper) Restamp(events []*eventDocument) (int, discovery.Write, error) {
+	sent := s.monotonic()
 	reply, err := s.updateMarked(protocol.EventRestamp, events, newStamp)
-	return int(reply.Matched), reply.Time, err
+	return int(reply.Matched), discovery.Write{Visible: reply.Time, Took: s.monotonic() - sent}, err
 }
 
 func (s stamper) Unmark(events []*eventDocument) (int, error) {

@@ -88,13 +88,17 @@ func (s *subscriptions) newest(ctx context.Context, topic string, feed *feed, li
 // settle them at the same time. It returns the database's logical clock.
 func (s *subscriptions) settleAll(ctx context.Context, topic string) (now bson.Timestamp, err error) {
 	there := bson.D{is("topic", topic), is("unsettled", true)}
+	var clock discovery.Clock // kept, or rival subscribers would replace each other's stamps for ever
 	for {
+		asked := s.host.Monotonic()
 		reply, err := s.run(ctx, store.Command{
 			Point: protocol.SubscriptionLatest, Kind: store.Find, Collection: s.collections.events,
 			Filter: there, Projection: ofEvents, Limit: mostTogether,
 		})
 		if err == nil {
-			err = discovery.ConfirmStamps(stamper{ctx, s.collections.events, s.run}, decodeEvents(reply.Documents), reply.Time)
+			clock.Observe(reply.Time, asked, s.host.Monotonic())
+			db := stamper{ctx, s.collections.events, s.run, s.host.Monotonic}
+			err = discovery.ConfirmStamps(db, decodeEvents(reply.Documents), &clock)
 		}
 		if now.IsZero() { // what comes later is new for the group
 			now = reply.Time

@@ -108,25 +108,3 @@ func stamped(seconds ...int) (events []eventDocument) {
 	}
 	return events
 }
-
-type stoppedClock struct {
-	halted
-	now time.Duration
-}
-
-func (c *stoppedClock) Monotonic() time.Duration { return c.now }
-
-func TestAClusterTimeThatIsStuckIsReported(t *testing.T) {
-	for step, want := range map[bson.Timestamp]int{{I: 1}: 1, {T: 10}: 0, {}: 0} {
-		clock, reports := &stoppedClock{}, 0
-		d := &discoverer{core: &core{host: clock}, heard: bson.Timestamp{T: 1}}
-		for ; clock.now < time.Hour; clock.now += 10 * time.Second {
-			if d.hear(bson.Timestamp{T: d.heard.T + step.T, I: d.heard.I + step.I}); d.checkClock() != nil {
-				reports++
-			}
-		}
-		if reports != want {
-			t.Errorf("in steps of %v: %d reports, want %d", step, reports, want)
-		}
-	}
-}

@@ -10,7 +10,6 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
@@ -30,11 +29,12 @@ func (e *Engine) publish(ctx context.Context, topic string, data any, headers ma
 	if e.inTransaction(ctx) {
 		return id, e.publishInTransaction(ctx, id, fields)
 	}
+	sent := e.host.Monotonic()
 	stored, err := e.storeEvent(ctx, id, fields)
 	if err != nil {
 		return "", err
 	}
-	if !stored.stamp.IsZero() && discovery.IsLate(stored.stamp, stored.at) {
+	if !stored.stamp.IsZero() && e.written(sent, stored.at).IsLate(stored.stamp) {
 		if err := e.restamp(ctx, id, stored.stamp); err != nil {
 			return "", err
 		}

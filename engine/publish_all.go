@@ -140,8 +140,8 @@ func (e *Engine) publishTogether(ctx context.Context, topic string, events []new
 		return nil, err
 	}
 	// what was answered so soon cannot have been stamped long before; a stamp counts whole seconds
-	if len(unkeyed) > 0 && e.host.Monotonic()-sent >= (discovery.Window-1)*time.Second {
-		if err := e.restampLate(ctx, bson.D{is("_id", bson.D{is("$in", unkeyed)})}, visible); err != nil {
+	if write := e.written(sent, visible); len(unkeyed) > 0 && write.Took >= (discovery.Window-1)*time.Second {
+		if err := e.restampLate(ctx, bson.D{is("_id", bson.D{is("$in", unkeyed)})}, write); err != nil {
 			return nil, err
 		}
 	}
@@ -174,16 +174,16 @@ func (e *Engine) storeTogether(ctx context.Context, command store.Command, them 
 
 // restampLate gives those events a new stamp that may have become visible too late for theirs. That
 // puts them behind the others.
-func (e *Engine) restampLate(ctx context.Context, them bson.D, visible bson.Timestamp) error {
+func (e *Engine) restampLate(ctx context.Context, them bson.D, write discovery.Write) error {
 	reply, err := e.run(ctx, store.Command{
 		Point: protocol.PublishStamps, Kind: store.Find, Collection: e.collections.events,
 		Filter:     them,
 		Projection: bson.D{is("sequence", int32(1))},
 		Sort:       bson.D{is("sequence", int32(1))},
-		After:      visible,
+		After:      write.Visible,
 	})
 	for _, event := range decodeEvents(reply.Documents) {
-		if !discovery.IsLate(event.Sequence, visible) {
+		if !write.IsLate(event.Sequence) {
 			break
 		}
 		if err := e.restamp(ctx, event.ID, event.Sequence); err != nil {

@@ -4,8 +4,6 @@ import (
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
-
-	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
 )
 
 // Each topic adds three branches to a scan, and the server plans each branch. So a process with
@@ -32,7 +30,7 @@ func (d *discoverer) noteQuiet(topic *topicState, scan look, empty bool) {
 		d.news.ready = d.news.ready || scan.probe
 		return
 	}
-	topic.quiet.from = discovery.WindowStart(scan.AsOf, 0).Sequence
+	topic.quiet.from = scan.Horizon
 	if !scan.probe {
 		topic.quiet.until = scan.Began + sweepEvery*d.options.LockTimeout
 		if d.options.EventRetention != KeepForever {

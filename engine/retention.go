@@ -209,16 +209,21 @@ func (r *retention) dateDeliveries(ctx context.Context, deliveries []deliveryDoc
 	})
 }
 
+// expiry is when an ended delivery and its attempts are deleted. That is never while the fast path
+// could create them again, which is for long if cluster time is ahead of the primary's clock.
+func (r *retention) expiry(delivery deliveryDocument) bson.DateTime {
+	topic := r.subscriptions.find(delivery.topic)
+	_, event := topic.place(delivery)
+	return max(r.subscriptions.expiry(topic, delivery.ended()), begunUntil(event.Sequence))
+}
+
 // date sends one statement for all deliveries with the same expiry. field holds their IDs.
 func (r *retention) date(ctx context.Context, command store.Command, field string, deliveries []deliveryDocument, write func(bson.E, bson.DateTime) store.Statement) error {
-	expiry := func(d deliveryDocument) bson.DateTime {
-		return r.subscriptions.expiry(r.subscriptions.find(d.topic), d.ended())
-	}
 	command.Kind, command.Unordered = store.Update, true
-	values := func(d deliveryDocument) [2]int64 { return [2]int64{int64(expiry(d)), d.retriedAfter} }
+	values := func(d deliveryDocument) [2]int64 { return [2]int64{int64(r.expiry(d)), d.retriedAfter} }
 	for _, alike := range groupBy(deliveries, values) {
 		ids := among(field, alike, func(d deliveryDocument) string { return d.id })
-		command.Statements = append(command.Statements, alike[0].unlessRetried(write(ids, expiry(alike[0]))))
+		command.Statements = append(command.Statements, alike[0].unlessRetried(write(ids, r.expiry(alike[0]))))
 	}
 	_, err := r.run(ctx, command)
 	return err
@@ -243,16 +248,15 @@ func (r *retention) expireLeftover(ctx context.Context, attempt attemptDocument,
 		return nil
 	}
 	delivery.retriedAfter = max(delivery.retriedAfter, attempt.retriedAfter)
-	ended := attempt.endedAt
-	if delivery.id != "" {
-		ended = delivery.ended()
+	if delivery.id == "" {
+		delivery.id, delivery.topic, delivery.endedAt = attempt.deliveryID, attempt.topic, attempt.endedAt
 	}
 	_, err := r.run(ctx, store.Command{
 		Point: protocol.RetentionAttempts, Kind: store.Update, Collection: r.collections.history,
-		Statements: []store.Statement{delivery.unlessRetried(r.expireAttempts(is("deliveryId", attempt.deliveryID), r.subscriptions.expiry(topic, ended)))},
+		Statements: []store.Statement{delivery.unlessRetried(r.expireAttempts(is("deliveryId", attempt.deliveryID), r.expiry(delivery)))},
 	})
 	if err != nil { // no look would find what belongs to no delivery
-		r.rememberDateless(topic, deliveryDocument{id: attempt.deliveryID, topic: attempt.topic, endedAt: ended, retriedAfter: delivery.retriedAfter})
+		r.rememberDateless(topic, delivery)
 	}
 	return err
 }

@@ -53,7 +53,7 @@ func (d *discoverer) question(topics []*topicState, in func(*topicState) *feed, 
 	}
 	for i, topic := range topics {
 		feed := in(topic)
-		q.looks[i] = look{feed.BeginScan(d.host.Monotonic(), d.heard), few, !feed.Legacy && d.isQuiet(topic)}
+		q.looks[i] = look{feed.BeginScan(d.host.Monotonic(), &d.clock), few, !feed.Legacy && d.isQuiet(topic)}
 		q.from[i] = q.looks[i].From
 		q.whole = q.whole && q.from[i] == feed.Frontier()
 		if q.looks[i].probe {
@@ -119,13 +119,12 @@ func (d *discoverer) scanEach(ctx context.Context, q question) (found []eventDoc
 		for i := from + 1; i < min(from+scannedTogether, len(q.topics)); i++ {
 			pipeline = append(pipeline, bson.D{is("$unionWith", bson.D{is("coll", d.collections.events), is("pipeline", batchOf(i))})})
 		}
-		reply, err := d.run(ctx, store.Command{
-			Point: q.kind.scan(), Kind: store.Aggregate, Collection: d.collections.events, Pipeline: pipeline, After: d.heard,
+		reply, err := d.read(ctx, store.Command{
+			Point: q.kind.scan(), Kind: store.Aggregate, Collection: d.collections.events, Pipeline: pipeline, After: d.clock.Time,
 		})
 		if err != nil {
 			return nil, err
 		}
-		d.hear(reply.Time)
 		found = append(found, decodeEvents(reply.Documents)...)
 	}
 	return found, nil
@@ -145,24 +144,16 @@ func (d *discoverer) scan(ctx context.Context, q question) ([]eventDocument, err
 
 // findEvents reads fields of events, in their order.
 func (d *discoverer) findEvents(ctx context.Context, point store.Point, feed *feed, fields bson.D, limit int64, filter bson.D) ([]eventDocument, error) {
-	reply, err := d.run(ctx, store.Command{
+	reply, err := d.read(ctx, store.Command{
 		Point: point, Kind: store.Find, Collection: d.collections.events,
 		Filter:     filter,
 		Projection: fields,
 		Sort:       feed.order(),
 		Limit:      limit,
-		After:      d.heard,
+		After:      d.clock.Time,
 	})
 	if err != nil {
 		return nil, err
 	}
-	d.hear(reply.Time)
 	return decodeEvents(reply.Documents), nil
-}
-
-// hear takes in what time it is by the database's logical clock.
-func (d *discoverer) hear(at bson.Timestamp) {
-	if at.After(d.heard) {
-		d.heard = at
-	}
 }

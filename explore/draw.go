@@ -313,6 +313,9 @@ func drawFault(s Source, t Terrain, swarm Swarm) faults.Fault {
 	if fault.Kind == faults.Router { // as much as leases bear
 		fault.Span = oneOf(s, "router", -t.Lock/100, t.Lock/100)
 	}
+	if fault.Kind == faults.ClusterTimeJump { // with a skewed publisher, still within the legacy window
+		fault.Span = oneOf(s, "jump", 3*time.Second, time.Minute, 8*time.Minute)
+	}
 	if fault.Kind == faults.SlowDatabase {
 		fault.Span = oneOf(s, "latency", 10*time.Millisecond, min(max(t.Lock/40, time.Millisecond), time.Second))
 	}

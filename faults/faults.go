@@ -48,8 +48,9 @@ const (
 	Resign    Kind = "delete-subscriptions"
 	DropIndex Kind = "drop-indexes"
 
-	SlowDatabase Kind = "slow-database"
-	PartialBatch Kind = "partial-batch"
+	SlowDatabase    Kind = "slow-database"
+	PartialBatch    Kind = "partial-batch"
+	ClusterTimeJump Kind = "cluster-time-jump"
 
 	Failover Kind = "failover"
 	Rollback Kind = "failover-rollback"
@@ -163,6 +164,8 @@ var Catalogue = []Entry{
 		Positions: []Position{Before}, Span: "each reply takes", Most: time.Minute, Shrinks: "remove; first occurrence"},
 	{Kind: PartialBatch, What: "apply a batch of the engine to its first count documents only (default 1); the caller gets a network error",
 		Positions: []Position{Before}, Shrinks: "remove; first occurrence"},
+	{Kind: ClusterTimeJump, What: "move MongoDB's cluster time ahead, as a primary with a fast clock does; its seconds then stand still",
+		Positions: []Position{Before}, Span: "ahead by", Most: 365 * 24 * time.Hour, Shrinks: "remove; first occurrence"},
 	{Kind: Failover, Alias: "stepdown", What: "the primary steps down",
 		Positions: []Position{Before, Unanswered}, Span: "elected after", Shrinks: "remove; first occurrence"},
 	{Kind: Rollback, What: "isolate the primary, elect another, and roll back the unreplicated writes",

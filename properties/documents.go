@@ -28,6 +28,7 @@ type Event struct {
 	Position     Position
 	First        Position // before it got another stamp
 	Stored       time.Duration
+	visible      time.Duration // Stored, by cluster time
 	Expires      bson.DateTime
 	key          string // of its publication, if a workload gave it one
 	prefix       string // of the collections in which it is
@@ -205,7 +206,7 @@ func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 	stored := s.events[write.Key]
 	if stored == nil {
 		stored = &Event{
-			ID: write.Key, Topic: document.Text(write.Document, "topic"), Stored: event.Time, step: event.Step, Acknowledged: s.inTransaction[write.Key],
+			ID: write.Key, Topic: document.Text(write.Document, "topic"), Stored: event.Time, visible: max(event.Time, s.jumpedTo), step: event.Step, Acknowledged: s.inTransaction[write.Key],
 			prefix: strings.TrimSuffix(write.Collection, ".events"), author: s.Author(event),
 		}
 		stored.Expires, _ = document.Get(write.Document, "expiresAt").(bson.DateTime)

@@ -113,7 +113,7 @@ func (b *bounded) unpromised(s *State, event *Event) bool {
 
 // late tells whether the event became visible when cursors may have passed its stamp.
 func (s *State) late(event *Event) bool {
-	return !event.First.Legacy() && s.start.Add(event.Stored).Unix() >= int64(event.First.Sequence.T)+protocol.VisibilitySeconds
+	return !event.First.Legacy() && s.start.Add(event.visible).Unix() >= int64(event.First.Sequence.T)+protocol.VisibilitySeconds
 }
 
 func (b *bounded) checkEvent(s *State, subscription *Subscription, event *Event, bound time.Duration) {

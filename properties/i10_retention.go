@@ -4,11 +4,15 @@ import (
 	"slices"
 	"time"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// A completed delivery and its attempts soon get one expiry: completion plus retention. A
-// subscription lists the events that it skips only until its cursor has passed them.
+// A completed delivery and its attempts soon get one expiry: completion plus retention, or the end
+// of the event's visibility window if that is later. An event's retention may count from cluster
+// time. A subscription lists the events that it skips only until its cursor has passed them.
 // A retry removes the expiry: from the delivery at once, from its attempts before the next one.
 var retention = Property{
 	ID: "I10", Name: "retention",
@@ -77,7 +81,13 @@ func checkExpiry(s *State, before, after *Delivery) {
 		s.Violate("expected no expiry on a pending delivery; saw one on delivery %s", after.ID)
 	default:
 		kept := time.Duration(after.Expires-after.EndedAt) * time.Millisecond
-		if !slices.ContainsFunc(s.Engines, func(e *Engine) bool { return e.Retention == kept }) {
+		event := s.events[after.EventID]
+		inWindow := event != nil &&
+			after.Expires <= bson.DateTime(event.Position.Sequence.T+protocol.VisibilitySeconds)*1000
+		configured := func(e *Engine) bool {
+			return kept == e.Retention || inWindow && e.Retention > 0 && kept > e.Retention
+		}
+		if !slices.ContainsFunc(s.Engines, configured) {
 			s.Violate("expected delivery %s to be kept for the configured retention; saw %v",
 				after.ID, kept)
 		}
@@ -96,7 +106,7 @@ func checkEventExpiry(s *State, event *Event) {
 			continue
 		}
 		published = true
-		if e.KeepsEvents == 0 && event.Expires == 0 || event.Expires != 0 && max(kept-e.KeepsEvents, e.KeepsEvents-kept) < aboutNow {
+		if e.KeepsEvents == 0 && event.Expires == 0 || event.Expires != 0 && max(kept-s.jump-e.KeepsEvents, e.KeepsEvents-kept) < aboutNow {
 			return
 		}
 	}
@@ -121,6 +131,7 @@ func (d *dated) Finish(s *State) {
 	if patience == 0 {
 		return
 	}
+	patience += min(s.jump, protocol.StuckWindow)
 	for _, delivery := range s.Deliveries {
 		if !delivery.Terminal() || delivery.Gone {
 			continue

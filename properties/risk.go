@@ -30,7 +30,8 @@ func (s *State) riskOf(process int) *risk {
 func (r *risk) add(kind faults.Kind, now, until, lease time.Duration) {
 	switch kind {
 	case faults.Drop, faults.Delay, faults.Duplicate, faults.FailWatch, faults.Forget, faults.Expire, faults.KeepOn, faults.Delete,
-		faults.DropIndex, faults.Torn, faults.Apart, faults.Stale, faults.SetClock, faults.RedisFailover, faults.PostgresFailover:
+		faults.DropIndex, faults.Torn, faults.Apart, faults.Stale, faults.SetClock, faults.RedisFailover, faults.PostgresFailover,
+		faults.ClusterTimeJump:
 		return
 	case faults.LoseCall, faults.LoseReply, faults.Conflict, faults.PartialBatch:
 		if r.one < now-lease {

@@ -52,6 +52,8 @@ type State struct {
 	claimers      map[string]Claimer
 	struck        map[int]bool
 	allStruck     bool
+	jump          time.Duration         // the largest of cluster time
+	jumpedTo      time.Duration         // until when its seconds stand still
 	disturbed     map[int]time.Duration // process → until when; looked up only
 	allDisturbed  time.Duration         // until when
 	leases        map[int]*risk         // by process; looked up only
@@ -176,6 +178,9 @@ func (s *State) faultStruck(event *journal.Event, fault *journal.Fault) {
 		span *= 2 // until another is elected, and then until the last has noticed
 	case faults.SlowDatabase:
 		span *= faults.SlowSpans + 1
+	case faults.ClusterTimeJump:
+		s.jump, s.jumpedTo = max(s.jump, span), max(s.jumpedTo, event.Time+span)
+		span = 0 // the engine must not wait for it to end
 	case faults.Router:
 		// another process can have a router that is as wrong the other way
 		s.tolerate(min(2*span.Abs(), maxRouterSkew))

@@ -6,6 +6,9 @@ import "time"
 const (
 	// VisibilitySeconds is how long cursors stay behind an event's timestamp.
 	VisibilitySeconds = 5
+	// StuckWindow replaces that, in elapsed time, while cluster time is ahead of the primary's clock.
+	// It exceeds a transaction's default lifetime, since older releases do not check against it.
+	StuckWindow = 2 * time.Minute
 	// MaxDiscoveryDelay is how long a replica may leave a new event to the others.
 	MaxDiscoveryDelay = 250 * time.Millisecond
 	// MaxEndingDelay is how long a delivery whose attempt has succeeded waits for others to end

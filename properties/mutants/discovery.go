@@ -20,6 +20,32 @@ func inject(kind faults.Kind, point store.Point, occurrence int, span time.Durat
 // ofDiscovery are bugs in rare paths of discovery.
 var ofDiscovery = []Mutant{
 	{
+		Name: "stuck-with-the-clock", What: "cursors wait while cluster time is ahead of the primary's clock", Caught: "I10",
+		Workload: scenarios.Workload{StayFor: 10 * time.Minute},
+		Faults:   []faults.Fault{jumpAhead},
+		Source:   []Rewrite{{`d.clock.ConfirmStuck()`, ``}},
+	},
+	{
+		Name: "slow-write-trusted", What: "a publisher times its write by a cluster time that is stuck", Caught: "I1",
+		Workload: scenarios.Workload{Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}}},
+		Faults:   []faults.Fault{jumpAhead, inject(faults.Gap, protocol.Publish, 1, 3*time.Minute)},
+		Package:  discoveryPackage,
+		Source:   []Rewrite{{` || w.Took >= slowestWrite`, ``}},
+	},
+	{
+		Name: "old-mark-trusted", What: "discovery judges a marked event by a cluster time that is stuck", Caught: "I1",
+		Workload: scenarios.Workload{Groups: 2, Keyed: true, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}}},
+		Faults:   []faults.Fault{jumpAhead, inject(faults.Gap, protocol.Publish, 1, 3*time.Minute)},
+		Package:  discoveryPackage,
+		Source:   []Rewrite{{` || !stamp.After(c.recent)`, ``}}, Seeds: 50,
+	},
+	{
+		Name: "expired-in-window", What: "a delivery expires while the fast path can still create it", Caught: "I5",
+		Workload: scenarios.Workload{Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}}},
+		Faults:   []faults.Fault{jumpAhead, stall(protocol.DeliveryCreate, 5*time.Minute)},
+		Source:   []Rewrite{{`delivery.ended()), begunUntil(event.Sequence))`, `delivery.ended()), 0*begunUntil(event.Sequence))`}},
+	},
+	{
 		Name: "discovery-not-renewed", What: "a slow discovery pass does not renew its lease", Caught: "I19",
 		Workload: scenarios.Workload{TransactionFor: 5 * time.Second, Topics: []scenarios.TopicLoad{{Events: 40, Together: 2}}},
 		Faults:   []faults.Fault{inject(faults.SlowDatabase, protocol.ReconcileScan, 1, time.Second)},
@@ -28,7 +54,7 @@ var ofDiscovery = []Mutant{
 	{
 		Name: "pulse-head-unordered", What: "a delivery of Pulse runs first because its order key was not filled in", Caught: "I7",
 		Workload: scenarios.Workload{
-			DiscoveryBatch: 1, JoinAt: 500 * time.Millisecond, Keyed: true, Publishers: 2, PulseLike: true, Workers: 1,
+			DiscoveryBatch: 1, JoinAt: 500 * time.Millisecond, Publishers: 2, PulseLike: true, Workers: 1,
 			Topics: []scenarios.TopicLoad{{Name: "topic-1", Events: 9}},
 		},
 		Source: []Rewrite{{`ids = append(ids, head.eventID)`, ``}}, Seeds: 50,
@@ -53,3 +79,6 @@ var ofDiscovery = []Mutant{
 		Source:   []Rewrite{{`is("$min", bson.D{is("firstSequence"`, `is("$set", bson.D{is("firstSequence"`}},
 	},
 }
+
+// jumpAhead leaves cluster time stuck for the whole run.
+var jumpAhead = inject(faults.ClusterTimeJump, protocol.ListCollections, 1, 24*time.Hour)

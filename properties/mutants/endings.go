@@ -51,7 +51,7 @@ var ofEndings = []Mutant{
 			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.Reap),
 			Position: faults.Unanswered, Occurrence: 28, Span: time.Minute,
 		}},
-		Source: []Rewrite{{`if delivery.id != ""`, `if false`}},
+		Source: []Rewrite{{`if delivery.id == "" {`, `if true {`}},
 	},
 	{
 		Name: "retention-swapped", What: "the delivery gets its expiry date before its attempts do", Caught: "I10",

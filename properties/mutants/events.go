@@ -37,7 +37,7 @@ var ofEvents = []Mutant{
 	{
 		Name: "publish-fails-in-vain", What: "a publisher is told of an error although its event is stored and nothing went wrong", Caught: "I17",
 		Workload: scenarios.Workload{CloseAt: time.Minute}, // it is published again every second
-		Source:   []Rewrite{{`.Sequence, reply.Time}, err`, `.Sequence, reply.Time}, errors.Join(err, discovery.ErrRestamped)`}},
+		Source:   []Rewrite{{`.Sequence, reply.Time}, err`, `.Sequence, reply.Time}, errors.Join(err, ErrLeaseLost)`}},
 	},
 	{
 		Name: "transaction-stores-nothing", What: "an event that is published in a transaction is not stored", Caught: "I1",
@@ -91,7 +91,7 @@ var ofEvents = []Mutant{
 		Name: "late-answer-trusted", What: "a publisher does not ask how long the server took between stamp and write", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}}},
 		Source: []Rewrite{
-			{`!stored.stamp.IsZero() && discovery.IsLate(stored.stamp, stored.at)`, `false`},
+			{`!stored.stamp.IsZero() && e.written(sent, stored.at).IsLate(stored.stamp)`, `sent < 0`},
 			{`event.Marked || event.Legacy() || !discovery.IsLate(event.Sequence, visible)`, `true`},
 		},
 		Faults: []faults.Fault{{
@@ -103,7 +103,7 @@ var ofEvents = []Mutant{
 		Name: "one-new-stamp", What: "an event that became visible late gets a new stamp, and nobody asks whether that one was in time", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 12, Pause: 5 * time.Second}}},
 		Source: []Rewrite{
-			{"!discovery.IsLate(stamp, reply.Time) {", "true {"},
+			{"!c.written(sent, reply.Time).IsLate(stamp) {", "sent >= 0 {"},
 			{`event.Marked || event.Legacy() || !discovery.IsLate(event.Sequence, visible)`, `true`}, // nor do change streams tell
 		},
 		Faults: []faults.Fault{
@@ -129,7 +129,7 @@ var ofEvents = []Mutant{
 		Name: "legacy-trusted", What: "the cursor moves to the newest legacy event, as if publishers had one clock", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, LegacyPublishers: 2},
 		Package:  discoveryPackage,
-		Source:   []Rewrite{{`old = event.CreatedAt < start.CreatedAt`, `old = true`}},
+		Source:   []Rewrite{{`old = event.CreatedAt < WindowStart(s.AsOf, f.LegacyWindow).CreatedAt`, `old = true`}},
 		Faults: []faults.Fault{
 			{Kind: faults.SetClock, Process: "publisher", Point: string(protocol.ListCollections), Position: faults.Before, Occurrence: 1, Span: -5 * time.Minute},
 			{Kind: faults.Freeze, Process: "publisher", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1, Span: time.Minute},
@@ -139,7 +139,7 @@ var ofEvents = []Mutant{
 		Name: "scan-age-ignored", What: "the cursor moves by a scan that was made long before its lease", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 1, Publishers: 2},
 		Package:  discoveryPackage,
-		Source:   []Rewrite{{`target := f.safeCursor`, `s.AsOf.T = p.Port.ClusterTime().T + uint32((p.Port.Now() - s.Began).Seconds()); target := f.safeCursor`}}, Seeds: 200,
+		Source:   []Rewrite{{`target := f.safeCursor`, `s.Horizon.T = p.Port.Clock().Horizon().T + uint32((p.Port.Now() - s.Began).Seconds()); target := f.safeCursor`}}, Seeds: 200,
 		Faults: []faults.Fault{
 			{
 				Kind: faults.Gap, Process: "publisher-2", Point: string(protocol.Publish),
@@ -166,7 +166,7 @@ var ofEvents = []Mutant{
 				Position: faults.Before, Occurrence: 2, Span: 20 * time.Second,
 			},
 		},
-		Source: []Rewrite{{`BeginScan(d.host.Monotonic(), d.heard)`, `BeginScan(d.host.Monotonic(), bson.Timestamp{T: uint32(d.host.Now().Unix())})`}},
+		Source: []Rewrite{{`BeginScan(d.host.Monotonic(), &d.clock)`, `BeginScan(d.host.Monotonic(), &discovery.Clock{Time: bson.Timestamp{T: uint32(d.host.Now().Unix())}})`}},
 	},
 	{
 		Name: "policy-set-back", What: "a replica with an older policy replaces the newer one", Caught: "I17",
@@ -195,7 +195,7 @@ var ofEvents = []Mutant{
 	{
 		Name: "latest-from-a-transaction", What: "a new group that asked for the latest gets an event again that a long transaction published before", Caught: "I17",
 		Workload: scenarios.Workload{Replicas: 1, Latest: true, TransactionFor: 7 * time.Second, JoinAt: 8 * time.Second},
-		Source:   []Rewrite{{`s.run}, decodeEvents(reply.Documents),`, `s.run}, nil,`}},
+		Source:   []Rewrite{{`db, decodeEvents(reply.Documents),`, `db, nil,`}},
 	},
 	{
 		Name: "settled-and-restamped", What: "an event gets a new stamp although another process has settled its stamp", Caught: "I17",
@@ -204,7 +204,7 @@ var ofEvents = []Mutant{
 			Topics: []scenarios.TopicLoad{{Events: 3}},
 		},
 		Source: []Rewrite{{`is("sequence", stamp), is("unsettled", true)},`, `is("sequence", stamp)},`}},
-		Faults: []faults.Fault{stall(protocol.EventRestamp, time.Second)}, Seeds: 100, Known: 3,
+		Faults: []faults.Fault{inject(faults.Stall, protocol.EventRestamp, 4, time.Second)}, Seeds: 100, Known: 3,
 	},
 	{
 		Name: "earliest-from-now", What: "a new group that asked for the earliest begins with the latest, and writes so", Caught: "I1",
@@ -236,7 +236,7 @@ var ofEvents = []Mutant{
 		Name: "together-and-late", What: "of events that are published together nobody asks whether they became visible in time", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 6, Together: 2, Pause: 5 * time.Second}}},
 		Source: []Rewrite{
-			{`if !discovery.IsLate(event.Sequence, visible) {`, `if true {`},
+			{`if !write.IsLate(event.Sequence) {`, `if true {`},
 			{`event.Marked || event.Legacy() || !discovery.IsLate(event.Sequence, visible)`, `true`}, // nor do change streams tell
 		},
 		Faults: []faults.Fault{{

@@ -243,7 +243,7 @@ var ofLeases = []Mutant{
 		Name: "begun-too-late", What: "a worker may begin with an event that was delivered and forgotten", Caught: "I5",
 		Workload: scenarios.Workload{Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}}},
 		Faults:   []faults.Fault{stall(protocol.DeliveryCreate, 150*time.Second)},
-		Source:   []Rewrite{{`event.Sequence.T+discovery.Window)`, `event.Sequence.T+3600)`}},
+		Source:   []Rewrite{{`"$$NOW", begunUntil(events[0].Sequence))`, `"$$NOW", begunUntil(events[0].Sequence)+3_600_000)`}},
 	},
 	{
 		Name: "begun-without-looking", What: "a worker that stood still may make the first attempt of a delivery that was forgotten", Caught: "I5",
@@ -251,7 +251,7 @@ var ofLeases = []Mutant{
 		Faults: []faults.Fault{{
 			Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.DeliveryCreate), Position: faults.After, Occurrence: 1, Span: 150 * time.Second,
 		}},
-		Source: []Rewrite{{`inTime("$$NOW", begunUntil(o.event))`, `"$$NOW"`}},
+		Source: []Rewrite{{`inTime("$$NOW", begunUntil(o.event.Sequence))`, `"$$NOW"`}},
 	},
 	{
 		Name: "heartbeat-believed", What: "a heartbeat that matched nothing is taken for one that did: a worker goes on although its lease is another's", Caught: "I15",

@@ -15,6 +15,8 @@
 //  3. An event that takes longer than the window to become visible gets a new stamp. Its publisher
 //     checks that. If it cannot, as in a transaction, the event is marked, and discovery checks.
 //
+// While cluster time is stuck, the window is measured in elapsed time instead: see [Clock].
+//
 // # Terms
 //
 //	stamp      an event's sequence: the cluster time at which it was written or restamped

@@ -14,9 +14,12 @@ var scripts = map[string][]publication{
 	"transactions": {{1, 13, true}, {2, 2, false}, {9, 13, true}, {10, 10, false}, {12, 12, false}},
 }
 
-// run scans every three seconds, until every event has a delivery and the cursor has passed it.
-func run(script []publication, config Config, plan map[int]fault) (calls int, violation string) {
-	w := &world{clock: bson.Timestamp{T: epoch}}
+// run scans every three ticks, until every event has a delivery and the cursor has passed it.
+func run(script []publication, config Config, stuck bool, plan map[int]fault) (calls int, violation string) {
+	w := &world{clock: bson.Timestamp{T: epoch}, stuck: stuck}
+	if stuck {
+		w.clock.T += 1000
+	}
 	for _, p := range script {
 		w.events = append(w.events, storedEvent{publication: p})
 	}
@@ -39,14 +42,15 @@ func run(script []publication, config Config, plan map[int]fault) (calls int, vi
 // Every fault at every call, followed by every fault at every later call.
 func TestNoPairOfFaultsLosesOrReordersAnEvent(t *testing.T) {
 	for name, script := range scripts {
-		for variant := range 6 {
-			page, ordered := 1+variant/2, variant%2 == 1
-			t.Run(fmt.Sprintf("%s, page %d, ordered %v", name, page, ordered), func(t *testing.T) {
+		for variant := range 12 {
+			page, ordered, stuck := 1+variant%3, variant/3%2 == 1, variant >= 6
+			t.Run(fmt.Sprintf("%s, page %d, ordered %v, stuck %v", name, page, ordered, stuck), func(t *testing.T) {
+				t.Parallel()
 				config := Config{Ordered: ordered, Page: page, IndexPage: page, Poll: 3 * time.Second}
 				plan, runs := map[int]fault{}, 0
 				var extend func(after int)
 				extend = func(after int) {
-					calls, violation := run(script, config, plan)
+					calls, violation := run(script, config, stuck, plan)
 					if runs++; violation != "" {
 						t.Fatalf("%s; faults by call: %v", violation, plan)
 					}

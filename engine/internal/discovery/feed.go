@@ -110,14 +110,14 @@ func (f *Feed) safeCursor(s Scan, events []Event) Position {
 	if !s.rescanned && len(f.Seen) > 0 {
 		return safe
 	}
-	last, start := s.frontier, WindowStart(s.AsOf, f.LegacyWindow)
+	last := s.frontier
 	if len(s.fresh) > 0 {
 		last = s.fresh[len(s.fresh)-1].Position()
 	}
 	consider := func(event Position) {
-		old := event.Sequence.Before(start.Sequence)
+		old := event.Sequence.Before(s.Horizon)
 		if event.Sequence.IsZero() {
-			old = event.CreatedAt < start.CreatedAt
+			old = event.CreatedAt < WindowStart(s.AsOf, f.LegacyWindow).CreatedAt
 		}
 		if covered := !s.full || last.Passed(event); covered && old && !safe.Passed(event) {
 			safe = event

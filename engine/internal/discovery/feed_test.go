@@ -96,7 +96,7 @@ func TestTheCursorMovesOnlyOverWhatIsSettled(t *testing.T) {
 		for _, event := range stamped(c.seen...) {
 			feed.Remember(event.Position(), 0)
 		}
-		look := Scan{frontier: at(c.frontier), fresh: stamped(c.found...), full: c.full, rescanned: c.back, AsOf: bson.Timestamp{T: 100}}
+		look := Scan{frontier: at(c.frontier), fresh: stamped(c.found...), full: c.full, rescanned: c.back, Horizon: bson.Timestamp{T: 95}}
 		if got := feed.safeCursor(look, look.fresh); got != at(c.want) {
 			t.Errorf("%+v: it moves to %+v", c, got)
 		}
@@ -136,7 +136,7 @@ func TestWhenDiscoveryLooksBack(t *testing.T) {
 		if c.shown > 0 {
 			topic.noticed = []Position{stamped(c.shown)[0].Position()}
 		}
-		if back, atOnce := topic.needsRescan(0, c.news), topic.BeginScan(0, bson.Timestamp{}).rescanned; back != c.back || atOnce != c.atOnce {
+		if back, atOnce := topic.needsRescan(0, c.news), topic.BeginScan(0, &Clock{}).rescanned; back != c.back || atOnce != c.atOnce {
 			t.Errorf("%+v: it looks back %v, at once %v", c, back, atOnce)
 		}
 	}

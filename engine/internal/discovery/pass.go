@@ -132,13 +132,13 @@ func (p *Pass) remember(events ...Event) {
 	}
 }
 
-// fitsFastPath is for a few events within the window. No cursor has passed them, so no delivery of
-// theirs can have expired, which is what the lease otherwise guards against.
+// fitsFastPath is for a few events within the window. No delivery of theirs can have expired,
+// which is what the lease otherwise guards against.
 func (p *Pass) fitsFastPath() bool {
 	s := &p.Scan
 	return !p.Feed.Ordered && len(s.stragglers) == 0 && len(s.fresh) <= p.Port.FreeWorkers() &&
 		!slices.ContainsFunc(s.fresh, func(event Event) bool {
-			return event.Marked || IsLate(event.Sequence, p.Port.ClusterTime())
+			return event.Marked || IsLate(event.Sequence, p.Port.Clock().Time)
 		})
 }
 
@@ -167,7 +167,7 @@ func (p *Pass) underLease(lease *Lease) (again, advanced bool, err error) {
 	if err != nil {
 		return false, false, err
 	}
-	err = ConfirmStamps(p.Port, events, p.Port.ClusterTime())
+	err = ConfirmStamps(p.Port, events, p.Port.Clock())
 	events = slices.DeleteFunc(events, func(event Event) bool {
 		at := event.Position()
 		return !event.Marked && (lease.Cursor.Passed(at) || slices.Contains(lease.Skipped, at))
@@ -208,7 +208,7 @@ func (p *Pass) withRestamped(found []Event) ([]Event, Moved, error) {
 	if !f.Ordered || f.Legacy || !p.Scan.full && !p.torn {
 		return found, f.Moved, nil
 	}
-	next := Moved{f.Moved.Key, p.Port.ClusterTime()}
+	next := Moved{f.Moved.Key, p.Port.Clock().Time}
 	for _, event := range found {
 		if key := event.OrderKey(); key.After(next.Key) {
 			next.Key = key

@@ -11,9 +11,9 @@ import (
 type Port interface {
 	Stamper
 
-	// Now is the monotonic clock, and ClusterTime the newest time that a query has returned.
+	// Now is the monotonic clock. Clock has observed every query that returned events.
 	Now() time.Duration
-	ClusterTime() bson.Timestamp
+	Clock() *Clock
 
 	// Positions lists those after one position, up to the stamp of another.
 	Positions(after, upTo Position, asOf bson.Timestamp, limit int) ([]Position, error)

@@ -10,9 +10,10 @@ import (
 // Scan is a query for the events after From and all marked events, by position, and its result.
 // The caller runs it between BeginScan and EndScan, so that one command can serve many feeds.
 type Scan struct {
-	From  Position
-	Began time.Duration
-	AsOf  bson.Timestamp // it must show all that was visible at this cluster time
+	From    Position
+	Began   time.Duration
+	AsOf    bson.Timestamp // it must show all that was visible at this cluster time
+	Horizon bson.Timestamp // the clock's, at AsOf
 
 	frontier   Position
 	fresh      []Event // after the frontier
@@ -25,8 +26,8 @@ type Scan struct {
 func (s *Scan) Empty() bool { return len(s.fresh)+len(s.stragglers) == 0 }
 
 // BeginScan starts at the frontier, or at the cursor if a rescan may be needed and is cheap.
-func (f *Feed) BeginScan(now time.Duration, asOf bson.Timestamp) Scan {
-	s := Scan{From: f.Frontier(), frontier: f.Frontier(), Began: now, AsOf: asOf}
+func (f *Feed) BeginScan(now time.Duration, clock *Clock) Scan {
+	s := Scan{From: f.Frontier(), frontier: f.Frontier(), Began: now, AsOf: clock.Time, Horizon: clock.Horizon()}
 	if len(f.Seen) <= min(FewSeen, f.Page/2) && f.needsRescan(now, true) {
 		s.From, s.rescanned, f.noticed = f.Cursor, true, nil
 	}

@@ -13,9 +13,20 @@ import (
 // Window is the visibility window, in seconds of cluster time.
 const Window = protocol.VisibilitySeconds
 
-// IsLate reports whether a cursor may have passed the stamp before the event was visible.
+// IsLate reports whether a visibility window of cluster time lies between the two.
 func IsLate(stamp, visible bson.Timestamp) bool {
 	return int64(visible.T) >= int64(stamp.T)+Window
+}
+
+// Write is a command that stamped events, as its sender saw it.
+type Write struct {
+	Visible bson.Timestamp // the cluster time of the reply
+	Took    time.Duration
+}
+
+// IsLate reports whether a cursor may have passed one of its stamps before it was visible.
+func (w Write) IsLate(stamp bson.Timestamp) bool {
+	return IsLate(stamp, w.Visible) || w.Took >= slowestWrite
 }
 
 // WindowStart is where the windows of both feeds begin at a time. Earlier events are all visible,
@@ -30,7 +41,7 @@ func WindowStart(at bson.Timestamp, legacy time.Duration) Position {
 // Stamper writes marked events. A write matches an event only while it is marked and has the stamp
 // that the caller knows.
 type Stamper interface {
-	Restamp(events []*Event) (matched int, visible bson.Timestamp, err error)
+	Restamp(events []*Event) (matched int, write Write, err error)
 	// ReadStamps returns stamps by event ID, as of a cluster time or later.
 	ReadStamps(events []*Event, asOf bson.Timestamp) (map[string]bson.Timestamp, error)
 	Unmark(events []*Event) (matched int, err error)
@@ -40,13 +51,13 @@ type Stamper interface {
 var ErrRestamped = errors.New("fencepost: event was restamped concurrently")
 
 // ConfirmStamps gives the marked events stamps that no cursor has passed, and unmarks them. They
-// were visible at the given time. It must precede their deliveries, which record the final stamp
+// were visible at the clock's time. It must precede their deliveries, which record the final stamp
 // and are kept until the cursor has passed it.
-func ConfirmStamps(db Stamper, events []Event, visible bson.Timestamp) error {
+func ConfirmStamps(db Stamper, events []Event, clock *Clock) error {
 	var marked, late []*Event
 	for i := range events {
 		if event := &events[i]; event.Marked {
-			if marked = append(marked, event); IsLate(event.Sequence, visible) {
+			if marked = append(marked, event); clock.isLate(event.Sequence) {
 				late = append(late, event)
 			}
 		}
@@ -67,11 +78,11 @@ func ConfirmStamps(db Stamper, events []Event, visible bson.Timestamp) error {
 // restamp repeats until each new stamp became visible in time.
 func restamp(db Stamper, late []*Event) error {
 	for len(late) > 0 {
-		matched, visible, err := db.Restamp(late)
+		matched, write, err := db.Restamp(late)
 		if err != nil {
 			return err
 		}
-		stamps, err := db.ReadStamps(late, visible)
+		stamps, err := db.ReadStamps(late, write.Visible)
 		if err != nil {
 			return err
 		}
@@ -80,7 +91,7 @@ func restamp(db Stamper, late []*Event) error {
 		}
 		late = slices.DeleteFunc(late, func(event *Event) bool {
 			event.Restamped = stamps[event.ID]
-			return !IsLate(event.Restamped, visible)
+			return !write.IsLate(event.Restamped)
 		})
 	}
 	return nil

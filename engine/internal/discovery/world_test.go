@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
 type fault int
@@ -16,14 +18,14 @@ const (
 	lostCall        // nothing is applied
 	lostReply       // everything is applied
 	crash           // the first part is applied, and the process restarts
-	delay           // a second passes, in which another group confirms stamps
+	delay           // a tick passes, in which another group confirms stamps
 	pause           // more than a window passes, in which another replica works
 	faultKinds
 )
 
 var errInjected = errors.New("injected")
 
-// publication is stamped in one second and committed in another.
+// publication is stamped in one tick and committed in another.
 type publication struct {
 	stamped, committed uint32
 	marked             bool
@@ -37,6 +39,8 @@ type storedEvent struct {
 
 // world is a database with one subscription. It checks the invariants at each write.
 type world struct {
+	now       uint32 // in ticks
+	stuck     bool   // cluster time stays in one second
 	clock     bson.Timestamp
 	events    []storedEvent
 	stored    Lease
@@ -54,13 +58,15 @@ func (w *world) stamp() bson.Timestamp {
 }
 
 func (w *world) tick() {
-	w.clock = bson.Timestamp{T: w.clock.T + 1}
+	if w.now++; !w.stuck {
+		w.clock = bson.Timestamp{T: epoch + w.now}
+	}
 	for i := range w.events {
 		e := &w.events[i]
-		if epoch+e.stamped == w.clock.T {
+		if e.stamped == w.now {
 			e.Event = Event{ID: string(rune('a' + i)), Sequence: w.stamp(), Marked: e.marked}
 		}
-		e.visible = epoch+e.committed <= w.clock.T
+		e.visible = e.committed <= w.now
 	}
 	w.check()
 }
@@ -89,7 +95,7 @@ func (w *world) event(id string) *storedEvent { return &w.events[id[0]-'a'] }
 type replica struct {
 	*world
 	feed  Feed
-	heard bson.Timestamp
+	heard Clock
 	plan  map[int]fault // by call
 	calls int
 	dead  bool
@@ -110,7 +116,8 @@ func (r *replica) call(parts int, apply func(part int)) (err error) {
 		parts, r.dead, err = min(parts, 1), true, errInjected
 	case delay:
 		r.tick()
-		_ = ConfirmStamps(r.rival, r.find(1, func(e *Event) bool { return e.Marked }), r.clock)
+		marked, _ := r.rival.query(1, func(e *Event) bool { return e.Marked })
+		_ = ConfirmStamps(r.rival, marked, &r.rival.heard)
 	case pause:
 		for range Window + 3 {
 			r.tick()
@@ -125,15 +132,22 @@ func (r *replica) call(parts int, apply func(part int)) (err error) {
 }
 
 func (r *replica) query(limit int, match func(*Event) bool) (found []Event, err error) {
-	err = r.call(1, func(int) { found, r.heard = r.find(limit, match), r.clock })
+	asked := r.Now()
+	err = r.call(1, func(int) {
+		found = r.find(limit, match)
+		r.heard.Observe(r.clock, asked, r.Now())
+	})
 	return found, err
 }
 
 func (r *replica) pass() (again bool) {
 	if r.dead {
-		r.dead, r.feed = false, Feed{Config: r.feed.Config, Cursor: r.stored.Cursor}
+		r.dead, r.heard, r.feed = false, Clock{}, Feed{Config: r.feed.Config, Cursor: r.stored.Cursor}
 	}
-	s := r.feed.BeginScan(r.Now(), r.heard)
+	if r.heard.SeemsStuck() {
+		r.heard.ConfirmStuck()
+	}
+	s := r.feed.BeginScan(r.Now(), &r.heard)
 	found, err := r.query(r.feed.Page, func(e *Event) bool { return e.Marked || !s.From.Passed(e.Position()) })
 	if err == nil {
 		r.feed.EndScan(&s, found, len(found) == r.feed.Page)
@@ -142,10 +156,17 @@ func (r *replica) pass() (again bool) {
 	return again
 }
 
-func (r *replica) Now() time.Duration          { return time.Duration(r.clock.T) * time.Second }
-func (r *replica) ClusterTime() bson.Timestamp { return r.heard }
-func (r *replica) FreeWorkers() int            { return 2 }
-func (r *replica) CursorWanted() bool          { return true }
+// Now makes a window last Window ticks, whether cluster time is stuck or not.
+func (r *replica) Now() time.Duration {
+	if r.stuck {
+		return time.Duration(r.now) * protocol.StuckWindow / Window
+	}
+	return time.Duration(r.now) * time.Second
+}
+
+func (r *replica) Clock() *Clock      { return &r.heard }
+func (r *replica) FreeWorkers() int   { return 2 }
+func (r *replica) CursorWanted() bool { return true }
 
 func (r *replica) Positions(after, upTo Position, _ bson.Timestamp, limit int) (page []Position, err error) {
 	found, err := r.query(limit, func(e *Event) bool { return !after.Passed(e.Position()) && upTo.Passed(e.Position()) })
@@ -191,13 +212,14 @@ func (r *replica) update(events []*Event, change func(int, *storedEvent)) (match
 }
 
 // Restamp takes its stamps first, so a pause makes them late.
-func (r *replica) Restamp(events []*Event) (int, bson.Timestamp, error) {
+func (r *replica) Restamp(events []*Event) (int, Write, error) {
+	sent := r.Now()
 	var stamps []bson.Timestamp
 	for range events {
 		stamps = append(stamps, r.stamp())
 	}
 	matched, err := r.update(events, func(i int, e *storedEvent) { e.First, e.Sequence = e.OrderKey(), stamps[i] })
-	return matched, r.clock, err
+	return matched, Write{r.clock, r.Now() - sent}, err
 }
 
 func (r *replica) ReadStamps(events []*Event, _ bson.Timestamp) (map[string]bson.Timestamp, error) {
@@ -212,7 +234,7 @@ func (r *replica) Unmark(events []*Event) (int, error) {
 func (r *replica) create(events []Event, until uint32) (inTime bool, err error) {
 	err = r.call(len(events), func(i int) {
 		e := r.event(events[i].ID)
-		if r.clock.T >= until || e.delivered {
+		if r.now >= until || e.delivered {
 			return
 		}
 		e.delivered = true
@@ -223,11 +245,11 @@ func (r *replica) create(events []Event, until uint32) (inTime bool, err error) 
 			}
 		}
 	})
-	return r.clock.T < until, err
+	return r.now < until, err
 }
 
 func (r *replica) Start(events []Event) (int, bool, error) {
-	inTime, err := r.create(events, events[0].Sequence.T+Window)
+	inTime, err := r.create(events, events[0].Sequence.T-epoch+Window)
 	return len(events), inTime, err
 }
 
@@ -241,12 +263,12 @@ func (r *replica) Materialize(events []Event) error {
 	return errInjected
 }
 
-func (w *world) unleased() bool { return w.holder == nil || w.leaseEnd <= w.clock.T }
+func (w *world) unleased() bool { return w.holder == nil || w.leaseEnd <= w.now }
 
 func (r *replica) Acquire() (lease *Lease, err error) {
 	if err = r.call(1, func(int) {
 		if r.unleased() {
-			r.holder, r.leaseEnd, lease = r, r.clock.T+2, new(r.stored)
+			r.holder, r.leaseEnd, lease = r, r.now+2, new(r.stored)
 		}
 	}); err != nil {
 		return nil, err

@@ -1,0 +1,78 @@
+package discovery
+
+import (
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+const (
+	// slowestWrite is after how much elapsed time a stamp is late, whatever cluster time says. The
+	// rest of protocol.StuckWindow is a margin for clock drift and for reads from a deposed primary.
+	slowestWrite = protocol.StuckWindow * 3 / 4
+	// readingInterval bounds the readings that a Clock keeps.
+	readingInterval = protocol.StuckWindow / 24
+)
+
+// Clock relates cluster time to the process's monotonic clock.
+//
+// Cluster time never goes back. After a primary whose clock was ahead, its seconds are stuck until
+// real time catches up, and only its counter runs. A stamp's age then follows from when this
+// process read an earlier or a later cluster time.
+type Clock struct {
+	Time bson.Timestamp // the newest that a query has returned
+
+	readings []reading      // of the last StuckWindow, oldest first
+	old      bson.Timestamp // stamps before it were issued a StuckWindow before Time was read
+	recent   bson.Timestamp // stamps after it were issued within slowestWrite of that
+	stuckAt  uint32         // the second that is known to be ahead of the primary's clock
+}
+
+type reading struct {
+	at              bson.Timestamp
+	asked, answered time.Duration
+}
+
+// Observe records the cluster time of a reply, with the monotonic times of its round trip.
+func (c *Clock) Observe(at bson.Timestamp, asked, answered time.Duration) {
+	if at.After(c.Time) {
+		c.Time = at
+	}
+	for len(c.readings) > 0 && asked-c.readings[0].answered >= protocol.StuckWindow {
+		c.old, c.readings = c.readings[0].at, c.readings[1:]
+		c.old.I++
+	}
+	if n := len(c.readings); n == 0 || answered-c.readings[n-1].answered >= readingInterval {
+		c.readings = append(c.readings, reading{c.Time, asked, answered})
+	}
+	c.recent = c.Time
+	for _, r := range c.readings {
+		if answered-r.asked < slowestWrite {
+			c.recent = r.at
+			break
+		}
+	}
+}
+
+// SeemsStuck reports whether the second has not changed for a StuckWindow, and ConfirmStuck has
+// not been called for it. Stalled replication looks the same.
+func (c *Clock) SeemsStuck() bool { return c.old.T == c.Time.T && c.stuckAt != c.Time.T }
+
+// ConfirmStuck says that the current second is ahead of the primary's clock.
+func (c *Clock) ConfirmStuck() { c.stuckAt = c.Time.T }
+
+// Horizon is the stamp before which every event was visible at Time, or gets a new stamp.
+func (c *Clock) Horizon() bson.Timestamp {
+	if c.stuckAt != 0 && c.stuckAt == c.Time.T {
+		return c.old
+	}
+	return WindowStart(c.Time, 0).Sequence
+}
+
+// isLate is IsLate for an event that a query has returned. A stamp of unknown age is late: another
+// process may know that cluster time is stuck.
+func (c *Clock) isLate(stamp bson.Timestamp) bool {
+	return IsLate(stamp, c.Time) || !stamp.After(c.recent)
+}
