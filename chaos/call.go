@@ -114,6 +114,9 @@ func numberOf(body bson.D) string {
 // taskOf finds out to which task of the process a command belongs. The wire does not tell, but
 // workers name themselves and their tokens. The caller holds the lock.
 func (r *record) taskOf(l *life, command store.Command) int {
+	if command.Point == protocol.OrderHandoff && len(command.Statements) == 2 {
+		command = command.Parts()[1] // the claim names the worker
+	}
 	token, owner := document.Text(command.Filter, "lockToken"), ""
 	batch := len(sim.QuestionsOf(command)) > 1 // for several workers, which then share its token
 	if len(command.Pipeline) > 0 {
@@ -156,19 +159,22 @@ func commandOf(body bson.D) store.Command {
 	case "find":
 		c.Filter, _ = document.Get(body, "filter").(bson.D)
 	}
-	switch update := update.(type) {
-	case bson.D:
-		c.Update = update
-	case bson.A:
-		for _, stage := range update {
-			stage, _ := stage.(bson.D)
-			c.Pipeline = append(c.Pipeline, stage)
-		}
-	}
+	c.Update, _ = update.(bson.D)
+	c.Pipeline = stagesOf(update)
 	return c
 }
 
-// statementsOf are those of an update that has several, as far as they are plain.
+// stagesOf returns nil unless the update is a pipeline.
+func stagesOf(update any) (pipeline []bson.D) {
+	stages, _ := update.(bson.A)
+	for _, stage := range stages {
+		stage, _ := stage.(bson.D)
+		pipeline = append(pipeline, stage)
+	}
+	return pipeline
+}
+
+// statementsOf are those of an update that has several.
 func statementsOf(body bson.D) (statements []store.Statement) {
 	all, _ := document.Get(body, "updates").(bson.A)
 	if len(all) < 2 {
@@ -178,7 +184,9 @@ func statementsOf(body bson.D) (statements []store.Statement) {
 		each, _ := each.(bson.D)
 		filter, _ := document.Get(each, "q").(bson.D)
 		update, _ := document.Get(each, "u").(bson.D)
-		statements = append(statements, store.Statement{Filter: filter, Update: update})
+		statements = append(statements, store.Statement{
+			Filter: filter, Update: update, Pipeline: stagesOf(document.Get(each, "u")),
+		})
 	}
 	return statements
 }

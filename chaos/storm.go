@@ -50,6 +50,7 @@ func stormLoad() scenarios.Workload {
 	unordered.Unordered, unordered.RetryDelay = true, 500*time.Millisecond
 	return scenarios.Workload{LockTimeout: 2 * time.Second, PollInterval: 200 * time.Millisecond, Workers: 16, HistoryRetention: time.Minute, Topics: []scenarios.TopicLoad{
 		{Name: "order.created", Options: ordered, Events: endless, Pause: 250 * time.Millisecond, Do: scenarios.Work{FailFirst: 1}},
+		{Name: "order.logged", Options: ordered, Events: endless, Together: 10, Pause: time.Second}, // prefetches
 		{Name: "order.packed", Options: unordered, Events: endless, Pause: 200 * time.Millisecond, Do: scenarios.Work{Time: 2400 * time.Millisecond}},
 		{Name: "order.paid", Options: unordered, Events: endless, Pause: 4 * time.Millisecond, Do: scenarios.Work{FailFirst: 1}},
 		{Name: "order.sent", Options: unordered, Events: endless, Pause: 4 * time.Millisecond, Do: scenarios.Work{FailFirst: 1}},

@@ -45,18 +45,24 @@ var unlock = bson.D{is("$unset", bson.D{
 	is("lockedAt", ""), is("lockedUntil", ""), is("heartbeatAt", ""),
 })}
 
+// newLease gives x a token and a deadline, and returns the update that claims its attempt.
+func (x *execution) newLease(owner string, fields bson.D) []bson.D {
+	w := x.workers
+	x.owner, x.token, x.signal = owner, w.host.NewID(), w.host.NewSignal()
+	x.deadline = w.deadline(w.host.Monotonic())
+	if x.order != nil {
+		x.deadline = min(x.deadline, x.order.deadline)
+	}
+	return []bson.D{{is("$set", append(fields, w.leaseFields(owner, x.token, x.order)...))}}
+}
+
 // claim sends the command, which finds or creates an attempt, and leases it to the worker. It
 // returns nil if there was none, or if it may not run. An Update is for an attempt that x already
 // has.
 func (x *execution) claim(ctx context.Context, owner string, command store.Command, fields bson.D) (*execution, error) {
 	w := x.workers
-	x.token, x.signal = w.host.NewID(), w.host.NewSignal()
-	x.deadline = w.deadline(w.host.Monotonic())
-	if x.order != nil {
-		x.deadline = min(x.deadline, x.order.deadline)
-	}
 	command.Kind, command.Collection = cmp.Or(command.Kind, store.FindAndModify), w.collections.history
-	command.Pipeline = []bson.D{{is("$set", append(fields, w.leaseFields(owner, x.token, x.order)...))}}
+	command.Pipeline = x.newLease(owner, fields)
 	reply, err := w.run(ctx, command)
 	tooLate := store.HasCode(err, store.CodeConversionFailure) // for the fast path
 	if tooLate {
@@ -93,13 +99,17 @@ func (x *execution) claim(ctx context.Context, owner string, command store.Comma
 func (x *execution) admit(ctx context.Context) (*execution, error) {
 	w := x.workers
 	switch {
-	case !x.topic.subscribed || x.topic.subscription.paused || w.closing:
+	case !w.wants(x.topic):
 		x.refuse(ctx)
 		return nil, nil
 	case x.delivery.status != statusPending: // it has none if it is gone
 		return nil, x.closeLeftover(ctx, x.delivery)
 	}
 	return x, nil
+}
+
+func (w *workers) wants(topic *topicState) bool {
+	return topic.subscribed && !topic.subscription.paused && !w.closing
 }
 
 // claimedDocuments are keyed by ID, and looked up only.

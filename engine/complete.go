@@ -17,6 +17,8 @@ func (x *execution) succeed() error {
 	w := x.workers
 	own := &success{execution: x}
 	switch {
+	case x.prefetched && w.canHandOff(x):
+		own.done = x.handOff(x.takePrefetched())
 	case x.prefetched:
 		w.succeedAll([]*success{own})
 	case x.order == nil:
@@ -78,11 +80,17 @@ func (w *workers) succeedAll(batch []*success) {
 		return
 	}
 	for _, s := range batch {
-		if s.done, s.succeeded = true, true; s.prefetched {
-			s.topic.succeeded = append(s.topic.succeeded, s.delivery.id)
-		}
-		w.endings.add(ending{s.delivery, s.attempt, reply.Time})
+		s.done = true
+		s.acknowledged(reply.Time)
 	}
+}
+
+// acknowledged leaves the delivery to endings, after an update has recorded the success.
+func (x *execution) acknowledged(written bson.Timestamp) {
+	if x.succeeded = true; x.prefetched {
+		x.topic.succeeded = append(x.topic.succeeded, x.delivery.id)
+	}
+	x.workers.endings.add(ending{x.delivery, x.attempt, written})
 }
 
 // fail records why the attempt failed, then creates the next one or ends the delivery.

@@ -17,8 +17,10 @@ type execution struct {
 	attempt  attemptDocument
 	event    *eventDocument // nil if retention has removed it
 
-	lease        // of the attempt
-	order *lease // the topic's ordering lease; nil for unordered topics
+	lease // of the attempt
+	owner string
+	next  *execution // claimed together with this one's success
+	order *lease     // the topic's ordering lease; nil for unordered topics
 
 	lost       bool // the database said that the lease is somebody else's
 	sent       bool // a batch may have recorded its outcome

@@ -60,12 +60,11 @@ func (w *workers) following(x *execution, owner string, failed error) (next *exe
 	}
 	topic := x.topic
 	goOn := failed == nil && !w.closing && topic.subscribed
-	// Short handlers have no heartbeats, so the lease grows old. With half of it left there is time
-	// for the first.
-	fresh := w.host.Monotonic()+w.options.LockTimeout/2 < x.order.deadline
 	var head *deliveryDocument
 	switch {
-	case goOn && (w.othersStarve(topic) || !fresh || !topic.hasMore):
+	case x.next != nil:
+		next, err = x.next.admit(w.context)
+	case goOn && w.mustYield(x):
 		w.work.suspectIn(topic) // the topic has its turn again
 	case goOn:
 		if next, err = w.claimPrefetched(w.context, x, owner); next == nil && err == nil {
@@ -77,6 +76,14 @@ func (w *workers) following(x *execution, owner string, failed error) (next *exe
 		err = errors.Join(err, w.leaveHead(w.context, topic, x.order, head))
 	}
 	return next, err
+}
+
+// mustYield tells whether the worker has to give up the ordering lease after this execution.
+func (w *workers) mustYield(x *execution) bool {
+	// Short handlers have no heartbeats, so the lease grows old. With half of it left there is time
+	// for the first.
+	fresh := w.host.Monotonic()+w.options.LockTimeout/2 < x.order.deadline
+	return w.othersStarve(x.topic) || !fresh || !x.topic.hasMore
 }
 
 // othersStarve tells whether work waits, and may be of a topic that has no worker. An ordered topic

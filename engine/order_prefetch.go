@@ -12,9 +12,8 @@ import (
 )
 
 // While an ordered topic has a backlog and quick handlers, its worker prefetches the next
-// deliveries with their events, and leaves it to endings to end them. That leaves two round trips
-// for each event: its claim and its success. Each is still claimed only after the previous success
-// is durable.
+// deliveries with their events, and leaves it to endings to end them. That leaves one round trip
+// for each event: see handOff. Each still starts only after the previous success is durable.
 
 const (
 	// prefetchAfter is how many quick successes in a row start prefetching. The window then grows
@@ -32,6 +31,33 @@ type prefetch struct {
 	events   map[string]*eventDocument  // by ID; looked up only
 	attempts map[string]attemptDocument // the first, by delivery ID; looked up only
 	expires  time.Duration
+	leased   bson.DateTime // the lease of any of these attempts lasts at least until then
+}
+
+func (p *prefetch) hasNext() bool {
+	return len(p.next) > 0 && p.attempts[p.next[0].id].status == statusPending
+}
+
+// mayPrefetch is false after a slow handler, and while endings cannot keep up.
+func (w *workers) mayPrefetch(topic *topicState) bool {
+	return w.host.Monotonic() < topic.prefetch.expires && len(topic.succeeded) < largestBatch
+}
+
+// canHandOff tells whether the worker would claim a prefetched attempt right after x has succeeded.
+func (w *workers) canHandOff(x *execution) bool {
+	topic := x.topic
+	return w.wants(topic) && !w.mustYield(x) && w.mayPrefetch(topic) && topic.prefetch.hasNext()
+}
+
+// takePrefetched returns the execution that follows x. It has no lease yet.
+func (x *execution) takePrefetched() *execution {
+	p := &x.topic.prefetch
+	head := p.next[0]
+	p.next = p.next[1:]
+	return &execution{
+		workers: x.workers, topic: x.topic, order: x.order, prefetched: true,
+		delivery: head, attempt: p.attempts[head.id], event: p.events[head.eventID],
+	}
 }
 
 // claimPrefetched claims the first attempt of the delivery that follows the previous execution. If
@@ -39,29 +65,26 @@ type prefetch struct {
 func (w *workers) claimPrefetched(ctx context.Context, previous *execution, owner string) (*execution, error) {
 	topic, now := previous.topic, w.host.Monotonic()
 	p := &topic.prefetch
-	if !previous.succeeded || now >= p.expires || len(topic.succeeded) >= largestBatch {
+	if !previous.succeeded || !w.mayPrefetch(topic) {
 		*p = prefetch{expires: now + prefetchLifetime}
 		return nil, nil
 	}
 	if p.streak++; p.streak >= prefetchAfter && len(p.next) == 0 {
+		p.leased = previous.order.ends
 		if err := w.readAhead(ctx, topic); err != nil {
 			return nil, err
 		}
 	}
-	if len(p.next) == 0 || p.attempts[p.next[0].id].status != statusPending {
+	if !p.hasNext() {
 		p.next = nil
 		return nil, nil
 	}
-	head := p.next[0]
-	x := &execution{
-		workers: w, topic: topic, order: previous.order, prefetched: true,
-		delivery: head, attempt: p.attempts[head.id], event: p.events[head.eventID],
-	}
+	x := previous.takePrefetched()
 	x, err := x.claim(ctx, owner, store.Command{
 		Point: protocol.OrderClaim, Kind: store.Update, Multi: true, // see insertDelivery
 		Filter: claimable(is("_id", x.attempt.id)), Hint: indexID,
 	}, nil)
-	if p.next = p.next[1:]; x == nil {
+	if x == nil {
 		*p = prefetch{}
 	}
 	return x, err

@@ -356,6 +356,7 @@ var batches = []string{
 	string(protocol.Publish), string(protocol.EventRestamp), string(protocol.EventSettle), string(protocol.DeliveryCreate),
 	string(protocol.AttemptCreate), string(protocol.AttemptClaim), string(protocol.AttemptRelease), string(protocol.AttemptSucceed),
 	string(protocol.DeliverySucceed), string(protocol.RetentionAttempts), string(protocol.RetentionDelivery),
+	string(protocol.OrderHandoff),
 }
 
 // upserts are the steps that insert what they do not find.

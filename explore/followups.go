@@ -19,6 +19,7 @@ var recoveries = map[store.Point][]store.Point{
 	protocol.AttemptCreate:     {protocol.ReconcileAttempts, protocol.DiscoveryKnown},
 	protocol.AttemptClaim:      {protocol.AttemptRelease, protocol.Reap},
 	protocol.OrderClaim:        {protocol.AttemptRelease, protocol.OrderRelease, protocol.Reap},
+	protocol.OrderHandoff:      {protocol.AttemptRelease, protocol.AttemptSucceed, protocol.AttemptVerify, protocol.Reap},
 	protocol.OrderLease:        {protocol.OrderRelease},
 	protocol.EventRead:         {protocol.AttemptRelease, protocol.Reap},
 	protocol.AttemptHeartbeat:  {protocol.Reap, protocol.ReapDelivery, protocol.AttemptRetry},

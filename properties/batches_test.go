@@ -67,3 +67,53 @@ func cutsAndLosses(j *journal.Journal) (cuts, losses int) {
 	}
 	return cuts, losses
 }
+
+// A handoff is a success and the next claim. Only an outage may cost an attempt, and only one.
+func TestABatchOfAnOrderedTopicSurvivesEveryPairOfFaults(t *testing.T) {
+	at := func(points ...store.Point) (all []faults.Fault) {
+		for _, point := range points {
+			for _, kind := range []faults.Kind{
+				faults.PartialBatch, faults.LoseCall, faults.LoseReply, faults.Late, faults.Conflict,
+				faults.Crash, faults.Freeze, faults.Rollback,
+			} {
+				entry, _ := faults.Lookup(kind)
+				for _, position := range entry.Positions {
+					fault := faults.Fault{Kind: kind, Process: faults.AnyProcess, Point: string(point), Position: position, Occurrence: 1}
+					if entry.Span != "" {
+						fault.Span = 40 * time.Second
+					}
+					if point == protocol.AttemptSucceed {
+						fault.Occurrence = 3 // two precede the first handoff
+					}
+					all = append(all, fault)
+				}
+			}
+		}
+		return all
+	}
+	load := scenarios.Workload{Replicas: 2, JoinAt: time.Second, Topics: []scenarios.TopicLoad{{
+		Events: 6, Together: 6, Options: engine.SubscribeOptions{RetryDelay: time.Minute},
+	}}}
+	check := func(plan ...faults.Fault) *journal.Journal {
+		run, err := load.Run(faults.Plan{Faults: plan}, 1, scenarios.Bug{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if found := properties.Violations(run.Journal); len(found) > 0 {
+			t.Errorf("%v\n%s", found[0], run.Plan)
+		}
+		return run.Journal
+	}
+	for _, first := range at(protocol.OrderHandoff) {
+		cuts, lost := cutsAndLosses(check(first))
+		outage := first.Span > 0 && first.Kind != faults.Late
+		if (cuts == 1) != (first.Kind == faults.PartialBatch) || lost > 1 || lost > 0 && !outage {
+			t.Errorf("%s: %d batches cut, %d attempts lost", first, cuts, lost)
+		}
+		for _, second := range at(protocol.OrderHandoff, protocol.AttemptRelease, protocol.AttemptSucceed) {
+			if _, lost := cutsAndLosses(check(first, second)); lost > 1 && second.Point == first.Point {
+				t.Errorf("%s; %s: %d attempts lost", first, second, lost)
+			}
+		}
+	}
+}

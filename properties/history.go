@@ -149,16 +149,18 @@ func (h *history) called(s *State, event *journal.Event, question *journal.Quest
 		o.delivery, o.key, o.status = question.Key, "", endings[point]
 	}
 	h.operations = append(h.operations, o)
-	if earlier := h.underway[event.Task]; len(earlier) > 0 && !o.batchedWith(earlier[len(earlier)-1]) {
+	if earlier := h.underway[event.Task]; len(earlier) > 0 && !o.batchedWith(earlier[len(earlier)-1], point) {
 		h.underway[event.Task] = nil // it may never have been answered
 	}
 	h.underway[event.Task] = append(h.underway[event.Task], o)
 }
 
 // batchedWith tells whether the operation belongs to the same command as its task's previous one.
-func (o *operation) batchedWith(previous *operation) bool {
-	return o.verb == previous.verb && o.call == previous.call+1 &&
+func (o *operation) batchedWith(previous *operation, point store.Point) bool {
+	handoff := previous.verb == succeeds && point == protocol.OrderClaim && o.key != ""
+	alike := o.verb == previous.verb &&
 		(o.verb == ends || o.key != previous.key && (o.verb == succeeds || o.token == previous.token))
+	return o.call == previous.call+1 && (alike || handoff)
 }
 
 // leaseEnd is when a lease that is asked for ends at the earliest. In an ordered topic that is with

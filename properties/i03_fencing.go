@@ -85,7 +85,10 @@ func (f fence) Observe(s *State, event *journal.Event) {
 }
 
 // pointOf is the step that wrote.
-func pointOf(event *journal.Event) string { return event.Data.(*journal.Write).Point }
+func pointOf(event *journal.Event) string {
+	write := event.Data.(*journal.Write)
+	return protocol.StepOfWrite(write.Point, write.Document)
+}
 
 // checkMember looks whether the writer has any business with what it writes.
 func checkMember(s *State, event *journal.Event) {

@@ -112,7 +112,7 @@ func (r *releases) called(s *State, event *journal.Event, question *journal.Ques
 		batch := r.requested[event.Task].token == question.Token
 		r.sends(s, event, point)
 		r.requested[event.Task] = claimRequest{question.Token, event.Time, batch}
-	case protocol.AttemptFail:
+	case protocol.AttemptSucceed, protocol.AttemptFail:
 		take(&r.held, named)
 	case protocol.AttemptRelease:
 		for _, claim := range take(&r.held, named) {
@@ -177,7 +177,7 @@ func (r *releases) sends(s *State, event *journal.Event, point store.Point) {
 	case protocol.AttemptRelease:
 		delete(r.requested, event.Task)
 		r.releasing = append(r.releasing, take(&r.held, mine)...)
-	case protocol.AttemptSucceed, protocol.AttemptFail:
+	case protocol.AttemptFail:
 		take(&r.held, mine)
 	case protocol.OrderRelease:
 		r.orderReleasing(event)

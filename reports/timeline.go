@@ -202,7 +202,7 @@ func (t *timeline) written(write *journal.Write) string {
 	}
 	isNew := !slices.Contains(t.known, write.Key)
 	t.known = append(t.known, write.Key)
-	switch write.Point {
+	switch protocol.StepOfWrite(write.Point, d) {
 	case string(protocol.Publish):
 		return "publishes " + t.name(write.Key) + " (" + document.Text(d, "topic") + ", " + write.Key + ")"
 	case string(protocol.DeliveryCreate):

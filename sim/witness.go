@@ -35,7 +35,7 @@ func witnessed(point store.Point) bool {
 	switch point {
 	case protocol.AttemptClaim, protocol.OrderClaim, protocol.AttemptRelease, protocol.AttemptHeartbeat,
 		protocol.AttemptSucceed, protocol.AttemptFail, protocol.AttemptVerify, protocol.Reap, protocol.LeftoverEnd,
-		protocol.AttemptRetry, protocol.DeliverySucceed, protocol.DeliveryFail:
+		protocol.OrderHandoff, protocol.AttemptRetry, protocol.DeliverySucceed, protocol.DeliveryFail:
 		return true
 	}
 	return false
@@ -74,6 +74,9 @@ func QuestionsOf(command store.Command) (asked []*journal.Question) {
 	}
 	for _, part := range command.Parts() {
 		asked = append(asked, questionOf(part))
+	}
+	if command.Point == protocol.OrderHandoff && len(asked) == 2 {
+		asked[0].Point, asked[1].Point = string(protocol.AttemptSucceed), string(protocol.OrderClaim)
 	}
 	return asked
 }

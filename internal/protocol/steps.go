@@ -54,6 +54,7 @@ const (
 	OrderLease   store.Point = "order.lease"
 	OrderHead    store.Point = "order.head"
 	OrderClaim   store.Point = "order.claim"
+	OrderHandoff store.Point = "order.handoff" // attempt.succeed, then order.claim of the next event
 	OrderRelease store.Point = "order.release"
 
 	AttemptHeartbeat store.Point = "attempt.heartbeat"
@@ -144,6 +145,7 @@ var steps = []Step{
 	{OrderLease, true, "an ordering lease; the topic waits until it expires"},
 	{Point: OrderHead},
 	{OrderClaim, true, "an ordering lease and a leased attempt; both expire"},
+	{OrderHandoff, true, "a successful attempt under a pending delivery, and a leased attempt of the next event"},
 	{OrderRelease, true, "nothing"},
 
 	{AttemptHeartbeat, true, "a renewed lease; it expires and is reaped"},

@@ -35,6 +35,24 @@ var ofBatches = []Mutant{
 		Name: "prefetch-past-failure", What: "an ordered topic runs a prefetched event after a failure", Caught: "I7",
 		Workload: backlog(engine.SubscribeOptions{}, scenarios.Work{}),
 		Faults:   []faults.Fault{inject(faults.LoseCall, protocol.OrderClaim, 3, 0)},
-		Source:   []Rewrite{{`if p.next = p.next[1:]; x == nil {`, `if p.next = p.next[1:]; x == nil { return w.claimPrefetched(ctx, previous, owner) } else if false {`}},
+		Source:   []Rewrite{{"if x == nil {\n\t\t*p = prefetch{}", `if x == nil { return w.claimPrefetched(ctx, previous, owner)`}},
+	},
+	{
+		Name: "handoff-kept", What: "the claim of a handoff whose reply was lost is not released", Caught: "I16",
+		Workload: backlog(engine.SubscribeOptions{}, scenarios.Work{}),
+		Faults: []faults.Fault{{
+			Kind: faults.LoseReply, Process: faults.AnyProcess, Point: string(protocol.OrderHandoff),
+			Position: faults.Unanswered, Occurrence: 1,
+		}},
+		Source: []Rewrite{{`w.report(w.doubts.settle(w.context, err, next.release))`, ``}},
+	},
+	{
+		Name: "handoff-believed", What: "a handoff that was fenced out counts as a success", Caught: "I18",
+		Workload: scenarios.Workload{
+			Replicas: 2, JoinAt: time.Second, StayFor: 5 * time.Minute,
+			Topics: []scenarios.TopicLoad{{Events: 6, Together: 6}},
+		},
+		Faults: []faults.Fault{inject(faults.Freeze, protocol.OrderHandoff, 1, 40*time.Second)},
+		Source: []Rewrite{{`case reply.Matched < 2:`, `case reply.Matched < 0:`}},
 	},
 }

@@ -114,7 +114,7 @@ var ofEndings = []Mutant{
 	{
 		Name: "taken-after-leaving", What: "a process goes on with what it was claiming when it unsubscribed", Caught: "I13",
 		Workload: scenarios.Workload{Replicas: 1, LeaveAt: time.Second, Topics: []scenarios.TopicLoad{{Options: unordered}}},
-		Source:   []Rewrite{{`case !x.topic.subscribed ||`, `case`}, {`result.left = !x.topic.subscribed`, `result.left = false`}},
+		Source:   []Rewrite{{`return topic.subscribed && !topic.subscription.paused`, `return !topic.subscription.paused`}, {`result.left = !x.topic.subscribed`, `result.left = false`}},
 		Faults: []faults.Fault{{
 			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim), Position: faults.Unanswered, Occurrence: 1, Span: 2 * time.Second,
 		}},
@@ -122,7 +122,7 @@ var ofEndings = []Mutant{
 	{
 		Name: "taken-while-closing", What: "a process goes on with what it was claiming when it was told to close", Caught: "I13",
 		Workload: scenarios.Workload{Replicas: 2, RollAt: time.Second, Topics: []scenarios.TopicLoad{{Options: unordered, Events: 4}}},
-		Source:   []Rewrite{{`paused || w.closing:`, `paused && w != nil:`}},
+		Source:   []Rewrite{{`paused && !w.closing`, `paused && w != nil`}},
 		Faults: []faults.Fault{{
 			Kind: faults.Stall, Process: "worker-1", Point: string(protocol.AttemptClaim), Position: faults.Unanswered, Occurrence: 1, Span: 2 * time.Second,
 		}},

@@ -1,0 +1,18 @@
+package protocol
+
+import (
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/internal/document"
+)
+
+// StepOfWrite resolves OrderHandoff to the one of its two steps that left the document as it is.
+func StepOfWrite(point string, written bson.D) string {
+	switch {
+	case point != string(OrderHandoff):
+		return point
+	case document.Text(written, "status") == "pending":
+		return string(OrderClaim)
+	}
+	return string(AttemptSucceed)
+}
