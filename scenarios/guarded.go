@@ -14,26 +14,28 @@ var guarded = []Scenario{
 	{
 		Name:  "idem-crash-after-claim",
 		Title: "Redis: the worker dies after it claimed the event, before the effect",
-		Story: "The claim is there and nobody works under it. The next attempt finds it: if its lease still lasts, it waits, and then it takes the claim " +
-			"over. The effect happens for the first time.",
+		Story: "The claim is orphaned. The next attempt waits until its lease has expired, and " +
+			"takes it over. The effect happens for the first time.",
 		Workload: Workload{Guard: Redis},
 		Faults:   []faults.Fault{crash("redis.claim", faults.After)},
 		Expect:   afterLostExecution(0, 0, 1, 1),
 	},
 	{
 		Name:  "idem-crash-after-effect",
-		Title: "Redis: the worker dies after the effect, before COMPLETE",
-		Story: "The window that a claim in Redis cannot close: the customer is charged, and nothing says so. The next attempt takes the claim over and charges " +
-			"again. Only the receiver of the effect can refuse that, by the key; or a transaction: run it with --guard postgres.",
+		Title: "Redis: the worker dies after the effect, before the result is stored",
+		Story: "A claim in Redis cannot close this window: the customer is charged, and nothing " +
+			"records it. The next attempt takes the claim over and charges again. Only an " +
+			"idempotent receiver or a transaction prevents that: try --guard postgres.",
 		Workload: Workload{Guard: Redis},
 		Faults:   []faults.Fault{crash(protocol.Effect, faults.After)},
 		Expect:   afterLostExecution(1, 1, 2, 2),
 	},
 	{
 		Name:  "idem-crash-after-complete",
-		Title: "Redis: the worker dies after COMPLETE, before the engine records the success",
-		Story: "The outcome is stored. The next attempt gets it replayed: the handler's function is not called, and the customer is charged once. With --guard none " +
-			"the crash is not triggered, since there is no COMPLETE; crash-after-side-effect shows what happens then.",
+		Title: "Redis: the worker dies after the result is stored, before it acknowledges",
+		Story: "The next attempt replays the stored result without calling the handler, so the " +
+			"customer is charged once. With --guard none no result is stored, and the crash " +
+			"is not triggered: see crash-after-side-effect.",
 		Workload: Workload{Guard: Redis},
 		Faults:   []faults.Fault{crash("redis.complete", faults.After)},
 		Expect:   afterLostExecution(1, 1, 1, 1),
@@ -41,26 +43,31 @@ var guarded = []Scenario{
 	{
 		Name:  "idem-stale-owner-wakes",
 		Title: "Redis: an owner is paused beyond its lease, and wakes right before its effect",
-		Story: "The process stands still for two minutes. Its leases run out, another worker takes the claim over, charges the customer and stores the outcome. Then " +
-			"the first one wakes up in the middle of its call and charges, too. Its COMPLETE is refused. No lease can prevent this: see idem-stale-owner-fenced.",
+		Story: "The process freezes for two minutes, and its leases expire. Another worker takes " +
+			"the claim over, charges the customer and stores the result. Then the first " +
+			"resumes and charges too; only its result is refused. No lease can prevent this: " +
+			"see idem-stale-owner-fenced.",
 		Workload: Workload{Guard: Redis, Standby: 1, Topics: []TopicLoad{{Do: Work{Stubborn: true}}}},
 		Faults:   []faults.Fault{asleep},
 		Expect:   afterStaleOwner(2),
 	},
 	{
 		Name:  "idem-stale-owner-fenced",
-		Title: "Redis: the same, and the receiver of the effect looks at the fence",
-		Story: "Each effect carries the fence of its claim, which grows with every owner. The receiver has seen a larger one when the first owner wakes up, " +
-			"and refuses: the customer is charged once.",
+		Title: "Redis: a paused owner wakes, and the receiver checks its fencing token",
+		Story: "Each effect carries its claim's fencing token, which grows with every owner. " +
+			"When the first owner resumes, the receiver has seen a larger token and refuses " +
+			"it. The customer is charged once.",
 		Workload: Workload{Guard: Redis, Standby: 1, Topics: []TopicLoad{{Do: Work{Stubborn: true, Fenced: true}}}},
 		Faults:   []faults.Fault{asleep},
 		Expect:   afterStaleOwner(1),
 	},
 	{
 		Name:  "idem-sweeper-races-handler",
-		Title: "Redis: a sweeper reads a claim, hangs, and goes on when the outcome is stored",
-		Story: "Sweepers look for lapsed claims every 5 s. One of them has found the claim of a running handler and hangs before it can do anything. Meanwhile the handler " +
-			"stores its outcome, and its process dies before the engine knows. The late sweep looks at the record again, where it is, and leaves it: the next attempt gets a replay.",
+		Title: "Redis: a sweeper reads a claim, and stalls until the result is stored",
+		Story: "Sweepers scan for expired claims every 5 s. One finds the claim of a running " +
+			"handler, and stalls. The handler stores its result, and its process dies before " +
+			"it acknowledges. The late sweep rechecks the record and keeps it, so the next " +
+			"attempt gets a replay.",
 		Workload: Workload{Guard: Redis, SweepEvery: 5 * time.Second, Topics: []TopicLoad{{Do: Work{Time: 8 * time.Second}}}},
 		Faults: []faults.Fault{
 			{Kind: faults.Stall, Process: faults.AnyProcess, Point: "redis.sweep", Position: faults.Before, Occurrence: 1, Span: 10 * time.Second},
@@ -70,9 +77,10 @@ var guarded = []Scenario{
 	},
 	{
 		Name:  "idem-redis-failover",
-		Title: "Redis: a failover forgets the outcome, and the worker dies",
-		Story: "The outcome was stored, and the replica that takes over has not seen it. The worker dies before the engine has recorded the success. The next attempt " +
-			"finds a claim without an owner, and charges the customer again. What Redis loses is counted, never hidden: see --guard postgres.",
+		Title: "Redis: a failover loses the result, and the worker dies",
+		Story: "The promoted replica lacks the stored result, and the worker dies before it " +
+			"acknowledges. The next attempt finds an orphaned claim, and charges the customer " +
+			"again. Compare --guard postgres.",
 		Workload: Workload{Guard: Redis},
 		Faults: []faults.Fault{
 			{Kind: faults.RedisFailover, Process: faults.AnyProcess, Point: "redis.complete", Position: faults.After, Occurrence: 1},
@@ -91,9 +99,9 @@ var guarded = []Scenario{
 	},
 	{
 		Name:  "idem-redis-away",
-		Title: "Redis: nobody can claim for a minute",
-		Story: "Redis refuses every claim. The attempt waits and asks again, while the engine renews its lease: that Redis is away is not the handler's failure, " +
-			"and no retry is spent.",
+		Title: "Redis: the server is unavailable for a minute",
+		Story: "Redis refuses every claim. The attempt keeps trying while the engine renews its " +
+			"lease. An outage is not a handler error, so no retry is spent.",
 		Workload: Workload{Guard: Redis},
 		Faults: []faults.Fault{{
 			Kind: faults.Refuse, Process: faults.AnyProcess, Point: "redis.claim", Position: faults.Before, Occurrence: 1, Span: time.Minute,
@@ -135,8 +143,9 @@ var guarded = []Scenario{
 	{
 		Name:  "pg-failover",
 		Title: "PostgreSQL: a standby takes over in the middle of the transaction",
-		Story: "The claim is made and the effect is a row, and before COMMIT the primary fails. The standby has seen what was committed, as a synchronous one has, and nothing " +
-			"of this transaction. The attempt fails, and the retry does everything: the effect happens exactly once.",
+		Story: "The primary fails after the claim and the effect, before COMMIT. The synchronous " +
+			"standby has every commit, and nothing of this transaction. The attempt fails, " +
+			"and the retry does everything: the effect happens exactly once.",
 		Workload: Workload{Guard: Postgres},
 		Faults: []faults.Fault{{
 			Kind: faults.PostgresFailover, Process: faults.AnyProcess, Point: "postgres.commit", Position: faults.Before, Occurrence: 1,
@@ -145,9 +154,11 @@ var guarded = []Scenario{
 	},
 	{
 		Name:  "pg-failover-forgets",
-		Title: "PostgreSQL: an asynchronous standby takes over that has not seen the commit, and the worker dies",
-		Story: "The effect was committed, and the standby does not know. The worker dies before the engine has recorded the success. Claim and effect were one transaction, so " +
-			"both are forgotten: the next attempt does both again, and there is one effect. Had the engine recorded the success, there would be none: only a synchronous standby helps against that.",
+		Title: "PostgreSQL: a failover loses the commit, and the worker dies",
+		Story: "An asynchronous standby without the commit is promoted, and the worker dies " +
+			"before it acknowledges. Claim and effect are lost together, so the next attempt " +
+			"repeats both, and there is one effect. After an acknowledgement there would be " +
+			"none: only a synchronous standby prevents that.",
 		Workload: Workload{Guard: Postgres},
 		Faults: []faults.Fault{
 			{Kind: faults.PostgresFailover, Process: faults.AnyProcess, Point: "postgres.commit", Position: faults.After, Occurrence: 1, Count: 1},
@@ -157,9 +168,10 @@ var guarded = []Scenario{
 	},
 	{
 		Name:  "pg-frozen-transaction",
-		Title: "PostgreSQL: a process stands still for five minutes with its transaction open",
-		Story: "The process sleeps in the middle of COMMIT, and its transaction holds the event. The next attempt waits for it, a second at a time, and is not charged a retry; when the process goes on it commits, and " +
-			"the next attempt finds a duplicate.",
+		Title: "PostgreSQL: a process freezes for five minutes with its transaction open",
+		Story: "The process freezes at COMMIT, while its transaction locks the claim. The next " +
+			"attempt waits, a second at a time, and spends no retry. The process resumes and " +
+			"commits, and the waiting attempt finds a duplicate.",
 		Workload: Workload{Guard: Postgres, Standby: 1},
 		Faults: []faults.Fault{{
 			Kind: faults.Freeze, Process: faults.AnyProcess, Point: "postgres.commit", Position: faults.Before, Occurrence: 1, Span: 5 * time.Minute,

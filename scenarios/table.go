@@ -15,9 +15,10 @@ var All = slices.Concat(deliveries, guarded)
 
 var deliveries = []Scenario{
 	{
-		Name:   "no-faults",
-		Title:  "nothing goes wrong",
-		Story:  "An event is published and handled once. What the other scenarios are compared with.",
+		Name:  "no-faults",
+		Title: "nothing goes wrong",
+		Story: "One event is published and handled once. This is the baseline for the other " +
+			"scenarios.",
 		Expect: once,
 	},
 	{
@@ -42,8 +43,9 @@ var deliveries = []Scenario{
 	{
 		Name:  "crash-after-side-effect",
 		Title: "the worker dies after the side effect, before it could acknowledge",
-		Story: "The customer is charged, and the worker dies before it can write so. Nobody can know: the handler runs again " +
-			"with the same event ID, and charges again unless the receiver refuses the second charge by that key.",
+		Story: "The customer is charged, and the worker dies before it records the success. The " +
+			"handler runs again with the same event ID, and charges again unless the receiver " +
+			"deduplicates by that key.",
 		Row:    &CrashRow{protocol.Effect, string(protocol.AttemptSucceed), "expired lease becomes worker_lost; another attempt is created", true},
 		Faults: []faults.Fault{crash(protocol.Effect, faults.After)},
 		Expect: afterLostWorker(1, 1),
@@ -92,8 +94,10 @@ var deliveries = []Scenario{
 	{
 		Name:  "slow-heartbeat",
 		Title: "a heartbeat is applied, and its reply comes too late",
-		Story: "The handler works for a minute. The reply to its first heartbeat takes 25 s, so the worker must take its lease for lost, and tells the " +
-			"handler to stop. The lease was renewed, nobody else has it, and the worker gives the attempt up: it says worker_lost, not that the handler failed.",
+		Story: "The handler works for a minute. The reply to its first heartbeat takes 25 s, so " +
+			"the worker must assume that its lease is lost, and cancels the handler's " +
+			"context. The lease was in fact renewed, so the worker itself records the " +
+			"attempt: as worker_lost, not as a handler error.",
 		Workload: Workload{Topics: []TopicLoad{{Do: Work{Time: time.Minute}}}},
 		Faults: []faults.Fault{{
 			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
@@ -104,7 +108,7 @@ var deliveries = []Scenario{
 	{
 		Name:     "dropped-notification",
 		Title:    "every change-stream notification is lost",
-		Story:    "No worker hears of the event. Polling finds it within a poll interval.",
+		Story:    "No worker is notified of the event. Polling finds it within a poll interval.",
 		Workload: Workload{PublishAt: 10 * time.Second},
 		Faults:   []faults.Fault{{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}},
 		Expect: func(v Variant) Expectation {
@@ -115,9 +119,10 @@ var deliveries = []Scenario{
 	},
 	{
 		Name:  "late-claim",
-		Title: "the server runs a claim after its worker has given it back",
-		Story: "The connection breaks under a claim. The worker releases what it may have claimed, and there is nothing yet: the server, which was slow, " +
-			"runs the claim 10 ms later. The worker releases it again, and no attempt is spent, also under at-most-once.",
+		Title: "the server applies a claim after its worker has released it",
+		Story: "The connection breaks during a claim. The worker releases what it may have " +
+			"claimed, but the slow server applies the claim 10 ms later. The worker releases " +
+			"it again, and no attempt is spent, even under at-most-once.",
 		Faults: []faults.Fault{
 			{Kind: faults.Late, Process: faults.AnyProcess, Point: string(protocol.OrderClaim), Position: faults.Before, Occurrence: 1, Span: 10 * time.Millisecond},
 		},
@@ -143,8 +148,8 @@ var deliveries = []Scenario{
 	{
 		Name:  "refused-reads",
 		Title: "the server refuses the read of the event for ten seconds",
-		Story: "Somebody has taken away the permission to read events. Each worker releases the attempt, waits longer each time, and tries again: no " +
-			"attempt is spent, and nobody asks without pause.",
+		Story: "The permission to read events is revoked. Each worker releases the attempt and " +
+			"retries with backoff. No attempt is spent.",
 		Faults: []faults.Fault{{
 			Kind: faults.Refuse, Process: faults.AnyProcess, Point: string(protocol.EventRead),
 			Position: faults.Before, Occurrence: 1, Span: 10 * time.Second,
@@ -183,9 +188,9 @@ var deliveries = []Scenario{
 	},
 	{
 		Name:  "partition",
-		Title: "the worker is cut off from the database while its handler runs",
-		Story: "The handler works for 20 s, and 10 s of them the worker cannot reach the database: its first heartbeat is lost. The second gets through before " +
-			"the lease ends, and nobody has noticed.",
+		Title: "the worker is partitioned from the database while its handler runs",
+		Story: "The handler works for 20 s. A partition of 10 s drops its first heartbeat. The " +
+			"second arrives before the lease expires, so the handler is not disturbed.",
 		Workload: Workload{Topics: []TopicLoad{{Do: Work{Time: 22 * time.Second}}}},
 		Faults: []faults.Fault{{
 			Kind: faults.Partition, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
@@ -195,9 +200,10 @@ var deliveries = []Scenario{
 	},
 	{
 		Name:  "wrong-clocks",
-		Title: "the clocks of workers are five minutes wrong, one ahead and one behind",
-		Story: "A worker whose clock is 5 min ahead would find every lease expired, one that is behind would be born with an expired lease, if leases were " +
-			"compared by the workers' clocks. They are set and compared by the database's.",
+		Title: "two workers' clocks are skewed by five minutes, in opposite directions",
+		Story: "By its own clock, a worker that is ahead would find every lease expired, and one " +
+			"that is behind would write expired leases. So leases are set and compared by the " +
+			"database's clock.",
 		Workload: Workload{Topics: []TopicLoad{{Do: Work{Time: 45 * time.Second}}}, PublishAt: time.Second},
 		Faults: []faults.Fault{
 			{
@@ -213,9 +219,10 @@ var deliveries = []Scenario{
 	},
 	{
 		Name:  "router-clocks",
-		Title: "a sharded cluster whose routers' clocks differ, and a worker that is cut off under its handler",
-		Story: "Leases are timed by the router that a command comes through. One worker's is 0.15 s behind, another's is as much ahead: each finds the other's " +
-			"lease expired too early or too late. The margin of a tenth is longer, so the handler is cancelled in time.",
+		Title: "the routers' clocks are skewed, and a worker is partitioned while its handler runs",
+		Story: "In a sharded cluster, leases are timed by the router that forwards the command. " +
+			"One is 0.15 s behind, another as much ahead. The safety margin, a tenth of the " +
+			"lease, exceeds the skew, so the handler is cancelled in time.",
 		Workload: Workload{Topics: []TopicLoad{{Do: Work{Time: time.Minute}}}},
 		Faults: []faults.Fault{
 			{
@@ -236,8 +243,10 @@ var deliveries = []Scenario{
 	{
 		Name:  "legacy-publishers",
 		Title: "publishers of Pulse before 4.4, one of them with a clock that is five minutes behind",
-		Story: "Their events have no sequence, and are found by the publisher's clock. The second event is stamped five minutes before the first, and stored a minute after it. " +
-			"The group's cursor keeps ten minutes' distance to the present and rescans: both are delivered.",
+		Story: "Their events have no sequence, and are found by the publisher's clock. The " +
+			"second event is stamped five minutes before the first, and stored a minute after " +
+			"it. The cursor stays ten minutes behind and discovery rescans, so both are " +
+			"delivered.",
 		Workload: Workload{Publishers: 2, LegacyPublishers: 2},
 		Faults: []faults.Fault{
 			{Kind: faults.SetClock, Process: "publisher-2", Point: string(protocol.ListCollections), Position: faults.Before, Occurrence: 1, Span: -5 * time.Minute},
@@ -247,7 +256,7 @@ var deliveries = []Scenario{
 	},
 	{
 		Name:  "slow-clocks",
-		Title: "the clocks of a worker run 8 % slow, and it is cut off under its handler",
+		Title: "a worker's clocks run 8% slow, and it is partitioned while its handler runs",
 		Story: "By its own clock the worker has its lease for longer than the database grants it. It keeps a tenth of it as a margin: its handler is cancelled in time, " +
 			"before another worker starts.",
 		Workload: Workload{Topics: []TopicLoad{{Do: Work{Time: time.Minute}}}},
@@ -266,8 +275,9 @@ var deliveries = []Scenario{
 	{
 		Name:  "visibility-gap",
 		Title: "an event becomes visible after a later one",
-		Story: "The database has stamped the first event, and makes it visible 2 s later, when the second has long been seen. The " +
-			"cursor keeps a distance to the present, and each pass rescans: the first is found.",
+		Story: "The first event becomes visible 2 s after its timestamp, when the second has " +
+			"been discovered. The cursor stays behind and each pass rescans, so the first is " +
+			"found.",
 		Workload: Workload{Publishers: 2},
 		Faults: []faults.Fault{{
 			Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish),
@@ -278,8 +288,9 @@ var deliveries = []Scenario{
 	{
 		Name:  "long-transaction",
 		Title: "an event is published in a transaction that stays open for 55 s, while others publish",
-		Story: "The database has stamped the event when the transaction commits 55 s later, and the cursor has long passed that " +
-			"stamp. The event carries a mark, by which discovery finds it wherever the cursor stands. It gets a new stamp.",
+		Story: "The event gets its timestamp 55 s before its transaction commits, and the cursor " +
+			"passes it meanwhile. It is marked as unsettled, so discovery finds it regardless " +
+			"of the cursor, and restamps it.",
 		Workload: Workload{
 			Publishers: 2, TransactionFor: 55 * time.Second, Topics: []TopicLoad{{Events: 2, Pause: 30 * time.Second}},
 		},
@@ -287,9 +298,10 @@ var deliveries = []Scenario{
 	},
 	{
 		Name:  "visible-too-late",
-		Title: "the server stands still for 20 s between the stamp of an event and its write",
-		Story: "The publisher learns from the reply when the event was stamped and when it was written. A cursor may have " +
-			"passed the stamp in between, so the publisher gives the event a new one before it says that it is published.",
+		Title: "the server stalls for 20 s between an event's timestamp and its write",
+		Story: "The reply shows when the event was stamped and when it was written. A cursor may " +
+			"have passed the timestamp in between, so Publish restamps the event before it " +
+			"returns.",
 		Workload: Workload{Publishers: 2, Topics: []TopicLoad{{Events: 2, Pause: 7 * time.Second}}},
 		Faults: []faults.Fault{{
 			Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish),
@@ -300,8 +312,9 @@ var deliveries = []Scenario{
 	{
 		Name:  "failover",
 		Title: "the primary steps down right after it has recorded the success",
-		Story: "The success is stored, and no reply comes: the primary steps down, and for 8 s there is none. The worker cannot know whether it was recorded. " +
-			"It asks again under its own token when another is elected, and finds that it was.",
+		Story: "The success is stored, but the primary steps down before it replies. The " +
+			"election takes 8 s. The worker then retries with its fencing token, and finds " +
+			"that the success was recorded.",
 		Faults: []faults.Fault{{
 			Kind: faults.Failover, Process: faults.AnyProcess, Point: string(protocol.AttemptSucceed),
 			Position: faults.Unanswered, Occurrence: 1, Span: 8 * time.Second,
@@ -310,10 +323,11 @@ var deliveries = []Scenario{
 	},
 	{
 		Name:  "failover-rollback",
-		Title: "the success is recorded on a primary that is cut off, and rolled back",
-		Story: "The primary loses the other members, and the worker records its success there. 8 s later another is elected, which knows nothing of it, and the " +
-			"worker does not notice for 8 s more. A majority never had the success, so the worker is never told of it. It is rolled back, and the worker " +
-			"records it again, under the lease that it still has.",
+		Title: "the success is recorded on an isolated primary, and rolled back",
+		Story: "The worker records its success on an isolated primary. Another is elected 8 s " +
+			"later, and the worker notices after 8 s more. The write never reached a " +
+			"majority, so it is rolled back unacknowledged. The worker still holds its lease, " +
+			"and records the success again.",
 		Faults: []faults.Fault{{
 			Kind: faults.Rollback, Process: faults.AnyProcess, Point: string(protocol.AttemptSucceed),
 			Position: faults.Before, Occurrence: 1, Span: 8 * time.Second,
@@ -322,9 +336,9 @@ var deliveries = []Scenario{
 	},
 	{
 		Name:  "replication-lag",
-		Title: "the other members lag behind while the success is recorded",
-		Story: "The primary has recorded the success, and a majority gets it only 20 s later. So long nobody is told, and nobody sees it who reads with the concern " +
-			"that the engine pins. The worker waits, and is told in the end.",
+		Title: "the secondaries lag while the success is recorded",
+		Story: "The success reaches a majority 20 s after the primary recorded it. Until then it " +
+			"is neither acknowledged nor visible to majority reads, and the worker waits.",
 		Faults: []faults.Fault{{
 			Kind: faults.Lag, Process: faults.AnyProcess, Point: string(protocol.AttemptSucceed),
 			Position: faults.Before, Occurrence: 1, Span: 20 * time.Second,
@@ -334,9 +348,10 @@ var deliveries = []Scenario{
 	{
 		Name:  "late-behind-lag",
 		Title: "an event becomes visible late, and replication lags while discovery rescans",
-		Story: "The database has stamped the first event, and commits it 4 s later. In between the other members begin to lag, for 4.5 s. Discovery, which polls every 7 s, " +
-			"rescans meanwhile: it sees what a majority has, which is older than the clock, and not the event. The cursor relies on a scan only as far as a write " +
-			"was acknowledged before it: the first event is found by the next scan.",
+		Story: "The first event commits 4 s after its timestamp. In between, the secondaries " +
+			"begin to lag for 4.5 s. Discovery, which polls every 7 s, rescans a stale " +
+			"majority snapshot that lacks the event. The cursor trusts a scan only up to a " +
+			"write that was acknowledged before it, so the next scan finds the event.",
 		Workload: Workload{Publishers: 2, PollInterval: 7 * time.Second, Topics: []TopicLoad{{Events: 2, Pause: 3500 * time.Millisecond}}},
 		Faults: []faults.Fault{
 			{
@@ -352,7 +367,7 @@ var deliveries = []Scenario{
 	},
 	{
 		Name:  "stale-discoverer",
-		Title: "a discoverer wakes up after its event was delivered and forgotten",
+		Title: "a discoverer resumes after its event's delivery has expired",
 		Story: "A discoverer hangs for 150 s while its insert of the delivery is under way. Another takes over, the event is handled, and " +
 			"retention (2 s here) removes every trace of it. Then the insert arrives: it is refused, since its lease is over by " +
 			"the database's clock.",
@@ -365,10 +380,11 @@ var deliveries = []Scenario{
 	},
 	{
 		Name:  "retention-before-cursor",
-		Title: "retention must not forget an event before the cursor has passed it",
-		Story: "A discoverer hangs for 70 s before it can move the cursor, and dies. The event was handled meanwhile. If retention " +
-			"(2 s here) removed its delivery, the next discoverer would take it for a new one: so a delivery gets its expiry date only " +
-			"when the cursor has passed its event.",
+		Title: "a delivery must not expire before the cursor has passed its event",
+		Story: "A discoverer hangs for 70 s before it can move the cursor, and dies. The event " +
+			"was handled meanwhile. If retention (2 s here) removed its delivery, the next " +
+			"discoverer would deliver it again. So a delivery's expiry is set only after the " +
+			"cursor has passed its event.",
 		Workload: Workload{HistoryRetention: 2 * time.Second},
 		Faults: []faults.Fault{
 			{
@@ -381,9 +397,10 @@ var deliveries = []Scenario{
 	},
 	{
 		Name:  "retention-at-once",
-		Title: "the TTL monitor makes a pass in the instant in which a delivery gets its date",
-		Story: "Retention is 2 s, and the delivery gets its date some seconds after its end, when the cursor has passed its event. It is deleted at once, and " +
-			"with it what tells that the event was handled. Since the cursor has passed, nobody takes the event for a new one.",
+		Title: "the TTL monitor runs as soon as a delivery's expiry is set",
+		Story: "Retention is 2 s. The expiry is set some seconds after the delivery ends, so it " +
+			"is deleted at once. The cursor has passed its event by then, so the event is not " +
+			"delivered again.",
 		Workload: Workload{HistoryRetention: 2 * time.Second},
 		Faults: []faults.Fault{{
 			Kind: faults.Expire, Process: faults.AnyProcess, Point: string(protocol.RetentionDelivery), Position: faults.Unanswered, Occurrence: 1,
@@ -392,17 +409,19 @@ var deliveries = []Scenario{
 	},
 	{
 		Name:  "history-lost",
-		Title: "the change stream ends, and what it did not show is never shown",
-		Story: "The worker was slow, or away, for longer than the oplog reaches back: its change stream ends with ChangeStreamHistoryLost instead of the notification, and " +
-			"cannot be resumed. The event is found by the next poll, and a new stream shows what comes after.",
+		Title: "the change stream's resume point falls off the oplog",
+		Story: "The change stream fails with ChangeStreamHistoryLost before the notification, " +
+			"and cannot be resumed. The next poll finds the event, and a new stream reports " +
+			"later ones.",
 		Faults: []faults.Fault{{Kind: faults.Forget, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}},
 		Expect: once,
 	},
 	{
 		Name:  "event-deleted",
 		Title: "the event is gone before its handler could run",
-		Story: "The event is discovered, and a worker has claimed it. Before it has read it, retention is over, or an operator deletes it: there is nothing to run. The delivery ends " +
-			"at once, as an error that says so, and the topic goes on. A delivery whose event is gone is not made again.",
+		Story: "The event expires or is deleted after a worker's claim, and before its read. The " +
+			"delivery fails at once with an error that says so, and is not recreated. The " +
+			"topic continues.",
 		Faults: []faults.Fault{{
 			Kind: faults.Delete, Process: faults.AnyProcess, Point: string(protocol.EventRead), Position: faults.Before, Occurrence: 1,
 		}},
@@ -413,8 +432,9 @@ var deliveries = []Scenario{
 	{
 		Name:  "indexes-dropped",
 		Title: "an operator drops the indexes while the engine works",
-		Story: "All but the unique ones are gone, on which the guarantees rest: queries read whole collections, and nothing expires. Everything is delivered as if they were there. " +
-			"The next engine that starts builds them again.",
+		Story: "Only the unique indexes remain, on which the guarantees rest. Queries scan whole " +
+			"collections and nothing expires, but every event is delivered. The next engine " +
+			"to start rebuilds the indexes.",
 		Faults: []faults.Fault{{
 			Kind: faults.DropIndex, Process: faults.AnyProcess, Point: string(protocol.Publish), Position: faults.After, Occurrence: 1,
 		}},
@@ -422,9 +442,10 @@ var deliveries = []Scenario{
 	},
 	{
 		Name:  "write-conflict",
-		Title: "the server gives the acknowledgement up, because of another command",
-		Story: "MongoDB tries again by itself when two commands want the same document, and answers WriteConflict when it has given up. Nothing happened: the worker " +
-			"sends the acknowledgement again, under the lease that it holds.",
+		Title: "the acknowledgement fails with a write conflict",
+		Story: "MongoDB retries conflicting writes itself, and returns WriteConflict when it " +
+			"gives up. Nothing was written, so the worker retries under the lease that it " +
+			"holds.",
 		Faults: []faults.Fault{{
 			Kind: faults.Conflict, Process: faults.AnyProcess, Point: string(protocol.AttemptSucceed), Position: faults.Before, Occurrence: 1,
 		}},
@@ -443,9 +464,11 @@ var deliveries = []Scenario{
 	},
 	{
 		Name:  "two-groups",
-		Title: "every consumer group gets the event, whatever befalls another",
-		Story: "Two groups consume the topic. A process of the second is cut off from the database for 20 s, from its start. The first group is not " +
-			"concerned: each has its own delivery, attempts, leases and cursor. The second has the event when somebody of it is there.",
+		Title: "a fault in one consumer group does not affect another",
+		Story: "Two groups consume the topic. A process of the second is partitioned for its " +
+			"first 20 s. Each group has its own delivery, attempts, leases and cursor, so the " +
+			"first is unaffected. The second gets the event once one of its replicas reaches " +
+			"the database.",
 		Workload: Workload{Groups: 2},
 		Faults: []faults.Fault{{
 			Kind: faults.Partition, Process: "shipping-worker-1", Point: string(protocol.SubscriptionFind), Position: faults.Before,
