@@ -24,7 +24,7 @@ var daprHunts = []hunt{
 	{
 		module: components, part: "transactions",
 		promise: "A transaction that succeeds has stored all its operations.", source: stateAPI,
-		breaks: "The commit fails, and Multi returns no error: it returns that of the operations, and forgets that of the transaction.",
+		breaks: "The commit fails, and Multi returns no error: it discards the transaction's error.",
 		known:  notFound,
 		build: func(w *simtest.World) {
 			acknowledged := false
@@ -46,7 +46,7 @@ var daprHunts = []hunt{
 	{
 		module: components, part: "ETags and deletion",
 		promise: "A write with an ETag fails unless the state is the one that was read.", source: stateAPI,
-		breaks: "The state is deleted between reading and writing. The write finds nothing to update, and inserts: what was deleted is back.",
+		breaks: "The state is deleted between reading and writing. The write is an upsert, so it recreates the state.",
 		known:  notFound,
 		build: func(w *simtest.World) {
 			deleted := false
@@ -79,7 +79,7 @@ var daprHunts = []hunt{
 	{
 		module: components, part: "strong consistency",
 		promise: "With strong consistency, a quorum has the write before it is acknowledged.", source: stateAPI,
-		breaks: "The component does not look at the option, and by default waits for the primary alone. The primary fails, and the write is rolled back.",
+		breaks: "The component ignores the option, and by default waits for the primary alone. The primary fails, and the write is rolled back.",
 		known:  notFound,
 		build: func(w *simtest.World) {
 			acknowledged := false

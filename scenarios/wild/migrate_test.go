@@ -21,7 +21,7 @@ var migrateHunts = []hunt{
 	{
 		module: golangMigrate, part: "version",
 		promise: "A migration that was applied is not applied again.", source: "https://github.com/golang-migrate/migrate/blob/master/GETTING_STARTED.md",
-		breaks: "The version is noted by dropping the old note and writing another. A process that stops between the two leaves none, so all migrations run again.",
+		breaks: "The version record is dropped, then inserted again. A process that stops between the two leaves none, so all migrations run again.",
 		known:  "[#779](https://github.com/golang-migrate/migrate/issues/779) asks for an update in its place, for another reason",
 		build: func(w *simtest.World) {
 			w.Go("deploy", func(_ context.Context, p *simtest.Process) error {
@@ -57,8 +57,8 @@ var migrateHunts = []hunt{
 	},
 	{
 		module: golangMigrate, part: "lock after a crash",
-		promise: "Who waits for the lock gets it when its holder is gone.", source: "https://github.com/golang-migrate/migrate/blob/master/database/mongodb/README.md",
-		breaks: "The holder dies. Its lock has no end, and nobody else can migrate until a person deletes it.",
+		promise: "A waiting process gets the lock when its holder is gone.", source: "https://github.com/golang-migrate/migrate/blob/master/database/mongodb/README.md",
+		breaks: "The holder dies. Its lock never expires, and blocks migrations until an operator deletes it.",
 		known:  "[#902](https://github.com/golang-migrate/migrate/issues/902) expects it, after a time-out",
 		build: func(w *simtest.World) {
 			locked := w.AtLeastOnce("every process has had the lock", "a", "b", "c")

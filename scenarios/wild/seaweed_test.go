@@ -21,8 +21,8 @@ const filerStore = "https://github.com/seaweedfs/seaweedfs/blob/master/weed/file
 var seaweedHunts = []hunt{
 	{
 		module: seaweedfs, part: "finding a file",
-		promise: "Who looks for a file is told \"not found\" only if there is none.", source: filerStore,
-		breaks: "The database does not answer, and the store says that there is no such file. Who creates it then writes over it.",
+		promise: "A lookup returns \"not found\" only if the file does not exist.", source: filerStore,
+		breaks: "The query fails, and the store reports a missing file. A caller that then creates it overwrites it.",
 		known:  "[#10356](https://github.com/seaweedfs/seaweedfs/issues/10356) reports the same of another database",
 		build: func(w *simtest.World) {
 			wrong := w.Never("a file that exists is not found")
@@ -44,8 +44,8 @@ var seaweedHunts = []hunt{
 	{
 		module: seaweedfs, part: "listing a folder",
 		promise: "A listing that succeeds has all files.", source: filerStore,
-		breaks: "The first 101 files come with the first answer. The second answer is an error, at which the store does not look: the others are missing.",
-		known:  "[#6559](https://github.com/seaweedfs/seaweedfs/pull/6559) mends the like for another database",
+		breaks: "The store ignores the cursor's error. If `getMore` fails, the listing ends after the first 101 files.",
+		known:  "[#6559](https://github.com/seaweedfs/seaweedfs/pull/6559) fixes a similar bug for another database",
 		build: func(w *simtest.World) {
 			const files = 150
 			wrong := w.Never("a listing lacks files")
