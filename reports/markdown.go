@@ -39,7 +39,7 @@ func writeMarkdown(out io.Writer, results []Result) error {
 		}
 	}
 	if left > 0 {
-		fmt.Fprintf(&b, "\n%d more stories are in `results.json`: GitHub shows only so much.\n", left)
+		fmt.Fprintf(&b, "\n%d more timelines are in `results.json`: GitHub limits a summary's size.\n", left)
 	}
 	_, err := io.WriteString(out, b.String())
 	return err

@@ -163,13 +163,13 @@ func (m *moment) leases(database *journal.Database) (lines []string) {
 func (m *moment) ends(date any) string {
 	until, ok := date.(bson.DateTime)
 	if !ok {
-		return "without an end"
+		return "no expiry"
 	}
 	left := until.Time().Sub(m.start.Add(m.now))
 	if left <= 0 {
-		return fmt.Sprintf("over for %v", -left)
+		return fmt.Sprintf("expired %v ago", -left)
 	}
-	return fmt.Sprintf("ends in %v", left)
+	return fmt.Sprintf("expires in %v", left)
 }
 
 // Changes writes what happened after one step and up to another, and how each document that changed
@@ -212,7 +212,7 @@ func changedKeys(part *journal.Journal, collection string) (keys []string) {
 func writeDifference(b *strings.Builder, was, is bson.D) {
 	switch {
 	case was == nil && is == nil:
-		b.WriteString("  came and went\n")
+		b.WriteString("  inserted and deleted\n")
 		return
 	case is == nil:
 		b.WriteString("  is gone\n")

@@ -146,7 +146,7 @@ func sarifResultOf(r *Result, check *Check, v *Violation, rule int) sarifResult 
 		Fingerprints: map[string]string{"fencepost/v1": hex.EncodeToString(sum[:16])},
 	}
 	if len(lines) > 1 {
-		stack := sarifStack{Message: sarifMessage{"Who called it."}}
+		stack := sarifStack{Message: sarifMessage{"The caller."}}
 		for _, line := range lines {
 			stack.Frames = append(stack.Frames, sarifFrame{locationOf(line)})
 		}

@@ -165,7 +165,7 @@ func withTurn(story []told, turn explore.NoReturn, j *journal.Journal) []told {
 	line := told{Step: turn.Step, Kind: "turn"}
 	switch {
 	case turn.Step == 0:
-		line.Text = "Nothing had to go wrong for it: it happens without any fault, in the default order of tasks."
+		line.Text = "It happens without any fault, under the default schedule."
 		return slices.Insert(story, 0, line)
 	case turn.Fault != nil:
 		line.Text = "From here on nothing could prevent it. Without this fault it does not happen."

@@ -136,7 +136,7 @@ func (s *Summary) WriteText(out io.Writer) error {
 		if p.Holds {
 			name := strings.TrimPrefix(properties.Label(p.ID, p.Name), p.ID+" ")
 			if p.ID == "I5" && atLeastOnce {
-				name += " (not asked for in this run)"
+				name += " (not applicable to this run)"
 			}
 			fmt.Fprintf(&b, "  ok    %-4s %s\n", p.ID, name)
 		}

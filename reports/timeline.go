@@ -91,7 +91,7 @@ func (t *timeline) sentence(event *journal.Event) string {
 		return fmt.Sprintf("● SIDE EFFECT %q with idempotency key %s, attempt %d", effect.Name, t.keyName(effect.Key), effect.Number)
 	case journal.EffectForgotten:
 		effect := event.Data.(*journal.Effect)
-		return fmt.Sprintf("○ side effect %q is forgotten: idempotency key %s, attempt %d", effect.Name, t.keyName(effect.Key), effect.Number)
+		return fmt.Sprintf("○ side effect %q is rolled back: idempotency key %s, attempt %d", effect.Name, t.keyName(effect.Key), effect.Number)
 	case journal.Applied:
 		return t.news(event.Process, answer(event.Data.(*journal.Reply)))
 	case journal.ScriptRan:

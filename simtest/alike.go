@@ -98,7 +98,7 @@ func cause(one, two string) string {
 	case numbers.ReplaceAllString(one, "0") == numbers.ReplaceAllString(two, "0"):
 		return "a number differs: a random one, or one that runs share"
 	case kind(one) == kind(two):
-		return "the same thing happens to something else: the order of a map, a random text, or a select with several ways to go"
+		return "the same thing happens to something else: the order of a map, a random text, or a select with several ready cases"
 	}
-	return "something else happens next: the order of a map, a select with several ways to go, or goroutines that race"
+	return "something else happens next: the order of a map, a select with several ready cases, or goroutines that race"
 }

@@ -64,7 +64,7 @@ func leaveOut(j *journal.Journal, told []string, events []int, times int) {
 		told[event] = ""
 	}
 	until := journal.Clock(j.Events[events[len(events)-1]].Time)
-	told[events[0]] = fmt.Sprintf("… %d times the same, until %s", times, until)
+	told[events[0]] = fmt.Sprintf("… repeated %d times, until %s", times, until)
 }
 
 // repeats tells how many of the first passages come again at once, and how often they come. Of

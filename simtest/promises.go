@@ -24,7 +24,7 @@ func Documents[T any](w *World, collection string) []T {
 			err = bson.Unmarshal(raw, &one)
 		}
 		if err != nil {
-			panic(fmt.Sprintf("simtest: a document of %s is no %T: %v", collection, one, err))
+			panic(fmt.Sprintf("simtest: a document of %s does not decode into %T: %v", collection, one, err))
 		}
 		all = append(all, one)
 	}

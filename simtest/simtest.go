@@ -80,7 +80,7 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 		t.Error("violated: " + Describe(smallest) + replayLine(t.Name(), smallest) + reportOf(t.Name(), smallest) + keep(t.Name(), smallest))
 	}
 	for _, fault := range report.Unstruck {
-		t.Errorf("the run never came to the injection point of this fault of Options.Plan: %s", fault)
+		t.Errorf("the run never reached the injection point of this fault of Options.Plan: %s", fault)
 	}
 	for _, fault := range report.Ineffective {
 		t.Errorf("this fault of Options.Plan has no effect: %s", fault)

@@ -140,7 +140,7 @@ func (s *story) sentence(event *journal.Event) string {
 		if s.prompt[event.Step] {
 			return ""
 		}
-		return "asks: " + s.asked[event.Task]
+		return "sends: " + s.asked[event.Task]
 	case *journal.Reply:
 		if event.Kind == journal.Applied {
 			s.number[event.Task] = data.Documents
@@ -164,7 +164,7 @@ func (s *story) sentence(event *journal.Event) string {
 		if event.Kind == journal.PrimaryElected {
 			return fmt.Sprintf("member %d is elected primary", data.Number)
 		}
-		return fmt.Sprintf("member %d follows, and takes back what only it had: %d writes", data.Number, data.Undone)
+		return fmt.Sprintf("member %d rejoins as a secondary, and rolls back %d writes", data.Number, data.Undone)
 	}
 	return s.ofProcess(event)
 }

@@ -86,7 +86,7 @@ func (h *hunt) crashes() {
 	r.Windows, r.Runs, r.Failures, r.Tried[faults.Crash] = found.Windows, r.Runs+found.Runs, found.Failures, found.Runs
 	r.Stages = append(r.Stages, fmt.Sprintf("%d crashes", found.Runs))
 	if missed := len(found.Unstruck); missed > 0 {
-		h.missed = fmt.Sprintf("%d crashes never came to their injection point, since runs differ; the first: %s",
+		h.missed = fmt.Sprintf("%d crashes never reached their injection point, since runs differ; the first: %s",
 			missed, found.Unstruck[0])
 	}
 }

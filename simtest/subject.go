@@ -55,7 +55,7 @@ func (o *observations) unreached() string {
 			"and add other hosts with World.Go or World.Serve"
 	}
 	if o.unheard.Load() && !simos.Available() {
-		return "a connection string of p.URI led nowhere: " + addMain + ", or give the client p.Dialer()"
+		return "a connection string of p.URI could not be dialed: " + addMain + ", or give the client p.Dialer()"
 	}
 	return ""
 }

@@ -27,7 +27,7 @@ func watched(run func()) {
 	go func() {
 		defer close(stopped)
 		if where := blocked(over, patience); where != "" {
-			panic("simtest: " + advice(where) + " It stands here:\n\n" + where)
+			panic("simtest: " + advice(where) + " Its stack:\n\n" + where)
 		}
 	}()
 	defer func() {

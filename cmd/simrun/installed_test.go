@@ -62,7 +62,7 @@ func TestPrintedCommandsFailInTheSameWayWhenInstalled(t *testing.T) {
 		{"simrun gate --init && simrun gate", "charged twice", exitViolated},
 		// These two show a duplicate or a known bug, and succeed in doing so.
 		{"simrun --scenario crash-after-side-effect", "side effects: 2", exitHolds},
-		{"simrun museum " + museum.Exhibits[0].Name, "broke it", exitHolds},
+		{"simrun museum " + museum.Exhibits[0].Name, "violated with seed", exitHolds},
 	} {
 		exit, out := sh(t, c.line)
 		lines := reproduceLine.FindAllStringSubmatch(out, -1)

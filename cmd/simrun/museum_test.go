@@ -20,14 +20,14 @@ func TestAnExhibitHasItsPage(t *testing.T) {
 	if err != nil || !strings.Contains(string(page), "job-2 was completed, and becomes available.") {
 		t.Errorf("%.300s, %v", page, err)
 	}
-	if exit, _, problems := simrun("museum", "--report", folder); exit != exitUsage || !strings.Contains(problems, "goes with the name") {
+	if exit, _, problems := simrun("museum", "--report", folder); exit != exitUsage || !strings.Contains(problems, "needs the name") {
 		t.Errorf("exit %d, %s", exit, problems)
 	}
 }
 
 func TestTheMuseumShowsBothTwinsOfEveryExhibit(t *testing.T) {
 	exit, out, problems := simrun("museum")
-	if exit != exitHolds || problems != "" || strings.Contains(out, "NOT AS ITS LABEL SAYS") {
+	if exit != exitHolds || problems != "" || strings.Contains(out, "UNEXPECTED") {
 		t.Errorf("exit %d, %s\n%s", exit, problems, out)
 	}
 	for _, e := range museum.Exhibits {
@@ -40,7 +40,7 @@ func TestTheMuseumShowsBothTwinsOfEveryExhibit(t *testing.T) {
 func TestOneExhibitIsShownUpToTheBrokenPromise(t *testing.T) {
 	exit, out, _ := simrun("museum", "river-1302")
 	lines := strings.Split(out, "\n")
-	for _, want := range []string{"✗ FAULT: stall", "rescuer     job-2: state available", "faulty   broke it under seed 1", "museum river-1302 --seed 1"} {
+	for _, want := range []string{"✗ FAULT: stall", "rescuer     job-2: state available", "faulty   violated with seed 1", "museum river-1302 --seed 1"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}

@@ -97,7 +97,7 @@ func TestSelfcheckFindsEveryPlantedLeakAndNamesTheStep(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("SIMRUN_LEAK", name)
 			exit, out, problems := simrun("selfcheck", "--runs", "6")
-			if exit != exitViolated || !strings.Contains(out, "first difference") && !strings.Contains(out, "what leaks is rare") {
+			if exit != exitViolated || !strings.Contains(out, "first difference") && !strings.Contains(out, "is intermittent") {
 				t.Errorf("exit %d, %s%s", exit, out, problems)
 			}
 			stored := strings.Contains(out, `"point":"event.publish"`) || strings.Contains(out, `"point":"driver.commitTransaction"`)

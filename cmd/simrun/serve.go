@@ -139,7 +139,7 @@ func (o *serveOptions) checkTopology(named bool) error {
 	case o.standalone && o.members > 1:
 		return fmt.Errorf("--standalone goes with one member; got --members %d", o.members)
 	case o.standalone && slices.ContainsFunc(o.faults, func(f wire.Fault) bool { return f.Kind == wire.StepDown }):
-		return errors.New("--faults has a stepdown, and --standalone has nobody who could step down")
+		return errors.New("--faults has a stepdown, and --standalone has no primary")
 	}
 	return nil
 }

@@ -125,7 +125,7 @@ func TestServeRefusesOptionsThatCannotBe(t *testing.T) {
 	}{
 		{[]string{"--faults", planFile(t, "explode command=insert")}, "line 1: wire: invalid fault: explode: allowed: [lose-request"},
 		{[]string{"--faults", "/no/such/plan"}, "/no/such/plan"},
-		{[]string{"--standalone", "--faults", planFile(t, "stepdown after=1s")}, "--standalone has nobody who could step down"},
+		{[]string{"--standalone", "--faults", planFile(t, "stepdown after=1s")}, "--standalone has no primary"},
 		{[]string{"--faults", planFile(t, "lose-reply command=insert count=-1")}, `field "count=-1": allowed: all, or 1 and more`},
 		{[]string{"--faults", planFile(t, "refuse command=find command=insert")}, `field "command=insert": command is given twice`},
 		{[]string{"--replica-set", "my set"}, `--replica-set is "my set"; allowed: letters, digits, '.', '_' and '-'`},

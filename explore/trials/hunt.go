@@ -64,7 +64,7 @@ func (h *Hunter) Survey(ctx context.Context, all []Trial) (failing []Answer, err
 				return nil
 			}
 			if found[i], err = survey(plain, watched, all[i]); err != nil {
-				return fmt.Errorf("without a mistake: %s: %w", all[i], err)
+				return fmt.Errorf("without a mutant: %s: %w", all[i], err)
 			}
 		}
 		return context.Cause(ctx)

@@ -147,7 +147,7 @@ func TestAChangeThatViolatesNothingIsTold(t *testing.T) {
 	}
 	result, err := h.Hunt(t.Context(), "serves", 7, time.Minute)
 	if err != nil || result.Found != "" || result.Changed != "" || result.Trials != len(some()) {
-		t.Errorf("without a mistake: %+v, %v", result, err)
+		t.Errorf("without a mutant: %+v, %v", result, err)
 	}
 	h.known[1].Hash = "another"
 	if result, err = h.Hunt(t.Context(), "serves", 7, time.Minute); err != nil || result.Changed != h.known[1].Trial.String() {

@@ -46,7 +46,7 @@ type Museum struct {
 // Run runs the named exhibit, or all if the name is empty.
 func (v Museum) Run(name string, out io.Writer) (holds bool, err error) {
 	if name == "" && v.Report != "" {
-		return false, errors.New("museum --report goes with the name of one exhibit")
+		return false, errors.New("museum --report needs the name of one bug")
 	}
 	if name == "" {
 		return v.all(out)
@@ -116,12 +116,12 @@ func (s *Exhibited) verdict() string {
 		twin = "fixed "
 	}
 	if !s.AsLabel {
-		unexpected = "   NOT AS ITS LABEL SAYS"
+		unexpected = "   UNEXPECTED"
 	}
 	if s.Broken == "" {
-		return fmt.Sprintf("%s   kept it; runs: %d, jobs done: %d%s", twin, s.Runs, s.Finished, unexpected)
+		return fmt.Sprintf("%s   holds; runs: %d, jobs done: %d%s", twin, s.Runs, s.Finished, unexpected)
 	}
-	return fmt.Sprintf("%s   broke it under seed %d, at step %d (%v): %s%s", twin, s.Seed, s.Step, s.time, s.Broken, unexpected)
+	return fmt.Sprintf("%s   violated with seed %d, at step %d (%v): %s%s", twin, s.Seed, s.Step, s.time, s.Broken, unexpected)
 }
 
 // one shows one twin of an exhibit, with what happened in its last run.

@@ -111,7 +111,7 @@ func differing(out io.Writer, a, b witness, seed uint64, run int) error {
 			return nil
 		}
 	}
-	fmt.Fprintln(out, "when they were run again for comparing, they were the same: what leaks is rare")
+	fmt.Fprintln(out, "a rerun showed no difference: the nondeterminism is intermittent")
 	return nil
 }
 

@@ -51,7 +51,7 @@ func (x *Search) checkShard() error {
 	case x.Limits.Budget > 0:
 		return errors.New("--shard with --budget: what a shard searches must not depend on its speed; allowed: --runs")
 	case x.Report != "" || x.Assertions != "":
-		return errors.New("--report and --assertions are for simrun merge, which knows the whole")
+		return errors.New("--report and --assertions are for simrun merge, which has all shards")
 	}
 	return nil
 }

@@ -146,7 +146,7 @@ func (r *Report) conclude(out io.Writer) error {
 	if r.Result.Note != "" {
 		fmt.Fprintf(out, "Warning: %s.\n", r.Result.Note)
 	}
-	verdict := "IT HOLDS: nothing was lost, and nothing was finished twice"
+	verdict := "IT HOLDS: no invariant was violated"
 	switch r.Result.Status() {
 	case reports.Violated:
 		verdict = "IT DOES NOT HOLD: see the lines with FAIL"

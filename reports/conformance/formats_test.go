@@ -194,7 +194,7 @@ func TestMarkdownStaysAsLongAsGitHubShows(t *testing.T) {
 		long.Name += "g"
 	}
 	source := formatted(t, "summary.md", []reports.Result{long})
-	if len(source) > 500_000 || !strings.Contains(string(source), "16 more stories are in `results.json`") {
+	if len(source) > 500_000 || !strings.Contains(string(source), "16 more timelines are in `results.json`") {
 		t.Errorf("%d bytes, ending with %s", len(source), source[len(source)-100:])
 	}
 }

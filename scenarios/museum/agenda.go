@@ -21,7 +21,7 @@ var agenda = Exhibit{
 	Source:  "https://github.com/agenda/agenda/issues/256",
 	Story:   "jobs that wait in memory outlive their locks, and are run although others have run them",
 	Promise: "a job is run once",
-	Strikes: "a process stands still for 70 s between two jobs of its batch",
+	Strikes: "a process freezes for 70 s between two jobs of its batch",
 	// for each job the lock is renewed, and it is completed: the third is the second job's renewal
 	Faults: []faults.Fault{{Kind: faults.Freeze, Process: "worker-1", Point: "driver.update", Position: faults.Before, Occurrence: 3, Span: 70 * time.Second}},
 	build: func(w *simtest.World, fixed bool) {

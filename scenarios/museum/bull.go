@@ -20,7 +20,7 @@ var bull = Exhibit{
 	Source:  "https://github.com/OptimalBits/bull/issues/1416",
 	Story:   "a worker that has lost its lock writes its failure into the job that another has completed",
 	Promise: "a completed job stays completed",
-	Strikes: "a worker stands still for a minute, with the failure of its job in hand",
+	Strikes: "a worker freezes for a minute, with the failure of its job in hand",
 	Faults:  []faults.Fault{{Kind: faults.Freeze, Process: faults.AnyProcess, Point: "driver.update", Position: faults.Before, Occurrence: 1, Span: time.Minute}},
 	build: func(w *simtest.World, fixed bool) {
 		staysDone(w, "a completed job stays completed")

@@ -20,7 +20,7 @@ var obanReopened = Exhibit{
 	Source:  "https://github.com/oban-bg/oban/issues/532",
 	Story:   "an attempt that ends late opens a job again that a later attempt has closed",
 	Promise: "a job that is done with stays so",
-	Strikes: "a worker stands still for a minute before it writes how its attempt ended",
+	Strikes: "a worker freezes for a minute before it writes how its attempt ended",
 	Faults:  []faults.Fault{{Kind: faults.Freeze, Process: faults.AnyProcess, Point: "driver.update", Position: faults.Before, Occurrence: 1, Span: time.Minute}},
 	build: func(w *simtest.World, fixed bool) {
 		staysDone(w, "a job that is done with stays so")
@@ -45,7 +45,7 @@ var obanPoison = Exhibit{
 		w.Always("a job is begun at most three times", func() error {
 			for _, job := range simtest.Documents[job](w, "jobs") {
 				if job.Attempt > 3 {
-					return fmt.Errorf("%s is begun for the %d. time", job.ID, job.Attempt)
+					return fmt.Errorf("%s is started %d times", job.ID, job.Attempt)
 				}
 			}
 			return nil

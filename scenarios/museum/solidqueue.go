@@ -21,7 +21,7 @@ var solidQueue = Exhibit{
 	Source:  "https://github.com/rails/solid_queue/issues/589",
 	Story:   "a job is finished by its worker and failed by whoever prunes the worker",
 	Promise: "a job is finished or failed, and not both",
-	Strikes: "a worker stands still for 40 s before it writes that its job is finished",
+	Strikes: "a worker freezes for 40 s before it writes that its job is finished",
 	// the first is a heartbeat
 	Faults: []faults.Fault{{Kind: faults.Freeze, Process: "worker-1", Point: "driver.update", Position: faults.Before, Occurrence: 2, Span: 40 * time.Second}},
 	build: func(w *simtest.World, fixed bool) {

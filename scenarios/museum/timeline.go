@@ -38,13 +38,13 @@ func (t *timeline) sentence(event *journal.Event) string {
 	switch event.Kind {
 	case journal.ProcessStarted:
 		if life := event.Data.(*journal.Life).Number; life > 1 {
-			return fmt.Sprintf("starts again (life %d)", life)
+			return fmt.Sprintf("restarts (incarnation %d)", life)
 		}
 		return "starts"
 	case journal.ProcessDied:
 		return "✗ DIES"
 	case journal.ProcessFrozen:
-		return "✗ STANDS STILL for " + event.Data.(*journal.Pause).Span.String()
+		return "✗ FREEZES for " + event.Data.(*journal.Pause).Span.String()
 	case journal.ProcessThawed:
 		return "goes on"
 	case journal.FaultStruck:
