@@ -372,3 +372,23 @@ func TestARunMayEndWithWhatItWaitsFor(t *testing.T) {
 		t.Errorf("%+v, %v", report, err)
 	}
 }
+
+func TestTheTimelineShowsARequestThatWasHandledButNotAnswered(t *testing.T) {
+	for position, want := range map[string]int{"before": 0, "unanswered": 1} {
+		plan := "crash point=http.bank.example span=5s position=" + position
+		text, err := explore(t, simtest.Options{Plan: plan}, func(w *simtest.World) {
+			w.Serve("bank.example", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+			w.Go("worker", func(_ context.Context, p *simtest.Process) error {
+				response, err := p.HTTPClient().Post("http://bank.example/pay", "", nil)
+				if err != nil {
+					return err
+				}
+				return response.Body.Close()
+			})
+			w.Finally("the timeline is printed", func() error { return io.EOF })
+		})
+		if err != nil || strings.Count(text, "● the server runs POST /pay → status 200") != want {
+			t.Errorf("%s: %v\n%s", position, err, text)
+		}
+	}
+}

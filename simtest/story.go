@@ -103,6 +103,8 @@ type story struct {
 	prompt map[int]bool
 	// by task: a command of Redis or PostgreSQL, whose result follows as a remark
 	relayed map[int]*relayed
+	// by task: its last command has a line of its own, since the reply was late or lost
+	pending map[int]bool
 }
 
 type relayed struct {
@@ -112,7 +114,7 @@ type relayed struct {
 
 func newStory(j *journal.Journal) *story {
 	s := &story{journal: j, asked: map[int]string{}, number: map[int]int64{}, prompt: map[int]bool{}}
-	s.relayed = map[int]*relayed{}
+	s.relayed, s.pending = map[int]*relayed{}, map[int]bool{}
 	issued := map[int]*journal.Event{} // by task
 	for i := range j.Events {
 		switch event := &j.Events[i]; event.Kind {
@@ -137,6 +139,7 @@ func (s *story) sentence(event *journal.Event) string {
 			s.asked[event.Task] = abbreviate(data.Name)
 			s.relayed[event.Task] = &relayed{prompt: s.prompt[event.Step]}
 		}
+		s.pending[event.Task] = !s.prompt[event.Step]
 		if s.prompt[event.Step] {
 			return ""
 		}
@@ -144,6 +147,9 @@ func (s *story) sentence(event *journal.Event) string {
 	case *journal.Reply:
 		if event.Kind == journal.Applied {
 			s.number[event.Task] = data.Documents
+			if backendOf(data.Point) == ofHTTP && s.pending[event.Task] {
+				return s.served(event.Task, s.answer(event.Task, data))
+			}
 			return ""
 		}
 		return s.asked[event.Task] + " → " + s.answer(event.Task, data)
@@ -157,7 +163,7 @@ func (s *story) sentence(event *journal.Event) string {
 		if command.result = data.Text; command.prompt {
 			return ""
 		}
-		return "● the server runs " + shorten(s.asked[event.Task], 40) + " → " + data.Text
+		return s.served(event.Task, data.Text)
 	case *journal.Fault:
 		return "✗ FAULT: " + inWords(data.Fault)
 	case *journal.Member:
@@ -167,6 +173,11 @@ func (s *story) sentence(event *journal.Event) string {
 		return fmt.Sprintf("member %d rejoins as a secondary, and rolls back %d writes", data.Number, data.Undone)
 	}
 	return s.ofProcess(event)
+}
+
+// served shows that a command took effect, although its caller has no reply yet.
+func (s *story) served(task int, result string) string {
+	return "● the server runs " + shorten(s.asked[task], 40) + " → " + result
 }
 
 func written(kind journal.Kind, write *journal.Write) string {
