@@ -69,7 +69,10 @@ func writeRow(b *strings.Builder, r *Result) {
 			said += fmt.Sprintf("**%s** %s<br>", inCell(r.Checks[i].Title()), inCell(shorten(violations[0].What)))
 		}
 	}
-	runs := fmt.Sprint(r.Runs)
+	runs := "" // go test does not report its runs
+	if r.Runs > 0 {
+		runs = fmt.Sprint(r.Runs)
+	}
 	if r.Failed > 0 && r.Runs > 1 {
 		runs = fmt.Sprintf("%d, %d failed", r.Runs, r.Failed)
 	}

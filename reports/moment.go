@@ -183,7 +183,11 @@ func Changes(out io.Writer, j *journal.Journal, from, to int) error {
 		}
 	}
 	fmt.Fprintf(&b, "after step %d, up to step %d\n\n", from, to)
-	if err := Timeline(&b, part); err != nil {
+	sentence := Sentence(j)
+	for i := 0; i < len(j.Events) && j.Events[i].Step <= from; i++ {
+		sentence(&j.Events[i]) // names such as E2 depend on the earlier events
+	}
+	if err := part.Tell(&b, sentence); err != nil {
 		return err
 	}
 	before, after := j.At(from), j.At(to)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -190,5 +191,39 @@ func TestPagesAreSmall(t *testing.T) {
 		if err := reports.PageOf(run, scenarios.Bug{}, reports.Checked(run, scenarios.Bug{})).Write(&page); err != nil || page.Len() > 300_000 {
 			t.Errorf("%s: %d bytes, %v", scenarios.All[i].Name, page.Len(), err)
 		}
+	}
+}
+
+func TestChangesQuotesTheWholeTimeline(t *testing.T) {
+	j := sample.Run(t, "visibility-gap").Journal // it has two events
+	var whole strings.Builder
+	if err := reports.Timeline(&whole, j); err != nil {
+		t.Fatal(err)
+	}
+	var parts strings.Builder
+	for from := -1; from < j.Events[len(j.Events)-1].Step; from += 10 {
+		var part strings.Builder
+		if err := reports.Changes(&part, j, from, from+10); err != nil {
+			t.Fatal(err)
+		}
+		for line := range strings.Lines(part.String()) {
+			if strings.Contains(line, " s  ") {
+				parts.WriteString(line)
+			}
+		}
+	}
+	if parts.String() != whole.String() {
+		t.Errorf("got\n%s\nwant\n%s", &parts, &whole)
+	}
+}
+
+func TestMarkdownOmitsAnUnknownNumberOfRuns(t *testing.T) {
+	dir := t.TempDir()
+	if err := reports.WriteFiles(dir, []reports.Result{{Kind: "go test", Name: "pay"}}); err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(filepath.Join(dir, "summary.md"))
+	if err != nil || !strings.Contains(string(text), "| go test pay |  |") {
+		t.Errorf("%v\n%s", err, text)
 	}
 }
