@@ -10,8 +10,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// What code on a database promises most often. Each promise is made while the world is built, and
-// told by the processes what they do.
+// Common invariants. Each is declared while the world is built, and the processes report to it.
 
 // Documents returns a collection of the database of Process.Database, in the order of insertion. It
 // panics if a document is no T.
@@ -32,7 +31,7 @@ func Documents[T any](w *World, collection string) []T {
 }
 
 // Insert puts documents into a collection of the same database before the run: the code finds them
-// when it starts, and no fault strikes on the way. It panics if one cannot be inserted.
+// when it starts, and no fault is injected. It panics if one cannot be inserted.
 func (w *World) Insert(collection string, documents ...any) {
 	for _, one := range documents {
 		var document bson.D
@@ -51,10 +50,10 @@ func (w *World) Insert(collection string, documents ...any) {
 
 // Holders watches something that one process at a time may have: a lock, or the leadership.
 type Holders struct {
-	promise string
-	mutex   sync.Mutex
-	now     []holder
-	any     bool
+	invariant string
+	mutex     sync.Mutex
+	now       []holder
+	any       bool
 }
 
 type holder struct {
@@ -66,10 +65,10 @@ type holder struct {
 // No lock can keep it from believing so for a moment; what counts is what it does then.
 const noticing = time.Second
 
-// AtMostOne promises that at most one process has something at a time. The dead have nothing;
-// whoever was frozen gets a second to notice.
+// AtMostOne checks mutual exclusion. A crashed process holds nothing, and one that was frozen
+// gets a second to notice.
 func (w *World) AtMostOne(name string) *Holders {
-	h := &Holders{promise: name}
+	h := &Holders{invariant: name}
 	w.mustHear(name, "Enter", "where a process gets it", func() bool { return h.any })
 	w.Always(name, func() error {
 		var awake []string
@@ -88,13 +87,13 @@ func (w *World) AtMostOne(name string) *Holders {
 
 // Enter says that the process has it now.
 func (h *Holders) Enter(p *Process) {
-	defer p.acts(&h.mutex, "▶ enters: "+h.promise)()
+	defer p.acts(&h.mutex, "▶ enters: "+h.invariant)()
 	h.now, h.any = append(h.now, holder{p, p.world.Now()}), true
 }
 
 // Leave says that the process has it no longer.
 func (h *Holders) Leave(p *Process) {
-	defer p.acts(&h.mutex, "■ leaves: "+h.promise)()
+	defer p.acts(&h.mutex, "■ leaves: "+h.invariant)()
 	if i := slices.IndexFunc(h.now, func(one holder) bool { return one.process == p }); i >= 0 {
 		h.now = slices.Delete(h.now, i, i+1)
 	}
@@ -116,9 +115,9 @@ func (t *Tally) Did(p *Process, name string) {
 	t.times[name]++
 }
 
-func (w *World) tally(promise string, names []string) *Tally {
+func (w *World) tally(invariant string, names []string) *Tally {
 	t := &Tally{names: slices.Clone(names), times: map[string]int{}}
-	w.mustHear(promise, "Did", "where that is done", func() bool {
+	w.mustHear(invariant, "Did", "where that is done", func() bool {
 		t.mutex.Lock()
 		defer t.mutex.Unlock()
 		return len(t.times) > 0
@@ -137,29 +136,29 @@ func (t *Tally) check(wrong func(times int) bool) error {
 	return nil
 }
 
-// ExactlyOnce promises that each of the jobs, and every other that Tally.Did names, happens once.
-func (w *World) ExactlyOnce(promise string, jobs ...string) *Tally {
-	t := w.tally(promise, jobs)
-	w.Always(promise, func() error { return t.check(func(times int) bool { return times > 1 }) })
-	w.Finally(promise, func() error { return t.check(func(times int) bool { return times != 1 }) })
+// ExactlyOnce checks that each of the jobs, and every other that Tally.Did names, happens once.
+func (w *World) ExactlyOnce(invariant string, jobs ...string) *Tally {
+	t := w.tally(invariant, jobs)
+	w.Always(invariant, func() error { return t.check(func(times int) bool { return times > 1 }) })
+	w.Finally(invariant, func() error { return t.check(func(times int) bool { return times != 1 }) })
 	return t
 }
 
-// AtMostOnce promises that nothing that Tally.Did names happens twice.
-func (w *World) AtMostOnce(promise string) *Tally {
-	t := w.tally(promise, nil)
-	w.Always(promise, func() error { return t.check(func(times int) bool { return times > 1 }) })
+// AtMostOnce checks that nothing that Tally.Did names happens twice.
+func (w *World) AtMostOnce(invariant string) *Tally {
+	t := w.tally(invariant, nil)
+	w.Always(invariant, func() error { return t.check(func(times int) bool { return times > 1 }) })
 	return t
 }
 
-// AtLeastOnce promises that each of the jobs has happened when the run is over. It panics if there
-// is none: nobody tells of what has never happened, so such a promise could not be broken.
-func (w *World) AtLeastOnce(promise string, jobs ...string) *Tally {
+// AtLeastOnce checks that each of the jobs has happened when the run is over. It panics if there
+// is none: such an invariant could not be violated.
+func (w *World) AtLeastOnce(invariant string, jobs ...string) *Tally {
 	if len(jobs) == 0 {
-		panic(fmt.Sprintf("simtest: AtLeastOnce(%q) names no job; allowed: one job or more", promise))
+		panic(fmt.Sprintf("simtest: AtLeastOnce(%q) names no job; allowed: one job or more", invariant))
 	}
-	t := w.tally(promise, jobs)
-	w.Finally(promise, func() error { return t.check(func(times int) bool { return times < 1 }) })
+	t := w.tally(invariant, jobs)
+	w.Finally(invariant, func() error { return t.check(func(times int) bool { return times < 1 }) })
 	return t
 }
 
@@ -172,22 +171,22 @@ type Sequence struct {
 	broken error
 }
 
-// Growing promises that each number that Sequence.Saw tells of is larger than those before: a
+// Growing checks that each number that Sequence.Saw reports is larger than those before: a
 // counter that hands out numbers, or things that must stay in order.
-func (w *World) Growing(promise string) *Sequence { return w.sequence(promise, false) }
+func (w *World) Growing(invariant string) *Sequence { return w.sequence(invariant, false) }
 
 // NeverFalling is Growing for numbers of which several may be the same: a version that somebody
 // reads.
-func (w *World) NeverFalling(promise string) *Sequence { return w.sequence(promise, true) }
+func (w *World) NeverFalling(invariant string) *Sequence { return w.sequence(invariant, true) }
 
-func (w *World) sequence(promise string, equal bool) *Sequence {
+func (w *World) sequence(invariant string, equal bool) *Sequence {
 	s := &Sequence{equal: equal}
-	w.mustHear(promise, "Saw", "with each number", func() bool { return s.any })
-	w.Always(promise, func() error { return s.broken })
+	w.mustHear(invariant, "Saw", "with each number", func() bool { return s.any })
+	w.Always(invariant, func() error { return s.broken })
 	return s
 }
 
-// Saw tells of the next number, which the process was given, or has seen.
+// Saw reports the next number, which the process was given, or has seen.
 func (s *Sequence) Saw(p *Process, number int64) {
 	defer p.acts(&s.mutex, fmt.Sprintf("▶ saw %d", number))()
 	if s.any && s.broken == nil && (number < s.last || number == s.last && !s.equal) {
@@ -203,12 +202,12 @@ type Sum struct {
 	any         bool
 }
 
-// NoLostUpdate promises that the database has, in the end, every update that its writer was told is
-// done, and none that was not tried.
-func (w *World) NoLostUpdate(promise string, stored func() int64) *Sum {
+// NoLostUpdate checks that the database has, in the end, every acknowledged update,
+// and none that was not tried.
+func (w *World) NoLostUpdate(invariant string, stored func() int64) *Sum {
 	s := &Sum{}
-	w.mustHear(promise, "Add", "around each update", func() bool { return s.any })
-	w.Finally(promise, func() error {
+	w.mustHear(invariant, "Add", "around each update", func() bool { return s.any })
+	w.Finally(invariant, func() error {
 		if now := stored(); now < s.least || now > s.most {
 			return fmt.Errorf("%d is stored; after what was tried and acknowledged it must be from %d to %d", now, s.least, s.most)
 		}
@@ -217,7 +216,7 @@ func (w *World) NoLostUpdate(promise string, stored func() int64) *Sum {
 	return s
 }
 
-// Add runs an update of the process that adds the amount, and notes what its writer is told.
+// Add runs an update of the process that adds the amount, and records whether it succeeded.
 func (s *Sum) Add(p *Process, amount int64, update func() error) error {
 	tried, acknowledged := &s.most, &s.least
 	if amount < 0 {
@@ -243,11 +242,11 @@ type Wrong struct {
 	first error
 }
 
-// Never promises that no process sees something: that a file is not found which exists, or that
+// Never checks that no process sees something: that a file is not found which exists, or that
 // somebody reads what was never written.
-func (w *World) Never(promise string) *Wrong {
+func (w *World) Never(invariant string) *Wrong {
 	wrong := &Wrong{}
-	w.Always(promise, func() error { return wrong.first })
+	w.Always(invariant, func() error { return wrong.first })
 	return wrong
 }
 

@@ -88,9 +88,9 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 	report.log(t, options.Plan != "") // last: what has failed comes first
 }
 
-// Explore is Check without a test. The error wraps ErrInvalid if the options or the world cannot
-// be, and ErrNothingHappens if no handler succeeds even without faults, or no run reported to a
-// promise.
+// Explore is Check without a test. The error wraps ErrInvalid if the options or the world are
+// invalid, and ErrNothingHappens if no handler succeeds even without faults, or no run reported to
+// an invariant.
 func Explore(options Options, build func(w *World)) (*Report, error) {
 	if build == nil {
 		return nil, fmt.Errorf("%w: build is nil; allowed: a function that adds processes to the world", ErrInvalid)
