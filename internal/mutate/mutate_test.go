@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -136,6 +137,25 @@ func TestMistakesInOtherModulesAreFoundByTheirTests(t *testing.T) {
 		if one := all[name]; one.Name == "" || one.Found != want.found || one.By != want.by || one.Reached != want.reached {
 			t.Errorf("%s: %+v; want %+v", name, one, want)
 		}
+	}
+}
+
+func TestATestThatCallsSimtestMainKillsMutants(t *testing.T) {
+	root, _ := filepath.Abs("../..")
+	folder := t.TempDir()
+	if err := os.CopyFS(folder, os.DirFS("testdata/simulated")); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(folder)
+	const script = `cp "$0/go.mod" "$0/go.sum" . &&
+		go mod edit -module example.com/yours -require "$1@v0.0.0" -replace "$1=$0"`
+	setup := exec.Command("sh", "-c", script, root, strings.TrimSuffix(module, "/"))
+	if out, err := setup.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	all := mutate(t, Options{Budget: time.Minute, Packages: []string{"./pay"}})
+	if one := all["pay Charge: skip charge()"]; one.By != "TestCharges" {
+		t.Errorf("the mutant survived: %+v", all)
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/explore/trials"
 	"github.com/fencepost-sim/fencepost/internal/mistakes"
+	"github.com/fencepost-sim/fencepost/internal/overlay"
 	"github.com/fencepost-sim/fencepost/internal/rewrite"
 )
 
@@ -60,7 +61,11 @@ func (t *tests) prepare(ctx context.Context, source *mistakes.Source, say func(s
 	for i, judge := range judges {
 		say("building the tests of " + judge.Path + " with the mutants")
 		program := filepath.Join(t.scratch, fmt.Sprintf("%s%d.exe", path.Base(t.tested.Path), i))
-		if err := source.Build(ctx, rewrite.Target{Package: judge.Path, Test: true, Output: program, Watched: true}); err != nil {
+		target := rewrite.Target{Package: judge.Path, Test: true, Output: program, Watched: true}
+		if usesSimtest(ctx, source.Root, judge.Path) {
+			target.Go = overlay.Compile
+		}
+		if err := source.Build(ctx, target); err != nil {
 			return err
 		}
 		say("running each test of " + judge.Path + " for a baseline")
@@ -72,6 +77,14 @@ func (t *tests) prepare(ctx context.Context, source *mistakes.Source, say func(s
 	}
 	slices.SortStableFunc(t.all, func(a, b *test) int { return cmp.Compare(a.takes, b.takes) })
 	return nil
+}
+
+// usesSimtest reports whether a package's tests need the deterministic runtime.
+func usesSimtest(ctx context.Context, root, name string) bool {
+	list := exec.CommandContext(ctx, "go", "list", "-test", "-deps", name)
+	list.Dir = root
+	out, _ := list.Output() // the build reports a broken package
+	return slices.Contains(strings.Fields(string(out)), module+"simtest")
 }
 
 // judges are the packages whose tests are asked.
@@ -161,7 +174,9 @@ const patience = 10 * time.Minute
 
 // frugal is the environment, in which garbage is collected seldom: tests are short, and there are
 // many.
-func frugal() []string { return append([]string{"GOGC=400"}, os.Environ()...) }
+func frugal() []string {
+	return slices.Concat([]string{"GOGC=400"}, os.Environ(), []string{overlay.NoRebuild})
+}
 
 // atOnce is how long the first tests take together that run in one process; each further process
 // takes several times as long.

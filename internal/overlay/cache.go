@@ -73,16 +73,24 @@ func (c cache) link(folder string) (string, error) {
 	return path, err
 }
 
-// overlay stores the files, and returns the argument of -overlay.
-func (c cache) overlay(files map[string]string) (path string, created bool, err error) {
-	index := struct{ Replace map[string]string }{map[string]string{}}
+// store saves the files, and maps each original path to its replacement.
+func (c cache) store(files, replace map[string]string) error {
 	for original, text := range files {
 		name := filepath.Base(original)
 		folder, _, err := c.folder(map[string]string{name: text})
 		if err != nil {
-			return "", false, err
+			return err
 		}
-		index.Replace[original] = filepath.Join(folder, name)
+		replace[original] = filepath.Join(folder, name)
+	}
+	return nil
+}
+
+// overlay stores the files, and returns the argument of -overlay.
+func (c cache) overlay(files map[string]string) (path string, created bool, err error) {
+	index := struct{ Replace map[string]string }{map[string]string{}}
+	if err := c.store(files, index.Replace); err != nil {
+		return "", false, err
 	}
 	text, err := json.Marshal(index)
 	if err != nil {

@@ -58,6 +58,21 @@ func Test(ctx context.Context, arguments []string, progress io.Writer) (*exec.Cm
 	return b.test(ctx, arguments), nil
 }
 
+// Compile returns the command "go test -c" for a caller with an overlay of its own. Go takes only
+// one, so Compile adds the runtime's files to replace, which the caller passes with -overlay.
+func Compile(ctx context.Context, replace map[string]string) (*exec.Cmd, error) {
+	b, err := prepare(nil, io.Discard)
+	if err != nil {
+		return nil, err
+	}
+	b.flags = slices.DeleteFunc(b.flags, func(f string) bool { return strings.HasPrefix(f, "-overlay=") })
+	return b.test(ctx, []string{"-c"}), b.cache.store(b.files, replace)
+}
+
+// NoRebuild is an environment entry that keeps a test from Compile from rebuilding itself, which
+// would lose the caller's overlay.
+const NoRebuild = fallbackVariable + "=it was not available when the test was built"
+
 func prepare(arguments []string, progress io.Writer) (*build, error) {
 	b := &build{program: "go", files: map[string]string{}}
 	settings, err := goOutput("env", "-json")

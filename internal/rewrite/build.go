@@ -26,6 +26,9 @@ type Target struct {
 	// Watched lets edits call MarkCall. Programs that have this package ask Marked; tests write the
 	// numbers into the file that MarksFile names.
 	Watched bool
+	// Go, if set, returns the go command to build with, up to its build flags. It may add to the
+	// overlay, which maps source files to their replacements.
+	Go func(ctx context.Context, overlay map[string]string) (*exec.Cmd, error)
 }
 
 // Problem is a mutation that cannot be built.
@@ -56,16 +59,16 @@ func Build(ctx context.Context, target Target, mutations []Mutation) error {
 		return err
 	}
 	defer os.RemoveAll(scratch)
-	rosters, flags, err := overlay(target, scratch, mutations)
+	replaced := map[string]string{}
+	command, err := target.command(ctx, replaced)
 	if err != nil {
 		return err
 	}
-	arguments := []string{"build"}
-	if target.Test {
-		arguments = []string{"test", "-c"}
+	rosters, flags, err := overlay(target, scratch, mutations, replaced)
+	if err != nil {
+		return err
 	}
-	arguments = append(append(arguments, flags...), "-buildvcs=false", "-ldflags=-s -w -X "+importPath+".built=yes", "-o", target.Output, target.Package)
-	command := exec.CommandContext(ctx, "go", arguments...)
+	command.Args = append(append(command.Args, flags...), "-buildvcs=false", "-ldflags=-s -w -X "+importPath+".built=yes", "-o", target.Output, target.Package)
 	command.Dir = target.Root
 	said, err := command.CombinedOutput()
 	if err == nil || ctx.Err() != nil {
@@ -74,7 +77,17 @@ func Build(ctx context.Context, target Target, mutations []Mutation) error {
 	if problems := rosters.problems(string(said)); len(problems) > 0 {
 		return problems
 	}
-	return fmt.Errorf("go %s: %w\n%s", arguments[0], err, said)
+	return fmt.Errorf("go %s: %w\n%s", command.Args[1], err, said)
+}
+
+func (t Target) command(ctx context.Context, overlay map[string]string) (*exec.Cmd, error) {
+	switch {
+	case t.Go != nil:
+		return t.Go(ctx, overlay)
+	case t.Test:
+		return exec.CommandContext(ctx, "go", "test", "-c"), nil
+	}
+	return exec.CommandContext(ctx, "go", "build"), nil
 }
 
 // importPath is the import path of this package.
@@ -116,12 +129,11 @@ func (r rosters) problems(said string) (problems Problems) {
 
 // overlay writes what takes the place of source files into a folder, and returns the flags that
 // tell the go command.
-func overlay(target Target, folder string, mutations []Mutation) (rosters rosters, flags []string, err error) {
+func overlay(target Target, folder string, mutations []Mutation, replaced map[string]string) (rosters rosters, flags []string, err error) {
 	files, rosters, err := changed(target.Root, mutations)
 	if err != nil {
 		return nil, nil, err
 	}
-	replaced := map[string]string{}
 	write := func(name, text string) error {
 		at := filepath.Join(folder, strconv.Itoa(len(replaced))+".go")
 		replaced[filepath.Join(target.Root, filepath.FromSlash(name))] = at

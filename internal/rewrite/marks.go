@@ -37,16 +37,17 @@ func Marked() (numbers []int) {
 const MarksFile = "FENCEPOST_MARKS"
 
 // markingTests is what notes numbers in packages that cannot import this one. It writes each once.
+// It avoids typed atomics, at which the deterministic runtime would switch goroutines.
 const markingTests = `import (
 	markingAtomic "sync/atomic"
 	markingNumber "strconv"
 )
 
 var %[1]s = func() func(int) {
-	var marked [%[2]d]markingAtomic.Bool
+	var marked [%[2]d]uint32
 	file, err := environment.OpenFile(environment.Getenv(%[3]q), environment.O_APPEND|environment.O_CREATE|environment.O_WRONLY, 0o600)
 	return func(n int) {
-		if err == nil && !marked[n].Load() && !marked[n].Swap(true) {
+		if err == nil && markingAtomic.LoadUint32(&marked[n]) == 0 && markingAtomic.SwapUint32(&marked[n], 1) == 0 {
 			_, _ = file.WriteString(markingNumber.Itoa(n) + " ")
 		}
 	}

@@ -1,0 +1,5 @@
+package pay
+
+func Charge(charge func()) {
+	charge()
+}
