@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -11,16 +12,16 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// MostCounted is where Backlog stops to count, so that a look costs little however much there is.
+// MostCounted is where Backlog stops counting, which bounds its cost.
 const MostCounted = 10_000
 
 // Backlog is what the consumer group has not done yet for one topic. No number is higher than
-// MostCounted.
+// MostCounted. It is not a snapshot: an event that changes its state meanwhile can count twice.
 type Backlog struct {
 	Topic string
 	// Undiscovered events have been published, and no process of the group has taken them in.
-	// Those without a sequence, of Pulse before 4.4, do not count. While discovery has over
-	// MostCounted restamped events to scan, it is at least 1.
+	// Those without a sequence, of Pulse before 4.4, do not count. While this process has more
+	// to scan than Backlog checks, it is at least 1.
 	Undiscovered int
 	// Waiting events wait for a worker, for their retry, or for the events before them.
 	Waiting int
@@ -55,30 +56,34 @@ func (e *Engine) Backlog(ctx context.Context) (all []Backlog, err error) {
 	return all, err
 }
 
-func (c *core) backlogOf(ctx context.Context, topic *topicState) (Backlog, error) {
-	ours := bson.D{c.ofGroup, is("topic", topic.name)}
-	seen := topic.Frontier().Sequence // by this process; others may have got further
-	behind := is("sequence", bson.D{is("$gt", seen)})
-	older := bson.D{is("$lte", seen)}
-	inPlace := is("firstSequence", bson.D{is("$not", older)})
-	// A late event's position does not tell whether it has a delivery, so each is looked up.
-	late := bson.D{is("$or", bson.A{
-		bson.D{is("topic", topic.name), is("unsettled", true), is("sequence", older)},
-		bson.D{is("topic", topic.name), behind, is("firstSequence", older)},
-	})}
-	discovered := is("eventSequence", bson.D{is("$gt", seen)})
-	states := bson.A{statusPending, statusSuccess, statusError}
+// mostLookups bounds the restamped events whose deliveries Backlog looks up one by one.
+const mostLookups = 200
 
-	pipeline := counted("pending", "eventSequence", c.pendingIn(topic))
+// backlogOf sends one query, which is not a snapshot. It counts states in the order in which an
+// event passes through them, and what it subtracts first. So it may count twice, but misses none.
+func (c *core) backlogOf(ctx context.Context, topic *topicState) (Backlog, error) {
+	ofTopic := is("topic", topic.name)
+	seen := topic.Frontier().Sequence // by this process; others may have got further
+	newer, older := bson.D{is("$gt", seen)}, bson.D{is("$lte", seen)}
+	unscanned := bson.D{ofTopic, is("sequence", newer)}
+	anyStatus := is("status", bson.D{is("$in", bson.A{statusPending, statusSuccess, statusError})})
+	// After the limit, so that the server cannot choose an index that grows with retention.
+	only := func(field string, condition bson.D) bson.D {
+		return bson.D{is("$match", bson.D{is(field, condition)})}
+	}
+
+	pipeline := counted("discovered", "", bson.D{c.ofGroup, ofTopic, anyStatus, is("eventSequence", newer)})
 	for _, other := range []struct {
 		collection string
 		stages     []bson.D
 	}{
+		{c.collections.events, counted("marked", "sequence", bson.D{ofTopic, is("unsettled", true)}, only("sequence", older))},
+		{c.collections.events, counted("behind", "sequence", unscanned, only("firstSequence", bson.D{is("$not", older)}))},
+		{c.collections.events, slices.Concat(firstOf(unscanned, "sequence"), []bson.D{only("firstSequence", older)}, c.countUndelivered())},
+		{c.collections.events, counted("unscanned", "sequence", unscanned)},
+		{c.collections.deliveries, counted("pending", "eventSequence", c.pendingIn(topic))},
 		{c.collections.history, counted("running", "", append(c.pendingIn(topic), is("lockToken", bson.D{is("$gt", "")})))},
-		{c.collections.deliveries, counted("failed", "", append(ours, is("status", statusError)))},
-		{c.collections.events, counted("behind", "sequence", bson.D{is("topic", topic.name), behind}, bson.D{is("$match", bson.D{inPlace})})},
-		{c.collections.events, c.countUndelivered(late)},
-		{c.collections.deliveries, counted("discovered", "", append(ours, is("status", bson.D{is("$in", states)}), discovered))},
+		{c.collections.deliveries, counted("failed", "", bson.D{c.ofGroup, ofTopic, is("status", statusError)})},
 	} {
 		pipeline = append(pipeline, bson.D{is("$unionWith", bson.D{is("coll", other.collection), is("pipeline", other.stages)})})
 	}
@@ -95,25 +100,31 @@ func (c *core) backlogOf(ctx context.Context, topic *topicState) (Backlog, error
 // smallest value comes with it.
 func counted(what, oldest string, match bson.D, then ...bson.D) []bson.D {
 	group := bson.D{is("_id", what), is("n", bson.D{is("$sum", int32(1))}), is("now", bson.D{is("$first", "$$NOW")})}
-	stages := []bson.D{{is("$match", match)}, {is("$limit", int32(MostCounted))}}
 	if oldest != "" {
 		group = append(group, is("oldest", bson.D{is("$min", "$"+oldest)}))
-		stages = []bson.D{stages[0], {is("$sort", bson.D{is(oldest, int32(1))})}, stages[1]}
 	}
-	return append(append(stages, then...), bson.D{is("$group", group)})
+	return append(append(firstOf(match, oldest), then...), bson.D{is("$group", group)})
 }
 
-// countUndelivered counts the matching events that have no delivery. If it reaches its limit, it
-// counts at least one, since the rest is unknown.
-func (c *core) countUndelivered(events bson.D) []bson.D {
+// firstOf finds up to MostCounted documents, by a field unless that is empty.
+func firstOf(match bson.D, by string) []bson.D {
+	stages := []bson.D{{is("$match", match)}}
+	if by != "" {
+		stages = append(stages, bson.D{is("$sort", up(by))})
+	}
+	return append(stages, bson.D{is("$limit", int32(MostCounted))})
+}
+
+// countUndelivered counts restamped events that have no delivery, which their positions do not
+// tell. If it reaches its limit it counts at least one, since the rest is unknown.
+func (c *core) countUndelivered() []bson.D {
 	ifMissing := func(value any) bson.D {
 		return bson.D{is("$cond", bson.A{bson.D{is("$size", "$deliveries")}, nil, value})}
 	}
-	full := bson.D{is("$toInt", bson.D{is("$eq", bson.A{"$read", int32(MostCounted)})})}
+	full := bson.D{is("$toInt", bson.D{is("$eq", bson.A{"$read", int32(mostLookups)})})}
 	return []bson.D{
-		{is("$match", events)},
-		{is("$limit", int32(MostCounted))},
-		{is("$project", up("sequence", "firstSequence"))},
+		{is("$limit", int32(mostLookups))},
+		{is("$project", up("firstSequence"))},
 		{is("$lookup", bson.D{
 			is("from", c.collections.deliveries), is("localField", "_id"), is("foreignField", "eventId"),
 			is("pipeline", bson.A{bson.D{is("$match", bson.D{c.ofGroup})}}), is("as", "deliveries"),
@@ -121,7 +132,7 @@ func (c *core) countUndelivered(events bson.D) []bson.D {
 		{is("$group", bson.D{
 			is("_id", "late"), is("read", bson.D{is("$sum", int32(1))}),
 			is("n", bson.D{is("$sum", ifMissing(int32(1)))}),
-			is("oldest", bson.D{is("$min", ifMissing(bson.D{is("$min", bson.A{"$firstSequence", "$sequence"})}))}),
+			is("oldest", bson.D{is("$min", ifMissing("$firstSequence"))}),
 		})},
 		{is("$set", bson.D{is("now", "$$NOW"), is("n", bson.D{is("$max", bson.A{"$n", full})})})},
 	}
@@ -144,6 +155,10 @@ func backlogFrom(topic string, counts []bson.D) Backlog {
 	if b.Undiscovered > 0 {
 		b.Age = max(b.Age, age["behind"])
 	}
-	b.Undiscovered, b.Age = min(b.Undiscovered+n["late"], MostCounted), max(b.Age, age["late"])
+	b.Undiscovered = min(b.Undiscovered+n["marked"]+n["late"], MostCounted)
+	b.Age = max(b.Age, age["marked"], age["late"])
+	if n["unscanned"] == MostCounted { // the rest is unknown
+		b.Undiscovered = max(b.Undiscovered, 1)
+	}
 	return b
 }

@@ -23,6 +23,9 @@ func TestABacklogIsMadeOfFourCounts(t *testing.T) {
 		{[]bson.D{count("behind", 1, 90), count("discovered", 2, 0), count("pending", 1, 60), count("running", 2, 0)},
 			Backlog{Running: 2, Age: time.Minute}},
 		{[]bson.D{count("behind", 1, 30), count("pending", 1, 60)}, Backlog{Undiscovered: 1, Waiting: 1, Age: time.Minute}},
+		// what lies beyond the limit is unknown
+		{[]bson.D{count("unscanned", MostCounted, 9), count("behind", MostCounted, 9), count("discovered", MostCounted, 0)}, Backlog{Undiscovered: 1}},
+		{[]bson.D{count("marked", 2, 60), count("late", 1, 30)}, Backlog{Undiscovered: 3, Age: time.Minute}},
 		// the clock of the member that counts is behind
 		{[]bson.D{{is("_id", "pending"), is("n", int32(1)), is("now", bson.DateTime(now*1000)), is("oldest", bson.Timestamp{T: now + 5})}}, Backlog{Waiting: 1}},
 	} {

@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store"
@@ -51,19 +54,68 @@ func TestTheBacklogCountsRestampedEventsThatHaveNoDelivery(t *testing.T) {
 func TestTheBacklogIsNotEmptyWhileRestampedEventsAreUnchecked(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{
-			ConsumerGroup: "billing", Store: hasty{p.Store()}, PollInterval: time.Hour,
+			ConsumerGroup: "billing", DiscoveryBatch: 300, PollInterval: time.Hour,
 			ChangeStreams: engine.ChangeStreamsDisabled,
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = orders.PublishAll(ctx, eng, []engine.Message[int]{{Key: "a"}, {Key: "b"}, {Key: "c"}, {Key: "d"}})
+		keyed := make([]engine.Message[int], 201)
+		for i := range keyed {
+			keyed[i].Key = fmt.Sprint(i)
+		}
+		_, err = orders.PublishAll(ctx, eng, keyed)
 		err = errors.Join(err, p.Sleep(ctx, 20*time.Second))
 		handled := counted(ctx, t, eng, orders, true, 0)
 		err = errors.Join(err, p.Sleep(ctx, time.Second))
 		got, failed := eng.Backlog(ctx)
-		if err = errors.Join(err, failed); err != nil || *handled != 4 || got[0].Undiscovered != 1 {
-			t.Errorf("%d of 4 handled, and the backlog is %+v, %v; want 1 undiscovered", *handled, got, err)
+		if err = errors.Join(err, failed); err != nil || *handled != len(keyed) || got[0].Undiscovered != 1 {
+			t.Errorf("%d handled, and the backlog is %+v, %v; want 1 undiscovered", *handled, got, err)
 		}
 	})
+}
+
+// tornCount runs the parts of the backlog's query one by one, and pauses before one of them.
+type tornCount struct {
+	store.Store
+	before int
+	pause  func()
+}
+
+func (s tornCount) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+	if c.Point != protocol.BacklogCount {
+		return s.Store.Run(ctx, c)
+	}
+	all := c.Pipeline
+	cut := s.before + slices.IndexFunc(all, func(stage bson.D) bool { return stage[0].Key == "$unionWith" })
+	c.Pipeline = all[:cut]
+	reply, err := s.Store.Run(ctx, c)
+	s.pause()
+	c.Pipeline = append([]bson.D{{{Key: "$match", Value: bson.D{{Key: "_id", Value: "none"}}}}}, all[cut:]...)
+	rest, failed := s.Store.Run(ctx, c)
+	reply.Documents = slices.Concat(reply.Documents, rest.Documents)
+	return reply, errors.Join(err, failed)
+}
+
+func TestTheBacklogCountsAnEventThatIsDiscoveredDuringItsQuery(t *testing.T) {
+	for part := range 7 {
+		inside(t, func(ctx context.Context, p *sim.Process) {
+			eng, err := p.Open(ctx, engine.Options{
+				ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled,
+				Store: tornCount{p.Store(), part, func() { _ = p.Sleep(ctx, 5*time.Second) }},
+			})
+			publisher, failed := p.Open(ctx, engine.Options{ConsumerGroup: "shop"})
+			if err = errors.Join(err, failed); err != nil {
+				t.Fatal(err)
+			}
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{RetryDelay: time.Hour},
+				func(context.Context, engine.Event[int]) error { return errors.New("not yet") })
+			err = errors.Join(err, p.Sleep(ctx, time.Second))
+			_, failed = orders.Publish(ctx, publisher, 1)
+			got, unknown := eng.Backlog(ctx)
+			if err = errors.Join(err, failed, unknown); err != nil || got[0].Undiscovered+got[0].Waiting == 0 {
+				t.Errorf("discovered before part %d: %+v, %v", part, got, err)
+			}
+		})
+	}
 }

@@ -322,12 +322,6 @@ func toThree(part any) any {
 			changed[i] = bson.E{Key: field.Key, Value: toThree(field.Value)}
 		}
 		return changed
-	case bson.A:
-		changed := make(bson.A, len(part))
-		for i, item := range part {
-			changed[i] = toThree(item)
-		}
-		return changed
 	case int32:
 		if part == engine.MostCounted {
 			return int32(3)

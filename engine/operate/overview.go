@@ -71,22 +71,20 @@ func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error
 		Scope: s.Scope, Ordered: s.Ordered, AtMostOnce: s.atMostOnce(), Paused: s.Paused,
 		Actions: s.Actions,
 	}
-	newer, late, err := c.undiscovered(ctx, s)
+	counters, err := c.undiscovered(ctx, s, &t.Undiscovered)
 	if err != nil {
 		return t, err
 	}
-	counters := []counter{
-		{&t.Undiscovered, c.events, newer},
-		{&t.Undiscovered, c.events, late},
-		// Those that are not looked up count as one, so that zero means none.
-		{&t.Undiscovered, c.events, bson.A{late[0], doc("$skip", int32(mostLate)), doc("$limit", int32(1))}},
+	var pending int
+	counters = append(counters, []counter{
+		{&pending, c.deliveries, append(matching(s.match(is("status", statusPending))), doc("$limit", int32(1)))},
 		{&t.Queued, c.history, matching(s.match(waitingFilter(Queued, s.Now)...))},
 		{&t.Running, c.history, matching(s.match(waitingFilter(Running, s.Now)...))},
 		{&t.Abandoned, c.history, matching(s.match(waitingFilter(Abandoned, s.Now)...))},
 		{&t.Retrying, c.history, matching(s.match(waitingFilter(Retrying, s.Now)...))},
 		{&t.Failed, c.deliveries, matching(s.match(Filter{State: Failed}.conditions()...))},
 		{&t.Skipped, c.deliveries, matching(s.match(Filter{State: Skipped}.conditions()...))},
-	}
+	}...)
 	rows, err := read[statusRow](ctx, c, c.statusQuery(s, counters))
 	for _, row := range rows {
 		if row.Count > 0 {
@@ -102,6 +100,9 @@ func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error
 		if !since.IsZero() {
 			t.OldestAge = max(t.OldestAge, int64(s.Now.Sub(since).Seconds()))
 		}
+	}
+	if t.Queued+t.Running+t.Abandoned+t.Retrying == 0 {
+		t.Queued = pending // between two writes, a delivery has no pending attempt
 	}
 	return t, err
 }
@@ -138,12 +139,12 @@ func (c *Client) statusQuery(s subscription, counters []counter) store.Command {
 }
 
 // mostLate bounds the events whose delivery an overview looks up one by one.
-const mostLate = 10_000
+const mostLate = 1000
 
 // undiscovered returns the stages that find events without a delivery. Most are newer than the
 // group's newest delivery; the stored cursor would not do, as it trails discovery by some seconds.
 // Late events, such as those of a long transaction, are older, and are marked or restamped.
-func (c *Client) undiscovered(ctx context.Context, s subscription) (newer, late bson.A, err error) {
+func (c *Client) undiscovered(ctx context.Context, s subscription, into *int) ([]counter, error) {
 	newest, err := read[position](ctx, c, store.Command{
 		Collection: c.deliveries, Filter: s.match(anyStatus),
 		Sort: descending("eventSequence"), Hint: indexOrder, Limit: 1,
@@ -158,20 +159,32 @@ func (c *Client) undiscovered(ctx context.Context, s subscription) (newer, late 
 		seen = *newest[0].Sequence
 	}
 	topic, older := is("topic", s.Topic), doc("$lte", seen)
-	newer = matching(bson.D{
-		topic, is("sequence", doc("$gt", seen)), is("firstSequence", doc("$not", older)),
-	})
-	return newer, bson.A{
-		doc("$match", doc("$or", bson.A{
-			bson.D{topic, is("unsettled", true), is("sequence", older)},
-			bson.D{topic, is("sequence", doc("$gt", passed)), is("firstSequence", older)},
+	// Conditions follow the limit, so that the server cannot choose an index that grows with
+	// retention.
+	scan := func(indexed, then bson.E, stages ...any) counter {
+		return counter{into, c.events, append(bson.A{
+			doc("$match", bson.D{topic, indexed}), doc("$sort", doc("sequence", int32(1))),
+			doc("$limit", int32(MaxCount)), doc("$match", bson.D{then}),
+		}, stages...)}
+	}
+	unpassed, restamped := is("sequence", doc("$gt", passed)), is("firstSequence", older)
+	return []counter{
+		{into, c.events, matching(bson.D{
+			topic, is("sequence", doc("$gt", seen)), is("firstSequence", doc("$not", older)),
+		})},
+		scan(is("unsettled", true), is("$or", bson.A{ // the others are counted as restamped
+			doc("sequence", doc("$lte", passed)),
+			bson.D{is("sequence", older), is("firstSequence", doc("$exists", false))},
 		})),
-		doc("$limit", int32(mostLate)),
-		doc("$lookup", bson.D{
-			is("from", c.deliveries), is("localField", "_id"), is("foreignField", "eventId"),
-			is("pipeline", matching(doc("consumerGroup", s.Group))), is("as", "deliveries"),
-		}),
-		doc("$match", doc("deliveries", doc("$size", int32(0)))),
+		scan(unpassed, restamped, doc("$limit", int32(mostLate)),
+			doc("$lookup", bson.D{
+				is("from", c.deliveries), is("localField", "_id"), is("foreignField", "eventId"),
+				is("pipeline", matching(doc("consumerGroup", s.Group))), is("as", "deliveries"),
+			}),
+			doc("$match", doc("deliveries", doc("$size", int32(0)))),
+		),
+		// Those that are not looked up count as one, so that zero means none.
+		scan(unpassed, restamped, doc("$skip", int32(mostLate)), doc("$limit", int32(1))),
 	}, err
 }
 
