@@ -10,10 +10,10 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 )
 
-// TestTheReadmeSaysWhatEventsCost counts commands, which are the same in every run: a command that
+// TestTheManualSaysWhatEventsCost counts commands, which are the same in every run: a command that
 // is sent in vain harms nobody and shows nowhere else.
-func TestTheReadmeSaysWhatEventsCost(t *testing.T) {
-	text, err := os.ReadFile("README.md")
+func TestTheManualSaysWhatEventsCost(t *testing.T) {
+	text, err := os.ReadFile("../docs/figures.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +30,7 @@ func TestTheReadmeSaysWhatEventsCost(t *testing.T) {
 		fmt.Sprintf("| 20 processes, one isolated event | %.1f |", float64(countFleet(t, 20, 20)-countFleet(t, 20, 0))/20),
 	} {
 		if !strings.Contains(string(text), "\n"+row) {
-			t.Errorf("README.md lacks the row %s", row)
+			t.Errorf("docs/figures.md lacks the row %s", row)
 		}
 	}
 }

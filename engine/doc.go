@@ -69,6 +69,7 @@
 //	discoveryLockOwner, discoveryLockToken, discoveryLockedUntil   the discovery lease
 //	orderedLockOwner, orderedLockToken, orderedLockedUntil         the ordering lease
 //	paused*, actions*        an operator's pause, and who did what and why
+//	pauseRevision*           counts pauses and resumes, which fences a delayed one
 //	updatedAt
 //
 // deliveries, one for each group and event:

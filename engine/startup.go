@@ -171,7 +171,7 @@ func (e *Engine) checkChangeStreams(hello store.Reply) error {
 	standalone := document.Text(hello.Document, "setName") == "" && !isRouter(hello)
 	if standalone {
 		e.log(slog.LevelWarn, "fencepost: this server is a standalone, which is for development only: "+
-			"it keeps history for ever, and every start looks at all events again. A replica set of one member does not")
+			"it keeps history for ever, and every start rescans all events. A replica set of one member does not")
 	}
 	if e.options.ChangeStreams == ChangeStreamsDisabled {
 		return nil

@@ -1,6 +1,6 @@
 // Package scenarios holds named runs: a workload, a plan of faults, and what must come out. The
-// first five are the rows of the crash table; see README.md for all of them,
-// and for the runs that once found a bug.
+// first five are the rows of the crash table. README.md has that table, and the runs
+// that once found a bug.
 package scenarios
 
 import (

@@ -6,7 +6,7 @@ import "time"
 const (
 	// VisibilitySeconds is how long cursors stay behind an event's timestamp.
 	VisibilitySeconds = 5
-	// StuckWindow replaces that, in elapsed time, while cluster time is ahead of the primary's clock.
+	// StuckWindow replaces that, in elapsed time, while cluster time is ahead of real time.
 	// It exceeds a transaction's default lifetime, since older releases do not check against it.
 	StuckWindow = 2 * time.Minute
 	// MaxDiscoveryDelay is how long a replica may leave a new event to the others.

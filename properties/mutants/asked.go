@@ -30,7 +30,7 @@ var ofAnswers = []Mutant{
 			Replicas: 2, Audit: true, RollAt: time.Minute, StayFor: 2 * time.Minute,
 			Topics: []scenarios.TopicLoad{{Options: engine.SubscribeOptions{MaxRetries: engine.NoRetries}, Do: scenarios.Work{FailFirst: 1}}},
 		},
-		Source: []Rewrite{{`append(ours, is("status", statusError))`, `append(ours, is("status", statusPending))`}},
+		Source: []Rewrite{{`ofTopic, is("status", statusError)`, `ofTopic, is("status", statusPending)`}},
 	},
 	{
 		Name: "history-of-one-topic", What: "History leaves out what has succeeded", Caught: "I14",
@@ -49,7 +49,7 @@ var ofAnswers = []Mutant{
 		}},
 	},
 	{
-		Name: "expires-early", What: "events are kept for a day, whatever their publisher's engine was told", Caught: "I10",
+		Name: "expires-early", What: "events are kept for a day, whatever their publisher's EventRetention", Caught: "I10",
 		Source: []Rewrite{{`after(bson.NewDateTimeFromTime(e.serverNow()), e.options.EventRetention)`, `after(bson.NewDateTimeFromTime(e.serverNow()), min(e.options.EventRetention, oneDay))`}},
 	},
 	{

@@ -120,7 +120,7 @@ var ofEndings = []Mutant{
 		}},
 	},
 	{
-		Name: "taken-while-closing", What: "a process goes on with what it was claiming when it was told to close", Caught: "I13",
+		Name: "taken-while-closing", What: "a process goes on with what it was claiming when Close was called", Caught: "I13",
 		Workload: scenarios.Workload{Replicas: 2, RollAt: time.Second, Topics: []scenarios.TopicLoad{{Options: unordered, Events: 4}}},
 		Source:   []Rewrite{{`paused && !w.closing`, `paused && w != nil`}},
 		Faults: []faults.Fault{{
@@ -189,7 +189,7 @@ var ofEndings = []Mutant{
 		Source:   []Rewrite{{"if err != nil && !store.IsDuplicateKey(err) {\n\t\treturn subscriptionDocument{}, err", "if err != nil {\n\t\treturn subscriptionDocument{}, err"}},
 	},
 	{
-		Name: "fenced-out-in-silence", What: "nobody is told that a handler has returned too late, and that its outcome does not count", Caught: "I18",
+		Name: "fenced-out-in-silence", What: "no error reports that a handler has returned too late, and that its outcome does not count", Caught: "I18",
 		Workload: scenarios.Workload{Replicas: 2, StayFor: 5 * time.Minute, Topics: []scenarios.TopicLoad{
 			{Options: unordered, Do: scenarios.Work{Time: 45 * time.Second, Stubborn: true}},
 		}},
@@ -205,7 +205,7 @@ var ofEndings = []Mutant{
 		Source:   []Rewrite{{`event.Headers[header.Key], _ = header.Value.(string)`, `_ = header`}},
 	},
 	{
-		Name: "quiet-sweep", What: "a look for leftovers that fails is not reported", Caught: "I18",
+		Name: "quiet-sweep", What: "a failed scan for leftovers is not reported", Caught: "I18",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
 		Source:   []Rewrite{{`c.report(c.repair.sweep(c.context))`, `_ = c.repair.sweep(c.context)`}},
 		Faults: []faults.Fault{{
@@ -226,7 +226,7 @@ var ofEndings = []Mutant{
 		Source:   []Rewrite{{"is(\"heartbeatAt\", \"$$NOW\"),\n\t}", "}"}},
 	},
 	{
-		Name: "lost-unnoticed", What: "a worker that finds an ordered topic taken does not tell that it could not look why", Caught: "I18",
+		Name: "lost-unnoticed", What: "a worker that finds an ordered topic taken does not report that its subscription check failed", Caught: "I18",
 		Workload: scenarios.Workload{Replicas: 2, Topics: []scenarios.TopicLoad{{Events: 3, Do: scenarios.Work{Time: time.Second}}}}, Seeds: 200,
 		Source: []Rewrite{{"// usually somebody else is at it\n\t\treturn nil, w.subscriptions.ensureStillSubscribed(ctx, topic)", "_ = w.subscriptions.ensureStillSubscribed(ctx, topic)\n\t\treturn nil, nil"}},
 		Faults: []faults.Fault{{
@@ -239,7 +239,7 @@ var ofEndings = []Mutant{
 		Source:   []Rewrite{{`d.deliveries.newAttempt(delivery, 1, now, now)`, `d.deliveries.newAttempt(delivery, 1, 0, now)`}},
 	},
 	{
-		Name: "freed-until-later", What: "an attempt that is given back says until when it is leased", Caught: "I14",
+		Name: "freed-until-later", What: "a released attempt keeps its lease expiry", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{}),
 		Source:   []Rewrite{{`Filter: filter, Update: unlock,`, `Filter: filter, Update: bson.D{is("$unset", bson.D{is("lockToken", "")})},`}},
 		Faults: []faults.Fault{{

@@ -16,7 +16,7 @@ import (
 // ofEvents are mistakes about events that get lost, or stored and answered wrongly.
 var ofEvents = []Mutant{
 	{
-		Name: "scan-skips-first", What: "discovery passes over the oldest event of a batch, and does not look back", Caught: "I1",
+		Name: "scan-skips-first", What: "discovery skips the oldest event of a batch, and does not rescan", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 3}}},
 		Faults:   []faults.Fault{{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}},
 		Reply: func(c store.Command, r store.Reply) store.Reply {
@@ -35,7 +35,7 @@ var ofEvents = []Mutant{
 		Command: at(func(c store.Command) store.Command { c.Upsert = false; return c }, protocol.Publish),
 	},
 	{
-		Name: "publish-fails-in-vain", What: "a publisher is told of an error although its event is stored and nothing went wrong", Caught: "I17",
+		Name: "publish-fails-in-vain", What: "a publisher gets an error although its event is stored and nothing went wrong", Caught: "I17",
 		Workload: scenarios.Workload{CloseAt: time.Minute}, // it is published again every second
 		Source:   []Rewrite{{`.Sequence, reply.Time}, err`, `.Sequence, reply.Time}, errors.Join(err, ErrLeaseLost)`}},
 	},
@@ -174,7 +174,7 @@ var ofEvents = []Mutant{
 		Source:   []Rewrite{{`case wanted.version < stored.policy.version, stored.policy.same(wanted):`, `case stored.policy.same(wanted):`}},
 	},
 	{
-		Name: "subscribed-twice", What: "a process can subscribe again to a topic that it has: the new handler takes the place of the old one", Caught: "I17",
+		Name: "subscribed-twice", What: "a process can subscribe again to a topic that it has: the new handler replaces the old one", Caught: "I17",
 		Workload: scenarios.Workload{Replicas: 1, Audit: true, PublishAt: time.Minute},
 		Source:   []Rewrite{{`if topic.subscribed || topic.subscribing {`, `if topic.subscribing {`}},
 	},
@@ -198,7 +198,7 @@ var ofEvents = []Mutant{
 		Source:   []Rewrite{{`db, decodeEvents(reply.Documents),`, `db, nil,`}},
 	},
 	{
-		Name: "settled-and-restamped", What: "an event gets a new stamp although another process has settled its stamp", Caught: "I17",
+		Name: "settled-and-restamped", What: "an event gets a new stamp although another process has confirmed its stamp", Caught: "I17",
 		Workload: scenarios.Workload{
 			Replicas: 2, Groups: 2, Latest: true, TransactionFor: 100 * time.Millisecond, JoinAt: 8 * time.Second,
 			Topics: []scenarios.TopicLoad{{Events: 3}},
@@ -212,7 +212,7 @@ var ofEvents = []Mutant{
 		Source:   []Rewrite{{`if wanted.offsetReset == string(Earliest) {`, `if wanted.offsetReset == "" {`}},
 	},
 	{
-		Name: "old-options-told", What: "a replica with an older policy is told its own options, not those in force", Caught: "I17",
+		Name: "old-options-told", What: "a replica with an older policy gets its own options, not those in force", Caught: "I17",
 		Workload: scenarios.Workload{Replicas: 2, Upgrade: true, LeaveAt: time.Second, PublishAt: time.Minute},
 		Source:   []Rewrite{{`options.adopt(stored.policy)`, ``}},
 	},

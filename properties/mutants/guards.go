@@ -78,15 +78,15 @@ var overtaken = strike(faults.Freeze, faults.Before, "redis.extend", 45*time.Sec
 // ofGuards are the mutants of the guards.
 var ofGuards = []Mutant{
 	{
-		Name: "complete-by-anyone", What: "COMPLETE does not look at the token: a stale owner stores its outcome over another's claim", Caught: "U1",
+		Name: "complete-by-anyone", What: "COMPLETE does not check the token: a stale owner stores its outcome over another's claim", Caught: "U1",
 		Workload: inRedis(scenarios.Work{Time: 40 * time.Second, Stubborn: true}), Faults: overtaken, Hole: holes.CompleteByAnyone,
 	},
 	{
-		Name: "release-by-anyone", What: "RELEASE does not look at the token: a stale owner frees another's claim", Caught: "U1",
+		Name: "release-by-anyone", What: "RELEASE does not check the token: a stale owner frees another's claim", Caught: "U1",
 		Workload: inRedis(scenarios.Work{Time: 40 * time.Second, Stubborn: true, FailFirst: 1}), Faults: overtaken, Hole: holes.ReleaseByAnyone,
 	},
 	{
-		Name: "extend-by-anyone", What: "a heartbeat does not look at the token", Caught: "U1",
+		Name: "extend-by-anyone", What: "a heartbeat does not check the token", Caught: "U1",
 		Workload: inRedis(scenarios.Work{Time: 40 * time.Second, Stubborn: true}), Faults: overtaken, Hole: holes.ExtendByAnyone,
 	},
 	{
@@ -94,11 +94,11 @@ var ofGuards = []Mutant{
 		Workload: swept(scenarios.Work{Time: 12 * time.Second}), Hole: holes.SweepIgnoresLease,
 	},
 	{
-		Name: "sweep-ignores-state", What: "the sweeper deletes what was completed after it had looked", Caught: "U1",
+		Name: "sweep-ignores-state", What: "the sweeper deletes what was completed after its scan", Caught: "U1",
 		Workload: swept(scenarios.Work{Time: 8 * time.Second}), Faults: strike(faults.Stall, faults.Before, "redis.sweep", 10*time.Second), Hole: holes.SweepIgnoresState,
 	},
 	{
-		Name: "takeover-at-once", What: "a claim is taken over without a look at its lease", Caught: "U1",
+		Name: "takeover-at-once", What: "a claim is taken over without checking its lease", Caught: "U1",
 		Workload: quick(), Faults: strike(faults.Crash, faults.After, "redis.claim", 5*time.Second), Hole: holes.TakeoverAtOnce,
 	},
 	{
@@ -135,7 +135,7 @@ var ofGuards = []Mutant{
 		Workload: withoutRetries(inRedis(scenarios.Work{Time: 24 * time.Second, FailFirst: 1})), Hole: holes.HeartbeatReleases,
 	},
 	{
-		Name: "heartbeat-releases", What: "a claim is given back while its handler runs", Caught: "U5",
+		Name: "heartbeat-releases", What: "a claim is released while its handler runs", Caught: "U5",
 		Workload: inRedis(scenarios.Work{Time: 12 * time.Second}), Hole: holes.HeartbeatReleases,
 	},
 	{
@@ -143,7 +143,7 @@ var ofGuards = []Mutant{
 		Workload: inRedis(scenarios.Work{}), Faults: strike(faults.LoseReply, faults.Unanswered, "redis.claim", 0), Handler: runAnyway,
 	},
 	{
-		Name: "late-guard-kept", What: "a claim without an answer is given back once, before it arrives", Caught: "U4",
+		Name: "late-guard-kept", What: "a claim without an answer is released once, before it arrives", Caught: "U4",
 		Workload: quick(), Faults: strike(faults.Late, faults.Before, "redis.claim", 700*time.Millisecond),
 		Source:  []Rewrite{{`over = x.age()+d.pause > lasting`, `over = lasting > 0`}},
 		Package: "engine/idempotency",
@@ -203,7 +203,7 @@ var ofGuards = []Mutant{
 			faults.Fault{Kind: faults.PostgresFailover, Process: faults.AnyProcess, Point: "postgres.commit", Position: faults.After, Occurrence: 2, Count: 1}),
 	},
 	{
-		Name: "claim-unread", What: "nobody looks whether the claim inserted a row", Caught: "D1",
+		Name: "claim-unread", What: "nothing checks whether the claim inserted a row", Caught: "D1",
 		Workload: inPostgres, Faults: strike(faults.LoseReply, faults.Unanswered, "postgres.commit", 0),
 		Postgres: instead(pgport.ClaimAndRestore, unread),
 	},
@@ -234,7 +234,7 @@ var ofGuards = []Mutant{
 		}),
 	},
 	{
-		Name: "commit-unread", What: "nobody looks whether COMMIT succeeded", Caught: "D1",
+		Name: "commit-unread", What: "nothing checks whether COMMIT succeeded", Caught: "D1",
 		Workload: inPostgres, Faults: strike(faults.LoseCall, faults.Before, "postgres.commit", 0),
 		Postgres: func(inner pgport.DB) pgport.DB { return &changedDB{inner, nil, nil, true} },
 	},

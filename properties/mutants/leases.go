@@ -108,7 +108,7 @@ var ofLeases = []Mutant{
 		Command:  at(withoutFilter("$expr"), protocol.Reap),
 	},
 	{
-		Name: "start-unchecked", What: "a handler starts without a last look at the lease", Caught: "I3",
+		Name: "start-unchecked", What: "a handler starts without a last check of the lease", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{}),
 		Source:   []Rewrite{{`x.lost || stopped || w.host.Monotonic() >= x.deadline`, `false && stopped`}},
 		Faults: []faults.Fault{{
@@ -153,7 +153,7 @@ var ofLeases = []Mutant{
 		Command: at(withoutFilter("$expr"), protocol.OrderLease),
 	},
 	{
-		Name: "order-released-for-another", What: "an ordering lease is given back without asking whose it is", Caught: "I3",
+		Name: "order-released-for-another", What: "an ordering lease is released without asking whose it is", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Events: 2, Pause: 35 * time.Second, Do: scenarios.Work{Time: 25 * time.Second}}),
 		Faults:   []faults.Fault{stall(protocol.OrderRelease, 40*time.Second)},
 		Command:  at(withoutFilter("orderedLockToken"), protocol.OrderRelease), Seeds: 20,
@@ -246,7 +246,7 @@ var ofLeases = []Mutant{
 		Source:   []Rewrite{{`"$$NOW", begunUntil(events[0].Sequence))`, `"$$NOW", begunUntil(events[0].Sequence)+3_600_000)`}},
 	},
 	{
-		Name: "begun-without-looking", What: "a worker that stood still may make the first attempt of a delivery that was forgotten", Caught: "I5",
+		Name: "begun-without-looking", What: "a paused worker may create the first attempt of an expired delivery", Caught: "I5",
 		Workload: scenarios.Workload{Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}}},
 		Faults: []faults.Fault{{
 			Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.DeliveryCreate), Position: faults.After, Occurrence: 1, Span: 150 * time.Second,
@@ -265,7 +265,7 @@ var ofLeases = []Mutant{
 		}, protocol.AttemptHeartbeat),
 	},
 	{
-		Name: "ended-by-everybody", What: "whoever comes to end a delivery that has ended is told that it was they: its end is counted, and acted upon, twice", Caught: "I15",
+		Name: "ended-by-everybody", What: "ending a delivery that has ended reports success: its end is counted, and acted upon, twice", Caught: "I15",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{FailFirst: 2}}),
 		Faults: []faults.Fault{{
 			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.DeliverySucceed), Position: faults.Before, Occurrence: 1, Span: time.Minute,
@@ -278,7 +278,7 @@ var ofLeases = []Mutant{
 		}, protocol.DeliverySucceed),
 	},
 	{
-		Name: "claim-kept", What: "a claim whose reply was lost is not given back: the lease runs out, and an attempt is spent that nobody has made", Caught: "I16",
+		Name: "claim-kept", What: "a claim whose reply was lost is not released: the lease runs out, and an attempt is spent that nobody has made", Caught: "I16",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
 		Faults: []faults.Fault{{
 			Kind: faults.LoseReply, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim), Position: faults.Unanswered, Occurrence: 1,
@@ -286,7 +286,7 @@ var ofLeases = []Mutant{
 		Swallow: claimKept, Seeds: 20,
 	},
 	{
-		Name: "late-claim-kept", What: "a claim that the server runs after its worker has given it back is not given back again", Caught: "I16",
+		Name: "late-claim-kept", What: "a claim that the server runs after its worker has released it is not released again", Caught: "I16",
 		Workload: scenarios.Workload{Replicas: 1, Topics: []scenarios.TopicLoad{{Options: unordered}}},
 		Source:   []Rewrite{{`if !held && errors.Is(asked,`, `if held && errors.Is(asked,`}},
 		Faults: []faults.Fault{{
@@ -304,7 +304,7 @@ var ofLeases = []Mutant{
 		}},
 	},
 	{
-		Name: "order-kept", What: "a worker that cannot go on with an ordered topic keeps its lease: the topic stands still until that is over", Caught: "I16",
+		Name: "order-kept", What: "a worker that cannot go on with an ordered topic keeps its lease: the topic stalls until it expires", Caught: "I16",
 		Workload: topics(scenarios.TopicLoad{Events: 4, Do: scenarios.Work{Time: time.Second}}),
 		Source:   []Rewrite{{"if next == nil {\n\t\terr = errors.Join(err, w.leaveHead(", "if next == nil && err == nil {\n\t\terr = errors.Join(err, w.leaveHead("}},
 		Faults: []faults.Fault{{
@@ -312,13 +312,13 @@ var ofLeases = []Mutant{
 		}},
 	},
 	{
-		Name: "closed-with-order", What: "a worker that closes after a handler keeps the lease of its ordered topic: it stands still for the others", Caught: "I16",
+		Name: "closed-with-order", What: "a worker that closes after a handler keeps the lease of its ordered topic: it stalls for the others", Caught: "I16",
 		Workload: scenarios.Workload{Replicas: 2, RollAt: 2500 * time.Millisecond, Topics: []scenarios.TopicLoad{{Events: 4, Do: scenarios.Work{Time: time.Second}}}},
 		Source:   []Rewrite{{`goOn := failed == nil`, `if w.closing { return nil, nil }; goOn := failed == nil`}},
 		Seeds:    20,
 	},
 	{
-		Name: "refusal-forgotten", What: "a worker gives an attempt back that it cannot run, and does not mind that this fails, too", Caught: "I16",
+		Name: "refusal-forgotten", What: "a worker ignores a failed release of an attempt that it cannot run", Caught: "I16",
 		Workload: topics(scenarios.TopicLoad{}),
 		Source:   []Rewrite{{"if err != nil {\n\t\tx.workers.doubts.add(x.release)", "if false {\n\t\tx.workers.doubts.add(x.release)"}},
 		Faults: []faults.Fault{
@@ -327,7 +327,7 @@ var ofLeases = []Mutant{
 		},
 	},
 	{
-		Name: "unread-kept", What: "an attempt whose event could not be read is not given back", Caught: "I16",
+		Name: "unread-kept", What: "an attempt whose event could not be read is not released", Caught: "I16",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
 		Faults: append([]faults.Fault{{
 			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.EventRead), Position: faults.Before, Occurrence: 1,
@@ -335,7 +335,7 @@ var ofLeases = []Mutant{
 		Swallow: claimKept,
 	},
 	{
-		Name: "order-returned-once", What: "a worker does not try again to give an ordering lease back: the topic stands still until that is over", Caught: "I16",
+		Name: "order-returned-once", What: "a worker does not retry the release of an ordering lease: the topic stalls until it expires", Caught: "I16",
 		Workload: topics(scenarios.TopicLoad{Events: 2, Pause: 10 * time.Second}),
 		Source:   []Rewrite{{"if err != nil {\n\t\ts.doubts.add(release)", "if false {\n\t\ts.doubts.add(release)"}},
 		Faults: []faults.Fault{{

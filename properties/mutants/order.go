@@ -35,12 +35,12 @@ var ofOrder = []Mutant{
 		Source: []Rewrite{{`if topic.subscription.policy.delivery == string(AtMostOnce) {`, `if true {`}},
 	},
 	{
-		Name: "legacy-left", What: "a worker leaves legacy events to the holder of the discovery lease, who looks for others", Caught: "I8",
+		Name: "legacy-left", What: "a worker leaves legacy events to the holder of the discovery lease, who scans for others", Caught: "I8",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, LegacyPublishers: 1},
 		Source:   []Rewrite{{`topic.legacyLeft = true`, `return`}, eager}, Seeds: 2000,
 	},
 	{
-		Name: "full-of-known", What: "a look that is full of what others have discovered is taken for the end", Caught: "I8",
+		Name: "full-of-known", What: "a scan that is full of what others have discovered is taken for the end", Caught: "I8",
 		Workload: scenarios.Workload{
 			Replicas: 2, Workers: 1, DiscoveryBatch: 2, RollAt: 500 * time.Millisecond, PollInterval: 3 * time.Second,
 			LegacyPublishers: 2, LegacyWindow: 15 * time.Minute, Publishers: 2,
@@ -63,7 +63,7 @@ var ofOrder = []Mutant{
 		}},
 	},
 	{
-		Name: "notice-forgotten", What: "an event that a change stream shows behind what was seen waits for the next look", Caught: "I8",
+		Name: "notice-forgotten", What: "an event that a change stream shows behind what was seen waits for the next scan", Caught: "I8",
 		Workload: scenarios.Workload{Replicas: 1, Publishers: 2, LegacyPublishers: 2, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 10, Options: unordered}}}, Seeds: 100,
 		Package: discoveryPackage,
 		Source:  []Rewrite{{`|| f.noticedStraggler()`, `|| f.noticedStraggler() && false`}},
@@ -113,7 +113,7 @@ var ofOrder = []Mutant{
 		},
 	},
 	{
-		Name: "late-ones-last", What: "an ordered topic does not look for late events before it goes on", Caught: "I7",
+		Name: "late-ones-last", What: "an ordered topic does not scan for late events before it goes on", Caught: "I7",
 		Workload: scenarios.Workload{Replicas: 1, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 2}}},
 		Faults: []faults.Fault{
 			{
@@ -137,12 +137,12 @@ var ofOrder = []Mutant{
 		Reply:    replies(hiding("error"), protocol.ReconcileAttempts),
 	},
 	{
-		Name: "never-reaps", What: "expired leases are not looked for", Caught: "I8",
+		Name: "never-reaps", What: "expired leases are never reaped", Caught: "I8",
 		Workload: topics(scenarios.TopicLoad{}), Faults: []faults.Fault{crash(protocol.HandlerStart)},
 		Swallow: func(c store.Command) (store.Reply, bool) { return store.Reply{}, c.Point == protocol.Reap },
 	},
 	{
-		Name: "order-lease-kept", What: "the ordering lease is not given back after an event", Caught: "I8",
+		Name: "order-lease-kept", What: "the ordering lease is not released after an event", Caught: "I8",
 		Workload: topics(scenarios.TopicLoad{Events: 2}), Seeds: 20,
 		Swallow: func(c store.Command) (store.Reply, bool) {
 			return store.Reply{Matched: 1}, c.Point == protocol.OrderRelease
@@ -216,12 +216,12 @@ var ofOrder = []Mutant{
 		Source: []Rewrite{{`Hint: indexClaimable, Sort: byDate,`, `Sort: bson.D{is("nextAttemptAt", int32(-1))},`}},
 	},
 	{
-		Name: "place-forgotten", What: "an event that gets a new stamp loses its place in an ordered topic for groups that come later", Caught: "I7",
+		Name: "place-forgotten", What: "an event that gets a new stamp loses its position in an ordered topic for groups that come later", Caught: "I7",
 		Workload: movedAway,
 		Source:   []Rewrite{{`bson.D{stampNow, is("$min", bson.D{is("firstSequence", old)})}`, `bson.D{stampNow}`}}, Seeds: 200,
 	},
 	{
-		Name: "moved-away", What: "a full batch is delivered before an event whose place is in front of it, and whose stamp comes later", Caught: "I7",
+		Name: "moved-away", What: "a full batch is delivered before an event that is ordered before it, and whose stamp comes later", Caught: "I7",
 		Workload: movedAway,
 		Package:  discoveryPackage,
 		Source:   []Rewrite{{`!p.Scan.full && !p.torn {`, `true {`}}, Seeds: 200,

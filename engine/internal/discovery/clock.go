@@ -10,7 +10,7 @@ import (
 
 const (
 	// slowestWrite is after how much elapsed time a stamp is late, whatever cluster time says. The
-	// rest of protocol.StuckWindow is a margin for clock drift and for reads from a deposed primary.
+	// rest of StuckWindow is a margin for clock drift and for reads from a deposed primary.
 	slowestWrite = protocol.StuckWindow * 3 / 4
 	// readingInterval bounds the readings that a Clock keeps.
 	readingInterval = protocol.StuckWindow / 24
