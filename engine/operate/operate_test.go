@@ -185,3 +185,15 @@ func TestARetryOutlivesItsOperatorAndItsEarlierAttempts(t *testing.T) {
 		}
 	})
 }
+
+func TestOverviewShowsWorkThatItCannotClassify(t *testing.T) {
+	inShop(t, func(ctx context.Context, s shop) {
+		must(0, s.Close())
+		must(s.collection("history").DeleteMany(ctx, bson.M{}))
+		late := bson.M{"topic": outage.Ledger.Topic, "sequence": bson.Timestamp{T: 1}, "unsettled": true}
+		must(s.collection("events").InsertMany(ctx, slices.Repeat([]bson.M{late}, 1005)))
+		if l := must(s.Client.Overview(ctx, outage.Ledger))[0]; l.Queued != 1 || l.Undiscovered != 1001 {
+			s.Errorf("want 1 queued for deliveries without attempts, and 1001 undiscovered: %+v", l)
+		}
+	})
+}

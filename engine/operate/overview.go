@@ -161,31 +161,34 @@ func (c *Client) undiscovered(ctx context.Context, s subscription, into *int) ([
 	topic, older := is("topic", s.Topic), doc("$lte", seen)
 	// Conditions follow the limit, so that the server cannot choose an index that grows with
 	// retention.
-	scan := func(indexed, then bson.E, stages ...any) counter {
-		return counter{into, c.events, append(bson.A{
+	late := func(indexed, then bson.E) []counter {
+		scan := bson.A{
 			doc("$match", bson.D{topic, indexed}), doc("$sort", doc("sequence", int32(1))),
 			doc("$limit", int32(MaxCount)), doc("$match", bson.D{then}),
-		}, stages...)}
-	}
-	unpassed, restamped := is("sequence", doc("$gt", passed)), is("firstSequence", older)
-	return []counter{
-		{into, c.events, matching(bson.D{
-			topic, is("sequence", doc("$gt", seen)), is("firstSequence", doc("$not", older)),
-		})},
-		scan(is("unsettled", true), is("$or", bson.A{ // the others are counted as restamped
-			doc("sequence", doc("$lte", passed)),
-			bson.D{is("sequence", older), is("firstSequence", doc("$exists", false))},
-		})),
-		scan(unpassed, restamped, doc("$limit", int32(mostLate)),
+		}
+		undelivered := bson.A{
+			doc("$limit", int32(mostLate)),
 			doc("$lookup", bson.D{
 				is("from", c.deliveries), is("localField", "_id"), is("foreignField", "eventId"),
 				is("pipeline", matching(doc("consumerGroup", s.Group))), is("as", "deliveries"),
 			}),
 			doc("$match", doc("deliveries", doc("$size", int32(0)))),
-		),
+		}
 		// Those that are not looked up count as one, so that zero means none.
-		scan(unpassed, restamped, doc("$skip", int32(mostLate)), doc("$limit", int32(1))),
-	}, err
+		rest := bson.A{doc("$skip", int32(mostLate)), doc("$limit", int32(1))}
+		return []counter{
+			{into, c.events, slices.Concat(scan, undelivered)}, {into, c.events, slices.Concat(scan, rest)},
+		}
+	}
+	newer := bson.D{topic, is("sequence", doc("$gt", seen)), is("firstSequence", doc("$not", older))}
+	return slices.Concat(
+		[]counter{{into, c.events, matching(newer)}},
+		late(is("unsettled", true), is("$or", bson.A{ // the others are counted as restamped
+			doc("sequence", doc("$lte", passed)),
+			bson.D{is("sequence", older), is("firstSequence", doc("$exists", false))},
+		})),
+		late(is("sequence", doc("$gt", passed)), is("firstSequence", older)),
+	), err
 }
 
 var anyStatus = is("status", doc("$in", bson.A{statusPending, statusSuccess, statusError}))
