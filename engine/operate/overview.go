@@ -141,7 +141,7 @@ func (c *Client) statusQuery(s subscription, counters []counter) store.Command {
 // mostLate bounds the events whose delivery an overview looks up one by one.
 const mostLate = 1000
 
-// undiscovered returns the stages that find events without a delivery. Most are newer than the
+// undiscovered returns the counters of events without a delivery. Most are newer than the
 // group's newest delivery; the stored cursor would not do, as it trails discovery by some seconds.
 // Late events, such as those of a long transaction, are older, and are marked or restamped.
 func (c *Client) undiscovered(ctx context.Context, s subscription, into *int) ([]counter, error) {
@@ -153,8 +153,7 @@ func (c *Client) undiscovered(ctx context.Context, s subscription, into *int) ([
 	for _, event := range s.Excluded {
 		known = append(known, event.Sequence)
 	}
-	passed := slices.MaxFunc(known, bson.Timestamp.Compare)
-	seen := passed
+	seen := slices.MaxFunc(known, bson.Timestamp.Compare)
 	if len(newest) > 0 && newest[0].Sequence != nil && newest[0].Sequence.After(seen) {
 		seen = *newest[0].Sequence
 	}
@@ -174,7 +173,7 @@ func (c *Client) undiscovered(ctx context.Context, s subscription, into *int) ([
 			}),
 			doc("$match", doc("deliveries", doc("$size", int32(0)))),
 		}
-		// Those that are not looked up count as one, so that zero means none.
+		// Those that are not looked up count as one.
 		rest := bson.A{doc("$skip", int32(mostLate)), doc("$limit", int32(1))}
 		return []counter{
 			{into, c.events, slices.Concat(scan, undelivered)}, {into, c.events, slices.Concat(scan, rest)},
@@ -183,11 +182,8 @@ func (c *Client) undiscovered(ctx context.Context, s subscription, into *int) ([
 	newer := bson.D{topic, is("sequence", doc("$gt", seen)), is("firstSequence", doc("$not", older))}
 	return slices.Concat(
 		[]counter{{into, c.events, matching(newer)}},
-		late(is("unsettled", true), is("$or", bson.A{ // the others are counted as restamped
-			doc("sequence", doc("$lte", passed)),
-			bson.D{is("sequence", older), is("firstSequence", doc("$exists", false))},
-		})),
-		late(is("sequence", doc("$gt", passed)), is("firstSequence", older)),
+		late(is("unsettled", true), is("sequence", older)),
+		late(is("sequence", doc("$gt", seen)), is("firstSequence", older)),
 	), err
 }
 
