@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -149,10 +150,14 @@ func idsOf(filter bson.D) (ids bson.A) {
 
 // interleaved lets others run between the documents of a batch of leases or outcomes.
 func interleaved(command store.Command) store.Command {
-	if command.Kind == store.Update && witnessed(command.Point) {
-		return byDocument(command)
+	// Without Multi, a server updates only one of the documents.
+	single := func(s store.Statement) bool { return !s.Multi && idsOf(s.Filter) != nil }
+	if command.Kind != store.Update || !witnessed(command.Point) ||
+		single(store.Statement{Filter: command.Filter, Multi: command.Multi}) ||
+		slices.ContainsFunc(command.Statements, single) {
+		return command
 	}
-	return command
+	return byDocument(command)
 }
 
 // interleaving gives the way of Config.Through the same steps as the direct one.

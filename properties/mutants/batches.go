@@ -32,6 +32,15 @@ var ofBatches = []Mutant{
 		Source:   []Rewrite{{`unsure = leased`, `unsure = nil`}}, Seeds: 200,
 	},
 	{
+		Name: "batch-fenced-in-silence", What: "a batch of successes that was fenced out counts as recorded", Caught: "I18",
+		Workload: scenarios.Workload{
+			Replicas: 2, JoinAt: time.Second, StayFor: 5 * time.Minute,
+			Topics: backlog(unordered, scenarios.Work{Time: time.Second}).Topics,
+		},
+		Faults: []faults.Fault{inject(faults.Freeze, protocol.AttemptSucceed, 1, 40*time.Second)},
+		Source: []Rewrite{{` || int(reply.Matched) < len(batch)`, ``}}, Seeds: 20,
+	},
+	{
 		Name: "prefetch-past-failure", What: "an ordered topic runs a prefetched event after a failure", Caught: "I7",
 		Workload: backlog(engine.SubscribeOptions{}, scenarios.Work{}),
 		Faults:   []faults.Fault{inject(faults.LoseCall, protocol.OrderClaim, 3, 0)},
