@@ -31,6 +31,7 @@ type silence struct {
 	at            time.Duration
 	point, answer string
 	over          bool // the task has gone on
+	due           bool // it must be reported before Close returns
 }
 
 // outcome is that of a handler that has returned.
@@ -74,10 +75,12 @@ func (u *unheard) Observe(s *State, event *journal.Event) {
 		})
 		u.forget(func(f silence) bool { return f.process == event.Process && f.isIn(text) })
 	case journal.ProcessClosing:
-		u.check(s, event.Process)
+		u.closing(s, event.Process)
 		u.checkOutcomes(s, event.Process)
+	case journal.ProcessClosed: // which a process may do by itself
+		u.check(s, event.Process)
 		fallthrough
-	case journal.ProcessDied, journal.ProcessClosed: // which a process may do by itself
+	case journal.ProcessDied:
 		// what the dead leave behind would tell states of the world apart that are the same
 		u.waiting = slices.DeleteFunc(u.waiting, func(c Claimer) bool { return c.Process == event.Process })
 		u.asked = slices.DeleteFunc(u.asked, func(f silence) bool { return f.process == event.Process })
@@ -151,11 +154,21 @@ func (f silence) isIn(report string) bool {
 	return strings.Contains(report, f.point) || purpose != "" && strings.Contains(report, purpose)
 }
 
-// check looks when the process is told to close: after that it may keep quiet. A task that gives
-// something back first reports after that.
+// closing marks the failures that precede Close. Later ones may go unreported, and so may that of a
+// task whose next command Close interrupts.
+func (u *unheard) closing(s *State, process int) {
+	u.asked = slices.DeleteFunc(u.asked, func(f silence) bool { return f.process == process })
+	for i, f := range u.failures {
+		interrupted := slices.Contains(u.waiting, Claimer{Process: process, Task: f.task})
+		if f.process == process && s.latest(f.at) < s.Now && !interrupted {
+			u.failures[i].due = true
+		}
+	}
+}
+
 func (u *unheard) check(s *State, process int) {
 	for _, f := range u.failures {
-		if f.process == process && s.latest(f.at) < s.Now && !slices.Contains(u.waiting, Claimer{Process: process, Task: f.task}) {
+		if f.process == process && f.due {
 			s.Violate("expected a report that %s failed in %s at %v; saw none for: %s",
 				f.point, s.Journal.ProcessName(process), f.at, f.answer)
 		}
