@@ -63,6 +63,7 @@ func (x *execution) claim(ctx context.Context, owner string, command store.Comma
 	w := x.workers
 	command.Kind, command.Collection = cmp.Or(command.Kind, store.FindAndModify), w.collections.history
 	command.Pipeline = x.newLease(owner, fields)
+	command.NoRetry = !command.Upsert // an upsert is never a no-op
 	reply, err := w.run(ctx, command)
 	tooLate := store.HasCode(err, store.CodeConversionFailure) // for the fast path
 	if tooLate {

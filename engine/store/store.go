@@ -84,6 +84,9 @@ type Command struct {
 	// ReturnBefore makes FindAndModify answer the document as it was; otherwise it answers
 	// the document as it became.
 	ReturnBefore bool
+	// NoRetry keeps a driver from resending FindAndModify. A server does not deduplicate a write
+	// that matched nothing, so a retry can report no match while the delayed original still applies.
+	NoRetry bool
 
 	Documents []bson.D // for Insert
 	// for Update: several updates in one command, instead of one in the fields above

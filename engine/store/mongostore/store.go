@@ -17,7 +17,7 @@
 // Single-document writes and reads go through the driver's typed methods, since those are the ones
 // that the driver retries once, with a transaction number that lets the server recognise the second
 // sending of a write. Its RunCommand is never retried; it serves for what is not retryable in the
-// first place.
+// first place, and for commands with NoRetry.
 //
 // The client's own settings for retrying stay as they are: with retryWrites=false in the connection
 // string, a lost reply is an unknown outcome at once.
@@ -57,14 +57,15 @@ func New(database *mongo.Database) *Store {
 	majority.Journal = &journal
 	return &Store{
 		// Lists of collections have no read preference of their own.
-		database: database.Client().Database(database.Name(), options.Database().SetReadPreference(readpref.Primary())),
+		database: database.Client().Database(database.Name(), options.Database().
+			SetReadPreference(readpref.Primary()).
+			// Filters and updates mean the same whatever encoding the client was configured with.
+			SetBSONOptions(&options.BSONOptions{}).
+			SetRegistry(bson.NewRegistry())),
 		pinned: options.Collection().
 			SetReadPreference(readpref.Primary()).
 			SetReadConcern(readconcern.Majority()).
-			SetWriteConcern(majority).
-			// Filters and updates mean the same whatever encoding the client was configured with.
-			SetBSONOptions(&options.BSONOptions{}).
-			SetRegistry(bson.NewRegistry()),
+			SetWriteConcern(majority),
 	}
 }
 
@@ -223,6 +224,9 @@ func (s *Store) updateSeveral(ctx context.Context, c store.Command) (store.Reply
 }
 
 func (s *Store) findAndModify(ctx context.Context, c store.Command) (store.Reply, error) {
+	if c.NoRetry && !s.InTransaction(ctx) { // statements of a transaction are never retried
+		return s.findAndModifyOnce(ctx, c)
+	}
 	how := options.FindOneAndUpdate().SetComment(comment(c.Point)).SetUpsert(c.Upsert).SetHint(hint(c))
 	if !c.ReturnBefore {
 		how.SetReturnDocument(options.After)

@@ -311,6 +311,8 @@ func TestWhatTheDriverSends(t *testing.T) {
 		{Kind: store.Update, Statements: []store.Statement{{Filter: one, Update: set, Upsert: true, Multi: true}, {Pipeline: pipeline, Multi: true}}, Unordered: true},
 		{Kind: store.FindAndModify, Update: set},
 		{Kind: store.FindAndModify, Filter: one, Sort: by, Projection: by, Pipeline: pipeline, Upsert: true, ReturnBefore: true},
+		{Kind: store.FindAndModify, Update: set, NoRetry: true},
+		{Kind: store.FindAndModify, Filter: one, Sort: by, Projection: by, Pipeline: pipeline, Upsert: true, ReturnBefore: true, Hint: "_id_", NoRetry: true},
 		{Kind: store.Find},
 		{Kind: store.Find, Filter: one, Sort: by, Limit: 5, Projection: by, Hint: "_id_", After: bson.Timestamp{T: 1, I: 2}},
 		{Kind: store.Aggregate, Pipeline: []bson.D{{{Key: "$match", Value: one}}}, After: bson.Timestamp{T: 1, I: 2}},
