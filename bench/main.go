@@ -1,5 +1,5 @@
 // Command bench compares the engine with a bare findAndModify queue and with River, on real
-// servers. It drains a backlog of no-op jobs, then times isolated ones. run.sh starts the servers.
+// servers. It drains a backlog of jobs, then times isolated ones. run.sh starts the servers.
 package main
 
 import (
@@ -21,6 +21,7 @@ var (
 	jobs     = flag.Int("jobs", 3000, "size of the backlog; an ordered topic gets a tenth")
 	isolated = flag.Int("isolated", 50, "isolated jobs to time in each round")
 	rounds   = flag.Int("rounds", 3, "rounds; the table shows the median throughput")
+	work     = flag.Duration("work", 0, "mean time that a handler sleeps, uniform up to twice that")
 	baseline = flag.String("baseline", "", "this program built on another engine, for paired runs")
 	consumer = flag.String("consumer", "", "internal: run as a consumer process")
 )

@@ -83,7 +83,7 @@ type fleet struct {
 
 // add starts a consumer and waits until it is ready.
 func (f *fleet) add(program, spec string) error {
-	process := exec.Command(program, "-consumer", spec)
+	process := exec.Command(program, "-consumer", spec, "-work", work.String())
 	process.Stderr = os.Stderr
 	input, inputErr := process.StdinPipe()
 	output, outputErr := process.StdoutPipe()
@@ -139,6 +139,9 @@ func consume(ctx context.Context) error {
 		heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 		metrics.Read(heap)
 		fmt.Println(j.Number, time.Now().UnixNano()-j.Sent, heap[0].Value.Uint64())
+		if *work > 0 {
+			time.Sleep(rand.N(2 * *work))
+		}
 	})
 	if err != nil {
 		return err
