@@ -32,8 +32,8 @@ type batch[R any] struct {
 }
 
 // do returns after some worker's send has handled the request, or has panicked. busy says that
-// other workers may be about to join.
-func (b *batcher[R]) do(c *core, request R, busy bool, send func([]R)) {
+// other workers may be about to join. linger, if not nil, can keep a new batch open for longer.
+func (b *batcher[R]) do(c *core, request R, busy bool, linger func(), send func([]R)) {
 	if joined := b.open; joined != nil && len(joined.requests) < largestBatch {
 		joined.requests = append(joined.requests, request)
 		for !joined.done {
@@ -42,7 +42,7 @@ func (b *batcher[R]) do(c *core, request R, busy bool, send func([]R)) {
 		return
 	}
 	own := &batch[R]{requests: []R{request}, signal: c.host.NewSignal()}
-	b.gather(c, own, busy)
+	b.gather(c, own, busy, linger)
 	b.inFlight++
 	defer func() {
 		own.done = true
@@ -55,7 +55,7 @@ func (b *batcher[R]) do(c *core, request R, busy bool, send func([]R)) {
 }
 
 // gather keeps the batch open while others are in flight, and then while yielding makes it grow.
-func (b *batcher[R]) gather(c *core, own *batch[R], busy bool) {
+func (b *batcher[R]) gather(c *core, own *batch[R], busy bool, linger func()) {
 	if b.landed == nil {
 		b.landed = c.host.NewSignal()
 	}
@@ -63,12 +63,23 @@ func (b *batcher[R]) gather(c *core, own *batch[R], busy bool) {
 	if b.inFlight > 0 {
 		b.landed.Wait(context.Background(), min(batchDelay, c.options.LockTimeout/100))
 	}
+	if linger != nil {
+		linger()
+	}
 	for size := 0; busy && size < len(own.requests); {
 		size = len(own.requests)
 		_ = c.host.Sleep(c.context, 0)
 	}
 	if b.open == own {
 		b.open = nil
+	}
+}
+
+// drain waits until no batch is open or in flight, for at most limit.
+func (b *batcher[R]) drain(c *core, limit time.Duration) {
+	until := c.host.Monotonic() + limit
+	for ; limit > 0 && (b.open != nil || b.inFlight > 0); limit = until - c.host.Monotonic() {
+		b.landed.Wait(context.Background(), limit)
 	}
 }
 

@@ -23,6 +23,8 @@ const (
 	// batchTries is how often a worker loses a race for candidates before it claims alone. Then
 	// the server picks the attempt, so there is no race to lose.
 	batchTries = 8
+	// successDelay is the longest that a claim waits for workers that record their success.
+	successDelay = 3 * batchDelay
 )
 
 // claimQueue is the state of the batched claims of an unordered topic.
@@ -30,6 +32,7 @@ type claimQueue struct {
 	batcher[*claimRequest]
 	candidates []attemptDocument // oldest first
 	expires    time.Duration     // when the candidates are too old
+	contended  bool              // a race was lost since the last scan
 	aloneUntil time.Duration     // no batches before
 }
 
@@ -48,7 +51,7 @@ func (w *workers) claimUnordered(ctx context.Context, topic *topicState, owner s
 	for try := 0; try < batchTries && w.host.Monotonic() >= topic.claims.aloneUntil; try++ {
 		request := &claimRequest{failed: true}
 		busy := topic.running > 1 || len(w.work.known) > 0 && w.options.Workers > 1
-		topic.claims.do(w.core, request, busy, func(batch []*claimRequest) {
+		topic.claims.do(w.core, request, busy, w.awaitSuccesses, func(batch []*claimRequest) {
 			if w.host.Monotonic() >= topic.claims.expires {
 				topic.claims.candidates = nil
 			}
@@ -75,6 +78,15 @@ func (w *workers) claimUnordered(ctx context.Context, topic *topicState, owner s
 	return w.claimOldest(ctx, topic, owner)
 }
 
+// awaitSuccesses lets the workers that are recording a success join a claim. Handlers never end at
+// quite the same time, so without it batches split and stay split. While a handler runs, the
+// database is not the bottleneck, and waiting would only idle a worker.
+func (w *workers) awaitSuccesses() {
+	if w.handling == 0 {
+		w.successes.drain(w.core, min(successDelay, w.options.LockTimeout/100))
+	}
+}
+
 // claimBatch leases a candidate for each request, as far as there are any.
 func (w *workers) claimBatch(ctx context.Context, topic *topicState, owner string, batch []*claimRequest) error {
 	q := &topic.claims
@@ -98,6 +110,7 @@ func (w *workers) claimBatch(ctx context.Context, topic *topicState, owner strin
 		// Another process works on the same candidates: move away from it by a random distance.
 		// The next scan starts at the oldest again.
 		q.take(int(hash(w.host.NewID()) % uint32(len(q.candidates)/2+1)))
+		q.contended = true
 	}
 	return err
 }
@@ -111,13 +124,17 @@ func (q *claimQueue) take(most int) (taken []attemptDocument) {
 var candidateFields = up("deliveryId", "eventId", "topic", "attempt")
 
 func (w *workers) scanCandidates(ctx context.Context, topic *topicState, batch int) error {
+	q, size := &topic.claims, batch
+	if q.contended { // there must be room to move away from other processes
+		size, q.contended = w.options.Workers, false
+	}
 	reply, err := w.run(ctx, store.Command{
 		Point: protocol.AttemptScan, Kind: store.Find, Collection: w.collections.history,
 		Filter: claimable(w.ofGroup, is("topic", topic.name)), Sort: byDate, Hint: indexClaimable,
-		Projection: candidateFields, Limit: int64(min(candidateBatches*batch, mostCandidates)),
+		Projection: candidateFields, Limit: int64(min(candidateBatches*size, mostCandidates)),
 	})
 	// A concurrent scan may have refilled the buffer, and this result has what was taken since.
-	if q := &topic.claims; err == nil && len(q.candidates) < batch {
+	if err == nil && len(q.candidates) < batch {
 		q.candidates, q.expires = decodeAttempts(reply.Documents), w.host.Monotonic()+protocol.CandidateLifetime
 	}
 	return err

@@ -22,7 +22,7 @@ func (x *execution) succeed() error {
 	case x.prefetched:
 		w.succeedAll([]*success{own})
 	case x.order == nil:
-		w.successes.do(w.core, own, x.topic.running > 1, func(batch []*success) {
+		w.successes.do(w.core, own, x.topic.running > 1, nil, func(batch []*success) {
 			if len(batch) == 1 {
 				own.done, own.err = true, x.succeedAlone()
 				return

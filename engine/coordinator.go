@@ -221,6 +221,9 @@ func (c *coordinator) untilNextPass() time.Duration {
 	if len(c.news.due) > 0 {
 		next = min(next, c.news.due[0].at)
 	}
+	if c.news.retryAt != 0 {
+		next = min(next, c.news.retryAt)
+	}
 	if notices := c.discovery.notices; len(notices) > 0 {
 		next = min(next, notices[0].at)
 	}

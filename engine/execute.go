@@ -60,6 +60,7 @@ func (x *execution) handle(event eventDocument) error {
 	defer cancel(nil)
 	deliver := x.topic.deliver
 	x.task("handler", func() { x.call(ctx, deliver, event) })
+	w.handling++
 	for x.outcome == nil {
 		left := x.deadline - w.host.Monotonic()
 		if x.lost || left <= 0 {
@@ -69,6 +70,7 @@ func (x *execution) handle(event eventDocument) error {
 		}
 		x.signal.Wait(context.Background(), left)
 	}
+	w.handling--
 	return x.record(*x.outcome)
 }
 

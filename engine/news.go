@@ -17,7 +17,8 @@ type news struct {
 	signal    host.Signal
 	ready     bool // there may be something to discover
 	announced []announcement
-	due       []dueAttempt // ascending
+	due       []dueAttempt  // ascending
+	retryAt   time.Duration // monotonic time at which to become ready, or zero
 }
 
 // wake says that there may be something to discover.
@@ -78,9 +79,12 @@ func (n *news) dueIn(wait time.Duration, topic *topicState) {
 // mostDue is how many retries are remembered. Polling finds the others.
 const mostDue = 10_000
 
-// fallDue wakes the workers for what has become claimable by now.
+// fallDue wakes the workers for what has become claimable by now, and retries a scan if that is due.
 func (n *news) fallDue() {
 	now := n.host.Monotonic()
+	if n.retryAt != 0 && n.retryAt <= now {
+		n.ready, n.retryAt = true, 0
+	}
 	for len(n.due) > 0 && n.due[0].at <= now {
 		n.work.claimable(n.due[0].topic, 1)
 		n.due = n.due[1:]

@@ -23,6 +23,7 @@ type workers struct {
 	doubts        *doubts
 
 	successes batcher[*success]
+	handling  int // running handlers
 }
 
 // workLoop is a worker: it claims one attempt, executes it, and claims the next.
