@@ -19,7 +19,6 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2 # for MongoDB
       - uses: mamba-org/setup-micromamba@v2 # installs MongoDB
       - run: .ci/run
 
