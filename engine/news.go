@@ -79,7 +79,7 @@ func (n *news) dueIn(wait time.Duration, topic *topicState) {
 // mostDue is how many retries are remembered. Polling finds the others.
 const mostDue = 10_000
 
-// fallDue wakes the workers for what has become claimable by now, and retries a scan if that is due.
+// fallDue wakes the workers for what has become claimable by now, and asks for a scan that is due.
 func (n *news) fallDue() {
 	now := n.host.Monotonic()
 	if n.retryAt != 0 && n.retryAt <= now {
