@@ -53,18 +53,27 @@ func notSimulated() string {
 
 func (h *hunt) notTried() map[faults.Kind]string {
 	reasons := map[faults.Kind]string{}
+	sites := allSites(h.baseline)
+	sampled := h.engine && h.options.Strategy != Places && h.options.Strategy != Exhaustive // by enginePlans
 	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
+		applies := slices.ContainsFunc(h.alone, func(f faults.Fault) bool { return f.Kind == entry.Kind })
 		switch kind := entry.Kind; {
 		case h.report.Tried[kind] > 0:
 		case !h.options.allows(kind), kind == faults.RedisFailover && !h.seen.searches(kind) &&
-			slices.ContainsFunc(commandSites(h.baseline), func(s site) bool { return s.of(ofRedis) }):
+			slices.ContainsFunc(sites, func(s site) bool { return s.of(ofRedis) }):
 			reasons[kind] = "turned off"
 		case !simos.Available() && (kind == faults.SetClock || kind == faults.Terminate):
 			reasons[kind] = "not simulated"
-		case slices.ContainsFunc(h.alone, func(f faults.Fault) bool { return f.Kind == kind }):
+		case !h.engine && needs[kind].what == anEngine.what:
+			reasons[kind] = "needs an engine"
+		case sampled && slices.Contains(explore.Everything().Kinds, kind) && kind != faults.Delete && kind != faults.Resign:
+			reasons[kind] = "in no random plan that ran"
+		case applies && h.engine && h.options.Strategy == "" && kind != faults.Terminate:
+			reasons[kind] = "only by Strategy places"
+		case applies:
 			reasons[kind] = "not reached"
-		case slices.ContainsFunc(h.injections, func(in injection) bool { return in.kind == kind }),
-			!h.engine && needs[kind].what == anEngine.what:
+		case !h.engine && slices.ContainsFunc(h.injections, func(in injection) bool { return in.kind == kind }),
+			needs[kind].met != nil && !slices.ContainsFunc(sites, func(s site) bool { return effective(kind, s, h.engine) }):
 			reasons[kind] = "no injection point"
 		default:
 			reasons[kind] = "only by Options.Plan"

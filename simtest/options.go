@@ -15,9 +15,10 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// Options adjusts Check. The zero value injects every fault at each call, then tries 100 faults in
-// recovery code, 100 random schedules and 100 pairs of faults. In a world with an engine it
-// injects a crash at every step, then tries 100 random plans.
+// Options adjusts Check. The zero value injects the default faults at each call, then tries 100
+// faults in recovery code, 100 random schedules and 100 pairs of faults. In a world with an engine
+// it injects a crash at every step, loses each request and reply of your own calls, then tries
+// 100 random plans. Report.NotTried lists what it left out.
 //
 // A field that names an environment variable takes its default from there.
 type Options struct {
@@ -64,7 +65,7 @@ type Strategy string
 
 // The strategies are those of simrun explore.
 const (
-	// Places injects each fault alone at each injection point.
+	// Places injects each default fault alone at each injection point.
 	Places Strategy = "places"
 	// Exhaustive adds every single change of the schedule, and every pair of faults.
 	Exhaustive Strategy = "exhaustive"

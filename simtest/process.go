@@ -15,7 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongodriver"
 )
 
-// Process is one life of a simulated process, as its main function sees it.
+// Process is one incarnation of a simulated process, as its main function sees it.
 type Process struct {
 	world      *World
 	sim        *sim.Process
@@ -54,7 +54,7 @@ func (p *Process) Name() string {
 	return p.sim.Name()
 }
 
-// Life counts the lives of the process from 1.
+// Life counts the incarnations of the process from 1.
 func (p *Process) Life() int { return p.life }
 
 // Mongo returns the process's client of the world's MongoDB: MongoDB's own driver, with its

@@ -162,7 +162,7 @@ func (w *World) AtLeastOnce(invariant string, jobs ...string) *Tally {
 	return t
 }
 
-// Sequence is a row of numbers that only grow.
+// Sequence checks that numbers are monotonic.
 type Sequence struct {
 	mutex  sync.Mutex
 	last   int64

@@ -80,6 +80,10 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 		t.Error("violated: " + Describe(smallest) + replayLine(t.Name(), smallest) + reportOf(t.Name(), smallest) + keep(t.Name(), smallest))
 	}
 	for _, fault := range report.Unstruck {
+		if names := report.Journal.Processes; fault.Process != faults.AnyProcess && !slices.Contains(names, fault.Process) {
+			t.Errorf("this fault of Options.Plan names an unknown process: %s; the world has %q", fault, names)
+			continue
+		}
 		t.Errorf("the run never reached the injection point of this fault of Options.Plan: %s", fault)
 	}
 	for _, fault := range report.Ineffective {

@@ -239,7 +239,11 @@ func (s *story) answer(task int, reply *journal.Reply) string {
 
 func inWords(fault faults.Fault) string {
 	entry, _ := faults.Lookup(fault.Kind)
-	text := string(fault.Kind) + ": " + entry.What
+	text := string(fault.Kind)
+	if fault.Point != "" {
+		text += fmt.Sprintf(", %s %s", fault.Position, fault.Point)
+	}
+	text += ": " + entry.What
 	if fault.Span != 0 {
 		text += "; " + entry.Span + " " + fault.Span.String()
 	}

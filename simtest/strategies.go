@@ -50,11 +50,14 @@ func (h *hunt) standard() {
 	})
 }
 
-// standardWithEngine injects fewer kinds of faults at each step: the engine has many steps, and its
-// own tests cover the rest.
+// standardWithEngine enumerates fewer kinds of faults: the engine has many steps, and its own tests
+// cover the rest.
 func (h *hunt) standardWithEngine() {
 	h.deadline = time.Time{}
 	h.crashes()
+	h.stage("lost requests and replies", h.each(slices.DeleteFunc(slices.Clone(h.alone), func(f faults.Fault) bool {
+		return backendOf(f.Point) == ofEngine || f.Kind != faults.LoseCall && f.Kind != faults.LoseReply
+	})), h.shard)
 	sites := slices.DeleteFunc(allSites(h.baseline), func(s site) bool { return !s.of(ofProcess) })
 	for _, w := range explore.Windows(h.baseline) {
 		if w.Point == protocol.HandlerStart && w.Position == faults.After {
