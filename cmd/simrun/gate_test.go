@@ -30,7 +30,7 @@ mutants: [success-without-token]
 	for range 2 {
 		folder := t.TempDir()
 		exit, out, problems := simrun("gate", file, "--report", folder)
-		if exit != exitHolds || !strings.Contains(out, "THE GATE IS OPEN") {
+		if exit != exitHolds || !strings.Contains(out, "GATE PASSED") {
 			t.Fatalf("exit %d, %s\n%s", exit, problems, out)
 		}
 		results, err := os.ReadFile(filepath.Join(folder, "results.json"))
@@ -65,7 +65,7 @@ func TestOld(t *testing.T)   { t.Log("testdata/simtest/TestOld/1.txt has no use 
 	if exit != exitViolated {
 		t.Errorf("exit %d, %s", exit, problems)
 	}
-	for _, want := range []string{"TestBad/one: x_test.go:6: two holders", "reproduce simrun test example -run '^TestBad$/^one$'", "injection points were reached", "tests      2 of 7 tests passed, 3 SKIPPED, 2 FAILED", "after 1 of 9 single faults", "TestOld/1.txt has no use", "THE GATE IS CLOSED"} {
+	for _, want := range []string{"TestBad/one: x_test.go:6: two holders", "reproduce simrun test example -run '^TestBad$/^one$'", "injection points were reached", "tests      2 of 7 tests passed, 3 SKIPPED, 2 FAILED", "after 1 of 9 single faults", "TestOld/1.txt has no use", "GATE FAILED"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("it lacks %q:\n%s", want, out)
 		}

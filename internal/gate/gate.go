@@ -42,16 +42,8 @@ type step func(context.Context) error
 // Run runs all stages, also after one has failed.
 func (g *Gate) Run(ctx context.Context, out, problems io.Writer) (passed bool, err error) {
 	g.problems = problems
-	for _, stage := range g.stages {
-		began, before := time.Now(), len(g.findings.Results)
-		for _, step := range stage.steps {
-			if err := step(ctx); ctx.Err() != nil {
-				return false, errors.New("interrupted")
-			} else if err != nil {
-				return false, fmt.Errorf("%s: %w", stage.name, err)
-			}
-		}
-		printStage(out, stage.name, g.findings.Results[before:], time.Since(began))
+	if err := g.runStages(ctx, out); err != nil {
+		return false, err
 	}
 	if g.Report != "" {
 		err = errors.Join(g.findings.Write(g.Report), chaosrun.WritePages(g.Report, g.pages),
@@ -62,14 +54,36 @@ func (g *Gate) Run(ctx context.Context, out, problems io.Writer) (passed bool, e
 	}
 	switch results := g.findings.Results; {
 	case slices.ContainsFunc(results, fails):
-		fmt.Fprintln(out, "\nTHE GATE IS CLOSED: see the lines with FAIL.")
+		fmt.Fprintln(out, "\nGATE FAILED: see the lines with FAIL.")
 		return false, err
 	case slices.ContainsFunc(results, func(r reports.Result) bool { return r.Skipped != "" }):
-		fmt.Fprintln(out, "\nTHE GATE IS OPEN: no check failed. The lines with SKIP were not checked.")
+		fmt.Fprintln(out, "\nGATE PASSED: no check failed. The lines with SKIP were not checked.")
 	default:
-		fmt.Fprintln(out, "\nTHE GATE IS OPEN: all checks passed.")
+		fmt.Fprintln(out, "\nGATE PASSED: all checks passed.")
 	}
 	return true, err
+}
+
+func (g *Gate) runStages(ctx context.Context, out io.Writer) (err error) {
+	if g.Report != "" {
+		record, removeErr := replacePages(g.Report)
+		if removeErr != nil {
+			return removeErr
+		}
+		defer func() { err = errors.Join(err, record()) }()
+	}
+	for _, stage := range g.stages {
+		began, before := time.Now(), len(g.findings.Results)
+		for _, step := range stage.steps {
+			if err := step(ctx); ctx.Err() != nil {
+				return errors.New("interrupted")
+			} else if err != nil {
+				return fmt.Errorf("%s: %w", stage.name, err)
+			}
+		}
+		printStage(out, stage.name, g.findings.Results[before:], time.Since(began))
+	}
+	return nil
 }
 
 // fails is true for a violation, and for an inconclusive chaos run.
