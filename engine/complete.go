@@ -141,7 +141,7 @@ func (x *execution) complete(point store.Point, status string, why *failure) (at
 			}
 			return ended, err
 		case err == nil:
-			return attemptDocument{}, x.leaseLost("its " + status + " was fenced out, and the event may be handled again")
+			return attemptDocument{}, x.fencedOut(status)
 		case w.context.Err() != nil || w.host.Monotonic() >= until:
 			w.deliveries.tear(x.delivery.id)
 			return attemptDocument{}, err
@@ -151,6 +151,14 @@ func (x *execution) complete(point store.Point, status string, why *failure) (at
 			return attemptDocument{}, err
 		}
 	}
+}
+
+func (x *execution) fencedOut(status string) error {
+	what := "its " + status + " was fenced out"
+	if x.topic.subscription.policy.delivery != string(AtMostOnce) {
+		what += ", and the event may be handled again"
+	}
+	return x.leaseLost(what)
 }
 
 // fence is the filter that only the holder of the lease matches.
@@ -183,7 +191,7 @@ func (x *execution) verify(status string, why *failure) (attemptDocument, error)
 	}
 	ended := decodeAttempt(found)
 	if found == nil || (why != nil && ended.errorCode != why.code) {
-		return attemptDocument{}, x.leaseLost("its " + status + " was fenced out, and the event may be handled again")
+		return attemptDocument{}, x.fencedOut(status)
 	}
 	w.attemptEnded(ended)
 	return ended, nil

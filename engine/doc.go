@@ -44,6 +44,7 @@
 //
 // # Stored fields
 //
+// The four collections are orionjs.pulse.events and so on, unless Options.CollectionPrefix is set.
 // Collections and indexes are those of Pulse 4.4.3 (TypeScript), so replicas of both kinds can
 // share a database. Pulse ignores the fields with a star. Each document has a string _id, a topic
 // and a createdAt; all but events have a consumerGroup. TTL indexes delete by expiresAt.
@@ -88,4 +89,6 @@
 //	lockOwner, lockToken, lockedAt, lockedUntil, heartbeatAt   the lease; a batch shares a token
 //	startedAt, endedAt, durationMs
 //	error   code, name, message, stack, permanent*, retryAfterMs*
+//
+// A lockOwner that ends in fe9ce002 is a worker that obeys operators' actions.
 package engine

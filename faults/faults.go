@@ -1,8 +1,8 @@
 // Package faults is the catalogue of what can go wrong in a simulated run, and the plan that says
 // what does.
 //
-// It is plain data: a plan can be enumerated, drawn at random, shrunk, printed, saved beside a test
-// and replayed. The simulator (package sim) makes faults happen.
+// It is plain data: a plan can be enumerated, randomized, shrunk, printed, saved beside a test and
+// replayed. The simulator (package sim) makes faults happen.
 package faults
 
 import (
@@ -70,7 +70,7 @@ const (
 	LoseRequest = LoseCall
 )
 
-// Position is where around a point a fault strikes.
+// Position is where around a point a fault is injected.
 type Position string
 
 const (
@@ -89,7 +89,7 @@ var Positions = []Position{Before, Unanswered, After}
 type Entry struct {
 	Kind Kind
 	What string
-	// Positions where it can strike around a point; none for faults of the notification stream.
+	// Positions where it can be injected; none for faults of the notification stream.
 	Positions []Position
 	// Span is what Fault.Span means, or empty if the fault has none.
 	Span string
@@ -101,8 +101,8 @@ type Entry struct {
 	Most time.Duration
 	// Stream says that occurrences count the notifications of a process, not its calls at a point.
 	Stream bool
-	// Breaks says which promise the fault breaks by itself; such faults are only for scenarios that
-	// say so.
+	// Breaks says which guarantee the fault breaks by itself; such faults are only for scenarios
+	// that say so.
 	Breaks string
 	// Shrinks says how a plan with the fault is made simpler.
 	Shrinks string
@@ -221,9 +221,8 @@ func (k Kind) Canonical() Kind {
 type Fault struct {
 	Kind    Kind
 	Process string // its name in the world
-	Point   string // where, for faults that strike around a point
-	// Occurrence says which visit of the process to the point strikes (or which notification), from
-	// 1.
+	Point   string // where, for faults that are injected at a point
+	// Occurrence counts the process's visits to the point, or its notifications, from 1.
 	Occurrence int
 	Position   Position
 	Span       time.Duration
@@ -271,7 +270,7 @@ func (f Fault) Validate() error {
 		return nil
 	}
 	if f.Point == "" {
-		return fmt.Errorf("%w: %s: point is empty; allowed: a step of the protocol", ErrInvalid, f.Kind)
+		return fmt.Errorf("%w: %s: point is empty; allowed: an injection point, such as driver.update or attempt.claim", ErrInvalid, f.Kind)
 	}
 	if method, driver := strings.CutPrefix(f.Point, "driver."); driver && methods.Suggest(method) != "" {
 		return fmt.Errorf("%w: %s: point %q; allowed: driver. and a command of MongoDB%s", ErrInvalid, f.Kind, f.Point, methods.Suggest(method))

@@ -16,8 +16,8 @@ const (
 	// Listed runs tasks in the order in which they became ready, except where the plan lists a
 	// Choice. The default.
 	Listed Schedule = "listed"
-	// Seeded draws the deviations from the run's seed. What was drawn is recorded, so that the run
-	// can be said again as a Listed plan.
+	// Seeded deviates at random, by the run's seed. Its choices are recorded, so that the run can
+	// be replayed as a Listed plan.
 	Seeded Schedule = "seeded"
 	// Slow is Seeded, and now and then the clock moves on although tasks are ready, as if all of
 	// them were slow.
@@ -26,8 +26,8 @@ const (
 	// Plan.Depth−1 random steps the task whose turn it is becomes the lowest. A bug that needs d
 	// ordering constraints is found by a run of depth d with a probability of at least 1/(n·kᵈ⁻¹),
 	// for n tasks and k steps (Burckhardt, Kothari, Musuvathi and Nagarakatte, "A Randomized
-	// Scheduler with Probabilistic Guarantees of Finding Bugs", ASPLOS 2010). As with Seeded, what
-	// was drawn is recorded.
+	// Scheduler with Probabilistic Guarantees of Finding Bugs", ASPLOS 2010). As with Seeded, its
+	// choices are recorded.
 	Priorities Schedule = "priorities"
 )
 

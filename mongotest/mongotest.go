@@ -34,7 +34,7 @@ type Options struct {
 	//
 	//	lose-reply command=insert collection=orders
 	//
-	// A fault that never strikes fails the test, since it then shows nothing.
+	// A fault that never fires fails the test, since it then shows nothing.
 	Faults string
 	// Load is a folder that mongodump has written. Its collections are there from the start.
 	Load string

@@ -200,7 +200,7 @@ func (l *lanes) attempt(s *properties.State, event *journal.Event) {
 		return
 	}
 	if held != nil {
-		ends := "given back"
+		ends := "released"
 		if now.Status != "pending" {
 			ends = now.Status
 		}
@@ -226,7 +226,7 @@ func (l *lanes) order(s *properties.State, event *journal.Event) {
 		held.until = lease.Until
 		return
 	case held != nil:
-		l.finish(key, event, "given back")
+		l.finish(key, event, "released")
 		fallthrough
 	default:
 		if lease.Token != "" {

@@ -116,7 +116,7 @@ func (s *Summary) WriteText(out io.Writer) error {
 	b.WriteString("\n")
 	atLeastOnce := strings.HasPrefix(s.Variant, string(engine.AtLeastOnce))
 	if again := slices.ContainsFunc(s.Events, func(event scenarios.Outcome) bool { return event.Effects > 1 }); again && atLeastOnce && s.Holds {
-		b.WriteString("A side effect happened more than once. At-least-once delivery allows that:\n\n")
+		b.WriteString("A side effect happened more than once. At-least-once delivery allows that.\n\n")
 	}
 	for _, fault := range s.Unstruck {
 		fmt.Fprintf(&b, "  --    fault not triggered: %s\n", fault)

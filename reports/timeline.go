@@ -218,7 +218,7 @@ func (t *timeline) written(write *journal.Write) string {
 	case string(protocol.DeliverySucceed), string(protocol.DeliveryFail):
 		return fmt.Sprintf("ends the delivery of %s: %s", t.name(document.Text(d, "eventId")), document.Text(d, "status"))
 	case string(protocol.RetentionDelivery):
-		return "sets when the delivery of " + t.name(document.Text(d, "eventId")) + " expires"
+		return "sets the expiry of the delivery of " + t.name(document.Text(d, "eventId"))
 	case string(protocol.SubscriptionCreate):
 		if isNew {
 			return "subscribes group " + document.Text(d, "consumerGroup") + " to " + document.Text(d, "topic")

@@ -79,7 +79,7 @@ var deliveries = []Scenario{
 		Title: "a worker's heartbeat hangs, it loses its lease, and its late success is fenced out",
 		Story: "The handler works for 45 s and ignores its context. Its first heartbeat hangs, so its lease of 30 s expires: the attempt " +
 			"becomes worker_lost and another worker runs the next one. When the stale handler returns, its success carries a token that no " +
-			"longer matches, and is refused.",
+			"longer matches, and is refused. At most once: the delivery ends without another run.",
 		Workload: Workload{Topics: []TopicLoad{{Do: Work{Time: 45 * time.Second, Stubborn: true}}}},
 		Faults: []faults.Fault{{
 			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
@@ -189,7 +189,7 @@ var deliveries = []Scenario{
 	{
 		Name:  "partition",
 		Title: "the worker is partitioned from the database while its handler runs",
-		Story: "The handler works for 20 s. A partition of 10 s drops its first heartbeat. The " +
+		Story: "The handler works for 22 s. A partition of 9 s drops its first heartbeat. The " +
 			"second arrives before the lease expires, so the handler is not disturbed.",
 		Workload: Workload{Topics: []TopicLoad{{Do: Work{Time: 22 * time.Second}}}},
 		Faults: []faults.Fault{{

@@ -86,10 +86,11 @@ func Matrix(results []planting.Result, width int) string {
 		}
 	}
 	var b strings.Builder
-	row := wideRow
+	row, legend := wideRow, "KILL: the invariant that must kill it; x: another that does. "+
+		"run: the run that killed it;\nfaults, choices: the size of its shrunk plan.\n"
 	const others = 34 + 33 // the name, and what follows the properties
 	if width > 0 && width < others+6*len(columns) {
-		row = narrowRow
+		row, legend = narrowRow, ""
 	}
 	b.WriteString(row(planting.Result{Name: "mutant"}, columns))
 	var times []float64
@@ -99,6 +100,7 @@ func Matrix(results []planting.Result, width int) string {
 			times = append(times, r.Seconds)
 		}
 	}
+	b.WriteString(legend)
 	slices.Sort(times)
 	fmt.Fprintf(&b, "\n%d of %d killed", len(times), len(results))
 	if len(times) > 0 {

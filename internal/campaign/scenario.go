@@ -54,10 +54,14 @@ func (r *Scenario) Run(out, problems io.Writer) (holds bool, err error) {
 	}
 	fmt.Fprintf(out, "%s: %s\n%s, seed %d\n\n%s\n\n", r.Scenario.Name, r.Scenario.Title, run.Variant, run.Seed, wrap(r.Scenario.Story, 100))
 	if run.Guard != "" {
-		fmt.Fprintf(out, "This run has the guard %s, so it can come out differently.\n\n", run.Guard)
+		fmt.Fprintf(out, "This run has the guard %s, so its outcome can differ.\n", run.Guard)
+		if run.Guard == scenarios.MongoDB || run.Guard == scenarios.Postgres {
+			fmt.Fprintln(out, "The side effect is a write to that database: its transaction cannot cover a charge.")
+		}
+		fmt.Fprintln(out)
 	}
 	if row := r.Scenario.Row; row != nil && r.Verbose {
-		fmt.Fprintf(out, "crash table: %s\n\n", row)
+		fmt.Fprintf(out, "crash window: %s\n\n", row)
 	}
 	tell := reports.Timeline
 	if r.Verbose {

@@ -36,7 +36,7 @@ const mostShards = 10_000
 func (x *Search) SetShard(text string) error {
 	_, err := fmt.Sscanf(text, "%d/%d", &x.Shard.Number, &x.Shard.Of)
 	if err != nil || text != fmt.Sprintf("%d/%d", x.Shard.Number, x.Shard.Of) || x.Shard.Of < 1 || x.Shard.Of > mostShards || x.Shard.Number < 0 || x.Shard.Number >= x.Shard.Of {
-		return fmt.Errorf("allowed: I/N, with I from 0 to N-1, like 0/4")
+		return fmt.Errorf("allowed: I/N, with I from 0 to N-1 and N up to %d, like 0/4", mostShards)
 	}
 	return nil
 }

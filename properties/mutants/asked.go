@@ -18,14 +18,14 @@ var ofAnswers = []Mutant{
 		Source:   []Rewrite{{`deliver := x.topic.deliver`, `deliver := w.subscriptions.topics[0].deliver`}},
 	},
 	{
-		Name: "limit-ignored", What: "MaxConcurrency does not count", Caught: "I9",
+		Name: "limit-ignored", What: "MaxConcurrency is ignored", Caught: "I9",
 		Workload: topics(scenarios.TopicLoad{
 			Events: 4, Together: 4, Options: engine.SubscribeOptions{Unordered: true, MaxConcurrency: 1}, Do: scenarios.Work{Time: time.Second},
 		}),
 		Source: []Rewrite{{`if o.MaxConcurrency == 0 {`, `if true {`}},
 	},
 	{
-		Name: "backlog-of-the-failed", What: "Backlog counts only what has failed lately", Caught: "I14",
+		Name: "backlog-of-the-failed", What: "Backlog counts only recent failures", Caught: "I14",
 		Workload: scenarios.Workload{
 			Replicas: 2, Audit: true, RollAt: time.Minute, StayFor: 2 * time.Minute,
 			Topics: []scenarios.TopicLoad{{Options: engine.SubscribeOptions{MaxRetries: engine.NoRetries}, Do: scenarios.Work{FailFirst: 1}}},

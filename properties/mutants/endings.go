@@ -45,7 +45,7 @@ var ofEndings = []Mutant{
 		}), protocol.RetentionAttempts, protocol.RetentionDelivery),
 	},
 	{
-		Name: "dated-by-the-lost", What: "a lost attempt that is ended late dates its delivery's attempts by its own end", Caught: "I10",
+		Name: "dated-by-the-lost", What: "a lost attempt that ends late sets the expiry of its delivery's attempts from its own end", Caught: "I10",
 		Workload: scenarios.Workload{Replicas: 3},
 		Faults: []faults.Fault{crash(protocol.HandlerStart), {
 			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.Reap),
@@ -59,7 +59,7 @@ var ofEndings = []Mutant{
 		Source: []Rewrite{{`err := r.dateAttempts(`, `err := r.dateDeliveries(`}, {`return r.dateDeliveries(`, `return r.dateAttempts(`}},
 	},
 	{
-		Name: "success-taken-for-error", What: "reconciliation takes a successful attempt for a failed one", Caught: "I11",
+		Name: "success-taken-for-error", What: "reconciliation treats a successful attempt as failed", Caught: "I11",
 		Workload: topics(scenarios.TopicLoad{}), Faults: []faults.Fault{crash(string(protocol.AttemptSucceed))},
 		Reply: replies(func(r store.Reply) store.Reply {
 			documents := make([]bson.D, len(r.Documents))
@@ -93,7 +93,7 @@ var ofEndings = []Mutant{
 		Source: []Rewrite{{`if e.inHandler(ctx)`, `if true`}},
 	},
 	{
-		Name: "close-leaves-one", What: "Close returns while one task still goes on", Caught: "I13",
+		Name: "close-leaves-one", What: "Close returns while one task still runs", Caught: "I13",
 		Workload: scenarios.Workload{
 			Replicas: 1, CloseAt: 2 * time.Second, Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: 10 * time.Second}}},
 		},
@@ -105,14 +105,14 @@ var ofEndings = []Mutant{
 		Source:   []Rewrite{{"e.work.signal.Broadcast()\n\te.news.wake()", "e.work.signal.Broadcast()"}},
 	},
 	{
-		Name: "close-gives-up-quietly", What: "Close says that all went well when its time is over and handlers still run", Caught: "I13",
+		Name: "close-gives-up-quietly", What: "Close returns no error when it times out with handlers running", Caught: "I13",
 		Workload: scenarios.Workload{Replicas: 2, RollAt: 5 * time.Second, Patience: time.Second, Topics: []scenarios.TopicLoad{
 			{Events: 4, Options: unordered, Do: scenarios.Work{Time: 20 * time.Second}},
 		}},
 		Source: []Rewrite{{`return context.Cause(ctx)`, `return nil`}}, Seeds: 20,
 	},
 	{
-		Name: "taken-after-leaving", What: "a process goes on with what it was claiming when it unsubscribed", Caught: "I13",
+		Name: "taken-after-leaving", What: "a process starts what it was claiming when it unsubscribed", Caught: "I13",
 		Workload: scenarios.Workload{Replicas: 1, LeaveAt: time.Second, Topics: []scenarios.TopicLoad{{Options: unordered}}},
 		Source:   []Rewrite{{`return topic.subscribed && !topic.subscription.paused`, `return !topic.subscription.paused`}, {`result.left = !x.topic.subscribed`, `result.left = false`}},
 		Faults: []faults.Fault{{
@@ -120,7 +120,7 @@ var ofEndings = []Mutant{
 		}},
 	},
 	{
-		Name: "taken-while-closing", What: "a process goes on with what it was claiming when Close was called", Caught: "I13",
+		Name: "taken-while-closing", What: "a process starts what it was claiming when Close was called", Caught: "I13",
 		Workload: scenarios.Workload{Replicas: 2, RollAt: time.Second, Topics: []scenarios.TopicLoad{{Options: unordered, Events: 4}}},
 		Source:   []Rewrite{{`paused && !w.closing`, `paused && w != nil`}},
 		Faults: []faults.Fault{{
@@ -137,7 +137,7 @@ var ofEndings = []Mutant{
 		}, protocol.AttemptFail),
 	},
 	{
-		Name: "close-stops-heartbeat", What: "a closing process lets the leases of its handlers run out", Caught: "I14",
+		Name: "close-stops-heartbeat", What: "a closing process lets its handlers' leases expire", Caught: "I14",
 		Workload: scenarios.Workload{Replicas: 2, RollAt: 5 * time.Second, Topics: []scenarios.TopicLoad{
 			{Events: 4, Options: unordered, Do: scenarios.Work{Time: 80 * time.Second}},
 		}},
@@ -153,7 +153,7 @@ var ofEndings = []Mutant{
 		}},
 	},
 	{
-		Name: "old-order-lease", What: "the next event is begun under an ordering lease that is about to end, and its first heartbeat takes its time", Caught: "I14",
+		Name: "old-order-lease", What: "the next event starts under an ordering lease that is about to expire, and its first heartbeat is slow", Caught: "I14",
 		Workload: scenarios.Workload{Replicas: 1, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 5, Do: scenarios.Work{Time: 8 * time.Second}}}},
 		// so that they are found at once
 		Faults: []faults.Fault{{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}},
@@ -177,7 +177,7 @@ var ofEndings = []Mutant{
 		Source:   []Rewrite{{`attempt.number > policy.maxRetries`, `attempt.number >= policy.maxRetries`}},
 	},
 	{
-		Name: "heartbeat-dropped", What: "heartbeats are not sent, and taken for answered", Caught: "I14",
+		Name: "heartbeat-dropped", What: "heartbeats are not sent, but count as acknowledged", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{Time: 90 * time.Second}}),
 		Swallow: func(c store.Command) (store.Reply, bool) {
 			return store.Reply{Matched: 1}, c.Point == protocol.AttemptHeartbeat
@@ -213,7 +213,7 @@ var ofEndings = []Mutant{
 		}},
 	},
 	{
-		Name: "opened-in-spite", What: "an engine opens although it could not ask for the collections", Caught: "I18",
+		Name: "opened-in-spite", What: "an engine opens although listing the collections failed", Caught: "I18",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
 		Source:   []Rewrite{{`e.createCollections(ctx); err != nil {`, `e.createCollections(ctx); err != nil && e == nil {`}},
 		Faults: []faults.Fault{{
@@ -221,7 +221,7 @@ var ofEndings = []Mutant{
 		}},
 	},
 	{
-		Name: "claimed-unseen", What: "a claim does not say when its worker was seen", Caught: "I14",
+		Name: "claimed-unseen", What: "a claim does not set heartbeatAt", Caught: "I14",
 		Workload: scenarios.Workload{Replicas: 2, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Options: unordered}}},
 		Source:   []Rewrite{{"is(\"heartbeatAt\", \"$$NOW\"),\n\t}", "}"}},
 	},
@@ -234,7 +234,7 @@ var ofEndings = []Mutant{
 		}},
 	},
 	{
-		Name: "made-in-1970", What: "the first attempt of a delivery does not say when it was made", Caught: "I14",
+		Name: "made-in-1970", What: "the first attempt of a delivery has no creation time", Caught: "I14",
 		Workload: scenarios.Workload{Replicas: 2, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 3}}},
 		Source:   []Rewrite{{`d.deliveries.newAttempt(delivery, 1, now, now)`, `d.deliveries.newAttempt(delivery, 1, 0, now)`}},
 	},

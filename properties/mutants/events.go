@@ -31,7 +31,7 @@ var ofEvents = []Mutant{
 		},
 	},
 	{
-		Name: "publish-stores-nothing", What: "a publication updates what is not there instead of storing it", Caught: "I1",
+		Name: "publish-stores-nothing", What: "a publication is an update instead of an upsert, and stores nothing", Caught: "I1",
 		Command: at(func(c store.Command) store.Command { c.Upsert = false; return c }, protocol.Publish),
 	},
 	{
@@ -88,7 +88,7 @@ var ofEvents = []Mutant{
 		Faults: []faults.Fault{{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}},
 	},
 	{
-		Name: "late-answer-trusted", What: "a publisher does not ask how long the server took between stamp and write", Caught: "I1",
+		Name: "late-answer-trusted", What: "a publisher does not check the delay between its event's stamp and write", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}}},
 		Source: []Rewrite{
 			{`!stored.stamp.IsZero() && e.written(sent, stored.at).IsLate(stored.stamp)`, `sent < 0`},
@@ -100,7 +100,7 @@ var ofEvents = []Mutant{
 		}},
 	},
 	{
-		Name: "one-new-stamp", What: "an event that became visible late gets a new stamp, and nobody asks whether that one was in time", Caught: "I1",
+		Name: "one-new-stamp", What: "an event that became visible late is restamped, and the new stamp is not checked", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 12, Pause: 5 * time.Second}}},
 		Source: []Rewrite{
 			{"!c.written(sent, reply.Time).IsLate(stamp) {", "sent >= 0 {"},
@@ -112,7 +112,7 @@ var ofEvents = []Mutant{
 		},
 	},
 	{
-		Name: "latest-by-stamp", What: "a group that begins with the latest begins behind the newest stamp that is visible", Caught: "I1",
+		Name: "latest-by-stamp", What: "a Latest group starts after the newest visible stamp", Caught: "I1",
 		Workload: scenarios.Workload{
 			Latest: true, JoinAt: 1500 * time.Millisecond, PublishAt: time.Second, Publishers: 2,
 			Topics: []scenarios.TopicLoad{{Events: 3, Pause: time.Second}},
@@ -179,12 +179,12 @@ var ofEvents = []Mutant{
 		Source:   []Rewrite{{`if topic.subscribed || topic.subscribing {`, `if topic.subscribing {`}},
 	},
 	{
-		Name: "latest-from-the-start", What: "a new group that asked for the latest gets everything from before", Caught: "I17",
+		Name: "latest-from-the-start", What: "a new Latest group gets all earlier events", Caught: "I17",
 		Workload: scenarios.Workload{Replicas: 1, Latest: true, JoinAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 2}}},
 		Source:   []Rewrite{{`return append(fields, storedSkipped(skipped)...), nil`, `_ = skipped; return fields, nil`}},
 	},
 	{
-		Name: "beginning-forgotten", What: "a subscription that somebody has deleted is stored again, and does not say any more which events its group does not want", Caught: "I17",
+		Name: "beginning-forgotten", What: "a deleted subscription is restored without the events that its group skips", Caught: "I17",
 		Workload: scenarios.Workload{Replicas: 2, Latest: true, JoinAt: time.Second, PollInterval: time.Second, Topics: []scenarios.TopicLoad{{Events: 4, Pause: 700 * time.Millisecond}}},
 		Source:   []Rewrite{{`document = append(document, storedSkipped(topic.beforeStart)...)`, ``}},
 		Faults: []faults.Fault{
@@ -193,7 +193,7 @@ var ofEvents = []Mutant{
 		},
 	},
 	{
-		Name: "latest-from-a-transaction", What: "a new group that asked for the latest gets an event again that a long transaction published before", Caught: "I17",
+		Name: "latest-from-a-transaction", What: "a new Latest group gets an earlier event of a long transaction", Caught: "I17",
 		Workload: scenarios.Workload{Replicas: 1, Latest: true, TransactionFor: 7 * time.Second, JoinAt: 8 * time.Second},
 		Source:   []Rewrite{{`db, decodeEvents(reply.Documents),`, `db, nil,`}},
 	},
@@ -207,7 +207,7 @@ var ofEvents = []Mutant{
 		Faults: []faults.Fault{inject(faults.Stall, protocol.EventRestamp, 4, time.Second)}, Seeds: 100, Known: 3,
 	},
 	{
-		Name: "earliest-from-now", What: "a new group that asked for the earliest begins with the latest, and writes so", Caught: "I1",
+		Name: "earliest-from-now", What: "a new Earliest group starts at the latest event, and stores that policy", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 1, JoinAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 2}}},
 		Source:   []Rewrite{{`if wanted.offsetReset == string(Earliest) {`, `if wanted.offsetReset == "" {`}},
 	},
@@ -233,7 +233,7 @@ var ofEvents = []Mutant{
 		}},
 	},
 	{
-		Name: "together-and-late", What: "of events that are published together nobody asks whether they became visible in time", Caught: "I1",
+		Name: "together-and-late", What: "PublishAll does not check that its events became visible in time", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 6, Together: 2, Pause: 5 * time.Second}}},
 		Source: []Rewrite{
 			{`if !write.IsLate(event.Sequence) {`, `if true {`},

@@ -90,7 +90,7 @@ var ofGuards = []Mutant{
 		Workload: inRedis(scenarios.Work{Time: 40 * time.Second, Stubborn: true}), Faults: overtaken, Hole: holes.ExtendByAnyone,
 	},
 	{
-		Name: "sweep-ignores-lease", What: "the sweeper releases claims whose handlers live", Caught: "U1",
+		Name: "sweep-ignores-lease", What: "the sweeper releases the claims of running handlers", Caught: "U1",
 		Workload: swept(scenarios.Work{Time: 12 * time.Second}), Hole: holes.SweepIgnoresLease,
 	},
 	{
@@ -107,7 +107,7 @@ var ofGuards = []Mutant{
 		Faults: append(strike(faults.RedisFailover, faults.After, protocol.Effect, 0), strike(faults.Crash, faults.After, protocol.Effect, 5*time.Second)...),
 	},
 	{
-		Name: "in-flight-is-done", What: "a claim is taken for a result, so that the event of a dead owner is acknowledged", Caught: "U2",
+		Name: "in-flight-is-done", What: "a claim counts as a result, so the event of a dead owner is acknowledged", Caught: "U2",
 		Workload: inRedis(scenarios.Work{}), Faults: strike(faults.Crash, faults.After, "redis.claim", 5*time.Second), Hole: holes.InFlightIsDone,
 	},
 	{
@@ -127,11 +127,11 @@ var ofGuards = []Mutant{
 		Workload: inRedis(scenarios.Work{}), Faults: strike(faults.Crash, faults.After, "redis.claim", 5*time.Second), Hole: holes.LeaseOfADay,
 	},
 	{
-		Name: "lease-and-a-half", What: "claims last longer than the guard believes", Caught: "U4",
+		Name: "lease-and-a-half", What: "claims last longer than the guard's lease", Caught: "U4",
 		Workload: inRedis(scenarios.Work{}), Faults: strike(faults.Crash, faults.After, "redis.claim", 5*time.Second), Hole: holes.LeaseAndAHalf,
 	},
 	{
-		Name: "heartbeat-releases-failure", What: "the same, where nobody else comes and the handler fails", Caught: "U5",
+		Name: "heartbeat-releases-failure", What: "a claim is released while its handler runs, without a rival, and the handler fails", Caught: "U5",
 		Workload: withoutRetries(inRedis(scenarios.Work{Time: 24 * time.Second, FailFirst: 1})), Hole: holes.HeartbeatReleases,
 	},
 	{
@@ -139,11 +139,11 @@ var ofGuards = []Mutant{
 		Workload: inRedis(scenarios.Work{Time: 12 * time.Second}), Hole: holes.HeartbeatReleases,
 	},
 	{
-		Name: "run-on-unknown-claim", What: "a handler runs although the answer to its claim was lost", Caught: "U6",
+		Name: "run-on-unknown-claim", What: "a handler runs although the reply to its claim was lost", Caught: "U6",
 		Workload: inRedis(scenarios.Work{}), Faults: strike(faults.LoseReply, faults.Unanswered, "redis.claim", 0), Handler: runAnyway,
 	},
 	{
-		Name: "late-guard-kept", What: "a claim without an answer is released once, before it arrives", Caught: "U4",
+		Name: "late-guard-kept", What: "an unanswered claim is released only once, before it arrives", Caught: "U4",
 		Workload: quick(), Faults: strike(faults.Late, faults.Before, "redis.claim", 700*time.Millisecond),
 		Source:  []Rewrite{{`over = x.age()+d.pause > lasting`, `over = lasting > 0`}},
 		Package: "engine/idempotency",
@@ -158,7 +158,7 @@ var ofGuards = []Mutant{
 		Faults: strike(faults.Refuse, faults.Before, string(protocol.AttemptHeartbeat), time.Minute),
 	},
 	{
-		Name: "no-heartbeat-failure", What: "the same, where the execution that was overtaken fails", Caught: "C-I",
+		Name: "no-heartbeat-failure", What: "leases are not renewed, and the overtaken execution fails", Caught: "C-I",
 		Workload: inAnyOrder(inRedis(scenarios.Work{Time: 200 * time.Second, Stubborn: true, FailFirst: 1})), Hole: holes.NoHeartbeat,
 		Faults: strike(faults.Refuse, faults.Before, string(protocol.AttemptHeartbeat), 25*time.Second),
 	},
@@ -197,7 +197,7 @@ var ofGuards = []Mutant{
 		Postgres: instead(pgsim.Effect, alone),
 	},
 	{
-		Name: "effect-outlives-claim", What: "the same, where the server forgets the claim alone", Caught: "D1",
+		Name: "effect-outlives-claim", What: "the effect commits before the claim, and the server loses only the claim", Caught: "D1",
 		Workload: inPostgres, Postgres: instead(pgsim.Effect, alone),
 		Faults: append(strike(faults.Crash, faults.After, protocol.HandlerEnd, 5*time.Second),
 			faults.Fault{Kind: faults.PostgresFailover, Process: faults.AnyProcess, Point: "postgres.commit", Position: faults.After, Occurrence: 2, Count: 1}),
@@ -208,7 +208,7 @@ var ofGuards = []Mutant{
 		Postgres: instead(pgport.ClaimAndRestore, unread),
 	},
 	{
-		Name: "claim-unread-alone", What: "the same, where the claim commits alone", Caught: "D2",
+		Name: "claim-unread-alone", What: "nothing checks whether a claim that commits first inserted a row", Caught: "D2",
 		Workload: scenarios.Workload{Replicas: 2, Guard: scenarios.PostgresClaimAlone}, Faults: strike(faults.Crash, faults.After, protocol.Effect, 5*time.Second),
 		Postgres: instead(pgport.ClaimAndRestore, unread),
 	},
@@ -223,7 +223,7 @@ var ofGuards = []Mutant{
 		}),
 	},
 	{
-		Name: "held-is-duplicate", What: "an event that another transaction holds is taken for a duplicate", Caught: "D1",
+		Name: "held-is-duplicate", What: "an event that another transaction holds counts as a duplicate", Caught: "D1",
 		Workload: inPostgres, Faults: strike(faults.Freeze, faults.Before, "postgres.commit", time.Minute),
 		Postgres: instead(pgport.ClaimAndRestore, func(ctx context.Context, _ pgport.DB, tx pgport.Tx, s *pgport.Statement, args []any) (int64, error) {
 			rows, err := tx.Exec(ctx, s, args...)

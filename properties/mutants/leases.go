@@ -61,7 +61,7 @@ var ofLeases = []Mutant{
 		}},
 	},
 	{
-		Name: "no-margin", What: "a worker believes in its lease until its very end by its own clock, which runs slow", Caught: "I3",
+		Name: "no-margin", What: "a worker with a slow clock uses its lease without a safety margin", Caught: "I3",
 		Workload: scenarios.Workload{Replicas: 2, LockTimeout: 2 * time.Minute, Topics: []scenarios.TopicLoad{
 			{Options: unordered, Do: scenarios.Work{Time: 10 * time.Minute}},
 		}},
@@ -75,7 +75,7 @@ var ofLeases = []Mutant{
 		},
 	},
 	{
-		Name: "lease-from-the-answer", What: "a lease is taken to begin when the reply to a heartbeat comes, not when it was asked for", Caught: "I3",
+		Name: "lease-from-the-answer", What: "a lease is timed from the reply to a heartbeat, not from its request", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Options: unordered, Do: scenarios.Work{Time: 4 * time.Minute}}),
 		Source:   []Rewrite{{"x.deadline = w.deadline(asked)", "_, x.deadline = asked, w.deadline(w.host.Monotonic())"}},
 		Faults: []faults.Fault{
@@ -84,13 +84,13 @@ var ofLeases = []Mutant{
 		},
 	},
 	{
-		Name: "order-deadline-ignored", What: "a worker that goes on under an older ordering lease believes in the full time for the next attempt", Caught: "I3",
+		Name: "order-deadline-ignored", What: "a worker under an older ordering lease assumes a full lease for the next attempt", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Events: 2, Do: scenarios.Work{Time: 9 * time.Second, Later: 2 * time.Minute}}),
 		Source:   []Rewrite{{`x.deadline = min(x.deadline, x.order.deadline)`, `x.deadline = max(x.deadline, x.order.deadline)`}},
 		Faults:   []faults.Fault{stall(protocol.OrderHeartbeat, 2*time.Minute)},
 	},
 	{
-		Name: "heartbeats-slow-down", What: "after a heartbeat that failed the next ones come more and more seldom, until the lease is lost", Caught: "I14",
+		Name: "heartbeats-slow-down", What: "heartbeats back off after a failure until the lease is lost", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{Options: unordered, Do: scenarios.Work{Time: 2 * time.Minute}}),
 		Source:   []Rewrite{{`next = min(next, last) //`, `interval *= 3; next = w.host.Monotonic() + interval //`}},
 		Faults: []faults.Fault{{
@@ -98,12 +98,12 @@ var ofLeases = []Mutant{
 		}},
 	},
 	{
-		Name: "claim-takes-locked", What: "the claim does not ask whether the attempt is locked", Caught: "I3",
+		Name: "claim-takes-locked", What: "the claim does not check whether the attempt is leased", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Events: 2, Options: unordered, Do: scenarios.Work{Time: time.Second}}),
 		Command:  at(withoutFilter("lockToken"), protocol.AttemptClaim),
 	},
 	{
-		Name: "reap-takes-live", What: "the reaper does not ask whether the lease has expired", Caught: "I3",
+		Name: "reap-takes-live", What: "the reaper does not check whether the lease has expired", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{Time: 10 * time.Second}}),
 		Command:  at(withoutFilter("$expr"), protocol.Reap),
 	},
@@ -127,13 +127,13 @@ var ofLeases = []Mutant{
 		}, protocol.OrderClaim),
 	},
 	{
-		Name: "cursor-without-token", What: "the cursor is moved by a discoverer whose lease is over", Caught: "I3",
+		Name: "cursor-without-token", What: "a discoverer whose lease has expired moves the cursor", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Events: 60, Pause: time.Second, Options: unordered}),
 		Faults:   []faults.Fault{stall(protocol.CursorAdvance, 40*time.Second)}, Seeds: 30,
 		Command: at(withoutFilter("discoveryLockToken"), protocol.CursorAdvance),
 	},
 	{
-		Name: "settle-unfenced", What: "the cursor is moved without a lease, wherever it stands by now", Caught: "I3",
+		Name: "settle-unfenced", What: "the cursor is moved without a lease or a compare-and-swap", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Events: 3, Pause: 20 * time.Second, Options: unordered}),
 		Seeds:    20,
 		Faults: []faults.Fault{{
@@ -153,13 +153,13 @@ var ofLeases = []Mutant{
 		Command: at(withoutFilter("$expr"), protocol.OrderLease),
 	},
 	{
-		Name: "order-released-for-another", What: "an ordering lease is released without asking whose it is", Caught: "I3",
+		Name: "order-released-for-another", What: "an ordering lease is released without checking its token", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Events: 2, Pause: 35 * time.Second, Do: scenarios.Work{Time: 25 * time.Second}}),
 		Faults:   []faults.Fault{stall(protocol.OrderRelease, 40*time.Second)},
 		Command:  at(withoutFilter("orderedLockToken"), protocol.OrderRelease), Seeds: 20,
 	},
 	{
-		Name: "order-renewed-for-another", What: "an ordering lease is renewed without asking whose it is", Caught: "I3",
+		Name: "order-renewed-for-another", What: "an ordering lease is renewed without checking its token", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{Time: 45 * time.Second, Stubborn: true}}),
 		Faults:   []faults.Fault{stall(protocol.OrderHeartbeat, 40*time.Second)},
 		Command:  at(withoutFilter("orderedLockToken"), protocol.OrderHeartbeat), Seeds: 20,
@@ -179,7 +179,7 @@ var ofLeases = []Mutant{
 		Command: at(withoutFilter("status"), protocol.AttemptFail),
 	},
 	{
-		Name: "completion-without-status", What: "completion does not ask whether the attempt is still pending", Caught: "I4",
+		Name: "completion-without-status", What: "completion does not check whether the attempt is still pending", Caught: "I4",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{Time: 45 * time.Second, Stubborn: true}}),
 		Faults:   []faults.Fault{stall(protocol.AttemptHeartbeat, 2*time.Minute)},
 		Command:  at(withoutFilter("status"), protocol.AttemptSucceed, protocol.AttemptFail),
@@ -234,13 +234,13 @@ var ofLeases = []Mutant{
 		Source: retryAtMostOnce,
 	},
 	{
-		Name: "late-discoverer", What: "a discoverer may create a delivery after its lease is over", Caught: "I5",
+		Name: "late-discoverer", What: "a discoverer may create a delivery after its lease has expired", Caught: "I5",
 		Workload: scenarios.Workload{Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}}},
 		Faults:   []faults.Fault{stall(protocol.DeliveryCreate, 150*time.Second)},
 		Command:  at(statements(unfenced), protocol.DeliveryCreate),
 	},
 	{
-		Name: "begun-too-late", What: "a worker may begin with an event that was delivered and forgotten", Caught: "I5",
+		Name: "begun-too-late", What: "a worker may start an event whose delivery has ended and expired", Caught: "I5",
 		Workload: scenarios.Workload{Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}}},
 		Faults:   []faults.Fault{stall(protocol.DeliveryCreate, 150*time.Second)},
 		Source:   []Rewrite{{`"$$NOW", begunUntil(events[0].Sequence))`, `"$$NOW", begunUntil(events[0].Sequence)+3_600_000)`}},
@@ -254,7 +254,7 @@ var ofLeases = []Mutant{
 		Source: []Rewrite{{`inTime("$$NOW", begunUntil(o.event.Sequence))`, `"$$NOW"`}},
 	},
 	{
-		Name: "heartbeat-believed", What: "a heartbeat that matched nothing is taken for one that did: a worker goes on although its lease is another's", Caught: "I15",
+		Name: "heartbeat-believed", What: "a heartbeat that matched nothing counts as a renewal, so a worker continues without its lease", Caught: "I15",
 		Workload: topics(scenarios.TopicLoad{Options: unordered, Do: scenarios.Work{Time: 90 * time.Second, Stubborn: true}}),
 		Faults: []faults.Fault{{
 			Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat), Position: faults.Before, Occurrence: 1, Span: 45 * time.Second,
@@ -278,7 +278,7 @@ var ofLeases = []Mutant{
 		}, protocol.DeliverySucceed),
 	},
 	{
-		Name: "claim-kept", What: "a claim whose reply was lost is not released: the lease runs out, and an attempt is spent that nobody has made", Caught: "I16",
+		Name: "claim-kept", What: "a claim whose reply was lost is not released: its lease expires, and costs an attempt", Caught: "I16",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
 		Faults: []faults.Fault{{
 			Kind: faults.LoseReply, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim), Position: faults.Unanswered, Occurrence: 1,
@@ -294,7 +294,7 @@ var ofLeases = []Mutant{
 		}},
 	},
 	{
-		Name: "doubts-forgotten", What: "a claim that may still arrive is asked for once, and then forgotten", Caught: "I16",
+		Name: "doubts-forgotten", What: "the release of a claim that may still arrive is retried only once", Caught: "I16",
 		Workload: scenarios.Workload{Replicas: 1, Workers: 1, Topics: []scenarios.TopicLoad{
 			{Options: unordered, Events: 15, Pause: time.Second, Do: scenarios.Work{Time: 4 * time.Second}},
 		}},
@@ -304,7 +304,7 @@ var ofLeases = []Mutant{
 		}},
 	},
 	{
-		Name: "order-kept", What: "a worker that cannot go on with an ordered topic keeps its lease: the topic stalls until it expires", Caught: "I16",
+		Name: "order-kept", What: "a worker that cannot continue an ordered topic keeps its lease: the topic stalls until it expires", Caught: "I16",
 		Workload: topics(scenarios.TopicLoad{Events: 4, Do: scenarios.Work{Time: time.Second}}),
 		Source:   []Rewrite{{"if next == nil {\n\t\terr = errors.Join(err, w.leaveHead(", "if next == nil && err == nil {\n\t\terr = errors.Join(err, w.leaveHead("}},
 		Faults: []faults.Fault{{

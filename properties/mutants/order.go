@@ -16,7 +16,7 @@ import (
 // ofOrder are mistakes about the order and the time in which events are handled.
 var ofOrder = []Mutant{
 	{
-		Name: "loss-by-error", What: "a handler's error that says that the lease is lost is taken for a lost lease", Caught: "I8",
+		Name: "loss-by-error", What: "a handler that returns ErrLeaseLost counts as a lost lease", Caught: "I8",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{FailFirst: 1, Misleading: true}}),
 		Source: []Rewrite{{
 			`x.outcome = &result`,
@@ -25,7 +25,7 @@ var ofOrder = []Mutant{
 		}},
 	},
 	{
-		Name: "old-policy-kept", What: "a replica goes by the policy that it knows, although the group has a newer one", Caught: "I6",
+		Name: "old-policy-kept", What: "a replica uses its cached policy although the group has a newer one", Caught: "I6",
 		Workload: scenarios.Workload{
 			Replicas: 2, Upgrade: true, UpgradeAt: 100 * time.Millisecond,
 			Topics: []scenarios.TopicLoad{{
@@ -40,7 +40,7 @@ var ofOrder = []Mutant{
 		Source:   []Rewrite{{`topic.legacyLeft = true`, `return`}, eager}, Seeds: 2000,
 	},
 	{
-		Name: "full-of-known", What: "a scan that is full of what others have discovered is taken for the end", Caught: "I8",
+		Name: "full-of-known", What: "a page of events that others have discovered counts as the last page", Caught: "I8",
 		Workload: scenarios.Workload{
 			Replicas: 2, Workers: 1, DiscoveryBatch: 2, RollAt: 500 * time.Millisecond, PollInterval: 3 * time.Second,
 			LegacyPublishers: 2, LegacyWindow: 15 * time.Minute, Publishers: 2,
@@ -50,7 +50,7 @@ var ofOrder = []Mutant{
 		Source:  []Rewrite{{`return s.full && dropped,`, `return s.full && dropped && false,`}}, Seeds: 2000,
 	},
 	{
-		Name: "legacy-hurried", What: "discovery goes on at once after it failed for legacy events", Caught: "I8",
+		Name: "legacy-hurried", What: "discovery retries without backoff after a scan for legacy events failed", Caught: "I8",
 		Workload: scenarios.Workload{LegacyPublishers: 1},
 		Source: []Rewrite{{
 			`more, err := d.discover(ctx, topic, &topic.legacy, looks[i])`,
@@ -63,7 +63,7 @@ var ofOrder = []Mutant{
 		}},
 	},
 	{
-		Name: "notice-forgotten", What: "an event that a change stream shows behind what was seen waits for the next scan", Caught: "I8",
+		Name: "notice-forgotten", What: "a straggler that the change stream shows waits for the next scan", Caught: "I8",
 		Workload: scenarios.Workload{Replicas: 1, Publishers: 2, LegacyPublishers: 2, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 10, Options: unordered}}}, Seeds: 100,
 		Package: discoveryPackage,
 		Source:  []Rewrite{{`|| f.noticedStraggler()`, `|| f.noticedStraggler() && false`}},
@@ -85,7 +85,7 @@ var ofOrder = []Mutant{
 		Command: at(withoutFilter("$expr"), protocol.AttemptClaim),
 	},
 	{
-		Name: "head-skipped", What: "an ordered topic goes on with the next event while the head waits for its retry", Caught: "I7",
+		Name: "head-skipped", What: "an ordered topic runs the next event while the head waits for its retry", Caught: "I7",
 		Workload: topics(scenarios.TopicLoad{Events: 2, Do: scenarios.Work{FailFirst: 1}}), Seeds: 50,
 		Command: at(withoutFilter("deliveryId"), protocol.OrderClaim),
 	},
@@ -103,7 +103,7 @@ var ofOrder = []Mutant{
 		}, protocol.AttemptHeartbeat),
 	},
 	{
-		Name: "head-left", What: "who found the head's attempt not made yet leaves it to who found the ordering lease taken", Caught: "I8",
+		Name: "head-left", What: "two replicas each leave the head of an ordered topic to the other", Caught: "I8",
 		Workload: scenarios.Workload{Replicas: 2, Workers: 1, PollInterval: 3 * time.Second, HistoryRetention: engine.KeepForever, Topics: []scenarios.TopicLoad{{Events: 1, Do: scenarios.Work{Publish: 3}}}}, Seeds: 200,
 		Source: []Rewrite{
 			{`if seen.ready`, `if seen.ready && false`}, eager,
@@ -113,7 +113,7 @@ var ofOrder = []Mutant{
 		},
 	},
 	{
-		Name: "late-ones-last", What: "an ordered topic does not scan for late events before it goes on", Caught: "I7",
+		Name: "late-ones-last", What: "an ordered topic does not scan for late events before it continues", Caught: "I7",
 		Workload: scenarios.Workload{Replicas: 1, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 2}}},
 		Faults: []faults.Fault{
 			{
@@ -165,14 +165,14 @@ var ofOrder = []Mutant{
 		Source: []Rewrite{{`due := dueAttempt{`, `if len(n.due) > 0 { return }; due := dueAttempt{`}},
 	},
 	{
-		Name: "skipped-topic-forgotten", What: "nobody comes back to a topic that had no free slot", Caught: "I8",
+		Name: "skipped-topic-forgotten", What: "a topic that had no free slot is not tried again", Caught: "I8",
 		Workload: scenarios.Workload{Replicas: 1, PollInterval: time.Minute, Topics: []scenarios.TopicLoad{{
 			Events: 6, Do: scenarios.Work{Time: time.Second}, Options: engine.SubscribeOptions{Unordered: true, MaxConcurrency: 1},
 		}}},
 		Source: []Rewrite{{`topic.skipped && forThem`, `false`}}, Seeds: 50,
 	},
 	{
-		Name: "ticket-forgets", What: "a claim that found nothing hides what became claimable while it was under way", Caught: "I8",
+		Name: "ticket-forgets", What: "a claim that found nothing hides what became claimable while it was in flight", Caught: "I8",
 		// in transactions, since other events that come alone are made for a certain worker
 		Workload: scenarios.Workload{Replicas: 2, Workers: 1, TransactionFor: time.Millisecond, PollInterval: time.Minute, Topics: []scenarios.TopicLoad{
 			{Events: 6, Pause: time.Millisecond, Options: unordered},
@@ -209,7 +209,7 @@ var ofOrder = []Mutant{
 		Source: []Rewrite{{`rotated(&c.turn)`, `rotated(&c.work.turn)`}}, Seeds: 20,
 	},
 	{
-		Name: "newest-first", What: "of the attempts that are due, the newest is claimed: under load the old ones wait for ever", Caught: "I12",
+		Name: "newest-first", What: "the newest due attempt is claimed first: under load the old ones starve", Caught: "I12",
 		Workload: scenarios.Workload{Replicas: 1, Workers: 1, Topics: []scenarios.TopicLoad{
 			{Events: 5, Pause: 100 * time.Millisecond, Options: unordered, Do: scenarios.Work{Time: time.Second}},
 		}},

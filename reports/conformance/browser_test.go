@@ -333,7 +333,7 @@ func TestTheReadmesPicturesAreSmall(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, address := range map[string]string{
-		"report-run.png": page(t, sample.Run(t, "crash-after-history-error"), scenarios.Bug{}), "report-mutant.png": page(t, violated, bug),
+		"report-run.png": page(t, sample.Run(t, "crash-after-side-effect"), scenarios.Bug{}), "report-mutant.png": page(t, violated, bug),
 	} {
 		b.show(address, 1000)
 		b.do(chromedp.EmulateViewport(1000, 705))

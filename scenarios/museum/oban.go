@@ -19,11 +19,11 @@ var obanReopened = Exhibit{
 	Name:    "oban-532",
 	Source:  "https://github.com/oban-bg/oban/issues/532",
 	Story:   "an attempt that ends late opens a job again that a later attempt has closed",
-	Promise: "a job that is done with stays so",
+	Promise: "a terminal state is final",
 	Strikes: "a worker freezes for a minute before it writes how its attempt ended",
 	Faults:  []faults.Fault{{Kind: faults.Freeze, Process: faults.AnyProcess, Point: "driver.update", Position: faults.Before, Occurrence: 1, Span: time.Minute}},
 	build: func(w *simtest.World, fixed bool) {
-		staysDone(w, "a job that is done with stays so")
+		staysDone(w, "a terminal state is final")
 		add(w, "available", "job-1")
 		for _, name := range []string{"worker-1", "worker-2"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error { return obanWorker(ctx, p, fixed, 2) })
@@ -38,11 +38,11 @@ var obanPoison = Exhibit{
 	Name:    "oban-137",
 	Source:  "https://github.com/oban-bg/oban/issues/137",
 	Story:   "a job that kills its worker is tried again beyond its limit",
-	Promise: "a job is begun at most three times",
+	Promise: "a job starts at most three times",
 	Strikes: "the worker dies in the last attempt that the job has",
 	Faults:  []faults.Fault{{Kind: faults.Crash, Process: "worker-1", Point: "driver.findAndModify", Position: faults.After, Occurrence: 3, Span: 5 * time.Second}},
 	build: func(w *simtest.World, fixed bool) {
-		w.Always("a job is begun at most three times", func() error {
+		w.Always("a job starts at most three times", func() error {
 			for _, job := range simtest.Documents[job](w, "jobs") {
 				if job.Attempt > 3 {
 					return fmt.Errorf("%s is started %d times", job.ID, job.Attempt)

@@ -19,7 +19,7 @@ import (
 var sidekiq = Exhibit{
 	Name:    "sidekiq-4611",
 	Source:  "https://github.com/sidekiq/sidekiq/issues/4611",
-	Story:   "the job of a process that lives is \"recovered\", and runs twice at once",
+	Story:   "the job of a live process is \"recovered\", and runs twice at once",
 	Promise: "a job is run by one process at a time",
 	Strikes: "a heartbeat hangs for a minute",
 	Faults:  []faults.Fault{{Kind: faults.Stall, Process: "worker-1", Point: "driver.update", Position: faults.Before, Occurrence: 2, Span: time.Minute}},

@@ -34,6 +34,8 @@ func translate(err error) error {
 	}
 	answer, unconfirmed := answerIn(err)
 	switch {
+	case answer == nil && errors.Is(err, store.ErrUnknownOutcome): // from a custom dialer
+		return err
 	case answer == nil:
 		return fmt.Errorf("%w: %w", store.ErrUnknownOutcome, err)
 	case unconfirmed || leavesOutcomeOpen(answer):

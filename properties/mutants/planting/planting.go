@@ -110,8 +110,8 @@ func Mutations(root string) (all []rewrite.Mutation, err error) {
 		for _, piece := range m.Source {
 			edit, misfit := rewrite.Replace(root, folder, piece.Old, piece.New)
 			if misfit != nil {
-				err = errors.Join(err, fmt.Errorf("mutant %s does not fit its source any more: %w. Plant the same mistake in what the code is now: "+
-					"change Source of this mutant in properties/mutants", m.Name, misfit))
+				err = errors.Join(err, fmt.Errorf("mutant %s does not fit its source any more: %w. "+
+					"Update its Source in properties/mutants", m.Name, misfit))
 			}
 			mutation.Edits = append(mutation.Edits, edit)
 		}
