@@ -21,7 +21,7 @@ type Backlog struct {
 	Topic string
 	// Undiscovered events have been published, and no process of the group has taken them in.
 	// Those without a sequence, of Pulse before 4.4, do not count. While this process has more
-	// to scan than Backlog checks, it is at least 1.
+	// to scan than Backlog checks, it is a lower bound, and at least 1.
 	Undiscovered int
 	// Waiting events wait for a worker, for their retry, or for the events before them.
 	Waiting int
@@ -97,11 +97,11 @@ func (c *core) backlogOf(ctx context.Context, topic *topicState) (Backlog, error
 }
 
 // counted counts what matches, and passes the other stages. oldest names a field, of which the
-// smallest value comes with it.
+// smallest value comes with it; a restamped event counts with its first stamp.
 func counted(what, oldest string, match bson.D, then ...bson.D) []bson.D {
 	group := bson.D{is("_id", what), is("n", bson.D{is("$sum", int32(1))}), is("now", bson.D{is("$first", "$$NOW")})}
 	if oldest != "" {
-		group = append(group, is("oldest", bson.D{is("$min", "$"+oldest)}))
+		group = append(group, is("oldest", bson.D{is("$min", bson.D{is("$ifNull", bson.A{"$firstSequence", "$" + oldest})})}))
 	}
 	return append(append(firstOf(match, oldest), then...), bson.D{is("$group", group)})
 }

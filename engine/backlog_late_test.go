@@ -119,3 +119,24 @@ func TestTheBacklogCountsAnEventThatIsDiscoveredDuringItsQuery(t *testing.T) {
 		})
 	}
 }
+
+// Discovery restamps the event, and then cannot confirm the new stamp.
+func TestARestampDoesNotResetTheAgeOfTheBacklog(t *testing.T) {
+	inside(t, func(ctx context.Context, p *sim.Process) {
+		eng, err := p.Open(ctx, engine.Options{
+			ConsumerGroup: "billing", OnError: func(error) {},
+			Store: picky{p.Store(), 13, func(c store.Command) bool { return c.Point == protocol.EventSettle }},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = orders.Publish(ctx, eng, 1, engine.PublishOptions{Key: "late"})
+		err = errors.Join(err, p.Sleep(ctx, 20*time.Second))
+		counted(ctx, t, eng, orders, true, 0)
+		err = errors.Join(err, p.Sleep(ctx, time.Second))
+		got, failed := eng.Backlog(ctx)
+		if err = errors.Join(err, failed); err != nil || got[0].Age != 21*time.Second {
+			t.Errorf("the backlog is %+v, %v; want an age of 21 s", got, err)
+		}
+	})
+}
