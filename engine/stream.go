@@ -94,5 +94,8 @@ func (d *discoverer) streamError(err error) error {
 	if d.closing {
 		return nil
 	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("fencepost: change stream (the client's timeout must exceed PollInterval): %w", err)
+	}
 	return fmt.Errorf("fencepost: change stream: %w", err)
 }
