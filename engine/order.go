@@ -34,7 +34,7 @@ func (w *workers) claimOrdered(ctx context.Context, topic *topicState, owner str
 		// usually somebody else is at it
 		return nil, w.subscriptions.ensureStillSubscribed(ctx, topic)
 	}
-	topic.prefetch = prefetch{expires: w.host.Monotonic() + prefetchLifetime}
+	topic.prefetch = prefetch{expires: w.prefetchExpiry()}
 	x, head, err := w.claimHead(ctx, topic, owner, lease)
 	if x == nil {
 		err = errors.Join(err, w.leaveHead(ctx, topic, lease, head))

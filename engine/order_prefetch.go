@@ -21,8 +21,16 @@ const (
 	prefetchAfter   = 2
 	largestPrefetch = 32
 	// prefetchLifetime bounds how long an earlier event that became visible late can be overtaken.
-	prefetchLifetime = 250 * time.Millisecond
+	// On a slow database it is prefetchRoundTrips instead, or no window would ever be used up.
+	prefetchLifetime   = 250 * time.Millisecond
+	prefetchRoundTrips = largestPrefetch + 8
 )
+
+// prefetchExpiry is when a window that is read now expires.
+func (w *workers) prefetchExpiry() time.Duration {
+	slow := min(prefetchRoundTrips*w.subscriptions.writeTime(), w.options.LockTimeout/10)
+	return w.host.Monotonic() + max(prefetchLifetime, slow)
+}
 
 // prefetch is valid under one ordering lease.
 type prefetch struct {
@@ -63,10 +71,10 @@ func (x *execution) takePrefetched() *execution {
 // claimPrefetched claims the first attempt of the delivery that follows the previous execution. If
 // it returns nil, the head must be read.
 func (w *workers) claimPrefetched(ctx context.Context, previous *execution, owner string) (*execution, error) {
-	topic, now := previous.topic, w.host.Monotonic()
+	topic := previous.topic
 	p := &topic.prefetch
 	if !previous.succeeded || !w.mayPrefetch(topic) {
-		*p = prefetch{expires: now + prefetchLifetime}
+		*p = prefetch{expires: w.prefetchExpiry()}
 		return nil, nil
 	}
 	if p.streak++; p.streak >= prefetchAfter && len(p.next) == 0 {
@@ -95,7 +103,7 @@ func (w *workers) claimPrefetched(ctx context.Context, previous *execution, owne
 // which two agree is kept.
 func (w *workers) readAhead(ctx context.Context, topic *topicState) error {
 	p := &topic.prefetch
-	p.expires = w.host.Monotonic() + prefetchLifetime
+	p.expires = w.prefetchExpiry()
 	query := w.headQuery(topic, protocol.OrderHead)
 	query.Limit = int64(min(2*p.streak, largestPrefetch))
 	first, err := w.run(ctx, query)

@@ -166,3 +166,22 @@ func TestEmptyTopicsAreNotProbedAfterEachEvent(t *testing.T) {
 		}
 	})
 }
+
+// Without prefetching an event takes five round trips.
+func TestAnOrderedBacklogTakesAboutOneRoundTripAnEventOnASlowNetwork(t *testing.T) {
+	for _, latency := range []time.Duration{time.Millisecond, 20 * time.Millisecond, 100 * time.Millisecond} {
+		inside(t, func(ctx context.Context, p *sim.Process) {
+			slow := &slowStore{Store: p.Store(), process: p}
+			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: slow})
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, err = orders.PublishAll(ctx, eng, make([]engine.Message[int], 200))
+			slow.latency = latency
+			handled := counted(ctx, t, eng, orders, false, 0)
+			if err = errors.Join(err, p.Sleep(ctx, 400*latency)); err != nil || *handled != 200 {
+				t.Errorf("%d of 200 events handled in 400 round trips of %v; %v", *handled, latency, err)
+			}
+		})
+	}
+}
