@@ -38,8 +38,9 @@ type releases struct {
 
 type claimRequest struct {
 	token string
+	key   string // the last attempt that it names, if any
 	at    time.Duration
-	batch bool
+	batch bool // it names several attempts
 }
 
 // anyWorker is the task of an attempt that was claimed in a batch: the duty is the process's.
@@ -109,9 +110,10 @@ func (r *releases) called(s *State, event *journal.Event, question *journal.Ques
 	named := func(c heldClaim) bool { return c.attempt.ID == question.Key && c.attempt.Token == question.Token }
 	switch point := store.Point(question.Point); point {
 	case protocol.AttemptClaim, protocol.OrderClaim:
-		batch := r.requested[event.Task].token == question.Token
+		previous := r.requested[event.Task]
+		batch := previous.token == question.Token && previous.key != question.Key
 		r.sends(s, event, point)
-		r.requested[event.Task] = claimRequest{question.Token, event.Time, batch}
+		r.requested[event.Task] = claimRequest{question.Token, question.Key, event.Time, batch}
 	case protocol.AttemptSucceed, protocol.AttemptFail:
 		take(&r.held, named)
 	case protocol.AttemptRelease:
