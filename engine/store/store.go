@@ -85,7 +85,7 @@ type Command struct {
 	// the document as it became.
 	ReturnBefore bool
 	// NoRetry keeps a driver from resending FindAndModify. A server does not deduplicate a write
-	// that matched nothing, so a retry can report no match while the delayed original still applies.
+	// that matched nothing, so a retry can report no match and the delayed original still apply.
 	NoRetry bool
 
 	Documents []bson.D // for Insert

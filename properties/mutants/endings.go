@@ -194,7 +194,7 @@ var ofEndings = []Mutant{
 			{Options: unordered, Do: scenarios.Work{Time: 45 * time.Second, Stubborn: true}},
 		}},
 		Source: []Rewrite{{
-			"case err == nil:\n\t\t\treturn attemptDocument{}, x.leaseLost(\"its \" + status + \" was fenced out, and the event may be handled again\")",
+			"case err == nil:\n\t\t\treturn attemptDocument{}, x.fencedOut(status)",
 			"case err == nil:\n\t\t\treturn attemptDocument{}, nil",
 		}},
 		Faults: []faults.Fault{stall(protocol.AttemptHeartbeat, 2*time.Minute)},

@@ -106,7 +106,7 @@ var ofOrder = []Mutant{
 		Name: "head-left", What: "two replicas each leave the head of an ordered topic to the other", Caught: "I8",
 		Workload: scenarios.Workload{Replicas: 2, Workers: 1, PollInterval: 3 * time.Second, HistoryRetention: engine.KeepForever, Topics: []scenarios.TopicLoad{{Events: 1, Do: scenarios.Work{Publish: 3}}}}, Seeds: 200,
 		Source: []Rewrite{
-			{`if seen.ready`, `if seen.ready && false`}, eager,
+			{`if seen.ready`, `if seen.ready && false`}, eager, noRescan,
 			// two short delays widen the race
 			{`documents := make([]bson.D, len(deliveries))`, `_ = d.host.Sleep(ctx, batchDelay); documents := make([]bson.D, len(deliveries))`},
 			{`w.report(w.subscriptions.giveBack(`, `if head != nil { _ = w.host.Sleep(ctx, 2*batchDelay) }; w.report(w.subscriptions.giveBack(`},
@@ -177,7 +177,7 @@ var ofOrder = []Mutant{
 		Workload: scenarios.Workload{Replicas: 2, Workers: 1, TransactionFor: time.Millisecond, PollInterval: time.Minute, Topics: []scenarios.TopicLoad{
 			{Events: 6, Pause: time.Millisecond, Options: unordered},
 		}},
-		Source: []Rewrite{{`w.known = w.known[max(0, len(w.known)-(w.added-t.added)):]`, `w.known = nil`}, eager}, Seeds: 300,
+		Source: []Rewrite{{`w.known = w.known[max(0, len(w.known)-(w.added-t.added)):]`, `w.known = nil`}, eager, noRescan}, Seeds: 300,
 	},
 	{
 		Name: "slot-after-claim", What: "a concurrency slot is counted only after the claim was answered", Caught: "I9",
@@ -227,3 +227,6 @@ var ofOrder = []Mutant{
 		Source:   []Rewrite{{`!p.Scan.full && !p.torn {`, `true {`}}, Seeds: 200,
 	},
 }
+
+// noRescan removes the scan after a lost race for the discovery lease, which hides lost wake-ups.
+var noRescan = Rewrite{`p.news.retryAt = p.Now() + mostPatience`, `p.news.retryAt = 0`}
