@@ -20,3 +20,12 @@ func (s *State) latest(t time.Duration) time.Duration   { return t + s.slack }
 
 // punctual reports whether times are exact, and no runnable task was ever kept waiting.
 func (s *State) punctual() bool { return s.exact() && s.Forced == 0 }
+
+// occurred is the earliest time at which a process can have done what it reports now. A real one
+// can be frozen between the two.
+func (s *State) occurred(process int) time.Duration {
+	if !s.exact() && s.Frozen(process) {
+		return s.frozenAt[process]
+	}
+	return s.Now
+}

@@ -76,7 +76,8 @@ func (o *ordered) Observe(s *State, event *journal.Event) {
 		if subscription.again.step != 0 && other.Started <= subscription.again.at+s.shortestLease(other.Process) {
 			continue
 		}
-		if other != started && !other.Ended && other.Group == started.Group && other.Topic == started.Topic && s.HoldsLease(other) {
+		running := other != started && !other.Ended && other.Started <= s.occurred(event.Process)
+		if running && other.Group == started.Group && other.Topic == started.Topic && s.HoldsLease(other) {
 			s.Violate("expected one handler at a time; saw event %s start while event %s holds its lease",
 				started.EventID, other.EventID)
 		}

@@ -35,7 +35,8 @@ func (d *done) Observe(s *State, event *journal.Event) {
 		return
 	}
 	started := event.Data.(*journal.Attempt)
-	if had, known := d.succeeded[started.Group+"\x00"+started.Event]; known && !s.beginsAnew(had.delivery, had.at) {
+	had, known := d.succeeded[started.Group+"\x00"+started.Event]
+	if known && had.at <= s.occurred(event.Process) && !s.beginsAnew(had.delivery, had.at) {
 		s.Violate("expected no redelivery after a recorded success; "+
 			"saw group %s handle event %s again",
 			started.Group, started.Event)

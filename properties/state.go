@@ -61,6 +61,7 @@ type State struct {
 	frozen        map[int]bool
 	left          map[int]bool // unsubscribed
 	thawed        map[int]time.Duration
+	frozenAt      map[int]time.Duration // when a process last froze; looked up only
 }
 
 func newState(j *journal.Journal) *State {
@@ -68,6 +69,7 @@ func newState(j *journal.Journal) *State {
 		Journal: j, Guards: newGuards(storeOf(j)),
 		events: map[string]*Event{}, inTransaction: map[string]bool{}, uncommitted: map[int][]string{}, deliveries: map[string]*Delivery{}, attempts: map[string]*Attempt{},
 		byDelivery: map[string][]*Attempt{}, lives: map[int]int{}, tasks: map[int]int{}, claimers: map[string]Claimer{}, struck: map[int]bool{}, disturbed: map[int]time.Duration{}, leases: map[int]*risk{}, deposed: -1, frozen: map[int]bool{}, left: map[int]bool{}, thawed: map[int]time.Duration{},
+		frozenAt: map[int]time.Duration{},
 	}
 }
 
@@ -117,7 +119,7 @@ func (s *State) apply(event *journal.Event) {
 	case journal.TaskStarted:
 		s.tasks[event.Task] = s.lives[event.Process]
 	case journal.ProcessFrozen:
-		s.frozen[event.Process] = true
+		s.frozen[event.Process], s.frozenAt[event.Process] = true, event.Time
 	case journal.ProcessThawed:
 		s.frozen[event.Process], s.thawed[event.Process] = false, event.Time
 	case journal.ProcessDied:
