@@ -10,6 +10,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/internal/document"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
 // authors knows whose command changed which document.
@@ -61,6 +62,9 @@ func (a authors) of(c *change) *call {
 			}
 		}
 		if best := likeliest(others[first:], c, words); best != nil {
+			if best.point == string(protocol.Reap) {
+				best.modified = c.write.Key // it reaps one attempt, and others may have been interrupted too
+			}
 			return best
 		}
 	}
@@ -123,6 +127,10 @@ func (c *call) mentions(change *change) bool {
 		return c.modified == change.write.Key
 	}
 	d := change.write.Document
+	if failure, _ := document.Get(d, "error").(bson.D); c.point == string(protocol.Reap) && failure != nil {
+		// The server picks what is reaped. The error is all that the command says of it.
+		return slices.Contains(change.fields, "status") && c.names([]string{document.Text(failure, "message")})
+	}
 	ids := []string{change.write.Key, document.Text(d, "lockToken"), document.Text(d, "deliveryId"), document.Text(d, "eventId")}
 	for _, id := range append(ids, change.held...) {
 		if id != "" && bytes.Contains(c.request, []byte(id)) {

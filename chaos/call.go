@@ -123,9 +123,7 @@ func (r *record) taskOf(l *life, command store.Command) int {
 		set, _ := document.Get(command.Pipeline[0], "$set").(bson.D)
 		if owner = document.Text(set, "lockOwner"); owner != "" {
 			task := r.task(l, owner)
-			if !batch {
-				r.tasks[l.named(document.Text(set, "lockToken"))] = task
-			}
+			r.claimed(task, l.named(document.Text(set, "lockToken")), batch, command.Point)
 			return task
 		}
 	}
@@ -138,6 +136,17 @@ func (r *record) taskOf(l *life, command store.Command) int {
 		delete(r.tasks, l.named(token))
 	}
 	return task
+}
+
+// claimed gives a worker its new token. Unless it hands off, it is done with its last one: a
+// release that the proxy sees only now is a retry, sent by another task.
+func (r *record) claimed(task int, token string, batch bool, point store.Point) {
+	if point == protocol.AttemptClaim {
+		delete(r.tasks, r.lastToken[task])
+	}
+	if !batch {
+		r.tasks[token], r.lastToken[task] = task, token
+	}
 }
 
 // commandOf understands what the engine's steps send.

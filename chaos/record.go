@@ -18,11 +18,12 @@ import (
 // record is what was seen of a run, in the order in which it was seen. Whatever happens is noted
 // before anybody can do something because of it, so that causes come before their effects.
 type record struct {
-	mu      sync.Mutex
-	began   time.Time        // a whole millisecond, since that is how exact the dates of documents are
-	tasks   map[string]int   // numbers, by what tells tasks apart
-	numbers int              // of tasks
-	sent    map[string]*call // by session and number of the write
+	mu        sync.Mutex
+	began     time.Time        // a whole millisecond, since that is how exact the dates of documents are
+	tasks     map[string]int   // numbers, by what tells tasks apart
+	lastToken map[int]string   // by task: the key in tasks of its last claim
+	numbers   int              // of tasks
+	sent      map[string]*call // by session and number of the write
 	*round
 	feed
 }
@@ -46,7 +47,7 @@ type entry struct {
 func newRecord() *record {
 	now := time.Now()
 	return &record{
-		began: now.Add(-time.Duration(now.Nanosecond() % int(time.Millisecond))), tasks: map[string]int{}, sent: map[string]*call{}, round: &round{}, feed: newFeed(),
+		began: now.Add(-time.Duration(now.Nanosecond() % int(time.Millisecond))), tasks: map[string]int{}, lastToken: map[int]string{}, sent: map[string]*call{}, round: &round{}, feed: newFeed(),
 	}
 }
 
@@ -94,6 +95,7 @@ func (r *record) turn(processes []*process) *round {
 	defer r.mu.Unlock()
 	over := r.round
 	r.round, r.tasks, r.sent = &round{}, map[string]int{}, map[string]*call{}
+	clear(r.lastToken)
 	var subscribed []journal.Event
 	for _, p := range processes {
 		l := p.present(0)

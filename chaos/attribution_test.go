@@ -1,0 +1,44 @@
+package chaos
+
+import (
+	"testing"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// The worker's own release can fail inside the driver, where the proxy does not see it.
+func TestAReleaseAfterTheNextClaimIsNotTheWorkers(t *testing.T) {
+	r, l := newRecord(), &life{process: &process{index: 1}, number: 1}
+	worker := 0
+	for _, token := range []string{"a", "b"} {
+		set := bson.D{{Key: "lockOwner", Value: "worker"}, {Key: "lockToken", Value: token}}
+		worker = r.taskOf(l, store.Command{Point: protocol.AttemptClaim, Pipeline: []bson.D{{{Key: "$set", Value: set}}}})
+	}
+	release := store.Command{Point: protocol.AttemptRelease, Filter: bson.D{{Key: "lockToken", Value: "a"}}}
+	if r.taskOf(l, release) == worker {
+		t.Error("the release is attributed to the worker, whose next claim is in flight")
+	}
+}
+
+func TestAnInterruptedReapIsTheAuthorOfALostAttempt(t *testing.T) {
+	r := newRecord()
+	body := retryable("findAndModify", "x.history", protocol.Reap, "session")
+	reap := r.ask(&life{process: &process{index: 1}}, []byte("status error: stopped renewing"), body)
+	r.applied(reap, bson.D{{Key: "code", Value: int32(11602)}, {Key: "operationTime", Value: bson.Timestamp{T: 6}}})
+	for i, want := range []struct {
+		id, message string
+		author      *call
+	}{{"one", "declined", nil}, {"two", "stopped renewing", reap}} {
+		n := notification{Operation: "update", Time: bson.Timestamp{T: 7, I: uint32(i)}}
+		n.Namespace.Coll, n.Key.ID = "x.history", want.id
+		n.Update.Set = bson.D{{Key: "status", Value: "error"}, {Key: "error", Value: bson.D{{Key: "message", Value: want.message}}}}
+		r.documents["x.history "+want.id] = bson.D{{Key: "_id", Value: want.id}}
+		r.take(&n)
+		if by := r.authors().of(&r.changes[i]); by != want.author {
+			t.Errorf("%q is attributed to %+v", want.message, by)
+		}
+	}
+}
