@@ -58,9 +58,24 @@ func (b *bounded) Observe(s *State, event *journal.Event) {
 			b.shown[shown.ID] = true
 		}
 	}
-	if event.Kind == journal.RunEnded && s.Ended == sim.EndedStepLimit {
+	if event.Kind == journal.RunEnded && s.Ended == sim.EndedStepLimit && event.Step > idleSteps(s) {
 		s.Violate("expected the run to become idle; saw a busy loop")
 	}
+}
+
+// stepsPerPoll is about twice what an idle engine takes for a poll and its change stream.
+const stepsPerPoll = 10
+
+// idleSteps is how many steps polling explains. Hours of short polls reach the step limit too.
+func idleSteps(s *State) (steps int) {
+	polls := map[int]int{} // by process
+	for _, engine := range s.Engines {
+		polls[engine.Process] = max(polls[engine.Process], int(s.Now/max(engine.PollInterval, time.Millisecond)))
+	}
+	for _, n := range polls {
+		steps += stepsPerPoll * n
+	}
+	return steps
 }
 
 // observeSubscribers notes when a group that nobody served is served again.
