@@ -14,9 +14,10 @@ import (
 // An event that an operator retries has had its turn: it still runs alone, but out of order.
 var ordering = Property{
 	ID: "I7", Name: "ordering",
-	Statement:     "An ordered topic handles its events one at a time, in publication order.",
-	SkipsCommands: true,
-	New:           func() Checker { return &ordered{last: map[published]*Event{}} },
+	Statement: "An ordered topic handles its events one at a time, in publication order.",
+	New: func() Checker {
+		return &ordered{last: map[published]*Event{}, lastScan: map[int]int{}, foundAt: map[string]int{}}
+	},
 }
 
 // ordered knows when a look for legacy events was no snapshot. What was stored meanwhile can be
@@ -24,6 +25,8 @@ var ordering = Property{
 type ordered struct {
 	from, to time.Duration
 	last     map[published]*Event // looked up only
+	lastScan map[int]int          // by process: the step at which it last began to scan; looked up only
+	foundAt  map[string]int       // by delivery: that step of the scan that led to it; looked up only
 }
 
 // looksForLegacy are the looks that may be for legacy events.
@@ -58,6 +61,7 @@ func (o *ordered) Observe(s *State, event *journal.Event) {
 			o.from, o.to = event.Time, event.Time+fault.Span
 		}
 	}
+	o.observeScans(s, event)
 	if event.Kind == journal.Published {
 		o.checkTold(s, event)
 	}
@@ -93,7 +97,7 @@ func (o *ordered) Observe(s *State, event *journal.Event) {
 			continue
 		}
 		torn := this.First.Legacy() && o.from <= earlier.Stored && earlier.Stored <= o.to && o.to > 0
-		if !torn && !s.unseen(earlier, started.DeliveryID) && !s.hadItsTurn(started.Group, earlier.ID) && !s.succeeded(started.Group, earlier.ID) {
+		if !torn && !s.unseen(earlier, o.foundAt[started.DeliveryID]) && !s.hadItsTurn(started.Group, earlier.ID) && !s.succeeded(started.Group, earlier.ID) {
 			s.Violate("expected event %s to wait for the earlier event %s; saw its handler start",
 				started.EventID, earlier.ID)
 		}
@@ -103,10 +107,21 @@ func (o *ordered) Observe(s *State, event *journal.Event) {
 func (*ordered) Finish(*State) {}
 
 // unseen tells whether an event had become visible behind the group's cursor, and nobody had said
-// so yet when a delivery was created. Those of transactions are marked from the beginning.
-func (s *State) unseen(event *Event, delivery string) bool {
-	created := s.DeliveryOf(delivery)
-	return s.late(event) && !s.inTransaction[event.ID] && created != nil && (event.noted == 0 || event.noted > created.step)
+// so yet when a scan began. Those of transactions are marked from the beginning.
+func (s *State) unseen(event *Event, scan int) bool {
+	return s.late(event) && !s.inTransaction[event.ID] && (event.noted == 0 || event.noted >= scan)
+}
+
+func (o *ordered) observeScans(s *State, event *journal.Event) {
+	if command, sent := event.Data.(*journal.Command); sent {
+		poll := command.Point == string(protocol.ReconcileScan) && command.Name == "aggregate"
+		if poll || command.Point == string(protocol.DiscoveryScan) {
+			o.lastScan[event.Process] = event.Step
+		}
+	}
+	if c := s.Delivery; c != nil && c.Before == nil {
+		o.foundAt[c.After.ID] = o.lastScan[event.Process]
+	}
 }
 
 // succeeded tells whether the event's success is recorded. It is final, even before the delivery
