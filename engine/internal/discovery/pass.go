@@ -78,14 +78,41 @@ func (p *Pass) rescan() (usable bool, err error) {
 	return true, nil
 }
 
-// findStragglers reads index keys, as many as the event rate times the window.
+// mostSweeps keeps a steady stream of stragglers from stopping an ordered topic.
+const mostSweeps = 4
+
+// findStragglers returns the unseen events before the frontier. Several pages are not a snapshot:
+// a later one can show an event while an earlier one has missed its predecessor. So an ordered
+// topic sweeps until two results agree.
 func (p *Pass) findStragglers() (stragglers []Event, err error) {
-	f, s := p.Feed, &p.Scan
-	var unseen []Position
-	for at, more := f.Cursor, true; more; {
-		page, err := p.Port.Positions(at, s.frontier, s.AsOf, f.IndexPage)
+	var unseen, previous []Position
+	for range mostSweeps {
+		var pages int
+		if unseen, pages, err = p.sweep(); err != nil {
+			return nil, err
+		}
+		if !p.Feed.Ordered || pages == 1 || slices.Equal(unseen, previous) {
+			break
+		}
+		previous = unseen
+	}
+	for page := range slices.Chunk(unseen, p.Feed.IndexPage) {
+		events, err := p.Port.Fetch(page)
 		if err != nil {
 			return nil, err
+		}
+		stragglers = append(stragglers, events...)
+	}
+	return stragglers, nil
+}
+
+// sweep reads index keys, as many as the event rate times the window.
+func (p *Pass) sweep() (unseen []Position, pages int, err error) {
+	f, s := p.Feed, &p.Scan
+	for at, more := f.Cursor, true; more; pages++ {
+		page, err := p.Port.Positions(at, s.frontier, s.AsOf, f.IndexPage)
+		if err != nil {
+			return nil, 0, err
 		}
 		for _, at = range page {
 			if s.frontier.Passed(at) && !f.hasSeen(at) {
@@ -94,14 +121,7 @@ func (p *Pass) findStragglers() (stragglers []Event, err error) {
 		}
 		more = len(page) == f.IndexPage
 	}
-	for page := range slices.Chunk(unseen, f.IndexPage) {
-		events, err := p.Port.Fetch(page)
-		if err != nil {
-			return nil, err
-		}
-		stragglers = append(stragglers, events...)
-	}
-	return stragglers, nil
+	return unseen, pages, nil
 }
 
 // dropDelivered saves the lease for events that other processes have discovered.
