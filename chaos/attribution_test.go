@@ -42,3 +42,22 @@ func TestAnInterruptedReapIsTheAuthorOfALostAttempt(t *testing.T) {
 		}
 	}
 }
+
+// I16 learns from that read which of the batch's leases its worker knows of.
+func TestTheReadAfterABatchBelongsToItsClaimer(t *testing.T) {
+	r, l := newRecord(), &life{process: &process{index: 1}, number: 1}
+	task := func(command string) int {
+		var body bson.D
+		if err := bson.UnmarshalExtJSON([]byte(command), false, &body); err != nil {
+			t.Fatal(err)
+		}
+		return r.taskOf(l, commandOf(body))
+	}
+	claimer := task(`{"update": "x.history", "comment": "attempt.claim", "updates": [{"multi": true,
+		"q": {"_id": {"$in": ["a", "b"]}}, "u": [{"$set": {"lockOwner": "w", "lockToken": "t"}}]}]}`)
+	reader := task(`{"aggregate": "x.deliveries", "comment": "event.read", "pipeline": [{"$match": {}},
+		{"$unionWith": {"pipeline": [{"$match": {"_id": {"$in": ["a", "b"]}, "lockToken": "t"}}]}}]}`)
+	if reader != claimer {
+		t.Errorf("task %d claims, and task %d reads", claimer, reader)
+	}
+}

@@ -128,6 +128,9 @@ func (r *record) taskOf(l *life, command store.Command) int {
 		}
 	}
 	task, known := r.tasks[l.named(token)]
+	if command.Point == protocol.EventRead {
+		task, known = r.tasks[readOf(l.named(token))]
+	}
 	if token == "" || !known || batch || command.Point == protocol.AttemptHeartbeat { // which has a task of its own
 		return r.newTask(l)
 	}
@@ -144,10 +147,15 @@ func (r *record) claimed(task int, token string, batch bool, point store.Point) 
 	if point == protocol.AttemptClaim {
 		delete(r.tasks, r.lastToken[task])
 	}
-	if !batch {
+	if batch {
+		r.tasks[readOf(token)] = task
+	} else {
 		r.tasks[token], r.lastToken[task] = task, token
 	}
 }
+
+// readOf names the task that reads what a batch has claimed: the one that claimed it.
+func readOf(token string) string { return "read " + token }
 
 // commandOf understands what the engine's steps send.
 func commandOf(body bson.D) store.Command {
@@ -167,6 +175,11 @@ func commandOf(body bson.D) store.Command {
 		c.Documents = []bson.D{first(body, "documents")}
 	case "find":
 		c.Filter, _ = document.Get(body, "filter").(bson.D)
+	case "aggregate": // the read after a batch's claim names its token in its last $unionWith
+		if stages := stagesOf(document.Get(body, "pipeline")); c.Point == protocol.EventRead && len(stages) > 0 {
+			union, _ := document.Get(stages[len(stages)-1], "$unionWith").(bson.D)
+			c.Filter, _ = document.Get(first(union, "pipeline"), "$match").(bson.D)
+		}
 	}
 	c.Update, _ = update.(bson.D)
 	c.Pipeline = stagesOf(update)
