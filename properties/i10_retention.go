@@ -101,12 +101,14 @@ const aboutNow = 10 * time.Minute
 // checkEventExpiry has nothing to say about events that no engine has stored.
 func checkEventExpiry(s *State, event *Event) {
 	kept, published := s.virtual(event.Expires)-event.Stored, false
+	// A publisher extrapolates the server's time by its own clock, which may run fast.
+	gained := time.Duration(event.Stored.Hours() * float64(s.drift[event.author.Process]))
 	for _, e := range s.Engines {
 		if e.Process != event.author.Process || e.Prefix != event.prefix {
 			continue
 		}
 		published = true
-		if e.KeepsEvents == 0 && event.Expires == 0 || event.Expires != 0 && max(kept-s.jump-e.KeepsEvents, e.KeepsEvents-kept) < aboutNow {
+		if e.KeepsEvents == 0 && event.Expires == 0 || event.Expires != 0 && max(kept-s.jump-gained-e.KeepsEvents, e.KeepsEvents-kept) < aboutNow {
 			return
 		}
 	}

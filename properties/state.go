@@ -61,6 +61,7 @@ type State struct {
 	frozen        map[int]bool
 	left          map[int]bool // unsubscribed
 	thawed        map[int]time.Duration
+	drift         map[int]time.Duration // the most that a process's clock gains in an hour
 	frozenAt      map[int]time.Duration // when a process last froze; looked up only
 }
 
@@ -69,7 +70,7 @@ func newState(j *journal.Journal) *State {
 		Journal: j, Guards: newGuards(storeOf(j)),
 		events: map[string]*Event{}, inTransaction: map[string]bool{}, uncommitted: map[int][]string{}, deliveries: map[string]*Delivery{}, attempts: map[string]*Attempt{},
 		byDelivery: map[string][]*Attempt{}, lives: map[int]int{}, tasks: map[int]int{}, claimers: map[string]Claimer{}, struck: map[int]bool{}, disturbed: map[int]time.Duration{}, leases: map[int]*risk{}, deposed: -1, frozen: map[int]bool{}, left: map[int]bool{}, thawed: map[int]time.Duration{},
-		frozenAt: map[int]time.Duration{},
+		frozenAt: map[int]time.Duration{}, drift: map[int]time.Duration{},
 	}
 }
 
@@ -189,6 +190,9 @@ func (s *State) faultStruck(event *journal.Event, fault *journal.Fault) {
 		span = 0
 	case faults.SetClock, faults.Drift:
 		span = 0 // it is no time that passes
+	}
+	if fault.Kind == faults.Drift {
+		s.drift[event.Process] = max(s.drift[event.Process], fault.Span)
 	}
 	s.LastFault = max(s.LastFault, event.Time+span)
 	until := event.Time + span
