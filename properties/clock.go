@@ -29,3 +29,12 @@ func (s *State) occurred(process int) time.Duration {
 	}
 	return s.Now
 }
+
+// reconnect is how long a fault outlasts its end for a process. A real driver finds its server
+// again at its next check, which is at most every 500 ms.
+func (s *State) reconnect() time.Duration {
+	if s.exact() {
+		return 0
+	}
+	return 500 * time.Millisecond
+}

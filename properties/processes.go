@@ -159,7 +159,7 @@ func (s *State) mayLose(process int, at time.Duration) bool {
 			longest = max(longest, e.LockTimeout)
 		}
 	}
-	return s.Struck(process) && max(s.allDisturbed, s.disturbed[process]) >= s.earliest(at)-longest
+	return s.Struck(process) && max(s.allDisturbed, s.disturbed[process]) >= s.earliest(at)-longest-s.reconnect()
 }
 
 // Author is who did the event. A write is in the journal when a majority has it: a process may have
