@@ -68,7 +68,7 @@ const stepsPerPoll = 10
 
 // idleSteps is how many steps polling explains. Hours of short polls reach the step limit too.
 func idleSteps(s *State) (steps int) {
-	polls := map[int]int{} // by process
+	polls := make([]int, len(s.Journal.Processes)+1) // by process
 	for _, engine := range s.Engines {
 		polls[engine.Process] = max(polls[engine.Process], int(s.Now/max(engine.PollInterval, time.Millisecond)))
 	}
