@@ -158,7 +158,6 @@ type Delivery struct {
 	Ended        time.Duration // when its status became terminal
 	EndedAt      bson.DateTime // as recorded
 	Gone         bool
-	step         int // in which it was created
 	retry        retry
 }
 
@@ -279,7 +278,7 @@ func (s *State) wroteDelivery(event *journal.Event, write *journal.Write) {
 	known := s.deliveries[write.Key]
 	now := Delivery{
 		ID: write.Key, EventID: document.Text(write.Document, "eventId"), Group: document.Text(write.Document, "consumerGroup"),
-		Topic: document.Text(write.Document, "topic"), Status: document.Text(write.Document, "status"), Created: event.Time, step: event.Step,
+		Topic: document.Text(write.Document, "topic"), Status: document.Text(write.Document, "status"), Created: event.Time,
 	}
 	now.Expires, _ = document.Get(write.Document, "expiresAt").(bson.DateTime)
 	now.EndedAt, _ = document.Get(write.Document, "endedAt").(bson.DateTime)
@@ -292,7 +291,7 @@ func (s *State) wroteDelivery(event *journal.Event, write *journal.Write) {
 	} else {
 		before := *known
 		s.Delivery.Before = &before
-		now.Created, now.Ended, now.step = before.Created, before.Ended, before.step
+		now.Created, now.Ended = before.Created, before.Ended
 	}
 	if now.Terminal() && !s.Delivery.Before.Terminal() {
 		now.Ended = event.Time
