@@ -13,8 +13,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/fencepost-sim/fencepost/internal/child"
-	"github.com/fencepost-sim/fencepost/internal/redact"
+	"github.com/fencepost-sim/fencepost/internal/backend/child"
+	"github.com/fencepost-sim/fencepost/internal/text/redact"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 

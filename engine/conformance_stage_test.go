@@ -17,7 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
-	"github.com/fencepost-sim/fencepost/internal/container"
+	"github.com/fencepost-sim/fencepost/internal/backend/container"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 	"github.com/fencepost-sim/fencepost/sim/wire"
@@ -26,7 +26,7 @@ import (
 // A conformance test is written once and runs on three stages: in virtual time in a simulated
 // world, where handlers and engines are coroutines and the database is the model; in real time, on
 // goroutines, through the official driver and the wire protocol; and on a MongoDB, if the
-// environment names one (see internal/container). The numbers are those of the list in the
+// environment names one (see internal/backend/container). The numbers are those of the list in the
 // specification of the engine, section 6.
 
 // platform is what a stage is made of.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/internal/control"
 	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
-	"github.com/fencepost-sim/fencepost/internal/document"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
 // States of deliveries and attempts, as stored.

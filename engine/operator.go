@@ -9,7 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/internal/control"
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/internal/document"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
 // A replica's side of an operator's retry and pause. A skip needs none: it is a permanent failure.

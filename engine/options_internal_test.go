@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/internal/documented"
+	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 )
 
 func TestTheDefaultsAreThoseOfTheComments(t *testing.T) {

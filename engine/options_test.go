@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
-	"github.com/fencepost-sim/fencepost/internal/container"
+	"github.com/fencepost-sim/fencepost/internal/backend/container"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 

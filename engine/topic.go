@@ -10,7 +10,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/internal/observe"
+	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
 )
 
 // Topic names a kind of event and the Go type of its data. Any type that BSON can hold will do.

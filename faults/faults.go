@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/methods"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
 )
 
 // Kind names a fault.
@@ -272,8 +272,8 @@ func (f Fault) Validate() error {
 	if f.Point == "" {
 		return fmt.Errorf("%w: %s: point is empty; allowed: an injection point, such as driver.update or attempt.claim", ErrInvalid, f.Kind)
 	}
-	if method, driver := strings.CutPrefix(f.Point, "driver."); driver && methods.Suggest(method) != "" {
-		return fmt.Errorf("%w: %s: point %q; allowed: driver. and a command of MongoDB%s", ErrInvalid, f.Kind, f.Point, methods.Suggest(method))
+	if method, driver := strings.CutPrefix(f.Point, "driver."); driver && faultspec.Suggest(method) != "" {
+		return fmt.Errorf("%w: %s: point %q; allowed: driver. and a command of MongoDB%s", ErrInvalid, f.Kind, f.Point, faultspec.Suggest(method))
 	}
 	if !slices.Contains(entry.Positions, f.Position) {
 		return fmt.Errorf("%w: %s: position %q; allowed: %v", ErrInvalid, f.Kind, f.Position, entry.Positions)

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/faultspec"
-	"github.com/fencepost-sim/fencepost/internal/textfile"
+	"github.com/fencepost-sim/fencepost/internal/text/textfile"
 )
 
 // Parse reads a plan; docs/faults.md has the grammar. Errors name the line.

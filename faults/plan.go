@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/textfile"
+	"github.com/fencepost-sim/fencepost/internal/text/textfile"
 )
 
 // Schedule says who decides what runs next.

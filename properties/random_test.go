@@ -11,13 +11,13 @@ import (
 
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/garbage"
+	"github.com/fencepost-sim/fencepost/internal/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
 func TestMain(m *testing.M) {
-	garbage.CollectSeldom()
+	gcpolicy.CollectSeldom()
 	goleak.VerifyTestMain(m)
 }
 

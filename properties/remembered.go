@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/fencepost-sim/fencepost/internal/digest"
+	"github.com/fencepost-sim/fencepost/internal/runtime/digest"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 

@@ -52,7 +52,7 @@ func TestReleasedRunsOpenFromTheirJournals(t *testing.T) {
 	}
 }
 
-// A new field or kind of event must be added to internal/journalfile.
+// A new field or kind of event must be added to reports/internal/journalfile.
 func TestAStoredJournalEncodesToTheSameLines(t *testing.T) {
 	for _, scenario := range scenarios.All {
 		run, err := scenario.Run(scenarios.Options{Seed: 1})

@@ -13,15 +13,15 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/fencepost-sim/fencepost/internal/garbage"
-	"github.com/fencepost-sim/fencepost/internal/golden"
+	"github.com/fencepost-sim/fencepost/internal/runtime/gcpolicy"
+	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/reports/internal/sample"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
 func TestMain(m *testing.M) {
-	garbage.CollectSeldom()
+	gcpolicy.CollectSeldom()
 	goleak.VerifyTestMain(m)
 }
 

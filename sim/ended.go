@@ -3,7 +3,7 @@ package sim
 import (
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/document"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 

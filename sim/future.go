@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/digest"
+	"github.com/fencepost-sim/fencepost/internal/runtime/digest"
 )
 
 // futures tells whether two runs go on alike, without a look at any document. What a process does

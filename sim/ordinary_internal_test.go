@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
-	"github.com/fencepost-sim/fencepost/internal/bubble"
-	"github.com/fencepost-sim/fencepost/internal/observe"
+	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
+	"github.com/fencepost-sim/fencepost/internal/runtime/bubble"
 )
 
 // TestAHandlerHearsThatItsLeaseIsLostWhenNoTaskHasItsTurn ends the handler's context in the turn of

@@ -6,8 +6,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/backend"
-	"github.com/fencepost-sim/fencepost/internal/bubble"
-	"github.com/fencepost-sim/fencepost/internal/simos"
+	"github.com/fencepost-sim/fencepost/internal/runtime/bubble"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 )
 
 // Relay carries requests to a store, one at a time and through the faults. It is for package

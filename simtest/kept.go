@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/explore"
-	"github.com/fencepost-sim/fencepost/internal/textfile"
+	"github.com/fencepost-sim/fencepost/internal/text/textfile"
 )
 
 // A plan that has failed a test is worth keeping: "simrun gate" has it written to a file beside the

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/explore"
-	"github.com/fencepost-sim/fencepost/internal/overlay"
-	"github.com/fencepost-sim/fencepost/internal/shell"
-	"github.com/fencepost-sim/fencepost/internal/simos"
+	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/internal/text/shell"
 )
 
 var (

@@ -39,8 +39,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/garbage"
-	"github.com/fencepost-sim/fencepost/internal/overlay"
+	"github.com/fencepost-sim/fencepost/internal/runtime/gcpolicy"
+	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
 )
 
 // ErrInvalid is wrapped by every error about options, or a world, that cannot be.
@@ -103,7 +103,7 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	garbage.CollectSeldom()
+	gcpolicy.CollectSeldom()
 	s := subject{options, build, &observations{}, &silence{heard: map[string]bool{}}}
 	if options.Plan != "" {
 		return s.single()

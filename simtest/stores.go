@@ -9,7 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	store "github.com/fencepost-sim/fencepost/internal/backend"
-	"github.com/fencepost-sim/fencepost/internal/simos"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/simos"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 )
 
 // patience is the pause between two looks at a run that takes long. The clock is the machine's:

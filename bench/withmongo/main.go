@@ -9,7 +9,7 @@ import (
 	"os"
 	"os/exec"
 
-	"github.com/fencepost-sim/fencepost/internal/localmongo"
+	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
 )
 
 func main() {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/internal/human"
+	"github.com/fencepost-sim/fencepost/internal/opsformat"
 )
 
 func (a *app) retry() *cobra.Command {
@@ -64,7 +64,7 @@ func (a *app) retryAll(
 			return a.report("retry", operate.Request{DryRun: true}, plan, err)
 		}
 		a.printCaveats(plan)
-		fmt.Fprintln(a.errOut, human.Outcome("retry", plan, true))
+		fmt.Fprintln(a.errOut, opsformat.Outcome("retry", plan, true))
 		if err := a.confirm(ctx); err != nil {
 			return err
 		}
@@ -73,7 +73,7 @@ func (a *app) retryAll(
 	result, err := c.RetryAll(ctx, filter, request)
 	if err != nil && !result.Until.IsZero() && !request.DryRun {
 		return fmt.Errorf("%w\nRetried at least %s. To go on, repeat the command with --until %s",
-			err, human.Deliveries(result.Changed), result.Until.Format(time.RFC3339Nano))
+			err, opsformat.Deliveries(result.Changed), result.Until.Format(time.RFC3339Nano))
 	}
 	return a.report("retry", request, result, err)
 }
@@ -146,7 +146,7 @@ func (a *app) report(kind string, request operate.Request, result operate.Result
 	}
 	a.printCaveats(result)
 	err = output(a, result, func(w io.Writer, r operate.Result) {
-		row(w, human.Outcome(kind, r, request.DryRun))
+		row(w, opsformat.Outcome(kind, r, request.DryRun))
 	})
 	if err == nil && len(result.Refused) > 0 {
 		return fmt.Errorf("%w: some deliveries cannot be retried", operate.ErrRefused)
@@ -159,6 +159,6 @@ func (a *app) printCaveats(result operate.Result) {
 		row(a.errOut, "Warning: "+warning+".")
 	}
 	for _, refusal := range result.Refused {
-		row(a.errOut, human.Deliveries(refusal.Count)+" left out: "+refusal.Reason+".")
+		row(a.errOut, opsformat.Deliveries(refusal.Count)+" left out: "+refusal.Reason+".")
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
-	"github.com/fencepost-sim/fencepost/internal/redact"
+	"github.com/fencepost-sim/fencepost/internal/text/redact"
 )
 
 // Secrets have no flags: other users can read a command line.

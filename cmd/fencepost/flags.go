@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fencepost-sim/fencepost/engine/operate"
-	"github.com/fencepost-sim/fencepost/internal/human"
+	"github.com/fencepost-sim/fencepost/internal/opsformat"
 )
 
 func scopeFlags(command *cobra.Command, scope *operate.Scope) {
@@ -41,8 +41,8 @@ func (s *selection) addFlags(command *cobra.Command, states ...operate.State) {
 }
 
 func (s *selection) parse() (err error) {
-	if s.Since, err = human.ParseTime(s.since, time.Now()); err == nil {
-		s.Until, err = human.ParseTime(s.until, time.Now())
+	if s.Since, err = opsformat.ParseTime(s.since, time.Now()); err == nil {
+		s.Until, err = opsformat.ParseTime(s.until, time.Now())
 	}
 	return err
 }

@@ -12,7 +12,7 @@ import (
 	"unicode"
 
 	"github.com/fencepost-sim/fencepost/engine/operate"
-	"github.com/fencepost-sim/fencepost/internal/human"
+	"github.com/fencepost-sim/fencepost/internal/opsformat"
 )
 
 // output prints a value as JSON, or as text with aligned columns.
@@ -71,9 +71,9 @@ func printStatus(w io.Writer, topics []operate.TopicStatus) {
 	for _, t := range topics {
 		cells := []string{t.Group, t.Topic}
 		for _, n := range []int{t.Undiscovered, t.Queued, t.Running, t.Abandoned, t.Retrying, t.Failed, t.Skipped} {
-			cells = append(cells, human.Count(n))
+			cells = append(cells, opsformat.Count(n))
 		}
-		row(w, append(cells, human.Age(t.OldestAge))...)
+		row(w, append(cells, opsformat.Age(t.OldestAge))...)
 		name := t.Topic + " in " + t.Group
 		if t.Paused {
 			note := name + " is paused"
@@ -95,7 +95,7 @@ func printStatus(w io.Writer, topics []operate.TopicStatus) {
 }
 
 func describeAction(a operate.Action) string {
-	return fmt.Sprintf("by %s at %s: %s", a.By, human.Time(a.At), a.Reason)
+	return fmt.Sprintf("by %s at %s: %s", a.By, opsformat.Time(a.At), a.Reason)
 }
 
 func printPage(w io.Writer, page operate.Page) {
@@ -107,7 +107,7 @@ func printPage(w io.Writer, page operate.Page) {
 	for _, d := range page.Deliveries {
 		failure := cmp.Or(d.Error, &operate.Failure{Message: "-"})
 		row(w, d.EventID, d.Group, d.Topic, string(d.State), strconv.Itoa(d.Attempt),
-			human.Time(cmp.Or(d.EndedAt, d.DueAt)), human.Shorten(80, failure.Message))
+			opsformat.Time(cmp.Or(d.EndedAt, d.DueAt)), opsformat.Shorten(80, failure.Message))
 	}
 	if page.Next != "" {
 		fmt.Fprintln(w, "\nFor the next page, add --after", page.Next)
@@ -119,7 +119,7 @@ func printDetail(w io.Writer, d operate.Detail) {
 	row(w, "Group", d.Group)
 	row(w, "Topic", d.Topic)
 	row(w, "State", string(d.State))
-	row(w, "Published", human.Time(d.PublishedAt))
+	row(w, "Published", opsformat.Time(d.PublishedAt))
 	if d.Paused {
 		row(w, "Note", "the topic is paused")
 	}
@@ -138,7 +138,7 @@ func printDetail(w io.Writer, d operate.Detail) {
 		if a.Error != nil {
 			failure = a.Error.Code + ": " + a.Error.Message
 		}
-		row(w, strconv.Itoa(a.Number), string(a.State), human.Time(a.DueAt), human.Time(a.EndedAt), failure)
+		row(w, strconv.Itoa(a.Number), string(a.State), opsformat.Time(a.DueAt), opsformat.Time(a.EndedAt), failure)
 	}
 	if d.Error != nil {
 		printBlock(w, "Stack", strings.ReplaceAll(d.Error.Stack, "\t", "    "))
@@ -147,8 +147,8 @@ func printDetail(w io.Writer, d operate.Detail) {
 		printBlock(w, "Payload", "The event has expired.")
 		return
 	}
-	printBlock(w, "Headers", human.JSON(d.Event.Headers))
-	printBlock(w, "Payload", human.JSON(d.Event.Data))
+	printBlock(w, "Headers", opsformat.JSON(d.Event.Headers))
+	printBlock(w, "Payload", opsformat.JSON(d.Event.Data))
 }
 
 func printBlock(w io.Writer, title, text string) {

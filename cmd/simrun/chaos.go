@@ -10,12 +10,12 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/chaos"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/chaosrun"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/campaign"
-	"github.com/fencepost-sim/fencepost/internal/chaosrun"
-	"github.com/fencepost-sim/fencepost/internal/redact"
-	"github.com/fencepost-sim/fencepost/internal/shell"
+	"github.com/fencepost-sim/fencepost/internal/text/redact"
+	"github.com/fencepost-sim/fencepost/internal/text/shell"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 

@@ -109,7 +109,7 @@ func TestTheDocumentedTestsAreThere(t *testing.T) {
 		for _, found := range ownFlag.FindAllStringSubmatch(source, -1) {
 			flags = append(flags, found[1])
 		}
-		if strings.Contains(source, "/internal/golden\"") {
+		if strings.Contains(source, "/internal/testutil/golden\"") {
 			flags = append(flags, "update")
 		}
 		for name, value := range line.flags { // in any order

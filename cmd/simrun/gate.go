@@ -5,10 +5,10 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/fencepost-sim/fencepost/internal/campaign"
-	"github.com/fencepost-sim/fencepost/internal/chaosrun"
-	"github.com/fencepost-sim/fencepost/internal/gate"
-	"github.com/fencepost-sim/fencepost/internal/shell"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/chaosrun"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/gate"
+	"github.com/fencepost-sim/fencepost/internal/text/shell"
 )
 
 var gateCommand = &command{

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/internal/gate"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/gate"
 )
 
 func gateFileOf(t *testing.T, text string) string {

@@ -11,10 +11,10 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/fencepost-sim/fencepost/internal/campaign"
-	"github.com/fencepost-sim/fencepost/internal/garbage"
-	"github.com/fencepost-sim/fencepost/internal/redact"
-	"github.com/fencepost-sim/fencepost/internal/terminal"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
+	"github.com/fencepost-sim/fencepost/internal/runtime/gcpolicy"
+	"github.com/fencepost-sim/fencepost/internal/text/redact"
 )
 
 // Exit codes.
@@ -34,7 +34,7 @@ var commands = []*command{
 
 func main() {
 	if !findCommand(os.Args[1:]).longLived {
-		garbage.CollectSeldom()
+		gcpolicy.CollectSeldom()
 	}
 	out := terminal.Decorate(os.Stdout)
 	exit := run(os.Args[1:], out, os.Stderr)

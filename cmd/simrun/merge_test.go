@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/explore"
-	"github.com/fencepost-sim/fencepost/internal/campaign"
 )
 
 func TestShardsMergedAreTheSameBytesAsOneSearch(t *testing.T) {

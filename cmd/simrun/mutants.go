@@ -12,8 +12,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/fencepost-sim/fencepost/internal/campaign"
-	"github.com/fencepost-sim/fencepost/internal/terminal"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
 	"github.com/fencepost-sim/fencepost/reports"

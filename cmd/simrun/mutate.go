@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/campaign"
-	"github.com/fencepost-sim/fencepost/internal/mutate"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/mutate"
 )
 
 var mutateCommand = &command{

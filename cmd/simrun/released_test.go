@@ -10,11 +10,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/gate"
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/gate"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/internal/shell"
-	"github.com/fencepost-sim/fencepost/internal/textfile"
+	"github.com/fencepost-sim/fencepost/internal/text/shell"
+	"github.com/fencepost-sim/fencepost/internal/text/textfile"
 )
 
 // testdata/released records what 8c02526 accepted and wrote. Never regenerate it.

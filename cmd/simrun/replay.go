@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/fencepost-sim/fencepost/internal/campaign"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 )
 
 var replayCommand = &command{

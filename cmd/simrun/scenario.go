@@ -8,8 +8,8 @@ import (
 	"os"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/campaign"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 

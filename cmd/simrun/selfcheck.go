@@ -3,7 +3,7 @@ package main
 import (
 	"context"
 
-	"github.com/fencepost-sim/fencepost/internal/campaign"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 

@@ -6,8 +6,8 @@ import (
 	"io"
 	"os"
 
-	"github.com/fencepost-sim/fencepost/internal/overlay"
-	"github.com/fencepost-sim/fencepost/internal/terminal"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
+	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
 )
 
 var testCommand = &command{

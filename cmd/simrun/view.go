@@ -11,7 +11,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/campaign"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 )
 
 var viewCommand = &command{

@@ -18,7 +18,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testguard"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
-	"github.com/fencepost-sim/fencepost/internal/golden"
+	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
 )
 
 // diary is a store that writes down what it is asked, and when. Tokens are numbered as they come.

@@ -21,7 +21,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testguard"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
-	"github.com/fencepost-sim/fencepost/internal/documented"
+	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -14,9 +14,9 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
-	"github.com/fencepost-sim/fencepost/internal/localmongo"
-	"github.com/fencepost-sim/fencepost/internal/outage"
-	"github.com/fencepost-sim/fencepost/internal/testmongo"
+	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
+	"github.com/fencepost-sim/fencepost/internal/testutil/outage"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
 )
 
 var backlog = flag.Int("deliveries", 10_000, "how many deliveries the profiled database has")

@@ -17,8 +17,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
-	"github.com/fencepost-sim/fencepost/internal/outage"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/testutil/outage"
 )
 
 func TestAnOutageIsRetriedOnceAndForOneGroup(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/internal/control"
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/internal/document"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
 // Skip ends the delivery at the head of an ordered topic, so that the next event can run. The

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/fencepost-sim/fencepost/internal/rewrite"
+	"github.com/fencepost-sim/fencepost/internal/mutation/rewrite"
 )
 
 // Question asks a process that serves trials for one.

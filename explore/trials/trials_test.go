@@ -15,14 +15,14 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/fencepost-sim/fencepost/internal/garbage"
+	"github.com/fencepost-sim/fencepost/internal/runtime/gcpolicy"
 )
 
 // behaviour is the environment variable that makes the program of the tests one that is hunted.
 const behaviour = "FENCEPOST_TRIALS_TEST"
 
 func TestMain(m *testing.M) {
-	garbage.CollectSeldom()
+	gcpolicy.CollectSeldom()
 	switch os.Getenv(behaviour) {
 	case "":
 		goleak.VerifyTestMain(m)

@@ -3,7 +3,7 @@ package protocol
 import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/internal/document"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
 // StepOfWrite resolves OrderHandoff to the one of its two steps that left the document as it is.

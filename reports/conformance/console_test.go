@@ -16,8 +16,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/operate/console"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
-	"github.com/fencepost-sim/fencepost/internal/outage"
-	"github.com/fencepost-sim/fencepost/internal/testmongo"
+	"github.com/fencepost-sim/fencepost/internal/testutil/outage"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
 	"github.com/fencepost-sim/fencepost/mongotest"
 )
 

@@ -9,11 +9,11 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/fencepost-sim/fencepost/internal/garbage"
+	"github.com/fencepost-sim/fencepost/internal/runtime/gcpolicy"
 )
 
 func TestMain(m *testing.M) {
-	garbage.CollectSeldom()
+	gcpolicy.CollectSeldom()
 	exit := m.Run()
 	stopChromium()
 	if err := goleak.Find(); err != nil && exit == 0 {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/explore"
-	"github.com/fencepost-sim/fencepost/internal/twins"
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/fencepost-sim/fencepost/explore"
-	"github.com/fencepost-sim/fencepost/internal/twins"
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/connect"
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"

@@ -6,7 +6,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/observe"
+	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
 )
 
 // Data is what an event tells besides its time and place. Each [Kind] has one type of it, or none.

@@ -11,8 +11,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/faultspec"
-	"github.com/fencepost-sim/fencepost/internal/methods"
-	"github.com/fencepost-sim/fencepost/internal/textfile"
+	"github.com/fencepost-sim/fencepost/internal/text/textfile"
 )
 
 // Faults that a server has planned before any client connects. They are for trying clients of any
@@ -154,7 +153,7 @@ func (f *Fault) validate(spec *faultspec.Spec) error {
 	case f.Kind == StepDown && has("after") == has("command"):
 		problem = "it needs either command or after"
 	case f.Kind != DropNotifications && f.Kind != StepDown && f.Command == "", f.Command != "" && f.Command != AnyCommand && !known:
-		problem = fmt.Sprintf("command %q; allowed: any, or the name of a command, like insert%s", f.Command, methods.Suggest(f.Command))
+		problem = fmt.Sprintf("command %q; allowed: any, or the name of a command, like insert%s", f.Command, faultspec.Suggest(f.Command))
 	case timed && (has("occurrence") || has("count")) && f.Kind != StepDown:
 		problem = "occurrence and count do not go with after and for"
 	case timed && f.Kind != StepDown && f.For <= 0, f.For < 0:

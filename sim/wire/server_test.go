@@ -17,7 +17,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/internal/container"
+	"github.com/fencepost-sim/fencepost/internal/backend/container"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 

@@ -22,7 +22,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/internal/golden"
+	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 

@@ -8,7 +8,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/internal/overlay"
+	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
 )
 
 // Main is simtest.Main. It needs the go command, and the package's folder, where go test runs

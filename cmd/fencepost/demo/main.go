@@ -19,7 +19,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/operate/console"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
-	"github.com/fencepost-sim/fencepost/internal/outage"
+	"github.com/fencepost-sim/fencepost/internal/testutil/outage"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 	"github.com/fencepost-sim/fencepost/sim/wire"
 )

@@ -3,7 +3,7 @@ package durable
 import (
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/internal/documented"
+	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 )
 
 func TestTheDefaultsAreThoseOfTheComments(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
-	"github.com/fencepost-sim/fencepost/internal/testmongo"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
 )
 
 type event = engine.Event[int]

@@ -14,7 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testguard"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/lease"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
-	"github.com/fencepost-sim/fencepost/internal/golden"
+	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
 	"github.com/fencepost-sim/fencepost/sim/redissim"
 )
 

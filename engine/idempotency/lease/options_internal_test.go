@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport/goredis"
-	"github.com/fencepost-sim/fencepost/internal/documented"
+	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 )
 
 func TestTheDefaultsAreThoseOfTheComments(t *testing.T) {

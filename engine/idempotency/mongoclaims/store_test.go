@@ -17,8 +17,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/mongoclaims"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
-	"github.com/fencepost-sim/fencepost/internal/localmongo"
-	"github.com/fencepost-sim/fencepost/internal/testmongo"
+	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
 	"github.com/fencepost-sim/fencepost/mongotest"
 )
 

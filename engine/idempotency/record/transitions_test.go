@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
-	"github.com/fencepost-sim/fencepost/internal/golden"
+	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
 )
 
 // step changes a state, and returns what the caller is told.

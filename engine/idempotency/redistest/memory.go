@@ -17,7 +17,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	store "github.com/fencepost-sim/fencepost/internal/backend/redis"
-	"github.com/fencepost-sim/fencepost/internal/simos"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 )
 
 // Memory is a go-redis client on a server of its own, in this process and without a network. It

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/operate"
-	"github.com/fencepost-sim/fencepost/internal/human"
+	"github.com/fencepost-sim/fencepost/internal/opsformat"
 )
 
 // action has one address, whose query names the target. GET is a dry run that asks for
@@ -75,7 +75,7 @@ func (c *console) confirm(a action) page {
 		if !result.Until.IsZero() {
 			query.Set("until", result.Until.UTC().Format(time.RFC3339Nano))
 		}
-		v := view{Title: human.Outcome(a.kind, result, true), Result: result}
+		v := view{Title: opsformat.Outcome(a.kind, result, true), Result: result}
 		if result.Changed > 0 {
 			name, _, _ := r.BasicAuth()
 			v.Form = a.form(r, query, operate.Request{By: cmp.Or(login(r), name, c.Operator)})
@@ -110,7 +110,7 @@ func (c *console) perform(a action) page {
 		case err != nil:
 			return view{}, err
 		case result.Changed == 0 || !result.Until.IsZero():
-			return view{Title: human.Outcome(a.kind, result, false), Result: result}, nil
+			return view{Title: opsformat.Outcome(a.kind, result, false), Result: result}, nil
 		case query.Has("event"):
 			next := link("delivery", "group", query.Get("group"), "event", query.Get("event"), "follow", "1")
 			return view{redirect: next}, nil

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/operate"
-	"github.com/fencepost-sim/fencepost/internal/human"
+	"github.com/fencepost-sim/fencepost/internal/opsformat"
 )
 
 func (c *console) overview(r *http.Request) (view, error) {
@@ -31,7 +31,7 @@ func headline(topics []operate.TopicStatus) string {
 			blocked++
 		}
 	}
-	title := human.Deliveries(failed) + " failed"
+	title := opsformat.Deliveries(failed) + " failed"
 	if failed == 0 {
 		title = "No failed deliveries"
 	} else if failed >= operate.MaxCount {
@@ -93,8 +93,8 @@ func scopeOf(query url.Values) operate.Scope {
 }
 
 func filterOf(query url.Values) (operate.Filter, error) {
-	since, sinceErr := human.ParseTime(query.Get("since"), time.Now())
-	until, untilErr := human.ParseTime(query.Get("until"), time.Now())
+	since, sinceErr := opsformat.ParseTime(query.Get("since"), time.Now())
+	until, untilErr := opsformat.ParseTime(query.Get("until"), time.Now())
 	return operate.Filter{
 		Scope: scopeOf(query), State: cmp.Or(operate.State(query.Get("state")), operate.Failed),
 		ErrorContains: query.Get("error"), Since: since, Until: until,

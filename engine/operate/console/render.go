@@ -11,8 +11,8 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/engine/operate"
-	"github.com/fencepost-sim/fencepost/internal/human"
-	"github.com/fencepost-sim/fencepost/internal/redact"
+	"github.com/fencepost-sim/fencepost/internal/opsformat"
+	"github.com/fencepost-sim/fencepost/internal/text/redact"
 )
 
 // view is the data of a page. Each template uses its own part.
@@ -65,8 +65,8 @@ func counts(t operate.TopicStatus) []count {
 
 var pages = template.Must(template.New("").Funcs(template.FuncMap{
 	"link": link, "counts": counts, "states": operate.States,
-	"age": human.Age, "count": human.Count, "time": human.Time, "json": human.JSON,
-	"shorten": human.Shorten, "deliveries": human.Deliveries,
+	"age": opsformat.Age, "count": opsformat.Count, "time": opsformat.Time, "json": opsformat.JSON,
+	"shorten": opsformat.Shorten, "deliveries": opsformat.Deliveries,
 	"latest": func(all []operate.Action) []operate.Action { return all[max(0, len(all)-1):] },
 }).ParseFS(files, "pages.html"))
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
-	"github.com/fencepost-sim/fencepost/internal/container"
+	"github.com/fencepost-sim/fencepost/internal/backend/container"
 )
 
 func TestOnlyNoRetryRevealsADelayedWriteOnTheModel(t *testing.T) {

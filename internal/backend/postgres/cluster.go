@@ -15,7 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/fencepost-sim/fencepost/internal/child"
+	"github.com/fencepost-sim/fencepost/internal/backend/child"
 )
 
 // Cluster is a data directory with a schema, and the servers that run on copies of it. Each run

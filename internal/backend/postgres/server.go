@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/child"
+	"github.com/fencepost-sim/fencepost/internal/backend/child"
 )
 
 // server is a running PostgreSQL.

@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/fencepost-sim/fencepost/internal/backend"
-	"github.com/fencepost-sim/fencepost/internal/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/backend"
-	"github.com/fencepost-sim/fencepost/internal/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
 )
 
 // store is a server during one run. It implements backend.Store.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/backend"
-	"github.com/fencepost-sim/fencepost/internal/simos"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 )
 
 // AttachShared adds the server to a world, and returns the dialer of one RESP3 client that all

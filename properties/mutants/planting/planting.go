@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/rewrite"
+	"github.com/fencepost-sim/fencepost/internal/mutation/rewrite"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )

@@ -8,12 +8,12 @@ import (
 	"os"
 
 	"github.com/fencepost-sim/fencepost/explore/trials"
-	"github.com/fencepost-sim/fencepost/internal/garbage"
+	"github.com/fencepost-sim/fencepost/internal/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
 )
 
 func main() {
-	garbage.CollectSeldom()
+	gcpolicy.CollectSeldom()
 	if err := judge(os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)

@@ -20,7 +20,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testserver"
-	"github.com/fencepost-sim/fencepost/internal/testmongo"
+	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
 )
 
 // downtime is how long ago the release seems to have stopped. Stored times are moved to fit, so

@@ -5,7 +5,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/fencepost-sim/fencepost/internal/documented"
+	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 )
 
 func TestTheDefaultsAreThoseOfTheComments(t *testing.T) {

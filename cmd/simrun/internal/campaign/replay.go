@@ -1,0 +1,135 @@
+package campaign
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/fencepost-sim/fencepost/internal/text/shell"
+	"github.com/fencepost-sim/fencepost/internal/text/textfile"
+	"github.com/fencepost-sim/fencepost/properties/mutants"
+	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+// ErrDiffers is wrapped by the error of a replay that does not match its saved journal.
+var ErrDiffers = errors.New("the replay differs")
+
+// buildID identifies this executable. Only the same build must repeat a journal exactly.
+var buildID = sync.OnceValue(func() string {
+	digest := xxhash.New()
+	path, _ := os.Executable()
+	if file, err := os.Open(path); err == nil {
+		defer file.Close()
+		_, _ = io.Copy(digest, file)
+	}
+	return hex.EncodeToString(digest.Sum(nil))
+})
+
+func writeReplay(path string, run *scenarios.Run) error {
+	saved := reports.NewReplay(run)
+	saved.Build = buildID()
+	return writeFile(path, saved.Write)
+}
+
+// reproduceFile is the command line that replays a file.
+func reproduceFile(path string, mutant *mutants.Mutant) string {
+	if strings.HasPrefix(path, "-") {
+		path = "./" + path
+	}
+	if mutant != nil {
+		return shell.Simrun("replay", path, "--mutant", mutant.Name)
+	}
+	return shell.Simrun("replay", path)
+}
+
+// savedRun is a file, and what this build makes of its plan.
+type savedRun struct {
+	file    *reports.Replay
+	shown   *scenarios.Run // as it was saved
+	rerun   *scenarios.Run // nil if this build cannot run the plan
+	differs error          // why rerun is not shown
+}
+
+func openRun(path string, mutant *mutants.Mutant) (*savedRun, error) {
+	text, err := textfile.Read(path, textfile.Recording)
+	if err != nil {
+		return nil, err
+	}
+	s := &savedRun{}
+	if s.file, err = reports.ReadReplay(strings.NewReader(text)); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	s.rerun, s.differs = s.file.Again(BugOf(mutant))
+	if err := s.file.Verify(); err != nil {
+		return nil, fmt.Errorf("%w: %s: %w", ErrDiffers, path, errors.Join(err, s.differs))
+	}
+	// An identical rerun is preferred, because it knows the source line of each command.
+	if s.shown, err = s.rerun, s.differs; err != nil && len(s.file.Lines) > 0 {
+		s.shown, err = s.file.Stored()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	s.shown.Command = reproduceFile(path, mutant)
+	return s, nil
+}
+
+// Replay runs the plan of a saved run again. Steps, report and trace show the saved journal.
+type Replay struct {
+	At, From, To int             // steps
+	Mutant       *mutants.Mutant // nil for none
+	Report       string          // a folder
+	Trace        string          // a file
+}
+
+// Run replays the file.
+func (l *Replay) Run(path string, out io.Writer) (holds bool, err error) {
+	s, err := openRun(path, l.Mutant)
+	if err != nil {
+		return false, err
+	}
+	if err := errors.Join(reportRun(l.Report, s.shown, l.Mutant), writeTrace(l.Trace, s.shown)); err != nil {
+		return false, err
+	}
+	if shown, err := l.show(out, s.shown); shown || err != nil {
+		return err == nil, err
+	}
+	compared := fmt.Sprintf("all %d steps are the same", s.shown.Journal.Steps())
+	switch {
+	case s.rerun == nil:
+		return false, fmt.Errorf("%s can be viewed, but this build cannot run its plan: %w", path, s.differs)
+	case s.file.Hash == "":
+		compared = "the file has no journal, so that nothing is compared"
+	case s.differs != nil && s.file.Build == buildID():
+		return false, fmt.Errorf("%w: %w", ErrDiffers, s.differs)
+	case s.differs != nil:
+		compared = "another build saved this run, and its steps differ.\n" +
+			"This build ran the same plan, with the verdict below. To see the saved run: " + shell.Simrun("view", path)
+	}
+	s.rerun.Command = s.shown.Command
+	summary := reports.Summarize(s.rerun)
+	name := strings.Trim(summary.Scenario+", "+summary.Variant, ", ")
+	fmt.Fprintf(out, "replayed %s, seed %d: %s\n\n", name, s.file.Seed, compared)
+	return summary.Holds, errors.Join(summary.WriteText(out), SayReport(out, l.Report))
+}
+
+// show writes what is asked for. It reports whether there was something.
+func (l *Replay) show(out io.Writer, run *scenarios.Run) (shown bool, err error) {
+	last := run.Journal.Steps()
+	switch {
+	case max(l.At, l.To) > last:
+		return true, fmt.Errorf("step %d; allowed: up to %d, the last of this run", max(l.At, l.To), last)
+	case l.At > 0:
+		return true, reports.Moment(out, run.Journal, l.At)
+	case l.To > 0:
+		return true, reports.Changes(out, run.Journal, l.From, l.To)
+	}
+	return false, nil
+}

@@ -1,0 +1,69 @@
+package campaign
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/reports"
+)
+
+func (x *Search) writeReport(result *explored, problems io.Writer) error {
+	if x.Report == "" {
+		return nil
+	}
+	bar := terminal.NewProgress(problems, 1)
+	bar.Say("writing reports")
+	defer bar.Clear()
+	searched, found := x.result(result)
+	return x.seen.WriteFiles(x.Report, []reports.Result{searched}, found)
+}
+
+// result is what a search has found, for reports.
+func (x *Search) result(result *explored) (searched reports.Result, found []reports.Found) {
+	for _, f := range result.Found {
+		found = append(found, reports.Found{Failure: f.failure, Reproduce: f.Reproduce})
+	}
+	runs := map[*explore.Outcome]bool{} // one can violate several properties
+	for _, failure := range result.failures {
+		runs[failure.Outcome] = true
+	}
+	name := fmt.Sprintf("%s, seed %d", x.Strategy, x.Seed)
+	searched = reports.Searched(name, result.Runs, len(runs), found)
+	if note := result.note(); note != "" {
+		searched.Note = sentence(note)
+	}
+	if x.Strategy == "places" && result.Complete {
+		searched.Checks = append(searched.Checks, result.coverageCheck())
+	}
+	return searched, found
+}
+
+// sentence makes one of a half sentence.
+func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] + "." }
+
+// coverageCheck is what the strategy places demands besides properties.
+func (r *explored) coverageCheck() reports.Check {
+	check := reports.Check{Name: "coverage", Statement: "Every injection point and recovery branch is reached, or listed as unreachable.", Violations: []reports.Violation{}}
+	if r.Closed {
+		check.Violations = append(check.Violations, reports.Violation{What: strings.Join(r.Words, "; ")})
+	}
+	return check
+}
+
+func (r *explored) minimumCoverage(percent float64) reports.Check {
+	check := reports.Check{Name: "coverage", Statement: fmt.Sprintf("At least %g %% of the injection points are reached.", percent)}
+	reached, points := 0, explore.Declared()
+	for _, point := range points {
+		if r.places[point] {
+			reached++
+		}
+	}
+	if all := len(points); float64(reached*100) < percent*float64(all) {
+		what := fmt.Sprintf("%d of %d injection points were reached (%d %%); required: %g %%", reached, all, reached*100/all, percent)
+		check.Violations = append(check.Violations, reports.Violation{What: what})
+	}
+	return check
+}

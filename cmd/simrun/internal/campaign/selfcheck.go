@@ -1,0 +1,157 @@
+package campaign
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+// settings are the environments in which the runs are repeated.
+var settings = [][]string{
+	{"GOMAXPROCS=1"},
+	{"GOMAXPROCS=2", "GOGC=5"},
+	// the limit is for thousands of runs
+	{"GOMAXPROCS=4", "GOGC=off", "GOMEMLIMIT=1GiB", "GODEBUG=asyncpreemptoff=1"},
+}
+
+// witness repeats the runs in a process of its own.
+type witness struct {
+	binary      string
+	environment []string
+}
+
+func (w witness) String() string {
+	return strings.Join(append([]string{w.binary}, w.environment...), " ")
+}
+
+// lines runs the binary and returns what it prints.
+func (w witness) lines(arguments ...string) ([]string, error) {
+	command := exec.Command(w.binary, arguments...)
+	command.Env = append(os.Environ(), w.environment...)
+	var problems bytes.Buffer
+	command.Stderr = &problems
+	out, err := command.Output()
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w: %s", w, err, strings.TrimSpace(problems.String()))
+	}
+	return strings.Split(strings.TrimSpace(string(out)), "\n"), nil
+}
+
+// Selfcheck repeats random runs under several settings of the Go runtime, and in the other binary
+// if one is given, and compares their journals.
+func Selfcheck(seed uint64, runs int, other string, out, problems io.Writer) (holds bool, err error) {
+	witnesses, err := witnessesFor(other)
+	if err != nil {
+		return false, err
+	}
+	bar := terminal.NewProgress(problems, len(witnesses))
+	defer bar.Clear()
+	var hashes [][]string
+	for i, w := range witnesses {
+		bar.Say(fmt.Sprintf("process %d of %d", i+1, len(witnesses)))
+		seen, err := w.lines("testify", "hashes", strconv.FormatUint(seed, 10), strconv.Itoa(runs))
+		if err != nil {
+			return false, err
+		}
+		hashes = append(hashes, seen)
+		for run := range hashes[0] {
+			if run >= len(seen) || seen[run] != hashes[0][run] {
+				return false, differing(out, witnesses[0], w, seed, run)
+			}
+		}
+	}
+	bar.Clear()
+	_, err = fmt.Fprintf(out, "selfcheck, seed %d: %d runs in %d processes, no difference\n", seed, runs, len(witnesses))
+	return true, err
+}
+
+func witnessesFor(other string) (witnesses []witness, err error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	binaries := []string{self}
+	if other != "" {
+		if _, err := os.Stat(other); err != nil {
+			return nil, fmt.Errorf("--with: %w", err)
+		}
+		binaries = append(binaries, other)
+	}
+	for _, binary := range binaries {
+		for _, environment := range settings {
+			witnesses = append(witnesses, witness{binary, environment})
+		}
+	}
+	return witnesses, nil
+}
+
+// differing says at which step two processes go different ways.
+func differing(out io.Writer, a, b witness, seed uint64, run int) error {
+	arguments := []string{"testify", "journal", strconv.FormatUint(seed, 10), strconv.Itoa(run)}
+	one, errOne := a.lines(arguments...)
+	other, errOther := b.lines(arguments...)
+	if err := errors.Join(errOne, errOther); err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "run %d of seed %d is not the same in\n  %s\n  %s\n", run, seed, a, b)
+	for i := range max(len(one), len(other)) {
+		left, right := line(one, i), line(other, i)
+		if left != right {
+			fmt.Fprintf(out, "first difference, line %d of the journal:\n  %s\n  %s\n", i+1, left, right)
+			return nil
+		}
+	}
+	fmt.Fprintln(out, "a rerun showed no difference: the nondeterminism is intermittent")
+	return nil
+}
+
+func line(lines []string, i int) string {
+	if i < len(lines) {
+		return lines[i]
+	}
+	return "(the journal ends)"
+}
+
+// Testify is what a child does: it prints the hash of each run, or the journal of one.
+func Testify(args []string, planted scenarios.Bug, out io.Writer) error {
+	if len(args) != 3 {
+		return fmt.Errorf("%q", args)
+	}
+	seed, errSeed := strconv.ParseUint(args[1], 10, 64)
+	n, errNumber := strconv.Atoi(args[2])
+	if err := errors.Join(errSeed, errNumber); err != nil {
+		return err
+	}
+	w := bufio.NewWriter(out)
+	random := explore.Random{Seed: seed}
+	if args[0] == "journal" {
+		run, err := random.Case(n).Run(planted)
+		if err != nil {
+			return err
+		}
+		for _, line := range run.Journal.Lines() {
+			fmt.Fprintln(w, line)
+		}
+		return w.Flush()
+	}
+	hashes := make([]string, n)
+	err := explore.Each(n, func(i int) error {
+		run, err := random.Case(i).Run(planted)
+		if err == nil {
+			hashes[i] = run.Journal.Hash()
+		}
+		return err
+	})
+	fmt.Fprintln(w, strings.Join(hashes, "\n"))
+	return errors.Join(err, w.Flush())
+}

@@ -1,0 +1,135 @@
+package campaign
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"reflect"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/text/textfile"
+)
+
+// A search can be made by several machines: each writes what its shard has found, and the command
+// merge puts that together.
+
+// ShardFile is what a shard writes.
+type ShardFile struct {
+	Version int // of this format
+	// Args are those of the search, without the shard.
+	Args   []string
+	Shard  explore.Shard
+	Search *explore.Search `json:",omitzero"` // by random and pct
+	Units  explore.Units   `json:",omitzero"` // by the others
+}
+
+const shardVersion = 1
+
+// mostShards is more than anybody has machines.
+const mostShards = 10_000
+
+// SetShard reads I/N.
+func (x *Search) SetShard(text string) error {
+	_, err := fmt.Sscanf(text, "%d/%d", &x.Shard.Number, &x.Shard.Of)
+	if err != nil || text != fmt.Sprintf("%d/%d", x.Shard.Number, x.Shard.Of) || x.Shard.Of < 1 || x.Shard.Of > mostShards || x.Shard.Number < 0 || x.Shard.Number >= x.Shard.Of {
+		return fmt.Errorf("allowed: I/N, with I from 0 to N-1 and N up to %d, like 0/4", mostShards)
+	}
+	return nil
+}
+
+// checkShard refuses what would make shards depend on each other, or on the clock.
+func (x *Search) checkShard() error {
+	switch {
+	case x.Shard.Of == 0:
+		return nil
+	case x.Strategy == "coverage":
+		return errors.New("--shard with --strategy coverage, which learns from every run; allowed: all others")
+	case x.Limits.Budget > 0:
+		return errors.New("--shard with --budget: what a shard searches must not depend on its speed; allowed: --runs")
+	case x.Report != "" || x.Assertions != "":
+		return errors.New("--report and --assertions are for simrun merge, which has all shards")
+	}
+	return nil
+}
+
+// RunShard searches, and writes what the others need to know of it.
+func (x *Search) RunShard(ctx context.Context, args []string, out, problems io.Writer) (holds bool, err error) {
+	x.Limits.Failures = 0 // which one is the last would be a matter of speed
+	result, err := x.search(ctx, problems)
+	if err != nil {
+		return false, err
+	}
+	if result.Interrupted {
+		return false, errors.New("interrupted: a shard that is not complete is of no use")
+	}
+	file := ShardFile{Version: shardVersion, Shard: x.Shard, Search: result.search, Units: result.units}
+	for i := 0; i < len(args); i++ {
+		name, _, joined := strings.Cut(strings.TrimLeft(args[i], "-"), "=")
+		if name != "shard" {
+			file.Args = append(file.Args, args[i])
+		} else if !joined {
+			i++
+		}
+	}
+	return true, json.NewEncoder(out).Encode(file) // what it has found, merge judges
+}
+
+// Merge lets the search put together what its shards have found, instead of searching.
+func (x *Search) Merge(shards []*ShardFile) {
+	x.shards, x.units, x.Limits.Failures = []*explore.Search{}, explore.Units{}, 0
+	for _, shard := range shards {
+		if shard.Search != nil {
+			x.shards = append(x.shards, shard.Search)
+		}
+		maps.Copy(x.units, shard.Units)
+	}
+}
+
+// ReadShards reads all shards of one search.
+func ReadShards(files []string) (shards []*ShardFile, err error) {
+	seen := map[int]string{}
+	for _, path := range files {
+		text, err := textfile.Read(path, textfile.Recording)
+		if err != nil {
+			return nil, err
+		}
+		file := &ShardFile{}
+		err = json.Unmarshal([]byte(text), file)
+		shards = append(shards, file)
+		syntax, _ := errors.AsType[*json.SyntaxError](err)
+		field, _ := errors.AsType[*json.UnmarshalTypeError](err)
+		switch {
+		case syntax != nil:
+			line := 1 + strings.Count(text[:syntax.Offset], "\n")
+			return nil, fmt.Errorf("%s: line %d: %w; save only the output of explore --shard", path, line, err)
+		case field != nil && field.Field != "":
+			return nil, fmt.Errorf("%s: %s cannot be this %s; run the shard again", path, field.Field, field.Value)
+		case err != nil || file.Version != shardVersion || (file.Search == nil) == (file.Units == nil),
+			file.Shard.Number < 0 || file.Shard.Number >= file.Shard.Of:
+			return nil, fmt.Errorf("%s is not a shard that this version has written; allowed: what explore --shard writes", path)
+		case !reflect.DeepEqual(file.Args, shards[0].Args) || file.Shard.Of != shards[0].Shard.Of:
+			return nil, fmt.Errorf("%s is of another search than %s: explore %s, in %d shards", path, files[0], strings.Join(file.Args, " "), file.Shard.Of)
+		case seen[file.Shard.Number] != "":
+			return nil, fmt.Errorf("%s and %s are the same shard", seen[file.Shard.Number], path)
+		}
+		seen[file.Shard.Number] = path
+	}
+	for number := range shards[0].Shard.Of {
+		if seen[number] == "" {
+			return nil, fmt.Errorf("shard %d/%d is missing", number, shards[0].Shard.Of)
+		}
+	}
+	return shards, nil
+}
+
+// found is what a search finds, or what its shards have found.
+func (x *Search) found(search explore.Random) (*explore.Search, error) {
+	if x.shards != nil {
+		return search.Merge(x.shards)
+	}
+	return search.Run()
+}

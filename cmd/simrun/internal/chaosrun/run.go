@@ -1,0 +1,128 @@
+// Package chaosrun runs a chaos test for "simrun chaos" or the gate: it starts the database, has
+// package chaos inject faults, and turns the journals into a verdict.
+package chaosrun
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/fencepost-sim/fencepost/chaos"
+	"github.com/fencepost-sim/fencepost/internal/text/redact"
+	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+// Config describes a chaos run.
+type Config struct {
+	Scenario *scenarios.Scenario // nil for random faults
+	Variant  scenarios.Variant
+	Plan     chaos.Plan
+	Service  chaos.Service // without Workers, the built-in worker runs
+	Database string        // empty for a temporary one
+	MongoDB  string        // see CheckMongoDB
+	Mutant   string        // planted in the built-in worker
+	Save     string        // the directory for the records of failed rounds
+	Again    string        // the command that repeats the run; Run redacts it
+}
+
+// Run writes progress and the verdict to out. The executable must be simrun: its commands "work"
+// and "model" are the child processes.
+func (c *Config) Run(ctx context.Context, out io.Writer) (*Report, error) {
+	simrun, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	db, err := openDatabase(ctx, c.MongoDB, simrun)
+	if err != nil {
+		return nil, err
+	}
+	report := &Report{Result: reports.Result{
+		Kind: "chaos", Name: c.name(), Checks: []reports.Check{},
+		Reproduce: redact.Text(c.Again, db.uri),
+	}}
+	options := chaos.Options{
+		URI: db.uri, Database: c.Database, Self: []string{simrun, "work"},
+		Primary: db.primary, Warn: report.warn,
+	}
+	if c.Mutant != "" {
+		options.Self = append(options.Self, c.Mutant)
+	}
+	if len(c.Service.Workers) > 0 {
+		options.Service, report.judged = &c.Service, chaos.Judged
+	}
+	c.introduce(out, db.description)
+	err = c.inject(ctx, options, out, report)
+	if err := db.close(); err != nil {
+		report.warn("could not stop the database: " + err.Error())
+	}
+	if errors.Is(err, chaos.ErrInconclusive) {
+		report.inconclusive(err.Error())
+	} else if err != nil {
+		if report.Result.Note != "" {
+			err = fmt.Errorf("%w\nWarning: %s", err, report.Result.Note)
+		}
+		return nil, err
+	}
+	return report, report.conclude(out)
+}
+
+func (c *Config) name() string {
+	switch {
+	case c.Scenario == nil:
+		return "drawn faults" // released in results.json
+	case len(c.Service.Workers) > 0:
+		return c.Scenario.Name
+	}
+	return c.Scenario.Name + " " + c.Variant.String()
+}
+
+func (c *Config) introduce(out io.Writer, database string) {
+	switch s := c.Scenario; {
+	case s == nil:
+		fmt.Fprintf(out, "%d workers and a publisher, real processes on %s, for %v. Random seed: %d.\n\n",
+			c.Plan.Workers, database, c.Plan.Duration, c.Plan.Seed)
+	case len(c.Service.Workers) > 0:
+		fmt.Fprintf(out, "%s: %s\n%d processes of your service on %s\n\n",
+			s.Name, s.Title, c.Plan.Workers, database)
+	default:
+		fmt.Fprintf(out, "%s: %s\n%s, real processes on %s\n\n%s\n\n",
+			s.Name, s.Title, c.Variant, database, wrap(s.Story, 100))
+		fmt.Fprintf(out, "All times are %d times shorter than in the simulation: "+
+			"a lease lasts 2 s, not 30.\n\n", chaos.Faster)
+	}
+}
+
+func (c *Config) inject(ctx context.Context, options chaos.Options, out io.Writer, r *Report) error {
+	switch {
+	case c.Scenario == nil:
+		options.Say = out
+		random := &randomRun{Report: r, out: out, save: c.saveRound}
+		if err := chaos.Storm(ctx, options, c.Plan, random.addRound); err != nil {
+			return err
+		}
+		random.finish()
+		return nil
+	case options.Service != nil:
+		return chaos.Storm(ctx, options, c.Plan, func(round *chaos.Round) error {
+			return r.addServiceScenario(out, c.Scenario, round)
+		})
+	}
+	result, err := chaos.Scenario(ctx, options, c.Scenario, c.Variant)
+	if err != nil {
+		return err
+	}
+	return r.addScenario(out, result)
+}
+
+func (c *Config) saveRound(round *chaos.Round, record []byte) (path string, err error) {
+	if err := os.MkdirAll(c.Save, 0o777); err != nil {
+		return "", fmt.Errorf("--save: %w", err)
+	}
+	path = filepath.Join(c.Save, fmt.Sprintf("chaos-seed-%d-round-%d-%s.txt",
+		c.Plan.Seed, round.Number, round.Journal.Hash()[:8]))
+	return path, os.WriteFile(path, record, 0o666)
+}

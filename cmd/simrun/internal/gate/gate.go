@@ -1,0 +1,199 @@
+// Package gate runs the checks that a YAML file lists, and gives CI one verdict and one report.
+package gate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/chaosrun"
+	"github.com/fencepost-sim/fencepost/internal/text/shell"
+	"github.com/fencepost-sim/fencepost/properties/mutants"
+	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
+	"github.com/fencepost-sim/fencepost/reports"
+)
+
+// Gate is a gate file that is ready to run, once.
+type Gate struct {
+	Report string // a folder; empty for no reports
+
+	stages   []stage
+	problems io.Writer
+	findings campaign.Findings
+	kept     []string // files of plans that failed tests
+	pages    []chaosrun.Page
+}
+
+// stage is one section of the file.
+type stage struct {
+	name  string
+	steps []step
+}
+
+type step func(context.Context) error
+
+// Run runs all stages, also after one has failed.
+func (g *Gate) Run(ctx context.Context, out, problems io.Writer) (passed bool, err error) {
+	g.problems = problems
+	if err := g.runStages(ctx, out); err != nil {
+		return false, err
+	}
+	if g.Report != "" {
+		err = errors.Join(g.findings.Write(g.Report), chaosrun.WritePages(g.Report, g.pages),
+			campaign.SayReport(out, g.Report))
+	}
+	for _, path := range g.kept {
+		fmt.Fprintf(out, "kept      %s: commit it, and it is tried first from now on\n", path)
+	}
+	switch results := g.findings.Results; {
+	case slices.ContainsFunc(results, fails):
+		fmt.Fprintln(out, "\nGATE FAILED: see the lines with FAIL.")
+		return false, err
+	case slices.ContainsFunc(results, func(r reports.Result) bool { return r.Skipped != "" }):
+		fmt.Fprintln(out, "\nGATE PASSED: no check failed. The lines with SKIP were not checked.")
+	default:
+		fmt.Fprintln(out, "\nGATE PASSED: all checks passed.")
+	}
+	return true, err
+}
+
+func (g *Gate) runStages(ctx context.Context, out io.Writer) (err error) {
+	if g.Report != "" {
+		record, removeErr := replacePages(g.Report)
+		if removeErr != nil {
+			return removeErr
+		}
+		defer func() { err = errors.Join(err, record()) }()
+	}
+	for _, stage := range g.stages {
+		began, before := time.Now(), len(g.findings.Results)
+		for _, step := range stage.steps {
+			if err := step(ctx); ctx.Err() != nil {
+				return errors.New("interrupted")
+			} else if err != nil {
+				return fmt.Errorf("%s: %w", stage.name, err)
+			}
+		}
+		printStage(out, stage.name, g.findings.Results[before:], time.Since(began))
+	}
+	return nil
+}
+
+// fails is true for a violation, and for an inconclusive chaos run.
+func fails(r reports.Result) bool {
+	return r.Status() == reports.Violated || r.Kind == "chaos" && r.Skipped != ""
+}
+
+func printStage(out io.Writer, name string, results []reports.Result, took time.Duration) {
+	fmt.Fprintf(out, "%-10s %s, %.1f s\n", name, count(name == "tests", results), took.Seconds())
+	for _, result := range results {
+		if result.Skipped != "" && fails(result) {
+			fmt.Fprintf(out, "  FAIL  %s: %s\n", result.Name, result.Skipped)
+		} else if result.Skipped != "" {
+			fmt.Fprintf(out, "  SKIP  %s: %s\n", result.Name, result.Skipped)
+		}
+		if result.Note != "" {
+			fmt.Fprintf(out, "  note  %s: %s\n", result.Name, result.Note)
+		}
+		for _, check := range result.Checks {
+			if len(check.Violations) == 0 {
+				continue
+			}
+			first := check.Violations[0]
+			fmt.Fprintf(out, "  FAIL  %s: %s: %s\n", result.Name, check.Title(), first.What)
+			if line := cmp.Or(first.Reproduce, result.Reproduce); line != "" {
+				fmt.Fprintf(out, "        reproduce %s\n", line)
+			}
+		}
+	}
+}
+
+// count says how many of the results hold. A result of tests is a package, and people count tests.
+func count(tests bool, results []reports.Result) string {
+	all, failed, skipped, runs := 0, 0, 0, 0
+	for i := range results {
+		runs += results[i].Runs
+		switch {
+		case results[i].Skipped != "" && !fails(results[i]):
+			skipped++
+			all++
+		case tests:
+			all += len(results[i].Checks)
+			for _, check := range results[i].Checks {
+				failed += min(1, len(check.Violations))
+			}
+		default:
+			all++
+			if fails(results[i]) {
+				failed++
+			}
+		}
+	}
+	what := ""
+	if tests {
+		what = " tests"
+	}
+	line := fmt.Sprintf("%d of %d%s passed", all-failed-skipped, all, what)
+	if skipped > 0 {
+		line += fmt.Sprintf(", %d SKIPPED", skipped)
+	}
+	if failed > 0 {
+		line += fmt.Sprintf(", %d FAILED", failed)
+	}
+	if runs > 0 {
+		line += fmt.Sprintf(", in %d runs", runs)
+	}
+	return line
+}
+
+// runMutants skips the mutants that rewrite Fencepost's source if there is no checkout.
+func (g *Gate) runMutants(ctx context.Context, all []*mutants.Mutant) error {
+	usable := all
+	if !shell.InCheckout() {
+		usable = slices.DeleteFunc(slices.Clone(all), func(m *mutants.Mutant) bool { return !planting.Here(m) })
+	}
+	hunted, err := campaign.HuntMutants(ctx, usable, false, g.problems)
+	g.findings.Results = append(g.findings.Results, campaign.MutantResults(hunted)...)
+	if n := len(all) - len(usable); n > 0 {
+		g.findings.Results = append(g.findings.Results, reports.Result{
+			Kind: "mutant", Name: fmt.Sprintf("source mutants (%d)", n), Skipped: "they need a checkout of Fencepost",
+		})
+	}
+	return err
+}
+
+// runChaos runs built-in scenarios in parallel, since they mostly wait for leases to expire.
+func (g *Gate) runChaos(ctx context.Context, runs []*chaosrun.Config) error {
+	done := make([]*chaosrun.Report, len(runs))
+	var parallel errgroup.Group
+	parallel.SetLimit(4)
+	for i, s := range runs {
+		if s.Scenario != nil && len(s.Service.Workers) == 0 {
+			parallel.Go(func() (err error) {
+				done[i], err = s.Run(ctx, io.Discard)
+				return err
+			})
+		}
+	}
+	if err := parallel.Wait(); err != nil {
+		return err
+	}
+	for i, s := range runs {
+		if done[i] == nil {
+			var err error
+			if done[i], err = s.Run(ctx, io.Discard); err != nil {
+				return err
+			}
+		}
+		done[i].PrefixPages(fmt.Sprintf("chaos-%d-", i+1))
+		g.findings.Results, g.pages = append(g.findings.Results, done[i].Result), append(g.pages, done[i].Pages...)
+	}
+	return nil
+}

@@ -1,0 +1,210 @@
+// Package mutate is mutation testing: it changes the source in small ways, one at a time, and
+// checks that a simulated run or a test fails.
+package mutate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/mutate/operators"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/explore/trials"
+	"github.com/fencepost-sim/fencepost/internal/text/textfile"
+)
+
+// mutated are the packages that are mutated by default: those that simulated runs go through.
+var mutated = []string{
+	module + "engine", module + "engine/idempotency", module + "engine/idempotency/once", module + "engine/idempotency/durable", module + "engine/idempotency/record",
+	module + "engine/idempotency/redisport", module + "engine/internal/discovery",
+}
+
+const module = "github.com/fencepost-sim/fencepost/"
+
+// equivalents is where this project lists mistakes that nobody could notice.
+const equivalents = "properties/mutants/equivalent.txt"
+
+// Options says what to mutate.
+type Options struct {
+	Packages   []string      // default: those of the engine's protocol
+	Only       string        // part of a mutant's name, or its file and line
+	Sample     int           // 0 for all
+	Seed       uint64        // of the sample
+	Budget     time.Duration // for each mutant
+	Runs       int           // random ones among the simulated runs
+	Equivalent string        // file that lists equivalent mutants
+	Tests      bool          // run tests on the survivors of the simulation
+}
+
+type mutation struct {
+	Options
+	problems io.Writer
+	score    Score
+}
+
+// Run tries the mutants. If the context ends, the score covers those tried so far.
+func Run(ctx context.Context, options Options, progress io.Writer) (*Score, error) {
+	if len(options.Packages) == 0 {
+		options.Packages = mutated
+	}
+	m := &mutation{Options: options, problems: progress}
+	if err := m.run(ctx); err != nil {
+		return nil, err
+	}
+	m.score.sum()
+	return &m.score, nil
+}
+
+func (m *mutation) run(ctx context.Context) (err error) {
+	source, err := operators.Read(".", m.Packages...)
+	if err != nil {
+		return err
+	}
+	if err := m.choose(source); err != nil {
+		return err
+	}
+	folder, err := os.MkdirTemp("", "fencepost-mutate-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
+	simulated, others, err := bySimulation(source)
+	if err != nil {
+		return err
+	}
+	if len(simulated.Mistakes) > 0 {
+		by := &simulation{program: filepath.Join(folder, "judge.exe"), drawn: m.Runs}
+		if err := m.hunt(ctx, simulated, by); err != nil {
+			return err
+		}
+		m.score.Failing = by.failing
+	}
+	left := others
+	if m.Tests {
+		left = append(left, m.survivors(simulated)...)
+	}
+	for i, one := range left {
+		by := &tests{scratch: filepath.Join(folder, strconv.Itoa(i))}
+		if err := m.hunt(ctx, one, by); err != nil {
+			return err
+		}
+		m.score.Failing = append(m.score.Failing, by.failing...)
+	}
+	return nil
+}
+
+// survivors are the mistakes that no simulated run has noticed, by package.
+func (m *mutation) survivors(simulated *operators.Source) (packages []*operators.Source) {
+	survives := map[string]bool{} // looked up only
+	for _, one := range m.score.Mistakes {
+		survives[one.Name] = one.Found == ""
+	}
+	for _, p := range simulated.Packages {
+		one := simulated.Only(func(other operators.Package) bool { return other == p })
+		one.Mistakes = slices.DeleteFunc(one.Mistakes, func(m operators.Mistake) bool { return !survives[m.Name] })
+		if len(one.Mistakes) > 0 {
+			packages = append(packages, one)
+		}
+	}
+	return packages
+}
+
+// choose takes the mistakes out of the source that are not asked for.
+func (m *mutation) choose(source *operators.Source) error {
+	list, err := m.listed(source.Root)
+	if err != nil {
+		return err
+	}
+	m.score.Equivalent, _ = source.Leave(list) // what is stale, a test tells
+	source.Mistakes = slices.DeleteFunc(source.Mistakes, func(one operators.Mistake) bool {
+		return !strings.Contains(one.Name, m.Only) && m.Only != one.File && m.Only != fmt.Sprintf("%s:%d", one.File, one.Line)
+	})
+	if len(source.Mistakes) == 0 {
+		return fmt.Errorf("no mutant in %s has %q in its name; allowed: a package, a function, a piece of source, or a location like engine/lease.go or engine/lease.go:51",
+			strings.Join(m.Packages, " "), m.Only)
+	}
+	if m.Sample > 0 {
+		order := func(a, b operators.Mistake) int {
+			return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Name, b.Name))
+		}
+		all := source.Mistakes
+		rand.New(rand.NewPCG(m.Seed, 0)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+		source.Mistakes = all[:min(m.Sample, len(all))]
+		slices.SortFunc(source.Mistakes, order)
+	}
+	return nil
+}
+
+func (m *mutation) listed(root string) ([]operators.Equivalent, error) {
+	path := m.Equivalent
+	if path == "" {
+		path = filepath.Join(root, filepath.FromSlash(equivalents))
+	}
+	text, err := textfile.Read(path, textfile.Plan)
+	if m.Equivalent == "" && errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("--equivalent: %w", err)
+	}
+	list, err := operators.ParseEquivalents(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return list, nil
+}
+
+// judge looks whether anything notices a mistake.
+type judge interface {
+	// prepare builds what is needed, and sees to it that without a mistake nothing complains.
+	prepare(ctx context.Context, source *operators.Source, say func(string)) error
+	try(ctx context.Context, one *operators.Mistake, budget time.Duration) (trials.Result, error)
+}
+
+// hunt tries all mistakes of the source, until the context is done.
+func (m *mutation) hunt(ctx context.Context, source *operators.Source, by judge) error {
+	all := slices.Clone(source.Mistakes)
+	bar := terminal.NewProgress(m.problems, len(all))
+	defer bar.Clear()
+	if err := by.prepare(ctx, source, bar.Say); ctx.Err() != nil {
+		m.score.Interrupted = true // what was tried before counts
+		return nil
+	} else if err != nil {
+		return err
+	}
+	m.score.refuse(all, source.Mistakes)
+	results := make([]*tried, len(source.Mistakes))
+	_, byTests := by.(*tests)
+	done := explore.Counter(func(done, survive int) {
+		bar.Say(fmt.Sprintf("%d of %d mutants, %d survive", done, len(results), survive))
+	})
+	err := explore.Each(len(results), func(i int) error {
+		one := &source.Mistakes[i]
+		result, err := by.try(ctx, one, m.Budget)
+		if err == nil {
+			results[i] = &tried{Name: one.Name, Kind: one.Kind, File: one.File, Line: one.Line, Result: result, ByTests: byTests && result.Found != ""}
+			done(result.Found == "")
+		}
+		return err
+	})
+	for _, result := range results {
+		if result != nil {
+			m.score.add(*result)
+		}
+	}
+	if ctx.Err() != nil {
+		m.score.Interrupted = true
+		return nil
+	}
+	return err
+}

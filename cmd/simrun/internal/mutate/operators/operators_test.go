@@ -1,0 +1,111 @@
+package operators
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.uber.org/goleak"
+
+	"github.com/fencepost-sim/fencepost/internal/mutation/rewrite"
+	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+func sample(t *testing.T) *Source {
+	t.Helper()
+	source, err := Read("../../../../..", "./cmd/simrun/internal/mutate/operators/testdata/sample")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return source
+}
+
+// TestTheMistakesInASample compares them with a file, in which people can see what is made of what.
+func TestTheMistakesInASample(t *testing.T) {
+	source := sample(t)
+	text, err := os.ReadFile("testdata/sample/sample.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var b strings.Builder
+	for _, m := range source.Mistakes {
+		_, name, _ := strings.Cut(m.Name, " ")
+		fmt.Fprintf(&b, "%s\n", name)
+		for _, edit := range m.Edits {
+			fmt.Fprintf(&b, "\t%d: %s\n\t => %s\n", m.Line, short(string(text[edit.Start:edit.End])), strings.Join(strings.Fields(edit.Text), " "))
+		}
+	}
+	golden.Compare(t, "testdata/sample.txt", b.String())
+}
+
+func TestWhatCannotBeBuiltIsForgottenAndTheRestIsBuilt(t *testing.T) {
+	source := sample(t)
+	all := len(source.Mistakes)
+	target := rewrite.Target{Package: "./cmd/simrun/internal/mutate/operators/testdata/sample", Test: true, Output: filepath.Join(t.TempDir(), "tests.exe")}
+	if err := source.Build(t.Context(), target); err != nil {
+		t.Fatal(err)
+	}
+	// A loop that ends is needed before what follows it; few mistakes are like that.
+	if left := len(source.Mistakes); left == all || left < all*9/10 {
+		t.Errorf("%d of %d can be built", left, all)
+	}
+}
+
+func TestEachMistakeLiesInItsStatement(t *testing.T) {
+	source := sample(t)
+	for _, m := range source.Mistakes {
+		s := source.Statements[m.Statement]
+		outside := m.Edits[0].Start < s.start || m.Edits[0].End > s.end
+		if m.inside > 0 { // it is around the statement
+			outside = m.inside != s.start || m.Edits[0].Start > s.start || m.Edits[0].End < s.end
+		}
+		if outside {
+			t.Errorf("%s: line %d, and its statement is in line %d", m.Name, m.Line, s.Line)
+		}
+	}
+}
+
+func TestNamesAreUnique(t *testing.T) {
+	seen := map[string]bool{}
+	for _, m := range sample(t).Mistakes {
+		if seen[m.Name] {
+			t.Errorf("two mistakes are named %s", m.Name)
+		}
+		seen[m.Name] = true
+	}
+}
+
+func TestEquivalentMistakesAreLeft(t *testing.T) {
+	list, err := ParseEquivalents("# nobody\n# listens\nsample q.a: skip **()\nsample q.b: skip x\n\n# old\nsample q.c: gone\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	source := &Source{}
+	for _, name := range []string{"sample q.a: skip f()", "sample q.a: skip f(1)", "sample q.b: skip x", "sample q.b: skip xy"} {
+		source.Mistakes = append(source.Mistakes, Mistake{Mutation: rewrite.Mutation{Name: name}})
+	}
+	left, stale := source.Leave(list)
+	names := []string{}
+	for _, m := range source.Mistakes {
+		names = append(names, m.Name)
+	}
+	if left != 2 || !slices.Equal(names, []string{"sample q.a: skip f(1)", "sample q.b: skip xy"}) {
+		t.Errorf("%d were left out, and there are still %q", left, names)
+	}
+	if len(stale) != 1 || stale[0] != (Equivalent{"sample q.c: gone", "old"}) || list[0].Reason != "nobody listens" {
+		t.Errorf("stale: %q; list %q", stale, list)
+	}
+}
+
+func TestAnEquivalentMistakeNeedsAReason(t *testing.T) {
+	for text, want := range map[string]string{"name\n": "line 1: \"name\" has no reason", "# why\nname\n# why\n": "line 3: a reason stands before"} {
+		if _, err := ParseEquivalents(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v; want %s", text, err, want)
+		}
+	}
+}

@@ -1,0 +1,118 @@
+package localmongo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+
+	"github.com/fencepost-sim/fencepost/internal/backend/child"
+)
+
+// Member is one mongod. Kill, Pause and Resume come from its process. Restart must not run
+// concurrently with them.
+type Member struct {
+	*child.Process
+	Address string
+
+	program, dir string
+	config       Config
+	client       *mongo.Client
+}
+
+func startMember(program, dir string, config Config) (*Member, error) {
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return nil, err
+	}
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	m := &Member{Address: free.Addr().String(), program: program, dir: dir, config: config}
+	if err := errors.Join(free.Close(), m.Restart()); err != nil {
+		return nil, err
+	}
+	m.client, err = mongo.Connect(options.Client().SetHosts([]string{m.Address}).SetDirect(true))
+	if err != nil {
+		return nil, errors.Join(err, m.Kill())
+	}
+	return m, nil
+}
+
+// Restart starts a killed member on its data and port. Set.Ready waits until it has rejoined.
+func (m *Member) Restart() error {
+	log, err := os.Create(m.logPath())
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	host, port, _ := strings.Cut(m.Address, ":")
+	cmd := exec.Command(m.program, append([]string{
+		"--bind_ip", host, "--port", port, "--nounixsocket", "--quiet",
+		"--setParameter", "enableTestCommands=1",
+		"--setParameter", "diagnosticDataCollectionEnabled=false",
+	}, m.config.Args...)...)
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), m.config.Env...), log, log
+	process, err := child.Start(cmd)
+	if err == nil {
+		m.Process = process
+	}
+	return err
+}
+
+func (m *Member) close() error {
+	// Sessions on a server that is about to be deleted are not worth waiting for.
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return errors.Join(m.Kill(), m.client.Disconnect(ctx))
+}
+
+func (m *Member) logPath() string { return filepath.Join(m.dir, "mongod.log") }
+
+// exited explains why the member is gone, or returns nil if it runs.
+func (m *Member) exited() error {
+	select {
+	case <-m.Done():
+		log, _ := os.ReadFile(m.logPath())
+		return fmt.Errorf("%s exited (%v): %s", m.program, m.Wait(), complaint(string(log)))
+	default:
+		return nil
+	}
+}
+
+// complaint is the first error in a log, or else its end.
+func complaint(log string) string {
+	for line := range strings.Lines(log) {
+		if strings.Contains(line, `"s":"E"`) || strings.Contains(line, `"s":"F"`) {
+			return strings.TrimSpace(line)
+		}
+	}
+	return strings.TrimSpace(log[max(0, len(log)-500):])
+}
+
+type role struct {
+	Up        bool `bson:"ok"`
+	Primary   bool `bson:"isWritablePrimary"`
+	Secondary bool `bson:"secondary"`
+}
+
+// role is zero for a member that does not answer.
+func (m *Member) role(ctx context.Context) (r role) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	_ = m.run(ctx, bson.E{Key: "hello", Value: 1}).Decode(&r)
+	return r
+}
+
+func (m *Member) run(ctx context.Context, command ...bson.E) *mongo.SingleResult {
+	return m.client.Database("admin").RunCommand(ctx, bson.D(command))
+}

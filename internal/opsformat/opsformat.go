@@ -1,0 +1,112 @@
+// Package opsformat formats what the fencepost command and its console both show.
+package opsformat
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine/operate"
+)
+
+// Age formats seconds with its two largest units.
+func Age(seconds int64) string {
+	const minute, hour, day = 60, 3600, 86400
+	switch {
+	case seconds < minute:
+		return fmt.Sprintf("%ds", seconds)
+	case seconds < hour:
+		return fmt.Sprintf("%dm%02ds", seconds/minute, seconds%minute)
+	case seconds < day:
+		return fmt.Sprintf("%dh%02dm", seconds/hour, seconds%hour/minute)
+	}
+	return fmt.Sprintf("%dd%02dh", seconds/day, seconds%day/hour)
+}
+
+// Count marks a count of an overview that has reached its limit.
+func Count(n int) string {
+	if n >= operate.MaxCount {
+		return strconv.Itoa(n) + "+"
+	}
+	return strconv.Itoa(n)
+}
+
+// Time formats a time in UTC, and the zero time as a dash.
+func Time(t time.Time) string {
+	if t.IsZero() {
+		return "-"
+	}
+	return t.UTC().Format(time.DateTime + "Z")
+}
+
+// ParseTime reads a duration before now, or a time with its zone. An empty text is the zero time.
+func ParseTime(text string, now time.Time) (time.Time, error) {
+	if text = strings.TrimSpace(text); text == "" {
+		return time.Time{}, nil
+	}
+	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
+		return now.Add(-ago), nil
+	}
+	t, err := time.Parse(time.RFC3339, strings.Replace(text, " ", "T", 1))
+	if err != nil {
+		err = fmt.Errorf("%w: %q is neither a duration such as 90m or 48h "+
+			"nor a time with its zone such as 2026-01-31T09:00:00Z", operate.ErrInvalid, text)
+	}
+	return t, err
+}
+
+// Deliveries is a count with its noun.
+func Deliveries(n int) string {
+	if n == 1 {
+		return "1 delivery"
+	}
+	return fmt.Sprintf("%d deliveries", n)
+}
+
+var pastTense = map[string]string{
+	"retry": "Retried", "skip": "Skipped", "pause": "Paused", "resume": "Resumed",
+}
+
+// Outcome says what an action of that kind did, or would do.
+func Outcome(kind string, r operate.Result, dryRun bool) string {
+	verb, object := pastTense[kind], Deliveries(r.Changed)
+	switch {
+	case r.Changed+r.Unchanged == 0:
+		return "Nothing to " + kind + "."
+	case r.Changed == 0 && kind == "resume":
+		return "Nothing to do: the topic is not paused."
+	case r.Changed == 0:
+		return "Nothing to do: already " + strings.ToLower(verb) + "."
+	case dryRun:
+		verb = "This would " + kind
+	}
+	if kind == "pause" || kind == "resume" {
+		object = "the topic"
+	}
+	if r.Unchanged > 0 {
+		object += fmt.Sprintf("; another operator retried %d", r.Unchanged)
+	}
+	return verb + " " + object + "."
+}
+
+// JSON indents a payload.
+func JSON(text json.RawMessage) string {
+	var indented bytes.Buffer
+	if json.Indent(&indented, text, "", "  ") != nil {
+		return string(text)
+	}
+	return indented.String()
+}
+
+// Shorten cuts a text after so many characters.
+func Shorten(limit int, text string) string {
+	for i := range text {
+		if limit--; limit < 0 {
+			return text[:i] + "…"
+		}
+	}
+	return text
+}

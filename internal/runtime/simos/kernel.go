@@ -1,0 +1,160 @@
+// Package simos is the operating system of simulated processes: identity, clock, signals and
+// sockets. It needs the runtime overlay. Without it there is no Kernel, and the methods that say so
+// accept a nil receiver.
+//
+// Nothing here takes a lock: under the overlay one goroutine runs at a time, and none is preempted
+// in the harness.
+package simos
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/backend"
+	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
+)
+
+// Available reports whether the program was built with the overlay.
+func Available() bool { return hooks.Runtime != nil }
+
+// Config connects a kernel with its test.
+type Config struct {
+	Seed uint64
+	// Quiet discards what processes print: a search would repeat it thousands of times.
+	Quiet bool
+	// Panic and Deadlock report findings. Misuse reports code that cannot be simulated.
+	Panic, Deadlock, Misuse func(what string)
+	// Served returns the transport to a host that is an http.Handler, or nil.
+	Served func(from *Process, host string) http.RoundTripper
+	// Connect dials a backend. It returns nil, nil for an address that is not a backend's.
+	Connect func(ctx context.Context, from *Process, network, address string) (net.Conn, error)
+	// Stores is where Redis and PostgreSQL attach.
+	Stores backend.World
+}
+
+// Kernel runs the processes of one simulation.
+type Kernel struct {
+	Config
+	// Unknown lists the hosts that processes asked for, and that do not exist.
+	Unknown []string
+
+	services  *Process
+	processes []*Process // every life
+	hosts     []string
+	listeners []*listener
+	endpoints []*Endpoint
+	lastPort  int
+	// never is part of every wait for the network. It tells the deadlock check that another
+	// process can end the wait.
+	never chan struct{}
+}
+
+// Link is how one life of a process reaches the simulated world.
+type Link interface {
+	// Send takes a packet through an injection point. Unless the packet is lost, it calls deliver
+	// with what faults do to it. An error other than HalfOpen resets the connection.
+	Send(point, what string, deliver func(Transit)) error
+	// PartitionedFor is how much longer the process's machine is cut off.
+	PartitionedFor() time.Duration
+	// Exit ends the process, with a failure or with nil. It calls report first, unless the run is
+	// closing. It does not block.
+	Exit(failure error, report func())
+}
+
+// Transit is what happens to a packet on its way.
+type Transit struct {
+	Delay time.Duration
+	Split bool // its second half arrives later
+}
+
+// Begin makes the caller's synctest bubble a simulation. It returns nil without the overlay.
+func Begin(config Config) *Kernel {
+	if !Available() {
+		return nil
+	}
+	hooks.Runtime.Begin(config.Seed, preemptible)
+	k := &Kernel{Config: config, lastPort: firstEphemeralPort, never: make(chan struct{})}
+	k.AddHost(servicesHost)
+	k.services = k.newProcess(0, 1, unfailing{})
+	return k
+}
+
+// End destroys the goroutines that are left, without running any of their code. k may be nil.
+func (k *Kernel) End() {
+	if k != nil {
+		hooks.Runtime.End()
+	}
+}
+
+// AddHost names the machine of the next process. k may be nil.
+func (k *Kernel) AddHost(name string) {
+	if k != nil {
+		k.hosts = append(k.hosts, name)
+	}
+}
+
+// Start returns a new life on a host. Both are numbered from 1. k may be nil.
+func (k *Kernel) Start(host, life int, link Link) *Process {
+	if k == nil {
+		return nil
+	}
+	p := k.newProcess(host, life, link)
+	k.processes = append(k.processes, p)
+	return p
+}
+
+// firstPID is above every real one, so a signal to os.Getpid cannot reach a real process.
+const firstPID = 10_000_000
+
+func (k *Kernel) newProcess(host, life int, link Link) *Process {
+	p, pid := &Process{kernel: k, host: host, Link: link}, firstPID+100_000*host+life
+	p.state = hooks.SimProcess{
+		Host: k.hosts[host], PID: pid, Random: rand.NewPCG(k.Seed, uint64(pid)).Uint64(),
+		Locals: map[any]any{}, System: p, Died: p.died,
+	}
+	return p
+}
+
+// Services is the process of what the test itself starts, such as a fake of another system. No
+// fault reaches it. k may be nil.
+func (k *Kernel) Services() *Process {
+	if k == nil {
+		return nil
+	}
+	return k.services
+}
+
+const servicesHost = "localhost"
+
+// unfailing is the Link of the services, and of connections within a process.
+type unfailing struct{}
+
+func (unfailing) Send(_, _ string, deliver func(Transit)) error {
+	deliver(Transit{})
+	return nil
+}
+
+func (unfailing) PartitionedFor() time.Duration { return 0 }
+func (unfailing) Exit(_ error, report func())   { report() }
+
+// Concurrent reports whether a process has started a goroutine. k may be nil.
+func (k *Kernel) Concurrent() bool {
+	return k != nil && slices.ContainsFunc(k.processes, func(p *Process) bool { return p.state.Spawned > 0 })
+}
+
+// Shutdown reports deadlocks, and kills every process but the services. k may be nil.
+func (k *Kernel) Shutdown() {
+	if k == nil {
+		return
+	}
+	for _, p := range k.processes {
+		p.CheckDeadlock()
+	}
+	for _, p := range k.processes {
+		p.Kill()
+	}
+}

@@ -1,0 +1,169 @@
+package simos
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
+)
+
+// Process is one life of a simulated process.
+type Process struct {
+	Link
+	kernel  *Kernel
+	host    int
+	state   hooks.SimProcess
+	inMain  bool
+	conns   []*conn
+	sigterm []chan<- os.Signal
+
+	terminated int64 // when it first got SIGTERM
+	population int   // of goroutines, at that time
+	mayIdle    bool
+}
+
+// Current returns the process of the calling goroutine, or nil.
+func Current() *Process {
+	if Available() {
+		if state := hooks.Runtime.Current(); state != nil {
+			return state.System.(*Process)
+		}
+	}
+	return nil
+}
+
+// Run runs a function, and the goroutines that it starts, in the process. p may be nil.
+func (p *Process) Run(run func()) {
+	if p != nil {
+		defer hooks.Runtime.Enter(hooks.Runtime.Current())
+		hooks.Runtime.Enter(&p.state)
+	}
+	run()
+}
+
+// Set updates the offset of the wall clock, and whether the process is frozen. p may be nil.
+func (p *Process) Set(clockOffset time.Duration, frozen bool) {
+	if p != nil {
+		p.state.ClockOffset, p.state.Frozen = int64(clockOffset), frozen
+	}
+}
+
+// Kill is SIGKILL: no more code runs, and the sockets close. p may be nil.
+func (p *Process) Kill() {
+	if p == nil || p.state.Dead {
+		return
+	}
+	hooks.Runtime.Kill(&p.state)
+	for _, l := range slices.Clone(p.kernel.listeners) {
+		if l.owner == p {
+			l.close()
+		}
+	}
+	for len(p.conns) > 0 {
+		p.conns[0].close()
+	}
+}
+
+// Main runs the main function, whose panic is like that of any other goroutine. p may be nil.
+func (p *Process) Main(main func()) {
+	if p != nil {
+		p.inMain = true
+		defer func() {
+			p.inMain = false
+			if value := recover(); value != nil {
+				p.died(hooks.SimDeath{Panic: value})
+				p.state.Halted = true
+				select {} // until it is killed
+			}
+		}()
+	}
+	main()
+}
+
+func (p *Process) died(death hooks.SimDeath) {
+	k, stack, text := p.kernel, formatStack(callers()), fmt.Sprint(death.Panic)
+	if strings.Contains(text, "synctest") { // a fatal error of package sync
+		death.Misuse = "a WaitGroup that was made in another run"
+	}
+	switch {
+	case death.Misuse != "":
+		k.Misuse(fmt.Sprintf("process %s uses %s, at%s", p.state.Host, death.Misuse, stack))
+		p.Exit(errors.New("cannot be simulated"), func() {})
+	case death.Panic != nil:
+		headline, _, _ := strings.Cut(text, "\n")
+		p.Exit(errors.New("panic: "+headline), func() {
+			k.Panic(fmt.Sprintf("%s panics: %s%s", p.state.Host, text, stack))
+		})
+	case p == k.services:
+		k.Panic(fmt.Sprintf("a server of the test calls os.Exit(%d)%s", death.Code, stack))
+	case death.Code != 0:
+		p.Exit(fmt.Errorf("exit status %d", death.Code), p.CheckDeadlock)
+	default:
+		p.Exit(nil, p.CheckDeadlock)
+	}
+}
+
+// Panicked reports the panic of an HTTP handler. The process survives it.
+func (p *Process) Panicked(value any) {
+	p.kernel.Panic(fmt.Sprintf("an HTTP handler of %s panics: %v%s", p.state.Host, value, formatStack(callers())))
+}
+
+// Muted is asked before each write to standard output or error. A test's own log is never muted.
+func (p *Process) Muted() bool {
+	return p.kernel.Quiet && !slices.ContainsFunc(callers(), func(pc uintptr) bool {
+		return strings.HasPrefix(runtime.FuncForPC(pc).Name(), "testing.")
+	})
+}
+
+// Terminate delivers SIGTERM, the only simulated signal. p may be nil.
+func (p *Process) Terminate() {
+	if p == nil {
+		return
+	}
+	if p.terminated == 0 {
+		p.terminated, p.population = time.Now().UnixNano(), len(hooks.Runtime.Blocked(&p.state, false))
+	}
+	for _, c := range p.sigterm {
+		select {
+		case c <- syscall.SIGTERM:
+		default:
+		}
+	}
+}
+
+func includesSIGTERM(signals []os.Signal) bool {
+	return len(signals) == 0 || slices.Contains(signals, os.Signal(syscall.SIGTERM))
+}
+
+// Notify is signal.Notify.
+func (p *Process) Notify(c chan<- os.Signal, signals []os.Signal) {
+	if !includesSIGTERM(signals) {
+		p.MayIdle()
+	} else if !slices.Contains(p.sigterm, c) {
+		p.sigterm = append(p.sigterm, c)
+	}
+}
+
+// Stop is signal.Stop.
+func (p *Process) Stop(c chan<- os.Signal) { p.sigterm = without(p.sigterm, c) }
+
+// Reset is signal.Reset and signal.Ignore.
+func (p *Process) Reset(signals []os.Signal) {
+	if includesSIGTERM(signals) {
+		p.sigterm = nil
+	}
+}
+
+// Served is asked by every http.Transport.
+func (p *Process) Served(host string) http.RoundTripper { return p.kernel.Served(p, host) }
+
+func without[T comparable](list []T, item T) []T {
+	return slices.DeleteFunc(list, func(other T) bool { return other == item })
+}

@@ -1,0 +1,107 @@
+// Command apicheck compares the exported API with that of each release, using apidiff.
+//
+// releases/NAME.api holds a release's types. releases/NAME.accepted, if present, lists the
+// incompatible changes that docs/upgrading.md explains. Any other one fails the check.
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"go/types"
+	"io/fs"
+	"log"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/exp/apidiff"
+	"golang.org/x/tools/go/packages"
+)
+
+const module = "github.com/fencepost-sim/fencepost"
+
+func main() {
+	source := flag.String("source", "../../..", "`folder` of the module")
+	release := flag.String("record", "", "record the API as the baseline with this `name`")
+	flag.Parse()
+	log.SetFlags(0)
+	var err error
+	if *release != "" {
+		err = record(filepath.Join("releases", *release+".api"), *source)
+	} else {
+		err = checkAll(*source)
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+// load returns the packages that users can import.
+func load(folder string) (public []*types.Package, err error) {
+	loaded, err := packages.Load(withTypes(folder), "./...")
+	for _, p := range loaded {
+		if len(p.Errors) > 0 {
+			return nil, p.Errors[0]
+		}
+		if p.Name != "main" && !strings.Contains(p.PkgPath, "/internal/") {
+			public = append(public, p.Types)
+		}
+	}
+	return public, err
+}
+
+func withTypes(folder string) *packages.Config {
+	return &packages.Config{Dir: folder, Mode: packages.NeedName | packages.NeedTypes}
+}
+
+func checkAll(source string) error {
+	current, err := load(source)
+	if err != nil {
+		return err
+	}
+	baselines, err := filepath.Glob("releases/*.api")
+	if len(baselines) == 0 {
+		return errors.New("no baseline in releases/")
+	}
+	for _, file := range baselines {
+		err = errors.Join(err, check(strings.TrimSuffix(file, ".api"), source, current))
+	}
+	return err
+}
+
+func check(release, source string, current []*types.Package) error {
+	released, err := read(release+".api", source)
+	if err != nil {
+		return fmt.Errorf("%s: %w", release, err)
+	}
+	list, err := os.ReadFile(release + ".accepted")
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	accepted := strings.FieldsFunc(string(list), func(r rune) bool { return r == '\n' })
+	report := apidiff.ModuleChanges(
+		&apidiff.Module{Path: module, Packages: released},
+		&apidiff.Module{Path: module, Packages: current})
+	moved, members := movedTypes(released, current)
+	var broken []string
+	var problems []error
+	for _, change := range slices.Concat(report.Changes, members) {
+		if change.Compatible || moved.explain(change) {
+			continue
+		}
+		broken = append(broken, change.Message)
+		if !slices.Contains(accepted, change.Message) {
+			problems = append(problems, fmt.Errorf("%s: incompatible: %s", release, change.Message))
+		}
+	}
+	for _, line := range accepted {
+		if !slices.Contains(broken, line) {
+			problems = append(problems, fmt.Errorf("%s.accepted: stale: %s", release, line))
+		}
+	}
+	fmt.Printf("%s: %d packages, %d incompatible changes, %d accepted\n",
+		release, len(released), len(broken), len(accepted))
+	return errors.Join(problems...)
+}

@@ -1,0 +1,92 @@
+// Package twins tests the harness on a faulty program and its fixed twin.
+package twins
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+const replays = 100
+
+// defaults lifts only the budget, so that the result does not depend on the machine's load.
+var defaults = simtest.Options{Budget: time.Hour}
+
+// NeedRuntime stops a test that was built without the deterministic runtime.
+func NeedRuntime(t testing.TB) {
+	t.Helper()
+	switch {
+	case simos.Available():
+	case strings.Contains(overlay.Fallback(), "-race"):
+		t.Skip("needs the deterministic runtime:", overlay.Fallback())
+	default:
+		t.Fatal("needs the deterministic runtime:", overlay.Fallback())
+	}
+}
+
+// Check is Fails for the faulty twin, and Passes for the fixed one.
+func Check(t *testing.T, invariant string, faulty, fixed func(*simtest.World)) {
+	t.Helper()
+	t.Run("faulty", func(t *testing.T) { Fails(t, invariant, faulty) })
+	t.Run("fixed", func(t *testing.T) { Passes(t, fixed) })
+}
+
+func search(t *testing.T, build func(*simtest.World)) *simtest.Report {
+	t.Helper()
+	NeedRuntime(t)
+	report, err := simtest.Explore(defaults, build)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if report.Warning != "" {
+		t.Error(report.Warning)
+	}
+	return report
+}
+
+// Passes requires that the default search finds nothing.
+func Passes(t *testing.T, build func(*simtest.World)) *simtest.Report {
+	t.Helper()
+	report := search(t, build)
+	if len(report.Failures) > 0 {
+		t.Fatal(simtest.Describe(&report.Failures[0]))
+	}
+	t.Logf("no failure in %d runs", report.Runs)
+	return report
+}
+
+// Fails requires that the default search violates the invariant whose name begins so, and that the
+// printed plan gives the same journal in every replay. It returns the failure's description.
+func Fails(t *testing.T, invariant string, build func(*simtest.World)) string {
+	t.Helper()
+	report := search(t, build)
+	if len(report.Failures) == 0 {
+		t.Fatalf("not found in %d runs", report.Runs)
+	}
+	failure := report.Failures[0].Shrink()
+	description := simtest.Describe(failure)
+	if !strings.HasPrefix(failure.Violation.Property, invariant) || failure.Outcome.Journal == nil {
+		t.Fatalf("want a violation of %q, got %s", invariant, description)
+	}
+	printed := simtest.Options{Seed: failure.Outcome.Seed, Plan: "\n" + failure.Outcome.Plan.String()}
+	hash := failure.Outcome.Journal.Hash()
+	err := explore.Each(replays, func(i int) error {
+		again, err := simtest.Explore(printed, build)
+		if err != nil || len(again.Failures) == 0 || again.Journal.Hash() != hash {
+			return errors.Join(fmt.Errorf("replay %d differs", i), err)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatalf("%v: %s", err, description)
+	}
+	t.Logf("journal %s, seed %d%s", hash[:16], printed.Seed, printed.Plan)
+	return description
+}
