@@ -154,7 +154,7 @@ func (s *chaosOptions) run(ctx context.Context, c *call) error {
 		return err
 	}
 	if s.report != "" {
-		err = errors.Join(report.Write(s.report), campaign.SayReport(c.out, s.report))
+		err = errors.Join(report.Write(s.report), campaign.PrintReportFiles(c.out, s.report))
 	}
 	return verdict(report.Holds(), err)
 }

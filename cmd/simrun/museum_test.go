@@ -52,8 +52,8 @@ func TestOneExhibitIsShownUpToTheBrokenPromise(t *testing.T) {
 
 func TestTheFixedTwinUnderManySeedsAsJSON(t *testing.T) {
 	exit, out, _ := simrun("museum", "sidekiq-4611", "--fixed", "--runs", "20", "--seed", "5", "--json")
-	var s campaign.Exhibited
-	if err := json.Unmarshal([]byte(out), &s); err != nil || exit != exitHolds || s.Runs != 20 || !s.Fixed || !s.AsLabel || s.Broken != "" || s.Finished == 0 {
+	var s campaign.ExhibitResult
+	if err := json.Unmarshal([]byte(out), &s); err != nil || exit != exitHolds || s.Runs != 20 || !s.Fixed || !s.AsExpected || s.Broken != "" || s.Finished == 0 {
 		t.Errorf("exit %d, %v\n%s", exit, err, out)
 	}
 }

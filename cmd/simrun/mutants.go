@@ -46,7 +46,7 @@ func (o *mutantsOptions) run(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	results, err := campaign.HuntMutants(ctx, selected, o.shrink, c.problems)
+	results, err := campaign.RunMutants(ctx, selected, o.shrink, c.problems)
 	if err == nil && o.report != "" {
 		err = reports.WriteFiles(o.report, campaign.MutantResults(results))
 	}
@@ -58,7 +58,7 @@ func (o *mutantsOptions) run(ctx context.Context, c *call) error {
 		return verdict(killed, campaign.WriteJSON(c.out, results))
 	}
 	_, err = io.WriteString(c.out, campaign.Matrix(results, terminal.Columns(c.out)))
-	return verdict(killed, errors.Join(err, campaign.SayReport(c.out, o.report)))
+	return verdict(killed, errors.Join(err, campaign.PrintReportFiles(c.out, o.report)))
 }
 
 var huntCommand = &command{

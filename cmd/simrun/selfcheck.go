@@ -38,6 +38,6 @@ var planted scenarios.Bug
 var testifyCommand = &command{
 	use: "testify", raw: true, args: anyOperands,
 	new: withoutFlags(func(_ context.Context, c *call) error {
-		return campaign.Testify(c.args, planted, c.out)
+		return campaign.SelfcheckChild(c.args, planted, c.out)
 	}).new,
 }

@@ -9,42 +9,43 @@ import (
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
-// writeAssertions writes what the search has asserted to the file that was asked for, if one was.
-func (x *Search) writeAssertions(result *explored) error {
+// writeAssertions writes the file for --assertions, if it is set.
+func (x *Search) writeAssertions(result *searchResult) error {
 	if x.Assertions == "" {
 		return nil
 	}
 	return writeFile(x.Assertions, func(out io.Writer) error { return reports.WriteAssertions(out, result.assertions()) })
 }
 
-// assertions are all properties, and all declared places and branches of recovery if the strategy
-// tells which it has reached.
-func (r *explored) assertions() (all []reports.Assertion) {
-	violated := map[string]explore.Failure{} // looked up only
+// assertions lists all invariants, plus the injection points and recovery branches if the strategy
+// measures their coverage.
+func (r *searchResult) assertions() (all []reports.Assertion) {
+	violated := map[string]explore.Failure{}
 	for _, failure := range explore.PerProperty(r.failures) {
 		violated[failure.Violation.Property] = failure
 	}
 	for _, p := range properties.Everything() {
 		name := p.ID + " " + p.Name
-		failure, is := violated[name]
+		failure, failed := violated[name]
 		details := map[string]any{"statement": p.Statement, "runs": r.Runs}
-		if is {
+		if failed {
 			details["violation"] = failure.Violation.String()
 		}
-		all = append(all, reports.Assertion{Message: name, Hit: r.Runs > 0, Holds: !is, Details: details})
+		all = append(all, reports.Assertion{Message: name, Hit: r.Runs > 0, Holds: !failed, Details: details})
 	}
-	if r.places == nil {
+	if r.points == nil {
 		return all
 	}
 	declared := explore.Declared()
 	slices.Sort(declared)
-	for _, place := range declared {
-		all = append(all, reports.Assertion{Message: "fault " + place, Reachable: true, Hit: r.places[place], Holds: r.places[place]})
+	for _, point := range declared {
+		all = append(all, reports.Assertion{Message: "fault " + point, Reachable: true, Hit: r.points[point], Holds: r.points[point]})
 	}
 	for _, branch := range explore.Branches {
 		taken := r.branches[branch.Name]
 		all = append(all, reports.Assertion{
-			Message: "recovery " + branch.Name, Reachable: true, Hit: taken, Holds: taken, Details: map[string]any{"statement": branch.What},
+			Message: "recovery " + branch.Name, Reachable: true, Hit: taken, Holds: taken,
+			Details: map[string]any{"statement": branch.What},
 		})
 	}
 	return all

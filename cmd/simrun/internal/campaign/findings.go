@@ -25,26 +25,26 @@ type Findings struct {
 func (f *Findings) AddScenario(ctx context.Context, r *Scenario) error {
 	r.seen = &f.seen
 	tally := &variantTally{Scenario: r}
-	for one := range r.inOrder(r.Runs * len(r.Variants)) {
-		if err := cmp.Or(one.err, ctx.Err()); err != nil {
+	for run := range r.inOrder(r.Runs * len(r.Variants)) {
+		if err := cmp.Or(run.err, ctx.Err()); err != nil {
 			return err
 		}
-		tally.add(one)
+		tally.add(run)
 	}
 	f.Results, f.failures = append(f.Results, tally.results...), append(f.failures, tally.failures...)
 	return nil
 }
 
 // AddSearch runs the search, which must reach the given percentage of the injection points.
-func (f *Findings) AddSearch(ctx context.Context, x *Search, coverage float64, problems io.Writer) error {
+func (f *Findings) AddSearch(ctx context.Context, x *Search, coverage float64, stderr io.Writer) error {
 	x.seen = &f.seen
-	explored, err := x.search(ctx, problems)
+	searched, err := x.search(ctx, stderr)
 	if err != nil {
 		return err
 	}
-	result, found := x.result(explored)
+	result, found := x.result(searched)
 	if coverage > 0 {
-		result.Checks = append(result.Checks, explored.minimumCoverage(coverage))
+		result.Checks = append(result.Checks, searched.minimumCoverage(coverage))
 	}
 	f.Results, f.found = append(f.Results, result), append(f.found, found...)
 	return nil
@@ -84,46 +84,48 @@ func saveShrunk(folder string, failures []explore.Failure) (found []reports.Foun
 	return found, nil
 }
 
-// variantTally joins the runs of a sweep to a result for each variant.
+// variantTally aggregates the runs of a sweep into one result per variant.
 type variantTally struct {
 	*Scenario
 	results  []reports.Result
 	failures []explore.Failure
 }
 
-// add takes in the next run, in order.
-func (t *variantTally) add(one finished) {
+// add records a run. Runs must be added in order.
+func (t *variantTally) add(run runResult) {
 	if t.seen == nil {
 		return
 	}
-	if one.checked != nil {
-		one.checked.Reproduce = t.commandLine()
-		t.results = append(t.results, *one.checked)
-		if one.failed != nil {
-			t.failed(one.failed)
+	if run.checked != nil {
+		run.checked.Reproduce = t.commandLine()
+		t.results = append(t.results, *run.checked)
+		if run.failed != nil {
+			t.addFailure(run.failed)
 		}
 		return
 	}
 	result := &t.results[len(t.results)-1]
-	if one.failed != nil {
-		t.failed(one.failed)
+	if run.failed != nil {
+		t.addFailure(run.failed)
 	}
 	switch {
-	case one.failed == nil:
+	case run.failed == nil:
 		result.Runs++
-	case result.Failed < shownFailures:
-		result.Add(reports.Checked(one.failed, BugOf(nil)))
+	case result.Failed < maxShownFailures:
+		result.Add(reports.Checked(run.failed, BugOf(nil)))
 	default:
 		result.Runs++
 		result.Failed++
 	}
 }
 
-// failed keeps the first failure of each property.
-func (t *variantTally) failed(run *scenarios.Run) {
+// addFailure keeps the first failure of each invariant.
+func (t *variantTally) addFailure(run *scenarios.Run) {
 	outcome := explore.Judge(run)
 	for _, violation := range outcome.Violations {
-		t.failures = append(t.failures, explore.Failure{Subject: explore.Load{Workload: run.Workload}, Outcome: outcome, Violation: violation})
+		t.failures = append(t.failures, explore.Failure{
+			Subject: explore.Load{Workload: run.Workload}, Outcome: outcome, Violation: violation,
+		})
 	}
 	t.failures = explore.PerProperty(t.failures)
 }

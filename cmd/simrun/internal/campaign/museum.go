@@ -15,21 +15,21 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Exhibited is what a visit has shown of one exhibit.
-type Exhibited struct {
-	Name     string `json:"name"`
-	Source   string `json:"source"`
-	Story    string `json:"story"`
-	Promise  string `json:"promise"`
-	Strikes  string `json:"strikes"`
-	Fixed    bool   `json:"fixed"`
-	Seed     uint64 `json:"seed"`
-	Runs     int    `json:"runs"`
-	Broken   string `json:"broken,omitempty"` // the first time
-	Step     int    `json:"step,omitempty"`
-	Finished int    `json:"finished"` // jobs, over all runs
-	Hash     string `json:"hash"`     // of the last journal
-	AsLabel  bool   `json:"as_labelled"`
+// ExhibitResult is the result of running one twin (faulty or fixed) of an exhibit.
+type ExhibitResult struct {
+	Name       string `json:"name"`
+	Source     string `json:"source"`
+	Story      string `json:"story"`
+	Promise    string `json:"promise"`
+	Strikes    string `json:"strikes"`
+	Fixed      bool   `json:"fixed"`
+	Seed       uint64 `json:"seed"`
+	Runs       int    `json:"runs"`
+	Broken     string `json:"broken,omitempty"` // the first violation
+	Step       int    `json:"step,omitempty"`
+	Finished   int    `json:"finished"` // jobs, over all runs
+	Hash       string `json:"hash"`     // of the last journal
+	AsExpected bool   `json:"as_labelled"`
 
 	last *journal.Journal
 	time time.Duration
@@ -49,18 +49,18 @@ func (v Museum) Run(name string, out io.Writer) (holds bool, err error) {
 		return false, errors.New("museum --report needs the name of one bug")
 	}
 	if name == "" {
-		return v.all(out)
+		return v.runAll(out)
 	}
 	exhibit, err := museum.Lookup(name)
 	if err != nil {
 		return false, err
 	}
-	return v.one(exhibit, out)
+	return v.runOne(exhibit, out)
 }
 
-// see runs an exhibit until its promise is broken, or as often as asked.
-func (v Museum) see(e *museum.Exhibit) (*Exhibited, error) {
-	s := &Exhibited{Name: e.Name, Source: e.Source, Story: e.Story, Promise: e.Promise, Strikes: e.Strikes, Fixed: v.Fixed, Seed: v.Seed}
+// runTwin runs an exhibit until its invariant is violated, at most v.Runs times.
+func (v Museum) runTwin(e *museum.Exhibit) (*ExhibitResult, error) {
+	s := &ExhibitResult{Name: e.Name, Source: e.Source, Story: e.Story, Promise: e.Promise, Strikes: e.Strikes, Fixed: v.Fixed, Seed: v.Seed}
 	for ; s.Runs < v.Runs && s.Broken == ""; s.Runs++ {
 		s.Seed = v.Seed + uint64(s.Runs)
 		result, err := e.Run(museum.Options{Fixed: v.Fixed, Seed: s.Seed, Shuffled: v.Runs > 1})
@@ -73,29 +73,29 @@ func (v Museum) see(e *museum.Exhibit) (*Exhibited, error) {
 			s.Broken, s.Step, s.time = result.Broken.What, result.Broken.Step, result.Broken.Time
 		}
 	}
-	s.AsLabel = (s.Broken == "") == v.Fixed
+	s.AsExpected = (s.Broken == "") == v.Fixed
 	return s, nil
 }
 
-// all runs both twins of every exhibit.
-func (v Museum) all(out io.Writer) (holds bool, err error) {
+// runAll runs both twins of every exhibit.
+func (v Museum) runAll(out io.Writer) (holds bool, err error) {
 	holds = true
-	var everything []*Exhibited
+	var results []*ExhibitResult
 	for i := range museum.Exhibits {
 		for _, v.Fixed = range []bool{false, true} {
-			s, err := v.see(&museum.Exhibits[i])
+			s, err := v.runTwin(&museum.Exhibits[i])
 			if err != nil {
 				return false, err
 			}
-			holds = holds && s.AsLabel
-			everything = append(everything, s)
+			holds = holds && s.AsExpected
+			results = append(results, s)
 		}
 	}
 	if v.JSON {
-		return holds, WriteJSON(out, everything)
+		return holds, WriteJSON(out, results)
 	}
 	var b strings.Builder
-	for _, s := range everything {
+	for _, s := range results {
 		if !s.Fixed {
 			fmt.Fprintf(&b, "%s: %s\n  %s\n  expects  %s\n  fault    %s\n", s.Name, s.Story, s.Source, s.Promise, s.Strikes)
 		}
@@ -109,13 +109,13 @@ func (v Museum) all(out io.Writer) (holds bool, err error) {
 	return holds, err
 }
 
-// verdict is one line about what a twin did.
-func (s *Exhibited) verdict() string {
+// verdict summarizes the result in one line.
+func (s *ExhibitResult) verdict() string {
 	twin, unexpected := "faulty", ""
 	if s.Fixed {
 		twin = "fixed "
 	}
-	if !s.AsLabel {
+	if !s.AsExpected {
 		unexpected = "   UNEXPECTED"
 	}
 	if s.Broken == "" {
@@ -124,9 +124,9 @@ func (s *Exhibited) verdict() string {
 	return fmt.Sprintf("%s   violated with seed %d, at step %d (%v): %s%s", twin, s.Seed, s.Step, s.time, s.Broken, unexpected)
 }
 
-// one shows one twin of an exhibit, with what happened in its last run.
-func (v Museum) one(e *museum.Exhibit, out io.Writer) (holds bool, err error) {
-	s, err := v.see(e)
+// runOne runs one twin of an exhibit and prints the timeline of its last run.
+func (v Museum) runOne(e *museum.Exhibit, out io.Writer) (holds bool, err error) {
+	s, err := v.runTwin(e)
 	if err != nil {
 		return false, err
 	}
@@ -134,17 +134,17 @@ func (v Museum) one(e *museum.Exhibit, out io.Writer) (holds bool, err error) {
 		return false, err
 	}
 	if v.JSON {
-		return s.AsLabel, WriteJSON(out, s)
+		return s.AsExpected, WriteJSON(out, s)
 	}
 	fmt.Fprintf(out, "%s: %s\n%s\n\nexpects  %s\nfault    %s\n\n", s.Name, s.Story, s.Source, s.Promise, s.Strikes)
 	if err := museum.Timeline(out, s.last, s.Step); err != nil {
 		return false, err
 	}
 	_, err = fmt.Fprintf(out, "\n%s\n\njournal   %s\nreproduce %s\n", s.verdict(), s.Hash, v.reproduce(s))
-	return s.AsLabel, errors.Join(err, SayReport(out, v.Report))
+	return s.AsExpected, errors.Join(err, PrintReportFiles(out, v.Report))
 }
 
-func (v Museum) reproduce(s *Exhibited) string {
+func (v Museum) reproduce(s *ExhibitResult) string {
 	twin := ""
 	if v.Fixed {
 		twin = " --fixed"
@@ -153,7 +153,7 @@ func (v Museum) reproduce(s *Exhibited) string {
 }
 
 // writeReport writes the last run of the twin.
-func (v Museum) writeReport(s *Exhibited) error {
+func (v Museum) writeReport(s *ExhibitResult) error {
 	if v.Report == "" {
 		return nil
 	}
@@ -161,7 +161,10 @@ func (v Museum) writeReport(s *Exhibited) error {
 	if s.Broken != "" {
 		check.Violations = []reports.Violation{{What: s.Broken, Step: s.Step, Time: s.time, Reproduce: v.reproduce(s)}}
 	}
-	result := reports.Result{Kind: "museum", Name: s.Name + ": " + s.Story, Runs: s.Runs, Failed: len(check.Violations), Checks: []reports.Check{check}, Reproduce: v.reproduce(s)}
+	result := reports.Result{
+		Kind: "museum", Name: s.Name + ": " + s.Story, Runs: s.Runs, Failed: len(check.Violations),
+		Checks: []reports.Check{check}, Reproduce: v.reproduce(s),
+	}
 	page := reports.PageOfRecord(&scenarios.Run{Seed: s.Seed, Journal: s.last}, result)
 	page.Sentence = museum.Sentence()
 	if err := reports.WriteFiles(v.Report, []reports.Result{result}); err != nil {

@@ -18,21 +18,21 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// HuntMutants plants the mutants one at a time, and says which were found.
-func HuntMutants(ctx context.Context, planted []*mutants.Mutant, whole bool, problems io.Writer) (results []planting.Result, err error) {
-	program, remove, err := programFor(ctx, planted, problems)
+// RunMutants tests each mutant separately and reports which were killed.
+func RunMutants(ctx context.Context, selected []*mutants.Mutant, shrink bool, stderr io.Writer) (results []planting.Result, err error) {
+	program, remove, err := programFor(ctx, selected, stderr)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, remove()) }()
-	bar := terminal.NewProgress(problems, len(planted))
-	results = make([]planting.Result, len(planted))
+	bar := terminal.NewProgress(stderr, len(selected))
+	results = make([]planting.Result, len(selected))
 	done := explore.Counter(bar.Show)
-	err = explore.Each(len(planted), func(i int) (err error) {
-		if planting.Here(planted[i]) {
-			results[i] = planting.Hunt(planted[i], whole)
+	err = explore.Each(len(selected), func(i int) (err error) {
+		if planting.Here(selected[i]) {
+			results[i] = planting.Hunt(selected[i], shrink)
 		} else {
-			results[i], err = program.Hunt(ctx, planted[i], whole)
+			results[i], err = program.Hunt(ctx, selected[i], shrink)
 		}
 		done(results[i].Survived != "")
 		return err
@@ -41,43 +41,46 @@ func HuntMutants(ctx context.Context, planted []*mutants.Mutant, whole bool, pro
 	return results, err
 }
 
-// MutantResults says of each mutant whether the property found it that must.
-func MutantResults(hunted []planting.Result) (results []reports.Result) {
-	for _, r := range hunted {
+// MutantResults reports whether each mutant was killed by the invariant that targets it.
+func MutantResults(tested []planting.Result) (results []reports.Result) {
+	for _, r := range tested {
 		check := reports.Check{Name: "is found", Statement: "The mutant is killed by the invariant that targets it."}
 		if r.Survived != "" {
 			check.Violations = []reports.Violation{{What: r.Survived}}
 		}
 		results = append(results, reports.Result{
-			Kind: "mutant", Name: r.Name, Runs: r.Runs, Checks: []reports.Check{check}, Reproduce: shell.Simrun("mutants", "--only", r.Name),
+			Kind: "mutant", Name: r.Name, Runs: r.Runs, Checks: []reports.Check{check},
+			Reproduce: shell.Simrun("mutants", "--only", r.Name),
 		})
 	}
 	return results
 }
 
-// programFor builds the program that some of them need. If there are none, it is empty.
-func programFor(ctx context.Context, planted []*mutants.Mutant, problems io.Writer) (program *planting.Program, remove func() error, err error) {
-	if !slices.ContainsFunc(planted, func(m *mutants.Mutant) bool { return !planting.Here(m) }) {
+// programFor builds the program that source mutants run in. It is empty if no mutant needs it.
+func programFor(
+	ctx context.Context, selected []*mutants.Mutant, stderr io.Writer,
+) (program *planting.Program, remove func() error, err error) {
+	if !slices.ContainsFunc(selected, func(m *mutants.Mutant) bool { return !planting.Here(m) }) {
 		return &planting.Program{}, func() error { return nil }, nil
 	}
-	return BuildMutants(ctx, problems)
+	return BuildMutants(ctx, stderr)
 }
 
 // SelectMutants returns the mutant with the name, or all if it is empty.
-func SelectMutants(only string) (planted []*mutants.Mutant, err error) {
+func SelectMutants(only string) (selected []*mutants.Mutant, err error) {
 	for i := range mutants.All {
 		if only == "" || mutants.All[i].Name == only {
-			planted = append(planted, &mutants.All[i])
+			selected = append(selected, &mutants.All[i])
 		}
 	}
-	if len(planted) == 0 {
+	if len(selected) == 0 {
 		return nil, fmt.Errorf("mutant %q; allowed: %s", only, strings.Join(mutants.Names(), ", "))
 	}
-	return planted, nil
+	return selected, nil
 }
 
-// Matrix writes one line a mutant, with a column for each property that found any. Where that is
-// wider than the terminal, the properties are listed. A width of 0 sets no limit.
+// Matrix formats the kill matrix: a row per mutant and a column per invariant that killed any. If
+// that exceeds width, each row lists its invariants instead. A width of 0 sets no limit.
 func Matrix(results []planting.Result, width int) string {
 	var columns []string
 	for _, p := range properties.Everything() {
@@ -88,7 +91,7 @@ func Matrix(results []planting.Result, width int) string {
 	var b strings.Builder
 	row, legend := wideRow, "KILL: the invariant that must kill it; x: another that does. "+
 		"run: the run that killed it;\nfaults, choices: the size of its shrunk plan.\n"
-	const others = 34 + 33 // the name, and what follows the properties
+	const others = 34 + 33 // width of the name, and of the trailing columns
 	if width > 0 && width < others+6*len(columns) {
 		row, legend = narrowRow, ""
 	}
@@ -108,14 +111,14 @@ func Matrix(results []planting.Result, width int) string {
 	}
 	b.WriteString("\n")
 	for _, id := range columns {
-		if alone := aloneBy(results, id); len(alone) > 0 {
+		if alone := killedOnlyBy(results, id); len(alone) > 0 {
 			fmt.Fprintf(&b, "%-5s alone kills %s\n", id, strings.Join(alone, ", "))
 		}
 	}
 	return b.String()
 }
 
-// wideRow is the line of a mutant, or the head if there were no runs.
+// wideRow formats a mutant's row, or the header if r.Caught is empty.
 func wideRow(r planting.Result, columns []string) string {
 	line := fmt.Sprintf("%-34s", r.Name)
 	for _, id := range columns {
@@ -139,7 +142,7 @@ func wideRow(r planting.Result, columns []string) string {
 	return line + fmt.Sprintf(" %4d  %6d %7d %6.2f s\n", r.Runs, r.Faults, r.Choices, r.Seconds)
 }
 
-// narrowRow names the property that must find the mutant, and then the others that do.
+// narrowRow lists the invariant that must kill the mutant, then the others that do.
 func narrowRow(r planting.Result, _ []string) string {
 	switch {
 	case r.Caught == "":
@@ -155,8 +158,8 @@ func narrowRow(r planting.Result, _ []string) string {
 	return fmt.Sprintf("%-34s  %5.2f s  %s\n", r.Name, r.Seconds, found)
 }
 
-// aloneBy lists the mutants that only this property found.
-func aloneBy(results []planting.Result, id string) (names []string) {
+// killedOnlyBy lists the mutants that no other invariant killed.
+func killedOnlyBy(results []planting.Result, id string) (names []string) {
 	for _, r := range results {
 		if len(r.Properties) == 1 && r.Properties[0] == id {
 			names = append(names, r.Name)
@@ -165,7 +168,7 @@ func aloneBy(results []planting.Result, id string) (names []string) {
 	return names
 }
 
-// BugOf is what of the mutant this process plants.
+// BugOf returns the bug that the mutant enables in this process. m may be nil.
 func BugOf(m *mutants.Mutant) scenarios.Bug {
 	if m == nil {
 		return scenarios.Bug{}
@@ -173,12 +176,11 @@ func BugOf(m *mutants.Mutant) scenarios.Bug {
 	return m.Bug()
 }
 
-// BuildMutants makes the program with the mutants, and what removes it. Tests share one.
-var BuildMutants = buildAnew
+// BuildMutants builds the program with the source mutants. Tests replace it to share one build.
+var BuildMutants = buildMutantProgram
 
-// buildAnew says what it waits for to whoever looks.
-func buildAnew(ctx context.Context, problems io.Writer) (program *planting.Program, remove func() error, err error) {
-	bar := terminal.NewProgress(problems, 1)
+func buildMutantProgram(ctx context.Context, stderr io.Writer) (program *planting.Program, remove func() error, err error) {
+	bar := terminal.NewProgress(stderr, 1)
 	bar.Say("building a program with the mutants")
 	defer bar.Clear()
 	if program, err = planting.Build(ctx, planting.Simrun); err != nil {

@@ -13,28 +13,28 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// WriteJSON writes a result as JSON that people can read, too.
+// WriteJSON writes indented JSON.
 func WriteJSON(out io.Writer, value any) error {
 	encoder := json.NewEncoder(out)
 	encoder.SetIndent("", "  ")
 	return encoder.Encode(value)
 }
 
-// writeFile makes a file of what write writes. What cannot be written to the end is an error.
+// writeFile creates a file and calls write on it. A failed Close is an error too.
 func writeFile(path string, write func(io.Writer) error) (err error) {
 	file, err := os.Create(path)
 	if err != nil {
 		return err
 	}
 	defer func() {
-		if closed := file.Close(); err == nil {
-			err = closed
+		if closeErr := file.Close(); err == nil {
+			err = closeErr
 		}
 	}()
 	return write(file)
 }
 
-// writeTrace writes a run for tracing tools, if a file is asked for.
+// writeTrace exports a run for tracing tools, unless path is empty.
 func writeTrace(path string, run *scenarios.Run) error {
 	if path == "" {
 		return nil
@@ -42,8 +42,8 @@ func writeTrace(path string, run *scenarios.Run) error {
 	return writeFile(path, func(out io.Writer) error { return reports.WriteTrace(out, run.Journal) })
 }
 
-// SayReport names what is in the folder.
-func SayReport(out io.Writer, folder string) error {
+// PrintReportFiles lists the report files written to the folder, unless its name is empty.
+func PrintReportFiles(out io.Writer, folder string) error {
 	if folder == "" {
 		return nil
 	}
@@ -57,7 +57,7 @@ func SayReport(out io.Writer, folder string) error {
 	return err
 }
 
-// reportRun writes the page of a run beside the formats for machines.
+// reportRun writes a run's HTML page and its machine-readable reports.
 func reportRun(folder string, run *scenarios.Run, mutant *mutants.Mutant) error {
 	if folder == "" {
 		return nil

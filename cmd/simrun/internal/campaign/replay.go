@@ -49,7 +49,7 @@ func reproduceFile(path string, mutant *mutants.Mutant) string {
 	return shell.Simrun("replay", path)
 }
 
-// savedRun is a file, and what this build makes of its plan.
+// savedRun is a replay file and the result of rerunning its plan with this build.
 type savedRun struct {
 	file    *reports.Replay
 	shown   *scenarios.Run // as it was saved
@@ -117,10 +117,10 @@ func (l *Replay) Run(path string, out io.Writer) (holds bool, err error) {
 	summary := reports.Summarize(s.rerun)
 	name := strings.Trim(summary.Scenario+", "+summary.Variant, ", ")
 	fmt.Fprintf(out, "replayed %s, seed %d: %s\n\n", name, s.file.Seed, compared)
-	return summary.Holds, errors.Join(summary.WriteText(out), SayReport(out, l.Report))
+	return summary.Holds, errors.Join(summary.WriteText(out), PrintReportFiles(out, l.Report))
 }
 
-// show writes what is asked for. It reports whether there was something.
+// show prints the requested step or range of steps, and reports whether one was requested.
 func (l *Replay) show(out io.Writer, run *scenarios.Run) (shown bool, err error) {
 	last := run.Journal.Steps()
 	switch {

@@ -16,7 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
-// Pages serves a folder as it is, and makes the page of a saved run.
+// Pages returns a handler that serves a report folder, or the page of a saved run.
 func Pages(path string, mutant *mutants.Mutant) (http.Handler, error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		if _, err := os.Stat(filepath.Join(path, "index.html")); err != nil {
@@ -81,10 +81,10 @@ func ReportSaved(folders []string, to string, mutant *mutants.Mutant, out io.Wri
 		holds = holds && status == reports.Holds
 		fmt.Fprintf(out, "%-9s %s\n", status, strings.TrimSuffix(results[i].Name+": "+results[i].Skipped, ": "))
 	}
-	return holds, SayReport(out, to)
+	return holds, PrintReportFiles(out, to)
 }
 
-// savedRuns finds the files that begin as saved runs do.
+// savedRuns finds the replay files in the folders, by their header.
 func savedRuns(folders []string) (paths []string, err error) {
 	for _, folder := range folders {
 		if isFile(folder) {
@@ -113,7 +113,7 @@ func isFile(path string) bool {
 	return err == nil && !info.IsDir()
 }
 
-// pageName returns an unused file name that can stand in a link.
+// pageName returns an unused file name that is safe in a URL.
 func pageName(name string, taken map[string]bool) string {
 	base := strings.NewReplacer("#", "-", "?", "-", "%", "-", ":", "-").Replace(name)
 	name = base

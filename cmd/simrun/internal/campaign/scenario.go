@@ -30,13 +30,13 @@ type Scenario struct {
 	seen *reports.Sweep // all runs, if they are reported
 }
 
-// Many tells whether more than one run is asked for.
+// Many reports whether more than one run is requested.
 func (r *Scenario) Many() bool { return r.Runs > 1 || len(r.Variants) > 1 }
 
 // Run prints the timeline of a single run, or the summary of many.
-func (r *Scenario) Run(out, problems io.Writer) (holds bool, err error) {
+func (r *Scenario) Run(out, stderr io.Writer) (holds bool, err error) {
 	if r.Many() {
-		return r.sweep(out, problems)
+		return r.sweep(out, stderr)
 	}
 	run, err := r.run(r.Variants[0], r.Seed)
 	if err != nil {
@@ -63,15 +63,15 @@ func (r *Scenario) Run(out, problems io.Writer) (holds bool, err error) {
 	if row := r.Scenario.Row; row != nil && r.Verbose {
 		fmt.Fprintf(out, "crash window: %s\n\n", row)
 	}
-	tell := reports.Timeline
+	writeTimeline := reports.Timeline
 	if r.Verbose {
-		tell = reports.FullTimeline
+		writeTimeline = reports.FullTimeline
 	}
-	if err := tell(out, run.Journal); err != nil {
+	if err := writeTimeline(out, run.Journal); err != nil {
 		return false, err
 	}
 	fmt.Fprintln(out)
-	return summary.Holds, errors.Join(summary.WriteText(out), SayReport(out, r.Report))
+	return summary.Holds, errors.Join(summary.WriteText(out), PrintReportFiles(out, r.Report))
 }
 
 func (r *Scenario) run(variant scenarios.Variant, seed uint64) (*scenarios.Run, error) {

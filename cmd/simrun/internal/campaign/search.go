@@ -35,7 +35,7 @@ type Search struct {
 	units  explore.Units     // to be merged, of the other strategies
 }
 
-// Check refuses settings that do not go together.
+// Check rejects invalid or conflicting settings.
 func (x *Search) Check() error {
 	if !slices.Contains(StrategyNames(), x.Strategy) {
 		return fmt.Errorf("--strategy %q; allowed: %s", x.Strategy, strings.Join(StrategyNames(), ", "))
@@ -46,32 +46,30 @@ func (x *Search) Check() error {
 	return x.checkShard()
 }
 
-// explored is what came of it.
-type explored struct {
-	Strategy string   `json:"strategy"`
-	Seed     uint64   `json:"seed"`
-	Runs     int      `json:"runs"`
-	Steps    int      `json:"steps"`
-	Complete bool     `json:"complete"`
-	Words    []string `json:"findings"`         // sentences
-	Closed   bool     `json:"closed,omitempty"` // the gate of coverage
-	// Interrupted: somebody did not want to wait for more.
-	Interrupted bool    `json:"interrupted,omitempty"`
-	Failed      int     `json:"failed"`
-	Undecided   int     `json:"undecided"` // deliveries whose history could not be decided
-	Found       []found `json:"failures"`
+// searchResult is the result of a search, and its JSON output.
+type searchResult struct {
+	Strategy       string          `json:"strategy"`
+	Seed           uint64          `json:"seed"`
+	Runs           int             `json:"runs"`
+	Steps          int             `json:"steps"`
+	Complete       bool            `json:"complete"`
+	Summary        []string        `json:"findings"`
+	CoverageFailed bool            `json:"closed,omitempty"`
+	Interrupted    bool            `json:"interrupted,omitempty"`
+	Failed         int             `json:"failed"`
+	Undecided      int             `json:"undecided"` // deliveries whose history could not be decided
+	Found          []shrunkFailure `json:"failures"`
 
-	search   *explore.Search // by random and pct
-	units    explore.Units   // by a shard of the others
+	search   *explore.Search // set by random and pct
+	units    explore.Units   // set by a shard of the other strategies
 	failures []explore.Failure
-	// declared ones, and whether they were reached; nil where the strategy does not tell
-	places map[string]bool
-	// of recovery, and whether they were taken; nil where the strategy does not tell
+	// Whether each declared injection point was reached; nil if the strategy does not measure it.
+	points map[string]bool
+	// Whether each recovery branch was taken; nil if the strategy does not measure it.
 	branches map[string]bool
 }
 
-// found is one failure, shrunk.
-type found struct {
+type shrunkFailure struct {
 	Violation string   `json:"violation"`
 	Where     string   `json:"where"`
 	Plan      []string `json:"plan"`
@@ -81,10 +79,10 @@ type found struct {
 	failure *explore.Failure
 }
 
-// search explores until the context is done, and makes small what was found until then.
-func (x *Search) search(ctx context.Context, problems io.Writer) (*explored, error) {
+// search runs the strategy until it finishes or ctx is cancelled, then shrinks the failures.
+func (x *Search) search(ctx context.Context, stderr io.Writer) (*searchResult, error) {
 	x.Limits.Stop = ctx.Done()
-	bar := terminal.NewProgress(problems, x.Runs)
+	bar := terminal.NewProgress(stderr, x.Runs)
 	x.Limits.Progress = bar.Show
 	if x.seen != nil && x.shards == nil {
 		x.Limits.Observe = x.seen.Add
@@ -102,38 +100,38 @@ func (x *Search) search(ctx context.Context, problems io.Writer) (*explored, err
 	}
 	result.Interrupted = ctx.Err() != nil && !result.Complete
 	if x.Shard.Of > 0 {
-		return result, nil // merge makes small what has failed
+		return result, nil // merge shrinks the failures
 	}
 	bar.Say("shrinking failures")
 	result.Strategy, result.Seed, result.Failed = x.Strategy, x.Seed, len(result.failures)
 	return result, x.shrink(result)
 }
 
-// Run explores, and says what was found.
-func (x *Search) Run(ctx context.Context, out, problems io.Writer) (holds bool, err error) {
+// Run runs the search and prints the result.
+func (x *Search) Run(ctx context.Context, out, stderr io.Writer) (holds bool, err error) {
 	if x.Report != "" {
 		x.seen = &reports.Sweep{Bug: BugOf(x.Mutant)}
 	}
-	result, err := x.search(ctx, problems)
+	result, err := x.search(ctx, stderr)
 	if err != nil {
 		return false, err
 	}
 	if err := x.writeAssertions(result); err != nil {
 		return false, err
 	}
-	if err := x.writeReport(result, problems); err != nil {
+	if err := x.writeReport(result, stderr); err != nil {
 		return false, err
 	}
 	if x.JSON {
 		return result.holds(), WriteJSON(out, result)
 	}
-	return result.holds(), errors.Join(result.writeText(out), SayReport(out, x.Report))
+	return result.holds(), errors.Join(result.writeText(out), PrintReportFiles(out, x.Report))
 }
 
-func (r *explored) holds() bool { return r.Failed == 0 && !r.Closed && !r.Interrupted }
+func (r *searchResult) holds() bool { return r.Failed == 0 && !r.CoverageFailed && !r.Interrupted }
 
-// shrink makes the first failure of each property small and writes it to a file.
-func (x *Search) shrink(result *explored) error {
+// shrink shrinks the first failure of each invariant and saves it to a file.
+func (x *Search) shrink(result *searchResult) error {
 	if len(result.failures) > 0 {
 		if err := os.MkdirAll(x.Save, 0o777); err != nil {
 			return fmt.Errorf("--save: %w", err)
@@ -146,7 +144,7 @@ func (x *Search) shrink(result *explored) error {
 		if err := writeReplay(path, outcome.Run); err != nil {
 			return err
 		}
-		result.Found = append(result.Found, found{
+		result.Found = append(result.Found, shrunkFailure{
 			Violation: smallest.Violation.String(), Where: smallest.Name, Plan: strings.Split(strings.TrimSpace(plan.String()), "\n"),
 			File: path, Reproduce: reproduceFile(path, x.Mutant), failure: smallest,
 		})
@@ -154,10 +152,11 @@ func (x *Search) shrink(result *explored) error {
 	return nil
 }
 
-func (r *explored) writeText(out io.Writer) error {
+func (r *searchResult) writeText(out io.Writer) error {
 	var b strings.Builder
 	for _, f := range r.Found {
-		fmt.Fprintf(&b, "FAIL  %s\n      found in: %s; shrunk to %d faults and %d choices:\n", f.Violation, f.Where, len(f.failure.Outcome.Plan.Faults), len(f.failure.Outcome.Plan.Choices))
+		fmt.Fprintf(&b, "FAIL  %s\n      found in: %s; shrunk to %d faults and %d choices:\n",
+			f.Violation, f.Where, len(f.failure.Outcome.Plan.Faults), len(f.failure.Outcome.Plan.Choices))
 		fmt.Fprintf(&b, "      %s\n\n", strings.Join(f.Plan, "\n      "))
 		if err := reports.Timeline(&b, f.failure.Outcome.Journal); err != nil {
 			return err
@@ -172,15 +171,15 @@ func (r *explored) writeText(out io.Writer) error {
 		b.WriteString("; " + note)
 	}
 	b.WriteString("\n")
-	for _, sentence := range r.Words {
-		fmt.Fprintf(&b, "  %s\n", sentence)
+	for _, line := range r.Summary {
+		fmt.Fprintf(&b, "  %s\n", line)
 	}
 	_, err := io.WriteString(out, b.String())
 	return err
 }
 
-// note says whether it has not seen everything.
-func (r *explored) note() string {
+// note explains why the search is incomplete. It is empty for a complete search.
+func (r *searchResult) note() string {
 	switch {
 	case r.Interrupted:
 		return "it was interrupted before it finished"

@@ -10,19 +10,19 @@ import (
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
-func (x *Search) writeReport(result *explored, problems io.Writer) error {
+func (x *Search) writeReport(result *searchResult, stderr io.Writer) error {
 	if x.Report == "" {
 		return nil
 	}
-	bar := terminal.NewProgress(problems, 1)
+	bar := terminal.NewProgress(stderr, 1)
 	bar.Say("writing reports")
 	defer bar.Clear()
 	searched, found := x.result(result)
 	return x.seen.WriteFiles(x.Report, []reports.Result{searched}, found)
 }
 
-// result is what a search has found, for reports.
-func (x *Search) result(result *explored) (searched reports.Result, found []reports.Found) {
+// result converts a search result for package reports.
+func (x *Search) result(result *searchResult) (searched reports.Result, found []reports.Found) {
 	for _, f := range result.Found {
 		found = append(found, reports.Found{Failure: f.failure, Reproduce: f.Reproduce})
 	}
@@ -41,23 +41,27 @@ func (x *Search) result(result *explored) (searched reports.Result, found []repo
 	return searched, found
 }
 
-// sentence makes one of a half sentence.
+// sentence capitalizes text and appends a period.
 func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] + "." }
 
-// coverageCheck is what the strategy places demands besides properties.
-func (r *explored) coverageCheck() reports.Check {
-	check := reports.Check{Name: "coverage", Statement: "Every injection point and recovery branch is reached, or listed as unreachable.", Violations: []reports.Violation{}}
-	if r.Closed {
-		check.Violations = append(check.Violations, reports.Violation{What: strings.Join(r.Words, "; ")})
+// coverageCheck is the check that the "places" strategy adds to the invariants.
+func (r *searchResult) coverageCheck() reports.Check {
+	check := reports.Check{
+		Name:       "coverage",
+		Statement:  "Every injection point and recovery branch is reached, or listed as unreachable.",
+		Violations: []reports.Violation{},
+	}
+	if r.CoverageFailed {
+		check.Violations = append(check.Violations, reports.Violation{What: strings.Join(r.Summary, "; ")})
 	}
 	return check
 }
 
-func (r *explored) minimumCoverage(percent float64) reports.Check {
+func (r *searchResult) minimumCoverage(percent float64) reports.Check {
 	check := reports.Check{Name: "coverage", Statement: fmt.Sprintf("At least %g %% of the injection points are reached.", percent)}
 	reached, points := 0, explore.Declared()
 	for _, point := range points {
-		if r.places[point] {
+		if r.points[point] {
 			reached++
 		}
 	}

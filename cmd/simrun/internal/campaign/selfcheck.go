@@ -16,66 +16,66 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// settings are the environments in which the runs are repeated.
-var settings = [][]string{
+// runtimeSettings are the environments in which the runs are repeated.
+var runtimeSettings = [][]string{
 	{"GOMAXPROCS=1"},
 	{"GOMAXPROCS=2", "GOGC=5"},
-	// the limit is for thousands of runs
+	// Without the memory limit, thousands of runs would exhaust memory.
 	{"GOMAXPROCS=4", "GOGC=off", "GOMEMLIMIT=1GiB", "GODEBUG=asyncpreemptoff=1"},
 }
 
-// witness repeats the runs in a process of its own.
-type witness struct {
+// child is a subprocess that repeats the runs.
+type child struct {
 	binary      string
 	environment []string
 }
 
-func (w witness) String() string {
+func (w child) String() string {
 	return strings.Join(append([]string{w.binary}, w.environment...), " ")
 }
 
 // lines runs the binary and returns what it prints.
-func (w witness) lines(arguments ...string) ([]string, error) {
+func (w child) lines(arguments ...string) ([]string, error) {
 	command := exec.Command(w.binary, arguments...)
 	command.Env = append(os.Environ(), w.environment...)
-	var problems bytes.Buffer
-	command.Stderr = &problems
+	var stderr bytes.Buffer
+	command.Stderr = &stderr
 	out, err := command.Output()
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w: %s", w, err, strings.TrimSpace(problems.String()))
+		return nil, fmt.Errorf("%s: %w: %s", w, err, strings.TrimSpace(stderr.String()))
 	}
 	return strings.Split(strings.TrimSpace(string(out)), "\n"), nil
 }
 
 // Selfcheck repeats random runs under several settings of the Go runtime, and in the other binary
 // if one is given, and compares their journals.
-func Selfcheck(seed uint64, runs int, other string, out, problems io.Writer) (holds bool, err error) {
-	witnesses, err := witnessesFor(other)
+func Selfcheck(seed uint64, runs int, other string, out, stderr io.Writer) (holds bool, err error) {
+	children, err := childrenFor(other)
 	if err != nil {
 		return false, err
 	}
-	bar := terminal.NewProgress(problems, len(witnesses))
+	bar := terminal.NewProgress(stderr, len(children))
 	defer bar.Clear()
 	var hashes [][]string
-	for i, w := range witnesses {
-		bar.Say(fmt.Sprintf("process %d of %d", i+1, len(witnesses)))
-		seen, err := w.lines("testify", "hashes", strconv.FormatUint(seed, 10), strconv.Itoa(runs))
+	for i, w := range children {
+		bar.Say(fmt.Sprintf("process %d of %d", i+1, len(children)))
+		got, err := w.lines("testify", "hashes", strconv.FormatUint(seed, 10), strconv.Itoa(runs))
 		if err != nil {
 			return false, err
 		}
-		hashes = append(hashes, seen)
+		hashes = append(hashes, got)
 		for run := range hashes[0] {
-			if run >= len(seen) || seen[run] != hashes[0][run] {
-				return false, differing(out, witnesses[0], w, seed, run)
+			if run >= len(got) || got[run] != hashes[0][run] {
+				return false, printDivergence(out, children[0], w, seed, run)
 			}
 		}
 	}
 	bar.Clear()
-	_, err = fmt.Fprintf(out, "selfcheck, seed %d: %d runs in %d processes, no difference\n", seed, runs, len(witnesses))
+	_, err = fmt.Fprintf(out, "selfcheck, seed %d: %d runs in %d processes, no difference\n", seed, runs, len(children))
 	return true, err
 }
 
-func witnessesFor(other string) (witnesses []witness, err error) {
+func childrenFor(other string) (children []child, err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -88,15 +88,15 @@ func witnessesFor(other string) (witnesses []witness, err error) {
 		binaries = append(binaries, other)
 	}
 	for _, binary := range binaries {
-		for _, environment := range settings {
-			witnesses = append(witnesses, witness{binary, environment})
+		for _, environment := range runtimeSettings {
+			children = append(children, child{binary, environment})
 		}
 	}
-	return witnesses, nil
+	return children, nil
 }
 
-// differing says at which step two processes go different ways.
-func differing(out io.Writer, a, b witness, seed uint64, run int) error {
+// printDivergence prints the first journal line at which two processes differ.
+func printDivergence(out io.Writer, a, b child, seed uint64, run int) error {
 	arguments := []string{"testify", "journal", strconv.FormatUint(seed, 10), strconv.Itoa(run)}
 	one, errOne := a.lines(arguments...)
 	other, errOther := b.lines(arguments...)
@@ -122,8 +122,8 @@ func line(lines []string, i int) string {
 	return "(the journal ends)"
 }
 
-// Testify is what a child does: it prints the hash of each run, or the journal of one.
-func Testify(args []string, planted scenarios.Bug, out io.Writer) error {
+// SelfcheckChild is the subprocess of Selfcheck. It prints the hash of each run, or one journal.
+func SelfcheckChild(args []string, bug scenarios.Bug, out io.Writer) error {
 	if len(args) != 3 {
 		return fmt.Errorf("%q", args)
 	}
@@ -135,7 +135,7 @@ func Testify(args []string, planted scenarios.Bug, out io.Writer) error {
 	w := bufio.NewWriter(out)
 	random := explore.Random{Seed: seed}
 	if args[0] == "journal" {
-		run, err := random.Case(n).Run(planted)
+		run, err := random.Case(n).Run(bug)
 		if err != nil {
 			return err
 		}
@@ -146,7 +146,7 @@ func Testify(args []string, planted scenarios.Bug, out io.Writer) error {
 	}
 	hashes := make([]string, n)
 	err := explore.Each(n, func(i int) error {
-		run, err := random.Case(i).Run(planted)
+		run, err := random.Case(i).Run(bug)
 		if err == nil {
 			hashes[i] = run.Journal.Hash()
 		}

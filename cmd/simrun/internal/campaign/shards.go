@@ -14,34 +14,34 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/text/textfile"
 )
 
-// A search can be made by several machines: each writes what its shard has found, and the command
-// merge puts that together.
+// A search can be split across machines: each writes the results of its shard, and "simrun merge"
+// combines them.
 
 // ShardFile is what a shard writes.
 type ShardFile struct {
 	Version int // of this format
-	// Args are those of the search, without the shard.
+	// Args are the search's arguments, without --shard.
 	Args   []string
 	Shard  explore.Shard
-	Search *explore.Search `json:",omitzero"` // by random and pct
-	Units  explore.Units   `json:",omitzero"` // by the others
+	Search *explore.Search `json:",omitzero"` // set by random and pct
+	Units  explore.Units   `json:",omitzero"` // set by the other strategies
 }
 
 const shardVersion = 1
 
-// mostShards is more than anybody has machines.
-const mostShards = 10_000
+const maxShards = 10_000
 
-// SetShard reads I/N.
+// SetShard parses I/N.
 func (x *Search) SetShard(text string) error {
 	_, err := fmt.Sscanf(text, "%d/%d", &x.Shard.Number, &x.Shard.Of)
-	if err != nil || text != fmt.Sprintf("%d/%d", x.Shard.Number, x.Shard.Of) || x.Shard.Of < 1 || x.Shard.Of > mostShards || x.Shard.Number < 0 || x.Shard.Number >= x.Shard.Of {
-		return fmt.Errorf("allowed: I/N, with I from 0 to N-1 and N up to %d, like 0/4", mostShards)
+	if err != nil || text != fmt.Sprintf("%d/%d", x.Shard.Number, x.Shard.Of) ||
+		x.Shard.Of < 1 || x.Shard.Of > maxShards || x.Shard.Number < 0 || x.Shard.Number >= x.Shard.Of {
+		return fmt.Errorf("allowed: I/N, with I from 0 to N-1 and N up to %d, like 0/4", maxShards)
 	}
 	return nil
 }
 
-// checkShard refuses what would make shards depend on each other, or on the clock.
+// checkShard rejects settings that would make shards depend on each other, or on the clock.
 func (x *Search) checkShard() error {
 	switch {
 	case x.Shard.Of == 0:
@@ -56,10 +56,10 @@ func (x *Search) checkShard() error {
 	return nil
 }
 
-// RunShard searches, and writes what the others need to know of it.
-func (x *Search) RunShard(ctx context.Context, args []string, out, problems io.Writer) (holds bool, err error) {
-	x.Limits.Failures = 0 // which one is the last would be a matter of speed
-	result, err := x.search(ctx, problems)
+// RunShard searches one shard and writes its ShardFile to out.
+func (x *Search) RunShard(ctx context.Context, args []string, out, stderr io.Writer) (holds bool, err error) {
+	x.Limits.Failures = 0 // a failure limit would make the result depend on timing
+	result, err := x.search(ctx, stderr)
 	if err != nil {
 		return false, err
 	}
@@ -75,10 +75,10 @@ func (x *Search) RunShard(ctx context.Context, args []string, out, problems io.W
 			i++
 		}
 	}
-	return true, json.NewEncoder(out).Encode(file) // what it has found, merge judges
+	return true, json.NewEncoder(out).Encode(file) // merge gives the verdict
 }
 
-// Merge lets the search put together what its shards have found, instead of searching.
+// Merge makes Run combine the results of the shards instead of searching.
 func (x *Search) Merge(shards []*ShardFile) {
 	x.shards, x.units, x.Limits.Failures = []*explore.Search{}, explore.Units{}, 0
 	for _, shard := range shards {
@@ -112,7 +112,8 @@ func ReadShards(files []string) (shards []*ShardFile, err error) {
 			file.Shard.Number < 0 || file.Shard.Number >= file.Shard.Of:
 			return nil, fmt.Errorf("%s is not a shard that this version has written; allowed: what explore --shard writes", path)
 		case !reflect.DeepEqual(file.Args, shards[0].Args) || file.Shard.Of != shards[0].Shard.Of:
-			return nil, fmt.Errorf("%s is of another search than %s: explore %s, in %d shards", path, files[0], strings.Join(file.Args, " "), file.Shard.Of)
+			return nil, fmt.Errorf("%s is of another search than %s: explore %s, in %d shards",
+				path, files[0], strings.Join(file.Args, " "), file.Shard.Of)
 		case seen[file.Shard.Number] != "":
 			return nil, fmt.Errorf("%s and %s are the same shard", seen[file.Shard.Number], path)
 		}
@@ -126,8 +127,8 @@ func ReadShards(files []string) (shards []*ShardFile, err error) {
 	return shards, nil
 }
 
-// found is what a search finds, or what its shards have found.
-func (x *Search) found(search explore.Random) (*explore.Search, error) {
+// runOrMerge runs the search, or merges its shards if there are any.
+func (x *Search) runOrMerge(search explore.Random) (*explore.Search, error) {
 	if x.shards != nil {
 		return search.Merge(x.shards)
 	}

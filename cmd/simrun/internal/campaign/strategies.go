@@ -10,7 +10,7 @@ import (
 // Strategies is the table behind --strategy, its help and its completion.
 var Strategies = []struct {
 	Name, Help string
-	run        func(*Search) (*explored, error)
+	run        func(*Search) (*searchResult, error)
 }{
 	{"exhaustive", "a crash at every injection point, up to --depth crashes a run", (*Search).exhaustive},
 	{"orders", "every schedule with up to --preemptions preemptions", (*Search).orders},
@@ -28,47 +28,59 @@ func StrategyNames() (names []string) {
 	return names
 }
 
-func (x *Search) exhaustive() (*explored, error) {
+func (x *Search) exhaustive() (*searchResult, error) {
 	depth := x.Depth
 	if depth == 0 {
 		depth = 2
 	}
-	e, err := explore.Exhaustive{Bases: x.Bases, Seed: x.Seed, Bug: BugOf(x.Mutant), Depth: depth, Shard: x.Shard, Found: x.units, Limits: x.Limits}.Run()
+	e, err := explore.Exhaustive{
+		Bases: x.Bases, Seed: x.Seed, Bug: BugOf(x.Mutant), Depth: depth, Shard: x.Shard, Found: x.units, Limits: x.Limits,
+	}.Run()
 	if err != nil {
 		return nil, err
 	}
 	cells := len(explore.Cells())
-	words := []string{
+	lines := []string{
 		fmt.Sprintf("%d crash windows in %d base runs, one for each occurrence of an injection point", e.Windows, len(x.Bases)),
 		fmt.Sprintf("point × position: %d of %d", e.Singles(), cells),
 	}
 	if depth > 1 {
-		words = append(words, fmt.Sprintf("ordered pairs of them: %d of %d; the others do not follow each other in these runs", e.Chains(2), cells*cells))
+		lines = append(lines, fmt.Sprintf(
+			"ordered pairs of them: %d of %d; the others do not follow each other in these runs", e.Chains(2), cells*cells))
 	}
 	for n := 3; n <= depth; n++ {
-		words = append(words, fmt.Sprintf("chains of %d: %d", n, e.Chains(n)))
+		lines = append(lines, fmt.Sprintf("chains of %d: %d", n, e.Chains(n)))
 	}
 	if e.Same > 0 {
-		words = append(words, fmt.Sprintf("%d were pruned: the process had only read since the previous window", e.Same))
+		lines = append(lines, fmt.Sprintf("%d were pruned: the process had only read since the previous window", e.Same))
 	}
 	if len(e.Unstruck) > 0 {
-		words = append(words, fmt.Sprintf("crashes not triggered: %d", len(e.Unstruck)))
+		lines = append(lines, fmt.Sprintf("crashes not triggered: %d", len(e.Unstruck)))
 	}
-	return &explored{Runs: e.Runs, Steps: e.Steps, Complete: e.Complete, Words: words, Undecided: e.Undecided, failures: e.Failures, units: e.Units}, nil
+	return &searchResult{
+		Runs: e.Runs, Steps: e.Steps, Complete: e.Complete, Summary: lines, Undecided: e.Undecided,
+		failures: e.Failures, units: e.Units,
+	}, nil
 }
 
-func (x *Search) orders() (*explored, error) {
-	o, err := explore.Schedules{Bases: x.Bases, Seed: x.Seed, Bug: BugOf(x.Mutant), Bound: x.Preemptions, Shard: x.Shard, Found: x.units, Limits: x.Limits}.Run()
+func (x *Search) orders() (*searchResult, error) {
+	o, err := explore.Schedules{
+		Bases: x.Bases, Seed: x.Seed, Bug: BugOf(x.Mutant), Bound: x.Preemptions,
+		Shard: x.Shard, Found: x.units, Limits: x.Limits,
+	}.Run()
 	if err != nil {
 		return nil, err
 	}
-	return &explored{Runs: o.Runs, Steps: o.Steps, Complete: o.Complete, Undecided: o.Undecided, failures: o.Failures, units: o.Units, Words: []string{
-		fmt.Sprintf("schedules with up to %d preemptions: %d, of which %d only reorder commuting steps and were pruned",
-			x.Preemptions, o.Total, o.Pruned),
-	}}, nil
+	return &searchResult{
+		Runs: o.Runs, Steps: o.Steps, Complete: o.Complete, Undecided: o.Undecided, failures: o.Failures, units: o.Units,
+		Summary: []string{
+			fmt.Sprintf("schedules with up to %d preemptions: %d, of which %d only reorder commuting steps and were pruned",
+				x.Preemptions, o.Total, o.Pruned),
+		},
+	}, nil
 }
 
-func (x *Search) random() (*explored, error) {
+func (x *Search) random() (*searchResult, error) {
 	depth := 0
 	if x.Strategy == "pct" {
 		if depth = x.Depth; depth == 0 {
@@ -76,76 +88,82 @@ func (x *Search) random() (*explored, error) {
 		}
 	}
 	search := explore.Random{Seed: x.Seed, Runs: x.Runs, Depth: depth, Shard: x.Shard, Bug: BugOf(x.Mutant), Limits: x.Limits}
-	s, err := x.found(search)
+	s, err := x.runOrMerge(search)
 	if err != nil {
 		return nil, err
 	}
-	result := searched(s)
+	result := newSearchResult(s)
 	result.search = s
 	if depth > 0 {
-		result.Words = append(result.Words, fmt.Sprintf("a bug of depth %d is found by a run with a probability of at least %.2g, for up to %d tasks and %d steps",
+		result.Summary = append(result.Summary, fmt.Sprintf(
+			"a bug of depth %d is found by a run with a probability of at least %.2g, for up to %d tasks and %d steps",
 			depth, s.Guarantee(depth), s.Most, s.Longest))
 	}
 	return result, nil
 }
 
-func (x *Search) coverage() (*explored, error) {
+func (x *Search) coverage() (*searchResult, error) {
 	s, err := explore.Coverage{Seed: x.Seed, Runs: x.Runs, Bug: BugOf(x.Mutant), Limits: x.Limits}.Run()
 	if err != nil {
 		return nil, err
 	}
-	return searched(s), nil
+	return newSearchResult(s), nil
 }
 
-func (x *Search) places() (*explored, error) {
+func (x *Search) places() (*searchResult, error) {
 	r, err := explore.Places{Bases: x.Bases, Seed: x.Seed, Bug: BugOf(x.Mutant), Shard: x.Shard, Found: x.units, Limits: x.Limits}.Run()
 	if err != nil {
 		return nil, err
 	}
-	words := []string{
+	lines := []string{
 		fmt.Sprintf("fault × point × position: %d of %d declared, %d more listed as unreachable", r.Reached, r.Declared, r.Excused),
-		branchWords(func(name string) bool { return r.Branches[name] }),
+		branchSummary(func(name string) bool { return r.Branches[name] }),
 	}
-	for _, place := range r.Unreached {
-		words = append(words, "NOT REACHED: "+place)
+	for _, point := range r.Unreached {
+		lines = append(lines, "NOT REACHED: "+point)
 	}
 	for _, reason := range r.Stale {
-		words = append(words, "STALE: listed as unreachable, but reached or gone: "+reason.String())
+		lines = append(lines, "STALE: listed as unreachable, but reached or gone: "+reason.String())
 	}
-	return &explored{
-		Runs: r.Runs, Steps: r.Steps, Complete: r.Complete, Words: words, Undecided: r.Undecided, failures: r.Failures, units: r.Units, places: r.Places, branches: r.Branches, Closed: r.Complete && !r.Holds(),
+	return &searchResult{
+		Runs: r.Runs, Steps: r.Steps, Complete: r.Complete, Summary: lines, Undecided: r.Undecided, failures: r.Failures,
+		units: r.Units, points: r.Places, branches: r.Branches, CoverageFailed: r.Complete && !r.Holds(),
 	}, nil
 }
 
-// branchWords names the branches of recovery that were not taken, if there are any.
-func branchWords(taken func(name string) bool) string {
+// branchSummary counts the recovery branches taken, and names the missed ones.
+func branchSummary(taken func(name string) bool) string {
 	var missing []string
 	for _, branch := range explore.Branches {
 		if !taken(branch.Name) {
 			missing = append(missing, branch.Name)
 		}
 	}
-	words := fmt.Sprintf("recovery branches: %d of %d", len(explore.Branches)-len(missing), len(explore.Branches))
+	lines := fmt.Sprintf("recovery branches: %d of %d", len(explore.Branches)-len(missing), len(explore.Branches))
 	if len(missing) > 0 {
-		words += "; missed: " + strings.Join(missing, ", ")
+		lines += "; missed: " + strings.Join(missing, ", ")
 	}
-	return words
+	return lines
 }
 
-func searched(s *explore.Search) *explored {
+func newSearchResult(s *explore.Search) *searchResult {
 	declared := explore.Declared()
-	reached, places, branches := 0, map[string]bool{}, map[string]bool{}
+	reached, points, branches := 0, map[string]bool{}, map[string]bool{}
 	for _, branch := range explore.Branches {
 		branches[branch.Name] = s.Covered.Branches[branch.Name] > 0
 	}
-	for _, place := range declared {
-		if places[place] = s.Covered.Places[place] > 0; places[place] {
+	for _, point := range declared {
+		if points[point] = s.Covered.Places[point] > 0; points[point] {
 			reached++
 		}
 	}
-	return &explored{places: places, branches: branches, Runs: s.Runs, Steps: s.Steps, Complete: s.Complete, Undecided: s.Undecided, failures: s.Failures, Words: []string{
-		fmt.Sprintf("fault × point × position: %d of %d declared", reached, len(declared)),
-		fmt.Sprintf("fault × state of the protocol: %d different", len(s.Covered.States)),
-		branchWords(func(name string) bool { return branches[name] }),
-	}}
+	return &searchResult{
+		points: points, branches: branches, Runs: s.Runs, Steps: s.Steps, Complete: s.Complete,
+		Undecided: s.Undecided, failures: s.Failures,
+		Summary: []string{
+			fmt.Sprintf("fault × point × position: %d of %d declared", reached, len(declared)),
+			fmt.Sprintf("fault × state of the protocol: %d different", len(s.Covered.States)),
+			branchSummary(func(name string) bool { return branches[name] }),
+		},
+	}
 }

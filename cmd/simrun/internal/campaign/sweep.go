@@ -18,24 +18,24 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// shownFailures is how many failed runs a sweep describes.
-const shownFailures = 3
+// maxShownFailures is how many failed runs a sweep describes.
+const maxShownFailures = 3
 
-// finished is one run of a sweep.
-type finished struct {
+// runResult is one run of a sweep.
+type runResult struct {
 	index     int
 	hash      string
 	steps     int
 	failed    *scenarios.Run
 	undecided int
 	err       error
-	// checked is what came of the first run of a variant, if a report is asked for.
+	// checked is the result of a variant's first run, if a report is requested.
 	checked *reports.Result
 }
 
-// sweep runs every variant with every seed, a world on each core, and reads the results in order,
-// so that what it prints does not depend on the number of cores.
-func (r *Scenario) sweep(out, problems io.Writer) (holds bool, err error) {
+// sweep runs every variant with every seed in parallel. It reads the results in order, so that the
+// output does not depend on the number of cores.
+func (r *Scenario) sweep(out, stderr io.Writer) (holds bool, err error) {
 	result := &sweepResult{
 		Scenario: r.Scenario.Name, Seeds: [2]uint64{r.Seed, r.Seed + uint64(r.Runs) - 1}, Schedule: r.Schedule, First: []*reports.Summary{},
 		Reproduce: r.commandLine(),
@@ -44,29 +44,29 @@ func (r *Scenario) sweep(out, problems io.Writer) (holds bool, err error) {
 		result.Variants = append(result.Variants, variant.String())
 	}
 	total := r.Runs * len(r.Variants)
-	progress := terminal.NewProgress(problems, total)
+	progress := terminal.NewProgress(stderr, total)
 	digest := sha256.New()
 	tally := &variantTally{Scenario: r}
 	if r.Report != "" {
 		r.seen = &reports.Sweep{}
 	}
 	var first *scenarios.Run
-	for one := range r.inOrder(total) {
-		if one.err != nil {
-			return false, one.err
+	for run := range r.inOrder(total) {
+		if run.err != nil {
+			return false, run.err
 		}
 		result.Runs++
-		result.Steps += one.steps
-		result.Undecided += one.undecided
-		io.WriteString(digest, one.hash)
-		tally.add(one)
-		if one.failed != nil {
+		result.Steps += run.steps
+		result.Undecided += run.undecided
+		io.WriteString(digest, run.hash)
+		tally.add(run)
+		if run.failed != nil {
 			result.Failed++
-			if len(result.First) < shownFailures {
-				result.First = append(result.First, reports.Summarize(one.failed))
+			if len(result.First) < maxShownFailures {
+				result.First = append(result.First, reports.Summarize(run.failed))
 			}
 			if first == nil {
-				first = one.failed
+				first = run.failed
 			}
 		}
 		progress.Show(result.Runs, result.Failed)
@@ -87,10 +87,10 @@ func (r *Scenario) sweep(out, problems io.Writer) (holds bool, err error) {
 	if r.JSON {
 		return result.Failed == 0, WriteJSON(out, result)
 	}
-	return result.Failed == 0, errors.Join(result.writeText(out), SayReport(out, r.Report))
+	return result.Failed == 0, errors.Join(result.writeText(out), PrintReportFiles(out, r.Report))
 }
 
-// commandLine repeats the sweep.
+// commandLine returns the command that repeats the sweep.
 func (r *Scenario) commandLine() string {
 	variant := "all"
 	if len(r.Variants) == 1 {
@@ -107,27 +107,27 @@ func (r *Scenario) commandLine() string {
 	return shell.Simrun(args...)
 }
 
-// window is how many runs may be ahead of the one that is read next.
-const window = 1024
+// maxRunsAhead is how far the workers may get ahead of the reader.
+const maxRunsAhead = 1024
 
 // inOrder starts a worker on each core and yields the runs in the order of variant and seed.
-func (r *Scenario) inOrder(total int) func(yield func(finished) bool) {
-	return func(yield func(finished) bool) {
-		order := make(chan chan finished, window)
+func (r *Scenario) inOrder(total int) func(yield func(runResult) bool) {
+	return func(yield func(runResult) bool) {
+		order := make(chan chan runResult, maxRunsAhead)
 		jobs := make(chan job)
 		stop := make(chan struct{})
 		var group sync.WaitGroup
 		for range runtime.GOMAXPROCS(0) {
 			group.Go(func() {
 				for next := range jobs {
-					next.done <- r.one(next.index)
+					next.done <- r.runAt(next.index)
 				}
 			})
 		}
 		group.Go(func() {
 			defer close(jobs)
 			for i := range total {
-				done := make(chan finished, 1)
+				done := make(chan runResult, 1)
 				select {
 				case order <- done:
 				case <-stop:
@@ -150,19 +150,19 @@ func (r *Scenario) inOrder(total int) func(yield func(finished) bool) {
 	}
 }
 
-// job is a run to be made, and where to put it.
+// job is a pending run and the channel for its result.
 type job struct {
 	index int
-	done  chan finished
+	done  chan runResult
 }
 
-func (r *Scenario) one(index int) finished {
+func (r *Scenario) runAt(index int) runResult {
 	variant, seed := r.Variants[index/r.Runs], r.Seed+uint64(index%r.Runs)
 	run, err := r.run(variant, seed)
 	if err != nil {
-		return finished{index: index, err: err}
+		return runResult{index: index, err: err}
 	}
-	result := finished{index: index, hash: run.Journal.Hash(), steps: run.Journal.Steps()}
+	result := runResult{index: index, hash: run.Journal.Hash(), steps: run.Journal.Steps()}
 	judged := explore.Judge(run)
 	result.undecided = judged.Undecided
 	if r.seen != nil {
@@ -201,7 +201,7 @@ func (s *sweepResult) writeText(out io.Writer) error {
 	return err
 }
 
-// sweepResult is the result of many runs, for machines.
+// sweepResult is the summary of a sweep, and its JSON output.
 type sweepResult struct {
 	Scenario  string             `json:"scenario"`
 	Variants  []string           `json:"variants"`

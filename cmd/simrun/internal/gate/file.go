@@ -176,7 +176,7 @@ func (r reader) searches(entries []value) (steps []step) {
 		delete(fields, "coverage")
 		search := parseEntry(entry, fields, r.parse.Search)
 		steps = append(steps, func(ctx context.Context) error {
-			return r.findings.AddSearch(ctx, search, coverage, r.problems)
+			return r.findings.AddSearch(ctx, search, coverage, r.stderr)
 		})
 	}
 	return steps

@@ -25,9 +25,9 @@ type Gate struct {
 	Report string // a folder; empty for no reports
 
 	stages   []stage
-	problems io.Writer
+	stderr   io.Writer
 	findings campaign.Findings
-	kept     []string // files of plans that failed tests
+	kept     []string // saved plans of failed tests
 	pages    []chaosrun.Page
 }
 
@@ -40,14 +40,14 @@ type stage struct {
 type step func(context.Context) error
 
 // Run runs all stages, also after one has failed.
-func (g *Gate) Run(ctx context.Context, out, problems io.Writer) (passed bool, err error) {
-	g.problems = problems
+func (g *Gate) Run(ctx context.Context, out, stderr io.Writer) (passed bool, err error) {
+	g.stderr = stderr
 	if err := g.runStages(ctx, out); err != nil {
 		return false, err
 	}
 	if g.Report != "" {
 		err = errors.Join(g.findings.Write(g.Report), chaosrun.WritePages(g.Report, g.pages),
-			campaign.SayReport(out, g.Report))
+			campaign.PrintReportFiles(out, g.Report))
 	}
 	for _, path := range g.kept {
 		fmt.Fprintf(out, "kept      %s: commit it, and it is tried first from now on\n", path)
@@ -115,7 +115,7 @@ func printStage(out io.Writer, name string, results []reports.Result, took time.
 	}
 }
 
-// count says how many of the results hold. A result of tests is a package, and people count tests.
+// count summarizes the results. A test result covers a package, so its checks are counted instead.
 func count(tests bool, results []reports.Result) string {
 	all, failed, skipped, runs := 0, 0, 0, 0
 	for i := range results {
@@ -159,8 +159,8 @@ func (g *Gate) runMutants(ctx context.Context, all []*mutants.Mutant) error {
 	if !shell.InCheckout() {
 		usable = slices.DeleteFunc(slices.Clone(all), func(m *mutants.Mutant) bool { return !planting.Here(m) })
 	}
-	hunted, err := campaign.HuntMutants(ctx, usable, false, g.problems)
-	g.findings.Results = append(g.findings.Results, campaign.MutantResults(hunted)...)
+	results, err := campaign.RunMutants(ctx, usable, false, g.stderr)
+	g.findings.Results = append(g.findings.Results, campaign.MutantResults(results)...)
 	if n := len(all) - len(usable); n > 0 {
 		g.findings.Results = append(g.findings.Results, reports.Result{
 			Kind: "mutant", Name: fmt.Sprintf("source mutants (%d)", n), Skipped: "they need a checkout of Fencepost",

@@ -22,7 +22,7 @@ var (
 )
 
 // reason picks the line of a test's output that says why it failed. go test prints logs and errors
-// alike, so the source line in the package's folder decides.
+// alike, so it reads the source line to distinguish them.
 func reason(output, folder string) string {
 	if panicked := panics.FindString(output); panicked != "" {
 		return panicked

@@ -40,7 +40,7 @@ func (g *Gate) test(ctx context.Context, suite testSuite) error {
 	if suite.timeout != "" {
 		args = append(args, "-timeout", suite.timeout)
 	}
-	command, err := overlay.Test(ctx, append(args, suite.packages...), g.problems)
+	command, err := overlay.Test(ctx, append(args, suite.packages...), g.stderr)
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (g *Gate) test(ctx context.Context, suite testSuite) error {
 		}
 		command.Env = append(command.Env, "FENCEPOST_REPORT="+folder)
 	}
-	command.Stderr = g.problems
+	command.Stderr = g.stderr
 	out, err := command.StdoutPipe()
 	if err != nil {
 		return err
@@ -63,43 +63,46 @@ func (g *Gate) test(ctx context.Context, suite testSuite) error {
 	if err := command.Start(); err != nil {
 		return err
 	}
-	tested := &testResults{said: map[string][]byte{}, running: map[string][]string{}, module: moduleHere(ctx)}
+	tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}, module: currentModule(ctx)}
 	lines := bufio.NewScanner(out)
 	lines.Buffer(nil, 1<<24)
 	for lines.Scan() {
 		var event testEvent
 		if json.Unmarshal(lines.Bytes(), &event) == nil {
-			tested.take(event)
+			tested.add(event)
 		}
 	}
-	ended := (*exec.ExitError)(nil)
-	if err := errors.Join(lines.Err(), command.Wait()); err != nil && !errors.As(err, &ended) {
+	exitErr := (*exec.ExitError)(nil)
+	if err := errors.Join(lines.Err(), command.Wait()); err != nil && !errors.As(err, &exitErr) {
 		return err
 	}
-	if ended != nil && !slices.ContainsFunc(tested.results, func(r reports.Result) bool { return r.Status() == reports.Violated }) {
-		return fmt.Errorf("go test: %w, and no test says why", ended)
+	if exitErr != nil && !slices.ContainsFunc(tested.results, func(r reports.Result) bool { return r.Status() == reports.Violated }) {
+		return fmt.Errorf("go test: %w, and no test says why", exitErr)
 	}
 	if !slices.ContainsFunc(tested.results, func(r reports.Result) bool { return len(r.Checks) > 0 || r.Skipped != "" }) {
-		none := reports.Check{Name: "there are tests", Violations: []reports.Violation{{What: "no test ran; write one, or leave tests out of the file"}}}
+		none := reports.Check{
+			Name:       "there are tests",
+			Violations: []reports.Violation{{What: "no test ran; write one, or leave tests out of the file"}},
+		}
 		tested.results = []reports.Result{{Kind: "go test", Name: strings.Join(suite.packages, " "), Checks: []reports.Check{none}}}
 	}
 	g.findings.Results, g.kept = append(g.findings.Results, tested.results...), append(g.kept, tested.kept...)
 	return nil
 }
 
-// testResults puts together what go test tells, a result for each package.
+// testResults aggregates the events of go test into one result per package.
 type testResults struct {
 	results []reports.Result
-	said    map[string][]byte   // by package and test, and by what is compiled
+	output  map[string][]byte   // by package and test, or by import path for a build
 	running map[string][]string // by package: tests that have not ended
-	module  string              // that the packages belong to, if it is known
-	kept    []string            // files of plans that have failed
+	module  string              // empty if unknown
+	kept    []string            // saved plans of failed tests
 }
 
-func (t *testResults) take(event testEvent) {
+func (t *testResults) add(event testEvent) {
 	key := event.Package + " " + event.Test
 	if event.Package == "" {
-		t.said[event.ImportPath] = append(t.said[event.ImportPath], event.Output...)
+		t.output[event.ImportPath] = append(t.output[event.ImportPath], event.Output...)
 		return
 	}
 	i := slices.IndexFunc(t.results, func(r reports.Result) bool { return r.Name == event.Package })
@@ -110,7 +113,7 @@ func (t *testResults) take(event testEvent) {
 	result := &t.results[i]
 	switch event.Action {
 	case "output":
-		t.said[key] = append(t.said[key], event.Output...)
+		t.output[key] = append(t.output[key], event.Output...)
 		return
 	case "run":
 		t.running[event.Package] = append(t.running[event.Package], event.Test)
@@ -120,14 +123,14 @@ func (t *testResults) take(event testEvent) {
 	default:
 		return
 	}
-	output := string(t.said[key])
-	delete(t.said, key)
+	output := string(t.output[key])
+	delete(t.output, key)
 	check, failed := reports.Check{Name: event.Test}, []string{event.Test}
 	if event.Action == "skip" && event.Test == "" && strings.Contains(output, "[no test files]") {
 		t.results = slices.Delete(t.results, i, i+1)
 		return
 	}
-	if event.Action == "skip" { // it counts as nothing that holds
+	if event.Action == "skip" { // a skip is not a pass
 		skipped := reports.Result{Kind: "go test", Name: strings.TrimSpace(key), Skipped: reason(output, t.folder(event.Package))}
 		if event.Test == "" {
 			*result = skipped
@@ -143,17 +146,17 @@ func (t *testResults) take(event testEvent) {
 			return
 		}
 		var cause string
-		cause, failed = t.broken(event)
+		cause, failed = t.packageFailure(event)
 		output = cause + output
 	}
 	if event.Action == "fail" {
-		again := result.Reproduce
+		rerun := result.Reproduce
 		if len(failed) > 0 {
-			again += " -run " + shell.Quote(shell.RunPattern(failed...))
+			rerun += " -run " + shell.Quote(shell.RunPattern(failed...))
 		}
 		// The kept plan stays on the CI machine, and a shorter local search may miss the failure.
 		if replay := replayLine.FindStringSubmatch(output); replay != nil && event.Test != "" {
-			again += replay[1]
+			rerun += replay[1]
 		}
 		what := reason(output, t.folder(event.Package))
 		if what == noReason && slices.ContainsFunc(result.Checks, func(c reports.Check) bool {
@@ -161,7 +164,9 @@ func (t *testResults) take(event testEvent) {
 		}) {
 			what = "a subtest failed"
 		}
-		check.Violations = []reports.Violation{{What: what, Story: output, Lines: t.lines(event, what), Reproduce: again, Page: pageIn(output)}}
+		check.Violations = []reports.Violation{{
+			What: what, Story: output, Lines: t.lines(event, what), Reproduce: rerun, Page: pageIn(output),
+		}}
 	}
 	for _, match := range keptLine.FindAllStringSubmatch(output, -1) {
 		t.kept = append(t.kept, path.Join(t.folder(event.Package), match[1]))
@@ -177,20 +182,20 @@ func (t *testResults) take(event testEvent) {
 	t.results[i].Checks = append(t.results[i].Checks, check)
 }
 
-// broken returns why a package failed without a failing test: it was not compiled,
-// or a test never ended, because of a panic or the time limit. It names the tests to run again.
-func (t *testResults) broken(event testEvent) (text string, outer []string) {
-	text = string(t.said[event.FailedBuild])
+// packageFailure explains a package that failed without a failing test: a build error, or a test
+// that never ended because of a panic or timeout. It also returns the top-level tests to rerun.
+func (t *testResults) packageFailure(event testEvent) (text string, topLevel []string) {
+	text = string(t.output[event.FailedBuild])
 	for _, test := range t.running[event.Package] {
-		text += string(t.said[event.Package+" "+test])
+		text += string(t.output[event.Package+" "+test])
 		if !strings.Contains(test, "/") {
-			outer = append(outer, test)
+			topLevel = append(topLevel, test)
 		}
 	}
-	return text, outer
+	return text, topLevel
 }
 
-// cutShort finds what simtest says of a search that the budget has ended.
+// cutShort matches simtest's message for a search that ran out of budget.
 var cutShort = regexp.MustCompile(regexp.QuoteMeta(simtest.CutShort) + `[^\n]*`)
 
 // stalePlan finds a kept plan whose fault is no longer injected. The search still ran.
@@ -199,21 +204,21 @@ var stalePlan = regexp.MustCompile(`\S+ has no use any more: [^\n]*`)
 // replayLine captures the flags that replay a simtest failure.
 var replayLine = regexp.MustCompile(`(?m)^\s*reproduce .*?( -simtest\.seed=.*)$`)
 
-// moduleHere is the module of the current folder; empty if there is none.
-func moduleHere(ctx context.Context) string {
-	said, err := exec.CommandContext(ctx, "go", "list", "-m").Output()
+// currentModule returns the module of the working directory, or "" if there is none.
+func currentModule(ctx context.Context) string {
+	out, err := exec.CommandContext(ctx, "go", "list", "-m").Output()
 	if err != nil {
-		return "" // go test says what is wrong
+		return "" // go test reports the problem
 	}
-	return strings.TrimSpace(string(said))
+	return strings.TrimSpace(string(out))
 }
 
-// inTest is where a test has complained.
-var inTest = regexp.MustCompile(`^([^\s:/]+\.go):(\d+): `)
+// failureLocation matches the file and line at the start of a test's message.
+var failureLocation = regexp.MustCompile(`^([^\s:/]+\.go):(\d+): `)
 
-// lines is the line of the test that has complained.
+// lines returns the source line that reported the failure.
 func (t *testResults) lines(event testEvent, what string) []explore.Line {
-	match := inTest.FindStringSubmatch(what)
+	match := failureLocation.FindStringSubmatch(what)
 	if match == nil || t.module == "" || !strings.HasPrefix(event.Package, t.module) {
 		return nil
 	}
@@ -224,18 +229,18 @@ func (t *testResults) lines(event testEvent, what string) []explore.Line {
 	return []explore.Line{{File: path.Join(t.folder(event.Package), match[1]), Line: number, Function: event.Test}}
 }
 
-// folder is where a package is, as seen from the module.
+// folder returns a package's folder, relative to the module root.
 func (t *testResults) folder(name string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(name, t.module), "/")
 }
 
-// keptLine is how simtest names the file of a plan that it keeps.
+// keptLine matches the line in which simtest names a saved plan.
 var keptLine = regexp.MustCompile(`(?m)^\s*kept      ([^:\n]+): commit it`)
 
-// pageLine is how simtest names the page of a failure.
+// pageLine matches the line in which simtest names a failure's page.
 var pageLine = regexp.MustCompile(`(?m)^\s*report    (.+\.html)$`)
 
-// pageIn is the page that a test has written into the folder of the reports.
+// pageIn returns the name of the page that a test wrote to the report folder.
 func pageIn(output string) string {
 	if match := pageLine.FindStringSubmatch(output); match != nil {
 		return filepath.Base(match[1])

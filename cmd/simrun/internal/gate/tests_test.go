@@ -9,15 +9,15 @@ import (
 )
 
 func failureOf(output string) reports.Violation {
-	tested := &testResults{said: map[string][]byte{}, running: map[string][]string{}}
+	tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}
 	for line := range strings.Lines(output) {
-		tested.take(testEvent{Action: "output", Package: "pay", Test: "TestPay", Output: line})
+		tested.add(testEvent{Action: "output", Package: "pay", Test: "TestPay", Output: line})
 	}
-	tested.take(testEvent{Action: "fail", Package: "pay", Test: "TestPay"})
+	tested.add(testEvent{Action: "fail", Package: "pay", Test: "TestPay"})
 	return tested.results[0].Checks[0].Violations[0]
 }
 
-func TestASimulatedFailureIsNamedWithItsPlan(t *testing.T) {
+func TestSimtestFailureIncludesItsPlan(t *testing.T) {
 	const flags = ` -run '^TestPay$' -simtest.seed=7 -simtest.plan 'fault crash'`
 	got := failureOf("    a_test.go:1: a helper's log\n        with details\n" +
 		"    a_test.go:2: charged twice\n        \n        reproduce go test pay" + flags + "\n")

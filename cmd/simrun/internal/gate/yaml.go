@@ -14,7 +14,7 @@ import (
 // maxItems bounds lists, which aliases could otherwise multiply.
 const maxItems = 1000
 
-// value is a place in the file. Its node is nil if the key is missing or empty.
+// value is a YAML node and its location. node is nil if the key is missing or empty.
 type value struct {
 	node  *yaml.Node
 	name  string // like search[0].runs

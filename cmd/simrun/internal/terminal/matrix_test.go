@@ -14,7 +14,9 @@ import (
 func TestTheMatrixOfMutantsFitsATerminal(t *testing.T) {
 	results := []planting.Result{{Name: "shy", Caught: "I1", Survived: "mutant shy: I1 was not violated in 101 runs"}}
 	for _, p := range properties.Everything() {
-		results = append(results, planting.Result{Name: "a-mutant-that-only-one-finds", Caught: p.ID, Properties: []string{p.ID}, Runs: 1, Seconds: 0.1})
+		results = append(results, planting.Result{
+			Name: "a-mutant-that-only-one-finds", Caught: p.ID, Properties: []string{p.ID}, Runs: 1, Seconds: 0.1,
+		})
 	}
 	results[5].Properties = []string{"I1", "I2", "I3", "I4", "I5", "I6", "I7", "I8", "I9", "I10", "I11", "I12", "I13", "I14"}
 	for _, width := range []int{80, 120} {

@@ -17,13 +17,13 @@ import (
 	"golang.org/x/term"
 )
 
-// Columns is how wide the terminal is to which out leads; zero if it leads to none.
+// Columns returns the terminal's width, or 0 if out is not a terminal.
 func Columns(out io.Writer) int {
-	if p, is := out.(*Painter); is {
+	if p, ok := out.(*Painter); ok {
 		return p.width
 	}
-	file, is := out.(*os.File)
-	if !is || !term.IsTerminal(int(file.Fd())) {
+	file, ok := out.(*os.File)
+	if !ok || !term.IsTerminal(int(file.Fd())) {
 		return 0
 	}
 	width, _, err := term.GetSize(int(file.Fd()))
@@ -33,17 +33,17 @@ func Columns(out io.Writer) int {
 	return width
 }
 
-// Painter colours text and breaks its lines, on the way to a terminal.
+// Painter colours and wraps the text written to a terminal.
 type Painter struct {
 	out    io.Writer
 	width  int
 	colour bool
-	rest   []byte // the beginning of a line
+	rest   []byte // an unterminated line
 	begun  bool
-	data   bool // it is JSON, and stays as it is
+	isJSON bool // JSON passes through unchanged
 }
 
-// Decorate returns out itself if it leads to no terminal.
+// Decorate wraps out in a Painter if it is a terminal.
 func Decorate(out io.Writer) io.Writer {
 	width := Columns(out)
 	if width == 0 {
@@ -52,12 +52,12 @@ func Decorate(out io.Writer) io.Writer {
 	return &Painter{out: out, width: width, colour: os.Getenv("NO_COLOR") == ""}
 }
 
-// Write implements io.Writer. It passes on whole lines.
+// Write implements io.Writer. It buffers until a line is complete.
 func (p *Painter) Write(text []byte) (int, error) {
 	if !p.begun && len(text) > 0 {
-		p.begun, p.data = true, text[0] == '{' || text[0] == '['
+		p.begun, p.isJSON = true, text[0] == '{' || text[0] == '['
 	}
-	if p.data {
+	if p.isJSON {
 		return p.out.Write(text)
 	}
 	p.rest = append(p.rest, text...)
@@ -79,14 +79,14 @@ func (p *Painter) Write(text []byte) (int, error) {
 	return len(text), err
 }
 
-// Flush writes what no line break has ended.
+// Flush writes any unterminated line.
 func (p *Painter) Flush() error {
 	_, err := p.out.Write(p.rest)
 	p.rest = nil
 	return err
 }
 
-// colours are put on the first group of a pattern, as codes of ECMA-48's SGR.
+// colours map patterns to ECMA-48 SGR codes.
 var colours = []struct {
 	pattern *regexp.Regexp
 	code    string
@@ -106,13 +106,13 @@ func paint(line string) string {
 	return line
 }
 
-// copied matches a line that people copy.
-var copied = regexp.MustCompile(`go run |simrun |^ *reproduce |^(?:journal|hash of all journals|report) `)
+// unwrappable matches lines that users copy and paste.
+var unwrappable = regexp.MustCompile(`go run |simrun |^ *reproduce |^(?:journal|hash of all journals|report) `)
 
-// gaps are where a column ends.
+// gaps matches the space between columns.
 var gaps = regexp.MustCompile(`\S {2,}\S`)
 
-// fold breaks a line that is too long, and puts the rest below its last column.
+// fold wraps a long line, and indents the continuation to its last column.
 func fold(line string, width int) (lines []string) {
 	indent := len(line) - len(strings.TrimLeft(line, " "))
 	for _, gap := range gaps.FindAllStringIndex(line, -1) {
@@ -120,14 +120,14 @@ func fold(line string, width int) (lines []string) {
 			indent = at
 		}
 	}
-	for utf8.RuneCountInString(line) > width && !copied.MatchString(line) {
+	for utf8.RuneCountInString(line) > width && !unwrappable.MatchString(line) {
 		runes := []rune(line)
 		end := width
 		for end > indent && runes[end] != ' ' {
 			end--
 		}
 		if end <= indent {
-			break // a word that nobody can break
+			break // one word fills the line
 		}
 		lines = append(lines, strings.TrimRight(string(runes[:end]), " "))
 		line = strings.Repeat(" ", indent) + strings.TrimLeft(string(runes[end:]), " ")
@@ -135,25 +135,25 @@ func fold(line string, width int) (lines []string) {
 	return append(lines, line)
 }
 
-// soon is how long something may take without a word about how far it is.
-const soon = 2 * time.Second
+// progressDelay is how long an operation runs before its progress is shown.
+const progressDelay = 2 * time.Second
 
-// Progress says on a terminal how far something is that takes longer than people like.
+// Progress shows a status line on a terminal during a slow operation.
 type Progress struct {
-	out   io.Writer // nil if nobody looks
+	out   io.Writer // nil if not a terminal
 	width int
 	total int
 
-	mutex  sync.Mutex
-	timer  *time.Timer
-	text   string
-	appear bool
+	mutex   sync.Mutex
+	timer   *time.Timer
+	text    string
+	visible bool
 }
 
 func NewProgress(out io.Writer, total int) *Progress {
 	p := &Progress{total: total, width: Columns(out)}
 	if p.width > 0 {
-		p.out, p.timer = out, time.AfterFunc(soon, p.begin)
+		p.out, p.timer = out, time.AfterFunc(progressDelay, p.begin)
 	}
 	return p
 }
@@ -162,7 +162,7 @@ func (p *Progress) begin() {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	if p.out != nil {
-		p.appear = true
+		p.visible = true
 		p.draw()
 	}
 }
@@ -176,27 +176,27 @@ func (p *Progress) Show(done, failed int) {
 	p.Say(fmt.Sprintf("%3d %%  %d of %d runs, %d failed", done*100/p.total, done, p.total, failed))
 }
 
-// Say replaces what was said before.
+// Say replaces the status line.
 func (p *Progress) Say(what string) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	percent, _, _ := strings.Cut(what, "%")
 	before, _, _ := strings.Cut(p.text, "%")
 	p.text = what
-	if p.appear && percent != before { // a terminal is slow
+	if p.visible && percent != before { // redrawing is slow
 		p.draw()
 	}
 }
 
-// Clear takes it away. What comes after it is not shown.
+// Clear erases the status line and ignores later updates.
 func (p *Progress) Clear() {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	if p.timer != nil {
 		p.timer.Stop()
 	}
-	if p.appear {
+	if p.visible {
 		fmt.Fprint(p.out, "\r\x1b[K")
 	}
-	p.appear, p.out = false, nil
+	p.visible, p.out = false, nil
 }

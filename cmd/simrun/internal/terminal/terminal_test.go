@@ -29,7 +29,7 @@ func TestATerminalGetsColoursAndLinesThatFit(t *testing.T) {
 	}
 }
 
-func TestJSONStaysAsItIsOnATerminal(t *testing.T) {
+func TestJSONIsNotDecorated(t *testing.T) {
 	var screen bytes.Buffer
 	p := &Painter{out: &screen, width: 20, colour: true}
 	text := "{\n  \"violation\": \"✗ FAIL, and a long line\"\n}"
@@ -38,19 +38,21 @@ func TestJSONStaysAsItIsOnATerminal(t *testing.T) {
 	}
 }
 
-func TestProgressShowsOnlyWhatTakesLong(t *testing.T) {
+func TestProgressAppearsOnlyAfterADelay(t *testing.T) {
 	var screen bytes.Buffer
 	p := &Progress{out: &screen, width: 30, total: 100}
 	p.Show(1, 0)
 	if screen.Len() > 0 {
-		t.Errorf("it says at once %q", screen.String())
+		t.Errorf("printed before the delay: %q", screen.String())
 	}
 	p.begin()
 	p.Show(50, 2)
 	p.Show(50, 2)
 	p.Clear()
 	p.begin()
-	if want := "\r  1 %  1 of 100 runs, 0 failed\x1b[K"; !strings.HasPrefix(screen.String(), want[:30]) || strings.Count(screen.String(), "50 of 100") != 1 || !strings.HasSuffix(screen.String(), "\r\x1b[K") {
+	want := "\r  1 %  1 of 100 runs, 0 failed\x1b[K"
+	if !strings.HasPrefix(screen.String(), want[:30]) || strings.Count(screen.String(), "50 of 100") != 1 ||
+		!strings.HasSuffix(screen.String(), "\r\x1b[K") {
 		t.Errorf("%q", screen.String())
 	}
 }
