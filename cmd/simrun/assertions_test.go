@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// checkAssertions reads what a search that has failed asserted.
+// checkAssertions checks the assertions file of a failed search.
 func checkAssertions(t *testing.T, path string) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -46,14 +46,16 @@ func checkAssertions(t *testing.T, path string) {
 			}
 		}
 	}
-	if counts["always declared"] < 20 || counts["always violated"] == 0 || counts["always holds"]+counts["always violated"] != counts["always declared"] ||
+	if counts["always declared"] < 20 || counts["always violated"] == 0 ||
+		counts["always holds"]+counts["always violated"] != counts["always declared"] ||
 		counts["reachability holds"] == 0 || counts["reachability declared"] <= counts["reachability holds"] {
 		t.Errorf("%v", counts)
 	}
 }
 
-func TestAFileForAssertionsThatCannotBeMadeIsAnError(t *testing.T) {
-	if exit, _, problems := simrun("explore", "--runs", "1", "--assertions", filepath.Join(t.TempDir(), "no", "such", "folder")); exit != exitUsage || problems == "" {
-		t.Errorf("exit %d, %q", exit, problems)
+func TestUnwritableAssertionsFileIsAnError(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "no", "such", "folder")
+	if exit, _, stderr := simrun("explore", "--runs", "1", "--assertions", path); exit != exitUsage || stderr == "" {
+		t.Errorf("exit %d, %q", exit, stderr)
 	}
 }

@@ -70,12 +70,12 @@ func (s *chaosOptions) define(f *flagSet) {
 	f.text(&s.Service.URIVariable, "uri-env", "NAME", "variable for your service's URI (default FENCEPOST_MONGODB_URI)")
 	f.text(&s.Database, "database", "NAME", "database to use and keep; it must have no events yet")
 	f.text(&s.Save, "save", "DIR", "folder for the records of failed rounds")
-	f.plant()
+	f.defineMutant()
 	f.report(&s.report)
 }
 
 func (s *chaosOptions) check(c *call) (err error) {
-	s.Again = chaosAgain(c.line)
+	s.Again = chaosRerunCommand(c.line)
 	if c.flags.mutant != nil {
 		s.Mutant = c.flags.mutant.Name
 	}
@@ -123,7 +123,7 @@ func (s *chaosOptions) check(c *call) (err error) {
 	return nil
 }
 
-// checkService refuses a service that has nothing to do, and work without a service.
+// checkService rejects a service without load, and service flags without a service.
 func (s *chaosOptions) checkService(given func(flag string) bool) error {
 	for _, other := range []string{"publish", "load", "uri-env", "replace"} {
 		if given(other) && !given("worker") {
@@ -179,8 +179,8 @@ func work(_ context.Context, c *call) error {
 	})
 }
 
-// chaosAgain is the command line, without secrets.
-func chaosAgain(line []string) string {
+// chaosRerunCommand returns the command line, with secrets redacted.
+func chaosRerunCommand(line []string) string {
 	args := []string{"chaos"}
 	for _, word := range line {
 		if flag, uri, _ := strings.Cut(word, "="); strings.TrimLeft(flag, "-") == "mongodb" && uri != "" {

@@ -23,8 +23,8 @@ const chaosPassword = "hunter2"
 func expectChaos(t *testing.T, wantExit int, wantText string, args ...string) {
 	t.Helper()
 	dir := t.TempDir()
-	exit, out, problems := simrun(append([]string{"chaos", "--report", dir, "--save", dir}, args...)...)
-	if out += problems; exit != wantExit || !strings.Contains(out, wantText) {
+	exit, out, stderr := simrun(append([]string{"chaos", "--report", dir, "--save", dir}, args...)...)
+	if out += stderr; exit != wantExit || !strings.Contains(out, wantText) {
 		t.Errorf("%q: exit %d, want %d with %q:\n%s", args, exit, wantExit, wantText, out)
 	}
 	files, _ := filepath.Glob(filepath.Join(dir, "*.*"))

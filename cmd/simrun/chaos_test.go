@@ -22,7 +22,7 @@ import (
 
 // In these tests the workers and the model are processes of this test binary.
 
-func TestRealProcessesRecoverInEveryRowOfTheCrashTable(t *testing.T) {
+func TestRealProcessesRecoverFromEveryCrashWindow(t *testing.T) {
 	t.Parallel()
 	rows := 0
 	var runs sync.WaitGroup
@@ -35,9 +35,9 @@ func TestRealProcessesRecoverInEveryRowOfTheCrashTable(t *testing.T) {
 			continue
 		}
 		runs.Go(func() {
-			exit, out, problems := simrun("chaos", "--scenario", s.Name)
+			exit, out, stderr := simrun("chaos", "--scenario", s.Name)
 			if exit != exitHolds || !strings.Contains(out, "✗ DIES (SIGKILL)") || !strings.Contains(out, "IT HOLDS") {
-				t.Errorf("%s: exit %d, %s\n%s", s.Name, exit, problems, out)
+				t.Errorf("%s: exit %d, %s\n%s", s.Name, exit, stderr, out)
 			}
 		})
 	}
@@ -46,40 +46,42 @@ func TestRealProcessesRecoverInEveryRowOfTheCrashTable(t *testing.T) {
 	}
 }
 
-func TestDrawnFaultsStrikeRealProcessesAndAPlantedBugIsFound(t *testing.T) {
+func TestRandomFaultsInRealProcessesKillAMutant(t *testing.T) {
 	t.Parallel()
 	if *allCases {
-		exit, out, problems := simrun("chaos", "--duration", "1s", "--workers", "3")
+		exit, out, stderr := simrun("chaos", "--duration", "1s", "--workers", "3")
 		if exit != exitHolds || !strings.Contains(out, "IT HOLDS") {
-			t.Errorf("exit %d, %s\n%s", exit, problems, out)
+			t.Errorf("exit %d, %s\n%s", exit, stderr, out)
 		}
 	}
 	folder := t.TempDir()
-	exit, out, problems := simrun("chaos", "--duration", "1s", "--workers", "2", "--mutant", "failure-as-success", "--save", folder, "--report", folder)
+	exit, out, stderr := simrun("chaos", "--duration", "1s", "--workers", "2", "--mutant", "failure-as-success",
+		"--save", folder, "--report", folder)
 	if exit != exitViolated || !strings.Contains(out, "IT DOES NOT HOLD") || !strings.Contains(out, "FAIL  I14 truth") {
-		t.Errorf("with a planted bug: exit %d, %s\n%s", exit, problems, out)
+		t.Errorf("with a planted bug: exit %d, %s\n%s", exit, stderr, out)
 	}
 	for file, want := range map[string]string{"chaos-seed-1-round-1-????????.txt": "I14 truth, at step", "junit.xml": "<failure"} {
-		if text, err := readOnly(filepath.Join(folder, file)); err != nil || !strings.Contains(text, want) {
+		if text, err := readSingleMatch(filepath.Join(folder, file)); err != nil || !strings.Contains(text, want) {
 			t.Errorf("%s lacks %q: %v", file, want, err)
 		}
 	}
 }
 
-// readOnly reads the only file whose name is like that.
-func readOnly(pattern string) (string, error) {
+// readSingleMatch reads the one file that matches the pattern.
+func readSingleMatch(pattern string) (string, error) {
 	files, err := filepath.Glob(pattern)
 	if err != nil || len(files) != 1 {
-		return "", fmt.Errorf("%d files are like %s, %w", len(files), pattern, err)
+		return "", fmt.Errorf("%d files match %s, %w", len(files), pattern, err)
 	}
 	text, err := os.ReadFile(files[0])
 	return string(text), err
 }
 
-func TestAServiceThatKnowsNothingOfChaosIsStruckAndJudged(t *testing.T) {
+func TestChaosTestsAnUnmodifiedService(t *testing.T) {
 	t.Parallel()
 	billing := filepath.Join(t.TempDir(), "billing")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-w", "-o", billing, "../../examples/billing").CombinedOutput(); err != nil {
+	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-w", "-o", billing, "../../examples/billing")
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	work := billing + " --lock-timeout 1s"
@@ -87,20 +89,21 @@ func TestAServiceThatKnowsNothingOfChaosIsStruckAndJudged(t *testing.T) {
 	var runs sync.WaitGroup
 	defer runs.Wait()
 	runs.Go(func() {
-		late := "sleep 1; " + work // when the faults would be over
-		exit, out, problems := simrun(append(service, late, "--database", "shop", "--duration", "1s", "--workers", "2")...)
+		late := "sleep 1; " + work // starts only after --duration has passed
+		exit, out, stderr := simrun(append(service, late, "--database", "shop", "--duration", "1s", "--workers", "2")...)
 		if exit != exitHolds || !strings.Contains(out, "IT HOLDS") || strings.Contains(out, " 0 faults") {
-			t.Errorf("exit %d, %s\n%s", exit, problems, out)
+			t.Errorf("exit %d, %s\n%s", exit, stderr, out)
 		}
 	})
 	runs.Go(func() {
-		exit, out, problems := simrun(append(service, work, "--database", "shop", "--scenario", "crash-after-side-effect")...)
-		if exit != exitHolds || !strings.Contains(out, "crash, before attempt.succeed") || !strings.Contains(out, "E1, attempt 1: worker_lost") {
-			t.Errorf("exit %d, %s\n%s", exit, problems, out)
+		exit, out, stderr := simrun(append(service, work, "--database", "shop", "--scenario", "crash-after-side-effect")...)
+		if exit != exitHolds || !strings.Contains(out, "crash, before attempt.succeed") ||
+			!strings.Contains(out, "E1, attempt 1: worker_lost") {
+			t.Errorf("exit %d, %s\n%s", exit, stderr, out)
 		}
 	})
-	if exit, _, problems := simrun(append(service, work)...); exit != exitUsage || !strings.Contains(problems, `works on the database "shop"`) {
-		t.Errorf("without the name of its database: exit %d, %s", exit, problems)
+	if exit, _, stderr := simrun(append(service, work)...); exit != exitUsage || !strings.Contains(stderr, `works on the database "shop"`) {
+		t.Errorf("without the name of its database: exit %d, %s", exit, stderr)
 	}
 }
 
@@ -108,7 +111,7 @@ func TestAClosedTerminalEndsTheRun(t *testing.T) {
 	ctx, stop := untilStopped(t.Context())
 	defer stop()
 	if signal.Ignored(syscall.SIGHUP) {
-		return // these tests outlive their terminal, and so must a run
+		return // under nohup, a run must survive its terminal
 	}
 	self, err := os.FindProcess(os.Getpid())
 	if err != nil || self.Signal(syscall.SIGHUP) != nil {
@@ -117,13 +120,14 @@ func TestAClosedTerminalEndsTheRun(t *testing.T) {
 	<-ctx.Done()
 }
 
-func TestWorkersThatCannotWorkEndTheRun(t *testing.T) {
-	if exit, _, problems := simrun("work"); exit != exitUsage || !strings.Contains(problems, "this command is for simrun chaos") {
-		t.Errorf("exit %d, %s", exit, problems)
+func TestChaosSetupFailuresEndTheRun(t *testing.T) {
+	if exit, _, stderr := simrun("work"); exit != exitUsage || !strings.Contains(stderr, "this command is for simrun chaos") {
+		t.Errorf("exit %d, %s", exit, stderr)
 	}
-	if exit, _, problems := simrun("chaos", "--duration", "1s", "--worker", "echo no licence >&2; exit 3", "--load", "sleep 9"); exit != exitUsage ||
-		!strings.Contains(problems, "worker-") || !strings.Contains(problems, "exit status 3") || !strings.Contains(problems, "no licence") {
-		t.Errorf("exit %d, %s", exit, problems)
+	exit, _, stderr := simrun("chaos", "--duration", "1s", "--worker", "echo no licence >&2; exit 3", "--load", "sleep 9")
+	if exit != exitUsage ||
+		!strings.Contains(stderr, "worker-") || !strings.Contains(stderr, "exit status 3") || !strings.Contains(stderr, "no licence") {
+		t.Errorf("exit %d, %s", exit, stderr)
 	}
 	uri := mongotest.Start(t)
 	client, err := mongo.Connect(options.Client().ApplyURI(uri))
@@ -134,11 +138,13 @@ func TestWorkersThatCannotWorkEndTheRun(t *testing.T) {
 	if err := errors.Join(err, client.Disconnect(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	if exit, _, problems := simrun("chaos", "--mongodb", uri, "--database", "shop", "--worker", "exit 3", "--load", "sleep 9"); exit != exitUsage || !strings.Contains(problems, "so drop it first") {
-		t.Errorf("with what an earlier run has left: exit %d, %s", exit, problems)
+	exit, _, stderr = simrun("chaos", "--mongodb", uri, "--database", "shop", "--worker", "exit 3", "--load", "sleep 9")
+	if exit != exitUsage || !strings.Contains(stderr, "so drop it first") {
+		t.Errorf("with data from an earlier run: exit %d, %s", exit, stderr)
 	}
-	if exit, _, problems := simrun("chaos", "--duration", "1s", "--mongodb", "mongodb://me:secret@127.0.0.1:1/?serverSelectionTimeoutMS=100"); exit != exitUsage ||
-		!strings.Contains(problems, "127.0.0.1:1") || strings.Contains(problems, "secret") {
-		t.Errorf("exit %d, %s", exit, problems)
+	exit, _, stderr = simrun("chaos", "--duration", "1s",
+		"--mongodb", "mongodb://me:secret@127.0.0.1:1/?serverSelectionTimeoutMS=100")
+	if exit != exitUsage || !strings.Contains(stderr, "127.0.0.1:1") || strings.Contains(stderr, "secret") {
+		t.Errorf("exit %d, %s", exit, stderr)
 	}
 }

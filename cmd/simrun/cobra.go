@@ -33,7 +33,7 @@ Flags:
 `
 
 // execute runs a command line.
-func execute(ctx context.Context, args []string, out, problems io.Writer) error {
+func execute(ctx context.Context, args []string, out, stderr io.Writer) error {
 	args = commandFirst(args)
 	root := &cobra.Command{
 		Use:           "simrun COMMAND, or simrun --scenario NAME",
@@ -42,7 +42,7 @@ func execute(ctx context.Context, args []string, out, problems io.Writer) error 
 		RunE: showHelpAndFail,
 	}
 	root.SetOut(out)
-	root.SetErr(problems)
+	root.SetErr(stderr)
 	root.SetUsageTemplate(usageTemplate)
 	for _, cmd := range commands {
 		c := cmd.newCall()

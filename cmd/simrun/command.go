@@ -40,7 +40,7 @@ type action interface {
 	run(context.Context, *call) error
 }
 
-// withoutFlags makes an action of a function.
+// withoutFlags adapts a function to an action.
 type withoutFlags func(context.Context, *call) error
 
 func (withoutFlags) define(*flagSet)                          {}
@@ -56,8 +56,8 @@ type call struct {
 	args    []string // the operands
 	quiet   bool
 
-	out, problems io.Writer
-	stop          context.CancelFunc // of a graceful command: lets the next signal kill the process
+	out, stderr io.Writer
+	stop        context.CancelFunc // of a graceful command: lets the next signal kill the process
 }
 
 func (cmd *command) name() string { return strings.Fields(cmd.use)[0] }
@@ -95,7 +95,7 @@ func (c *call) check(args []string) error {
 	if want := c.command.args; len(args) < want.min || len(args) > want.max {
 		return fmt.Errorf("%s takes %s; got %q", c.command.name(), cmp.Or(want.what, "no arguments"), args)
 	}
-	if checked, has := c.action.(interface{ check(*call) error }); has {
+	if checked, ok := c.action.(interface{ check(*call) error }); ok {
 		return checked.check(c)
 	}
 	return nil
@@ -109,14 +109,14 @@ func (c *call) operand(fallback string) string {
 	return c.args[0]
 }
 
-func (c *call) run(ctx context.Context, out, problems io.Writer) (err error) {
-	c.out, c.problems = out, problems
+func (c *call) run(ctx context.Context, out, stderr io.Writer) (err error) {
+	c.out, c.stderr = out, stderr
 	if c.quiet {
-		var heldOut, heldProblems bytes.Buffer
-		c.out, c.problems = &heldOut, &heldProblems
+		var heldOut, heldStderr bytes.Buffer
+		c.out, c.stderr = &heldOut, &heldStderr
 		defer func() {
 			if err != nil {
-				_, _ = heldProblems.WriteTo(problems)
+				_, _ = heldStderr.WriteTo(stderr)
 				_, _ = heldOut.WriteTo(out)
 			}
 		}()

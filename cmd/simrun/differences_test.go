@@ -13,25 +13,26 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 )
 
-// Where software from outside once met a difference between the model and MongoDB, there is a small
-// program here, and the same in testdata/node/differences.js. Both must come to what MongoDB does.
-// (What no driver lets a program do is in the tests of sim/wire, which speak the protocol.)
+// Regression tests for differences between the model and MongoDB that third-party software hit.
+// testdata/node/differences.js has the same programs, and both must give MongoDB's result. Cases
+// that no driver can produce are tested at protocol level, in sim/wire.
 
 type m = bson.M
 
-// difference is one program. want is its result in JSON, with the source of it beside.
+// difference is one program. want is its result in JSON; a comment cites the source.
 type difference struct {
 	name, want string
 	run        func(ctx context.Context, db *mongo.Database) (any, error)
 }
 
 var differences = []difference{
-	{"a field that is called uom", `[{"size":{"uom":"cm"}}]`, func(ctx context.Context, db *mongo.Database) (any, error) { // manual, "Project Fields"
+	// manual, "Project Fields"
+	{"a field that is called uom", `[{"size":{"uom":"cm"}}]`, func(ctx context.Context, db *mongo.Database) (any, error) {
 		c := db.Collection("sizes")
 		if _, err := c.InsertOne(ctx, m{"size": m{"h": 1, "uom": "cm"}}); err != nil {
 			return nil, err
 		}
-		return all(ctx, c, m{}, options.Find().SetProjection(m{"_id": 0, "size": m{"uom": 1}}))
+		return findAll(ctx, c, m{}, options.Find().SetProjection(m{"_id": 0, "size": m{"uom": 1}}))
 	}},
 	{"an upsert of null", `1`, func(ctx context.Context, db *mongo.Database) (any, error) { // manual, "update", "Output"
 		result, err := db.Collection("null").UpdateOne(ctx, m{"_id": nil}, m{"$set": m{"a": 1}}, options.UpdateOne().SetUpsert(true))
@@ -48,7 +49,7 @@ var differences = []difference{
 		if _, err := c.UpdateOne(ctx, m{}, m{"$pull": m{"n": m{"$or": bson.A{m{"a": 1}, m{"b": 1}}}}}); err != nil {
 			return nil, err
 		}
-		return all(ctx, c, m{}, options.Find().SetProjection(m{"_id": 0}))
+		return findAll(ctx, c, m{}, options.Find().SetProjection(m{"_id": 0}))
 	}},
 	{"many documents that are retryable", `20000`, func(ctx context.Context, db *mongo.Database) (any, error) {
 		documents := make([]m, 20000)
@@ -60,7 +61,8 @@ var differences = []difference{
 		}
 		return db.Collection("many").CountDocuments(ctx, m{})
 	}},
-	{"a cursor that reads what a majority has", `150`, func(ctx context.Context, db *mongo.Database) (any, error) { // manual, "Read Concern"
+	// manual, "Read Concern"
+	{"a cursor that reads what a majority has", `150`, func(ctx context.Context, db *mongo.Database) (any, error) {
 		c := db.Collection("majority")
 		for i := range 150 {
 			if _, err := c.InsertOne(ctx, m{"_id": i}); err != nil {
@@ -72,7 +74,7 @@ var differences = []difference{
 			return nil, err
 		}
 		defer session.EndSession(ctx)
-		found, err := all(mongo.NewSessionContext(ctx, session), c, m{}, options.Find().SetBatchSize(20))
+		found, err := findAll(mongo.NewSessionContext(ctx, session), c, m{}, options.Find().SetBatchSize(20))
 		return len(found), err
 	}},
 	{"regular expressions of PCRE", `[1,2,3]`, func(ctx context.Context, db *mongo.Database) (any, error) { // manual, "$regex"
@@ -82,7 +84,7 @@ var differences = []difference{
 		}
 		var ids []any
 		for _, pattern := range []string{"^abc$", `^(?=a)(a)\1$`, `x\sy`} {
-			found, err := all(ctx, c, m{"t": m{"$regex": pattern}})
+			found, err := findAll(ctx, c, m{"t": m{"$regex": pattern}})
 			if err != nil || len(found) != 1 {
 				return len(found), err
 			}
@@ -90,8 +92,11 @@ var differences = []difference{
 		}
 		return ids, nil
 	}},
-	{"an abandoned transaction", `"the other wrote"`, func(ctx context.Context, db *mongo.Database) (any, error) { // manual, transactionLifetimeLimitSeconds
-		if err := db.Client().Database("admin").RunCommand(ctx, bson.D{{Key: "setParameter", Value: 1}, {Key: "transactionLifetimeLimitSeconds", Value: 1}}).Err(); err != nil {
+	// manual, transactionLifetimeLimitSeconds
+	{"an abandoned transaction", `"the other wrote"`, func(ctx context.Context, db *mongo.Database) (any, error) {
+		if err := db.Client().Database("admin").RunCommand(ctx, bson.D{
+			{Key: "setParameter", Value: 1}, {Key: "transactionLifetimeLimitSeconds", Value: 1},
+		}).Err(); err != nil {
 			return nil, err
 		}
 		session, err := db.Client().StartSession()
@@ -114,21 +119,27 @@ var differences = []difference{
 		}
 		return c.CountDocuments(ctx, m{"of": m{"$elemMatch": m{"$ref": "users", "$id": 7}}})
 	}},
-	{"dates by month", `[{"_id":"2024-02","n":2},{"_id":"2024-03","n":1}]`, func(ctx context.Context, db *mongo.Database) (any, error) { // manual, "$dateTrunc", "$dateToString"
+	// manual, "$dateTrunc", "$dateToString"
+	{"dates by month", `[{"_id":"2024-02","n":2},{"_id":"2024-03","n":1}]`, func(ctx context.Context, db *mongo.Database) (any, error) {
 		c := db.Collection("dates")
-		for _, day := range []time.Time{time.Date(2024, 2, 1, 0, 0, 0, 0, time.UTC), time.Date(2024, 2, 29, 20, 0, 0, 0, time.UTC), time.Date(2024, 2, 29, 23, 30, 0, 0, time.UTC)} {
+		for _, day := range []time.Time{
+			time.Date(2024, 2, 1, 0, 0, 0, 0, time.UTC), time.Date(2024, 2, 29, 20, 0, 0, 0, time.UTC),
+			time.Date(2024, 2, 29, 23, 30, 0, 0, time.UTC),
+		} {
 			if _, err := c.InsertOne(ctx, m{"at": day}); err != nil {
 				return nil, err
 			}
 		}
 		month := m{"$dateTrunc": m{"date": "$at", "unit": "month", "timezone": "Europe/Berlin"}}
-		return aggregated(ctx, c, m{"$group": m{"_id": m{"$dateToString": m{"date": month, "format": "%Y-%m", "timezone": "Europe/Berlin"}}, "n": m{"$sum": 1}}}, m{"$sort": m{"_id": 1}})
+		return aggregate(ctx, c, m{"$group": m{"_id": m{"$dateToString": m{
+			"date": month, "format": "%Y-%m", "timezone": "Europe/Berlin",
+		}}, "n": m{"$sum": 1}}}, m{"$sort": m{"_id": 1}})
 	}},
 	{"a sample", `3`, func(ctx context.Context, db *mongo.Database) (any, error) { // manual, "$sample"
 		if _, err := db.Collection("sample").InsertMany(ctx, []m{{}, {}, {}, {}, {}}); err != nil {
 			return nil, err
 		}
-		found, err := aggregated(ctx, db.Collection("sample"), m{"$sample": m{"size": 3}})
+		found, err := aggregate(ctx, db.Collection("sample"), m{"$sample": m{"size": 3}})
 		return len(found), err
 	}},
 	{"a view", `[{"_id":2},166]`, func(ctx context.Context, db *mongo.Database) (any, error) { // manual, "Views"
@@ -138,9 +149,9 @@ var differences = []difference{
 		if err := db.CreateView(ctx, "view", "under", []m{{"$match": m{"shown": true}}, {"$unset": "shown"}}); err != nil {
 			return nil, err
 		}
-		found, err := all(ctx, db.Collection("view"), m{})
-		_, refused := db.Collection("view").InsertOne(ctx, m{})
-		return []any{found[0], codeOf(refused)}, err
+		found, err := findAll(ctx, db.Collection("view"), m{})
+		_, serverErr := db.Collection("view").InsertOne(ctx, m{})
+		return []any{found[0], codeOf(serverErr)}, err
 	}},
 	{"a tailable cursor", `[1,2]`, func(ctx context.Context, db *mongo.Database) (any, error) { // manual, "Tailable Cursors"
 		if err := db.CreateCollection(ctx, "log", options.CreateCollection().SetCapped(true).SetSizeInBytes(4096)); err != nil {
@@ -170,21 +181,23 @@ var differences = []difference{
 	{"a collation", `[["a","B","c"],1,11000]`, func(ctx context.Context, db *mongo.Database) (any, error) { // manual, "Collation"
 		rules := &options.Collation{Locale: "en", Strength: 2}
 		c := db.Collection("names")
-		if _, err := c.Indexes().CreateOne(ctx, mongo.IndexModel{Keys: m{"n": 1}, Options: options.Index().SetUnique(true).SetCollation(rules)}); err != nil {
+		if _, err := c.Indexes().CreateOne(ctx,
+			mongo.IndexModel{Keys: m{"n": 1}, Options: options.Index().SetUnique(true).SetCollation(rules)}); err != nil {
 			return nil, err
 		}
 		if _, err := c.InsertMany(ctx, []m{{"n": "c"}, {"n": "B"}, {"n": "a"}}); err != nil {
 			return nil, err
 		}
-		sorted, err := all(ctx, c, m{}, options.Find().SetSort(m{"n": 1}).SetCollation(rules))
+		sorted, err := findAll(ctx, c, m{}, options.Find().SetSort(m{"n": 1}).SetCollation(rules))
 		if err != nil {
 			return nil, err
 		}
 		n, err := c.CountDocuments(ctx, m{"n": "b"}, options.Count().SetCollation(rules))
-		_, refused := c.InsertOne(ctx, m{"n": "A"})
-		return []any{[]any{sorted[0]["n"], sorted[1]["n"], sorted[2]["n"]}, n, codeOf(refused)}, err
+		_, serverErr := c.InsertOne(ctx, m{"n": "A"})
+		return []any{[]any{sorted[0]["n"], sorted[1]["n"], sorted[2]["n"]}, n, codeOf(serverErr)}, err
 	}},
-	{"statistics and configuration", `[1,"rs0"]`, func(ctx context.Context, db *mongo.Database) (any, error) { // manual, "collStats", "replSetGetConfig"
+	// manual, "collStats", "replSetGetConfig"
+	{"statistics and configuration", `[1,"rs0"]`, func(ctx context.Context, db *mongo.Database) (any, error) {
 		if _, err := db.Collection("counted").InsertOne(ctx, m{}); err != nil {
 			return nil, err
 		}
@@ -200,7 +213,8 @@ var differences = []difference{
 		err := db.Client().Database("admin").RunCommand(ctx, m{"replSetGetConfig": 1}).Decode(&set)
 		return []any{stats.Count, set.Config.ID}, err
 	}},
-	{"a collection that a transaction creates again", `48`, func(ctx context.Context, db *mongo.Database) (any, error) { // manual, "Create Collections and Indexes in a Transaction"
+	// manual, "Create Collections and Indexes in a Transaction"
+	{"a collection that a transaction creates again", `48`, func(ctx context.Context, db *mongo.Database) (any, error) {
 		if err := db.CreateCollection(ctx, "once"); err != nil {
 			return nil, err
 		}
@@ -212,7 +226,8 @@ var differences = []difference{
 		_, err = session.WithTransaction(ctx, func(ctx context.Context) (any, error) { return nil, db.CreateCollection(ctx, "once") })
 		return codeOf(err), nil
 	}},
-	{"a change stream that splits large events", `["insert",true]`, func(ctx context.Context, db *mongo.Database) (any, error) { // manual, "$changeStreamSplitLargeEvent"
+	// manual, "$changeStreamSplitLargeEvent"
+	{"a change stream that splits large events", `["insert",true]`, func(ctx context.Context, db *mongo.Database) (any, error) {
 		stream, err := db.Collection("events").Watch(ctx, []m{{"$changeStreamSplitLargeEvent": m{}}})
 		if err != nil {
 			return nil, err
@@ -228,7 +243,7 @@ var differences = []difference{
 	}},
 }
 
-func all(ctx context.Context, c *mongo.Collection, filter m, o ...options.Lister[options.FindOptions]) (found []m, err error) {
+func findAll(ctx context.Context, c *mongo.Collection, filter m, o ...options.Lister[options.FindOptions]) (found []m, err error) {
 	cursor, err := c.Find(ctx, filter, o...)
 	if err != nil {
 		return nil, err
@@ -236,7 +251,7 @@ func all(ctx context.Context, c *mongo.Collection, filter m, o ...options.Lister
 	return found, cursor.All(ctx, &found)
 }
 
-func aggregated(ctx context.Context, c *mongo.Collection, pipeline ...m) (found []m, err error) {
+func aggregate(ctx context.Context, c *mongo.Collection, pipeline ...m) (found []m, err error) {
 	cursor, err := c.Aggregate(ctx, pipeline)
 	if err != nil {
 		return nil, err
@@ -245,16 +260,16 @@ func aggregated(ctx context.Context, c *mongo.Collection, pipeline ...m) (found 
 }
 
 func codeOf(err error) int {
-	var refused mongo.ServerError
-	if !errors.As(err, &refused) {
+	var serverErr mongo.ServerError
+	if !errors.As(err, &serverErr) {
 		return 0
 	}
-	return refused.ErrorCodes()[0]
+	return serverErr.ErrorCodes()[0]
 }
 
-func TestProgramsInGoDoWhatTheyDoOnMongoDB(t *testing.T) {
-	uri, _ := serving(t)
-	db := connected(t, uri).Database("go")
+func TestGoProgramsBehaveAsOnMongoDB(t *testing.T) {
+	uri, _ := startServer(t)
+	db := connect(t, uri).Database("go")
 	for _, d := range differences {
 		t.Run(strings.ReplaceAll(d.name, " ", "-"), func(t *testing.T) {
 			result, err := d.run(t.Context(), db)

@@ -14,8 +14,8 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 )
 
-// documented finds the command lines of simrun in the pages of the tree.
-func documented(t *testing.T) (lines []string) {
+// documentedCommands returns the simrun command lines in all Markdown files.
+func documentedCommands(t *testing.T) (lines []string) {
 	t.Helper()
 	command := regexp.MustCompile("(?m)^(?:go run \\S+/cmd/|go tool )?simrun(?:@latest)? ([^#>\n]*)")
 	err := filepath.WalkDir("../..", func(path string, entry fs.DirEntry, err error) error {
@@ -35,7 +35,7 @@ func documented(t *testing.T) (lines []string) {
 	return slices.Compact(lines)
 }
 
-// shellWords splits a line as a shell does, as far as the pages need it.
+// shellWords splits a line like a shell, with as much quoting as the docs use.
 func shellWords(line string) (words []string) {
 	for _, match := range regexp.MustCompile(`'([^']*)'|"([^"]*)"|(\S+)`).FindAllStringSubmatch(line, -1) {
 		words = append(words, match[1]+match[2]+match[3])
@@ -43,19 +43,19 @@ func shellWords(line string) (words []string) {
 	return words
 }
 
-// TestTheDocumentedCommandsWork runs what takes little time, in a folder of its own, and parses the
-// rest. One line saves a run, and others replay it.
+// TestTheDocumentedCommandsWork runs the fast commands in a temporary folder, and only parses the
+// rest. One line saves a run that others replay.
 func TestTheDocumentedCommandsWork(t *testing.T) {
-	lines := documented(t)
+	lines := documentedCommands(t)
 	t.Chdir(t.TempDir())
 	for _, line := range lines {
 		words := shellWords(line)
 		var err error
 		switch words[0] {
 		case "list", "help", "--help", "completion", "--scenario", "replay":
-			var problems bytes.Buffer
-			if exit := run(words, &bytes.Buffer{}, &problems); exit != exitHolds {
-				t.Errorf("%s: exit %d, %s", line, exit, problems.String())
+			var stderr bytes.Buffer
+			if exit := run(words, &bytes.Buffer{}, &stderr); exit != exitHolds {
+				t.Errorf("%s: exit %d, %s", line, exit, stderr.String())
 			}
 		default:
 			err = parseLine(words)
@@ -66,27 +66,28 @@ func TestTheDocumentedCommandsWork(t *testing.T) {
 	}
 }
 
-func TestAWrongWordIsAnsweredWithTheRightOne(t *testing.T) {
+func TestTyposGetSuggestions(t *testing.T) {
 	for line, want := range map[string]string{
 		"exlpore":                           "Did you mean this?\n\texplore",
 		"--scenario crash-after-sideeffect": "did you mean crash-after-side-effect?",
 		"--scenaro no-faults":               "did you mean --scenario?",
-		"--scenario crash-after":            "did you mean crash-after-side-effect or crash-after-history-success or crash-after-history-error? \"simrun list\"",
-		"explore --strateg random":          "did you mean --strategy?",
+		"--scenario crash-after": "did you mean crash-after-side-effect or crash-after-history-success " +
+			"or crash-after-history-error? \"simrun list\"",
+		"explore --strateg random": "did you mean --strategy?",
 	} {
-		var problems bytes.Buffer
-		if exit := run(strings.Fields(line), &bytes.Buffer{}, &problems); exit != exitUsage || !strings.Contains(problems.String(), want) {
-			t.Errorf("%s: %d, %s", line, exit, problems.String())
+		var stderr bytes.Buffer
+		if exit := run(strings.Fields(line), &bytes.Buffer{}, &stderr); exit != exitUsage || !strings.Contains(stderr.String(), want) {
+			t.Errorf("%s: %d, %s", line, exit, stderr.String())
 		}
 	}
-	if answer := suggestion("somethingelse", scenarioNames()); answer != "" {
-		t.Errorf("nothing is near, and the answer is %q", answer)
+	if got := suggestion("somethingelse", scenarioNames()); got != "" {
+		t.Errorf("no name is similar, but got the suggestion %q", got)
 	}
 }
 
-func TestScenariosAreCompleted(t *testing.T) {
-	if _, out, problems := simrun("__complete", "--scenario", "crash"); !strings.Contains(out, "\ncrash-after-side-effect\n") {
-		t.Error(out, problems)
+func TestShellCompletesScenarioNames(t *testing.T) {
+	if _, out, stderr := simrun("__complete", "--scenario", "crash"); !strings.Contains(out, "\ncrash-after-side-effect\n") {
+		t.Error(out, stderr)
 	}
 }
 

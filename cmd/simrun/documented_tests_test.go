@@ -10,11 +10,11 @@ import (
 	"testing"
 )
 
-// testLine is a "go test" that a page shows.
+// testLine is a "go test" command in the docs.
 type testLine struct {
 	page, text string
 	packages   []string          // folders, as the line names them
-	flags      map[string]string // by name without the hyphen; looked up only
+	flags      map[string]string // by name, without the hyphen
 }
 
 var (
@@ -24,8 +24,8 @@ var (
 	subtestName = regexp.MustCompile(`\.Run\("([^"]+)"`)
 )
 
-// ofGo are flags of "go test" and of package rapid; those with true are followed by a value.
-var ofGo = map[string]bool{ // looked up only
+// goTestFlags are the flags of "go test" and rapid; true if the flag takes a value.
+var goTestFlags = map[string]bool{
 	"v": false, "run": true, "bench": true, "fuzz": true, "fuzztime": true, "timeout": true, "count": true, "rapid.checks": true,
 }
 
@@ -38,13 +38,14 @@ func documentedTests(t *testing.T) (lines []testLine) {
 		page, err := os.ReadFile(path)
 		for _, match := range goTestLine.FindAllSubmatch(page, -1) {
 			line := testLine{page: path, text: strings.TrimSpace(string(match[1])), flags: map[string]string{}}
-			words := shellWords(strings.TrimSuffix(line.text, "--")) // of a comment's end
+			words := shellWords(strings.TrimSuffix(line.text, "--")) // the end of an HTML comment
 			for i := 0; i < len(words); i++ {
 				name, isFlag := strings.CutPrefix(words[i], "-")
 				switch {
 				case strings.HasPrefix(words[i], "./") || words[i] == ".":
 					line.packages = append(line.packages, words[i])
-				case isFlag && name != "" && i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") && !strings.HasPrefix(words[i+1], "./"):
+				case isFlag && name != "" && i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") &&
+					!strings.HasPrefix(words[i+1], "./"):
 					i++
 					line.flags[name] = words[i]
 				case isFlag && name != "":
@@ -61,9 +62,9 @@ func documentedTests(t *testing.T) (lines []testLine) {
 	return lines
 }
 
-// sourceOf is all that the tests of the line's packages are made of. It is empty if there is no
-// such package here, as where the page speaks of the reader's own.
-func (l testLine) sourceOf(t *testing.T) string {
+// testSource concatenates the test files of the line's packages. It is empty if they do not exist,
+// as when the page refers to the reader's own code.
+func (l testLine) testSource(t *testing.T) string {
 	t.Helper()
 	var source strings.Builder
 	for _, name := range l.packages {
@@ -89,14 +90,14 @@ func (l testLine) sourceOf(t *testing.T) string {
 	return source.String()
 }
 
-// TestTheDocumentedTestsAreThere looks whether each "go test" of a page finds its package, its
-// flags, and something to run.
-func TestTheDocumentedTestsAreThere(t *testing.T) {
+// TestDocumentedGoTestCommandsAreValid checks that the packages and flags of each documented "go
+// test" exist, and that its pattern matches a test.
+func TestDocumentedGoTestCommandsAreValid(t *testing.T) {
 	for _, line := range documentedTests(t) {
 		if len(line.packages) == 0 || slices.Contains(line.packages, "./yours") {
 			continue
 		}
-		source := line.sourceOf(t)
+		source := line.testSource(t)
 		if source == "" {
 			t.Errorf("%s: go test %s: no tests there", line.page, line.text)
 			continue
@@ -112,8 +113,8 @@ func TestTheDocumentedTestsAreThere(t *testing.T) {
 		if strings.Contains(source, "/internal/testutil/golden\"") {
 			flags = append(flags, "update")
 		}
-		for name, value := range line.flags { // in any order
-			if _, known := ofGo[name]; !known && !slices.Contains(flags, name) {
+		for name, value := range line.flags {
+			if _, known := goTestFlags[name]; !known && !slices.Contains(flags, name) {
 				t.Errorf("%s: go test %s: there is no flag -%s", line.page, line.text, name)
 			}
 			if name != "run" && name != "bench" && name != "fuzz" || value == "xxx" {
@@ -122,7 +123,7 @@ func TestTheDocumentedTestsAreThere(t *testing.T) {
 			first, _, _ := strings.Cut(value, "/")
 			pattern, err := regexp.Compile(first)
 			if err != nil || !slices.ContainsFunc(names, pattern.MatchString) {
-				t.Errorf("%s: go test %s: nothing there is called %s (%v)", line.page, line.text, value, err)
+				t.Errorf("%s: go test %s: no test matches %s (%v)", line.page, line.text, value, err)
 			}
 		}
 	}

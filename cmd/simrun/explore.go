@@ -37,7 +37,7 @@ func (o *exploreOptions) define(f *flagSet) {
 	o.Search = campaign.Search{Strategy: "random", Runs: 10000, Preemptions: 1, Seed: 1, Save: "found"}
 	o.Limits.Failures = 20 // further ones are mostly duplicates
 	f.text(&o.Strategy, "strategy", "S", "search strategy", campaign.StrategyNames()...)
-	f.number(&o.Runs, "runs", 1, mostRuns, "maximum runs of random, pct and coverage")
+	f.number(&o.Runs, "runs", 1, maxRuns, "maximum runs of random, pct and coverage")
 	f.number(&o.Depth, "depth", 1, 5, "exhaustive: crashes a run (default 2); pct: bug depth (default 3)")
 	f.number(&o.Preemptions, "preemptions", 1, 5, "orders: preemptions a run")
 	f.seed(&o.Seed, "random seed")
@@ -45,7 +45,7 @@ func (o *exploreOptions) define(f *flagSet) {
 	f.custom("shard", "I/N", "", `run part I (from 0) of N, and print it for "simrun merge"`, o.SetShard)
 	f.text(&o.Save, "save", "DIR", "folder for failing runs")
 	f.text(&o.Assertions, "assertions", "FILE", "write assertions in the Antithesis SDK's format")
-	f.plant()
+	f.defineMutant()
 	f.json(&o.JSON)
 	f.report(&o.Report)
 }
@@ -58,9 +58,9 @@ func (o *exploreOptions) check(c *call) error {
 func (o *exploreOptions) run(ctx context.Context, c *call) error {
 	context.AfterFunc(ctx, c.stop) // a second Ctrl-C does not wait for shrinking
 	if o.Shard.Of > 0 {
-		return verdict(o.RunShard(ctx, c.line, c.out, c.problems))
+		return verdict(o.RunShard(ctx, c.line, c.out, c.stderr))
 	}
-	return verdict(o.Run(ctx, c.out, c.problems))
+	return verdict(o.Run(ctx, c.out, c.stderr))
 }
 
 func parseExplore(line []string) (*campaign.Search, error) {
@@ -105,5 +105,5 @@ func (*mergeOptions) run(ctx context.Context, c *call) error {
 		return c.delegate(search.Mutant)
 	}
 	search.Merge(shards)
-	return verdict(search.Run(ctx, c.out, c.problems))
+	return verdict(search.Run(ctx, c.out, c.stderr))
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestAnInterruptedSearchSaysWhatItHasFound(t *testing.T) {
+func TestInterruptedSearchReportsPartialResults(t *testing.T) {
 	for _, row := range []struct {
 		args []string
 		want string
@@ -22,15 +22,15 @@ func TestAnInterruptedSearchSaysWhatItHasFound(t *testing.T) {
 		}
 		ctx, interrupt := context.WithCancel(t.Context())
 		interrupt()
-		var out, problems strings.Builder
-		holds, err := x.Run(ctx, &out, &problems)
+		var out, stderr strings.Builder
+		holds, err := x.Run(ctx, &out, &stderr)
 		if err != nil || holds || !strings.Contains(out.String(), row.want) || !strings.Contains(out.String(), " runs, ") {
 			t.Errorf("%v: %v, %v\n%s", row.args, holds, err, out.String())
 		}
 	}
 }
 
-func TestWhatASearchFindsIsReportedAssertedAndReproduced(t *testing.T) {
+func TestSearchFailuresAreReportedAndReproducible(t *testing.T) {
 	t.Parallel()
 	for _, mutant := range []string{"publish-stores-nothing", "retry-not-unique"} {
 		t.Run(mutant, func(t *testing.T) {
@@ -39,9 +39,9 @@ func TestWhatASearchFindsIsReportedAssertedAndReproduced(t *testing.T) {
 			if mutant == "retry-not-unique" {
 				search = append(search, "--report", report, "--assertions", assertions)
 			}
-			exit, out, problems := simrun(search...)
-			if exit != exitViolated || problems != "" {
-				t.Fatalf("exit %d, %s\n%s", exit, problems, out)
+			exit, out, stderr := simrun(search...)
+			if exit != exitViolated || stderr != "" {
+				t.Fatalf("exit %d, %s\n%s", exit, stderr, out)
 			}
 			if mutant == "retry-not-unique" {
 				checkFailures(t, report)
@@ -52,15 +52,15 @@ func TestWhatASearchFindsIsReportedAssertedAndReproduced(t *testing.T) {
 	}
 }
 
-// reproduce runs the line that a search has printed for what it found.
+// reproduce runs the reproduce command that a search printed.
 func reproduce(t *testing.T, printed string) {
 	_, line, found := strings.Cut(printed, "\nreproduce go run ./cmd/simrun ")
 	if !found {
 		t.Fatal(printed)
 	}
 	line, _, _ = strings.Cut(line, "\n")
-	exit, out, problems := simrun(strings.Fields(line)...)
-	if exit != exitViolated || problems != "" || !strings.Contains(out, "steps are the same") || !strings.Contains(out, "FAIL") {
-		t.Errorf("%s: exit %d, %s\n%s", line, exit, problems, out)
+	exit, out, stderr := simrun(strings.Fields(line)...)
+	if exit != exitViolated || stderr != "" || !strings.Contains(out, "steps are the same") || !strings.Contains(out, "FAIL") {
+		t.Errorf("%s: exit %d, %s\n%s", line, exit, stderr, out)
 	}
 }

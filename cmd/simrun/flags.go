@@ -15,8 +15,8 @@ import (
 	"github.com/fencepost-sim/fencepost/properties/mutants"
 )
 
-// mostRuns is how many runs one command takes; more would not fit into memory.
-const mostRuns = 1_000_000
+// maxRuns limits the runs of one command; more would not fit in memory.
+const maxRuns = 1_000_000
 
 // flagSet defines flags whose errors say what is allowed. A flag's default is the value that its
 // variable has when it is defined.
@@ -110,8 +110,8 @@ func (f *flagSet) report(folder *string) {
 	})
 }
 
-// plant defines --mutant.
-func (f *flagSet) plant() {
+// defineMutant defines --mutant.
+func (f *flagSet) defineMutant() {
 	f.choices["mutant"] = mutants.Names()
 	f.custom("mutant", "NAME", "", `enable a known bug; see "simrun mutants"`, func(name string) (err error) {
 		f.mutant, err = lookupMutant(name)
@@ -137,10 +137,10 @@ func (f *flagSet) doubleDashes(args []string) []string {
 
 // explain rewords an error of pflag.
 func (f *flagSet) explain(err error) error {
-	if invalid, is := errors.AsType[*pflag.InvalidValueError](err); is {
+	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		return fmt.Errorf("--%s %q: %w", invalid.GetFlag().Name, invalid.GetValue(), invalid.Unwrap())
 	}
-	if missing, is := errors.AsType[*pflag.NotExistError](err); is {
+	if missing, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		var names []string
 		f.VisitAll(func(flag *pflag.Flag) { names = append(names, "--"+flag.Name) })
 		return fmt.Errorf("%w%s", err, suggestion("--"+missing.GetSpecifiedName(), names))
@@ -150,13 +150,13 @@ func (f *flagSet) explain(err error) error {
 
 // suggestion offers the known words that cobra finds similar.
 func suggestion(word string, known []string) string {
-	const most = 5
+	const maxSuggestions = 5
 	words := &cobra.Command{SuggestionsMinimumDistance: 2}
 	for _, name := range known {
 		words.AddCommand(&cobra.Command{Use: name, RunE: showHelpAndFail})
 	}
 	similar := words.SuggestionsFor(word)
-	if len(similar) == 0 || len(similar) > most {
+	if len(similar) == 0 || len(similar) > maxSuggestions {
 		return ""
 	}
 	return "; did you mean " + strings.Join(similar, " or ") + "?"

@@ -47,7 +47,7 @@ func (o *gateOptions) run(ctx context.Context, c *call) error {
 		return err
 	}
 	g.Report = cmp.Or(o.report, g.Report)
-	return verdict(g.Run(ctx, c.out, c.problems))
+	return verdict(g.Run(ctx, c.out, c.stderr))
 }
 
 var gateCommands = gate.Commands{

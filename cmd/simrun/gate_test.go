@@ -10,7 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/gate"
 )
 
-func gateFileOf(t *testing.T, text string) string {
+func writeGateFile(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "gate.yaml")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -19,9 +19,9 @@ func gateFileOf(t *testing.T, text string) string {
 	return path
 }
 
-func TestTheSimulatedPartOfAGateSaysTheSameEveryTime(t *testing.T) {
+func TestSimulatedGateResultsAreDeterministic(t *testing.T) {
 	t.Parallel()
-	file := gateFileOf(t, `
+	file := writeGateFile(t, `
 scenarios: [{names: [no-faults, heartbeat-stall], variants: all, runs: 3}]
 search: [{strategy: random, runs: 20}]
 mutants: [success-without-token]
@@ -29,9 +29,9 @@ mutants: [success-without-token]
 	var before string
 	for range 2 {
 		folder := t.TempDir()
-		exit, out, problems := simrun("gate", file, "--report", folder)
+		exit, out, stderr := simrun("gate", file, "--report", folder)
 		if exit != exitHolds || !strings.Contains(out, "GATE PASSED") {
-			t.Fatalf("exit %d, %s\n%s", exit, problems, out)
+			t.Fatalf("exit %d, %s\n%s", exit, stderr, out)
 		}
 		results, err := os.ReadFile(filepath.Join(folder, "results.json"))
 		if err != nil || len(results) < 1000 || before != "" && before != string(results) {
@@ -41,7 +41,7 @@ mutants: [success-without-token]
 	}
 }
 
-func TestAGateClosesForWhatFailsAndSaysHowToRepeatIt(t *testing.T) {
+func TestFailingGatePrintsReproduceCommands(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for name, text := range map[string]string{
 		"go.mod": "module example\n\ngo 1.26\n",
@@ -61,13 +61,17 @@ func TestOld(t *testing.T)   { t.Log("testdata/simtest/TestOld/1.txt has no use 
 			t.Fatal(err)
 		}
 	}
-	exit, out, problems := simrun("gate")
+	exit, out, stderr := simrun("gate")
 	if exit != exitViolated {
-		t.Errorf("exit %d, %s", exit, problems)
+		t.Errorf("exit %d, %s", exit, stderr)
 	}
-	for _, want := range []string{"TestBad/one: x_test.go:6: two holders", "reproduce simrun test example -run '^TestBad$/^one$'", "injection points were reached", "tests      2 of 7 tests passed, 3 SKIPPED, 2 FAILED", "after 1 of 9 single faults", "TestOld/1.txt has no use", "GATE FAILED"} {
+	for _, want := range []string{
+		"TestBad/one: x_test.go:6: two holders", "reproduce simrun test example -run '^TestBad$/^one$'",
+		"injection points were reached", "tests      2 of 7 tests passed, 3 SKIPPED, 2 FAILED",
+		"after 1 of 9 single faults", "TestOld/1.txt has no use", "GATE FAILED",
+	} {
 		if !strings.Contains(out, want) {
-			t.Errorf("it lacks %q:\n%s", want, out)
+			t.Errorf("output lacks %q:\n%s", want, out)
 		}
 	}
 	if strings.Contains(out, "TestGood") {
@@ -83,7 +87,7 @@ func TestOld(t *testing.T)   { t.Log("testdata/simtest/TestOld/1.txt has no use 
 	}
 }
 
-func TestAGateSaysWhyAPackageFailsWithoutAFailingTest(t *testing.T) {
+func TestGateExplainsPackageLevelFailures(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for name, text := range map[string]string{
 		"go.mod":            "module example\n\ngo 1.26\n",
@@ -95,41 +99,46 @@ func TestAGateSaysWhyAPackageFailsWithoutAFailingTest(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	exit, out, problems := simrun("gate", gateFileOf(t, "tests: {packages: [./...]}"))
-	for _, want := range []string{"cannot use \"text\"", "simrun test example/torn\n", "panic: no lock", "simrun test example/crashed -run '^TestStuck$'\n"} {
+	exit, out, stderr := simrun("gate", writeGateFile(t, "tests: {packages: [./...]}"))
+	for _, want := range []string{
+		"cannot use \"text\"", "simrun test example/torn\n", "panic: no lock",
+		"simrun test example/crashed -run '^TestStuck$'\n",
+	} {
 		if exit != exitViolated || !strings.Contains(out, want) {
-			t.Errorf("exit %d, %s; it lacks %q:\n%s", exit, problems, want, out)
+			t.Errorf("exit %d, %s; output lacks %q:\n%s", exit, stderr, want, out)
 		}
 	}
-	exit, out, problems = simrun("gate", gateFileOf(t, "tests: {packages: [./none]}"), "--quiet")
+	exit, out, stderr = simrun("gate", writeGateFile(t, "tests: {packages: [./none]}"), "--quiet")
 	if exit != exitViolated || !strings.Contains(out, "no test ran") {
-		t.Errorf("without a test: exit %d, %s\n%s", exit, problems, out)
+		t.Errorf("without a test: exit %d, %s\n%s", exit, stderr, out)
 	}
 }
 
-func TestAGateFileIsWrittenOnceAndWhatItDoesNotKnowIsRefused(t *testing.T) {
+func TestGateFileInitAndValidation(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if exit, _, problems := simrun("gate"); exit != exitUsage || !strings.Contains(problems, "simrun gate --init writes one") {
-		t.Errorf("without a file: exit %d, %s", exit, problems)
+	if exit, _, stderr := simrun("gate"); exit != exitUsage || !strings.Contains(stderr, "simrun gate --init writes one") {
+		t.Errorf("without a file: exit %d, %s", exit, stderr)
 	}
-	if exit, out, problems := simrun("gate", "--init"); exit != exitHolds || !strings.Contains(out, "fencepost.yaml is written") {
-		t.Errorf("exit %d, %s", exit, problems)
+	if exit, out, stderr := simrun("gate", "--init"); exit != exitHolds || !strings.Contains(out, "fencepost.yaml is written") {
+		t.Errorf("exit %d, %s", exit, stderr)
 	}
-	if exit, _, problems := simrun("gate", "--init"); exit != exitUsage || !strings.Contains(problems, "file exists") {
-		t.Errorf("the second time: exit %d, %s", exit, problems)
+	if exit, _, stderr := simrun("gate", "--init"); exit != exitUsage || !strings.Contains(stderr, "file exists") {
+		t.Errorf("the second time: exit %d, %s", exit, stderr)
 	}
-	// The lines that are comments must be right, too.
+	// The commented-out sections must be valid too.
 	text, err := os.ReadFile("fencepost.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := strings.NewReplacer("# chaos:", "chaos:", "# scenarios:", "scenarios:", "# search:", "search:", "# mutants:", "mutants:", "\n#   ", "\n  ").Replace(string(text))
-	if _, err := gate.Read(gateFileOf(t, all), gateCommands); err != nil {
+	all := strings.NewReplacer("# chaos:", "chaos:", "# scenarios:", "scenarios:", "# search:", "search:",
+		"# mutants:", "mutants:", "\n#   ", "\n  ").Replace(string(text))
+	if _, err := gate.Read(writeGateFile(t, all), gateCommands); err != nil {
 		t.Error(err)
 	}
 	for text, want := range map[string]string{
-		"tests: {packages: [x], budgets: 1s}":            `line 1: tests.budgets: unknown key; allowed: packages, budget, timeout`,
-		"search:\n  - strategy: places\n    run: 3":      `line 3: search[0].run: unknown key; allowed: strategy, runs, seed, depth, coverage`,
+		"tests: {packages: [x], budgets: 1s}": `line 1: tests.budgets: unknown key; allowed: packages, budget, timeout`,
+		"search:\n  - strategy: places\n    run: 3": `line 3: search[0].run: unknown key; ` +
+			`allowed: strategy, runs, seed, depth, coverage`,
 		"scenarios: [{names: [monday]}]":                 "line 1: scenarios[0].names[0]: ",
 		"scenarios: [{variants: all}]":                   "names is empty",
 		"# tests: {packages: [x]}":                       "lists nothing to check",
@@ -151,14 +160,14 @@ func TestAGateFileIsWrittenOnceAndWhatItDoesNotKnowIsRefused(t *testing.T) {
 		"search: {<<: {run: 1}}":                         `unknown merged keys ["run"]`,
 		"tests: {packages: [./...]}\nchaos: [{seed: x}]": "allowed: a whole number",
 	} {
-		exit, _, problems := simrun("gate", gateFileOf(t, text))
-		if exit != exitUsage || !strings.Contains(problems, want) {
-			t.Errorf("%s: exit %d, %s; want %q", text, exit, problems, want)
+		exit, _, stderr := simrun("gate", writeGateFile(t, text))
+		if exit != exitUsage || !strings.Contains(stderr, want) {
+			t.Errorf("%s: exit %d, %s; want %q", text, exit, stderr, want)
 		}
 	}
 }
 
-func TestOrdinaryYAMLFormsMeanTheSame(t *testing.T) {
+func TestEquivalentYAMLFormsAreAccepted(t *testing.T) {
 	for _, text := range []string{
 		"scenarios:\n  names: no-faults\n  runs: 2",
 		"\ufeff---\r\nscenarios:\r\n- names: ['no-faults'] # why\r\n  runs: \"2\"\r\nchaos:\r\n---\r\n",
@@ -166,26 +175,26 @@ func TestOrdinaryYAMLFormsMeanTheSame(t *testing.T) {
 		"scenarios: [&one {names: no-faults}, *one]",
 		`{"scenarios": [{"names": ["no-faults"], "runs": 2}]}`,
 	} {
-		if exit, out, problems := simrun("gate", gateFileOf(t, text)); exit != exitHolds || !strings.Contains(out, "in 2 runs") {
-			t.Errorf("%q: exit %d, %s%s", text, exit, out, problems)
+		if exit, out, stderr := simrun("gate", writeGateFile(t, text)); exit != exitHolds || !strings.Contains(out, "in 2 runs") {
+			t.Errorf("%q: exit %d, %s%s", text, exit, out, stderr)
 		}
 	}
 }
 
 func TestAnEmptySectionIsReported(t *testing.T) {
 	for _, section := range []string{"tests:", "tests: {}", "tests: {packages: []}", "chaos:"} {
-		file := gateFileOf(t, "scenarios: {names: no-faults}\n"+section)
-		exit, out, problems := simrun("gate", file, "--report", t.TempDir())
+		file := writeGateFile(t, "scenarios: {names: no-faults}\n"+section)
+		exit, out, stderr := simrun("gate", file, "--report", t.TempDir())
 		if exit != exitHolds || strings.Count(out, "the section is empty") != 1 {
-			t.Errorf("%s: exit %d, %s%s", section, exit, out, problems)
+			t.Errorf("%s: exit %d, %s%s", section, exit, out, stderr)
 		}
 	}
 }
 
 func TestSourceMutantsAreSkippedOutsideACheckout(t *testing.T) {
 	t.Chdir(t.TempDir())
-	exit, out, problems := simrun("gate", gateFileOf(t, "mutants: [no-margin, publish-stores-nothing]"))
+	exit, out, stderr := simrun("gate", writeGateFile(t, "mutants: [no-margin, publish-stores-nothing]"))
 	if exit != exitHolds || !strings.Contains(out, "1 of 2 passed, 1 SKIPPED") {
-		t.Errorf("exit %d, %s%s", exit, out, problems)
+		t.Errorf("exit %d, %s%s", exit, out, stderr)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios/museum"
 )
 
-// sh runs a line as a user who pastes it.
+// sh runs a line in a shell, as if a user pasted it.
 func sh(t *testing.T, line string) (exit int, output string) {
 	t.Helper()
 	command := exec.Command("sh", "-c", line)
@@ -60,7 +60,7 @@ func TestPrintedCommandsFailInTheSameWayWhenInstalled(t *testing.T) {
 		{"simrun chaos --scenario crash-after-history-error --mutant failure-as-success", "FAIL", exitViolated},
 		{"simrun test -run TestRestart", "charged twice", exitViolated},
 		{"simrun gate --init && simrun gate", "charged twice", exitViolated},
-		// These two show a duplicate or a known bug, and succeed in doing so.
+		// These two demonstrate a duplicate or a known bug, so they exit with 0.
 		{"simrun --scenario crash-after-side-effect", "side effects: 2", exitHolds},
 		{"simrun museum " + museum.Exhibits[0].Name, "violated with seed", exitHolds},
 	} {

@@ -29,7 +29,7 @@ var commands = []*command{
 	testCommand, gateCommand, chaosCommand, serveCommand, mutateCommand,
 	listCommand, scenarioCommand, exploreCommand, mergeCommand, mutantsCommand, museumCommand,
 	selfcheckCommand, replayCommand, viewCommand, reportCommand, versionCommand,
-	workCommand, modelCommand, huntCommand, testifyCommand,
+	workCommand, modelCommand, mutantChildCommand, selfcheckChildCommand,
 }
 
 func main() {
@@ -38,7 +38,7 @@ func main() {
 	}
 	out := terminal.Decorate(os.Stdout)
 	exit := run(os.Args[1:], out, os.Stderr)
-	if p, is := out.(*terminal.Painter); is && p.Flush() != nil {
+	if p, ok := out.(*terminal.Painter); ok && p.Flush() != nil {
 		exit = exitUsage
 	}
 	os.Exit(exit)
@@ -57,12 +57,12 @@ func verdict(holds bool, err error) error {
 	return err
 }
 
-func run(args []string, out, problems io.Writer) int {
-	err := execute(context.Background(), args, out, problems)
-	if status, is := errors.AsType[exitStatus](err); is || err == nil {
+func run(args []string, out, stderr io.Writer) int {
+	err := execute(context.Background(), args, out, stderr)
+	if status, ok := errors.AsType[exitStatus](err); ok || err == nil {
 		return int(status)
 	}
-	fmt.Fprintln(problems, "simrun:", redact.Text(err.Error()))
+	fmt.Fprintln(stderr, "simrun:", redact.Text(err.Error()))
 	if errors.Is(err, campaign.ErrDiffers) {
 		return exitViolated
 	}

@@ -11,22 +11,22 @@ import (
 	"github.com/fencepost-sim/fencepost/explore"
 )
 
-func TestShardsMergedAreTheSameBytesAsOneSearch(t *testing.T) {
+func TestMergedRandomShardsMatchASingleSearch(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, search := range [][]string{
 		{"--runs", "20", "--seed", "3"},
 		{"--runs", "13", "--strategy", "pct", "--depth=2", "--json"},
 		{"--runs", "12", "--mutant", "failure-as-success"},
 	} {
-		wantExit, want, problems := simrun(append([]string{"explore"}, search...)...)
-		if problems != "" {
-			t.Fatal(problems)
+		wantExit, want, stderr := simrun(append([]string{"explore"}, search...)...)
+		if stderr != "" {
+			t.Fatal(stderr)
 		}
 		merge := []string{"merge"}
 		for number := range 3 {
-			_, out, problems := simrun(append([]string{"explore", "--shard", fmt.Sprint(number, "/3")}, search...)...)
-			if problems != "" {
-				t.Fatal(problems)
+			_, out, stderr := simrun(append([]string{"explore", "--shard", fmt.Sprint(number, "/3")}, search...)...)
+			if stderr != "" {
+				t.Fatal(stderr)
 			}
 			path := fmt.Sprint(number, ".json")
 			if err := os.WriteFile(path, []byte(out), 0o600); err != nil {
@@ -34,9 +34,9 @@ func TestShardsMergedAreTheSameBytesAsOneSearch(t *testing.T) {
 			}
 			merge = append([]string{"merge", path}, merge[1:]...) // in any order
 		}
-		exit, got, problems := simrun(merge...)
-		if exit != wantExit || got != want || problems != "" {
-			t.Errorf("%q: exit %d, want %d; %s\n%s\nwant\n%s", search, exit, wantExit, problems, got, want)
+		exit, got, stderr := simrun(merge...)
+		if exit != wantExit || got != want || stderr != "" {
+			t.Errorf("%q: exit %d, want %d; %s\n%s\nwant\n%s", search, exit, wantExit, stderr, got, want)
 		}
 	}
 	if found, err := filepath.Glob("found/*"); err != nil || len(found) == 0 {
@@ -52,15 +52,15 @@ func TestShardsMergedAreTheSameBytesAsOneSearch(t *testing.T) {
 		"explore --shard 0/2 --budget 3s":         "allowed: --runs",
 		"explore --shard 0/2 --report out":        "are for simrun merge",
 	} {
-		if exit, _, problems := simrun(strings.Fields(args)...); exit != exitUsage || !strings.Contains(problems, want) {
-			t.Errorf("%s: exit %d, %s; want %q", args, exit, problems, want)
+		if exit, _, stderr := simrun(strings.Fields(args)...); exit != exitUsage || !strings.Contains(stderr, want) {
+			t.Errorf("%s: exit %d, %s; want %q", args, exit, stderr, want)
 		}
 	}
 }
 
-// The strategies that draw nothing make thousands of runs, so they get a single small base here.
-// Even so, places would take seconds: package explore puts its shards together.
-func TestShardsThatDrawNothingMergedAreTheSameBytesAsOneSearch(t *testing.T) {
+// The enumerating strategies make thousands of runs, so they get a single small base here. "places"
+// would still take seconds, so package explore tests merging its shards.
+func TestMergedEnumeratingShardsMatchASingleSearch(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, strategy := range []string{"orders", "exhaustive"} {
 		args := []string{"--strategy", strategy, "--depth", "1", "--mutant", "acknowledge-in-flight"}
@@ -73,14 +73,14 @@ func TestShardsThatDrawNothingMergedAreTheSameBytesAsOneSearch(t *testing.T) {
 			load.Replicas = 1
 			x.Bases, x.Limits.Failures = []explore.Base{{Name: "small", Workload: load}}, 0
 			change(x)
-			var out, problems strings.Builder
+			var out, stderr strings.Builder
 			if x.Shard.Of > 0 {
-				_, err = x.RunShard(t.Context(), args, &out, &problems)
+				_, err = x.RunShard(t.Context(), args, &out, &stderr)
 			} else {
-				_, err = x.Run(t.Context(), &out, &problems)
+				_, err = x.Run(t.Context(), &out, &stderr)
 			}
-			if err != nil || problems.Len() > 0 {
-				t.Fatal(strategy, err, problems.String())
+			if err != nil || stderr.Len() > 0 {
+				t.Fatal(strategy, err, stderr.String())
 			}
 			return out.String()
 		}

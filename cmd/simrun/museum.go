@@ -23,7 +23,7 @@ func (o *museumOptions) define(f *flagSet) {
 	o.Seed, o.Runs = 1, 1
 	f.toggle(&o.Fixed, "fixed", "run the fixed version")
 	f.seed(&o.Seed, "random seed")
-	f.number(&o.Runs, "runs", 1, mostRuns, "number of consecutive seeds")
+	f.number(&o.Runs, "runs", 1, maxRuns, "number of consecutive seeds")
 	f.json(&o.JSON)
 	f.report(&o.Report)
 }

@@ -13,22 +13,22 @@ import (
 
 func TestAnExhibitHasItsPage(t *testing.T) {
 	folder := t.TempDir()
-	if exit, _, problems := simrun("museum", "river-1302", "--report", folder); exit != exitHolds {
-		t.Fatal(problems)
+	if exit, _, stderr := simrun("museum", "river-1302", "--report", folder); exit != exitHolds {
+		t.Fatal(stderr)
 	}
 	page, err := os.ReadFile(filepath.Join(folder, "index.html"))
 	if err != nil || !strings.Contains(string(page), "job-2 was completed, and becomes available.") {
 		t.Errorf("%.300s, %v", page, err)
 	}
-	if exit, _, problems := simrun("museum", "--report", folder); exit != exitUsage || !strings.Contains(problems, "needs the name") {
-		t.Errorf("exit %d, %s", exit, problems)
+	if exit, _, stderr := simrun("museum", "--report", folder); exit != exitUsage || !strings.Contains(stderr, "needs the name") {
+		t.Errorf("exit %d, %s", exit, stderr)
 	}
 }
 
 func TestTheMuseumShowsBothTwinsOfEveryExhibit(t *testing.T) {
-	exit, out, problems := simrun("museum")
-	if exit != exitHolds || problems != "" || strings.Contains(out, "UNEXPECTED") {
-		t.Errorf("exit %d, %s\n%s", exit, problems, out)
+	exit, out, stderr := simrun("museum")
+	if exit != exitHolds || stderr != "" || strings.Contains(out, "UNEXPECTED") {
+		t.Errorf("exit %d, %s\n%s", exit, stderr, out)
 	}
 	for _, e := range museum.Exhibits {
 		if !strings.Contains(out, e.Name) || !strings.Contains(out, e.Source) {
@@ -37,10 +37,13 @@ func TestTheMuseumShowsBothTwinsOfEveryExhibit(t *testing.T) {
 	}
 }
 
-func TestOneExhibitIsShownUpToTheBrokenPromise(t *testing.T) {
+func TestExhibitTimelineEndsAtTheViolation(t *testing.T) {
 	exit, out, _ := simrun("museum", "river-1302")
 	lines := strings.Split(out, "\n")
-	for _, want := range []string{"✗ FAULT: stall", "rescuer     job-2: state available", "faulty   violated with seed 1", "museum river-1302 --seed 1"} {
+	for _, want := range []string{
+		"✗ FAULT: stall", "rescuer     job-2: state available", "faulty   violated with seed 1",
+		"museum river-1302 --seed 1",
+	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}
@@ -53,12 +56,13 @@ func TestOneExhibitIsShownUpToTheBrokenPromise(t *testing.T) {
 func TestTheFixedTwinUnderManySeedsAsJSON(t *testing.T) {
 	exit, out, _ := simrun("museum", "sidekiq-4611", "--fixed", "--runs", "20", "--seed", "5", "--json")
 	var s campaign.ExhibitResult
-	if err := json.Unmarshal([]byte(out), &s); err != nil || exit != exitHolds || s.Runs != 20 || !s.Fixed || !s.AsExpected || s.Broken != "" || s.Finished == 0 {
+	if err := json.Unmarshal([]byte(out), &s); err != nil || exit != exitHolds || s.Runs != 20 || !s.Fixed ||
+		!s.AsExpected || s.Broken != "" || s.Finished == 0 {
 		t.Errorf("exit %d, %v\n%s", exit, err, out)
 	}
 }
 
-func TestAWrongVisitIsExplained(t *testing.T) {
+func TestInvalidMuseumArgumentsAreExplained(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		want string
@@ -69,8 +73,8 @@ func TestAWrongVisitIsExplained(t *testing.T) {
 		{[]string{"museum", "river-1302", "--seed", "-1"}, "0 to 18446744073709551615"},
 		{[]string{"museum", "a", "b"}, "takes one name"},
 	} {
-		if exit, _, problems := simrun(c.args...); exit != exitUsage || !strings.Contains(problems, c.want) {
-			t.Errorf("%v: exit %d, %s", c.args, exit, problems)
+		if exit, _, stderr := simrun(c.args...); exit != exitUsage || !strings.Contains(stderr, c.want) {
+			t.Errorf("%v: exit %d, %s", c.args, exit, stderr)
 		}
 	}
 }

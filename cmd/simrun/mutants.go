@@ -46,7 +46,7 @@ func (o *mutantsOptions) run(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	results, err := campaign.RunMutants(ctx, selected, o.shrink, c.problems)
+	results, err := campaign.RunMutants(ctx, selected, o.shrink, c.stderr)
 	if err == nil && o.report != "" {
 		err = reports.WriteFiles(o.report, campaign.MutantResults(results))
 	}
@@ -61,12 +61,12 @@ func (o *mutantsOptions) run(ctx context.Context, c *call) error {
 	return verdict(killed, errors.Join(err, campaign.PrintReportFiles(c.out, o.report)))
 }
 
-var huntCommand = &command{
+var mutantChildCommand = &command{
 	use: planting.HuntCommand, raw: true, args: anyOperands,
 	new: withoutFlags(func(_ context.Context, c *call) error { return planting.Answer(c.args, c.out) }).new,
 }
 
-// lookupMutant gives the mutant of that name; nil if the name is empty.
+// lookupMutant returns the named mutant, or nil if the name is empty.
 func lookupMutant(name string) (*mutants.Mutant, error) {
 	if name == "" {
 		return nil, nil
@@ -86,7 +86,7 @@ func (c *call) delegate(m *mutants.Mutant) error {
 	defer signal.Stop(interrupted)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	program, remove, err := campaign.BuildMutants(ctx, c.problems)
+	program, remove, err := campaign.BuildMutants(ctx, c.stderr)
 	if err != nil {
 		return err
 	}
@@ -97,10 +97,10 @@ func (c *call) delegate(m *mutants.Mutant) error {
 // runChild runs a program in the foreground, and passes on its exit status.
 func (c *call) runChild(child *exec.Cmd) error {
 	child.Cancel = func() error { return child.Process.Signal(syscall.SIGTERM) }
-	child.Stdin, child.Stdout, child.Stderr = os.Stdin, c.out, c.problems
+	child.Stdin, child.Stdout, child.Stderr = os.Stdin, c.out, c.stderr
 	err := child.Run()
-	if ended, is := errors.AsType[*exec.ExitError](err); is && ended.Exited() {
-		return exitStatus(ended.ExitCode())
+	if exitErr, ok := errors.AsType[*exec.ExitError](err); ok && exitErr.Exited() {
+		return exitStatus(exitErr.ExitCode())
 	}
 	return err
 }

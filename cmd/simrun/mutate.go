@@ -24,19 +24,19 @@ are judged by simulated runs first. It needs the go command.`,
 
 type mutateOptions struct {
 	mutate.Options
-	least int
-	json  bool
+	minScore int
+	json     bool
 }
 
 func (o *mutateOptions) define(f *flagSet) {
 	o.Options = mutate.Options{Seed: 1, Runs: 500, Budget: 5 * time.Second, Tests: true}
 	f.text(&o.Only, "only", "TEXT", "only mutants with this in their name, or at FILE or FILE:LINE")
-	f.number(&o.Sample, "sample", 1, mostRuns, "size of a random sample")
+	f.number(&o.Sample, "sample", 1, maxRuns, "size of a random sample")
 	f.seed(&o.Seed, "random seed of the sample")
 	f.duration(&o.Budget, "budget", "time limit for each mutant")
-	f.number(&o.Runs, "runs", 1, mostRuns, "random runs among the simulated ones")
+	f.number(&o.Runs, "runs", 1, maxRuns, "random runs among the simulated ones")
 	f.text(&o.Equivalent, "equivalent", "FILE", "list of equivalent mutants to leave out")
-	f.number(&o.least, "least", 0, 100, "fail if a lower percentage is killed")
+	f.number(&o.minScore, "least", 0, 100, "fail if a lower percentage is killed")
 	f.toggle(&o.Tests, "tests", "run tests on the survivors of the simulation")
 	f.json(&o.json)
 }
@@ -44,11 +44,11 @@ func (o *mutateOptions) define(f *flagSet) {
 func (o *mutateOptions) run(ctx context.Context, c *call) error {
 	context.AfterFunc(ctx, c.stop)
 	o.Packages = c.args
-	score, err := mutate.Run(ctx, o.Options, c.problems)
+	score, err := mutate.Run(ctx, o.Options, c.stderr)
 	if err != nil {
 		return err
 	}
-	holds := score.Percent >= float64(o.least) && len(score.Failing) == 0 && !score.Interrupted
+	holds := score.Percent >= float64(o.minScore) && len(score.Failing) == 0 && !score.Interrupted
 	if o.json {
 		return verdict(holds, campaign.WriteJSON(c.out, score))
 	}

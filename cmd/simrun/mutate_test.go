@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestMutateSaysWhatItTakes(t *testing.T) {
+func TestMutateRejectsInvalidArguments(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		want string
@@ -16,9 +16,9 @@ func TestMutateSaysWhatItTakes(t *testing.T) {
 		{[]string{"fmt"}, "fmt is not in the module of the current folder"},
 		{[]string{"--equivalent", "nowhere", "../../engine/store"}, "--equivalent: open nowhere"},
 	} {
-		exit, _, problems := simrun(append([]string{"mutate"}, c.args...)...)
-		if exit != exitUsage || !strings.Contains(problems, c.want) {
-			t.Errorf("%q: exit %d, %s; want %s", c.args, exit, problems, c.want)
+		exit, _, stderr := simrun(append([]string{"mutate"}, c.args...)...)
+		if exit != exitUsage || !strings.Contains(stderr, c.want) {
+			t.Errorf("%q: exit %d, %s; want %s", c.args, exit, stderr, c.want)
 		}
 	}
 	if exit, out, _ := simrun("mutate", "--help"); exit != exitHolds || !strings.Contains(out, "simrun mutate") {

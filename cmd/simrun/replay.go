@@ -29,7 +29,7 @@ func (o *replayOptions) define(f *flagSet) {
 	f.number(&o.From, "from", 0, math.MaxInt32, "show what changed from this step on")
 	f.number(&o.To, "to", 1, math.MaxInt32, "the last step for --from")
 	f.text(&o.Trace, "trace", "FILE", "write a trace for Jaeger and Perfetto")
-	f.plant()
+	f.defineMutant()
 	f.report(&o.Report)
 }
 
@@ -61,7 +61,7 @@ type reportOptions struct{ to string }
 
 func (o *reportOptions) define(f *flagSet) {
 	f.text(&o.to, "to", "DIR", "output folder (default: the first DIR, or fencepost-report)")
-	f.plant()
+	f.defineMutant()
 }
 
 func (o *reportOptions) run(_ context.Context, c *call) error {

@@ -11,8 +11,8 @@ import (
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
-// written reads results.json from a folder of reports.
-func written(t *testing.T, folder string) (results []reports.Result) {
+// readResults reads results.json from a report folder.
+func readResults(t *testing.T, folder string) (results []reports.Result) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(folder, "results.json"))
 	if err != nil {
@@ -25,24 +25,25 @@ func written(t *testing.T, folder string) (results []reports.Result) {
 	return document.Results
 }
 
-func TestAReportIsWrittenBesideWhatIsPrinted(t *testing.T) {
+func TestReportFlagKeepsTheNormalOutput(t *testing.T) {
 	folder := filepath.Join(t.TempDir(), "new", "folder")
 	_, plain, _ := simrun("--scenario", "no-faults")
-	exit, out, problems := simrun("--scenario", "no-faults", "--report", folder)
-	if exit != exitHolds || problems != "" || !strings.HasPrefix(out, plain) || !strings.Contains(out[len(plain):], "report    open "+folder) {
-		t.Errorf("exit %d, %s; after what is printed without a report comes %q", exit, problems, strings.TrimPrefix(out, plain))
+	exit, out, stderr := simrun("--scenario", "no-faults", "--report", folder)
+	if exit != exitHolds || stderr != "" || !strings.HasPrefix(out, plain) ||
+		!strings.Contains(out[len(plain):], "report    open "+folder) {
+		t.Errorf("exit %d, %s; after what is printed without a report comes %q", exit, stderr, strings.TrimPrefix(out, plain))
 	}
-	if results := written(t, folder); len(results) != 1 || results[0].Runs != 1 || results[0].Status() != reports.Holds {
+	if results := readResults(t, folder); len(results) != 1 || results[0].Runs != 1 || results[0].Status() != reports.Holds {
 		t.Errorf("%+v", results)
 	}
 }
 
 func TestASweepReportsEachVariant(t *testing.T) {
 	folder := t.TempDir()
-	if exit, _, problems := simrun("--scenario", "no-faults", "--variant", "all", "--runs", "3", "--report", folder); exit != exitHolds {
-		t.Fatal(problems)
+	if exit, _, stderr := simrun("--scenario", "no-faults", "--variant", "all", "--runs", "3", "--report", folder); exit != exitHolds {
+		t.Fatal(stderr)
 	}
-	results := written(t, folder)
+	results := readResults(t, folder)
 	if len(results) != 8 || slices.ContainsFunc(results, func(r reports.Result) bool { return r.Runs != 3 || len(r.Checks) < 18 }) {
 		t.Errorf("%d results", len(results))
 	}
@@ -50,7 +51,7 @@ func TestASweepReportsEachVariant(t *testing.T) {
 
 // checkFailures reads the report of a search that has found retry-not-unique.
 func checkFailures(t *testing.T, folder string) {
-	violated, result := 0, written(t, folder)[0]
+	violated, result := 0, readResults(t, folder)[0]
 	if result.Failed == 0 || result.Failed > result.Runs {
 		t.Errorf("%d of %d runs failed", result.Failed, result.Runs)
 	}
@@ -67,8 +68,9 @@ func checkFailures(t *testing.T, folder string) {
 	}
 }
 
-func TestAFolderThatCannotBeIsRefusedFirst(t *testing.T) {
-	if exit, _, problems := simrun("--scenario", "no-faults", "--report", "main.go/x"); exit != exitUsage || !strings.Contains(problems, "main.go") {
-		t.Errorf("exit %d, %s", exit, problems)
+func TestInvalidReportFolderIsRejected(t *testing.T) {
+	if exit, _, stderr := simrun("--scenario", "no-faults", "--report", "main.go/x"); exit != exitUsage ||
+		!strings.Contains(stderr, "main.go") {
+		t.Errorf("exit %d, %s", exit, stderr)
 	}
 }

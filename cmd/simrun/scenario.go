@@ -54,7 +54,7 @@ func (o *scenarioOptions) define(f *flagSet) {
 	f.text(&o.variant, "variant", "V", `a configuration from "simrun list", or all`)
 	f.text(&o.guard, "guard", "G", "idempotency guard: none, redis, mongodb, postgres or postgres-claim-alone")
 	f.seed(&o.Seed, "random seed")
-	f.number(&o.Runs, "runs", 1, mostRuns, "number of consecutive seeds")
+	f.number(&o.Runs, "runs", 1, maxRuns, "number of consecutive seeds")
 	f.text((*string)(&o.Schedule), "schedule", "S", "task order: listed (FIFO; default for one run), "+
 		"seeded (random; default for many), slow (random, with delays) or priorities (PCT)")
 	f.text(&o.through, "through", "WAY", "model, or driver to use the official MongoDB driver")
@@ -66,22 +66,22 @@ func (o *scenarioOptions) define(f *flagSet) {
 }
 
 func (o *scenarioOptions) run(_ context.Context, c *call) error {
-	return verdict(o.Run(c.out, c.problems))
+	return verdict(o.Run(c.out, c.stderr))
 }
 
 func (o *scenarioOptions) check(*call) (err error) {
 	r := &o.Scenario
 	if r.Scenario, err = scenarios.Lookup(o.name); err != nil {
-		if meant := suggestion(o.name, scenarioNames()); meant != "" {
-			return fmt.Errorf("--scenario %q%s \"simrun list\" shows all", o.name, meant)
+		if hint := suggestion(o.name, scenarioNames()); hint != "" {
+			return fmt.Errorf("--scenario %q%s \"simrun list\" shows all", o.name, hint)
 		}
 		return err
 	}
 	if r.Variants, err = parseVariants(o.variant); err != nil {
 		return err
 	}
-	if r.Runs*len(r.Variants) > mostRuns {
-		return fmt.Errorf("--runs %d in %d variants; allowed: %d in all", r.Runs, len(r.Variants), mostRuns)
+	if r.Runs*len(r.Variants) > maxRuns {
+		return fmt.Errorf("--runs %d in %d variants; allowed: %d in all", r.Runs, len(r.Variants), maxRuns)
 	}
 	if r.Seed+uint64(r.Runs-1) < r.Seed {
 		return fmt.Errorf("--seed %d with --runs %d goes beyond the largest seed, %d", r.Seed, r.Runs, uint64(math.MaxUint64))
@@ -115,17 +115,17 @@ func (o *scenarioOptions) check(*call) (err error) {
 	return nil
 }
 
-// checkWritable says before a long run, rather than after it, that the file cannot be written. What
-// it creates for that it removes again.
+// checkWritable detects an unwritable file before a long run, not after it. It removes the file if
+// it had to create it.
 func checkWritable(path string) error {
 	if path == "" {
 		return nil
 	}
-	info, missing := os.Lstat(path)
-	if missing == nil {
+	info, statErr := os.Lstat(path)
+	if statErr == nil {
 		if info.Mode()&os.ModeSymlink != 0 {
-			info, missing = os.Stat(path)
-			if missing != nil {
+			info, statErr = os.Stat(path)
+			if statErr != nil {
 				return fmt.Errorf("%s is a link to nothing", path)
 			}
 		}
@@ -137,7 +137,7 @@ func checkWritable(path string) error {
 	if err != nil {
 		return err
 	}
-	if err := file.Close(); err != nil || missing == nil {
+	if err := file.Close(); err != nil || statErr == nil {
 		return err
 	}
 	return os.Remove(path)

@@ -23,21 +23,21 @@ type selfcheckOptions struct {
 }
 
 func (o *selfcheckOptions) define(f *flagSet) {
-	f.number(&o.runs, "runs", 1, mostRuns, "number of runs")
+	f.number(&o.runs, "runs", 1, maxRuns, "number of runs")
 	f.seed(&o.seed, "random seed")
 	f.text(&o.with, "with", "FILE", "also compare with this build of simrun")
 }
 
 func (o *selfcheckOptions) run(_ context.Context, c *call) error {
-	return verdict(campaign.Selfcheck(o.seed, o.runs, o.with, c.out, c.problems))
+	return verdict(campaign.Selfcheck(o.seed, o.runs, o.with, c.out, c.stderr))
 }
 
-// planted lets tests add nondeterminism to the children of selfcheck.
-var planted scenarios.Bug
+// injectedBug lets tests add nondeterminism to the children of selfcheck.
+var injectedBug scenarios.Bug
 
-var testifyCommand = &command{
+var selfcheckChildCommand = &command{
 	use: "testify", raw: true, args: anyOperands,
 	new: withoutFlags(func(_ context.Context, c *call) error {
-		return campaign.SelfcheckChild(c.args, planted, c.out)
+		return campaign.SelfcheckChild(c.args, injectedBug, c.out)
 	}).new,
 }

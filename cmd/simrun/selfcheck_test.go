@@ -20,13 +20,12 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// leaks are ways in which a run can depend on something that is not its plan and seed. Each returns
-// a value that should be the same in every process, and is not.
+// leaks are sources of nondeterminism. Each returns a value that differs between processes.
 var leaks = map[string]func() any{
 	"the wall clock":             func() any { return time.Now().UnixNano() },
 	"the global random source":   func() any { return rand.Int64() },
 	"a seed of hash/maphash":     func() any { return int64(maphash.String(maphash.MakeSeed(), "fencepost") >> 1) },
-	"the order of a map":         func() any { return firstOf(map[string]int{"a": 1, "b": 2, "c": 3, "d": 4, "e": 5}) },
+	"the order of a map":         func() any { return iterationOrder(map[string]int{"a": 1, "b": 2, "c": 3, "d": 4, "e": 5}) },
 	"an address":                 func() any { return fmt.Sprintf("%p", new(int)) },
 	"the ID of the process":      func() any { return int64(os.Getpid()) },
 	"GOMAXPROCS":                 func() any { return int64(runtime.GOMAXPROCS(0)) },
@@ -35,7 +34,7 @@ var leaks = map[string]func() any{
 	"which goroutine runs first": func() any { return race() },
 }
 
-func firstOf(m map[string]int) string {
+func iterationOrder(m map[string]int) string {
 	var names strings.Builder
 	for name := range m {
 		names.WriteString(name)
@@ -49,7 +48,7 @@ func allocated() uint64 {
 	return stats.TotalAlloc + uint64(debug.SetGCPercent(debug.SetGCPercent(-1))+1)
 }
 
-// race lets goroutines finish in any order.
+// race returns the order in which goroutines finish.
 func race() string {
 	var order strings.Builder
 	var mutex sync.Mutex
@@ -68,13 +67,13 @@ func race() string {
 	return order.String()
 }
 
-// leaking adds what leaks to each event that is published.
-type leaking struct {
+// leakyStore adds the leaked value to each published event.
+type leakyStore struct {
 	store.Store
 	leak func() any
 }
 
-func (l leaking) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+func (l leakyStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	if c.Point == protocol.Publish {
 		c.Update = append(bson.D{}, c.Update...)
 		c.Update = append(c.Update, bson.E{Key: "$set", Value: bson.D{{Key: "leaked", Value: l.leak()}}})
@@ -82,23 +81,23 @@ func (l leaking) Run(ctx context.Context, c store.Command) (store.Reply, error) 
 	return l.Store.Run(ctx, c)
 }
 
-// plant is called in a child process of the test.
-func plant(name string) {
+// injectLeak is called in a child process of the test.
+func injectLeak(name string) {
 	if leak := leaks[name]; leak != nil {
-		planted = scenarios.Bug{Decorate: func(_ string, inner store.Store) store.Store { return leaking{inner, leak} }}
+		injectedBug = scenarios.Bug{Decorate: func(_ string, inner store.Store) store.Store { return leakyStore{inner, leak} }}
 	}
 }
 
-func TestSelfcheckFindsEveryPlantedLeakAndNamesTheStep(t *testing.T) {
+func TestSelfcheckFindsInjectedNondeterminism(t *testing.T) {
 	for name := range leaks {
 		if !*allCases && name != "the wall clock" && name != "the order of a map" {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("SIMRUN_LEAK", name)
-			exit, out, problems := simrun("selfcheck", "--runs", "6")
+			exit, out, stderr := simrun("selfcheck", "--runs", "6")
 			if exit != exitViolated || !strings.Contains(out, "first difference") && !strings.Contains(out, "is intermittent") {
-				t.Errorf("exit %d, %s%s", exit, out, problems)
+				t.Errorf("exit %d, %s%s", exit, out, stderr)
 			}
 			stored := strings.Contains(out, `"point":"event.publish"`) || strings.Contains(out, `"point":"driver.commitTransaction"`)
 			if name == "the wall clock" && !stored {
@@ -107,7 +106,7 @@ func TestSelfcheckFindsEveryPlantedLeakAndNamesTheStep(t *testing.T) {
 		})
 	}
 	t.Setenv("SIMRUN_LEAK", "")
-	if exit, out, problems := simrun("selfcheck", "--runs", "6"); exit != exitHolds || !strings.Contains(out, "no difference") {
-		t.Errorf("without a leak: exit %d, %s%s", exit, out, problems)
+	if exit, out, stderr := simrun("selfcheck", "--runs", "6"); exit != exitHolds || !strings.Contains(out, "no difference") {
+		t.Errorf("without a leak: exit %d, %s%s", exit, out, stderr)
 	}
 }

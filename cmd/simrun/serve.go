@@ -43,11 +43,11 @@ func (o *serveOptions) run(ctx context.Context, c *call) error {
 	if o.child {
 		chaos.EndWithParent()
 	}
-	out, problems := c.out, c.problems
+	out, stderr := c.out, c.stderr
 	server := wire.NewServer(wire.Options{
-		Model: o.model(), Report: func(err error) { fmt.Fprintf(problems, "simrun: %v\n", err) },
+		Model: o.model(), Report: func(err error) { fmt.Fprintf(stderr, "simrun: %v\n", err) },
 		Faults: o.faults, Struck: func(fault wire.Fault, command string) {
-			fmt.Fprintf(problems, "simrun: fault %s %s\n", fault.Kind, command)
+			fmt.Fprintf(stderr, "simrun: fault %s %s\n", fault.Kind, command)
 		},
 	})
 	defer server.Close()
@@ -56,26 +56,27 @@ func (o *serveOptions) run(ctx context.Context, c *call) error {
 			return fmt.Errorf("serve: --load: %w", err)
 		}
 	}
-	listeners, err := o.open(ctx)
+	listeners, err := o.openListeners(ctx)
 	if err != nil {
 		return err
 	}
 	if ip := net.ParseIP(o.host); o.host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-		fmt.Fprintf(problems, "simrun: %s can be reached from other machines, by anybody: there are no passwords and no encryption\n", listeners[0].Addr())
+		fmt.Fprintf(stderr,
+			"simrun: %s can be reached from other machines, by anybody: there are no passwords and no encryption\n",
+			listeners[0].Addr())
 	}
 	fmt.Fprintf(out, "serving the MongoDB model on %s\n", o.connectionString(listeners))
 	err = server.Serve(ctx, listeners...)
 	for _, fault := range server.Unstruck() {
-		fmt.Fprintf(problems, "simrun: fault not triggered: %v\n", fault)
+		fmt.Fprintf(stderr, "simrun: fault not triggered: %v\n", fault)
 	}
 	if o.dump != "" && err == nil {
-		server.Close() // what clients were told is stored must be in the dump
+		server.Close() // the dump must include every acknowledged write
 		err = dumps.Write(server, o.dump)
 	}
 	return err
 }
 
-// serveOptions is what the command line of serve says.
 type serveOptions struct {
 	host, name string
 	port       int
@@ -121,10 +122,10 @@ func (o *serveOptions) check(c *call) (err error) {
 	return o.checkTopology(c.flags.Changed("replica-set"))
 }
 
-// setName is what a replica set can be called here: what needs no escaping in a connection string.
+// setName matches the replica set names that need no escaping in a connection string.
 var setName = regexp.MustCompile(`^[A-Za-z0-9._-]+$`)
 
-// checkTopology refuses conflicting options. named: the replica set was given a name.
+// checkTopology rejects conflicting options. named is true if --replica-set was given.
 func (o *serveOptions) checkTopology(named bool) error {
 	highest := 65535 - (o.members - 1) // the last member must have a port too
 	switch {
@@ -159,9 +160,8 @@ func readFaults(path string) ([]wire.Fault, error) {
 	return plan, nil
 }
 
-// open listens for each member: on the port that was asked for and on those after it, or on free
-// ones.
-func (o *serveOptions) open(ctx context.Context) (listeners []net.Listener, err error) {
+// openListeners listens once per member: on consecutive ports, or on free ones for port 0.
+func (o *serveOptions) openListeners(ctx context.Context) (listeners []net.Listener, err error) {
 	for member := range o.members {
 		port := o.port
 		if port != 0 {

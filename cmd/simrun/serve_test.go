@@ -23,34 +23,34 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
 )
 
-// said collects what a server says while its clients are at work.
-type said struct {
+// syncBuffer collects a server's output while clients are running.
+type syncBuffer struct {
 	mu   sync.Mutex
 	text strings.Builder
 }
 
-func (s *said) Write(text []byte) (int, error) {
+func (s *syncBuffer) Write(text []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.text.Write(text)
 }
 
-func (s *said) String() string {
+func (s *syncBuffer) String() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.text.String()
 }
 
-// serving runs simrun serve on a free port until the test ends, and returns its connection string
-// and what it says meanwhile.
-func serving(t *testing.T, args ...string) (uri string, problems *said) {
+// startServer runs simrun serve on a free port until the test ends, and returns its connection
+// string and its stderr.
+func startServer(t *testing.T, args ...string) (uri string, stderr *syncBuffer) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	out, written := io.Pipe()
-	problems = &said{}
+	stderr = &syncBuffer{}
 	ended := make(chan error, 1)
 	go func() {
-		err := execute(ctx, append([]string{"serve", "--listen", "127.0.0.1:0"}, args...), written, problems)
+		err := execute(ctx, append([]string{"serve", "--listen", "127.0.0.1:0"}, args...), written, stderr)
 		_ = written.CloseWithError(err)
 		ended <- err
 	}()
@@ -64,7 +64,7 @@ func serving(t *testing.T, args ...string) (uri string, problems *said) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return line[strings.Index(line, "mongodb://") : len(line)-1], problems
+	return line[strings.Index(line, "mongodb://") : len(line)-1], stderr
 }
 
 func planFile(t *testing.T, plan string) string {
@@ -76,7 +76,7 @@ func planFile(t *testing.T, plan string) string {
 	return path
 }
 
-func connected(t *testing.T, uri string) *mongo.Client {
+func connect(t *testing.T, uri string) *mongo.Client {
 	t.Helper()
 	// Disconnect sometimes waits for the next heartbeat, which is usually ten seconds away.
 	client, err := mongo.Connect(options.Client().ApplyURI(uri).SetHeartbeatInterval(time.Second / 2))
@@ -87,28 +87,28 @@ func connected(t *testing.T, uri string) *mongo.Client {
 	return client
 }
 
-func TestServeLosesAReplyByPlanAndTheDriverSendsTheWriteAgain(t *testing.T) {
-	uri, problems := serving(t, "--faults", planFile(t, "# the first insert\nlose-reply command=insert\n"))
-	orders := connected(t, uri).Database("shop").Collection("orders")
+func TestDriverRetriesAWriteWhoseReplyServeDrops(t *testing.T) {
+	uri, stderr := startServer(t, "--faults", planFile(t, "# the first insert\nlose-reply command=insert\n"))
+	orders := connect(t, uri).Database("shop").Collection("orders")
 	if _, err := orders.InsertOne(t.Context(), bson.D{{Key: "_id", Value: 1}}); err != nil {
 		t.Fatal(err)
 	}
 	if n, err := orders.CountDocuments(t.Context(), bson.D{}); n != 1 || err != nil {
 		t.Errorf("%d orders, %v", n, err)
 	}
-	if problems.String() != "simrun: fault lose-reply insert\n" {
-		t.Errorf("it said %q", problems)
+	if stderr.String() != "simrun: fault lose-reply insert\n" {
+		t.Errorf("stderr: %q", stderr)
 	}
 }
 
-func TestTheFirstHelloOfAnyMemberListsAll(t *testing.T) {
-	for range 5 { // whether it does was a matter of luck once
-		uri, _ := serving(t, "--members", "3")
+func TestFirstHelloListsAllMembers(t *testing.T) {
+	for range 5 { // repeated to catch a race at startup
+		uri, _ := startServer(t, "--members", "3")
 		hosts := strings.Split(uri[len("mongodb://"):strings.Index(uri, "/?")], ",")
 		for _, host := range hosts {
 			var hello struct{ Hosts []string }
-			alone := connected(t, "mongodb://"+host+"/?directConnection=true")
-			if err := alone.Database("admin").RunCommand(t.Context(), bson.D{{Key: "hello", Value: 1}}).Decode(&hello); err != nil {
+			direct := connect(t, "mongodb://"+host+"/?directConnection=true")
+			if err := direct.Database("admin").RunCommand(t.Context(), bson.D{{Key: "hello", Value: 1}}).Decode(&hello); err != nil {
 				t.Fatal(err)
 			}
 			if !reflect.DeepEqual(hello.Hosts, hosts) {
@@ -118,7 +118,7 @@ func TestTheFirstHelloOfAnyMemberListsAll(t *testing.T) {
 	}
 }
 
-func TestServeRefusesOptionsThatCannotBe(t *testing.T) {
+func TestServeRejectsInvalidOptions(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		want string
@@ -140,9 +140,9 @@ func TestServeRefusesOptionsThatCannotBe(t *testing.T) {
 		{[]string{"--listen", "nowhere"}, `--listen "nowhere" is not HOST:PORT`},
 		{[]string{"now"}, `serve takes no arguments; got ["now"]`},
 	} {
-		exit, _, problems := simrun(append([]string{"serve"}, c.args...)...)
-		if exit != exitUsage || !strings.Contains(problems, c.want) {
-			t.Errorf("%v: exit %d, %s; want %q", c.args, exit, problems, c.want)
+		exit, _, stderr := simrun(append([]string{"serve"}, c.args...)...)
+		if exit != exitUsage || !strings.Contains(stderr, c.want) {
+			t.Errorf("%v: exit %d, %s; want %q", c.args, exit, stderr, c.want)
 		}
 	}
 }
@@ -159,20 +159,21 @@ func node(t *testing.T, folder, uri, step string, argument, result any) {
 	defer cancel()
 	command := exec.CommandContext(ctx, "node", "client.js", uri, step, text)
 	command.Dir = folder
-	var complaints strings.Builder
-	command.Stderr = &complaints
+	var stderr strings.Builder
+	command.Stderr = &stderr
 	out, err := command.Output()
 	if err != nil {
-		t.Fatalf("node client.js %s: %v\n%s", step, err, complaints.String())
+		t.Fatalf("node client.js %s: %v\n%s", step, err, stderr.String())
 	}
 	if err := json.Unmarshal(out, result); err != nil {
 		t.Fatalf("node client.js %s printed %q: %v", step, out, err)
 	}
 }
 
-// TestNodesDriver has MongoDB's driver for Node do on simrun serve what the engine's TypeScript
-// replicas would. It installs the driver, so it asks to be asked: FENCEPOST_NODE=1 go test
-// ./cmd/simrun -run Node -v
+// TestNodesDriver runs the operations of the engine's TypeScript replicas against simrun serve,
+// using MongoDB's Node driver. It installs the driver, so it is opt-in:
+//
+//	FENCEPOST_NODE=1 go test ./cmd/simrun -run Node -v
 func TestNodesDriver(t *testing.T) {
 	if os.Getenv("FENCEPOST_NODE") == "" {
 		t.Skip("SKIP: FENCEPOST_NODE is not set; with it, npm installs MongoDB's driver for Node, and it is run against simrun serve")
@@ -186,11 +187,10 @@ func TestNodesDriver(t *testing.T) {
 	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("npm install: %v\n%s", err, out)
 	}
-	// The first request for events gets no answer, so that the stream has to be resumed on another
-	// connection. (So early in its life the driver notices only with its next heartbeat that the
-	// server is there, after 10 s.)
-	uri, problems := serving(t, "--faults", planFile(t, "lose-request command=getMore collection=events"))
-	client := connected(t, uri)
+	// The first getMore is lost, so the stream must resume on another connection. A newly started
+	// driver rediscovers the server only at its next heartbeat, after 10 s.
+	uri, stderr := startServer(t, "--faults", planFile(t, "lose-request command=getMore collection=events"))
+	client := connect(t, uri)
 
 	t.Run("creates the engine's indexes", func(t *testing.T) {
 		wanted := engineIndexes(t, client)
@@ -198,7 +198,8 @@ func TestNodesDriver(t *testing.T) {
 		node(t, folder, uri, "indexes", wanted, &listed)
 		for _, w := range wanted {
 			name := w[0].Value.(string)
-			if engines, nodes := indexNames(t, client, "app", name), indexNames(t, client, "node", name); !reflect.DeepEqual(engines, nodes) {
+			engines, nodes := indexesByName(t, client, "app", name), indexesByName(t, client, "node", name)
+			if !reflect.DeepEqual(engines, nodes) {
 				t.Errorf("%s: the engine made %v, node %v", name, engines, nodes)
 			}
 			if len(listed[name]) != len(w[1].Value.(bson.A))+1 {
@@ -213,9 +214,10 @@ func TestNodesDriver(t *testing.T) {
 		}
 		node(t, folder, uri, "watch", nil, &watched)
 		var resumed struct{ Keys []int }
-		node(t, folder, uri, "resume", bson.D{{Key: "token", Value: watched.Token}, {Key: "count", Value: 2}, {Key: "insertAt", Value: 1}}, &resumed)
-		if n := strings.Count(problems.String(), "fault lose-request getMore"); n != 1 {
-			t.Errorf("%d requests for events were lost; want 1: %s", n, problems)
+		node(t, folder, uri, "resume",
+			bson.D{{Key: "token", Value: watched.Token}, {Key: "count", Value: 2}, {Key: "insertAt", Value: 1}}, &resumed)
+		if n := strings.Count(stderr.String(), "fault lose-request getMore"); n != 1 {
+			t.Errorf("%d requests for events were lost; want 1: %s", n, stderr)
 		}
 		if watched.Key != 1 || !reflect.DeepEqual(resumed.Keys, []int{2, 3}) {
 			t.Errorf("saw %d, and after a restart of the client with the token %v; want 1, and then 2 and 3", watched.Key, resumed.Keys)
@@ -232,7 +234,7 @@ func TestNodesDriver(t *testing.T) {
 	})
 }
 
-// engineIndexes has an engine make its indexes, and returns them as another client would make them.
+// engineIndexes starts an engine and returns its indexes, in the form that createIndexes takes.
 func engineIndexes(t *testing.T, client *mongo.Client) (collections []bson.D) {
 	t.Helper()
 	database := client.Database("app")
@@ -275,8 +277,8 @@ func specifications(t *testing.T, client *mongo.Client, database, collection str
 	return all
 }
 
-// indexNames are the specifications by name.
-func indexNames(t *testing.T, client *mongo.Client, database, collection string) map[string]bson.D {
+// indexesByName returns the index specifications by name.
+func indexesByName(t *testing.T, client *mongo.Client, database, collection string) map[string]bson.D {
 	all := map[string]bson.D{}
 	for _, index := range specifications(t, client, database, collection) {
 		all[index[2].Value.(string)] = index
@@ -284,15 +286,15 @@ func indexNames(t *testing.T, client *mongo.Client, database, collection string)
 	return all
 }
 
-// TestTheDumpHasAllThatClientsWereToldIsStored ends the server while others write.
-func TestTheDumpHasAllThatClientsWereToldIsStored(t *testing.T) {
+// TestDumpIncludesEveryAcknowledgedWrite stops the server while clients write.
+func TestDumpIncludesEveryAcknowledgedWrite(t *testing.T) {
 	folder := t.TempDir()
 	var stored atomic.Int64
 	var writers sync.WaitGroup
 	test := t
 	t.Run("written", func(t *testing.T) {
-		uri, _ := serving(t, "--dump", folder)
-		client := connected(test, uri+"&serverSelectionTimeoutMS=100") // until the whole test ends
+		uri, _ := startServer(t, "--dump", folder)
+		client := connect(test, uri+"&serverSelectionTimeoutMS=100") // until the whole test ends
 		begun := make(chan struct{}, 1000)
 		for range 4 {
 			writers.Go(func() {
@@ -311,10 +313,10 @@ func TestTheDumpHasAllThatClientsWereToldIsStored(t *testing.T) {
 		for range 100 {
 			<-begun
 		}
-	}) // which ends the server
+	}) // the subtest's cleanup stops the server
 	writers.Wait()
-	uri, _ := serving(t, "--load", folder)
-	found, err := connected(t, uri).Database("shop").Collection("orders").CountDocuments(t.Context(), bson.D{})
+	uri, _ := startServer(t, "--load", folder)
+	found, err := connect(t, uri).Database("shop").Collection("orders").CountDocuments(t.Context(), bson.D{})
 	if err != nil || found < stored.Load() {
 		t.Errorf("%d of %d documents are in the dump, %v", found, stored.Load(), err)
 	}

@@ -24,7 +24,7 @@ ran out of budget are listed at the end.`,
 }
 
 func goTest(ctx context.Context, c *call) error {
-	child, err := overlay.Test(ctx, c.args, c.problems)
+	child, err := overlay.Test(ctx, c.args, c.stderr)
 	if err != nil {
 		return err
 	}
@@ -39,6 +39,6 @@ func goTest(ctx context.Context, c *call) error {
 		c.out = os.Stdout // wrapping would break the plans that users copy
 	}
 	status := c.runChild(child)
-	_, err = io.Copy(c.problems, notes) // stdout may be JSON
+	_, err = io.Copy(c.stderr, notes) // stdout may be JSON
 	return cmp.Or(status, err)
 }

@@ -7,7 +7,7 @@ import (
 	"runtime/debug"
 )
 
-// version is for builds from a checkout: that of the next release, or of this one.
+// version is reported by builds from a checkout: the current or the next release.
 const version = "v0.1.0"
 
 var versionCommand = &command{

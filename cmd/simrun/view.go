@@ -27,7 +27,7 @@ type viewOptions struct{ noBrowser bool }
 
 func (o *viewOptions) define(f *flagSet) {
 	f.toggle(&o.noBrowser, "no-browser", "only print the address")
-	f.plant()
+	f.defineMutant()
 }
 
 func (o *viewOptions) run(ctx context.Context, c *call) error {
@@ -42,7 +42,7 @@ func (o *viewOptions) run(ctx context.Context, c *call) error {
 	address := "http://" + listener.Addr().String() + "/"
 	fmt.Fprintf(c.out, "%s is at %s until you press Ctrl-C\n", c.args[0], address)
 	if !o.noBrowser {
-		openBrowser(address, c.problems)
+		openBrowser(address, c.stderr)
 	}
 	server := &http.Server{Handler: pages, ReadHeaderTimeout: 10 * time.Second}
 	stopped := context.AfterFunc(ctx, func() { _ = server.Close() })
@@ -56,15 +56,15 @@ func (o *viewOptions) run(ctx context.Context, c *call) error {
 // browsers are the commands that open an address, by operating system.
 var browsers = map[string][]string{"darwin": {"open"}, "windows": {"rundll32", "url.dll,FileProtocolHandler"}}
 
-func openBrowser(address string, problems io.Writer) {
+func openBrowser(address string, stderr io.Writer) {
 	command := browsers[runtime.GOOS]
 	if command == nil {
 		command = []string{"xdg-open"}
 	}
 	opener := exec.Command(command[0], append(command[1:], address)...)
 	if err := opener.Start(); err != nil {
-		fmt.Fprintf(problems, "simrun: no browser could be opened (%v): open the address yourself\n", err)
+		fmt.Fprintf(stderr, "simrun: no browser could be opened (%v): open the address yourself\n", err)
 		return
 	}
-	go func() { _ = opener.Wait() }() // so that no zombie stays
+	go func() { _ = opener.Wait() }() // reap the child
 }

@@ -13,15 +13,15 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/wire"
 )
 
-// What the pages show is what a reader sees who tries it: programs are built as they stand there,
-// and outputs are compared.
+// These tests build the programs in the docs as written, and compare the output shown with the real
+// output.
 
-// block is a piece of a page that is no prose.
+// block is a fenced code block.
 type block struct {
 	page, language, text string
 }
 
-// blocks are those of a page, in order.
+// blocks returns a page's code blocks, in order.
 func blocks(t *testing.T, page string) (all []block) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("../..", page))
@@ -36,34 +36,34 @@ func blocks(t *testing.T, page string) (all []block) {
 
 var (
 	spaces = regexp.MustCompile(`\s+`)
-	// steps of a timeline are left out on some pages
+	// Some pages omit a timeline's step numbers.
 	stepNumber = regexp.MustCompile(`^(\d+\.\d{3} s) \d+ `)
 )
 
-// showsAll fails the test unless the output has all lines of the block, in their order. "…" stands
-// for anything.
-func (b block) showsAll(t *testing.T, output string) {
+// expectIn fails the test unless the output has all lines of the block, in order. "…" matches
+// anything.
+func (b block) expectIn(t *testing.T, output string) {
 	t.Helper()
-	var said []string
+	var got []string
 	for line := range strings.Lines(output) {
-		said = append(said, spaces.ReplaceAllString(strings.TrimSpace(line), " "))
+		got = append(got, spaces.ReplaceAllString(strings.TrimSpace(line), " "))
 	}
 	next := 0
 	for line := range strings.Lines(b.text) {
 		line = spaces.ReplaceAllString(strings.TrimSpace(line), " ")
 		want := regexp.MustCompile(strings.ReplaceAll(regexp.QuoteMeta(line), "…", ".*") + "$")
-		for next < len(said) && !want.MatchString(said[next]) && !want.MatchString(stepNumber.ReplaceAllString(said[next], "$1 ")) {
+		for next < len(got) && !want.MatchString(got[next]) && !want.MatchString(stepNumber.ReplaceAllString(got[next], "$1 ")) {
 			next++
 		}
-		if next == len(said) {
+		if next == len(got) {
 			t.Fatalf("%s shows a line that is not in the output, or not in this place:\n%s\n\nThe output:\n%s", b.page, line, output)
 		}
 		next++
 	}
 }
 
-// TestWhatThePagesShowIsWhatTheCommandsSay knows each kind of text that a page can show.
-func TestWhatThePagesShowIsWhatTheCommandsSay(t *testing.T) {
+// TestDocumentedOutputMatchesTheCommands also fails for a text block that no test checks.
+func TestDocumentedOutputMatchesTheCommands(t *testing.T) {
 	pages, err := filepath.Glob("../../docs/*.md")
 	if err != nil {
 		t.Fatal(err)
@@ -77,21 +77,21 @@ func TestWhatThePagesShowIsWhatTheCommandsSay(t *testing.T) {
 				before = b
 				continue
 			}
-			_, notAPlan := faults.Parse(b.text)
-			_, notOfServe := wire.ParseFaults(b.text)
+			_, planErr := faults.Parse(b.text)
+			_, servePlanErr := wire.ParseFaults(b.text)
 			ran := command.FindStringSubmatch(before.text)
 			switch {
-			case notAPlan == nil, notOfServe == nil:
-			case strings.HasPrefix(b.text, "ACL "): // package redisstore tries it
+			case planErr == nil, servePlanErr == nil:
+			case strings.HasPrefix(b.text, "ACL "): // tested in package redisstore
 			case strings.HasPrefix(b.text, "serving the MongoDB model on "):
-				uri, _ := serving(t)
-				b.showsAll(t, "serving the MongoDB model on "+regexp.MustCompile(`:\d+/`).ReplaceAllString(uri, ":27027/"))
+				uri, _ := startServer(t)
+				b.expectIn(t, "serving the MongoDB model on "+regexp.MustCompile(`:\d+/`).ReplaceAllString(uri, ":27027/"))
 			case ran != nil:
-				exit, out, problems := simrun(shellWords(ran[1])...)
+				exit, out, stderr := simrun(shellWords(ran[1])...)
 				if exit != exitHolds {
-					t.Errorf("%s: exit %d, %s", ran[1], exit, problems)
+					t.Errorf("%s: exit %d, %s", ran[1], exit, stderr)
 				}
-				b.showsAll(t, out)
+				b.expectIn(t, out)
 				compared++
 			case before.language == "go": // a program, which the next test runs
 			default:
@@ -104,12 +104,12 @@ func TestWhatThePagesShowIsWhatTheCommandsSay(t *testing.T) {
 	}
 }
 
-// TestTheProgramsOfThePageFailAsItSays builds the packages that a reader copies from the page, and
+// TestProgramsOfThePageFailAsDocumented builds the packages that a reader copies from the page, and
 // runs their tests.
-func TestTheProgramsOfThePageFailAsItSays(t *testing.T) {
+func TestProgramsOfThePageFailAsDocumented(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
-	program := map[string]string{} // files of the program, by where they seem to be
+	program := map[string]string{} // the overlay: virtual path to real path
 	shown := 0
 	for _, b := range blocks(t, "docs/test-your-own-code.md") {
 		switch {
@@ -118,17 +118,17 @@ func TestTheProgramsOfThePageFailAsItSays(t *testing.T) {
 			if strings.Contains(b.text, "*testing.T") {
 				name = "program_test.go"
 			}
-			place, err := filepath.Abs(filepath.Join("../../docs/program", name))
+			path, err := filepath.Abs(filepath.Join("../../docs/program", name))
 			if err != nil {
 				t.Fatal(err)
 			}
-			program[place] = filepath.Join(t.TempDir(), name)
-			if err := os.WriteFile(program[place], []byte(b.text), 0o600); err != nil {
+			program[path] = filepath.Join(t.TempDir(), name)
+			if err := os.WriteFile(program[path], []byte(b.text), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		case b.language == "text":
 			if shown == 0 || *allCases {
-				b.showsAll(t, fails(t, folder, program))
+				b.expectIn(t, runFailingTests(t, folder, program))
 			}
 			program = map[string]string{}
 			shown++
@@ -139,8 +139,8 @@ func TestTheProgramsOfThePageFailAsItSays(t *testing.T) {
 	}
 }
 
-// fails runs the tests of a program, which must fail, and returns what they say.
-func fails(t *testing.T, folder string, program map[string]string) string {
+// runFailingTests runs a program's tests, which must fail, and returns their output.
+func runFailingTests(t *testing.T, folder string, program map[string]string) string {
 	t.Helper()
 	overlay, err := json.Marshal(map[string]any{"Replace": program})
 	if err != nil {
@@ -152,15 +152,15 @@ func fails(t *testing.T, folder string, program map[string]string) string {
 	}
 	build := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-w", "-overlay", files, "-o", binary, "./docs/program")
 	build.Dir = "../.."
-	if said, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, said)
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
 	}
 	run := exec.Command(binary)
 	run.Dir = folder
-	run.Env = append(os.Environ(), "FENCEPOST_BUDGET=5m") // what is found must not depend on how busy the machine is
-	said, err := run.CombinedOutput()
+	run.Env = append(os.Environ(), "FENCEPOST_BUDGET=5m") // independent of machine load
+	out, err := run.CombinedOutput()
 	if err == nil {
-		t.Fatalf("the test passes, and the page shows how it fails:\n%s", said)
+		t.Fatalf("the test passes, and the page shows how it fails:\n%s", out)
 	}
-	return string(said)
+	return string(out)
 }
