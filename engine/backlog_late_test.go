@@ -16,19 +16,19 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// Discovery restamps the first page of a backlog, and fails to create its deliveries. That page now
-// comes after all other events. A caller who waits for an empty backlog must wait for it.
+// Discovery restamps the first page of a backlog and fails to create its deliveries. That page now
+// sorts after all other events. A caller that waits for an empty backlog must wait for it too.
 func TestTheBacklogCountsRestampedEventsThatHaveNoDelivery(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
-		creates, open := 0, false
+		creates, recovered := 0, false
 		eng, err := p.Open(ctx, engine.Options{
 			ConsumerGroup: "billing", DiscoveryBatch: 2, OnError: func(error) {},
-			Store: picky{p.Store(), 13, func(c store.Command) bool {
+			Store: refusingStore{p.Store(), 13, func(c store.Command) bool {
 				if c.Point != protocol.DeliveryCreate {
 					return false
 				}
 				creates++
-				return !open && (creates == 1 || creates > 3)
+				return !recovered && (creates == 1 || creates > 3)
 			}},
 		})
 		if err != nil {
@@ -43,7 +43,7 @@ func TestTheBacklogCountsRestampedEventsThatHaveNoDelivery(t *testing.T) {
 		for _, want := range []engine.Backlog{{Undiscovered: 2, Age: 30 * time.Second}, {}} {
 			err = errors.Join(err, p.Sleep(ctx, 10*time.Second))
 			got, failed := eng.Backlog(ctx)
-			want.Topic, open = orders.Name(), true
+			want.Topic, recovered = orders.Name(), true
 			if err = errors.Join(err, failed); err != nil || got[0] != want || *handled != 6-want.Undiscovered {
 				t.Errorf("%d of 6 handled, and the backlog is %+v, %v; want %+v", *handled, got, err, want)
 			}
@@ -75,14 +75,14 @@ func TestTheBacklogIsNotEmptyWhileRestampedEventsAreUnchecked(t *testing.T) {
 	})
 }
 
-// tornCount runs the parts of the backlog's query one by one, and pauses before one of them.
-type tornCount struct {
+// splitCountStore runs the backlog query in two parts, and pauses between them.
+type splitCountStore struct {
 	store.Store
 	before int
 	pause  func()
 }
 
-func (s tornCount) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+func (s splitCountStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	if c.Point != protocol.BacklogCount {
 		return s.Store.Run(ctx, c)
 	}
@@ -102,7 +102,7 @@ func TestTheBacklogCountsAnEventThatIsDiscoveredDuringItsQuery(t *testing.T) {
 		inside(t, func(ctx context.Context, p *sim.Process) {
 			eng, err := p.Open(ctx, engine.Options{
 				ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled,
-				Store: tornCount{p.Store(), part, func() { _ = p.Sleep(ctx, 5*time.Second) }},
+				Store: splitCountStore{p.Store(), part, func() { _ = p.Sleep(ctx, 5*time.Second) }},
 			})
 			publisher, failed := p.Open(ctx, engine.Options{ConsumerGroup: "shop"})
 			if err = errors.Join(err, failed); err != nil {
@@ -112,8 +112,8 @@ func TestTheBacklogCountsAnEventThatIsDiscoveredDuringItsQuery(t *testing.T) {
 				func(context.Context, engine.Event[int]) error { return errors.New("not yet") })
 			err = errors.Join(err, p.Sleep(ctx, time.Second))
 			_, failed = orders.Publish(ctx, publisher, 1)
-			got, unknown := eng.Backlog(ctx)
-			if err = errors.Join(err, failed, unknown); err != nil || got[0].Undiscovered+got[0].Waiting == 0 {
+			got, backlogErr := eng.Backlog(ctx)
+			if err = errors.Join(err, failed, backlogErr); err != nil || got[0].Undiscovered+got[0].Waiting == 0 {
 				t.Errorf("discovered before part %d: %+v, %v", part, got, err)
 			}
 		})
@@ -125,7 +125,7 @@ func TestARestampDoesNotResetTheAgeOfTheBacklog(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{
 			ConsumerGroup: "billing", OnError: func(error) {},
-			Store: picky{p.Store(), 13, func(c store.Command) bool { return c.Point == protocol.EventSettle }},
+			Store: refusingStore{p.Store(), 13, func(c store.Command) bool { return c.Point == protocol.EventSettle }},
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -21,17 +21,19 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// TestTheBacklogTellsWhatWaitsBehindAFailingHead publishes to an ordered topic whose second event
-// fails, for good or until its next try.
-func TestTheBacklogTellsWhatWaitsBehindAFailingHead(t *testing.T) {
+// The topic's second event fails, permanently or until its retry.
+func TestBacklogCountsEventsBehindAFailingHead(t *testing.T) {
 	for _, c := range []struct {
-		name    string
-		options engine.SubscribeOptions
-		takes   time.Duration // the handler of the third
-		want    engine.Backlog
+		name     string
+		options  engine.SubscribeOptions
+		duration time.Duration // of the third event's handler
+		want     engine.Backlog
 	}{
 		{"a retry", engine.SubscribeOptions{RetryDelay: time.Hour}, 0, engine.Backlog{Waiting: 4, Age: 20 * time.Second}},
-		{"the end", engine.SubscribeOptions{MaxRetries: engine.NoRetries}, time.Minute, engine.Backlog{Waiting: 2, Running: 1, Failed: 1, Age: 20 * time.Second}},
+		{
+			"the end", engine.SubscribeOptions{MaxRetries: engine.NoRetries}, time.Minute,
+			engine.Backlog{Waiting: 2, Running: 1, Failed: 1, Age: 20 * time.Second},
+		},
 		{"nothing", engine.SubscribeOptions{Unordered: true, MaxRetries: engine.NoRetries}, 0, engine.Backlog{Failed: 1}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -46,7 +48,7 @@ func TestTheBacklogTellsWhatWaitsBehindAFailingHead(t *testing.T) {
 					case 1:
 						return errors.New("declined")
 					case 2:
-						return sim.Sleep(ctx, c.takes)
+						return sim.Sleep(ctx, c.duration)
 					}
 					return nil
 				})
@@ -69,8 +71,7 @@ func TestTheBacklogTellsWhatWaitsBehindAFailingHead(t *testing.T) {
 	}
 }
 
-// TestTheMeterSeesTheBacklogUntilTheEngineCloses collects as an exporter does.
-func TestTheMeterSeesTheBacklogUntilTheEngineCloses(t *testing.T) {
+func TestMeterObservesBacklogUntilClose(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		reader := metric.NewManualReader()
 		collect := func() map[string]float64 {
@@ -116,7 +117,7 @@ func TestTheMeterSeesTheBacklogUntilTheEngineCloses(t *testing.T) {
 		}
 		other, failure := p.Open(ctx, engine.Options{ConsumerGroup: "another"})
 		if err = errors.Join(err, failure); err == nil {
-			_, err = orders.PublishAll(ctx, other, make([]engine.Message[int], 4)) // the first engine does not hear of them
+			_, err = orders.PublishAll(ctx, other, make([]engine.Message[int], 4)) // the first engine is not notified
 		}
 		if err = errors.Join(err, p.Sleep(ctx, 10*time.Second)); err != nil {
 			t.Error(err)
@@ -132,14 +133,13 @@ func TestTheMeterSeesTheBacklogUntilTheEngineCloses(t *testing.T) {
 			t.Error(err)
 		}
 		if seen := collect(); len(seen) != 0 {
-			t.Errorf("a closed engine tells %v", seen)
+			t.Errorf("a closed engine reports %v", seen)
 		}
 	})
 }
 
-// TestEventsCountAsUndiscoveredUntilSomebodyTakesThemIn looks from a process whose group is not
-// there yet.
-func TestEventsCountAsUndiscoveredUntilSomebodyTakesThemIn(t *testing.T) {
+// The backlog is read right after subscribing, before discovery has caught up.
+func TestBacklogCountsUndiscoveredEvents(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 		if err != nil {
@@ -161,11 +161,16 @@ func TestEventsCountAsUndiscoveredUntilSomebodyTakesThemIn(t *testing.T) {
 	})
 }
 
-func TestTheAgeOfTheBacklogIsThatOfTheOldestEvent(t *testing.T) {
+func TestBacklogAgeIsThatOfTheOldestEvent(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled, PollInterval: time.Hour})
+		eng, err := p.Open(ctx, engine.Options{
+			ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled, PollInterval: time.Hour,
+		})
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{RetryDelay: time.Hour}, func(context.Context, engine.Event[int]) error { return errors.New("not yet") })
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{RetryDelay: time.Hour},
+				func(context.Context, engine.Event[int]) error {
+					return errors.New("not yet")
+				})
 		}
 		if err == nil {
 			_, err = orders.Publish(ctx, eng, 1)
@@ -179,7 +184,7 @@ func TestTheAgeOfTheBacklogIsThatOfTheOldestEvent(t *testing.T) {
 			_, err = orders.Subscribe(ctx, other, engine.SubscribeOptions{}, handle)
 		}
 		if err == nil {
-			_, err = orders.Publish(ctx, other, 2) // the first engine does not hear of it
+			_, err = orders.Publish(ctx, other, 2) // the first engine is not notified
 		}
 		err = errors.Join(err, p.Sleep(ctx, time.Second))
 		backlog, failure := eng.Backlog(ctx)
@@ -190,9 +195,9 @@ func TestTheAgeOfTheBacklogIsThatOfTheOldestEvent(t *testing.T) {
 	})
 }
 
-// TestEventsThatOthersHaveTakenInAreNotUndiscovered asks a process that has not looked for an hour.
-// Of three events, one was handled, one has failed, and one is being handled.
-func TestEventsThatOthersHaveTakenInAreNotUndiscovered(t *testing.T) {
+// The backlog is read by a process that polls only once an hour. Of three events, one has
+// succeeded, one has failed, and one is running.
+func TestBacklogCountsEventsDiscoveredByOtherReplicas(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -208,7 +213,9 @@ func TestEventsThatOthersHaveTakenInAreNotUndiscovered(t *testing.T) {
 		return nil
 	}
 	w.Add("asleep", func(ctx context.Context, p *sim.Process) error {
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled, PollInterval: time.Hour})
+		eng, err := p.Open(ctx, engine.Options{
+			ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled, PollInterval: time.Hour,
+		})
 		if err == nil {
 			_, err = orders.Subscribe(ctx, eng, options, work)
 		}
@@ -237,24 +244,24 @@ func TestEventsThatOthersHaveTakenInAreNotUndiscovered(t *testing.T) {
 	w.Run()
 }
 
-// clinging is a meter that keeps its callback.
-type clinging struct {
+// stickyMeter is a meter that fails to unregister its callback.
+type stickyMeter struct {
 	noop.Meter
 	noop.Registration
 	collect otel.Callback
 }
 
-func (c *clinging) RegisterCallback(f otel.Callback, _ ...otel.Observable) (otel.Registration, error) {
+func (c *stickyMeter) RegisterCallback(f otel.Callback, _ ...otel.Observable) (otel.Registration, error) {
 	c.collect = f
 	return c, nil
 }
 
-func (c *clinging) Unregister() error { return errors.New("never") }
+func (c *stickyMeter) Unregister() error { return errors.New("never") }
 
-// TestWhoAsksForTheBacklogIsToldWhyThereIsNone loses the first of several topics, and then closes.
-func TestWhoAsksForTheBacklogIsToldWhyThereIsNone(t *testing.T) {
+// The query fails for the first of several topics. Then the engine closes.
+func TestBacklogErrorsReachTheCaller(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
-		meter, refusals, told := &clinging{}, 0, []error(nil)
+		meter, refusals, reported := &stickyMeter{}, 0, []error(nil)
 		refuses := func(c store.Command) bool {
 			if c.Point != protocol.BacklogCount || refusals == 0 {
 				return false
@@ -263,12 +270,14 @@ func TestWhoAsksForTheBacklogIsToldWhyThereIsNone(t *testing.T) {
 			return true
 		}
 		eng, err := p.Open(ctx, engine.Options{
-			ConsumerGroup: "billing", Meter: meter, Store: picky{p.Store(), 13, refuses}, OnError: func(err error) { told = append(told, err) },
+			ConsumerGroup: "billing", Meter: meter, Store: refusingStore{p.Store(), 13, refuses},
+			OnError: func(err error) { reported = append(reported, err) },
 		})
 		for _, name := range []string{"b", "gone", "a"} {
 			if err == nil {
 				var subscription *engine.Subscription
-				if subscription, err = engine.NewTopic[int](name).Subscribe(ctx, eng, engine.SubscribeOptions{}, handle); err == nil && name == "gone" {
+				if subscription, err = engine.NewTopic[int](name).Subscribe(ctx, eng, engine.SubscribeOptions{},
+					handle); err == nil && name == "gone" {
 					subscription.Unsubscribe()
 				}
 			}
@@ -280,17 +289,17 @@ func TestWhoAsksForTheBacklogIsToldWhyThereIsNone(t *testing.T) {
 		if all, err := eng.Backlog(ctx); err != nil || len(all) != 2 || all[0].Topic != "b" || all[1].Topic != "a" {
 			t.Errorf("got %v, %v; want the topics b and a", all, err)
 		}
-		for who, ask := range map[string]func() error{
+		for caller, query := range map[string]func() error{
 			"Backlog":   func() error { _, err := eng.Backlog(ctx); return err },
 			"the meter": func() error { return meter.collect(ctx, noop.Observer{}) },
 		} {
-			if refusals = 1; !store.HasCode(ask(), 13) {
-				t.Errorf("%s does not tell that the database refuses", who)
+			if refusals = 1; !store.HasCode(query(), 13) {
+				t.Errorf("%s does not return the database's error", caller)
 			}
 		}
 		err = errors.Join(eng.Close(ctx), eng.Close(ctx), meter.collect(ctx, noop.Observer{}))
-		if err != nil || len(told) != 1 || !strings.Contains(told[0].Error(), "never") {
-			t.Errorf("closed with %v; %v was reported, want once that the meter goes on", err, told)
+		if err != nil || len(reported) != 1 || !strings.Contains(reported[0].Error(), "never") {
+			t.Errorf("closed with %v; %v was reported, want one Unregister error", err, reported)
 		}
 		if _, err := eng.Backlog(ctx); !errors.Is(err, engine.ErrClosed) {
 			t.Errorf("got %v, want ErrClosed", err)
@@ -298,28 +307,28 @@ func TestWhoAsksForTheBacklogIsToldWhyThereIsNone(t *testing.T) {
 	})
 }
 
-// hasty is a Store that counts the backlog to three, which takes less time.
-type hasty struct{ store.Store }
+// lowLimitStore caps backlog counts at three, to keep the test fast.
+type lowLimitStore struct{ store.Store }
 
-func (h hasty) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+func (h lowLimitStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	if c.Point == protocol.BacklogCount {
-		c.Pipeline = toThree(c.Pipeline).([]bson.D)
+		c.Pipeline = lowerLimit(c.Pipeline).([]bson.D)
 	}
 	return h.Store.Run(ctx, c)
 }
 
-func toThree(part any) any {
+func lowerLimit(part any) any {
 	switch part := part.(type) {
 	case []bson.D:
 		changed := make([]bson.D, len(part))
 		for i, stage := range part {
-			changed[i] = toThree(stage).(bson.D)
+			changed[i] = lowerLimit(stage).(bson.D)
 		}
 		return changed
 	case bson.D:
 		changed := make(bson.D, len(part))
 		for i, field := range part {
-			changed[i] = bson.E{Key: field.Key, Value: toThree(field.Value)}
+			changed[i] = bson.E{Key: field.Key, Value: lowerLimit(field.Value)}
 		}
 		return changed
 	case int32:
@@ -330,12 +339,12 @@ func toThree(part any) any {
 	return part
 }
 
-// TestTheBacklogIsCountedToItsLimit stores more than that, the oldest last. One event was taken in,
-// and has got another stamp since.
-func TestTheBacklogIsCountedToItsLimit(t *testing.T) {
+// More deliveries than the cap are stored, the oldest last. One event was restamped after its
+// discovery.
+func TestBacklogCountIsCapped(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{
-			ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled, PollInterval: time.Hour, Store: hasty{p.Store()},
+			ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled, PollInterval: time.Hour, Store: lowLimitStore{p.Store()},
 		})
 		if err == nil {
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, handle)
@@ -347,7 +356,10 @@ func TestTheBacklogIsCountedToItsLimit(t *testing.T) {
 		now := uint32(p.World().ServerNow().Unix())
 		_, failure := p.Store().Run(ctx, store.Command{
 			Kind: store.Update, Collection: "orionjs.pulse.events", Filter: bson.D{}, Pipeline: []bson.D{
-				{{Key: "$set", Value: bson.D{{Key: "firstSequence", Value: "$sequence"}, {Key: "sequence", Value: bson.Timestamp{T: now}}}}},
+				{{
+					Key:   "$set",
+					Value: bson.D{{Key: "firstSequence", Value: "$sequence"}, {Key: "sequence", Value: bson.Timestamp{T: now}}},
+				}},
 			},
 		})
 		err = errors.Join(err, failure)
@@ -363,7 +375,8 @@ func TestTheBacklogIsCountedToItsLimit(t *testing.T) {
 			for n := range uint32(4) {
 				id := fmt.Sprint(status, n)
 				err = errors.Join(err, insert(ctx, p, "deliveries", bson.D{
-					{Key: "_id", Value: id}, {Key: "eventId", Value: id}, {Key: "consumerGroup", Value: "billing"}, {Key: "topic", Value: orders.Name()},
+					{Key: "_id", Value: id}, {Key: "eventId", Value: id}, {Key: "consumerGroup", Value: "billing"},
+					{Key: "topic", Value: orders.Name()},
 					{Key: "status", Value: status}, {Key: "eventSequence", Value: bson.Timestamp{T: now - n}},
 				}))
 			}

@@ -14,11 +14,12 @@ import (
 func TestOptionsAtTheirBoundsAreAllowed(t *testing.T) {
 	day, century := 24*time.Hour, 100*365*24*time.Hour
 	for name, options := range map[string]engine.Options{
-		"least": {
-			PollInterval: time.Millisecond, LockTimeout: 30 * time.Millisecond, LegacyWindow: time.Second, EventRetention: 1, HistoryRetention: 1,
+		"minimum": {
+			PollInterval: time.Millisecond, LockTimeout: 30 * time.Millisecond, LegacyWindow: time.Second,
+			EventRetention: 1, HistoryRetention: 1,
 			Workers: 1, DiscoveryBatch: 1, ReconcileBatch: 1,
 		},
-		"most": {
+		"maximum": {
 			PollInterval: day, LockTimeout: day, LegacyWindow: day, EventRetention: century, HistoryRetention: century,
 			Workers: 10_000, DiscoveryBatch: 10_000, ReconcileBatch: 10_000,
 		},
@@ -32,7 +33,7 @@ func TestOptionsAtTheirBoundsAreAllowed(t *testing.T) {
 	}
 }
 
-func TestOptionsBeyondTheirBoundsAreRefused(t *testing.T) {
+func TestOptionsOutOfBoundsAreRejected(t *testing.T) {
 	day := 24 * time.Hour
 	for field, both := range map[string][2]engine.Options{
 		"Options.PollInterval":     {{PollInterval: time.Millisecond - 1}, {PollInterval: day + 1}},
@@ -48,13 +49,13 @@ func TestOptionsBeyondTheirBoundsAreRefused(t *testing.T) {
 			inside(t, func(ctx context.Context, p *sim.Process) {
 				options.ConsumerGroup = "billing"
 				_, err := p.Open(ctx, options)
-				wantConfiguration(t, err, field)
+				wantConfigurationError(t, err, field)
 			})
 		}
 	}
 }
 
-func TestSubscriptionsBeyondTheirBoundsAreRefused(t *testing.T) {
+func TestSubscribeOptionsOutOfBoundsAreRejected(t *testing.T) {
 	century := 100 * 365 * 24 * time.Hour
 	for field, all := range map[string][]engine.SubscribeOptions{
 		"SubscribeOptions.MaxRetries":      {{MaxRetries: -2}, {MaxRetries: 1_000_001, RetryMultiplier: 1}},
@@ -69,13 +70,13 @@ func TestSubscriptionsBeyondTheirBoundsAreRefused(t *testing.T) {
 		for _, options := range all {
 			inside(t, func(ctx context.Context, p *sim.Process) {
 				_, err := consume(ctx, p, options)
-				wantConfiguration(t, err, field)
+				wantConfigurationError(t, err, field)
 			})
 		}
 	}
 }
 
-func TestQueriesOfHistoryAreChecked(t *testing.T) {
+func TestHistoryQueryIsValidated(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 		if err != nil {
@@ -89,12 +90,12 @@ func TestQueriesOfHistoryAreChecked(t *testing.T) {
 		}
 		for _, limit := range []int{-1, 501} {
 			_, err := eng.History(ctx, engine.HistoryQuery{Limit: limit})
-			wantConfiguration(t, err, "HistoryQuery.Limit")
+			wantConfigurationError(t, err, "HistoryQuery.Limit")
 		}
 		_, err = eng.History(ctx, engine.HistoryQuery{Status: "done"})
-		wantConfiguration(t, err, "HistoryQuery.Status")
+		wantConfigurationError(t, err, "HistoryQuery.Status")
 		_, err = eng.History(ctx, engine.HistoryQuery{LockState: "lost"})
-		wantConfiguration(t, err, "HistoryQuery.LockState")
+		wantConfigurationError(t, err, "HistoryQuery.LockState")
 	})
 }
 
@@ -111,7 +112,8 @@ func TestSubscriptionsHaveTheDocumentedDefaults(t *testing.T) {
 			return
 		}
 		want := engine.SubscribeOptions{
-			Unordered: true, OffsetReset: engine.Latest, Delivery: engine.AtLeastOnce, MaxRetries: 3, RetryDelay: time.Second, RetryMultiplier: 2,
+			Unordered: true, OffsetReset: engine.Latest, Delivery: engine.AtLeastOnce, MaxRetries: 3,
+			RetryDelay: time.Second, RetryMultiplier: 2,
 			MaxConcurrency: 4,
 		}
 		if got := subscription.Options(); got != want {
@@ -126,7 +128,9 @@ func TestWithoutRetriesAHandlerThatFailsRunsOnce(t *testing.T) {
 			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 			runs := 0
 			if err == nil {
-				_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Delivery: delivery, MaxRetries: engine.NoRetries}, func(context.Context, engine.Event[int]) error {
+				_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{
+					Delivery: delivery, MaxRetries: engine.NoRetries,
+				}, func(context.Context, engine.Event[int]) error {
 					runs++
 					return errors.New("no")
 				})
@@ -145,7 +149,7 @@ func TestSubscriptionsAtTheirBoundsAreAllowed(t *testing.T) {
 	century := 100 * 365 * 24 * time.Hour
 	for _, options := range []engine.SubscribeOptions{
 		{MaxRetries: engine.NoRetries, RetryDelay: engine.NoDelay, MaxConcurrency: 1, Unordered: true},
-		{MaxRetries: engine.NoRetries, RetryDelay: 200 * 365 * 24 * time.Hour}, // for which nobody waits
+		{MaxRetries: engine.NoRetries, RetryDelay: 200 * 365 * 24 * time.Hour}, // never waited for
 		{MaxRetries: 1_000_000, RetryDelay: engine.NoDelay},
 		{MaxRetries: 1, RetryDelay: century},
 		{MaxRetries: 2, RetryDelay: century / 2},

@@ -12,13 +12,14 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// narrow times out on a read of more than one event with its delivery, as if events were large.
-type narrow struct {
+// smallReadStore times out on a read of more than one event with its delivery, as if events were
+// large.
+type smallReadStore struct {
 	store.Store
 	timeouts int
 }
 
-func (n *narrow) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+func (n *smallReadStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	reply, err := n.Store.Run(ctx, c)
 	if c.Point == protocol.EventRead && len(reply.Documents) > 2 {
 		n.timeouts++
@@ -29,7 +30,7 @@ func (n *narrow) Run(ctx context.Context, c store.Command) (store.Reply, error) 
 
 func TestABatchThatCannotBeReadIsReleasedAndClaimedOneByOne(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
-		link := &narrow{Store: p.Store()}
+		link := &smallReadStore{Store: p.Store()}
 		eng, err := p.Open(ctx, engine.Options{
 			ConsumerGroup: "billing", Store: link, Workers: 8, OnError: func(error) {},
 		})

@@ -19,23 +19,27 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// TestTheWallClocksOfProcessesDecideNothing sets them wrong in the middle of a run, by a month in
-// either direction. Nothing may happen at another time, or more often.
-func TestTheWallClocksOfProcessesDecideNothing(t *testing.T) {
+// Wall clocks jump by a month in either direction, mid-run. No handler may start at another time,
+// and no command may be sent more often.
+func TestProcessClockSkewChangesNothing(t *testing.T) {
 	load := scenarios.Workload{
 		Replicas: 3, Publishers: 2, LegacyPublishers: 1, TransactionFor: 7 * time.Second, StayFor: time.Minute,
 		Topics: []scenarios.TopicLoad{
 			{Name: "retried", Events: 4, Pause: 3 * time.Second, Do: scenarios.Work{FailFirst: 1}},
-			{Name: "slow", Events: 4, Pause: 3 * time.Second, Do: scenarios.Work{Time: 15 * time.Second}, Options: engine.SubscribeOptions{Unordered: true}},
+			{
+				Name: "slow", Events: 4, Pause: 3 * time.Second, Do: scenarios.Work{Time: 15 * time.Second},
+				Options: engine.SubscribeOptions{Unordered: true},
+			},
 		},
 	}
-	var calm map[string]int
-	for _, wrong := range []time.Duration{0, -30 * 24 * time.Hour, 30 * 24 * time.Hour} {
+	var baseline map[string]int
+	for _, skew := range []time.Duration{0, -30 * 24 * time.Hour, 30 * 24 * time.Hour} {
 		var plan faults.Plan
 		for _, process := range []string{"worker-1", "worker-2", "worker-3"} {
-			if wrong != 0 {
+			if skew != 0 {
 				plan.Faults = append(plan.Faults, faults.Fault{
-					Kind: faults.SetClock, Process: process, Point: string(protocol.ReconcileScan), Position: faults.Before, Occurrence: 2, Span: wrong,
+					Kind: faults.SetClock, Process: process, Point: string(protocol.ReconcileScan),
+					Position: faults.Before, Occurrence: 2, Span: skew,
 				})
 			}
 		}
@@ -52,29 +56,31 @@ func TestTheWallClocksOfProcessesDecideNothing(t *testing.T) {
 				seen["handler at "+event.Time.String()]++
 			}
 		}
-		if calm == nil {
-			calm = seen
+		if baseline == nil {
+			baseline = seen
 		}
-		for _, what := range slices.Sorted(maps.Keys(calm)) {
-			if seen[what] != calm[what] {
-				t.Errorf("clocks wrong by %v: %s %d times, want %d", wrong, what, seen[what], calm[what])
+		for _, key := range slices.Sorted(maps.Keys(baseline)) {
+			if seen[key] != baseline[key] {
+				t.Errorf("clocks wrong by %v: %s %d times, want %d", skew, key, seen[key], baseline[key])
 			}
 		}
 	}
 }
 
-// TestAnEventExpiresByTheClockOfTheServer publishes in a process that is some
-// days old, and whose clock is an hour behind.
-func TestAnEventExpiresByTheClockOfTheServer(t *testing.T) {
+// The publisher has run for three days, and its clock is an hour behind.
+func TestEventExpiryUsesTheServerClock(t *testing.T) {
 	behind := faults.Fault{
-		Kind: faults.SetClock, Process: "publisher", Point: string(protocol.ListCollections), Position: faults.Before, Occurrence: 1, Span: -time.Hour,
+		Kind: faults.SetClock, Process: "publisher", Point: string(protocol.ListCollections), Position: faults.Before,
+		Occurrence: 1, Span: -time.Hour,
 	}
 	w, err := sim.New(sim.Config{Limit: 72*time.Hour + time.Minute, Plan: faults.Plan{Faults: []faults.Fault{behind}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.Add("publisher", func(ctx context.Context, p *sim.Process) error {
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", EventRetention: 10 * time.Minute, PollInterval: time.Hour, LockTimeout: time.Hour})
+		eng, err := p.Open(ctx, engine.Options{
+			ConsumerGroup: "billing", EventRetention: 10 * time.Minute, PollInterval: time.Hour, LockTimeout: time.Hour,
+		})
 		if err == nil {
 			err = p.Sleep(ctx, 72*time.Hour)
 		}
@@ -91,7 +97,7 @@ func TestAnEventExpiresByTheClockOfTheServer(t *testing.T) {
 	}
 }
 
-// onlyEvent is the one that a run has left.
+// onlyEvent returns the single stored event.
 func onlyEvent(t *testing.T, w *sim.World) bson.D {
 	t.Helper()
 	events := w.Model().Documents(sim.Database, "orionjs.pulse.events")
@@ -101,29 +107,29 @@ func onlyEvent(t *testing.T, w *sim.World) bson.D {
 	return events[0]
 }
 
-// suspended is the host of a machine whose monotonic clock has stood still for a while.
-type suspended struct {
+// suspendedHost is a host whose monotonic clock stopped while the machine was suspended.
+type suspendedHost struct {
 	host.Host
-	still *time.Duration
+	suspendedFor *time.Duration
 }
 
-func (s suspended) Monotonic() time.Duration { return s.Host.Monotonic() - *s.still }
+func (s suspendedHost) Monotonic() time.Duration { return s.Host.Monotonic() - *s.suspendedFor }
 
-func TestAnEventOfAMachineThatWasSuspendedIsKeptAsLong(t *testing.T) {
+func TestSuspendDoesNotShortenEventRetention(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: 2 * time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.Add("publisher", func(ctx context.Context, p *sim.Process) error {
-		var still time.Duration
+		var suspendedFor time.Duration
 		options := p.Options(engine.Options{ConsumerGroup: "billing", EventRetention: 2 * time.Hour})
-		options.Host = suspended{options.Host, &still}
+		options.Host = suspendedHost{options.Host, &suspendedFor}
 		eng, err := engine.Open(ctx, options)
 		if err == nil {
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, handle)
 		}
 		if err == nil {
-			still = time.Hour
+			suspendedFor = time.Hour
 			err = p.Sleep(ctx, time.Hour+time.Minute)
 		}
 		if err == nil {

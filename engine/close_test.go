@@ -47,7 +47,7 @@ func TestHandlersMayPublishWhileTheirEngineCloses(t *testing.T) {
 		_, after = next.Publish(handlerContext, eng, 3)
 		return err
 	})
-	keep(t, w.Run())
+	wantNoViolations(t, w.Run())
 	if published != nil {
 		t.Errorf("publishing in the handler: %v", published)
 	}
@@ -59,7 +59,7 @@ func TestHandlersMayPublishWhileTheirEngineCloses(t *testing.T) {
 	}
 }
 
-func TestNobodyElsePublishesWhileAnEngineCloses(t *testing.T) {
+func TestOtherCallersCannotPublishDuringClose(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 		if err == nil {
@@ -88,10 +88,11 @@ func TestNoHandlerBeginsAfterClose(t *testing.T) {
 			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Workers: 1})
 			runs := 0
 			if err == nil {
-				_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: unordered}, func(ctx context.Context, _ engine.Event[int]) error {
-					runs++
-					return sim.Sleep(ctx, 2*time.Second)
-				})
+				_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: unordered},
+					func(ctx context.Context, _ engine.Event[int]) error {
+						runs++
+						return sim.Sleep(ctx, 2*time.Second)
+					})
 			}
 			if err == nil {
 				_, err = orders.PublishAll(ctx, eng, make([]engine.Message[int], 5))
@@ -106,7 +107,7 @@ func TestNoHandlerBeginsAfterClose(t *testing.T) {
 	}
 }
 
-func TestCloseEndsAlthoughTheServerRefusesTheOutcome(t *testing.T) {
+func TestCloseReturnsWhenTheOutcomeWriteIsRefused(t *testing.T) {
 	w := scenarios.Workload{
 		Replicas: 1, CloseAt: 5 * time.Second, LockTimeout: 10 * time.Second,
 		Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: 8 * time.Second}}},
@@ -123,7 +124,7 @@ func TestCloseEndsAlthoughTheServerRefusesTheOutcome(t *testing.T) {
 	}
 }
 
-func TestAHandlerThatClosesItsEngineEndsAllOfIt(t *testing.T) {
+func TestCloseFromAHandlerStopsAllTasks(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -131,7 +132,9 @@ func TestAHandlerThatClosesItsEngineEndsAllOfIt(t *testing.T) {
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", PollInterval: 20 * time.Second})
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(ctx context.Context, _ engine.Event[int]) error { return eng.Close(ctx) })
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(ctx context.Context, _ engine.Event[int]) error {
+				return eng.Close(ctx)
+			})
 		}
 		if err == nil {
 			_, err = orders.Publish(ctx, eng, 1)
@@ -186,27 +189,26 @@ func TestAHandlerThatClosesAnotherEngineWaitsForItsHandlers(t *testing.T) {
 	})
 }
 
-// interrupted is a Store where something else happens before a step.
-type interrupted struct {
+// hookStore calls hook before each command at one point.
+type hookStore struct {
 	store.Store
 	at   store.Point
-	what func()
+	hook func()
 }
 
-func (i interrupted) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+func (i hookStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	if c.Point == i.at {
-		i.what()
+		i.hook()
 	}
 	return i.Store.Run(ctx, c)
 }
 
-// TestWhoClosesAnEngineWaitsForItsSubscribers closes it while somebody subscribes: that one is told
-// so, and has written its last when Close returns.
-func TestWhoClosesAnEngineWaitsForItsSubscribers(t *testing.T) {
+// The concurrent Subscribe returns ErrClosed, and has finished writing when Close returns.
+func TestCloseWaitsForConcurrentSubscribe(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		var eng *engine.Engine
 		var ended []string
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: interrupted{p.Store(), protocol.SubscriptionCreate, func() {
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: hookStore{p.Store(), protocol.SubscriptionCreate, func() {
 			p.Go("closer", func() {
 				if err := eng.Close(ctx); err != nil {
 					t.Error(err)

@@ -25,15 +25,16 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// cluster is a Store whose server says that it is one of two routers in turn. Their clocks differ.
+// cluster is a Store that answers as each of two mongos routers in turn. Their clocks differ by
+// skew.
 type cluster struct {
 	store.Store
-	apart   time.Duration
-	sharded string // the collection that is
+	skew    time.Duration
+	sharded string // suffix of the sharded collection
 	noStats bool   // collStats is refused, and so is a write without the shard key
-	asked   *int
+	hellos  *int
 	process *sim.Process
-	takes   time.Duration // one way or the other
+	latency time.Duration // of the request and of the reply, alternately
 }
 
 func (c cluster) Run(ctx context.Context, command store.Command) (store.Reply, error) {
@@ -49,34 +50,34 @@ func (c cluster) Run(ctx context.Context, command store.Command) (store.Reply, e
 	if command.Kind != store.Hello {
 		return c.Store.Run(ctx, command)
 	}
-	*c.asked++
-	there, back, ahead := c.takes, time.Duration(0), time.Duration(0)
-	if *c.asked%2 == 0 {
-		there, back, ahead = 0, c.takes, c.apart
+	*c.hellos++
+	requestDelay, replyDelay, ahead := c.latency, time.Duration(0), time.Duration(0)
+	if *c.hellos%2 == 0 {
+		requestDelay, replyDelay, ahead = 0, c.latency, c.skew
 	}
-	err := c.process.Sleep(ctx, there)
+	err := c.process.Sleep(ctx, requestDelay)
 	reply, failure := c.Store.Run(ctx, command)
 	at, _ := document.Get(reply.Document, "localTime").(bson.DateTime)
 	reply.Document = bson.D{{Key: "msg", Value: "isdbgrid"}, {Key: "localTime", Value: at + bson.DateTime(ahead.Milliseconds())}}
-	return reply, errors.Join(err, failure, c.process.Sleep(ctx, back))
+	return reply, errors.Join(err, failure, c.process.Sleep(ctx, replyDelay))
 }
 
-func TestAShardedClusterIsToldWhatItMustBe(t *testing.T) {
+func TestOpenValidatesAShardedCluster(t *testing.T) {
 	for _, c := range []struct {
 		cluster cluster
-		wrong   string // in the error; empty for none
+		wrong   string // expected in the error; empty for no error
 	}{
-		{cluster{apart: 300 * time.Millisecond}, ""},
-		{cluster{takes: 400 * time.Millisecond}, ""},
-		{cluster{apart: 400 * time.Millisecond}, "routers' clocks differ by 400ms\"; allowed: at most 300ms"},
+		{cluster{skew: 300 * time.Millisecond}, ""},
+		{cluster{latency: 400 * time.Millisecond}, ""},
+		{cluster{skew: 400 * time.Millisecond}, "routers' clocks differ by 400ms\"; allowed: at most 300ms"},
 		{cluster{noStats: true}, ""},
 		{cluster{sharded: ".events"}, "orionjs.pulse.events is sharded"},
 		{cluster{sharded: ".history", noStats: true}, "allowed: collections that are not sharded"},
 		{cluster{sharded: ".deliveries", noStats: true}, "allowed: collections that are not sharded"},
 	} {
 		inside(t, func(ctx context.Context, p *sim.Process) {
-			c.cluster.Store, c.cluster.asked, c.cluster.process = p.Store(), new(int), p
-			delivery, attempt := torn("old", bson.D{{Key: "status", Value: "pending"}}, nil)
+			c.cluster.Store, c.cluster.hellos, c.cluster.process = p.Store(), new(int), p
+			delivery, attempt := oldDelivery("old", bson.D{{Key: "status", Value: "pending"}}, nil)
 			if err := errors.Join(insert(ctx, p, "deliveries", delivery), insert(ctx, p, "history", attempt)); err != nil {
 				t.Fatal(err)
 			}
@@ -97,11 +98,12 @@ func TestAShardedClusterIsToldWhatItMustBe(t *testing.T) {
 	}
 }
 
-// TestRoutersWhoseClocksDifferTooMuchBreakLeases shows why Open asks for the clocks.
-func TestRoutersWhoseClocksDifferTooMuchBreakLeases(t *testing.T) {
+// This is why Open compares the routers' clocks.
+func TestRouterClockSkewBreaksLeases(t *testing.T) {
 	load := scenarios.Workload{Replicas: 2, Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: time.Minute}}}}
 	run, err := load.Run(faults.Plan{Faults: []faults.Fault{{
-		Kind: faults.Router, Process: "worker-2", Point: string(protocol.DiscoveryScan), Position: faults.Before, Occurrence: 1, Span: 40 * time.Second,
+		Kind: faults.Router, Process: "worker-2", Point: string(protocol.DiscoveryScan), Position: faults.Before,
+		Occurrence: 1, Span: 40 * time.Second,
 	}}}, 1, scenarios.Bug{})
 	if err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// Either fault stops the seconds of cluster time. Only after a jump may the cursor go on.
+// Both faults freeze the seconds of cluster time. The cursor may advance only after a jump.
 func TestACursorFollowsElapsedTimeOnlyIfClusterTimeIsAhead(t *testing.T) {
 	for _, c := range []struct {
 		fault faults.Fault

@@ -11,9 +11,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// BenchmarkCommands counts MongoDB commands, not time: how many the default configuration (4
-// workers) sends for an event of a burst, for an isolated event, and for each poll of an idle
-// process. Startup and subscribing are left out, and the first polls are over when it publishes.
+// BenchmarkCommands counts the MongoDB commands that the default configuration (4 workers) sends
+// for each event of a burst, for an isolated event, and for each poll of an idle process. Startup
+// and subscribing are excluded, and publishing starts after the first polls.
 func BenchmarkCommands(b *testing.B) {
 	for _, c := range []struct {
 		name    string
@@ -41,25 +41,24 @@ func BenchmarkCommands(b *testing.B) {
 		for b.Loop() {
 			commands = countCommands(b, burst{}, engine.SubscribeOptions{})
 		}
-		b.ReportMetric(float64(commands)/(span.Seconds()/3), "commands/poll")
+		b.ReportMetric(float64(commands)/(measuredSpan.Seconds()/3), "commands/poll")
 	})
 }
 
-// span is how long the measured process runs, in virtual time, from the moment at which it has
-// subscribed.
-const span = 300 * time.Second
+// measuredSpan is how long the measured process runs after subscribing, in virtual time.
+const measuredSpan = 300 * time.Second
 
-// burst is how many events are published at once: one after the other, or by one call.
+// burst is a number of events, published one by one or in one PublishAll.
 type burst struct {
-	events   int
-	together bool
+	events  int
+	batched bool
 }
 
-// countCommands runs one process that subscribes, publishes a burst, and goes on. It counts what it
-// sends.
+// countCommands counts the commands of one process that subscribes, publishes a burst and then
+// idles.
 func countCommands(b testing.TB, published burst, options engine.SubscribeOptions) (commands int) {
 	b.Helper()
-	w, err := sim.New(sim.Config{Limit: span})
+	w, err := sim.New(sim.Config{Limit: measuredSpan})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -71,7 +70,7 @@ func countCommands(b testing.TB, published burst, options engine.SubscribeOption
 		if err := p.Sleep(ctx, 10*time.Second); err != nil {
 			return err
 		}
-		if published.together {
+		if published.batched {
 			_, err = orders.PublishAll(ctx, eng, make([]engine.Message[int], published.events))
 			return err
 		}
@@ -101,9 +100,8 @@ func countCommands(b testing.TB, published burst, options engine.SubscribeOption
 	return commands
 }
 
-// BenchmarkGrowthWithTheFleet counts how many commands all processes together send for one isolated
-// event, by their number. The first events are not counted: by then one process has taken over
-// discovery.
+// BenchmarkGrowthWithTheFleet counts the commands that a fleet sends for one isolated event, by
+// fleet size. The first events are excluded, so that one process has taken over discovery.
 func BenchmarkGrowthWithTheFleet(b *testing.B) {
 	for _, processes := range []int{1, 20, 60} {
 		b.Run(fmt.Sprintf("processes-%d", processes), func(b *testing.B) {
@@ -117,17 +115,16 @@ func BenchmarkGrowthWithTheFleet(b *testing.B) {
 	}
 }
 
-// countFleet counts the commands that a fleet sends while so many events are published, one every
-// ten seconds.
+// countFleet counts the commands that a fleet sends while one event is published every ten seconds.
 func countFleet(b testing.TB, processes, events int) (commands int) {
 	b.Helper()
-	w, err := sim.New(sim.Config{Limit: span})
+	w, err := sim.New(sim.Config{Limit: measuredSpan})
 	if err != nil {
 		b.Fatal(err)
 	}
 	for i := range processes {
 		w.Add(fmt.Sprintf("process-%d", i+1), func(ctx context.Context, p *sim.Process) error {
-			// so that not all poll at once
+			// Stagger the polls.
 			if err := p.Sleep(ctx, time.Duration(i)*101*time.Millisecond); err != nil {
 				return err
 			}

@@ -25,24 +25,23 @@ func with(options engine.SubscribeOptions, change func(*engine.SubscribeOptions)
 	return options
 }
 
-// outcomes lists the attempts of a delivery or, with no filter, of all, as their status or error
-// code, by number.
-func (s *stage) outcomes(filter bson.D) string {
+// outcomes lists the number and the status or error code of each attempt that matches the filter.
+func (s *fixture) outcomes(filter bson.D) string {
 	s.Helper()
 	attempts := s.find("history", filter)
-	slices.SortStableFunc(attempts, func(a, b bson.D) int { return int(number(a) - number(b)) })
+	slices.SortStableFunc(attempts, func(a, b bson.D) int { return int(attemptNumber(a) - attemptNumber(b)) })
 	var list []string
 	for _, attempt := range attempts {
 		outcome := document.Text(attempt, "status")
 		if failure, ok := document.Get(attempt, "error").(bson.D); ok {
 			outcome = document.Text(failure, "code")
 		}
-		list = append(list, fmt.Sprint(number(attempt), " ", outcome))
+		list = append(list, fmt.Sprint(attemptNumber(attempt), " ", outcome))
 	}
 	return strings.Join(list, ", ")
 }
 
-func number(attempt bson.D) int64 {
+func attemptNumber(attempt bson.D) int64 {
 	switch n := document.Get(attempt, "attempt").(type) {
 	case int32:
 		return int64(n)
@@ -52,11 +51,11 @@ func number(attempt bson.D) int64 {
 	return 0
 }
 
-func of(event string) bson.D { return bson.D{{Key: "eventId", Value: event}} }
+func forEvent(event string) bson.D { return bson.D{{Key: "eventId", Value: event}} }
 
-func having(status string) bson.D { return bson.D{{Key: "status", Value: status}} }
+func withStatus(status string) bson.D { return bson.D{{Key: "status", Value: status}} }
 
-func (s *stage) want(what string, got, want any) {
+func (s *fixture) want(what string, got, want any) {
 	s.Helper()
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		s.Errorf("%s: %v, want %v", what, got, want)
@@ -65,7 +64,7 @@ func (s *stage) want(what string, got, want any) {
 
 func TestConformanceDelivery(t *testing.T) {
 	t.Parallel()
-	perform(t, "08 every group gets an event once, whatever its replicas", func(s *stage) {
+	conform(t, "each group gets an event once, however many replicas it has", func(s *fixture) {
 		options := s.settings("a")
 		options.ChangeStreams = engine.ChangeStreamsAuto
 		seen := s.calls()
@@ -76,11 +75,11 @@ func TestConformanceDelivery(t *testing.T) {
 			s.subscribe(publisher, earliest, seen.handler(0))
 		}
 		s.publish(publisher, "x")
-		s.until("two calls", func() bool { return seen.number() == 2 })
+		s.until("two calls", func() bool { return seen.count() == 2 })
 		_ = s.pause(s.ctx, 300*time.Millisecond)
 		s.want("calls", seen.list(), "x1 x1")
 	})
-	perform(t, "09 an ordered topic waits while its head is retried", func(s *stage) {
+	conform(t, "an ordered topic waits while its head is retried", func(s *fixture) {
 		eng, seen := s.engine(s.settings("a")), s.calls()
 		ordered := with(earliest, func(o *engine.SubscribeOptions) { o.MaxRetries, o.RetryDelay = 3, 10*time.Millisecond })
 		s.subscribe(eng, ordered, seen.handlerThat(func(_ context.Context, event engine.Event[string]) error {
@@ -90,20 +89,20 @@ func TestConformanceDelivery(t *testing.T) {
 			return nil
 		}))
 		ids := s.publish(eng, "A", "B")
-		s.until("five calls", func() bool { return s.count("deliveries", having("success")) == 2 })
+		s.until("five calls", func() bool { return s.count("deliveries", withStatus("success")) == 2 })
 		s.want("calls", seen.list(), "A1 A2 A3 A4 B1")
-		s.want("attempts", s.outcomes(of(ids[0])), "1 handler_error, 2 handler_error, 3 handler_error, 4 success")
+		s.want("attempts", s.outcomes(forEvent(ids[0])), "1 handler_error, 2 handler_error, 3 handler_error, 4 success")
 	})
-	perform(t, "10 an unordered topic runs events beside each other", func(s *stage) {
+	conform(t, "an unordered topic runs events concurrently", func(s *fixture) {
 		eng, seen := s.engine(s.settings("a")), s.calls()
 		s.subscribe(eng, concurrent, seen.handler(100*time.Millisecond))
 		s.publish(eng, "a", "b", "c", "d")
-		s.until("four calls", func() bool { return s.count("deliveries", having("success")) == 4 })
+		s.until("four calls", func() bool { return s.count("deliveries", withStatus("success")) == 4 })
 		if seen.peak < 2 {
 			s.Errorf("at most %d at once", seen.peak)
 		}
 	})
-	perform(t, "11 an event whose retries are used up does not hold up the topic", func(s *stage) {
+	conform(t, "an event that exhausts its retries does not block the topic", func(s *fixture) {
 		eng, seen := s.engine(s.settings("a")), s.calls()
 		ordered := with(earliest, func(o *engine.SubscribeOptions) { o.MaxRetries, o.RetryDelay = 1, 10*time.Millisecond })
 		s.subscribe(eng, ordered, seen.handlerThat(func(_ context.Context, event engine.Event[string]) error {
@@ -113,65 +112,65 @@ func TestConformanceDelivery(t *testing.T) {
 			return nil
 		}))
 		ids := s.publish(eng, "bad", "good")
-		s.until("good", func() bool { return s.count("deliveries", having("success")) == 1 })
+		s.until("good", func() bool { return s.count("deliveries", withStatus("success")) == 1 })
 		s.want("calls", seen.list(), "bad1 bad2 good1")
-		s.want("attempts", s.outcomes(of(ids[0])), "1 handler_error, 2 handler_error")
+		s.want("attempts", s.outcomes(forEvent(ids[0])), "1 handler_error, 2 handler_error")
 	})
-	perform(t, "12 at most once does not repeat a failure", func(s *stage) {
+	conform(t, "at most once does not repeat a failure", func(s *fixture) {
 		eng, seen := s.engine(s.settings("a")), s.calls()
 		once := with(earliest, func(o *engine.SubscribeOptions) { o.Delivery = engine.AtMostOnce })
 		s.subscribe(eng, once, seen.handlerThat(func(context.Context, engine.Event[string]) error { return errors.New("no") }))
 		s.publish(eng, "x")
-		s.until("the end", func() bool { return s.count("deliveries", having("error")) == 1 })
+		s.until("the end", func() bool { return s.count("deliveries", withStatus("error")) == 1 })
 		_ = s.pause(s.ctx, 200*time.Millisecond)
 		s.want("calls", seen.list(), "x1")
 		s.want("attempts", s.outcomes(nil), "1 handler_error")
 	})
-	perform(t, "13 latest begins with what comes, and goes on after unsubscribing", func(s *stage) {
+	conform(t, "latest skips old events, and resumes after unsubscribing", func(s *fixture) {
 		eng, seen := s.engine(s.settings("a")), s.calls()
 		s.publish(eng, "old")
 		latest := engine.SubscribeOptions{}
 		subscription := s.subscribe(eng, latest, seen.handler(0))
 		s.publish(eng, "new-")
-		s.until("the first", func() bool { return seen.number() == 1 })
-		s.until("it is recorded", func() bool { return s.count("deliveries", having("success")) == 1 })
+		s.until("the first", func() bool { return seen.count() == 1 })
+		s.until("it is recorded", func() bool { return s.count("deliveries", withStatus("success")) == 1 })
 		subscription.Unsubscribe()
 		subscription.Unsubscribe()
 		s.publish(eng, "meanwhile-")
 		_ = s.pause(s.ctx, 100*time.Millisecond)
 		s.want("calls", seen.list(), "new-1")
 		s.subscribe(eng, latest, seen.handler(0))
-		s.until("the second", func() bool { return seen.number() == 2 })
+		s.until("the second", func() bool { return seen.count() == 2 })
 		s.want("calls", seen.list(), "new-1 meanwhile-1")
 	})
-	perform(t, "15 a worker whose token was taken away cannot record", func(s *stage) {
+	conform(t, "a worker with a stale token cannot record its outcome", func(s *fixture) {
 		options := s.settings("a")
 		options.LockTimeout = 120 * time.Millisecond * s.scale()
 		eng, seen := s.engine(options), s.calls()
 		retried := with(concurrent, func(o *engine.SubscribeOptions) { o.RetryDelay = 10 * time.Millisecond })
 		s.subscribe(eng, retried, seen.handlerThat(func(ctx context.Context, event engine.Event[string]) error {
 			if event.Attempt == 1 {
-				s.update("history", having("pending"), bson.D{{Key: "$set", Value: bson.D{
+				s.update("history", withStatus("pending"), bson.D{{Key: "$set", Value: bson.D{
 					{Key: "lockToken", Value: "another's"}, {Key: "lockedUntil", Value: bson.NewDateTimeFromTime(time.Unix(0, 0))},
 				}}})
 			}
 			return nil
 		}))
 		s.publish(eng, "x")
-		s.until("success", func() bool { return s.count("deliveries", having("success")) == 1 })
+		s.until("success", func() bool { return s.count("deliveries", withStatus("success")) == 1 })
 		s.want("calls", seen.list(), "x1 x2")
 		s.want("attempts", s.outcomes(nil), "1 worker_lost, 2 success")
 	})
-	perform(t, "19 a limit of one holds for any number of workers", func(s *stage) {
+	conform(t, "a limit of one holds for any number of workers", func(s *fixture) {
 		options := s.settings("a")
 		options.Workers = 8
 		eng, seen := s.engine(options), s.calls()
 		s.subscribe(eng, with(concurrent, func(o *engine.SubscribeOptions) { o.MaxConcurrency = 1 }), seen.handler(20*time.Millisecond))
 		s.publish(eng, "a", "b", "c", "d", "e", "f", "g", "h")
-		s.until("eight", func() bool { return s.count("deliveries", having("success")) == 8 })
-		s.want("most at once", seen.peak, 1)
+		s.until("eight", func() bool { return s.count("deliveries", withStatus("success")) == 8 })
+		s.want("peak concurrency", seen.peak, 1)
 	})
-	perform(t, "20 a long handler keeps its lease", func(s *stage) {
+	conform(t, "a long handler keeps its lease", func(s *fixture) {
 		options := s.settings("a")
 		options.LockTimeout = 90 * time.Millisecond * s.scale()
 		seen := s.calls()
@@ -180,16 +179,16 @@ func TestConformanceDelivery(t *testing.T) {
 			s.subscribe(eng, concurrent, seen.handler(320*time.Millisecond*s.scale()))
 		}
 		s.publish(first, "x")
-		s.until("success", func() bool { return s.count("deliveries", having("success")) == 1 })
+		s.until("success", func() bool { return s.count("deliveries", withStatus("success")) == 1 })
 		s.want("calls", seen.list(), "x1")
 		s.want("attempts", s.outcomes(nil), "1 success")
 	})
-	perform(t, "24 a hostile panic is recorded under at most once", func(s *stage) {
+	conform(t, "an unprintable panic value is recorded under at most once", func(s *fixture) {
 		eng, seen := s.engine(s.settings("a")), s.calls()
 		once := with(earliest, func(o *engine.SubscribeOptions) { o.Delivery = engine.AtMostOnce })
-		s.subscribe(eng, once, seen.handlerThat(func(context.Context, engine.Event[string]) error { panic(hostile{}) }))
+		s.subscribe(eng, once, seen.handlerThat(func(context.Context, engine.Event[string]) error { panic(unprintable{}) }))
 		s.publish(eng, "x")
-		s.until("the end", func() bool { return s.count("deliveries", having("error")) == 1 })
+		s.until("the end", func() bool { return s.count("deliveries", withStatus("error")) == 1 })
 		attempt := s.find("history", nil)[0]
 		failure, _ := document.Get(attempt, "error").(bson.D)
 		s.want("code", document.Text(failure, "code"), engine.CodeHandlerError)
@@ -198,15 +197,15 @@ func TestConformanceDelivery(t *testing.T) {
 			s.Error("the token is not on the record")
 		}
 	})
-	perform(t, "33 events that always fail do not keep a healthy one waiting", func(s *stage) {
+	conform(t, "events that always fail do not keep a healthy one waiting", func(s *fixture) {
 		eng, seen := s.engine(s.settings("a")), s.calls()
-		stubborn := with(concurrent, func(o *engine.SubscribeOptions) {
+		manyRetries := with(concurrent, func(o *engine.SubscribeOptions) {
 			o.MaxRetries, o.RetryDelay, o.RetryMultiplier = 10_000, 5*time.Millisecond, 1
 		})
 		healthy := false
-		s.subscribe(eng, stubborn, seen.handlerThat(func(_ context.Context, event engine.Event[string]) error {
+		s.subscribe(eng, manyRetries, seen.handlerThat(func(_ context.Context, event engine.Event[string]) error {
 			if event.Data == "healthy" {
-				seen.note(func() { healthy = true })
+				seen.locked(func() { healthy = true })
 				return nil
 			}
 			return errors.New("never")
@@ -215,9 +214,9 @@ func TestConformanceDelivery(t *testing.T) {
 			s.publish(eng, fmt.Sprint("hopeless-", n, "-"))
 		}
 		s.publish(eng, "healthy")
-		s.until("the healthy one", func() (was bool) { seen.note(func() { was = healthy }); return was })
+		s.until("the healthy one", func() (was bool) { seen.locked(func() { was = healthy }); return was })
 	})
-	perform(t, "39 hundred events, five replicas: each once, each stamped", func(s *stage) {
+	conform(t, "hundred events, five replicas: each once, each stamped", func(s *fixture) {
 		options := s.settings("a")
 		options.LockTimeout = 500 * time.Millisecond * s.scale()
 		seen := s.calls()
@@ -229,16 +228,16 @@ func TestConformanceDelivery(t *testing.T) {
 		for n := range 100 {
 			s.publish(publisher, fmt.Sprint(n, "-"))
 		}
-		s.until("hundred", func() bool { return s.count("deliveries", having("success")) == 100 })
-		s.want("calls", seen.number(), 100)
-		s.want("successes", s.count("history", having("success")), 100)
+		s.until("hundred", func() bool { return s.count("deliveries", withStatus("success")) == 100 })
+		s.want("calls", seen.count(), 100)
+		s.want("successes", s.count("history", withStatus("success")), 100)
 		stamps := map[any]bool{}
 		for _, event := range s.find("events", nil) {
 			stamps[document.Get(event, "sequence")] = true
 		}
 		s.want("distinct server timestamps", len(stamps), 100)
 	})
-	perform(t, "41 the database's order counts, not the publisher's clock", func(s *stage) {
+	conform(t, "the database's order counts, not the publisher's clock", func(s *fixture) {
 		eng, seen := s.engine(s.settings("a")), s.calls()
 		s.publish(eng, "baseline-")
 		s.insert("events", bson.D{
@@ -247,12 +246,12 @@ func TestConformanceDelivery(t *testing.T) {
 			{Key: "sequence", Value: bson.Timestamp{}}, // the server stamps it
 		})
 		s.subscribe(eng, earliest, seen.handler(0))
-		s.until("both", func() bool { return s.count("deliveries", having("success")) == 2 })
+		s.until("both", func() bool { return s.count("deliveries", withStatus("success")) == 2 })
 		s.want("calls", seen.list(), "baseline-1 old-1")
 	})
 }
 
-type hostile struct{}
+type unprintable struct{}
 
-func (hostile) Error() string  { panic(hostile{}) }
-func (hostile) String() string { panic(hostile{}) }
+func (unprintable) Error() string  { panic(unprintable{}) }
+func (unprintable) String() string { panic(unprintable{}) }

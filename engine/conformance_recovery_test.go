@@ -18,21 +18,20 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// mortal is a connection whose process can be killed: from then on nothing of it reaches the
-// database.
-type mortal struct {
+// killableStore is a connection that sends nothing after kill.
+type killableStore struct {
 	store.Store
 	lock sync.Mutex
 	dead bool
 }
 
-func (m *mortal) kill() {
+func (m *killableStore) kill() {
 	m.lock.Lock()
 	defer m.lock.Unlock()
 	m.dead = true
 }
 
-func (m *mortal) Run(ctx context.Context, command store.Command) (store.Reply, error) {
+func (m *killableStore) Run(ctx context.Context, command store.Command) (store.Reply, error) {
 	m.lock.Lock()
 	dead := m.dead
 	m.lock.Unlock()
@@ -56,7 +55,8 @@ var longAgo = bson.NewDateTimeFromTime(time.Date(2025, 12, 1, 0, 0, 0, 0, time.U
 func delivery(id, status string, extra ...bson.E) bson.D {
 	return append(bson.D{
 		{Key: "_id", Value: "d-" + id}, {Key: "eventId", Value: id}, {Key: "consumerGroup", Value: "a"}, {Key: "topic", Value: jobs.Name()},
-		{Key: "eventCreatedAt", Value: longAgo}, {Key: "status", Value: status}, {Key: "createdAt", Value: longAgo}, {Key: "updatedAt", Value: longAgo},
+		{Key: "eventCreatedAt", Value: longAgo}, {Key: "status", Value: status}, {Key: "createdAt", Value: longAgo},
+		{Key: "updatedAt", Value: longAgo},
 	}, extra...)
 }
 
@@ -77,8 +77,8 @@ func failed(code string) []bson.E {
 }
 
 var (
-	sequenced = bson.E{Key: "sequence", Value: bson.Timestamp{}} // the server stamps it
-	lockedFor = []bson.E{
+	sequenced    = bson.E{Key: "sequence", Value: bson.Timestamp{}} // the server stamps it
+	expiredLease = []bson.E{
 		{Key: "lockToken", Value: "dead"}, {Key: "lockOwner", Value: "dead"}, {Key: "startedAt", Value: longAgo},
 		{Key: "lockedAt", Value: longAgo}, {Key: "lockedUntil", Value: longAgo},
 	}
@@ -86,11 +86,11 @@ var (
 
 func TestConformanceRecovery(t *testing.T) {
 	t.Parallel()
-	perform(t, "06 ids are UUIDv7, and a running attempt shows as active", func(s *stage) {
+	conform(t, "ids are UUIDv7, and a running attempt shows as active", func(s *fixture) {
 		eng, seen := s.engine(s.settings("a")), s.calls()
 		release := false
 		s.subscribe(eng, earliest, seen.handlerThat(func(ctx context.Context, _ engine.Event[string]) error {
-			for done := false; !done; seen.note(func() { done = release }) {
+			for done := false; !done; seen.locked(func() { done = release }) {
 				if err := s.pause(ctx, 10*time.Millisecond); err != nil {
 					return err
 				}
@@ -98,7 +98,7 @@ func TestConformanceRecovery(t *testing.T) {
 			return nil
 		}))
 		s.publish(eng, "x")
-		s.until("the call", func() bool { return seen.number() == 1 })
+		s.until("the call", func() bool { return seen.count() == 1 })
 		page, err := eng.History(s.ctx, engine.HistoryQuery{ConsumerGroup: "a", LockState: engine.LockActive})
 		if err != nil || len(page.Attempts) != 1 {
 			s.Fatalf("active: %v, %v", page, err)
@@ -110,10 +110,10 @@ func TestConformanceRecovery(t *testing.T) {
 			}
 		}
 		s.want("lock state", active.LockState, engine.LockActive)
-		seen.note(func() { release = true })
-		s.until("success", func() bool { return s.count("deliveries", having("success")) == 1 })
+		seen.locked(func() { release = true })
+		s.until("success", func() bool { return s.count("deliveries", withStatus("success")) == 1 })
 	})
-	perform(t, "07 events expire by their retention, or never", func(s *stage) {
+	conform(t, "events expire by their retention, or never", func(s *fixture) {
 		options := s.settings("a")
 		options.EventRetention = 100 * time.Millisecond
 		expiring, keeping := s.engine(options), s.engine(s.settings("b"))
@@ -127,14 +127,15 @@ func TestConformanceRecovery(t *testing.T) {
 			s.Errorf("the other: %v", found)
 		}
 	})
-	perform(t, "16 a success that was recorded ends the delivery without a call", func(s *stage) {
-		s.insertTorn(event("e", "x", sequenced), delivery("e", "pending"), attempt("e", 1, "success", bson.E{Key: "endedAt", Value: longAgo}))
+	conform(t, "a success that was recorded ends the delivery without a call", func(s *fixture) {
+		s.insertPartial(event("e", "x", sequenced), delivery("e", "pending"),
+			attempt("e", 1, "success", bson.E{Key: "endedAt", Value: longAgo}))
 		eng, seen := s.engine(s.settings("a")), s.calls()
 		s.subscribe(eng, earliest, seen.handler(0))
-		s.until("success", func() bool { return s.count("deliveries", having("success")) == 1 })
+		s.until("success", func() bool { return s.count("deliveries", withStatus("success")) == 1 })
 		s.want("calls", seen.list(), "")
 	})
-	perform(t, "18 of two subscriptions at once one succeeds", func(s *stage) {
+	conform(t, "one of two concurrent subscriptions succeeds", func(s *fixture) {
 		eng := s.engine(s.settings("a"))
 		results := make(chan error, 2)
 		done := 0
@@ -154,14 +155,14 @@ func TestConformanceRecovery(t *testing.T) {
 		}
 		s.want("subscriptions", s.count("subscriptions", nil), 1)
 	})
-	perform(t, "21 closing keeps the lease of a running handler", func(s *stage) {
+	conform(t, "closing keeps the lease of a running handler", func(s *fixture) {
 		options := s.settings("a")
 		options.LockTimeout = 90 * time.Millisecond * s.scale()
 		seen, other := s.calls(), s.calls()
 		closing, staying := s.engine(options), s.engine(options)
 		s.subscribe(closing, concurrent, seen.handler(320*time.Millisecond*s.scale()))
 		s.publish(closing, "x")
-		s.until("the call", func() bool { return seen.number() == 1 })
+		s.until("the call", func() bool { return seen.count() == 1 })
 		s.subscribe(staying, concurrent, other.handler(0))
 		if err := closing.Close(s.ctx); err != nil {
 			s.Error(err)
@@ -169,23 +170,23 @@ func TestConformanceRecovery(t *testing.T) {
 		s.want("calls of the other", other.list(), "")
 		s.want("attempts", s.outcomes(nil), "1 success")
 	})
-	perform(t, "22 a handler may close its own engine", func(s *stage) {
+	conform(t, "a handler may close its own engine", func(s *fixture) {
 		eng, seen := s.engine(s.settings("a")), s.calls()
 		s.subscribe(eng, earliest, seen.handlerThat(func(ctx context.Context, _ engine.Event[string]) error { return eng.Close(ctx) }))
 		s.publish(eng, "x")
-		s.until("success", func() bool { return s.count("deliveries", having("success")) == 1 })
+		s.until("success", func() bool { return s.count("deliveries", withStatus("success")) == 1 })
 		if err := eng.Close(s.ctx); err != nil {
 			s.Error(err)
 		}
 		s.want("attempts", s.outcomes(nil), "1 success")
 	})
-	perform(t, "23 many may close at once, and what is left is another's", func(s *stage) {
+	conform(t, "concurrent Close calls wait, and another replica handles the rest", func(s *fixture) {
 		options := s.settings("a")
 		options.LockTimeout = 120 * time.Millisecond * s.scale()
 		first, seen := s.engine(options), s.calls()
 		release := false
 		s.subscribe(first, concurrent, seen.handlerThat(func(ctx context.Context, _ engine.Event[string]) error {
-			for open := false; !open; seen.note(func() { open = release }) {
+			for open := false; !open; seen.locked(func() { open = release }) {
 				if err := s.pause(ctx, 10*time.Millisecond); err != nil {
 					return err
 				}
@@ -195,26 +196,26 @@ func TestConformanceRecovery(t *testing.T) {
 		for n := range 50 {
 			s.publish(first, fmt.Sprint(n, "-"))
 		}
-		s.until("four that run", func() bool { return seen.number() == 4 })
+		s.until("four that run", func() bool { return seen.count() == 4 })
 		closed := 0
 		for range 20 {
 			s.background(func(ctx context.Context) {
 				if err := first.Close(ctx); err != nil {
 					s.Error(err)
 				}
-				seen.note(func() { closed++ })
+				seen.locked(func() { closed++ })
 			})
 		}
 		_ = s.pause(s.ctx, 500*time.Millisecond)
-		seen.note(func() { s.want("closed while handlers run", closed, 0); release = true })
-		s.until("all to close", func() (all bool) { seen.note(func() { all = closed == 20 }); return all })
-		s.want("most at once", seen.peak, 4)
+		seen.locked(func() { s.want("closed while handlers run", closed, 0); release = true })
+		s.until("all to close", func() (all bool) { seen.locked(func() { all = closed == 20 }); return all })
+		s.want("peak concurrency", seen.peak, 4)
 		second := s.engine(options)
 		s.subscribe(second, concurrent, seen.handler(0))
-		s.until("the rest", func() bool { return s.count("deliveries", having("success")) == 50 })
-		s.want("calls", seen.number(), 50)
+		s.until("the rest", func() bool { return s.count("deliveries", withStatus("success")) == 50 })
+		s.want("calls", seen.count(), 50)
 	})
-	performPatiently(t, "25 attempts expire when their delivery has ended, all at one date", func(s *stage) {
+	conformSlow(t, "attempts expire when their delivery has ended, all at one date", func(s *fixture) {
 		options := s.settings("a")
 		options.HistoryRetention = 500 * time.Millisecond
 		eng, seen := s.engine(options), s.calls()
@@ -226,7 +227,7 @@ func TestConformanceRecovery(t *testing.T) {
 			return nil
 		}))
 		s.publish(eng, "x")
-		s.until("the failure", func() bool { return s.count("history", having("error")) == 1 })
+		s.until("the failure", func() bool { return s.count("history", withStatus("error")) == 1 })
 		_ = s.pause(s.ctx, time.Second)
 		s.expire()
 		for _, found := range s.find("history", nil) {
@@ -253,9 +254,9 @@ func TestConformanceRecovery(t *testing.T) {
 			return s.count("history", nil)+s.count("deliveries", nil) == 0
 		})
 	})
-	perform(t, "26 an ended delivery without dates gets them", func(s *stage) {
-		s.insertTorn(nil, delivery("e", "success", bson.E{Key: "endedAt", Value: longAgo}), attempt("e", 1, "success"))
-		s.insertTorn(nil, delivery("of early Pulse", "success"), attempt("of early Pulse", 1, "success"))
+	conform(t, "a finished delivery without an expiry gets one", func(s *fixture) {
+		s.insertPartial(nil, delivery("e", "success", bson.E{Key: "endedAt", Value: longAgo}), attempt("e", 1, "success"))
+		s.insertPartial(nil, delivery("of early Pulse", "success"), attempt("of early Pulse", 1, "success"))
 		options := s.settings("a")
 		options.HistoryRetention = 365 * 24 * time.Hour
 		eng := s.engine(options)
@@ -264,34 +265,34 @@ func TestConformanceRecovery(t *testing.T) {
 		dated := bson.D{{Key: "expiresAt", Value: date}}
 		s.until("dates", func() bool { return s.count("deliveries", dated) == 2 && s.count("history", dated) == 2 })
 	})
-	perform(t, "27 a delivery without its attempt gets one", func(s *stage) {
-		s.insertTorn(event("e", "x", sequenced), delivery("e", "pending"))
+	conform(t, "a delivery without its attempt gets one", func(s *fixture) {
+		s.insertPartial(event("e", "x", sequenced), delivery("e", "pending"))
 		seen := s.calls()
 		for range 2 {
 			s.subscribe(s.engine(s.settings("a")), earliest, seen.handler(0))
 		}
-		s.until("success", func() bool { return s.count("deliveries", having("success")) == 1 })
+		s.until("success", func() bool { return s.count("deliveries", withStatus("success")) == 1 })
 		s.want("calls", seen.list(), "x1")
 		s.want("attempts", s.outcomes(nil), "1 success")
 	})
-	perform(t, "28 a failure without its retry gets exactly the next", func(s *stage) {
-		s.insertTorn(event("e", "x", sequenced), delivery("e", "pending"), attempt("e", 1, "error", failed("handler_error")...))
+	conform(t, "a failure without its retry gets exactly the next", func(s *fixture) {
+		s.insertPartial(event("e", "x", sequenced), delivery("e", "pending"), attempt("e", 1, "error", failed("handler_error")...))
 		seen := s.calls()
 		for range 2 {
 			s.subscribe(s.engine(s.settings("a")), earliest, seen.handler(0))
 		}
-		s.until("success", func() bool { return s.count("deliveries", having("success")) == 1 })
+		s.until("success", func() bool { return s.count("deliveries", withStatus("success")) == 1 })
 		s.want("calls", seen.list(), "x2")
 		s.want("attempts", s.outcomes(nil), "1 handler_error, 2 success")
 	})
-	perform(t, "29 a retry outlives the restart of all consumers", func(s *stage) {
+	conform(t, "a retry outlives the restart of all consumers", func(s *fixture) {
 		options := s.settings("a")
 		options.HistoryRetention = time.Second
 		slow := with(earliest, func(o *engine.SubscribeOptions) { o.RetryDelay = 500 * time.Millisecond })
 		first, before := s.engine(options), s.calls()
 		s.subscribe(first, slow, before.handlerThat(func(context.Context, engine.Event[string]) error { return errors.New("once") }))
 		s.publish(first, "x")
-		s.until("the failure", func() bool { return s.count("history", having("error")) == 1 })
+		s.until("the failure", func() bool { return s.count("history", withStatus("error")) == 1 })
 		if err := first.Close(s.ctx); err != nil {
 			s.Error(err)
 		}
@@ -299,34 +300,37 @@ func TestConformanceRecovery(t *testing.T) {
 		s.expire()
 		second, after := s.engine(options), s.calls()
 		s.subscribe(second, slow, after.handler(0))
-		s.until("the second attempt", func() bool { return after.number() == 1 })
+		s.until("the second attempt", func() bool { return after.count() == 1 })
 		s.want("calls", before.list()+" "+after.list(), "x1 x2")
 	})
-	perform(t, "34 forty-eight torn deliveries converge", func(s *stage) {
+	conform(t, "forty-eight incomplete deliveries converge", func(s *fixture) {
 		for n := range 8 {
 			name := func(kind string) string { return fmt.Sprint(kind, n) }
 			id := name("bare")
-			s.insertTorn(event(id, id+"-", sequenced), delivery(id, "pending"))
+			s.insertPartial(event(id, id+"-", sequenced), delivery(id, "pending"))
 			id = name("done")
-			s.insertTorn(event(id, id+"-", sequenced), delivery(id, "pending"), attempt(id, 1, "success", bson.E{Key: "endedAt", Value: longAgo}))
+			s.insertPartial(event(id, id+"-", sequenced), delivery(id, "pending"),
+				attempt(id, 1, "success", bson.E{Key: "endedAt", Value: longAgo}))
 			id = name("failed")
-			s.insertTorn(event(id, id+"-", sequenced), delivery(id, "pending"), attempt(id, 1, "error", failed("handler_error")...))
+			s.insertPartial(event(id, id+"-", sequenced), delivery(id, "pending"), attempt(id, 1, "error", failed("handler_error")...))
 			id = name("lost")
-			s.insertTorn(event(id, id+"-", sequenced), delivery(id, "pending"), attempt(id, 1, "pending", lockedFor...))
+			s.insertPartial(event(id, id+"-", sequenced), delivery(id, "pending"), attempt(id, 1, "pending", expiredLease...))
 			id = name("exhausted")
-			s.insertTorn(event(id, id+"-", sequenced), delivery(id, "pending"), attempt(id, 4, "error", failed("handler_error")...))
+			s.insertPartial(event(id, id+"-", sequenced), delivery(id, "pending"), attempt(id, 4, "error", failed("handler_error")...))
 			id = name("gone")
-			s.insertTorn(nil, delivery(id, "pending"), attempt(id, 1, "pending"))
+			s.insertPartial(nil, delivery(id, "pending"), attempt(id, 1, "pending"))
 		}
 		options := s.settings("a")
 		options.LockTimeout, options.Workers = 150*time.Millisecond*s.scale(), 3
 		seen := s.calls()
 		for range 6 {
-			s.subscribe(s.engine(options), with(concurrent, func(o *engine.SubscribeOptions) { o.RetryDelay = 10 * time.Millisecond }), seen.handler(0))
+			s.subscribe(s.engine(options), with(concurrent, func(o *engine.SubscribeOptions) {
+				o.RetryDelay = 10 * time.Millisecond
+			}), seen.handler(0))
 		}
-		s.until("all to end", func() bool { return s.count("deliveries", having("pending")) == 0 })
-		s.want("successes", s.count("deliveries", having("success")), 32)
-		s.want("errors", s.count("deliveries", having("error")), 16)
+		s.until("all to end", func() bool { return s.count("deliveries", withStatus("pending")) == 0 })
+		s.want("successes", s.count("deliveries", withStatus("success")), 32)
+		s.want("errors", s.count("deliveries", withStatus("error")), 16)
 		code := func(code string) bson.D { return bson.D{{Key: "error.code", Value: code}} }
 		s.want("worker_lost", s.count("history", code(engine.CodeWorkerLost)), 8)
 		s.want("event_expired", s.count("history", code(engine.CodeEventExpired)), 8)
@@ -339,11 +343,11 @@ func TestConformanceRecovery(t *testing.T) {
 		slices.Sort(want)
 		s.want("calls", got, want)
 	})
-	perform(t, "35 an event that is gone ends its delivery without a call", func(s *stage) {
-		s.insertTorn(nil, delivery("e", "pending"), attempt("e", 1, "pending"))
+	conform(t, "an event that is gone ends its delivery without a call", func(s *fixture) {
+		s.insertPartial(nil, delivery("e", "pending"), attempt("e", 1, "pending"))
 		eng, seen := s.engine(s.settings("a")), s.calls()
 		s.subscribe(eng, with(earliest, func(o *engine.SubscribeOptions) { o.MaxRetries = 5 }), seen.handler(0))
-		s.until("the end", func() bool { return s.count("deliveries", having("error")) == 1 })
+		s.until("the end", func() bool { return s.count("deliveries", withStatus("error")) == 1 })
 		s.want("calls", seen.list(), "")
 		s.want("attempts", s.outcomes(nil), "1 event_expired")
 		failure, _ := document.Get(s.find("deliveries", nil)[0], "error").(bson.D)
@@ -351,8 +355,8 @@ func TestConformanceRecovery(t *testing.T) {
 	})
 }
 
-// insertTorn stores what a crash left behind; an event of nil has expired.
-func (s *stage) insertTorn(event, delivery bson.D, attempts ...bson.D) {
+// insertPartial stores what a crash left behind. A nil event has expired.
+func (s *fixture) insertPartial(event, delivery bson.D, attempts ...bson.D) {
 	s.Helper()
 	if event != nil {
 		s.insert("events", event)
@@ -363,29 +367,29 @@ func (s *stage) insertTorn(event, delivery bson.D, attempts ...bson.D) {
 	}
 }
 
-// TestConformance14 is for real time only: scenario crash-during-handler is its virtual twin.
-func TestConformance14AnotherWorkerTakesOverFromOneThatWasKilled(t *testing.T) {
+// This runs in real time only. The scenario crash-during-handler covers virtual time.
+func TestConformanceWorkerTakesOverFromAKilledOne(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	platform := newReal(t)
 	defer platform.close()
-	s := &stage{platform: platform, T: t, ctx: ctx}
+	s := &fixture{platform: platform, T: t, ctx: ctx}
 	options := s.settings("a")
 	options.LockTimeout = 200 * time.Millisecond * s.scale()
-	dying, seen := &mortal{Store: s.store()}, s.calls()
+	dying, seen := &killableStore{Store: s.store()}, s.calls()
 	doomed, rescuer := options, s.engine(options)
 	doomed.Store = dying
 	recovered := with(concurrent, func(o *engine.SubscribeOptions) { o.RetryDelay = 10 * time.Millisecond })
 	s.subscribe(s.engine(doomed), recovered, seen.handlerThat(func(ctx context.Context, event engine.Event[string]) error {
 		dying.kill()
-		<-ctx.Done() // the dead do not return
+		<-ctx.Done() // a killed handler never finishes
 		return ctx.Err()
 	}))
 	s.publish(rescuer, "x")
-	s.until("the call", func() bool { return seen.number() == 1 })
+	s.until("the call", func() bool { return seen.count() == 1 })
 	s.subscribe(rescuer, recovered, seen.handler(0))
-	s.until("success", func() bool { return s.count("deliveries", having("success")) == 1 })
+	s.until("success", func() bool { return s.count("deliveries", withStatus("success")) == 1 })
 	s.want("calls", seen.list(), "x1 x2")
 	s.want("attempts", s.outcomes(nil), "1 worker_lost, 2 success")
 }

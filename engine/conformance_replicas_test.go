@@ -18,7 +18,7 @@ import (
 
 func TestConformanceReplicas(t *testing.T) {
 	t.Parallel()
-	perform(t, "03 replicas that start together create every index, and what was dropped comes back", func(s *stage) {
+	conform(t, "replicas that start together create every index, and recreate dropped ones", func(s *fixture) {
 		opened := 0
 		for range 2 {
 			s.background(func(ctx context.Context) {
@@ -39,7 +39,7 @@ func TestConformanceReplicas(t *testing.T) {
 		s.engine(s.settings("a"))
 		s.want("after the next start", strings.Join(s.indexes(), " "), strings.Join(all, " "))
 	})
-	perform(t, "30 one event for twenty-four groups", func(s *stage) {
+	conform(t, "one event for twenty-four groups", func(s *fixture) {
 		seen := s.calls()
 		var publisher *engine.Engine
 		for n := range 24 {
@@ -49,11 +49,11 @@ func TestConformanceReplicas(t *testing.T) {
 			s.subscribe(publisher, concurrent, seen.handler(0))
 		}
 		s.publish(publisher, "x")
-		s.until("all", func() bool { return s.count("deliveries", having("success")) == 24 })
-		s.want("calls", seen.number(), 24)
-		s.want("attempts", s.count("history", having("success")), 24)
+		s.until("all", func() bool { return s.count("deliveries", withStatus("success")) == 24 })
+		s.want("calls", seen.count(), 24)
+		s.want("attempts", s.count("history", withStatus("success")), 24)
 	})
-	perform(t, "31 six replicas keep an ordered topic in order", func(s *stage) {
+	conform(t, "six replicas keep an ordered topic in order", func(s *fixture) {
 		options := s.settings("a")
 		options.LockTimeout = time.Minute // a busy machine may stall every replica for a while
 		seen := s.calls()
@@ -67,30 +67,30 @@ func TestConformanceReplicas(t *testing.T) {
 			s.publish(publisher, fmt.Sprint(n, "-"))
 			want = append(want, fmt.Sprint(n, "-1"))
 		}
-		s.until("hundred", func() bool { return s.count("deliveries", having("success")) == 100 })
-		s.want("most at once", seen.peak, 1)
+		s.until("hundred", func() bool { return s.count("deliveries", withStatus("success")) == 100 })
+		s.want("peak concurrency", seen.peak, 1)
 		s.want("calls", seen.list(), strings.Join(want, " "))
 	})
-	perform(t, "32 who disagrees on the policy is refused, and the others go on", func(s *stage) {
+	conform(t, "a replica with another policy is refused, and the others continue", func(s *fixture) {
 		first, second, seen := s.engine(s.settings("a")), s.engine(s.settings("a")), s.calls()
 		s.subscribe(first, earliest, seen.handler(0))
 		if _, err := jobs.Subscribe(s.ctx, second, concurrent, seen.handler(0)); !errors.Is(err, engine.ErrConfiguration) {
 			s.Errorf("got %v", err)
 		}
 		s.publish(second, "x")
-		s.until("success", func() bool { return s.count("deliveries", having("success")) == 1 })
+		s.until("success", func() bool { return s.count("deliveries", withStatus("success")) == 1 })
 		s.want("calls", seen.list(), "x1")
 	})
-	perform(t, "36 the unique keys refuse duplicates", func(s *stage) {
+	conform(t, "the unique keys refuse duplicates", func(s *fixture) {
 		s.subscribe(s.engine(s.settings("a")), earliest, s.calls().handler(0))
-		s.insertTorn(nil, delivery("e", "success"), attempt("e", 1, "success"))
-		twin := func(d bson.D) bson.D {
+		s.insertPartial(nil, delivery("e", "success"), attempt("e", 1, "success"))
+		withNewID := func(d bson.D) bson.D {
 			return append(bson.D{{Key: "_id", Value: "another"}}, d[1:]...)
 		}
 		for collection, duplicate := range map[string]bson.D{
 			"subscriptions": {{Key: "_id", Value: "another"}, {Key: "consumerGroup", Value: "a"}, {Key: "topic", Value: jobs.Name()}},
-			"deliveries":    twin(delivery("e", "success")),
-			"history":       twin(attempt("e", 1, "success")),
+			"deliveries":    withNewID(delivery("e", "success")),
+			"history":       withNewID(attempt("e", 1, "success")),
 		} {
 			_, err := s.store().Run(s.ctx, store.Command{
 				Kind: store.Insert, Collection: "orionjs.pulse." + collection, Documents: []bson.D{duplicate},
@@ -100,7 +100,7 @@ func TestConformanceReplicas(t *testing.T) {
 			}
 		}
 	})
-	perform(t, "37 duplicates that are there before the start are named", func(s *stage) {
+	conform(t, "Open reports existing duplicates", func(s *fixture) {
 		for _, id := range []string{"one", "two"} {
 			s.insert("subscriptions", bson.D{{Key: "_id", Value: id}, {Key: "consumerGroup", Value: "a"}, {Key: "topic", Value: "t"}})
 		}
@@ -111,13 +111,13 @@ func TestConformanceReplicas(t *testing.T) {
 		}
 		s.want("collection", wrong.Collection, "orionjs.pulse.subscriptions")
 		if !strings.Contains(wrong.Index, "pulse_subscriptions_group_topic_unique") {
-			s.Errorf("the index is said to be %s", wrong.Index)
+			s.Errorf("the error names the index %s", wrong.Index)
 		}
 		if !strings.Contains(err.Error(), "dup key") {
-			s.Errorf("%v does not tell the duplicate", err)
+			s.Errorf("%v does not name the duplicate", err)
 		}
 	})
-	perform(t, "38 twelve replicas that subscribe together share one subscription", func(s *stage) {
+	conform(t, "twelve replicas that subscribe together share one subscription", func(s *fixture) {
 		done := 0
 		for range 12 {
 			eng := s.engine(s.settings("a"))
@@ -133,7 +133,7 @@ func TestConformanceReplicas(t *testing.T) {
 		s.until("all", func() bool { s.lock.Lock(); defer s.lock.Unlock(); return done == 12 })
 		s.want("subscriptions", s.count("subscriptions", nil), 1)
 	})
-	perform(t, "40 five hundred events from eight replicas: each once", func(s *stage) {
+	conform(t, "five hundred events from eight replicas: each once", func(s *fixture) {
 		options := s.settings("a")
 		options.Workers, options.PollInterval = 2, 10*time.Millisecond
 		options.LockTimeout = 2 * time.Second * s.scale()
@@ -154,8 +154,8 @@ func TestConformanceReplicas(t *testing.T) {
 			})
 		}
 		s.until("all published", func() bool { s.lock.Lock(); defer s.lock.Unlock(); return published == 8 })
-		s.until("all delivered", func() bool { return s.count("deliveries", having("success")) == 500 })
-		s.want("calls", seen.number(), 500)
+		s.until("all delivered", func() bool { return s.count("deliveries", withStatus("success")) == 500 })
+		s.want("calls", seen.count(), 500)
 		stamps := map[any]bool{}
 		for _, event := range s.find("events", nil) {
 			stamps[document.Get(event, "sequence")] = true
@@ -165,7 +165,7 @@ func TestConformanceReplicas(t *testing.T) {
 }
 
 // indexes lists the engine's indexes, as collection and name.
-func (s *stage) indexes() (names []string) {
+func (s *fixture) indexes() (names []string) {
 	s.Helper()
 	for _, collection := range []string{"events", "subscriptions", "deliveries", "history"} {
 		reply, err := s.store().Run(s.ctx, store.Command{Kind: store.ListIndexes, Collection: "orionjs.pulse." + collection})

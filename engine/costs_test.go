@@ -20,19 +20,18 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// costs are what runs have cost together.
+// costs sums the commands, delays and errors of several runs.
 type costs struct {
-	steps  map[string]step
-	waited time.Duration  // until handlers began, from the beginning of their run
-	bug    scenarios.Bug  // none: it listens
-	errors map[string]int // that OnError got, by what they say
+	steps  map[string]stepCost
+	waited time.Duration  // from the start of a run to each handler's start
+	bug    scenarios.Bug  // injects no bug; only records commands
+	errors map[string]int // passed to OnError, by message
 }
 
-// step is one of the protocol: how many commands were sent for it, and how many documents they read
-// or matched.
-type step struct{ commands, documents int64 }
+// stepCost counts the commands of one protocol step, and the documents that they read or matched.
+type stepCost struct{ commands, documents int64 }
 
-func newCosts() *costs { return &costs{steps: map[string]step{}, errors: map[string]int{}} }
+func newCosts() *costs { return &costs{steps: map[string]stepCost{}, errors: map[string]int{}} }
 
 func (c *costs) add(t *testing.T, workload scenarios.Workload, plan faults.Plan) {
 	t.Helper()
@@ -56,15 +55,15 @@ func (c *costs) count(t *testing.T, run *scenarios.Run, err error) {
 			command := event.Data.(*journal.Command)
 			reads := slices.Contains([]string{"find", "aggregate", "hello", "listIndexes", "listCollections", "watch"}, command.Name) ||
 				command.Point == string(protocol.TryServer) // which changes nothing
-			for _, step := range declared {
-				if string(step.Point) == command.Point && step.Write == reads {
+			for _, stepCost := range declared {
+				if string(stepCost.Point) == command.Point && stepCost.Write == reads {
 					t.Errorf("%s is sent as %s", command.Point, command.Name)
 				}
 			}
 		case journal.Applied:
 			reply := event.Data.(*journal.Reply)
 			one := c.steps[reply.Point]
-			c.steps[reply.Point] = step{one.commands + 1, one.documents + reply.Documents}
+			c.steps[reply.Point] = stepCost{one.commands + 1, one.documents + reply.Documents}
 		case journal.HandlerStarted:
 			c.waited += event.Time
 		case journal.ErrorReported:
@@ -74,7 +73,7 @@ func (c *costs) count(t *testing.T, run *scenarios.Run, err error) {
 	run.Journal.Recycle()
 }
 
-// String is a table.
+// String formats the costs as a table.
 func (c *costs) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%-26s %10s %10s\n", "", "commands", "documents")
@@ -90,33 +89,30 @@ func (c *costs) String() string {
 
 var identifiers = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{64}`)
 
-// TestWhatTheProtocolCosts compares with files. Who sends a command in vain, reads what nobody
-// needs, or lets an event wait breaks no promise, and no other test would notice.
-//
-// The runs are those that come to every step of the protocol.
-func TestWhatTheProtocolCosts(t *testing.T) {
-	commands := sent{}
-	usual := newCosts()
-	usual.bug.Decorate = commands.listen
+// A redundant command, a needless read or a delayed event breaks no invariant, so no other test
+// would notice it. Together the runs reach every step of the protocol.
+func TestProtocolCostsMatchGolden(t *testing.T) {
+	commands := commandShapes{}
+	baseline := newCosts()
+	baseline.bug.Decorate = commands.record
 	for _, base := range explore.Loads() {
-		usual.add(t, base.Workload, base.Plan)
+		baseline.add(t, base.Workload, base.Plan)
 	}
-	golden.Compare(t, "testdata/costs.txt", usual.String())
+	golden.Compare(t, "testdata/costs.txt", baseline.String())
 	golden.Compare(t, "testdata/sent.txt", commands.String())
 }
 
-// TestLostRequestsAndTheirCosts has a run for each place in the source that sends a command: its
-// request is lost.
-func TestLostRequestsAndTheirCosts(t *testing.T) {
+// There is one run for each call site that sends a command, in which its request is lost.
+func TestLostRequestCostsMatchGolden(t *testing.T) {
 	compareLost(t, "testdata/costs-disturbed.txt", explore.LostRequests)
 }
 
-func TestLostRepliesAndTheirCosts(t *testing.T) {
+func TestLostReplyCostsMatchGolden(t *testing.T) {
 	compareLost(t, "testdata/costs-unanswered.txt", explore.LostReplies)
 }
 
-// TestFailuresAndTheirCosts has every scenario, and the runs that once found a bug.
-func TestFailuresAndTheirCosts(t *testing.T) {
+// The runs are every scenario and every regression plan.
+func TestFailureCostsMatchGolden(t *testing.T) {
 	failures := newCosts()
 	for i := range scenarios.All {
 		for _, variant := range []scenarios.Variant{scenarios.DefaultVariant, {Delivery: engine.AtMostOnce, Unordered: true, Replicas: 3}} {
@@ -135,15 +131,15 @@ func TestFailuresAndTheirCosts(t *testing.T) {
 	golden.Compare(t, "testdata/costs-of-failures.txt", failures.String())
 }
 
-func compareLost(t *testing.T, file string, strike func() ([]explore.Disturbed, error)) {
+func compareLost(t *testing.T, file string, generate func() ([]explore.Disturbed, error)) {
 	t.Helper()
-	lost, err := strike()
+	lost, err := generate()
 	if err != nil {
 		t.Fatal(err)
 	}
-	disturbed := newCosts()
+	total := newCosts()
 	for _, one := range lost {
-		disturbed.add(t, one.Base.Workload, one.Plan())
+		total.add(t, one.Base.Workload, one.Plan())
 	}
-	golden.Compare(t, file, disturbed.String())
+	golden.Compare(t, file, total.String())
 }

@@ -20,11 +20,14 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// TestWhatIsStored compares the fields of all documents, and their types, with a file. Replicas of
-// other versions, and of Pulse, work on the same documents: what one stops to write, another may
-// need. The names begin with "$", which a database must not take for a field.
-func TestWhatIsStored(t *testing.T) {
-	late := faults.Fault{Kind: faults.Gap, Process: "process", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1, Span: 20 * time.Second}
+// The golden file has the fields and types of all documents. Replicas of other versions, and of
+// Pulse, share these documents, and may need a field that this version stops writing. Group and
+// topic names begin with "$", which the database must not read as a field path.
+func TestStoredDocumentsMatchGolden(t *testing.T) {
+	late := faults.Fault{
+		Kind: faults.Gap, Process: "process", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1,
+		Span: 20 * time.Second,
+	}
 	w, err := sim.New(sim.Config{Limit: 10 * time.Minute, Plan: faults.Plan{Faults: []faults.Fault{late}}})
 	if err != nil {
 		t.Fatal(err)
@@ -35,12 +38,13 @@ func TestWhatIsStored(t *testing.T) {
 		for _, unordered := range []bool{false, true} {
 			topic := engine.NewTopic[int](fmt.Sprint("$unordered=", unordered))
 			if err == nil {
-				_, err = topic.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: unordered, MaxRetries: 1}, func(ctx context.Context, event engine.Event[int]) error {
-					if event.Data == 1 {
-						return errors.New("declined")
-					}
-					return sim.Sleep(ctx, 15*time.Second)
-				})
+				_, err = topic.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: unordered, MaxRetries: 1},
+					func(ctx context.Context, event engine.Event[int]) error {
+						if event.Data == 1 {
+							return errors.New("declined")
+						}
+						return sim.Sleep(ctx, 15*time.Second)
+					})
 			}
 			for n := range 3 {
 				if err == nil {
@@ -60,9 +64,9 @@ func TestWhatIsStored(t *testing.T) {
 
 var collections = []string{"events", "subscriptions", "deliveries", "history"}
 
-// describeDocuments lists the fields of each collection, with their types, and how many of its
-// documents have them. Then come its indexes: one that exists is never replaced, so it can only
-// change with another name.
+// describeDocuments lists each collection's fields, their types and how many documents have them.
+// Then it lists the indexes. An existing index is never replaced, so a changed one needs a new
+// name.
 func describeDocuments(w *sim.World, indexes map[string][]bson.D) string {
 	var b strings.Builder
 	for _, collection := range collections {

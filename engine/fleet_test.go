@@ -80,7 +80,7 @@ func TestBatchesDoNotStaySplitByQuickHandlers(t *testing.T) {
 	}
 }
 
-func TestProcessesMoveApartInABacklog(t *testing.T) {
+func TestProcessesRarelyContendForClaimsInABacklog(t *testing.T) {
 	started, commands := fleetLoad{
 		processes: 4, workers: 16, events: 1500, until: 7 * time.Second,
 		work: func(n int) time.Duration { return time.Duration(n*37%100) * time.Millisecond },

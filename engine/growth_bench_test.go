@@ -18,15 +18,18 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-// BenchmarkGrowthWithTheBacklog counts index keys and documents that the database looks at for one
-// command, by the number of deliveries that wait. A tenth of them are being handled.
+// BenchmarkGrowthWithTheBacklog counts the index keys and documents examined per command, by the
+// number of pending deliveries. A tenth of them are running.
 func BenchmarkGrowthWithTheBacklog(b *testing.B) {
 	for _, pending := range []int{100, 10_000, 1_000_000} {
 		b.Run(fmt.Sprintf("pending-%d", pending), func(b *testing.B) {
-			model := backlog(b, pending, true)
+			model := modelWithBacklog(b, pending, true)
 			for b.Loop() {
 				examined := handleSome(b, model, 500, true)
-				for _, point := range []store.Point{protocol.AttemptClaim, protocol.Reap, protocol.ReconcileScan, protocol.DiscoveryScan, protocol.ReconcileUndated} {
+				for _, point := range []store.Point{
+					protocol.AttemptClaim, protocol.Reap, protocol.ReconcileScan, protocol.DiscoveryScan,
+					protocol.ReconcileUndated,
+				} {
 					b.ReportMetric(examined.mean(point), "examined/"+string(point))
 				}
 			}
@@ -34,39 +37,39 @@ func BenchmarkGrowthWithTheBacklog(b *testing.B) {
 	}
 }
 
-// TestWhatACommandReadsDoesNotGrow has 5,000 events wait. In an unordered topic a tenth of them are
-// being handled.
-func TestWhatACommandReadsDoesNotGrow(t *testing.T) {
+// 5,000 events are pending. In an unordered topic a tenth of them are running.
+func TestCommandCostDoesNotGrowWithTheBacklog(t *testing.T) {
 	for _, unordered := range []bool{false, true} {
-		t.Run(fmt.Sprint("unordered=", unordered), func(t *testing.T) { readLittle(t, unordered) })
+		t.Run(fmt.Sprint("unordered=", unordered), func(t *testing.T) { wantBoundedReads(t, unordered) })
 	}
 }
 
-func readLittle(t *testing.T, unordered bool) {
-	examined := handleSome(t, backlog(t, 5000, unordered), 100, unordered)
-	for point, look := range examined.looks {
-		most := 60.0
+func wantBoundedReads(t *testing.T, unordered bool) {
+	examined := handleSome(t, modelWithBacklog(t, 5000, unordered), 100, unordered)
+	for point, query := range examined.counts {
+		limit := 60.0
 		switch point {
 		case protocol.AttemptScan, protocol.AttemptRead, protocol.OrderHead, protocol.EventRead, protocol.DeliverySucceed:
-			most = 600 // a key and a document for each of a batch
+			limit = 600 // a key and a document for each of a batch
 		}
-		// a server tries several plans for a moment, and finds another than the model for this one
-		if mean := examined.mean(point); mean > most && point != protocol.LeftoverScan {
-			t.Errorf("%s: %d commands, and each looked at %.0f keys and documents", point, look[0], mean)
+		// For LeftoverScan a real server tries several plans, and picks another than the model
+		// does.
+		if mean := examined.mean(point); mean > limit && point != protocol.LeftoverScan {
+			t.Errorf("%s: %d commands, and each examined %.0f keys and documents", point, query[0], mean)
 		}
 	}
 	for _, point := range []store.Point{protocol.AttemptRelease, protocol.Reap, protocol.SubscriptionLatest} {
-		if examined.looks[point][0] == 0 {
+		if examined.counts[point][0] == 0 {
 			t.Errorf("no command for %s", point)
 		}
 	}
 }
 
-// backlog is a database with so many deliveries that have not ended.
-func backlog(b testing.TB, pending int, unordered bool) *mongosim.Server {
+// modelWithBacklog returns a database with the given number of pending deliveries.
+func modelWithBacklog(b testing.TB, pending int, unordered bool) *mongosim.Server {
 	b.Helper()
 	model := mongosim.New(mongosim.Options{})
-	counted := &examining{model: model}
+	counted := &explainStore{model: model}
 	eng := openOn(b, counted, "billing") // makes the indexes
 	if err := eng.Close(context.Background()); err != nil {
 		b.Fatal(err)
@@ -78,32 +81,47 @@ func backlog(b testing.TB, pending int, unordered bool) *mongosim.Server {
 		for i := from; i < min(pending, from+batch); i++ {
 			id := fmt.Sprintf("%08d", i)
 			at := bson.Timestamp{T: uint32(past / 1000), I: uint32(i + 1)}
-			events = append(events, bson.D{{Key: "_id", Value: id}, {Key: "topic", Value: "jobs"}, {Key: "data", Value: id}, {Key: "createdAt", Value: past}, {Key: "sequence", Value: at}})
+			events = append(events, bson.D{
+				{Key: "_id", Value: id}, {Key: "topic", Value: "jobs"}, {Key: "data", Value: id},
+				{Key: "createdAt", Value: past}, {Key: "sequence", Value: at},
+			})
 			deliveries = append(deliveries, bson.D{
-				{Key: "_id", Value: "d" + id}, {Key: "consumerGroup", Value: "billing"}, {Key: "topic", Value: "jobs"}, {Key: "eventId", Value: id},
-				{Key: "status", Value: "pending"}, {Key: "createdAt", Value: past}, {Key: "updatedAt", Value: past}, {Key: "eventCreatedAt", Value: past}, {Key: "eventSequence", Value: at},
+				{Key: "_id", Value: "d" + id}, {Key: "consumerGroup", Value: "billing"}, {Key: "topic", Value: "jobs"},
+				{Key: "eventId", Value: id},
+				{Key: "status", Value: "pending"}, {Key: "createdAt", Value: past}, {Key: "updatedAt", Value: past},
+				{Key: "eventCreatedAt", Value: past}, {Key: "eventSequence", Value: at},
 			})
 			attempt := bson.D{
-				{Key: "_id", Value: "a" + id}, {Key: "deliveryId", Value: "d" + id}, {Key: "eventId", Value: id}, {Key: "consumerGroup", Value: "billing"}, {Key: "topic", Value: "jobs"},
-				{Key: "attempt", Value: int64(1)}, {Key: "status", Value: "pending"}, {Key: "nextAttemptAt", Value: past}, {Key: "createdAt", Value: past},
+				{Key: "_id", Value: "a" + id}, {Key: "deliveryId", Value: "d" + id}, {Key: "eventId", Value: id},
+				{Key: "consumerGroup", Value: "billing"}, {Key: "topic", Value: "jobs"},
+				{Key: "attempt", Value: int64(1)}, {Key: "status", Value: "pending"},
+				{Key: "nextAttemptAt", Value: past}, {Key: "createdAt", Value: past},
 			}
 			if unordered && i < pending/10 { // the oldest are the first to be claimed
-				attempt = append(attempt, bson.D{{Key: "startedAt", Value: past}, {Key: "lockToken", Value: id}, {Key: "lockedUntil", Value: future}}...)
+				attempt = append(attempt, bson.D{
+					{Key: "startedAt", Value: past}, {Key: "lockToken", Value: id}, {Key: "lockedUntil", Value: future},
+				}...)
 			}
 			attempts = append(attempts, attempt)
 		}
 		for name, documents := range map[string][]bson.D{"events": events, "deliveries": deliveries, "history": attempts} {
-			if _, err := model.Run(time.Now(), "app", store.Command{Kind: store.Insert, Collection: "orionjs.pulse." + name, Documents: documents}); err != nil {
+			if _, err := model.Run(time.Now(), "app",
+				store.Command{Kind: store.Insert, Collection: "orionjs.pulse." + name, Documents: documents}); err != nil {
 				b.Fatal(err)
 			}
 		}
 	}
 	last := bson.Timestamp{T: uint32(past / 1000), I: uint32(pending + 1)}
-	_, err := model.Run(time.Now(), "app", store.Command{Kind: store.Insert, Collection: "orionjs.pulse.subscriptions", Documents: []bson.D{{
-		{Key: "_id", Value: "s"}, {Key: "consumerGroup", Value: "billing"}, {Key: "topic", Value: "jobs"}, {Key: "ordered", Value: !unordered}, {Key: "offsetReset", Value: "earliest"},
-		{Key: "delivery", Value: "at-least-once"}, {Key: "maxRetries", Value: int64(3)}, {Key: "retryDelayMs", Value: int64(1000)}, {Key: "retryBackoffMultiplier", Value: 2.0},
+	subscription := bson.D{
+		{Key: "_id", Value: "s"}, {Key: "consumerGroup", Value: "billing"}, {Key: "topic", Value: "jobs"},
+		{Key: "ordered", Value: !unordered}, {Key: "offsetReset", Value: "earliest"},
+		{Key: "delivery", Value: "at-least-once"}, {Key: "maxRetries", Value: int64(3)},
+		{Key: "retryDelayMs", Value: int64(1000)}, {Key: "retryBackoffMultiplier", Value: 2.0},
 		{Key: "cursorSequence", Value: last}, {Key: "cursorSequenceEventId", Value: "z"},
-	}}})
+	}
+	_, err := model.Run(time.Now(), "app", store.Command{
+		Kind: store.Insert, Collection: "orionjs.pulse.subscriptions", Documents: []bson.D{subscription},
+	})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -122,11 +140,11 @@ func openOn(b testing.TB, s store.Store, group string) *engine.Engine {
 	return eng
 }
 
-// handleSome runs an engine until it has handled so many events, and has looked for lost workers.
-// Then a new group begins with the latest.
-func handleSome(b testing.TB, model *mongosim.Server, events int, unordered bool) *examining {
+// handleSome runs an engine until it has handled the given number of events and scanned for expired
+// leases. Then a new group subscribes at Latest.
+func handleSome(b testing.TB, model *mongosim.Server, events int, unordered bool) *explainStore {
 	b.Helper()
-	counted := &examining{model: model}
+	counted := &explainStore{model: model}
 	eng := openOn(b, counted, "billing")
 	handled := make(chan bool, events)
 	_, err := jobs.Subscribe(context.Background(), eng, engine.SubscribeOptions{
@@ -145,30 +163,31 @@ func handleSome(b testing.TB, model *mongosim.Server, events int, unordered bool
 		<-handled
 	}
 	late := openOn(b, counted, "shipping")
-	_, err = jobs.Subscribe(context.Background(), late, engine.SubscribeOptions{OffsetReset: engine.Latest}, func(context.Context, engine.Event[string]) error { return nil })
+	_, err = jobs.Subscribe(context.Background(), late, engine.SubscribeOptions{OffsetReset: engine.Latest},
+		func(context.Context, engine.Event[string]) error { return nil })
 	if err := errors.Join(err, eng.Close(context.Background()), late.Close(context.Background())); err != nil {
 		b.Fatal(err)
 	}
 	return counted
 }
 
-// examining is a Store on the model that counts what the model looks at. It refuses the first look
-// at an event, so that a claim is given back.
-type examining struct {
+// explainStore is a Store on the model that counts examined keys and documents. It fails the first
+// event read, so that a claim is released.
+type explainStore struct {
 	refused bool
 	model   *mongosim.Server
 	mu      sync.Mutex
-	looks   map[store.Point][2]int // commands, and what they looked at
+	counts  map[store.Point][2]int // commands, and keys and documents examined
 }
 
-func (e *examining) mean(point store.Point) float64 {
+func (e *explainStore) mean(point store.Point) float64 {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	look := e.looks[point]
-	return float64(look[1]) / float64(max(1, look[0]))
+	query := e.counts[point]
+	return float64(query[1]) / float64(max(1, query[0]))
 }
 
-func (e *examining) Run(_ context.Context, command store.Command) (store.Reply, error) {
+func (e *explainStore) Run(_ context.Context, command store.Command) (store.Reply, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if command.Point == protocol.EventRead && !e.refused {
@@ -184,23 +203,23 @@ func (e *examining) Run(_ context.Context, command store.Command) (store.Reply, 
 	return reply, err
 }
 
-// examine asks how the model would find what a command looks for. Of an aggregation these are the
-// documents with which it begins, and those that join them.
-func (e *examining) examine(command store.Command) error {
-	look := command
+// examine explains a command's query. For an aggregation it explains the leading stages, and those
+// of each $unionWith.
+func (e *explainStore) examine(command store.Command) error {
+	query := command
 	switch {
 	case command.Kind == store.Find || command.Kind == store.FindAndModify:
 	case command.Kind == store.Update && len(command.Statements) == 0:
 	case command.Kind == store.Aggregate:
-		look = store.Command{Kind: store.Find, Collection: command.Collection}
+		query = store.Command{Kind: store.Find, Collection: command.Collection}
 		for _, stage := range command.Pipeline {
 			switch argument := stage[0].Value.(type) {
 			case bson.D:
 				switch stage[0].Key {
 				case "$match":
-					look.Filter = argument
+					query.Filter = argument
 				case "$sort":
-					look.Sort = argument
+					query.Sort = argument
 				case "$unionWith":
 					other := store.Command{Point: command.Point, Kind: store.Aggregate, Collection: document.Text(argument, "coll")}
 					switch stages := document.Get(argument, "pipeline").(type) {
@@ -216,23 +235,23 @@ func (e *examining) examine(command store.Command) error {
 					}
 				}
 			case int64:
-				look.Limit = argument
+				query.Limit = argument
 			case int32:
-				look.Limit = int64(argument)
+				query.Limit = int64(argument)
 			}
 		}
 	default:
 		return nil
 	}
-	plan, err := e.model.Explain("app", look)
-	if e.looks == nil {
-		e.looks = map[store.Point][2]int{}
+	plan, err := e.model.Explain("app", query)
+	if e.counts == nil {
+		e.counts = map[store.Point][2]int{}
 	}
-	before := e.looks[command.Point]
-	e.looks[command.Point] = [2]int{before[0] + 1, before[1] + plan.KeysExamined + plan.DocsExamined}
+	before := e.counts[command.Point]
+	e.counts[command.Point] = [2]int{before[0] + 1, before[1] + plan.KeysExamined + plan.DocsExamined}
 	return err
 }
 
-func (e *examining) Watch(context.Context, store.Watch) (store.Stream, error) {
+func (e *explainStore) Watch(context.Context, store.Watch) (store.Stream, error) {
 	return nil, errors.New("this store has no change streams")
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// unchanging answers heartbeats as a database does whose clock stood still since the last one: the
-// lease is there, and the same values are in it.
-type unchanging struct {
+// noopHeartbeatStore answers heartbeats like a database whose clock has not advanced since the last
+// one: the lease matches, but nothing is modified.
+type noopHeartbeatStore struct {
 	store.Store
 	heartbeats *int
 }
 
-func (s unchanging) Run(ctx context.Context, command store.Command) (store.Reply, error) {
+func (s noopHeartbeatStore) Run(ctx context.Context, command store.Command) (store.Reply, error) {
 	reply, err := s.Store.Run(ctx, command)
 	if command.Point == protocol.AttemptHeartbeat || command.Point == protocol.OrderHeartbeat {
 		reply.Modified = 0
@@ -29,11 +29,11 @@ func (s unchanging) Run(ctx context.Context, command store.Command) (store.Reply
 	return reply, err
 }
 
-// TestWhoSucceedsInSpiteOfBeingStoppedHasSucceeded lets the answer to a heartbeat come so late that
-// the worker gives the lease up, which is still its own.
-func TestWhoSucceedsInSpiteOfBeingStoppedHasSucceeded(t *testing.T) {
+// A heartbeat's reply is so late that the worker gives up a lease that it still holds.
+func TestSuccessAfterCancellationIsRecorded(t *testing.T) {
 	late := faults.Fault{
-		Kind: faults.Stall, Process: "process", Point: string(protocol.AttemptHeartbeat), Position: faults.Unanswered, Occurrence: 1, Span: 25 * time.Second,
+		Kind: faults.Stall, Process: "process", Point: string(protocol.AttemptHeartbeat), Position: faults.Unanswered,
+		Occurrence: 1, Span: 25 * time.Second,
 	}
 	w, err := sim.New(sim.Config{Limit: 5 * time.Minute, Plan: faults.Plan{Faults: []faults.Fault{late}}})
 	if err != nil {
@@ -60,11 +60,10 @@ func TestWhoSucceedsInSpiteOfBeingStoppedHasSucceeded(t *testing.T) {
 	}
 }
 
-// TestAHeartbeatThatChangesNothingIsNotALostLease is weakness W2.
 func TestAHeartbeatThatChangesNothingIsNotALostLease(t *testing.T) {
 	heartbeats, starts, succeeded := 0, 0, 0
-	decorate := func(_ string, inner store.Store) store.Store { return unchanging{inner, &heartbeats} }
-	for _, event := range oneMinute(t, sim.Config{Decorate: decorate}).Events {
+	decorate := func(_ string, inner store.Store) store.Store { return noopHeartbeatStore{inner, &heartbeats} }
+	for _, event := range runMinuteHandler(t, sim.Config{Decorate: decorate}).Events {
 		switch event.Kind {
 		case journal.HandlerCancelled, journal.ErrorReported:
 			t.Errorf("%s: %+v", event.Kind, event.Data)
@@ -77,17 +76,18 @@ func TestAHeartbeatThatChangesNothingIsNotALostLease(t *testing.T) {
 		}
 	}
 	if heartbeats < 8 || starts != 1 || succeeded != 1 {
-		t.Errorf("%d heartbeats, %d starts, %d successes; want 8 at least (the attempt's and the order's), 1, 1", heartbeats, starts, succeeded)
+		t.Errorf("%d heartbeats, %d starts, %d successes; want 8 at least (the attempt's and the order's), 1, 1",
+			heartbeats, starts, succeeded)
 	}
 }
 
-// TestAHeartbeatThatHungIsRepeatedInTime lets the first one end with an error after 8 s. The next
-// would come when the lease has been given up.
+// The first heartbeat fails after 8 s. The next regular one would come after the worker has given
+// up the lease.
 func TestAHeartbeatThatHungIsRepeatedInTime(t *testing.T) {
 	first := faults.Fault{Process: "process", Point: string(protocol.AttemptHeartbeat), Position: faults.Before, Occurrence: 1}
 	hangs, fails := first, first
 	hangs.Kind, hangs.Span, fails.Kind = faults.Stall, 8*time.Second, faults.LoseCall
-	for _, event := range oneMinute(t, sim.Config{Plan: faults.Plan{Faults: []faults.Fault{hangs, fails}}}).Events {
+	for _, event := range runMinuteHandler(t, sim.Config{Plan: faults.Plan{Faults: []faults.Fault{hangs, fails}}}).Events {
 		if event.Kind == journal.HandlerCancelled {
 			t.Errorf("at %v the handler is stopped: %+v", event.Time, event.Data)
 		}

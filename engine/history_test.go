@@ -18,11 +18,10 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// TestHistoryTellsWhatIsStored asks for every kind of attempt, by every field of a query, and holds
-// the answers against the documents.
-func TestHistoryTellsWhatIsStored(t *testing.T) {
+// Every kind of attempt is queried by every field, and the results are compared with the documents.
+func TestHistoryMatchesStoredAttempts(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute, Plan: faults.Plan{Faults: []faults.Fault{{
-		// its lease runs out, and there is nobody to take it over
+		// Its lease expires, and no other replica reaps it.
 		Kind: faults.Crash, Process: "shipping", Point: protocol.HandlerStart, Position: faults.After, Occurrence: 1,
 	}}}})
 	if err != nil {
@@ -77,11 +76,11 @@ func TestHistoryTellsWhatIsStored(t *testing.T) {
 		return err
 	})
 	if w.Run(); !checked {
-		t.Error("nobody asked")
+		t.Error("the history was not checked")
 	}
 }
 
-// panicBelow panics so many calls further down.
+// panicBelow panics at the given call depth.
 func panicBelow(calls int) {
 	if calls == 0 {
 		panic("broken")
@@ -93,7 +92,7 @@ func checkHistory(ctx context.Context, t *testing.T, eng *engine.Engine, stored 
 	all := make([]engine.Attempt, len(stored))
 	states := map[engine.LockState]int{}
 	for i, d := range stored {
-		all[i] = attemptIn(d, now)
+		all[i] = decodeAttempt(d, now)
 		states[all[i].LockState]++
 	}
 	slices.SortFunc(all, func(a, b engine.Attempt) int { return cmp.Compare(b.ID, a.ID) })
@@ -101,7 +100,8 @@ func checkHistory(ctx context.Context, t *testing.T, eng *engine.Engine, stored 
 		t.Errorf("the attempts are too much alike: %v", states)
 	}
 	if !slices.ContainsFunc(all, func(a engine.Attempt) bool {
-		return a.Error != nil && a.Error.Name == "panic" && a.Error.Message == "broken" && strings.Contains(a.Error.Stack, "engine_test/history_test.go:")
+		return a.Error != nil && a.Error.Name == "panic" && a.Error.Message == "broken" &&
+			strings.Contains(a.Error.Stack, "engine_test/history_test.go:")
 	}) {
 		t.Error("no attempt says where its handler panicked")
 	}
@@ -109,12 +109,13 @@ func checkHistory(ctx context.Context, t *testing.T, eng *engine.Engine, stored 
 	for _, query := range []engine.HistoryQuery{
 		{}, {Topic: orders.Name()}, {Topic: "others"}, {EventID: one.EventID}, {ConsumerGroup: "billing"}, {ConsumerGroup: "shipping"},
 		{Status: engine.AttemptPending}, {Status: engine.AttemptSuccess}, {Status: engine.AttemptError},
-		{LockState: engine.LockActive}, {LockState: engine.LockQueued}, {LockState: engine.LockExpired}, {LockState: engine.LockQueued, Status: engine.AttemptSuccess},
+		{LockState: engine.LockActive}, {LockState: engine.LockQueued}, {LockState: engine.LockExpired},
+		{LockState: engine.LockQueued, Status: engine.AttemptSuccess},
 		{LockState: engine.LockActive, Topic: "others"}, {LockState: engine.LockActive, ConsumerGroup: "shipping"},
 		{From: one.CreatedAt}, {To: one.CreatedAt}, {From: one.CreatedAt, To: one.CreatedAt}, {After: one.ID},
 		{From: all[0].CreatedAt}, {To: all[len(all)-1].CreatedAt},
 	} {
-		want := slices.DeleteFunc(slices.Clone(all), func(a engine.Attempt) bool { return !asked(query, a) })
+		want := slices.DeleteFunc(slices.Clone(all), func(a engine.Attempt) bool { return !matches(query, a) })
 		for limit := range len(all) + 2 { // zero is the default
 			query := query
 			query.Limit = limit
@@ -135,8 +136,8 @@ func checkHistory(ctx context.Context, t *testing.T, eng *engine.Engine, stored 
 	}
 }
 
-// asked tells whether the attempt is one that the query is for.
-func asked(q engine.HistoryQuery, a engine.Attempt) bool {
+// matches reports whether the query selects the attempt.
+func matches(q engine.HistoryQuery, a engine.Attempt) bool {
 	status := q.LockState != "" || q.Status == "" || q.Status == a.Status
 	return status && (q.Topic == "" || q.Topic == a.Topic) && (q.EventID == "" || q.EventID == a.EventID) &&
 		(q.ConsumerGroup == "" || q.ConsumerGroup == a.ConsumerGroup) && (q.LockState == "" || q.LockState == a.LockState) &&
@@ -150,8 +151,8 @@ func sameAttempt(a, b engine.Attempt) bool {
 	return a == b
 }
 
-// attemptIn reads a document as the type's comments say.
-func attemptIn(d bson.D, now time.Time) engine.Attempt {
+// decodeAttempt decodes a document as the comments of engine.Attempt specify.
+func decodeAttempt(d bson.D, now time.Time) engine.Attempt {
 	date := func(key string) (at time.Time) {
 		if stored, is := document.Get(d, key).(bson.DateTime); is {
 			at = stored.Time()
@@ -160,7 +161,8 @@ func attemptIn(d bson.D, now time.Time) engine.Attempt {
 	}
 	a := engine.Attempt{
 		ID: document.Text(d, "_id"), DeliveryID: document.Text(d, "deliveryId"), EventID: document.Text(d, "eventId"),
-		ConsumerGroup: document.Text(d, "consumerGroup"), Topic: document.Text(d, "topic"), Number: int(document.Integer(document.Get(d, "attempt"))),
+		ConsumerGroup: document.Text(d, "consumerGroup"), Topic: document.Text(d, "topic"),
+		Number: int(document.Integer(document.Get(d, "attempt"))),
 		Status: engine.AttemptStatus(document.Text(d, "status")), CreatedAt: date("createdAt"), NextAttemptAt: date("nextAttemptAt"),
 		LockOwner: document.Text(d, "lockOwner"), LockToken: document.Text(d, "lockToken"),
 		StartedAt: date("startedAt"), LockedAt: date("lockedAt"), LockedUntil: date("lockedUntil"), HeartbeatAt: date("heartbeatAt"),
@@ -171,7 +173,8 @@ func attemptIn(d bson.D, now time.Time) engine.Attempt {
 	}
 	if failure, failed := document.Get(d, "error").(bson.D); failed {
 		a.Error = &engine.AttemptFailure{
-			Code: document.Text(failure, "code"), Name: document.Text(failure, "name"), Message: document.Text(failure, "message"), Stack: document.Text(failure, "stack"),
+			Code: document.Text(failure, "code"), Name: document.Text(failure, "name"),
+			Message: document.Text(failure, "message"), Stack: document.Text(failure, "stack"),
 		}
 	}
 	switch {

@@ -12,30 +12,29 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// lagging is a Store whose writes are acknowledged late, as by members that lag behind.
-type lagging struct {
+// laggingStore acknowledges writes late, like a replica set with lagging secondaries.
+type laggingStore struct {
 	store.Store
 	process *sim.Process
-	by      time.Duration
+	lag     time.Duration
 }
 
-func (l lagging) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+func (l laggingStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	reply, err := l.Store.Run(ctx, c)
 	if c.Kind == store.Update || c.Kind == store.FindAndModify || c.Kind == store.Insert {
-		err = errors.Join(err, l.process.Sleep(ctx, l.by))
+		err = errors.Join(err, l.process.Sleep(ctx, l.lag))
 	}
 	return reply, err
 }
 
-// TestAGroupGoesOnWhileEveryWriteTakesLong has writes that take longer than the usual lease for
-// discovery lasts.
-func TestAGroupGoesOnWhileEveryWriteTakesLong(t *testing.T) {
+// Each write takes longer than the usual discovery lease.
+func TestGroupProgressesWhenEveryWriteIsSlow(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: 10 * time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: lagging{p.Store(), p, 3 * time.Second}})
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: laggingStore{p.Store(), p, 3 * time.Second}})
 		if err == nil {
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, handle)
 		}

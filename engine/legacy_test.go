@@ -16,22 +16,23 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// legacy is an event as publishers of Pulse before 4.4 store it.
-func legacy(id string, createdAt time.Time) bson.D {
+// legacyEvent returns an event as Pulse before 4.4 stores it.
+func legacyEvent(id string, createdAt time.Time) bson.D {
 	return bson.D{
-		{Key: "_id", Value: id}, {Key: "topic", Value: "jobs"}, {Key: "data", Value: id}, {Key: "createdAt", Value: bson.NewDateTimeFromTime(createdAt)},
+		{Key: "_id", Value: id}, {Key: "topic", Value: "jobs"}, {Key: "data", Value: id},
+		{Key: "createdAt", Value: bson.NewDateTimeFromTime(createdAt)},
 	}
 }
 
-// legacySettings make looking for legacy events frequent.
-func (s *stage) legacySettings() engine.Options {
+// legacySettings makes scans for legacy events frequent.
+func (s *fixture) legacySettings() engine.Options {
 	options := s.settings("a")
 	options.LockTimeout = 100 * time.Millisecond * s.scale()
 	return options
 }
 
-// now is the stage's own idea of the time, from what it publishes.
-func (s *stage) now(eng *engine.Engine) time.Time {
+// now returns the platform's time, read from a newly published event.
+func (s *fixture) now(eng *engine.Engine) time.Time {
 	id := s.publish(eng, "now")[0]
 	at, _ := document.Get(s.find("events", bson.D{{Key: "_id", Value: id}})[0], "createdAt").(bson.DateTime)
 	return at.Time()
@@ -41,18 +42,18 @@ var inOrder = engine.SubscribeOptions{OffsetReset: engine.Earliest}
 
 func TestConformanceLegacy(t *testing.T) {
 	t.Parallel()
-	perform(t, "42 a legacy event a millisecond after the cursor is delivered after one with a sequence", func(s *stage) {
+	conform(t, "a legacy event a millisecond after the cursor is delivered after one with a sequence", func(s *fixture) {
 		eng := s.engine(s.legacySettings())
 		then := s.now(eng).Add(-time.Hour)
-		s.insert("events", legacy("old", then))
+		s.insert("events", legacyEvent("old", then))
 		seen := s.calls()
 		s.subscribe(eng, engine.SubscribeOptions{OffsetReset: engine.Latest}, seen.handler(0))
 		s.publish(eng, "new")
 		s.until("new", func() bool { return seen.list() == "new1" })
-		s.insert("events", legacy("next", then.Add(time.Millisecond)))
+		s.insert("events", legacyEvent("next", then.Add(time.Millisecond)))
 		s.until("next", func() bool { return seen.list() == "new1 next1" })
 	})
-	perform(t, "43 forty legacy events of one millisecond go in the order of their ids", func(s *stage) {
+	conform(t, "forty legacy events of one millisecond go in the order of their ids", func(s *fixture) {
 		eng := s.engine(s.legacySettings())
 		then := s.now(eng)
 		var want []string
@@ -60,45 +61,45 @@ func TestConformanceLegacy(t *testing.T) {
 			want = append(want, fmt.Sprintf("e%02d1", i))
 		}
 		for i := range 40 {
-			s.insert("events", legacy(fmt.Sprintf("e%02d", (i*7)%40), then))
+			s.insert("events", legacyEvent(fmt.Sprintf("e%02d", (i*7)%40), then))
 		}
 		seen := s.calls()
 		s.subscribe(eng, inOrder, seen.handler(0))
-		s.until("all", func() bool { return seen.number() == 41 })
+		s.until("all", func() bool { return seen.count() == 41 })
 		got := slices.DeleteFunc(strings.Fields(seen.list()), func(call string) bool { return call == "now1" })
 		s.want("order", strings.Join(got, " "), strings.Join(want, " "))
 	})
-	perform(t, "43b legacy events of one second go in the order of their creation", func(s *stage) {
+	conform(t, "legacy events of one second go in the order of their creation", func(s *fixture) {
 		eng := s.engine(s.legacySettings())
 		then := s.now(eng).Add(-time.Hour).Truncate(time.Second)
 		for i, id := range []string{"c", "b", "a"} {
-			s.insert("events", legacy(id, then.Add(time.Duration(i)*time.Millisecond)))
+			s.insert("events", legacyEvent(id, then.Add(time.Duration(i)*time.Millisecond)))
 		}
 		seen := s.calls()
 		s.subscribe(eng, inOrder, seen.handler(0))
-		s.until("all", func() bool { return seen.number() == 4 })
+		s.until("all", func() bool { return seen.count() == 4 })
 		s.want("order", strings.TrimSpace(strings.ReplaceAll(seen.list()+" ", "now1 ", "")), "c1 b1 a1")
 	})
 }
 
-func TestW20ALegacyEventOfAClockThatIsBehindIsNotSkipped(t *testing.T) {
+func TestLegacyEventFromASlowClockIsNotSkipped(t *testing.T) {
 	for offset, window := range map[engine.OffsetReset]time.Duration{engine.Earliest: 10 * time.Minute, engine.Latest: time.Hour} {
-		perform(t, string(offset), func(s *stage) {
+		conform(t, string(offset), func(s *fixture) {
 			options := s.legacySettings()
 			options.LegacyWindow = window
 			eng := s.engine(options)
 			now := s.now(eng)
 			seen := s.calls()
 			s.subscribe(eng, engine.SubscribeOptions{OffsetReset: offset, Unordered: true}, seen.handler(0))
-			s.insert("events", legacy("old", now.Add(-window*8/20)), legacy("ahead", now.Add(5*time.Minute)))
+			s.insert("events", legacyEvent("old", now.Add(-window*8/20)), legacyEvent("ahead", now.Add(5*time.Minute)))
 			s.until("ahead", func() bool { return strings.Contains(seen.list(), "ahead1") })
-			s.insert("events", legacy("behind", now.Add(-window/2)))
+			s.insert("events", legacyEvent("behind", now.Add(-window/2)))
 			s.until("behind", func() bool { return strings.Contains(seen.list(), "behind1") })
 			if err := eng.Close(s.ctx); err != nil {
 				s.Fatal(err)
 			}
-			// Another process has seen nothing, and has the group's cursor alone.
-			s.insert("events", legacy("later", now.Add(-window*9/20)))
+			// A new process has only the group's cursor to go by.
+			s.insert("events", legacyEvent("later", now.Add(-window*9/20)))
 			s.subscribe(s.engine(options), engine.SubscribeOptions{OffsetReset: offset, Unordered: true}, seen.handler(0))
 			s.until("later", func() bool { return strings.Contains(seen.list(), "later1") })
 			s.want("calls of ahead", strings.Count(seen.list(), "ahead1"), 1)
@@ -107,22 +108,22 @@ func TestW20ALegacyEventOfAClockThatIsBehindIsNotSkipped(t *testing.T) {
 	}
 }
 
-// A backlog of many legacy events is walked through batch by batch, also those that carry one date,
-// and what has a sequence is not held up.
-func TestN3ABacklogOfLegacyEventsHoldsUpNothing(t *testing.T) {
-	performOnSets(t, "backlog", func(s *stage) {
+// A legacy backlog is read in batches, even if all events have the same date. It does not block
+// events that have a sequence.
+func TestLegacyBacklogBlocksNothing(t *testing.T) {
+	conformOnReplicaSets(t, "backlog", func(s *fixture) {
 		options := s.legacySettings()
 		options.DiscoveryBatch, options.Workers = 10, 1
 		eng := s.engine(options)
 		now := s.now(eng)
 		var backlog []bson.D
 		for i := range 105 {
-			backlog = append(backlog, legacy(fmt.Sprintf("e%03d", i), now.Add(-time.Hour)))
+			backlog = append(backlog, legacyEvent(fmt.Sprintf("e%03d", i), now.Add(-time.Hour)))
 		}
 		s.insert("events", backlog...)
 		seen := s.calls()
 		s.subscribe(eng, engine.SubscribeOptions{OffsetReset: engine.Earliest, Unordered: true}, seen.handler(0))
-		s.until("all", func() bool { return seen.number() == 106 })
+		s.until("all", func() bool { return seen.count() == 106 })
 		s.until("cursor", func() bool {
 			return document.Text(s.find("subscriptions", bson.D{})[0], "cursorEventId") == "e104"
 		})
@@ -132,14 +133,14 @@ func TestN3ABacklogOfLegacyEventsHoldsUpNothing(t *testing.T) {
 
 // The dates in the documents of a legacy event may be from any year.
 func TestLegacyEventsFromBeforeTheEpochAndFromFarAheadAreDelivered(t *testing.T) {
-	perform(t, "years", func(s *stage) {
+	conform(t, "years", func(s *fixture) {
 		eng := s.engine(s.legacySettings())
 		seen := s.calls()
 		for i, year := range []int{2300, 2106, 1900, 1969, 1970} {
-			s.insert("events", legacy(fmt.Sprintf("%c%d-", 'a'+i, year), time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC)))
+			s.insert("events", legacyEvent(fmt.Sprintf("%c%d-", 'a'+i, year), time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC)))
 		}
 		s.subscribe(eng, inOrder, seen.handler(0))
-		s.until("all", func() bool { return seen.number() == 5 })
+		s.until("all", func() bool { return seen.count() == 5 })
 		s.want("order", seen.list(), "c1900-1 d1969-1 e1970-1 b2106-1 a2300-1")
 	})
 }
@@ -154,16 +155,15 @@ func TestALegacyEventIsFoundSoonWithoutChangeStreams(t *testing.T) {
 				return nil
 			})
 		}
-		err = errors.Join(err, p.Sleep(ctx, 10*time.Second), insert(ctx, p, "events", legacy("old", p.World().ServerNow())))
+		err = errors.Join(err, p.Sleep(ctx, 10*time.Second), insert(ctx, p, "events", legacyEvent("old", p.World().ServerNow())))
 		if err = errors.Join(err, p.Sleep(ctx, 40*time.Second)); err != nil || found < 0 || found > 14*time.Second {
 			t.Errorf("an event of the tenth second was found at %v; %v", found, err)
 		}
 	})
 }
 
-// TestWhoTakesOverABacklogOfLegacyEventsPassesWhatIsDone has two processes that find the same
-// events. One is gone when the last comes.
-func TestWhoTakesOverABacklogOfLegacyEventsPassesWhatIsDone(t *testing.T) {
+// Two processes discover the same events. One closes before the last event is stored.
+func TestTakeoverSkipsDiscoveredLegacyEvents(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: 5 * time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -172,24 +172,25 @@ func TestWhoTakesOverABacklogOfLegacyEventsPassesWhatIsDone(t *testing.T) {
 	consume := func(ctx context.Context, p *sim.Process) (*engine.Engine, error) {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", DiscoveryBatch: 2, ChangeStreams: engine.ChangeStreamsDisabled})
 		if err == nil {
-			_, err = jobs.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true}, func(_ context.Context, event engine.Event[string]) error {
-				if event.Data == "last" {
-					found = w.Now()
-				}
-				return nil
-			})
+			_, err = jobs.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true},
+				func(_ context.Context, event engine.Event[string]) error {
+					if event.Data == "last" {
+						found = w.Now()
+					}
+					return nil
+				})
 		}
 		return eng, err
 	}
 	w.Add("first", func(ctx context.Context, p *sim.Process) error {
 		eng, err := consume(ctx, p)
 		for n := 0; n < 40 && err == nil; n++ {
-			err = insert(ctx, p, "events", legacy(fmt.Sprintf("e%02d", n), w.ServerNow()))
+			err = insert(ctx, p, "events", legacyEvent(fmt.Sprintf("e%02d", n), w.ServerNow()))
 		}
 		if err = errors.Join(err, p.Sleep(ctx, 20*time.Second)); err == nil {
 			err = eng.Close(ctx)
 		}
-		return errors.Join(err, insert(ctx, p, "events", legacy("last", w.ServerNow())))
+		return errors.Join(err, insert(ctx, p, "events", legacyEvent("last", w.ServerNow())))
 	})
 	w.Add("second", func(ctx context.Context, p *sim.Process) error {
 		_, err := consume(ctx, p)

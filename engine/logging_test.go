@@ -15,13 +15,13 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// lines is a slog.Handler that keeps what it gets.
-type lines struct{ text *[]string }
+// logRecorder is a slog.Handler that records each line.
+type logRecorder struct{ text *[]string }
 
-func (l lines) Enabled(context.Context, slog.Level) bool { return true }
-func (l lines) WithAttrs([]slog.Attr) slog.Handler       { return l }
-func (l lines) WithGroup(string) slog.Handler            { return l }
-func (l lines) Handle(_ context.Context, record slog.Record) error {
+func (l logRecorder) Enabled(context.Context, slog.Level) bool { return true }
+func (l logRecorder) WithAttrs([]slog.Attr) slog.Handler       { return l }
+func (l logRecorder) WithGroup(string) slog.Handler            { return l }
+func (l logRecorder) Handle(_ context.Context, record slog.Record) error {
 	line := fmt.Sprintf("%s %s", record.Level, record.Message)
 	record.Attrs(func(a slog.Attr) bool {
 		line += fmt.Sprintf(" %s=%v", a.Key, a.Value)
@@ -31,18 +31,20 @@ func (l lines) Handle(_ context.Context, record slog.Record) error {
 	return nil
 }
 
-// TestFailedAttemptsAndDeliveriesAreLogged loses the answer to the last command. The engine is
-// closed twice.
+// The reply to the last command is lost, and the engine is closed twice.
 func TestFailedAttemptsAndDeliveriesAreLogged(t *testing.T) {
 	var logged []string
 	id := ""
-	lost := faults.Fault{Kind: faults.LoseReply, Process: "worker", Point: string(protocol.DeliveryFail), Position: faults.Unanswered, Occurrence: 1}
+	lost := faults.Fault{
+		Kind: faults.LoseReply, Process: "worker", Point: string(protocol.DeliveryFail), Position: faults.Unanswered,
+		Occurrence: 1,
+	}
 	w, err := sim.New(sim.Config{Limit: time.Minute, Plan: faults.Plan{Faults: []faults.Fault{lost}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.Add("worker", func(ctx context.Context, p *sim.Process) error {
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Logger: slog.New(lines{&logged})})
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Logger: slog.New(logRecorder{&logged})})
 		if err != nil {
 			return err
 		}

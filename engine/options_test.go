@@ -15,8 +15,7 @@ import (
 
 func TestMain(m *testing.M) { container.TestMain(m) }
 
-// inside runs a function as the main function of a simulated process, and returns when the world
-// has come to rest.
+// inside runs main in a simulated process, and returns when the run has ended.
 func inside(t *testing.T, main func(ctx context.Context, p *sim.Process)) {
 	t.Helper()
 	w, err := sim.New(sim.Config{Limit: time.Minute})
@@ -31,11 +30,11 @@ func inside(t *testing.T, main func(ctx context.Context, p *sim.Process)) {
 	})
 	w.Run()
 	if !ran {
-		t.Error("the process did not get to its end")
+		t.Error("the process did not finish")
 	}
 }
 
-func TestWrongOptionsNameTheFieldAndWhatIsAllowed(t *testing.T) {
+func TestInvalidOptionsNameTheFieldAndAllowedValues(t *testing.T) {
 	for field, options := range map[string]engine.Options{
 		"Options.ConsumerGroup":    {ConsumerGroup: " \t"},
 		"Options.CollectionPrefix": {CollectionPrefix: "$pulse"},
@@ -53,14 +52,14 @@ func TestWrongOptionsNameTheFieldAndWhatIsAllowed(t *testing.T) {
 				options.ConsumerGroup = "billing"
 			}
 			_, err := p.Open(ctx, options)
-			wantConfiguration(t, err, field)
+			wantConfigurationError(t, err, field)
 		})
 	}
 	_, err := engine.Open(context.Background(), engine.Options{ConsumerGroup: "billing"})
-	wantConfiguration(t, err, "Options.Store")
+	wantConfigurationError(t, err, "Options.Store")
 }
 
-func wantConfiguration(t *testing.T, err error, field string) {
+func wantConfigurationError(t *testing.T, err error, field string) {
 	t.Helper()
 	var configuration *engine.ConfigurationError
 	if !errors.As(err, &configuration) || !errors.Is(err, engine.ErrConfiguration) {
@@ -72,7 +71,7 @@ func wantConfiguration(t *testing.T, err error, field string) {
 	}
 }
 
-func TestWrongSubscriptionsNameTheFieldAndWhatIsAllowed(t *testing.T) {
+func TestInvalidSubscribeOptionsNameTheFieldAndAllowedValues(t *testing.T) {
 	for field, options := range map[string]engine.SubscribeOptions{
 		"SubscribeOptions.OffsetReset":                    {OffsetReset: "middle"},
 		"SubscribeOptions.Delivery":                       {Delivery: "exactly-once"},
@@ -89,7 +88,7 @@ func TestWrongSubscriptionsNameTheFieldAndWhatIsAllowed(t *testing.T) {
 				return
 			}
 			_, err = orders.Subscribe(ctx, eng, options, handle)
-			wantConfiguration(t, err, field)
+			wantConfigurationError(t, err, field)
 		})
 	}
 	inside(t, func(ctx context.Context, p *sim.Process) {
@@ -99,15 +98,15 @@ func TestWrongSubscriptionsNameTheFieldAndWhatIsAllowed(t *testing.T) {
 			return
 		}
 		_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Delivery: engine.AtMostOnce, MaxRetries: 1}, handle)
-		wantConfiguration(t, err, "SubscribeOptions.MaxRetries")
+		wantConfigurationError(t, err, "SubscribeOptions.MaxRetries")
 		_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, nil)
-		wantConfiguration(t, err, "handler")
+		wantConfigurationError(t, err, "handler")
 		_, err = engine.NewTopic[int]("").Subscribe(ctx, eng, engine.SubscribeOptions{}, handle)
-		wantConfiguration(t, err, "topic")
+		wantConfigurationError(t, err, "topic")
 		_, err = engine.NewTopic[int]("").Publish(ctx, eng, 1)
-		wantConfiguration(t, err, "topic")
+		wantConfigurationError(t, err, "topic")
 		_, err = engine.NewTopic[int]("").PublishAll(ctx, eng, []engine.Message[int]{{Data: 1}})
-		wantConfiguration(t, err, "topic")
+		wantConfigurationError(t, err, "topic")
 	})
 }
 
@@ -124,7 +123,7 @@ func consume(ctx context.Context, p *sim.Process, options engine.SubscribeOption
 	return eng, err
 }
 
-func TestReplicasThatDisagreeOnThePolicyAreRefusedWithTheStoredOne(t *testing.T) {
+func TestPolicyConflictErrorQuotesTheStoredPolicy(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		first, err1 := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 		second, err2 := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
@@ -136,7 +135,7 @@ func TestReplicasThatDisagreeOnThePolicyAreRefusedWithTheStoredOne(t *testing.T)
 			t.Error(err)
 		}
 		_, err := orders.Subscribe(ctx, second, engine.SubscribeOptions{MaxRetries: 9}, handle)
-		wantConfiguration(t, err, "SubscribeOptions for topic order.created")
+		wantConfigurationError(t, err, "SubscribeOptions for topic order.created")
 		if err == nil || !strings.Contains(err.Error(), "maxRetries: 3") || !strings.Contains(err.Error(), "maxRetries: 9") {
 			t.Errorf("the error does not quote both: %v", err)
 		}
@@ -159,7 +158,7 @@ func TestAProcessSubscribesToATopicOnce(t *testing.T) {
 			return
 		}
 		_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, handle)
-		wantConfiguration(t, err, "topic")
+		wantConfigurationError(t, err, "topic")
 		subscription.Unsubscribe()
 		subscription.Unsubscribe()
 		if _, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, handle); err != nil {
@@ -168,7 +167,7 @@ func TestAProcessSubscribesToATopicOnce(t *testing.T) {
 	})
 }
 
-func TestAClosedEngineTakesNothing(t *testing.T) {
+func TestClosedEngineRejectsEveryCall(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 		if err != nil {
@@ -193,7 +192,7 @@ func TestAClosedEngineTakesNothing(t *testing.T) {
 	})
 }
 
-func TestDataThatBSONCannotHoldIsRefusedBeforeAnythingIsStored(t *testing.T) {
+func TestUnencodableDataIsRejectedBeforeAnyWrite(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 		if err != nil {

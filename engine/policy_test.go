@@ -19,14 +19,16 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// subscribing lets processes subscribe one after the other, a second apart, each with its own
-// options, and returns what each got.
-func subscribing(t *testing.T, options ...engine.SubscribeOptions) (got []engine.SubscribeOptions, errs []error, w *sim.World) {
+// subscribeEach subscribes one process for each of the options, a second apart. It returns each
+// one's effective options and error.
+func subscribeEach(t *testing.T, options ...engine.SubscribeOptions) (got []engine.SubscribeOptions, errs []error, w *sim.World) {
 	t.Helper()
-	return subscribingFor(t, make([]time.Duration, len(options)), options...)
+	return subscribeEachWithRetention(t, make([]time.Duration, len(options)), options...)
 }
 
-func subscribingFor(t *testing.T, retentions []time.Duration, options ...engine.SubscribeOptions) (got []engine.SubscribeOptions, errs []error, w *sim.World) {
+func subscribeEachWithRetention(
+	t *testing.T, retentions []time.Duration, options ...engine.SubscribeOptions,
+) (got []engine.SubscribeOptions, errs []error, w *sim.World) {
 	t.Helper()
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
@@ -53,8 +55,8 @@ func subscribingFor(t *testing.T, retentions []time.Duration, options ...engine.
 	return got, errs, w
 }
 
-func TestAHigherVersionReplacesThePolicyAndALowerOneTakesWhatIsStored(t *testing.T) {
-	got, errs, w := subscribing(t,
+func TestHighestPolicyVersionWins(t *testing.T) {
+	got, errs, w := subscribeEach(t,
 		engine.SubscribeOptions{MaxRetries: 1},
 		engine.SubscribeOptions{MaxRetries: 5, RetryDelay: 3 * time.Second, RetryMultiplier: 3, Version: 2},
 		engine.SubscribeOptions{MaxRetries: 9, Version: 1},
@@ -74,16 +76,16 @@ func TestAHigherVersionReplacesThePolicyAndALowerOneTakesWhatIsStored(t *testing
 	}
 }
 
-// restless is a store under which other replicas replace the policy, so many times, right before
-// this one can.
-type restless struct {
+// policyRaceStore acts as if other replicas replaced the policy just before this one, a number of
+// times.
+type policyRaceStore struct {
 	store.Store
-	others *int
+	conflicts *int
 }
 
-func (s restless) Run(ctx context.Context, c store.Command) (store.Reply, error) {
-	if c.Point == protocol.SubscriptionReplace && *s.others > 0 {
-		*s.others--
+func (s policyRaceStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+	if c.Point == protocol.SubscriptionReplace && *s.conflicts > 0 {
+		*s.conflicts--
 		_, err := s.Store.Run(ctx, store.Command{
 			Kind: store.Update, Collection: c.Collection, Filter: bson.D{{Key: "topic", Value: orders.Name()}},
 			Update: bson.D{{Key: "$inc", Value: bson.D{{Key: "configVersion", Value: int64(1)}}}},
@@ -95,9 +97,8 @@ func (s restless) Run(ctx context.Context, c store.Command) (store.Reply, error)
 	return s.Store.Run(ctx, c)
 }
 
-// TestAPolicyIsReplacedAfterOthersHaveReplacedIt has a group with two topics, of which one gets a
-// new policy.
-func TestAPolicyIsReplacedAfterOthersHaveReplacedIt(t *testing.T) {
+// The group has two topics, of which one gets a new policy.
+func TestPolicyReplacementRetriesOnConflict(t *testing.T) {
 	for others, want := range map[int]string{9: "", 10: "keeps changing concurrently"} {
 		inside(t, func(ctx context.Context, p *sim.Process) {
 			old, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
@@ -106,7 +107,7 @@ func TestAPolicyIsReplacedAfterOthersHaveReplacedIt(t *testing.T) {
 					_, err = topic.Subscribe(ctx, old, engine.SubscribeOptions{}, handle)
 				}
 			}
-			eng, failure := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: restless{p.Store(), &others}})
+			eng, failure := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: policyRaceStore{p.Store(), &others}})
 			if err = errors.Join(err, failure, p.Sleep(ctx, 10*time.Second)); err != nil {
 				t.Error(err)
 				return
@@ -126,8 +127,7 @@ func TestAPolicyIsReplacedAfterOthersHaveReplacedIt(t *testing.T) {
 	}
 }
 
-// TestEachPartOfThePolicyCanBeReplaced lets two replicas come with it: the second is refused if the
-// first has not stored all of it.
+// Two replicas bring the new policy. The second is refused unless the first stored all of it.
 func TestEachPartOfThePolicyCanBeReplaced(t *testing.T) {
 	old := engine.SubscribeOptions{MaxRetries: 1, RetryDelay: time.Second, RetryMultiplier: 2, OffsetReset: engine.Earliest}
 	for name, change := range map[string]func(*engine.SubscribeOptions) (retention time.Duration){
@@ -140,16 +140,17 @@ func TestEachPartOfThePolicyCanBeReplaced(t *testing.T) {
 		changed := old
 		changed.Version = 1
 		retention := change(&changed)
-		if _, errs, _ := subscribingFor(t, []time.Duration{0, retention, retention}, old, changed, changed); errors.Join(errs...) != nil {
+		if _, errs, _ := subscribeEachWithRetention(t, []time.Duration{0, retention, retention}, old, changed,
+			changed); errors.Join(errs...) != nil {
 			t.Errorf("%s: %v", name, errs)
 		}
 	}
 }
 
-// TestAnOldReplicaKeepsHistoryForAsLongAsTheGroupDoes lets a replica that has come with 90 days
-// leave again, before the old one handles an event, and ends an attempt that was left over. Of its
-// other topic nobody has changed anything, and both get their dates together.
-func TestAnOldReplicaKeepsHistoryForAsLongAsTheGroupDoes(t *testing.T) {
+// A replica sets a retention of 90 days and closes. Then the old replica handles an event and ends
+// a leftover attempt. Its other topic keeps the old retention, and both get their expiry in the
+// same pass.
+func TestOldReplicaUsesTheGroupsHistoryRetention(t *testing.T) {
 	const long = 90 * 24 * time.Hour
 	paid := engine.NewTopic[int]("order.paid")
 	w, err := sim.New(sim.Config{Limit: 10 * time.Minute})
@@ -180,7 +181,7 @@ func TestAnOldReplicaKeepsHistoryForAsLongAsTheGroupDoes(t *testing.T) {
 					_, err = topic.Publish(ctx, eng, 1)
 				}
 			}
-			_, leftover := torn("removed", nil, nil)
+			_, leftover := oldDelivery("removed", nil, nil)
 			return errors.Join(err, insert(ctx, p, "history", leftover))
 		})
 	}
@@ -201,17 +202,23 @@ func TestAnOldReplicaKeepsHistoryForAsLongAsTheGroupDoes(t *testing.T) {
 	}
 }
 
-func TestEqualVersionsThatDifferAndChangesThatCannotBeAreRefused(t *testing.T) {
+func TestConflictingAndImmutablePolicyChangesAreRejected(t *testing.T) {
 	for name, c := range map[string]struct {
 		second engine.SubscribeOptions
 		want   string
 	}{
 		"another number of retries": {engine.SubscribeOptions{MaxRetries: 2}, "or a higher SubscribeOptions.Version"},
-		"another order":             {engine.SubscribeOptions{Unordered: true, Version: 7}, "ordered and delivery can only change with another consumer group"},
-		"another delivery":          {engine.SubscribeOptions{Delivery: engine.AtMostOnce, Version: 7}, "ordered and delivery can only change with another consumer group"},
-		"a version below zero":      {engine.SubscribeOptions{Version: -1}, "allowed: 0 to 1000000000"},
+		"another order": {
+			engine.SubscribeOptions{Unordered: true, Version: 7},
+			"ordered and delivery can only change with another consumer group",
+		},
+		"another delivery": {
+			engine.SubscribeOptions{Delivery: engine.AtMostOnce, Version: 7},
+			"ordered and delivery can only change with another consumer group",
+		},
+		"a version below zero": {engine.SubscribeOptions{Version: -1}, "allowed: 0 to 1000000000"},
 	} {
-		_, errs, _ := subscribing(t, engine.SubscribeOptions{}, c.second)
+		_, errs, _ := subscribeEach(t, engine.SubscribeOptions{}, c.second)
 		var refused *engine.ConfigurationError
 		if errs[0] != nil || !errors.As(errs[1], &refused) || !strings.Contains(errs[1].Error(), c.want) {
 			t.Errorf("%s: %v", name, errs)
@@ -220,20 +227,22 @@ func TestEqualVersionsThatDifferAndChangesThatCannotBeAreRefused(t *testing.T) {
 }
 
 func TestReplicasAgreeOnTheRetentionOfHistory(t *testing.T) {
-	_, errs, _ := subscribingFor(t, []time.Duration{time.Hour, engine.KeepForever}, engine.SubscribeOptions{}, engine.SubscribeOptions{})
+	_, errs, _ := subscribeEachWithRetention(t, []time.Duration{time.Hour, engine.KeepForever}, engine.SubscribeOptions{},
+		engine.SubscribeOptions{})
 	if errs[0] != nil || errs[1] == nil || !strings.Contains(errs[1].Error(), "historyRetentionMs: 3600000") {
 		t.Errorf("got %v", errs)
 	}
-	_, errs, w := subscribingFor(t, []time.Duration{time.Hour, engine.KeepForever}, engine.SubscribeOptions{}, engine.SubscribeOptions{Version: 1})
+	_, errs, w := subscribeEachWithRetention(t, []time.Duration{time.Hour, engine.KeepForever}, engine.SubscribeOptions{},
+		engine.SubscribeOptions{Version: 1})
 	stored := w.Model().Documents(sim.Database, "orionjs.pulse.subscriptions")
 	if errs[1] != nil || document.Get(stored[0], "historyRetentionMs") != int64(-1) {
 		t.Errorf("got %v, stored %v", errs, stored)
 	}
 }
 
-// TestHistoryThatIsToBeKeptFromNowOnGetsNoDate lets a replica keep it for ever while another one
-// remembers a delivery that it has ended, and has not dated yet. An attempt is left over as well.
-func TestHistoryThatIsToBeKeptFromNowOnGetsNoDate(t *testing.T) {
+// One replica switches to KeepForever while another has completed a delivery but not yet set its
+// expiry. There is also a leftover attempt.
+func TestSwitchToKeepForeverStopsPendingExpiries(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: 10 * time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -251,26 +260,29 @@ func TestHistoryThatIsToBeKeptFromNowOnGetsNoDate(t *testing.T) {
 			if err == nil && version == 0 {
 				_, err = orders.Publish(ctx, eng, 1)
 			}
-			if _, leftover := torn("removed", nil, nil); err == nil && version == 1 {
+			if _, leftover := oldDelivery("removed", nil, nil); err == nil && version == 1 {
 				err = insert(ctx, p, "history", leftover)
 			}
 			return err
 		})
 	}
 	for _, event := range w.Run().Events {
-		if event.Kind == journal.Issued && event.Time > 5*time.Minute && event.Data.(*journal.Command).Point == string(protocol.ReconcileUndated) {
-			t.Errorf("at %v somebody looks for deliveries without a date", event.Time)
+		if event.Kind == journal.Issued && event.Time > 5*time.Minute &&
+			event.Data.(*journal.Command).Point == string(protocol.ReconcileUndated) {
+			t.Errorf("at %v a process scans for deliveries without an expiry", event.Time)
 		}
 	}
 	for collection, want := range map[string]int{"deliveries": 1, "history": 2} {
 		kept := w.Model().Documents(sim.Database, "orionjs.pulse."+collection)
-		if len(kept) != want || slices.ContainsFunc(kept, func(one bson.D) bool { return !document.Has(one, "endedAt") || document.Has(one, "expiresAt") }) {
+		if len(kept) != want || slices.ContainsFunc(kept, func(one bson.D) bool {
+			return !document.Has(one, "endedAt") || document.Has(one, "expiresAt")
+		}) {
 			t.Errorf("%s: %v", collection, kept)
 		}
 	}
 }
 
-var ofPulse = bson.D{
+var pulseSubscription = bson.D{
 	{Key: "_id", Value: "of Pulse"}, {Key: "consumerGroup", Value: "billing"}, {Key: "topic", Value: orders.Name()},
 	{Key: "ordered", Value: true}, {Key: "offsetReset", Value: "latest"}, {Key: "delivery", Value: "at-least-once"},
 	{Key: "maxRetries", Value: int32(3)}, {Key: "retryDelayMs", Value: int32(1000)}, {Key: "retryBackoffMultiplier", Value: int32(2)},
@@ -293,25 +305,27 @@ func TestAGroupIsRefusedWhileANewerPulseHasDeliveriesOfIt(t *testing.T) {
 				{Key: "_id", Value: "of Pulse"}, {Key: "eventId", Value: "old"},
 				{Key: "consumerGroup", Value: c.group}, {Key: "topic", Value: c.topic}, {Key: "status", Value: c.state},
 			}
-			if err = errors.Join(err, insert(ctx, p, "subscriptions", ofPulse), insert(ctx, p, "deliveries", delivery)); err != nil {
+			if err = errors.Join(err, insert(ctx, p, "subscriptions", pulseSubscription),
+				insert(ctx, p, "deliveries", delivery)); err != nil {
 				t.Fatal(err)
 			}
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, handle)
-			if refused := errors.Is(err, engine.ErrConfiguration) && strings.Contains(err.Error(), "Pulse 4.5 or later"); refused != c.refused || !refused && err != nil {
+			if refused := errors.Is(err, engine.ErrConfiguration) &&
+				strings.Contains(err.Error(), "Pulse 4.5 or later"); refused != c.refused || !refused && err != nil {
 				t.Errorf("%+v: Subscribe returned %v", c, err)
 			}
 		})
 	}
 }
 
-// TestASubscriptionOfPulseIsTakenAsItIs begins with one that says nothing of a version and of how
-// long history is kept: that is up to the process. A higher version replaces it.
-func TestASubscriptionOfPulseIsTakenAsItIs(t *testing.T) {
+// Pulse stores neither a version nor a history retention, so the process's retention applies. A
+// higher version replaces the subscription.
+func TestPulseSubscriptionIsAdopted(t *testing.T) {
 	for retention, version := range map[time.Duration]int{time.Hour: 0, 2 * time.Hour: 1, engine.KeepForever: 0} {
 		inside(t, func(ctx context.Context, p *sim.Process) {
 			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", HistoryRetention: retention})
 			if err == nil {
-				err = insert(ctx, p, "subscriptions", ofPulse)
+				err = insert(ctx, p, "subscriptions", pulseSubscription)
 			}
 			if err == nil {
 				_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Version: version}, handle)

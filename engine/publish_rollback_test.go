@@ -11,11 +11,11 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// deposed sends each publication twice, to a collection that no other command sees. That is what a
-// client gets from a primary whose writes are rolled back.
-type deposed struct{ store.Store }
+// rolledBackStore sends each publication twice, to a collection that no other command reads. That
+// is what a client sees of a primary whose writes are rolled back.
+type rolledBackStore struct{ store.Store }
 
-func (d deposed) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+func (d rolledBackStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	if c.Point == protocol.Publish {
 		c.Collection = "rolled back"
 		if reply, err := d.Store.Run(ctx, c); err != nil {
@@ -27,7 +27,7 @@ func (d deposed) Run(ctx context.Context, c store.Command) (store.Reply, error) 
 
 func TestAResentPublicationThatIsRolledBackHasAnUnknownOutcome(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: deposed{p.Store()}})
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: rolledBackStore{p.Store()}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -21,7 +21,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-func TestAPublicationWhoseOutcomeIsUnknownIsSentAgainAndStoredOnce(t *testing.T) {
+func TestPublishRetriesAnUnknownOutcomeAndStoresOnce(t *testing.T) {
 	t.Run("Publish", func(t *testing.T) {
 		storeOnce(t, func(ctx context.Context, eng *engine.Engine) (string, error) { return orders.Publish(ctx, eng, 1) })
 	})
@@ -52,7 +52,7 @@ func storeOnce(t *testing.T, publish func(ctx context.Context, eng *engine.Engin
 		{"two replies are lost", []faults.Fault{reply(1), reply(2)}, false, 1},
 		{"three requests are lost", []faults.Fault{request(1), request(2), request(3)}, true, 0},
 		{"three replies are lost", []faults.Fault{reply(1), reply(2), reply(3)}, true, 1},
-		{"nobody knows whether a majority has it", []faults.Fault{reply(1), verification}, true, 1},
+		{"the majority check is lost", []faults.Fault{reply(1), verification}, true, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w, err := sim.New(sim.Config{Limit: time.Minute, Plan: faults.Plan{Faults: c.faults}})
@@ -70,7 +70,7 @@ func storeOnce(t *testing.T, publish func(ctx context.Context, eng *engine.Engin
 				}
 				return nil
 			})
-			written := 0 // an event that is written again has another place
+			written := 0 // a rewritten event would get another sequence
 			for _, event := range w.Run().Events {
 				if write, is := event.Data.(*journal.Write); is && event.Kind == journal.Wrote && write.Point == string(protocol.Publish) {
 					written++
@@ -83,13 +83,16 @@ func storeOnce(t *testing.T, publish func(ctx context.Context, eng *engine.Engin
 	}
 }
 
-func TestEventsPublishedTogetherAreStoredOnceAndKeepTheirOrder(t *testing.T) {
+func TestPublishAllStoresOnceAndKeepsOrder(t *testing.T) {
 	const events = 1500 // more than one command takes
-	const late = "they are visible late for their stamp"
+	const late = "they become visible long after their stamp"
 	lost := func(kind faults.Kind, position faults.Position, occurrence int) []faults.Fault {
 		return []faults.Fault{{Kind: kind, Process: "process", Point: string(protocol.Publish), Position: position, Occurrence: occurrence}}
 	}
-	slow := []faults.Fault{{Kind: faults.Gap, Process: "process", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1, Span: 20 * time.Second}}
+	slow := []faults.Fault{{
+		Kind: faults.Gap, Process: "process", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1,
+		Span: 20 * time.Second,
+	}}
 	for name, faulty := range map[string][]faults.Fault{
 		"nothing happens":   nil,
 		"a reply is lost":   lost(faults.LoseReply, faults.Unanswered, 1),
@@ -147,16 +150,16 @@ func TestEventsPublishedTogetherAreStoredOnceAndKeepTheirOrder(t *testing.T) {
 	}
 }
 
-// slowServer takes longer than the visibility window for a batch: the first half has old stamps
-// when all of it becomes visible. It refuses one step.
-type slowServer struct {
+// slowBatchStore takes longer than the visibility window for a batch, so the first half has stale
+// stamps when the batch becomes visible. It refuses one step.
+type slowBatchStore struct {
 	store.Store
 	process *sim.Process
 	refuses store.Point
 	stamped *int
 }
 
-func (s slowServer) Run(ctx context.Context, command store.Command) (store.Reply, error) {
+func (s slowBatchStore) Run(ctx context.Context, command store.Command) (store.Reply, error) {
 	switch command.Point {
 	case s.refuses:
 		return store.Reply{}, &store.Error{Code: 13, Message: "not authorized"}
@@ -177,25 +180,27 @@ func (s slowServer) Run(ctx context.Context, command store.Command) (store.Reply
 	return reply, errors.Join(err, s.process.Sleep(ctx, 10*time.Second))
 }
 
-// TestEventsOfASlowBatchGetNewStamps counts them. Who cannot give them must not call the events
-// stored: groups may have passed them.
-func TestEventsOfASlowBatchGetNewStamps(t *testing.T) {
+// A publisher that cannot restamp must not report success: cursors may have passed the events.
+func TestSlowBatchIsRestamped(t *testing.T) {
 	for refuses, want := range map[store.Point]int{"": 5, protocol.PublishStamps: 0, protocol.EventRestamp: 0} {
 		inside(t, func(ctx context.Context, p *sim.Process) {
 			stamped := 0
-			slow := slowServer{p.Store(), p, refuses, &stamped}
-			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: metered{slow, withoutData(t)}})
+			slow := slowBatchStore{p.Store(), p, refuses, &stamped}
+			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: readSpyStore{slow, wantNoData(t)}})
 			if err != nil {
 				t.Fatal(err)
 			}
 			now := uint32(p.World().ServerNow().Unix())
-			before := bson.D{{Key: "_id", Value: "before"}, {Key: "topic", Value: orders.Name()}, {Key: "sequence", Value: bson.Timestamp{T: now - 3600, I: 1}}}
+			before := bson.D{
+				{Key: "_id", Value: "before"}, {Key: "topic", Value: orders.Name()},
+				{Key: "sequence", Value: bson.Timestamp{T: now - 3600, I: 1}},
+			}
 			if err := insert(ctx, p, "events", before); err != nil {
 				t.Error(err)
 			}
 			ids, err := orders.PublishAll(ctx, eng, make([]engine.Message[int], 10))
 			if refused := refuses != ""; refused != (err != nil) || refused != (len(ids) == 0) || stamped != want {
-				t.Errorf("without %q: %d events got new stamps, want %d; %d are called stored, %v", refuses, stamped, want, len(ids), err)
+				t.Errorf("without %q: %d events got new stamps, want %d; %d IDs were returned, %v", refuses, stamped, want, len(ids), err)
 			}
 			for _, event := range p.World().Model().Documents(sim.Database, "orionjs.pulse.events")[1:] {
 				if stamp, _ := document.Get(event, "sequence").(bson.Timestamp); refuses == "" && stamp.T+5 < now {
@@ -206,13 +211,13 @@ func TestEventsOfASlowBatchGetNewStamps(t *testing.T) {
 	}
 }
 
-// hanging does not answer publications while their context lasts.
-type hanging struct {
+// hangingStore does not answer a publication for 30 s, or until its context ends.
+type hangingStore struct {
 	store.Store
 	process *sim.Process
 }
 
-func (h hanging) Run(ctx context.Context, command store.Command) (store.Reply, error) {
+func (h hangingStore) Run(ctx context.Context, command store.Command) (store.Reply, error) {
 	if command.Point != protocol.Publish {
 		return h.Store.Run(ctx, command)
 	}
@@ -221,23 +226,23 @@ func (h hanging) Run(ctx context.Context, command store.Command) (store.Reply, e
 
 func TestAPublisherWaitsNoLongerThanItsContext(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: hanging{p.Store(), p}})
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: hangingStore{p.Store(), p}})
 		if err != nil {
 			t.Error(err)
 			return
 		}
-		impatient, end := context.WithCancel(ctx)
+		cancelCtx, cancel := context.WithCancel(ctx)
 		p.Go("impatient", func() {
 			_ = p.Sleep(ctx, time.Second)
-			end()
+			cancel()
 		})
-		if _, err := orders.Publish(impatient, eng, 1); !errors.Is(err, context.Canceled) || p.World().Now() != time.Second {
+		if _, err := orders.Publish(cancelCtx, eng, 1); !errors.Is(err, context.Canceled) || p.World().Now() != time.Second {
 			t.Errorf("after %v: %v", p.World().Now(), err)
 		}
 	})
 }
 
-func TestNothingIsPublishedTogetherWithWhatCannotBeStored(t *testing.T) {
+func TestPublishAllStoresNothingIfOneMessageIsInvalid(t *testing.T) {
 	anything := engine.NewTopic[any]("anything")
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
@@ -255,9 +260,12 @@ func TestNothingIsPublishedTogetherWithWhatCannotBeStored(t *testing.T) {
 	})
 }
 
-func TestWhatIsNotStoredTogetherIsNotCalledStored(t *testing.T) {
+func TestPublishAllReturnsOnlyStoredIDs(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute, Plan: faults.Plan{Faults: []faults.Fault{
-		{Kind: faults.Refuse, Process: "process", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 2, Span: 10 * time.Second},
+		{
+			Kind: faults.Refuse, Process: "process", Point: string(protocol.Publish), Position: faults.Before,
+			Occurrence: 2, Span: 10 * time.Second,
+		},
 	}}})
 	if err != nil {
 		t.Fatal(err)
@@ -282,14 +290,14 @@ func TestWhatIsNotStoredTogetherIsNotCalledStored(t *testing.T) {
 	}
 }
 
-func TestWhatIsNilArrivesAsNil(t *testing.T) {
-	arrives(t, engine.NewTopic[[]string]("slice"), nil)
-	arrives(t, engine.NewTopic[map[string]int]("map"), nil)
-	arrives(t, engine.NewTopic[*string]("pointer"), nil)
-	arrives(t, engine.NewTopic[any]("any"), nil)
+func TestNilDataArrivesAsNil(t *testing.T) {
+	wantRoundTrip(t, engine.NewTopic[[]string]("slice"), nil)
+	wantRoundTrip(t, engine.NewTopic[map[string]int]("map"), nil)
+	wantRoundTrip(t, engine.NewTopic[*string]("pointer"), nil)
+	wantRoundTrip(t, engine.NewTopic[any]("any"), nil)
 }
 
-func arrives[T any](t *testing.T, topic engine.Topic[T], data T) {
+func wantRoundTrip[T any](t *testing.T, topic engine.Topic[T], data T) {
 	t.Helper()
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
@@ -319,15 +327,16 @@ func arrives[T any](t *testing.T, topic engine.Topic[T], data T) {
 	}
 }
 
-func TestAnEventThatDoesNotFitItsTopicFailsTheAttempt(t *testing.T) {
+func TestUndecodableEventFailsTheAttempt(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 		handled := 0
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{MaxRetries: engine.NoRetries}, func(context.Context, engine.Event[int]) error {
-				handled++
-				return nil
-			})
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{MaxRetries: engine.NoRetries},
+				func(context.Context, engine.Event[int]) error {
+					handled++
+					return nil
+				})
 		}
 		if err == nil {
 			_, err = engine.NewTopic[string](orders.Name()).Publish(ctx, eng, "seven")
@@ -346,9 +355,8 @@ func TestAnEventThatDoesNotFitItsTopicFailsTheAttempt(t *testing.T) {
 	})
 }
 
-// TestWhatAnIndexOfSomebodyElseRefusesIsNotCalledStored has a unique index that is built while the
-// engine runs.
-func TestWhatAnIndexOfSomebodyElseRefusesIsNotCalledStored(t *testing.T) {
+// The unique index is built while the engine runs.
+func TestPublishFailsOnAForeignUniqueIndex(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 		if err == nil {
@@ -365,7 +373,8 @@ func TestWhatAnIndexOfSomebodyElseRefusesIsNotCalledStored(t *testing.T) {
 		if id, err := orders.Publish(ctx, eng, 1); !store.IsDuplicateKey(err) || id != "" {
 			t.Errorf("Publish returns %q, %v", id, err)
 		}
-		if ids, err := orders.PublishAll(ctx, eng, []engine.Message[int]{{Data: 2}, {Data: 1}}); !store.IsDuplicateKey(err) || len(ids) != 0 {
+		if ids, err := orders.PublishAll(ctx, eng,
+			[]engine.Message[int]{{Data: 2}, {Data: 1}}); !store.IsDuplicateKey(err) || len(ids) != 0 {
 			t.Errorf("PublishAll returns %q, %v", ids, err)
 		}
 	})

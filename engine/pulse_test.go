@@ -20,10 +20,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// TestEventsThatPulseHasMaterializedKeepTheirPlaceInAnOrderedTopic begins with six events of which
-// a Pulse replica has materialized the last three. It has also made deliveries that have ended, or
-// are somebody else's.
-func TestEventsThatPulseHasMaterializedKeepTheirPlaceInAnOrderedTopic(t *testing.T) {
+// Of six events, a Pulse replica has created deliveries for the last three. It has also created a
+// finished delivery, and deliveries of another group and topic.
+func TestDeliveriesCreatedByPulseKeepTopicOrder(t *testing.T) {
 	for _, batch := range []int{1, 100} {
 		var got []int
 		w, err := sim.New(sim.Config{Limit: time.Minute})
@@ -32,15 +31,19 @@ func TestEventsThatPulseHasMaterializedKeepTheirPlaceInAnOrderedTopic(t *testing
 		}
 		w.Add("process", func(ctx context.Context, p *sim.Process) error {
 			eng, err := p.Open(ctx, engine.Options{
-				ConsumerGroup: "billing", DiscoveryBatch: batch, ReconcileBatch: batch, Store: metered{p.Store(), func(point store.Point, found []bson.D) {
+				ConsumerGroup: "billing", DiscoveryBatch: batch, ReconcileBatch: batch,
+				Store: readSpyStore{p.Store(), func(point store.Point, found []bson.D) {
 					if point == protocol.OrderHead && len(found)-1 > max(batch, 4) { // 4 are prefetched
 						t.Errorf("%s reads %d documents, and a batch has %d", point, len(found)-1, batch)
 					}
 				}},
 			})
-			ended, _ := torn("0", bson.D{{Key: "status", Value: "success"}, {Key: "expiresAt", Value: bson.NewDateTimeFromTime(w.ServerNow().Add(time.Hour))}}, nil)
-			ofGroup, _ := torn("1", bson.D{{Key: "status", Value: "pending"}}, nil)
-			ofTopic, _ := torn("2", bson.D{{Key: "status", Value: "pending"}}, nil)
+			ended, _ := oldDelivery("0", bson.D{
+				{Key: "status", Value: "success"},
+				{Key: "expiresAt", Value: bson.NewDateTimeFromTime(w.ServerNow().Add(time.Hour))},
+			}, nil)
+			ofGroup, _ := oldDelivery("1", bson.D{{Key: "status", Value: "pending"}}, nil)
+			ofTopic, _ := oldDelivery("2", bson.D{{Key: "status", Value: "pending"}}, nil)
 			ofGroup[2].Value, ofTopic[3].Value = "shipping", "other"
 			if err = errors.Join(err, insert(ctx, p, "deliveries", ended, ofGroup, ofTopic)); err != nil {
 				return err
@@ -53,7 +56,7 @@ func TestEventsThatPulseHasMaterializedKeepTheirPlaceInAnOrderedTopic(t *testing
 				if n < 3 {
 					continue
 				}
-				d, a := torn(id, bson.D{{Key: "status", Value: "pending"}}, nil)
+				d, a := oldDelivery(id, bson.D{{Key: "status", Value: "pending"}}, nil)
 				if err := insert(ctx, p, "deliveries", d); err != nil {
 					return err
 				}
@@ -73,21 +76,24 @@ func TestEventsThatPulseHasMaterializedKeepTheirPlaceInAnOrderedTopic(t *testing
 			t.Errorf("in batches of %d: the events came as %v, wanted %v", batch, got, want)
 		}
 		for _, d := range w.Model().Documents(sim.Database, "orionjs.pulse.deliveries") {
-			if placed := document.Has(d, "eventSequence"); placed != (len(document.Text(d, "eventId")) > 1) {
-				t.Errorf("%v has a place: %v", d, placed)
+			if sequenced := document.Has(d, "eventSequence"); sequenced != (len(document.Text(d, "eventId")) > 1) {
+				t.Errorf("%v has a sequence: %v", d, sequenced)
 			}
 		}
 	}
 }
 
-func TestADeliveryOfPulseWhoseEventIsGoneHoldsNothingUp(t *testing.T) {
+func TestPulseDeliveryOfAMissingEventBlocksNothing(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
-		d, a := torn("gone", bson.D{{Key: "status", Value: "pending"}}, nil)
+		d, a := oldDelivery("gone", bson.D{{Key: "status", Value: "pending"}}, nil)
 		err = errors.Join(err, insert(ctx, p, "deliveries", d), insert(ctx, p, "history", a))
 		handled := 0
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(context.Context, engine.Event[int]) error { handled++; return nil })
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(context.Context, engine.Event[int]) error {
+				handled++
+				return nil
+			})
 		}
 		if err == nil {
 			_, err = orders.Publish(ctx, eng, 1)
@@ -98,12 +104,18 @@ func TestADeliveryOfPulseWhoseEventIsGoneHoldsNothingUp(t *testing.T) {
 	})
 }
 
-// TestWhoCannotPlaceAnEventOfPulseSaysSo loses each command that this takes.
-func TestWhoCannotPlaceAnEventOfPulseSaysSo(t *testing.T) {
+// Each run loses one of the commands involved.
+func TestFailureToSequenceAPulseDeliveryIsReported(t *testing.T) {
 	lost := func(point store.Point, occurrence int) faults.Fault {
-		return faults.Fault{Kind: faults.LoseCall, Process: "process", Point: string(point), Position: faults.Before, Occurrence: occurrence}
+		return faults.Fault{
+			Kind: faults.LoseCall, Process: "process", Point: string(point), Position: faults.Before,
+			Occurrence: occurrence,
+		}
 	}
-	for _, fault := range []faults.Fault{lost(protocol.OrderHead, 1), lost(protocol.OrderHead, 2), lost(protocol.DiscoveryFetch, 1), lost(protocol.DeliveryCreate, 1)} {
+	for _, fault := range []faults.Fault{
+		lost(protocol.OrderHead, 1), lost(protocol.OrderHead, 2), lost(protocol.DiscoveryFetch, 1),
+		lost(protocol.DeliveryCreate, 1),
+	} {
 		w, err := sim.New(sim.Config{Limit: time.Minute, Plan: faults.Plan{Faults: []faults.Fault{fault}}})
 		if err != nil {
 			t.Fatal(err)
@@ -112,9 +124,10 @@ func TestWhoCannotPlaceAnEventOfPulseSaysSo(t *testing.T) {
 			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", DiscoveryBatch: 1})
 			for n := 1; n <= 5 && err == nil; n++ {
 				name := strconv.Itoa(n)
-				d, a := torn(name, bson.D{{Key: "status", Value: "pending"}}, nil)
+				d, a := oldDelivery(name, bson.D{{Key: "status", Value: "pending"}}, nil)
 				err = errors.Join(insert(ctx, p, "history", a), insert(ctx, p, "deliveries", d), insert(ctx, p, "events", bson.D{
-					{Key: "_id", Value: name}, {Key: "topic", Value: orders.Name()}, {Key: "data", Value: n}, {Key: "sequence", Value: bson.Timestamp{T: uint32(n)}},
+					{Key: "_id", Value: name}, {Key: "topic", Value: orders.Name()}, {Key: "data", Value: n},
+					{Key: "sequence", Value: bson.Timestamp{T: uint32(n)}},
 				}))
 			}
 			if err == nil {
@@ -122,34 +135,34 @@ func TestWhoCannotPlaceAnEventOfPulseSaysSo(t *testing.T) {
 			}
 			return err
 		})
-		handled, told := 0, false
+		handled, reported := 0, false
 		for _, event := range w.Run().Events {
 			if event.Kind == journal.HandlerEnded {
 				handled++
 			}
-			told = told || event.Kind == journal.ErrorReported && strings.Contains(event.Data.(*journal.Problem).Error, fault.Point)
+			reported = reported || event.Kind == journal.ErrorReported && strings.Contains(event.Data.(*journal.Problem).Error, fault.Point)
 		}
-		if handled != 5 || !told {
-			t.Errorf("%s: %d of 5 handled, told %v", fault, handled, told)
+		if handled != 5 || !reported {
+			t.Errorf("%s: %d of 5 handled, reported %v", fault, handled, reported)
 		}
 	}
 }
 
-// placing is a Store under which a Pulse replica makes a delivery right before this replica reads
-// the head of an ordered topic, and a third replica gives it its place right after.
-type placing struct {
+// sequenceRaceStore acts as if a Pulse replica created a delivery just before this replica reads
+// the head of an ordered topic, and a third replica set its sequence just after.
+type sequenceRaceStore struct {
 	store.Store
-	make func() error // once
+	create func() error // once
 }
 
-func (s *placing) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+func (s *sequenceRaceStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	var err error
 	switch {
 	case c.Point != protocol.OrderHead:
 	case c.Limit > 1:
-		err = s.place(ctx)
-	case s.make != nil:
-		err, s.make = s.make(), nil
+		err = s.setSequences(ctx)
+	case s.create != nil:
+		err, s.create = s.create(), nil
 	}
 	if err != nil {
 		return store.Reply{}, err
@@ -157,7 +170,7 @@ func (s *placing) Run(ctx context.Context, c store.Command) (store.Reply, error)
 	return s.Store.Run(ctx, c)
 }
 
-func (s *placing) place(ctx context.Context) error {
+func (s *sequenceRaceStore) setSequences(ctx context.Context) error {
 	events, err := s.Store.Run(ctx, store.Command{Kind: store.Find, Collection: "orionjs.pulse.events", Filter: bson.D{}})
 	for _, event := range events.Documents {
 		_, failure := s.Store.Run(ctx, store.Command{
@@ -170,12 +183,12 @@ func (s *placing) place(ctx context.Context) error {
 	return err
 }
 
-func TestAnEventThatAnotherReplicaHasJustPlacedDoesNotOvertake(t *testing.T) {
+func TestDeliverySequencedByAnotherReplicaDoesNotOvertake(t *testing.T) {
 	var got []int
 	inside(t, func(ctx context.Context, p *sim.Process) {
-		others := &placing{Store: p.Store()}
-		others.make = func() error {
-			d, a := torn("last", bson.D{{Key: "status", Value: "pending"}}, nil)
+		others := &sequenceRaceStore{Store: p.Store()}
+		others.create = func() error {
+			d, a := oldDelivery("last", bson.D{{Key: "status", Value: "pending"}}, nil)
 			return errors.Join(insert(ctx, p, "events", bson.D{
 				{Key: "_id", Value: "last"}, {Key: "topic", Value: orders.Name()}, {Key: "data", Value: 2},
 				{Key: "sequence", Value: bson.Timestamp{T: uint32(time.Date(2026, 1, 1, 0, 0, 1, 0, time.UTC).Unix())}},

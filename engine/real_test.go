@@ -18,10 +18,11 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/wire"
 )
 
-// These tests run in real time, on goroutines, through the official driver and the wire protocol:
-// what the simulator cannot show is that the real host keeps the turns. Run them with -race.
+// These tests run in real time, on goroutines, through the official driver and the wire protocol.
+// They check what the simulator cannot: that the real host runs one task at a time. Run them with
+// -race.
 
-// database connects the driver to a model of its own.
+// database connects the driver to a fresh model.
 func database(t *testing.T) *mongo.Database {
 	t.Helper()
 	server := wire.NewServer(wire.Options{Model: mongosim.New(mongosim.Options{}), Report: func(err error) { t.Error(err) }})
@@ -54,7 +55,7 @@ func open(t *testing.T, database *mongo.Database, settings engine.Options) *engi
 	return eng
 }
 
-// recorder collects what handlers saw, until so many have been seen.
+// recorder records handler calls, and signals when the wanted number is reached.
 type recorder struct {
 	lock    sync.Mutex
 	seen    []string
@@ -160,14 +161,15 @@ func TestAnOrderedTopicOnTheRealHostKeepsItsOrderAcrossReplicas(t *testing.T) {
 	}
 }
 
-func TestCloseFromInsideAHandlerReturnsAtOnceAndTheHandlerIsAcknowledged(t *testing.T) {
+func TestCloseFromAHandlerReturnsAtOnceAndRecordsItsSuccess(t *testing.T) {
 	db, seen := database(t), newRecorder(1)
 	eng := open(t, db, engine.Options{})
-	subscription, err := orders.Subscribe(t.Context(), eng, engine.SubscribeOptions{}, func(ctx context.Context, event engine.Event[int]) error {
-		seen.enter()
-		defer seen.leave("closed")
-		return eng.Close(ctx)
-	})
+	subscription, err := orders.Subscribe(t.Context(), eng, engine.SubscribeOptions{},
+		func(ctx context.Context, event engine.Event[int]) error {
+			seen.enter()
+			defer seen.leave("closed")
+			return eng.Close(ctx)
+		})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -205,10 +207,10 @@ func TestCloseWithADeadlineCancelsTheHandlerAndReturnsItsCause(t *testing.T) {
 		t.Fatal(err)
 	}
 	started.wait(t)
-	impatient := errors.New("impatient")
+	errStop := errors.New("impatient")
 	ctx, cancel := context.WithCancelCause(t.Context())
-	cancel(impatient)
-	if err := eng.Close(ctx); !errors.Is(err, impatient) {
+	cancel(errStop)
+	if err := eng.Close(ctx); !errors.Is(err, errStop) {
 		t.Errorf("Close returned %v", err)
 	}
 	if err := <-cause; !errors.Is(err, engine.ErrClosed) {

@@ -22,15 +22,15 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// keep fails the test if the run violates a property.
-func keep(t *testing.T, j *journal.Journal) {
+// wantNoViolations fails the test if the run violates an invariant.
+func wantNoViolations(t *testing.T, j *journal.Journal) {
 	t.Helper()
 	for _, violation := range properties.Violations(j) {
 		t.Error(violation)
 	}
 }
 
-// stored is what the database holds in the end, by _id.
+// stored returns the document with the given _id, or nil.
 func stored(w *sim.World, collection, id string) bson.D {
 	for _, d := range w.Model().Documents(sim.Database, "orionjs.pulse."+collection) {
 		if document.Get(d, "_id") == id {
@@ -47,34 +47,39 @@ func insert(ctx context.Context, p *sim.Process, collection string, documents ..
 	return err
 }
 
-// torn makes a delivery of an event long past, and its attempt number 1, with the fields given.
-func torn(name string, delivery, attempt bson.D) (bson.D, bson.D) {
-	long := bson.NewDateTimeFromTime(time.Date(2025, 12, 1, 0, 0, 0, 0, time.UTC))
+// oldDelivery returns the delivery of an old event and its first attempt, with extra fields.
+func oldDelivery(name string, delivery, attempt bson.D) (bson.D, bson.D) {
+	past := bson.NewDateTimeFromTime(time.Date(2025, 12, 1, 0, 0, 0, 0, time.UTC))
 	d := append(bson.D{
 		{Key: "_id", Value: "d-" + name}, {Key: "eventId", Value: name}, {Key: "consumerGroup", Value: "billing"},
-		{Key: "topic", Value: orders.Name()}, {Key: "createdAt", Value: long}, {Key: "updatedAt", Value: long},
+		{Key: "topic", Value: orders.Name()}, {Key: "createdAt", Value: past}, {Key: "updatedAt", Value: past},
 	}, delivery...)
 	a := append(bson.D{
 		{Key: "_id", Value: "a-" + name}, {Key: "deliveryId", Value: "d-" + name}, {Key: "eventId", Value: name},
 		{Key: "consumerGroup", Value: "billing"}, {Key: "topic", Value: orders.Name()}, {Key: "attempt", Value: int32(1)},
-		{Key: "status", Value: "pending"}, {Key: "createdAt", Value: long}, {Key: "nextAttemptAt", Value: long},
+		{Key: "status", Value: "pending"}, {Key: "createdAt", Value: past}, {Key: "nextAttemptAt", Value: past},
 	}, attempt...)
 	return d, a
 }
 
-func TestAttemptsUnderAFinishedDeliveryAreClosedAndNothingFollows(t *testing.T) {
+func TestAttemptsOfAFinishedDeliveryAreClosedWithoutRetry(t *testing.T) {
 	for _, unordered := range []bool{false, true} {
-		t.Run(fmt.Sprintf("unordered=%v", unordered), func(t *testing.T) { closeLeftovers(t, engine.SubscribeOptions{Unordered: unordered}) })
+		t.Run(fmt.Sprintf("unordered=%v", unordered), func(t *testing.T) {
+			closeLeftovers(t, engine.SubscribeOptions{Unordered: unordered})
+		})
 	}
 }
 
 func closeLeftovers(t *testing.T, options engine.SubscribeOptions) {
-	long := bson.NewDateTimeFromTime(time.Date(2025, 12, 1, 0, 0, 0, 0, time.UTC))
+	past := bson.NewDateTimeFromTime(time.Date(2025, 12, 1, 0, 0, 0, 0, time.UTC))
 	recently := bson.NewDateTimeFromTime(time.Date(2025, 12, 31, 23, 0, 0, 0, time.UTC))
 	ended := bson.D{{Key: "status", Value: "success"}, {Key: "endedAt", Value: recently}}
 	pending := bson.D{{Key: "status", Value: "pending"}}
-	locked := bson.D{{Key: "lockToken", Value: "of the dead"}, {Key: "startedAt", Value: long}, {Key: "lockedUntil", Value: long}}
-	lost := faults.Fault{Kind: faults.LoseCall, Process: "process", Point: string(protocol.RetentionAttempts), Position: faults.Before, Occurrence: 1}
+	locked := bson.D{{Key: "lockToken", Value: "dead worker"}, {Key: "startedAt", Value: past}, {Key: "lockedUntil", Value: past}}
+	lost := faults.Fault{
+		Kind: faults.LoseCall, Process: "process", Point: string(protocol.RetentionAttempts), Position: faults.Before,
+		Occurrence: 1,
+	}
 	w, err := sim.New(sim.Config{Limit: 20 * time.Minute, Plan: faults.Plan{Faults: []faults.Fault{lost}}})
 	if err != nil {
 		t.Fatal(err)
@@ -93,16 +98,19 @@ func closeLeftovers(t *testing.T, options engine.SubscribeOptions) {
 		}{
 			{"queued", ended, nil},
 			{"locked", ended, locked},
-			{"open", pending, locked}, // makes the process look for expired leases
+			{"open", pending, locked}, // makes the process scan for expired leases
 		} {
-			d, a := torn(one.name, one.delivery, one.lock)
+			d, a := oldDelivery(one.name, one.delivery, one.lock)
 			if err := insert(ctx, p, "deliveries", d); err != nil {
 				return err
 			}
 			if err := insert(ctx, p, "history", a); err != nil {
 				return err
 			}
-			e := bson.D{{Key: "_id", Value: one.name}, {Key: "topic", Value: orders.Name()}, {Key: "data", Value: int32(1)}, {Key: "createdAt", Value: long}}
+			e := bson.D{
+				{Key: "_id", Value: one.name}, {Key: "topic", Value: orders.Name()}, {Key: "data", Value: int32(1)},
+				{Key: "createdAt", Value: past},
+			}
 			if err := insert(ctx, p, "events", e); err != nil {
 				return err
 			}
@@ -111,8 +119,8 @@ func closeLeftovers(t *testing.T, options engine.SubscribeOptions) {
 		return err
 	})
 	j := w.Run()
-	if told := len(timesOf(j, journal.ErrorReported)); told != 1 {
-		t.Errorf("%d errors were reported; want the request that was lost", told)
+	if reported := len(timesOf(j, journal.ErrorReported)); reported != 1 {
+		t.Errorf("%d errors were reported; want the request that was lost", reported)
 	}
 	for _, name := range []string{"queued", "locked"} {
 		attempt := stored(w, "history", "a-"+name)
@@ -145,18 +153,20 @@ func closeLeftovers(t *testing.T, options engine.SubscribeOptions) {
 	}
 }
 
-// TestALeftoverIsDatedAlthoughARequestIsLost has attempts whose delivery is gone: no look for
-// deliveries without a date finds them.
-func TestALeftoverIsDatedAlthoughARequestIsLost(t *testing.T) {
-	long := bson.NewDateTimeFromTime(time.Date(2025, 12, 1, 0, 0, 0, 0, time.UTC))
+// The attempts have no delivery, so the scan for deliveries without an expiry cannot find them.
+func TestLeftoverGetsAnExpiryDespiteLostRequests(t *testing.T) {
+	past := bson.NewDateTimeFromTime(time.Date(2025, 12, 1, 0, 0, 0, 0, time.UTC))
 	for name, lock := range map[string]bson.D{
 		"queued": nil,
-		"locked": {{Key: "lockToken", Value: "of the dead"}, {Key: "startedAt", Value: long}, {Key: "lockedUntil", Value: long}},
+		"locked": {{Key: "lockToken", Value: "dead worker"}, {Key: "startedAt", Value: past}, {Key: "lockedUntil", Value: past}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var lost []faults.Fault
 			for occurrence := 1; occurrence <= 2; occurrence++ {
-				lost = append(lost, faults.Fault{Kind: faults.LoseCall, Process: "process", Point: string(protocol.RetentionAttempts), Position: faults.Before, Occurrence: occurrence})
+				lost = append(lost, faults.Fault{
+					Kind: faults.LoseCall, Process: "process", Point: string(protocol.RetentionAttempts),
+					Position: faults.Before, Occurrence: occurrence,
+				})
 			}
 			w, err := sim.New(sim.Config{Limit: 20 * time.Minute, Plan: faults.Plan{Faults: lost}})
 			if err != nil {
@@ -167,20 +177,24 @@ func TestALeftoverIsDatedAlthoughARequestIsLost(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				_, attempt := torn("gone", nil, lock)
+				_, attempt := oldDelivery("gone", nil, lock)
 				return insert(ctx, p, "history", attempt)
 			})
 			w.Run()
 			attempt := stored(w, "history", "a-gone")
-			if ended, dated := document.Get(attempt, "endedAt").(bson.DateTime); !dated || document.Get(attempt, "expiresAt") != ended+bson.DateTime((7*24*time.Hour).Milliseconds()) {
+			if ended, dated := document.Get(attempt, "endedAt").(bson.DateTime); !dated ||
+				document.Get(attempt, "expiresAt") != ended+bson.DateTime((7*24*time.Hour).Milliseconds()) {
 				t.Errorf("the attempt would stay for ever: %v", attempt)
 			}
 		})
 	}
 }
 
-func TestATornHeadBehindALongBacklogIsRepairedSoon(t *testing.T) {
-	w := scenarios.Workload{Replicas: 2, ReconcileBatch: 1, CloseAt: 3 * time.Minute, Topics: []scenarios.TopicLoad{{Events: 300, Do: scenarios.Work{Time: time.Second}}}}
+func TestIncompleteHeadIsRepairedSoonInALongBacklog(t *testing.T) {
+	w := scenarios.Workload{
+		Replicas: 2, ReconcileBatch: 1, CloseAt: 3 * time.Minute,
+		Topics: []scenarios.TopicLoad{{Events: 300, Do: scenarios.Work{Time: time.Second}}},
+	}
 	plan := faults.Plan{Faults: []faults.Fault{{
 		Kind: faults.Crash, Process: faults.AnyProcess, Point: string(protocol.AttemptSucceed), Position: faults.After, Occurrence: 20,
 	}}}
@@ -191,14 +205,14 @@ func TestATornHeadBehindALongBacklogIsRepairedSoon(t *testing.T) {
 	events := run.Journal.Events
 	died := slices.IndexFunc(events, func(e journal.Event) bool { return e.Kind == journal.ProcessDied })
 	next := slices.IndexFunc(events[died:], func(e journal.Event) bool { return e.Kind == journal.HandlerStarted })
-	// The ordering lease of the dead worker has at most 30 s left, and the other process looks
+	// The dead worker's ordering lease has at most 30 s left, and the other process polls
 	// every 3 s.
 	if wait := events[died+next].Time - events[died].Time; wait > 37*time.Second {
 		t.Errorf("the next handler started %v after the crash", wait)
 	}
 }
 
-func TestALongUnorderedBacklogDoesNotHideATornDelivery(t *testing.T) {
+func TestIncompleteDeliveryIsRepairedSoonInAnUnorderedBacklog(t *testing.T) {
 	w := scenarios.Workload{Replicas: 2, CloseAt: 10 * time.Minute, Topics: []scenarios.TopicLoad{{
 		Events: 400, Options: engine.SubscribeOptions{Unordered: true}, Do: scenarios.Work{Time: 100 * time.Second},
 	}}}
@@ -218,15 +232,14 @@ func TestALongUnorderedBacklogDoesNotHideATornDelivery(t *testing.T) {
 			repaired = e.Time
 		}
 	}
-	// 400 deliveries, 200 a pass, and a pass to begin with
+	// 400 deliveries at 200 a pass, plus one pass in progress.
 	if wait := repaired - died; wait > 3*4*time.Second {
-		t.Errorf("the torn delivery was finished %v after the crash", wait)
+		t.Errorf("the incomplete delivery was finished %v after the crash", wait)
 	}
 }
 
-// TestWhatAProcessCouldNotWriteIsRepairedSoon lets many events wait for their retry, and loses the
-// request that makes the last one.
-func TestWhatAProcessCouldNotWriteIsRepairedSoon(t *testing.T) {
+// Many events wait for their retry. The request that creates the last retry is lost.
+func TestFailedRetryWriteIsRepairedSoon(t *testing.T) {
 	const events = 200
 	w, err := sim.New(sim.Config{Limit: time.Minute, Plan: faults.Plan{Faults: []faults.Fault{{
 		Kind: faults.LoseCall, Process: "process", Point: string(protocol.AttemptRetry), Position: faults.Before, Occurrence: events,
@@ -245,27 +258,27 @@ func TestWhatAProcessCouldNotWriteIsRepairedSoon(t *testing.T) {
 		}
 		return err
 	})
-	var made []time.Duration
+	var created []time.Duration
 	for _, e := range w.Run().Events {
 		if e.Kind == journal.Issued && e.Data.(*journal.Command).Point == string(protocol.AttemptRetry) {
-			made = append(made, e.Time)
+			created = append(created, e.Time)
 		}
 	}
-	if len(made) != events+1 || made[events]-made[events-1] > 4*time.Second {
-		t.Errorf("%d retries were made, the last at %v; want one again with the next poll", len(made), made[len(made)-1])
+	if len(created) != events+1 || created[events]-created[events-1] > 4*time.Second {
+		t.Errorf("%d retries were made, the last at %v; want one again with the next poll", len(created), created[len(created)-1])
 	}
 }
 
-func TestTheBacklogOfOneTopicDoesNotHideAnother(t *testing.T) {
+func TestBusyTopicDoesNotDelayAnother(t *testing.T) {
 	for busy, name := range []string{"subscribed first", "subscribed last"} {
 		for _, batch := range []int{5, 100} {
-			t.Run(fmt.Sprintf("%s, batches of %d", name, batch), func(t *testing.T) { hideBehind(t, busy, batch) })
+			t.Run(fmt.Sprintf("%s, batches of %d", name, batch), func(t *testing.T) { wantFairTopics(t, busy, batch) })
 		}
 	}
 }
 
-// hideBehind lets one of two topics have 200 events, and the other ten.
-func hideBehind(t *testing.T, busy, batch int) {
+// wantFairTopics publishes 200 events to one topic and ten to another.
+func wantFairTopics(t *testing.T, busy, batch int) {
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -284,12 +297,13 @@ func hideBehind(t *testing.T, busy, batch int) {
 			if err != nil {
 				break
 			}
-			_, err = topic.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest, Unordered: true}, func(context.Context, engine.Event[int]) error {
-				if handled++; i != busy {
-					before = handled
-				}
-				return nil
-			})
+			_, err = topic.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest, Unordered: true},
+				func(context.Context, engine.Event[int]) error {
+					if handled++; i != busy {
+						before = handled
+					}
+					return nil
+				})
 		}
 		return err
 	})
@@ -298,9 +312,9 @@ func hideBehind(t *testing.T, busy, batch int) {
 	}
 }
 
-// TestALongBacklogHidesNoWork begins with attempts that wait for their retry, or are leased. Behind
-// them is one that can be claimed, or whose lease ends after 20 s.
-func TestALongBacklogHidesNoWork(t *testing.T) {
+// The backlog's attempts wait for their retry, or are leased. Behind them is one that can be
+// claimed, or whose lease expires after 20 s.
+func TestWaitingAttemptsDoNotDelayReadyWork(t *testing.T) {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	leased := func(until time.Duration) bson.D {
 		at := bson.NewDateTimeFromTime(start)
@@ -311,12 +325,12 @@ func TestALongBacklogHidesNoWork(t *testing.T) {
 	}
 	waits := bson.D{{Key: "nextAttemptAt", Value: bson.NewDateTimeFromTime(start.Add(24 * time.Hour))}}
 	for _, c := range []struct {
-		name          string
-		others, hides bson.D
-		want          time.Duration // at the latest
+		name           string
+		others, target bson.D
+		want           time.Duration // at the latest
 	}{
 		{"a worker that was lost", waits, leased(20 * time.Second), 24 * time.Second},
-		{"an attempt that nobody has claimed", leased(time.Hour), nil, 0},
+		{"an unclaimed attempt", leased(time.Hour), nil, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w, err := sim.New(sim.Config{Limit: 10 * time.Minute})
@@ -328,9 +342,9 @@ func TestALongBacklogHidesNoWork(t *testing.T) {
 				for n := 0; n < 100 && err == nil; n++ {
 					name, attempt := fmt.Sprintf("%03d", n), c.others
 					if n == 99 {
-						attempt = c.hides
+						attempt = c.target
 					}
-					d, a := torn(name, bson.D{{Key: "status", Value: "pending"}}, nil)
+					d, a := oldDelivery(name, bson.D{{Key: "status", Value: "pending"}}, nil)
 					a = append(slices.DeleteFunc(a, func(e bson.E) bool { return document.Has(attempt, e.Key) }), attempt...)
 					err = errors.Join(insert(ctx, p, "deliveries", d), insert(ctx, p, "history", a), insert(ctx, p, "events", bson.D{
 						{Key: "_id", Value: name}, {Key: "topic", Value: orders.Name()}, {Key: "data", Value: n},
@@ -355,9 +369,10 @@ func TestALongBacklogHidesNoWork(t *testing.T) {
 	}
 }
 
-func TestWhatIsUnsubscribedDuringItsClaimIsNotRun(t *testing.T) {
+func TestUnsubscribeDuringAClaimReleasesIt(t *testing.T) {
 	claim := faults.Fault{
-		Kind: faults.Stall, Process: "process", Point: string(protocol.AttemptClaim), Position: faults.Unanswered, Occurrence: 1, Span: 5 * time.Second,
+		Kind: faults.Stall, Process: "process", Point: string(protocol.AttemptClaim), Position: faults.Unanswered,
+		Occurrence: 1, Span: 5 * time.Second,
 	}
 	w, err := sim.New(sim.Config{Limit: time.Minute, Plan: faults.Plan{Faults: []faults.Fault{claim}}})
 	if err != nil {
@@ -399,7 +414,7 @@ func TestWhatIsUnsubscribedDuringItsClaimIsNotRun(t *testing.T) {
 	}
 }
 
-func TestLatestBeginsAfterWhatIsThere(t *testing.T) {
+func TestLatestSkipsExistingEvents(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -421,23 +436,25 @@ func TestLatestBeginsAfterWhatIsThere(t *testing.T) {
 		}
 		return err
 	})
-	keep(t, w.Run())
+	wantNoViolations(t, w.Run())
 	if fmt.Sprint(got) != "[2 3]" {
 		t.Errorf("handled %v, want what was published after the subscription", got)
 	}
 }
 
-// TestARoundOfRepairsEndsThoughNewEventsComeFaster tears an old delivery while there are always
-// more new ones than a pass examines.
-func TestARoundOfRepairsEndsThoughNewEventsComeFaster(t *testing.T) {
+// An old delivery loses its attempt while new deliveries arrive faster than a pass examines them.
+func TestRepairRoundEndsUnderConstantLoad(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Workers: 50, ReconcileBatch: 2})
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true}, func(ctx context.Context, _ engine.Event[int]) error { return sim.Sleep(ctx, time.Second) })
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true},
+				func(ctx context.Context, _ engine.Event[int]) error {
+					return sim.Sleep(ctx, time.Second)
+				})
 		}
 		for n := 0; n < 30*50 && err == nil; n++ {
 			if n == 15*50 {
-				withoutAttempt, _ := torn("0-old", bson.D{{Key: "status", Value: "pending"}}, nil)
+				withoutAttempt, _ := oldDelivery("0-old", bson.D{{Key: "status", Value: "pending"}}, nil)
 				err = insert(ctx, p, "deliveries", withoutAttempt)
 			}
 			if _, publishErr := orders.Publish(ctx, eng, n); publishErr != nil || err != nil {
@@ -446,7 +463,8 @@ func TestARoundOfRepairsEndsThoughNewEventsComeFaster(t *testing.T) {
 			err = p.Sleep(ctx, 20*time.Millisecond)
 		}
 		left, findErr := p.Store().Run(ctx, store.Command{
-			Kind: store.Find, Collection: "orionjs.pulse.deliveries", Filter: bson.D{{Key: "_id", Value: "d-0-old"}, {Key: "status", Value: "pending"}},
+			Kind: store.Find, Collection: "orionjs.pulse.deliveries",
+			Filter: bson.D{{Key: "_id", Value: "d-0-old"}, {Key: "status", Value: "pending"}},
 		})
 		if err = errors.Join(err, findErr); err != nil || len(left.Documents) > 0 {
 			t.Errorf("after 15 s the delivery has not ended, %v", err)
@@ -454,14 +472,13 @@ func TestARoundOfRepairsEndsThoughNewEventsComeFaster(t *testing.T) {
 	})
 }
 
-// overtaken is a store under which another replica creates the first delivery in the same moment,
-// and dies.
-type overtaken struct {
+// createRaceStore acts as if another replica created the first delivery concurrently, and crashed.
+type createRaceStore struct {
 	store.Store
 	done *bool
 }
 
-func (s overtaken) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+func (s createRaceStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	reply, err := s.Store.Run(ctx, c)
 	if c.Point != protocol.DeliveryCreate || *s.done || err != nil {
 		return reply, err
@@ -472,45 +489,51 @@ func (s overtaken) Run(ctx context.Context, c store.Command) (store.Reply, error
 
 func TestADeliveryThatAnotherReplicaHasJustCreatedIsNoError(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
-		overtook, handled, told := false, 0, []error{}
+		overtook, handled, reported := false, 0, []error{}
 		eng, err := p.Open(ctx, engine.Options{
-			ConsumerGroup: "billing", Store: overtaken{p.Store(), &overtook}, OnError: func(err error) { told = append(told, err) },
+			ConsumerGroup: "billing", Store: createRaceStore{p.Store(), &overtook},
+			OnError: func(err error) { reported = append(reported, err) },
 		})
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(context.Context, engine.Event[int]) error { handled++; return nil })
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(context.Context, engine.Event[int]) error {
+				handled++
+				return nil
+			})
 		}
 		if err == nil {
 			_, err = orders.Publish(ctx, eng, 1)
 		}
-		if err = errors.Join(err, p.Sleep(ctx, 40*time.Second)); err != nil || !overtook || handled != 1 || len(told) > 0 {
-			t.Errorf("overtaken: %v; %d handlers ran, %v; told %v", overtook, handled, err, told)
+		if err = errors.Join(err, p.Sleep(ctx, 40*time.Second)); err != nil || !overtook || handled != 1 || len(reported) > 0 {
+			t.Errorf("overtaken: %v; %d handlers ran, %v; reported %v", overtook, handled, err, reported)
 		}
 	})
 }
 
-// TestAProcessLeavesAloneWhatItHasNotSubscribedTo has what crashes leave behind of another group,
-// and of another topic. Others know what is to follow.
-func TestAProcessLeavesAloneWhatItHasNotSubscribedTo(t *testing.T) {
-	long := bson.NewDateTimeFromTime(time.Date(2025, 12, 1, 0, 0, 0, 0, time.UTC))
-	pending, ended := bson.D{{Key: "status", Value: "pending"}}, bson.D{{Key: "status", Value: "success"}, {Key: "endedAt", Value: long}}
-	locked := bson.D{{Key: "lockToken", Value: "of the dead"}, {Key: "startedAt", Value: long}, {Key: "lockedUntil", Value: long}}
-	failed := bson.D{{Key: "status", Value: "error"}, {Key: "endedAt", Value: long}}
+// Crashes left incomplete deliveries in another group and another topic. Only their subscribers
+// know the policy needed to repair them.
+func TestRepairIgnoresOtherGroupsAndTopics(t *testing.T) {
+	past := bson.NewDateTimeFromTime(time.Date(2025, 12, 1, 0, 0, 0, 0, time.UTC))
+	pending, ended := bson.D{{Key: "status", Value: "pending"}}, bson.D{{Key: "status", Value: "success"}, {Key: "endedAt", Value: past}}
+	locked := bson.D{{Key: "lockToken", Value: "dead worker"}, {Key: "startedAt", Value: past}, {Key: "lockedUntil", Value: past}}
+	failed := bson.D{{Key: "status", Value: "error"}, {Key: "endedAt", Value: past}}
 	for _, unordered := range []bool{false, true} {
 		inside(t, func(ctx context.Context, p *sim.Process) {
-			var left [][2]bson.D // with their collections
-			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", HistoryRetention: time.Hour, OnError: func(err error) { t.Error(err) }})
+			var left [][2]bson.D // deliveries with their attempts
+			eng, err := p.Open(ctx, engine.Options{
+				ConsumerGroup: "billing", HistoryRetention: time.Hour, OnError: func(err error) { t.Error(err) },
+			})
 			for n, state := range [][2]bson.D{
 				{pending, locked}, {pending, nil}, {pending, failed}, {pending, ended}, {ended, ended}, {ended, nil}, {ended, locked},
 			} {
-				for _, whose := range [][2]string{{"shipping", orders.Name()}, {"billing", "other"}, {"billing", orders.Name()}} {
-					d, a := torn(fmt.Sprint(n, whose), state[0], nil)
+				for _, owner := range [][2]string{{"shipping", orders.Name()}, {"billing", "other"}, {"billing", orders.Name()}} {
+					d, a := oldDelivery(fmt.Sprint(n, owner), state[0], nil)
 					a = append(slices.DeleteFunc(a, func(field bson.E) bool { return document.Has(state[1], field.Key) }), state[1]...)
 					for _, one := range []bson.D{d, a} {
-						one[slices.IndexFunc(one, func(f bson.E) bool { return f.Key == "consumerGroup" })].Value = whose[0]
-						one[slices.IndexFunc(one, func(f bson.E) bool { return f.Key == "topic" })].Value = whose[1]
+						one[slices.IndexFunc(one, func(f bson.E) bool { return f.Key == "consumerGroup" })].Value = owner[0]
+						one[slices.IndexFunc(one, func(f bson.E) bool { return f.Key == "topic" })].Value = owner[1]
 					}
 					err = errors.Join(err, insert(ctx, p, "deliveries", d), insert(ctx, p, "history", a))
-					if whose != [2]string{"billing", orders.Name()} { // these make the process look
+					if owner != [2]string{"billing", orders.Name()} { // the subscribed ones trigger repairs
 						left = append(left, [2]bson.D{d, a})
 					}
 				}
@@ -533,9 +556,8 @@ func TestAProcessLeavesAloneWhatItHasNotSubscribedTo(t *testing.T) {
 	}
 }
 
-// TestLeftoversAreFoundAmongAttemptsThatWait has a handler that runs for long, and others that have
-// to wait for it. A pass looks at one attempt. A worker claims the last leftover just before it is
-// ended, and dies.
+// One handler runs for long, and other attempts wait for it. Each pass examines one attempt. A
+// worker claims the last leftover just before it is ended, and crashes.
 func TestLeftoversAreFoundAmongAttemptsThatWait(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: 20 * time.Minute})
 	if err != nil {
@@ -550,22 +572,27 @@ func TestLeftoversAreFoundAmongAttemptsThatWait(t *testing.T) {
 			_, err := p.Store().Run(ctx, store.Command{
 				Kind: store.Update, Collection: "orionjs.pulse.history", Filter: bson.D{{Key: "_id", Value: "z behind them"}},
 				Update: bson.D{{Key: "$set", Value: bson.D{
-					{Key: "lockToken", Value: "of a worker"}, {Key: "lockedUntil", Value: bson.NewDateTimeFromTime(w.ServerNow().Add(time.Minute))},
+					{Key: "lockToken", Value: "of a worker"},
+					{Key: "lockedUntil", Value: bson.NewDateTimeFromTime(w.ServerNow().Add(time.Minute))},
 				}}},
 			})
 			if err != nil {
 				t.Error(err)
 			}
 		}
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", ReconcileBatch: 1, Store: interrupted{p.Store(), protocol.LeftoverEnd, claim}})
+		eng, err := p.Open(ctx, engine.Options{
+			ConsumerGroup: "billing", ReconcileBatch: 1, Store: hookStore{p.Store(), protocol.LeftoverEnd, claim},
+		})
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(ctx context.Context, _ engine.Event[int]) error { return sim.Sleep(ctx, time.Hour) })
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(ctx context.Context, _ engine.Event[int]) error {
+				return sim.Sleep(ctx, time.Hour)
+			})
 		}
 		if err == nil {
 			_, err = orders.PublishAll(ctx, eng, make([]engine.Message[int], 3))
 		}
 		for _, id := range []string{"0 before them", "z behind them"} {
-			_, a := torn(id, nil, nil)
+			_, a := oldDelivery(id, nil, nil)
 			a[0].Value = id
 			err = errors.Join(err, insert(ctx, p, "history", a))
 		}
@@ -581,14 +608,17 @@ func TestLeftoversAreFoundAmongAttemptsThatWait(t *testing.T) {
 	}
 }
 
-// TestADeliveryThatMustWaitForItsDateHidesNoOther has one whose event stands in the year 2100: no
-// cursor passes that before. A pass looks at one delivery.
-func TestADeliveryThatMustWaitForItsDateHidesNoOther(t *testing.T) {
+// One delivery's event is stamped in 2100, so no cursor passes it and it gets no expiry. Each pass
+// examines one delivery.
+func TestDeferredExpiryDoesNotBlockOthers(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
-		ended := bson.D{{Key: "status", Value: "success"}, {Key: "endedAt", Value: bson.NewDateTimeFromTime(p.World().ServerNow().Add(-time.Hour))}}
+		ended := bson.D{
+			{Key: "status", Value: "success"},
+			{Key: "endedAt", Value: bson.NewDateTimeFromTime(p.World().ServerNow().Add(-time.Hour))},
+		}
 		far := bson.E{Key: "eventSequence", Value: bson.Timestamp{T: 4_102_444_800, I: 1}}
-		waits, _ := torn("1", append(slices.Clip(ended), far), nil)
-		other, _ := torn("2", ended, nil)
+		waits, _ := oldDelivery("1", append(slices.Clip(ended), far), nil)
+		other, _ := oldDelivery("2", ended, nil)
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", ReconcileBatch: 1})
 		if err = errors.Join(err, insert(ctx, p, "deliveries", waits, other)); err == nil {
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, handle)
@@ -598,13 +628,13 @@ func TestADeliveryThatMustWaitForItsDateHidesNoOther(t *testing.T) {
 		}
 		for id, want := range map[string]bool{"d-1": false, "d-2": true} {
 			if delivery := stored(p.World(), "deliveries", id); document.Has(delivery, "expiresAt") != want {
-				t.Errorf("it has a date, want %v: %v", want, delivery)
+				t.Errorf("want an expiry: %v; got %v", want, delivery)
 			}
 		}
 	})
 }
 
-func TestWhoWasLostFirstIsFoundFirst(t *testing.T) {
+func TestOldestExpiredLeaseIsReapedFirst(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -613,7 +643,10 @@ func TestWhoWasLostFirstIsFoundFirst(t *testing.T) {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 		for _, day := range []int{3, 1, 2} {
 			at := bson.NewDateTimeFromTime(time.Date(2025, 12, day, 0, 0, 0, 0, time.UTC))
-			d, a := torn(fmt.Sprint(day), bson.D{{Key: "status", Value: "pending"}}, bson.D{{Key: "lockToken", Value: "of the dead"}, {Key: "startedAt", Value: at}, {Key: "lockedUntil", Value: at}})
+			d, a := oldDelivery(fmt.Sprint(day), bson.D{{Key: "status", Value: "pending"}}, bson.D{
+				{Key: "lockToken", Value: "dead worker"}, {Key: "startedAt", Value: at},
+				{Key: "lockedUntil", Value: at},
+			})
 			err = errors.Join(err, insert(ctx, p, "deliveries", d), insert(ctx, p, "history", a))
 		}
 		if err == nil {
@@ -632,16 +665,20 @@ func TestWhoWasLostFirstIsFoundFirst(t *testing.T) {
 	}
 }
 
-// TestWhatTheLostHaveEndedIsDatedSoon has deliveries that ended long ago. Their events are gone, so
-// that no look for events leads the cursor past them.
-func TestWhatTheLostHaveEndedIsDatedSoon(t *testing.T) {
+// The deliveries finished long ago. Their events are gone, so no discovery scan moves the cursor
+// past them.
+func TestDeliveriesFinishedByDeadWorkersGetAnExpirySoon(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
-		long := time.Date(2025, 12, 1, 0, 0, 0, 0, time.UTC)
+		past := time.Date(2025, 12, 1, 0, 0, 0, 0, time.UTC)
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled})
-		for i, special := range []bson.D{nil, {{Key: "eventLegacy", Value: true}}, {{Key: "eventRestamped", Value: bson.Timestamp{T: uint32(long.Unix()) + 60}}}} {
-			delivery, _ := torn(fmt.Sprint(i), append(bson.D{
-				{Key: "status", Value: "success"}, {Key: "endedAt", Value: bson.NewDateTimeFromTime(long)},
-				{Key: "eventCreatedAt", Value: bson.NewDateTimeFromTime(long)}, {Key: "eventSequence", Value: bson.Timestamp{T: uint32(long.Unix())}},
+		for i, special := range []bson.D{
+			nil, {{Key: "eventLegacy", Value: true}},
+			{{Key: "eventRestamped", Value: bson.Timestamp{T: uint32(past.Unix()) + 60}}},
+		} {
+			delivery, _ := oldDelivery(fmt.Sprint(i), append(bson.D{
+				{Key: "status", Value: "success"}, {Key: "endedAt", Value: bson.NewDateTimeFromTime(past)},
+				{Key: "eventCreatedAt", Value: bson.NewDateTimeFromTime(past)},
+				{Key: "eventSequence", Value: bson.Timestamp{T: uint32(past.Unix())}},
 			}, special...), nil)
 			err = errors.Join(err, insert(ctx, p, "deliveries", delivery))
 		}
@@ -653,23 +690,25 @@ func TestWhatTheLostHaveEndedIsDatedSoon(t *testing.T) {
 		}
 		for _, delivery := range p.World().Model().Documents(sim.Database, "orionjs.pulse.deliveries") {
 			if !document.Has(delivery, "expiresAt") {
-				t.Errorf("after 10 s there is no date in %v", delivery)
+				t.Errorf("after 10 s there is no expiry in %v", delivery)
 			}
 		}
 	})
 }
 
-// TestEachPassGoesOnWhereTheLastStopped lets 20 deliveries wait for their retry, and counts how
-// often each pass reads two of them.
-func TestEachPassGoesOnWhereTheLastStopped(t *testing.T) {
-	// The first begins before anything is published. Then 8 batches are the most, and 2 are left;
-	// an empty one ends the round.
+// 20 deliveries wait for their retry. The test counts the batches of two that each pass reads.
+func TestRepairPassResumesWhereTheLastStopped(t *testing.T) {
+	// The first pass runs before anything is published. A pass reads at most 8 batches, which
+	// leaves 2. An empty batch ends the round.
 	wantReads(t, faults.Plan{}, []int{1, 8, 3, 8, 3}, 0)
-	lost := faults.Fault{Kind: faults.LoseCall, Process: "process", Point: string(protocol.ReconcileScan), Position: faults.Before, Occurrence: 4}
+	lost := faults.Fault{
+		Kind: faults.LoseCall, Process: "process", Point: string(protocol.ReconcileScan), Position: faults.Before,
+		Occurrence: 4,
+	}
 	wantReads(t, faults.Plan{Faults: []faults.Fault{lost}}, []int{1, 3, 8, 1, 8}, 1)
 }
 
-func wantReads(t *testing.T, plan faults.Plan, want []int, errorsTold int) {
+func wantReads(t *testing.T, plan faults.Plan, want []int, wantErrors int) {
 	t.Helper()
 	w, err := sim.New(sim.Config{Limit: 12 * time.Second, Plan: plan})
 	if err != nil {
@@ -678,8 +717,9 @@ func wantReads(t *testing.T, plan faults.Plan, want []int, errorsTold int) {
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", ReconcileBatch: 2})
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true, OffsetReset: engine.Earliest, RetryDelay: time.Hour},
-				func(context.Context, engine.Event[int]) error { return errors.New("not yet") })
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{
+				Unordered: true, OffsetReset: engine.Earliest, RetryDelay: time.Hour,
+			}, func(context.Context, engine.Event[int]) error { return errors.New("not yet") })
 		}
 		if err == nil {
 			_, err = orders.PublishAll(ctx, eng, make([]engine.Message[int], 20))
@@ -687,10 +727,10 @@ func wantReads(t *testing.T, plan faults.Plan, want []int, errorsTold int) {
 		return err
 	})
 	var reads []int // of each pass
-	last, told := time.Duration(-1), 0
+	last, reported := time.Duration(-1), 0
 	for _, e := range w.Run().Events {
 		if e.Kind == journal.ErrorReported {
-			told++
+			reported++
 		}
 		if e.Kind != journal.Issued || e.Data.(*journal.Command).Point != string(protocol.ReconcileScan) {
 			continue
@@ -700,21 +740,21 @@ func wantReads(t *testing.T, plan faults.Plan, want []int, errorsTold int) {
 		}
 		reads[len(reads)-1]++
 	}
-	if !slices.Equal(reads, want) || told != errorsTold {
-		t.Errorf("the passes read %d times, want %d; %d errors were told, want %d", reads, want, told, errorsTold)
+	if !slices.Equal(reads, want) || reported != wantErrors {
+		t.Errorf("the passes read %d times, want %d; %d errors were reported, want %d", reads, want, reported, wantErrors)
 	}
 }
 
-// TestWhatDiedTogetherDoesNotComeBackTogether has events whose workers were lost at the same
-// moment: one of them may kill its process, and would take the others with it until they fail.
-func TestWhatDiedTogetherDoesNotComeBackTogether(t *testing.T) {
+// The workers of three events were lost at the same moment. One event may be crashing its process.
+// Retried together, it would take the others down until they run out of retries.
+func TestRetriesOfWorkersLostTogetherAreSpreadOut(t *testing.T) {
 	ended := bson.NewDateTimeFromTime(time.Date(2025, 12, 31, 23, 59, 59, 0, time.UTC))
-	for attempt, want := range map[int32]int{1: 1, 2: 3} { // different dates of three events
+	for attempt, want := range map[int32]int{1: 1, 2: 3} { // distinct retry times of three events
 		due := map[any]bool{}
 		inside(t, func(ctx context.Context, p *sim.Process) {
 			_, err := consume(ctx, p, engine.SubscribeOptions{Unordered: true, MaxRetries: 5})
 			for n := range 3 {
-				d, a := torn(fmt.Sprint("e", n), bson.D{{Key: "status", Value: "pending"}}, nil)
+				d, a := oldDelivery(fmt.Sprint("e", n), bson.D{{Key: "status", Value: "pending"}}, nil)
 				for i := range a {
 					switch a[i].Key {
 					case "attempt":
@@ -723,7 +763,9 @@ func TestWhatDiedTogetherDoesNotComeBackTogether(t *testing.T) {
 						a[i].Value = "error"
 					}
 				}
-				a = append(a, bson.E{Key: "endedAt", Value: ended}, bson.E{Key: "error", Value: bson.D{{Key: "code", Value: engine.CodeWorkerLost}}})
+				a = append(a, bson.E{Key: "endedAt", Value: ended}, bson.E{
+					Key: "error", Value: bson.D{{Key: "code", Value: engine.CodeWorkerLost}},
+				})
 				err = errors.Join(err, insert(ctx, p, "deliveries", d), insert(ctx, p, "history", a))
 			}
 			if err = errors.Join(err, p.Sleep(ctx, 10*time.Second)); err != nil {

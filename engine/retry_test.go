@@ -76,14 +76,14 @@ func TestTheCapBelongsToOneVersionOfThePolicy(t *testing.T) {
 		}
 		const refused = -1
 		for _, c := range []struct {
-			version     int
-			asked, want time.Duration
+			version         int
+			requested, want time.Duration
 		}{
 			{0, time.Millisecond, refused}, {0, -time.Hour, refused},
 			{1, time.Minute, time.Minute}, {1, time.Hour, refused}, {0, 0, time.Minute},
 			{2, 0, 0}, {2, 0, 0},
 		} {
-			options := engine.SubscribeOptions{Version: c.version, MaxRetryDelay: c.asked}
+			options := engine.SubscribeOptions{Version: c.version, MaxRetryDelay: c.requested}
 			s, err := orders.Subscribe(ctx, eng, options, func(context.Context, engine.Event[int]) error { return nil })
 			got := time.Duration(refused)
 			if !errors.Is(err, engine.ErrConfiguration) {

@@ -14,38 +14,38 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// attempted is what a handler saw of one attempt.
-type attempted struct {
+// observedAttempt is what a handler saw of one attempt.
+type observedAttempt struct {
 	event   engine.Event[int]
 	at      time.Duration
 	context context.Context
 	span    trace.SpanContext
 }
 
-// TestWhatAHandlerGets runs a service as most are: the context that bounded its start has ended, it
-// is traced, and it publishes several messages with the same headers, or none. The first event
-// fails twice.
-func TestWhatAHandlerGets(t *testing.T) {
-	var seen []attempted
+// The service is typical: its startup context is cancelled, it is traced, and it publishes messages
+// with shared headers or none. The first event fails twice.
+func TestHandlerGetsItsEventContextAndSpan(t *testing.T) {
+	var seen []observedAttempt
 	shared := map[string]string{"tenant": "a"}
 	w, err := sim.New(sim.Config{Limit: time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.Add("service", func(ctx context.Context, p *sim.Process) error {
-		starting, started := context.WithCancel(ctx)
-		eng, err := p.Open(starting, engine.Options{ConsumerGroup: "billing", Tracer: &spans{}})
-		started()
+		startCtx, cancelStart := context.WithCancel(ctx)
+		eng, err := p.Open(startCtx, engine.Options{ConsumerGroup: "billing", Tracer: &spans{}})
+		cancelStart()
 		if err != nil {
 			return err
 		}
-		_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{RetryMultiplier: 1.5}, func(ctx context.Context, event engine.Event[int]) error {
-			seen = append(seen, attempted{event, w.Now(), ctx, trace.SpanContextFromContext(ctx)})
-			if event.Data == 0 && event.Attempt < 3 {
-				return errors.New("declined")
-			}
-			return nil
-		})
+		_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{RetryMultiplier: 1.5},
+			func(ctx context.Context, event engine.Event[int]) error {
+				seen = append(seen, observedAttempt{event, w.Now(), ctx, trace.SpanContextFromContext(ctx)})
+				if event.Data == 0 && event.Attempt < 3 {
+					return errors.New("declined")
+				}
+				return nil
+			})
 		if err == nil {
 			err = p.Sleep(ctx, time.Minute)
 		}

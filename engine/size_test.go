@@ -10,20 +10,20 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// TestDataLeavesRoomForWhatAnEventGetsLater has data of the largest size, and one byte more.
-func TestDataLeavesRoomForWhatAnEventGetsLater(t *testing.T) {
-	const largest = 16<<20 - 16<<10
+func TestDataSizeLimitLeavesRoomForMetadata(t *testing.T) {
+	const maxSize = 16<<20 - 16<<10
 	texts := engine.NewTopic[string]("texts")
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		text := strings.Repeat("x", largest-5) // with its length and its end
+		text := strings.Repeat("x", maxSize-5) // minus the length prefix and terminator
 		if _, err := texts.Publish(ctx, eng, text); err != nil {
 			t.Errorf("the largest data: %v", err)
 		}
-		if _, err := texts.Publish(ctx, eng, text+"x"); !errors.Is(err, engine.ErrConfiguration) || !strings.Contains(err.Error(), "at most 16760832 bytes") {
+		if _, err := texts.Publish(ctx, eng, text+"x"); !errors.Is(err, engine.ErrConfiguration) ||
+			!strings.Contains(err.Error(), "at most 16760832 bytes") {
 			t.Errorf("one byte more: %v", err)
 		}
 	})

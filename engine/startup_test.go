@@ -27,16 +27,27 @@ func keys(fields ...string) (keys bson.D) {
 	return keys
 }
 
-func TestIndexesThatDifferStopTheStartAndAreNamed(t *testing.T) {
+func TestOpenReportsMismatchedIndexes(t *testing.T) {
 	name, collection := "pulse_deliveries_group_event_unique", "orionjs.pulse.deliveries"
 	right := store.Index{Name: name, Keys: keys("consumerGroup", "eventId"), Unique: true}
 	for problem, index := range map[string]store.Index{
-		"{eventId: 1, consumerGroup: 1} unique":                                        {Name: name, Keys: keys("eventId", "consumerGroup"), Unique: true},
-		"{consumerGroup: 1, eventId: 1}":                                               {Name: name, Keys: right.Keys},
-		"{consumerGroup: 1, eventId: -1} unique":                                       {Name: name, Keys: bson.D{{Key: "consumerGroup", Value: int32(1)}, {Key: "eventId", Value: int32(-1)}}, Unique: true},
-		"{consumerGroup: 1, eventId: 1} unique sparse":                                 {Name: name, Keys: right.Keys, Unique: true, Sparse: true},
-		"{consumerGroup: 1, eventId: 1} unique hidden":                                 {Name: name, Keys: right.Keys, Unique: true, Hidden: true},
-		`{consumerGroup: 1, eventId: 1} partialFilterExpression: {"topic":"x"} unique`: {Name: name, Keys: right.Keys, Unique: true, Partial: bson.D{{Key: "topic", Value: "x"}}},
+		"{eventId: 1, consumerGroup: 1} unique": {
+			Name: name, Keys: keys("eventId", "consumerGroup"), Unique: true,
+		},
+		"{consumerGroup: 1, eventId: 1}": {Name: name, Keys: right.Keys},
+		"{consumerGroup: 1, eventId: -1} unique": {
+			Name: name, Keys: bson.D{{Key: "consumerGroup", Value: int32(1)}, {Key: "eventId", Value: int32(-1)}},
+			Unique: true,
+		},
+		"{consumerGroup: 1, eventId: 1} unique sparse": {
+			Name: name, Keys: right.Keys, Unique: true, Sparse: true,
+		},
+		"{consumerGroup: 1, eventId: 1} unique hidden": {
+			Name: name, Keys: right.Keys, Unique: true, Hidden: true,
+		},
+		`{consumerGroup: 1, eventId: 1} partialFilterExpression: {"topic":"x"} unique`: {
+			Name: name, Keys: right.Keys, Unique: true, Partial: bson.D{{Key: "topic", Value: "x"}},
+		},
 		"{consumerGroup: 1, eventId: 1} unique collation": {
 			Name: name, Keys: right.Keys, Unique: true, Options: bson.D{{Key: "collation", Value: bson.D{{Key: "locale", Value: "de"}}}},
 		},
@@ -53,17 +64,18 @@ func TestIndexesThatDifferStopTheStartAndAreNamed(t *testing.T) {
 				t.Errorf("got %v, want an IndexError", err)
 				return
 			}
-			if wrong.Collection != collection || wrong.Index != name || wrong.Actual != problem || wrong.Expected != "{consumerGroup: 1, eventId: 1} unique" {
+			if wrong.Collection != collection || wrong.Index != name || wrong.Actual != problem ||
+				wrong.Expected != "{consumerGroup: 1, eventId: 1} unique" {
 				t.Errorf("got %v, want it to name %s", err, problem)
 			}
-			if slices.Contains(wrong.Unwrap(), nil) { // for which package errors has no use
+			if slices.Contains(wrong.Unwrap(), nil) { // Unwrap must not return nil errors
 				t.Errorf("it wraps %v", wrong.Unwrap())
 			}
 		})
 	}
 }
 
-func TestAnIndexThatExpiresAtAnotherTimeIsNotTheSame(t *testing.T) {
+func TestOpenRejectsAnIndexWithAnotherTTL(t *testing.T) {
 	other := int32(3600)
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		_, err := p.Store().Run(ctx, store.Command{Kind: store.CreateIndexes, Collection: "orionjs.pulse.events", Indexes: []store.Index{
@@ -72,14 +84,14 @@ func TestAnIndexThatExpiresAtAnotherTimeIsNotTheSame(t *testing.T) {
 		if err == nil {
 			_, err = p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 		}
-		if !errors.Is(err, engine.ErrIndex) || !strings.Contains(err.Error(), "{expiresAt: 1} expireAfterSeconds: 0, found {expiresAt: 1} expireAfterSeconds: 3600") {
+		if !errors.Is(err, engine.ErrIndex) ||
+			!strings.Contains(err.Error(), "{expiresAt: 1} expireAfterSeconds: 0, found {expiresAt: 1} expireAfterSeconds: 3600") {
 			t.Errorf("got %v", err)
 		}
 	})
 }
 
-// TestAnIndexMayHaveAnotherName has one as somebody else would have made it: a server refuses the
-// same index under a second name.
+// An administrator created the index, and a server refuses the same index under a second name.
 func TestAnIndexMayHaveAnotherName(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		_, err := p.Store().Run(ctx, store.Command{Kind: store.CreateIndexes, Collection: "orionjs.pulse.events", Indexes: []store.Index{
@@ -94,8 +106,7 @@ func TestAnIndexMayHaveAnotherName(t *testing.T) {
 	})
 }
 
-// TestAUniqueIndexThatCouldRefuseEventsStopsTheStart has one that somebody has added.
-func TestAUniqueIndexThatCouldRefuseEventsStopsTheStart(t *testing.T) {
+func TestOpenRejectsAStricterUniqueIndex(t *testing.T) {
 	for _, c := range []struct {
 		collection string
 		keys       bson.D
@@ -106,23 +117,25 @@ func TestAUniqueIndexThatCouldRefuseEventsStopsTheStart(t *testing.T) {
 		{"deliveries", keys("eventId"), true},
 		{"deliveries", keys("topic", "eventId", "consumerGroup"), false},
 		{"history", keys("deliveryId"), true},
-		{"history", keys("consumerGroup", "topic", "status", "lockedUntil"), true}, // an index of the engine has these, and is not unique
+		{"history", keys("consumerGroup", "topic", "status", "lockedUntil"), true}, // the engine has a non-unique index on these
 	} {
 		inside(t, func(ctx context.Context, p *sim.Process) {
-			_, err := p.Store().Run(ctx, store.Command{Kind: store.CreateIndexes, Collection: "orionjs.pulse." + c.collection, Indexes: []store.Index{
-				{Name: "stricter", Keys: c.keys, Unique: true},
-			}})
+			_, err := p.Store().Run(ctx, store.Command{
+				Kind: store.CreateIndexes, Collection: "orionjs.pulse." + c.collection,
+				Indexes: []store.Index{{Name: "stricter", Keys: c.keys, Unique: true}},
+			})
 			if err == nil {
 				_, err = p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 			}
-			if refused := errors.Is(err, engine.ErrIndex) && strings.Contains(err.Error(), "index stricter"); refused != c.refused || err != nil && !refused {
+			if refused := errors.Is(err, engine.ErrIndex) &&
+				strings.Contains(err.Error(), "index stricter"); refused != c.refused || err != nil && !refused {
 				t.Errorf("%v of %s: got %v", c.keys, c.collection, err)
 			}
 		})
 	}
 }
 
-func TestAnIndexOfAllDocumentsIsNoPartialOne(t *testing.T) {
+func TestOpenRejectsAFullIndexInPlaceOfAPartialOne(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		_, err := p.Store().Run(ctx, store.Command{Kind: store.CreateIndexes, Collection: "orionjs.pulse.events", Indexes: []store.Index{
 			{Name: "fencepost_events_unsettled", Keys: keys("topic", "unsettled", "sequence", "_id")},
@@ -130,23 +143,24 @@ func TestAnIndexOfAllDocumentsIsNoPartialOne(t *testing.T) {
 		if err == nil {
 			_, err = p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 		}
-		if !errors.Is(err, engine.ErrIndex) || !strings.Contains(err.Error(), `_id: 1} partialFilterExpression: {"unsettled":true}, found {`) {
+		if !errors.Is(err, engine.ErrIndex) ||
+			!strings.Contains(err.Error(), `_id: 1} partialFilterExpression: {"unsettled":true}, found {`) {
 			t.Errorf("got %v", err)
 		}
 	})
 }
 
-func TestDataThatViolatesAUniqueIndexStopsTheStartAndIsNamed(t *testing.T) {
+func TestOpenReportsDataThatViolatesAUniqueIndex(t *testing.T) {
 	others := []store.Index{
 		{Name: "pulse_subscriptions_ordered_lease", Keys: keys("consumerGroup", "orderedLockedUntil")},
 		{Name: "pulse_subscriptions_discovery_lease", Keys: keys("consumerGroup", "discoveryLockedUntil")},
 	}
 	for _, existing := range [][]store.Index{nil, others} {
-		violate(t, existing)
+		wantDuplicateKeyError(t, existing)
 	}
 }
 
-func violate(t *testing.T, existing []store.Index) {
+func wantDuplicateKeyError(t *testing.T, existing []store.Index) {
 	t.Helper()
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		row := func(id string) bson.D {
@@ -156,7 +170,9 @@ func violate(t *testing.T, existing []store.Index) {
 			Kind: store.Insert, Collection: "orionjs.pulse.subscriptions", Documents: []bson.D{row("a"), row("b")},
 		})
 		if err == nil && len(existing) > 0 {
-			_, err = p.Store().Run(ctx, store.Command{Kind: store.CreateIndexes, Collection: "orionjs.pulse.subscriptions", Indexes: existing})
+			_, err = p.Store().Run(ctx, store.Command{
+				Kind: store.CreateIndexes, Collection: "orionjs.pulse.subscriptions", Indexes: existing,
+			})
 		}
 		if err != nil {
 			t.Error(err)
@@ -167,7 +183,10 @@ func violate(t *testing.T, existing []store.Index) {
 			t.Errorf("got %v, want an IndexError caused by a duplicate key", err)
 			return
 		}
-		for _, want := range []string{"orionjs.pulse.subscriptions", "pulse_subscriptions_group_topic_unique", "{consumerGroup: 1, topic: 1} unique", "billing"} {
+		for _, want := range []string{
+			"orionjs.pulse.subscriptions", "pulse_subscriptions_group_topic_unique",
+			"{consumerGroup: 1, topic: 1} unique", "billing",
+		} {
 			if !strings.Contains(err.Error(), want) {
 				t.Errorf("the error does not name %s: %v", want, err)
 			}
@@ -193,15 +212,15 @@ func TestReplicasThatStartTogetherCreateEveryIndexOnce(t *testing.T) {
 	})
 }
 
-func TestAnIndexThatSomebodyElseMakesMeanwhileIsChecked(t *testing.T) {
+func TestConcurrentlyCreatedIndexIsValidated(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
-		made := false
+		created := false
 		other := store.Command{Kind: store.CreateIndexes, Collection: "orionjs.pulse.events", Indexes: []store.Index{
 			{Name: "pulse_events_topic_created_id", Keys: keys("topic")},
 		}}
-		_, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: interrupted{p.Store(), protocol.CreateIndexes, func() {
-			if !made {
-				made = true
+		_, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: hookStore{p.Store(), protocol.CreateIndexes, func() {
+			if !created {
+				created = true
 				if _, err := p.Store().Run(ctx, other); err != nil {
 					t.Error(err)
 				}
@@ -214,9 +233,12 @@ func TestAnIndexThatSomebodyElseMakesMeanwhileIsChecked(t *testing.T) {
 	})
 }
 
-// TestIndexesAreAskedForAgain loses the request once, as an election does.
-func TestIndexesAreAskedForAgain(t *testing.T) {
-	lost := faults.Fault{Kind: faults.LoseCall, Process: "process", Point: string(protocol.CreateIndexes), Position: faults.Before, Occurrence: 1}
+// The request is lost once, as in an election.
+func TestIndexCreationIsRetried(t *testing.T) {
+	lost := faults.Fault{
+		Kind: faults.LoseCall, Process: "process", Point: string(protocol.CreateIndexes), Position: faults.Before,
+		Occurrence: 1,
+	}
 	w, err := sim.New(sim.Config{Limit: time.Minute, Plan: faults.Plan{Faults: []faults.Fault{lost}}})
 	if err != nil {
 		t.Fatal(err)
@@ -241,12 +263,12 @@ func TestChangeStreamsRequiredFailsOnAStandalone(t *testing.T) {
 		}
 		w.Add("process", func(ctx context.Context, p *sim.Process) error {
 			var logged []string
-			_, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", ChangeStreams: mode, Logger: slog.New(lines{&logged})})
+			_, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", ChangeStreams: mode, Logger: slog.New(logRecorder{&logged})})
 			if len(logged) == 0 || !strings.HasPrefix(logged[0], "WARN fencepost: this server is a standalone") {
-				t.Errorf("%s: nobody is warned: %q", mode, logged)
+				t.Errorf("%s: no warning is logged: %q", mode, logged)
 			}
 			if fails {
-				wantConfiguration(t, err, "Options.ChangeStreams")
+				wantConfigurationError(t, err, "Options.ChangeStreams")
 			} else if err != nil {
 				t.Errorf("%s: %v", mode, err)
 			}
@@ -256,27 +278,27 @@ func TestChangeStreamsRequiredFailsOnAStandalone(t *testing.T) {
 	}
 }
 
-// picky is a Store whose server refuses some commands, with an error of the code.
-type picky struct {
+// refusingStore fails the commands that refuses selects, with the given error code.
+type refusingStore struct {
 	store.Store
 	code    int32
 	refuses func(store.Command) bool
 }
 
-func (s picky) Run(ctx context.Context, command store.Command) (store.Reply, error) {
+func (s refusingStore) Run(ctx context.Context, command store.Command) (store.Reply, error) {
 	if s.refuses(command) {
 		return store.Reply{}, &store.Error{Code: s.code, Message: "refused"}
 	}
 	return s.Store.Run(ctx, command)
 }
 
-func TestAServerThatLacksWhatTheEngineNeedsIsRefusedByName(t *testing.T) {
+func TestOpenNamesTheMissingServerFeature(t *testing.T) {
 	for what, refuses := range map[string]func(store.Command) bool{
 		"$$NOW":      func(c store.Command) bool { return c.Kind == store.FindAndModify && len(c.Pipeline) > 0 },
 		"$unionWith": func(c store.Command) bool { return c.Kind == store.Aggregate },
 	} {
 		inside(t, func(ctx context.Context, p *sim.Process) {
-			_, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: picky{p.Store(), 303, refuses}})
+			_, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: refusingStore{p.Store(), 303, refuses}})
 			var wrong *engine.ConfigurationError
 			if !errors.As(err, &wrong) || !strings.Contains(err.Error(), what) || !strings.Contains(err.Error(), "MongoDB 5.0 or newer") {
 				t.Errorf("got %v, want it to name %s", err, what)
@@ -285,13 +307,13 @@ func TestAServerThatLacksWhatTheEngineNeedsIsRefusedByName(t *testing.T) {
 	}
 }
 
-func TestWhateverTheServerForbidsAtTheStartIsTold(t *testing.T) {
+func TestOpenReturnsEveryAuthorizationError(t *testing.T) {
 	for _, router := range []bool{false, true} {
 		for nth, more := 1, true; more; nth++ {
 			inside(t, func(ctx context.Context, p *sim.Process) {
 				sent, server := 0, p.Store()
 				if router {
-					server = cluster{Store: server, asked: new(int), process: p}
+					server = cluster{Store: server, hellos: new(int), process: p}
 				}
 				isNth := func(c store.Command) bool {
 					if c.Kind == store.CollStats {
@@ -300,9 +322,9 @@ func TestWhateverTheServerForbidsAtTheStartIsTold(t *testing.T) {
 					sent++
 					return sent == nth
 				}
-				_, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: picky{server, 13, isNth}})
+				_, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: refusingStore{server, 13, isNth}})
 				if more = sent >= nth; more != store.HasCode(err, 13) || !more && err != nil {
-					t.Errorf("command %d of %d is forbidden, and the engine says %v", nth, sent, err)
+					t.Errorf("command %d of %d is forbidden, and Open returns %v", nth, sent, err)
 				}
 				if !more && sent < 10 {
 					t.Errorf("%d commands", sent)
@@ -312,9 +334,8 @@ func TestWhateverTheServerForbidsAtTheStartIsTold(t *testing.T) {
 	}
 }
 
-// TestWhateverTheServerForbidsASubscriberIsTold begins a group behind an event that a transaction
-// has left, and then changes its policy.
-func TestWhateverTheServerForbidsASubscriberIsTold(t *testing.T) {
+// A group subscribes behind an unsettled event, and then changes its policy.
+func TestSubscribeReturnsEveryAuthorizationError(t *testing.T) {
 	for version, commands := range []int{11, 2} {
 		for nth, more := 1, true; more; nth++ {
 			inside(t, func(ctx context.Context, p *sim.Process) {
@@ -326,25 +347,25 @@ func TestWhateverTheServerForbidsASubscriberIsTold(t *testing.T) {
 					return sent == nth
 				}
 				former, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
-				err = errors.Join(err, leaveUnsettled(ctx, p, p.World().ServerNow(), 1))
+				err = errors.Join(err, insertUnsettled(ctx, p, p.World().ServerNow(), 1))
 				if err == nil && version > 0 {
 					_, err = orders.Subscribe(ctx, former, engine.SubscribeOptions{}, handle)
 					err = errors.Join(err, former.Close(ctx))
 				}
-				eng, failure := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: picky{p.Store(), 13, isNth}})
+				eng, failure := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: refusingStore{p.Store(), 13, isNth}})
 				if err = errors.Join(err, failure); err == nil {
 					_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Version: version}, handle)
 				}
 				if more = sent >= nth; more != store.HasCode(err, 13) || !more && (err != nil || sent != commands) {
-					t.Errorf("version %d: command %d of %d is forbidden, and the subscriber is told %v", version, nth, sent, err)
+					t.Errorf("version %d: command %d of %d is forbidden, and Subscribe returns %v", version, nth, sent, err)
 				}
 			})
 		}
 	}
 }
 
-// TestEveryVersionFromMongoDB50OnIsTaken stores what 4.4 refuses.
-func TestEveryVersionFromMongoDB50OnIsTaken(t *testing.T) {
+// The event has a field name that MongoDB 4.4 rejects.
+func TestMongoDB50AndLaterAreAccepted(t *testing.T) {
 	prices := engine.NewTopic[map[string]any]("price.changed")
 	for _, version := range mongosim.Versions {
 		w, err := sim.New(sim.Config{Version: string(version), Limit: time.Minute})
@@ -356,7 +377,7 @@ func TestEveryVersionFromMongoDB50OnIsTaken(t *testing.T) {
 			ran = true
 			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 			if version == mongosim.V44 {
-				wantConfiguration(t, err, "Options.Store")
+				wantConfigurationError(t, err, "Options.Store")
 				if !strings.Contains(err.Error(), `begins with $"; allowed: MongoDB 5.0 or newer`) {
 					t.Errorf("it does not say why: %v", err)
 				}
@@ -376,7 +397,7 @@ func TestEveryVersionFromMongoDB50OnIsTaken(t *testing.T) {
 	}
 }
 
-// TestEveryCommandNamesItsStep is for whoever reads the server's log, or cuts the connection there.
+// Readers of the server's log rely on the name, and so do proxies that inject faults.
 func TestEveryCommandNamesItsStep(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {

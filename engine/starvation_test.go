@@ -15,18 +15,18 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongodriver"
 )
 
-// slowStore delays each reply, and shows each command to a test.
+// slowStore delays each reply, and passes each command to observe.
 type slowStore struct {
 	store.Store
 	process *sim.Process
 	latency time.Duration
-	see     func(store.Command)
+	observe func(store.Command)
 }
 
 func (s *slowStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	reply, err := s.Store.Run(ctx, c)
-	if s.see != nil {
-		s.see(c)
+	if s.observe != nil {
+		s.observe(c)
 	}
 	if s.latency > 0 {
 		_ = s.process.Sleep(ctx, s.latency)
@@ -125,7 +125,7 @@ func TestAScanNamesOnlyTopicsThatHaveEvents(t *testing.T) {
 			handled := counted(ctx, t, eng, orders, true, 0)
 			for i, key := range []string{"", "marked"} {
 				_ = p.Sleep(ctx, 20*time.Second)
-				watched.see = func(c store.Command) {
+				watched.observe = func(c store.Command) {
 					scans := c.Point == protocol.DiscoveryScan || c.Point == protocol.ReconcileScan
 					if n := strings.Count(fmt.Sprint(c.Filter, c.Pipeline), `"topic"`); scans && n > 8 {
 						t.Errorf("%s: %s has %d branches", streams, c.Point, n)
@@ -144,7 +144,7 @@ func TestEmptyTopicsAreNotProbedAfterEachEvent(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		const events = 200
 		claims := 0
-		watched := &slowStore{Store: p.Store(), see: func(c store.Command) {
+		watched := &slowStore{Store: p.Store(), observe: func(c store.Command) {
 			if c.Point == protocol.AttemptClaim || c.Point == protocol.AttemptScan {
 				claims++
 			}

@@ -20,14 +20,14 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-func TestASubscriptionThatSomebodyDeletedIsReportedAndStoredAgain(t *testing.T) {
+func TestDeletedSubscriptionIsReportedAndRestored(t *testing.T) {
 	for before := range 2 {
 		t.Run(fmt.Sprint("before event ", before), func(t *testing.T) { deleteSubscription(t, before) })
 	}
 }
 
-// deleteSubscription deletes the subscription before one of three events. Before the first one the
-// group stands nowhere.
+// deleteSubscription deletes the subscription before one of three events. Before the first, the
+// group has no cursor yet.
 func deleteSubscription(t *testing.T, before int) {
 	t.Helper()
 	w, err := sim.New(sim.Config{Limit: 2 * time.Minute})
@@ -77,7 +77,7 @@ func deleteSubscription(t *testing.T, before int) {
 		}
 	}
 	if !reported {
-		t.Error("nobody was told")
+		t.Error("the deletion was not reported")
 	}
 	if len(handled) != 3 {
 		t.Errorf("%d events were handled, want 3", len(handled))
@@ -89,9 +89,9 @@ func deleteSubscription(t *testing.T, before int) {
 	}
 }
 
-// TestWhatWasHandledAndForgottenStaysSoWhenASubscriptionIsStoredAgain is about events of Pulse,
-// which are found by a cursor of their own. Who comes later does not even read them.
-func TestWhatWasHandledAndForgottenStaysSoWhenASubscriptionIsStoredAgain(t *testing.T) {
+// Pulse's legacy events have their own cursor. After their deliveries expire, a later process does
+// not even read them.
+func TestRestoredSubscriptionDoesNotRedeliverLegacyEvents(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: 4 * time.Hour})
 	if err != nil {
 		t.Fatal(err)
@@ -106,12 +106,14 @@ func TestWhatWasHandledAndForgottenStaysSoWhenASubscriptionIsStoredAgain(t *test
 			read += len(documents) - 1 // the last is that of a write
 		}
 	}
-	w.Add("later", func(ctx context.Context, p *sim.Process) error { // knows what is stored, and nothing else
+	w.Add("later", func(ctx context.Context, p *sim.Process) error { // knows only what is stored
 		err := p.Sleep(ctx, 3*time.Hour)
 		if err != nil {
 			return err
 		}
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", HistoryRetention: time.Hour, Store: metered{p.Store(), count}})
+		eng, err := p.Open(ctx, engine.Options{
+			ConsumerGroup: "billing", HistoryRetention: time.Hour, Store: readSpyStore{p.Store(), count},
+		})
 		if err == nil {
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, handle)
 		}
@@ -121,7 +123,10 @@ func TestWhatWasHandledAndForgottenStaysSoWhenASubscriptionIsStoredAgain(t *test
 		start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", HistoryRetention: time.Hour})
 		for n := 0; n < 3 && err == nil; n++ {
-			old := bson.D{{Key: "topic", Value: orders.Name()}, {Key: "data", Value: n}, {Key: "createdAt", Value: bson.NewDateTimeFromTime(start.Add(-time.Hour))}}
+			old := bson.D{
+				{Key: "topic", Value: orders.Name()}, {Key: "data", Value: n},
+				{Key: "createdAt", Value: bson.NewDateTimeFromTime(start.Add(-time.Hour))},
+			}
 			err = insert(ctx, p, "events", append(bson.D{{Key: "_id", Value: fmt.Sprint("old-", n)}}, old...))
 		}
 		if err == nil {
@@ -137,26 +142,27 @@ func TestWhatWasHandledAndForgottenStaysSoWhenASubscriptionIsStoredAgain(t *test
 			_, err = p.Store().Run(ctx, store.Command{Kind: store.Delete, Collection: "orionjs.pulse.subscriptions", Filter: bson.D{}})
 		}
 		if err == nil {
-			_, err = orders.Publish(ctx, eng, 4) // somebody looks, and misses the subscription
+			_, err = orders.Publish(ctx, eng, 4) // discovery finds the subscription missing
 		}
 		return err
 	})
 	w.Run()
 	if handled != 4 || read != 0 {
-		t.Errorf("%d handlers ran for 4 events; who came later has read %d old ones", handled, read)
+		t.Errorf("%d handlers ran for 4 events; the later process read %d old ones", handled, read)
 	}
 }
 
-// TestAGroupThatBeginsAnewKeepsTheOrder has events, the first of which a transaction showed late.
-// The group gets them all, and is then deleted with all that it has.
-func TestAGroupThatBeginsAnewKeepsTheOrder(t *testing.T) {
+// The first event became visible late, from a transaction. The group handles all events, and then
+// its documents are deleted.
+func TestRecreatedGroupKeepsTheOrder(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		var handled []int
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", DiscoveryBatch: 2})
-		err = errors.Join(err, leaveUnsettled(ctx, p, p.World().ServerNow(), 6))
+		err = errors.Join(err, insertUnsettled(ctx, p, p.World().ServerNow(), 6))
 		if err == nil {
 			_, err = p.Store().Run(ctx, store.Command{
-				Kind: store.Update, Collection: "orionjs.pulse.events", Filter: bson.D{{Key: "data", Value: bson.D{{Key: "$gt", Value: 0}}}}, Multi: true,
+				Kind: store.Update, Collection: "orionjs.pulse.events",
+				Filter: bson.D{{Key: "data", Value: bson.D{{Key: "$gt", Value: 0}}}}, Multi: true,
 				Update: bson.D{{Key: "$unset", Value: bson.D{{Key: "unsettled", Value: ""}}}},
 			})
 		}
@@ -168,10 +174,11 @@ func TestAGroupThatBeginsAnewKeepsTheOrder(t *testing.T) {
 			}
 			var subscription *engine.Subscription
 			if err == nil {
-				subscription, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, func(_ context.Context, event engine.Event[int]) error {
-					handled = append(handled, event.Data)
-					return nil
-				})
+				subscription, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest},
+					func(_ context.Context, event engine.Event[int]) error {
+						handled = append(handled, event.Data)
+						return nil
+					})
 			}
 			if err = errors.Join(err, p.Sleep(ctx, 20*time.Second)); err == nil {
 				subscription.Unsubscribe()
@@ -183,18 +190,18 @@ func TestAGroupThatBeginsAnewKeepsTheOrder(t *testing.T) {
 	})
 }
 
-func TestASubscriptionSaysWhenItWasMade(t *testing.T) {
+func TestSubscriptionRecordsItsCreationTime(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
-	var made time.Time
+	var created time.Time
 	w.Add("worker", func(ctx context.Context, p *sim.Process) error {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", EventRetention: engine.KeepForever})
 		if err == nil {
 			err = p.Sleep(ctx, 5*time.Second)
 		}
-		if made = w.ServerNow(); err == nil {
+		if created = w.ServerNow(); err == nil {
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, handle)
 		}
 		return err
@@ -205,8 +212,8 @@ func TestASubscriptionSaysWhenItWasMade(t *testing.T) {
 		t.Fatalf("%d subscriptions are stored", len(stored))
 	}
 	for _, field := range []string{"createdAt", "updatedAt"} {
-		if at := document.Get(stored[0], field); at != bson.NewDateTimeFromTime(made) {
-			t.Errorf("%s is %v, want %v", field, at, made)
+		if at := document.Get(stored[0], field); at != bson.NewDateTimeFromTime(created) {
+			t.Errorf("%s is %v, want %v", field, at, created)
 		}
 	}
 }
@@ -242,7 +249,7 @@ func TestUnsubscribingTwiceLeavesTheNextSubscriptionAlone(t *testing.T) {
 	}
 }
 
-func TestASubscriptionSaysWhenItsCursorHasMoved(t *testing.T) {
+func TestCursorMoveSetsUpdatedAt(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -274,28 +281,28 @@ func TestASubscriptionSaysWhenItsCursorHasMoved(t *testing.T) {
 	}
 }
 
-// busy is a store where another group settles one event, and a transaction adds another, whenever
-// somebody looks for unsettled ones.
-type busy struct {
+// settleRaceStore acts as if another group settled one event, and a transaction added another,
+// after each query for unsettled events.
+type settleRaceStore struct {
 	store.Store
-	looks int
+	queries int
 }
 
-func (b *busy) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+func (b *settleRaceStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	reply, err := b.Store.Run(ctx, c)
 	if c.Point != protocol.SubscriptionLatest || err != nil || len(reply.Documents) == 0 || !document.Has(reply.Documents[0], "unsettled") {
 		return reply, err
 	}
-	b.looks++
+	b.queries++
 	settled := store.Command{
 		Kind: store.Update, Collection: c.Collection, Filter: bson.D{{Key: "_id", Value: document.Get(reply.Documents[0], "_id")}},
 		Update: bson.D{{Key: "$unset", Value: bson.D{{Key: "unsettled", Value: ""}}}},
 	}
 	_, err1 := b.Store.Run(ctx, settled)
-	return reply, errors.Join(err1, b.add(ctx, fmt.Sprint("event-", b.looks)))
+	return reply, errors.Join(err1, b.add(ctx, fmt.Sprint("event-", b.queries)))
 }
 
-func (b *busy) add(ctx context.Context, id string) error {
+func (b *settleRaceStore) add(ctx context.Context, id string) error {
 	_, err := b.Store.Run(ctx, store.Command{
 		Kind: store.Update, Collection: "orionjs.pulse.events", Filter: bson.D{{Key: "_id", Value: id}}, Upsert: true,
 		Update: bson.D{
@@ -306,9 +313,9 @@ func (b *busy) add(ctx context.Context, id string) error {
 	return err
 }
 
-func TestAGroupBeginsWithTheLatestWhileOthersAreBusy(t *testing.T) {
+func TestLatestSubscribesDespiteConcurrentSettling(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
-		others := &busy{Store: p.Store()}
+		others := &settleRaceStore{Store: p.Store()}
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: others})
 		if err == nil {
 			err = others.add(ctx, "event-0")
@@ -316,42 +323,42 @@ func TestAGroupBeginsWithTheLatestWhileOthersAreBusy(t *testing.T) {
 		if err == nil {
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, handle)
 		}
-		if err != nil || others.looks == 0 {
-			t.Errorf("after %d looks: %v", others.looks, err)
+		if err != nil || others.queries == 0 {
+			t.Errorf("after %d queries: %v", others.queries, err)
 		}
 	})
 }
 
-// crowded is a store with more events within the last seconds than a subscription names. The
-// newest of them are only told.
-type crowded struct {
+// manyEventsStore returns more recent events than a subscription's skip list holds. The newest are
+// fake.
+type manyEventsStore struct {
 	store.Store
 	now func() uint32
 }
 
-func (s crowded) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+func (s manyEventsStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	reply, err := s.Store.Run(ctx, c)
 	if c.Point != protocol.SubscriptionLatest || c.Limit != 10_000 || len(reply.Documents) == 0 {
 		return reply, err
 	}
-	found, told := reply.Documents[:2], make([]bson.D, c.Limit-2)
-	for i := range told {
-		told[i] = bson.D{
-			{Key: "_id", Value: fmt.Sprint("event-", i)}, {Key: "sequence", Value: bson.Timestamp{T: s.now(), I: uint32(len(told) - i)}},
+	found, fake := reply.Documents[:2], make([]bson.D, c.Limit-2)
+	for i := range fake {
+		fake[i] = bson.D{
+			{Key: "_id", Value: fmt.Sprint("event-", i)}, {Key: "sequence", Value: bson.Timestamp{T: s.now(), I: uint32(len(fake) - i)}},
 		}
 	}
-	reply.Documents = append(told, found...)
+	reply.Documents = append(fake, found...)
 	return reply, err
 }
 
-// TestAGroupBeginsWithTheLatestHoweverManyThereAre has three events that were there before: the
-// subscription can name the last two. The fourth comes later. The group gets the first, too: a
-// cursor behind it would also pass events that others are about to commit.
-func TestAGroupBeginsWithTheLatestHoweverManyThereAre(t *testing.T) {
+// Three events predate the group, and the skip list has room for the last two. The fourth comes
+// later. The group gets the first too, since a cursor past it would also skip events that are about
+// to commit.
+func TestLatestWithMoreRecentEventsThanTheSkipListHolds(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		var handled []int
 		now := func() uint32 { return uint32(p.World().ServerNow().Unix()) }
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: crowded{p.Store(), now}})
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: manyEventsStore{p.Store(), now}})
 		for n := 1; n <= 4 && err == nil; n++ {
 			if n == 4 {
 				err = p.Sleep(ctx, 2*time.Second)
@@ -371,15 +378,15 @@ func TestAGroupBeginsWithTheLatestHoweverManyThereAre(t *testing.T) {
 	})
 }
 
-// stampedFirst is a store under which another group gives an event one more stamp, right before
-// this one takes the step. If that is to settle the event, it settles it; else it dies before.
-type stampedFirst struct {
+// restampRaceStore acts as if another group restamped an event just before this one's command at a
+// point. At EventSettle the other group also settles it; otherwise it crashes first.
+type restampRaceStore struct {
 	store.Store
 	at   store.Point
 	done *bool
 }
 
-func (s stampedFirst) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+func (s restampRaceStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	if c.Point == s.at && !*s.done {
 		*s.done = true
 		found := c.Statements[0].Filter
@@ -398,15 +405,19 @@ func (s stampedFirst) Run(ctx context.Context, c store.Command) (store.Reply, er
 	return s.Store.Run(ctx, c)
 }
 
-// TestWhatAnotherGroupHasJustStampedAnewIsNotNew has an event of a transaction that was there
-// before the group.
-func TestWhatAnotherGroupHasJustStampedAnewIsNotNew(t *testing.T) {
+// A transaction published the event before the group subscribed.
+func TestLatestSkipsAnEventRestampedByAnotherGroup(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		overtaken, handled := false, 0
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: stampedFirst{p.Store(), protocol.EventRestamp, &overtaken}})
-		err = errors.Join(err, leaveUnsettled(ctx, p, p.World().ServerNow(), 1))
+		eng, err := p.Open(ctx, engine.Options{
+			ConsumerGroup: "billing", Store: restampRaceStore{p.Store(), protocol.EventRestamp, &overtaken},
+		})
+		err = errors.Join(err, insertUnsettled(ctx, p, p.World().ServerNow(), 1))
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(context.Context, engine.Event[int]) error { handled++; return nil })
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(context.Context, engine.Event[int]) error {
+				handled++
+				return nil
+			})
 		}
 		if err = errors.Join(err, p.Sleep(ctx, 30*time.Second)); err != nil || !overtaken || handled != 0 {
 			t.Errorf("overtaken %v; %d events were handled that were there before the group; %v", overtaken, handled, err)
@@ -414,17 +425,20 @@ func TestWhatAnotherGroupHasJustStampedAnewIsNotNew(t *testing.T) {
 	})
 }
 
-// TestADeliveryKnowsTheStampThatAnotherGroupHasGiven also wants no time to be lost by it.
-func TestADeliveryKnowsTheStampThatAnotherGroupHasGiven(t *testing.T) {
+// The race must not delay the handler either.
+func TestDeliveryRecordsARestampByAnotherGroup(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		overtaken, started := false, time.Duration(-1)
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: stampedFirst{p.Store(), protocol.EventSettle, &overtaken}})
-		err = errors.Join(err, leaveUnsettled(ctx, p, p.World().ServerNow(), 1))
+		eng, err := p.Open(ctx, engine.Options{
+			ConsumerGroup: "billing", Store: restampRaceStore{p.Store(), protocol.EventSettle, &overtaken},
+		})
+		err = errors.Join(err, insertUnsettled(ctx, p, p.World().ServerNow(), 1))
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, func(context.Context, engine.Event[int]) error {
-				started = p.World().Now()
-				return nil
-			})
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest},
+				func(context.Context, engine.Event[int]) error {
+					started = p.World().Now()
+					return nil
+				})
 		}
 		if err = errors.Join(err, p.Sleep(ctx, 30*time.Second)); err != nil || !overtaken || started != 0 {
 			t.Errorf("overtaken %v, the handler started at %v; %v", overtaken, started, err)
@@ -438,13 +452,12 @@ func TestADeliveryKnowsTheStampThatAnotherGroupHasGiven(t *testing.T) {
 	})
 }
 
-// TestASubscriptionThatVanishesAtOnceIsNoSubscription deletes it between its creation and the look
-// that tells what is stored.
-func TestASubscriptionThatVanishesAtOnceIsNoSubscription(t *testing.T) {
+// The subscription is deleted between its creation and the read that follows.
+func TestSubscribeFailsIfTheSubscriptionVanishes(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
-		looks := 0
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: interrupted{p.Store(), protocol.SubscriptionFind, func() {
-			if looks++; looks == 2 {
+		queries := 0
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: hookStore{p.Store(), protocol.SubscriptionFind, func() {
+			if queries++; queries == 2 {
 				if _, err := p.Store().Run(ctx, store.Command{Kind: store.Delete, Collection: "orionjs.pulse.subscriptions"}); err != nil {
 					t.Error(err)
 				}
@@ -459,14 +472,14 @@ func TestASubscriptionThatVanishesAtOnceIsNoSubscription(t *testing.T) {
 	})
 }
 
-// transactional takes every context for that of a transaction.
-type transactional struct{ store.Store }
+// transactionalStore treats every context as that of a transaction.
+type transactionalStore struct{ store.Store }
 
-func (transactional) InTransaction(context.Context) bool { return true }
+func (transactionalStore) InTransaction(context.Context) bool { return true }
 
-func TestASubscriptionIsNoPartOfATransaction(t *testing.T) {
+func TestSubscribeRejectsATransactionContext(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: transactional{p.Store()}})
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: transactionalStore{p.Store()}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -477,8 +490,8 @@ func TestASubscriptionIsNoPartOfATransaction(t *testing.T) {
 	})
 }
 
-// TestASubscriptionIsStoredAgainAsItWas deletes one that names an event that was there before it.
-func TestASubscriptionIsStoredAgainAsItWas(t *testing.T) {
+// The deleted subscription has an earlier event in its skip list.
+func TestRestoredSubscriptionKeepsItsFields(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 		publish := func(data int) {
@@ -490,10 +503,11 @@ func TestASubscriptionIsStoredAgainAsItWas(t *testing.T) {
 		publish(1)
 		var handled []int
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{MaxRetries: 7}, func(_ context.Context, event engine.Event[int]) error {
-				handled = append(handled, event.Data)
-				return nil
-			})
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{MaxRetries: 7},
+				func(_ context.Context, event engine.Event[int]) error {
+					handled = append(handled, event.Data)
+					return nil
+				})
 		}
 		publish(2)
 		before := subscription(p)
@@ -516,11 +530,12 @@ func TestASubscriptionIsStoredAgainAsItWas(t *testing.T) {
 	})
 }
 
-// subscription is the only one there is, without what differs when it is stored again.
+// subscription returns the only subscription, without the fields that change when it is restored.
 func subscription(p *sim.Process) (fields bson.D) {
 	for _, d := range p.World().Model().Documents(sim.Database, "orionjs.pulse.subscriptions") {
 		fields = slices.DeleteFunc(slices.Clone(d), func(field bson.E) bool {
-			return slices.Contains([]string{"_id", "createdAt", "updatedAt", "discoveredAt"}, field.Key) || strings.Contains(field.Key, "Lock")
+			return slices.Contains([]string{"_id", "createdAt", "updatedAt", "discoveredAt"}, field.Key) ||
+				strings.Contains(field.Key, "Lock")
 		})
 	}
 	return fields

@@ -23,13 +23,13 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// readings is a Meter that adds up what it is told, by instrument and outcome.
-type readings struct {
+// sumMeter is a Meter that sums measurements by instrument and outcome.
+type sumMeter struct {
 	metricnoop.Meter
 	sums map[string]float64
 }
 
-func (r *readings) add(name string, value float64, labels metric.MeasurementOption) {
+func (r *sumMeter) add(name string, value float64, labels metric.MeasurementOption) {
 	attributes := metric.NewAddConfig([]metric.AddOption{labels}).Attributes()
 	for _, label := range attributes.ToSlice() {
 		if label.Key == "fencepost.outcome" || label.Key == "fencepost.missing" {
@@ -41,7 +41,7 @@ func (r *readings) add(name string, value float64, labels metric.MeasurementOpti
 
 type counter struct {
 	metricnoop.Int64Counter
-	r    *readings
+	r    *sumMeter
 	name string
 }
 
@@ -51,7 +51,7 @@ func (c counter) Add(_ context.Context, n int64, options ...metric.AddOption) {
 
 type histogram struct {
 	metricnoop.Float64Histogram
-	r    *readings
+	r    *sumMeter
 	name string
 }
 
@@ -59,29 +59,29 @@ func (h histogram) Record(_ context.Context, value float64, options ...metric.Re
 	h.r.add(h.name, value, options[0].(metric.MeasurementOption))
 }
 
-func (r *readings) Int64Counter(name string, _ ...metric.Int64CounterOption) (metric.Int64Counter, error) {
+func (r *sumMeter) Int64Counter(name string, _ ...metric.Int64CounterOption) (metric.Int64Counter, error) {
 	return counter{r: r, name: strings.TrimPrefix(name, "fencepost.")}, nil
 }
 
-func (r *readings) Float64Histogram(name string, _ ...metric.Float64HistogramOption) (metric.Float64Histogram, error) {
+func (r *sumMeter) Float64Histogram(name string, _ ...metric.Float64HistogramOption) (metric.Float64Histogram, error) {
 	return histogram{r: r, name: strings.TrimPrefix(name, "fencepost.")}, nil
 }
 
-// spans is a Tracer that gives out span contexts with numbers, and remembers the names and parents.
+// spans is a Tracer that numbers its spans, and records their names and parents.
 type spans struct {
 	tracenoop.Tracer
 	seen   []string
 	failed []string
 }
 
-// failing is a span that remembers that it failed.
-type failing struct {
+// recordingSpan records its error status.
+type recordingSpan struct {
 	trace.Span
 	spans *spans
 	name  string
 }
 
-func (s failing) SetStatus(code codes.Code, description string) {
+func (s recordingSpan) SetStatus(code codes.Code, description string) {
 	s.spans.failed = append(s.spans.failed, fmt.Sprintf("%s: %v, %s", s.name, code, description))
 }
 
@@ -92,10 +92,10 @@ func (s *spans) Start(ctx context.Context, name string, _ ...trace.SpanStartOpti
 	traceID := trace.TraceID{15: 9}
 	own := trace.NewSpanContext(trace.SpanContextConfig{TraceID: traceID, SpanID: trace.SpanID{7: id}, TraceFlags: trace.FlagsSampled})
 	ctx = trace.ContextWithSpanContext(ctx, own)
-	return ctx, failing{trace.SpanFromContext(ctx), s, name}
+	return ctx, recordingSpan{trace.SpanFromContext(ctx), s, name}
 }
 
-func TestOpenTelemetryIsToldWhatHappens(t *testing.T) {
+func TestMetricsAndSpansAreRecorded(t *testing.T) {
 	plan := faults.Plan{Faults: []faults.Fault{{
 		Kind: faults.Crash, Process: "worker", Point: protocol.HandlerStart, Position: faults.After, Occurrence: 1, Span: 10 * time.Second,
 	}}}
@@ -103,20 +103,21 @@ func TestOpenTelemetryIsToldWhatHappens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	meter, tracer := &readings{sums: map[string]float64{}}, &spans{}
+	meter, tracer := &sumMeter{sums: map[string]float64{}}, &spans{}
 	traced := ""
 	w.Add("worker", func(ctx context.Context, p *sim.Process) error {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: meter, Tracer: tracer})
 		if err != nil {
 			return err
 		}
-		_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, func(ctx context.Context, event engine.Event[int]) error {
-			traced = event.Headers["traceparent"]
-			if event.Attempt == 2 {
-				return errors.New("declined")
-			}
-			return sim.Sleep(ctx, 2*time.Second)
-		})
+		_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest},
+			func(ctx context.Context, event engine.Event[int]) error {
+				traced = event.Headers["traceparent"]
+				if event.Attempt == 2 {
+					return errors.New("declined")
+				}
+				return sim.Sleep(ctx, 2*time.Second)
+			})
 		return err
 	})
 	w.Add("publisher", func(ctx context.Context, p *sim.Process) error {
@@ -141,7 +142,7 @@ func TestOpenTelemetryIsToldWhatHappens(t *testing.T) {
 		"deliveries.ended success: 1", "events.published: 1",
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("told\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+		t.Errorf("recorded\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 	for _, want := range []string{"publish order.created: Error, " + engine.ErrClosed.Error(), "process order.created: Error, declined"} {
 		if !slices.Contains(tracer.failed, want) {
@@ -149,22 +150,22 @@ func TestOpenTelemetryIsToldWhatHappens(t *testing.T) {
 		}
 	}
 	wantSpans := []string{
-		"1 publish order.created < 0", "2 publish order.created < 0", "3 process order.created < 1", "4 process order.created < 1", "5 process order.created < 1",
+		"1 publish order.created < 0", "2 publish order.created < 0", "3 process order.created < 1",
+		"4 process order.created < 1", "5 process order.created < 1",
 	}
 	if !slices.Equal(tracer.seen, wantSpans) || traced != "00-00000000000000000000000000000009-0000000000000001-01" {
 		t.Errorf("spans %q, traceparent %q", tracer.seen, traced)
 	}
 }
 
-// TestAMeterIsToldOfALostLease takes it away from a handler that runs.
-func TestAMeterIsToldOfALostLease(t *testing.T) {
+func TestMeterCountsALostLease(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: 2 * time.Minute, Plan: faults.Plan{Faults: []faults.Fault{
 		{Kind: faults.Unlock, Process: "process", Point: protocol.HandlerStart, Position: faults.After, Occurrence: 1},
 	}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	meter := &readings{sums: map[string]float64{}}
+	meter := &sumMeter{sums: map[string]float64{}}
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: meter})
 		if err == nil {
@@ -178,21 +179,23 @@ func TestAMeterIsToldOfALostLease(t *testing.T) {
 		return err
 	})
 	if w.Run(); meter.sums["leases.lost"] != 1 {
-		t.Errorf("told %v, want one lost lease", meter.sums)
+		t.Errorf("recorded %v, want one lost lease", meter.sums)
 	}
 }
 
-// TestAnOutcomeThatArrivesTooLateDoesNotCount cuts a process off when its handler has ended, until
-// the other one has found its lease over.
-func TestAnOutcomeThatArrivesTooLateDoesNotCount(t *testing.T) {
+// A process is partitioned when its handler ends, until another one has reaped its lease.
+func TestLateOutcomeCountsAsALostLease(t *testing.T) {
 	for point, outcome := range map[store.Point]error{protocol.AttemptSucceed: nil, protocol.AttemptFail: errors.New("declined")} {
 		w, err := sim.New(sim.Config{Limit: 2 * time.Minute, Plan: faults.Plan{Faults: []faults.Fault{
-			{Kind: faults.Partition, Process: "process", Point: string(point), Position: faults.Before, Occurrence: 1, Span: 29 * time.Second},
+			{
+				Kind: faults.Partition, Process: "process", Point: string(point), Position: faults.Before,
+				Occurrence: 1, Span: 29 * time.Second,
+			},
 		}}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		meter := &readings{sums: map[string]float64{}}
+		meter := &sumMeter{sums: map[string]float64{}}
 		w.Add("process", func(ctx context.Context, p *sim.Process) error {
 			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: meter, LockTimeout: 30 * time.Second})
 			if err == nil {
@@ -214,15 +217,16 @@ func TestAnOutcomeThatArrivesTooLateDoesNotCount(t *testing.T) {
 			return err
 		})
 		if w.Run(); meter.sums["leases.lost"] != 1 {
-			t.Errorf("%s: told %v, want one lost lease", point, meter.sums)
+			t.Errorf("%s: recorded %v, want one lost lease", point, meter.sums)
 		}
 	}
 }
 
-// TestAMeterIsToldWhatWasMissing lets a worker die between the steps of a delivery.
-func TestAMeterIsToldWhatWasMissing(t *testing.T) {
+// A worker crashes between the steps of a delivery.
+func TestMeterCountsRepairsByMissingStep(t *testing.T) {
 	for point, missing := range map[store.Point]string{
-		protocol.DeliveryCreate: "first attempt", protocol.AttemptSucceed: "end after success", protocol.AttemptFail: "what follows an error",
+		protocol.DeliveryCreate: "first attempt", protocol.AttemptSucceed: "end after success",
+		protocol.AttemptFail: "what follows an error",
 	} {
 		w, err := sim.New(sim.Config{Limit: 2 * time.Minute, Plan: faults.Plan{Faults: []faults.Fault{{
 			Kind: faults.Crash, Process: "worker", Point: string(point), Position: faults.After, Occurrence: 1, Span: 10 * time.Second,
@@ -230,16 +234,17 @@ func TestAMeterIsToldWhatWasMissing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		meter := &readings{sums: map[string]float64{}}
+		meter := &sumMeter{sums: map[string]float64{}}
 		w.Add("worker", func(ctx context.Context, p *sim.Process) error {
 			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: meter})
 			if err == nil {
-				_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, func(context.Context, engine.Event[int]) error {
-					if point == protocol.AttemptFail {
-						return errors.New("declined")
-					}
-					return nil
-				})
+				_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest},
+					func(context.Context, engine.Event[int]) error {
+						if point == protocol.AttemptFail {
+							return errors.New("declined")
+						}
+						return nil
+					})
 			}
 			return err
 		})
@@ -251,51 +256,51 @@ func TestAMeterIsToldWhatWasMissing(t *testing.T) {
 			return err
 		})
 		if w.Run(); meter.sums["deliveries.repaired "+missing] != 1 {
-			t.Errorf("after %s: told %v, want that the %s was missing", point, meter.sums, missing)
+			t.Errorf("after %s: recorded %v, want that the %s was missing", point, meter.sums, missing)
 		}
 	}
 }
 
-// broken is a meter that refuses one instrument.
-type broken struct {
+// failingMeter fails to create one instrument.
+type failingMeter struct {
 	metricnoop.Meter
 	instrument string
 }
 
-func (b broken) refuse(name string) error {
+func (b failingMeter) refuse(name string) error {
 	if name == b.instrument {
 		return errors.New("no such instrument")
 	}
 	return nil
 }
 
-func (b broken) Int64Counter(name string, _ ...metric.Int64CounterOption) (metric.Int64Counter, error) {
+func (b failingMeter) Int64Counter(name string, _ ...metric.Int64CounterOption) (metric.Int64Counter, error) {
 	return metricnoop.Int64Counter{}, b.refuse(name)
 }
 
-func (b broken) Float64Histogram(name string, _ ...metric.Float64HistogramOption) (metric.Float64Histogram, error) {
+func (b failingMeter) Float64Histogram(name string, _ ...metric.Float64HistogramOption) (metric.Float64Histogram, error) {
 	return metricnoop.Float64Histogram{}, b.refuse(name)
 }
 
-func (b broken) Int64ObservableGauge(name string, _ ...metric.Int64ObservableGaugeOption) (metric.Int64ObservableGauge, error) {
+func (b failingMeter) Int64ObservableGauge(name string, _ ...metric.Int64ObservableGaugeOption) (metric.Int64ObservableGauge, error) {
 	return metricnoop.Int64ObservableGauge{}, b.refuse(name)
 }
 
-func (b broken) Float64ObservableGauge(name string, _ ...metric.Float64ObservableGaugeOption) (metric.Float64ObservableGauge, error) {
+func (b failingMeter) Float64ObservableGauge(name string, _ ...metric.Float64ObservableGaugeOption) (metric.Float64ObservableGauge, error) {
 	return metricnoop.Float64ObservableGauge{}, b.refuse(name)
 }
 
-func (b broken) RegisterCallback(metric.Callback, ...metric.Observable) (metric.Registration, error) {
+func (b failingMeter) RegisterCallback(metric.Callback, ...metric.Observable) (metric.Registration, error) {
 	return metricnoop.Registration{}, b.refuse("a callback")
 }
 
-func TestAMeterThatRefusesAnInstrumentStopsTheStart(t *testing.T) {
+func TestOpenFailsIfTheMeterRejectsAnInstrument(t *testing.T) {
 	for _, instrument := range []string{
 		"fencepost.events.published", "fencepost.deliveries.repaired", "fencepost.attempts.duration",
 		"fencepost.backlog.events", "fencepost.backlog.age", "a callback",
 	} {
 		inside(t, func(ctx context.Context, p *sim.Process) {
-			_, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: broken{instrument: instrument}})
+			_, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: failingMeter{instrument: instrument}})
 			if err == nil || !strings.Contains(err.Error(), "Options.Meter: no such instrument") {
 				t.Errorf("without %s: %v", instrument, err)
 			}

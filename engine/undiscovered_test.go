@@ -16,12 +16,13 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// awayFor lets the only worker of a group die after a minute and come back later, publishes an
-// event meanwhile, and returns what was reported.
-func awayFor(t *testing.T, away, retention time.Duration) (reports []string, handled int, w *sim.World) {
+// runWithDowntime crashes a group's only worker after a minute, publishes an event during its
+// downtime, and returns the reported errors.
+func runWithDowntime(t *testing.T, downtime, retention time.Duration) (reports []string, handled int, w *sim.World) {
 	t.Helper()
 	w, err := sim.New(sim.Config{Limit: time.Hour, Plan: faults.Plan{Faults: []faults.Fault{{
-		Kind: faults.Crash, Process: "worker", Point: string(protocol.ReconcileScan), Position: faults.After, Occurrence: 20, Span: away,
+		Kind: faults.Crash, Process: "worker", Point: string(protocol.ReconcileScan), Position: faults.After,
+		Occurrence: 20, Span: downtime,
 	}}}})
 	if err != nil {
 		t.Fatal(err)
@@ -56,8 +57,8 @@ func awayFor(t *testing.T, away, retention time.Duration) (reports []string, han
 	return reports, handled, w
 }
 
-func TestAGroupThatWasAwayForLongerThanEventsAreKeptIsTold(t *testing.T) {
-	reports, handled, w := awayFor(t, 20*time.Minute, 5*time.Minute)
+func TestDowntimeLongerThanEventRetentionIsReported(t *testing.T) {
+	reports, handled, w := runWithDowntime(t, 20*time.Minute, 5*time.Minute)
 	if handled != 0 || len(reports) != 1 || !strings.Contains(reports[0], "from 2026-01-01T00:00:") ||
 		!strings.Contains(reports[0], " to 2026-01-01T00:1") ||
 		!strings.Contains(reports[0], "may have expired before group billing discovered them") {
@@ -69,13 +70,13 @@ func TestAGroupThatWasAwayForLongerThanEventsAreKeptIsTold(t *testing.T) {
 	}
 }
 
-func TestAGroupThatIsNeverAwayIsToldNothing(t *testing.T) {
+func TestNoDowntimeReportsNothing(t *testing.T) {
 	for _, retention := range []time.Duration{5*time.Minute + time.Second, engine.KeepForever} {
-		neverAway(t, retention)
+		runWithoutDowntime(t, retention)
 	}
 }
 
-func neverAway(t *testing.T, retention time.Duration) {
+func runWithoutDowntime(t *testing.T, retention time.Duration) {
 	t.Helper()
 	w, err := sim.New(sim.Config{Limit: time.Hour})
 	if err != nil {
@@ -90,27 +91,27 @@ func neverAway(t *testing.T, retention time.Duration) {
 	})
 	for _, event := range w.Run().Events {
 		if event.Kind == journal.ErrorReported {
-			t.Errorf("told at %v: %s", event.Time, event.Data.(*journal.Problem).Error)
+			t.Errorf("reported at %v: %s", event.Time, event.Data.(*journal.Problem).Error)
 		}
 	}
 }
 
-func TestAGroupThatWasAwayForLessIsToldNothing(t *testing.T) {
-	if reports, handled, _ := awayFor(t, 3*time.Minute, 5*time.Minute); handled != 1 || len(reports) != 0 {
+func TestDowntimeShorterThanEventRetentionReportsNothing(t *testing.T) {
+	if reports, handled, _ := runWithDowntime(t, 3*time.Minute, 5*time.Minute); handled != 1 || len(reports) != 0 {
 		t.Errorf("%d handled, reported %q", handled, reports)
 	}
 }
 
-// unhurried is a Store that takes half a second for each command, and tells of some.
-type unhurried struct {
+// markSpyStore takes half a second for each command, and calls onMark at DiscoveryMark.
+type markSpyStore struct {
 	store.Store
 	process *sim.Process
-	marks   func()
+	onMark  func()
 }
 
-func (s unhurried) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+func (s markSpyStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	if c.Point == protocol.DiscoveryMark {
-		s.marks()
+		s.onMark()
 	}
 	if err := s.process.Sleep(ctx, 500*time.Millisecond); err != nil {
 		return store.Reply{}, err
@@ -118,16 +119,16 @@ func (s unhurried) Run(ctx context.Context, c store.Command) (store.Reply, error
 	return s.Store.Run(ctx, c)
 }
 
-// TestNobodyHasSeenEverythingInTheMiddleOfABacklog has one that is read event by event. If the
-// process died then, and the rest expired, nobody would be told.
-func TestNobodyHasSeenEverythingInTheMiddleOfABacklog(t *testing.T) {
+// The backlog is read one event at a time. If the process crashed after an early mark and the rest
+// expired, the loss would not be reported.
+func TestDiscoveryIsNotMarkedCompleteMidBacklog(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		const events = 4
 		marks := 0
 		count := func(collection string) int {
 			return len(p.World().Model().Documents(sim.Database, "orionjs.pulse."+collection))
 		}
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", DiscoveryBatch: 1, Store: unhurried{p.Store(), p, func() {
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", DiscoveryBatch: 1, Store: markSpyStore{p.Store(), p, func() {
 			if marks++; count("deliveries") < events {
 				t.Errorf("marked after %d of %d events", count("deliveries"), events)
 			}

@@ -20,10 +20,12 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// starts runs a process that consumes, and publishes one event 10 s later from the process with the
-// name publisher, which may be the same. It returns how long after the publication each handler
-// started.
-func starts(t *testing.T, publisher string, streams engine.ChangeStreams, options engine.SubscribeOptions, handler engine.Handler[int]) (delays []time.Duration) {
+// handlerDelays runs a consumer, and publishes one event after 10 s from the named process, which
+// may be the consumer. It returns how long after the publication each handler started.
+func handlerDelays(
+	t *testing.T, publisher string, streams engine.ChangeStreams, options engine.SubscribeOptions,
+	handler engine.Handler[int],
+) (delays []time.Duration) {
 	t.Helper()
 	w, err := sim.New(sim.Config{Limit: 5 * time.Minute})
 	if err != nil {
@@ -64,7 +66,7 @@ func starts(t *testing.T, publisher string, streams engine.ChangeStreams, option
 	return delays
 }
 
-// timesOf tells when each event of the kind happened.
+// timesOf returns the times of the journal's events of one kind.
 func timesOf(run *journal.Journal, kind journal.Kind) (times []time.Duration) {
 	for i := range run.Events {
 		if run.Events[i].Kind == kind {
@@ -74,7 +76,7 @@ func timesOf(run *journal.Journal, kind journal.Kind) (times []time.Duration) {
 	return times
 }
 
-func TestWhatWakesAnEventUp(t *testing.T) {
+func TestEventLatencyByWakeupSource(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		publisher string
@@ -87,7 +89,7 @@ func TestWhatWakesAnEventUp(t *testing.T) {
 		{"polling, with nothing else", "publisher", engine.ChangeStreamsDisabled, 4 * time.Second},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			delays := starts(t, c.publisher, c.streams, engine.SubscribeOptions{}, handle)
+			delays := handlerDelays(t, c.publisher, c.streams, engine.SubscribeOptions{}, handle)
 			if len(delays) != 1 || delays[0] != c.want {
 				t.Errorf("started after %v, want %v", delays, c.want)
 			}
@@ -97,7 +99,7 @@ func TestWhatWakesAnEventUp(t *testing.T) {
 
 func TestARetryDoesNotWaitForAPoll(t *testing.T) {
 	fails := 0
-	delays := starts(t, "consumer", engine.ChangeStreamsDisabled, engine.SubscribeOptions{RetryDelay: 100 * time.Millisecond},
+	delays := handlerDelays(t, "consumer", engine.ChangeStreamsDisabled, engine.SubscribeOptions{RetryDelay: 100 * time.Millisecond},
 		func(context.Context, engine.Event[int]) error {
 			if fails++; fails < 4 {
 				return errors.New("not yet")
@@ -115,21 +117,23 @@ func TestARetryDoesNotWaitForAPoll(t *testing.T) {
 	}
 }
 
-// TestAPollLooksForTheTopicsOfNow has a process that goes on with another topic, before there was
-// any event.
-func TestAPollLooksForTheTopicsOfNow(t *testing.T) {
+// The process switches to another topic before any event is published.
+func TestPollScansTheCurrentSubscriptions(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.Add("consumer", func(ctx context.Context, p *sim.Process) error {
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled, PollInterval: 7 * time.Second})
+		eng, err := p.Open(ctx, engine.Options{
+			ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled, PollInterval: 7 * time.Second,
+		})
 		for _, name := range []string{"former", orders.Name()} {
 			if err != nil {
 				return err
 			}
 			var subscription *engine.Subscription
-			subscription, err = engine.NewTopic[int](name).Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, handle)
+			subscription, err = engine.NewTopic[int](name).Subscribe(ctx, eng,
+				engine.SubscribeOptions{OffsetReset: engine.Earliest}, handle)
 			if err = errors.Join(err, p.Sleep(ctx, 10*time.Second)); err == nil && name == "former" {
 				subscription.Unsubscribe()
 			}
@@ -148,20 +152,25 @@ func TestAPollLooksForTheTopicsOfNow(t *testing.T) {
 	}
 }
 
-// TestARetryThatIsStoredLateDoesNotWaitForAPoll has a database that needs longer for it than the
-// retry has to wait.
+// Storing the retry takes longer than the retry delay.
 func TestARetryThatIsStoredLateDoesNotWaitForAPoll(t *testing.T) {
-	slow := faults.Fault{Kind: faults.Stall, Process: "process", Point: string(protocol.AttemptRetry), Position: faults.Before, Occurrence: 1, Span: 5 * time.Second}
+	slow := faults.Fault{
+		Kind: faults.Stall, Process: "process", Point: string(protocol.AttemptRetry), Position: faults.Before,
+		Occurrence: 1, Span: 5 * time.Second,
+	}
 	w, err := sim.New(sim.Config{Limit: time.Minute, Plan: faults.Plan{Faults: []faults.Fault{slow}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled, PollInterval: time.Hour})
+		eng, err := p.Open(ctx, engine.Options{
+			ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled, PollInterval: time.Hour,
+		})
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true, MaxRetries: 1}, func(context.Context, engine.Event[int]) error {
-				return errors.New("not yet")
-			})
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true, MaxRetries: 1},
+				func(context.Context, engine.Event[int]) error {
+					return errors.New("not yet")
+				})
 		}
 		if err == nil {
 			_, err = orders.Publish(ctx, eng, 1)
@@ -173,9 +182,8 @@ func TestARetryThatIsStoredLateDoesNotWaitForAPoll(t *testing.T) {
 	}
 }
 
-// TestNewEventsDoNotGatherForEver publishes faster than events are gathered, while the only worker
-// is busy.
-func TestNewEventsDoNotGatherForEver(t *testing.T) {
+// Events arrive faster than the batching delay, while the only worker is busy.
+func TestDiscoveryBatchingIsBoundedInTime(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -183,9 +191,10 @@ func TestNewEventsDoNotGatherForEver(t *testing.T) {
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Workers: 1, PollInterval: time.Hour})
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true}, func(ctx context.Context, _ engine.Event[int]) error {
-				return p.Sleep(ctx, 10*time.Second)
-			})
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true},
+				func(ctx context.Context, _ engine.Event[int]) error {
+					return p.Sleep(ctx, 10*time.Second)
+				})
 		}
 		for n := 0; n < 100 && err == nil; n++ {
 			if _, err = orders.Publish(ctx, eng, n); err == nil {
@@ -196,30 +205,32 @@ func TestNewEventsDoNotGatherForEver(t *testing.T) {
 	})
 	passes := 0
 	for _, event := range w.Run().Events {
-		if command, is := event.Data.(*journal.Command); is && event.Kind == journal.Issued && event.Time < time.Second && command.Point == string(protocol.DeliveryCreate) {
+		if command, is := event.Data.(*journal.Command); is && event.Kind == journal.Issued && event.Time < time.Second &&
+			command.Point == string(protocol.DeliveryCreate) {
 			passes++
 		}
 	}
 	if passes < 20 || passes > 40 { // in 300 ms, one every 10 ms
-		t.Errorf("new events were taken in %d times while they came", passes)
+		t.Errorf("discovery ran %d times during publishing", passes)
 	}
 }
 
-// TestAShortRetryDoesNotWaitForALongOne lets one event fail until it waits for 40 s, and another
-// one for the first time.
+// One event fails until its delay is 40 s. Then another fails for the first time.
 func TestAShortRetryDoesNotWaitForALongOne(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: 5 * time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled, PollInterval: time.Hour})
+		eng, err := p.Open(ctx, engine.Options{
+			ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled, PollInterval: time.Hour,
+		})
 		if err == nil {
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true, RetryDelay: 10 * time.Second},
 				func(context.Context, engine.Event[int]) error { return errors.New("not yet") })
 		}
 		for _, wait := range []time.Duration{35 * time.Second, 0} { // the first waits from 30 s to 70 s
-			if err == nil { // nothing but the publication tells the workers of it
+			if err == nil { // only the publication wakes the workers
 				_, err = orders.PublishAll(ctx, eng, make([]engine.Message[int], 1))
 			}
 			if err == nil {
@@ -239,9 +250,9 @@ func TestAShortRetryDoesNotWaitForALongOne(t *testing.T) {
 	}
 }
 
-// oneMinute runs a world of one process that publishes an event, and whose handler takes a minute
-// under a lease of 30 s.
-func oneMinute(t *testing.T, config sim.Config, meanwhile ...func(context.Context, *sim.Process) error) *journal.Journal {
+// runMinuteHandler runs one process that publishes an event. Its handler takes a minute, under a
+// lease of 30 s.
+func runMinuteHandler(t *testing.T, config sim.Config, meanwhile ...func(context.Context, *sim.Process) error) *journal.Journal {
 	t.Helper()
 	config.Limit = 5 * time.Minute
 	w, err := sim.New(config)
@@ -267,40 +278,47 @@ func oneMinute(t *testing.T, config sim.Config, meanwhile ...func(context.Contex
 	return w.Run()
 }
 
-func TestAHandlerIsToldAtItsNextHeartbeatThatItsLeaseIsGone(t *testing.T) {
+func TestLostLeaseCancelsTheHandlerAtTheNextHeartbeat(t *testing.T) {
 	unlock := faults.Fault{
 		Kind: faults.Unlock, Process: "process", Point: protocol.HandlerStart, Position: faults.After, Occurrence: 1,
 	}
-	for _, event := range oneMinute(t, sim.Config{Plan: faults.Plan{Faults: []faults.Fault{unlock}}}).Events {
+	for _, event := range runMinuteHandler(t, sim.Config{Plan: faults.Plan{Faults: []faults.Fault{unlock}}}).Events {
 		if event.Kind == journal.HandlerCancelled {
 			cause := event.Data.(*journal.Attempt).Error
 			if event.Time != 10*time.Second || !strings.Contains(cause, engine.ErrLeaseLost.Error()) {
-				t.Errorf("told at %v: %s; want the lost lease at the first heartbeat, after 10 s", event.Time, cause)
+				t.Errorf("cancelled at %v: %s; want the lost lease at the first heartbeat, after 10 s", event.Time, cause)
 			}
 			return
 		}
 	}
-	t.Error("the handler was not told")
+	t.Error("the handler was not cancelled")
 }
 
-// TestALeaseIsRenewedInTimeAfterALateAnswer has a handler of a minute, and a database that answers
-// once when most of the lease is over, and then takes 2 s for a heartbeat.
+// The handler takes a minute. One reply arrives when most of the lease has passed, and then a
+// heartbeat takes 2 s.
 func TestALeaseIsRenewedInTimeAfterALateAnswer(t *testing.T) {
-	for point, late := range map[store.Point]time.Duration{protocol.OrderClaim: 20 * time.Second, protocol.AttemptHeartbeat: 16 * time.Second} {
+	for point, late := range map[store.Point]time.Duration{
+		protocol.OrderClaim: 20 * time.Second, protocol.AttemptHeartbeat: 16 * time.Second,
+	} {
 		hangs := func(point store.Point, occurrence int, span time.Duration) faults.Fault {
-			return faults.Fault{Kind: faults.Stall, Process: "process", Point: string(point), Position: faults.Unanswered, Occurrence: occurrence, Span: span}
+			return faults.Fault{
+				Kind: faults.Stall, Process: "process", Point: string(point), Position: faults.Unanswered,
+				Occurrence: occurrence, Span: span,
+			}
 		}
-		run := oneMinute(t, sim.Config{Plan: faults.Plan{Faults: []faults.Fault{hangs(point, 1, late), hangs(protocol.AttemptHeartbeat, 2, 2*time.Second)}}})
-		if started, stopped := timesOf(run, journal.HandlerStarted), timesOf(run, journal.HandlerCancelled); len(started) != 1 || len(stopped) != 0 {
+		run := runMinuteHandler(t, sim.Config{
+			Plan: faults.Plan{Faults: []faults.Fault{hangs(point, 1, late), hangs(protocol.AttemptHeartbeat, 2, 2*time.Second)}},
+		})
+		started, stopped := timesOf(run, journal.HandlerStarted), timesOf(run, journal.HandlerCancelled)
+		if len(started) != 1 || len(stopped) != 0 {
 			t.Errorf("%s: handlers started at %v, and were stopped at %v", point, started, stopped)
 		}
 	}
 }
 
-// TestAHandlerIsToldThatItsTopicIsSomebodyElses takes the ordering lease away, and leaves that of
-// the attempt.
-func TestAHandlerIsToldThatItsTopicIsSomebodyElses(t *testing.T) {
-	run := oneMinute(t, sim.Config{}, func(ctx context.Context, p *sim.Process) error {
+// Another owner takes the ordering lease. The attempt's lease stays.
+func TestLostOrderingLeaseCancelsTheHandler(t *testing.T) {
+	run := runMinuteHandler(t, sim.Config{}, func(ctx context.Context, p *sim.Process) error {
 		if err := p.Sleep(ctx, 5*time.Second); err != nil {
 			return err
 		}
@@ -310,14 +328,14 @@ func TestAHandlerIsToldThatItsTopicIsSomebodyElses(t *testing.T) {
 		})
 		return err
 	})
-	var told []time.Duration
+	var cancelled []time.Duration
 	for _, event := range run.Events {
 		if event.Kind == journal.HandlerCancelled {
-			told = append(told, event.Time)
+			cancelled = append(cancelled, event.Time)
 		}
 	}
-	if len(told) == 0 || told[0] != 10*time.Second {
-		t.Errorf("told at %v; want it at the first heartbeat, after 10 s", told)
+	if len(cancelled) == 0 || cancelled[0] != 10*time.Second {
+		t.Errorf("cancelled at %v; want it at the first heartbeat, after 10 s", cancelled)
 	}
 }
 
@@ -354,13 +372,13 @@ func TestABrokenStreamIsOpenedAgainAfterThePollInterval(t *testing.T) {
 	}
 }
 
-// forgetful is a Store that needs longer than a client waits to resume a change stream.
-type forgetful struct {
+// noResumeStore times out on every attempt to resume a change stream.
+type noResumeStore struct {
 	store.Store
 	resumed *int
 }
 
-func (f forgetful) Watch(ctx context.Context, watch store.Watch) (store.Stream, error) {
+func (f noResumeStore) Watch(ctx context.Context, watch store.Watch) (store.Stream, error) {
 	if watch.ResumeAfter != nil {
 		*f.resumed++
 		return nil, fmt.Errorf("%w: time-out", store.ErrUnknownOutcome)
@@ -368,10 +386,9 @@ func (f forgetful) Watch(ctx context.Context, watch store.Watch) (store.Stream, 
 	return f.Store.Watch(ctx, watch)
 }
 
-// TestAStreamThatCannotBeResumedInTimeBeginsAnew breaks a stream that was quiet for long, and
-// publishes when the next must be open. Before that comes an event that polling has to find, since
-// no stream is open.
-func TestAStreamThatCannotBeResumedInTimeBeginsAnew(t *testing.T) {
+// A long-idle stream breaks. Polling must find the event that is stored while no stream is open.
+// The last event is published when a new stream must be open.
+func TestStreamRestartsIfItCannotResumeInTime(t *testing.T) {
 	broken := faults.Fault{Kind: faults.FailWatch, Process: "consumer", Occurrence: 1, Count: 1}
 	w, err := sim.New(sim.Config{Limit: time.Hour, Plan: faults.Plan{Faults: []faults.Fault{broken}}})
 	if err != nil {
@@ -379,7 +396,7 @@ func TestAStreamThatCannotBeResumedInTimeBeginsAnew(t *testing.T) {
 	}
 	resumed := 0
 	w.Add("consumer", func(ctx context.Context, p *sim.Process) error {
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: forgetful{p.Store(), &resumed}})
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: noResumeStore{p.Store(), &resumed}})
 		if err == nil {
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true}, handle)
 		}
@@ -407,71 +424,72 @@ func TestAStreamThatCannotBeResumedInTimeBeginsAnew(t *testing.T) {
 	run := w.Run()
 	started, reported := timesOf(run, journal.HandlerStarted), timesOf(run, journal.ErrorReported)
 	if resumed < 100 || len(reported) != resumed+1 {
-		t.Errorf("it was tried %d times to resume the stream, and %d errors were reported; want ten minutes of both", resumed, len(reported))
+		t.Errorf("it was tried %d times to resume the stream, and %d errors were reported; want ten minutes of both",
+			resumed, len(reported))
 	}
 	if len(started) != 3 || started[1] > 25*time.Minute+6*time.Second || started[2] != 31*time.Minute+1500*time.Millisecond {
 		t.Errorf("handlers started at %v; want the second soon after 25m, and the third at once, at 31m1.5s", started)
 	}
 }
 
-// brittle is a Store whose change streams break after one event, or after a time, which may be
-// long.
-type brittle struct {
+// flakyStreamStore has change streams that break after one event, or after their lifetime.
+type flakyStreamStore struct {
 	store.Store
-	process *sim.Process
-	lasts   time.Duration // zero: until an event has come
-	anew    *int          // how many began anew
-	open    *int
+	process  *sim.Process
+	lifetime time.Duration // zero: until an event has come
+	restarts *int          // streams opened without a resume token
+	open     *int
 }
 
-func (b brittle) Watch(ctx context.Context, watch store.Watch) (store.Stream, error) {
+func (b flakyStreamStore) Watch(ctx context.Context, watch store.Watch) (store.Stream, error) {
 	if watch.ResumeAfter == nil {
-		*b.anew++
+		*b.restarts++
 	}
 	stream, err := b.Store.Watch(ctx, watch)
 	*b.open++
-	return &breaking{Stream: stream, by: b, place: watch.ResumeAfter}, err
+	return &flakyStream{Stream: stream, owner: b, token: watch.ResumeAfter}, err
 }
 
-type breaking struct {
+type flakyStream struct {
 	store.Stream
-	by    brittle
-	place bson.D
-	shown bool
+	owner     flakyStreamStore
+	token     bson.D
+	delivered bool
 }
 
-func (b *breaking) Next(ctx context.Context) (store.Change, error) {
-	if b.by.lasts > 0 || b.shown {
-		return store.Change{}, errors.Join(store.ErrUnknownOutcome, b.by.process.Sleep(ctx, b.by.lasts))
+func (b *flakyStream) Next(ctx context.Context) (store.Change, error) {
+	if b.owner.lifetime > 0 || b.delivered {
+		return store.Change{}, errors.Join(store.ErrUnknownOutcome, b.owner.process.Sleep(ctx, b.owner.lifetime))
 	}
-	b.shown = true
+	b.delivered = true
 	return b.Stream.Next(ctx)
 }
 
-func (b *breaking) Close(ctx context.Context) error {
-	*b.by.open--
+func (b *flakyStream) Close(ctx context.Context) error {
+	*b.owner.open--
 	return b.Stream.Close(ctx)
 }
 
-// Token stays the same where nothing happens.
-func (b *breaking) Token() bson.D {
-	if b.by.lasts > 0 && b.place != nil {
-		return b.place
+// Token does not advance on an idle stream.
+func (b *flakyStream) Token() bson.D {
+	if b.owner.lifetime > 0 && b.token != nil {
+		return b.token
 	}
 	return b.Stream.Token()
 }
 
-// TestAStreamGoesOnWhereItWasHoweverOftenItBreaks lets it break for a quarter of an hour, with or
-// without events.
-func TestAStreamGoesOnWhereItWasHoweverOftenItBreaks(t *testing.T) {
-	for lasts, events := range map[time.Duration]int{0: 100, 2 * time.Minute: 0} {
+// The stream keeps breaking for a quarter of an hour, with or without events.
+func TestStreamResumesAfterEveryFailure(t *testing.T) {
+	for lifetime, events := range map[time.Duration]int{0: 100, 2 * time.Minute: 0} {
 		w, err := sim.New(sim.Config{Limit: 17 * time.Minute})
 		if err != nil {
 			t.Fatal(err)
 		}
-		anew, open := 0, 0
+		restarts, open := 0, 0
 		w.Add("process", func(ctx context.Context, p *sim.Process) error {
-			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: brittle{p.Store(), p, lasts, &anew, &open}})
+			eng, err := p.Open(ctx, engine.Options{
+				ConsumerGroup: "billing", Store: flakyStreamStore{p.Store(), p, lifetime, &restarts, &open},
+			})
 			if err == nil {
 				_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true}, handle)
 			}
@@ -482,21 +500,21 @@ func TestAStreamGoesOnWhereItWasHoweverOftenItBreaks(t *testing.T) {
 			}
 			return err
 		})
-		if broke := len(timesOf(w.Run(), journal.ErrorReported)); broke < 7 || anew != 1 || open > 1 {
-			t.Errorf("%v: it broke %d times, and began anew %d times; %d were left open", lasts, broke, anew, open)
+		if broke := len(timesOf(w.Run(), journal.ErrorReported)); broke < 7 || restarts != 1 || open > 1 {
+			t.Errorf("%v: it broke %d times, and restarted %d times; %d were left open", lifetime, broke, restarts, open)
 		}
 	}
 }
 
-// faulty is a Store that fails once at a step, or panics, as a driver with a bug may.
-type faulty struct {
+// failOnceStore fails or panics once at a point, as a buggy driver might.
+type failOnceStore struct {
 	store.Store
 	at     store.Point
 	panics bool
 	done   *bool
 }
 
-func (f faulty) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+func (f failOnceStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	if c.Point != f.at || *f.done {
 		return f.Store.Run(ctx, c)
 	}
@@ -506,7 +524,7 @@ func (f faulty) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	return store.Reply{}, errors.New("a bug of the driver")
 }
 
-func TestAFailureOfTheStoreCostsNoSlot(t *testing.T) {
+func TestStoreFailureLeaksNoSlot(t *testing.T) {
 	for _, panics := range []bool{false, true} {
 		t.Run(fmt.Sprint("it panics: ", panics), func(t *testing.T) { failOnce(t, panics) })
 	}
@@ -525,7 +543,7 @@ func failOnce(t *testing.T, panics bool) {
 			}
 			failed := false
 			w.Add("process", func(ctx context.Context, p *sim.Process) error {
-				eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: faulty{p.Store(), point, panics, &failed}})
+				eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: failOnceStore{p.Store(), point, panics, &failed}})
 				if err == nil {
 					_, err = orders.Subscribe(ctx, eng, options, handle)
 				}
@@ -537,19 +555,18 @@ func failOnce(t *testing.T, panics bool) {
 				return err
 			})
 			run := w.Run()
-			told := slices.ContainsFunc(run.Events, func(event journal.Event) bool {
+			reported := slices.ContainsFunc(run.Events, func(event journal.Event) bool {
 				return event.Kind == journal.ErrorReported && strings.Contains(event.Data.(*journal.Problem).Error, "a bug of the driver")
 			})
-			if handled := len(timesOf(run, journal.HandlerEnded)); !failed || !told || handled != 3 {
-				t.Errorf("failed %v, told %v; %d of 3 events were handled", failed, told, handled)
+			if handled := len(timesOf(run, journal.HandlerEnded)); !failed || !reported || handled != 3 {
+				t.Errorf("failed %v, reported %v; %d of 3 events were handled", failed, reported, handled)
 			}
 		})
 	}
 }
 
-// TestEventsGatherNoLongerThanTheWorkersAreBusy publishes the second event while the only worker
-// has the first.
-func TestEventsGatherNoLongerThanTheWorkersAreBusy(t *testing.T) {
+// The second event is published while the only worker handles the first.
+func TestDiscoveryBatchingEndsWhenAWorkerIsFree(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -576,13 +593,13 @@ func TestEventsGatherNoLongerThanTheWorkersAreBusy(t *testing.T) {
 	}
 }
 
-// TestAClaimInDoubtIsGivenBackHoweverLongTheDatabaseWasAway loses the answer to a claim, and then
-// the database for longer than a command can be on its way.
-func TestAClaimInDoubtIsGivenBackHoweverLongTheDatabaseWasAway(t *testing.T) {
-	away := faults.Fault{
-		Kind: faults.Partition, Process: "process", Point: string(protocol.AttemptClaim), Position: faults.Unanswered, Occurrence: 1, Span: 2 * time.Minute,
+// The reply to a claim is lost. The partition then lasts longer than a command can be in flight.
+func TestUnknownClaimIsReleasedAfterALongPartition(t *testing.T) {
+	partition := faults.Fault{
+		Kind: faults.Partition, Process: "process", Point: string(protocol.AttemptClaim), Position: faults.Unanswered,
+		Occurrence: 1, Span: 2 * time.Minute,
 	}
-	w, err := sim.New(sim.Config{Limit: 20 * time.Minute, Plan: faults.Plan{Faults: []faults.Fault{away}}})
+	w, err := sim.New(sim.Config{Limit: 20 * time.Minute, Plan: faults.Plan{Faults: []faults.Fault{partition}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -602,9 +619,8 @@ func TestAClaimInDoubtIsGivenBackHoweverLongTheDatabaseWasAway(t *testing.T) {
 	}
 }
 
-// TestAnOrderedTopicGoesOnWhenItsLeaseCouldNotBeGivenBack loses the request of one worker; another
-// process has the next event.
-func TestAnOrderedTopicGoesOnWhenItsLeaseCouldNotBeGivenBack(t *testing.T) {
+// The request that releases the ordering lease is lost.
+func TestOrderedTopicContinuesAfterAFailedRelease(t *testing.T) {
 	lost := faults.Fault{
 		Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.OrderRelease), Position: faults.Before, Occurrence: 1,
 	}
@@ -630,9 +646,9 @@ func TestAnOrderedTopicGoesOnWhenItsLeaseCouldNotBeGivenBack(t *testing.T) {
 	}
 }
 
-// TestAnAttemptThatAnotherProcessHasMadeIsClaimedAtOnce takes a delivery for torn, and repairs it,
-// just before a worker makes its first attempt. That is nobody's error.
-func TestAnAttemptThatAnotherProcessHasMadeIsClaimedAtOnce(t *testing.T) {
+// Another process repairs a delivery that looks incomplete, just before a worker creates its first
+// attempt. That is not an error.
+func TestAttemptCreatedByAnotherProcessIsClaimedAtOnce(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -644,14 +660,14 @@ func TestAnAttemptThatAnotherProcessHasMadeIsClaimedAtOnce(t *testing.T) {
 			if repaired || len(deliveries) == 0 {
 				return
 			}
-			_, attempt := torn("first", nil, nil)
+			_, attempt := oldDelivery("first", nil, nil)
 			attempt[1].Value, attempt[2].Value = document.Get(deliveries[0], "_id"), document.Get(deliveries[0], "eventId")
 			if err := insert(ctx, p, "history", attempt); err != nil {
 				t.Error(err)
 			}
 			repaired = true
 		}
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: interrupted{p.Store(), protocol.AttemptClaim, repair}})
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: hookStore{p.Store(), protocol.AttemptClaim, repair}})
 		if err == nil {
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true}, handle)
 		}
@@ -663,6 +679,7 @@ func TestAnAttemptThatAnotherProcessHasMadeIsClaimedAtOnce(t *testing.T) {
 	run := w.Run()
 	started, reported := timesOf(run, journal.HandlerStarted), timesOf(run, journal.ErrorReported)
 	if !repaired || !slices.Equal(started, []time.Duration{10 * time.Second}) || len(reported) != 0 {
-		t.Errorf("repaired %v; handlers started at %v, and errors were reported at %v; want one handler at 10s", repaired, started, reported)
+		t.Errorf("repaired %v; handlers started at %v, and errors were reported at %v; want one handler at 10s",
+			repaired, started, reported)
 	}
 }

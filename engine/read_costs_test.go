@@ -22,42 +22,41 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// metered looks at what a process reads.
-type metered struct {
+// readSpyStore passes the documents of each reply to read. Reply.Document comes last, even if nil.
+type readSpyStore struct {
 	store.Store
 	read func(store.Point, []bson.D)
 }
 
-func (m metered) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+func (m readSpyStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	reply, err := m.Store.Run(ctx, c)
 	m.read(c.Point, append(slices.Clip(reply.Documents), reply.Document))
 	return reply, err
 }
 
-// inBatches fails the test if a process reads more at once than a batch, after a publication of so
-// many events.
-func inBatches(t *testing.T, batch, published int) func(store.Point, []bson.D) {
-	most := map[store.Point]int{
+// wantBatchedReads fails the test if one reply has more than a batch of documents. published is the
+// size of the largest publication.
+func wantBatchedReads(t *testing.T, batch, published int) func(store.Point, []bson.D) {
+	limits := map[store.Point]int{
 		protocol.PublishStamps: published, protocol.DiscoveryLate: 10 * batch,
 		protocol.AttemptScan: 16 * 4, protocol.AttemptRead: 256, // by workers, not by discovery
 	}
 	return func(point store.Point, documents []bson.D) {
-		if n := len(documents) - 1; n > cmp.Or(most[point], batch) {
+		if n := len(documents) - 1; n > cmp.Or(limits[point], batch) {
 			t.Errorf("%s reads %d documents", point, n)
 		}
 	}
 }
 
-// TestAProcessReadsWhatItNeeds counts, since what is read in vain shows nowhere else. Data can be
-// large, and a backlog can be long.
-func TestAProcessReadsWhatItNeeds(t *testing.T) {
+// Payloads can be large and backlogs long, and only a count finds a needless read.
+func TestProcessReadsOnlyWhatItNeeds(t *testing.T) {
 	const before, burst, batch = 150, 600, 50
 	w, err := sim.New(sim.Config{Limit: 10 * time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
 	handled, data := 0, 0
-	check := inBatches(t, batch, burst)
+	check := wantBatchedReads(t, batch, burst)
 	read := func(point store.Point, documents []bson.D) {
 		check(point, documents)
 		for _, one := range documents {
@@ -68,42 +67,45 @@ func TestAProcessReadsWhatItNeeds(t *testing.T) {
 	}
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
 		eng, err := p.Open(ctx, engine.Options{
-			ConsumerGroup: "billing", Store: metered{p.Store(), read}, DiscoveryBatch: batch, ReconcileBatch: batch,
+			ConsumerGroup: "billing", Store: readSpyStore{p.Store(), read}, DiscoveryBatch: batch, ReconcileBatch: batch,
 		})
 		if err == nil {
 			_, err = orders.PublishAll(ctx, eng, make([]engine.Message[int], before))
 		}
 		if err == nil {
-			err = p.Sleep(ctx, 5*time.Minute) // they are older than what can still become visible
+			err = p.Sleep(ctx, 5*time.Minute) // they leave the visibility window
 		}
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true, RetryDelay: time.Second}, func(context.Context, engine.Event[int]) error {
-				if handled++; handled%10 == 0 {
-					return errors.New("not yet")
-				}
-				return nil
-			})
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true, RetryDelay: time.Second},
+				func(context.Context, engine.Event[int]) error {
+					if handled++; handled%10 == 0 {
+						return errors.New("not yet")
+					}
+					return nil
+				})
 		}
 		if err == nil {
 			_, err = orders.PublishAll(ctx, eng, make([]engine.Message[int], burst))
 		}
 		return err
 	})
-	keep(t, w.Run())
+	wantNoViolations(t, w.Run())
 	if handled < burst || data != handled {
 		t.Errorf("%d handlers ran, and the data of events was read %d times", handled, data)
 	}
 }
 
-// TestABacklogIsReadInBatches has events that wait for a worker.
 func TestABacklogIsReadInBatches(t *testing.T) {
 	const batch = 20
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{
-			ConsumerGroup: "billing", Store: metered{p.Store(), inBatches(t, batch, 10*batch)}, DiscoveryBatch: batch, ReconcileBatch: batch,
+			ConsumerGroup: "billing", Store: readSpyStore{p.Store(), wantBatchedReads(t, batch, 10*batch)},
+			DiscoveryBatch: batch, ReconcileBatch: batch,
 		})
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(ctx context.Context, _ engine.Event[int]) error { return sim.Sleep(ctx, time.Minute) })
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(ctx context.Context, _ engine.Event[int]) error {
+				return sim.Sleep(ctx, time.Minute)
+			})
 		}
 		if err == nil {
 			_, err = orders.PublishAll(ctx, eng, make([]engine.Message[int], 10*batch))
@@ -114,19 +116,20 @@ func TestABacklogIsReadInBatches(t *testing.T) {
 	})
 }
 
-// TestTheBacklogOfOneTopicHidesNoOther has one topic with many events, and many with one, which are
-// the last to be published. Their number must not count.
-func TestTheBacklogOfOneTopicHidesNoOther(t *testing.T) {
+// One topic has many events. Many other topics have one event each, published last. The number of
+// topics must not matter.
+func TestBusyTopicDoesNotDelayManySmallOnes(t *testing.T) {
 	const small, backlog = 50, 400
 	inside(t, func(ctx context.Context, p *sim.Process) {
-		looks, first := 0, 0
+		scans, first := 0, 0
 		count := func(point store.Point, _ []bson.D) {
 			if point == protocol.DiscoveryScan {
-				looks++
+				scans++
 			}
 		}
 		eng, err := p.Open(ctx, engine.Options{
-			ConsumerGroup: "billing", Store: metered{p.Store(), count}, DiscoveryBatch: 20, ChangeStreams: engine.ChangeStreamsDisabled,
+			ConsumerGroup: "billing", Store: readSpyStore{p.Store(), count}, DiscoveryBatch: 20,
+			ChangeStreams: engine.ChangeStreamsDisabled,
 		})
 		subscribe := func(topic engine.Topic[int], handler engine.Handler[int]) {
 			if err == nil {
@@ -151,23 +154,27 @@ func TestTheBacklogOfOneTopicHidesNoOther(t *testing.T) {
 		if err = errors.Join(err, p.Sleep(ctx, time.Minute)); err != nil || left != 0 {
 			t.Fatalf("%d events are left, %v", left, err)
 		}
-		if looks > 2*small || first > backlog/4 {
-			t.Errorf("%d looks for new events; the last small topic began after %d of %d others", looks, first, backlog)
+		if scans > 2*small || first > backlog/4 {
+			t.Errorf("%d discovery scans; the last small topic began after %d of %d others", scans, first, backlog)
 		}
 	})
 }
 
-// TestALookAtEachOfSeveralTopicsMayFail loses one request after the other, with more events in each
-// topic than a look takes.
-func TestALookAtEachOfSeveralTopicsMayFail(t *testing.T) {
+// Each run loses another request. Each topic has more events than one scan returns.
+func TestDiscoveryRecoversFromAFailedScanOfAnyTopic(t *testing.T) {
 	for nth := 1; nth <= 3; nth++ {
-		lost := faults.Fault{Kind: faults.LoseCall, Process: "process", Point: string(protocol.DiscoveryScan), Position: faults.Before, Occurrence: nth}
+		lost := faults.Fault{
+			Kind: faults.LoseCall, Process: "process", Point: string(protocol.DiscoveryScan), Position: faults.Before,
+			Occurrence: nth,
+		}
 		w, err := sim.New(sim.Config{Limit: time.Minute, Plan: faults.Plan{Faults: []faults.Fault{lost}}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		w.Add("process", func(ctx context.Context, p *sim.Process) error {
-			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", DiscoveryBatch: 2, ChangeStreams: engine.ChangeStreamsDisabled})
+			eng, err := p.Open(ctx, engine.Options{
+				ConsumerGroup: "billing", DiscoveryBatch: 2, ChangeStreams: engine.ChangeStreamsDisabled,
+			})
 			for _, topic := range []engine.Topic[int]{orders, engine.NewTopic[int]("order.paid")} {
 				if err == nil {
 					_, err = topic.PublishAll(ctx, eng, make([]engine.Message[int], 5))
@@ -179,22 +186,21 @@ func TestALookAtEachOfSeveralTopicsMayFail(t *testing.T) {
 			return err
 		})
 		run := w.Run()
-		keep(t, run) // no panic
+		wantNoViolations(t, run) // no panic
 		if handled := len(timesOf(run, journal.HandlerEnded)); handled != 10 {
 			t.Errorf("without request %d: %d of 10 events are handled", nth, handled)
 		}
 	}
 }
 
-// TestBacklogsThatInterleaveAreTakenInByBatches has events that were published in turn while the
-// group was away.
-func TestBacklogsThatInterleaveAreTakenInByBatches(t *testing.T) {
+// The topics were published to in rotation before the group subscribed.
+func TestInterleavedBacklogsAreDiscoveredInBatches(t *testing.T) {
 	const topics, events = 60, 20
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		commands, handled := 0, 0
 		eng, err := p.Open(ctx, engine.Options{
 			ConsumerGroup: "billing", DiscoveryBatch: events, Workers: 100, ChangeStreams: engine.ChangeStreamsDisabled,
-			Store: metered{p.Store(), func(point store.Point, _ []bson.D) {
+			Store: readSpyStore{p.Store(), func(point store.Point, _ []bson.D) {
 				if point == protocol.DiscoveryScan || point == protocol.DiscoveryLease || point == protocol.DeliveryCreate {
 					commands++
 				}
@@ -205,24 +211,25 @@ func TestBacklogsThatInterleaveAreTakenInByBatches(t *testing.T) {
 			_, err = topic(n%topics).Publish(ctx, eng, n)
 		}
 		for n := 0; n < topics && err == nil; n++ {
-			_, err = topic(n).Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true, OffsetReset: engine.Earliest}, func(ctx context.Context, _ engine.Event[int]) error {
-				handled++
-				return sim.Sleep(ctx, time.Millisecond)
-			})
+			_, err = topic(n).Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true, OffsetReset: engine.Earliest},
+				func(ctx context.Context, _ engine.Event[int]) error {
+					handled++
+					return sim.Sleep(ctx, time.Millisecond)
+				})
 		}
 		if err = errors.Join(err, p.Sleep(ctx, time.Minute)); err != nil || handled != topics*events || commands > 10*topics {
-			t.Errorf("%d of %d events were handled, with %d looks, leases and writes for %d topics, %v", handled, topics*events, commands, topics, err)
+			t.Errorf("%d of %d events were handled, with %d scans, leases and writes for %d topics, %v",
+				handled, topics*events, commands, topics, err)
 		}
 	})
 }
 
-// TestWhatHasEndedCostsNothing compares a process that has handled events some minutes ago with one
-// that has not.
-func TestWhatHasEndedCostsNothing(t *testing.T) {
+// A process that handled events minutes ago is compared with one that handled none.
+func TestFinishedDeliveriesCostNoCommands(t *testing.T) {
 	for name, options := range map[string]engine.Options{
-		"forgotten": {}, "kept": {HistoryRetention: engine.KeepForever, EventRetention: engine.KeepForever},
+		"expiring": {}, "kept": {HistoryRetention: engine.KeepForever, EventRetention: engine.KeepForever},
 	} {
-		quiet := func(events int) (commands map[string]int) {
+		idle := func(events int) (commands map[string]int) {
 			w, err := sim.New(sim.Config{Limit: 20 * time.Minute})
 			if err != nil {
 				t.Fatal(err)
@@ -246,33 +253,33 @@ func TestWhatHasEndedCostsNothing(t *testing.T) {
 			}
 			return commands
 		}
-		never := quiet(0)
+		never := idle(0)
 		if never[string(protocol.ReconcileScan)] < 100 {
 			t.Errorf("%s: %v in 10 minutes", name, never)
 		}
-		if after := quiet(1); !maps.Equal(after, never) {
+		if after := idle(1); !maps.Equal(after, never) {
 			t.Errorf("%s: %v in 10 minutes; without events %v", name, after, never)
 		}
 	}
 }
 
-// watched fails the test if a change stream carries the data of events.
-type watched struct {
+// streamSpyStore fails the test if a change stream carries event data.
+type streamSpyStore struct {
 	store.Store
 	t *testing.T
 }
 
-func (w watched) Watch(ctx context.Context, watch store.Watch) (store.Stream, error) {
+func (w streamSpyStore) Watch(ctx context.Context, watch store.Watch) (store.Stream, error) {
 	stream, err := w.Store.Watch(ctx, watch)
-	return lean{stream, w.t}, err
+	return noDataStream{stream, w.t}, err
 }
 
-type lean struct {
+type noDataStream struct {
 	store.Stream
 	t *testing.T
 }
 
-func (l lean) Next(ctx context.Context) (store.Change, error) {
+func (l noDataStream) Next(ctx context.Context) (store.Change, error) {
 	change, err := l.Stream.Next(ctx)
 	if document.Has(change.Document, "data") {
 		l.t.Errorf("a change stream carries %v", change.Document)
@@ -280,27 +287,32 @@ func (l lean) Next(ctx context.Context) (store.Change, error) {
 	return change, err
 }
 
-// withoutData fails the test if somebody gets back what was published, and does not handle it.
-func withoutData(t *testing.T) func(store.Point, []bson.D) {
+// wantNoData fails the test if a write to an event returns its data.
+func wantNoData(t *testing.T) func(store.Point, []bson.D) {
 	return func(point store.Point, documents []bson.D) {
 		for _, one := range documents {
 			if strings.HasPrefix(string(point), "event.") && point != protocol.EventRead && document.Has(one, "data") {
-				t.Errorf("%s gives the publisher back what it has published", point)
+				t.Errorf("%s returns the event's data to the publisher", point)
 			}
 		}
 	}
 }
 
-// TestAProcessHearsOfNewEventsOnly counts what a change stream shows while events are published,
-// get a stamp and a mark, and expire.
-func TestAProcessHearsOfNewEventsOnly(t *testing.T) {
-	slow := faults.Fault{Kind: faults.Gap, Process: "process", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1, Span: 20 * time.Second}
+// Events are published, restamped, marked and expired. Only the inserts may notify.
+func TestChangeStreamCarriesOnlyNewEvents(t *testing.T) {
+	slow := faults.Fault{
+		Kind: faults.Gap, Process: "process", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1,
+		Span: 20 * time.Second,
+	}
 	w, err := sim.New(sim.Config{Limit: 20 * time.Minute, Plan: faults.Plan{Faults: []faults.Fault{slow}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: watched{metered{p.Store(), withoutData(t)}, t}, EventRetention: 5 * time.Minute})
+		eng, err := p.Open(ctx, engine.Options{
+			ConsumerGroup: "billing", Store: streamSpyStore{readSpyStore{p.Store(), wantNoData(t)}, t},
+			EventRetention: 5 * time.Minute,
+		})
 		if err == nil {
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, handle)
 		}
@@ -309,21 +321,21 @@ func TestAProcessHearsOfNewEventsOnly(t *testing.T) {
 		}
 		return err
 	})
-	told, restamped := 0, false
+	notified, restamped := 0, false
 	for _, event := range w.Run().Events {
 		if event.Kind == journal.Notified {
-			told++
+			notified++
 		}
 		restamped = restamped || event.Kind == journal.Issued && event.Data.(*journal.Command).Point == string(protocol.EventRestamp)
 	}
-	if left := len(w.Model().Documents(sim.Database, "orionjs.pulse.events")); told != 3 || !restamped || left != 0 {
-		t.Errorf("told %d times of 3 events; restamped %v, %d are left", told, restamped, left)
+	if left := len(w.Model().Documents(sim.Database, "orionjs.pulse.events")); notified != 3 || !restamped || left != 0 {
+		t.Errorf("notified %d times of 3 events; restamped %v, %d are left", notified, restamped, left)
 	}
 }
 
-// TestWhoHasUnsubscribedDoesNothingForATopic compares a process whose topic is busy with one whose
-// topic is quiet, also if it goes on with another topic.
-func TestWhoHasUnsubscribedDoesNothingForATopic(t *testing.T) {
+// A process whose former topic is busy is compared with one whose former topic is idle, with and
+// without a subscription to another topic.
+func TestUnsubscribedTopicCostsNoCommands(t *testing.T) {
 	sent := func(events int, another bool) (commands int) {
 		w, err := sim.New(sim.Config{Limit: 20 * time.Minute})
 		if err != nil {
@@ -360,18 +372,17 @@ func TestWhoHasUnsubscribedDoesNothingForATopic(t *testing.T) {
 		return commands
 	}
 	for _, another := range []bool{false, true} {
-		if busy, quiet := sent(30, another), sent(0, another); busy != quiet {
-			t.Errorf("%d commands while others publish, %d while nobody does; another topic: %v", busy, quiet, another)
+		if busy, idle := sent(30, another), sent(0, another); busy != idle {
+			t.Errorf("%d commands while others publish, %d while nobody does; another topic: %v", busy, idle, another)
 		}
 	}
 }
 
-// TestABacklogOfTransactionsIsSettledTogether leaves events as transactions leave them that nobody
-// has looked at for a long time.
-func TestABacklogOfTransactionsIsSettledTogether(t *testing.T) {
+// The events come from transactions that committed long ago, and no group has settled them.
+func TestTransactionalBacklogIsSettledInBatches(t *testing.T) {
 	const events = 1300
-	for _, begins := range []engine.OffsetReset{engine.Earliest, engine.Latest} {
-		t.Run(string(begins), func(t *testing.T) {
+	for _, offset := range []engine.OffsetReset{engine.Earliest, engine.Latest} {
+		t.Run(string(offset), func(t *testing.T) {
 			w, err := sim.New(sim.Config{Limit: time.Minute})
 			if err != nil {
 				t.Fatal(err)
@@ -379,34 +390,37 @@ func TestABacklogOfTransactionsIsSettledTogether(t *testing.T) {
 			read := 0
 			count := func(point store.Point, documents []bson.D) {
 				if point == protocol.DiscoveryFetch {
-					read += len(documents) - 1 // the last is that of a write
+					read += len(documents) - 1 // the last is Reply.Document
 				}
 			}
 			w.Add("process", func(ctx context.Context, p *sim.Process) error {
-				eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: metered{p.Store(), count}, DiscoveryBatch: 10})
+				eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: readSpyStore{p.Store(), count}, DiscoveryBatch: 10})
 				if err != nil {
 					return err
 				}
-				if err := leaveUnsettled(ctx, p, w.ServerNow(), events); err != nil {
+				if err := insertUnsettled(ctx, p, w.ServerNow(), events); err != nil {
 					return err
 				}
-				_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: begins}, func(ctx context.Context, _ engine.Event[int]) error {
-					return sim.Sleep(ctx, time.Millisecond)
-				})
+				_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: offset},
+					func(ctx context.Context, _ engine.Event[int]) error {
+						return sim.Sleep(ctx, time.Millisecond)
+					})
 				return err
 			})
 			written, handled := 0, 0
 			for _, event := range w.Run().Events {
 				switch event.Kind {
 				case journal.Issued:
-					if strings.HasPrefix(event.Data.(*journal.Command).Point, "event.re") && event.Data.(*journal.Command).Name != "aggregate" {
+					if strings.HasPrefix(event.Data.(*journal.Command).Point, "event.re") &&
+						event.Data.(*journal.Command).Name != "aggregate" {
 						written++
 					}
 				case journal.HandlerEnded:
 					handled++
 				}
 			}
-			if wanted := map[engine.OffsetReset]int{engine.Earliest: events}[begins]; handled != wanted || written == 0 || written > events/4 {
+			if wanted := map[engine.OffsetReset]int{engine.Earliest: events}[offset]; handled != wanted || written == 0 ||
+				written > events/4 {
 				t.Errorf("%d events handled, with %d commands for new stamps; want %d, with a few", handled, written, wanted)
 			}
 			if read > events {
@@ -416,8 +430,8 @@ func TestABacklogOfTransactionsIsSettledTogether(t *testing.T) {
 	}
 }
 
-// leaveUnsettled stores events as transactions leave them that ended an hour ago.
-func leaveUnsettled(ctx context.Context, p *sim.Process, now time.Time, events int) error {
+// insertUnsettled stores events like those of transactions that committed an hour ago.
+func insertUnsettled(ctx context.Context, p *sim.Process, now time.Time, events int) error {
 	old := make([]bson.D, events)
 	for n := range old {
 		old[n] = bson.D{
@@ -430,12 +444,12 @@ func leaveUnsettled(ctx context.Context, p *sim.Process, now time.Time, events i
 	return err
 }
 
-// TestAProcessThatStartsInABacklogOfTransactionsReadsLittle lets a second process start while the
-// first, which a slow database holds up, is still at the backlog, or has just left.
-func TestAProcessThatStartsInABacklogOfTransactionsReadsLittle(t *testing.T) {
+// A second process starts while the first, slowed by its database, is still in the backlog or has
+// just closed.
+func TestReplicaJoiningATransactionalBacklogReadsLittle(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		leaves time.Duration
+		name        string
+		closesAfter time.Duration
 	}{{"beside another", time.Hour}, {"after another", 4 * time.Second}} {
 		t.Run(c.name, func(t *testing.T) {
 			w, err := sim.New(sim.Config{Limit: 6 * time.Second})
@@ -449,21 +463,24 @@ func TestAProcessThatStartsInABacklogOfTransactionsReadsLittle(t *testing.T) {
 					case protocol.DiscoveryLease:
 						_ = p.Sleep(ctx, 100*time.Millisecond)
 					case protocol.DiscoveryFetch, protocol.DiscoveryLate:
-						read[name] += len(documents) - 1 // the last is that of a write
+						read[name] += len(documents) - 1 // the last is Reply.Document
 					}
 				}
-				eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: metered{p.Store(), slow}, DiscoveryBatch: 5, LockTimeout: 3 * time.Second})
+				eng, err := p.Open(ctx, engine.Options{
+					ConsumerGroup: "billing", Store: readSpyStore{p.Store(), slow}, DiscoveryBatch: 5,
+					LockTimeout: 3 * time.Second,
+				})
 				if err == nil {
 					_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, handle)
 				}
 				return eng, err
 			}
 			w.Add("first", func(ctx context.Context, p *sim.Process) error {
-				if err := leaveUnsettled(ctx, p, w.ServerNow(), 300); err != nil {
+				if err := insertUnsettled(ctx, p, w.ServerNow(), 300); err != nil {
 					return err
 				}
 				eng, err := work(ctx, p, "first")
-				return errors.Join(err, p.Sleep(ctx, c.leaves), eng.Close(ctx))
+				return errors.Join(err, p.Sleep(ctx, c.closesAfter), eng.Close(ctx))
 			})
 			w.Add("second", func(ctx context.Context, p *sim.Process) error {
 				err := p.Sleep(ctx, 4*time.Second)
@@ -477,8 +494,7 @@ func TestAProcessThatStartsInABacklogOfTransactionsReadsLittle(t *testing.T) {
 	}
 }
 
-// TestDeliveriesThatAreAboutToEndAreNotRepaired publishes one event after the other for three
-// polls.
+// Events are published continuously for three poll intervals.
 func TestDeliveriesThatAreAboutToEndAreNotRepaired(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: 10 * time.Second})
 	if err != nil {
@@ -503,13 +519,12 @@ func TestDeliveriesThatAreAboutToEndAreNotRepaired(t *testing.T) {
 		}
 	}
 	if polls > 4 {
-		t.Errorf("%d looks for torn deliveries in 10 s, want one every 3 s", polls)
+		t.Errorf("%d repair scans in 10 s, want one every 3 s", polls)
 	}
 }
 
-// TestALookReadsNoMoreDataThanWorkersTake lets a process hear of one event while others are there
-// that nobody has told it of.
-func TestALookReadsNoMoreDataThanWorkersTake(t *testing.T) {
+// A process is notified of one event while there are others that it was not notified of.
+func TestScanReadsNoMoreDataThanWorkersCanTake(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -524,15 +539,16 @@ func TestALookReadsNoMoreDataThanWorkersTake(t *testing.T) {
 		}
 		return err
 	})
-	most := 0
+	maxRead := 0
 	read := func(point store.Point, documents []bson.D) {
 		if point == protocol.DiscoveryScan && document.Has(documents[0], "data") {
-			most = max(most, len(documents)-1) // the last is that of a write
+			maxRead = max(maxRead, len(documents)-1) // the last is Reply.Document
 		}
 	}
 	w.Add("worker", func(ctx context.Context, p *sim.Process) error {
 		eng, err := p.Open(ctx, engine.Options{
-			ConsumerGroup: "billing", Store: metered{p.Store(), read}, ChangeStreams: engine.ChangeStreamsDisabled, Workers: 2, PollInterval: 20 * time.Second,
+			ConsumerGroup: "billing", Store: readSpyStore{p.Store(), read}, ChangeStreams: engine.ChangeStreamsDisabled,
+			Workers: 2, PollInterval: 20 * time.Second,
 		})
 		if err == nil {
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true}, handle)
@@ -546,27 +562,29 @@ func TestALookReadsNoMoreDataThanWorkersTake(t *testing.T) {
 		return err
 	})
 	handled := len(timesOf(w.Run(), journal.HandlerEnded))
-	if handled != 51 || most != 3 {
-		t.Errorf("%d events are handled, want 51; a look has read the data of %d, want 3 for two workers", handled, most)
+	if handled != 51 || maxRead != 3 {
+		t.Errorf("%d events are handled, want 51; a scan read the data of %d, want 3 for two workers", handled, maxRead)
 	}
 }
 
-// TestRecoveryReadsTheLastAttemptsOnly lets a handler fail several hundred times.
+// The handler fails several hundred times.
 func TestRecoveryReadsTheLastAttemptsOnly(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: 30 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}
-	most, failed := 0, 0
+	maxRead, failed := 0, 0
 	read := func(point store.Point, documents []bson.D) {
 		if point == protocol.ReconcileAttempts {
-			most = max(most, len(documents)-1) // the last is that of a write
+			maxRead = max(maxRead, len(documents)-1) // the last is Reply.Document
 		}
 	}
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: metered{p.Store(), read}})
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: readSpyStore{p.Store(), read}})
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{MaxRetries: 1000, RetryDelay: 100 * time.Millisecond, RetryMultiplier: 1},
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{
+				MaxRetries: 1000, RetryDelay: 100 * time.Millisecond, RetryMultiplier: 1,
+			},
 				func(context.Context, engine.Event[int]) error {
 					failed++
 					return errors.New("not yet")
@@ -577,7 +595,7 @@ func TestRecoveryReadsTheLastAttemptsOnly(t *testing.T) {
 		}
 		return err
 	})
-	if w.Run(); failed < 250 || most == 0 || most > 3 {
-		t.Errorf("after %d attempts a look reads %d of them, want the last three", failed, most)
+	if w.Run(); failed < 250 || maxRead == 0 || maxRead > 3 {
+		t.Errorf("after %d attempts a scan reads %d of them, want the last three", failed, maxRead)
 	}
 }

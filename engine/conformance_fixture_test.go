@@ -23,40 +23,38 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/wire"
 )
 
-// A conformance test is written once and runs on three stages: in virtual time in a simulated
-// world, where handlers and engines are coroutines and the database is the model; in real time, on
-// goroutines, through the official driver and the wire protocol; and on a MongoDB, if the
-// environment names one (see internal/backend/container). The numbers are those of the list in the
-// specification of the engine, section 6.
+// A conformance test is written once and runs on three platforms: in virtual time in a simulated
+// world, with coroutines and the MongoDB model; in real time, on goroutines, through the official
+// driver and the wire protocol; and on a MongoDB, if the environment names one (see
+// internal/backend/container).
 
-// platform is what a stage is made of.
+// platform is the environment that a conformance test runs in.
 type platform interface {
-	// store is a connection of its own.
+	// store returns a connection to the database.
 	store() store.Store
-	// open opens an engine; the stage closes what is left open.
+	// open opens an engine. The platform closes it if the test does not.
 	open(ctx context.Context, options engine.Options) (*engine.Engine, error)
-	// pause waits: for virtual or for real time.
+	// pause sleeps, in virtual or real time.
 	pause(ctx context.Context, d time.Duration) error
-	// background runs beside the test, and ends before it does.
+	// background runs concurrently with the test, which waits for it at the end.
 	background(run func(ctx context.Context))
 	// expire runs the TTL monitor now.
 	expire()
 	dropIndex(collection, name string)
-	// scale is how much slower things go than the list says, so that a busy machine does not lose
-	// leases.
+	// scale multiplies lease durations, so that a busy machine does not lose leases.
 	scale() time.Duration
 }
 
-// stage is a platform with what conformance tests share.
-type stage struct {
+// fixture is a platform with the helpers that conformance tests share.
+type fixture struct {
 	platform
 	*testing.T
 	ctx  context.Context
 	lock sync.Mutex // handlers run on goroutines in real time
 }
 
-// settings are those of the list, unless a test says otherwise.
-func (s *stage) settings(group string) engine.Options {
+// settings returns the default options of conformance tests.
+func (s *fixture) settings(group string) engine.Options {
 	return engine.Options{
 		ConsumerGroup: group, PollInterval: 20 * time.Millisecond, LockTimeout: 300 * time.Millisecond * s.scale(), Workers: 4,
 		EventRetention: engine.KeepForever, HistoryRetention: engine.KeepForever, ChangeStreams: engine.ChangeStreamsDisabled,
@@ -64,7 +62,7 @@ func (s *stage) settings(group string) engine.Options {
 	}
 }
 
-func (s *stage) engine(options engine.Options) *engine.Engine {
+func (s *fixture) engine(options engine.Options) *engine.Engine {
 	s.Helper()
 	eng, err := s.open(s.ctx, options)
 	if err != nil {
@@ -74,7 +72,7 @@ func (s *stage) engine(options engine.Options) *engine.Engine {
 }
 
 // subscribe subscribes or fails the test.
-func (s *stage) subscribe(eng *engine.Engine, options engine.SubscribeOptions, handler engine.Handler[string]) *engine.Subscription {
+func (s *fixture) subscribe(eng *engine.Engine, options engine.SubscribeOptions, handler engine.Handler[string]) *engine.Subscription {
 	s.Helper()
 	subscription, err := jobs.Subscribe(s.ctx, eng, options, handler)
 	if err != nil {
@@ -83,7 +81,7 @@ func (s *stage) subscribe(eng *engine.Engine, options engine.SubscribeOptions, h
 	return subscription
 }
 
-func (s *stage) publish(eng *engine.Engine, data ...string) (ids []string) {
+func (s *fixture) publish(eng *engine.Engine, data ...string) (ids []string) {
 	s.Helper()
 	for _, one := range data {
 		id, err := jobs.Publish(s.ctx, eng, one)
@@ -98,7 +96,7 @@ func (s *stage) publish(eng *engine.Engine, data ...string) (ids []string) {
 var jobs = engine.NewTopic[string]("jobs")
 
 // until waits for the condition, and fails the test if it does not come true.
-func (s *stage) until(what string, condition func() bool) {
+func (s *fixture) until(what string, condition func() bool) {
 	s.Helper()
 	for waited := time.Duration(0); waited < max(slowdown*30, 5*s.scale())*time.Second; waited += 10 * time.Millisecond {
 		if condition() {
@@ -108,11 +106,11 @@ func (s *stage) until(what string, condition func() bool) {
 			s.Fatal(err)
 		}
 	}
-	s.Fatalf("not in time: %s", what)
+	s.Fatalf("timed out waiting for: %s", what)
 }
 
 // find reads documents of a collection.
-func (s *stage) find(collection string, filter bson.D) []bson.D {
+func (s *fixture) find(collection string, filter bson.D) []bson.D {
 	s.Helper()
 	reply, err := s.store().Run(s.ctx, store.Command{
 		Kind: store.Find, Collection: "orionjs.pulse." + collection, Filter: filter, Sort: bson.D{{Key: "_id", Value: int32(1)}},
@@ -123,9 +121,9 @@ func (s *stage) find(collection string, filter bson.D) []bson.D {
 	return reply.Documents
 }
 
-func (s *stage) count(collection string, filter bson.D) int { return len(s.find(collection, filter)) }
+func (s *fixture) count(collection string, filter bson.D) int { return len(s.find(collection, filter)) }
 
-func (s *stage) insert(collection string, documents ...bson.D) {
+func (s *fixture) insert(collection string, documents ...bson.D) {
 	s.Helper()
 	_, err := s.store().Run(s.ctx, store.Command{Kind: store.Insert, Collection: "orionjs.pulse." + collection, Documents: documents})
 	if err != nil {
@@ -133,7 +131,7 @@ func (s *stage) insert(collection string, documents ...bson.D) {
 	}
 }
 
-func (s *stage) update(collection string, filter, update bson.D) {
+func (s *fixture) update(collection string, filter, update bson.D) {
 	s.Helper()
 	_, err := s.store().Run(s.ctx, store.Command{
 		Kind: store.Update, Collection: "orionjs.pulse." + collection, Filter: filter, Update: update, Multi: true,
@@ -143,70 +141,70 @@ func (s *stage) update(collection string, filter, update bson.D) {
 	}
 }
 
-// calls collects what handlers did.
+// calls records handler calls.
 type calls struct {
-	stage   *stage
+	fixture *fixture
 	all     []string
 	running int
 	peak    int
 }
 
-func (s *stage) calls() *calls { return &calls{stage: s} }
+func (s *fixture) calls() *calls { return &calls{fixture: s} }
 
-// handler notes each call as data and attempt, like "a1", and holds it for the duration.
+// handler records each call as data and attempt, like "a1", and sleeps for hold.
 func (c *calls) handler(hold time.Duration) engine.Handler[string] {
-	return c.handlerThat(func(ctx context.Context, _ engine.Event[string]) error { return c.stage.pause(ctx, hold) })
+	return c.handlerThat(func(ctx context.Context, _ engine.Event[string]) error { return c.fixture.pause(ctx, hold) })
 }
 
 func (c *calls) handlerThat(work engine.Handler[string]) engine.Handler[string] {
 	return func(ctx context.Context, event engine.Event[string]) error {
-		c.note(func() {
+		c.locked(func() {
 			c.all = append(c.all, fmt.Sprint(event.Data, event.Attempt))
 			c.running++
 			c.peak = max(c.peak, c.running)
 		})
-		defer c.note(func() { c.running-- })
+		defer c.locked(func() { c.running-- })
 		return work(ctx, event)
 	}
 }
 
-func (c *calls) note(change func()) {
-	c.stage.lock.Lock()
-	defer c.stage.lock.Unlock()
+func (c *calls) locked(change func()) {
+	c.fixture.lock.Lock()
+	defer c.fixture.lock.Unlock()
 	change()
 }
 
 func (c *calls) list() (list string) {
-	c.note(func() { list = strings.Join(c.all, " ") })
+	c.locked(func() { list = strings.Join(c.all, " ") })
 	return list
 }
 
-func (c *calls) number() (n int) {
-	c.note(func() { n = len(c.all) })
+func (c *calls) count() (n int) {
+	c.locked(func() { n = len(c.all) })
 	return n
 }
 
-// perform runs the test on all stages.
-func perform(t *testing.T, name string, play func(s *stage)) {
-	t.Run(name+"/virtual time, standalone", func(t *testing.T) { performVirtually(t, sim.Config{Standalone: true}, play) })
-	performOnSets(t, name, play)
+// conform runs the test on all platforms.
+func conform(t *testing.T, name string, test func(s *fixture)) {
+	t.Run(name+"/virtual time, standalone", func(t *testing.T) { runInVirtualTime(t, sim.Config{Standalone: true}, test) })
+	conformOnReplicaSets(t, name, test)
 }
 
-// performOnSets is for what a standalone does not do: it keeps history for ever.
-func performOnSets(t *testing.T, name string, play func(s *stage)) {
-	performPatiently(t, name, play)
-	performActually(t, name+"/real time", newReal, play)
+// conformOnReplicaSets skips the standalone server, on which history is kept forever.
+func conformOnReplicaSets(t *testing.T, name string, test func(s *fixture)) {
+	conformSlow(t, name, test)
+	runInRealTime(t, name+"/real time", newReal, test)
 }
 
-// performPatiently is for what takes more than ten seconds: only a MongoDB, if there is one, does
-// it in real time.
-func performPatiently(t *testing.T, name string, play func(s *stage)) {
-	t.Run(name+"/virtual time", func(t *testing.T) { performVirtually(t, sim.Config{}, play) })
-	t.Run(name+"/virtual time, oldest MongoDB", func(t *testing.T) { performVirtually(t, sim.Config{Version: "5.0"}, play) })
-	performActually(t, name+"/MongoDB", newMongoDB, play)
+// conformSlow is for tests that take more than ten seconds. They run in real time only on a
+// MongoDB.
+func conformSlow(t *testing.T, name string, test func(s *fixture)) {
+	t.Run(name+"/virtual time", func(t *testing.T) { runInVirtualTime(t, sim.Config{}, test) })
+	t.Run(name+"/virtual time, oldest MongoDB", func(t *testing.T) { runInVirtualTime(t, sim.Config{Version: "5.0"}, test) })
+	runInRealTime(t, name+"/MongoDB", newMongoDB, test)
 }
 
-func performActually(t *testing.T, name string, open func(*testing.T) *actual, play func(s *stage)) {
+func runInRealTime(t *testing.T, name string, open func(*testing.T) *realPlatform, test func(s *fixture)) {
 	if testing.Short() {
 		return // it waits in real time
 	}
@@ -216,51 +214,53 @@ func performActually(t *testing.T, name string, open func(*testing.T) *actual, p
 		ctx, cancel := context.WithTimeout(context.Background(), platform.scale()*10*time.Second)
 		defer cancel()
 		defer platform.close()
-		play(&stage{platform: platform, T: t, ctx: ctx})
+		test(&fixture{platform: platform, T: t, ctx: ctx})
 	})
 }
 
-func performVirtually(t *testing.T, config sim.Config, play func(s *stage)) {
+func runInVirtualTime(t *testing.T, config sim.Config, test func(s *fixture)) {
 	config.Limit, config.Done = time.Hour, func(*sim.World) bool { return false }
 	w, err := sim.New(config)
 	if err != nil {
 		t.Fatal(err)
 	}
-	played := false
+	finished := false
 	w.Add("test", func(ctx context.Context, p *sim.Process) error {
-		platform := &virtual{process: p, world: w}
-		play(&stage{platform: platform, T: t, ctx: ctx})
+		platform := &virtualPlatform{process: p, world: w}
+		test(&fixture{platform: platform, T: t, ctx: ctx})
 		for platform.running > 0 {
 			if err := p.Sleep(ctx, 10*time.Millisecond); err != nil {
 				return err
 			}
 		}
 		p.Close()
-		played = true
+		finished = true
 		return nil
 	})
 	w.Run()
-	if !played && !t.Failed() {
-		t.Error("the test did not come to its end")
+	if !finished && !t.Failed() {
+		t.Error("the test did not finish")
 	}
 }
 
-// virtual is a stage in a simulated world.
-type virtual struct {
+// virtualPlatform runs in a simulated world.
+type virtualPlatform struct {
 	process *sim.Process
 	world   *sim.World
 	running int
 }
 
-func (v *virtual) store() store.Store { return v.process.Store() }
+func (v *virtualPlatform) store() store.Store { return v.process.Store() }
 
-func (v *virtual) open(ctx context.Context, options engine.Options) (*engine.Engine, error) {
+func (v *virtualPlatform) open(ctx context.Context, options engine.Options) (*engine.Engine, error) {
 	return v.process.Open(ctx, options)
 }
 
-func (v *virtual) pause(ctx context.Context, d time.Duration) error { return v.process.Sleep(ctx, d) }
+func (v *virtualPlatform) pause(ctx context.Context, d time.Duration) error {
+	return v.process.Sleep(ctx, d)
+}
 
-func (v *virtual) background(run func(context.Context)) {
+func (v *virtualPlatform) background(run func(context.Context)) {
 	v.running++
 	v.process.Go("background", func() {
 		defer func() { v.running-- }()
@@ -268,19 +268,19 @@ func (v *virtual) background(run func(context.Context)) {
 	})
 }
 
-func (v *virtual) dropIndex(collection, name string) {
+func (v *virtualPlatform) dropIndex(collection, name string) {
 	caller := mongosim.Caller{Now: time.Now()}
 	if _, err := v.world.Model().DropIndexes(caller, sim.Database, "orionjs.pulse."+collection, []string{name}, nil); err != nil {
 		panic(err)
 	}
 }
 
-func (v *virtual) scale() time.Duration { return 1 }
+func (v *virtualPlatform) scale() time.Duration { return 1 }
 
-func (v *virtual) expire() { v.world.ExpireNow() }
+func (v *virtualPlatform) expire() { v.world.ExpireNow() }
 
-// actual is a stage in real time.
-type actual struct {
+// realPlatform runs in real time.
+type realPlatform struct {
 	t        *testing.T
 	server   *wire.Server // nil for a MongoDB
 	database *mongo.Database
@@ -289,7 +289,7 @@ type actual struct {
 	engines  []*engine.Engine
 }
 
-func newReal(t *testing.T) *actual {
+func newReal(t *testing.T) *realPlatform {
 	t.Helper()
 	server := wire.NewServer(wire.Options{Model: mongosim.New(mongosim.Options{}), Report: func(err error) { t.Log(err) }})
 	client, err := mongo.Connect(options.Client().SetDialer(server.Dialer()).SetMaxPoolSize(20))
@@ -300,11 +300,11 @@ func newReal(t *testing.T) *actual {
 		_ = client.Disconnect(context.Background())
 		server.Close()
 	})
-	return &actual{t: t, server: server, database: client.Database("app")}
+	return &realPlatform{t: t, server: server, database: client.Database("app")}
 }
 
-// newMongoDB is a database of its own on the MongoDB that the environment names.
-func newMongoDB(t *testing.T) *actual {
+// newMongoDB creates a fresh database on the MongoDB that the environment names.
+func newMongoDB(t *testing.T) *realPlatform {
 	t.Helper()
 	client, err := mongo.Connect(options.Client().ApplyURI(container.URI(t)).SetMaxPoolSize(20))
 	if err != nil {
@@ -316,12 +316,12 @@ func newMongoDB(t *testing.T) *actual {
 			t.Error(err)
 		}
 	})
-	return &actual{t: t, database: database}
+	return &realPlatform{t: t, database: database}
 }
 
-func (a *actual) store() store.Store { return mongostore.New(a.database) }
+func (a *realPlatform) store() store.Store { return mongostore.New(a.database) }
 
-func (a *actual) open(ctx context.Context, options engine.Options) (*engine.Engine, error) {
+func (a *realPlatform) open(ctx context.Context, options engine.Options) (*engine.Engine, error) {
 	if options.Store == nil {
 		options.Store = a.store()
 	}
@@ -334,7 +334,7 @@ func (a *actual) open(ctx context.Context, options engine.Options) (*engine.Engi
 	return eng, err
 }
 
-func (a *actual) pause(ctx context.Context, d time.Duration) error {
+func (a *realPlatform) pause(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -345,38 +345,38 @@ func (a *actual) pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-func (a *actual) background(run func(context.Context)) {
+func (a *realPlatform) background(run func(context.Context)) {
 	a.group.Go(func() { run(context.Background()) })
 }
 
-func (a *actual) dropIndex(collection, name string) {
+func (a *realPlatform) dropIndex(collection, name string) {
 	if err := a.database.Collection("orionjs.pulse."+collection).Indexes().DropOne(context.Background(), name); err != nil {
 		a.t.Error(err)
 	}
 }
 
-func (a *actual) scale() time.Duration {
+func (a *realPlatform) scale() time.Duration {
 	if a.server == nil {
 		return 40 // Each heartbeat waits for the disk. The shortest lease is then 3.6 s.
 	}
 	return 6 * slowdown
 }
 
-// expire does what the TTL monitor does, which takes its time on a MongoDB.
-func (a *actual) expire() {
+// expire deletes expired documents. On a MongoDB the TTL monitor would take too long.
+func (a *realPlatform) expire() {
 	if a.server != nil {
 		a.server.Do(func(model *mongosim.Server) { model.ExpireTTL(time.Now()) })
 		return
 	}
-	over := bson.D{{Key: "expiresAt", Value: bson.D{{Key: "$lte", Value: time.Now()}}}}
+	expired := bson.D{{Key: "expiresAt", Value: bson.D{{Key: "$lte", Value: time.Now()}}}}
 	for _, collection := range []string{"events", "deliveries", "history"} {
-		if _, err := a.database.Collection("orionjs.pulse."+collection).DeleteMany(context.Background(), over); err != nil {
+		if _, err := a.database.Collection("orionjs.pulse."+collection).DeleteMany(context.Background(), expired); err != nil {
 			a.t.Error(err)
 		}
 	}
 }
 
-func (a *actual) close() {
+func (a *realPlatform) close() {
 	a.group.Wait()
 	for _, eng := range a.engines {
 		if err := eng.Close(context.Background()); err != nil {

@@ -13,20 +13,20 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 )
 
-// collecting is a meter that collects whenever somebody registers or unregisters a callback. Like
-// OpenTelemetry's, it makes them wait until it has collected.
-type collecting struct {
+// eagerMeter collects whenever a callback is registered or unregistered. Like OpenTelemetry's
+// meter, it blocks the caller until the collection is done.
+type eagerMeter struct {
 	noop.Meter
 	noop.Registration
 	collect metric.Callback
 }
 
-func (c *collecting) RegisterCallback(f metric.Callback, _ ...metric.Observable) (metric.Registration, error) {
+func (c *eagerMeter) RegisterCallback(f metric.Callback, _ ...metric.Observable) (metric.Registration, error) {
 	c.collect = f
 	return c, c.Unregister()
 }
 
-func (c *collecting) Unregister() error {
+func (c *eagerMeter) Unregister() error {
 	collected := make(chan error, 1)
 	go func() { collected <- c.collect(context.Background(), noop.Observer{}) }()
 	select {
@@ -37,15 +37,15 @@ func (c *collecting) Unregister() error {
 	}
 }
 
-// curious has the meter collect with every line that is logged.
-type curious struct {
+// collectingLogHandler makes the meter collect for every logged line.
+type collectingLogHandler struct {
 	slog.Handler
 	t     *testing.T
-	meter *collecting
+	meter *eagerMeter
 }
 
-func (c curious) Enabled(context.Context, slog.Level) bool { return true }
-func (c curious) Handle(context.Context, slog.Record) error {
+func (c collectingLogHandler) Enabled(context.Context, slog.Level) bool { return true }
+func (c collectingLogHandler) Handle(context.Context, slog.Record) error {
 	if err := c.meter.Unregister(); err != nil {
 		c.t.Error(err)
 	}
@@ -53,9 +53,9 @@ func (c curious) Handle(context.Context, slog.Record) error {
 }
 
 func TestAnEngineStartsLogsAndClosesWhileItsMeterCollects(t *testing.T) {
-	meter := &collecting{}
+	meter := &eagerMeter{}
 	eng := open(t, database(t), engine.Options{
-		Meter: meter, Logger: slog.New(curious{slog.DiscardHandler, t, meter}), OnError: func(err error) { t.Error(err) },
+		Meter: meter, Logger: slog.New(collectingLogHandler{slog.DiscardHandler, t, meter}), OnError: func(err error) { t.Error(err) },
 	})
 	if err := eng.Close(t.Context()); err != nil {
 		t.Error(err)

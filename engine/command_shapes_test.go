@@ -12,27 +12,30 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
-// sent is of what the commands were made, without what differs from run to run. A condition that
-// one lacks may hurt only in a race that no run has; a limit or an index's order, after years.
-type sent map[string]bool
+// commandShapes is the set of commands sent, without the values that differ between runs. A missing
+// condition may matter only in a race that no run hits, and a missing limit or sort only after
+// years.
+type commandShapes map[string]bool
 
-func (s sent) listen(_ string, inner store.Store) store.Store { return listener{inner, s} }
-
-func (s sent) String() string { return strings.Join(slices.Sorted(maps.Keys(s)), "") }
-
-// listener is a store that notes what is sent.
-type listener struct {
-	store.Store
-	sent sent
+func (s commandShapes) record(_ string, inner store.Store) store.Store {
+	return shapeRecorder{inner, s}
 }
 
-func (l listener) Run(ctx context.Context, c store.Command) (store.Reply, error) {
-	l.sent.add(c)
+func (s commandShapes) String() string { return strings.Join(slices.Sorted(maps.Keys(s)), "") }
+
+// shapeRecorder is a Store that records the shape of each command.
+type shapeRecorder struct {
+	store.Store
+	commandShapes commandShapes
+}
+
+func (l shapeRecorder) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+	l.commandShapes.add(c)
 	return l.Store.Run(ctx, c)
 }
 
-func (s sent) add(c store.Command) {
-	part := func(name string, value any) { s[fmt.Sprintf("%s %s %s\n", c.Point, name, form("", value))] = true }
+func (s commandShapes) add(c store.Command) {
+	part := func(name string, value any) { s[fmt.Sprintf("%s %s %s\n", c.Point, name, shape("", value))] = true }
 	if c.Kind == store.Find || c.Kind == store.FindAndModify {
 		part("reads", bson.D{{Key: "fields", Value: c.Projection}, {Key: "sort", Value: c.Sort}, {Key: "limited", Value: c.Limit > 0}})
 	}
@@ -55,30 +58,31 @@ func (s sent) add(c store.Command) {
 	}
 }
 
-// form leaves constants as they are, and names the type of what differs.
-func form(key string, value any) string {
+// shape keeps constants, and replaces variable values with their type.
+func shape(key string, value any) string {
 	var parts []string
 	switch v := value.(type) {
 	case bson.D:
 		for _, field := range v {
 			name := field.Key
-			if strings.HasPrefix(name, "$") { // it says something of the field around it
+			if strings.HasPrefix(name, "$") { // an operator applies to the enclosing field
 				name = key
 			}
-			parts = append(parts, field.Key+": "+form(name, field.Value))
+			parts = append(parts, field.Key+": "+shape(name, field.Value))
 		}
 		return "{" + strings.Join(parts, ", ") + "}"
 	case []bson.D:
-		return form(key, list(v))
+		return shape(key, toArray(v))
 	case bson.A:
 		for _, element := range v {
-			if one := form(key, element); !slices.Contains(parts, one) {
+			if one := shape(key, element); !slices.Contains(parts, one) {
 				parts = append(parts, one)
 			}
 		}
 		return "[" + strings.Join(parts, ", ") + "]"
 	case string:
-		if names := []string{"topic", "consumerGroup", "name", "message"}; !strings.HasPrefix(v, "$") && (slices.Contains(names, key) || strings.ContainsAny(v, "0123456789")) {
+		if names := []string{"topic", "consumerGroup", "name", "message"}; !strings.HasPrefix(v, "$") &&
+			(slices.Contains(names, key) || strings.ContainsAny(v, "0123456789")) {
 			return "string"
 		}
 		return fmt.Sprintf("%q", v)
@@ -90,7 +94,7 @@ func form(key string, value any) string {
 	return strings.TrimPrefix(fmt.Sprintf("%T", value), "bson.")
 }
 
-func list(documents []bson.D) (all bson.A) {
+func toArray(documents []bson.D) (all bson.A) {
 	for _, d := range documents {
 		all = append(all, d)
 	}

@@ -18,14 +18,13 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// TestCloseEndsWhatHasSucceeded closes in the middle of a burst, in which workers leave the end of
-// a delivery to somebody else.
-func TestCloseEndsWhatHasSucceeded(t *testing.T) {
+// The engine closes mid-burst, while workers hand deliveries over for batched completion.
+func TestCloseCompletesSucceededDeliveries(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
-	meter, handled := &readings{sums: map[string]float64{}}, 0
+	meter, handled := &sumMeter{sums: map[string]float64{}}, 0
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: meter})
 		if err != nil {
@@ -52,25 +51,25 @@ func TestCloseEndsWhatHasSucceeded(t *testing.T) {
 	if handled < 150 || handled == 300 || ended != handled {
 		t.Errorf("%d of 300 events were handled, and %d deliveries ended", handled, ended)
 	}
-	if told := meter.sums["deliveries.ended success"]; told != float64(ended) {
-		t.Errorf("the meter was told of %v deliveries that ended, not %d", told, ended)
+	if recorded := meter.sums["deliveries.ended success"]; recorded != float64(ended) {
+		t.Errorf("the meter recorded %v ended deliveries, want %d", recorded, ended)
 	}
 }
 
-// TestTheFirstDeliveryEndsAtOnceAndTheNextTogether has events that take 1, 3 and 5 ms, and a server
-// that needs 3 ms to end a delivery.
-func TestTheFirstDeliveryEndsAtOnceAndTheNextTogether(t *testing.T) {
+// The handlers take 1, 3 and 5 ms, and the server takes 3 ms to complete a delivery.
+func TestFirstDeliveryCompletesAtOnceAndTheRestInABatch(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
 		slow := func() { _ = p.Sleep(ctx, 3*time.Millisecond) }
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: interrupted{p.Store(), protocol.DeliverySucceed, slow}})
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: hookStore{p.Store(), protocol.DeliverySucceed, slow}})
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true}, func(ctx context.Context, event engine.Event[int]) error {
-				return p.Sleep(ctx, time.Duration(event.Data)*time.Millisecond)
-			})
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true},
+				func(ctx context.Context, event engine.Event[int]) error {
+					return p.Sleep(ctx, time.Duration(event.Data)*time.Millisecond)
+				})
 		}
 		if err == nil {
 			_, err = orders.PublishAll(ctx, eng, []engine.Message[int]{{Data: 1}, {Data: 3}, {Data: 5}})
@@ -79,7 +78,8 @@ func TestTheFirstDeliveryEndsAtOnceAndTheNextTogether(t *testing.T) {
 	})
 	var ended []time.Duration
 	for _, event := range w.Run().Events {
-		if command, is := event.Data.(*journal.Command); is && event.Kind == journal.Issued && command.Point == string(protocol.DeliverySucceed) {
+		if command, is := event.Data.(*journal.Command); is && event.Kind == journal.Issued &&
+			command.Point == string(protocol.DeliverySucceed) {
 			ended = append(ended, event.Time)
 		}
 	}
@@ -88,16 +88,21 @@ func TestTheFirstDeliveryEndsAtOnceAndTheNextTogether(t *testing.T) {
 	}
 }
 
-// TestEachFailureToEndDeliveriesIsReported loses the first of several batches.
-func TestEachFailureToEndDeliveriesIsReported(t *testing.T) {
-	lost := faults.Fault{Kind: faults.LoseCall, Process: "process", Point: string(protocol.DeliverySucceed), Position: faults.Before, Occurrence: 2}
+// The first of several batches is lost.
+func TestFailedCompletionBatchIsReported(t *testing.T) {
+	lost := faults.Fault{
+		Kind: faults.LoseCall, Process: "process", Point: string(protocol.DeliverySucceed), Position: faults.Before,
+		Occurrence: 2,
+	}
 	w, err := sim.New(sim.Config{Limit: time.Minute, Plan: faults.Plan{Faults: []faults.Fault{lost}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	reported := 0
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", DiscoveryBatch: 2, Workers: 20, OnError: func(error) { reported++ }})
+		eng, err := p.Open(ctx, engine.Options{
+			ConsumerGroup: "billing", DiscoveryBatch: 2, Workers: 20, OnError: func(error) { reported++ },
+		})
 		if err == nil {
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true}, handle)
 		}
@@ -111,10 +116,10 @@ func TestEachFailureToEndDeliveriesIsReported(t *testing.T) {
 	}
 }
 
-// faster is a Store under which another process ends each delivery right before this one does.
-type faster struct{ store.Store }
+// completionRaceStore acts as if another process completed each delivery just before this one.
+type completionRaceStore struct{ store.Store }
 
-func (f faster) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+func (f completionRaceStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	if c.Point == protocol.DeliverySucceed || c.Point == protocol.DeliveryFail {
 		if reply, err := f.Store.Run(ctx, c); err != nil {
 			return reply, err
@@ -123,14 +128,16 @@ func (f faster) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	return f.Store.Run(ctx, c)
 }
 
-func TestAProcessCountsTheDeliveriesThatItHasEndedItself(t *testing.T) {
+func TestMeterCountsOnlyOwnCompletions(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
-		meter := &readings{sums: map[string]float64{}}
-		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: meter, Store: faster{p.Store()}})
+		meter := &sumMeter{sums: map[string]float64{}}
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: meter, Store: completionRaceStore{p.Store()}})
 		for _, unordered := range []bool{false, true} {
 			topic := engine.NewTopic[int](fmt.Sprint(unordered))
 			if err == nil {
-				_, err = topic.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: unordered, MaxRetries: engine.NoRetries}, func(_ context.Context, event engine.Event[int]) error {
+				_, err = topic.Subscribe(ctx, eng, engine.SubscribeOptions{
+					Unordered: unordered, MaxRetries: engine.NoRetries,
+				}, func(_ context.Context, event engine.Event[int]) error {
 					if event.Data == 0 {
 						return errors.New("declined")
 					}
@@ -144,7 +151,7 @@ func TestAProcessCountsTheDeliveriesThatItHasEndedItself(t *testing.T) {
 		err = errors.Join(err, p.Sleep(ctx, 10*time.Second))
 		want := map[string]float64{"events.published": 4, "attempts.duration success": 0, "attempts.duration handler_error": 0}
 		if err != nil || !maps.Equal(meter.sums, want) {
-			t.Errorf("told %v, want %v; %v", meter.sums, want, err)
+			t.Errorf("recorded %v, want %v; %v", meter.sums, want, err)
 		}
 	})
 }

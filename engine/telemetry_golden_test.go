@@ -20,10 +20,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// TestWhatOpenTelemetryGets compares all that its own SDK gets with a file: alarms and dashboards
-// are built on it. One event fails for good, one is passed on with its headers, and three are
-// published together.
-func TestWhatOpenTelemetryGets(t *testing.T) {
+// Alerts and dashboards depend on everything that the OpenTelemetry SDK receives. One event fails
+// permanently. Three are published in a batch, and forwarded with their headers.
+func TestTelemetryMatchesGolden(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -31,20 +30,21 @@ func TestWhatOpenTelemetryGets(t *testing.T) {
 	reader, spans := metric.NewManualReader(), tracetest.NewSpanRecorder()
 	meter := metric.NewMeterProvider(metric.WithReader(reader)).Meter("fencepost")
 	tracer := trace.NewTracerProvider(trace.WithSpanProcessor(spans)).Tracer("fencepost")
-	passed := engine.NewTopic[int]("passed on")
+	forwarded := engine.NewTopic[int]("passed on")
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: meter, Tracer: tracer})
 		if err == nil {
-			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{MaxRetries: engine.NoRetries}, func(ctx context.Context, event engine.Event[int]) error {
-				if event.Data == 1 {
-					return errors.New("declined")
-				}
-				_, err := passed.PublishAll(ctx, eng, []engine.Message[int]{{Data: event.Data, Headers: event.Headers}})
-				return err
-			})
+			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{MaxRetries: engine.NoRetries},
+				func(ctx context.Context, event engine.Event[int]) error {
+					if event.Data == 1 {
+						return errors.New("declined")
+					}
+					_, err := forwarded.PublishAll(ctx, eng, []engine.Message[int]{{Data: event.Data, Headers: event.Headers}})
+					return err
+				})
 		}
 		if err == nil {
-			_, err = passed.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true}, handle)
+			_, err = forwarded.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true}, handle)
 		}
 		if err == nil {
 			_, err = orders.Publish(ctx, eng, 1)
@@ -66,7 +66,8 @@ func describeMetrics(metrics metricdata.ResourceMetrics) (lines []string) {
 	for _, scope := range metrics.ScopeMetrics {
 		for _, one := range scope.Metrics {
 			add := func(attributes attribute.Set, value any) {
-				lines = append(lines, fmt.Sprintf("%s %s %s: %v", one.Name, one.Unit, attributes.Encoded(attribute.DefaultEncoder()), value))
+				lines = append(lines, fmt.Sprintf("%s %s %s: %v", one.Name, one.Unit,
+					attributes.Encoded(attribute.DefaultEncoder()), value))
 			}
 			switch data := one.Data.(type) {
 			case metricdata.Sum[int64]:
@@ -94,13 +95,14 @@ func describeSpans(spans []trace.ReadOnlySpan) (lines []string) {
 			}
 		}
 		attributes := attribute.NewSet(span.Attributes()...)
-		if id, has := attributes.Value("messaging.message.id"); has && len(id.AsString()) == 36 { // another in each run
+		if id, has := attributes.Value("messaging.message.id"); has && len(id.AsString()) == 36 { // differs in each run
 			attributes = attribute.NewSet(append(attributes.ToSlice(), attribute.String("messaging.message.id", "a UUID"))...)
 		}
 		if span.Parent().IsRemote() {
 			parent = "remote " + parent
 		}
-		lines = append(lines, fmt.Sprintf("%s (%v) under %s: %v, %s", span.Name(), span.SpanKind(), parent, span.Status(), attributes.Encoded(attribute.DefaultEncoder())))
+		lines = append(lines, fmt.Sprintf("%s (%v) under %s: %v, %s", span.Name(), span.SpanKind(), parent, span.Status(),
+			attributes.Encoded(attribute.DefaultEncoder())))
 	}
 	return lines
 }

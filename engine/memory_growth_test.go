@@ -12,9 +12,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// held counts the elements of all lists and maps that a value of the engine leads to. Seen are the
-// pointers that it has followed.
-func held(v reflect.Value, seen map[uintptr]bool) (n int) {
+// countElements counts the elements of all slices and maps reachable from an engine value. seen
+// holds the pointers already followed.
+func countElements(v reflect.Value, seen map[uintptr]bool) (n int) {
 	switch v.Kind() {
 	case reflect.Pointer:
 		inEngine := strings.HasSuffix(v.Type().Elem().PkgPath(), "fencepost/engine")
@@ -22,14 +22,14 @@ func held(v reflect.Value, seen map[uintptr]bool) (n int) {
 			return 0
 		}
 		seen[v.Pointer()] = true
-		return held(v.Elem(), seen)
+		return countElements(v.Elem(), seen)
 	case reflect.Struct:
 		for i := range v.NumField() {
-			n += held(v.Field(i), seen)
+			n += countElements(v.Field(i), seen)
 		}
 	case reflect.Slice, reflect.Array:
 		for i := range v.Len() {
-			n += 1 + held(v.Index(i), seen)
+			n += 1 + countElements(v.Index(i), seen)
 		}
 	case reflect.Map:
 		n = v.Len()
@@ -37,25 +37,26 @@ func held(v reflect.Value, seen map[uintptr]bool) (n int) {
 	return n
 }
 
-// TestAnEngineDoesNotGrow has an hour of steady load, with failures and a large publication, and
-// compares what the engine holds with what it held after ten minutes.
-func TestAnEngineDoesNotGrow(t *testing.T) {
+// The load is steady for an hour, with failures and one large batch. The engine's size at the end
+// is compared with its size after ten minutes.
+func TestEngineMemoryDoesNotGrow(t *testing.T) {
 	w, err := sim.New(sim.Config{Limit: 2 * time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}
-	var young, old int
+	var early, late int
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", HistoryRetention: time.Minute, ReconcileBatch: 2})
 		for _, unordered := range []bool{false, true} {
 			topic := engine.NewTopic[int](map[bool]string{false: "ordered", true: "unordered"}[unordered])
 			if err == nil {
-				_, err = topic.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: unordered, RetryDelay: time.Second}, func(_ context.Context, event engine.Event[int]) error {
-					if event.Attempt == 1 {
-						return errors.New("not yet")
-					}
-					return nil
-				})
+				_, err = topic.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: unordered, RetryDelay: time.Second},
+					func(_ context.Context, event engine.Event[int]) error {
+						if event.Attempt == 1 {
+							return errors.New("not yet")
+						}
+						return nil
+					})
 			}
 			p.Go("publisher", func() {
 				for n := 0; n < 60*6 && err == nil; n++ {
@@ -69,16 +70,16 @@ func TestAnEngineDoesNotGrow(t *testing.T) {
 		if err = errors.Join(err, p.Sleep(ctx, 10*time.Minute)); err != nil {
 			return err
 		}
-		young = held(reflect.ValueOf(eng), map[uintptr]bool{})
+		early = countElements(reflect.ValueOf(eng), map[uintptr]bool{})
 		if _, err := engine.NewTopic[int]("ordered").PublishAll(ctx, eng, make([]engine.Message[int], 500)); err != nil {
 			return err
 		}
 		err = p.Sleep(ctx, 50*time.Minute)
-		old = held(reflect.ValueOf(eng), map[uintptr]bool{})
+		late = countElements(reflect.ValueOf(eng), map[uintptr]bool{})
 		return err
 	})
 	w.Run()
-	if young == 0 || old == 0 || old > young+10 {
-		t.Errorf("the engine holds %d elements after 10 minutes, and %d after an hour", young, old)
+	if early == 0 || late == 0 || late > early+10 {
+		t.Errorf("the engine holds %d elements after 10 minutes, and %d after an hour", early, late)
 	}
 }
