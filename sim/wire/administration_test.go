@@ -18,7 +18,7 @@ func TestATailableCursorWaitsForDocuments(t *testing.T) {
 		c, writer := dial(t, server), dial(t, server)
 		find := d("find", "c", "tailable", true, "awaitData", true)
 		if id := c.ok(find).Lookup("cursor", "id").Int64(); id != 0 {
-			t.Error("a cursor on nothing stays open")
+			t.Error("a cursor on a missing collection stays open")
 		}
 		c.ok(d("create", "c", "capped", true, "size", 4096.0))
 		if id := c.ok(find).Lookup("cursor", "id").Int64(); id != 0 {
@@ -31,7 +31,8 @@ func TestATailableCursorWaitsForDocuments(t *testing.T) {
 			t.Fatalf("got %v", reply)
 		}
 		start := time.Now()
-		if reply := c.ok(d("getMore", id, "collection", "c", "maxTimeMS", int64(300))); batchLength(t, reply, "nextBatch") != 0 || time.Since(start) != 300*time.Millisecond {
+		reply = c.ok(d("getMore", id, "collection", "c", "maxTimeMS", int64(300)))
+		if batchLength(t, reply, "nextBatch") != 0 || time.Since(start) != 300*time.Millisecond {
 			t.Errorf("after %v: %v", time.Since(start), reply)
 		}
 		var written sync.WaitGroup
@@ -43,13 +44,14 @@ func TestATailableCursorWaitsForDocuments(t *testing.T) {
 			t.Errorf("got %v", reply)
 		}
 		written.Wait()
-		hasty := c.ok(d("find", "c", "tailable", true)).Lookup("cursor", "id").Int64()
+		noAwait := c.ok(d("find", "c", "tailable", true)).Lookup("cursor", "id").Int64()
 		start = time.Now()
-		if reply := c.ok(d("getMore", hasty, "collection", "c")); reply.Lookup("cursor", "id").Int64() != hasty || time.Since(start) != 0 {
+		if reply := c.ok(d("getMore", noAwait, "collection", "c")); reply.Lookup("cursor", "id").Int64() != noAwait ||
+			time.Since(start) != 0 {
 			t.Errorf("without awaitData, after %v: %v", time.Since(start), reply)
 		}
-		c.code(d("getMore", hasty, "collection", "c", "maxTimeMS", int64(1)), codeBadValue)
-		// Celery leaves out what there is already.
+		c.code(d("getMore", noAwait, "collection", "c", "maxTimeMS", int64(1)), codeBadValue)
+		// Celery skips the existing documents this way.
 		later := c.ok(d("find", "c", "tailable", true, "skip", int32(2))).Lookup("cursor", "id").Int64()
 		c.ok(d("insert", "c", "documents", bson.A{d("_id", int32(3))}))
 		if reply := c.ok(d("getMore", later, "collection", "c")); reply.Lookup("cursor", "nextBatch", "0", "_id").Int32() != 3 {
@@ -68,11 +70,12 @@ func TestATailableCursorWaitsForDocuments(t *testing.T) {
 func TestATransactionMayNotWriteToACappedCollection(t *testing.T) {
 	c := dial(t, newServer(t, mongosim.Options{}, nil))
 	c.ok(d("create", "c", "capped", true, "size", int32(4096)))
-	c.code(append(d("insert", "c", "documents", bson.A{one}), d("lsid", lsid(1), "txnNumber", int64(1), "autocommit", false, "startTransaction", true)...), codeNotInTransaction)
+	c.code(append(d("insert", "c", "documents", bson.A{one}),
+		d("lsid", lsid(1), "txnNumber", int64(1), "autocommit", false, "startTransaction", true)...), codeNotInTransaction)
 }
 
 // Sources: manual, "collStats", "dbStats" and "$collStats".
-func TestStatisticsCountWhatThereIs(t *testing.T) {
+func TestStatsCommandsReportCountsAndSizes(t *testing.T) {
 	c := dial(t, newServer(t, mongosim.Options{}, nil))
 	c.ok(d("insert", "c", "documents", bson.A{d("_id", int32(1), "a", "x"), d("_id", int32(2), "a", "y")})) // 23 bytes each
 	c.ok(d("createIndexes", "c", "indexes", bson.A{d("key", d("a", int32(1)), "name", "a", "background", true)}))
@@ -83,11 +86,14 @@ func TestStatisticsCountWhatThereIs(t *testing.T) {
 		t.Errorf("collStats: %v", stats)
 	}
 	all := c.ok(d("dbStats", int32(1)))
-	if all.Lookup("objects").Int64() != 2 || all.Lookup("views").Int64() != 1 || all.Lookup("collections").Int64() != 1 || all.Lookup("dataSize").Double() != 46 {
+	if all.Lookup("objects").Int64() != 2 || all.Lookup("views").Int64() != 1 ||
+		all.Lookup("collections").Int64() != 1 || all.Lookup("dataSize").Double() != 46 {
 		t.Errorf("dbStats: %v", all)
 	}
-	stage := c.ok(d("aggregate", "c", "cursor", d(), "pipeline", bson.A{d("$collStats", d("count", d(), "storageStats", d("scale", int32(2))))}))
-	if got := stage.Lookup("cursor", "firstBatch", "0"); got.Document().Lookup("count").Int32() != 2 || got.Document().Lookup("storageStats", "size").Int32() != 23 {
+	stage := c.ok(d("aggregate", "c", "cursor", d(),
+		"pipeline", bson.A{d("$collStats", d("count", d(), "storageStats", d("scale", int32(2))))}))
+	if got := stage.Lookup("cursor", "firstBatch", "0"); got.Document().Lookup("count").Int32() != 2 ||
+		got.Document().Lookup("storageStats", "size").Int32() != 23 {
 		t.Errorf("$collStats: %v", stage)
 	}
 	if n := c.ok(d("count", "v")).Lookup("n").Int32(); n != 2 {
@@ -101,7 +107,7 @@ func TestStatisticsCountWhatThereIs(t *testing.T) {
 	c.code(d("aggregate", "c", "cursor", d(), "pipeline", bson.A{d("$collStats", d("latencyStats", d()))}), codeNotImplemented)
 	// Source: manual, "listIndexes" of indexes that were built with background.
 	if index := c.ok(d("listIndexes", "c")).Lookup("cursor", "firstBatch", "1").Document(); !index.Lookup("background").Boolean() {
-		t.Errorf("the index forgot its background: %v", index)
+		t.Errorf("the index lost its background option: %v", index)
 	}
 }
 
@@ -116,7 +122,8 @@ func TestAnAggregationIsExplained(t *testing.T) {
 	c.ok(d("createIndexes", "c", "indexes", bson.A{d("key", d("n", int32(1)), "name", "n")}))
 	match, group := d("$match", d("n", int32(7))), d("$group", d("_id", "$n"))
 	whole := c.ok(d("explain", d("aggregate", "c", "cursor", d(), "pipeline", bson.A{match})))
-	if name := whole.Lookup("queryPlanner", "winningPlan", "inputStage", "indexName"); name.StringValue() != "n" || whole.Lookup("executionStats", "nReturned").Int32() != 1 {
+	if name := whole.Lookup("queryPlanner", "winningPlan", "inputStage", "indexName"); name.StringValue() != "n" ||
+		whole.Lookup("executionStats", "nReturned").Int32() != 1 {
 		t.Errorf("got %v", whole)
 	}
 	staged := c.ok(d("aggregate", "c", "explain", true, "pipeline", bson.A{match, group}))
@@ -147,13 +154,14 @@ func TestParametersCanBeSet(t *testing.T) {
 			t.Error("the document has not expired")
 		}
 		c.admin(d("setParameter", int32(1), "transactionLifetimeLimitSeconds", int32(5)))
-		if now := c.admin(d("getParameter", int32(1), "transactionLifetimeLimitSeconds", int32(1))).Lookup("transactionLifetimeLimitSeconds").Int32(); now != 5 {
+		parameters := c.admin(d("getParameter", int32(1), "transactionLifetimeLimitSeconds", int32(1)))
+		if now := parameters.Lookup("transactionLifetimeLimitSeconds").Int32(); now != 5 {
 			t.Errorf("it is %d", now)
 		}
-		within := d("lsid", lsid(1), "txnNumber", int64(1), "autocommit", false)
-		c.ok(append(d("insert", "c", "documents", bson.A{one}, "startTransaction", true), within...))
+		inTransaction := d("lsid", lsid(1), "txnNumber", int64(1), "autocommit", false)
+		c.ok(append(d("insert", "c", "documents", bson.A{one}, "startTransaction", true), inTransaction...))
 		time.Sleep(6 * time.Second)
-		c.code(append(d("insert", "c", "documents", bson.A{two}), within...), 251)
+		c.code(append(d("insert", "c", "documents", bson.A{two}), inTransaction...), 251)
 		for code, command := range map[int32]bson.D{
 			codeBadValue:       d("setParameter", int32(1), "ttlMonitorSleepSecs", int32(0)),
 			codeInvalidOptions: d("setParameter", int32(1)),
@@ -168,26 +176,26 @@ func TestParametersCanBeSet(t *testing.T) {
 }
 
 // Source: manual, "replSetGetConfig".
-func TestAReplicaSetTellsItsConfiguration(t *testing.T) {
+func TestReplSetGetConfigListsMembers(t *testing.T) {
 	c := dial(t, newServer(t, mongosim.Options{Name: "rs7"}, nil))
 	config := c.admin(d("replSetGetConfig", int32(1))).Lookup("config").Document()
 	if config.Lookup("_id").StringValue() != "rs7" || config.Lookup("members", "0", "host").StringValue() != "model.test:27017" {
 		t.Errorf("got %v", config)
 	}
-	alone := dial(t, newServer(t, mongosim.Options{Standalone: true}, nil))
-	if reply := alone.onAdmin(d("replSetGetConfig", int32(1))); reply.Lookup("code").Int32() != 76 {
+	standalone := dial(t, newServer(t, mongosim.Options{Standalone: true}, nil))
+	if reply := standalone.onAdmin(d("replSetGetConfig", int32(1))); reply.Lookup("code").Int32() != 76 {
 		t.Errorf("got %v", reply)
 	}
 }
 
-// onAdmin is call on the database admin.
+// onAdmin is like call, on the admin database.
 func (c *client) onAdmin(command bson.D) bson.Raw {
 	c.Helper()
 	c.send(encode(opMsg, flags(0), body(append(command, bson.E{Key: "$db", Value: "admin"}))))
 	return c.receive(headerSize + 5)
 }
 
-// admin is ok on the database admin.
+// admin is like ok, on the admin database.
 func (c *client) admin(command bson.D) bson.Raw {
 	c.Helper()
 	reply := c.onAdmin(command)

@@ -9,9 +9,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-// arguments reads the fields of a command, or of a document in it. A missing field reads as the
-// zero value. The first field of a wrong type sets err, which whoever used the values checks before
-// it acts on them.
+// arguments reads the fields of a command or of an embedded document. A missing field reads as the
+// zero value. The first type mismatch sets err, which callers check before they use the values.
 type arguments struct {
 	document bson.D
 	err      error
@@ -19,32 +18,30 @@ type arguments struct {
 
 // fieldSet says which fields a document may have.
 type fieldSet struct {
-	known []string // that are understood, or change nothing here
-	// that MongoDB understands and this server does not: refused unless they ask for nothing
-	unserved []string
+	known []string // implemented, or without effect here
+	// valid in MongoDB but not implemented: refused unless they have their default value
+	unsupported []string
 }
 
-// only refuses the document if it has other fields than these, or one twice. what names the
-// document. Source: the codes are those of MongoDB's parsers of commands,
-// src/mongo/idl/idl_parser.cpp.
-func (a *arguments) only(what string, fields fieldSet) error {
+// checkFields rejects unknown, unsupported and duplicate fields. what names the document in errors.
+// Source of the codes: src/mongo/idl/idl_parser.cpp.
+func (a *arguments) checkFields(what string, fields fieldSet) error {
 	for i, field := range a.document {
 		switch {
 		case has(a.document[:i], field.Key):
 			return refuse(codeDuplicateField, "BSON field '%s.%s' is a duplicate field", what, field.Key)
 		case slices.Contains(fields.known, field.Key):
-		case !slices.Contains(fields.unserved, field.Key):
+		case !slices.Contains(fields.unsupported, field.Key):
 			return refuse(codeUnknownField, "BSON field '%s.%s' is an unknown field.", what, field.Key)
-		case !asksForNothing(field):
+		case !hasDefaultValue(field):
 			return notImplemented("the field %q", field.Key)
 		}
 	}
 	return nil
 }
 
-// asksForNothing reports whether a field has the value that it has by default. The simple collation
-// is none.
-func asksForNothing(field bson.E) bool {
+// hasDefaultValue reports whether a field has its default value. The simple collation is a default.
+func hasDefaultValue(field bson.E) bool {
 	switch value := field.Value.(type) {
 	case nil:
 		return true
@@ -80,8 +77,8 @@ func (a *arguments) mismatch(key string, value any, wanted string) {
 
 func typeName(v any) string { return mongosim.TypeName(v) }
 
-// need refuses a document without the field.
-func (a *arguments) need(key string) {
+// require fails if the field is missing.
+func (a *arguments) require(key string) {
 	if !has(a.document, key) {
 		a.fail(refuse(codeMissingField, "BSON field '%s' is missing but a required field", key))
 	}
@@ -126,7 +123,7 @@ func (a *arguments) documents(key string) []bson.D {
 	return documents
 }
 
-// flag reads a boolean; as servers do, it takes numbers for one.
+// flag reads a boolean. Like MongoDB, it also accepts a number.
 func (a *arguments) flag(key string) bool {
 	if value, ok := a.value(key).(bool); ok {
 		return value
@@ -134,7 +131,7 @@ func (a *arguments) flag(key string) bool {
 	return a.number64(key) != 0
 }
 
-// number64 reads a whole number of whatever numeric type.
+// number64 reads an integer of any numeric type.
 func (a *arguments) number64(key string) int64 {
 	switch value := a.value(key).(type) {
 	case nil:
@@ -154,7 +151,6 @@ func (a *arguments) number64(key string) int64 {
 	return 0
 }
 
-// notNegative reads a number that says how many.
 func (a *arguments) notNegative(key string) int64 {
 	n := a.number64(key)
 	if n < 0 {
@@ -177,7 +173,7 @@ func (a *arguments) index(key string) (name string, keys bson.D) {
 	return "", nil
 }
 
-// pick returns those of the named fields that are given.
+// pick returns the named fields that are present.
 func (a *arguments) pick(keys ...string) (fields bson.D) {
 	for _, field := range a.document {
 		if slices.Contains(keys, field.Key) {

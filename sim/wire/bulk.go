@@ -33,10 +33,10 @@ func (r *request) bulkWrite() (bson.D, error) {
 		if err != nil {
 			return nil, err
 		}
-		if r.numbered && !r.transaction && q.Multi {
+		if r.hasTxnNumber && !r.transaction && q.Multi {
 			return nil, refuse(codeInvalidOptions, "Cannot use retryable writes with multi=true")
 		}
-		databases[i], q.Collection = split(namespace)
+		databases[i], q.Collection = splitNamespace(namespace)
 		requests[i] = q
 	}
 	if r.err != nil {
@@ -46,11 +46,11 @@ func (r *request) bulkWrite() (bson.D, error) {
 	for i, q := range requests {
 		r.between(i)
 		outcome, _, err := r.statement(i, databases[i], q)
-		answer, single := ofStatement(err)
+		serverErr, single := asStatementError(err)
 		if err != nil && !single {
 			return nil, err
 		}
-		b.add(i, q, outcome, answer, errorsOnly)
+		b.add(i, q, outcome, serverErr, errorsOnly)
 		if err != nil && (ordered || r.transaction) {
 			break
 		}
@@ -66,37 +66,40 @@ func (r *request) bulkWrite() (bson.D, error) {
 	), err
 }
 
-// parseOperation reads one operation and the namespace that it is on.
+// parseOperation parses one operation and returns its namespace.
 func parseOperation(operation bson.D, namespaces []string, let bson.D) (*mongosim.Request, string, error) {
 	if len(operation) == 0 {
 		return nil, "", refuse(codeFailedToParse, "an operation of bulkWrite is empty")
 	}
 	a := &arguments{document: operation}
 	kind := operation[0].Key
-	place := a.number64(kind)
-	if place < 0 || place >= int64(len(namespaces)) {
-		return nil, "", refuse(codeBadValue, "BulkWrite ops entry has an invalid nsInfo index: %d", place)
+	nsIndex := a.number64(kind)
+	if nsIndex < 0 || nsIndex >= int64(len(namespaces)) {
+		return nil, "", refuse(codeBadValue, "BulkWrite ops entry has an invalid nsInfo index: %d", nsIndex)
 	}
 	q := &mongosim.Request{Let: let}
 	var err error
 	switch kind {
 	case "insert":
-		err = a.only("bulkWrite.ops", fieldSet{known: []string{"insert", "document"}})
-		a.need("document")
+		err = a.checkFields("bulkWrite.ops", fieldSet{known: []string{"insert", "document"}})
+		a.require("document")
 		q.Kind, q.Documents = store.Insert, []bson.D{a.embedded("document")}
 	case "update":
-		err = a.only("bulkWrite.ops", fieldSet{
-			known:    []string{"update", "filter", "updateMods", "multi", "upsert", "hint", "arrayFilters", "sort", "upsertSupplied", "collation"},
-			unserved: []string{"constants"},
+		err = a.checkFields("bulkWrite.ops", fieldSet{
+			known: []string{
+				"update", "filter", "updateMods", "multi", "upsert", "hint",
+				"arrayFilters", "sort", "upsertSupplied", "collation",
+			},
+			unsupported: []string{"constants"},
 		})
-		a.need("filter")
+		a.require("filter")
 		q.Kind, q.Filter, q.Multi, q.Upsert = store.Update, a.embedded("filter"), a.flag("multi"), a.flag("upsert")
 		q.Sort, q.ArrayFilters = a.embedded("sort"), a.documents("arrayFilters")
 		q.Hint, q.HintKeys = a.index("hint")
-		q.Update, q.Pipeline = a.change("updateMods")
+		q.Update, q.Pipeline = a.updateSpec("updateMods")
 	case "delete":
-		err = a.only("bulkWrite.ops", fieldSet{known: []string{"delete", "filter", "multi", "hint", "collation"}})
-		a.need("filter")
+		err = a.checkFields("bulkWrite.ops", fieldSet{known: []string{"delete", "filter", "multi", "hint", "collation"}})
+		a.require("filter")
 		q.Kind, q.Filter, q.Multi = store.Delete, a.embedded("filter"), a.flag("multi")
 		q.Hint, q.HintKeys = a.index("hint")
 	default:
@@ -106,7 +109,7 @@ func parseOperation(operation bson.D, namespaces []string, let bson.D) (*mongosi
 	if err == nil {
 		err = a.err
 	}
-	return q, namespaces[place], err
+	return q, namespaces[nsIndex], err
 }
 
 func (b *bulk) add(index int, q *mongosim.Request, outcome mongosim.Outcome, failure *store.Error, errorsOnly bool) {

@@ -21,9 +21,10 @@ func (r *request) create() (bson.D, error) {
 			options = append(options, field)
 		}
 	}
-	// mongorestore says what every collection has: source: mongo-tools, mongorestore/metadata.go
+	// mongorestore sends idIndex for every collection. Source: mongo-tools,
+	// mongorestore/metadata.go.
 	if idIndex := r.embedded("idIndex"); r.err == nil && idIndex != nil {
-		if _, err := ParseIndex(idIndex); err != nil { // one with a collation
+		if _, err := ParseIndex(idIndex); err != nil { // for example, an unsupported collation
 			return nil, err
 		}
 	}
@@ -57,10 +58,10 @@ func (r *request) dropDatabase() (bson.D, error) {
 }
 
 func (r *request) renameCollection() (bson.D, error) {
-	r.need("to")
+	r.require("to")
 	from, to, dropTarget := r.collection(), r.text("to"), r.flag("dropTarget")
-	database, collection := split(from)
-	toDatabase, target := split(to)
+	database, collection := splitNamespace(from)
+	toDatabase, target := splitNamespace(to)
 	return bson.D{}, r.locked(func() error {
 		return r.model.Rename(r.caller(), database, collection, toDatabase, target, dropTarget)
 	})
@@ -97,16 +98,23 @@ func (r *request) listCollections() (bson.D, error) {
 			documents[i] = append(documents[i], bson.E{Key: "info", Value: bson.D{{Key: "readOnly", Value: true}}})
 			continue
 		}
-		documents[i] = append(documents[i], bson.E{Key: "info", Value: bson.D{{Key: "readOnly", Value: false}, {Key: "uuid", Value: uuids[i]}}},
-			bson.E{Key: "idIndex", Value: bson.D{{Key: "v", Value: int32(2)}, {Key: "key", Value: bson.D{{Key: "_id", Value: int32(1)}}}, {Key: "name", Value: "_id_"}}})
+		documents[i] = append(documents[i], bson.E{
+			Key: "info", Value: bson.D{{Key: "readOnly", Value: false}, {Key: "uuid", Value: uuids[i]}},
+		},
+			bson.E{
+				Key: "idIndex", Value: bson.D{
+					{Key: "v", Value: int32(2)}, {Key: "key", Value: bson.D{{Key: "_id", Value: int32(1)}}},
+					{Key: "name", Value: "_id_"},
+				},
+			})
 	}
 	return r.firstBatch(&cursor{namespace: r.database + ".$cmd.listCollections", rest: documents}, size, false)
 }
 
-// cursorBatch is the batch size of the field cursor.
+// cursorBatch reads cursor.batchSize.
 func (r *request) cursorBatch() int {
 	a := arguments{document: r.embedded("cursor")}
-	r.fail(a.only("cursor", fieldSet{known: []string{"batchSize"}}))
+	r.fail(a.checkFields("cursor", fieldSet{known: []string{"batchSize"}}))
 	size := a.batchSize(maxWriteBatchSize)
 	r.fail(a.err)
 	return size
@@ -141,7 +149,7 @@ func (r *request) listDatabases() (bson.D, error) {
 
 func (r *request) createIndexes() (bson.D, error) {
 	r.checkCreateAllowed()
-	r.need("indexes")
+	r.require("indexes")
 	// source: jstests/noPassthrough/commit_quorum_standalones.js
 	if _, given := find(r.document, "commitQuorum"); given && r.model.Standalone() {
 		return nil, refuse(codeBadValue, "Standalones can't specify commitQuorum")
@@ -180,20 +188,23 @@ var specialIndexOptions = []string{
 	"2dsphereIndexVersion",
 }
 
-// ParseIndex reads the specification of an index as createIndexes takes it and listIndexes gives
-// it.
+// ParseIndex parses an index specification in the format of createIndexes and listIndexes.
 func ParseIndex(specification bson.D) (store.Index, error) {
 	a := arguments{document: specification}
 	known := fieldSet{
-		known: []string{"key", "name", "unique", "sparse", "hidden", "expireAfterSeconds", "partialFilterExpression", "v", "background", "ns", "collation"},
-		unserved: []string{
+		known: []string{
+			"key", "name", "unique", "sparse", "hidden", "expireAfterSeconds",
+			"partialFilterExpression", "v", "background", "ns", "collation",
+		},
+		unsupported: []string{
 			"bits", "min", "max", "storageEngine", "prepareUnique", "clustered", "dropDups",
 		},
 	}
 	known.known = append(known.known, specialIndexOptions...)
-	if err := a.only("createIndexes.indexes", known); err != nil {
+	if err := a.checkFields("createIndexes.indexes", known); err != nil {
 		if store.HasCode(err, codeUnknownField) {
-			return store.Index{}, refuse(codeInvalidIndexOption, "Error in specification %s: %s", mongosim.Format(specification), err.Error())
+			return store.Index{}, refuse(codeInvalidIndexOption, "Error in specification %s: %s",
+				mongosim.Format(specification), err.Error())
 		}
 		return store.Index{}, err
 	}
@@ -205,13 +216,15 @@ func ParseIndex(specification bson.D) (store.Index, error) {
 	}
 	switch specified, _ := find(specification, "name"); specified {
 	case "":
-		return store.Index{}, refuse(codeCannotCreateIndex, "Error in specification %s :: caused by :: index name cannot be empty", mongosim.Format(specification))
-	case "*": // which means all of them when indexes are dropped
+		return store.Index{}, refuse(codeCannotCreateIndex,
+			"Error in specification %s :: caused by :: index name cannot be empty", mongosim.Format(specification))
+	case "*": // dropIndexes uses it for "all indexes"
 		return store.Index{}, refuse(codeBadValue, "The index name '*' is not valid.")
 	}
 	if has(specification, "v") {
 		if v := a.number64("v"); a.err == nil && v != 1 && v != 2 {
-			return store.Index{}, refuse(codeCannotCreateIndex, "Invalid index specification %s; cannot create an index with v=%d", mongosim.Format(specification), v)
+			return store.Index{}, refuse(codeCannotCreateIndex,
+				"Invalid index specification %s; cannot create an index with v=%d", mongosim.Format(specification), v)
 		}
 	}
 	index := store.Index{
@@ -247,7 +260,7 @@ func (r *request) listIndexes() (bson.D, error) {
 }
 
 func (r *request) dropIndexes() (bson.D, error) {
-	r.need("index")
+	r.require("index")
 	collection := r.collection()
 	var names []string
 	var keys bson.D
@@ -267,12 +280,12 @@ func (r *request) dropIndexes() (bson.D, error) {
 	default:
 		r.mismatch("dropIndexes.index", index, "string")
 	}
-	had := 0
+	before := 0
 	err := r.locked(func() (err error) {
-		had, err = r.model.DropIndexes(r.caller(), r.database, collection, names, keys)
+		before, err = r.model.DropIndexes(r.caller(), r.database, collection, names, keys)
 		return err
 	})
-	return bson.D{{Key: "nIndexesWas", Value: int32(had)}}, err
+	return bson.D{{Key: "nIndexesWas", Value: int32(before)}}, err
 }
 
 func (r *request) collMod() (bson.D, error) {
@@ -314,8 +327,8 @@ func (r *request) modification() (m mongosim.Modification, err error) {
 		return m, r.err
 	}
 	a := arguments{document: r.embedded("index")}
-	r.fail(a.only("collMod.index", fieldSet{
-		known: []string{"name", "keyPattern", "hidden", "expireAfterSeconds"}, unserved: []string{"unique", "prepareUnique"},
+	r.fail(a.checkFields("collMod.index", fieldSet{
+		known: []string{"name", "keyPattern", "hidden", "expireAfterSeconds"}, unsupported: []string{"unique", "prepareUnique"},
 	}))
 	m.IndexName, m.IndexKeys = a.text("name"), a.embedded("keyPattern")
 	if (m.IndexName == "") == (m.IndexKeys == nil) {
@@ -336,8 +349,9 @@ func (r *request) modification() (m mongosim.Modification, err error) {
 	return m, r.err
 }
 
-// searchIndex refuses as a server does that is not on Atlas.
+// searchIndex fails as it does on a server outside Atlas.
 func (r *request) searchIndex() (bson.D, error) {
-	return nil, refuse(codeSearchNotEnabled, "Using Atlas Search Database Commands and the $listSearchIndexes aggregation stage requires additional "+
-		"configuration. Please connect to Atlas or an AtlasCLI local deployment to enable. For more information on how to connect, see the manual.")
+	return nil, refuse(codeSearchNotEnabled, "Using Atlas Search Database Commands and the "+
+		"$listSearchIndexes aggregation stage requires additional configuration. Please connect to Atlas "+
+		"or an AtlasCLI local deployment to enable. For more information on how to connect, see the manual.")
 }

@@ -19,8 +19,8 @@ type Choices struct {
 	Interleave bool
 	// StopHalfway interrupts an updateMany or deleteMany after its first document (error 11601).
 	StopHalfway bool
-	// Possible, if set, is told of each choice that matters to the command, whether it was made or
-	// not. It must not call the server.
+	// Possible, if set, is called with each choice that would affect the command, selected or not.
+	// It must not call the server.
 	Possible func(Choice)
 }
 
@@ -36,27 +36,27 @@ const (
 )
 
 func (r *request) choices() Choices {
-	if around := r.connection.around; around != nil {
-		return around.Choices
+	if env := r.connection.env; env != nil {
+		return env.Choices
 	}
 	return Choices{SharedTime: true}
 }
 
-func (r *request) possible(choice Choice) {
-	if tell := r.choices().Possible; tell != nil {
-		tell(choice)
+func (r *request) reportChoice(choice Choice) {
+	if report := r.choices().Possible; report != nil {
+		report(choice)
 	}
 }
 
-// shortened is the size of a batch after the choices.
-func (r *request) shortened(size int, single bool) int {
+// chosenBatchSize applies Choices.ShortBatches to a batch size.
+func (r *request) chosenBatchSize(size int, single bool) int {
 	if r.choices().ShortBatches && !single {
 		return min(size, 1)
 	}
 	return size
 }
 
-// progress returns nil for a statement that is atomic and has a time of its own.
+// progress returns nil for a statement that is atomic and gets its own clusterTime.
 func (r *request) progress(q *mongosim.Request) *mongosim.Progress {
 	switch c := r.choices(); {
 	case r.transaction:
@@ -64,7 +64,7 @@ func (r *request) progress(q *mongosim.Request) *mongosim.Progress {
 		r.inserts = &mongosim.Progress{SharedTime: c.SharedTime}
 		return r.inserts
 	case r.name == "insert":
-		r.possible(SharedTime)
+		r.reportChoice(SharedTime)
 		return r.inserts
 	case q.Multi:
 		return &mongosim.Progress{SharedTime: c.SharedTime, Yield: c.Interleave || c.StopHalfway}
@@ -72,25 +72,25 @@ func (r *request) progress(q *mongosim.Request) *mongosim.Progress {
 	return nil
 }
 
-// yielding runs a write to its end, or to where the choices interrupt it.
-func (r *request) yielding(write func() error) error {
+// runYielding runs a write until it completes or Choices.StopHalfway interrupts it.
+func (r *request) runYielding(write func() error) error {
 	for {
 		if err := r.locked(write); !errors.Is(err, mongosim.ErrYield) {
 			return err
 		}
 		if r.choices().StopHalfway {
-			r.possible(StopHalfway)
-			return &wholeError{refuse(codeInterrupted, "operation was interrupted")}
+			r.reportChoice(StopHalfway)
+			return &commandError{refuse(codeInterrupted, "operation was interrupted")}
 		}
-		r.connection.around.Between()
+		r.connection.env.Between()
 	}
 }
 
-// wroteMany reports the choices of an updateMany or deleteMany that matched several documents.
-func (r *request) wroteMany(kind store.Kind) {
-	r.possible(Interleave)
-	r.possible(StopHalfway)
+// reportMultiWriteChoices reports the choices of an updateMany or deleteMany that matched several documents.
+func (r *request) reportMultiWriteChoices(kind store.Kind) {
+	r.reportChoice(Interleave)
+	r.reportChoice(StopHalfway)
 	if kind == store.Delete {
-		r.possible(SharedTime)
+		r.reportChoice(SharedTime)
 	}
 }

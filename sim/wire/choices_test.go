@@ -17,8 +17,8 @@ func choose(t *testing.T, link *Link, choices Choices, between func(), command s
 	}
 	var possible []Choice
 	choices.Possible = func(c Choice) { possible = append(possible, c) }
-	around := Surroundings{Wait: noWaiting, Between: between, Choices: choices}
-	reply, _, err := link.Answer(around, encode(opMsg, flags(0), body(d)))
+	env := Surroundings{Wait: noWaiting, Between: between, Choices: choices}
+	reply, _, err := link.Answer(env, encode(opMsg, flags(0), body(d)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,31 +7,31 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// command is what the server does for one command name.
+// command describes the handler of one command name.
 type command struct {
 	run func(*request) (bson.D, error)
-	// fields are those that run understands, or that change nothing here, apart from those that
-	// every command may have. unserved are those that MongoDB has beside them.
-	fields, unserved []string
-	retryable        bool // may carry a transaction number by itself
-	transaction      bool // may belong to a transaction
-	writes           bool // has a write concern
-	admin            bool // on the database admin only
+	// fields are implemented by run, or have no effect here; genericFields need not be listed.
+	// unsupported are the other fields that MongoDB accepts.
+	fields, unsupported []string
+	retryable           bool // may carry a txnNumber outside a transaction
+	transaction         bool // may belong to a transaction
+	writes              bool // has a write concern
+	admin               bool // runs only on the admin database
 }
 
-// generic are the fields that every command may have.
-var generic = []string{
+// genericFields are allowed in every command.
+var genericFields = []string{
 	"$db", "lsid", "txnNumber", "autocommit", "startTransaction", "$clusterTime", "$readPreference", "readConcern", "writeConcern",
 	"stmtId", "comment", "maxTimeMS", "apiVersion", "apiStrict", "apiDeprecationErrors",
 }
 
 func (c *command) fieldSet(name string) fieldSet {
-	return fieldSet{known: slices.Concat([]string{name}, generic, c.fields), unserved: c.unserved}
+	return fieldSet{known: slices.Concat([]string{name}, genericFields, c.fields), unsupported: c.unsupported}
 }
 
-// unservedCommands are those that MongoDB 8.0 has beside the ones here. Source: manual, "Database
-// Commands", without those of sharded clusters' routers and the internal ones.
-var unservedCommands = strings.Fields(`
+// unsupportedCommands are the MongoDB 8.0 commands that are not implemented. Source: manual,
+// "Database Commands", excluding mongos-only and internal commands.
+var unsupportedCommands = strings.Fields(`
 	mapReduce authenticate getnonce saslStart saslContinue
 	planCacheClear planCacheClearFilters planCacheListFilters planCacheSetFilter setQuerySettings removeQuerySettings
 	createUser dropAllUsersFromDatabase dropUser grantRolesToUser revokeRolesFromUser updateUser usersInfo
@@ -56,7 +56,7 @@ var unservedCommands = strings.Fields(`
 // isCommand reports whether MongoDB has the command.
 func isCommand(name string) bool {
 	_, served := commands[name]
-	return served || slices.Contains(unservedCommands, name)
+	return served || slices.Contains(unsupportedCommands, name)
 }
 
 var (
@@ -66,23 +66,24 @@ var (
 	}}
 	buildInfoCommand     = command{run: (*request).buildInfo}
 	findAndModifyCommand = command{run: (*request).findAndModify, retryable: true, transaction: true, writes: true, fields: []string{
-		"query", "sort", "update", "remove", "new", "upsert", "fields", "hint", "arrayFilters", "let", "bypassDocumentValidation", "collation",
+		"query", "sort", "update", "remove", "new", "upsert", "fields", "hint",
+		"arrayFilters", "let", "bypassDocumentValidation", "collation",
 	}}
 	collStatsCommand    = command{run: (*request).collectionStats, fields: []string{"scale"}}
 	dbStatsCommand      = command{run: (*request).databaseStats, fields: []string{"scale", "freeStorage"}}
 	killSessionsCommand = command{run: (*request).killAllSessions, fields: []string{}}
 )
 
-// commands are all commands there are, by the names that clients use.
+// commands maps each implemented command name to its handler.
 var commands map[string]command
 
-func init() { // the table refers to functions that refer to it
+func init() { // avoids an initialization cycle
 	commands = map[string]command{
 		"hello": helloCommand, "isMaster": helloCommand, "ismaster": helloCommand,
 		"buildInfo": buildInfoCommand, "buildinfo": buildInfoCommand,
-		"ping": {run: (*request).nothing},
-		// a success also for whoever has not logged in: manual, "logout"
-		"logout":             {run: (*request).nothing},
+		"ping": {run: (*request).noop},
+		// succeeds even without a login. Source: manual, "logout".
+		"logout":             {run: (*request).noop},
 		"connectionStatus":   {run: (*request).connectionStatus, fields: []string{"showPrivileges"}},
 		"whatsmyuri":         {run: (*request).whatsMyURI},
 		"serverStatus":       {run: (*request).serverStatus, fields: []string{"repl", "metrics", "locks"}},
@@ -92,16 +93,22 @@ func init() { // the table refers to functions that refer to it
 		"replSetGetStatus":   {run: (*request).replicaSetStatus, admin: true},
 		"replSetGetConfig":   {run: (*request).replicaSetConfig, admin: true, fields: []string{"commitmentStatus"}},
 		"replSetStepDown":    {run: (*request).replicaSetStepDown, admin: true, fields: []string{"force", "secondaryCatchUpPeriodSecs"}},
-		"replSetFreeze":      {run: (*request).nothing, admin: true},
+		"replSetFreeze":      {run: (*request).noop, admin: true},
 		"configureFailPoint": {run: (*request).configureFailPoint, admin: true, fields: []string{"mode", "data"}},
 		"currentOp":          {run: (*request).currentOp, admin: true, fields: []string{"$all", "$ownOps"}},
 		"killOp":             {run: (*request).killOp, admin: true, fields: []string{"op"}},
 
-		"startSession": {run: (*request).startSession}, "refreshSessions": {run: (*request).nothing},
+		"startSession": {run: (*request).startSession}, "refreshSessions": {run: (*request).noop},
 		"endSessions": {run: (*request).endSessions}, "killSessions": {run: (*request).endSessions},
 		"killAllSessions": killSessionsCommand, "killAllSessionsByPattern": killSessionsCommand,
-		"commitTransaction": {run: (*request).commitTransaction, admin: true, retryable: true, transaction: true, writes: true, fields: []string{"recoveryToken"}},
-		"abortTransaction":  {run: (*request).abortTransaction, admin: true, retryable: true, transaction: true, writes: true, fields: []string{"recoveryToken"}},
+		"commitTransaction": {
+			run: (*request).commitTransaction, admin: true, retryable: true, transaction: true,
+			writes: true, fields: []string{"recoveryToken"},
+		},
+		"abortTransaction": {
+			run: (*request).abortTransaction, admin: true, retryable: true, transaction: true,
+			writes: true, fields: []string{"recoveryToken"},
+		},
 
 		"insert": {run: (*request).insert, retryable: true, transaction: true, writes: true,
 			fields: []string{"documents", "ordered", "bypassDocumentValidation", "bypassEmptyTsReplacement"}},
@@ -116,7 +123,7 @@ func init() { // the table refers to functions that refer to it
 		"find": {run: (*request).find, transaction: true, fields: []string{
 			"filter", "sort", "limit", "skip", "projection", "hint", "batchSize", "singleBatch", "let",
 			"allowDiskUse", "noCursorTimeout", "allowPartialResults", "oplogReplay", "tailable", "awaitData", "collation",
-		}, unserved: []string{"min", "max", "returnKey", "showRecordId"}},
+		}, unsupported: []string{"min", "max", "returnKey", "showRecordId"}},
 		"aggregate": {run: (*request).aggregate, transaction: true, writes: true, fields: []string{
 			"pipeline", "cursor", "let", "hint", "allowDiskUse", "bypassDocumentValidation", "collation", "explain",
 		}},
@@ -129,7 +136,7 @@ func init() { // the table refers to functions that refer to it
 		"create": {run: (*request).create, transaction: true, writes: true, fields: []string{
 			"changeStreamPreAndPostImages", "idIndex", "viewOn", "pipeline", "capped", "size", "max", "collation",
 			"validator", "validationLevel", "validationAction",
-		}, unserved: []string{
+		}, unsupported: []string{
 			"timeseries", "expireAfterSeconds", "clusteredIndex",
 			"storageEngine", "indexOptionDefaults", "encryptedFields", "autoIndexId",
 		}},
@@ -138,16 +145,19 @@ func init() { // the table refers to functions that refer to it
 		"renameCollection": {run: (*request).renameCollection, admin: true, writes: true, fields: []string{"to", "dropTarget"}},
 		"collMod": {run: (*request).collMod, writes: true, fields: []string{
 			"index", "changeStreamPreAndPostImages", "validator", "validationLevel", "validationAction",
-		}, unserved: []string{
+		}, unsupported: []string{
 			"viewOn", "pipeline", "cappedSize", "cappedMax", "expireAfterSeconds", "timeseries",
 		}},
 		"collStats": collStatsCommand, "collstats": collStatsCommand,
 		"dbStats": dbStatsCommand, "dbstats": dbStatsCommand,
 		"listCollections": {run: (*request).listCollections, fields: []string{"filter", "nameOnly", "cursor", "authorizedCollections"}},
 		"listDatabases":   {run: (*request).listDatabases, admin: true, fields: []string{"filter", "nameOnly", "authorizedDatabases"}},
-		"createIndexes":   {run: (*request).createIndexes, transaction: true, writes: true, fields: []string{"ignoreUnknownIndexOptions", "indexes", "commitQuorum"}},
-		"dropIndexes":     {run: (*request).dropIndexes, writes: true, fields: []string{"index"}},
-		"listIndexes":     {run: (*request).listIndexes, fields: []string{"cursor", "includeBuildUUIDs"}},
+		"createIndexes": {
+			run: (*request).createIndexes, transaction: true, writes: true,
+			fields: []string{"ignoreUnknownIndexOptions", "indexes", "commitQuorum"},
+		},
+		"dropIndexes": {run: (*request).dropIndexes, writes: true, fields: []string{"index"}},
+		"listIndexes": {run: (*request).listIndexes, fields: []string{"cursor", "includeBuildUUIDs"}},
 
 		"createSearchIndexes": {run: (*request).searchIndex, fields: []string{"indexes"}},
 		"dropSearchIndex":     {run: (*request).searchIndex, fields: []string{"name", "id"}},

@@ -14,19 +14,19 @@ import (
 // writeConcern is how many members must have a write before it is acknowledged.
 type writeConcern struct {
 	given    bool
-	members  int64 // with majority false
+	members  int64 // used if majority is false
 	majority bool
-	unknown  string // a name that is no mode of the set
+	unknown  string // a mode name that the replica set does not define
 	timeout  time.Duration
 }
 
 // readConcern is what a read may see.
 type readConcern struct {
 	level    string
-	given    bool // the client has said it
+	given    bool // the client specified the level
 	snapshot bool
-	at       bson.Timestamp // of a snapshot
-	after    bson.Timestamp // the clock must have come to here
+	at       bson.Timestamp // atClusterTime of a snapshot
+	after    bson.Timestamp // afterClusterTime
 }
 
 func (r *request) readConcerns() {
@@ -43,7 +43,9 @@ func (r *request) readWriteConcern() {
 		return
 	}
 	a := arguments{document: r.embedded("writeConcern")}
-	if err := a.only("writeConcern", fieldSet{known: []string{"w", "j", "wtimeout", "wtimeoutMS", "fsync", "provenance"}}); err != nil {
+	if err := a.checkFields("writeConcern", fieldSet{known: []string{
+		"w", "j", "wtimeout", "wtimeoutMS", "fsync", "provenance",
+	}}); err != nil {
 		r.fail(err)
 	}
 	r.write.given = true
@@ -78,7 +80,9 @@ func (r *request) readReadConcern() {
 		return
 	}
 	a := arguments{document: r.embedded("readConcern")}
-	if err := a.only("readConcern", fieldSet{known: []string{"level", "afterClusterTime", "atClusterTime", "provenance"}}); err != nil {
+	if err := a.checkFields("readConcern", fieldSet{known: []string{
+		"level", "afterClusterTime", "atClusterTime", "provenance",
+	}}); err != nil {
 		r.fail(err)
 	}
 	if level := a.text("level"); level != "" {
@@ -88,7 +92,7 @@ func (r *request) readReadConcern() {
 		r.fail(refuse(codeBadValue, "Enumeration value '%s' for field 'readConcern.level' is not a valid value.", r.read.level))
 	}
 	if r.name == "getMore" {
-		return // its cursor reads as it was opened
+		return // the cursor keeps the read concern that it was opened with
 	}
 	r.checkReadLevel()
 	at, isAt := a.value("atClusterTime").(bson.Timestamp)
@@ -112,26 +116,29 @@ func (r *request) readReadConcern() {
 	}
 }
 
-// checkReadLevel refuses a level that the command cannot have: a transaction begins with one of
-// three, and a write outside of one has none, as it always sees the newest data. Source: manual,
-// "Read Concern", "Read Concern Support"; src/mongo/db/service_entry_point_shard_role.cpp.
+// checkReadLevel rejects a level that the command does not support. A transaction starts with
+// local, majority or snapshot. A write outside a transaction allows only local, as it always sees
+// the newest data. Source: manual, "Read Concern", "Read Concern Support";
+// src/mongo/db/service_entry_point_shard_role.cpp.
 func (r *request) checkReadLevel() {
 	level, writes := r.read.level, r.command.writes && r.name != "aggregate"
 	switch {
 	case r.transaction && has(r.document, "startTransaction") && !slices.Contains([]string{"local", "majority", "snapshot"}, level):
-		r.fail(refuse(codeInvalidOptions, "The readConcern level must be either 'local' (default), 'majority' or 'snapshot' in order to run in a transaction"))
+		r.fail(refuse(codeInvalidOptions, "The readConcern level must be either 'local' (default), 'majority' or 'snapshot' "+
+			"in order to run in a transaction"))
 	case !r.transaction && writes && level != "local":
-		r.fail(refuse(codeInvalidOptions, "Command %s does not support { readConcern: { level: \"%s\", provenance: \"clientSupplied\" } } :: caused by :: "+
-			"read concern not supported", r.name, level))
+		r.fail(refuse(codeInvalidOptions,
+			"Command %s does not support { readConcern: { level: \"%s\", provenance: \"clientSupplied\" } } :: caused by :: "+
+				"read concern not supported", r.name, level))
 	}
 }
 
-// snapshotWindow is how many seconds before the last write a snapshot can be of. The model could go
-// further back; MongoDB does not. Source: manual, minSnapshotHistoryWindowInSeconds.
+// snapshotWindow is the maximum age of a snapshot, in seconds before the last write. The limit is
+// MongoDB's; the model could go further back. Source: manual, minSnapshotHistoryWindowInSeconds.
 const snapshotWindow = 300
 
-// startSnapshot says which time a read outside of a transaction sees: what a majority has then, so
-// that no rollback takes it back. Source: manual, "Read Concern "snapshot"".
+// startSnapshot sets the timestamp of a snapshot read outside a transaction. It defaults to the
+// majority commit point, which no rollback can undo. Source: manual, "Read Concern "snapshot"".
 func (r *request) startSnapshot(at bson.Timestamp, given bool) {
 	if r.model.Version().Before(mongosim.V50) { // source: manual, "Read Concern "snapshot""
 		r.fail(refuse(codeInvalidOptions, "readConcern level 'snapshot' is only valid in multi-statement transactions"))
@@ -153,7 +160,7 @@ func (r *request) startSnapshot(at bson.Timestamp, given bool) {
 	}
 }
 
-// awaitClusterTime waits until the server has what the client has seen elsewhere.
+// awaitClusterTime waits until the member has replicated up to afterClusterTime.
 func (r *request) awaitClusterTime() error {
 	if r.read.after.IsZero() {
 		return nil
@@ -161,13 +168,13 @@ func (r *request) awaitClusterTime() error {
 	for {
 		r.mu.Lock()
 		last, now, changed := r.model.LastWrite(), r.model.ClusterTime(), r.changed
-		alone := r.model.IsPrimary()
+		isPrimary := r.model.IsPrimary()
 		r.mu.Unlock()
 		switch {
 		case r.read.after.After(now):
 			return refuse(codeInvalidOptions, "readConcern afterClusterTime value must not be greater than the current clusterTime. "+
 				"Requested clusterTime: %v; current clusterTime: %v", r.read.after, now)
-		case alone || !r.read.after.After(last):
+		case isPrimary || !r.read.after.After(last):
 			return nil
 		}
 		if err := r.wait(changed); err != nil {
@@ -176,26 +183,28 @@ func (r *request) awaitClusterTime() error {
 	}
 }
 
-// concernError waits until as many members as the client wants have the write, and says what is
-// wrong if that does not come to be. A fail point can say it instead.
-func (r *request) concernError(reply bson.D, struck *failPoint) bson.D {
-	if struck != nil && struck.concern != nil {
-		return struck.concern
+// awaitWriteConcern waits until the write concern is satisfied, and otherwise returns the
+// writeConcernError. A fail point can supply that error instead.
+func (r *request) awaitWriteConcern(reply bson.D, fired *failPoint) bson.D {
+	if fired != nil && fired.concern != nil {
+		return fired.concern
 	}
-	if r.command == nil || !r.command.writes || r.model.Standalone() || r.transaction && r.name != "commitTransaction" && r.name != "abortTransaction" {
+	if r.command == nil || !r.command.writes || r.model.Standalone() ||
+		r.transaction && r.name != "commitTransaction" && r.name != "abortTransaction" {
 		return nil
 	}
 	if r.write.unknown != "" {
-		return concernProblem(codeUnknownWriteConcern, "No write concern mode named '"+r.write.unknown+"' found in replica set configuration")
+		return concernErrorDocument(codeUnknownWriteConcern,
+			"No write concern mode named '"+r.write.unknown+"' found in replica set configuration")
 	}
 	members := 1
 	if set := r.model.Set(); set != nil {
 		members = len(set.Members())
 	}
 	if r.write.members > int64(members) {
-		return concernProblem(codeUnsatisfiable, "Not enough data-bearing nodes")
+		return concernErrorDocument(codeUnsatisfiable, "Not enough data-bearing nodes")
 	}
-	// Most aggregations only read, and wait for nobody. Source:
+	// Commands that failed and aggregations do not wait unless they wrote. Source:
 	// src/mongo/db/service_entry_point_mongod.cpp, waitForWriteConcern.
 	if (has(reply, "code") || r.name == "aggregate") && !r.wrote {
 		return nil
@@ -203,48 +212,47 @@ func (r *request) concernError(reply bson.D, struck *failPoint) bson.D {
 	until := r.clock().Add(r.write.timeout)
 	for {
 		r.mu.Lock()
-		if !r.located {
-			r.length, r.changes, r.located = r.model.OplogLen(), r.model.StateChanges(), true
+		if !r.observed {
+			r.oplogLen, r.initialStateChanges, r.observed = r.model.OplogLen(), r.model.StateChanges(), true
 		}
-		done := r.model.MajorityCommitted(r.length)
+		done := r.model.MajorityCommitted(r.oplogLen)
 		if !r.write.majority {
-			done = r.model.Replicated(r.length) >= int(r.write.members)
+			done = r.model.Replicated(r.oplogLen) >= int(r.write.members)
 		}
-		// After a change of role the entry may have been rolled back, and others may stand in its
-		// place.
-		still, changed := r.model.IsPrimary() && r.model.StateChanges() == r.changes, r.changed
+		// After a role change the entry may have been rolled back and its oplog position reused.
+		stillPrimary, changed := r.model.IsPrimary() && r.model.StateChanges() == r.initialStateChanges, r.changed
 		r.mu.Unlock()
-		if !still {
-			return concernProblem(189, "Primary stepped down while waiting for replication")
+		if !stillPrimary {
+			return concernErrorDocument(189, "Primary stepped down while waiting for replication")
 		}
 		if done {
 			return nil
 		}
-		patience := time.Duration(-1)
+		timeout := time.Duration(-1)
 		if r.write.timeout > 0 {
-			patience = max(0, until.Sub(r.clock()))
+			timeout = max(0, until.Sub(r.clock()))
 		}
-		timedOut, err := r.await(changed, patience, nil)
+		timedOut, err := r.await(changed, timeout, nil)
 		switch {
 		case err != nil:
-			return concernProblem(codeInterruptedAtShutdown, "interrupted at shutdown")
+			return concernErrorDocument(codeInterruptedAtShutdown, "interrupted at shutdown")
 		case timedOut:
-			problem := concernProblem(codeWriteConcernFailed, "waiting for replication timed out")
+			problem := concernErrorDocument(codeWriteConcernFailed, "waiting for replication timed out")
 			return append(problem, bson.E{Key: "errInfo", Value: bson.D{{Key: "wtimeout", Value: true}}})
 		}
 	}
 }
 
-func concernProblem(code int32, message string) bson.D {
-	answer := refuse(code, "%s", message)
+func concernErrorDocument(code int32, message string) bson.D {
+	serverErr := refuse(code, "%s", message)
 	return bson.D{
-		{Key: "code", Value: code}, {Key: "codeName", Value: answer.CodeName}, {Key: "errmsg", Value: message},
+		{Key: "code", Value: code}, {Key: "codeName", Value: serverErr.CodeName}, {Key: "errmsg", Value: message},
 	}
 }
 
-// checkReadPreference refuses a mode that there is not. Source: manual, "Read Preference"; the code
-// is that of an enumeration's parser (BadValue), which src/mongo/client/read_preference.cpp uses;
-// it was FailedToParse in old servers.
+// checkReadPreference rejects an unknown mode. The code is BadValue, from the enumeration parser in
+// src/mongo/client/read_preference.cpp; old servers used FailedToParse. Source: manual, "Read
+// Preference".
 func (r *request) checkReadPreference() error {
 	if !has(r.document, "$readPreference") {
 		return r.err
@@ -266,9 +274,10 @@ func (r *request) checkReadPreference() error {
 
 var readModes = []string{"primary", "primaryPreferred", "secondary", "secondaryPreferred", "nearest"}
 
-// isBehind reports whether a secondary that lags answers. With primaryPreferred the primary does.
-func (r *request) isBehind() bool {
-	if r.connection.around == nil || r.connection.around.Secondary == nil || r.transaction || !r.secondaryOK() {
+// readsLaggingSecondary reports whether a lagging secondary serves the read. With primaryPreferred
+// the primary serves it.
+func (r *request) readsLaggingSecondary() bool {
+	if r.connection.env == nil || r.connection.env.Secondary == nil || r.transaction || !r.secondaryOK() {
 		return false
 	}
 	if r.name == "aggregate" {
@@ -282,7 +291,7 @@ func (r *request) isBehind() bool {
 	return mode != "primaryPreferred"
 }
 
-// secondaryOK reports whether the client lets a member answer that is not primary.
+// secondaryOK reports whether the read preference allows a secondary.
 func (r *request) secondaryOK() bool {
 	mode, _ := find(r.embedded("$readPreference"), "mode")
 	return mode != nil && mode != "primary"

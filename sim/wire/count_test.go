@@ -9,7 +9,7 @@ import (
 )
 
 // Source: manual, "Sparse Indexes", "Sparse Index On A Collection Cannot Return Complete Results".
-func TestACountThatHintsASparseIndexCountsWhatIsInIt(t *testing.T) {
+func TestCountWithSparseHintCountsIndexedDocuments(t *testing.T) {
 	c := dial(t, newServer(t, mongosim.Options{}, nil))
 	c.ok(d("insert", "c", "documents", bson.A{d("_id", 1, "x", 1), d("_id", 2)}))
 	c.ok(d("createIndexes", "c", "indexes", bson.A{d("key", d("x", 1), "name", "x_1", "sparse", true)}))

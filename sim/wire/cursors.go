@@ -12,47 +12,46 @@ import (
 const (
 	maxDocumentSize   = 16 * 1024 * 1024
 	maxWriteBatchSize = 100_000
-	// maxReplySize is what a document may grow to on its way, as one with others in it. Source:
+	// maxReplySize is the size limit of internal documents, which may wrap user documents. Source:
 	// BSONObjMaxInternalSize in src/mongo/bson/util/builder.h.
 	maxReplySize = maxDocumentSize + 16*1024
 )
 
 const (
-	// firstBatch is how many documents a find answers unless the client asks for another number.
-	// Source: the manual's "Cursor Batches".
+	// firstBatch is the default size of a find's first batch. Source: manual, "Cursor Batches".
 	firstBatch = 101
 	// maxBatchBytes bounds a batch, since it must fit into a reply.
 	maxBatchBytes = maxDocumentSize
-	// defaultAwait is how long a getMore on a change stream waits for changes unless the client
-	// says. Source: the manual's "getMore", maxTimeMS.
+	// defaultAwait is how long a getMore on a change stream waits by default. Source: manual,
+	// "getMore", maxTimeMS.
 	defaultAwait = time.Second
 )
 
 // cursor is what a client has not fetched yet: the rest of a find, or a change stream. It lasts
 // until it is exhausted or killed; unlike a server, this one does not close idle cursors.
 type cursor struct {
-	node      *node // that has it: no other member knows of it
+	node      *node // the owner; other members do not know the cursor
 	namespace string
 	rest      []bson.D
-	scan      *mongosim.Cursor // that finds what comes after rest, or nil
+	scan      *mongosim.Cursor // produces the documents after rest, or nil
 	short     bool             // opened with Choices.ShortBatches
-	of        *mongosim.Handle // the collection without which there is no rest, or nil
+	handle    *mongosim.Handle // the collection whose drop or rename kills the cursor, or nil
 	stream    Events
-	failure   error // that the stream ended with, after the events that have been sent
-	awaited   int   // commands that wait for events of it
+	failure   error // the stream's error, deferred until earlier events were sent
+	waiters   int   // commands waiting for its events
 	tail      bool  // a tailable cursor, whose events are documents
-	hasty     bool  // a tailable cursor that does not wait
+	noAwait   bool  // tailable without awaitData
 }
 
-// keep gives a cursor an id. The caller holds the lock.
-func (r *request) keep(c *cursor) int64 {
+// registerCursor stores a cursor and returns its new id. The caller holds the lock.
+func (r *request) registerCursor(c *cursor) int64 {
 	r.lastCursor++
 	c.node = r.connection.node
 	r.cursors[r.lastCursor] = c
 	return r.lastCursor
 }
 
-// cursor returns the cursor that this member knows by the id, or nil. The caller holds the lock.
+// cursor returns this member's cursor with the id, or nil. The caller holds the lock.
 func (r *request) cursor(id int64) *cursor {
 	if c := r.cursors[id]; c != nil && c.node == r.connection.node {
 		return c
@@ -60,8 +59,8 @@ func (r *request) cursor(id int64) *cursor {
 	return nil
 }
 
-// forget ends a cursor. The caller holds the lock.
-func (s *Server) forget(id int64) {
+// closeCursor closes and unregisters a cursor. The caller holds the lock.
+func (s *Server) closeCursor(id int64) {
 	if stream, ok := s.cursors[id].stream.(interface{ Close() }); ok {
 		stream.Close()
 	}
@@ -69,24 +68,23 @@ func (s *Server) forget(id int64) {
 }
 
 // batchSize is the number of documents that the client asked for.
-func (a *arguments) batchSize(byDefault int) int {
+func (a *arguments) batchSize(defaultSize int) int {
 	if !has(a.document, "batchSize") {
-		return byDefault
+		return defaultSize
 	}
 	return int(a.notNegative("batchSize"))
 }
 
-// tooLarge refuses to send a document of so many bytes, which a pipeline or a change stream has
-// made.
+// tooLarge is the error for an oversized document produced by a pipeline or change stream.
 func tooLarge(length int) error {
 	return refuse(codeTooLarge, "PlanExecutor error during aggregation :: caused by :: BSONObj size: %d (0x%X) is invalid. "+
 		"Size must be between 0 and %d(16MB)", length, length, maxReplySize)
 }
 
-// take cuts a batch of at most size documents and maxBatchBytes bytes off the documents. The first
-// one is taken whatever its size, unless no server could send it: a pipeline can make larger
-// documents than can be stored.
-func take(documents []bson.D, size int) (batch bson.A, rest []bson.D, err error) {
+// takeBatch splits off a batch of at most size documents and maxBatchBytes bytes. The first
+// document is exempt from the byte limit, but fails above maxReplySize: a pipeline can produce
+// larger documents than can be stored.
+func takeBatch(documents []bson.D, size int) (batch bson.A, rest []bson.D, err error) {
 	batch = bson.A{}
 	bytes := 0
 	for i, document := range documents {
@@ -115,7 +113,7 @@ func (r *request) cursorReply(id int64, namespace, batchName string, batch bson.
 }
 
 func (r *request) getMore() (bson.D, error) {
-	r.need("collection")
+	r.require("collection")
 	id := r.number64("getMore")
 	namespace := r.database + "." + r.text("collection")
 	size := r.batchSize(0)
@@ -136,26 +134,25 @@ func (r *request) getMore() (bson.D, error) {
 			return reply, err
 		}
 		if last {
-			r.leave(waitsFor)
+			r.removeWaiter(waitsFor)
 			return reply, nil
 		}
 		last, err = r.await(changed, max(0, until.Sub(r.clock())), waitsFor.stream)
-		r.leave(waitsFor)
+		r.removeWaiter(waitsFor)
 		if err != nil {
 			return nil, err
 		}
 	}
 }
 
-// leave says that the command does not wait any more for events of the cursor.
-func (r *request) leave(c *cursor) {
+func (r *request) removeWaiter(c *cursor) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c.awaited--
+	c.waiters--
 }
 
-// nextBatch answers one batch without waiting. If it is empty, although the cursor may have more
-// after changed is closed, it returns the cursor, which the caller is to leave.
+// nextBatch returns one batch without waiting. If the batch is empty but more may arrive once
+// changed is closed, it also returns the cursor, and the caller must call removeWaiter.
 func (r *request) nextBatch(id int64, namespace string, size int) (reply bson.D, waitsFor *cursor, changed <-chan struct{}, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -164,19 +161,20 @@ func (r *request) nextBatch(id int64, namespace string, size int) (reply bson.D,
 	case c == nil:
 		return nil, nil, nil, refuse(codeCursorNotFound, "cursor id %d not found", id)
 	case c.namespace != namespace:
-		return nil, nil, nil, refuse(codeUnauthorized, "Requested getMore on namespace '%s', but cursor belongs to a different namespace %s",
+		return nil, nil, nil, refuse(codeUnauthorized,
+			"Requested getMore on namespace '%s', but cursor belongs to a different namespace %s",
 			namespace, c.namespace)
-	case (c.stream == nil || c.hasty) && r.number64("maxTimeMS") > 0: // it says how long to wait for more, for which alone a change stream is good here
+	case (c.stream == nil || c.noAwait) && r.number64("maxTimeMS") > 0: // valid only with awaitData
 		return nil, nil, nil, refuse(codeBadValue, "cannot set maxTimeMS on getMore command for a non-awaitData cursor")
 	}
 	if err := r.planKilled(c); err != nil {
-		r.forget(id)
+		r.closeCursor(id)
 		return nil, nil, nil, err
 	}
 	if c.stream == nil {
 		batch, err := r.fetch(c, size)
 		if err != nil {
-			r.forget(id)
+			r.closeCursor(id)
 			return nil, nil, nil, err
 		}
 		if c.exhausted() {
@@ -187,15 +185,15 @@ func (r *request) nextBatch(id int64, namespace string, size int) (reply bson.D,
 	}
 	batch, ended, err := c.events(size)
 	if err != nil || ended {
-		r.forget(id)
+		r.closeCursor(id)
 		id = 0
 	}
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	if len(batch) == 0 && !ended && !c.hasty {
+	if len(batch) == 0 && !ended && !c.noAwait {
 		waitsFor = c
-		c.awaited++
+		c.waiters++
 	}
 	return r.cursorReply(id, namespace, "nextBatch", batch, c.stream.Token()), waitsFor, r.changed, nil
 }
@@ -214,17 +212,17 @@ func (r *request) fetch(c *cursor, size int) (batch bson.A, err error) {
 			return nil, err
 		}
 	}
-	batch, c.rest, err = take(c.rest, size)
+	batch, c.rest, err = takeBatch(c.rest, size)
 	return batch, err
 }
 
-// planKilled says why nothing more can be read of the cursor's collection: it was dropped, or has
-// another name now. Source: src/mongo/db/exec/requires_collection_stage.cpp.
+// planKilled returns an error if the cursor's collection was dropped or renamed. Source:
+// src/mongo/db/exec/requires_collection_stage.cpp.
 func (r *request) planKilled(c *cursor) error {
-	if c.of == nil {
+	if c.handle == nil {
 		return nil
 	}
-	switch now := r.model.Namespace(c.of); now {
+	switch now := r.model.Namespace(c.handle); now {
 	case c.namespace:
 		return nil
 	case "":
@@ -235,7 +233,7 @@ func (r *request) planKilled(c *cursor) error {
 }
 
 func (r *request) killCursors() (bson.D, error) {
-	r.need("cursors")
+	r.require("cursors")
 	ids := r.array("cursors")
 	if r.err == nil && len(ids) == 0 {
 		r.fail(refuse(codeBadValue, "Must specify at least one cursor id in: %s", mongosim.Format(r.document)))
@@ -243,7 +241,7 @@ func (r *request) killCursors() (bson.D, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
-	killed, unknown, awaited := bson.A{}, bson.A{}, 0
+	killed, unknown, waiters := bson.A{}, bson.A{}, 0
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, element := range ids {
@@ -253,13 +251,13 @@ func (r *request) killCursors() (bson.D, error) {
 			unknown = append(unknown, element)
 			continue
 		}
-		awaited += c.awaited
-		r.forget(id)
+		waiters += c.waiters
+		r.closeCursor(id)
 		killed = append(killed, element)
 	}
-	if awaited > 0 {
-		// a getMore must see that its cursor is gone; in a simulated world, nobody else is to be
-		// woken by housekeeping
+	if waiters > 0 {
+		// A waiting getMore must see that its cursor is gone. Without one, do not wake: in a
+		// simulation, cleanup must not schedule unrelated commands.
 		r.wake()
 	}
 	return bson.D{

@@ -19,12 +19,12 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-// The same random operations on the model directly, and through the official driver and this
-// server, must have the same results: what lies between is then only a way of saying things. Where
-// the environment names a MongoDB, it must agree as well.
+// Random operations must give the same results on the model directly as through the official driver
+// and this server, which shows that the wire layer only translates. If the environment names a real
+// MongoDB, it must agree too.
 
-// operation is one request in both languages. A find without a sort is not drawn, since its order
-// is nobody's promise.
+// operation is one request that can run on the model or the driver. Finds always have a sort, since
+// the order is otherwise unspecified.
 type operation struct {
 	request  mongosim.Request
 	pipeline []bson.D // an aggregation instead
@@ -32,13 +32,14 @@ type operation struct {
 }
 
 func (o operation) String() string {
-	return fmt.Sprintf("%s %v sort %v update %v%v filters %v multi %v upsert %v remove %v documents %v pipeline %v distinct %q", o.request.Kind,
+	return fmt.Sprintf("%s %v sort %v update %v%v filters %v multi %v upsert %v remove %v "+
+		"documents %v pipeline %v distinct %q", o.request.Kind,
 		o.request.Filter, o.request.Sort, o.request.Update, o.request.Pipeline, o.request.ArrayFilters, o.request.Multi, o.request.Upsert,
 		o.request.Remove, o.request.Documents, o.pipeline, o.distinct)
 }
 
-// answer is what an operation comes to, as far as both sides can say it.
-type answer struct {
+// opResult is the part of an operation's result that both sides report.
+type opResult struct {
 	Documents                   []bson.D
 	Values                      bson.A
 	Matched, Modified, Inserted int64
@@ -49,7 +50,8 @@ type answer struct {
 var (
 	smallInt = rapid.Custom(func(t *rapid.T) any { return rapid.Int32Range(0, 4).Draw(t, "number") })
 	value    = rapid.OneOf(smallInt, smallInt, rapid.SampledFrom([]any{
-		nil, "a", "b", 1.5, int64(2), true, bson.DateTime(1000), d("k", int32(1)), bson.A{}, bson.A{int32(1), int32(2)}, bson.A{d("k", int32(1)), d("k", int32(2))},
+		nil, "a", "b", 1.5, int64(2), true, bson.DateTime(1000), d("k", int32(1)), bson.A{},
+		bson.A{int32(1), int32(2)}, bson.A{d("k", int32(1)), d("k", int32(2))},
 	}))
 	field = rapid.SampledFrom([]string{"x", "y", "l", "x.k", "l.k"})
 	top   = rapid.SampledFrom([]string{"x", "y", "l"})
@@ -92,7 +94,7 @@ var change = rapid.Custom(func(t *rapid.T) bson.D {
 	return d("$set", d(field.Draw(t, "field"), value.Draw(t, "to")))
 })
 
-var drawn = rapid.Custom(func(t *rapid.T) operation {
+var randomOperation = rapid.Custom(func(t *rapid.T) operation {
 	request := mongosim.Request{Command: store.Command{Collection: "c"}}
 	switch rapid.IntRange(0, 9).Draw(t, "kind") {
 	case 0, 1:
@@ -122,7 +124,8 @@ var drawn = rapid.Custom(func(t *rapid.T) operation {
 	case 7:
 		return operation{request: request, pipeline: []bson.D{
 			d("$match", condition.Draw(t, "filter")), d("$sort", d("_id", int32(1))),
-			d("$group", d("_id", "$"+top.Draw(t, "by"), "n", d("$sum", int32(1)), "ids", d("$push", "$_id"))), d("$sort", d("ids", int32(1))),
+			d("$group", d("_id", "$"+top.Draw(t, "by"), "n", d("$sum", int32(1)), "ids", d("$push", "$_id"))),
+			d("$sort", d("ids", int32(1))),
 		}}
 	case 8:
 		request.Filter = condition.Draw(t, "filter")
@@ -135,8 +138,7 @@ var drawn = rapid.Custom(func(t *rapid.T) operation {
 	return operation{request: request}
 })
 
-// directly runs the operation on a model.
-func (o operation) directly(model *mongosim.Server, now time.Time) (a answer) {
+func (o operation) runOnModel(model *mongosim.Server, now time.Time) (a opResult) {
 	caller := mongosim.Caller{Now: now}
 	request := o.request
 	var err error
@@ -163,15 +165,15 @@ func (o operation) directly(model *mongosim.Server, now time.Time) (a answer) {
 		}
 	}
 	if a.Code != 0 && request.Kind != store.Insert {
-		a = answer{Code: a.Code} // drivers do not say what was done before
+		a = opResult{Code: a.Code} // drivers do not report partial progress
 	}
 	return a
 }
 
 func codeOf(err error) int32 {
-	var own *store.Error
-	if errors.As(err, &own) {
-		return own.Code
+	var storeErr *store.Error
+	if errors.As(err, &storeErr) {
+		return storeErr.Code
 	}
 	var write mongo.WriteException
 	if errors.As(err, &write) && len(write.WriteErrors) > 0 {
@@ -191,8 +193,7 @@ func codeOf(err error) int32 {
 	return 0
 }
 
-// through runs the operation through a driver.
-func (o operation) through(ctx context.Context, collection *mongo.Collection) (a answer) {
+func (o operation) runOnDriver(ctx context.Context, collection *mongo.Collection) (a opResult) {
 	q := o.request
 	var err error
 	switch {
@@ -204,16 +205,16 @@ func (o operation) through(ctx context.Context, collection *mongo.Collection) (a
 			err = found.Decode(&a.Values)
 		}
 	default:
-		a, err = throughKind(ctx, collection, q)
+		a, err = runCRUDOnDriver(ctx, collection, q)
 	}
 	a.Code = codeOf(err)
 	if a.Code != 0 && q.Kind != store.Insert {
-		a = answer{Code: a.Code}
+		a = opResult{Code: a.Code}
 	}
 	return a
 }
 
-func throughKind(ctx context.Context, collection *mongo.Collection, q mongosim.Request) (a answer, err error) {
+func runCRUDOnDriver(ctx context.Context, collection *mongo.Collection, q mongosim.Request) (a opResult, err error) {
 	switch q.Kind {
 	case store.Insert:
 		inserted, failure := collection.InsertMany(ctx, q.Documents, options.InsertMany().SetOrdered(!q.Unordered))
@@ -245,14 +246,15 @@ func throughKind(ctx context.Context, collection *mongo.Collection, q mongosim.R
 			a.Matched = deleted.DeletedCount
 		}
 	case store.FindAndModify:
-		a.Documents, err = modified(ctx, collection, q)
+		a.Documents, err = findAndModifyOnDriver(ctx, collection, q)
 	case store.Find:
-		a.Documents, err = all(ctx)(collection.Find(ctx, q.Filter, options.Find().SetSort(q.Sort).SetLimit(q.Limit).SetSkip(q.Skip).SetBatchSize(2)))
+		a.Documents, err = all(ctx)(collection.Find(ctx, q.Filter,
+			options.Find().SetSort(q.Sort).SetLimit(q.Limit).SetSkip(q.Skip).SetBatchSize(2)))
 	}
 	return a, err
 }
 
-func modified(ctx context.Context, collection *mongo.Collection, q mongosim.Request) ([]bson.D, error) {
+func findAndModifyOnDriver(ctx context.Context, collection *mongo.Collection, q mongosim.Request) ([]bson.D, error) {
 	var found *mongo.SingleResult
 	if q.Remove {
 		found = collection.FindOneAndDelete(ctx, q.Filter, options.FindOneAndDelete().SetSort(q.Sort))
@@ -282,8 +284,8 @@ func all(ctx context.Context) func(*mongo.Cursor, error) ([]bson.D, error) {
 	}
 }
 
-// canonical makes answers comparable: their BSON.
-func (a answer) canonical(t interface{ Fatal(...any) }) []byte {
+// canonical encodes the result as BSON for comparison.
+func (a opResult) canonical(t interface{ Fatal(...any) }) []byte {
 	if len(a.Documents) == 0 {
 		a.Documents = nil
 	}
@@ -297,23 +299,26 @@ func (a answer) canonical(t interface{ Fatal(...any) }) []byte {
 	return out
 }
 
-func TestTheDriverThroughTheWireDoesWhatTheModelDoes(t *testing.T) {
+func TestDriverOverWireMatchesModel(t *testing.T) {
 	now := time.Date(2024, 5, 1, 12, 0, 0, 0, time.UTC)
-	server := NewServer(Options{Model: mongosim.New(mongosim.Options{Seed: 5}), Now: func() time.Time { return now }, Report: func(err error) { t.Error(err) }})
+	server := NewServer(Options{
+		Model: mongosim.New(mongosim.Options{Seed: 5}), Now: func() time.Time { return now },
+		Report: func(err error) { t.Error(err) },
+	})
 	t.Cleanup(server.Close)
 	client := connectDriver(t, options.Client().SetDialer(server.Dialer()).SetHosts([]string{"model.test:27017"}))
 	compareRandomly(t, client, func() mongosim.Options { return mongosim.Options{Seed: 5} }, now)
 }
 
-// A MongoDB finds documents without a sort in the order of their insertion, as the model with the
-// seed zero does.
-func TestMongoDBDoesWhatTheModelDoes(t *testing.T) {
-	compareRandomly(t, connectDriver(t, options.Client().ApplyURI(container.URI(t))), func() mongosim.Options { return mongosim.Options{} }, time.Now())
+// MongoDB returns unsorted results in insertion order, as the model does with seed zero.
+func TestMongoDBMatchesModel(t *testing.T) {
+	compareRandomly(t, connectDriver(t, options.Client().ApplyURI(container.URI(t))),
+		func() mongosim.Options { return mongosim.Options{} }, time.Now())
 }
 
-func connectDriver(t *testing.T, how *options.ClientOptions) *mongo.Client {
+func connectDriver(t *testing.T, opts *options.ClientOptions) *mongo.Client {
 	t.Helper()
-	client, err := mongo.Connect(how.SetServerSelectionTimeout(10 * time.Second))
+	client, err := mongo.Connect(opts.SetServerSelectionTimeout(10 * time.Second))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -325,37 +330,39 @@ func connectDriver(t *testing.T, how *options.ClientOptions) *mongo.Client {
 	return client
 }
 
-func compareRandomly(t *testing.T, client *mongo.Client, how func() mongosim.Options, now time.Time) {
+func compareRandomly(t *testing.T, client *mongo.Client, opts func() mongosim.Options, now time.Time) {
 	ctx := t.Context()
 	database := client.Database("d")
 	rapid.Check(t, func(rt *rapid.T) {
 		if err := database.Drop(ctx); err != nil {
 			rt.Fatal(err)
 		}
-		model, collection := mongosim.New(how()), database.Collection("c")
+		model, collection := mongosim.New(opts()), database.Collection("c")
 		if rapid.Bool().Draw(rt, "unique x") {
 			index := store.Index{Name: "x_1", Keys: d("x", int32(1)), Unique: true}
-			if _, err := model.Run(now, "d", store.Command{Kind: store.CreateIndexes, Collection: "c", Indexes: []store.Index{index}}); err != nil {
+			if _, err := model.Run(now, "d", store.Command{Kind: store.CreateIndexes,
+				Collection: "c", Indexes: []store.Index{index}}); err != nil {
 				rt.Fatal(err)
 			}
-			if _, err := collection.Indexes().CreateOne(ctx, mongo.IndexModel{Keys: index.Keys, Options: options.Index().SetUnique(true)}); err != nil {
+			if _, err := collection.Indexes().CreateOne(ctx,
+				mongo.IndexModel{Keys: index.Keys, Options: options.Index().SetUnique(true)}); err != nil {
 				rt.Fatal(err)
 			}
 		}
-		for _, o := range rapid.SliceOfN(drawn, 1, 25).Draw(rt, "operations") {
-			direct, driven := o.directly(model, now), o.through(ctx, collection)
+		for _, o := range rapid.SliceOfN(randomOperation, 1, 25).Draw(rt, "operations") {
+			direct, driven := o.runOnModel(model, now), o.runOnDriver(ctx, collection)
 			if !bytes.Equal(direct.canonical(rt), driven.canonical(rt)) {
 				rt.Fatalf("%v\ndirectly: %+v\nthrough the driver: %+v", o, direct, driven)
 			}
 		}
-		left, err := all(ctx)(collection.Find(ctx, bson.D{}, options.Find().SetSort(d("_id", int32(1)))))
+		got, err := all(ctx)(collection.Find(ctx, bson.D{}, options.Find().SetSort(d("_id", int32(1)))))
 		if err != nil {
 			rt.Fatal(err)
 		}
 		want := slices.Clone(model.Documents("d", "c"))
 		slices.SortFunc(want, func(a, b bson.D) int { return int(a[0].Value.(int32) - b[0].Value.(int32)) })
-		if !bytes.Equal(answer{Documents: left}.canonical(rt), answer{Documents: want}.canonical(rt)) {
-			rt.Fatalf("at the end there are %v, through the driver %v", want, left)
+		if !bytes.Equal(opResult{Documents: got}.canonical(rt), opResult{Documents: want}.canonical(rt)) {
+			rt.Fatalf("at the end there are %v, through the driver %v", want, got)
 		}
 	})
 }

@@ -51,48 +51,48 @@ const (
 	codeNotARetryableWrite    = 50768
 )
 
-// ownNames are the names of codes that only a server with clients answers with. The others have
-// theirs from the model.
-var ownNames = map[int32]string{
+// wireCodeNames names the codes that only the wire layer returns. The model names the others.
+var wireCodeNames = map[int32]string{
 	codeNoSuchKey: "NoSuchKey", codeQueryPlanKilled: "QueryPlanKilled", codeTooLarge: "BSONObjectTooLarge",
-	codeDuplicateField: "IDLDuplicateField", codeMissingField: "IDLFailedToParse", codeUnknownField: "IDLUnknownField", codeSearchNotEnabled: "SearchNotEnabled",
+	codeDuplicateField: "IDLDuplicateField", codeMissingField: "IDLFailedToParse",
+	codeUnknownField: "IDLUnknownField", codeSearchNotEnabled: "SearchNotEnabled",
 }
 
 func refuse(code int32, format string, args ...any) *store.Error {
 	refusal := mongosim.Refuse(code, format, args...)
-	if name, own := ownNames[code]; own {
+	if name, ok := wireCodeNames[code]; ok {
 		refusal.CodeName = name
 	}
 	return refusal
 }
 
-// notImplemented refuses what MongoDB would do and this server does not.
+// notImplemented is the error for a MongoDB feature that this server lacks.
 func notImplemented(format string, args ...any) *store.Error {
 	return refuse(codeNotImplemented, "sim/wire does not serve "+format, args...)
 }
 
 func asServerError(err error) *store.Error {
-	var answer *store.Error
-	if !errors.As(err, &answer) {
-		answer = refuse(codeInternalError, "%v", err)
+	var serverErr *store.Error
+	if !errors.As(err, &serverErr) {
+		serverErr = refuse(codeInternalError, "%v", err)
 	}
-	return answer
+	return serverErr
 }
 
 // errorReply is the reply to a command that failed as a whole.
 func errorReply(err error) bson.D {
-	answer := asServerError(err)
-	reply := append(bson.D{{Key: "ok", Value: 0.0}}, errorFields(answer)...)
-	return append(reply, bson.E{Key: "codeName", Value: answer.CodeName})
+	serverErr := asServerError(err)
+	reply := append(bson.D{{Key: "ok", Value: 0.0}}, errorFields(serverErr)...)
+	return append(reply, bson.E{Key: "codeName", Value: serverErr.CodeName})
 }
 
-// errorFields are what the error of a command and that of a single document have in common.
-func errorFields(answer *store.Error) bson.D {
-	fields := bson.D{{Key: "errmsg", Value: answer.Message}, {Key: "code", Value: answer.Code}}
-	if answer.KeyPattern != nil {
-		fields = append(fields, bson.E{Key: "keyPattern", Value: answer.KeyPattern}, bson.E{Key: "keyValue", Value: answer.KeyValue})
+// errorFields returns the fields shared by command errors and write errors.
+func errorFields(serverErr *store.Error) bson.D {
+	fields := bson.D{{Key: "errmsg", Value: serverErr.Message}, {Key: "code", Value: serverErr.Code}}
+	if serverErr.KeyPattern != nil {
+		fields = append(fields, bson.E{Key: "keyPattern", Value: serverErr.KeyPattern}, bson.E{Key: "keyValue", Value: serverErr.KeyValue})
 	}
-	if invalid, ok := errors.AsType[*mongosim.ValidationError](answer.Cause); ok {
+	if invalid, ok := errors.AsType[*mongosim.ValidationError](serverErr.Cause); ok {
 		fields = append(fields, bson.E{Key: "errInfo", Value: invalid.Info})
 	}
 	return fields
@@ -109,24 +109,26 @@ const (
 // Classes of codes. Source: the categories in src/mongo/base/error_codes.yml.
 var (
 	retriable = []int32{6, 7, 89, 91, 134, 189, 262, 358, 384, 402, 406, 407, 412, 9001, 10107, 11600, 11602, 13435, 13436}
-	// conflicts are the errors that another try of the whole transaction can be without.
-	conflicts = []int32{24, 112, 150, 239, 246, 249, 250, 267, 272, 13388}
-	resumable = []int32{
+	// transientCodes are errors that retrying the whole transaction may avoid.
+	transientCodes = []int32{24, 112, 150, 239, 246, 249, 250, 267, 272, 13388}
+	resumable      = []int32{
 		6, 7, 63, 89, 91, 133, 134, 150, 189, 234, 262, 9001, 10107, 11600, 11602, 13388, 13435, 13436,
 	}
 	unresumable = []int32{280, 286}
-	// roles are the errors of a server that is not what the client takes it for.
-	roles = []int32{91, 189, 10107, 11600, 11602, 13435, 13436}
+	// stateChangeCodes mean that the member is shutting down or lacks the role that the client
+	// expects.
+	stateChangeCodes = []int32{91, 189, 10107, 11600, 11602, 13435, 13436}
 )
 
-// labels are what a server would put on an error with the code. Source:
+// labels returns the error labels that MongoDB attaches to the code. Source:
 // src/mongo/db/error_labels.cpp.
 func (r *request) labels(code int32) (labels []string) {
 	ends := r.name == "commitTransaction" || r.name == "abortTransaction"
-	if r.transaction && (slices.Contains(conflicts, code) || code == codeNoSuchTransaction || !ends && slices.Contains(retriable, code)) {
+	if r.transaction && (slices.Contains(transientCodes, code) || code == codeNoSuchTransaction ||
+		!ends && slices.Contains(retriable, code)) {
 		labels = append(labels, labelTransient)
 	}
-	if r.retries() && slices.Contains(retriable, code) {
+	if r.isRetryable() && slices.Contains(retriable, code) {
 		labels = append(labels, labelRetryable)
 
 	}
@@ -139,45 +141,46 @@ func (r *request) labels(code int32) (labels []string) {
 	return labels
 }
 
-// retries reports whether the client may send the command a second time.
-func (r *request) retries() bool {
-	return r.numbered && (!r.transaction || r.name == "commitTransaction" || r.name == "abortTransaction")
+// isRetryable reports whether the driver may retry the command.
+func (r *request) isRetryable() bool {
+	return r.hasTxnNumber && (!r.transaction || r.name == "commitTransaction" || r.name == "abortTransaction")
 }
 
-// complete adds to a reply, or to an error, what all replies have.
-func (r *request) complete(reply bson.D, err error, struck *failPoint) bson.D {
+// complete turns a result or error into a full reply: ok, write concern error, labels and cluster
+// time.
+func (r *request) complete(reply bson.D, err error, fired *failPoint) bson.D {
 	var labels []string
 	if err != nil {
-		answer := asServerError(err)
-		if answer.Code == codeNegative && struck == nil && !r.model.Version().Before(mongosim.V80) {
-			answer = refuse(codeBadValue, "%s", answer.Message)
+		serverErr := asServerError(err)
+		if serverErr.Code == codeNegative && fired == nil && !r.model.Version().Before(mongosim.V80) {
+			serverErr = refuse(codeBadValue, "%s", serverErr.Message)
 		}
-		reply = errorReply(answer)
-		if struck != nil && struck.name == "failCommand" {
-			r.stream = false // it strikes before the server knows what the command is about
+		reply = errorReply(serverErr)
+		if fired != nil && fired.name == "failCommand" {
+			r.stream = false // failCommand fires before the server parses the command
 		}
-		for _, label := range slices.Concat(answer.Labels, r.labels(answer.Code)) {
+		for _, label := range slices.Concat(serverErr.Labels, r.labels(serverErr.Code)) {
 			if !slices.Contains(labels, label) {
 				labels = append(labels, label)
 			}
 		}
-		if slices.Contains(roles, answer.Code) && struck == nil {
+		if slices.Contains(stateChangeCodes, serverErr.Code) && fired == nil {
 			reply = append(reply, bson.E{Key: "topologyVersion", Value: r.topologyVersion()})
 		}
 	} else {
 		reply = append(reply, bson.E{Key: "ok", Value: 1.0})
 	}
-	if concern := r.concernError(reply, struck); concern != nil {
+	if concern := r.awaitWriteConcern(reply, fired); concern != nil {
 		reply = append(slices.DeleteFunc(slices.Clone(reply), func(e bson.E) bool { return e.Key == "writeConcernError" }),
 			bson.E{Key: "writeConcernError", Value: concern})
 		if code, ok := find(concern, "code"); ok && err == nil {
-			if n, ok := code.(int32); ok && slices.Contains(retriable, n) && r.retries() {
+			if n, ok := code.(int32); ok && slices.Contains(retriable, n) && r.isRetryable() {
 				labels = append(labels, labelRetryable)
 			}
 		}
 	}
-	if struck != nil && struck.labels != nil {
-		labels = struck.labels
+	if fired != nil && fired.labels != nil {
+		labels = fired.labels
 	}
 	if len(labels) > 0 {
 		list := bson.A{}
@@ -186,12 +189,12 @@ func (r *request) complete(reply bson.D, err error, struck *failPoint) bson.D {
 		}
 		reply = append(reply, bson.E{Key: "errorLabels", Value: list})
 	}
-	return append(reply, r.gossip()...)
+	return append(reply, r.clusterTimeFields()...)
 }
 
-// gossip are the times that replies of a replica set's members carry. Source: the drivers'
-// specification "Causal Consistency" and the manual's "hello".
-func (r *request) gossip() bson.D {
+// clusterTimeFields returns the $clusterTime and operationTime of a replica set member's reply.
+// Source: driver specification "Causal Consistency"; manual, "hello".
+func (r *request) clusterTimeFields() bson.D {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := r.model.ClusterTime()
@@ -211,7 +214,7 @@ func (r *request) gossip() bson.D {
 	return bson.D{
 		{Key: "$clusterTime", Value: bson.D{
 			{Key: "clusterTime", Value: now},
-			// of a server without keys, as one that was started without authentication sends it
+			// the dummy signature of a server started without authentication
 			{Key: "signature", Value: bson.D{
 				{Key: "hash", Value: bson.Binary{Data: make([]byte, 20)}}, {Key: "keyId", Value: int64(0)},
 			}},

@@ -9,7 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-// explain tells how a command would find its documents. Source: manual, "Explain Results".
+// explain returns a command's query plan. Source: manual, "Explain Results".
 func (r *request) explain() (bson.D, error) {
 	inner := arguments{document: r.embedded(r.name)}
 	verbosity := r.text("verbosity")
@@ -23,7 +23,7 @@ func (r *request) plan(inner arguments, verbosity string) (bson.D, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
-	q, err := explained(&inner)
+	q, err := parseExplainTarget(&inner)
 	if err != nil {
 		return nil, err
 	}
@@ -38,15 +38,17 @@ func (r *request) plan(inner arguments, verbosity string) (bson.D, error) {
 		return nil, err
 	}
 	found := bson.D{{Key: "queryPlanner", Value: bson.D{
-		{Key: "namespace", Value: r.database + "." + q.Collection}, {Key: "winningPlan", Value: winner(plan)}, {Key: "rejectedPlans", Value: bson.A{}},
+		{Key: "namespace", Value: r.database + "." + q.Collection}, {Key: "winningPlan", Value: winningPlan(plan)},
+		{Key: "rejectedPlans", Value: bson.A{}},
 	}}}
 	if verbosity != "queryPlanner" {
 		found = append(found, bson.E{Key: "executionStats", Value: bson.D{
-			{Key: "executionSuccess", Value: true}, {Key: "nReturned", Value: int32(plan.Returned)}, {Key: "executionTimeMillis", Value: int32(0)},
+			{Key: "executionSuccess", Value: true}, {Key: "nReturned", Value: int32(plan.Returned)},
+			{Key: "executionTimeMillis", Value: int32(0)},
 			{Key: "totalKeysExamined", Value: int32(plan.KeysExamined)}, {Key: "totalDocsExamined", Value: int32(plan.DocsExamined)},
 		}})
 	}
-	if len(q.Pipeline) > 0 { // what the query leaves to an aggregation
+	if len(q.Pipeline) > 0 { // stages that were not pushed down
 		stages := bson.A{bson.D{{Key: "$cursor", Value: found}}}
 		for _, stage := range q.Pipeline {
 			stages = append(stages, stage)
@@ -55,12 +57,13 @@ func (r *request) plan(inner arguments, verbosity string) (bson.D, error) {
 	}
 	return slices.Concat(bson.D{{Key: "explainVersion", Value: "1"}}, found, bson.D{
 		{Key: "command", Value: inner.document},
-		{Key: "serverInfo", Value: bson.D{{Key: "host", Value: r.connection.address}, {Key: "version", Value: r.release()}}},
+		{Key: "serverInfo", Value: bson.D{{Key: "host", Value: r.connection.address}, {Key: "version", Value: r.versionString()}}},
 	}), nil
 }
 
-// leading makes a query of the stages with which a pipeline begins, and leaves the others in it.
-func leading(q *mongosim.Request, pipeline []bson.D) {
+// pushDownStages moves leading $match and $sort stages into the query, and leaves the rest in
+// q.Pipeline.
+func pushDownStages(q *mongosim.Request, pipeline []bson.D) {
 	filters := bson.A{}
 	for len(pipeline) > 0 && len(pipeline[0]) == 1 && pipeline[0][0].Key == "$match" {
 		filters, pipeline = append(filters, pipeline[0][0].Value), pipeline[1:]
@@ -76,8 +79,8 @@ func leading(q *mongosim.Request, pipeline []bson.D) {
 	q.Pipeline = pipeline
 }
 
-// explained reads the part of a command that says what it looks for.
-func explained(inner *arguments) (*mongosim.Request, error) {
+// parseExplainTarget extracts the query from the command being explained.
+func parseExplainTarget(inner *arguments) (*mongosim.Request, error) {
 	q := &mongosim.Request{Command: store.Command{Kind: store.Find, Sort: inner.embedded("sort"), Limit: inner.number64("limit")}}
 	statement := *inner
 	switch inner.document[0].Key {
@@ -98,7 +101,7 @@ func explained(inner *arguments) (*mongosim.Request, error) {
 			q.Multi = statement.number64("limit") == 0
 		}
 	case "aggregate":
-		leading(q, inner.documents("pipeline"))
+		pushDownStages(q, inner.documents("pipeline"))
 	case "bulkWrite", "mapReduce":
 		return nil, notImplemented("explain of %q", inner.document[0].Key)
 	default:
@@ -112,7 +115,7 @@ func explained(inner *arguments) (*mongosim.Request, error) {
 	return q, statement.err
 }
 
-func winner(plan mongosim.Plan) bson.D {
+func winningPlan(plan mongosim.Plan) bson.D {
 	stage := bson.D{{Key: "stage", Value: "COLLSCAN"}, {Key: "direction", Value: "forward"}}
 	if plan.Index != "" {
 		stage = bson.D{{Key: "stage", Value: "FETCH"}, {Key: "inputStage", Value: bson.D{

@@ -7,30 +7,32 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// Fail points are how MongoDB's own tests make a server fail at a place that they name. Source: the
-// manual of the test suite (mongodb/specifications, "unified-test-format") and
-// src/mongo/db/commands/fail_command; of those that servers have there are the ones that tests of
-// drivers use.
+// Fail points are MongoDB's own fault injection hooks. Only those that driver tests use are
+// implemented. Source: mongodb/specifications, "unified-test-format", and
+// src/mongo/db/commands/fail_command.
 
-// failPoint is one that is on.
+// failPoint is an enabled fail point.
 type failPoint struct {
 	name      string
-	skip      int64 // commands that it lets pass first
-	times     int64 // how often it strikes; below zero is always
+	skip      int64 // matching commands to let through first
+	times     int64 // remaining activations; negative means always
 	commands  []string
 	namespace string
 	appName   string
 
-	close   bool
-	code    int32
-	extra   bson.D
-	labels  []string // nil leaves them to the server
-	concern bson.D   // a write concern error
-	blocks  time.Duration
+	close    bool
+	code     int32
+	extra    bson.D
+	labels   []string // nil means the server's usual labels
+	concern  bson.D   // a write concern error
+	blockFor time.Duration
 }
 
 // knownFailPoints are the fail points that can be set.
-var knownFailPoints = []string{"failCommand", "onPrimaryTransactionalWrite", "failGetMoreAfterCursorCheckout", "maxTimeAlwaysTimeOut", "maxTimeNeverTimeOut"}
+var knownFailPoints = []string{
+	"failCommand", "onPrimaryTransactionalWrite", "failGetMoreAfterCursorCheckout",
+	"maxTimeAlwaysTimeOut", "maxTimeNeverTimeOut",
+}
 
 func (r *request) configureFailPoint() (bson.D, error) {
 	f := &failPoint{name: r.text(r.name), times: -1}
@@ -67,7 +69,8 @@ func (r *request) configureFailPoint() (bson.D, error) {
 
 func (f *failPoint) readMode(mode bson.D) error {
 	a := arguments{document: mode}
-	if err := a.only("mode", fieldSet{known: []string{"times", "skip"}, unserved: []string{"activationProbability"}}); err != nil {
+	if err := a.checkFields("mode", fieldSet{known: []string{"times", "skip"},
+		unsupported: []string{"activationProbability"}}); err != nil {
 		return err
 	}
 	f.skip = a.notNegative("skip")
@@ -80,10 +83,11 @@ func (f *failPoint) readMode(mode bson.D) error {
 func (f *failPoint) readData(data bson.D) error {
 	a := arguments{document: data}
 	known := []string{
-		"failCommands", "closeConnection", "errorCode", "errorLabels", "errorExtraInfo", "writeConcernError", "blockConnection", "blockTimeMS",
+		"failCommands", "closeConnection", "errorCode", "errorLabels", "errorExtraInfo",
+		"writeConcernError", "blockConnection", "blockTimeMS",
 		"appName", "namespace", "failBeforeCommitExceptionCode", "failInternalCommands", "threadName",
 	}
-	if err := a.only("data", fieldSet{known: known}); err != nil {
+	if err := a.checkFields("data", fieldSet{known: known}); err != nil {
 		return err
 	}
 	for _, name := range a.array("failCommands") {
@@ -111,29 +115,29 @@ func (f *failPoint) readData(data bson.D) error {
 		}
 	}
 	if a.flag("blockConnection") {
-		f.blocks = time.Duration(a.notNegative("blockTimeMS")) * time.Millisecond
+		f.blockFor = time.Duration(a.notNegative("blockTimeMS")) * time.Millisecond
 	}
 	return a.err
 }
 
-// strike returns the fail point that concerns the command, and counts it.
-func (r *request) strike() *failPoint {
+// commandFailPoint returns the fail point that fires for the command, or nil.
+func (r *request) commandFailPoint() *failPoint {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.next(func(f *failPoint) bool { return f.concerns(r) })
+	return r.fireFailPoint(func(f *failPoint) bool { return f.matches(r) })
 }
 
-// strikeWrite returns the fail point that concerns a retryable write that is about to be committed.
+// writeFailPoint returns the fail point that fires for a retryable write about to commit, or nil.
 // The caller holds the lock.
-func (r *request) strikeWrite() *failPoint {
-	return r.next(func(f *failPoint) bool { return f.name == "onPrimaryTransactionalWrite" })
+func (r *request) writeFailPoint() *failPoint {
+	return r.fireFailPoint(func(f *failPoint) bool { return f.name == "onPrimaryTransactionalWrite" })
 }
 
-// next counts the first fail point that concerns something, and returns it if it strikes. The
-// caller holds the lock.
-func (s *Server) next(concerns func(*failPoint) bool) *failPoint {
+// fireFailPoint advances the counters of matching fail points, and returns the first that fires.
+// The caller holds the lock.
+func (s *Server) fireFailPoint(matches func(*failPoint) bool) *failPoint {
 	for _, f := range s.failPoints {
-		if !concerns(f) {
+		if !matches(f) {
 			continue
 		}
 		if f.skip > 0 {
@@ -151,7 +155,7 @@ func (s *Server) next(concerns func(*failPoint) bool) *failPoint {
 	return nil
 }
 
-func (f *failPoint) concerns(r *request) bool {
+func (f *failPoint) matches(r *request) bool {
 	switch f.name {
 	case "maxTimeAlwaysTimeOut":
 		if r.deadline.IsZero() {
@@ -177,12 +181,12 @@ func (f *failPoint) concerns(r *request) bool {
 	return slices.Contains(f.commands, r.name)
 }
 
-// block holds the command back as long as the fail point says, or until its time limit.
+// block delays the command by the fail point's blockTimeMS.
 func (r *request) block(f *failPoint) error {
-	if f.blocks == 0 {
+	if f.blockFor == 0 {
 		return nil
 	}
-	_, err := r.await(nil, f.blocks, nil)
+	_, err := r.await(nil, f.blockFor, nil)
 	return err
 }
 

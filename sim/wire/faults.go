@@ -14,8 +14,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/text/textfile"
 )
 
-// Faults that a server has planned before any client connects. They are for trying clients of any
-// language: fail points, which drivers' own tests use, are set by a client.
+// Planned faults are configured before any client connects, so they work with clients in any
+// language. Fail points, by contrast, are set by a client.
 
 // FaultKind is the name or alias of a fault in [faults.Catalogue] that the server can inject.
 type FaultKind string
@@ -25,48 +25,47 @@ const (
 	LoseRequest = FaultKind(faults.LoseRequest)
 	// LoseReply runs the command and ends the connection without a reply.
 	LoseReply = FaultKind(faults.LoseReply)
-	// Refuse answers with an error in the place of running the command.
+	// Refuse returns an error instead of running the command.
 	Refuse FaultKind = "refuse"
-	// StepDown makes the primary a secondary, before a command is run or at a time.
+	// StepDown demotes the primary, before a command or at a given time.
 	StepDown FaultKind = "stepdown"
-	// DropNotifications leaves events out of change streams.
+	// DropNotifications drops change stream events.
 	DropNotifications = FaultKind(faults.Drop)
 )
 
 var faultKinds = []FaultKind{LoseRequest, LoseReply, Refuse, StepDown, DropNotifications}
 
-// Fault is one line of a plan. It strikes by occurrence, or by time if For (or, for StepDown,
-// After) is given.
+// Fault is one line of a plan. It fires by occurrence, or by time if For (or, for StepDown, After)
+// is set.
 type Fault struct {
 	Kind FaultKind
-	// Command is the name of the commands that are struck, as the wire protocol has them;
-	// AnyCommand is every one but those by which drivers watch a server and clean up. It is empty
-	// for DropNotifications, and for a StepDown at a time.
+	// Command is the wire protocol name of the commands to match. It is empty for DropNotifications
+	// and for a timed StepDown.
 	Command string
-	// Collection narrows it down; empty means any.
+	// Collection restricts the fault to one collection; empty means any.
 	Collection string
-	// Occurrence is the first such command (or notification) that is struck, from 1, and Count how
-	// many in a row: All means every one from there on.
+	// Occurrence is the first matching command (or notification) to affect, from 1. Count is how
+	// many consecutive ones are affected, or All.
 	Occurrence, Count int
-	// After is when it begins, from the start of the server, and For how long it lasts. For a
-	// StepDown, For is how long a set of one has no primary.
+	// After is the start time, relative to the server's start, and For is the duration. For a
+	// StepDown, For is how long a single-member set has no primary.
 	After, For time.Duration
-	// Code is the error of Refuse. In a plan it is 13 (Unauthorized) unless given: an error that no
+	// Code is the error code of Refuse. ParseFaults defaults it to 13 (Unauthorized), which no
 	// driver retries.
 	Code int32
 }
 
-// defaultCode is the error of a Refuse whose plan names none.
+// defaultCode is the default error code of Refuse.
 const defaultCode = codeUnauthorized
 
 const (
-	// AnyCommand as Fault.Command.
+	// AnyCommand, as Fault.Command, matches all commands except drivers' monitoring and cleanup.
 	AnyCommand = "any"
-	// All as Fault.Count.
+	// All, as Fault.Count, affects every match from Occurrence on.
 	All = -1
 )
 
-// ErrFault is wrapped by errors about a fault that cannot be.
+// ErrFault is wrapped by errors about an invalid fault.
 var ErrFault = errors.New("wire: invalid fault")
 
 // ParseFaults reads a plan, one fault a line; docs/faults.md has the grammar. Errors name the line,
@@ -135,7 +134,7 @@ func (f Fault) String() string {
 	return line
 }
 
-// validate checks what was given: the rest has its default.
+// validate checks the specified fields; the others have their defaults.
 func (f *Fault) validate(spec *faultspec.Spec) error {
 	has := spec.Has
 	entry, _ := faults.Lookup(faults.Kind(f.Kind).Canonical())
@@ -171,55 +170,55 @@ func (f *Fault) validate(spec *faultspec.Spec) error {
 	return nil
 }
 
-// plannedFault is a fault with how often its place was come to.
+// plannedFault is a fault with its match count.
 type plannedFault struct {
 	Fault
-	seen   int
-	struck bool
+	seen  int
+	fired bool
 }
 
-// Unstruck returns the planned faults that have not struck yet, in the order of the plan.
+// Unstruck returns the planned faults that have not fired yet, in plan order.
 func (s *Server) Unstruck() (faults []Fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, f := range s.faults {
-		if !f.struck {
+		if !f.fired {
 			faults = append(faults, f.Fault)
 		}
 	}
 	return faults
 }
 
-// noteStruck notes that the fault strikes. The caller holds the lock.
-func (s *Server) noteStruck(f *plannedFault, command string) {
-	f.struck = true
-	s.struck(f.Fault, command)
+// markFired records and reports that the fault fired. The caller holds the lock.
+func (s *Server) markFired(f *plannedFault, command string) {
+	f.fired = true
+	s.onFault(f.Fault, command)
 }
 
-// plan takes the faults over, and sets the clock for those that wait for a time. The caller holds
-// the lock.
-func (s *Server) plan(faults []Fault) {
-	s.began = s.now()
+// scheduleFaults installs the faults and starts timers for timed step-downs. The caller holds the
+// lock.
+func (s *Server) scheduleFaults(faults []Fault) {
+	s.startedAt = s.now()
 	for _, f := range faults {
 		planned := &plannedFault{Fault: f}
 		s.faults = append(s.faults, planned)
 		if f.Kind == StepDown && f.Command == "" {
-			s.later(f.After, func() { s.depose(planned, "") })
+			s.afterFunc(f.After, func() { s.injectStepDown(planned, "") })
 		}
 	}
 }
 
-// depose makes the primary step down, if there is one. The caller holds the lock.
-func (s *Server) depose(f *plannedFault, command string) {
+// injectStepDown makes the primary step down, if there is one. The caller holds the lock.
+func (s *Server) injectStepDown(f *plannedFault, command string) {
 	set := s.nodes[0].model.Set()
 	if set == nil || set.Primary() == nil {
 		return
 	}
-	s.noteStruck(f, command)
+	s.markFired(f, command)
 	s.stepDown(set.Primary().Member(), f.For)
 }
 
-// due counts that the fault's place was come to, and tells whether it strikes now.
+// due counts a match and reports whether the fault fires for it.
 func (f *plannedFault) due(elapsed time.Duration) bool {
 	f.seen++
 	if f.For > 0 && f.Kind != StepDown {
@@ -228,12 +227,11 @@ func (f *plannedFault) due(elapsed time.Duration) bool {
 	return f.seen >= f.Occurrence && (f.Count == All || f.seen < f.Occurrence+f.Count)
 }
 
-// watching are the commands by which drivers watch a server, and clean up.
-var watching = []string{"hello", "isMaster", "ismaster", "ping", "endSessions", "killCursors", "buildInfo", "buildinfo"}
+// housekeepingCommands are sent by drivers for monitoring and cleanup.
+var housekeepingCommands = []string{"hello", "isMaster", "ismaster", "ping", "endSessions", "killCursors", "buildInfo", "buildinfo"}
 
-// planned returns the fault that strikes the command, or nil. A primary that is to step down has
-// done so.
-func (r *request) planned() (strikes *Fault) {
+// dueFault returns the fault to inject into the command, or nil. It performs due step-downs itself.
+func (r *request) dueFault() (due *Fault) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	collection, _ := r.value(r.name).(string)
@@ -241,26 +239,26 @@ func (r *request) planned() (strikes *Fault) {
 		collection, _ = r.value("collection").(string)
 	}
 	for _, f := range r.faults {
-		matches := f.Command == r.name || f.Command == AnyCommand && !slices.Contains(watching, r.name)
-		if f.Kind == DropNotifications || !matches || f.Collection != "" && f.Collection != collection || !f.due(r.now().Sub(r.began)) {
+		matches := f.Command == r.name || f.Command == AnyCommand && !slices.Contains(housekeepingCommands, r.name)
+		if f.Kind == DropNotifications || !matches || f.Collection != "" && f.Collection != collection || !f.due(r.now().Sub(r.startedAt)) {
 			continue
 		}
 		if f.Kind == StepDown {
-			r.depose(f, r.name)
-		} else if strikes == nil {
-			r.noteStruck(f, r.name)
-			strikes = &f.Fault
+			r.injectStepDown(f, r.name)
+		} else if due == nil {
+			r.markFired(f, r.name)
+			due = &f.Fault
 		}
 	}
-	return strikes
+	return due
 }
 
-// inflict answers a command that a fault strikes.
-func (r *request) inflict(f Fault) (bson.D, error) {
+// inject applies the fault to the command.
+func (r *request) inject(f Fault) (bson.D, error) {
 	switch f.Kind {
 	case LoseReply:
 		reply, err := r.run()
-		r.complete(reply, err, nil) // waits for replication as the write concern wants it
+		r.complete(reply, err, nil) // waits for the write concern
 		return nil, ErrHangUp
 	case Refuse:
 		r.exhaust = false
@@ -269,29 +267,29 @@ func (r *request) inflict(f Fault) (bson.D, error) {
 	return nil, ErrHangUp
 }
 
-// thinned is a change stream of which planned faults drop events.
-type thinned struct {
+// lossyStream applies DropNotifications faults to a change stream.
+type lossyStream struct {
 	Events
 	server *Server
 }
 
-func (t *thinned) NextEvent() (bson.D, error) {
+func (t *lossyStream) NextEvent() (bson.D, error) {
 	for {
 		event, err := t.Events.NextEvent()
-		if event == nil || err != nil || !t.server.drops(event) {
+		if event == nil || err != nil || !t.server.dropsEvent(event) {
 			return event, err
 		}
 	}
 }
 
-// drops tells whether a fault drops the event. The caller holds the lock.
-func (s *Server) drops(event bson.D) (dropped bool) {
+// dropsEvent reports whether a fault drops the event. The caller holds the lock.
+func (s *Server) dropsEvent(event bson.D) (dropped bool) {
 	namespace, _ := find(event, "ns")
 	d, _ := namespace.(bson.D)
 	collection, _ := find(d, "coll")
 	for _, f := range s.faults {
 		if f.Kind == DropNotifications && (f.Collection == "" || f.Collection == collection) && f.due(0) && !dropped {
-			s.noteStruck(f, "")
+			s.markFired(f, "")
 			dropped = true
 		}
 	}

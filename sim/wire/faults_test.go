@@ -16,7 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-func TestAFaultThatCannotBeIsRefusedWithLineFieldAndWhatIsAllowed(t *testing.T) {
+func TestInvalidFaultErrorNamesLineFieldAndAllowedValues(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"explode command=insert", "explode: allowed: [lose-request"},
 		{"# fine\nlose-reply", `line 2: wire: invalid fault: lose-reply: command ""; allowed: any, or the name`},
@@ -47,32 +47,32 @@ func TestAFaultThatCannotBeIsRefusedWithLineFieldAndWhatIsAllowed(t *testing.T) 
 	}
 }
 
-func TestARefusalIsUnauthorizedUnlessThePlanSaysOtherwise(t *testing.T) {
+func TestRefuseDefaultsToUnauthorized(t *testing.T) {
 	plan, err := ParseFaults("refuse command=find\nrefuse command=find code=26 count=all")
 	if err != nil || plan[0].Code != 13 || plan[1].Code != 26 || plan[1].Count != All {
 		t.Errorf("got %+v, %v; want codes 13 and 26, and all of the second", plan, err)
 	}
 }
 
-// struck collects what struck.
-type struck struct {
+// faultLog records the faults that fired.
+type faultLog struct {
 	mu   sync.Mutex
 	text []string
 }
 
-func (s *struck) note(f Fault, command string) {
+func (s *faultLog) record(f Fault, command string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.text = append(s.text, strings.TrimSpace(string(f.Kind)+" "+command))
 }
 
-func (s *struck) all() string {
+func (s *faultLog) all() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return strings.Join(s.text, ", ")
 }
 
-// clock is a server's clock that stands still until it is set.
+// clock is a manually advanced clock.
 type clock struct {
 	mu  sync.Mutex
 	now time.Time
@@ -90,30 +90,30 @@ func (c *clock) advance(span time.Duration) {
 	c.now = c.now.Add(span)
 }
 
-// planned is a server with a plan, and a client of it that counts the commands that it sends.
-type planned struct {
+// faultFixture is a server with a fault plan, and a client that counts the commands it sends.
+type faultFixture struct {
 	collection *mongo.Collection
-	struck     *struck
+	fired      *faultLog
 	clock      *clock
 	mu         sync.Mutex
 	sent       map[string]int
 }
 
-func (p *planned) count(command string) int {
+func (p *faultFixture) count(command string) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.sent[command]
 }
 
-func servePlan(t *testing.T, plan string, retry bool) *planned {
+func servePlan(t *testing.T, plan string, retry bool) *faultFixture {
 	t.Helper()
 	faults, err := ParseFaults(plan)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &planned{struck: &struck{}, clock: &clock{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}, sent: map[string]int{}}
+	p := &faultFixture{fired: &faultLog{}, clock: &clock{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}, sent: map[string]int{}}
 	server := NewServer(Options{
-		Model: mongosim.NewReplicaSet(mongosim.Options{}, 1).Members()[0], Faults: faults, Struck: p.struck.note, Now: p.clock.read,
+		Model: mongosim.NewReplicaSet(mongosim.Options{}, 1).Members()[0], Faults: faults, Struck: p.fired.record, Now: p.clock.read,
 	})
 	t.Cleanup(server.Close)
 	monitor := &event.CommandMonitor{Started: func(_ context.Context, e *event.CommandStartedEvent) {
@@ -121,7 +121,8 @@ func servePlan(t *testing.T, plan string, retry bool) *planned {
 		defer p.mu.Unlock()
 		p.sent[e.CommandName]++
 	}}
-	client, err := mongo.Connect(options.Client().ApplyURI("mongodb://model/?replicaSet=rs0").SetDialer(server.Dialer()).SetMonitor(monitor).
+	client, err := mongo.Connect(options.Client().ApplyURI("mongodb://model/?replicaSet=rs0").
+		SetDialer(server.Dialer()).SetMonitor(monitor).
 		SetRetryWrites(retry).SetRetryReads(retry))
 	if err != nil {
 		t.Fatal(err)
@@ -131,12 +132,12 @@ func servePlan(t *testing.T, plan string, retry bool) *planned {
 	return p
 }
 
-func (p *planned) insert(id int) error {
+func (p *faultFixture) insert(id int) error {
 	_, err := p.collection.InsertOne(context.Background(), bson.D{{Key: "_id", Value: id}})
 	return err
 }
 
-func (p *planned) documents(t *testing.T) int64 {
+func (p *faultFixture) documents(t *testing.T) int64 {
 	t.Helper()
 	n, err := p.collection.CountDocuments(context.Background(), bson.D{})
 	if err != nil {
@@ -152,8 +153,8 @@ func TestALostReplyIsRetriedByTheDriverAndAppliedOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n, sent := p.documents(t), p.count("insert"); n != 3 || sent != 4 || p.struck.all() != "lose-reply insert" {
-		t.Errorf("%d documents, %d inserts sent, struck: %s", n, sent, p.struck.all())
+	if n, sent := p.documents(t), p.count("insert"); n != 3 || sent != 4 || p.fired.all() != "lose-reply insert" {
+		t.Errorf("%d documents, %d inserts sent, fired: %s", n, sent, p.fired.all())
 	}
 }
 
@@ -169,7 +170,7 @@ func TestALostReplyWithoutRetriesIsANetworkErrorAfterTheWrite(t *testing.T) {
 	}
 }
 
-func TestARefusedCommandGetsTheCodeForAsLongAsThePlanSays(t *testing.T) {
+func TestRefuseAppliesOnlyDuringItsWindow(t *testing.T) {
 	p := servePlan(t, "refuse command=insert after=5s for=10s code=13\nrefuse command=any collection=other count=all code=26", true)
 	for _, c := range []struct {
 		at      time.Duration
@@ -177,31 +178,31 @@ func TestARefusedCommandGetsTheCodeForAsLongAsThePlanSays(t *testing.T) {
 	}{{0, false}, {4 * time.Second, false}, {5 * time.Second, true}, {14 * time.Second, true}, {15 * time.Second, false}} {
 		p.clock.advance(c.at - p.clock.read().Sub(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)))
 		err := p.insert(int(c.at.Seconds()))
-		var answer mongo.CommandError
-		if refused := errors.As(err, &answer) && answer.Code == 13; refused != c.refused || err != nil && !refused {
+		var commandErr mongo.CommandError
+		if refused := errors.As(err, &commandErr) && commandErr.Code == 13; refused != c.refused || err != nil && !refused {
 			t.Errorf("after %v: %v; refused should be %v", c.at, err, c.refused)
 		}
 	}
 	_, err := p.collection.Database().Collection("other").Find(context.Background(), bson.D{})
-	var answer mongo.CommandError
-	if !errors.As(err, &answer) || answer.Code != 26 {
+	var commandErr mongo.CommandError
+	if !errors.As(err, &commandErr) || commandErr.Code != 26 {
 		t.Errorf("find in the other collection: %v; want code 26", err)
 	}
 }
 
-func TestAPrimaryThatStepsDownBeforeAWriteIsFoundAgainByTheDriver(t *testing.T) {
+func TestDriverRediscoversPrimaryAfterStepDown(t *testing.T) {
 	p := servePlan(t, "stepdown command=insert occurrence=2 for=50ms", true)
 	for id := range 3 {
 		if err := p.insert(id); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if n, sent := p.documents(t), p.count("insert"); n != 3 || sent != 4 || p.struck.all() != "stepdown insert" {
-		t.Errorf("%d documents, %d inserts sent, struck: %s", n, sent, p.struck.all())
+	if n, sent := p.documents(t), p.count("insert"); n != 3 || sent != 4 || p.fired.all() != "stepdown insert" {
+		t.Errorf("%d documents, %d inserts sent, fired: %s", n, sent, p.fired.all())
 	}
 }
 
-func TestAPrimaryStepsDownAtItsTime(t *testing.T) {
+func TestTimedStepDownFires(t *testing.T) {
 	faults, err := ParseFaults("stepdown after=1ms for=1h")
 	if err != nil {
 		t.Fatal(err)
@@ -220,7 +221,7 @@ func TestAPrimaryStepsDownAtItsTime(t *testing.T) {
 	})
 }
 
-func TestDroppedNotificationsNeverComeAndTheStreamGoesOn(t *testing.T) {
+func TestStreamContinuesAfterDroppedNotification(t *testing.T) {
 	p := servePlan(t, "drop-notifications collection=c occurrence=2", true)
 	ctx := context.Background()
 	stream, err := p.collection.Watch(ctx, bson.A{})
@@ -241,7 +242,7 @@ func TestDroppedNotificationsNeverComeAndTheStreamGoesOn(t *testing.T) {
 			t.Errorf("notified of %d; want %d", got, want)
 		}
 	}
-	if p.struck.all() != "drop-notifications" {
-		t.Errorf("struck: %s", p.struck.all())
+	if p.fired.all() != "drop-notifications" {
+		t.Errorf("fired: %s", p.fired.all())
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// Frame is one message as it goes over the wire, for whoever stands between a client and a server.
+// Frame is one raw wire message, for use by proxies.
 type Frame []byte
 
 // ReadFrame reads one message. It returns io.EOF when the connection ended between messages.
@@ -22,7 +22,7 @@ func ReadFrame(r io.Reader) (Frame, error) {
 	if length < headerSize || length > maxMessageSize {
 		return nil, malformed("a length of %d bytes", length)
 	}
-	// The buffer grows with what arrives, so a header that lies costs nothing.
+	// The buffer grows as data arrives, so a false length causes no large allocation.
 	frame := bytes.NewBuffer(header)
 	if _, err := io.CopyN(frame, r, length-headerSize); err != nil {
 		return nil, fmt.Errorf("read the rest of a message: %w", err)
@@ -30,10 +30,10 @@ func ReadFrame(r io.Reader) (Frame, error) {
 	return frame.Bytes(), nil
 }
 
-// number reads an integer of the header, or of what follows it.
+// number reads the little-endian int32 at the offset.
 func (f Frame) number(at int) int32 { return int32(binary.LittleEndian.Uint32(f[at:])) }
 
-// flags are those of an OP_MSG; other messages have none.
+// flags returns the flag bits of an OP_MSG, or 0 for other messages.
 func (f Frame) flags() uint32 {
 	if f.number(12) != opMsg || len(f) < headerSize+4 {
 		return 0
@@ -47,7 +47,7 @@ func (f Frame) Body() (bson.D, error) {
 		m, err := f.message()
 		return m.body, err
 	}
-	const prefix = headerSize + 20 // flags, cursor, place, count
+	const prefix = headerSize + 20 // responseFlags, cursorID, startingFrom, numberReturned
 	if len(f) < prefix {
 		return nil, malformed("a reply is cut off")
 	}
@@ -55,18 +55,18 @@ func (f Frame) Body() (bson.D, error) {
 	return body, err
 }
 
-// OneWay tells whether the sender expects no answer (moreToCome).
+// OneWay reports whether the sender expects no reply (moreToCome).
 func (f Frame) OneWay() bool { return f.flags()&flagMoreToCome != 0 }
 
-// AskOnce takes back that the client would read several replies (exhaustAllowed). It does nothing
-// to a message with a checksum.
+// AskOnce clears exhaustAllowed, so that the server sends a single reply. It leaves a message with
+// a checksum unchanged.
 func (f Frame) AskOnce() {
 	if flags := f.flags(); flags&flagExhaustAllowed != 0 && flags&flagChecksumPresent == 0 {
 		binary.LittleEndian.PutUint32(f[headerSize:], flags&^flagExhaustAllowed)
 	}
 }
 
-// Reply makes an answer to the request.
+// Reply encodes a reply to the request.
 func (f Frame) Reply(body bson.D) (Frame, error) {
 	return encodeReply(message{id: f.number(4), opcode: f.number(12)}, 0, body, false)
 }

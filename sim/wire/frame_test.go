@@ -9,7 +9,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-func TestWhoStandsBetweenClientAndServerReadsBothAndAnswersForTheServer(t *testing.T) {
+func TestFrameLetsAProxyReadAndReply(t *testing.T) {
 	body := bson.D{{Key: "hello", Value: int32(1)}}
 	request, err := encodeReply(message{opcode: opMsg}, 7, body, false) // a request looks like a reply
 	if err != nil {

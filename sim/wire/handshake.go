@@ -10,9 +10,9 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
-// What clients ask of a server before, and beside, their work with data.
+// Handshake, monitoring and replica set commands.
 
-func (r *request) release() string {
+func (r *request) versionString() string {
 	n := r.model.Version().Numbers()
 	return fmt.Sprintf("%d.%d.%d", n[0], n[1], n[2])
 }
@@ -20,7 +20,7 @@ func (r *request) release() string {
 func (r *request) buildInfo() (bson.D, error) {
 	n := r.model.Version().Numbers()
 	return bson.D{
-		{Key: "version", Value: r.release()},
+		{Key: "version", Value: r.versionString()},
 		{Key: "versionArray", Value: bson.A{n[0], n[1], n[2], int32(0)}},
 		{Key: "gitVersion", Value: "none: this is sim/wire, a model"},
 		{Key: "modules", Value: bson.A{}},
@@ -31,10 +31,9 @@ func (r *request) buildInfo() (bson.D, error) {
 	}, nil
 }
 
-// hello is the model's own hello with what a connection adds. A client that names the topology
-// version that it knows gets its answer when there is another, or after the time that it is willing
-// to wait. Source: the drivers' specification "Server Discovery and Monitoring", "Streaming
-// protocol".
+// hello returns the model's hello plus connection-specific fields. If the client sends a
+// topologyVersion, the reply waits for a newer one, at most maxAwaitTimeMS. Source: driver
+// specification "Server Discovery and Monitoring", "Streaming protocol".
 func (r *request) hello() (bson.D, error) {
 	if client := r.embedded("client"); client != nil {
 		application, _ := find(client, "application")
@@ -53,15 +52,15 @@ func (r *request) hello() (bson.D, error) {
 	} else if err := r.awaitTopology(known, wait); err != nil {
 		return nil, err
 	}
-	hello := r.describe()
-	if r.exhaust { // the next reply of the stream is about what this one says
+	hello := r.helloDocument()
+	if r.exhaust { // the next streamed reply waits for a change from this version
 		version, _ := find(hello, "topologyVersion")
-		r.document = replaced(r.document, "topologyVersion", version)
+		r.document = withField(r.document, "topologyVersion", version)
 	}
 	return hello, nil
 }
 
-func replaced(d bson.D, key string, value any) bson.D {
+func withField(d bson.D, key string, value any) bson.D {
 	d = slices.Clone(d)
 	for i := range d {
 		if d[i].Key == key {
@@ -76,7 +75,7 @@ func (r *request) awaitTopology(known bson.D, wait time.Duration) error {
 	until := r.clock().Add(wait)
 	for {
 		r.mu.Lock()
-		current, elected := r.version(), r.elected
+		current, elected := r.topologyVersionLocked(), r.elected
 		r.mu.Unlock()
 		if !sameVersion(known, current) {
 			return nil
@@ -90,11 +89,11 @@ func (r *request) awaitTopology(known bson.D, wait time.Duration) error {
 func (r *request) topologyVersion() bson.D {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.version()
+	return r.topologyVersionLocked()
 }
 
-// version changes whenever clients should look at the server anew. The caller holds the lock.
-func (r *request) version() bson.D {
+// topologyVersionLocked changes whenever the member's role does. The caller holds the lock.
+func (r *request) topologyVersionLocked() bson.D {
 	return bson.D{{Key: "processId", Value: r.process}, {Key: "counter", Value: r.model.StateChanges()}}
 }
 
@@ -105,40 +104,39 @@ func sameVersion(a, b bson.D) bool {
 	return processA == processB && known.number64("counter") >= current.number64("counter")
 }
 
-// describe makes the hello document.
-func (r *request) describe() bson.D {
+func (r *request) helloDocument() bson.D {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	reply, err := r.model.Run(r.now(), "admin", store.Command{Kind: store.Hello})
 	if err != nil {
 		return nil
 	}
-	own := bson.D{{Key: "helloOk", Value: true}, {Key: "connectionId", Value: r.connection.id}}
+	overrides := bson.D{{Key: "helloOk", Value: true}, {Key: "connectionId", Value: r.connection.id}}
 	primary, _ := find(reply.Document, "isWritablePrimary")
 	if r.name != "hello" {
-		own = append(own, bson.E{Key: "ismaster", Value: primary})
+		overrides = append(overrides, bson.E{Key: "ismaster", Value: primary})
 	}
 	if has(reply.Document, "setName") {
 		me := r.connection.address
-		hosts := bson.A{me} // a set of one, under the name by which the client knows it
+		hosts := bson.A{me} // a single-member set uses the address that the client dialed
 		leader := me
 		if len(r.nodes) > 1 {
 			hosts, leader = r.hosts()
 		}
-		own = append(own, bson.E{Key: "hosts", Value: hosts}, bson.E{Key: "me", Value: me})
+		overrides = append(overrides, bson.E{Key: "hosts", Value: hosts}, bson.E{Key: "me", Value: me})
 		if r.connection.streaming {
-			own = append(own, bson.E{Key: "topologyVersion", Value: r.version()})
+			overrides = append(overrides, bson.E{Key: "topologyVersion", Value: r.topologyVersionLocked()})
 		}
 		if primary == true {
 			leader = me
 		}
 		if leader != "" && (primary == true || len(r.nodes) > 1) {
-			own = append(own, bson.E{Key: "primary", Value: leader})
+			overrides = append(overrides, bson.E{Key: "primary", Value: leader})
 		}
 	}
-	known := append(slices.Clone(own), bson.D{{Key: "hosts"}, {Key: "me"}, {Key: "primary"}, {Key: "ok"}}...)
+	known := append(slices.Clone(overrides), bson.D{{Key: "hosts"}, {Key: "me"}, {Key: "primary"}, {Key: "ok"}}...)
 	hello := slices.DeleteFunc(slices.Clone(reply.Document), func(e bson.E) bool { return has(known, e.Key) })
-	return append(hello, own...)
+	return append(hello, overrides...)
 }
 
 // hosts are the addresses of all members, and of the primary.
@@ -169,9 +167,10 @@ func (r *request) serverStatus() (bson.D, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return bson.D{
-		{Key: "host", Value: r.connection.address}, {Key: "version", Value: r.release()}, {Key: "process", Value: "mongod"},
+		{Key: "host", Value: r.connection.address}, {Key: "version", Value: r.versionString()}, {Key: "process", Value: "mongod"},
 		{Key: "connections", Value: bson.D{
-			{Key: "current", Value: int32(len(r.open))}, {Key: "available", Value: int32(1 << 15)}, {Key: "totalCreated", Value: r.lastID.Load()},
+			{Key: "current", Value: int32(len(r.open))}, {Key: "available", Value: int32(1 << 15)},
+			{Key: "totalCreated", Value: r.lastID.Load()},
 		}},
 		{Key: "storageEngine", Value: bson.D{{Key: "name", Value: "mongosim"}}},
 		{Key: "localTime", Value: bson.NewDateTimeFromTime(r.now())},
@@ -188,7 +187,7 @@ func (r *request) killOp() (bson.D, error) {
 	return bson.D{{Key: "info", Value: "attempting to kill op"}}, nil
 }
 
-// replicaSetConfig tells the set's configuration, as rs.conf() shows it. Source: manual,
+// replicaSetConfig returns the configuration as rs.conf() shows it. Source: manual,
 // "replSetGetConfig" and "Replica Set Configuration".
 func (r *request) replicaSetConfig() (bson.D, error) {
 	if r.model.Standalone() {
@@ -203,16 +202,20 @@ func (r *request) replicaSetConfig() (bson.D, error) {
 			address = r.connection.address
 		}
 		members = append(members, bson.D{
-			{Key: "_id", Value: int32(i)}, {Key: "host", Value: address}, {Key: "arbiterOnly", Value: false}, {Key: "buildIndexes", Value: true},
-			{Key: "hidden", Value: false}, {Key: "priority", Value: 1.0}, {Key: "tags", Value: bson.D{}}, {Key: "secondaryDelaySecs", Value: int64(0)},
+			{Key: "_id", Value: int32(i)}, {Key: "host", Value: address},
+			{Key: "arbiterOnly", Value: false}, {Key: "buildIndexes", Value: true},
+			{Key: "hidden", Value: false}, {Key: "priority", Value: 1.0}, {Key: "tags", Value: bson.D{}},
+			{Key: "secondaryDelaySecs", Value: int64(0)},
 			{Key: "votes", Value: int32(1)},
 		})
 	}
 	return bson.D{{Key: "config", Value: bson.D{
-		{Key: "_id", Value: r.model.SetName()}, {Key: "version", Value: int32(1)}, {Key: "term", Value: r.model.Term()}, {Key: "members", Value: members},
+		{Key: "_id", Value: r.model.SetName()}, {Key: "version", Value: int32(1)},
+		{Key: "term", Value: r.model.Term()}, {Key: "members", Value: members},
 		{Key: "protocolVersion", Value: int64(1)}, {Key: "writeConcernMajorityJournalDefault", Value: true},
 		{Key: "settings", Value: bson.D{
-			{Key: "chainingAllowed", Value: true}, {Key: "heartbeatIntervalMillis", Value: int32(2000)}, {Key: "heartbeatTimeoutSecs", Value: int32(10)},
+			{Key: "chainingAllowed", Value: true}, {Key: "heartbeatIntervalMillis", Value: int32(2000)},
+			{Key: "heartbeatTimeoutSecs", Value: int32(10)},
 			{Key: "electionTimeoutMillis", Value: int32(10000)}, {Key: "getLastErrorModes", Value: bson.D{}},
 			{Key: "getLastErrorDefaults", Value: bson.D{{Key: "w", Value: int32(1)}, {Key: "wtimeout", Value: int32(0)}}},
 		}},
@@ -236,17 +239,20 @@ func (r *request) replicaSetStatus() (bson.D, error) {
 			{Key: "stateStr", Value: text}, {Key: "self", Value: n == r.connection.node},
 		})
 	}
-	return bson.D{{Key: "set", Value: r.model.SetName()}, {Key: "date", Value: bson.NewDateTimeFromTime(r.now())}, {Key: "members", Value: members}}, nil
+	return bson.D{
+		{Key: "set", Value: r.model.SetName()}, {Key: "date", Value: bson.NewDateTimeFromTime(r.now())},
+		{Key: "members", Value: members},
+	}, nil
 }
 
-// replicaSetStepDown makes the primary a secondary for so many seconds. In a set of one it is then
-// elected again, since there is nobody else. Source: manual, "replSetStepDown".
+// replicaSetStepDown demotes the primary for the given seconds. The only member of a set is then
+// re-elected. Source: manual, "replSetStepDown".
 func (r *request) replicaSetStepDown() (bson.D, error) {
 	seconds := r.notNegative(r.name)
 	if r.err != nil {
 		return nil, r.err
 	}
-	if r.connection.around != nil {
+	if r.connection.env != nil {
 		return nil, notImplemented("replSetStepDown in a simulated world")
 	}
 	r.mu.Lock()
@@ -257,35 +263,35 @@ func (r *request) replicaSetStepDown() (bson.D, error) {
 	case !r.model.IsPrimary():
 		return nil, refuse(10107, "not primary so can't step down")
 	case len(r.nodes) == 1 && !r.flag("force"):
-		return nil, refuse(262, "No electable secondaries caught up as of %s. Please use the replSetStepDown command with the argument {force: true} "+
+		return nil, refuse(262, "No electable secondaries caught up as of %s. "+
+			"Please use the replSetStepDown command with the argument {force: true} "+
 			"to force node to step down.", r.now().Format(time.RFC3339))
 	}
 	r.stepDown(r.model.Member(), time.Duration(seconds)*time.Second)
 	return bson.D{}, nil
 }
 
-// stepDown makes the member, which is the primary, a secondary, and has another elected. In a set
-// of one the member is elected again when the time is over. The caller holds the lock.
+// stepDown demotes the primary, member, and elects another. If none can be elected, member is
+// re-elected after span. The caller holds the lock.
 func (s *Server) stepDown(member int, span time.Duration) {
 	set := s.nodes[0].model.Set()
 	set.StepDown(s.now(), member)
 	for i := range s.nodes {
 		if i != member && set.Elect(s.now(), i) == nil {
-			s.spread()
+			s.replicateAndWake()
 			return
 		}
 	}
 	s.wake()
-	s.later(span, func() {
+	s.afterFunc(span, func() {
 		if set.Primary() == nil {
-			// somebody cut it off meanwhile: then there is no primary
+			// fails if the member was isolated meanwhile, which leaves no primary
 			_ = set.Elect(s.now(), member)
 		}
 	})
 }
 
-// checkVersionedAPI refuses versions of the stable API that there are not. Source: manual, "Stable
-// API".
+// checkVersionedAPI rejects unknown Stable API versions. Source: manual, "Stable API".
 func (r *request) checkVersionedAPI() error {
 	version, given := find(r.document, "apiVersion")
 	switch {

@@ -10,33 +10,31 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-// Link is a connection without a network: whoever has a request runs it to its end, on the
-// goroutine that asks. This is how a real driver lives in a simulated world, in which nothing may
-// run beside anything else, and waiting is the world's business. Other commands may come between
-// while one waits.
+// Link is a connection without a network: each request runs to completion on the caller's
+// goroutine. It lets a real driver run in a simulation, where nothing runs in parallel and the
+// scheduler controls all waiting. Other commands may run while one waits.
 type Link struct{ connection connection }
 
-// Surroundings are what a command of a Link asks of the world that it runs in.
+// Surroundings are the hooks through which a Link's command interacts with the simulation.
 type Surroundings struct {
-	// Wait returns when something of the server has changed, and at the latest after the time. A
-	// command that waits for an event of a change stream names it; otherwise stream is nil.
-	Wait func(patience time.Duration, stream Events) error
-	// Between is called between two statements of a batch, as other clients' commands may come
-	// there.
+	// Wait returns when the server's state changes or the timeout passes. stream is the change
+	// stream that the command waits on, or nil.
+	Wait func(timeout time.Duration, stream Events) error
+	// Between is called between two statements of a batch, where other clients' commands may
+	// interleave.
 	Between func()
 	// BetweenUpsert, if set, is called when an upsert has found nothing, and before it inserts.
 	BetweenUpsert func()
-	// Secondary, if set, is what the secondary has that answers a read which one may answer.
+	// Secondary, if set, is the state of the lagging secondary that serves eligible reads.
 	Secondary *mongosim.ReadBehind
-	// Watch, if set, puts something between a change stream that is opened and the client.
+	// Watch, if set, wraps each change stream as it is opened.
 	Watch func(stream *mongosim.Stream) Events
-	// Choices decide what a server may do in several ways.
+	// Choices select among the behaviours that MongoDB allows.
 	Choices Choices
 }
 
-// Events is where a cursor takes the events of a change stream from: a *mongosim.Stream, or
-// something that has its way with one. An ErrHangUp of NextEvent ends the connection without a
-// reply.
+// Events is a cursor's source of change events: a *mongosim.Stream, or a wrapper that injects
+// faults. If NextEvent returns ErrHangUp, the connection closes without a reply.
 type Events interface {
 	NextEvent() (bson.D, error)
 	Token() bson.D
@@ -45,22 +43,22 @@ type Events interface {
 
 var _ Events = (*mongosim.Stream)(nil)
 
-// Link makes a link to a member; the only, or the first, is 0.
+// Link returns a link to the member with the given index, from 0.
 func (s *Server) Link(member int) *Link {
 	return &Link{connection{server: s, node: s.nodes[member], address: "model:27017", id: s.lastID.Add(1)}}
 }
 
-// Answer runs the command of a message and returns the reply, as a message and as the document in
-// it. Both are nil if the client wants none. The error is ErrHangUp when the server ends the
-// connection, or says what is wrong with the message.
-func (l *Link) Answer(around Surroundings, request []byte) (reply []byte, body bson.D, err error) {
+// Answer runs the request and returns the reply, both encoded and as a document. Both are nil for a
+// one-way message. The error is ErrHangUp if the server closes the connection, or describes a
+// malformed message.
+func (l *Link) Answer(env Surroundings, request []byte) (reply []byte, body bson.D, err error) {
 	m, err := readMessage(bytes.NewReader(request))
 	if err != nil {
 		return nil, nil, err
 	}
 	m.exhaust = false
 	c := l.connection
-	c.around = &around
+	c.env = &env
 	body, _, end := c.answer(&m)
 	l.connection.appName = c.appName
 	switch {
@@ -73,7 +71,7 @@ func (l *Link) Answer(around Surroundings, request []byte) (reply []byte, body b
 	return reply, body, err
 }
 
-// Refuse makes the reply to a request that the server does not even look at.
+// Refuse encodes an error reply without running the request.
 func (l *Link) Refuse(request []byte, refusal *store.Error) (reply []byte, err error) {
 	m, err := readMessage(bytes.NewReader(request))
 	if err != nil {
@@ -86,52 +84,52 @@ func (l *Link) Refuse(request []byte, refusal *store.Error) (reply []byte, err e
 	return encodeReply(m, l.connection.server.lastID.Add(1), body, false)
 }
 
-// await waits until the channel is closed, or for the time (without a limit if it is negative), or
-// until the server is closed, which alone is an error. A link leaves it to its surroundings.
-func (r *request) await(changed <-chan struct{}, patience time.Duration, stream Events) (timedOut bool, err error) {
-	if around := r.connection.around; around != nil {
-		until := r.now().Add(patience)
-		err := around.Wait(patience, stream)
-		return patience >= 0 && !r.now().Before(until), err
+// await waits until changed is closed or the timeout passes (never, if negative). It fails if the
+// server closes. A link delegates to Surroundings.Wait.
+func (r *request) await(changed <-chan struct{}, timeout time.Duration, stream Events) (timedOut bool, err error) {
+	if env := r.connection.env; env != nil {
+		until := r.now().Add(timeout)
+		err := env.Wait(timeout, stream)
+		return timeout >= 0 && !r.now().Before(until), err
 	}
-	var over <-chan time.Time
-	if patience >= 0 {
-		timer := time.NewTimer(patience)
+	var expired <-chan time.Time
+	if timeout >= 0 {
+		timer := time.NewTimer(timeout)
 		defer timer.Stop()
-		over = timer.C
+		expired = timer.C
 	}
 	select {
 	case <-changed:
 		return false, nil
-	case <-over:
+	case <-expired:
 		return true, nil
-	case <-r.life.Done():
+	case <-r.ctx.Done():
 		return false, refuse(codeInterruptedAtShutdown, "interrupted at shutdown")
 	}
 }
 
-// clock is what limits of time are measured by: the machine's, or that of the world around a link.
+// clock returns the time used for timeouts: simulated for a link, otherwise real.
 func (r *request) clock() time.Time {
-	if r.connection.around != nil {
+	if r.connection.env != nil {
 		return r.now()
 	}
 	return time.Now()
 }
 
-// between lets others come between two statements of a batch.
-func (r *request) between(place int) {
+// between lets other commands interleave between two statements of a batch.
+func (r *request) between(index int) {
 	if r.inserts != nil && r.inserts.SharedTime {
 		return // a server writes them together
 	}
-	if around := r.connection.around; around != nil && place > 0 {
-		around.Between()
+	if env := r.connection.env; env != nil && index > 0 {
+		env.Between()
 	}
 }
 
-// betweenUpsert returns what is to come between the search and the insert of an upsert, or nil.
+// betweenUpsert returns the hook to call between an upsert's search and its insert, or nil.
 func (r *request) betweenUpsert(q *mongosim.Request) func() {
-	if around := r.connection.around; around != nil && q.Upsert && !r.transaction {
-		return around.BetweenUpsert
+	if env := r.connection.env; env != nil && q.Upsert && !r.transaction {
+		return env.BetweenUpsert
 	}
 	return nil
 }

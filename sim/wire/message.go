@@ -36,8 +36,8 @@ const (
 	flagsKnown          = flagChecksumPresent | flagMoreToCome
 )
 
-// errMalformed is wrapped by the errors about bytes that are not a message that this server
-// understands. There is no way to answer them; the connection is closed.
+// errMalformed is wrapped by errors about unparsable messages. They get no reply; the connection is
+// closed.
 var errMalformed = errors.New("wire: malformed message")
 
 func malformed(format string, args ...any) error {
@@ -64,7 +64,7 @@ func readMessage(r io.Reader) (message, error) {
 	return frame.message()
 }
 
-// message understands a request.
+// message parses the frame as a request.
 func (f Frame) message() (m message, err error) {
 	m.id, m.opcode = f.number(4), f.number(12)
 	switch m.opcode {
@@ -89,7 +89,7 @@ func (m *message) parse(header, payload []byte) (err error) {
 	}
 	rest := payload[4:]
 	if flags&flagChecksumPresent != 0 {
-		if rest, err = checkSum(header, payload); err != nil {
+		if rest, err = verifyChecksum(header, payload); err != nil {
 			return err
 		}
 	}
@@ -100,8 +100,8 @@ func (m *message) parse(header, payload []byte) (err error) {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checkSum verifies the CRC-32C at the end of a message, and returns the sections before it.
-func checkSum(header, payload []byte) ([]byte, error) {
+// verifyChecksum verifies the CRC-32C at the end of a message, and returns the sections before it.
+func verifyChecksum(header, payload []byte) ([]byte, error) {
 	if len(payload) < 8 {
 		return nil, malformed("no checksum")
 	}
@@ -208,7 +208,7 @@ func parseQuery(b []byte) (bson.D, error) {
 	if !command {
 		return nil, malformed("OP_QUERY on %q, which is not a command", b[:end])
 	}
-	// numberToSkip and numberToReturn say nothing about a command
+	// numberToSkip and numberToReturn do not apply to commands
 	body, _, err := takeDocument(b[end+1+8:])
 	if err != nil {
 		return nil, err
@@ -219,8 +219,7 @@ func parseQuery(b []byte) (bson.D, error) {
 	return append(body, bson.E{Key: "$db", Value: string(database)}), nil
 }
 
-// encodeReply makes the answer to a message: OP_REPLY to an OP_QUERY, otherwise OP_MSG. more means
-// that another follows.
+// encodeReply encodes an OP_REPLY for an OP_QUERY, and otherwise an OP_MSG. more sets moreToCome.
 func encodeReply(to message, id int32, body bson.D, more bool) ([]byte, error) {
 	document, err := bson.Marshal(body)
 	if err != nil {
@@ -232,7 +231,7 @@ func encodeReply(to message, id int32, body bson.D, more bool) ([]byte, error) {
 	}
 	if to.opcode == opQuery {
 		opcode, prefix = opReply, make([]byte, 20)
-		binary.LittleEndian.PutUint32(prefix[0:], 1<<3) // AwaitCapable, as every server says
+		binary.LittleEndian.PutUint32(prefix[0:], 1<<3) // AwaitCapable, which every server sets
 		binary.LittleEndian.PutUint32(prefix[16:], 1)   // one document
 	}
 	length := headerSize + len(prefix) + len(document)

@@ -15,7 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/internal/rawbson"
 )
 
-// encode makes a message of an opcode and what follows the header.
+// encode builds a message from an opcode and a payload.
 func encode(opcode int32, payload ...[]byte) []byte {
 	content := bytes.Join(payload, nil)
 	header := make([]byte, headerSize)
@@ -45,7 +45,7 @@ func sequence(name string, documents ...bson.D) []byte {
 	return append(binary.LittleEndian.AppendUint32([]byte{1}, uint32(4+len(content))), content...)
 }
 
-func summed(message []byte) []byte {
+func withChecksum(message []byte) []byte {
 	binary.LittleEndian.PutUint32(message, uint32(len(message)+4))
 	return binary.LittleEndian.AppendUint32(message, crc32.Checksum(message, crc32.MakeTable(crc32.Castagnoli)))
 }
@@ -61,7 +61,7 @@ func TestSectionsInAnyOrderMakeOneBody(t *testing.T) {
 	for name, encoded := range map[string][]byte{
 		"body first":    encode(opMsg, flags(0), body(ping), sequence("documents", one, two)),
 		"body last":     encode(opMsg, flags(0), sequence("documents", one, two), body(ping)),
-		"with checksum": summed(encode(opMsg, flags(flagChecksumPresent), body(ping), sequence("documents", one, two))),
+		"with checksum": withChecksum(encode(opMsg, flags(flagChecksumPresent), body(ping), sequence("documents", one, two))),
 		"optional flag": encode(opMsg, flags(1<<16), body(ping), sequence("documents", one, two)),
 	} {
 		m, err := readMessage(bytes.NewReader(encoded))
@@ -84,13 +84,13 @@ func TestMalformedMessagesAreRefused(t *testing.T) {
 	binary.LittleEndian.PutUint32(tooLong, maxMessageSize+1)
 	tooShort := encode(opMsg)
 	binary.LittleEndian.PutUint32(tooShort, headerSize-1)
-	lyingSequence := sequence("documents", one)
-	binary.LittleEndian.PutUint32(lyingSequence[1:], 1000)
-	lyingBody := body(ping)
-	binary.LittleEndian.PutUint32(lyingBody[1:], 1000)
+	overlongSequence := sequence("documents", one)
+	binary.LittleEndian.PutUint32(overlongSequence[1:], 1000)
+	overlongBody := body(ping)
+	binary.LittleEndian.PutUint32(overlongBody[1:], 1000)
 	brokenBody := body(ping)
 	brokenBody[5] = 0x42 // no such type
-	wrongSum := summed(encode(opMsg, flags(flagChecksumPresent), body(ping)))
+	wrongSum := withChecksum(encode(opMsg, flags(flagChecksumPresent), body(ping)))
 	wrongSum[len(wrongSum)-1] ^= 1
 
 	for name, encoded := range map[string][]byte{
@@ -107,9 +107,9 @@ func TestMalformedMessagesAreRefused(t *testing.T) {
 		"only a sequence":         encode(opMsg, flags(0), sequence("documents", one)),
 		"field twice":             encode(opMsg, flags(0), body(ping), sequence("ping", one)),
 		"sequence twice":          encode(opMsg, flags(0), body(ping), sequence("a", one), sequence("a", one)),
-		"sequence beyond the end": encode(opMsg, flags(0), body(ping), lyingSequence),
+		"sequence beyond the end": encode(opMsg, flags(0), body(ping), overlongSequence),
 		"sequence without a name": encode(opMsg, flags(0), body(ping), []byte{1, 5, 0, 0, 0, 'x'}),
-		"body beyond the end":     encode(opMsg, flags(0), lyingBody),
+		"body beyond the end":     encode(opMsg, flags(0), overlongBody),
 		"unknown BSON type":       encode(opMsg, flags(0), brokenBody),
 		"too deep":                encode(opMsg, flags(0), body(deep)),
 		"wrong checksum":          wrongSum,
@@ -137,7 +137,7 @@ func TestAConnectionMayEndBetweenMessagesButNotWithinOne(t *testing.T) {
 	}
 }
 
-// What was decoded must not change with the buffer that it was decoded from.
+// Decoded values must not alias the input buffer.
 func TestDecodedValuesOwnTheirMemory(t *testing.T) {
 	want := bson.D{{Key: "ping", Value: bson.Binary{Data: []byte("data")}}, {Key: "text", Value: "text"}}
 	raw := document(want)
@@ -153,7 +153,7 @@ func TestDecodedValuesOwnTheirMemory(t *testing.T) {
 
 func FuzzReadMessage(f *testing.F) {
 	f.Add(encode(opMsg, flags(0), body(ping), sequence("documents", one, two)))
-	f.Add(summed(encode(opMsg, flags(flagChecksumPresent), body(ping))))
+	f.Add(withChecksum(encode(opMsg, flags(flagChecksumPresent), body(ping))))
 	f.Add(encode(opQuery, flags(0), []byte("admin.$cmd\x00"), make([]byte, 8), document(ping)))
 	f.Fuzz(func(t *testing.T, input []byte) {
 		m, err := readMessage(bytes.NewReader(input))

@@ -16,7 +16,7 @@ const (
 	ttlSleep            = "ttlMonitorSleepSecs"
 )
 
-// parameters are those that there are, in order. The caller holds the lock.
+// parameters returns all parameters, sorted by name. The caller holds the lock.
 func (s *Server) parameters() bson.D {
 	return bson.D{
 		{Key: "authenticationMechanisms", Value: bson.A{}},
@@ -26,7 +26,7 @@ func (s *Server) parameters() bson.D {
 		{Key: "requireApiVersion", Value: false},
 		{Key: transactionLifetime, Value: int32(s.nodes[0].model.TransactionLifetime() / time.Second)},
 		{Key: "ttlMonitorEnabled", Value: true},
-		{Key: ttlSleep, Value: int32(s.ttlPass / time.Second)},
+		{Key: ttlSleep, Value: int32(s.ttlInterval / time.Second)},
 	}
 }
 
@@ -49,13 +49,13 @@ func (r *request) getParameter() (bson.D, error) {
 	return reply, nil
 }
 
-// setParameter sets one parameter, and answers what it was. Those of a simulated world belong to
-// the world.
+// setParameter sets one parameter and returns its old value. It is refused in a simulation, which
+// controls the parameters itself.
 func (r *request) setParameter() (bson.D, error) {
 	for _, name := range parameterNames {
 		switch {
 		case !has(r.document, name):
-		case name != transactionLifetime && name != ttlSleep, r.connection.around != nil:
+		case name != transactionLifetime && name != ttlSleep, r.connection.env != nil:
 			return nil, notImplemented("setting the parameter %q", name)
 		default:
 			return r.setSeconds(name)
@@ -79,8 +79,8 @@ func (r *request) setSeconds(name string) (bson.D, error) {
 		for _, n := range r.nodes {
 			n.model.SetTransactionLifetime(time.Duration(seconds) * time.Second)
 		}
-	} else if r.ttlPass = time.Duration(seconds) * time.Second; r.ttlTicker != nil {
-		r.ttlTicker.Reset(r.ttlPass)
+	} else if r.ttlInterval = time.Duration(seconds) * time.Second; r.ttlTicker != nil {
+		r.ttlTicker.Reset(r.ttlInterval)
 	}
 	return bson.D{{Key: "was", Value: was}}, nil
 }

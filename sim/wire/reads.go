@@ -29,11 +29,11 @@ func (r *request) find() (bson.D, error) {
 func (r *request) openCursor(q *mongosim.Request, size int, single bool) (bson.D, error) {
 	c := &cursor{namespace: r.database + "." + q.Collection}
 	err := r.locked(func() (err error) {
-		if !r.read.snapshot { // a snapshot has the collection also when it is gone
-			c.of = r.model.Handle(r.database, q.Collection)
+		if !r.read.snapshot { // a snapshot outlives a drop of the collection
+			c.handle = r.model.Handle(r.database, q.Collection)
 		}
-		first := r.shortened(size, single)
-		if single || r.read.snapshot || r.isBehind() {
+		first := r.chosenBatchSize(size, single)
+		if single || r.read.snapshot || r.readsLaggingSecondary() {
 			first = math.MaxInt
 		}
 		c.rest, c.scan, err = r.model.Find(r.caller(), r.database, q, first)
@@ -45,29 +45,29 @@ func (r *request) openCursor(q *mongosim.Request, size int, single bool) (bson.D
 	return r.firstBatch(c, size, single)
 }
 
-// firstBatch answers the first documents of a cursor, and keeps it for the others.
+// firstBatch returns a cursor's first batch, and registers the cursor if more remain.
 func (r *request) firstBatch(c *cursor, size int, single bool) (bson.D, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !single && (r.name == "find" || r.name == "aggregate") {
 		if size > 1 && (len(c.rest) > 1 || c.scan != nil) {
-			r.possible(ShortBatches)
+			r.reportChoice(ShortBatches)
 		}
-		size, c.short = r.shortened(size, single), r.choices().ShortBatches
+		size, c.short = r.chosenBatchSize(size, single), r.choices().ShortBatches
 	}
-	batch, rest, err := take(c.rest, size)
+	batch, rest, err := takeBatch(c.rest, size)
 	if err != nil {
 		return nil, err
 	}
 	c.rest = rest
 	id := int64(0)
 	if !c.exhausted() && !single {
-		id = r.keep(c)
+		id = r.registerCursor(c)
 	}
 	return r.cursorReply(id, c.namespace, "firstBatch", batch, nil), nil
 }
 
-// count counts by query, or without one what the collection's metadata says.
+// count counts matching documents, or uses the collection's metadata if there is no query.
 func (r *request) count() (bson.D, error) {
 	limit := r.number64("limit")
 	q := &mongosim.Request{Command: store.Command{
@@ -77,7 +77,8 @@ func (r *request) count() (bson.D, error) {
 	n := 0
 	err := r.locked(func() error {
 		hinted := q.Hint != "" || len(q.HintKeys) > 0 // the index may be sparse
-		if len(q.Filter) == 0 && q.Limit == 0 && q.Skip == 0 && !hinted && r.read.level == "local" && r.model.IsPrimary() && !r.isBehind() && !r.model.IsView(r.database, q.Collection) {
+		if len(q.Filter) == 0 && q.Limit == 0 && q.Skip == 0 && !hinted && r.read.level == "local" &&
+			r.model.IsPrimary() && !r.readsLaggingSecondary() && !r.model.IsView(r.database, q.Collection) {
 			n = r.model.Count(r.database, q.Collection)
 			return nil
 		}
@@ -91,7 +92,7 @@ func (r *request) count() (bson.D, error) {
 	return bson.D{{Key: "n", Value: narrow(int64(n))}}, nil
 }
 
-// narrow is a count as servers send it: 32 bits if that is enough.
+// narrow encodes a count as MongoDB does: int32 if it fits.
 func narrow(n int64) any {
 	if n <= math.MaxInt32 {
 		return int32(n)
@@ -100,8 +101,11 @@ func narrow(n int64) any {
 }
 
 func (r *request) distinct() (bson.D, error) {
-	r.need("key")
-	q := &mongosim.Request{Command: store.Command{Point: r.point, Collection: r.collection(), Filter: r.embedded("query")}, Collation: r.embedded("collation")}
+	r.require("key")
+	q := &mongosim.Request{
+		Command:   store.Command{Point: r.point, Collection: r.collection(), Filter: r.embedded("query")},
+		Collation: r.embedded("collation"),
+	}
 	q.Hint, q.HintKeys = r.index("hint")
 	field := r.text("key")
 	var values bson.A
@@ -130,7 +134,7 @@ func (r *request) aggregate() (bson.D, error) {
 		r.fail(refuse(codeFailedToParse, "The 'cursor' option is required, except for aggregate with the explain argument"))
 	}
 	options := arguments{document: r.embedded("cursor")}
-	r.fail(options.only("cursor", fieldSet{known: []string{"batchSize"}}))
+	r.fail(options.checkFields("cursor", fieldSet{known: []string{"batchSize"}}))
 	size := options.batchSize(firstBatch)
 	r.fail(options.err)
 	switch {
@@ -141,7 +145,10 @@ func (r *request) aggregate() (bson.D, error) {
 	case len(pipeline) > 0 && len(pipeline[0]) > 0 && pipeline[0][0].Key == "$listSearchIndexes":
 		return r.searchIndex()
 	}
-	a := mongosim.Aggregation{Collection: r.target(), Pipeline: pipeline, Let: r.embedded("let"), Session: r.session, Collation: r.embedded("collation")}
+	a := mongosim.Aggregation{
+		Collection: r.target(), Pipeline: pipeline, Let: r.embedded("let"),
+		Session: r.session, Collation: r.embedded("collation"),
+	}
 	a.Hint, a.HintKeys = r.index("hint")
 	if r.transaction && mongosim.Writes(pipeline) {
 		r.fail(refuse(codeNotInTransaction, "%s cannot be used in a transaction", pipeline[len(pipeline)-1][0].Key))
@@ -150,7 +157,7 @@ func (r *request) aggregate() (bson.D, error) {
 		r.fail(refuse(codeInvalidOptions, "%s cannot be used with a 'linearizable' read concern level", pipeline[len(pipeline)-1][0].Key))
 	}
 	if mongosim.Writes(pipeline) {
-		r.goToPrimary()
+		r.routeToPrimary()
 	}
 	if q := r.asFind(a); q != nil {
 		return r.openCursor(q, size, false)
@@ -193,9 +200,9 @@ func (r *request) asFind(a mongosim.Aggregation) *mongosim.Request {
 	return q
 }
 
-// goToPrimary lets the primary run a pipeline that writes. (A secondary of MongoDB reads itself,
-// and has the primary write.)
-func (r *request) goToPrimary() {
+// routeToPrimary runs a writing pipeline on the primary. (A real secondary reads locally and
+// forwards only the writes.)
+func (r *request) routeToPrimary() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if set := r.model.Set(); set != nil && !r.model.IsPrimary() && r.secondaryOK() {

@@ -12,7 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-// request is one command on its way.
+// request is the state of one running command.
 type request struct {
 	*Server
 	arguments
@@ -21,38 +21,38 @@ type request struct {
 	name       string
 	command    *command
 	database   string
-	point      store.Point // what the client sent as comment
-	exhaust    bool        // the client takes several replies
+	point      store.Point // the command's comment field
+	exhaust    bool        // the client accepts several replies
 
-	session     string // the client's id of its session, or empty
-	number      int64  // txnNumber
-	numbered    bool
-	transaction bool // the command belongs to one
-	current     *mongosim.Transaction
-	inserts     *mongosim.Progress // of an insert command
-	write       writeConcern
-	read        readConcern
+	session      string // session id, or empty
+	txnNumber    int64
+	hasTxnNumber bool
+	transaction  bool // the command is part of a transaction
+	txn          *mongosim.Transaction
+	inserts      *mongosim.Progress // of an insert command
+	write        writeConcern
+	read         readConcern
 
-	opTime   bson.Timestamp // of the last write when the command ended
-	wrote    bool
-	located  bool      // the command has looked at the model, and changes is set
-	changes  int64     // of the model's role, when it did so first
-	length   int       // of the oplog when it did so last: so much must be acknowledged
-	deadline time.Time // of maxTimeMS; zero without
-	stream   bool      // the command is about a change stream
+	opTime              bson.Timestamp // of the last write when the command ended
+	wrote               bool
+	observed            bool      // the command has accessed the model, and initialStateChanges is set
+	initialStateChanges int64     // the member's role changes at the first access
+	oplogLen            int       // at the last access; the write concern waits for this many entries
+	deadline            time.Time // from maxTimeMS, or zero
+	stream              bool      // the command opens or reads a change stream
 }
 
 // ErrHangUp ends the connection without a reply.
 var ErrHangUp = errors.New("wire: the server hangs up")
 
-// answer runs the command of a message and makes its reply. more means that the client takes
-// another reply to the same request, end that the connection is to be closed instead.
+// answer runs the message's command and returns the reply. more means that another reply to the
+// same request follows; end, that the connection must close without a reply.
 func (c *connection) answer(m *message) (body bson.D, more, end bool) {
 	r := &request{
 		Server: c.server, arguments: arguments{document: m.body}, connection: c, model: c.node.model,
 		name: m.body[0].Key,
 	}
-	r.exhaust = m.exhaust && slices.Contains(streaming, r.name)
+	r.exhaust = m.exhaust && slices.Contains(exhaustCommands, r.name)
 	if m.opcode == opQuery && !slices.Contains([]string{"hello", "isMaster", "ismaster"}, r.name) {
 		return errorReply(refuse(codeUnsupportedOpQuery, "OP_QUERY is no longer supported, but for the first hello")), false, false
 	}
@@ -61,15 +61,15 @@ func (c *connection) answer(m *message) (body bson.D, more, end bool) {
 		return nil, false, true
 	}
 	m.body = r.document
-	return reply, r.exhaust && r.life.Err() == nil && !isLastBatch(reply), false
+	return reply, r.exhaust && r.ctx.Err() == nil && !isLastBatch(reply), false
 }
 
-// streaming are the commands that are answered more than once if the client allows it. A write
-// would be done more than once. Source: the driver specifications, "OP_MSG", exhaustAllowed, and
-// MongoDB's src/mongo/rpc/op_msg.h.
-var streaming = []string{"hello", "isMaster", "ismaster", "getMore"}
+// exhaustCommands may get several replies if the client sets exhaustAllowed. Other commands must
+// not, or a write would run repeatedly. Source: driver specification "OP_MSG";
+// src/mongo/rpc/op_msg.h.
+var exhaustCommands = []string{"hello", "isMaster", "ismaster", "getMore"}
 
-// isLastBatch tells whether the reply says that its cursor is closed.
+// isLastBatch reports whether the reply closes its cursor.
 func isLastBatch(reply bson.D) bool {
 	for _, field := range reply {
 		if cursor, ok := field.Value.(bson.D); ok && field.Key == "cursor" {
@@ -79,26 +79,26 @@ func isLastBatch(reply bson.D) bool {
 	return false
 }
 
-// perform runs the command with the fail points that concern it, and completes the reply.
+// perform runs the command, applying planned faults and fail points, and completes the reply.
 func (r *request) perform() (bson.D, error) {
 	if err := r.prepare(); err != nil {
 		r.exhaust = false
 		return r.complete(nil, err, nil), nil
 	}
-	if fault := r.planned(); fault != nil {
-		return r.inflict(*fault)
+	if fault := r.dueFault(); fault != nil {
+		return r.inject(*fault)
 	}
-	struck := r.strike()
-	if struck != nil {
-		if err := r.block(struck); err != nil {
-			return r.complete(nil, err, struck), nil
+	fired := r.commandFailPoint()
+	if fired != nil {
+		if err := r.block(fired); err != nil {
+			return r.complete(nil, err, fired), nil
 		}
-		if struck.close {
+		if fired.close {
 			return nil, ErrHangUp
 		}
-		if struck.code != 0 {
+		if fired.code != 0 {
 			r.exhaust = false
-			return r.complete(nil, struck.error(), struck), nil
+			return r.complete(nil, fired.error(), fired), nil
 		}
 	}
 	reply, err := r.run()
@@ -108,16 +108,16 @@ func (r *request) perform() (bson.D, error) {
 	if err != nil {
 		r.exhaust = false
 	}
-	return r.complete(reply, err, struck), nil
+	return r.complete(reply, err, fired), nil
 }
 
-// prepare reads what all commands have in common.
+// prepare parses and validates the fields common to all commands.
 func (r *request) prepare() error {
 	command, served := commands[r.name]
 	switch {
 	case !served && isCommand(r.name):
 		return notImplemented("the command %q", r.name)
-	case !served || r.isYounger(r.name):
+	case !served || r.isTooNew(r.name):
 		return refuse(codeCommandNotFound, "no such command: '%s'", r.name)
 	}
 	r.command = &command
@@ -127,10 +127,10 @@ func (r *request) prepare() error {
 	if comment, ok := r.value("comment").(string); ok {
 		r.point = store.Point(comment)
 	}
-	if err := r.only(r.name, command.fieldSet(r.name)); err != nil && !r.parsesLate() {
+	if err := r.checkFields(r.name, command.fieldSet(r.name)); err != nil && !r.parsesLate() {
 		return err
 	}
-	if err := r.checkAge(); err != nil {
+	if err := r.checkFieldVersions(); err != nil {
 		return err
 	}
 	if has(r.document, "maxTimeMS") {
@@ -147,7 +147,7 @@ func (r *request) prepare() error {
 	}
 	r.readSession()
 	r.readConcerns()
-	r.stream = r.isAboutStream()
+	r.stream = r.usesChangeStream()
 	if r.err == nil && command.admin && r.database != "admin" {
 		r.err = refuse(codeUnauthorized, "%s may only be run against the admin database.", r.name)
 	}
@@ -157,9 +157,8 @@ func (r *request) prepare() error {
 	return r.err
 }
 
-// readDatabase reads the database that the command is on. Source: src/mongo/rpc/op_msg.h; manual,
-// "MongoDB Limits and Thresholds", on names of databases. (A command may be on one with a dollar
-// sign in its name, like $external; there can be no collection in it.)
+// readDatabase validates $db. A dollar sign is allowed, as in $external, although such a database
+// cannot hold collections. Source: src/mongo/rpc/op_msg.h; manual, "MongoDB Limits and Thresholds".
 func (r *request) readDatabase() error {
 	if !has(r.document, "$db") {
 		return refuse(40571, "OP_MSG requests require a $db argument")
@@ -171,10 +170,10 @@ func (r *request) readDatabase() error {
 	return r.err
 }
 
-// run runs the command once all is known about it.
+// run executes the prepared command.
 func (r *request) run() (bson.D, error) {
-	if heard, ok := find(r.embedded("$clusterTime"), "clusterTime"); ok {
-		if t, ok := heard.(bson.Timestamp); ok {
+	if gossiped, ok := find(r.embedded("$clusterTime"), "clusterTime"); ok {
+		if t, ok := gossiped.(bson.Timestamp); ok {
 			r.mu.Lock()
 			r.model.Gossip(t)
 			r.mu.Unlock()
@@ -189,17 +188,17 @@ func (r *request) run() (bson.D, error) {
 		return nil, err
 	}
 	if r.parsesLate() {
-		r.fail(r.only(r.name, r.command.fieldSet(r.name)))
+		r.fail(r.checkFields(r.name, r.command.fieldSet(r.name)))
 	}
 	reply, err := r.command.run(r)
 	r.abortOn(err, reply)
 	return reply, err
 }
 
-// caller is on whose behalf the model runs a read, or a write that is not numbered.
+// caller describes the request to the model, for a read or a non-retryable write.
 func (r *request) caller() mongosim.Caller {
 	c := mongosim.Caller{
-		Now: r.now(), Transaction: r.current, SecondaryOK: r.secondaryOK(),
+		Now: r.now(), Transaction: r.txn, SecondaryOK: r.secondaryOK(),
 		Majority: r.read.level == "majority" || r.read.level == "linearizable",
 	}
 	c.BypassValidation = r.flag("bypassDocumentValidation")
@@ -207,10 +206,10 @@ func (r *request) caller() mongosim.Caller {
 		c.Router = r.router()
 	}
 	if r.transaction {
-		c.Statement = &mongosim.Statement{Session: r.session, Number: r.number, InTransaction: true}
+		c.Statement = &mongosim.Statement{Session: r.session, Number: r.txnNumber, InTransaction: true}
 	}
-	if r.isBehind() {
-		behind := *r.connection.around.Secondary
+	if r.readsLaggingSecondary() {
+		behind := *r.connection.env.Secondary
 		behind.After = r.read.after
 		c.Behind = &behind
 	}
@@ -220,7 +219,7 @@ func (r *request) caller() mongosim.Caller {
 	return c
 }
 
-// locked runs a function with the model, again and again as long as a transaction is in its way.
+// locked calls run under the lock, and retries while a transaction blocks it.
 func (r *request) locked(run func() error) error {
 	if r.err != nil {
 		return r.err
@@ -228,15 +227,15 @@ func (r *request) locked(run func() error) error {
 	for {
 		r.mu.Lock()
 		before := r.model.OplogLen()
-		if !r.located {
-			r.changes, r.located = r.model.StateChanges(), true
+		if !r.observed {
+			r.initialStateChanges, r.observed = r.model.StateChanges(), true
 		}
 		err := run()
 		if r.model.OplogLen() != before {
 			r.wrote = true
-			r.spread()
+			r.replicateAndWake()
 		}
-		r.opTime, r.length = r.model.LastWrite(), r.model.OplogLen()
+		r.opTime, r.oplogLen = r.model.LastWrite(), r.model.OplogLen()
 		changed := r.changed
 		r.mu.Unlock()
 		if !errors.Is(err, mongosim.ErrBlocked) {
@@ -248,46 +247,46 @@ func (r *request) locked(run func() error) error {
 	}
 }
 
-// oplogKept is how many writes a member remembers, for change streams that resume.
-const oplogKept = 1 << 17
+// maxOplogEntries is how many writes a member retains for resuming change streams.
+const maxOplogEntries = 1 << 17
 
-// spread lets the secondaries have what was written, and wakes those who wait for it. The caller
+// replicateAndWake replicates new writes to the secondaries and wakes waiting commands. The caller
 // holds the lock.
-func (s *Server) spread() {
+func (s *Server) replicateAndWake() {
 	if set := s.nodes[0].model.Set(); set != nil && s.replicate {
 		set.ReplicateAll(s.now())
 		for _, n := range s.nodes {
-			n.model.Trim(oplogKept)
+			n.model.Trim(maxOplogEntries)
 		}
 	}
 	s.wake()
 }
 
-// wait waits for a change of whatever kind, or for the command's time limit.
+// wait blocks until any change, or until the command's deadline.
 func (r *request) wait(changed <-chan struct{}) error {
 	r.mu.Lock()
-	patience := r.model.UntilExpiry(r.now()) // it may be abandoned
+	timeout := r.model.UntilExpiry(r.now()) // the blocking transaction may be abandoned
 	r.mu.Unlock()
 	if !r.deadline.IsZero() {
-		patience = min(patience, max(0, r.deadline.Sub(r.clock())))
+		timeout = min(timeout, max(0, r.deadline.Sub(r.clock())))
 	}
-	timedOut, err := r.await(changed, patience, nil)
+	timedOut, err := r.await(changed, timeout, nil)
 	switch {
 	case err != nil || !timedOut:
 		return err
 	case !r.deadline.IsZero() && !r.clock().Before(r.deadline):
 		return refuse(codeMaxTimeMSExpired, "operation exceeded time limit")
 	}
-	// A transaction that nobody ends is aborted when its time is over.
+	// Abort transactions that have exceeded their lifetime.
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.model.ExpireTransactions(r.now())
 	return nil
 }
 
-// isAboutStream reports whether the command opens or reads a change stream, which decides the
+// usesChangeStream reports whether the command opens or reads a change stream, which decides the
 // labels of its errors.
-func (r *request) isAboutStream() bool {
+func (r *request) usesChangeStream() bool {
 	switch r.name {
 	case "aggregate":
 		pipeline := r.documents("pipeline")

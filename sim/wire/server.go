@@ -1,13 +1,14 @@
-// Package wire is a server in front of sim/mongosim that speaks MongoDB's wire protocol, so that a
-// real driver, in whatever language, talks to the model.
+// Package wire serves sim/mongosim over MongoDB's wire protocol, so that a real driver in any
+// language can talk to the model. It is the harness's own; users want [simtest].
 //
-// It exists to judge the model and the adapter: what the engine does through
-// engine/store/mongostore, the official driver, this server and the model must be what it does on
-// the model directly; and to let clients of any language be tested under faults. It is not a
-// database: data is in memory, there is no authentication, no encryption and no compression. What
-// MongoDB would do and this server does not, whole commands like mapReduce among it,
-// is refused with code 238 (NotImplemented), never ignored; what MongoDB does not know gets
-// MongoDB's own error. (logout is a success, as it is without authentication.)
+// It has two uses. It validates the model and the adapter: the engine must behave the same through
+// engine/store/mongostore, the official driver and this server as on the model directly. And it
+// lets clients in any language be tested under faults.
+//
+// It is not a database: data is in memory, with no authentication, encryption or compression.
+// MongoDB features that it lacks, such as mapReduce, fail with code 238 (NotImplemented) and are
+// never ignored. Input that MongoDB rejects gets MongoDB's own error. (logout succeeds, as it does
+// without authentication.)
 //
 // MongoDB's published specification tests run against it: see SPECIFICATIONS.md.
 package wire
@@ -32,74 +33,71 @@ import (
 
 // Options configures a Server.
 type Options struct {
-	// Model holds the data. The server serialises all access to it; others reach it through
-	// Server.Do. A model that is a member of a replica set brings the other members with it: the
-	// server then stands in front of all of them.
+	// Model holds the data. The server serialises all access to it; other code must use Server.Do.
+	// If Model is a replica set member, the server serves all members of the set.
 	Model *mongosim.Server
-	// Hosts are the addresses by which clients know the members of a set with several. Serve fills
-	// in those that are missing.
+	// Hosts are the advertised addresses of a multi-member set. Serve fills in missing ones.
 	Hosts []string
-	// ManualReplication leaves it to the caller, by Do, to let secondaries replicate. Otherwise
-	// they do so with every write.
+	// ManualReplication leaves replication to the caller, through Do. By default secondaries
+	// replicate after every write.
 	ManualReplication bool
 	// Now is the server's clock; nil means time.Now. Only the model's data sees it: waiting uses
 	// real time.
 	Now func() time.Time
-	// Router, if set, is by how much the clock of the router is ahead through which the command
-	// comes, in a sharded cluster.
+	// Router, if set, returns the clock offset of the mongos that routes the command, in a sharded
+	// cluster.
 	Router func() time.Duration
-	// Faults are what goes wrong with the clients' commands. Their times count from NewServer, by
-	// Now.
+	// Faults are injected into clients' commands. Their times are measured by Now, from NewServer.
 	Faults []Fault
-	// Struck, if set, is called when a fault strikes a command, or with an empty name when its time
-	// has come. It must not call the server.
+	// Struck, if set, is called when a fault fires. command is empty if no command triggered it. It
+	// must not call the server.
 	Struck func(fault Fault, command string)
-	// Changed, if set, is called when a command that waits may find something new. It must not call
-	// the server.
+	// Changed, if set, is called when waiting commands should recheck their condition. It must not
+	// call the server.
 	Changed func()
-	// Report gets the errors that end a connection, but for its regular end; nil discards them. It
-	// may be called from several goroutines at once.
+	// Report receives errors that end a connection abnormally; nil discards them. It may be called
+	// concurrently.
 	Report func(error)
 }
 
 // Server serves the model to any number of connections. It is safe for concurrent use.
 type Server struct {
-	now     func() time.Time
-	router  func() time.Duration
-	changes func()
-	struck  func(Fault, string)
-	began   time.Time
-	report  func(error)
+	now       func() time.Time
+	router    func() time.Duration
+	onChange  func()
+	onFault   func(Fault, string)
+	startedAt time.Time
+	report    func(error)
 
-	life context.Context // ends with Close
-	end  context.CancelFunc
+	ctx    context.Context // cancelled by Close
+	cancel context.CancelFunc
 
-	process bson.ObjectID // tells this server's topology versions from those of another
+	process bson.ObjectID // the processId of topologyVersion
 
 	connections sync.WaitGroup
 	lastID      atomic.Int32 // of connections and replies
 
-	mu         sync.Mutex
-	closed     bool
-	open       map[net.Conn]struct{}
-	nodes      []*node
-	replicate  bool
-	changed    chan struct{} // closed when a waiting command may find something new
-	roles      int64         // how often a member has changed its role
-	elected    chan struct{} // closed when one does: each client has a command that waits for that
-	cursors    map[int64]*cursor
-	lastCursor int64
-	failPoints []*failPoint
-	faults     []*plannedFault
-	timers     []*time.Timer
-	ttlPass    time.Duration // how often documents expire
-	ttlTicker  *time.Ticker  // nil until Serve
+	mu           sync.Mutex
+	closed       bool
+	open         map[net.Conn]struct{}
+	nodes        []*node
+	replicate    bool
+	changed      chan struct{} // closed to wake waiting commands
+	stateChanges int64         // total role changes of all members
+	elected      chan struct{} // closed on a role change, which every client's hello awaits
+	cursors      map[int64]*cursor
+	lastCursor   int64
+	failPoints   []*failPoint
+	faults       []*plannedFault
+	timers       []*time.Timer
+	ttlInterval  time.Duration // between passes of the TTL monitor
+	ttlTicker    *time.Ticker  // nil until Serve
 }
 
 // node is one member of the replica set, or the only server.
 type node struct {
 	model   *mongosim.Server
-	address string // by which clients know it; "" until it is known
+	address string // advertised address; "" until known
 }
 
 // ErrClosed is returned when a closed server is asked to serve.
@@ -108,9 +106,10 @@ var ErrClosed = errors.New("wire: server closed")
 // NewServer returns a server without connections. Close releases it.
 func NewServer(options Options) *Server {
 	s := &Server{
-		now: options.Now, router: options.Router, changes: options.Changed, struck: options.Struck, report: options.Report, replicate: !options.ManualReplication, process: bson.NewObjectID(),
+		now: options.Now, router: options.Router, onChange: options.Changed, onFault: options.Struck,
+		report: options.Report, replicate: !options.ManualReplication, process: bson.NewObjectID(),
 		open: map[net.Conn]struct{}{}, changed: make(chan struct{}), elected: make(chan struct{}), cursors: map[int64]*cursor{},
-		ttlPass: time.Minute, // source: manual, "TTL Indexes"
+		ttlInterval: time.Minute, // source: manual, "TTL Indexes"
 	}
 	models := []*mongosim.Server{options.Model}
 	if set := options.Model.Set(); set != nil {
@@ -126,26 +125,26 @@ func NewServer(options Options) *Server {
 	if s.now == nil {
 		s.now = time.Now
 	}
-	if s.struck == nil {
-		s.struck = func(Fault, string) {}
+	if s.onFault == nil {
+		s.onFault = func(Fault, string) {}
 	}
-	if s.changes == nil {
-		s.changes = func() {}
+	if s.onChange == nil {
+		s.onChange = func() {}
 	}
 	if s.report == nil {
 		s.report = func(error) {}
 	}
-	s.life, s.end = context.WithCancel(context.Background())
+	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.Lock() // a step-down may be due at once
 	defer s.mu.Unlock()
-	s.plan(options.Faults)
+	s.scheduleFaults(options.Faults)
 	return s
 }
 
-// Serve accepts connections until ctx is done or the server is closed, which both end it without an
-// error. It takes a listener for each member, in their order, and closes them; connections that it
-// accepted live on until Close. All members know all addresses before the first client is answered:
-// drivers drop the members that the primary's hello does not list.
+// Serve accepts connections until ctx is done or the server is closed, and then returns nil. It
+// takes one listener per member, in order, and closes them; accepted connections stay open until
+// Close. All addresses are set before the first reply, because drivers drop members that the
+// primary's hello does not list.
 func (s *Server) Serve(ctx context.Context, listeners ...net.Listener) error {
 	if len(listeners) != len(s.nodes) {
 		return fmt.Errorf("wire: %d listeners for %d members; allowed: one for each", len(listeners), len(s.nodes))
@@ -165,10 +164,10 @@ func (s *Server) Serve(ctx context.Context, listeners ...net.Listener) error {
 	return members.Wait()
 }
 
-// expire lets documents expire until the context or the server ends.
+// expire runs the TTL monitor until ctx is done or the server is closed.
 func (s *Server) expire(ctx context.Context) error {
 	s.mu.Lock()
-	ticker := time.NewTicker(s.ttlPass)
+	ticker := time.NewTicker(s.ttlInterval)
 	s.ttlTicker = ticker
 	s.mu.Unlock()
 	defer ticker.Stop()
@@ -178,15 +177,15 @@ func (s *Server) expire(ctx context.Context) error {
 			s.expireDue()
 		case <-ctx.Done():
 			return nil
-		case <-s.life.Done():
+		case <-s.ctx.Done():
 			return nil
 		}
 	}
 }
 
-// expireAtOnce is how many documents expire while everybody else waits. MongoDB deletes them in
-// batches, too.
-const expireAtOnce = 100
+// expireBatchSize limits the documents deleted per lock acquisition. MongoDB also deletes in
+// batches.
+const expireBatchSize = 100
 
 // expireDue is one pass of the TTL monitor of whichever member is the primary.
 func (s *Server) expireDue() {
@@ -194,9 +193,9 @@ func (s *Server) expireDue() {
 		s.mu.Lock()
 		more = false
 		for _, n := range s.nodes {
-			more = n.model.ExpireSome(s.now(), expireAtOnce) == expireAtOnce || more
+			more = n.model.ExpireSome(s.now(), expireBatchSize) == expireBatchSize || more
 		}
-		s.spread()
+		s.replicateAndWake()
 		s.mu.Unlock()
 	}
 }
@@ -206,11 +205,11 @@ func (s *Server) accept(ctx context.Context, listener net.Listener, n *node) err
 	stop := func() { _ = listener.Close() }
 	defer stop()
 	defer context.AfterFunc(ctx, stop)()
-	defer context.AfterFunc(s.life, stop)()
+	defer context.AfterFunc(s.ctx, stop)()
 	for {
 		conn, err := listener.Accept()
 		switch {
-		case ctx.Err() != nil || s.life.Err() != nil:
+		case ctx.Err() != nil || s.ctx.Err() != nil:
 			if err == nil {
 				_ = conn.Close()
 			}
@@ -224,17 +223,16 @@ func (s *Server) accept(ctx context.Context, listener net.Listener, n *node) err
 	}
 }
 
-// Dialer connects a driver to the server within the process (options.Client().SetDialer). With one
-// member it takes every address, and the server calls itself what the client calls it; with several
-// the address says which one.
+// Dialer connects a driver to the server in-process (options.Client().SetDialer). With one member
+// it accepts any address and advertises it back; with several, the address selects the member.
 func (s *Server) Dialer() *Dialer { return &Dialer{server: s} }
 
 // Dialer makes connections to a Server by net.Pipe.
 type Dialer struct {
-	// Streaming lets clients wait for changes of the topology, as they do over TCP. By default they
-	// poll: in a client that waits, a network error in its first milliseconds, which is when it
-	// happens to one in the same process, can go unnoticed until the wait is over, as can the end
-	// of the client (seen with mongo-driver v2.10.0, 10 s).
+	// Streaming enables streaming topology monitoring, as over TCP. By default clients poll,
+	// because a streaming client can miss a network error or its own shutdown in its first
+	// milliseconds until the wait ends (10 s with mongo-driver v2.10.0). In-process clients are
+	// fast enough to hit that window.
 	Streaming bool
 
 	server *Server
@@ -257,18 +255,16 @@ func (d *Dialer) DialContext(_ context.Context, _, address string) (net.Conn, er
 	return client, nil
 }
 
-// Do runs the function with the model that the options named while no command runs. It is for tests
-// and faults: they look into the model, change it behind the client's back, or make it fail.
-// Whoever waits for something looks again afterwards.
-func (s *Server) Do(inside func(model *mongosim.Server)) {
+// Do calls fn with the first member's model while no command runs, and then wakes waiting commands.
+// Tests and faults use it to inspect or modify the model.
+func (s *Server) Do(fn func(model *mongosim.Server)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	inside(s.nodes[0].model)
+	fn(s.nodes[0].model)
 	s.wake()
 }
 
-// Close ends all connections and waits until nothing of the server runs. It may be called more than
-// once.
+// Close closes all connections and waits for their goroutines. It may be called more than once.
 func (s *Server) Close() {
 	s.mu.Lock()
 	s.closed = true
@@ -279,12 +275,11 @@ func (s *Server) Close() {
 		timer.Stop()
 	}
 	s.mu.Unlock()
-	s.end()
+	s.cancel()
 	s.connections.Wait()
 }
 
-// start serves one connection on its own goroutine. The address is what the client knows this
-// server by.
+// start serves one connection on its own goroutine. address is the one that the client dialed.
 func (s *Server) start(conn net.Conn, n *node, address string, streaming bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -303,24 +298,24 @@ func (s *Server) start(conn net.Conn, n *node, address string, streaming bool) e
 		s.mu.Lock()
 		delete(s.open, conn)
 		s.mu.Unlock()
-		if err != nil && s.life.Err() == nil {
+		if err != nil && s.ctx.Err() == nil {
 			s.report(fmt.Errorf("wire: connection %d: %w", c.id, err))
 		}
 	})
 	return nil
 }
 
-// connection is one client's connection. Its requests are answered one after the other.
+// connection is one client connection. Its requests are handled sequentially.
 type connection struct {
 	server  *Server
 	conn    net.Conn
 	node    *node
 	address string
 	id      int32
-	// streaming: the client may wait for changes of the topology.
+	// streaming allows streaming topology monitoring.
 	streaming bool
-	appName   string        // what the client called itself when it connected
-	around    *Surroundings // of a link, or nil
+	appName   string        // from the client's handshake
+	env       *Surroundings // nil unless this is a Link
 }
 
 // remote is the client's address.
@@ -331,12 +326,11 @@ func (c *connection) remote() string {
 	return c.conn.RemoteAddr().String()
 }
 
-// serve answers requests until the client closes the connection (nil), or sends what cannot be
-// answered.
+// serve handles requests until the client disconnects (nil) or sends a malformed message.
 func (c *connection) serve() error {
 	for {
 		request, err := readMessage(c.conn)
-		if gone(err) {
+		if isDisconnect(err) {
 			return nil
 		}
 		if err != nil {
@@ -356,7 +350,7 @@ func (c *connection) serve() error {
 			if err != nil {
 				return err
 			}
-			request.id = id // what follows in a stream answers the reply before it
+			request.id = id // each streamed reply responds to the previous one
 			if _, err := c.conn.Write(reply); err != nil {
 				return nil // the client did not wait for it
 			}
@@ -364,30 +358,30 @@ func (c *connection) serve() error {
 	}
 }
 
-// gone reports whether the client just left. Some do so without a word: then the system says that
-// the connection was reset.
-func gone(err error) bool {
+// isDisconnect reports whether err only means that the client disconnected. An abrupt exit shows as
+// a connection reset.
+func isDisconnect(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, io.ErrClosedPipe) || errors.Is(err, syscall.ECONNRESET)
 }
 
-// wake lets waiting commands look again. The caller holds the lock.
+// wake makes waiting commands recheck their condition. The caller holds the lock.
 func (s *Server) wake() {
 	close(s.changed)
 	s.changed = make(chan struct{})
-	roles := int64(0)
+	total := int64(0)
 	for _, n := range s.nodes {
-		roles += n.model.StateChanges()
+		total += n.model.StateChanges()
 	}
-	if roles != s.roles {
+	if total != s.stateChanges {
 		close(s.elected)
-		s.roles, s.elected = roles, make(chan struct{})
+		s.stateChanges, s.elected = total, make(chan struct{})
 	}
-	s.changes()
+	s.onChange()
 }
 
-// later runs a function with the lock held, unless the server is closed before. The caller holds
-// the lock.
-func (s *Server) later(delay time.Duration, run func()) {
+// afterFunc calls run under the lock after the delay, unless the server has closed. The caller
+// holds the lock.
+func (s *Server) afterFunc(delay time.Duration, run func()) {
 	s.timers = append(s.timers, time.AfterFunc(delay, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()

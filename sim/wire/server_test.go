@@ -87,7 +87,7 @@ func (c *client) receive(offset int) bson.Raw {
 	return reply[offset:]
 }
 
-// ok calls and demands success.
+// ok runs the command and requires success.
 func (c *client) ok(command bson.D) bson.Raw {
 	c.Helper()
 	reply := c.call(command)
@@ -102,7 +102,7 @@ func succeeded(reply bson.Raw) bool {
 	return ok == 1
 }
 
-// code calls and demands an error.
+// code runs the command and requires the error code.
 func (c *client) code(command bson.D, want int32) {
 	c.Helper()
 	reply := c.call(command)
@@ -124,7 +124,7 @@ func (c *client) counter() int32 {
 	return c.ok(d("find", "c", "filter", one)).Lookup("cursor", "firstBatch", "0", "n").Int32()
 }
 
-func TestHelloTellsAReplicaSetMember(t *testing.T) {
+func TestHelloDescribesAReplicaSetMember(t *testing.T) {
 	c := dial(t, newServer(t, mongosim.Options{}, nil))
 	modern := c.ok(d("hello", int32(1)))
 	c.send(encode(opQuery, flags(0), []byte("admin.$cmd\x00"), make([]byte, 8), document(d("isMaster", int32(1)))))
@@ -135,7 +135,7 @@ func TestHelloTellsAReplicaSetMember(t *testing.T) {
 			t.Errorf("got %v", hello)
 		}
 		if _, err := hello.LookupErr("topologyVersion", "counter"); err != nil {
-			t.Error("without a topologyVersion nobody can wait for a change")
+			t.Error("hello has no topologyVersion")
 		}
 	}
 	if !legacy.Lookup("ismaster").Boolean() {
@@ -147,7 +147,7 @@ func TestHelloTellsAReplicaSetMember(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotServedIsRefused(t *testing.T) {
+func TestUnsupportedAndInvalidCommandsAreRefused(t *testing.T) {
 	c := dial(t, newServer(t, mongosim.Options{}, nil))
 	c.code(d("dance", int32(1)), codeCommandNotFound)
 	for _, name := range []string{"validate", "mapReduce"} {
@@ -187,19 +187,23 @@ func TestAReadConcernMustSuitTheCommand(t *testing.T) {
 		command bson.D
 		code    int32
 	}{
-		"a write that says nothing":    {slices.Concat(insert, d("readConcern", d())), 0},
-		"a write with the default":     {slices.Concat(insert, d("readConcern", level("local"))), 0},
-		"a write with majority":        {slices.Concat(insert, d("readConcern", level("majority"))), codeInvalidOptions},
-		"a write with snapshot":        {slices.Concat(insert, d("readConcern", level("snapshot"))), codeInvalidOptions},
-		"an update with linearizable":  {slices.Concat(increment(2, 1), d("readConcern", level("linearizable"))), codeInvalidOptions},
-		"a delete with available":      {d("delete", "c", "deletes", bson.A{d("q", d(), "limit", int32(0))}, "readConcern", level("available")), codeInvalidOptions},
+		"a write that says nothing":   {slices.Concat(insert, d("readConcern", d())), 0},
+		"a write with the default":    {slices.Concat(insert, d("readConcern", level("local"))), 0},
+		"a write with majority":       {slices.Concat(insert, d("readConcern", level("majority"))), codeInvalidOptions},
+		"a write with snapshot":       {slices.Concat(insert, d("readConcern", level("snapshot"))), codeInvalidOptions},
+		"an update with linearizable": {slices.Concat(increment(2, 1), d("readConcern", level("linearizable"))), codeInvalidOptions},
+		"a delete with available": {
+			d("delete", "c", "deletes", bson.A{d("q", d(), "limit", int32(0))}, "readConcern", level("available")),
+			codeInvalidOptions,
+		},
 		"a read with available":        {slices.Concat(find, d("readConcern", level("available"))), 0},
 		"a transaction with majority":  {slices.Concat(insert, starts, d("readConcern", level("majority"))), 0},
 		"a transaction, linearizable":  {slices.Concat(find, starts, d("readConcern", level("linearizable"))), codeInvalidOptions},
 		"a transaction with available": {slices.Concat(find, starts, d("readConcern", level("available"))), codeInvalidOptions},
 		"a stream with majority":       {slices.Concat(stream, d("readConcern", level("majority"))), 0},
 		"a stream with local":          {slices.Concat(stream, d("readConcern", level("local"))), codeInvalidOptions},
-		"a transaction at a time": {slices.Concat(find, starts, d("readConcern", d("level", "snapshot", "atClusterTime", bson.Timestamp{T: 1}))),
+		"a transaction at a time": {slices.Concat(find, starts,
+			d("readConcern", d("level", "snapshot", "atClusterTime", bson.Timestamp{T: 1}))),
 			codeNotImplemented},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -213,7 +217,7 @@ func TestAReadConcernMustSuitTheCommand(t *testing.T) {
 	}
 }
 
-func TestAReadPreferenceMustBeOneThatThereIs(t *testing.T) {
+func TestReadPreferenceIsValidated(t *testing.T) {
 	c := dial(t, newServer(t, mongosim.Options{}, nil))
 	for _, mode := range readModes {
 		c.ok(d("find", "c", "$readPreference", d("mode", mode)))
@@ -223,14 +227,14 @@ func TestAReadPreferenceMustBeOneThatThereIs(t *testing.T) {
 	c.code(d("find", "c", "$readPreference", d()), codeNoSuchKey)
 }
 
-func TestASnapshotIsAtMostAsOldAsMongoDBsHistory(t *testing.T) {
-	now := &clock{now: still()}
+func TestSnapshotOlderThanMongoDBHistoryIsRefused(t *testing.T) {
+	now := &clock{now: fixedNow()}
 	server := NewServer(Options{Model: mongosim.New(mongosim.Options{}), Now: now.read})
 	t.Cleanup(server.Close)
 	c := dial(t, server)
 	c.ok(d("insert", "c", "documents", bson.A{one}))
 	find := func(age int64) bson.D {
-		at := bson.Timestamp{T: uint32(still().Unix() + 400 - age), I: 1}
+		at := bson.Timestamp{T: uint32(fixedNow().Unix() + 400 - age), I: 1}
 		return d("find", "c", "readConcern", d("level", "snapshot", "atClusterTime", at))
 	}
 	now.advance(400 * time.Second)
@@ -241,7 +245,7 @@ func TestASnapshotIsAtMostAsOldAsMongoDBsHistory(t *testing.T) {
 	c.code(find(301), codeSnapshotTooOld)
 }
 
-func TestACommandNamesItsDatabaseOnceAndWell(t *testing.T) {
+func TestDatabaseNameIsValidated(t *testing.T) {
 	c := dial(t, newServer(t, mongosim.Options{}, nil))
 	for name, row := range map[string]struct {
 		command bson.D
@@ -267,7 +271,7 @@ func TestACommandNamesItsDatabaseOnceAndWell(t *testing.T) {
 	}
 }
 
-func TestAWriteWithItsNumberIsAppliedOnce(t *testing.T) {
+func TestRetryableWriteIsAppliedOnce(t *testing.T) {
 	server := newServer(t, mongosim.Options{}, nil)
 	c, other := dial(t, server), dial(t, server)
 	first := c.ok(increment(1, 1))
@@ -278,7 +282,7 @@ func TestAWriteWithItsNumberIsAppliedOnce(t *testing.T) {
 		}
 	}
 	if again.Lookup("retriedStmtIds", "0").AsInt64() != 0 {
-		t.Errorf("a repeated reply does not say so: %v", again)
+		t.Errorf("a retry is not marked in retriedStmtIds: %v", again)
 	}
 	c.ok(increment(2, 1)) // another session
 	c.ok(increment(1, 2))
@@ -294,7 +298,7 @@ func TestAWriteWithItsNumberIsAppliedOnce(t *testing.T) {
 	}), codeInvalidOptions)
 }
 
-func TestConcurrentRepetitionsOfAWriteAreAppliedOnce(t *testing.T) {
+func TestConcurrentRetriesAreAppliedOnce(t *testing.T) {
 	server := newServer(t, mongosim.Options{}, nil)
 	var all sync.WaitGroup
 	for range 8 {
@@ -323,7 +327,7 @@ func TestAStandaloneHasNoTransactionNumbers(t *testing.T) {
 	}
 }
 
-func TestErrorsOfDocumentsAreListedInTheReply(t *testing.T) {
+func TestWriteErrorsAreListedInTheReply(t *testing.T) {
 	c := dial(t, newServer(t, mongosim.Options{}, nil))
 	three := d("_id", int32(3))
 	c.ok(d("insert", "c", "documents", bson.A{two}))
@@ -345,16 +349,17 @@ func TestErrorsOfDocumentsAreListedInTheReply(t *testing.T) {
 		updated.Lookup("writeErrors", "0", "index").AsInt64() != 0 || updated.Lookup("upserted", "0", "index").AsInt64() != 2 {
 		t.Errorf("got %v", updated)
 	}
-	// what is changed before the error is not counted
+	// documents modified before the error are not counted
 	c.ok(d("insert", "c", "documents", bson.A{d("_id", int32(8), "b", "text")}))
 	many := c.ok(d("update", "c", "updates", bson.A{d("q", d(), "u", d("$inc", d("b", int32(1))), "multi", true)}))
 	changed := c.ok(d("count", "c", "query", d("b", int32(1)))).Lookup("n").AsInt64()
-	if many.Lookup("n").AsInt64() != 0 || many.Lookup("nModified").AsInt64() != 0 || many.Lookup("writeErrors", "0", "code").AsInt64() != 14 || changed == 0 {
+	if many.Lookup("n").AsInt64() != 0 || many.Lookup("nModified").AsInt64() != 0 ||
+		many.Lookup("writeErrors", "0", "code").AsInt64() != 14 || changed == 0 {
 		t.Errorf("%d were changed, got %v", changed, many)
 	}
 }
 
-func TestFindAndModifyTellsWhatItDid(t *testing.T) {
+func TestFindAndModifyReportsLastErrorObject(t *testing.T) {
 	c := dial(t, newServer(t, mongosim.Options{}, nil))
 	change := func(more ...any) bson.Raw {
 		command := d("findAndModify", "c", "query", one, "update", d("$inc", d("n", int32(1))))
@@ -382,7 +387,7 @@ func TestFindAndModifyTellsWhatItDid(t *testing.T) {
 	}
 }
 
-func TestCursorsAnswerInBatchesAndAreForgottenAtTheirEnd(t *testing.T) {
+func TestCursorReturnsBatchesAndClosesWhenExhausted(t *testing.T) {
 	c := dial(t, newServer(t, mongosim.Options{}, nil))
 	documents := bson.A{}
 	for id := range int32(250) {
@@ -441,7 +446,7 @@ func TestACursorEndsWithItsCollection(t *testing.T) {
 	}
 }
 
-func TestACursorEndsWhenItsCollectionGetsAnotherName(t *testing.T) {
+func TestRenamingACollectionKillsItsCursors(t *testing.T) {
 	server := newServer(t, mongosim.Options{}, nil)
 	c := dial(t, server)
 	c.ok(d("insert", "c", "documents", bson.A{one, two}))
@@ -500,7 +505,7 @@ func TestADocumentThatIsTooLargeToSendIsRefused(t *testing.T) {
 	c.ok(d("aggregate", "c", "cursor", d(), "pipeline", bson.A{d("$limit", int32(2)), whole}))
 }
 
-func TestTheServersOwnCollectionsAreNotWritten(t *testing.T) {
+func TestSystemCollectionsRefuseWrites(t *testing.T) {
 	c := dial(t, newServer(t, mongosim.Options{}, nil))
 	c.ok(d("insert", "c", "documents", bson.A{one}))
 	for _, name := range []string{"system.foo", "system.profile"} {
@@ -528,8 +533,8 @@ func (c *client) openStream() int64 {
 func TestAChangeEventThatIsTooLargeToSendEndsTheStream(t *testing.T) {
 	c := dial(t, newServer(t, mongosim.Options{}, nil))
 	c.ok(d("insert", "c", "documents", bson.A{d("_id", int32(1), "data", bson.Binary{Data: make([]byte, 9<<20)})}))
-	looking := c.ok(d("aggregate", "c", "cursor", d(), "pipeline", bson.A{d("$changeStream", d("fullDocument", "updateLookup"))}))
-	id := looking.Lookup("cursor", "id").Int64()
+	lookup := c.ok(d("aggregate", "c", "cursor", d(), "pipeline", bson.A{d("$changeStream", d("fullDocument", "updateLookup"))}))
+	id := lookup.Lookup("cursor", "id").Int64()
 	c.ok(d("update", "c", "updates", bson.A{d("q", d(), "u", d("$set", d("a", int32(1))))}))
 	c.ok(d("update", "c", "updates", bson.A{d("q", d(), "u", d("$set", d("more", bson.Binary{Data: make([]byte, 4<<20)})))}))
 	if reply := c.ok(d("getMore", id, "collection", "c")); batchLength(t, reply, "nextBatch") != 1 {
@@ -586,7 +591,7 @@ func TestMalformedInputClosesThatConnectionOnly(t *testing.T) {
 	good.ok(d("ping", int32(1)))
 	bad.send(encode(2012, flags(0)))
 	if _, err := bad.conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-		t.Errorf("the connection lives on: %v", err)
+		t.Errorf("the connection is still open: %v", err)
 	}
 	if err := <-reported; !errors.Is(err, errMalformed) {
 		t.Errorf("reported %v", err)
@@ -636,18 +641,18 @@ func TestServeEndsWithItsContextOrTheServer(t *testing.T) {
 	}
 }
 
-// silent is a listener of a member to which nobody connects.
-type silent struct {
+// idleListener never accepts a connection.
+type idleListener struct {
 	address string
 	closed  chan struct{}
 	once    sync.Once
 }
 
-func (s *silent) Accept() (net.Conn, error) { <-s.closed; return nil, net.ErrClosed }
-func (s *silent) Close() error              { s.once.Do(func() { close(s.closed) }); return nil }
-func (s *silent) Addr() net.Addr            { return &net.UnixAddr{Name: s.address} }
+func (s *idleListener) Accept() (net.Conn, error) { <-s.closed; return nil, net.ErrClosed }
+func (s *idleListener) Close() error              { s.once.Do(func() { close(s.closed) }); return nil }
+func (s *idleListener) Addr() net.Addr            { return &net.UnixAddr{Name: s.address} }
 
-func TestAMemberKnowsTheOthersBeforeItAnswers(t *testing.T) {
+func TestFirstHelloListsAllMembers(t *testing.T) {
 	server := NewServer(Options{Model: mongosim.NewReplicaSet(mongosim.Options{}, 3).Primary()})
 	defer server.Close()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -657,7 +662,8 @@ func TestAMemberKnowsTheOthersBeforeItAnswers(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() {
-		ended <- server.Serve(ctx, listener, &silent{address: "b:1", closed: make(chan struct{})}, &silent{address: "c:1", closed: make(chan struct{})})
+		ended <- server.Serve(ctx, listener, &idleListener{address: "b:1", closed: make(chan struct{})},
+			&idleListener{address: "c:1", closed: make(chan struct{})})
 	}()
 	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", listener.Addr().String())
 	if err != nil {
@@ -674,19 +680,20 @@ func TestAMemberKnowsTheOthersBeforeItAnswers(t *testing.T) {
 	}
 }
 
-func TestServeWantsAListenerForEachMember(t *testing.T) {
+func TestServeRequiresAListenerPerMember(t *testing.T) {
 	server := NewServer(Options{Model: mongosim.NewReplicaSet(mongosim.Options{}, 3).Primary()})
 	defer server.Close()
-	if err := server.Serve(t.Context(), &silent{closed: make(chan struct{})}); err == nil {
+	if err := server.Serve(t.Context(), &idleListener{closed: make(chan struct{})}); err == nil {
 		t.Error("one listener is enough for three members")
 	}
 }
 
-// A client may allow several replies to any command. Only cursors and hellos have them.
-func TestOnlyReadsAreAnsweredSeveralTimes(t *testing.T) {
+// A client may set exhaustAllowed on any command, but only getMore and hello honour it.
+func TestExhaustStreamsGetMoreButNotWrites(t *testing.T) {
 	c := dial(t, newServer(t, mongosim.Options{}, nil))
-	ask := func(command bson.D) (replies []*message) {
-		if _, err := c.conn.Write(encode(opMsg, flags(flagExhaustAllowed), body(append(command, bson.E{Key: "$db", Value: "d"})))); err != nil {
+	send := func(command bson.D) (replies []*message) {
+		if _, err := c.conn.Write(encode(opMsg, flags(flagExhaustAllowed),
+			body(append(command, bson.E{Key: "$db", Value: "d"})))); err != nil {
 			t.Fatal(err)
 		}
 		for {
@@ -699,10 +706,10 @@ func TestOnlyReadsAreAnsweredSeveralTimes(t *testing.T) {
 			}
 		}
 	}
-	if replies := ask(d("insert", "c", "documents", bson.A{d("a", int32(1)), d("a", int32(2)), d("a", int32(3))})); len(replies) != 1 {
+	if replies := send(d("insert", "c", "documents", bson.A{d("a", int32(1)), d("a", int32(2)), d("a", int32(3))})); len(replies) != 1 {
 		t.Errorf("an insert has %d replies", len(replies))
 	}
-	found := ask(d("find", "c", "batchSize", int32(1)))
+	found := send(d("find", "c", "batchSize", int32(1)))
 	cursor, _ := found[0].body[0].Value.(bson.D)
 	if len(found) != 1 || len(cursor) == 0 {
 		t.Fatalf("a find has %d replies, the first %v", len(found), found[0].body)
@@ -714,27 +721,31 @@ func TestOnlyReadsAreAnsweredSeveralTimes(t *testing.T) {
 		}
 	}
 	// Two more documents, one in each batch, and the end of the cursor with the last or after it.
-	if replies := ask(d("getMore", id, "collection", "c", "batchSize", int32(1))); len(replies) < 2 || len(replies) > 3 {
+	if replies := send(d("getMore", id, "collection", "c", "batchSize", int32(1))); len(replies) < 2 || len(replies) > 3 {
 		t.Errorf("a getMore has %d replies", len(replies))
 	}
 }
 
 func TestAnAbandonedTransactionIsAbortedAlsoWhileOthersWrite(t *testing.T) {
 	var ahead atomic.Int64
-	server := NewServer(Options{Model: mongosim.New(mongosim.Options{}), Now: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }})
+	server := NewServer(Options{
+		Model: mongosim.New(mongosim.Options{}),
+		Now:   func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) },
+	})
 	t.Cleanup(server.Close)
 	c, others := dial(t, server), dial(t, server)
-	c.ok(append(d("insert", "c", "documents", bson.A{d("_id", int32(1))}), d("lsid", lsid(1), "txnNumber", int64(1), "autocommit", false, "startTransaction", true)...))
+	c.ok(append(d("insert", "c", "documents", bson.A{d("_id", int32(1))}),
+		d("lsid", lsid(1), "txnNumber", int64(1), "autocommit", false, "startTransaction", true)...))
 	ahead.Store(int64(mongosim.TransactionLifetime - 200*time.Millisecond))
-	over := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
-		defer close(over)
+		defer close(done)
 		// waits for the transaction's end
 		c.ok(d("insert", "c", "documents", bson.A{d("_id", int32(1))}))
 	}()
 	for n := int32(2); ; n++ {
 		select {
-		case <-over:
+		case <-done:
 			return
 		default:
 			others.ok(d("insert", "c", "documents", bson.A{d("_id", n)}))
@@ -747,7 +758,7 @@ func TestAClosedServerAcceptsNoConnection(t *testing.T) {
 	c := dial(t, server)
 	server.Close()
 	if _, err := c.conn.Read(make([]byte, 1)); err == nil {
-		t.Error("the connection lives on")
+		t.Error("the connection is still open")
 	}
 	if _, err := server.Dialer().DialContext(t.Context(), "tcp", "a:1"); !errors.Is(err, ErrClosed) {
 		t.Errorf("got %v", err)

@@ -26,14 +26,13 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-// MongoDB publishes what its drivers and servers must do as test files, which the module of the
-// official driver's version 1 carries along with the runners for both of their formats. Those
-// runners, unchanged, run here against this server as they run against MongoDB, and
-// SPECIFICATIONS.md says for every folder what came out. The test fails when the table and the run
-// differ.
+// MongoDB publishes its specification tests as data files. Version 1 of the official driver ships
+// them with runners for both formats. The runners run unchanged against this server, and
+// SPECIFICATIONS.md records the results per folder. The test fails if the run differs from that
+// table.
 //
-// go test ./sim/wire -run Specifications -update writes the table anew. Without -all or -update
-// only folders that break no connection run, and the table is not compared.
+// go test ./sim/wire -run Specifications -update rewrites the table. Without -all or -update, only
+// folders that break no connection run, and the table is not compared.
 
 var allSuites = flag.Bool("all", false, "run all of MongoDB's specification tests, and compare them with SPECIFICATIONS.md")
 
@@ -42,9 +41,8 @@ const (
 	specificationTable  = "SPECIFICATIONS.md"
 )
 
-// suites are the runners, each with the files that it runs. They run at the same time, each against
-// a server of its own. After a broken connection the driver waits for half a second before it looks
-// for its server again, and most cases of some folders break one: so these are divided.
+// suites run concurrently, each against its own server. The driver waits half a second before it
+// reconnects, and most cases in some folders break a connection, so those folders are split up.
 var suites = []suite{
 	{pkg: "mongo/integration/unified", run: unifiedFolders},
 	{pkg: "mongo/integration/unified", run: unifiedFolders, standalone: true},
@@ -65,8 +63,9 @@ var suites = []suite{
 }
 
 const (
-	unifiedFolders = "^TestUnifiedSpec$/^(crud|change-streams|transactions|collection-management|sessions|retryable-writes|run-command|index-management)"
-	quickFolders   = "^TestUnifiedSpec$/^(crud|collection-management|index-management|run-command)"
+	unifiedFolders = "^TestUnifiedSpec$/^(crud|change-streams|transactions|collection-management|" +
+		"sessions|retryable-writes|run-command|index-management)"
+	quickFolders = "^TestUnifiedSpec$/^(crud|collection-management|index-management|run-command)"
 )
 
 // suite is one run of a package of the driver, against a replica set of three members or a
@@ -77,8 +76,7 @@ type suite struct {
 	version    mongosim.Version
 }
 
-// folders are those whose files the table lists, each with the prefix of its files in the names of
-// the tests.
+// folders are the table's rows, each with the prefix of its test names.
 var folders = []struct{ folder, prefix string }{
 	{"change-streams", "TestUnifiedSpec/change-streams/"},
 	{"collection-management", "TestUnifiedSpec/collection-management/"},
@@ -97,14 +95,14 @@ var folders = []struct{ folder, prefix string }{
 	{"transactions/unified", "TestUnifiedSpec/transactions/unified/"},
 }
 
-// unmodelled are the cases about what the model refuses: they must fail.
+// unmodelled are the cases that use features the model lacks. They must fail.
 var unmodelled = []struct{ cases, reason string }{
 	{`^collection-management/timeseries-collection\.json`, "time series collections are refused"},
 	{`^collection-management/clustered-indexes\.json`, "clustered collections are refused"},
 	{`^collection-management/modifyCollection-errorResponse\.json`, "prepareUnique is refused"},
 }
 
-func TestSpecificationsOfMongoDBHoldAsTheTableSays(t *testing.T) {
+func TestSpecificationsOfMongoDBMatchTheTable(t *testing.T) {
 	module := goTool(t, "list", "-m", "-f", "{{.Dir}}", specificationModule)
 	if !*allSuites && !*golden.Update {
 		results := runSuites(t, module, []suite{{pkg: suites[0].pkg, run: quickFolders}})
@@ -136,7 +134,7 @@ func goTool(t *testing.T, arguments ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// result is what became of one test, by its name.
+// result is the outcome of one test.
 type result struct {
 	action string // pass, fail, skip
 	output string
@@ -146,13 +144,13 @@ func runSuites(t *testing.T, module string, suites []suite) map[string]result {
 	var all sync.WaitGroup
 	found, runners := make([]map[string]result, len(suites)), buildRunners(t, module, suites)
 	for i, suite := range suites {
-		all.Go(func() { found[i] = suite.try(t, runners[suite.pkg]) })
+		all.Go(func() { found[i] = suite.execute(t, runners[suite.pkg]) })
 	}
 	all.Wait()
 	results := map[string]result{}
-	for _, one := range found { // in order: of several reasons not to run a case, the first counts
+	for _, one := range found { // in order, so the first skip reason wins
 		for name, r := range one {
-			if worse[r.action] > worse[results[name].action] {
+			if severity[r.action] > severity[results[name].action] {
 				results[name] = r
 			}
 		}
@@ -160,10 +158,10 @@ func runSuites(t *testing.T, module string, suites []suite) map[string]result {
 	return results
 }
 
-// runner is the test program of a package of the driver, which all its suites share.
+// runner is the test binary of a driver package, shared by its suites.
 type runner struct {
 	program, folder string
-	test2json       string // writes what the program says as "go test -json" does
+	test2json       string // converts the output to the format of "go test -json"
 }
 
 func buildRunners(t *testing.T, module string, suites []suite) map[string]runner {
@@ -180,12 +178,12 @@ func buildRunners(t *testing.T, module string, suites []suite) map[string]runner
 	return runners
 }
 
-// worse orders what can become of a case that several suites run: it must pass wherever it applies.
-var worse = map[string]int{"skip": 1, "pass": 2, "fail": 3}
+// severity ranks the outcomes of a case that several suites run: it must pass wherever it applies.
+var severity = map[string]int{"skip": 1, "pass": 2, "fail": 3}
 
-// try runs the suite against a new server. Its documents come in the order in which they were
-// inserted, on which the tests rely.
-func (s suite) try(t *testing.T, by runner) map[string]result {
+// execute runs the suite against a new server. The server returns documents in insertion order,
+// which the tests rely on.
+func (s suite) execute(t *testing.T, runner runner) map[string]result {
 	members := []*mongosim.Server{mongosim.New(mongosim.Options{Standalone: true, Version: s.version})}
 	if !s.standalone {
 		members = mongosim.NewReplicaSet(mongosim.Options{Version: s.version}, 3).Members()
@@ -217,8 +215,8 @@ func (s suite) try(t *testing.T, by runner) map[string]result {
 		uri += "?replicaSet=rs0"
 	}
 	for try := 1; ; try++ {
-		command := exec.CommandContext(ctx, by.test2json, by.program, "-test.v=test2json", "-test.timeout=10m", "-test.run", s.run)
-		command.Dir, command.Env = by.folder, append(os.Environ(), "MONGODB_URI="+uri, "GOMAXPROCS=1") // many run at once
+		command := exec.CommandContext(ctx, runner.test2json, runner.program, "-test.v=test2json", "-test.timeout=10m", "-test.run", s.run)
+		command.Dir, command.Env = runner.folder, append(os.Environ(), "MONGODB_URI="+uri, "GOMAXPROCS=1") // many run at once
 		var problems bytes.Buffer
 		command.Stderr = &problems
 		out, err := command.Output()
@@ -227,9 +225,9 @@ func (s suite) try(t *testing.T, by runner) map[string]result {
 			t.Errorf("%s %s: %v", s.pkg, s.run, err)
 		}
 		results, broken := readResults(out)
-		if strings.Contains(broken, "could not detect topology kind") && try < mostTries {
-			// before any test: the runner looks at the topology without waiting until it is known,
-			// and this machine is busy
+		if strings.Contains(broken, "could not detect topology kind") && try < maxAttempts {
+			// The runner checks the topology at startup without waiting for discovery, which can
+			// fail on a busy machine.
 			continue
 		}
 		if broken != "" || len(results) == 0 {
@@ -239,10 +237,10 @@ func (s suite) try(t *testing.T, by runner) map[string]result {
 	}
 }
 
-// mostTries is how often a suite is begun whose runner has no patience to wait for its server.
-const mostTries = 5
+// maxAttempts limits the restarts of a runner that failed to detect the topology.
+const maxAttempts = 5
 
-// readResults reads what go test -json says. broken is the output of a run that panicked.
+// readResults parses go test -json output. broken is the output of a run that panicked.
 func readResults(out []byte) (results map[string]result, broken string) {
 	results = map[string]result{}
 	for line := range bytes.Lines(out) {
@@ -267,13 +265,13 @@ func readResults(out []byte) (results map[string]result, broken string) {
 	return results, broken
 }
 
-// count is what became of the cases of a file.
-type count struct {
+// tally counts the outcomes of a file's cases.
+type tally struct {
 	cases, passed, failed int
 	reasons               map[string]int // why cases do not apply
 }
 
-func (c *count) add(other count) {
+func (c *tally) add(other tally) {
 	c.cases, c.passed, c.failed = c.cases+other.cases, c.passed+other.passed, c.failed+other.failed
 	for reason, n := range other.reasons {
 		c.reasons[reason] += n
@@ -282,17 +280,17 @@ func (c *count) add(other count) {
 
 func writeTable(t *testing.T, table *strings.Builder, testdata string, results map[string]result) (failed []string) {
 	var files strings.Builder
-	total := count{reasons: map[string]int{}}
+	total := tally{reasons: map[string]int{}}
 	cases := casesOf(results)
 	for _, f := range folders {
 		names, err := filepath.Glob(filepath.Join(testdata, f.folder, "*.json"))
 		if err != nil || len(names) == 0 {
 			t.Fatalf("no files in %s: %v", f.folder, err)
 		}
-		folder := count{reasons: map[string]int{}}
+		folder := tally{reasons: map[string]int{}}
 		for _, name := range names {
 			file := path.Join(f.folder, filepath.Base(name))
-			c, broken := judge(t, name, file, f.prefix+filepath.Base(name), cases, results)
+			c, broken := tallyFile(t, name, file, f.prefix+filepath.Base(name), cases, results)
 			failed = append(failed, broken...)
 			folder.add(c)
 		}
@@ -312,13 +310,13 @@ model, as a standalone and as a replica set of three.
 
 | folder | pass | fail | not applicable |
 |---|---|---|---|
-`, specificationModule+"@"+goTool(t, "list", "-m", "-f", "{{.Version}}", specificationModule), total.cases, applicable, total.passed, total.failed)
+`, specificationModule+"@"+goTool(t, "list", "-m", "-f", "{{.Version}}", specificationModule),
+		total.cases, applicable, total.passed, total.failed)
 	fmt.Fprintf(table, "%s\nWhy cases do not apply:\n\n%s", &files, listReasons(total.reasons))
 	return failed
 }
 
-// judge counts what became of the cases of a file.
-func judge(t *testing.T, name, file, prefix string, cases []string, results map[string]result) (c count, failed []string) {
+func tallyFile(t *testing.T, name, file, prefix string, cases []string, results map[string]result) (c tally, failed []string) {
 	content, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
@@ -327,7 +325,7 @@ func judge(t *testing.T, name, file, prefix string, cases []string, results map[
 	if err := json.Unmarshal(content, &parsed); err != nil {
 		t.Fatalf("%s: %v", file, err)
 	}
-	c = count{cases: len(parsed.Tests), reasons: map[string]int{}}
+	c = tally{cases: len(parsed.Tests), reasons: map[string]int{}}
 	seen := 0
 	for _, test := range cases {
 		rest, ours := strings.CutPrefix(test, prefix+"/")
@@ -364,7 +362,7 @@ func judge(t *testing.T, name, file, prefix string, cases []string, results map[
 	return c, failed
 }
 
-// casesOf lists the tests that have no tests below them, in order.
+// casesOf returns the sorted leaf tests.
 func casesOf(results map[string]result) []string {
 	above := map[string]bool{}
 	for test := range results {

@@ -9,7 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-// openStream opens a change stream on a collection, a database, or everything. Source: manual,
+// openStream opens a change stream on a collection, a database or the cluster. Source: manual,
 // "$changeStream".
 func (r *request) openStream(pipeline []bson.D, size int) (bson.D, error) {
 	given, ok := pipeline[0][0].Value.(bson.D)
@@ -17,8 +17,9 @@ func (r *request) openStream(pipeline []bson.D, size int) (bson.D, error) {
 		return nil, refuse(50808, "$changeStream stage expects a document as argument")
 	}
 	options := arguments{document: given}
-	if err := options.only("$changeStream", fieldSet{known: []string{
-		"resumeAfter", "startAfter", "startAtOperationTime", "fullDocument", "fullDocumentBeforeChange", "allChangesForCluster", "showExpandedEvents",
+	if err := options.checkFields("$changeStream", fieldSet{known: []string{
+		"resumeAfter", "startAfter", "startAtOperationTime", "fullDocument",
+		"fullDocumentBeforeChange", "allChangesForCluster", "showExpandedEvents",
 	}}); err != nil {
 		return nil, err
 	}
@@ -28,7 +29,8 @@ func (r *request) openStream(pipeline []bson.D, size int) (bson.D, error) {
 			Point: r.point, Collection: collection, Pipeline: pipeline[1:], ResumeAfter: options.embedded("resumeAfter"),
 		},
 		Cluster: options.flag("allChangesForCluster"), StartAfter: options.embedded("startAfter"),
-		FullDocument: options.text("fullDocument"), BeforeChange: options.text("fullDocumentBeforeChange"), Expanded: options.flag("showExpandedEvents"),
+		FullDocument: options.text("fullDocument"), BeforeChange: options.text("fullDocumentBeforeChange"),
+		Expanded: options.flag("showExpandedEvents"),
 	}
 	if at := options.value("startAtOperationTime"); at != nil {
 		t, ok := at.(bson.Timestamp)
@@ -43,7 +45,8 @@ func (r *request) openStream(pipeline []bson.D, size int) (bson.D, error) {
 	case r.read.given && r.read.level != "majority":
 		r.fail(refuse(codeInvalidOptions, "$changeStream cannot be used with a '%s' read concern level", r.read.level))
 	case request.Cluster && (r.database != "admin" || collection != ""):
-		r.fail(refuse(codeInvalidOptions, "A $changeStream with 'allChangesForCluster:true' may only be opened on the 'admin' database, and with no collection name"))
+		r.fail(refuse(codeInvalidOptions, "A $changeStream with 'allChangesForCluster:true' may only be opened "+
+			"on the 'admin' database, and with no collection name"))
 	case collection == "" && r.database == "admin" && !request.Cluster:
 		r.fail(refuse(codeInvalidNamespace, "$changeStream may not be opened on the internal admin database"))
 	}
@@ -59,10 +62,10 @@ func (r *request) openStream(pipeline []bson.D, size int) (bson.D, error) {
 	}
 	opened := &cursor{namespace: r.database + "." + collection, stream: stream}
 	if len(r.faults) > 0 {
-		opened.stream = &thinned{stream, r.Server}
+		opened.stream = &lossyStream{stream, r.Server}
 	}
-	if around := r.connection.around; around != nil && around.Watch != nil {
-		opened.stream = around.Watch(stream)
+	if env := r.connection.env; env != nil && env.Watch != nil {
+		opened.stream = env.Watch(stream)
 	}
 	if collection == "" {
 		opened.namespace = r.database + ".$cmd.aggregate"
@@ -73,13 +76,13 @@ func (r *request) openStream(pipeline []bson.D, size int) (bson.D, error) {
 	}
 	id := int64(0)
 	if !ended {
-		id = r.keep(opened)
+		id = r.registerCursor(opened)
 	}
 	return r.cursorReply(id, opened.namespace, "firstBatch", batch, opened.stream.Token()), nil
 }
 
-// events takes those events from a stream that are there. An error after the first waits for the
-// next batch.
+// events returns the available events without waiting. An error after the first event is deferred
+// to the next batch.
 func (c *cursor) events(size int) (batch bson.A, ended bool, err error) {
 	batch = bson.A{}
 	if c.failure != nil {
@@ -91,8 +94,8 @@ func (c *cursor) events(size int) (batch bson.A, ended bool, err error) {
 			return batch, true, nil
 		}
 		length := mongosim.SizeOf(event)
-		// such as an update with the images before and after. Source: manual,
-		// "$changeStreamSplitLargeEvent"
+		// For example, an update with pre- and post-images. Source: manual,
+		// "$changeStreamSplitLargeEvent".
 		if length > maxReplySize {
 			err = tooLarge(length)
 		}

@@ -19,16 +19,16 @@ func (r *request) tail(q *mongosim.Request, size int, single bool) (bson.D, erro
 	case r.transaction:
 		r.fail(refuse(codeInvalidOptions, "Cannot run tailable cursors in a transaction"))
 	}
-	c := &cursor{namespace: r.database + "." + q.Collection, tail: true, hasty: !r.flag("awaitData")}
+	c := &cursor{namespace: r.database + "." + q.Collection, tail: true, noAwait: !r.flag("awaitData")}
 	batch, id := bson.A{}, int64(0)
 	err := r.locked(func() error {
 		tail, err := r.model.Tail(r.caller(), r.database, q)
 		if tail == nil || err != nil {
 			return err
 		}
-		c.stream, c.of = tail, r.model.Handle(r.database, q.Collection)
+		c.stream, c.handle = tail, r.model.Handle(r.database, q.Collection)
 		if batch, _, err = c.events(size); err == nil && tail.Holds() {
-			id = r.keep(c)
+			id = r.registerCursor(c)
 		}
 		return err
 	})

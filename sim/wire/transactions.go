@@ -9,24 +9,24 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-// Sessions, retryable writes and transactions as clients ask for them. Sources: the drivers'
-// specifications "Sessions", "Retryable Writes" and "Transactions".
+// Sessions, retryable writes and transactions. Sources: the driver specifications "Sessions",
+// "Retryable Writes" and "Transactions".
 
-// readSession reads lsid, txnNumber, autocommit and startTransaction, and checks that they go
-// together.
+// readSession parses lsid, txnNumber, autocommit and startTransaction, and validates their
+// combination.
 func (r *request) readSession() {
 	r.session = r.sessionKey(r.embedded("lsid"))
-	r.numbered = has(r.document, "txnNumber")
-	r.number = r.number64("txnNumber")
+	r.hasTxnNumber = has(r.document, "txnNumber")
+	r.txnNumber = r.number64("txnNumber")
 	autocommit, given := find(r.document, "autocommit")
 	r.transaction = given
 	starts := r.flag("startTransaction")
 	ends := r.name == "commitTransaction" || r.name == "abortTransaction"
 	switch {
 	case r.err != nil:
-	case r.numbered && r.session == "":
+	case r.hasTxnNumber && r.session == "":
 		r.fail(refuse(codeInvalidOptions, "Transaction number requires a session ID to also be specified"))
-	case given && !r.numbered:
+	case given && !r.hasTxnNumber:
 		r.fail(refuse(codeInvalidOptions, "'autocommit' field requires a transaction number to also be specified"))
 	case given && autocommit != false:
 		r.fail(refuse(codeInvalidOptions, "Specifying autocommit=true is not allowed."))
@@ -38,17 +38,18 @@ func (r *request) readSession() {
 		r.fail(refuse(codeInvalidOptions, "%s must be run within a transaction", r.name))
 	case given && !ends && !r.command.transaction:
 		r.fail(refuse(codeNotInTransaction, "Cannot run '%s' in a multi-document transaction.", r.name))
-	case r.numbered && !given && !r.command.retryable:
-		r.fail(refuse(codeNotARetryableWrite, "txnNumber may only be provided for multi-document transactions and retryable write commands. "+
-			"autocommit:false was not provided, and %s is not a retryable write command.", r.name))
-	case r.numbered && r.number < 0:
+	case r.hasTxnNumber && !given && !r.command.retryable:
+		r.fail(refuse(codeNotARetryableWrite,
+			"txnNumber may only be provided for multi-document transactions and retryable write commands. "+
+				"autocommit:false was not provided, and %s is not a retryable write command.", r.name))
+	case r.hasTxnNumber && r.txnNumber < 0:
 		r.fail(refuse(codeInvalidOptions, "Transaction number cannot be negative"))
-	case r.numbered && r.model.Standalone():
+	case r.hasTxnNumber && r.model.Standalone():
 		r.fail(refuse(codeIllegalOperation, "Transaction numbers are only allowed on a replica set member or mongos"))
 	}
 }
 
-// sessionKey is the client's id of a session, or empty.
+// sessionKey returns the session id, or "".
 func (a *arguments) sessionKey(lsid bson.D) string {
 	id, ok := find(lsid, "id")
 	if !ok {
@@ -61,24 +62,24 @@ func (a *arguments) sessionKey(lsid bson.D) string {
 	return string(uuid.Data)
 }
 
-// enterTransaction begins the command's transaction, or goes on with it.
+// enterTransaction begins or continues the command's transaction.
 func (r *request) enterTransaction() (err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if has(r.document, "startTransaction") {
-		if r.current, err = r.model.Begin(r.now(), r.session, r.number); err == nil {
+		if r.txn, err = r.model.Begin(r.now(), r.session, r.txnNumber); err == nil {
 			level, _ := find(r.embedded("readConcern"), "level")
-			r.current.ReadConcern, _ = level.(string)
+			r.txn.ReadConcern, _ = level.(string)
 		}
 		return err
 	}
-	r.current, err = r.model.Continue(r.now(), r.session, r.number)
+	r.txn, err = r.model.Continue(r.now(), r.session, r.txnNumber)
 	return err
 }
 
 // checkCreateAllowed refuses create and createIndexes in a transaction that does not read "local".
 func (r *request) checkCreateAllowed() {
-	if t := r.current; t != nil && t.ReadConcern != "" && t.ReadConcern != "local" {
+	if t := r.txn; t != nil && t.ReadConcern != "" && t.ReadConcern != "local" {
 		r.fail(refuse(codeInvalidOptions,
 			"Command %s does not support this transaction's read concern %s", r.name, t.ReadConcern))
 	}
@@ -97,13 +98,13 @@ func (r *request) parsesLate() bool {
 
 // abortOn aborts the transaction of a command that failed, and wakes the writes that wait for it.
 func (r *request) abortOn(err error, reply bson.D) {
-	if r.current == nil || err == nil && !has(reply, "writeErrors") || errors.Is(err, ErrHangUp) {
+	if r.txn == nil || err == nil && !has(reply, "writeErrors") || errors.Is(err, ErrHangUp) {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil && (r.parsesLate() || !slices.Contains(parseErrors, asServerError(err).Code)) {
-		_ = r.model.Abort(r.now(), r.current) // fails if the model has aborted it already
+		_ = r.model.Abort(r.now(), r.txn) // fails if the model has aborted it already
 	}
 	r.wake()
 }
@@ -118,11 +119,11 @@ func (r *request) abortTransaction() (bson.D, error) {
 
 func (r *request) endTransaction(end func(t *mongosim.Transaction) error) (bson.D, error) {
 	err := r.locked(func() error {
-		t, err := r.model.Continue(r.now(), r.session, r.number)
+		t, err := r.model.Continue(r.now(), r.session, r.txnNumber)
 		if err != nil {
 			return err
 		}
-		defer r.wake() // what waited for its documents
+		defer r.wake() // writes blocked on its documents
 		return end(t)
 	})
 	return bson.D{}, err
@@ -140,7 +141,7 @@ func (r *request) endSessions() (bson.D, error) {
 	return bson.D{}, r.err
 }
 
-// killAllSessions aborts all transactions and forgets all cursors.
+// killAllSessions aborts all transactions.
 func (r *request) killAllSessions() (bson.D, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -151,8 +152,7 @@ func (r *request) killAllSessions() (bson.D, error) {
 	return bson.D{}, nil
 }
 
-// startSession and refreshSessions have nothing to do: a session is known from its first write on,
-// and never expires.
+// startSession stores nothing: a session exists from its first write, and never expires.
 func (r *request) startSession() (bson.D, error) {
 	id := bson.NewObjectID()
 	uuid := append(append([]byte{}, id[:]...), 0, 0, 0, 0)
@@ -164,4 +164,4 @@ func (r *request) startSession() (bson.D, error) {
 
 const sessionTimeoutMinutes = 30
 
-func (r *request) nothing() (bson.D, error) { return bson.D{}, r.err }
+func (r *request) noop() (bson.D, error) { return bson.D{}, r.err }

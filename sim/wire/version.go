@@ -8,25 +8,26 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-// younger are the commands, and the fields of commands and of the statements in them, that not all
-// versions have. Source: manual, the pages on the commands.
-var younger = map[string]mongosim.Version{
+// introducedIn gives the first version of commands and fields that older versions lack. Source: the
+// manual's command pages.
+var introducedIn = map[string]mongosim.Version{
 	"bulkWrite": mongosim.V80,
-	"find.let":  mongosim.V50, "aggregate.let": mongosim.V50, "findAndModify.let": mongosim.V50, "update.let": mongosim.V50, "delete.let": mongosim.V50,
+	"find.let":  mongosim.V50, "aggregate.let": mongosim.V50, "findAndModify.let": mongosim.V50,
+	"update.let": mongosim.V50, "delete.let": mongosim.V50,
 	"create.changeStreamPreAndPostImages": mongosim.V60, "collMod.changeStreamPreAndPostImages": mongosim.V60,
 	"insert.bypassEmptyTsReplacement": mongosim.V80, "update.bypassEmptyTsReplacement": mongosim.V80,
 	"update.updates.sort": mongosim.V80,
 }
 
-func (r *request) isYounger(name string) bool { return r.model.Version().Before(younger[name]) }
+func (r *request) isTooNew(name string) bool { return r.model.Version().Before(introducedIn[name]) }
 
-// checkAge refuses fields that the server's version does not have yet.
-func (r *request) checkAge() error {
+// checkFieldVersions refuses fields that the server's version does not have yet.
+func (r *request) checkFieldVersions() error {
 	if r.model.Version() == mongosim.V80 {
 		return nil
 	}
 	for _, field := range r.document {
-		if name := r.name + "." + field.Key; r.isYounger(name) {
+		if name := r.name + "." + field.Key; r.isTooNew(name) {
 			return r.unknownField(name, field.Key)
 		}
 	}
@@ -34,7 +35,7 @@ func (r *request) checkAge() error {
 		return nil
 	}
 	for _, statement := range r.documents("updates") {
-		i := slices.IndexFunc(statement, func(field bson.E) bool { return r.isYounger("update.updates." + field.Key) })
+		i := slices.IndexFunc(statement, func(field bson.E) bool { return r.isTooNew("update.updates." + field.Key) })
 		if i >= 0 {
 			return r.unknownField("update.updates."+statement[i].Key, statement[i].Key)
 		}
@@ -42,7 +43,8 @@ func (r *request) checkAge() error {
 	return r.err
 }
 
-// unknownField: some commands had parsers of their own before MongoDB 5.0.
+// unknownField returns the version's error for an unknown field. Some commands had their own
+// parsers before MongoDB 5.0.
 func (r *request) unknownField(path, field string) error {
 	if r.model.Version().Before(mongosim.V50) {
 		switch r.name {

@@ -9,7 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-func TestAServerSaysOfWhatVersionItIs(t *testing.T) {
+func TestServerReportsItsVersion(t *testing.T) {
 	wires := map[mongosim.Version]int32{mongosim.V44: 9, mongosim.V50: 13, mongosim.V60: 17, mongosim.V70: 21, mongosim.V80: 25}
 	for _, version := range mongosim.Versions {
 		c := dial(t, newServer(t, mongosim.Options{Version: version}, nil))
@@ -29,14 +29,21 @@ func TestAServerSaysOfWhatVersionItIs(t *testing.T) {
 }
 
 // MongoDB's specification tests have the fields that 4.4 lacks; see SPECIFICATIONS.md.
-func TestAServerRefusesCommandsAndFieldsThatCameLater(t *testing.T) {
+func TestServerRefusesNewerCommandsAndFields(t *testing.T) {
 	for _, c := range []struct {
 		since   mongosim.Version
 		code    int32
 		command bson.D
 	}{
-		{mongosim.V80, codeCommandNotFound, d("bulkWrite", int32(1), "ops", bson.A{d("insert", int32(0), "document", one)}, "nsInfo", bson.A{d("ns", "app.c")})},
-		{mongosim.V80, codeUnknownField, d("update", "c", "updates", bson.A{d("q", bson.D{}, "u", d("$inc", d("n", int32(1))), "sort", d("n", int32(1)))})},
+		{
+			mongosim.V80, codeCommandNotFound, d("bulkWrite", int32(1),
+				"ops", bson.A{d("insert", int32(0), "document", one)}, "nsInfo", bson.A{d("ns", "app.c")}),
+		},
+		{
+			mongosim.V80, codeUnknownField, d("update", "c", "updates", bson.A{
+				d("q", bson.D{}, "u", d("$inc", d("n", int32(1))), "sort", d("n", int32(1))),
+			}),
+		},
 		{mongosim.V70, 26, d("drop", "nothing")},
 		{mongosim.V60, codeUnknownField, d("create", "c", "changeStreamPreAndPostImages", d("enabled", true))},
 		{mongosim.V50, codeFailedToParse, d("find", "c", "let", d("x", int32(1)))},

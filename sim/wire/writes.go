@@ -11,67 +11,66 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-// statement runs one write. If the session has sent it before it is not run again: its outcome is
-// repeated.
-func (r *request) statement(place int, database string, q *mongosim.Request) (outcome mongosim.Outcome, repeated bool, err error) {
+// statement runs one write. A retry of an executed write returns the stored outcome instead.
+func (r *request) statement(index int, database string, q *mongosim.Request) (outcome mongosim.Outcome, repeated bool, err error) {
 	q.Point = r.point
 	caller := r.caller()
 	caller.Progress = r.progress(q)
-	retryable := r.numbered && !r.transaction
+	retryable := r.hasTxnNumber && !r.transaction
 	if retryable {
-		caller.Statement = &mongosim.Statement{Session: r.session, Number: r.number, Place: int32(place)}
+		caller.Statement = &mongosim.Statement{Session: r.session, Number: r.txnNumber, Place: int32(index)}
 		caller.Statement.Place += int32(r.number64("stmtId"))
 	}
-	others := r.betweenUpsert(q)
-	if others != nil {
+	interleave := r.betweenUpsert(q)
+	if interleave != nil {
 		caller.Part = mongosim.Search
 	}
 	run := func() error {
 		if retryable {
 			done, err := r.model.Executed(caller.Statement)
 			if err != nil {
-				return &wholeError{err}
+				return &commandError{err}
 			}
 			if repeated = done != nil; repeated {
 				outcome, err = r.model.Repeat(done, q)
 				return err
 			}
 		}
-		struck := r.strikeNumbered(retryable)
+		fired := r.retryableWriteFailPoint(retryable)
 		switch {
-		case struck != nil && struck.code != 0 && struck.close:
+		case fired != nil && fired.code != 0 && fired.close:
 			return ErrHangUp
-		case struck != nil && struck.code != 0:
-			return &wholeError{struck.error()}
+		case fired != nil && fired.code != 0:
+			return &commandError{fired.error()}
 		}
-		if outcome, err = r.model.Execute(caller, database, q); err == nil && struck != nil && struck.close {
+		if outcome, err = r.model.Execute(caller, database, q); err == nil && fired != nil && fired.close {
 			return ErrHangUp
 		}
 		return err
 	}
-	if err = r.yielding(run); errors.Is(err, mongosim.ErrNothingFound) {
-		others()
-		// The pause stands for a moment, however long it is, so $$NOW does not stay behind.
+	if err = r.runYielding(run); errors.Is(err, mongosim.ErrNothingFound) {
+		interleave()
+		// The pause models an instant, however long it lasts, so $$NOW must not go stale.
 		caller.Part, caller.Now = mongosim.Insertion, r.now()
 		err = r.locked(run)
 	}
 	if outcome.Matched > 1 && !r.transaction {
-		r.wroteMany(q.Kind)
+		r.reportMultiWriteChoices(q.Kind)
 	}
 	return outcome, repeated, err
 }
 
-func (r *request) strikeNumbered(retryable bool) *failPoint {
+func (r *request) retryableWriteFailPoint(retryable bool) *failPoint {
 	if !retryable {
 		return nil
 	}
-	return r.strikeWrite()
+	return r.writeFailPoint()
 }
 
-// wholeError is about a command, whatever its code.
-type wholeError struct{ error }
+// commandError fails the whole command, whatever its code.
+type commandError struct{ error }
 
-func (e *wholeError) Unwrap() error { return e.error }
+func (e *commandError) Unwrap() error { return e.error }
 
 // checkBatch refuses empty and oversized batches. Source: the manual's "maxWriteBatchSize".
 func checkBatch(length int) error {
@@ -81,30 +80,29 @@ func checkBatch(length int) error {
 	return nil
 }
 
-var commandErrors = []int32{
+var commandErrorCodes = []int32{
 	codeMaxTimeMSExpired, codeIllegalOperation, codeNotInTransaction, codeInvalidNamespace,
 	codeSnapshotUnavailable, codeTransactionCommitted,
 }
 
-// ofStatement tells the error of a single statement, which the reply lists under writeErrors, from
-// that of a command. What labels an error, or says that the server lost its role, is about the
-// command; in a transaction, every error that ends it.
-func ofStatement(err error) (answer *store.Error, single bool) {
-	var whole *wholeError
-	if errors.As(err, &whole) || !errors.As(err, &answer) || len(answer.Labels) > 0 {
+// asStatementError reports whether err belongs under writeErrors rather than failing the command.
+// Labelled errors, state changes and errors that end a transaction fail the command.
+func asStatementError(err error) (serverErr *store.Error, single bool) {
+	var commandErr *commandError
+	if errors.As(err, &commandErr) || !errors.As(err, &serverErr) || len(serverErr.Labels) > 0 {
 		return nil, false
 	}
-	if slices.Contains(roles, answer.Code) || slices.Contains(commandErrors, answer.Code) {
+	if slices.Contains(stateChangeCodes, serverErr.Code) || slices.Contains(commandErrorCodes, serverErr.Code) {
 		return nil, false
 	}
-	return answer, true
+	return serverErr, true
 }
 
-func writeError(answer *store.Error, index int) bson.D {
-	return append(bson.D{{Key: "index", Value: int32(index)}}, errorFields(answer)...)
+func writeError(serverErr *store.Error, index int) bson.D {
+	return append(bson.D{{Key: "index", Value: int32(index)}}, errorFields(serverErr)...)
 }
 
-// batch collects what the statements of a command answer.
+// batch accumulates the results of a command's statements.
 type batch struct {
 	n, modified int64
 	upserted    bson.A
@@ -112,7 +110,7 @@ type batch struct {
 	retried     bson.A
 }
 
-// run runs the statements one after the other. An error that is about the whole command ends it.
+// run executes the statements in order, and stops at a command-level error.
 func (b *batch) run(r *request, count int, parse func(i int) (*mongosim.Request, error)) error {
 	ordered := !has(r.document, "ordered") || r.flag("ordered")
 	collection := r.collection()
@@ -126,7 +124,7 @@ func (b *batch) run(r *request, count int, parse func(i int) (*mongosim.Request,
 			r.fail(err)
 			break
 		}
-		if r.numbered && !r.transaction && requests[i].Multi {
+		if r.hasTxnNumber && !r.transaction && requests[i].Multi {
 			r.fail(refuse(codeInvalidOptions, "Cannot use retryable writes with multi=true or limit=0"))
 		}
 	}
@@ -141,11 +139,11 @@ func (b *batch) run(r *request, count int, parse func(i int) (*mongosim.Request,
 			b.add(i, q.Kind, outcome, repeated)
 			continue
 		}
-		answer, single := ofStatement(err)
+		serverErr, single := asStatementError(err)
 		if !single {
 			return err
 		}
-		b.failures = append(b.failures, writeError(answer, i))
+		b.failures = append(b.failures, writeError(serverErr, i))
 		if ordered || r.transaction {
 			break
 		}
@@ -185,7 +183,7 @@ func (b *batch) reply(more ...bson.E) bson.D {
 }
 
 func (r *request) insert() (bson.D, error) {
-	r.need("documents")
+	r.require("documents")
 	documents := r.documents("documents")
 	var b batch
 	err := b.run(r, len(documents), func(i int) (*mongosim.Request, error) {
@@ -195,7 +193,7 @@ func (r *request) insert() (bson.D, error) {
 }
 
 func (r *request) update() (bson.D, error) {
-	r.need("updates")
+	r.require("updates")
 	statements, let := r.documents("updates"), r.embedded("let")
 	var b batch
 	err := b.run(r, len(statements), func(i int) (*mongosim.Request, error) { return parseUpdate(statements[i], let) })
@@ -204,26 +202,27 @@ func (r *request) update() (bson.D, error) {
 
 func parseUpdate(statement, let bson.D) (*mongosim.Request, error) {
 	a := &arguments{document: statement}
-	if err := a.only("update.updates", fieldSet{
-		known: []string{"q", "u", "multi", "upsert", "hint", "arrayFilters", "sort", "upsertSupplied", "collation"}, unserved: []string{"c"},
+	if err := a.checkFields("update.updates", fieldSet{
+		known:       []string{"q", "u", "multi", "upsert", "hint", "arrayFilters", "sort", "upsertSupplied", "collation"},
+		unsupported: []string{"c"},
 	}); err != nil {
 		return nil, err
 	}
-	a.need("q")
-	a.need("u")
+	a.require("q")
+	a.require("u")
 	q := &mongosim.Request{Command: store.Command{
 		Kind: store.Update, Filter: a.embedded("q"), Multi: a.flag("multi"), Upsert: a.flag("upsert"), Sort: a.embedded("sort"),
 	}, Let: let, ArrayFilters: a.documents("arrayFilters"), Collation: a.embedded("collation")}
 	q.Hint, q.HintKeys = a.index("hint")
-	q.Update, q.Pipeline = a.change("u")
+	q.Update, q.Pipeline = a.updateSpec("u")
 	if len(q.Sort) > 0 && q.Multi {
 		a.fail(refuse(codeFailedToParse, "Cannot specify sort with multi=true"))
 	}
 	return q, a.err
 }
 
-// change reads update operators, a new document, or an update pipeline.
-func (a *arguments) change(key string) (document bson.D, pipeline []bson.D) {
+// updateSpec reads update operators, a replacement document, or an update pipeline.
+func (a *arguments) updateSpec(key string) (document bson.D, pipeline []bson.D) {
 	if _, isPipeline := a.value(key).(bson.A); isPipeline {
 		if has(a.document, "arrayFilters") {
 			a.fail(refuse(codeFailedToParse, "arrayFilters may not be specified for pipeline-style updates"))
@@ -238,7 +237,7 @@ func (a *arguments) change(key string) (document bson.D, pipeline []bson.D) {
 }
 
 func (r *request) delete() (bson.D, error) {
-	r.need("deletes")
+	r.require("deletes")
 	statements, let := r.documents("deletes"), r.embedded("let")
 	var b batch
 	err := b.run(r, len(statements), func(i int) (*mongosim.Request, error) { return parseDelete(statements[i], let) })
@@ -247,16 +246,19 @@ func (r *request) delete() (bson.D, error) {
 
 func parseDelete(statement, let bson.D) (*mongosim.Request, error) {
 	a := &arguments{document: statement}
-	if err := a.only("delete.deletes", fieldSet{known: []string{"q", "limit", "hint", "collation"}}); err != nil {
+	if err := a.checkFields("delete.deletes", fieldSet{known: []string{"q", "limit", "hint", "collation"}}); err != nil {
 		return nil, err
 	}
-	a.need("q")
-	a.need("limit")
+	a.require("q")
+	a.require("limit")
 	limit := a.number64("limit")
 	if limit != 0 && limit != 1 {
 		a.fail(refuse(codeFailedToParse, "The limit field in delete objects must be 0 or 1. Got %d", limit))
 	}
-	q := &mongosim.Request{Command: store.Command{Kind: store.Delete, Filter: a.embedded("q"), Multi: limit == 0}, Let: let, Collation: a.embedded("collation")}
+	q := &mongosim.Request{
+		Command: store.Command{Kind: store.Delete, Filter: a.embedded("q"), Multi: limit == 0},
+		Let:     let, Collation: a.embedded("collation"),
+	}
 	q.Hint, q.HintKeys = a.index("hint")
 	return q, a.err
 }
@@ -278,7 +280,7 @@ func (r *request) findAndModify() (bson.D, error) {
 	case !q.Remove && !updates:
 		r.fail(refuse(codeFailedToParse, "Either an update or remove=true must be specified"))
 	case updates:
-		q.Update, q.Pipeline = r.change("update")
+		q.Update, q.Pipeline = r.updateSpec("update")
 	}
 	outcome, repeated, err := r.statement(0, r.database, q)
 	if err != nil {
@@ -295,7 +297,7 @@ func (r *request) findAndModify() (bson.D, error) {
 	return reply, nil
 }
 
-// lastError says what a find-and-modify did.
+// lastError builds the lastErrorObject of findAndModify.
 func lastError(q *mongosim.Request, outcome mongosim.Outcome) bson.D {
 	n := int32(0)
 	if outcome.Existing || outcome.Created != nil {
@@ -311,8 +313,7 @@ func lastError(q *mongosim.Request, outcome mongosim.Outcome) bson.D {
 	return last
 }
 
-// split cuts a namespace in two.
-func split(namespace string) (database, collection string) {
+func splitNamespace(namespace string) (database, collection string) {
 	database, collection, _ = strings.Cut(namespace, ".")
 	return database, collection
 }
