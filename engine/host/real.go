@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// Options adjusts a Real host. The zero value is what production uses.
+// Options configure a [Real] host. The zero value is what production uses.
 type Options struct {
 	// Now replaces the wall clock; nil means time.Now. Timers and Monotonic are not affected.
 	Now func() time.Time
@@ -18,27 +18,25 @@ type Options struct {
 	NewID func() string
 }
 
-// Real is the host that production runs on: tasks are goroutines, the clocks are the machine's, and
-// the turn is one token that goes from goroutine to goroutine in the order in which they asked for
-// it.
+// Real is the production host. Tasks are goroutines, the clocks are the machine's, and the turn is
+// a FIFO lock.
 //
-// Go, Sleep, GiveWay and the methods of Signals must be called by the holder of the turn, as Host
-// demands. Giving away a turn that nobody holds panics. Enter and Wait are called by everybody
-// else; calling them while holding the turn would wait for oneself forever.
+// Callers of Go, Sleep, GiveWay and a Signal's methods must hold the turn; releasing a free turn
+// panics. Callers of Enter and Wait must not hold it, or they deadlock.
 type Real struct {
-	now   func() time.Time
-	newID func() string
-	start time.Time
-	slept *sleepMeter
-	turn  turn
-	tasks sync.WaitGroup
+	now        func() time.Time
+	newID      func() string
+	start      time.Time
+	suspension *suspendMeter
+	turn       turn
+	tasks      sync.WaitGroup
 }
 
 var _ Host = (*Real)(nil)
 
 // New returns a host without tasks, whose turn is free.
 func New(options Options) *Real {
-	h := &Real{now: options.Now, newID: options.NewID, start: time.Now(), slept: newSleepMeter(suspended)}
+	h := &Real{now: options.Now, newID: options.NewID, start: time.Now(), suspension: newSuspendMeter(suspended)}
 	if h.now == nil {
 		h.now = time.Now
 	}
@@ -48,48 +46,48 @@ func New(options Options) *Real {
 	return h
 }
 
-// newUUID returns ids that grow within this process, so that they make good index keys. It panics
-// when the system has no randomness to offer, since ids that repeat would be worse.
+// newUUID returns IDs that increase within this process, which makes them good index keys. It
+// panics if the system has no source of randomness, since duplicate IDs would be worse.
 func newUUID() string { return uuid.Must(uuid.NewV7()).String() }
 
 // Now returns the wall clock.
 func (h *Real) Now() time.Time { return h.now() }
 
-// Monotonic returns the time since New. On Linux it goes on while the machine is suspended, so that
-// a worker that slept knows how old its leases are. On other systems it is Go's monotonic clock,
-// which may stand still meanwhile.
+// Monotonic returns the time since New. On Linux it includes time during which the machine was
+// suspended, so that a resumed worker knows how old its leases are. On other systems it is Go's
+// monotonic clock, which may stop during a suspension.
 func (h *Real) Monotonic() time.Duration {
 	now := time.Now()
-	return now.Sub(h.start) + h.slept.at(now)
+	return now.Sub(h.start) + h.suspension.at(now)
 }
 
 // NewID returns a new UUIDv7.
 func (h *Real) NewID() string { return h.newID() }
 
-// Go starts a task on its own goroutine. Its place in the queue for the turn is taken before Go
-// returns, so tasks begin in the order in which they were started. The name becomes the goroutine's
-// profiler label "task". A panic of the task is not recovered: the turn is released and the program
-// ends, as for any goroutine.
+// Go starts a task on its own goroutine. The task queues for the turn before Go returns, so tasks
+// begin in the order in which they were started. The name becomes the goroutine's profiler label
+// "task". A panic in the task is not recovered: the turn is released and the program ends, as for
+// any goroutine.
 func (h *Real) Go(name string, task func()) {
-	first := h.turn.queue()
+	first := h.turn.enqueue()
 	labels := pprof.WithLabels(context.Background(), pprof.Labels("task", name))
 	h.tasks.Go(func() {
 		pprof.SetGoroutineLabels(labels)
-		<-first.reached
+		<-first.granted
 		defer h.turn.release()
 		task()
 	})
 }
 
 // Wait blocks until all tasks have ended, including those that they start. The caller must not hold
-// the turn, and nobody else may start a first task meanwhile.
+// the turn. As with a sync.WaitGroup, a first task must not be started concurrently.
 func (h *Real) Wait() { h.tasks.Wait() }
 
-// Sleep gives the turn away for at least the duration, and also when the duration is zero or
-// negative. When ctx is done it returns context.Cause(ctx) as soon as it gets the turn back.
+// Sleep yields the turn for at least the duration, and also yields if that is zero or negative.
+// When ctx is done it returns context.Cause(ctx) as soon as it has reacquired the turn.
 func (h *Real) Sleep(ctx context.Context, duration time.Duration) error {
 	h.turn.release()
-	defer h.turn.take()
+	defer h.turn.acquire()
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -107,17 +105,17 @@ func (h *Real) Sleep(ctx context.Context, duration time.Duration) error {
 	}
 }
 
-// GiveWay runs the function without the turn. However the function ends, by returning, by a panic
-// or by runtime.Goexit, the turn is taken again first.
+// GiveWay runs the function without the turn. It reacquires the turn even after a panic or
+// runtime.Goexit.
 func (h *Real) GiveWay(outside func()) {
 	h.turn.release()
-	defer h.turn.take()
+	defer h.turn.acquire()
 	outside()
 }
 
-// Enter runs the function with the turn. However the function ends, the turn is given back.
+// Enter runs the function with the turn. It releases the turn even after a panic or runtime.Goexit.
 func (h *Real) Enter(inside func()) {
-	h.turn.take()
+	h.turn.acquire()
 	defer h.turn.release()
 	inside()
 }
@@ -125,16 +123,14 @@ func (h *Real) Enter(inside func()) {
 // NewSignal returns a Signal whose waiters wait for this host's turn.
 func (h *Real) NewSignal() Signal { return &signal{host: h} }
 
-// signal is a broadcast that is forgotten when nobody waits. Its field needs no lock: it
-// is only touched by the holder of the turn.
+// signal needs no lock, since only the holder of the turn accesses it.
 type signal struct {
 	host *Real
-	next chan struct{} // closed by the next Broadcast; nil while nobody waits
+	next chan struct{} // closed by the next Broadcast; nil without waiters
 }
 
-// Wait joins the waiters before it gives the turn away, so a Broadcast by whoever has the turn next
-// is seen. A Broadcast that comes after the timeout, but before the waiter has its turn back, still
-// counts: the waiter is told what it would otherwise have to find out.
+// Wait registers before it yields the turn, so it cannot miss a Broadcast. A Broadcast after the
+// timeout, but before the waiter has reacquired the turn, still counts.
 func (s *signal) Wait(ctx context.Context, timeout time.Duration) bool {
 	if s.next == nil {
 		s.next = make(chan struct{})
@@ -149,9 +145,9 @@ func (s *signal) Wait(ctx context.Context, timeout time.Duration) bool {
 	}
 }
 
-// longestTimer is how long a wait may take to notice that the machine was suspended. Go's timers
-// stand still meanwhile, but leases do not.
-const longestTimer = time.Second
+// maxTimer bounds how long a wait takes to notice that the machine was suspended. Go's timers stop
+// during a suspension, but leases keep expiring.
+const maxTimer = time.Second
 
 // await returns when the channel is closed, ctx is done, or the timeout has passed, if it is not
 // negative.
@@ -163,7 +159,7 @@ func (h *Real) await(ctx context.Context, closed <-chan struct{}, timeout time.D
 		}
 		return
 	}
-	timer := time.NewTimer(min(timeout, longestTimer))
+	timer := time.NewTimer(min(timeout, maxTimer))
 	defer timer.Stop()
 	for until := h.Monotonic() + timeout; ; {
 		select {
@@ -177,11 +173,10 @@ func (h *Real) await(ctx context.Context, closed <-chan struct{}, timeout time.D
 		if left <= 0 {
 			return
 		}
-		timer.Reset(min(left, longestTimer))
+		timer.Reset(min(left, maxTimer))
 	}
 }
 
-// Broadcast wakes all tasks that wait now.
 func (s *signal) Broadcast() {
 	if s.next != nil {
 		close(s.next)

@@ -28,7 +28,7 @@ func start(h *host.Real, tasks ...func()) {
 	h.Wait()
 }
 
-func TestTasksBeginInTheOrderInWhichTheyWereStarted(t *testing.T) {
+func TestTasksBeginInStartOrder(t *testing.T) {
 	h := host.New(host.Options{})
 	var order []int
 	var tasks []func()
@@ -43,7 +43,7 @@ func TestTasksBeginInTheOrderInWhichTheyWereStarted(t *testing.T) {
 
 // The counter is not atomic and has no lock: the race detector proves that the turn orders the
 // accesses, and the total that nothing ran between reading and writing.
-func TestTasksNeverRunAtOnceBetweenGivingWay(t *testing.T) {
+func TestTasksNeverRunConcurrentlyBetweenYields(t *testing.T) {
 	h := host.New(host.Options{})
 	const tasks, rounds = 8, 200
 	count := 0
@@ -86,8 +86,8 @@ func TestEnterTakesTurnsWithTheTasks(t *testing.T) {
 	}
 }
 
-// The greedy tasks ask for the turn again at once, until the modest one has had all its turns.
-func TestNoTaskStarvesBesideThoseThatGiveWayInALoop(t *testing.T) {
+// The greedy tasks request the turn in a loop, until the counter has had all its turns.
+func TestYieldLoopsStarveNoTask(t *testing.T) {
 	h := host.New(host.Options{})
 	turns := 0
 	giveWay := func() {
@@ -100,22 +100,22 @@ func TestNoTaskStarvesBesideThoseThatGiveWayInALoop(t *testing.T) {
 			giveWay()
 		}
 	}
-	modest := func() {
+	counter := func() {
 		for ; turns < 1000; turns++ {
 			giveWay()
 		}
 	}
-	start(h, greedy, greedy, modest, greedy)
+	start(h, greedy, greedy, counter, greedy)
 }
 
-func TestTheTurnIsServedInTheOrderOfAsking(t *testing.T) {
+func TestTurnIsGrantedInFIFOOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := host.New(host.Options{})
 		var order []int
 		h.Enter(func() {
 			for i := range 20 {
 				go h.Enter(func() { order = append(order, i) })
-				synctest.Wait() // the goroutine now stands in the queue
+				synctest.Wait() // the goroutine is now queued
 			}
 		})
 		synctest.Wait()
@@ -174,7 +174,7 @@ func TestSleepReturnsTheCauseOfItsContext(t *testing.T) {
 	})
 }
 
-func TestNoBroadcastIsLostBetweenLookingAndWaiting(t *testing.T) {
+func TestNoBroadcastIsLostBetweenCheckAndWait(t *testing.T) {
 	h := host.New(host.Options{})
 	const items = 1000
 	arrived := h.NewSignal()
@@ -208,7 +208,7 @@ func TestNoBroadcastIsLostBetweenLookingAndWaiting(t *testing.T) {
 	}
 }
 
-func TestBroadcastWakesAllWhoWaitAndIsForgottenOtherwise(t *testing.T) {
+func TestBroadcastWakesOnlyCurrentWaiters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := host.New(host.Options{})
 		signal := h.NewSignal()
@@ -225,7 +225,7 @@ func TestBroadcastWakesAllWhoWaitAndIsForgottenOtherwise(t *testing.T) {
 		start(h, func() {
 			signal.Broadcast()
 			if signal.Wait(t.Context(), time.Second) {
-				t.Error("a broadcast that nobody waited for was remembered")
+				t.Error("an earlier broadcast woke a later waiter")
 			}
 		})
 	})
@@ -283,8 +283,8 @@ func TestPanicAndGoexitLeaveTheTurnConsistent(t *testing.T) {
 			if how := recovered(func() { h.Enter(end) }); how != want {
 				t.Errorf("Enter ended by %v", how)
 			}
-			// The panic passes through GiveWay, which takes the turn again, and Enter, which gives
-			// it back: if GiveWay had not, Enter would panic about a turn that it does not hold.
+			// The panic passes through GiveWay, which reacquires the turn, and Enter, which
+			// releases it. If GiveWay had not, Enter would panic on releasing a free turn.
 			held := false
 			how := recovered(func() {
 				h.Enter(func() {
@@ -298,13 +298,13 @@ func TestPanicAndGoexitLeaveTheTurnConsistent(t *testing.T) {
 			ran := false
 			start(h, func() { ran = true })
 			if !ran {
-				t.Error("the turn was not given back")
+				t.Error("the turn was not released")
 			}
 		})
 	}
 }
 
-func TestATaskThatEndsByGoexitGivesItsTurnBack(t *testing.T) {
+func TestGoexitInATaskReleasesTheTurn(t *testing.T) {
 	h := host.New(host.Options{})
 	ran := false
 	start(h, runtime.Goexit, func() { h.GiveWay(runtime.Goexit) }, func() { ran = true })
@@ -313,7 +313,7 @@ func TestATaskThatEndsByGoexitGivesItsTurnBack(t *testing.T) {
 	}
 }
 
-func TestGivingAwayATurnThatNobodyHoldsPanics(t *testing.T) {
+func TestReleasingAFreeTurnPanics(t *testing.T) {
 	h := host.New(host.Options{})
 	if how := recovered(func() { h.GiveWay(func() {}) }); how == "returned" {
 		t.Error("GiveWay without the turn went unnoticed")
@@ -381,7 +381,7 @@ func BenchmarkTurnSwitch(b *testing.B) {
 	start(h, pass, pass)
 }
 
-// A task that gives way while nobody waits keeps its processor.
+// A task that yields while no other waits keeps its processor.
 func BenchmarkGiveWayAlone(b *testing.B) {
 	h := host.New(host.Options{})
 	b.ReportAllocs()

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// suspended is for how long the machine has been suspended since it was booted: what CLOCK_BOOTTIME
-// counts and CLOCK_MONOTONIC, on which Go's timers run, does not (clock_gettime(2)).
+// suspended returns how long the machine has been suspended since boot. CLOCK_BOOTTIME counts that
+// time, and CLOCK_MONOTONIC, on which Go's timers run, does not (clock_gettime(2)).
 func suspended() time.Duration {
 	return readClock(unix.CLOCK_BOOTTIME) - readClock(unix.CLOCK_MONOTONIC)
 }
@@ -15,7 +15,7 @@ func suspended() time.Duration {
 func readClock(clock int32) time.Duration {
 	var now unix.Timespec
 	if err := unix.ClockGettime(clock, &now); err != nil {
-		// both are older than any Linux that Go runs on
+		// Both clocks exist in every Linux version that Go supports.
 		panic("host: a clock of Linux cannot be read: " + err.Error())
 	}
 	return time.Duration(now.Nano())

@@ -7,50 +7,56 @@ import (
 	"time"
 )
 
-// kernel is asked for how long the machine was suspended.
-type kernel struct {
+// fakeKernel reports the suspended time, and counts queries.
+type fakeKernel struct {
 	suspended time.Duration
-	asked     int
+	queries   int
 }
 
-func (k *kernel) read() time.Duration {
-	k.asked++
+func (k *fakeKernel) read() time.Duration {
+	k.queries++
 	return k.suspended
 }
 
-func TestASuspensionIsSeenAtOnceAndTheKernelIsNotAskedEveryTime(t *testing.T) {
-	k := &kernel{suspended: time.Hour} // before the meter was made
-	m := newSleepMeter(k.read)
-	k.asked = 0
+func TestSuspensionIsSeenAtOnceWithFewKernelQueries(t *testing.T) {
+	k := &fakeKernel{suspended: time.Hour} // before the meter was made
+	m := newSuspendMeter(k.read)
+	k.queries = 0
 	for _, c := range []struct {
-		what         string
+		name         string
 		awake, drift time.Duration // what the clocks show
-		slept, want  time.Duration // since the line before, and in all
-		asked        int           // in all
+		slept, want  time.Duration // since the previous row, and in total
+		queries      int           // in total
 	}{
 		{"at once", 0, 0, 0, 0, 0},
 		{"a moment later", time.Millisecond, 0, 0, 0, 0},
 		{"the next instruction comes after 40 minutes", time.Millisecond, 40 * time.Minute, 40 * time.Minute, 40 * time.Minute, 1},
 		{"nothing since", 900 * time.Millisecond, 40 * time.Minute, 0, 40 * time.Minute, 1},
-		{"half a second of sleep", 910 * time.Millisecond, 40*time.Minute + time.Second/2, time.Second / 2, 40*time.Minute + time.Second/2, 2},
-		{"somebody sets the wall clock back", 920 * time.Millisecond, -time.Hour, 0, 40*time.Minute + time.Second/2, 3},
-		{"and leaves it there", 930 * time.Millisecond, -time.Hour, 0, 40*time.Minute + time.Second/2, 3},
-		{"somebody sets it back by what was slept", 940 * time.Millisecond, -time.Hour, time.Minute, 40*time.Minute + time.Second/2, 3},
+		{
+			"half a second of sleep", 910 * time.Millisecond, 40*time.Minute + time.Second/2, time.Second / 2,
+			40*time.Minute + time.Second/2, 2,
+		},
+		{"the wall clock is set back", 920 * time.Millisecond, -time.Hour, 0, 40*time.Minute + time.Second/2, 3},
+		{"and stays there", 930 * time.Millisecond, -time.Hour, 0, 40*time.Minute + time.Second/2, 3},
+		{"it is set back by the suspended time", 940 * time.Millisecond, -time.Hour, time.Minute, 40*time.Minute + time.Second/2, 3},
 		{"which is seen a second later", 2 * time.Second, -time.Hour, 0, 41*time.Minute + time.Second/2, 4},
-		{"noise between two readings", 2 * time.Second, -time.Hour + time.Millisecond/2, time.Microsecond, 41*time.Minute + time.Second/2, 4},
+		{
+			"noise between two readings", 2 * time.Second, -time.Hour + time.Millisecond/2, time.Microsecond,
+			41*time.Minute + time.Second/2, 4,
+		},
 	} {
 		k.suspended += c.slept
-		if got := m.sum(c.awake, c.drift); got != c.want || k.asked != c.asked {
-			t.Errorf("%s: %v, and the kernel was asked %d times; want %v and %d", c.what, got, k.asked, c.want, c.asked)
+		if got := m.sum(c.awake, c.drift); got != c.want || k.queries != c.queries {
+			t.Errorf("%s: %v, and the kernel was asked %d times; want %v and %d", c.name, got, k.queries, c.want, c.queries)
 		}
 	}
 }
 
-// TestAWaitEndsAfterASuspension lets a machine sleep for 40 minutes while somebody waits for 30.
+// The machine is suspended for 40 minutes during a wait of 30.
 func TestAWaitEndsAfterASuspension(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, suspended := New(Options{}), atomic.Int64{}
-		h.slept = newSleepMeter(func() time.Duration { return time.Duration(suspended.Load()) })
+		h.suspension = newSuspendMeter(func() time.Duration { return time.Duration(suspended.Load()) })
 		began := time.Now()
 		time.AfterFunc(10*time.Second, func() { suspended.Store(int64(40 * time.Minute)) })
 		h.Enter(func() { h.NewSignal().Wait(t.Context(), 30*time.Minute) })

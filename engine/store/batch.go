@@ -6,9 +6,9 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// Parts returns the commands that a server applies one after the other when it gets this one, each
-// as atomic as the next, with other clients' commands between them: one for each document to
-// insert, or for each statement. A command without either has no parts.
+// Parts splits a batch into one command for each document to insert, or for each statement. A
+// server applies each part atomically, and other clients' commands may run between them. A command
+// without documents or statements has no parts.
 func (c Command) Parts() []Command {
 	whole := c
 	whole.Documents, whole.Statements = nil, nil
@@ -26,9 +26,9 @@ func (c Command) Parts() []Command {
 	return parts
 }
 
-// Gather runs the parts of a command and makes one reply of theirs, and one error of theirs, as a
-// server does. It stops at the first part that fails, unless the command is unordered, and at any
-// error that is not an *Error. A command without parts is run as it is.
+// Gather runs the parts of a command and merges their replies and errors, as a server does. It
+// stops at the first part that fails, unless the command is unordered, and at any error that is not
+// an *Error. A command without parts is run as it is.
 func (c Command) Gather(run func(part Command) (Reply, error)) (Reply, error) {
 	if len(c.Documents) == 0 && len(c.Statements) == 0 {
 		return run(c)
@@ -68,10 +68,10 @@ func (c Command) Gather(run func(part Command) (Reply, error)) (Reply, error) {
 	return sum, Join(failures)
 }
 
-// Join makes one error of those of a command's parts, of which there is at least one: the first
-// leads.
+// Join returns the first of a command's errors, with the rest in Others. failures must not be
+// empty.
 func Join(failures []*Error) *Error {
-	leading := failures[0]
-	leading.Others = failures[1:]
-	return leading
+	first := failures[0]
+	first.Others = failures[1:]
+	return first
 }

@@ -18,7 +18,7 @@ const (
 	CodeIndexKeySpecsConflict = 86
 	CodeNamespaceExists       = 48
 	CodeConversionFailure     = 241
-	// a change stream cannot go on: the oplog no longer reaches back
+	// CodeHistoryLost means that a change stream's resume point is no longer in the oplog.
 	CodeHistoryLost  = 286
 	CodeDuplicateKey = 11000
 )
@@ -30,14 +30,14 @@ const (
 	LabelTransientTransaction  = "TransientTransactionError"
 )
 
-// ErrUnknownOutcome is wrapped by errors that say nothing about whether the command was applied: a
-// lost connection, a time-out, a reply that never came.
+// ErrUnknownOutcome is wrapped by errors after which the command may or may not have been applied:
+// a lost connection, a timeout or a lost reply.
 var ErrUnknownOutcome = errors.New("outcome unknown")
 
 // ErrStreamClosed is returned by Stream.Next after Close.
 var ErrStreamClosed = errors.New("change stream closed")
 
-// Error is an error that the server answered with.
+// Error is an error returned by the server.
 type Error struct {
 	Code     int32
 	CodeName string
@@ -75,8 +75,8 @@ func HasCode(err error, code int32) bool {
 	return ok && server.Code == code
 }
 
-// IsDuplicateKey reports whether err is a duplicate-key error and nothing worse: every part of an
-// unordered command that could not be written failed for that reason.
+// IsDuplicateKey reports whether err is a duplicate-key error. For an unordered command, every
+// failed part must be one.
 func IsDuplicateKey(err error) bool {
 	server, ok := errors.AsType[*Error](err)
 	if !ok || server.Code != CodeDuplicateKey {

@@ -1,14 +1,14 @@
-// Package store is the port between the delivery protocol and MongoDB.
+// Package store is the engine's interface to MongoDB. It is the engine's own; users want
+// [github.com/fencepost-sim/fencepost/engine/store/mongostore].
 //
 // The engine does not call a driver. It describes one MongoDB operation as a [Command], plain data
-// whose filters and updates are the BSON that the server will see, and hands it to a [Store].
-// In production the Store is engine/store/mongostore, a thin adapter on the official driver; in a
-// simulation it is sim/mongosim, an in-memory model that interprets exactly the same BSON. Because
-// the port sits below the protocol, what a simulation proves is the very query that production
-// sends.
+// whose filters and updates are the BSON that the server will see, and passes it to a [Store]. In
+// production that is mongostore, a thin adapter on the official driver. In a simulation it is
+// sim/mongosim, an in-memory model that interprets the same BSON. A simulation therefore tests the
+// exact queries that production sends.
 //
-// A Command is data, rather than a method per operation, so that a decorator can match a command
-// by its [Point] and change it: that is how mutants are planted and faults are placed.
+// A Command is data, rather than a method per operation, so that a decorator can match it by its
+// [Point] and change it. That is how mutants and faults are injected.
 package store
 
 import (
@@ -23,7 +23,7 @@ import (
 // reading MongoDB's profiler or currentOp sees which step is at work.
 type Point string
 
-// Kind says which MongoDB operation a Command is.
+// Kind is the MongoDB operation of a Command.
 type Kind string
 
 // The operations of the port. Each is one MongoDB command.
@@ -71,32 +71,31 @@ type Command struct {
 	Limit      int64 // documents; zero means no limit
 	Projection bson.D
 	Hint       string // index for Find, Update and FindAndModify; empty leaves it to the server
-	// After makes Find and Aggregate show at least everything that was written up to then. It is a
-	// Reply.Time, or zero.
+	// After makes Find and Aggregate see every write up to that time. It is a Reply.Time, or zero.
 	After bson.Timestamp
 
 	Update bson.D // update operators ($set, …)
-	// of Aggregate; or an update pipeline: exactly one of Update and Pipeline is set
+	// Pipeline has the stages of Aggregate, or of a pipeline update. An update sets exactly one of
+	// Update and Pipeline.
 	Pipeline []bson.D
 	Upsert   bool
 	Multi    bool
 
-	// ReturnBefore makes FindAndModify answer the document as it was; otherwise it answers
-	// the document as it became.
+	// ReturnBefore makes FindAndModify return the document before the update, instead of after it.
 	ReturnBefore bool
 	// NoRetry keeps a driver from resending FindAndModify. A server does not deduplicate a write
 	// that matched nothing, so a retry can report no match and the delayed original still apply.
 	NoRetry bool
 
 	Documents []bson.D // for Insert
-	// for Update: several updates in one command, instead of one in the fields above
+	// Statements batches several updates in one Update, instead of the fields above.
 	Statements []Statement
-	Unordered  bool // Insert, Statements: go on after a part that failed
+	Unordered  bool // Insert, Statements: continue after a failed part
 
 	Indexes []Index // for CreateIndexes
 }
 
-// Statement is one of the updates of a command that has several. Its fields are those of Command.
+// Statement is one update of a batch. Its fields are those of Command.
 type Statement struct {
 	Filter   bson.D
 	Update   bson.D
@@ -105,11 +104,10 @@ type Statement struct {
 	Multi    bool
 }
 
-// Transactional is a Store whose commands can be part of a transaction of the caller, which is in
-// the context.
+// Transactional is a Store whose commands can join a transaction that the context carries.
 type Transactional interface {
 	Store
-	// InTransaction tells whether commands with the context are part of a transaction that is open.
+	// InTransaction reports whether the context carries an open transaction.
 	InTransaction(ctx context.Context) bool
 }
 
@@ -125,7 +123,7 @@ type Index struct {
 	Options            bson.D // others, as createIndexes takes them, such as collation
 }
 
-// Reply is what the server answered.
+// Reply is the server's response to a Command.
 type Reply struct {
 	Documents []bson.D // Find, Aggregate, ListCollections, ListIndexes
 	Document  bson.D   // FindAndModify (nil when nothing matched), Hello; nil with an error
@@ -134,19 +132,19 @@ type Reply struct {
 	Modified  int64    // documents that really changed; equal values change nothing
 	Upserted  any      // the _id of the document that an upsert inserted, or nil
 	Upserts   []any    // the same for each of Statements
-	// Time is the database's logical clock, which also stamps documents: nothing that the reply
-	// shows was written later. It is zero if the server has none, as a standalone, and in a
-	// caller's transaction.
+	// Time is the database's logical clock, which also stamps documents. Nothing in the reply was
+	// written later. It is zero on a standalone server, which has none, and in a caller's
+	// transaction.
 	Time bson.Timestamp
 }
 
-// Store runs commands. Implementations are safe for use by several tasks at once. Both methods may
-// block; in a simulation they give way to other tasks.
+// Store runs commands. Implementations are safe for concurrent use. Both methods may block; in a
+// simulation they yield to other tasks.
 //
-// An error that wraps ErrUnknownOutcome says nothing about whether the command was applied, also
-// when it is an *Error as well (a write concern that was not met, for example): ask for it first.
-// Where it matters the protocol reads back its own token instead of guessing. Any other *Error
-// means that the server refused the command.
+// After an error that wraps ErrUnknownOutcome, the command may or may not have been applied. Check
+// for it first, since it can also be an *Error, such as a write concern timeout. Where it matters,
+// the protocol reads back its own token. Any other *Error means that the server rejected the
+// command.
 type Store interface {
 	Run(ctx context.Context, command Command) (Reply, error)
 	// Watch opens a change stream for inserts into the collection. The pipeline, which may be
@@ -170,9 +168,9 @@ type Stream interface {
 	// Next waits for the next change. It returns an error when the stream failed, when it was
 	// closed, or when ctx is done.
 	Next(ctx context.Context) (Change, error)
-	// Token is the resume token of what Next has returned so far; before the first change it is
-	// that of the place where the stream began. A stream that is opened after it misses nothing and
-	// repeats nothing. Only the task that calls Next may call it.
+	// Token is the resume token after the last change that Next returned, or of the stream's start.
+	// A stream resumed from it misses nothing and repeats nothing. Only the task that calls Next
+	// may call it.
 	Token() bson.D
 	// Close releases the stream. It may be called more than once.
 	Close(ctx context.Context) error

@@ -13,7 +13,7 @@ var finding = []test{
 	{"expressions see the server's clock and take a missing field for the smallest value", expressionsMatch},
 	{"a sort orders by each key in turn and across types", sortOrders},
 	{"a limit cuts after sorting", limitCuts},
-	{"all documents arrive, also beyond the first batch", manyArrive},
+	{"all documents arrive, also beyond the first batch", findReadsAllBatches},
 	{"a projection keeps the asked fields and the _id", projectionKeeps},
 	{"a document comes back with the BSON types it was written with", typesSurvive},
 	{"instants are truncated to milliseconds", instantsAreTruncated},
@@ -65,7 +65,7 @@ func filtersMatch(f *fixture) {
 		{d("n", d("$gt", int32(4)), "$or", bson.A{d("tag", "a"), d("tag", nil)}), []int32{1, 3}},
 	} {
 		f.Logf("filter %v", c.filter)
-		f.ids(f.find(c.filter), c.want...)
+		f.wantIDs(f.find(c.filter), c.want...)
 	}
 }
 
@@ -77,12 +77,12 @@ func expressionsMatch(f *fixture) {
 		numbered(4, "at", future),
 		numbered(5, "at", past, "limit", int64(3), "n", int32(2)),
 	)
-	f.ids(f.find(d("$expr", d("$lte", bson.A{"$at", "$$NOW"}))), 1, 2, 3, 5)
-	f.ids(f.find(d("$expr", d("$gt", bson.A{"$at", "$$NOW"}))), 4)
-	f.ids(f.find(d("at", d("$exists", true), "$expr", d("$lte", bson.A{"$at", "$$NOW"}))), 2, 3, 5)
-	f.ids(f.find(d("$expr", d("$lt", bson.A{"$n", "$limit"}))), 5)
+	f.wantIDs(f.find(d("$expr", d("$lte", bson.A{"$at", "$$NOW"}))), 1, 2, 3, 5)
+	f.wantIDs(f.find(d("$expr", d("$gt", bson.A{"$at", "$$NOW"}))), 4)
+	f.wantIDs(f.find(d("at", d("$exists", true), "$expr", d("$lte", bson.A{"$at", "$$NOW"}))), 2, 3, 5)
+	f.wantIDs(f.find(d("$expr", d("$lt", bson.A{"$n", "$limit"}))), 5)
 	// A comparison that is not an expression stays within dates.
-	f.ids(f.find(d("at", d("$lte", past))), 3, 5)
+	f.wantIDs(f.find(d("at", d("$lte", past))), 3, 5)
 }
 
 func sortOrders(f *fixture) {
@@ -97,9 +97,9 @@ func sortOrders(f *fixture) {
 	sorted := func(by bson.D) []bson.D {
 		return f.run(store.Command{Kind: store.Find, Sort: by}).Documents
 	}
-	f.ids(sorted(d("a", int32(1), "b", int32(-1))), 5, 4, 3, 2, 1, 6)
-	f.ids(sorted(d("a", int32(-1), "b", int32(1))), 6, 1, 2, 3, 4, 5)
-	f.ids(sorted(d("b", int32(1), "_id", int32(-1))), 6, 4, 2, 1, 3, 5)
+	f.wantIDs(sorted(d("a", int32(1), "b", int32(-1))), 5, 4, 3, 2, 1, 6)
+	f.wantIDs(sorted(d("a", int32(-1), "b", int32(1))), 6, 1, 2, 3, 4, 5)
+	f.wantIDs(sorted(d("b", int32(1), "_id", int32(-1))), 6, 4, 2, 1, 3, 5)
 }
 
 func limitCuts(f *fixture) {
@@ -109,21 +109,21 @@ func limitCuts(f *fixture) {
 	limited := func(limit int64) []bson.D {
 		return f.run(store.Command{Kind: store.Find, Sort: d("_id", int32(-1)), Limit: limit}).Documents
 	}
-	f.ids(limited(3), 9, 8, 7)
-	f.ids(limited(1), 9)
+	f.wantIDs(limited(3), 9, 8, 7)
+	f.wantIDs(limited(1), 9)
 	expect(f, "the number of documents below the limit", len(limited(20)), 10)
 	expect(f, "the number of documents without a limit", len(limited(0)), 10)
 }
 
 // The first batch of a cursor holds 101 documents.
-func manyArrive(f *fixture) {
+func findReadsAllBatches(f *fixture) {
 	var documents []bson.D
 	for id := range int32(350) {
 		documents = append(documents, numbered(id))
 	}
 	f.insert(documents...)
 	for i, document := range f.find(nil) {
-		f.has(document, d("_id", int32(i)))
+		f.wantFields(document, d("_id", int32(i)))
 	}
 	expect(f, "the number of documents", len(f.find(nil)), 350)
 	limited := f.run(store.Command{Kind: store.Find, Filter: nil, Limit: 200}).Documents
@@ -173,13 +173,13 @@ func typesSurvive(f *fixture) {
 func instantsAreTruncated(f *fixture) {
 	instant := time.Date(2020, 2, 3, 4, 5, 6, 789_999_999, time.UTC)
 	f.insert(numbered(1, "at", instant))
-	f.has(f.get(int32(1)), d("at", bson.NewDateTimeFromTime(instant.Truncate(time.Millisecond))))
-	f.ids(f.find(d("at", instant)), 1)
+	f.wantFields(f.get(int32(1)), d("at", bson.NewDateTimeFromTime(instant.Truncate(time.Millisecond))))
+	f.wantIDs(f.find(d("at", instant)), 1)
 }
 
 func missingCollectionIsEmpty(f *fixture) {
-	f.ids(f.find(nil))
-	f.counted(f.run(store.Command{Kind: store.Update, Update: d("$set", d("a", int32(1)))}), 0, 0)
+	f.wantIDs(f.find(nil))
+	f.wantCounts(f.run(store.Command{Kind: store.Update, Update: d("$set", d("a", int32(1)))}), 0, 0)
 	if document := f.run(store.Command{Kind: store.FindAndModify, Update: d("$set", d("a", int32(1)))}).Document; document != nil {
 		f.Errorf("got %v", document)
 	}
@@ -195,14 +195,14 @@ func unionHasBoth(f *fixture) {
 			d("$unionWith", d("coll", with, "pipeline", bson.A{d("$match", d("_id", int32(7)))})),
 		}}).Documents
 	}
-	f.ids(read(1, other), 1, 7)
-	f.ids(read(9, other), 7)
-	f.ids(read(1, "missing_"+f.collection), 1)
+	f.wantIDs(read(1, other), 1, 7)
+	f.wantIDs(read(9, other), 7)
+	f.wantIDs(read(1, "missing_"+f.collection), 1)
 }
 
 func unknownHintIsRefused(f *fixture) {
 	f.insert(numbered(1))
-	f.refused(store.Command{Kind: store.Find, Hint: "no_such_index"}, codeBadValue)
+	f.wantRefusal(store.Command{Kind: store.Find, Hint: "no_such_index"}, codeBadValue)
 	found := f.run(store.Command{Kind: store.Find, Hint: "_id_"}).Documents
-	f.ids(found, 1)
+	f.wantIDs(found, 1)
 }

@@ -39,39 +39,39 @@ func (f *fixture) indexNames() (names []string) {
 func uniquePair(f *fixture) {
 	f.create(store.Index{Name: "pair", Keys: d("group", int32(1), "event", int32(1)), Unique: true})
 	f.insert(numbered(1, "group", "g", "event", "e"), numbered(2, "group", "g", "event", "f"), numbered(3, "group", "h", "event", "e"))
-	err := f.refused(store.Command{Kind: store.Insert, Documents: []bson.D{numbered(4, "group", "g", "event", "e")}},
+	err := f.wantRefusal(store.Command{Kind: store.Insert, Documents: []bson.D{numbered(4, "group", "g", "event", "e")}},
 		store.CodeDuplicateKey)
 	if !same(err.KeyPattern, d("group", int32(1), "event", int32(1))) || !same(err.KeyValue, d("group", "g", "event", "e")) {
 		f.Errorf("the key is %v: %v", err.KeyPattern, err.KeyValue)
 	}
-	f.ids(f.find(nil), 1, 2, 3)
+	f.wantIDs(f.find(nil), 1, 2, 3)
 }
 
 func missingCountsAsNull(f *fixture) {
 	f.create(store.Index{Name: "k", Keys: d("k", int32(1)), Unique: true})
 	f.insert(numbered(1))
-	f.refused(store.Command{Kind: store.Insert, Documents: []bson.D{numbered(2, "k", nil)}}, store.CodeDuplicateKey)
-	f.refused(store.Command{Kind: store.Insert, Documents: []bson.D{numbered(3)}}, store.CodeDuplicateKey)
+	f.wantRefusal(store.Command{Kind: store.Insert, Documents: []bson.D{numbered(2, "k", nil)}}, store.CodeDuplicateKey)
+	f.wantRefusal(store.Command{Kind: store.Insert, Documents: []bson.D{numbered(3)}}, store.CodeDuplicateKey)
 	f.insert(numbered(4, "k", int32(7)))
-	f.refused(store.Command{Kind: store.Insert, Documents: []bson.D{numbered(5, "k", 7.0)}}, store.CodeDuplicateKey)
+	f.wantRefusal(store.Command{Kind: store.Insert, Documents: []bson.D{numbered(5, "k", 7.0)}}, store.CodeDuplicateKey)
 }
 
 func partialUnique(f *fixture) {
 	f.create(store.Index{Name: "k", Keys: d("k", int32(1)), Unique: true, Partial: d("live", true)})
 	f.insert(numbered(1, "k", "a", "live", false), numbered(2, "k", "a", "live", false), numbered(3, "k", "a", "live", true))
-	f.refused(store.Command{Kind: store.Insert, Documents: []bson.D{numbered(4, "k", "a", "live", true)}}, store.CodeDuplicateKey)
-	f.refused(store.Command{Kind: store.Update, Filter: d("_id", int32(1)), Update: d("$set", d("live", true))}, store.CodeDuplicateKey)
+	f.wantRefusal(store.Command{Kind: store.Insert, Documents: []bson.D{numbered(4, "k", "a", "live", true)}}, store.CodeDuplicateKey)
+	f.wantRefusal(store.Command{Kind: store.Update, Filter: d("_id", int32(1)), Update: d("$set", d("live", true))}, store.CodeDuplicateKey)
 }
 
 func sparseUnique(f *fixture) {
 	f.create(store.Index{Name: "k", Keys: d("k", int32(1)), Unique: true, Sparse: true})
 	f.insert(numbered(1), numbered(2), numbered(3, "k", nil))
-	f.refused(store.Command{Kind: store.Insert, Documents: []bson.D{numbered(4, "k", nil)}}, store.CodeDuplicateKey)
+	f.wantRefusal(store.Command{Kind: store.Insert, Documents: []bson.D{numbered(4, "k", nil)}}, store.CodeDuplicateKey)
 }
 
 func uniqueOverDuplicates(f *fixture) {
 	f.insert(numbered(1, "k", "a"), numbered(2, "k", "a"))
-	f.refused(store.Command{Kind: store.CreateIndexes, Indexes: []store.Index{
+	f.wantRefusal(store.Command{Kind: store.CreateIndexes, Indexes: []store.Index{
 		{Name: "k", Keys: d("k", int32(1)), Unique: true},
 	}}, store.CodeDuplicateKey)
 	if names := f.indexNames(); !slices.Equal(names, []string{"_id_"}) {
@@ -101,7 +101,7 @@ func optionConflicts(f *fixture) {
 		{Name: "ttl", Keys: d("at", int32(1)), ExpireAfterSeconds: &day},
 		{Name: "ttl", Keys: d("at", int32(1))},
 	} {
-		f.refused(store.Command{Kind: store.CreateIndexes, Indexes: []store.Index{index}}, store.CodeIndexOptionsConflict)
+		f.wantRefusal(store.Command{Kind: store.CreateIndexes, Indexes: []store.Index{index}}, store.CodeIndexOptionsConflict)
 	}
 	if names := f.indexNames(); !slices.Equal(names, []string{"_id_", "ttl"}) {
 		f.Errorf("the indexes are %v", names)
@@ -117,7 +117,7 @@ func nameConflicts(f *fixture) {
 		{Name: "k", Keys: d("a", int32(1), "b", int32(1)), Unique: true},
 		{Name: "k", Keys: d("a", int32(1), "b", int32(1)), Partial: d("live", true)},
 	} {
-		f.refused(store.Command{Kind: store.CreateIndexes, Indexes: []store.Index{index}}, store.CodeIndexKeySpecsConflict)
+		f.wantRefusal(store.Command{Kind: store.CreateIndexes, Indexes: []store.Index{index}}, store.CodeIndexKeySpecsConflict)
 	}
 }
 
@@ -144,7 +144,7 @@ func indexesAreListed(f *fixture) {
 		f.Fatalf("listed %v", listed)
 	}
 	for i := range want {
-		f.has(listed[i], want[i])
+		f.wantFields(listed[i], want[i])
 	}
 }
 
@@ -161,14 +161,14 @@ func missingCollectionListsNothing(f *fixture) {
 func parallelArrays(f *fixture) {
 	f.create(store.Index{Name: "pair", Keys: d("a", int32(1), "b", int32(1))})
 	f.insert(numbered(1, "a", bson.A{int32(1), int32(2)}, "b", int32(1)))
-	f.refused(store.Command{Kind: store.Insert, Documents: []bson.D{
+	f.wantRefusal(store.Command{Kind: store.Insert, Documents: []bson.D{
 		numbered(2, "a", bson.A{int32(1)}, "b", bson.A{int32(1)}),
 	}}, codeCannotIndexParallelArrays)
 }
 
 var administration = []test{
 	{"a created collection is listed, and creating it again does no harm", collectionsAreListed},
-	{"hello tells the primary of a replica set", helloTellsPrimary},
+	{"hello tells the primary of a replica set", helloReportsPrimary},
 }
 
 func collectionsAreListed(f *fixture) {
@@ -185,17 +185,17 @@ func collectionsAreListed(f *fixture) {
 	if !listed() {
 		f.Error("the collection is not listed")
 	}
-	// MongoDB before 7.0 refuses.
+	// MongoDB before 7.0 returns NamespaceExists.
 	if _, err := f.try(store.Command{Kind: store.CreateCollection}); err != nil && !store.HasCode(err, store.CodeNamespaceExists) {
 		f.Error(err)
 	}
 }
 
-func helloTellsPrimary(f *fixture) {
+func helloReportsPrimary(f *fixture) {
 	hello := f.run(store.Command{Kind: store.Hello}).Document
 	if name, _ := lookup(hello, "setName"); name == nil || name == "" {
 		f.Errorf("%v names no replica set", hello)
 	}
-	f.has(hello, d("isWritablePrimary", true))
+	f.wantFields(hello, d("isWritablePrimary", true))
 	f.date(hello, "localTime")
 }

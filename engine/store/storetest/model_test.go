@@ -16,8 +16,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// The model leaves open what MongoDB leaves open, and decides it by a seed: no test may depend on
-// it.
+// The model uses a seed to decide what MongoDB leaves unspecified. No test may depend on that.
 func TestTheModelKeepsTheContract(t *testing.T) {
 	for seed := range uint64(4) {
 		storetest.Run(t, func(*testing.T) store.Store {
@@ -34,7 +33,7 @@ func TestOldVersionsKeepTheContractToo(t *testing.T) {
 	}
 }
 
-// model is the thinnest Store over the model: one command at a time, on the wall clock.
+// model is a minimal Store over the model: one command at a time, on the wall clock.
 type model struct {
 	mu      sync.Mutex
 	server  *mongosim.Server
@@ -72,7 +71,7 @@ type stream struct {
 
 func (s *stream) Next(ctx context.Context) (store.Change, error) {
 	for {
-		change, available, changed, err := s.look()
+		change, available, changed, err := s.poll()
 		if err != nil {
 			return store.Change{}, err
 		}
@@ -94,7 +93,7 @@ func (s *stream) Next(ctx context.Context) (store.Change, error) {
 	}
 }
 
-func (s *stream) look() (change store.Change, available bool, changed <-chan struct{}, err error) {
+func (s *stream) poll() (change store.Change, available bool, changed <-chan struct{}, err error) {
 	s.model.mu.Lock()
 	defer s.model.mu.Unlock()
 	change, available, err = s.changes.Next()

@@ -22,7 +22,7 @@ const hour = int64(3_600_000) // milliseconds
 
 func pipelineComputes(f *fixture) {
 	f.insert(numbered(1, "startedAt", past, "expiresAt", future, "lock", d("token", "t", "owner", "o")))
-	f.counted(f.run(store.Command{Kind: store.Update, Filter: d("_id", int32(1)), Pipeline: []bson.D{
+	f.wantCounts(f.run(store.Command{Kind: store.Update, Filter: d("_id", int32(1)), Pipeline: []bson.D{
 		d("$set", d(
 			"endedAt", "$$NOW",
 			"until", d("$add", bson.A{"$$NOW", hour}),
@@ -33,7 +33,7 @@ func pipelineComputes(f *fixture) {
 	}}), 1, 1)
 	document := f.get(int32(1))
 	ended := f.date(document, "endedAt")
-	f.has(document, d(
+	f.wantFields(document, d(
 		"until", ended+bson.DateTime(hour),
 		"took", int64(ended-past),
 		"copy", "t",
@@ -46,13 +46,13 @@ func nowIsOneInstant(f *fixture) {
 	for id := range int32(50) {
 		f.insert(numbered(id))
 	}
-	f.counted(f.run(store.Command{Kind: store.Update, Multi: true, Pipeline: []bson.D{
+	f.wantCounts(f.run(store.Command{Kind: store.Update, Multi: true, Pipeline: []bson.D{
 		d("$set", d("first", "$$NOW")), d("$set", d("second", "$$NOW")),
 	}}), 50, 50)
 	all := f.find(nil)
 	now := f.date(all[0], "first")
 	for _, document := range all {
-		f.has(document, d("first", now, "second", now))
+		f.wantFields(document, d("first", now, "second", now))
 	}
 }
 
@@ -62,7 +62,7 @@ func stagesFollow(f *fixture) {
 		d("$set", d("n", d("$add", bson.A{"$n", int32(1)}), "before", "$n")),
 		d("$set", d("after", "$n")),
 	}})
-	f.has(f.get(int32(1)), d("n", int32(2), "before", int32(1), "after", int32(2)))
+	f.wantFields(f.get(int32(1)), d("n", int32(2), "before", int32(1), "after", int32(2)))
 }
 
 func literalIsKept(f *fixture) {
@@ -71,7 +71,7 @@ func literalIsKept(f *fixture) {
 	f.run(store.Command{Kind: store.Update, Filter: d("_id", int32(1)), Pipeline: []bson.D{
 		d("$set", d("error", d("$literal", failure))),
 	}})
-	f.has(f.get(int32(1)), d("error", failure))
+	f.wantFields(f.get(int32(1)), d("error", failure))
 }
 
 func maximumNeverShortens(f *fixture) {
@@ -80,9 +80,9 @@ func maximumNeverShortens(f *fixture) {
 		d("$set", d("now", "$$NOW", "until", d("$max", bson.A{"$until", d("$add", bson.A{"$$NOW", hour})}))),
 	}})
 	all := f.find(nil)
-	f.has(all[0], d("until", future))
-	f.has(all[1], d("until", f.date(all[1], "now")+bson.DateTime(hour)))
-	f.has(all[2], d("until", f.date(all[2], "now")+bson.DateTime(hour)))
+	f.wantFields(all[0], d("until", future))
+	f.wantFields(all[1], d("until", f.date(all[1], "now")+bson.DateTime(hour)))
+	f.wantFields(all[2], d("until", f.date(all[2], "now")+bson.DateTime(hour)))
 }
 
 func pipelineKeepsFields(f *fixture) {
@@ -90,7 +90,7 @@ func pipelineKeepsFields(f *fixture) {
 	f.run(store.Command{Kind: store.Update, Filter: d("_id", int32(1)), Pipeline: []bson.D{
 		d("$set", d("in.y", int32(2), "copy", "$missing")),
 	}})
-	f.has(f.get(int32(1)), d("a", int32(1), "in", d("x", int32(1), "y", int32(2)), "copy", absent))
+	f.wantFields(f.get(int32(1)), d("a", int32(1), "in", d("x", int32(1), "y", int32(2)), "copy", absent))
 }
 
 var upserting = []test{
@@ -110,10 +110,10 @@ func upsertInserts(f *fixture) {
 			"$currentDate", d("sequence", d("$type", "timestamp")),
 		),
 	})
-	f.counted(reply, 0, 0)
+	f.wantCounts(reply, 0, 0)
 	expect(f, "the upserted _id", reply.Upserted, any("e1"))
 	document := f.get("e1")
-	f.has(document, d("topic", "t", "data", d("n", int32(1)), "createdAt", past))
+	f.wantFields(document, d("topic", "t", "data", d("n", int32(1)), "createdAt", past))
 	if stamp, _ := lookup(document, "sequence"); same(stamp, bson.Timestamp{}) || stamp == nil {
 		f.Errorf("the sequence is %#v", stamp)
 	}
@@ -125,11 +125,11 @@ func upsertUpdates(f *fixture) {
 		Kind: store.Update, Upsert: true, Filter: d("_id", int32(1)),
 		Update: d("$setOnInsert", d("created", true), "$inc", d("n", int32(1))),
 	})
-	f.counted(reply, 1, 1)
+	f.wantCounts(reply, 1, 1)
 	if reply.Upserted != nil {
 		f.Errorf("upserted %v", reply.Upserted)
 	}
-	f.has(f.get(int32(1)), d("n", int32(2), "created", absent))
+	f.wantFields(f.get(int32(1)), d("n", int32(2), "created", absent))
 }
 
 func upsertMakesID(f *fixture) {
@@ -138,7 +138,7 @@ func upsertMakesID(f *fixture) {
 	if !ok {
 		f.Fatalf("the upserted _id is %#v", reply.Upserted)
 	}
-	f.has(f.get(id), d("a", int32(1), "b", int32(2)))
+	f.wantFields(f.get(id), d("a", int32(1), "b", int32(2)))
 }
 
 func publicationIsIdempotent(f *fixture) {
@@ -149,7 +149,7 @@ func publicationIsIdempotent(f *fixture) {
 	}
 	f.run(publish)
 	first := f.get("e1")
-	err := f.refused(publish, store.CodeDuplicateKey)
+	err := f.wantRefusal(publish, store.CodeDuplicateKey)
 	if !store.IsDuplicateKey(err) || !same(err.KeyValue, d("_id", "e1")) {
 		f.Errorf("got %v with key %v", err, err.KeyValue)
 	}
@@ -161,7 +161,7 @@ func publicationIsIdempotent(f *fixture) {
 func racingUpserts(f *fixture) {
 	var mu sync.Mutex
 	inserted := 0
-	err := together(8, func(i int) error {
+	err := concurrently(8, func(i int) error {
 		reply, err := f.try(store.Command{
 			Kind: store.Update, Upsert: true, Filter: d("_id", "one", "by", d("$exists", false)),
 			Update: d("$set", d("by", int32(i))),
@@ -196,10 +196,10 @@ var findAndModify = []test{
 func beforeAndAfter(f *fixture) {
 	f.insert(numbered(1, "n", int32(1), "other", "x"))
 	change := store.Command{Kind: store.FindAndModify, Filter: d("_id", int32(1)), Update: d("$inc", d("n", int32(1)))}
-	f.has(f.run(change).Document, d("_id", int32(1), "n", int32(2), "other", "x"))
+	f.wantFields(f.run(change).Document, d("_id", int32(1), "n", int32(2), "other", "x"))
 	change.ReturnBefore = true
-	f.has(f.run(change).Document, d("_id", int32(1), "n", int32(2), "other", "x"))
-	f.has(f.get(int32(1)), d("n", int32(3)))
+	f.wantFields(f.run(change).Document, d("_id", int32(1), "n", int32(2), "other", "x"))
+	f.wantFields(f.get(int32(1)), d("n", int32(3)))
 	change.ReturnBefore, change.Projection = false, d("n", int32(1))
 	if document := f.run(change).Document; !same(document, numbered(1, "n", int32(4))) {
 		f.Errorf("projected to %v", document)
@@ -216,7 +216,7 @@ func sortChooses(f *fixture) {
 	for range 4 {
 		order = append(order, f.run(take).Document)
 	}
-	f.ids(order, 4, 2, 3, 1)
+	f.wantIDs(order, 4, 2, 3, 1)
 }
 
 func noMatchIsNoDocument(f *fixture) {
@@ -230,7 +230,7 @@ func noMatchIsNoDocument(f *fixture) {
 			f.Errorf("got %v", reply.Document)
 		}
 	}
-	f.ids(f.find(nil), 1)
+	f.wantIDs(f.find(nil), 1)
 }
 
 func findAndModifyUpserts(f *fixture) {
@@ -238,13 +238,13 @@ func findAndModifyUpserts(f *fixture) {
 		Kind: store.FindAndModify, Upsert: true, Filter: d("_id", int32(1)),
 		Update: d("$setOnInsert", d("fresh", true), "$inc", d("n", int32(1))),
 	}
-	f.has(f.run(upsert).Document, d("_id", int32(1), "fresh", true, "n", int32(1)))
+	f.wantFields(f.run(upsert).Document, d("_id", int32(1), "fresh", true, "n", int32(1)))
 	upsert.Filter, upsert.ReturnBefore = d("_id", int32(2)), true
 	if document := f.run(upsert).Document; document != nil {
 		f.Errorf("before the upsert there was %v", document)
 	}
-	f.has(f.run(upsert).Document, d("_id", int32(2), "fresh", true, "n", int32(1)))
-	f.has(f.get(int32(2)), d("n", int32(2)))
+	f.wantFields(f.run(upsert).Document, d("_id", int32(2), "fresh", true, "n", int32(1)))
+	f.wantFields(f.get(int32(2)), d("n", int32(2)))
 }
 
 func findAndModifyDuplicates(f *fixture) {
@@ -252,7 +252,7 @@ func findAndModifyDuplicates(f *fixture) {
 		{Name: "unique", Keys: d("group", int32(1), "n", int32(-1)), Unique: true},
 	}})
 	f.insert(numbered(1, "group", "g", "n", int32(1)), numbered(2, "group", "g", "n", int32(2)))
-	err := f.refused(store.Command{
+	err := f.wantRefusal(store.Command{
 		Kind: store.FindAndModify, Filter: d("_id", int32(1)), Update: d("$set", d("n", int32(2))),
 	}, store.CodeDuplicateKey)
 	if !same(err.KeyPattern, d("group", int32(1), "n", int32(-1))) || !same(err.KeyValue, d("group", "g", "n", int32(2))) {
@@ -268,8 +268,8 @@ func leaseIsTaken(f *fixture) {
 			Pipeline: []bson.D{d("$set", d("token", token, "until", d("$add", bson.A{"$$NOW", hour})))},
 		}).Document
 	}
-	f.has(take(1, "a"), d("_id", int32(1), "token", "a"))
-	f.has(take(2, "a"), d("_id", int32(2), "token", "a"))
+	f.wantFields(take(1, "a"), d("_id", int32(1), "token", "a"))
+	f.wantFields(take(2, "a"), d("_id", int32(2), "token", "a"))
 	for id := range int32(3) {
 		if document := take(id+1, "b"); document != nil {
 			f.Errorf("the lease of %v was taken from its holder", document)
@@ -283,7 +283,7 @@ func racingClaims(f *fixture) {
 		f.insert(numbered(id, "status", "pending", "due", past))
 	}
 	claimed := make([][]int32, workers)
-	err := together(workers, func(i int) error {
+	err := concurrently(workers, func(i int) error {
 		for {
 			reply, err := f.try(store.Command{
 				Kind:   store.FindAndModify,

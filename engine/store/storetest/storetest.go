@@ -1,13 +1,12 @@
-// Package storetest is the contract that every [store.Store] keeps: those facts about MongoDB that
-// the engine relies on, tested through the port.
+// Package storetest tests that a [store.Store] has the MongoDB behavior that the engine relies on.
+// It is the engine's own; users want [github.com/fencepost-sim/fencepost/mongotest].
 //
 // The same suite runs against the model of sim/mongosim, against the model behind a wire server and
-// the real driver, and against a real MongoDB. It is what keeps the model honest: a test here that
-// MongoDB fails is wrong, and a test that only the model fails is a bug of the model.
+// the real driver, and against a real MongoDB. A test that MongoDB fails is wrong, and a test that
+// only the model fails shows a bug in the model.
 //
-// The facts and their sources are in MongoDB's manual and specifications. A test says only what
-// they promise: it does not look at the order of fields that one update adds, at messages, or at
-// what stands where no sort was asked for.
+// Tests assert only what MongoDB's manual and specifications guarantee. They ignore the order of
+// fields that one update adds, error messages, and the order of unsorted results.
 package storetest
 
 import (
@@ -24,14 +23,13 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
-// patience bounds one test, so that a store that never answers fails instead of hanging.
-const patience = time.Minute
+// testTimeout bounds one test, so that a store that never answers fails instead of hanging.
+const testTimeout = time.Minute
 
 // Run checks the contract. Each test gets a store from open, which closes it with t.Cleanup, and
-// uses collections of its own with names that were never used before. The store must be on a
-// replica set, since change streams need one.
+// uses fresh collections. The store must be on a replica set, since change streams need one.
 func Run(t *testing.T, open func(t *testing.T) store.Store) {
-	for _, chapter := range []struct {
+	for _, group := range []struct {
 		name  string
 		tests []test
 	}{
@@ -46,21 +44,20 @@ func Run(t *testing.T, open func(t *testing.T) store.Store) {
 		{"administration", administration},
 		{"change streams", changeStreams},
 	} {
-		t.Run(chapter.name, func(t *testing.T) {
-			for _, test := range chapter.tests {
-				t.Run(test.sentence, func(t *testing.T) { test.check(newFixture(t, open(t))) })
+		t.Run(group.name, func(t *testing.T) {
+			for _, test := range group.tests {
+				t.Run(test.name, func(t *testing.T) { test.check(newFixture(t, open(t))) })
 			}
 		})
 	}
 }
 
 type test struct {
-	sentence string
-	check    func(f *fixture)
+	name  string
+	check func(f *fixture)
 }
 
-// fixture is one collection of one store. Its methods fail the test when a command fails that
-// should not.
+// fixture is one collection of one store. Its methods fail the test on an unexpected error.
 type fixture struct {
 	*testing.T
 	ctx        context.Context
@@ -69,7 +66,7 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T, s store.Store) *fixture {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	t.Cleanup(cancel)
 	return &fixture{t, ctx, s, "contract_" + bson.NewObjectID().Hex()}
 }
@@ -93,21 +90,21 @@ func (f *fixture) run(c store.Command) store.Reply {
 	return reply
 }
 
-// refused runs a command that the server must refuse with one of the codes.
-func (f *fixture) refused(c store.Command, codes ...int32) *store.Error {
+// wantRefusal runs a command that the server must refuse with one of the codes.
+func (f *fixture) wantRefusal(c store.Command, codes ...int32) *store.Error {
 	f.Helper()
 	_, err := f.try(c)
-	var answer *store.Error
-	if !errors.As(err, &answer) {
+	var serverErr *store.Error
+	if !errors.As(err, &serverErr) {
 		f.Fatalf("%s: got error %v, want a server error with code %v", c.Kind, err, codes)
 	}
-	if !slices.Contains(codes, answer.Code) {
-		f.Fatalf("%s: got code %d (%v), want %v", c.Kind, answer.Code, answer, codes)
+	if !slices.Contains(codes, serverErr.Code) {
+		f.Fatalf("%s: got code %d (%v), want %v", c.Kind, serverErr.Code, serverErr, codes)
 	}
 	if errors.Is(err, store.ErrUnknownOutcome) {
 		f.Errorf("%s: a refusal leaves the outcome open: %v", c.Kind, err)
 	}
-	return answer
+	return serverErr
 }
 
 func (f *fixture) insert(documents ...bson.D) {
@@ -131,9 +128,9 @@ func (f *fixture) get(id any) bson.D {
 	return found[0]
 }
 
-// has checks that the document has the fields with exactly these values and BSON types. A value of
-// absent demands that there is no such field.
-func (f *fixture) has(document, fields bson.D) {
+// wantFields checks that the document has the fields with exactly these values and BSON types. The
+// value absent means that the field must not exist.
+func (f *fixture) wantFields(document, fields bson.D) {
 	f.Helper()
 	for _, want := range fields {
 		got, exists := lookup(document, want.Key)
@@ -149,8 +146,8 @@ func (f *fixture) has(document, fields bson.D) {
 	}
 }
 
-// ids checks that the documents have these _ids, in this order.
-func (f *fixture) ids(documents []bson.D, want ...int32) {
+// wantIDs checks that the documents have these _ids, in this order.
+func (f *fixture) wantIDs(documents []bson.D, want ...int32) {
 	f.Helper()
 	got := []int32{}
 	for _, document := range documents {
@@ -163,8 +160,8 @@ func (f *fixture) ids(documents []bson.D, want ...int32) {
 	}
 }
 
-// counted checks the numbers that an update answers.
-func (f *fixture) counted(reply store.Reply, matched, modified int64) {
+// wantCounts checks the counts in an update's reply.
+func (f *fixture) wantCounts(reply store.Reply, matched, modified int64) {
 	f.Helper()
 	if reply.Matched != matched || reply.Modified != modified {
 		f.Errorf("matched %d and modified %d, want %d and %d", reply.Matched, reply.Modified, matched, modified)
@@ -214,8 +211,8 @@ func (f *fixture) date(document bson.D, key string) bson.DateTime {
 	return date
 }
 
-// together runs the function n times at once and waits for all.
-func together(n int, do func(i int) error) error {
+// concurrently runs the function n times at once and waits for all.
+func concurrently(n int, do func(i int) error) error {
 	failures := make(chan error, n)
 	for i := range n {
 		go func() { failures <- do(i) }()
@@ -232,7 +229,7 @@ var (
 	future = bson.NewDateTimeFromTime(time.Date(2200, 1, 1, 0, 0, 0, 0, time.UTC))
 )
 
-// expect fails the test with a message that tells the two values apart.
+// expect fails the test if the values differ, and prints them in Go syntax.
 func expect[T comparable](f *fixture, what string, got, want T) {
 	f.Helper()
 	if got != want {

@@ -13,7 +13,7 @@ import (
 var changeStreams = []test{
 	{"a stream shows the inserts after its opening, in order", streamShowsInserts},
 	{"a pipeline filters on the server", streamFilters},
-	{"updates and deletes are told by their keys", streamTellsKeys},
+	{"updates and deletes are told by their keys", streamReportsKeys},
 	{"a resume token continues after its change: nothing is lost or repeated", streamResumes},
 	{"a stream that ends before its first change resumes from its start", streamResumesFromItsStart},
 	{"concurrent inserts are each shown once", streamShowsEachOnce},
@@ -71,11 +71,11 @@ func streamFilters(f *fixture) {
 	f.insert(numbered(1, "topic", "a"), numbered(2, "topic", "b"))
 	f.run(store.Command{Kind: store.Update, Filter: d("_id", int32(2)), Update: d("$set", d("n", int32(1)))})
 	f.insert(numbered(3, "topic", "a"), numbered(4, "topic", "b"))
-	f.has(f.next(stream).Document, d("_id", int32(2)))
-	f.has(f.next(stream).Document, d("_id", int32(4)))
+	f.wantFields(f.next(stream).Document, d("_id", int32(2)))
+	f.wantFields(f.next(stream).Document, d("_id", int32(4)))
 }
 
-func streamTellsKeys(f *fixture) {
+func streamReportsKeys(f *fixture) {
 	f.insert(numbered(1, "n", int32(1)))
 	stream := f.watch(nil, nil)
 	f.run(store.Command{Kind: store.Update, Filter: d("_id", int32(1)), Update: d("$set", d("n", int32(2)))})
@@ -99,7 +99,7 @@ func streamResumes(f *fixture) {
 	var token bson.D
 	for id := range int32(4) {
 		change := f.next(stream)
-		f.has(change.Document, d("_id", id))
+		f.wantFields(change.Document, d("_id", id))
 		token = change.Token
 	}
 	if err := stream.Close(f.ctx); err != nil {
@@ -109,7 +109,7 @@ func streamResumes(f *fixture) {
 	resumed := f.watch(insertsOnly, token)
 	f.insert(numbered(11))
 	for id := int32(4); id < 12; id++ {
-		f.has(f.next(resumed).Document, d("_id", id))
+		f.wantFields(f.next(resumed).Document, d("_id", id))
 	}
 }
 
@@ -125,15 +125,15 @@ func streamResumesFromItsStart(f *fixture) {
 	}
 	f.insert(numbered(2), numbered(3))
 	resumed := f.watch(insertsOnly, token)
-	f.has(f.next(resumed).Document, d("_id", int32(2)))
+	f.wantFields(f.next(resumed).Document, d("_id", int32(2)))
 	again := f.watch(insertsOnly, resumed.Token())
-	f.has(f.next(again).Document, d("_id", int32(3)))
+	f.wantFields(f.next(again).Document, d("_id", int32(3)))
 }
 
 func streamShowsEachOnce(f *fixture) {
 	const writers, each = 8, 20
 	stream := f.watch(insertsOnly, nil)
-	err := together(writers, func(i int) error {
+	err := concurrently(writers, func(i int) error {
 		var failures []error
 		for n := range each {
 			_, err := f.try(store.Command{Kind: store.Insert, Documents: []bson.D{numbered(int32(i*each + n))}})
@@ -153,7 +153,7 @@ func streamShowsEachOnce(f *fixture) {
 		seen[id] = true
 	}
 	f.insert(numbered(-1))
-	f.has(f.next(stream).Document, d("_id", int32(-1)))
+	f.wantFields(f.next(stream).Document, d("_id", int32(-1)))
 }
 
 func streamHonoursContext(f *fixture) {
@@ -164,9 +164,9 @@ func streamHonoursContext(f *fixture) {
 		f.Errorf("Next with a context that is done returned %v", err)
 	}
 	late := errors.New("too late")
-	// less and more than one getMore
-	for _, patience := range []time.Duration{time.Millisecond, 80 * time.Millisecond} {
-		short, cancelShort := context.WithTimeoutCause(f.ctx, patience, late)
+	// Shorter and longer than one getMore.
+	for _, timeout := range []time.Duration{time.Millisecond, 80 * time.Millisecond} {
+		short, cancelShort := context.WithTimeoutCause(f.ctx, timeout, late)
 		if _, err := f.watch(insertsOnly, nil).Next(short); !errors.Is(err, late) {
 			f.Errorf("Next until its deadline returned %v", err)
 		}

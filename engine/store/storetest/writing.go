@@ -21,17 +21,17 @@ const (
 
 var inserting = []test{
 	{"an insert answers how many documents it inserted", insertCounts},
-	{"a duplicate _id is told with its key", duplicateIDIsTold},
+	{"a duplicate _id is told with its key", duplicateIDIsReported},
 	{"an ordered insert stops at the first failure", orderedInsertStops},
-	{"an unordered insert goes on and tells every failure", unorderedInsertGoesOn},
+	{"an unordered insert goes on and tells every failure", unorderedInsertContinues},
 	{"the _id comes first", idComesFirst},
 	{"an empty timestamp at the top level is stamped by the server", emptyTimestampIsStamped},
-	{"several statements are one command, and tell which of them inserted", statementsTellUpserts},
-	{"unordered statements go on after a failure, ordered ones stop", statementsGoOn},
+	{"several statements are one command, and tell which of them inserted", statementsReportUpserts},
+	{"unordered statements go on after a failure, ordered ones stop", unorderedStatementsContinue},
 	{"of concurrent inserts with one _id exactly one succeeds", racingInserts},
 }
 
-func statementsTellUpserts(f *fixture) {
+func statementsReportUpserts(f *fixture) {
 	f.insert(d("_id", int32(1), "n", int32(5)), d("_id", int32(2), "n", int32(5)))
 	reply := f.run(store.Command{Kind: store.Update, Unordered: true, Statements: []store.Statement{
 		{Filter: d("_id", int32(1)), Update: d("$set", d("n", int32(6))), Upsert: true},
@@ -41,45 +41,46 @@ func statementsTellUpserts(f *fixture) {
 	}})
 	expect(f, "the number matched", reply.Matched, 3)
 	expect(f, "the number modified", reply.Modified, 3)
-	if len(reply.Upserts) != 4 || reply.Upserts[0] != nil || reply.Upserts[1] != int32(3) || reply.Upserts[2] != nil || reply.Upserts[3] != nil {
+	if len(reply.Upserts) != 4 || reply.Upserts[0] != nil || reply.Upserts[1] != int32(3) || reply.Upserts[2] != nil ||
+		reply.Upserts[3] != nil {
 		f.Errorf("upserts: %v, want only the second statement's", reply.Upserts)
 	}
-	f.has(f.get(int32(1)), d("n", int32(16)))
-	f.has(f.get(int32(2)), d("n", int32(15)))
-	f.has(f.get(int32(3)), d("n", int32(3)))
+	f.wantFields(f.get(int32(1)), d("n", int32(16)))
+	f.wantFields(f.get(int32(2)), d("n", int32(15)))
+	f.wantFields(f.get(int32(3)), d("n", int32(3)))
 }
 
-func statementsGoOn(f *fixture) {
+func unorderedStatementsContinue(f *fixture) {
 	f.insert(d("_id", int32(1), "s", "text"))
 	statements := []store.Statement{
-		{Filter: d("_id", int32(1)), Update: d("$inc", d("s", int32(1)))}, // no number
+		{Filter: d("_id", int32(1)), Update: d("$inc", d("s", int32(1)))}, // not a number
 		{Filter: d("_id", int32(2)), Update: d("$set", d("n", int32(2))), Upsert: true},
-		// no number either
+		// not a number either
 		{Filter: d("_id", int32(1)), Pipeline: []bson.D{d("$set", d("n", d("$toLong", "$s")))}},
 	}
-	err := f.refused(store.Command{Kind: store.Update, Unordered: true, Statements: statements}, codeTypeMismatch)
+	err := f.wantRefusal(store.Command{Kind: store.Update, Unordered: true, Statements: statements}, codeTypeMismatch)
 	expect(f, "the index", err.Index, 0)
 	expect(f, "the number of other errors", len(err.Others), 1)
 	if len(err.Others) == 1 {
 		expect(f, "the other's code", err.Others[0].Code, store.CodeConversionFailure)
 		expect(f, "the other's index", err.Others[0].Index, 2)
 	}
-	f.has(f.get(int32(2)), d("n", int32(2)))
+	f.wantFields(f.get(int32(2)), d("n", int32(2)))
 	statements[1].Filter = d("_id", int32(3))
-	f.refused(store.Command{Kind: store.Update, Statements: statements}, codeTypeMismatch)
+	f.wantRefusal(store.Command{Kind: store.Update, Statements: statements}, codeTypeMismatch)
 	expect(f, "the number of documents", int64(len(f.find(nil))), 2)
 }
 
 func insertCounts(f *fixture) {
 	reply := f.run(store.Command{Kind: store.Insert, Documents: []bson.D{numbered(1), numbered(2), numbered(3)}})
 	expect(f, "the number inserted", reply.Inserted, 3)
-	f.ids(f.find(nil), 1, 2, 3)
+	f.wantIDs(f.find(nil), 1, 2, 3)
 }
 
-func duplicateIDIsTold(f *fixture) {
+func duplicateIDIsReported(f *fixture) {
 	f.insert(d("_id", "taken", "first", true))
 	duplicate := store.Command{Kind: store.Insert, Documents: []bson.D{d("_id", "taken", "first", false)}}
-	err := f.refused(duplicate, store.CodeDuplicateKey)
+	err := f.wantRefusal(duplicate, store.CodeDuplicateKey)
 	if !store.IsDuplicateKey(err) {
 		f.Errorf("%v is not taken for a duplicate key", err)
 	}
@@ -88,22 +89,22 @@ func duplicateIDIsTold(f *fixture) {
 	if !same(err.KeyPattern, d("_id", int32(1))) || !same(err.KeyValue, d("_id", "taken")) {
 		f.Errorf("the key is %v: %v", err.KeyPattern, err.KeyValue)
 	}
-	f.has(f.get("taken"), d("first", true))
+	f.wantFields(f.get("taken"), d("first", true))
 }
 
 func orderedInsertStops(f *fixture) {
 	f.insert(numbered(2))
-	err := f.refused(store.Command{
+	err := f.wantRefusal(store.Command{
 		Kind: store.Insert, Documents: []bson.D{numbered(1), numbered(2), numbered(3), numbered(1)},
 	}, store.CodeDuplicateKey)
 	expect(f, "the index", err.Index, 1)
 	expect(f, "the number of other errors", len(err.Others), 0)
-	f.ids(f.find(nil), 1, 2)
+	f.wantIDs(f.find(nil), 1, 2)
 }
 
-func unorderedInsertGoesOn(f *fixture) {
+func unorderedInsertContinues(f *fixture) {
 	f.insert(numbered(2), numbered(4))
-	err := f.refused(store.Command{
+	err := f.wantRefusal(store.Command{
 		Kind: store.Insert, Unordered: true,
 		Documents: []bson.D{numbered(1), numbered(2), numbered(3), numbered(4), numbered(5)},
 	}, store.CodeDuplicateKey)
@@ -118,7 +119,7 @@ func unorderedInsertGoesOn(f *fixture) {
 	if !store.IsDuplicateKey(err) {
 		f.Errorf("%v is not taken for duplicate keys alone", err)
 	}
-	f.ids(f.find(nil), 1, 2, 3, 4, 5)
+	f.wantIDs(f.find(nil), 1, 2, 3, 4, 5)
 }
 
 func idComesFirst(f *fixture) {
@@ -134,13 +135,13 @@ func emptyTimestampIsStamped(f *fixture) {
 	if stamp, _ := lookup(document, "at"); same(stamp, bson.Timestamp{}) {
 		f.Error("the timestamp is still empty")
 	}
-	f.has(document, d("in", d("at", bson.Timestamp{})))
+	f.wantFields(document, d("in", d("at", bson.Timestamp{})))
 }
 
 func racingInserts(f *fixture) {
 	const writers = 8
 	inserted := make([]bool, writers)
-	err := together(writers, func(i int) error {
+	err := concurrently(writers, func(i int) error {
 		_, err := f.try(store.Command{Kind: store.Insert, Documents: []bson.D{d("_id", "one", "by", int32(i))}})
 		if store.IsDuplicateKey(err) {
 			return nil
@@ -155,7 +156,7 @@ func racingInserts(f *fixture) {
 	if winner < 0 || slices.Contains(inserted[winner+1:], true) {
 		f.Fatalf("winners: %v", inserted)
 	}
-	f.has(f.get("one"), d("by", int32(winner)))
+	f.wantFields(f.get("one"), d("by", int32(winner)))
 }
 
 var updating = []test{
@@ -172,7 +173,7 @@ var updating = []test{
 
 func operatorsChange(f *fixture) {
 	f.insert(numbered(1, "keep", "k", "old", int32(1), "n", int32(5), "big", int64(5), "list", bson.A{"a"}, "in", d("x", int32(1))))
-	f.counted(f.run(store.Command{Kind: store.Update, Filter: d("_id", int32(1)), Update: d(
+	f.wantCounts(f.run(store.Command{Kind: store.Update, Filter: d("_id", int32(1)), Update: d(
 		"$set", d("new", "v", "in.y", int32(2)),
 		"$unset", d("old", "", "never", ""),
 		"$inc", d("n", int32(2), "big", int32(1), "fresh", int64(3)),
@@ -181,7 +182,7 @@ func operatorsChange(f *fixture) {
 		"$push", d("list", "b"),
 		"$setOnInsert", d("ignored", true),
 	)}), 1, 1)
-	f.has(f.get(int32(1)), d(
+	f.wantFields(f.get(int32(1)), d(
 		"keep", "j", "old", absent, "never", absent, "new", "v", "in", d("x", int32(1), "y", int32(2)),
 		"n", int32(7), "big", int64(6), "fresh", int64(3), "top", int32(3), "list", bson.A{"a", "b"}, "ignored", absent,
 	))
@@ -196,23 +197,23 @@ func equalValuesModifyNothing(f *fixture) {
 		d("$max", d("n", int32(0))),
 		d("$inc", d("n", int32(0))),
 	} {
-		f.counted(f.run(store.Command{Kind: store.Update, Filter: one, Update: update}), 1, 0)
+		f.wantCounts(f.run(store.Command{Kind: store.Update, Filter: one, Update: update}), 1, 0)
 	}
 	same := []bson.D{d("$set", d("a", "x"))}
-	f.counted(f.run(store.Command{Kind: store.Update, Filter: one, Pipeline: same}), 1, 0)
+	f.wantCounts(f.run(store.Command{Kind: store.Update, Filter: one, Pipeline: same}), 1, 0)
 }
 
 func multiUpdates(f *fixture) {
 	f.insert(numbered(1, "g", "a"), numbered(2, "g", "a"), numbered(3, "g", "b"), numbered(4, "g", "a", "done", true))
 	change := store.Command{Kind: store.Update, Filter: d("g", "a"), Update: d("$set", d("done", true))}
 	change.Multi = true
-	f.counted(f.run(change), 3, 2)
-	f.ids(f.find(d("done", true)), 1, 2, 4)
+	f.wantCounts(f.run(change), 3, 2)
+	f.wantIDs(f.find(d("done", true)), 1, 2, 4)
 	change.Multi, change.Update = false, d("$set", d("once", true))
-	f.counted(f.run(change), 1, 1)
+	f.wantCounts(f.run(change), 1, 1)
 	expect(f, "the number changed", len(f.find(d("once", true))), 1)
 	change.Multi, change.Update, change.Pipeline = true, nil, []bson.D{d("$set", d("at", "$$NOW"))}
-	f.counted(f.run(change), 3, 3)
+	f.wantCounts(f.run(change), 3, 3)
 }
 
 func fenceHolds(f *fixture) {
@@ -220,8 +221,8 @@ func fenceHolds(f *fixture) {
 	late := store.Command{
 		Kind: store.Update, Filter: d("_id", int32(1), "token", "old"), Update: d("$set", d("status", "success")),
 	}
-	f.counted(f.run(late), 0, 0)
-	f.has(f.get(int32(1)), d("status", "pending"))
+	f.wantCounts(f.run(late), 0, 0)
+	f.wantFields(f.get(int32(1)), d("status", "pending"))
 }
 
 func currentDateIsWritten(f *fixture) {
@@ -234,7 +235,7 @@ func currentDateIsWritten(f *fixture) {
 	if date <= past || date >= future {
 		f.Errorf("the server's clock says %v", date.Time())
 	}
-	f.has(document, d("also", date))
+	f.wantFields(document, d("also", date))
 	value, _ := lookup(document, "stamp")
 	if stamp, ok := value.(bson.Timestamp); !ok || stamp.T == 0 {
 		f.Errorf("the stamp is %#v", value)
@@ -270,7 +271,7 @@ func badUpdatesAreRefused(f *fixture) {
 		{d("$nonsense", d("a", int32(1))), codeFailedToParse},
 	} {
 		f.Logf("update %v", c.update)
-		f.refused(store.Command{Kind: store.Update, Filter: d("_id", int32(1)), Update: c.update}, c.code)
+		f.wantRefusal(store.Command{Kind: store.Update, Filter: d("_id", int32(1)), Update: c.update}, c.code)
 	}
 	if !same(f.get(int32(1)), numbered(1, "text", "x", "list", bson.A{})) {
 		f.Errorf("changed to %v", f.get(int32(1)))
@@ -281,17 +282,17 @@ func duplicateByUpdateIsRefused(f *fixture) {
 	f.run(store.Command{Kind: store.CreateIndexes, Indexes: []store.Index{{Name: "k", Keys: d("k", int32(1)), Unique: true}}})
 	f.insert(numbered(1, "k", "a"), numbered(2, "k", "b"))
 	change := store.Command{Kind: store.Update, Filter: d("_id", int32(2)), Update: d("$set", d("k", "a"))}
-	err := f.refused(change, store.CodeDuplicateKey)
+	err := f.wantRefusal(change, store.CodeDuplicateKey)
 	if !same(err.KeyPattern, d("k", int32(1))) || !same(err.KeyValue, d("k", "a")) {
 		f.Errorf("the key is %v: %v", err.KeyPattern, err.KeyValue)
 	}
-	f.has(f.get(int32(2)), d("k", "b"))
+	f.wantFields(f.get(int32(2)), d("k", "b"))
 }
 
 func racingIncrements(f *fixture) {
 	const writers, each = 8, 25
 	f.insert(numbered(1, "n", int32(0)))
-	err := together(writers, func(int) error {
+	err := concurrently(writers, func(int) error {
 		var failures []error
 		for range each {
 			_, err := f.try(store.Command{Kind: store.Update, Filter: d("_id", int32(1)), Update: d("$inc", d("n", int32(1)))})
@@ -302,7 +303,7 @@ func racingIncrements(f *fixture) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	f.has(f.get(int32(1)), d("n", int32(writers*each)))
+	f.wantFields(f.get(int32(1)), d("n", int32(writers*each)))
 }
 
 var deleting = []test{
@@ -317,5 +318,5 @@ func deletes(f *fixture) {
 	remove.Multi = true
 	expect(f, "the number deleted at once", f.run(remove).Matched, 2)
 	expect(f, "the number deleted from nothing", f.run(remove).Matched, 0)
-	f.ids(f.find(nil), 3)
+	f.wantIDs(f.find(nil), 3)
 }
