@@ -276,8 +276,8 @@ func TestBacklogErrorsReachTheCaller(t *testing.T) {
 		for _, name := range []string{"b", "gone", "a"} {
 			if err == nil {
 				var subscription *engine.Subscription
-				if subscription, err = engine.NewTopic[int](name).Subscribe(ctx, eng, engine.SubscribeOptions{},
-					handle); err == nil && name == "gone" {
+				subscription, err = engine.NewTopic[int](name).Subscribe(ctx, eng, engine.SubscribeOptions{}, handle)
+				if err == nil && name == "gone" {
 					subscription.Unsubscribe()
 				}
 			}

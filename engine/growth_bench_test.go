@@ -105,8 +105,8 @@ func modelWithBacklog(b testing.TB, pending int, unordered bool) *mongosim.Serve
 			attempts = append(attempts, attempt)
 		}
 		for name, documents := range map[string][]bson.D{"events": events, "deliveries": deliveries, "history": attempts} {
-			if _, err := model.Run(time.Now(), "app",
-				store.Command{Kind: store.Insert, Collection: "orionjs.pulse." + name, Documents: documents}); err != nil {
+			command := store.Command{Kind: store.Insert, Collection: "orionjs.pulse." + name, Documents: documents}
+			if _, err := model.Run(time.Now(), "app", command); err != nil {
 				b.Fatal(err)
 			}
 		}

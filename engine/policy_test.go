@@ -140,8 +140,8 @@ func TestEachPartOfThePolicyCanBeReplaced(t *testing.T) {
 		changed := old
 		changed.Version = 1
 		retention := change(&changed)
-		if _, errs, _ := subscribeEachWithRetention(t, []time.Duration{0, retention, retention}, old, changed,
-			changed); errors.Join(errs...) != nil {
+		_, errs, _ := subscribeEachWithRetention(t, []time.Duration{0, retention, retention}, old, changed, changed)
+		if errors.Join(errs...) != nil {
 			t.Errorf("%s: %v", name, errs)
 		}
 	}
@@ -305,8 +305,8 @@ func TestAGroupIsRefusedWhileANewerPulseHasDeliveriesOfIt(t *testing.T) {
 				{Key: "_id", Value: "of Pulse"}, {Key: "eventId", Value: "old"},
 				{Key: "consumerGroup", Value: c.group}, {Key: "topic", Value: c.topic}, {Key: "status", Value: c.state},
 			}
-			if err = errors.Join(err, insert(ctx, p, "subscriptions", pulseSubscription),
-				insert(ctx, p, "deliveries", delivery)); err != nil {
+			err = errors.Join(err, insert(ctx, p, "subscriptions", pulseSubscription), insert(ctx, p, "deliveries", delivery))
+			if err != nil {
 				t.Fatal(err)
 			}
 			_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, handle)

@@ -373,8 +373,8 @@ func TestPublishFailsOnAForeignUniqueIndex(t *testing.T) {
 		if id, err := orders.Publish(ctx, eng, 1); !store.IsDuplicateKey(err) || id != "" {
 			t.Errorf("Publish returns %q, %v", id, err)
 		}
-		if ids, err := orders.PublishAll(ctx, eng,
-			[]engine.Message[int]{{Data: 2}, {Data: 1}}); !store.IsDuplicateKey(err) || len(ids) != 0 {
+		ids, err := orders.PublishAll(ctx, eng, []engine.Message[int]{{Data: 2}, {Data: 1}})
+		if !store.IsDuplicateKey(err) || len(ids) != 0 {
 			t.Errorf("PublishAll returns %q, %v", ids, err)
 		}
 	})

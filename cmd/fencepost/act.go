@@ -18,7 +18,7 @@ import (
 
 func (a *app) retry() *cobra.Command {
 	var (
-		which    selection
+		selected selection
 		ref      operate.Ref
 		request  operate.Request
 		all, yes bool
@@ -35,18 +35,18 @@ func (a *app) retry() *cobra.Command {
 					return fmt.Errorf("--%s needs --all", name)
 				}
 			}
-			return which.parse()
+			return selected.parse()
 		},
 		RunE: a.connected(func(ctx context.Context, c *operate.Client, args []string) error {
 			if all {
-				return a.retryAll(ctx, c, which.Filter, request, yes)
+				return a.retryAll(ctx, c, selected.Filter, request, yes)
 			}
-			ref.Group, ref.EventID = which.Group, args[0]
+			ref.Group, ref.EventID = selected.Group, args[0]
 			result, err := c.Retry(ctx, ref, request)
 			return a.report("retry", request, result, err)
 		}),
 	}
-	which.addFlags(command, operate.Failed, operate.Skipped)
+	selected.addFlags(command, operate.Failed, operate.Skipped)
 	attemptFlag(command, &ref)
 	requestFlags(command, &request)
 	command.Flags().BoolVar(&all, "all", false, "retry all that match")

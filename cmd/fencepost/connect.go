@@ -43,7 +43,7 @@ func (a *app) connected(
 		defer func() {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
-			_ = database.Client().Disconnect(ctx) // the result stands
+			_ = database.Client().Disconnect(ctx) // does not affect the result
 		}()
 		if err := database.Client().Ping(command.Context(), nil); err != nil {
 			return fmt.Errorf("cannot connect to %s: %w", uriVariable, err)

@@ -25,16 +25,16 @@ func (a *app) status() *cobra.Command {
 }
 
 func (a *app) list() *cobra.Command {
-	var which selection
+	var selected selection
 	var query operate.Query
 	command := &cobra.Command{
 		Use: "list", Short: "List deliveries in a state, oldest first", Args: cobra.NoArgs,
 		Example: "  fencepost list --group billing --error 503 --since 2h",
 		RunE: a.connected(func(ctx context.Context, c *operate.Client, _ []string) error {
-			if err := which.parse(); err != nil {
+			if err := selected.parse(); err != nil {
 				return err
 			}
-			query.Filter = which.Filter
+			query.Filter = selected.Filter
 			page, err := c.List(ctx, query)
 			if err != nil {
 				return err
@@ -42,7 +42,7 @@ func (a *app) list() *cobra.Command {
 			return output(a, page, printPage)
 		}),
 	}
-	which.addFlags(command, operate.States()...)
+	selected.addFlags(command, operate.States()...)
 	command.Flags().IntVar(&query.Limit, "limit", 50, "page size, at most 500")
 	command.Flags().StringVar(&query.After, "after", "", "the `token` of the previous page")
 	return command

@@ -38,7 +38,7 @@ type app struct {
 	timeout          time.Duration
 	json             bool
 
-	parsed bool // errors before this are about the command line
+	parsed bool // errors before parsing ends are usage errors
 }
 
 func main() {

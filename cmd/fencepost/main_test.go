@@ -20,7 +20,7 @@ type call struct {
 	args   string
 	code   int
 	text   string
-	answer string // with one, there is a terminal
+	answer string // typed at the prompt; if empty, there is no terminal
 }
 
 func (c call) check(t *testing.T, uri string) (printed string) {
@@ -96,7 +96,7 @@ func TestJSONEscapesControlCharacters(t *testing.T) {
 	}
 }
 
-func TestBadConnectionStringsKeepTheirSecrets(t *testing.T) {
+func TestInvalidURIErrorsRedactSecrets(t *testing.T) {
 	for uri, text := range map[string]string{
 		"":                                   "set " + uriVariable,
 		"mongodb://u:zzsecret@localhost":     "--database",
@@ -110,7 +110,7 @@ func TestBadConnectionStringsKeepTheirSecrets(t *testing.T) {
 	}
 }
 
-func TestItLinksNothingOfTheSimulator(t *testing.T) {
+func TestCommandDoesNotLinkTheSimulator(t *testing.T) {
 	linked, err := exec.Command("go", "list", "-deps", ".").Output()
 	if err != nil || !bytes.Contains(linked, []byte("engine/operate")) {
 		t.Fatalf("%v: %s", err, linked)

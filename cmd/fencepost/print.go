@@ -25,7 +25,8 @@ func output[T any](a *app, value T, text func(io.Writer, T)) error {
 		if err := encoder.Encode(value); err != nil {
 			return err
 		}
-		// The encoder escapes only C0 controls. Go's escapes for the rest are JSON's, but for DEL.
+		// The encoder escapes only C0 controls. Go's escapes for the others are valid JSON, except
+		// for DEL.
 		safe := printableLines(strings.ReplaceAll(encoded.String(), "\x7f", `\u007f`))
 		_, err := io.WriteString(a.out, safe)
 		return err

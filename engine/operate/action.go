@@ -9,7 +9,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// Request says who acts and why. Both are required, and are stored by the write that commits.
+// Request names the operator and the reason. Both are required, and are stored with the action.
 type Request struct {
 	By, Reason string
 	// DryRun reports what would happen and writes nothing. It needs neither By nor Reason.
@@ -52,9 +52,9 @@ type Action struct {
 	At     time.Time `json:"at" bson:"at"`
 }
 
-// Result is what an action did, or would do. Beside an error, it is what is known to be done.
+// Result is what an action did, or would do. With an error, it holds the changes known to be done.
 type Result struct {
-	// Changed counts deliveries or topics, and Unchanged those for which it was done already.
+	// Changed counts the deliveries or topics changed, and Unchanged those already in that state.
 	Changed   int `json:"changed"`
 	Unchanged int `json:"unchanged"`
 	// Refused lists what RetryAll left out. The other actions return ErrRefused.
@@ -88,8 +88,8 @@ func refused(format string, values ...any) error {
 	return fmt.Errorf("%w: %s", ErrRefused, fmt.Sprintf(format, values...))
 }
 
-// asRead matches a counter that is absent while it is zero.
-func asRead(field string, value int64) bson.E {
+// counterEquals matches a counter that is absent while it is zero.
+func counterEquals(field string, value int64) bson.E {
 	if value == 0 {
 		return is(field, nil)
 	}

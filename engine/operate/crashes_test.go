@@ -34,7 +34,7 @@ var faultsAtEachStep = []faults.Fault{
 // contested are the steps of an action, and those of replicas that can race with one.
 var contested = regexp.MustCompile(`^(operator\.|retention\.|delivery\.fail|attempt\.retry|order\.claim)`)
 
-// windows returns each fault at each contested command of the run without them.
+// windows returns each fault at each contested command of the fault-free run.
 func (in incident) windows(seed uint64) (all []faults.Fault) {
 	w, _ := in.run(seed)
 	visits := map[[2]string]int{}

@@ -18,7 +18,7 @@ import (
 var errDown = errors.New("provider down")
 
 func incidents() (all []incident) {
-	// A replica completes the action, and is crashed in turn.
+	// The operator crashes, so a replica must complete the action. Faults then hit that replica.
 	orphan := func(in incident, point store.Point) incident {
 		in.name, in.operators = in.name+", orphaned", 1
 		in.faults = []faults.Fault{{
@@ -54,23 +54,23 @@ func retryAt(at time.Duration, unordered bool) incident {
 		script: []step{{at, func(ctx context.Context, c *operate.Client, id string) (operate.Result, error) {
 			return c.Retry(ctx, operate.Ref{EventID: id, Attempt: 2}, request)
 		}}},
-		judge: func(o outcome) string {
+		check: func(o outcome) string {
 			d := o.events[0]
-			return cmp.Or(once(o, d),
+			return cmp.Or(recordedOnce(o, d),
 				expect(d.State == operate.Failed && len(d.Attempts) == 2+len(d.Actions), "one attempt a retry", d))
 		},
 	}
 }
 
-func expect[T any](holds bool, what string, saw T) string {
+func expect[T any](holds bool, what string, got T) string {
 	if holds {
 		return ""
 	}
-	return fmt.Sprintf("expected %s; saw %+v", what, saw)
+	return fmt.Sprintf("expected %s; saw %+v", what, got)
 }
 
-// once holds the record against what the operators were told.
-func once(o outcome, targets ...operate.Detail) (problem string) {
+// recordedOnce checks the stored actions against the results that the operators got.
+func recordedOnce(o outcome, targets ...operate.Detail) (problem string) {
 	recorded := 0
 	for _, d := range targets {
 		recorded += len(d.Actions)
@@ -92,8 +92,8 @@ func retryAll() incident {
 		script: []step{{25 * time.Second, func(ctx context.Context, c *operate.Client, _ string) (operate.Result, error) {
 			return c.RetryAll(ctx, operate.Filter{}, request)
 		}}},
-		judge: func(o outcome) string {
-			problem := once(o, o.events...)
+		check: func(o outcome) string {
+			problem := recordedOnce(o, o.events...)
 			for _, d := range o.events {
 				problem = cmp.Or(problem, expect(len(d.Attempts) == 1+len(d.Actions) && !d.EndedAt.IsZero(), "one attempt a retry", d))
 			}
@@ -119,9 +119,9 @@ func skip() incident {
 		script: []step{{time.Second, func(ctx context.Context, c *operate.Client, id string) (operate.Result, error) {
 			return c.Skip(ctx, billing(id), request)
 		}}},
-		judge: func(o outcome) string {
+		check: func(o outcome) string {
 			head := o.events[0]
-			return cmp.Or(once(o, head),
+			return cmp.Or(recordedOnce(o, head),
 				expect((head.State == operate.Skipped) == (len(head.Actions) == 1), "a skip to end the head", head),
 				allSucceeded(o.events[1:]))
 		},
@@ -142,7 +142,7 @@ func skipThenRetry() incident {
 		}
 		return sim.Sleep(ctx, 8*time.Second)
 	}
-	in.judge = func(o outcome) string {
+	in.check = func(o outcome) string {
 		head := o.events[0]
 		if len(head.Actions) == 1 {
 			return expect(!o.finished && head.State == operate.Skipped, "a retry after the skip", head)
@@ -173,7 +173,7 @@ func pause(unordered bool) incident {
 				return c.Resume(ctx, jobs, request)
 			}},
 		},
-		judge: func(o outcome) string {
+		check: func(o outcome) string {
 			if o.topic.Paused {
 				return expect(!o.finished, "the resume to last", o.topic)
 			}

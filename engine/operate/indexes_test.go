@@ -66,17 +66,17 @@ func (s shop) profiled(name string, limit int, call func()) {
 		Command   bson.Raw `bson:"command"`
 	}
 	must(0, must(profile.Find(ctx, bson.M{"planSummary": bson.M{"$exists": true}})).All(ctx, &entries))
-	most := 0
+	maxExamined := 0
 	for _, e := range entries {
-		if most = max(most, e.Keys, e.Documents); most > limit || strings.Contains(e.Plan, "COLLSCAN") {
-			s.Errorf("%s: %s examines %d, limit %d: %.600s", name, e.Plan, most, limit, e.Command)
+		if maxExamined = max(maxExamined, e.Keys, e.Documents); maxExamined > limit || strings.Contains(e.Plan, "COLLSCAN") {
+			s.Errorf("%s: %s examines %d, limit %d: %.600s", name, e.Plan, maxExamined, limit, e.Command)
 			return
 		}
 	}
 	if len(entries) == 0 {
 		s.Errorf("%s: the profiler saw nothing", name)
 	}
-	s.Logf("%s: %d plans, at most %d keys or documents in one", name, len(entries), most)
+	s.Logf("%s: %d plans, at most %d keys or documents in one", name, len(entries), maxExamined)
 }
 
 func TestEveryQueryUsesAnIndex(t *testing.T) {

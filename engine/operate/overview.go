@@ -10,7 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
-// MaxCount is where each count of an overview stops.
+// MaxCount caps each count of an overview.
 const MaxCount = 100_000
 
 // TopicStatus is the state of one group's subscription to one topic. Its counts are not a snapshot.
@@ -93,7 +93,7 @@ func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error
 		} else if s.Ordered {
 			t.Head = row.EventID
 		}
-		since := row.Created // by the publisher's clock, so only for want of a sequence
+		since := row.Created // by the publisher's clock, so only a fallback
 		if !row.Sequence.IsZero() {
 			since = time.Unix(int64(row.Sequence.T), 0)
 		}
@@ -107,7 +107,8 @@ func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error
 	return t, err
 }
 
-// statusRow is the first pending delivery, or a count. That of events has the oldest sequence.
+// statusRow is the first pending delivery, or a count. A count of events also has their oldest
+// sequence.
 type statusRow struct {
 	Counter  int            `bson:"counter"`
 	Count    int            `bson:"count"`
@@ -138,8 +139,8 @@ func (c *Client) statusQuery(s subscription, counters []counter) store.Command {
 	return store.Command{Collection: c.deliveries, Pipeline: pipeline}
 }
 
-// mostLate bounds the events whose delivery an overview looks up one by one.
-const mostLate = 1000
+// maxLateLookups bounds the events whose delivery an overview looks up one by one.
+const maxLateLookups = 1000
 
 // undiscovered returns the counters of events without a delivery. Most are newer than the
 // group's newest delivery; the stored cursor would not do, as it trails discovery by some seconds.
@@ -166,7 +167,7 @@ func (c *Client) undiscovered(ctx context.Context, s subscription, into *int) ([
 			doc("$limit", int32(MaxCount)), doc("$match", bson.D{then}),
 		}
 		undelivered := bson.A{
-			doc("$limit", int32(mostLate)),
+			doc("$limit", int32(maxLateLookups)),
 			doc("$lookup", bson.D{
 				is("from", c.deliveries), is("localField", "_id"), is("foreignField", "eventId"),
 				is("pipeline", matching(doc("consumerGroup", s.Group))), is("as", "deliveries"),
@@ -174,7 +175,7 @@ func (c *Client) undiscovered(ctx context.Context, s subscription, into *int) ([
 			doc("$match", doc("deliveries", doc("$size", int32(0)))),
 		}
 		// Those that are not looked up count as one.
-		rest := bson.A{doc("$skip", int32(mostLate)), doc("$limit", int32(1))}
+		rest := bson.A{doc("$skip", int32(maxLateLookups)), doc("$limit", int32(1))}
 		return []counter{
 			{into, c.events, slices.Concat(scan, undelivered)}, {into, c.events, slices.Concat(scan, rest)},
 		}

@@ -67,7 +67,7 @@ func (c *Client) pauseCommand(s subscription, request Request, paused bool) stor
 	}
 	return store.Command{
 		Point: point, Kind: store.Update, Collection: c.subscriptions,
-		Filter:   bson.D{is("_id", s.ID), asRead("pauseRevision", s.Revision)},
+		Filter:   bson.D{is("_id", s.ID), counterEquals("pauseRevision", s.Revision)},
 		Pipeline: []bson.D{doc("$set", set)},
 	}
 }

@@ -14,8 +14,7 @@ import (
 const (
 	// sampledAttempts is how many running and ended attempts are searched for old replicas.
 	sampledAttempts = 50
-	// upgradeGrace is for how long only new replicas must have claimed until old ones count as
-	// gone.
+	// upgradeGrace is how long after their last claim old replicas count as gone.
 	upgradeGrace = time.Hour
 )
 

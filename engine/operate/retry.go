@@ -184,7 +184,7 @@ func (d storedDelivery) retryObstacle(s subscription, events []storedEvent) stri
 func (d storedDelivery) reopen(request Request) store.Statement {
 	return store.Statement{
 		Filter: bson.D{
-			is("_id", d.ID), is("status", statusError), asRead("finalAttempt", int64(d.FinalAttempt)),
+			is("_id", d.ID), is("status", statusError), counterEquals("finalAttempt", int64(d.FinalAttempt)),
 		},
 		Pipeline: []bson.D{
 			doc("$set", bson.D{

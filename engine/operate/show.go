@@ -23,7 +23,7 @@ type Ref struct {
 	Attempt int
 }
 
-// Event is a publication. Data and Headers are relaxed Extended JSON.
+// Event is a published event. Data and Headers are relaxed Extended JSON.
 type Event struct {
 	Data      json.RawMessage `json:"data"`
 	Headers   json.RawMessage `json:"headers,omitempty"`

@@ -82,7 +82,7 @@ func (c *Client) checkSkip(ctx context.Context, s subscription, d storedDelivery
 }
 
 // skipAttempt commits a skip. It races with a claim for the same document, so only one succeeds.
-// Replicas take the result for a permanent failure.
+// Replicas treat the result as a permanent failure.
 func (c *Client) skipAttempt(attempt storedAttempt, request Request) store.Command {
 	failure := bson.D{
 		is("code", CodeSkipped), is("name", "Skipped"), is("permanent", true),

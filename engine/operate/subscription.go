@@ -53,7 +53,7 @@ type subscription struct {
 	Actions   []Action       `bson:"actions"`
 	Cursor    bson.Timestamp `bson:"cursorSequence"`
 	Now       time.Time      `bson:"now"`
-	// Excluded events predate a group that began with the latest.
+	// Excluded events predate a group that subscribed at Latest.
 	Excluded []struct {
 		Sequence bson.Timestamp `bson:"sequence"`
 	} `bson:"skipped"`

@@ -26,8 +26,8 @@ type incident struct {
 	operators int
 	script    []step
 	faults    []faults.Fault
-	// judge returns what is wrong at the end.
-	judge  func(o outcome) string
+	// check returns what is wrong at the end, or "".
+	check  func(o outcome) string
 	mutate func(*store.Command)
 }
 
@@ -36,7 +36,7 @@ type step struct {
 	act func(ctx context.Context, c *operate.Client, firstEvent string) (operate.Result, error)
 }
 
-// outcome is what the operators were told, and what an auditor finds later.
+// outcome is the results that the operators got, and what an auditor finds later.
 type outcome struct {
 	changed  int  // sum of all results
 	finished bool // an operator got through the script
@@ -68,7 +68,7 @@ func (in incident) run(seed uint64, more ...faults.Fault) (w *sim.World, problem
 	if len(o.events) < len(ids) {
 		return w, append(problems, "the audit did not finish")
 	}
-	if problem := in.judge(o); problem != "" {
+	if problem := in.check(o); problem != "" {
 		problems = append(problems, "audit: "+problem)
 	}
 	return w, problems

@@ -26,7 +26,7 @@ func Age(seconds int64) string {
 	return fmt.Sprintf("%dd%02dh", seconds/day, seconds%day/hour)
 }
 
-// Count marks a count of an overview that has reached its limit.
+// Count formats an overview's count, with a plus sign if it has reached the cap.
 func Count(n int) string {
 	if n >= operate.MaxCount {
 		return strconv.Itoa(n) + "+"
@@ -101,7 +101,7 @@ func JSON(text json.RawMessage) string {
 	return indented.String()
 }
 
-// Shorten cuts a text after so many characters.
+// Shorten truncates a text to limit characters.
 func Shorten(limit int, text string) string {
 	for i := range text {
 		if limit--; limit < 0 {

@@ -6,7 +6,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// StepOfWrite resolves OrderHandoff to the one of its two steps that left the document as it is.
+// StepOfWrite resolves OrderHandoff to whichever of its two steps wrote the document.
 func StepOfWrite(point string, written bson.D) string {
 	switch {
 	case point != string(OrderHandoff):

@@ -14,7 +14,8 @@ const (
 	TopicResume  store.Point = "operator.resume"
 )
 
-// OperatorSteps lists them. The first write of an action commits it; any replica does the rest.
+// OperatorSteps lists the steps of operator actions. An action's first write commits it, and any
+// replica can do the rest.
 func OperatorSteps() []Step {
 	return []Step{
 		{Point: OperatorRead},

@@ -1,5 +1,5 @@
-// Package protocol is the vocabulary that the engine, the simulation and the properties share: the
-// names of the steps at which a crash can strike.
+// Package protocol has the names that the engine, the simulation and the invariants share: the
+// steps of the protocol, which are its injection points.
 package protocol
 
 import (
@@ -91,12 +91,12 @@ const (
 // Step describes one step of the protocol.
 type Step struct {
 	Point store.Point
-	// Write says that the step changes the database. A crash strikes before a step, after it was
-	// applied but before the reply, or after the reply; for reads the last two leave the same state
-	// behind.
+	// Write is set if the step changes the database. A crash is injected before a step, after it
+	// was applied but before the reply, or after the reply. For a read the last two leave the same
+	// state.
 	Write bool
-	// Left says what a crash right after the step leaves behind, and who repairs it. Empty for
-	// reads.
+	// Left describes the state after a crash right after the step, and what repairs it. It is empty
+	// for reads.
 	Left string
 }
 
@@ -179,8 +179,8 @@ var steps = []Step{
 	{Point: BacklogCount},
 }
 
-// Steps returns every step at which the engine calls its Store, in the order of the protocol. The
-// slice is the caller's.
+// Steps returns every step at which the engine calls its Store, in protocol order. The caller may
+// modify the slice.
 func Steps() []Step { return slices.Clone(steps) }
 
 // The steps around user code.
@@ -190,7 +190,7 @@ const (
 	HandlerEnd   = "handler.end"
 )
 
-// UserSteps lists them in order.
+// UserSteps lists the steps around user code, in order.
 var UserSteps = []string{HandlerStart, Effect, HandlerEnd}
 
 // AdviceMark, in the error of a workload's handler, is followed by "never" or a duration.
@@ -199,5 +199,5 @@ const AdviceMark = "; workload asks to retry: "
 // KeyHeader is the header in which a workload repeats the key of a publication.
 const KeyHeader = "workload-key"
 
-// Panicked marks the error with which the engine reports a panic of its own.
+// Panicked marks the error with which the engine reports its own panic.
 const Panicked = "panic in the engine"

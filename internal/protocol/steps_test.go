@@ -6,11 +6,11 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
-func TestStepsAreUniqueAndWritesSayWhatTheyLeave(t *testing.T) {
+func TestStepsAreUniqueAndWritesDescribeTheirCrashState(t *testing.T) {
 	seen := map[store.Point]bool{}
 	for _, step := range Steps() {
 		if seen[step.Point] {
-			t.Errorf("%s stands twice in the table", step.Point)
+			t.Errorf("%s appears twice in the table", step.Point)
 		}
 		seen[step.Point] = true
 		if step.Write != (step.Left != "") {

@@ -2,17 +2,17 @@ package protocol
 
 import "time"
 
-// Timing bounds that the engine guarantees, and that the invariants hold it to.
+// Timing bounds that the engine guarantees and the invariants check.
 const (
 	// VisibilitySeconds is how long cursors stay behind an event's timestamp.
 	VisibilitySeconds = 5
-	// StuckWindow replaces that, in elapsed time, while cluster time is ahead of real time.
-	// It exceeds a transaction's default lifetime, since older releases do not check against it.
+	// StuckWindow replaces VisibilitySeconds, in elapsed time, while cluster time is ahead of real
+	// time. It exceeds a transaction's default lifetime, since older releases do not check against
+	// it.
 	StuckWindow = 2 * time.Minute
 	// MaxDiscoveryDelay is how long a replica may leave a new event to the others.
 	MaxDiscoveryDelay = 250 * time.Millisecond
-	// MaxEndingDelay is how long a delivery whose attempt has succeeded waits for others to end
-	// with.
+	// MaxEndingDelay is how long a succeeded delivery may wait to be completed in a batch.
 	MaxEndingDelay = 50 * time.Millisecond
 	// CandidateLifetime is how long batched claims pick from the result of one scan.
 	CandidateLifetime = time.Second

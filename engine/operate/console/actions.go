@@ -13,8 +13,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/opsformat"
 )
 
-// action has one address, whose query names the target. GET is a dry run that asks for
-// confirmation, and POST acts.
+// action has one URL, whose query names the target. GET is a dry run that asks for confirmation,
+// and POST applies it.
 type action struct {
 	kind, effect string
 	run          runner

@@ -93,7 +93,7 @@ func (c *console) serve(build page) http.HandlerFunc {
 		}
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.WriteHeader(status)
-		_, _ = body.WriteTo(w) // the client has gone
+		_, _ = body.WriteTo(w) // fails only if the client has disconnected
 	}
 }
 

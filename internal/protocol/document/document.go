@@ -13,13 +13,13 @@ func Get(d bson.D, key string) any {
 	return nil
 }
 
-// Text returns the value of a field that is a string, or an empty one.
+// Text returns the value of a string field, or "".
 func Text(d bson.D, key string) string {
 	text, _ := Get(d, key).(string)
 	return text
 }
 
-// Has tells whether there is such a field.
+// Has reports whether the field exists.
 func Has(d bson.D, key string) bool {
 	for i := range d {
 		if d[i].Key == key {
@@ -29,8 +29,8 @@ func Has(d bson.D, key string) bool {
 	return false
 }
 
-// Integer reads a whole number that any driver may have stored as any BSON number. What is none is
-// zero.
+// Integer converts any BSON number to an int64, since drivers store integers in different types.
+// Other values yield zero.
 func Integer(value any) int64 {
 	switch n := value.(type) {
 	case int32:
