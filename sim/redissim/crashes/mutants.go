@@ -7,9 +7,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/redissim/holes"
 )
 
-// Mutant is a known weakness of guards, planted to prove that the invariants find it:
-// a hole in what Redis is asked to do (package holes), or one of those below, which are in the
-// guard.
+// Mutant is a known bug of guards, which shows that the invariants can fail. Most change a Redis
+// script (package holes); the last two change the guard.
 type Mutant string
 
 // The mutants.
@@ -23,13 +22,13 @@ const (
 	LeaseOfADay       = Mutant(holes.LeaseOfADay)
 	TakeoverAtOnce    = Mutant(holes.TakeoverAtOnce)
 	ReleaseOnSuccess  = Mutant(holes.ReleaseOnSuccess)
-	// hole 6: the handler runs although nobody confirmed the claim
+	// RunOnUnknownClaim runs the handler although the claim was not confirmed.
 	RunOnUnknownClaim = Mutant("run-on-unknown-claim")
-	// C8: the client sees a success that is not stored yet
+	// ReplyBeforeComplete shows the client a success that is not stored yet.
 	ReplyBeforeComplete = Mutant("reply-before-complete")
 )
 
-// apply lets the server run a script, with the hole if there is one.
+// apply runs a script on the server, with the mutant if it changes that script.
 func (m Mutant) apply(w *world, now time.Time, call redisport.Call) (redisport.Reply, error) {
 	return holes.Hole(m).Run(w.server, now, lease, &call)
 }
