@@ -8,8 +8,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// signs are what tells one run from others: which steps failed, how, and which faults struck.
-func signs(j *journal.Journal) (found []string) {
+// signature distinguishes a run from others: which steps failed and how, and which faults fired.
+func signature(j *journal.Journal) (found []string) {
 	seen := map[string]bool{}
 	add := func(parts ...string) {
 		if sign := strings.Join(parts, " "); !seen[sign] {
@@ -21,7 +21,7 @@ func signs(j *journal.Journal) (found []string) {
 		switch data := j.Events[i].Data.(type) {
 		case *journal.Reply:
 			if data.Error != "" && j.Events[i].Kind == journal.Answered {
-				problem, _, _ := strings.Cut(data.Error, ")") // "(Code) what it says"
+				problem, _, _ := strings.Cut(data.Error, ")") // "(Code) message"
 				add(data.Point, problem)
 			}
 		case *journal.Fault:
@@ -31,10 +31,9 @@ func signs(j *journal.Journal) (found []string) {
 	return found
 }
 
-// set is a set of small numbers.
-type set []uint64
+type bitset []uint64
 
-func (s set) with(n int) set {
+func (s bitset) with(n int) bitset {
 	for len(s) <= n/64 {
 		s = append(s, 0)
 	}
@@ -42,8 +41,7 @@ func (s set) with(n int) set {
 	return s
 }
 
-// beyond counts what is in s and not in the other.
-func (s set) beyond(other set) (count int) {
+func (s bitset) countNotIn(other bitset) (count int) {
 	for i, word := range s {
 		if i < len(other) {
 			word &^= other[i]
@@ -53,7 +51,7 @@ func (s set) beyond(other set) (count int) {
 	return count
 }
 
-func (s set) and(other set) set {
+func (s bitset) union(other bitset) bitset {
 	for len(s) < len(other) {
 		s = append(s, 0)
 	}
@@ -63,45 +61,43 @@ func (s set) and(other set) set {
 	return s
 }
 
-// sorted is how many trials are chosen with care. Few mistakes get more.
-const sorted = 300
+// maxRanked is how many trials are ranked. The budget of most mutants ends before that.
+const maxRanked = 300
 
-// first is how many trials come before the runs in which bugs have shown. Somebody has thought
-// about each of those: what has made one bug show often shows another.
-const first = 20
+// beforeKnownBugs is how many ranked trials run before those of known bugs. A run that exposed one
+// bug often exposes another.
+const beforeKnownBugs = 20
 
-// inOrder is the order in which trials are run.
-func inOrder(trials []known) []known {
-	ordered := telling(trials)
-	at := min(first, len(ordered))
-	isKnown := func(one known) bool { return one.Trial.Mutant != "" || one.Trial.Regression != "" }
+// prioritize returns the trials in the order in which they run.
+func prioritize(trials []baseline) []baseline {
+	ordered := byNewCoverage(trials)
+	at := min(beforeKnownBugs, len(ordered))
+	isKnownBug := func(one baseline) bool { return one.Trial.Mutant != "" || one.Trial.Regression != "" }
 	rest := slices.Clone(ordered[at:])
-	chosen := slices.DeleteFunc(slices.Clone(rest), func(one known) bool { return !isKnown(one) })
-	return slices.Concat(ordered[:at], chosen, slices.DeleteFunc(rest, isKnown))
+	chosen := slices.DeleteFunc(slices.Clone(rest), func(one baseline) bool { return !isKnownBug(one) })
+	return slices.Concat(ordered[:at], chosen, slices.DeleteFunc(rest, isKnownBug))
 }
 
-// telling puts the trials first that show the most, for the time that they take, of what those
-// before them have not shown: statements that ran, steps that failed. When all has been shown it
-// begins anew with the rest. Most mistakes get a fraction of the trials, so the first must differ;
-// the others keep their order.
-func telling(trials []known) []known {
+// byNewCoverage ranks trials greedily by new features per step. When all features are covered it
+// starts over with the remaining trials. Most mutants get only a few trials, so those must differ.
+func byNewCoverage(trials []baseline) []baseline {
 	rest := slices.Clone(trials)
-	ordered := make([]known, 0, len(rest))
-	for shown := (set)(nil); len(ordered) < sorted && len(rest) > 0; {
-		best, most := -1, 0.0
+	ordered := make([]baseline, 0, len(rest))
+	for covered := (bitset)(nil); len(ordered) < maxRanked && len(rest) > 0; {
+		best, bestValue := -1, 0.0
 		for i := range rest {
-			if value := float64(rest[i].shows.beyond(shown)) / float64(rest[i].Steps+1000); value > most {
-				best, most = i, value
+			if value := float64(rest[i].features.countNotIn(covered)) / float64(rest[i].Steps+1000); value > bestValue {
+				best, bestValue = i, value
 			}
 		}
 		if best < 0 {
-			if shown == nil {
-				break // they show nothing at all
+			if covered == nil {
+				break // the rest have no features
 			}
-			shown = nil
+			covered = nil
 			continue
 		}
-		shown = shown.and(rest[best].shows)
+		covered = covered.union(rest[best].features)
 		ordered = append(ordered, rest[best])
 		rest = slices.Delete(rest, best, best+1)
 	}

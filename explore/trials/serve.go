@@ -1,57 +1,46 @@
 package trials
 
 import (
-	"encoding/json"
-	"errors"
 	"io"
 
+	"github.com/fencepost-sim/fencepost/internal/mutation"
 	"github.com/fencepost-sim/fencepost/internal/mutation/rewrite"
 )
 
-// Question asks a process that serves trials for one.
+// Question asks a child process to run a trial.
 type Question struct {
 	Trial
-	Hashed bool // the hash is wanted, and the signs
+	Hashed bool // also return Hash and Signs
 }
 
-// Answer is what it says of it.
+// Answer is the child's reply.
 type Answer struct {
-	Trial     Trial  // with the base that was found
+	Trial     Trial  // with its Base filled in
 	Violation string // the first; "" if there is none
 	Hash      string // of the journal
 	Steps     int
-	Marks     []int    // statements that ran, if the process watches them
-	Signs     []string // what tells the run from others, if Hashed
+	Marks     []int    // statements that ran, if the child records coverage
+	Signs     []string // the failed steps and injected faults of the run
 }
 
-// Serve runs the trials that it is asked for, until there are no more questions. Its first answer
-// is to no question: it says what ran before.
+// Serve runs trials until the questions end. Its first answer comes unasked, and lists the
+// statements that ran during start-up.
 func Serve(questions io.Reader, answers io.Writer) error {
-	in, out, bench := json.NewDecoder(questions), json.NewEncoder(answers), Bench{}
-	if err := out.Encode(Answer{Marks: rewrite.Marked()}); err != nil {
-		return err
-	}
-	for {
-		var asked Question
-		if err := in.Decode(&asked); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		verdict, err := bench.Run(asked.Trial)
+	var bench Bench
+	return mutation.Serve(questions, answers, Answer{Marks: rewrite.Marked()}, func(q Question) (Answer, error) {
+		verdict, err := bench.Run(q.Trial)
 		if err != nil {
-			return err
+			return Answer{}, err
 		}
-		answer := Answer{Trial: verdict.Trial, Steps: verdict.Run.Journal.Steps(), Marks: rewrite.Marked()}
+		j := verdict.Run.Journal
+		defer j.Recycle()
+		answer := Answer{Trial: verdict.Trial, Steps: j.Steps(), Marks: rewrite.Marked()}
 		if len(verdict.Violations) > 0 {
 			answer.Violation = verdict.Violations[0]
 		}
-		if asked.Hashed {
-			answer.Hash, answer.Signs = verdict.Run.Journal.Hash(), signs(verdict.Run.Journal)
+		if q.Hashed {
+			answer.Hash, answer.Signs = j.Hash(), signature(j)
 		}
-		verdict.Run.Journal.Recycle()
-		if err := out.Encode(answer); err != nil {
-			return err
-		}
-	}
+		return answer, nil
+	})
 }

@@ -1,5 +1,8 @@
-// Package trials has the runs by which mistakes in the engine are found: those for which somebody
-// had a reason, and then drawn ones. Every one has a name by which another process finds it.
+// Package trials lists the simulated runs that mutants of the engine are tested against: scenarios,
+// regressions, single faults and random runs. Each has a name, so a child process can run it. It is
+// the harness's own; users want [simtest].
+//
+// [simtest]: https://pkg.go.dev/github.com/fencepost-sim/fencepost/simtest
 package trials
 
 import (
@@ -17,23 +20,23 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios/regressions"
 )
 
-// Trial is a run by its name. Exactly one of the first five fields is set.
+// Trial names a run. Exactly one of the first five fields is set.
 type Trial struct {
 	Scenario string `json:"scenario,omitempty"`
-	// Fault is one of the catalogue, put into a Base.
+	// Fault is a line of a plan, injected into Base.
 	Fault string `json:"fault,omitempty"`
-	// Mutant is a known bug, which is not planted: only the run in which it shows.
+	// Mutant names a known mutant. Its workload and faults run, without the mutant itself.
 	Mutant string `json:"mutant,omitempty"`
-	// Regression is a plan that has once shown a mistake.
+	// Regression is a kept plan that once found a bug.
 	Regression string `json:"regression,omitempty"`
 	// Drawn is the number of a random run, from 1.
-	Drawn int `json:"drawn,omitempty"`
+	Drawn int `json:"random,omitempty"`
 
 	Variant string `json:"variant,omitempty"` // of the scenario
-	// Silent says that change streams show nothing in the scenario. Much of the engine is there in
-	// case one way fails, and is not missed as long as the other is open.
+	// Silent drops all notifications of the scenario. Much of the engine is a fallback, whose
+	// mutants survive as long as change streams work.
 	Silent bool `json:"silent,omitempty"`
-	// for the fault; empty for the first in which it strikes
+	// Base is the base run for Fault. Default: the first in which the fault fires.
 	Base string `json:"base,omitempty"`
 }
 
@@ -53,8 +56,8 @@ func (t Trial) String() string {
 	return fmt.Sprintf("random run %d", t.Drawn)
 }
 
-// All lists the trials, with so many random runs.
-func All(drawn int) (all []Trial) {
+// All lists the trials, including that many random runs.
+func All(random int) (all []Trial) {
 	for i := range scenarios.All {
 		for _, variant := range scenarios.Variants() {
 			trial := Trial{Scenario: scenarios.All[i].Name, Variant: variant.String()}
@@ -71,19 +74,19 @@ func All(drawn int) (all []Trial) {
 		all = append(all, Trial{Regression: name})
 	}
 	var single []Trial
-	for _, fault := range slices.Concat(explore.DeclaredFaults(), further(explore.DeclaredFaults())) {
+	for _, fault := range slices.Concat(explore.DeclaredFaults(), laterOccurrences(explore.DeclaredFaults())) {
 		single = append(single, Trial{Fault: fault.String()})
 	}
-	return append(all, mixed(append(single, lost()...), drawn)...)
+	return append(all, interleave(append(single, lostRequestTrials()...), random)...)
 }
 
-// lost are the trials in which one place in the source does not get its command through.
-func lost() (all []Trial) {
-	disturbed, err := explore.LostRequests()
+// lostRequestTrials lose one request of each call site.
+func lostRequestTrials() (all []Trial) {
+	cases, err := explore.LostRequests()
 	if err != nil {
 		panic(err) // the bases are part of the program
 	}
-	for _, one := range disturbed {
+	for _, one := range cases {
 		all = append(all, Trial{Fault: one.Fault.String(), Base: one.Base.Name})
 	}
 	return all
@@ -101,14 +104,14 @@ func Regressions() (names []string) {
 	return names
 }
 
-// visits is how many visits to a step are struck. Code that sends several commands of one step, or
-// the same one again, can take the failure of the first and not that of the next.
-const visits = 4
+// maxOccurrence bounds the occurrences of a step that lose their request. Code that sends several
+// commands of one step, or retries, may handle the first failure and not the next.
+const maxOccurrence = 4
 
-// further are faults at further visits: a request that is lost, which everything must bear.
-func further(declared []faults.Fault) (all []faults.Fault) {
+// laterOccurrences repeats each lost request at the following occurrences of its step.
+func laterOccurrences(declared []faults.Fault) (all []faults.Fault) {
 	for _, fault := range declared {
-		for fault.Kind == faults.LoseCall && fault.Occurrence < visits {
+		for fault.Kind == faults.LoseCall && fault.Occurrence < maxOccurrence {
 			fault.Occurrence++
 			all = append(all, fault)
 		}
@@ -116,38 +119,38 @@ func further(declared []faults.Fault) (all []faults.Fault) {
 	return all
 }
 
-// mixed has random runs evenly between those with one fault. For most mistakes there is not the
-// time for all, and either kind finds what the other does not.
-func mixed(single []Trial, drawn int) (all []Trial) {
+// interleave spreads the random runs evenly among the single faults. Most mutants get only some
+// trials, and each kind kills mutants that the other misses.
+func interleave(single []Trial, random int) (all []Trial) {
 	next := 0
 	for i, one := range single {
-		for ; next*len(single) < i*drawn; next++ {
+		for ; next*len(single) < i*random; next++ {
 			all = append(all, Trial{Drawn: next + 1})
 		}
 		all = append(all, one)
 	}
-	for ; next < drawn; next++ {
+	for ; next < random; next++ {
 		all = append(all, Trial{Drawn: next + 1})
 	}
 	return all
 }
 
-// Verdict is what came of a trial.
+// Verdict is the result of a trial.
 type Verdict struct {
-	// Trial has the base that was found for its fault.
+	// Trial has its Base filled in.
 	Trial
 	Run *scenarios.Run
-	// Violations are sentences: of properties, and of the scenario's expectations.
+	// Violations describes the violated invariants and unmet expectations of the scenario.
 	Violations []string
 }
 
 // Bench runs trials. The zero value is ready.
 type Bench struct {
 	bases  []explore.Base
-	visits map[string][]string // a point → bases that come there
+	visits map[string][]string // by injection point: the bases that reach it
 }
 
-// Run runs a trial. The error says that there is none of that name.
+// Run runs a trial. It returns an error if the trial is unknown.
 func (b *Bench) Run(t Trial) (*Verdict, error) {
 	switch {
 	case t.Scenario != "":
@@ -159,11 +162,11 @@ func (b *Bench) Run(t Trial) (*Verdict, error) {
 	case t.Regression != "":
 		return b.regression(t)
 	}
-	drawn := explore.Random{Seed: 1}.Case(t.Drawn - 1)
-	return judge(t, drawn.Workload, drawn.Plan, drawn.Seed)
+	random := explore.Random{Seed: 1}.Case(t.Drawn - 1)
+	return runTrial(t, random.Workload, random.Plan, random.Seed)
 }
 
-var silence = faults.Fault{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}
+var dropNotifications = faults.Fault{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}
 
 func (b *Bench) scenario(t Trial) (*Verdict, error) {
 	s, err := scenarios.Lookup(t.Scenario)
@@ -176,10 +179,10 @@ func (b *Bench) scenario(t Trial) (*Verdict, error) {
 	}
 	plan := s.Plan(variant, faults.Listed)
 	if t.Silent {
-		plan.Faults = append(slices.Clip(plan.Faults), silence)
+		plan.Faults = append(slices.Clip(plan.Faults), dropNotifications)
 	}
-	v, err := judge(t, s.Workload.In(variant), plan, 1)
-	if err != nil || t.Silent { // what must come out is said of the scenario as it is
+	v, err := runTrial(t, s.Workload.In(variant), plan, 1)
+	if err != nil || t.Silent { // the expectations hold only for the unchanged scenario
 		return v, err
 	}
 	v.Run.Scenario, v.Run.Variant = s, variant
@@ -194,9 +197,9 @@ func (b *Bench) mutant(t Trial) (*Verdict, error) {
 	}
 	m := &mutants.All[at]
 	if m.Known != 0 {
-		return judge(t, m.Workload, faults.Plan{Faults: m.Faults, Schedule: faults.Seeded}, m.Known)
+		return runTrial(t, m.Workload, faults.Plan{Faults: m.Faults, Schedule: faults.Seeded}, m.Known)
 	}
-	return judge(t, m.Workload, faults.Plan{Faults: m.Faults, Schedule: faults.Listed}, 1)
+	return runTrial(t, m.Workload, faults.Plan{Faults: m.Faults, Schedule: faults.Listed}, 1)
 }
 
 // ReadRegression reads one of the Regressions.
@@ -214,10 +217,10 @@ func (b *Bench) regression(t Trial) (*Verdict, error) {
 	if err != nil {
 		return nil, err
 	}
-	return judge(t, kept.Workload, kept.Plan, kept.Seed)
+	return runTrial(t, kept.Workload, kept.Plan, kept.Seed)
 }
 
-// fault runs the base of the trial, or one after the other until the fault strikes.
+// fault runs the base of the trial, or each base in turn until the fault fires.
 func (b *Bench) fault(t Trial) (*Verdict, error) {
 	fault, err := faults.ParseFault(strings.Fields(t.Fault))
 	if err != nil {
@@ -228,7 +231,7 @@ func (b *Bench) fault(t Trial) (*Verdict, error) {
 	}
 	names := []string{t.Base}
 	if t.Base == "" {
-		if names, err = b.comingTo(fault.Point); err != nil {
+		if names, err = b.basesReaching(fault.Point); err != nil {
 			return nil, err
 		}
 	}
@@ -242,15 +245,15 @@ func (b *Bench) fault(t Trial) (*Verdict, error) {
 		t.Base = name
 		plan := base.Plan
 		plan.Faults = append(slices.Clone(plan.Faults), fault)
-		if last, err = judge(t, base.Workload, plan, 1); err != nil || !slices.Contains(last.Run.Unstruck, fault) {
+		if last, err = runTrial(t, base.Workload, plan, 1); err != nil || !slices.Contains(last.Run.Unstruck, fault) {
 			return last, err
 		}
 	}
 	return last, nil
 }
 
-// comingTo lists the bases that come to a point; all if there is no point.
-func (b *Bench) comingTo(point string) ([]string, error) {
+// basesReaching lists the bases that reach a point, or all bases for "".
+func (b *Bench) basesReaching(point string) ([]string, error) {
 	if b.visits == nil {
 		b.visits = map[string][]string{}
 		for _, base := range b.bases {
@@ -272,17 +275,17 @@ func (b *Bench) comingTo(point string) ([]string, error) {
 	return b.visits[point], nil
 }
 
-// How long a run is waited for that has lost something: longer than a healthy one takes.
+// When a run that never finishes its work is closed. Healthy runs end earlier.
 const (
-	patience      = 20 * time.Minute
-	patienceDrawn = 3 * time.Hour
+	closeAt       = 20 * time.Minute
+	closeRandomAt = 3 * time.Hour
 )
 
-func judge(t Trial, workload scenarios.Workload, plan faults.Plan, seed uint64) (*Verdict, error) {
+func runTrial(t Trial, workload scenarios.Workload, plan faults.Plan, seed uint64) (*Verdict, error) {
 	if workload.CloseAt == 0 {
-		workload.CloseAt = patience
+		workload.CloseAt = closeAt
 		if t.Drawn > 0 {
-			workload.CloseAt = patienceDrawn
+			workload.CloseAt = closeRandomAt
 		}
 	}
 	run, err := workload.Run(plan, seed, scenarios.Bug{})

@@ -15,10 +15,11 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/fencepost-sim/fencepost/internal/mutation"
 	"github.com/fencepost-sim/fencepost/internal/runtime/gcpolicy"
 )
 
-// behaviour is the environment variable that makes the program of the tests one that is hunted.
+// behaviour is the environment variable that turns the test binary into a child process.
 const behaviour = "FENCEPOST_TRIALS_TEST"
 
 func TestMain(m *testing.M) {
@@ -34,7 +35,7 @@ func TestMain(m *testing.M) {
 	default:
 		out := io.Writer(os.Stdout)
 		if os.Getenv(behaviour) == "is watched" {
-			out = otherwise{out}
+			out = hashChanger{out}
 		}
 		if err := Serve(os.Stdin, out); err != nil {
 			os.Stderr.WriteString(err.Error())
@@ -43,15 +44,15 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// otherwise changes the hashes of journals, as watching does where a handler panics.
-type otherwise struct{ io.Writer }
+// hashChanger changes the hashes of journals, as instrumentation does where a handler panics.
+type hashChanger struct{ io.Writer }
 
-func (o otherwise) Write(answer []byte) (int, error) {
+func (o hashChanger) Write(answer []byte) (int, error) {
 	_, err := o.Writer.Write(bytes.ReplaceAll(answer, []byte(`"Hash":"`), []byte(`"Hash":"not `)))
 	return len(answer), err
 }
 
-func serving(how string) *exec.Cmd {
+func childCommand(how string) *exec.Cmd {
 	command := exec.Command(os.Args[0])
 	command.Env = append(os.Environ(), behaviour+"="+cmp.Or(how, "serves"))
 	return command
@@ -73,8 +74,7 @@ func TestEveryTrialIsListedOnce(t *testing.T) {
 	}
 }
 
-// some is a trial of each kind.
-func some() (one []Trial) {
+func oneOfEachKind() (one []Trial) {
 	for _, kind := range []func(Trial) bool{
 		func(t Trial) bool { return t.Scenario != "" }, func(t Trial) bool { return t.Mutant != "" },
 		func(t Trial) bool { return t.Fault != "" }, func(t Trial) bool { return t.Drawn > 0 },
@@ -85,10 +85,10 @@ func some() (one []Trial) {
 	return one
 }
 
-func TestTrialsAreServedAndAreTheSameEveryTime(t *testing.T) {
+func TestServedTrialsAreDeterministic(t *testing.T) {
 	var questions, answers bytes.Buffer
-	asked := append(some(), some()...)
-	for _, trial := range asked {
+	requests := append(oneOfEachKind(), oneOfEachKind()...)
+	for _, trial := range requests {
 		if err := json.NewEncoder(&questions).Encode(Question{trial, true}); err != nil {
 			t.Fatal(err)
 		}
@@ -97,14 +97,14 @@ func TestTrialsAreServedAndAreTheSameEveryTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	decoder := json.NewDecoder(&answers)
-	got := make([]Answer, 1+len(asked))
+	got := make([]Answer, 1+len(requests))
 	for i := range got {
 		if err := decoder.Decode(&got[i]); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for i, trial := range some() {
-		first, second := got[1+i], got[1+i+len(asked)/2]
+	for i, trial := range oneOfEachKind() {
+		first, second := got[1+i], got[1+i+len(requests)/2]
 		if first.Violation != "" || first.Steps == 0 || first.Hash == "" || first.Hash != second.Hash {
 			t.Errorf("%s: %+v, then %+v", trial, first, second)
 		}
@@ -113,7 +113,8 @@ func TestTrialsAreServedAndAreTheSameEveryTime(t *testing.T) {
 
 func TestUnknownTrialsAreRefused(t *testing.T) {
 	for _, trial := range []Trial{
-		{Scenario: "none"}, {Scenario: "no-faults", Variant: "none"}, {Mutant: "none"}, {Fault: "none"}, {Fault: some()[2].Fault, Base: "none"},
+		{Scenario: "none"}, {Scenario: "no-faults", Variant: "none"}, {Mutant: "none"},
+		{Fault: "none"}, {Fault: oneOfEachKind()[2].Fault, Base: "none"},
 	} {
 		if verdict, err := new(Bench).Run(trial); err == nil {
 			t.Errorf("%s: %+v", trial, verdict)
@@ -121,14 +122,15 @@ func TestUnknownTrialsAreRefused(t *testing.T) {
 	}
 }
 
-func TestAProgramThatEndsOrHangsIsAMistakeThatWasFound(t *testing.T) {
-	if _, err := start(serving("ends"), time.Minute); err == nil || !strings.HasSuffix(err.Error(), "the program ended: panic: a mistake") {
+func TestCrashOrHangKillsTheMutant(t *testing.T) {
+	if _, err := mutation.Start[Question, Answer](childCommand("ends"), time.Minute); err == nil ||
+		!strings.HasSuffix(err.Error(), "the program ended: panic: a mistake") {
 		t.Errorf("a program that ended: %v", err)
 	}
-	if _, err := start(serving("hangs"), 10*time.Millisecond); !errors.Is(err, errStuck) {
+	if _, err := mutation.Start[Question, Answer](childCommand("hangs"), 10*time.Millisecond); !errors.Is(err, mutation.ErrTimeout) {
 		t.Errorf("a program that hangs: %v", err)
 	}
-	h := Hunter{Command: serving, known: []known{{marks: map[int]bool{7: true}}}}
+	h := Hunter{Command: childCommand, baselines: []baseline{{Answer: Answer{Marks: []int{7}}}}}
 	for statement, want := range map[int]string{7: "the program ended: panic: a mistake", 8: ""} {
 		if result, err := h.Hunt(t.Context(), "ends", statement, time.Minute); err != nil || result.Found != want {
 			t.Errorf("statement %d: %+v, %v; want %q", statement, result, err, want)
@@ -136,21 +138,22 @@ func TestAProgramThatEndsOrHangsIsAMistakeThatWasFound(t *testing.T) {
 	}
 }
 
-// TestAChangeThatViolatesNothingIsTold hunts with a trial whose journal is known to be another.
-func TestAChangeThatViolatesNothingIsTold(t *testing.T) {
-	h := Hunter{Command: serving, Watch: "is watched"}
-	if failing, err := h.Survey(t.Context(), some()); err != nil || len(failing) > 0 || len(h.known) != len(some()) {
-		t.Fatalf("%d known, failing %+v, %v", len(h.known), failing, err)
+// TestChangedJournalIsReported fakes a change by altering the hash of a baseline.
+func TestChangedJournalIsReported(t *testing.T) {
+	h := Hunter{Command: childCommand, Watch: "is watched"}
+	failing, err := h.Survey(t.Context(), oneOfEachKind())
+	if err != nil || len(failing) > 0 || len(h.baselines) != len(oneOfEachKind()) {
+		t.Fatalf("%d known, failing %+v, %v", len(h.baselines), failing, err)
 	}
-	for i := range h.known {
-		h.known[i].marks[7] = true
+	for i := range h.baselines {
+		h.baselines[i].Marks = []int{7}
 	}
 	result, err := h.Hunt(t.Context(), "serves", 7, time.Minute)
-	if err != nil || result.Found != "" || result.Changed != "" || result.Trials != len(some()) {
+	if err != nil || result.Found != "" || result.Changed != "" || result.Trials != len(oneOfEachKind()) {
 		t.Errorf("without a mutant: %+v, %v", result, err)
 	}
-	h.known[1].Hash = "another"
-	if result, err = h.Hunt(t.Context(), "serves", 7, time.Minute); err != nil || result.Changed != h.known[1].Trial.String() {
+	h.baselines[1].Hash = "another"
+	if result, err = h.Hunt(t.Context(), "serves", 7, time.Minute); err != nil || result.Changed != h.baselines[1].Trial.String() {
 		t.Errorf("where a journal differs: %+v, %v", result, err)
 	}
 }

@@ -23,8 +23,8 @@ type Target struct {
 	Package string // as for go build, from the root
 	Test    bool   // its tests, as by go test -c
 	Output  string // the path of the program
-	// Watched lets edits call MarkCall. Programs that have this package ask Marked; tests write the
-	// numbers into the file that MarksFile names.
+	// Watched lets edits call MarkCall. A program reads the marks with Marked; a test binary writes
+	// them to the file that MarksFile names.
 	Watched bool
 	// Go, if set, returns the go command to build with, up to its build flags. It may add to the
 	// overlay, which maps source files to their replacements.
@@ -34,10 +34,10 @@ type Target struct {
 // Problem is a mutation that cannot be built.
 type Problem struct {
 	Mutation string
-	What     string // with file and line of the source as it is
+	What     string // with the file and line in the original source
 }
 
-// Problems are all mutations that cannot be built. Without them the others can.
+// Problems lists the mutations that cannot be built. The others can, once these are removed.
 type Problems []Problem
 
 func (p Problems) Error() string {
@@ -51,8 +51,8 @@ func (p Problems) Error() string {
 	return b.String()
 }
 
-// Build makes a program that has all the mutations. It needs the go command. An error of the type
-// Problems says which mutations do not fit their source, or do not compile.
+// Build builds one program with all the mutations. It needs the go command. An error of type
+// Problems names the mutations that do not apply or do not compile.
 func Build(ctx context.Context, target Target, mutations []Mutation) error {
 	scratch, err := os.MkdirTemp("", "fencepost-rewrite-")
 	if err != nil {
@@ -64,20 +64,21 @@ func Build(ctx context.Context, target Target, mutations []Mutation) error {
 	if err != nil {
 		return err
 	}
-	rosters, flags, err := overlay(target, scratch, mutations, replaced)
+	numbering, flags, err := overlay(target, scratch, mutations, replaced)
 	if err != nil {
 		return err
 	}
-	command.Args = append(append(command.Args, flags...), "-buildvcs=false", "-ldflags=-s -w -X "+importPath+".built=yes", "-o", target.Output, target.Package)
+	command.Args = append(append(command.Args, flags...), "-buildvcs=false", "-ldflags=-s -w -X "+importPath+".built=yes",
+		"-o", target.Output, target.Package)
 	command.Dir = target.Root
-	said, err := command.CombinedOutput()
+	output, err := command.CombinedOutput()
 	if err == nil || ctx.Err() != nil {
 		return errors.Join(err, context.Cause(ctx))
 	}
-	if problems := rosters.problems(string(said)); len(problems) > 0 {
+	if problems := numbering.problems(string(output)); len(problems) > 0 {
 		return problems
 	}
-	return fmt.Errorf("go %s: %w\n%s", command.Args[1], err, said)
+	return fmt.Errorf("go %s: %w\n%s", command.Args[1], err, output)
 }
 
 func (t Target) command(ctx context.Context, overlay map[string]string) (*exec.Cmd, error) {
@@ -90,20 +91,19 @@ func (t Target) command(ctx context.Context, overlay map[string]string) (*exec.C
 	return exec.CommandContext(ctx, "go", "build"), nil
 }
 
-// importPath is the import path of this package.
 const importPath = "github.com/fencepost-sim/fencepost/internal/mutation/rewrite"
 
-// marker begins the paths by which the compiler calls the source of mutations.
+// marker starts the paths in //line directives, by which compiler errors name a mutation.
 const marker = "mutation"
 
-var complaint = regexp.MustCompile(`(?m)` + marker + `/(\d+)/(.+?):(.+)$`)
+var compilerError = regexp.MustCompile(`(?m)` + marker + `/(\d+)/(.+?):(.+)$`)
 
-// rosters number the mutations of each package by themselves, by its folder: where one of another
-// package is left out, this one need not be compiled again.
-type rosters map[string][]string
+// numbering numbers the mutations separately for each folder, so that removing one recompiles only
+// its package.
+type numbering map[string][]string
 
-// number gives the mutation its number in the folder, from 1.
-func (r rosters) number(folder, mutation string) int {
+// number returns the mutation's number in the folder, from 1.
+func (r numbering) number(folder, mutation string) int {
 	if n := len(r[folder]); n > 0 && r[folder][n-1] == mutation {
 		return n
 	}
@@ -111,9 +111,9 @@ func (r rosters) number(folder, mutation string) int {
 	return len(r[folder])
 }
 
-// problems finds the mutations of which the compiler complains, and its first words about each.
-func (r rosters) problems(said string) (problems Problems) {
-	for _, match := range complaint.FindAllStringSubmatch(said, -1) {
+// problems returns the first compiler error of each mutation.
+func (r numbering) problems(output string) (problems Problems) {
+	for _, match := range compilerError.FindAllStringSubmatch(output, -1) {
 		number, err := strconv.Atoi(match[1])
 		known := r[path.Dir(match[2])]
 		if err != nil || number < 1 || number > len(known) {
@@ -127,10 +127,11 @@ func (r rosters) problems(said string) (problems Problems) {
 	return problems
 }
 
-// overlay writes what takes the place of source files into a folder, and returns the flags that
-// tell the go command.
-func overlay(target Target, folder string, mutations []Mutation, replaced map[string]string) (rosters rosters, flags []string, err error) {
-	files, rosters, err := changed(target.Root, mutations)
+// overlay writes the mutated files into a folder, and returns the build flags that use them.
+func overlay(
+	target Target, folder string, mutations []Mutation, replaced map[string]string,
+) (numbering numbering, flags []string, err error) {
+	files, numbering, err := changed(target.Root, mutations)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -150,10 +151,10 @@ func overlay(target Target, folder string, mutations []Mutation, replaced map[st
 		}
 		if in := path.Dir(f.path); !slices.Contains(packages, in) {
 			packages = append(packages, in)
-			if err := write(in+"/fencepost_mutation.go", choice(f.tree.Name.Name, rosters[in], target)); err != nil {
+			if err := write(in+"/fencepost_mutation.go", activationFile(f.tree.Name.Name, numbering[in], target)); err != nil {
 				return nil, nil, err
 			}
-			flags = append(flags, "-gcflags=./"+in+"=-e") // all complaints, not the first ten
+			flags = append(flags, "-gcflags=./"+in+"=-e") // report all errors, not the first ten
 		}
 	}
 	list, err := json.Marshal(map[string]any{"Replace": replaced})
@@ -161,13 +162,13 @@ func overlay(target Target, folder string, mutations []Mutation, replaced map[st
 		return nil, nil, err
 	}
 	at := filepath.Join(folder, "overlay.json")
-	return rosters, append(flags, "-overlay="+at), os.WriteFile(at, list, 0o600)
+	return numbering, append(flags, "-overlay="+at), os.WriteFile(at, list, 0o600)
 }
 
 // changed reads the files that mutations change.
-func changed(root string, mutations []Mutation) (files []*file, numbered rosters, err error) {
+func changed(root string, mutations []Mutation) (files []*file, numbered numbering, err error) {
 	var problems Problems
-	numbered = rosters{}
+	numbered = numbering{}
 	for _, mutation := range mutations {
 		for _, edit := range mutation.Edits {
 			at := slices.IndexFunc(files, func(f *file) bool { return f.path == edit.File })
@@ -203,21 +204,20 @@ func read(root, name string) (*file, error) {
 	return &file{path: name, source: string(source), tree: tree, positions: positions.File(tree.Package)}, nil
 }
 
-// chosen is the variable, in each package with mutations, that has the number of the one that the
-// process has.
-const chosen = "chosenMutation"
+// activeVariable names the variable that holds the number of the active mutation in each mutated package.
+const activeVariable = "chosenMutation"
 
-// choice is the file that declares it.
-func choice(packageName string, mutations []string, target Target) string {
+// activationFile returns the source file that declares that variable.
+func activationFile(packageName string, mutations []string, target Target) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "package %s\n\nimport environment \"os\"\n", packageName)
 	switch {
 	case target.Watched && target.Test:
-		fmt.Fprintf(&b, markingTests, MarkCall, mostMarks, MarksFile)
+		fmt.Fprintf(&b, markingTests, MarkCall, maxMarks, MarksFile)
 	case target.Watched:
 		fmt.Fprintf(&b, "import marks %q\n\nvar %s = marks.Mark\n", importPath, MarkCall)
 	}
-	fmt.Fprintf(&b, "\nvar %s = func() int {\n\tswitch environment.Getenv(%q) {\n", chosen, Switch)
+	fmt.Fprintf(&b, "\nvar %s = func() int {\n\tswitch environment.Getenv(%q) {\n", activeVariable, Switch)
 	for i, mutation := range mutations {
 		fmt.Fprintf(&b, "\tcase %q:\n\t\treturn %d\n", mutation, i+1)
 	}

@@ -8,21 +8,21 @@ import (
 	"strings"
 )
 
-// function is one that mutations change.
+// function is a mutated function.
 type function struct {
 	declaration *ast.FuncDecl
 	variants    []variant
 }
 
-// variant is the function with one mutation.
+// variant is a copy of the function with one mutation applied.
 type variant struct {
 	number int // of the mutation; 0 is none
 	edits  []Edit
 }
 
-// file is a source file that mutations change.
+// file is a mutated source file.
 type file struct {
-	path      string // by slashes, from the root of the module
+	path      string // slash-separated, from the module's root
 	source    string
 	positions *token.File
 	tree      *ast.File
@@ -31,7 +31,7 @@ type file struct {
 
 func (f *file) at(position token.Pos) int { return f.positions.Offset(position) }
 
-// add takes an edit in.
+// add assigns an edit to the function that contains it.
 func (f *file) add(number int, edit Edit) error {
 	for _, declaration := range f.tree.Decls {
 		d, ok := declaration.(*ast.FuncDecl)
@@ -67,7 +67,7 @@ func (f *function) add(number int, edit Edit) {
 	f.variants[last].edits = append(f.variants[last].edits, edit)
 }
 
-// Recovers tells whether the function calls recover by itself, rather than in a function literal.
+// Recovers reports whether the function calls recover directly, outside any function literal.
 func Recovers(body *ast.BlockStmt) (found bool) {
 	ast.Inspect(body, func(node ast.Node) bool {
 		if call, ok := node.(*ast.CallExpr); ok {
@@ -80,7 +80,7 @@ func Recovers(body *ast.BlockStmt) (found bool) {
 	return found
 }
 
-// mutated is the text of the file with all variants of its functions.
+// mutated returns the file's text with all variants of its functions.
 func (f *file) mutated() (string, error) {
 	var edits []Edit
 	var variants strings.Builder
@@ -90,7 +90,7 @@ func (f *file) mutated() (string, error) {
 		call := c.call(d)
 		edits = append(edits, c.naming...)
 		var choice strings.Builder
-		fmt.Fprintf(&choice, " switch %s {", chosen)
+		fmt.Fprintf(&choice, " switch %s {", activeVariable)
 		for _, v := range function.variants {
 			text, err := f.variant(d, v)
 			if err != nil {
@@ -107,19 +107,19 @@ func (f *file) mutated() (string, error) {
 	return text + variants.String(), err
 }
 
-// variant is the declaration of the function with the mutation. What the compiler says of it names
-// the mutation and the line of the original.
+// variant returns the declaration of a variant. Its //line directive makes compiler errors name the
+// mutation and the original line.
 func (f *file) variant(d *ast.FuncDecl, v variant) (string, error) {
 	name := Edit{Start: f.at(d.Name.Pos()), End: f.at(d.Name.End()), Text: fmt.Sprintf(variantName, v.number) + d.Name.Name}
 	text, err := splice(f.source, f.at(d.Type.Func), f.at(d.End()), append([]Edit{name}, v.edits...))
 	return fmt.Sprintf("\n//line /%s/%d/%s:%d\n%s\n", marker, v.number, f.path, f.positions.Line(d.Type.Func), text), err
 }
 
-// variantName begins the name of a function with a mutation.
+// variantName is the prefix of a variant's name.
 const variantName = "mutation%d_"
 
-// caller writes the call of a variant in the place of a function. What the function takes gets a
-// name where it has none.
+// caller writes the call that forwards from a function to its variant. It names unnamed parameters
+// and receivers.
 type caller struct {
 	*file
 	naming []Edit
@@ -150,7 +150,7 @@ func (c *caller) names(fields *ast.FieldList) (names []string) {
 	return names
 }
 
-// call is the statement, with a verb for the number of the variant.
+// call returns the statement as a format, with a verb for the variant's number.
 func (c *caller) call(d *ast.FuncDecl) string {
 	call := variantName + d.Name.Name
 	if d.Recv != nil {
@@ -166,7 +166,7 @@ func (c *caller) call(d *ast.FuncDecl) string {
 	return "return " + call
 }
 
-// splice applies the edits to the text between two places.
+// splice applies the edits to text[from:to].
 func splice(text string, from, to int, edits []Edit) (string, error) {
 	edits = slices.Clone(edits)
 	slices.SortStableFunc(edits, func(a, b Edit) int { return a.Start - b.Start })

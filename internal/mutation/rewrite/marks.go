@@ -9,19 +9,18 @@ import (
 	"sync/atomic"
 )
 
-// MarkCall is what edits call to say that the program comes by, with a number from 0 to 65535, if
-// the Target is Watched.
+// MarkCall is the function that edits call to record coverage, with a number from 0 to 65535. It
+// exists if the Target is Watched.
 const MarkCall = "markMutation"
 
-// mostMarks is how many numbers there are.
-const mostMarks = 1 << 16
+const maxMarks = 1 << 16
 
-var marks [mostMarks]atomic.Bool
+var marks [maxMarks]atomic.Bool
 
-// Mark notes a number.
+// Mark records a number.
 func Mark(number int) { marks[number].Store(true) }
 
-// Marked lists the numbers that were noted since it was called last, in order.
+// Marked returns the numbers recorded since the last call, in ascending order.
 func Marked() (numbers []int) {
 	for i := range marks {
 		if marks[i].Load() {
@@ -32,12 +31,12 @@ func Marked() (numbers []int) {
 	return numbers
 }
 
-// MarksFile is the environment variable with the path of the file into which watched tests write
-// the numbers that they note, for ReadMarks.
+// MarksFile is the environment variable with the path to which a Watched test binary writes its
+// marks, for ReadMarks.
 const MarksFile = "FENCEPOST_MARKS"
 
-// markingTests is what notes numbers in packages that cannot import this one. It writes each once.
-// It avoids typed atomics, at which the deterministic runtime would switch goroutines.
+// markingTests is Mark for packages that cannot import this one. It writes each number once. It
+// avoids typed atomics, at which the deterministic runtime would switch goroutines.
 const markingTests = `import (
 	markingAtomic "sync/atomic"
 	markingNumber "strconv"
@@ -54,16 +53,15 @@ var %[1]s = func() func(int) {
 }()
 `
 
-// ReadMarks reads the numbers from a file that watched tests have written. There is none if they
-// noted none.
+// ReadMarks reads the marks of a test binary. A missing file means none.
 func ReadMarks(path string) (numbers []int, err error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	for _, word := range strings.Fields(string(text)) {
-		n, wrong := strconv.Atoi(word)
-		numbers, err = append(numbers, n), errors.Join(err, wrong)
+		n, parseErr := strconv.Atoi(word)
+		numbers, err = append(numbers, n), errors.Join(err, parseErr)
 	}
 	return numbers, err
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestMarksAreToldOnce(t *testing.T) {
+func TestMarksAreReturnedOnce(t *testing.T) {
 	Marked()
 	Mark(7)
 	Mark(3)

@@ -1,9 +1,8 @@
-// Package rewrite builds programs in which mistakes are planted: as many as one likes in one build,
-// of which each process has none, or the one that it was started with.
+// Package rewrite builds any number of mutations into one program. Each process activates at most
+// one of them, by an environment variable.
 //
-// A function with a mistake is there twice, as it is and with the mistake. The first one asks at
-// its beginning which is wanted. So any number of mistakes can lie in the same function, or in the
-// same expression, and none knows of the others.
+// Each mutation gets its own copy of the function that it changes, and the original starts with a
+// switch that forwards to the active copy. So mutations can overlap, even in one expression.
 package rewrite
 
 import (
@@ -13,26 +12,26 @@ import (
 	"strings"
 )
 
-// Mutation is a mistake.
+// Mutation is a named set of edits.
 type Mutation struct {
-	Name  string // chooses it, see Switch
+	Name  string // the value of Switch that activates it
 	Edits []Edit
 }
 
-// Edit replaces a piece of a file. The piece lies in the body of one function.
+// Edit replaces a range of a file, inside the body of one function.
 type Edit struct {
-	File       string // by slashes, from the root of the module
+	File       string // slash-separated, from the module's root
 	Start, End int    // in bytes
 	Text       string
 }
 
-// Switch is the environment variable with the name of the mutation that a process has.
+// Switch is the environment variable that names the active mutation.
 const Switch = "FENCEPOST_MUTATION"
 
 // built is set by the linker in programs that Build makes.
 var built string
 
-// Planted is the name of the mutation that this process has; "" if it has none.
+// Planted returns the name of the active mutation, or "".
 func Planted() string {
 	if built == "" {
 		return ""
@@ -40,9 +39,8 @@ func Planted() string {
 	return os.Getenv(Switch)
 }
 
-// Replace makes the edit that puts the new text in the place of the old one, which must occur
-// exactly once in the package: in which file does not matter. Folder is the package's, by slashes,
-// from the root of the module.
+// Replace returns the edit that replaces old, which must occur exactly once in the package's
+// non-test files. folder is slash-separated, from the module's root.
 func Replace(root, folder, old, text string) (Edit, error) {
 	paths, err := filepath.Glob(filepath.Join(root, filepath.FromSlash(folder), "*.go"))
 	if err != nil {

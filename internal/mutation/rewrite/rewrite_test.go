@@ -13,7 +13,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// sample has functions of every form that a variant has to be called by.
+// sample has every form of signature that a variant must be called with.
 const sample = `package main
 
 import "fmt"
@@ -60,7 +60,9 @@ func main() {
 func module(t *testing.T) (root string) {
 	t.Helper()
 	root = t.TempDir()
-	for name, text := range map[string]string{"go.mod": "module sample\n\ngo 1.26\n", "cmd/main.go": sample, "cmd/main_test.go": testOfSample} {
+	for name, text := range map[string]string{
+		"go.mod": "module sample\n\ngo 1.26\n", "cmd/main.go": sample, "cmd/main_test.go": testOfSample,
+	} {
 		path := filepath.Join(root, filepath.FromSlash(name))
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			t.Fatal(err)
@@ -83,7 +85,7 @@ func TestSum(t *testing.T) {
 }
 `
 
-// mutation replaces pieces of the sample, given as old and new in turn.
+// mutation takes pairs of old and new text.
 func mutation(t *testing.T, root, name string, pieces ...string) Mutation {
 	t.Helper()
 	m := Mutation{Name: name}
@@ -97,7 +99,7 @@ func mutation(t *testing.T, root, name string, pieces ...string) Mutation {
 	return m
 }
 
-func TestOneBuildHasMutationsOfTheSamePlaceAndAProcessHasOne(t *testing.T) {
+func TestOverlappingMutationsShareOneBuild(t *testing.T) {
 	root := module(t)
 	target := Target{Root: root, Package: "./cmd", Output: filepath.Join(t.TempDir(), "program.exe")}
 	err := Build(t.Context(), target, []Mutation{
@@ -113,7 +115,8 @@ func TestOneBuildHasMutationsOfTheSamePlaceAndAProcessHasOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{
-		"": "out: 1 2 pair 6", "unknown": "out: 1 2 pair 6", "none added": "out: 1 2 pair 0", "subtracted": "out: 1 2 pair -6", "doubled": "out: 1 2 pair 12",
+		"": "out: 1 2 pair 6", "unknown": "out: 1 2 pair 6", "none added": "out: 1 2 pair 0",
+		"subtracted": "out: 1 2 pair -6", "doubled": "out: 1 2 pair 12",
 		"in two functions": "out: 1 2 two 3", "second": "out: 2 2 pair 6", "silent": "", "at main": "out: 3 4 pair 6",
 	} {
 		command := exec.Command(target.Output)
@@ -155,13 +158,14 @@ func TestMutationsThatCannotBeBuiltAreNamed(t *testing.T) {
 		good := mutation(t, root, "good", "+= v", "+= 2 * v")
 		err := Build(t.Context(), target, []Mutation{good, c.broken})
 		problems := Problems(nil)
-		if !errors.As(err, &problems) || len(problems) != 1 || problems[0].Mutation != "broken" || !strings.Contains(problems[0].What, c.want) {
+		if !errors.As(err, &problems) || len(problems) != 1 || problems[0].Mutation != "broken" ||
+			!strings.Contains(problems[0].What, c.want) {
 			t.Errorf("got %v; want a problem of the mutation broken: %s", err, c.want)
 		}
 	}
 }
 
-func TestAPieceThatIsNotThereOnceIsRefused(t *testing.T) {
+func TestReplaceNeedsExactlyOneMatch(t *testing.T) {
 	root := module(t)
 	for piece, want := range map[string]string{"nowhere": "0 times", "total": "3 times"} {
 		if _, err := Replace(root, "cmd", piece, ""); err == nil || !strings.Contains(err.Error(), want) {

@@ -1,10 +1,12 @@
-// Package planting builds a program with the mutants that are rewrites of the source, all of them
-// in one program, and runs it: each process has one of them. For that it needs a checkout of this
-// project, and the go command.
+// Package planting builds one program with all mutants that rewrite source, and runs it with one
+// mutant active per process. It needs a checkout of this project and the go command. It is the
+// harness's own; users want [simtest].
+//
+// [simtest]: https://pkg.go.dev/github.com/fencepost-sim/fencepost/simtest
 package planting
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,6 +19,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/mutation"
 	"github.com/fencepost-sim/fencepost/internal/mutation/rewrite"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/scenarios"
@@ -24,23 +27,22 @@ import (
 
 const module = "github.com/fencepost-sim/fencepost"
 
-// Program has all mutants that are rewrites of the source.
+// Program contains all mutants that rewrite source.
 type Program struct{ folder string }
 
-// What Build can make. Both can hunt mutants; the judge can do nothing else, and is built and
-// started sooner.
+// The programs that Build can build. Judge only runs mutants, so it links and starts faster.
 const (
 	Simrun = "./cmd/simrun"
 	Judge  = "./cmd/simrun/internal/judge"
 )
 
-// Build makes the program from the checkout in which the current folder is. Remove it in the end.
+// Build builds the program from the checkout around the current folder. Remove it afterwards.
 func Build(ctx context.Context, program string) (*Program, error) {
 	root, err := checkout()
 	if err != nil {
 		return nil, err
 	}
-	planted, err := Mutations(root)
+	mutations, err := Mutations(root)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +51,7 @@ func Build(ctx context.Context, program string) (*Program, error) {
 		return nil, err
 	}
 	p := &Program{folder}
-	if err := rewrite.Build(ctx, rewrite.Target{Root: root, Package: program, Output: p.path()}, planted); err != nil {
+	if err := rewrite.Build(ctx, rewrite.Target{Root: root, Package: program, Output: p.path()}, mutations); err != nil {
 		return nil, errors.Join(err, p.Remove())
 	}
 	return p, nil
@@ -60,21 +62,18 @@ func (p *Program) Remove() error { return os.RemoveAll(p.folder) }
 
 func (p *Program) path() string { return filepath.Join(p.folder, "simrun.exe") }
 
-// Command is the program with one mutant in it.
+// Command runs the program with one mutant active.
 func (p *Program) Command(ctx context.Context, mutant string, arguments ...string) *exec.Cmd {
-	command := exec.CommandContext(ctx, p.path(), arguments...)
-	command.Env = append(os.Environ(), rewrite.Switch+"="+mutant)
-	return command
+	return mutation.Command(ctx, p.path(), mutant, arguments...)
 }
 
-// Here tells whether this process can have the mutant: it needs no program of its own, or this is
-// it.
+// Here reports whether the mutant can run in this process: it rewrites no source, or is active.
 func Here(m *mutants.Mutant) bool { return len(m.Source) == 0 || rewrite.Planted() == m.Name }
 
-// errNoCheckout says what is needed.
-var errNoCheckout = errors.New("this mutant is a rewrite of the source, and has to be built: call simrun inside a checkout of " + module + ", where the go command is installed")
+var errNoCheckout = errors.New("this mutant is a rewrite of the source, and has to be built: " +
+	"call simrun inside a checkout of " + module + ", where the go command is installed")
 
-// checkout is the folder of this module in which the current folder is.
+// checkout returns the root of this module, searching upward from the current folder.
 func checkout() (string, error) {
 	folder, err := os.Getwd()
 	if err != nil {
@@ -94,8 +93,8 @@ func checkout() (string, error) {
 	}
 }
 
-// Mutations are the mutants that are rewrites of the source, as they fit the checkout. The error
-// names all that do not fit.
+// Mutations returns the edits of all mutants that rewrite source. The error names each mutant
+// whose anchor text no longer matches.
 func Mutations(root string) (all []rewrite.Mutation, err error) {
 	for i := range mutants.All {
 		m := &mutants.All[i]
@@ -106,28 +105,28 @@ func Mutations(root string) (all []rewrite.Mutation, err error) {
 		if folder == "" {
 			folder = "engine"
 		}
-		mutation := rewrite.Mutation{Name: m.Name}
+		one := rewrite.Mutation{Name: m.Name}
 		for _, piece := range m.Source {
-			edit, misfit := rewrite.Replace(root, folder, piece.Old, piece.New)
-			if misfit != nil {
+			edit, mismatch := rewrite.Replace(root, folder, piece.Old, piece.New)
+			if mismatch != nil {
 				err = errors.Join(err, fmt.Errorf("mutant %s does not fit its source any more: %w. "+
-					"Update its Source in properties/mutants", m.Name, misfit))
+					"Update its Source in properties/mutants", m.Name, mismatch))
 			}
-			mutation.Edits = append(mutation.Edits, edit)
+			one.Edits = append(one.Edits, edit)
 		}
-		all = append(all, mutation)
+		all = append(all, one)
 	}
 	return all, err
 }
 
-// Result is what became of a mutant that was hunted.
+// Result says whether a mutant was killed, and by which plan.
 type Result struct {
 	Name       string   `json:"name"`
 	What       string   `json:"what"`
-	Caught     string   `json:"caught"`     // the property that must find it
+	Caught     string   `json:"caught"`     // the invariant that must kill it
 	Properties []string `json:"properties"` // that were violated
 	Violation  string   `json:"violation,omitempty"`
-	Runs       int      `json:"runs"`   // until then
+	Runs       int      `json:"runs"`   // until it was killed
 	Faults     int      `json:"faults"` // of the shrunk plan
 	Choices    int      `json:"choices"`
 	Plan       string   `json:"plan,omitempty"` // shrunk
@@ -136,8 +135,8 @@ type Result struct {
 	Survived   string   `json:"survived,omitempty"`
 }
 
-// Hunt hunts a mutant that this process can have. Its schedule is shrunk, too, if the whole plan
-// is.
+// Hunt searches for a run that kills a mutant for which Here is true. It shrinks the faults of
+// that run, and with whole also its schedule.
 func Hunt(m *mutants.Mutant, whole bool) Result {
 	shrink := scenarios.ShrinkFaults
 	if whole {
@@ -157,11 +156,12 @@ func Hunt(m *mutants.Mutant, whole bool) Result {
 	return result
 }
 
-// HuntCommand is how Program.Hunt calls the program, with the name of the mutant and whether to
-// shrink the whole plan. The program calls Answer.
+// HuntCommand is the subcommand by which Program.Hunt starts the program. Its arguments are the
+// mutant's name and whole. The program calls Answer.
 const HuntCommand = "hunt"
 
-// Answer writes the result of the hunt to out.
+// Answer runs Hunt, and writes the result as the first and only message of package mutation's
+// protocol.
 func Answer(args []string, out io.Writer) error {
 	for i := range mutants.All {
 		if m := &mutants.All[i]; len(args) == 2 && m.Name == args[0] && Here(m) {
@@ -171,19 +171,16 @@ func Answer(args []string, out io.Writer) error {
 	return fmt.Errorf("%s %q: this program has no such mutant", HuntCommand, args)
 }
 
-// Hunt hunts a mutant in a process of its own.
+// Hunt is the function Hunt in a child process that has the mutant active.
 func (p *Program) Hunt(ctx context.Context, m *mutants.Mutant, whole bool) (Result, error) {
 	command := p.Command(ctx, m.Name, HuntCommand, m.Name, strconv.FormatBool(whole))
-	command.Env = append(command.Env, "GOMAXPROCS=1") // there is a process for each core
-	var problems bytes.Buffer
-	command.Stderr = &problems
-	said, err := command.Output()
-	if ctx.Err() != nil {
-		return Result{}, fmt.Errorf("mutant %s: %w", m.Name, context.Cause(ctx))
+	child, err := mutation.Start[struct{}, Result](command, 0)
+	if exit, is := errors.AsType[*mutation.ExitError](err); is {
+		err = fmt.Errorf("%s: %s", command.ProcessState, exit.Stderr)
 	}
-	var result Result
-	if err := errors.Join(err, json.Unmarshal(said, &result)); err != nil {
-		return Result{}, fmt.Errorf("mutant %s: %w: %s%s", m.Name, err, said, problems.String())
+	if err != nil {
+		return Result{}, fmt.Errorf("mutant %s: %w", m.Name, cmp.Or(context.Cause(ctx), err))
 	}
-	return result, nil
+	child.Close()
+	return child.First, nil
 }

@@ -1,6 +1,5 @@
-// Command judge is built with mistakes in the source of the engine, and runs worlds with one of
-// them. simrun could do that too, but takes twice as long to link and to start, and there is a
-// process for each mistake.
+// Command judge runs simulations with one mutant of the engine active. simrun could do that too,
+// but takes twice as long to link and to start, and each mutant needs a process.
 package main
 
 import (

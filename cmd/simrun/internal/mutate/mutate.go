@@ -23,15 +23,16 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/text/textfile"
 )
 
-// mutated are the packages that are mutated by default: those that simulated runs go through.
-var mutated = []string{
-	module + "engine", module + "engine/idempotency", module + "engine/idempotency/once", module + "engine/idempotency/durable", module + "engine/idempotency/record",
+// defaultPackages are those that simulated runs go through.
+var defaultPackages = []string{
+	module + "engine", module + "engine/idempotency", module + "engine/idempotency/once",
+	module + "engine/idempotency/durable", module + "engine/idempotency/record",
 	module + "engine/idempotency/redisport", module + "engine/internal/discovery",
 }
 
 const module = "github.com/fencepost-sim/fencepost/"
 
-// equivalents is where this project lists mistakes that nobody could notice.
+// equivalents is this project's list of equivalent mutants.
 const equivalents = "properties/mutants/equivalent.txt"
 
 // Options says what to mutate.
@@ -46,18 +47,18 @@ type Options struct {
 	Tests      bool          // run tests on the survivors of the simulation
 }
 
-type mutation struct {
+type session struct {
 	Options
-	problems io.Writer
+	progress io.Writer
 	score    Score
 }
 
 // Run tries the mutants. If the context ends, the score covers those tried so far.
 func Run(ctx context.Context, options Options, progress io.Writer) (*Score, error) {
 	if len(options.Packages) == 0 {
-		options.Packages = mutated
+		options.Packages = defaultPackages
 	}
-	m := &mutation{Options: options, problems: progress}
+	m := &session{Options: options, progress: progress}
 	if err := m.run(ctx); err != nil {
 		return nil, err
 	}
@@ -65,7 +66,7 @@ func Run(ctx context.Context, options Options, progress io.Writer) (*Score, erro
 	return &m.score, nil
 }
 
-func (m *mutation) run(ctx context.Context) (err error) {
+func (m *session) run(ctx context.Context) (err error) {
 	source, err := operators.Read(".", m.Packages...)
 	if err != nil {
 		return err
@@ -78,13 +79,13 @@ func (m *mutation) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
-	simulated, others, err := bySimulation(source)
+	simulated, others, err := splitByEvaluator(source)
 	if err != nil {
 		return err
 	}
-	if len(simulated.Mistakes) > 0 {
-		by := &simulation{program: filepath.Join(folder, "judge.exe"), drawn: m.Runs}
-		if err := m.hunt(ctx, simulated, by); err != nil {
+	if len(simulated.Mutants) > 0 {
+		by := &simulation{program: filepath.Join(folder, "judge.exe"), randomRuns: m.Runs}
+		if err := m.tryAll(ctx, simulated, by); err != nil {
 			return err
 		}
 		m.score.Failing = by.failing
@@ -95,7 +96,7 @@ func (m *mutation) run(ctx context.Context) (err error) {
 	}
 	for i, one := range left {
 		by := &tests{scratch: filepath.Join(folder, strconv.Itoa(i))}
-		if err := m.hunt(ctx, one, by); err != nil {
+		if err := m.tryAll(ctx, one, by); err != nil {
 			return err
 		}
 		m.score.Failing = append(m.score.Failing, by.failing...)
@@ -103,49 +104,50 @@ func (m *mutation) run(ctx context.Context) (err error) {
 	return nil
 }
 
-// survivors are the mistakes that no simulated run has noticed, by package.
-func (m *mutation) survivors(simulated *operators.Source) (packages []*operators.Source) {
-	survives := map[string]bool{} // looked up only
-	for _, one := range m.score.Mistakes {
+// survivors returns the mutants that no simulated run killed, by package.
+func (m *session) survivors(simulated *operators.Source) (packages []*operators.Source) {
+	survives := map[string]bool{}
+	for _, one := range m.score.Mutants {
 		survives[one.Name] = one.Found == ""
 	}
 	for _, p := range simulated.Packages {
 		one := simulated.Only(func(other operators.Package) bool { return other == p })
-		one.Mistakes = slices.DeleteFunc(one.Mistakes, func(m operators.Mistake) bool { return !survives[m.Name] })
-		if len(one.Mistakes) > 0 {
+		one.Mutants = slices.DeleteFunc(one.Mutants, func(m operators.Mutant) bool { return !survives[m.Name] })
+		if len(one.Mutants) > 0 {
 			packages = append(packages, one)
 		}
 	}
 	return packages
 }
 
-// choose takes the mistakes out of the source that are not asked for.
-func (m *mutation) choose(source *operators.Source) error {
+// choose removes the mutants that the options do not select.
+func (m *session) choose(source *operators.Source) error {
 	list, err := m.listed(source.Root)
 	if err != nil {
 		return err
 	}
-	m.score.Equivalent, _ = source.Leave(list) // what is stale, a test tells
-	source.Mistakes = slices.DeleteFunc(source.Mistakes, func(one operators.Mistake) bool {
+	m.score.Equivalent, _ = source.Exclude(list) // a test reports stale entries
+	source.Mutants = slices.DeleteFunc(source.Mutants, func(one operators.Mutant) bool {
 		return !strings.Contains(one.Name, m.Only) && m.Only != one.File && m.Only != fmt.Sprintf("%s:%d", one.File, one.Line)
 	})
-	if len(source.Mistakes) == 0 {
-		return fmt.Errorf("no mutant in %s has %q in its name; allowed: a package, a function, a piece of source, or a location like engine/lease.go or engine/lease.go:51",
+	if len(source.Mutants) == 0 {
+		return fmt.Errorf("no mutant in %s has %q in its name; allowed: a package, a function, a piece of source, "+
+			"or a location like engine/lease.go or engine/lease.go:51",
 			strings.Join(m.Packages, " "), m.Only)
 	}
 	if m.Sample > 0 {
-		order := func(a, b operators.Mistake) int {
+		order := func(a, b operators.Mutant) int {
 			return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Name, b.Name))
 		}
-		all := source.Mistakes
+		all := source.Mutants
 		rand.New(rand.NewPCG(m.Seed, 0)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-		source.Mistakes = all[:min(m.Sample, len(all))]
-		slices.SortFunc(source.Mistakes, order)
+		source.Mutants = all[:min(m.Sample, len(all))]
+		slices.SortFunc(source.Mutants, order)
 	}
 	return nil
 }
 
-func (m *mutation) listed(root string) ([]operators.Equivalent, error) {
+func (m *session) listed(root string) ([]operators.Equivalent, error) {
 	path := m.Equivalent
 	if path == "" {
 		path = filepath.Join(root, filepath.FromSlash(equivalents))
@@ -164,35 +166,38 @@ func (m *mutation) listed(root string) ([]operators.Equivalent, error) {
 	return list, nil
 }
 
-// judge looks whether anything notices a mistake.
-type judge interface {
-	// prepare builds what is needed, and sees to it that without a mistake nothing complains.
+// An evaluator tries to kill mutants: by simulated runs, or by tests.
+type evaluator interface {
+	// prepare builds the programs, and runs a baseline without a mutant.
 	prepare(ctx context.Context, source *operators.Source, say func(string)) error
-	try(ctx context.Context, one *operators.Mistake, budget time.Duration) (trials.Result, error)
+	try(ctx context.Context, one *operators.Mutant, budget time.Duration) (trials.Result, error)
 }
 
-// hunt tries all mistakes of the source, until the context is done.
-func (m *mutation) hunt(ctx context.Context, source *operators.Source, by judge) error {
-	all := slices.Clone(source.Mistakes)
-	bar := terminal.NewProgress(m.problems, len(all))
+// tryAll tries every mutant of the source, until the context is done.
+func (m *session) tryAll(ctx context.Context, source *operators.Source, by evaluator) error {
+	all := slices.Clone(source.Mutants)
+	bar := terminal.NewProgress(m.progress, len(all))
 	defer bar.Clear()
 	if err := by.prepare(ctx, source, bar.Say); ctx.Err() != nil {
-		m.score.Interrupted = true // what was tried before counts
+		m.score.Interrupted = true // the results so far still count
 		return nil
 	} else if err != nil {
 		return err
 	}
-	m.score.refuse(all, source.Mistakes)
-	results := make([]*tried, len(source.Mistakes))
+	m.score.dropUnbuilt(all, source.Mutants)
+	results := make([]*mutantResult, len(source.Mutants))
 	_, byTests := by.(*tests)
 	done := explore.Counter(func(done, survive int) {
 		bar.Say(fmt.Sprintf("%d of %d mutants, %d survive", done, len(results), survive))
 	})
 	err := explore.Each(len(results), func(i int) error {
-		one := &source.Mistakes[i]
+		one := &source.Mutants[i]
 		result, err := by.try(ctx, one, m.Budget)
 		if err == nil {
-			results[i] = &tried{Name: one.Name, Kind: one.Kind, File: one.File, Line: one.Line, Result: result, ByTests: byTests && result.Found != ""}
+			results[i] = &mutantResult{
+				Name: one.Name, Kind: one.Kind, File: one.File, Line: one.Line,
+				Result: result, ByTests: byTests && result.Found != "",
+			}
 			done(result.Found == "")
 		}
 		return err

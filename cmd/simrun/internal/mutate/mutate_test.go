@@ -20,15 +20,15 @@ import (
 
 var allCases = flag.Bool("all", false, "also mutate the engine")
 
-// mutate returns what came of each mistake, by name.
-func mutate(t *testing.T, options Options) map[string]tried {
+// mutate returns the result of each mutant, by name.
+func mutate(t *testing.T, options Options) map[string]mutantResult {
 	t.Helper()
 	result, err := Run(t.Context(), options, io.Discard)
 	if err != nil || len(result.Failing) > 0 {
 		t.Fatal(result, err)
 	}
-	all := map[string]tried{}
-	for _, one := range result.Mistakes {
+	all := map[string]mutantResult{}
+	for _, one := range result.Mutants {
 		all[one.Name] = one
 	}
 	if len(all) != result.Tried || result.Found+result.Unbuilt == 0 {
@@ -37,10 +37,10 @@ func mutate(t *testing.T, options Options) map[string]tried {
 	return all
 }
 
-func TestMistakesInTheEngineAreFoundByRunsThatReachThem(t *testing.T) {
+func TestMutantsInTheEngineAreKilledByCoveringRuns(t *testing.T) {
 	t.Parallel()
 	if !*allCases {
-		t.Skip("with -all it compiles the engine with mistakes, and all that is built on it, as CI does")
+		t.Skip("with -all it compiles the engine with mutants, and all that is built on it, as CI does")
 	}
 	allTrials = func(drawn int) (some []trials.Trial) {
 		for i, trial := range trials.All(drawn) {
@@ -63,12 +63,12 @@ func TestMistakesInTheEngineAreFoundByRunsThatReachThem(t *testing.T) {
 		}
 	}
 	if len(all) < 2 || given != 1 {
-		t.Errorf("%d mistakes; %d give no lease back", len(all), given)
+		t.Errorf("%d mutants; %d give no lease back", len(all), given)
 	}
 }
 
-// yours is a module that is not this one.
-var yours = map[string]string{
+// userModule is a user's module.
+var userModule = map[string]string{
 	"go.mod": "module example.com/yours\n\ngo 1.26\n",
 	"queue/queue.go": `package queue
 
@@ -109,9 +109,9 @@ func TestWait(t *testing.T) {
 `,
 }
 
-func TestMistakesInOtherModulesAreFoundByTheirTests(t *testing.T) {
+func TestMutantsInOtherModulesAreKilledByTheirTests(t *testing.T) {
 	folder := t.TempDir()
-	for name, text := range yours {
+	for name, text := range userModule {
 		path := filepath.Join(folder, filepath.FromSlash(name))
 		if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
 			t.Fatal(err)
@@ -159,7 +159,7 @@ func TestATestThatCallsSimtestMainKillsMutants(t *testing.T) {
 	}
 }
 
-func TestEveryMistakeThatIsListedAsEquivalentIsStillThere(t *testing.T) {
+func TestEquivalentListHasNoStaleEntries(t *testing.T) {
 	text, err := os.ReadFile("../../../../" + equivalents)
 	if err != nil {
 		t.Fatal(err)
@@ -178,20 +178,20 @@ func TestEveryMistakeThatIsListedAsEquivalentIsStillThere(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, stale := source.Leave(list)
+	_, stale := source.Exclude(list)
 	for _, one := range stale {
-		t.Errorf("%s has %q, which is no mistake any more: take it out, or name what has taken its place", equivalents, one.Name)
+		t.Errorf("%s has %q, which is no mutant any more: take it out, or name what has taken its place", equivalents, one.Name)
 	}
 }
 
 func TestKillsAreSplitAndVetIsNotCounted(t *testing.T) {
-	s := Score{Mistakes: []tried{
+	s := Score{Mutants: []mutantResult{
 		{Name: "vetted"}, {Name: "survivor"},
 		{Result: trials.Result{Found: "I1 no-loss"}},
 		{Result: trials.Result{Found: "a test fails"}, ByTests: true},
 		{Result: trials.Result{Found: goldenDiffers}, ByTests: true},
 	}}
-	s.refuse([]operators.Mistake{{Mutation: rewrite.Mutation{Name: "vetted"}}}, nil)
+	s.dropUnbuilt([]operators.Mutant{{Mutation: rewrite.Mutation{Name: "vetted"}}}, nil)
 	s.sum()
 	want := map[killer]int{byInvariant: 1, bySimulated: 0, byTest: 1, byGolden: 1}
 	if s.Found != 3 || s.Tried != 4 || s.Unbuilt != 1 || !maps.Equal(s.Kills, want) {

@@ -1,7 +1,6 @@
 package mutate
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,31 +10,31 @@ import (
 	"github.com/fencepost-sim/fencepost/properties"
 )
 
-// Score is what came of all mistakes.
+// Score is the result of mutation testing. The JSON names are released.
 type Score struct {
 	Found      int     `json:"found"`
-	ByTests    int     `json:"byTests"` // of those found: no simulated run has noticed them
+	ByTests    int     `json:"byTests"` // killed by tests after surviving the simulation
 	Tried      int     `json:"tried"`
 	Percent    float64 `json:"percent"`
-	Median     float64 `json:"medianSeconds"` // until one was found
+	Median     float64 `json:"medianSeconds"` // time to kill
 	Equivalent int     `json:"equivalent"`    // listed as such, and not tried
 	Unbuilt    int     `json:"unbuilt"`       // refused by the compiler or go vet
-	// runs that fail without a mistake, and were left out
+	// runs that fail without a mutant, and were left out
 	Failing     []string `json:"failing,omitempty"`
 	Interrupted bool     `json:"interrupted,omitempty"`
 	// Kills splits Found by what killed the mutant.
-	Kills    map[killer]int `json:"kills"`
-	Mistakes []tried        `json:"mistakes"`
+	Kills   map[killer]int `json:"kills"`
+	Mutants []mutantResult `json:"mistakes"`
 }
 
-// tried is a mistake, and what became of it.
-type tried struct {
+// mutantResult is the result of one mutant.
+type mutantResult struct {
 	Name string `json:"name"`
 	Kind string `json:"kind"`
 	File string `json:"file"`
 	Line int    `json:"line"`
 	trials.Result
-	Tests    int    `json:"tests,omitempty"` // that were asked after the simulated runs
+	Tests    int    `json:"tests,omitempty"` // that ran after the simulated runs
 	ByTests  bool   `json:"byTests,omitempty"`
 	KilledBy killer `json:"killedBy,omitempty"`
 }
@@ -49,7 +48,7 @@ const (
 	byGolden    killer = "golden" // notices a change without judging it
 )
 
-func (t *tried) killer() killer {
+func (t *mutantResult) killer() killer {
 	violated := func(p properties.Property) bool { return strings.HasPrefix(t.Found, p.ID+" ") }
 	switch {
 	case t.Found == goldenDiffers:
@@ -62,15 +61,14 @@ func (t *tried) killer() killer {
 	return bySimulated
 }
 
-// add takes in what became of a mistake. If simulated runs have not noticed it, and now its tests
-// have been asked, that counts from the beginning.
-func (s *Score) add(one tried) {
-	at := slices.IndexFunc(s.Mistakes, func(known tried) bool { return known.Name == one.Name })
+// add records a result. The result of tests is merged into that of the simulation.
+func (s *Score) add(one mutantResult) {
+	at := slices.IndexFunc(s.Mutants, func(known mutantResult) bool { return known.Name == one.Name })
 	if at < 0 {
-		s.Mistakes = append(s.Mistakes, one)
+		s.Mutants = append(s.Mutants, one)
 		return
 	}
-	known := &s.Mistakes[at]
+	known := &s.Mutants[at]
 	known.Seconds += one.Seconds
 	known.Tests = one.Trials
 	if one.Found != "" {
@@ -78,12 +76,12 @@ func (s *Score) add(one tried) {
 	}
 }
 
-// refuse takes the mutants that could not be built out of the score. That includes survivors of the
-// simulation that "go test" refuses because it runs "go vet".
-func (s *Score) refuse(all, built []operators.Mistake) {
+// dropUnbuilt removes the mutants that could not be built from the score. That includes survivors of the
+// simulation that "go test" rejects because it runs "go vet".
+func (s *Score) dropUnbuilt(all, built []operators.Mutant) {
 	for _, one := range all {
-		if !slices.ContainsFunc(built, func(m operators.Mistake) bool { return m.Name == one.Name }) {
-			s.Mistakes = slices.DeleteFunc(s.Mistakes, func(t tried) bool { return t.Name == one.Name })
+		if !slices.ContainsFunc(built, func(m operators.Mutant) bool { return m.Name == one.Name }) {
+			s.Mutants = slices.DeleteFunc(s.Mutants, func(t mutantResult) bool { return t.Name == one.Name })
 			s.Unbuilt++
 		}
 	}
@@ -92,9 +90,9 @@ func (s *Score) refuse(all, built []operators.Mistake) {
 func (s *Score) sum() {
 	var times []float64
 	s.Kills = map[killer]int{byInvariant: 0, bySimulated: 0, byTest: 0, byGolden: 0}
-	for i, one := range s.Mistakes {
+	for i, one := range s.Mutants {
 		if one.Found != "" {
-			s.Mistakes[i].KilledBy = one.killer()
+			s.Mutants[i].KilledBy = one.killer()
 			s.Kills[one.killer()]++
 			times = append(times, one.Seconds)
 			if one.ByTests {
@@ -103,14 +101,14 @@ func (s *Score) sum() {
 		}
 	}
 	slices.Sort(times)
-	s.Found, s.Tried = len(times), len(s.Mistakes)
+	s.Found, s.Tried = len(times), len(s.Mutants)
 	if s.Found > 0 {
 		s.Percent, s.Median = 100*float64(s.Found)/float64(s.Tried), times[len(times)/2]
 	}
 }
 
-// fates are why a mistake survives, as far as a machine can tell.
-var fates = []struct {
+// survivorClasses classifies the survivors.
+var survivorClasses = []struct {
 	title string
 	is    func(trials.Result) bool
 }{
@@ -121,13 +119,13 @@ var fates = []struct {
 
 func (s *Score) String() string {
 	var b strings.Builder
-	for _, fate := range fates {
+	for _, fate := range survivorClasses {
 		title := fate.title + "\n"
-		for _, one := range s.Mistakes {
+		for _, one := range s.Mutants {
 			if one.Found != "" || !fate.is(one.Result) {
 				continue
 			}
-			fmt.Fprintf(&b, "%s  %s:%d  %s%s\n", title, one.File, one.Line, one.Name, about(one.Result))
+			fmt.Fprintf(&b, "%s  %s:%d  %s%s\n", title, one.File, one.Line, one.Name, survivorDetails(one.Result))
 			title = ""
 		}
 		if title == "" {
@@ -160,11 +158,15 @@ func (s *Score) String() string {
 	return b.String()
 }
 
-// about says more of a survivor.
-func about(r trials.Result) string {
-	changed := ""
-	if r.Changed != "" {
-		changed = ", as in " + r.Changed
+// survivorDetails says how many runs a survivor got, and which one changed.
+func survivorDetails(r trials.Result) string {
+	switch {
+	case r.Cut && r.Changed != "":
+		return fmt.Sprintf(" (%d of %d runs, as in %s)", r.Trials, r.Reached, r.Changed)
+	case r.Cut:
+		return fmt.Sprintf(" (%d of %d runs)", r.Trials, r.Reached)
+	case r.Changed != "":
+		return "; as in " + r.Changed
 	}
-	return cmp.Or(map[bool]string{true: fmt.Sprintf(" (%d of %d runs%s)", r.Trials, r.Reached, changed)}[r.Cut], strings.Replace(changed, ", as in", "; as in", 1))
+	return ""
 }

@@ -2,7 +2,6 @@ package mutate
 
 import (
 	"context"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -12,18 +11,21 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/mutate/operators"
 	"github.com/fencepost-sim/fencepost/explore/trials"
+	"github.com/fencepost-sim/fencepost/internal/mutation"
 	"github.com/fencepost-sim/fencepost/internal/mutation/rewrite"
 )
 
 const command = module + "cmd/simrun/internal/judge"
 
-// bySimulation takes the source apart: what simulated runs go through, and each other package.
-func bySimulation(source *operators.Source) (simulated *operators.Source, others []*operators.Source, err error) {
+// splitByEvaluator splits the source into the packages that simulated runs link, and each other
+// package.
+func splitByEvaluator(source *operators.Source) (simulated *operators.Source, others []*operators.Source, err error) {
 	linked := map[string]bool{}
 	if slices.ContainsFunc(source.Packages, func(p operators.Package) bool {
 		return strings.HasPrefix(p.Path, module)
 	}) {
-		loaded, err := packages.Load(&packages.Config{Mode: packages.NeedName | packages.NeedImports | packages.NeedDeps, Dir: source.Root}, command)
+		const mode = packages.NeedName | packages.NeedImports | packages.NeedDeps
+		loaded, err := packages.Load(&packages.Config{Mode: mode, Dir: source.Root}, command)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -31,22 +33,22 @@ func bySimulation(source *operators.Source) (simulated *operators.Source, others
 	}
 	simulated = source.Only(func(p operators.Package) bool { return linked[p.Path] })
 	for _, p := range source.Packages {
-		if one := source.Only(func(other operators.Package) bool { return other == p }); !linked[p.Path] && len(one.Mistakes) > 0 {
+		if one := source.Only(func(other operators.Package) bool { return other == p }); !linked[p.Path] && len(one.Mutants) > 0 {
 			others = append(others, one)
 		}
 	}
 	return simulated, others, nil
 }
 
-// allTrials lists the runs that judge. Tests take fewer.
+// allTrials is a variable so that tests can run fewer.
 var allTrials = trials.All
 
-// simulation judges by simulated runs.
+// simulation kills mutants by simulated runs.
 type simulation struct {
-	program string
-	drawn   int
-	hunter  trials.Hunter
-	failing []string // runs that fail without a mistake, and say nothing of those with one
+	program    string
+	randomRuns int
+	hunter     trials.Hunter
+	failing    []string // runs that fail without a mutant, and are left out
 }
 
 func (s *simulation) prepare(ctx context.Context, source *operators.Source, say func(string)) error {
@@ -54,20 +56,17 @@ func (s *simulation) prepare(ctx context.Context, source *operators.Source, say 
 	if err := source.Build(ctx, rewrite.Target{Package: command, Output: s.program, Watched: true}); err != nil {
 		return err
 	}
-	s.hunter = trials.Hunter{Watch: operators.Watch, Command: func(mutation string) *exec.Cmd {
-		child := exec.CommandContext(ctx, s.program)
-		// there is a process for each core
-		child.Env = append(os.Environ(), rewrite.Switch+"="+mutation, "GOMAXPROCS=1")
-		return child
+	s.hunter = trials.Hunter{Watch: operators.Watch, Command: func(mutant string) *exec.Cmd {
+		return mutation.Command(ctx, s.program, mutant)
 	}}
 	say("running the baseline")
-	failing, err := s.hunter.Survey(ctx, allTrials(s.drawn))
+	failing, err := s.hunter.Survey(ctx, allTrials(s.randomRuns))
 	for _, one := range failing {
 		s.failing = append(s.failing, one.Trial.String()+": "+one.Violation)
 	}
 	return err
 }
 
-func (s *simulation) try(ctx context.Context, one *operators.Mistake, budget time.Duration) (trials.Result, error) {
+func (s *simulation) try(ctx context.Context, one *operators.Mutant, budget time.Duration) (trials.Result, error) {
 	return s.hunter.Hunt(ctx, one.Name, one.Statement, budget)
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/mutation/rewrite"
 )
 
-// Watch is the name of the mutation that marks each statement that runs.
+// Watch names the mutation that records statement coverage.
 const Watch = "watch"
 
-// Build makes a program with all mistakes that can be built, and forgets the others. If the target
-// is Watched, the program also has the mutation Watch.
+// Build builds a program with all mutants that compile, and removes the others from the source. If
+// the target is Watched, the program also has the mutation Watch.
 func (s *Source) Build(ctx context.Context, target rewrite.Target) error {
 	target.Root = s.Root
 	for {
@@ -21,7 +21,7 @@ func (s *Source) Build(ctx context.Context, target rewrite.Target) error {
 		if target.Watched {
 			mutations = append(mutations, s.watch())
 		}
-		for _, m := range s.Mistakes {
+		for _, m := range s.Mutants {
 			mutations = append(mutations, m.Mutation)
 		}
 		err := rewrite.Build(ctx, target, mutations)
@@ -36,18 +36,19 @@ func (s *Source) Build(ctx context.Context, target rewrite.Target) error {
 		if broken[Watch] {
 			return fmt.Errorf("statements cannot be watched: %w", err)
 		}
-		s.Mistakes = slices.DeleteFunc(s.Mistakes, func(m Mistake) bool { return broken[m.Name] })
+		s.Mutants = slices.DeleteFunc(s.Mutants, func(m Mutant) bool { return broken[m.Name] })
 	}
 }
 
-// watch marks statements by their numbers.
+// watch instruments each statement with its number.
 func (s *Source) watch() rewrite.Mutation {
 	m := rewrite.Mutation{Name: Watch}
 	for i, statement := range s.Statements {
 		if !s.has(statement.File) {
 			continue
 		}
-		m.Edits = append(m.Edits, rewrite.Edit{File: statement.File, Start: statement.start, End: statement.start, Text: fmt.Sprintf("%s(%d); ", rewrite.MarkCall, i)})
+		mark := fmt.Sprintf("%s(%d); ", rewrite.MarkCall, i)
+		m.Edits = append(m.Edits, rewrite.Edit{File: statement.File, Start: statement.start, End: statement.start, Text: mark})
 	}
 	return m
 }

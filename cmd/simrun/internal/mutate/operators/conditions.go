@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// conditions negates conditions, and takes their halves apart.
+// conditions negates conditions, and mutates && and ||.
 func conditions(f *file, node ast.Node, parents []ast.Node) {
 	negate := func(condition ast.Expr) {
 		if condition != nil {
@@ -29,13 +29,13 @@ func conditions(f *file, node ast.Node, parents []ast.Node) {
 			}
 		}
 	case *ast.BinaryExpr:
-		f.halves(n)
+		f.logicalOperands(n)
 	}
 }
 
-// halves leaves out each side of && and ||, and takes one for the other. What is left out stays in
-// use.
-func (f *file) halves(n *ast.BinaryExpr) {
+// logicalOperands drops each operand of && and ||, and swaps the two operators. A dropped operand stays in
+// the source, so that its variables are still used.
+func (f *file) logicalOperands(n *ast.BinaryExpr) {
 	x, y := f.of(n.X), f.of(n.Y)
 	switch n.Op {
 	case token.LAND:
@@ -49,10 +49,10 @@ func (f *file) halves(n *ast.BinaryExpr) {
 	}
 }
 
-// boundaries are comparisons that differ where both sides are the same.
+// boundaries maps each comparison to the one that differs only for equal operands.
 var boundaries = map[token.Token]token.Token{token.LSS: token.LEQ, token.LEQ: token.LSS, token.GTR: token.GEQ, token.GEQ: token.GTR}
 
-// comparisons are wrong where both sides are the same.
+// comparisons makes off-by-one errors at boundaries.
 func comparisons(f *file, node ast.Node, _ []ast.Node) {
 	n, ok := node.(*ast.BinaryExpr)
 	if !ok || boundaries[n.Op] == 0 {
@@ -62,7 +62,7 @@ func comparisons(f *file, node ast.Node, _ []ast.Node) {
 	f.add(other+" for "+n.Op.String()+":", f.of(n), f.replace(n, fmt.Sprintf("((%s) %s (%s))", f.of(n.X), other, f.of(n.Y))))
 }
 
-// numbers are one too large. The direction of an order is the other one.
+// numbers adds one to integer literals, and reverses sort orders.
 func numbers(f *file, node ast.Node, parents []ast.Node) {
 	literal, ok := node.(*ast.BasicLit)
 	if !ok || literal.Kind != token.INT || len(parents) == 0 {
@@ -78,7 +78,7 @@ func numbers(f *file, node ast.Node, parents []ast.Node) {
 		return // it would panic
 	case *ast.BinaryExpr:
 		if parent.Op == token.MUL || parent.Op == token.QUO || parent.Op == token.REM || parent.Op == token.SHL || parent.Op == token.SHR {
-			return // a measure
+			return // a unit or a scale
 		}
 	case *ast.CallExpr:
 		if f.types.Types[parent.Fun].IsType() {
@@ -92,7 +92,8 @@ func numbers(f *file, node ast.Node, parents []ast.Node) {
 	f.add(wrong+" for "+literal.Value+":", context, f.replace(literal, wrong))
 }
 
-// isProjection tells whether the node says which fields are wanted: any number does.
+// isProjection reports whether the node is a projection, in which every nonzero number means the
+// same.
 func isProjection(node ast.Node) bool {
 	pair, ok := node.(*ast.KeyValueExpr)
 	if !ok {
@@ -102,8 +103,7 @@ func isProjection(node ast.Node) bool {
 	return ok && name.Name == "Projection"
 }
 
-// clocks reads the wrong one: the wall clock for the one that never steps back, this process's for
-// the database's.
+// clocks reads the wrong clock: wall instead of monotonic, the process's instead of the database's.
 func clocks(f *file, node ast.Node, _ []ast.Node) {
 	switch n := node.(type) {
 	case *ast.CallExpr:
@@ -133,7 +133,7 @@ func hasNow(t types.Type, scope *types.Package) bool {
 	return method
 }
 
-// clock is what the function's receiver reads the time from; "" if it has none.
+// clock returns the receiver's field that has a Now method, or "".
 func (f *file) clock() string {
 	if f.declaration.Recv == nil || len(f.declaration.Recv.List[0].Names) == 0 {
 		return ""

@@ -8,18 +8,18 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/mutation/rewrite"
 )
 
-// elements leaves out each condition of each filter, each field of each update, and each field of
-// what is made.
+// elements drops each condition of a filter, each field of an update, and fields of struct
+// literals.
 func elements(f *file, node ast.Node, _ []ast.Node) {
 	switch n := node.(type) {
 	case *ast.CompositeLit:
 		made := f.types.TypeOf(n)
 		_, isStruct := made.Underlying().(*types.Struct)
 		if isField(made) || !isStruct && !isOfBSON(made, "D", "A", "M") {
-			return // a field without its name, or its value
+			return // a bson.E needs both key and value
 		}
 		for i, element := range n.Elts {
-			if isStruct && !f.matters(element) || len(n.Elts) == 1 && isOperator(f.of(element)) {
+			if isStruct && !f.isOptionalField(element) || len(n.Elts) == 1 && isOperator(f.of(element)) {
 				continue
 			}
 			f.add("without", f.of(element), f.cut(n.Elts, i))
@@ -37,25 +37,27 @@ func elements(f *file, node ast.Node, _ []ast.Node) {
 	}
 }
 
-// matters tells whether what is made without the field may still work: names and kinds must be
-// there.
-func (f *file) matters(element ast.Expr) bool {
+// isOptionalField reports whether the struct may still work without the field. Names and kinds are
+// required.
+func (f *file) isOptionalField(element ast.Expr) bool {
 	pair, ok := element.(*ast.KeyValueExpr)
 	if !ok {
 		return false
 	}
 	value := f.types.TypeOf(pair.Value)
 	basic, ok := types.Unalias(value).(*types.Basic)
-	return isOfBSON(value, "D", "A", "M") || ok && basic.Info()&(types.IsBoolean|types.IsNumeric) != 0 || value.String() == "time.Duration"
+	return isOfBSON(value, "D", "A", "M") || ok && basic.Info()&(types.IsBoolean|types.IsNumeric) != 0 ||
+		value.String() == "time.Duration"
 }
 
-// isOperator tells whether the element is an operator's: what has it alone does not work without.
+// isOperator reports whether the element is a MongoDB operator. A document whose only operator is
+// dropped is invalid.
 func isOperator(text string) bool {
 	at := strings.IndexByte(text, '"')
 	return at >= 0 && strings.HasPrefix(text[at:], `"$`) && !strings.HasPrefix(text[at:], `"$$`)
 }
 
-// cut takes an element out of a list, with the comma after it.
+// cut removes an element of a list, with its comma.
 func (f *file) cut(list []ast.Expr, i int) rewrite.Edit {
 	edit := f.replace(list[i], "")
 	rest := f.text[edit.End:]

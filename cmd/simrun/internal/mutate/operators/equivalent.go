@@ -6,26 +6,26 @@ import (
 	"strings"
 )
 
-// Equivalent is a mistake that changes nothing that anybody could notice, or a family of them.
+// Equivalent is a mutant, or a pattern of mutants, without an observable effect.
 type Equivalent struct {
-	Name   string // ** stands for anything
+	Name   string // ** matches anything
 	Reason string
 }
 
-// ParseEquivalents reads a list: paragraphs that give a reason in lines that begin with #, and then
-// the names of mistakes, one a line.
+// ParseEquivalents reads paragraphs that each have a reason, in lines that begin with #, followed
+// by one mutant's name per line.
 func ParseEquivalents(text string) (all []Equivalent, err error) {
 	reason, named := "", false
 	for i, line := range strings.Split(text, "\n") {
 		line = strings.TrimSpace(line)
-		said, isReason := strings.CutPrefix(line, "#")
+		comment, isReason := strings.CutPrefix(line, "#")
 		switch {
 		case line == "":
 			reason, named = "", false
 		case isReason && named:
 			return nil, fmt.Errorf("line %d: a reason stands before the names that it is for; begin a new paragraph", i+1)
 		case isReason:
-			reason = strings.TrimSpace(reason + " " + strings.TrimSpace(said))
+			reason = strings.TrimSpace(reason + " " + strings.TrimSpace(comment))
 		case reason == "":
 			return nil, fmt.Errorf("line %d: %q has no reason; write it above, in lines that begin with #", i+1, line)
 		default:
@@ -50,12 +50,12 @@ func (e Equivalent) matches(name string) bool {
 	return strings.HasSuffix(rest, pieces[last])
 }
 
-// Leave takes mistakes out of the source that are listed as equivalent. It returns how many these
-// were, and the entries of the list that match nothing.
-func (s *Source) Leave(list []Equivalent) (left int, stale []Equivalent) {
+// Exclude removes the listed mutants from the source. It returns their number, and the entries that
+// match nothing.
+func (s *Source) Exclude(list []Equivalent) (left int, stale []Equivalent) {
 	used := make([]bool, len(list))
-	all := len(s.Mistakes)
-	s.Mistakes = slices.DeleteFunc(s.Mistakes, func(m Mistake) (equivalent bool) {
+	all := len(s.Mutants)
+	s.Mutants = slices.DeleteFunc(s.Mutants, func(m Mutant) (equivalent bool) {
 		for i, e := range list {
 			if e.matches(m.Name) {
 				used[i], equivalent = true, true
@@ -68,5 +68,5 @@ func (s *Source) Leave(list []Equivalent) (left int, stale []Equivalent) {
 			stale = append(stale, e)
 		}
 	}
-	return all - len(s.Mistakes), stale
+	return all - len(s.Mutants), stale
 }

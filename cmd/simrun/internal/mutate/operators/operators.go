@@ -1,6 +1,5 @@
-// Package operators makes the mistakes that a tired engineer could make in a package, one after the
-// other: a condition that a filter lacks, a statement that is not there, an error that nobody hears
-// of. Each is a mutation of the source, for package rewrite to build.
+// Package operators generates the mutants of a package: a filter without a condition, a skipped
+// statement, a swallowed error. Package rewrite builds them.
 package operators
 
 import (
@@ -19,35 +18,34 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/mutation/rewrite"
 )
 
-// Mistake is a mutation, and what people want to know of it.
-type Mistake struct {
-	// The name is made of package, function and what is changed. It stays as long as these do.
+// Mutant is a mutation with its kind and location.
+type Mutant struct {
+	// The name consists of package, function and change, so it survives unrelated edits.
 	rewrite.Mutation
 	Kind string
-	File string // by slashes, from the root of the module
+	File string // slash-separated, from the module's root
 	Line int
-	// Statement is the number of the statement in which it lies; see Source. Of one that leaves out
-	// a statement with a body, it is the first in there: where that does not run, nothing is
-	// missing.
+	// Statement indexes Source.Statements: the statement that must run for the mutant to matter.
+	// For a skipped statement with a body, it is the first statement of the body.
 	Statement int
-	inside    int // where that is
+	inside    int // the offset of that first statement
 }
 
-// Source is what was read, with all its mistakes.
+// Source is a set of packages with their mutants.
 type Source struct {
 	Root       string // folder of the module
 	Packages   []Package
-	Mistakes   []Mistake
+	Mutants    []Mutant
 	Statements []Statement
 }
 
-// Package is one that was read.
+// Package is a package of the Source.
 type Package struct {
-	Path   string // for import
-	Folder string // by slashes, from the root of the module
+	Path   string // import path
+	Folder string // slash-separated, from the module's root
 }
 
-// Only is the part of the source that is in some packages.
+// Only returns the part of the source that is in the wanted packages.
 func (s *Source) Only(wanted func(Package) bool) *Source {
 	part := &Source{Root: s.Root, Statements: s.Statements}
 	for _, p := range s.Packages {
@@ -55,35 +53,35 @@ func (s *Source) Only(wanted func(Package) bool) *Source {
 			part.Packages = append(part.Packages, p)
 		}
 	}
-	for _, m := range s.Mistakes {
+	for _, m := range s.Mutants {
 		if part.has(m.File) {
-			part.Mistakes = append(part.Mistakes, m)
+			part.Mutants = append(part.Mutants, m)
 		}
 	}
 	return part
 }
 
-// Has tells whether the mistake is one of the source's.
+// Has reports whether the source has a mutant of that name.
 func (s *Source) Has(name string) bool {
-	return slices.ContainsFunc(s.Mistakes, func(m Mistake) bool { return m.Name == name })
+	return slices.ContainsFunc(s.Mutants, func(m Mutant) bool { return m.Name == name })
 }
 
 func (s *Source) has(file string) bool {
 	return slices.ContainsFunc(s.Packages, func(p Package) bool { return p.Folder == path.Dir(file) })
 }
 
-// Statement is one in which mistakes lie. Where it does not run, none of them matters.
+// Statement is the unit of coverage: its mutants matter only if it runs.
 type Statement struct {
 	File         string
 	Line, Column int
 	start, end   int
 }
 
-// Read reads packages, which are named as for the go command, from a folder. They must be of the
-// module in which that folder is.
+// Read loads the packages that the go command's patterns match in a folder. They must belong to
+// that folder's module.
 func Read(folder string, patterns ...string) (*Source, error) {
-	mode := packages.NeedName | packages.NeedFiles | packages.NeedCompiledGoFiles | packages.NeedSyntax | packages.NeedTypes | packages.NeedTypesInfo |
-		packages.NeedImports | packages.NeedModule
+	mode := packages.NeedName | packages.NeedFiles | packages.NeedCompiledGoFiles | packages.NeedSyntax |
+		packages.NeedTypes | packages.NeedTypesInfo | packages.NeedImports | packages.NeedModule
 	loaded, err := packages.Load(&packages.Config{Mode: mode, Dir: folder}, patterns...)
 	if err != nil {
 		return nil, err
@@ -136,15 +134,15 @@ func (s *Source) read(p *packages.Package, tree *ast.File) error {
 	return nil
 }
 
-// isText tells whether the function only says something to people.
+// isText reports whether the function only formats text.
 func isText(d *ast.FuncDecl) bool {
 	return d.Recv != nil && (d.Name.Name == "Error" || d.Name.Name == "String")
 }
 
-// function makes the mistakes of one function.
+// function generates the mutants of one function.
 func (f *file) function(d *ast.FuncDecl) {
 	f.declaration = d
-	first, statements := len(f.Mistakes), len(f.Statements)
+	first, statements := len(f.Mutants), len(f.Statements)
 	var parents []ast.Node
 	ast.Inspect(d.Body, func(node ast.Node) bool {
 		if node == nil {
@@ -159,26 +157,26 @@ func (f *file) function(d *ast.FuncDecl) {
 			at := f.positions.Position(statement.Pos())
 			f.Statements = append(f.Statements, Statement{f.name, at.Line, at.Column, f.at(statement.Pos()), f.at(statement.End())})
 		}
-		for _, find := range kinds {
+		for _, find := range mutators {
 			find(f, node, parents)
 		}
 		parents = append(parents, node)
 		return true
 	})
-	made := f.Mistakes[first:]
-	slices.SortStableFunc(made, func(a, b Mistake) int { return cmp.Compare(a.Edits[0].Start, b.Edits[0].Start) })
+	made := f.Mutants[first:]
+	slices.SortStableFunc(made, func(a, b Mutant) int { return cmp.Compare(a.Edits[0].Start, b.Edits[0].Start) })
 	for i := range made {
 		m := &made[i]
 		m.Statement = statements + innermost(f.Statements[statements:], max(m.inside, m.Edits[0].Start))
 	}
 }
 
-// kinds make the mistakes at a node.
-var kinds = []func(f *file, node ast.Node, parents []ast.Node){
-	elements, statements, neighbours, results, conditions, comparisons, numbers, clocks,
+// mutators are the mutation operators. Each adds the mutants of one node.
+var mutators = []func(f *file, node ast.Node, parents []ast.Node){
+	elements, statements, swaps, results, conditions, comparisons, numbers, clocks,
 }
 
-// listOf is the list of statements that the node has.
+// listOf returns the statements directly inside a node.
 func listOf(node ast.Node) []ast.Stmt {
 	switch n := node.(type) {
 	case *ast.BlockStmt:
@@ -201,44 +199,44 @@ func innermost(statements []Statement, at int) (number int) {
 	return number
 }
 
-// file is a source file whose mistakes are made.
+// file is a source file being mutated.
 type file struct {
 	*Source
 	typing
 	name        string
 	text        string
 	positions   *token.File
-	declaration *ast.FuncDecl // the function that is read
+	declaration *ast.FuncDecl // the current function
 }
 
 func (f *file) at(position token.Pos) int { return f.positions.Offset(position) }
 
 func (f *file) of(node ast.Node) string { return f.text[f.at(node.Pos()):f.at(node.End())] }
 
-// replace is the edit that puts a text in the place of a node.
 func (f *file) replace(node ast.Node, text string) rewrite.Edit {
 	return rewrite.Edit{File: f.name, Start: f.at(node.Pos()), End: f.at(node.End()), Text: text}
 }
 
-// add takes a mistake in. What it is is said in a few words that begin with the kind.
+// add records a mutant, and gives it a unique name.
 func (f *file) add(kind string, what string, edits ...rewrite.Edit) {
 	name := fmt.Sprintf("%s %s: %s %s", path.Dir(f.name), functionName(f.declaration), kind, short(what))
-	for n, plain := 2, name; slices.ContainsFunc(f.Mistakes, func(m Mistake) bool { return m.Name == name }); n++ {
+	for n, plain := 2, name; slices.ContainsFunc(f.Mutants, func(m Mutant) bool { return m.Name == name }); n++ {
 		name = fmt.Sprintf("%s #%d", plain, n)
 	}
-	f.Mistakes = append(f.Mistakes, Mistake{
-		Mutation: rewrite.Mutation{Name: name, Edits: edits}, Kind: kind, File: f.name, Line: f.positions.Line(f.positions.Pos(edits[0].Start)),
+	f.Mutants = append(f.Mutants, Mutant{
+		Mutation: rewrite.Mutation{Name: name, Edits: edits}, Kind: kind,
+		File: f.name, Line: f.positions.Line(f.positions.Pos(edits[0].Start)),
 	})
 }
 
-// onlyWith says that the mistake that was added last matters only where the first of these runs.
-func (f *file) onlyWith(body []ast.Stmt) {
+// requireBody notes that the last mutant added matters only if the body runs.
+func (f *file) requireBody(body []ast.Stmt) {
 	if len(body) > 0 {
-		f.Mistakes[len(f.Mistakes)-1].inside = f.at(body[0].Pos())
+		f.Mutants[len(f.Mutants)-1].inside = f.at(body[0].Pos())
 	}
 }
 
-// functionName is its name, with the receiver's type if there is one.
+// functionName includes the receiver's type.
 func functionName(d *ast.FuncDecl) string {
 	if d.Recv == nil {
 		return d.Name.Name
@@ -260,14 +258,14 @@ func functionName(d *ast.FuncDecl) string {
 	}
 }
 
-// longest is how much of a piece of source is in a name.
-const longest = 80
+// maxExcerpt bounds the source text in a mutant's name, in runes.
+const maxExcerpt = 80
 
-// short is a piece of source on one line.
+// short abbreviates source text to one line.
 func short(text string) string {
 	text = strings.Join(strings.Fields(text), " ")
-	if runes := []rune(text); len(runes) > longest {
-		return string(runes[:longest]) + "…"
+	if runes := []rune(text); len(runes) > maxExcerpt {
+		return string(runes[:maxExcerpt]) + "…"
 	}
 	return text
 }

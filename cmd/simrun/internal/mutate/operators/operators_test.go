@@ -25,43 +25,47 @@ func sample(t *testing.T) *Source {
 	return source
 }
 
-// TestTheMistakesInASample compares them with a file, in which people can see what is made of what.
-func TestTheMistakesInASample(t *testing.T) {
+// The golden file shows what each operator does.
+func TestMutantsOfSample(t *testing.T) {
 	source := sample(t)
 	text, err := os.ReadFile("testdata/sample/sample.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var b strings.Builder
-	for _, m := range source.Mistakes {
+	for _, m := range source.Mutants {
 		_, name, _ := strings.Cut(m.Name, " ")
 		fmt.Fprintf(&b, "%s\n", name)
 		for _, edit := range m.Edits {
-			fmt.Fprintf(&b, "\t%d: %s\n\t => %s\n", m.Line, short(string(text[edit.Start:edit.End])), strings.Join(strings.Fields(edit.Text), " "))
+			fmt.Fprintf(&b, "\t%d: %s\n\t => %s\n", m.Line,
+				short(string(text[edit.Start:edit.End])), strings.Join(strings.Fields(edit.Text), " "))
 		}
 	}
 	golden.Compare(t, "testdata/sample.txt", b.String())
 }
 
-func TestWhatCannotBeBuiltIsForgottenAndTheRestIsBuilt(t *testing.T) {
+func TestBuildDropsMutantsThatDoNotCompile(t *testing.T) {
 	source := sample(t)
-	all := len(source.Mistakes)
-	target := rewrite.Target{Package: "./cmd/simrun/internal/mutate/operators/testdata/sample", Test: true, Output: filepath.Join(t.TempDir(), "tests.exe")}
+	all := len(source.Mutants)
+	target := rewrite.Target{
+		Package: "./cmd/simrun/internal/mutate/operators/testdata/sample", Test: true,
+		Output: filepath.Join(t.TempDir(), "tests.exe"),
+	}
 	if err := source.Build(t.Context(), target); err != nil {
 		t.Fatal(err)
 	}
-	// A loop that ends is needed before what follows it; few mistakes are like that.
-	if left := len(source.Mistakes); left == all || left < all*9/10 {
+	// A few mutants do not compile, such as those that remove the only exit of a loop.
+	if left := len(source.Mutants); left == all || left < all*9/10 {
 		t.Errorf("%d of %d can be built", left, all)
 	}
 }
 
-func TestEachMistakeLiesInItsStatement(t *testing.T) {
+func TestEachMutantLiesInItsStatement(t *testing.T) {
 	source := sample(t)
-	for _, m := range source.Mistakes {
+	for _, m := range source.Mutants {
 		s := source.Statements[m.Statement]
 		outside := m.Edits[0].Start < s.start || m.Edits[0].End > s.end
-		if m.inside > 0 { // it is around the statement
+		if m.inside > 0 { // the mutant encloses the statement
 			outside = m.inside != s.start || m.Edits[0].Start > s.start || m.Edits[0].End < s.end
 		}
 		if outside {
@@ -72,26 +76,26 @@ func TestEachMistakeLiesInItsStatement(t *testing.T) {
 
 func TestNamesAreUnique(t *testing.T) {
 	seen := map[string]bool{}
-	for _, m := range sample(t).Mistakes {
+	for _, m := range sample(t).Mutants {
 		if seen[m.Name] {
-			t.Errorf("two mistakes are named %s", m.Name)
+			t.Errorf("two mutants are named %s", m.Name)
 		}
 		seen[m.Name] = true
 	}
 }
 
-func TestEquivalentMistakesAreLeft(t *testing.T) {
+func TestEquivalentMutantsAreExcluded(t *testing.T) {
 	list, err := ParseEquivalents("# nobody\n# listens\nsample q.a: skip **()\nsample q.b: skip x\n\n# old\nsample q.c: gone\n")
 	if err != nil {
 		t.Fatal(err)
 	}
 	source := &Source{}
 	for _, name := range []string{"sample q.a: skip f()", "sample q.a: skip f(1)", "sample q.b: skip x", "sample q.b: skip xy"} {
-		source.Mistakes = append(source.Mistakes, Mistake{Mutation: rewrite.Mutation{Name: name}})
+		source.Mutants = append(source.Mutants, Mutant{Mutation: rewrite.Mutation{Name: name}})
 	}
-	left, stale := source.Leave(list)
+	left, stale := source.Exclude(list)
 	names := []string{}
-	for _, m := range source.Mistakes {
+	for _, m := range source.Mutants {
 		names = append(names, m.Name)
 	}
 	if left != 2 || !slices.Equal(names, []string{"sample q.a: skip f(1)", "sample q.b: skip xy"}) {
@@ -102,8 +106,10 @@ func TestEquivalentMistakesAreLeft(t *testing.T) {
 	}
 }
 
-func TestAnEquivalentMistakeNeedsAReason(t *testing.T) {
-	for text, want := range map[string]string{"name\n": "line 1: \"name\" has no reason", "# why\nname\n# why\n": "line 3: a reason stands before"} {
+func TestAnEquivalentMutantNeedsAReason(t *testing.T) {
+	for text, want := range map[string]string{
+		"name\n": "line 1: \"name\" has no reason", "# why\nname\n# why\n": "line 3: a reason stands before",
+	} {
 		if _, err := ParseEquivalents(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v; want %s", text, err, want)
 		}

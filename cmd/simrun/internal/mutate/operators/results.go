@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// results returns without an error where there is one, and without what should be called last.
+// results swallows returned errors, and skips calls in return statements.
 func results(f *file, node ast.Node, _ []ast.Node) {
 	s, ok := node.(*ast.ReturnStmt)
 	if !ok || len(s.Results) == 0 {
@@ -14,7 +14,7 @@ func results(f *file, node ast.Node, _ []ast.Node) {
 	}
 	last := s.Results[len(s.Results)-1]
 	if len(s.Results) == 1 {
-		f.notCalled(last)
+		f.skipCall(last)
 	}
 	if name, ok := last.(*ast.Ident); ok && name.Name == "nil" {
 		return

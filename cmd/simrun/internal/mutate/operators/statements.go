@@ -8,16 +8,14 @@ import (
 	"strings"
 )
 
-// wakeUps are the beginnings of the names of functions that tell others that there is something to
-// do.
+// wakeUps are name prefixes of functions that wake other tasks.
 var wakeUps = []string{"broadcast", "wake", "suspect", "signal", "notify"}
 
-// statements leaves out each statement. What it uses stays in use, since the compiler would
-// complain.
+// statements skips each statement. It stays in the source, so that its variables are still used.
 func statements(f *file, node ast.Node, parents []ast.Node) {
 	list := listOf(node)
-	if len(list) == 1 && isAlone(node, parents) {
-		return // without it, the whole condition is in vain
+	if len(list) == 1 && isSoleBranch(node, parents) {
+		return // the same as skipping the whole if statement
 	}
 	for i, statement := range list {
 		kind := "skip"
@@ -26,16 +24,16 @@ func statements(f *file, node ast.Node, parents []ast.Node) {
 			continue
 		case *ast.CaseClause, *ast.CommClause:
 			f.add(kind, f.of(s), f.replace(s, ""))
-			f.onlyWith(bodyOf(s))
+			f.requireBody(bodyOf(s))
 			continue
 		case *ast.AssignStmt:
 			if s.Tok == token.DEFINE {
-				f.uncalled(s)
+				f.skipDefiningCall(s)
 				continue
 			}
 		case *ast.ReturnStmt:
 			if i == len(list)-1 && (len(parents) == 0 || f.endsFunction(parents[len(parents)-1])) {
-				continue // there is no function without it
+				continue // the function would not compile
 			}
 		case *ast.DeferStmt:
 			kind = "no"
@@ -45,16 +43,16 @@ func statements(f *file, node ast.Node, parents []ast.Node) {
 			}
 		}
 		f.add(kind, f.of(statement), f.replace(statement, "if false { "+f.of(statement)+" }"))
-		f.onlyWith(bodyOf(statement))
+		f.requireBody(bodyOf(statement))
 	}
 	if conditional, ok := node.(*ast.IfStmt); ok {
 		if s, ok := conditional.Init.(*ast.AssignStmt); ok && s.Tok == token.DEFINE {
-			f.uncalled(s)
+			f.skipDefiningCall(s)
 		}
 	}
 }
 
-// bodyOf is what is left out with the statement, if it is one that may do nothing else.
+// bodyOf returns the body of a statement that has no effect unless its body runs.
 func bodyOf(statement ast.Stmt) []ast.Stmt {
 	switch s := statement.(type) {
 	case *ast.IfStmt:
@@ -69,8 +67,8 @@ func bodyOf(statement ast.Stmt) []ast.Stmt {
 	return nil
 }
 
-// isAlone tells whether the block is all that follows from a condition.
-func isAlone(block ast.Node, parents []ast.Node) bool {
+// isSoleBranch reports whether the block is the body of an if without an else.
+func isSoleBranch(block ast.Node, parents []ast.Node) bool {
 	if len(parents) == 0 {
 		return false
 	}
@@ -103,15 +101,15 @@ func isWakeUp(e ast.Expr) bool {
 	return false
 }
 
-// uncalled does not make the call whose results are given names: they are zero.
-func (f *file) uncalled(s *ast.AssignStmt) {
+// skipDefiningCall skips the call of a short variable declaration. Its results are zero.
+func (f *file) skipDefiningCall(s *ast.AssignStmt) {
 	if len(s.Rhs) == 1 {
-		f.notCalled(s.Rhs[0])
+		f.skipCall(s.Rhs[0])
 	}
 }
 
-// onlyMakes tells whether the call makes an error, and does nothing else.
-func (f *file) onlyMakes(call ast.Expr) bool {
+// isPureConstructor reports whether the call only builds an error or a string.
+func (f *file) isPureConstructor(call ast.Expr) bool {
 	function, ok := call.(*ast.CallExpr).Fun.(*ast.SelectorExpr)
 	if !ok {
 		return false
@@ -120,10 +118,10 @@ func (f *file) onlyMakes(call ast.Expr) bool {
 	return made != nil && made.Pkg() != nil && slices.Contains([]string{"errors", "fmt"}, made.Pkg().Path())
 }
 
-// notCalled puts zero values in the place of a call.
-func (f *file) notCalled(call ast.Expr) {
+// skipCall replaces a call with zero values.
+func (f *file) skipCall(call ast.Expr) {
 	returned, ok := f.called(call)
-	if !ok || len(returned) == 0 || f.onlyMakes(call) {
+	if !ok || len(returned) == 0 || f.isPureConstructor(call) {
 		return
 	}
 	if texts, ok := f.write(returned...); ok {
@@ -132,19 +130,18 @@ func (f *file) notCalled(call ast.Expr) {
 	}
 }
 
-// neighbours swaps statements that follow each other, if both do something that others can see, and
-// something can happen between them.
-func neighbours(f *file, node ast.Node, _ []ast.Node) {
+// swaps swaps adjacent statements that both have side effects, if one of them makes a call.
+func swaps(f *file, node ast.Node, _ []ast.Node) {
 	list := listOf(node)
 	for i := 1; i < len(list); i++ {
 		first, second := list[i-1], list[i]
-		if f.does(first) && f.does(second) && (f.calls(first) || f.calls(second)) {
+		if f.hasSideEffects(first) && f.hasSideEffects(second) && (f.calls(first) || f.calls(second)) {
 			f.add("swap", f.of(first)+" <> "+f.of(second), f.replace(first, f.of(second)), f.replace(second, f.of(first)))
 		}
 	}
 }
 
-func (f *file) does(statement ast.Stmt) bool {
+func (f *file) hasSideEffects(statement ast.Stmt) bool {
 	switch s := statement.(type) {
 	case *ast.ExprStmt, *ast.DeferStmt, *ast.GoStmt, *ast.SendStmt:
 		return true

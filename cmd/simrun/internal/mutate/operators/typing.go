@@ -8,15 +8,14 @@ import (
 	"strings"
 )
 
-// typing is what is known of the types in a file.
+// typing is the type information of a file.
 type typing struct {
 	types *types.Info
 	scope *types.Package
 	tree  *ast.File
 }
 
-// write writes types as this file can say them. It fails for those of packages that the file does
-// not import.
+// write spells types with the file's import names. It fails if the file lacks an import.
 func (t typing) write(all ...types.Type) (texts []string, ok bool) {
 	ok = true
 	qualifier := func(p *types.Package) string {
@@ -40,8 +39,7 @@ func (t typing) write(all ...types.Type) (texts []string, ok bool) {
 	return texts, ok
 }
 
-// called lists the types of what a call returns; ok tells whether it is the call of a function, and
-// neither a conversion nor built in.
+// called returns the result types of a function call. ok is false for conversions and builtins.
 func (t typing) called(e ast.Expr) (returned []types.Type, ok bool) {
 	call, isCall := e.(*ast.CallExpr)
 	if !isCall || t.types.Types[call.Fun].IsType() || t.types.Types[call.Fun].IsBuiltin() {
@@ -59,7 +57,7 @@ func (t typing) called(e ast.Expr) (returned []types.Type, ok bool) {
 	return returned, true
 }
 
-// calls tells whether functions are called in the node.
+// calls reports whether the node contains a function call.
 func (t typing) calls(node ast.Node) (found bool) {
 	ast.Inspect(node, func(n ast.Node) bool {
 		if e, ok := n.(ast.Expr); ok {
@@ -75,7 +73,7 @@ func isError(t types.Type) bool {
 	return t != nil && types.Identical(t, types.Universe.Lookup("error").Type())
 }
 
-// isField tells whether the type is that of a field of a document of MongoDB.
+// isField reports whether the type is bson.E.
 func isField(t types.Type) bool { return isOfBSON(t, "E") }
 
 func isOfBSON(t types.Type, names ...string) bool {
