@@ -23,10 +23,6 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
-	"go.mongodb.org/mongo-driver/v2/mongo/options"
-	"go.mongodb.org/mongo-driver/v2/mongo/readconcern"
-	"go.mongodb.org/mongo-driver/v2/mongo/readpref"
-	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/host"
@@ -80,16 +76,15 @@ func Init(ctx context.Context, database *mongo.Database, o Options) (*Guard, err
 // retryDelay is the wait before a blocked attempt tries again.
 const retryDelay = time.Second
 
-// rerunFor is how long an attempt reruns aborted transactions. The server labels one that took too
-// long as transient, although every rerun will end the same way.
-const rerunFor = time.Minute
-
 // Handler runs the handler in a transaction, unless its consumer group has committed the event
 // before. An error or a panic aborts the transaction. After a transient error, such as a write
-// conflict, the driver runs the handler again: return database errors, or wrap them with %w.
+// conflict, the handler runs again: return database errors, or wrap them with %w.
 //
 // While another transaction holds the event, or MongoDB is unreachable, the attempt waits and uses
-// up no retry. Handler panics with a *idempotency.ConfigurationError if an argument is nil.
+// up no retry. It reruns after write conflicts for five minutes, which outlasts the transaction of
+// a dead worker. The client's timeout bounds each command, not these waits.
+//
+// Handler panics with a *idempotency.ConfigurationError if an argument is nil.
 func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 	switch {
 	case g == nil:
@@ -107,74 +102,16 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 			{Key: "event", Value: event.ID},
 		}
 		for try := 1; ; try++ {
-			err := g.consume(ctx, id, func(ctx context.Context) error { return handler(ctx, event) })
+			err := g.consume(ctx, event.ID, id, func(ctx context.Context) error { return handler(ctx, event) })
 			if !errors.Is(err, errBlocked) {
 				return err
 			}
-			g.options.Host.Enter(func() { _ = g.options.Host.Sleep(ctx, retryDelay) })
-			if ctx.Err() != nil {
-				return context.Cause(ctx)
+			if err := g.sleep(ctx, retryDelay); err != nil {
+				return err
 			}
 			if try&(try-1) == 0 { // powers of two keep a long outage out of the log
 				g.options.OnError(fmt.Errorf("enginemongo: event %s is waiting: %w", event.ID, err))
 			}
 		}
 	}
-}
-
-// errBlocked replaces a transient error of the marker's write. Without the driver's label,
-// WithTransaction leaves the retry to Handler, which has no time limit.
-var errBlocked = errors.New("another transaction holds the event, or MongoDB is unavailable")
-
-func (g *Guard) consume(ctx context.Context, id bson.D, handle func(context.Context) error) error {
-	session, err := g.markers.Database().Client().StartSession()
-	if err != nil {
-		return fmt.Errorf("enginemongo: starting a session: %w", err)
-	}
-	defer session.EndSession(context.WithoutCancel(ctx)) // aborts after a panic
-	settings := options.Transaction().SetReadPreference(readpref.Primary()).
-		SetReadConcern(readconcern.Snapshot()).SetWriteConcern(writeconcern.Majority())
-	deadline, ran := g.monotonic()+rerunFor, false
-	_, err = session.WithTransaction(ctx, func(inside context.Context) (any, error) {
-		if ran && g.monotonic() >= deadline {
-			return nil, fmt.Errorf("enginemongo: no commit within %v: the handler exceeds "+
-				"transactionLifetimeLimitSeconds, keeps conflicting, or ignores a database error", rerunFor)
-		}
-		ran = true
-		first, err := g.mark(inside, id)
-		if err != nil || !first {
-			return nil, err
-		}
-		if err := handle(inside); err != nil {
-			return nil, err
-		}
-		if !session.TransactionRunning() { // the driver would report success, even after an abort
-			return nil, errors.New("enginemongo: the handler must not commit or abort the transaction")
-		}
-		return nil, nil
-	}, settings)
-	return err
-}
-
-func (g *Guard) monotonic() (now time.Duration) {
-	g.options.Host.Enter(func() { now = g.options.Host.Monotonic() })
-	return now
-}
-
-// mark writes the marker and reports whether it is new. A duplicate writes and commits too: the
-// marker that it finds may not have reached a majority, and a failover could still roll it back.
-func (g *Guard) mark(ctx context.Context, id bson.D) (first bool, err error) {
-	update := bson.A{bson.M{"$set": bson.D{
-		{Key: "deliveries", Value: bson.M{"$add": bson.A{bson.M{"$ifNull": bson.A{"$deliveries", 0}}, 1}}},
-		{Key: "expiresAt", Value: bson.M{"$add": bson.A{"$$NOW", g.options.Retention.Milliseconds()}}},
-	}}}
-	result, err := g.markers.UpdateByID(ctx, id, update, options.UpdateOne().SetUpsert(true))
-	if err == nil {
-		return result.UpsertedCount == 1, nil
-	}
-	labeled, ok := errors.AsType[mongo.LabeledError](err)
-	if ok && labeled.HasErrorLabel("TransientTransactionError") || mongo.IsTimeout(err) {
-		return false, fmt.Errorf("%w: %v", errBlocked, err)
-	}
-	return false, fmt.Errorf("enginemongo: writing the event's marker: %w", err)
 }

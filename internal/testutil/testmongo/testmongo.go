@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"testing"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
@@ -19,10 +20,11 @@ func Both(t *testing.T, test func(t *testing.T, uri string)) {
 	t.Run("real", func(t *testing.T) { test(t, localmongo.URI(t)) })
 }
 
-// Database returns an empty database, which is dropped when the test ends.
+// Database returns an empty database, which is dropped when the test ends. Its client has the
+// timeout that the engine's README recommends.
 func Database(t *testing.T, uri string) *mongo.Database {
 	t.Helper()
-	client, err := mongo.Connect(options.Client().ApplyURI(uri))
+	client, err := mongo.Connect(options.Client().SetTimeout(5 * time.Second).ApplyURI(uri))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,157 @@
+package enginemongo
+
+// The guard retries transactions itself. The driver's WithTransaction takes the client's timeout as
+// its budget for all retries, and a few seconds do not outlast a dead worker's transaction.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+	"go.mongodb.org/mongo-driver/v2/mongo/readconcern"
+	"go.mongodb.org/mongo-driver/v2/mongo/readpref"
+	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
+)
+
+const (
+	// conflictBudget is how long an attempt reruns after write conflicts. By default the server
+	// aborts a dead worker's transaction after 60 to 90 s. A handler can also conflict with itself.
+	conflictBudget = 5 * time.Minute
+	// abortBudget is how long it reruns after other transient errors in a row. The server labels a
+	// transaction that took too long as transient, although every rerun will end the same way.
+	abortBudget = time.Minute
+	// firstReport is when OnError first hears of reruns. The interval then doubles.
+	firstReport = 10 * time.Second
+
+	minBackoff = 5 * time.Millisecond
+	maxBackoff = 500 * time.Millisecond
+
+	codeWriteConflict = 112
+	labelTransient    = "TransientTransactionError"
+	labelUnknown      = "UnknownTransactionCommitResult"
+)
+
+// errBlocked replaces an error after which only the marker can tell whether the handler must run.
+// Handler retries it without a time limit.
+var errBlocked = errors.New("another transaction holds the event, or MongoDB is unavailable")
+
+// consume runs transactions until one commits, fails for good, or a budget is spent.
+func (g *Guard) consume(ctx context.Context, event string, marker bson.D, handle func(context.Context) error) error {
+	session, err := g.markers.Database().Client().StartSession()
+	if err != nil {
+		return fmt.Errorf("enginemongo: starting a session: %w", err)
+	}
+	defer session.EndSession(context.WithoutCancel(ctx)) // aborts after a panic
+	start := g.monotonic()
+	lastConflict, nextReport := start, firstReport
+	for try := 0; ; try++ {
+		err := g.transact(ctx, session, event, marker, handle)
+		if !hasLabel(err, labelTransient) {
+			return err
+		}
+		now := g.monotonic()
+		if server, ok := errors.AsType[mongo.ServerError](err); ok && server.HasErrorCode(codeWriteConflict) {
+			lastConflict = now
+		}
+		switch {
+		case now-lastConflict >= abortBudget:
+			return fmt.Errorf("enginemongo: no commit within %v: the handler exceeds "+
+				"transactionLifetimeLimitSeconds or ignores a database error: %w", abortBudget, err)
+		case now-start >= conflictBudget:
+			return fmt.Errorf("enginemongo: no commit within %v: the handler keeps conflicting: %w", conflictBudget, err)
+		case now-start >= nextReport:
+			nextReport *= 2
+			g.options.OnError(fmt.Errorf("enginemongo: event %s is waiting: %w", event, err))
+		}
+		if err := g.sleep(ctx, backoff(event, try)); err != nil {
+			return err
+		}
+	}
+}
+
+// transact runs one transaction.
+func (g *Guard) transact(ctx context.Context, session *mongo.Session, event string, marker bson.D,
+	handle func(context.Context) error) error {
+	err := session.StartTransaction(options.Transaction().SetReadPreference(readpref.Primary()).
+		SetReadConcern(readconcern.Snapshot()).SetWriteConcern(writeconcern.Majority()))
+	if err != nil {
+		return fmt.Errorf("enginemongo: starting a transaction: %w", err)
+	}
+	inside := mongo.NewSessionContext(ctx, session)
+	first, err := g.mark(inside, marker)
+	if err == nil && first {
+		err = handle(inside)
+	}
+	switch {
+	case err == nil && !session.TransactionRunning():
+		return errors.New("enginemongo: the handler must not commit or abort the transaction")
+	case err == nil && ctx.Err() == nil:
+		return g.commit(ctx, session, event)
+	case err == nil:
+		err = context.Cause(ctx)
+	}
+	_ = session.AbortTransaction(context.WithoutCancel(ctx)) // if it fails, the server aborts later
+	return err
+}
+
+// commit repeats a commit whose outcome is unknown. To start over at once would leave the
+// transaction open, and its documents locked, if the request was lost.
+func (g *Guard) commit(ctx context.Context, session *mongo.Session, event string) error {
+	deadline := g.monotonic() + abortBudget
+	for try := 0; ; try++ {
+		err := session.CommitTransaction(context.WithoutCancel(ctx))
+		if !hasLabel(err, labelUnknown) && !mongo.IsTimeout(err) {
+			return err
+		}
+		if g.monotonic() >= deadline {
+			return fmt.Errorf("%w: %v", errBlocked, err)
+		}
+		if err := g.sleep(ctx, backoff(event, try)); err != nil {
+			return err
+		}
+	}
+}
+
+// mark writes the marker and reports whether it is new. A duplicate writes and commits too: the
+// marker that it finds may not have reached a majority, and a failover could still roll it back.
+func (g *Guard) mark(ctx context.Context, id bson.D) (first bool, err error) {
+	update := bson.A{bson.M{"$set": bson.D{
+		{Key: "deliveries", Value: bson.M{"$add": bson.A{bson.M{"$ifNull": bson.A{"$deliveries", 0}}, 1}}},
+		{Key: "expiresAt", Value: bson.M{"$add": bson.A{"$$NOW", g.options.Retention.Milliseconds()}}},
+	}}}
+	result, err := g.markers.UpdateByID(ctx, id, update, options.UpdateOne().SetUpsert(true))
+	if err == nil {
+		return result.UpsertedCount == 1, nil
+	}
+	if hasLabel(err, labelTransient) || mongo.IsTimeout(err) {
+		return false, fmt.Errorf("%w: %v", errBlocked, err)
+	}
+	return false, fmt.Errorf("enginemongo: writing the event's marker: %w", err)
+}
+
+func hasLabel(err error, label string) bool {
+	labeled, ok := errors.AsType[mongo.LabeledError](err)
+	return ok && labeled.HasErrorLabel(label)
+}
+
+// backoff is exponential. Its jitter is a hash, which separates rivals and keeps simulated runs
+// deterministic.
+func backoff(event string, try int) time.Duration {
+	limit := min(minBackoff<<min(try, 10), maxBackoff)
+	return limit/2 + time.Duration(crc32.ChecksumIEEE(fmt.Append(nil, event, try)))%(limit/2)
+}
+
+func (g *Guard) sleep(ctx context.Context, duration time.Duration) error {
+	g.options.Host.Enter(func() { _ = g.options.Host.Sleep(ctx, duration) })
+	return context.Cause(ctx)
+}
+
+func (g *Guard) monotonic() (now time.Duration) {
+	g.options.Host.Enter(func() { now = g.options.Host.Monotonic() })
+	return now
+}
