@@ -8,6 +8,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
+	"github.com/fencepost-sim/fencepost/engine/internal/payload"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
@@ -20,6 +21,7 @@ type core struct {
 	host        host.Host
 	store       store.Store
 	collections collections
+	codec       payload.Codec
 	telemetry   telemetry
 	observer    observe.Observer // nil in production
 
@@ -71,7 +73,11 @@ func newCore(options Options) (*core, error) {
 	c.observer, _ = options.Host.(observe.Observer)
 	c.context, c.cancel = context.WithCancelCause(context.Background())
 	c.open, c.stop = context.WithCancelCause(c.context)
-	var err error
+	codec, err := store.CodecOf(options.Store)
+	if err != nil {
+		return nil, fmt.Errorf("fencepost: %w", err)
+	}
+	c.codec = payload.New(codec)
 	c.telemetry, err = newTelemetry(options.Meter, options.Tracer)
 	return c, err
 }

@@ -52,6 +52,7 @@
 // events, one for each publication:
 //
 //	data, headers, expiresAt
+//	encoding*        client or client-json-tags, if the publisher's client has a registry or options
 //	sequence         its stamp: a cluster time. Absent in legacy events (Pulse before 4.4)
 //	firstSequence*   its first stamp, if it was restamped
 //	unsettled*       discovery still has to check that the stamp became visible in time

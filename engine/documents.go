@@ -36,6 +36,8 @@ func decodeEvent(document bson.D) (event eventDocument) {
 			event.Topic, _ = field.Value.(string)
 		case "data":
 			event.Data = field.Value
+		case "encoding":
+			event.Encoding, _ = field.Value.(string)
 		case "headers":
 			event.Headers, _ = field.Value.(bson.D)
 		case "createdAt":

@@ -114,7 +114,7 @@ var ofEvents = bson.D{
 }
 
 // ofWholeEvents is what handlers get, as well.
-var ofWholeEvents = slices.Concat(ofEvents, bson.D{is("data", int32(1)), is("headers", int32(1))})
+var ofWholeEvents = slices.Concat(ofEvents, bson.D{is("data", int32(1)), is("encoding", int32(1)), is("headers", int32(1))})
 
 func fieldsOf(whole bool) bson.D {
 	if whole {

@@ -10,6 +10,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/payload"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
@@ -122,6 +123,9 @@ func (e *Engine) send(ctx context.Context, command store.Command) (store.Reply, 
 
 func (e *Engine) eventFields(topic string, data any, headers map[string]string) bson.D {
 	fields := bson.D{is("topic", topic), is("data", data), is("createdAt", bson.NewDateTimeFromTime(e.host.Now()))}
+	if encoding := e.codec.Encoding(); encoding != payload.Default {
+		fields = append(fields, is("encoding", string(encoding)))
+	}
 	if len(headers) > 0 {
 		var ordered bson.D
 		for _, key := range slices.Sorted(maps.Keys(headers)) {

@@ -37,12 +37,12 @@ func (t Topic[T]) PublishAll(ctx context.Context, e *Engine, messages []Message[
 	defer func() { endSpan(span, errorText(err)) }()
 	events := make([]newEvent, len(messages))
 	for i, message := range messages {
-		if events[i].data, err = t.encode(message.Data); err != nil {
+		headers := map[string]string{}
+		maps.Copy(headers, message.Headers)
+		maps.Copy(headers, traced) // as Publish does, also for an event that is passed on
+		if events[i], err = e.newEvent(t.name, message.Data, headers, message.Key); err != nil {
 			return nil, fmt.Errorf("%w (message %d of %d)", err, i+1, len(messages))
 		}
-		events[i].headers, events[i].key = map[string]string{}, message.Key
-		maps.Copy(events[i].headers, message.Headers)
-		maps.Copy(events[i].headers, traced) // as Publish does, also for an event that is passed on
 	}
 	e.host.Enter(func() { ids, err = e.publishAll(ctx, t.name, events) })
 	e.tellPublished(ctx, t.name, len(events), ids, err)
@@ -68,6 +68,7 @@ type newEvent struct {
 	data    bson.RawValue
 	headers map[string]string
 	key     string
+	size    int // of data, headers and topic, in bytes
 }
 
 // What one command carries at the most. A server takes messages of 48 MB.
@@ -94,7 +95,7 @@ func (e *Engine) publishAll(ctx context.Context, topic string, events []newEvent
 // together is how many of the events one command takes: at least the first.
 func together(events []newEvent) (count int) {
 	for size := 0; count < min(len(events), mostTogether); count++ {
-		if size += len(events[count].data.Value); count > 0 && size > mostBytesTogether {
+		if size += events[count].size; count > 0 && size > mostBytesTogether {
 			break
 		}
 	}

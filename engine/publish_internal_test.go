@@ -12,7 +12,7 @@ func TestACommandTakesNoMoreEventsThanAServer(t *testing.T) {
 	} {
 		events := make([]newEvent, len(c.sizes))
 		for i, size := range c.sizes {
-			events[i].data.Value = make([]byte, size)
+			events[i].size = size
 		}
 		if got := together(events); got != c.want {
 			t.Errorf("%d of %d events go together, want %d; the first are of %d bytes", got, len(events), c.want, c.sizes[:2])

@@ -5,15 +5,17 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
-	"go.mongodb.org/mongo-driver/v2/bson"
-
+	"github.com/fencepost-sim/fencepost/engine/internal/payload"
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
 )
 
-// Topic names a kind of event and the Go type of its data. Any type that BSON can hold will do.
+// Topic names a kind of event and the Go type of its data. Data is encoded like the documents of
+// the store's database, with its registry and BSON options. Publishing fails if BSON would drop a
+// value's content, as that of a big.Int without a codec.
 type Topic[T any] struct {
 	name string
 }
@@ -63,50 +65,58 @@ func (t Topic[T]) Publish(ctx context.Context, e *Engine, data T, options ...Pub
 	if err := checkTopic(t.name); err != nil {
 		return "", err
 	}
-	encoded, err := t.encode(data)
-	if err != nil {
-		return "", err
-	}
 	headers, key := map[string]string{}, ""
 	for _, option := range options {
 		maps.Copy(headers, option.Headers)
 		key = cmp.Or(option.Key, key)
 	}
 	ctx, span := e.publishSpan(ctx, t.name, headers)
+	defer func() { endSpan(span, errorText(err)) }()
+	event, err := e.newEvent(t.name, data, headers, key)
+	if err != nil {
+		return "", err
+	}
 	e.host.Enter(func() {
 		if key == "" {
-			id, err = e.publish(ctx, t.name, encoded, headers)
+			id, err = e.publish(ctx, t.name, event.data, headers)
 			return
 		}
 		var ids []string
-		if ids, err = e.publishAll(ctx, t.name, []newEvent{{encoded, headers, key}}); err == nil {
+		if ids, err = e.publishAll(ctx, t.name, []newEvent{event}); err == nil {
 			id = ids[0]
 		}
 	})
-	endSpan(span, errorText(err))
 	if e.observer != nil {
 		e.observer.Published(observe.Publication{Event: id, Topic: t.name, InTransaction: e.inTransaction(ctx)}, err)
 	}
 	return id, err
 }
 
-// largestData is 16 KiB less than the largest document (MongoDB manual, "MongoDB Limits and
-// Thresholds"): headers need room, and so do the marks that an event gets later. One that has none
-// would hold up its topic.
-const largestData = 16<<20 - 16<<10
+// MongoDB's documents have at most 16 MiB. An event needs room for the fields that discovery adds
+// later: one without it could not be restamped, and would block its topic.
+const (
+	maxDataSize  = 16<<20 - 16<<10
+	maxEventSize = 16<<20 - 8<<10 // of data, headers and topic together
+)
 
-func (t Topic[T]) encode(data T) (bson.RawValue, error) {
-	if any(data) == nil { // which the driver refuses
-		return bson.RawValue{Type: bson.TypeNull}, nil
-	}
-	kind, bytes, err := bson.MarshalValue(data)
+// newEvent encodes the data, and checks the size of the event.
+func (e *Engine) newEvent(topic string, data any, headers map[string]string, key string) (newEvent, error) {
+	encoded, err := e.codec.Encode(data)
 	if err != nil {
-		return bson.RawValue{}, fmt.Errorf("fencepost: topic %s: data cannot be stored as BSON: %w", t.name, err)
+		return newEvent{}, fmt.Errorf("fencepost: topic %s: data cannot be stored as BSON: %w", topic, err)
 	}
-	if len(bytes) > largestData {
-		return bson.RawValue{}, &ConfigurationError{"data", len(bytes), fmt.Sprintf("at most %d bytes of BSON; store more elsewhere, and publish where it is", largestData)}
+	event := newEvent{data: encoded, headers: headers, key: key, size: len(topic) + len(encoded.Value)}
+	for _, name := range slices.Sorted(maps.Keys(headers)) {
+		event.size += len(name) + len(headers[name]) + 7 // type, length and two terminators
 	}
-	return bson.RawValue{Type: kind, Value: bytes}, nil
+	const advice = "at most %d bytes of BSON; store large content elsewhere, and publish a reference"
+	switch {
+	case len(encoded.Value) > maxDataSize:
+		return event, &ConfigurationError{"data", len(encoded.Value), fmt.Sprintf(advice, maxDataSize)}
+	case event.size > maxEventSize:
+		return event, &ConfigurationError{"data, headers and topic", event.size, fmt.Sprintf(advice, maxEventSize)}
+	}
+	return event, nil
 }
 
 func errorText(err error) string {
@@ -136,7 +146,7 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 		return nil, err
 	}
 	deliver := func(ctx context.Context, stored eventDocument, attempt attemptDocument) error {
-		event, err := decode[T](e.options.ConsumerGroup, stored, attempt)
+		event, err := decode[T](e.codec, e.options.ConsumerGroup, stored, attempt)
 		if err != nil {
 			return err
 		}
@@ -166,7 +176,7 @@ func (e *Engine) handle(ctx context.Context, attempt observe.Attempt, handler fu
 // deliverFunc is a handler whose type parameter is hidden.
 type deliverFunc func(context.Context, eventDocument, attemptDocument) error
 
-func decode[T any](group string, stored eventDocument, attempt attemptDocument) (event Event[T], err error) {
+func decode[T any](codec payload.Codec, group string, stored eventDocument, attempt attemptDocument) (event Event[T], err error) {
 	event = Event[T]{
 		ID:            stored.ID,
 		Topic:         stored.Topic,
@@ -181,14 +191,7 @@ func decode[T any](group string, stored eventDocument, attempt attemptDocument) 
 			event.Headers[header.Key], _ = header.Value.(string)
 		}
 	}
-	if stored.Data == nil { // null or absent: a nil pointer, map or slice was published
-		return event, nil
-	}
-	kind, bytes, err := bson.MarshalValue(stored.Data)
-	if err == nil {
-		err = bson.RawValue{Type: kind, Value: bytes}.Unmarshal(&event.Data)
-	}
-	if err != nil {
+	if event.Data, err = payload.Decode[T](codec, stored.Data, payload.Encoding(stored.Encoding)); err != nil {
 		return event, fmt.Errorf("fencepost: topic %s: event %s does not fit %T: %w", stored.Topic, stored.ID, event.Data, err)
 	}
 	return event, nil

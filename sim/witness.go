@@ -25,6 +25,9 @@ type witness struct {
 // InTransaction implements store.Transactional.
 func (s *witness) InTransaction(ctx context.Context) bool { return inTransaction(ctx, s.Store) }
 
+// Codec implements store.WithCodec.
+func (s *witness) Codec() (store.Codec, error) { return store.CodecOf(s.Store) }
+
 func inTransaction(ctx context.Context, s store.Store) bool {
 	inner, can := s.(store.Transactional)
 	return can && inner.InTransaction(ctx)

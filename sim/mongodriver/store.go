@@ -84,6 +84,9 @@ type driverStore struct {
 // InTransaction implements store.Transactional.
 func (s *driverStore) InTransaction(ctx context.Context) bool { return s.inner.InTransaction(ctx) }
 
+// Codec implements store.WithCodec.
+func (s *driverStore) Codec() (store.Codec, error) { return s.inner.Codec() }
+
 func (s *driverStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
 	if s.connection.Check(); ctx.Err() != nil {
 		return store.Reply{}, context.Cause(ctx)

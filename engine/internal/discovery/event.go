@@ -37,6 +37,7 @@ type Event struct {
 	ID        string
 	Topic     string
 	Data      any
+	Encoding  string // of Data
 	Headers   bson.D
 	Whole     bool // Data and Headers were read
 	CreatedAt bson.DateTime

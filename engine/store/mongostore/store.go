@@ -44,18 +44,21 @@ import (
 // Store runs commands on one database. It is safe for concurrent use. It owns nothing: the client
 // belongs to the caller, who disconnects it.
 type Store struct {
+	original *mongo.Database // with the user's registry and BSON options
 	database *mongo.Database
 	pinned   *options.CollectionOptionsBuilder
 }
 
 var _ store.Transactional = (*Store)(nil)
 
-// New returns a Store on the database. It does not connect.
+// New returns a Store on the database. It does not connect. The data of events is encoded with the
+// database's registry and BSON options, like the documents of its collections.
 func New(database *mongo.Database) *Store {
 	majority := writeconcern.Majority()
 	journal := true
 	majority.Journal = &journal
 	return &Store{
+		original: database,
 		// Lists of collections have no read preference of their own.
 		database: database.Client().Database(database.Name(), options.Database().
 			SetReadPreference(readpref.Primary()).

@@ -14,13 +14,15 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 )
 
-// Collection reads from the primary and writes with w:majority, whatever the client's defaults.
+// Collection reads from the primary, writes with w:majority and encodes with the defaults of
+// package bson, whatever the client's settings.
 func Collection(database *mongo.Database, name string) (*mongo.Collection, error) {
 	if database == nil {
 		return nil, &idempotency.ConfigurationError{Field: "database", Allowed: "a *mongo.Database"}
 	}
 	return database.Collection(name, options.Collection().
-		SetWriteConcern(writeconcern.Majority()).SetReadPreference(readpref.Primary())), nil
+		SetWriteConcern(writeconcern.Majority()).SetReadPreference(readpref.Primary()).
+		SetRegistry(bson.NewRegistry()).SetBSONOptions(&options.BSONOptions{})), nil
 }
 
 // EnsureTTL creates the collection and its TTL index on expiresAt, unless they exist.

@@ -1,0 +1,103 @@
+package payload_test
+
+import (
+	"errors"
+	"math/big"
+	"net/netip"
+	"reflect"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/payload"
+	"github.com/fencepost-sim/fencepost/engine/store"
+)
+
+// cents has a marshaler, which BSON finds only through a pointer.
+type cents struct{ n int64 }
+
+func (c *cents) MarshalBSONValue() (byte, []byte, error) {
+	kind, value, err := bson.MarshalValue(c.n)
+	return byte(kind), value, err
+}
+
+type base struct{ ID string }
+
+func TestEncodeRefusesContentThatBSONWouldDrop(t *testing.T) {
+	type date time.Time
+	amount := big.NewInt(1999)
+	for want, data := range map[string]any{
+		"data would be lost: big.Int":   amount,
+		"data.From would be lost":       struct{ From netip.Addr }{netip.MustParseAddr("10.1.2.3")},
+		"data[1] would be lost":         []*big.Int{new(big.Int), amount},
+		"data[a] would be lost":         bson.M{"b": amount, "a": amount, "c": amount},
+		"data[0].Value would be lost":   bson.D{{Key: "amount", Value: amount}},
+		"data[0] would be lost":         [1]big.Int{*amount},
+		"data.Err would be lost":        struct{ Err error }{errors.New("declined")},
+		"data.Due would be lost":        struct{ Due date }{date(time.Unix(1, 0))},
+		"data.Price would be lost":      struct{ Price cents }{cents{5}},
+		"data.base would be lost: BSON": struct{ base }{base{"a"}},
+	} {
+		if _, err := payload.New(store.Codec{}).Encode(data); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%T: got %v, want %q", data, err, want)
+		}
+	}
+}
+
+func TestEncodeAcceptsWhatLosesNothing(t *testing.T) {
+	locked := &struct {
+		sync.Mutex
+		N int
+	}{N: 1}
+	locked.Lock()
+	for _, data := range []any{
+		nil, 1, []byte("a"), struct{}{}, (*big.Int)(nil), new(big.Int), locked,
+		time.Unix(1, 0), bson.NewDecimal128(1, 2), bson.NewObjectID(), bson.A{bson.M{"at": time.Unix(1, 0)}},
+		&struct{ Price cents }{cents{5}}, []cents{{5}}, struct{ base }{},
+		struct{ Public, private int }{1, 2},
+		struct {
+			Cache *big.Int `bson:"-"`
+		}{big.NewInt(1)},
+	} {
+		got, err := payload.New(store.Codec{}).Encode(data)
+		want, _ := bson.Marshal(bson.D{{Key: "data", Value: data}})
+		if err != nil || !got.Equal(bson.Raw(want).Lookup("data")) {
+			t.Errorf("%T: got %v, %v", data, got, err)
+		}
+	}
+}
+
+func TestConsumersDecodeAsThePublisherEncoded(t *testing.T) {
+	type user struct {
+		UserID string `json:"user_id"`
+	}
+	codecs := []payload.Codec{
+		payload.New(store.Codec{}),
+		payload.New(store.Codec{JSONTags: true}),
+		payload.New(store.Codec{Registry: bson.NewRegistry()}),
+		payload.New(store.Codec{Registry: bson.NewRegistry(), JSONTags: true}),
+	}
+	for i, publisher := range codecs {
+		stored, err := publisher.Encode(user{"u1"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for j, consumer := range codecs {
+			if got, err := payload.Decode[user](consumer, stored, publisher.Encoding()); got.UserID != "u1" || err != nil {
+				t.Errorf("from %d to %d: got %+v, %v", i, j, got, err)
+			}
+		}
+	}
+}
+
+func TestDecoderOptionsSpareEventsWithoutAnEncoding(t *testing.T) {
+	codec, stored := payload.New(store.Codec{Decoder: (*bson.Decoder).DefaultDocumentM}), bson.D{{Key: "a", Value: "b"}}
+	for encoding, want := range map[payload.Encoding]any{payload.Default: stored, payload.Client: bson.M{"a": "b"}} {
+		if got, err := payload.Decode[any](codec, stored, encoding); !reflect.DeepEqual(got, want) || err != nil {
+			t.Errorf("%q: got %#v, %v", encoding, got, err)
+		}
+	}
+}
