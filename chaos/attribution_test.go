@@ -11,7 +11,7 @@ import (
 
 // The worker's own release can fail inside the driver, where the proxy does not see it.
 func TestAReleaseAfterTheNextClaimIsNotTheWorkers(t *testing.T) {
-	r, l := newRecord(), &life{process: &process{index: 1}, number: 1}
+	r, l := newRecord(), &incarnation{process: &process{index: 1}, number: 1}
 	worker := 0
 	for _, token := range []string{"a", "b"} {
 		set := bson.D{{Key: "lockOwner", Value: "worker"}, {Key: "lockToken", Value: token}}
@@ -26,7 +26,7 @@ func TestAReleaseAfterTheNextClaimIsNotTheWorkers(t *testing.T) {
 func TestAnInterruptedReapIsTheAuthorOfALostAttempt(t *testing.T) {
 	r := newRecord()
 	body := retryable("findAndModify", "x.history", protocol.Reap, "session")
-	reap := r.ask(&life{process: &process{index: 1}}, []byte("status error: stopped renewing"), body)
+	reap := r.recordCall(&incarnation{process: &process{index: 1}}, []byte("status error: stopped renewing"), body)
 	r.applied(reap, bson.D{{Key: "code", Value: int32(11602)}, {Key: "operationTime", Value: bson.Timestamp{T: 6}}})
 	for i, want := range []struct {
 		id, message string
@@ -36,16 +36,16 @@ func TestAnInterruptedReapIsTheAuthorOfALostAttempt(t *testing.T) {
 		n.Namespace.Coll, n.Key.ID = "x.history", want.id
 		n.Update.Set = bson.D{{Key: "status", Value: "error"}, {Key: "error", Value: bson.D{{Key: "message", Value: want.message}}}}
 		r.documents["x.history "+want.id] = bson.D{{Key: "_id", Value: want.id}}
-		r.take(&n)
-		if by := r.authors().of(&r.changes[i]); by != want.author {
+		r.recordChange(&n)
+		if by := r.attribution().authorOf(&r.changes[i]); by != want.author {
 			t.Errorf("%q is attributed to %+v", want.message, by)
 		}
 	}
 }
 
-// I16 learns from that read which of the batch's leases its worker knows of.
+// I16 uses that read to determine which of the batch's leases the worker knows about.
 func TestTheReadAfterABatchBelongsToItsClaimer(t *testing.T) {
-	r, l := newRecord(), &life{process: &process{index: 1}, number: 1}
+	r, l := newRecord(), &incarnation{process: &process{index: 1}, number: 1}
 	task := func(command string) int {
 		var body bson.D
 		if err := bson.UnmarshalExtJSON([]byte(command), false, &body); err != nil {

@@ -15,58 +15,57 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/wire"
 )
 
-// call is a command on its way. A driver may send it twice: the server knows by the number of the
-// write that it is the same.
+// call is one command seen by a proxy. A driver's retry of a write is the same call: the server
+// deduplicates it by session and txnNumber.
 type call struct {
-	life       *life
-	task       int
-	point      string
-	collection string
-	writes     bool
-	questions  []*journal.Question
-	request    wire.Frame
-	asked      int            // place in the record at which it was first sent
-	answered   int            // place in the record behind its answer; 0 if none came
-	operation  bson.Timestamp // the database's time when it was done, or later
-	documents  int64
-	modified   string // the ID of the document that findAndModify returned
-	again      bool   // it was sent twice
-	heard      int    // place in the record of the answer that its process got; 0 if none came
-	returned   int    // place in the record of what the engine was told
-	spare      int    // the first of the places in the record that are kept for late
+	incarnation   *incarnation
+	task          int
+	point         string
+	collection    string
+	writes        bool
+	questions     []*journal.Question
+	request       wire.Frame
+	sentIndex     int            // record index of the first send
+	appliedEnd    int            // record index just after its Applied entry; 0 if none
+	operationTime bson.Timestamp // the reply's operationTime: at or after the write
+	documents     int64
+	modified      string // the ID of the document that findAndModify returned
+	resent        bool   // the driver retried it
+	answeredIndex int    // record index of the reply sent to the process; 0 if none
+	returnedIndex int    // record index of the result that the engine got
+	reservedIndex int    // first of the entries reserved for splitLateCall
 }
 
-// writing are the commands that change documents.
-var writing = []string{"insert", "update", "delete", "findAndModify", "bulkWrite"}
+var writeCommands = []string{"insert", "update", "delete", "findAndModify", "bulkWrite"}
 
-// matters tells whether a command is a step of an engine or changes documents. Change streams are
-// neither: they would keep a run waiting.
-func matters(body bson.D) bool {
+// isTracked reports whether a command is an engine step or a write. Change streams are not tracked:
+// they would keep a round from ending.
+func isTracked(body bson.D) bool {
 	name, point := body[0].Key, document.Text(body, "comment")
-	return slices.Contains(writing, name) || point != "" && point != string(protocol.StreamOpen) && name != "getMore"
+	return slices.Contains(writeCommands, name) || point != "" && point != string(protocol.StreamOpen) && name != "getMore"
 }
 
-// isStep tells an engine's commands from those with a comment of somebody else.
+// isStep reports whether the command's comment names an engine step.
 func isStep(body bson.D) bool {
 	point := document.Text(body, "comment")
 	return slices.ContainsFunc(protocol.Steps(), func(step protocol.Step) bool { return string(step.Point) == point })
 }
 
-// ask notes a command that somebody sends.
-func (r *record) ask(l *life, request wire.Frame, body bson.D) *call {
+// recordCall records a command that a process sends.
+func (r *record) recordCall(l *incarnation, request wire.Frame, body bson.D) *call {
 	command := commandOf(body)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	number := numberOf(body)
+	number := retryKey(body)
 	if earlier := r.sent[number]; earlier != nil {
-		earlier.again, earlier.spare = true, r.add(journal.Event{})
+		earlier.resent, earlier.reservedIndex = true, r.add(journal.Event{})
 		for range earlier.questions {
 			r.add(journal.Event{})
 		}
-		for _, place := range []*int{&earlier.heard, &earlier.returned} {
-			if *place > 0 { // it has not arrived, or the driver keeps it for itself
-				r.entries[*place].event = journal.Event{}
-				*place = 0
+		for _, index := range []*int{&earlier.answeredIndex, &earlier.returnedIndex} {
+			if *index > 0 { // the earlier reply was lost, or the driver did not pass it on
+				r.entries[*index].event = journal.Event{}
+				*index = 0
 			}
 		}
 		if earlier.point != "" {
@@ -75,8 +74,8 @@ func (r *record) ask(l *life, request wire.Frame, body bson.D) *call {
 		return earlier
 	}
 	c := &call{
-		life: l, asked: len(r.entries), task: r.taskOf(l, command), point: string(command.Point), collection: command.Collection,
-		writes: slices.Contains(writing, body[0].Key), questions: sim.QuestionsOf(command),
+		incarnation: l, sentIndex: len(r.entries), task: r.taskOf(l, command), point: string(command.Point), collection: command.Collection,
+		writes: slices.Contains(writeCommands, body[0].Key), questions: sim.QuestionsOf(command),
 	}
 	if c.request = request; c.writes {
 		r.calls = append(r.calls, c)
@@ -97,11 +96,11 @@ func (r *record) ask(l *life, request wire.Frame, body bson.D) *call {
 }
 
 func (c *call) event(kind journal.Kind, data journal.Data) journal.Event {
-	return journal.Event{Kind: kind, Process: c.life.index, Task: c.task, Data: data}
+	return journal.Event{Kind: kind, Process: c.incarnation.index, Task: c.task, Data: data}
 }
 
-// numberOf tells a write from all others, if its driver would send it again.
-func numberOf(body bson.D) string {
+// retryKey identifies a retryable write. It is empty for other commands.
+func retryKey(body bson.D) string {
 	session, _ := document.Get(body, "lsid").(bson.D)
 	id, _ := document.Get(session, "id").(bson.Binary)
 	number, numbered := document.Get(body, "txnNumber").(int64)
@@ -111,9 +110,9 @@ func numberOf(body bson.D) string {
 	return fmt.Sprintf("%x %d", id.Data, number)
 }
 
-// taskOf finds out to which task of the process a command belongs. The wire does not tell, but
-// workers name themselves and their tokens. The caller holds the lock.
-func (r *record) taskOf(l *life, command store.Command) int {
+// taskOf infers which task of the process sent a command, from the worker name and lease token in
+// it. The caller holds the lock.
+func (r *record) taskOf(l *incarnation, command store.Command) int {
 	if command.Point == protocol.OrderHandoff && len(command.Statements) == 2 {
 		command = command.Parts()[1] // the claim names the worker
 	}
@@ -123,20 +122,20 @@ func (r *record) taskOf(l *life, command store.Command) int {
 		set, _ := document.Get(command.Pipeline[0], "$set").(bson.D)
 		if owner = document.Text(set, "lockOwner"); owner != "" {
 			task := r.task(l, owner)
-			r.claimed(task, l.named(document.Text(set, "lockToken")), batch, command.Point)
+			r.claimed(task, l.scopedKey(document.Text(set, "lockToken")), batch, command.Point)
 			return task
 		}
 	}
-	task, known := r.tasks[l.named(token)]
+	task, known := r.tasks[l.scopedKey(token)]
 	if command.Point == protocol.EventRead {
-		task, known = r.tasks[readOf(l.named(token))]
+		task, known = r.tasks[batchReadKey(l.scopedKey(token))]
 	}
-	if token == "" || !known || batch || command.Point == protocol.AttemptHeartbeat { // which has a task of its own
+	if token == "" || !known || batch || command.Point == protocol.AttemptHeartbeat { // heartbeats run in their own task
 		return r.newTask(l)
 	}
 	if command.Point == protocol.AttemptRelease {
-		// Whoever gives it back once more is somebody else: the worker has gone on.
-		delete(r.tasks, l.named(token))
+		// Any further release comes from another task: the worker has moved on.
+		delete(r.tasks, l.scopedKey(token))
 	}
 	return task
 }
@@ -148,16 +147,16 @@ func (r *record) claimed(task int, token string, batch bool, point store.Point) 
 		delete(r.tasks, r.lastToken[task])
 	}
 	if batch {
-		r.tasks[readOf(token)] = task
+		r.tasks[batchReadKey(token)] = task
 	} else {
 		r.tasks[token], r.lastToken[task] = task, token
 	}
 }
 
-// readOf names the task that reads what a batch has claimed: the one that claimed it.
-func readOf(token string) string { return "read " + token }
+// batchReadKey maps the read after a batch claim to the claiming task.
+func batchReadKey(token string) string { return "read " + token }
 
-// commandOf understands what the engine's steps send.
+// commandOf parses an engine command from its wire form.
 func commandOf(body bson.D) store.Command {
 	name := body[0].Key
 	c := store.Command{Point: store.Point(document.Text(body, "comment")), Collection: document.Text(body, name)}
@@ -196,7 +195,7 @@ func stagesOf(update any) (pipeline []bson.D) {
 	return pipeline
 }
 
-// statementsOf are those of an update that has several.
+// statementsOf returns the statements of an update, or nil if it has only one.
 func statementsOf(body bson.D) (statements []store.Statement) {
 	all, _ := document.Get(body, "updates").(bson.A)
 	if len(all) < 2 {
@@ -223,64 +222,64 @@ func first(body bson.D, key string) bson.D {
 	return d
 }
 
-// applied notes what the database answered, before anybody hears of it.
+// applied records the server's reply before the process sees it.
 func (r *record) applied(c *call, reply bson.D) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	answer, problem := answerOf(c.point, reply)
 	if !c.writes || c.documents > 0 {
-		return // it was sent again, and the server knew
+		return // a retry that the server deduplicated
 	}
-	if c.returned > 0 && answer.Documents > 0 {
-		c = r.late(c)
+	if c.returnedIndex > 0 && answer.Documents > 0 {
+		c = r.splitLateCall(c)
 	}
-	place := r.add(c.event(journal.Applied, &journal.Reply{Point: c.point, Documents: answer.Documents, Error: problem}))
-	if isDeposed(reply) || document.Has(reply, "writeConcernError") {
+	index := r.add(c.event(journal.Applied, &journal.Reply{Point: c.point, Documents: answer.Documents, Error: problem}))
+	if isNotPrimary(reply) || document.Has(reply, "writeConcernError") {
 		return // The write may be rolled back, and applied again by the next primary.
 	}
-	c.answered = 1 + place
-	c.operation, _ = document.Get(reply, "operationTime").(bson.Timestamp)
+	c.appliedEnd = 1 + index
+	c.operationTime, _ = document.Get(reply, "operationTime").(bson.Timestamp)
 	c.documents, c.modified = answer.Documents, document.Text(answer.Document, "_id")
 }
 
-// late is the first sending of a command that the server runs after the second, which found nothing
-// to do and was answered. It is another command then, whose answer nobody gets. It is noted where
-// the second was sent: the change stream may have told of what it did already.
-func (r *record) late(c *call) *call {
-	again := *c
-	r.numbers++
-	again.task, again.heard, again.returned = r.numbers, 0, 0
-	r.calls = append(r.calls, &again)
-	r.entries[c.spare].event = again.event(journal.TaskStarted, &journal.Task{Name: "main"})
+// splitLateCall handles an original that the server ran after its retry had matched nothing and
+// been answered. The original becomes a separate, unanswered call. It is recorded at the retry's
+// position, because the change stream may already have shown its effect.
+func (r *record) splitLateCall(c *call) *call {
+	duplicate := *c
+	r.lastTask++
+	duplicate.task, duplicate.answeredIndex, duplicate.returnedIndex = r.lastTask, 0, 0
+	r.calls = append(r.calls, &duplicate)
+	r.entries[c.reservedIndex].event = duplicate.event(journal.TaskStarted, &journal.Task{Name: "main"})
 	for i, question := range c.questions {
-		r.entries[c.spare+1+i].event = again.event(journal.Called, question)
+		r.entries[c.reservedIndex+1+i].event = duplicate.event(journal.Called, question)
 	}
-	return &again
+	return &duplicate
 }
 
-// returned notes that the process gets the answer. Where it leaves open what happened, nothing is
-// noted: then it may have happened, now or later, or not.
+// returned records that the process gets the reply. An ambiguous error records no result: the write
+// may have happened, may happen later, or never.
 func (r *record) returned(c *call, reply bson.D) {
 	answer, problem := answerOf(c.point, reply)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if c.point != "" && (c.writes || c.questions != nil) {
-		c.heard = r.add(c.event(journal.Answered, &journal.Reply{Point: c.point, Error: problem}))
+		c.answeredIndex = r.add(c.event(journal.Answered, &journal.Reply{Point: c.point, Error: problem}))
 	}
 	if strings.HasPrefix(c.point, "subscription.") {
-		c.life.place = r.add(journal.Event{})
+		c.incarnation.subscribeIndex = r.add(journal.Event{})
 	}
-	if c.life.mute && problem == "" {
-		r.derive(c, reply)
+	if c.incarnation.opaque && problem == "" {
+		r.inferEvents(c, reply)
 	}
 	if c.questions != nil && (problem == "" || answer.Result == journal.Duplicate) {
-		c.returned = r.add(c.event(journal.Returned, answer))
+		c.returnedIndex = r.add(c.event(journal.Returned, answer))
 	}
 }
 
 const duplicateKey = 11000
 
-// answerOf is what a reply means to who asked.
+// answerOf converts a reply to the caller's result, or an error text.
 func answerOf(point string, reply bson.D) (answer *journal.Answer, problem string) {
 	answer = &journal.Answer{Point: point, Documents: document.Integer(document.Get(reply, "n"))}
 	failure := reply
@@ -298,7 +297,7 @@ func answerOf(point string, reply bson.D) (answer *journal.Answer, problem strin
 	if value, found := document.Get(reply, "value").(bson.D); found {
 		answer.Document, answer.Documents = value, 1
 	}
-	if cursor, is := document.Get(reply, "cursor").(bson.D); is {
+	if cursor, ok := document.Get(reply, "cursor").(bson.D); ok {
 		answer.Document = first(cursor, "firstBatch")
 	}
 	return answer, ""

@@ -17,16 +17,16 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// change is a document that has changed.
+// change is one document change from the change stream.
 type change struct {
-	seen  moment         // when the change stream told of it
-	time  bson.Timestamp // the database's
+	seen  moment         // when the change stream delivered it
+	time  bson.Timestamp // its clusterTime
 	kind  journal.Kind
 	write journal.Write
-	by    *call // nil if nobody who comes through a gate did it
-	// fields are those that an update has changed, held the tokens that were in them, and given
-	// those that are, or the ID of a new document.
-	fields, held, given []string
+	by    *call // nil unless it came through a proxy
+	// fields are the fields that an update changed; oldTokens and newTokens are the lease tokens in
+	// them before and after. For an insert, newTokens holds the document ID.
+	fields, oldTokens, newTokens []string
 }
 
 func (c *change) event() journal.Event {
@@ -38,41 +38,41 @@ func (c *change) event() journal.Event {
 	return c.by.event(c.kind, &write)
 }
 
-// feed is what the change stream has told so far about events and their deliveries.
+// feed is the state of events and deliveries according to the change stream.
 type feed struct {
-	documents map[string]bson.D // as they are now
+	documents map[string]bson.D // current versions
 	events    []published
-	settled   int // so many of the first events have ended in all groups
+	settled   int // length of the prefix of events that all groups have finished
 	groups    []group
 	ended     map[string]bool // by group and event
-	lease     time.Duration   // the longest that was taken
-	marks     chan struct{}   // has one item when a mark was seen
-	news      chan struct{}   // has one item when something has changed
+	lease     time.Duration   // the longest lease seen
+	marks     chan struct{}   // signalled when a mark arrives
+	changed   chan struct{}   // signalled on every change
 }
 
-// published is an event; place is how many documents had changed before.
+// published is an event, with its position among the round's changes.
 type published struct {
-	id, topic string
-	place     int
+	id, topic   string
+	changeIndex int
 }
 
 // group is a consumer group of a topic.
 type group struct {
 	name, topic string
 	latest      bool
-	place       int
+	changeIndex int
 }
 
 func newFeed() feed {
-	return feed{documents: map[string]bson.D{}, ended: map[string]bool{}, marks: make(chan struct{}, 1), news: make(chan struct{}, 1)}
+	return feed{documents: map[string]bson.D{}, ended: map[string]bool{}, marks: make(chan struct{}, 1), changed: make(chan struct{}, 1)}
 }
 
-// markCollection gets a document when a round is over: then the stream has told everything that
-// was before.
+// markCollection receives marker documents. Once the change stream delivers a marker, it has
+// delivered all earlier writes.
 const markCollection = "fencepost.mark"
 
-// ofEngines are the changes of an engine's collections, whatever their prefix.
-var ofEngines = mongo.Pipeline{{{Key: "$match", Value: bson.D{{Key: "ns.coll", Value: bson.D{
+// engineChanges matches the engine's collections under any prefix.
+var engineChanges = mongo.Pipeline{{{Key: "$match", Value: bson.D{{Key: "ns.coll", Value: bson.D{
 	{Key: "$regex", Value: `\.(events|subscriptions|deliveries|history|mark)$`},
 }}}}}}
 
@@ -91,7 +91,7 @@ type notification struct {
 	} `bson:"updateDescription"`
 }
 
-// follow takes in what the stream tells until the context is done.
+// follow records changes until ctx is done.
 func (r *record) follow(ctx context.Context, stream *mongo.ChangeStream) error {
 	for stream.Next(ctx) {
 		var n notification
@@ -99,7 +99,7 @@ func (r *record) follow(ctx context.Context, stream *mongo.ChangeStream) error {
 			return fmt.Errorf("chaos: decode a change: %w", err)
 		}
 		if n.Namespace.Coll != markCollection {
-			r.take(&n)
+			r.recordChange(&n)
 		} else if n.Operation == "insert" {
 			r.marks <- struct{}{}
 		}
@@ -110,20 +110,21 @@ func (r *record) follow(ctx context.Context, stream *mongo.ChangeStream) error {
 	return inconclusive(fmt.Errorf("the change stream ended: %w", cmp.Or(stream.Err(), io.EOF)))
 }
 
-func (r *record) take(n *notification) {
+func (r *record) recordChange(n *notification) {
 	key := fmt.Sprint(n.Key.ID)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := change{
-		seen: moment{len(r.entries), r.now()}, time: n.Time, kind: journal.Wrote, write: journal.Write{Collection: n.Namespace.Coll, Key: key},
+		seen: moment{len(r.entries), r.now()}, time: n.Time, kind: journal.Wrote,
+		write: journal.Write{Collection: n.Namespace.Coll, Key: key},
 	}
-	place := n.Namespace.Coll + " " + key
-	before, known := r.documents[place]
+	docKey := n.Namespace.Coll + " " + key
+	before, known := r.documents[docKey]
 	switch {
 	case n.Operation == "insert":
-		c.write.Document, c.given = n.Document, []string{key}
+		c.write.Document, c.newTokens = n.Document, []string{key}
 	case !known:
-		return // of an earlier round, or of a collection
+		return // a document of an earlier round, or a collection-level event
 	case n.Operation == "replace":
 		c.write.Document = n.Document
 	case n.Operation == "update":
@@ -131,50 +132,50 @@ func (r *record) take(n *notification) {
 		c.fields = n.Update.Unset
 		for _, field := range n.Update.Set {
 			c.fields = append(c.fields, field.Key)
-			if token, is := field.Value.(string); is && strings.HasSuffix(field.Key, "Token") {
-				c.given = append(c.given, token)
+			if token, ok := field.Value.(string); ok && strings.HasSuffix(field.Key, "Token") {
+				c.newTokens = append(c.newTokens, token)
 			}
 		}
 		for _, field := range c.fields {
 			if token := document.Text(before, field); strings.HasSuffix(field, "Token") && token != "" {
-				c.held = append(c.held, token)
+				c.oldTokens = append(c.oldTokens, token)
 			}
 		}
 	case n.Operation == "delete":
 		c.kind = journal.Expired // engines delete nothing
 	}
-	r.documents[place] = c.write.Document
+	r.documents[docKey] = c.write.Document
 	r.changes = append(r.changes, c)
-	r.learn(&c.write, !known)
+	r.trackProgress(&c.write, !known)
 	select {
-	case r.news <- struct{}{}:
+	case r.changed <- struct{}{}:
 	default:
 	}
 }
 
-// updated is a document after an update. Fields of embedded documents have dotted names; lists are
-// only ever replaced as a whole by engines.
+// updated applies an update description to a copy of d. Embedded fields have dotted names. Array
+// paths need no support: the engine replaces arrays whole.
 func updated(d, set bson.D, unset []string) bson.D {
 	for _, field := range set {
-		d = with(d, strings.Split(field.Key, "."), field.Value, false)
+		d = withPath(d, strings.Split(field.Key, "."), field.Value, false)
 	}
 	for _, name := range unset {
-		d = with(d, strings.Split(name, "."), nil, true)
+		d = withPath(d, strings.Split(name, "."), nil, true)
 	}
 	return d
 }
 
-func with(d bson.D, path []string, value any, gone bool) bson.D {
+func withPath(d bson.D, path []string, value any, remove bool) bson.D {
 	at := slices.IndexFunc(d, func(e bson.E) bool { return e.Key == path[0] })
 	if len(path) > 1 {
 		inner, _ := document.Get(d, path[0]).(bson.D)
-		value, gone = with(inner, path[1:], value, gone), false
+		value, remove = withPath(inner, path[1:], value, remove), false
 	}
-	d = slices.Clone(d) // others hold the old one
+	d = slices.Clone(d) // earlier changes share the old version
 	switch {
-	case gone && at >= 0:
+	case remove && at >= 0:
 		return slices.Delete(d, at, at+1)
-	case gone:
+	case remove:
 		return d
 	case at < 0:
 		return append(d, bson.E{Key: path[0], Value: value})
@@ -183,15 +184,17 @@ func with(d bson.D, path []string, value any, gone bool) bson.D {
 	return d
 }
 
-// learn looks at what a document means for what is still to be done. The caller holds the lock.
-func (r *record) learn(w *journal.Write, isNew bool) {
+// trackProgress updates the feed for a changed document. The caller holds the lock.
+func (r *record) trackProgress(w *journal.Write, isNew bool) {
 	d := w.Document
 	switch topic := document.Text(d, "topic"); {
 	case isNew && strings.HasSuffix(w.Collection, ".events"):
 		r.events = append(r.events, published{w.Key, topic, len(r.changes)})
 	case isNew && strings.HasSuffix(w.Collection, ".subscriptions"):
-		r.groups = append(r.groups, group{document.Text(d, "consumerGroup"), topic, document.Text(d, "offsetReset") == "latest", len(r.changes)})
-		r.settled = 0 // it may want all of them
+		r.groups = append(r.groups, group{
+			document.Text(d, "consumerGroup"), topic, document.Text(d, "offsetReset") == "latest", len(r.changes),
+		})
+		r.settled = 0 // the new group may need all earlier events
 	case strings.HasSuffix(w.Collection, ".history"):
 		from, _ := document.Get(d, "lockedAt").(bson.DateTime)
 		if until, locked := document.Get(d, "lockedUntil").(bson.DateTime); locked && !document.Has(d, "heartbeatAt") {
@@ -202,39 +205,40 @@ func (r *record) learn(w *journal.Write, isNew bool) {
 	}
 }
 
-// open counts the events that a group must still get, or to which nobody has subscribed yet.
-func (r *record) open() (count int) {
+// countUnsettled counts the events that some group has not finished, or whose topic has no
+// subscriber yet.
+func (r *record) countUnsettled() (count int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for r.settled < len(r.events) && !r.isOpen(r.events[r.settled]) {
+	for r.settled < len(r.events) && !r.isUnsettled(r.events[r.settled]) {
 		r.settled++
 	}
 	for _, e := range r.events[r.settled:] {
-		if r.isOpen(e) {
+		if r.isUnsettled(e) {
 			count++
 		}
 	}
 	return count
 }
 
-func (r *record) isOpen(e published) bool {
-	isOpen := true
+func (r *record) isUnsettled(e published) bool {
+	unsettled := true
 	for _, g := range r.groups {
 		if e.topic != g.topic {
 			continue
 		}
-		if isOpen = (!g.latest || e.place > g.place) && !r.ended[g.name+" "+e.id]; isOpen {
+		if unsettled = (!g.latest || e.changeIndex > g.changeIndex) && !r.ended[g.name+" "+e.id]; unsettled {
 			break
 		}
 	}
-	return isOpen
+	return unsettled
 }
 
-// forget drops what has ended. The caller holds the lock.
-func (r *record) forget() {
+// resetFeed drops everything but the subscriptions. The caller holds the lock.
+func (r *record) resetFeed() {
 	r.events, r.settled, r.ended = nil, 0, map[string]bool{}
 	for i := range r.groups {
-		r.groups[i].place = 0
+		r.groups[i].changeIndex = 0
 	}
-	maps.DeleteFunc(r.documents, func(place string, _ bson.D) bool { return !strings.Contains(place, ".subscriptions ") })
+	maps.DeleteFunc(r.documents, func(docKey string, _ bson.D) bool { return !strings.Contains(docKey, ".subscriptions ") })
 }

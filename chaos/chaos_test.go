@@ -27,7 +27,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestASeedDrawsTheSameFaultsAndAllOfThemCanBe(t *testing.T) {
+func TestRandomFaultsAreSeededValidAndCoverAllKinds(t *testing.T) {
 	of := func(seed uint64) (all []faults.Fault) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		for range 2000 {
@@ -38,25 +38,26 @@ func TestASeedDrawsTheSameFaultsAndAllOfThemCanBe(t *testing.T) {
 	}
 	first := of(7)
 	if !slices.Equal(first, of(7)) || slices.Equal(first, of(8)) {
-		t.Error("the seed does not decide what is drawn")
+		t.Error("the seed does not determine the faults")
 	}
-	struck := map[faults.Kind]bool{}
+	seen := map[faults.Kind]bool{}
 	for _, fault := range first {
-		struck[fault.Kind] = true
+		seen[fault.Kind] = true
 		if err := fault.Validate(); fault.Kind != Restart && err != nil {
 			t.Error(err)
 		}
 	}
-	if len(struck) != len(kinds) {
-		t.Errorf("drawn were %v; want all of %v", struck, kinds)
+	if len(seen) != len(supportedKinds) {
+		t.Errorf("got kinds %v; want all of %v", seen, supportedKinds)
 	}
 }
 
-func TestAGateLooksLikeAReplicaSetOfOneWithTheSettingsOfTheRealOne(t *testing.T) {
+func TestProxyURIKeepsClientOptions(t *testing.T) {
 	for uri, want := range map[string]string{
-		"mongodb://a:1,b:2/?replicaSet=other":                         "mongodb://gate:3/db?replicaSet=rs",
-		"mongodb://a:1/?directConnection=true&maxPoolSize=7":          "mongodb://gate:3/db?replicaSet=rs&maxPoolSize=7",
-		"mongodb://me:p%40ss@a:1/shop?tls=true&retryWrites=false":     "mongodb://me:p%40ss@gate:3/db?replicaSet=rs&authSource=shop&retryWrites=false",
+		"mongodb://a:1,b:2/?replicaSet=other":                "mongodb://gate:3/db?replicaSet=rs",
+		"mongodb://a:1/?directConnection=true&maxPoolSize=7": "mongodb://gate:3/db?replicaSet=rs&maxPoolSize=7",
+		"mongodb://me:p%40ss@a:1/shop?tls=true&retryWrites=false": "mongodb://me:p%40ss@gate:3/db?replicaSet=rs&" +
+			"authSource=shop&retryWrites=false",
 		"mongodb://me:x@a:1/shop?authSource=admin&tlsInsecure=true":   "mongodb://me:x@gate:3/db?replicaSet=rs&authSource=admin",
 		"mongodb://a:1/?readConcernLevel=majority&compressors=snappy": "mongodb://gate:3/db?replicaSet=rs&readConcernLevel=majority",
 	} {
@@ -69,7 +70,7 @@ func TestAGateLooksLikeAReplicaSetOfOneWithTheSettingsOfTheRealOne(t *testing.T)
 			t.Fatal(err)
 		}
 		d := &database{Database: client.Database("db"), uri: parsed, set: "rs"}
-		if got := d.through("gate:3"); got != want {
+		if got := d.proxyURI("gate:3"); got != want {
 			t.Errorf("%s: %s, want %s", uri, got, want)
 		}
 		if err := client.Disconnect(t.Context()); err != nil {
@@ -88,48 +89,50 @@ func TestAnUpdateChangesTheFieldsThatTheStreamNames(t *testing.T) {
 	}
 }
 
-// TestAWriteStandsBeforeWhatFollowsFromItWhenItsReplyIsLate: one process publishes, and its reply
-// hangs; another has found the event and made a delivery meanwhile.
-func TestAWriteStandsBeforeWhatFollowsFromItWhenItsReplyIsLate(t *testing.T) {
+// One process publishes and its reply is delayed. Meanwhile another finds the event and creates a
+// delivery.
+func TestWriteWithLateReplyPrecedesItsEffects(t *testing.T) {
 	r := newRecord()
-	process := func(index int) *life { return &life{process: &process{index: index}, number: 1} }
-	ask := func(l *life, point store.Point, collection, id string) *call {
-		body := bson.D{{Key: "insert", Value: collection}, {Key: "comment", Value: string(point)}, {Key: "documents", Value: bson.A{bson.D{{Key: "_id", Value: id}}}}}
-		return r.ask(l, []byte(id), body)
+	process := func(index int) *incarnation { return &incarnation{process: &process{index: index}, number: 1} }
+	send := func(l *incarnation, point store.Point, collection, id string) *call {
+		body := bson.D{
+			{Key: "insert", Value: collection}, {Key: "comment", Value: string(point)},
+			{Key: "documents", Value: bson.A{bson.D{{Key: "_id", Value: id}}}},
+		}
+		return r.recordCall(l, []byte(id), body)
 	}
 	reply := func(at uint32) bson.D {
 		return bson.D{{Key: "n", Value: int32(1)}, {Key: "operationTime", Value: bson.Timestamp{T: at}}}
 	}
-	event := ask(process(1), protocol.Publish, "x.events", "event")
-	delivery := ask(process(2), protocol.DeliveryCreate, "x.deliveries", "delivery")
+	event := send(process(1), protocol.Publish, "x.events", "event")
+	delivery := send(process(2), protocol.DeliveryCreate, "x.deliveries", "delivery")
 	r.applied(delivery, reply(2))
-	r.tell(journal.ProcessFrozen, 2, &journal.Pause{})
+	r.emit(journal.ProcessFrozen, 2, &journal.Pause{})
 	r.applied(event, reply(1))
-	for at, place := range []string{"x.events event", "x.deliveries delivery"} {
+	for at, docKey := range []string{"x.events event", "x.deliveries delivery"} {
 		n := notification{Operation: "insert", Time: bson.Timestamp{T: uint32(at + 1)}}
-		n.Namespace.Coll, _, _ = strings.Cut(place, " ")
-		_, n.Key.ID, _ = strings.Cut(place, " ")
+		n.Namespace.Coll, _, _ = strings.Cut(docKey, " ")
+		_, n.Key.ID, _ = strings.Cut(docKey, " ")
 		n.Document = bson.D{{Key: "_id", Value: n.Key.ID}}
-		r.take(&n)
+		r.recordChange(&n)
 	}
-	var told []string
+	var got []string
 	for _, e := range r.round.journal([]string{"publisher", "worker"}, journal.Start{}).Events {
 		switch data := e.Data.(type) {
 		case *journal.Write:
-			told = append(told, string(rune('0'+e.Process))+" "+data.Point)
+			got = append(got, string(rune('0'+e.Process))+" "+data.Point)
 		case *journal.Pause:
-			told = append(told, "later")
+			got = append(got, "later")
 		}
 	}
-	if want := []string{"1 event.publish", "2 delivery.create", "later"}; !slices.Equal(told, want) {
-		t.Errorf("the record says %q, want %q", told, want)
+	if want := []string{"1 event.publish", "2 delivery.create", "later"}; !slices.Equal(got, want) {
+		t.Errorf("the record says %q, want %q", got, want)
 	}
 }
 
-// TestOnlyTheFirstReleaseIsTheWorkersOwn: where nobody knows whether a claim will still arrive, it
-// is given back again and again, while its worker goes on.
+// A claim with an unknown outcome is released repeatedly while its worker moves on.
 func TestOnlyTheFirstReleaseIsTheWorkersOwn(t *testing.T) {
-	r, l := newRecord(), &life{process: &process{index: 1}, number: 1}
+	r, l := newRecord(), &incarnation{process: &process{index: 1}, number: 1}
 	claim := func(token string) int {
 		set := bson.D{{Key: "lockOwner", Value: "worker"}, {Key: "lockToken", Value: token}}
 		return r.taskOf(l, store.Command{Point: protocol.AttemptClaim, Pipeline: []bson.D{{{Key: "$set", Value: set}}}})
@@ -139,37 +142,38 @@ func TestOnlyTheFirstReleaseIsTheWorkersOwn(t *testing.T) {
 	}
 	worker := claim("a")
 	if first, again := release("a"), release("a"); first != worker || again == worker {
-		t.Errorf("the worker is task %d; the claim was given back by %d, and then by %d", worker, first, again)
+		t.Errorf("the worker is task %d; the claim was released by %d, and then by %d", worker, first, again)
 	}
 	if next := claim("b"); next != worker || release("b") != worker {
 		t.Errorf("the worker is task %d, and claims as %d", worker, next)
 	}
 }
 
-// TestTheDriverKeepsWhatItSendsAgainForItself: a write that finds no primary is sent again, and
-// succeeds. The engine has never heard of a failure.
-func TestTheDriverKeepsWhatItSendsAgainForItself(t *testing.T) {
-	r, l := newRecord(), &life{process: &process{index: 1}, number: 1}
+// A write that finds no primary succeeds on the driver's retry, so the engine sees no failure.
+func TestDriverRetryHidesTheFirstError(t *testing.T) {
+	r, l := newRecord(), &incarnation{process: &process{index: 1}, number: 1}
 	body := bson.D{
-		{Key: "findAndModify", Value: "x.deliveries"}, {Key: "comment", Value: string(protocol.DeliverySucceed)}, {Key: "txnNumber", Value: int64(1)},
+		{Key: "findAndModify", Value: "x.deliveries"}, {Key: "comment", Value: string(protocol.DeliverySucceed)},
+		{Key: "txnNumber", Value: int64(1)},
 	}
-	for _, reply := range []bson.D{{{Key: "code", Value: int32(10107)}, {Key: "errmsg", Value: "not primary"}}, {{Key: "n", Value: int32(1)}}} {
-		c := r.ask(l, []byte("request"), body)
+	for _, reply := range []bson.D{{{Key: "code", Value: int32(10107)}, {Key: "errmsg", Value: "not primary"}},
+		{{Key: "n", Value: int32(1)}}} {
+		c := r.recordCall(l, []byte("request"), body)
 		r.applied(c, reply)
 		r.returned(c, reply)
 	}
-	var heard []string
+	var got []string
 	for _, e := range r.entries {
 		if e.event.Kind == journal.Answered {
-			heard = append(heard, e.event.Data.(*journal.Reply).Error)
+			got = append(got, e.event.Data.(*journal.Reply).Error)
 		}
 	}
-	if !slices.Equal(heard, []string{""}) {
-		t.Errorf("the engine heard %q", heard)
+	if !slices.Equal(got, []string{""}) {
+		t.Errorf("the engine got errors %q", got)
 	}
 }
 
-// retryable is the first write of a session, which its driver may send again.
+// retryable builds the first retryable write of a session.
 func retryable(command, collection string, point store.Point, session string) bson.D {
 	return bson.D{
 		{Key: command, Value: collection}, {Key: "comment", Value: string(point)}, {Key: "txnNumber", Value: int64(1)},
@@ -177,24 +181,23 @@ func retryable(command, collection string, point store.Point, session string) bs
 	}
 }
 
-// TestALateFirstSendingIsACommandOfItsOwn: a reap hangs on its way, its driver sends it again and
-// is told that there is nothing to do, and then the first one finds something.
-func TestALateFirstSendingIsACommandOfItsOwn(t *testing.T) {
+// A reap is delayed, its retry matches nothing, and then the original runs and matches.
+func TestLateOriginalBecomesASeparateCall(t *testing.T) {
 	r := newRecord()
-	worker := &life{process: &process{index: 1}, number: 1}
+	worker := &incarnation{process: &process{index: 1}, number: 1}
 	body := retryable("findAndModify", "x.history", protocol.Reap, "session")
-	first, second := r.ask(worker, nil, body), r.ask(worker, nil, body)
+	first, second := r.recordCall(worker, nil, body), r.recordCall(worker, nil, body)
 	nothing := bson.D{{Key: "value", Value: nil}}
 	r.applied(second, nothing)
 	r.returned(second, nothing)
-	told := len(r.entries) // by the change stream, that the first has done something
+	streamedAt := len(r.entries) // from here on, the change stream may have shown the original's write
 	r.applied(first, bson.D{{Key: "value", Value: bson.D{{Key: "_id", Value: "attempt"}}}})
 	called, returned := map[int]int{}, map[int]int{}
 	for i, entry := range r.entries {
 		switch entry.event.Kind {
 		case journal.Called:
-			if called[entry.event.Task]++; i >= told {
-				t.Error("it was asked after it was done")
+			if called[entry.event.Task]++; i >= streamedAt {
+				t.Error("the call is recorded after its effect")
 			}
 		case journal.Returned:
 			returned[entry.event.Task]++
@@ -205,19 +208,18 @@ func TestALateFirstSendingIsACommandOfItsOwn(t *testing.T) {
 	}
 }
 
-// TestAnAnswerThatDidNotArriveIsTakenBack: a claim finds nothing, its connection breaks, and when
-// its driver sends it again it finds something.
-func TestAnAnswerThatDidNotArriveIsTakenBack(t *testing.T) {
+// A claim matches nothing, its connection breaks, and the driver's retry matches.
+func TestRetryErasesTheUndeliveredReply(t *testing.T) {
 	r := newRecord()
-	worker := &life{process: &process{index: 1}, number: 1}
+	worker := &incarnation{process: &process{index: 1}, number: 1}
 	body := retryable("findAndModify", "x.history", protocol.AttemptClaim, "session")
 	for _, value := range []any{nil, bson.D{{Key: "_id", Value: "attempt"}}} {
-		c, reply := r.ask(worker, nil, body), bson.D{{Key: "value", Value: value}}
+		c, reply := r.recordCall(worker, nil, body), bson.D{{Key: "value", Value: value}}
 		r.applied(c, reply)
 		r.returned(c, reply)
 	}
 	var answers []*journal.Answer
-	sent := 0 // both sendings are in the record: after an error, the second says that somebody has heard of it
+	sent := 0 // both sends are recorded: after an error, the second shows that the driver saw it
 	for _, entry := range r.entries {
 		if answer, is := entry.event.Data.(*journal.Answer); is {
 			answers = append(answers, answer)
@@ -231,24 +233,27 @@ func TestAnAnswerThatDidNotArriveIsTakenBack(t *testing.T) {
 	}
 }
 
-func TestARoundSaysNothingAboutTheDeliveriesOfAnEarlierOne(t *testing.T) {
+func TestRoundOmitsDeliveriesOfEarlierRounds(t *testing.T) {
 	r := newRecord()
-	worker := &life{process: &process{index: 1}, number: 1}
+	worker := &incarnation{process: &process{index: 1}, number: 1}
 	for _, id := range []string{"old", "new"} {
 		if id == "new" {
 			n := notification{Operation: "insert", Document: bson.D{{Key: "_id", Value: id}}}
 			n.Namespace.Coll, n.Key.ID = "x.deliveries", id
-			r.take(&n)
+			r.recordChange(&n)
 		}
-		ends := bson.D{{Key: "findAndModify", Value: "x.deliveries"}, {Key: "comment", Value: string(protocol.DeliverySucceed)}, {Key: "query", Value: bson.D{{Key: "_id", Value: id}}}}
-		r.returned(r.ask(worker, nil, ends), bson.D{{Key: "value", Value: nil}})
+		ends := bson.D{
+			{Key: "findAndModify", Value: "x.deliveries"}, {Key: "comment", Value: string(protocol.DeliverySucceed)},
+			{Key: "query", Value: bson.D{{Key: "_id", Value: id}}},
+		}
+		r.returned(r.recordCall(worker, nil, ends), bson.D{{Key: "value", Value: nil}})
 	}
 	questions, answers := 0, 0
 	for _, e := range r.round.journal([]string{"worker"}, journal.Start{}).Events {
 		switch data := e.Data.(type) {
 		case *journal.Question:
 			if questions++; data.Key != "new" {
-				t.Errorf("it tells of %s", data.Key)
+				t.Errorf("the journal mentions %s", data.Key)
 			}
 		case *journal.Answer:
 			answers++
@@ -259,51 +264,51 @@ func TestARoundSaysNothingAboutTheDeliveriesOfAnEarlierOne(t *testing.T) {
 	}
 }
 
-func TestACommandThatWasOnItsWayWhenTheProcessClosedCameBefore(t *testing.T) {
+func TestInFlightCommandPrecedesProcessClose(t *testing.T) {
 	r := newRecord()
-	l := &life{process: &process{index: 1}, number: 1}
-	r.hear(l, journal.Event{Kind: journal.ProcessClosed, Process: 1, Data: &journal.Problem{}})
-	r.ask(l, nil, bson.D{{Key: "findAndModify", Value: "x.events"}, {Key: "comment", Value: string(protocol.Publish)}})
+	l := &incarnation{process: &process{index: 1}, number: 1}
+	r.recordReport(l, journal.Event{Kind: journal.ProcessClosed, Process: 1, Data: &journal.Problem{}})
+	r.recordCall(l, nil, bson.D{{Key: "findAndModify", Value: "x.events"}, {Key: "comment", Value: string(protocol.Publish)}})
 	events := r.round.journal([]string{"publisher"}, journal.Start{}).Events
 	if last := events[len(events)-2]; last.Kind != journal.ProcessClosed || len(events) != 5 {
 		t.Errorf("%d events, the last is %+v", len(events), last)
 	}
 }
 
-// TestALeaseIsStillItsHoldersInTheNextRound although another process has written the document last.
-func TestALeaseIsStillItsHoldersInTheNextRound(t *testing.T) {
+// This holds even if another process wrote the document last.
+func TestLeaseKeepsItsHolderAcrossRounds(t *testing.T) {
 	r := newRecord()
 	for i, set := range []bson.D{{{Key: "orderedLockToken", Value: "mine"}}, {{Key: "cursor", Value: 9}}} {
 		body := bson.D{{Key: "findAndModify", Value: "x.subscriptions"}, {Key: "comment", Value: "a step"}}
-		by := r.ask(&life{process: &process{index: i + 1}, number: 1}, []byte(set[0].Key), body)
+		by := r.recordCall(&incarnation{process: &process{index: i + 1}, number: 1}, []byte(set[0].Key), body)
 		at := bson.Timestamp{T: uint32(i + 1)}
 		r.applied(by, bson.D{{Key: "value", Value: bson.D{{Key: "_id", Value: "s"}}}, {Key: "operationTime", Value: at}})
 		n := notification{Operation: "insert", Time: at, Document: append(bson.D{{Key: "_id", Value: "s"}}, set...)}
 		if n.Namespace.Coll, n.Key.ID = "x.subscriptions", "s"; i > 0 {
 			n.Operation, n.Update.Set = "update", set
 		}
-		r.take(&n)
+		r.recordChange(&n)
 	}
 	for range 2 { // rounds
-		r.turn(nil)
+		r.nextRound(nil)
 		if len(r.changes) != 2 || document.Has(r.changes[0].write.Document, "orderedLockToken") {
 			t.Fatalf("the subscription: %+v", r.changes)
 		}
-		if taken := r.changes[1]; taken.by.life.index != 1 || len(taken.write.Document) != 3 {
+		if taken := r.changes[1]; taken.by.incarnation.index != 1 || len(taken.write.Document) != 3 {
 			t.Errorf("the lease: %+v", taken)
 		}
 	}
 }
 
-// TestTheWriterIsToldFromThoseWhoChangedNothing: a server answers what changes nothing with the
-// time of the last write, which is another's.
-func TestTheWriterIsToldFromThoseWhoChangedNothing(t *testing.T) {
+// A no-op write returns the operationTime of the previous write, which is another command's.
+func TestNoOpWriteIsNotTheAuthor(t *testing.T) {
 	r := newRecord()
-	ask := func(index int, point store.Point, text string) *call {
+	send := func(index int, point store.Point, text string) *call {
 		body := bson.D{{Key: "findAndModify", Value: "x.subscriptions"}, {Key: "comment", Value: string(point)}}
-		return r.ask(&life{process: &process{index: index}, number: 1}, []byte(text), body)
+		return r.recordCall(&incarnation{process: &process{index: index}, number: 1}, []byte(text), body)
 	}
-	idle, holder := ask(1, protocol.CursorSettle, "cursor discoveryLockToken"), ask(2, protocol.CursorAdvance, "cursor discoveryLockToken mine")
+	idle, holder := send(1, protocol.CursorSettle, "cursor discoveryLockToken"),
+		send(2, protocol.CursorAdvance, "cursor discoveryLockToken mine")
 	changed := bson.D{{Key: "value", Value: bson.D{{Key: "_id", Value: "s"}}}, {Key: "operationTime", Value: bson.Timestamp{T: 7}}}
 	r.applied(idle, changed)
 	r.applied(holder, changed)
@@ -311,26 +316,25 @@ func TestTheWriterIsToldFromThoseWhoChangedNothing(t *testing.T) {
 	n := notification{Operation: "update", Time: bson.Timestamp{T: 7}}
 	n.Namespace.Coll, n.Key.ID = "x.subscriptions", "s"
 	n.Update.Set, n.Update.Unset = bson.D{{Key: "cursor", Value: 9}}, []string{"discoveryLockToken"}
-	r.take(&n)
-	taker := ask(3, protocol.DiscoveryLease, "discoveryLockToken next")
+	r.recordChange(&n)
+	taker := send(3, protocol.DiscoveryLease, "discoveryLockToken next")
 	r.applied(taker, changed)
 	n.Update.Set, n.Update.Unset = bson.D{{Key: "discoveryLockToken", Value: "next"}}, nil
-	r.take(&n)
+	r.recordChange(&n)
 	for i, writer := range []*call{holder, taker} {
-		if by := r.authors().of(&r.changes[i]); by != writer {
-			t.Errorf("the writer %d is taken for %+v", i, by)
+		if by := r.attribution().authorOf(&r.changes[i]); by != writer {
+			t.Errorf("the write %d is attributed to %+v", i, by)
 		}
 	}
 }
 
-// TestWhoWasSentTwiceIsNotTakenForTheWriter: the answer to the second sending has the time of the
-// last write, which can be another's.
-func TestWhoWasSentTwiceIsNotTakenForTheWriter(t *testing.T) {
+// The reply to a retry has the time of the latest write, which may be another command's.
+func TestRetriedCommandIsNotAttributedByTime(t *testing.T) {
 	r := newRecord()
 	changed := bson.D{{Key: "value", Value: bson.D{{Key: "_id", Value: "s"}}}, {Key: "operationTime", Value: bson.Timestamp{T: 7}}}
 	send := func(index int) *call {
 		body := retryable("findAndModify", "x.subscriptions", protocol.CursorAdvance, fmt.Sprint(index))
-		return r.ask(&life{process: &process{index: index}, number: 1}, []byte("cursor"), body)
+		return r.recordCall(&incarnation{process: &process{index: index}, number: 1}, []byte("cursor"), body)
 	}
 	send(1)
 	again, writer := send(1), send(2)
@@ -340,21 +344,21 @@ func TestWhoWasSentTwiceIsNotTakenForTheWriter(t *testing.T) {
 	n.Namespace.Coll, n.Key.ID = "x.subscriptions", "s"
 	n.Update.Set = bson.D{{Key: "cursor", Value: 9}}
 	r.documents["x.subscriptions s"] = bson.D{{Key: "_id", Value: "s"}}
-	r.take(&n)
-	if by := r.authors().of(&r.changes[0]); by != writer {
-		t.Errorf("the writer is taken for %+v", by)
+	r.recordChange(&n)
+	if by := r.attribution().authorOf(&r.changes[0]); by != writer {
+		t.Errorf("the write is attributed to %+v", by)
 	}
 }
 
-// TestWhoTakesALeaseNamesItsToken: after a failover all drivers send their commands again.
-func TestWhoTakesALeaseNamesItsToken(t *testing.T) {
+// After a failover, all drivers retry their commands.
+func TestLeaseAcquisitionIsAttributedByToken(t *testing.T) {
 	r := newRecord()
 	var taker *call
 	for index, token := range []string{"hers", "mine"} {
 		body := retryable("findAndModify", "x.subscriptions", protocol.OrderLease, token)
-		l := &life{process: &process{index: index + 1}, number: 1}
+		l := &incarnation{process: &process{index: index + 1}, number: 1}
 		for range 2 {
-			taker = r.ask(l, []byte("s orderedLockToken "+token), body)
+			taker = r.recordCall(l, []byte("s orderedLockToken "+token), body)
 		}
 		r.applied(taker, bson.D{{Key: "value", Value: nil}, {Key: "operationTime", Value: bson.Timestamp{T: 7}}})
 	}
@@ -362,9 +366,9 @@ func TestWhoTakesALeaseNamesItsToken(t *testing.T) {
 	n.Namespace.Coll, n.Key.ID = "x.subscriptions", "s"
 	n.Update.Set = bson.D{{Key: "orderedLockToken", Value: "mine"}}
 	r.documents["x.subscriptions s"] = bson.D{{Key: "_id", Value: "s"}}
-	r.take(&n)
-	if by := r.authors().of(&r.changes[0]); by != taker {
-		t.Errorf("the lease is taken for that of %+v", by)
+	r.recordChange(&n)
+	if by := r.attribution().authorOf(&r.changes[0]); by != taker {
+		t.Errorf("the lease is attributed to %+v", by)
 	}
 }
 
@@ -374,40 +378,40 @@ func TestARenewalIsAttributedToTheCommandWithItsToken(t *testing.T) {
 	var renewal *call
 	for index, token := range []string{"hers", "mine"} {
 		body := retryable("findAndModify", "x.subscriptions", protocol.OrderHeartbeat, token)
-		renewal = r.ask(&life{process: &process{index: index + 1}}, []byte("s orderedLockedUntil "+token), body)
+		renewal = r.recordCall(&incarnation{process: &process{index: index + 1}}, []byte("s orderedLockedUntil "+token), body)
 		r.applied(renewal, bson.D{{Key: "code", Value: int32(11602)}, {Key: "operationTime", Value: bson.Timestamp{T: 6}}})
 	}
 	n := notification{Operation: "update", Time: bson.Timestamp{T: 7}}
 	n.Namespace.Coll, n.Key.ID = "x.subscriptions", "s"
 	n.Update.Set = bson.D{{Key: "orderedLockedUntil", Value: bson.DateTime(9)}}
 	r.documents["x.subscriptions s"] = bson.D{{Key: "orderedLockToken", Value: "mine"}}
-	r.take(&n)
+	r.recordChange(&n)
 	events := r.round.journal([]string{"other", "holder"}, journal.Start{}).Events
 	if last := events[len(events)-2]; last.Kind != journal.Wrote || last.Task != renewal.task {
 		t.Errorf("the journal ends with %+v, want a write by task %d", last, renewal.task)
 	}
 }
 
-// TestWhoGivesAClaimBackNamesItsToken, which the document does not have afterwards.
-func TestWhoGivesAClaimBackNamesItsToken(t *testing.T) {
+// The document no longer has the token after the release.
+func TestReleaseIsAttributedByOldToken(t *testing.T) {
 	r := newRecord()
 	body := retryable("update", "x.history", protocol.AttemptRelease, "session")
-	worker := &life{process: &process{index: 1}, number: 1}
-	r.ask(worker, []byte("lockToken mine"), body)
-	again := r.ask(worker, []byte("lockToken mine"), body)
+	worker := &incarnation{process: &process{index: 1}, number: 1}
+	r.recordCall(worker, []byte("lockToken mine"), body)
+	again := r.recordCall(worker, []byte("lockToken mine"), body)
 	r.applied(again, bson.D{{Key: "n", Value: int32(1)}, {Key: "operationTime", Value: bson.Timestamp{T: 7}}})
 	n := notification{Operation: "update", Time: bson.Timestamp{T: 7}}
 	n.Namespace.Coll, n.Key.ID = "x.history", "attempt"
 	n.Update.Unset = []string{"lockToken"}
 	r.documents["x.history attempt"] = bson.D{{Key: "_id", Value: "attempt"}, {Key: "lockToken", Value: "mine"}}
-	r.take(&n)
-	if by := r.authors().of(&r.changes[0]); by != again {
-		t.Errorf("the writer is taken for %+v", by)
+	r.recordChange(&n)
+	if by := r.attribution().authorOf(&r.changes[0]); by != again {
+		t.Errorf("the write is attributed to %+v", by)
 	}
 }
 
-// TestDeliveriesThatEndTogetherAreAskedForOneByOne: the answer is about all of them.
-func TestDeliveriesThatEndTogetherAreAskedForOneByOne(t *testing.T) {
+// A single result covers the whole batch.
+func TestBatchCompletionRecordsOneCallPerDelivery(t *testing.T) {
 	r := newRecord()
 	var updates bson.A
 	for _, id := range []string{"old", "new"} {
@@ -415,46 +419,55 @@ func TestDeliveriesThatEndTogetherAreAskedForOneByOne(t *testing.T) {
 	}
 	n := notification{Operation: "insert", Document: bson.D{{Key: "_id", Value: "new"}}}
 	n.Namespace.Coll, n.Key.ID = "x.deliveries", "new"
-	r.take(&n)
-	ends := bson.D{{Key: "update", Value: "x.deliveries"}, {Key: "comment", Value: string(protocol.DeliverySucceed)}, {Key: "updates", Value: updates}}
-	r.returned(r.ask(&life{process: &process{index: 1}, number: 1}, nil, ends), bson.D{{Key: "n", Value: int32(2)}})
-	var told []string
+	r.recordChange(&n)
+	ends := bson.D{
+		{Key: "update", Value: "x.deliveries"}, {Key: "comment", Value: string(protocol.DeliverySucceed)},
+		{Key: "updates", Value: updates},
+	}
+	r.returned(r.recordCall(&incarnation{process: &process{index: 1}, number: 1}, nil, ends), bson.D{{Key: "n", Value: int32(2)}})
+	var got []string
 	for _, e := range r.round.journal([]string{"worker"}, journal.Start{}).Events {
 		switch data := e.Data.(type) {
 		case *journal.Question:
-			told = append(told, data.Key)
+			got = append(got, data.Key)
 		case *journal.Answer:
-			told = append(told, fmt.Sprint(data.Documents))
+			got = append(got, fmt.Sprint(data.Documents))
 		}
 	}
-	if want := []string{"new", "2"}; !slices.Equal(told, want) {
-		t.Errorf("the record says %q, want %q", told, want)
+	if want := []string{"new", "2"}; !slices.Equal(got, want) {
+		t.Errorf("the record says %q, want %q", got, want)
 	}
 }
 
-func TestTimesBecomeShorterAndDefaultsOfTheEngineAreKept(t *testing.T) {
-	w := hasten(scenarios.Workload{Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: 45 * time.Second}}}}.In(scenarios.DefaultVariant))
+func TestSpeedUpScalesTimesAndEngineDefaults(t *testing.T) {
+	w := speedUp(scenarios.Workload{
+		Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: 45 * time.Second}}},
+	}.In(scenarios.DefaultVariant))
 	if w.LockTimeout != 2*time.Second || w.PollInterval != 200*time.Millisecond || w.Topics[0].Do.Time != 3*time.Second {
 		t.Errorf("%+v", w)
 	}
 }
 
-func TestCommandsAreUnderstoodAsTheEngineMeansThem(t *testing.T) {
+func TestCommandOfParsesAnUpdate(t *testing.T) {
 	update := bson.D{{Key: "update", Value: "x.history"}, {Key: "comment", Value: "attempt.release"}, {Key: "updates", Value: bson.A{
-		bson.D{{Key: "q", Value: bson.D{{Key: "lockToken", Value: "t"}}}, {Key: "u", Value: bson.A{bson.D{{Key: "$set", Value: bson.D{{Key: "a", Value: 1}}}}}}},
+		bson.D{
+			{Key: "q", Value: bson.D{{Key: "lockToken", Value: "t"}}},
+			{Key: "u", Value: bson.A{bson.D{{Key: "$set", Value: bson.D{{Key: "a", Value: 1}}}}}},
+		},
 	}}}
 	c := commandOf(update)
-	if c.Point != protocol.AttemptRelease || c.Collection != "x.history" || document.Text(c.Filter, "lockToken") != "t" || len(c.Pipeline) != 1 {
+	if c.Point != protocol.AttemptRelease || c.Collection != "x.history" ||
+		document.Text(c.Filter, "lockToken") != "t" || len(c.Pipeline) != 1 {
 		t.Errorf("%+v", c)
 	}
 }
 
-func TestWhoHoldsMoreAndMoreIsSeenAndWhoWarmsUpIsNot(t *testing.T) {
+func TestGrownDetectsLeaksButNotWarmUp(t *testing.T) {
 	var steady, leaking []Vitals
 	for i := range 30 {
 		memory := 40 + i%7
 		if i == 0 {
-			memory = 15 // it has only begun
+			memory = 15 // still warming up
 		}
 		steady = append(steady, Vitals{memory, 20 + i%3, 100 + i%20})
 		leaking = append(leaking, Vitals{memory, 20 + 2*i, 100 + i%20})
@@ -467,17 +480,29 @@ func TestWhoHoldsMoreAndMoreIsSeenAndWhoWarmsUpIsNot(t *testing.T) {
 	}
 }
 
-func TestEachEventOfAPublicationIsKnown(t *testing.T) {
+func TestPublishedIDsListsEveryEvent(t *testing.T) {
 	filter := func(id any) bson.D { return bson.D{{Key: "q", Value: bson.D{{Key: "_id", Value: id}}}} }
 	for name, c := range map[string]struct {
 		body bson.D
 		want []string
 	}{
-		"one":      {bson.D{{Key: "findAndModify", Value: "events"}, {Key: "query", Value: bson.D{{Key: "_id", Value: "a"}}}}, []string{"a"}},
-		"together": {bson.D{{Key: "update", Value: "events"}, {Key: "updates", Value: bson.A{filter("a"), filter("b")}}}, []string{"a", "b"}},
-		"verified": {bson.D{{Key: "update", Value: "events"}, {Key: "updates", Value: bson.A{filter(bson.D{{Key: "$in", Value: bson.A{"a", "b"}}})}}}, []string{"a", "b"}},
+		"one": {
+			bson.D{
+				{Key: "findAndModify", Value: "events"}, {Key: "query", Value: bson.D{{Key: "_id", Value: "a"}}},
+			}, []string{"a"},
+		},
+		"together": {
+			bson.D{{Key: "update", Value: "events"}, {Key: "updates", Value: bson.A{filter("a"), filter("b")}}},
+			[]string{"a", "b"},
+		},
+		"verified": {
+			bson.D{
+				{Key: "update", Value: "events"},
+				{Key: "updates", Value: bson.A{filter(bson.D{{Key: "$in", Value: bson.A{"a", "b"}}})}},
+			}, []string{"a", "b"},
+		},
 	} {
-		if got := stored(c.body); !slices.Equal(got, c.want) {
+		if got := publishedIDs(c.body); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}

@@ -22,12 +22,12 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/text/redact"
 )
 
-// database is the MongoDB of a run, as chaos itself reaches it: not through a gate.
+// database is the run's direct connection to MongoDB, bypassing the proxies.
 type database struct {
 	*mongo.Database
 	uri *connstring.ConnString
 	tls *tls.Config
-	set string // its name; empty behind mongos
+	set string // replica set name; empty behind mongos
 }
 
 // ErrDatabase is wrapped by errors about a MongoDB that cannot serve a run.
@@ -41,9 +41,8 @@ func inconclusive(cause error) error {
 	return fmt.Errorf("%w: %w: %w", ErrInconclusive, ErrDatabase, cause)
 }
 
-// patience is how long a database may take to answer. It covers an election with
-// MongoDB's default timeouts.
-const patience = 30 * time.Second
+// databaseTimeout covers an election with MongoDB's default timeouts.
+const databaseTimeout = 30 * time.Second
 
 // connect connects to a replica set, or to the routers of a sharded cluster.
 func connect(ctx context.Context, uri, name string) (*database, error) {
@@ -55,7 +54,7 @@ func connect(ctx context.Context, uri, name string) (*database, error) {
 		}
 		return nil, fmt.Errorf("%w: the connection string: %w", ErrDatabase, err)
 	}
-	settings := options.Client().SetServerSelectionTimeout(patience).ApplyURI(uri).
+	settings := options.Client().SetServerSelectionTimeout(databaseTimeout).ApplyURI(uri).
 		SetWriteConcern(writeconcern.Majority())
 	client, err := mongo.Connect(settings)
 	if err != nil {
@@ -73,8 +72,8 @@ func connect(ctx context.Context, uri, name string) (*database, error) {
 	return d, nil
 }
 
-// refuseUsed refuses a database with what an earlier run has left: nobody would know what of that
-// is still to be done.
+// refuseUsed rejects a database that holds an earlier run's documents, whose pending work is
+// unknown.
 func (d *database) refuseUsed(ctx context.Context) error {
 	used, err := d.ListCollectionNames(ctx, bson.D{{Key: "name", Value: bson.D{{Key: "$regex", Value: `\.(events|subscriptions)$`}}}})
 	if hasCode(err, codeUnauthorized) {
@@ -87,7 +86,8 @@ func (d *database) refuseUsed(ctx context.Context) error {
 	for _, name := range used {
 		switch err := d.Collection(name).FindOne(ctx, bson.D{}).Err(); {
 		case err == nil:
-			return fmt.Errorf("%w: %s already has documents in %s; a run needs an unused database, so drop it first", ErrDatabase, d.Name(), name)
+			return fmt.Errorf("%w: %s already has documents in %s; a run needs an unused database, so drop it first",
+				ErrDatabase, d.Name(), name)
 		case !errors.Is(err, mongo.ErrNoDocuments):
 			return fmt.Errorf("%w: %w", ErrDatabase, err)
 		}
@@ -138,12 +138,11 @@ func (d *database) dialAddress(ctx context.Context, address string) (net.Conn, e
 	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 }
 
-// notForGates are the options of a connection string that are about the way to the real servers.
-var notForGates = []string{"tls", "ssl", "srv", "replicaset", "directconnection", "loadbalanced", "compressors", "zlib"}
+// serverOnlyOptions are prefixes of connection string options that do not apply to a proxy.
+var serverOnlyOptions = []string{"tls", "ssl", "srv", "replicaset", "directconnection", "loadbalanced", "compressors", "zlib"}
 
-// through is the connection string by which a process reaches the database through its gate: as if
-// the gate were a replica set of one.
-func (d *database) through(gate string) string {
+// proxyURI returns the connection string for a proxy, which poses as a single-member replica set.
+func (d *database) proxyURI(proxy string) string {
 	_, rest, _ := strings.Cut(d.uri.Original, "://")
 	rest, query, _ := strings.Cut(rest, "?")
 	credentials := ""
@@ -158,16 +157,16 @@ func (d *database) through(gate string) string {
 		settings = append(settings, "authSource="+d.uri.AuthSource) // the default is the database
 	}
 	for setting := range strings.SplitSeq(query, "&") {
-		if !isForServers(setting) {
+		if !isServerOnlyOption(setting) {
 			settings = append(settings, setting)
 		}
 	}
-	return "mongodb://" + credentials + gate + "/" + d.Name() + "?" + strings.Join(settings, "&")
+	return "mongodb://" + credentials + proxy + "/" + d.Name() + "?" + strings.Join(settings, "&")
 }
 
-func isForServers(setting string) bool {
+func isServerOnlyOption(setting string) bool {
 	setting = strings.ToLower(setting)
-	for _, prefix := range append(notForGates, "authsource") {
+	for _, prefix := range append(serverOnlyOptions, "authsource") {
 		if setting == "" || strings.HasPrefix(setting, prefix) {
 			return true
 		}
@@ -175,7 +174,7 @@ func isForServers(setting string) bool {
 	return false
 }
 
-// drop removes the database. The role readWrite may only drop collections, which is as good.
+// drop removes the database, or all its collections if the user only has the role readWrite.
 func (d *database) drop(ctx context.Context) error {
 	if err := d.awaitPrimary(ctx); err != nil {
 		return err
@@ -197,21 +196,22 @@ func hasCode(err error, codes ...int64) bool {
 	return ok && slices.Contains(codes, int64(refused.Code))
 }
 
-// ahead is by how much the database's clock differs from ours, as far as it can be told.
-func (d *database) ahead(ctx context.Context) (time.Duration, error) {
-	asked := time.Now()
+// clockSkew returns how far the database's clock is ahead of ours, or 0 if that is within the
+// measurement error.
+func (d *database) clockSkew(ctx context.Context) (time.Duration, error) {
+	sent := time.Now()
 	hello, err := d.hello(ctx)
 	if err != nil {
 		return 0, err
 	}
-	answered := time.Now()
-	theirs, _ := document.Get(hello, "localTime").(bson.DateTime)
-	between := asked.Add(answered.Sub(asked) / 2)
-	if ahead := theirs.Time().Sub(between); ahead.Abs() > answered.Sub(asked)+exact {
-		return ahead.Truncate(time.Millisecond), nil
+	received := time.Now()
+	serverTime, _ := document.Get(hello, "localTime").(bson.DateTime)
+	midpoint := sent.Add(received.Sub(sent) / 2)
+	if skew := serverTime.Time().Sub(midpoint); skew.Abs() > received.Sub(sent)+clockTolerance {
+		return skew.Truncate(time.Millisecond), nil
 	}
 	return 0, nil
 }
 
-// exact is how much two readings of one clock may differ.
-const exact = 5 * time.Millisecond
+// clockTolerance is how much two readings of the same clock may differ.
+const clockTolerance = 5 * time.Millisecond

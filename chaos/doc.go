@@ -1,13 +1,13 @@
-// Package chaos does to real processes what the simulator does to simulated ones: it kills them
-// with SIGKILL and stops them with SIGSTOP at named steps of the protocol, cuts and delays their
-// messages, and lets the primary step down. Then the same properties judge what came of it.
+// Package chaos injects the simulator's faults into real processes: SIGKILL and SIGSTOP at named
+// protocol steps, lost and delayed messages, and primary step-downs. The same invariants then check
+// the run. It is the harness's own; users want [simtest], or the command simrun chaos.
 //
-// Nothing of this is inside the processes. Each reaches its database through a gate, a proxy of its
-// own that speaks the wire protocol. Every command of the engine names its step in MongoDB's
-// "comment" field, so the gate knows when a process is where a fault is to strike. It works for any
-// program that uses the engine, and costs nothing in production.
+// The processes need no instrumentation. Each reaches MongoDB through its own wire protocol proxy.
+// Every engine command names its step in the "comment" field, so the proxy knows when a process
+// reaches an injection point. This works for any program that uses the engine, and costs nothing in
+// production.
 //
-// The record of a run is a journal like that of a simulated one. It is put together from what the
-// gates saw, what the processes report about their handlers, and the database's change stream,
-// which tells every document in the order in which it changed.
+// A run produces a journal like that of a simulation. It merges what the proxies saw, what the
+// processes report about their handlers, and the database's change stream, which gives the order of
+// all writes.
 package chaos

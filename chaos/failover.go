@@ -32,9 +32,9 @@ func hitsPrimary(kind faults.Kind) bool {
 	return kind == faults.Failover || kind == killPrimary || kind == pausePrimary
 }
 
-// failOver takes the primary away in the background. To the invariants that is a failover, whatever
-// the cause, and it lasts until the replica set has in fact recovered.
-func (l *life) failOver(recorded *journal.Fault) {
+// failOver takes the primary down in the background. The invariants see a failover, whatever the
+// cause, that lasts until the replica set has recovered.
+func (l *incarnation) failOver(recorded *journal.Fault) {
 	r, fault := l.run, recorded.Fault
 	inject := r.database.stepDown
 	switch fault.Kind {
@@ -46,18 +46,18 @@ func (l *life) failOver(recorded *journal.Fault) {
 	if fault.Kind != faults.Failover {
 		recorded = &journal.Fault{Fault: fault}
 		recorded.Kind = faults.Failover
-		r.record.tell(journal.FaultStruck, l.index, recorded)
+		r.record.emit(journal.FaultStruck, l.index, recorded)
 	}
 	began := time.Now()
-	r.underway.Add(1)
+	r.activeFaults.Add(1)
 	r.failovers.Add(1)
 	r.tasks.Go(func() {
-		defer r.underway.Add(-1)
+		defer r.activeFaults.Add(-1)
 		defer r.failovers.Add(-1)
 		r.outage.Lock()
 		defer r.outage.Unlock()
 		if err := inject(r.context, fault.Span); err != nil {
-			r.complain(inconclusive(fmt.Errorf("inject %s: %w", fault.Kind, err)))
+			r.fail(inconclusive(fmt.Errorf("inject %s: %w", fault.Kind, err)))
 		}
 		r.record.mu.Lock()
 		defer r.record.mu.Unlock()
@@ -74,7 +74,7 @@ func (d *database) stepDown(ctx context.Context, span time.Duration) error {
 		{Key: "force", Value: true},
 	}).Err()
 	// A primary may hang up as it steps down, or may have just lost an election anyway.
-	if err != nil && !mongo.IsNetworkError(err) && !hasCode(err, deposed...) {
+	if err != nil && !mongo.IsNetworkError(err) && !hasCode(err, notPrimaryCodes...) {
 		return err
 	}
 	return d.awaitPrimary(ctx)
@@ -84,7 +84,7 @@ func (d *database) stepDown(ctx context.Context, span time.Duration) error {
 func (d *database) awaitPrimary(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, settleTime)
 	defer cancel()
-	for ; ctx.Err() == nil; sleep(ctx, 10*look) {
+	for ; ctx.Err() == nil; sleep(ctx, 10*pollInterval) {
 		if hello, err := d.hello(ctx); err == nil && isWritable(hello) {
 			return nil
 		}

@@ -18,68 +18,67 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// process is one that is started again whenever it ends, as a supervisor would do, until it is told
-// to end for good.
+// process is a supervised program: it restarts whenever it exits, until it is stopped permanently.
 type process struct {
-	run    *run
-	index  int // in the journal, from 1
-	name   string
-	launch func(l *life) *exec.Cmd
-	mute   bool // it tells nothing of what it does
-	spared bool // no fault ends it
-	said   tail // by all its lives
+	run         *run
+	index       int // in the journal, from 1
+	name        string
+	launch      func(l *incarnation) *exec.Cmd
+	opaque      bool // it sends no reports
+	neverKilled bool // exempt from crashes and restarts
+	stderr      tail // of all incarnations
 
-	mu       sync.Mutex // guards the rest, and what its lives hold
-	cutUntil time.Duration
-	leaving  bool // it is to end for good
-	done     bool // it has
-	lives    int
-	replaced int // how often by another version
-	now      *life
+	mu               sync.Mutex // guards the fields below, and the incarnations' state
+	partitionedUntil time.Duration
+	stopping         bool // it must not restart
+	done             bool // it has exited permanently
+	incarnations     int
+	replaced         int // number of version upgrades
+	running          *incarnation
 }
 
-// life is one operating-system process.
-type life struct {
+// incarnation is one operating-system process of a supervised program.
+type incarnation struct {
 	*process
 	number  int // from 1
 	command *exec.Cmd
-	gate    net.Listener
-	gone    chan struct{} // closed when it has ended
+	proxy   net.Listener
+	exited  chan struct{} // closed after it exits
 
 	killGroup  func()
-	goroutines atomic.Int64 // as it tells itself
+	goroutines atomic.Int64 // as last reported
 
-	links   []*link
-	over    bool   // nothing that still comes of it counts
-	killed  string // the signal that ended it, if that was a fault
-	restart time.Duration
-	asked   bool            // it has asked its database for something
-	place   int             // in the record, where it last learned of a subscription
-	lasting []journal.Event // what still holds when the next round begins
-	closed  bool            // it has told that its engine is
+	conns          []*proxyConn
+	dead           bool   // its further requests and reports are ignored
+	killed         string // the signal, if a fault killed it
+	restart        time.Duration
+	sentCommand    bool            // it has sent a command other than hello
+	subscribeIndex int             // record entry reserved after its last subscription reply
+	setupEvents    []journal.Event // EngineOpened and Subscribed, repeated in each round
+	closed         bool            // it has reported that its engine closed
 }
 
-// superviseAfter is when a process is started again that has ended by itself.
-const superviseAfter = 100 * time.Millisecond
+// restartDelay applies to a process that exited on its own.
+const restartDelay = 100 * time.Millisecond
 
-// mostFailures is how often in a row a process may end before it has asked its database for
-// anything; as long as no fault strikes, before it has subscribed to anything.
-const mostFailures = 5
+// maxStartFailures limits consecutive exits before the first database command or, during startup,
+// before the first subscription.
+const maxStartFailures = 5
 
-// ErrWorker is wrapped by errors about a process that cannot work.
+// ErrWorker is wrapped by errors about a process that fails to run.
 var ErrWorker = errors.New("chaos: worker")
 
-// live starts the process again and again.
-func (p *process) live(ctx context.Context) error {
+// supervise runs the process and restarts it when it exits.
+func (p *process) supervise(ctx context.Context) error {
 	for failures := 0; ctx.Err() == nil; {
-		p.lives++
-		l, err := p.begin(ctx, p.lives)
+		p.incarnations++
+		l, err := p.spawn(ctx, p.incarnations)
 		if err != nil {
 			return fmt.Errorf("%w: %s: %w", ErrWorker, p.name, err)
 		}
-		problem := l.command.Wait()
-		again, pause := l.end(problem)
-		if !again {
+		exitErr := l.command.Wait()
+		restart, pause := l.handleExit(exitErr)
+		if !restart {
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			p.done = true
@@ -88,129 +87,131 @@ func (p *process) live(ctx context.Context) error {
 		if failures++; l.hasWorked() {
 			failures = 0
 		}
-		if failures == mostFailures {
-			return fmt.Errorf("%w: %s exited %d times without subscribing: %v%s", ErrWorker, p.name, failures, problem, p.said.quoted(p.run.options.URI))
+		if failures == maxStartFailures {
+			return fmt.Errorf("%w: %s exited %d times without subscribing: %v%s", ErrWorker,
+				p.name, failures, exitErr, p.stderr.quoted(p.run.options.URI))
 		}
-		p.run.during(pause, func() {})
+		p.run.holdFault(pause, func() {})
 	}
 	return nil
 }
 
-func (l *life) hasWorked() bool {
+func (l *incarnation) hasWorked() bool {
 	l.mu.Lock()
-	asked := l.asked
+	sentCommand := l.sentCommand
 	l.mu.Unlock()
-	return asked && (!l.run.opening.Load() || l.run.record.standing(l) > 1)
+	return sentCommand && (!l.run.starting.Load() || l.run.record.countSetupEvents(l) > 1)
 }
 
-// begin starts a life, with a gate of its own.
-func (p *process) begin(ctx context.Context, number int) (*life, error) {
-	gate, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
+// spawn starts an incarnation with its own proxy.
+func (p *process) spawn(ctx context.Context, number int) (*incarnation, error) {
+	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
-	l := &life{process: p, number: number, gate: gate, gone: make(chan struct{})}
+	l := &incarnation{process: p, number: number, proxy: listener, exited: make(chan struct{})}
 	l.command = p.launch(l)
-	l.command.Stderr = &l.said
+	l.command.Stderr = &l.stderr
 	l.command.WaitDelay = time.Second // for children that outlive it
-	p.run.record.tell(journal.ProcessStarted, p.index, &journal.Life{Number: number})
+	p.run.record.emit(journal.ProcessStarted, p.index, &journal.Life{Number: number})
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if l.killGroup, err = child.StartGroup(l.command); err != nil {
-		return nil, errors.Join(err, gate.Close())
+		return nil, errors.Join(err, listener.Close())
 	}
-	p.now = l
-	if p.leaving {
+	p.running = l
+	if p.stopping {
 		_ = l.signal(syscall.SIGTERM)
 	}
-	p.run.tasks.Go(l.admit)
+	p.run.tasks.Go(l.acceptConnections)
 	return l, nil
 }
 
-// end notes that a life has ended, and tells whether and when there is to be another one.
-func (l *life) end(problem error) (again bool, pause time.Duration) {
-	l.outlive()
-	_ = l.gate.Close()
+// handleExit records the exit, and reports whether to restart and after what delay.
+func (l *incarnation) handleExit(exitErr error) (restart bool, pause time.Duration) {
+	l.reapChildren()
+	_ = l.proxy.Close()
 	l.mu.Lock()
-	l.over, l.now = true, nil
-	killed, leaving := l.killed, l.leaving
+	l.dead, l.running = true, nil
+	killed, stopping := l.killed, l.stopping
 	l.mu.Unlock()
-	l.cut()
-	defer close(l.gone)
+	l.closeConnections()
+	defer close(l.exited)
 	switch {
 	case killed != "":
-		again, pause = l.restart > 0, l.restart
-	case problem == nil && (leaving || l.name == publisher):
+		restart, pause = l.restart > 0, l.restart
+	case exitErr == nil && (stopping || l.name == publisher):
 		return false, 0
-	case leaving:
-		killed = "it was told to end: " + problem.Error()
+	case stopping:
+		killed = "it was told to end: " + exitErr.Error()
 	default:
-		again, pause, killed = true, superviseAfter, "it ended by itself"
-		if problem != nil {
-			killed += ": " + problem.Error()
+		restart, pause, killed = true, restartDelay, "it ended by itself"
+		if exitErr != nil {
+			killed += ": " + exitErr.Error()
 		}
 	}
-	l.run.record.tell(journal.ProcessDied, l.index, &journal.End{Reason: killed})
-	return again, pause
+	l.run.record.emit(journal.ProcessDied, l.index, &journal.End{Reason: killed})
+	return restart, pause
 }
 
-// outlive waits for the children of a process that has ended in an orderly way: a shell may end
-// before the program that it runs. Then it ends what is left.
-func (l *life) outlive() {
+// reapChildren waits for the children of a process that was not killed, since a shell may exit
+// before its program. Then it kills the process group.
+func (l *incarnation) reapChildren() {
 	l.mu.Lock()
 	killed := l.killed
 	l.mu.Unlock()
-	for waited := time.Duration(0); killed == "" && waited < closeLimit && l.signal(0) == nil; waited += look {
-		sleep(l.run.context, look)
+	for waited := time.Duration(0); killed == "" && waited < closeLimit && l.signal(0) == nil; waited += pollInterval {
+		sleep(l.run.context, pollInterval)
 	}
 	l.killGroup()
 }
 
-// look is how often somebody looks whether something has come to be of which there are no news.
-const look = 10 * time.Millisecond
+// pollInterval is how often conditions without a notification are checked.
+const pollInterval = 10 * time.Millisecond
 
-// kill ends a life at once. Nothing that it has sent and that is not under way yet counts.
-func (l *life) kill(restart time.Duration) {
+// kill sends SIGKILL and waits for the exit. Requests that the proxy has not forwarded yet are
+// dropped.
+func (l *incarnation) kill(restart time.Duration) {
 	l.mu.Lock()
-	if !l.over {
-		l.over, l.killed, l.restart = true, "SIGKILL", restart
+	if !l.dead {
+		l.dead, l.killed, l.restart = true, "SIGKILL", restart
 	}
 	l.mu.Unlock()
 	_ = l.signal(syscall.SIGKILL)
-	<-l.gone
+	<-l.exited
 }
 
-// freeze stops a life, and lets it go on later.
-func (l *life) freeze(span time.Duration) (thawed <-chan struct{}) {
-	over := make(chan struct{})
-	l.run.record.tell(journal.ProcessFrozen, l.index, &journal.Pause{Span: span})
-	_ = l.signal(stop)
+// freeze suspends the process for the span.
+func (l *incarnation) freeze(span time.Duration) (thawed <-chan struct{}) {
+	done := make(chan struct{})
+	l.run.record.emit(journal.ProcessFrozen, l.index, &journal.Pause{Span: span})
+	_ = l.signal(sigStop)
 	l.run.tasks.Go(func() {
-		l.run.during(span, func() {
-			if !l.isOver() {
-				_ = l.signal(goOn)
-				l.run.record.tell(journal.ProcessThawed, l.index, nil)
+		l.run.holdFault(span, func() {
+			if !l.isDead() {
+				_ = l.signal(sigCont)
+				l.run.record.emit(journal.ProcessThawed, l.index, nil)
 			}
-			close(over)
+			close(done)
 		})
 	})
-	return over
+	return done
 }
 
-func (l *life) isOver() bool {
+func (l *incarnation) isDead() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.over
+	return l.dead
 }
 
-// leave asks the process for an orderly end: for good, or as a deployment does.
-func (p *process) leave(forGood bool) {
+// terminate sends SIGTERM. Unless permanently is set the process restarts, as in a deployment.
+func (p *process) terminate(permanently bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.leaving = forGood
-	if p.now != nil && !p.now.over {
-		p.run.record.tell(journal.ProcessClosing, p.index, nil)
-		_ = p.now.signal(syscall.SIGTERM)
+	p.stopping = permanently
+	if p.running != nil && !p.running.dead {
+		p.run.record.emit(journal.ProcessClosing, p.index, nil)
+		_ = p.running.signal(syscall.SIGTERM)
 	}
 }
 
@@ -220,26 +221,26 @@ func (p *process) isDone() bool {
 	return p.done
 }
 
-// stay takes back that the process is to end.
-func (p *process) stay() {
+// allowRestart undoes a permanent terminate.
+func (p *process) allowRestart() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.leaving = false
+	p.stopping = false
 }
 
-// tail keeps the end of what a process says about its problems.
+// tail keeps the end of a process's standard error.
 type tail struct {
 	mu   sync.Mutex
 	text []byte
 }
 
-const mostSaid = 2000
+const maxTailBytes = 2000
 
 func (t *tail) Write(text []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.text = append(t.text, text...)
-	t.text = t.text[max(0, len(t.text)-mostSaid):]
+	t.text = t.text[max(0, len(t.text)-maxTailBytes):]
 	return len(text), nil
 }
 
@@ -248,7 +249,7 @@ func (t *tail) quoted(uri string) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	text := string(t.text)
-	if len(text) == mostSaid { // The first word may be the end of a secret.
+	if len(text) == maxTailBytes { // The first word may be the end of a secret.
 		text = strings.TrimLeftFunc(text, func(r rune) bool { return !unicode.IsSpace(r) })
 	}
 	if text == "" {

@@ -37,7 +37,7 @@ var primaryMix = faultMix{
 	{pausePrimary, 2, time.Second, 5 * time.Second}, // with or without an election
 }
 
-// faultMix has the faults that the run's database allows.
+// faultMix returns the faults that the run's database allows.
 func (r *run) faultMix() faultMix {
 	mix := slices.Clone(defaultMix)
 	if r.options.Primary != nil {
@@ -68,7 +68,7 @@ func (mix faultMix) next(random *rand.Rand) (pause time.Duration, fault faults.F
 		at -= d.weight
 	}
 	fault = faults.Fault{Kind: chosen.kind, Process: faults.AnyProcess, Occurrence: 1, Position: faults.Before}
-	points := places(chosen.kind)
+	points := injectionPoints(chosen.kind)
 	fault.Point = points[random.IntN(len(points))]
 	if entry, known := faults.Lookup(chosen.kind); known {
 		fault.Position = entry.Positions[random.IntN(len(entry.Positions))]
@@ -79,22 +79,24 @@ func (mix faultMix) next(random *rand.Rand) (pause time.Duration, fault faults.F
 	return pause, fault
 }
 
-// seldom are steps that processes at work come to so seldom that a fault would wait for nothing.
-var seldom = []store.Point{
-	protocol.CreateCollection, protocol.CreateIndexes, protocol.PublishVerify, protocol.EventRestamp, protocol.EventSettle, protocol.EventDoubt,
-	protocol.SubscriptionCreate, protocol.SubscriptionReplace, protocol.DiscoveryMark, protocol.AttemptRelease, protocol.DeliveryFail, protocol.LeftoverEnd,
+// rarePoints are reached too seldom in steady state for a random fault to wait for them.
+var rarePoints = []store.Point{
+	protocol.CreateCollection, protocol.CreateIndexes, protocol.PublishVerify,
+	protocol.EventRestamp, protocol.EventSettle, protocol.EventDoubt,
+	protocol.SubscriptionCreate, protocol.SubscriptionReplace, protocol.DiscoveryMark,
+	protocol.AttemptRelease, protocol.DeliveryFail, protocol.LeftoverEnd,
 }
 
-// places are the points at which a kind of fault can strike while processes are at work.
-func places(kind faults.Kind) (points []string) {
+// injectionPoints returns the steady-state points at which a kind of fault can be injected.
+func injectionPoints(kind faults.Kind) (points []string) {
 	for _, step := range protocol.Steps() {
-		if step.Write && !slices.Contains(seldom, step.Point) {
+		if step.Write && !slices.Contains(rarePoints, step.Point) {
 			points = append(points, string(step.Point))
 		}
 	}
 	switch kind {
 	case faults.Conflict, faults.Late:
-		return points // what a server does with a command
+		return points // these apply only to database commands
 	case faults.LoseCall, faults.LoseReply:
 		return append(points, protocol.Effect)
 	}

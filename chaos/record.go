@@ -15,21 +15,21 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// record is what was seen of a run, in the order in which it was seen. Whatever happens is noted
-// before anybody can do something because of it, so that causes come before their effects.
+// record holds a run's observations in order. Each is recorded before any process can react to it,
+// so causes precede their effects.
 type record struct {
 	mu        sync.Mutex
-	began     time.Time        // a whole millisecond, since that is how exact the dates of documents are
-	tasks     map[string]int   // numbers, by what tells tasks apart
-	lastToken map[int]string   // by task: the key in tasks of its last claim
-	numbers   int              // of tasks
-	sent      map[string]*call // by session and number of the write
+	began     time.Time      // truncated to milliseconds, the precision of BSON dates
+	tasks     map[string]int // task numbers, by scopedKey
+	lastToken map[int]string // by task: the key in tasks of its last claim
+	lastTask  int
+	sent      map[string]*call // by retryKey
 	*round
 	feed
 }
 
-// round is the record of a part of a run that can be judged alone: it ends when everything that was
-// published has ended.
+// round is a part of a run that can be checked on its own. It ends when all published events have
+// settled.
 type round struct {
 	entries  []entry
 	calls    []*call
@@ -38,7 +38,7 @@ type round struct {
 	reason   string // why it ended
 }
 
-// entry is one thing that was seen. Without a kind it only keeps a place.
+// entry is one observation. An entry without a kind is a placeholder.
 type entry struct {
 	at    time.Duration
 	event journal.Event
@@ -47,29 +47,30 @@ type entry struct {
 func newRecord() *record {
 	now := time.Now()
 	return &record{
-		began: now.Add(-time.Duration(now.Nanosecond() % int(time.Millisecond))), tasks: map[string]int{}, lastToken: map[int]string{}, sent: map[string]*call{}, round: &round{}, feed: newFeed(),
+		began: now.Add(-time.Duration(now.Nanosecond() % int(time.Millisecond))), tasks: map[string]int{},
+		lastToken: map[int]string{}, sent: map[string]*call{}, round: &round{}, feed: newFeed(),
 	}
 }
 
-// now is the time since the beginning.
+// now is the time since the run began.
 func (r *record) now() time.Duration { return time.Since(r.began) }
 
-// tell notes an event.
-func (r *record) tell(kind journal.Kind, process int, data journal.Data) {
+// emit is like add, but takes the lock.
+func (r *record) emit(kind journal.Kind, process int, data journal.Data) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.add(journal.Event{Kind: kind, Process: process, Data: data})
 }
 
-// add notes an event and returns its place. The caller holds the lock.
+// add appends an event and returns its index. The caller holds the lock.
 func (r *record) add(event journal.Event) int {
 	r.entries = append(r.entries, entry{r.now(), event})
 	return len(r.entries) - 1
 }
 
-// task is the number of a task. The caller holds the lock.
-func (r *record) task(l *life, name string) int {
-	key := l.named(name)
+// task returns the number of the named task, creating it if needed. The caller holds the lock.
+func (r *record) task(l *incarnation, name string) int {
+	key := l.scopedKey(name)
 	number, known := r.tasks[key]
 	if !known {
 		number = r.newTask(l)
@@ -78,33 +79,35 @@ func (r *record) task(l *life, name string) int {
 	return number
 }
 
-// named tells a task or a token from those of other lives.
-func (l *life) named(name string) string { return fmt.Sprint(l.index, " ", l.number, " ", name) }
-
-func (r *record) newTask(l *life) int {
-	r.numbers++
-	r.add(journal.Event{Kind: journal.TaskStarted, Process: l.index, Task: r.numbers, Data: &journal.Task{Name: "main"}})
-	return r.numbers
+// scopedKey qualifies a task name or token with the incarnation.
+func (l *incarnation) scopedKey(name string) string {
+	return fmt.Sprint(l.index, " ", l.number, " ", name)
 }
 
-// turn begins another round, and returns the one before. Nothing may be under way. What still holds
-// is told again: which processes there are, to what they have subscribed, and where each group
-// stands.
-func (r *record) turn(processes []*process) *round {
+func (r *record) newTask(l *incarnation) int {
+	r.lastTask++
+	r.add(journal.Event{Kind: journal.TaskStarted, Process: l.index, Task: r.lastTask, Data: &journal.Task{Name: "main"}})
+	return r.lastTask
+}
+
+// nextRound starts a new round and returns the previous one. No command may be in flight. The new
+// round begins with the state that carries over: running processes, their subscriptions, and each
+// group's cursor.
+func (r *record) nextRound(processes []*process) *round {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	over := r.round
+	previous := r.round
 	r.round, r.tasks, r.sent = &round{}, map[string]int{}, map[string]*call{}
 	clear(r.lastToken)
 	var subscribed []journal.Event
 	for _, p := range processes {
-		l := p.present(0)
+		l := p.alive(0)
 		if l == nil {
 			continue
 		}
-		l.place = 0
+		l.subscribeIndex = 0
 		r.add(journal.Event{Kind: journal.ProcessStarted, Process: l.index, Data: &journal.Life{Number: l.number}})
-		for _, event := range l.lasting {
+		for _, event := range l.setupEvents {
 			if event.Kind == journal.EngineOpened {
 				r.add(event)
 			} else {
@@ -112,37 +115,37 @@ func (r *record) turn(processes []*process) *round {
 			}
 		}
 	}
-	r.changes = over.standing(moment{len(r.entries), r.now()})
+	r.changes = previous.carriedSubscriptions(moment{len(r.entries), r.now()})
 	for _, event := range subscribed {
 		r.add(event)
 	}
-	r.forget()
-	return over
+	r.resetFeed()
+	return previous
 }
 
-// standing are the subscriptions as they were last: without leases, and then with each that is
-// held, from whoever has taken it.
-func (o *round) standing(now moment) (last []change) {
-	authors, told := o.authors(), map[string]bool{}
+// carriedSubscriptions returns changes that recreate each subscription's final state: first without
+// leases, then one change per held lease, attributed to its holder.
+func (o *round) carriedSubscriptions(now moment) (last []change) {
+	authors, seen := o.attribution(), map[string]bool{}
 	add := func(c, source *change, document bson.D) {
-		standing := change{seen: now, kind: c.kind, write: c.write, by: source.by}
-		if standing.write.Document = document; source.by == nil {
-			standing.by = authors.of(source)
+		carried := change{seen: now, kind: c.kind, write: c.write, by: source.by}
+		if carried.write.Document = document; source.by == nil {
+			carried.by = authors.authorOf(source)
 		}
-		if by := standing.by; by != nil {
-			standing.by = &call{life: by.life, task: by.task, point: by.point}
+		if by := carried.by; by != nil {
+			carried.by = &call{incarnation: by.incarnation, task: by.task, point: by.point}
 		}
-		last = append(last, standing)
+		last = append(last, carried)
 	}
 	for i := range slices.Backward(o.changes) {
 		c := &o.changes[i]
-		if !strings.HasSuffix(c.write.Collection, ".subscriptions") || told[c.write.Key] {
+		if !strings.HasSuffix(c.write.Collection, ".subscriptions") || seen[c.write.Key] {
 			continue
 		}
-		told[c.write.Key] = true
+		seen[c.write.Key] = true
 		leases, rest := map[string]bson.D{}, bson.D(nil)
 		for _, field := range c.write.Document {
-			if lease, _, is := strings.Cut(field.Key, "Lock"); is {
+			if lease, _, ok := strings.Cut(field.Key, "Lock"); ok {
 				leases[lease] = append(leases[lease], field)
 			} else {
 				rest = append(rest, field)
@@ -163,8 +166,7 @@ func (o *round) standing(now moment) (last []change) {
 	return last
 }
 
-// journal puts the record together: each change of a document comes before whatever could be done
-// because of it.
+// journal merges entries and changes, so that each change precedes anything it could have caused.
 func (o *round) journal(processes []string, start journal.Start) *journal.Journal {
 	j := &journal.Journal{Processes: processes}
 	j.Append(journal.Event{Kind: journal.RunStarted, Data: &start})
@@ -173,12 +175,12 @@ func (o *round) journal(processes []string, start journal.Start) *journal.Journa
 		j.Append(event)
 	}
 	moments, next := o.moments(), 0
-	bygone := o.bygone()
+	isStale := o.staleFilter()
 	for i, entry := range o.entries {
-		for ; next < len(moments) && moments[next].place <= i; next++ {
+		for ; next < len(moments) && moments[next].index <= i; next++ {
 			add(moments[next].at, o.changes[next].event())
 		}
-		if entry.event.Kind != 0 && !bygone(&entry.event) {
+		if entry.event.Kind != 0 && !isStale(&entry.event) {
 			add(entry.at, entry.event)
 		}
 	}
@@ -189,51 +191,51 @@ func (o *round) journal(processes []string, start journal.Start) *journal.Journa
 	return j
 }
 
-// bygone tells questions about documents of earlier rounds, and their answers: some processes learn
-// late that there is nothing to be done any more. It is asked about events in their order.
-func (o *round) bygone() func(*journal.Event) bool {
+// staleFilter returns a predicate for calls about documents of earlier rounds, and their results: a
+// process may learn late that the work is done. Call it on events in order.
+func (o *round) staleFilter() func(*journal.Event) bool {
 	known := map[string]bool{"": true}
 	for i := range o.changes {
 		known[o.changes[i].write.Key] = true
 	}
-	asked := map[int]bool{} // by task
+	staleByTask := map[int]bool{}
 	return func(event *journal.Event) bool {
 		switch data := event.Data.(type) {
 		case *journal.Question:
 			old := !known[data.Key] || !known[data.Delivery]
-			before, more := asked[event.Task]
-			more = more && data.Point == string(protocol.DeliverySucceed) // the answer is about all of them
-			asked[event.Task] = old && (before || !more)
+			before, more := staleByTask[event.Task]
+			more = more && data.Point == string(protocol.DeliverySucceed) // one result covers the whole batch
+			staleByTask[event.Task] = old && (before || !more)
 			return old
 		case *journal.Answer:
 		default:
 			return false
 		}
-		return asked[event.Task]
+		return staleByTask[event.Task]
 	}
 }
 
-// moment is where a change belongs: before the entry with that place.
+// moment is a change's position in the record: before the entry with that index.
 type moment struct {
-	place int
+	index int
 	at    time.Duration
 }
 
-// moments finds out when documents changed. The database tells in which order they did, and each
-// had changed when the reply to its command came, and when the change stream told of it.
+// moments positions each change. The change stream gives their order, and each happened before both
+// its command's reply and its change event.
 func (o *round) moments() []moment {
-	authors, moments := o.authors(), make([]moment, len(o.changes))
-	latest := moment{place: len(o.entries)}
+	authors, moments := o.attribution(), make([]moment, len(o.changes))
+	latest := moment{index: len(o.entries)}
 	for i := range slices.Backward(o.changes) {
 		c := &o.changes[i]
 		if c.by == nil {
-			c.by = authors.of(c)
+			c.by = authors.authorOf(c)
 		}
-		if c.seen.place <= latest.place {
+		if c.seen.index <= latest.index {
 			latest = c.seen
 		}
-		if c.by != nil && c.by.answered > 0 && c.by.answered < latest.place {
-			latest = moment{c.by.answered, o.entries[c.by.answered-1].at}
+		if c.by != nil && c.by.appliedEnd > 0 && c.by.appliedEnd < latest.index {
+			latest = moment{c.by.appliedEnd, o.entries[c.by.appliedEnd-1].at}
 		}
 		moments[i] = latest
 	}

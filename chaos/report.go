@@ -12,17 +12,16 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// report is what a process tells of its engine, its handlers and their effects. It waits for the
-// answer, so that the record has it before anything that follows.
+// report is a process's message about its engine, handlers or effects. The process waits for the
+// response, so the report is recorded before anything it causes.
 type report struct {
-	Kind string          // of the journal's event
-	Task string          // the handler's, as the process names it
-	Data json.RawMessage // of the journal's event
+	Kind string          // journal event kind
+	Task string          // the process's name for the handler's task
+	Data json.RawMessage // journal event data
 }
 
-// reported are the events that processes can tell of, and the points at which faults can strike
-// them then.
-var reported = []struct {
+// reportKinds lists the events that a process can report, each with its injection point, if any.
+var reportKinds = []struct {
 	kind  journal.Kind
 	point string
 	data  func() journal.Data
@@ -40,10 +39,10 @@ var reported = []struct {
 	{journal.ProcessClosed, "", func() journal.Data { return &journal.Problem{} }},
 }
 
-// goroutines is the kind of a report that is no event: how many there are.
+// goroutines is the kind of the report that carries the goroutine count. It is no journal event.
 const goroutines = "goroutines"
 
-// listen takes reports until the run is over.
+// listen serves reports until the run ends.
 func (r *run) listen() (address string, err error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -58,114 +57,113 @@ func (r *run) listen() (address string, err error) {
 	return "http://" + listener.Addr().String(), nil
 }
 
-// ServeHTTP takes a report at /process/life.
+// ServeHTTP receives a report at /process/incarnation.
 func (r *run) ServeHTTP(w http.ResponseWriter, request *http.Request) {
-	var told report
+	var rep report
 	var process, number int
 	_, err := fmt.Sscanf(request.URL.Path, "/%d/%d", &process, &number)
 	if err == nil {
-		err = json.NewDecoder(request.Body).Decode(&told)
+		err = json.NewDecoder(request.Body).Decode(&rep)
 	}
 	if err != nil || process < 1 || process > len(r.processes) {
 		http.Error(w, fmt.Sprintf("not a report: %v", err), http.StatusBadRequest)
 		return
 	}
-	l := r.processes[process-1].present(number)
-	if l == nil || !r.hear(l, told) {
+	l := r.processes[process-1].alive(number)
+	if l == nil || !r.handleReport(l, rep) {
 		panic(http.ErrAbortHandler) // hangs up
 	}
-	if told.Kind == journal.Published.String() {
-		r.ease(l)
+	if rep.Kind == journal.Published.String() {
+		r.throttle(l)
 	}
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// mostOpen is how many events may wait for their end while somebody publishes more.
-const mostOpen = 1000
+// maxUnsettled is the backlog above which publishers are throttled.
+const maxUnsettled = 1000
 
-// ease lets a publisher wait until the workers keep up, so that the load is as much as the machine
-// can carry.
-func (r *run) ease(l *life) {
-	for !l.isOver() && r.context.Err() == nil && r.record.open() > mostOpen {
-		sleep(r.context, look)
+// throttle blocks a publisher until the workers catch up, which adapts the load to the machine.
+func (r *run) throttle(l *incarnation) {
+	for !l.isDead() && r.context.Err() == nil && r.record.countUnsettled() > maxUnsettled {
+		sleep(r.context, pollInterval)
 	}
 }
 
-// present is the life with the number, or whichever there is if that is 0; nil if it is over.
-func (p *process) present(number int) *life {
+// alive returns the running incarnation if it has the number (0 matches any), and otherwise nil.
+func (p *process) alive(number int) *incarnation {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.now == nil || p.now.over || number > 0 && p.now.number != number {
+	if p.running == nil || p.running.dead || number > 0 && p.running.number != number {
 		return nil
 	}
-	return p.now
+	return p.running
 }
 
-// hear notes a report, with the faults that strike there, and tells whether it is to be answered.
-func (r *run) hear(l *life, told report) bool {
-	if told.Kind == goroutines {
-		count, err := strconv.ParseInt(string(told.Data), 10, 64)
+// handleReport records a report, injects the faults that are due, and returns whether to respond.
+func (r *run) handleReport(l *incarnation, rep report) bool {
+	if rep.Kind == goroutines {
+		count, err := strconv.ParseInt(string(rep.Data), 10, 64)
 		l.goroutines.Store(count)
 		return err == nil
 	}
 	r.busy.RLock()
 	defer r.busy.RUnlock()
-	for _, known := range reported {
-		if known.kind.String() != told.Kind {
+	for _, known := range reportKinds {
+		if known.kind.String() != rep.Kind {
 			continue
 		}
 		data := known.data()
-		if json.Unmarshal(told.Data, data) != nil {
+		if json.Unmarshal(rep.Data, data) != nil {
 			return false
 		}
 		r.record.mu.Lock()
 		task := 0
-		if told.Task != "" {
-			task = r.record.task(l, told.Task)
+		if rep.Task != "" {
+			task = r.record.task(l, rep.Task)
 		}
 		r.record.mu.Unlock()
 		event := journal.Event{Kind: known.kind, Process: l.index, Task: task, Data: data}
-		noted := false
-		note := func() {
-			if !noted {
-				r.record.hear(l, event)
-				noted = true
+		recorded := false
+		recordOnce := func() {
+			if !recorded {
+				r.record.recordReport(l, event)
+				recorded = true
 			}
 		}
 		if known.kind == journal.HandlerStarted {
-			note() // whoever tells of it has begun, whatever strikes now
+			recordOnce() // the handler has started, whatever fault fires now
 		}
-		if l.around(known.point, task, note, func() {}) == answered {
+		if l.withFaults(known.point, task, recordOnce, func() {}) == answered {
 			return true
 		}
-		if l.isOver() || known.point == protocol.Effect {
-			return false // an effect is a message to somebody, and can be lost
+		if l.isDead() || known.point == protocol.Effect {
+			return false // an effect is an external message, and can be lost
 		}
-		note()
+		recordOnce()
 		return true
 	}
 	return false
 }
 
-// hear notes an event. A subscription begins with the answer to its last question: the engine may
-// work for it before the process has told.
-func (r *record) hear(l *life, event journal.Event) {
+// recordReport records a reported event. A subscription is backdated to its last database reply,
+// because the engine may start work on it before the report arrives.
+func (r *record) recordReport(l *incarnation, event journal.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if event.Kind == journal.EngineOpened || event.Kind == journal.Subscribed {
-		l.lasting = append(l.lasting, event)
+		l.setupEvents = append(l.setupEvents, event)
 	}
-	if event.Kind == journal.Subscribed && l.place > 0 {
-		r.entries[l.place].event = event
+	if event.Kind == journal.Subscribed && l.subscribeIndex > 0 {
+		r.entries[l.subscribeIndex].event = event
 		return
 	}
 	r.add(event)
 	l.closed = l.closed || event.Kind == journal.ProcessClosed
 }
 
-// closeLater puts off that a process has closed: a command arrives that it had sent before, and had
-// given up. The caller holds the lock.
-func (r *record) closeLater(l *life) {
+// closeLater moves ProcessClosed to the end of the record when a command arrives that the process
+// sent, and abandoned, before closing. The caller holds the lock.
+func (r *record) closeLater(l *incarnation) {
 	for i, entry := range slices.Backward(r.entries) {
 		if entry.event.Kind == journal.ProcessClosed && entry.event.Process == l.index {
 			r.entries[i].event = journal.Event{}
@@ -175,7 +173,6 @@ func (r *record) closeLater(l *life) {
 	}
 }
 
-// here is where a life sends its reports.
-func (l *life) here(address string) string {
+func (l *incarnation) reportURL(address string) string {
 	return address + "/" + strconv.Itoa(l.index) + "/" + strconv.Itoa(l.number)
 }

@@ -23,18 +23,18 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Options says what a run is made of.
+// Options configures a run.
 type Options struct {
-	// URI is the replica set to work on.
+	// URI is the connection string of the replica set.
 	URI string
-	// Database is the name of the database, which must not have events of an engine yet. Default: a
-	// new one, which is dropped in the end.
+	// Database names the database, which must not contain engine events yet. Default: a new one,
+	// dropped afterwards.
 	Database string
-	// Self starts this program as a reference worker: one that calls Work.
+	// Self is the command that starts a reference worker: a program that calls Work.
 	Self []string
-	// Service is what runs in the place of the reference worker, or nil.
+	// Service, if set, runs instead of the reference worker.
 	Service *Service
-	// Say gets what happens at once, a line each; nil means nobody.
+	// Say, if set, receives a line for each fault as it is injected.
 	Say io.Writer
 	// Primary, if set, lets random runs also kill and pause the primary.
 	Primary Primary
@@ -43,39 +43,39 @@ type Options struct {
 	Warn func(warning string)
 }
 
-// publisher is the process that publishes.
+// publisher is the name of the publishing process.
 const publisher = "publisher"
 
-// run is real processes at work on a load.
+// run is the state of one chaos run.
 type run struct {
-	options   Options
-	workload  scenarios.Workload
-	context   context.Context // of everything that belongs to it
-	database  *database
-	record    *record
-	faults    planned
-	processes []*process
-	reports   string // the address for them
-	tasks     sync.WaitGroup
-	underway  atomic.Int64 // faults whose end lies ahead
-	failovers atomic.Int64 // those of them that hit the primary
-	opening   atomic.Bool  // the first workers are not ready yet
-	skew      time.Duration
-	slow      atomic.Int64 // the longest that the machine stood still, in nanoseconds
+	options      Options
+	workload     scenarios.Workload
+	context      context.Context // cancelled when the run ends
+	database     *database
+	record       *record
+	faults       faultQueue
+	processes    []*process
+	reports      string // URL of the report server
+	tasks        sync.WaitGroup
+	activeFaults atomic.Int64 // faults still in effect
+	failovers    atomic.Int64 // active faults that affect the primary
+	starting     atomic.Bool  // the first workers are not ready yet
+	skew         time.Duration
+	maxStall     atomic.Int64 // the longest machine stall, in nanoseconds
 
-	busy   sync.RWMutex // held by everybody who is at work on something that the record tells of
-	saying sync.Mutex
+	busy   sync.RWMutex // read-held during recorded operations; write-held between rounds
+	sayMu  sync.Mutex
 	outage sync.Mutex // one member is down at a time
 
-	problems chan error
+	errs chan error
 }
 
-// start connects to the database, and begins to follow it.
+// start connects to the database and opens the change stream.
 func start(ctx context.Context, options Options, workload scenarios.Workload) (r *run, err error) {
 	if runtime.GOOS == "windows" {
 		return nil, errors.New("chaos: pausing processes needs Linux or macOS")
 	}
-	r = &run{options: options, workload: workload, context: ctx, problems: make(chan error, 1)}
+	r = &run{options: options, workload: workload, context: ctx, errs: make(chan error, 1)}
 	name := options.Database
 	if name == "" {
 		name = "fencepost_chaos_" + bson.NewObjectID().Hex()
@@ -92,10 +92,10 @@ func start(ctx context.Context, options Options, workload scenarios.Workload) (r
 	if err = r.database.refuseUsed(ctx); err != nil {
 		return nil, err
 	}
-	if r.skew, err = r.database.ahead(ctx); err != nil {
+	if r.skew, err = r.database.clockSkew(ctx); err != nil {
 		return nil, err
 	}
-	stream, err := r.database.Watch(ctx, ofEngines)
+	stream, err := r.database.Watch(ctx, engineChanges)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDatabase, err)
 	}
@@ -103,8 +103,8 @@ func start(ctx context.Context, options Options, workload scenarios.Workload) (r
 		return nil, err
 	}
 	r.record = newRecord()
-	r.tasks.Go(func() { r.complain(r.follow(stream)) })
-	r.tasks.Go(r.watchMachine)
+	r.tasks.Go(func() { r.fail(r.follow(stream)) })
+	r.tasks.Go(r.watchStalls)
 	return r, nil
 }
 
@@ -113,18 +113,18 @@ func (r *run) follow(stream *mongo.ChangeStream) error {
 	return r.record.follow(r.context, stream)
 }
 
-// complain ends the run with a problem that is not a fault.
-func (r *run) complain(err error) {
+// fail aborts the run with an error that no injected fault explains.
+func (r *run) fail(err error) {
 	if err == nil || r.context.Err() != nil {
 		return
 	}
 	select {
-	case r.problems <- err:
+	case r.errs <- err:
 	default: // the first is enough
 	}
 }
 
-func (r *run) add(name string, launch func(l *life) *exec.Cmd) *process {
+func (r *run) add(name string, launch func(l *incarnation) *exec.Cmd) *process {
 	p := &process{run: r, index: len(r.processes) + 1, name: name, launch: launch}
 	r.processes = append(r.processes, p)
 	return p
@@ -132,13 +132,16 @@ func (r *run) add(name string, launch func(l *life) *exec.Cmd) *process {
 
 func (r *run) begin(processes ...*process) {
 	for _, p := range processes {
-		r.tasks.Go(func() { r.complain(p.live(r.context)) })
+		r.tasks.Go(func() { r.fail(p.supervise(r.context)) })
 	}
 }
 
-// reference launches a reference worker.
-func (r *run) reference(l *life) *exec.Cmd {
-	j := job{Reports: l.here(r.reports), Publisher: l.name == publisher, Workload: r.workload, Told: r.record.published(r.workload.Topics)}
+// referenceCommand builds the command of a reference worker.
+func (r *run) referenceCommand(l *incarnation) *exec.Cmd {
+	j := job{
+		Reports: l.reportURL(r.reports), Publisher: l.name == publisher, Workload: r.workload,
+		Told: r.record.published(r.workload.Topics),
+	}
 	if r.options.Service != nil {
 		j.Events = r.options.Service.Events
 	}
@@ -147,38 +150,38 @@ func (r *run) reference(l *life) *exec.Cmd {
 		panic(err) // it is plain data
 	}
 	command := exec.CommandContext(r.context, r.options.Self[0], r.options.Self[1:]...)
-	command.Env = append(os.Environ(), URIVariable+"="+r.database.through(l.gate.Addr().String()), jobVariable+"="+string(work))
-	if _, err := command.StdinPipe(); err != nil { // open as long as this process lives
+	command.Env = append(os.Environ(), URIVariable+"="+r.database.proxyURI(l.proxy.Addr().String()), jobVariable+"="+string(work))
+	if _, err := command.StdinPipe(); err != nil { // see EndWithParent
 		panic(err)
 	}
 	return command
 }
 
-// published counts what publishers were told of each topic.
+// published counts the acknowledged publications of each topic.
 func (r *record) published(topics []scenarios.TopicLoad) []int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	counts := make([]int, len(topics))
 	for _, entry := range r.entries {
-		told, is := entry.event.Data.(*journal.Publication)
-		if !is || told.Error != "" {
+		publication, ok := entry.event.Data.(*journal.Publication)
+		if !ok || publication.Error != "" {
 			continue
 		}
-		if i := slices.IndexFunc(topics, func(t scenarios.TopicLoad) bool { return t.Name == told.Topic }); i >= 0 {
+		if i := slices.IndexFunc(topics, func(t scenarios.TopicLoad) bool { return t.Name == publication.Topic }); i >= 0 {
 			counts[i]++
 		}
 	}
 	return counts
 }
 
-// settle waits until everything that was published has ended, every process is there, and no fault
-// is under way. It reports whether that came to be in time.
-func (r *run) settle(patience time.Duration, published func() bool) (settled bool, err error) {
-	quiet := func() bool {
-		return published() && r.underway.Load() == 0 && r.idle(false) == nil && r.record.open() == 0
+// settle waits until all published events have settled, all running workers are ready, and no fault
+// is active. It reports whether that happened in time.
+func (r *run) settle(timeout time.Duration, published func() bool) (settled bool, err error) {
+	isSettled := func() bool {
+		return published() && r.activeFaults.Load() == 0 && r.unreadyWorker(false) == nil && r.record.countUnsettled() == 0
 	}
-	for deadline := time.Now().Add(patience); ; {
-		inTime, err := r.wait(time.Until(deadline), quiet)
+	for deadline := time.Now().Add(timeout); ; {
+		inTime, err := r.wait(time.Until(deadline), isSettled)
 		if err != nil {
 			return false, err
 		}
@@ -186,7 +189,7 @@ func (r *run) settle(patience time.Duration, published func() bool) (settled boo
 		if err := r.catchUp(); err != nil {
 			return false, err
 		}
-		if settled = quiet(); settled || !inTime {
+		if settled = isSettled(); settled || !inTime {
 			return settled, nil
 		}
 	}
@@ -203,29 +206,29 @@ func (r *run) catchUp() error {
 	select {
 	case <-r.record.marks:
 		return nil
-	case err := <-r.problems:
+	case err := <-r.errs:
 		return err
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 }
 
-// wait waits until something has come to be, and reports whether it did in time.
-func (r *run) wait(patience time.Duration, isSo func() bool) (inTime bool, err error) {
-	timer := time.NewTimer(patience)
+// wait polls the condition, and reports whether it held before the timeout.
+func (r *run) wait(timeout time.Duration, condition func() bool) (inTime bool, err error) {
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
-	again := time.NewTicker(look) // faults end without news
-	defer again.Stop()
+	ticker := time.NewTicker(pollInterval) // the end of a fault is not signalled
+	defer ticker.Stop()
 	for {
-		if isSo() {
+		if condition() {
 			return true, nil
 		}
 		select {
-		case <-r.record.news:
-		case <-again.C:
+		case <-r.record.changed:
+		case <-ticker.C:
 		case <-timer.C:
 			return false, nil
-		case err := <-r.problems:
+		case err := <-r.errs:
 			return false, err
 		case <-r.context.Done():
 			return false, context.Cause(r.context)
@@ -233,7 +236,7 @@ func (r *run) wait(patience time.Duration, isSo func() bool) (inTime bool, err e
 	}
 }
 
-// isPublished tells whether the whole load is published.
+// isPublished reports whether the whole workload is published.
 func (r *run) isPublished() bool {
 	for i, count := range r.record.published(r.workload.Topics) {
 		if count < r.workload.Topics[i].Events {
@@ -243,58 +246,57 @@ func (r *run) isPublished() bool {
 	return true
 }
 
-// idle is a worker that has not opened its engine, or not subscribed to everything; to something,
-// if nobody knows what there is. One that does not run now counts only if all have to.
-func (r *run) idle(all bool) *process {
+// unreadyWorker returns a worker that has not opened its engine and subscribed to every topic (to
+// any topic, if they are unknown), or nil. A worker that is down counts only if all is set.
+func (r *run) unreadyWorker(all bool) *process {
 	for _, p := range r.processes {
-		l := p.present(0)
-		if p.name != publisher && (l == nil && all || l != nil && r.record.standing(l) <= max(1, len(r.workload.Topics))) {
+		l := p.alive(0)
+		if p.name != publisher && (l == nil && all || l != nil && r.record.countSetupEvents(l) <= max(1, len(r.workload.Topics))) {
 			return p
 		}
 	}
 	return nil
 }
 
-// standing counts what lasts of a life: its engine and its subscriptions.
-func (r *record) standing(l *life) int {
+func (r *record) countSetupEvents(l *incarnation) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(l.lasting)
+	return len(l.setupEvents)
 }
 
-// turn ends a round and begins another one. While it does, nobody gets through the gates.
-func (r *run) turn(reason string) (*round, error) {
+// nextRound ends the round and starts another. The proxies block meanwhile.
+func (r *run) nextRound(reason string) (*round, error) {
 	r.busy.Lock()
 	defer r.busy.Unlock()
 	if err := r.catchUp(); err != nil {
 		return nil, err
 	}
-	over := r.record.turn(r.processes)
-	over.reason = reason
-	return over, nil
+	finished := r.record.nextRound(r.processes)
+	finished.reason = reason
+	return finished, nil
 }
 
-// journal is the record of a round as properties and reports read it.
-func (r *run) journal(over *round) *journal.Journal {
+// journal converts a finished round for invariants and reports.
+func (r *run) journal(finished *round) *journal.Journal {
 	names := make([]string, len(r.processes))
 	for i, p := range r.processes {
 		names[i] = p.name
 	}
-	return over.journal(names, journal.Start{Clock: r.record.began.Add(r.skew).UnixMilli(), Slack: r.lease() / 10})
+	return finished.journal(names, journal.Start{Clock: r.record.began.Add(r.skew).UnixMilli(), Slack: r.lease() / 10})
 }
 
-// close asks all processes for an orderly end, and says how they ended.
+// close shuts all processes down gracefully, and returns the run's end reason.
 func (r *run) close() (reason string) {
 	reason = sim.EndedClosed
 	for _, p := range r.processes {
-		p.leave(true)
+		p.terminate(true)
 	}
-	late := time.Now().Add(closeLimit + time.Second)
+	deadline := time.Now().Add(closeLimit + time.Second)
 	for _, p := range r.processes {
-		for p.present(0) != nil && time.Now().Before(late) {
-			sleep(r.context, look)
+		for p.alive(0) != nil && time.Now().Before(deadline) {
+			sleep(r.context, pollInterval)
 		}
-		if l := p.present(0); l != nil {
+		if l := p.alive(0); l != nil {
 			reason = sim.EndedCloseLimit
 			l.kill(0)
 		}
@@ -306,12 +308,12 @@ func (r *run) close() (reason string) {
 func (r *run) release(cancel context.CancelFunc) (err error) {
 	cancel()
 	for _, p := range r.processes {
-		if l := p.present(0); l != nil {
+		if l := p.alive(0); l != nil {
 			l.kill(0)
 		}
 	}
 	r.tasks.Wait()
-	ctx, stop := context.WithTimeout(context.WithoutCancel(r.context), patience)
+	ctx, stop := context.WithTimeout(context.WithoutCancel(r.context), databaseTimeout)
 	defer stop()
 	if r.options.Database == "" {
 		if err = r.database.drop(ctx); err != nil {
@@ -326,26 +328,25 @@ func (r *run) release(cancel context.CancelFunc) (err error) {
 	return err
 }
 
-// lease is how long one lasts: as the load says, or as one has seen.
+// lease returns the lease duration: the longer of the configured and the observed one.
 func (r *run) lease() time.Duration {
 	r.record.mu.Lock()
 	defer r.record.mu.Unlock()
 	return max(r.workload.LockTimeout, r.record.lease)
 }
 
-// watchMachine notes when the machine stands still for so long that a worker can lose its lease
-// without a fault.
-func (r *run) watchMachine() {
+// watchStalls records machine stalls long enough to cost a worker its lease without any fault.
+func (r *run) watchStalls() {
 	for r.context.Err() == nil {
 		before := time.Now()
-		sleep(r.context, look)
-		if still := time.Since(before) - look; still > max(look, r.lease()/20) {
-			r.stoodStill(still)
+		sleep(r.context, pollInterval)
+		if stall := time.Since(before) - pollInterval; stall > max(pollInterval, r.lease()/20) {
+			r.recordStall(stall)
 		}
 	}
 }
 
-func (r *run) stoodStill(span time.Duration) {
-	r.slow.Store(max(r.slow.Load(), int64(span)))
-	r.record.tell(journal.Advanced, 0, &journal.Advance{Span: span, Ready: 1})
+func (r *run) recordStall(span time.Duration) {
+	r.maxStall.Store(max(r.maxStall.Load(), int64(span)))
+	r.record.emit(journal.Advanced, 0, &journal.Advance{Span: span, Ready: 1})
 }

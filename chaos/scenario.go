@@ -13,22 +13,21 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// Faster is how much shorter all times are than in the simulation, where waiting costs nothing: a
-// lease lasts 2 s instead of 30.
+// Faster is the factor by which all durations are shortened from the simulation, where waiting is
+// free: a lease lasts 2 s instead of 30.
 const Faster = 15
 
-// ErrUnfit is wrapped by errors about scenarios that cannot be done to real processes.
+// ErrUnfit is wrapped by errors about scenarios that cannot run on real processes.
 var ErrUnfit = errors.New("chaos: not for real processes")
 
-// Scenario does to real processes what the simulation does in a scenario. What came of it can be
-// judged and shown like a simulated run. The error says what is wrong with the scenario or the
-// database.
+// Scenario runs a simulation scenario on real processes. The result can be checked and rendered
+// like a simulated run. An error means that the scenario or the database is unusable.
 func Scenario(ctx context.Context, options Options, scenario *scenarios.Scenario, variant scenarios.Variant) (result *Result, err error) {
 	if err := Fits(scenario, variant); err != nil {
 		return nil, err
 	}
 	plan := scenario.Plan(variant, faults.Listed)
-	workload := hasten(scenario.Workload.In(variant))
+	workload := speedUp(scenario.Workload.In(variant))
 	for i := range plan.Faults {
 		plan.Faults[i].Span = (plan.Faults[i].Span / Faster).Round(time.Millisecond)
 	}
@@ -45,47 +44,47 @@ func Scenario(ctx context.Context, options Options, scenario *scenarios.Scenario
 		}
 	}
 	r.faults.add(plan.Faults...)
-	r.man(workload.Replicas)
+	r.addProcesses(workload.Replicas)
 	r.begin(r.processes...)
 	settled, err := r.settle(time.Minute, r.isPublished)
 	if err != nil {
 		return nil, err
 	}
-	over, err := r.turn(r.close())
+	finished, err := r.nextRound(r.close())
 	if err != nil {
 		return nil, err
 	}
-	return &Result{Settled: settled, Slow: time.Duration(r.slow.Load()), Run: &scenarios.Run{
-		Scenario: scenario, Variant: variant, Workload: workload, Plan: plan, Journal: r.journal(over), Unstruck: r.faults.left(),
+	return &Result{Settled: settled, Slow: time.Duration(r.maxStall.Load()), Run: &scenarios.Run{
+		Scenario: scenario, Variant: variant, Workload: workload, Plan: plan, Journal: r.journal(finished), Unstruck: r.faults.remaining(),
 	}}, nil
 }
 
-// Result is what came of a run.
+// Result is the outcome of a run.
 type Result struct {
 	*scenarios.Run
-	Settled bool          // everything had ended in time
-	Slow    time.Duration // the longest that the machine stood still, if that was long
+	Settled bool          // all events settled in time
+	Slow    time.Duration // the longest machine stall, if significant
 }
 
-// Fits refuses scenarios with something that real processes cannot do, or that cannot be done to
-// them. The error names those that fit.
+// Fits returns an error if the scenario needs a fault or workload that real processes do not
+// support. The error lists the scenarios that fit.
 func Fits(s *scenarios.Scenario, variant scenarios.Variant) error {
-	problem := misfit(s, variant)
+	problem := whyUnsupported(s, variant)
 	if problem == "" {
 		return nil
 	}
 	var fitting []string
 	for i := range scenarios.All {
-		if misfit(&scenarios.All[i], variant) == "" {
+		if whyUnsupported(&scenarios.All[i], variant) == "" {
 			fitting = append(fitting, scenarios.All[i].Name)
 		}
 	}
 	return fmt.Errorf("%w: %s has %s; allowed: %s", ErrUnfit, s.Name, problem, strings.Join(fitting, ", "))
 }
 
-func misfit(s *scenarios.Scenario, variant scenarios.Variant) (problem string) {
+func whyUnsupported(s *scenarios.Scenario, variant scenarios.Variant) (problem string) {
 	for _, fault := range s.Plan(variant, faults.Listed).Faults {
-		if !slices.Contains(kinds, fault.Kind) {
+		if !slices.Contains(supportedKinds, fault.Kind) {
 			return "the fault " + string(fault.Kind)
 		}
 	}
@@ -98,9 +97,8 @@ func misfit(s *scenarios.Scenario, variant scenarios.Variant) (problem string) {
 	return ""
 }
 
-// hasten makes the times of a load shorter. Options of the engine that are not given have their
-// defaults.
-func hasten(w scenarios.Workload) scenarios.Workload {
+// speedUp divides the workload's durations by Faster, after applying the engine's defaults.
+func speedUp(w scenarios.Workload) scenarios.Workload {
 	defaults := func(d *time.Duration, otherwise time.Duration) {
 		if *d == 0 {
 			*d = otherwise

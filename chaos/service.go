@@ -18,16 +18,17 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Service is a program that uses the engine and knows nothing of chaos. It runs until it gets
-// SIGTERM, and is started again when it ends.
+// Service is an uninstrumented program that uses the engine. It runs until SIGTERM, and is
+// restarted if it exits.
 type Service struct {
-	// Workers are shell commands. Several take turns: versions in a rolling upgrade.
+	// Workers are shell commands. Several are assigned round-robin, like the versions in a rolling
+	// upgrade.
 	Workers []string
-	// Replace lets all workers begin with the first command, and replaces them one by one by the
-	// next, instead of giving each its turn.
+	// Replace starts all workers with the first command, and then upgrades them one by one to each
+	// later command.
 	Replace bool
-	// Load is a shell command that makes the workers' events, itself or through them, until it gets
-	// SIGTERM. Without one, Events are published again and again.
+	// Load is a shell command that publishes events, directly or through the workers, until
+	// SIGTERM. Without it, Events are published repeatedly.
 	Load   string
 	Events []Event
 	// URIVariable is the environment variable in which the programs expect the connection string.
@@ -35,14 +36,14 @@ type Service struct {
 	URIVariable string
 }
 
-// Event is what is published, its data as Extended JSON.
+// Event is an event to publish, with its data as Extended JSON.
 type Event struct{ Topic, Data string }
 
-// Judged are the properties that can be judged of a program that tells nothing of its handlers.
+// Judged lists the invariants that can be checked for a program that does not report its handlers.
 var Judged = []string{"I1", "I2", "I3", "I4", "I6", "I15"}
 
-// windows are the moments of the crash table as they are seen from outside of a service: by the
-// commands before and after its handlers.
+// windows maps crash scenarios to points visible from outside a service: the commands before and
+// after its handlers.
 var windows = []struct {
 	scenario string
 	point    store.Point
@@ -54,21 +55,23 @@ var windows = []struct {
 	{"crash-after-history-error", protocol.AttemptFail, faults.After},
 }
 
-// Window is the fault that does to a service what a scenario of the crash table does.
+// Window returns the fault that reproduces a crash scenario on a service.
 func Window(scenario string) (faults.Fault, error) {
 	var known []string
 	for _, w := range windows {
 		if w.scenario == scenario {
 			return faults.Fault{
-				Kind: faults.Crash, Process: faults.AnyProcess, Point: string(w.point), Position: w.position, Occurrence: 1, Span: 300 * time.Millisecond,
+				Kind: faults.Crash, Process: faults.AnyProcess, Point: string(w.point),
+				Position: w.position, Occurrence: 1, Span: 300 * time.Millisecond,
 			}, nil
 		}
 		known = append(known, w.scenario)
 	}
-	return faults.Fault{}, fmt.Errorf("%w: the injection point of %s is not visible from outside a service; allowed: %s", ErrUnfit, scenario, strings.Join(known, ", "))
+	return faults.Fault{}, fmt.Errorf("%w: the injection point of %s is not visible from outside a service; allowed: %s",
+		ErrUnfit, scenario, strings.Join(known, ", "))
 }
 
-// version is the command for the i-th worker: its turn, or the next version once it is replaced.
+// version returns the i-th worker's command.
 func (s *Service) version(p *process, i int) string {
 	if s.Replace {
 		p.mu.Lock()
@@ -78,8 +81,7 @@ func (s *Service) version(p *process, i int) string {
 	return s.Workers[i%len(s.Workers)]
 }
 
-// replace replaces the workers one by one, as a deployment does, and then by the version after
-// that.
+// replace performs a rolling upgrade through each version, spread over the duration.
 func (r *run) replace(within time.Duration) {
 	versions := len(r.options.Service.Workers)
 	pause := within / time.Duration((versions-1)*len(r.processes)+1)
@@ -89,16 +91,16 @@ func (r *run) replace(within time.Duration) {
 				p.mu.Lock()
 				p.replaced++
 				p.mu.Unlock()
-				p.leave(false)
+				p.terminate(false)
 			}
 		}
 	}
 }
 
-// program launches a shell command of a service.
-func (r *run) program(command func() string) func(l *life) *exec.Cmd {
-	return func(l *life) *exec.Cmd {
-		uri := r.database.through(l.gate.Addr().String())
+// program returns a launcher for a service's shell command.
+func (r *run) program(command func() string) func(l *incarnation) *exec.Cmd {
+	return func(l *incarnation) *exec.Cmd {
+		uri := r.database.proxyURI(l.proxy.Addr().String())
 		program := exec.CommandContext(r.context, "sh", "-c", command())
 		// An inherited URIVariable may name a production server, so it is always overwritten.
 		program.Env = append(os.Environ(), URIVariable+"="+uri)
@@ -109,48 +111,48 @@ func (r *run) program(command func() string) func(l *life) *exec.Cmd {
 	}
 }
 
-// man adds the workers, and what gives them work.
-func (r *run) man(workers int) {
+// addProcesses adds the workers and the publisher.
+func (r *run) addProcesses(workers int) {
 	s := r.options.Service
 	for i := range workers {
 		name := fmt.Sprintf("worker-%d", i+1)
 		if s == nil {
-			r.add(name, r.reference)
+			r.add(name, r.referenceCommand)
 			continue
 		}
 		p := r.add(name, nil)
-		p.mute, p.launch = true, r.program(func() string { return s.version(p, i) })
+		p.opaque, p.launch = true, r.program(func() string { return s.version(p, i) })
 	}
 	if s == nil || s.Load == "" {
-		r.add(publisher, r.reference)
+		r.add(publisher, r.referenceCommand)
 	} else {
-		r.add(publisher, r.program(func() string { return s.Load })).mute = true
+		r.add(publisher, r.program(func() string { return s.Load })).opaque = true
 	}
 }
 
-// derive notes what a process that tells nothing itself must have been told: that an event is
-// stored, and to what it has subscribed. The caller holds the lock.
-func (r *record) derive(c *call, reply bson.D) {
+// inferEvents derives, from a reply to an opaque process, the reports that it would have sent:
+// publications and subscriptions. The caller holds the lock.
+func (r *record) inferEvents(c *call, reply bson.D) {
 	switch store.Point(c.point) {
 	case protocol.Publish, protocol.PublishVerify:
 		body, _ := c.request.Body()
-		for _, id := range stored(body) {
-			r.add(journal.Event{Kind: journal.Published, Process: c.life.index, Data: &journal.Publication{
+		for _, id := range publishedIDs(body) {
+			r.add(journal.Event{Kind: journal.Published, Process: c.incarnation.index, Data: &journal.Publication{
 				Event: id, InTransaction: document.Has(body, "autocommit"),
 			}})
 		}
 	case protocol.SubscriptionFind:
 		body, _ := c.request.Body()
-		r.opened(c.life, document.Text(commandOf(body).Filter, "consumerGroup"))
+		r.opened(c.incarnation, document.Text(commandOf(body).Filter, "consumerGroup"))
 		cursor, _ := document.Get(reply, "cursor").(bson.D)
 		if found := first(cursor, "firstBatch"); found != nil {
-			r.subscribed(c.life, found)
+			r.subscribed(c.incarnation, found)
 		}
 	}
 }
 
-// stored lists the events that a publication is about: one, or those of PublishAll.
-func stored(body bson.D) (ids []string) {
+// publishedIDs returns the event IDs in the command of a Publish or PublishAll.
+func publishedIDs(body bson.D) (ids []string) {
 	statements, several := document.Get(body, "updates").(bson.A)
 	if !several {
 		return []string{document.Text(commandOf(body).Filter, "_id")}
@@ -159,7 +161,7 @@ func stored(body bson.D) (ids []string) {
 		statement, _ := statement.(bson.D)
 		filter, _ := document.Get(statement, "q").(bson.D)
 		among, _ := document.Get(filter, "_id").(bson.D)
-		if all, are := document.Get(among, "$in").(bson.A); are {
+		if all, ok := document.Get(among, "$in").(bson.A); ok {
 			for _, id := range all {
 				id, _ := id.(string)
 				ids = append(ids, id)
@@ -171,20 +173,21 @@ func stored(body bson.D) (ids []string) {
 	return ids
 }
 
-func (r *record) opened(l *life, group string) {
-	r.lasts(l, journal.Event{Kind: journal.EngineOpened, Process: l.index, Data: &journal.Engine{Group: group}})
+func (r *record) opened(l *incarnation, group string) {
+	r.addSetupEvent(l, journal.Event{Kind: journal.EngineOpened, Process: l.index, Data: &journal.Engine{Group: group}})
 }
 
-func (r *record) subscribed(l *life, found bson.D) {
-	r.lasts(l, journal.Event{Kind: journal.Subscribed, Process: l.index, Data: &journal.Subscription{
-		Group: document.Text(found, "consumerGroup"), Topic: document.Text(found, "topic"), Latest: document.Text(found, "offsetReset") == "latest",
+func (r *record) subscribed(l *incarnation, found bson.D) {
+	r.addSetupEvent(l, journal.Event{Kind: journal.Subscribed, Process: l.index, Data: &journal.Subscription{
+		Group: document.Text(found, "consumerGroup"), Topic: document.Text(found, "topic"),
+		Latest: document.Text(found, "offsetReset") == "latest",
 	}})
 }
 
-// lasts notes what holds as long as the process lives, once.
-func (r *record) lasts(l *life, event journal.Event) {
-	if !slices.ContainsFunc(l.lasting, func(known journal.Event) bool { return reflect.DeepEqual(known, event) }) {
-		l.lasting = append(l.lasting, event)
+// addSetupEvent records, once, an event that holds for the rest of the incarnation.
+func (r *record) addSetupEvent(l *incarnation, event journal.Event) {
+	if !slices.ContainsFunc(l.setupEvents, func(known journal.Event) bool { return reflect.DeepEqual(known, event) }) {
+		l.setupEvents = append(l.setupEvents, event)
 		r.add(event)
 	}
 }

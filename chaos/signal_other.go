@@ -8,12 +8,12 @@ import (
 	"syscall"
 )
 
-// There is no stopping and going on here: Run refuses to begin.
+// These signals do not exist here, so start refuses to run.
 const (
-	stop syscall.Signal = -1
-	goOn syscall.Signal = -1
+	sigStop syscall.Signal = -1
+	sigCont syscall.Signal = -1
 )
 
-func apart(*exec.Cmd) {}
+func setProcessGroup(*exec.Cmd) {}
 
-func (l *life) signal(syscall.Signal) error { return errors.ErrUnsupported }
+func (l *incarnation) signal(syscall.Signal) error { return errors.ErrUnsupported }

@@ -7,32 +7,32 @@ import (
 	"strings"
 )
 
-// Vitals are what a process holds. What cannot be known is zero: memory and files are told by
-// Linux, goroutines by the reference worker.
+// Vitals is a process's resource usage. Unknown values are zero: memory and files need Linux, and
+// goroutines the reference worker.
 type Vitals struct {
 	Memory     int // resident, in MB
 	Files      int // file descriptors
 	Goroutines int
 }
 
-// vitals are those of the worker that is never killed, so that one sees whether it grows. They are
-// zero if there is none.
+// vitals samples the worker that is never killed, to detect leaks. It returns zero if there is
+// none.
 func (r *run) vitals() (v Vitals) {
 	for _, p := range r.processes {
-		l := p.present(0)
-		if !p.spared || l == nil {
+		l := p.alive(0)
+		if !p.neverKilled || l == nil {
 			continue
 		}
 		folder := fmt.Sprintf("/proc/%d", l.command.Process.Pid)
 		v.Memory = resident(folder) / 1024
-		files, _ := filepath.Glob(folder + "/fd/*") // the pattern is right
+		files, _ := filepath.Glob(folder + "/fd/*") // the pattern is valid
 		v.Files = len(files)
 		v.Goroutines = int(l.goroutines.Load())
 	}
 	return v
 }
 
-// resident is how much memory a process has, in kB; zero if it has just ended.
+// resident returns a process's resident memory in kB, or zero if it has exited.
 func resident(folder string) (kilobytes int) {
 	status, _ := os.ReadFile(folder + "/status")
 	_, rest, _ := strings.Cut(string(status), "VmRSS:")
@@ -40,15 +40,15 @@ func resident(folder string) (kilobytes int) {
 	return kilobytes
 }
 
-// Grown says what a process holds more of at the end of a long time than at its beginning; nothing
-// if it is about as much. The first look is left out: then it still warms up.
-func Grown(looks []Vitals) (what []string) {
-	const fewest = 6
-	if len(looks) < fewest {
+// Grown describes the resources whose use grew significantly over the samples. It ignores the first
+// sample, taken during warm-up.
+func Grown(samples []Vitals) (what []string) {
+	const minSamples = 6
+	if len(samples) < minSamples {
 		return nil
 	}
-	third := len(looks) / 3
-	for _, held := range []struct {
+	third := len(samples) / 3
+	for _, resource := range []struct {
 		name  string
 		of    func(Vitals) int
 		slack int
@@ -57,19 +57,19 @@ func Grown(looks []Vitals) (what []string) {
 		{"file descriptors", func(v Vitals) int { return v.Files }, 10},
 		{"goroutines", func(v Vitals) int { return v.Goroutines }, 30},
 	} {
-		early, late := least(looks[1:1+third], held.of), least(looks[len(looks)-third:], held.of)
-		if late > early+early/2+held.slack {
-			what = append(what, fmt.Sprintf("%s: at least %d in the beginning, and at least %d in the end", held.name, early, late))
+		early, late := minOf(samples[1:1+third], resource.of), minOf(samples[len(samples)-third:], resource.of)
+		if late > early+early/2+resource.slack {
+			what = append(what, fmt.Sprintf("%s: at least %d in the beginning, and at least %d in the end", resource.name, early, late))
 		}
 	}
 	return what
 }
 
-// least passes over what is only held for a moment.
-func least(looks []Vitals, of func(Vitals) int) int {
-	smallest := of(looks[0])
-	for _, look := range looks {
-		smallest = min(smallest, of(look))
+// minOf takes the minimum, to ignore short spikes.
+func minOf(samples []Vitals, of func(Vitals) int) int {
+	smallest := of(samples[0])
+	for _, sample := range samples {
+		smallest = min(smallest, of(sample))
 	}
 	return smallest
 }

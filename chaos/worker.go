@@ -32,27 +32,26 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// The reference worker is a process of a scenario's load. It tells of its handlers, so that all
-// properties can judge it.
+// The reference worker runs a scenario's workload. It reports its handlers, so that all invariants
+// can be checked.
 
-// The environment of processes.
+// Environment variables of child processes.
 const (
-	// URIVariable has the connection string.
+	// URIVariable holds the connection string.
 	URIVariable = "FENCEPOST_MONGODB_URI"
 	jobVariable = "FENCEPOST_CHAOS_JOB"
 )
 
-// job is what a reference worker is to do.
+// job configures a reference worker.
 type job struct {
-	Reports   string // where it sends them
+	Reports   string // URL for its reports
 	Publisher bool
 	Workload  scenarios.Workload
-	Told      []int   // by topic: how many events publishers of earlier lives were told of
-	Events    []Event // to be published in the place of the load's
+	Told      []int   // by topic: publications acknowledged to earlier incarnations
+	Events    []Event // published instead of the workload's
 }
 
-// Work is the main function of the reference worker. plant may put a bug between its engine and its
-// store.
+// Work is the main function of the reference worker. plant may wrap the store with a mutant.
 func Work(plant func(store.Store) store.Store) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
@@ -65,7 +64,7 @@ func Work(plant func(store.Store) store.Store) error {
 	if err != nil {
 		return err
 	}
-	client, err := mongo.Connect(options.Client().SetMaxConnIdleTime(unusedConnections).ApplyURI(uri.Original))
+	client, err := mongo.Connect(options.Client().SetMaxConnIdleTime(maxConnIdleTime).ApplyURI(uri.Original))
 	if err != nil {
 		return err
 	}
@@ -77,20 +76,20 @@ func Work(plant func(store.Store) store.Store) error {
 	if w.Publisher {
 		err = w.publish(ctx, eng)
 	} else if err = w.subscribe(ctx, eng); err == nil {
-		w.count(ctx)
+		w.reportGoroutines(ctx)
 	}
 	closing, cancel := context.WithTimeout(context.Background(), closeLimit)
 	defer cancel()
 	problem := eng.Close(closing)
-	_ = w.tell("", journal.ProcessClosed, &journal.Problem{Error: text(problem)})
+	_ = w.reportEvent("", journal.ProcessClosed, &journal.Problem{Error: errorText(problem)})
 	if ctx.Err() != nil {
-		err = nil // it was told to end
+		err = nil // stopped by SIGTERM
 	}
 	return errors.Join(err, problem)
 }
 
-// EndWithParent lets this process end with the one that has started it and holds its standard
-// input, however that one ends.
+// EndWithParent exits this process when its standard input closes, which happens however the parent
+// ends.
 func EndWithParent() {
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
@@ -101,14 +100,14 @@ func EndWithParent() {
 // eventRetention is longer than any round, and short enough for a long run to need little memory.
 const eventRetention = 5 * time.Minute
 
-// unusedConnections are closed after this time. Otherwise the driver keeps as many as were ever
-// needed at once, and a long run cannot tell them from a leak.
-const unusedConnections = 5 * time.Second
+// maxConnIdleTime keeps the driver's pool from staying at its peak size, which would look like a
+// leak in a long run.
+const maxConnIdleTime = 5 * time.Second
 
-// closeLimit is how long a process may take for an orderly end.
+// closeLimit bounds a graceful shutdown.
 const closeLimit = 10 * time.Second
 
-// worker is the host of its engine, and sees what users do through it.
+// worker is the engine's host and observer.
 type worker struct {
 	host.Host
 	job
@@ -129,7 +128,7 @@ func (s reportingStore) Run(ctx context.Context, command store.Command) (store.R
 	switch point := command.Point; point {
 	case protocol.AttemptRelease, protocol.OrderRelease, protocol.OrderLease:
 		if err != nil {
-			_ = s.worker.tell("", journal.Answered, &journal.Reply{Point: string(point), Error: err.Error()})
+			_ = s.worker.reportEvent("", journal.Answered, &journal.Reply{Point: string(point), Error: err.Error()})
 		}
 	}
 	return reply, err
@@ -137,9 +136,11 @@ func (s reportingStore) Run(ctx context.Context, command store.Command) (store.R
 
 func (w *worker) options(store store.Store) engine.Options {
 	o := engine.Options{
-		Store: store, Host: w, ConsumerGroup: "billing", Workers: w.Workload.Workers, LockTimeout: w.Workload.LockTimeout, PollInterval: w.Workload.PollInterval,
-		HistoryRetention: w.Workload.HistoryRetention, EventRetention: eventRetention, DiscoveryBatch: w.Workload.DiscoveryBatch, ReconcileBatch: w.Workload.ReconcileBatch,
-		OnError: func(err error) { _ = w.tell("", journal.ErrorReported, &journal.Problem{Error: err.Error()}) },
+		Store: store, Host: w, ConsumerGroup: "billing", Workers: w.Workload.Workers,
+		LockTimeout: w.Workload.LockTimeout, PollInterval: w.Workload.PollInterval,
+		HistoryRetention: w.Workload.HistoryRetention, EventRetention: eventRetention,
+		DiscoveryBatch: w.Workload.DiscoveryBatch, ReconcileBatch: w.Workload.ReconcileBatch,
+		OnError: func(err error) { _ = w.reportEvent("", journal.ErrorReported, &journal.Problem{Error: err.Error()}) },
 	}
 	if w.Publisher {
 		o.ChangeStreams = engine.ChangeStreamsDisabled
@@ -156,7 +157,7 @@ func (w *worker) subscribe(ctx context.Context, eng *engine.Engine) error {
 	return nil
 }
 
-// handler does what the load says: it works, has its effect, and works on.
+// handler simulates the workload's handler: work, a side effect, and more work.
 func (w *worker) handler(do scenarios.Work) engine.Handler[scenarios.Order] {
 	return func(ctx context.Context, event engine.Event[scenarios.Order]) error {
 		if err := w.work(ctx, do); err != nil {
@@ -165,8 +166,10 @@ func (w *worker) handler(do scenarios.Work) engine.Handler[scenarios.Order] {
 		if event.Attempt <= do.FailFirst {
 			return scenarios.ErrDeclined
 		}
-		task, _ := ctx.Value(handling{}).(string)
-		err := w.tell(task, journal.EffectPerformed, &journal.Effect{Name: "charge", Key: event.ID, Delivery: event.DeliveryID, Number: int64(event.Attempt)})
+		task, _ := ctx.Value(taskKey{}).(string)
+		err := w.reportEvent(task, journal.EffectPerformed, &journal.Effect{
+			Name: "charge", Key: event.ID, Delivery: event.DeliveryID, Number: int64(event.Attempt),
+		})
 		if err != nil {
 			return err
 		}
@@ -184,7 +187,7 @@ func (w *worker) work(ctx context.Context, do scenarios.Work) error {
 	return context.Cause(ctx)
 }
 
-// publishEvents publishes the same events again and again.
+// publishEvents publishes the same events repeatedly.
 func (w *worker) publishEvents(ctx context.Context, eng *engine.Engine) error {
 	for ctx.Err() == nil {
 		for _, event := range w.Events {
@@ -201,7 +204,7 @@ func (w *worker) publishEvents(ctx context.Context, eng *engine.Engine) error {
 	return nil
 }
 
-// publishEvery is the pause between two events for somebody's service.
+// publishEvery is the pause between events published to a Service.
 const publishEvery = 50 * time.Millisecond
 
 func (w *worker) publish(ctx context.Context, eng *engine.Engine) error {
@@ -230,35 +233,35 @@ func (w *worker) publishTopic(ctx context.Context, eng *engine.Engine, i int) er
 // reports keeps a connection for each handler.
 var reports = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 100}}
 
-// tell sends a report and waits until it is noted.
-func (w *worker) tell(task string, kind journal.Kind, data journal.Data) error {
-	told, err := json.Marshal(data)
+// reportEvent sends an event and waits until it is recorded.
+func (w *worker) reportEvent(task string, kind journal.Kind, data journal.Data) error {
+	encoded, err := json.Marshal(data)
 	if err != nil {
 		return err
 	}
-	return w.report(report{Kind: kind.String(), Task: task, Data: told})
+	return w.report(report{Kind: kind.String(), Task: task, Data: encoded})
 }
 
-// count tells once a second how many goroutines there are.
-func (w *worker) count(ctx context.Context) {
+// reportGoroutines reports the goroutine count every second.
+func (w *worker) reportGoroutines(ctx context.Context) {
 	for ; ctx.Err() == nil; sleep(ctx, time.Second) {
 		_ = w.report(report{Kind: goroutines, Data: json.RawMessage(strconv.Itoa(runtime.NumGoroutine()))})
 	}
 }
 
-func (w *worker) report(told report) error {
-	body, err := json.Marshal(told)
+func (w *worker) report(rep report) error {
+	body, err := json.Marshal(rep)
 	if err != nil {
 		return err
 	}
-	answer, err := reports.Post(w.Reports, "application/json", bytes.NewReader(body))
+	response, err := reports.Post(w.Reports, "application/json", bytes.NewReader(body))
 	if err != nil {
 		return fmt.Errorf("no answer: %w", err)
 	}
-	return answer.Body.Close()
+	return response.Body.Close()
 }
 
-func text(err error) string {
+func errorText(err error) string {
 	if err == nil {
 		return ""
 	}
@@ -267,45 +270,51 @@ func text(err error) string {
 
 // Opened implements observe.Observer, as do the next methods.
 func (w *worker) Opened(e observe.Engine) {
-	_ = w.tell("", journal.EngineOpened, journal.OpenedEngine(e))
+	_ = w.reportEvent("", journal.EngineOpened, journal.OpenedEngine(e))
 }
 
-// Subscribed is told of a subscription.
+// Subscribed reports a subscription.
 func (w *worker) Subscribed(s observe.Subscription) {
-	_ = w.tell("", journal.Subscribed, &journal.Subscription{
-		Group: s.Group, Topic: s.Topic, Concurrency: s.Concurrency, MaxRetries: int64(s.MaxRetries), RetryDelay: s.RetryDelay, Latest: s.Latest,
+	_ = w.reportEvent("", journal.Subscribed, &journal.Subscription{
+		Group: s.Group, Topic: s.Topic, Concurrency: s.Concurrency, MaxRetries: int64(s.MaxRetries),
+		RetryDelay: s.RetryDelay, Latest: s.Latest,
 	})
 }
 
-// Unsubscribed is told of the end of a subscription.
+// Unsubscribed reports the end of a subscription.
 func (w *worker) Unsubscribed(group, topic string) {
-	_ = w.tell("", journal.Unsubscribed, &journal.Subscription{Group: group, Topic: topic})
+	_ = w.reportEvent("", journal.Unsubscribed, &journal.Subscription{Group: group, Topic: topic})
 }
 
-// Published is told what a publisher is told.
+// Published reports the result of a publication.
 func (w *worker) Published(p observe.Publication, err error) {
-	_ = w.tell("", journal.Published, &journal.Publication{Topic: p.Topic, Event: p.Event, InTransaction: p.InTransaction, Error: text(err)})
+	_ = w.reportEvent("", journal.Published, &journal.Publication{
+		Topic: p.Topic, Event: p.Event, InTransaction: p.InTransaction, Error: errorText(err),
+	})
 }
 
-// handling is the key under which a handler's context has the name of its task.
-type handling struct{}
+// taskKey is the context key of a handler's task name.
+type taskKey struct{}
 
-// Handle runs a handler, and tells when it starts, when its context is cancelled, and when it ends.
+// Handle runs a handler, and reports its start, its cancellation and its end.
 func (w *worker) Handle(ctx context.Context, a observe.Attempt, handler func(context.Context) error) error {
 	task := fmt.Sprint("handler ", w.handlers.Add(1))
-	of := func(problem error) *journal.Attempt {
-		return &journal.Attempt{Event: a.Event, Topic: a.Topic, Group: a.Group, Delivery: a.Delivery, Number: int64(a.Number), Error: text(problem)}
+	attempt := func(problem error) *journal.Attempt {
+		return &journal.Attempt{
+			Event: a.Event, Topic: a.Topic, Group: a.Group, Delivery: a.Delivery,
+			Number: int64(a.Number), Error: errorText(problem),
+		}
 	}
-	_ = w.tell(task, journal.HandlerStarted, of(nil))
-	told := make(chan struct{})
-	still := context.AfterFunc(ctx, func() {
-		defer close(told)
-		_ = w.tell(task, journal.HandlerCancelled, of(context.Cause(ctx)))
+	_ = w.reportEvent(task, journal.HandlerStarted, attempt(nil))
+	reported := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		defer close(reported)
+		_ = w.reportEvent(task, journal.HandlerCancelled, attempt(context.Cause(ctx)))
 	})
-	err := handler(context.WithValue(ctx, handling{}, task))
-	_ = w.tell(task, journal.HandlerEnded, of(err))
-	if !still() { // perhaps only now: the engine looks at the context when this returns
-		<-told
+	err := handler(context.WithValue(ctx, taskKey{}, task))
+	_ = w.reportEvent(task, journal.HandlerEnded, attempt(err))
+	if !stop() { // cancelled, perhaps just now: the engine checks the context after this returns
+		<-reported
 	}
 	return err
 }

@@ -9,12 +9,12 @@ import (
 	"syscall"
 )
 
-// Serve starts a MongoDB in a process of its own: a program that writes a connection string in its
-// first line, as "simrun serve" does, and ends with its standard input. end ends it.
+// Serve starts a MongoDB server as a child process. Like "simrun serve", the command must print a
+// connection string on its first line and exit when its standard input closes. end stops it.
 func Serve(command ...string) (uri string, end func() error, err error) {
 	server := exec.Command(command[0], command[1:]...)
-	var said tail
-	server.Stderr = &said
+	var stderr tail
+	server.Stderr = &stderr
 	out, err := server.StdoutPipe()
 	if err != nil {
 		return "", nil, err
@@ -22,14 +22,15 @@ func Serve(command ...string) (uri string, end func() error, err error) {
 	if _, err := server.StdinPipe(); err != nil { // see EndWithParent
 		return "", nil, err
 	}
-	apart(server)
+	setProcessGroup(server)
 	if err := server.Start(); err != nil {
 		return "", nil, fmt.Errorf("%w: %w", ErrDatabase, err)
 	}
 	line, err := bufio.NewReader(out).ReadString('\n')
 	at := strings.Index(line, "mongodb://")
 	if err != nil || at < 0 {
-		return "", nil, fmt.Errorf("%w: the model did not start: %w%s", ErrDatabase, errors.Join(err, server.Process.Kill(), server.Wait()), said.quoted(""))
+		return "", nil, fmt.Errorf("%w: the model did not start: %w%s", ErrDatabase,
+			errors.Join(err, server.Process.Kill(), server.Wait()), stderr.quoted(""))
 	}
 	return strings.TrimSpace(line[at:]), func() error {
 		return errors.Join(server.Process.Signal(syscall.SIGTERM), server.Wait())
