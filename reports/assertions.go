@@ -5,22 +5,21 @@ import (
 	"io"
 )
 
-// Assertion is one thing that a search has asserted, in the words of the Antithesis SDKs: a
-// property that always holds, or a place that is reached at least once. Platforms that read what
-// those SDKs write (one JSON object a line, in sdk.jsonl) so show the same properties for these
-// searches.
+// Assertion is a search result in the format of the Antithesis SDKs: an invariant that always
+// holds, or a location that is reached at least once. Platforms that read the SDKs' output
+// (sdk.jsonl, one JSON object per line) can show these searches too.
 type Assertion struct {
 	// Message names it, and is its ID.
 	Message string
-	// Reachable: it is about a place, and not about a property.
+	// Reachable marks a reachability assertion rather than an invariant.
 	Reachable bool
-	// Hit says that it was judged, or that the place was reached; Holds what came of it.
+	// Hit reports that it was evaluated or reached; Holds is the result.
 	Hit, Holds bool
 	Details    map[string]any
 }
 
-// sdkAssertion is how antithesis-sdk-go writes it (its package assert; the keys are those of the
-// SDKs since version 0.3).
+// sdkAssertion is the JSON form used by package assert of antithesis-sdk-go. The keys are those of
+// the SDKs since version 0.3.
 type sdkAssertion struct {
 	Hit         bool           `json:"hit"`
 	MustHit     bool           `json:"must_hit"`
@@ -41,8 +40,8 @@ type sdkLocation struct {
 	Column   int    `json:"begin_column"`
 }
 
-// WriteAssertions writes each assertion twice, as the SDKs do: declared, and, if it was judged or
-// reached, as it came out.
+// WriteAssertions writes each assertion as the SDKs do: its declaration and, if it was hit, its
+// result.
 func WriteAssertions(out io.Writer, assertions []Assertion) error {
 	encoder := json.NewEncoder(out)
 	encoder.SetEscapeHTML(false)
@@ -52,7 +51,9 @@ func WriteAssertions(out io.Writer, assertions []Assertion) error {
 			Location: sdkLocation{Class: "fencepost/properties", Function: "Check", File: "properties"},
 		}
 		if a.Reachable {
-			line.AssertType, line.DisplayType, line.Location = "reachability", "Reachable", sdkLocation{Class: "fencepost/explore", Function: "Declared", File: "explore"}
+			line.AssertType, line.DisplayType, line.Location = "reachability", "Reachable", sdkLocation{
+				Class: "fencepost/explore", Function: "Declared", File: "explore",
+			}
 		}
 		if err := encoder.Encode(map[string]sdkAssertion{"antithesis_assert": line}); err != nil {
 			return err

@@ -1,8 +1,9 @@
-// Package reports turns runs into something that people and machines read.
+// Package reports renders runs for people and for tools. It is the harness's own; users want
+// [simtest].
 //
 //	err := reports.WriteFiles("out", []reports.Result{{Kind: "test", Name: "payments"}})
 //
-// For people there are a timeline in words, a [Page] that shows every step of a run, and the pages
-// of a [Sweep] of many runs. For machines there is a [Result] for whatever was checked, which
-// [Formats] write, and a trace. A [Replay] is the file from which a run is made again.
+// For people there are a text timeline, a [Page] that shows every step of a run, and the pages of a
+// [Sweep] of many runs. For tools there are traces, and a [Result] that [Formats] can write. A
+// [Replay] is the file that reproduces a run.
 package reports

@@ -6,19 +6,19 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Some runs go on for hours, because something was lost and everybody looks for it: hundreds of
-// thousands of events that are all alike. A page shows such a run in part.
+// A run that never recovers can poll for hours and produce hundreds of thousands of similar events.
+// Its page shows an excerpt.
 
-// How many events of the journal a page shows: all of them up to a limit, and otherwise those at
-// the beginning, at the end, and around everything that went wrong.
+// A page shows every event up to maxEvents. Beyond that it shows the start, the end, and the events
+// around faults.
 const (
-	mostEvents  = 100_000
+	maxEvents   = 100_000
 	firstEvents = 8_000
 	lastEvents  = 2_000
 	aroundFault = 300
 )
 
-// excerpt tells for each event whether the page shows it.
+// excerpt reports for each event whether the page shows it.
 func excerpt(j *journal.Journal) []bool {
 	shown := make([]bool, len(j.Events))
 	show := func(from, to int) {
@@ -26,14 +26,14 @@ func excerpt(j *journal.Journal) []bool {
 			shown[i] = true
 		}
 	}
-	if len(shown) <= mostEvents {
+	if len(shown) <= maxEvents {
 		show(0, len(shown))
 		return shown
 	}
 	show(0, firstEvents)
 	show(len(shown)-lastEvents, len(shown))
 	for i, faults := 0, 0; i < len(shown) && faults < 50; i++ {
-		if isTrouble(&j.Events[i]) || j.Events[i].Kind == journal.ProcessDied {
+		if isFaultEvent(&j.Events[i]) || j.Events[i].Kind == journal.ProcessDied {
 			show(i-aroundFault, i+aroundFault)
 			faults++
 		}
@@ -41,14 +41,14 @@ func excerpt(j *journal.Journal) []bool {
 	return shown
 }
 
-// leaps notes where events are left out, and what they change.
-type leaps struct {
+// omissions tracks a range of omitted events and the writes in it.
+type omissions struct {
 	record  *record
-	from    *journal.Event // the first that is left out; nil where nothing is
+	from    *journal.Event // the first omitted event; nil outside a range
 	pending []*journal.Write
 }
 
-func (l *leaps) leave(event *journal.Event) {
+func (l *omissions) omit(event *journal.Event) {
 	if l.from == nil {
 		l.from = event
 	}
@@ -63,8 +63,8 @@ func (l *leaps) leave(event *journal.Event) {
 	}
 }
 
-// land says what was left out before the event that is shown next, and returns what changed.
-func (l *leaps) land(next *journal.Event) []*journal.Write {
+// flush ends the omitted range before the next shown event, and returns its writes.
+func (l *omissions) flush(next *journal.Event) []*journal.Write {
 	if l.from == nil {
 		return nil
 	}
@@ -78,52 +78,52 @@ func (l *leaps) land(next *journal.Event) []*journal.Write {
 	return changed
 }
 
-// idleness leaves out what processes do again and again while nothing happens: they ask every few
-// seconds whether there is anything to do, and a run can last for hours.
-type idleness struct {
+// idleFilter collapses repeated polling while nothing happens, which can go on for hours.
+type idleFilter struct {
 	record *record
-	rows   map[idleWord]*idleRow // since something happened
+	rows   map[idleKey]*idleRow // since the last significant event
 	all    []*idleRow
 }
 
-// idleWord is what a process says.
-type idleWord struct {
+// idleKey identifies a repeated message of a process.
+type idleKey struct {
 	process int
 	text    string
 }
 
-// idleRow is the last time that it is shown, and how often it is said after that.
-type idleRow struct{ times, row, left int }
+// idleRow counts a message's repeats, and holds the last row that shows it.
+type idleRow struct{ times, row, omitted int }
 
-// mostIdle is how often a process says the same.
-const mostIdle = 3
+// maxIdleRepeats is how often the same message is shown.
+const maxIdleRepeats = 3
 
-// again tells whether the event is to be left out.
-func (s *idleness) again(event *journal.Event, text string, happens bool) bool {
-	if happens {
+// suppress reports whether to omit the event.
+func (s *idleFilter) suppress(event *journal.Event, text string, significant bool) bool {
+	if significant {
 		clear(s.rows)
 		return false
 	}
-	word := idleWord{event.Process, text}
-	row := s.rows[word]
+	key := idleKey{event.Process, text}
+	row := s.rows[key]
 	if row == nil {
 		row = &idleRow{}
-		s.rows[word], s.all = row, append(s.all, row)
+		s.rows[key], s.all = row, append(s.all, row)
 	}
-	if row.times++; row.times > mostIdle {
-		row.left++
+	if row.times++; row.times > maxIdleRepeats {
+		row.omitted++
 		return true
 	}
 	row.row = len(s.record.Events)
 	return false
 }
 
-// say notes how often each was left out.
-func (s *idleness) say() {
+// annotate appends the number of omitted repeats to each row.
+func (s *idleFilter) annotate() {
 	for _, row := range s.all {
-		if row.left > 0 {
+		if row.omitted > 0 {
 			event := &s.record.Events[row.row]
-			event[5] = s.record.text(fmt.Sprintf("%s (and %d times more, while nothing happens)", s.record.Texts[event[5].(int)], row.left))
+			event[5] = s.record.text(fmt.Sprintf("%s (and %d times more, while nothing happens)",
+				s.record.Texts[event[5].(int)], row.omitted))
 		}
 	}
 }

@@ -15,12 +15,12 @@ import (
 // Format is a way to write results for other programs.
 type Format struct {
 	File string // its usual name
-	For  string // who reads it
+	For  string // its intended reader
 	// Write writes the results. The same results give the same bytes.
 	Write func(out io.Writer, results []Result) error
 }
 
-// Formats lists them.
+// Formats lists the supported formats.
 var Formats = []Format{
 	{"index.html", "people", writeOverview},
 	{"results.json", "scripts; docs/results.schema.json describes it", writeJSON},
@@ -30,13 +30,14 @@ var Formats = []Format{
 	{"summary.md", "GitHub: append it to $GITHUB_STEP_SUMMARY", writeMarkdown},
 }
 
-// WriteFiles writes the results in every format into a folder, which it makes if it is not there.
+// WriteFiles writes the results in every format into a folder, which it creates if needed.
 func WriteFiles(folder string, results []Result) error {
 	if err := os.MkdirAll(folder, 0o777); err != nil {
 		return err
 	}
 	for _, format := range Formats {
-		if err := writeFile(filepath.Join(folder, format.File), func(out io.Writer) error { return format.Write(out, results) }); err != nil {
+		write := func(out io.Writer) error { return format.Write(out, results) }
+		if err := writeFile(filepath.Join(folder, format.File), write); err != nil {
 			return err
 		}
 	}
@@ -51,7 +52,7 @@ func writeFile(path string, write func(io.Writer) error) error {
 	return errors.Join(write(file), file.Close())
 }
 
-// jsonVersion is that of the JSON. It grows when a reader of the one before would go wrong.
+// jsonVersion is incremented when a change would break existing readers.
 const jsonVersion = 1
 
 // jsonResult is a result with its status.
@@ -60,7 +61,6 @@ type jsonResult struct {
 	Result
 }
 
-// writeJSON writes the results as JSON.
 func writeJSON(out io.Writer, results []Result) error {
 	document := struct {
 		Version int            `json:"version"`
@@ -70,7 +70,7 @@ func writeJSON(out io.Writer, results []Result) error {
 	for _, result := range results {
 		status := result.Status()
 		document.Totals[status]++
-		// null would be another type to those who read it
+		// Encode empty lists as [], not null.
 		result.Checks = append([]Check{}, result.Checks...)
 		for i := range result.Checks {
 			result.Checks[i].Violations = append([]Violation{}, result.Checks[i].Violations...)
@@ -89,7 +89,7 @@ var formula = regexp.MustCompile(`^\s*[=+@-]`)
 // writeCSV writes a line for each check that holds, and for each violation.
 func writeCSV(out io.Writer, results []Result) error {
 	w := csv.NewWriter(out)
-	// What cannot be written, Error tells in the end.
+	// w.Error reports write errors at the end.
 	line := func(fields ...string) {
 		for i, field := range fields {
 			if formula.MatchString(field) {
@@ -113,7 +113,8 @@ func writeCSV(out io.Writer, results []Result) error {
 				if len(v.Lines) > 0 {
 					where = fmt.Sprintf("%s:%d", v.Lines[0].File, v.Lines[0].Line)
 				}
-				line(append(head, c.Title(), string(Violated), strconv.Itoa(v.Step), strconv.FormatFloat(v.Time.Seconds(), 'f', 3, 64), v.What, where, v.Reproduce)...)
+				line(append(head, c.Title(), string(Violated), strconv.Itoa(v.Step),
+					strconv.FormatFloat(v.Time.Seconds(), 'f', 3, 64), v.What, where, v.Reproduce)...)
 			}
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// The elements of JUnit's XML that CI servers read, as Jenkins' junit-10.xsd has them.
+// The JUnit XML elements that CI servers read, as defined in Jenkins' junit-10.xsd.
 type (
 	junitSuites struct {
 		XMLName  xml.Name     `xml:"testsuites"`

@@ -12,9 +12,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// The swim lanes of a page: what each process did, from left to right. Most of what matters happens
-// at a few instants, many steps at each, and nothing between them. So each event that matters gets
-// a place of the same width, and idle time between two instants is folded to a narrow gap.
+// A page's swim lanes show what each process did, from left to right. Most activity happens in many
+// steps at a few instants. So each significant event gets a slot of equal width, and idle time
+// shrinks to a narrow gap.
 
 // lane is what one process did.
 type lane struct {
@@ -23,16 +23,16 @@ type lane struct {
 	Bars []*bar
 }
 
-// bar is something that lasts, or a mark if it does not.
+// bar is an interval in a lane, or a mark if it has no duration.
 type bar struct {
-	Kind     string // the class: lease, order, handler, beat, effect, fault, note, dead, frozen
+	Kind     string // CSS class: lease, order, handler, beat, effect, fault, note, dead, frozen
 	Label    string
 	Title    string
 	Row      int
-	Step     int // to which a click leads
+	Step     int // target of a click
 	Ends     string
-	from, to place
-	// and on the page, in percent of the width
+	from, to position
+	// Layout, in percent of the width.
 	Left, Width float64
 	Room        float64 // to the next one, for a label
 
@@ -43,27 +43,27 @@ type bar struct {
 	until    time.Duration
 }
 
-// place is one in a run: virtual time and, at one instant, the order of events.
-type place struct {
+// position orders a run by virtual time, then by event.
+type position struct {
 	time  time.Duration
-	event int // its place in the journal
+	event int // index in the journal
 }
 
-func (p place) compare(other place) int {
+func (p position) compare(other position) int {
 	return cmp.Or(cmp.Compare(p.time, other.time), cmp.Compare(p.event, other.event))
 }
 
 // lanes collects the bars from the journal.
 type lanes struct {
-	names *names
-	say   []string // a sentence for each event that matters
-	bars  []*bar
-	open  map[string]*bar // looked up only
-	now   place
+	names     *names
+	sentences []string // for each event; empty if it is minor
+	bars      []*bar
+	open      map[string]*bar
+	now       position
 }
 
-func lanesOf(j *journal.Journal, shown []bool, names *names, say []string) *lanes {
-	l := &lanes{names: names, say: say, open: map[string]*bar{}}
+func lanesOf(j *journal.Journal, shown []bool, names *names, sentences []string) *lanes {
+	l := &lanes{names: names, sentences: sentences, open: map[string]*bar{}}
 	properties.Fold(j, func(s *properties.State, event *journal.Event) {
 		l.observe(s, event)
 		l.now.event++
@@ -71,7 +71,7 @@ func lanesOf(j *journal.Journal, shown []bool, names *names, say []string) *lane
 	l.now.event-- // the last one
 	l.bars = slices.DeleteFunc(l.bars, func(b *bar) bool { return !shown[b.from.event] })
 	for _, b := range l.bars {
-		if b.to == (place{}) {
+		if b.to == (position{}) {
 			l.end(b, l.now, "")
 		}
 	}
@@ -117,13 +117,13 @@ func (l *lanes) observe(s *properties.State, event *journal.Event) {
 	case journal.FaultStruck, journal.Withheld:
 		l.mark(&bar{Kind: "fault", Label: faultLabel(event)}, event)
 	default:
-		if l.say[l.now.event] != "" && event.Kind != journal.RunEnded {
-			l.mark(&bar{Kind: "note", Label: l.say[l.now.event]}, event)
+		if l.sentences[l.now.event] != "" && event.Kind != journal.RunEnded {
+			l.mark(&bar{Kind: "note", Label: l.sentences[l.now.event]}, event)
 		}
 	}
 }
 
-// faultLabel names the fault, unless what follows in the lane does.
+// faultLabel names the fault. Crashes and freezes have their own labelled bars.
 func faultLabel(event *journal.Event) string {
 	switch data := event.Data.(type) {
 	case *journal.Fault:
@@ -136,21 +136,24 @@ func faultLabel(event *journal.Event) string {
 	return ""
 }
 
-// violation marks where something was violated.
+// violation adds the mark of a violation.
 func (l *lanes) violation(j *journal.Journal, v properties.Violation) {
 	for i, event := range slices.Backward(j.Events) {
 		if event.Step == v.Step && (event.Process > 0 || event.Kind == journal.RunEnded) {
-			here := place{event.Time, i}
-			l.bars = append(l.bars, &bar{Kind: "violation", Label: cmp.Or(idOf(v.Property), "✗"), Title: broken(v.Property), Step: v.Step, process: event.Process, from: here, to: here})
+			here := position{event.Time, i}
+			l.bars = append(l.bars, &bar{
+				Kind: "violation", Label: cmp.Or(idOf(v.Property), "✗"), Title: violationTitle(v.Property),
+				Step: v.Step, process: event.Process, from: here, to: here,
+			})
 			return
 		}
 	}
 }
 
-// begin opens a bar, which has the sentence of the event as its title unless it has another.
+// begin opens a bar. Its title defaults to the event's sentence.
 func (l *lanes) begin(key string, b *bar, event *journal.Event) {
 	b.process, b.from, b.Step = event.Process, l.now, event.Step
-	b.Title = cmp.Or(b.Title, l.say[l.now.event])
+	b.Title = cmp.Or(b.Title, l.sentences[l.now.event])
 	l.bars = append(l.bars, b)
 	l.open[key] = b
 }
@@ -167,19 +170,19 @@ func (l *lanes) finish(key string, event *journal.Event, ends string) {
 	}
 }
 
-// stop ends the handlers of a process that has died. Its leases last.
+// stop ends the handlers of a dead process. Its leases stay until they expire.
 func (l *lanes) stop(event *journal.Event) {
 	for _, b := range l.bars {
-		if b.process == event.Process && b.Kind == "handler" && b.to == (place{}) {
+		if b.process == event.Process && b.Kind == "handler" && b.to == (position{}) {
 			l.end(b, l.now, "cut")
 		}
 	}
 }
 
-// end closes a bar. A lease ends when it is over, even if nobody has noticed by then.
-func (l *lanes) end(b *bar, when place, ends string) {
+// end closes a bar. A lease ends at its expiry, even if that is noticed later.
+func (l *lanes) end(b *bar, when position, ends string) {
 	if b.until > 0 && b.until <= when.time {
-		when, ends = place{b.until - 1, math.MaxInt}, "expired"
+		when, ends = position{b.until - 1, math.MaxInt}, "expired"
 	}
 	b.to, b.Ends = when, ends
 	if b.until > 0 && ends == "expired" {
@@ -187,7 +190,7 @@ func (l *lanes) end(b *bar, when place, ends string) {
 	}
 }
 
-// attempt follows the lease of an attempt.
+// attempt tracks the lease of an attempt.
 func (l *lanes) attempt(s *properties.State, event *journal.Event) {
 	now, before := s.Attempt.After, s.Attempt.Before
 	key := "attempt " + now.ID
@@ -195,7 +198,10 @@ func (l *lanes) attempt(s *properties.State, event *journal.Event) {
 	if held != nil && held.token == now.Token && now.Status == "pending" {
 		if now.LockedUntil != held.until {
 			held.until = now.LockedUntil
-			l.mark(&bar{Kind: "beat", Title: "renews its lease until " + journal.Clock(held.until), delivery: now.DeliveryID, number: now.Number}, event)
+			l.mark(&bar{
+				Kind: "beat", Title: "renews its lease until " + journal.Clock(held.until), delivery: now.DeliveryID,
+				number: now.Number,
+			}, event)
 		}
 		return
 	}
@@ -216,7 +222,7 @@ func (l *lanes) attempt(s *properties.State, event *journal.Event) {
 	}, event)
 }
 
-// order follows the lease of a topic's order, without which nobody takes its next event.
+// order tracks a topic's ordering lease, which a worker needs to take the next event.
 func (l *lanes) order(s *properties.State, event *journal.Event) {
 	now := s.Subscription.After
 	key := "order " + now.ID
@@ -238,84 +244,86 @@ func (l *lanes) order(s *properties.State, event *journal.Event) {
 	}
 }
 
-// byProcess puts the bars on the page, each in the lane of its process. Leases that overlap get
-// rows of their own; what belongs to an attempt stands in the row of its lease.
+// byProcess lays out the bars, one lane per process. Overlapping leases get separate rows, and an
+// attempt's bars share the row of its lease.
 func (l *lanes) byProcess(j *journal.Journal, scale *scale, evidence []int) (all []lane) {
 	for process := range len(j.Processes) + 1 {
-		one := lane{Name: j.ProcessName(process), Rows: 1}
+		ln := lane{Name: j.ProcessName(process), Rows: 1}
 		for _, b := range l.bars {
 			if b.process != process {
 				continue
 			}
 			b.Left = scale.at(b.from)
 			b.Width = math.Round(1e3*(scale.at(b.to)-b.Left)) / 1e3
-			b.Row = one.row(b)
-			one.Rows = max(one.Rows, b.Row+1)
-			one.Bars = append(one.Bars, b)
+			b.Row = ln.row(b)
+			ln.Rows = max(ln.Rows, b.Row+1)
+			ln.Bars = append(ln.Bars, b)
 		}
-		one.overrun()
-		one.showReports(j, evidence)
-		one.makeRoom()
-		one.turnLast()
-		if process > 0 || len(one.Bars) > 0 {
-			all = append(all, one)
+		ln.markOverruns()
+		ln.placeEvidence(j, evidence)
+		ln.fitLabels()
+		ln.flipLastLabel()
+		if process > 0 || len(ln.Bars) > 0 {
+			all = append(all, ln)
 		}
 	}
 	return all
 }
 
-// showReports gives what was reported of a broken promise a row of its own, where there is room for
-// its label.
-func (one *lane) showReports(j *journal.Journal, evidence []int) {
-	row := one.Rows
-	for _, b := range one.Bars {
+// placeEvidence moves the remarks that are evidence of a violation to their own row, where their
+// labels fit.
+func (ln *lane) placeEvidence(j *journal.Journal, evidence []int) {
+	row := ln.Rows
+	for _, b := range ln.Bars {
 		if b.Kind == "note" && j.Events[b.from.event].Kind == journal.Remarked && slices.Contains(evidence, b.from.event) {
-			b.Row, b.Ends, one.Rows = row, "told", row+1
+			b.Row, b.Ends, ln.Rows = row, "told", row+1
 		}
 	}
 }
 
-// overrun marks where a handler goes on after its lease has ended.
-func (one *lane) overrun() {
-	for _, handler := range one.Bars {
-		for _, lease := range one.Bars {
+// markOverruns marks where a handler keeps running after its lease has ended.
+func (ln *lane) markOverruns() {
+	for _, handler := range ln.Bars {
+		for _, lease := range ln.Bars {
 			end := lease.Left + lease.Width
-			if handler.Kind != "handler" || lease.Kind != "lease" || lease.delivery != handler.delivery || lease.number != handler.number ||
-				lease.to.compare(handler.from) < 0 || lease.to.compare(handler.to) >= 0 {
+			if handler.Kind != "handler" || lease.Kind != "lease" || lease.delivery != handler.delivery ||
+				lease.number != handler.number || lease.to.compare(handler.from) < 0 || lease.to.compare(handler.to) >= 0 {
 				continue
 			}
-			one.Bars = append(one.Bars, &bar{
-				Kind: "stale", Title: "the handler goes on without its lease", Row: handler.Row, Step: handler.Step, Left: end, Width: handler.Left + handler.Width - end,
+			ln.Bars = append(ln.Bars, &bar{
+				Kind: "stale", Title: "the handler goes on without its lease", Row: handler.Row, Step: handler.Step,
+				Left: end, Width: handler.Left + handler.Width - end,
 			})
 		}
 	}
 }
 
-// makeRoom gives each mark the width up to the next one beside it.
-func (one *lane) makeRoom() {
+// fitLabels limits each label to the space before the next bar in its row.
+func (ln *lane) fitLabels() {
 	low := func(b *bar) bool {
 		return b.Kind == "note" || b.Kind == "handler" || b.Kind == "effect" || b.Kind == "stale"
 	}
-	for _, b := range one.Bars {
+	for _, b := range ln.Bars {
 		b.Room = 100 - b.Left
-		for _, other := range one.Bars {
-			if b.Kind == "note" && other.Kind == "handler" && other.Row == b.Row && other.Left < b.Left && other.Left+other.Width > b.Left {
-				b.Room, b.Ends = 1, "on" // the handler's bar
+		for _, other := range ln.Bars {
+			if b.Kind == "note" && other.Kind == "handler" && other.Row == b.Row && other.Left < b.Left &&
+				other.Left+other.Width > b.Left {
+				b.Room, b.Ends = 1, "on" // drawn on the handler's bar
 				break
 			}
 			beside := other.Row == b.Row && low(other) == low(b) && other.Kind != "order" && other.Kind != "beat"
-			if other.Left > b.Left && (beside || away(other) && b.Ends != "told") {
+			if other.Left > b.Left && (beside || isDowntime(other) && b.Ends != "told") {
 				b.Room = min(b.Room, math.Round(1e3*(other.Left-b.Left))/1e3)
 			}
 		}
 	}
 }
 
-// turnLast puts the label of a report that stands at the end of the lane in front of its mark.
-func (one *lane) turnLast() {
+// flipLastLabel puts the label of a remark near the right edge to the left of its mark.
+func (ln *lane) flipLastLabel() {
 	const narrow = 15
-	var before *bar // the report to the left, which shares the room between them
-	for _, b := range one.Bars {
+	var before *bar // the previous remark, which shares the space between them
+	for _, b := range ln.Bars {
 		switch {
 		case b.Ends != "told":
 			continue
@@ -331,20 +339,20 @@ func (one *lane) turnLast() {
 	}
 }
 
-// away tells whether the bar says that the process does nothing, over the whole height of the lane.
-func away(b *bar) bool { return b.Kind == "dead" || b.Kind == "frozen" || b.Kind == "done" }
+// isDowntime reports whether the bar shows a stopped process. Such a bar fills the lane's height.
+func isDowntime(b *bar) bool { return b.Kind == "dead" || b.Kind == "frozen" || b.Kind == "done" }
 
-func (one *lane) row(b *bar) int {
+func (ln *lane) row(b *bar) int {
 	if b.delivery == "" {
 		return 0
 	}
-	for _, other := range slices.Backward(one.Bars) {
+	for _, other := range slices.Backward(ln.Bars) {
 		if other.Kind == "lease" && b.Kind != "lease" && other.delivery == b.delivery && other.number == b.number {
 			return other.Row
 		}
 	}
 	for row := 0; ; row++ {
-		taken := slices.ContainsFunc(one.Bars, func(other *bar) bool {
+		taken := slices.ContainsFunc(ln.Bars, func(other *bar) bool {
 			return other.Row == row && (other.Kind == "lease" || other.Kind == "handler") && other.Left+other.Width > b.Left
 		})
 		if !taken {

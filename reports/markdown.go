@@ -7,19 +7,19 @@ import (
 	"unicode"
 )
 
-// mostMarkdown is how many bytes a summary may have: GitHub refuses a step's summary of more than
-// 1 MiB, and one that several commands have written to is the sum of theirs.
-const mostMarkdown = 400_000
+// maxMarkdownBytes leaves room for other commands: GitHub rejects a step summary over 1 MiB, and
+// several commands may append to it.
+const maxMarkdownBytes = 400_000
 
-// writeMarkdown writes a summary in GitHub's Markdown: first what is violated, with its story
-// folded, then what holds.
+// writeMarkdown writes a summary in GitHub's Markdown: a table with violations first, then their
+// collapsed timelines.
 func writeMarkdown(out io.Writer, results []Result) error {
 	var b strings.Builder
-	counts := map[Status]int{} // looked up only
+	counts := map[Status]int{}
 	for i := range results {
 		counts[results[i].Status()]++
 	}
-	fmt.Fprintf(&b, "## Fencepost: %s\n\n", inTotal(counts))
+	fmt.Fprintf(&b, "## Fencepost: %s\n\n", formatTotals(counts))
 	b.WriteString("| | what | runs | |\n|---|---|---:|---|\n")
 	for _, status := range []Status{Violated, Skipped, Holds} {
 		for i := range results {
@@ -28,24 +28,24 @@ func writeMarkdown(out io.Writer, results []Result) error {
 			}
 		}
 	}
-	left := 0
+	omitted := 0
 	for i := range results {
 		for _, story := range storiesOf(&results[i]) {
-			if b.Len()+len(story) > mostMarkdown {
-				left++
+			if b.Len()+len(story) > maxMarkdownBytes {
+				omitted++
 				continue
 			}
 			b.WriteString(story)
 		}
 	}
-	if left > 0 {
-		fmt.Fprintf(&b, "\n%d more timelines are in `results.json`: GitHub limits a summary's size.\n", left)
+	if omitted > 0 {
+		fmt.Fprintf(&b, "\n%d more timelines are in `results.json`: GitHub limits a summary's size.\n", omitted)
 	}
 	_, err := io.WriteString(out, b.String())
 	return err
 }
 
-func inTotal(counts map[Status]int) string {
+func formatTotals(counts map[Status]int) string {
 	total := counts[Violated] + counts[Skipped] + counts[Holds]
 	text := fmt.Sprintf("%d of %d hold", counts[Holds], total)
 	if counts[Violated] > 0 {
@@ -60,13 +60,13 @@ func inTotal(counts map[Status]int) string {
 var marks = map[Status]string{Holds: "✅", Violated: "❌", Skipped: "⚪"}
 
 func writeRow(b *strings.Builder, r *Result) {
-	said := inCell(r.Skipped + r.Note)
-	if said != "" {
-		said += "<br>"
+	details := escapeCell(r.Skipped + r.Note)
+	if details != "" {
+		details += "<br>"
 	}
 	for i := range r.Checks {
 		if violations := r.Checks[i].Violations; len(violations) > 0 {
-			said += fmt.Sprintf("**%s** %s<br>", inCell(r.Checks[i].Title()), inCell(shorten(violations[0].What)))
+			details += fmt.Sprintf("**%s** %s<br>", escapeCell(r.Checks[i].Title()), escapeCell(shorten(violations[0].What)))
 		}
 	}
 	runs := "" // go test does not report its runs
@@ -76,11 +76,12 @@ func writeRow(b *strings.Builder, r *Result) {
 	if r.Failed > 0 && r.Runs > 1 {
 		runs = fmt.Sprintf("%d, %d failed", r.Runs, r.Failed)
 	}
-	fmt.Fprintf(b, "| %s | %s | %s | %s |\n", marks[r.Status()], inCell(strings.TrimSpace(r.Kind+" "+r.Name)), runs, strings.TrimSuffix(said, "<br>"))
+	fmt.Fprintf(b, "| %s | %s | %s | %s |\n", marks[r.Status()], escapeCell(strings.TrimSpace(r.Kind+" "+r.Name)), runs,
+		strings.TrimSuffix(details, "<br>"))
 }
 
-// inCell escapes text with character references, which work in both Markdown and HTML.
-func inCell(text string) string {
+// escapeCell escapes text with character references, which work in both Markdown and HTML.
+func escapeCell(text string) string {
 	var b strings.Builder
 	for _, r := range text {
 		switch {
@@ -104,20 +105,21 @@ func fenceFor(text string) string {
 	return fence
 }
 
-// storiesOf has one for each run of the result that violated something, folded.
+// storiesOf returns a collapsed timeline for each failed run of the result.
 func storiesOf(r *Result) (stories []string) {
-	known := ""
+	previous := ""
 	for i := range r.Checks {
 		for j := range r.Checks[i].Violations {
 			violation := &r.Checks[i].Violations[j]
-			if violation.Story != "" && violation.Story == known {
+			if violation.Story != "" && violation.Story == previous {
 				continue // of the same run
 			}
-			known = violation.Story
-			title := inCell(r.Checks[i].Title() + ": " + shorten(violation.What))
+			previous = violation.Story
+			title := escapeCell(r.Checks[i].Title() + ": " + shorten(violation.What))
 			details := violation.details()
 			fence := fenceFor(details)
-			stories = append(stories, fmt.Sprintf("\n<details><summary>%s</summary>\n\n%stext\n%s%s\n\n</details>\n", title, fence, details, fence))
+			stories = append(stories, fmt.Sprintf("\n<details><summary>%s</summary>\n\n%stext\n%s%s\n\n</details>\n",
+				title, fence, details, fence))
 		}
 	}
 	return stories

@@ -9,14 +9,13 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// names are short names for the IDs of a run, in the order in which they appear: events E1, E2, …,
-// the fencing tokens of attempts T1, T2, …, those of the leases of topics O1 (order) and D1
-// (discovery).
+// names assigns short names to a run's IDs in order of appearance: E1 for an event, T1 for an
+// attempt's fencing token, O1 and D1 for the tokens of a topic's ordering and discovery leases.
 type names struct {
-	short  map[string]string // looked up only
-	ids    []string          // in order
+	short  map[string]string
+	ids    []string // in order
 	counts map[string]int
-	events map[string]string // by the ID of a delivery or an attempt, or the key of a claim; looked up only
+	events map[string]string // event ID by delivery ID, attempt ID or claim key
 }
 
 // tokens are the fields that hold a fencing token, and the letter of their names.
@@ -28,7 +27,7 @@ func namesOf(j *journal.Journal) *names {
 		switch data := j.Events[i].Data.(type) {
 		case *journal.Write:
 			if data.Document != nil {
-				n.learn(data)
+				n.observe(data)
 			}
 		case *journal.Attempt: // a guard has claimed its event
 			if data.Claim != nil && data.Claim.Key != "" {
@@ -40,7 +39,7 @@ func namesOf(j *journal.Journal) *names {
 	return n
 }
 
-func (n *names) learn(write *journal.Write) {
+func (n *names) observe(write *journal.Write) {
 	for _, token := range tokens {
 		n.number(document.Text(write.Document, token.field), token.letter)
 	}
@@ -50,17 +49,17 @@ func (n *names) learn(write *journal.Write) {
 		n.number(write.Key, "E")
 	case kind == "deliveries":
 		n.events[write.Key] = event
-		n.name(write.Key, "delivery of "+n.number(event, "E")+n.of(group))
+		n.name(write.Key, "delivery of "+n.number(event, "E")+n.groupSuffix(group))
 	case kind == "history":
 		n.events[write.Key] = event
-		n.name(write.Key, fmt.Sprintf("%s attempt %d%s", n.number(event, "E"), number(write.Document, "attempt"), n.of(group)))
+		n.name(write.Key, fmt.Sprintf("%s attempt %d%s", n.number(event, "E"), number(write.Document, "attempt"), n.groupSuffix(group)))
 	case kind == "subscriptions" && group != "":
 		n.name(write.Key, group+" ← "+document.Text(write.Document, "topic"))
 	}
 }
 
-// of tells groups apart, as soon as there are several.
-func (n *names) of(group string) string {
+// groupSuffix disambiguates every group but the first.
+func (n *names) groupSuffix(group string) string {
 	if n.short["group "+group] == "" {
 		n.counts["group"]++
 		n.short["group "+group] = fmt.Sprint(n.counts["group"])
@@ -86,7 +85,7 @@ func (n *names) name(id, short string) {
 	}
 }
 
-// event is the event that a document belongs to, by its key.
+// event returns the short name of the event that the document with this key belongs to.
 func (n *names) event(key string) string {
 	key = idIn(key)
 	if id := n.events[key]; id != "" {
@@ -98,14 +97,15 @@ func (n *names) event(key string) string {
 	return ""
 }
 
-// idIn is the ID at the end of a text: behind a word, or of the key of a claim.
+// idIn returns the ID after the last space or colon, as in "event ID" or a claim key.
 func idIn(text string) string { return text[strings.LastIndexAny(text, " :")+1:] }
 
-// uuid is what the engine's IDs look like, and the keys of its guards.
-var uuid = regexp.MustCompile(`\bidem:\S+:[0-9a-f]{64}\b|(?:\b(?:event|delivery) )?\b[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}\b`)
+// uuid matches the engine's IDs and the guards' keys.
+var uuid = regexp.MustCompile(`\bidem:\S+:[0-9a-f]{64}\b|` +
+	`(?:\b(?:event|delivery) )?\b[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}\b`)
 
-// in puts the short names into a text.
-func (n *names) in(text string) string {
+// abbreviate replaces the IDs in a text with their short names.
+func (n *names) abbreviate(text string) string {
 	if !uuid.MatchString(text) {
 		return text
 	}

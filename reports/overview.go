@@ -13,7 +13,7 @@ type overview struct {
 	Status            Status
 	Verdict, Headline string
 	Runs              int
-	Groups            []group
+	Groups            []violationGroup
 	Results           []Result
 	Kinds             []kindOfResults
 	Skipped           []Result
@@ -22,18 +22,18 @@ type overview struct {
 	Recovery    []bucket
 	Slowest     string
 	SlowestPage string
-	Branches    []taken
-	Struck      []taken
+	Branches    []coverageRow
+	Struck      []coverageRow
 }
 
-// kindOfResults says how results of one kind came out.
+// kindOfResults summarizes the results of one kind.
 type kindOfResults struct {
 	Kind         string
 	Status       Status // the worst
 	Holding, All int
 }
 
-// Tall tells whether the matrix is so high that other things fit beside it.
+// Tall reports whether the matrix is tall enough for other sections to fit beside it.
 func (o *overview) Tall() bool { return len(o.Rows) > 15 }
 
 func (o *overview) count(r *Result) {
@@ -55,10 +55,10 @@ func (o *overview) count(r *Result) {
 	}
 }
 
-// group is what one check found, with its simplest plan.
-type group struct {
+// violationGroup holds the violations of one check, with the simplest plan among them.
+type violationGroup struct {
 	Title, Statement string
-	First            string // of the titles, if the run has violated several checks
+	First            string // the first title, if the run violated several checks
 	Times            int
 	Violation        Violation
 	Name             string // of the result
@@ -66,7 +66,7 @@ type group struct {
 
 func overviewOf(results []Result) *overview {
 	o := &overview{Results: results, Status: Holds}
-	counts := map[Status]int{} // looked up only
+	counts := map[Status]int{}
 	failed := 0
 	for i := range results {
 		counts[results[i].Status()]++
@@ -79,7 +79,7 @@ func overviewOf(results []Result) *overview {
 		}
 	}
 	failures := len(o.Groups)
-	o.join()
+	o.mergeByRun()
 	what := plural(len(results), "result")
 	if o.Runs > 0 {
 		what = plural(o.Runs, "run")
@@ -88,7 +88,7 @@ func overviewOf(results []Result) *overview {
 	switch {
 	case counts[Violated] > 0:
 		o.Status, o.Verdict = Violated, plural(failures, "check")+" violated"
-		o.Headline = fmt.Sprintf("%s: %s", o.Groups[0].First, sentenceOf(shorten(withoutPlace(&o.Groups[0].Violation))))
+		o.Headline = fmt.Sprintf("%s: %s", o.Groups[0].First, sentenceOf(shorten(withoutLocation(&o.Groups[0].Violation))))
 	case counts[Skipped] > 0:
 		o.Status, o.Verdict = Skipped, fmt.Sprintf("%d skipped", counts[Skipped])
 		o.Headline = fmt.Sprintf("%d of %d were not checked; nothing else was violated.", counts[Skipped], len(results))
@@ -96,22 +96,25 @@ func overviewOf(results []Result) *overview {
 	return o
 }
 
-// withoutPlace is what is violated, without the line of the test that says so.
-func withoutPlace(v *Violation) string {
+// withoutLocation returns the violation's message without its file:line prefix.
+func withoutLocation(v *Violation) string {
 	if len(v.Lines) == 0 {
 		return v.What
 	}
 	return strings.TrimPrefix(v.What, fmt.Sprintf("%s:%d: ", path.Base(v.Lines[0].File), v.Lines[0].Line))
 }
 
-// shorten leaves out most of each ID.
-func shorten(text string) string { return (&names{}).in(text) }
+// shorten truncates the IDs in a text.
+func shorten(text string) string { return (&names{}).abbreviate(text) }
 
-// add joins the violations of a check over all results.
+// add merges a check's violations into its group.
 func (o *overview) add(check Check, name string) {
-	i := slices.IndexFunc(o.Groups, func(g group) bool { return g.Title == check.Title() })
+	i := slices.IndexFunc(o.Groups, func(g violationGroup) bool { return g.Title == check.Title() })
 	if i < 0 {
-		o.Groups = append(o.Groups, group{Title: check.Title(), First: check.Title(), Statement: check.Statement, Violation: check.Violations[0], Name: name})
+		o.Groups = append(o.Groups, violationGroup{
+			Title: check.Title(), First: check.Title(), Statement: check.Statement, Violation: check.Violations[0],
+			Name: name,
+		})
 		i = len(o.Groups) - 1
 	}
 	o.Groups[i].Times += len(check.Violations)
@@ -122,11 +125,13 @@ func (o *overview) add(check Check, name string) {
 	}
 }
 
-// join puts what the same run has violated into one group.
-func (o *overview) join() {
-	var groups []group
+// mergeByRun merges the groups whose example is the same run.
+func (o *overview) mergeByRun() {
+	var groups []violationGroup
 	for _, g := range o.Groups {
-		same := slices.IndexFunc(groups, func(known group) bool { return g.Violation.Story != "" && known.Violation.Story == g.Violation.Story })
+		same := slices.IndexFunc(groups, func(known violationGroup) bool {
+			return g.Violation.Story != "" && known.Violation.Story == g.Violation.Story
+		})
 		if same < 0 {
 			groups = append(groups, g)
 			continue

@@ -19,21 +19,20 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Page is the report of one run for people: one HTML file that needs nothing else. The same run
-// gives the same bytes.
+// Page is the report of one run, as a self-contained HTML file. The same run gives the same bytes.
 type Page struct {
 	Result Result
 	// Failure is the violation that the page is about; nil if the run holds.
 	Failure *explore.Failure
 	Run     *scenarios.Run
-	Subject explore.Subject // that makes the run again; nil if nothing can
-	// Sentence says what an event means, or nothing if it is left out. Default: as Timeline.
+	Subject explore.Subject // reproduces the run; nil if that is impossible
+	// Sentence describes an event, or returns "" to omit it. Default: as Timeline.
 	Sentence func(*journal.Event) string
-	// Evidence are events that the story of the failure must have, by their place in the journal.
+	// Evidence holds the journal indexes of events that the failure's story must include.
 	Evidence []int
 }
 
-// PageOf is the page of a run that Checked has checked. The bug is the one that was planted in it.
+// PageOf returns the page of a run and its result from Checked. bug is the mutant planted in it.
 func PageOf(run *scenarios.Run, bug scenarios.Bug, result Result) *Page {
 	p := &Page{Result: result, Run: run, Subject: rerun(run, bug)}
 	if outcome := explore.Judge(run); len(outcome.Violations) > 0 {
@@ -74,13 +73,13 @@ func PageOfFailure(name string, found Found) *Page {
 	return &Page{Result: result, Failure: found.Failure, Run: found.Outcome.Run, Subject: found.Subject}
 }
 
-// PageOfRecord is the page of a run that cannot be made again, such as one of real processes. The
-// result says what was checked.
+// PageOfRecord returns the page of a run that cannot be replayed, such as one of real processes.
+// The result holds its checks.
 func PageOfRecord(run *scenarios.Run, result Result) *Page {
 	p := &Page{Result: result, Run: run}
 	for _, check := range result.Checks {
 		if len(check.Violations) == 0 || p.Failure != nil && (check.ID == "" || idOf(p.Failure.Violation.Property) != "") {
-			continue // the first property tells more than what else was looked at
+			continue // prefer the first invariant to other checks
 		}
 		v := check.Violations[0]
 		first := properties.Violation{Property: check.Title(), Step: v.Step, Time: v.Time, What: v.What}
@@ -107,20 +106,20 @@ type pageData struct {
 	Status               Status
 	Verdict              string // in a few words
 	Headline, Lede       string
-	Window               string // the row of the crash table
+	Window               string // the crash window, as the crash table names it
 	Checks               []Check
-	Also                 []told // further violations
+	Also                 []storyEntry // further violations
 	Plan                 []string
 	Reproduce            string
 	Hash                 string
 	Steps                int
 
-	Story    []told
+	Story    []storyEntry
 	Lanes    []lane
 	Instants []instant
 	Units    float64
-	Letters  int             // of the longest name of a lane
-	Kinds    map[string]bool // of bars that there are
+	Letters  int             // length of the longest lane name
+	Kinds    map[string]bool // the kinds of bars in use
 	Data     template.JS
 }
 
@@ -132,22 +131,23 @@ func (p *Page) Write(out io.Writer) error {
 		sentence = Sentence(j)
 	}
 	names := namesOf(j)
-	say := make([]string, len(j.Events))
+	sentences := make([]string, len(j.Events))
 	for i := range j.Events {
-		say[i] = names.in(sentence(&j.Events[i]))
-		if write, is := j.Events[i].Data.(*journal.Write); is { // whose ID is its name by now
-			say[i] = strings.Replace(say[i], ", "+names.short[write.Key]+")", ")", 1)
+		sentences[i] = names.abbreviate(sentence(&j.Events[i]))
+		if write, is := j.Events[i].Data.(*journal.Write); is { // drop the ID, now a duplicate name
+			sentences[i] = strings.Replace(sentences[i], ", "+names.short[write.Key]+")", ")", 1)
 		}
 	}
 	shown := excerpt(j)
-	lanes := lanesOf(j, shown, names, say)
+	lanes := lanesOf(j, shown, names, sentences)
 	if p.Failure != nil {
 		lanes.violation(j, p.Failure.Violation)
 	}
 	scale := lanes.scale()
 	d := pageData{
 		Title: p.Result.Name, Seed: fmt.Sprint(p.Run.Seed), Status: p.Result.Status(), Checks: p.Result.Checks, Plan: planLines(p.Run),
-		Reproduce: p.Result.Reproduce, Hash: cmp.Or(p.Run.StoredHash, j.Hash()), Steps: j.Steps(), Units: scale.units, Kinds: map[string]bool{},
+		Reproduce: p.Result.Reproduce, Hash: cmp.Or(p.Run.StoredHash, j.Hash()), Steps: j.Steps(), Units: scale.units,
+		Kinds: map[string]bool{},
 		Lanes: lanes.byProcess(j, scale, p.Evidence), Instants: scale.instants(), Window: windowOf(j),
 	}
 	if s := p.Run.Scenario; s != nil {
@@ -160,14 +160,14 @@ func (p *Page) Write(out io.Writer) error {
 		}
 	}
 	callers := explore.CallersOf(p.Subject, &explore.Outcome{Run: p.Run})
-	p.tell(&d, callers, names, say)
+	p.summarize(&d, callers, names, sentences)
 	first := 0
 	if len(d.Story) > 0 {
 		first = d.Story[len(d.Story)-1].Step
 	}
-	record := recordOf(j, shown, names, say, callers)
-	record.place(j, scale, first)
-	data, err := json.Marshal(record) // which escapes what would end the script
+	record := recordOf(j, shown, names, sentences, callers)
+	record.setPositions(j, scale, first)
+	data, err := json.Marshal(record) // escapes anything that would close the script element
 	if err != nil {
 		return err
 	}
@@ -175,10 +175,10 @@ func (p *Page) Write(out io.Writer) error {
 	return pageTemplate.ExecuteTemplate(out, "run.html", &d)
 }
 
-// tell says in words what happened.
-func (p *Page) tell(d *pageData, callers *explore.Callers, names *names, say []string) {
+// summarize fills in the verdict, the headline and the story.
+func (p *Page) summarize(d *pageData, callers *explore.Callers, names *names, sentences []string) {
 	j := p.Run.Journal
-	d.Lede = cameTo(j)
+	d.Lede = describeOutcome(j)
 	violated := 0
 	for i := range d.Checks {
 		check := &d.Checks[i]
@@ -187,21 +187,23 @@ func (p *Page) tell(d *pageData, callers *explore.Callers, names *names, say []s
 		}
 		for _, v := range check.Violations {
 			if p.Failure == nil || check.Title() != p.Failure.Violation.Property {
-				d.Also = append(d.Also, told{Step: v.Step, Time: short(v.Time), Process: check.Title(), Text: names.in(v.What)})
+				d.Also = append(d.Also, storyEntry{
+					Step: v.Step, Time: formatDuration(v.Time), Process: check.Title(), Text: names.abbreviate(v.What),
+				})
 				break
 			}
 		}
 	}
 	if p.Failure != nil {
-		d.Verdict = broken(p.Failure.Violation.Property)
+		d.Verdict = violationTitle(p.Failure.Violation.Property)
 		if len(d.Also) > 0 {
 			d.Verdict += fmt.Sprintf(", and %d more", len(d.Also))
 		}
-		d.Headline = sentenceOf(names.in(p.Failure.Violation.What))
-		d.Story = storyOf(p.Failure, p.Evidence, callers, names, say)
+		d.Headline = sentenceOf(names.abbreviate(p.Failure.Violation.What))
+		d.Story = storyOf(p.Failure, p.Evidence, callers, names, sentences)
 		return
 	}
-	d.Headline = sentenceOf(whatStruck(j, names))
+	d.Headline = sentenceOf(describeFaults(j, names))
 	if p.Run.Scenario != nil {
 		d.Headline = sentenceOf(p.Run.Scenario.Title)
 	}
@@ -212,46 +214,46 @@ func (p *Page) tell(d *pageData, callers *explore.Callers, names *names, say []s
 	}
 }
 
-// sentenceOf makes a sentence of a text.
+// sentenceOf capitalizes a text and ends it with a period.
 func sentenceOf(text string) string {
 	if text == "" {
 		return ""
 	}
 	first := []rune(text)
-	// names of processes stay as they are
+	// Process names keep their case.
 	if word, _, _ := strings.Cut(text, " "); !strings.ContainsAny(word, "-0123456789") {
 		first = slices.Concat([]rune(strings.ToUpper(string(first[:1]))), first[1:])
 	}
 	return strings.TrimSuffix(string(first), ".") + "."
 }
 
-// whatStruck lists the faults of a run.
-func whatStruck(j *journal.Journal, names *names) string {
-	var struck []string
+// describeFaults lists the first faults injected in a run.
+func describeFaults(j *journal.Journal, names *names) string {
+	var injected []string
 	more := 0
 	for i := range j.Events {
 		fault, is := j.Events[i].Data.(*journal.Fault)
 		switch {
 		case !is:
-		case len(struck) == 3:
+		case len(injected) == 3:
 			more++
 		default:
-			struck = append(struck, fmt.Sprintf("%s: %s", j.ProcessName(j.Events[i].Process), names.in(describeFault(fault))))
+			injected = append(injected, fmt.Sprintf("%s: %s", j.ProcessName(j.Events[i].Process), names.abbreviate(describeFault(fault))))
 		}
 	}
-	if len(struck) == 0 {
+	if len(injected) == 0 {
 		return "nothing went wrong"
 	}
 	if more > 0 {
-		struck = append(struck, fmt.Sprintf("and %d more faults", more))
+		injected = append(injected, fmt.Sprintf("and %d more faults", more))
 	}
-	return strings.Join(struck, "; ")
+	return strings.Join(injected, "; ")
 }
 
-// cameTo says what came of all events.
-func cameTo(j *journal.Journal) string {
+// describeOutcome summarizes the outcomes of all deliveries.
+func describeOutcome(j *journal.Journal) string {
 	outcomes := scenarios.Outcomes(j)
-	starts, effects, ended := 0, 0, map[string]int{} // looked up only
+	starts, effects, ended := 0, 0, map[string]int{}
 	for _, o := range outcomes {
 		starts, effects = starts+o.Starts, effects+o.Effects
 		ended[o.Status]++
@@ -261,7 +263,7 @@ func cameTo(j *journal.Journal) string {
 	}
 	counts := fmt.Sprintf("%s, %s.", plural(starts, "handler start"), plural(effects, "side effect"))
 	if len(outcomes) == 1 {
-		took := " after " + short(lastEnd(j)-outcomes[0].Stored)
+		took := " after " + formatDuration(lastEnd(j)-outcomes[0].Stored)
 		switch outcomes[0].Status {
 		case "success":
 			return "The event was delivered" + took + ": " + counts
@@ -300,7 +302,7 @@ func plural(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// windowOf names the row of the crash table in which a process died, in the row's words.
+// windowOf describes the crash window in which a process died, using the crash table's text.
 func windowOf(j *journal.Journal) string {
 	for i := range j.Events {
 		fault, is := j.Events[i].Data.(*journal.Fault)
@@ -309,7 +311,8 @@ func windowOf(j *journal.Journal) string {
 		}
 		for _, s := range scenarios.All {
 			row := s.Row
-			if row == nil || fault.Point != row.After && fault.Position != faults.Before || fault.Point != row.Before && fault.Position == faults.Before {
+			if row == nil || fault.Point != row.After && fault.Position != faults.Before ||
+				fault.Point != row.Before && fault.Position == faults.Before {
 				continue
 			}
 			return row.String()

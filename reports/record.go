@@ -13,36 +13,36 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// record is a run as the page's script reads it: small, since texts stand in one table, and a
-// document only tells what has changed.
+// record is the compact form of a run that the page's script reads. Strings are interned, and
+// documents are stored as deltas.
 type record struct {
 	Texts     []string `json:"texts"`
 	Processes []string `json:"processes"`
 	Steps     int      `json:"steps"`
-	First     int      `json:"first"` // the step that is shown at first
+	First     int      `json:"first"` // the step shown initially
 	// Events are [step, milliseconds, process, point, event, text, matters, line]: all but the
 	// first three and the last but one are indexes of Texts.
 	Events [][8]any `json:"events"`
-	// Documents are in the order in which they came to be.
-	Documents []*recorded `json:"documents"`
+	// Documents are in order of creation.
+	Documents []*documentHistory `json:"documents"`
 	// Places are [step, percent of the width].
 	Places [][2]float64 `json:"places"`
-	// IDs are what the short names stand for.
+	// IDs maps short names to full IDs.
 	IDs map[string]string `json:"ids"`
 
-	index map[string]int // of Texts; looked up only
+	index map[string]int // into Texts
 }
 
-// recorded is a document, through its life.
-type recorded struct {
+// documentHistory holds every version of a document.
+type documentHistory struct {
 	Collection int `json:"c"`
 	Key        int `json:"k"`
 	About      int `json:"e"` // the event that it belongs to
-	// Versions are [event, field, value, field, value, …]: what has changed. A value of -1 is a
-	// field that is gone, and a version without fields a document that is gone.
+	// Versions are deltas: [event, field, value, field, value, …]. A value of -1 removes the field,
+	// and a version without fields deletes the document.
 	Versions [][]int `json:"v"`
 
-	now    map[int]int // looked up only
+	now    map[int]int // current value by field
 	fields []int
 }
 
@@ -60,46 +60,49 @@ type recorder struct {
 	*record
 	names     *names
 	callers   *explore.Callers
-	documents map[string]*recorded // by collection and key; looked up only
-	about     map[int]string       // what the last question of each task was about; looked up only
+	documents map[string]*documentHistory // by collection and key
+	about     map[int]string              // by task, the event of its current Store call
 	clock     clock
-	idle      idleness
-	leaps     leaps
+	idle      idleFilter
+	omitted   omissions
 }
 
-func recordOf(j *journal.Journal, shown []bool, names *names, say []string, callers *explore.Callers) *record {
-	record := &record{Steps: j.Steps(), index: map[string]int{}, Events: [][8]any{}, Documents: []*recorded{}, IDs: map[string]string{}}
+func recordOf(j *journal.Journal, shown []bool, names *names, sentences []string, callers *explore.Callers) *record {
+	record := &record{
+		Steps: j.Steps(), index: map[string]int{}, Events: [][8]any{}, Documents: []*documentHistory{},
+		IDs: map[string]string{},
+	}
 	record.text("")
 	for process := range len(j.Processes) + 1 {
 		record.Processes = append(record.Processes, j.ProcessName(process))
 	}
 	r := &recorder{
-		record: record, names: names, callers: callers, documents: map[string]*recorded{}, about: map[int]string{},
-		idle: idleness{record: record, rows: map[idleWord]*idleRow{}}, leaps: leaps{record: record},
+		record: record, names: names, callers: callers, documents: map[string]*documentHistory{}, about: map[int]string{},
+		idle: idleFilter{record: record, rows: map[idleKey]*idleRow{}}, omitted: omissions{record: record},
 	}
 	for i := range j.Events {
 		event := &j.Events[i]
 		subject := subjectOf(event, names, r.about)
 		if !shown[i] {
-			r.leaps.leave(event)
+			r.omitted.omit(event)
 			continue
 		}
-		for _, earlier := range r.leaps.land(event) {
+		for _, earlier := range r.omitted.flush(event) {
 			r.change(earlier, names.event(earlier.Key))
 		}
-		r.observe(i, event, subject, say[i])
+		r.observe(i, event, subject, sentences[i])
 	}
-	r.idle.say()
+	r.idle.annotate()
 	for _, id := range names.ids {
-		if _, stands := record.index[names.short[id]]; stands {
+		if _, used := record.index[names.short[id]]; used {
 			record.IDs[names.short[id]] = id
 		}
 	}
 	return record
 }
 
-// observe adds an event, unless nothing can be said of it.
-func (r *recorder) observe(i int, event *journal.Event, subject, say string) {
+// observe adds an event, unless it has no description.
+func (r *recorder) observe(i int, event *journal.Event, subject, sentences string) {
 	changed, line := "", ""
 	switch data := event.Data.(type) {
 	case *journal.Start:
@@ -111,31 +114,35 @@ func (r *recorder) observe(i int, event *journal.Event, subject, say string) {
 			line = fmt.Sprintf("%s:%d", lines[0].File, lines[0].Line)
 		}
 	}
-	text, matters := say, 1
+	text, matters := sentences, 1
 	if text == "" {
-		text, matters = plainly(event, changed, r.names), 0
+		text, matters = describeMinorEvent(event, changed, r.names), 0
 	}
-	if text == "" || r.idle.again(event, text, matters > 0 || changed != "") {
+	if text == "" || r.idle.suppress(event, text, matters > 0 || changed != "") {
 		return
 	}
 	r.Events = append(r.Events, [8]any{
-		event.Step, float64(event.Time.Microseconds()) / 1000, event.Process, r.text(pointOf(event)), r.text(subject), r.text(text), matters, r.text(line),
+		event.Step, float64(event.Time.Microseconds()) / 1000, event.Process, r.text(pointOf(event)), r.text(subject),
+		r.text(text), matters, r.text(line),
 	})
 }
 
-// change notes a write, and names the fields that it has changed.
+// change records a write and returns the names of the changed fields.
 func (r *recorder) change(write *journal.Write, subject string) string {
 	key := write.Collection + "\x00" + write.Key
 	if r.documents[key] == nil {
-		r.documents[key] = &recorded{Collection: r.text(write.Collection), Key: r.text(r.names.in(write.Key)), About: r.text(subject), now: map[int]int{}}
+		r.documents[key] = &documentHistory{
+			Collection: r.text(write.Collection), Key: r.text(r.names.abbreviate(write.Key)), About: r.text(subject),
+			now: map[int]int{},
+		}
 		r.Documents = append(r.Documents, r.documents[key])
 	}
 	return r.write(r.documents[key], write, r.names, r.clock)
 }
 
-// write notes what has changed in a document, and names the fields. The version belongs to the next
-// event of the record.
-func (r *record) write(d *recorded, write *journal.Write, names *names, clock clock) string {
+// write appends a document's delta and returns the names of the changed fields. The version belongs
+// to the record's next event.
+func (r *record) write(d *documentHistory, write *journal.Write, names *names, clock clock) string {
 	version := []int{len(r.Events)}
 	if write.Document == nil {
 		d.Versions, d.now, d.fields = append(d.Versions, version), map[int]int{}, nil
@@ -144,7 +151,7 @@ func (r *record) write(d *recorded, write *journal.Write, names *names, clock cl
 	var fields []string
 	has := map[int]bool{}
 	for _, field := range write.Document {
-		key, value := r.text(field.Key), r.text(names.in(clock.value(field.Value)))
+		key, value := r.text(field.Key), r.text(names.abbreviate(clock.value(field.Value)))
 		has[key] = true
 		was, known := d.now[key]
 		if !known {
@@ -166,20 +173,21 @@ func (r *record) write(d *recorded, write *journal.Write, names *names, clock cl
 	})
 	d.Versions = append(d.Versions, version)
 	if len(version) == 1 {
-		d.Versions[len(d.Versions)-1] = append(version, r.text("_id"), d.now[r.text("_id")]) // the same again
+		// Nothing changed, but an empty version would mean a deletion.
+		d.Versions[len(d.Versions)-1] = append(version, r.text("_id"), d.now[r.text("_id")])
 	}
 	return strings.Join(fields, ", ")
 }
 
-// place adds where the steps are on the page, and which one is shown first: that of the violation,
-// or the first fault, or the end.
-func (r *record) place(j *journal.Journal, scale *scale, first int) {
+// setPositions records each step's position on the page, and the initial step: the violation, else
+// the first fault, else the end.
+func (r *record) setPositions(j *journal.Journal, scale *scale, first int) {
 	r.First = first
-	for i, place := range scale.places {
-		if place.event == math.MaxInt {
-			continue // the end of a lease, which is no step
+	for i, pos := range scale.positions {
+		if pos.event == math.MaxInt {
+			continue // a lease expiry, which is not a step
 		}
-		step := float64(j.Events[place.event].Step)
+		step := float64(j.Events[pos.event].Step)
 		if n := len(r.Places); n == 0 || r.Places[n-1][0] < step {
 			r.Places = append(r.Places, [2]float64{step, scale.percent(scale.left[i] + 0.25)})
 		}
@@ -194,7 +202,7 @@ func (r *record) place(j *journal.Journal, scale *scale, first int) {
 	}
 }
 
-// pointOf is the step of the protocol that the event belongs to.
+// pointOf returns the event's injection point.
 func pointOf(event *journal.Event) string {
 	switch data := event.Data.(type) {
 	case *journal.Command:
@@ -211,8 +219,8 @@ func pointOf(event *journal.Event) string {
 	return ""
 }
 
-// subjectOf is the event of a topic that something is about. A command is about what its engine has
-// asked for.
+// subjectOf returns the published event that a journal event concerns. A command inherits that of
+// its task's current Store call.
 func subjectOf(event *journal.Event, names *names, about map[int]string) string {
 	switch data := event.Data.(type) {
 	case *journal.Question:
@@ -234,8 +242,8 @@ func subjectOf(event *journal.Event, names *names, about map[int]string) string 
 	return about[event.Task]
 }
 
-// plainly says what an event is that no sentence is worth.
-func plainly(event *journal.Event, changed string, names *names) string {
+// describeMinorEvent describes an event that the timeline omits.
+func describeMinorEvent(event *journal.Event, changed string, names *names) string {
 	switch data := event.Data.(type) {
 	case *journal.Command:
 		return strings.TrimSpace(fmt.Sprintf("sends %s: %s %s", data.Point, data.Name, kindOf(data.Collection)))
@@ -245,25 +253,25 @@ func plainly(event *journal.Event, changed string, names *names) string {
 			text = fmt.Sprintf("%s is applied: %s", data.Point, plural(int(data.Documents), "document"))
 		}
 		if data.Error != "" {
-			text += ", " + names.in(data.Error)
+			text += ", " + names.abbreviate(data.Error)
 		}
 		return text
 	case *journal.Write:
-		return fmt.Sprintf("%s of %s: %s", kindOf(data.Collection), names.in(data.Key), changed)
+		return fmt.Sprintf("%s of %s: %s", kindOf(data.Collection), names.abbreviate(data.Key), changed)
 	case *journal.Advance:
-		return short(data.Span) + " pass"
+		return formatDuration(data.Span) + " pass"
 	case *journal.Task:
 		return "task " + data.Name + " begins"
 	case *journal.Notification:
-		return "is notified of " + names.in(data.Key)
+		return "is notified of " + names.abbreviate(data.Key)
 	}
 	return ""
 }
 
-// clock writes dates as virtual time.
+// clock formats dates as virtual time.
 type clock struct{ start time.Time }
 
-// value writes a field as people read it.
+// value formats a field for display.
 func (c clock) value(value any) string {
 	switch v := value.(type) {
 	case nil:

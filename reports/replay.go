@@ -23,14 +23,14 @@ const (
 // ErrReplayFile is wrapped by every error about a replay file that cannot be read.
 var ErrReplayFile = errors.New("reports: replay file")
 
-// Replay is a recorded run: everything that it is made of, and perhaps its journal.
+// Replay is a saved run: its inputs, and optionally its journal.
 type Replay struct {
-	// Scenario and Variant are what is run; if Scenario is empty, Workload is.
+	// Scenario and Variant select what runs. If Scenario is empty, Workload does.
 	Scenario string
 	Variant  scenarios.Variant
 	Workload scenarios.Workload
-	Guard    scenarios.Guard   // that replaced the scenario's own; empty if none did
-	Through  scenarios.Through // of a scenario; a workload says it itself
+	Guard    scenarios.Guard   // overrides the scenario's guard, if set
+	Through  scenarios.Through // for a scenario; a workload has its own
 	Seed     uint64
 	Plan     faults.Plan
 	// Hash and Lines are the journal in its stable encoding. Both are empty in a regression, which
@@ -50,7 +50,7 @@ func NewReplay(run *scenarios.Run) *Replay {
 	return r
 }
 
-// NewRegression records what a run is made of, without its journal.
+// NewRegression records a run's inputs, without its journal.
 func NewRegression(run *scenarios.Run) *Replay {
 	r := &Replay{Seed: run.Seed, Plan: run.Plan}
 	if run.Scenario != nil {
@@ -134,9 +134,8 @@ func (r *Replay) Stored() (*scenarios.Run, error) {
 	return run, nil
 }
 
-// Again runs the recorded run again, with the bug that was planted when it was recorded. The error
-// is a *journal.Difference naming the first step at which it goes another way than the recorded
-// journal, if there is one.
+// Again replays the run, with the bug that was planted when it was recorded. If the run diverges
+// from the saved journal, the error is a *journal.Difference for the first such step.
 func (r *Replay) Again(bug scenarios.Bug) (*scenarios.Run, error) {
 	run, err := r.run(bug)
 	if err != nil || len(r.Lines) == 0 {

@@ -15,7 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// IsReplay tells whether the file begins like a saved run of any format.
+// IsReplay reports whether the file begins like a saved run of any format.
 func IsReplay(path string) bool {
 	file, err := os.Open(path)
 	if err != nil {

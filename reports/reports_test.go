@@ -25,9 +25,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// TestTheTimelineReadsAsItDid keeps the words, and with them the schedule of every scenario in the
-// default order.
-func TestTheTimelineReadsAsItDid(t *testing.T) {
+// The golden files pin the wording, and with it every scenario's default schedule.
+func TestTimelineMatchesGolden(t *testing.T) {
 	for _, scenario := range scenarios.All {
 		t.Run(scenario.Name, func(t *testing.T) {
 			var timeline bytes.Buffer
@@ -39,7 +38,7 @@ func TestTheTimelineReadsAsItDid(t *testing.T) {
 	}
 }
 
-func TestReplayFilesAreReadAsTheyWereWritten(t *testing.T) {
+func TestReplayFilesRoundTrip(t *testing.T) {
 	recorded := reports.NewReplay(sample.Run(t, "crash-after-side-effect"))
 	var file bytes.Buffer
 	if err := recorded.Write(&file); err != nil {
@@ -80,7 +79,7 @@ func TestBrokenReplayFilesAreRefusedWithTheLine(t *testing.T) {
 	}
 }
 
-func TestASummarySaysWhatDidNotStrikeAndWhyNothingIsCompared(t *testing.T) {
+func TestSummaryReportsUntriggeredFaultsAndMissingExpectation(t *testing.T) {
 	recorded, err := reports.ReadReplay(strings.NewReader("fencepost-replay 3\nworkload {}\nseed 1\n" +
 		"fault write-conflict process=any point=handler.start position=before occurrence=1\n"))
 	if err != nil {
@@ -114,17 +113,23 @@ func TestTheSameRunGivesTheSamePage(t *testing.T) {
 	}
 }
 
-// TestASummaryReadsAsItDid keeps what simrun prints below the timeline.
-func TestASummaryReadsAsItDid(t *testing.T) {
+// simrun prints this text below the timeline.
+func TestSummaryTextIsStable(t *testing.T) {
 	summary := reports.Summary{
-		Scenario: "a", Variant: "b", Hash: "cafe", Steps: 7, Compared: true, Unexpected: []string{"side effects: 2, expected 1"}, Unstruck: []string{"crash process=any"},
-		Events: []scenarios.Outcome{{EventID: "E", Group: "billing", Starts: 2, Effects: 2, Keys: []string{"k"}, Attempts: []string{"worker_lost", "success"}, Status: "success", Executions: 1}},
+		Scenario: "a", Variant: "b", Hash: "cafe", Steps: 7, Compared: true,
+		Unexpected: []string{"side effects: 2, expected 1"}, Unstruck: []string{"crash process=any"},
+		Events: []scenarios.Outcome{{
+			EventID: "E", Group: "billing", Starts: 2, Effects: 2, Keys: []string{"k"},
+			Attempts: []string{"worker_lost", "success"}, Status: "success", Executions: 1,
+		}},
 		Properties: []reports.PropertyResult{
-			{ID: "I1", Name: "no-loss", Holds: true, Notes: []string{"a crash excuses it"}}, {ID: "I3", Name: "fencing", Violations: []string{"I3 fencing, at step 5 (1s): stale"}},
+			{ID: "I1", Name: "no-loss", Holds: true, Notes: []string{"a crash excuses it"}},
+			{ID: "I3", Name: "fencing", Violations: []string{"I3 fencing, at step 5 (1s): stale"}},
 		},
 		Reproduce: "go run ./cmd/simrun",
 	}
-	const want = `E  group billing: handler starts: 2, side effects: 2, idempotency keys: 1, attempts: 1 worker_lost, 2 success, delivery: success
+	const want = `E  group billing: handler starts: 2, side effects: 2, idempotency keys: 1, ` +
+		`attempts: 1 worker_lost, 2 success, delivery: success
 E  executions under the guard: 1
 
   --    fault not triggered: crash process=any
@@ -142,32 +147,34 @@ reproduce go run ./cmd/simrun
 	}
 }
 
-// TestARunThatCannotBeMadeAgainHasItsPage does without what only another run could tell.
-func TestARunThatCannotBeMadeAgainHasItsPage(t *testing.T) {
+// The page omits the point of no return, which takes further runs to find.
+func TestUnreplayableRunHasPage(t *testing.T) {
 	run, bug := sample.Mutant(t, "success-without-token")
 	var page strings.Builder
 	if err := reports.PageOfRecord(run, reports.Checked(run, bug)).Write(&page); err != nil {
 		t.Fatal(err)
 	}
-	if text := page.String(); !strings.Contains(text, "I3 fencing is violated. The stale write came with") || strings.Contains(text, "From here on") {
+	if text := page.String(); !strings.Contains(text, "I3 fencing is violated. The stale write came with") ||
+		strings.Contains(text, "From here on") {
 		t.Errorf("%.3000s", text)
 	}
 }
 
-// TestLanesShowWhatOutlivesItsLease has a worker whose lease runs out under its handler.
-func TestLanesShowWhatOutlivesItsLease(t *testing.T) {
+// A worker's lease expires while its handler is running.
+func TestLanesShowHandlerThatOutlivesItsLease(t *testing.T) {
 	run := sample.Run(t, "heartbeat-stall")
 	var page bytes.Buffer
 	if err := reports.PageOf(run, scenarios.Bug{}, reports.Checked(run, scenarios.Bug{})).Write(&page); err != nil {
 		t.Fatal(err)
 	}
-	bars := regexp.MustCompile(`<a class="(\w+) ?([\w ]*)" href="#step=(\d+)" style="left:([\d.]+)%;width:([\d.]+)%`).FindAllStringSubmatch(page.String(), -1)
+	bars := regexp.MustCompile(`<a class="(\w+) ?([\w ]*)" href="#step=(\d+)" style="left:([\d.]+)%;width:([\d.]+)%`).
+		FindAllStringSubmatch(page.String(), -1)
 	end := map[string]float64{} // of the first of each kind
 	counts := map[string]int{}
 	for _, bar := range bars {
-		left, wrong := strconv.ParseFloat(bar[4], 64)
-		width, also := strconv.ParseFloat(bar[5], 64)
-		if err := errors.Join(wrong, also); err != nil || left+width > 100 {
+		left, leftErr := strconv.ParseFloat(bar[4], 64)
+		width, widthErr := strconv.ParseFloat(bar[5], 64)
+		if err := errors.Join(leftErr, widthErr); err != nil || left+width > 100 {
 			t.Errorf("%q: %v", bar, err)
 		}
 		kind := strings.TrimSpace(bar[1] + " " + bar[2])
@@ -175,20 +182,22 @@ func TestLanesShowWhatOutlivesItsLease(t *testing.T) {
 			end[kind] = left + width
 		}
 	}
-	if counts["lease expired"] != 1 || counts["lease success"] != 1 || counts["stale"] != 1 || counts["effect"] != 2 || counts["fault"] != 1 || counts["beat"] != 4 {
+	if counts["lease expired"] != 1 || counts["lease success"] != 1 || counts["stale"] != 1 || counts["effect"] != 2 ||
+		counts["fault"] != 1 || counts["beat"] != 4 {
 		t.Errorf("%v", counts)
 	}
 	if end["stale"] <= end["lease expired"] || math.Abs(end["stale"]-end["handler success"]) > 0.01 {
-		t.Errorf("the handler ends at %v, its lease at %v, and it is without one until %v", end["handler success"], end["lease expired"], end["stale"])
+		t.Errorf("the handler ends at %v, its lease at %v, and it is without one until %v", end["handler success"],
+			end["lease expired"], end["stale"])
 	}
 }
 
-// TestPagesAreSmall looks at the page of every scenario.
 func TestPagesAreSmall(t *testing.T) {
 	for i := range scenarios.All {
 		run := sample.Run(t, scenarios.All[i].Name)
 		var page bytes.Buffer
-		if err := reports.PageOf(run, scenarios.Bug{}, reports.Checked(run, scenarios.Bug{})).Write(&page); err != nil || page.Len() > 300_000 {
+		err := reports.PageOf(run, scenarios.Bug{}, reports.Checked(run, scenarios.Bug{})).Write(&page)
+		if err != nil || page.Len() > 300_000 {
 			t.Errorf("%s: %d bytes, %v", scenarios.All[i].Name, page.Len(), err)
 		}
 	}

@@ -84,15 +84,18 @@ type (
 )
 
 const (
-	home        = "https://github.com/fencepost-sim/fencepost"
+	projectURL  = "https://github.com/fencepost-sim/fencepost"
 	sarifSchema = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
 )
 
 // writeSARIF writes SARIF 2.1.0, which code scanning shows beside the source. A violation points at
-// the line that issued the command of its step; one without, such as that of a test, at go.mod,
-// since GitHub takes none that points nowhere.
+// the line that issued its step's command. Without such a line it points at go.mod, because GitHub
+// requires a location.
 func writeSARIF(out io.Writer, results []Result) error {
-	run := sarifRun{Tool: sarifTool{sarifDriver{Name: "Fencepost", InformationURI: home, Rules: []sarifRule{}}}, Results: []sarifResult{}}
+	run := sarifRun{
+		Tool:    sarifTool{sarifDriver{Name: "Fencepost", InformationURI: projectURL, Rules: []sarifRule{}}},
+		Results: []sarifResult{},
+	}
 	for i := range results {
 		for _, check := range results[i].Checks {
 			rule := run.rule(&check)
@@ -114,7 +117,10 @@ func (run *sarifRun) rule(check *Check) int {
 	if at >= 0 {
 		return at
 	}
-	rule := sarifRule{ID: check.rule(), Name: check.Name, Short: sarifMessage{check.Title()}, Reference: home + "/tree/main/properties"}
+	rule := sarifRule{
+		ID: check.rule(), Name: check.Name, Short: sarifMessage{check.Title()},
+		Reference: projectURL + "/tree/main/properties",
+	}
 	if check.Statement != "" {
 		rule.Full = &sarifMessage{check.Statement}
 	}
@@ -122,7 +128,7 @@ func (run *sarifRun) rule(check *Check) int {
 	return len(*rules) - 1
 }
 
-// rule is a name for the check that stays.
+// rule returns a stable rule ID for the check.
 func (c *Check) rule() string {
 	if c.ID != "" {
 		return c.ID
@@ -139,10 +145,11 @@ func sarifResultOf(r *Result, check *Check, v *Violation, rule int) sarifResult 
 	if len(lines) == 0 {
 		lines = []explore.Line{{File: "go.mod", Line: 1}}
 	}
-	// the same trouble at the same place is the same, whatever the step
+	// The fingerprint omits the step, so the same failure matches across runs.
 	sum := sha256.Sum256([]byte(r.Kind + "\x00" + r.Name + "\x00" + check.Title() + "\x00" + lines[0].File + "\x00" + lines[0].Function))
 	result := sarifResult{
-		RuleID: check.rule(), RuleIndex: rule, Level: "error", Message: sarifMessage{text}, Locations: []sarifLocation{locationOf(lines[0])},
+		RuleID: check.rule(), RuleIndex: rule, Level: "error", Message: sarifMessage{text},
+		Locations:    []sarifLocation{locationOf(lines[0])},
 		Fingerprints: map[string]string{"fencepost/v1": hex.EncodeToString(sum[:16])},
 	}
 	if len(lines) > 1 {

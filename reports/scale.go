@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// scale says where on the page a moment is.
+// scale maps positions in a run to the page.
 type scale struct {
-	places []place
-	left   []float64 // of each place, in units
-	units  float64
-	idle   time.Duration // what is shorter is no gap
+	positions []position
+	left      []float64 // of each position, in units
+	units     float64
+	idle      time.Duration // the shortest time drawn as a gap
 }
 
-// instant is what happens at one moment of virtual time, between two that are idle.
+// instant is a labelled point on the time axis.
 type instant struct {
 	Label    string
 	Left     float64
@@ -30,18 +30,18 @@ func (l *lanes) scale() *scale {
 	s := &scale{}
 	for _, b := range l.bars {
 		if b.Kind == "beat" {
-			continue // regular, and many: they stand between the others
+			continue // heartbeats are many, so they are interpolated
 		}
-		s.places = append(s.places, b.from, b.to)
+		s.positions = append(s.positions, b.from, b.to)
 	}
-	s.places = append(s.places, place{}, l.now)
-	slices.SortFunc(s.places, place.compare)
-	s.places = slices.Compact(s.places)
-	s.idle = max(time.Millisecond, l.now.time/shortest)
-	s.left = make([]float64, len(s.places))
-	for i := range s.places {
+	s.positions = append(s.positions, position{}, l.now)
+	slices.SortFunc(s.positions, position.compare)
+	s.positions = slices.Compact(s.positions)
+	s.idle = max(time.Millisecond, l.now.time/minGapDivisor)
+	s.left = make([]float64, len(s.positions))
+	for i := range s.positions {
 		if i > 0 {
-			s.units += 1 + s.gap(s.places[i].time-s.places[i-1].time)
+			s.units += 1 + s.gap(s.positions[i].time-s.positions[i-1].time)
 		}
 		s.left[i] = s.units
 	}
@@ -49,11 +49,11 @@ func (l *lanes) scale() *scale {
 	return s
 }
 
-// shortest is which part of a run a gap is at least. Real processes never do things at the same
-// instant.
-const shortest = 200
+// minGapDivisor ignores gaps shorter than that fraction of the run. Real processes never act at
+// exactly the same instant.
+const minGapDivisor = 200
 
-// gap is how wide idle time is: wider if it is long, but not by much.
+// gap returns the width of idle time, on a logarithmic scale.
 func (s *scale) gap(idle time.Duration) float64 {
 	if idle < s.idle {
 		return 0
@@ -61,16 +61,16 @@ func (s *scale) gap(idle time.Duration) float64 {
 	return 0.6 + 0.9*math.Log10(1+idle.Seconds())
 }
 
-// at returns the place of a moment in percent.
-func (s *scale) at(m place) float64 {
-	i, exact := slices.BinarySearchFunc(s.places, m, place.compare)
+// at returns a position's offset in percent of the width.
+func (s *scale) at(m position) float64 {
+	i, exact := slices.BinarySearchFunc(s.positions, m, position.compare)
 	if exact || i == 0 {
 		return s.percent(s.left[i])
 	}
-	if i == len(s.places) {
+	if i == len(s.positions) {
 		return s.percent(s.units)
 	}
-	before, after, part := s.places[i-1], s.places[i], 0.5
+	before, after, part := s.positions[i-1], s.positions[i], 0.5
 	if before.time < after.time {
 		part = float64(m.time-before.time) / float64(after.time-before.time)
 	} else if after.event > before.event {
@@ -81,21 +81,21 @@ func (s *scale) at(m place) float64 {
 
 func (s *scale) percent(units float64) float64 { return math.Round(1e5*units/s.units) / 1e3 }
 
-// instants are the groups of places at the same time.
+// instants groups the positions that are at about the same time.
 func (s *scale) instants() (all []instant) {
 	labelled := time.Duration(0)
-	for i, here := range s.places {
+	for i, here := range s.positions {
 		idle := time.Duration(0)
 		if i > 0 {
-			idle = here.time - s.places[i-1].time
+			idle = here.time - s.positions[i-1].time
 		}
 		if i > 0 && idle < s.idle && here.time-labelled < 10*s.idle {
 			continue
 		}
-		next := instant{Label: short(here.time), Left: s.percent(s.left[i])}
+		next := instant{Label: formatDuration(here.time), Left: s.percent(s.left[i])}
 		labelled = here.time
 		if idle >= s.idle {
-			next.Gap, next.GapLeft = short(idle), s.percent(s.left[i-1]+1)
+			next.Gap, next.GapLeft = formatDuration(idle), s.percent(s.left[i-1]+1)
 			next.GapWidth = next.Left - next.GapLeft
 		}
 		all = append(all, next)
@@ -110,8 +110,8 @@ func (s *scale) instants() (all []instant) {
 	return all
 }
 
-// short writes a duration for people who want to know how long, and not how exactly.
-func short(d time.Duration) string {
+// formatDuration formats a rounded duration for display.
+func formatDuration(d time.Duration) string {
 	if d < time.Second && d >= time.Millisecond {
 		return fmt.Sprintf("%d ms", d.Round(time.Millisecond).Milliseconds())
 	}

@@ -11,59 +11,61 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// A violated property is told as a story: the few events that matter, in order, and the moment from
-// which nothing could help any more.
+// A story explains a violation: the few relevant events in order, and the point of no return.
 
-// told is one event of a story.
-type told struct {
+type storyEntry struct {
 	Step    int
 	Time    string
 	Process string
 	Text    string
-	Kind    string // the class: trouble, turn, end, or nothing
-	Line    string // of source, behind a write or a fault
+	Kind    string // CSS class: trouble, turn, end, or empty
+	Line    string // source line of a write or a fault
 }
 
-// mostTold is how many events a story has at the most, besides faults and the end.
-const mostTold = 9
+// maxStoryEvents does not count faults and the final entry.
+const maxStoryEvents = 9
 
-// storyOf tells how it came to the violation.
-func storyOf(failure *explore.Failure, evidence []int, callers *explore.Callers, names *names, say []string) (story []told) {
+// storyOf returns the story of a failure.
+func storyOf(failure *explore.Failure, evidence []int, callers *explore.Callers, names *names, sentences []string) (story []storyEntry) {
 	j, v := failure.Outcome.Journal, failure.Violation
-	for _, i := range leadingTo(j, v, evidence, names, say) {
+	for _, i := range leadingTo(j, v, evidence, names, sentences) {
 		event := &j.Events[i]
 		kind := ""
-		if isTrouble(event) {
+		if isFaultEvent(event) {
 			kind = "trouble"
 		}
 		line := ""
 		if lines := callers.Behind(i); len(lines) > 0 && (event.Kind == journal.Wrote || event.Kind == journal.FaultStruck) {
 			line = fmt.Sprintf("%s:%d", lines[0].File, lines[0].Line)
 		}
-		story = append(story, told{event.Step, short(event.Time), j.ProcessName(event.Process), say[i], kind, line})
+		story = append(story, storyEntry{event.Step, formatDuration(event.Time), j.ProcessName(event.Process), sentences[i], kind, line})
 	}
 	if failure.Subject != nil {
 		if turn, known := failure.NoReturn(); known {
-			story = withTurn(story, turn, j)
+			story = withNoReturn(story, turn, j)
 		}
 	}
-	end := told{Step: v.Step, Time: short(v.Time), Text: strings.TrimSpace(broken(v.Property) + ". " + staleWrite(j, v, names)), Kind: "end"}
+	end := storyEntry{
+		Step: v.Step, Time: formatDuration(v.Time),
+		Text: strings.TrimSpace(violationTitle(v.Property) + ". " + staleWrite(j, v, names)), Kind: "end",
+	}
 	return append(story, end)
 }
 
-// leadingTo lists the events that lead to a violation, by their place in the journal.
-func leadingTo(j *journal.Journal, v properties.Violation, evidence []int, names *names, say []string) (chosen []int) {
-	about, last := aboutOf(j, v), until(j, v)
+// leadingTo returns the journal indexes of the events that lead to a violation.
+func leadingTo(j *journal.Journal, v properties.Violation, evidence []int, names *names, sentences []string) (chosen []int) {
+	about, last := relatedIDs(j, v), lastEventOfStep(j, v)
 	for i := range j.Events[:last+1] {
 		event := &j.Events[i]
-		if say[i] != "" && event.Kind != journal.RunEnded && (isTrouble(event) || concerns(event, names, about) || slices.Contains(evidence, i)) {
+		if sentences[i] != "" && event.Kind != journal.RunEnded &&
+			(isFaultEvent(event) || concerns(event, names, about) || slices.Contains(evidence, i)) {
 			chosen = append(chosen, i)
 		}
 	}
-	return fewer(j, chosen, evidence)
+	return trimStory(j, chosen, evidence)
 }
 
-// idOf is the ID of a property, or nothing for what users have promised.
+// idOf returns the ID of a built-in invariant, or "" for a user's.
 func idOf(property string) string {
 	id, _, _ := strings.Cut(property, " ")
 	if slices.ContainsFunc(properties.Everything(), func(p properties.Property) bool { return p.ID == id }) {
@@ -72,16 +74,15 @@ func idOf(property string) string {
 	return ""
 }
 
-// broken says that the property does not hold.
-func broken(property string) string {
+func violationTitle(property string) string {
 	if idOf(property) != "" {
 		return property + " is violated"
 	}
 	return "Invariant violated: " + property
 }
 
-// until is the last event of the violation's step.
-func until(j *journal.Journal, v properties.Violation) int {
+// lastEventOfStep returns the index of the last event of the violation's step.
+func lastEventOfStep(j *journal.Journal, v properties.Violation) int {
 	last := len(j.Events) - 1
 	for last > 0 && j.Events[last].Step > v.Step {
 		last--
@@ -89,8 +90,8 @@ func until(j *journal.Journal, v properties.Violation) int {
 	return last
 }
 
-// aboutOf returns the IDs that the violation names, and those of what was written at its step.
-func aboutOf(j *journal.Journal, v properties.Violation) (ids []string) {
+// relatedIDs returns the IDs in the violation's message or, without any, those written at its step.
+func relatedIDs(j *journal.Journal, v properties.Violation) (ids []string) {
 	for _, found := range uuid.FindAllString(v.What, -1) {
 		ids = append(ids, idIn(found))
 	}
@@ -105,17 +106,17 @@ func aboutOf(j *journal.Journal, v properties.Violation) (ids []string) {
 	return ids
 }
 
-// isTrouble tells whether the event is something that went wrong, or its end.
-func isTrouble(event *journal.Event) bool {
+// isFaultEvent reports whether the event is a fault, its direct effect or its end.
+func isFaultEvent(event *journal.Event) bool {
 	switch event.Kind {
-	case journal.FaultStruck, journal.Withheld, journal.ProcessFrozen, journal.ProcessThawed, journal.HandlerCancelled, journal.StreamFailed,
-		journal.PrimaryElected, journal.WritesRolledBack:
+	case journal.FaultStruck, journal.Withheld, journal.ProcessFrozen, journal.ProcessThawed, journal.HandlerCancelled,
+		journal.StreamFailed, journal.PrimaryElected, journal.WritesRolledBack:
 		return true
 	}
 	return false
 }
 
-// concerns tells whether the event is about one of the IDs, or about the same event of a topic.
+// concerns reports whether the event is about one of the IDs, or about the same event of a topic.
 func concerns(event *journal.Event, names *names, ids []string) bool {
 	if len(ids) == 0 {
 		return true // the violation names nothing: everything may matter
@@ -132,19 +133,21 @@ func concerns(event *journal.Event, names *names, ids []string) bool {
 		own = []string{data.Key, data.Delivery}
 	}
 	return slices.ContainsFunc(ids, func(id string) bool {
-		return slices.Contains(own, id) || slices.ContainsFunc(own, func(o string) bool { return o != "" && names.event(o) != "" && names.event(o) == names.event(id) })
+		return slices.Contains(own, id) || slices.ContainsFunc(own, func(o string) bool {
+			return o != "" && names.event(o) != "" && names.event(o) == names.event(id)
+		})
 	})
 }
 
-// fewer leaves out of a long story what says least: first how things began, then its middle.
-func fewer(j *journal.Journal, chosen, evidence []int) []int {
-	if len(chosen) > mostTold { // what was there before anything happened
+// trimStory shortens a long story. It drops setup events first, then the middle.
+func trimStory(j *journal.Journal, chosen, evidence []int) []int {
+	if len(chosen) > maxStoryEvents { // drop the initial documents
 		chosen = slices.DeleteFunc(chosen, func(i int) bool {
 			return j.Events[i].Step == 0 && j.Events[i].Kind == journal.Wrote && !slices.Contains(evidence, i)
 		})
 	}
 	for _, point := range []string{"event.publish", "delivery.create", "retention.delivery", "attempt.create"} {
-		if len(chosen) <= mostTold {
+		if len(chosen) <= maxStoryEvents {
 			return chosen
 		}
 		chosen = slices.DeleteFunc(chosen, func(i int) bool {
@@ -152,17 +155,17 @@ func fewer(j *journal.Journal, chosen, evidence []int) []int {
 			return is && write.Point == point
 		})
 	}
-	left := len(chosen) - mostTold
+	left := len(chosen) - maxStoryEvents
 	n := 0
 	return slices.DeleteFunc(chosen, func(i int) bool {
 		n++
-		return n > 3 && n <= 3+left && !isTrouble(&j.Events[i]) && !slices.Contains(evidence, i)
+		return n > 3 && n <= 3+left && !isFaultEvent(&j.Events[i]) && !slices.Contains(evidence, i)
 	})
 }
 
-// withTurn puts the moment of no return behind the event at its step.
-func withTurn(story []told, turn explore.NoReturn, j *journal.Journal) []told {
-	line := told{Step: turn.Step, Kind: "turn"}
+// withNoReturn inserts the point of no return after the entries of its step.
+func withNoReturn(story []storyEntry, turn explore.NoReturn, j *journal.Journal) []storyEntry {
+	line := storyEntry{Step: turn.Step, Kind: "turn"}
 	switch {
 	case turn.Step == 0:
 		line.Text = "It happens without any fault, under the default schedule."
@@ -177,21 +180,21 @@ func withTurn(story []told, turn explore.NoReturn, j *journal.Journal) []told {
 	}
 	for i := range j.Events {
 		if j.Events[i].Step == turn.Step {
-			line.Time = short(j.Events[i].Time)
+			line.Time = formatDuration(j.Events[i].Time)
 			break
 		}
 	}
-	after := slices.IndexFunc(story, func(t told) bool { return t.Step > turn.Step })
+	after := slices.IndexFunc(story, func(t storyEntry) bool { return t.Step > turn.Step })
 	if after < 0 {
 		after = len(story)
 	}
 	return slices.Insert(story, after, line)
 }
 
-// staleWrite names the token with which something was written that another held, and the one that
-// should have refused it.
+// staleWrite describes a write made under another worker's lease: the token that it used, and the
+// token that should have fenced it off.
 func staleWrite(j *journal.Journal, v properties.Violation, names *names) (sentence string) {
-	used := map[int]string{} // the token in the last question of each task; looked up only
+	used := map[int]string{} // by task, the token of its last Store call
 	properties.Fold(j, func(s *properties.State, event *journal.Event) {
 		if question, is := event.Data.(*journal.Question); is {
 			used[event.Task] = question.Token
@@ -219,7 +222,7 @@ func staleWrite(j *journal.Journal, v properties.Violation, names *names) (sente
 			write += " came with fencing token " + names.short[token] + ". It"
 		}
 		sentence = fmt.Sprintf("%s should have been refused: %s held %s with %s until %s.",
-			write, j.ProcessName(s.Claimer(held.Token).Process), what, names.short[held.Token], short(held.Until))
+			write, j.ProcessName(s.Claimer(held.Token).Process), what, names.short[held.Token], formatDuration(held.Until))
 	})
 	return sentence
 }

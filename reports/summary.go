@@ -18,16 +18,16 @@ import (
 type Summary struct {
 	Scenario string   `json:"scenario"`
 	Variant  string   `json:"variant"`
-	Guard    string   `json:"guard,omitempty"` // that replaced the scenario's own
+	Guard    string   `json:"guard,omitempty"` // overrides the scenario's guard
 	Seed     uint64   `json:"seed"`
 	Plan     []string `json:"plan"`
-	// faults of the plan that did not find their place
+	// Unstruck lists the planned faults that were not triggered.
 	Unstruck   []string            `json:"unstruck,omitempty"`
 	Hash       string              `json:"hash"`
 	Steps      int                 `json:"steps"`
 	Holds      bool                `json:"holds"`
 	Events     []scenarios.Outcome `json:"events"`
-	Compared   bool                `json:"compared"` // with what the scenario says must come out
+	Compared   bool                `json:"compared"` // with the scenario's expected outcome
 	Unexpected []string            `json:"unexpected"`
 	Properties []PropertyResult    `json:"properties"`
 	Reproduce  string              `json:"reproduce"`
@@ -39,7 +39,7 @@ type PropertyResult struct {
 	Name       string   `json:"name"`
 	Holds      bool     `json:"holds"`
 	Violations []string `json:"violations"`
-	Notes      []string `json:"notes,omitempty"` // excuses that a conditional property has taken
+	Notes      []string `json:"notes,omitempty"` // exemptions that a conditional invariant applied
 }
 
 // Summarize checks all properties and the scenario's expectation.
@@ -53,7 +53,7 @@ func Summarize(run *scenarios.Run) *Summary {
 		s.Unstruck = append(s.Unstruck, fault.String())
 	}
 	if s.Unexpected == nil {
-		s.Unexpected = []string{} // null would be another type to those who read the JSON
+		s.Unexpected = []string{} // encode as [], not null
 	}
 	if run.Scenario != nil {
 		s.Scenario, s.Variant = run.Scenario.Name, run.Variant.String()
@@ -61,7 +61,8 @@ func Summarize(run *scenarios.Run) *Summary {
 	s.Holds = len(s.Unexpected) == 0
 	for _, verdict := range properties.Check(run.Journal) {
 		result := PropertyResult{
-			ID: verdict.Property.ID, Name: verdict.Property.Name, Holds: len(verdict.Violations) == 0, Violations: []string{}, Notes: verdict.Notes,
+			ID: verdict.Property.ID, Name: verdict.Property.Name, Holds: len(verdict.Violations) == 0,
+			Violations: []string{}, Notes: verdict.Notes,
 		}
 		for _, violation := range verdict.Violations {
 			result.Violations = append(result.Violations, violation.String())
@@ -103,7 +104,7 @@ func (s *Summary) WriteJSON(out io.Writer) error {
 	return encoder.Encode(s)
 }
 
-// WriteText writes the verdicts in words.
+// WriteText writes the verdicts as text.
 func (s *Summary) WriteText(out io.Writer) error {
 	var b strings.Builder
 	for _, event := range s.Events {
@@ -115,7 +116,8 @@ func (s *Summary) WriteText(out io.Writer) error {
 	}
 	b.WriteString("\n")
 	atLeastOnce := strings.HasPrefix(s.Variant, string(engine.AtLeastOnce))
-	if again := slices.ContainsFunc(s.Events, func(event scenarios.Outcome) bool { return event.Effects > 1 }); again && atLeastOnce && s.Holds {
+	again := slices.ContainsFunc(s.Events, func(event scenarios.Outcome) bool { return event.Effects > 1 })
+	if again && atLeastOnce && s.Holds {
 		b.WriteString("A side effect happened more than once. At-least-once delivery allows that.\n\n")
 	}
 	for _, fault := range s.Unstruck {

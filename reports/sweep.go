@@ -19,11 +19,10 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Sweep takes in many runs and remembers what people want to know of all of them: in which crash
-// windows processes died, how long recovery took, and what was never reached. It may be used by
-// several goroutines at once, and what it says does not depend on their order.
+// Sweep aggregates many runs: the crash windows hit, recovery times, and what was never reached. It
+// is safe for concurrent use, and its output does not depend on the order of the runs.
 type Sweep struct {
-	// Bug is the one that was planted in all runs.
+	// Bug is the mutant planted in all runs.
 	Bug scenarios.Bug
 
 	mutex     sync.Mutex
@@ -42,10 +41,10 @@ type window struct {
 // crashes are the runs in which a process died in a window.
 type crashes struct {
 	runs, violated int
-	example        example // the simplest, of those that violate something if there are any
+	example        example // the simplest run, preferring those with a violation
 }
 
-// example is a run that can be made again.
+// example is a run that can be replayed.
 type example struct {
 	run      scenarios.Run // without its journal
 	violated bool
@@ -53,16 +52,16 @@ type example struct {
 	took     time.Duration
 }
 
-// Add takes in a run. It keeps nothing of its journal.
+// Add adds a run. It does not retain the journal of a run that can be replayed.
 func (s *Sweep) Add(outcome *explore.Outcome) {
 	covered := explore.NewCovered()
 	covered.Add(outcome.Journal)
-	this := example{run: *outcome.Run, violated: len(outcome.Violations) > 0, steps: outcome.Journal.Steps()}
-	if this.run.StoredHash == "" { // it can be run again
-		this.run.Journal, this.run.Deviations = nil, nil
+	current := example{run: *outcome.Run, violated: len(outcome.Violations) > 0, steps: outcome.Journal.Steps()}
+	if current.run.StoredHash == "" { // it can be run again
+		current.run.Journal, current.run.Deviations = nil, nil
 	}
 	took, recovers := recoveryOf(outcome.Journal)
-	this.took = took
+	current.took = took
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	if s.covered == nil {
@@ -71,33 +70,34 @@ func (s *Sweep) Add(outcome *explore.Outcome) {
 	s.covered.Merge(covered)
 	if recovers {
 		s.recovered = append(s.recovered, took)
-		if s.slowest == nil || took > s.slowest.took || took == s.slowest.took && this.simpler(*s.slowest) {
-			s.slowest = &this
+		if s.slowest == nil || took > s.slowest.took || took == s.slowest.took && current.simpler(*s.slowest) {
+			s.slowest = &current
 		}
 	}
 	for _, hit := range windowsOf(outcome) {
 		cell := s.windows[hit]
 		if cell == nil {
-			cell = &crashes{example: this}
+			cell = &crashes{example: current}
 			s.windows[hit] = cell
 		}
 		cell.runs++
-		if this.violated {
+		if current.violated {
 			cell.violated++
 		}
-		if this.simpler(cell.example) {
-			cell.example = this
+		if current.simpler(cell.example) {
+			cell.example = current
 		}
 	}
 }
 
-// simpler orders examples, so that the same one is taken whatever the order of the runs.
+// simpler is a total order, so the chosen example does not depend on the order of the runs.
 func (e example) simpler(other example) bool {
 	if e.violated != other.violated {
 		return e.violated
 	}
 	return cmp.Or(cmp.Compare(len(e.run.Plan.Faults), len(other.run.Plan.Faults)), cmp.Compare(e.steps, other.steps),
-		cmp.Compare(e.run.Seed, other.run.Seed), cmp.Compare(e.run.Plan.String()+e.run.Variant.String(), other.run.Plan.String()+other.run.Variant.String())) < 0
+		cmp.Compare(e.run.Seed, other.run.Seed),
+		cmp.Compare(e.run.Plan.String()+e.run.Variant.String(), other.run.Plan.String()+other.run.Variant.String())) < 0
 }
 
 // windowsOf lists each crash window that the run has hit once.
@@ -118,26 +118,27 @@ func windowsOf(outcome *explore.Outcome) (hit []window) {
 	return hit
 }
 
-// recoveryOf is how long after the last fault the last delivery ended. It reports false if nothing
-// struck, nothing was left to do, or the run was not seen to its end.
+// recoveryOf returns the time from the last fault to the end of the last delivery. It reports false
+// if no fault fired, no delivery ended afterwards, or the run was cut short.
 func recoveryOf(j *journal.Journal) (took time.Duration, recovers bool) {
-	var struck time.Duration
+	var lastFault time.Duration
 	for i := range j.Events {
 		switch event := &j.Events[i]; event.Kind {
 		case journal.FaultStruck, journal.Withheld:
-			struck, recovers = event.Time, true
+			lastFault, recovers = event.Time, true
 			took = 0
 		case journal.Wrote:
-			if point := event.Data.(*journal.Write).Point; point == string(protocol.DeliverySucceed) || point == string(protocol.DeliveryFail) {
-				took = event.Time - struck
+			if point := event.Data.(*journal.Write).Point; point == string(protocol.DeliverySucceed) ||
+				point == string(protocol.DeliveryFail) {
+				took = event.Time - lastFault
 			}
 		}
 	}
 	return took, recovers && took > 0 && j.Ended() == sim.EndedClosed
 }
 
-// WriteFiles writes the results in every format into a folder, as the function of that name does.
-// Besides, each run that was found gets a page, and an example of each crash window.
+// WriteFiles writes the results like the function [WriteFiles]. It adds a page for each failure
+// found, and for an example of each crash window.
 func (s *Sweep) WriteFiles(folder string, results []Result, found []Found) error {
 	if err := os.MkdirAll(folder, 0o777); err != nil {
 		return err
@@ -160,8 +161,8 @@ func (s *Sweep) WriteFiles(folder string, results []Result, found []Found) error
 	return writeFile(filepath.Join(folder, "index.html"), o.write)
 }
 
-// link leads from the violation to its page. One that is not among the results, since it was shrunk
-// only now, joins those of its check.
+// link points a violation at its page. A violation that is not in the results, because it was
+// shrunk later, is added to its check.
 func link(results []Result, f Found, page string) {
 	var first *Check
 	for i := range results {
@@ -170,7 +171,9 @@ func link(results []Result, f Found, page string) {
 			if check.Title() != f.Violation.Property || len(check.Violations) == 0 {
 				continue
 			}
-			at := slices.IndexFunc(check.Violations, func(v Violation) bool { return v.Step == f.Violation.Step && v.What == f.Violation.What })
+			at := slices.IndexFunc(check.Violations, func(v Violation) bool {
+				return v.Step == f.Violation.Step && v.What == f.Violation.What
+			})
 			if at >= 0 {
 				check.Violations[at].Page = page
 				return
@@ -179,13 +182,13 @@ func link(results []Result, f Found, page string) {
 		}
 	}
 	if first != nil {
-		told := f.tell()
-		told.Page = page
-		first.Violations = slices.Insert(first.Violations, 0, told)
+		violation := f.describe()
+		violation.Page = page
+		first.Violations = slices.Insert(first.Violations, 0, violation)
 	}
 }
 
-// overview puts together what there is to show, and writes the pages of the examples.
+// overview builds the overview and writes the pages of the examples.
 func (s *Sweep) overview(folder string, results []Result) (*overview, error) {
 	o := overviewOf(results)
 	s.mutex.Lock()
@@ -201,17 +204,17 @@ func (s *Sweep) overview(folder string, results []Result) (*overview, error) {
 	o.Rows = s.rows(page)
 	o.Recovery = s.recovery()
 	if s.slowest != nil {
-		o.Slowest, o.SlowestPage = short(s.slowest.took), page("slowest.html", *s.slowest)
+		o.Slowest, o.SlowestPage = formatDuration(s.slowest.took), page("slowest.html", *s.slowest)
 	}
 	for _, b := range explore.Branches {
-		o.Branches = append(o.Branches, taken{Name: b.Name, What: b.What, Times: s.covered.Branches[b.Name]})
+		o.Branches = append(o.Branches, coverageRow{Name: b.Name, What: b.What, Times: s.covered.Branches[b.Name]})
 	}
 	searched := slices.ContainsFunc(results, func(r Result) bool { return r.Kind == "explore" })
-	o.Struck = s.struck(searched)
+	o.Struck = s.faultCoverage(searched)
 	return o, explore.Each(len(pages), func(i int) error { return pages[i]() })
 }
 
-// write makes the run again and writes its page.
+// write replays the run and writes its page.
 func (e example) write(path string, bug scenarios.Bug) error {
 	run, err := e.withJournal(bug)
 	if err != nil {
@@ -232,7 +235,7 @@ var columns = func() (all []window) {
 	return all
 }()
 
-// matrixRow is a point, and what came of crashes around it.
+// matrixRow is an injection point, with the results of crashes around it.
 type matrixRow struct {
 	Point string
 	Cells []matrixCell
@@ -244,7 +247,7 @@ type matrixCell struct {
 	Impossible     bool // there is no such window
 }
 
-// rows has one for each point at which a process died.
+// rows returns a row for each injection point at which a process died.
 func (s *Sweep) rows(page func(string, example) string) (rows []matrixRow) {
 	cells := explore.Cells()
 	var points []string
@@ -284,7 +287,10 @@ func (s *Sweep) recovery() (all []bucket) {
 	if len(s.recovered) == 0 {
 		return nil
 	}
-	bounds := []time.Duration{time.Second, 3 * time.Second, 10 * time.Second, 30 * time.Second, time.Minute, 2 * time.Minute, 5 * time.Minute, 1 << 62}
+	bounds := []time.Duration{
+		time.Second, 3 * time.Second, 10 * time.Second, 30 * time.Second, time.Minute, 2 * time.Minute,
+		5 * time.Minute, 1 << 62,
+	}
 	highest := 0
 	counts := make([]int, len(bounds))
 	for _, took := range s.recovered {
@@ -293,7 +299,7 @@ func (s *Sweep) recovery() (all []bucket) {
 		highest = max(highest, counts[i])
 	}
 	for i, bound := range bounds {
-		until := "up to " + short(bound)
+		until := "up to " + formatDuration(bound)
 		if i == len(bounds)-1 {
 			until = "longer"
 		}
@@ -302,20 +308,21 @@ func (s *Sweep) recovery() (all []bucket) {
 	return all
 }
 
-// taken is something that runs can do, and how many did.
-type taken struct {
+// coverageRow counts the runs that hit a branch or a kind of fault.
+type coverageRow struct {
 	Name, What string
 	Times      int
-	Missing    []string // places that nothing has reached
+	Missing    []string // injection points never reached
 }
 
-// struck counts the faults by kind. Of a search it lists the declared places that none has reached.
-func (s *Sweep) struck(searched bool) (all []taken) {
-	reached, declared, missing := map[string]int{}, map[string]int{}, map[string][]string{} // looked up only
-	for _, place := range explore.Declared() {
-		kind, where, _ := strings.Cut(place, " ")
+// faultCoverage counts the faults by kind. For a search it also lists the declared injection points
+// that were never reached.
+func (s *Sweep) faultCoverage(searched bool) (all []coverageRow) {
+	reached, declared, missing := map[string]int{}, map[string]int{}, map[string][]string{}
+	for _, point := range explore.Declared() {
+		kind, where, _ := strings.Cut(point, " ")
 		declared[kind]++
-		if s.covered.Places[place] > 0 {
+		if s.covered.Places[point] > 0 {
 			reached[kind]++
 		} else if searched {
 			missing[kind] = append(missing[kind], where)
@@ -323,8 +330,8 @@ func (s *Sweep) struck(searched bool) (all []taken) {
 	}
 	for _, entry := range faults.Catalogue {
 		times := 0
-		for place, n := range s.covered.Places { // in any order: they are added up
-			if kind, _, _ := strings.Cut(place, " "); kind == string(entry.Kind) {
+		for point, n := range s.covered.Places { // a sum, so map order is irrelevant
+			if kind, _, _ := strings.Cut(point, " "); kind == string(entry.Kind) {
 				times += n
 			}
 		}
@@ -332,7 +339,7 @@ func (s *Sweep) struck(searched bool) (all []taken) {
 		if n := declared[string(entry.Kind)]; n > 0 {
 			what += fmt.Sprintf(" (at %d of %d injection points)", reached[string(entry.Kind)], n)
 		}
-		all = append(all, taken{string(entry.Kind), what, times, missing[string(entry.Kind)]})
+		all = append(all, coverageRow{string(entry.Kind), what, times, missing[string(entry.Kind)]})
 	}
 	return all
 }

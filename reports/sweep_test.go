@@ -13,12 +13,12 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// swept crashes a process at every place of one base run, and reports it.
-func swept(t *testing.T, bug scenarios.Bug) (folder string) {
+// writeSweep crashes a process at each attempt step of one base run, and writes the report.
+func writeSweep(t *testing.T, bug scenarios.Bug) (folder string) {
 	t.Helper()
-	seen := &reports.Sweep{Bug: bug}
+	sweep := &reports.Sweep{Bug: bug}
 	crashes, err := explore.Exhaustive{
-		Bases: explore.Bases()[:1], Seed: 1, Bug: bug, Limits: explore.Limits{Observe: seen.Add},
+		Bases: explore.Bases()[:1], Seed: 1, Bug: bug, Limits: explore.Limits{Observe: sweep.Add},
 		Wanted: func(w explore.Window) bool { return w.Occurrence == 1 && strings.HasPrefix(w.Point, "attempt.") },
 	}.Run()
 	if err != nil {
@@ -29,7 +29,9 @@ func swept(t *testing.T, bug scenarios.Bug) (folder string) {
 		found = append(found, reports.Found{Failure: failure.Shrink(), Reproduce: "again"})
 	}
 	folder = t.TempDir()
-	if err := seen.WriteFiles(folder, []reports.Result{reports.Searched("crashes", crashes.Runs, len(crashes.Failures), found)}, found); err != nil {
+	if err := sweep.WriteFiles(folder, []reports.Result{
+		reports.Searched("crashes", crashes.Runs, len(crashes.Failures), found),
+	}, found); err != nil {
 		t.Fatal(err)
 	}
 	return folder
@@ -37,10 +39,9 @@ func swept(t *testing.T, bug scenarios.Bug) (folder string) {
 
 var linked = regexp.MustCompile(`href="([^"#:]+)"`)
 
-// TestASweepLeadsToAnExampleOfEachCrashWindow follows every link, and looks twice: what is found
-// must not depend on which run is over first.
-func TestASweepLeadsToAnExampleOfEachCrashWindow(t *testing.T) {
-	one, two := swept(t, scenarios.Bug{}), swept(t, scenarios.Bug{})
+// The sweep runs twice: its pages must not depend on which run finishes first.
+func TestSweepLinksToExampleOfEachCrashWindow(t *testing.T) {
+	one, two := writeSweep(t, scenarios.Bug{}), writeSweep(t, scenarios.Bug{})
 	text, err := os.ReadFile(filepath.Join(one, "index.html"))
 	if err != nil {
 		t.Fatal(err)
@@ -58,21 +59,24 @@ func TestASweepLeadsToAnExampleOfEachCrashWindow(t *testing.T) {
 			t.Errorf("%s differs, %v", link[1], err)
 		}
 	}
-	if len(links) < 7 || !strings.Contains(string(text), `href="crash-after-attempt.succeed-at-least-once.html"`) || !strings.Contains(string(text), "nothing was violated") {
+	if len(links) < 7 || !strings.Contains(string(text), `href="crash-after-attempt.succeed-at-least-once.html"`) ||
+		!strings.Contains(string(text), "nothing was violated") {
 		t.Errorf("%d links in\n%s", len(links), text)
 	}
 }
 
-func TestASweepGroupsWhatWasViolated(t *testing.T) {
+func TestSweepGroupsViolationsByRun(t *testing.T) {
 	run, bug := sample.Mutant(t, "success-without-token")
-	seen, outcome, subject := &reports.Sweep{Bug: bug}, explore.Judge(run), explore.Load{Workload: run.Workload, Bug: bug}
-	seen.Add(outcome)
+	sweep, outcome, subject := &reports.Sweep{Bug: bug}, explore.Judge(run), explore.Load{Workload: run.Workload, Bug: bug}
+	sweep.Add(outcome)
 	var found []reports.Found
 	for _, violation := range outcome.Violations {
-		found = append(found, reports.Found{Failure: &explore.Failure{Subject: subject, Outcome: outcome, Violation: violation}, Reproduce: "again"})
+		found = append(found, reports.Found{
+			Failure: &explore.Failure{Subject: subject, Outcome: outcome, Violation: violation}, Reproduce: "again",
+		})
 	}
 	folder := t.TempDir()
-	if err := seen.WriteFiles(folder, []reports.Result{reports.Searched("one", 1, 1, found)}, found); err != nil {
+	if err := sweep.WriteFiles(folder, []reports.Result{reports.Searched("one", 1, 1, found)}, found); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(filepath.Join(folder, "index.html"))

@@ -14,38 +14,37 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Timeline writes what happened in the run, one line for each thing that matters: virtual time,
-// scheduler step, process, and a sentence. Polls that found nothing, renewals and the startup of
-// engines are left out.
+// Timeline writes one line for each significant event: virtual time, scheduler step, process, and a
+// sentence. It omits empty polls, lease renewals and engine startup.
 func Timeline(out io.Writer, j *journal.Journal) error {
 	return j.Tell(out, Sentence(j))
 }
 
-// FullTimeline is Timeline with everything that it leaves out, but for turns of tasks.
+// FullTimeline is Timeline with the minor events too, except task switches.
 func FullTimeline(out io.Writer, j *journal.Journal) error {
 	sentence, names := Sentence(j), namesOf(j)
 	return j.Tell(out, func(event *journal.Event) string {
 		if text := sentence(event); text != "" {
 			return text
 		}
-		return plainly(event, "written again", names)
+		return describeMinorEvent(event, "written again", names)
 	})
 }
 
-// Sentence returns what Timeline says about events, which it is told of in order; nothing where
-// that is left out.
+// Sentence returns the function that describes events for Timeline. Call it on the events in order.
+// It returns "" for those that Timeline omits.
 func Sentence(j *journal.Journal) func(*journal.Event) string {
-	t := timeline{journal: j, names: map[string]string{}, asked: map[int]string{}}
+	t := timeline{journal: j, names: map[string]string{}, lastReply: map[int]string{}}
 	return t.sentence
 }
 
 // timeline remembers the short names of events: E1, E2, …
 type timeline struct {
-	journal *journal.Journal
-	names   map[string]string
-	events  int
-	known   []string       // deliveries and attempts that were written before
-	asked   map[int]string // by process: what a guard's store answered last
+	journal   *journal.Journal
+	names     map[string]string
+	events    int
+	known     []string       // deliveries and attempts that were written before
+	lastReply map[int]string // of a guard's store, by process
 }
 
 func (t *timeline) name(event string) string {
@@ -91,13 +90,14 @@ func (t *timeline) sentence(event *journal.Event) string {
 		return fmt.Sprintf("● SIDE EFFECT %q with idempotency key %s, attempt %d", effect.Name, t.keyName(effect.Key), effect.Number)
 	case journal.EffectForgotten:
 		effect := event.Data.(*journal.Effect)
-		return fmt.Sprintf("○ side effect %q is rolled back: idempotency key %s, attempt %d", effect.Name, t.keyName(effect.Key), effect.Number)
+		return fmt.Sprintf("○ side effect %q is rolled back: idempotency key %s, attempt %d", effect.Name,
+			t.keyName(effect.Key), effect.Number)
 	case journal.Applied:
-		return t.news(event.Process, answer(event.Data.(*journal.Reply)))
+		return t.ifChanged(event.Process, describeReply(event.Data.(*journal.Reply)))
 	case journal.ScriptRan:
-		return t.news(event.Process, scriptAnswer(event.Data.(*journal.Script)))
+		return t.ifChanged(event.Process, describeScript(event.Data.(*journal.Script)))
 	case journal.Wrote:
-		return t.written(event.Data.(*journal.Write))
+		return t.describeWrite(event.Data.(*journal.Write))
 	case journal.Expired:
 		write := event.Data.(*journal.Write)
 		return "retention removes " + write.Collection + " " + write.Key
@@ -112,7 +112,7 @@ func (t *timeline) sentence(event *journal.Event) string {
 	return ""
 }
 
-// attempt says what becomes of a handler, or of what a guard protects in it.
+// attempt describes an event of a handler or of a guarded execution.
 func (t *timeline) attempt(kind journal.Kind, a *journal.Attempt) string {
 	name, cause := t.name(a.Event), strings.TrimPrefix(a.Error, "fencepost: ")
 	switch kind {
@@ -131,18 +131,18 @@ func (t *timeline) attempt(kind journal.Kind, a *journal.Attempt) string {
 	return fmt.Sprintf("▷ guarded execution starts: %s, fence %d", name, a.Claim.Fence)
 }
 
-// news is what a guard's store answered, unless it is what it answered this process before: waiting
-// is asking again and again.
-func (t *timeline) news(process int, answer string) string {
-	if answer == "" || t.asked[process] == answer {
+// ifChanged returns a guard store's reply unless it repeats the last one to this process, as
+// happens while the process polls.
+func (t *timeline) ifChanged(process int, answer string) string {
+	if answer == "" || t.lastReply[process] == answer {
 		return ""
 	}
-	t.asked[process] = answer
+	t.lastReply[process] = answer
 	return answer
 }
 
-// answer says what a guard's store answered, if it was no script.
-func answer(reply *journal.Reply) string {
+// describeReply describes a guard store's reply to a command other than a script.
+func describeReply(reply *journal.Reply) string {
 	switch {
 	case reply.Error != "" && (strings.HasPrefix(reply.Point, "redis.") || strings.HasPrefix(reply.Point, "postgres.")):
 		return reply.Point + ": " + reply.Error
@@ -156,16 +156,15 @@ func answer(reply *journal.Reply) string {
 	return ""
 }
 
-// usual are the answers to heartbeats and sweeps that changed nothing, by script.
-var usual = map[string]string{"extend": "held", "sweep": "kept"}
+// routineReplies are the uneventful replies to heartbeats and sweeps, by script.
+var routineReplies = map[string]string{"extend": "held", "sweep": "kept"}
 
-// scriptAnswer says what Redis answered. The usual is left out, and so is how long a lease still
-// is.
-func scriptAnswer(script *journal.Script) string {
+// describeScript describes a Redis script's reply. It omits routine replies and lease queries.
+func describeScript(script *journal.Script) string {
 	switch {
 	case script.Error != "":
 		return script.Point + ": " + script.Error
-	case len(script.Reply) == 0, script.Name == "lease", script.Reply[0] == usual[script.Name]:
+	case len(script.Reply) == 0, script.Name == "lease", script.Reply[0] == routineReplies[script.Name]:
 		return ""
 	}
 	return script.Point + ": " + script.Reply[0]
@@ -193,8 +192,8 @@ func result(problem string) string {
 	return "error: " + problem
 }
 
-// written says what a write means, by the step of the protocol that wrote.
-func (t *timeline) written(write *journal.Write) string {
+// describeWrite describes a write by the protocol step that made it.
+func (t *timeline) describeWrite(write *journal.Write) string {
 	d := write.Document
 	what := ""
 	if id := document.Text(d, "eventId"); id != "" {

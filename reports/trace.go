@@ -11,23 +11,22 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// A run as a trace, for the tools that people have. One file has it twice: resourceSpans are
-// OpenTelemetry's (OTLP in JSON), which Jaeger reads; traceEvents are Chrome's, which Perfetto
-// reads. Each format lets readers pass over what they do not know.
+// One trace file holds a run in two formats: resourceSpans is OTLP JSON, for Jaeger, and
+// traceEvents is Chrome's format, for Perfetto. The readers of each ignore unknown keys.
 
-// span is something that lasts, on its way into both formats.
+// span is the format-independent form of a span.
 type span struct {
 	process    int // 0 is the run itself
-	task       int // of a command; 0 for what is no command
+	task       int // of a command; otherwise 0
 	name       string
 	parent     int // in the list, from 1; 0 is none
 	start, end time.Duration
-	attributes []string // keys and values by turns
+	attributes []string // alternating keys and values
 	marks      []mark
 	failed     bool
 }
 
-// mark is something that happened at one moment of a span.
+// mark is an instant event within a span.
 type mark struct {
 	name string
 	at   time.Duration
@@ -35,22 +34,22 @@ type mark struct {
 
 // tracer collects the spans of a run.
 type tracer struct {
-	spans  []span
-	stamps []time.Duration // of each event
-	lives  map[int]int     // by process; looked up only, like the next
-	open   map[int]int     // commands, by task
+	spans        []span
+	stamps       []time.Duration // of each event
+	incarnations map[int]int     // span by process
+	open         map[int]int     // span of the current command, by task
 }
 
-// WriteTrace writes the run as a trace. Times are virtual; since many steps happen at the same
-// instant, each is put a microsecond behind the one before.
+// WriteTrace writes the run as a trace. Times are virtual. Steps at the same instant are spaced a
+// microsecond apart.
 func WriteTrace(out io.Writer, j *journal.Journal) error {
-	names, say := namesOf(j), make([]string, len(j.Events))
+	names, sentences := namesOf(j), make([]string, len(j.Events))
 	sentence := Sentence(j)
-	t := &tracer{stamps: make([]time.Duration, len(j.Events)), lives: map[int]int{}, open: map[int]int{}}
+	t := &tracer{stamps: make([]time.Duration, len(j.Events)), incarnations: map[int]int{}, open: map[int]int{}}
 	last, step := time.Duration(0), 0
 	for i := range j.Events {
 		event := &j.Events[i]
-		say[i] = names.in(sentence(event))
+		sentences[i] = names.abbreviate(sentence(event))
 		if event.Step != step {
 			last, step = last+time.Microsecond, event.Step
 		}
@@ -59,9 +58,9 @@ func WriteTrace(out io.Writer, j *journal.Journal) error {
 	}
 	t.begin(span{name: "run", end: last})
 	for i := range j.Events {
-		t.observe(j, i, say[i])
+		t.observe(j, i, sentences[i])
 	}
-	t.bars(lanesOf(j, slices.Repeat([]bool{true}, len(j.Events)), names, say))
+	t.bars(lanesOf(j, slices.Repeat([]bool{true}, len(j.Events)), names, sentences))
 	start := time.UnixMilli(0)
 	for i := range j.Events {
 		if begun, is := j.Events[i].Data.(*journal.Start); is {
@@ -69,12 +68,12 @@ func WriteTrace(out io.Writer, j *journal.Journal) error {
 		}
 	}
 	return json.NewEncoder(out).Encode(struct {
-		Events []chromeEvent  `json:"traceEvents"` // the first key is how Perfetto knows the format
+		Events []chromeEvent  `json:"traceEvents"` // Perfetto detects the format by the first key
 		Spans  []otlpResource `json:"resourceSpans"`
 	}{t.chrome(j), t.otlp(j, start)})
 }
 
-// begin adds a span and returns its place in the list, from 1.
+// begin adds a span and returns its index, from 1.
 func (t *tracer) begin(s span) int {
 	if s.end == 0 {
 		s.end = t.stamps[len(t.stamps)-1]
@@ -83,19 +82,24 @@ func (t *tracer) begin(s span) int {
 	return len(t.spans)
 }
 
-func (t *tracer) observe(j *journal.Journal, i int, say string) {
+func (t *tracer) observe(j *journal.Journal, i int, sentence string) {
 	event, at := &j.Events[i], t.stamps[i]
 	switch data := event.Data.(type) {
 	case *journal.Life:
-		t.lives[event.Process] = t.begin(span{process: event.Process, name: fmt.Sprintf("life %d", data.Number), parent: 1, start: at})
+		t.incarnations[event.Process] = t.begin(span{
+			process: event.Process, name: fmt.Sprintf("life %d", data.Number), parent: 1, start: at,
+		})
 	case *journal.End:
-		if life := t.lives[event.Process]; event.Kind == journal.ProcessDied && life > 0 {
+		if life := t.incarnations[event.Process]; event.Kind == journal.ProcessDied && life > 0 {
 			t.spans[life-1].end, t.spans[life-1].failed = at, data.Reason != "done"
 		}
 	case *journal.Command:
 		t.open[event.Task] = t.begin(span{
-			process: event.Process, task: event.Task, name: data.Point, parent: t.lives[event.Process], start: at, end: at,
-			attributes: []string{"db.operation.name", data.Name, "db.collection.name", data.Collection, "fencepost.step", strconv.Itoa(event.Step)},
+			process: event.Process, task: event.Task, name: data.Point, parent: t.incarnations[event.Process], start: at, end: at,
+			attributes: []string{
+				"db.operation.name", data.Name, "db.collection.name", data.Collection, "fencepost.step",
+				strconv.Itoa(event.Step),
+			},
 		})
 	case *journal.Reply:
 		if command := t.open[event.Task]; command > 0 {
@@ -103,16 +107,16 @@ func (t *tracer) observe(j *journal.Journal, i int, say string) {
 			t.spans[command-1].failed = t.spans[command-1].failed || data.Error != ""
 		}
 	case *journal.Fault, *journal.Obstacle, *journal.Effect, *journal.Problem:
-		if life := t.lives[event.Process]; say != "" && life > 0 {
-			t.spans[life-1].marks = append(t.spans[life-1].marks, mark{say, at})
+		if life := t.incarnations[event.Process]; sentence != "" && life > 0 {
+			t.spans[life-1].marks = append(t.spans[life-1].marks, mark{sentence, at})
 		}
 	}
 }
 
-// bars adds leases and handlers, a handler below the lease under which it started.
+// bars adds spans for leases and handlers. A handler is a child of the lease that it started under.
 func (t *tracer) bars(l *lanes) {
-	leases := map[string]int{} // looked up only
-	when := func(p place) time.Duration {
+	leases := map[string]int{}
+	when := func(p position) time.Duration {
 		if p.event < len(t.stamps) {
 			return t.stamps[p.event]
 		}
@@ -123,13 +127,14 @@ func (t *tracer) bars(l *lanes) {
 			continue
 		}
 		attempt := fmt.Sprint(b.process, b.delivery, b.number)
-		parent := t.lives[b.process]
+		parent := t.incarnations[b.process]
 		if lease := leases[attempt]; b.Kind == "handler" && lease > 0 {
 			parent = lease
 		}
 		added := t.begin(span{
 			process: b.process, name: b.Title, parent: parent, start: when(b.from), end: max(when(b.to), when(b.from)),
-			failed: b.Ends == "expired" || b.Ends == "error" || b.Ends == "cut", attributes: []string{"fencepost.ends", b.Ends, "fencepost.step", strconv.Itoa(b.Step)},
+			failed:     b.Ends == "expired" || b.Ends == "error" || b.Ends == "cut",
+			attributes: []string{"fencepost.ends", b.Ends, "fencepost.step", strconv.Itoa(b.Step)},
 		})
 		if b.Kind == "lease" {
 			leases[attempt] = added
@@ -192,7 +197,7 @@ func (t *tracer) otlp(j *journal.Journal, start time.Time) (all []otlpResource) 
 	id := func(n int) string { return fmt.Sprintf("%016x", n) }
 	for process := range len(j.Processes) + 1 {
 		scope := otlpScope{Spans: []otlpSpan{}}
-		scope.Scope.Name = home
+		scope.Scope.Name = projectURL
 		for i, s := range t.spans {
 			if s.process != process {
 				continue
@@ -240,8 +245,7 @@ type chromeEvent struct {
 	Args     map[string]string `json:"args,omitempty"` // encoded in the order of the keys
 }
 
-// chrome puts commands on a thread for each task. The rest overlaps as it likes: it is asynchronous
-// there.
+// chrome puts each task's commands on a thread. Other spans may overlap, so they are async events.
 func (t *tracer) chrome(j *journal.Journal) (all []chromeEvent) {
 	micros := func(d time.Duration) float64 { return float64(d) / 1000 }
 	for process := range len(j.Processes) + 1 {

@@ -31,16 +31,16 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// browser is a tab of a real browser, without a window.
+// browser is a tab of a headless browser.
 type browser struct {
 	t   *testing.T
 	tab context.Context
 
-	mutex sync.Mutex
-	wrong []string // what the pages complained about
+	mutex         sync.Mutex
+	consoleErrors []string
 }
 
-// chromium is one for all tests; it starts when the first one wants it.
+// chromium is shared by all tests, and starts on first use.
 var chromium struct {
 	start sync.Once
 	err   error
@@ -68,7 +68,7 @@ func stopChromium() {
 	}
 }
 
-// open opens a tab. Without Chromium the test is skipped, and fails where CI=true promises it.
+// open opens a tab. Without Chromium the test is skipped, or fails if CI=true.
 func open(t *testing.T) *browser {
 	t.Helper()
 	chromium.start.Do(startChromium)
@@ -81,31 +81,31 @@ func open(t *testing.T) *browser {
 	var closeTab context.CancelFunc
 	b.tab, closeTab = chromedp.NewContext(chromium.first)
 	t.Cleanup(closeTab)
-	if err := chromedp.Listen(b.tab, b.hear); err != nil {
+	if err := chromedp.Listen(b.tab, b.onEvent); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		if err := chromedp.Cancel(b.tab); err != nil {
 			t.Error(err)
 		}
-		for _, complaint := range b.wrong {
-			t.Errorf("the page complains: %s", complaint)
+		for _, message := range b.consoleErrors {
+			t.Errorf("console error: %s", message)
 		}
 	})
 	return b
 }
 
-// hear collects errors and warnings of the console.
-func (b *browser) hear(event any) {
+// onEvent collects console errors and warnings.
+func (b *browser) onEvent(event any) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
 	switch event := event.(type) {
 	case *runtime.EventExceptionThrown:
-		b.wrong = append(b.wrong, event.ExceptionDetails.Text+" "+event.ExceptionDetails.Exception.Description)
+		b.consoleErrors = append(b.consoleErrors, event.ExceptionDetails.Text+" "+event.ExceptionDetails.Exception.Description)
 	case *runtime.EventConsoleAPICalled:
-		b.wrong = append(b.wrong, string(event.Type))
+		b.consoleErrors = append(b.consoleErrors, string(event.Type))
 	case *log.EventEntryAdded:
-		b.wrong = append(b.wrong, event.Entry.Text)
+		b.consoleErrors = append(b.consoleErrors, event.Entry.Text)
 	}
 }
 
@@ -119,11 +119,12 @@ func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 // show opens a page in a window of that width.
 func (b *browser) show(address string, width int64) {
 	b.t.Helper()
-	b.do(chromedp.EmulateViewport(width, 900), chromedp.Navigate("about:blank"), chromedp.Navigate(address), chromedp.WaitReady("body[data-ready]"))
+	b.do(chromedp.EmulateViewport(width, 900), chromedp.Navigate("about:blank"), chromedp.Navigate(address),
+		chromedp.WaitReady("body[data-ready]"))
 }
 
-// ask evaluates an expression, which may be a promise.
-func ask[T any](b *browser, expression string) T {
+// evaluate returns the value of a JavaScript expression, and awaits it if it is a promise.
+func evaluate[T any](b *browser, expression string) T {
 	b.t.Helper()
 	value, err := chromedp.Run(b.tab, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
 	if err != nil {
@@ -132,10 +133,10 @@ func ask[T any](b *browser, expression string) T {
 	return value
 }
 
-// frame lets the page draw what it has to.
+// frame waits until the page has rendered.
 const frame = `new Promise(done => requestAnimationFrame(() => requestAnimationFrame(() => done(true))))`
 
-// page writes the page of a run into a folder, and returns its address.
+// page writes a run's page to a temporary directory and returns its URL.
 func page(t *testing.T, run *scenarios.Run, bug scenarios.Bug) (address string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "index.html")
@@ -161,53 +162,57 @@ func TestTheSliderMovesAndDocumentsChange(t *testing.T) {
 	crash := sample.Run(t, "crash-after-history-error")
 	b, address := open(t), page(t, crash, scenarios.Bug{})
 	b.show(address, 1000)
-	struck := crash.Journal.Events[slices.IndexFunc(crash.Journal.Events, func(e journal.Event) bool { return e.Kind == journal.FaultStruck })].Step
-	documents := func() string { return ask[string](b, `document.getElementById('documents').innerText`) }
+	faultStep := crash.Journal.Events[slices.IndexFunc(crash.Journal.Events, func(e journal.Event) bool {
+		return e.Kind == journal.FaultStruck
+	})].Step
+	documents := func() string { return evaluate[string](b, `document.getElementById('documents').innerText`) }
 	status := func(want string) {
 		t.Helper()
 		if text := documents(); !strings.Contains(text, "delivery of E1\n") || !strings.Contains(text, "status\n"+want) {
-			t.Errorf("%s: want a delivery with status %s in\n%s", ask[string](b, `now.innerText`), want, text)
+			t.Errorf("%s: want a delivery with status %s in\n%s", evaluate[string](b, `now.innerText`), want, text)
 		}
 	}
-	if at := ask[int](b, `+step.value`); at != struck {
-		t.Errorf("the page opens at step %d, and not where the fault struck", at)
+	if at := evaluate[int](b, `+step.value`); at != faultStep {
+		t.Errorf("the page opens at step %d, and not where the fault fired", at)
 	}
 	status("pending")
 	b.do(chromedp.KeyEvent(kb.ArrowRight))
-	ask[bool](b, frame)
-	if at := ask[int](b, `+step.value`); at != struck+1 {
+	evaluate[bool](b, frame)
+	if at := evaluate[int](b, `+step.value`); at != faultStep+1 {
 		t.Errorf("after the right arrow comes step %d", at)
 	}
-	ask[bool](b, `step.value = step.max, step.dispatchEvent(new Event('input')), `+frame)
+	evaluate[bool](b, `step.value = step.max, step.dispatchEvent(new Event('input')), `+frame)
 	status("success")
-	if !strings.Contains(ask[string](b, `now.innerText`), "the run ends") {
+	if !strings.Contains(evaluate[string](b, `now.innerText`), "the run ends") {
 		t.Error("the last step is not that of the end")
 	}
 	b.do(chromedp.Click(`.track a.lease`))
-	ask[bool](b, frame)
-	if words := ask[string](b, `now.innerText`); !strings.Contains(words, "leases E1, attempt 1") {
+	evaluate[bool](b, frame)
+	if words := evaluate[string](b, `now.innerText`); !strings.Contains(words, "leases E1, attempt 1") {
 		t.Errorf("a click on the first lease leads to %s", words)
 	}
 }
 
-func TestFiltersAndAddressesLeadToTheSamePlace(t *testing.T) {
+func TestURLRestoresStepAndFilters(t *testing.T) {
 	b, address := open(t), page(t, sample.Run(t, "heartbeat-stall"), scenarios.Bug{})
 	b.show(address+"#step=620&process=worker-2&point=attempt.reap&all=1", 1000)
-	rows := func() []string { return ask[[]string](b, `[...list.querySelectorAll('li')].map(row => row.innerText)`) }
+	rows := func() []string {
+		return evaluate[[]string](b, `[...list.querySelectorAll('li')].map(row => row.innerText)`)
+	}
 	shown := rows()
 	if len(shown) == 0 || slices.ContainsFunc(shown, func(row string) bool { return !strings.Contains(row, "worker-2") }) {
 		t.Errorf("%q", shown)
 	}
-	if at := ask[int](b, `+step.value`); at != 620 {
+	if at := evaluate[int](b, `+step.value`); at != 620 {
 		t.Errorf("step %d", at)
 	}
-	ask[bool](b, `point.value = '', point.dispatchEvent(new Event('change')), all.click(), `+frame)
+	evaluate[bool](b, `point.value = '', point.dispatchEvent(new Event('change')), all.click(), `+frame)
 	if more := rows(); len(more) < 5 || slices.Equal(more, shown) {
 		t.Errorf("without the filter: %q", more)
 	}
 	b.do(chromedp.Poll[chromedp.Void](`!location.hash.includes('point')`))
-	b.show(ask[string](b, `location.href`), 1000)
-	if again := ask[string](b, `step.value + process.value + point.value + all.checked`); again != "620worker-2false" {
+	b.show(evaluate[string](b, `location.href`), 1000)
+	if again := evaluate[string](b, `step.value + process.value + point.value + all.checked`); again != "620worker-2false" {
 		t.Errorf("the address leads to %s", again)
 	}
 }
@@ -218,39 +223,43 @@ func TestNothingIsWiderThanTheWindow(t *testing.T) {
 	for _, address := range []string{page(t, sample.Run(t, "two-groups"), scenarios.Bug{}), page(t, violated, bug)} {
 		for _, width := range []int64{400, 1000, 1600} {
 			b.show(address, width)
-			if wide := ask[int64](b, `document.documentElement.scrollWidth`); wide > width {
+			if wide := evaluate[int64](b, `document.documentElement.scrollWidth`); wide > width {
 				t.Errorf("%d pixels in a window of %d", wide, width)
 			}
 		}
 	}
 }
 
-func TestAViolationIsToldAsAStory(t *testing.T) {
+func TestViolationPageShowsStory(t *testing.T) {
 	b := open(t)
 	violated, bug := sample.Mutant(t, "success-without-token")
 	b.show(page(t, violated, bug), 1000)
-	story := ask[string](b, `document.querySelector('.story').innerText`)
+	story := evaluate[string](b, `document.querySelector('.story').innerText`)
 	for _, want := range []string{
-		"FAULT: unlock, after handler.start", "From here on nothing could prevent it.", "I3 fencing is violated. The stale write came with fencing token T1",
+		"FAULT: unlock, after handler.start", "From here on nothing could prevent it.",
+		"I3 fencing is violated. The stale write came with fencing token T1",
 	} {
 		if !strings.Contains(story, want) {
 			t.Errorf("%q is missing in\n%s", want, story)
 		}
 	}
-	if low := ask[int](b, `Math.round(document.querySelector(".lanes").getBoundingClientRect().bottom)`); low > 900 {
+	if low := evaluate[int](b, `Math.round(document.querySelector(".lanes").getBoundingClientRect().bottom)`); low > 900 {
 		t.Errorf("the lanes end at %d pixels, below the first screen", low)
 	}
 }
 
 var longRuns = flag.Bool("all", false, "look at the page of a run of twenty thousand steps too")
 
-// TestTwentyThousandStepsStayFluent draws the slider through a long run and through a short one.
-// How long a move takes depends on the machine, but must hardly depend on the run.
-func TestTwentyThousandStepsStayFluent(t *testing.T) {
+// The time to move the slider depends on the machine, but must hardly depend on the run's length.
+func TestSliderStaysResponsiveInLongRun(t *testing.T) {
 	if !*longRuns {
 		t.Skip("with -all it loads the page of a long run, as CI does")
 	}
-	load := scenarios.Workload{Replicas: 3, Topics: []scenarios.TopicLoad{{Events: 420, Pause: time.Second, Options: engine.SubscribeOptions{Unordered: true}}}}
+	load := scenarios.Workload{
+		Replicas: 3, Topics: []scenarios.TopicLoad{{
+			Events: 420, Pause: time.Second, Options: engine.SubscribeOptions{Unordered: true},
+		}},
+	}
 	long, err := load.Run(faults.Plan{}, 1, scenarios.Bug{})
 	if err != nil || long.Journal.Steps() < 20_000 {
 		t.Fatal(long.Journal.Steps(), "steps,", err)
@@ -258,7 +267,7 @@ func TestTwentyThousandStepsStayFluent(t *testing.T) {
 	b := open(t)
 	move := func(run *scenarios.Run) (median float64) {
 		b.show(page(t, run, scenarios.Bug{}), 1000)
-		took := ask[[]float64](b, `(async () => {
+		took := evaluate[[]float64](b, `(async () => {
 			const took = []
 			for (let i = 0; i <= 20; i++) {
 				step.value = i * step.max / 20
@@ -279,8 +288,7 @@ func TestTwentyThousandStepsStayFluent(t *testing.T) {
 	}
 }
 
-// smaller packs a picture as tightly as PNG can.
-func smaller(t *testing.T, picture []byte) []byte {
+func compressPNG(t *testing.T, picture []byte) []byte {
 	t.Helper()
 	decoded, err := png.Decode(bytes.NewReader(picture))
 	if err != nil {
@@ -293,9 +301,8 @@ func smaller(t *testing.T, picture []byte) []byte {
 	return packed.Bytes()
 }
 
-// TestALongSearchForWhatIsLostIsShownInPart has a run in which nobody finds what a dead worker
-// left.
-func TestALongSearchForWhatIsLostIsShownInPart(t *testing.T) {
+// In this run, workers poll for half an hour and never recover a dead worker's delivery.
+func TestLongRunIsShownAsExcerpt(t *testing.T) {
 	m := &mutants.All[slices.Index(mutants.Names(), "success-rows-ignored")]
 	load := m.Workload
 	load.CloseAt = 30 * time.Minute
@@ -309,22 +316,22 @@ func TestALongSearchForWhatIsLostIsShownInPart(t *testing.T) {
 	}
 	b := open(t)
 	b.show(address, 1000)
-	if !ask[bool](b, `JSON.parse(data.textContent).texts.some(text => text.includes('are left out'))`) {
+	if !evaluate[bool](b, `JSON.parse(data.textContent).texts.some(text => text.includes('are left out'))`) {
 		t.Error("nothing says that steps are left out")
 	}
 	documents := func(step int) string {
-		ask[bool](b, fmt.Sprintf(`step.value = %d, step.dispatchEvent(new Event('input')), `, step)+frame)
-		return ask[string](b, `document.getElementById('documents').innerText`)
+		evaluate[bool](b, fmt.Sprintf(`step.value = %d, step.dispatchEvent(new Event('input')), `, step)+frame)
+		return evaluate[string](b, `document.getElementById('documents').innerText`)
 	}
 	if first, last := documents(100), documents(lost.Journal.Steps()); first != "" || !strings.Contains(last, "status\npending") {
 		t.Errorf("at first there is %q, and in the end %s", first, last)
 	}
 }
 
-// pictures is a flag of its own: fonts differ between machines.
+// pictures is a separate flag because fonts differ between machines.
 var pictures = flag.Bool("pictures", false, "write the pictures in docs anew")
 
-// TestTheReadmesPicturesAreSmall takes them; go test ./reports -run Pictures -pictures keeps them.
+// With -pictures, this test also writes the screenshots to docs.
 func TestTheReadmesPicturesAreSmall(t *testing.T) {
 	b := open(t)
 	violated, bug := sample.Mutant(t, "success-without-token")
@@ -341,7 +348,7 @@ func TestTheReadmesPicturesAreSmall(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if picture = smaller(t, picture); len(picture) > 150_000 {
+		if picture = compressPNG(t, picture); len(picture) > 150_000 {
 			t.Errorf("%s has %d bytes", name, len(picture))
 		}
 		if !*pictures {

@@ -37,14 +37,14 @@ func (k keyboard) await(condition string) {
 			return
 		}
 	}
-	k.t.Fatalf("never %s:\n%s", condition, ask[string](k.browser, `document.body.innerText`))
+	k.t.Fatalf("never %s:\n%s", condition, evaluate[string](k.browser, `document.body.innerText`))
 }
 
 // sees waits for a page with the text, which must fit the window.
 func (k keyboard) sees(page, text string) {
 	k.t.Helper()
 	k.await(fmt.Sprintf(`!document.querySelector('[http-equiv]') && document.body.innerText.includes(%q)`, text))
-	if width := ask[int64](k.browser, `document.documentElement.scrollWidth`); width > k.width {
+	if width := evaluate[int64](k.browser, `document.documentElement.scrollWidth`); width > k.width {
 		k.t.Errorf("%s is %d pixels wide", page, width)
 	}
 	if *consoleShots == "" {
@@ -64,7 +64,7 @@ func (k keyboard) follow(name string) {
 	k.t.Helper()
 	for range 40 {
 		k.do(chromedp.KeyEvent(kb.Tab))
-		if strings.HasPrefix(ask[string](k.browser, `document.activeElement.ariaLabel || document.activeElement.innerText`), name) {
+		if strings.HasPrefix(evaluate[string](k.browser, `document.activeElement.ariaLabel || document.activeElement.innerText`), name) {
 			k.do(chromedp.KeyEvent(kb.Enter))
 			return
 		}

@@ -29,9 +29,9 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// everything is a result of each sort: one that holds, one that does not, and others as a gate has
-// them, with all that formats have to escape.
-func everything(t *testing.T) []reports.Result {
+// sampleResults returns one result of each sort: passed, violated, and those that a gate produces,
+// with characters that the formats must escape.
+func sampleResults(t *testing.T) []reports.Result {
 	t.Helper()
 	violated, bug := sample.Mutant(t, "success-without-token")
 	return []reports.Result{
@@ -62,8 +62,8 @@ func formatted(t *testing.T, file string, results []reports.Result) []byte {
 	return written(t, func(out *bytes.Buffer) error { return format.Write(out, results) })
 }
 
-func TestJUnitIsReadByOthers(t *testing.T) {
-	results := everything(t)
+func TestJUnitParses(t *testing.T) {
+	results := sampleResults(t)
 	suites, err := junit.Ingest(formatted(t, "junit.xml", results))
 	if err != nil || len(suites) != len(results) {
 		t.Fatalf("%d suites, %v", len(suites), err)
@@ -82,7 +82,8 @@ func TestJUnitIsReadByOthers(t *testing.T) {
 	if names := failed(1); !slices.Contains(names, "I3 fencing") {
 		t.Errorf("failed: %q; want I3", names)
 	}
-	if tests := suites[2].Tests; !slices.Equal(failed(2), []string{"TestA|B"}) || !strings.Contains(tests[0].Message, "<a> & \"b\"") || suites[2].Totals.Duration != 1500*time.Millisecond {
+	if tests := suites[2].Tests; !slices.Equal(failed(2), []string{"TestA|B"}) ||
+		!strings.Contains(tests[0].Message, "<a> & \"b\"") || suites[2].Totals.Duration != 1500*time.Millisecond {
 		t.Errorf("a go test: %+v", suites[2])
 	}
 	if test := suites[4].Tests[0]; test.Status != junit.StatusSkipped || !strings.Contains(test.Message, "not set") {
@@ -93,11 +94,12 @@ func TestJUnitIsReadByOthers(t *testing.T) {
 	}
 }
 
-// officialSARIF is the schema of OASIS, as the module of another reader ships it: in a constant.
+// officialSARIF returns the OASIS schema, which go-sarif ships in an unexported constant.
 func officialSARIF(t *testing.T) string {
 	t.Helper()
-	loaded, err := packages.Load(&packages.Config{Mode: packages.NeedTypes | packages.NeedSyntax | packages.NeedFiles | packages.NeedName | packages.NeedImports},
-		"github.com/owenrumney/go-sarif/v3/pkg/report/v210/sarif")
+	loaded, err := packages.Load(&packages.Config{
+		Mode: packages.NeedTypes | packages.NeedSyntax | packages.NeedFiles | packages.NeedName | packages.NeedImports,
+	}, "github.com/owenrumney/go-sarif/v3/pkg/report/v210/sarif")
 	if err != nil || len(loaded) != 1 || len(loaded[0].Errors) > 0 {
 		t.Fatal(loaded, err)
 	}
@@ -105,10 +107,10 @@ func officialSARIF(t *testing.T) string {
 }
 
 func TestSARIFIsValidAndPointsAtTheSource(t *testing.T) {
-	text := formatted(t, "results.sarif", everything(t))
-	judged, err := gojsonschema.Validate(gojsonschema.NewStringLoader(officialSARIF(t)), gojsonschema.NewBytesLoader(text))
-	if err != nil || !judged.Valid() {
-		t.Fatalf("%v, %v", judged, err)
+	text := formatted(t, "results.sarif", sampleResults(t))
+	validation, err := gojsonschema.Validate(gojsonschema.NewStringLoader(officialSARIF(t)), gojsonschema.NewBytesLoader(text))
+	if err != nil || !validation.Valid() {
+		t.Fatalf("%v, %v", validation, err)
 	}
 	log, err := sarif.FromBytes(text)
 	if err != nil {
@@ -118,38 +120,42 @@ func TestSARIFIsValidAndPointsAtTheSource(t *testing.T) {
 	if at < 0 {
 		t.Fatalf("no violation of I3 in\n%s", text)
 	}
-	if flow := log.Runs[0].Results[at].CodeFlows[0].ThreadFlows[0].Locations; len(flow) < 5 || !strings.Contains(*flow[3].Location.Message.Text, "FAULT: unlock") {
+	if flow := log.Runs[0].Results[at].CodeFlows[0].ThreadFlows[0].Locations; len(flow) < 5 ||
+		!strings.Contains(*flow[3].Location.Message.Text, "FAULT: unlock") {
 		t.Errorf("the path has %d steps", len(flow))
 	}
-	place := log.Runs[0].Results[at].Locations[0].PhysicalLocation
-	source, err := os.ReadFile(filepath.Join("../..", *place.ArtifactLocation.URI))
+	location := log.Runs[0].Results[at].Locations[0].PhysicalLocation
+	source, err := os.ReadFile(filepath.Join("../..", *location.ArtifactLocation.URI))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if line := strings.Split(string(source), "\n")[*place.Region.StartLine-1]; !strings.Contains(line, ".run(") {
-		t.Errorf("%s:%d is %q, which issues no command", *place.ArtifactLocation.URI, *place.Region.StartLine, line)
+	if line := strings.Split(string(source), "\n")[*location.Region.StartLine-1]; !strings.Contains(line, ".run(") {
+		t.Errorf("%s:%d is %q, which issues no command", *location.ArtifactLocation.URI, *location.Region.StartLine, line)
 	}
 }
 
-func TestJSONIsAsItsSchemaSays(t *testing.T) {
+func TestJSONMatchesSchema(t *testing.T) {
 	schema, err := os.ReadFile("../../docs/results.schema.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := formatted(t, "results.json", everything(t))
-	judged, err := gojsonschema.Validate(gojsonschema.NewBytesLoader(schema), gojsonschema.NewBytesLoader(text))
-	if err != nil || !judged.Valid() {
-		t.Fatalf("%v, %v", judged, err)
+	text := formatted(t, "results.json", sampleResults(t))
+	validation, err := gojsonschema.Validate(gojsonschema.NewBytesLoader(schema), gojsonschema.NewBytesLoader(text))
+	if err != nil || !validation.Valid() {
+		t.Fatalf("%v, %v", validation, err)
 	}
-	for _, wrong := range []string{`{"version": 2, "totals": {}, "results": []}`, strings.Replace(string(text), `"violated"`, `"fine"`, 2)} {
-		if judged, err := gojsonschema.Validate(gojsonschema.NewBytesLoader(schema), gojsonschema.NewStringLoader(wrong)); err != nil || judged.Valid() {
+	for _, wrong := range []string{
+		`{"version": 2, "totals": {}, "results": []}`, strings.Replace(string(text), `"violated"`, `"fine"`, 2),
+	} {
+		validation, err := gojsonschema.Validate(gojsonschema.NewBytesLoader(schema), gojsonschema.NewStringLoader(wrong))
+		if err != nil || validation.Valid() {
 			t.Errorf("the schema takes %.80s: %v", wrong, err)
 		}
 	}
 }
 
 func TestCSVHasALineForEachCheckAndViolation(t *testing.T) {
-	rows, err := csv.NewReader(bytes.NewReader(formatted(t, "results.csv", everything(t)))).ReadAll()
+	rows, err := csv.NewReader(bytes.NewReader(formatted(t, "results.csv", sampleResults(t)))).ReadAll()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,13 +163,14 @@ func TestCSVHasALineForEachCheckAndViolation(t *testing.T) {
 	for _, row := range rows[1:] {
 		status[row[0]+" "+row[5]]++
 	}
-	if status["scenario holds"] != len(properties.All)+1 || status["run violated"] == 0 || status["go test violated"] != 2 || status["go test skipped"] != 1 || status["lint holds"] != 1 {
+	if status["scenario holds"] != len(properties.All)+1 || status["run violated"] == 0 ||
+		status["go test violated"] != 2 || status["go test skipped"] != 1 || status["lint holds"] != 1 {
 		t.Errorf("%v", status)
 	}
 }
 
 func TestMarkdownIsATableWithStories(t *testing.T) {
-	results := everything(t)
+	results := sampleResults(t)
 	source := formatted(t, "summary.md", results)
 	rows, stories := 0, 0
 	document := goldmark.New(goldmark.WithExtensions(extension.GFM)).Parser().Parse(text.NewReader(source))
@@ -186,11 +193,13 @@ func TestMarkdownIsATableWithStories(t *testing.T) {
 	}
 }
 
-func TestMarkdownStaysAsLongAsGitHubShows(t *testing.T) {
+func TestMarkdownFitsGitHubLimit(t *testing.T) {
 	long := reports.Result{Kind: "go test", Name: "long"}
 	for range 20 {
 		story := strings.Repeat("a line of a story\n", 5000)
-		long.Checks = append(long.Checks, reports.Check{Name: "long", Violations: []reports.Violation{{What: "x", Story: story + long.Name}}})
+		long.Checks = append(long.Checks, reports.Check{
+			Name: "long", Violations: []reports.Violation{{What: "x", Story: story + long.Name}},
+		})
 		long.Name += "g"
 	}
 	source := formatted(t, "summary.md", []reports.Result{long})
@@ -199,10 +208,10 @@ func TestMarkdownStaysAsLongAsGitHubShows(t *testing.T) {
 	}
 }
 
-func TestEveryFormatIsTheSameEachTime(t *testing.T) {
+func TestEveryFormatIsDeterministic(t *testing.T) {
 	one, two := t.TempDir(), t.TempDir()
 	for _, folder := range []string{one, two} {
-		if err := reports.WriteFiles(folder, everything(t)); err != nil {
+		if err := reports.WriteFiles(folder, sampleResults(t)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/reports/internal/sample"
 )
 
-// TestTheTraceIsReadByOpenTelemetry reads it as its collector does, and Jaeger with it.
+// The OpenTelemetry collector and Jaeger use the same parser.
 func TestTheTraceIsReadByOpenTelemetry(t *testing.T) {
 	run := sample.Run(t, "heartbeat-stall")
 	text := written(t, func(out *bytes.Buffer) error { return reports.WriteTrace(out, run.Journal) })
@@ -34,7 +34,8 @@ func TestTheTraceIsReadByOpenTelemetry(t *testing.T) {
 	}
 	for _, span := range all {
 		parent, known := byID[span.ParentSpanID().String()]
-		if span.Name() != "run" && !known || span.EndTimestamp() < span.StartTimestamp() || known && parent.StartTimestamp() > span.StartTimestamp() {
+		if span.Name() != "run" && !known || span.EndTimestamp() < span.StartTimestamp() ||
+			known && parent.StartTimestamp() > span.StartTimestamp() {
 			t.Errorf("%s: parent %t, from %v to %v", span.Name(), known, span.StartTimestamp(), span.EndTimestamp())
 		}
 	}
@@ -46,9 +47,8 @@ func TestTheTraceIsReadByOpenTelemetry(t *testing.T) {
 	}
 }
 
-// TestTheTraceIsOneOfChrome checks what its format demands: each beginning has its end, and nothing
-// on a thread overlaps.
-func TestTheTraceIsOneOfChrome(t *testing.T) {
+// The format requires an end for each begin event, and no overlap within a thread.
+func TestTraceIsValidChromeFormat(t *testing.T) {
 	run := sample.Run(t, "heartbeat-stall")
 	text := written(t, func(out *bytes.Buffer) error { return reports.WriteTrace(out, run.Journal) })
 	if !bytes.HasPrefix(text, []byte(`{"traceEvents":[`)) {

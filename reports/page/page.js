@@ -9,7 +9,7 @@ const make = (name, properties, ...children) => {
 }
 const seconds = ms => (ms / 1000).toFixed(3) + ' s'
 
-// the last of a sorted list that is not behind the limit; -1 if there is none
+// the index of the last item of a sorted list that is at or before the limit; -1 if there is none
 const lastUntil = (list, limit, of) => {
   let low = 0, high = list.length
   while (low < high) {
@@ -23,7 +23,7 @@ const lastUntil = (list, limit, of) => {
 const events = run.events.map(([step, time, process, point, about, words, matters, line], index) =>
   ({ index, step, time, process, point, about, words, matters, line }))
 
-// where the reader is: all of it stands in the address
+// the view state, all of which is kept in the URL
 const place = { step: run.first, event: '', process: '', point: '', all: false }
 const readAddress = () => {
   const said = new URLSearchParams(location.hash.slice(1))
@@ -38,7 +38,7 @@ const writeAddress = () => {
   history.replaceState(null, '', '#' + said)
 }
 
-// the list of events: only the rows that can be seen exist
+// the event list is virtualized: only visible rows exist
 const rowHeight = 26
 const list = $('list'), rows = list.firstElementChild
 let shown = []
@@ -74,7 +74,7 @@ const follow = () => {
   if (top < high || top > low) list.scrollTop = top - list.clientHeight / 4
 }
 
-// documents: each knows its versions, and what it is made of after each
+// expand the deltas of each document into full versions
 const documents = run.documents.map(d => {
   let fields = new Map()
   const versions = d.v.map(([event, ...changes]) => {
@@ -104,7 +104,7 @@ const card = (d, version, fresh) => {
   }
   return make('div', { className: 'document' + (fresh ? ' fresh' : '') }, make('h4', {}, d.name, make('small', { textContent: run.ids[d.name] ?? '' })), fields)
 }
-// of many documents, those that changed last are shown, and all if the reader wants them
+// show the most recently changed documents, unless the reader asks for all
 const mostDocuments = 12
 const whole = new Set()
 const drawDocuments = latest => {
@@ -140,7 +140,7 @@ const drawDocuments = latest => {
   $('documents').replaceChildren(...parts)
 }
 
-// what the latest write up to the step has changed, and who wrote
+// the changes and the author of the latest write up to the step
 const drawChange = latest => {
   if (!latest) return $('changed').replaceChildren(make('h3', { textContent: 'Nothing has been written yet' }))
   const { event } = latest.v
@@ -208,7 +208,7 @@ const go = (step, alsoFilters) => {
     later()
   })
 }
-// browsers count how often a page changes its address
+// browsers rate-limit URL changes
 let timer
 const later = () => {
   clearTimeout(timer)
@@ -235,7 +235,7 @@ for (const [id, values] of [
 const showFilters = () => {
   for (const id of ['event', 'process', 'point']) {
     $(id).value = place[id]
-    place[id] = $(id).value // unless there is no such thing
+    place[id] = $(id).value // empty if there is no such option
   }
   $('all').checked = place.all
 }
@@ -271,7 +271,7 @@ addEventListener('keydown', key => {
   else go(place.step + direction)
 })
 
-// a press between the marks of the lanes goes to that time, and can be drawn on
+// pressing or dragging between the marks of the lanes seeks to that time
 const scrub = pointer => {
   const box = time.getBoundingClientRect()
   const percent = 100 * (pointer.clientX - box.left) / box.width
@@ -286,7 +286,7 @@ lanes.addEventListener('pointerdown', pointer => {
   for (const end of ['pointerup', 'pointercancel']) addEventListener(end, () => stop.abort(), { once: true })
 })
 
-// times that would stand on each other are left out
+// hide time labels that would overlap
 const thin = () => {
   let right = -Infinity
   for (const label of time.querySelectorAll('span')) {
@@ -298,7 +298,7 @@ const thin = () => {
 }
 addEventListener('resize', thin)
 
-// paper shows everything that matters, and nothing folded
+// for printing, render the listed events and expand collapsed sections
 const mostPrinted = 500
 addEventListener('beforeprint', () => {
   rows.replaceChildren(...shown.slice(0, mostPrinted).map(row))

@@ -1,4 +1,4 @@
-// Package sample makes the runs that tests of reports show.
+// Package sample provides runs for the tests of reports.
 package sample
 
 import (
@@ -23,7 +23,7 @@ func Run(t *testing.T, name string) *scenarios.Run {
 	return run
 }
 
-// Mutant runs a mutant under the plan that shows it.
+// Mutant runs a mutant under the plan that kills it.
 func Mutant(t *testing.T, name string) (*scenarios.Run, scenarios.Bug) {
 	t.Helper()
 	m := &mutants.All[slices.Index(mutants.Names(), name)]

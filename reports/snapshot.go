@@ -12,16 +12,16 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Moment writes what there was after a step: the processes and what their tasks were doing, who
-// held which lease, and every document.
+// Moment writes the state after a step: the processes, what their tasks were doing, the leases, and
+// every document.
 func Moment(out io.Writer, j *journal.Journal, step int) error {
-	m := momentOf(j, step)
+	m := snapshotAt(j, step)
 	var b strings.Builder
 	fmt.Fprintf(&b, "after step %d of %d, at %s\n\nprocesses\n", step, j.Steps(), journal.Clock(m.now))
 	for i, p := range m.processes {
 		fmt.Fprintf(&b, "  %-20s %s\n", j.Processes[i], p.state)
 		for _, t := range p.tasks {
-			fmt.Fprintf(&b, "    task %-4d %-14s %s\n", t.id, t.name, t.doing)
+			fmt.Fprintf(&b, "    task %-4d %-14s %s\n", t.id, t.name, t.activity)
 		}
 	}
 	b.WriteString("\nleases\n")
@@ -33,14 +33,14 @@ func Moment(out io.Writer, j *journal.Journal, step int) error {
 		documents := database.Documents(collection)
 		fmt.Fprintf(&b, "\n%s (%d)\n", collection, len(documents))
 		for _, document := range documents {
-			fmt.Fprintf(&b, "  %s\n", extended(document))
+			fmt.Fprintf(&b, "  %s\n", extendedJSON(document))
 		}
 	}
 	_, err := io.WriteString(out, b.String())
 	return err
 }
 
-func extended(document bson.D) string {
+func extendedJSON(document bson.D) string {
 	text, err := bson.MarshalExtJSON(document, false, false)
 	if err != nil {
 		return fmt.Sprint(document)
@@ -48,25 +48,25 @@ func extended(document bson.D) string {
 	return string(text)
 }
 
-// moment is the fold of the journal up to a step, apart from the documents.
-type moment struct {
+// snapshot is the fold of the journal up to a step, apart from the documents.
+type snapshot struct {
 	now       time.Duration
 	start     time.Time
-	processes []processMoment
+	processes []processSnapshot
 }
 
-type processMoment struct {
+type processSnapshot struct {
 	state string
-	tasks []taskMoment
+	tasks []taskSnapshot
 }
 
-type taskMoment struct {
-	id          int
-	name, doing string
+type taskSnapshot struct {
+	id             int
+	name, activity string
 }
 
-func momentOf(j *journal.Journal, step int) *moment {
-	m := &moment{processes: make([]processMoment, len(j.Processes))}
+func snapshotAt(j *journal.Journal, step int) *snapshot {
+	m := &snapshot{processes: make([]processSnapshot, len(j.Processes))}
 	for i := range j.Events {
 		event := &j.Events[i]
 		if event.Step > step {
@@ -83,7 +83,7 @@ func momentOf(j *journal.Journal, step int) *moment {
 	return m
 }
 
-func (p *processMoment) observe(event *journal.Event) {
+func (p *processSnapshot) observe(event *journal.Event) {
 	switch event.Kind {
 	case journal.ProcessStarted:
 		p.state, p.tasks = fmt.Sprintf("runs (incarnation %d)", event.Data.(*journal.Life).Number), nil
@@ -98,11 +98,11 @@ func (p *processMoment) observe(event *journal.Event) {
 	case journal.ProcessClosed:
 		p.state = "has closed an engine"
 	case journal.TaskStarted:
-		p.tasks = append(p.tasks, taskMoment{event.Task, event.Data.(*journal.Task).Name, "has not been scheduled yet"})
+		p.tasks = append(p.tasks, taskSnapshot{event.Task, event.Data.(*journal.Task).Name, "has not been scheduled yet"})
 	case journal.TaskEnded:
-		p.tasks = slices.DeleteFunc(p.tasks, func(t taskMoment) bool { return t.id == event.Task })
+		p.tasks = slices.DeleteFunc(p.tasks, func(t taskSnapshot) bool { return t.id == event.Task })
 	default:
-		i := slices.IndexFunc(p.tasks, func(t taskMoment) bool { return t.id == event.Task })
+		i := slices.IndexFunc(p.tasks, func(t taskSnapshot) bool { return t.id == event.Task })
 		if i >= 0 {
 			p.tasks[i].observe(event)
 		}
@@ -110,37 +110,37 @@ func (p *processMoment) observe(event *journal.Event) {
 }
 
 // observe remembers what the task did last.
-func (t *taskMoment) observe(event *journal.Event) {
+func (t *taskSnapshot) observe(event *journal.Event) {
 	switch event.Kind {
 	case journal.Resumed:
-		if t.doing == "has not been scheduled yet" {
-			t.doing = "has begun"
+		if t.activity == "has not been scheduled yet" {
+			t.activity = "has begun"
 		}
 	case journal.Issued:
-		t.doing = "has sent " + event.Data.(*journal.Command).Point
+		t.activity = "has sent " + event.Data.(*journal.Command).Point
 	case journal.Applied:
-		t.doing = "waits for the reply to " + event.Data.(*journal.Reply).Point + ", which was applied"
+		t.activity = "waits for the reply to " + event.Data.(*journal.Reply).Point + ", which was applied"
 	case journal.Answered:
-		t.doing = "has the reply to " + event.Data.(*journal.Reply).Point
+		t.activity = "has the reply to " + event.Data.(*journal.Reply).Point
 	case journal.HandlerStarted:
 		attempt := event.Data.(*journal.Attempt)
-		t.doing = fmt.Sprintf("runs the handler of event %s, attempt %d", attempt.Event, attempt.Number)
+		t.activity = fmt.Sprintf("runs the handler of event %s, attempt %d", attempt.Event, attempt.Number)
 	case journal.HandlerEnded:
-		t.doing = "its handler has returned"
+		t.activity = "its handler has returned"
 	}
 }
 
-// leaseFields are the fields of documents that are a lease: what it is of, its token, and its end.
+// leaseFields lists the document fields that hold a lease's token and expiry.
 var leaseFields = []struct{ collection, what, token, until string }{
 	{".subscriptions", "discovery of topic", "discoveryLockToken", "discoveryLockedUntil"},
 	{".subscriptions", "order of topic", "orderedLockToken", "orderedLockedUntil"},
 	{".history", "attempt", "lockToken", "lockedUntil"},
 }
 
-func (m *moment) leases(database *journal.Database) (lines []string) {
+func (m *snapshot) leases(database *journal.Database) (lines []string) {
 	for _, collection := range database.Collections() {
 		for _, document := range database.Documents(collection) {
-			fields := map[string]any{} // looked up only
+			fields := map[string]any{}
 			for _, field := range document {
 				fields[field.Key] = field.Value
 			}
@@ -153,14 +153,15 @@ func (m *moment) leases(database *journal.Database) (lines []string) {
 				if lease.what == "attempt" {
 					of = fmt.Sprintf("%v of event %v", fields["attempt"], fields["eventId"])
 				}
-				lines = append(lines, fmt.Sprintf("%v: %s %v, token %v, %s", fields["consumerGroup"], lease.what, of, token, m.ends(fields[lease.until])))
+				lines = append(lines, fmt.Sprintf("%v: %s %v, token %v, %s", fields["consumerGroup"], lease.what, of,
+					token, m.describeExpiry(fields[lease.until])))
 			}
 		}
 	}
 	return lines
 }
 
-func (m *moment) ends(date any) string {
+func (m *snapshot) describeExpiry(date any) string {
 	until, ok := date.(bson.DateTime)
 	if !ok {
 		return "no expiry"
@@ -172,8 +173,7 @@ func (m *moment) ends(date any) string {
 	return fmt.Sprintf("expires in %v", left)
 }
 
-// Changes writes what happened after one step and up to another, and how each document that changed
-// looks before and after.
+// Changes writes the timeline of the steps in (from, to], and a diff of each document that changed.
 func Changes(out io.Writer, j *journal.Journal, from, to int) error {
 	var b strings.Builder
 	part := &journal.Journal{Processes: j.Processes}
@@ -225,19 +225,19 @@ func writeDifference(b *strings.Builder, was, is bson.D) {
 	text := func(document bson.D, key string) string {
 		for _, field := range document {
 			if field.Key == key {
-				return extended(bson.D{field})
+				return extendedJSON(bson.D{field})
 			}
 		}
 		return ""
 	}
 	for _, field := range is {
-		if now, before := extended(bson.D{field}), text(was, field.Key); now != before {
+		if now, before := extendedJSON(bson.D{field}), text(was, field.Key); now != before {
 			fmt.Fprintf(b, "  %s → %s\n", orNothing(before), now)
 		}
 	}
 	for _, field := range was {
 		if text(is, field.Key) == "" {
-			fmt.Fprintf(b, "  %s → nothing\n", extended(bson.D{field}))
+			fmt.Fprintf(b, "  %s → nothing\n", extendedJSON(bson.D{field}))
 		}
 	}
 }
