@@ -8,7 +8,7 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// BenchmarkScenario runs complete worlds: the figure to look at is steps/s.
+// BenchmarkScenario runs complete worlds. The main metric is steps/s.
 func BenchmarkScenario(b *testing.B) {
 	for _, name := range []string{"no-faults", "crash-after-side-effect"} {
 		b.Run(name, func(b *testing.B) {
@@ -31,8 +31,8 @@ func BenchmarkScenario(b *testing.B) {
 	}
 }
 
-// BenchmarkIdle lets three replicas wait for an hour: the figure to look at is how many virtual
-// seconds pass in a real one.
+// BenchmarkIdle runs three idle replicas for an hour. The main metric is virtual seconds per real
+// second.
 func BenchmarkIdle(b *testing.B) {
 	virtual := time.Duration(0)
 	for b.Loop() {

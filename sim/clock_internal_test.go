@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestAClockGainsAtItsRateAndKeepsWhatItGained(t *testing.T) {
+func TestClockDriftAccumulates(t *testing.T) {
 	c := &clock{}
 	c.drift(time.Hour, -5*time.Minute)
 	c.drift(3*time.Hour, time.Second)
@@ -21,8 +21,8 @@ func TestAClockGainsAtItsRateAndKeepsWhatItGained(t *testing.T) {
 	}
 }
 
-// TestATimerFiresWhenTheClockOfItsProcessSaysSo holds for every rate that the catalogue allows.
-func TestATimerFiresWhenTheClockOfItsProcessSaysSo(t *testing.T) {
+// The rates span the range that the fault catalogue allows.
+func TestTimerFollowsProcessClock(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		duration := func(name string, from, to time.Duration) time.Duration {
 			return time.Duration(rapid.Int64Range(int64(from), int64(to)).Draw(t, name))
@@ -31,15 +31,15 @@ func TestATimerFiresWhenTheClockOfItsProcessSaysSo(t *testing.T) {
 		c.drift(0, duration("first rate", -5*time.Minute, 5*time.Minute))
 		c.drift(now, duration("rate", -5*time.Minute, 5*time.Minute))
 		wait := duration("wait", 1, 1000*time.Hour)
-		rang := now + c.trueTime(wait)
-		local := rang + c.gained(rang) - now - c.gained(now)
+		fired := now + c.trueTime(wait)
+		local := fired + c.gained(fired) - now - c.gained(now)
 		if local < wait || local > wait+3 {
 			t.Fatalf("a timer of %v fires after %v by the clock of its process", wait, local)
 		}
 	})
 }
 
-func TestWaitingForEverIsTheSameByEveryClock(t *testing.T) {
+func TestDriftKeepsInfiniteWait(t *testing.T) {
 	c := &clock{rate: time.Minute}
 	if got := c.trueTime(-1); got != -1 {
 		t.Errorf("%v, want -1ns", got)

@@ -15,11 +15,11 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-// connection is what connects one life of a process with the database. Its exported methods are
-// explained at port.Connection.
+// connection links one incarnation of a process to the database. Its exported methods are
+// documented at port.Connection.
 type connection struct {
 	process *Process
-	life    *instance
+	inst    *instance
 }
 
 var (
@@ -28,7 +28,7 @@ var (
 )
 
 // Connect implements port.Host.
-func (h *simulatedHost) Connect() port.Connection { return &connection{h.process, h.life} }
+func (h *simulatedHost) Connect() port.Connection { return &connection{h.process, h.inst} }
 
 func (c *connection) Exchange(m port.Message) error {
 	w, t := c.begin()
@@ -37,35 +37,34 @@ func (c *connection) Exchange(m port.Message) error {
 
 func (c *connection) Poll(point string, apply func()) error {
 	w, t := c.begin()
-	occurrence, this := w.reach(t, point), call{w, t, database, port.Message{Point: point}}
-	if w.strike(t, point, occurrence, faults.Before) || this.cutOff() {
+	occurrence, poll := w.countHit(t, point), call{w, t, database, port.Message{Point: point}}
+	if w.inject(t, point, occurrence, faults.Before) || poll.unreachable() {
 		return fmt.Errorf("%s: %w", lostRequest, store.ErrUnknownOutcome)
 	}
 	apply()
-	if w.strike(t, point, occurrence, faults.Unanswered) || this.cutOff() {
+	if w.inject(t, point, occurrence, faults.Unanswered) || poll.unreachable() {
 		return fmt.Errorf("%s: %w", lostReply, store.ErrUnknownOutcome)
 	}
-	w.strike(t, point, occurrence, faults.After)
+	w.inject(t, point, occurrence, faults.After)
 	return nil
 }
 
-// errNobodyWaits is about a command that goes on after its process has gone, and would have to
-// wait.
-var errNobodyWaits = errors.New("sim: the command would have to wait, and belongs to no task any more")
+// errNoTaskToWait fails a command that has outlived its task and would have to block.
+var errNoTaskToWait = errors.New("sim: the command would have to wait, and belongs to no task any more")
 
-func (c *connection) Wait(ctx context.Context, patience time.Duration) error {
+func (c *connection) Wait(ctx context.Context, timeout time.Duration) error {
 	w := c.process.world
 	if w.current == nil {
-		return errNobodyWaits
+		return errNoTaskToWait
 	}
 	c.Check()
 	t := w.current
-	if t.under != nobody {
-		w.recordWrites(t.under) // what it waits for may be done by others, but is its own
+	if t.author != noAuthor {
+		w.recordWrites(t.author) // before other tasks run and are taken for the author
 	}
 	w.waiting = append(w.waiting, t)
 	defer func() { w.waiting = slices.DeleteFunc(w.waiting, func(other *task) bool { return other == t }) }()
-	t.sleep(ctx, patience, nil)
+	t.sleep(ctx, timeout, nil)
 	return context.Cause(ctx)
 }
 
@@ -77,24 +76,24 @@ func (c *connection) Sleep(ctx context.Context, wait time.Duration) {
 // BetweenUpsert implements port.Connection.
 func (c *connection) BetweenUpsert() func() {
 	w := c.process.world
-	if w.current == nil || w.current.apart == 0 {
+	if w.current == nil || w.current.upsertPause == 0 {
 		return nil
 	}
 	return func() {
-		pause := w.current.apart
-		if w.current.apart = 0; pause > 0 { // in a batch it happens once
+		pause := w.current.upsertPause
+		if w.current.upsertPause = 0; pause > 0 { // only once per batch
 			w.stall(w.current, pause)
 		}
 	}
 }
 
-// Secondary implements port.Connection. What was there when the world began, every member has.
+// Secondary implements port.Connection. Every member has the initial documents.
 func (c *connection) Secondary() *mongosim.ReadBehind {
 	w := c.process.world
-	if w.current == nil || w.current.behind == 0 {
+	if w.current == nil || w.current.readLag == 0 {
 		return nil
 	}
-	return &mongosim.ReadBehind{Time: w.ServerNow().Add(-w.current.behind), Least: w.given}
+	return &mongosim.ReadBehind{Time: w.ServerNow().Add(-w.current.readLag), Least: w.initialWrites}
 }
 
 // Injected implements port.Connection.
@@ -123,7 +122,7 @@ func (c *connection) Pause() {
 }
 
 func (c *connection) Check() {
-	if c.life.over {
+	if c.inst.dead {
 		panic(host.Killed{})
 	}
 }
@@ -134,7 +133,7 @@ func (c *connection) Member() int { return c.server().Member() }
 
 func (c *connection) Changed() { c.process.world.changed() }
 
-// server is the member that the process takes for the primary.
+// server returns the member that the process believes is the primary.
 func (c *connection) server() *mongosim.Server { return c.process.world.serverOf(c.process) }
 
 func (c *connection) begin() (*World, *task) {

@@ -13,16 +13,17 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// TestEnginesKeepTheDeadlinesOfOrdinaryCode gives 5 s to calls that would take longer: to a Publish
-// that hangs in the database, and to a Close that waits for a handler.
-func TestEnginesKeepTheDeadlinesOfOrdinaryCode(t *testing.T) {
+// Two calls exceed a 5 s deadline: a Publish that stalls in the database, and a Close that waits
+// for a handler.
+func TestEnginesHonorUserDeadlines(t *testing.T) {
 	const hangs = "fault stall process=a point=event.publish position=%s occurrence=1 span=37s"
 	within := func(call func(ctx context.Context) error) string {
 		began := time.Now()
 		short, stop := context.WithTimeout(context.Background(), 5*time.Second)
 		defer stop()
 		err := call(short)
-		return fmt.Sprint(time.Since(began).Round(time.Second), ", in time: ", err == nil, ", late: ", errors.Is(err, context.DeadlineExceeded))
+		return fmt.Sprint(time.Since(began).Round(time.Second), ", in time: ", err == nil, ", late: ",
+			errors.Is(err, context.DeadlineExceeded))
 	}
 	for plan, want := range map[string]string{
 		"":                               "0s, in time: true, late: false",
@@ -71,8 +72,8 @@ func TestEnginesKeepTheDeadlinesOfOrdinaryCode(t *testing.T) {
 	}
 }
 
-// TestEveryCallKeepsItsDeadline lets the first command of each call hang.
-func TestEveryCallKeepsItsDeadline(t *testing.T) {
+// The first command of each call stalls.
+func TestEveryCallHonorsItsDeadline(t *testing.T) {
 	topic := engine.NewTopic[int]("topic")
 	type call func(ctx context.Context, p *sim.Process, eng *engine.Engine) error
 	for point, call := range map[string]call{
@@ -108,9 +109,10 @@ func TestEveryCallKeepsItsDeadline(t *testing.T) {
 		bubble.Run(func() {
 			occurrence := 1
 			if point == "startup.collections.list" {
-				occurrence = 2 // the first engine is opened without trouble
+				occurrence = 2 // let the first engine open normally
 			}
-			plan, err := faults.Parse(fmt.Sprintf("fault stall process=a point=%s position=before occurrence=%d span=37s", point, occurrence))
+			plan, err := faults.Parse(fmt.Sprintf("fault stall process=a point=%s position=before occurrence=%d span=37s",
+				point, occurrence))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -127,7 +129,8 @@ func TestEveryCallKeepsItsDeadline(t *testing.T) {
 				began := time.Now()
 				short, stop := context.WithTimeout(ctx, 5*time.Second)
 				defer stop()
-				if err := call(short, p, eng); !errors.Is(err, context.DeadlineExceeded) || time.Since(began).Round(time.Second) != 5*time.Second {
+				if err := call(short, p, eng); !errors.Is(err, context.DeadlineExceeded) ||
+					time.Since(began).Round(time.Second) != 5*time.Second {
 					t.Errorf("%s: %v after %v, want the deadline after 5s", point, err, time.Since(began))
 				}
 				return nil

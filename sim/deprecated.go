@@ -46,7 +46,7 @@ func Unsubscribe(_ *Process, _ *engine.Engine, subscription *engine.Subscription
 
 // Deprecated: connect through package mongodriver.
 type (
-	// Connection links one life of a process to the database.
+	// Connection links one incarnation of a process to the database.
 	Connection struct{ connection }
 	// Feed is a change stream with faults applied.
 	Feed struct{ port.Feed }
@@ -59,7 +59,7 @@ type (
 // Deprecated: connect through package mongodriver.
 const KindWatch = port.KindWatch
 
-// Connect returns the connection of the process's current life.
+// Connect returns the connection of the process's current incarnation.
 //
 // Deprecated: connect through package mongodriver.
 func (p *Process) Connect() *Connection { return &Connection{connection{p, p.instance}} }

@@ -1,5 +1,6 @@
 // Package sim runs real engines in a simulated world: processes that can be killed, frozen and
-// restarted, a MongoDB model, one virtual clock, and one scheduler that decides who runs next.
+// restarted, a MongoDB model, one virtual clock, and one scheduler. It is the harness's own; users
+// want [simtest].
 //
 //	w, err := sim.New(sim.Config{Seed: 7, Plan: plan})
 //	...
@@ -10,27 +11,26 @@
 //	journal := w.Run()
 //
 // A World is single-threaded and shares nothing with other worlds, so a sweep runs one on each
-// core. Given the same processes, plan and seed it writes the same journal, byte for byte. Nothing
-// in it reads a clock, starts a goroutine that runs beside others, draws from a global source, or
-// iterates a map where order could show.
+// core. Given the same processes, plan and seed it writes the same journal, byte for byte. It never
+// reads a real clock, runs goroutines in parallel, uses a global random source, or depends on map
+// order.
 //
-// # How a run goes
+// # Scheduling
 //
-// Tasks are coroutines (iter.Pull): a task runs alone until it calls the database, sleeps or waits.
-// There it yields, and the scheduler resumes the next task: by default the one that has been ready
-// longest, otherwise the one that the plan says. When no task is ready the clock jumps to the next
-// timer. Database calls take no virtual time; that a call is slow is a scheduling decision like any
-// other, including the decision to let the clock move on while somebody is ready.
+// Tasks are coroutines (iter.Pull). A task runs until it calls the database, sleeps or waits. The
+// scheduler then resumes the task that the plan chooses, by default the one that has been ready
+// longest. When no task is ready, the clock jumps to the next timer. Database calls take no virtual
+// time: a slow call is a scheduling decision to run other tasks first, or to advance the clock
+// while a task is ready.
 //
-// A call of the database yields twice: before it is applied and before its reply is seen. A crash
-// can therefore strike before it, between, or after.
+// A database call yields twice: before it is applied and before its reply is seen. A crash can
+// therefore be injected before, between or after.
 //
 // # The replica set
 //
-// If the plan has faults of a replica set, the database has three members. Commands go to the
-// member that the process takes for the primary, writes wait until a majority has them, and reads
-// see only what a majority has: these are the concerns that engine/store/mongostore pins. The
-// journal shows a write when a majority has it, in the name of whoever did it. One that is rolled
-// back is never in it, and whoever was told of its success has been told of something that did not
-// happen: the properties find that.
+// If the plan has replica set faults, the database has three members. Commands go to the member
+// that the process believes is the primary. Reads and writes use the majority concerns, as
+// engine/store/mongostore does. The journal records a write, under its author, once it is
+// majority-committed. A write that is rolled back never appears, so the invariants catch a client
+// that saw it acknowledged.
 package sim

@@ -7,23 +7,24 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Ended tells which deliveries have ended, also those that retention has removed since, and which
-// events are newer than a group's subscription. The zero value is ready for use with one world.
+// Ended tracks which deliveries have ended, including those that retention has since removed, and
+// which events are newer than a group's subscription. The zero value is ready for use with one
+// world.
 type Ended struct {
-	read  int             // events of the journal
-	ended map[string]bool // by group and event; looked up only
-	// the step of the first subscription, by group and topic; looked up only
+	read  int             // journal events processed so far
+	ended map[string]bool // by group and event
+	// the step of the first subscription, by group and topic
 	subscribed map[string]int
-	stored     map[string]int // the step in which an event was stored; looked up only
+	stored     map[string]int // the step at which each event was stored
 }
 
-// Has tells whether the group's delivery of the event has ended.
+// Has reports whether the group's delivery of the event has ended.
 func (d *Ended) Has(w *World, group, event string) bool {
 	d.catchUp(w)
 	return d.ended[group+" "+event]
 }
 
-// Newer tells whether the event was stored after the group's first subscription to the topic had
+// Newer reports whether the event was stored after the group's first subscription to the topic had
 // returned.
 func (d *Ended) Newer(w *World, group, topic, event string) bool {
 	d.catchUp(w)
@@ -31,7 +32,7 @@ func (d *Ended) Newer(w *World, group, topic, event string) bool {
 	return subscribed && d.stored[event] > since
 }
 
-// Subscribed tells whether the group has a subscription to the topic.
+// Subscribed reports whether the group has a subscription to the topic.
 func (d *Ended) Subscribed(w *World, group, topic string) bool {
 	d.catchUp(w)
 	return d.subscribed[group+" "+topic] > 0
@@ -42,11 +43,11 @@ func (d *Ended) catchUp(w *World) {
 		d.ended, d.subscribed, d.stored = map[string]bool{}, map[string]int{}, map[string]int{}
 	}
 	for ; d.read < len(w.journal.Events); d.read++ {
-		d.note(&w.journal.Events[d.read])
+		d.observe(&w.journal.Events[d.read])
 	}
 }
 
-func (d *Ended) note(event *journal.Event) {
+func (d *Ended) observe(event *journal.Event) {
 	switch event.Kind {
 	case journal.Subscribed:
 		subscription := event.Data.(*journal.Subscription)
@@ -54,11 +55,11 @@ func (d *Ended) note(event *journal.Event) {
 			d.subscribed[key] = event.Step
 		}
 	case journal.Wrote:
-		d.wrote(event.Step, event.Data.(*journal.Write))
+		d.observeWrite(event.Step, event.Data.(*journal.Write))
 	}
 }
 
-func (d *Ended) wrote(step int, write *journal.Write) {
+func (d *Ended) observeWrite(step int, write *journal.Write) {
 	switch {
 	case strings.HasSuffix(write.Collection, ".events"):
 		if d.stored[write.Key] == 0 {

@@ -12,11 +12,12 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// A process is killed at its first look for the database's collections, and starts again after five
-// seconds of virtual time.
+// A process crashes just before it first lists the collections, and restarts after five seconds of
+// virtual time.
 func ExampleNew() {
 	w, err := sim.New(sim.Config{Limit: time.Minute, Plan: faults.Plan{Faults: []faults.Fault{{
-		Kind: faults.Crash, Process: "worker", Point: string(protocol.ListCollections), Position: faults.Before, Occurrence: 1, Span: 5 * time.Second,
+		Kind: faults.Crash, Process: "worker", Point: string(protocol.ListCollections), Position: faults.Before,
+		Occurrence: 1, Span: 5 * time.Second,
 	}}}})
 	if err != nil {
 		panic(err)

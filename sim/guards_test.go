@@ -16,19 +16,21 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/redissim"
 )
 
-var claim = redisport.Call{Script: redisport.Claim, Key: "idem:svc:1", Args: []string{claims.Token{1}.String(), "30000", "60000", "", "0", ""}}
+var claim = redisport.Call{
+	Script: redisport.Claim, Key: "idem:svc:1", Args: []string{claims.Token{1}.String(), "30000", "60000", "", "0", ""},
+}
 
-// alone runs one process without an engine.
-func alone(t *testing.T, main sim.Main, strikes ...faults.Fault) *journal.Journal {
+// runSingleProcess runs one process without an engine.
+func runSingleProcess(t *testing.T, main sim.Main, planned ...faults.Fault) *journal.Journal {
 	t.Helper()
-	w, err := sim.New(sim.Config{Plan: faults.Plan{Faults: strikes}, Limit: time.Minute})
+	w, err := sim.New(sim.Config{Plan: faults.Plan{Faults: planned}, Limit: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.Add("worker", main)
 	j := w.Run()
 	if len(w.Unstruck()) > 0 {
-		t.Errorf("did not strike: %v", w.Unstruck())
+		t.Errorf("not triggered: %v", w.Unstruck())
 	}
 	return j
 }
@@ -37,20 +39,21 @@ func fault(kind faults.Kind, position faults.Position, point string, span time.D
 	return faults.Fault{Kind: kind, Process: "worker", Point: point, Position: position, Occurrence: 1, Span: span}
 }
 
-func TestAClaimInRedisStandsInTheJournalUntilAFailoverForgetsIt(t *testing.T) {
+func TestRedisFailoverRemovesClaimFromJournal(t *testing.T) {
 	main := func(ctx context.Context, p *sim.Process) error {
 		_, err := p.Redis().Run(ctx, claim)
 		return err
 	}
-	if doc := alone(t, main).At(-1).Get(sim.RedisCollection, claim.Key); doc == nil {
+	if doc := runSingleProcess(t, main).At(-1).Get(sim.RedisCollection, claim.Key); doc == nil {
 		t.Error("the claim is not in the journal")
 	}
-	if doc := alone(t, main, fault(faults.RedisFailover, faults.After, "redis.claim", 0)).At(-1).Get(sim.RedisCollection, claim.Key); doc != nil {
+	failover := fault(faults.RedisFailover, faults.After, "redis.claim", 0)
+	if doc := runSingleProcess(t, main, failover).At(-1).Get(sim.RedisCollection, claim.Key); doc != nil {
 		t.Errorf("after the failover: %v", doc)
 	}
 }
 
-func TestAClaimInPostgresStandsInTheJournalUntilAFailoverForgetsIt(t *testing.T) {
+func TestPostgresFailoverRemovesClaimFromJournal(t *testing.T) {
 	main := func(ctx context.Context, p *sim.Process) error {
 		for _, statement := range []*pgport.Statement{pgport.CreateTable, pgport.Claim} {
 			tx, err := p.Postgres().Begin(ctx, "")
@@ -68,9 +71,9 @@ func TestAClaimInPostgresStandsInTheJournalUntilAFailoverForgetsIt(t *testing.T)
 	}
 	failover := fault(faults.PostgresFailover, faults.After, "postgres.commit", 0)
 	failover.Occurrence = 2
-	for lost, stands := range []bool{true, false} {
+	for lost, survives := range []bool{true, false} {
 		failover.Count = lost
-		if doc := alone(t, main, failover).At(-1).Get(sim.PostgresCollection, "E1 orders"); (doc != nil) != stands {
+		if doc := runSingleProcess(t, main, failover).At(-1).Get(sim.PostgresCollection, "E1 orders"); (doc != nil) != survives {
 			t.Errorf("after a failover that forgets %d commits: %v", lost, doc)
 		}
 	}
@@ -78,7 +81,7 @@ func TestAClaimInPostgresStandsInTheJournalUntilAFailoverForgetsIt(t *testing.T)
 
 func TestAPartitionCutsAProcessOffFromTheGuardsStores(t *testing.T) {
 	var redis, again, postgres error
-	alone(t, func(ctx context.Context, p *sim.Process) error {
+	runSingleProcess(t, func(ctx context.Context, p *sim.Process) error {
 		_, redis = p.Redis().Run(ctx, claim)
 		_, postgres = p.Postgres().Begin(ctx, "")
 		if err := p.Sleep(ctx, 11*time.Second); err != nil {
@@ -92,9 +95,8 @@ func TestAPartitionCutsAProcessOffFromTheGuardsStores(t *testing.T) {
 	}
 }
 
-// claiming is a process that claims an event in a transaction, with the given patience, and
-// commits.
-func claiming(patience string, done *[]int64) sim.Main {
+// claiming returns a process that claims an event in a transaction and commits.
+func claiming(lockTimeout string, done *[]int64) sim.Main {
 	return func(ctx context.Context, p *sim.Process) error {
 		tx, err := p.Postgres().Begin(ctx, "")
 		if err != nil {
@@ -105,7 +107,7 @@ func claiming(patience string, done *[]int64) sim.Main {
 				return err
 			}
 		}
-		if _, err := tx.Text(ctx, pgport.LockTimeout, patience); err != nil {
+		if _, err := tx.Text(ctx, pgport.LockTimeout, lockTimeout); err != nil {
 			return err
 		}
 		rows, err := tx.Exec(ctx, pgport.Claim, "E1", "orders")
@@ -122,12 +124,15 @@ func claiming(patience string, done *[]int64) sim.Main {
 
 func TestADeadProcessLosesItsTransactionAndAFrozenOneKeepsIt(t *testing.T) {
 	for kind, waited := range map[faults.Kind]time.Duration{
-		// the other goes on at once; the first starts again and finds a duplicate
+		// the other proceeds at once; the first restarts and finds a duplicate
 		faults.Crash:  time.Second,
 		faults.Freeze: 20 * time.Second, // the other waits until the first has committed
 	} {
 		var done []int64
-		w, err := sim.New(sim.Config{Plan: faults.Plan{Faults: []faults.Fault{fault(kind, faults.After, "postgres.claim", 20*time.Second)}}, Limit: time.Minute})
+		w, err := sim.New(sim.Config{
+			Plan:  faults.Plan{Faults: []faults.Fault{fault(kind, faults.After, "postgres.claim", 20*time.Second)}},
+			Limit: time.Minute,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,39 +13,41 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Published tells the journal what a publisher was told.
+// Published records the result of a publish.
 func (h *simulatedHost) Published(publication observe.Publication, err error) {
-	h.told(journal.Published, &journal.Publication{
+	h.recordCall(journal.Published, &journal.Publication{
 		Topic: publication.Topic, Event: publication.Event, InTransaction: publication.InTransaction, Error: errorText(err),
 	})
 }
 
-// told puts into the journal what a caller was told. The task is that of the caller, unless it is
-// ordinary code.
-func (h *simulatedHost) told(kind journal.Kind, data journal.Data) {
+// recordCall records the result of an engine call, under the caller's task. User code has no task.
+func (h *simulatedHost) recordCall(kind journal.Kind, data journal.Data) {
 	w, event := h.process.world, journal.Event{Kind: kind, Process: h.process.index, Data: data}
-	if w.isTurn() {
+	if w.inTask() {
 		event.Task = w.current.id
 	}
 	w.record(event)
 }
 
-// Subscribed tells the journal of a subscription.
-func (h *simulatedHost) Subscribed(told observe.Subscription) {
-	h.told(journal.Subscribed, &journal.Subscription{
-		Group: told.Group, Topic: told.Topic, Concurrency: told.Concurrency, MaxRetries: int64(told.MaxRetries), RetryDelay: told.RetryDelay, Latest: told.Latest,
+// Subscribed records a subscription.
+func (h *simulatedHost) Subscribed(sub observe.Subscription) {
+	h.recordCall(journal.Subscribed, &journal.Subscription{
+		Group: sub.Group, Topic: sub.Topic, Concurrency: sub.Concurrency, MaxRetries: int64(sub.MaxRetries),
+		RetryDelay: sub.RetryDelay, Latest: sub.Latest,
 	})
 }
 
-// Unsubscribed tells the journal that a subscription has ended.
+// Unsubscribed records the end of a subscription.
 func (h *simulatedHost) Unsubscribed(group, topic string) {
-	h.process.world.record(journal.Event{Kind: journal.Unsubscribed, Process: h.process.index, Data: &journal.Subscription{Group: group, Topic: topic}})
+	h.process.world.record(journal.Event{
+		Kind: journal.Unsubscribed, Process: h.process.index, Data: &journal.Subscription{Group: group, Topic: topic},
+	})
 }
 
-// running is what a handler's context carries.
-type running struct {
+// handlerRun is one running handler. The handler's context carries it.
+type handlerRun struct {
 	process  *Process
-	life     *instance
+	inst     *instance
 	id       string // of the event
 	topic    string
 	group    string
@@ -55,95 +57,95 @@ type running struct {
 	task      int
 	context   context.Context
 	cancelled bool
-	cancel    context.CancelCauseFunc // of the context that ordinary code has in the place of this
+	cancel    context.CancelCauseFunc // cancels the separate context of user code
 	claim     *journal.Claim          // of an execution under a guard; nil for the handler itself
 }
 
-type runningKey struct{}
+type handlerRunKey struct{}
 
-// Handle runs a handler so that the journal shows when it starts and ends, and so that faults can
-// strike around it. Inside, Effect, Call and Sleep are available.
+// Handle runs a handler, records its start and end, and injects faults around it. The handler may
+// use Effect, Call and Sleep.
 func (h *simulatedHost) Handle(ctx context.Context, attempt observe.Attempt, handler func(context.Context) error) (err error) {
 	w := h.process.world
-	r := &running{
-		process: h.process, life: h.life, id: attempt.Event, topic: attempt.Topic, group: attempt.Group,
+	r := &handlerRun{
+		process: h.process, inst: h.inst, id: attempt.Event, topic: attempt.Topic, group: attempt.Group,
 		delivery: attempt.Delivery, attempt: attempt.Number, task: w.current.id, context: ctx,
 	}
-	occurrence := w.reach(w.current, protocol.HandlerStart)
-	w.strike(w.current, protocol.HandlerStart, occurrence, faults.Before)
+	occurrence := w.countHit(w.current, protocol.HandlerStart)
+	w.inject(w.current, protocol.HandlerStart, occurrence, faults.Before)
 	w.record(r.event(journal.HandlerStarted, ""))
 	w.handlers = append(w.handlers, r)
-	defer w.handlerOver(r)
-	w.strike(w.current, protocol.HandlerStart, occurrence, faults.After)
+	defer w.removeHandler(r)
+	w.inject(w.current, protocol.HandlerStart, occurrence, faults.After)
 	ended := false
 	defer func() {
-		if !ended && !h.life.over { // a panic or runtime.Goexit
+		if !ended && !h.inst.dead { // a panic or runtime.Goexit
 			r.end("did not return")
 		}
 	}()
 	if w.bubble != nil {
 		ctx, r.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
-		defer r.tell(context.Canceled)
+		defer r.cancelUserContext(context.Canceled)
 	}
-	w.current.outside(func() { err = handler(context.WithValue(ctx, runningKey{}, r)) })
+	w.current.runUserFunc(func() { err = handler(context.WithValue(ctx, handlerRunKey{}, r)) })
 	ended = true
 	r.end(errorText(err))
 	return err
 }
 
-// tell ends the context of a handler that is ordinary code. The engine's own would end during a
-// task's turn, and the handler would go on beside it.
-func (r *running) tell(cause error) {
+// cancelUserContext cancels the context of a handler that is user code. The engine's own context is
+// cancelled while a task runs, and would wake the handler in parallel with that task.
+func (r *handlerRun) cancelUserContext(cause error) {
 	if cancel := r.cancel; cancel != nil {
-		r.process.world.wake(r.life, func() { cancel(cause) })
+		r.process.world.wake(r.inst, func() { cancel(cause) })
 	}
 }
 
-func (r *running) event(kind journal.Kind, problem string) journal.Event {
+func (r *handlerRun) event(kind journal.Kind, errText string) journal.Event {
 	return journal.Event{Kind: kind, Process: r.process.index, Task: r.task, Data: &journal.Attempt{
-		Event: r.id, Topic: r.topic, Group: r.group, Delivery: r.delivery, Number: int64(r.attempt), Claim: r.claim, Error: problem,
+		Event: r.id, Topic: r.topic, Group: r.group, Delivery: r.delivery, Number: int64(r.attempt), Claim: r.claim, Error: errText,
 	}}
 }
 
-func (r *running) effect(name, key string) *journal.Effect {
+func (r *handlerRun) effect(name, key string) *journal.Effect {
 	return &journal.Effect{Name: name, Key: key, Delivery: r.delivery, Number: int64(r.attempt)}
 }
 
-func (r *running) end(problem string) {
+func (r *handlerRun) end(errText string) {
 	w := r.process.world
-	occurrence := w.reach(w.current, protocol.HandlerEnd)
-	w.strike(w.current, protocol.HandlerEnd, occurrence, faults.Before)
-	r.watchContext() // it may be done since this very step
-	w.record(r.event(journal.HandlerEnded, problem))
-	w.strike(w.current, protocol.HandlerEnd, occurrence, faults.After)
+	occurrence := w.countHit(w.current, protocol.HandlerEnd)
+	w.inject(w.current, protocol.HandlerEnd, occurrence, faults.Before)
+	r.watchContext() // it may have been cancelled in this step
+	w.record(r.event(journal.HandlerEnded, errText))
+	w.inject(w.current, protocol.HandlerEnd, occurrence, faults.After)
 }
 
 // ErrNotInHandler is returned by Effect, Call and Sleep when the context is not that of a handler
 // in a simulated world.
 var ErrNotInHandler = errors.New("sim: the context is not that of a handler that an engine of a simulated world has called")
 
-func fromContext(ctx context.Context) (*running, error) {
-	r, ok := ctx.Value(runningKey{}).(*running)
+func fromContext(ctx context.Context) (*handlerRun, error) {
+	r, ok := ctx.Value(handlerRunKey{}).(*handlerRun)
 	if !ok {
 		return nil, ErrNotInHandler
 	}
-	if r.life.over && r.process.world.isTurn() { // ordinary code stands still when it asks
+	if r.inst.dead && r.process.world.inTask() { // user code blocks at its next request instead
 		panic(host.Killed{})
 	}
 	return r, nil
 }
 
-// watchContexts tells the journal, once for each handler, that its context is done.
+// watchContexts records, once per handler, that its context is done.
 func (w *World) watchContexts() {
 	for _, r := range w.handlers {
 		r.watchContext()
 	}
 }
 
-func (r *running) watchContext() {
+func (r *handlerRun) watchContext() {
 	if !r.cancelled && r.context.Err() != nil {
 		r.cancelled = true
-		r.tell(context.Cause(r.context))
+		r.cancelUserContext(context.Cause(r.context))
 		kind := journal.HandlerCancelled
 		if r.claim != nil {
 			kind = journal.ExecutionCancelled
@@ -152,26 +154,26 @@ func (r *running) watchContext() {
 	}
 }
 
-func (w *World) handlerOver(r *running) {
-	w.handlers = slices.DeleteFunc(w.handlers, func(other *running) bool { return other == r })
+func (w *World) removeHandler(r *handlerRun) {
+	w.handlers = slices.DeleteFunc(w.handlers, func(other *handlerRun) bool { return other == r })
 }
 
-// Effect performs a side effect outside the database under an idempotency key: a payment, a mail.
-// The journal is the outside world that remembers it. It does nothing and returns the cause if ctx
-// is done, as a well-behaved client does.
+// Effect performs an external side effect, such as a payment, under an idempotency key. The journal
+// stands in for the external system. Like a well-behaved client, it does nothing and returns the
+// cause if ctx is done.
 func Effect(ctx context.Context, name, key string) error {
 	return perform(ctx, name, key, func(*World) error { return nil })
 }
 
-// ErrNoAnswer is returned by Effect and Call when the request or the reply was lost: whether the
-// effect happened, nobody can say.
+// ErrNoAnswer is returned by Effect and Call when the request or the reply was lost, so that the
+// outcome is unknown.
 var ErrNoAnswer = errors.New("sim: no answer: the request or the reply was lost")
 
-// Call calls something outside the database, under an idempotency key if it has one. at is what
-// happens there: it runs at once and alone, and may change what the world keeps of that system
-// across crashes; its error comes back as the answer. A call that is answered without an error is
-// an effect in the journal. A crash can strike before at, between it and the answer, and after, and
-// messages can be lost, at point protocol.Effect. Like Effect it does nothing if ctx is done.
+// Call calls an external system, with an optional idempotency key. The function at is the remote
+// side: it runs atomically, may change state that survives crashes, and its error is the reply. A
+// successful call is recorded as an effect. Crashes and lost messages are injected at
+// protocol.Effect: before at, before the reply, and after it. Like Effect, it does nothing if ctx
+// is done.
 func Call(ctx context.Context, name, key string, at func() error) error {
 	return perform(ctx, name, key, func(*World) error { return at() })
 }
@@ -183,14 +185,15 @@ func perform(ctx context.Context, name, key string, receive func(*World) error) 
 		return err
 	}
 	w := r.process.world
-	if !w.isTurn() { // ordinary code
-		if late := r.process.askFor(ctx, r.life, "", "effect", func() string { return name + key }, func() { err = perform(ctx, name, key, receive) }); late != nil {
-			return late
+	if !w.inTask() { // user code
+		order, run := func() string { return name + key }, func() { err = perform(ctx, name, key, receive) }
+		if ctxErr := r.process.runAsTask(ctx, r.inst, "", "effect", order, run); ctxErr != nil {
+			return ctxErr
 		}
 		return err
 	}
-	occurrence := w.reach(w.current, protocol.Effect)
-	lost := w.strike(w.current, protocol.Effect, occurrence, faults.Before)
+	occurrence := w.countHit(w.current, protocol.Effect)
+	lost := w.inject(w.current, protocol.Effect, occurrence, faults.Before)
 	w.current.pause()
 	switch {
 	case ctx.Err() != nil:
@@ -201,11 +204,11 @@ func perform(ctx context.Context, name, key string, receive func(*World) error) 
 	if err = receive(w); err == nil {
 		w.record(journal.Event{Kind: journal.EffectPerformed, Process: r.process.index, Task: r.task, Data: r.effect(name, key)})
 	}
-	if w.strike(w.current, protocol.Effect, occurrence, faults.Unanswered) {
+	if w.inject(w.current, protocol.Effect, occurrence, faults.Unanswered) {
 		err = ErrNoAnswer
 	}
 	w.current.pause()
-	w.strike(w.current, protocol.Effect, occurrence, faults.After)
+	w.inject(w.current, protocol.Effect, occurrence, faults.After)
 	return err
 }
 
@@ -219,8 +222,8 @@ func Sleep(ctx context.Context, wait time.Duration) error {
 		return context.Cause(ctx)
 	}
 	w := r.process.world
-	if !w.isTurn() { // ordinary code
-		return r.process.askFor(ctx, r.life, "", "sleep", nil, func() { w.current.sleep(ctx, max(0, wait), nil) })
+	if !w.inTask() { // user code
+		return r.process.runAsTask(ctx, r.inst, "", "sleep", nil, func() { w.current.sleep(ctx, max(0, wait), nil) })
 	}
 	w.current.sleep(ctx, max(0, wait), nil)
 	return context.Cause(ctx)

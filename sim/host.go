@@ -10,10 +10,10 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
 )
 
-// simulatedHost is the Host of one life of a process.
+// simulatedHost is the Host of one incarnation of a process.
 type simulatedHost struct {
 	process *Process
-	life    *instance
+	inst    *instance
 }
 
 var (
@@ -21,9 +21,9 @@ var (
 	_ observe.Observer = (*simulatedHost)(nil)
 )
 
-// task returns the running task; a dead one unwinds here.
+// task returns the running task. It unwinds the task if the process is dead.
 func (h *simulatedHost) task() *task {
-	if h.life.over {
+	if h.inst.dead {
 		panic(host.Killed{})
 	}
 	return h.process.world.current
@@ -31,19 +31,19 @@ func (h *simulatedHost) task() *task {
 
 func (h *simulatedHost) Now() time.Time {
 	p := h.process
-	return p.world.ServerNow().Add(p.clock.wrong + p.clock.gained(p.world.now))
+	return p.world.ServerNow().Add(p.clock.offset + p.clock.gained(p.world.now))
 }
 
 func (h *simulatedHost) Monotonic() time.Duration {
 	p := h.process
-	return p.world.now - p.started + p.clock.gained(p.world.now) - p.began + time.Duration(p.index%2)*uptime
+	return p.world.now - p.started + p.clock.gained(p.world.now) - p.gainAtStart + time.Duration(p.index%2)*uptime
 }
 
-// uptime is what the clock of every other process shows when it starts: code must not take the zero
-// value of a time for one that was just now.
+// uptime is the initial monotonic time of every second process. It exposes code that mistakes a
+// zero time for a recent one.
 const uptime = 1000 * time.Hour
 
-// NewID makes a UUIDv7 (RFC 9562, section 5.7) of the process's clock and its seeded stream.
+// NewID returns a UUIDv7 (RFC 9562, section 5.7) from the process's clock and seeded generator.
 func (h *simulatedHost) NewID() string {
 	milliseconds := uint64(h.Now().UnixMilli())
 	low, high := h.process.ids.next(), h.process.ids.next()
@@ -80,27 +80,27 @@ func (h *simulatedHost) Sleep(ctx context.Context, wait time.Duration) error {
 	return context.Cause(ctx)
 }
 
-// GiveWay yields, as the real host does, unless what it runs has yielded already (a call of the
-// Store does so twice).
-func (h *simulatedHost) GiveWay(outside func()) {
+// GiveWay yields, like the real host, unless the call has already yielded (a Store call does,
+// twice).
+func (h *simulatedHost) GiveWay(call func()) {
 	t, step := h.task(), h.process.world.step
-	outside()
+	call()
 	if h.process.world.step == step {
 		t.pause()
 	}
 }
 
-// Enter yields first: others may have the turn when a caller wants it.
-func (h *simulatedHost) Enter(inside func()) {
-	if !h.process.world.isTurn() {
-		// the context is never done: it is the run that is over, and the caller expects no error
-		if h.process.askFor(context.Background(), h.life, "", "enter", nil, inside) != nil {
+// Enter yields first, because other tasks may be running when a caller enters.
+func (h *simulatedHost) Enter(run func()) {
+	if !h.process.world.inTask() {
+		// The context is never done, so an error means the run is over. Enter cannot return it.
+		if h.process.runAsTask(context.Background(), h.inst, "", "enter", nil, run) != nil {
 			runtime.Goexit()
 		}
 		return
 	}
 	h.task().pause()
-	inside()
+	run()
 }
 
 func (h *simulatedHost) NewSignal() host.Signal { return &signal{host: h} }
@@ -121,10 +121,10 @@ func (s *signal) Wait(ctx context.Context, timeout time.Duration) bool {
 	return t.woken
 }
 
-// Broadcast wakes those that wait now. The deferred functions of a process that is being killed may
-// call it: nobody hears.
+// Broadcast wakes the current waiters. It does nothing when called by a deferred function of a
+// killed process.
 func (s *signal) Broadcast() {
-	if s.host.life.over {
+	if s.host.inst.dead {
 		return
 	}
 	for _, t := range s.waiters {

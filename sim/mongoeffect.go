@@ -24,9 +24,9 @@ func DocumentEffect(ctx context.Context, key string, insert func(bson.D) error) 
 		return err
 	}
 	w := r.process.world
-	w.onlyTasks("DocumentEffect")
-	occurrence := w.reach(w.current, protocol.Effect)
-	if w.strike(w.current, protocol.Effect, occurrence, faults.Before) {
+	w.panicInBubble("DocumentEffect")
+	occurrence := w.countHit(w.current, protocol.Effect)
+	if w.inject(w.current, protocol.Effect, occurrence, faults.Before) {
 		return ErrNoAnswer
 	}
 	err = insert(bson.D{
@@ -35,10 +35,10 @@ func DocumentEffect(ctx context.Context, key string, insert func(bson.D) error) 
 		{Key: "delivery", Value: r.delivery},
 		{Key: "attempt", Value: int64(r.attempt)},
 	})
-	if w.strike(w.current, protocol.Effect, occurrence, faults.Unanswered) {
+	if w.inject(w.current, protocol.Effect, occurrence, faults.Unanswered) {
 		err = ErrNoAnswer
 	}
-	w.strike(w.current, protocol.Effect, occurrence, faults.After)
+	w.inject(w.current, protocol.Effect, occurrence, faults.After)
 	return err
 }
 

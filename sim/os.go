@@ -1,6 +1,6 @@
 package sim
 
-// The world's side of package simos: packets, exits and SIGTERM of ordinary processes.
+// The world's side of package simos: packets, exits and SIGTERM for user code.
 
 import (
 	"context"
@@ -24,42 +24,42 @@ type link struct{ connection }
 func (l *link) Contact() *Contact { return &Contact{l.connection} }
 
 func (l *link) PartitionedFor() time.Duration {
-	return l.process.cutOffUntil - l.process.world.bubble.Now()
+	return l.process.partitionedUntil - l.process.world.bubble.Now()
 }
 
-// Send differs from a call in that nobody waits for the packet: a stall or a partition delays it,
+// Send differs from a call in that nothing waits for the packet: a stall or a partition delays it,
 // and it arrives even if the sender has given up or died.
 func (l *link) Send(point, what string, deliver func(simos.Transit)) (err error) {
 	// the context is never done
 	_ = l.Ask(context.Background(), "", point, func() string { return what }, func() {
 		w, t := l.begin()
-		c := call{w, t, elsewhere, port.Message{Point: point, Kind: what}}
+		c := call{w, t, externalPeer, port.Message{Point: point, Kind: what}}
 		c.issue()
 		t.sending = true
-		occurrence := w.reach(t, point)
-		lost := w.strike(t, point, occurrence, faults.Before) || slices.Contains(w.refusals, point)
+		occurrence := w.countHit(t, point)
+		lost := w.inject(t, point, occurrence, faults.Before) || slices.Contains(w.refusals, point)
 		if fault, fired := l.Injected(faults.HalfOpen); fired {
 			err = simos.HalfOpen(fault.Span)
 		} else if !lost {
 			_, split := l.Injected(faults.SplitPacket)
 			deliver(simos.Transit{Delay: t.delay, Split: split})
 			c.applied(0, nil)
-			lost = w.strike(t, point, occurrence, faults.Unanswered)
+			lost = w.inject(t, point, occurrence, faults.Unanswered)
 		}
-		problem := ""
+		errText := ""
 		if lost {
-			err, problem = ErrNoAnswer, "the connection was reset"
+			err, errText = ErrNoAnswer, "the connection was reset"
 		}
-		c.reply(journal.Answered, 0, problem)
-		w.strike(t, point, occurrence, faults.After)
+		c.reply(journal.Answered, 0, errText)
+		w.inject(t, point, occurrence, faults.After)
 	})
 	return err
 }
 
 func (l *link) Exit(failure error, report func()) {
 	p, w := l.process, l.process.world
-	l.life.others.Post(func() {
-		if l.life.over {
+	l.inst.goroutines.Post(func() {
+		if l.inst.dead {
 			return
 		}
 		w.spawn(p, "exit", func() {
@@ -83,36 +83,36 @@ func (l *link) Exit(failure error, report func()) {
 func (p *Process) finish() {
 	restart := time.Duration(0)
 	if p.instance.terminated {
-		restart = superviseAfter
+		restart = restartDelay
 	}
 	p.kill("done", restart)
 }
 
-// terminate sends SIGTERM, and SIGKILL after the grace period. After a reply the signal comes a
-// moment later, so that it finds the process at work on what it was told.
+// terminate sends SIGTERM, then SIGKILL after the grace period. After a reply the signal is delayed
+// slightly, so that it arrives while the process is acting on that reply.
 func (p *Process) terminate(position faults.Position, grace time.Duration) {
-	w, life := p.world, p.instance
+	w, inst := p.world, p.instance
 	signal := func() {
-		switch life.terminated = true; {
-		case life.over:
-		case life.others != nil:
-			p.stopOthers()
+		switch inst.terminated = true; {
+		case inst.dead:
+		case inst.goroutines != nil:
+			p.stopUserCode()
 		default:
 			p.close()
 		}
 	}
 	if position == faults.After {
-		w.during(time.Millisecond, signal)
+		w.holdRun(time.Millisecond, signal)
 	} else {
 		signal()
 	}
-	w.during(grace, func() {
-		if !life.over {
-			life.os.CheckDeadlock()
-			p.kill(string(faults.Crash), superviseAfter)
+	w.holdRun(grace, func() {
+		if !inst.dead {
+			inst.os.CheckDeadlock()
+			p.kill(string(faults.Crash), restartDelay)
 		}
 	})
 }
 
-// updateOS shows the process's state to its ordinary goroutines.
-func (p *Process) updateOS() { p.instance.os.Set(p.clock.wrong, p.frozen > 0) }
+// updateOS publishes the process's clock offset and frozen state to its user goroutines.
+func (p *Process) updateOS() { p.instance.os.Set(p.clock.offset, p.frozen > 0) }

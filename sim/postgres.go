@@ -19,19 +19,18 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/pgsim"
 )
 
-// PostgresCollection is under what name the journal keeps the claims in PostgreSQL, by "event
-// topic".
+// PostgresCollection is the journal's collection for PostgreSQL claims, keyed by "event topic".
 const PostgresCollection = "postgres." + pgport.Table
 
-// PostgresPoints are the points at which guards ask PostgreSQL. The effect itself, a row in the
-// guard's transaction, is protocol.Effect.
+// PostgresPoints are the injection points of the guards' PostgreSQL calls. The effect itself, a row
+// in the guard's transaction, is at protocol.Effect.
 var PostgresPoints = []string{
 	"postgres.begin", postgresPoint(pgport.MigrationLock), postgresPoint(pgport.CreateTable), postgresPoint(pgport.Shape),
-	postgresPoint(pgport.CreateIndex), postgresPoint(pgport.LockTimeout), postgresPoint(pgport.Claim), "postgres.commit", "postgres.rollback",
-	"postgres.commit-migration",
+	postgresPoint(pgport.CreateIndex), postgresPoint(pgport.LockTimeout), postgresPoint(pgport.Claim),
+	"postgres.commit", "postgres.rollback", "postgres.commit-migration",
 }
 
-// postgresPoint is the statement's name as a word of a plan.
+// postgresPoint returns the statement's injection point.
 func postgresPoint(statement *pgport.Statement) string {
 	if statement == pgsim.Effect {
 		return protocol.Effect
@@ -39,12 +38,12 @@ func postgresPoint(statement *pgport.Statement) string {
 	return "postgres." + strings.ReplaceAll(statement.Name, " ", "-")
 }
 
-// Postgres returns the connections of this process to PostgreSQL, with the world's decoration. When
-// the process dies they are closed, and what is not committed is rolled back. It panics in a world
-// with Config.InBubble.
+// Postgres returns this process's connections to PostgreSQL, wrapped by Config.DecoratePostgres.
+// When the process dies they are closed, and open transactions roll back. It panics in a world with
+// Config.InBubble.
 func (p *Process) Postgres() pgport.DB {
 	w := p.world
-	w.onlyTasks("Process.Postgres")
+	w.panicInBubble("Process.Postgres")
 	if p.postgres == nil {
 		p.postgres = pgsim.NewClient(w.postgres, p.Host(), w.ServerNow)
 	}
@@ -55,23 +54,23 @@ func (p *Process) Postgres() pgport.DB {
 	return db
 }
 
-// disconnect is what servers do about the connections of a process that has died.
+// disconnect closes the connections of a dead process.
 func (p *Process) disconnect() {
 	if p.postgres != nil {
 		p.postgres.Disconnect()
 	}
 }
 
-// simulatedPostgres is what one life of a process sees of PostgreSQL.
+// simulatedPostgres is one incarnation's view of PostgreSQL.
 type simulatedPostgres struct {
 	process *Process
-	life    *instance
+	inst    *instance
 	client  *pgsim.Client
 }
 
 var _ pgport.DB = (*simulatedPostgres)(nil)
 
-var postgresPeer = &peer{may: []faults.Kind{faults.Conflict}, lost: pgport.ErrUnknownOutcome, refused: func(kind string) error {
+var postgresPeer = &peer{faultKinds: []faults.Kind{faults.Conflict}, lost: pgport.ErrUnknownOutcome, refused: func(kind string) error {
 	// insufficient_privilege
 	return &pgport.Error{Code: "42501", Message: "permission denied: " + kind}
 }, conflict: func() error {
@@ -79,9 +78,8 @@ var postgresPeer = &peer{may: []faults.Kind{faults.Conflict}, lost: pgport.ErrUn
 	return &pgport.Error{Code: "40001", Message: "could not serialize access due to concurrent update"}
 }}
 
-// ask is one round trip.
-func (d *simulatedPostgres) ask(ctx context.Context, point string, apply func() (concerned int64, err error)) error {
-	if d.life.over {
+func (d *simulatedPostgres) roundTrip(ctx context.Context, point string, apply func() (affected int64, err error)) error {
+	if d.inst.dead {
 		panic(host.Killed{})
 	}
 	if ctx.Err() != nil {
@@ -95,7 +93,7 @@ func (d *simulatedPostgres) ask(ctx context.Context, point string, apply func() 
 // Begin implements pgport.DB.
 func (d *simulatedPostgres) Begin(ctx context.Context, isolation pgport.Isolation) (pgport.Tx, error) {
 	t := &simulatedTx{db: d, commit: "postgres.commit"}
-	err := d.ask(ctx, "postgres.begin", func() (_ int64, err error) {
+	err := d.roundTrip(ctx, "postgres.begin", func() (_ int64, err error) {
 		t.tx, err = d.client.Open(ctx, isolation)
 		return 0, err
 	})
@@ -110,8 +108,8 @@ func (d *simulatedPostgres) Begin(ctx context.Context, isolation pgport.Isolatio
 type simulatedTx struct {
 	db      *simulatedPostgres
 	tx      *pgsim.Tx
-	effects []journal.Event // made in it, to be told when it is committed
-	commit  string          // the point of its COMMIT
+	effects []journal.Event // recorded on commit
+	commit  string          // injection point of its COMMIT
 }
 
 var _ pgport.Tx = (*simulatedTx)(nil)
@@ -128,7 +126,7 @@ func (t *simulatedTx) Exec(ctx context.Context, statement *pgport.Statement, arg
 	if statement == pgport.MigrationLock {
 		t.commit += "-migration"
 	}
-	err = t.db.ask(ctx, postgresPoint(statement), func() (int64, error) {
+	err = t.db.roundTrip(ctx, postgresPoint(statement), func() (int64, error) {
 		rows, err = t.tx.Exec(ctx, statement, args...)
 		return rows, err
 	})
@@ -141,7 +139,7 @@ func (t *simulatedTx) Exec(ctx context.Context, statement *pgport.Statement, arg
 	return rows, err
 }
 
-// performed remembers an effect: it has happened if and when the transaction is committed.
+// performed buffers an effect until the transaction commits.
 func (t *simulatedTx) performed(ctx context.Context, key string) error {
 	r, err := fromContext(ctx)
 	if err != nil {
@@ -155,7 +153,7 @@ func (t *simulatedTx) performed(ctx context.Context, key string) error {
 
 // Text implements pgport.Tx.
 func (t *simulatedTx) Text(ctx context.Context, statement *pgport.Statement, args ...any) (text string, err error) {
-	err = t.db.ask(ctx, postgresPoint(statement), func() (int64, error) {
+	err = t.db.roundTrip(ctx, postgresPoint(statement), func() (int64, error) {
 		text, err = t.tx.Text(ctx, statement, args...)
 		return 1, err
 	})
@@ -165,7 +163,7 @@ func (t *simulatedTx) Text(ctx context.Context, statement *pgport.Statement, arg
 
 // Commit implements pgport.Tx.
 func (t *simulatedTx) Commit(ctx context.Context) error {
-	err := t.db.ask(ctx, t.commit, func() (int64, error) {
+	err := t.db.roundTrip(ctx, t.commit, func() (int64, error) {
 		claims := t.tx.Claims()
 		err := t.tx.Commit(ctx)
 		if err == nil {
@@ -177,13 +175,16 @@ func (t *simulatedTx) Commit(ctx context.Context) error {
 	return err
 }
 
-// committed tells the journal what a transaction has changed.
+// committed records the transaction's changes in the journal.
 func (t *simulatedTx) committed(claims []pgsim.Claim) {
 	w := t.db.process.world
 	for _, claim := range claims {
 		w.record(journal.Event{Kind: journal.Wrote, Process: t.db.process.index, Task: w.current.id, Data: &journal.Write{
 			Point: "postgres.commit", Collection: PostgresCollection, Key: claim.Event + " " + claim.Topic,
-			Document: bson.D{{Key: "event", Value: claim.Event}, {Key: "topic", Value: claim.Topic}, {Key: "at", Value: bson.NewDateTimeFromTime(claim.At)}},
+			Document: bson.D{
+				{Key: "event", Value: claim.Event}, {Key: "topic", Value: claim.Topic},
+				{Key: "at", Value: bson.NewDateTimeFromTime(claim.At)},
+			},
 		}})
 	}
 	for _, effect := range t.effects {
@@ -192,15 +193,18 @@ func (t *simulatedTx) committed(claims []pgsim.Claim) {
 	}
 }
 
-// failOverPostgres puts a standby into the place of the server, which has not seen the last
-// commits.
+// failOverPostgres promotes a standby that lacks the last commits.
 func (w *World) failOverPostgres(commits int) {
 	if commits == faults.All {
 		commits = math.MaxInt
 	}
 	lost := w.postgres.Failover(commits)
 	for _, claim := range lost.Claims {
-		w.record(journal.Event{Kind: journal.Deleted, Data: &journal.Write{Collection: PostgresCollection, Key: claim.Event + " " + claim.Topic}})
+		w.record(journal.Event{
+			Kind: journal.Deleted, Data: &journal.Write{
+				Collection: PostgresCollection, Key: claim.Event + " " + claim.Topic,
+			},
+		})
 	}
 	for _, key := range lost.Effects {
 		last := len(w.effects) - 1
@@ -216,13 +220,13 @@ func (w *World) failOverPostgres(commits int) {
 // Rollback implements pgport.Tx. Like a driver it sends nothing if the connection is gone, and a
 // pool keeps no connection whose rollback failed.
 func (t *simulatedTx) Rollback(ctx context.Context) error {
-	if t.db.life.over {
+	if t.db.inst.dead {
 		panic(host.Killed{})
 	}
 	if t.tx.Over() {
 		return nil
 	}
-	err := t.db.ask(ctx, "postgres.rollback", func() (int64, error) { return 0, t.tx.Rollback(ctx) })
+	err := t.db.roundTrip(ctx, "postgres.rollback", func() (int64, error) { return 0, t.tx.Rollback(ctx) })
 	t.tx.Drop()
 	return err
 }

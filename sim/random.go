@@ -4,7 +4,7 @@ package sim
 // 2014): tiny, fast, and the same on every machine and with every version of Go.
 type random struct{ state uint64 }
 
-// newRandom returns the stream with the number, of a seed.
+// newRandom returns one of the seed's independent streams.
 func newRandom(seed, stream uint64) random {
 	r := random{seed}
 	r.state = r.next() ^ (stream * 0xD1342543DE82EF95)

@@ -17,18 +17,18 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/redissim"
 )
 
-// RedisCollection is under what name the journal keeps the claims in Redis, by key.
+// RedisCollection is the journal's collection for Redis claims.
 const RedisCollection = "redis"
 
-// RedisPoints are the points at which guards ask Redis.
+// RedisPoints are the injection points of the guards' Redis calls.
 var RedisPoints = []string{
-	"redis.check", redisPoint(redisport.Claim), redisPoint(redisport.Extend), redisPoint(redisport.Complete), redisPoint(redisport.Release),
-	redisPoint(redisport.Lease), "redis.scan", redisPoint(redisport.Sweep),
+	"redis.check", redisPoint(redisport.Claim), redisPoint(redisport.Extend), redisPoint(redisport.Complete),
+	redisPoint(redisport.Release), redisPoint(redisport.Lease), "redis.scan", redisPoint(redisport.Sweep),
 }
 
 func redisPoint(script *redisport.Script) string { return "redis." + script.Name }
 
-// redisServer is the Redis of a world, and what the journal knows of its claims.
+// redisServer is a world's Redis, with its claims as last recorded in the journal.
 type redisServer struct {
 	*redissim.Server
 	keys  []string // in the order in which they were first written
@@ -41,25 +41,24 @@ func newRedisServer(seed uint64) redisServer {
 
 // Redis returns the connection of this process to Redis. It panics in a world with Config.InBubble.
 func (p *Process) Redis() redisport.Port {
-	p.world.onlyTasks("Process.Redis")
+	p.world.panicInBubble("Process.Redis")
 	return &simulatedRedis{p, p.instance}
 }
 
-// simulatedRedis is the connection of one life of a process to Redis.
+// simulatedRedis is one incarnation's connection to Redis.
 type simulatedRedis struct {
 	process *Process
-	life    *instance
+	inst    *instance
 }
 
 var _ redisport.Port = (*simulatedRedis)(nil)
 
-var redisPeer = &peer{may: []faults.Kind{faults.Late}, lost: redissim.ErrLost, refused: func(kind string) error {
+var redisPeer = &peer{faultKinds: []faults.Kind{faults.Late}, lost: redissim.ErrLost, refused: func(kind string) error {
 	return fmt.Errorf("%w: NOPERM this user has no permissions to run %s", redisport.ErrRefused, kind)
 }}
 
-// ask is one round trip.
-func (r *simulatedRedis) ask(ctx context.Context, kind string, apply func(c call, between func()) (int64, error)) error {
-	if r.life.over {
+func (r *simulatedRedis) roundTrip(ctx context.Context, kind string, apply func(c call, between func()) (int64, error)) error {
+	if r.inst.dead {
 		panic(host.Killed{})
 	}
 	if ctx.Err() != nil {
@@ -72,7 +71,7 @@ func (r *simulatedRedis) ask(ctx context.Context, kind string, apply func(c call
 
 // Run implements redisport.Port.
 func (r *simulatedRedis) Run(ctx context.Context, calls ...redisport.Call) (replies []redisport.Reply, err error) {
-	err = r.ask(ctx, calls[0].Script.Name, func(c call, between func()) (_ int64, err error) {
+	err = r.roundTrip(ctx, calls[0].Script.Name, func(c call, between func()) (_ int64, err error) {
 		for i := 0; i < len(calls) && err == nil; i++ {
 			if i > 0 {
 				between() // the calls are not atomic together
@@ -89,7 +88,7 @@ func (r *simulatedRedis) Run(ctx context.Context, calls ...redisport.Call) (repl
 	return replies, nil
 }
 
-// script lets the server run one script.
+// script runs one script on the server.
 func (c call) script(call redisport.Call) (reply redisport.Reply, err error) {
 	w := c.world
 	if w.config.Script != nil {
@@ -100,17 +99,17 @@ func (c call) script(call redisport.Call) (reply redisport.Reply, err error) {
 			reply = replies[0]
 		}
 	}
-	w.note(journal.ScriptRan, c.task, &journal.Script{
+	w.recordTask(journal.ScriptRan, c.task, &journal.Script{
 		Point: c.Point, Name: call.Script.Name, Key: call.Key, Arguments: call.Args, Reply: reply, Error: errorText(err),
 	})
 	w.recordClaim(c.author(), call.Key)
 	return reply, err
 }
 
-// recordClaim puts into the journal what its author has made of a claim.
+// recordClaim records the claim in the journal if it has changed.
 func (w *World) recordClaim(by author, key string) {
 	found, before := w.redis.Record(w.ServerNow(), key), w.redis.known[key]
-	if same(found, before) {
+	if equalRecords(found, before) {
 		return
 	}
 	if !slices.Contains(w.redis.keys, key) {
@@ -124,7 +123,7 @@ func (w *World) recordClaim(by author, key string) {
 	w.record(journal.Event{Kind: kind, Process: by.process, Task: by.task, Data: write})
 }
 
-func same(a, b record.Record) bool {
+func equalRecords(a, b record.Record) bool {
 	payloads := slices.Equal(a.Result.Payload, b.Result.Payload)
 	a.Result.Payload, b.Result.Payload = nil, nil
 	return payloads && fmt.Sprint(a) == fmt.Sprint(b)
@@ -140,23 +139,23 @@ func claimDocument(r record.Record) bson.D {
 	}
 }
 
-// failOverRedis puts a replica into the place of the server that has not seen the last writes.
+// failOverRedis promotes a replica that lacks the last writes.
 func (w *World) failOverRedis(writes int, clock time.Duration) {
 	switch writes {
 	case 0:
 		writes = 1
 	case faults.All:
-		w.redis.Flush() // it had seen nothing
+		w.redis.Flush() // the replica is empty
 	}
 	w.redis.Failover(writes, clock)
 	for _, key := range w.redis.keys {
-		w.recordClaim(nobody, key)
+		w.recordClaim(noAuthor, key)
 	}
 }
 
 // Scan implements redisport.Port.
 func (r *simulatedRedis) Scan(ctx context.Context, scan redisport.Scan) (page redisport.Page, err error) {
-	err = r.ask(ctx, "scan", func(c call, _ func()) (_ int64, err error) {
+	err = r.roundTrip(ctx, "scan", func(c call, _ func()) (_ int64, err error) {
 		page, err = c.world.redis.Scan(c.world.ServerNow(), scan)
 		return int64(len(page.Keys)), err
 	})
@@ -168,5 +167,5 @@ func (r *simulatedRedis) Scan(ctx context.Context, scan redisport.Scan) (page re
 
 // Check implements redisport.Port.
 func (r *simulatedRedis) Check(ctx context.Context) error {
-	return r.ask(ctx, "check", func(c call, _ func()) (int64, error) { return 0, c.world.redis.Check() })
+	return r.roundTrip(ctx, "check", func(c call, _ func()) (int64, error) { return 0, c.world.redis.Check() })
 }

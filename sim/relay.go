@@ -20,16 +20,16 @@ type Relay struct {
 	conns    []*relayConn
 	timeout  *timer // at the store's next timeout
 	due      time.Time
-	busy     bool         // the store is running
-	services *bubble.Life // wakes the scheduler
+	busy     bool                // the store is running
+	services *bubble.Incarnation // wakes the scheduler
 }
 
 // Relay connects a store. fail receives protocol errors.
 func (w *World) Relay(store backend.Store, failover faults.Kind, fail func(error)) *Relay {
-	return &Relay{world: w, store: store, failover: failover, fail: fail, services: w.bubble.NewLife(0)}
+	return &Relay{world: w, store: store, failover: failover, fail: fail, services: w.bubble.NewIncarnation(0)}
 }
 
-// Dial opens a connection of a process. No fault reaches those of the test's own services.
+// Dial opens a connection for a process. Connections of the test's own services get no faults.
 func (r *Relay) Dial(from *simos.Process, to *simos.Endpoint) *simos.Socket {
 	c := &relayConn{relay: r}
 	c.owner, _ = from.Link.(*link)
@@ -38,10 +38,10 @@ func (r *Relay) Dial(from *simos.Process, to *simos.Endpoint) *simos.Socket {
 	return c.socket
 }
 
-// Settle lets the store continue the requests that can stop waiting.
+// Settle resumes the store's blocked requests that can now proceed.
 func (r *Relay) Settle() { r.use(func() {}) }
 
-// use runs something in the store, and then whatever that has unblocked.
+// use runs a store operation, then the requests that it has unblocked.
 func (r *Relay) use(run func()) {
 	if r.busy {
 		run()

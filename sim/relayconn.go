@@ -24,21 +24,21 @@ type relayConn struct {
 	session backend.Session
 
 	unparsed []byte
-	queue    []*relayed // the first is under way
+	queue    []*relayed // the first is in flight
 	held     []byte     // its reply, and what the server has pushed since
 
 	closed bool // by the client
 	ended  bool // the server takes no more requests
 }
 
-// relayed is a request on its way.
+// relayed is a queued or in-flight request.
 type relayed struct {
 	backend.Request
-	stage   relayStage
-	call    call
-	asker   []uintptr
-	problem string
-	waited  bool // Run has returned, so a reply has to restart runDirectly
+	stage       relayStage
+	call        call
+	callerStack []uintptr
+	errText     string
+	waited      bool // Run has returned, so a reply has to restart runDirectly
 }
 
 type relayStage int
@@ -57,10 +57,10 @@ func (c *relayConn) write(data []byte) error {
 	if c.ended {
 		return nil // the next read fails
 	}
-	var asker []uintptr
-	if c.relay.world.issuing != nil {
-		asker = make([]uintptr, 64)
-		asker = asker[:runtime.Callers(2, asker)]
+	var callerStack []uintptr
+	if c.relay.world.onIssue != nil {
+		callerStack = make([]uintptr, 64)
+		callerStack = callerStack[:runtime.Callers(2, callerStack)]
 	}
 	idle := len(c.queue) == 0
 	for c.unparsed = append(c.unparsed, data...); len(c.unparsed) > 0; {
@@ -72,18 +72,18 @@ func (c *relayConn) write(data []byte) error {
 		if length == 0 {
 			break
 		}
-		c.unparsed, c.queue = c.unparsed[length:], append(c.queue, &relayed{Request: request, asker: asker})
+		c.unparsed, c.queue = c.unparsed[length:], append(c.queue, &relayed{Request: request, callerStack: callerStack})
 	}
 	switch {
 	case c.owner == nil:
 		return c.writeDirectly()
 	case idle && len(c.queue) > 0:
-		c.owner.life.others.Post(c.next)
+		c.owner.inst.goroutines.Post(c.next)
 	}
 	return nil
 }
 
-// writeDirectly runs the requests of the test's own code. That of a check cannot wait.
+// writeDirectly runs the requests of the test's own code. A check's request must not block.
 func (c *relayConn) writeDirectly() (err error) {
 	r, isCheck := c.relay, simos.Current() == nil
 	r.useDirectly(func() {
@@ -95,7 +95,7 @@ func (c *relayConn) writeDirectly() (err error) {
 			c.abort()
 		}
 	})
-	if err != nil && r.world.ended != "" { // a final check cannot be put off
+	if err != nil && r.world.ended != "" { // a final check cannot be deferred
 		r.fail(err)
 	}
 	return err
@@ -112,46 +112,46 @@ func (c *relayConn) runDirectly() {
 
 // next starts a task for the first request.
 func (c *relayConn) next() {
-	if c.hangUp(); len(c.queue) > 0 && !c.ended && !c.owner.life.over {
+	if c.hangUp(); len(c.queue) > 0 && !c.ended && !c.owner.inst.dead {
 		c.relay.world.spawn(c.owner.process, cmp.Or(c.queue[0].Point, "protocol"), c.exchange)
 	}
 }
 
 func (c *relayConn) exchange() {
 	w, t := c.owner.begin()
-	r, occurrence := c.queue[0], reached{}
-	r.call = call{w, t, elsewhere, port.Message{Point: r.Point, Kind: r.Text}}
-	if t.asker, t.sending = r.asker, true; r.Point != "" {
+	r, occurrence := c.queue[0], hitCount{}
+	r.call = call{w, t, externalPeer, port.Message{Point: r.Point, Kind: r.Text}}
+	if t.callerStack, t.sending = r.callerStack, true; r.Point != "" {
 		r.call.issue()
-		occurrence = w.reach(t, r.Point)
+		occurrence = w.countHit(t, r.Point)
 	}
 	if lost := c.roundTrip(r, occurrence); lost != "" {
-		r.problem, c.held = lost, nil
+		r.errText, c.held = lost, nil
 		c.socket.End(true)
 		c.endSession()
 	} else if c.closed {
-		r.problem = clientGone
+		r.errText = clientGone
 	}
 	if r.Point != "" {
-		r.call.reply(journal.Answered, 0, r.problem)
+		r.call.reply(journal.Answered, 0, r.errText)
 		c.inject(r, occurrence, faults.After)
 	}
 	if r.stage == replied {
-		w.wakes = append(w.wakes, wake{c.owner.life, c.deliver, true})
+		w.wakes = append(w.wakes, wake{c.owner.inst, c.deliver, true})
 	}
 }
 
 const clientGone = "the client has closed the connection"
 
 // roundTrip returns why there is no reply, or "".
-func (c *relayConn) roundTrip(r *relayed, occurrence reached) (lost string) {
+func (c *relayConn) roundTrip(r *relayed, occurrence hitCount) (lost string) {
 	w, t := c.owner.begin()
 	if c.inject(r, occurrence, faults.Before) {
 		return lostRequest
 	}
 	r.stage = inTransit
 	if delay := c.delay(t); delay > 0 {
-		w.during(delay, c.arrive)
+		w.holdRun(delay, c.arrive)
 	} else {
 		c.arrive()
 	}
@@ -179,12 +179,12 @@ func (c *relayConn) delay(t *task) time.Duration {
 	return delay
 }
 
-// inject is World.strike with the store's own failover.
-func (c *relayConn) inject(r *relayed, occurrence reached, position faults.Position) (lost bool) {
+// inject is World.inject plus the store's own failover.
+func (c *relayConn) inject(r *relayed, occurrence hitCount, position faults.Position) (lost bool) {
 	w, t := c.owner.begin()
 	i := slices.IndexFunc(w.pending, func(f faults.Fault) bool {
 		return f.Kind == c.relay.failover && f.Point == r.Point && f.Position == position &&
-			occurrence.meets(f, t.process.name)
+			occurrence.matches(f, t.process.name)
 	})
 	if i >= 0 {
 		fault := w.pending[i]
@@ -195,7 +195,7 @@ func (c *relayConn) inject(r *relayed, occurrence reached, position faults.Posit
 			c.relay.store.Failover(fault)
 		})
 	}
-	return w.strike(t, r.Point, occurrence, position) || i >= 0
+	return w.inject(t, r.Point, occurrence, position) || i >= 0
 }
 
 func (c *relayConn) arrive() {
@@ -217,21 +217,21 @@ func (c *relayConn) Reply(reply backend.Reply) {
 		return
 	}
 	c.resume()
-	r.stage, r.problem, c.held = replied, reply.Error, reply.Data
+	r.stage, r.errText, c.held = replied, reply.Error, reply.Data
 	w.changes++
 	switch {
 	case r.Point != "":
 		r.call.reply(journal.Applied, reply.Rows, reply.Error)
-		w.noteWrite(c.owner.process.index)
-		w.note(journal.Remarked, r.call.task, &journal.Remark{Text: cmp.Or(reply.Error, reply.Text)})
+		w.digestWrite(c.owner.process.index)
+		w.recordTask(journal.Remarked, r.call.task, &journal.Remark{Text: cmp.Or(reply.Error, reply.Text)})
 	case reply.Error != "" && r.Text != "":
-		w.note(journal.Remarked, r.call.task, &journal.Remark{Text: r.Text + " → " + reply.Error})
+		w.recordTask(journal.Remarked, r.call.task, &journal.Remark{Text: r.Text + " → " + reply.Error})
 	}
 }
 
 // resume wakes the task that waits for the server.
 func (c *relayConn) resume() {
-	waits := c.owner != nil && !c.owner.life.over && (c.at(inTransit) || c.at(atServer))
+	waits := c.owner != nil && !c.owner.inst.dead && (c.at(inTransit) || c.at(atServer))
 	if w := c.relay.world; waits && w.ended == "" && c.queue[0].call.task != w.current {
 		w.makeReady(c.queue[0].call.task)
 	}
@@ -274,17 +274,17 @@ func (c *relayConn) close() {
 		c.relay.useDirectly(c.abort)
 		return
 	}
-	c.owner.life.others.Post(func() {
+	c.owner.inst.goroutines.Post(func() {
 		c.closed = true
 		c.hangUp()
 	})
 }
 
-// hangUp tells the server of a closed connection, behind the requests that were sent on it.
+// hangUp tells the server that the connection is closed, after the requests already sent.
 func (c *relayConn) hangUp() {
 	switch delay := c.owner.PartitionedFor(); {
 	case !c.closed || c.ended || c.at(inTransit):
-	case c.at(atClient) && !c.owner.life.over:
+	case c.at(atClient) && !c.owner.inst.dead:
 	case delay > 0:
 		c.relay.world.after(delay, c.hangUp)
 	default:

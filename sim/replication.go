@@ -13,35 +13,32 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-// replication is the replica set of a world whose plan has faults of one. In other worlds the
-// database is a single member, which acknowledges at once: the runs are the same, since a set
-// without faults replicates every write before anybody can look.
+// replication holds the replica set of a world whose plan has replica set faults. Other worlds use
+// a single server. Their runs are the same, since a healthy set replicates each write before it can
+// be observed.
 //
-// One fault of the set is under way at a time: one that strikes meanwhile does nothing more.
+// Only one replica set fault is active at a time; another that fires meanwhile has no effect.
 type replication struct {
-	set        *mongosim.ReplicaSet
-	leaderless bool // no member is primary, or can be reached by clients
-	unsettled  bool // a fault of the set is under way
-	// The process that has not noticed an election, by its life, and the primary that it still
-	// talks to.
-	behind  *instance
-	deposed *mongosim.Server
-	// authors are in whose name the writes were done that a majority does not have yet, from
-	// World.applied on.
+	set            *mongosim.ReplicaSet
+	leaderless     bool // clients can reach no primary
+	setFaultActive bool
+	// The incarnation that has missed an election, and the old primary that it still uses.
+	staleClient *instance
+	deposed     *mongosim.Server
+	// authors of the writes after World.applied, which are not yet majority-committed
 	authors []author
 }
 
 // members is the size of the set: with three, one can be cut off, and the others are a majority.
 const members = 3
 
-// setFaults are those of a replica set.
+// setFaults are the faults that need a replica set.
 var setFaults = []faults.Kind{faults.Failover, faults.Rollback, faults.Lag}
 
-// errSteppedDown is what the clients of a server get that is primary no more. A write may have been
-// done and may be rolled back.
+// errSteppedDown is returned by a server that is no longer primary. A write may have been applied,
+// and may be rolled back.
 var errSteppedDown = fmt.Errorf("sim: the server is not primary any more: %w", store.ErrUnknownOutcome)
 
-// startDatabase makes the model.
 func (w *World) startDatabase() error {
 	version, err := mongosim.ParseVersion(w.config.Version)
 	if err != nil {
@@ -54,57 +51,56 @@ func (w *World) startDatabase() error {
 		w.model = mongosim.New(options)
 		return nil
 	case w.config.Standalone:
-		return fmt.Errorf("%w: %s: a standalone has no other members; allowed: faults of a single server", faults.ErrInvalid, w.config.Plan.Faults[i].Kind)
+		return fmt.Errorf("%w: %s: a standalone has no other members; allowed: faults of a single server",
+			faults.ErrInvalid, w.config.Plan.Faults[i].Kind)
 	}
 	w.set = mongosim.NewReplicaSet(options, members)
 	w.model = w.set.Primary()
 	return nil
 }
 
-// serverOf is the member that a process takes for the primary.
+// serverOf returns the member that the process believes is the primary.
 func (w *World) serverOf(p *Process) *mongosim.Server {
-	if w.deposed != nil && p.instance == w.behind {
+	if w.deposed != nil && p.instance == w.staleClient {
 		return w.deposed
 	}
 	return w.model
 }
 
-// caller is on whose behalf the servers run commands: reads have the read concern "majority", as
-// those of mongostore.
+// caller returns the context of a command. Reads use read concern "majority", like mongostore.
 func (w *World) caller(kind store.Kind) mongosim.Caller {
 	return mongosim.Caller{
 		Now: w.ServerNow(), Router: w.Router(), Majority: w.set != nil && (kind == store.Find || kind == store.Aggregate),
 	}
 }
 
-// Router is by how much the clock of the router is ahead through which the running task reaches the
-// database.
+// Router returns the clock offset of the database router that the running task uses.
 func (w *World) Router() time.Duration {
 	if w.current == nil {
 		return 0
 	}
-	return w.current.process.clock.router
+	return w.current.process.clock.routerSkew
 }
 
-// Documents returns the documents of a collection as a majority of the members has them; what only
-// a member has may be rolled back. They must not be changed.
+// Documents returns the majority-committed documents of a collection, which cannot be rolled back.
+// The caller must not modify them.
 func (w *World) Documents(collection string) []bson.D {
 	documents, err := w.model.MajorityDocuments(Database, collection)
 	if err != nil {
-		// its indexes are being built, so that nothing can be in it yet
+		// Its indexes are still being built, so it is empty.
 		return w.model.Documents(Database, collection)
 	}
 	return documents
 }
 
-// replicate lets all members within reach of the primary have everything.
+// replicate brings all members that can reach the primary up to date.
 func (w *World) replicate() {
 	if w.set != nil {
 		w.set.ReplicateAll(w.ServerNow())
 	}
 }
 
-// authorOf is in whose name the i-th write after World.applied was done: of those that are new, by.
+// authorOf returns the author of the i-th write after World.applied. New writes belong to by.
 func (w *World) authorOf(i int, by author) author {
 	if i < len(w.authors) {
 		return w.authors[i]
@@ -112,92 +108,90 @@ func (w *World) authorOf(i int, by author) author {
 	return by
 }
 
-// keepAuthors forgets the authors of the first writes, and remembers who did those that are open.
-func (w *World) keepAuthors(committed, open int, by author) {
+// trackAuthors drops the authors of committed writes and adds those of new uncommitted ones.
+func (w *World) trackAuthors(committed, uncommitted int, by author) {
 	w.authors = w.authors[min(committed, len(w.authors)):]
-	for len(w.authors) < open {
+	for len(w.authors) < uncommitted {
 		w.authors = append(w.authors, by)
 	}
 }
 
-// failOver lets the primary hand over everything and step down. Another is elected later.
+// failOver replicates all writes and steps the primary down. Another is elected after span.
 func (w *World) failOver(span time.Duration) {
-	if w.unsettled {
+	if w.setFaultActive {
 		return
 	}
-	w.unsettled, w.leaderless = true, true
-	w.recordWrites(nobody)
+	w.setFaultActive, w.leaderless = true, true
+	w.recordWrites(noAuthor)
 	w.set.StepDown(w.ServerNow(), w.model.Member())
 	w.primaryLost(nil)
-	w.meanwhile(span, func() {
-		w.unsettled, w.leaderless = false, false
+	w.holdWhileAlive(span, func() {
+		w.setFaultActive, w.leaderless = false, false
 		w.elect()
 	})
 }
 
-// rollBack cuts the primary off from the other members. Another is elected later; the process does
-// not notice until, later still, the old one is connected again.
+// rollBack isolates the primary. Another is elected after span, but the process keeps using the old
+// one until it rejoins, another span later.
 func (w *World) rollBack(p *Process, span time.Duration) {
-	if w.unsettled {
+	if w.setFaultActive {
 		return
 	}
-	w.unsettled = true
+	w.setFaultActive = true
 	old := w.model
 	w.isolate(old)
-	w.meanwhile(span, func() {
-		w.deposed, w.behind = old, p.instance
+	w.holdWhileAlive(span, func() {
+		w.deposed, w.staleClient = old, p.instance
 		w.elect()
 		w.primaryLost(p)
-		w.meanwhile(span, w.reunite)
+		w.holdWhileAlive(span, w.rejoin)
 	})
 }
 
-// reunite connects the deposed primary again, and takes back what it wrote alone.
-func (w *World) reunite() {
-	old, late := w.deposed, w.behind.process
-	w.unsettled, w.deposed, w.behind = false, nil, nil
+// rejoin reconnects the deposed primary and rolls back its unreplicated writes.
+func (w *World) rejoin() {
+	old, stale := w.deposed, w.staleClient.process
+	w.setFaultActive, w.deposed, w.staleClient = false, nil, nil
 	w.set.Heal(w.ServerNow(), old.Member())
 	_, undone := w.set.Replicate(w.ServerNow(), old.Member(), -1)
 	w.record(journal.Event{Kind: journal.WritesRolledBack, Data: &journal.Member{Number: old.Member() + 1, Undone: len(undone)}})
-	w.failFeeds(func(p *Process) bool { return p == late })
+	w.failFeeds(func(p *Process) bool { return p == stale })
 	w.changed()
 }
 
-// lag cuts the primary off from the other members, and connects it again before they have elected
-// another.
+// lag isolates the primary, and reconnects it before an election.
 func (w *World) lag(span time.Duration) {
-	if w.unsettled {
+	if w.setFaultActive {
 		return
 	}
-	w.unsettled = true
+	w.setFaultActive = true
 	w.isolate(w.model)
-	w.meanwhile(span, func() {
-		w.unsettled = false
+	w.holdWhileAlive(span, func() {
+		w.setFaultActive = false
 		w.set.Heal(w.ServerNow(), w.model.Member())
-		w.recordWrites(nobody)
+		w.recordWrites(noAuthor)
 		w.changed()
 	})
 }
 
 func (w *World) isolate(server *mongosim.Server) {
-	w.recordWrites(nobody)
+	w.recordWrites(noAuthor)
 	w.set.Isolate(server.Member())
 }
 
-// elect makes the next member the primary. It has all that was acknowledged.
+// elect makes the next member the primary. It has every acknowledged write.
 func (w *World) elect() {
 	next := (w.model.Member() + 1) % members
 	if err := w.set.Elect(w.ServerNow(), next); err != nil {
-		panic(err) // the other members are a majority, and one has what the other has
+		panic(err) // the other two members are in sync and form a majority
 	}
 	w.model, w.authors = w.set.Primary(), nil
 	w.record(journal.Event{Kind: journal.PrimaryElected, Data: &journal.Member{Number: next + 1}})
-	w.recordWrites(nobody)
+	w.recordWrites(noAuthor)
 	w.changed()
 }
 
-// primaryLost breaks the connections to the old primary, but those of the process that has not
-// noticed.
+// primaryLost breaks the connections to the old primary, except those of the unaware process.
 func (w *World) primaryLost(unaware *Process) {
 	w.failFeeds(func(p *Process) bool { return p != unaware })
 	w.changed()

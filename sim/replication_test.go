@@ -14,20 +14,21 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// struck runs the world of one worker and one publisher under faults before the first time that the
-// worker records a success.
-func struck(t *testing.T, kinds ...faults.Kind) *journal.Journal {
+// runWithFaults runs a worker and a publisher, and injects the faults just before the worker first
+// records a success.
+func runWithFaults(t *testing.T, kinds ...faults.Kind) *journal.Journal {
 	t.Helper()
 	plan := faults.Plan{}
 	for _, kind := range kinds {
 		plan.Faults = append(plan.Faults, faults.Fault{
-			Kind: kind, Process: "worker", Point: string(protocol.AttemptSucceed), Position: faults.Before, Occurrence: 1, Span: 8 * time.Second,
+			Kind: kind, Process: "worker", Point: string(protocol.AttemptSucceed), Position: faults.Before,
+			Occurrence: 1, Span: 8 * time.Second,
 		})
 	}
-	return world(t, sim.Config{Plan: plan}, engine.SubscribeOptions{}, quiet)
+	return runWorld(t, sim.Config{Plan: plan}, engine.SubscribeOptions{}, noopHandler)
 }
 
-// times are when events of the kind came, in seconds.
+// times returns when events of the kind occurred.
 func times(j *journal.Journal, kind journal.Kind) (seconds []float64) {
 	for _, event := range j.Events {
 		if event.Kind == kind {
@@ -37,8 +38,8 @@ func times(j *journal.Journal, kind journal.Kind) (seconds []float64) {
 	return seconds
 }
 
-// recorded are the times at which a success came into the journal.
-func recorded(j *journal.Journal) (seconds []float64) {
+// successTimes returns when successes were written to the journal.
+func successTimes(j *journal.Journal) (seconds []float64) {
 	for _, event := range j.Events {
 		if event.Kind == journal.Wrote && event.Data.(*journal.Write).Point == string(protocol.AttemptSucceed) {
 			seconds = append(seconds, event.Time.Seconds())
@@ -47,8 +48,8 @@ func recorded(j *journal.Journal) (seconds []float64) {
 	return seconds
 }
 
-func TestWithoutAPrimaryNothingIsReachedUntilOneIsElected(t *testing.T) {
-	j := struck(t, faults.Failover)
+func TestCommandsFailUntilPrimaryIsElected(t *testing.T) {
+	j := runWithFaults(t, faults.Failover)
 	elected := times(j, journal.PrimaryElected)
 	if len(elected) != 1 {
 		t.Fatalf("elections at %v, want one", elected)
@@ -62,7 +63,7 @@ func TestWithoutAPrimaryNothingIsReachedUntilOneIsElected(t *testing.T) {
 			t.Errorf("step %d, %v: %s is answered without a primary", event.Step, event.Time, reply.Point)
 		}
 	}
-	if got := recorded(j); len(got) != 1 || got[0] < elected[0] {
+	if got := successTimes(j); len(got) != 1 || got[0] < elected[0] {
 		t.Errorf("the success is recorded at %v, want once, after the election at %v", got, elected)
 	}
 	if got := attempts(j); !slices.Equal(got, []string{"success"}) {
@@ -70,8 +71,8 @@ func TestWithoutAPrimaryNothingIsReachedUntilOneIsElected(t *testing.T) {
 	}
 }
 
-func TestWhatIsRolledBackIsNeverInTheJournal(t *testing.T) {
-	j := struck(t, faults.Rollback)
+func TestRolledBackWritesAreNotInJournal(t *testing.T) {
+	j := runWithFaults(t, faults.Rollback)
 	undone := times(j, journal.WritesRolledBack)
 	if len(undone) != 1 || len(times(j, journal.PrimaryElected)) != 1 {
 		t.Fatalf("rolled back at %v and elected at %v, want once each", undone, times(j, journal.PrimaryElected))
@@ -84,16 +85,16 @@ func TestWhatIsRolledBackIsNeverInTheJournal(t *testing.T) {
 			t.Errorf("member %d takes %d writes back, want member 1 and the success at least", member.Number, member.Undone)
 		}
 	}
-	if got := recorded(j); len(got) != 1 || got[0] < undone[0] {
+	if got := successTimes(j); len(got) != 1 || got[0] < undone[0] {
 		t.Errorf("the success is recorded at %v, want once, after the rollback at %v", got, undone)
 	}
 }
 
 func TestAWriteIsInTheJournalWhenAMajorityHasIt(t *testing.T) {
-	j := struck(t, faults.Lag)
-	strike := times(j, journal.FaultStruck)
-	if got := recorded(j); len(strike) != 1 || len(got) != 1 || got[0] != strike[0]+8 {
-		t.Errorf("the success is recorded at %v, want 8 s after the fault at %v", got, strike)
+	j := runWithFaults(t, faults.Lag)
+	injected := times(j, journal.FaultStruck)
+	if got := successTimes(j); len(injected) != 1 || len(got) != 1 || got[0] != injected[0]+8 {
+		t.Errorf("the success is recorded at %v, want 8 s after the fault at %v", got, injected)
 	}
 	for _, kind := range []journal.Kind{journal.PrimaryElected, journal.ErrorReported} {
 		if n := count(j, kind); n > 0 {
@@ -102,26 +103,27 @@ func TestAWriteIsInTheJournalWhenAMajorityHasIt(t *testing.T) {
 	}
 }
 
-func TestOneFaultOfTheSetIsUnderWayAtATime(t *testing.T) {
-	alone, both := struck(t, faults.Failover), struck(t, faults.Failover, faults.Rollback, faults.Lag)
+func TestReplicaSetFaultsDoNotOverlap(t *testing.T) {
+	alone, both := runWithFaults(t, faults.Failover), runWithFaults(t, faults.Failover, faults.Rollback, faults.Lag)
 	if n := count(both, journal.FaultStruck); n != 3 {
-		t.Errorf("%d faults struck, want 3", n)
+		t.Errorf("%d faults fired, want 3", n)
 	}
-	if count(both, journal.PrimaryElected) != 1 || count(both, journal.WritesRolledBack) != 0 || len(recorded(both)) != len(recorded(alone)) {
-		t.Error("a fault that struck while another was under way did something")
+	if count(both, journal.PrimaryElected) != 1 || count(both, journal.WritesRolledBack) != 0 ||
+		len(successTimes(both)) != len(successTimes(alone)) {
+		t.Error("a fault that fired during another had an effect")
 	}
 }
 
 func TestChangeStreamsOfTheOldPrimaryFailAndAreOpenedAgain(t *testing.T) {
 	for _, kind := range []faults.Kind{faults.Failover, faults.Rollback} {
-		j := struck(t, kind)
+		j := runWithFaults(t, kind)
 		if failed, opened := count(j, journal.StreamFailed), count(j, journal.StreamOpened); failed == 0 || opened != 2*failed {
 			t.Errorf("%s: %d streams failed and %d were opened, want some, and one more for each", kind, failed, opened)
 		}
 	}
 }
 
-func TestAStandaloneHasNoFaultsOfASet(t *testing.T) {
+func TestStandaloneRejectsReplicaSetFaults(t *testing.T) {
 	plan := faults.Plan{Faults: []faults.Fault{{
 		Kind: faults.Failover, Process: "worker", Point: "event.read", Position: faults.Before, Occurrence: 1, Span: time.Second,
 	}}}
@@ -131,13 +133,13 @@ func TestAStandaloneHasNoFaultsOfASet(t *testing.T) {
 	}
 }
 
-// TestTheDeposedPrimaryDeliversNothing is a handler's side of a rollback: while its process talks
-// to the primary that was, its claim is not acknowledged.
+// While a process uses the deposed primary, its claim is not acknowledged, so no handler starts.
 func TestTheDeposedPrimaryDeliversNothing(t *testing.T) {
 	plan := faults.Plan{Faults: []faults.Fault{{
-		Kind: faults.Rollback, Process: "worker", Point: string(protocol.AttemptClaim), Position: faults.Before, Occurrence: 1, Span: 8 * time.Second,
+		Kind: faults.Rollback, Process: "worker", Point: string(protocol.AttemptClaim), Position: faults.Before,
+		Occurrence: 1, Span: 8 * time.Second,
 	}}}
-	j := world(t, sim.Config{Plan: plan}, engine.SubscribeOptions{Unordered: true}, quiet)
+	j := runWorld(t, sim.Config{Plan: plan}, engine.SubscribeOptions{Unordered: true}, noopHandler)
 	started, undone := times(j, journal.HandlerStarted), times(j, journal.WritesRolledBack)
 	if len(started) != 1 || len(undone) != 1 || started[0] < undone[0] {
 		t.Errorf("handlers start at %v, want one, after the rollback at %v", started, undone)

@@ -11,7 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-// stream is an open change stream of one process on the shortest way to the model.
+// stream is an open change stream of a simulatedStore.
 type stream struct {
 	feed
 	connection *connection
@@ -76,23 +76,23 @@ func (s *stream) Close(context.Context) error {
 	return nil
 }
 
-// StreamOpened puts into the journal that the running task has opened a change stream.
+// StreamOpened records that the running task has opened a change stream.
 func (c *connection) StreamOpened(point string) {
-	c.tell(journal.StreamOpened, point, "")
+	c.recordStreamEvent(journal.StreamOpened, point, "")
 }
 
-// StreamFailed puts into the journal that the running task's change stream has failed.
+// StreamFailed records that the running task's change stream has failed.
 func (c *connection) StreamFailed(point string, failure error) {
-	c.tell(journal.StreamFailed, point, failure.Error())
+	c.recordStreamEvent(journal.StreamFailed, point, failure.Error())
 }
 
-func (c *connection) tell(kind journal.Kind, point, problem string) {
+func (c *connection) recordStreamEvent(kind journal.Kind, point, errText string) {
 	w, t := c.begin()
-	w.note(kind, t, w.journal.Reply(journal.Reply{Point: point, Error: problem}))
+	w.recordTask(kind, t, w.journal.Reply(journal.Reply{Point: point, Error: errText}))
 }
 
-// Notified puts into the journal that the running task has seen a change.
+// Notified records that the running task has seen a change.
 func (c *connection) Notified(change store.Change) {
 	w, t := c.begin()
-	w.note(journal.Notified, t, &journal.Notification{Key: notification{change: change}.key()})
+	w.recordTask(journal.Notified, t, &journal.Notification{Key: notification{change: change}.key()})
 }

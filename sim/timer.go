@@ -61,10 +61,10 @@ func (w *World) cancelTimer(t *timer) {
 
 // advance moves the clock to the next timer and fires all that are due then.
 func (w *World) advance() {
-	at := w.reachable(w.timers[0].at)
+	at := w.advanceBubble(w.timers[0].at)
 	span := at - w.now
 	if span > 0 {
-		w.now, w.instant = at, w.step
+		w.now, w.lastAdvanceStep = at, w.step
 	}
 	w.recordAdvance(span)
 	for len(w.timers) > 0 && w.timers[0].at <= at {

@@ -13,9 +13,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// The monitor makes a pass every minute: what expires 30 s after the start goes at 1 min.
+// The monitor runs every minute, so a document that expires at 30 s is deleted at 1 min.
 func TestFaultsOfTheTTLMonitor(t *testing.T) {
-	strike := func(kind faults.Kind, span time.Duration) []faults.Fault {
+	planOf := func(kind faults.Kind, span time.Duration) []faults.Fault {
 		return []faults.Fault{{Kind: kind, Process: "worker", Point: "ttl.wait", Position: faults.After, Occurrence: 1, Span: span}}
 	}
 	for name, row := range map[string]struct {
@@ -23,9 +23,9 @@ func TestFaultsOfTheTTLMonitor(t *testing.T) {
 		gone   time.Duration
 	}{
 		"none":     {nil, time.Minute},
-		"ttl-pass": {strike(faults.Expire, 0), 40 * time.Second},
-		// it is over at 3 min 10 s
-		"ttl-pause": {strike(faults.KeepOn, 150*time.Second), 4 * time.Minute},
+		"ttl-pass": {planOf(faults.Expire, 0), 40 * time.Second},
+		// the pause ends at 3 min 10 s
+		"ttl-pause": {planOf(faults.KeepOn, 150*time.Second), 4 * time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, err := sim.New(sim.Config{Limit: 5 * time.Minute, Plan: faults.Plan{Faults: row.faults}})
@@ -46,11 +46,15 @@ func TestFaultsOfTheTTLMonitor(t *testing.T) {
 	}
 }
 
-// expiring stores a document that expires after 30 s, looks at it after 40 s, and stays.
+// expiring stores a document that expires after 30 s, reads it after 40 s, and keeps running.
 func expiring(ctx context.Context, p *sim.Process) error {
 	at := bson.NewDateTimeFromTime(p.World().ServerNow().Add(30 * time.Second))
 	for _, command := range []store.Command{
-		{Kind: store.CreateIndexes, Indexes: []store.Index{{Name: "ttl", Keys: bson.D{{Key: "at", Value: int32(1)}}, ExpireAfterSeconds: new(int32)}}},
+		{
+			Kind: store.CreateIndexes, Indexes: []store.Index{{
+				Name: "ttl", Keys: bson.D{{Key: "at", Value: int32(1)}}, ExpireAfterSeconds: new(int32),
+			}},
+		},
 		{Kind: store.Insert, Documents: []bson.D{{{Key: "_id", Value: int32(1)}, {Key: "at", Value: at}}}},
 		{Point: "ttl.wait", Kind: store.Find},
 	} {

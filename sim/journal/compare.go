@@ -2,7 +2,7 @@ package journal
 
 import "fmt"
 
-// Difference is the first place where two runs part ways. It is an error.
+// Difference is an error that describes the first event at which two runs diverge.
 type Difference struct {
 	Index int // of the event, from 0
 	Step  int // of the event that was expected, or of the one that came instead
@@ -14,8 +14,8 @@ func (d *Difference) Error() string {
 	return fmt.Sprintf("the runs differ at step %d (event %d):\n  expected %s\n  got      %s", d.Step, d.Index+1, d.Want, d.Got)
 }
 
-// nothing stands for the event that one run has and the other has not.
-const nothing = "(the end of the run)"
+// endOfRun replaces the missing event when one run is shorter.
+const endOfRun = "(the end of the run)"
 
 // Compare returns a *Difference naming the first step at which the run differs from the recorded
 // lines, or nil.
@@ -24,14 +24,14 @@ func (j *Journal) Compare(lines []string) error {
 	for i := range j.Events {
 		line = j.AppendLine(line[:0], &j.Events[i])
 		if i >= len(lines) {
-			return &Difference{i, j.Events[i].Step, nothing, string(line)}
+			return &Difference{i, j.Events[i].Step, endOfRun, string(line)}
 		}
 		if string(line) != lines[i] {
 			return &Difference{i, j.Events[i].Step, lines[i], string(line)}
 		}
 	}
 	if len(lines) > len(j.Events) {
-		return &Difference{len(j.Events), j.Steps(), lines[len(j.Events)], nothing}
+		return &Difference{len(j.Events), j.Steps(), lines[len(j.Events)], endOfRun}
 	}
 	return nil
 }

@@ -9,13 +9,13 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
 )
 
-// Data is what an event tells besides its time and place. Each [Kind] has one type of it, or none.
-// It is immutable, and so are the documents in it.
+// Data is the payload of an event. Each [Kind] has one payload type, or none. It is immutable, and
+// so are the documents in it.
 type Data interface {
 	appendFields(line []byte) []byte // as in AppendLine
 }
 
-// Advance is how far the clock moved, and how many tasks were ready all the same.
+// Advance is how far the clock moved, and how many tasks were ready when it did.
 type Advance struct {
 	Span  time.Duration
 	Ready int
@@ -27,8 +27,8 @@ type Task struct{ Name string }
 // Problem is an error, or empty if there was none.
 type Problem struct{ Error string }
 
-// Start is the wall clock at the start of the run, in milliseconds since 1970. Slack is for runs of
-// real processes: by how much the journal's times may miss the moment at which something happened.
+// Start is the wall clock at the start of the run, in Unix milliseconds. Slack is the uncertainty
+// of the journal's times in a run of real processes.
 type Start struct {
 	Clock int64
 	Slack time.Duration
@@ -43,14 +43,14 @@ type Life struct{ Number int }
 // Pause is for how long a process is frozen.
 type Pause struct{ Span time.Duration }
 
-// Command is an operation that a task asks of a database.
+// Command is a database operation that a task issues.
 type Command struct {
-	Point      string // the step that it performs
+	Point      string // its injection point
 	Name       string
 	Collection string
 }
 
-// Reply is what came of a command, at the server or at the caller.
+// Reply is the outcome of a command, at the server or at the caller.
 type Reply struct {
 	Point     string
 	Documents int64 // read or matched; the caller's reply has none
@@ -66,30 +66,30 @@ type Script struct {
 
 // Write is a document that has changed.
 type Write struct {
-	Point      string // the step that wrote, if it was one
+	Point      string // injection point of the command, if any
 	Collection string
 	Key        string
 	Document   bson.D // as it is now; nil if it is gone
 }
 
-// Notification is a change that a change stream tells of.
+// Notification is a change that a change stream delivered.
 type Notification struct{ Key string } // of the document
 
-// Obstacle is the fault that a notification has met.
+// Obstacle is a fault injected into a notification.
 type Obstacle struct {
 	Key   string // of the document
 	Fault faults.Fault
 }
 
-// Engine is what an engine was opened with.
+// Engine holds the options that an engine was opened with.
 type Engine struct {
 	Group, Prefix             string
 	LockTimeout, PollInterval time.Duration
-	HistoryRetention          time.Duration // zero if history is kept for ever, as the next
+	HistoryRetention          time.Duration // zero means forever, here and below
 	EventRetention            time.Duration
 }
 
-// OpenedEngine is what the journal has of an engine that was opened.
+// OpenedEngine converts an observed engine to its journal form.
 func OpenedEngine(opened observe.Engine) *Engine {
 	return &Engine{
 		Group: opened.Group, Prefix: opened.CollectionPrefix, LockTimeout: opened.LockTimeout, PollInterval: opened.PollInterval,
@@ -97,24 +97,24 @@ func OpenedEngine(opened observe.Engine) *Engine {
 	}
 }
 
-// Subscription is that of a process. Concurrency is how many handlers it may run at once; the rest
-// is what the process was told of the group's policy.
+// Subscription is a process's subscription to a topic. Concurrency is how many handlers it may run
+// at once; the rest is the group's policy as the process saw it.
 type Subscription struct {
 	Group, Topic string
 	Concurrency  int
 	MaxRetries   int64
 	RetryDelay   time.Duration
-	Latest       bool // a new group was to get only what is published from then on
+	Latest       bool // a new group gets only events published later
 }
 
-// Publication is what a publisher was told.
+// Publication is the result of a publish, as the caller saw it.
 type Publication struct {
 	Topic, Event  string // the event is empty if it has no ID
 	InTransaction bool   // of the caller
 	Error         string
 }
 
-// Attempt is one run of a handler, or of what a guard protects in it.
+// Attempt is one call of a handler, or one guarded execution inside it.
 type Attempt struct {
 	Event, Topic, Group, Delivery string
 	Number                        int64
@@ -122,7 +122,7 @@ type Attempt struct {
 	Error                         string
 }
 
-// Claim is what a guard holds. Its fields are empty if the store has none of the kind.
+// Claim is a guard's hold on a key. Fields that its store does not support are empty.
 type Claim struct {
 	Key, Token string
 	Fence      int64
@@ -134,25 +134,25 @@ type Effect struct {
 	Key      string // for idempotency
 	Delivery string
 	Number   int64 // of the attempt
-	Row      bool  // in PostgreSQL: writing it was an operation too
+	Row      bool  // a database write, so it counts as an operation too
 }
 
-// Guard is what a process guards its handlers with.
+// Guard describes a process's idempotency guard.
 type Guard struct {
 	Store string
 	Lease time.Duration
 }
 
-// Fault is a fault of the plan that has found its place.
+// Fault is a planned fault that was injected.
 type Fault struct{ faults.Fault }
 
-// Member is one of the replica set, from 1, and how many of its writes were rolled back.
+// Member is a replica set member, numbered from 1, and how many of its writes were rolled back.
 type Member struct{ Number, Undone int }
 
-// Remark is what ordinary code says that it does.
+// Remark is a note that user code adds to the journal.
 type Remark struct{ Text string }
 
-// Question is what an engine asks of its Store.
+// Question is an engine's request to its Store.
 type Question struct {
 	Point    string
 	Key      string // of the document that it is about, if it names one
@@ -161,7 +161,7 @@ type Question struct {
 	Token    string // of the lock
 }
 
-// Answer is what an engine was told.
+// Answer is the Store's response, as the engine saw it.
 type Answer struct {
 	Point     string
 	Result    Result
@@ -169,12 +169,12 @@ type Answer struct {
 	Document  bson.D // that was found
 }
 
-// Result says what a Store's error means. It is empty if there was none.
+// Result classifies a Store's error. It is empty on success.
 type Result string
 
 // The results.
 const (
 	Unknown   Result = "unknown"   // it may have been applied, now or later, or never
-	Duplicate Result = "duplicate" // what was to be inserted exists
+	Duplicate Result = "duplicate" // duplicate key
 	Refused   Result = "refused"   // it was not applied
 )

@@ -71,11 +71,10 @@ func appendQuoted(line []byte, text string) []byte {
 	return append(line, '"')
 }
 
-// isPlain tells whether a byte stands for itself in a JSON string.
+// isPlain reports whether a byte needs no escaping in a JSON string.
 func isPlain(b byte) bool { return b >= 0x20 && b < 0x7f && b != '"' && b != '\\' }
 
-// appendValue writes a BSON value in the manner of MongoDB's canonical Extended JSON, so that types
-// are told apart.
+// appendValue writes a BSON value in a format like canonical Extended JSON, which preserves types.
 func appendValue(line []byte, value any) []byte {
 	switch v := value.(type) {
 	case nil:

@@ -49,7 +49,7 @@ func (w *Write) appendFields(line []byte) []byte {
 	line = appendString(line, "point", w.Point)
 	line = appendString(line, "collection", w.Collection)
 	line = appendString(line, "key", w.Key)
-	return appendFound(line, w.Document)
+	return appendDocumentField(line, w.Document)
 }
 
 func (n *Notification) appendFields(line []byte) []byte { return appendString(line, "key", n.Key) }
@@ -128,7 +128,7 @@ func (a *Answer) appendFields(line []byte) []byte {
 	line = appendString(line, "point", a.Point)
 	line = appendString(line, "result", string(a.Result))
 	line = appendNumber(line, "documents", a.Documents)
-	return appendFound(line, a.Document)
+	return appendDocumentField(line, a.Document)
 }
 
 func appendFault(line []byte, f *faults.Fault) []byte {
@@ -142,7 +142,7 @@ func appendFault(line []byte, f *faults.Fault) []byte {
 	return append(appendSpan(line, "span", f.Span), '}')
 }
 
-func appendFound(line []byte, document bson.D) []byte {
+func appendDocumentField(line []byte, document bson.D) []byte {
 	if document == nil {
 		return line
 	}

@@ -15,8 +15,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestAJournalOnRecycledMemoryShowsNothingOfTheOneBefore(t *testing.T) {
-	for range 3 { // the pool may let go of memory at any time
+func TestRecycledMemoryIsCleared(t *testing.T) {
+	for range 3 { // a sync.Pool may drop items at any time
 		old := &Journal{}
 		for range 700 {
 			old.Append(Event{Kind: Wrote, Data: old.Write(Write{Key: "old", Document: bson.D{{Key: "a", Value: 1}}})})
@@ -57,29 +57,42 @@ func TestTheEncodingIsStable(t *testing.T) {
 	}{
 		{Event{}, `{"step":0,"time":0,"kind":"unknown"}`},
 		{
-			Event{Step: 3, Time: time.Second, Kind: Issued, Process: 1, Task: 4, Data: &Command{Point: "attempt.claim", Name: "findAndModify", Collection: "p.history"}},
-			`{"step":3,"time":1000000000,"kind":"issued","process":"worker-1","task":4,"point":"attempt.claim","command":"findAndModify","collection":"p.history"}`,
+			Event{
+				Step: 3, Time: time.Second, Kind: Issued, Process: 1, Task: 4,
+				Data: &Command{Point: "attempt.claim", Name: "findAndModify", Collection: "p.history"},
+			},
+			`{"step":3,"time":1000000000,"kind":"issued","process":"worker-1","task":4,` +
+				`"point":"attempt.claim","command":"findAndModify","collection":"p.history"}`,
 		},
 		{
 			Event{Kind: Wrote, Data: &Write{Key: "a\"b\\\n\x7f", Document: bson.D{
 				{Key: "text", Value: "ü"}, {Key: "int", Value: int32(1)}, {Key: "long", Value: int64(1)}, {Key: "double", Value: 1.5},
 				{Key: "date", Value: bson.DateTime(1)}, {Key: "stamp", Value: bson.Timestamp{T: 1, I: 2}}, {Key: "none", Value: nil},
-				{Key: "yes", Value: true}, {Key: "list", Value: bson.A{int32(1), bson.D{}}}, {Key: "bytes", Value: bson.Binary{Subtype: 4, Data: []byte{1, 255}}},
+				{Key: "yes", Value: true}, {Key: "list", Value: bson.A{int32(1), bson.D{}}},
+				{Key: "bytes", Value: bson.Binary{Subtype: 4, Data: []byte{1, 255}}},
 			}}},
 			`{"step":0,"time":0,"kind":"wrote","key":"a\"b\\\u000a\u007f","document":{"text":"ü","int":1,"long":{"$numberLong":"1"},` +
-				`"double":{"$numberDouble":"1.5"},"date":{"$date":"1970-01-01T00:00:00.001Z"},"stamp":{"$timestamp":{"t":1,"i":2}},"none":null,` +
+				`"double":{"$numberDouble":"1.5"},"date":{"$date":"1970-01-01T00:00:00.001Z"},` +
+				`"stamp":{"$timestamp":{"t":1,"i":2}},"none":null,` +
 				`"yes":true,"list":[1,{}],"bytes":{"$binary":{"hex":"01ff","subType":"04"}}}}`,
 		},
 		{
 			Event{Kind: FaultStruck, Process: 1, Data: &Fault{faults.Fault{
-				Kind: faults.Crash, Process: faults.AnyProcess, Point: "attempt.claim", Position: faults.After, Occurrence: 2, Span: time.Second,
+				Kind: faults.Crash, Process: faults.AnyProcess, Point: "attempt.claim", Position: faults.After,
+				Occurrence: 2, Span: time.Second,
 			}}},
 			`{"step":0,"time":0,"kind":"fault-struck","process":"worker-1",` +
 				`"fault":{"kind":"crash","process":"any","point":"attempt.claim","position":"after","occurrence":2,"span":1000000000}}`,
 		},
 		{
-			Event{Kind: ScriptRan, Data: &Script{Point: "redis.claim", Name: "claim", Key: "k", Arguments: []string{"a", "b"}, Reply: []string{"claimed"}}},
-			`{"step":0,"time":0,"kind":"script-ran","point":"redis.claim","script":"claim","key":"k","arguments":["a","b"],"reply":["claimed"]}`,
+			Event{
+				Kind: ScriptRan, Data: &Script{
+					Point: "redis.claim", Name: "claim", Key: "k", Arguments: []string{"a", "b"},
+					Reply: []string{"claimed"},
+				},
+			},
+			`{"step":0,"time":0,"kind":"script-ran","point":"redis.claim","script":"claim","key":"k",` +
+				`"arguments":["a","b"],"reply":["claimed"]}`,
 		},
 	} {
 		if got := j.Line(&c.event); got != c.want {

@@ -5,9 +5,8 @@ import (
 	"sync"
 )
 
-// memory is what journals are written into: events, and the data of the most frequent ones. Fresh
-// memory is a fifth of what thousands of short runs cost, so it goes from journals that nobody
-// needs any more to those that are written next.
+// memory is an arena for a journal's events and its most frequent payloads. Allocation is a fifth
+// of the cost of short runs, so arenas are reused; see Recycle.
 type memory struct {
 	events   []Event
 	advances slab[Advance]
@@ -16,7 +15,7 @@ type memory struct {
 	writes   slab[Write]
 }
 
-// slab gives out places one after the other. They never move.
+// slab allocates values in chunks. Their addresses are stable.
 type slab[T any] struct {
 	chunks []*[chunkSize]T
 	used   int
@@ -24,14 +23,14 @@ type slab[T any] struct {
 
 const chunkSize = 256
 
-func (s *slab[T]) keep(value T) *T {
+func (s *slab[T]) alloc(value T) *T {
 	if s.used == len(s.chunks)*chunkSize {
 		s.chunks = append(s.chunks, new([chunkSize]T))
 	}
-	place := &s.chunks[s.used/chunkSize][s.used%chunkSize]
+	slot := &s.chunks[s.used/chunkSize][s.used%chunkSize]
 	s.used++
-	*place = value
-	return place
+	*slot = value
+	return slot
 }
 
 func (s *slab[T]) clear() {
@@ -41,32 +40,31 @@ func (s *slab[T]) clear() {
 	}
 }
 
-var spare sync.Pool
+var memoryPool sync.Pool
 
 func (j *Journal) memory() *memory {
-	if j.kept == nil {
-		if j.kept, _ = spare.Get().(*memory); j.kept == nil {
-			j.kept = &memory{}
+	if j.arena == nil {
+		if j.arena, _ = memoryPool.Get().(*memory); j.arena == nil {
+			j.arena = &memory{}
 		}
 	}
-	return j.kept
+	return j.arena
 }
 
-// Advance, Command, Reply and Write keep the data of an event in the journal's own memory, which is
-// cheaper than to allocate it.
-func (j *Journal) Advance(a Advance) *Advance { return j.memory().advances.keep(a) }
+// Advance copies a payload into the journal's arena, which is cheaper than allocating it.
+func (j *Journal) Advance(a Advance) *Advance { return j.memory().advances.alloc(a) }
 
-// Command is explained at Advance.
-func (j *Journal) Command(c Command) *Command { return j.memory().commands.keep(c) }
+// Command copies a payload into the journal's arena.
+func (j *Journal) Command(c Command) *Command { return j.memory().commands.alloc(c) }
 
-// Reply is explained at Advance.
-func (j *Journal) Reply(r Reply) *Reply { return j.memory().replies.keep(r) }
+// Reply copies a payload into the journal's arena.
+func (j *Journal) Reply(r Reply) *Reply { return j.memory().replies.alloc(r) }
 
-// Write is explained at Advance.
-func (j *Journal) Write(w Write) *Write { return j.memory().writes.keep(w) }
+// Write copies a payload into the journal's arena.
+func (j *Journal) Write(w Write) *Write { return j.memory().writes.alloc(w) }
 
-// grow doubles the list of events: append alone would grow it by a quarter, and copying events
-// would be most of what a run costs.
+// grow doubles the capacity for events. append would add only a quarter, and copying would dominate
+// the cost of a run.
 func (j *Journal) grow() {
 	if m := j.memory(); j.Events == nil && m.events != nil {
 		j.Events, m.events = m.events, nil
@@ -75,23 +73,23 @@ func (j *Journal) grow() {
 	j.Events = slices.Grow(j.Events, max(512, len(j.Events)))
 }
 
-// Recycle gives the memory of the journal to one that will be written later. Whoever calls it, and
-// everybody who has its events or their data, must be done with them. The journal is empty then.
+// Recycle empties the journal and releases its memory for reuse. Its events and their data must not
+// be used afterwards.
 func (j *Journal) Recycle() {
 	events, m := j.Events, j.memory()
-	j.Events, j.kept = nil, nil
-	if cap(events) > mostRecycled {
+	j.Events, j.arena = nil, nil
+	if cap(events) > maxRecycledEvents {
 		return
 	}
-	clear(events) // so that documents are not kept
+	clear(events) // release the documents
 	m.events = events[:0]
 	m.advances.clear()
 	m.commands.clear()
 	m.replies.clear()
 	m.writes.clear()
-	spare.Put(m)
+	memoryPool.Put(m)
 }
 
-// mostRecycled is how many events of memory are kept, some 20 MB with their data: the longest of
-// thousands of runs would otherwise hold hundreds for good.
-const mostRecycled = 1 << 17
+// maxRecycledEvents caps a reused arena at about 20 MB. Otherwise the longest of thousands of runs
+// would pin hundreds of megabytes.
+const maxRecycledEvents = 1 << 17

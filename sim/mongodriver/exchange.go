@@ -114,7 +114,7 @@ func (c *client) exchange(ctx context.Context, request []byte) (reply []byte, er
 	})
 	switch {
 	case late == nil:
-	case c.byItself && errors.Is(late, bubble.ErrLeft):
+	case c.byItself && errors.Is(late, bubble.ErrRunOver):
 		// The driver's own goroutines would go on for ever; and in version 1, so does a transaction
 		// whose context is done, without a pause.
 		runtime.Goexit()

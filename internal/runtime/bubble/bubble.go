@@ -1,10 +1,10 @@
-// Package bubble is where ordinary Go code lives beside a simulated world: a bubble of
-// testing/synctest, in which time passes only when all goroutines wait.
+// Package bubble runs user code next to a simulated world, in a testing/synctest bubble where time
+// advances only when all goroutines are blocked.
 //
-// Two kinds of code share it. The world has one scheduler, and decides everything. Ordinary code
-// has goroutines, timers and channels as it likes; when it wants something of the world it asks,
-// and waits for the answer. The two never run at the same time: the scheduler lets ordinary
-// goroutines go on one after the other, and waits until all of them rest.
+// The world has one scheduler, which makes every decision. User code has its own goroutines, timers
+// and channels; to interact with the world it submits a request and blocks. The two never run at
+// the same time: the scheduler resumes user goroutines one by one, and waits until all are blocked
+// again.
 package bubble
 
 import (
@@ -21,9 +21,8 @@ import (
 	"time"
 )
 
-// Run runs a function in a bubble of its own, and returns when it has returned; panics and
-// runtime.Goexit come through. Goroutines that it leaves behind, and that wait for something that
-// never comes, stay where they are: Go cannot end them.
+// Run runs a function in a new bubble and waits for it. Panics and runtime.Goexit propagate.
+// Goroutines that are blocked forever leak, because Go cannot kill them.
 func Run(run func()) {
 	returned, panicked := false, any(nil)
 	inside := func() {
@@ -36,10 +35,11 @@ func Run(run func()) {
 		returned = true
 	}
 	ended := make(chan struct{})
-	go func() { // which synctest.Test ends if the race detector has found something
+	go func() { // synctest.Test exits this goroutine if the race detector fired
 		defer close(ended)
 		defer func() {
-			if value := recover(); value != nil && !returned { // otherwise it is about what is left behind
+			// After a normal return, the panic only reports leaked goroutines.
+			if value := recover(); value != nil && !returned {
 				panicked = value
 			}
 		}()
@@ -61,55 +61,53 @@ func Run(run func()) {
 	}
 }
 
-// Bubble is what the scheduler of one world sees of the ordinary code. It is made, and used, inside
-// the bubble.
+// Bubble is one scheduler's view of user code. It must be created and used inside the bubble.
 type Bubble struct {
-	began  time.Time
-	asked  chan struct{} // has a token while there are requests
-	mutex  sync.Mutex
-	turn   bool // a task of the world has it
-	wanted []*request
-	lives  []*Life
-	again  chan *Life // those that ask again when the run is over
+	start        time.Time
+	submitted    chan struct{} // holds a token while requests are pending
+	mutex        sync.Mutex
+	taskRunning  bool // a task of the world is running
+	requests     []*request
+	incarnations []*Incarnation
+	retries      chan *Incarnation // incarnations that make requests after the run
 }
 
-// request is something that a goroutine wants of the world.
+// request is work that a user goroutine submits to the scheduler.
 type request struct {
-	life    *Life
-	who     string
-	order   func() string
-	take    func()
-	arrives time.Duration
+	inst      *Incarnation
+	caller    string
+	order     func() string
+	handle    func()
+	arrivesAt time.Duration
 }
 
 // New returns a bubble whose clock begins now.
 func New() *Bubble {
-	return &Bubble{began: time.Now(), asked: make(chan struct{}, 1), again: make(chan *Life)}
+	return &Bubble{start: time.Now(), submitted: make(chan struct{}, 1), retries: make(chan *Incarnation)}
 }
 
-// Now is the time since the beginning.
-func (b *Bubble) Now() time.Duration { return time.Since(b.began) }
+// Now returns the time since New.
+func (b *Bubble) Now() time.Duration { return time.Since(b.start) }
 
-// LetGoOn lets one of the life's goroutines go on, and waits until all of them wait for something.
-// The clock moves on by the time, which is more than nothing: timers that two processes set one
-// after the other then fire one after the other, and not at once, where nobody knows who is first.
-func (b *Bubble) LetGoOn(life *Life, answer func(), took time.Duration) {
-	b.mutex.Lock() // shows every goroutine what the scheduler has done: see Meet
-	life.wentOn = b.Now()
+// Resume wakes one of the incarnation's goroutines and waits until all goroutines are blocked. The
+// clock advances by latency, which must be positive: timers that two processes set in sequence then
+// fire in sequence, instead of racing at the same instant.
+func (b *Bubble) Resume(inst *Incarnation, wake func(), latency time.Duration) {
+	b.mutex.Lock() // publishes the scheduler's writes to all goroutines; see Sync
+	inst.resumedAt = b.Now()
 	b.mutex.Unlock()
-	answer() // it may ask for the next thing before this returns
-	time.Sleep(took)
+	wake() // the goroutine may submit its next request before this returns
+	time.Sleep(latency)
 	synctest.Wait()
 }
 
-// grid is how long requests are under way that come after a pause: they arrive a multiple of it
-// after their goroutines went on the last time. Libraries, MongoDB's driver among them, wait for
-// random times before they try again; of those that are shorter, nothing can be seen.
-const grid = 10 * time.Millisecond
+// arrivalQuantum hides short random sleeps, such as the retry jitter of the MongoDB driver. A
+// request arrives at a multiple of it after its process was last resumed.
+const arrivalQuantum = 10 * time.Millisecond
 
-// Pass lets time pass until then, until a request arrives, or until ordinary code has ended one of
-// the contexts. Now tells when that was.
-func (b *Bubble) Pass(until time.Duration, contexts ...context.Context) {
+// Advance moves the clock until the given time, until a request arrives, or until user code cancels
+// one of the contexts. Now returns the time reached.
+func (b *Bubble) Advance(until time.Duration, contexts ...context.Context) {
 	ended := make(chan struct{}, 1)
 	for _, ctx := range contexts {
 		defer context.AfterFunc(ctx, func() {
@@ -128,7 +126,7 @@ func (b *Bubble) Pass(until time.Duration, contexts ...context.Context) {
 		timer := time.NewTimer(wait)
 		select {
 		case <-timer.C:
-		case <-b.asked: // look again when it arrives
+		case <-b.submitted: // recompute the next arrival
 		case <-ended:
 			over = true
 		}
@@ -141,61 +139,61 @@ func (b *Bubble) Pass(until time.Duration, contexts ...context.Context) {
 func (b *Bubble) nextArrival(latest time.Duration) time.Duration {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	for _, r := range b.wanted {
-		latest = min(latest, r.arrives)
+	for _, r := range b.requests {
+		latest = min(latest, r.arrivesAt)
 	}
 	return latest
 }
 
-// arrival is when a request arrives that a goroutine of the life makes now.
-func (l *Life) arrival(who string, now time.Duration) time.Duration {
-	paused := now - l.wentOn
-	until, own := l.hesitating[who]
+// arrival returns when a request submitted now reaches the scheduler.
+func (l *Incarnation) arrival(caller string, now time.Duration) time.Duration {
+	paused := now - l.resumedAt
+	until, own := l.backoffByCaller[caller]
 	if !own {
-		until = l.hesitates
+		until = l.backoffUntil
 	}
 	if paused > 0 && now < until {
 		return until
 	}
-	return l.wentOn + (paused+grid-1)/grid*grid
+	return l.resumedAt + (paused+arrivalQuantum-1)/arrivalQuantum*arrivalQuantum
 }
 
-// Leave lets all goroutines come to their end when the run is over, those of the dead, too. One
-// life after the other hears the cause, and is refused whatever it asks for. Those who ask again
-// later hear errors for a while, and then end there. One who sleeps longer than longest is left
-// behind.
-func (b *Bubble) Leave(cause error, longest time.Duration) {
+// Shutdown lets all goroutines exit after the run, including those of dead processes. One
+// incarnation at a time, it cancels the context with the cause and rejects every request.
+// Goroutines that keep retrying get errors for a while and are then ended. Those that sleep longer
+// than maxSleep leak.
+func (b *Bubble) Shutdown(cause error, maxSleep time.Duration) {
 	synctest.Wait()
-	for _, life := range b.lives {
-		b.refuse(life, cause)
+	for _, inst := range b.incarnations {
+		b.reject(inst, cause)
 	}
-	b.refuseAgain(cause, longest)
-	for _, life := range b.lives {
-		life.refused.Store(mostRefused)
+	b.rejectRetries(cause, maxSleep)
+	for _, inst := range b.incarnations {
+		inst.rejected.Store(maxRejections)
 	}
-	b.refuseAgain(cause, longest)
+	b.rejectRetries(cause, maxSleep)
 }
 
-// refuse gives a life its turn: it is refused whatever it asks for until its goroutines rest.
-func (b *Bubble) refuse(life *Life, cause error) {
-	b.LetGoOn(life, func() {
-		close(life.turn)
-		life.cancel(cause)
+// reject fails the incarnation's requests until all its goroutines are blocked.
+func (b *Bubble) reject(inst *Incarnation, cause error) {
+	b.Resume(inst, func() {
+		close(inst.rejecting)
+		inst.cancel(cause)
 	}, time.Microsecond)
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	life.turn = make(chan struct{})
+	inst.rejecting = make(chan struct{})
 }
 
-// refuseAgain gives turns to those who ask again. Goroutines of two processes that wake up at the
-// same time would otherwise use variables of the world at the same time, which they never did in
-// the run.
-func (b *Bubble) refuseAgain(cause error, within time.Duration) {
+// rejectRetries serves retrying incarnations one at a time. Otherwise goroutines of two processes
+// that wake at the same instant would race on the world's state, which never happens during the
+// run.
+func (b *Bubble) rejectRetries(cause error, within time.Duration) {
 	over := time.After(within)
 	for {
 		select {
-		case life := <-b.again:
-			b.refuse(life, cause)
+		case inst := <-b.retries:
+			b.reject(inst, cause)
 		case <-over:
 			synctest.Wait()
 			return
@@ -203,163 +201,162 @@ func (b *Bubble) refuseAgain(cause error, within time.Duration) {
 	}
 }
 
-// Take takes in the requests that have come, in an order that does not depend on how Go schedules
-// goroutines: by process, and then by what is wanted.
-func (b *Bubble) Take() {
+// Dispatch handles the requests that have arrived. They are sorted by process and then by order
+// key, so the result does not depend on Go's scheduler.
+func (b *Bubble) Dispatch() {
 	select {
-	case <-b.asked:
+	case <-b.submitted:
 	default:
 	}
 	b.mutex.Lock()
-	now, wanted, later := b.Now(), []*request(nil), []*request(nil)
-	for _, r := range b.wanted {
-		if r.arrives <= now {
-			wanted = append(wanted, r)
+	now, requests, later := b.Now(), []*request(nil), []*request(nil)
+	for _, r := range b.requests {
+		if r.arrivesAt <= now {
+			requests = append(requests, r)
 		} else {
 			later = append(later, r)
 		}
 	}
-	b.wanted = later
+	b.requests = later
 	b.mutex.Unlock()
-	if len(wanted) > 1 {
-		slices.SortStableFunc(wanted, func(a, b *request) int {
-			return cmp.Or(cmp.Compare(a.life.number, b.life.number), cmp.Compare(a.order(), b.order()))
+	if len(requests) > 1 {
+		slices.SortStableFunc(requests, func(a, b *request) int {
+			return cmp.Or(cmp.Compare(a.inst.number, b.inst.number), cmp.Compare(a.order(), b.order()))
 		})
 	}
-	for _, r := range wanted {
-		r.take()
+	for _, r := range requests {
+		r.handle()
 	}
 }
 
-// Meet is called by an ordinary goroutine before it looks at the world: it sees what the scheduler
-// has done until it went to rest. It tells whether a task of the world has its turn, which those
-// of a process that has just died may still ask.
-func (b *Bubble) Meet() (turn bool) {
+// Sync makes the scheduler's writes visible to the calling user goroutine, which must call it
+// before it reads the world. It reports whether a task is running; the goroutines of a process that
+// has just died may still call it then.
+func (b *Bubble) Sync() (taskRunning bool) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	return b.turn
+	return b.taskRunning
 }
 
-// Give notes whether a task of the world has its turn.
-func (b *Bubble) Give(turn bool) {
+// SetTaskRunning records whether a task of the world is running.
+func (b *Bubble) SetTaskRunning(running bool) {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	b.turn = turn
+	b.taskRunning = running
 }
 
-func (b *Bubble) ask(r *request) {
+func (b *Bubble) submit(r *request) {
 	b.mutex.Lock()
-	r.arrives = r.life.arrival(r.who, b.Now())
-	b.wanted = append(b.wanted, r)
+	r.arrivesAt = r.inst.arrival(r.caller, b.Now())
+	b.requests = append(b.requests, r)
 	b.mutex.Unlock()
 	select {
-	case b.asked <- struct{}{}:
+	case b.submitted <- struct{}{}:
 	default:
 	}
 }
 
-// Life is one life of a process, as its ordinary goroutines see it.
-type Life struct {
-	bubble    *Bubble
-	number    int
-	over      chan struct{} // closed when the process dies
-	left      chan struct{} // closed when the run is over
-	turn      chan struct{} // closed while it is refused what it asks for; the first one is left
-	refused   atomic.Int64  // what was asked for since
-	wentOn    time.Duration // when one of its goroutines was let go on last
-	hesitates time.Duration // until when one of them may wait for a random time
-	// the same for those of whom it is known which they are; looked up only
-	hesitating map[string]time.Duration
-	// Context is done when the process is told to end, and when the run is over.
+// Incarnation holds the user goroutines of a process from one start to the following death.
+type Incarnation struct {
+	bubble       *Bubble
+	number       int
+	dead         chan struct{} // closed when the process dies
+	runOver      chan struct{} // closed when the run is over
+	rejecting    chan struct{} // closed while requests are rejected; initially runOver
+	rejected     atomic.Int64  // requests rejected since the run ended
+	resumedAt    time.Duration // when one of its goroutines was last resumed
+	backoffUntil time.Duration // end of the window for a random backoff
+	// the same window, for callers that are identified
+	backoffByCaller map[string]time.Duration
+	// Context is cancelled when the process is asked to stop, and when the run is over.
 	Context context.Context
 	cancel  context.CancelCauseFunc
 }
 
-// NewLife returns a life of the process with the number.
-func (b *Bubble) NewLife(number int) *Life {
-	l := &Life{bubble: b, number: number, over: make(chan struct{}), left: make(chan struct{})}
-	l.turn = l.left
+// NewIncarnation returns a new incarnation of the process with that number.
+func (b *Bubble) NewIncarnation(number int) *Incarnation {
+	l := &Incarnation{bubble: b, number: number, dead: make(chan struct{}), runOver: make(chan struct{})}
+	l.rejecting = l.runOver
 	l.Context, l.cancel = context.WithCancelCause(context.Background())
-	b.lives = append(b.lives, l)
+	b.incarnations = append(b.incarnations, l)
 	return l
 }
 
-// Hesitate says that a goroutine will wait for a random time, up to half of this, before it asks
-// again, as who or as somebody else. What it asks for arrives at the end of the whole. So does what
-// others ask for meanwhile who do not hesitate themselves, or at the end of an earlier one that is
-// long enough.
-func (l *Life) Hesitate(who string, most time.Duration) {
+// ExpectBackoff announces that a goroutine will sleep for a random time, up to half the window,
+// before its next request. That request arrives at the end of the window, which hides the
+// randomness. Requests under another caller ID that has no window of its own arrive then too, or at
+// the end of an earlier window that is still long enough.
+func (l *Incarnation) ExpectBackoff(caller string, window time.Duration) {
 	l.bubble.mutex.Lock()
 	defer l.bubble.mutex.Unlock()
 	now := l.bubble.Now()
-	maps.DeleteFunc(l.hesitating, func(_ string, until time.Duration) bool { return until <= now })
-	if l.hesitating == nil {
-		l.hesitating = map[string]time.Duration{}
+	maps.DeleteFunc(l.backoffByCaller, func(_ string, until time.Duration) bool { return until <= now })
+	if l.backoffByCaller == nil {
+		l.backoffByCaller = map[string]time.Duration{}
 	}
-	l.hesitating[who] = now + most
-	if l.hesitates-now < most/2 {
-		l.hesitates = now + most
+	l.backoffByCaller[caller] = now + window
+	if l.backoffUntil-now < window/2 {
+		l.backoffUntil = now + window
 	}
 }
 
-// Stop tells the process to end, as SIGTERM does.
-func (l *Life) Stop(cause error) { l.cancel(cause) }
+// Stop asks the process to exit, like SIGTERM.
+func (l *Incarnation) Stop(cause error) { l.cancel(cause) }
 
-// End ends the life. Goroutines that ask the world for something, now or later, stand still there
-// until the run is over: a crash runs no deferred functions, and wakes nobody who waits for a
-// result. The world calls it once.
-func (l *Life) End() { close(l.over) }
+// End marks the incarnation dead. Its pending and future requests block until the run is over,
+// because a crash runs no deferred functions and wakes no waiters. The world calls it once.
+func (l *Incarnation) End() { close(l.dead) }
 
-// Ended is how a function ended that Start has begun.
-type Ended struct {
+// Exit describes how a function passed to Start ended.
+type Exit struct {
 	Panic any // nil unless it panicked
-	// Where says where it panicked.
+	// Where is the source location of the panic.
 	Where string
-	// Exited says that it ended its goroutine, as t.FailNow does.
+	// Exited is set if it called runtime.Goexit, as t.FailNow does.
 	Exited bool
 }
 
-// Start runs a function on a goroutine of its own. The scheduler is told when it has ended; where
-// names the place of a panic.
-func (l *Life) Start(run func(), where func() string, ended func(Ended)) {
+// Start runs a function on a new goroutine. The scheduler calls ended when it finishes; where
+// returns the location of a panic.
+func (l *Incarnation) Start(run func(), where func() string, ended func(Exit)) {
 	go func() {
-		how := Ended{Exited: true}
+		exit := Exit{Exited: true}
 		defer func() {
 			if value := recover(); value != nil {
-				how = Ended{Panic: value, Where: where()}
+				exit = Exit{Panic: value, Where: where()}
 			}
-			l.Post(func() { ended(how) })
+			l.Post(func() { ended(exit) })
 		}()
 		run()
-		how.Exited = false
+		exit.Exited = false
 	}()
 }
 
 // Post hands a function to the scheduler, and does not wait for it.
-func (l *Life) Post(take func()) {
-	l.bubble.ask(&request{life: l, order: func() string { return "" }, take: take})
+func (l *Incarnation) Post(handle func()) {
+	l.bubble.submit(&request{inst: l, order: func() string { return "" }, handle: handle})
 }
 
-// ErrLeft refuses what goroutines ask for when the run is over.
-var ErrLeft = errors.New("bubble: the run is over")
+// ErrRunOver is returned for requests after the run has ended.
+var ErrRunOver = errors.New("bubble: the run is over")
 
-// mostRefused is how often the goroutines of a life may ask again when they were refused. Code that
-// gives up is through by then; the rest would go on for ever, and ends without a word.
-const mostRefused = 100
+// maxRejections limits an incarnation's requests after the run. Code with bounded retries has given
+// up by then; the rest would loop forever, so its goroutines are ended silently.
+const maxRejections = 100
 
-// Ask hands something to the scheduler, which calls take in its own time, and waits until take's
-// argument is called. It returns early with the cause when ctx is done; what was asked for goes on.
-// order sorts what is asked for at the same moment. The dead wait as in Check.
-func (l *Life) Ask(ctx context.Context, who string, order func() string, take func(answer func())) error {
+// Call submits a request and blocks until handle, which the scheduler runs, calls its argument. If
+// ctx is done first, Call returns the cause and the request still proceeds. order sorts requests
+// that arrive at the same instant. In a dead process it blocks like Check.
+func (l *Incarnation) Call(ctx context.Context, caller string, order func() string, handle func(wake func())) error {
 	if err := l.Check(); err != nil {
 		return err
 	}
-	answered := make(chan struct{})
-	l.bubble.ask(&request{life: l, who: who, order: order, take: func() { take(func() { close(answered) }) }})
+	done := make(chan struct{})
+	l.bubble.submit(&request{inst: l, caller: caller, order: order, handle: func() { handle(func() { close(done) }) }})
 	select {
-	case <-answered:
-	case <-l.left:
-		return ErrLeft
+	case <-done:
+	case <-l.runOver:
+		return ErrRunOver
 	case <-ctx.Done():
 		if err := l.Check(); err != nil {
 			return err
@@ -369,35 +366,35 @@ func (l *Life) Ask(ctx context.Context, who string, order func() string, take fu
 	return l.Check()
 }
 
-// Check returns at once as long as the process lives. Those of a dead one wait until the run is
-// over, and are told ErrLeft.
-func (l *Life) Check() error {
+// Check returns nil while the process is alive. In a dead process it blocks until the run is over
+// and returns ErrRunOver.
+func (l *Incarnation) Check() error {
 	select {
-	case <-l.left:
-		return l.askAgain()
+	case <-l.runOver:
+		return l.awaitRejection()
 	default:
 	}
 	select {
-	case <-l.over:
-		<-l.left
-		return ErrLeft
+	case <-l.dead:
+		<-l.runOver
+		return ErrRunOver
 	default:
 		return nil
 	}
 }
 
-// askAgain waits until it is the life's turn to be refused.
-func (l *Life) askAgain() error {
+// awaitRejection blocks until Shutdown serves this incarnation.
+func (l *Incarnation) awaitRejection() error {
 	l.bubble.mutex.Lock()
-	turn := l.turn
+	rejecting := l.rejecting
 	l.bubble.mutex.Unlock()
 	select {
-	case <-turn:
-	case l.bubble.again <- l:
-		<-turn
+	case <-rejecting:
+	case l.bubble.retries <- l:
+		<-rejecting
 	}
-	if l.refused.Add(1) > mostRefused {
+	if l.rejected.Add(1) > maxRejections {
 		runtime.Goexit()
 	}
-	return ErrLeft
+	return ErrRunOver
 }

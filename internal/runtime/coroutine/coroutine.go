@@ -1,15 +1,14 @@
-// Package coroutine runs the tasks of simulated worlds, which take turns. Worlds need many short
-// tasks, so a coroutine whose task has ended runs another: it keeps its stack, which has already
-// grown to what tasks need.
+// Package coroutine runs the cooperatively scheduled tasks of simulated worlds. Tasks are many and
+// short, so coroutines are pooled and keep the stack that they have already grown.
 package coroutine
 
 import "iter"
 
-// Coroutine runs one function after the other, each in turns.
+// Coroutine runs one function at a time. The function can yield and be resumed.
 type Coroutine struct {
 	pool   *Pool
 	run    func() // nil between two functions
-	exited bool   // a function has ended the goroutine
+	exited bool   // the function called runtime.Goexit
 	next   func() (struct{}, bool)
 	stop   func()
 	yield  func(struct{}) bool
@@ -29,8 +28,8 @@ func (p *Pool) create() *Coroutine {
 	return c
 }
 
-// exit ends the turn of a function that has ended its goroutine (runtime.Goexit, as testing's
-// FailNow does). Without it, iter.Pull would end the goroutine that resumed the function, too.
+// exit yields if the function called runtime.Goexit, as t.FailNow does. Otherwise iter.Pull would
+// propagate the exit to the goroutine that resumed it.
 func (c *Coroutine) exit() {
 	if value := recover(); value != nil {
 		panic(value)
@@ -41,8 +40,8 @@ func (c *Coroutine) exit() {
 	}
 }
 
-// Resume gives the function a turn, which ends when it yields, returns or ends its goroutine. After
-// the last turn, the coroutine belongs to the pool again.
+// Resume runs the function until it yields, returns or calls runtime.Goexit. Once the function has
+// finished, the caller must not use the coroutine again.
 func (c *Coroutine) Resume() {
 	switch c.next(); {
 	case c.exited:
@@ -52,7 +51,7 @@ func (c *Coroutine) Resume() {
 	}
 }
 
-// end lets a goroutine end whose function wanted it to. It takes the one with it that asks for it.
+// end completes a runtime.Goexit. It propagates to the caller of stop, hence the extra goroutine.
 func (c *Coroutine) end() {
 	ended := make(chan struct{})
 	go func() {
@@ -62,5 +61,5 @@ func (c *Coroutine) end() {
 	<-ended
 }
 
-// Yield ends the turn. Only the function that the coroutine runs may call it.
+// Yield suspends the coroutine. Only the function that it runs may call Yield.
 func (c *Coroutine) Yield() { c.yield(struct{}{}) }

@@ -14,12 +14,12 @@ type Pool struct {
 	timer *time.Timer
 }
 
-// Shared is for all worlds but those inside a bubble of testing/synctest, which no goroutine can
-// enter or leave: such a world needs a pool of its own.
+// Shared serves all worlds outside a testing/synctest bubble. Goroutines cannot enter or leave a
+// bubble, so a world inside one needs its own pool.
 var Shared = &Pool{keep: 50 * time.Millisecond}
 
-// mostIdle bounds what a world with very many tasks leaves behind.
-const mostIdle = 256
+// maxIdle bounds what a world with very many tasks leaves behind.
+const maxIdle = 256
 
 // Start returns a coroutine for the function. It begins with the first Resume.
 func (p *Pool) Start(run func()) *Coroutine {
@@ -43,14 +43,14 @@ func (p *Pool) take() (c *Coroutine) {
 func (p *Pool) put(c *Coroutine) {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
-	if len(p.idle) < mostIdle {
+	if len(p.idle) < maxIdle {
 		p.idle = append(p.idle, c)
 		return
 	}
 	c.stop()
 }
 
-// WorldEnded lets idle coroutines end: at once, or in the shared pool unless other worlds follow.
+// WorldEnded stops the idle coroutines. The shared pool first waits briefly for another world.
 func (p *Pool) WorldEnded() {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()

@@ -1,18 +1,16 @@
 package coroutine
 
-// stackOfATask makes Go give a task 16 KiB, the largest size of which each processor keeps some
-// ready.
-const stackOfATask = 9 << 10
+// taskStackSize makes Go allocate a 16 KiB stack, the largest size in its per-processor cache.
+const taskStackSize = 9 << 10
 
-// growStack leaves the running goroutine with a larger stack. A goroutine starts with a few
-// kilobytes, and each time it outgrows them Go copies all frames to a stack of twice the size. Here
-// that happens once, while there is next to nothing to copy.
+// growStack grows the running goroutine's stack up front. Go copies all frames each time it doubles
+// a stack, so growing it once while it is nearly empty is cheaper.
 //
 //go:noinline
 func growStack() {
-	var room [stackOfATask]byte
+	var room [taskStackSize]byte
 	touch(&room)
 }
 
 //go:noinline
-func touch(*[stackOfATask]byte) {}
+func touch(*[taskStackSize]byte) {}

@@ -1,37 +1,37 @@
-// Package digest tells states of simulated worlds apart, so that nothing is run twice that has the
-// same future. Equal states have equal sums on every machine.
+// Package digest hashes the states of simulated worlds, so that a search can skip states that it
+// has seen. Equal states have equal sums on every machine.
 package digest
 
 import "github.com/cespare/xxhash/v2"
 
-// Sum is a running hash of 64 bits. The zero value is that of nothing.
+// Sum is a running 64-bit hash. The zero value is the hash of no input.
 type Sum uint64
 
 // Numbers adds numbers.
 func (s Sum) Numbers(numbers ...int64) Sum {
 	for _, n := range numbers {
-		s = (s ^ Sum(n)).mixed()
+		s = (s ^ Sum(n)).mix()
 	}
 	return s
 }
 
-// mixed is the finalizer of SplitMix64 (Steele, Lea and Flood, 2014): every bit changes half of
-// them.
-func (s Sum) mixed() Sum {
+// mix is the finalizer of SplitMix64 (Steele, Lea and Flood, 2014): each input bit flips about half
+// of the output bits.
+func (s Sum) mix() Sum {
 	s += 0x9E3779B97F4A7C15
 	s = (s ^ s>>30) * 0xBF58476D1CE4E5B9
 	s = (s ^ s>>27) * 0x94D049BB133111EB
 	return s ^ s>>31
 }
 
-// Text adds a text.
+// Text adds a string.
 func (s Sum) Text(text string) Sum { return s.Numbers(int64(xxhash.Sum64String(text))) }
 
-// Flags adds up to 64 truth values. Where their count can differ, add it as a number.
+// Flags adds up to 64 booleans. If their count can vary, add it as a number too.
 func (s Sum) Flags(flags ...bool) Sum {
 	bits := int64(0)
-	for i, is := range flags {
-		if is {
+	for i, set := range flags {
+		if set {
 			bits |= 1 << i
 		}
 	}

@@ -1,6 +1,6 @@
-// Package gcpolicy says how often programs that run thousands of worlds collect it: simrun, and the
-// tests. A run leaves megabytes behind within milliseconds and holds next to nothing at its end, so
-// that Go's default, to collect at twice what is held, was more than half of what a run cost.
+// Package gcpolicy tunes the garbage collector for programs that run thousands of worlds: simrun
+// and the tests. A run allocates megabytes within milliseconds and retains almost nothing, so at
+// the default GOGC, collection takes more than half of its time.
 package gcpolicy
 
 import (
@@ -8,13 +8,13 @@ import (
 	"runtime/debug"
 )
 
-// CollectSeldom lets the heap grow before it is collected, unless GOGC says when.
+// CollectSeldom lets the heap grow further between collections, unless GOGC is set.
 func CollectSeldom() {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
 	debug.SetGCPercent(800)
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(1 << 30) // where more is held, as often as need be
+		debug.SetMemoryLimit(1 << 30) // collect more often when the live heap is large
 	}
 }

@@ -1,5 +1,5 @@
-// Package panicked says where a panic came from, in words that are the same in every run and on
-// every machine: journals hold them.
+// Package panicked reports the source location of a panic. Journals record it, so the text is the
+// same in every run and on every machine.
 package panicked
 
 import (
@@ -10,13 +10,12 @@ import (
 	"strings"
 )
 
-// deepest is how many frames of the stack are looked at.
-const deepest = 64
+const maxFrames = 64
 
-// Place is the file, line and function of the panic that is being recovered. It is called by the
-// deferred function that recovers it.
+// Place returns the file, line and function of the current panic. Call it from the deferred
+// function that recovers.
 func Place() string {
-	var counters [deepest]uintptr
+	var counters [maxFrames]uintptr
 	frames := runtime.CallersFrames(counters[:runtime.Callers(0, counters[:])])
 	for panicking := false; ; {
 		frame, more := frames.Next()

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestThePlaceIsThatOfThePanic(t *testing.T) {
+func TestPlaceReportsThePanicSite(t *testing.T) {
 	for name, fail := range map[string]func(){
 		"panic":         func() { panic("x") },
 		"runtime error": func() { _ = *(*int)(nil) },
@@ -17,7 +17,8 @@ func TestThePlaceIsThatOfThePanic(t *testing.T) {
 		func() {
 			defer func() {
 				_ = recover()
-				if place := Place(); !strings.HasPrefix(place, "panicked_test.go:") || !strings.Contains(place, "(panicked.TestThePlaceIsThatOfThePanic.") {
+				if place := Place(); !strings.HasPrefix(place, "panicked_test.go:") ||
+					!strings.Contains(place, "(panicked.TestPlaceReportsThePanicSite.") {
 					t.Errorf("%s: %s", name, place)
 				}
 			}()

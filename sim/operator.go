@@ -12,17 +12,18 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-// unlock is what an operator does by hand who believes that a worker is dead.
+// unlock clears the leases of pending attempts, like an operator who believes that a worker is
+// dead.
 func (w *World) unlock(p *Process) {
 	if !w.model.IsPrimary() {
-		return // there is none
+		return // there is no primary
 	}
 	for _, eng := range p.engines {
 		lock := bson.D{}
 		for _, field := range []string{"startedAt", "lockOwner", "lockToken", "lockedAt", "lockedUntil", "heartbeatAt"} {
 			lock = append(lock, bson.E{Key: field, Value: ""})
 		}
-		w.byHand(store.Command{
+		w.runAsOperator(store.Command{
 			Kind: store.Update, Collection: eng.CollectionPrefix + ".history", Multi: true,
 			Filter: bson.D{{Key: "status", Value: "pending"}, {Key: "lockToken", Value: bson.D{{Key: "$exists", Value: true}}}},
 			Update: bson.D{{Key: "$unset", Value: lock}},
@@ -30,11 +31,10 @@ func (w *World) unlock(p *Process) {
 	}
 }
 
-// deleteEvents deletes the events of which every group has a delivery, those that are expected
-// included: a group that has none yet would never hear of them. While the members do not agree, it
-// deletes none.
+// deleteEvents deletes the events that have a delivery for every group, including expected groups:
+// a group without one would never see the event. It does nothing during a replica set fault.
 func (w *World) deleteEvents() {
-	if !w.model.IsPrimary() || w.unsettled {
+	if !w.model.IsPrimary() || w.setFaultActive {
 		return
 	}
 	for _, prefix := range w.Prefixes() {
@@ -45,25 +45,25 @@ func (w *World) deleteEvents() {
 				discovered = append(discovered, document.Get(event, "_id"))
 			}
 		}
-		w.byHand(store.Command{
+		w.runAsOperator(store.Command{
 			Kind: store.Delete, Collection: prefix + ".events", Multi: true,
 			Filter: bson.D{{Key: "_id", Value: bson.D{{Key: "$in", Value: discovered}}}},
 		})
 	}
 }
 
-// deleteSubscriptions deletes where all groups stand.
+// deleteSubscriptions deletes every subscription, and with it each group's position.
 func (w *World) deleteSubscriptions() {
 	if !w.model.IsPrimary() {
 		return
 	}
 	for _, prefix := range w.Prefixes() {
-		w.byHand(store.Command{Kind: store.Delete, Collection: prefix + ".subscriptions", Multi: true})
+		w.runAsOperator(store.Command{Kind: store.Delete, Collection: prefix + ".subscriptions", Multi: true})
 	}
 }
 
-// dropIndexes drops the indexes on which no promise rests. Without the unique ones two discoverers
-// could each make a delivery of an event: see the mutants delivery-not-unique and
+// dropIndexes drops the indexes that no guarantee depends on. The unique ones stay, or two
+// discoverers could both create a delivery for one event; see the mutants delivery-not-unique and
 // history-not-unique.
 func (w *World) dropIndexes() {
 	if !w.model.IsPrimary() {
@@ -72,28 +72,28 @@ func (w *World) dropIndexes() {
 	for _, prefix := range w.Prefixes() {
 		for _, collection := range []string{prefix + ".events", prefix + ".subscriptions", prefix + ".deliveries", prefix + ".history"} {
 			var names []string
-			for _, index := range w.byHand(store.Command{Kind: store.ListIndexes, Collection: collection}).Documents {
+			for _, index := range w.runAsOperator(store.Command{Kind: store.ListIndexes, Collection: collection}).Documents {
 				name, unique := document.Text(index, "name"), document.Get(index, "unique") == true
 				if name != "_id_" && !unique {
 					names = append(names, name)
 				}
 			}
 			_, err := w.model.DropIndexes(mongosim.Caller{Now: w.ServerNow()}, Database, collection, names, nil)
-			// by a transaction: the operator's command waits for its end
+			// Blocked by a transaction: the operator's command waits for it.
 			if errors.Is(err, mongosim.ErrBlocked) {
-				w.during(time.Second, w.dropIndexes)
+				w.holdRun(time.Second, w.dropIndexes)
 				return
 			}
 			if err != nil {
-				panic(err) // they were there just now
+				panic(err) // the indexes were just listed
 			}
 		}
 	}
-	w.recordWrites(nobody)
+	w.recordWrites(noAuthor)
 }
 
-// everyGroupHas tells whether each group that is expected or is subscribed to the event's topic has
-// a delivery of it, and there is one.
+// everyGroupHas reports whether every expected group, and every group subscribed to the event's
+// topic, has a delivery of the event. It is false if there are no such groups.
 func (w *World) everyGroupHas(event bson.D, subscriptions, deliveries []bson.D) bool {
 	groups := slices.Clone(w.expected)
 	for _, subscription := range subscriptions {
@@ -113,19 +113,19 @@ func (w *World) everyGroupHas(event bson.D, subscriptions, deliveries []bson.D) 
 }
 
 func (w *World) documents(collection string) []bson.D {
-	return w.byHand(store.Command{Kind: store.Find, Collection: collection}).Documents
+	return w.runAsOperator(store.Command{Kind: store.Find, Collection: collection}).Documents
 }
 
-// byHand runs a command that is nobody's, and puts into the journal what it has changed.
-func (w *World) byHand(command store.Command) store.Reply {
+// runAsOperator runs a command outside any process and records its writes in the journal.
+func (w *World) runAsOperator(command store.Command) store.Reply {
 	reply, err := w.model.Run(w.ServerNow(), Database, command)
 	if errors.Is(err, mongosim.ErrBlocked) {
-		// somebody's transaction is in the way, and whoever does this by hand does not wait
+		// A transaction blocks the command, and the operator does not wait.
 		return store.Reply{}
 	}
 	if err != nil {
-		panic(err) // the command is ours and fixed
+		panic(err) // the commands are fixed and valid
 	}
-	w.recordWrites(nobody)
+	w.recordWrites(noAuthor)
 	return reply
 }

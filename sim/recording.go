@@ -13,17 +13,17 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// witness is between an engine and its Store, whatever that is made of, and puts into the journal
-// what the engine asked and what it was told. What the database did stands there as well, but says
-// nothing about an answer that got wrong on its way.
-type witness struct {
+// recordingStore wraps an engine's Store and records the engine's requests and the responses that
+// it saw. The journal also has the database's side, but that cannot reveal a response that was
+// corrupted on its way back.
+type recordingStore struct {
 	store.Store
 	process *Process
-	life    *instance
+	inst    *instance
 }
 
 // InTransaction implements store.Transactional.
-func (s *witness) InTransaction(ctx context.Context) bool { return inTransaction(ctx, s.Store) }
+func (s *recordingStore) InTransaction(ctx context.Context) bool { return inTransaction(ctx, s.Store) }
 
 // Codec implements store.WithCodec.
 func (s *witness) Codec() (store.Codec, error) { return store.CodecOf(s.Store) }
@@ -33,9 +33,9 @@ func inTransaction(ctx context.Context, s store.Store) bool {
 	return can && inner.InTransaction(ctx)
 }
 
-// witnessed tells whether a step's questions and answers go into the journal: those by which a
-// lease changes hands or a delivery ends.
-func witnessed(point store.Point) bool {
+// isRecorded reports whether calls at the point are recorded: those that change a lease or end a
+// delivery.
+func isRecorded(point store.Point) bool {
 	switch point {
 	case protocol.AttemptClaim, protocol.OrderClaim, protocol.AttemptRelease, protocol.AttemptHeartbeat,
 		protocol.AttemptSucceed, protocol.AttemptFail, protocol.AttemptVerify, protocol.Reap, protocol.LeftoverEnd,
@@ -46,9 +46,9 @@ func witnessed(point store.Point) bool {
 }
 
 // Run passes the command on.
-func (s *witness) Run(ctx context.Context, command store.Command) (store.Reply, error) {
+func (s *recordingStore) Run(ctx context.Context, command store.Command) (store.Reply, error) {
 	w := s.process.world
-	if !witnessed(command.Point) || w.current == nil || s.life.over { // the dead ask nothing
+	if !isRecorded(command.Point) || w.current == nil || s.inst.dead {
 		return s.Store.Run(ctx, command)
 	}
 	task := w.current.id
@@ -66,10 +66,10 @@ func (s *witness) Run(ctx context.Context, command store.Command) (store.Reply, 
 	return reply, err
 }
 
-// QuestionsOf are what a command asks about leases and the ends of deliveries, one for each
-// document that it names; nil if it asks about neither.
-func QuestionsOf(command store.Command) (asked []*journal.Question) {
-	if !witnessed(command.Point) {
+// QuestionsOf returns the journal's form of a command that changes leases or ends deliveries: one
+// request per document that it names. It returns nil for other commands.
+func QuestionsOf(command store.Command) (question []*journal.Question) {
+	if !isRecorded(command.Point) {
 		return nil
 	}
 	command = byDocument(command)
@@ -77,32 +77,32 @@ func QuestionsOf(command store.Command) (asked []*journal.Question) {
 		return []*journal.Question{questionOf(command)}
 	}
 	for _, part := range command.Parts() {
-		asked = append(asked, questionOf(part))
+		question = append(question, questionOf(part))
 	}
-	if command.Point == protocol.OrderHandoff && len(asked) == 2 {
-		asked[0].Point, asked[1].Point = string(protocol.AttemptSucceed), string(protocol.OrderClaim)
+	if command.Point == protocol.OrderHandoff && len(question) == 2 {
+		question[0].Point, question[1].Point = string(protocol.AttemptSucceed), string(protocol.OrderClaim)
 	}
-	return asked
+	return question
 }
 
 func questionOf(command store.Command) *journal.Question {
-	asked := &journal.Question{
+	question := &journal.Question{
 		Point: string(command.Point), Key: document.Text(command.Filter, "_id"), Token: document.Text(command.Filter, "lockToken"),
 	}
 	if len(command.Pipeline) > 0 {
 		set, _ := document.Get(command.Pipeline[0], "$set").(bson.D)
 		if token := document.Text(set, "lockToken"); token != "" {
-			asked.Token = token
+			question.Token = token
 		}
 	}
 	if len(command.Documents) > 0 {
-		asked.Delivery = document.Text(command.Documents[0], "deliveryId")
-		asked.Number, _ = document.Get(command.Documents[0], "attempt").(int64)
+		question.Delivery = document.Text(command.Documents[0], "deliveryId")
+		question.Number, _ = document.Get(command.Documents[0], "attempt").(int64)
 	}
 	if set, _ := document.Get(command.Update, "$set").(bson.D); document.Has(set, "finalAttempt") {
-		asked.Number, _ = document.Get(set, "finalAttempt").(int64)
+		question.Number, _ = document.Get(set, "finalAttempt").(int64)
 	}
-	return asked
+	return question
 }
 
 func resultOf(err error) journal.Result {
@@ -151,11 +151,12 @@ func idsOf(filter bson.D) (ids bson.A) {
 	return ids
 }
 
-// interleaved lets others run between the documents of a batch of leases or outcomes.
+// interleaved splits a batch of leases or outcomes, so that other tasks can run between its
+// documents.
 func interleaved(command store.Command) store.Command {
 	// Without Multi, a server updates only one of the documents.
 	single := func(s store.Statement) bool { return !s.Multi && idsOf(s.Filter) != nil }
-	if command.Kind != store.Update || !witnessed(command.Point) ||
+	if command.Kind != store.Update || !isRecorded(command.Point) ||
 		single(store.Statement{Filter: command.Filter, Multi: command.Multi}) ||
 		slices.ContainsFunc(command.Statements, single) {
 		return command
@@ -163,7 +164,7 @@ func interleaved(command store.Command) store.Command {
 	return byDocument(command)
 }
 
-// interleaving gives the way of Config.Through the same steps as the direct one.
+// interleaving gives a Config.Through store the same steps as the direct one.
 type interleaving struct{ store.Store }
 
 func (s interleaving) InTransaction(ctx context.Context) bool { return inTransaction(ctx, s.Store) }

@@ -13,11 +13,14 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// futureOf crashes a worker that has waited, and perhaps written something, and returns what EndIf
-// is told.
-func futureOf(t *testing.T, wait time.Duration, memory uint64, writes bool) (future uint64) {
+// digestAfterCrash crashes a worker after an optional write and a sleep, and returns the digest
+// that EndIf reports.
+func digestAfterCrash(t *testing.T, wait time.Duration, memory uint64, writes bool) (future uint64) {
 	t.Helper()
-	crash := faults.Fault{Kind: faults.Crash, Process: "worker", Point: "startup.hello", Position: faults.Before, Occurrence: 1, Span: time.Minute}
+	crash := faults.Fault{
+		Kind: faults.Crash, Process: "worker", Point: "startup.hello", Position: faults.Before, Occurrence: 1,
+		Span: time.Minute,
+	}
 	world, err := sim.New(sim.Config{Seed: 1, Plan: faults.Plan{Faults: []faults.Fault{crash}}, Limit: time.Hour})
 	if err != nil {
 		t.Fatal(err)
@@ -43,18 +46,18 @@ func futureOf(t *testing.T, wait time.Duration, memory uint64, writes bool) (fut
 	return future
 }
 
-func TestTheFutureDependsOnTheDatabaseTheClockAndWhatOutlivesACrash(t *testing.T) {
-	one := futureOf(t, time.Second, 1, false)
-	if again := futureOf(t, time.Second, 1, false); again != one {
-		t.Errorf("the same run has another future: %x, %x", one, again)
+func TestStateDigestCoversDatabaseClockAndExternalState(t *testing.T) {
+	one := digestAfterCrash(t, time.Second, 1, false)
+	if again := digestAfterCrash(t, time.Second, 1, false); again != one {
+		t.Errorf("the same run has another digest: %x, %x", one, again)
 	}
 	for name, other := range map[string]uint64{
-		"the clock":               futureOf(t, 2*time.Second, 1, false),
-		"what outlives the crash": futureOf(t, time.Second, 2, false),
-		"the database":            futureOf(t, time.Second, 1, true),
+		"the clock":               digestAfterCrash(t, 2*time.Second, 1, false),
+		"what outlives the crash": digestAfterCrash(t, time.Second, 2, false),
+		"the database":            digestAfterCrash(t, time.Second, 1, true),
 	} {
 		if other == one {
-			t.Errorf("the future does not depend on %s", name)
+			t.Errorf("the digest does not depend on %s", name)
 		}
 	}
 }

@@ -16,14 +16,14 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// A conflict and a visibility gap are what a server makes of a call. Planned for anything else they
-// do not lie in wait for the next one.
-func TestFaultsOfCallsStrikeCallsOnly(t *testing.T) {
+// Write conflicts and visibility gaps apply only to server calls. Planned at any other point, they
+// must not carry over to the next call.
+func TestCallFaultsFireOnlyOnCalls(t *testing.T) {
 	for _, row := range []struct {
-		kind   faults.Kind
-		span   time.Duration
-		point  string
-		strike bool
+		kind  faults.Kind
+		span  time.Duration
+		point string
+		fires bool
 	}{
 		{faults.Conflict, 0, protocol.HandlerStart, false},
 		{faults.Conflict, 0, protocol.Effect, false},
@@ -47,15 +47,15 @@ func TestFaultsOfCallsStrikeCallsOnly(t *testing.T) {
 			}
 			return err
 		})
-		if w.Run(); (len(w.Unstruck()) == 0) != row.strike {
-			t.Errorf("%s at %s: not struck: %v", row.kind, row.point, w.Unstruck())
+		if w.Run(); (len(w.Unstruck()) == 0) != row.fires {
+			t.Errorf("%s at %s: not triggered: %v", row.kind, row.point, w.Unstruck())
 		}
 	}
 }
 
-// What an operator drops is gone for every process, and an engine that starts builds it again: the
-// TTL indexes show it.
-func TestWithoutIndexesNothingExpiresUntilAnEngineStarts(t *testing.T) {
+// A dropped index is gone for every process until a starting engine rebuilds it. The TTL indexes
+// make that observable.
+func TestDroppedTTLIndexesAreRebuiltOnStart(t *testing.T) {
 	drop := fault(faults.DropIndex, faults.After, string(protocol.OrderClaim), 0)
 	crash := fault(faults.Crash, faults.After, string(protocol.OrderClaim), 5*time.Second)
 	crash.Occurrence = 2
@@ -76,7 +76,7 @@ func TestWithoutIndexesNothingExpiresUntilAnEngineStarts(t *testing.T) {
 			w.Add("worker", func(ctx context.Context, p *sim.Process) error {
 				eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", HistoryRetention: 2 * time.Second})
 				if err == nil {
-					_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, quiet(p))
+					_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, noopHandler(p))
 				}
 				for ; published < 2 && err == nil; published++ {
 					if _, err = orders.Publish(ctx, eng, published); err == nil {
@@ -89,15 +89,15 @@ func TestWithoutIndexesNothingExpiresUntilAnEngineStarts(t *testing.T) {
 				t.Errorf("%d documents expired", expired)
 			}
 			if len(w.Unstruck()) > 0 {
-				t.Errorf("did not strike: %v", w.Unstruck())
+				t.Errorf("not triggered: %v", w.Unstruck())
 			}
 		})
 	}
 }
 
-// TestATornFindShowsWhatWasNeverThereAtOnce lets another process delete what was found already, and
-// insert what will be found.
-func TestATornFindShowsWhatWasNeverThereAtOnce(t *testing.T) {
+// During the find, another process deletes a document that was already returned and inserts one
+// that will be.
+func TestTornFindIsNotASnapshot(t *testing.T) {
 	for _, span := range []time.Duration{0, 2 * time.Second} {
 		plan, want := faults.Plan{}, "abc"
 		if span > 0 {
@@ -108,7 +108,9 @@ func TestATornFindShowsWhatWasNeverThereAtOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		insert := func(ctx context.Context, p *sim.Process, id string) error {
-			_, err := p.Store().Run(ctx, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{{{Key: "_id", Value: id}}}})
+			_, err := p.Store().Run(ctx, store.Command{
+				Kind: store.Insert, Collection: "c", Documents: []bson.D{{{Key: "_id", Value: id}}},
+			})
 			return err
 		}
 		w.Add("worker", func(ctx context.Context, p *sim.Process) error {
@@ -117,7 +119,9 @@ func TestATornFindShowsWhatWasNeverThereAtOnce(t *testing.T) {
 					return err
 				}
 			}
-			reply, err := p.Store().Run(ctx, store.Command{Point: protocol.HistoryFind, Kind: store.Find, Collection: "c", Sort: bson.D{{Key: "_id", Value: int32(1)}}})
+			reply, err := p.Store().Run(ctx, store.Command{
+				Point: protocol.HistoryFind, Kind: store.Find, Collection: "c", Sort: bson.D{{Key: "_id", Value: int32(1)}},
+			})
 			seen := ""
 			for _, found := range reply.Documents {
 				seen += found[0].Value.(string)
@@ -138,12 +142,12 @@ func TestATornFindShowsWhatWasNeverThereAtOnce(t *testing.T) {
 	}
 }
 
-// TestAFaultOfACallThatIsLostDoesNotStrikeTheNextOne loses the publication that is to become
-// visible late. The next call of the same task is for another server, which knows no such thing.
-func TestAFaultOfACallThatIsLostDoesNotStrikeTheNextOne(t *testing.T) {
+// The publish that has a visibility gap is lost. The task's next call goes to PostgreSQL, which
+// does not support that fault.
+func TestFaultOfLostCallDoesNotLeakToNextCall(t *testing.T) {
 	publish := string(protocol.Publish)
 	plan := faults.Plan{Faults: []faults.Fault{fault(faults.Gap, faults.Before, publish, time.Second)}}
-	for n := range 3 { // as often as it is sent
+	for n := range 3 { // once per send attempt
 		lost := fault(faults.LoseCall, faults.Before, publish, 0)
 		lost.Occurrence = n + 1
 		plan.Faults = append(plan.Faults, lost)

@@ -15,9 +15,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongodriver"
 )
 
-// TestOrdinaryCodeLivesInVirtualTime has goroutines, a ticker, a mutex and a deadline in two
-// processes.
-func TestOrdinaryCodeLivesInVirtualTime(t *testing.T) {
+// Two processes write from several goroutines, each driven by a ticker.
+func TestUserCodeRunsInVirtualTime(t *testing.T) {
 	var first string
 	for run := range 3 {
 		bubble.Run(func() {
@@ -40,7 +39,9 @@ func TestOrdinaryCodeLivesInVirtualTime(t *testing.T) {
 							defer ticker.Stop()
 							for n := range 5 {
 								<-ticker.C
-								if _, err := collection.InsertOne(ctx, bson.D{{Key: "_id", Value: name + string(rune('0'+i)) + string(rune('0'+n))}}); err != nil {
+								if _, err := collection.InsertOne(ctx, bson.D{{
+									Key: "_id", Value: name + string(rune('0'+i)) + string(rune('0'+n)),
+								}}); err != nil {
 									t.Error(err)
 								}
 							}
@@ -63,8 +64,8 @@ func TestOrdinaryCodeLivesInVirtualTime(t *testing.T) {
 	}
 }
 
-// TestStoresOfGuardsAreNotForOrdinaryCode says so before a handler uses them.
-func TestStoresOfGuardsAreNotForOrdinaryCode(t *testing.T) {
+// The panic comes when the store is requested, before a handler can use it.
+func TestGuardStoresPanicInBubble(t *testing.T) {
 	for name, use := range map[string]func(p *sim.Process){
 		"Process.Redis":    func(p *sim.Process) { p.Redis() },
 		"Process.Postgres": func(p *sim.Process) { p.Postgres() },
@@ -74,15 +75,15 @@ func TestStoresOfGuardsAreNotForOrdinaryCode(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			said := ""
+			message := ""
 			w.Add("a", func(_ context.Context, p *sim.Process) error {
-				defer func() { said = fmt.Sprint(recover()) }()
+				defer func() { message = fmt.Sprint(recover()) }()
 				use(p)
 				return nil
 			})
 			w.Run()
-			if !strings.Contains(said, name) || !strings.Contains(said, "redistest.NewMemory") {
-				t.Errorf("%s: %q", name, said)
+			if !strings.Contains(message, name) || !strings.Contains(message, "redistest.NewMemory") {
+				t.Errorf("%s: %q", name, message)
 			}
 		})
 	}

@@ -1,0 +1,206 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/host"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// hitCount is how often an injection point was hit, by one process and by all.
+type hitCount struct{ process, total int }
+
+// countHit counts a hit of the injection point. It returns zero if no fault is pending there.
+func (w *World) countHit(t *task, point string) hitCount {
+	if !slices.ContainsFunc(w.pending, func(f faults.Fault) bool { return f.Point == point }) {
+		return hitCount{}
+	}
+	t.process.counts[point]++
+	w.counts[point]++
+	if slices.Contains(w.journal.Processes, faults.AnyProcess) { // a process is named "any"
+		if t.process.name != faults.AnyProcess {
+			return hitCount{process: t.process.counts[point]}
+		}
+		return hitCount{total: t.process.counts[point]}
+	}
+	return hitCount{t.process.counts[point], w.counts[point]}
+}
+
+func (r hitCount) matches(f faults.Fault, process string) bool {
+	if f.Process == faults.AnyProcess {
+		return f.Occurrence == r.total
+	}
+	return f.Process == process && f.Occurrence == r.process
+}
+
+// callFaults change how a server handles a call. They do not fire at other injection points.
+var callFaults = []faults.Kind{faults.Conflict, faults.Gap, faults.Late, faults.Torn, faults.Apart, faults.Stale, faults.PartialBatch}
+
+// inject applies the faults planned for this point and position; of callFaults, only those allowed.
+// It reports whether the in-flight message is lost. If the process is killed it does not return.
+func (w *World) inject(t *task, point string, occurrence hitCount, position faults.Position, allowed ...faults.Kind) (lost bool) {
+	for occurrence != (hitCount{}) {
+		i := slices.IndexFunc(w.pending, func(f faults.Fault) bool {
+			return f.Point == point && f.Position == position && occurrence.matches(f, t.process.name) &&
+				(slices.Contains(allowed, f.Kind) || !slices.Contains(callFaults, f.Kind))
+		})
+		if i < 0 {
+			return lost
+		}
+		fault := w.pending[i]
+		w.pending = slices.Delete(w.pending, i, i+1)
+		w.recordFault(t, fault)
+		lost = w.applyFault(t, fault) || lost
+	}
+	return lost
+}
+
+func (w *World) recordFault(t *task, fault faults.Fault) {
+	w.digestFault(fault)
+	w.recordTask(journal.FaultStruck, t, &journal.Fault{Fault: fault})
+}
+
+// applyFault applies one fault to the running task's process.
+func (w *World) applyFault(t *task, fault faults.Fault) (lost bool) {
+	switch fault.Kind {
+	case faults.Crash:
+		t.process.kill("crash", fault.Span)
+		panic(host.Killed{})
+	case faults.Freeze:
+		t.process.freeze(fault.Span)
+		t.pause()
+	case faults.Terminate:
+		t.process.terminate(fault.Position, fault.Span)
+	case faults.Stall:
+		return w.stallCall(t, fault.Span)
+	case faults.Refuse:
+		w.refuse(fault.Point, fault.Span)
+	case faults.Conflict:
+		t.conflict = true // applied by exchange
+	case faults.Expire:
+		w.ExpireNow()
+	case faults.Delete:
+		w.deleteEvents()
+	case faults.Resign:
+		w.deleteSubscriptions()
+	case faults.DropIndex:
+		w.dropIndexes()
+	case faults.KeepOn:
+		w.ttlPauses++
+		w.holdWhileAlive(fault.Span, func() { w.ttlPauses-- })
+	case faults.Partition:
+		w.partition(t.process, fault.Span)
+		return !t.sending
+	case faults.SetClock:
+		t.process.clock.offset = fault.Span
+		t.process.updateOS()
+	case faults.Drift:
+		t.process.clock.drift(w.now, fault.Span)
+	case faults.Router:
+		t.process.clock.routerSkew = fault.Span
+	case faults.ClusterTimeJump:
+		w.model.Gossip(bson.Timestamp{T: uint32(w.ServerNow().Add(fault.Span).Unix())})
+	case faults.Gap:
+		t.gap = fault.Span // applied by exchange
+	case faults.Torn:
+		t.tornPause = fault.Span // applied when the find runs
+	case faults.PartialBatch:
+		t.batchLimit = max(1, fault.Count) // applied when the batch runs
+	case faults.SlowDatabase:
+		t.process.latency, t.process.slowUntil = fault.Span, w.now+faults.SlowSpans*fault.Span
+	case faults.Apart:
+		t.upsertPause = fault.Span // applied when the upsert runs
+	case faults.Stale:
+		t.readLag = fault.Span // applied when the read runs
+	case faults.Late:
+		t.lateBy = fault.Span // applied by exchange
+	case faults.Failover:
+		w.failOver(fault.Span)
+	case faults.Rollback:
+		w.rollBack(t.process, fault.Span)
+	case faults.Lag:
+		w.lag(fault.Span)
+	case faults.Unlock:
+		w.unlock(t.process)
+	case faults.RedisFailover:
+		w.failOverRedis(fault.Count, fault.Span)
+	case faults.PostgresFailover:
+		w.failOverPostgres(fault.Count)
+	case faults.LoseCall, faults.LoseReply:
+		return true
+	}
+	return false
+}
+
+// stallCall stalls a call whose context may end first, in which case the message is lost. Outside a
+// bubble, callers always wait.
+func (w *World) stallCall(t *task, span time.Duration) (lost bool) {
+	if t.sending {
+		t.delay += span
+		w.holdRun(span, func() {})
+		return false
+	}
+	if w.bubble == nil || t.callContext == nil {
+		w.stall(t, span)
+		return false
+	}
+	w.holdRun(span, func() {})
+	t.sleep(t.callContext, span, nil)
+	return t.callContext.Err() != nil
+}
+
+// stall blocks one call. The run does not end before it returns.
+func (w *World) stall(t *task, span time.Duration) {
+	inst := t.process.instance
+	w.holdRun(span, func() {
+		if !inst.dead {
+			w.makeReady(t)
+		}
+	})
+	t.suspend()
+}
+
+func (w *World) refuse(point string, span time.Duration) {
+	w.refusals = append(w.refusals, point)
+	w.holdWhileAlive(span, func() {
+		i := slices.Index(w.refusals, point)
+		w.refusals = slices.Delete(w.refusals, i, i+1)
+	})
+}
+
+// partition cuts the process off from the database. It affects the machine, so it survives a
+// restart.
+func (w *World) partition(p *Process, span time.Duration) {
+	p.partitions++
+	p.partitionedUntil = max(p.partitionedUntil, w.now+span)
+	for _, f := range w.feeds {
+		if f.process == p {
+			f.fail(errPartitioned)
+		}
+	}
+	w.holdWhileAlive(span, func() { p.partitions-- })
+}
+
+// holdRun calls onEnd after a fault's duration, and keeps the run open until then.
+func (w *World) holdRun(span time.Duration, onEnd func()) *timer {
+	return w.startFaultTimer(&w.activeFaults, span, onEnd)
+}
+
+// holdWhileAlive is holdRun for a fault of the environment, which matters only while a process is
+// alive.
+func (w *World) holdWhileAlive(span time.Duration, onEnd func()) {
+	w.startFaultTimer(&w.ambientFaults, span, onEnd)
+}
+
+func (w *World) startFaultTimer(counter *int, span time.Duration, onEnd func()) *timer {
+	*counter++
+	return w.after(span, func() {
+		*counter--
+		w.lastFaultEnd = w.now
+		onEnd()
+	})
+}
