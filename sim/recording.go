@@ -26,7 +26,7 @@ type recordingStore struct {
 func (s *recordingStore) InTransaction(ctx context.Context) bool { return inTransaction(ctx, s.Store) }
 
 // Codec implements store.WithCodec.
-func (s *witness) Codec() (store.Codec, error) { return store.CodecOf(s.Store) }
+func (s *recordingStore) Codec() (store.Codec, error) { return store.CodecOf(s.Store) }
 
 func inTransaction(ctx context.Context, s store.Store) bool {
 	inner, can := s.(store.Transactional)
