@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { container.TestMain(m) }
 
-func TestTheDriverOverTheWireAndTheModelKeepTheContract(t *testing.T) {
+func TestDriverOverTheModelKeepsTheContract(t *testing.T) {
 	storetest.Run(t, func(t *testing.T) store.Store {
 		server := newServer(t)
 		return mongostore.New(connect(t, options.Client().SetDialer(server.Dialer())).Database("contract"))
@@ -37,7 +37,7 @@ func TestMongoDBKeepsTheContract(t *testing.T) {
 	storetest.Run(t, func(*testing.T) store.Store { return mongostore.New(client.Database(name)) })
 }
 
-// newServer is the model behind the wire protocol. An error of the protocol fails the test.
+// newServer serves the model over the wire protocol. A protocol error fails the test.
 func newServer(t testing.TB) *wire.Server { return serverWith(t, mongosim.Options{Seed: 1}) }
 
 func serverWith(t testing.TB, model mongosim.Options) *wire.Server {
@@ -50,12 +50,12 @@ func serverWith(t testing.TB, model mongosim.Options) *wire.Server {
 }
 
 // connect makes a client that is disconnected before the server closes.
-func connect(t testing.TB, how *options.ClientOptions) *mongo.Client {
+func connect(t testing.TB, opts *options.ClientOptions) *mongo.Client {
 	t.Helper()
-	if how.GetURI() == "" {
-		how.SetHosts([]string{"model.test:27017"})
+	if opts.GetURI() == "" {
+		opts.SetHosts([]string{"model.test:27017"})
 	}
-	client, err := mongo.Connect(how.SetServerSelectionTimeout(5 * time.Second))
+	client, err := mongo.Connect(opts.SetServerSelectionTimeout(5 * time.Second))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,17 +12,16 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
-// translate turns the driver's error into the port's.
+// translate converts a driver error to those of package store.
 //
-// What the server answered becomes a *store.Error. Everything else (a lost connection, a time-out,
-// a server that could not be selected) wraps store.ErrUnknownOutcome, and so do those answers that
-// do not say whether a write was applied:
+// A server error becomes a *store.Error. Everything else (a lost connection, a timeout, failed
+// server selection) wraps store.ErrUnknownOutcome. So do server errors that do not say whether a
+// write was applied:
 //
-//   - A write concern error: the write was applied on the primary, but a majority did not confirm
-//     it, so that a failover may still undo it.
-//   - An interruption (the codes below, or the label RetryableWriteError): the driver has sent the
-//     write twice by then, and what it returns may be the answer to the second sending. The label
-//     NoWritesPerformed says otherwise.
+//   - A write concern error: the primary applied the write, but a majority did not confirm it, so a
+//     failover may still roll it back.
+//   - An interruption (interruptionCodes, or the label RetryableWriteError): the driver has retried
+//     by then, and the error may be that of the retry. The label NoWritesPerformed overrides this.
 func translate(err error) error {
 	if err == nil {
 		return nil
@@ -32,22 +31,22 @@ func translate(err error) error {
 	if errors.As(err, &argument) || errors.As(err, &marshal) {
 		return fmt.Errorf("mongostore: the command cannot be sent: %w", err)
 	}
-	answer, unconfirmed := answerIn(err)
+	serverErr, unconfirmed := serverErrorIn(err)
 	switch {
-	case answer == nil && errors.Is(err, store.ErrUnknownOutcome): // from a custom dialer
+	case serverErr == nil && errors.Is(err, store.ErrUnknownOutcome): // from a custom dialer
 		return err
-	case answer == nil:
+	case serverErr == nil:
 		return fmt.Errorf("%w: %w", store.ErrUnknownOutcome, err)
-	case unconfirmed || leavesOutcomeOpen(answer):
-		return fmt.Errorf("%w: %w", store.ErrUnknownOutcome, answer)
+	case unconfirmed || hasUnknownOutcome(serverErr):
+		return fmt.Errorf("%w: %w", store.ErrUnknownOutcome, serverErr)
 	default:
-		return answer
+		return serverErr
 	}
 }
 
-// answerIn finds the server's answer in an error, or returns nil. It also reports whether the
-// write concern failed.
-func answerIn(err error) (answer *store.Error, unconfirmed bool) {
+// serverErrorIn extracts the server's error, or returns nil. It also reports whether the write
+// concern failed.
+func serverErrorIn(err error) (serverErr *store.Error, unconfirmed bool) {
 	var bulk mongo.BulkWriteException
 	if errors.As(err, &bulk) {
 		failures := make([]mongo.WriteError, len(bulk.WriteErrors))
@@ -63,7 +62,7 @@ func answerIn(err error) (answer *store.Error, unconfirmed bool) {
 	var command mongo.CommandError
 	if errors.As(err, &command) && command.Code != 0 { // network errors have no code
 		return &store.Error{
-			Code: command.Code, CodeName: nameOf(command.Code, command.Name), Message: command.Message,
+			Code: command.Code, CodeName: codeName(command.Code, command.Name), Message: command.Message,
 			KeyPattern: embedded(command.Raw, "keyPattern"), KeyValue: embedded(command.Raw, "keyValue"),
 			Labels: command.Labels, Cause: err,
 		}, false
@@ -71,9 +70,8 @@ func answerIn(err error) (answer *store.Error, unconfirmed bool) {
 	return nil, false
 }
 
-// fromWrites makes one error of those of the single documents, the first one leading. An error of
-// the write concern comes last, so that a duplicate key with it is not taken for a duplicate key
-// alone.
+// fromWrites joins the errors of single documents, in index order. A write concern error comes
+// last, so that store.IsDuplicateKey is false for an unconfirmed write.
 func fromWrites(failures []mongo.WriteError, concern *mongo.WriteConcernError, labels []string, cause error) *store.Error {
 	failures = slices.Clone(failures)
 	slices.SortFunc(failures, func(a, b mongo.WriteError) int { return cmp.Compare(a.Index, b.Index) })
@@ -81,7 +79,7 @@ func fromWrites(failures []mongo.WriteError, concern *mongo.WriteConcernError, l
 	for _, e := range failures {
 		code := int32(e.Code)
 		all = append(all, &store.Error{
-			Code: code, CodeName: nameOf(code, ""), Message: e.Message, Index: e.Index,
+			Code: code, CodeName: codeName(code, ""), Message: e.Message, Index: e.Index,
 			KeyPattern: embedded(e.Raw, "keyPattern"), KeyValue: embedded(e.Raw, "keyValue"),
 			Labels: labels, Cause: e,
 		})
@@ -89,7 +87,7 @@ func fromWrites(failures []mongo.WriteError, concern *mongo.WriteConcernError, l
 	if concern != nil {
 		code := int32(concern.Code)
 		all = append(all, &store.Error{
-			Code: code, CodeName: nameOf(code, concern.Name), Message: concern.Message,
+			Code: code, CodeName: codeName(code, concern.Name), Message: concern.Message,
 			Labels: labels, Cause: concern,
 		})
 	}
@@ -101,14 +99,14 @@ func fromWrites(failures []mongo.WriteError, concern *mongo.WriteConcernError, l
 	return joined
 }
 
-// labelNoWritesPerformed promises that no attempt to send the command has written anything.
+// labelNoWritesPerformed guarantees that no attempt of the command wrote anything.
 const labelNoWritesPerformed = "NoWritesPerformed"
 
-// interruptions are the codes with which a server says that it stopped, or lost its role, at a time
-// that the code does not tell. Sources: the retryable and state-change codes of MongoDB's
-// "Retryable Writes" and "Server Discovery And Monitoring" specifications, and the time limits of
+// interruptionCodes mean that the server stopped or stepped down at an unknown point of the
+// command. Sources: the retryable and state-change codes of MongoDB's "Retryable Writes" and
+// "Server Discovery And Monitoring" specifications, and the time limits of
 // src/mongo/base/error_codes.yml.
-var interruptions = []int32{
+var interruptionCodes = []int32{
 	6,     // HostUnreachable
 	7,     // HostNotFound
 	50,    // MaxTimeMSExpired
@@ -126,16 +124,16 @@ var interruptions = []int32{
 	13436, // NotPrimaryOrSecondary
 }
 
-func leavesOutcomeOpen(answer *store.Error) bool {
-	if answer.HasLabel(labelNoWritesPerformed) {
+func hasUnknownOutcome(serverErr *store.Error) bool {
+	if serverErr.HasLabel(labelNoWritesPerformed) {
 		return false
 	}
-	return answer.HasLabel(store.LabelRetryableWrite) || slices.Contains(interruptions, answer.Code)
+	return serverErr.HasLabel(store.LabelRetryableWrite) || slices.Contains(interruptionCodes, serverErr.Code)
 }
 
-// names are those codes that come without a name, since the server does not send one with the error
-// of a single document. Source: src/mongo/base/error_codes.yml.
-var names = map[int32]string{
+// codeNames names the codes of per-document write errors, for which the server sends no name.
+// Source: src/mongo/base/error_codes.yml.
+var codeNames = map[int32]string{
 	2:     "BadValue",
 	9:     "FailedToParse",
 	14:    "TypeMismatch",
@@ -150,18 +148,18 @@ var names = map[int32]string{
 	11000: "DuplicateKey",
 }
 
-func nameOf(code int32, sent string) string {
-	switch name, known := names[code]; {
+func codeName(code int32, sent string) string {
+	switch name, known := codeNames[code]; {
 	case sent != "":
 		return sent
 	case known:
 		return name
 	default:
-		return fmt.Sprintf("Location%d", code) // as the server names what has no name
+		return fmt.Sprintf("Location%d", code) // the server's name for unnamed codes
 	}
 }
 
-// embedded returns a document inside the raw answer, or nil if there is none.
+// embedded returns a subdocument of a raw reply, or nil if there is none.
 func embedded(raw bson.Raw, key string) bson.D {
 	value, err := raw.LookupErr(key)
 	if err != nil {
@@ -173,7 +171,7 @@ func embedded(raw bson.Raw, key string) bson.D {
 	}
 	d, err := decode(inner)
 	if err != nil {
-		return nil // the answer keeps its code and message; only this detail is unreadable
+		return nil // the error keeps its code and message
 	}
 	return d
 }

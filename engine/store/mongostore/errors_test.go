@@ -13,8 +13,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
-// raw is the part of a server's answer that describes the index key of a duplicate.
-func raw(t *testing.T, key string) bson.Raw {
+// duplicateKeyReply is the part of a server's reply that describes a duplicate key.
+func duplicateKeyReply(t *testing.T, key string) bson.Raw {
 	t.Helper()
 	encoded, err := bson.Marshal(bson.D{
 		{Key: "keyPattern", Value: bson.D{{Key: "topic", Value: int32(1)}}},
@@ -26,7 +26,7 @@ func raw(t *testing.T, key string) bson.Raw {
 	return encoded
 }
 
-func command(code int32, labels ...string) error {
+func commandError(code int32, labels ...string) error {
 	return mongo.CommandError{Code: code, Message: "said the server", Labels: labels}
 }
 
@@ -37,17 +37,17 @@ func TestAnErrorSaysWhetherTheOutcomeIsKnown(t *testing.T) {
 		from              error
 		answered, unknown bool
 	}{
-		"duplicate key of a find-and-modify": {command(store.CodeDuplicateKey), true, false},
+		"duplicate key of a find-and-modify": {commandError(store.CodeDuplicateKey), true, false},
 		"duplicate key of an update":         {mongo.WriteException{WriteErrors: mongo.WriteErrors{duplicate}}, true, false},
 		"duplicate key of an insert": {
 			mongo.BulkWriteException{WriteErrors: []mongo.BulkWriteError{{WriteError: duplicate}}}, true, false},
 		"a write that no majority confirmed":  {mongo.WriteException{WriteConcernError: concern}, true, true},
 		"inserts that no majority confirmed":  {mongo.BulkWriteException{WriteConcernError: concern}, true, true},
-		"a primary that stepped down":         {command(189), true, true},
-		"a write that may have been repeated": {command(20, store.LabelRetryableWrite), true, true},
-		"a promise that nothing was written":  {command(10107, store.LabelRetryableWrite, labelNoWritesPerformed), true, false},
-		"a time limit":                        {command(50), true, true},
-		"a refusal":                           {command(13), true, false},
+		"a primary that stepped down":         {commandError(189), true, true},
+		"a write that may have been repeated": {commandError(20, store.LabelRetryableWrite), true, true},
+		"the label NoWritesPerformed":         {commandError(10107, store.LabelRetryableWrite, labelNoWritesPerformed), true, false},
+		"a time limit":                        {commandError(50), true, true},
+		"a refusal":                           {commandError(13), true, false},
 		"a lost connection": {
 			mongo.CommandError{Message: "connection reset", Labels: []string{"NetworkError"}, Wrapped: io.EOF}, false, true},
 		"a deadline":                {context.DeadlineExceeded, false, true},
@@ -58,37 +58,37 @@ func TestAnErrorSaysWhetherTheOutcomeIsKnown(t *testing.T) {
 		cases[fmt.Sprint("code ", code)] = struct {
 			from              error
 			answered, unknown bool
-		}{command(code), true, true}
+		}{commandError(code), true, true}
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			err := translate(c.from)
-			var answer *store.Error
-			if errors.As(err, &answer) != c.answered {
+			var serverErr *store.Error
+			if errors.As(err, &serverErr) != c.answered {
 				t.Errorf("%v: a server's answer: %v, want %v", err, !c.answered, c.answered)
 			}
 			if errors.Is(err, store.ErrUnknownOutcome) != c.unknown {
 				t.Errorf("%v: outcome unknown: %v, want %v", err, !c.unknown, c.unknown)
 			}
-			if answer == nil && !errors.Is(err, c.from) && !errors.Is(err, io.EOF) {
+			if serverErr == nil && !errors.Is(err, c.from) && !errors.Is(err, io.EOF) {
 				t.Errorf("%v does not wrap the driver's error", err)
 			}
-			if answer != nil && answer.Cause == nil {
+			if serverErr != nil && serverErr.Cause == nil {
 				t.Errorf("%v does not keep the driver's error", err)
 			}
 		})
 	}
 	if translate(nil) != nil {
-		t.Error("no error became one")
+		t.Error("translate(nil) is not nil")
 	}
 }
 
-func TestErrorsOfSingleDocumentsKeepTheirKeysAndAreSorted(t *testing.T) {
+func TestWriteErrorsKeepTheirKeysAndAreSorted(t *testing.T) {
 	err := translate(mongo.BulkWriteException{
 		Labels: []string{"SomeLabel"},
 		WriteErrors: []mongo.BulkWriteError{
-			{WriteError: mongo.WriteError{Index: 4, Code: store.CodeDuplicateKey, Raw: raw(t, "four")}},
-			{WriteError: mongo.WriteError{Index: 1, Code: store.CodeDuplicateKey, Raw: raw(t, "one")}},
+			{WriteError: mongo.WriteError{Index: 4, Code: store.CodeDuplicateKey, Raw: duplicateKeyReply(t, "four")}},
+			{WriteError: mongo.WriteError{Index: 1, Code: store.CodeDuplicateKey, Raw: duplicateKeyReply(t, "one")}},
 		},
 	})
 	var first *store.Error
@@ -106,7 +106,7 @@ func TestErrorsOfSingleDocumentsKeepTheirKeysAndAreSorted(t *testing.T) {
 	}
 }
 
-func TestADuplicateKeyThatNoMajorityConfirmedIsNotADuplicateKeyAlone(t *testing.T) {
+func TestUnconfirmedDuplicateKeyIsNotIsDuplicateKey(t *testing.T) {
 	err := translate(mongo.BulkWriteException{
 		WriteErrors:       []mongo.BulkWriteError{{WriteError: mongo.WriteError{Code: store.CodeDuplicateKey}}},
 		WriteConcernError: &mongo.WriteConcernError{Code: 91, Name: "ShutdownInProgress"},
@@ -116,8 +116,8 @@ func TestADuplicateKeyThatNoMajorityConfirmedIsNotADuplicateKeyAlone(t *testing.
 	}
 }
 
-func TestACodeWithoutANameIsNamedAsTheServerDoes(t *testing.T) {
-	if name := nameOf(17419, ""); name != "Location17419" {
+func TestUnnamedCodeGetsTheServersDefaultName(t *testing.T) {
+	if name := codeName(17419, ""); name != "Location17419" {
 		t.Errorf("got %q", name)
 	}
 }

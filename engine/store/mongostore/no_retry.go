@@ -13,7 +13,7 @@ func (s *Store) findAndModifyOnce(ctx context.Context, c store.Command) (store.R
 	command := bson.D{
 		{Key: "findAndModify", Value: c.Collection},
 		{Key: "comment", Value: comment(c.Point)},
-		{Key: "query", Value: document(c.Filter)},
+		{Key: "query", Value: orEmpty(c.Filter)},
 		{Key: "update", Value: updateOf(c)},
 		{Key: "new", Value: !c.ReturnBefore},
 		{Key: "upsert", Value: c.Upsert},

@@ -29,9 +29,9 @@ func TestOnlyNoRetryRevealsADelayedWriteOnMongoDB(t *testing.T) {
 
 // checkDelayedWrite holds a write back until it has a match. The server applies it even if its
 // retry was already answered with "no match".
-func checkDelayedWrite(t *testing.T, how *options.ClientOptions, network options.ContextDialer) {
+func checkDelayedWrite(t *testing.T, opts *options.ClientOptions, network options.ContextDialer) {
 	dialer := &delayingDialer{ContextDialer: network}
-	database := connect(t, how.SetDialer(dialer)).Database("fencepost_" + bson.NewObjectID().Hex())
+	database := connect(t, opts.SetDialer(dialer)).Database("fencepost_" + bson.NewObjectID().Hex())
 	defer database.Drop(t.Context())
 	for _, noRetry := range []bool{false, true} {
 		dialer.held.Store(nil)

@@ -1,26 +1,27 @@
-// Package mongostore is the Store of production: a thin adapter on MongoDB's official Go driver.
+// Package mongostore is the engine's production Store: a thin adapter on MongoDB's official Go
+// driver.
 //
 //	client, err := mongo.Connect(options.Client().ApplyURI(uri))
 //	...
-//	eng, err := engine.Open(ctx, engine.Options{Store: mongostore.New(client.Database("shop")), ConsumerGroup: "billing"})
+//	eng, err := engine.Open(ctx, engine.Options{
+//		Store: mongostore.New(client.Database("shop")), ConsumerGroup: "billing",
+//	})
 //
-// It adds three things to the driver, and nothing else:
+// It adds three things to the driver:
 //
-//   - The concerns are pinned. Every read goes to the primary with read concern majority, and every
-//     write waits for the journals of a majority, whatever the connection string says. The
-//     protocol's leases and fencing tokens mean nothing if a claim can be rolled back or an old
-//     value read after a new one.
-//   - The protocol step travels as the command's comment. The driver has no comment for
-//     listCollections and listIndexes, which run at startup only.
-//   - Errors become those of the port; see translate for which ones leave the outcome open.
+//   - Read and write concerns are pinned, whatever the connection string says. Reads go to the
+//     primary with read concern majority, and writes wait for the journals of a majority. Leases
+//     and fencing tokens are unsafe if a claim can be rolled back or a read can be stale.
+//   - The protocol step is sent as the command's comment. The driver has no comment for
+//     listCollections and listIndexes, which run only at startup.
+//   - Errors are converted to those of package store. See [Store.Run] for unknown outcomes.
 //
-// Single-document writes and reads go through the driver's typed methods, since those are the ones
-// that the driver retries once, with a transaction number that lets the server recognise the second
-// sending of a write. Its RunCommand is never retried; it serves for what is not retryable in the
-// first place, and for commands with NoRetry.
+// Reads and single-document writes use the driver's typed methods, which it retries once, with a
+// transaction number that lets the server deduplicate a write. RunCommand, which is never retried,
+// is used for commands that are not retryable and for those with NoRetry.
 //
-// The client's own settings for retrying stay as they are: with retryWrites=false in the connection
-// string, a lost reply is an unknown outcome at once.
+// The client's retry settings still apply: with retryWrites=false in the connection string, a lost
+// reply is an unknown outcome at once.
 package mongostore
 
 import (
@@ -41,8 +42,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
-// Store runs commands on one database. It is safe for concurrent use. It owns nothing: the client
-// belongs to the caller, who disconnects it.
+// Store runs commands on one database. It is safe for concurrent use. The caller owns the client,
+// and disconnects it.
 type Store struct {
 	original *mongo.Database // with the user's registry and BSON options
 	database *mongo.Database
@@ -59,7 +60,7 @@ func New(database *mongo.Database) *Store {
 	majority.Journal = &journal
 	return &Store{
 		original: database,
-		// Lists of collections have no read preference of their own.
+		// listCollections has no read preference of its own.
 		database: database.Client().Database(database.Name(), options.Database().
 			SetReadPreference(readpref.Primary()).
 			// Filters and updates mean the same whatever encoding the client was configured with.
@@ -72,10 +73,9 @@ func New(database *mongo.Database) *Store {
 	}
 }
 
-// pinnedWriteConcern is what RunCommand does not take from a collection.
+// pinnedWriteConcern is for RunCommand, which inherits no write concern.
 var pinnedWriteConcern = bson.E{Key: "writeConcern", Value: bson.D{{Key: "w", Value: "majority"}, {Key: "j", Value: true}}}
 
-// operations says how each kind of command is run.
 var operations = map[store.Kind]func(*Store, context.Context, store.Command) (store.Reply, error){
 	store.Find:             (*Store).find,
 	store.Aggregate:        (*Store).aggregate,
@@ -91,11 +91,12 @@ var operations = map[store.Kind]func(*Store, context.Context, store.Command) (st
 	store.CollStats:        (*Store).collStats,
 }
 
-// Run runs one command. An error that the server answered with is a *store.Error, whose Cause is
-// the driver's. An error that wraps store.ErrUnknownOutcome leaves open whether the command was
-// applied; it can be a *store.Error as well, for instance when the server was deposed between
-// applying and acknowledging. Some documents of an insert may have been inserted although Run
-// returns an error; the reply then says how many.
+// Run runs one command. A server error is a *store.Error, whose Cause is the driver's error.
+//
+// After an error that wraps store.ErrUnknownOutcome, the command may or may not have been applied.
+// That covers network errors, timeouts, write concern errors and a primary that stepped down, so it
+// can also be a *store.Error. A failed insert may have inserted some documents; the reply says how
+// many.
 func (s *Store) Run(ctx context.Context, command store.Command) (store.Reply, error) {
 	run, known := operations[command.Kind]
 	if !known {
@@ -120,16 +121,15 @@ func (s *Store) Run(ctx context.Context, command store.Command) (store.Reply, er
 	return reply, err
 }
 
-// InTransaction tells whether the context carries a session with an open transaction, as that of a
-// function that Session.WithTransaction runs.
+// InTransaction reports whether the context carries a session with an open transaction, as it does
+// inside Session.WithTransaction.
 func (s *Store) InTransaction(ctx context.Context) bool {
 	session := mongo.SessionFromContext(ctx)
 	return session != nil && session.TransactionRunning()
 }
 
-// sessionAfter begins a session of its own for a command, since that is how the driver tells the
-// server's logical clock, and demands that a read is not older than a time (manual, "Causal
-// Consistency").
+// sessionAfter starts a session for one command. Only a session exposes the server's logical clock,
+// and makes a read see all writes up to a given time (MongoDB manual, "Causal Consistency").
 func (s *Store) sessionAfter(after bson.Timestamp) (*mongo.Session, error) {
 	session, err := s.database.Client().StartSession()
 	if err != nil || after.IsZero() {
@@ -142,20 +142,20 @@ func (s *Store) collection(name string) *mongo.Collection {
 	return s.database.Collection(name, s.pinned)
 }
 
-// inOneReply asks for all documents at once, as far as a reply can hold them. By default a server
-// sends 101, and the rest costs another round trip.
-const inOneReply = math.MaxInt32
+// maxBatchSize requests as many documents as fit in a reply. By default a server sends 101, and the
+// rest costs another round trip.
+const maxBatchSize = math.MaxInt32
 
 func (s *Store) find(ctx context.Context, c store.Command) (store.Reply, error) {
-	how := options.Find().SetComment(comment(c.Point)).SetLimit(c.Limit).SetHint(hint(c)).SetBatchSize(inOneReply)
+	opts := options.Find().SetComment(comment(c.Point)).SetLimit(c.Limit).SetHint(hint(c)).SetBatchSize(maxBatchSize)
 	if c.Sort != nil {
-		how.SetSort(c.Sort)
+		opts.SetSort(c.Sort)
 	}
 	if c.Projection != nil {
-		how.SetProjection(c.Projection)
+		opts.SetProjection(c.Projection)
 	}
-	cursor, err := s.collection(c.Collection).Find(ctx, document(c.Filter), how)
-	return allOf(ctx, cursor, err)
+	cursor, err := s.collection(c.Collection).Find(ctx, orEmpty(c.Filter), opts)
+	return readAll(ctx, cursor, err)
 }
 
 // hint is nil for a command without one, as the driver expects.
@@ -167,14 +167,14 @@ func hint(c store.Command) any {
 }
 
 func (s *Store) aggregate(ctx context.Context, c store.Command) (store.Reply, error) {
-	how := options.Aggregate().SetComment(comment(c.Point)).SetBatchSize(inOneReply)
-	cursor, err := s.collection(c.Collection).Aggregate(ctx, c.Pipeline, how)
-	return allOf(ctx, cursor, err)
+	opts := options.Aggregate().SetComment(comment(c.Point)).SetBatchSize(maxBatchSize)
+	cursor, err := s.collection(c.Collection).Aggregate(ctx, c.Pipeline, opts)
+	return readAll(ctx, cursor, err)
 }
 
 func (s *Store) insert(ctx context.Context, c store.Command) (store.Reply, error) {
-	how := options.InsertMany().SetComment(comment(c.Point)).SetOrdered(!c.Unordered)
-	result, err := s.collection(c.Collection).InsertMany(ctx, c.Documents, how)
+	opts := options.InsertMany().SetComment(comment(c.Point)).SetOrdered(!c.Unordered)
+	result, err := s.collection(c.Collection).InsertMany(ctx, c.Documents, opts)
 	if result == nil {
 		return store.Reply{}, err
 	}
@@ -183,16 +183,16 @@ func (s *Store) insert(ctx context.Context, c store.Command) (store.Reply, error
 
 func (s *Store) update(ctx context.Context, c store.Command) (store.Reply, error) {
 	if len(c.Statements) > 0 {
-		return s.updateSeveral(ctx, c)
+		return s.updateBatch(ctx, c)
 	}
 	var result *mongo.UpdateResult
 	var err error
 	if c.Multi {
-		how := options.UpdateMany().SetComment(comment(c.Point)).SetUpsert(c.Upsert).SetHint(hint(c))
-		result, err = s.collection(c.Collection).UpdateMany(ctx, document(c.Filter), updateOf(c), how)
+		opts := options.UpdateMany().SetComment(comment(c.Point)).SetUpsert(c.Upsert).SetHint(hint(c))
+		result, err = s.collection(c.Collection).UpdateMany(ctx, orEmpty(c.Filter), updateOf(c), opts)
 	} else {
-		how := options.UpdateOne().SetComment(comment(c.Point)).SetUpsert(c.Upsert).SetHint(hint(c))
-		result, err = s.collection(c.Collection).UpdateOne(ctx, document(c.Filter), updateOf(c), how)
+		opts := options.UpdateOne().SetComment(comment(c.Point)).SetUpsert(c.Upsert).SetHint(hint(c))
+		result, err = s.collection(c.Collection).UpdateOne(ctx, orEmpty(c.Filter), updateOf(c), opts)
 	}
 	if result == nil {
 		return store.Reply{}, err
@@ -202,20 +202,21 @@ func (s *Store) update(ctx context.Context, c store.Command) (store.Reply, error
 	}, err
 }
 
-// updateSeveral sends one update command, as long as the statements fit into one (100,000
-// statements, 48 MB).
-func (s *Store) updateSeveral(ctx context.Context, c store.Command) (store.Reply, error) {
+// updateBatch sends the statements in one update command, if they fit (100,000 statements, 48 MB).
+func (s *Store) updateBatch(ctx context.Context, c store.Command) (store.Reply, error) {
 	models := make([]mongo.WriteModel, len(c.Statements))
 	for i, statement := range c.Statements {
 		update := updateOf(store.Command{Update: statement.Update, Pipeline: statement.Pipeline})
 		if statement.Multi {
-			models[i] = mongo.NewUpdateManyModel().SetFilter(document(statement.Filter)).SetUpdate(update).SetUpsert(statement.Upsert).SetHint(hint(c))
+			models[i] = mongo.NewUpdateManyModel().SetFilter(orEmpty(statement.Filter)).
+				SetUpdate(update).SetUpsert(statement.Upsert).SetHint(hint(c))
 		} else {
-			models[i] = mongo.NewUpdateOneModel().SetFilter(document(statement.Filter)).SetUpdate(update).SetUpsert(statement.Upsert).SetHint(hint(c))
+			models[i] = mongo.NewUpdateOneModel().SetFilter(orEmpty(statement.Filter)).
+				SetUpdate(update).SetUpsert(statement.Upsert).SetHint(hint(c))
 		}
 	}
-	how := options.BulkWrite().SetComment(comment(c.Point)).SetOrdered(!c.Unordered)
-	result, err := s.collection(c.Collection).BulkWrite(ctx, models, how)
+	opts := options.BulkWrite().SetComment(comment(c.Point)).SetOrdered(!c.Unordered)
+	result, err := s.collection(c.Collection).BulkWrite(ctx, models, opts)
 	if result == nil {
 		return store.Reply{}, err
 	}
@@ -230,17 +231,17 @@ func (s *Store) findAndModify(ctx context.Context, c store.Command) (store.Reply
 	if c.NoRetry && !s.InTransaction(ctx) { // statements of a transaction are never retried
 		return s.findAndModifyOnce(ctx, c)
 	}
-	how := options.FindOneAndUpdate().SetComment(comment(c.Point)).SetUpsert(c.Upsert).SetHint(hint(c))
+	opts := options.FindOneAndUpdate().SetComment(comment(c.Point)).SetUpsert(c.Upsert).SetHint(hint(c))
 	if !c.ReturnBefore {
-		how.SetReturnDocument(options.After)
+		opts.SetReturnDocument(options.After)
 	}
 	if c.Sort != nil {
-		how.SetSort(c.Sort)
+		opts.SetSort(c.Sort)
 	}
 	if c.Projection != nil {
-		how.SetProjection(c.Projection)
+		opts.SetProjection(c.Projection)
 	}
-	raw, err := s.collection(c.Collection).FindOneAndUpdate(ctx, document(c.Filter), updateOf(c), how).Raw()
+	raw, err := s.collection(c.Collection).FindOneAndUpdate(ctx, orEmpty(c.Filter), updateOf(c), opts).Raw()
 	if errors.Is(err, mongo.ErrNoDocuments) {
 		return store.Reply{}, nil
 	}
@@ -251,11 +252,11 @@ func (s *Store) delete(ctx context.Context, c store.Command) (store.Reply, error
 	var result *mongo.DeleteResult
 	var err error
 	if c.Multi {
-		how := options.DeleteMany().SetComment(comment(c.Point))
-		result, err = s.collection(c.Collection).DeleteMany(ctx, document(c.Filter), how)
+		opts := options.DeleteMany().SetComment(comment(c.Point))
+		result, err = s.collection(c.Collection).DeleteMany(ctx, orEmpty(c.Filter), opts)
 	} else {
-		how := options.DeleteOne().SetComment(comment(c.Point))
-		result, err = s.collection(c.Collection).DeleteOne(ctx, document(c.Filter), how)
+		opts := options.DeleteOne().SetComment(comment(c.Point))
+		result, err = s.collection(c.Collection).DeleteOne(ctx, orEmpty(c.Filter), opts)
 	}
 	if result == nil {
 		return store.Reply{}, err
@@ -264,48 +265,49 @@ func (s *Store) delete(ctx context.Context, c store.Command) (store.Reply, error
 }
 
 func (s *Store) createCollection(ctx context.Context, c store.Command) (store.Reply, error) {
-	return store.Reply{}, s.administer(ctx, c.Point, bson.D{{Key: "create", Value: c.Collection}})
+	return store.Reply{}, s.runDDL(ctx, c.Point, bson.D{{Key: "create", Value: c.Collection}})
 }
 
-// createIndexes waits until a majority of the members has built them. By default a server waits for
-// all that vote, so one that is dead would hold up the first start for ever.
+// createIndexes waits until a majority has built the indexes. By default a server waits for all
+// voting members, so one that is down would block the first start forever.
 func (s *Store) createIndexes(ctx context.Context, c store.Command) (store.Reply, error) {
 	specifications := make(bson.A, len(c.Indexes))
 	for i, index := range c.Indexes {
-		specifications[i] = specification(index)
+		specifications[i] = indexSpec(index)
 	}
 	command := bson.D{{Key: "createIndexes", Value: c.Collection}, {Key: "indexes", Value: specifications}}
 	if _, bounded := ctx.Deadline(); !bounded { // else the client's timeout would end a long build
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, longestBuild)
+		ctx, cancel = context.WithTimeout(ctx, indexBuildTimeout)
 		defer cancel()
 	}
-	err := s.administer(ctx, c.Point, append(command, bson.E{Key: "commitQuorum", Value: "majority"}))
-	var refused mongo.ServerError
-	if errors.As(err, &refused) && (refused.HasErrorCode(codeBadValue) || refused.HasErrorCode(codeNotSupported)) {
-		err = s.administer(ctx, c.Point, command) // a standalone, which has nobody to wait for
+	err := s.runDDL(ctx, c.Point, append(command, bson.E{Key: "commitQuorum", Value: "majority"}))
+	var serverErr mongo.ServerError
+	if errors.As(err, &serverErr) && (serverErr.HasErrorCode(codeBadValue) || serverErr.HasErrorCode(codeNotSupported)) {
+		err = s.runDDL(ctx, c.Point, command) // a standalone has no quorum
 	}
 	return store.Reply{}, err
 }
 
-// longestBuild is longer than the driver can tell a server: it then sends no limit.
-const longestBuild = 30 * 24 * time.Hour
+// indexBuildTimeout exceeds the largest maxTimeMS, so the driver sends no limit.
+const indexBuildTimeout = 30 * 24 * time.Hour
 
 const (
 	codeBadValue     = 2
 	codeNotSupported = 303 // of Amazon DocumentDB
 )
 
-// administer runs a command that no driver retries, so that RunCommand loses nothing.
-func (s *Store) administer(ctx context.Context, point store.Point, command bson.D) error {
+// runDDL runs a collection or index command. Drivers do not retry these, so RunCommand loses
+// nothing.
+func (s *Store) runDDL(ctx context.Context, point store.Point, command bson.D) error {
 	command = append(command, pinnedWriteConcern, bson.E{Key: "comment", Value: comment(point)})
 	return s.database.RunCommand(ctx, command, options.RunCmd().SetReadPreference(readpref.Primary())).Err()
 }
 
-// specification spells an index as createIndexes wants it. Options that were not asked for are left
-// out, since the server compares and lists them as they were given.
-func specification(index store.Index) bson.D {
-	spec := bson.D{{Key: "key", Value: document(index.Keys)}, {Key: "name", Value: index.Name}}
+// indexSpec returns an index's specification for createIndexes. Unset options are omitted, since
+// the server compares and lists options as they were given.
+func indexSpec(index store.Index) bson.D {
+	spec := bson.D{{Key: "key", Value: orEmpty(index.Keys)}, {Key: "name", Value: index.Name}}
 	if index.Unique {
 		spec = append(spec, bson.E{Key: "unique", Value: true})
 	}
@@ -326,31 +328,30 @@ func specification(index store.Index) bson.D {
 
 func (s *Store) listCollections(ctx context.Context, _ store.Command) (store.Reply, error) {
 	cursor, err := s.database.ListCollections(ctx, bson.D{}, options.ListCollections().SetNameOnly(true))
-	return allOf(ctx, cursor, err)
+	return readAll(ctx, cursor, err)
 }
 
-// listIndexes answers the specifications as the server sends them, without those of indexes that
-// are still being built. A server lists these, too, and marks them only if asked to
-// (src/mongo/db/list_indexes.idl).
+// listIndexes returns the specifications of indexes that are fully built. A server also lists those
+// in progress, and marks them only with includeBuildUUIDs (src/mongo/db/list_indexes.idl).
 //
-// One that does not know that has to do with the driver's own list, which is empty for a missing
-// collection.
+// If the server rejects that command, it falls back to the driver's list, which is empty for a
+// missing collection.
 func (s *Store) listIndexes(ctx context.Context, c store.Command) (store.Reply, error) {
 	reply, err := s.listBuiltIndexes(ctx, c.Collection)
-	if errors.Is(translate(err), store.ErrUnknownOutcome) { // no driver sends it again
+	if errors.Is(translate(err), store.ErrUnknownOutcome) { // the driver does not retry it
 		reply, err = s.listBuiltIndexes(ctx, c.Collection)
 	}
 	if err == nil || errors.Is(translate(err), store.ErrUnknownOutcome) {
 		return reply, err
 	}
 	cursor, err := s.collection(c.Collection).Indexes().List(ctx)
-	return allOf(ctx, cursor, err)
+	return readAll(ctx, cursor, err)
 }
 
 func (s *Store) listBuiltIndexes(ctx context.Context, collection string) (store.Reply, error) {
 	command := bson.D{{Key: "listIndexes", Value: collection}, {Key: "cursor", Value: bson.D{}}, {Key: "includeBuildUUIDs", Value: true}}
 	cursor, err := s.database.RunCommandCursor(ctx, command, options.RunCmd().SetReadPreference(readpref.Primary()))
-	reply, err := allOf(ctx, cursor, err)
+	reply, err := readAll(ctx, cursor, err)
 	reply.Documents = slices.DeleteFunc(reply.Documents, func(index bson.D) bool {
 		return slices.ContainsFunc(index, func(field bson.E) bool { return field.Key == "buildUUID" })
 	})
@@ -369,11 +370,11 @@ func (s *Store) collStats(ctx context.Context, c store.Command) (store.Reply, er
 	return documentReply(s.database.RunCommand(ctx, command).Raw())
 }
 
-// comment is what the server sees of a point. An empty one is sent as an empty string.
+// comment returns the command comment for a point. An empty one is sent as an empty string.
 func comment(point store.Point) string { return string(point) }
 
-// document turns nil, which the driver refuses, into the empty document that it stands for.
-func document(d bson.D) bson.D {
+// orEmpty replaces nil, which the driver rejects, with an empty document.
+func orEmpty(d bson.D) bson.D {
 	if d == nil {
 		return bson.D{}
 	}
@@ -387,8 +388,8 @@ func updateOf(c store.Command) any {
 	return c.Update
 }
 
-// allOf reads a cursor to its end and closes it.
-func allOf(ctx context.Context, cursor *mongo.Cursor, err error) (store.Reply, error) {
+// readAll reads a cursor to its end and closes it.
+func readAll(ctx context.Context, cursor *mongo.Cursor, err error) (store.Reply, error) {
 	if err != nil {
 		return store.Reply{}, err
 	}

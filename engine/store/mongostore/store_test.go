@@ -32,7 +32,7 @@ var increment = store.Command{
 }
 
 func TestAWriteWhoseReplyIsLostIsAppliedOnce(t *testing.T) {
-	t.Parallel() // the driver waits half a second before it looks for its server again
+	t.Parallel() // the driver waits half a second before it rechecks the server
 	server := newServer(t)
 	for _, c := range []struct {
 		losses  int32
@@ -67,8 +67,8 @@ func TestAWriteWhoseReplyIsLostIsAppliedOnce(t *testing.T) {
 
 // The lost reply is the one with the changes, so the driver must ask for them again, and not for
 // those before.
-func TestAStreamWhoseReplyIsLostGoesOnWithoutLossOrRepetition(t *testing.T) {
-	t.Parallel() // the driver waits half a second before it looks for its server again
+func TestStreamResumesAfterALostReplyWithoutGapsOrDuplicates(t *testing.T) {
+	t.Parallel() // the driver waits half a second before it rechecks the server
 	lossy := &lossyDialer{Dialer: newServer(t).Dialer(), marker: []byte("test.stream")}
 	s := mongostore.New(connect(t, options.Client().SetDialer(lossy)).Database("d"))
 	stream, err := s.Watch(t.Context(), store.Watch{Point: "test.stream", Collection: "c"})
@@ -93,44 +93,45 @@ func TestAStreamWhoseReplyIsLostGoesOnWithoutLossOrRepetition(t *testing.T) {
 	}
 }
 
-// TestAStreamKnowsHowFarTheServerHasLooked: who resumes a quiet stream after hours would otherwise
-// have the server read the oplog of all that time.
-func TestAStreamKnowsHowFarTheServerHasLooked(t *testing.T) {
+// Otherwise, resuming a stream that was idle for hours would make the server scan hours of oplog.
+func TestIdleStreamAdvancesItsResumeToken(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	looks := 0
-	client := options.Client().SetDialer(newServer(t).Dialer()).SetMonitor(&event.CommandMonitor{Succeeded: func(_ context.Context, e *event.CommandSucceededEvent) {
+	getMores := 0
+	monitor := &event.CommandMonitor{Succeeded: func(_ context.Context, e *event.CommandSucceededEvent) {
 		if e.CommandName == "getMore" {
-			if looks++; looks == 2 {
+			if getMores++; getMores == 2 {
 				cancel()
 			}
 		}
-	}})
+	}}
+	client := options.Client().SetDialer(newServer(t).Dialer()).SetMonitor(monitor)
 	s := mongostore.New(connect(t, client).Database("d"))
 	stream, err := s.Watch(t.Context(), store.Watch{Collection: "c", MaxAwait: time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
 	}
 	began := stream.Token()
-	if _, err := s.Run(t.Context(), store.Command{Kind: store.Insert, Collection: "other", Documents: []bson.D{{{Key: "_id", Value: int32(1)}}}}); err != nil {
+	other := store.Command{Kind: store.Insert, Collection: "other", Documents: []bson.D{{{Key: "_id", Value: int32(1)}}}}
+	if _, err := s.Run(t.Context(), other); err != nil {
 		t.Fatal(err)
 	}
 	if change, err := stream.Next(ctx); !errors.Is(err, context.Canceled) {
 		t.Fatal(change, err)
 	}
 	if reflect.DeepEqual(stream.Token(), began) {
-		t.Error("it would begin again at the place where it was opened")
+		t.Error("the resume token did not advance")
 	}
 	if err := stream.Close(t.Context()); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestClosingAStreamEndsTheNextThatWaitsForTheServer(t *testing.T) {
-	asked := make(chan struct{}, 1)
+func TestCloseInterruptsAWaitingNext(t *testing.T) {
+	getMoreSent := make(chan struct{}, 1)
 	monitor := &event.CommandMonitor{Started: func(_ context.Context, e *event.CommandStartedEvent) {
 		if e.CommandName == "getMore" {
-			asked <- struct{}{}
+			getMoreSent <- struct{}{}
 		}
 	}}
 	client := connect(t, options.Client().SetDialer(newServer(t).Dialer()).SetMonitor(monitor))
@@ -143,7 +144,7 @@ func TestClosingAStreamEndsTheNextThatWaitsForTheServer(t *testing.T) {
 		_, err := stream.Next(t.Context())
 		ended <- err
 	}()
-	<-asked
+	<-getMoreSent
 	if err := stream.Close(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -152,13 +153,16 @@ func TestClosingAStreamEndsTheNextThatWaitsForTheServer(t *testing.T) {
 	}
 }
 
-func TestAReadThatBreaksOffIsAnErrorAndNotAShortResult(t *testing.T) {
+func TestFailedGetMoreIsAnErrorNotAShortResult(t *testing.T) {
 	t.Parallel()
 	client := connect(t, options.Client().SetDialer(newServer(t).Dialer()))
 	s := mongostore.New(client.Database("d"))
 	const tooLarge = 9 << 20 // for two in one reply
 	for id := range int32(2) {
-		insert := store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{{{Key: "_id", Value: id}, {Key: "data", Value: make([]byte, tooLarge)}}}}
+		insert := store.Command{
+			Kind: store.Insert, Collection: "c",
+			Documents: []bson.D{{{Key: "_id", Value: id}, {Key: "data", Value: make([]byte, tooLarge)}}},
+		}
 		if _, err := s.Run(t.Context(), insert); err != nil {
 			t.Fatal(err)
 		}
@@ -175,7 +179,7 @@ func TestAReadThatBreaksOffIsAnErrorAndNotAShortResult(t *testing.T) {
 	}
 }
 
-// failOnce lets the server refuse the next such command.
+// failOnce makes the server fail the next command of that name.
 func failOnce(t *testing.T, client *mongo.Client, command string, code int) {
 	t.Helper()
 	err := client.Database("admin").RunCommand(t.Context(), bson.D{
@@ -200,13 +204,14 @@ func TestAReadTakesOneRoundTrip(t *testing.T) {
 	}
 	failOnce(t, client, "getMore", 1)
 	for _, kind := range []store.Kind{store.Find, store.Aggregate} {
-		if reply, err := s.Run(t.Context(), store.Command{Kind: kind, Collection: "c", Pipeline: []bson.D{}}); err != nil || len(reply.Documents) != 300 {
+		reply, err := s.Run(t.Context(), store.Command{Kind: kind, Collection: "c", Pipeline: []bson.D{}})
+		if err != nil || len(reply.Documents) != 300 {
 			t.Errorf("%s: %d documents, %v", kind, len(reply.Documents), err)
 		}
 	}
 }
 
-func TestAStreamThatTheServerEndsSaysSo(t *testing.T) {
+func TestInvalidatedStreamReturnsErrStreamEnded(t *testing.T) {
 	client := connect(t, options.Client().SetDialer(newServer(t).Dialer()))
 	s := mongostore.New(client.Database("d"))
 	if _, err := s.Run(t.Context(), store.Command{Kind: store.CreateCollection, Collection: "c"}); err != nil {
@@ -234,7 +239,7 @@ func TestAStreamThatTheServerEndsSaysSo(t *testing.T) {
 	}
 }
 
-func TestACancelledCommandLeavesItsOutcomeOpen(t *testing.T) {
+func TestCancelledCommandHasAnUnknownOutcome(t *testing.T) {
 	s := mongostore.New(connect(t, options.Client().SetDialer(newServer(t).Dialer())).Database("d"))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -281,19 +286,20 @@ func (c *lossyConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// weakURI asks for the weakest of everything.
+// weakURI asks for the weakest read preference and concerns.
 const weakURI = "mongodb://model.test:27017/?readPreference=secondary&readConcernLevel=local&w=1&journal=false"
 
-// TestWhatTheDriverSends compares whole commands with a file: the protocol holds only if they carry
-// their concerns and their comment, and nothing that the client was configured with.
-func TestWhatTheDriverSends(t *testing.T) {
+// The protocol is safe only if commands carry their concerns and their comment, and none of the
+// client's own settings.
+func TestDriverCommandsMatchGolden(t *testing.T) {
 	sent := &recorder{}
 	encoding := &options.BSONOptions{IntMinSize: true, NilSliceAsEmpty: true}
 	client := connect(t, options.Client().ApplyURI(weakURI).SetDialer(newServer(t).Dialer()).SetBSONOptions(encoding).
-		SetMonitor(&event.CommandMonitor{Started: sent.record, Succeeded: sent.answered}))
+		SetMonitor(&event.CommandMonitor{Started: sent.record, Succeeded: sent.succeeded}))
 	s := mongostore.New(client.Database("d"))
 	one, set := bson.D{{Key: "_id", Value: int64(1)}}, bson.D{{Key: "$set", Value: bson.D{{Key: "a", Value: int64(1)}}}}
-	by, pipeline, seconds := bson.D{{Key: "a", Value: int32(-1)}}, []bson.D{{{Key: "$set", Value: bson.D{{Key: "at", Value: "$$NOW"}}}}}, int32(60)
+	by, seconds := bson.D{{Key: "a", Value: int32(-1)}}, int32(60)
+	pipeline := []bson.D{{{Key: "$set", Value: bson.D{{Key: "at", Value: "$$NOW"}}}}}
 	indexes := []store.Index{{Name: "a", Keys: append(slices.Clone(by), one...), Unique: true}, {
 		Name: "b", Keys: bson.D{{Key: "b", Value: int32(1)}}, Sparse: true, Hidden: true, ExpireAfterSeconds: &seconds,
 		Options: bson.D{{Key: "collation", Value: bson.D{{Key: "locale", Value: "simple"}}}},
@@ -308,11 +314,18 @@ func TestWhatTheDriverSends(t *testing.T) {
 		{Kind: store.Update, Filter: one, Update: set, Upsert: true},
 		{Kind: store.Update, Filter: one, Update: set, Upsert: true, Multi: true},
 		{Kind: store.Update, Statements: []store.Statement{{Filter: one, Update: set, Upsert: true}, {Pipeline: pipeline}}},
-		{Kind: store.Update, Statements: []store.Statement{{Filter: one, Update: set, Upsert: true, Multi: true}, {Pipeline: pipeline, Multi: true}}, Unordered: true},
+		{
+			Kind:       store.Update,
+			Statements: []store.Statement{{Filter: one, Update: set, Upsert: true, Multi: true}, {Pipeline: pipeline, Multi: true}},
+			Unordered:  true,
+		},
 		{Kind: store.FindAndModify, Update: set},
 		{Kind: store.FindAndModify, Filter: one, Sort: by, Projection: by, Pipeline: pipeline, Upsert: true, ReturnBefore: true},
 		{Kind: store.FindAndModify, Update: set, NoRetry: true},
-		{Kind: store.FindAndModify, Filter: one, Sort: by, Projection: by, Pipeline: pipeline, Upsert: true, ReturnBefore: true, Hint: "_id_", NoRetry: true},
+		{
+			Kind: store.FindAndModify, Filter: one, Sort: by, Projection: by, Pipeline: pipeline, Upsert: true,
+			ReturnBefore: true, Hint: "_id_", NoRetry: true,
+		},
 		{Kind: store.Find},
 		{Kind: store.Find, Filter: one, Sort: by, Limit: 5, Projection: by, Hint: "_id_", After: bson.Timestamp{T: 1, I: 2}},
 		{Kind: store.Aggregate, Pipeline: []bson.D{{{Key: "$match", Value: one}}}, After: bson.Timestamp{T: 1, I: 2}},
@@ -327,7 +340,10 @@ func TestWhatTheDriverSends(t *testing.T) {
 			t.Fatalf("%s: %v", command.Kind, err)
 		}
 	}
-	watch := store.Watch{Point: "test.point", Collection: "c", MaxAwait: 5 * time.Millisecond, Pipeline: []bson.D{{{Key: "$match", Value: one}}}}
+	watch := store.Watch{
+		Point: "test.point", Collection: "c", MaxAwait: 5 * time.Millisecond,
+		Pipeline: []bson.D{{{Key: "$match", Value: one}}},
+	}
 	for range 2 {
 		stream, err := s.Watch(t.Context(), watch)
 		if err != nil {
@@ -335,7 +351,7 @@ func TestWhatTheDriverSends(t *testing.T) {
 		}
 		watch.ResumeAfter = stream.Token()
 		ctx, cancel := context.WithCancel(t.Context())
-		sent.looked = cancel
+		sent.onGetMore = cancel
 		if _, err := stream.Next(ctx); !errors.Is(err, context.Canceled) {
 			t.Error(err)
 		}
@@ -346,16 +362,16 @@ func TestWhatTheDriverSends(t *testing.T) {
 	sent.compare(t, "testdata/commands.txt")
 }
 
-// recorder keeps the commands that the driver sends, and tells when a stream has looked.
+// recorder records the commands that the driver sends, and calls onGetMore after each getMore.
 type recorder struct {
-	lines    []string
-	sessions map[string]bool
-	looked   func()
+	lines     []string
+	sessions  map[string]bool
+	onGetMore func()
 }
 
-func (r *recorder) answered(_ context.Context, e *event.CommandSucceededEvent) {
+func (r *recorder) succeeded(_ context.Context, e *event.CommandSucceededEvent) {
 	if e.CommandName == "getMore" {
-		r.looked()
+		r.onGetMore()
 	}
 }
 
@@ -368,27 +384,27 @@ func (r *recorder) record(_ context.Context, e *event.CommandStartedEvent) {
 	if err := bson.Unmarshal(e.Command, &command); err != nil {
 		panic(err)
 	}
-	line, err := bson.MarshalExtJSON(lasting(command), true, false)
+	line, err := bson.MarshalExtJSON(withoutVolatile(command), true, false)
 	if err != nil {
 		panic(err)
 	}
 	r.lines = append(r.lines, e.CommandName+" "+string(line))
 }
 
-// lasting leaves out the fields that differ from run to run.
-func lasting(value any) any {
+// withoutVolatile drops the fields that differ between runs.
+func withoutVolatile(value any) any {
 	switch value := value.(type) {
 	case bson.D:
 		kept := bson.D{}
 		for _, field := range value {
 			if !slices.Contains([]string{"lsid", "$clusterTime", "txnNumber", "getMore", "cursors", "_data"}, field.Key) {
-				kept = append(kept, bson.E{Key: field.Key, Value: lasting(field.Value)})
+				kept = append(kept, bson.E{Key: field.Key, Value: withoutVolatile(field.Value)})
 			}
 		}
 		return kept
 	case bson.A:
 		for i := range value {
-			value[i] = lasting(value[i])
+			value[i] = withoutVolatile(value[i])
 		}
 	}
 	return value
@@ -419,7 +435,7 @@ func BenchmarkFindThroughDriverAndWire(b *testing.B) {
 	}
 }
 
-func TestAListOfIndexesWhoseReplyIsLostIsAskedForAgain(t *testing.T) {
+func TestListIndexesIsRetriedAfterALostReply(t *testing.T) {
 	lossy := &lossyDialer{Dialer: newServer(t).Dialer(), marker: []byte("listIndexes")}
 	s := mongostore.New(connect(t, options.Client().SetDialer(lossy)).Database("d"))
 	if _, err := s.Run(t.Context(), store.Command{Kind: store.CreateCollection, Collection: "c"}); err != nil {
@@ -432,9 +448,8 @@ func TestAListOfIndexesWhoseReplyIsLostIsAskedForAgain(t *testing.T) {
 	}
 }
 
-// TestIndexesWaitForAMajorityOnlyWhereThereIsOne: a standalone refuses to be told how many members
-// must have built them, and so does Amazon DocumentDB.
-func TestIndexesWaitForAMajorityOnlyWhereThereIsOne(t *testing.T) {
+// A standalone rejects commitQuorum, and so does Amazon DocumentDB.
+func TestCreateIndexesFallsBackWithoutCommitQuorum(t *testing.T) {
 	const notSupported, unauthorized = 303, 13
 	for name, c := range map[string]struct {
 		standalone bool
@@ -445,12 +460,13 @@ func TestIndexesWaitForAMajorityOnlyWhereThereIsOne(t *testing.T) {
 		"a replica set":     {want: []string{"majority"}},
 		"a standalone":      {standalone: true, want: []string{"majority", ""}},
 		"Amazon DocumentDB": {refusal: notSupported, want: []string{"majority", ""}},
-		"no right to do it": {refusal: unauthorized, want: []string{"majority"}, fails: true},
+		"unauthorized":      {refusal: unauthorized, want: []string{"majority"}, fails: true},
 	} {
 		var quorums []string
-		how := options.Client().SetDialer(serverWith(t, mongosim.Options{Standalone: c.standalone}).Dialer()).SetTimeout(time.Minute)
-		how.SetMonitor(&event.CommandMonitor{Started: func(_ context.Context, e *event.CommandStartedEvent) {
-			if asked, err := e.Command.LookupErr("includeBuildUUIDs"); e.CommandName == "listIndexes" && (err != nil || !asked.Boolean()) {
+		opts := options.Client().SetDialer(serverWith(t, mongosim.Options{Standalone: c.standalone}).Dialer()).SetTimeout(time.Minute)
+		opts.SetMonitor(&event.CommandMonitor{Started: func(_ context.Context, e *event.CommandStartedEvent) {
+			if include, err := e.Command.LookupErr("includeBuildUUIDs"); e.CommandName == "listIndexes" &&
+				(err != nil || !include.Boolean()) {
 				t.Error("the server may list indexes that it is still building, and does not say which")
 			}
 			if e.CommandName == "createIndexes" {
@@ -461,7 +477,7 @@ func TestIndexesWaitForAMajorityOnlyWhereThereIsOne(t *testing.T) {
 				quorums = append(quorums, quorum)
 			}
 		}})
-		client := connect(t, how)
+		client := connect(t, opts)
 		if c.refusal != 0 {
 			failOnce(t, client, "createIndexes", c.refusal)
 		}
@@ -481,8 +497,7 @@ func TestIndexesWaitForAMajorityOnlyWhereThereIsOne(t *testing.T) {
 	}
 }
 
-// TestIndexesAreListedByServersThatKnowLess has one that does not tell which it is still building.
-func TestIndexesAreListedByServersThatKnowLess(t *testing.T) {
+func TestListIndexesFallsBackWithoutBuildUUIDs(t *testing.T) {
 	client := connect(t, options.Client().SetDialer(newServer(t).Dialer()))
 	s := mongostore.New(client.Database("d"))
 	if _, err := s.Run(t.Context(), store.Command{Kind: store.CreateCollection, Collection: "c"}); err != nil {
@@ -490,7 +505,8 @@ func TestIndexesAreListedByServersThatKnowLess(t *testing.T) {
 	}
 	const unknownField = 40415
 	failOnce(t, client, "listIndexes", unknownField)
-	if listed, err := s.Run(t.Context(), store.Command{Kind: store.ListIndexes, Collection: "c"}); err != nil || len(listed.Documents) != 1 {
+	listed, err := s.Run(t.Context(), store.Command{Kind: store.ListIndexes, Collection: "c"})
+	if err != nil || len(listed.Documents) != 1 {
 		t.Errorf("%v, %v", listed.Documents, err)
 	}
 }

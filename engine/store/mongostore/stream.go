@@ -18,38 +18,37 @@ import (
 // invalidate event.
 var ErrStreamEnded = errors.New("the server ended the change stream")
 
-// stream is an open change stream. The driver's own is not safe for concurrent use, and its Next
-// does not end when somebody else wants to close it, hence the semaphore and the way to cancel a
-// Next. A cancellation reaches the driver on the goroutine that cancels, without another in
-// between: in a simulation nothing may run beside anything else.
+// stream is an open change stream. The driver's stream is not safe for concurrent use, and its
+// Close does not interrupt Next, hence the semaphore and cancel. Cancellation reaches the driver on
+// the cancelling goroutine, since a simulation allows no helper goroutine to run concurrently.
 //
-// An error is final: the driver gives a stream up when the context of a call to it ends, and so
-// does this type. Whoever wants to go on opens a new stream with the token of the last change.
+// Errors are final: like the driver, this type abandons the stream when a call's context ends. To
+// continue, open a new stream with the last token.
 type stream struct {
 	changes *mongo.ChangeStream
-	token   bson.D        // of what Next has returned, or of how far the server has looked since
-	inUse   chan struct{} // a semaphore of one: Next and Close use the driver's stream in turn
+	token   bson.D        // after the last change, or as far as the server has scanned
+	inUse   chan struct{} // semaphore of one, for the driver's stream
 
 	mu     sync.Mutex
 	closed bool
-	cancel context.CancelFunc // ends the Next that is under way, if one is
+	cancel context.CancelFunc // cancels the Next in progress, if any
 }
 
-// Watch opens a change stream with the pipeline after $changeStream, for whatever it lets through.
-// The context bounds the opening only.
+// Watch opens a change stream, with the pipeline after $changeStream. The context bounds only the
+// opening.
 func (s *Store) Watch(ctx context.Context, watch store.Watch) (store.Stream, error) {
-	how := options.ChangeStream().SetComment(comment(watch.Point))
+	opts := options.ChangeStream().SetComment(comment(watch.Point))
 	if watch.MaxAwait > 0 {
-		how.SetMaxAwaitTime(watch.MaxAwait)
+		opts.SetMaxAwaitTime(watch.MaxAwait)
 	}
 	if watch.ResumeAfter != nil {
-		how.SetResumeAfter(watch.ResumeAfter)
+		opts.SetResumeAfter(watch.ResumeAfter)
 	}
 	pipeline := watch.Pipeline
 	if pipeline == nil {
 		pipeline = []bson.D{}
 	}
-	changes, err := s.collection(watch.Collection).Watch(ctx, pipeline, how)
+	changes, err := s.collection(watch.Collection).Watch(ctx, pipeline, opts)
 	if err != nil {
 		return nil, translate(err)
 	}
@@ -60,8 +59,8 @@ func (s *Store) Watch(ctx context.Context, watch store.Watch) (store.Stream, err
 	return &stream{changes: changes, token: token, inUse: make(chan struct{}, 1)}, nil
 }
 
-// tokenOf is the driver's idea of where the stream is: after the last change that it gave away, or,
-// where the server has looked further without finding any, after that.
+// tokenOf returns the driver's resume token. It is that of the last change, or later if the server
+// has scanned further without a match.
 func tokenOf(changes *mongo.ChangeStream) (token bson.D, err error) {
 	raw := changes.ResumeToken()
 	if raw == nil {
@@ -73,7 +72,7 @@ func tokenOf(changes *mongo.ChangeStream) (token bson.D, err error) {
 	return token, nil
 }
 
-// Token is where to go on: after what Next has returned, and what the server has passed over since.
+// Token returns the token to resume from.
 func (s *stream) Token() bson.D { return s.token }
 
 // Next waits for the next change. It returns an error that wraps store.ErrStreamClosed after Close,
@@ -85,13 +84,13 @@ func (s *stream) Next(ctx context.Context) (store.Change, error) {
 	case <-ctx.Done():
 		return store.Change{}, context.Cause(ctx)
 	}
-	waiting, cancel := context.WithCancel(withoutDeadline{ctx})
+	nextCtx, cancel := context.WithCancel(withoutDeadline{ctx})
 	defer cancel()
-	if s.begin(cancel) {
+	if s.setCancel(cancel) {
 		return store.Change{}, store.ErrStreamClosed
 	}
-	change, err := s.next(waiting)
-	switch closed := s.begin(nil); {
+	change, err := s.next(nextCtx)
+	switch closed := s.setCancel(nil); {
 	case err == nil:
 		return change, nil
 	case closed:
@@ -103,23 +102,23 @@ func (s *stream) Next(ctx context.Context) (store.Change, error) {
 	}
 }
 
-// begin says how to end the Next that begins, or with nil that it is over. It reports whether the
-// stream is closed.
-func (s *stream) begin(cancel context.CancelFunc) (closed bool) {
+// setCancel registers the cancel function of the Next in progress, or clears it with nil. It
+// reports whether the stream is closed.
+func (s *stream) setCancel(cancel context.CancelFunc) (closed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cancel = cancel
 	return s.closed
 }
 
-// withoutDeadline is a context that ends with another, and does not say when that will be: the
-// driver would give up a little before, with an error of its own.
+// withoutDeadline hides a context's deadline. The driver would otherwise give up slightly early,
+// with its own error.
 type withoutDeadline struct{ context.Context }
 
 func (withoutDeadline) Deadline() (deadline time.Time, ok bool) { return time.Time{}, false }
 
-// next asks with one getMore after another. (The driver's blocking Next would give up for good when
-// the client has a Timeout and no change comes within it.)
+// next polls with getMore. The driver's blocking Next would fail permanently if the client has a
+// Timeout and no change arrives within it.
 func (s *stream) next(ctx context.Context) (store.Change, error) {
 	for !s.changes.TryNext(ctx) {
 		switch err := s.changes.Err(); {
@@ -131,7 +130,7 @@ func (s *stream) next(ctx context.Context) (store.Change, error) {
 			return store.Change{}, ctx.Err()
 		}
 		if token, err := tokenOf(s.changes); err == nil && token != nil {
-			s.token = token // the server has looked that far, and need not do so again
+			s.token = token // a resumed stream need not scan this range again
 		}
 	}
 	change, err := changeOf(s.changes.Current)
@@ -156,11 +155,11 @@ func changeOf(event bson.Raw) (store.Change, error) {
 	return store.Change(change), nil
 }
 
-// Close ends a Next that is waiting, and then closes the stream. A Next that was waiting for the
-// server's answer loses its connection, and the server's cursor then lasts until the client's
-// sessions end or the server tires of it.
+// Close interrupts a waiting Next, and then closes the stream. An interrupted getMore loses its
+// connection, and the server's cursor then lasts until the client's sessions end or the cursor
+// times out.
 func (s *stream) Close(ctx context.Context) error {
-	s.end()
+	s.interrupt()
 	select {
 	case s.inUse <- struct{}{}:
 		defer func() { <-s.inUse }()
@@ -169,12 +168,12 @@ func (s *stream) Close(ctx context.Context) error {
 	}
 	err := s.changes.Close(ctx)
 	if ctx.Err() == nil && (errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)) {
-		return nil // the error of the Next that was ended
+		return nil // the error of the interrupted Next
 	}
 	return translate(err)
 }
 
-func (s *stream) end() {
+func (s *stream) interrupt() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed = true; s.cancel != nil {
