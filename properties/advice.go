@@ -10,7 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// advice is what a handler asked for with engine.Permanent or engine.RetryAfter.
+// advice is the retry advice that a handler gave with engine.Permanent or engine.RetryAfter.
 type advice struct {
 	permanent, hasDelay bool
 	delay               time.Duration
@@ -24,8 +24,8 @@ func storedAdvice(failure bson.D) advice {
 	}
 }
 
-// adviceIn reads the advice that the handlers of workloads repeat in the text of their errors.
-func adviceIn(message string) (a advice, known bool) {
+// parseAdvice reads the advice that workload handlers repeat in their error messages.
+func parseAdvice(message string) (a advice, known bool) {
 	_, text, known := strings.Cut(message, protocol.AdviceMark)
 	delay, err := time.ParseDuration(text)
 	return advice{text == "never", err == nil, delay}, known

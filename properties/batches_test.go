@@ -14,7 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Each batch is cut after each of its documents. The process then carries on, or dies.
+// Each batch is interrupted after each of its documents. The process then continues, or crashes.
 func TestABatchThatIsAppliedInPartConverges(t *testing.T) {
 	const size = 4
 	points := []store.Point{
@@ -33,7 +33,7 @@ func TestABatchThatIsAppliedInPartConverges(t *testing.T) {
 				cut, crash := at(faults.PartialBatch, point, faults.Before), at(faults.Crash, point, faults.Unanswered)
 				cut.Count, crash.Span = 1+variant/2, time.Second
 				plan, mayLose := faults.Plan{Faults: []faults.Fault{cut}}, 0
-				if variant%2 == 1 { // what waits in a buffer must not count
+				if variant%2 == 1 { // only claimed attempts may be lost, not buffered ones
 					plan.Faults, mayLose = append(plan.Faults, crash), size
 				}
 				if point == protocol.AttemptRelease {

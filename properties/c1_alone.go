@@ -2,27 +2,27 @@ package properties
 
 import "github.com/fencepost-sim/fencepost/sim/journal"
 
-var alone = Property{
+var noOverlap = Property{
 	ID: "C-I", Name: "alone", Stores: []string{inRedis, inPostgres, inPostgresAlone},
 	Statement: "Two executions of one event never overlap. " +
 		"This holds unless one is paused beyond its lease, ignores cancellation " +
 		"or loses its transaction, or the store loses data.",
-	New: func() Checker { return overlap{} },
+	New: func() Checker { return noOverlapChecker{} },
 }
 
-type overlap struct{}
+type noOverlapChecker struct{}
 
-func (overlap) Observe(s *State, event *journal.Event) {
+func (noOverlapChecker) Observe(s *State, event *journal.Event) {
 	g := s.Guards
 	if event.Kind != journal.ExecutionStarted || g == nil || g.DataLost {
 		return
 	}
 	now := g.ofHandler[event.Task]
 	for _, x := range g.Executions {
-		if x == now || x.Over() || !x.of(now.Group, now.Topic, now.EventID) || x.Cancelled || g.Frozen(s, x) {
+		if x == now || x.Over() || !x.isFor(now.Group, now.Topic, now.EventID) || x.Cancelled || g.Frozen(s, x) {
 			continue
 		}
-		if g.Store != inRedis && g.wasHindered(x.Process) {
+		if g.Store != inRedis && g.wasFaulted(x.Process) {
 			continue // its transaction is gone
 		}
 		s.Violate("expected one execution at a time; saw %s start event %s while %s ran it",
@@ -30,4 +30,4 @@ func (overlap) Observe(s *State, event *journal.Event) {
 	}
 }
 
-func (overlap) Finish(*State) {}
+func (noOverlapChecker) Finish(*State) {}

@@ -2,16 +2,16 @@ package properties
 
 import "github.com/fencepost-sim/fencepost/sim/journal"
 
-var stored = Property{
+var storedResult = Property{
 	ID: "C-II", Name: "stored", Stores: []string{inRedis},
 	Statement: "An event that has succeeded is not executed again. " +
 		"This holds unless Redis loses data or is unreachable, or a pause outlasts the lease.",
-	New: func() Checker { return kept{} },
+	New: func() Checker { return storedResultChecker{} },
 }
 
-type kept struct{}
+type storedResultChecker struct{}
 
-func (kept) Observe(s *State, event *journal.Event) {
+func (storedResultChecker) Observe(s *State, event *journal.Event) {
 	g := s.Guards
 	if g == nil || g.DataLost {
 		return
@@ -23,14 +23,14 @@ func (kept) Observe(s *State, event *journal.Event) {
 			return
 		}
 		x := g.OfHandler(event.Task, h.Started)
-		if x != nil && !x.Completed && !g.Paused(s, x) && !g.wasHindered(x.Process) {
+		if x != nil && !x.Completed && !g.Paused(s, x) && !g.wasFaulted(x.Process) {
 			s.Violate("expected a stored result when event %s succeeded; saw none",
 				h.EventID)
 		}
 	case journal.ExecutionStarted:
 		now := g.ofHandler[event.Task]
 		for _, x := range g.Executions {
-			if x != now && x.Completed && x.of(now.Group, now.Topic, now.EventID) {
+			if x != now && x.Completed && x.isFor(now.Group, now.Topic, now.EventID) {
 				s.Violate("expected a replay of event %s; saw a second execution",
 					now.EventID)
 			}
@@ -38,4 +38,4 @@ func (kept) Observe(s *State, event *journal.Event) {
 	}
 }
 
-func (kept) Finish(*State) {}
+func (storedResultChecker) Finish(*State) {}

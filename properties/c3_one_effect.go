@@ -7,19 +7,19 @@ var oneEffect = Property{
 	Statement: "An event has at most one effect. " +
 		"This holds unless the handler crashes or fails between the effect and storing its result, " +
 		"or a condition of C-I or C-II is not met.",
-	New: func() Checker { return once{} },
+	New: func() Checker { return oneEffectChecker{} },
 }
 
-type once struct{}
+type oneEffectChecker struct{}
 
-func (once) Observe(s *State, event *journal.Event) {
+func (oneEffectChecker) Observe(s *State, event *journal.Event) {
 	g := s.Guards
 	if event.Kind != journal.EffectPerformed || g == nil {
 		return
 	}
 	now := g.ofHandler[event.Task]
 	for _, x := range g.Executions {
-		if x == now || x.Effects == 0 || now == nil || !x.of(now.Group, now.Topic, now.EventID) {
+		if x == now || x.Effects == 0 || now == nil || !x.isFor(now.Group, now.Topic, now.EventID) {
 			continue
 		}
 		if window := g.window(s, x, now); window != "" {
@@ -31,7 +31,7 @@ func (once) Observe(s *State, event *journal.Event) {
 	}
 }
 
-// The windows in which a claim in Redis cannot keep an effect from happening again.
+// The windows in which a claim in Redis cannot prevent a duplicate effect.
 const (
 	WindowCrash    = "died between the effect and COMPLETE"
 	WindowFailed   = "failed after the effect, and said that nothing had happened"
@@ -41,24 +41,23 @@ const (
 	WindowUnstored = "could not reach Redis to store its outcome"
 )
 
-// window names why the effect of one execution could not keep another from having its own; empty if
-// there is no reason.
-func (g *Guards) window(s *State, had, now *Execution) string {
+// window names the window that explains a duplicate effect, or returns "" if none does.
+func (g *Guards) window(s *State, earlier, now *Execution) string {
 	switch {
-	case had.Returned && had.Error != "":
+	case earlier.Returned && earlier.Error != "":
 		return WindowFailed
-	case had.Died && !had.Completed:
+	case earlier.Died && !earlier.Completed:
 		return WindowCrash
 	case g.DataLost:
 		return WindowDataLost
-	case g.Paused(s, had) || g.Paused(s, now):
+	case g.Paused(s, earlier) || g.Paused(s, now):
 		return WindowPaused
-	case had.Cancelled || now.Cancelled:
+	case earlier.Cancelled || now.Cancelled:
 		return WindowTold
-	case !had.Completed && g.wasHindered(had.Process):
+	case !earlier.Completed && g.wasFaulted(earlier.Process):
 		return WindowUnstored
 	}
 	return ""
 }
 
-func (once) Finish(*State) {}
+func (oneEffectChecker) Finish(*State) {}

@@ -10,8 +10,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// cause identifies an error in a journal, whose stored format holds errors as text. Each comes from
-// the error's definition, or is a code of MongoDB, so that rewording cannot turn a check off.
+// cause identifies an error in a journal, which stores errors as text. Each is taken from the
+// error's definition, or is a MongoDB code, so that rewording an error cannot disable a check.
 type cause string
 
 var (
@@ -33,5 +33,5 @@ const (
 // in reports whether a recorded error is the cause, or wraps it.
 func (c cause) in(recorded string) bool { return strings.Contains(recorded, string(c)) }
 
-// begins reports whether it is the cause itself.
+// begins reports whether the recorded error is the cause itself, unwrapped.
 func (c cause) begins(recorded string) bool { return strings.HasPrefix(recorded, string(c)) }

@@ -11,14 +11,14 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Orders of events that real servers produce, each beside one that is a bug.
-func TestClaimsAreJudgedByWhatTheWorkerCouldKnow(t *testing.T) {
+// Event orders that real servers produce, each paired with a similar one that is a bug.
+func TestClaimChecksTolerateRealEventOrders(t *testing.T) {
 	type events = []journal.Event
-	of := func(kind journal.Kind, data journal.Data) journal.Event {
+	newEvent := func(kind journal.Kind, data journal.Data) journal.Event {
 		return journal.Event{Kind: kind, Process: 1, Task: 7, Data: data}
 	}
 	write := func(point store.Point, id, token string, due bson.DateTime) journal.Event {
-		return of(journal.Wrote, &journal.Write{
+		return newEvent(journal.Wrote, &journal.Write{
 			Point: string(point), Collection: "x.history", Key: id, Document: bson.D{
 				{Key: "status", Value: "pending"}, {Key: "lockToken", Value: token},
 				{Key: "nextAttemptAt", Value: due},
@@ -30,17 +30,17 @@ func TestClaimsAreJudgedByWhatTheWorkerCouldKnow(t *testing.T) {
 		return journal.Event{Kind: journal.Answered, Process: 1, Data: reply}
 	}
 	closing := func(timeout time.Duration) journal.Event {
-		return of(journal.ProcessClosing, &journal.Pause{Span: timeout})
+		return newEvent(journal.ProcessClosing, &journal.Pause{Span: timeout})
 	}
 	var (
-		ask     = of(journal.Called, &journal.Question{Point: string(protocol.AttemptClaim), Token: "a"})
-		next    = of(journal.Called, &journal.Question{Point: string(protocol.AttemptClaim), Token: "b"})
-		release = of(journal.Issued, &journal.Command{Point: string(protocol.AttemptRelease)})
+		request = newEvent(journal.Called, &journal.Question{Point: string(protocol.AttemptClaim), Token: "a"})
+		next    = newEvent(journal.Called, &journal.Question{Point: string(protocol.AttemptClaim), Token: "b"})
+		release = newEvent(journal.Issued, &journal.Command{Point: string(protocol.AttemptRelease)})
 		claimed = write(protocol.AttemptClaim, "new", "a", 2)
 		older   = write(protocol.AttemptRetry, "old", "", 1)
-		die     = of(journal.ProcessDied, &journal.End{})
-		restart = of(journal.ProcessStarted, &journal.Life{Number: 2})
-		closed  = of(journal.ProcessClosed, &journal.Problem{})
+		die     = newEvent(journal.ProcessDied, &journal.End{})
+		restart = newEvent(journal.ProcessStarted, &journal.Life{Number: 2})
+		closed  = newEvent(journal.ProcessClosed, &journal.Problem{})
 	)
 	for _, c := range []struct {
 		name       string
@@ -48,23 +48,23 @@ func TestClaimsAreJudgedByWhatTheWorkerCouldKnow(t *testing.T) {
 		events     events
 		violations int
 	}{
-		{"older attempt skipped", fairness, events{older, ask, claimed}, 1},
-		{"older attempt stored meanwhile", fairness, events{ask, older, claimed}, 0},
-		{"kept", givingBack, events{ask, claimed, next}, 1},
-		{"kept at close", givingBack, events{ask, claimed, closed}, 1},
-		{"lands after a kill", givingBack, events{ask, die, claimed, restart, closed}, 0},
-		{"lands after a restart", givingBack, events{ask, die, restart, claimed, closed}, 0},
-		{"overtaken by its release", givingBack, events{ask, release, claimed, next}, 0},
-		{"release not sent", givingBack, events{ask, claimed, failed(protocol.AttemptRelease), next}, 0},
-		{"another not sent", givingBack, events{ask, claimed, failed(protocol.OrderRelease), next}, 1},
-		{"no time to release", givingBack, events{ask, claimed, closing(time.Millisecond), next}, 0},
-		{"time to release", givingBack, events{ask, claimed, closing(time.Minute), next}, 1},
+		{"older attempt skipped", fairness, events{older, request, claimed}, 1},
+		{"older attempt stored meanwhile", fairness, events{request, older, claimed}, 0},
+		{"kept", leaseRelease, events{request, claimed, next}, 1},
+		{"kept at close", leaseRelease, events{request, claimed, closed}, 1},
+		{"lands after a kill", leaseRelease, events{request, die, claimed, restart, closed}, 0},
+		{"lands after a restart", leaseRelease, events{request, die, restart, claimed, closed}, 0},
+		{"overtaken by its release", leaseRelease, events{request, release, claimed, next}, 0},
+		{"release not sent", leaseRelease, events{request, claimed, failed(protocol.AttemptRelease), next}, 0},
+		{"another not sent", leaseRelease, events{request, claimed, failed(protocol.OrderRelease), next}, 1},
+		{"no time to release", leaseRelease, events{request, claimed, closing(time.Millisecond), next}, 0},
+		{"time to release", leaseRelease, events{request, claimed, closing(time.Minute), next}, 1},
 	} {
 		j := &journal.Journal{Processes: []string{"worker"}}
 		for i, event := range append(events{
-			of(journal.RunStarted, &journal.Start{Slack: time.Second}),
-			of(journal.ProcessStarted, &journal.Life{Number: 1}),
-			of(journal.TaskStarted, &journal.Task{}),
+			newEvent(journal.RunStarted, &journal.Start{Slack: time.Second}),
+			newEvent(journal.ProcessStarted, &journal.Life{Number: 1}),
+			newEvent(journal.TaskStarted, &journal.Task{}),
 			write(protocol.AttemptRetry, "new", "", 2),
 		}, c.events...) {
 			event.Step, event.Time = i, time.Duration(i)*time.Millisecond

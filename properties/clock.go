@@ -2,10 +2,10 @@ package properties
 
 import "time"
 
-// Journal times are exact in a simulation. They are not for real processes, or behind routers whose
-// clocks differ. An invariant then compares with the end of the interval that favours the engine.
+// Journal times are exact in a simulation, but not for real processes or behind routers with clock
+// skew. An invariant then uses the end of the uncertainty interval that favours the engine.
 
-// maxRouterSkew is the most that leases are guaranteed to tolerate.
+// maxRouterSkew is the largest skew that leases are guaranteed to tolerate.
 const maxRouterSkew = time.Second
 
 // tolerate widens the interval around every time to at least slack.
@@ -21,8 +21,8 @@ func (s *State) latest(t time.Duration) time.Duration   { return t + s.slack }
 // punctual reports whether times are exact, and no runnable task was ever kept waiting.
 func (s *State) punctual() bool { return s.exact() && s.Forced == 0 }
 
-// occurred is the earliest time at which a process can have done what it reports now. A real one
-// can be frozen between the two.
+// occurred is the earliest time at which a process can have done what it reports now. A real
+// process can be frozen between the action and the report.
 func (s *State) occurred(process int) time.Duration {
 	if !s.exact() && s.Frozen(process) {
 		return s.frozenAt[process]
@@ -30,9 +30,9 @@ func (s *State) occurred(process int) time.Duration {
 	return s.Now
 }
 
-// reconnect is how long a fault outlasts its end for a process. A real driver finds its server
-// again at its next check, which is at most every 500 ms.
-func (s *State) reconnect() time.Duration {
+// reconnectDelay is how long a fault still affects a process after it ends. A real driver
+// rediscovers its server at the next check, at most every 500 ms.
+func (s *State) reconnectDelay() time.Duration {
 	if s.exact() {
 		return 0
 	}

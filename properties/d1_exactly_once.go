@@ -6,35 +6,36 @@ var exactlyOnce = Property{
 	ID: "D1", Name: "exactly-once", Stores: []string{inPostgres, inMongoDB},
 	Statement: "A handler's transactional writes are committed exactly once per acknowledged event. " +
 		"If PostgreSQL loses commits there may be none, but never two.",
-	New: func() Checker { return exact{} },
+	New: func() Checker { return exactlyOnceChecker{} },
 }
 
-// exact counts committed effects by group and event. A commit can complete after its handler died.
-type exact map[[2]string]int
+// exactlyOnceChecker counts committed effects by group and event. A commit can complete after its
+// handler died.
+type exactlyOnceChecker map[[2]string]int
 
-func (committed exact) Observe(s *State, event *journal.Event) {
+func (committed exactlyOnceChecker) Observe(s *State, event *journal.Event) {
 	if s.Guards == nil {
 		return
 	}
-	of := func(delivery string) [2]string {
+	keyOf := func(delivery string) [2]string {
 		d := s.DeliveryOf(delivery)
 		return [2]string{d.Group, d.EventID}
 	}
 	switch event.Kind {
 	case journal.EffectPerformed:
 		effect := event.Data.(*journal.Effect)
-		key := of(effect.Delivery)
+		key := keyOf(effect.Delivery)
 		if committed[key]++; committed[key] > 1 && effect.Row { // others are outside the transaction
 			s.Violate("expected one committed effect of event %s; saw %d", effect.Key, committed[key])
 		}
 	case journal.EffectForgotten:
-		committed[of(event.Data.(*journal.Effect).Delivery)]--
+		committed[keyOf(event.Data.(*journal.Effect).Delivery)]--
 	case journal.HandlerEnded:
 		ended := event.Data.(*journal.Attempt)
-		if ended.Error == "" && committed[of(ended.Delivery)] == 0 && !s.Guards.DataLost {
+		if ended.Error == "" && committed[keyOf(ended.Delivery)] == 0 && !s.Guards.DataLost {
 			s.Violate("expected one committed effect of acknowledged event %s; saw none", ended.Event)
 		}
 	}
 }
 
-func (exact) Finish(*State) {}
+func (exactlyOnceChecker) Finish(*State) {}

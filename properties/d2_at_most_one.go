@@ -6,12 +6,12 @@ var atMostOne = Property{
 	ID: "D2", Name: "at-most-one", Stores: []string{inPostgresAlone},
 	Statement: "An event whose claim commits first has at most one effect, and may be lost. " +
 		"This holds unless PostgreSQL loses the claim.",
-	New: func() Checker { return lossy{} },
+	New: func() Checker { return atMostOneChecker{} },
 }
 
-type lossy struct{}
+type atMostOneChecker struct{}
 
-func (lossy) Observe(s *State, event *journal.Event) {
+func (atMostOneChecker) Observe(s *State, event *journal.Event) {
 	if s.Guards == nil {
 		return
 	}
@@ -30,10 +30,10 @@ func (lossy) Observe(s *State, event *journal.Event) {
 	}
 }
 
-func (lossy) Finish(*State) {}
+func (atMostOneChecker) Finish(*State) {}
 
-// effectsOf counts the effects that the group's handlers of an event have had. They may belong to
-// more than one delivery, if somebody has deleted the subscription.
+// effectsOf counts the effects of an event in the delivery's group. They may span several
+// deliveries if the subscription was deleted.
 func (s *State) effectsOf(delivery string) (count int) {
 	this := s.DeliveryOf(delivery)
 	for _, h := range s.Handlers {

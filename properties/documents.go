@@ -13,7 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// What the journal shows of the documents in the database, decoded for all properties.
+// The database's documents as the journal shows them, decoded once for all properties.
 
 // Change is a document before and after a write. Before is nil if it was inserted.
 type Change[T any] struct {
@@ -26,15 +26,15 @@ type Event struct {
 	ID           string
 	Topic        string
 	Position     Position
-	First        Position // before it got another stamp
+	First        Position // before any restamp
 	Stored       time.Duration
 	visible      time.Duration // Stored, by cluster time
 	Expires      bson.DateTime
 	key          string // of its publication, if a workload gave it one
-	prefix       string // of the collections in which it is
+	prefix       string // of its collections' names
 	author       Claimer
-	step         int // in which it was stored
-	noted        int // in which somebody first changed it, to say that it had become visible late
+	step         int // at which it was stored
+	markedLate   int // step of its first update, which marks it as having become visible late
 	Acknowledged bool
 	Gone         bool // deleted by the TTL monitor
 }
@@ -46,30 +46,30 @@ type Subscription struct {
 	Ordered      bool
 	AtMostOnce   bool
 	Policy
-	version   int64         // of the policy
-	former    Policy        // that was replaced
-	replaced  time.Duration // when
-	given     int           // the step in which somebody first had it
-	since     time.Duration
-	latest    bool // it was to begin with what is published from then on
-	Cursors   Cursors
-	Skipped   []Position // events that were there when the group began with the latest
-	Order     Lease      // the right to run the topic's head
-	Discovery Lease      // the right to move the cursor
-	paused    bool
-	switched  time.Duration // when it was last paused or resumed
-	gone      bool          // deleted by an operator, and not stored again yet
-	again     again         // if it was
+	version        int64         // of the policy
+	former         Policy        // the previous policy
+	replaced       time.Duration // when the previous policy was replaced
+	subscribedStep int           // step at which Subscribe first returned it
+	since          time.Duration
+	latest         bool // it starts with the events published from then on
+	Cursors        Cursors
+	Skipped        []Position // events that already existed when the group started at the latest
+	Order          Lease      // the right to run the topic's head
+	Discovery      Lease      // the right to move the cursor
+	paused         bool
+	pauseChanged   time.Duration // when it was last paused or resumed
+	gone           bool          // deleted by an operator, and not yet recreated
+	recreated      recreation
 }
 
-// again is how a subscription came back that an operator had deleted. The zero value is for one
-// that is the first.
-type again struct {
+// recreation records when a subscription was recreated after an operator deleted it. It is zero if
+// that never happened.
+type recreation struct {
 	step, task int
 	at         time.Duration
 }
 
-// Policy is what a group does about failed attempts.
+// Policy is a group's retry policy.
 type Policy struct {
 	MaxRetries int64
 	RetryDelay time.Duration
@@ -77,8 +77,8 @@ type Policy struct {
 	MaxDelay   time.Duration // zero for no cap
 }
 
-// policies lists those by which the process may decide now: also the one that was replaced, if the
-// process may have read it before that.
+// policies lists the policies that the process may apply now. That includes the previous one if the
+// process may have read it before it was replaced.
 func (s *State) policies(subscription *Subscription, process int) []Policy {
 	if subscription.former != (Policy{}) && (s.Now == subscription.replaced || s.Forced > 0 || s.Struck(process)) {
 		return []Policy{subscription.Policy, subscription.former}
@@ -86,19 +86,19 @@ func (s *State) policies(subscription *Subscription, process int) []Policy {
 	return []Policy{subscription.Policy}
 }
 
-// Position is a place in a topic, either among the events with a sequence or among the legacy ones,
-// which have none.
+// Position is a position in a topic, either among sequenced events or among legacy events, which
+// have no sequence.
 type Position struct {
 	Sequence  bson.Timestamp
 	CreatedAt bson.DateTime // of a legacy event
 	EventID   string
 }
 
-// Legacy tells whether the place is among the legacy events.
+// Legacy reports whether the position is among the legacy events.
 func (p Position) Legacy() bool { return p.Sequence.IsZero() }
 
-// Before tells whether an order is promised between the two, and the first comes earlier. Equal
-// sequences are nobody's promise.
+// Before reports whether p is guaranteed to precede other. Equal sequences have no guaranteed
+// order.
 func (p Position) Before(other Position) bool {
 	if p.Legacy() != other.Legacy() {
 		return false
@@ -109,27 +109,27 @@ func (p Position) Before(other Position) bool {
 	return cmp.Or(cmp.Compare(p.CreatedAt, other.CreatedAt), cmp.Compare(p.EventID, other.EventID)) < 0
 }
 
-// Cursors are where a group stands in a topic. The zero value of each is before everything.
+// Cursors are a group's positions in a topic. A zero cursor precedes every event.
 type Cursors struct{ Sequenced, Legacy Position }
 
-// passed tells whether the group's cursor is at the place or behind it.
-func (c Cursors) passed(place Position) bool {
-	if place.Legacy() {
-		return cmp.Or(cmp.Compare(c.Legacy.CreatedAt, place.CreatedAt), cmp.Compare(c.Legacy.EventID, place.EventID)) >= 0
+// passed reports whether the group's cursor is at or beyond the position.
+func (c Cursors) passed(position Position) bool {
+	if position.Legacy() {
+		return cmp.Or(cmp.Compare(c.Legacy.CreatedAt, position.CreatedAt), cmp.Compare(c.Legacy.EventID, position.EventID)) >= 0
 	}
-	return cmp.Or(c.Sequenced.Sequence.Compare(place.Sequence), cmp.Compare(c.Sequenced.EventID, place.EventID)) >= 0
+	return cmp.Or(c.Sequenced.Sequence.Compare(position.Sequence), cmp.Compare(c.Sequenced.EventID, position.EventID)) >= 0
 }
 
-func skippedBy(subscription bson.D) (places []Position) {
+func skippedBy(subscription bson.D) (positions []Position) {
 	named, _ := document.Get(subscription, "skipped").(bson.A)
-	for _, one := range named {
-		event, _ := one.(bson.D)
-		place := Position{EventID: document.Text(event, "_id")}
-		place.Sequence, _ = document.Get(event, "sequence").(bson.Timestamp)
-		place.CreatedAt, _ = document.Get(event, "createdAt").(bson.DateTime)
-		places = append(places, place)
+	for _, entry := range named {
+		event, _ := entry.(bson.D)
+		position := Position{EventID: document.Text(event, "_id")}
+		position.Sequence, _ = document.Get(event, "sequence").(bson.Timestamp)
+		position.CreatedAt, _ = document.Get(event, "createdAt").(bson.DateTime)
+		positions = append(positions, position)
 	}
-	return places
+	return positions
 }
 
 func cursorsOf(subscription bson.D) (c Cursors) {
@@ -140,7 +140,7 @@ func cursorsOf(subscription bson.D) (c Cursors) {
 	return c
 }
 
-// Lease is held by who wrote its token; the zero value is free.
+// Lease is held by the writer of its token. The zero value is free.
 type Lease struct {
 	Token string
 	Until time.Duration // true virtual time by the database's clock
@@ -161,7 +161,7 @@ type Delivery struct {
 	retry        retry
 }
 
-// Terminal tells whether the delivery has ended.
+// Terminal reports whether the delivery has completed.
 func (d *Delivery) Terminal() bool { return d != nil && d.Status != "pending" }
 
 // Attempt is a history document.
@@ -176,7 +176,7 @@ type Attempt struct {
 	Token        string
 	LockedUntil  time.Duration // true virtual time by the database's clock
 	Due          time.Duration
-	CreatedAt    time.Duration // as recorded, like the next
+	CreatedAt    time.Duration // as recorded, like the four below
 	StartedAt    time.Duration
 	LockedAt     time.Duration
 	HeartbeatAt  time.Duration
@@ -198,14 +198,15 @@ func (s *State) wrote(event *journal.Event, write *journal.Write) {
 	case strings.HasSuffix(write.Collection, ".history"):
 		s.wroteAttempt(event, write)
 	}
-	s.operated(event, write)
+	s.applyOperatorAction(event, write)
 }
 
 func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 	stored := s.events[write.Key]
 	if stored == nil {
 		stored = &Event{
-			ID: write.Key, Topic: document.Text(write.Document, "topic"), Stored: event.Time, visible: max(event.Time, s.jumpedTo), step: event.Step, Acknowledged: s.inTransaction[write.Key],
+			ID: write.Key, Topic: document.Text(write.Document, "topic"), Stored: event.Time,
+			visible: max(event.Time, s.jumpedTo), step: event.Step, Acknowledged: s.inTransaction[write.Key],
 			prefix: strings.TrimSuffix(write.Collection, ".events"), author: s.Author(event),
 		}
 		stored.Expires, _ = document.Get(write.Document, "expiresAt").(bson.DateTime)
@@ -213,10 +214,10 @@ func (s *State) wroteEvent(event *journal.Event, write *journal.Write) {
 		stored.key = document.Text(headers, protocol.KeyHeader)
 		s.events[write.Key] = stored
 		s.Events = append(s.Events, stored)
-	} else if stored.noted == 0 {
-		stored.noted = event.Step
+	} else if stored.markedLate == 0 {
+		stored.markedLate = event.Step
 	}
-	stored.Position.EventID = write.Key // it may have got a new stamp
+	stored.Position.EventID = write.Key // it may have been restamped
 	if stored.Position.Sequence, _ = document.Get(write.Document, "sequence").(bson.Timestamp); stored.Position.Legacy() {
 		stored.Position.CreatedAt, _ = document.Get(write.Document, "createdAt").(bson.DateTime)
 	}
@@ -232,10 +233,10 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 	})
 	s.Subscription = &Change[Subscription]{}
 	switch {
-	case i >= 0 && s.Subscriptions[i].gone: // what its group was promised still holds
+	case i >= 0 && s.Subscriptions[i].gone: // the group's guarantees survive the deletion
 		s.Subscription.After = s.Subscriptions[i]
 		s.Subscription.After.ID, s.Subscription.After.gone = write.Key, false
-		s.Subscription.After.again = again{event.Step, event.Task, event.Time}
+		s.Subscription.After.recreated = recreation{event.Step, event.Task, event.Time}
 	case i >= 0:
 		before := *s.Subscriptions[i]
 		s.Subscription.Before, s.Subscription.After = &before, s.Subscriptions[i]
@@ -262,13 +263,16 @@ func (s *State) wroteSubscription(event *journal.Event, write *journal.Write) {
 	now.version = integer(write.Document, "configVersion")
 	now.Cursors, now.Skipped = cursorsOf(write.Document), skippedBy(write.Document)
 	now.Order = Lease{document.Text(write.Document, "orderedLockToken"), s.virtual(document.Get(write.Document, "orderedLockedUntil"))}
-	now.Discovery = Lease{document.Text(write.Document, "discoveryLockToken"), s.virtual(document.Get(write.Document, "discoveryLockedUntil"))}
-	s.claimed(now.Order.Token, event)
-	s.claimed(now.Discovery.Token, event)
+	now.Discovery = Lease{
+		document.Text(write.Document, "discoveryLockToken"),
+		s.virtual(document.Get(write.Document, "discoveryLockedUntil")),
+	}
+	s.recordClaimer(now.Order.Token, event)
+	s.recordClaimer(now.Discovery.Token, event)
 }
 
-// claimed remembers who wrote a token first.
-func (s *State) claimed(token string, event *journal.Event) {
+// recordClaimer records the first writer of a token.
+func (s *State) recordClaimer(token string, event *journal.Event) {
 	if token != "" && s.claimers[token] == (Claimer{}) {
 		s.claimers[token] = s.Author(event)
 	}
@@ -304,10 +308,13 @@ func (s *State) wroteAttempt(event *journal.Event, write *journal.Write) {
 	known := s.attempts[write.Key]
 	d := write.Document
 	now := Attempt{
-		ID: write.Key, DeliveryID: document.Text(d, "deliveryId"), EventID: document.Text(d, "eventId"), Group: document.Text(d, "consumerGroup"),
-		Topic: document.Text(d, "topic"), Number: integer(d, "attempt"), Status: document.Text(d, "status"), Token: document.Text(d, "lockToken"),
+		ID: write.Key, DeliveryID: document.Text(d, "deliveryId"), EventID: document.Text(d, "eventId"),
+		Group: document.Text(d, "consumerGroup"),
+		Topic: document.Text(d, "topic"), Number: integer(d, "attempt"), Status: document.Text(d, "status"),
+		Token:       document.Text(d, "lockToken"),
 		LockedUntil: s.virtual(document.Get(d, "lockedUntil")), Due: s.virtual(document.Get(d, "nextAttemptAt")),
-		CreatedAt: s.virtual(document.Get(d, "createdAt")), StartedAt: s.virtual(document.Get(d, "startedAt")), LockedAt: s.virtual(document.Get(d, "lockedAt")),
+		CreatedAt: s.virtual(document.Get(d, "createdAt")), StartedAt: s.virtual(document.Get(d, "startedAt")),
+		LockedAt:    s.virtual(document.Get(d, "lockedAt")),
 		HeartbeatAt: s.virtual(document.Get(d, "heartbeatAt")), EndedAt: s.virtual(document.Get(d, "endedAt")),
 		Took: time.Duration(integer(d, "durationMs")) * time.Millisecond,
 	}
@@ -325,7 +332,7 @@ func (s *State) wroteAttempt(event *journal.Event, write *journal.Write) {
 		before := *known
 		s.Attempt.Before = &before
 	}
-	s.claimed(now.Token, event)
+	s.recordClaimer(now.Token, event)
 	*known = now
 	s.Attempt.After = known
 }
@@ -345,15 +352,15 @@ func (s *State) deleted(key string) {
 	}
 }
 
-// beginsAnew tells whether nobody can know any more what became of a delivery at a time. A group
-// whose subscription was deleted begins again, and what retention has removed was never there.
-func (s *State) beginsAnew(delivery string, at time.Duration) bool {
+// forgottenByReset reports whether the group has lost all record of a delivery: retention removed
+// it, and the subscription was deleted and recreated after the given time.
+func (s *State) forgottenByReset(delivery string, at time.Duration) bool {
 	known := s.deliveries[delivery]
 	if known == nil || !known.Gone {
 		return false
 	}
 	subscription := s.SubscriptionOf(known.Group, known.Topic)
-	return subscription != nil && subscription.again.step != 0 && at < subscription.again.at
+	return subscription != nil && subscription.recreated.step != 0 && at < subscription.recreated.at
 }
 
 // EventOf returns the event with the ID, or nil.
@@ -381,16 +388,16 @@ func (s *State) delivered(group, event string) bool {
 	})
 }
 
-// Deserves tells whether the group of the subscription must get the event: by what its first member
-// asked for, and when it was told that it has it.
+// Deserves reports whether the subscription's group must get the event. That depends on the start
+// position that its first member requested, and on when Subscribe returned.
 func (s *State) Deserves(subscription *Subscription, event *Event) bool {
-	if event.Topic != subscription.Topic || subscription.given == 0 {
+	if event.Topic != subscription.Topic || subscription.subscribedStep == 0 {
 		return false
 	}
-	return !subscription.latest || event.step > subscription.given
+	return !subscription.latest || event.step > subscription.subscribedStep
 }
 
-// virtual turns a date of the database into virtual time.
+// virtual converts a database date to virtual time.
 func (s *State) virtual(date any) time.Duration {
 	d, ok := date.(bson.DateTime)
 	if !ok {

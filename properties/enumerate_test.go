@@ -11,8 +11,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// declaredPoints counts the constants of type store.Point in the source: on its own, whatever the
-// table of steps says.
+// declaredPoints counts the store.Point constants in the source, independently of the table of
+// steps.
 func declaredPoints(t *testing.T) (count int) {
 	t.Helper()
 	file, err := parser.ParseFile(token.NewFileSet(), "../internal/protocol/steps.go", nil, 0)
@@ -31,10 +31,11 @@ func declaredPoints(t *testing.T) (count int) {
 }
 
 // everyOccurrence is opt-in: go test ./properties -run Crash -every-occurrence
-var everyOccurrence = flag.Bool("every-occurrence", false, "crash whenever a point is come to, in every base, and not only the first three times in all but one")
+var everyOccurrence = flag.Bool("every-occurrence", false,
+	"crash at every occurrence of a point in every base; by default, all bases but one stop after three")
 
-// TestACrashAtEveryPointAndPositionConverges kills a process at every place to which one event and
-// two workers lead, one after the other, and counts what was visited against the source.
+// TestACrashAtEveryPointAndPositionConverges kills a process at each injection point that one event
+// and two workers reach, and compares the number visited with the source.
 func TestACrashAtEveryPointAndPositionConverges(t *testing.T) {
 	occurrences := 3
 	if *everyOccurrence {
@@ -50,7 +51,7 @@ func TestACrashAtEveryPointAndPositionConverges(t *testing.T) {
 	t.Logf("point × position: %d of %d visited, by %d crashes at %d windows; %d are the same as others",
 		result.Singles(), want, result.Runs, result.Windows, result.Same)
 	if result.Singles() != want || result.Runs+result.Same != result.Windows {
-		t.Errorf("not visited: %v; did not strike: %v", result.Unvisited(), result.Unstruck)
+		t.Errorf("not visited: %v; not triggered: %v", result.Unvisited(), result.Unstruck)
 	}
 	for _, failure := range explore.PerProperty(result.Failures) {
 		smallest := failure.Shrink()

@@ -22,7 +22,7 @@ import (
 // pairs is opt-in: go test ./properties -run Pair -pairs -timeout 3h
 var pairs = flag.Bool("pairs", false, "crash guarded deliveries at every ordered pair of windows, not only those of handler and guard")
 
-// guarded is one event for two workers under a guard.
+// guarded is a base with one event and two workers under a guard.
 func guarded(guard scenarios.Guard, do scenarios.Work) explore.Base {
 	w := scenarios.Workload{Replicas: 2, Guard: guard, Topics: []scenarios.TopicLoad{{Do: do}}}
 	if do.Time > 0 && guard == scenarios.Redis {
@@ -33,19 +33,19 @@ func guarded(guard scenarios.Guard, do scenarios.Work) explore.Base {
 
 // tally counts runs by how many effects the event had.
 type tally struct {
-	runs    int
-	effects map[int]int
-	again   map[string]int // where the last crash struck, if the event had more than one
-	visited map[explore.Cell]bool
+	runs       int
+	effects    map[int]int
+	duplicates map[string]int // by point of the last crash: runs with more than one effect
+	visited    map[explore.Cell]bool
 }
 
-// crashEverywhere crashes the base everywhere and checks that every event is delivered with an
-// effect, that all properties hold, and that a second effect under Redis is in the one window that
+// crashEverywhere crashes the base in every window. It checks that every event is delivered with an
+// effect, that all properties hold, and that Redis allows a second effect only in the window that
 // C-III names.
 func crashEverywhere(t *testing.T, base explore.Base, crashes int, wanted func(explore.Window) bool) tally {
 	t.Helper()
 	began := time.Now()
-	c := tally{effects: map[int]int{}, again: map[string]int{}, visited: map[explore.Cell]bool{}}
+	c := tally{effects: map[int]int{}, duplicates: map[string]int{}, visited: map[explore.Cell]bool{}}
 	enumeration, err := explore.Exhaustive{
 		Bases: []explore.Base{base}, Seed: 1, Depth: crashes, Wanted: wanted, Limits: explore.Limits{Failures: 1},
 		Observe: func(o *explore.Outcome) {
@@ -60,26 +60,26 @@ func crashEverywhere(t *testing.T, base explore.Base, crashes int, wanted func(e
 	if !enumeration.Complete {
 		t.Errorf("a run failed, and the rest was not run: %s", &enumeration.Failures[0])
 	}
-	t.Logf("%s: %d runs with %d crashes, by number of effects %v, in %v", base.Name, c.runs, crashes, c.effects, time.Since(began).Round(time.Millisecond))
+	t.Logf("%s: %d runs with %d crashes, by number of effects %v, in %v", base.Name, c.runs, crashes, c.effects,
+		time.Since(began).Round(time.Millisecond))
 	return c
 }
 
-// count takes a run into account.
 func (c *tally) count(t *testing.T, run *scenarios.Run) {
 	t.Helper()
 	c.runs++
-	most := 0
+	maxEffects := 0
 	for _, o := range scenarios.Outcomes(run.Journal) { // a publisher that dies may publish twice
-		if most = max(most, o.Effects); o.Status != "success" || o.Effects == 0 {
+		if maxEffects = max(maxEffects, o.Effects); o.Status != "success" || o.Effects == 0 {
 			t.Errorf("%+v\n%s", o, run.Plan)
 		}
 	}
 	last := run.Plan.Faults[len(run.Plan.Faults)-1]
 	c.visited[explore.Cell{Point: last.Point, Position: last.Position}] = true
-	if c.effects[most]++; most > 1 {
-		c.again[fmt.Sprintf("%s %s", last.Position, last.Point)]++
+	if c.effects[maxEffects]++; maxEffects > 1 {
+		c.duplicates[fmt.Sprintf("%s %s", last.Position, last.Point)]++
 	}
-	checkWindows(t, run, most)
+	checkWindows(t, run, maxEffects)
 }
 
 func checkWindows(t *testing.T, run *scenarios.Run, effects int) {
@@ -103,9 +103,9 @@ func checkWindows(t *testing.T, run *scenarios.Run, effects int) {
 	}
 }
 
-// behindTheEffect are the places where a crash makes an unguarded effect happen twice. Under Redis,
-// COMPLETE ends that window.
-var behindTheEffect = map[scenarios.Guard][]string{
+// duplicateWindows lists, by guard, where a crash duplicates the effect. Under Redis, COMPLETE
+// closes the window.
+var duplicateWindows = map[scenarios.Guard][]string{
 	scenarios.Unguarded: {
 		"after effect.perform", "after handler.end", "before attempt.succeed", "before handler.end", "unanswered effect.perform",
 	},
@@ -113,54 +113,57 @@ var behindTheEffect = map[scenarios.Guard][]string{
 	scenarios.Postgres: nil,
 }
 
-func TestACrashAnywhereRepeatsAnEffectOnlyWhereItsGuardSaysSo(t *testing.T) {
+func TestACrashRepeatsAnEffectOnlyInDocumentedWindows(t *testing.T) {
 	visited := map[explore.Cell]bool{}
 	for _, guard := range []scenarios.Guard{scenarios.Unguarded, scenarios.Redis, scenarios.Postgres} {
 		for _, c := range []tally{
 			crashEverywhere(t, guarded(guard, scenarios.Work{}), 1, nil),
-			crashEverywhere(t, guarded(guard, scenarios.Work{FailFirst: 1}), 1, ofGuard),
+			crashEverywhere(t, guarded(guard, scenarios.Work{FailFirst: 1}), 1, nearGuard),
 		} {
-			if again := slices.Sorted(maps.Keys(c.again)); !slices.Equal(again, behindTheEffect[guard]) {
-				t.Errorf("%s: the effect happened again after crashes at %q, want %q", guard, again, behindTheEffect[guard])
+			if again := slices.Sorted(maps.Keys(c.duplicates)); !slices.Equal(again, duplicateWindows[guard]) {
+				t.Errorf("%s: the effect happened again after crashes at %q, want %q", guard, again, duplicateWindows[guard])
 			}
 			maps.Copy(visited, c.visited)
 		}
 	}
 	// heartbeats and sweeps
-	long := crashEverywhere(t, guarded(scenarios.Redis, scenarios.Work{Time: 25 * time.Second}), 1, ofGuard)
+	long := crashEverywhere(t, guarded(scenarios.Redis, scenarios.Work{Time: 25 * time.Second}), 1, nearGuard)
 	maps.Copy(visited, long.visited)
-	long = crashEverywhere(t, guarded(scenarios.Postgres, scenarios.Work{Time: 25 * time.Second}), 1, ofGuard)
+	long = crashEverywhere(t, guarded(scenarios.Postgres, scenarios.Work{Time: 25 * time.Second}), 1, nearGuard)
 	if len(long.effects) != 1 || long.effects[1] != long.runs {
 		t.Errorf("a long transaction: %v", long.effects)
 	}
 	declared := append(slices.Clone(sim.RedisPoints), sim.PostgresPoints...)
 	for cell := range visited {
-		if (strings.HasPrefix(cell.Point, "redis.") || strings.HasPrefix(cell.Point, "postgres.")) && !slices.Contains(declared, cell.Point) {
+		if (strings.HasPrefix(cell.Point, "redis.") || strings.HasPrefix(cell.Point, "postgres.")) &&
+			!slices.Contains(declared, cell.Point) {
 			t.Errorf("%s is a point and is not declared", cell.Point)
 		}
 	}
 	for _, point := range declared {
 		for _, position := range faults.Positions {
 			if !visited[explore.Cell{Point: point, Position: position}] {
-				t.Errorf("no crash struck %s %s", position, point)
+				t.Errorf("no crash was injected %s %s", position, point)
 			}
 		}
 	}
 }
 
-// ofGuard tells whether a crash there is between two steps of the guard, the handler or the
-// outcome.
-func ofGuard(w explore.Window) bool {
+// nearGuard reports whether the window is at a step of the guard, the handler or the outcome.
+func nearGuard(w explore.Window) bool {
 	migrates := slices.Contains([]string{
-		"driver.createIndexes", "redis.check", "postgres.migration-lock", "postgres.create-table", "postgres.shape", "postgres.create-index", "postgres.commit-migration",
+		"driver.createIndexes", "redis.check", "postgres.migration-lock", "postgres.create-table", "postgres.shape",
+		"postgres.create-index", "postgres.commit-migration",
 	}, w.Point)
-	return !migrates && slices.ContainsFunc([]string{"redis.", "postgres.", "driver.", "handler.", "effect.", "attempt.succeed"}, func(prefix string) bool {
+	return !migrates && slices.ContainsFunc([]string{
+		"redis.", "postgres.", "driver.", "handler.", "effect.", "attempt.succeed",
+	}, func(prefix string) bool {
 		return strings.HasPrefix(w.Point, prefix)
 	})
 }
 
-func TestAnyPairOfCrashesRepeatsAnEffectOnlyWhereItsGuardSaysSo(t *testing.T) {
-	wanted := ofGuard
+func TestCrashPairsRepeatAnEffectOnlyInDocumentedWindows(t *testing.T) {
+	wanted := nearGuard
 	if *pairs {
 		wanted = nil
 	}
@@ -173,12 +176,14 @@ func TestAnyPairOfCrashesRepeatsAnEffectOnlyWhereItsGuardSaysSo(t *testing.T) {
 	}
 }
 
-// The same plan, without a guard and with each: crash where an unguarded effect would happen twice.
+// The same plan runs without a guard and with each: a crash where an unguarded effect is
+// duplicated.
 func TestTheSameRunShowsTwoEffectsWithoutAGuardAndOneInATransaction(t *testing.T) {
-	for _, place := range behindTheEffect[scenarios.Unguarded] {
-		position, point, _ := strings.Cut(place, " ")
+	for _, window := range duplicateWindows[scenarios.Unguarded] {
+		position, point, _ := strings.Cut(window, " ")
 		plan := faults.Plan{Faults: []faults.Fault{{
-			Kind: faults.Crash, Process: faults.AnyProcess, Point: point, Position: faults.Position(position), Occurrence: 1, Span: 5 * time.Second,
+			Kind: faults.Crash, Process: faults.AnyProcess, Point: point, Position: faults.Position(position),
+			Occurrence: 1, Span: 5 * time.Second,
 		}}}
 		want := map[scenarios.Guard]int{scenarios.Unguarded: 2, scenarios.Redis: 1, scenarios.Postgres: 1, scenarios.MongoDB: 1}
 		if point == protocol.Effect {
@@ -190,7 +195,8 @@ func TestTheSameRunShowsTwoEffectsWithoutAGuardAndOneInATransaction(t *testing.T
 				t.Fatal(err)
 			}
 			if o := scenarios.Outcomes(run.Journal)[0]; o.Effects != effects || len(run.Unstruck) > 0 {
-				t.Errorf("crash %s, guard %s: %d effects, want %d; not struck: %v", place, guard, o.Effects, effects, run.Unstruck)
+				t.Errorf("crash %s, guard %s: %d effects, want %d; not triggered: %v",
+					window, guard, o.Effects, effects, run.Unstruck)
 			}
 		}
 	}
@@ -200,8 +206,8 @@ func TestTheMongoDBGuardHasOneEffectInEveryCrashWindow(t *testing.T) {
 	base := guarded(scenarios.MongoDB, scenarios.Work{})
 	for _, c := range []tally{
 		crashEverywhere(t, base, 1, nil),
-		crashEverywhere(t, base, 2, ofGuard),
-		crashEverywhere(t, guarded(scenarios.MongoDB, scenarios.Work{FailFirst: 1}), 1, ofGuard),
+		crashEverywhere(t, base, 2, nearGuard),
+		crashEverywhere(t, guarded(scenarios.MongoDB, scenarios.Work{FailFirst: 1}), 1, nearGuard),
 	} {
 		inCommit := c.visited[explore.Cell{Point: "driver.commitTransaction", Position: faults.Unanswered}]
 		if c.effects[1] != c.runs || !inCommit {

@@ -13,9 +13,12 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Guarded lists what holds where handlers are guarded: U and D always, C as long as nothing strikes
-// that the condition excludes.
-var Guarded = []Property{owned, replayed, scoped, unwedged, releasedLate, confirmed, patient, exactlyOnce, atMostOne, alone, stored, oneEffect}
+// Guarded lists the invariants of guarded handlers. U and D always hold; C holds unless a fault
+// that its statement excludes is injected.
+var Guarded = []Property{
+	owned, replayed, scoped, unwedged, releasedLate, confirmed, patient, exactlyOnce, atMostOne, noOverlap, storedResult,
+	oneEffect,
+}
 
 // The stores of guards, as scenarios name them.
 const (
@@ -31,10 +34,11 @@ func applicable(j *journal.Journal) []Property {
 	if store == "" {
 		return All
 	}
-	return append(slices.Clone(All), slices.DeleteFunc(slices.Clone(Guarded), func(p Property) bool { return !slices.Contains(p.Stores, store) })...)
+	return append(slices.Clone(All),
+		slices.DeleteFunc(slices.Clone(Guarded), func(p Property) bool { return !slices.Contains(p.Stores, store) })...)
 }
 
-// storeOf is the store of the run's guards, or empty.
+// storeOf returns the store of the run's guards, or "" if there are none.
 func storeOf(j *journal.Journal) string {
 	i := slices.IndexFunc(j.Events, func(e journal.Event) bool { return e.Kind == journal.GuardOpened })
 	if i < 0 {
@@ -46,34 +50,34 @@ func storeOf(j *journal.Journal) string {
 // Everything lists the properties of deliveries, then those of guards.
 func Everything() []Property { return slices.Concat(All, Guarded) }
 
-// Guards is the fold of what guards and their stores did.
+// Guards is the state of the guards and their stores.
 type Guards struct {
 	Store      string // "redis", "mongodb", "postgres" or "postgres-claim-alone"
 	Lease      time.Duration
 	Executions []*Execution // every start, in order
-	DataLost   bool         // the store has forgotten writes
-	// What the event that is being observed did in Redis, if it is one of these.
+	DataLost   bool         // the store has lost writes
+	// What the current event did in Redis, if anything.
 	Script *Script        // a script was applied
 	Claim  *Change[Claim] // a record changed
 
 	records  map[string]Claim
 	owners   map[string]*owner     // by token
-	last     Script                // applied
-	asked    map[int]*asked        // by task
-	gaveUp   map[int]time.Duration // when a task was told that there is no answer to its claim
+	last     Script                // the last one applied
+	requests map[int]*guardClaim   // by task
+	gaveUp   map[int]time.Duration // by task: when its claim failed without a reply
 	clockSet bool                  // Redis's clock was changed
-	// processes whose COMPLETE, or whose transaction, a fault has struck
-	hindered  map[int]bool
-	cutOff    bool                  // PostgreSQL failed over: everybody's connections were lost
-	pausedAt  map[int]time.Duration // until when a process, or one of its calls, stood still
-	frozenAt  map[int]time.Duration // until when a process did
-	ofHandler map[int]*Execution    // the last execution of each task
+	// Processes whose COMPLETE or transaction was hit by a fault.
+	faulted      map[int]bool
+	disconnected bool                  // PostgreSQL failed over, which drops every connection
+	pausedAt     map[int]time.Duration // until when a process, or one of its calls, was paused
+	frozenAt     map[int]time.Duration // until when a process was frozen
+	ofHandler    map[int]*Execution    // the last execution of each task
 }
 
 // Script is a script that Redis has run.
 type Script struct {
 	Name, Key, Token, Reply string
-	Fence                   int64 // that a claim was given
+	Fence                   int64 // the fencing token of a granted claim
 }
 
 // Claim is a record in Redis.
@@ -83,23 +87,23 @@ type Claim struct {
 	LeaseUntil time.Duration
 }
 
-// owner is who has claimed with a token.
+// owner is the holder of a claim token.
 type owner struct {
 	Claimer
-	key     string
-	left    time.Duration // when nobody worked under the claim any more
-	working bool
-	late    time.Duration // for how long the owner had given up when the claim was granted
+	key       string
+	idleSince time.Duration // when work under the claim stopped
+	working   bool
+	late      time.Duration // how long after the owner gave up the claim was granted
 }
 
-// asked is the last claim that a task has asked for.
-type asked struct {
+// guardClaim is a task's latest claim request.
+type guardClaim struct {
 	token    string
 	reply    string
 	answered bool
 }
 
-// Execution is one run of what a guard protects.
+// Execution is one run of a guarded handler.
 type Execution struct {
 	Process, Life, Task int
 	EventID             string
@@ -108,16 +112,16 @@ type Execution struct {
 	Started             time.Duration
 	Returned, Died      bool
 	Error               string
-	Cancelled           bool // it was told that its claim is lost
+	Cancelled           bool // cancelled because its claim was lost
 	Effects             int
 	Completed           bool // its outcome is stored
 }
 
-// Over tells whether the execution has ended, in whatever way.
+// Over reports whether the execution has returned or died.
 func (x *Execution) Over() bool { return x.Returned || x.Died }
 
-// Of tells whether the execution is of the event, for the group.
-func (x *Execution) of(group, topic, event string) bool {
+// isFor reports whether the execution handles this event for this group.
+func (x *Execution) isFor(group, topic, event string) bool {
 	return x.Group == group && x.Topic == topic && x.EventID == event
 }
 
@@ -128,13 +132,14 @@ func newGuards(store string) *Guards {
 	}
 	return &Guards{
 		Store:   store,
-		records: map[string]Claim{}, owners: map[string]*owner{}, asked: map[int]*asked{}, hindered: map[int]bool{}, gaveUp: map[int]time.Duration{},
+		records: map[string]Claim{}, owners: map[string]*owner{}, requests: map[int]*guardClaim{},
+		faulted: map[int]bool{}, gaveUp: map[int]time.Duration{},
 		pausedAt: map[int]time.Duration{}, frozenAt: map[int]time.Duration{}, ofHandler: map[int]*Execution{},
 	}
 }
 
-// guard folds an event in.
-func (s *State) guard(event *journal.Event) {
+// applyToGuards updates s.Guards with an event.
+func (s *State) applyToGuards(event *journal.Event) {
 	g := s.Guards
 	if g == nil {
 		return
@@ -148,38 +153,38 @@ func (s *State) guard(event *journal.Event) {
 	case journal.ExecutionEnded:
 		g.end(s, event, event.Data.(*journal.Attempt).Error)
 	case journal.ExecutionCancelled:
-		// that the engine's lease is lost does not concern the claim
+		// Losing the engine's lease does not affect the claim.
 		if x := g.running(event); x != nil {
-			x.Cancelled = causeClaimLost.in(event.Data.(*journal.Attempt).Error) || g.wasHindered(x.Process)
+			x.Cancelled = causeClaimLost.in(event.Data.(*journal.Attempt).Error) || g.wasFaulted(x.Process)
 		}
 	case journal.EffectPerformed:
 		if x := g.running(event); x != nil {
 			x.Effects++
 		}
 	case journal.ProcessClosing:
-		g.gone(event.Process)
+		g.stopReleasing(event.Process)
 	case journal.ProcessDied:
-		g.gone(event.Process)
+		g.stopReleasing(event.Process)
 		g.died(s, event)
 	case journal.FaultStruck:
-		g.struck(event, event.Data.(*journal.Fault))
+		g.faultInjected(event, event.Data.(*journal.Fault))
 	case journal.ScriptRan:
-		g.ran(s, event, event.Data.(*journal.Script))
+		g.scriptRan(s, event, event.Data.(*journal.Script))
 	case journal.Applied:
 		if reply := event.Data.(*journal.Reply); reply.Point == "postgres.claim" {
-			g.inserted(event.Task, reply)
+			g.postgresClaimed(event.Task, reply)
 		}
 	case journal.Issued:
 		delete(g.gaveUp, event.Task)
 		if event.Data.(*journal.Command).Point == "redis.claim" {
-			delete(g.asked, event.Task)
+			delete(g.requests, event.Task)
 		}
 	case journal.Answered:
 		reply := event.Data.(*journal.Reply)
 		if reply.Point == "redis.claim" && reply.Error != "" {
 			g.gaveUp[event.Task] = event.Time
 		}
-		if a := g.asked[event.Task]; a != nil && (reply.Point == "redis.claim" || reply.Point == "postgres.claim") {
+		if a := g.requests[event.Task]; a != nil && (reply.Point == "redis.claim" || reply.Point == "postgres.claim") {
 			a.answered = reply.Error == ""
 		}
 	case journal.Wrote, journal.Deleted:
@@ -187,14 +192,15 @@ func (s *State) guard(event *journal.Event) {
 		case write.Collection == sim.RedisCollection:
 			g.changed(s, write)
 		case write.Collection == sim.PostgresCollection && event.Kind == journal.Deleted:
-			g.DataLost = true // sweeps are not told
+			g.DataLost = true // sweeps are not journaled
 		}
 	}
 }
 
 func (g *Guards) start(s *State, event *journal.Event, attempt *journal.Attempt) {
 	x := &Execution{
-		Process: event.Process, Life: s.Life(event.Process), Task: event.Task, EventID: attempt.Event, Group: attempt.Group, Topic: attempt.Topic,
+		Process: event.Process, Life: s.Life(event.Process), Task: event.Task, EventID: attempt.Event,
+		Group: attempt.Group, Topic: attempt.Topic,
 		Key: attempt.Claim.Key, Token: attempt.Claim.Token, Started: event.Time,
 	}
 	g.Executions = append(g.Executions, x)
@@ -207,19 +213,19 @@ func (g *Guards) start(s *State, event *journal.Event, attempt *journal.Attempt)
 func (g *Guards) end(s *State, event *journal.Event, problem string) {
 	if x := g.running(event); x != nil {
 		x.Returned, x.Error = true, problem
-		g.left(s, x)
+		g.workStopped(s, x)
 	}
 }
 
-func (g *Guards) left(s *State, x *Execution) {
+func (g *Guards) workStopped(s *State, x *Execution) {
 	if o := g.owners[x.Token]; o != nil {
-		o.working, o.left = false, s.Now
+		o.working, o.idleSince = false, s.Now
 	}
 }
 
-// gone says that the process gives nothing back any more.
-func (g *Guards) gone(process int) {
-	for _, o := range g.owners { // in whatever order
+// stopReleasing records that the process will release no more late claims.
+func (g *Guards) stopReleasing(process int) {
+	for _, o := range g.owners {
 		if o.Process == process {
 			o.late = 0
 		}
@@ -230,10 +236,10 @@ func (g *Guards) died(s *State, event *journal.Event) {
 	for _, x := range g.Executions {
 		if x.Process == event.Process && !x.Returned && !x.Died {
 			x.Died = true
-			g.left(s, x)
+			g.workStopped(s, x)
 		}
 		if x.Process == event.Process && x.Life == s.Life(event.Process) && !x.Completed {
-			x.Died = true // it had returned, and could not store its outcome
+			x.Died = true // it returned, but died before storing its outcome
 		}
 	}
 }
@@ -247,7 +253,7 @@ func (g *Guards) running(event *journal.Event) *Execution {
 	return x
 }
 
-// OfHandler returns the last execution in the task, since a time; nil if there was none.
+// OfHandler returns the task's last execution if it started at or after since, or nil.
 func (g *Guards) OfHandler(task int, since time.Duration) *Execution {
 	if x := g.ofHandler[task]; x != nil && x.Started >= since {
 		return x
@@ -264,10 +270,10 @@ func (g *Guards) byToken(token string) *Execution {
 	return g.Executions[i]
 }
 
-// earned tells whether an execution succeeded whose outcome the owner of the claim may store: it
-// ran under the claim, or under an earlier one of the same key and process that was swept or
-// forgotten, so that the key was claimed anew for the outcome alone.
-func (g *Guards) earned(token string) bool {
+// mayStoreResult reports whether a successful execution entitles the claim's owner to store a
+// result. It ran under this claim, or under an earlier claim of the same key and process that was
+// swept or lost, so that the key was claimed again only to store the result.
+func (g *Guards) mayStoreResult(token string) bool {
 	if x := g.byToken(token); x != nil {
 		return x.succeeded()
 	}
@@ -280,8 +286,8 @@ func (g *Guards) earned(token string) bool {
 
 func (x *Execution) succeeded() bool { return x.Returned && x.Error == "" }
 
-// struck takes in what a fault excuses.
-func (g *Guards) struck(event *journal.Event, fault *journal.Fault) {
+// faultInjected records the exemptions that a fault causes.
+func (g *Guards) faultInjected(event *journal.Event, fault *journal.Fault) {
 	switch fault.Kind {
 	case faults.Freeze, faults.Stall:
 		g.pausedAt[event.Process] = max(g.pausedAt[event.Process], event.Time+fault.Span)
@@ -291,50 +297,51 @@ func (g *Guards) struck(event *journal.Event, fault *journal.Fault) {
 	case faults.RedisFailover:
 		g.DataLost, g.clockSet = true, g.clockSet || fault.Span != 0
 	case faults.PostgresFailover:
-		g.cutOff = true
+		g.disconnected = true
 	case faults.Partition:
-		g.hindered[event.Process] = true
+		g.faulted[event.Process] = true
 	case faults.Refuse, faults.Conflict, faults.LoseCall, faults.LoseReply:
-		switch ofStore := strings.HasPrefix(fault.Point, "redis.") || strings.HasPrefix(fault.Point, "postgres.") || fault.Point == protocol.Effect; {
+		switch ofStore := strings.HasPrefix(fault.Point, "redis.") || strings.HasPrefix(fault.Point, "postgres.") ||
+			fault.Point == protocol.Effect; {
 		case ofStore && fault.Kind == faults.Refuse:
-			g.hindered[anyProcess] = true // the server refuses them all
+			g.faulted[anyProcess] = true // the server refuses every process
 		case ofStore:
-			g.hindered[event.Process] = true
+			g.faulted[event.Process] = true
 		}
 	}
 }
 
-// anyProcess stands for all processes in Guards.hindered.
+// anyProcess stands for all processes in Guards.faulted.
 const anyProcess = -1
 
-func (g *Guards) wasHindered(process int) bool {
-	return g.hindered[process] || g.hindered[anyProcess] || g.cutOff
+func (g *Guards) wasFaulted(process int) bool {
+	return g.faulted[process] || g.faulted[anyProcess] || g.disconnected
 }
 
-// Paused tells whether the execution was paused, or one of its calls was, or everybody was slow:
-// then it may have outlived its lease without being told in time.
+// Paused reports whether the execution or one of its calls was paused, or all tasks were delayed.
+// It may then have outlived its lease without being cancelled in time.
 func (g *Guards) Paused(s *State, x *Execution) bool {
 	until, paused := g.pausedAt[x.Process]
 	return s.Forced > 0 || paused && until >= x.Started
 }
 
-// Frozen tells whether the execution's process stood still, or everybody was slow. That one of its
-// calls hangs does not keep a guard from telling it in time.
+// Frozen reports whether the execution's process was frozen, or all tasks were delayed. A stalled
+// call does not count: the guard can still cancel the execution in time.
 func (g *Guards) Frozen(s *State, x *Execution) bool {
 	until, frozen := g.frozenAt[x.Process]
 	return s.Forced > 0 || frozen && until >= x.Started
 }
 
-// inserted takes in the answer to a claim in PostgreSQL.
-func (g *Guards) inserted(task int, reply *journal.Reply) {
-	g.asked[task] = &asked{reply: "duplicate"}
+// postgresClaimed records the reply to a claim in PostgreSQL.
+func (g *Guards) postgresClaimed(task int, reply *journal.Reply) {
+	g.requests[task] = &guardClaim{reply: "duplicate"}
 	if reply.Documents == 1 && reply.Error == "" {
-		g.asked[task].reply = "claimed"
+		g.requests[task].reply = "claimed"
 	}
 }
 
-// ran takes in a script of Redis.
-func (g *Guards) ran(s *State, event *journal.Event, script *journal.Script) {
+// scriptRan records a Redis script.
+func (g *Guards) scriptRan(s *State, event *journal.Event, script *journal.Script) {
 	g.last = Script{Name: script.Name, Key: script.Key, Token: first(script.Arguments), Reply: first(script.Reply)}
 	g.Script = &g.last
 	if script.Name == "claim" {
@@ -342,17 +349,17 @@ func (g *Guards) ran(s *State, event *journal.Event, script *journal.Script) {
 			// zero if it was not granted
 			g.last.Fence, _ = strconv.ParseInt(script.Reply[1], 10, 64)
 		}
-		g.claimAsked(s, event)
+		g.redisClaimed(s, event)
 	}
 }
 
-func (g *Guards) claimAsked(s *State, event *journal.Event) {
-	// A claim that the task has given up can run later, and takes nothing away.
-	if a := g.asked[event.Task]; a == nil || !g.Granted(a.reply) {
-		g.asked[event.Task] = &asked{token: g.last.Token, reply: g.last.Reply}
+func (g *Guards) redisClaimed(s *State, event *journal.Event) {
+	// An abandoned claim can be applied late, and must not overwrite a granted one.
+	if a := g.requests[event.Task]; a == nil || !g.Granted(a.reply) {
+		g.requests[event.Task] = &guardClaim{token: g.last.Token, reply: g.last.Reply}
 	}
 	if g.owners[g.last.Token] == nil && g.Granted(g.last.Reply) {
-		o := &owner{Claimer: s.Author(event), key: g.last.Key, left: event.Time}
+		o := &owner{Claimer: s.Author(event), key: g.last.Key, idleSince: event.Time}
 		if at, late := g.gaveUp[event.Task]; late {
 			o.late = max(event.Time-at, 1)
 		}
@@ -360,7 +367,7 @@ func (g *Guards) claimAsked(s *State, event *journal.Event) {
 	}
 }
 
-// Granted tells whether the answer gives the claim to who asked.
+// Granted reports whether the reply grants the claim.
 func (g *Guards) Granted(reply string) bool { return reply == "claimed" || reply == "takeover" }
 
 func first(list []string) string {

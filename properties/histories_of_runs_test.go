@@ -13,13 +13,12 @@ func historiesOf(j *journal.Journal) (all [][]*operation) {
 	for i := range j.Events {
 		s.apply(&j.Events[i])
 		h.observe(s, &j.Events[i])
-		s.settle(&j.Events[i])
+		s.afterObserve(&j.Events[i])
 	}
 	return h.partitions(s)
 }
 
-// Every history that the named scenarios leave is decided, and where it can be decided in two ways,
-// both say the same.
+// Every history of the named scenarios is decided. Where both methods apply, they agree.
 func TestHistoriesOfScenariosAreDecided(t *testing.T) {
 	inOneOrder, searched, open, total := 0, 0, 0, 0
 	for _, scenario := range scenarios.All {
@@ -36,13 +35,13 @@ func TestHistoriesOfScenariosAreDecided(t *testing.T) {
 				if decided != linearizable {
 					t.Errorf("%s, %s: decided %d", scenario.Name, variant, decided)
 				}
-				if _, sequential := inOrder(operations); !sequential {
+				if _, sequential := checkSequential(operations); !sequential {
 					searched++
 				} else if inOneOrder++; search(operations, 1e6) != decided {
 					t.Errorf("%s, %s: the search comes to another decision than the only order", scenario.Name, variant)
 				}
 				for _, o := range operations {
-					if total++; o.back == never {
+					if total++; o.ret == never {
 						open++
 					}
 				}

@@ -19,10 +19,10 @@ type verb uint8
 const (
 	claims verb = iota
 	renews
-	givesBack
+	releasesLease
 	succeeds
 	fails
-	reads // its own outcome
+	reads // reads back its own outcome
 	reaps
 	sweeps
 	retries
@@ -33,66 +33,68 @@ const (
 	skips
 )
 
-var verbNames = [...]string{"claims", "renews", "releases", "succeeds", "fails", "reads back", "reaps", "sweeps up", "creates", "ends with", "unlocks", "expires", "reopens after", "skips"}
+var verbNames = [...]string{
+	"claims", "renews", "releases", "succeeds", "fails", "reads back", "reaps", "sweeps up", "creates", "ends with",
+	"unlocks", "expires", "reopens after", "skips",
+}
 
-// verbs are the steps whose questions and answers make a history.
-var verbs = map[store.Point]verb{ // looked up only
-	protocol.AttemptClaim: claims, protocol.OrderClaim: claims, protocol.AttemptHeartbeat: renews, protocol.AttemptRelease: givesBack,
+// verbs maps the steps that make up a history to their verbs.
+var verbs = map[store.Point]verb{
+	protocol.AttemptClaim: claims, protocol.OrderClaim: claims, protocol.AttemptHeartbeat: renews, protocol.AttemptRelease: releasesLease,
 	protocol.AttemptSucceed: succeeds, protocol.AttemptFail: fails, protocol.AttemptVerify: reads, protocol.Reap: reaps,
 	protocol.LeftoverEnd: sweeps, protocol.AttemptRetry: retries, protocol.DeliverySucceed: ends, protocol.DeliveryFail: ends,
 }
 
-// result is what whoever asked was told.
+// result is the reply that the client saw.
 type result uint8
 
 const (
-	// nothing: the operation may have taken effect, or do so at any later time, or never
+	// No reply: the operation may have taken effect, may do so later, or never.
 	unknown result = iota
-	met            // what it was about, and took effect
-	missed         // nothing was there to take effect on
+	matched        // it matched a document and took effect
+	missed         // it matched nothing
 )
 
-// never is when an operation returns whose result is unknown.
+// never is the return time of an operation whose result is unknown.
 const never = math.MaxInt
 
-// operation is one thing that a client asked of the database, and what it was told. Its interval is
-// in events of the history, so that no two operations begin or end at once.
+// operation is one client request and its reply. Its interval is counted in events of the history,
+// so that no two operations begin or end at once.
 type operation struct {
 	verb    verb
 	process int
 	task    int
 	call    int
-	back    int
-	step    int // of the scheduler, and the time, when it returned, or was called if it never did
+	ret     int
+	step    int // step and time of its return, or of its call if it never returned
 	at      time.Duration
 	result  result
 
-	delivery string
-	number   int64  // of the attempt
-	key      string // of the attempt, where the question names it
-	token    string // under which it is asked for, or that the answer names
-	until    time.Duration
-	ended    time.Duration // the attempt, as the answer has it
-	status   string
-	astray   bool // the answer is about something else than the question
+	delivery   string
+	number     int64  // of the attempt
+	key        string // of the attempt, if the request names it
+	token      string // sent with the request, or named in the reply
+	until      time.Duration
+	ended      time.Duration // of the attempt, according to the reply
+	status     string
+	mismatched bool // the reply is about another attempt or token than the request
 }
 
-// history is what the clients of all deliveries asked and were told.
+// history holds the client requests and replies of all deliveries.
 type history struct {
 	operations []*operation
-	underway   map[int][]*operation // by task: those of its last command
-	tokens     map[string]Attempt   // what was claimed with a token; looked up only
-	// by task: when it last asked to renew an ordering lease; looked up only
-	ordered map[int]time.Duration
-	events  int // of the journal, of the kinds that can matter here
-	// writes may come into the journal later than they are done: the replica set is in trouble, or
-	// was
-	loose    bool
-	unlocked int // when an operator last struck
+	inFlight   map[int][]*operation // by task: the operations of its last command
+	tokens     map[string]Attempt   // by token: the attempt claimed with it
+	// By task: when it last requested the renewal of an ordering lease.
+	orderRenewed map[int]time.Duration
+	events       int // number of relevant journal events so far
+	// After a replica set fault, a write may reach the journal later than it took effect.
+	writesMayLag bool
+	unlocked     int // event count at the last unlock fault
 }
 
 func newHistory() *history {
-	return &history{underway: map[int][]*operation{}, tokens: map[string]Attempt{}, ordered: map[int]time.Duration{}}
+	return &history{inFlight: map[int][]*operation{}, tokens: map[string]Attempt{}, orderRenewed: map[int]time.Duration{}}
 }
 
 func (h *history) observe(s *State, event *journal.Event) {
@@ -103,19 +105,19 @@ func (h *history) observe(s *State, event *journal.Event) {
 	switch event.Kind {
 	case journal.Issued:
 		if event.Data.(*journal.Command).Point == string(protocol.OrderHeartbeat) {
-			h.ordered[event.Task] = event.Time
+			h.orderRenewed[event.Task] = event.Time
 		}
 	case journal.Called:
 		h.called(s, event, event.Data.(*journal.Question))
 	case journal.Returned:
 		h.returned(s, event, event.Data.(*journal.Answer))
 	case journal.FaultStruck:
-		h.struck(event.Data.(*journal.Fault).Kind)
+		h.faultInjected(event.Data.(*journal.Fault).Kind)
 	case journal.Expired:
 		h.expired(s, event, event.Data.(*journal.Write).Key)
 	case journal.Wrote:
 		if operatorStep(event) {
-			h.operated(s, event)
+			h.operatorWrote(s, event)
 		}
 		if s.Attempt != nil {
 			h.wrote(s.Attempt, event, event.Data.(*journal.Write).Point)
@@ -123,39 +125,39 @@ func (h *history) observe(s *State, event *journal.Event) {
 	}
 }
 
-func (h *history) struck(kind faults.Kind) {
+func (h *history) faultInjected(kind faults.Kind) {
 	switch kind {
 	case faults.Unlock:
 		h.unlocked = h.events
 	case faults.Failover, faults.Rollback, faults.Lag:
-		h.loose = true
+		h.writesMayLag = true
 	}
 }
 
-func (h *history) called(s *State, event *journal.Event, question *journal.Question) {
-	point := store.Point(question.Point)
+func (h *history) called(s *State, event *journal.Event, request *journal.Question) {
+	point := store.Point(request.Point)
 	verb, known := verbs[point]
 	if !known {
 		return
 	}
 	o := &operation{
-		verb: verb, process: event.Process, task: event.Task, call: h.events, back: never, step: event.Step, at: event.Time,
-		delivery: question.Delivery, number: question.Number, key: question.Key, token: question.Token,
+		verb: verb, process: event.Process, task: event.Task, call: h.events, ret: never, step: event.Step, at: event.Time,
+		delivery: request.Delivery, number: request.Number, key: request.Key, token: request.Token,
 	}
 	switch verb {
 	case claims, renews:
 		o.until = h.leaseEnd(s, event, point)
 	case ends:
-		o.delivery, o.key, o.status = question.Key, "", endings[point]
+		o.delivery, o.key, o.status = request.Key, "", completionStatus[point]
 	}
 	h.operations = append(h.operations, o)
-	if earlier := h.underway[event.Task]; len(earlier) > 0 && !o.batchedWith(earlier[len(earlier)-1], point) {
-		h.underway[event.Task] = nil // it may never have been answered
+	if earlier := h.inFlight[event.Task]; len(earlier) > 0 && !o.batchedWith(earlier[len(earlier)-1], point) {
+		h.inFlight[event.Task] = nil // it may never have been answered
 	}
-	h.underway[event.Task] = append(h.underway[event.Task], o)
+	h.inFlight[event.Task] = append(h.inFlight[event.Task], o)
 }
 
-// batchedWith tells whether the operation belongs to the same command as its task's previous one.
+// batchedWith reports whether the operation belongs to the same command as its task's previous one.
 func (o *operation) batchedWith(previous *operation, point store.Point) bool {
 	handoff := previous.verb == succeeds && point == protocol.OrderClaim && o.key != ""
 	alike := o.verb == previous.verb &&
@@ -163,24 +165,23 @@ func (o *operation) batchedWith(previous *operation, point store.Point) bool {
 	return o.call == previous.call+1 && (alike || handoff)
 }
 
-// leaseEnd is when a lease that is asked for ends at the earliest. In an ordered topic that is with
-// the ordering lease: what was renewed just before, or a tenth of a lease after a claim, whose
-// answer tells the true end.
+// leaseEnd is the earliest end of a requested lease. In an ordered topic it ends with the ordering
+// lease: a full lease after that was last renewed, or a tenth of a lease after a claim, whose reply
+// gives the true end.
 func (h *history) leaseEnd(s *State, event *journal.Event, point store.Point) time.Duration {
-	asked, lease := event.Time, s.shortestLease(event.Process)
-	if ordered, known := h.ordered[event.Task]; known {
-		asked = ordered
+	requested, lease := event.Time, s.shortestLease(event.Process)
+	if ordered, known := h.orderRenewed[event.Task]; known {
+		requested = ordered
 	}
 	if point == protocol.OrderClaim {
 		lease /= 10
 	}
-	return s.earliest(asked.Truncate(time.Millisecond)) + lease
+	return s.earliest(requested.Truncate(time.Millisecond)) + lease
 }
 
-// looked up only
-var endings = map[store.Point]string{protocol.DeliverySucceed: "success", protocol.DeliveryFail: "error"}
+var completionStatus = map[store.Point]string{protocol.DeliverySucceed: "success", protocol.DeliveryFail: "error"}
 
-// longestLease is for how long anybody leases an attempt, at most.
+// longestLease is the longest lock timeout of any engine.
 func (s *State) longestLease() (longest time.Duration) {
 	for _, e := range s.Engines {
 		longest = max(longest, e.LockTimeout)
@@ -188,7 +189,7 @@ func (s *State) longestLease() (longest time.Duration) {
 	return longest
 }
 
-// shortestLease is for how long a process leases an attempt, at least.
+// shortestLease is the shortest lock timeout of the process's engines.
 func (s *State) shortestLease(process int) (shortest time.Duration) {
 	for _, e := range s.Engines {
 		if e.Process == process && e.Life == s.lives[process] && (shortest == 0 || e.LockTimeout < shortest) {
@@ -198,30 +199,30 @@ func (s *State) shortestLease(process int) (shortest time.Duration) {
 	return shortest
 }
 
-// returned takes in an answer. Where a command had several statements, it tells how many of them
-// found something, but not which.
-func (h *history) returned(s *State, event *journal.Event, answer *journal.Answer) {
-	asked := h.underway[event.Task]
-	delete(h.underway, event.Task)
-	if answer.Result == journal.Unknown || len(asked) > 1 && answer.Documents > 0 && answer.Documents < int64(len(asked)) {
+// returned records a reply. For a command with several statements, the reply says how many matched,
+// but not which.
+func (h *history) returned(s *State, event *journal.Event, reply *journal.Answer) {
+	pending := h.inFlight[event.Task]
+	delete(h.inFlight, event.Task)
+	if reply.Result == journal.Unknown || len(pending) > 1 && reply.Documents > 0 && reply.Documents < int64(len(pending)) {
 		return
 	}
-	for _, o := range asked {
-		o.back, o.step, o.at = h.events, event.Step, event.Time
+	for _, o := range pending {
+		o.ret, o.step, o.at = h.events, event.Step, event.Time
 		switch {
-		case answer.Result == journal.Refused:
-			o.delivery, o.key, o.token = "", "", "" // it was not, so it belongs nowhere
-		case answer.Result == journal.Duplicate, answer.Document == nil && answer.Documents == 0:
+		case reply.Result == journal.Refused:
+			o.delivery, o.key, o.token = "", "", "" // not applied, so it belongs to no history
+		case reply.Result == journal.Duplicate, reply.Document == nil && reply.Documents == 0:
 			o.result = missed
 		default:
-			o.result = met
-			o.learn(s, answer.Document)
+			o.result = matched
+			o.readReply(s, reply.Document)
 		}
 	}
 }
 
-// learn takes in the document that an operation was answered with.
-func (o *operation) learn(s *State, d bson.D) {
+// readReply copies the reply's document into the operation.
+func (o *operation) readReply(s *State, d bson.D) {
 	switch {
 	case d == nil:
 		return
@@ -230,15 +231,15 @@ func (o *operation) learn(s *State, d bson.D) {
 		return
 	}
 	if token := document.Text(d, "lockToken"); o.token != "" && token != o.token || o.key != "" && document.Text(d, "_id") != o.key {
-		o.astray = true
+		o.mismatched = true
 	}
 	o.delivery, o.number, o.token = document.Text(d, "deliveryId"), integer(d, "attempt"), document.Text(d, "lockToken")
 	o.until, o.ended = s.virtual(document.Get(d, "lockedUntil")), s.virtual(document.Get(d, "endedAt"))
 	o.status = document.Text(d, "status")
 }
 
-// wrote learns from the database which document an operation met whose client does not know: that
-// one, and no other. When it took effect, it does not learn.
+// wrote uses the database's write to learn which document an unanswered operation matched. It does
+// not learn when the operation took effect.
 func (h *history) wrote(c *Change[Attempt], event *journal.Event, point string) {
 	now := c.After
 	if _, known := h.tokens[now.Token]; !known && now.Token != "" {
@@ -249,56 +250,56 @@ func (h *history) wrote(c *Change[Attempt], event *journal.Event, point string) 
 		h.reaped(now, event)
 	case event.Process == 0 && c.Before != nil && c.Before.Token != "" && now.Token == "":
 		call := h.events
-		if h.loose {
+		if h.writesMayLag {
 			call = h.unlocked
 		}
-		h.byWorld(unlocks, call, now.DeliveryID, now.Number, event)
+		h.addExternal(unlocks, call, now.DeliveryID, now.Number, event)
 	}
 }
 
-// reaped tells the first reap of the task that has not heard of it which attempt it met.
+// reaped assigns the attempt to the task's first unanswered reap.
 func (h *history) reaped(now *Attempt, event *journal.Event) {
 	for _, o := range h.operations {
-		if o.verb == reaps && o.process == event.Process && o.task == event.Task && o.back == never && o.delivery == "" {
+		if o.verb == reaps && o.process == event.Process && o.task == event.Task && o.ret == never && o.delivery == "" {
 			o.delivery, o.number, o.token, o.ended = now.DeliveryID, now.Number, now.Token, now.EndedAt
 			return
 		}
 	}
 }
 
-// expired notes what retention has removed. In a replica set that may have been done long before
-// the journal shows it.
+// expired records a removal by retention. In a replica set it may have happened long before the
+// journal shows it.
 func (h *history) expired(s *State, event *journal.Event, key string) {
 	call := h.events
-	if h.loose {
+	if h.writesMayLag {
 		call = 0
 	}
 	if attempt := s.attempts[key]; attempt != nil {
-		h.byWorld(expires, call, attempt.DeliveryID, attempt.Number, event)
+		h.addExternal(expires, call, attempt.DeliveryID, attempt.Number, event)
 	} else if s.deliveries[key] != nil {
-		h.byWorld(expires, call, key, 0, event)
+		h.addExternal(expires, call, key, 0, event)
 	}
 }
 
-func (h *history) byWorld(verb verb, call int, delivery string, number int64, event *journal.Event) {
+func (h *history) addExternal(verb verb, call int, delivery string, number int64, event *journal.Event) {
 	h.operations = append(h.operations, &operation{
-		verb: verb, call: call, back: h.events, step: event.Step, at: event.Time, result: met, delivery: delivery, number: number,
+		verb: verb, call: call, ret: h.events, step: event.Step, at: event.Time, result: matched, delivery: delivery, number: number,
 	})
 }
 
-// partitions are the operations by delivery, in the order in which deliveries were first asked for.
-// What never met a delivery is in none.
+// partitions groups the operations by delivery, in order of first request. Operations that matched
+// no delivery are dropped.
 func (h *history) partitions(s *State) (all [][]*operation) {
-	places := map[string]int{} // looked up only
+	indexes := map[string]int{}
 	for _, o := range h.operations {
-		h.place(s, o)
+		h.assignDelivery(s, o)
 		if o.delivery == "" {
 			continue
 		}
-		i, known := places[o.delivery]
+		i, known := indexes[o.delivery]
 		if !known {
 			i = len(all)
-			places[o.delivery] = i
+			indexes[o.delivery] = i
 			all = append(all, nil)
 		}
 		all[i] = append(all[i], o)
@@ -306,9 +307,9 @@ func (h *history) partitions(s *State) (all [][]*operation) {
 	return all
 }
 
-// place finds out to which delivery an operation belongs: by the attempt that it names, or else by
-// its token.
-func (h *history) place(s *State, o *operation) {
+// assignDelivery finds an operation's delivery from the attempt that it names, or else from its
+// token.
+func (h *history) assignDelivery(s *State, o *operation) {
 	if o.delivery != "" || o.verb == claims && o.result == missed {
 		return
 	}

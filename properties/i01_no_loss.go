@@ -2,20 +2,20 @@ package properties
 
 import "github.com/fencepost-sim/fencepost/sim/journal"
 
-// A paused topic owes its deliveries only once it is resumed.
+// A paused topic must deliver only after it is resumed.
 var noLoss = Property{
 	ID: "I1", Name: "no-loss",
 	Statement: "Every acknowledged event is stored, and its delivery completes in every " +
 		"subscribed group.",
-	New: func() Checker { return &lossless{open: map[int]bool{}} },
+	New: func() Checker { return &noLossChecker{open: map[int]bool{}} },
 }
 
-type lossless struct {
-	open   map[int]bool // processes that were not told to close; only counted
-	closed int          // the step at which the last of them was, or 0
+type noLossChecker struct {
+	open   map[int]bool // processes that have not begun to close
+	closed int          // step at which the last one began to close, or 0
 }
 
-func (l *lossless) Observe(s *State, event *journal.Event) {
+func (l *noLossChecker) Observe(s *State, event *journal.Event) {
 	if s.Unstored {
 		s.Violate("expected the event that %s published to be stored; "+
 			"saw an acknowledgement, but no event",
@@ -31,9 +31,9 @@ func (l *lossless) Observe(s *State, event *journal.Event) {
 	}
 }
 
-// Finish leaves out what was published when all had been told to close, by a handler that has gone
-// on: nobody is there to deliver it.
-func (l *lossless) Finish(s *State) {
+// Finish ignores events that a running handler published after every process began to close: no
+// process is left to deliver them.
+func (l *noLossChecker) Finish(s *State) {
 	for _, event := range s.Events {
 		if !event.Acknowledged || l.closed > 0 && event.step > l.closed {
 			continue

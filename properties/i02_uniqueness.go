@@ -7,12 +7,12 @@ var uniqueness = Property{
 	Statement: "Convergence: however replicas race, they end up with one record of each " +
 		"subscription, delivery and attempt.",
 	SkipsCommands: true,
-	New:           func() Checker { return unique{} },
+	New:           func() Checker { return uniquenessChecker{} },
 }
 
-type unique struct{}
+type uniquenessChecker struct{}
 
-func (unique) Observe(s *State, _ *journal.Event) {
+func (uniquenessChecker) Observe(s *State, _ *journal.Event) {
 	if s.Delivery != nil && s.Delivery.Before == nil {
 		now := s.Delivery.After
 		for _, other := range s.Deliveries {
@@ -44,4 +44,4 @@ func (unique) Observe(s *State, _ *journal.Event) {
 	}
 }
 
-func (unique) Finish(*State) {}
+func (uniquenessChecker) Finish(*State) {}

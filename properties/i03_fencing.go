@@ -5,34 +5,34 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// That covers renewing, releasing, completing, starting the handler and moving the cursor. Only an
-// expired lease is taken over or reaped, and its handler is cancelled first. Cursors never move
+// Fencing covers renewing, releasing, completing, starting the handler and moving the cursor. Only
+// an expired lease is taken over or reaped, and its handler is cancelled first. Cursors never move
 // back. A replica writes only for its own group and topics. An operator holds no lease, and so can
 // skip only an attempt that has none.
 var fencing = Property{
 	ID: "I3", Name: "fencing",
 	Statement:     "Fencing: only the current holder of a lease can act under it.",
 	SkipsCommands: true,
-	New:           func() Checker { return fence{completing: map[leaseOf]bool{}} },
+	New:           func() Checker { return fencingChecker{completing: map[leaseID]bool{}} },
 }
 
-type fence struct {
-	completing map[leaseOf]bool // the leases under which an outcome was sent; looked up only
+type fencingChecker struct {
+	completing map[leaseID]bool // the leases under which an outcome was sent
 }
 
-type leaseOf struct{ attempt, token string }
+type leaseID struct{ attempt, token string }
 
 func isCompletion(point string) bool {
 	return point == string(protocol.AttemptSucceed) || point == string(protocol.AttemptFail)
 }
 
-func (f fence) Observe(s *State, event *journal.Event) {
+func (f fencingChecker) Observe(s *State, event *journal.Event) {
 	checkMember(s, event)
-	if question, ok := event.Data.(*journal.Question); ok && isCompletion(question.Point) {
-		f.completing[leaseOf{question.Key, question.Token}] = true
+	if request, ok := event.Data.(*journal.Question); ok && isCompletion(request.Point) {
+		f.completing[leaseID{request.Key, request.Token}] = true
 	}
 	if event.Kind == journal.HandlerStarted {
-		// A real process can be stopped between its look at the lease and the start.
+		// A real process can be frozen between its lease check and the start.
 		stopped := !s.exact() && s.Frozen(event.Process)
 		if h := s.Running(event); h != nil && !stopped && !s.heldLease(h, s.earliest(s.Now)) {
 			s.Violate("expected handlers to start only under a lease; "+
@@ -45,7 +45,7 @@ func (f fence) Observe(s *State, event *journal.Event) {
 		checkTopic(s, c, event)
 	}
 	if s.Attempt == nil || s.Attempt.Before == nil || s.Attempt.Before.Status != "pending" || event.Process == 0 {
-		return // what the world itself does is a fault, not the engine's
+		return // process 0 is the fault injector, not the engine
 	}
 	before, now := s.Attempt.Before, s.Attempt.After
 	if before.Token == "" {
@@ -59,8 +59,8 @@ func (f fence) Observe(s *State, event *journal.Event) {
 	holder, holds := s.Claimer(before.Token), s.holds(before.Token, event)
 	writer := s.Journal.ProcessName(event.Process)
 	switch {
-	case now.Code == "worker_lost" && holds && isCompletion(pointOf(event)) && f.completing[leaseOf{now.ID, before.Token}]:
-		// The worker itself gave up; I14 checks that it had reason to.
+	case now.Code == "worker_lost" && holds && isCompletion(pointOf(event)) && f.completing[leaseID{now.ID, before.Token}]:
+		// The worker itself gave up; I14 checks that it had a reason.
 	case now.Code == "worker_lost":
 		checkCancelled(s, now)
 		if before.LockedUntil > s.latest(s.Now) {
@@ -72,25 +72,25 @@ func (f fence) Observe(s *State, event *journal.Event) {
 		s.Violate("expected claims to skip leased attempts; saw %s take attempt %d of delivery %s",
 			writer, now.Number, now.DeliveryID)
 	case leftover(now) && before.LockedUntil <= s.latest(s.Now):
-		// Whoever claimed it is gone.
+		// Its claimer is gone.
 	case !holds:
 		s.Violate("expected a stale write to be fenced off; "+
 			"saw %s write attempt %d of delivery %s (%s), whose lease is held by %s",
 			writer, now.Number, now.DeliveryID, pointOf(event), s.Journal.ProcessName(holder.Process))
-	case now.Status != "pending" && !f.completing[leaseOf{now.ID, before.Token}]:
+	case now.Status != "pending" && !f.completing[leaseID{now.ID, before.Token}]:
 		s.Violate("expected only the claimer to complete an attempt; "+
 			"saw %s complete attempt %d of delivery %s without its current token",
 			writer, now.Number, now.DeliveryID)
 	}
 }
 
-// pointOf is the step that wrote.
+// pointOf returns the protocol step that made the write.
 func pointOf(event *journal.Event) string {
 	write := event.Data.(*journal.Write)
 	return protocol.StepOfWrite(write.Point, write.Document)
 }
 
-// checkMember looks whether the writer has any business with what it writes.
+// checkMember checks that a process writes only for its own group and topics.
 func checkMember(s *State, event *journal.Event) {
 	check := func(what, group, topic string) {
 		if !s.Member(s.Author(event), group, topic) {
@@ -100,18 +100,18 @@ func checkMember(s *State, event *journal.Event) {
 		}
 	}
 	switch {
-	case event.Process == 0, event.Kind == journal.Wrote && operatorStep(event): // no replica
+	case event.Process == 0, event.Kind == journal.Wrote && operatorStep(event): // not a replica
 	case s.Delivery != nil:
 		check("a delivery", s.Delivery.After.Group, s.Delivery.After.Topic)
 	case s.Attempt != nil:
 		check("an attempt", s.Attempt.After.Group, s.Attempt.After.Topic)
 	case s.Subscription != nil:
-		// which comes to be before one has subscribed
+		// The document is written before Subscribe returns, so the topic is not checked.
 		check("the subscription", s.Subscription.After.Group, "")
 	}
 }
 
-// checkTopic looks at the leases of a topic, and at its cursor.
+// checkTopic checks a topic's leases and cursor.
 func checkTopic(s *State, c *Change[Subscription], event *journal.Event) {
 	writer := s.Journal.ProcessName(event.Process)
 	for _, lease := range []struct {
@@ -127,7 +127,7 @@ func checkTopic(s *State, c *Change[Subscription], event *journal.Event) {
 			s.Violate("expected only expired leases to be taken over; "+
 				"saw %s take the %s lease of topic %s with %v left",
 				writer, lease.name, c.After.Topic, lease.before.Until-s.Now)
-		case !taken && lease.now != lease.before && !holds && !settles(s, c):
+		case !taken && lease.now != lease.before && !holds && !movesUnleasedCursor(s, c):
 			s.Violate("expected only the holder to renew or release a lease; "+
 				"saw %s change the %s lease of topic %s (%s)",
 				writer, lease.name, c.After.Topic, pointOf(event))
@@ -138,31 +138,31 @@ func checkTopic(s *State, c *Change[Subscription], event *journal.Event) {
 	case now.Sequenced.Before(before.Sequenced), now.Legacy.Before(before.Legacy):
 		s.Violate("expected cursors to move forward; saw %s move the cursor of topic %s back",
 			writer, c.After.Topic)
-	case !s.holds(c.Before.Discovery.Token, event) && !settles(s, c):
+	case !s.holds(c.Before.Discovery.Token, event) && !movesUnleasedCursor(s, c):
 		s.Violate("expected only the holder of the discovery lease to move a cursor; "+
 			"saw %s move that of topic %s",
 			writer, c.After.Topic)
 	}
 }
 
-// settles tells whether the cursor is moved while nobody has the discovery lease. Whoever had it
-// loses the token.
-func settles(s *State, c *Change[Subscription]) bool {
+// movesUnleasedCursor reports whether the cursor moves while the discovery lease is free or
+// expired. The write must also clear the former holder's token.
+func movesUnleasedCursor(s *State, c *Change[Subscription]) bool {
 	return c.After.Cursors != c.Before.Cursors && c.Before.Discovery.Until <= s.latest(s.Now) && c.After.Discovery == Lease{}
 }
 
-// holds tells whether the lease with the token belongs to the process, in the life, that did the
-// event.
+// holds reports whether the token belongs to the process incarnation that caused the event.
 func (s *State) holds(token string, event *journal.Event) bool {
 	holder, author := s.Claimer(token), s.Author(event)
 	return token != "" && holder.Process == author.Process && holder.Life == author.Life
 }
 
-// checkCancelled looks at the handler of an attempt that is being taken from its worker: unless its
-// process is frozen, or all were slow, it must have been told before.
+// checkCancelled checks that a reaped attempt's handler was cancelled first, unless its process is
+// frozen or all tasks were delayed.
 func checkCancelled(s *State, attempt *Attempt) {
 	for _, h := range s.Handlers {
-		if !h.Ended && h.DeliveryID == attempt.DeliveryID && h.Number == attempt.Number && !h.Cancelled && !s.Frozen(h.Process) && s.Forced == 0 {
+		if !h.Ended && h.DeliveryID == attempt.DeliveryID && h.Number == attempt.Number && !h.Cancelled &&
+			!s.Frozen(h.Process) && s.Forced == 0 {
 			s.Violate("expected the handler to be cancelled before attempt %d of delivery %s is reaped; "+
 				"saw it still running in %s",
 				attempt.Number, attempt.DeliveryID, s.Journal.ProcessName(h.Process))
@@ -170,10 +170,10 @@ func checkCancelled(s *State, attempt *Attempt) {
 	}
 }
 
-// leftover tells whether the attempt was ended because its delivery had ended or was gone; I14
-// checks that it was.
+// leftover reports whether the attempt was closed because its delivery was complete or missing. I14
+// checks that this was true.
 func leftover(attempt *Attempt) bool {
 	return attempt.Code == "delivery_missing" || attempt.Code == "delivery_already_terminal"
 }
 
-func (fence) Finish(*State) {}
+func (fencingChecker) Finish(*State) {}

@@ -6,12 +6,12 @@ var terminal = Property{
 	ID: "I4", Name: "terminal",
 	Statement:     "An outcome never changes; only an operator's retry reopens a failed delivery.",
 	SkipsCommands: true,
-	New:           func() Checker { return unchanging{} },
+	New:           func() Checker { return terminalChecker{} },
 }
 
-type unchanging struct{}
+type terminalChecker struct{}
 
-func (unchanging) Observe(s *State, event *journal.Event) {
+func (terminalChecker) Observe(s *State, event *journal.Event) {
 	if c := s.Delivery; c != nil && c.Before.Terminal() && c.Before.Status != c.After.Status && !reopened(c, event) {
 		s.Violate("expected delivery %s to stay %s; saw it become %s",
 			c.After.ID, c.Before.Status, c.After.Status)
@@ -23,4 +23,4 @@ func (unchanging) Observe(s *State, event *journal.Event) {
 	}
 }
 
-func (unchanging) Finish(*State) {}
+func (terminalChecker) Finish(*State) {}

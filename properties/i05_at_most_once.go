@@ -8,12 +8,12 @@ var atMostOnce = Property{
 	Statement: "With at-most-once delivery, a group's handler starts at most once for each " +
 		"event.",
 	SkipsCommands: true,
-	New:           func() Checker { return single{} },
+	New:           func() Checker { return atMostOnceChecker{} },
 }
 
-type single struct{}
+type atMostOnceChecker struct{}
 
-func (single) Observe(s *State, event *journal.Event) {
+func (atMostOnceChecker) Observe(s *State, event *journal.Event) {
 	if event.Kind != journal.HandlerStarted {
 		return
 	}
@@ -24,7 +24,7 @@ func (single) Observe(s *State, event *journal.Event) {
 	}
 	starts := 0
 	for _, h := range s.Handlers {
-		if h.Group == started.Group && h.EventID == started.Event && !s.beginsAnew(h.DeliveryID, h.Started) {
+		if h.Group == started.Group && h.EventID == started.Event && !s.forgottenByReset(h.DeliveryID, h.Started) {
 			starts++
 		}
 	}
@@ -34,4 +34,4 @@ func (single) Observe(s *State, event *journal.Event) {
 	}
 }
 
-func (single) Finish(*State) {}
+func (atMostOnceChecker) Finish(*State) {}

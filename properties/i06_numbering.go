@@ -17,19 +17,19 @@ var numbering = Property{
 	Statement: "Exactly one next attempt follows a failed one, after the policy's backoff, " +
 		"until the retries run out.",
 	SkipsCommands: true,
-	New:           func() Checker { return &numbers{} },
+	New:           func() Checker { return &numberingChecker{} },
 }
 
-type numbers struct {
-	// leftovers are attempts made for deliveries that retention had removed, or whose attempt of
-	// that number it had, by a process or a command that was paused since. No database can refuse
-	// them without a transaction; they must be ended without a run.
+type numberingChecker struct {
+	// leftovers are attempts that a paused process or delayed command created after retention had
+	// removed the delivery, or its attempt of that number. No database can reject them without a
+	// transaction, so they must be closed without running a handler.
 	leftovers []*Attempt
-	unlocked  bool // somebody has taken a lease away: its attempt goes to another worker
+	unlocked  bool // an unlock fault lets a second worker run the same attempt
 }
 
-// checkStart looks whether the handler is the first of its attempt.
-func (n *numbers) checkStart(s *State, started *Handler) {
+// checkStart checks that the handler is the first for its attempt.
+func (n *numberingChecker) checkStart(s *State, started *Handler) {
 	for _, other := range s.Handlers {
 		if other != started && other.DeliveryID == started.DeliveryID && other.Number == started.Number && !n.unlocked {
 			s.Violate("expected one handler for attempt %d of delivery %s; saw a second one start",
@@ -38,7 +38,7 @@ func (n *numbers) checkStart(s *State, started *Handler) {
 	}
 }
 
-func (n *numbers) Observe(s *State, event *journal.Event) {
+func (n *numberingChecker) Observe(s *State, event *journal.Event) {
 	switch event.Kind {
 	case journal.FaultStruck:
 		n.unlocked = n.unlocked || event.Data.(*journal.Fault).Kind == faults.Unlock
@@ -65,7 +65,7 @@ func (n *numbers) Observe(s *State, event *journal.Event) {
 	earlier := s.AttemptsOf(now.DeliveryID)
 	earlier = earlier[:len(earlier)-1]
 	forgotten := slices.ContainsFunc(earlier, func(other *Attempt) bool { return other.Number == now.Number && other.Gone })
-	// while a policy changes, one process can end what another one tries again
+	// While a policy changes, one process can fail a delivery that another retries.
 	subscription := s.SubscriptionOf(now.Group, now.Topic)
 	disputed := subscription != nil && len(s.policies(subscription, event.Process)) > 1
 	if delivery != nil && (delivery.Gone || delivery.Terminal() && forgotten || delivery.Status == "error" && disputed) {
@@ -99,21 +99,20 @@ func (n *numbers) Observe(s *State, event *journal.Event) {
 	}
 }
 
-// checkPolicy compares a new attempt with what the group's policy says, or one of those that it may
-// go by: how many there may be, and how long to wait.
+// checkPolicy checks a new attempt's number and backoff. It must satisfy one of the policies.
 func checkPolicy(s *State, policies []Policy, earlier []*Attempt, now *Attempt) {
 	problem := ""
-	for i := len(policies) - 1; i >= 0; i-- { // the one in force comes last, and is named
-		if problem = policies[i].objects(earlier, now, s.longestLease()); problem == "" {
+	for i := len(policies) - 1; i >= 0; i-- { // the current policy is checked last, and reported
+		if problem = policies[i].violation(earlier, now, s.longestLease()); problem == "" {
 			return
 		}
 	}
 	s.Violate("%s", problem)
 }
 
-// objects says what is wrong with the attempt, if anything is. What a lost worker had is kept apart
-// from the second time on, by up to a lock timeout.
-func (p Policy) objects(earlier []*Attempt, now *Attempt, apart time.Duration) string {
+// violation explains how the attempt breaks the policy, or returns "". From the second attempt on,
+// worker_lost may add a jitter of up to one lock timeout.
+func (p Policy) violation(earlier []*Attempt, now *Attempt, maxJitter time.Duration) string {
 	if now.Number > p.MaxRetries+1 {
 		return fmt.Sprintf("expected at most %d retries of delivery %s; saw attempt %d",
 			p.MaxRetries, now.DeliveryID, now.Number)
@@ -123,24 +122,24 @@ func (p Policy) objects(earlier []*Attempt, now *Attempt, apart time.Duration) s
 		return ""
 	}
 	wait := p.delays(n) - p.delays(n-1)
-	switch asked := earlier[n-1].advice; {
-	case asked.permanent:
+	switch advised := earlier[n-1].advice; {
+	case advised.permanent:
 		return fmt.Sprintf("expected no retry of delivery %s after a permanent error; saw attempt %d",
 			now.DeliveryID, now.Number)
-	case asked.hasDelay:
-		wait = asked.delay
+	case advised.hasDelay:
+		wait = advised.delay
 	}
 	if n == 1 || earlier[n-1].Code != "worker_lost" {
-		apart = 0
+		maxJitter = 0
 	}
-	if due := (earlier[n-1].EndedAt + wait).Truncate(time.Millisecond); now.Due < due || now.Due > due+apart {
+	if due := (earlier[n-1].EndedAt + wait).Truncate(time.Millisecond); now.Due < due || now.Due > due+maxJitter {
 		return fmt.Sprintf("expected attempt %d of delivery %s to be due at %v, after a backoff of %v; saw %v",
 			now.Number, now.DeliveryID, due, wait, now.Due)
 	}
 	return ""
 }
 
-func (n *numbers) Finish(s *State) {
+func (n *numberingChecker) Finish(s *State) {
 	for _, leftover := range n.leftovers {
 		for _, h := range s.Handlers {
 			if h.DeliveryID == leftover.DeliveryID && h.Number == leftover.Number && h.Started > s.DeliveryOf(h.DeliveryID).Ended {

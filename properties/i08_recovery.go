@@ -11,33 +11,32 @@ import (
 )
 
 // The bound is the sum of what backoffs, leases, polls and handlers may take. The engine then
-// idles. After an operator's action the time starts anew, and a paused topic has no bound.
+// idles. An operator's action restarts the clock, and a paused topic has no bound.
 var recovery = Property{
 	ID: "I8", Name: "recovery",
 	Statement:     "Once faults stop, every delivery completes within a bounded time.",
 	SkipsCommands: true,
 	New: func() Checker {
-		return &bounded{unheard: map[string]bool{}, shown: map[string]bool{}, back: map[topicOf]time.Duration{}}
+		return &recoveryChecker{dropped: map[string]bool{}, notified: map[string]bool{}, servedSince: map[subscriptionKey]time.Duration{}}
 	},
 }
 
-type bounded struct {
-	longest time.Duration   // handler
-	left    bool            // a process that took part has gone, or hears of nothing until it polls
-	unheard map[string]bool // events that somebody was not told of; looked up only
-	shown   map[string]bool // late events that a change stream has shown; looked up only
-	there   []subscriber
-	back    map[topicOf]time.Duration // since when a group has had somebody for the topic; looked up only
+type recoveryChecker struct {
+	longest     time.Duration   // handler run
+	needsPoll   bool            // a process has left, or has missed a notification and must poll
+	dropped     map[string]bool // events whose notification was dropped
+	notified    map[string]bool // late events that a change stream has delivered
+	subscribers []subscriber
+	servedSince map[subscriptionKey]time.Duration // since when a group has had a subscriber for the topic
 
-	deliveries map[duty][]*Delivery // for Finish; looked up only
+	deliveries map[groupEvent][]*Delivery // built by Finish
 }
 
-type topicOf struct{ group, topic string }
+type subscriptionKey struct{ group, topic string }
 
-// duty is what a group has to do with an event.
-type duty struct{ group, event string }
+type groupEvent struct{ group, event string }
 
-func (b *bounded) Observe(s *State, event *journal.Event) {
+func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
 	if event.Kind == journal.HandlerEnded {
 		if h := s.Running(event); h != nil {
 			b.longest = max(b.longest, event.Time-h.Started)
@@ -46,16 +45,16 @@ func (b *bounded) Observe(s *State, event *journal.Event) {
 	b.observeSubscribers(event)
 	switch event.Kind {
 	case journal.ProcessDied, journal.StreamFailed, journal.Withheld, journal.Unsubscribed:
-		b.left = true
+		b.needsPoll = true
 	case journal.ProcessClosing:
-		b.left = b.left || !s.Settled()
+		b.needsPoll = b.needsPoll || !s.Settled()
 	}
 	switch event.Kind {
 	case journal.Withheld:
-		b.unheard[event.Data.(*journal.Obstacle).Key] = true
+		b.dropped[event.Data.(*journal.Obstacle).Key] = true
 	case journal.Notified:
 		if shown := s.events[event.Data.(*journal.Notification).Key]; shown != nil && s.late(shown) {
-			b.shown[shown.ID] = true
+			b.notified[shown.ID] = true
 		}
 	}
 	if event.Kind == journal.RunEnded && s.Ended == sim.EndedStepLimit && event.Step > idleSteps(s) {
@@ -78,32 +77,34 @@ func idleSteps(s *State) (steps int) {
 	return steps
 }
 
-// observeSubscribers notes when a group that nobody served is served again.
-func (b *bounded) observeSubscribers(event *journal.Event) {
+// observeSubscribers records when a group without subscribers gets one again.
+func (b *recoveryChecker) observeSubscribers(event *journal.Event) {
 	switch event.Kind {
 	case journal.Subscribed:
 		given := event.Data.(*journal.Subscription)
-		if !slices.ContainsFunc(b.there, func(other subscriber) bool { return other.group == given.Group && other.topic == given.Topic }) {
-			b.back[topicOf{given.Group, given.Topic}] = event.Time
+		if !slices.ContainsFunc(b.subscribers,
+			func(other subscriber) bool { return other.group == given.Group && other.topic == given.Topic }) {
+			b.servedSince[subscriptionKey{given.Group, given.Topic}] = event.Time
 		}
-		b.there = append(b.there, subscriber{event.Process, given.Group, given.Topic})
+		b.subscribers = append(b.subscribers, subscriber{event.Process, given.Group, given.Topic})
 	case journal.Unsubscribed:
 		left := event.Data.(*journal.Subscription)
-		b.there = slices.DeleteFunc(b.there, func(one subscriber) bool { return one == subscriber{event.Process, left.Group, left.Topic} })
+		b.subscribers = slices.DeleteFunc(b.subscribers,
+			func(sub subscriber) bool { return sub == subscriber{event.Process, left.Group, left.Topic} })
 	case journal.ProcessDied, journal.ProcessClosing:
-		b.there = slices.DeleteFunc(b.there, func(one subscriber) bool { return one.process == event.Process })
+		b.subscribers = slices.DeleteFunc(b.subscribers, func(sub subscriber) bool { return sub.process == event.Process })
 	}
 }
 
-func (b *bounded) Finish(s *State) {
-	b.deliveries = map[duty][]*Delivery{}
+func (b *recoveryChecker) Finish(s *State) {
+	b.deliveries = map[groupEvent][]*Delivery{}
 	for _, delivery := range s.Deliveries {
-		of := duty{delivery.Group, delivery.EventID}
-		b.deliveries[of] = append(b.deliveries[of], delivery)
+		key := groupEvent{delivery.Group, delivery.EventID}
+		b.deliveries[key] = append(b.deliveries[key], delivery)
 	}
-	bounds := map[string]time.Duration{} // by group; looked up only
+	bounds := map[string]time.Duration{} // by group
 	for _, event := range s.Events {
-		if b.unpromised(s, event) {
+		if b.undiscoverable(s, event) {
 			continue
 		}
 		for _, subscription := range s.Subscriptions {
@@ -115,26 +116,27 @@ func (b *bounded) Finish(s *State) {
 				bound = b.bound(s, subscription)
 				bounds[subscription.Group] = bound
 			}
-			b.checkEvent(s, subscription, event, bound+b.probe(s, event))
+			b.checkEvent(s, subscription, event, bound+b.legacySweepDelay(s, event))
 		}
 	}
 }
 
-// unpromised tells whether nobody can know of an event: its publisher was told of an error, it
-// became visible when cursors had passed its stamp, and no change stream has shown it.
-func (b *bounded) unpromised(s *State, event *Event) bool {
-	return !event.Acknowledged && s.late(event) && !b.shown[event.ID]
+// undiscoverable reports whether the engine cannot know of an event: Publish failed, the event
+// became visible after cursors had passed its stamp, and no change stream delivered it.
+func (b *recoveryChecker) undiscoverable(s *State, event *Event) bool {
+	return !event.Acknowledged && s.late(event) && !b.notified[event.ID]
 }
 
-// late tells whether the event became visible when cursors may have passed its stamp.
+// late reports whether the event became visible after cursors may have passed its stamp.
 func (s *State) late(event *Event) bool {
 	return !event.First.Legacy() && s.start.Add(event.visible).Unix() >= int64(event.First.Sequence.T)+protocol.VisibilitySeconds
 }
 
-func (b *bounded) checkEvent(s *State, subscription *Subscription, event *Event, bound time.Duration) {
-	since := max(event.Stored, s.LastFault, s.lastAction, subscription.since, b.back[topicOf{subscription.Group, subscription.Topic}])
+func (b *recoveryChecker) checkEvent(s *State, subscription *Subscription, event *Event, bound time.Duration) {
+	since := max(event.Stored, s.LastFault, s.lastAction, subscription.since,
+		b.servedSince[subscriptionKey{subscription.Group, subscription.Topic}])
 	ended := time.Duration(-1)
-	for _, delivery := range b.deliveries[duty{subscription.Group, event.ID}] {
+	for _, delivery := range b.deliveries[groupEvent{subscription.Group, event.ID}] {
 		if delivery.Terminal() {
 			ended = delivery.Ended
 		}
@@ -151,9 +153,9 @@ func (b *bounded) checkEvent(s *State, subscription *Subscription, event *Event,
 	}
 }
 
-// probe is what a legacy event may take to be found by somebody who was not told.
-func (b *bounded) probe(s *State, event *Event) (longest time.Duration) {
-	if event.Position.Legacy() && b.unheard[event.ID] {
+// legacySweepDelay is how long finding a legacy event may take if its notification was dropped.
+func (b *recoveryChecker) legacySweepDelay(s *State, event *Event) (longest time.Duration) {
+	if event.Position.Legacy() && b.dropped[event.ID] {
 		for _, engine := range s.Engines {
 			longest = max(longest, protocol.SweepLeases*engine.LockTimeout)
 		}
@@ -161,25 +163,25 @@ func (b *bounded) probe(s *State, event *Event) (longest time.Duration) {
 	return longest
 }
 
-// bound adds up what every event of the group may take, one after the other: a single worker may
-// have to go through all of them first.
-func (b *bounded) bound(s *State, subscription *Subscription) time.Duration {
-	var lock, poll, polite time.Duration
+// bound sums the worst case of every event of the group, since a single worker may have to handle
+// all of them in turn.
+func (b *recoveryChecker) bound(s *State, subscription *Subscription) time.Duration {
+	var lock, poll, discoveryDelay time.Duration
 	for i, engine := range s.Engines {
 		if i > 0 && engine.Process != s.Engines[0].Process {
-			polite = protocol.MaxDiscoveryDelay
+			discoveryDelay = protocol.MaxDiscoveryDelay
 		}
 		lock, poll = max(lock, engine.LockTimeout), max(poll, engine.PollInterval)
 	}
-	if len(s.struck) == 0 && s.punctual() {
-		lock = 0 // where nothing went wrong, no lease has to run out
-		if !b.left && s.lastAction == 0 {
-			// and nobody has to wait for a poll: publications, retries and free workers wake those
-			// who wait
+	if len(s.faulted) == 0 && s.punctual() {
+		lock = 0 // without faults, no lease has to expire
+		if !b.needsPoll && s.lastAction == 0 {
+			// Nor does anything wait for a poll: publications, retries and free slots wake the
+			// workers.
 			poll = 0
 		}
 	}
-	sum := s.Forced + polite + protocol.MaxEndingDelay + instants
+	sum := s.Forced + discoveryDelay + protocol.MaxEndingDelay + goroutineSteps
 	for _, attempt := range s.Attempts {
 		sum += attempt.advice.delay
 	}
@@ -188,8 +190,8 @@ func (b *bounded) bound(s *State, subscription *Subscription) time.Duration {
 			continue
 		}
 		for _, event := range s.Events {
-			// a group can get more than it deserves: what was published while it subscribed
-			if s.Deserves(other, event) || event.Topic == other.Topic && len(b.deliveries[duty{other.Group, event.ID}]) > 0 {
+			// A group can also get events that were published while it subscribed.
+			if s.Deserves(other, event) || event.Topic == other.Topic && len(b.deliveries[groupEvent{other.Group, event.ID}]) > 0 {
 				made := b.attemptsMade(s, other, event)
 				sum += 2*lock + time.Duration(made)*(2*lock+4*poll+b.longest) + other.delays(made-1)
 			}
@@ -198,19 +200,19 @@ func (b *bounded) bound(s *State, subscription *Subscription) time.Duration {
 	return sum
 }
 
-// instants is what all turns of ordinary goroutines may take together: each takes a microsecond.
-const instants = time.Millisecond
+// goroutineSteps allows for the steps of ordinary goroutines, which take a microsecond each.
+const goroutineSteps = time.Millisecond
 
 // attemptsMade is how many attempts the group's delivery of the event has, at least one.
-func (b *bounded) attemptsMade(s *State, subscription *Subscription, event *Event) int {
+func (b *recoveryChecker) attemptsMade(s *State, subscription *Subscription, event *Event) int {
 	made := 1
-	for _, delivery := range b.deliveries[duty{subscription.Group, event.ID}] {
+	for _, delivery := range b.deliveries[groupEvent{subscription.Group, event.ID}] {
 		made = max(made, len(s.AttemptsOf(delivery.ID)))
 	}
 	return made
 }
 
-// delays sums the waits before so many retries.
+// delays sums the backoffs of the given number of retries.
 func (p Policy) delays(retries int) (sum time.Duration) {
 	for n := range retries {
 		delay := float64(p.RetryDelay) * math.Pow(p.Multiplier, float64(n))

@@ -10,13 +10,13 @@ var concurrency = Property{
 	Statement: "A process never runs more handlers at once than MaxConcurrency and Workers " +
 		"allow.",
 	SkipsCommands: true,
-	New:           func() Checker { return limited{} },
+	New:           func() Checker { return concurrencyChecker{} },
 }
 
-type limited struct{}
+type concurrencyChecker struct{}
 
-func (limited) Observe(s *State, event *journal.Event) {
-	if event.Kind == journal.HandlerEnded { // which knows what was asked for
+func (concurrencyChecker) Observe(s *State, event *journal.Event) {
+	if event.Kind == journal.HandlerEnded { // the handler checks the configured limit itself
 		if ended := event.Data.(*journal.Attempt); causeTooMany.begins(ended.Error) {
 			s.Violate("expected %s to respect its concurrency limits; saw %s",
 				s.Journal.ProcessName(event.Process), ended.Error)
@@ -31,29 +31,29 @@ func (limited) Observe(s *State, event *journal.Event) {
 			running++
 		}
 	}
-	if topic := s.SubscriptionOf(started.Group, started.Topic); topic != nil && topic.paused && s.knowsSwitch(event.Process, topic) {
+	if topic := s.SubscriptionOf(started.Group, started.Topic); topic != nil && topic.paused && s.hasSeenPauseState(event.Process, topic) {
 		s.Violate("expected no handler of paused topic %s; saw %s start one %v after the pause",
-			started.Topic, s.Journal.ProcessName(event.Process), s.Now-topic.switched)
+			started.Topic, s.Journal.ProcessName(event.Process), s.Now-topic.pauseChanged)
 	}
-	if most, known := s.limit(event.Process, started); known && running > most {
+	if allowed, known := s.limit(event.Process, started); known && running > allowed {
 		s.Violate("expected %[1]s to run at most %[4]d handlers of topic %[3]s; saw %[2]d",
-			s.Journal.ProcessName(event.Process), running, started.Topic, most)
+			s.Journal.ProcessName(event.Process), running, started.Topic, allowed)
 	}
 }
 
-// limit finds how many handlers of the attempt's topic may run in the process.
-func (s *State) limit(process int, attempt *journal.Attempt) (most int, known bool) {
+// limit returns how many handlers of the attempt's topic may run in the process.
+func (s *State) limit(process int, attempt *journal.Attempt) (allowed int, known bool) {
 	for _, engine := range s.Engines {
 		if engine.Process != process || engine.Life != s.Life(process) || engine.Group != attempt.Group {
 			continue
 		}
 		for _, limit := range engine.Limits {
 			if limit.Topic == attempt.Topic {
-				most, known = limit.Most, true
+				allowed, known = limit.Most, true
 			}
 		}
 	}
-	return most, known
+	return allowed, known
 }
 
-func (limited) Finish(*State) {}
+func (concurrencyChecker) Finish(*State) {}

@@ -19,22 +19,23 @@ var retention = Property{
 	Statement: "Events and history are kept for the configured retention, and pending " +
 		"deliveries never expire.",
 	SkipsCommands: true,
-	New:           func() Checker { return &dated{} },
+	New:           func() Checker { return &retentionChecker{} },
 }
 
-type dated struct {
-	closing time.Duration // when a process was told to close last
+type retentionChecker struct {
+	closing time.Duration // when a process last began to close
 }
 
-func (d *dated) Observe(s *State, event *journal.Event) {
+func (d *retentionChecker) Observe(s *State, event *journal.Event) {
 	if event.Kind == journal.ProcessClosing {
 		d.closing = event.Time
 	}
-	if c := s.Subscription; c != nil && c.Before != nil && c.After.Cursors != c.Before.Cursors && len(c.After.Skipped) > 0 && c.After.again.step == 0 &&
-		!slices.ContainsFunc(c.After.Skipped, func(place Position) bool {
-			// who moves one cursor may not know yet that somebody has moved the other
+	if c := s.Subscription; c != nil && c.Before != nil && c.After.Cursors != c.Before.Cursors &&
+		len(c.After.Skipped) > 0 && c.After.recreated.step == 0 &&
+		!slices.ContainsFunc(c.After.Skipped, func(position Position) bool {
+			// A process that moves one cursor may not know yet that another moved the other.
 			moved := c.After.Cursors.Legacy != c.Before.Cursors.Legacy
-			return !c.After.Cursors.passed(place) || place.Legacy() != moved
+			return !c.After.Cursors.passed(position) || position.Legacy() != moved
 		}) {
 		s.Violate("expected group %s to drop the skip list of topic %s once its cursor has passed; "+
 			"saw %d entries",
@@ -94,11 +95,11 @@ func checkExpiry(s *State, before, after *Delivery) {
 	}
 }
 
-// aboutNow is by how much an event's date may be off: it is made before the event becomes visible,
-// which can take long.
-const aboutNow = 10 * time.Minute
+// expiryTolerance is the allowed error of an event's expiry. It is computed before the event
+// becomes visible, which can take long.
+const expiryTolerance = 10 * time.Minute
 
-// checkEventExpiry has nothing to say about events that no engine has stored.
+// checkEventExpiry ignores events that no engine stored.
 func checkEventExpiry(s *State, event *Event) {
 	kept, published := s.virtual(event.Expires)-event.Stored, false
 	// A publisher extrapolates the server's time by its own clock, which may run fast.
@@ -108,7 +109,8 @@ func checkEventExpiry(s *State, event *Event) {
 			continue
 		}
 		published = true
-		if e.KeepsEvents == 0 && event.Expires == 0 || event.Expires != 0 && max(kept-s.jump-gained-e.KeepsEvents, e.KeepsEvents-kept) < aboutNow {
+		if e.KeepsEvents == 0 && event.Expires == 0 ||
+			event.Expires != 0 && max(kept-s.jump-gained-e.KeepsEvents, e.KeepsEvents-kept) < expiryTolerance {
 			return
 		}
 	}
@@ -118,27 +120,27 @@ func checkEventExpiry(s *State, event *Event) {
 	}
 }
 
-func (d *dated) Finish(s *State) {
+func (d *retentionChecker) Finish(s *State) {
 	for _, event := range s.Events {
 		checkEventExpiry(s, event)
 	}
-	var patience time.Duration
+	var grace time.Duration
 	for _, e := range s.Engines {
 		if e.Retention > 0 {
-			// The cursor passes the event after the visibility window; where the worker has died, a
-			// sweep finds the delivery.
-			patience = max(patience, 5*e.LockTimeout+4*e.PollInterval+10*time.Second)
+			// The cursor passes the event after the visibility window. If the worker died, a sweep
+			// finds the delivery.
+			grace = max(grace, 5*e.LockTimeout+4*e.PollInterval+10*time.Second)
 		}
 	}
-	if patience == 0 {
+	if grace == 0 {
 		return
 	}
-	patience += min(s.jump, protocol.StuckWindow)
+	grace += min(s.jump, protocol.StuckWindow)
 	for _, delivery := range s.Deliveries {
 		if !delivery.Terminal() || delivery.Gone {
 			continue
 		}
-		if delivery.Expires == 0 && max(delivery.Ended, s.LastFault)+patience+s.Forced < d.closing {
+		if delivery.Expires == 0 && max(delivery.Ended, s.LastFault)+grace+s.Forced < d.closing {
 			s.Violate("expected an expiry on completed delivery %s; saw none", delivery.ID)
 		}
 		for _, attempt := range s.AttemptsOf(delivery.ID) {

@@ -14,56 +14,56 @@ var fairness = Property{
 	Statement: "No due attempt starves: topics take turns, and a claim takes the oldest " +
 		"attempt that was already waiting, unless it avoids another process's batch.",
 	New: func() Checker {
-		return &fair{
+		return &fairnessChecker{
 			requested: map[string]time.Duration{}, waiting: map[string]time.Duration{},
-			named: map[string]bool{}, asked: map[int]int64{}, lost: map[int]time.Duration{},
+			named: map[string]bool{}, batchSize: map[int]int64{}, lost: map[int]time.Duration{},
 		}
 	},
 }
 
-// fair counts, for each process and topic, how many handlers of other topics started while the
-// topic waited.
-type fair struct {
+// fairnessChecker counts, for each process and topic, how many handlers of other topics started
+// while the topic waited.
+type fairnessChecker struct {
 	queues    []*queue
-	requested map[string]time.Duration // when a claim was sent, by token; looked up only
-	waiting   map[string]time.Duration // since when an attempt is unclaimed; looked up only
-	named     map[string]bool          // attempts that a claim has named, and the tokens of such claims; looked up only
-	asked     map[int]int64            // by task: how many attempts its claim names; looked up only
-	lost      map[int]time.Duration    // by process: when it last lost a race; looked up only
+	requested map[string]time.Duration // when a claim was sent, by token
+	waiting   map[string]time.Duration // since when an attempt is unclaimed
+	named     map[string]bool          // attempts that a claim has named, and the tokens of such claims
+	batchSize map[int]int64            // by task: how many attempts its claim names
+	lost      map[int]time.Duration    // by process: when it last lost a race
 }
 
 type queue struct {
 	process, life int
 	limit         Limit
 	group         string
-	passed        int
+	overtaken     int
 	at            time.Duration // when the last one started: handlers that take no time count once
 }
 
-// patience is how many handlers of every other topic and worker may go first.
-const patience = 16
+// maxOvertakes is how many handlers per other topic and worker may go first.
+const maxOvertakes = 16
 
-func (f *fair) Observe(s *State, event *journal.Event) {
+func (f *fairnessChecker) Observe(s *State, event *journal.Event) {
 	switch event.Kind {
 	case journal.Answered:
 		if reply := event.Data.(*journal.Reply); reply.Point == string(protocol.AttemptClaim) && reply.Error != "" {
 			f.claimFailed(s, event.Process)
 		}
 	case journal.Called:
-		if question := event.Data.(*journal.Question); question.Point == string(protocol.AttemptClaim) {
-			if _, resent := f.requested[question.Token]; !resent {
-				f.requested[question.Token] = event.Time
+		if request := event.Data.(*journal.Question); request.Point == string(protocol.AttemptClaim) {
+			if _, resent := f.requested[request.Token]; !resent {
+				f.requested[request.Token] = event.Time
 			}
-			if question.Key != "" {
-				f.named[question.Key], f.named[question.Token] = true, true
-				f.asked[event.Task]++
+			if request.Key != "" {
+				f.named[request.Key], f.named[request.Token] = true, true
+				f.batchSize[event.Task]++
 			}
 		}
 	case journal.Returned:
-		if event.Data.(*journal.Answer).Documents < f.asked[event.Task] {
+		if event.Data.(*journal.Answer).Documents < f.batchSize[event.Task] {
 			f.lost[event.Process] = event.Time
 		}
-		delete(f.asked, event.Task)
+		delete(f.batchSize, event.Task)
 	case journal.Wrote:
 		if s.Attempt != nil && s.Attempt.After.Token == "" {
 			f.waiting[s.Attempt.After.ID] = event.Time
@@ -76,11 +76,11 @@ func (f *fair) Observe(s *State, event *journal.Event) {
 	}
 }
 
-// checkOldest looks whether an attempt was passed over that was due before the one that is claimed.
-// While the replica set is in trouble, the journal does not tell what the claim has seen.
-func (f *fair) checkOldest(s *State, process int, claim *Change[Attempt]) {
+// checkOldest checks that the claim skipped no attempt that was due earlier. After a replica set
+// fault, the journal does not show what the claim saw.
+func (f *fairnessChecker) checkOldest(s *State, process int, claim *Change[Attempt]) {
 	now := claim.After
-	if s.allStruck || claim.Before == nil || claim.Before.Token != "" || now.Token == "" {
+	if s.allFaulted || claim.Before == nil || claim.Before.Token != "" || now.Token == "" {
 		return
 	}
 	seen, batch := f.requested[now.Token], f.named[now.Token]
@@ -91,7 +91,8 @@ func (f *fair) checkOldest(s *State, process int, claim *Change[Attempt]) {
 		}
 	}
 	for _, other := range s.Attempts {
-		if other.Due < now.Due && other.Status == "pending" && other.Token == "" && !other.Gone && other.Topic == now.Topic && other.Group == now.Group &&
+		if other.Due < now.Due && other.Status == "pending" && other.Token == "" && !other.Gone &&
+			other.Topic == now.Topic && other.Group == now.Group &&
 			f.waiting[other.ID] <= seen && !(batch && f.named[other.ID]) {
 			s.Violate("expected %s to claim the oldest waiting attempt of topic %s; "+
 				"saw it take one due at %v before one due at %v",
@@ -101,42 +102,41 @@ func (f *fair) checkOldest(s *State, process int, claim *Change[Attempt]) {
 	}
 }
 
-func (f *fair) started(s *State, process int, attempt *journal.Attempt) {
+func (f *fairnessChecker) started(s *State, process int, attempt *journal.Attempt) {
 	f.grow(s)
 	others := len(s.Subscriptions)
 	for _, q := range f.queues {
 		switch {
 		case q.process != process || q.life != s.Life(process) || q.group != attempt.Group:
 		case q.limit.Topic == attempt.Topic, !q.waits(s):
-			q.passed = 0
+			q.overtaken = 0
 		case s.running(process, attempt.Topic) == 1 && s.running(process, q.limit.Topic) > 0:
 			// Every topic is entitled to one worker.
-		case q.passed > 0 && q.at == s.Now:
+		case q.overtaken > 0 && q.at == s.Now:
 		default:
 			q.at = s.Now
-			if q.passed++; q.passed > patience*others {
+			if q.overtaken++; q.overtaken > maxOvertakes*others {
 				s.Violate("expected topics to take turns; "+
 					"saw %s start %d handlers of other topics while topic %s was due",
-					s.Journal.ProcessName(process), q.passed, q.limit.Topic)
-				q.passed = 0
+					s.Journal.ProcessName(process), q.overtaken, q.limit.Topic)
+				q.overtaken = 0
 			}
 		}
 	}
 }
 
-// claimFailed starts to count anew for what the process waits for: whoever asks in turn and is
-// refused is not unfair, however many handlers others, which can claim, start meanwhile. The
-// journal does not tell which topic it asked for.
-func (f *fair) claimFailed(s *State, process int) {
+// claimFailed resets the process's counts. A process whose claim fails is not unfair, however many
+// handlers of other topics start meanwhile. The journal does not name the claim's topic.
+func (f *fairnessChecker) claimFailed(s *State, process int) {
 	for _, q := range f.queues {
 		if q.process == process && q.life == s.Life(process) {
-			q.passed = 0
+			q.overtaken = 0
 		}
 	}
 }
 
 // grow adds a queue for each new engine and topic.
-func (f *fair) grow(s *State) {
+func (f *fairnessChecker) grow(s *State) {
 	known := 0
 	for _, open := range s.Engines {
 		for _, limit := range open.Limits {
@@ -147,10 +147,10 @@ func (f *fair) grow(s *State) {
 	}
 }
 
-// waits tells whether an attempt of the queue's topic is due and the process has a free slot for
-// it.
+// waits reports whether the topic has a due attempt and the process has a free slot for it.
 func (q *queue) waits(s *State) bool {
-	if subscription := s.SubscriptionOf(q.group, q.limit.Topic); subscription == nil || subscription.Ordered || s.heldBack(q.process, subscription) {
+	if subscription := s.SubscriptionOf(q.group, q.limit.Topic); subscription == nil || subscription.Ordered ||
+		s.heldBack(q.process, subscription) {
 		return false
 	}
 	if s.running(q.process, q.limit.Topic) >= q.limit.Most {
@@ -174,4 +174,4 @@ func (s *State) running(process int, topic string) (handlers int) {
 	return handlers
 }
 
-func (f *fair) Finish(*State) {}
+func (f *fairnessChecker) Finish(*State) {}

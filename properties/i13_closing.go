@@ -8,62 +8,63 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// It fails only at its deadline, and then cancels the handlers. Unsubscribing also stops new work.
+// Close fails only at its deadline, and then cancels the handlers. Unsubscribing also stops new
+// work.
 var closing = Property{
 	ID: "I13", Name: "closing",
 	Statement: "Close waits for running handlers, starts no new ones, and returns promptly " +
 		"when they are done.",
 	New: func() Checker {
-		return &drained{asked: map[int]allowance{}, left: map[subscriber]time.Duration{}, done: map[int]time.Duration{}}
+		return &closingChecker{requests: map[int]closeRequest{}, left: map[subscriber]time.Duration{}, idleSince: map[int]time.Duration{}}
 	},
 }
 
-type drained struct {
-	closed []Claimer // processes and lives that have closed
-	tasks  []live
-	asked  map[int]allowance            // by process: what the last that closes was given; looked up only
-	gaveUp []int                        // processes that are about to exit
-	left   map[subscriber]time.Duration // when a process unsubscribed; looked up only
-	done   map[int]time.Duration        // since when a process has nothing to do; looked up only
+type closingChecker struct {
+	closed    []Claimer // processes and lives that have closed
+	tasks     []liveTask
+	requests  map[int]closeRequest         // by process: its latest Close
+	timedOut  []int                        // processes whose Close timed out, and that will exit
+	left      map[subscriber]time.Duration // when a process unsubscribed
+	idleSince map[int]time.Duration        // since when a process has been idle
 }
 
-// lingering is how long closing may take when no handler runs.
-const lingering = time.Second
+// maxIdleClose is how long Close may take when no handler runs.
+const maxIdleClose = time.Second
 
-// allowance is how long closing may take.
-type allowance struct{ since, patience time.Duration }
+// closeRequest is when Close was called, and its timeout (zero for none).
+type closeRequest struct{ since, timeout time.Duration }
 
-// live is a task that has not ended.
-type live struct {
+// liveTask is a task that has not ended.
+type liveTask struct {
 	process, task int
 	name          string
 }
 
-func (d *drained) Observe(s *State, event *journal.Event) {
+func (d *closingChecker) Observe(s *State, event *journal.Event) {
 	switch event.Kind {
 	case journal.TaskStarted:
-		d.tasks = append(d.tasks, live{event.Process, event.Task, event.Data.(*journal.Task).Name})
+		d.tasks = append(d.tasks, liveTask{event.Process, event.Task, event.Data.(*journal.Task).Name})
 	case journal.TaskEnded:
-		d.tasks = slices.DeleteFunc(d.tasks, func(t live) bool { return t.task == event.Task })
+		d.tasks = slices.DeleteFunc(d.tasks, func(t liveTask) bool { return t.task == event.Task })
 	case journal.ProcessDied:
-		d.tasks = slices.DeleteFunc(d.tasks, func(t live) bool { return t.process == event.Process })
-		d.checkTold(s, event.Process)
-		delete(d.asked, event.Process)
+		d.tasks = slices.DeleteFunc(d.tasks, func(t liveTask) bool { return t.process == event.Process })
+		d.checkHandlersCancelled(s, event.Process)
+		delete(d.requests, event.Process)
 	case journal.ProcessClosing:
 		if given, is := event.Data.(*journal.Pause); is {
-			d.asked[event.Process] = allowance{event.Time, given.Span}
-		} else if d.asked[event.Process].patience == 0 { // else it is asked again, and the first answer counts
-			d.asked[event.Process] = allowance{since: event.Time}
+			d.requests[event.Process] = closeRequest{event.Time, given.Span}
+		} else if d.requests[event.Process].timeout == 0 { // a repeated Close keeps the first one's timeout
+			d.requests[event.Process] = closeRequest{since: event.Time}
 		}
 	case journal.Subscribed:
 		given := event.Data.(*journal.Subscription)
 		delete(d.left, subscriber{event.Process, given.Group, given.Topic})
-		d.done[event.Process] = event.Time // Close is timed from its call, after which Subscribe fails
+		d.idleSince[event.Process] = event.Time // Close is timed from its call, after which Subscribe fails
 	case journal.Unsubscribed:
 		left := event.Data.(*journal.Subscription)
 		d.left[subscriber{event.Process, left.Group, left.Topic}] = event.Time
 	case journal.ProcessClosed:
-		if d.checkTime(s, event); slices.Contains(d.gaveUp, event.Process) {
+		if d.checkTime(s, event); slices.Contains(d.timedOut, event.Process) {
 			return
 		}
 		d.checkTasks(s, event)
@@ -75,53 +76,53 @@ func (d *drained) Observe(s *State, event *journal.Event) {
 					s.Journal.ProcessName(event.Process), h.EventID)
 			}
 		}
-	case journal.HandlerEnded, journal.EngineOpened: // it can be opened after the process was told
-		d.done[event.Process] = event.Time
+	case journal.HandlerEnded, journal.EngineOpened: // an engine can be opened after the close request
+		d.idleSince[event.Process] = event.Time
 	case journal.HandlerStarted:
-		d.goesOn(s, event.Process, "a handler start")
-		d.checkLeft(s, event.Process, event.Data.(*journal.Attempt))
+		d.checkNotClosed(s, event.Process, "a handler start")
+		d.checkNoNewWork(s, event.Process, event.Data.(*journal.Attempt))
 	case journal.Issued:
 		point := event.Data.(*journal.Command).Point
-		if point == "redis.complete" { // a guard waits for an outcome that Redis has not taken yet
-			d.done[event.Process] = event.Time
+		if point == "redis.complete" { // a guard is still storing an outcome in Redis
+			d.idleSince[event.Process] = event.Time
 		}
-		d.goesOn(s, event.Process, point)
+		d.checkNotClosed(s, event.Process, point)
 	case journal.RunEnded:
-		if s.Ended == sim.EndedCloseLimit && s.Now > s.LastFault { // else somebody may still wait for a server
+		if s.Ended == sim.EndedCloseLimit && s.Now > s.LastFault { // otherwise a process may still wait for a server
 			s.Violate("expected all processes to close in time; saw some still running")
 		}
 	}
 }
 
-// checkTime looks whether closing took the time that it was given, and failed only because of that.
-func (d *drained) checkTime(s *State, event *journal.Event) {
-	problem, given, who := event.Data.(*journal.Problem).Error, d.asked[event.Process], s.Journal.ProcessName(event.Process)
-	took := event.Time - given.since
+// checkTime checks that Close returned within its timeout, and failed only by reaching it.
+func (d *closingChecker) checkTime(s *State, event *journal.Event) {
+	problem, request, name := event.Data.(*journal.Problem).Error, d.requests[event.Process], s.Journal.ProcessName(event.Process)
+	took := event.Time - request.since
 	slow := s.Forced > 0 || s.Struck(event.Process)
 	switch {
-	case problem == "" && given.patience > 0 && took > given.patience && !slow:
-		s.Violate("expected %s to close within %v; saw it take %v", who, given.patience, took)
-	case problem == "" && s.earliest(event.Time) > max(given.since, d.done[event.Process])+lingering && !slow:
+	case problem == "" && request.timeout > 0 && took > request.timeout && !slow:
+		s.Violate("expected %s to close within %v; saw it take %v", name, request.timeout, took)
+	case problem == "" && s.earliest(event.Time) > max(request.since, d.idleSince[event.Process])+maxIdleClose && !slow:
 		s.Violate("expected %s to close promptly after the request at %v; saw it idle since %v",
-			who, given.since, d.done[event.Process])
+			name, request.since, d.idleSince[event.Process])
 	case problem == "":
-	case given.patience == 0:
+	case request.timeout == 0:
 		s.Violate("expected %s to close without an error, as it had no deadline; saw %s",
-			who, problem)
-	case took < given.patience || !causeDeadline.in(problem):
+			name, problem)
+	case took < request.timeout || !causeDeadline.in(problem):
 		s.Violate("expected Close in %s to fail only at its deadline of %v; saw it fail after %v: %s",
-			who, given.patience, took, problem)
+			name, request.timeout, took, problem)
 	default:
-		d.gaveUp = append(d.gaveUp, event.Process)
+		d.timedOut = append(d.timedOut, event.Process)
 	}
 }
 
-// checkTold looks whether the handlers of a process that could not wait for them were told.
-func (d *drained) checkTold(s *State, process int) {
-	if !slices.Contains(d.gaveUp, process) {
+// checkHandlersCancelled checks that a process whose Close timed out cancelled its handlers.
+func (d *closingChecker) checkHandlersCancelled(s *State, process int) {
+	if !slices.Contains(d.timedOut, process) {
 		return
 	}
-	d.gaveUp = slices.DeleteFunc(d.gaveUp, func(other int) bool { return other == process })
+	d.timedOut = slices.DeleteFunc(d.timedOut, func(other int) bool { return other == process })
 	for _, h := range s.Handlers {
 		if h.Process == process && h.Life == s.Life(process) && !h.Returned && !h.Cancelled {
 			s.Violate("expected %s to cancel its handlers when Close timed out; "+
@@ -131,25 +132,25 @@ func (d *drained) checkTold(s *State, process int) {
 	}
 }
 
-// checkLeft looks whether a process takes work that it wants no more. One that stood still can have
-// begun before.
-func (d *drained) checkLeft(s *State, process int, started *journal.Attempt) {
+// checkNoNewWork checks that no handler starts after Unsubscribe or Close. A process that was
+// frozen may have begun the start earlier.
+func (d *closingChecker) checkNoNewWork(s *State, process int, started *journal.Attempt) {
 	if _, thawed := s.thawed[process]; thawed || !s.punctual() {
 		return
 	}
-	who := s.Journal.ProcessName(process)
+	name := s.Journal.ProcessName(process)
 	if at, left := d.left[subscriber{process, started.Group, started.Topic}]; left && at < s.Now {
 		s.Violate("expected no new work after unsubscribing; "+
 			"saw %s start event %s of topic %s, which it left at %v",
-			who, started.Event, started.Topic, at)
+			name, started.Event, started.Topic, at)
 	}
-	if asked, closing := d.asked[process]; closing && asked.since < s.Now {
+	if request, closing := d.requests[process]; closing && request.since < s.Now {
 		s.Violate("expected no new work after Close; saw %s start event %s after the request at %v",
-			who, started.Event, asked.since)
+			name, started.Event, request.since)
 	}
 }
 
-func (d *drained) goesOn(s *State, process int, what string) {
+func (d *closingChecker) checkNotClosed(s *State, process int, what string) {
 	for _, closed := range d.closed {
 		if closed.Process == process && closed.Life == s.Life(process) {
 			s.Violate("expected no activity in %s after Close; saw %s",
@@ -158,8 +159,8 @@ func (d *drained) goesOn(s *State, process int, what string) {
 	}
 }
 
-// checkTasks looks whether the engine has left tasks behind, where the process has opened only one.
-func (d *drained) checkTasks(s *State, event *journal.Event) {
+// checkTasks checks that Close leaves no tasks behind, if the process opened only one engine.
+func (d *closingChecker) checkTasks(s *State, event *journal.Event) {
 	if event.Data.(*journal.Problem).Error != "" {
 		return
 	}
@@ -177,4 +178,4 @@ func (d *drained) checkTasks(s *State, event *journal.Event) {
 	}
 }
 
-func (d *drained) Finish(*State) {}
+func (d *closingChecker) Finish(*State) {}

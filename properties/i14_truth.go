@@ -16,30 +16,30 @@ var truth = Property{
 	ID: "I14", Name: "truth",
 	Statement:     "Handlers get what was published, and the history records what they really did.",
 	SkipsCommands: true,
-	New:           func() Checker { return &honest{} },
+	New:           func() Checker { return &truthChecker{} },
 }
 
-type honest struct {
-	reported []*journal.Event
-	troubled bool // a process died, or a change stream broke
+type truthChecker struct {
+	reported  []*journal.Event
+	disrupted bool // a process died, or a change stream broke
 }
 
-func (h *honest) Observe(s *State, event *journal.Event) {
+func (h *truthChecker) Observe(s *State, event *journal.Event) {
 	switch event.Kind {
 	case journal.ErrorReported:
 		h.reported = append(h.reported, event)
 		if problem := event.Data.(*journal.Problem).Error; causeEnginePanic.in(problem) ||
-			causeWrongPayload.begins(problem) && s.deposed < s.Now { // else it may ask a primary of yesterday
+			causeWrongPayload.begins(problem) && s.deposed < s.Now { // otherwise it may be reading from a deposed primary
 			s.Violate("expected no panic or corrupt event in %s; saw %s",
 				s.Journal.ProcessName(event.Process), problem)
 		}
 	case journal.ProcessDied:
 		reason := event.Data.(*journal.End).Reason
-		h.troubled = h.troubled || reason != sim.DiedByExit && reason != sim.DiedByPanic // its own doing is no excuse
+		h.disrupted = h.disrupted || reason != sim.DiedByExit && reason != sim.DiedByPanic // an exit or panic of its own excuses nothing
 	case journal.Wrote:
 		checkRecorded(s, event)
 	case journal.StreamFailed:
-		h.troubled = true
+		h.disrupted = true
 	case journal.HandlerEnded:
 		if ended := event.Data.(*journal.Attempt); causeWrongPayload.begins(ended.Error) {
 			s.Violate("expected the handler to get event %s as published; saw %s",
@@ -59,22 +59,22 @@ func (h *honest) Observe(s *State, event *journal.Event) {
 	}
 }
 
-// checkCause looks whether a handler is told that its lease is lost without a reason.
+// checkCause checks that a handler is cancelled for a lost lease only after a fault.
 func checkCause(s *State, process int, cancelled *journal.Attempt) {
-	if causeLeaseLost.in(cancelled.Error) && s.Forced == 0 && !s.mayLoseLease(process, s.Now, s.isOrdered(cancelled.Group, cancelled.Topic)) {
+	if causeLeaseLost.in(cancelled.Error) && s.Forced == 0 &&
+		!s.mayLoseLease(process, s.Now, s.isOrdered(cancelled.Group, cancelled.Topic)) {
 		s.Violate("expected attempt %d of delivery %s to keep its lease; "+
 			"saw it cancelled in %s, which had no fault",
 			cancelled.Number, cancelled.Delivery, s.Journal.ProcessName(process))
 	}
 }
 
-// checkDates looks whether an attempt says when it was made and leased, and when its worker was
-// seen last.
+// checkDates checks an attempt's creation, lease and heartbeat times.
 func checkDates(s *State, c *Change[Attempt]) {
 	before, now := cmp.Or(c.Before, &Attempt{}), c.After
 	delivery := s.DeliveryOf(now.DeliveryID)
 	switch {
-	case c.Before == nil && delivery != nil && now.CreatedAt < delivery.CreatedAt-time.Hour: // an answer can come late
+	case c.Before == nil && delivery != nil && now.CreatedAt < delivery.CreatedAt-time.Hour: // a reply can be late
 		s.Violate("expected attempt %d to be no older than delivery %s; "+
 			"saw creation times of %v and %v",
 			now.Number, now.DeliveryID, now.CreatedAt, delivery.CreatedAt)
@@ -92,7 +92,8 @@ func checkDates(s *State, c *Change[Attempt]) {
 				"saw startedAt %v, lockedAt %v and heartbeatAt %v",
 				now.Number, now.DeliveryID, now.StartedAt, now.LockedAt, now.HeartbeatAt)
 		}
-	case now.LockedUntil > before.LockedUntil && now.HeartbeatAt <= before.HeartbeatAt && s.Now.Truncate(time.Millisecond) > s.latest(before.HeartbeatAt) && !s.allStruck:
+	case now.LockedUntil > before.LockedUntil && now.HeartbeatAt <= before.HeartbeatAt &&
+		s.Now.Truncate(time.Millisecond) > s.latest(before.HeartbeatAt) && !s.allFaulted:
 		s.Violate("expected a renewal of attempt %d of delivery %s to advance heartbeatAt; "+
 			"saw it stay at %v",
 			now.Number, now.DeliveryID, now.HeartbeatAt)
@@ -122,7 +123,7 @@ func checkAttempt(s *State, attempt *Attempt, event *journal.Event) {
 			s.Violate("expected a failed handler, as attempt %d of delivery %s is recorded as handler_error; "+
 				"saw none",
 				attempt.Number, attempt.DeliveryID)
-		} else if asked, known := adviceIn(last.Error); known && asked != attempt.advice {
+		} else if advised, known := parseAdvice(last.Error); known && advised != attempt.advice {
 			s.Violate("expected attempt %d of delivery %s to record the retry advice of %q; saw %+v",
 				attempt.Number, attempt.DeliveryID, last.Error, attempt.advice)
 		} else if last.Cancelled {
@@ -138,8 +139,10 @@ func checkAttempt(s *State, attempt *Attempt, event *journal.Event) {
 				"saw %s give it up",
 				attempt.Number, attempt.DeliveryID, s.Journal.ProcessName(holder.Process))
 		}
-		// who gives up has been told so, which checkCause has judged
-		if !gaveUp && s.Forced == 0 && !s.mayLoseLease(holder.Process, s.Attempt.Before.LockedUntil, s.isOrdered(attempt.Group, attempt.Topic)) && s.Life(holder.Process) == holder.Life {
+		// A worker that gives up was cancelled, which checkCause has judged.
+		if !gaveUp && s.Forced == 0 &&
+			!s.mayLoseLease(holder.Process, s.Attempt.Before.LockedUntil, s.isOrdered(attempt.Group, attempt.Topic)) &&
+			s.Life(holder.Process) == holder.Life {
 			s.Violate("expected attempt %d of delivery %s to keep its lease; "+
 				"saw worker_lost, though %s had no fault",
 				attempt.Number, attempt.DeliveryID, s.Journal.ProcessName(holder.Process))
@@ -174,15 +177,17 @@ func checkDelivery(s *State, delivery *Delivery, process int) {
 		return
 	}
 	last, subscription := attempts[len(attempts)-1], s.SubscriptionOf(delivery.Group, delivery.Topic)
-	if before := len(attempts) - 2; before >= 0 && last.Status == "pending" && subscription != nil && len(s.policies(subscription, process)) > 1 {
-		last = attempts[before] // by the former policy there was no other
+	if before := len(attempts) - 2; before >= 0 && last.Status == "pending" && subscription != nil &&
+		len(s.policies(subscription, process)) > 1 {
+		last = attempts[before] // the last one under the previous policy
 	}
 	if last.Status != delivery.Status {
 		s.Violate("expected delivery %s to complete as its last attempt did; "+
 			"saw %s after an attempt that is %s",
 			delivery.ID, delivery.Status, last.Status)
 	}
-	if delivery.Status != "error" || subscription == nil || subscription.AtMostOnce || last.Code == "event_expired" || last.advice.permanent {
+	if delivery.Status != "error" || subscription == nil || subscription.AtMostOnce || last.Code == "event_expired" ||
+		last.advice.permanent {
 		return
 	}
 	if !slices.ContainsFunc(s.policies(subscription, process), func(p Policy) bool { return last.Number > p.MaxRetries }) {
@@ -191,8 +196,8 @@ func checkDelivery(s *State, delivery *Delivery, process int) {
 	}
 }
 
-func (h *honest) Finish(s *State) {
-	if len(s.struck) > 0 || s.Forced > 0 || h.troubled {
+func (h *truthChecker) Finish(s *State) {
+	if len(s.faulted) > 0 || s.Forced > 0 || h.disrupted {
 		return
 	}
 	for _, event := range h.reported {

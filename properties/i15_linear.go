@@ -12,22 +12,22 @@ var linear = Property{
 	ID: "I15", Name: "linear",
 	Statement: "Lease operations are linearizable: workers get the replies that a single " +
 		"machine could have given.",
-	New: func() Checker { return &linearity{newHistory()} },
+	New: func() Checker { return &linearizabilityChecker{newHistory()} },
 }
 
-// linearity is the only property that takes the clients' word: all others look at what the database
-// did. An answer that got wrong on its way, or that a client took for another, shows nowhere else.
-type linearity struct{ history *history }
+// linearizabilityChecker is the only checker that reads the clients' replies; all others read the
+// database's writes. Only it can detect a reply that was corrupted or mistaken for another.
+type linearizabilityChecker struct{ history *history }
 
-func (l *linearity) Observe(s *State, event *journal.Event) { l.history.observe(s, event) }
+func (l *linearizabilityChecker) Observe(s *State, event *journal.Event) { l.history.observe(s, event) }
 
-func (l *linearity) Finish(s *State) {
+func (l *linearizabilityChecker) Finish(s *State) {
 	undecided := 0
 	all := l.history.partitions(s)
 	for _, operations := range all {
 		switch decide(operations) {
 		case contradicted:
-			explain(s, operations)
+			reportContradiction(s, operations)
 		case undecidable:
 			undecided++
 		}
@@ -38,24 +38,24 @@ func (l *linearity) Finish(s *State) {
 	}
 }
 
-// explain blames the answer with which the history of a delivery begins to contradict itself.
-func explain(s *State, operations []*operation) {
-	guilty := firstContradiction(operations)
-	who := "the database"
-	if guilty.process > 0 {
-		who = s.Journal.ProcessName(guilty.process)
+// reportContradiction reports the first reply that makes a delivery's history non-linearizable.
+func reportContradiction(s *State, operations []*operation) {
+	culprit := firstContradiction(operations)
+	client := "the database"
+	if culprit.process > 0 {
+		client = s.Journal.ProcessName(culprit.process)
 	}
-	what := fmt.Sprintf("%s attempt %d", verbNames[guilty.verb], guilty.number)
-	if guilty.token != "" {
-		what += " under token " + guilty.token
+	what := fmt.Sprintf("%s attempt %d", verbNames[culprit.verb], culprit.number)
+	if culprit.token != "" {
+		what += " under token " + culprit.token
 	}
-	answer := "success"
-	if guilty.result == missed {
-		answer = "no match"
+	reply := "success"
+	if culprit.result == missed {
+		reply = "no match"
 	}
-	if guilty.astray {
-		answer = "a different attempt"
+	if culprit.mismatched {
+		reply = "a different attempt"
 	}
-	s.violateAt(guilty.step, guilty.at, "expected a linearizable lease history for delivery %s; "+
-		"saw a reply that no order explains: %s %s, and gets %s", guilty.delivery, who, what, answer)
+	s.violateAt(culprit.step, culprit.at, "expected a linearizable lease history for delivery %s; "+
+		"saw a reply that no order explains: %s %s, and gets %s", culprit.delivery, client, what, reply)
 }

@@ -11,29 +11,30 @@ import (
 )
 
 // A worker runs, completes or releases its claim before it claims again or shuts down. If the
-// release fails, or overtakes the claim, the process retries before the lease expires. A process
-// owes nothing for its earlier lives, nor for a lease that ended before it learned that it had it.
-var givingBack = Property{
+// release fails, or overtakes the claim, the process retries before the lease expires. A process is
+// not responsible for the leases of earlier incarnations, nor for a lease that ended before the
+// process learned of it.
+var leaseRelease = Property{
 	ID: "I16", Name: "giving back",
 	Statement: "A live worker releases the leases that it cannot use, so a lost reply or a failed " +
 		"read costs no attempt and blocks no topic.",
 	New: func() Checker {
-		return &releases{
+		return &leaseReleaseChecker{
 			requested: map[int]claimRequest{}, orders: map[int]heldOrder{}, shutdowns: map[int]shutdown{},
 		}
 	},
 }
 
-type releases struct {
-	requested map[int]claimRequest // by task, until it gives the claim up; looked up only
+type leaseReleaseChecker struct {
+	requested map[int]claimRequest // by task, until it gives the claim up
 	held      []heldClaim          // to be dealt with before the task moves on
 	releasing []heldClaim          // a release is in flight
 	abandoned []heldClaim          // to be released before the lease expires
 	failures  []clientFailure
-	shutdowns map[int]shutdown // by process, for its current life; looked up only
+	shutdowns map[int]shutdown // by process, for its current life
 
-	orders map[int]heldOrder // by task
-	owed   []owedOrder
+	orders        map[int]heldOrder // by task
+	orderReleases []pendingOrderRelease
 }
 
 type claimRequest struct {
@@ -43,7 +44,7 @@ type claimRequest struct {
 	batch bool // it names several attempts
 }
 
-// anyWorker is the task of an attempt that was claimed in a batch: the duty is the process's.
+// anyWorker is the task of an attempt that was claimed in a batch: any task may release it.
 const anyWorker = -1
 
 type heldClaim struct {
@@ -66,7 +67,7 @@ type clientFailure struct {
 	at      time.Duration
 }
 
-func (r *releases) Observe(s *State, event *journal.Event) {
+func (r *leaseReleaseChecker) Observe(s *State, event *journal.Event) {
 	r.checkOrderRetries(s)
 	switch event.Kind {
 	case journal.ProcessStarted:
@@ -106,14 +107,14 @@ func (r *releases) Observe(s *State, event *journal.Event) {
 	}
 }
 
-func (r *releases) called(s *State, event *journal.Event, question *journal.Question) {
-	named := func(c heldClaim) bool { return c.attempt.ID == question.Key && c.attempt.Token == question.Token }
-	switch point := store.Point(question.Point); point {
+func (r *leaseReleaseChecker) called(s *State, event *journal.Event, request *journal.Question) {
+	named := func(c heldClaim) bool { return c.attempt.ID == request.Key && c.attempt.Token == request.Token }
+	switch point := store.Point(request.Point); point {
 	case protocol.AttemptClaim, protocol.OrderClaim:
 		previous := r.requested[event.Task]
-		batch := previous.token == question.Token && previous.key != question.Key
+		batch := previous.token == request.Token && previous.key != request.Key
 		r.sends(s, event, point)
-		r.requested[event.Task] = claimRequest{question.Token, question.Key, event.Time, batch}
+		r.requested[event.Task] = claimRequest{request.Token, request.Key, event.Time, batch}
 	case protocol.AttemptSucceed, protocol.AttemptFail:
 		take(&r.held, named)
 	case protocol.AttemptRelease:
@@ -124,20 +125,20 @@ func (r *releases) called(s *State, event *journal.Event, question *journal.Ques
 	}
 }
 
-// stop ends a process's duty to retry and, once it is gone, all its duties.
-func (r *releases) stop(process int, state shutdown) {
+// stop ends a process's obligation to retry and, once it is gone, all its obligations.
+func (r *leaseReleaseChecker) stop(process int, state shutdown) {
 	r.shutdowns[process] = state
-	its := func(c heldClaim) bool { return c.process == process }
-	take(&r.abandoned, its)
-	r.owed = slices.DeleteFunc(r.owed, func(o owedOrder) bool { return o.process == process })
+	ofProcess := func(c heldClaim) bool { return c.process == process }
+	take(&r.abandoned, ofProcess)
+	r.orderReleases = slices.DeleteFunc(r.orderReleases, func(o pendingOrderRelease) bool { return o.process == process })
 	if state.done {
-		take(&r.held, its)
-		take(&r.releasing, its)
+		take(&r.held, ofProcess)
+		take(&r.releasing, ofProcess)
 		maps.DeleteFunc(r.orders, func(_ int, o heldOrder) bool { return o.process == process })
 	}
 }
 
-func (r *releases) wrote(s *State, event *journal.Event) {
+func (r *leaseReleaseChecker) wrote(s *State, event *journal.Event) {
 	// A command can be applied after its sender has died, and even after the restart.
 	alive := s.Author(event).Life == s.Life(event.Process) && !r.shutdowns[event.Process].done
 	switch point := pointOf(event); {
@@ -163,14 +164,14 @@ func (r *releases) wrote(s *State, event *journal.Event) {
 	}
 }
 
-func (r *releases) abandon(s *State, claim heldClaim) {
+func (r *leaseReleaseChecker) abandon(s *State, claim heldClaim) {
 	if _, closing := r.shutdowns[claim.process]; !closing {
 		claim.since = s.Now
 		r.abandoned = append(r.abandoned, claim)
 	}
 }
 
-func (r *releases) sends(s *State, event *journal.Event, point store.Point) {
+func (r *leaseReleaseChecker) sends(s *State, event *journal.Event, point store.Point) {
 	if deadline := r.shutdowns[event.Process].deadline; deadline > 0 && s.Now >= deadline {
 		return // No time is left to release anything.
 	}
@@ -190,7 +191,7 @@ func (r *releases) sends(s *State, event *journal.Event, point store.Point) {
 	}
 }
 
-func (r *releases) answered(s *State, event *journal.Event, reply *journal.Reply) {
+func (r *leaseReleaseChecker) answered(s *State, event *journal.Event, reply *journal.Reply) {
 	switch point, failed := store.Point(reply.Point), reply.Error != ""; {
 	case s.selfReported(event):
 		r.failures = append(r.failures, clientFailure{event.Process, point, event.Time})
@@ -201,25 +202,25 @@ func (r *releases) answered(s *State, event *journal.Event, reply *journal.Reply
 				r.abandon(s, claim)
 			}
 		}
-	case point == protocol.EventRead && r.requested[event.Task].batch: // shows which leases it has
+	case point == protocol.EventRead && r.requested[event.Task].batch: // this read shows which leases it holds
 		take(&r.held, func(c heldClaim) bool { return c.reaped && c.attempt.Token == r.requested[event.Task].token })
 	default:
 		r.orderAnswered(event, point, failed)
 	}
 }
 
-// selfReported tells a clientFailure from a reply that was seen on the wire.
+// selfReported distinguishes a clientFailure from a reply that was seen on the wire.
 func (s *State) selfReported(answer *journal.Event) bool { return answer.Task == 0 && !s.exact() }
 
-func (r *releases) failedSince(process int, point store.Point, since time.Duration) bool {
+func (r *leaseReleaseChecker) failedSince(process int, point store.Point, since time.Duration) bool {
 	return slices.ContainsFunc(r.failures, func(f clientFailure) bool {
 		return f.process == process && f.point == point && f.at >= since
 	})
 }
 
 // checkHeld judges the claims that a worker leaves behind.
-func (r *releases) checkHeld(s *State, action string, which func(heldClaim) bool) {
-	for _, claim := range take(&r.held, which) {
+func (r *leaseReleaseChecker) checkHeld(s *State, action string, match func(heldClaim) bool) {
+	for _, claim := range take(&r.held, match) {
 		if r.failedSince(claim.process, protocol.AttemptRelease, claim.since) {
 			r.abandon(s, claim)
 			continue
@@ -232,7 +233,7 @@ func (r *releases) checkHeld(s *State, action string, which func(heldClaim) bool
 
 // checkExpired judges an abandoned claim that is reaped: did its process have a fault-free chance
 // to release it?
-func (r *releases) checkExpired(s *State, change *Change[Attempt]) {
+func (r *leaseReleaseChecker) checkExpired(s *State, change *Change[Attempt]) {
 	a := change.After
 	i := slices.IndexFunc(r.abandoned, func(c heldClaim) bool {
 		return c.attempt.ID == a.ID && c.attempt.Token == a.Token
@@ -255,13 +256,13 @@ func (s *State) retryDeadline(process int, since time.Duration) time.Duration {
 }
 
 // take removes the matching claims from a list, and returns them.
-func take(claims *[]heldClaim, which func(heldClaim) bool) (taken []heldClaim) {
+func take(claims *[]heldClaim, match func(heldClaim) bool) (taken []heldClaim) {
 	for _, claim := range *claims {
-		if which(claim) {
+		if match(claim) {
 			taken = append(taken, claim)
 		}
 	}
-	*claims = slices.DeleteFunc(*claims, which)
+	*claims = slices.DeleteFunc(*claims, match)
 	return taken
 }
 
@@ -269,4 +270,4 @@ func isClaim(point string) bool {
 	return point == string(protocol.AttemptClaim) || point == string(protocol.OrderClaim)
 }
 
-func (*releases) Finish(*State) {}
+func (*leaseReleaseChecker) Finish(*State) {}

@@ -11,7 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// I16 for ordering leases: one that is kept blocks its topic until it expires.
+// I16 for ordering leases: an unreleased one blocks its topic until it expires.
 
 type heldOrder struct {
 	process      int
@@ -23,7 +23,7 @@ type heldOrder struct {
 	answeredAt       time.Duration
 }
 
-// remaining is for how long the lease still blocks the topic.
+// remaining is how long the lease still blocks the topic.
 func (o heldOrder) remaining(s *State) time.Duration {
 	if o.subscription == nil || o.subscription.gone || o.subscription.Order.Token != o.Token {
 		return 0
@@ -31,35 +31,35 @@ func (o heldOrder) remaining(s *State) time.Duration {
 	return max(0, o.subscription.Order.Until-s.Now)
 }
 
-// owedOrder is a lease whose release is in flight, or has failed.
-type owedOrder struct {
+// pendingOrderRelease is a lease whose release is in flight, or has failed.
+type pendingOrderRelease struct {
 	heldOrder
 	task     int
 	retry    bool
 	failedAt time.Duration
 }
 
-func (r *releases) orderDelayed(event *journal.Event) {
+func (r *leaseReleaseChecker) orderDelayed(event *journal.Event) {
 	fault := event.Data.(*journal.Fault)
 	if fault.Kind == faults.Late && fault.Point == string(protocol.OrderLease) {
 		r.orders[event.Task] = heldOrder{process: event.Process, late: true}
 	}
 }
 
-func (r *releases) orderAcquired(event *journal.Event, of *Subscription) {
+func (r *leaseReleaseChecker) orderAcquired(event *journal.Event, subscription *Subscription) {
 	if !r.orders[event.Task].late {
-		r.orders[event.Task] = heldOrder{process: event.Process, subscription: of, Lease: of.Order}
+		r.orders[event.Task] = heldOrder{process: event.Process, subscription: subscription, Lease: subscription.Order}
 	}
 }
 
-func (r *releases) orderReleasing(event *journal.Event) {
+func (r *leaseReleaseChecker) orderReleasing(event *journal.Event) {
 	if order, held := r.orders[event.Task]; held && !order.late {
-		r.owed = append(r.owed, owedOrder{heldOrder: order, task: event.Task})
+		r.orderReleases = append(r.orderReleases, pendingOrderRelease{heldOrder: order, task: event.Task})
 		delete(r.orders, event.Task)
 	}
 }
 
-func (r *releases) orderAnswered(event *journal.Event, point store.Point, failed bool) {
+func (r *leaseReleaseChecker) orderAnswered(event *journal.Event, point store.Point, failed bool) {
 	switch point {
 	case protocol.OrderLease:
 		if order, held := r.orders[event.Task]; held {
@@ -67,18 +67,18 @@ func (r *releases) orderAnswered(event *journal.Event, point store.Point, failed
 			r.orders[event.Task] = order
 		}
 	case protocol.OrderRelease:
-		for i := range r.owed {
-			if o := &r.owed[i]; o.task == event.Task && failed {
+		for i := range r.orderReleases {
+			if o := &r.orderReleases[i]; o.task == event.Task && failed {
 				o.retry, o.failedAt = true, event.Time
 			}
 		}
-		r.owed = slices.DeleteFunc(r.owed, func(o owedOrder) bool {
+		r.orderReleases = slices.DeleteFunc(r.orderReleases, func(o pendingOrderRelease) bool {
 			return o.task == event.Task && !o.retry
 		})
 	}
 }
 
-func (r *releases) checkOrderHeld(s *State, event *journal.Event, point store.Point) {
+func (r *leaseReleaseChecker) checkOrderHeld(s *State, event *journal.Event, point store.Point) {
 	order := r.orders[event.Task]
 	resent := point == protocol.OrderLease &&
 		(!order.answered || order.failed && order.answeredAt == event.Time)
@@ -88,7 +88,7 @@ func (r *releases) checkOrderHeld(s *State, event *journal.Event, point store.Po
 	}
 }
 
-func (r *releases) checkOrdersAtClose(s *State, process int) {
+func (r *leaseReleaseChecker) checkOrdersAtClose(s *State, process int) {
 	for _, task := range slices.Sorted(maps.Keys(r.orders)) {
 		if order := r.orders[task]; order.process == process && order.remaining(s) > 0 {
 			r.orderKept(s, order, "close", order.remaining(s))
@@ -97,7 +97,7 @@ func (r *releases) checkOrdersAtClose(s *State, process int) {
 }
 
 // orderKept blames a process, unless its release failed or may have overtaken its request.
-func (r *releases) orderKept(s *State, order heldOrder, action string, blocked time.Duration) {
+func (r *leaseReleaseChecker) orderKept(s *State, order heldOrder, action string, blocked time.Duration) {
 	since := order.Until - 2*s.longestLease() // a lock timeout before the grant
 	if !r.failedSince(order.process, protocol.OrderRelease, since) &&
 		!r.failedSince(order.process, protocol.OrderLease, since) {
@@ -107,8 +107,8 @@ func (r *releases) orderKept(s *State, order heldOrder, action string, blocked t
 	}
 }
 
-func (r *releases) checkOrderRetries(s *State) {
-	r.owed = slices.DeleteFunc(r.owed, func(o owedOrder) bool {
+func (r *leaseReleaseChecker) checkOrderRetries(s *State) {
+	r.orderReleases = slices.DeleteFunc(r.orderReleases, func(o pendingOrderRelease) bool {
 		if !o.retry || o.remaining(s) == 0 {
 			return o.retry
 		}

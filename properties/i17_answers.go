@@ -11,27 +11,29 @@ import (
 // Publish fails only after a fault, never because its event is already stored, and stores no other
 // event. Subscribe refuses a duplicate or a closed engine, returns the policy in force, and never
 // downgrades it. A new group that starts at the latest event gets none from before.
-var answers = Property{
+var apiResults = Property{
 	ID: "I17", Name: "answers",
 	Statement: "Publish and Subscribe return what really happened.",
 	New: func() Checker {
-		return &told{calls: map[int]time.Duration{}, began: map[groupTopic]time.Duration{}, named: map[string]bool{}, answered: map[int]int{}}
+		return &apiResultsChecker{
+			calls: map[int]time.Duration{}, began: map[groupTopic]time.Duration{}, returned: map[string]bool{},
+			lastPublish: map[int]int{},
+		}
 	},
 }
 
-// told is what processes know from the answers to their calls.
-type told struct {
+// apiResultsChecker tracks what Publish and Subscribe have returned to each process.
+type apiResultsChecker struct {
 	subscribed []subscriber
 	closed     []int
-	asked      []int // tasks that have asked for a subscription since a policy changed
-	// by task: when its call began that is to return a subscription; looked up only
+	upToDate   []int // tasks that have queried a subscription since the last policy change
+	// By task: when its current Subscribe call began.
 	calls map[int]time.Duration
-	// when the call began that has made the first subscription; looked up only
-	began map[groupTopic]time.Duration
-	named map[string]bool // events that somebody was told of; looked up only
-	// by task: the last step in which it was told of a publication that has not failed, or -1 if
-	// one has; looked up only
-	answered map[int]int
+	// When the call that created the subscription began.
+	began    map[groupTopic]time.Duration
+	returned map[string]bool // events that Publish returned
+	// By task: the step of its last successful Publish, or -1 once one has failed.
+	lastPublish map[int]int
 }
 
 type groupTopic struct{ group, topic string }
@@ -41,9 +43,10 @@ type subscriber struct {
 	group, topic string
 }
 
-func (a *told) Observe(s *State, event *journal.Event) {
-	if c := s.Subscription; c != nil && (c.Before == nil || c.Before.MaxRetries != c.After.MaxRetries || c.Before.RetryDelay != c.After.RetryDelay) {
-		a.asked = nil
+func (a *apiResultsChecker) Observe(s *State, event *journal.Event) {
+	if c := s.Subscription; c != nil &&
+		(c.Before == nil || c.Before.MaxRetries != c.After.MaxRetries || c.Before.RetryDelay != c.After.RetryDelay) {
+		a.upToDate = nil
 	}
 	if c := s.Subscription; c != nil && c.Before != nil && c.After.version < c.Before.version {
 		s.Violate("expected policy versions to rise; "+
@@ -59,8 +62,8 @@ func (a *told) Observe(s *State, event *journal.Event) {
 	switch event.Kind {
 	case journal.Issued:
 		if strings.HasPrefix(event.Data.(*journal.Command).Point, "subscription.") {
-			a.asked = append(a.asked, event.Task)
-			if _, under := a.calls[event.Task]; !under {
+			a.upToDate = append(a.upToDate, event.Task)
+			if _, inCall := a.calls[event.Task]; !inCall {
 				a.calls[event.Task] = event.Time
 			}
 		}
@@ -75,38 +78,38 @@ func (a *told) Observe(s *State, event *journal.Event) {
 			a.subscribed = slices.Delete(a.subscribed, i, i+1)
 		}
 	case journal.Published:
-		a.answer(event)
-		switch told, who := event.Data.(*journal.Publication), s.Journal.ProcessName(event.Process); {
-		case causeDuplicateKey.in(told.Error):
+		a.recordPublish(event)
+		switch publication, name := event.Data.(*journal.Publication), s.Journal.ProcessName(event.Process); {
+		case causeDuplicateKey.in(publication.Error):
 			s.Violate("expected Publish in %s to succeed, as its event is stored; saw %s",
-				who, told.Error)
-		case causeClaimLost.in(told.Error): // a guard has ended the caller's context
-		case told.Error != "" && !told.InTransaction && s.punctual() && // real publishers give up, too
-			!s.mayLose(event.Process, event.Time) && !slices.Contains(a.closed, event.Process):
-			s.Violate("expected Publish in %s to succeed without a fault; saw %s", who, told.Error)
+				name, publication.Error)
+		case causeClaimLost.in(publication.Error): // a guard cancelled the caller's context
+		case publication.Error != "" && !publication.InTransaction && s.punctual() && // real publishers give up, too
+			!s.recentlyFaulted(event.Process, event.Time) && !slices.Contains(a.closed, event.Process):
+			s.Violate("expected Publish in %s to succeed without a fault; saw %s", name, publication.Error)
 		}
 	case journal.Subscribed:
 		a.checkSubscription(s, event, event.Data.(*journal.Subscription))
 	}
 }
 
-func (a *told) answer(event *journal.Event) {
-	told := event.Data.(*journal.Publication)
-	a.named[told.Event] = true
+func (a *apiResultsChecker) recordPublish(event *journal.Event) {
+	publication := event.Data.(*journal.Publication)
+	a.returned[publication.Event] = true
 	switch {
-	case told.Error != "" || told.InTransaction: // what it stores may be unknown, or gone
-		a.answered[event.Task] = -1
-	case a.answered[event.Task] >= 0:
-		a.answered[event.Task] = event.Step
+	case publication.Error != "" || publication.InTransaction: // the stored event may be unknown, or rolled back
+		a.lastPublish[event.Task] = -1
+	case a.lastPublish[event.Task] >= 0:
+		a.lastPublish[event.Task] = event.Step
 	}
 }
 
-func (a *told) checkSubscription(s *State, event *journal.Event, given *journal.Subscription) {
+func (a *apiResultsChecker) checkSubscription(s *State, event *journal.Event, got *journal.Subscription) {
 	delete(a.calls, event.Task)
-	process, this := s.Journal.ProcessName(event.Process), subscriber{event.Process, given.Group, given.Topic}
+	process, this := s.Journal.ProcessName(event.Process), subscriber{event.Process, got.Group, got.Topic}
 	engines := 0 // each may have one
 	for _, engine := range s.Engines {
-		if engine.Process == event.Process && engine.Life == s.Life(event.Process) && engine.Group == given.Group {
+		if engine.Process == event.Process && engine.Life == s.Life(event.Process) && engine.Group == got.Group {
 			engines++
 		}
 	}
@@ -119,32 +122,32 @@ func (a *told) checkSubscription(s *State, event *journal.Event, given *journal.
 	if have >= engines {
 		s.Violate("expected a duplicate Subscribe to fail; "+
 			"saw %s get a second subscription of group %s to topic %s",
-			process, given.Group, given.Topic)
+			process, got.Group, got.Topic)
 	}
 	if engines == 1 && slices.Contains(a.closed, event.Process) {
 		s.Violate("expected Subscribe to fail after Close; saw %s subscribe group %s to topic %s",
-			process, given.Group, given.Topic)
+			process, got.Group, got.Topic)
 	}
 	a.subscribed = append(a.subscribed, this)
-	upToDate := slices.Contains(a.asked, event.Task)
-	a.asked = slices.DeleteFunc(a.asked, func(task int) bool { return task == event.Task })
+	upToDate := slices.Contains(a.upToDate, event.Task)
+	a.upToDate = slices.DeleteFunc(a.upToDate, func(task int) bool { return task == event.Task })
 
-	stored := s.SubscriptionOf(given.Group, given.Topic)
+	stored := s.SubscriptionOf(got.Group, got.Topic)
 	if stored == nil || stored.AtMostOnce || s.Struck(event.Process) {
-		return // nothing is retried, or what was slow was overtaken by a newer policy
+		return // there are no retries, or a newer policy overtook the delayed call
 	}
-	if upToDate && (given.MaxRetries != stored.MaxRetries || given.RetryDelay != stored.RetryDelay) {
+	if upToDate && (got.MaxRetries != stored.MaxRetries || got.RetryDelay != stored.RetryDelay) {
 		s.Violate("expected %[1]s to get the policy of group %[2]s for topic %[3]s, %[6]d retries after %[7]v; "+
 			"saw %[4]d after %[5]v",
-			process, given.Group, given.Topic, given.MaxRetries, given.RetryDelay, stored.MaxRetries, stored.RetryDelay)
+			process, got.Group, got.Topic, got.MaxRetries, got.RetryDelay, stored.MaxRetries, stored.RetryDelay)
 	}
 }
 
-// Finish looks at what new groups got that was there before they asked. What became visible too
-// late for its stamp gets another one, and can be taken for new, unless it is known to come from a
+// Finish checks for duplicate and unreported events, and that a new group got no event older than
+// its Subscribe. A late event is restamped and may pass as new, unless it is known to come from a
 // transaction.
-func (a *told) Finish(s *State) {
-	keyed := map[string]string{} // event IDs by key; looked up only
+func (a *apiResultsChecker) Finish(s *State) {
+	keyed := map[string]string{} // event IDs by key
 	for _, event := range s.Events {
 		if other, has := keyed[event.key]; has && event.key != "" {
 			s.Violate("expected one event with key %s; saw %s and %s", event.key, other, event.ID)
@@ -152,7 +155,7 @@ func (a *told) Finish(s *State) {
 		keyed[event.key] = event.ID
 	}
 	for _, event := range s.Events { // ordinary code has no task
-		if task := event.author.Task; task != 0 && !a.named[event.ID] && a.answered[task] > event.step {
+		if task := event.author.Task; task != 0 && !a.returned[event.ID] && a.lastPublish[task] > event.step {
 			s.Violate("expected Publish to store only the events that it returns; saw event %s as well",
 				event.ID)
 		}

@@ -14,22 +14,22 @@ var progress = Property{
 	Statement:     "A slow database slows discovery down, but never stops it.",
 	SkipsCommands: true,
 	New: func() Checker {
-		return &progressing{discovered: map[duty]bool{}, last: map[topicOf]time.Duration{}}
+		return &progressChecker{discovered: map[groupEvent]bool{}, last: map[subscriptionKey]time.Duration{}}
 	},
 }
 
 // roundTripsPerTopic is generous for one pass of reconciliation and discovery.
 const roundTripsPerTopic = 40
 
-type progressing struct {
+type progressChecker struct {
 	latency    time.Duration
-	excused    bool                      // something other than latency has happened
-	checked    time.Duration             // when
-	discovered map[duty]bool             // looked up only
-	last       map[topicOf]time.Duration // progress; looked up only
+	excused    bool          // something other than latency has happened
+	checked    time.Duration // time of the last check
+	discovered map[groupEvent]bool
+	last       map[subscriptionKey]time.Duration // time of the last discovery
 }
 
-func (p *progressing) Observe(s *State, event *journal.Event) {
+func (p *progressChecker) Observe(s *State, event *journal.Event) {
 	switch event.Kind {
 	case journal.FaultStruck:
 		fault := event.Data.(*journal.Fault)
@@ -45,22 +45,22 @@ func (p *progressing) Observe(s *State, event *journal.Event) {
 		p.check(s)
 	}
 	if c := s.Delivery; c != nil && c.Before == nil {
-		p.discovered[duty{c.After.Group, c.After.EventID}] = true
-		p.last[topicOf{c.After.Group, c.After.Topic}] = s.Now
+		p.discovered[groupEvent{c.After.Group, c.After.EventID}] = true
+		p.last[subscriptionKey{c.After.Group, c.After.Topic}] = s.Now
 	}
 }
 
-func (p *progressing) check(s *State) {
+func (p *progressChecker) check(s *State) {
 	var poll time.Duration
 	for _, engine := range s.Engines {
 		poll = max(poll, engine.PollInterval)
 	}
 	bound := 2*poll + protocol.MaxDiscoveryDelay + time.Duration(roundTripsPerTopic*len(s.Subscriptions))*p.latency
 	for _, subscription := range s.Subscriptions {
-		topic := topicOf{subscription.Group, subscription.Topic}
+		topic := subscriptionKey{subscription.Group, subscription.Topic}
 		for _, event := range s.Events {
 			waited := s.Now - max(event.Stored, subscription.since, p.last[topic])
-			if waited > bound && s.Deserves(subscription, event) && !event.Gone && !p.discovered[duty{topic.group, event.ID}] {
+			if waited > bound && s.Deserves(subscription, event) && !event.Gone && !p.discovered[groupEvent{topic.group, event.ID}] {
 				s.Violate("expected group %s to discover an event of topic %s within %v; "+
 					"saw none for %v while event %s waited", topic.group, topic.topic, bound, waited, event.ID)
 				p.last[topic] = s.Now
@@ -69,4 +69,4 @@ func (p *progressing) check(s *State) {
 	}
 }
 
-func (*progressing) Finish(*State) {}
+func (*progressChecker) Finish(*State) {}

@@ -2,22 +2,20 @@ package properties
 
 import "time"
 
-// What a delivery and its lease are, if one thing happens after the other. It knows no process and
-// no database: only what any client may be told.
+// The sequential model of a delivery and its lease. It has no processes and no database, only the
+// replies that a client may get.
 //
-// An attempt is claimed by a token while nobody holds it; its lease is renewed, given back and
-// completed by that token alone; it is reaped when its lease is over. The next attempt exists once
-// one has failed. The delivery ends once, as an attempt has ended; a claim never takes a lease that
-// has lapsed over, since what has lapsed is reaped first. An operator can fail an attempt that
-// nobody holds, and reopen a failed delivery, which only a later attempt can end again.
+// A token claims an attempt that is not held. Only that token renews, releases or completes it. An
+// expired lease is reaped, never taken over by a claim. The next attempt exists once one has
+// failed. The delivery completes once, with the status of an attempt. An operator can fail an
+// unheld attempt, and reopen a failed delivery, which only a later attempt can complete again.
 //
-// Time: a client does not know when the server renewed its lease, only that it asked before. So a
-// lease lasts at least until the question plus its length, or in an ordered topic as long as the
-// ordering lease does, which was asked for before; whoever reaps it earlier, by the date that the
-// server gave the reaped attempt, took a lease that was held. A reap between that date and the true
-// end passes unseen here (I3, which looks at the documents, sees it).
+// Time: a client knows when it requested a renewal, not when the server applied it. So a lease
+// lasts at least its length from the request or, in an ordered topic, as long as the ordering lease
+// that was requested before. A reap that the server dated earlier took a live lease. A reap between
+// that bound and the true expiry is not detected here, but by I3, which reads the documents.
 
-// phase is where the delivery's last attempt is.
+// phase is the state of the delivery's last attempt.
 type phase uint8
 
 const (
@@ -30,18 +28,18 @@ const (
 // leaseState is the state of one delivery. The zero value is a delivery whose first attempt can be
 // claimed.
 type leaseState struct {
-	attempts int64 // before the last
-	phase    phase
-	token    string // of the lease, or of who held it when the attempt ended
-	until    time.Duration
-	earlier  *pastAttempt
-	status   string // of the delivery, when it has ended
-	reopened int64  // after which attempt
-	swept    bool   // retention has removed some of it: nothing is judged any more
-	over     bool   // all is said: what has not taken effect never will
+	attempts     int64 // number before the last one
+	phase        phase
+	token        string // of the lease, or of its holder when the attempt ended
+	until        time.Duration
+	earlier      *pastAttempt
+	status       string // of the delivery, when it has ended
+	reopened     int64  // the attempt after which it was reopened
+	swept        bool   // retention removed part of it, so nothing more is checked
+	historyEnded bool   // the history has ended: pending operations never take effect
 }
 
-// pastAttempt is one that was followed by another: it has failed.
+// pastAttempt is a failed attempt that has a successor.
 type pastAttempt struct {
 	number  int64
 	token   string
@@ -64,78 +62,77 @@ func (st *leaseState) holds(o *operation) bool {
 	return o.number == st.last() && st.phase == leased && st.token == o.token
 }
 
-// step is the state after an operation, and whether whoever asked can have been told what they
-// were.
-func (st leaseState) step(o *operation) (next leaseState, can bool) {
+// step returns the state after an operation, and whether its reply is legal in this state.
+func (st leaseState) step(o *operation) (next leaseState, legal bool) {
 	switch {
 	case st.swept:
 		return st, true
-	case o.astray:
+	case o.mismatched:
 		return st, false
 	case o.result == missed:
-		return st, st.refuses(o)
-	case o.result == unknown && st.over:
+		return st, st.mayMiss(o)
+	case o.result == unknown && st.historyEnded:
 		return st, true
 	}
-	next, can = st, true
+	next, legal = st, true
 	switch o.verb {
 	case claims:
-		can = st.phase == unclaimed && o.number == st.last()
+		legal = st.phase == unclaimed && o.number == st.last()
 		next.phase, next.token, next.until = leased, o.token, o.until
 	case renews:
-		can = st.holds(o)
+		legal = st.holds(o)
 		next.until = max(st.until, o.until)
-	case givesBack:
-		can = st.holds(o)
+	case releasesLease:
+		legal = st.holds(o)
 		next.phase, next.token, next.until = unclaimed, "", 0
 	case succeeds:
-		can = st.holds(o)
+		legal = st.holds(o)
 		next.phase = succeeded
 	case fails:
-		can = st.holds(o)
+		legal = st.holds(o)
 		next.phase = failed
 	case reaps:
-		can = st.holds(o) && st.until <= o.ended
+		legal = st.holds(o) && st.until <= o.ended
 		next.phase = failed
 	case sweeps:
-		can = st.holds(o) && st.until <= o.ended || o.token == "" && st.phase == unclaimed && o.number == st.last()
+		legal = st.holds(o) && st.until <= o.ended || o.token == "" && st.phase == unclaimed && o.number == st.last()
 		next.phase, next.token = failed, o.token
 	case reads:
-		can = st.endedBy(o)
+		legal = st.endedBy(o)
 	case retries:
-		can = st.phase == failed && o.number == st.last()+1
-		next = st.followed()
+		legal = st.phase == failed && o.number == st.last()+1
+		next = st.withNextAttempt()
 	case ends:
-		can = st.status == "" && o.number > st.reopened && st.endedAs(o.number, o.status)
+		legal = st.status == "" && o.number > st.reopened && st.endedAs(o.number, o.status)
 		next.status = o.status
 	case unlocks:
-		can = st.phase == leased && o.number == st.last()
+		legal = st.phase == leased && o.number == st.last()
 		next.phase, next.token, next.until = unclaimed, "", 0
 	case reopens:
-		can = st.status == "error"
+		legal = st.status == "error"
 		next.status, next.reopened = "", o.number
 	case skips:
-		can = st.phase == unclaimed && o.number == st.last()
+		legal = st.phase == unclaimed && o.number == st.last()
 		next.phase = failed
 	case expires:
-		can = st.status != "" || st.reopened == st.last()
+		legal = st.status != "" || st.reopened == st.last()
 		next.swept = true
 	}
-	return next, can
+	return next, legal
 }
 
-// followed is the state with one more attempt.
-func (st leaseState) followed() leaseState {
+// withNextAttempt returns the state with one more attempt.
+func (st leaseState) withNextAttempt() leaseState {
 	past := &pastAttempt{st.last(), st.token, st.earlier}
-	return leaseState{attempts: st.attempts + 1, earlier: past, status: st.status, reopened: st.reopened, over: st.over}
+	return leaseState{attempts: st.attempts + 1, earlier: past, status: st.status, reopened: st.reopened, historyEnded: st.historyEnded}
 }
 
-// refuses tells whether an operation can have found nothing to do. A claim and a reap name no
-// delivery, so that nothing follows from what they did not find; neither does it for a sweep, which
-// may have come before the lease was over. What a read asked for is not known here.
-func (st *leaseState) refuses(o *operation) bool {
+// mayMiss reports whether the operation can have matched nothing. Claims and reaps name no
+// delivery, so they always can. So can a sweep, which may precede the lease's expiry, and a read,
+// whose filter is unknown here.
+func (st *leaseState) mayMiss(o *operation) bool {
 	switch o.verb {
-	case renews, givesBack, succeeds, fails:
+	case renews, releasesLease, succeeds, fails:
 		return !st.holds(o)
 	case retries:
 		return o.number <= st.last()
@@ -145,8 +142,8 @@ func (st *leaseState) refuses(o *operation) bool {
 	return true
 }
 
-// endedBy tells whether the attempt of a read ended with its token and status. Why, the reader
-// looks at itself.
+// endedBy reports whether the attempt of a read ended with its token and status. The reader checks
+// the error code itself.
 func (st *leaseState) endedBy(o *operation) bool {
 	if o.number == st.last() {
 		return st.token == o.token && (st.phase == succeeded && o.status == "success" || st.phase == failed && o.status == "error")
@@ -159,7 +156,7 @@ func (st *leaseState) endedBy(o *operation) bool {
 	return false
 }
 
-// endedAs tells whether an attempt has ended with the status.
+// endedAs reports whether an attempt has ended with the status.
 func (st *leaseState) endedAs(number int64, status string) bool {
 	switch {
 	case number < 1 || number > st.last():

@@ -8,48 +8,47 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// decision is what can be said of the history of a delivery.
+// decision is the verdict on a delivery's history.
 type decision uint8
 
 const (
 	linearizable decision = iota
 	contradicted
-	undecidable // the search was given up
+	undecidable // the search exceeded its step limit
 )
 
-// The search for an order may take this many steps of the model before it is given up: so many for
-// each operation, and some more. It is steps that are counted, and not time, so that the same
-// history gets the same decision on every machine.
+// The search's limit is baseSteps plus stepsPerOperation for each operation. It counts model steps,
+// not time, so that a history gets the same decision on every machine.
 const (
 	stepsPerOperation = 200
-	stepsAtLeast      = 2000
+	baseSteps         = 2000
 )
 
-// decide tells whether there is an order in which the operations of one delivery make sense.
+// decide checks whether the operations of one delivery are linearizable.
 func decide(operations []*operation) decision {
-	if can, sequential := inOrder(operations); sequential {
-		if can {
+	if legal, sequential := checkSequential(operations); sequential {
+		if legal {
 			return linearizable
 		}
 		return contradicted
 	}
-	return search(operations, stepsAtLeast+stepsPerOperation*len(operations))
+	return search(operations, baseSteps+stepsPerOperation*len(operations))
 }
 
-// inOrder decides histories of which no two operations overlap, and all were answered: there is
-// only one order. It says so, or that it is another kind of history.
-func inOrder(operations []*operation) (can, sequential bool) {
+// checkSequential decides a history in which all operations returned and none overlap, so that
+// there is only one order. For any other history, sequential is false.
+func checkSequential(operations []*operation) (legal, sequential bool) {
 	if !slices.IsSortedFunc(operations, byCall) {
 		operations = slices.SortedFunc(slices.Values(operations), byCall)
 	}
 	for i, o := range operations {
-		if o.back == never || i > 0 && operations[i-1].back >= o.call {
+		if o.ret == never || i > 0 && operations[i-1].ret >= o.call {
 			return false, false
 		}
 	}
 	var state leaseState
 	for _, o := range operations {
-		if state, can = state.step(o); !can {
+		if state, legal = state.step(o); !legal {
 			return false, true
 		}
 	}
@@ -58,36 +57,35 @@ func inOrder(operations []*operation) (can, sequential bool) {
 
 func byCall(a, b *operation) int { return cmp.Compare(a.call, b.call) }
 
-// search looks for an order with porcupine. Behind what was answered it puts the mark that nothing
-// else will happen: only after it may an operation whose result is unknown have had no effect. That
-// comes to the same, since one without effect can stand anywhere, and it saves the search from
-// trying all those places.
-func search(operations []*operation, patience int) decision {
+// search looks for a linearization with porcupine. It adds an end marker after the last reply; only
+// after that may an operation with an unknown result be a no-op. This is equivalent, since a no-op
+// fits anywhere, and it spares the search from trying every position.
+func search(operations []*operation, maxSteps int) decision {
 	last := 0
 	for _, o := range operations {
 		last = max(last, o.call)
-		if o.back != never {
-			last = max(last, o.back)
+		if o.ret != never {
+			last = max(last, o.ret)
 		}
 	}
 	entries := make([]porcupine.Operation, 0, len(operations)+1)
 	for i, o := range operations {
-		back := int64(o.back)
-		if o.back == never {
-			back = int64(last + 2 + i)
+		ret := int64(o.ret)
+		if o.ret == never {
+			ret = int64(last + 2 + i)
 		}
-		entries = append(entries, porcupine.Operation{ClientId: o.process, Input: o, Call: int64(o.call), Return: back})
+		entries = append(entries, porcupine.Operation{ClientId: o.process, Input: o, Call: int64(o.call), Return: ret})
 	}
 	entries = append(entries, porcupine.Operation{Call: int64(last + 1), Return: int64(last + 1)})
 	steps := 0
 	model := porcupine.Model{
 		Init: func() any { return &leaseState{} },
 		Step: func(state, input, _ any) (bool, any) {
-			if steps++; steps > patience {
+			if steps++; steps > maxSteps {
 				return false, state
 			}
-			next, can := state.(*leaseState).take(input)
-			return can, &next
+			next, legal := state.(*leaseState).stepEntry(input)
+			return legal, &next
 		},
 		Equal: func(a, b any) bool { return a.(*leaseState).equal(b.(*leaseState)) },
 		Hash:  func(state any) uint64 { return state.(*leaseState).hash() },
@@ -95,19 +93,19 @@ func search(operations []*operation, patience int) decision {
 	switch {
 	case porcupine.CheckOperations(model, entries):
 		return linearizable
-	case steps > patience:
+	case steps > maxSteps:
 		return undecidable
 	}
 	return contradicted
 }
 
-// take is step for an entry of the search, of which one is no operation but the mark.
-func (st *leaseState) take(input any) (next leaseState, can bool) {
+// stepEntry is step for an entry of the search: an operation, or the end marker.
+func (st *leaseState) stepEntry(input any) (next leaseState, legal bool) {
 	if o, is := input.(*operation); is {
 		return st.step(o)
 	}
 	next = *st
-	next.over = true
+	next.historyEnded = true
 	return next, true
 }
 
@@ -118,27 +116,26 @@ func (st *leaseState) hash() uint64 {
 	return digest.Sum64()
 }
 
-// firstContradiction is the operation with whose answer the history begins to be contradictory:
-// with those that were answered before, and the rest still under way, it is not.
+// firstContradiction returns the first operation whose reply makes the history non-linearizable.
 func firstContradiction(operations []*operation) *operation {
-	answered := slices.DeleteFunc(slices.Clone(operations), func(o *operation) bool { return o.back == never })
-	slices.SortFunc(answered, func(a, b *operation) int { return cmp.Compare(a.back, b.back) })
+	answered := slices.DeleteFunc(slices.Clone(operations), func(o *operation) bool { return o.ret == never })
+	slices.SortFunc(answered, func(a, b *operation) int { return cmp.Compare(a.ret, b.ret) })
 	for _, o := range answered {
-		if decide(until(operations, o.back)) == contradicted {
+		if decide(prefixAt(operations, o.ret)) == contradicted {
 			return o
 		}
 	}
-	return answered[len(answered)-1] // the prefix that convicts it could not be decided
+	return answered[len(answered)-1] // no prefix could be decided
 }
 
-// until is what was known of the history at the event.
-func until(operations []*operation, event int) (known []*operation) {
+// prefixAt returns the history as it was known at the event.
+func prefixAt(operations []*operation, event int) (known []*operation) {
 	for _, o := range operations {
 		switch {
 		case o.call > event:
-		case o.back > event:
+		case o.ret > event:
 			open := *o
-			open.back, open.result, open.astray = never, unknown, false
+			open.ret, open.result, open.mismatched = never, unknown, false
 			known = append(known, &open)
 		default:
 			known = append(known, o)

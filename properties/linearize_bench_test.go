@@ -8,9 +8,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// BenchmarkCheckedHistories shows what I15 costs: a run with and without it, and its part alone.
-// What recording questions and answers costs is in all of them; it is seen in the benchmarks of
-// package sim.
+// BenchmarkCheckedHistories measures the cost of I15: a run with it, without it, and I15 alone. All
+// include the cost of recording requests and replies, which the benchmarks of package sim measure.
 func BenchmarkCheckedHistories(b *testing.B) {
 	without := slices.DeleteFunc(slices.Clone(All), func(p Property) bool { return p.ID == linear.ID })
 	for _, name := range []string{"no-faults", "crash-after-side-effect", "failover-rollback", "slow-clocks"} {
@@ -41,7 +40,7 @@ func BenchmarkCheckedHistories(b *testing.B) {
 				check(j, []Property{linear})
 			}
 		})
-		b.Run(name+"/fold", func(b *testing.B) { // to be taken away from alone
+		b.Run(name+"/fold", func(b *testing.B) { // the baseline to subtract from "alone"
 			j := run(b)
 			for b.Loop() {
 				check(j, nil)

@@ -15,8 +15,8 @@ func TestEveryLoadHolds(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, fault := range run.Unstruck {
-			if fault.Kind != faults.Drop { // which strikes as often as there is something to drop
-				t.Errorf("%s: %s did not strike", load.Name, fault)
+			if fault.Kind != faults.Drop { // fires only if there is a notification to drop
+				t.Errorf("%s: %s was not triggered", load.Name, fault)
 			}
 		}
 		for _, violation := range explore.Judge(run).Violations {

@@ -11,8 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// What the journal shows of operators (package engine/operate), and what the invariants demand of
-// their actions.
+// Operator actions (package engine/operate) as the journal shows them, and their invariants.
 
 // action is the latest record that an operator left in a document.
 type action struct {
@@ -52,8 +51,8 @@ func skipped(c *Change[Attempt], event *journal.Event) bool {
 		operatorStep(event)
 }
 
-// operated folds in an action, after the write's document.
-func (s *State) operated(event *journal.Event, write *journal.Write) {
+// applyOperatorAction updates the state for an action, after the write's document is applied.
+func (s *State) applyOperatorAction(event *journal.Event, write *journal.Write) {
 	if c := s.Delivery; c != nil && c.Before != nil {
 		c.After.retry = c.Before.retry
 	}
@@ -61,7 +60,7 @@ func (s *State) operated(event *journal.Event, write *journal.Write) {
 	case s.Subscription != nil:
 		now := s.Subscription.After
 		if paused := document.Get(write.Document, "paused") == true; paused != now.paused {
-			now.paused, now.switched, s.lastAction = paused, s.Now, s.Now
+			now.paused, now.pauseChanged, s.lastAction = paused, s.Now, s.Now
 		}
 	case reopened(s.Delivery, event):
 		now := s.Delivery.After
@@ -72,7 +71,7 @@ func (s *State) operated(event *journal.Event, write *journal.Write) {
 	}
 }
 
-// checkRecorded demands that the write which commits an action says who did it and why.
+// checkRecorded checks that the write which commits an action records its author and reason.
 func checkRecorded(s *State, event *journal.Event) {
 	var kind string
 	switch c := s.Subscription; {
@@ -93,9 +92,9 @@ func checkRecorded(s *State, event *journal.Event) {
 	}
 }
 
-// knowsSwitch reports whether the process must have polled since the latest pause or resume.
-func (s *State) knowsSwitch(process int, subscription *Subscription) bool {
-	since := subscription.switched
+// hasSeenPauseState reports whether the process must have polled since the latest pause or resume.
+func (s *State) hasSeenPauseState(process int, subscription *Subscription) bool {
+	since := subscription.pauseChanged
 	if s.Struck(process) {
 		since = max(since, s.LastFault)
 	}
@@ -106,33 +105,33 @@ func (s *State) knowsSwitch(process int, subscription *Subscription) bool {
 
 // heldBack reports whether a pause may keep the process from starting handlers of the topic.
 func (s *State) heldBack(process int, subscription *Subscription) bool {
-	return subscription.paused || subscription.switched > 0 && !s.knowsSwitch(process, subscription)
+	return subscription.paused || subscription.pauseChanged > 0 && !s.hasSeenPauseState(process, subscription)
 }
 
-// hadItsTurn reports whether the group has completed the event once, even if it was retried since.
-func (s *State) hadItsTurn(group, event string) bool {
+// completedOnce reports whether the group has completed the event, even if it was retried since.
+func (s *State) completedOnce(group, event string) bool {
 	return slices.ContainsFunc(s.Deliveries, func(d *Delivery) bool {
 		return d.Group == group && d.EventID == event && (d.Terminal() || d.retry.after > 0)
 	})
 }
 
-// operated adds a write of an operator's action to the history. While the replica set is in
-// trouble, it may have taken effect long before the journal shows it.
-func (h *history) operated(s *State, event *journal.Event) {
+// operatorWrote adds an operator's write to the history. After a replica set fault, it may have
+// taken effect long before the journal shows it.
+func (h *history) operatorWrote(s *State, event *journal.Event) {
 	call := h.events
-	if h.loose {
+	if h.writesMayLag {
 		call = 0
 	}
 	switch d, a := s.Delivery, s.Attempt; {
 	case reopened(d, event):
-		h.byWorld(reopens, call, d.After.ID, d.After.retry.after, event)
+		h.addExternal(reopens, call, d.After.ID, d.After.retry.after, event)
 	case skipped(a, event):
-		h.byWorld(skips, call, a.After.DeliveryID, a.After.Number, event)
+		h.addExternal(skips, call, a.After.DeliveryID, a.After.Number, event)
 	case a != nil && a.Before == nil:
-		h.byWorld(retries, call, a.After.DeliveryID, a.After.Number, event)
+		h.addExternal(retries, call, a.After.DeliveryID, a.After.Number, event)
 	case d != nil:
 		number := integer(event.Data.(*journal.Write).Document, "finalAttempt")
-		h.byWorld(ends, call, d.After.ID, number, event)
+		h.addExternal(ends, call, d.After.ID, number, event)
 		h.operations[len(h.operations)-1].status = d.After.Status
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// What the journal shows of processes: their lives, engines and handlers.
+// Processes as the journal shows them: their incarnations ("lives"), engines and handlers.
 
-// Claimer is who wrote a lock token.
+// Claimer identifies the writer of a lock token.
 type Claimer struct {
 	Process, Life, Task int
 }
@@ -36,8 +36,8 @@ type Engine struct {
 	Prefix        string
 	LockTimeout   time.Duration
 	PollInterval  time.Duration
-	Retention     time.Duration // of history; zero if it is kept for ever
-	KeepsEvents   time.Duration // the same of events
+	Retention     time.Duration // of history; zero for no expiry
+	KeepsEvents   time.Duration // retention of events; zero for no expiry
 	Limits        []Limit       // by topic
 }
 
@@ -50,7 +50,8 @@ type Limit struct {
 func (s *State) opened(process int, engine *journal.Engine) {
 	s.Engines = append(s.Engines, &Engine{
 		Process: process, Life: s.lives[process], Group: engine.Group, Prefix: engine.Prefix,
-		LockTimeout: engine.LockTimeout, PollInterval: engine.PollInterval, Retention: engine.HistoryRetention, KeepsEvents: engine.EventRetention,
+		LockTimeout: engine.LockTimeout, PollInterval: engine.PollInterval, Retention: engine.HistoryRetention,
+		KeepsEvents: engine.EventRetention,
 	})
 }
 
@@ -65,10 +66,10 @@ func (s *State) endHandlers(process int) {
 func (s *State) subscribed(event *journal.Event, subscription *journal.Subscription) {
 	switch stored := s.SubscriptionOf(subscription.Group, subscription.Topic); {
 	case stored == nil:
-	case stored.given == 0:
-		stored.given, stored.since, stored.latest = event.Step, event.Time, subscription.Latest
-	case stored.latest && stored.again.task == event.Task: // to who subscribes, it was a new group
-		stored.given = max(stored.given, stored.again.step)
+	case stored.subscribedStep == 0:
+		stored.subscribedStep, stored.since, stored.latest = event.Step, event.Time, subscription.Latest
+	case stored.latest && stored.recreated.task == event.Task: // the subscriber saw a new group
+		stored.subscribedStep = max(stored.subscribedStep, stored.recreated.step)
 	}
 	if s.left[event.Process] {
 		s.LastFault = max(s.LastFault, event.Time) // the process was away until now
@@ -83,7 +84,8 @@ func (s *State) subscribed(event *journal.Event, subscription *journal.Subscript
 
 func (s *State) handlerStarted(event *journal.Event, attempt *journal.Attempt) {
 	s.Handlers = append(s.Handlers, &Handler{
-		Process: event.Process, Life: s.lives[event.Process], Task: event.Task, EventID: attempt.Event, Group: attempt.Group, Topic: attempt.Topic,
+		Process: event.Process, Life: s.lives[event.Process], Task: event.Task, EventID: attempt.Event,
+		Group: attempt.Group, Topic: attempt.Topic,
 		DeliveryID: attempt.Delivery, Number: attempt.Number, Started: event.Time,
 	})
 }
@@ -106,8 +108,8 @@ func (s *State) handler(event *journal.Event) {
 	}
 }
 
-// forgotten takes an effect back.
-func (s *State) forgotten(effect *journal.Effect) {
+// effectLost undoes an effect that the store has lost.
+func (s *State) effectLost(effect *journal.Effect) {
 	for _, h := range slices.Backward(s.Handlers) {
 		if h.DeliveryID == effect.Delivery && h.Number == effect.Number && h.Effects > 0 {
 			h.Effects--
@@ -137,33 +139,33 @@ func (s *State) Running(event *journal.Event) *Handler {
 	return nil
 }
 
-// Claimer returns who wrote the lock token.
+// Claimer returns the writer of the lock token.
 func (s *State) Claimer(token string) Claimer { return s.claimers[token] }
 
-// Frozen tells whether the process is frozen, or thaws at this instant: its tasks may not have had
-// their turn yet.
+// Frozen reports whether the process is frozen, or thaws at this instant, so that its tasks may not
+// have run yet.
 func (s *State) Frozen(process int) bool {
 	thawed, was := s.thawed[process]
 	return s.frozen[process] || (was && s.latest(thawed) >= s.Now)
 }
 
-// Struck tells whether a fault has struck the process.
-func (s *State) Struck(process int) bool { return s.allStruck || s.struck[process] }
+// Struck reports whether a fault has affected the process.
+func (s *State) Struck(process int) bool { return s.allFaulted || s.faulted[process] }
 
-// mayLose tells whether the process can have lost a lease at a time: a fault that struck it was
-// under way since the lease can have been renewed last.
-func (s *State) mayLose(process int, at time.Duration) bool {
+// recentlyFaulted reports whether the process can have lost a lease at the given time: a fault
+// affected it within one lock timeout before.
+func (s *State) recentlyFaulted(process int, at time.Duration) bool {
 	longest := time.Duration(0)
 	for _, e := range s.Engines {
 		if e.Process == process {
 			longest = max(longest, e.LockTimeout)
 		}
 	}
-	return s.Struck(process) && max(s.allDisturbed, s.disturbed[process]) >= s.earliest(at)-longest-s.reconnect()
+	return s.Struck(process) && max(s.allDisturbed, s.disturbed[process]) >= s.earliest(at)-longest-s.reconnectDelay()
 }
 
-// Author is who did the event. A write is in the journal when a majority has it: a process may have
-// died and started again since it was done.
+// Author returns the task and incarnation that caused the event. A write enters the journal when a
+// majority has it, so the process may have restarted since.
 func (s *State) Author(event *journal.Event) Claimer {
 	life, known := s.tasks[event.Task]
 	if !known {
@@ -175,10 +177,10 @@ func (s *State) Author(event *journal.Event) Claimer {
 // Life returns the present incarnation of a process.
 func (s *State) Life(process int) int { return s.lives[process] }
 
-// HoldsLease tells whether the handler's attempt is leased to its process now.
+// HoldsLease reports whether the handler's attempt is leased to its process now.
 func (s *State) HoldsLease(h *Handler) bool { return s.heldLease(h, s.Now) }
 
-// heldLease tells whether it was at a time, by what is known now.
+// heldLease is HoldsLease at an earlier time, judged by the current state.
 func (s *State) heldLease(h *Handler, at time.Duration) bool {
 	for _, attempt := range s.byDelivery[h.DeliveryID] {
 		if attempt.Number == h.Number && attempt.Status == "pending" && attempt.LockedUntil > at {
@@ -189,11 +191,11 @@ func (s *State) heldLease(h *Handler, at time.Duration) bool {
 	return false
 }
 
-// Member tells whether an engine of that life of the process belongs to the group and, unless the
+// Member reports whether an engine of that process incarnation belongs to the group and, unless
 // topic is empty, has subscribed to it.
-func (s *State) Member(who Claimer, group, topic string) bool {
+func (s *State) Member(author Claimer, group, topic string) bool {
 	return slices.ContainsFunc(s.Engines, func(e *Engine) bool {
-		return e.Process == who.Process && e.Life == who.Life && e.Group == group &&
+		return e.Process == author.Process && e.Life == author.Life && e.Group == group &&
 			(topic == "" || slices.ContainsFunc(e.Limits, func(l Limit) bool { return l.Topic == topic }))
 	})
 }

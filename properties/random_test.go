@@ -21,16 +21,15 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// failure is what a random plan found.
+// failure is a random run that violated an invariant.
 type failure struct {
 	workload scenarios.Workload
 	run      *scenarios.Run
 	found    properties.Violation
 }
 
-// TestRandomPlansKeepEveryInvariant draws half of its runs from a seed that is always the same, so
-// that what they find does not depend on luck, and half from a new one. With -rapid.seed all are
-// drawn from that.
+// TestRandomPlansKeepEveryInvariant takes half of its runs from a fixed seed, so that they are
+// repeatable, and half from a new one. With -rapid.seed, all use that seed.
 func TestRandomPlansKeepEveryInvariant(t *testing.T) {
 	seed, checks := flag.Lookup("rapid.seed"), flag.Lookup("rapid.checks")
 	if seed.Value.String() != "0" {
@@ -55,8 +54,8 @@ func set(t *testing.T, option *flag.Flag, value string) {
 	}
 }
 
-// randomPlans draws the load, the faults, where they strike, and the schedule. What fails is shrunk
-// by rapid first, then as a plan.
+// randomPlans runs random workloads, faults and schedules. A failure is shrunk by rapid first, then
+// as a plan.
 func randomPlans(t *testing.T) {
 	var last *failure
 	t.Cleanup(func() {
@@ -65,10 +64,10 @@ func randomPlans(t *testing.T) {
 		}
 	})
 	rapid.Check(t, func(t *rapid.T) {
-		workload := explore.DrawWorkload(drawn{t})
-		plan := explore.DrawPlan(drawn{t}, workload, explore.Everything())
+		workload := explore.DrawWorkload(rapidSource{t})
+		plan := explore.DrawPlan(rapidSource{t}, workload, explore.Everything())
 		seed := rapid.Uint64Range(1, 1<<32).Draw(t, "seed")
-		workload.MongoDB = explore.DrawVersion(drawn{t})
+		workload.MongoDB = explore.DrawVersion(rapidSource{t})
 		run, err := workload.Run(plan, seed, scenarios.Bug{})
 		if err != nil {
 			t.Fatal(err)
@@ -92,7 +91,7 @@ func violates(run *scenarios.Run, property string) bool {
 	return slices.ContainsFunc(properties.Violations(run.Journal), func(v properties.Violation) bool { return v.Property == property })
 }
 
-// drawn lets rapid choose, so that it can shrink.
-type drawn struct{ *rapid.T }
+// rapidSource takes its choices from rapid, so that rapid can shrink them.
+type rapidSource struct{ *rapid.T }
 
-func (d drawn) Below(n int, name string) int { return rapid.IntRange(0, n-1).Draw(d.T, name) }
+func (d rapidSource) Below(n int, name string) int { return rapid.IntRange(0, n-1).Draw(d.T, name) }

@@ -8,8 +8,7 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// TestRunsThatOnceFoundABugHold runs every plan that once failed and was kept. The bugs are listed
-// in scenarios/README.md.
+// TestRunsThatOnceFoundABugHold runs every regression plan. scenarios/README.md lists their bugs.
 func TestRunsThatOnceFoundABugHold(t *testing.T) {
 	names := trials.Regressions()
 	if len(names) == 0 {

@@ -9,9 +9,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// State is the fold that all properties share: the documents as the journal shows them, decoded,
-// and the handlers that run. Lists are in the order of the journal, so that nothing depends on map
-// order.
+// State is shared by all properties: the decoded documents as the journal shows them, and the
+// handlers. Lists are in journal order, so that nothing depends on map order.
 type State struct {
 	Journal *journal.Journal
 
@@ -22,68 +21,70 @@ type State struct {
 	Handlers      []*Handler // every start, in order
 	Engines       []*Engine
 
-	// What the event that is being observed changed, if it wrote one of these.
+	// What the current event changed, if it wrote one of these.
 	Subscription *Change[Subscription]
 	Delivery     *Change[Delivery]
 	Attempt      *Change[Attempt]
 	// Guards is nil if no handler is guarded in the run.
 	Guards *Guards
 
-	// Unstored says that the event acknowledges a publication that was never stored.
+	// Unstored is set if the current event acknowledges a publication that was never stored.
 	Unstored bool
 
 	Now           time.Duration
 	Ended         string // the reason, once the run has ended
 	LastFault     time.Duration
-	Forced        time.Duration // by how much the clock was moved while tasks were ready
+	Forced        time.Duration // how far the clock was advanced while tasks were runnable
 	lastAction    time.Duration // of an operator
 	start         time.Time
 	slack         time.Duration // see clock.go
 	step          int
 	verdict       *Verdict
 	events        map[string]*Event
-	inTransaction map[string]bool  // events that were published in a transaction; looked up only
-	uncommitted   map[int][]string // by task: those whose transaction is open; looked up only
+	inTransaction map[string]bool  // events that were published in a transaction
+	uncommitted   map[int][]string // by task: those whose transaction is open
 	deliveries    map[string]*Delivery
 	attempts      map[string]*Attempt
 	byDelivery    map[string][]*Attempt
 	lives         map[int]int // process → incarnation
 	tasks         map[int]int // task → incarnation of its process
 	claimers      map[string]Claimer
-	struck        map[int]bool
-	allStruck     bool
-	jump          time.Duration         // the largest of cluster time
-	jumpedTo      time.Duration         // until when its seconds stand still
-	disturbed     map[int]time.Duration // process → until when; looked up only
+	faulted       map[int]bool
+	allFaulted    bool
+	jump          time.Duration         // the largest jump of cluster time
+	jumpedTo      time.Duration         // until when the seconds of cluster time stand still
+	disturbed     map[int]time.Duration // process → until when
 	allDisturbed  time.Duration         // until when
-	leases        map[int]*risk         // by process; looked up only
-	deposed       time.Duration         // until when somebody may take a former primary for the primary
+	leases        map[int]*leaseRisk    // by process
+	deposed       time.Duration         // until when a client may mistake a former primary for the primary
 	frozen        map[int]bool
 	left          map[int]bool // unsubscribed
 	thawed        map[int]time.Duration
 	drift         map[int]time.Duration // the most that a process's clock gains in an hour
-	frozenAt      map[int]time.Duration // when a process last froze; looked up only
+	frozenAt      map[int]time.Duration // when a process last froze
 }
 
 func newState(j *journal.Journal) *State {
 	return &State{
 		Journal: j, Guards: newGuards(storeOf(j)),
-		events: map[string]*Event{}, inTransaction: map[string]bool{}, uncommitted: map[int][]string{}, deliveries: map[string]*Delivery{}, attempts: map[string]*Attempt{},
-		byDelivery: map[string][]*Attempt{}, lives: map[int]int{}, tasks: map[int]int{}, claimers: map[string]Claimer{}, struck: map[int]bool{}, disturbed: map[int]time.Duration{}, leases: map[int]*risk{}, deposed: -1, frozen: map[int]bool{}, left: map[int]bool{}, thawed: map[int]time.Duration{},
+		events: map[string]*Event{}, inTransaction: map[string]bool{}, uncommitted: map[int][]string{},
+		deliveries: map[string]*Delivery{}, attempts: map[string]*Attempt{}, byDelivery: map[string][]*Attempt{},
+		lives: map[int]int{}, tasks: map[int]int{}, claimers: map[string]Claimer{}, faulted: map[int]bool{},
+		disturbed: map[int]time.Duration{}, leases: map[int]*leaseRisk{}, deposed: -1, frozen: map[int]bool{},
+		left: map[int]bool{}, thawed: map[int]time.Duration{},
 		frozenAt: map[int]time.Duration{}, drift: map[int]time.Duration{},
 	}
 }
 
-// mostViolations is how many violations of one property are kept: a run that goes wrong can violate
-// it at every step.
-const mostViolations = 20
+// maxViolations limits the violations kept per property: a broken run can violate it at every step.
+const maxViolations = 20
 
-// Violate notes that the property which is being asked does not hold.
+// Violate records a violation of the current property.
 func (s *State) Violate(format string, values ...any) { s.violateAt(s.step, s.Now, format, values...) }
 
-// violateAt is Violate for what has come to light later than it happened.
+// violateAt is Violate for a violation that is detected after it happened.
 func (s *State) violateAt(step int, at time.Duration, format string, values ...any) {
-	if len(s.verdict.Violations) == mostViolations {
+	if len(s.verdict.Violations) == maxViolations {
 		return
 	}
 	s.verdict.Violations = append(s.verdict.Violations, Violation{
@@ -92,16 +93,16 @@ func (s *State) violateAt(step int, at time.Duration, format string, values ...a
 	})
 }
 
-// Note notes the excuse of the property which is being asked.
+// Note records an exemption that the current property applied.
 func (s *State) Note(format string, values ...any) {
 	s.verdict.Notes = append(s.verdict.Notes, fmt.Sprintf(format, values...))
 }
 
-// apply folds an event in, before the properties see it.
+// apply updates the state with an event, before the properties see it.
 func (s *State) apply(event *journal.Event) {
 	s.step, s.Now = event.Step, event.Time
 	s.Subscription, s.Delivery, s.Attempt, s.Unstored = nil, nil, nil, false
-	s.guard(event)
+	s.applyToGuards(event)
 	switch event.Kind {
 	case journal.RunStarted:
 		start := event.Data.(*journal.Start)
@@ -114,7 +115,7 @@ func (s *State) apply(event *journal.Event) {
 			s.Forced += advance.Span
 		}
 	case journal.FaultStruck:
-		s.faultStruck(event, event.Data.(*journal.Fault))
+		s.faultInjected(event, event.Data.(*journal.Fault))
 	case journal.ProcessStarted:
 		s.lives[event.Process] = event.Data.(*journal.Life).Number
 	case journal.TaskStarted:
@@ -124,14 +125,14 @@ func (s *State) apply(event *journal.Event) {
 	case journal.ProcessThawed:
 		s.frozen[event.Process], s.thawed[event.Process] = false, event.Time
 	case journal.ProcessDied:
-		if s.struck[event.Process] { // it may have given up because of that
+		if s.faulted[event.Process] { // the fault may have made it exit
 			s.riskOf(event.Process).until = max(s.riskOf(event.Process).until, event.Time)
 		}
 		s.frozen[event.Process] = false
 		s.endHandlers(event.Process)
 	case journal.ProcessClosed:
 		if event.Data.(*journal.Problem).Error != "" { // it exits, and its handlers are cut off
-			s.struck[event.Process], s.LastFault = true, max(s.LastFault, event.Time)
+			s.faulted[event.Process], s.LastFault = true, max(s.LastFault, event.Time)
 			s.disturbed[event.Process] = math.MaxInt64 // in this life
 			s.riskOf(event.Process).until = math.MaxInt64
 		}
@@ -156,7 +157,7 @@ func (s *State) apply(event *journal.Event) {
 		case reply.Point != "driver.commitTransaction":
 		case reply.Error == "":
 			s.committed(event.Task)
-		case causeNoSuchTransaction.begins(reply.Error): // the client begins it again
+		case causeNoSuchTransaction.begins(reply.Error): // the client restarts the transaction
 			delete(s.uncommitted, event.Task)
 		}
 	case journal.HandlerStarted:
@@ -164,58 +165,59 @@ func (s *State) apply(event *journal.Event) {
 	case journal.HandlerEnded, journal.HandlerCancelled, journal.EffectPerformed:
 		s.handler(event)
 	case journal.EffectForgotten:
-		s.forgotten(event.Data.(*journal.Effect))
+		s.effectLost(event.Data.(*journal.Effect))
 	}
 }
 
-func (s *State) faultStruck(event *journal.Event, fault *journal.Fault) {
-	s.struck[event.Process] = true
+func (s *State) faultInjected(event *journal.Event, fault *journal.Fault) {
+	s.faulted[event.Process] = true
 	span := fault.Span
 	switch fault.Kind {
 	case faults.Refuse, faults.Failover, faults.Lag:
-		s.allStruck = true // the server refuses them all, or lets them all wait
+		s.allFaulted = true // the server refuses or delays every process
 	case faults.Resign:
-		s.allStruck = true // what they hold in a subscription is gone, and the newest policy
+		s.allFaulted = true // the subscription's leases and latest policy are lost
 	case faults.Rollback:
-		s.allStruck = true
-		span *= 2 // until another is elected, and then until the last has noticed
+		s.allFaulted = true
+		span *= 2 // the election, and then the time until every client notices
 	case faults.SlowDatabase:
 		span *= faults.SlowSpans + 1
 	case faults.ClusterTimeJump:
 		s.jump, s.jumpedTo = max(s.jump, span), max(s.jumpedTo, event.Time+span)
 		span = 0 // the engine must not wait for it to end
 	case faults.Router:
-		// another process can have a router that is as wrong the other way
+		// Another process's router can be skewed as far in the other direction.
 		s.tolerate(min(2*span.Abs(), maxRouterSkew))
 		span = 0
 	case faults.SetClock, faults.Drift:
-		span = 0 // it is no time that passes
+		span = 0 // Span is an offset, not a duration
 	}
 	if fault.Kind == faults.Drift {
 		s.drift[event.Process] = max(s.drift[event.Process], fault.Span)
 	}
 	s.LastFault = max(s.LastFault, event.Time+span)
 	until := event.Time + span
-	if fault.Kind == faults.Failover || fault.Kind == faults.Rollback || event.Time <= s.deposed { // which can hold an answer back
+	// a fault in that interval can delay a reply
+	if fault.Kind == faults.Failover || fault.Kind == faults.Rollback || event.Time <= s.deposed {
 		s.deposed = max(s.deposed, until)
 	}
 	switch fault.Kind {
 	case faults.SetClock, faults.Drift, faults.Router:
-		until = math.MaxInt64 // it stays wrong
+		until = math.MaxInt64 // the clock stays wrong
 	}
-	if s.allStruck {
+	if s.allFaulted {
 		s.allDisturbed = max(s.allDisturbed, until)
 	}
 	s.disturbed[event.Process] = max(s.disturbed[event.Process], until)
-	struck := event.Process
+	target := event.Process
 	if fault.Kind == faults.Unlock {
-		struck = everybody
+		target = allProcesses
 	}
-	s.riskOf(struck).add(fault.Kind, event.Time, until, s.longestLease())
+	s.riskOf(target).add(fault.Kind, event.Time, until, s.longestLease())
 }
 
-// settle takes in what must not show before the properties have seen the event.
-func (s *State) settle(event *journal.Event) {
+// afterObserve applies the changes that properties must not see while they observe the event.
+func (s *State) afterObserve(event *journal.Event) {
 	if event.Kind == journal.HandlerEnded {
 		if h := s.Running(event); h != nil {
 			h.Ended = true
@@ -223,15 +225,15 @@ func (s *State) settle(event *journal.Event) {
 	}
 }
 
-// published learns what publishers were told: success means that the event is stored, unless it
+// published records the result of Publish. Success means that the event is stored, unless it
 // belongs to a transaction that may still be open.
-func (s *State) published(task int, told *journal.Publication) {
-	stored := s.events[told.Event]
+func (s *State) published(task int, publication *journal.Publication) {
+	stored := s.events[publication.Event]
 	switch {
-	case told.Error != "":
-	case told.InTransaction:
-		s.inTransaction[told.Event] = true
-		s.uncommitted[task] = append(s.uncommitted[task], told.Event)
+	case publication.Error != "":
+	case publication.InTransaction:
+		s.inTransaction[publication.Event] = true
+		s.uncommitted[task] = append(s.uncommitted[task], publication.Event)
 	case stored == nil:
 		s.Unstored = true
 	default:
@@ -239,7 +241,7 @@ func (s *State) published(task int, told *journal.Publication) {
 	}
 }
 
-// committed learns that a task's transaction is: then all that was published in it is stored.
+// committed records a task's commit. Every event published in the transaction must now be stored.
 func (s *State) committed(task int) {
 	for _, event := range s.uncommitted[task] {
 		s.Unstored = s.Unstored || s.events[event] == nil
@@ -247,8 +249,7 @@ func (s *State) committed(task int) {
 	delete(s.uncommitted, task)
 }
 
-// Settled tells whether every event that was stored so far has been delivered, to every group that
-// must get it.
+// Settled reports whether every stored event has been delivered to every group that must get it.
 func (s *State) Settled() bool {
 	for _, subscription := range s.Subscriptions {
 		for _, event := range s.Events {

@@ -8,9 +8,9 @@ import (
 	"github.com/fencepost-sim/fencepost/properties/mutants"
 )
 
-// TestNothingGoesWrongWhereAKnownBugWouldShow runs the load and the faults of every mutant without
-// it. Whoever makes a mistake like one of them hears of it here.
-func TestNothingGoesWrongWhereAKnownBugWouldShow(t *testing.T) {
+// TestMutantWorkloadsPassWithoutTheirMutant runs each mutant's workload and faults on the real
+// engine, so that a similar real bug fails here.
+func TestMutantWorkloadsPassWithoutTheirMutant(t *testing.T) {
 	names := mutants.Names()
 	err := explore.Each(len(names), func(i int) error {
 		verdict, err := new(trials.Bench).Run(trials.Trial{Mutant: names[i]})

@@ -5,17 +5,17 @@ import "github.com/fencepost-sim/fencepost/sim/journal"
 var replayed = Property{
 	ID: "U2", Name: "replay", Stores: []string{inRedis},
 	Statement: "An event is skipped only if an earlier execution succeeded and stored its result.",
-	New:       func() Checker { return faithful{} },
+	New:       func() Checker { return replayChecker{} },
 }
 
-type faithful struct{}
+type replayChecker struct{}
 
-func (faithful) Observe(s *State, event *journal.Event) {
+func (replayChecker) Observe(s *State, event *journal.Event) {
 	g := s.Guards
 	switch {
 	case g == nil:
 	case g.Claim != nil && g.Claim.After.State == "C" && g.Claim.Before.State != "C":
-		if !g.earned(g.Claim.After.Token) {
+		if !g.mayStoreResult(g.Claim.After.Token) {
 			s.Violate("expected a successful execution behind the result of %s; saw none",
 				g.last.Key)
 		}
@@ -25,12 +25,12 @@ func (faithful) Observe(s *State, event *journal.Event) {
 				s.Journal.ProcessName(event.Process), g.Script.Key)
 		}
 	case event.Kind == journal.HandlerEnded:
-		h, asked := s.Running(event), g.asked[event.Task]
-		if h != nil && h.Error == "" && g.OfHandler(event.Task, h.Started) == nil && (asked == nil || asked.reply != "replay") {
+		h, request := s.Running(event), g.requests[event.Task]
+		if h != nil && h.Error == "" && g.OfHandler(event.Task, h.Started) == nil && (request == nil || request.reply != "replay") {
 			s.Violate("expected an execution or a replay before event %s succeeded; saw neither",
 				h.EventID)
 		}
 	}
 }
 
-func (faithful) Finish(*State) {}
+func (replayChecker) Finish(*State) {}

@@ -5,21 +5,21 @@ import "github.com/fencepost-sim/fencepost/sim/journal"
 var scoped = Property{
 	ID: "U3", Name: "scope", Stores: []string{inRedis},
 	Statement: "A handler never gets the result of another event, topic or consumer group.",
-	New:       func() Checker { return ownScope{} },
+	New:       func() Checker { return scopeChecker{} },
 }
 
-type ownScope struct{}
+type scopeChecker struct{}
 
-func (ownScope) Observe(s *State, event *journal.Event) {
+func (scopeChecker) Observe(s *State, event *journal.Event) {
 	g := s.Guards
 	if g == nil || g.Script == nil || g.Script.Name != "claim" || g.Script.Reply != "replay" {
 		return
 	}
 	h, x := s.Running(event), g.byToken(g.records[g.Script.Key].Token)
-	if h != nil && x != nil && !x.of(h.Group, h.Topic, h.EventID) {
+	if h != nil && x != nil && !x.isFor(h.Group, h.Topic, h.EventID) {
 		s.Violate("expected the result of event %s; saw a replay of event %s",
 			h.EventID, x.EventID)
 	}
 }
 
-func (ownScope) Finish(*State) {}
+func (scopeChecker) Finish(*State) {}

@@ -5,12 +5,12 @@ import "github.com/fencepost-sim/fencepost/sim/journal"
 var releasedLate = Property{
 	ID: "U5", Name: "release", Stores: []string{inRedis},
 	Statement: "A key is not released while its handler is running.",
-	New:       func() Checker { return returnedFirst{} },
+	New:       func() Checker { return releaseChecker{} },
 }
 
-type returnedFirst struct{}
+type releaseChecker struct{}
 
-func (returnedFirst) Observe(s *State, event *journal.Event) {
+func (releaseChecker) Observe(s *State, event *journal.Event) {
 	g := s.Guards
 	if g == nil || g.Claim == nil || event.Process == 0 || g.last.Name != "release" {
 		return
@@ -21,4 +21,4 @@ func (returnedFirst) Observe(s *State, event *journal.Event) {
 	}
 }
 
-func (returnedFirst) Finish(*State) {}
+func (releaseChecker) Finish(*State) {}

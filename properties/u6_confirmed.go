@@ -5,21 +5,21 @@ import "github.com/fencepost-sim/fencepost/sim/journal"
 var confirmed = Property{
 	ID: "U6", Name: "confirmed", Stores: []string{inRedis, inPostgres, inPostgresAlone},
 	Statement: "A guarded handler runs only after the store has confirmed its claim.",
-	New:       func() Checker { return answeredFirst{} },
+	New:       func() Checker { return confirmedChecker{} },
 }
 
-type answeredFirst struct{}
+type confirmedChecker struct{}
 
-func (answeredFirst) Observe(s *State, event *journal.Event) {
+func (confirmedChecker) Observe(s *State, event *journal.Event) {
 	g := s.Guards
 	if event.Kind != journal.ExecutionStarted || g == nil {
 		return
 	}
-	asked, x := g.asked[event.Task], g.ofHandler[event.Task]
-	if asked == nil || !asked.answered || !g.Granted(asked.reply) || asked.token != x.Token {
+	request, x := g.requests[event.Task], g.ofHandler[event.Task]
+	if request == nil || !request.answered || !g.Granted(request.reply) || request.token != x.Token {
 		s.Violate("expected a confirmed claim; saw %s execute event %s without one",
 			s.Journal.ProcessName(event.Process), x.EventID)
 	}
 }
 
-func (answeredFirst) Finish(*State) {}
+func (confirmedChecker) Finish(*State) {}

@@ -5,12 +5,12 @@ import "github.com/fencepost-sim/fencepost/sim/journal"
 var patient = Property{
 	ID: "U7", Name: "patience", Stores: []string{inRedis, inPostgres},
 	Statement: "An event uses up no retry while it waits for its claim.",
-	New:       func() Checker { return waits{} },
+	New:       func() Checker { return patienceChecker{} },
 }
 
-type waits struct{}
+type patienceChecker struct{}
 
-func (waits) Observe(s *State, event *journal.Event) {
+func (patienceChecker) Observe(s *State, event *journal.Event) {
 	g := s.Guards
 	if g == nil || event.Kind != journal.HandlerEnded {
 		return
@@ -19,11 +19,11 @@ func (waits) Observe(s *State, event *journal.Event) {
 	if h == nil || h.Error == "" || h.Cancelled || g.OfHandler(event.Task, h.Started) != nil {
 		return
 	}
-	if g.Store == inPostgres && g.hindered[anyProcess] {
-		return // PostgreSQL refuses what it will refuse again
+	if g.Store == inPostgres && g.faulted[anyProcess] {
+		return // a refusal by PostgreSQL is not transient
 	}
 	s.Violate("expected attempt %d of event %s to wait for its claim; saw it fail: %s",
 		h.Number, h.EventID, h.Error)
 }
 
-func (waits) Finish(*State) {}
+func (patienceChecker) Finish(*State) {}

@@ -11,10 +11,9 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// TestAnAttemptThatAnOperatorUnlocksIsFencedAgainstItsFirstWorker is where the fencing token in the
-// filters of completion and renewal is all that stands between two workers of one attempt: it is
-// pending again, and somebody else's.
-func TestAnAttemptThatAnOperatorUnlocksIsFencedAgainstItsFirstWorker(t *testing.T) {
+// TestUnlockedAttemptFencesItsFirstWorker covers the case in which only the token in the completion
+// and renewal filters separates two workers: the attempt is pending again, under another token.
+func TestUnlockedAttemptFencesItsFirstWorker(t *testing.T) {
 	plan := faults.Plan{Faults: []faults.Fault{{
 		Kind: faults.Unlock, Process: faults.AnyProcess, Point: protocol.HandlerStart, Position: faults.After, Occurrence: 1,
 	}}}

@@ -8,12 +8,12 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Prefix is what the properties make of a run that has not ended.
+// Prefix is the result of checking an unfinished run.
 type Prefix struct {
 	Violations []Violation
-	// Remembered is a digest of all that their verdicts on the rest of the run depend on.
+	// Remembered is a digest of all checker state that affects the verdicts on the rest of the run.
 	Remembered digest.Sum
-	check      *checking
+	check      *checkRun
 }
 
 // CheckPrefix checks a run up to now.
@@ -24,9 +24,9 @@ func CheckPrefix(j *journal.Journal) *Prefix {
 	for _, verdict := range c.verdicts {
 		p.Violations = append(p.Violations, verdict.Violations...)
 	}
-	p.Remembered = remembered(p.Remembered, reflect.ValueOf(c.state).Elem())
+	p.Remembered = hashValue(p.Remembered, reflect.ValueOf(c.state).Elem())
 	for _, checker := range c.checkers {
-		p.Remembered = remembered(p.Remembered, reflect.ValueOf(checker))
+		p.Remembered = hashValue(p.Remembered, reflect.ValueOf(checker))
 	}
 	return p
 }
@@ -39,8 +39,8 @@ func (p *Prefix) Check() []Verdict {
 	return p.check.finish()
 }
 
-// remembered adds a value with all that it leads to.
-func remembered(sum digest.Sum, v reflect.Value) digest.Sum {
+// hashValue adds a value to the digest, following pointers.
+func hashValue(sum digest.Sum, v reflect.Value) digest.Sum {
 	switch v.Kind() {
 	case reflect.Bool:
 		return sum.Flags(v.Bool())
@@ -56,23 +56,23 @@ func remembered(sum digest.Sum, v reflect.Value) digest.Sum {
 		if v.IsNil() {
 			return sum.Flags(false)
 		}
-		return remembered(sum.Flags(true), v.Elem())
+		return hashValue(sum.Flags(true), v.Elem())
 	case reflect.Slice, reflect.Array:
 		sum = sum.Numbers(int64(v.Len()))
 		for i := range v.Len() {
-			sum = remembered(sum, v.Index(i))
+			sum = hashValue(sum, v.Index(i))
 		}
 		return sum
 	case reflect.Map:
-		entries := digest.Sum(0) // in no order
+		entries := digest.Sum(0) // order-independent
 		for entry := v.MapRange(); entry.Next(); {
-			entries += remembered(remembered(0, entry.Key()), entry.Value())
+			entries += hashValue(hashValue(0, entry.Key()), entry.Value())
 		}
 		return sum.Numbers(int64(v.Len()), int64(entries))
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if !forgotten[v.Type().Field(i).Name] {
-				sum = remembered(sum, v.Field(i))
+			if !unhashedFields[v.Type().Field(i).Name] {
+				sum = hashValue(sum, v.Field(i))
 			}
 		}
 		return sum
@@ -80,5 +80,5 @@ func remembered(sum digest.Sum, v reflect.Value) digest.Sum {
 	panic(fmt.Sprintf("properties: a %s cannot be compared", v.Type()))
 }
 
-// forgotten are fields that say where a run stands in its journal, and not what happened.
-var forgotten = map[string]bool{"Journal": true, "verdict": true, "step": true}
+// unhashedFields hold a run's position in its journal, not what happened.
+var unhashedFields = map[string]bool{"Journal": true, "verdict": true, "step": true}
