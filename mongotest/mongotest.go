@@ -1,10 +1,11 @@
-// Package mongotest gives a test a MongoDB of its own: the model that simrun serve runs, on a
-// loopback port, for the driver of your program. It starts in milliseconds and needs no Docker.
+// Package mongotest gives each test its own in-memory MongoDB on a loopback port, for use with your
+// program's driver. It is the model that simrun serve runs: it starts in milliseconds and needs no
+// Docker.
 //
 //	client, err := mongo.Connect(options.Client().ApplyURI(mongotest.Start(t)))
 //
-// It is a replica set with transactions and change streams, and can be told to fail. What it does
-// not have, such as text search, it refuses with the error NotImplemented (238).
+// The server is a replica set with transactions and change streams, and can inject faults.
+// Unsupported features, such as text search, fail with the error NotImplemented (238).
 package mongotest
 
 import (
@@ -24,19 +25,19 @@ func Start(t testing.TB) (uri string) {
 	return Options{}.Start(t)
 }
 
-// Options are for tests that need more. The zero value is what [Start] takes.
+// Options configures the server. [Start] uses the zero value.
 type Options struct {
-	// Members of the replica set. Default 1.
+	// Members is the size of the replica set, at most 7. Default 1.
 	Members int
-	// Version is the release of MongoDB that it behaves as: 4.4, 5.0, 6.0, 7.0 or 8.0. Default 8.0.
+	// Version is the MongoDB release to emulate: 4.4, 5.0, 6.0, 7.0 or 8.0. Default 8.0.
 	Version string
-	// Faults is a plan of what goes wrong, one fault a line, as simrun serve takes it:
+	// Faults lists the faults to inject, one per line, in the format of simrun serve:
 	//
 	//	lose-reply command=insert collection=orders
 	//
-	// A fault that never fires fails the test, since it then shows nothing.
+	// A fault that never fires fails the test, which would otherwise prove nothing.
 	Faults string
-	// Load is a folder that mongodump has written. Its collections are there from the start.
+	// Load is a folder written by mongodump, restored before the server starts.
 	Load string
 }
 
@@ -81,9 +82,8 @@ func (o Options) Start(t testing.TB) (uri string) {
 	return "mongodb://" + strings.Join(hosts, ",") + "/?replicaSet=rs0&" + monitoring
 }
 
-// monitoring has the driver ask twice a second how the server is. Usually it asks once in ten
-// seconds, and the server answers only then. A client that is disconnected while the driver begins
-// to ask waits for that answer.
+// monitoring shortens the driver's heartbeat from 10 s. The server holds each hello for that long,
+// and a Disconnect that races with the start of a hello waits for its reply.
 const monitoring = "heartbeatFrequencyMS=500"
 
 func listen(t testing.TB, members int) (listeners []net.Listener, hosts []string) {

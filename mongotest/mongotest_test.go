@@ -53,7 +53,7 @@ func TestEachTestHasADatabaseOfItsOwn(t *testing.T) {
 	}
 }
 
-func TestAPlannedFaultStrikes(t *testing.T) {
+func TestPlannedFaultFires(t *testing.T) {
 	uri := mongotest.Options{Members: 3, Faults: "refuse command=insert collection=orders code=13"}.Start(t)
 	orders := connect(t, uri).Collection("orders")
 	var refused mongo.ServerError
@@ -65,36 +65,37 @@ func TestAPlannedFaultStrikes(t *testing.T) {
 	}
 }
 
-func TestADatabaseOfAnOlderVersion(t *testing.T) {
+func TestVersionSelectsTheRelease(t *testing.T) {
 	shop := connect(t, mongotest.Options{Version: "5.0"}.Start(t))
 	var info struct{ Version string }
-	if err := shop.RunCommand(t.Context(), bson.D{{Key: "buildInfo", Value: 1}}).Decode(&info); err != nil || !strings.HasPrefix(info.Version, "5.0.") {
+	if err := shop.RunCommand(t.Context(), bson.D{{Key: "buildInfo", Value: 1}}).Decode(&info); err != nil ||
+		!strings.HasPrefix(info.Version, "5.0.") {
 		t.Errorf("got %q, %v", info.Version, err)
 	}
 }
 
-// failing records that a test would have failed.
-type failing struct {
+// recordingTB records cleanups and errors instead of failing the test.
+type recordingTB struct {
 	testing.TB
-	ends   []func()
-	errors []string
+	cleanups []func()
+	errors   []string
 }
 
-func (f *failing) Cleanup(end func())        { f.ends = append(f.ends, end) }
-func (f *failing) Errorf(s string, a ...any) { f.errors = append(f.errors, s) }
+func (f *recordingTB) Cleanup(cleanup func())    { f.cleanups = append(f.cleanups, cleanup) }
+func (f *recordingTB) Errorf(s string, a ...any) { f.errors = append(f.errors, s) }
 
-func TestAFaultThatNeverStrikesFailsTheTest(t *testing.T) {
-	f := &failing{TB: t}
+func TestFaultThatNeverFiresFailsTheTest(t *testing.T) {
+	f := &recordingTB{TB: t}
 	mongotest.Options{Faults: "lose-reply command=insert"}.Start(f)
-	for _, end := range f.ends {
-		end()
+	for _, cleanup := range f.cleanups {
+		cleanup()
 	}
 	if len(f.errors) != 1 || !strings.Contains(f.errors[0], "never injected") {
 		t.Errorf("errors: %q", f.errors)
 	}
 }
 
-func TestATestBeginsWithADump(t *testing.T) {
+func TestLoadRestoresADump(t *testing.T) {
 	folder := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(folder, "shop"), 0o755); err != nil {
 		t.Fatal(err)

@@ -1,6 +1,6 @@
-// Package dumps reads and writes the folders that mongodump writes and mongorestore reads: for each
-// collection a file of BSON documents, and one that says how to make the collection and its
-// indexes.
+// Package dumps reads and writes the folder format of mongodump and mongorestore: per collection,
+// one file of BSON documents and one of options and indexes. It is the harness's own; users want
+// [simtest], or [mongotest] to load a dump in a test.
 package dumps
 
 import (
@@ -38,15 +38,15 @@ type metadata struct {
 	Options        bson.D   `bson:"options"`
 }
 
-// view is the type of a view.
+// view is the metadata type of a view.
 const view = "view"
 
-// serversOwn are the databases that are not loaded and not written.
-var serversOwn = []string{"admin", "config", "local"}
+// systemDatabases are neither loaded nor written.
+var systemDatabases = []string{"admin", "config", "local"}
 
-// Load stores everything that lies in the folder: DATABASE/COLLECTION.bson and its
-// COLLECTION.metadata.json, if there is one. Both may end in .gz. An error names the file; what was
-// loaded before it stays. Validators apply to later writes, not to the documents of the dump.
+// Load restores every DATABASE/COLLECTION.bson in the folder, with its optional
+// COLLECTION.metadata.json. Both may end in .gz. An error names the file, and does not undo what
+// was already loaded. Validators apply to later writes, not to the dump's documents.
 func Load(server *wire.Server, folder string) error {
 	files, err := list(folder)
 	if err != nil {
@@ -66,31 +66,31 @@ func Load(server *wire.Server, folder string) error {
 	return nil
 }
 
-// batch is how many documents are stored at once.
-const batch = 1000
+// batchSize is the number of documents per insert.
+const batchSize = 1000
 
 func load(server *wire.Server, path, database, name string) error {
-	described, err := readMetadata(path)
+	meta, err := readMetadata(path)
 	if err != nil {
 		return err
 	}
 
 	t := target{server, database, name}
-	if described.Type == view {
-		return t.create(described.Options)
+	if meta.Type == view {
+		return t.create(meta.Options)
 	}
 	file, err := open(path)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	if err := t.create(described.Options); err != nil {
+	if err := t.create(meta.Options); err != nil {
 		return err
 	}
 	if err := t.fill(file); err != nil {
 		return err
 	}
-	for _, specification := range described.Indexes {
+	for _, specification := range meta.Indexes {
 		if err := t.index(specification); err != nil {
 			return fmt.Errorf("index %s: %w; to load without it, remove it from %s",
 				mongosim.Format(specification), err, metadataOf(path))
@@ -99,7 +99,7 @@ func load(server *wire.Server, path, database, name string) error {
 	return nil
 }
 
-// target is a collection that is loaded.
+// target is the collection being loaded.
 type target struct {
 	server         *wire.Server
 	database, name string
@@ -124,14 +124,14 @@ func (t target) run(command store.Command) (err error) {
 func (t target) fill(file io.Reader) error {
 	var documents []bson.D
 	for {
-		document, err := next(file)
+		document, err := readDocument(file)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return err
 		}
 		if document != nil {
 			documents = append(documents, document)
 		}
-		if len(documents) == batch || err != nil && len(documents) > 0 {
+		if len(documents) == batchSize || err != nil && len(documents) > 0 {
 			if err := t.run(store.Command{Kind: store.Insert, Documents: documents}); err != nil {
 				return err
 			}
@@ -143,9 +143,8 @@ func (t target) fill(file io.Reader) error {
 	}
 }
 
-// next reads one document. It returns io.EOF at the end of the file, and another error inside of a
-// document.
-func next(file io.Reader) (document bson.D, err error) {
+// readDocument returns io.EOF at the end of the file, and another error for a truncated document.
+func readDocument(file io.Reader) (document bson.D, err error) {
 	length := make([]byte, 4)
 	if _, err := io.ReadFull(file, length); err != nil {
 		return nil, err
@@ -162,13 +161,13 @@ func next(file io.Reader) (document bson.D, err error) {
 	return rawbson.Decode(raw)
 }
 
-func readMetadata(path string) (described metadata, err error) {
+func readMetadata(path string) (meta metadata, err error) {
 	name := metadataOf(path)
 	file, err := open(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return described, nil
+		return meta, nil
 	} else if err != nil {
-		return described, err
+		return meta, err
 	}
 	defer file.Close()
 	decoded := transform.NewReader(file, unicode.BOMOverride(transform.Nop)) // it may be hand-edited
@@ -180,12 +179,12 @@ func readMetadata(path string) (described metadata, err error) {
 		err = json.Unmarshal(text, new(json.RawMessage)) // limits the depth of arrays too
 	}
 	if err == nil {
-		err = bson.UnmarshalExtJSON(text, false, &described)
+		err = bson.UnmarshalExtJSON(text, false, &meta)
 	}
 	if err != nil {
-		return described, fmt.Errorf("%s: %w", filepath.Base(name), err)
+		return meta, fmt.Errorf("%s: %w", filepath.Base(name), err)
 	}
-	return described, nil
+	return meta, nil
 }
 
 func (t target) index(specification bson.D) error {

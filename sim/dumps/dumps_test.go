@@ -36,16 +36,22 @@ func run(t *testing.T, server *wire.Server, database string, command store.Comma
 	return reply
 }
 
-func TestWhatIsWrittenIsLoadedAgain(t *testing.T) {
+func TestWriteAndLoadRoundTrip(t *testing.T) {
 	first, second, folder := newServer(t), newServer(t), t.TempDir()
 	var documents []bson.D
 	for i := range int32(2500) { // more than a batch
-		documents = append(documents, bson.D{{Key: "_id", Value: i}, {Key: "at", Value: bson.DateTime(i)}, {Key: "in", Value: bson.A{bson.D{{Key: "x", Value: 0.5}}}}})
+		documents = append(documents, bson.D{
+			{Key: "_id", Value: i}, {Key: "at", Value: bson.DateTime(i)},
+			{Key: "in", Value: bson.A{bson.D{{Key: "x", Value: 0.5}}}},
+		})
 	}
 	hour := int32(3600)
 	indexes := []store.Index{
 		{Name: "at", Keys: bson.D{{Key: "at", Value: int32(-1)}}, ExpireAfterSeconds: &hour},
-		{Name: "one", Keys: bson.D{{Key: "in.x", Value: int32(1)}, {Key: "_id", Value: int32(1)}}, Unique: true, Partial: bson.D{{Key: "at", Value: bson.D{{Key: "$exists", Value: true}}}}},
+		{
+			Name: "one", Keys: bson.D{{Key: "in.x", Value: int32(1)}, {Key: "_id", Value: int32(1)}}, Unique: true,
+			Partial: bson.D{{Key: "at", Value: bson.D{{Key: "$exists", Value: true}}}},
+		},
 	}
 	for _, name := range []string{"orders", "a/b c%"} {
 		run(t, first, "shop", store.Command{Kind: store.Insert, Collection: name, Documents: documents})
@@ -53,7 +59,8 @@ func TestWhatIsWrittenIsLoadedAgain(t *testing.T) {
 	run(t, first, "shop", store.Command{Kind: store.CreateIndexes, Collection: "orders", Indexes: indexes})
 	first.Do(func(model *mongosim.Server) {
 		few := bson.A{bson.D{{Key: "$limit", Value: int32(3)}}}
-		if err := model.CreateWith(mongosim.Caller{}, "shop", "few", bson.D{{Key: "viewOn", Value: "orders"}, {Key: "pipeline", Value: few}}); err != nil {
+		if err := model.CreateWith(mongosim.Caller{}, "shop", "few",
+			bson.D{{Key: "viewOn", Value: "orders"}, {Key: "pipeline", Value: few}}); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -74,18 +81,20 @@ func TestWhatIsWrittenIsLoadedAgain(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoDumpIsRefusedByName(t *testing.T) {
+func TestInvalidDumpErrorNamesTheCause(t *testing.T) {
 	whole, err := bson.Marshal(bson.D{{Key: "_id", Value: 1}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, row := range map[string]struct{ file, content, want string }{
-		"nothing":          {"shop/readme.txt", "", "no file"},
-		"cut short":        {"shop/orders.bson", string(whole[:len(whole)-3]), "ends inside of a document"},
-		"text":             {"shop/orders.bson", "hello, world", "no BSON"},
-		"wrong metadata":   {"shop/orders.metadata.json", "{", "orders.metadata.json"},
-		"not compressed":   {"shop/orders.bson.gz", string(whole), "gzip"},
-		"an unknown index": {"shop/orders.metadata.json", `{"indexes":[{"key":{"a":"2dsphere"},"name":"a","bits":{"$numberInt":"3"}}]}`, "bits"},
+		"nothing":        {"shop/readme.txt", "", "no file"},
+		"cut short":      {"shop/orders.bson", string(whole[:len(whole)-3]), "ends inside of a document"},
+		"text":           {"shop/orders.bson", "hello, world", "no BSON"},
+		"wrong metadata": {"shop/orders.metadata.json", "{", "orders.metadata.json"},
+		"not compressed": {"shop/orders.bson.gz", string(whole), "gzip"},
+		"an unknown index": {
+			"shop/orders.metadata.json", `{"indexes":[{"key":{"a":"2dsphere"},"name":"a","bits":{"$numberInt":"3"}}]}`, "bits",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			folder := t.TempDir()

@@ -19,13 +19,14 @@ const (
 	maxDocumentSize = 16 << 20
 )
 
-// prelude is mongodump's file about the whole dump. It tells an empty dump from a wrong folder.
+// prelude is mongodump's file about the whole dump. It distinguishes an empty dump from a wrong
+// folder.
 const prelude = "prelude.json"
 
-// dumped is a collection in a folder. A view has no file at its path, only metadata.
-type dumped struct{ path, database, name string }
+// dumpFile is one collection of a dump. A view has no file at path, only metadata.
+type dumpFile struct{ path, database, name string }
 
-func list(folder string) (files []dumped, err error) {
+func list(folder string) (files []dumpFile, err error) {
 	// With the separator, a folder that is a symbolic link is followed.
 	root := filepath.Clean(folder) + string(filepath.Separator)
 	err = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
@@ -36,24 +37,24 @@ func list(folder string) (files []dumped, err error) {
 		name, ok := strings.CutSuffix(strings.TrimSuffix(filepath.Base(path), gzipSuffix), dataSuffix)
 		database := filepath.Base(filepath.Dir(path))
 		atRoot := filepath.Dir(path) == filepath.Clean(folder) // as oplog.bson is
-		if !ok || atRoot || slices.Contains(serversOwn, database) {
+		if !ok || atRoot || slices.Contains(systemDatabases, database) {
 			return nil
 		}
 		if name, err = url.PathUnescape(name); err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}
-		files = append(files, dumped{path, database, name})
+		files = append(files, dumpFile{path, database, name})
 		return nil
 	})
 	return files, err
 }
 
-// dataOf returns the file of the documents for one that describes a view, which has none. All
-// others it returns as they are.
+// dataOf maps a metadata file without a data file (a view) to the path that its data file would
+// have. It returns other paths unchanged.
 func dataOf(path string) string {
 	base, zipped := strings.CutSuffix(path, gzipSuffix)
-	base, described := strings.CutSuffix(base, metadataSuffix)
-	if !described {
+	base, isMetadata := strings.CutSuffix(base, metadataSuffix)
+	if !isMetadata {
 		return path
 	}
 	data := base + dataSuffix
@@ -61,7 +62,7 @@ func dataOf(path string) string {
 		data += gzipSuffix
 	}
 	if _, err := os.Stat(data); err == nil {
-		return path // the documents will come, or have come
+		return path // the walk visits the data file separately
 	}
 	return data
 }
@@ -72,7 +73,7 @@ func metadataOf(path string) string {
 }
 
 // checkSize refuses a dump that is too large before any of it is in memory.
-func checkSize(files []dumped) error {
+func checkSize(files []dumpFile) error {
 	total := int64(0)
 	for _, f := range files {
 		size, err := uncompressedSize(f.path)

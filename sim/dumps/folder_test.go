@@ -52,15 +52,15 @@ func zipped(t *testing.T, content string) string {
 }
 
 const (
-	oneDocument = "\x0e\x00\x00\x00\x10_id\x00\x01\x00\x00\x00\x00"
-	described   = `{"options": {"validator": {"$jsonSchema": {"required": ["title"]}}}, "indexes": [
+	oneDocument    = "\x0e\x00\x00\x00\x10_id\x00\x01\x00\x00\x00\x00"
+	sampleMetadata = `{"options": {"validator": {"$jsonSchema": {"required": ["title"]}}}, "indexes": [
 		{"key": {"_fts": "text", "_ftsx": 1}, "name": "t", "weights": {"title": 1}, "textIndexVersion": 3},
 		{"key": {"at": "2dsphere"}, "name": "g", "2dsphereIndexVersion": 3},
 		{"key": {"_id": "hashed"}, "name": "h"}, {"key": {"$**": 1}, "name": "w"}]}`
 )
 
 func TestValidatorsAndSpecialIndexesSurviveLoadAndWrite(t *testing.T) {
-	folder := folderWith(t, map[string]string{"c.bson": oneDocument, "c.metadata.json": "\ufeff" + described})
+	folder := folderWith(t, map[string]string{"c.bson": oneDocument, "c.metadata.json": "\ufeff" + sampleMetadata})
 	check(t, dumps.Write(loaded(t, folder), folder))
 	loaded(t, folder).Do(func(model *mongosim.Server) {
 		indexes, _ := model.IndexCount(mongosim.Caller{}, "shop", "c")
@@ -118,9 +118,10 @@ func TestADumpOfRelease8c02526LoadsWhole(t *testing.T) {
 	}
 }
 
-// FuzzLoad checks that a dump is refused by name, or can be written and loaded again.
+// FuzzLoad checks that a dump either fails with an error that names the file, or survives a round
+// trip.
 func FuzzLoad(f *testing.F) {
-	f.Add(oneDocument, described)
+	f.Add(oneDocument, sampleMetadata)
 	f.Add("", `{"type": "view", "options": {"viewOn": "d", "pipeline": [{"$set": {"a": "$b"}}]}}`)
 	data, errData := os.ReadFile("testdata/8c02526/shop/orders.bson")
 	metadata, err := os.ReadFile("testdata/8c02526/shop/orders.metadata.json")

@@ -18,9 +18,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/wire"
 )
 
-// Write writes all databases but the server's own into the folder, which it makes if necessary.
-// It replaces the files of the server's collections, and removes those of collections that the
-// server has dropped or renamed. Other files stay.
+// Write dumps all non-system databases into the folder, creating it if needed. It replaces the
+// files of the server's collections, and removes those of collections that the server has dropped
+// or renamed. Other files stay.
 func Write(server *wire.Server, folder string) error {
 	var collections []collection
 	var version [3]int32
@@ -97,7 +97,7 @@ func replace(path string, content []byte) error {
 	return os.Rename(partial, path)
 }
 
-// collection is what one collection held at one moment.
+// collection is a snapshot of one collection.
 type collection struct {
 	database, name string
 	documents      []bson.D
@@ -106,17 +106,17 @@ type collection struct {
 
 func read(model *mongosim.Server) (collections []collection, err error) {
 	for _, database := range model.DatabaseNames() {
-		if slices.Contains(serversOwn, database) {
+		if slices.Contains(systemDatabases, database) {
 			continue
 		}
 		found, err := model.Run(time.Now(), database, store.Command{Kind: store.ListCollections})
 		if err != nil {
 			return nil, err
 		}
-		for _, described := range found.Documents {
+		for _, info := range found.Documents {
 			c := collection{database: database}
 			c.metadata.Type, c.metadata.Options, c.metadata.Indexes = "collection", bson.D{}, []bson.D{}
-			for _, field := range described {
+			for _, field := range info {
 				switch field.Key {
 				case "name":
 					c.name, _ = field.Value.(string)
@@ -149,11 +149,11 @@ func (c collection) path(folder string) string {
 
 func (c collection) write(folder string) error {
 	path := c.path(folder)
-	described, err := bson.MarshalExtJSON(c.metadata, true, false)
+	encoded, err := bson.MarshalExtJSON(c.metadata, true, false)
 	if err != nil {
 		return err
 	}
-	if err := replace(path+metadataSuffix, described); err != nil {
+	if err := replace(path+metadataSuffix, encoded); err != nil {
 		return err
 	}
 	if c.metadata.Type == view {

@@ -1,7 +1,6 @@
 package mongodriver
 
-// This file is all that depends on the driver's x/ packages, which are outside of its compatibility
-// promise.
+// This file depends on the driver's x/ packages, which have no compatibility guarantee.
 
 import (
 	"context"
@@ -20,8 +19,8 @@ import (
 
 const serverAddress = address.Address("model:27017")
 
-// deployment is the one server of a world, as the driver of one client sees it. There is no
-// monitoring: nothing runs beside the commands.
+// deployment presents the world's database to one driver client as a single server. It has no
+// monitor, so nothing runs in the background.
 type deployment struct {
 	client      *client
 	description description.Server
@@ -35,7 +34,7 @@ var (
 	_ driver.Subscriber = (*deployment)(nil)
 )
 
-// newDeployment describes the server to the driver as its own hello does.
+// newDeployment builds the server description from the model's hello.
 func newDeployment(c *client, hello bson.D) *deployment {
 	d := &deployment{client: c, kind: description.TopologyKindSingle}
 	number := func(key string) int64 { n, _ := asInt64(field(hello, key)); return n }
@@ -55,7 +54,9 @@ func newDeployment(c *client, hello bson.D) *deployment {
 		d.kind = description.TopologyKindReplicaSetWithPrimary
 	}
 	d.updates = make(chan description.Topology, 1)
-	d.updates <- description.Topology{Kind: d.kind, SetName: d.description.SetName, SessionTimeoutMinutes: d.description.SessionTimeoutMinutes}
+	d.updates <- description.Topology{
+		Kind: d.kind, SetName: d.description.SetName, SessionTimeoutMinutes: d.description.SessionTimeoutMinutes,
+	}
 	return d
 }
 
@@ -64,8 +65,8 @@ func (d *deployment) install(o *options.ClientOptions) error {
 	return xoptions.SetInternalClientOptions(o, "deployment", d)
 }
 
-// SelectServer waits for a server that can be reached, as the driver's monitor does, if ordinary
-// code calls. On a task of the world it does not wait: there, the exchange does.
+// SelectServer makes ordinary code wait for a reachable server, as the driver's monitor would. A
+// simulation task waits in the exchange instead.
 func (d *deployment) SelectServer(ctx context.Context, _ description.ServerSelector) (driver.Server, error) {
 	if !d.client.connection.IsTurn() {
 		return d, d.client.awaitServer(ctx)
@@ -75,8 +76,8 @@ func (d *deployment) SelectServer(ctx context.Context, _ description.ServerSelec
 
 func (d *deployment) Kind() description.TopologyKind { return d.kind }
 
-// GetServerSelectionTimeout is for ordinary code. Otherwise there is none: it would be taken by the
-// machine's clock.
+// GetServerSelectionTimeout applies to ordinary code only. On a simulation task the driver would
+// measure it in real time.
 func (d *deployment) GetServerSelectionTimeout() time.Duration {
 	if d.client.connection.IsTurn() {
 		return 0
@@ -84,7 +85,7 @@ func (d *deployment) GetServerSelectionTimeout() time.Duration {
 	return selectionTimeout
 }
 
-// Subscribe tells the driver how long sessions last.
+// Subscribe gives the driver the session timeout.
 func (d *deployment) Subscribe() (*driver.Subscription, error) {
 	return &driver.Subscription{Updates: d.updates}, nil
 }
@@ -97,15 +98,14 @@ func (d *deployment) Connection(context.Context) (*mnet.Connection, error) {
 
 func (d *deployment) RTTMonitor() driver.RTTMonitor { return noMonitor{} }
 
-// noMonitor says that round trips take no time.
+// noMonitor reports zero round-trip times.
 type noMonitor struct{}
 
 func (noMonitor) EWMA() time.Duration { return 0 }
 func (noMonitor) Min() time.Duration  { return 0 }
 func (noMonitor) Stats() string       { return "" }
 
-// connection carries one command at a time. The exchange takes place when the driver wants to read
-// the reply.
+// connection carries one command at a time. The exchange happens when the driver reads the reply.
 type connection struct {
 	deployment *deployment
 	request    []byte
@@ -124,8 +124,8 @@ const (
 	bodyAt = headerSize + 4 + 1
 )
 
-// Write takes a request. The driver uses its memory again, and the server may look at it after the
-// process has died: it is copied.
+// Write copies the request: the driver reuses the buffer, and the server may read it after the
+// process has died.
 func (c *connection) Write(ctx context.Context, request []byte) error {
 	c.request = slices.Clone(request)
 	if len(request) > bodyAt && binary.LittleEndian.Uint32(request[headerSize:])&flagMoreToCome != 0 {

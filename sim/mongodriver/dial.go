@@ -18,11 +18,11 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// Ordinary code may connect by itself, with any version of the driver: it is given a URI, whose
-// host is known only here.
+// Ordinary code can connect on its own, with any driver version, through a URI whose host only this
+// package resolves.
 
-// domain ends the hosts of simulated processes. The drivers take it for a socket's file. A client
-// without Dialer does not find that at once, where a name would be looked up in the real network.
+// domain is the suffix of simulated hosts. Drivers treat it as a Unix socket path, so a client
+// without Dialer fails at once instead of doing a real DNS lookup.
 const domain = ".fencepost.sock"
 
 var (
@@ -30,21 +30,21 @@ var (
 	lastHost atomic.Int64
 )
 
-// For code that connects by itself; see package simtest/connect.
+// For code that creates its own client; see package simtest/connect.
 func init() { topology.DefaultDialer = Dialer{topology.DefaultDialer} }
 
-// URI returns a connection string that leads from the present life of the process to the world's
-// database. It is for ordinary code.
+// URI returns a connection string by which ordinary code in the process's current incarnation
+// reaches the world's database.
 func (c *Clients) URI(p *sim.Process) string {
 	host := fmt.Sprintf("p%d%s", lastHost.Add(1), domain)
 	connected := &client{world: c.world, connection: connect(p), server: c.server, dialed: new(atomic.Bool)}
-	c.meet(connected.connection)
+	c.bindChanged(connected.connection)
 	hosts.Store(host, connected)
 	c.hosts = append(c.hosts, host)
 	return "mongodb://" + host + "/" + sim.Database + "?directConnection=true&serverMonitoringMode=poll&heartbeatFrequencyMS=60000"
 }
 
-// Unheard tells whether a URI was given out by which nobody came.
+// Unheard reports whether some URI was handed out but never dialed.
 func (c *Clients) Unheard() bool {
 	return slices.ContainsFunc(c.hosts, func(host string) bool {
 		known, _ := hosts.Load(host)
@@ -52,7 +52,7 @@ func (c *Clients) Unheard() bool {
 	})
 }
 
-// Close forgets the world's URIs.
+// Close unregisters the world's URIs.
 func (c *Clients) Close() {
 	for _, host := range c.hosts {
 		hosts.Delete(host)
@@ -69,21 +69,21 @@ func (d Dialer) DialContext(ctx context.Context, network, address string) (net.C
 	switch {
 	case ours:
 	case strings.HasSuffix(host, domain):
-		return nil, refused("dial", fmt.Errorf("%s: the simulated world is over", host))
+		return nil, opError("dial", fmt.Errorf("%s: the simulated world is over", host))
 	default:
 		return d.Next.DialContext(ctx, network, address)
 	}
-	of := known.(*client)
-	of.dialed.Store(true)
-	if of.connection.IsCutOff() {
-		return nil, refused("dial", errors.New("the server cannot be reached"))
+	owner := known.(*client)
+	owner.dialed.Store(true)
+	if owner.connection.IsCutOff() {
+		return nil, opError("dial", errors.New("the server cannot be reached"))
 	}
-	c := &conn{client: client{world: of.world, connection: of.connection, server: of.server, byItself: true}}
+	c := &conn{client: client{world: owner.world, connection: owner.connection, server: owner.server, ownMonitor: true}}
 	c.open, c.close = context.WithCancelCause(context.Background())
 	return c, nil
 }
 
-func refused(operation string, err error) error {
+func opError(operation string, err error) error {
 	return &net.OpError{Op: operation, Net: "tcp", Addr: modelAddress{}, Err: err}
 }
 
@@ -92,8 +92,7 @@ type modelAddress struct{}
 func (modelAddress) Network() string { return "tcp" }
 func (modelAddress) String() string  { return string(serverAddress) }
 
-// conn is one connection of a driver. The exchange takes place when the driver wants to read the
-// reply.
+// conn is one driver connection. The exchange happens when the driver reads the reply.
 type conn struct {
 	client
 	open    context.Context
@@ -108,11 +107,11 @@ type conn struct {
 // Write takes a request, or a part of one.
 func (c *conn) Write(part []byte) (int, error) {
 	if c.open.Err() != nil {
-		return 0, refused("write", net.ErrClosed)
+		return 0, opError("write", net.ErrClosed)
 	}
 	c.request = append(c.request, part...)
-	whole := len(c.request) >= bodyAt && len(c.request) >= int(binary.LittleEndian.Uint32(c.request))
-	if whole && isMessage(c.request) && binary.LittleEndian.Uint32(c.request[headerSize:])&flagMoreToCome != 0 {
+	complete := len(c.request) >= bodyAt && len(c.request) >= int(binary.LittleEndian.Uint32(c.request))
+	if complete && isMessage(c.request) && binary.LittleEndian.Uint32(c.request[headerSize:])&flagMoreToCome != 0 {
 		return len(part), c.exchangeNow()
 	}
 	return len(part), nil
@@ -127,7 +126,7 @@ func (c *conn) exchangeNow() error {
 		ctx, stop = context.WithDeadline(c.open, deadline)
 	}
 	defer stop()
-	if len(c.request) == 0 { // the driver looks whether the connection lives
+	if len(c.request) == 0 { // the driver's liveness check
 		<-ctx.Done()
 		return c.failure(ctx, nil)
 	}
@@ -144,12 +143,12 @@ func (c *conn) exchangeNow() error {
 func (c *conn) failure(ctx context.Context, err error) error {
 	switch {
 	case c.open.Err() != nil:
-		return refused("read", net.ErrClosed)
+		return opError("read", net.ErrClosed)
 	case ctx.Err() != nil:
-		return refused("read", os.ErrDeadlineExceeded)
+		return opError("read", os.ErrDeadlineExceeded)
 	}
 	c.close(err)
-	return refused("read", err)
+	return opError("read", err)
 }
 
 // Read waits for the reply to what was written.

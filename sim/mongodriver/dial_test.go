@@ -23,9 +23,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongodriver"
 )
 
-// TestCodeConnectsByItself has a process with each version of the driver, which are cut off for 3 s
-// between two writes.
-func TestCodeConnectsByItself(t *testing.T) {
+// One process per driver version is partitioned for 3 s between two writes.
+func TestBothDriverVersionsConnectByURI(t *testing.T) {
 	plan, err := faults.Parse("fault partition process=v1 point=driver.insert position=before occurrence=2 span=3s\n" +
 		"fault partition process=v2 point=driver.insert position=before occurrence=2 span=3s")
 	if err != nil {
@@ -60,15 +59,15 @@ func TestCodeConnectsByItself(t *testing.T) {
 			return errors.Join(first, second, client.Disconnect(ctx))
 		})
 		j := w.Run()
-		if v1, v2 := len(w.Documents("v1")), len(w.Documents("v2")); v1 != 2 || v2 != 2 || len(w.Unstruck()) > 0 || w.Now() < 3*time.Second || w.Now() > time.Minute {
+		if v1, v2 := len(w.Documents("v1")), len(w.Documents("v2")); v1 != 2 || v2 != 2 ||
+			len(w.Unstruck()) > 0 || w.Now() < 3*time.Second || w.Now() > time.Minute {
 			t.Errorf("%d, %d documents; %v; %v; %v", v1, v2, w.Unstruck(), w.Now(), j.Lines())
 		}
 	})
 }
 
-// TestAReadOfThePrimaryIsNoSecondarys reads by a URI, where the driver says primaryPreferred for
-// reads that are the primary's.
-func TestAReadOfThePrimaryIsNoSecondarys(t *testing.T) {
+// On a direct connection the driver sends primaryPreferred for primary reads.
+func TestPrimaryReadOverURIIsNotASecondaryRead(t *testing.T) {
 	bubble.Run(func() {
 		w, err := sim.New(sim.Config{InBubble: true})
 		if err != nil {
@@ -89,14 +88,14 @@ func TestAReadOfThePrimaryIsNoSecondarys(t *testing.T) {
 			}
 			return client.Disconnect(ctx)
 		})
-		var secondarys []bool
+		var secondaryOK []bool
 		for _, event := range w.Run().Events {
-			if command, is := event.Data.(*journal.Command); is && command.Point == "driver.find" {
-				secondarys = append(secondarys, strings.Contains(command.Name, " readPreference "))
+			if command, ok := event.Data.(*journal.Command); ok && command.Point == "driver.find" {
+				secondaryOK = append(secondaryOK, strings.Contains(command.Name, " readPreference "))
 			}
 		}
-		if !slices.Equal(secondarys, []bool{false, true}) {
-			t.Errorf("a secondary may answer: %v", secondarys)
+		if !slices.Equal(secondaryOK, []bool{false, true}) {
+			t.Errorf("a secondary may answer: %v", secondaryOK)
 		}
 	})
 }

@@ -20,19 +20,19 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/wire"
 )
 
-// client is what stands behind the deployment of one driver client.
+// client is the simulation's state for one driver client.
 type client struct {
 	world      *sim.World
 	connection port.Connection
 	server     *wire.Server
 	links      map[int]*wire.Link // by member
-	troubles   int                // exchanges in a row after which the driver tries again
-	committed  map[string]int64   // the number of each session's last transaction that was committed; looked up only
-	dialed     *atomic.Bool       // somebody came by the URI, if it is that of one
-	byItself   bool               // the driver has connected, with its own monitor
+	retries    int                // consecutive exchanges that the driver will retry
+	committed  map[string]int64   // last committed txnNumber, by session
+	dialed     *atomic.Bool       // whether its URI was dialed; nil without a URI
+	ownMonitor bool               // connected by URI, so the driver runs its own monitor
 }
 
-// link returns the connection to the member that the process takes for the primary.
+// link returns the connection to the member that the process believes is primary.
 func (c *client) link() *wire.Link {
 	member := c.connection.Member()
 	if c.links[member] == nil {
@@ -44,12 +44,12 @@ func (c *client) link() *wire.Link {
 	return c.links[member]
 }
 
-// command is what the way of a message depends on.
+// command holds the fields of a request that decide how it is routed.
 type command struct {
 	name, collection string
-	changeStream     bool   // it opens one
-	session          string // the driver draws its id
-	preference       string // which members may answer it; empty if the primary does
+	changeStream     bool   // opens a change stream
+	session          string // random, chosen by the driver
+	preference       string // read preference mode; empty for the primary
 }
 
 var errMalformed = errors.New("mongodriver: the driver sent something other than a command")
@@ -58,7 +58,7 @@ func parse(request []byte) (c command, err error) {
 	if len(request) <= bodyAt {
 		return c, errMalformed
 	}
-	if !isMessage(request) { // the first words of a driver are in the form of older servers
+	if !isMessage(request) { // the initial handshake uses OP_QUERY
 		return command{name: "hello"}, nil
 	}
 	body := bson.Raw(request[bodyAt:])
@@ -72,7 +72,7 @@ func parse(request []byte) (c command, err error) {
 		c.session = string(id)
 	}
 	c.preference, _ = body.Lookup("$readPreference", "mode").StringValueOK()
-	if c.preference == "primaryPreferred" { // so a driver that is connected directly asks a primary
+	if c.preference == "primaryPreferred" { // what a direct connection sends for primary reads
 		c.preference = ""
 	}
 	if c.name == "getMore" {
@@ -85,14 +85,13 @@ func parse(request []byte) (c command, err error) {
 	return c, nil
 }
 
-// opMsg is the code of the messages of all servers that are in use. Source: MongoDB's manual,
-// "MongoDB Wire Protocol".
+// opMsg is the opcode of OP_MSG. Source: MongoDB's manual, "MongoDB Wire Protocol".
 const opMsg = 2013
 
 func isMessage(request []byte) bool { return binary.LittleEndian.Uint32(request[12:]) == opMsg }
 
-// isHousekeeping tells whether the driver sends a command for itself, and nobody waits for it: it
-// gives no way, and leaves no trace. An engine says hello, too.
+// isHousekeeping reports whether the driver sent the command on its own behalf. Such commands do
+// not yield and are not journaled. An engine's own hello is not one of them.
 func (e *exchange) isHousekeeping() bool {
 	return e.name == "killCursors" || e.name == "endSessions" ||
 		e.step == nil && slices.Contains([]string{"hello", "isMaster", "ismaster"}, e.name)
@@ -100,90 +99,89 @@ func (e *exchange) isHousekeeping() bool {
 
 // exchange sends a request and returns the reply. An error is a network error to the driver.
 func (c *client) exchange(ctx context.Context, request []byte) (reply []byte, err error) {
-	what, err := parse(request)
+	cmd, err := parse(request)
 	if err != nil {
 		return nil, err
 	}
-	waits := c.connection.IsTurn() // others wait in SelectServer
-	var came struct {
+	onTask := c.connection.IsTurn() // ordinary code waits in SelectServer instead
+	var result struct {
 		reply []byte
 		err   error
 	}
-	late := c.connection.Ask(ctx, what.session, PointOf(what.name), func() string { return alike(request) }, func() {
-		came.reply, came.err = c.inTurn(ctx, request, what, waits)
+	askErr := c.connection.Ask(ctx, cmd.session, PointOf(cmd.name), func() string { return orderKey(request) }, func() {
+		result.reply, result.err = c.exchangeOnTask(ctx, request, cmd, onTask)
 	})
 	switch {
-	case late == nil:
-	case c.byItself && errors.Is(late, bubble.ErrRunOver):
-		// The driver's own goroutines would go on for ever; and in version 1, so does a transaction
-		// whose context is done, without a pause.
+	case askErr == nil:
+	case c.ownMonitor && errors.Is(askErr, bubble.ErrRunOver):
+		// Otherwise the driver's goroutines would run forever. Version 1 would also spin on a
+		// transaction whose context is done.
 		runtime.Goexit()
-	case ctx.Err() != nil: // the server goes on with it
-		return nil, ctx.Err() // as of the driver, which does not tell the cause
+	case ctx.Err() != nil: // the server still runs the command
+		return nil, ctx.Err() // like the driver, which does not return the cause
 	default: // the run is over
-		return nil, late
+		return nil, askErr
 	}
-	return came.reply, came.err
+	return result.reply, result.err
 }
 
-// inTurn is exchange for a task of the world.
-func (c *client) inTurn(ctx context.Context, request []byte, what command, waits bool) (reply []byte, err error) {
-	// The driver uses the request's memory again, and the server may run the command late.
-	e := &exchange{client: c, context: ctx, request: slices.Clone(request), command: what}
+// exchangeOnTask is the part of exchange that runs on a simulation task.
+func (c *client) exchangeOnTask(ctx context.Context, request []byte, cmd command, onTask bool) (reply []byte, err error) {
+	// The driver reuses the buffer, and the server may run the command late.
+	e := &exchange{client: c, context: ctx, request: slices.Clone(request), command: cmd}
 	e.step, _ = ctx.Value(stepKey{}).(*step)
 	switch {
 	case e.isHousekeeping():
 		err = c.connection.Poll("", func() { _, _ = e.answer(func() {}) })
-	case what.name == "getMore" && e.step != nil && e.step.stream:
+	case cmd.name == "getMore" && e.step != nil && e.step.stream:
 		err = c.connection.Poll(PointGetMore, func() { _, _ = e.answer(func() {}) })
 		if err == nil && ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
 	default:
-		message := port.Message{Point: e.point(), Kind: e.kind(), Collection: what.collection, Apply: e.answer}
-		if waits {
+		message := port.Message{Point: e.point(), Kind: e.kind(), Collection: cmd.collection, Apply: e.answer}
+		if onTask {
 			message.Context = ctx
 		}
-		if err = c.connection.Exchange(message); e.givesWay(err) && (!e.inTransaction() || e.isCommitted()) {
-			err = c.connection.Exchange(message) // the server tries again by itself
+		if err = c.connection.Exchange(message); e.isInjectedConflict(err) && (!e.inTransaction() || e.isCommitted()) {
+			err = c.connection.Exchange(message) // the server retries internally
 		}
 	}
 	reply, err = e.result(err)
 	switch {
 	case e.step != nil:
-	case waits:
-		c.slowDown(ctx, err != nil || e.transient, leastDelay, mostDelay)
+	case onTask:
+		c.backOff(ctx, err != nil || e.transient, minRetryDelay, maxRetryDelay)
 	case !e.transient && e.inTransaction() && e.name != "commitTransaction":
-		// it may come to the same conflict as the last time
-	default: // drivers run a transaction again without a pause, or after a random one, which grows by half each time, from 5 ms on
-		c.slowDown(ctx, e.transient, time.Millisecond, leastDelay)
+		// Keep the retry count: the same conflict may recur.
+	default: // drivers retry a transaction at once, or after a random backoff (5 ms, growing by half)
+		c.backOff(ctx, e.transient, time.Millisecond, minRetryDelay)
 		if e.transient {
-			c.connection.Hesitate(e.session, min(10*time.Millisecond<<min(c.troubles, 10), time.Second))
+			c.connection.Hesitate(e.session, min(10*time.Millisecond<<min(c.retries, 10), time.Second))
 		}
 	}
 	return reply, err
 }
 
-// A driver that lost its connection, or is to run its transaction again, tries again at once, or
-// waits by the machine's clock; no virtual time passes, and what it waits for would never come to
-// be. So it hears of such trouble late: after leastDelay the first time, and later each time in a
-// row, up to mostDelay.
+// After a lost connection or a transient transaction error, the driver retries at once or waits in
+// real time. No virtual time would pass, so the condition would never clear. Such errors are
+// therefore delayed, with exponential backoff between these bounds.
 const (
-	leastDelay = 500 * time.Millisecond
-	mostDelay  = 8 * time.Second
+	minRetryDelay = 500 * time.Millisecond
+	maxRetryDelay = 8 * time.Second
 )
 
-func (c *client) slowDown(ctx context.Context, trouble bool, least, most time.Duration) {
-	if !trouble {
-		c.troubles = 0
+func (c *client) backOff(ctx context.Context, retrying bool, initial, limit time.Duration) {
+	if !retrying {
+		c.retries = 0
 		return
 	}
-	delay := min(least<<min(c.troubles, 10), most)
-	c.troubles++
+	delay := min(initial<<min(c.retries, 10), limit)
+	c.retries++
 	c.connection.Sleep(ctx, delay)
 }
 
-// exchange is one message under way.
+// exchange is one message in flight.
 type exchange struct {
 	*client
 	command
@@ -192,7 +190,7 @@ type exchange struct {
 	request []byte
 	reply   []byte
 	failure error // of the connection
-	// transient: the reply tells the driver to run its transaction again.
+	// transient means that the reply has the label TransientTransactionError.
 	transient bool
 }
 
@@ -211,58 +209,57 @@ func (e *exchange) kind() string {
 		return e.step.kind
 	}
 	if e.preference != "" {
-		return e.name + " " + said(e.request) + " readPreference " + e.preference
+		return e.name + " " + summarize(e.request) + " readPreference " + e.preference
 	}
-	return e.name + " " + said(e.request)
+	return e.name + " " + summarize(e.request)
 }
 
-// givesWay tells whether a command of a client was given up because of another's write.
-func (e *exchange) givesWay(err error) bool {
+// isInjectedConflict reports whether a client's command failed with a write conflict before the
+// server ran it.
+func (e *exchange) isInjectedConflict(err error) bool {
 	return e.step == nil && e.reply == nil && store.HasCode(err, codeWriteConflict)
 }
 
 // codeWriteConflict is the code of WriteConflict. Source: MongoDB's manual, "Error Codes".
 const codeWriteConflict = 112
 
-// inTransaction tells whether the command belongs to a transaction of the client.
+// inTransaction reports whether the command is part of a transaction.
 func (e *exchange) inTransaction() bool {
 	_, err := bson.Raw(e.request[bodyAt:]).LookupErr("autocommit")
 	return err == nil
 }
 
-// transaction is the number of the transaction among those of its session.
-func (e *exchange) transaction() int64 {
+func (e *exchange) txnNumber() int64 {
 	number, _ := bson.Raw(e.request[bodyAt:]).Lookup("txnNumber").AsInt64OK()
 	return number
 }
 
-// isCommitted tells whether a commit is sent again that the server has carried out: nothing can be
-// in its way any more.
+// isCommitted reports whether this retries a commit that already succeeded, and so cannot conflict.
 func (e *exchange) isCommitted() bool {
-	return e.name == "commitTransaction" && e.transaction() == e.committed[e.session]
+	return e.name == "commitTransaction" && e.txnNumber() == e.committed[e.session]
 }
 
 // surroundings turn the faults at this command into the server's behaviour.
 func (e *exchange) surroundings(between func()) wire.Surroundings {
 	c := e.connection
-	around := wire.Surroundings{
+	env := wire.Surroundings{
 		Wait: e.wait, Between: between, BetweenUpsert: c.BetweenUpsert(), Secondary: c.Secondary(), Watch: e.watch,
 	}
-	around.Choices.SharedTime = e.step == nil // an engine's journal must equal that of the direct way
-	_, around.Choices.ShortBatches = c.Injected(faults.ShortBatches)
-	_, around.Choices.StopHalfway = c.Injected(faults.PartialWrite)
+	env.Choices.SharedTime = e.step == nil // an engine's journal must not depend on the driver
+	_, env.Choices.ShortBatches = c.Injected(faults.ShortBatches)
+	_, env.Choices.StopHalfway = c.Injected(faults.PartialWrite)
 	if torn, fired := c.Injected(faults.TornWrite); fired {
-		around.Choices.Interleave = true
-		around.Between = func() {
+		env.Choices.Interleave = true
+		env.Between = func() {
 			between()
 			c.Sleep(context.Background(), torn.Span)
 			torn.Span = 0
 		}
 	}
-	return around
+	return env
 }
 
-// answer lets the server run the command.
+// answer runs the command on the server.
 func (e *exchange) answer(between func()) (number int64, err error) {
 	var body bson.D
 	e.reply, body, e.failure = e.link().Answer(e.surroundings(between), e.request)
@@ -271,28 +268,27 @@ func (e *exchange) answer(between func()) (number int64, err error) {
 	}
 	labels, _ := field(body, "errorLabels").(bson.A)
 	e.transient = slices.Contains(labels, any(store.LabelTransientTransaction))
-	if field(body, "code") == nil && e.name == "commitTransaction" { // also if a majority does not have it yet
+	if field(body, "code") == nil && e.name == "commitTransaction" { // even if not yet majority committed
 		if e.committed == nil {
 			e.committed = map[string]int64{}
 		}
-		e.committed[e.session] = e.transaction()
+		e.committed[e.session] = e.txnNumber()
 	}
-	return e.concerned(body), errorIn(body)
+	return e.documentCount(body), errorIn(body)
 }
 
-// wait lets virtual time pass. An engine's change stream waits for events without an end: that a
-// server answers with an empty batch now and then, and the driver asks again, changes nothing but
-// the number of steps, and those are to be the ones of the shortest way.
-func (e *exchange) wait(patience time.Duration, stream wire.Events) error {
+// wait blocks in virtual time. An engine's change stream waits without a timeout: empty batches and
+// repeated getMores would add steps that a run without the driver does not have.
+func (e *exchange) wait(timeout time.Duration, stream wire.Events) error {
 	feed, _ := stream.(port.Feed)
 	if feed != nil && e.step != nil {
 		return feed.Wait(e.context)
 	}
-	return e.connection.Wait(e.context, patience)
+	return e.connection.Wait(e.context, timeout)
 }
 
-// watch puts the faults between a change stream and the driver. A feed of an engine begins when the
-// engine has its stream, as on the shortest way; one that the driver opens to resume it, at once.
+// watch subjects a change stream to faults. An engine's feed opens when the engine gets the stream,
+// as it does without the driver. A feed for the driver's resume opens at once.
 func (e *exchange) watch(stream *mongosim.Stream) wire.Events {
 	feed := e.connection.NewFeed(stream, wire.ErrHangUp)
 	if e.step == nil || e.step.stream {
@@ -312,11 +308,11 @@ func (e *exchange) result(err error) ([]byte, error) {
 		return nil, err
 	case e.failure != nil:
 		return nil, e.failure
-	case e.givesWay(err) && errors.As(err, &refused):
-		whole := *refused
-		whole.Labels = []string{store.LabelTransientTransaction}
+	case e.isInjectedConflict(err) && errors.As(err, &refused):
+		labelled := *refused
+		labelled.Labels = []string{store.LabelTransientTransaction}
 		e.transient = true
-		return e.link().Refuse(e.request, &whole)
+		return e.link().Refuse(e.request, &labelled)
 	case e.reply == nil && errors.As(err, &refused):
 		return e.link().Refuse(e.request, refused)
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-// errorIn returns the error that a reply carries: that of the command, those of its statements, or
-// that of the write concern, which leaves open whether the write will last.
+// errorIn returns a reply's command error, write concern error (the write may not be durable) or
+// write errors.
 func errorIn(reply bson.D) error {
 	if code, failed := asInt64(field(reply, "code")); failed {
 		message, _ := field(reply, "errmsg").(string)
@@ -31,8 +31,8 @@ func errorIn(reply bson.D) error {
 	return store.Join(all)
 }
 
-// concerned is how many documents a reply is about, counted as the shortest way does.
-func (e *exchange) concerned(reply bson.D) int64 {
+// documentCount counts a reply's documents the same way as a run without the driver.
+func (e *exchange) documentCount(reply bson.D) int64 {
 	if e.changeStream {
 		return 0
 	}

@@ -7,9 +7,9 @@ import (
 	"go.mongodb.org/mongo-driver/v2/x/mongo/driver/topology"
 )
 
-// How a driver waits for a server that it cannot reach: it looks again after a while, and gives up
-// in the end. Source: MongoDB's specification "Server Discovery and Monitoring",
-// minHeartbeatFrequencyMS and serverSelectionTimeoutMS.
+// How often a driver rechecks an unreachable server, and when it gives up. Source: MongoDB's
+// specification "Server Discovery and Monitoring", minHeartbeatFrequencyMS and
+// serverSelectionTimeoutMS.
 const (
 	heartbeat        = 500 * time.Millisecond
 	selectionTimeout = 30 * time.Second

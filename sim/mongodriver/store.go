@@ -17,15 +17,15 @@ import (
 // context, since not every command has a comment.
 type step struct {
 	point, kind string
-	statements  bool      // the command has several
+	statements  bool      // the command has several statements
 	stream      bool      // it reads a change stream
 	feed        port.Feed // of the change stream
 }
 
 type stepKey struct{}
 
-// Through is the way through the driver, for sim.Config.Through. Where no request or reply is lost,
-// a run takes the same steps and writes the same journal as on the shortest way.
+// Through routes engines through the driver; use it as sim.Config.Through. Unless a request or
+// reply is lost, a run takes the same steps and writes the same journal as without the driver.
 func Through(w *sim.World) func(p *sim.Process) store.Store {
 	clients := In(w)
 	return func(p *sim.Process) store.Store {
@@ -37,18 +37,18 @@ func Through(w *sim.World) func(p *sim.Process) store.Store {
 	}
 }
 
-// Store is the Store of an engine that shares a client of the process. What is published with the
-// context of one of the client's transactions belongs to the transaction.
+// Store returns an engine Store on the process's client. Events published with the context of one
+// of the client's transactions belong to that transaction.
 func Store(p *sim.Process, client *mongo.Client) store.Transactional {
 	return &driverStore{mongostore.New(client.Database(sim.Database)), connect(p)}
 }
 
-// Transaction runs a function in a transaction, again if the driver says so. The function's context
-// belongs to it.
+// Transaction calls run in a transaction, with the driver's retries. run gets the transaction's
+// context.
 type Transaction func(ctx context.Context, run func(context.Context) error) error
 
-// Transactions returns a Store on a new client of the process, decorated as all are, and what runs
-// a function in a transaction of that client.
+// Transactions returns a decorated Store on a new client of the process, and a function that runs
+// transactions on that client.
 func (c *Clients) Transactions(p *sim.Process) (store.Transactional, Transaction, error) {
 	client, err := c.Connect(p)
 	if err != nil {
@@ -66,7 +66,7 @@ func (c *Clients) Transactions(p *sim.Process) (store.Transactional, Transaction
 	}, nil
 }
 
-// decorated is a Store with the world's decoration, which does not know of transactions.
+// decorated adds InTransaction to the world's wrappers, which lack it.
 type decorated struct {
 	store.Store
 	plain store.Transactional
@@ -75,7 +75,7 @@ type decorated struct {
 // InTransaction implements store.Transactional.
 func (s decorated) InTransaction(ctx context.Context) bool { return s.plain.InTransaction(ctx) }
 
-// driverStore tells the exchange which step of the protocol a command is.
+// driverStore passes each command's protocol step to the exchange.
 type driverStore struct {
 	inner      *mongostore.Store
 	connection port.Connection
@@ -91,26 +91,26 @@ func (s *driverStore) Run(ctx context.Context, c store.Command) (store.Reply, er
 	if s.connection.Check(); ctx.Err() != nil {
 		return store.Reply{}, context.Cause(ctx)
 	}
-	this := &step{point: string(c.Point), kind: string(c.Kind), statements: len(c.Statements) > 0}
-	return s.inner.Run(context.WithValue(ctx, stepKey{}, this), c)
+	current := &step{point: string(c.Point), kind: string(c.Kind), statements: len(c.Statements) > 0}
+	return s.inner.Run(context.WithValue(ctx, stepKey{}, current), c)
 }
 
 func (s *driverStore) Watch(ctx context.Context, watch store.Watch) (store.Stream, error) {
 	if s.connection.Check(); ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	this := &step{point: string(watch.Point), kind: port.KindWatch}
-	inner, err := s.inner.Watch(context.WithValue(ctx, stepKey{}, this), watch)
+	current := &step{point: string(watch.Point), kind: port.KindWatch}
+	inner, err := s.inner.Watch(context.WithValue(ctx, stepKey{}, current), watch)
 	if err != nil {
 		return nil, err
 	}
-	this.stream = true
-	this.feed.Open()
-	s.connection.StreamOpened(this.point)
-	return &driverStream{inner, s.connection, this}, nil
+	current.stream = true
+	current.feed.Open()
+	s.connection.StreamOpened(current.point)
+	return &driverStream{inner, s.connection, current}, nil
 }
 
-// driverStream gives way, and tells the journal, as the stream of the shortest way does.
+// driverStream yields and journals like a stream without the driver.
 type driverStream struct {
 	inner      store.Stream
 	connection port.Connection

@@ -86,7 +86,8 @@ func (r *request) runYielding(write func() error) error {
 	}
 }
 
-// reportMultiWriteChoices reports the choices of an updateMany or deleteMany that matched several documents.
+// reportMultiWriteChoices reports the choices of an updateMany or deleteMany that matched several
+// documents.
 func (r *request) reportMultiWriteChoices(kind store.Kind) {
 	r.reportChoice(Interleave)
 	r.reportChoice(StopHalfway)

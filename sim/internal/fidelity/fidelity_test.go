@@ -36,7 +36,7 @@ const (
 	recording       = "testdata/answers-" + recordedVersion + ".bson.gz"
 )
 
-// reference gives the right answers.
+// reference supplies the expected replies, live or recorded.
 type reference struct {
 	version string
 	live    *mongo.Client
@@ -84,7 +84,7 @@ func knownDifferences(t *testing.T, version string) map[string]verdict {
 
 func openReference(t *testing.T) *reference {
 	r := &reference{version: recordedVersion, answers: map[string][]bson.D{}}
-	// The cases drop databases and set fail points, so only a server of their own will do.
+	// The cases drop databases and set fail points, so they need a dedicated server.
 	if strings.HasPrefix(os.Getenv(localmongo.KindVariable), "local") {
 		r.live = connect(t, localmongo.ForTest(t, localmongo.Config{Members: 1}).URI())
 		build := send(t.Context(), r.live.Database("admin"), doc("buildInfo", 1))

@@ -28,7 +28,7 @@ func connect(t testing.TB, uri string) *mongo.Client {
 	return client
 }
 
-// send returns the reply, also if it is an error.
+// send returns the raw reply, even for an error.
 func send(ctx context.Context, db *mongo.Database, command bson.D) (reply bson.D) {
 	ctx, cancel := context.WithCancel(ctx) // a deadline would add maxTimeMS
 	defer cancel()

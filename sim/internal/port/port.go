@@ -1,6 +1,6 @@
-// Package port is how a driver with a protocol of its own takes part in a simulated world, as that
-// of sim/mongodriver does. What goes through a [Connection] gives way to other tasks, is struck by
-// faults and stands in the journal.
+// Package port is the interface through which a driver with its own protocol, such as
+// sim/mongodriver, joins a simulation. Calls through a [Connection] yield to other tasks, are
+// subject to faults, and are journaled.
 package port
 
 import (
@@ -14,104 +14,99 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-// Host is what the host of a simulated process is besides.
+// Host is an additional interface of a simulated process's host.
 type Host interface {
-	// Connect returns the connection of the process's present life to the database.
+	// Connect returns the database connection of the process's current incarnation.
 	Connect() Connection
 }
 
-// Connection is called by tasks of one life of a process. After its end it unwinds whoever calls
-// it: the dead do not write.
+// Connection belongs to one incarnation of a process. Once that has ended, any call unwinds the
+// calling task, so that a dead process cannot write.
 type Connection interface {
-	// Exchange sends a message and waits for the reply: it is issued, gives way, is applied, gives
-	// way, and is answered. Faults strike between. The error wraps store.ErrUnknownOutcome if the
-	// request or the reply was lost; it is a *store.Error that Apply did not return if the database
-	// refuses such commands.
+	// Exchange sends a message and waits for the reply. It yields, and faults can fire, before and
+	// after the message is applied. The error wraps store.ErrUnknownOutcome if the request or reply
+	// was lost. If a fault rejects the command, it is a *store.Error that did not come from Apply.
 	Exchange(Message) error
-	// Poll is for messages that are not operations of their own: they give no way and leave no
-	// trace, but faults strike them, if they have a point. If the error wraps
-	// store.ErrUnknownOutcome, the reply is to be thrown away.
+	// Poll runs a message that is no operation of its own: it does not yield and is not journaled,
+	// but faults apply if it has a point. If the error wraps store.ErrUnknownOutcome, discard the
+	// reply.
 	Poll(point string, apply func()) error
-	// Wait returns when something of the database has changed, and at the latest after the time or
-	// when ctx is done.
-	Wait(ctx context.Context, patience time.Duration) error
-	// BetweenUpsert returns what is to be called between the search and the insert of the running
-	// task's upsert, or nil: most upserts are done in one step.
+	// Wait returns when the database changes, the timeout passes, or ctx is done.
+	Wait(ctx context.Context, timeout time.Duration) error
+	// BetweenUpsert returns the hook to call between the search and the insert of the running
+	// task's upsert, or nil if the upsert is atomic, as most are.
 	BetweenUpsert() func()
-	// Secondary is what the secondary has that answers the running task's read, or nil if it does
-	// not lag.
+	// Secondary returns the state of the secondary that serves the running task's read, or nil if
+	// it does not lag.
 	Secondary() *mongosim.ReadBehind
 	// Injected returns the fault of a kind that has fired at the running task's call.
 	Injected(faults.Kind) (fault faults.Fault, fired bool)
-	// Sleep lets virtual time pass, until ctx is done at the latest.
+	// Sleep waits in virtual time, or until ctx is done.
 	Sleep(ctx context.Context, wait time.Duration)
-	// Pause gives way to the other tasks that are ready.
+	// Pause yields to other ready tasks.
 	Pause()
-	// Ask runs a function that uses the connection: at once if a task of the world calls, and
-	// otherwise as a task of its own, for which the calling goroutine of ordinary code waits.
-	// Functions that are asked for at the same moment run in the order of their names, and of what
-	// order returns. The error is the cause for which ctx is done; the function runs all the same.
-	// who asks matters to those who Hesitate; it can be random.
-	Ask(ctx context.Context, who, name string, order func() string, run func()) error
-	// Hesitate says that the goroutine of ordinary code that gets the next answer will wait for a
-	// random time, up to half of this, before it asks again, most likely as who.
-	Hesitate(who string, most time.Duration)
-	// IsTurn tells whether a task of the world calls, and not a goroutine of ordinary code.
+	// Ask runs a function that uses the connection. A simulation task runs it directly; a goroutine
+	// of ordinary code waits while it runs as a new task. Simultaneous calls run sorted by name,
+	// then by the result of order. If ctx ends first, Ask returns its cause, and the function still
+	// runs. caller is only matched against Hesitate, and may be random.
+	Ask(ctx context.Context, caller, name string, order func() string, run func()) error
+	// Hesitate announces that the goroutine that gets the next reply will back off for a random
+	// time, up to half of span, before its next Ask, most likely as caller.
+	Hesitate(caller string, span time.Duration)
+	// IsTurn reports whether the caller is a simulation task rather than a goroutine of ordinary
+	// code.
 	IsTurn() bool
-	// IsCutOff tells whether no server of the database can be reached now.
+	// IsCutOff reports whether all database servers are unreachable.
 	IsCutOff() bool
-	// Check unwinds the running task if the connection's life is over.
+	// Check unwinds the running task if the incarnation has ended.
 	Check()
-	// Decorate wraps a Store as the world wraps that of every process.
+	// Decorate applies the wrappers that the world puts around every process's Store.
 	Decorate(store.Store) store.Store
-	// Member is the member of the replica set, from 0, that the process takes for the primary.
+	// Member is the index of the replica set member that the process believes is primary.
 	Member() int
-	// Changed lets those look again that Wait. The world calls it after every write; whoever
-	// changes something else does too.
+	// Changed wakes the callers of Wait. The world calls it after every write; call it after any
+	// other change.
 	Changed()
 
-	// NewFeed returns a feed of a stream. One that faults break, or that a partition cuts off,
-	// fails with the error broken.
+	// NewFeed wraps a stream in a Feed, which fails with broken when a fault or partition breaks
+	// it.
 	NewFeed(stream *mongosim.Stream, broken error) Feed
-	// StreamOpened, StreamFailed and Notified tell the journal what the running task has seen of
-	// its change stream.
+	// StreamOpened, StreamFailed and Notified journal what the running task saw of its change
+	// stream.
 	StreamOpened(point string)
 	StreamFailed(point string, failure error)
 	Notified(store.Change)
 }
 
-// Message is one command on its way to a server.
+// Message is one command sent to a server.
 type Message struct {
-	Point      string // the step that the command performs, by which faults find it
+	Point      string // the injection point
 	Kind       string
 	Collection string
-	// Context is that of a task that waits for the reply, or nil. Where there is ordinary code,
-	// which gives deadlines to engines, a call that hangs is given up at its end.
+	// Context is the waiting task's context, or nil. In a world with ordinary code, which sets
+	// deadlines, a hanging call is abandoned when it ends.
 	Context context.Context
-	// Apply lets the server run the command. It is called once, unless the request is lost. It
-	// returns how many documents the reply is about, and the error that the server answers with.
-	// Between the parts of a batch it calls between, since other clients' commands come there.
+	// Apply runs the command on the server. It is called once, unless the request is lost. It
+	// returns the reply's document count and the server's error. It calls between between the parts
+	// of a batch, to let other clients' commands interleave.
 	Apply func(between func()) (documents int64, err error)
 }
 
 // KindWatch is the Kind of a Message that opens a change stream.
 const KindWatch = "watch"
 
-// Feed is a change stream of the model, event by event, as a process gets it: what faults drop,
-// delay, duplicate or break is dropped, delayed, duplicated or broken. It stands in the place of
-// the model's stream behind a wire server.
+// Feed is a change stream as a process sees it, after faults have dropped, delayed or duplicated
+// events, or broken it. It replaces the model's stream behind a wire server.
 type Feed interface {
-	// Open begins to feed the process. What happened since the stream was opened in the model is in
-	// it.
+	// Open starts delivery, beginning with the events since the model's stream was opened.
 	Open()
 	// NextEvent takes the next event, or returns nil if there is none yet.
 	NextEvent() (bson.D, error)
-	// Token resumes the stream after what was taken, or after all that was looked at if nothing is
-	// left to take.
+	// Token resumes after the last event taken or, if none is pending, after the last one scanned.
 	Token() bson.D
 	// Invalidated reports whether the last event was taken.
 	Invalidated() bool
-	// Wait lets the running task sleep until there is an event or an error, or until ctx is done.
+	// Wait blocks the running task until there is an event or an error, or ctx is done.
 	Wait(ctx context.Context) error
 	// Close ends the feed. It may be called more than once.
 	Close()

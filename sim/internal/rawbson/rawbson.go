@@ -1,4 +1,4 @@
-// Package rawbson decodes BSON that comes from outside: from a client or from a dump.
+// Package rawbson decodes untrusted BSON, from a client or a dump.
 package rawbson
 
 import (
@@ -7,7 +7,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// MaxDepth is how deep servers let BSON nest.
+// MaxDepth is MongoDB's nesting limit.
 const MaxDepth = 200
 
 // Decode checks the depth first, since the driver's decoder would exhaust the stack. The result

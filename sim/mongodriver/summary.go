@@ -10,14 +10,14 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// telling are the fields of commands that say what is wanted. The story of a run shows their
-// values, in this order.
-var telling = []string{
-	"query", "filter", "q", "deletes", "delete", "update", "updates", "updateMods", "u", "documents", "pipeline", "indexes", "remove", "upsert",
+// summaryFields are the command fields that a timeline shows, in this order.
+var summaryFields = []string{
+	"query", "filter", "q", "deletes", "delete", "update", "updates", "updateMods", "u",
+	"documents", "pipeline", "indexes", "remove", "upsert",
 }
 
-// said writes a command's filter, and what it is to change, in few words.
-func said(request []byte) string {
+// summarize renders a command's filter and changes briefly.
+func summarize(request []byte) string {
 	var words []string
 	if body := bson.Raw(request[bodyAt:]); body.Validate() == nil {
 		words = describeFields(body)
@@ -26,14 +26,14 @@ func said(request []byte) string {
 		if fields := describeFields(document); len(fields) > 0 {
 			words = append(words, fields...)
 		} else {
-			words = append(words, text(bson.RawValue{Type: bson.TypeEmbeddedDocument, Value: document}))
+			words = append(words, formatValue(bson.RawValue{Type: bson.TypeEmbeddedDocument, Value: document}))
 		}
 	})
 	return strings.Join(words, " ")
 }
 
 func describeFields(document bson.Raw) (words []string) {
-	for _, key := range telling {
+	for _, key := range summaryFields {
 		value, err := document.LookupErr(key)
 		if err != nil {
 			continue
@@ -42,38 +42,38 @@ func describeFields(document bson.Raw) (words []string) {
 			continue // the collection of an update
 		}
 		if value.Type == bson.TypeInt32 && (key == "update" || key == "delete") {
-			words = append(words, key) // an operation of bulkWrite, which has the number of its collection
+			words = append(words, key) // a bulkWrite operation, whose value is a namespace index
 			continue
 		}
-		if set, is := value.BooleanOK(); is {
+		if set, ok := value.BooleanOK(); ok {
 			if set {
 				words = append(words, key)
 			}
 			continue
 		}
-		words = append(words, text(value))
+		words = append(words, formatValue(value))
 	}
 	return words
 }
 
-// eachSequence calls see with every document that stands after the body of a message.
-func eachSequence(request []byte, see func(bson.Raw)) {
+// eachSequence calls visit for each document in the message's document sequences.
+func eachSequence(request []byte, visit func(bson.Raw)) {
 	body := int(binary.LittleEndian.Uint32(request[bodyAt:]))
 	for rest := request[min(bodyAt+body, len(request)):]; len(rest) > 5 && rest[0] == 1; {
 		size := min(int(binary.LittleEndian.Uint32(rest[1:]))+1, len(rest))
 		_, documents, _ := bytes.Cut(rest[5:size], []byte{0})
 		for len(documents) > 4 {
 			end := min(int(binary.LittleEndian.Uint32(documents)), len(documents))
-			see(bson.Raw(documents[:end]))
+			visit(bson.Raw(documents[:end]))
 			documents = documents[max(end, 5):]
 		}
 		rest = rest[size:]
 	}
 }
 
-// text writes a value like MongoDB's shell, without the quotes of names. Fields are sorted: those
-// of a Go map come in another order each time.
-func text(value bson.RawValue) string {
+// formatValue renders a value like MongoDB's shell. It sorts fields, since those from a Go map have
+// a random order.
+func formatValue(value bson.RawValue) string {
 	switch value.Type {
 	case bson.TypeEmbeddedDocument, bson.TypeArray:
 		elements, err := bson.Raw(value.Value).Elements()
@@ -82,7 +82,7 @@ func text(value bson.RawValue) string {
 		}
 		parts := make([]string, len(elements))
 		for i, e := range elements {
-			if parts[i] = text(e.Value()); value.Type == bson.TypeEmbeddedDocument {
+			if parts[i] = formatValue(e.Value()); value.Type == bson.TypeEmbeddedDocument {
 				parts[i] = e.Key() + ": " + parts[i]
 			}
 		}

@@ -7,18 +7,18 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// alike describes a request by what is the same in every run: its fields without those that the
-// driver draws, and without ObjectIDs, binary values and times.
-func alike(request []byte) string {
+// orderKey describes a request deterministically, for ordering simultaneous requests. It omits the
+// driver's session fields, and the values of ObjectIDs, binaries and times.
+func orderKey(request []byte) string {
 	if !isMessage(request) {
 		return ""
 	}
-	text := describe(bson.Raw(request[bodyAt:]))
-	eachSequence(request, func(document bson.Raw) { text += describe(document) })
+	text := stableFields(bson.Raw(request[bodyAt:]))
+	eachSequence(request, func(document bson.Raw) { text += stableFields(document) })
 	return text
 }
 
-func describe(document bson.Raw) string {
+func stableFields(document bson.Raw) string {
 	elements, err := document.Elements()
 	if err != nil {
 		return ""
@@ -28,7 +28,7 @@ func describe(document bson.Raw) string {
 		switch key, value := e.Key(), e.Value(); value.Type {
 		case bson.TypeEmbeddedDocument, bson.TypeArray:
 			if key != "lsid" && key != "$clusterTime" {
-				fields = append(fields, key+"{"+describe(value.Value)+"}")
+				fields = append(fields, key+"{"+stableFields(value.Value)+"}")
 			}
 		case bson.TypeObjectID, bson.TypeBinary, bson.TypeDateTime, bson.TypeTimestamp:
 			fields = append(fields, key)
@@ -38,6 +38,6 @@ func describe(document bson.Raw) string {
 			}
 		}
 	}
-	slices.Sort(fields) // those of a Go map come in another order each time
+	slices.Sort(fields) // fields from a Go map have a random order
 	return strings.Join(fields, " ")
 }
