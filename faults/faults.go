@@ -1,8 +1,15 @@
-// Package faults is the catalogue of what can go wrong in a simulated run, and the plan that says
-// what does.
+// Package faults is the catalogue of faults that a simulated run can inject, and the plans that say
+// where to inject them. A plan has a text form, which failures print and simtest accepts:
 //
-// It is plain data: a plan can be enumerated, randomized, shrunk, printed, saved beside a test and
-// replayed. The simulator (package sim) makes faults happen.
+//	plan, err := faults.Parse("fault crash process=worker point=driver.insert position=before span=5s")
+//
+// That line crashes the process named worker just before its first MongoDB insert, and restarts it
+// five seconds later. A [Kind] also names a fault that a search must leave out:
+//
+//	simtest.Options{Without: []faults.Kind{faults.SetClock}}
+//
+// Plans are plain data: they can be enumerated, generated, shrunk, printed, saved beside a test and
+// replayed. The simulator (package sim) injects the faults.
 package faults
 
 import (
@@ -18,76 +25,81 @@ import (
 // Kind names a fault.
 type Kind string
 
-// The catalogue. See Catalogue for what each does.
+// The kinds of fault. [Catalogue] and [UserCode] give each one's positions and the meaning of its
+// span.
 const (
-	Crash     Kind = "crash"
-	Freeze    Kind = "freeze"
-	Stall     Kind = "stall"
-	LoseCall  Kind = "lose-request"
-	LoseReply Kind = "lose-reply"
-	Refuse    Kind = "refuse-commands"
-	Partition Kind = "partition"
-	SetClock  Kind = "set-clock"
-	Drift     Kind = "clock-drift"
-	Router    Kind = "router-clock"
-	Gap       Kind = "visibility-gap"
-	Late      Kind = "late-command"
-	Torn      Kind = "torn-find"
-	Apart     Kind = "torn-upsert"
-	Stale     Kind = "stale-read"
-	Drop      Kind = "drop-notifications"
-	Delay     Kind = "delay-notifications"
-	Duplicate Kind = "duplicate-notifications"
-	FailWatch Kind = "fail-stream"
-	Forget    Kind = "lose-history"
-	Unlock    Kind = "unlock"
-	Conflict  Kind = "write-conflict"
-	Expire    Kind = "ttl-pass"
-	KeepOn    Kind = "ttl-pause"
-	Delete    Kind = "delete-events"
-	Resign    Kind = "delete-subscriptions"
-	DropIndex Kind = "drop-indexes"
+	Crash     Kind = "crash"           // kills the process, and restarts it
+	Freeze    Kind = "freeze"          // pauses the whole process
+	Stall     Kind = "stall"           // delays one call
+	LoseCall  Kind = "lose-request"    // fails a call without applying it
+	LoseReply Kind = "lose-reply"      // applies a call, and then fails it
+	Refuse    Kind = "refuse-commands" // makes the server reject the commands at a point
+	Partition Kind = "partition"       // cuts the process off from the network
+	SetClock  Kind = "set-clock"       // skews the process's wall clock
+	Drift     Kind = "clock-drift"     // runs the process's clocks fast or slow
 
-	SlowDatabase    Kind = "slow-database"
-	PartialBatch    Kind = "partial-batch"
-	ClusterTimeJump Kind = "cluster-time-jump"
+	RouterClock   Kind = "router-clock"   // skews the clock of the process's mongos
+	VisibilityGap Kind = "visibility-gap" // makes a write visible later than its timestamp
+	LateCommand   Kind = "late-command"   // breaks the connection, and applies the command later
+	TornFind      Kind = "torn-find"      // lets others run between two documents of a find
+	TornUpsert    Kind = "torn-upsert"    // lets others run between an upsert's miss and its insert
+	Stale         Kind = "stale-read"     // serves a read from a lagging secondary
 
-	Failover Kind = "failover"
-	Rollback Kind = "failover-rollback"
-	Lag      Kind = "replication-lag"
+	Drop        Kind = "drop-notifications"      // drops change-stream notifications
+	Delay       Kind = "delay-notifications"     // delays them
+	Duplicate   Kind = "duplicate-notifications" // delivers them twice
+	FailWatch   Kind = "fail-stream"             // breaks the change stream
+	LoseHistory Kind = "lose-history"            // drops the stream's resume point from the oplog
 
-	RedisFailover    Kind = "redis-failover"
-	PostgresFailover Kind = "postgres-failover"
+	Unlock              Kind = "unlock"               // unlocks the engine's running attempts
+	Conflict            Kind = "write-conflict"       // aborts one write with a conflict
+	TTLPass             Kind = "ttl-pass"             // runs the TTL monitor now
+	TTLPause            Kind = "ttl-pause"            // pauses the TTL monitor
+	Delete              Kind = "delete-events"        // deletes the engine's discovered events
+	DeleteSubscriptions Kind = "delete-subscriptions" // deletes the engine's subscriptions
+	DropIndex           Kind = "drop-indexes"         // drops all non-unique indexes
 
-	Terminate    Kind = "terminate"
-	HalfOpen     Kind = "half-open"
-	SplitPacket  Kind = "split-packet"
-	ShortBatches Kind = "short-batches"
-	TornWrite    Kind = "torn-write"
-	PartialWrite Kind = "partial-write"
+	SlowDatabase    Kind = "slow-database"     // delays every MongoDB reply to the process
+	PartialBatch    Kind = "partial-batch"     // applies only part of a batch of the engine
+	ClusterTimeJump Kind = "cluster-time-jump" // moves MongoDB's cluster time ahead
 
-	// LoseRequest is LoseCall under the name that the backends use.
+	Failover Kind = "failover"          // makes the MongoDB primary step down
+	Rollback Kind = "failover-rollback" // fails over, and rolls back unreplicated writes
+	Lag      Kind = "replication-lag"   // delays majority commits
+
+	RedisFailover    Kind = "redis-failover"    // fails Redis over, losing the last writes
+	PostgresFailover Kind = "postgres-failover" // fails PostgreSQL over, dropping its connections
+
+	Terminate    Kind = "terminate"     // sends SIGTERM, then kills and restarts the process
+	HalfOpen     Kind = "half-open"     // silently drops everything on one TCP connection
+	SplitPacket  Kind = "split-packet"  // delivers one TCP write in two reads
+	ShortBatches Kind = "short-batches" // makes a cursor return one document per batch
+	TornWrite    Kind = "torn-write"    // lets others run during a multi-document write
+	PartialWrite Kind = "partial-write" // interrupts updateMany or deleteMany
+
+	// LoseRequest is another name for LoseCall, which matches its spelling in plans.
 	LoseRequest = LoseCall
 )
 
-// Position is where around a point a fault is injected.
+// Position says when a fault fires, relative to the operation at its injection point.
 type Position string
 
 const (
-	// Before the operation is applied: nothing of it happened.
+	// Before is before the operation is applied.
 	Before Position = "before"
-	// Unanswered: it was applied, and the caller has not seen the reply.
+	// Unanswered is after the operation is applied, and before the caller sees the reply.
 	Unanswered Position = "unanswered"
-	// After the caller has seen the reply, and before it does anything else.
+	// After is after the caller has seen the reply, and before it does anything else.
 	After Position = "after"
 )
 
-// Positions lists them in order.
+// Positions lists all positions in chronological order.
 var Positions = []Position{Before, Unanswered, After}
 
 // Entry describes one kind of fault.
 type Entry struct {
 	Kind Kind
+	// What describes the fault in a few words.
 	What string
 	// Positions where it can be injected; none for faults of the notification stream.
 	Positions []Position
@@ -101,10 +113,10 @@ type Entry struct {
 	Most time.Duration
 	// Stream says that occurrences count the notifications of a process, not its calls at a point.
 	Stream bool
-	// Breaks says which guarantee the fault breaks by itself; such faults are only for scenarios
-	// that say so.
+	// Breaks names the guarantee that the fault breaks by itself, if any. Only scenarios that
+	// expect this use such a fault.
 	Breaks string
-	// Shrinks says how a plan with the fault is made simpler.
+	// Shrinks describes how shrinking simplifies a plan with the fault.
 	Shrinks string
 	// Alias is a second name that plans may use.
 	Alias string
@@ -126,13 +138,13 @@ var Catalogue = []Entry{
 		Positions: []Position{Before}, Span: "for", Shrinks: "remove; first occurrence"},
 	{Kind: Conflict, What: "abort one write with WriteConflict or serialization_failure",
 		Positions: []Position{Before}, Shrinks: "remove; first occurrence"},
-	{Kind: Expire, What: "run the TTL monitor now",
+	{Kind: TTLPass, What: "run the TTL monitor now",
 		Positions: Positions, Shrinks: "remove; first occurrence"},
-	{Kind: KeepOn, What: "pause the TTL monitor",
+	{Kind: TTLPause, What: "pause the TTL monitor",
 		Positions: Positions, Span: "for", Shrinks: "remove; first occurrence"},
 	{Kind: Delete, What: "delete the events that all their groups have discovered",
 		Positions: Positions, Shrinks: "remove; first occurrence"},
-	{Kind: Resign, What: "an operator deletes all subscriptions, with their cursors",
+	{Kind: DeleteSubscriptions, What: "an operator deletes all subscriptions, with their cursors",
 		Positions: Positions, Shrinks: "remove; first occurrence"},
 	{Kind: DropIndex, What: "an operator drops all non-unique indexes",
 		Positions: Positions, Shrinks: "remove; first occurrence"},
@@ -141,16 +153,17 @@ var Catalogue = []Entry{
 	{Kind: SetClock, What: "skew the wall clock of the process, also across restarts",
 		Positions: []Position{Before, After}, Span: "by", Signed: true, Shrinks: "remove; first occurrence"},
 	{Kind: Drift, What: "run the clocks and timers of the process fast or slow",
-		Positions: []Position{Before, After}, Span: "gained in an hour", Signed: true, Most: 5 * time.Minute, Shrinks: "remove; first occurrence"},
-	{Kind: Router, What: "skew the clock of the mongos that the process uses",
+		Positions: []Position{Before, After}, Span: "gained in an hour", Signed: true, Most: 5 * time.Minute,
+		Shrinks: "remove; first occurrence"},
+	{Kind: RouterClock, What: "skew the clock of the mongos that the process uses",
 		Positions: []Position{Before, After}, Span: "by", Signed: true, Shrinks: "remove; first occurrence"},
-	{Kind: Gap, What: "the server takes the timestamp of a write now, and makes the write visible later",
+	{Kind: VisibilityGap, What: "the server takes the timestamp of a write now, and makes the write visible later",
 		Positions: []Position{Before}, Span: "visible after", Shrinks: "remove; first occurrence"},
-	{Kind: Late, What: "break the connection, and apply the command later",
+	{Kind: LateCommand, What: "break the connection, and apply the command later",
 		Positions: []Position{Before}, Span: "runs after", Most: time.Minute, Shrinks: "remove; first occurrence"},
-	{Kind: Torn, What: "others run between two documents of a find",
+	{Kind: TornFind, What: "others run between two documents of a find",
 		Positions: []Position{Before}, Span: "for", Shrinks: "remove; first occurrence"},
-	{Kind: Apart, What: "others run between an upsert's miss and its insert",
+	{Kind: TornUpsert, What: "others run between an upsert's miss and its insert",
 		Positions: []Position{Before}, Span: "for", Shrinks: "remove; first occurrence"},
 	{Kind: Stale, What: "a secondary that lags answers the read, if its read preference allows that",
 		Positions: []Position{Before}, Span: "behind by", Breaks: "reads from secondaries", Shrinks: "remove; first occurrence"},
@@ -158,7 +171,7 @@ var Catalogue = []Entry{
 	{Kind: Delay, What: "hold change-stream notifications back", Stream: true, Span: "for", Shrinks: "remove; first occurrence"},
 	{Kind: Duplicate, What: "deliver change-stream notifications twice", Stream: true, Shrinks: "remove; first occurrence"},
 	{Kind: FailWatch, What: "break the change stream", Stream: true, Shrinks: "remove; first occurrence"},
-	{Kind: Forget, What: "the oplog loses the resume point (ChangeStreamHistoryLost)", Stream: true,
+	{Kind: LoseHistory, What: "the oplog loses the resume point (ChangeStreamHistoryLost)", Stream: true,
 		Shrinks: "remove; first occurrence"},
 	{Kind: SlowDatabase, What: "delay every reply of MongoDB to the process by the span, for a hundred spans",
 		Positions: []Position{Before}, Span: "each reply takes", Most: time.Minute, Shrinks: "remove; first occurrence"},
@@ -217,16 +230,16 @@ func (k Kind) Canonical() Kind {
 	return k
 }
 
-// Fault is one thing that goes wrong, once.
+// Fault is a single injection: its kind, and where and when it fires.
 type Fault struct {
 	Kind    Kind
 	Process string // its name in the world
-	Point   string // where, for faults that are injected at a point
+	Point   string // the injection point, such as driver.insert; empty for stream faults
 	// Occurrence counts the process's visits to the point, or its notifications, from 1.
 	Occurrence int
 	Position   Position
-	Span       time.Duration
-	// Count is how many notifications in a row are concerned, or how many writes are lost. All
+	Span       time.Duration // its meaning depends on the kind; see Entry.Span
+	// Count is how many consecutive notifications are affected, or how many writes are lost. All
 	// means every one from Occurrence on.
 	Count int
 }
@@ -234,17 +247,16 @@ type Fault struct {
 // SlowSpans is how many times its span a SlowDatabase fault lasts.
 const SlowSpans = 100
 
-// AnyProcess, as Fault.Process, is whichever process gets there; occurrences then count over all of
-// them.
+// AnyProcess, as Fault.Process, matches every process. Occurrences then count across all of them.
 const AnyProcess = "any"
 
 // All, as Fault.Count, means every notification from Fault.Occurrence on.
 const All = -1
 
-// ErrInvalid is wrapped by every error about a fault or plan that cannot be.
+// ErrInvalid is wrapped by every error about an invalid fault or plan.
 var ErrInvalid = errors.New("faults: invalid")
 
-// Validate returns an error that names the field, its value and what is allowed.
+// Validate checks the fault. The error names the invalid field, its value and what is allowed.
 func (f Fault) Validate() error {
 	entry, known := Lookup(f.Kind)
 	switch {
@@ -273,7 +285,8 @@ func (f Fault) Validate() error {
 		return fmt.Errorf("%w: %s: point is empty; allowed: an injection point, such as driver.update or attempt.claim", ErrInvalid, f.Kind)
 	}
 	if method, driver := strings.CutPrefix(f.Point, "driver."); driver && faultspec.Suggest(method) != "" {
-		return fmt.Errorf("%w: %s: point %q; allowed: driver. and a command of MongoDB%s", ErrInvalid, f.Kind, f.Point, faultspec.Suggest(method))
+		return fmt.Errorf("%w: %s: point %q; allowed: driver. and a command of MongoDB%s",
+			ErrInvalid, f.Kind, f.Point, faultspec.Suggest(method))
 	}
 	if !slices.Contains(entry.Positions, f.Position) {
 		return fmt.Errorf("%w: %s: position %q; allowed: %v", ErrInvalid, f.Kind, f.Position, entry.Positions)

@@ -11,7 +11,13 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/text/textfile"
 )
 
-// Parse reads a plan; docs/faults.md has the grammar. Errors name the line.
+// Parse parses the text form of a plan, with one entry per line:
+//
+//	schedule seeded
+//	fault lose-reply process=worker point=driver.update occurrence=2
+//	choose step=12 take=1
+//
+// Errors wrap [ErrInvalid] and name the line. docs/faults.md has the full grammar.
 func Parse(text string) (Plan, error) {
 	var plan Plan
 	for number, line := range textfile.Lines(text) {
@@ -30,7 +36,7 @@ func (p *Plan) parseLine(line string) error {
 	switch _, isKind := Lookup(Kind(words[0]).Canonical()); {
 	case words[0] == "schedule" && len(words) > 1:
 		p.Schedule = Schedule(words[1])
-		err := numbers("schedule", words[2:], map[string]*int{"depth": &p.Depth, "steps": &p.Steps})
+		err := parseIntFields("schedule", words[2:], map[string]*int{"depth": &p.Depth, "steps": &p.Steps})
 		return cmp.Or(err, Plan{Schedule: p.Schedule, Depth: p.Depth, Steps: p.Steps}.Validate())
 	case words[0] == "fault" || isKind:
 		fault, err := ParseFault(words)
@@ -38,7 +44,7 @@ func (p *Plan) parseLine(line string) error {
 		return err
 	case words[0] == "choose":
 		var choice Choice
-		err := numbers("choice", words[1:], map[string]*int{"step": &choice.Step, "take": &choice.Take})
+		err := parseIntFields("choice", words[1:], map[string]*int{"step": &choice.Step, "take": &choice.Take})
 		p.Choices = append(p.Choices, choice)
 		return cmp.Or(err, Plan{Choices: []Choice{choice}}.Validate())
 	}
@@ -72,8 +78,8 @@ func ParseFault(words []string) (Fault, error) {
 	return fault, fault.Validate()
 }
 
-// numbers reads words like step=3 into the fields with their names.
-func numbers(what string, words []string, fields map[string]*int) (err error) {
+// parseIntFields parses words like step=3 into the named fields.
+func parseIntFields(what string, words []string, fields map[string]*int) (err error) {
 	for _, word := range words {
 		key, value, _ := strings.Cut(word, "=")
 		field := fields[key]

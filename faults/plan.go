@@ -9,7 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/text/textfile"
 )
 
-// Schedule says who decides what runs next.
+// Schedule is the policy that picks the next task to run.
 type Schedule string
 
 const (
@@ -19,7 +19,7 @@ const (
 	// Seeded deviates at random, by the run's seed. Its choices are recorded, so that the run can
 	// be replayed as a Listed plan.
 	Seeded Schedule = "seeded"
-	// Slow is Seeded, and now and then the clock moves on although tasks are ready, as if all of
+	// Slow is like Seeded, but sometimes advances the clock while tasks are ready, as if all of
 	// them were slow.
 	Slow Schedule = "slow"
 	// Priorities gives every task a random priority and runs the highest that is ready; at
@@ -31,18 +31,18 @@ const (
 	Priorities Schedule = "priorities"
 )
 
-// Schedules lists them.
+// Schedules lists all schedules.
 var Schedules = []Schedule{Listed, Seeded, Slow, Priorities}
 
 // Choice is one scheduling decision that deviates from the default order.
 type Choice struct {
 	Step int // of the scheduler
-	// Take is the index of the ready task that gets its turn (0 is the default), or the number of
-	// ready tasks to let the clock move on although somebody is ready, as if all of them were slow.
+	// Take is the index of the ready task to run (0 is the default). The number of ready tasks
+	// means that the clock advances instead, as if all of them were slow.
 	Take int
 }
 
-// Plan is everything that was chosen for a run. The zero value is a run without faults in the
+// Plan is the faults and the schedule of a run. The zero value is a run without faults in the
 // default order.
 type Plan struct {
 	Faults   []Fault
@@ -53,7 +53,7 @@ type Plan struct {
 	Choices      []Choice
 }
 
-// Size is what shrinking makes small.
+// Size returns the number of faults and choices, which shrinking minimizes.
 func (p Plan) Size() int { return len(p.Faults) + len(p.Choices) }
 
 // Validate checks every fault and choice.
@@ -61,11 +61,13 @@ func (p Plan) Validate() error {
 	if p.Schedule != "" && !slices.Contains(Schedules, p.Schedule) {
 		return fmt.Errorf("%w: schedule %q; allowed: %s", ErrInvalid, p.Schedule, scheduleNames())
 	}
-	if p.Schedule == Priorities && (p.Depth < 1 || p.Depth > mostDepth || p.Steps < 1) {
-		return fmt.Errorf("%w: schedule priorities depth=%d steps=%d; allowed: depth 1 to %d, steps 1 and more", ErrInvalid, p.Depth, p.Steps, mostDepth)
+	if p.Schedule == Priorities && (p.Depth < 1 || p.Depth > maxDepth || p.Steps < 1) {
+		return fmt.Errorf("%w: schedule priorities depth=%d steps=%d; allowed: depth 1 to %d, steps 1 and more",
+			ErrInvalid, p.Depth, p.Steps, maxDepth)
 	}
 	if p.Schedule != Priorities && (p.Depth != 0 || p.Steps != 0) {
-		return fmt.Errorf("%w: schedule %q depth=%d steps=%d; allowed: depth and steps only for priorities", ErrInvalid, p.Schedule, p.Depth, p.Steps)
+		return fmt.Errorf("%w: schedule %q depth=%d steps=%d; allowed: depth and steps only for priorities",
+			ErrInvalid, p.Schedule, p.Depth, p.Steps)
 	}
 	for _, fault := range p.Faults {
 		if err := fault.Validate(); err != nil {
@@ -80,8 +82,8 @@ func (p Plan) Validate() error {
 	return nil
 }
 
-// mostDepth bounds Plan.Depth. Bugs rarely need more than three constraints.
-const mostDepth = 100
+// maxDepth bounds Plan.Depth. Bugs rarely need more than three constraints.
+const maxDepth = 100
 
 func scheduleNames() string {
 	names := make([]string, len(Schedules))
@@ -91,7 +93,7 @@ func scheduleNames() string {
 	return strings.Join(names, ", ")
 }
 
-// String writes the fault as a line of a plan.
+// String formats the fault as in a plan, without the leading word "fault".
 func (f Fault) String() string {
 	var b strings.Builder
 	b.WriteString(string(f.Kind))
@@ -115,7 +117,7 @@ func (f Fault) String() string {
 	return b.String()
 }
 
-// String writes the plan as text that Parse reads.
+// String formats the plan as text that [Parse] accepts.
 func (p Plan) String() string {
 	var b strings.Builder
 	switch p.Schedule {

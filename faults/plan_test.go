@@ -13,7 +13,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// anyFault draws a valid fault of any kind.
+// anyFault generates a valid fault of any kind.
 func anyFault(t *rapid.T) Fault {
 	entry := rapid.SampledFrom(Catalogue).Draw(t, "entry")
 	fault := Fault{
@@ -28,8 +28,8 @@ func anyFault(t *rapid.T) Fault {
 		fault.Position = rapid.SampledFrom(entry.Positions).Draw(t, "position")
 	}
 	if entry.Span != "" {
-		most := cmp.Or(entry.Most, 100*time.Second)
-		fault.Span = time.Duration(rapid.Int64Range(1, most.Milliseconds()).Draw(t, "milliseconds")) * time.Millisecond
+		maxSpan := cmp.Or(entry.Most, 100*time.Second)
+		fault.Span = time.Duration(rapid.Int64Range(1, maxSpan.Milliseconds()).Draw(t, "milliseconds")) * time.Millisecond
 	}
 	return fault
 }
@@ -66,7 +66,8 @@ func TestMalformedPlansNameTheLineTheFieldAndWhatIsAllowed(t *testing.T) {
 		{"schedule seeded depth=2", "allowed: depth and steps only for priorities"},
 		{"schedule priorities width=2", `schedule field "width=2"; allowed: depth, steps`},
 		{"fault crash process=w point=x position=sideways", `position "sideways"; allowed: [before unanswered after]`},
-		{"fault crash process=w point=driver.findOneAndUpdate position=after", `point "driver.findOneAndUpdate"; allowed: driver. and a command of MongoDB; did you mean findAndModify`},
+		{"fault crash process=w point=driver.findOneAndUpdate position=after",
+			`point "driver.findOneAndUpdate"; allowed: driver. and a command of MongoDB; did you mean findAndModify`},
 		{"fault crash process=w point=x position=after occurrence=0", "occurrence 0; allowed: 1 and more"},
 		{"fault crash process=w point=x position=after occurrence=many", `fault field "occurrence=many"`},
 		{"fault freeze process=w point=x position=after", "span 0; allowed: a duration that is not zero"},

@@ -2,7 +2,7 @@ package faultspec
 
 import "strings"
 
-// commands has the names of methods in lower case, without underscores.
+// commands maps driver methods, in lower case and without underscores, to the commands they send.
 var commands = map[string]string{
 	"findone":                "find",
 	"findoneandupdate":       "findAndModify",
@@ -23,7 +23,7 @@ var commands = map[string]string{
 }
 
 // Suggest returns a hint that names the MongoDB command which a driver method sends, or "" if the
-// name is no method. Plans name commands, but people remember methods.
+// name is not a method. Plans name commands, but people remember methods.
 func Suggest(method string) string {
 	if command := commands[strings.ToLower(strings.ReplaceAll(method, "_", ""))]; command != "" {
 		return "; did you mean " + command + ", which this method sends?"
