@@ -10,18 +10,19 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// Base is a run into which crashes are put. Together the bases reach every point of the protocol.
+// Base is a run into which faults are injected. Together the bases reach every point of the
+// protocol.
 type Base struct {
 	Name     string
 	Workload scenarios.Workload
 	Plan     faults.Plan
-	// Started leaves out the steps by which engines start up: those of another base are the same.
+	// Started skips the engine's startup steps, which another base already covers.
 	Started bool
 	// Other, if set, is run instead of the workload.
 	Other Subject
 }
 
-// Subject returns what runs the base.
+// Subject returns the subject that runs the base.
 func (b Base) Subject(bug scenarios.Bug) Subject {
 	if b.Other != nil {
 		return b.Other
@@ -29,13 +30,14 @@ func (b Base) Subject(bug scenarios.Bug) Subject {
 	return Load{b.Workload, bug}
 }
 
-// Bases are for two workers and one event, or two where one would not lead to a point.
+// Bases returns the standard bases. Most have two workers and one event, and more only where a
+// point needs it.
 func Bases() []Base {
 	load := func(topic scenarios.TopicLoad) scenarios.Workload {
 		return scenarios.Workload{Replicas: 2, Topics: []scenarios.TopicLoad{topic}}
 	}
 	unordered := engine.SubscribeOptions{Unordered: true}
-	lost := func(kind faults.Kind, position faults.Position, point store.Point, span time.Duration) faults.Plan {
+	oneFault := func(kind faults.Kind, position faults.Position, point store.Point, span time.Duration) faults.Plan {
 		return faults.Plan{Faults: []faults.Fault{{
 			Kind: kind, Process: faults.AnyProcess, Point: string(point), Occurrence: 1, Position: position, Span: span,
 		}}}
@@ -44,42 +46,71 @@ func Bases() []Base {
 		{Name: "ordered", Workload: load(scenarios.TopicLoad{})},
 		{Name: "unordered", Workload: load(scenarios.TopicLoad{Options: unordered})},
 		{Name: "at most once", Workload: load(scenarios.TopicLoad{Options: engine.SubscribeOptions{Delivery: engine.AtMostOnce}})},
-		{Name: "latest, joins late", Workload: scenarios.Workload{Replicas: 2, Latest: true, JoinAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 2, Pause: 2 * time.Second}}}},
+		{Name: "latest, joins late", Workload: scenarios.Workload{
+			Replicas: 2, Latest: true, JoinAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 2, Pause: 2 * time.Second}},
+		}},
 		{Name: "latest", Workload: latest(load(scenarios.TopicLoad{}))},
 		{Name: "fails once", Workload: load(scenarios.TopicLoad{Do: scenarios.Work{FailFirst: 1}})},
-		{Name: "fails always", Workload: load(scenarios.TopicLoad{Options: engine.SubscribeOptions{MaxRetries: 1}, Do: scenarios.Work{FailFirst: 9}})},
+		{Name: "fails always", Workload: load(scenarios.TopicLoad{
+			Options: engine.SubscribeOptions{MaxRetries: 1}, Do: scenarios.Work{FailFirst: 9},
+		})},
 		{Name: "long handler", Workload: load(scenarios.TopicLoad{Do: scenarios.Work{Time: 25 * time.Second}})},
-		{Name: "lost worker", Workload: load(scenarios.TopicLoad{}), Plan: lost(faults.Crash, faults.After, protocol.HandlerStart, 5*time.Second)},
-		{Name: "lost worker, unordered", Workload: load(scenarios.TopicLoad{Options: unordered}), Plan: lost(faults.Crash, faults.After, protocol.HandlerStart, 5*time.Second)},
-		{Name: "torn materialization", Workload: load(scenarios.TopicLoad{}), Plan: lost(faults.Crash, faults.After, protocol.DeliveryCreate, 5*time.Second)},
-		{Name: "torn success", Workload: load(scenarios.TopicLoad{}), Plan: lost(faults.Crash, faults.After, protocol.AttemptSucceed, 5*time.Second)},
-		{Name: "torn error", Workload: load(scenarios.TopicLoad{Do: scenarios.Work{FailFirst: 1}}), Plan: lost(faults.Crash, faults.After, protocol.AttemptFail, 5*time.Second)},
-		{Name: "torn retention", Workload: load(scenarios.TopicLoad{}), Plan: lost(faults.Crash, faults.After, protocol.DeliverySucceed, 5*time.Second)},
-		{Name: "torn discovery", Workload: load(scenarios.TopicLoad{}), Plan: lost(faults.Crash, faults.After, protocol.AttemptCreate, 5*time.Second)},
-		{Name: "rediscovery", Workload: scenarios.Workload{Replicas: 2, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 2}}}, Plan: rediscovery},
-		{Name: "visible late", Workload: scenarios.Workload{Replicas: 2, Publishers: 2}, Plan: lost(faults.Gap, faults.Before, protocol.Publish, 2*time.Second)},
-		{Name: "visible late, behind more than a batch", Workload: scenarios.Workload{Replicas: 2, Publishers: 2, DiscoveryBatch: 1}, Plan: lost(faults.Gap, faults.Before, protocol.Publish, 2*time.Second)},
+		{Name: "lost worker", Workload: load(scenarios.TopicLoad{}),
+			Plan: oneFault(faults.Crash, faults.After, protocol.HandlerStart, 5*time.Second)},
+		{Name: "lost worker, unordered", Workload: load(scenarios.TopicLoad{Options: unordered}),
+			Plan: oneFault(faults.Crash, faults.After, protocol.HandlerStart, 5*time.Second)},
+		{Name: "torn materialization", Workload: load(scenarios.TopicLoad{}),
+			Plan: oneFault(faults.Crash, faults.After, protocol.DeliveryCreate, 5*time.Second)},
+		{Name: "torn success", Workload: load(scenarios.TopicLoad{}),
+			Plan: oneFault(faults.Crash, faults.After, protocol.AttemptSucceed, 5*time.Second)},
+		{Name: "torn error", Workload: load(scenarios.TopicLoad{Do: scenarios.Work{FailFirst: 1}}),
+			Plan: oneFault(faults.Crash, faults.After, protocol.AttemptFail, 5*time.Second)},
+		{Name: "torn retention", Workload: load(scenarios.TopicLoad{}),
+			Plan: oneFault(faults.Crash, faults.After, protocol.DeliverySucceed, 5*time.Second)},
+		{Name: "torn discovery", Workload: load(scenarios.TopicLoad{}),
+			Plan: oneFault(faults.Crash, faults.After, protocol.AttemptCreate, 5*time.Second)},
+		{Name: "rediscovery", Workload: scenarios.Workload{Replicas: 2, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 2}}},
+			Plan: rediscovery},
+		{Name: "visible late", Workload: scenarios.Workload{Replicas: 2, Publishers: 2},
+			Plan: oneFault(faults.VisibilityGap, faults.Before, protocol.Publish, 2*time.Second)},
+		{Name: "visible late, behind more than a batch", Workload: scenarios.Workload{Replicas: 2, Publishers: 2, DiscoveryBatch: 1},
+			Plan: oneFault(faults.VisibilityGap, faults.Before, protocol.Publish, 2*time.Second)},
 		{Name: "in a row", Workload: load(scenarios.TopicLoad{Events: 5, Pause: 2 * time.Second})},
 		{Name: "together", Workload: load(scenarios.TopicLoad{Events: 3, Together: 3})},
-		{Name: "together, answer lost", Workload: load(scenarios.TopicLoad{Events: 3, Together: 3}), Plan: lost(faults.LoseReply, faults.Unanswered, protocol.Publish, 0)},
-		{Name: "slow discoverer", Workload: scenarios.Workload{}, Plan: lost(faults.Stall, faults.Unanswered, protocol.DiscoveryLease, 1500*time.Millisecond)},
+		{Name: "together, answer lost", Workload: load(scenarios.TopicLoad{Events: 3, Together: 3}),
+			Plan: oneFault(faults.LoseReply, faults.Unanswered, protocol.Publish, 0)},
+		{Name: "slow discoverer", Workload: scenarios.Workload{},
+			Plan: oneFault(faults.Stall, faults.Unanswered, protocol.DiscoveryLease, 1500*time.Millisecond)},
 		{Name: "batch", Workload: backlog(3, unordered)},
 		{Name: "prefetch", Workload: backlog(4, engine.SubscribeOptions{})},
 		{Name: "two groups", Workload: scenarios.Workload{Groups: 2, Replicas: 1}},
-		{Name: "two topics apart", Workload: scenarios.Workload{Replicas: 2, Partial: true, Topics: []scenarios.TopicLoad{{Name: "a"}, {Name: "b", Options: unordered}}}},
+		{Name: "two topics apart", Workload: scenarios.Workload{
+			Replicas: 2, Partial: true, Topics: []scenarios.TopicLoad{{Name: "a"}, {Name: "b", Options: unordered}},
+		}},
 		{Name: "comes back", Workload: scenarios.Workload{Replicas: 1, LeaveAt: time.Second, PublishAt: 2 * time.Second}},
 		{Name: "upgrade", Workload: scenarios.Workload{Replicas: 2, Upgrade: true}},
 		{Name: "audit", Workload: scenarios.Workload{Replicas: 2, Audit: true}},
 		{Name: "audit of one that leaves", Workload: scenarios.Workload{Replicas: 2, Audit: true, RollAt: time.Second}},
-		{Name: "leftover", Workload: forgotten, Plan: lost(faults.Stall, faults.Before, protocol.ReconcileAttempts, 4*time.Minute)},
-		{Name: "late discoverer", Workload: load(scenarios.TopicLoad{}), Plan: lost(faults.Stall, faults.Before, protocol.DeliveryCreate, 40*time.Second)},
-		{Name: "lost acknowledgement", Workload: load(scenarios.TopicLoad{}), Plan: lost(faults.LoseReply, faults.Unanswered, protocol.AttemptSucceed, 0)},
-		{Name: "lost claim", Workload: load(scenarios.TopicLoad{}), Plan: lost(faults.LoseReply, faults.Unanswered, protocol.OrderClaim, 0)},
-		{Name: "late claim", Workload: load(scenarios.TopicLoad{}), Plan: lost(faults.Late, faults.Before, protocol.OrderClaim, 10*time.Millisecond)},
-		{Name: "lost discovery", Workload: load(scenarios.TopicLoad{}), Plan: lost(faults.LoseReply, faults.Unanswered, protocol.DiscoveryLease, 0)},
-		{Name: "in a transaction", Workload: scenarios.Workload{Replicas: 2, Publishers: 2, TransactionFor: 7 * time.Second, Topics: []scenarios.TopicLoad{{Events: 2, Pause: 3 * time.Second}}}},
-		{Name: "visible too late", Workload: scenarios.Workload{Replicas: 2, Publishers: 2}, Plan: lost(faults.Gap, faults.Before, protocol.Publish, 20*time.Second)},
-		{Name: "lost answer to a publication", Workload: load(scenarios.TopicLoad{}), Plan: lost(faults.LoseReply, faults.Unanswered, protocol.Publish, 0)},
+		{Name: "leftover", Workload: shortRetention,
+			Plan: oneFault(faults.Stall, faults.Before, protocol.ReconcileAttempts, 4*time.Minute)},
+		{Name: "late discoverer", Workload: load(scenarios.TopicLoad{}),
+			Plan: oneFault(faults.Stall, faults.Before, protocol.DeliveryCreate, 40*time.Second)},
+		{Name: "lost acknowledgement", Workload: load(scenarios.TopicLoad{}),
+			Plan: oneFault(faults.LoseReply, faults.Unanswered, protocol.AttemptSucceed, 0)},
+		{Name: "lost claim", Workload: load(scenarios.TopicLoad{}),
+			Plan: oneFault(faults.LoseReply, faults.Unanswered, protocol.OrderClaim, 0)},
+		{Name: "late claim", Workload: load(scenarios.TopicLoad{}),
+			Plan: oneFault(faults.LateCommand, faults.Before, protocol.OrderClaim, 10*time.Millisecond)},
+		{Name: "lost discovery", Workload: load(scenarios.TopicLoad{}),
+			Plan: oneFault(faults.LoseReply, faults.Unanswered, protocol.DiscoveryLease, 0)},
+		{Name: "in a transaction", Workload: scenarios.Workload{
+			Replicas: 2, Publishers: 2, TransactionFor: 7 * time.Second,
+			Topics: []scenarios.TopicLoad{{Events: 2, Pause: 3 * time.Second}},
+		}},
+		{Name: "visible too late", Workload: scenarios.Workload{Replicas: 2, Publishers: 2},
+			Plan: oneFault(faults.VisibilityGap, faults.Before, protocol.Publish, 20*time.Second)},
+		{Name: "lost answer to a publication", Workload: load(scenarios.TopicLoad{}),
+			Plan: oneFault(faults.LoseReply, faults.Unanswered, protocol.Publish, 0)},
 	}
 	for i := range bases[1:] {
 		bases[i+1].Started = true
@@ -90,12 +121,13 @@ func Bases() []Base {
 // rediscovery lets polling find two events at once, and kills the discoverer between them.
 var rediscovery = faults.Plan{Faults: []faults.Fault{
 	{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All},
-	{Kind: faults.Crash, Process: faults.AnyProcess, Point: string(protocol.AttemptCreate), Position: faults.After, Occurrence: 1, Span: 5 * time.Second},
+	{Kind: faults.Crash, Process: faults.AnyProcess, Point: string(protocol.AttemptCreate),
+		Position: faults.After, Occurrence: 1, Span: 5 * time.Second},
 }}
 
-// forgotten is a load whose deliveries retention removes while a process that looked at them is
-// paused.
-var forgotten = scenarios.Workload{
+// shortRetention is a workload whose deliveries expire while a process that has scanned them is
+// stalled.
+var shortRetention = scenarios.Workload{
 	Replicas: 2, HistoryRetention: 2 * time.Second, StayFor: 5 * time.Minute,
 	Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: 6 * time.Second}}},
 }
@@ -105,7 +137,7 @@ func latest(w scenarios.Workload) scenarios.Workload {
 	return w
 }
 
-// backlog has its events waiting when the consumers start.
+// backlog returns a workload whose events are published before the consumers start.
 func backlog(events int, options engine.SubscribeOptions) scenarios.Workload {
 	return scenarios.Workload{
 		Replicas: 2, JoinAt: time.Second,

@@ -6,7 +6,7 @@ import (
 	"github.com/fencepost-sim/fencepost/explore"
 )
 
-// BenchmarkExhaustive crashes the processes of the first base everywhere.
+// BenchmarkExhaustive injects a crash at every window of the first base.
 func BenchmarkExhaustive(b *testing.B) {
 	runs := 0
 	for b.Loop() {

@@ -7,11 +7,11 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Branch is one way in which the protocol recovers from what a crash, a lost lease or a lost
-// message has left.
+// Branch is one path by which the protocol recovers from a crash, a lost lease or a lost message.
 type Branch struct{ Name, What string }
 
-// Branches lists them. A run that takes none has recovered from nothing, whatever struck it.
+// Branches lists the recovery paths. A run that takes none has exercised no recovery, whatever
+// faults it had.
 var Branches = []Branch{
 	{"first-attempt", "a delivery whose creator died gets its first attempt from another"},
 	{"end-after-success", "an attempt's success was recorded by one process, and another ends the delivery"},
@@ -29,30 +29,31 @@ var Branches = []Branch{
 	{"stream-reopened", "a change stream that broke is opened again"},
 }
 
-// author is a process in one of its lives.
-type author struct{ process, life int }
+// incarnation is a process between one start and the next.
+type incarnation struct{ process, life int }
 
-// branchFinder watches one run.
+// branchFinder detects the recovery paths that one run takes.
 type branchFinder struct {
-	found    func(name string)
-	creators map[string]author // of deliveries, by id; looked up only, as all below
-	enders   map[string]author // who recorded the last outcome of an attempt, by delivery
-	closers  map[string]author // who ended the delivery
-	streams  map[author]bool   // who has opened one
+	found          func(name string)
+	creators       map[string]incarnation // by delivery
+	outcomeWriters map[string]incarnation // by delivery: the writer of the last attempt's outcome
+	closers        map[string]incarnation // by delivery: the process that ended it
+	streams        map[incarnation]bool   // those that have opened a change stream
 }
 
 func newBranchFinder(found func(string)) *branchFinder {
 	return &branchFinder{
-		found: found, creators: map[string]author{}, enders: map[string]author{}, closers: map[string]author{}, streams: map[author]bool{},
+		found: found, creators: map[string]incarnation{}, outcomeWriters: map[string]incarnation{},
+		closers: map[string]incarnation{}, streams: map[incarnation]bool{},
 	}
 }
 
 func (f *branchFinder) observe(s *properties.State, event *journal.Event) {
 	if event.Process == 0 {
-		return // the world
+		return // an event of the simulator itself
 	}
 	claimer := s.Author(event)
-	by := author{claimer.Process, claimer.Life}
+	by := incarnation{claimer.Process, claimer.Life}
 	switch {
 	case s.Delivery != nil:
 		f.delivery(s.Delivery, by)
@@ -74,33 +75,34 @@ func (f *branchFinder) observe(s *properties.State, event *journal.Event) {
 	}
 }
 
-// other tells whether somebody else is known to have done what came before.
-func other(before map[string]author, key string, by author) bool {
-	who, known := before[key]
-	return known && who != by
+// differentActor reports whether the previous step for the key is known to come from another
+// incarnation.
+func differentActor(before map[string]incarnation, key string, by incarnation) bool {
+	actor, known := before[key]
+	return known && actor != by
 }
 
-func (f *branchFinder) delivery(c *properties.Change[properties.Delivery], by author) {
+func (f *branchFinder) delivery(c *properties.Change[properties.Delivery], by incarnation) {
 	id, now := c.After.ID, c.After
 	switch {
 	case c.Before == nil:
 		f.creators[id] = by
 	case !c.Before.Terminal() && now.Terminal():
 		f.closers[id] = by
-		if other(f.enders, id, by) {
+		if differentActor(f.outcomeWriters, id, by) {
 			f.found(map[bool]string{true: "end-after-success", false: "end-after-error"}[now.Status == "success"])
 		}
-	case c.Before.Expires == 0 && now.Expires != 0 && other(f.closers, id, by):
+	case c.Before.Expires == 0 && now.Expires != 0 && differentActor(f.closers, id, by):
 		f.found("dates")
 	}
 }
 
-func (f *branchFinder) attempt(c *properties.Change[properties.Attempt], point store.Point, by author) {
+func (f *branchFinder) attempt(c *properties.Change[properties.Attempt], point store.Point, by incarnation) {
 	id, now := c.After.DeliveryID, c.After
 	switch {
-	case c.Before == nil && now.Number == 1 && other(f.creators, id, by):
+	case c.Before == nil && now.Number == 1 && differentActor(f.creators, id, by):
 		f.found("first-attempt")
-	case c.Before == nil && now.Number > 1 && other(f.enders, id, by):
+	case c.Before == nil && now.Number > 1 && differentActor(f.outcomeWriters, id, by):
 		f.found("next-attempt")
 	case c.Before == nil || c.Before.Status != "pending":
 	case now.Status == "pending":
@@ -110,18 +112,18 @@ func (f *branchFinder) attempt(c *properties.Change[properties.Attempt], point s
 	case now.Code == "delivery_missing" || now.Code == "delivery_already_terminal":
 		f.found("left-over")
 	default:
-		f.enders[id] = by
+		f.outcomeWriters[id] = by
 		if point == protocol.Reap {
 			f.found("reap")
 		}
 	}
 }
 
-func (f *branchFinder) subscription(s *properties.State, by author) {
+func (f *branchFinder) subscription(s *properties.State, by incarnation) {
 	before, now := s.Subscription.Before, s.Subscription.After
 	takenOver := func(before, now properties.Lease) bool {
 		holder := s.Claimer(before.Token)
-		return before.Token != "" && now.Token != "" && now.Token != before.Token && author{holder.Process, holder.Life} != by
+		return before.Token != "" && now.Token != "" && now.Token != before.Token && incarnation{holder.Process, holder.Life} != by
 	}
 	if takenOver(before.Discovery, now.Discovery) {
 		f.found("discovery-taken-over")

@@ -19,15 +19,15 @@ type Line struct {
 	Function string `json:"function"`
 }
 
-// Traced is a subject that shows which code issues its commands.
+// Traced is a subject that can report which code issues its commands.
 type Traced interface {
 	Subject
 	// Trace runs a plan and calls issuing for every command; see sim.World.Issuing.
-	Trace(plan faults.Plan, seed uint64, issuing func(event int, asked []uintptr)) error
+	Trace(plan faults.Plan, seed uint64, issuing func(event int, stack []uintptr)) error
 }
 
 // Trace implements Traced.
-func (l Load) Trace(plan faults.Plan, seed uint64, issuing func(event int, asked []uintptr)) error {
+func (l Load) Trace(plan faults.Plan, seed uint64, issuing func(event int, stack []uintptr)) error {
 	world, err := l.Workload.World(plan, seed, l.Bug, nil)
 	if err != nil {
 		return err
@@ -37,25 +37,24 @@ func (l Load) Trace(plan faults.Plan, seed uint64, issuing func(event int, asked
 	return nil
 }
 
-// Callers are which code issued the commands of a run.
+// Callers maps the commands of a run to the code that issued them.
 type Callers struct {
 	journal *journal.Journal
-	stacks  map[int][]uintptr // by the place of the command in the journal
+	stacks  map[int][]uintptr // by the command's journal index
 }
 
-// deepest is how many calls of a stack are looked at.
-const deepest = 96
+const maxStackDepth = 96
 
-// CallersOf runs a finished run again, to see which code issues its commands. It knows of none if
-// the subject does not show it, or the run cannot be repeated.
+// CallersOf replays a run to record the stack of each command. The result is empty if the subject
+// is not Traced or the replay fails.
 func CallersOf(subject Subject, outcome *Outcome) *Callers {
 	c := &Callers{journal: outcome.Journal, stacks: map[int][]uintptr{}}
-	traced, shows := subject.(Traced)
-	if !shows {
+	traced, ok := subject.(Traced)
+	if !ok {
 		return c
 	}
-	var buffer [deepest]uintptr
-	known := map[uint64][]uintptr{} // the same code issues most commands
+	var buffer [maxStackDepth]uintptr
+	known := map[uint64][]uintptr{} // interned, since most commands share their stack
 	err := traced.Trace(outcome.Plan, outcome.Seed, func(event int, stack []uintptr) {
 		if stack == nil {
 			stack = buffer[:runtime.Callers(2, buffer[:])]
@@ -78,8 +77,7 @@ func CallersOf(subject Subject, outcome *Outcome) *Callers {
 	return c
 }
 
-// Lines returns the line that issued the command at this place of the journal, and then the lines
-// that called it.
+// Lines returns the line that issued the command at a journal index, followed by its callers.
 func (c *Callers) Lines(event int) (lines []Line) {
 	stack := c.stacks[event]
 	if len(stack) == 0 {
@@ -96,10 +94,9 @@ func (c *Callers) Lines(event int) (lines []Line) {
 	return lines
 }
 
-// At returns the lines that issued the command to which a step belongs: that of the task which did
-// something in it. If the task has sent none, as that of a handler, it is what the process wrote
-// last. What happened at no step of a process, such as the end, leads to the last fault, and that
-// to the command that it struck; without a fault, to the last command.
+// At returns the lines that issued the last command of the task that ran in a step. If that task
+// has sent none, as with a handler, it uses the process's last write. For a step of no process,
+// such as the end of the run, it uses the command of the last fault, or else the last command.
 func (c *Callers) At(step int) []Line {
 	events := c.journal.Events
 	last := len(events) - 1
@@ -113,13 +110,13 @@ func (c *Callers) At(step int) []Line {
 		}
 		process = max(process, events[i].Process)
 	}
-	for _, leads := range []func(*journal.Event) bool{
+	for _, matches := range []func(*journal.Event) bool{
 		func(e *journal.Event) bool { return process > 0 && e.Kind == journal.Wrote && e.Process == process },
 		func(e *journal.Event) bool { return e.Kind == journal.FaultStruck },
 		func(e *journal.Event) bool { return e.Kind == journal.Issued },
 	} {
 		for i := last; i >= 0; i-- {
-			if !leads(&events[i]) {
+			if !matches(&events[i]) {
 				continue
 			}
 			if lines := c.issuedBy(events[i].Task, i); lines != nil {
@@ -130,11 +127,11 @@ func (c *Callers) At(step int) []Line {
 	return nil
 }
 
-// Behind returns the lines that issued the command to which an event belongs, by its place in the
-// journal: the last one of its task.
+// Behind returns the lines that issued the command behind the event at a journal index: the last
+// command of its task.
 func (c *Callers) Behind(event int) []Line { return c.issuedBy(c.journal.Events[event].Task, event) }
 
-// issuedBy is the last command of a task up to an event.
+// issuedBy returns the lines of a task's last command up to a journal index.
 func (c *Callers) issuedBy(task, until int) []Line {
 	if task == 0 {
 		return nil
@@ -149,17 +146,17 @@ func (c *Callers) issuedBy(task, until int) []Line {
 
 const module = "github.com/fencepost-sim/fencepost/"
 
-// own is the module whose program or test runs.
-var own = func() string {
+// mainModule is the import path prefix of the running program or test.
+var mainModule = func() string {
 	if info, known := debug.ReadBuildInfo(); known && info.Main.Path != "" {
 		return info.Main.Path + "/"
 	}
 	return module
 }()
 
-// fileOf names the file of a frame from the root of its module, which does not depend on where the
-// program was built. Only code that decides what is issued is shown: not the harness, and not what
-// every command goes through.
+// fileOf returns a frame's file relative to its module root, so that it does not depend on the
+// build directory. Only code that decides what to issue is shown, not the harness or the layers
+// that every command passes through.
 func fileOf(frame runtime.Frame) (file string, shown bool) {
 	slash := strings.LastIndexByte(frame.Function, '/') + 1
 	name, _, _ := strings.Cut(frame.Function[slash:], ".")
@@ -167,17 +164,20 @@ func fileOf(frame runtime.Frame) (file string, shown bool) {
 	test := strings.HasSuffix(frame.File, "_test.go")
 	folder = strings.TrimSuffix(folder, "_test")
 	where, file := path.Split(strings.ReplaceAll(frame.File, `\`, "/"))
-	if folder+"/" != own && path.Base(where) != path.Base(folder) {
-		return "", false // a generic function of another package, in the name of its caller
+	if folder+"/" != mainModule && path.Base(where) != path.Base(folder) {
+		return "", false // a generic function of another package, named after its caller
 	}
-	if ours, is := strings.CutPrefix(folder+"/", module); is {
-		engine := strings.HasPrefix(ours, "engine/") && !slices.Contains(passages, strings.TrimSuffix(ours, "/")) &&
+	if relative, is := strings.CutPrefix(folder+"/", module); is {
+		engine := strings.HasPrefix(relative, "engine/") && !slices.Contains(forwardingPackages, strings.TrimSuffix(relative, "/")) &&
 			!strings.Contains(frame.Function, "engine.(*core).")
-		return ours + file, engine || test || strings.HasPrefix(ours, "examples/")
+		return relative + file, engine || test || strings.HasPrefix(relative, "examples/")
 	}
-	yours, is := strings.CutPrefix(folder+"/", own)
-	return yours + file, is
+	relative, is := strings.CutPrefix(folder+"/", mainModule)
+	return relative + file, is
 }
 
-// passages are packages of the engine that hand on what others ask for.
-var passages = []string{"engine/host", "engine/store", "engine/store/mongostore", "engine/idempotency/redisport", "engine/idempotency/pgport"}
+// forwardingPackages are the engine's packages that only pass commands on.
+var forwardingPackages = []string{
+	"engine/host", "engine/store", "engine/store/mongostore",
+	"engine/idempotency/redisport", "engine/idempotency/pgport",
+}

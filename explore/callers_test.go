@@ -11,9 +11,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// TestEveryCommandLeadsToTheLineThatIssuesIt reads the engine's source at the lines that it gets:
-// each must be a call, and its function must be one that names a step of the protocol.
-func TestEveryCommandLeadsToTheLineThatIssuesIt(t *testing.T) {
+// The test reads the engine's source at each reported line, which must be a call.
+func TestEveryCommandMapsToItsSourceLine(t *testing.T) {
 	subject := Load{Workload: scenarios.Workload{Replicas: 2}}
 	for _, way := range []scenarios.Through{scenarios.ThroughModel, scenarios.ThroughDriver} {
 		subject.Workload.Through = way
@@ -30,7 +29,7 @@ func TestEveryCommandLeadsToTheLineThatIssuesIt(t *testing.T) {
 			commands++
 			lines := source.Lines(i)
 			if len(lines) == 0 {
-				t.Fatalf("%s, %s: nobody issues it", way, command.Point)
+				t.Fatalf("%s, %s: no source line", way, command.Point)
 			}
 			line := lines[0]
 			if files[line.File] == nil {
@@ -50,7 +49,7 @@ func TestEveryCommandLeadsToTheLineThatIssuesIt(t *testing.T) {
 	}
 }
 
-func TestAStepLeadsToItsCommandOrToTheLastFault(t *testing.T) {
+func TestStepMapsToItsCommandOrTheLastFault(t *testing.T) {
 	scenario, err := scenarios.Lookup("crash-after-history-error")
 	if err != nil {
 		t.Fatal(err)
@@ -61,13 +60,13 @@ func TestAStepLeadsToItsCommandOrToTheLastFault(t *testing.T) {
 	}
 	outcome := &Outcome{Run: run}
 	source := CallersOf(Load{Workload: run.Workload}, outcome)
-	struck := slices.IndexFunc(run.Journal.Events, func(e journal.Event) bool { return e.Kind == journal.FaultStruck })
+	injected := slices.IndexFunc(run.Journal.Events, func(e journal.Event) bool { return e.Kind == journal.FaultStruck })
 	handled := slices.IndexFunc(run.Journal.Events, func(e journal.Event) bool { return e.Kind == journal.HandlerStarted })
 	if lines := source.At(run.Journal.Events[handled].Step); len(lines) == 0 || lines[0].File != "engine/claim.go" {
 		t.Errorf("the start of a handler leads to %v", lines)
 	}
 	for step, what := range map[int]string{
-		run.Journal.Events[struck].Step: "a command", run.Journal.Steps(): "the end of the run",
+		run.Journal.Events[injected].Step: "a command", run.Journal.Steps(): "the end of the run",
 	} {
 		if lines := source.At(step); len(lines) == 0 || lines[0].File != "engine/complete.go" {
 			t.Errorf("%s leads to %v", what, lines)

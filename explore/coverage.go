@@ -13,23 +13,23 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Covered is what runs have reached: how often each fault struck at each place, and in which state
-// of the protocol.
+// Covered is the coverage of runs: how often each fault fired at each injection point and in each
+// protocol state, and which recovery paths were taken.
 type Covered struct {
-	// Places is kind of fault, point and position → times.
+	// Places counts injections by kind of fault, point and position.
 	Places map[string]int
-	// States is kind of fault and protocol state → times.
+	// States counts injections by kind of fault and protocol state.
 	States map[string]int
-	// Branches is the name of a branch of recovery → times.
+	// Branches counts the recovery paths taken, by name.
 	Branches map[string]int
 }
 
-// NewCovered returns an empty one.
+// NewCovered returns empty coverage.
 func NewCovered() *Covered {
 	return &Covered{Places: map[string]int{}, States: map[string]int{}, Branches: map[string]int{}}
 }
 
-// Add takes in a run.
+// Add adds the coverage of a run.
 func (c *Covered) Add(j *journal.Journal) {
 	recovery := newBranchFinder(func(name string) { c.Branches[name]++ })
 	properties.Fold(j, func(s *properties.State, event *journal.Event) {
@@ -38,12 +38,12 @@ func (c *Covered) Add(j *journal.Journal) {
 			return
 		}
 		fault := event.Data.(*journal.Fault)
-		c.Places[place(fault.Kind, fault.Point, fault.Position)]++
+		c.Places[placeName(fault.Kind, fault.Point, fault.Position)]++
 		c.States[string(fault.Kind)+" while "+protocolState(s)]++
 	})
 }
 
-// Merge adds what another has covered. It returns how many places, states and branches are new.
+// Merge adds other to c, and returns how many places, states and branches are new.
 func (c *Covered) Merge(other *Covered) (fresh int) {
 	for _, cells := range [...]struct{ to, from map[string]int }{
 		{c.Places, other.Places}, {c.States, other.States}, {c.Branches, other.Branches},
@@ -57,32 +57,34 @@ func (c *Covered) Merge(other *Covered) (fresh int) {
 	return fresh
 }
 
-func place(kind faults.Kind, point string, position faults.Position) string {
+func placeName(kind faults.Kind, point string, position faults.Position) string {
 	return strings.TrimSpace(fmt.Sprintf("%s %s %s", kind, point, position))
 }
 
-// Declared lists every place at which the catalogue and the protocol say that a fault can strike.
+// Declared lists every combination of fault, point and position that the catalogue and the protocol
+// allow.
 func Declared() (places []string) {
 	for _, fault := range declaredFaults() {
-		places = append(places, place(fault.Kind, fault.Point, fault.Position))
+		places = append(places, placeName(fault.Kind, fault.Point, fault.Position))
 	}
 	return places
 }
 
-// declaredFaults is a fault for each declared place, the first time that anybody comes there.
+// declaredFaults returns a fault for each entry of Declared, at the first visit by any process.
 func declaredFaults() (all []faults.Fault) {
 	everywhere := Terrain{Points: slices.Concat(protocolPoints(), sim.RedisPoints, sim.PostgresPoints)}
 	for _, entry := range faults.Catalogue {
 		switch {
 		case entry.Breaks != "":
 		case entry.Stream:
-			all = append(all, faults.Fault{Kind: entry.Kind, Process: faults.AnyProcess, Occurrence: 1, Count: 1, Span: usualSpan(entry)})
+			all = append(all, faults.Fault{Kind: entry.Kind, Process: faults.AnyProcess, Occurrence: 1, Count: 1, Span: safeSpan(entry)})
 		default:
 			for _, point := range everywhere.pointsFor(entry.Kind) {
 				for _, position := range positionsAt(point) {
-					if slices.Contains(entry.Positions, position) && canStrike(entry.Kind, point) {
+					if slices.Contains(entry.Positions, position) && appliesAt(entry.Kind, point) {
 						all = append(all, faults.Fault{
-							Kind: entry.Kind, Process: faults.AnyProcess, Point: point, Position: position, Occurrence: 1, Span: usualSpan(entry),
+							Kind: entry.Kind, Process: faults.AnyProcess, Point: point, Position: position,
+							Occurrence: 1, Span: safeSpan(entry),
 						})
 					}
 				}
@@ -92,27 +94,26 @@ func declaredFaults() (all []faults.Fault) {
 	return all
 }
 
-// usualSpan is a span that every promise bears.
-func usualSpan(entry faults.Entry) time.Duration {
+// safeSpan returns a span under which every guarantee still holds.
+func safeSpan(entry faults.Entry) time.Duration {
 	switch {
 	case entry.Span == "":
 		return 0
-	case entry.Kind == faults.Gap:
+	case entry.Kind == faults.VisibilityGap:
 		return 2 * time.Second
-	case entry.Kind == faults.Router:
+	case entry.Kind == faults.RouterClock:
 		return 100 * time.Millisecond
 	}
 	return 5 * time.Second
 }
 
-// canStrike says where faults of the database make sense: only the publication is stamped by the
-// server and read by its stamp.
-func canStrike(kind faults.Kind, point string) bool {
-	return kind != faults.Gap || point == string(protocol.Publish)
+// appliesAt restricts the visibility gap to publishing, the only write that is stamped by the
+// server and read by that timestamp.
+func appliesAt(kind faults.Kind, point string) bool {
+	return kind != faults.VisibilityGap || point == string(protocol.Publish)
 }
 
-// protocolState is the state of the deliveries and leases as a whole, with each kind of state named
-// once.
+// protocolState summarizes all deliveries and leases as the set of their distinct states.
 func protocolState(s *properties.State) string {
 	var states []string
 	add := func(state string) {

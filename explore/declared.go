@@ -2,5 +2,5 @@ package explore
 
 import "github.com/fencepost-sim/fencepost/faults"
 
-// DeclaredFaults is a fault for each place that Declared lists.
+// DeclaredFaults returns a fault for each entry of Declared.
 func DeclaredFaults() []faults.Fault { return declaredFaults() }

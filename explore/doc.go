@@ -1,13 +1,19 @@
-// Package explore searches for runs that violate a property, and makes what it finds small.
+// Package explore searches for runs that violate an invariant, and shrinks the failures. It is the
+// harness's own; users want [simtest].
 //
-// There are five strategies. [Places] puts every fault of the catalogue, alone, at every place
-// where it can strike, and is the gate of coverage: a declared place that nothing reaches fails.
-// [Exhaustive] puts a crash at every point and position that a run comes to, then every second
-// crash that can follow, and tries every order of tasks up to a bound. [Random] draws loads, faults
-// and orders, and in each run forbids some of the faults altogether (swarm testing). [Priorities]
-// is Random with a scheduler that has a stated chance of finding a bug. [Coverage] keeps the plans
-// that led somewhere new and changes them.
+// The strategies are:
 //
-// Exploring uses all cores: a run is one world on one of them. What a strategy visits depends on
-// its options alone, not on the number of cores, unless a budget of time cuts it short.
+//   - [Places] injects each fault of the catalogue, alone, at every injection point. It is the
+//     coverage gate: it fails if a declared point is never reached.
+//   - [Exhaustive] injects a crash at every point and position that a run reaches, and then every
+//     second crash that can follow.
+//   - [Schedules] tries every order of tasks, up to a bound.
+//   - [Random] generates workloads, faults and schedules, and disables some kinds of fault in each
+//     run (swarm testing). With a Depth it uses PCT, which has a known chance of finding a bug.
+//   - [Coverage] mutates the cases that reached something new.
+//
+// A search uses all cores, with one run on each. What it visits depends only on its options, not on
+// the number of cores, unless a time budget cuts it short.
+//
+// [simtest]: https://pkg.go.dev/github.com/fencepost-sim/fencepost/simtest
 package explore

@@ -12,21 +12,21 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Enumeration is what came of crashing everywhere.
+// Enumeration is the result of Exhaustive.
 type Enumeration struct {
-	Windows   int            // places that the bases come to
-	Runs      int            // in which all crashes struck
-	Same      int            // crashes, or chains of them, that are the same as one that was run
-	Steps     int            // of the scheduler, over all runs, as if each had gone on to its end
-	Visited   map[string]int // a chain of cells, as Chain writes it → runs, and what is the same
-	Unstruck  []string       // crashes that did not find their place again
+	Windows   int            // crash windows that the bases reach
+	Runs      int            // in which all crashes fired
+	Same      int            // crashes, or chains of them, skipped as equivalent to one that ran
+	Steps     int            // of the scheduler, over all runs, as if none had been pruned
+	Visited   map[string]int // runs and skipped equivalents, by Chain
+	Unstruck  []string       // crashes that were not triggered
 	Failures  []Failure
 	Undecided int   // deliveries whose history could not be decided
 	Complete  bool  // false when a limit cut it short
 	Units     Units // of a shard
 }
 
-// Chain is cells in the order in which crashes strike at them.
+// Chain names a sequence of crashes by their cells.
 func Chain(cells ...Cell) string {
 	names := make([]string, len(cells))
 	for i, cell := range cells {
@@ -35,10 +35,10 @@ func Chain(cells ...Cell) string {
 	return strings.Join(names, ", then ")
 }
 
-// Singles is how many declared cells were visited by a crash alone.
+// Singles returns how many declared cells were visited by a single crash.
 func (e *Enumeration) Singles() int { return len(Cells()) - len(e.Unvisited()) }
 
-// Chains is how many different chains of cells were visited, of a length.
+// Chains returns how many distinct chains of the given length were visited.
 func (e *Enumeration) Chains(length int) (count int) {
 	for chain := range e.Visited {
 		if strings.Count(chain, ", then ") == length-1 {
@@ -48,7 +48,7 @@ func (e *Enumeration) Chains(length int) (count int) {
 	return count
 }
 
-// Unvisited lists the declared cells at which no crash struck.
+// Unvisited lists the declared cells at which no crash fired.
 func (e *Enumeration) Unvisited() (cells []Cell) {
 	for _, cell := range Cells() {
 		if e.Visited[Chain(cell)] == 0 {
@@ -59,33 +59,31 @@ func (e *Enumeration) Unvisited() (cells []Cell) {
 	return cells
 }
 
-// Exhaustive crashes processes everywhere.
+// Exhaustive injects a crash at every window of its bases.
 type Exhaustive struct {
 	Bases []Base
 	Seed  uint64
 	Bug   scenarios.Bug
-	// Depth is how many crashes there are in a run, at most. Default 1. A crash alone is put at
-	// every place of every base, each occurrence of a point being a place of its own. A second
-	// crash is put, for each pair of cells that can follow each other, at the first place where it
-	// can; and so on.
+	// Depth is the maximum number of crashes in a run. Default 1. A single crash is injected at
+	// every window of every base, including each occurrence of a point. A longer chain of cells is
+	// injected once, at the first windows where it is possible.
 	Depth int
-	// Occurrences is how many places of a point and position are taken of each base but the first;
-	// of that, all are. Default 0: all of every base.
+	// Occurrences limits the windows per cell in every base but the first. Default 0: no limit.
 	Occurrences int
-	// Wanted, if set, says at which places to crash. By default: all.
+	// Wanted, if set, selects the windows to crash in. The default is all.
 	Wanted func(Window) bool
 	Shard  Shard
-	Found  Units // by all shards: see Places
+	Found  Units // see Places.Found
 	Limits Limits
-	// Observe, if set, is shown every run in which all crashes struck, one at a time and in no
-	// order.
+	// Observe, if set, is called with every run in which all crashes fired, one at a time and in no
+	// particular order.
 	Observe func(*Outcome)
 }
 
-// Run explores. The error says that a base's plan cannot be.
+// Run runs the search. It returns an error if a base's plan is invalid.
 func (x Exhaustive) Run() (*Enumeration, error) {
-	c := &crashing{
-		Exhaustive: x, tally: newTally(x.Limits), units: newDivision(x.Shard, x.Found, x.Bug),
+	c := &crashSearch{
+		Exhaustive: x, tally: newTally(x.Limits), units: newUnitRunner(x.Shard, x.Found, x.Bug),
 		all: &Unit{Visited: map[string]int{}}, points: map[string]int{},
 	}
 	c.tally.observe = x.Observe
@@ -97,64 +95,65 @@ func (x Exhaustive) Run() (*Enumeration, error) {
 	}
 	e := &Enumeration{
 		Windows: c.windows, Runs: c.all.Runs, Same: c.all.Same, Steps: c.all.Steps, Visited: c.all.Visited, Unstruck: c.all.Unstruck,
-		Failures: c.all.failures, Undecided: c.all.Undecided, Units: c.units.written(),
+		Failures: c.all.failures, Undecided: c.all.Undecided, Units: c.units.export(),
 	}
 	e.Complete, err = search.Completed(err)
 	return e, err
 }
 
-// crashing is a search on its way.
-type crashing struct {
+// crashSearch is the state of a running Exhaustive.
+type crashSearch struct {
 	Exhaustive
 	tally   *tally
-	units   *division
+	units   *unitRunner
 	windows int
-	all     *Unit          // what the bases before have come to
-	points  map[string]int // numbers, in the order in which the bases come there
+	all     *Unit          // the merged results of earlier bases
+	points  map[string]int // numbered in the order in which the bases reach them
 }
 
-// explore crashes the processes of a base everywhere. What one first crash leads to is a unit, and
-// units of a base run beside each other. Those that begin at the same point belong to one machine,
-// for all bases: each passes over the chains that units of earlier bases have visited. Besides,
-// many of them lead to the same futures.
-func (c *crashing) explore(base Base) error {
-	whole, err := base.Subject(c.Bug).Run(base.Plan, c.Seed, nil)
+// explore crashes a base at every window. Each first crash, with the chains that follow it, is a
+// unit, and the units of a base run in parallel. Units that start at the same point belong to one
+// shard across all bases, because each skips the chains that earlier bases visited, and because
+// many of them reach the same states.
+func (c *crashSearch) explore(base Base) error {
+	baseline, err := base.Subject(c.Bug).Run(base.Plan, c.Seed, nil)
 	if err != nil {
 		return err
 	}
-	windows := c.wanted(base, whole.Journal)
+	windows := c.selectWindows(base, baseline.Journal)
 	c.windows += len(windows)
 	for _, window := range windows {
 		if _, known := c.points[window.Point]; !known {
 			c.points[window.Point] = len(c.points)
 		}
 	}
-	depths, futures := c.depths(windows, c.once(base, whole.Journal)), newFutures()
-	made, err := c.units.each(len(windows), func(i int) int { return c.points[windows[i].Point] }, func(i int, unit *Unit) error {
+	depths, pruner := c.depths(windows, c.dedupFor(base, baseline.Journal)), newStatePruner()
+	results, err := c.units.each(len(windows), func(i int) int { return c.points[windows[i].Point] }, func(i int, unit *Unit) error {
 		unit.Visited = map[string]int{}
 		if depths[i] == 0 {
 			unit.Visited[Chain(windows[i].Cell())], unit.Same = 1, 1
 			return nil
 		}
-		walk := &walk{c.Exhaustive, base, c.all.Visited, map[string]bool{}, unit, c.tally, futures}
+		walk := &walk{c.Exhaustive, base, c.all.Visited, map[string]bool{}, unit, c.tally, pruner}
 		return walk.crash(nil, windows[i], depths[i])
 	})
 	if err == nil {
-		err = Each(len(made), func(i int) error { return futures.settle(made[i], base, c.Exhaustive) })
+		err = Each(len(results), func(i int) error { return pruner.fillIn(results[i], base, c.Exhaustive) })
 	}
-	c.all.merge(made)
+	c.all.merge(results)
 	return err
 }
 
-// depths says how many crashes there are from each window on: none where another comes to the same.
-func (x Exhaustive) depths(windows []Window, crashes *once) []int {
+// depths returns the length of the chains to start at each window, or 0 if its crash is equivalent
+// to an earlier one.
+func (x Exhaustive) depths(windows []Window, crashes *crashDedup) []int {
 	first := map[Cell]bool{}
 	depths := make([]int, len(windows))
 	for i, window := range windows {
-		switch again, leads := crashes.again(window), !first[window.Cell()]; {
-		case leads && x.Depth > 1: // from a cell's first window, longer chains go on
+		switch duplicate, firstOfCell := crashes.isDuplicate(window), !first[window.Cell()]; {
+		case firstOfCell && x.Depth > 1: // longer chains start only at a cell's first window
 			depths[i] = x.Depth
-		case !again:
+		case !duplicate:
 			depths[i] = 1
 		}
 		first[window.Cell()] = true
@@ -162,7 +161,7 @@ func (x Exhaustive) depths(windows []Window, crashes *once) []int {
 	return depths
 }
 
-func (x Exhaustive) wanted(base Base, j *journal.Journal) []Window {
+func (x Exhaustive) selectWindows(base Base, j *journal.Journal) []Window {
 	seen := map[Cell]int{}
 	return slices.DeleteFunc(Windows(j), func(w Window) bool {
 		if seen[w.Cell()]++; x.Occurrences > 0 && base.Started && seen[w.Cell()] > x.Occurrences {
@@ -172,19 +171,18 @@ func (x Exhaustive) wanted(base Base, j *journal.Journal) []Window {
 	})
 }
 
-// walk goes on from one first crash.
+// walk explores the chains that start with one crash.
 type walk struct {
 	Exhaustive
 	base    Base
-	before  map[string]int  // chains that earlier bases have visited; only read
+	before  map[string]int  // chains that earlier bases visited; read-only
 	visited map[string]bool // chains of this unit
 	unit    *Unit
 	tally   *tally
-	futures *futures
+	pruner  *statePruner
 }
 
-// crash runs the base with the crashes before and one more, and goes on from there while depth
-// lasts.
+// crash runs the base with the earlier crashes and one more, and recurses until depth is used up.
 func (w *walk) crash(before []Window, last Window, depth int) error {
 	windows := append(slices.Clone(before), last)
 	plan := w.base.Plan
@@ -194,7 +192,7 @@ func (w *walk) crash(before []Window, last Window, depth int) error {
 		plan.Faults = append(plan.Faults, window.Crash())
 		chain[i] = window.Cell()
 	}
-	// last, where the base has a fault at the same place
+	// The base's faults come last, in case one has the same injection point.
 	plan.Faults = append(plan.Faults, w.base.Plan.Faults...)
 	subject := w.base.Subject(w.Bug)
 	outcome, ended, err := w.run(subject, plan, depth == 1)
@@ -210,7 +208,7 @@ func (w *walk) crash(before []Window, last Window, depth int) error {
 	w.unit.add(outcome, failuresOf(w.base.Name, subject, outcome))
 	if ended != nil {
 		ended.after = len(w.unit.failures)
-		w.unit.ended = append(w.unit.ended, *ended)
+		w.unit.pruned = append(w.unit.pruned, *ended)
 	}
 	if depth == 1 {
 		return w.tally.addLast(outcome)
@@ -218,14 +216,14 @@ func (w *walk) crash(before []Window, last Window, depth int) error {
 	if err := w.tally.add(outcome); err != nil {
 		return err
 	}
-	struck, crashes := lastStrike(outcome.Journal), w.once(w.base, outcome.Journal)
-	for _, next := range w.wanted(w.base, outcome.Journal) {
+	lastFault, crashes := lastFaultStep(outcome.Journal), w.dedupFor(w.base, outcome.Journal)
+	for _, next := range w.selectWindows(w.base, outcome.Journal) {
 		longer := Chain(append(slices.Clone(chain), next.Cell())...)
-		if next.Step <= struck || w.before[longer] > 0 || w.visited[longer] {
+		if next.Step <= lastFault || w.before[longer] > 0 || w.visited[longer] {
 			continue
 		}
 		w.visited[longer] = true
-		if again := crashes.again(next); again && depth == 2 {
+		if duplicate := crashes.isDuplicate(next); duplicate && depth == 2 {
 			w.unit.Visited[longer]++
 			w.unit.Same++
 			continue
@@ -237,32 +235,31 @@ func (w *walk) crash(before []Window, last Window, depth int) error {
 	return nil
 }
 
-// run lets the last run of a chain end where another has been.
-func (w *walk) run(subject Subject, plan faults.Plan, last bool) (*Outcome, *endedEarly, error) {
-	if last && w.endsEarly(subject) {
-		return w.futures.run(subject.(Load), plan, w.Seed)
+// run runs a plan. It may prune the last run of a chain at a state that another run has reached.
+func (w *walk) run(subject Subject, plan faults.Plan, last bool) (*Outcome, *prunedRun, error) {
+	if last && w.canPrune(subject) {
+		return w.pruner.run(subject.(Load), plan, w.Seed)
 	}
 	outcome, err := subject.Run(plan, w.Seed, nil)
 	return outcome, nil, err
 }
 
-// once leaves out crashes of the run that are the same as one before.
-func (x Exhaustive) once(base Base, j *journal.Journal) *once {
-	if !x.endsEarly(base.Subject(x.Bug)) || x.Limits.Observe != nil { // a report has an example of each
-		return &once{}
+// dedupFor returns the filter for equivalent crashes of a run.
+func (x Exhaustive) dedupFor(base Base, j *journal.Journal) *crashDedup {
+	if !x.canPrune(base.Subject(x.Bug)) || x.Limits.Observe != nil { // a report shows an example of every crash
+		return &crashDedup{}
 	}
-	return &once{deathsIn(j, base.Plan.Faults), map[death]bool{}}
+	return &crashDedup{crashClasses(j, base.Plan.Faults), map[crashClass]bool{}}
 }
 
-// endsEarly reports whether a run may be left out, or end, where another comes to the same: unless
-// somebody wants to see it whole. A bug that decorates commands may remember what no digest knows.
-func (x Exhaustive) endsEarly(subject Subject) bool {
+// canPrune reports whether equivalent runs may be skipped or cut short. An observer needs whole
+// runs, and a bug that decorates commands may have state that the digest misses.
+func (x Exhaustive) canPrune(subject Subject) bool {
 	_, is := subject.(Load)
 	return is && x.Observe == nil && x.Bug.Decorate == nil
 }
 
-// lastStrike is the step of the last fault.
-func lastStrike(j *journal.Journal) int {
+func lastFaultStep(j *journal.Journal) int {
 	for _, event := range slices.Backward(j.Events) {
 		if event.Kind == journal.FaultStruck {
 			return event.Step

@@ -10,7 +10,7 @@ import (
 
 // Independent faults almost never meet in a rare path. These generators aim at them.
 
-// recoveries lists, for a step that fails, the steps that recover from it; looked up only.
+// recoveries maps a step to the steps that recover from its failure.
 var recoveries = map[store.Point][]store.Point{
 	protocol.Publish:           {protocol.PublishVerify, protocol.PublishStamps, protocol.EventRestamp, protocol.EventDoubt},
 	protocol.EventRestamp:      {protocol.EventRestamp, protocol.PublishStamps, protocol.EventSettle},
@@ -52,9 +52,9 @@ func followUps(s Source, t Terrain, swarm Swarm) []faults.Fault {
 
 // faultAt returns a random fault at an early visit of a wanted step, if its kind applies to one.
 func faultAt(s Source, t Terrain, swarm Swarm, wanted func(store.Point) bool) (faults.Fault, bool) {
-	fault := drawFault(s, t, swarm)
+	fault := randomFault(s, t, swarm)
 	points := []string{fault.Point}
-	if fault.Point != "" && fault.Kind != faults.Gap {
+	if fault.Point != "" && fault.Kind != faults.VisibilityGap {
 		points = slices.Clone(t.pointsFor(fault.Kind))
 	}
 	points = slices.DeleteFunc(points, func(p string) bool { return !wanted(store.Point(p)) })

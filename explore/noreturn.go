@@ -8,31 +8,31 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// NoReturn is the moment from which a violation could not be avoided any more.
+// NoReturn is the point of no return: the step after which a violation was inevitable.
 type NoReturn struct {
-	// Step is the scheduler's, or zero if nothing had to go wrong.
+	// Step is the scheduler's step, or zero if the violation needs no fault or scheduling decision.
 	Step int
-	// Fault is what struck there; nil if it was the order of tasks.
+	// Fault is the fault that fired there, or nil if it was a scheduling decision.
 	Fault *faults.Fault
-	// Later is how many faults and decisions behind the step make no difference.
+	// Later is the number of later faults and decisions, which make no difference.
 	Later int
 }
 
-// turn is a fault that struck, or a scheduling decision, at its step.
-type turn struct {
+// decision is a fault that fired, or a scheduling choice, with its step.
+type decision struct {
 	step   int
 	fault  *faults.Fault
 	choice *faults.Choice
 }
 
-// NoReturn runs the failure again without the faults and decisions behind each step. With all that
-// comes after the step left out the property is still violated; with that of the step left out,
-// too, it is not. It reports false if the run cannot be repeated.
+// NoReturn finds the point of no return by replaying prefixes of the run's faults and scheduling
+// decisions. The prefix up to that step violates the invariant, and the prefix before it does not.
+// It returns false if the failure does not replay.
 func (f *Failure) NoReturn() (NoReturn, bool) {
-	turns := turnsOf(f.Outcome)
+	decisions := decisionsOf(f.Outcome)
 	violated := func(first int) bool {
 		plan := faults.Plan{Schedule: faults.Listed}
-		for _, t := range turns[:first] {
+		for _, t := range decisions[:first] {
 			if t.fault != nil {
 				plan.Faults = append(plan.Faults, *t.fault)
 			} else {
@@ -42,38 +42,38 @@ func (f *Failure) NoReturn() (NoReturn, bool) {
 		outcome, err := f.Subject.Run(plan, f.Outcome.Seed, nil)
 		return err == nil && outcome.Violates(f.Violation.Property)
 	}
-	if !violated(len(turns)) {
+	if !violated(len(decisions)) {
 		return NoReturn{}, false
 	}
-	if len(turns) == 0 || violated(0) {
-		return NoReturn{Later: len(turns)}, true
+	if len(decisions) == 0 || violated(0) {
+		return NoReturn{Later: len(decisions)}, true
 	}
-	// between one that is not enough, and one that is
-	few, enough := 0, len(turns)
-	for enough-few > 1 {
-		if middle := (few + enough) / 2; violated(middle) {
-			enough = middle
+	// Binary search: the first low decisions pass, and the first high fail.
+	low, high := 0, len(decisions)
+	for high-low > 1 {
+		if middle := (low + high) / 2; violated(middle) {
+			high = middle
 		} else {
-			few = middle
+			low = middle
 		}
 	}
-	return NoReturn{turns[few].step, turns[few].fault, len(turns) - enough}, true
+	return NoReturn{decisions[low].step, decisions[low].fault, len(decisions) - high}, true
 }
 
-// turnsOf lists what made the run different from one in which nothing goes wrong, in order.
-func turnsOf(outcome *Outcome) (turns []turn) {
+// decisionsOf lists a run's faults and scheduling choices in step order.
+func decisionsOf(outcome *Outcome) (decisions []decision) {
 	plan := outcome.Listed()
 	for i := range plan.Choices {
-		turns = append(turns, turn{step: plan.Choices[i].Step, choice: &plan.Choices[i]})
+		decisions = append(decisions, decision{step: plan.Choices[i].Step, choice: &plan.Choices[i]})
 	}
 	for i := range plan.Faults {
-		turns = append(turns, turn{step: struckAt(outcome.Journal, plan.Faults[i]), fault: &plan.Faults[i]})
+		decisions = append(decisions, decision{step: firedAt(outcome.Journal, plan.Faults[i]), fault: &plan.Faults[i]})
 	}
-	slices.SortStableFunc(turns, func(a, b turn) int { return cmp.Compare(a.step, b.step) })
-	return turns
+	slices.SortStableFunc(decisions, func(a, b decision) int { return cmp.Compare(a.step, b.step) })
+	return decisions
 }
 
-func struckAt(j *journal.Journal, fault faults.Fault) int {
+func firedAt(j *journal.Journal, fault faults.Fault) int {
 	i := slices.IndexFunc(j.Events, func(event journal.Event) bool {
 		switch data := event.Data.(type) {
 		case *journal.Fault:

@@ -10,10 +10,10 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// twice violates a property as soon as two crashes have struck, however many come after them.
-type twice struct{ Load }
+// failsAfterTwoFaults violates an invariant if at least two faults have fired.
+type failsAfterTwoFaults struct{ Load }
 
-func (s twice) Run(plan faults.Plan, seed uint64, watch Watch) (*Outcome, error) {
+func (s failsAfterTwoFaults) Run(plan faults.Plan, seed uint64, watch Watch) (*Outcome, error) {
 	outcome, err := s.Load.Run(plan, seed, watch)
 	if err != nil {
 		return nil, err
@@ -25,21 +25,23 @@ func (s twice) Run(plan faults.Plan, seed uint64, watch Watch) (*Outcome, error)
 	return outcome, nil
 }
 
-func TestTheStepOfNoReturnIsThatOfTheLastFaultThatMatters(t *testing.T) {
+func TestNoReturnIsTheLastNecessaryFault(t *testing.T) {
 	crash := func(occurrence int) faults.Fault {
 		return faults.Fault{
-			Kind: faults.Crash, Process: faults.AnyProcess, Point: string(protocol.ReconcileScan), Position: faults.After, Occurrence: occurrence, Span: time.Second,
+			Kind: faults.Crash, Process: faults.AnyProcess, Point: string(protocol.ReconcileScan), Position: faults.After,
+			Occurrence: occurrence, Span: time.Second,
 		}
 	}
-	subject := twice{Load{Workload: scenarios.Workload{Replicas: 2, PublishAt: time.Minute}}}
-	// written in another order than they strike
+	subject := failsAfterTwoFaults{Load{Workload: scenarios.Workload{Replicas: 2, PublishAt: time.Minute}}}
+	// The plan lists the crashes out of firing order.
 	plan := faults.Plan{Faults: []faults.Fault{crash(5), crash(1), crash(3)}}
 	outcome, err := subject.Run(plan, 1, nil)
 	if err != nil || len(outcome.Unstruck) > 0 {
 		t.Fatal(outcome, err)
 	}
 	failure := Failure{Subject: subject, Outcome: outcome, Violation: outcome.Violations[0]}
-	if at, known := failure.NoReturn(); !known || at.Fault == nil || *at.Fault != crash(3) || at.Later != 1 || at.Step != struckAt(outcome.Journal, crash(3)) {
+	if at, known := failure.NoReturn(); !known || at.Fault == nil || *at.Fault != crash(3) || at.Later != 1 ||
+		at.Step != firedAt(outcome.Journal, crash(3)) {
 		t.Errorf("%+v, %t", at, known)
 	}
 	failure.Violation.Property = "another"

@@ -11,39 +11,39 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// Places puts every fault of the catalogue, alone, at every place where the catalogue and the
-// protocol say that it can strike, in a base that comes there. It is the gate of coverage: a
-// declared place that no run reaches, and a branch of recovery that no run takes, is a mistake, of
-// the declaration or of the bases, unless a reason is given.
+// Places injects each fault of the catalogue, alone, at every point and position that the catalogue
+// and the protocol allow, in a base that reaches it. Such a combination is called a place.
+//
+// It is the coverage gate. A declared place that no run reaches, or a recovery branch that no run
+// takes, is a bug in the declaration or in the bases, unless a Reason excuses it.
 type Places struct {
-	// Bases are the runs into which the faults are put. Default: Bases and GuardedBases.
+	// Bases are the runs into which faults are injected. Default: Bases and GuardedBases.
 	Bases []Base
 	Seed  uint64
 	Bug   scenarios.Bug
-	// Reasons says which places and branches need not be reached. There are none: everything that
-	// is declared is within reach of the bases.
+	// Reasons excuses places and branches from being reached. The default bases need none.
 	Reasons []Reason
 	Shard   Shard
-	// Found, if set, is what all shards have found. It is put together, and nothing is searched.
+	// Found, if set, holds the results of all shards. Run then merges them instead of searching.
 	Found  Units
 	Limits Limits
 }
 
-// Reason says why places are out of reach. One that excuses nothing is reported as stale.
+// Reason explains why places are unreachable. One that excuses nothing is reported as stale.
 type Reason struct {
-	// Places is a pattern of their names, with * for anything. The name of a branch is "recovery"
-	// and its own.
+	// Places is a pattern for their names, in which * matches anything. A branch is named "recovery
+	// NAME".
 	Places string
 	Why    string
 }
 
-// Reached is what came of it.
+// Reached is the result of Places.
 type Reached struct {
 	Declared  int
 	Reached   int
 	Excused   int
 	Places    map[string]bool // every declared one, and whether it was reached
-	Branches  map[string]bool // every branch of recovery, and whether it was taken
+	Branches  map[string]bool // every recovery branch, and whether it was taken
 	Unreached []string        // without a reason
 	Stale     []Reason
 	Runs      int
@@ -54,11 +54,10 @@ type Reached struct {
 	Units     Units // of a shard
 }
 
-// Holds tells whether the gate is open: everything was reached or excused, and every reason is
-// needed.
+// Holds reports whether the gate passes: everything was reached or excused, and no reason is stale.
 func (r *Reached) Holds() bool { return len(r.Unreached) == 0 && len(r.Stale) == 0 }
 
-// GuardedBases come to the points of the guards, of one event.
+// GuardedBases returns bases of one event that reach the points of the idempotency guards.
 func GuardedBases() []Base {
 	load := func(guard scenarios.Guard, work time.Duration) scenarios.Workload {
 		return scenarios.Workload{
@@ -77,34 +76,34 @@ func GuardedBases() []Base {
 	}
 }
 
-// Run runs everything. The error says that a base's plan cannot be.
+// Run runs the search. It returns an error if a base's plan is invalid.
 func (x Places) Run() (*Reached, error) {
 	if x.Bases == nil {
 		x.Bases = slices.Concat(Bases(), GuardedBases())
 	}
 	tally, all := newTally(x.Limits), &Unit{Covered: NewCovered()}
-	declared, units := declaredFaults(), newDivision(x.Shard, x.Found, x.Bug)
-	var made []*Unit
-	comes, err := x.visits(tally, all)
+	declared, units := declaredFaults(), newUnitRunner(x.Shard, x.Found, x.Bug)
+	var results []*Unit
+	basesAt, err := x.visits(tally, all)
 	if err == nil {
-		made, err = units.each(len(declared), itself, func(i int, unit *Unit) error {
-			return x.try(declared[i], comes[declared[i].Point], tally, unit)
+		results, err = units.each(len(declared), identity, func(i int, unit *Unit) error {
+			return x.try(declared[i], basesAt[declared[i].Point], tally, unit)
 		})
-		all.merge(made)
+		all.merge(results)
 	}
 	result := &Reached{
-		Declared: len(declared), Runs: all.Runs, Steps: all.Steps, Undecided: all.Undecided, Failures: all.failures, Units: units.written(),
+		Declared: len(declared), Runs: all.Runs, Steps: all.Steps, Undecided: all.Undecided, Failures: all.failures, Units: units.export(),
 	}
 	if result.Complete, err = search.Completed(err); result.Complete {
-		x.judge(result, declared, made, all.Covered)
+		x.judge(result, declared, results, all.Covered)
 	}
 	return result, err
 }
 
-// visits runs the bases, and says which of them come to each point. Notifications come in all of
-// them.
+// visits runs the bases, and returns those that reach each point. The empty point stands for
+// notifications, which all bases have.
 func (x Places) visits(tally *tally, all *Unit) (map[string][]Base, error) {
-	comes := map[string][]Base{"": x.Bases} // looked up only
+	basesAt := map[string][]Base{"": x.Bases}
 	for _, base := range x.Bases {
 		outcome, err := base.Subject(x.Bug).Run(base.Plan, x.Seed, nil)
 		if err != nil {
@@ -115,15 +114,15 @@ func (x Places) visits(tally *tally, all *Unit) (map[string][]Base, error) {
 			return nil, err
 		}
 		for _, window := range Windows(outcome.Journal) {
-			if there := comes[window.Point]; len(there) == 0 || there[len(there)-1].Name != base.Name {
-				comes[window.Point] = append(there, base)
+			if bases := basesAt[window.Point]; len(bases) == 0 || bases[len(bases)-1].Name != base.Name {
+				basesAt[window.Point] = append(bases, base)
 			}
 		}
 	}
-	return comes, nil
+	return basesAt, nil
 }
 
-// try puts a fault into one base after the other until it strikes.
+// try injects a fault into each base in turn until it fires.
 func (x Places) try(fault faults.Fault, bases []Base, tally *tally, unit *Unit) error {
 	unit.Covered = NewCovered()
 	for _, base := range bases {
@@ -161,7 +160,7 @@ func (x Places) judge(result *Reached, declared []faults.Fault, units []*Unit, c
 	}
 	result.Places, result.Branches = map[string]bool{}, map[string]bool{}
 	for i, fault := range declared {
-		name := place(fault.Kind, fault.Point, fault.Position)
+		name := placeName(fault.Kind, fault.Point, fault.Position)
 		result.Places[name] = units[i].Struck
 		switch {
 		case units[i].Struck:

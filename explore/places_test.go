@@ -12,9 +12,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// The gate of coverage: every fault of the catalogue strikes at every place where it can, alone,
-// and nothing is violated.
-func TestEveryFaultStrikesAtEveryDeclaredPlace(t *testing.T) {
+// The coverage gate: every fault of the catalogue fires alone at every declared point, and no
+// invariant is violated.
+func TestEveryFaultFiresAtEveryDeclaredPoint(t *testing.T) {
 	r, err := explore.Places{Seed: 1}.Run()
 	if err != nil || !r.Complete {
 		t.Fatal(err)
@@ -28,8 +28,8 @@ func TestEveryFaultStrikesAtEveryDeclaredPlace(t *testing.T) {
 	t.Logf("%d places, %d runs", r.Declared, r.Runs)
 }
 
-// Two shards make the search: together they must come to the same.
-func TestWhatIsNotReachedNeedsAReasonAndAReasonNeedsAPlace(t *testing.T) {
+// The search runs in two shards, whose merged result must be complete.
+func TestUnreachedPointsAndStaleReasonsAreReported(t *testing.T) {
 	x := explore.Places{Seed: 1, Bases: explore.Bases()[:1], Reasons: []explore.Reason{
 		{Places: "* redis.* *", Why: "no guard here"}, {Places: "* event.publish *", Why: "stale: the base publishes"},
 	}}
@@ -47,7 +47,8 @@ func TestWhatIsNotReachedNeedsAReasonAndAReasonNeedsAPlace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.Holds() || r.Excused == 0 || !slices.Contains(r.Unreached, "crash postgres.claim before") || slices.Contains(r.Unreached, "crash redis.claim before") {
+	if r.Holds() || r.Excused == 0 || !slices.Contains(r.Unreached, "crash postgres.claim before") ||
+		slices.Contains(r.Unreached, "crash redis.claim before") {
 		t.Errorf("excused: %d, not reached: %v", r.Excused, r.Unreached)
 	}
 	if len(r.Stale) != 1 || r.Stale[0].Places != "* event.publish *" {
@@ -68,7 +69,7 @@ func TestWhatIsNotReachedNeedsAReasonAndAReasonNeedsAPlace(t *testing.T) {
 	}
 }
 
-// A branch that runs take to which nothing has happened would say nothing.
+// A recovery branch that fault-free runs take would be meaningless as coverage.
 func TestWithoutFaultsThereIsNothingToRecoverFrom(t *testing.T) {
 	for _, base := range slices.Concat(explore.Bases(), explore.GuardedBases()) {
 		if len(base.Plan.Faults) > 0 {
@@ -85,7 +86,6 @@ func TestWithoutFaultsThereIsNothingToRecoverFrom(t *testing.T) {
 	}
 }
 
-// A planted bug shows at some place.
 func TestThePlacesFindAPlantedBug(t *testing.T) {
 	r, err := explore.Places{Seed: 1, Bases: explore.Bases()[:1], Bug: bug(t, "reap-takes-live"), Limits: explore.Limits{Failures: 1}}.Run()
 	if err != nil || len(r.Failures) == 0 || r.Complete {
@@ -93,9 +93,9 @@ func TestThePlacesFindAPlantedBug(t *testing.T) {
 	}
 }
 
-// A step of the engine that its table of points leaves out would be struck by no fault, and missed
-// by nobody.
-func TestEveryPointThatTheBasesComeToIsInTheTable(t *testing.T) {
+// A step that is missing from the engine's table of points would get no faults, and no gate would
+// notice.
+func TestEveryVisitedPointIsDeclared(t *testing.T) {
 	var known []string
 	for _, step := range protocol.Steps() {
 		known = append(known, string(step.Point))
@@ -109,7 +109,7 @@ func TestEveryPointThatTheBasesComeToIsInTheTable(t *testing.T) {
 		for _, window := range explore.Windows(outcome.Journal) {
 			ofCaller := strings.HasPrefix(window.Point, "driver.") // a transaction of the publisher
 			if !ofCaller && !slices.Contains(known, window.Point) {
-				t.Errorf("base %q comes to %s", base.Name, window.Point)
+				t.Errorf("base %q reaches undeclared point %s", base.Name, window.Point)
 			}
 		}
 	}

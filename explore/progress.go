@@ -9,20 +9,20 @@ import (
 
 // Limits bounds an exploration. The zero value of a field sets no bound.
 type Limits struct {
-	// Budget is how long it may take, by the wall clock.
+	// Budget limits the real time.
 	Budget time.Duration
-	// Stop, if it is closed, ends it: the runs that are under way are its last ones.
+	// Stop ends the search when it is closed. Runs in progress finish.
 	Stop <-chan struct{}
-	// Failures is after how many failing runs it stops.
+	// Failures is the number of failing runs that ends the search.
 	Failures int
-	// Progress, if set, is told now and then how many runs are over, from one goroutine at a time.
+	// Progress, if set, is called with the number of finished runs, from one goroutine at a time.
 	Progress func(runs, failures int)
-	// Observe, if set, is shown every run, on several goroutines at once. The journal of a run that
-	// holds is gone afterwards.
+	// Observe, if set, is called with every run, concurrently. The journal of a passing run is
+	// recycled afterwards.
 	Observe func(*Outcome)
 }
 
-// tally shows runs to their observers, and charges them to the budget.
+// tally passes runs to the observers, and charges them to the budget.
 type tally struct {
 	budget   search.Budget
 	parallel func(*Outcome) // Limits.Observe
@@ -54,7 +54,7 @@ func (t *tally) add(outcome *Outcome) error {
 	return t.budget.Spend(len(outcome.Violations) > 0)
 }
 
-// addLast is add for a run that nobody looks at any more, unless it failed.
+// addLast is add for the last use of a run: it recycles the journal unless the run failed.
 func (t *tally) addLast(outcome *Outcome) error {
 	err := t.add(outcome)
 	if len(outcome.Violations) == 0 {
@@ -63,13 +63,13 @@ func (t *tally) addLast(outcome *Outcome) error {
 	return err
 }
 
-// Counter returns a function that counts what is done, on any goroutine, and tells show; see
-// Limits.Progress.
+// Counter returns a function that counts finished work and calls show, like Limits.Progress. It is
+// safe for concurrent use.
 func Counter(show func(done, failed int)) func(failed bool) {
 	unlimited := &search.Budget{Progress: show}
 	return func(failed bool) { _ = unlimited.Spend(failed) }
 }
 
-// Each calls work with the numbers from 0 to n-1 on all cores, in order of the beginning, and waits
-// for all.
+// Each calls work with the numbers from 0 to n-1 on all cores. It starts the calls in order, and
+// waits for them.
 func Each(n int, work func(i int) error) error { return search.Each(n, work) }

@@ -8,23 +8,23 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// Search is what came of random runs.
+// Search is the result of a random search.
 type Search struct {
 	Runs    int
 	Steps   int
 	Longest int // steps of the longest run
-	Most    int // tasks of the run that had most
+	Most    int // the most tasks in one run
 	Covered *Covered
-	// without their journals, which can be hundreds of megabytes: Shrink writes them again
+	// Failures have no journals, which can take hundreds of megabytes. Shrink recreates them.
 	Failures  []Failure `json:"-"`
 	Failed    []int     // numbers of the runs that failed, from 0
 	Undecided int       // deliveries whose history could not be decided
 	Complete  bool      // false when a limit cut it short
 }
 
-// Guarantee is what a schedule of priorities promises: the chance that a single run finds a bug
-// that needs depth ordering constraints, for the most tasks and steps that were seen. It is a lower
-// bound, for the faults and the load that lead to the bug.
+// Guarantee returns PCT's lower bound on the chance that one run finds a bug that needs depth
+// ordering constraints, for the most tasks and steps seen. It assumes a workload and faults that
+// can trigger the bug.
 func (s *Search) Guarantee(depth int) float64 {
 	chance := 1 / float64(max(1, s.Most))
 	for range depth - 1 {
@@ -33,33 +33,33 @@ func (s *Search) Guarantee(depth int) float64 {
 	return chance
 }
 
-// Random draws a load and a plan for each run, from a seed of its own.
+// Random generates a workload and a plan for each run, from a per-run seed.
 type Random struct {
 	Seed uint64
 	Runs int
-	// Depth, if it is not zero, schedules by priorities, for bugs that need so many ordering
-	// constraints. Otherwise the order is drawn.
+	// Depth, if not zero, selects PCT scheduling for bugs that need that many ordering constraints.
+	// Otherwise the schedule is random.
 	Depth  int
 	Shard  Shard
 	Bug    scenarios.Bug
 	Limits Limits
 }
 
-// Case is a load with a plan and a seed: all that a run is made of.
+// Case is a workload, a plan and a seed: everything that determines a run.
 type Case struct {
 	Workload scenarios.Workload
 	Plan     faults.Plan
 	Seed     uint64
 }
 
-func drawCase(s Source) Case {
+func randomCase(s Source) Case {
 	w := DrawWorkload(s)
 	c := Case{w, DrawPlan(s, w, DrawSwarm(s)), search.Seed(s)}
 	c.Workload.MongoDB = DrawVersion(s)
 	return c
 }
 
-// expectedSteps is about how long a random run is, for schedules of priorities.
+// expectedSteps is the approximate length of a random run, which PCT needs.
 const expectedSteps = 2000
 
 // Run runs the case, with a bug planted or the zero Bug.
@@ -67,7 +67,7 @@ func (c Case) Run(bug scenarios.Bug) (*scenarios.Run, error) {
 	return c.Workload.Run(c.Plan, c.Seed, bug)
 }
 
-// Case is what the run with the number is made of, from 0.
+// Case returns the case of a run, numbered from 0.
 func (r Random) Case(run int) Case { return r.strategy().Case(run) }
 
 func (r Random) strategy() search.Strategy[Case] {
@@ -81,15 +81,15 @@ func (r Random) strategy() search.Strategy[Case] {
 func cases(seed uint64) search.Space[Case] {
 	return search.Space[Case]{
 		Seed:     seed,
-		Generate: func(s search.Source) Case { return drawCase(s) },
+		Generate: func(s search.Source) Case { return randomCase(s) },
 		Fault: func(s search.Source, c Case) faults.Fault {
-			return drawFault(s, terrainOf(c.Workload), Everything())
+			return randomFault(s, terrainOf(c.Workload), Everything())
 		},
 		Parts: func(c *Case) (*faults.Plan, *uint64) { return &c.Plan, &c.Seed },
 	}
 }
 
-// Run explores. Runs is the limit, or Limits.Budget if that is less.
+// Run searches until Runs or one of the Limits is reached.
 func (r Random) Run() (*Search, error) {
 	return runCases(r.strategy(), r.Shard, r.Limits, loads(r.Bug))
 }
@@ -106,7 +106,7 @@ func runCases(strategy search.Strategy[Case], shard Shard, limits Limits, subjec
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", c.Plan, err)
 		}
-		return seen(subject, outcome), tally.addLast(outcome)
+		return summarize(subject, outcome), tally.addLast(outcome)
 	}, func(number int, one *Search) bool {
 		if all.keep(one.Failures); len(one.Failures) > 0 {
 			all.Failed = append(all.Failed, number)
@@ -124,7 +124,7 @@ func (s *Search) add(other *Search) (fresh int) {
 	return s.Covered.Merge(other.Covered)
 }
 
-// keep adds the failures of one run, and lets go of its journal.
+// keep adds the failures of one run, and drops its journal.
 func (s *Search) keep(failures []Failure) {
 	s.Failures = append(s.Failures, failures...)
 	if len(failures) > 0 {
@@ -132,8 +132,8 @@ func (s *Search) keep(failures []Failure) {
 	}
 }
 
-// seen is what a single run has shown.
-func seen(subject Subject, outcome *Outcome) *Search {
+// summarize returns the result of a single run.
+func summarize(subject Subject, outcome *Outcome) *Search {
 	j := outcome.Journal
 	one := &Search{
 		Runs: 1, Steps: j.Steps(), Undecided: outcome.Undecided, Longest: j.Steps(), Most: j.Tasks(),
@@ -143,8 +143,8 @@ func seen(subject Subject, outcome *Outcome) *Search {
 	return one
 }
 
-// Coverage begins with random cases and goes on with changed copies of those that reached a place
-// or a protocol state that none before had.
+// Coverage is a coverage-guided search. It starts with random cases, and mutates those that reached
+// a new injection point, protocol state or recovery branch.
 type Coverage struct {
 	Seed   uint64
 	Runs   int
@@ -152,12 +152,12 @@ type Coverage struct {
 	Limits Limits
 }
 
-// Run explores. Runs is the limit, or Limits.Budget if that is less.
+// Run searches until Runs or one of the Limits is reached.
 func (c Coverage) Run() (*Search, error) {
 	return runCases(cases(c.Seed).Guided(c.Runs), Shard{}, c.Limits, loads(c.Bug))
 }
 
-// Plans draws a plan for each run of one subject.
+// Plans runs one subject under random plans.
 type Plans struct {
 	Subject Subject
 	Terrain Terrain
@@ -166,7 +166,7 @@ type Plans struct {
 	Limits  Limits
 }
 
-// Run explores.
+// Run searches until Runs or one of the Limits is reached.
 func (p Plans) Run() (*Search, error) {
 	plans := search.Space[Case]{Seed: p.Seed, Generate: func(s search.Source) Case {
 		return Case{Plan: DrawPlanIn(s, p.Terrain, DrawSwarm(s)), Seed: search.Seed(s)}

@@ -8,26 +8,27 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// Schedules tries every order of tasks that deviates from the default at up to Bound steps, each
-// deviation giving its turn to a task that waits. A deviation is passed over when the task's step
-// commutes with every step that it would overtake: the same would happen, only in another order
-// (the reduction of Mazurkiewicz traces, with dependence read off the journal: steps of one process
-// depend on each other, as do a write and any other command on the same collection; the clock,
-// faults, and starts and ends of processes depend on everything).
+// Schedules tries every order of tasks that deviates from the default at up to Bound steps. A
+// deviation runs another ready task first.
+//
+// It prunes a deviation if the task's step commutes with every step that it would overtake
+// (partial-order reduction by Mazurkiewicz traces). Dependence is read from the journal. Steps of
+// one process depend on each other, as do a write and any other command on the same collection. The
+// clock, faults, and starts and ends of processes depend on everything.
 type Schedules struct {
 	Bases  []Base
 	Seed   uint64
 	Bug    scenarios.Bug
 	Bound  int // default 1
 	Shard  Shard
-	Found  Units // by all shards: see Places
+	Found  Units // see Places.Found
 	Limits Limits
 }
 
-// Orders is what came of trying orders.
+// Orders is the result of Schedules.
 type Orders struct {
-	Total     int // deviations that there are, from every run that was visited
-	Pruned    int // of them, those that change nothing
+	Total     int // possible deviations, over all visited runs
+	Pruned    int // deviations skipped because they commute
 	Runs      int
 	Steps     int
 	Failures  []Failure
@@ -36,9 +37,9 @@ type Orders struct {
 	Units     Units // of a shard
 }
 
-// Run explores.
+// Run runs the search.
 func (s Schedules) Run() (*Orders, error) {
-	tally, all, units := newTally(s.Limits), &Unit{}, newDivision(s.Shard, s.Found, s.Bug)
+	tally, all, units := newTally(s.Limits), &Unit{}, newUnitRunner(s.Shard, s.Found, s.Bug)
 	var err error
 	for _, base := range s.Bases {
 		if err = s.explore(base, base.Plan, max(1, s.Bound), all, units, tally); err != nil {
@@ -46,15 +47,16 @@ func (s Schedules) Run() (*Orders, error) {
 		}
 	}
 	orders := &Orders{
-		Total: all.Total, Pruned: all.Pruned, Runs: all.Runs, Steps: all.Steps, Failures: all.failures, Undecided: all.Undecided, Units: units.written(),
+		Total: all.Total, Pruned: all.Pruned, Runs: all.Runs, Steps: all.Steps, Failures: all.failures,
+		Undecided: all.Undecided, Units: units.export(),
 	}
 	orders.Complete, err = search.Completed(err)
 	return orders, err
 }
 
-// explore runs the plan, then every deviation from it that comes after those it has. Each of the
-// first deviations, with all that follow it, is a unit.
-func (s Schedules) explore(base Base, plan faults.Plan, bound int, all *Unit, units *division, tally *tally) error {
+// explore runs the plan, then every deviation after the plan's last one. Each first deviation, with
+// all that follow it, is a unit.
+func (s Schedules) explore(base Base, plan faults.Plan, bound int, all *Unit, units *unitRunner, tally *tally) error {
 	var ready []search.ChoicePoint
 	subject := base.Subject(s.Bug)
 	outcome, err := subject.Run(plan, s.Seed, func(step int, tasks []int) {
@@ -70,12 +72,12 @@ func (s Schedules) explore(base Base, plan faults.Plan, bound int, all *Unit, un
 	deviations, total := search.Deviations(outcome.Journal, ready, lastChoice(plan))
 	all.Total += total
 	all.Pruned += total - len(deviations)
-	made, err := units.each(len(deviations), itself, func(i int, unit *Unit) error {
+	results, err := units.each(len(deviations), identity, func(i int, unit *Unit) error {
 		longer := plan
 		longer.Choices = append(slices.Clone(plan.Choices), deviations[i])
-		return s.explore(base, longer, bound-1, unit, newDivision(Shard{}, nil, s.Bug), tally)
+		return s.explore(base, longer, bound-1, unit, newUnitRunner(Shard{}, nil, s.Bug), tally)
 	})
-	all.merge(made)
+	all.merge(results)
 	return err
 }
 

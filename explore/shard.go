@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Shard is one of several equal parts of a search, for a machine of its own. The zero value is all
-// of it.
+// Shard is one of several equal parts of a search, each of which can run on its own machine. The
+// zero value is the whole search.
 type Shard struct {
 	Number int // from 0
 	Of     int
@@ -16,8 +16,8 @@ type Shard struct {
 // ErrShards is wrapped by errors about shards that do not make up a search.
 var ErrShards = errors.New("explore: shards")
 
-// Merge puts together what the shards have found: the same as if the search had been made at once,
-// unless a limit cut one of them short. Runs that failed are made again.
+// Merge combines the results of all shards. The result equals that of an unsharded search, unless a
+// limit cut a shard short. Failed runs are replayed.
 func (r Random) Merge(shards []*Search) (*Search, error) {
 	whole := &Search{Covered: NewCovered(), Complete: true}
 	for _, part := range shards {
@@ -38,7 +38,7 @@ func (r Random) Merge(shards []*Search) (*Search, error) {
 		if len(outcome.Violations) == 0 {
 			return nil, fmt.Errorf("%w: run %d fails in its shard, and not here: another version?", ErrShards, number)
 		}
-		whole.keep(seen(Load{c.Workload, r.Bug}, outcome).Failures)
+		whole.keep(summarize(Load{c.Workload, r.Bug}, outcome).Failures)
 	}
 	return whole, nil
 }

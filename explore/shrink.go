@@ -9,17 +9,17 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// Simpler is a subject that knows simpler ones.
+// Simpler is a subject that can be simplified during shrinking.
 type Simpler interface {
 	Subject
 	// Simpler yields subjects that do less, the most promising first.
 	Simpler() iter.Seq[Subject]
 }
 
-// Shrink returns a small failure of the same property. First the load becomes simpler and faults
-// are dropped, while orders are drawn as before, from a few seeds; then the scheduling decisions
-// are spelled out and dropped. In the end removing any one fault or scheduling decision makes the
-// run hold, unless shrinking took too many steps.
+// Shrink returns a minimal failure of the same invariant. It first simplifies the workload and
+// drops faults under the original kind of schedule, trying a few seeds. Then it makes the
+// scheduling decisions explicit and drops those. In the result, removing any one fault or decision
+// makes the run pass, unless shrinking reached its step limit.
 func (f *Failure) Shrink() *Failure {
 	smallest := f.Outcome
 	s := search.Shrinker[Subject]{
@@ -55,7 +55,7 @@ func simpler(subject Subject) iter.Seq[Subject] {
 	return func(func(Subject) bool) {}
 }
 
-// ShrinkEach shrinks the first failure of each property, on all cores.
+// ShrinkEach shrinks the first failure of each invariant, on all cores.
 func ShrinkEach(failures []Failure) []*Failure {
 	first := PerProperty(failures)
 	smallest := make([]*Failure, len(first))
@@ -66,7 +66,7 @@ func ShrinkEach(failures []Failure) []*Failure {
 	return smallest
 }
 
-// Simpler implements Simpler: fewer topics, events, processes, and less that handlers do.
+// Simpler implements Simpler: fewer topics, events and processes, and simpler handlers.
 func (l Load) Simpler() iter.Seq[Subject] {
 	return func(yield func(Subject) bool) {
 		for _, change := range simplifications {
@@ -79,10 +79,10 @@ func (l Load) Simpler() iter.Seq[Subject] {
 	}
 }
 
-// simplifications each make a load simpler, or return false where it is so simple already.
+// simplifications each simplify a workload in one way, and report whether that changed it.
 var simplifications = []func(*scenarios.Workload) bool{
-	func(w *scenarios.Workload) bool { return shorter(&w.Topics, 0) },
-	func(w *scenarios.Workload) bool { return shorter(&w.Topics, 1) },
+	func(w *scenarios.Workload) bool { return dropTopic(&w.Topics, 0) },
+	func(w *scenarios.Workload) bool { return dropTopic(&w.Topics, 1) },
 	func(w *scenarios.Workload) bool { return lower(&w.Publishers, 1) },
 	eachTopic(func(t *scenarios.TopicLoad) bool { return lower(&t.Do.Publish, 0) }),
 	eachTopic(func(t *scenarios.TopicLoad) bool { return lower(&t.Events, 1) }),
@@ -101,8 +101,8 @@ var simplifications = []func(*scenarios.Workload) bool{
 		return was != w.Guard && was != ""
 	},
 	func(w *scenarios.Workload) bool { return lower(&w.SweepEvery, 0) },
-	func(w *scenarios.Workload) bool { return fewer(&w.Replicas) },
-	func(w *scenarios.Workload) bool { return fewer(&w.Workers) },
+	func(w *scenarios.Workload) bool { return decrement(&w.Replicas) },
+	func(w *scenarios.Workload) bool { return decrement(&w.Workers) },
 	func(w *scenarios.Workload) bool { return lower(&w.RollAt, 0) },
 	func(w *scenarios.Workload) bool { return lower(&w.StayFor, 0) },
 	func(w *scenarios.Workload) bool { was := w.MongoDB; w.MongoDB = ""; return was != "" },
@@ -110,10 +110,10 @@ var simplifications = []func(*scenarios.Workload) bool{
 	eachTopic(func(t *scenarios.TopicLoad) bool { return lower(&t.Do.FailFirst, 0) }),
 	eachTopic(func(t *scenarios.TopicLoad) bool { return lower(&t.Together, 0) }),
 	eachTopic(func(t *scenarios.TopicLoad) bool { return lower(&t.Pause, 0) }),
-	eachTopic(func(t *scenarios.TopicLoad) bool { return fewer(&t.Events) }),
+	eachTopic(func(t *scenarios.TopicLoad) bool { return decrement(&t.Events) }),
 }
 
-func shorter(topics *[]scenarios.TopicLoad, without int) bool {
+func dropTopic(topics *[]scenarios.TopicLoad, without int) bool {
 	if len(*topics) < 2 {
 		return false
 	}
@@ -121,15 +121,15 @@ func shorter(topics *[]scenarios.TopicLoad, without int) bool {
 	return true
 }
 
-func lower[N ~int | ~int64](value *N, least N) bool {
-	if *value <= least {
+func lower[N ~int | ~int64](value *N, floor N) bool {
+	if *value <= floor {
 		return false
 	}
-	*value = least
+	*value = floor
 	return true
 }
 
-func fewer(value *int) bool {
+func decrement(value *int) bool {
 	if *value <= 1 {
 		return false
 	}

@@ -8,14 +8,14 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// disordered violates a property whenever priorities decide, or the seed that it has, or a plan
-// with decisions of its own.
-type disordered struct {
+// orderSensitive fails under PCT, under a seeded schedule with its seed, and under any plan with
+// explicit choices.
+type orderSensitive struct {
 	load Load
 	seed uint64
 }
 
-func (d disordered) Run(plan faults.Plan, seed uint64, watch Watch) (*Outcome, error) {
+func (d orderSensitive) Run(plan faults.Plan, seed uint64, watch Watch) (*Outcome, error) {
 	outcome, err := d.load.Run(plan, seed, watch)
 	if err != nil {
 		return nil, err
@@ -27,8 +27,8 @@ func (d disordered) Run(plan faults.Plan, seed uint64, watch Watch) (*Outcome, e
 	return outcome, nil
 }
 
-func TestPrioritiesAreGivenUpForDecisionsThatStandForThemselves(t *testing.T) {
-	subject := disordered{Load{Workload: scenarios.Workload{Replicas: 1}}, 3}
+func TestShrinkReplacesPrioritiesWithExplicitChoices(t *testing.T) {
+	subject := orderSensitive{Load{Workload: scenarios.Workload{Replicas: 1}}, 3}
 	outcome, err := subject.Run(faults.Plan{Schedule: faults.Priorities, Depth: 3, Steps: expectedSteps}, 77, nil)
 	if err != nil {
 		t.Fatal(err)

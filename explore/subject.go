@@ -9,11 +9,11 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// Watch is told of every step at which more than one task is ready; see sim.Config.
+// Watch is called at every step at which more than one task is ready; see sim.Config.
 type Watch func(step int, ready []int)
 
-// Subject is what is explored. Run runs a plan in a new world; it is called on several goroutines
-// at once. watch may be nil. The error says what is wrong with the plan.
+// Subject is the system under test. Run runs a plan in a new world, and is called concurrently.
+// watch may be nil. An error means that the plan is invalid.
 type Subject interface {
 	Run(plan faults.Plan, seed uint64, watch Watch) (*Outcome, error)
 }
@@ -22,15 +22,15 @@ type Subject interface {
 type Outcome struct {
 	*scenarios.Run
 	Violations []properties.Violation
-	// Undecided is how many deliveries had a history that could not be decided within its bound
-	// (I15).
+	// Undecided is the number of deliveries whose history the linearizability check could not
+	// decide within its bound.
 	Undecided int
 }
 
-// Judge checks all properties of a finished run.
-func Judge(run *scenarios.Run) *Outcome { return judged(run, properties.Check(run.Journal)) }
+// Judge checks all invariants of a finished run.
+func Judge(run *scenarios.Run) *Outcome { return outcomeOf(run, properties.Check(run.Journal)) }
 
-func judged(run *scenarios.Run, verdicts []properties.Verdict) *Outcome {
+func outcomeOf(run *scenarios.Run, verdicts []properties.Verdict) *Outcome {
 	outcome := &Outcome{Run: run}
 	for _, verdict := range verdicts {
 		outcome.Violations = append(outcome.Violations, verdict.Violations...)
@@ -39,7 +39,7 @@ func judged(run *scenarios.Run, verdicts []properties.Verdict) *Outcome {
 	return outcome
 }
 
-// Violates tells whether the property is among the violations.
+// Violates reports whether the run violated the named invariant.
 func (o *Outcome) Violates(property string) bool {
 	return slices.ContainsFunc(o.Violations, func(v properties.Violation) bool { return v.Property == property })
 }
@@ -59,7 +59,7 @@ func (l Load) Run(plan faults.Plan, seed uint64, watch Watch) (*Outcome, error) 
 	return Judge(l.Workload.Finished(world, plan, seed)), nil
 }
 
-// Failure is a run that violated a property.
+// Failure is a run that violated an invariant.
 type Failure struct {
 	Name      string // of the base or of the run
 	Subject   Subject
@@ -69,7 +69,7 @@ type Failure struct {
 
 func (f *Failure) String() string { return fmt.Sprintf("%s: %s", f.Name, f.Violation) }
 
-// PerProperty is the first failure of each property.
+// PerProperty returns the first failure of each invariant.
 func PerProperty(failures []Failure) (first []Failure) {
 	for _, failure := range failures {
 		if !slices.ContainsFunc(first, func(f Failure) bool { return f.Violation.Property == failure.Violation.Property }) {

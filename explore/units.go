@@ -7,12 +7,12 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// Unit is what one unit of a search came to: work that stands for itself. One machine can make some
-// units of a search, and write them down for the one that puts all together.
+// Unit is the result of an independent piece of a search. A shard runs some of the units, and
+// serializes them for the merge.
 type Unit struct {
 	Runs, Steps, Undecided int
 
-	Struck  bool     `json:",omitempty"` // Places: the fault did
+	Struck  bool     `json:",omitempty"` // Places: the fault fired
 	Covered *Covered `json:",omitempty"` // Places
 
 	Total, Pruned int `json:",omitempty"` // Schedules: see Orders
@@ -21,29 +21,28 @@ type Unit struct {
 	Same     int            `json:",omitempty"`
 	Unstruck []string       `json:",omitempty"`
 
-	// Failed is what is written down of failures.
+	// Failed is the serializable form of failures.
 	Failed   []FailedRun `json:",omitempty"`
 	failures []Failure
-	ended    []endedEarly // Exhaustive
+	pruned   []prunedRun // Exhaustive
 }
 
-// FailedRun is a run that can be made again.
+// FailedRun holds what is needed to replay a failing run.
 type FailedRun struct {
 	Name string // of its failures
 	Case
-	Failures int // as many of its violations, from the first
+	Failures int // how many of its violations count, from the first
 }
 
-// Units are those of a search, by number.
+// Units holds the units of a search, by number.
 type Units map[int]*Unit
 
-// add takes in a run.
 func (u *Unit) add(outcome *Outcome, failures []Failure) {
 	u.Runs, u.Steps, u.Undecided = u.Runs+1, u.Steps+outcome.Journal.Steps(), u.Undecided+outcome.Undecided
 	u.failures = append(u.failures, failures...)
 }
 
-// merge takes in what others came to, in order.
+// merge adds the results of other units, in order.
 func (u *Unit) merge(others []*Unit) {
 	for _, other := range others {
 		u.Runs, u.Steps, u.Undecided = u.Runs+other.Runs, u.Steps+other.Steps, u.Undecided+other.Undecided
@@ -67,8 +66,8 @@ func failuresOf(name string, subject Subject, outcome *Outcome) (failures []Fail
 	return failures
 }
 
-// writeDown puts what is needed to make the runs again that failed in the place of the failures.
-func (u *Unit) writeDown() {
+// recordFailures converts failures to Failed, for serialization.
+func (u *Unit) recordFailures() {
 	var last *Outcome
 	for _, f := range u.failures {
 		if f.Outcome != last {
@@ -80,8 +79,8 @@ func (u *Unit) writeDown() {
 	u.failures = nil
 }
 
-// readAgain makes the runs again that failed.
-func (u *Unit) readAgain(bug scenarios.Bug) error {
+// replayFailures restores failures by replaying Failed.
+func (u *Unit) replayFailures(bug scenarios.Bug) error {
 	for _, failed := range u.Failed {
 		load := Load{failed.Workload, bug}
 		outcome, err := load.Run(failed.Plan, failed.Seed, nil)
@@ -91,31 +90,31 @@ func (u *Unit) readAgain(bug scenarios.Bug) error {
 		if len(outcome.Violations) < failed.Failures {
 			return fmt.Errorf("%w: a run fails in its shard, and not here: another version?\n%s", ErrShards, failed.Plan)
 		}
-		outcome.Journal = nil // Shrink writes it again
+		outcome.Journal = nil // Shrink recreates it
 		u.failures = append(u.failures, failuresOf(failed.Name, load, outcome)[:failed.Failures]...)
 	}
 	return nil
 }
 
-// division says which units of a search are made here. Those of the zero value are all.
-type division struct {
+// unitRunner runs the units of a search that belong to its shard. The zero value runs all.
+type unitRunner struct {
 	shard search.Shard
-	found Units // by all shards: nothing is left to be made
+	found Units // the results of all shards; if set, nothing is left to run
 	bug   scenarios.Bug
-	made  Units // by the shard; nil if there is none
+	own   Units // the shard's units; nil if the search is not sharded
 	next  int   // number of the next unit
 }
 
-func newDivision(shard Shard, found Units, bug scenarios.Bug) *division {
-	d := &division{shard: search.Shard(shard), found: found, bug: bug}
+func newUnitRunner(shard Shard, found Units, bug scenarios.Bug) *unitRunner {
+	d := &unitRunner{shard: search.Shard(shard), found: found, bug: bug}
 	if shard.Of > 0 {
-		d.made = Units{}
+		d.own = Units{}
 	}
 	return d
 }
 
-// each makes the next n units on all cores. part says which units must be made by the same machine.
-func (d *division) each(n int, part func(i int) int, work func(i int, unit *Unit) error) ([]*Unit, error) {
+// each runs the next n units on all cores. Units with the same part run in the same shard.
+func (d *unitRunner) each(n int, part func(i int) int, work func(i int, unit *Unit) error) ([]*Unit, error) {
 	units := make([]*Unit, n)
 	for i := range units {
 		units[i] = &Unit{}
@@ -124,26 +123,26 @@ func (d *division) each(n int, part func(i int) int, work func(i int, unit *Unit
 			if units[i] = d.found[d.next]; units[i] == nil {
 				return nil, fmt.Errorf("%w: none has made unit %d of the search: another version?", ErrShards, d.next)
 			}
-		case d.made != nil && d.shard.Has(part(i)):
-			d.made[d.next] = units[i]
+		case d.own != nil && d.shard.Has(part(i)):
+			d.own[d.next] = units[i]
 		}
 		d.next++
 	}
 	return units, Each(n, func(i int) error {
 		switch {
 		case d.found != nil:
-			return units[i].readAgain(d.bug)
+			return units[i].replayFailures(d.bug)
 		case d.shard.Has(part(i)):
-			defer d.forget(units[i])
+			defer d.dropJournals(units[i])
 			return work(i, units[i])
 		}
 		return nil
 	})
 }
 
-// forget lets a shard go on without the journals of what has failed: there may be thousands.
-func (d *division) forget(unit *Unit) {
-	if d.made == nil {
+// dropJournals frees the journals of a shard's failures, of which there may be thousands.
+func (d *unitRunner) dropJournals(unit *Unit) {
+	if d.own == nil {
 		return
 	}
 	for _, failure := range unit.failures {
@@ -151,13 +150,13 @@ func (d *division) forget(unit *Unit) {
 	}
 }
 
-// written is what a shard has made, ready to be written down.
-func (d *division) written() Units {
-	for _, unit := range d.made {
-		unit.writeDown()
+// export returns the shard's units, ready for serialization.
+func (d *unitRunner) export() Units {
+	for _, unit := range d.own {
+		unit.recordFailures()
 	}
-	return d.made
+	return d.own
 }
 
-// itself is the part of a unit that needs no other.
-func itself(i int) int { return i }
+// identity puts each unit in a part of its own.
+func identity(i int) int { return i }

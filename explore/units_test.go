@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// A later base passes over the pairs of crashes that an earlier one has shown. A shard must do so,
-// too, although it has not made all of them.
-func TestShardsPutTogetherHaveVisitedWhatOneSearchVisits(t *testing.T) {
+// A later base skips the pairs of crashes that an earlier one visited. A shard must skip them too,
+// although it has not run all units.
+func TestMergedShardsEqualOneSearch(t *testing.T) {
 	search := func(shard Shard, found Units) *Enumeration {
 		e, err := Exhaustive{
 			Bases: Bases()[:2], Seed: 1, Depth: 2, Shard: shard, Found: found,
@@ -41,6 +41,6 @@ func TestShardsPutTogetherHaveVisitedWhatOneSearchVisits(t *testing.T) {
 	delete(found, 1)
 	x := Exhaustive{Bases: Bases()[:1], Seed: 1, Found: found}
 	if _, err := x.Run(); err == nil {
-		t.Error("a unit is missing, and nobody says so")
+		t.Error("no error for a missing unit")
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Window is a place where a process can die: a point, which visit to it, and the position around
-// it.
+// Window is an opportunity for a crash: a process, an injection point, the occurrence of that
+// point, and the position around it.
 type Window struct {
 	Process    string
 	Point      string
@@ -29,16 +29,16 @@ func (w Window) Crash() faults.Fault {
 	}
 }
 
-// Windows lists every place of the run where one of its processes can die, from its journal.
+// Windows lists every crash window of a run.
 func Windows(j *journal.Journal) (windows []Window) {
-	counts := map[[2]string]int{} // looked up only
+	counts := map[[2]string]int{} // visits, by process and point
 	for i := range j.Events {
 		event := &j.Events[i]
 		point := ""
 		switch event.Kind {
 		case journal.FaultStruck:
 			if fault := event.Data.(*journal.Fault); slices.Contains(protocol.UserSteps, fault.Point) && cutsOff(fault.Fault) {
-				// the process came there, and the journal does not show it
+				// The process reached the point, but the journal has no event for the visit.
 				counts[[2]string{j.ProcessName(event.Process), fault.Point}]++
 			}
 			continue
@@ -64,7 +64,7 @@ func Windows(j *journal.Journal) (windows []Window) {
 	return windows
 }
 
-// cutsOff tells whether the fault keeps what it strikes from beginning.
+// cutsOff reports whether the fault prevents the operation from starting.
 func cutsOff(fault faults.Fault) bool {
 	return fault.Position == faults.Before && (fault.Kind == faults.Crash || fault.Kind == faults.LoseCall)
 }

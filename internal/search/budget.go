@@ -13,9 +13,10 @@ var ErrSpent = errors.New("search: the budget is spent")
 type Budget struct {
 	Deadline time.Time
 	Stop     <-chan struct{}
-	// Failures is after how many failing runs the search stops.
+	// Failures is the number of failing runs that ends the search.
 	Failures int
-	// AfterFailure is how long it goes on after the first one: other invariants may fail too.
+	// AfterFailure is how long the search continues after the first failure, since other invariants
+	// may fail too.
 	AfterFailure time.Duration
 	// Progress is called after each run, by one goroutine at a time.
 	Progress func(runs, failures int)

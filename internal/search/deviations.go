@@ -13,8 +13,8 @@ type ChoicePoint struct {
 	Tasks []int
 }
 
-// Deviations lists the deviations after a step that do not merely swap steps that commute, and
-// counts all.
+// Deviations returns the schedule deviations after a step, except those that only swap commuting
+// steps. total counts those too.
 func Deviations(j *journal.Journal, points []ChoicePoint, after int) (deviations []faults.Choice, total int) {
 	steps := footprints(j)
 	for _, point := range points {
@@ -35,14 +35,14 @@ func Deviations(j *journal.Journal, points []ChoicePoint, after int) (deviations
 type footprint struct {
 	task, process int
 	reads, writes []string // collections
-	everything    bool     // it moved the clock, or something befell a process
+	everything    bool     // it advanced the clock, injected a fault, or changed a process or stream
 }
 
 type footprintList []footprint // by step, from 1
 
 func footprints(j *journal.Journal) footprintList {
 	steps := make(footprintList, j.Steps()+2)
-	collection := map[int]string{} // of the command that a task has under way; looked up only
+	collection := map[int]string{} // by task: that of its command in flight
 	for _, event := range j.Events {
 		f := &steps[event.Step]
 		switch event.Kind {
@@ -54,7 +54,8 @@ func footprints(j *journal.Journal) footprintList {
 			f.reads = append(f.reads, collection[event.Task])
 		case journal.Issued:
 			collection[event.Task] = event.Data.(*journal.Command).Collection
-		case journal.Advanced, journal.FaultStruck, journal.ProcessStarted, journal.ProcessDied, journal.ProcessFrozen, journal.ProcessThawed,
+		case journal.Advanced, journal.FaultStruck,
+			journal.ProcessStarted, journal.ProcessDied, journal.ProcessFrozen, journal.ProcessThawed,
 			journal.ProcessClosing, journal.ProcessClosed, journal.StreamOpened, journal.StreamFailed:
 			f.everything = true
 		}
@@ -62,15 +63,15 @@ func footprints(j *journal.Journal) footprintList {
 	return steps
 }
 
-// overtakesDependent tells whether the task's next step, taken at the step instead, would overtake
-// one that it depends on.
+// overtakesDependent reports whether running the task's next step at the given step would overtake
+// a step that it depends on.
 func (l footprintList) overtakesDependent(step int, task int) bool {
 	at := step
 	for at < len(l) && l[at].task != task {
 		at++
 	}
 	if at == len(l) {
-		return true // it never had its turn: nothing is known
+		return true // the task never ran again, so assume that it does
 	}
 	for _, overtaken := range l[step:at] {
 		if overtaken.depends(&l[at]) {
@@ -82,9 +83,9 @@ func (l footprintList) overtakesDependent(step int, task int) bool {
 
 func (f *footprint) depends(other *footprint) bool {
 	return f.everything || other.everything || f.process == other.process ||
-		touch(f.writes, other.writes) || touch(f.writes, other.reads) || touch(f.reads, other.writes)
+		overlap(f.writes, other.writes) || overlap(f.writes, other.reads) || overlap(f.reads, other.writes)
 }
 
-func touch(a, b []string) bool {
+func overlap(a, b []string) bool {
 	return slices.ContainsFunc(a, func(collection string) bool { return slices.Contains(b, collection) })
 }

@@ -20,8 +20,7 @@ func ShrinkPlan(plan faults.Plan, fails func(faults.Plan) bool) faults.Plan {
 	}
 }
 
-// pass is a named way to make a plan simpler. It returns the simplest plan that it came to and that
-// still fails.
+// pass is a named shrink pass. It returns the simplest failing plan that it finds.
 type pass struct {
 	name     string
 	simplify func(plan faults.Plan, fails func(faults.Plan) bool) faults.Plan
@@ -61,8 +60,8 @@ func DropFaults(p faults.Plan, fails func(faults.Plan) bool) faults.Plan {
 	return p
 }
 
-// dropChoices drops scheduling decisions in ever smaller pieces, down to single ones, the last
-// first: those decide least.
+// dropChoices drops scheduling decisions in ever smaller chunks, down to single ones. It starts
+// with the last, which have the least influence.
 func dropChoices(p faults.Plan, fails func(faults.Plan) bool) faults.Plan {
 	for size := (len(p.Choices) + 1) / 2; size > 0; size /= 2 {
 		for end := len(p.Choices); end > 0; end -= size {
@@ -76,14 +75,14 @@ func dropChoices(p faults.Plan, fails func(faults.Plan) bool) faults.Plan {
 	return p
 }
 
-// farthestShift is how many steps dropAndShift moves decisions by.
-const farthestShift = 4
+// maxShift is the most steps by which dropAndShift moves decisions.
+const maxShift = 4
 
 // dropAndShift drops one scheduling decision and moves the later ones by a few steps: without it
 // the same things happen, a little earlier or later.
 func dropAndShift(p faults.Plan, fails func(faults.Plan) bool) faults.Plan {
 	for i := len(p.Choices) - 1; i >= 0; i-- {
-		for shift := -farthestShift; shift <= farthestShift; shift++ {
+		for shift := -maxShift; shift <= maxShift; shift++ {
 			candidate := p
 			candidate.Choices = slices.Delete(slices.Clone(p.Choices), i, i+1)
 			for later := i; later < len(candidate.Choices); later++ {
@@ -98,7 +97,7 @@ func dropAndShift(p faults.Plan, fails func(faults.Plan) bool) faults.Plan {
 	return p
 }
 
-// ascending tells whether each decision comes after the one before, as a plan has them.
+// ascending reports whether the steps are positive and strictly increasing, as a plan requires.
 func ascending(choices []faults.Choice) bool {
 	last := 0
 	for _, choice := range choices {

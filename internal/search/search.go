@@ -14,7 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 )
 
-// Trial is what decides a run of a given subject.
+// Trial is the plan and seed that determine a run of a given subject.
 type Trial struct {
 	Plan faults.Plan
 	Seed uint64

@@ -33,15 +33,15 @@ func TestShardsTogetherRunEveryCaseOnce(t *testing.T) {
 func TestGuidanceBuildsOnNovelCasesUntilTheBudgetIsSpent(t *testing.T) {
 	fault := func(Source) faults.Fault { return faults.Fault{Kind: faults.Crash} }
 	plan := func(s Source) faults.Plan { return faults.Plan{Faults: []faults.Fault{fault(s)}} }
-	budget, most := &Budget{Failures: 1}, 0
+	budget, maxFaultsSeen := &Budget{Failures: 1}, 0
 	complete, err := Completed(Run(Trials(1, plan, fault).Guided(2000), Shard{},
 		func(c Trial) (*Trial, error) { return &c, budget.Spend(c.Plan.Size() == 4) },
 		func(_ int, c *Trial) (novel bool) {
-			novel, most = c.Plan.Size() > most, max(most, c.Plan.Size())
+			novel, maxFaultsSeen = c.Plan.Size() > maxFaultsSeen, max(maxFaultsSeen, c.Plan.Size())
 			return novel
 		}))
-	if complete || err != nil || most != 4 {
-		t.Errorf("complete: %t, error: %v, most faults: %d", complete, err, most)
+	if complete || err != nil || maxFaultsSeen != 4 {
+		t.Errorf("complete: %t, error: %v, most faults: %d", complete, err, maxFaultsSeen)
 	}
 }
 

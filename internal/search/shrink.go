@@ -9,9 +9,9 @@ import (
 
 // Limits of shrinking one failure.
 const (
-	reseeds    = 6         // seeds per simplification: a random schedule means something else there
+	reseeds    = 6         // seeds per simplification, since the same seed then gives another schedule
 	otherSeeds = 40        // to replace a PCT schedule
-	mostSteps  = 3_000_000 // of the scheduler
+	maxSteps   = 3_000_000 // of the scheduler
 )
 
 // Verdict is what the shrinker needs to know about a run.
@@ -21,7 +21,7 @@ type Verdict struct {
 	Listed faults.Plan // repeats a failing run without a random schedule
 }
 
-// Shrinker makes a failing run small. Its last failing run is the result.
+// Shrinker minimizes a failing run. The last run that fails is the result.
 type Shrinker[Subject any] struct {
 	// Subject, Trial and Listed are the smallest failure so far.
 	Subject Subject
@@ -45,7 +45,7 @@ func (s *Shrinker[Subject]) Shrink() {
 }
 
 func (s *Shrinker[Subject]) try(subject Subject, plan faults.Plan, seed uint64) bool {
-	if s.steps > mostSteps {
+	if s.steps > maxSteps {
 		return false
 	}
 	verdict := s.Run(subject, Trial{plan, seed})

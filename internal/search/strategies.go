@@ -12,7 +12,8 @@ type Strategy[Case any] struct {
 	Count int
 	// Case is called on several goroutines at once.
 	Case func(number int) Case
-	// Learn, if set, gets the cases that reached something new. It never runs beside Case.
+	// Learn, if set, receives the cases that reached something new. It never runs concurrently with
+	// Case.
 	Learn func(Case)
 }
 
@@ -66,7 +67,7 @@ func (s Space[Case]) Random(count int) Strategy[Case] {
 }
 
 // PCT is Random under faults.Priorities, for bugs that need depth ordering constraints in runs of
-// about so many steps.
+// about the given number of steps.
 func (s Space[Case]) PCT(count, depth, steps int) Strategy[Case] {
 	return Strategy[Case]{Count: count, Case: func(i int) Case {
 		c := s.Generate(Seeded(s.Seed, i))
@@ -76,8 +77,7 @@ func (s Space[Case]) PCT(count, depth, steps int) Strategy[Case] {
 	}}
 }
 
-// Guided starts with random cases, and goes on mostly with mutations of those that reached
-// something new.
+// Guided starts with random cases, and then mostly mutates those that reached something new.
 func (s Space[Case]) Guided(count int) Strategy[Case] {
 	var corpus []Case
 	return Strategy[Case]{
@@ -93,8 +93,8 @@ func (s Space[Case]) Guided(count int) Strategy[Case] {
 	}
 }
 
-// mostFaults bounds what mutations add up to.
-const mostFaults = 6
+// maxFaults bounds the faults of a mutated plan.
+const maxFaults = 6
 
 func (s Space[Case]) mutate(source Source, c Case) Case {
 	plan, seed := s.Parts(&c)
@@ -115,6 +115,6 @@ func (s Space[Case]) mutate(source Source, c Case) Case {
 	default:
 		all = append(all, s.Fault(source, c))
 	}
-	plan.Faults = all[:min(len(all), mostFaults)]
+	plan.Faults = all[:min(len(all), maxFaults)]
 	return c
 }

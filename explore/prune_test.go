@@ -8,15 +8,15 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// crashEverywhere crashes the base at each of its places, and returns how many runs ended early.
-func crashEverywhere(t *testing.T, f *futures, base Base) (early int, err error) {
+// crashEverywhere crashes the base at each window, and returns how many runs were pruned.
+func crashEverywhere(t *testing.T, f *statePruner, base Base) (early int, err error) {
 	t.Helper()
 	load := Load{base.Workload, scenarios.Bug{}}
-	whole, err := load.Run(base.Plan, 1, nil)
+	baseline, err := load.Run(base.Plan, 1, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, window := range (Exhaustive{}).wanted(base, whole.Journal) {
+	for _, window := range (Exhaustive{}).selectWindows(base, baseline.Journal) {
 		plan := base.Plan
 		plan.Faults = append(slices.Clone(plan.Faults), window.Crash())
 		outcome, _, err := f.run(load, plan, 1)
@@ -31,25 +31,25 @@ func crashEverywhere(t *testing.T, f *futures, base Base) (early int, err error)
 	return early, nil
 }
 
-func TestRunsInTheSameStateGoOnAlike(t *testing.T) {
+func TestRunsFromTheSameStateContinueIdentically(t *testing.T) {
 	for _, base := range []Base{Bases()[0], Bases()[5], Bases()[11]} {
-		f := newFutures()
-		f.proofs = 1 // every run goes on, and is compared
+		f := newStatePruner()
+		f.verifyEvery = 1 // every run continues, and is compared
 		if _, err := crashEverywhere(t, f, base); err != nil {
 			t.Errorf("%s: %v", base.Name, err)
 		}
 	}
 }
 
-func TestOneRunInAHundredFindsADigestThatForgetsSomething(t *testing.T) {
+func TestSampledVerificationDetectsALossyDigest(t *testing.T) {
 	for name, state := range map[string]func(uint64, digest.Sum) digest.Sum{
-		"nothing":           wholeState,
+		"nothing":           stateDigest,
 		"everything":        func(uint64, digest.Sum) digest.Sum { return 0 },
-		"all but four bits": func(world uint64, remembered digest.Sum) digest.Sum { return wholeState(world, remembered) % 16 },
+		"all but four bits": func(world uint64, remembered digest.Sum) digest.Sum { return stateDigest(world, remembered) % 16 },
 	} {
 		found, early := false, 0
 		for _, base := range Bases()[:8] {
-			f := newFutures()
+			f := newStatePruner()
 			f.state = state
 			n, err := crashEverywhere(t, f, base)
 			if early += n; err != nil {
@@ -58,7 +58,7 @@ func TestOneRunInAHundredFindsADigestThatForgetsSomething(t *testing.T) {
 			}
 		}
 		if found != (name != "nothing") || early == 0 {
-			t.Errorf("forgotten: %s; found: %t; %d runs ended early", name, found, early)
+			t.Errorf("digest omits %s; detected: %t; %d runs ended early", name, found, early)
 		}
 	}
 }

@@ -14,10 +14,10 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Source is where drawing gets its numbers from: a seed, or a test library that shrinks what it
-// drew.
+// Source supplies random numbers: from a seed, or from a property-testing library that shrinks
+// them.
 type Source interface {
-	// Below returns a number from 0 to n-1. The name says what for.
+	// Below returns a number from 0 to n-1. The name says what it is for.
 	Below(n int, name string) int
 }
 
@@ -25,15 +25,15 @@ func oneOf[T any](s Source, name string, values ...T) T { return values[s.Below(
 
 func between(s Source, low, high int, name string) int { return low + s.Below(high-low+1, name) }
 
-func yes(s Source, name string) bool { return s.Below(2, name) == 1 }
+func coinFlip(s Source, name string) bool { return s.Below(2, name) == 1 }
 
-// Swarm is what may occur in one run at all: forbidding something lets the rest occur more often,
-// and together (Groce, Zhang, Eide, Chen and Regehr, "Swarm Testing", ISSTA 2012).
+// Swarm is the set of faults that are enabled in one run. Disabling some makes the rest occur more
+// often, and together (Groce, Zhang, Eide, Chen and Regehr, "Swarm Testing", ISSTA 2012).
 type Swarm struct {
 	Kinds []faults.Kind
 }
 
-// Everything allows all faults of the catalogue that break no promise by themselves.
+// Everything enables all faults of the catalogue that break no guarantee by themselves.
 func Everything() (swarm Swarm) {
 	for _, entry := range faults.Catalogue {
 		if entry.Breaks == "" {
@@ -43,11 +43,11 @@ func Everything() (swarm Swarm) {
 	return swarm
 }
 
-// DrawSwarm allows each fault with a chance of one half, and one at least.
+// DrawSwarm enables each fault with probability one half, and at least one.
 func DrawSwarm(s Source) (swarm Swarm) {
 	all := Everything()
 	for _, kind := range all.Kinds {
-		if yes(s, "allow "+string(kind)) {
+		if coinFlip(s, "allow "+string(kind)) {
 			swarm.Kinds = append(swarm.Kinds, kind)
 		}
 	}
@@ -57,11 +57,11 @@ func DrawSwarm(s Source) (swarm Swarm) {
 	return swarm
 }
 
-// DrawWorkload draws a load.
+// DrawWorkload returns a random workload.
 func DrawWorkload(s Source) scenarios.Workload {
 	w := scenarios.Workload{
 		Groups:         oneOf(s, "groups", 1, 1, 1, 2),
-		Partial:        yes(s, "partial"),
+		Partial:        coinFlip(s, "partial"),
 		Publishers:     between(s, 1, 2, "publishers"),
 		Replicas:       between(s, 1, 3, "replicas"),
 		Workers:        between(s, 1, 3, "workers"),
@@ -73,7 +73,7 @@ func DrawWorkload(s Source) scenarios.Workload {
 	}
 	w.RollAt = oneOf(s, "roll at", 0, 0, 500*time.Millisecond, w.LockTimeout)
 	if w.Partial {
-		w.RollAt = 0 // nobody would be left for a topic
+		w.RollAt = 0 // a topic would be left without a consumer
 	}
 	w.Patience = oneOf(s, "patience", 0, 0, time.Millisecond, w.LockTimeout/2)
 	w.LeaveAt = oneOf(s, "leave at", 0, 0, 0, 300*time.Millisecond, w.LockTimeout)
@@ -84,19 +84,20 @@ func DrawWorkload(s Source) scenarios.Workload {
 	w.GuardLease = oneOf(s, "guard lease", w.LockTimeout, 30*time.Second)
 	w.SweepEvery = oneOf(s, "sweep every", 0, 0, 2*time.Second)
 	if w.LegacyPublishers = oneOf(s, "legacy publishers", 0, 0, 0, 0, 0, 1, 2); w.LegacyPublishers > 0 {
-		// clocks are set up to five minutes wrong, and drift
+		// Clocks are skewed by up to five minutes, and drift.
 		w.LegacyWindow, w.PollInterval = 15*time.Minute, 3*time.Second
 		w.HistoryRetention = oneOf(s, "legacy retention", engine.KeepForever, engine.KeepForever, engine.KeepForever, 2*time.Second)
 	}
-	w.Audit = yes(s, "audit")
+	w.Audit = coinFlip(s, "audit")
 	w.TransactionFor = oneOf(s, "transaction", 0, 0, 0, 100*time.Millisecond, 7*time.Second, 50*time.Second)
 	w.Latest = oneOf(s, "latest", false, false, true)
 	w.JoinAt = oneOf(s, "join at", 0, 0, 500*time.Millisecond, 8*time.Second)
 	if w.Replicas > 1 {
-		w.Upgrade, w.UpgradeAt = oneOf(s, "upgrade", false, false, false, true), oneOf(s, "upgrade at", 0, 100*time.Millisecond, 3*time.Second)
+		w.Upgrade = oneOf(s, "upgrade", false, false, false, true)
+		w.UpgradeAt = oneOf(s, "upgrade at", 0, 100*time.Millisecond, 3*time.Second)
 	}
 	for i := range between(s, 1, 2, "topics") {
-		topic := drawTopic(s, fmt.Sprintf("topic-%d", i+1), w.LockTimeout)
+		topic := randomTopic(s, fmt.Sprintf("topic-%d", i+1), w.LockTimeout)
 		if w.DiscoveryBatch == 100 {
 			topic.Events *= oneOf(s, "more events", 1, 3) // which fit into a batch
 		}
@@ -113,19 +114,20 @@ func DrawWorkload(s Source) scenarios.Workload {
 	return w
 }
 
-// DrawVersion draws a release of MongoDB on which engines open. Half of the runs have the newest.
+// DrawVersion returns a random MongoDB version that the engine supports. Half of the runs get the
+// newest.
 func DrawVersion(s Source) string {
 	return oneOf(s, "MongoDB", "", "", "", "5.0", "6.0", "7.0")
 }
 
-func drawTopic(s Source, name string, lock time.Duration) scenarios.TopicLoad {
+func randomTopic(s Source, name string, lock time.Duration) scenarios.TopicLoad {
 	topic := scenarios.TopicLoad{
 		Name:     name,
 		Events:   between(s, 1, 4, "events"),
 		Together: oneOf(s, "together", 1, 1, 1, 3),
 		Pause:    oneOf(s, "pause", 0, 0, 700*time.Millisecond),
 		Options: engine.SubscribeOptions{
-			Unordered:       yes(s, "unordered"),
+			Unordered:       coinFlip(s, "unordered"),
 			MaxRetries:      oneOf(s, "retries", engine.NoRetries, 1, 2, 3),
 			RetryDelay:      oneOf(s, "retry delay", engine.NoDelay, 10*time.Millisecond, 2*time.Second),
 			RetryMultiplier: oneOf(s, "multiplier", 2.0, 1, 1.5, 3),
@@ -136,7 +138,7 @@ func drawTopic(s Source, name string, lock time.Duration) scenarios.TopicLoad {
 			Later:     oneOf(s, "later work", 0, 0, 0, 2*lock),
 			FailFirst: oneOf(s, "failures", 0, 0, 1, 2, 9),
 			FailBy:    oneOf(s, "failure", scenarios.ByError, scenarios.ByError, scenarios.ByPanic, scenarios.ByExit),
-			Stubborn:  yes(s, "stubborn"),
+			Stubborn:  coinFlip(s, "stubborn"),
 			Publish:   oneOf(s, "publish", 0, 0, 0, 1, 3),
 		},
 	}
@@ -148,13 +150,13 @@ func drawTopic(s Source, name string, lock time.Duration) scenarios.TopicLoad {
 	case "cap":
 		topic.Options.MaxRetryDelay = 2500 * time.Millisecond
 	}
-	if yes(s, "at most once") {
+	if coinFlip(s, "at most once") {
 		topic.Options.Delivery, topic.Options.MaxRetries = engine.AtMostOnce, 0
 	}
 	return topic
 }
 
-// DrawPlan draws up to six faults for the load, and a schedule.
+// DrawPlan returns a random schedule and up to six random faults for the workload.
 func DrawPlan(s Source, w scenarios.Workload, swarm Swarm) faults.Plan {
 	terrain := terrainOf(w)
 	plan := DrawPlanIn(s, terrain, swarm)
@@ -162,12 +164,12 @@ func DrawPlan(s Source, w scenarios.Workload, swarm Swarm) faults.Plan {
 	return plan
 }
 
-// DrawPlanIn draws up to four faults, and a schedule.
+// DrawPlanIn returns a random schedule and up to four random faults.
 func DrawPlanIn(s Source, t Terrain, swarm Swarm) faults.Plan {
 	plan := faults.Plan{Schedule: oneOf(s, "schedule", faults.Listed, faults.Seeded, faults.Slow)}
 	for i := range between(s, 0, 4, "faults") {
-		fault := drawFault(s, t, swarm)
-		if i > 0 && yes(s, "near") {
+		fault := randomFault(s, t, swarm)
+		if i > 0 && coinFlip(s, "near") {
 			fault = t.near(s, plan.Faults[i-1], fault)
 		}
 		plan.Faults = append(plan.Faults, fault)
@@ -175,11 +177,11 @@ func DrawPlanIn(s Source, t Terrain, swarm Swarm) faults.Plan {
 	return plan
 }
 
-// near puts a fault close to the one before it: into the same process, at the next visit to the
-// same step, or at another step of the same name. Much that survives one fault does not survive two
-// in a row: a lease whose renewal was answered late, and is not renewed again.
+// near moves a fault close to the previous one: into the same process, at the next visit to the
+// same step or at a related step. Much code survives one fault but not two in a row, such as a
+// delayed lease renewal followed by a lost one.
 func (t Terrain) near(s Source, before, fault faults.Fault) faults.Fault {
-	if before.Point == "" || fault.Point == "" || fault.Kind == faults.Gap { // which has few places
+	if before.Point == "" || fault.Point == "" || fault.Kind == faults.VisibilityGap { // it applies at few points
 		return fault
 	}
 	family, _, _ := strings.Cut(before.Point, ".")
@@ -202,24 +204,24 @@ func (t Terrain) near(s Source, before, fault faults.Fault) faults.Fault {
 	return fault
 }
 
-// Terrain is where faults can strike in a run, and how long its timeouts are.
+// Terrain describes a run to the plan generator: its processes, injection points and timeouts.
 type Terrain struct {
 	Processes  []string
 	Points     []string
 	Lock, Poll time.Duration
-	Store      scenarios.Guard // whose store can fail over
-	// Strict leaves out what lets an event go unhandled, or an effect be forgotten, through no
-	// fault of whoever handles it. Package properties knows what that excuses; other checks do not.
+	Store      scenarios.Guard // the guard whose store can fail over
+	// Strict excludes faults that lose an event or an effect however correct the handler is.
+	// Package properties allows for such losses; other checks do not.
 	Strict bool
-	// Disputed says that the policies of a group differ. If its subscription is deleted, a process
-	// that does not know the newest one can store it again, and they go on to differ.
+	// Disputed says that the replicas of a group have different policies. If the subscription is
+	// deleted, a replica with an old policy can recreate it, and they never converge.
 	Disputed bool
 }
 
-// kinds are those of the swarm that may strike here.
+// kinds returns the faults of the swarm that may be injected in this terrain.
 func (t Terrain) kinds(swarm Swarm) []faults.Kind {
 	swarm.Kinds = slices.DeleteFunc(slices.Clone(swarm.Kinds), func(kind faults.Kind) bool {
-		return t.Strict && kind == faults.Delete || (t.Strict || t.Disputed) && kind == faults.Resign
+		return t.Strict && kind == faults.Delete || (t.Strict || t.Disputed) && kind == faults.DeleteSubscriptions
 	})
 	if len(swarm.Kinds) == 0 {
 		swarm.Kinds = []faults.Kind{faults.Crash}
@@ -227,7 +229,7 @@ func (t Terrain) kinds(swarm Swarm) []faults.Kind {
 	if t.Strict {
 		return swarm.Kinds
 	}
-	switch t.Store { // it breaks nothing that the engine promises
+	switch t.Store { // its failover breaks no guarantee of the engine
 	case scenarios.Redis:
 		return append(slices.Clone(swarm.Kinds), faults.RedisFailover)
 	case scenarios.Postgres, scenarios.PostgresClaimAlone:
@@ -236,7 +238,6 @@ func (t Terrain) kinds(swarm Swarm) []faults.Kind {
 	return swarm.Kinds
 }
 
-// terrainOf is the terrain of a load.
 func terrainOf(w scenarios.Workload) Terrain {
 	t := Terrain{Processes: processesOf(w), Lock: w.LockTimeout, Poll: w.PollInterval, Store: w.Guard, Disputed: w.Upgrade}
 	t.Points = protocolPoints()
@@ -249,7 +250,7 @@ func terrainOf(w scenarios.Workload) Terrain {
 	return t
 }
 
-// TerrainOf is what a run has shown of its terrain, which is Strict.
+// TerrainOf derives a Strict terrain from the journal of a run.
 func TerrainOf(j *journal.Journal) Terrain {
 	t := Terrain{Processes: append([]string{faults.AnyProcess}, j.Processes...), Strict: true}
 	for _, event := range j.Events {
@@ -281,7 +282,7 @@ func processesOf(w scenarios.Workload) []string {
 	return processes
 }
 
-func drawFault(s Source, t Terrain, swarm Swarm) faults.Fault {
+func randomFault(s Source, t Terrain, swarm Swarm) faults.Fault {
 	entry, _ := faults.Lookup(oneOf(s, "fault", t.kinds(swarm)...))
 	fault := faults.Fault{
 		Kind:       entry.Kind,
@@ -310,7 +311,7 @@ func drawFault(s Source, t Terrain, swarm Swarm) faults.Fault {
 	if fault.Kind == faults.Drift {
 		fault.Span = oneOf(s, "drift", -5*time.Minute, -time.Second, time.Second, 5*time.Minute)
 	}
-	if fault.Kind == faults.Router { // as much as leases bear
+	if fault.Kind == faults.RouterClock { // as much skew as leases tolerate
 		fault.Span = oneOf(s, "router", -t.Lock/100, t.Lock/100)
 	}
 	if fault.Kind == faults.ClusterTimeJump { // with a skewed publisher, still within the legacy window
@@ -322,18 +323,18 @@ func drawFault(s Source, t Terrain, swarm Swarm) faults.Fault {
 	if fault.Kind == faults.PartialBatch {
 		fault.Count = between(s, 1, 2, "applied")
 	}
-	if fault.Kind == faults.Late {
+	if fault.Kind == faults.LateCommand {
 		fault.Span = min(fault.Span, time.Minute)
 	}
-	if fault.Kind == faults.Gap {
-		// what is stamped by $currentDate and read by its stamp
+	if fault.Kind == faults.VisibilityGap {
+		// These writes are stamped by $currentDate and read by that timestamp.
 		fault.Point = oneOf(s, "stamped", string(protocol.Publish), string(protocol.Publish), string(protocol.EventRestamp))
 	}
 	return fault
 }
 
-// protocolPoints are the steps of the engine. Startup is left to the enumeration: it is long, and
-// would swallow most draws.
+// protocolPoints returns the engine's steps. Startup is left to the exhaustive search: it is long,
+// and would attract most random faults.
 func protocolPoints() (points []string) {
 	for _, step := range protocol.Steps() {
 		if !strings.HasPrefix(string(step.Point), "startup.") {
@@ -343,47 +344,48 @@ func protocolPoints() (points []string) {
 	return points
 }
 
-// finds are the steps that can return several documents.
-var finds = []string{
-	string(protocol.DiscoveryScan), string(protocol.DiscoveryLate), string(protocol.DiscoveryLegacy), string(protocol.DiscoveryFetch),
-	string(protocol.DiscoveryKnown), string(protocol.DiscoveryAsk), string(protocol.SubscriptionLatest), string(protocol.ReconcileScan),
-	string(protocol.ReconcileAttempts), string(protocol.ReconcileUndated), string(protocol.LeftoverScan), string(protocol.LeftoverDeliveries),
+// multiReadSteps are the steps that can return several documents.
+var multiReadSteps = []string{
+	string(protocol.DiscoveryScan), string(protocol.DiscoveryLate), string(protocol.DiscoveryLegacy),
+	string(protocol.DiscoveryFetch), string(protocol.DiscoveryKnown), string(protocol.DiscoveryAsk),
+	string(protocol.SubscriptionLatest), string(protocol.ReconcileScan), string(protocol.ReconcileAttempts),
+	string(protocol.ReconcileUndated), string(protocol.LeftoverScan), string(protocol.LeftoverDeliveries),
 	string(protocol.AttemptScan), string(protocol.OrderHead),
 }
 
-// batches are the steps that can write several documents.
-var batches = []string{
+// batchWriteSteps are the steps that can write several documents.
+var batchWriteSteps = []string{
 	string(protocol.Publish), string(protocol.EventRestamp), string(protocol.EventSettle), string(protocol.DeliveryCreate),
 	string(protocol.AttemptCreate), string(protocol.AttemptClaim), string(protocol.AttemptRelease), string(protocol.AttemptSucceed),
 	string(protocol.DeliverySucceed), string(protocol.RetentionAttempts), string(protocol.RetentionDelivery),
 	string(protocol.OrderHandoff),
 }
 
-// upserts are the steps that insert what they do not find.
-var upserts = []string{string(protocol.Publish), string(protocol.DeliveryCreate), string(protocol.AttemptClaim)}
+// upsertSteps are the steps that insert what they do not find.
+var upsertSteps = []string{string(protocol.Publish), string(protocol.DeliveryCreate), string(protocol.AttemptClaim)}
 
-// writes tells whether the step changes something, so that something else can be in its way.
-func writes(point string) bool {
+// canConflict reports whether the step is a write, which another write can conflict with.
+func canConflict(point string) bool {
 	return isWrite(point) || point == "postgres.claim" || point == "postgres.commit"
 }
 
-// isWrite tells whether the step changes something in MongoDB.
+// isWrite reports whether the step writes to MongoDB.
 func isWrite(point string) bool {
 	return slices.ContainsFunc(protocol.Steps(), func(step protocol.Step) bool { return string(step.Point) == point && step.Write })
 }
 
-// pointsFor lists where a fault makes sense.
+// pointsFor lists the points at which a kind of fault applies.
 func (t Terrain) pointsFor(kind faults.Kind) []string {
 	switch kind {
 	case faults.Conflict:
-		return slices.DeleteFunc(slices.Clone(t.Points), func(point string) bool { return !writes(point) })
-	case faults.Torn:
-		return slices.DeleteFunc(slices.Clone(t.Points), func(point string) bool { return !slices.Contains(finds, point) })
+		return slices.DeleteFunc(slices.Clone(t.Points), func(point string) bool { return !canConflict(point) })
+	case faults.TornFind:
+		return slices.DeleteFunc(slices.Clone(t.Points), func(point string) bool { return !slices.Contains(multiReadSteps, point) })
 	case faults.PartialBatch:
-		return slices.DeleteFunc(slices.Clone(t.Points), func(point string) bool { return !slices.Contains(batches, point) })
-	case faults.Apart:
-		return slices.DeleteFunc(slices.Clone(t.Points), func(point string) bool { return !slices.Contains(upserts, point) })
-	case faults.Late:
+		return slices.DeleteFunc(slices.Clone(t.Points), func(point string) bool { return !slices.Contains(batchWriteSteps, point) })
+	case faults.TornUpsert:
+		return slices.DeleteFunc(slices.Clone(t.Points), func(point string) bool { return !slices.Contains(upsertSteps, point) })
+	case faults.LateCommand:
 		return slices.DeleteFunc(slices.Clone(t.Points), func(point string) bool {
 			return !isWrite(point) && (!strings.HasPrefix(point, "redis.") || point == "redis.check" || point == "redis.scan")
 		})
@@ -392,7 +394,7 @@ func (t Terrain) pointsFor(kind faults.Kind) []string {
 	case faults.Crash:
 		return slices.Concat(t.Points, protocol.UserSteps)
 	}
-	// A pause between the last look at the lease and the handler's first instruction is what no
-	// engine can close: the residual that package engine documents.
+	// The handler's start is omitted. No engine can guard against a pause between its last lease
+	// check and the handler's first instruction, as package engine documents.
 	return slices.Concat(t.Points, []string{protocol.Effect, protocol.HandlerEnd})
 }
