@@ -10,9 +10,9 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// TestACommandThatIsGivenUpTellsOfItAsTheDriverDoes has a cause that nobody is told.
-func TestACommandThatIsGivenUpTellsOfItAsTheDriverDoes(t *testing.T) {
-	wrong := once(t, "fault stall process=a point=driver.ping position=before occurrence=1 span=37s", func(w *simtest.World) {
+// As with the real driver, the error does not include the context's cause.
+func TestTimedOutCommandReturnsDeadlineExceeded(t *testing.T) {
+	violations := runPlan(t, "fault stall process=a point=driver.ping position=before occurrence=1 span=37s", func(w *simtest.World) {
 		var got error
 		cause := errors.New("too slow")
 		w.Go("a", func(ctx context.Context, p *simtest.Process) error {
@@ -21,14 +21,14 @@ func TestACommandThatIsGivenUpTellsOfItAsTheDriverDoes(t *testing.T) {
 			got = p.Mongo().Ping(short, nil)
 			return nil
 		})
-		w.Finally("the deadline is told", func() error {
+		w.Finally("the error is the deadline", func() error {
 			if !errors.Is(got, context.DeadlineExceeded) || errors.Is(got, cause) {
 				return fmt.Errorf("got %v", got)
 			}
 			return nil
 		})
 	})
-	if wrong != "" {
-		t.Error(wrong)
+	if violations != "" {
+		t.Error(violations)
 	}
 }

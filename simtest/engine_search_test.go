@@ -12,8 +12,9 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// noting publishes an order, and handles it with a write. It passes the write's errors to failed.
-func noting(w *simtest.World, failed func(*simtest.Process)) {
+// shopWithWrite publishes an order, and handles it with a write. It passes the write's errors
+// to failed.
+func shopWithWrite(w *simtest.World, failed func(*simtest.Process)) {
 	w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
 		eng, err := p.Engine(ctx, engine.Options{ConsumerGroup: "billing"})
 		if err != nil {
@@ -37,11 +38,11 @@ func noting(w *simtest.World, failed func(*simtest.Process)) {
 	})
 }
 
-func TestWithAnEngineAHandlersRepliesAreLostWithoutRandomPlans(t *testing.T) {
+func TestEngineSearchLosesHandlerRepliesSystematically(t *testing.T) {
 	options := simtest.Options{Runs: simtest.NoRuns, Without: []faults.Kind{faults.Crash, faults.LoseCall}}
 	found, err := explore(t, options, func(w *simtest.World) {
 		failures := w.Never("a write fails")
-		noting(w, func(p *simtest.Process) { failures.Saw(p, "an error") })
+		shopWithWrite(w, func(p *simtest.Process) { failures.Saw(p, "an error") })
 	})
 	if want := "fault lose-reply process=shop point=driver.delete"; err != nil || !strings.Contains(found, want) {
 		t.Errorf("want %q; got %v\n%s", want, err, found)
@@ -50,17 +51,17 @@ func TestWithAnEngineAHandlersRepliesAreLostWithoutRandomPlans(t *testing.T) {
 
 func TestAReportSaysWhyAFaultWasNotTried(t *testing.T) {
 	options := simtest.Options{Runs: simtest.NoRuns, Without: []faults.Kind{faults.Crash}}
-	report, err := simtest.Explore(options, func(w *simtest.World) { noting(w, func(*simtest.Process) {}) })
+	report, err := simtest.Explore(options, func(w *simtest.World) { shopWithWrite(w, func(*simtest.Process) {}) })
 	if err != nil {
 		t.Fatal(err)
 	}
 	for kind, want := range map[faults.Kind]string{
-		faults.LoseReply: "",
-		faults.Crash:     "turned off",
-		faults.Late:      "in no random plan that ran",
-		faults.Failover:  "in no random plan that ran",
-		faults.Stale:     "no injection point",
-		faults.Unlock:    "only by Options.Plan",
+		faults.LoseReply:   "",
+		faults.Crash:       "turned off",
+		faults.LateCommand: "in no random plan that ran",
+		faults.Failover:    "in no random plan that ran",
+		faults.Stale:       "no injection point",
+		faults.Unlock:      "only by Options.Plan",
 	} {
 		if got := report.NotTried[kind]; got != want {
 			t.Errorf("%s: got %q, want %q", kind, got, want)

@@ -7,14 +7,14 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// mostEvidence is how many reports are shown of those that broke a promise: the last ones.
-const mostEvidence = 4
+// maxEvidence limits the evidence to the last reports before the violation.
+const maxEvidence = 4
 
-// evidence lists the events that show how a promise was broken, by their place in the journal: what
-// processes reported of it, such as both times that a job was done, and what each of them had
-// written just before, such as its claim of the job.
+// evidence returns the journal indexes of the events that explain a violation: the related reports,
+// such as both executions of a job, and each reporter's preceding write, such as its claim of the
+// job.
 func evidence(j *journal.Journal, v properties.Violation) (events []int) {
-	written := map[int]int{} // the last write of each process; looked up only
+	lastWrite := map[int]int{} // by process
 	var reports [][]int
 	for i := range j.Events {
 		event := &j.Events[i]
@@ -23,32 +23,33 @@ func evidence(j *journal.Journal, v properties.Violation) (events []int) {
 		}
 		switch data := event.Data.(type) {
 		case *journal.Write:
-			written[event.Process] = i
+			lastWrite[event.Process] = i
 		case *journal.Remark:
 			if !isAbout(data.Text, v) {
 				continue
 			}
 			report := []int{i}
-			if write, is := written[event.Process]; is {
+			if write, is := lastWrite[event.Process]; is {
 				report = []int{write, i}
-				delete(written, event.Process)
+				delete(lastWrite, event.Process)
 			}
 			reports = append(reports, report)
 		}
 	}
-	for _, report := range reports[max(0, len(reports)-mostEvidence):] {
+	for _, report := range reports[max(0, len(reports)-maxEvidence):] {
 		events = append(events, report...)
 	}
 	return events
 }
 
-var marks = strings.NewReplacer(":", "", ",", "", ";", "")
+var punctuation = strings.NewReplacer(":", "", ",", "", ";", "")
 
-// isAbout tells whether a remark, such as "▶ did job-1", names the promise, or what broke it.
+// isAbout reports whether a remark, such as "▶ did job-1", names the invariant or something in the
+// violation's message.
 func isAbout(remark string, v properties.Violation) bool {
 	parts := strings.SplitN(remark, " ", 3)
 	if len(parts) < 3 || parts[2] == "" {
 		return false
 	}
-	return parts[2] == v.Property || strings.Contains(" "+marks.Replace(v.What)+" ", " "+marks.Replace(parts[2])+" ")
+	return parts[2] == v.Property || strings.Contains(" "+punctuation.Replace(v.What)+" ", " "+punctuation.Replace(parts[2])+" ")
 }

@@ -7,71 +7,69 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// longestCycle is how many different things a process may do again and again, such as those of a
-// life that ends with an error.
-const longestCycle = 12
+// maxCycle is the most event groups in a cycle that is folded, such as one round of a crash loop.
+const maxCycle = 12
 
-// often is how many times something must be told before it is left out: less is read as quickly.
-const often = 5
+// minRepeats is the fewest repetitions that are worth folding.
+const minRepeats = 5
 
-// passage is what a process does once, or several times without anything between: events that say
-// the same, but for numbers such as IDs and times.
-type passage struct {
-	plain  string
-	events []int
+// eventGroup is consecutive events of a process whose texts differ only in IDs and numbers.
+type eventGroup struct {
+	pattern string
+	events  []int
 }
 
-// fold tells once what a process does again and again, such as asking for a lock, or starting and
-// failing: the first time, how often, and the last time, which is often the one that matters. told
-// has the text of each event; events are those of the process that have one.
-func fold(j *journal.Journal, told []string, events []int) {
-	passages := passagesOf(told, events)
-	for _, p := range passages {
-		if len(p.events) >= often {
-			leaveOut(j, told, p.events[1:len(p.events)-1], len(p.events)-2)
+// fold shortens what a process repeats, such as polling a lock or crash looping, to the first
+// occurrence, a count, and the last occurrence, which often matters most. It edits texts, which has
+// the text of every event. events are the indexes of the process's events that have one.
+func fold(j *journal.Journal, texts []string, events []int) {
+	groups := groupEvents(texts, events)
+	for _, p := range groups {
+		if len(p.events) >= minRepeats {
+			collapse(j, texts, p.events[1:len(p.events)-1], len(p.events)-2)
 		}
 	}
-	for i := 0; i < len(passages); {
-		cycle, times := repeats(passages[i:])
-		if times < often {
+	for i := 0; i < len(groups); {
+		cycle, times := leadingCycle(groups[i:])
+		if times < minRepeats {
 			i++
 			continue
 		}
 		var between []int
-		for _, p := range passages[i+cycle : i+cycle*(times-1)] {
+		for _, p := range groups[i+cycle : i+cycle*(times-1)] {
 			between = append(between, p.events...)
 		}
-		leaveOut(j, told, between, times-2)
+		collapse(j, texts, between, times-2)
 		i += cycle * times
 	}
 }
 
-func passagesOf(told []string, events []int) (all []passage) {
+func groupEvents(texts []string, events []int) (all []eventGroup) {
 	for _, event := range events {
-		plain := numbers.ReplaceAllString(drawn.ReplaceAllString(told[event], "ID"), "0")
-		if last := len(all) - 1; last >= 0 && all[last].plain == plain {
+		pattern := numbers.ReplaceAllString(randomIDs.ReplaceAllString(texts[event], "ID"), "0")
+		if last := len(all) - 1; last >= 0 && all[last].pattern == pattern {
 			all[last].events = append(all[last].events, event)
 		} else {
-			all = append(all, passage{plain, []int{event}})
+			all = append(all, eventGroup{pattern, []int{event}})
 		}
 	}
 	return all
 }
 
-// leaveOut says of the events only how often the same happened.
-func leaveOut(j *journal.Journal, told []string, events []int, times int) {
+// collapse replaces the texts of the events with one line that counts the repetitions.
+func collapse(j *journal.Journal, texts []string, events []int, times int) {
 	for _, event := range events {
-		told[event] = ""
+		texts[event] = ""
 	}
 	until := journal.Clock(j.Events[events[len(events)-1]].Time)
-	told[events[0]] = fmt.Sprintf("… repeated %d times, until %s", times, until)
+	texts[events[0]] = fmt.Sprintf("… repeated %d times, until %s", times, until)
 }
 
-// repeats tells how many of the first passages come again at once, and how often they come. Of
-// several such cycles it takes the one that covers most.
-func repeats(all []passage) (cycle, times int) {
-	same := func(a, b passage) bool { return a.plain == b.plain }
-	for length := 2; length <= min(longestCycle, len(all)/2); length++ {
+// leadingCycle returns the length of the cycle at the start of all, and how often it occurs in a
+// row. Of several cycles it picks the one that covers the most groups.
+func leadingCycle(all []eventGroup) (cycle, times int) {
+	same := func(a, b eventGroup) bool { return a.pattern == b.pattern }
+	for length := 2; length <= min(maxCycle, len(all)/2); length++ {
 		n := 1
 		for (n+1)*length <= len(all) && slices.EqualFunc(all[:length], all[n*length:(n+1)*length], same) {
 			n++

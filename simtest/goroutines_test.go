@@ -15,8 +15,8 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// The race detector tells whether they may.
-func TestGoroutinesOfAProcessAskForItsClientAtTheSameTime(t *testing.T) {
+// This is for the race detector.
+func TestMongoIsSafeForConcurrentUse(t *testing.T) {
 	simtest.Check(t, simtest.Options{Runs: 5}, func(w *simtest.World) {
 		w.Finally("each of them has written", func() error {
 			if notes := simtest.Documents[struct{ By string }](w, "notes"); len(notes) < 6 {
@@ -39,16 +39,16 @@ func TestGoroutinesOfAProcessAskForItsClientAtTheSameTime(t *testing.T) {
 	})
 }
 
-// TestACrashGivesNobodyAnEmptyResult has a goroutine that waits for what two others fetch, and one
-// of them for what it has slept for. The process dies meanwhile.
-func TestACrashGivesNobodyAnEmptyResult(t *testing.T) {
+// A goroutine waits for two others that fetch results, one of them after a sleep. The process
+// crashes meanwhile.
+func TestCrashNeverYieldsAnEmptyResult(t *testing.T) {
 	for _, point := range []string{"driver.find", "http.bank.example"} {
 		var empty, deferred atomic.Int64
-		wrong := once(t, "fault crash process=a point="+point+" position=before occurrence=1 span=5s", func(w *simtest.World) {
+		violations := runPlan(t, "fault crash process=a point="+point+" position=before occurrence=1 span=5s", func(w *simtest.World) {
 			w.Insert("accounts", bson.M{"_id": "a"})
 			w.Serve("bank.example", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 			w.Go("a", func(ctx context.Context, p *simtest.Process) error {
-				over := make(chan error, 1)
+				done := make(chan error, 1)
 				go func() { // a panic in it would end the test
 					var account bson.M
 					var response *http.Response
@@ -66,9 +66,9 @@ func TestACrashGivesNobodyAnEmptyResult(t *testing.T) {
 					if err == nil && (account == nil || response == nil) {
 						empty.Add(1)
 					}
-					over <- err
+					done <- err
 				}()
-				return <-over
+				return <-done
 			})
 			w.Finally("the dead run no deferred functions", func() error {
 				if n := deferred.Load(); n != 1 {
@@ -77,21 +77,20 @@ func TestACrashGivesNobodyAnEmptyResult(t *testing.T) {
 				return nil
 			})
 		})
-		if n := empty.Load(); wrong != "" || n > 0 {
-			t.Errorf("%s: %s, %d empty results", point, wrong, n)
+		if n := empty.Load(); violations != "" || n > 0 {
+			t.Errorf("%s: %s, %d empty results", point, violations, n)
 		}
 	}
 }
 
-// TestLoopsEndAfterTheRun has loops that nobody tells to end: one that sleeps when the run is over,
-// and two whose processes have ended. They use variables of the world whenever they have an answer,
-// and the race detector looks at that, too.
+// The loops ignore cancellation: one is asleep when the run ends, and two belong to processes that
+// have exited. They access shared variables after every reply, which the race detector also checks.
 func TestLoopsEndAfterTheRun(t *testing.T) {
-	ofTheFallback(t)
+	skipUnderRuntime(t)
 	for _, pause := range []time.Duration{time.Second, 10 * time.Second, 10 * time.Minute} {
 		var ended atomic.Int64
 		used, together := false, false
-		wrong := once(t, "schedule listed", func(w *simtest.World) {
+		violations := runPlan(t, "schedule listed", func(w *simtest.World) {
 			w.Finally("all is well", func() error { return nil })
 			for _, name := range []string{"a", "b", "c"} {
 				w.Go(name, func(ctx context.Context, p *simtest.Process) error {
@@ -101,7 +100,7 @@ func TestLoopsEndAfterTheRun(t *testing.T) {
 							_ = p.Mongo().Ping(context.Background(), nil)
 							together = together || used
 							used = true
-							for range 100 { // lets others go on, if there are any
+							for range 100 { // lets any other goroutine run
 								runtime.Gosched()
 							}
 							used = false
@@ -115,8 +114,8 @@ func TestLoopsEndAfterTheRun(t *testing.T) {
 				})
 			}
 		})
-		if n := ended.Load(); wrong != "" || together || n != 3 {
-			t.Errorf("pause %v: %s, %d of 3 have ended; two at the same time: %t", pause, wrong, n, together)
+		if n := ended.Load(); violations != "" || together || n != 3 {
+			t.Errorf("pause %v: %s, %d of 3 have ended; two at the same time: %t", pause, violations, n, together)
 		}
 	}
 }

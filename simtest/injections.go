@@ -19,15 +19,16 @@ type injection struct {
 }
 
 const (
-	restart  = 5 * time.Second
-	election = 5 * time.Second
-	grace    = 30 * time.Second // between SIGTERM and SIGKILL, as in Kubernetes
-	retry    = time.Second      // shorter than the driver waits for a server
+	restartDelay = 5 * time.Second
+	electionTime = 5 * time.Second
+	gracePeriod  = 30 * time.Second // between SIGTERM and SIGKILL, as in Kubernetes
+	shortSpan    = time.Second      // shorter than the driver waits for a server
 
 	retransmission = 15 * time.Minute // until Linux gives up on a silent peer
 )
 
-// injections lists what to try in a world with this fault-free run, the most telling first.
+// injections lists the faults to try in a world with this fault-free run, those most likely to find
+// a bug first.
 func injections(baseline *journal.Journal, o Options) []injection {
 	const before, unanswered, after = faults.Before, faults.Unanswered, faults.After
 	transactions := slices.ContainsFunc(commandSites(baseline), func(s site) bool {
@@ -44,49 +45,49 @@ func injections(baseline *journal.Journal, o Options) []injection {
 		early     = func(s site) bool { return call(s) && s.occurrence <= 2 }
 		signalled = func(s site) bool { return call(s) && simos.Available() }
 
-		span    = func(spans ...time.Duration) []time.Duration { return spans }
-		lasting = lengths(baseline, o.Lease)
-		skew    = o.ClockSkew
+		span       = func(spans ...time.Duration) []time.Duration { return spans }
+		leaseSpans = faultSpans(baseline, o.Lease)
+		skew       = o.ClockSkew
 	)
 	return []injection{
 		{faults.LoseReply, unanswered, call, span(0)},
-		{faults.Crash, unanswered, call, span(restart)},
+		{faults.Crash, unanswered, call, span(restartDelay)},
 		{faults.RedisFailover, after, call, span(0)},
 		{faults.PostgresFailover, after, call, span(0)},
-		{faults.Apart, before, mongo, span(retry)},
-		{faults.Stale, before, mongo, span(retry)},
+		{faults.TornUpsert, before, mongo, span(shortSpan)},
+		{faults.Stale, before, mongo, span(shortSpan)},
 		{faults.ShortBatches, before, many, span(0)},
 		{faults.PartialWrite, before, many, span(0)},
-		{faults.TornWrite, before, many, lasting},
-		{faults.Partition, before, call, lasting},
-		{faults.Stall, before, call, lasting},
-		{faults.Crash, after, request, span(restart)},
+		{faults.TornWrite, before, many, leaseSpans},
+		{faults.Partition, before, call, leaseSpans},
+		{faults.Stall, before, call, leaseSpans},
+		{faults.Crash, after, request, span(restartDelay)},
 		{faults.Conflict, before, contended, span(0)},
 		{faults.LoseCall, before, call, span(0)},
-		{faults.Crash, before, call, span(restart)},
-		{faults.Partition, unanswered, call, lasting},
-		{faults.Stall, unanswered, request, lasting},
-		{faults.Failover, unanswered, mongo, span(election)},
-		{faults.Rollback, before, mongo, span(election)},
-		{faults.Refuse, before, call, span(restart)},
-		{faults.Freeze, before, call, lasting},
-		{faults.Freeze, unanswered, call, lasting},
-		{faults.Freeze, after, request, lasting},
-		{faults.Failover, before, mongo, span(election)},
-		{faults.Terminate, after, signalled, span(grace)},
-		{faults.Terminate, unanswered, signalled, span(grace)},
+		{faults.Crash, before, call, span(restartDelay)},
+		{faults.Partition, unanswered, call, leaseSpans},
+		{faults.Stall, unanswered, request, leaseSpans},
+		{faults.Failover, unanswered, mongo, span(electionTime)},
+		{faults.Rollback, before, mongo, span(electionTime)},
+		{faults.Refuse, before, call, span(restartDelay)},
+		{faults.Freeze, before, call, leaseSpans},
+		{faults.Freeze, unanswered, call, leaseSpans},
+		{faults.Freeze, after, request, leaseSpans},
+		{faults.Failover, before, mongo, span(electionTime)},
+		{faults.Terminate, after, signalled, span(gracePeriod)},
+		{faults.Terminate, unanswered, signalled, span(gracePeriod)},
 		{faults.SetClock, before, start, span(skew, -skew, skew/10, -skew/10)},
 		{faults.SetClock, after, early, span(skew, -skew)}, // a step, as NTP makes one
 		{faults.SplitPacket, before, call, span(0)},
 		{faults.HalfOpen, before, early, span(retransmission)},
 		{faults.FailWatch, "", stream, span(0)},
-		{faults.Forget, "", stream, span(0)},
+		{faults.LoseHistory, "", stream, span(0)},
 	}
 }
 
-// singles puts every injection at every site: first where processes come to a point for the first
-// time, then for the second, and so on.
-func (h *hunt) singles(sites []site) (all []faults.Fault) {
+// faultsAt combines every injection with every site that fits, ordered by occurrence: all first
+// visits to a point, then all second visits, and so on.
+func (h *searcher) faultsAt(sites []site) (all []faults.Fault) {
 	for _, in := range h.injections {
 		if !h.seen.searches(in.kind) {
 			continue

@@ -17,20 +17,20 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/text/textfile"
 )
 
-// A plan that has failed a test is worth keeping: "simrun gate" has it written to a file beside the
-// test, and from then on Check tries it first.
+// Kept plans are regression tests: "simrun gate" has a failing plan saved beside its test, and from
+// then on Check runs it first.
 
 const (
-	// keepVariable lets failing plans be kept, if it is not empty.
+	// keepVariable is the environment variable that, if set, enables saving failing plans.
 	keepVariable = "FENCEPOST_KEEP"
 	keptFolder   = "testdata/simtest"
 )
 
-func keptIn(test string) string { return filepath.Join(keptFolder, fileName(test)) }
+func keptFolderOf(test string) string { return filepath.Join(keptFolder, fileName(test)) }
 
-// keptPlans lists the plans of a test, including those in its folder of version 0.1.
+// keptPlans lists the plan files of a test, including those in the folder that version 0.1 used.
 func keptPlans(test string) (paths []string, err error) {
-	folders := []string{keptIn(test)}
+	folders := []string{keptFolderOf(test)}
 	if old := slug(test); old != fileName(test) && len(old) <= 255 {
 		folders = append(folders, filepath.Join(keptFolder, old))
 	}
@@ -59,18 +59,18 @@ var (
 func isPlanOf(path, test string) bool {
 	text, _ := textfile.Read(path, textfile.Plan)
 	owner := testLine.FindStringSubmatch(text)
-	if owner != nil && owner[1] != test && strings.EqualFold(keptIn(owner[1]), filepath.Dir(path)) {
+	if owner != nil && owner[1] != test && strings.EqualFold(keptFolderOf(owner[1]), filepath.Dir(path)) {
 		return false
 	}
 	return filepath.Ext(path) == ".txt" || seedLine.MatchString(text)
 }
 
-// keep writes the plan of a failure, if that is wanted, and says where it is.
+// keep saves the plan of a failure if keepVariable is set, and returns a line that names the file.
 func keep(test string, failure *explore.Failure) string {
 	if os.Getenv(keepVariable) == "" || failure.Outcome.Journal == nil {
 		return ""
 	}
-	path := filepath.Join(keptIn(test), failure.Outcome.Journal.Hash()[:8]+".txt")
+	path := filepath.Join(keptFolderOf(test), failure.Outcome.Journal.Hash()[:8]+".txt")
 	comment := strings.ReplaceAll(strings.Join(strings.Fields(failure.Violation.String()), " "), "\x00", "")
 	text := fmt.Sprintf("# %s\n# test: %s\nseed %d\n%s", comment, test, failure.Outcome.Seed, failure.Outcome.Plan)
 	err := os.MkdirAll(filepath.Dir(path), 0o777)
@@ -83,7 +83,7 @@ func keep(test string, failure *explore.Failure) string {
 	return fmt.Sprintf("\nkept      %s: commit it, and it is tried first from now on\n", path)
 }
 
-// checkKept tries the plans that are kept for the test, and tells whether one fails.
+// checkKept runs the test's kept plans, and reports whether any fails.
 func checkKept(t testing.TB, options Options, build func(w *World)) (failed bool) {
 	t.Helper()
 	paths, err := keptPlans(t.Name())
@@ -91,7 +91,7 @@ func checkKept(t testing.TB, options Options, build func(w *World)) (failed bool
 		t.Fatal(err)
 	}
 	for _, path := range paths {
-		if err := options.read(path); err != nil {
+		if err := options.readPlan(path); err != nil {
 			t.Fatal(err)
 		}
 		report, err := Explore(options, build)
@@ -100,7 +100,7 @@ func checkKept(t testing.TB, options Options, build func(w *World)) (failed bool
 		}
 		for _, failure := range explore.PerProperty(report.Failures) {
 			failed = true
-			t.Errorf("%s fails again: %s", path, Describe(&failure)+replayLine(t.Name(), &failure)+reportOf(t.Name(), &failure))
+			t.Errorf("%s fails again: %s", path, Describe(&failure)+replayLine(t.Name(), &failure)+writeReport(t.Name(), &failure))
 		}
 		for _, fault := range report.Ineffective {
 			t.Logf("%s: this fault has no effect: %s", path, fault)
@@ -113,10 +113,11 @@ func checkKept(t testing.TB, options Options, build func(w *World)) (failed bool
 // plansInUse maps a running test and a kept plan to whether a Check has used the plan.
 var plansInUse sync.Map
 
-// logIfStale waits for the test's end, because the plan may belong to another of its Checks.
+// logIfStale logs a kept plan whose faults no longer fire. It waits for the end of the test,
+// because the plan may belong to another of its Checks.
 func logIfStale(t testing.TB, path string, report *Report) {
 	t.Helper()
-	key, used := [2]string{t.Name(), path}, len(report.Unstruck) == 0 || len(report.Failures) > 0
+	key, used := [2]string{t.Name(), path}, len(report.NotTriggered) == 0 || len(report.Failures) > 0
 	if _, known := plansInUse.LoadOrStore(key, used); known {
 		plansInUse.CompareAndSwap(key, false, used)
 		return
@@ -125,7 +126,7 @@ func logIfStale(t testing.TB, path string, report *Report) {
 		t.Helper()
 		if used, _ := plansInUse.LoadAndDelete(key); used == false {
 			t.Logf("%s has no use any more: delete or edit it. This fault is never injected: %s",
-				path, report.Unstruck[0])
+				path, report.NotTriggered[0])
 		}
 	})
 }
@@ -136,13 +137,13 @@ var (
 	unquotedProcess = regexp.MustCompile(`^(fault \S+ process=)([^"'“‘][^=#]*[^=#\s])( (?:point|occurrence)=.*)`)
 )
 
-// read takes the seed and the plan from a file.
-func (o *Options) read(path string) error {
+// readPlan sets Seed and Plan from a kept plan's file.
+func (o *Options) readPlan(path string) error {
 	text, err := textfile.Read(path, textfile.Plan)
 	if err != nil {
 		return err
 	}
-	// The plan keeps its line numbers for errors. Even without faults it is not empty.
+	// Pad with comment lines, so that errors have the file's line numbers and Plan is never empty.
 	lines := slices.Repeat([]string{"#"}, strings.Count(text, "\n")+1)
 	seeded := false
 	for number, line := range textfile.Lines(text) {

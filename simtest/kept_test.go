@@ -14,27 +14,27 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 )
 
-// noted is a test that notes what is said in the place of failing.
-type noted struct {
+// errorRecorder is a testing.TB that records errors instead of failing.
+type errorRecorder struct {
 	testing.TB
-	said string
+	output string
 }
 
-func (n *noted) Helper()                      {}
-func (n *noted) Log(...any)                   {}
-func (n *noted) Logf(string, ...any)          {}
-func (n *noted) Name() string                 { return "TestLock/one" }
-func (n *noted) Error(said ...any)            { n.said += said[0].(string) }
-func (n *noted) Errorf(f string, said ...any) { n.said += f + said[0].(string) }
+func (n *errorRecorder) Helper()                      {}
+func (n *errorRecorder) Log(...any)                   {}
+func (n *errorRecorder) Logf(string, ...any)          {}
+func (n *errorRecorder) Name() string                 { return "TestLock/one" }
+func (n *errorRecorder) Error(args ...any)            { n.output += args[0].(string) }
+func (n *errorRecorder) Errorf(f string, args ...any) { n.output += f + args[0].(string) }
 
 func TestAPlanThatFailedIsKeptAndTriedFirst(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv(keepVariable, "yes")
-	folder := *reportTo
-	*reportTo = "" // a page takes runs of its own, and here they are counted
-	defer func() { *reportTo = folder }()
+	folder := *reportDir
+	*reportDir = "" // a report needs extra runs, and this test counts runs
+	defer func() { *reportDir = folder }()
 	var runs atomic.Int64 // worlds are built on all cores
-	mended := false
+	fixed := false
 	world := func(w *World) {
 		runs.Add(1)
 		lives := 0
@@ -44,40 +44,41 @@ func TestAPlanThatFailedIsKeptAndTriedFirst(t *testing.T) {
 			return err
 		})
 		w.Finally("nobody dies", func() error {
-			if lives > 1 && !mended {
+			if lives > 1 && !fixed {
 				return os.ErrInvalid
 			}
 			return nil
 		})
 	}
-	first := &noted{TB: t}
+	first := &errorRecorder{TB: t}
 	Check(first, Options{Budget: 10 * time.Second}, world)
 	files, err := filepath.Glob("testdata/simtest/TestLock-one/*.txt")
-	if err != nil || len(files) != 1 || !strings.Contains(first.said, files[0]) {
-		t.Fatalf("kept are %q, %v; it says %s", files, err, first.said)
+	if err != nil || len(files) != 1 || !strings.Contains(first.output, files[0]) {
+		t.Fatalf("kept plans: %q, %v; output: %s", files, err, first.output)
 	}
-	if text, err := os.ReadFile(files[0]); err != nil || os.WriteFile(files[0], bytes.ReplaceAll(text, []byte("\n"), []byte("\r\n")), 0o600) != nil {
-		t.Fatal("it cannot be written as Git does on Windows", err)
+	if text, err := os.ReadFile(files[0]); err != nil ||
+		os.WriteFile(files[0], bytes.ReplaceAll(text, []byte("\n"), []byte("\r\n")), 0o600) != nil {
+		t.Fatal("cannot convert the plan to CRLF:", err)
 	}
 	searched := runs.Load()
-	again := &noted{TB: t}
-	if Check(again, Options{}, world); !strings.Contains(again.said, "fails again") || runs.Load()-searched > 3 {
-		t.Errorf("after %d runs it says %s", runs.Load()-searched, again.said)
+	again := &errorRecorder{TB: t}
+	if Check(again, Options{}, world); !strings.Contains(again.output, "fails again") || runs.Load()-searched > 3 {
+		t.Errorf("after %d runs, output: %s", runs.Load()-searched, again.output)
 	}
-	mended = true
-	if last := (&noted{TB: t}); true {
-		if Check(last, Options{Budget: time.Second}, world); last.said != "" {
-			t.Errorf("mended, it says %s", last.said)
+	fixed = true
+	if last := (&errorRecorder{TB: t}); true {
+		if Check(last, Options{Budget: time.Second}, world); last.output != "" {
+			t.Errorf("after the fix, output: %s", last.output)
 		}
 	}
 }
 
-func TestAnUpdateThatTakesAwayMayHaveHappenedWithoutAnAnswer(t *testing.T) {
+func TestUnacknowledgedDecrementLowersTheBound(t *testing.T) {
 	sum := &Sum{}
 	_ = sum.Add(nil, 10, func() error { return nil })
 	_ = sum.Add(nil, -5, func() error { return os.ErrDeadlineExceeded })
-	if sum.least != 5 || sum.most != 10 {
-		t.Errorf("allowed are %d to %d, want 5 to 10", sum.least, sum.most)
+	if sum.low != 5 || sum.high != 10 {
+		t.Errorf("bounds are %d to %d, want 5 to 10", sum.low, sum.high)
 	}
 }
 
@@ -85,7 +86,7 @@ func TestEveryTestNameGetsItsOwnFolder(t *testing.T) {
 	long, seen := strings.Repeat("x", 300), map[string]bool{}
 	for _, test := range []string{"T", "T/заказ", "T/оплата", "T/1+1", "T/1*1", long + "a", long + "b"} {
 		name := fileName(test)
-		if seen[name] || len(name) > 200 || unfit.MatchString(name) {
+		if seen[name] || len(name) > 200 || unsafeChars.MatchString(name) {
 			t.Errorf("%s: folder %s", test, name)
 		}
 		seen[name] = true
@@ -112,7 +113,7 @@ func TestKeptPlansOfAnyReleaseAndEditorAreRead(t *testing.T) {
 	}
 	for _, path := range paths {
 		var options Options
-		if err := options.read(path); err != nil {
+		if err := options.readPlan(path); err != nil {
 			t.Fatal(err)
 		}
 		if plan, err := faults.Parse(options.Plan); plan.String() != want || options.Seed != 7 {
@@ -129,7 +130,7 @@ type logCounter struct {
 func (c *logCounter) Logf(string, ...any) { c.logs++ }
 
 func TestAPlanIsStaleOnlyIfNoCheckOfItsTestUsesIt(t *testing.T) {
-	used, unused := &Report{}, &Report{Unstruck: []faults.Fault{{Kind: faults.Crash}}}
+	used, unused := &Report{}, &Report{NotTriggered: []faults.Fault{{Kind: faults.Crash}}}
 	for want, checks := range [][]*Report{0: {unused, used, unused}, 1: {unused, unused}} {
 		var counter logCounter
 		t.Run("", func(t *testing.T) {

@@ -11,18 +11,19 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 )
 
-// labelled runs a world whose goroutines know the plan. One that panics ends the program, and no
-// failure is printed: only Go's trace, which shows the labels of the goroutine.
-func labelled(plan faults.Plan, seed uint64, run func()) {
+// withPlanLabels runs a world with the seed and plan as goroutine labels. An unrecovered panic ends
+// the program before a failure can be printed, but Go's traceback shows the labels.
+func withPlanLabels(plan faults.Plan, seed uint64, run func()) {
 	showLabels()
 	labels := pprof.Labels("simtest.Options.Seed", strconv.FormatUint(seed, 10), "simtest.Options.Plan", plan.String())
 	pprof.Do(context.Background(), labels, func(context.Context) { run() })
 }
 
-// showLabels lets Go print labels, unless the user has decided about that.
+// showLabels enables labels in tracebacks, unless GODEBUG already has that setting.
 var showLabels = sync.OnceFunc(func() {
 	const setting = "tracebacklabels="
 	if given := os.Getenv("GODEBUG"); !strings.Contains(given, setting) {
-		_ = os.Setenv("GODEBUG", strings.TrimPrefix(given+","+setting+"1", ",")) // without it there are no labels, and nothing else is missing
+		// If this fails, only the labels are missing.
+		_ = os.Setenv("GODEBUG", strings.TrimPrefix(given+","+setting+"1", ","))
 	}
 })

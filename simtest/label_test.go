@@ -13,12 +13,12 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// TestAPanicOfAGoroutineShowsThePlan ends a program of its own: this test once more.
+// The panic ends the program, so the test runs itself in a child process.
 func TestAPanicOfAGoroutineShowsThePlan(t *testing.T) {
-	ofTheFallback(t)
+	skipUnderRuntime(t)
 	const panics, plan = "SIMTEST_PANICS", "fault lose-reply process=a point=driver.insert position=unanswered occurrence=1"
 	if os.Getenv(panics) != "" {
-		once(t, plan, func(w *simtest.World) {
+		runPlan(t, plan, func(w *simtest.World) {
 			w.Go("a", func(ctx context.Context, p *simtest.Process) error {
 				go func() { panic("nobody recovers") }()
 				_, err := p.Database().Collection("c").InsertOne(ctx, bson.M{})
@@ -27,16 +27,17 @@ func TestAPanicOfAGoroutineShowsThePlan(t *testing.T) {
 		})
 		return
 	}
-	again := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
-	again.Env = append(os.Environ(), panics+"=1")
-	out, err := again.CombinedOutput()
-	if said := string(out); err == nil || !strings.Contains(said, "panic: nobody recovers") || !strings.Contains(said, `"simtest.Options.Plan": "`+plan) {
-		t.Errorf("%v, %s", err, said)
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	child.Env = append(os.Environ(), panics+"=1")
+	out, err := child.CombinedOutput()
+	if output := string(out); err == nil || !strings.Contains(output, "panic: nobody recovers") ||
+		!strings.Contains(output, `"simtest.Options.Plan": "`+plan) {
+		t.Errorf("%v, %s", err, output)
 	}
 }
 
-// ofTheFallback marks a test of what happens without the deterministic runtime.
-func ofTheFallback(t *testing.T) {
+// skipUnderRuntime skips a test of the behaviour without the deterministic runtime.
+func skipUnderRuntime(t *testing.T) {
 	if simos.Available() {
 		t.Skip("run it with plain go test")
 	}

@@ -14,43 +14,43 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// How long somebody who has died, or stands still, may keep something from others. Faults must last
-// longer, and runs must go on until it is over.
+// Inferring lease durations from a run. A lease is how long a crashed or frozen process can block
+// others. Faults must outlast it, and a run must continue until it has expired.
 
-// What is shorter than a pause between two tries, or further ahead than any lease, is something
-// else: the time of a request, or the end of a subscription.
+// Durations outside these bounds are not leases, but for instance the timestamp of a request or the
+// end of a subscription.
 const (
-	shortestLease = 2 * time.Second
-	longestLease  = time.Hour
+	minLease = 2 * time.Second
+	maxLease = time.Hour
 )
 
-func isNoLease(d time.Duration) bool { return d < shortestLease || d > longestLease }
+func implausibleLease(d time.Duration) bool { return d < minLease || d > maxLease }
 
-// leases lists how long documents and commands of a run say that something is kept.
+// leases returns the lease durations that appear in the documents and commands of a run.
 func leases(j *journal.Journal) (all []time.Duration) {
 	for i := range j.Events {
 		switch event := &j.Events[i]; data := event.Data.(type) {
 		case *journal.Write:
-			all = append(all, inDocument(data.Document, begin.Add(event.Time))...)
+			all = append(all, documentDurations(data.Document, startTime.Add(event.Time))...)
 		case *journal.Command:
-			all = append(all, inCommand(data.Name, begin.Add(event.Time))...)
+			all = append(all, commandDurations(data.Name, startTime.Add(event.Time))...)
 			if ofStore(data.Point) {
-				all = append(all, inStore(data.Name)...)
+				all = append(all, storeDurations(data.Name)...)
 			}
 		case *journal.Remark:
-			all = append(all, inStore(data.Text)...)
+			all = append(all, storeDurations(data.Text)...)
 		}
 	}
-	return slices.DeleteFunc(all, isNoLease)
+	return slices.DeleteFunc(all, implausibleLease)
 }
 
-// Durations in what Redis and PostgreSQL put into the journal.
+// These match durations in the journal entries of Redis and PostgreSQL.
 var (
 	relative = regexp.MustCompile(`(?:expires in |= now[+-]|= interval )([0-9][0-9.hms]+)`)
 	interval = regexp.MustCompile(`(?i)'([0-9.]+) ?(ms|s|m|h)(?:ec|econd|in|inute|our)?s?'`)
 )
 
-func inStore(text string) (all []time.Duration) {
+func storeDurations(text string) (all []time.Duration) {
 	for _, pattern := range []*regexp.Regexp{relative, interval} {
 		for _, match := range pattern.FindAllStringSubmatch(text, -1) {
 			if d, err := time.ParseDuration(strings.ToLower(strings.Join(match[1:], ""))); err == nil {
@@ -61,22 +61,22 @@ func inStore(text string) (all []time.Duration) {
 	return all
 }
 
-// ofTimes are names of fields that hold durations.
-var ofTimes = regexp.MustCompile(`(?i)ttl|lease|timeout|duration|expir|visib`)
+// durationFields matches the names of fields that hold durations.
+var durationFields = regexp.MustCompile(`(?i)ttl|lease|timeout|duration|expir|visib`)
 
-// inDocument returns how far ahead the times in a document lie, and its durations.
-func inDocument(document bson.D, now time.Time) (all []time.Duration) {
+// documentDurations returns the durations in a document, and the time until each of its timestamps.
+func documentDurations(document bson.D, now time.Time) (all []time.Duration) {
 	for _, field := range document {
 		switch value := field.Value.(type) {
 		case bson.DateTime:
 			all = append(all, value.Time().Sub(now))
 		case bson.D:
-			all = append(all, inDocument(value, now)...)
+			all = append(all, documentDurations(value, now)...)
 		case int32, int64, float64, string:
 			text := fmt.Sprint(value)
-			if ahead, is := sinceEpoch(text, now); is {
+			if ahead, is := untilUnixTime(text, now); is {
 				all = append(all, ahead)
-			} else if ofTimes.MatchString(field.Key) {
+			} else if durationFields.MatchString(field.Key) {
 				all = append(all, durationOf(field.Key, text))
 			}
 		}
@@ -84,10 +84,10 @@ func inDocument(document bson.D, now time.Time) (all []time.Duration) {
 	return all
 }
 
-// sinceEpoch returns how far ahead a time lies that is stored as a number, in whatever unit since
-// 1970. Other numbers are hardly ever within a day of now.
-func sinceEpoch(number string, now time.Time) (ahead time.Duration, is bool) {
-	n, _ := strconv.ParseFloat(number, 64) // 0 if it is none
+// untilUnixTime returns the time until a Unix timestamp of any unit. It accepts only timestamps
+// within a day of now, which other numbers rarely are.
+func untilUnixTime(number string, now time.Time) (ahead time.Duration, is bool) {
+	n, _ := strconv.ParseFloat(number, 64) // 0 if it is not a number
 	for _, unit := range []time.Duration{time.Second, time.Millisecond, time.Microsecond, time.Nanosecond} {
 		if d := n*float64(unit) - float64(now.UnixNano()); math.Abs(d) < float64(24*time.Hour) {
 			return time.Duration(d), true
@@ -108,43 +108,43 @@ func durationOf(name, value string) time.Duration {
 		return 0
 	case number >= float64(time.Second):
 		return time.Duration(number)
-	case strings.HasSuffix(name, "ms"), strings.Contains(name, "milli"), number > longestLease.Seconds():
+	case strings.HasSuffix(name, "ms"), strings.Contains(name, "milli"), number > maxLease.Seconds():
 		return time.Duration(number * float64(time.Millisecond))
 	}
-	return time.Duration(min(number, 2*longestLease.Seconds()) * float64(time.Second))
+	return time.Duration(min(number, 2*maxLease.Seconds()) * float64(time.Second))
 }
 
-// compared is a time with which a command compares others.
-var compared = regexp.MustCompile(`\$[lg]te?: (\d{4}-[0-9T:.-]+Z|\d{10,19})`)
+// comparedTime matches a timestamp in a comparison of a query.
+var comparedTime = regexp.MustCompile(`\$[lg]te?: (\d{4}-[0-9T:.-]+Z|\d{10,19})`)
 
-// offsets are other ways to say how long something is kept: by the server's clock, and by an index.
-// What an index keeps for longer is what somebody wants to have, and no lease.
+// offsets match leases that are expressed relative to the server's clock, or by a TTL index. A TTL
+// above its limit is data retention, not a lease.
 var offsets = []struct {
-	said *regexp.Regexp
-	unit string
-	most time.Duration
+	pattern *regexp.Regexp
+	unit    string
+	limit   time.Duration
 }{
-	{regexp.MustCompile(`"\$\$NOW", (\d+)`), "ms", longestLease},
-	{regexp.MustCompile(`amount: (\d+), startDate: "\$\$NOW", unit: "second"`), "s", longestLease},
-	{regexp.MustCompile(`amount: (\d+), startDate: "\$\$NOW", unit: "minute"`), "m", longestLease},
+	{regexp.MustCompile(`"\$\$NOW", (\d+)`), "ms", maxLease},
+	{regexp.MustCompile(`amount: (\d+), startDate: "\$\$NOW", unit: "second"`), "s", maxLease},
+	{regexp.MustCompile(`amount: (\d+), startDate: "\$\$NOW", unit: "minute"`), "m", maxLease},
 	{regexp.MustCompile(`expireAfterSeconds: (\d+)`), "s", 10 * time.Minute},
 }
 
-// ttlPause is how long a document can be there after it has expired. Source: MongoDB's manual, "TTL
+// ttlMonitorPeriod is how long an expired document can remain. Source: MongoDB's manual, "TTL
 // Indexes".
-const ttlPause = time.Minute
+const ttlMonitorPeriod = time.Minute
 
-func inCommand(text string, now time.Time) (all []time.Duration) {
-	for _, match := range compared.FindAllStringSubmatch(text, -1) {
+func commandDurations(text string, now time.Time) (all []time.Duration) {
+	for _, match := range comparedTime.FindAllStringSubmatch(text, -1) {
 		if at, err := time.Parse(time.RFC3339, match[1]); err == nil {
 			all = append(all, now.Sub(at).Abs())
-		} else if ahead, is := sinceEpoch(match[1], now); is {
+		} else if ahead, is := untilUnixTime(match[1], now); is {
 			all = append(all, ahead.Abs())
 		}
 	}
 	for _, offset := range offsets {
-		for _, match := range offset.said.FindAllStringSubmatch(text, -1) {
-			if d, err := time.ParseDuration(match[1] + offset.unit); err == nil && d <= offset.most {
+		for _, match := range offset.pattern.FindAllStringSubmatch(text, -1) {
+			if d, err := time.ParseDuration(match[1] + offset.unit); err == nil && d <= offset.limit {
 				all = append(all, d)
 			}
 		}
@@ -152,54 +152,54 @@ func inCommand(text string, now time.Time) (all []time.Duration) {
 	return all
 }
 
-// pauses lists how long processes have asked for nothing.
+// pauses returns the gaps between a process's commands that are as long as a lease.
 func pauses(j *journal.Journal) (all []time.Duration) {
-	last := map[int]time.Duration{} // by process; looked up only
+	last := map[int]time.Duration{} // by process
 	for i := range j.Events {
 		if event := &j.Events[i]; event.Kind == journal.Issued {
 			all = append(all, event.Time-last[event.Process])
 			last[event.Process] = event.Time
 		}
 	}
-	return slices.DeleteFunc(all, isNoLease)
+	return slices.DeleteFunc(all, implausibleLease)
 }
 
-// hidden is a lease of which a run shows nothing: somebody compares times by himself.
-const hidden = 36 * time.Second
+// assumedLease is used if a run shows no lease, as when the code compares timestamps itself.
+const assumedLease = 36 * time.Second
 
-// lengths are the durations of faults that matter for a run: shorter than a retry, and longer than
-// the leases and pauses that it showed, or that the user has named.
-func lengths(j *journal.Journal, named time.Duration) []time.Duration {
-	all := []time.Duration{retry}
+// faultSpans returns the fault durations worth trying: one that a retry survives, and some that
+// outlast the configured lease and the leases and pauses of the run.
+func faultSpans(j *journal.Journal, configured time.Duration) []time.Duration {
+	all := []time.Duration{shortSpan}
 	outlast := func(d time.Duration) {
 		longer := (d + d/4).Round(time.Second)
 		if !slices.ContainsFunc(all, func(known time.Duration) bool { return longer < known*3/2 && known < longer*3/2 }) {
 			all = append(all, longer)
 		}
 	}
-	if named > 0 {
-		outlast(named)
+	if configured > 0 {
+		outlast(configured)
 	}
-	shown := leases(j)
-	for _, some := range [][]time.Duration{shown, pauses(j)} {
-		if slices.Sort(some); len(some) > 0 {
-			outlast(some[len(some)-1])
-			outlast(some[len(some)/2])
+	observed := leases(j)
+	for _, durations := range [][]time.Duration{observed, pauses(j)} {
+		if slices.Sort(durations); len(durations) > 0 {
+			outlast(durations[len(durations)-1])
+			outlast(durations[len(durations)/2])
 		}
 	}
-	if len(shown) > 0 && hasTTL(j) {
-		longest := shown[len(shown)-1]
-		// just longer than until the document is removed: the next holder may soon be done
-		all = append(all, longest.Truncate(ttlPause)+ttlPause+2*retry)
-		outlast(longest + ttlPause)
+	if len(observed) > 0 && hasTTL(j) {
+		longest := observed[len(observed)-1]
+		// End just after the TTL monitor removes the document: the next holder may finish soon.
+		all = append(all, longest.Truncate(ttlMonitorPeriod)+ttlMonitorPeriod+2*shortSpan)
+		outlast(longest + ttlMonitorPeriod)
 	}
-	if len(shown) == 0 && named == 0 {
-		outlast(hidden)
+	if len(observed) == 0 && configured == 0 {
+		outlast(assumedLease)
 	}
 	return all
 }
 
-// hasTTL tells whether the run has made a TTL index.
+// hasTTL reports whether the run created a TTL index.
 func hasTTL(j *journal.Journal) bool {
 	return slices.ContainsFunc(j.Events, func(event journal.Event) bool {
 		command, is := event.Data.(*journal.Command)
@@ -207,9 +207,10 @@ func hasTTL(j *journal.Journal) bool {
 	})
 }
 
-// longer lets a run without Options.Limit go on until the leases that it showed could run out
-// several times. A fault that lasts was made for a lease, which the run may not come to show.
-func (w *World) longer() time.Duration {
+// extendLimit returns how much longer a run without Options.Limit must continue for its longest
+// lease to expire three times. A long fault implies a lease too: its span was derived from one that
+// this run may not show.
+func (w *World) extendLimit() time.Duration {
 	lease := w.lease
 	for _, fault := range w.faults {
 		lease = max(lease, fault.Span*4/5)
@@ -219,34 +220,34 @@ func (w *World) longer() time.Duration {
 	}
 	more := 3*lease - w.Now()
 	if more > 0 {
-		w.least = 3 * lease
+		w.autoLimit = 3 * lease
 	}
 	return more
 }
 
-// tooShort tells of the limit, if what did not happen may have needed more time: a lease was not
-// over, or there was no fault.
-func (w *World) tooShort() string {
+// limitHint returns a remark for a violation that a longer run might have avoided: the run reached
+// its limit, and either a lease had not expired or there was no fault.
+func (w *World) limitHint() string {
 	if w.Now() < w.limit() {
 		return ""
 	}
-	over := fmt.Sprintf(". The run was over after %v (Options.Limit)", w.limit())
-	seen := map[[2]string]bool{} // documents; looked up only
+	hint := fmt.Sprintf(". The run was over after %v (Options.Limit)", w.limit())
+	seen := map[[2]string]bool{} // by collection and key
 	for _, event := range slices.Backward(w.Journal().Events) {
 		write, is := event.Data.(*journal.Write)
 		if !is || seen[[2]string{write.Collection, write.Key}] {
 			continue
 		}
 		seen[[2]string{write.Collection, write.Key}] = true
-		for _, lease := range inDocument(write.Document, begin.Add(event.Time)) {
+		for _, lease := range documentDurations(write.Document, startTime.Add(event.Time)) {
 			if lease > w.limit()/3 && lease > w.Now()-event.Time && lease <= 24*time.Hour {
-				return over + fmt.Sprintf(", and %s %s shows a time of %v: if a process waits for that, let runs last longer",
+				return hint + fmt.Sprintf(", and %s %s shows a time of %v: if a process waits for that, let runs last longer",
 					write.Collection, write.Key, lease.Round(time.Second))
 			}
 		}
 	}
 	if len(w.faults) == 0 {
-		return over
+		return hint
 	}
 	return ""
 }

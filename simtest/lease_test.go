@@ -14,8 +14,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 )
 
-// TestFaultsOutlastALeaseHoweverItIsSaid has leases of 10 minutes, and a pause of 4.
-func TestFaultsOutlastALeaseHoweverItIsSaid(t *testing.T) {
+// The leases last 10 minutes, and the pause 4.
+func TestFaultsOutlastLeasesInEveryEncoding(t *testing.T) {
 	insert := func(field string, value any) func(context.Context, *mongo.Collection) error {
 		return func(ctx context.Context, c *mongo.Collection) error {
 			_, err := c.InsertOne(ctx, bson.D{{Key: field, Value: value}})
@@ -35,11 +35,11 @@ func TestFaultsOutlastALeaseHoweverItIsSaid(t *testing.T) {
 	}
 	older := func(than bson.M) func() any { return func() any { return bson.M{"$lt": bson.A{"$takenAt", than}} } }
 	for name, row := range map[string]struct {
-		ask   func(context.Context, *mongo.Collection) error
-		named time.Duration
-		want  []time.Duration
+		call       func(context.Context, *mongo.Collection) error
+		configured time.Duration
+		want       []time.Duration
 	}{
-		"nothing":   {insert("n", 600), 0, []time.Duration{retry, 45 * time.Second}},
+		"nothing":   {insert("n", 600), 0, []time.Duration{shortSpan, 45 * time.Second}},
 		"an option": {insert("n", 600), 10 * time.Minute, nil},
 		"a time ahead": {func(ctx context.Context, c *mongo.Collection) error {
 			return insert("lock", bson.M{"until": time.Now().Add(10 * time.Minute)})(ctx, c)
@@ -49,46 +49,51 @@ func TestFaultsOutlastALeaseHoweverItIsSaid(t *testing.T) {
 		"a time ahead in microseconds": {ahead(time.Time.UnixMicro), 0, nil},
 		"a time ahead in nanoseconds":  {ahead(time.Time.UnixNano), 0, nil},
 		"a time to compare with":       {find("takenAt", func() any { return bson.M{"$lt": time.Now().Add(-10 * time.Minute)} }), 0, nil},
-		"a number to compare with":     {find("takenAt", func() any { return bson.M{"$lt": time.Now().Add(-10 * time.Minute).UnixMilli()} }), 0, nil},
-		"the server's clock":           {find("$expr", older(bson.M{"$subtract": bson.A{"$$NOW", 600_000}})), 0, nil},
-		"the server's calendar":        {find("$expr", older(bson.M{"$dateSubtract": bson.M{"startDate": "$$NOW", "unit": "minute", "amount": 10}})), 0, nil},
-		"a duration":                   {insert("lease", 10*time.Minute), 0, nil},
-		"seconds":                      {insert("ttl", 600), 0, nil},
-		"milliseconds":                 {insert("timeoutMs", 600_000), 0, nil},
-		"words":                        {insert("visibility", "10m"), 0, nil},
+		"a number to compare with": {find("takenAt", func() any {
+			return bson.M{"$lt": time.Now().Add(-10 * time.Minute).UnixMilli()}
+		}), 0, nil},
+		"the server's clock": {find("$expr", older(bson.M{"$subtract": bson.A{"$$NOW", 600_000}})), 0, nil},
+		"the server's calendar": {find("$expr", older(bson.M{"$dateSubtract": bson.M{
+			"startDate": "$$NOW", "unit": "minute", "amount": 10,
+		}})), 0, nil},
+		"a duration":   {insert("lease", 10*time.Minute), 0, nil},
+		"seconds":      {insert("ttl", 600), 0, nil},
+		"milliseconds": {insert("timeoutMs", 600_000), 0, nil},
+		"words":        {insert("visibility", "10m"), 0, nil},
 		"an index": {func(ctx context.Context, c *mongo.Collection) error {
-			_, err := c.Indexes().CreateOne(ctx, mongo.IndexModel{Keys: bson.M{"at": 1}, Options: options.Index().SetExpireAfterSeconds(600)})
+			index := mongo.IndexModel{Keys: bson.M{"at": 1}, Options: options.Index().SetExpireAfterSeconds(600)}
+			_, err := c.Indexes().CreateOne(ctx, index)
 			return err
-		}, 0, []time.Duration{retry, 12*time.Minute + 30*time.Second, 11*time.Minute + 2*time.Second}},
+		}, 0, []time.Duration{shortSpan, 12*time.Minute + 30*time.Second, 11*time.Minute + 2*time.Second}},
 		"a pause": {func(ctx context.Context, c *mongo.Collection) error {
 			time.Sleep(4 * time.Minute)
 			return insert("n", 600)(ctx, c)
-		}, 0, []time.Duration{retry, 5 * time.Minute, 45 * time.Second}},
+		}, 0, []time.Duration{shortSpan, 5 * time.Minute, 45 * time.Second}},
 	} {
 		report, err := Explore(Options{Plan: "schedule listed"}, func(w *World) {
-			w.Go("a", func(ctx context.Context, p *Process) error { return row.ask(ctx, p.Database().Collection("c")) })
+			w.Go("a", func(ctx context.Context, p *Process) error { return row.call(ctx, p.Database().Collection("c")) })
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		if row.want == nil {
-			row.want = []time.Duration{retry, 12*time.Minute + 30*time.Second}
+			row.want = []time.Duration{shortSpan, 12*time.Minute + 30*time.Second}
 		}
-		if got := lengths(report.Journal, row.named); !slices.Equal(got, row.want) {
-			t.Errorf("%s: %v, not %v", name, got, row.want)
+		if got := faultSpans(report.Journal, row.configured); !slices.Equal(got, row.want) {
+			t.Errorf("%s: got %v, want %v", name, got, row.want)
 		}
 	}
 }
 
-// TestARunWaitsForLongLeases has a job whose worker dies, and a lease after which others may take
-// it.
+// A worker crashes after claiming a job, which cannot be claimed again until the lease expires.
 func TestARunWaitsForLongLeases(t *testing.T) {
 	for _, row := range []struct {
 		lease, limit time.Duration
 		want         string
 	}{
 		{15 * time.Minute, 0, ""},
-		{15 * time.Minute, 10 * time.Minute, "a job: 0 times. The run was over after 10m0s (Options.Limit), and jobs a shows a time of 15m0s"},
+		{15 * time.Minute, 10 * time.Minute,
+			"a job: 0 times. The run was over after 10m0s (Options.Limit), and jobs a shows a time of 15m0s"},
 		{2 * time.Hour, 0, "a job: 0 times. The run was over after 5m0s (Options.Limit), and jobs a shows a time of 2h0m0s"},
 	} {
 		const crash = "fault crash process=a point=driver.findAndModify position=after occurrence=1 span=5s"
@@ -114,8 +119,8 @@ func TestARunWaitsForLongLeases(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if said := fmt.Sprint(report.Failures); (len(report.Failures) > 0) != (row.want != "") || !strings.Contains(said, row.want) {
-			t.Errorf("lease %v, limit %v: %s", row.lease, row.limit, said)
+		if got := fmt.Sprint(report.Failures); (len(report.Failures) > 0) != (row.want != "") || !strings.Contains(got, row.want) {
+			t.Errorf("lease %v, limit %v: %s", row.lease, row.limit, got)
 		}
 	}
 }

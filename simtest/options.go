@@ -15,52 +15,57 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// Options adjusts Check. The zero value injects the default faults at each call, then tries 100
-// faults in recovery code, 100 random schedules and 100 pairs of faults. In a world with an engine
-// it injects a crash at every step, loses each request and reply of your own calls, then tries
-// 100 random plans. Report.NotTried lists what it left out.
+// Options configures [Check] and [Explore].
 //
-// A field that names an environment variable takes its default from there.
+// The zero value injects the default faults at each call, then tries 100 faults in recovery code,
+// 100 random schedules and 100 pairs of faults. In a world with an engine it injects a crash at
+// every step, loses each request and reply of your own calls, then tries 100 random plans.
+// [Report.NotTried] lists the faults that were left out.
+//
+// Where a field names an environment variable, that variable applies if the field is zero.
 type Options struct {
 	// Seed is the random seed. Default 1, or FENCEPOST_SEED.
 	Seed uint64
 	// Runs is the number of plans in each random stage. Default 100; NoRuns for none. With an
-	// engine they leave out faults that no handler can survive, such as deleting unhandled events.
+	// engine, random plans omit faults that no handler can survive, such as deleting unhandled
+	// events.
 	Runs int
 	// Pairs tries a hundred times as many pairs of faults. With an engine it injects a second
 	// crash after each first one, which takes minutes.
 	Pairs bool
-	// Plan, if set, is the only plan to run, as a failure printed it. Check fails if one of its
-	// faults is not triggered or has no effect.
+	// Plan, if set, is the only plan to run. Paste it from a failure, or write it in the syntax of
+	// [faults.Parse]. Check fails if one of its faults is not triggered or has no effect.
 	Plan string
 	// Budget bounds the search, in real time. Default 20 s, or FENCEPOST_BUDGET. The default search
-	// of a world with an engine always runs to its end.
+	// of a world with an engine always runs to completion.
 	Budget time.Duration
-	// Limit is the virtual time after which a run must be over, at least 1 ms. Default 4 hours with
-	// an engine. Without one it is 5 minutes, or three times the longest lease, up to 3 hours.
+	// Limit is the virtual time at which a run is shut down, at least 1 ms. Default 4 hours with an
+	// engine. Without one it is 5 minutes, or three times the longest lease, up to 3 hours.
 	Limit time.Duration
-	// Lease is how long a dead process may hold something, such as a lock. Faults are tried that
-	// last longer. Default: what documents and commands show.
+	// Lease is how long a crashed process can keep holding a resource, such as a lock. The search
+	// includes faults that last longer. By default it is inferred from the documents and commands
+	// of a run.
 	Lease time.Duration
-	// Through is the engines' way to the database; see sim.Config.
+	// Through, if set, supplies the Store through which each process's engine reaches the database;
+	// see [sim.Config].
 	Through func(w *sim.World) func(p *sim.Process) Store
 
 	// Strategy replaces the default stages. Default FENCEPOST_STRATEGY.
 	Strategy Strategy
-	// Long goes on with random, PCT and coverage-guided plans until Budget is spent. Default
+	// Long continues with random, PCT and coverage-guided plans until Budget is spent. Default
 	// FENCEPOST_LONG.
 	Long bool
 	// Shard runs one part of the search, such as "0/8" to "7/8". Default FENCEPOST_SHARD.
 	Shard string
-	// ClockSkew bounds how far a process's wall clock is off. Default 30 s; NoSkew for none.
+	// ClockSkew is the largest offset of a process's wall clock. Default 30 s; NoSkew for none.
 	ClockSkew time.Duration
-	// Without lists faults that the search leaves out.
+	// Without lists the kinds of fault that the search must not inject.
 	Without []faults.Kind
-	// AllowPanics treats a panic as an ordinary crash, not as a finding.
+	// AllowPanics treats a panic as an ordinary crash, not as a violation.
 	AllowPanics bool
 }
 
-// Strategy is a way to choose plans.
+// Strategy selects how a search chooses its plans.
 type Strategy string
 
 // The strategies are those of simrun explore.
@@ -78,13 +83,14 @@ const (
 )
 
 const (
-	// NoRuns, as Options.Runs, leaves the random plans out.
+	// NoRuns, as Options.Runs, skips the random stages.
 	NoRuns = -1
-	// NoSkew, as Options.ClockSkew, keeps all clocks right.
+	// NoSkew, as Options.ClockSkew, disables clock skew.
 	NoSkew time.Duration = -1
 )
 
-// Virtual times after which a run must be over. That of ordinary code is the least; see longer.
+// The default limits of a run in virtual time, with and without an engine. The second is a minimum;
+// see extendLimit.
 const (
 	defaultLimit  = 4 * time.Hour
 	ordinaryLimit = 5 * time.Minute
@@ -94,7 +100,7 @@ func invalid[T any](name string, value T, allowed string) error {
 	return fmt.Errorf("%w: %s: %v; allowed: %s", ErrInvalid, name, value, allowed)
 }
 
-// fromEnvironment sets a field that is zero.
+// fromEnvironment sets a field from an environment variable, unless the field is set already.
 func fromEnvironment[T comparable](field *T, name, allowed string, parse func(string) (T, error)) error {
 	text := os.Getenv(name)
 	if text == "" {
@@ -108,7 +114,7 @@ func fromEnvironment[T comparable](field *T, name, allowed string, parse func(st
 	return nil
 }
 
-// resolved returns the options with their defaults.
+// resolved validates the options and fills in their defaults.
 func (o Options) resolved() (Options, error) {
 	if o.Plan != "" {
 		o.Seed = cmp.Or(o.Seed, 1) // a plan belongs to its seed
@@ -160,7 +166,7 @@ func (o Options) shard() (shard explore.Shard, valid bool) {
 	}
 	first, second, _ := strings.Cut(o.Shard, "/")
 	number, err := strconv.Atoi(first)
-	of, _ := strconv.Atoi(second) // 0 if it is no number
+	of, _ := strconv.Atoi(second) // 0 if it is not a number
 	return explore.Shard{Number: number, Of: of}, err == nil && number >= 0 && number < of
 }
 

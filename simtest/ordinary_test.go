@@ -35,7 +35,7 @@ func lock(fenced bool) func(w *simtest.World) {
 					if err != nil {
 						return err
 					}
-					// its lease is nearly over before it begins
+					// Start over if too little of the lease is left.
 					if fenced && time.Since(now) > 15*time.Second {
 						continue
 					}
@@ -54,7 +54,7 @@ func lock(fenced bool) func(w *simtest.World) {
 	}
 }
 
-func TestALockThatLooksRightIsFoundOut(t *testing.T) {
+func TestUnfencedLockViolatesExclusion(t *testing.T) {
 	began := time.Now()
 	report, err := simtest.Explore(simtest.Options{}, lock(false))
 	if err != nil || len(report.Failures) == 0 {
@@ -68,7 +68,7 @@ func TestALockThatLooksRightIsFoundOut(t *testing.T) {
 	}
 }
 
-func TestALockThatIsRightPasses(t *testing.T) {
+func TestFencedLockPasses(t *testing.T) {
 	began := time.Now()
 	report, err := simtest.Explore(simtest.Options{ClockSkew: simtest.NoSkew}, lock(true))
 	if err != nil {
@@ -80,7 +80,7 @@ func TestALockThatIsRightPasses(t *testing.T) {
 	}
 }
 
-func TestOrdinaryWorldsThatProveNothingAreRefused(t *testing.T) {
+func TestVacuousWorldsAreRejected(t *testing.T) {
 	hold := func(w *simtest.World) { w.Finally("all is well", func() error { return nil }) }
 	for want, build := range map[string]func(*simtest.World){
 		"there is no invariant": func(w *simtest.World) {
@@ -104,9 +104,9 @@ func TestOrdinaryWorldsThatProveNothingAreRefused(t *testing.T) {
 	}
 }
 
-// TestAProcessMayNeedSeveralStarts waits for what another one prepares.
+// The process fails until a dependency is ready, which is not a crash loop.
 func TestAProcessMayNeedSeveralStarts(t *testing.T) {
-	for name, goOn := range map[string]func(ctx context.Context){
+	for name, proceed := range map[string]func(ctx context.Context){
 		"returns":  func(context.Context) {},
 		"works on": func(ctx context.Context) { <-ctx.Done() },
 	} {
@@ -116,7 +116,7 @@ func TestAProcessMayNeedSeveralStarts(t *testing.T) {
 				if err := p.Mongo().Ping(ctx, nil); err != nil || p.Life() < 5 {
 					return errors.Join(err, errors.New("not ready"))
 				}
-				goOn(ctx)
+				proceed(ctx)
 				return nil
 			})
 		})
@@ -126,8 +126,8 @@ func TestAProcessMayNeedSeveralStarts(t *testing.T) {
 	}
 }
 
-func TestAPromiseThatNobodyReportsToIsRefused(t *testing.T) {
-	for want, promise := range map[string]func(w *simtest.World) (report func(p *simtest.Process)){
+func TestInvariantWithoutReportsIsRejected(t *testing.T) {
+	for want, declare := range map[string]func(w *simtest.World) (report func(p *simtest.Process)){
 		`no run called Did for "each mail is sent once"; call it where that is done`: func(w *simtest.World) func(*simtest.Process) {
 			mails := w.AtMostOnce("each mail is sent once")
 			return func(p *simtest.Process) { mails.Did(p, "mail 1") }
@@ -148,14 +148,14 @@ func TestAPromiseThatNobodyReportsToIsRefused(t *testing.T) {
 			sum := w.NoLostUpdate("the sum is right", func() int64 { return 0 })
 			return func(p *simtest.Process) { _ = sum.Add(p, 0, func() error { return nil }) }
 		},
-		"": func(w *simtest.World) func(*simtest.Process) { // silence is its aim
+		"": func(w *simtest.World) func(*simtest.Process) { // Never needs no report
 			w.Never("a wrong answer")
 			return func(*simtest.Process) {}
 		},
 	} {
 		for _, reports := range []bool{false, true} {
 			_, err := simtest.Explore(simtest.Options{Runs: simtest.NoRuns}, func(w *simtest.World) {
-				report := promise(w)
+				report := declare(w)
 				w.Go("a", func(ctx context.Context, p *simtest.Process) error {
 					err := p.Mongo().Ping(ctx, nil)
 					if reports && p.Life() > 1 { // in some runs only
@@ -172,8 +172,8 @@ func TestAPromiseThatNobodyReportsToIsRefused(t *testing.T) {
 	}
 }
 
-func TestAConnectionStringThatLeadsNowhereIsExplained(t *testing.T) {
-	ofTheFallback(t)
+func TestUnreachableURIIsExplained(t *testing.T) {
+	skipUnderRuntime(t)
 	for name, connected := range map[string]func(p *simtest.Process) *options.ClientOptions{
 		"":               func(p *simtest.Process) *options.ClientOptions { return options.Client().SetDialer(p.Dialer()) },
 		"simtest.Main(m": func(*simtest.Process) *options.ClientOptions { return options.Client().SetDialer(&net.Dialer{}) },
@@ -193,17 +193,17 @@ func TestAConnectionStringThatLeadsNowhereIsExplained(t *testing.T) {
 				return err
 			})
 		})
-		said := fmt.Sprint(err)
+		got := fmt.Sprint(err)
 		if err == nil {
-			said = report.Warning
+			got = report.Warning
 		}
-		if !strings.Contains(said, name) || name == "" && said != "" {
-			t.Errorf("want %q, got %q", name, said)
+		if !strings.Contains(got, name) || name == "" && got != "" {
+			t.Errorf("want %q, got %q", name, got)
 		}
 	}
 }
 
-func TestWhatWasLostIsToldInsteadOfTheWaitForIt(t *testing.T) {
+func TestFinallyViolationTakesPrecedenceOverTimeout(t *testing.T) {
 	report, err := simtest.Explore(simtest.Options{}, func(w *simtest.World) {
 		w.Until(func() bool { return len(simtest.Documents[struct{}](w, "orders")) == 4 })
 		w.Finally("no order is lost", func() error { return errors.New("one is") })
@@ -219,7 +219,8 @@ func TestWhatWasLostIsToldInsteadOfTheWaitForIt(t *testing.T) {
 	if err != nil || len(report.Failures) != 1 {
 		t.Fatalf("%v, %+v", err, report)
 	}
-	if story := simtest.Describe(&report.Failures[0]); !strings.HasPrefix(story, "no order is lost, ") || !strings.Contains(story, "● orders 1 is now {}") {
-		t.Error(story)
+	if text := simtest.Describe(&report.Failures[0]); !strings.HasPrefix(text, "no order is lost, ") ||
+		!strings.Contains(text, "● orders 1 is now {}") {
+		t.Error(text)
 	}
 }

@@ -15,54 +15,57 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongodriver"
 )
 
-// Process is one incarnation of a simulated process, as its main function sees it.
+// Process is the handle that [World.Go] passes to a main function. It provides the process's
+// clients. Each restart gets a new one.
 type Process struct {
-	world      *World
-	sim        *sim.Process
-	life       int
-	client     *mongo.Client
-	connecting sync.Mutex
+	world       *World
+	sim         *sim.Process
+	incarnation int
+	client      *mongo.Client
+	connecting  sync.Mutex
 
 	contact *sim.Contact
 }
 
 // Go adds a process whose main function is ordinary Go: goroutines, timers, contexts and channels
-// work as always, and time is virtual. As in any program, the process ends when main returns; with
-// an error, or after a panic, it is started again a second later. After a crash main runs again,
-// from the beginning, so what must outlive the process is kept outside.
+// work as usual, in virtual time.
 //
-// Under the deterministic runtime (see Main) the name is also the process's host name, and a panic
-// is a finding. Without it, no goroutine may wait for a mutex whose holder is blocked.
+// The process exits when main returns. If main returns an error or panics, the process restarts a
+// second later. After a crash, main runs again from the beginning. State that must survive a crash
+// belongs in a database, or in a variable declared outside main.
 //
-// The context is cancelled by SIGTERM, and when the run is over: when all main functions have
-// returned, and at the latest after Options.Limit.
+// The context is cancelled by SIGTERM, and when the run ends: see [World.Until] and Options.Limit.
+//
+// Under the deterministic runtime (see [Main]), name is also the process's host name, and a panic
+// is a violation. Without it, no goroutine may wait for a mutex whose holder is blocked.
 func (w *World) Go(name string, main func(ctx context.Context, p *Process) error) {
 	if main == nil {
 		panic(fmt.Sprintf("simtest: process %q has no main function", name))
 	}
 	w.ordinary = true
 	w.World.Go(name, func(ctx context.Context, p *sim.Process) error {
-		return main(ctx, &Process{world: w, sim: p, life: p.Incarnation(), contact: p.Contact()})
+		return main(ctx, &Process{world: w, sim: p, incarnation: p.Incarnation(), contact: p.Contact()})
 	})
 }
 
 // Name returns the name of the process.
 func (p *Process) Name() string {
-	if p == nil { // what a server of Serve has done
+	if p == nil { // a server of World.Serve reports without a process
 		return "a server"
 	}
 	return p.sim.Name()
 }
 
-// Life counts the incarnations of the process from 1.
-func (p *Process) Life() int { return p.life }
+// Life returns the number of this incarnation: 1 at the first start, and one more after each
+// restart.
+func (p *Process) Life() int { return p.incarnation }
 
-// Mongo returns the process's client of the world's MongoDB: MongoDB's own driver, with its
-// retries. The options are those of its first call; what they say of servers means nothing. It
-// panics if they cannot be.
+// Mongo returns the process's client for the simulated MongoDB. It is the official driver,
+// including its retries. Only the options of the first call apply, and server addresses in them are
+// ignored. It panics if the options are invalid.
 func (p *Process) Mongo(opts ...*options.ClientOptions) *mongo.Client {
-	p.contact.Here()    // otherwise the dead would get a client of the next life
-	p.connecting.Lock() // goroutines of the process may ask at the same time
+	p.contact.Here()    // a crashed incarnation must not get the next one's client
+	p.connecting.Lock() // several goroutines of the process may call Mongo
 	defer p.connecting.Unlock()
 	if p.client == nil {
 		client, err := p.world.clients.Connect(p.sim, opts...)
@@ -74,41 +77,44 @@ func (p *Process) Mongo(opts ...*options.ClientOptions) *mongo.Client {
 	return p.client
 }
 
-// Database returns the database of the client that World.Documents shows.
+// Database returns the default database of [Process.Mongo], which [Documents] reads and
+// [World.Insert] seeds.
 func (p *Process) Database() *mongo.Database { return p.Mongo().Database(sim.Database) }
 
-// URI returns a connection string for code that connects by itself, with either version of
-// MongoDB's driver. Without Main, the client needs Dialer too:
+// URI returns a connection string for code that creates its own client, with either version of the
+// MongoDB driver. Without [Main], the client also needs [Process.Dialer]:
 //
-//	client, err := mongo.Connect(ctx, options.Client().ApplyURI(p.URI()).SetDialer(p.Dialer()))
+//	client, err := mongo.Connect(options.Client().ApplyURI(p.URI()).SetDialer(p.Dialer()))
 func (p *Process) URI() string {
 	p.contact.Here()
 	return p.world.clients.URI(p.sim)
 }
 
-// Dialer leads the connections of a client to the simulated world.
+// Dialer returns a dialer that connects a MongoDB client to the simulated world.
 func (p *Process) Dialer() mongodriver.Dialer {
-	if simos.Available() { // other addresses lead into the simulated network
+	if simos.Available() { // other addresses go to the simulated network
 		return mongodriver.Dialer{Next: &net.Dialer{}}
 	}
 	return mongodriver.Dialer{}
 }
 
-// Engine opens an engine of package engine, which is closed when the process ends.
+// Engine opens an event delivery engine on the simulated MongoDB. It is closed when the process
+// exits.
 func (p *Process) Engine(ctx context.Context, options engine.Options) (*engine.Engine, error) {
 	return p.sim.Open(ctx, options)
 }
 
-// EngineOptions is for a service that opens its engine itself: what it gives to engine.Open leads
-// into the world.
+// EngineOptions returns options that connect an engine to the simulated world. Use it for a service
+// that calls [engine.Open] itself.
 func (p *Process) EngineOptions(options engine.Options) engine.Options { return p.sim.Options(options) }
 
-// Store returns a Store for engines that shares the client of Mongo: what is published with the
-// context of one of the client's transactions belongs to the transaction.
+// Store returns an engine Store that shares the client of [Process.Mongo]. An event that is
+// published with the context of one of that client's transactions is part of the transaction.
 func (p *Process) Store() Store { return mongodriver.Store(p.sim, p.Mongo()) }
 
-// Wait returns when the run is over. The run does not wait for a main function that is here, so
-// this is where a service waits that has started all it does.
+// Wait blocks until ctx is cancelled, as it is at the end of the run. Call it at the end of a
+// service's main function, after starting its background work. A main function that is in Wait does
+// not keep the run from ending.
 func (p *Process) Wait(ctx context.Context) {
 	p.sim.Settled()
 	<-ctx.Done()

@@ -15,8 +15,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 )
 
-// queue is what many teams write: a worker claims a job for a minute, does it, and marks it as
-// done.
+// queue is a typical job queue: a worker claims a job for a minute, does it, and marks it as done.
 func queue(w *World) {
 	done := w.AtMostOnce("each job is done once")
 	for _, id := range []string{"job-1", "job-2", "job-3", "job-4", "job-5", "job-6", "job-7", "job-8"} {
@@ -58,17 +57,17 @@ func queue(w *World) {
 	}
 }
 
-// TestAQueueThatDoesAJobTwiceIsExplained looks for both times, and for both claims of the job.
+// The report must show both executions and both claims of the job.
 func TestAQueueThatDoesAJobTwiceIsExplained(t *testing.T) {
-	folder := *reportTo
-	*reportTo = t.TempDir()
-	defer func() { *reportTo = folder }()
-	test := &noted{TB: t}
+	folder := *reportDir
+	*reportDir = t.TempDir()
+	defer func() { *reportDir = folder }()
+	test := &errorRecorder{TB: t}
 	Check(test, Options{Budget: time.Minute}, queue)
-	if !strings.Contains(test.said, "\nfault crash ") {
-		t.Errorf("a crash is enough for it, and it says %s", test.said)
+	if !strings.Contains(test.output, "\nfault crash ") {
+		t.Errorf("want a plan with a crash, got %s", test.output)
 	}
-	pages, err := filepath.Glob(filepath.Join(*reportTo, "*.html"))
+	pages, err := filepath.Glob(filepath.Join(*reportDir, "*.html"))
 	if err != nil || len(pages) != 1 {
 		t.Fatal(pages, err)
 	}
@@ -76,13 +75,13 @@ func TestAQueueThatDoesAJobTwiceIsExplained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, said, _ := strings.Cut(test.said, "(")
-	job := regexp.MustCompile(`job-\d`).FindString(said)
-	_, story, _ := strings.Cut(string(page), "Path to the violation")
-	story, lanes, _ := strings.Cut(story, "</section>")
+	_, rest, _ := strings.Cut(test.output, "(")
+	job := regexp.MustCompile(`job-\d`).FindString(rest)
+	_, section, _ := strings.Cut(string(page), "Path to the violation")
+	section, lanes, _ := strings.Cut(section, "</section>")
 	for _, want := range []string{"▶ did " + job + "<", "● jobs " + job + " is now {state: &#34;new&#34;, until: 00:0"} {
-		if n := strings.Count(story, want); n != 2 {
-			t.Errorf("the story has %q %d times: %s", want, n, story)
+		if n := strings.Count(section, want); n != 2 {
+			t.Errorf("the path to the violation has %q %d times: %s", want, n, section)
 		}
 	}
 	if n := strings.Count(lanes, `<a class="note told`); n != 2 {
@@ -90,7 +89,7 @@ func TestAQueueThatDoesAJobTwiceIsExplained(t *testing.T) {
 	}
 }
 
-func TestWhatBrokeAPromiseIsNeverLeftOut(t *testing.T) {
+func TestEvidenceIsNeverFolded(t *testing.T) {
 	report, err := Explore(Options{}, func(w *World) {
 		done := w.AtMostOnce("no job twice")
 		w.Go("a", func(_ context.Context, p *Process) error {

@@ -11,7 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-func inTurn(steps ...func() error) error {
+func inSequence(steps ...func() error) error {
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return err
@@ -20,10 +20,10 @@ func inTurn(steps ...func() error) error {
 	return nil
 }
 
-// TestFaultsStrikeWhatOnlyARecoverySends has a transfer in three steps. Who finds one that was
-// broken off pays the money back, but first forgets about it.
-func TestFaultsStrikeWhatOnlyARecoverySends(t *testing.T) {
-	for _, forgetsFirst := range []bool{true, false} {
+// A transfer has three steps. Recovery refunds an interrupted one. The faulty version marks it as
+// broken before the refund, so a second fault loses the money.
+func TestFaultsAreInjectedIntoRecoveryCode(t *testing.T) {
+	for _, marksFirst := range []bool{true, false} {
 		report, err := simtest.Explore(simtest.Options{Runs: 20, Budget: time.Minute}, func(w *simtest.World) {
 			w.Insert("transfers", bson.M{"_id": "t", "state": "new"})
 			w.Go("bank", func(ctx context.Context, p *simtest.Process) error {
@@ -40,14 +40,14 @@ func TestFaultsStrikeWhatOnlyARecoverySends(t *testing.T) {
 					_, err := p.Database().Collection("payments").InsertOne(ctx, bson.M{})
 					return err
 				}
-				forget := func() error { return to("begun", "broken") }
+				markBroken := func() error { return to("begun", "broken") }
 				switch {
 				case transfer.State == "new":
-					return inTurn(func() error { return to("new", "begun") }, func() error { return to("begun", "done") })
-				case transfer.State == "begun" && forgetsFirst:
-					return inTurn(forget, payBack)
+					return inSequence(func() error { return to("new", "begun") }, func() error { return to("begun", "done") })
+				case transfer.State == "begun" && marksFirst:
+					return inSequence(markBroken, payBack)
 				case transfer.State == "begun":
-					return inTurn(payBack, forget)
+					return inSequence(payBack, markBroken)
 				}
 				return nil
 			})
@@ -58,8 +58,8 @@ func TestFaultsStrikeWhatOnlyARecoverySends(t *testing.T) {
 				return nil
 			})
 		})
-		if err != nil || (len(report.Failures) > 0) != forgetsFirst {
-			t.Errorf("forgets first: %t: %+v, %v", forgetsFirst, report, err)
+		if err != nil || (len(report.Failures) > 0) != marksFirst {
+			t.Errorf("marks first: %t: %+v, %v", marksFirst, report, err)
 		}
 	}
 }

@@ -26,7 +26,7 @@ func init() {
 	})
 }
 
-// withReplay applies the flags.
+// withReplay applies the -simtest.seed and -simtest.plan flags.
 func (o Options) withReplay() Options {
 	if *replaySeed != 0 || replayPlan != "" {
 		o.Seed, o.Plan = *replaySeed, replayPlan+"\n"
@@ -34,7 +34,7 @@ func (o Options) withReplay() Options {
 	return o
 }
 
-// replayLine returns the command that runs only the failure's plan, built as this test was.
+// replayLine returns the command that runs only the failure's plan, with this test's build flags.
 func replayLine(test string, failure *explore.Failure) string {
 	words := []string{"test", "."}
 	if info, known := debug.ReadBuildInfo(); known {

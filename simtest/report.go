@@ -1,66 +1,164 @@
 package simtest
 
+// Reporting what a search covered and what it left out, which is all that a pass vouches for.
+
 import (
-	"crypto/sha256"
+	"cmp"
 	"errors"
-	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
+	"testing"
 
 	"github.com/fencepost-sim/fencepost/explore"
-	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// reportTo is the folder for pages. The variable is for go test ./..., where not every test knows
-// the flag.
-var reportTo = flag.String("simtest.report", os.Getenv("FENCEPOST_REPORT"), "write an HTML page about each failure into this `folder`")
+// Report is the result of [Explore].
+type Report struct {
+	// Windows is the number of injection points in the fault-free run.
+	Windows int
+	// Runs is the number of runs of the search.
+	Runs int
+	// Failures has one entry for each violation in each failing run. They are not shrunk yet.
+	// [Describe] formats one.
+	Failures []explore.Failure
+	// Unstruck is the same as NotTriggered.
+	//
+	// Deprecated: Use NotTriggered.
+	Unstruck []faults.Fault
+	// NotTriggered lists the faults of Options.Plan whose injection point the run never reached.
+	NotTriggered []faults.Fault `json:"-"`
+	// Journal records the run of Options.Plan. It is nil after a search.
+	Journal *journal.Journal
+	// Stages describes the stages that ran, such as "100 of 100 random schedules".
+	Stages []string
+	// Cut says why the search is incomplete. It is empty if the search finished.
+	Cut string
+	// Warning describes nondeterminism, or an address that a process could not reach.
+	Warning string
 
-// unfit are characters that a file's name should not have.
-var unfit = regexp.MustCompile(`[^A-Za-z0-9_.-]+`)
-
-func slug(name string) string { return strings.Trim(unfit.ReplaceAllString(name, "-"), "-") }
-
-// fileName makes a portable file name. It adds a hash if more than separators would be lost.
-func fileName(name string) string {
-	const maxLength = 150
-	short := slug(name)
-	if len(short) <= maxLength && short == strings.NewReplacer("/", "-", " ", "-").Replace(name) {
-		return short
-	}
-	return fmt.Sprintf("%.*s-%.4x", maxLength, short, sha256.Sum256([]byte(name)))
+	// Ineffective lists the faults of Options.Plan that fired but had no effect, with the reason.
+	Ineffective []string
+	// Tried counts the injections of each kind of fault.
+	Tried map[faults.Kind]int
+	// NotTried gives the reason for each kind of fault that was never injected.
+	NotTried map[faults.Kind]string
 }
 
-// reportOf writes the page of a failure, if one is asked for, and says where it is.
-func reportOf(test string, failure *explore.Failure) string {
-	if *reportTo == "" || failure.Outcome.Journal == nil {
+// CutShort is the prefix of the log line that reports an incomplete search. go test shows that line
+// with -v; simrun test and simrun gate always do.
+const CutShort = "searched only in part: "
+
+const addMain = "add func TestMain(m *testing.M) { simtest.Main(m) }"
+
+// notSimulated says what is missing without the deterministic runtime. It returns "" under it.
+func notSimulated() string {
+	if simos.Available() {
 		return ""
 	}
-	tests := strings.TrimSuffix(filepath.Base(os.Args[0]), ".test") // packages share the folder
-	name := fileName(tests+"-"+test+"-"+failure.Violation.Property) + ".html"
-	path, err := filepath.Abs(filepath.Join(*reportTo, name))
-	if err == nil {
-		err = writePage(path, test, failure)
-	}
-	if err != nil {
-		return fmt.Sprintf("\nno report: %v\n", err)
-	}
-	return fmt.Sprintf("\nreport    %s\n", path)
+	return "Mutexes, goroutine order, randomness, clock skew, signals and sockets are not simulated " +
+		"without the deterministic runtime: " + cmp.Or(overlay.Fallback(), addMain) + "."
 }
 
-func writePage(path, test string, failure *explore.Failure) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
-		return err
+func (h *searcher) notTried() map[faults.Kind]string {
+	reasons := map[faults.Kind]string{}
+	sites := allSites(h.baseline)
+	sampled := h.engine && h.options.Strategy != Places && h.options.Strategy != Exhaustive // by enginePlans
+	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
+		applies := slices.ContainsFunc(h.singleFaults, func(f faults.Fault) bool { return f.Kind == entry.Kind })
+		switch kind := entry.Kind; {
+		case h.report.Tried[kind] > 0:
+		case !h.options.allows(kind), kind == faults.RedisFailover && !h.seen.searches(kind) &&
+			slices.ContainsFunc(sites, func(s site) bool { return s.of(ofRedis) }):
+			reasons[kind] = "turned off"
+		case !simos.Available() && (kind == faults.SetClock || kind == faults.Terminate):
+			reasons[kind] = "not simulated"
+		case !h.engine && requirements[kind].what == needsEngine.what:
+			reasons[kind] = "needs an engine"
+		case sampled && slices.Contains(explore.Everything().Kinds, kind) && kind != faults.Delete && kind != faults.DeleteSubscriptions:
+			reasons[kind] = "in no random plan that ran"
+		case applies && h.engine && h.options.Strategy == "" && kind != faults.Terminate:
+			reasons[kind] = "only by Strategy places"
+		case applies:
+			reasons[kind] = "not reached"
+		case !h.engine && slices.ContainsFunc(h.injections, func(in injection) bool { return in.kind == kind }),
+			requirements[kind].met != nil && !slices.ContainsFunc(sites, func(s site) bool { return effective(kind, s, h.engine) }):
+			reasons[kind] = "no injection point"
+		default:
+			reasons[kind] = "only by Options.Plan"
+		}
 	}
-	file, err := os.Create(path)
+	return reasons
+}
+
+func (r *Report) log(t testing.TB, singlePlan bool) {
+	t.Helper()
+	for _, line := range []string{notSimulated(), r.faultSummary(), r.summary(singlePlan), r.Warning} {
+		if line != "" {
+			t.Log(line)
+		}
+	}
+	if r.Cut != "" {
+		t.Log(CutShort + r.Cut)
+		notify(t, CutShort+r.Cut)
+	}
+	if r.Warning != "" && len(r.Failures) == 0 {
+		notify(t, r.Warning)
+	}
+}
+
+func (r *Report) faultSummary() string {
+	if r.Tried == nil {
+		return ""
+	}
+	var tried []string
+	for _, kind := range slices.Sorted(maps.Keys(r.Tried)) {
+		tried = append(tried, fmt.Sprintf("%s %d", kind, r.Tried[kind]))
+	}
+	byReason := map[string][]string{}
+	for _, kind := range slices.Sorted(maps.Keys(r.NotTried)) {
+		byReason[r.NotTried[kind]] = append(byReason[r.NotTried[kind]], string(kind))
+	}
+	text := "faults tried: " + cmp.Or(strings.Join(tried, ", "), "none")
+	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+		text += fmt.Sprintf("\nnot tried (%s): %s", reason, strings.Join(byReason[reason], ", "))
+	}
+	return text
+}
+
+func (r *Report) summary(singlePlan bool) string {
+	tried := strings.Join(r.Stages, ", ")
+	switch {
+	case singlePlan:
+		return "only the given plan was run"
+	case len(r.Failures) == 0:
+		return fmt.Sprintf("no failure in %d runs: %s tried", r.Runs, cmp.Or(tried, "no plan"))
+	case tried == "":
+		return fmt.Sprintf("stopped at the first failure, after %d runs", r.Runs)
+	}
+	return fmt.Sprintf("stopped at the first failure, after %d runs (%s tried)", r.Runs, tried)
+}
+
+// notify appends to the file that simrun test prints, since go test hides a passing test's log.
+func notify(t testing.TB, note string) {
+	name := os.Getenv("FENCEPOST_NOTES")
+	if name == "" {
+		return
+	}
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err == nil {
+		tests := strings.TrimSuffix(filepath.Base(os.Args[0]), ".test")
+		_, err = fmt.Fprintf(file, "%s %s: %s\n", tests, t.Name(), note)
+		err = errors.Join(err, file.Close())
+	}
 	if err != nil {
-		return err
+		t.Errorf("FENCEPOST_NOTES: %v", err)
 	}
-	reproduce := strings.Replace(again(failure), "Options{", "simtest.Options{", 1)
-	page := reports.PageOfFailure(test, reports.Found{Failure: failure, Reproduce: reproduce})
-	page.Evidence = evidence(failure.Outcome.Journal, failure.Violation)
-	page.Sentence = sentences(failure.Outcome.Journal, page.Evidence)
-	return errors.Join(page.Write(file), file.Close())
 }

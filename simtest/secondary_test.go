@@ -25,12 +25,13 @@ func TestASecondaryMayLag(t *testing.T) {
 		"nearest": {preference: readpref.Nearest(), misses: true},
 		"session": {preference: readpref.Secondary(), session: true},
 	} {
-		words, err := explore(t, simtest.Options{Runs: 10}, func(w *simtest.World) {
+		text, err := explore(t, simtest.Options{Runs: 10}, func(w *simtest.World) {
 			var missed error
 			w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
 				orders := p.Database().Collection("orders", options.Collection().SetReadPreference(row.preference))
 				work := func(ctx context.Context) error {
-					if _, err := orders.UpdateOne(ctx, bson.M{"_id": 1}, bson.M{"$set": bson.M{"paid": true}}, options.UpdateOne().SetUpsert(true)); err != nil {
+					paid, upsert := bson.M{"$set": bson.M{"paid": true}}, options.UpdateOne().SetUpsert(true)
+					if _, err := orders.UpdateOne(ctx, bson.M{"_id": 1}, paid, upsert); err != nil {
 						return err
 					}
 					err := orders.FindOne(ctx, bson.M{"_id": 1}).Err()
@@ -49,8 +50,8 @@ func TestASecondaryMayLag(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if (words != "") != row.misses || row.misses && !strings.Contains(words, "stale-read") {
-			t.Errorf("%s: %s", name, words)
+		if (text != "") != row.misses || row.misses && !strings.Contains(text, "stale-read") {
+			t.Errorf("%s: %s", name, text)
 		}
 	}
 }

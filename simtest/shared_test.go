@@ -8,10 +8,10 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// TestProcessesMayShareVariables counts in a variable that has no lock, as worlds do; the race
-// detector has nothing to say.
+// The processes share a counter without a lock, as tests often do. The race detector must not
+// object.
 func TestProcessesMayShareVariables(t *testing.T) {
-	wrong := once(t, "schedule listed", func(w *simtest.World) {
+	violations := runPlan(t, "schedule listed", func(w *simtest.World) {
 		count := 0
 		for _, name := range []string{"a", "b", "c"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
@@ -31,7 +31,7 @@ func TestProcessesMayShareVariables(t *testing.T) {
 			return nil
 		})
 	})
-	if wrong != "" {
-		t.Error(wrong)
+	if violations != "" {
+		t.Error(violations)
 	}
 }

@@ -37,8 +37,8 @@ func backendOf(point string) backend {
 // ofStore reports whether a sim.Relay serves the point.
 func ofStore(point string) bool { return backendOf(point) == ofRedis || backendOf(point) == ofPostgres }
 
-// visit is one time that a process comes to an injection point. Without a point it is a
-// notification of the process's change streams.
+// visit is one arrival of a process at an injection point. An empty point stands for a notification
+// of the process's change streams.
 type visit struct {
 	process, point string
 	occurrence     int
@@ -51,8 +51,8 @@ type site struct {
 	documents int64 // that it read or wrote
 }
 
-func (s site) of(b backend) bool     { return s.point != "" && backendOf(s.point) == b }
-func (s site) says(text string) bool { return strings.Contains(s.command, text) }
+func (s site) of(b backend) bool                { return s.point != "" && backendOf(s.point) == b }
+func (s site) commandContains(text string) bool { return strings.Contains(s.command, text) }
 
 // commandSites lists the calls of a run, in order.
 func commandSites(j *journal.Journal) (all []site) {
@@ -76,7 +76,7 @@ func commandSites(j *journal.Journal) (all []site) {
 // firstNotifications is how many of a process's notifications are sites.
 const firstNotifications = 4
 
-// allSites adds the start of each process, and notifications.
+// allSites returns the command sites, the start of each process, and its first notifications.
 func allSites(j *journal.Journal) []site {
 	all := commandSites(j)
 	for _, process := range j.Processes {
@@ -90,51 +90,51 @@ func allSites(j *journal.Journal) []site {
 	return all
 }
 
-// need is what a fault needs to have an effect.
-type need struct {
+// requirement is the condition under which a fault has an effect at a site.
+type requirement struct {
 	what string
 	met  func(s site, engine bool) bool // engine: the world has one
 }
 
 var (
-	aCall    = need{"a call", func(s site, _ bool) bool { return !s.of(ofProcess) }}
-	anEngine = need{"an engine", func(_ site, engine bool) bool { return engine }}
-	aCommand = need{"a MongoDB command", func(s site, _ bool) bool { return s.of(ofMongo) || s.of(ofEngine) }}
+	needsCall    = requirement{"a call", func(s site, _ bool) bool { return !s.of(ofProcess) }}
+	needsEngine  = requirement{"an engine", func(_ site, engine bool) bool { return engine }}
+	needsCommand = requirement{"a MongoDB command", func(s site, _ bool) bool { return s.of(ofMongo) || s.of(ofEngine) }}
 )
 
-func aPoint(prefixes ...string) need {
-	return need{"the point " + strings.Join(prefixes, " or "), func(s site, _ bool) bool {
+func needsPoint(prefixes ...string) requirement {
+	return requirement{"the point " + strings.Join(prefixes, " or "), func(s site, _ bool) bool {
 		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(s.point, prefix) })
 	}}
 }
 
-// needs has the faults that do not work everywhere.
-var needs = map[faults.Kind]need{
-	faults.LoseCall: aCall, faults.LoseReply: aCall, faults.Refuse: aCall,
-	faults.Conflict: aCommand, faults.Gap: aCommand, faults.Late: aCommand,
-	faults.Drift: anEngine, faults.Unlock: anEngine, faults.Delete: anEngine, faults.Resign: anEngine,
+// requirements lists the faults that do not have an effect everywhere.
+var requirements = map[faults.Kind]requirement{
+	faults.LoseCall: needsCall, faults.LoseReply: needsCall, faults.Refuse: needsCall,
+	faults.Conflict: needsCommand, faults.VisibilityGap: needsCommand, faults.LateCommand: needsCommand,
+	faults.Drift: needsEngine, faults.Unlock: needsEngine, faults.Delete: needsEngine, faults.DeleteSubscriptions: needsEngine,
 	faults.RedisFailover:    {"a Redis command", func(s site, _ bool) bool { return s.of(ofRedis) }},
 	faults.PostgresFailover: {"a PostgreSQL statement", func(s site, _ bool) bool { return s.of(ofPostgres) }},
 
-	faults.Torn:         {"a query of the engine", func(s site, _ bool) bool { return s.of(ofEngine) }},
+	faults.TornFind:     {"a query of the engine", func(s site, _ bool) bool { return s.of(ofEngine) }},
 	faults.PartialBatch: {"a batch of the engine", func(s site, _ bool) bool { return s.of(ofEngine) }},
-	faults.Apart:        {"an upsert", func(s site, _ bool) bool { return s.says(" upsert") || s.of(ofEngine) }},
-	faults.Stale:        {"a read from a secondary", func(s site, _ bool) bool { return s.says(" readPreference ") }},
-	faults.HalfOpen:     aPoint(simos.PointSend),
-	faults.SplitPacket:  aPoint(simos.PointSend),
-	faults.ShortBatches: aPoint("driver.find", "driver.aggregate"),
-	faults.TornWrite:    aPoint("driver.insert", "driver.update", "driver.delete"),
-	faults.PartialWrite: aPoint("driver.update", "driver.delete"),
+	faults.TornUpsert:   {"an upsert", func(s site, _ bool) bool { return s.commandContains(" upsert") || s.of(ofEngine) }},
+	faults.Stale:        {"a read from a secondary", func(s site, _ bool) bool { return s.commandContains(" readPreference ") }},
+	faults.HalfOpen:     needsPoint(simos.PointSend),
+	faults.SplitPacket:  needsPoint(simos.PointSend),
+	faults.ShortBatches: needsPoint("driver.find", "driver.aggregate"),
+	faults.TornWrite:    needsPoint("driver.insert", "driver.update", "driver.delete"),
+	faults.PartialWrite: needsPoint("driver.update", "driver.delete"),
 	faults.SetClock: {"the deterministic runtime: " + addMain,
 		func(_ site, engine bool) bool { return engine || simos.Available() }},
 }
 
 func effective(kind faults.Kind, s site, engine bool) bool {
-	n, limited := needs[kind]
+	n, limited := requirements[kind]
 	return !limited || n.met(s, engine)
 }
 
-// ineffective lists the faults of a run that fired where they do nothing, each with the reason.
+// ineffective lists the faults of a run that fired without effect, each with the reason.
 func ineffective(j *journal.Journal) (all []string) {
 	commands, engine := map[int]string{}, hasEngine(j) // by task
 	for i := range j.Events {
@@ -143,7 +143,7 @@ func ineffective(j *journal.Journal) (all []string) {
 			commands[event.Task] = data.Name
 		case *journal.Fault:
 			if !effective(data.Kind, site{visit: visit{point: data.Point}, command: commands[event.Task]}, engine) {
-				all = append(all, fmt.Sprintf("%s; it needs %s", data.Fault, needs[data.Kind].what))
+				all = append(all, fmt.Sprintf("%s; it needs %s", data.Fault, requirements[data.Kind].what))
 			}
 		}
 	}

@@ -25,12 +25,13 @@ type stores struct {
 // Stores is where packages simredis and simpostgres attach. Tests do not call it.
 func (w *World) Stores() store.World {
 	if w.stores.kernel == nil {
-		w.stores.refuse(errors.New("simredis and simpostgres need the deterministic runtime. " + notSimulated()))
+		w.stores.abort(errors.New("simredis and simpostgres need the deterministic runtime. " + notSimulated()))
 	}
 	return &w.stores
 }
 
-// populate runs the test's function. After a store has failed, its panic is only a consequence.
+// populate calls the test's build function. If a store has failed, it swallows the resulting panic,
+// so that the cause is reported.
 func (w *World) populate(build func(*World)) {
 	defer func() {
 		if w.misuse != nil {
@@ -40,7 +41,7 @@ func (w *World) populate(build func(*World)) {
 	w.stores.kernel.Services().Run(func() { build(w) })
 }
 
-func (s *stores) refuse(err error) {
+func (s *stores) abort(err error) {
 	s.Fail(err)
 	panic(err)
 }
@@ -54,7 +55,7 @@ func (s *stores) Attach(server store.Store, config store.Config) func() net.Conn
 	dial := func() net.Conn { return relay.Dial(cmp.Or(simos.Current(), s.kernel.Services()), endpoint) }
 	endpoint, err := s.kernel.Bind(config.Address, dial)
 	if err != nil {
-		s.refuse(err)
+		s.abort(err)
 	}
 	return dial
 }
@@ -73,7 +74,7 @@ func (s *stores) each(do func(*sim.Relay)) {
 	}
 }
 
-// searches is false for a failover that no store has asked for.
+// searches reports whether the search may inject the kind. A store must opt in to its failover.
 func (o *observations) searches(kind faults.Kind) bool {
 	if kind != faults.RedisFailover && kind != faults.PostgresFailover {
 		return true

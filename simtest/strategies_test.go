@@ -27,7 +27,7 @@ func harmless(w *World) {
 	w.Go("a", insertNote)
 }
 
-func explored(t *testing.T, options Options, build func(*World)) *Report {
+func mustExplore(t *testing.T, options Options, build func(*World)) *Report {
 	t.Helper()
 	report, err := Explore(options, build)
 	if err != nil {
@@ -38,7 +38,7 @@ func explored(t *testing.T, options Options, build func(*World)) *Report {
 
 func TestEveryStrategyFindsAWriteThatIsRepeated(t *testing.T) {
 	for strategy := range strategies {
-		report := explored(t, Options{Strategy: strategy}, func(w *World) {
+		report := mustExplore(t, Options{Strategy: strategy}, func(w *World) {
 			w.Go("a", insertNote)
 			w.Finally("one note", func() error {
 				if n := len(w.Documents("notes")); n > 1 {
@@ -59,7 +59,7 @@ func TestPCTFindsAnOrderWithoutAnyFault(t *testing.T) {
 	for _, in := range injections(&journal.Journal{}, options) {
 		options.Without = append(options.Without, in.kind)
 	}
-	report := explored(t, options, func(w *World) {
+	report := mustExplore(t, options, func(w *World) {
 		late := w.Never("a late start")
 		w.Go("reader", func(ctx context.Context, p *Process) error {
 			n, err := p.Database().Collection("notes").CountDocuments(ctx, bson.M{})
@@ -84,7 +84,7 @@ func TestTwoShardsTogetherTryThePlansOfOneSearch(t *testing.T) {
 	plans := func(strategy Strategy, shard string) map[string]bool {
 		var mutex sync.Mutex
 		tried := map[string]bool{}
-		explored(t, Options{Strategy: strategy, Shard: shard, Runs: 40, Budget: time.Hour}, func(w *World) {
+		mustExplore(t, Options{Strategy: strategy, Shard: shard, Runs: 40, Budget: time.Hour}, func(w *World) {
 			mutex.Lock()
 			defer mutex.Unlock()
 			tried[fmt.Sprint(w.faults)] = true
@@ -107,7 +107,7 @@ func TestALongSearchSpendsItsBudget(t *testing.T) {
 	t.Setenv("FENCEPOST_LONG", "1")
 	t.Setenv("FENCEPOST_BUDGET", "1500ms")
 	began := time.Now()
-	report := explored(t, Options{Runs: NoRuns}, harmless)
+	report := mustExplore(t, Options{Runs: NoRuns}, harmless)
 	if time.Since(began) < 1500*time.Millisecond {
 		t.Errorf("it ended early, after %v", report.Stages)
 	}
@@ -116,7 +116,7 @@ func TestALongSearchSpendsItsBudget(t *testing.T) {
 func TestAFaultWithoutEffectIsReported(t *testing.T) {
 	for kind, want := range map[string]string{"clock-drift": "an engine", "torn-upsert": "an upsert", "stall": ""} {
 		plan := "fault " + kind + " process=a point=driver.insert position=before span=1s"
-		_, got, _ := strings.Cut(strings.Join(explored(t, Options{Plan: plan}, harmless).Ineffective, ""), "it needs ")
+		_, got, _ := strings.Cut(strings.Join(mustExplore(t, Options{Plan: plan}, harmless).Ineffective, ""), "it needs ")
 		if got != want {
 			t.Errorf("%s needs %q, want %q", kind, got, want)
 		}
@@ -135,7 +135,7 @@ func TestABadEnvironmentVariableIsRefused(t *testing.T) {
 }
 
 func TestAProcessMayBeNamedLikeTheWildcard(t *testing.T) {
-	report := explored(t, Options{Plan: "fault crash process=any point=driver.insert position=before"}, func(w *World) {
+	report := mustExplore(t, Options{Plan: "fault crash process=any point=driver.insert position=before"}, func(w *World) {
 		harmless(w)
 		w.Go("any", insertNote)
 	})

@@ -25,43 +25,43 @@ type subject struct {
 	options Options
 	build   func(w *World)
 	seen    *observations
-	silence *silence
+	reports *reportTracker
 }
 
 // observations are facts about the last world that its journal does not show.
 type observations struct {
-	promises   atomic.Int64
-	concurrent atomic.Bool // a process started a goroutine
-	unheard    atomic.Bool // nobody connected to a URI that it gave out
-	unknown    atomic.Pointer[string]
-	failovers  atomic.Pointer[[]faults.Kind] // that its stores want searched
+	invariants   atomic.Int64
+	concurrent   atomic.Bool // a process started a goroutine
+	unusedURI    atomic.Bool // a URI was handed out but never dialed
+	unknownHosts atomic.Pointer[string]
+	failovers    atomic.Pointer[[]faults.Kind] // those that its stores opted in to
 }
 
-func (o *observations) note(w *World, kernel *simos.Kernel) {
-	o.promises.Store(int64(len(w.always) + len(w.finally)))
+func (o *observations) record(w *World, kernel *simos.Kernel) {
+	o.invariants.Store(int64(len(w.always) + len(w.finalChecks)))
 	o.concurrent.Store(kernel.Concurrent())
 	o.failovers.Store(new(w.stores.failovers))
-	o.unheard.Store(w.clients.Unheard())
+	o.unusedURI.Store(w.clients.Unheard())
 	if kernel != nil && kernel.Unknown != nil {
-		o.unknown.Store(new(strings.Join(kernel.Unknown, ", ")))
+		o.unknownHosts.Store(new(strings.Join(kernel.Unknown, ", ")))
 	}
 }
 
-// unreached warns of code that did not get to its database or server.
-func (o *observations) unreached() string {
-	if unknown := o.unknown.Load(); unknown != nil {
+// dialWarning returns a warning if a process could not reach its database or server.
+func (o *observations) dialWarning() string {
+	if unknown := o.unknownHosts.Load(); unknown != nil {
 		return "a process dialed " + *unknown + ", which the simulated network does not have: " +
 			"use p.URI() for MongoDB, simredis or simpostgres for those stores, " +
 			"and add other hosts with World.Go or World.Serve"
 	}
-	if o.unheard.Load() && !simos.Available() {
+	if o.unusedURI.Load() && !simos.Available() {
 		return "a connection string of p.URI could not be dialed: " + addMain + ", or give the client p.Dialer()"
 	}
 	return ""
 }
 
-// begin is when worlds begin: the database's clock and time.Now agree.
-var begin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+// startTime is the virtual time at which every run starts, for both the database and time.Now.
+var startTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // Run implements explore.Subject.
 func (s subject) Run(plan faults.Plan, seed uint64, watch explore.Watch) (*explore.Outcome, error) {
@@ -69,34 +69,34 @@ func (s subject) Run(plan faults.Plan, seed uint64, watch explore.Watch) (*explo
 }
 
 // Trace implements explore.Traced.
-func (s subject) Trace(plan faults.Plan, seed uint64, issuing func(event int, asked []uintptr)) error {
+func (s subject) Trace(plan faults.Plan, seed uint64, issuing func(event int, stack []uintptr)) error {
 	_, err := s.inBubble(sim.Config{Plan: plan, Seed: seed}, issuing)
 	return err
 }
 
 func (s subject) inBubble(config sim.Config, issuing func(int, []uintptr)) (outcome *explore.Outcome, err error) {
-	watched(func() {
+	withWatchdog(func() {
 		bubble.Run(func() {
-			labelled(config.Plan, config.Seed, func() { outcome, err = s.run(config, issuing) })
+			withPlanLabels(config.Plan, config.Seed, func() { outcome, err = s.run(config, issuing) })
 		})
 	})
 	return outcome, err
 }
 
 func (s subject) run(config sim.Config, issuing func(int, []uintptr)) (_ *explore.Outcome, err error) {
-	time.Sleep(time.Until(begin))
-	w := &World{given: s.options.Limit, lease: s.options.Lease, least: ordinaryLimit, faults: config.Plan.Faults}
+	time.Sleep(time.Until(startTime))
+	w := &World{explicitLimit: s.options.Limit, lease: s.options.Lease, autoLimit: ordinaryLimit, faults: config.Plan.Faults}
 	kernel := simos.Begin(w.kernelConfig(config.Seed, s.options))
 	defer kernel.End()
 	w.stores = stores{world: w, kernel: kernel, seed: config.Seed}
 	defer w.stores.each((*sim.Relay).Close)
-	config.Start, config.Limit, config.Through = begin, cmp.Or(w.given, defaultLimit), s.options.Through
+	config.Start, config.Limit, config.Through = startTime, cmp.Or(w.explicitLimit, defaultLimit), s.options.Through
 	config.InBubble, config.Kernel, config.Done, config.Always = true, kernel, w.done, w.checkAlways
 	config.Finally = func() { // before the remaining goroutines are released
 		w.stores.each((*sim.Relay).Disconnect)
-		w.judge()
-		s.seen.note(w, kernel)
-		s.silence.note(w.listeners)
+		w.checkFinally()
+		s.seen.record(w, kernel)
+		s.reports.record(w.requiredReports)
 	}
 	if w.World, err = sim.New(config); err != nil {
 		return nil, err
@@ -110,8 +110,8 @@ func (s subject) run(config sim.Config, issuing func(int, []uintptr)) (_ *explor
 	if len(w.Journal().Processes) == 0 {
 		return nil, fmt.Errorf("%w: the world has no process; allowed: at least one, added with World.Go", ErrInvalid)
 	}
-	if w.ordinary && w.given == 0 {
-		w.LimitTo(w.least, w.longer)
+	if w.ordinary && w.explicitLimit == 0 {
+		w.LimitTo(w.autoLimit, w.extendLimit)
 	}
 	if w.Run(); w.misuse != nil {
 		return nil, w.misuse
@@ -127,7 +127,7 @@ func (w *World) outcome(config sim.Config) *explore.Outcome {
 	outcome := &explore.Outcome{Run: run}
 	switch {
 	case !hasEngine(j):
-	case j.Ended() == brokenPromise: // cut short, so unfinished work is no violation
+	case j.Ended() == endedByViolation: // cut short, so unfinished work is no violation
 		outcome.Violations = properties.CheckPrefix(j).Violations
 	default:
 		outcome = explore.Judge(run)
@@ -151,7 +151,7 @@ func (w *World) kernelConfig(seed uint64, o Options) simos.Config {
 		return func(what string) {
 			if !allowed && len(w.violations) == 0 {
 				w.violate(invariant, what)
-				w.End(brokenPromise)
+				w.End(endedByViolation)
 			}
 		}
 	}
@@ -183,7 +183,7 @@ func contactOf(p *simos.Process) *sim.Contact {
 	return nil
 }
 
-// noBackend leaves an address to the simulated network.
+// noBackend passes every address on to the simulated network.
 type noBackend struct{}
 
 func (noBackend) DialContext(context.Context, string, string) (net.Conn, error) { return nil, nil }

@@ -18,7 +18,8 @@ func visits(filter bson.M) func(w *simtest.World) {
 		var refused error
 		for _, name := range []string{"a", "b"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-				_, err := p.Database().Collection("visits").UpdateOne(ctx, filter, bson.M{"$inc": bson.M{"n": 1}}, options.UpdateOne().SetUpsert(true))
+				_, err := p.Database().Collection("visits").UpdateOne(ctx,
+					filter, bson.M{"$inc": bson.M{"n": 1}}, options.UpdateOne().SetUpsert(true))
 				if err != nil && strings.Contains(err.Error(), "E11000") {
 					refused = err
 				}
@@ -35,21 +36,21 @@ func visits(filter bson.M) func(w *simtest.World) {
 	}
 }
 
-// TestUpsertsOfTwoProcessesRace has the classic mistakes: no unique index, so that there are two
-// documents, and a filter that demands more than the index has, so that the server does not try
-// again. Neither happens in a run without faults.
+// Two classic bugs, neither of which shows without faults. Without a unique index, two documents
+// are inserted. With a filter on more fields than the index has, the server does not retry the
+// duplicate key.
 func TestUpsertsOfTwoProcessesRace(t *testing.T) {
-	for broken, filter := range map[string]bson.M{
+	for want, filter := range map[string]bson.M{
 		"no user is there twice": {"user": "x"},
 		"no visit is refused":    {"_id": "x", "kind": "user"},
 		"":                       {"_id": "x"},
 	} {
-		words, err := explore(t, simtest.Options{Runs: 20}, visits(filter))
+		text, err := explore(t, simtest.Options{Runs: 20}, visits(filter))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if broken == "" && words != "" || !strings.Contains(words, broken) || broken != "" && !strings.Contains(words, "torn-upsert") {
-			t.Errorf("%v: want %q, got %s", filter, broken, words)
+		if want == "" && text != "" || !strings.Contains(text, want) || want != "" && !strings.Contains(text, "torn-upsert") {
+			t.Errorf("%v: want %q, got %s", filter, want, text)
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
 )
 
-// Main is simtest.Main. It needs the go command, and the package's folder, where go test runs
-// tests.
+// Main is simtest.Main. It needs the go command, and must run in the package's directory, as it
+// does under go test.
 func Main(m *testing.M) {
 	overlay.Rebuild()
 	os.Exit(m.Run())

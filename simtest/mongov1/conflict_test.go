@@ -11,9 +11,9 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/mongov1"
 )
 
-// TestRetriesOfAConflictGetSlower has a process die in a transaction. The server keeps its locks
-// for a minute, in which the driver of the other tries again without a pause.
-func TestRetriesOfAConflictGetSlower(t *testing.T) {
+// A process crashes in a transaction. The server keeps its locks for a minute, during which the
+// other process's driver retries without a pause.
+func TestConflictRetriesSlowDown(t *testing.T) {
 	const plan = "fault crash process=a point=driver.update position=unanswered occurrence=1 span=5s"
 	report, err := simtest.Explore(simtest.Options{Plan: plan}, func(w *simtest.World) {
 		w.Insert("counters", bson.M{"_id": "c", "n": 0})
@@ -25,7 +25,7 @@ func TestRetriesOfAConflictGetSlower(t *testing.T) {
 			})
 		}
 	})
-	if err != nil || len(report.Failures) > 0 || len(report.Unstruck) > 0 || report.Journal.Steps() > 10_000 {
+	if err != nil || len(report.Failures) > 0 || len(report.NotTriggered) > 0 || report.Journal.Steps() > 10_000 {
 		t.Errorf("%v, %+v, %d steps", err, report.Failures, report.Journal.Steps())
 	}
 }

@@ -1,5 +1,5 @@
-// Package mongov1 gives simulated processes clients of version 1 of MongoDB's driver, which many
-// libraries still use. Only who imports it depends on that driver.
+// Package mongov1 gives simulated processes a client of version 1 of the MongoDB driver, which many
+// libraries still use. It is a separate package so that simtest does not depend on that driver.
 //
 //	w.Go("worker", func(ctx context.Context, p *simtest.Process) error {
 //		return yours.Work(ctx, mongov1.Connect(p).Database("shop"))
@@ -17,10 +17,10 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// For code that connects by itself; see package connect.
+// Clients that the code under test creates itself also dial the simulated world; see simtest.Main.
 func init() { topology.DefaultDialer = mongodriver.Dialer{Next: topology.DefaultDialer} }
 
-// Connect returns a new client of the process. It panics if the options cannot be.
+// Connect returns a new client for the process. It panics if the options are invalid.
 func Connect(p *simtest.Process, opts ...*options.ClientOptions) *mongo.Client {
 	own := options.Client().ApplyURI(p.URI()).SetDialer(p.Dialer())
 	client, err := mongo.Connect(context.Background(), append(opts, own)...)

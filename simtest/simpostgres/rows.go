@@ -14,8 +14,8 @@ import (
 )
 
 // Rows returns committed rows as structs, with columns matched to fields by name. It is for checks:
-// no fault reaches it, and it panics on an error. If a process has locked the table, a check of
-// Always or Until is put off until the next step.
+// no fault affects it, and it panics on an error. If a process has locked the table, a check of
+// Always or Until is postponed to the next step.
 func Rows[T any](db *Database, sql string, args ...any) []T {
 	return collect(db, pgx.RowToStructByNameLax[T], sql, args)
 }

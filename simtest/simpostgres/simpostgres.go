@@ -27,7 +27,8 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// Options adjusts Start. Every run begins with the tables and rows that Schema and Setup leave.
+// Options configures [Start]. Every run begins with the tables and rows that Schema and Setup
+// create.
 type Options struct {
 	// Schema is SQL that runs once.
 	Schema string
@@ -38,7 +39,7 @@ type Options struct {
 	Addr string
 }
 
-// Server is PostgreSQL with a schema, for any number of runs.
+// Server is a PostgreSQL server with a schema, shared by any number of runs.
 type Server struct {
 	cluster *postgres.Cluster
 	address string
@@ -71,7 +72,7 @@ func Start(t testing.TB, options Options) *Server {
 	return &Server{cluster, cmp.Or(options.Addr, "postgres.invalid:5432"), checks}
 }
 
-// Database is the server in one run.
+// Database is one run's view of the server.
 type Database struct {
 	server *Server
 	dial   func() net.Conn

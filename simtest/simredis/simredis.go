@@ -20,7 +20,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// Options adjusts New.
+// Options configures [New].
 type Options struct {
 	// Addr is the host and port in the simulated network. Set it for code with a fixed address, or
 	// for a second server. Default redis.invalid:6379.
@@ -29,8 +29,8 @@ type Options struct {
 	Failover bool
 }
 
-// Redis is a server in one run. The methods of miniredis, such as Get, List and Set, seed and check
-// its keys without faults.
+// Redis is the server of one run. The methods of miniredis, such as Get, List and Set, seed and
+// check its keys without faults.
 type Redis struct {
 	*miniredis.Miniredis
 	host, port string

@@ -14,9 +14,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// Serve puts a web server outside of all processes, under the name of a host: a bank, or another
-// team's service. It survives crashes, and handles one request at a time, for as long as it likes.
-// Processes reach it with HTTPClient.
+// Serve adds an external HTTP service under a host name, such as a payment provider. It belongs to
+// no process, so it survives crashes. It handles one request at a time, and the handler may sleep.
+// Processes reach it with [Process.HTTPClient].
 func (w *World) Serve(host string, handler http.Handler) {
 	if host == "" || handler == nil {
 		panic(fmt.Sprintf("simtest: World.Serve: host %q, handler is nil: %t; allowed: a name, and a handler", host, handler == nil))
@@ -27,8 +27,8 @@ func (w *World) Serve(host string, handler http.Handler) {
 	w.servers[host] = handler
 }
 
-// HTTPClient returns a client for the servers of World.Serve. Its requests can be lost, and so can
-// the replies; a crash can be injected before, between and after.
+// HTTPClient returns a client for the servers of [World.Serve]. Each request is an injection point:
+// the request or its reply can be lost, and the process can crash before, during or after it.
 func (p *Process) HTTPClient() *http.Client {
 	return &http.Client{Transport: &transport{p.world, p.contact}}
 }
@@ -38,16 +38,15 @@ type transport struct {
 	contact *sim.Contact
 }
 
-// answer lets a server handle a request. A panic in it is a mistake in the test, and no fault of
-// the process that asks: it ends the run, and fails it. With http.ErrAbortHandler a server cuts the
-// connection on purpose.
-func (t *transport) answer(host string, server http.Handler, out *httptest.ResponseRecorder, request *http.Request) (aborted bool) {
+// serve calls a server's handler. A panic there is a bug in the test, not in the calling process,
+// so it ends the run with a violation of its own. http.ErrAbortHandler only drops the connection.
+func (t *transport) serve(host string, server http.Handler, out *httptest.ResponseRecorder, request *http.Request) (aborted bool) {
 	defer func() {
 		value, w := recover(), t.world
-		t.contact.IsTurn() // which lets it see the world as it is
+		t.contact.IsTurn() // synchronizes with the scheduler before the world is accessed
 		if aborted = value == http.ErrAbortHandler; value != nil && !aborted {
 			w.violate("no server panics", fmt.Sprintf("the server %s panics: %v, at %s", host, value, panicked.Place()))
-			w.End(brokenPromise)
+			w.End(endedByViolation)
 			out.Code = http.StatusInternalServerError
 		}
 	}()
@@ -55,7 +54,8 @@ func (t *transport) answer(host string, server http.Handler, out *httptest.Respo
 	return false
 }
 
-// PointOfHost is the injection point of requests to a server.
+// PointOfHost returns the name of the injection point for requests to a server of [World.Serve],
+// for use in plans.
 func PointOfHost(host string) string { return "http." + host }
 
 // RoundTrip implements http.RoundTripper.
@@ -69,14 +69,17 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	}
 	server := t.world.servers[request.URL.Hostname()]
 	if server == nil {
-		return nil, &net.DNSError{Err: "no such host in the simulated world; World.Serve adds one", Name: request.URL.Host, IsNotFound: true}
+		return nil, &net.DNSError{
+			Err: "no such host in the simulated world; World.Serve adds one", Name: request.URL.Host, IsNotFound: true,
+		}
 	}
 	what, recorder := fmt.Sprintf("%s %s %s", request.Method, request.URL.RequestURI(), body.String()), httptest.NewRecorder()
 	aborted := false
 	err := t.contact.Call(request.Context(), PointOfHost(request.URL.Hostname()), what, func() int64 {
 		arrived := request.Clone(context.WithoutCancel(request.Context()))
-		arrived.Body, arrived.RequestURI, arrived.RemoteAddr = io.NopCloser(strings.NewReader(body.String())), request.URL.RequestURI(), "192.0.2.1:1234"
-		aborted = t.answer(request.URL.Hostname(), server, recorder, arrived)
+		arrived.Body = io.NopCloser(strings.NewReader(body.String()))
+		arrived.RequestURI, arrived.RemoteAddr = request.URL.RequestURI(), "192.0.2.1:1234"
+		aborted = t.serve(request.URL.Hostname(), server, recorder, arrived)
 		return int64(recorder.Code)
 	})
 	switch {

@@ -16,73 +16,74 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// tell writes what happened in a run: what the processes asked for, what that changed, and what
-// they were told; of engines, the steps of their protocol.
-func tell(out io.Writer, j *journal.Journal, evidence []int) error {
+// writeTimeline writes the timeline of a run: each command with its writes and its result, and the
+// protocol steps of engines.
+func writeTimeline(out io.Writer, j *journal.Journal, evidence []int) error {
 	return j.Tell(out, sentences(j, evidence))
 }
 
-// tellFailure is tell with the source line of each Redis command and SQL statement.
-func tellFailure(out io.Writer, failure *explore.Failure) error {
+// writeFailureTimeline is writeTimeline with the source line of each Redis command and SQL
+// statement.
+func writeFailureTimeline(out io.Writer, failure *explore.Failure) error {
 	j := failure.Outcome.Journal
 	if !slices.ContainsFunc(commandSites(j), func(s site) bool { return ofStore(s.point) }) {
-		return tell(out, j, evidence(j, failure.Violation))
+		return writeTimeline(out, j, evidence(j, failure.Violation))
 	}
 	callers := explore.CallersOf(failure.Subject, failure.Outcome)
 	sentence, index := sentences(j, evidence(j, failure.Violation)), -1
-	untold := map[int][]explore.Line{} // by task
+	pendingCallers := map[int][]explore.Line{} // by task
 	return j.Tell(out, func(event *journal.Event) string {
 		index++
 		if command, is := event.Data.(*journal.Command); is && ofStore(command.Point) {
-			untold[event.Task] = callers.Lines(index)
+			pendingCallers[event.Task] = callers.Lines(index)
 		}
 		text := sentence(event)
-		if lines := untold[event.Task]; text != "" && len(lines) > 0 {
-			delete(untold, event.Task)
+		if lines := pendingCallers[event.Task]; text != "" && len(lines) > 0 {
+			delete(pendingCallers, event.Task)
 			text += fmt.Sprintf("  (%s:%d)", path.Base(lines[0].File), lines[0].Line)
 		}
 		return text
 	})
 }
 
-// sentences returns what tell says about events, which it is told of in order. The evidence is
-// never left out.
+// sentences returns a function that gives the timeline text of each event. It must be called once
+// for every event, in order. Evidence is never folded.
 func sentences(j *journal.Journal, evidence []int) func(*journal.Event) string {
-	own, protocol := newStory(j), func(*journal.Event) string { return "" }
+	own, protocol := newTimeline(j), func(*journal.Event) string { return "" }
 	engine := hasEngine(j)
 	if engine {
 		protocol = reports.Sentence(j)
 	}
-	told := make([]string, len(j.Events))
-	byProcess := make([][]int, len(j.Processes)+1) // the events that told has text for
+	texts := make([]string, len(j.Events))
+	byProcess := make([][]int, len(j.Processes)+1) // the indexes of events that have a text
 	for i := range j.Events {
 		event := &j.Events[i]
-		told[i] = protocol(event)
-		if engine && !ofUsers(event) {
+		texts[i] = protocol(event)
+		if engine && !isUserEvent(event) {
 			continue
 		}
-		told[i] = own.sentence(event)
+		texts[i] = own.sentence(event)
 		switch {
-		case told[i] == "" || event.Process == 0:
+		case texts[i] == "" || event.Process == 0:
 		case slices.Contains(evidence, i):
-			fold(j, told, byProcess[event.Process])
+			fold(j, texts, byProcess[event.Process])
 			byProcess[event.Process] = nil
 		default:
 			byProcess[event.Process] = append(byProcess[event.Process], i)
 		}
 	}
 	for _, events := range byProcess {
-		fold(j, told, events)
+		fold(j, texts, events)
 	}
 	next := -1
 	return func(*journal.Event) string {
 		next++
-		return told[next]
+		return texts[next]
 	}
 }
 
-// ofUsers tells whether an event is about what users' code does, and not about an engine.
-func ofUsers(event *journal.Event) bool {
+// isUserEvent reports whether an event comes from the user's code rather than from an engine.
+func isUserEvent(event *journal.Event) bool {
 	point := ""
 	switch data := event.Data.(type) {
 	case *journal.Command:
@@ -95,13 +96,13 @@ func ofUsers(event *journal.Event) bool {
 	return backendOf(point) != ofEngine || event.Kind == journal.ProcessDied || event.Kind == journal.Remarked
 }
 
-type story struct {
+type timeline struct {
 	journal *journal.Journal
-	asked   map[int]string // by task
-	number  map[int]int64  // of documents, or the status of an answer; by task
-	// by step of the question: the answer came at the same moment, and nothing went wrong between
+	command map[int]string // by task
+	number  map[int]int64  // by task: the document count, or the HTTP status
+	// by the step of a request: the reply came at once, with no fault in between
 	prompt map[int]bool
-	// by task: a command of Redis or PostgreSQL, whose result follows as a remark
+	// by task: a Redis or PostgreSQL command, whose result follows as a remark
 	relayed map[int]*relayed
 	// by task: its last command has a line of its own, since the reply was late or lost
 	pending map[int]bool
@@ -112,8 +113,8 @@ type relayed struct {
 	result string
 }
 
-func newStory(j *journal.Journal) *story {
-	s := &story{journal: j, asked: map[int]string{}, number: map[int]int64{}, prompt: map[int]bool{}}
+func newTimeline(j *journal.Journal) *timeline {
+	s := &timeline{journal: j, command: map[int]string{}, number: map[int]int64{}, prompt: map[int]bool{}}
 	s.relayed, s.pending = map[int]*relayed{}, map[int]bool{}
 	issued := map[int]*journal.Event{} // by task
 	for i := range j.Events {
@@ -123,38 +124,38 @@ func newStory(j *journal.Journal) *story {
 		case journal.FaultStruck:
 			delete(issued, event.Task)
 		case journal.Answered:
-			if question := issued[event.Task]; question != nil {
-				s.prompt[question.Step] = event.Time-question.Time < time.Millisecond
+			if request := issued[event.Task]; request != nil {
+				s.prompt[request.Step] = event.Time-request.Time < time.Millisecond
 			}
 		}
 	}
 	return s
 }
 
-func (s *story) sentence(event *journal.Event) string {
+func (s *timeline) sentence(event *journal.Event) string {
 	switch data := event.Data.(type) {
 	case *journal.Command:
-		s.asked[event.Task] = strings.TrimSpace(data.Collection + " " + data.Name)
+		s.command[event.Task] = strings.TrimSpace(data.Collection + " " + data.Name)
 		if ofStore(data.Point) {
-			s.asked[event.Task] = abbreviate(data.Name)
+			s.command[event.Task] = abbreviate(data.Name)
 			s.relayed[event.Task] = &relayed{prompt: s.prompt[event.Step]}
 		}
 		s.pending[event.Task] = !s.prompt[event.Step]
 		if s.prompt[event.Step] {
 			return ""
 		}
-		return "sends: " + s.asked[event.Task]
+		return "sends: " + s.command[event.Task]
 	case *journal.Reply:
 		if event.Kind == journal.Applied {
 			s.number[event.Task] = data.Documents
 			if backendOf(data.Point) == ofHTTP && s.pending[event.Task] {
-				return s.served(event.Task, s.answer(event.Task, data))
+				return s.served(event.Task, s.result(event.Task, data))
 			}
 			return ""
 		}
-		return s.asked[event.Task] + " → " + s.answer(event.Task, data)
+		return s.command[event.Task] + " → " + s.result(event.Task, data)
 	case *journal.Write:
-		return written(event.Kind, data)
+		return describeWrite(event.Kind, data)
 	case *journal.Remark:
 		command := s.relayed[event.Task]
 		if command == nil {
@@ -165,22 +166,22 @@ func (s *story) sentence(event *journal.Event) string {
 		}
 		return s.served(event.Task, data.Text)
 	case *journal.Fault:
-		return "✗ FAULT: " + inWords(data.Fault)
+		return "✗ FAULT: " + describeFault(data.Fault)
 	case *journal.Member:
 		if event.Kind == journal.PrimaryElected {
 			return fmt.Sprintf("member %d is elected primary", data.Number)
 		}
 		return fmt.Sprintf("member %d rejoins as a secondary, and rolls back %d writes", data.Number, data.Undone)
 	}
-	return s.ofProcess(event)
+	return s.describeLifecycle(event)
 }
 
 // served shows that a command took effect, although its caller has no reply yet.
-func (s *story) served(task int, result string) string {
-	return "● the server runs " + shorten(s.asked[task], 40) + " → " + result
+func (s *timeline) served(task int, result string) string {
+	return "● the server runs " + shorten(s.command[task], 40) + " → " + result
 }
 
-func written(kind journal.Kind, write *journal.Write) string {
+func describeWrite(kind journal.Kind, write *journal.Write) string {
 	switch kind {
 	case journal.Deleted:
 		return fmt.Sprintf("● %s %s is deleted", write.Collection, write.Key)
@@ -190,7 +191,7 @@ func written(kind journal.Kind, write *journal.Write) string {
 	return fmt.Sprintf("● %s %s is now %s", write.Collection, write.Key, brief(write.Document))
 }
 
-func (s *story) ofProcess(event *journal.Event) string {
+func (s *timeline) describeLifecycle(event *journal.Event) string {
 	switch data := event.Data.(type) {
 	case *journal.Life:
 		if data.Number > 1 {
@@ -219,8 +220,8 @@ func (s *story) ofProcess(event *journal.Event) string {
 	return ""
 }
 
-// answer says what a process was told.
-func (s *story) answer(task int, reply *journal.Reply) string {
+// result formats the reply that a process received.
+func (s *timeline) result(task int, reply *journal.Reply) string {
 	switch number := s.number[task]; {
 	case reply.Error != "":
 		return shorten(reply.Error, 80)
@@ -237,7 +238,7 @@ func (s *story) answer(task int, reply *journal.Reply) string {
 	}
 }
 
-func inWords(fault faults.Fault) string {
+func describeFault(fault faults.Fault) string {
 	entry, _ := faults.Lookup(fault.Kind)
 	text := string(fault.Kind)
 	if fault.Point != "" {
@@ -250,7 +251,7 @@ func inWords(fault faults.Fault) string {
 	return text
 }
 
-// brief writes a document without its key, and short enough for a line.
+// brief formats a document without its _id, truncated to fit a line.
 func brief(document bson.D) string {
 	var fields []string
 	for _, field := range document {
@@ -261,9 +262,9 @@ func brief(document bson.D) string {
 	return shorten("{"+strings.Join(fields, ", ")+"}", 200)
 }
 
-func shorten(text string, most int) string {
-	if runes := []rune(text); len(runes) > most {
-		return string(runes[:most]) + "…"
+func shorten(text string, limit int) string {
+	if runes := []rune(text); len(runes) > limit {
+		return string(runes[:limit]) + "…"
 	}
 	return text
 }
@@ -281,7 +282,7 @@ func briefValue(value any) string {
 	case string:
 		return fmt.Sprintf("%q", v)
 	case bson.DateTime:
-		if at := v.Time().UTC(); at.Before(begin) || at.Sub(begin) >= 24*time.Hour {
+		if at := v.Time().UTC(); at.Before(startTime) || at.Sub(startTime) >= 24*time.Hour {
 			return at.Format("2006-01-02 15:04:05")
 		}
 		return v.Time().UTC().Format("15:04:05.000")

@@ -11,11 +11,11 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// TestAFailureNamesItsPage breaks a promise with one insert, and looks for its line in the page.
+// One insert violates the invariant, and the report must name its source line.
 func TestAFailureNamesItsPage(t *testing.T) {
-	folder := *reportTo
-	*reportTo = t.TempDir()
-	defer func() { *reportTo = folder }()
+	folder := *reportDir
+	*reportDir = t.TempDir()
+	defer func() { *reportDir = folder }()
 	report, err := Explore(Options{}, func(w *World) {
 		w.Go("a", func(ctx context.Context, p *Process) error {
 			_, err := p.Database().Collection("orders").InsertOne(ctx, bson.D{{Key: "_id", Value: 1}})
@@ -31,21 +31,21 @@ func TestAFailureNamesItsPage(t *testing.T) {
 	if err != nil || len(report.Failures) == 0 {
 		t.Fatalf("%+v, %v", report, err)
 	}
-	said := reportOf("TestOrders/one", report.Failures[0].Shrink())
-	path := strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(said), "report"))
+	output := writeReport("TestOrders/one", report.Failures[0].Shrink())
+	path := strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(output), "report"))
 	if !strings.HasSuffix(path, "TestOrders-one-nothing-is-ordered.html") {
-		t.Errorf("it says %q", said)
+		t.Errorf("got %q", output)
 	}
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	source, err := os.ReadFile("report_test.go")
+	source, err := os.ReadFile("html_test.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	before, _, _ := strings.Cut(string(source), "InsertOne(")
-	line := fmt.Sprintf("simtest/report_test.go:%d", strings.Count(before, "\n")+1)
+	line := fmt.Sprintf("simtest/html_test.go:%d", strings.Count(before, "\n")+1)
 	for _, want := range []string{"There is an order.", line, "Invariant violated: nothing is ordered", "orders 1 is now {}"} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the page lacks %q", want)

@@ -12,17 +12,19 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// drawn are the IDs that every program draws: ObjectIDs and UUIDs, as text and as bytes, and the
-// hosts and connections of Process.URI.
-var drawn = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}|\b(?:[0-9a-f]{24}|[0-9a-f]{32})\b|\{[0-9]+ \[[0-9 ]+\]\}|\bp[0-9]+\.fencepost\.sock(?:\[-?[0-9]+\])?`)
+// randomIDs matches the IDs that differ between runs of any program: ObjectIDs and UUIDs, as text
+// and as bytes, and the hosts and connections of Process.URI.
+var randomIDs = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}` +
+	`|\b(?:[0-9a-f]{24}|[0-9a-f]{32})\b|\{[0-9]+ \[[0-9 ]+\]\}` +
+	`|\bp[0-9]+\.fencepost\.sock(?:\[-?[0-9]+\])?`)
 
-// named gives IDs names by the order in which they appear: two runs that differ in nothing else are
-// the same.
-func named(lines []string) []string {
+// normalizeIDs numbers the random IDs in order of appearance, so that runs that differ in nothing
+// else compare equal.
+func normalizeIDs(lines []string) []string {
 	names := map[string]string{}
 	renamed := make([]string, len(lines))
 	for i, line := range lines {
-		renamed[i] = drawn.ReplaceAllStringFunc(line, func(id string) string {
+		renamed[i] = randomIDs.ReplaceAllStringFunc(line, func(id string) string {
 			if names[id] == "" {
 				names[id] = fmt.Sprintf("ID%d", len(names)+1)
 			}
@@ -32,13 +34,13 @@ func named(lines []string) []string {
 	return renamed
 }
 
-// difference says where two runs of the same plan part ways, and what is most likely the cause;
-// nothing if they do not.
-func difference(first, again *journal.Journal) string {
-	one, two := named(lines(first)), named(lines(again))
+// firstDifference describes where two runs of the same plan diverge, and the likely cause. It
+// returns "" if they are the same.
+func firstDifference(first, second *journal.Journal) string {
+	one, two := normalizeIDs(canonicalLines(first)), normalizeIDs(canonicalLines(second))
 	for i := range min(len(one), len(two)) {
 		if one[i] != two[i] {
-			return fmt.Sprintf("%s\n  first %s\n  then  %s", cause(one[i], two[i]), one[i], two[i])
+			return fmt.Sprintf("%s\n  first %s\n  then  %s", likelyCause(one[i], two[i]), one[i], two[i])
 		}
 	}
 	if len(one) != len(two) {
@@ -47,14 +49,14 @@ func difference(first, again *journal.Journal) string {
 	return ""
 }
 
-// lines writes the events with the fields of their documents sorted: those of a Go map come in
-// another order each time.
-func lines(j *journal.Journal) []string {
+// canonicalLines formats the events with sorted document fields, because a Go map is encoded in
+// random order.
+func canonicalLines(j *journal.Journal) []string {
 	written := make([]string, len(j.Events))
 	for i, event := range j.Events {
 		if write, is := event.Data.(*journal.Write); is {
 			same := *write
-			same.Document = sorted(write.Document)
+			same.Document = sortFields(write.Document)
 			event.Data = &same
 		}
 		written[i] = j.Line(&event)
@@ -62,14 +64,14 @@ func lines(j *journal.Journal) []string {
 	return written
 }
 
-func sorted(document bson.D) bson.D {
+func sortFields(document bson.D) bson.D {
 	if document == nil {
 		return nil
 	}
 	document = slices.Clone(document)
 	for i, field := range document {
 		if inner, is := field.Value.(bson.D); is {
-			document[i].Value = sorted(inner)
+			document[i].Value = sortFields(inner)
 		}
 	}
 	slices.SortStableFunc(document, func(a, b bson.E) int { return strings.Compare(a.Key, b.Key) })
@@ -81,8 +83,8 @@ var (
 	dates   = regexp.MustCompile(`[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+Z`)
 )
 
-// cause guesses from the first events that differ.
-func cause(one, two string) string {
+// likelyCause guesses the source of nondeterminism from the first events that differ.
+func likelyCause(one, two string) string {
 	kind := func(line string) string {
 		_, rest, _ := strings.Cut(line, `"kind":`)
 		kind, _, _ := strings.Cut(rest, ",")
@@ -94,7 +96,8 @@ func cause(one, two string) string {
 	case numbers.ReplaceAllString(one, "0") == numbers.ReplaceAllString(two, "0") && kind(one) == `"advanced"`:
 		return "a goroutine waits for a random time, or runs share something"
 	case dates.ReplaceAllString(one, "") == dates.ReplaceAllString(two, ""):
-		return "a time differs: a goroutine has waited for a random time before, as MongoDB's driver does before it runs a transaction again"
+		return "a time differs: a goroutine has waited for a random time before, " +
+			"as MongoDB's driver does before it runs a transaction again"
 	case numbers.ReplaceAllString(one, "0") == numbers.ReplaceAllString(two, "0"):
 		return "a number differs: a random one, or one that runs share"
 	case kind(one) == kind(two):

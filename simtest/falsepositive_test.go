@@ -15,8 +15,8 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// TestCorrectCodeIsNotAccused has what strangers wrote, and the faults by which it was accused.
-func TestCorrectCodeIsNotAccused(t *testing.T) {
+// Each case is correct code with a plan that is prone to a false positive.
+func TestCorrectCodeHasNoFalsePositives(t *testing.T) {
 	for name, row := range map[string]struct {
 		plan  string
 		build func(*simtest.World)
@@ -109,8 +109,8 @@ func readSnapshots(w *simtest.World) {
 	})
 }
 
-// TestALockThatATTLIndexRemovesIsFoundOut has a holder that hears late that it has the lock.
-func TestALockThatATTLIndexRemovesIsFoundOut(t *testing.T) {
+// The holder gets the reply to its insert only after the lock has expired.
+func TestLockExpiredByTTLIndexViolatesExclusion(t *testing.T) {
 	report, err := simtest.Explore(simtest.Options{}, func(w *simtest.World) {
 		holders := w.AtMostOne("one holder")
 		for _, name := range []string{"a", "b"} {
@@ -144,8 +144,8 @@ func TestALockThatATTLIndexRemovesIsFoundOut(t *testing.T) {
 	}
 }
 
-// TestAServerMayTellLaterWhatItDid is for the race detector: the server asks the world for nothing.
-func TestAServerMayTellLaterWhatItDid(t *testing.T) {
+// This is for the race detector: the server reports without waiting for the scheduler.
+func TestServerMayReportAfterSleeping(t *testing.T) {
 	simtest.Check(t, simtest.Options{Runs: simtest.NoRuns}, func(w *simtest.World) {
 		charged := w.AtMostOnce("charged once")
 		w.Serve("pay.example", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
@@ -162,9 +162,8 @@ func TestAServerMayTellLaterWhatItDid(t *testing.T) {
 	})
 }
 
-// TestWhatTheModelLacksIsNoBrokenPromise has an aggregation that a server knows, and the model does
-// not.
-func TestWhatTheModelLacksIsNoBrokenPromise(t *testing.T) {
+// A real server supports this aggregation, but the model does not.
+func TestUnmodelledCommandIsNotAViolation(t *testing.T) {
 	_, err := simtest.Explore(simtest.Options{}, func(w *simtest.World) {
 		w.Finally("there are totals", func() error {
 			if len(simtest.Documents[bson.M](w, "totals")) == 0 {

@@ -8,9 +8,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// provesSomething refuses a run without faults in which no handler succeeds: with faults it would
-// pass too, and prove nothing.
-func provesSomething(j *journal.Journal) error {
+// checkEngineBaseline rejects a fault-free run in which no handler succeeds: the search would pass
+// vacuously.
+func checkEngineBaseline(j *journal.Journal) error {
 	subscribed, published, problem := false, false, ""
 	for i := range j.Events {
 		switch event := &j.Events[i]; event.Kind {
@@ -38,26 +38,28 @@ func provesSomething(j *journal.Journal) error {
 	return fmt.Errorf("%w: %s", ErrNothingHappens, problem)
 }
 
-// tellsNothing refuses a world of ordinary code that would pass whatever happens.
-func (s subject) tellsNothing(j *journal.Journal) error {
+// checkBaseline rejects a world without an engine whose search would pass vacuously.
+func (s subject) checkBaseline(j *journal.Journal) error {
 	switch {
-	case s.seen.promises.Load() == 0:
-		return fmt.Errorf("%w: there is no invariant; say what must hold with World.Always, World.Finally, or a helper such as World.ExactlyOnce", ErrNothingHappens)
-	case len(commandSites(j)) == 0 && (!s.seen.concurrent.Load() || s.seen.unreached() != ""):
-		return fmt.Errorf("%w: no process called a database or a server, so no fault can be injected%s", ErrNothingHappens, lastReport(j))
+	case s.seen.invariants.Load() == 0:
+		return fmt.Errorf("%w: there is no invariant; "+
+			"say what must hold with World.Always, World.Finally, or a helper such as World.ExactlyOnce",
+			ErrNothingHappens)
+	case len(commandSites(j)) == 0 && (!s.seen.concurrent.Load() || s.seen.dialWarning() != ""):
+		return fmt.Errorf("%w: no process called a database or a server, so no fault can be injected%s", ErrNothingHappens, lastError(j))
 	}
 	for i, name := range j.Processes {
-		if failing(j, i+1) {
-			return fmt.Errorf("%w: process %s fails again and again, even without faults%s", ErrNothingHappens, name, lastReport(j))
+		if crashLooping(j, i+1) {
+			return fmt.Errorf("%w: process %s fails again and again, even without faults%s", ErrNothingHappens, name, lastError(j))
 		}
 	}
 	return nil
 }
 
-// failing tells whether a process ends with an error again and again, and comes no further in its
-// last life than in those before.
-func failing(j *journal.Journal, process int) bool {
-	commands, most, exits, closing := 0, 0, 0, false
+// crashLooping reports whether a process keeps exiting with an error, and gets no further in its
+// last incarnation than in earlier ones.
+func crashLooping(j *journal.Journal, process int) bool {
+	commands, maxCommands, exits, closing := 0, 0, 0, false
 	var began, longest, end time.Duration
 	for i := range j.Events {
 		event := &j.Events[i]
@@ -65,7 +67,7 @@ func failing(j *journal.Journal, process int) bool {
 			end = event.Time
 		}
 		switch {
-		case event.Kind == journal.ProcessClosing: // those of others count, too
+		case event.Kind == journal.ProcessClosing: // of any process
 			closing = true
 		case event.Process != process:
 		case event.Kind == journal.ProcessStarted:
@@ -76,8 +78,8 @@ func failing(j *journal.Journal, process int) bool {
 			return false // its main function has returned
 		case event.Kind == journal.ProcessDied:
 			exits++
-			most, longest = max(most, commands), max(longest, event.Time-began)
+			maxCommands, longest = max(maxCommands, commands), max(longest, event.Time-began)
 		}
 	}
-	return exits > 2 && commands <= most && end-began <= longest+time.Second
+	return exits > 2 && commands <= maxCommands && end-began <= longest+time.Second
 }

@@ -15,24 +15,23 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// once runs one plan and returns what is wrong with it.
-func once(t *testing.T, plan string, build func(w *simtest.World)) string {
+// runPlan runs one plan and returns the messages of its violations.
+func runPlan(t *testing.T, plan string, build func(w *simtest.World)) string {
 	t.Helper()
 	report, err := simtest.Explore(simtest.Options{Plan: plan}, build)
-	if err != nil || len(report.Unstruck) > 0 {
+	if err != nil || len(report.NotTriggered) > 0 {
 		t.Fatalf("%+v, %v", report, err)
 	}
-	var wrong []string
+	var violations []string
 	for _, failure := range report.Failures {
-		wrong = append(wrong, failure.Violation.What)
+		violations = append(violations, failure.Violation.What)
 	}
-	return strings.Join(wrong, "; ")
+	return strings.Join(violations, "; ")
 }
 
-// TestTheDeadDoNothingMore has a goroutine that sleeps when its process is killed, and has
-// something to do afterwards.
-func TestTheDeadDoNothingMore(t *testing.T) {
-	wrong := once(t, "fault crash process=a point=driver.insert position=after occurrence=1", func(w *simtest.World) {
+// Two goroutines are asleep when their process crashes, and would act on waking.
+func TestCrashedProcessHasNoFurtherEffects(t *testing.T) {
+	violations := runPlan(t, "fault crash process=a point=driver.insert position=after occurrence=1", func(w *simtest.World) {
 		done := w.AtMostOnce("nothing is done")
 		w.Go("a", func(ctx context.Context, p *simtest.Process) error {
 			c := p.Database().Collection("c")
@@ -59,15 +58,14 @@ func TestTheDeadDoNothingMore(t *testing.T) {
 			return nil
 		})
 	})
-	if wrong != "" {
-		t.Error(wrong)
+	if violations != "" {
+		t.Error(violations)
 	}
 }
 
-// TestTheDeadGetNoClientOfTheNextLife has a goroutine that wants its first client when its process
-// has started again.
-func TestTheDeadGetNoClientOfTheNextLife(t *testing.T) {
-	wrong := once(t, "fault crash process=a point=http.bank.example position=before occurrence=1 span=5s", func(w *simtest.World) {
+// A goroutine of the first incarnation first calls Mongo after the process has restarted.
+func TestCrashedIncarnationGetsNoNewClient(t *testing.T) {
+	violations := runPlan(t, "fault crash process=a point=http.bank.example position=before occurrence=1 span=5s", func(w *simtest.World) {
 		w.Serve("bank.example", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 		w.Go("a", func(ctx context.Context, p *simtest.Process) error {
 			go func() {
@@ -88,18 +86,18 @@ func TestTheDeadGetNoClientOfTheNextLife(t *testing.T) {
 			return nil
 		})
 	})
-	if wrong != "" {
-		t.Error(wrong)
+	if violations != "" {
+		t.Error(violations)
 	}
 }
 
-// TestTheFrozenReachNobody has a process that writes every second, and freezes for a minute.
-func TestTheFrozenReachNobody(t *testing.T) {
+// The process writes every second, and is frozen for a minute.
+func TestFrozenProcessSendsNothing(t *testing.T) {
 	for plan, want := range map[string]string{
 		"schedule listed": "the longest pause was 1s",
 		"fault freeze process=a point=driver.insert position=before occurrence=3 span=1m": "the longest pause was 1m1s",
 	} {
-		wrong := once(t, plan, func(w *simtest.World) {
+		violations := runPlan(t, plan, func(w *simtest.World) {
 			var longest, last time.Duration
 			seen := 0
 			w.Go("a", func(ctx context.Context, p *simtest.Process) error {
@@ -117,16 +115,16 @@ func TestTheFrozenReachNobody(t *testing.T) {
 				}
 				return nil
 			})
-			w.Finally("the pause is told", func() error { return fmt.Errorf("the longest pause was %v", longest.Round(time.Second)) })
+			w.Finally("the pause is reported", func() error { return fmt.Errorf("the longest pause was %v", longest.Round(time.Second)) })
 		})
-		if wrong != want {
-			t.Errorf("%s: %s", plan, wrong)
+		if violations != want {
+			t.Errorf("%s: %s", plan, violations)
 		}
 	}
 }
 
-// TestServersAreReachedThroughFaults loses the answer of a bank that has taken the money.
-func TestServersAreReachedThroughFaults(t *testing.T) {
+// The bank loses a request, or its reply after it has taken the money.
+func TestFaultsApplyToHTTPRequests(t *testing.T) {
 	bank := func(tries int) func(w *simtest.World) {
 		return func(w *simtest.World) {
 			charges := 0
@@ -161,16 +159,15 @@ func TestServersAreReachedThroughFaults(t *testing.T) {
 		{fmt.Sprintf(lost, "lose-request", "before"), "0 charges", 1},
 		{fmt.Sprintf(lost, "lose-request", "before"), "", 2},
 	} {
-		if wrong := once(t, row.plan, bank(row.tries)); wrong != row.want {
-			t.Errorf("%s, %d tries: %q", row.plan, row.tries, wrong)
+		if violations := runPlan(t, row.plan, bank(row.tries)); violations != row.want {
+			t.Errorf("%s, %d tries: %q", row.plan, row.tries, violations)
 		}
 	}
 }
 
-// TestNobodyWorksOnWhenMainHasFailed has a goroutine with much to write, and a main function that
-// returns an error meanwhile.
-func TestNobodyWorksOnWhenMainHasFailed(t *testing.T) {
-	wrong := once(t, "schedule listed", func(w *simtest.World) {
+// Main returns an error while a goroutine still has many writes to make.
+func TestGoroutinesStopWhenMainFails(t *testing.T) {
+	violations := runPlan(t, "schedule listed", func(w *simtest.World) {
 		w.Go("a", func(ctx context.Context, p *simtest.Process) error {
 			if p.Life() > 1 {
 				return nil
@@ -192,15 +189,15 @@ func TestNobodyWorksOnWhenMainHasFailed(t *testing.T) {
 			return nil
 		})
 	})
-	if wrong != "" {
-		t.Error(wrong)
+	if violations != "" {
+		t.Error(violations)
 	}
 }
 
-// TestTimersFireAlthoughSomebodyAsksWithoutAPause has a process that looks again and again for what
-// another one writes, which dies before it does, and comes back after 5 s.
-func TestTimersFireAlthoughSomebodyAsksWithoutAPause(t *testing.T) {
-	wrong := once(t, "fault crash process=a point=driver.insert position=before occurrence=1 span=5s", func(w *simtest.World) {
+// One process polls without a pause for the write of another, which crashes first and restarts
+// after 5 s.
+func TestTimersFireDuringBusyPolling(t *testing.T) {
+	violations := runPlan(t, "fault crash process=a point=driver.insert position=before occurrence=1 span=5s", func(w *simtest.World) {
 		var found time.Duration
 		began := time.Now()
 		w.Go("a", func(ctx context.Context, p *simtest.Process) error {
@@ -220,17 +217,17 @@ func TestTimersFireAlthoughSomebodyAsksWithoutAPause(t *testing.T) {
 			return nil
 		})
 	})
-	if wrong != "" {
-		t.Error(wrong)
+	if violations != "" {
+		t.Error(violations)
 	}
 }
 
-// TestAServerMayTakeItsTime has a bank that needs 3 s for a charge, and a client that waits for
-// one. Meanwhile the others go on, and so does the bank when its client is dead.
-func TestAServerMayTakeItsTime(t *testing.T) {
+// The bank takes 3 s for a charge, and one client times out after 1 s. Other goroutines keep
+// running meanwhile, and so does the bank after its client has crashed.
+func TestSlowServerBlocksOnlyItsClients(t *testing.T) {
 	const crash = "fault crash process=impatient point=driver.insert position=before occurrence=1"
 	for _, plan := range []string{"schedule listed", crash} {
-		wrong := once(t, plan, func(w *simtest.World) {
+		violations := runPlan(t, plan, func(w *simtest.World) {
 			began, charged := time.Now(), []time.Duration{}
 			w.Serve("bank.example", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 				time.Sleep(3 * time.Second)
@@ -238,7 +235,8 @@ func TestAServerMayTakeItsTime(t *testing.T) {
 			}))
 			seconds := func(p *simtest.Process, name string) {
 				for i := range 8 {
-					_, _ = p.Database().Collection("seconds").InsertOne(context.Background(), bson.M{"_id": fmt.Sprint(name, i), "at": time.Since(began).Round(time.Second)})
+					_, _ = p.Database().Collection("seconds").InsertOne(context.Background(),
+						bson.M{"_id": fmt.Sprint(name, i), "at": time.Since(began).Round(time.Second)})
 					time.Sleep(time.Second)
 				}
 			}
@@ -284,14 +282,13 @@ func TestAServerMayTakeItsTime(t *testing.T) {
 				return nil
 			})
 		})
-		if wrong != "" {
-			t.Errorf("%s: %s", plan, wrong)
+		if violations != "" {
+			t.Errorf("%s: %s", plan, violations)
 		}
 	}
 }
 
-// TestAServerThatPanicsIsBlamed has a server with a mistake.
-func TestAServerThatPanicsIsBlamed(t *testing.T) {
+func TestServerPanicIsAttributedToTheServer(t *testing.T) {
 	text, err := explore(t, simtest.Options{}, func(w *simtest.World) {
 		w.Never("a wrong answer")
 		w.Serve("mail.example", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
@@ -305,14 +302,15 @@ func TestAServerThatPanicsIsBlamed(t *testing.T) {
 			return response.Body.Close()
 		})
 	})
-	if err != nil || !strings.Contains(text, ": the server mail.example panics: no such mailbox, at life_test.go:") || strings.Contains(text, "DIES") {
+	if err != nil || !strings.Contains(text, ": the server mail.example panics: no such mailbox, at process_test.go:") ||
+		strings.Contains(text, "DIES") {
 		t.Errorf("%v, %s", err, text)
 	}
 }
 
-// TestAServerMayCutTheConnection panics with http.ErrAbortHandler, as servers do on purpose.
+// The handler panics with http.ErrAbortHandler, which aborts a response on purpose.
 func TestAServerMayCutTheConnection(t *testing.T) {
-	wrong := once(t, "schedule listed", func(w *simtest.World) {
+	violations := runPlan(t, "schedule listed", func(w *simtest.World) {
 		w.Serve("mail.example", http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 		var got error
 		w.Go("worker", func(ctx context.Context, p *simtest.Process) error {
@@ -326,15 +324,14 @@ func TestAServerMayCutTheConnection(t *testing.T) {
 			return nil
 		})
 	})
-	if wrong != "" {
-		t.Error(wrong)
+	if violations != "" {
+		t.Error(violations)
 	}
 }
 
-// TestAPanicAndAnErrorStartAProcessAgain has a process whose first two lives end badly.
-func TestAPanicAndAnErrorStartAProcessAgain(t *testing.T) {
-	ofTheFallback(t)
-	wrong := once(t, "schedule listed", func(w *simtest.World) {
+func TestProcessRestartsAfterPanicOrError(t *testing.T) {
+	skipUnderRuntime(t)
+	violations := runPlan(t, "schedule listed", func(w *simtest.World) {
 		lives := 0
 		w.Go("a", func(ctx context.Context, p *simtest.Process) error {
 			switch lives++; p.Life() {
@@ -352,14 +349,13 @@ func TestAPanicAndAnErrorStartAProcessAgain(t *testing.T) {
 			return nil
 		})
 	})
-	if wrong != "" {
-		t.Error(wrong)
+	if violations != "" {
+		t.Error(violations)
 	}
 }
 
-// TestARunMayEndWithWhatItWaitsFor has a main function that returns right after that, and takes
-// longer than runs do without a limit.
-func TestARunMayEndWithWhatItWaitsFor(t *testing.T) {
+// Main returns right after it satisfies the condition, later than the default limit.
+func TestUntilIsCheckedAfterTheLastProcessExits(t *testing.T) {
 	report, err := simtest.Explore(simtest.Options{Plan: "schedule listed", Limit: 4 * time.Hour}, func(w *simtest.World) {
 		w.Until(func() bool { return len(simtest.Documents[bson.D](w, "jobs")) == 1 })
 		w.Go("a", func(ctx context.Context, p *simtest.Process) error {

@@ -1,6 +1,6 @@
 package simtest
 
-// A test as a subject of package search: running stages, and collecting what they show.
+// Running the stages of a search with package search, and collecting their results.
 
 import (
 	"cmp"
@@ -14,11 +14,12 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// mostFailures is enough to see what is wrong.
-const mostFailures = 10
+// maxFailures is the number of failing runs that ends a stage.
+const maxFailures = 10
 
-// hunt is one search. After a failure, an error or the end of the budget, its stages do nothing.
-type hunt struct {
+// searcher is the state of one search. After a failure, an error or the end of the budget, the
+// remaining stages do nothing.
+type searcher struct {
 	subject
 	baseline *journal.Journal // of the fault-free run
 	engine   bool
@@ -28,56 +29,58 @@ type hunt struct {
 	err      error
 	missed   string // crashes that did not fire
 
-	injections []injection
-	alone      []faults.Fault // every injection at every site of the baseline
-	usual      map[visit]int  // visits to each point in the baseline
-	aftermath  map[faults.Fault]aftermath
-	covered    map[digest.Sum]bool
+	injections     []injection
+	singleFaults   []faults.Fault // every injection at every site of the baseline
+	baselineVisits map[visit]int  // visits to each point in the baseline
+	aftermath      map[faults.Fault]aftermath
+	covered        map[digest.Sum]bool
 }
 
 func (s subject) search(baseline *journal.Journal, report *Report) error {
 	o, deadline := s.options, time.Now().Add(s.options.Budget)
 	shard, _ := o.shard()
-	h := &hunt{
+	h := &searcher{
 		subject: s, baseline: baseline, engine: hasEngine(baseline), shard: search.Shard(shard),
 		deadline: deadline, report: report, injections: injections(baseline, o),
-		usual: map[visit]int{}, aftermath: map[faults.Fault]aftermath{}, covered: map[digest.Sum]bool{},
+		baselineVisits: map[visit]int{}, aftermath: map[faults.Fault]aftermath{}, covered: map[digest.Sum]bool{},
 	}
-	h.alone, report.Tried = h.singles(allSites(baseline)), map[faults.Kind]int{}
+	h.singleFaults, report.Tried = h.faultsAt(allSites(baseline)), map[faults.Kind]int{}
 	for _, at := range commandSites(baseline) {
-		h.usual[visit{process: at.process, point: at.point}]++
+		h.baselineVisits[visit{process: at.process, point: at.point}]++
 		report.Windows++
 	}
-	stages := (*hunt).standard
-	if h.err = s.tellsNothing(baseline); h.engine {
-		h.err, stages = provesSomething(baseline), (*hunt).standardWithEngine
+	stages := (*searcher).standard
+	if h.err = s.checkBaseline(baseline); h.engine {
+		h.err, stages = checkEngineBaseline(baseline), (*searcher).standardWithEngine
 	}
 	if o.Strategy != "" {
 		stages = strategies[o.Strategy]
 	}
 	if stages(h); o.Long {
-		h.spend(deadline)
+		h.spendBudget(deadline)
 	}
 	report.NotTried, report.Cut = h.notTried(), cmp.Or(report.Cut, h.missed)
 	return h.err
 }
 
-func (h *hunt) over() bool { return h.err != nil || len(h.report.Failures) > 0 || h.report.Cut != "" }
+func (h *searcher) stopped() bool {
+	return h.err != nil || len(h.report.Failures) > 0 || h.report.Cut != ""
+}
 
-func (h *hunt) with(all ...faults.Fault) search.Trial {
+func (h *searcher) trialWith(all ...faults.Fault) search.Trial {
 	return search.Trial{Plan: faults.Plan{Faults: all}, Seed: h.options.Seed}
 }
 
 // each tries the faults one at a time.
-func (h *hunt) each(all []faults.Fault) search.Strategy[search.Trial] {
-	return search.Strategy[search.Trial]{Count: len(all), Case: func(i int) search.Trial { return h.with(all[i]) }}
+func (h *searcher) each(all []faults.Fault) search.Strategy[search.Trial] {
+	return search.Strategy[search.Trial]{Count: len(all), Case: func(i int) search.Trial { return h.trialWith(all[i]) }}
 }
 
-func (h *hunt) try(name string, count int, trial func(i int) search.Trial) {
+func (h *searcher) try(name string, count int, trial func(i int) search.Trial) {
 	h.stage(name, search.Strategy[search.Trial]{Count: count, Case: trial}, h.shard)
 }
 
-// summary is what is kept of a run. Journals are too large.
+// summary is what the search retains of a run, since journals are too large.
 type summary struct {
 	plan     faults.Plan
 	failures []explore.Failure
@@ -86,12 +89,12 @@ type summary struct {
 	features []digest.Sum
 }
 
-func (h *hunt) stage(name string, strategy search.Strategy[search.Trial], shard search.Shard) {
+func (h *searcher) stage(name string, strategy search.Strategy[search.Trial], shard search.Shard) {
 	count, report := shard.Share(strategy.Count), h.report
-	if h.over() || count == 0 {
+	if h.stopped() || count == 0 {
 		return
 	}
-	budget := &search.Budget{Deadline: h.deadline, Failures: mostFailures, AfterFailure: time.Second}
+	budget := &search.Budget{Deadline: h.deadline, Failures: maxFailures, AfterFailure: time.Second}
 	before := report.Runs
 	_, h.err = search.Completed(search.Run(strategy, shard, func(trial search.Trial) (*summary, error) {
 		run, err := h.summarize(trial, strategy.Learn != nil)
@@ -104,14 +107,14 @@ func (h *hunt) stage(name string, strategy search.Strategy[search.Trial], shard 
 	extent := fmt.Sprintf("%d of %d %s", ran, count, name)
 	if strategy.Count == search.Endless {
 		extent = fmt.Sprintf("%d %s", ran, name)
-	} else if ran < count && !h.over() {
+	} else if ran < count && !h.stopped() {
 		report.Cut = fmt.Sprintf("the budget of %v was spent after %s. World.Until ends runs earlier, "+
 			"Options.Budget gives more time.", h.options.Budget, extent)
 	}
 	report.Stages = append(report.Stages, extent)
 }
 
-func (h *hunt) summarize(trial search.Trial, guided bool) (*summary, error) {
+func (h *searcher) summarize(trial search.Trial, guided bool) (*summary, error) {
 	outcome, err := h.Run(trial.Plan, trial.Seed, nil)
 	if err != nil {
 		return nil, err
@@ -128,11 +131,11 @@ func (h *hunt) summarize(trial search.Trial, guided bool) (*summary, error) {
 		run.features = features(j)
 	}
 	j.Recycle()
-	outcome.Journal = nil // Shrink writes it again
+	outcome.Journal = nil // Shrink recreates it
 	return run, nil
 }
 
-func (h *hunt) collect(_ int, run *summary) (novel bool) {
+func (h *searcher) collect(_ int, run *summary) (novel bool) {
 	h.report.Runs++
 	h.report.Failures = append(h.report.Failures, run.failures...)
 	for _, fault := range run.injected {
@@ -148,7 +151,8 @@ func (h *hunt) collect(_ int, run *summary) (novel bool) {
 	return len(h.covered) > known
 }
 
-// features are the coverage of a run: each three results or faults in a row, per process.
+// features returns the coverage of a run: a digest of every three consecutive replies or faults of
+// a process.
 func features(j *journal.Journal) (all []digest.Sum) {
 	recent := make([][3]int64, len(j.Processes)+1)
 	for i := range j.Events {

@@ -1,0 +1,66 @@
+// Package simtest is deterministic simulation testing for your Go code. It runs processes in
+// virtual time, injects faults at each of their calls, and checks invariants on every run.
+//
+//	func TestMain(m *testing.M) { simtest.Main(m) }
+//
+//	func TestOneHolderAtATime(t *testing.T) {
+//		simtest.Check(t, simtest.Options{}, func(w *simtest.World) {
+//			holders := w.AtMostOne("one process holds the lock")
+//			for _, name := range []string{"a", "b"} {
+//				w.Go(name, func(ctx context.Context, p *simtest.Process) error {
+//					return yours.WithLock(ctx, p.Mongo(), func() {
+//						holders.Enter(p)
+//						time.Sleep(10 * time.Second) // work, in virtual time
+//						holders.Leave(p)
+//					})
+//				})
+//			}
+//		})
+//	}
+//
+// # Runs and plans
+//
+// The function passed to [Check] builds a [World]: its processes, its data and its invariants. A
+// run executes one world under one plan, which lists the faults to inject and the schedule. Check
+// first runs without faults to find the injection points, such as each database command, and then
+// searches plans as [Options] describes. Package [faults] lists the faults.
+//
+// The function is called again for every run, and runs are concurrent, so they must share no
+// mutable state. Within one run, processes and checks may share variables.
+//
+// # Processes
+//
+// [World.Go] adds a process that runs ordinary Go code. It can use:
+//
+//   - MongoDB, through [Process.Mongo] or [Process.URI];
+//   - HTTP services of [World.Serve], through [Process.HTTPClient];
+//   - Redis and PostgreSQL, from the subpackages simredis and simpostgres;
+//   - the event delivery engine, through [Process.Engine].
+//
+// Call [Main] from TestMain to get the deterministic runtime, which also simulates mutexes,
+// goroutine order, randomness, clock skew, signals and sockets.
+//
+// World.Add, by contrast, is for code that is written for package sim. Such code must not use the
+// clock or goroutines, nor wait for anything but the simulated world.
+//
+// # Invariants
+//
+// [World.Always] and [World.Finally] take any check, which can read the database with [Documents].
+// Helpers cover the common cases:
+//
+//   - [World.AtMostOne]: mutual exclusion, for locks and leader election;
+//   - [World.ExactlyOnce], [World.AtMostOnce], [World.AtLeastOnce]: how often a job is done;
+//   - [World.NoLostUpdate]: a stored total includes every acknowledged update;
+//   - [World.Growing], [World.NeverFalling]: numbers are monotonic;
+//   - [World.Never]: a result that no process may get.
+//
+// Where an engine runs, the invariants of package properties are checked too.
+//
+// # Failures
+//
+// A failure is shrunk to a small plan, replayed, and printed with its timeline. To rerun only that
+// plan, use the printed command, or paste the printed Options into the test.
+//
+// With go test -simtest.report DIR, or FENCEPOST_REPORT=DIR, each failure also gets an HTML page in
+// that folder, which shows what every process did and every document at every step.
+package simtest

@@ -1,0 +1,66 @@
+package simtest
+
+import (
+	"crypto/sha256"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/reports"
+)
+
+// reportDir is the folder for HTML reports. The environment variable is for go test ./..., where
+// not every package defines the flag.
+var reportDir = flag.String("simtest.report", os.Getenv("FENCEPOST_REPORT"), "write an HTML page about each failure into this `folder`")
+
+var unsafeChars = regexp.MustCompile(`[^A-Za-z0-9_.-]+`)
+
+func slug(name string) string { return strings.Trim(unsafeChars.ReplaceAllString(name, "-"), "-") }
+
+// fileName makes a portable file name. It adds a hash if more than separators would be lost.
+func fileName(name string) string {
+	const maxLength = 150
+	short := slug(name)
+	if len(short) <= maxLength && short == strings.NewReplacer("/", "-", " ", "-").Replace(name) {
+		return short
+	}
+	return fmt.Sprintf("%.*s-%.4x", maxLength, short, sha256.Sum256([]byte(name)))
+}
+
+// writeReport writes the HTML report of a failure if reports are enabled, and returns a line that
+// names the file.
+func writeReport(test string, failure *explore.Failure) string {
+	if *reportDir == "" || failure.Outcome.Journal == nil {
+		return ""
+	}
+	tests := strings.TrimSuffix(filepath.Base(os.Args[0]), ".test") // packages share the folder
+	name := fileName(tests+"-"+test+"-"+failure.Violation.Property) + ".html"
+	path, err := filepath.Abs(filepath.Join(*reportDir, name))
+	if err == nil {
+		err = writePage(path, test, failure)
+	}
+	if err != nil {
+		return fmt.Sprintf("\nno report: %v\n", err)
+	}
+	return fmt.Sprintf("\nreport    %s\n", path)
+}
+
+func writePage(path, test string, failure *explore.Failure) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
+		return err
+	}
+	file, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	reproduce := strings.Replace(replayOptions(failure), "Options{", "simtest.Options{", 1)
+	page := reports.PageOfFailure(test, reports.Found{Failure: failure, Reproduce: reproduce})
+	page.Evidence = evidence(failure.Outcome.Journal, failure.Violation)
+	page.Sentence = sentences(failure.Outcome.Journal, page.Evidence)
+	return errors.Join(page.Write(file), file.Close())
+}

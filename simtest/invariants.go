@@ -1,0 +1,276 @@
+package simtest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+)
+
+// Common invariants. Each is declared while the world is built, and processes report to it.
+
+// Documents returns the documents of a collection in [Process.Database], in insertion order. It is
+// for checks: no fault affects it. It panics if a document does not decode into T.
+func Documents[T any](w *World, collection string) []T {
+	var all []T
+	for _, document := range w.World.Documents(collection) {
+		var one T
+		raw, err := bson.Marshal(document)
+		if err == nil {
+			err = bson.Unmarshal(raw, &one)
+		}
+		if err != nil {
+			panic(fmt.Sprintf("simtest: a document of %s does not decode into %T: %v", collection, one, err))
+		}
+		all = append(all, one)
+	}
+	return all
+}
+
+// Insert seeds a collection in [Process.Database] before the run, without faults. It panics if a
+// document cannot be inserted.
+func (w *World) Insert(collection string, documents ...any) {
+	for _, one := range documents {
+		var document bson.D
+		raw, err := bson.Marshal(one)
+		if err == nil {
+			err = bson.Unmarshal(raw, &document)
+		}
+		if err == nil {
+			err = w.World.Insert(collection, document)
+		}
+		if err != nil {
+			panic(fmt.Sprintf("simtest: World.Insert: %T into %s: %v", one, collection, err))
+		}
+	}
+}
+
+// Holders tracks which processes hold an exclusive resource, such as a lock or leadership.
+// [World.AtMostOne] creates it.
+type Holders struct {
+	invariant string
+	mutex     sync.Mutex
+	current   []holder
+	reported  bool
+}
+
+type holder struct {
+	process *Process
+	since   time.Duration
+}
+
+// thawGrace is how long a thawed process has to notice that it lost the resource. No lock can
+// prevent a brief stale belief; what matters is what the process does next.
+const thawGrace = time.Second
+
+// AtMostOne checks mutual exclusion: at most one process is between [Holders.Enter] and
+// [Holders.Leave] at any time. A crashed process holds nothing. A frozen one does not count until a
+// second after it thaws, which gives it time to notice its loss.
+func (w *World) AtMostOne(name string) *Holders {
+	h := &Holders{invariant: name}
+	w.requireReport(name, "Enter", "where a process gets it", func() bool { return h.reported })
+	w.Always(name, func() error {
+		var awake []string
+		for _, holder := range h.current {
+			if holder.process.sim.IsAwake(holder.process.incarnation, thawGrace) {
+				awake = append(awake, fmt.Sprintf("%s since %v", holder.process.Name(), holder.since.Round(time.Millisecond)))
+			}
+		}
+		if len(awake) > 1 {
+			return fmt.Errorf("%d at once: %s", len(awake), strings.Join(awake, ", "))
+		}
+		return nil
+	})
+	return h
+}
+
+// Enter reports that p has acquired the resource.
+func (h *Holders) Enter(p *Process) {
+	defer p.beginReport(&h.mutex, "▶ enters: "+h.invariant)()
+	h.current, h.reported = append(h.current, holder{p, p.world.Now()}), true
+}
+
+// Leave reports that p no longer holds the resource.
+func (h *Holders) Leave(p *Process) {
+	defer p.beginReport(&h.mutex, "■ leaves: "+h.invariant)()
+	if i := slices.IndexFunc(h.current, func(one holder) bool { return one.process == p }); i >= 0 {
+		h.current = slices.Delete(h.current, i, i+1)
+	}
+}
+
+// Tally counts how often each job is done. [World.ExactlyOnce], [World.AtMostOnce] and
+// [World.AtLeastOnce] create it.
+type Tally struct {
+	mutex sync.Mutex
+	names []string
+	times map[string]int
+}
+
+// Did reports that p has done the named job. A handler of [World.Serve] passes nil for p.
+func (t *Tally) Did(p *Process, name string) {
+	defer p.beginReport(&t.mutex, "▶ did "+name)()
+	if t.times[name] == 0 && !slices.Contains(t.names, name) {
+		t.names = append(t.names, name)
+	}
+	t.times[name]++
+}
+
+func (w *World) tally(invariant string, names []string) *Tally {
+	t := &Tally{names: slices.Clone(names), times: map[string]int{}}
+	w.requireReport(invariant, "Did", "where that is done", func() bool {
+		t.mutex.Lock()
+		defer t.mutex.Unlock()
+		return len(t.times) > 0
+	})
+	return t
+}
+
+func (t *Tally) check(violates func(times int) bool) error {
+	t.mutex.Lock() // servers report without waiting for the scheduler
+	defer t.mutex.Unlock()
+	for _, name := range t.names {
+		if times := t.times[name]; violates(times) {
+			return fmt.Errorf("%s: %d times", name, times)
+		}
+	}
+	return nil
+}
+
+// ExactlyOnce checks that no job is reported to [Tally.Did] twice, and that each of the listed jobs
+// has been reported by the end of the run.
+func (w *World) ExactlyOnce(invariant string, jobs ...string) *Tally {
+	t := w.tally(invariant, jobs)
+	w.Always(invariant, func() error { return t.check(func(times int) bool { return times > 1 }) })
+	w.Finally(invariant, func() error { return t.check(func(times int) bool { return times != 1 }) })
+	return t
+}
+
+// AtMostOnce checks that no job is reported to [Tally.Did] twice.
+func (w *World) AtMostOnce(invariant string) *Tally {
+	t := w.tally(invariant, nil)
+	w.Always(invariant, func() error { return t.check(func(times int) bool { return times > 1 }) })
+	return t
+}
+
+// AtLeastOnce checks that each of the jobs has been reported to [Tally.Did] by the end of the run.
+// It panics if no job is listed, because the invariant could never be violated.
+func (w *World) AtLeastOnce(invariant string, jobs ...string) *Tally {
+	if len(jobs) == 0 {
+		panic(fmt.Sprintf("simtest: AtLeastOnce(%q) names no job; allowed: one job or more", invariant))
+	}
+	t := w.tally(invariant, jobs)
+	w.Finally(invariant, func() error { return t.check(func(times int) bool { return times < 1 }) })
+	return t
+}
+
+// Sequence checks that numbers are monotonic. [World.Growing] and [World.NeverFalling] create it.
+type Sequence struct {
+	mutex      sync.Mutex
+	last       int64
+	reported   bool
+	allowEqual bool
+	violation  error
+}
+
+// Growing checks that the numbers reported to [Sequence.Saw] strictly increase, as fencing tokens
+// or the positions of ordered messages must.
+func (w *World) Growing(invariant string) *Sequence { return w.sequence(invariant, false) }
+
+// NeverFalling checks that the numbers reported to [Sequence.Saw] never decrease, such as the
+// versions that a reader sees. Unlike [World.Growing], it allows repeats.
+func (w *World) NeverFalling(invariant string) *Sequence { return w.sequence(invariant, true) }
+
+func (w *World) sequence(invariant string, allowEqual bool) *Sequence {
+	s := &Sequence{allowEqual: allowEqual}
+	w.requireReport(invariant, "Saw", "with each number", func() bool { return s.reported })
+	w.Always(invariant, func() error { return s.violation })
+	return s
+}
+
+// Saw reports the next number that p has received or read.
+func (s *Sequence) Saw(p *Process, number int64) {
+	defer p.beginReport(&s.mutex, fmt.Sprintf("▶ saw %d", number))()
+	if s.reported && s.violation == nil && (number < s.last || number == s.last && !s.allowEqual) {
+		s.violation = fmt.Errorf("%d came after %d", number, s.last)
+	}
+	s.last, s.reported = number, true
+}
+
+// Sum checks that a stored total includes every acknowledged update. [World.NoLostUpdate] creates
+// it.
+type Sum struct {
+	mutex     sync.Mutex
+	low, high int64
+	reported  bool
+}
+
+// NoLostUpdate checks that, at the end of the run, the total that stored returns includes every
+// acknowledged update and none that was never attempted. An update that failed may or may not
+// count. The total must start at zero, and each update must go through [Sum.Add].
+func (w *World) NoLostUpdate(invariant string, stored func() int64) *Sum {
+	s := &Sum{}
+	w.requireReport(invariant, "Add", "around each update", func() bool { return s.reported })
+	w.Finally(invariant, func() error {
+		if total := stored(); total < s.low || total > s.high {
+			return fmt.Errorf("%d is stored; after what was tried and acknowledged it must be from %d to %d", total, s.low, s.high)
+		}
+		return nil
+	})
+	return s
+}
+
+// Add calls update, which must add amount to the stored total, and returns its error. The update
+// counts as acknowledged if the error is nil.
+func (s *Sum) Add(p *Process, amount int64, update func() error) error {
+	tried, acknowledged := &s.high, &s.low
+	if amount < 0 {
+		tried, acknowledged = acknowledged, tried
+	}
+	s.record(p, tried, amount, "▶ adds %d")
+	err := update()
+	if err == nil {
+		s.record(p, acknowledged, amount, "■ was told that %d is added")
+	}
+	return err
+}
+
+func (s *Sum) record(p *Process, sum *int64, amount int64, remark string) {
+	defer p.beginReport(&s.mutex, fmt.Sprintf(remark, amount))()
+	*sum += amount
+	s.reported = true
+}
+
+// Wrong receives reports of things that must never happen. [World.Never] creates it.
+type Wrong struct {
+	mutex sync.Mutex
+	first error
+}
+
+// Never declares an invariant that any call of [Wrong.Saw] violates. Use it for results that a
+// process must never get, such as reading a value that was never written.
+func (w *World) Never(invariant string) *Wrong {
+	wrong := &Wrong{}
+	w.Always(invariant, func() error { return wrong.first })
+	return wrong
+}
+
+// Saw reports that p has seen something forbidden, which what describes.
+func (w *Wrong) Saw(p *Process, what string) {
+	defer p.beginReport(&w.mutex, "▶ saw "+what)()
+	if w.first == nil {
+		w.first = fmt.Errorf("%s saw %s", p.Name(), what)
+	}
+}
+
+// beginReport adds the remark to the timeline and locks the invariant's mutex. A crashed process
+// gets no further, and a frozen one waits until it thaws.
+func (p *Process) beginReport(mutex *sync.Mutex, remark string) (unlock func()) {
+	if p != nil {
+		p.contact.Remark(remark)
+	}
+	mutex.Lock()
+	return mutex.Unlock
+}
