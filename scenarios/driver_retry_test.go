@@ -35,7 +35,7 @@ func TestADelayedWriteThatTheDriverRetriesCostsNoLease(t *testing.T) {
 			return run.Journal
 		}
 		healthy := run()
-		writes := idleWrites(healthy)
+		writes := noOpWrites(healthy)
 		if len(writes) == 0 {
 			t.Fatal("every write matched a document")
 		}
@@ -57,8 +57,8 @@ func TestADelayedWriteThatTheDriverRetriesCostsNoLease(t *testing.T) {
 	}
 }
 
-// idleWrites returns, for each point, the first occurrences at which a write matched nothing.
-func idleWrites(j *journal.Journal) map[string][]int {
+// noOpWrites returns, for each point, the first occurrences at which a write matched nothing.
+func noOpWrites(j *journal.Journal) map[string][]int {
 	writes := map[string]bool{}
 	for _, step := range protocol.Steps() {
 		writes[string(step.Point)] = step.Write

@@ -15,40 +15,40 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// What the processes of a workload can judge themselves: they know what was published and asked
-// for.
+// Checks that a workload's processes make themselves, since they know what was published and
+// configured.
 
-// expected checks that a handler gets what was published under the event's ID, from its own topic,
-// and beside no more others than were allowed.
-func (r replica) expected(load TopicLoad, do task) task {
-	workers := cmp.Or(r.Workers, usualWorkers)
-	most := min(cmp.Or(load.Options.MaxConcurrency, workers), workers)
+// withChecks wraps a task to check that it gets the published event, from its own topic, and within
+// the concurrency limits.
+func (r replica) withChecks(load TopicLoad, do task) task {
+	workers := cmp.Or(r.Workers, defaultWorkers)
+	limit := min(cmp.Or(load.Options.MaxConcurrency, workers), workers)
 	if !load.Options.Unordered {
-		most = 1
+		limit = 1
 	}
 	return func(ctx context.Context, event engine.Event[Order], perform effect) error {
 		if event.Topic != load.Name {
 			return fmt.Errorf("%s: an event of topic %s, and not of %s", journal.NotAsPublished, event.Topic, load.Name)
 		}
-		if number, told := r.numbers[event.ID]; told && number != event.Data.Number {
+		if number, known := r.numbers[event.ID]; known && number != event.Data.Number {
 			return fmt.Errorf("%s: number %d, and not %d", journal.NotAsPublished, event.Data.Number, number)
 		}
-		for _, of := range []string{load.Name, ""} {
-			r.running[of]++
-			defer func() { r.running[of]-- }()
+		for _, key := range []string{load.Name, ""} {
+			r.running[key]++
+			defer func() { r.running[key]-- }()
 		}
-		if r.running[load.Name] > most || r.running[""] > workers {
+		if r.running[load.Name] > limit || r.running[""] > workers {
 			return fmt.Errorf("%s: %d handlers of the topic, and %d in all; allowed are %d and %d", journal.TooMany,
-				r.running[load.Name], r.running[""], most, workers)
+				r.running[load.Name], r.running[""], limit, workers)
 		}
 		return do(ctx, event, perform)
 	}
 }
 
-const usualWorkers = 4 // of engine.Options
+const defaultWorkers = 4 // of engine.Options
 
-// audit compares what History and Backlog tell with what is stored, before and after the call. Only
-// what was the same all the time has to be told.
+// audit compares History and Backlog with the stored documents. Documents that change during the
+// call are ignored.
 func (r replica) audit(ctx context.Context, p *sim.Process, eng *engine.Engine) error {
 	group := groupNames[r.group]
 	before := r.stored(p.World(), "history")
@@ -59,7 +59,7 @@ func (r replica) audit(ctx context.Context, p *sim.Process, eng *engine.Engine) 
 	after := r.stored(p.World(), "history")
 	for _, attempt := range before {
 		id := document.Text(attempt, "_id")
-		i := slices.IndexFunc(page.Attempts, func(told engine.Attempt) bool { return told.ID == id })
+		i := slices.IndexFunc(page.Attempts, func(got engine.Attempt) bool { return got.ID == id })
 		if !slices.ContainsFunc(after, func(other bson.D) bool { return reflect.DeepEqual(other, attempt) }) {
 			continue
 		}
@@ -70,43 +70,47 @@ func (r replica) audit(ctx context.Context, p *sim.Process, eng *engine.Engine) 
 	return r.auditBacklog(ctx, p, eng)
 }
 
-func sameAttempt(told engine.Attempt, stored bson.D) bool {
+func sameAttempt(got engine.Attempt, stored bson.D) bool {
 	number, _ := document.Get(stored, "attempt").(int64)
-	return told.EventID == document.Text(stored, "eventId") && told.Topic == document.Text(stored, "topic") &&
-		told.Number == int(number) && string(told.Status) == document.Text(stored, "status") && told.LockToken == document.Text(stored, "lockToken")
+	return got.EventID == document.Text(stored, "eventId") && got.Topic == document.Text(stored, "topic") &&
+		got.Number == int(number) && string(got.Status) == document.Text(stored, "status") &&
+		got.LockToken == document.Text(stored, "lockToken")
 }
 
 func (r replica) auditBacklog(ctx context.Context, p *sim.Process, eng *engine.Engine) error {
 	before, steps := [][]bson.D{r.stored(p.World(), "deliveries"), r.stored(p.World(), "history")}, len(p.World().Journal().Events)
 	backlogs, err := eng.Backlog(ctx)
-	if err != nil || slices.ContainsFunc(p.World().Journal().Events[steps:], func(event journal.Event) bool { return event.Kind == journal.Wrote }) {
-		return err // it may tell of either state
+	if err != nil || slices.ContainsFunc(p.World().Journal().Events[steps:],
+		func(event journal.Event) bool { return event.Kind == journal.Wrote }) {
+		return err // the result may reflect either state
 	}
-	for _, told := range backlogs {
+	for _, got := range backlogs {
 		count := func(documents []bson.D, status string, leased bool) (n int) {
-			for _, one := range documents {
-				if document.Text(one, "topic") == told.Topic && document.Text(one, "status") == status && (!leased || document.Has(one, "lockToken")) {
+			for _, doc := range documents {
+				if document.Text(doc, "topic") == got.Topic && document.Text(doc, "status") == status &&
+					(!leased || document.Has(doc, "lockToken")) {
 					n++
 				}
 			}
 			return n
 		}
 		pending, failed, running := count(before[0], "pending", false), count(before[0], "error", false), count(before[1], "pending", true)
-		if told.Running != running || told.Waiting != max(0, pending-running) || told.Failed != failed {
-			p.Report(fmt.Errorf("%s: the backlog %+v, and not %d running, %d waiting, %d failed", journal.NotAsPublished, told, running, max(0, pending-running), failed))
+		if got.Running != running || got.Waiting != max(0, pending-running) || got.Failed != failed {
+			p.Report(fmt.Errorf("%s: the backlog %+v, and not %d running, %d waiting, %d failed", journal.NotAsPublished,
+				got, running, max(0, pending-running), failed))
 		}
 	}
 	return nil
 }
 
-// stored are the group's documents.
+// stored returns the group's documents.
 func (r replica) stored(world *sim.World, collection string) (own []bson.D) {
-	for _, one := range world.Documents(cmp.Or(r.Prefix, usualPrefix) + "." + collection) {
-		if document.Text(one, "consumerGroup") == groupNames[r.group] {
-			own = append(own, one)
+	for _, doc := range world.Documents(cmp.Or(r.Prefix, defaultPrefix) + "." + collection) {
+		if document.Text(doc, "consumerGroup") == groupNames[r.group] {
+			own = append(own, doc)
 		}
 	}
 	return own
 }
 
-const usualPrefix = "orionjs.pulse" // of engine.Options
+const defaultPrefix = "orionjs.pulse" // of engine.Options

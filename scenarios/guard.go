@@ -22,17 +22,18 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/pgsim"
 )
 
-// Guard is what keeps an event that is delivered again from having its side effect again.
+// Guard selects the idempotency guard that keeps a redelivered event from repeating its side
+// effect.
 type Guard string
 
 // The guards. The zero value is Unguarded.
 const (
 	Unguarded Guard = "none"
-	// Redis guards the handler by a claim in Redis; the effect is somewhere else.
+	// Redis guards the handler with a claim in Redis; the effect is external.
 	Redis Guard = "redis"
 	// Postgres makes the effect a row in the transaction that claims the event.
 	Postgres Guard = "postgres"
-	// PostgresClaimAlone commits the claim before the effect, which is somewhere else.
+	// PostgresClaimAlone commits the claim before the effect, which is external.
 	PostgresClaimAlone Guard = "postgres-claim-alone"
 	// MongoDB makes the effect a document in the transaction that marks the event.
 	MongoDB Guard = "mongodb"
@@ -42,7 +43,7 @@ const (
 // keeps naming the same workload.
 var Guards = []Guard{Unguarded, Redis, Postgres, PostgresClaimAlone}
 
-// ParseGuard reads a guard.
+// ParseGuard parses a guard's name.
 func ParseGuard(text string) (Guard, error) {
 	all := append(slices.Clone(Guards), MongoDB)
 	if slices.Contains(all, Guard(text)) {
@@ -58,25 +59,25 @@ func ParseGuard(text string) (Guard, error) {
 // effect performs a side effect under an idempotency key.
 type effect func(ctx context.Context, key string) error
 
-// outside is an effect that no transaction takes back: a payment, a mail.
-func outside(ctx context.Context, key string) error { return sim.Effect(ctx, "charge", key) }
+// externalEffect is an effect that no transaction can roll back, like a payment or an email.
+func externalEffect(ctx context.Context, key string) error { return sim.Effect(ctx, "charge", key) }
 
-// fenced is outside, with a receiver that looks at the fence of the claim.
-func fenced(ctx context.Context, key string) error { return sim.FencedEffect(ctx, "charge", key) }
+// fencedEffect is an external effect whose receiver checks the claim's fencing token.
+func fencedEffect(ctx context.Context, key string) error { return sim.FencedEffect(ctx, "charge", key) }
 
-// task is what a handler does, given how its effect is performed.
+// task is a handler that takes its effect as a parameter.
 type task func(ctx context.Context, event engine.Event[Order], perform effect) error
 
-// with fixes how the effect is performed.
+// with binds the effect.
 func (t task) with(perform effect) engine.Handler[Order] {
 	return func(ctx context.Context, event engine.Event[Order]) error { return t(ctx, event, perform) }
 }
 
-// protect makes a handler of a task.
-type protect func(task) engine.Handler[Order]
+// guardFunc turns a task into a guarded handler.
+type guardFunc func(task) engine.Handler[Order]
 
-// guard makes the guard of one process. It is closed after the engines.
-func (r replica) guard(ctx context.Context, p *sim.Process) (protect, error) {
+// guard creates a process's guard, which is closed after its engines.
+func (r replica) guard(ctx context.Context, p *sim.Process) (guardFunc, error) {
 	switch r.Guard {
 	case Redis:
 		return r.redisGuard(ctx, p)
@@ -85,10 +86,10 @@ func (r replica) guard(ctx context.Context, p *sim.Process) (protect, error) {
 	case MongoDB:
 		return r.mongoGuard(ctx, p)
 	}
-	return func(t task) engine.Handler[Order] { return t.with(outside) }, nil
+	return func(t task) engine.Handler[Order] { return t.with(externalEffect) }, nil
 }
 
-func (r replica) redisGuard(ctx context.Context, p *sim.Process) (protect, error) {
+func (r replica) redisGuard(ctx context.Context, p *sim.Process) (guardFunc, error) {
 	store, err := redisport.NewStore(p.Redis(), groupNames[r.group])
 	if err != nil {
 		return nil, err
@@ -107,10 +108,10 @@ func (r replica) redisGuard(ctx context.Context, p *sim.Process) (protect, error
 	if guarded == nil {
 		guarded = engineidem.Handler[Order]
 	}
-	return func(t task) engine.Handler[Order] { return guarded(guard, sim.Guarded(t.with(outside))) }, nil
+	return func(t task) engine.Handler[Order] { return guarded(guard, sim.Guarded(t.with(externalEffect))) }, nil
 }
 
-func (r replica) postgresGuard(ctx context.Context, p *sim.Process) (protect, error) {
+func (r replica) postgresGuard(ctx context.Context, p *sim.Process) (guardFunc, error) {
 	consumer, err := durable.Over(p.Postgres(), durable.Options{Host: p.Host(), OnError: p.Report})
 	if err != nil {
 		return nil, err
@@ -123,7 +124,7 @@ func (r replica) postgresGuard(ctx context.Context, p *sim.Process) (protect, er
 		return func(t task) engine.Handler[Order] {
 			return func(ctx context.Context, event engine.Event[Order]) error {
 				_, err := consumer.ConsumeAtMostOnce(ctx, enginepg.EventOf(event), func(ctx context.Context) error {
-					return sim.Guarded(t.with(outside))(ctx, event)
+					return sim.Guarded(t.with(externalEffect))(ctx, event)
 				})
 				return err
 			}
@@ -139,7 +140,7 @@ func (r replica) postgresGuard(ctx context.Context, p *sim.Process) (protect, er
 	}, nil
 }
 
-func (r replica) mongoGuard(ctx context.Context, p *sim.Process) (protect, error) {
+func (r replica) mongoGuard(ctx context.Context, p *sim.Process) (guardFunc, error) {
 	client, err := mongodriver.In(p.World()).Connect(p)
 	if err != nil {
 		return nil, err

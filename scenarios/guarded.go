@@ -48,7 +48,7 @@ var guarded = []Scenario{
 			"resumes and charges too; only its result is refused. No lease can prevent this: " +
 			"see idem-stale-owner-fenced.",
 		Workload: Workload{Guard: Redis, Standby: 1, Topics: []TopicLoad{{Do: Work{Stubborn: true}}}},
-		Faults:   []faults.Fault{asleep},
+		Faults:   []faults.Fault{freezeBeforeEffect},
 		Expect:   afterStaleOwner(2),
 	},
 	{
@@ -58,7 +58,7 @@ var guarded = []Scenario{
 			"When the first owner resumes, the receiver has seen a larger token and refuses " +
 			"it. The customer is charged once.",
 		Workload: Workload{Guard: Redis, Standby: 1, Topics: []TopicLoad{{Do: Work{Stubborn: true, Fenced: true}}}},
-		Faults:   []faults.Fault{asleep},
+		Faults:   []faults.Fault{freezeBeforeEffect},
 		Expect:   afterStaleOwner(1),
 	},
 	{
@@ -70,7 +70,10 @@ var guarded = []Scenario{
 			"attempt gets a replay.",
 		Workload: Workload{Guard: Redis, SweepEvery: 5 * time.Second, Topics: []TopicLoad{{Do: Work{Time: 8 * time.Second}}}},
 		Faults: []faults.Fault{
-			{Kind: faults.Stall, Process: faults.AnyProcess, Point: "redis.sweep", Position: faults.Before, Occurrence: 1, Span: 10 * time.Second},
+			{
+				Kind: faults.Stall, Process: faults.AnyProcess, Point: "redis.sweep", Position: faults.Before,
+				Occurrence: 1, Span: 10 * time.Second,
+			},
 			crash(protocol.HandlerEnd, faults.After),
 		},
 		Expect: afterLostExecution(1, 1, 1, 1),
@@ -91,8 +94,9 @@ var guarded = []Scenario{
 	{
 		Name:  "idem-claim-outlives-retries",
 		Title: "Redis: a dead worker's claim lasts longer than the retries of the event",
-		Story: "The engine's lease is 2 s here and the claim's 30 s: after the worker's death all retries would be over before the claim has lapsed. The next " +
-			"attempt waits for it instead of failing, and no retry is spent.",
+		Story: "The engine's lease is 2 s here and the claim's 30 s: after the worker's death all retries would " +
+			"be over before the claim has lapsed. The next attempt waits for it instead of failing, and no " +
+			"retry is spent.",
 		Workload: Workload{Guard: Redis, LockTimeout: 2 * time.Second, PollInterval: time.Second},
 		Faults:   []faults.Fault{crash("redis.claim", faults.After)},
 		Expect:   afterLostExecution(0, 0, 1, 1),
@@ -104,7 +108,8 @@ var guarded = []Scenario{
 			"lease. An outage is not a handler error, so no retry is spent.",
 		Workload: Workload{Guard: Redis},
 		Faults: []faults.Fault{{
-			Kind: faults.Refuse, Process: faults.AnyProcess, Point: "redis.claim", Position: faults.Before, Occurrence: 1, Span: time.Minute,
+			Kind: faults.Refuse, Process: faults.AnyProcess, Point: "redis.claim", Position: faults.Before,
+			Occurrence: 1, Span: time.Minute,
 		}},
 		Expect: func(v Variant) Expectation {
 			expected := once(v)
@@ -115,8 +120,9 @@ var guarded = []Scenario{
 	{
 		Name:  "pg-claim-outside-transaction",
 		Title: "PostgreSQL: the claim commits alone, and the worker dies before the effect: THE EVENT IS LOST",
-		Story: "ConsumeAtMostOnce commits the claim and then calls the handler. The worker dies in between. The next attempt finds a duplicate, the delivery ends as a " +
-			"success, and the customer is never charged. This is what the scenario expects: see pg-claim-inside-transaction for the cure.",
+		Story: "ConsumeAtMostOnce commits the claim and then calls the handler. The worker dies in between. The " +
+			"next attempt finds a duplicate, the delivery ends as a success, and the customer is never " +
+			"charged. This is what the scenario expects: see pg-claim-inside-transaction for the cure.",
 		Workload: Workload{Guard: PostgresClaimAlone},
 		Faults:   []faults.Fault{crash(protocol.Effect, faults.Before)},
 		Expect:   afterLostExecution(1, 0, 1, 0),
@@ -124,16 +130,17 @@ var guarded = []Scenario{
 	{
 		Name:  "pg-claim-inside-transaction",
 		Title: "PostgreSQL: the same crash, with claim and effect in one transaction",
-		Story: "Consume makes claim, effect and COMMIT one transaction. The worker dies in the middle of it, PostgreSQL rolls it back, and the next attempt does everything: " +
-			"the effect happens exactly once.",
+		Story: "Consume makes claim, effect and COMMIT one transaction. The worker dies in the middle of it, " +
+			"PostgreSQL rolls it back, and the next attempt does everything: the effect happens exactly once.",
 		Workload: Workload{Guard: Postgres},
 		Faults:   []faults.Fault{crash(protocol.Effect, faults.Before)},
 		Expect:   afterLostExecution(1, 0, 2, 1),
 	},
 	{
-		Name:     "pg-lost-commit",
-		Title:    "PostgreSQL: the reply to COMMIT is lost",
-		Story:    "The transaction is committed and the worker does not know: its attempt fails. The retry finds the claim, takes the event for a duplicate, and acknowledges it.",
+		Name:  "pg-lost-commit",
+		Title: "PostgreSQL: the reply to COMMIT is lost",
+		Story: "The transaction is committed and the worker does not know: its attempt fails. The retry finds " +
+			"the claim, takes the event for a duplicate, and acknowledges it.",
 		Workload: Workload{Guard: Postgres},
 		Faults: []faults.Fault{{
 			Kind: faults.LoseReply, Process: faults.AnyProcess, Point: "postgres.commit", Position: faults.Unanswered, Occurrence: 1,
@@ -161,7 +168,10 @@ var guarded = []Scenario{
 			"none: only a synchronous standby prevents that.",
 		Workload: Workload{Guard: Postgres},
 		Faults: []faults.Fault{
-			{Kind: faults.PostgresFailover, Process: faults.AnyProcess, Point: "postgres.commit", Position: faults.After, Occurrence: 1, Count: 1},
+			{
+				Kind: faults.PostgresFailover, Process: faults.AnyProcess, Point: "postgres.commit",
+				Position: faults.After, Occurrence: 1, Count: 1,
+			},
 			crash(protocol.HandlerEnd, faults.After),
 		},
 		Expect: afterLostExecution(1, 0, 2, 1),
@@ -174,19 +184,19 @@ var guarded = []Scenario{
 			"commits, and the waiting attempt finds a duplicate.",
 		Workload: Workload{Guard: Postgres, Standby: 1},
 		Faults: []faults.Fault{{
-			Kind: faults.Freeze, Process: faults.AnyProcess, Point: "postgres.commit", Position: faults.Before, Occurrence: 1, Span: 5 * time.Minute,
+			Kind: faults.Freeze, Process: faults.AnyProcess, Point: "postgres.commit", Position: faults.Before,
+			Occurrence: 1, Span: 5 * time.Minute,
 		}},
 		Expect: afterLostExecution(1, 1, 1, 1),
 	},
 }
 
-// asleep stops the process for two minutes right before its effect.
-var asleep = faults.Fault{
+// freezeBeforeEffect freezes the process for two minutes right before its effect.
+var freezeBeforeEffect = faults.Fault{
 	Kind: faults.Freeze, Process: faults.AnyProcess, Point: protocol.Effect, Position: faults.Before, Occurrence: 1, Span: 2 * time.Minute,
 }
 
-// afterStaleOwner expects what follows when an owner was asleep: another one has taken over, and so
-// many effects in all.
+// afterStaleOwner expects a takeover from a frozen owner, with the given total of effects.
 func afterStaleOwner(effects int) func(Variant) Expectation {
 	return func(v Variant) Expectation {
 		expected := afterLostExecution(1, 1, 2, effects)(v)
@@ -197,23 +207,26 @@ func afterStaleOwner(effects int) func(Variant) Expectation {
 	}
 }
 
-// afterFailedCommit expects what follows when the first attempt fails at its COMMIT, after so many
-// effects: if the event is delivered again, so many executions and one effect in all.
-func afterFailedCommit(effects, inAll int) func(Variant) Expectation {
+// afterFailedCommit expects the first attempt to fail at COMMIT, leaving the given effects. If the
+// event is redelivered, there are totalExecutions executions and one effect.
+func afterFailedCommit(effects, totalExecutions int) func(Variant) Expectation {
 	return func(v Variant) Expectation {
 		if v.AtMostOnce() {
 			return Expectation{Starts: 1, Executions: 1, Effects: effects, Attempts: []string{engine.CodeHandlerError}, Status: "error"}
 		}
-		return Expectation{Starts: 2, Executions: inAll, Effects: 1, Attempts: []string{engine.CodeHandlerError, "success"}, Status: "success"}
+		return Expectation{
+			Starts: 2, Executions: totalExecutions, Effects: 1, Attempts: []string{engine.CodeHandlerError, "success"},
+			Status: "success",
+		}
 	}
 }
 
-// afterLostExecution expects what follows when the first worker is lost after so many executions
-// and effects: if the event is delivered again, so many in all.
-func afterLostExecution(executions, effects, inAll, effectsInAll int) func(Variant) Expectation {
+// afterLostExecution expects the first worker to be lost after the given executions and effects.
+// The totals apply if the event is redelivered.
+func afterLostExecution(executions, effects, totalExecutions, totalEffects int) func(Variant) Expectation {
 	return func(v Variant) Expectation {
 		expected := afterLostWorker(1, 0)(v)
-		expected.Executions, expected.Effects = inAll, effectsInAll
+		expected.Executions, expected.Effects = totalExecutions, totalEffects
 		if v.AtMostOnce() {
 			expected.Executions, expected.Effects = executions, effects
 		}

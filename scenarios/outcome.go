@@ -13,33 +13,33 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Outcome is what came of one event in one consumer group, read from the journal. Times are
+// Outcome is the result of one event in one consumer group, read from the journal. Times are
 // virtual, in nanoseconds since the start of the run.
 type Outcome struct {
 	EventID string        `json:"event"`
-	Group   string        `json:"group"` // empty as long as no group has a delivery
+	Group   string        `json:"group"` // empty until a group has a delivery
 	Topic   string        `json:"topic"`
 	Stored  time.Duration `json:"stored"`
 	Starts  int           `json:"starts"`
-	// Executions is how often what a guard protects was started.
+	// Executions counts the starts of the guarded handler.
 	Executions int           `json:"executions"`
 	First      time.Duration `json:"first"` // start of the first handler
 	Effects    int           `json:"effects"`
 	Keys       []string      `json:"keys"` // idempotency keys of the effects, each once
-	// "success", "pending", or the code of the error, by number
+	// Attempts holds "success", "pending" or the error code of each attempt, in order.
 	Attempts []string `json:"attempts"`
 	Status   string   `json:"status"` // of the delivery; empty if there is none
 }
 
-// outcomes are put together from the journal.
+// outcomes builds the outcomes from a journal.
 type outcomes struct {
 	all      []Outcome
-	delivery map[string][2]string // by ID: event and group; looked up only
+	delivery map[string][2]string // by ID: event and group
 	attempts map[string]bson.D
 	order    []string // of the attempts
 }
 
-// Outcomes lists what came of every event of the run in every group, in the order of publication.
+// Outcomes lists the result of every event in every group, in publication order.
 func Outcomes(j *journal.Journal) []Outcome {
 	o := outcomes{delivery: map[string][2]string{}, attempts: map[string]bson.D{}}
 	for i := range j.Events {
@@ -100,8 +100,8 @@ func (o *outcomes) wrote(at time.Duration, write *journal.Write) {
 
 func (o *outcomes) ofDelivery(id string) *Outcome { return o.of(o.delivery[id][0], o.delivery[id][1]) }
 
-// of returns the outcome of the event in the group. The first group takes the one that was made
-// when the event was stored; each further one gets its own beside it.
+// of returns the event's outcome in the group. The first group takes the entry created when the
+// event was stored; further groups get entries after it.
 func (o *outcomes) of(event, group string) *Outcome {
 	last := -1
 	for i := range o.all {
@@ -115,7 +115,7 @@ func (o *outcomes) of(event, group string) *Outcome {
 		last = i
 	}
 	if last < 0 {
-		return &Outcome{} // not one that was stored in this run
+		return &Outcome{} // the event was not stored in this run
 	}
 	another := Outcome{EventID: event, Group: group, Topic: o.all[last].Topic, Stored: o.all[last].Stored}
 	o.all = slices.Insert(o.all, last+1, another)
@@ -146,8 +146,8 @@ func attemptResult(attempt bson.D) string {
 	return status
 }
 
-// Compared tells whether the scenario says what must come out: not of workloads without one, nor
-// under another guard than its own.
+// Compared reports whether the run has an expected outcome: it belongs to a scenario, and uses that
+// scenario's guard.
 func (r *Run) Compared() bool {
 	return r.Scenario != nil && (r.Guard == "" || r.Guard == r.Scenario.Workload.withDefaults().Guard)
 }
@@ -203,7 +203,7 @@ func (r *Run) Unexpected() (differences []string) {
 	return differences
 }
 
-// reported tells whether an engine or a guard reported such an error.
+// reported reports whether an engine or a guard reported an error that contains text.
 func (r *Run) reported(text string) bool {
 	return slices.ContainsFunc(r.Journal.Events, func(e journal.Event) bool {
 		return e.Kind == journal.ErrorReported && strings.Contains(e.Data.(*journal.Problem).Error, text)

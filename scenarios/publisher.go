@@ -14,8 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongodriver"
 )
 
-// progress is what the publisher remembers across crashes: it stands for the caller that tries
-// again.
+// progress survives the publisher's crashes: it models a caller that retries.
 type progress struct {
 	name      string
 	legacy    bool
@@ -31,13 +30,13 @@ func (w Workload) publish(ctx context.Context, p *sim.Process, clients *mongodri
 	if progress.legacy {
 		options.Store = legacyPublisher{p.Store()}
 	}
-	publish := alone
+	publish := withoutTransaction
 	if w.TransactionFor > 0 && progress.first && !progress.legacy {
 		shared, transaction, err := clients.Transactions(p)
 		if err != nil {
 			return err
 		}
-		options.Store, publish = shared, w.together(p, transaction)
+		options.Store, publish = shared, w.inTransaction(p, transaction)
 	}
 	eng, err := p.Open(ctx, options)
 	if err != nil {
@@ -63,13 +62,13 @@ func (w Workload) publish(ctx context.Context, p *sim.Process, clients *mongodri
 	return nil
 }
 
-// store publishes the events from one number to another.
-func (w Workload) store(ctx context.Context, eng *engine.Engine, by *progress, load TopicLoad, first, last int) error {
+// store publishes the events numbered first to last.
+func (w Workload) store(ctx context.Context, eng *engine.Engine, publisher *progress, load TopicLoad, first, last int) error {
 	topic := engine.NewTopic[Order](load.Name)
 	options := func(order Order) engine.PublishOptions {
 		options := order.headers()
-		if w.Keyed && !by.legacy {
-			options.Key = fmt.Sprintf("%s/%s/%d", by.name, load.Name, order.Number)
+		if w.Keyed && !publisher.legacy {
+			options.Key = fmt.Sprintf("%s/%s/%d", publisher.name, load.Name, order.Number)
 			options.Headers[protocol.KeyHeader] = options.Key
 		}
 		return options
@@ -92,13 +91,16 @@ func (w Workload) store(ctx context.Context, eng *engine.Engine, by *progress, l
 	return err
 }
 
-// alone publishes without a transaction.
-func alone(ctx context.Context, publish func(context.Context) error) error { return publish(ctx) }
+func withoutTransaction(ctx context.Context, publish func(context.Context) error) error {
+	return publish(ctx)
+}
 
-// together publishes in a transaction that stays open for a while.
-func (w Workload) together(p *sim.Process, in mongodriver.Transaction) func(context.Context, func(context.Context) error) error {
+// inTransaction publishes in a transaction that stays open for TransactionFor.
+func (w Workload) inTransaction(
+	p *sim.Process, transaction mongodriver.Transaction,
+) func(context.Context, func(context.Context) error) error {
 	return func(ctx context.Context, publish func(context.Context) error) error {
-		return in(ctx, func(ctx context.Context) error {
+		return transaction(ctx, func(ctx context.Context) error {
 			if err := publish(ctx); err != nil {
 				return err
 			}

@@ -11,7 +11,7 @@ import (
 )
 
 // pulseLike makes a replica store deliveries as Pulse 4.4.3 does: without the fields that order
-// them. Its leases and its cursor stay the engine's, since Pulse's own break invariants.
+// them. It keeps the engine's leases and cursor, since Pulse's own violate invariants.
 type pulseLike struct{ store.Store }
 
 func (p pulseLike) Run(ctx context.Context, c store.Command) (store.Reply, error) {

@@ -1,6 +1,7 @@
-// Package scenarios holds named runs: a workload, a plan of faults, and what must come out. The
-// first five are the rows of the crash table. README.md has that table, and the runs
-// that once found a bug.
+// Package scenarios holds named runs of the engine: a workload, a fault plan and the expected
+// outcome. It is the harness's own; users want [simtest].
+//
+// README.md has the crash table, whose five windows are scenarios, and the regression runs.
 package scenarios
 
 import (
@@ -43,7 +44,7 @@ func Variants() []Variant {
 	return all
 }
 
-// DefaultVariant is the one that simrun shows when nothing else is asked for.
+// DefaultVariant is the one that simrun runs without --variant.
 var DefaultVariant = Variant{engine.AtLeastOnce, false, 3}
 
 // String writes the variant as ParseVariant reads it, for example "at-least-once,ordered,3".
@@ -55,10 +56,10 @@ func (v Variant) String() string {
 	return fmt.Sprintf("%s,%s,%d", v.Delivery, order, v.Replicas)
 }
 
-// ErrUnknown is wrapped by errors about names that do not exist.
+// ErrUnknown is wrapped by the errors for unknown names.
 var ErrUnknown = errors.New("scenarios: unknown")
 
-// ParseVariant reads a variant.
+// ParseVariant parses the result of Variant.String.
 func ParseVariant(text string) (Variant, error) {
 	for _, variant := range Variants() {
 		if variant.String() == text {
@@ -72,31 +73,30 @@ func ParseVariant(text string) (Variant, error) {
 	return Variant{}, fmt.Errorf("%w variant %q; allowed: %s", ErrUnknown, text, strings.Join(names, " "))
 }
 
-// AtMostOnce tells whether the variant's delivery is at most once.
+// AtMostOnce reports whether the variant's delivery is at most once.
 func (v Variant) AtMostOnce() bool { return v.Delivery == engine.AtMostOnce }
 
 // Scenario is a named run.
 type Scenario struct {
 	Name string
-	// Title is one line for a list; Story says what strikes, and what must repair it.
+	// Title is one line for a list. Story describes the fault and the recovery.
 	Title, Story string
 	// Row is the scenario's row in the crash table, if it has one.
 	Row      *CrashRow
 	Workload Workload
 	Faults   []faults.Fault
-	// Expect says what must come out in a variant.
+	// Expect returns the expected outcome in a variant.
 	Expect func(Variant) Expectation
 }
 
-// CrashRow is a row of the crash table, by the names of the points between which
-// the process dies.
+// CrashRow is a row of the crash table: the two points between which the process dies.
 type CrashRow struct {
 	After, Before string // points: the last that happened, the first that did not
 	Recovery      string
-	RunsAgain     bool // may the handler run again, at least once?
+	RunsAgain     bool // the handler may run again under at-least-once delivery
 }
 
-// String writes the row as a sentence without its end.
+// String describes the row in one sentence, without a period.
 func (r *CrashRow) String() string {
 	again := "does not run again"
 	if r.RunsAgain {
@@ -105,7 +105,7 @@ func (r *CrashRow) String() string {
 	return fmt.Sprintf("the worker dies after %s and before %s; %s; the handler %s", r.After, r.Before, r.Recovery, again)
 }
 
-// Expectation is what must come out for each event of a scenario.
+// Expectation is the expected outcome of each event of a scenario.
 type Expectation struct {
 	Starts   int      // handler starts
 	Effects  int      // side effects, all with one idempotency key
@@ -114,18 +114,17 @@ type Expectation struct {
 	// Within bounds the time from publication to the first start of the handler; zero sets no
 	// bound.
 	Within time.Duration
-	// Fenced says that a stale outcome must have been refused and reported.
+	// Fenced requires a stale outcome to be refused and reported.
 	Fenced bool
-	// Executions is how often what the guard protects is started; of scenarios with a guard.
+	// Executions counts the starts of the guarded handler, in scenarios with a guard.
 	Executions int
-	// Reported is a text that must be among the errors that were reported.
+	// Reported is text that a reported error must contain.
 	Reported string
 }
 
-// Run is everything that a run is made of, and what came of it.
+// Run holds the inputs and the results of one run.
 type Run struct {
-	// Scenario and Variant are what was run, or nil and the zero value for a Workload that belongs
-	// to none.
+	// Scenario and Variant are zero for a Workload that belongs to no scenario.
 	Scenario *Scenario
 	Variant  Variant
 	Workload Workload
@@ -136,7 +135,7 @@ type Run struct {
 	Journal *journal.Journal
 	// Deviations are the scheduling decisions that were not the default.
 	Deviations []faults.Choice
-	// Unstruck are faults that did not find their place.
+	// Unstruck are the faults that were not triggered.
 	Unstruck []faults.Fault
 	// StoredHash is the hash of the saved run that Journal was read from. It is empty if this build
 	// made the journal.
@@ -148,33 +147,34 @@ type Run struct {
 // Options adjusts a run of a scenario.
 type Options struct {
 	Variant Variant
-	// Seed draws ids, what MongoDB leaves open, and with a seeded schedule the order of tasks.
+	// Seed determines IDs, MongoDB's unspecified behaviour and, with a seeded schedule, the order
+	// of tasks.
 	Seed uint64
 	// Plan replaces the scenario's own faults in the default order.
 	Plan *faults.Plan
-	// Guard replaces the scenario's own: the same run with another guard, or without.
+	// Guard replaces the scenario's own, to compare guards on the same run.
 	Guard Guard
-	// Through is the way to the database.
+	// Through selects how engines reach the database.
 	Through Through
-	// Bug is a bug to plant.
+	// Bug is a mutant to enable.
 	Bug Bug
 }
 
-// Bug is a planted bug: a change of what engines and guards ask of their stores, and get. The zero
-// value is none.
+// Bug is a mutant that alters the requests and replies between engines or guards and their stores.
+// The zero value changes nothing.
 type Bug struct {
 	Decorate func(process string, inner store.Store) store.Store
 	// Script and Postgres change what the guards' stores do; see sim.Config.
 	Script   func(server *redissim.Server, now time.Time, call *redisport.Call) (redisport.Reply, error)
 	Postgres func(process string, inner pgport.DB) pgport.DB
-	// Handler takes the place of engineidem.Handler.
+	// Handler replaces engineidem.Handler.
 	Handler func(guard *idempotency.Guard, handler engine.Handler[Order]) engine.Handler[Order]
 }
 
-// Plan is the scenario's own plan with a schedule. In a variant without an order, what would strike
-// the claim of a topic's head strikes that of any attempt. Workers read only events there that were
-// not announced. So a crash after that read becomes one before the handler, and for other faults
-// the notifications are dropped.
+// Plan returns the scenario's plan with a schedule. In an unordered variant, a fault at the claim
+// of a topic's head moves to the claim of any attempt. Workers there read only events that no
+// notification carried. So a crash after that read becomes one before the handler, and for other
+// faults at the read the notifications are dropped.
 func (s *Scenario) Plan(variant Variant, schedule faults.Schedule) faults.Plan {
 	plan := faults.Plan{Faults: slices.Clone(s.Faults), Schedule: schedule}
 	read := func(fault faults.Fault) bool { return fault.Point == string(protocol.EventRead) }
@@ -196,7 +196,7 @@ func (s *Scenario) Plan(variant Variant, schedule faults.Schedule) faults.Plan {
 	return plan
 }
 
-// Run runs the scenario. The error says what is wrong with the plan.
+// Run runs the scenario. It returns an error if the plan is invalid.
 func (s *Scenario) Run(options Options) (*Run, error) {
 	if options.Variant == (Variant{}) {
 		options.Variant = DefaultVariant
@@ -218,7 +218,7 @@ func (s *Scenario) Run(options Options) (*Run, error) {
 	return run, nil
 }
 
-// In puts the workload into a variant.
+// In returns the workload configured for a variant.
 func (w Workload) In(v Variant) Workload {
 	w = w.withDefaults()
 	w.Replicas = v.Replicas + w.Standby
@@ -229,11 +229,11 @@ func (w Workload) In(v Variant) Workload {
 	return w
 }
 
-// runLimit is the virtual time that a run may take. Reaching it without having delivered everything
-// is a violation.
+// runLimit is the virtual time that a run may take. Reaching it with undelivered events is a
+// violation.
 const runLimit = 12 * time.Hour
 
-// Run runs a workload under a plan. The error says what is wrong with the plan.
+// Run runs the workload under a plan. It returns an error if the plan is invalid.
 func (w Workload) Run(plan faults.Plan, seed uint64, bug Bug) (*Run, error) {
 	world, err := w.World(plan, seed, bug, nil)
 	if err != nil {
@@ -243,9 +243,9 @@ func (w Workload) Run(plan faults.Plan, seed uint64, bug Bug) (*Run, error) {
 }
 
 // World returns a world with the workload's processes, to be run once; watch may be nil (see
-// sim.Config). The error says what is wrong with the plan.
+// sim.Config). It returns an error if the plan is invalid.
 func (w Workload) World(plan faults.Plan, seed uint64, bug Bug, watch func(step int, ready []int)) (*sim.World, error) {
-	way, err := w.Through.way()
+	connect, err := w.Through.connector()
 	if err != nil {
 		return nil, err
 	}
@@ -256,7 +256,7 @@ func (w Workload) World(plan faults.Plan, seed uint64, bug Bug, watch func(step 
 	}
 	world, err := sim.New(sim.Config{
 		Seed: seed, Plan: plan, Decorate: bug.Decorate, Limit: limit, Watch: watch, Script: bug.Script, DecoratePostgres: bug.Postgres,
-		Done: func(w *sim.World) bool { return done(w) }, Through: way,
+		Done: func(w *sim.World) bool { return done(w) }, Through: connect,
 		Version: w.MongoDB,
 	})
 	if err != nil {
@@ -267,7 +267,7 @@ func (w Workload) World(plan faults.Plan, seed uint64, bug Bug, watch func(step 
 	return world, nil
 }
 
-// Finished runs the world that World returned and says what came of it.
+// Finished runs the world that World returned, and returns the result.
 func (w Workload) Finished(world *sim.World, plan faults.Plan, seed uint64) *Run {
 	recorded := world.Run()
 	return &Run{Workload: w, Seed: seed, Plan: plan, Journal: recorded, Deviations: world.Deviations(), Unstruck: world.Unstruck()}

@@ -7,21 +7,21 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/search"
 )
 
-// ShrinkFaults drops the faults that are not needed, and leaves the schedule as it is: most of what
-// Shrink takes is for that.
+// ShrinkFaults drops the faults that are not needed. It leaves the schedule alone, which is where
+// Shrink spends most of its time.
 func ShrinkFaults(plan faults.Plan, fails func(faults.Plan) bool) faults.Plan {
 	return search.DropFaults(plan, fails)
 }
 
-// Shrink makes a failing plan as small as it can: in the end it fails, and removing any one fault
-// or scheduling decision makes it pass. fails runs a plan and says whether it still fails in the
-// same way. The plan must be Listed; see Run.Listed.
+// Shrink minimizes a failing plan: the result fails, and removing any one fault or scheduling
+// decision makes it pass. fails runs a plan and reports whether it still fails in the same way. The
+// plan must be Listed; see Run.Listed.
 func Shrink(plan faults.Plan, fails func(faults.Plan) bool) faults.Plan {
 	return search.ShrinkPlan(plan, fails)
 }
 
-// Listed is the run's plan with its scheduling decisions spelled out, and without the faults that
-// did not strike: it repeats the run without drawing anything for the schedule.
+// Listed returns the run's plan with explicit scheduling decisions, and without untriggered faults.
+// It repeats the run without a random schedule.
 func (r *Run) Listed() faults.Plan {
 	plan := faults.Plan{Choices: r.Deviations, Schedule: faults.Listed}
 	for _, fault := range r.Plan.Faults {

@@ -9,8 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// All scenarios, in the order in which they are best read: those of the delivery engine, then those
-// of the guards.
+// All lists the scenarios in reading order: the engine's, then the guards'.
 var All = slices.Concat(deliveries, guarded)
 
 var deliveries = []Scenario{
@@ -26,7 +25,10 @@ var deliveries = []Scenario{
 		Title: "the worker dies before the handler starts",
 		Story: "A worker leases the attempt, reads the event, and dies. Its lease expires, the attempt becomes worker_lost, and " +
 			"the next attempt runs the handler for the first time. At most once: the delivery ends without a run.",
-		Row:      &CrashRow{string(protocol.EventRead), protocol.HandlerStart, "expired lease becomes worker_lost; a retry is created", true},
+		Row: &CrashRow{
+			string(protocol.EventRead), protocol.HandlerStart, "expired lease becomes worker_lost; a retry is created",
+			true,
+		},
 		Faults:   []faults.Fault{crash(string(protocol.EventRead), faults.After)},
 		Workload: Workload{},
 		Expect:   afterLostWorker(0, 0),
@@ -46,7 +48,10 @@ var deliveries = []Scenario{
 		Story: "The customer is charged, and the worker dies before it records the success. The " +
 			"handler runs again with the same event ID, and charges again unless the receiver " +
 			"deduplicates by that key.",
-		Row:    &CrashRow{protocol.Effect, string(protocol.AttemptSucceed), "expired lease becomes worker_lost; another attempt is created", true},
+		Row: &CrashRow{
+			protocol.Effect, string(protocol.AttemptSucceed),
+			"expired lease becomes worker_lost; another attempt is created", true,
+		},
 		Faults: []faults.Fault{crash(protocol.Effect, faults.After)},
 		Expect: afterLostWorker(1, 1),
 	},
@@ -55,7 +60,10 @@ var deliveries = []Scenario{
 		Title: "the worker dies after it recorded the success, before the delivery is finished",
 		Story: "The attempt is a success under a delivery that is still pending. Reconciliation finishes the delivery; the " +
 			"handler does not run again.",
-		Row:    &CrashRow{string(protocol.AttemptSucceed), string(protocol.DeliverySucceed), "reconciliation finishes the delivery from successful history", false},
+		Row: &CrashRow{
+			string(protocol.AttemptSucceed), string(protocol.DeliverySucceed),
+			"reconciliation finishes the delivery from successful history", false,
+		},
 		Faults: []faults.Fault{crash(string(protocol.AttemptSucceed), faults.After)},
 		Expect: once,
 	},
@@ -64,7 +72,10 @@ var deliveries = []Scenario{
 		Title: "the worker dies after it recorded the failure, before the retry exists",
 		Story: "The handler fails, the failure is recorded, and the worker dies before it can create the next attempt. " +
 			"Reconciliation creates exactly that one. At most once: it ends the delivery.",
-		Row:      &CrashRow{string(protocol.AttemptFail), string(protocol.AttemptRetry), "reconciliation creates exactly the next numbered attempt", true},
+		Row: &CrashRow{
+			string(protocol.AttemptFail), string(protocol.AttemptRetry),
+			"reconciliation creates exactly the next numbered attempt", true,
+		},
 		Workload: Workload{Topics: []TopicLoad{{Do: Work{FailFirst: 1}}}},
 		Faults:   []faults.Fault{crash(string(protocol.AttemptFail), faults.After)},
 		Expect: func(v Variant) Expectation {
@@ -77,9 +88,10 @@ var deliveries = []Scenario{
 	{
 		Name:  "heartbeat-stall",
 		Title: "a worker's heartbeat hangs, it loses its lease, and its late success is fenced out",
-		Story: "The handler works for 45 s and ignores its context. Its first heartbeat hangs, so its lease of 30 s expires: the attempt " +
-			"becomes worker_lost and another worker runs the next one. When the stale handler returns, its success carries a token that no " +
-			"longer matches, and is refused. At most once: the delivery ends without another run.",
+		Story: "The handler works for 45 s and ignores its context. Its first heartbeat hangs, so its lease of " +
+			"30 s expires: the attempt becomes worker_lost and another worker runs the next one. When the " +
+			"stale handler returns, its success carries a token that no longer matches, and is refused. At " +
+			"most once: the delivery ends without another run.",
 		Workload: Workload{Topics: []TopicLoad{{Do: Work{Time: 45 * time.Second, Stubborn: true}}}},
 		Faults: []faults.Fault{{
 			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
@@ -124,15 +136,19 @@ var deliveries = []Scenario{
 			"claimed, but the slow server applies the claim 10 ms later. The worker releases " +
 			"it again, and no attempt is spent, even under at-most-once.",
 		Faults: []faults.Fault{
-			{Kind: faults.Late, Process: faults.AnyProcess, Point: string(protocol.OrderClaim), Position: faults.Before, Occurrence: 1, Span: 10 * time.Millisecond},
+			{
+				Kind: faults.Late, Process: faults.AnyProcess, Point: string(protocol.OrderClaim),
+				Position: faults.Before, Occurrence: 1, Span: 10 * time.Millisecond,
+			},
 		},
 		Expect: once,
 	},
 	{
 		Name:  "failed-reads",
 		Title: "the read between the claim and the handler fails",
-		Story: "Twice the reply to the read of the delivery and its event is lost. That is not the handler's failure: each time the " +
-			"worker releases the attempt, and no attempt is spent, also under at-most-once.",
+		Story: "Twice the reply to the read of the delivery and its event is lost. That is not the handler's " +
+			"failure: each time the worker releases the attempt, and no attempt is spent, also under " +
+			"at-most-once.",
 		Faults: []faults.Fault{
 			{
 				Kind: faults.LoseReply, Process: faults.AnyProcess, Point: string(protocol.EventRead),
@@ -163,8 +179,8 @@ var deliveries = []Scenario{
 	{
 		Name:  "refused-success",
 		Title: "the server refuses the acknowledgement for ten seconds",
-		Story: "The handler has succeeded, and its success cannot be recorded. The worker sends it again while its heartbeats keep the lease: the handler " +
-			"does not run again.",
+		Story: "The handler has succeeded, and its success cannot be recorded. The worker sends it again while " +
+			"its heartbeats keep the lease: the handler does not run again.",
 		Faults: []faults.Fault{{
 			Kind: faults.Refuse, Process: faults.AnyProcess, Point: string(protocol.AttemptSucceed),
 			Position: faults.Before, Occurrence: 1, Span: 10 * time.Second,
@@ -174,8 +190,8 @@ var deliveries = []Scenario{
 	{
 		Name:  "failed-discovery",
 		Title: "the request that creates the delivery is lost",
-		Story: "The discoverer does not know whether the delivery was created. It releases its lease at once, and a poll interval later somebody discovers " +
-			"the event again.",
+		Story: "The discoverer does not know whether the delivery was created. It releases its lease at once, " +
+			"and a poll interval later somebody discovers the event again.",
 		Faults: []faults.Fault{{
 			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.DeliveryCreate),
 			Position: faults.Before, Occurrence: 1,
@@ -249,16 +265,22 @@ var deliveries = []Scenario{
 			"delivered.",
 		Workload: Workload{Publishers: 2, LegacyPublishers: 2},
 		Faults: []faults.Fault{
-			{Kind: faults.SetClock, Process: "publisher-2", Point: string(protocol.ListCollections), Position: faults.Before, Occurrence: 1, Span: -5 * time.Minute},
-			{Kind: faults.Freeze, Process: "publisher-2", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1, Span: time.Minute},
+			{
+				Kind: faults.SetClock, Process: "publisher-2", Point: string(protocol.ListCollections),
+				Position: faults.Before, Occurrence: 1, Span: -5 * time.Minute,
+			},
+			{
+				Kind: faults.Freeze, Process: "publisher-2", Point: string(protocol.Publish), Position: faults.Before,
+				Occurrence: 1, Span: time.Minute,
+			},
 		},
 		Expect: once,
 	},
 	{
 		Name:  "slow-clocks",
 		Title: "a worker's clocks run 8% slow, and it is partitioned while its handler runs",
-		Story: "By its own clock the worker has its lease for longer than the database grants it. It keeps a tenth of it as a margin: its handler is cancelled in time, " +
-			"before another worker starts.",
+		Story: "By its own clock the worker has its lease for longer than the database grants it. It keeps a " +
+			"tenth of it as a margin: its handler is cancelled in time, before another worker starts.",
 		Workload: Workload{Topics: []TopicLoad{{Do: Work{Time: time.Minute}}}},
 		Faults: []faults.Fault{
 			{
@@ -368,9 +390,9 @@ var deliveries = []Scenario{
 	{
 		Name:  "stale-discoverer",
 		Title: "a discoverer resumes after its event's delivery has expired",
-		Story: "A discoverer hangs for 150 s while its insert of the delivery is under way. Another takes over, the event is handled, and " +
-			"retention (2 s here) removes every trace of it. Then the insert arrives: it is refused, since its lease is over by " +
-			"the database's clock.",
+		Story: "A discoverer hangs for 150 s while its insert of the delivery is under way. Another takes over, " +
+			"the event is handled, and retention (2 s here) removes every trace of it. Then the insert " +
+			"arrives: it is refused, since its lease is over by the database's clock.",
 		Workload: Workload{HistoryRetention: 2 * time.Second},
 		Faults: []faults.Fault{{
 			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.DeliveryCreate),
@@ -403,7 +425,8 @@ var deliveries = []Scenario{
 			"delivered again.",
 		Workload: Workload{HistoryRetention: 2 * time.Second},
 		Faults: []faults.Fault{{
-			Kind: faults.Expire, Process: faults.AnyProcess, Point: string(protocol.RetentionDelivery), Position: faults.Unanswered, Occurrence: 1,
+			Kind: faults.Expire, Process: faults.AnyProcess, Point: string(protocol.RetentionDelivery),
+			Position: faults.Unanswered, Occurrence: 1,
 		}},
 		Expect: once,
 	},
@@ -447,14 +470,16 @@ var deliveries = []Scenario{
 			"gives up. Nothing was written, so the worker retries under the lease that it " +
 			"holds.",
 		Faults: []faults.Fault{{
-			Kind: faults.Conflict, Process: faults.AnyProcess, Point: string(protocol.AttemptSucceed), Position: faults.Before, Occurrence: 1,
+			Kind: faults.Conflict, Process: faults.AnyProcess, Point: string(protocol.AttemptSucceed),
+			Position: faults.Before, Occurrence: 1,
 		}},
 		Expect: once,
 	},
 	{
-		Name:     "slow-database",
-		Title:    "every reply takes 700 ms while transactions keep publishing",
-		Story:    "Each event needs a new stamp, so a discovery pass outlasts its lease. The lease is renewed, and deliveries keep coming.",
+		Name:  "slow-database",
+		Title: "every reply takes 700 ms while transactions keep publishing",
+		Story: "Each event needs a new stamp, so a discovery pass outlasts its lease. The lease is renewed, and " +
+			"deliveries keep coming.",
 		Workload: Workload{Workers: 1, TransactionFor: 5 * time.Second, Topics: []TopicLoad{{Events: 24, Together: 2}}},
 		Faults: []faults.Fault{{
 			Kind: faults.SlowDatabase, Process: "worker-1", Point: string(protocol.ReconcileScan),
@@ -489,13 +514,15 @@ func once(Variant) Expectation {
 	return Expectation{Starts: 1, Effects: 1, Attempts: []string{"success"}, Status: "success"}
 }
 
-// afterLostWorker expects what follows when the first worker is lost after so many starts and
-// effects.
+// afterLostWorker expects the first worker to be lost after the given starts and effects.
 func afterLostWorker(starts, effects int) func(Variant) Expectation {
 	return func(v Variant) Expectation {
 		if v.AtMostOnce() {
 			return Expectation{Starts: starts, Effects: effects, Attempts: []string{engine.CodeWorkerLost}, Status: "error"}
 		}
-		return Expectation{Starts: starts + 1, Effects: effects + 1, Attempts: []string{engine.CodeWorkerLost, "success"}, Status: "success"}
+		return Expectation{
+			Starts: starts + 1, Effects: effects + 1, Attempts: []string{engine.CodeWorkerLost, "success"},
+			Status: "success",
+		}
 	}
 }

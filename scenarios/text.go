@@ -67,7 +67,7 @@ func isZero(value any) bool {
 	return false
 }
 
-// ParseWorkload reads what String wrote. The error names a field that there is not.
+// ParseWorkload parses the result of Workload.String. An unknown field is an error.
 func ParseWorkload(text string) (w Workload, err error) {
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.DisallowUnknownFields()
@@ -80,20 +80,20 @@ func ParseWorkload(text string) (w Workload, err error) {
 	return w, w.checkLimits()
 }
 
-// explain words a JSON error without Go's types.
+// explain rewords a JSON error without Go's type names.
 func explain(err error) string {
-	if wrong, is := errors.AsType[*json.UnmarshalTypeError](err); is {
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return fmt.Sprintf(`%s cannot be this %s; write for example {"Replicas":3}, and durations in nanoseconds`,
-			cmp.Or(wrong.Field, "it"), wrong.Value)
+			cmp.Or(typeErr.Field, "it"), typeErr.Value)
 	}
 	return strings.TrimPrefix(err.Error(), "json: ")
 }
 
-// checkLimits refuses a workload whose size can only be a mistake.
+// checkLimits rejects implausibly large workloads.
 func (w Workload) checkLimits() (err error) {
-	limit := func(name string, value, most int) {
-		if err == nil && value > most {
-			err = fmt.Errorf("scenarios: workload: %s is %d; the limit is %d", name, value, most)
+	limit := func(name string, value, maxValue int) {
+		if err == nil && value > maxValue {
+			err = fmt.Errorf("scenarios: workload: %s is %d; the limit is %d", name, value, maxValue)
 		}
 	}
 	limit("Replicas", w.Replicas, 1000)

@@ -17,18 +17,23 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongodriver"
 )
 
-// plans is how many random plans are run on both ways; .ci/run takes more. To take many: go test
-// ./scenarios -run Driver -through-plans 1000
+// plans is how many random plans are run on both paths; .ci/run uses more. For a long sweep:
+//
+//	go test ./scenarios -run Driver -through-plans 1000
 var plans = flag.Int("through-plans", 5, "random plans to run straight to the model and through the driver")
 
 var allVariants = flag.Bool("all", false, "run every variant of each scenario through the driver, instead of two")
 
-// onTheWire are the faults that the driver sees, and does something about.
-var onTheWire = []faults.Kind{faults.LoseCall, faults.LoseReply, faults.Late, faults.PartialBatch, faults.Torn, faults.Partition, faults.FailWatch, faults.Forget, faults.Failover, faults.Rollback}
+// wireFaults are the faults that the driver sees and handles.
+var wireFaults = []faults.Kind{
+	faults.LoseCall, faults.LoseReply, faults.Late, faults.PartialBatch, faults.Torn, faults.Partition, faults.FailWatch,
+	faults.Forget, faults.Failover, faults.Rollback,
+}
 
-// troubled tells whether a request, a reply or a change stream was lost in the run. So is the reply
-// to a write that becomes visible while the members lag: nobody is left that could wait.
-func troubled(j *journal.Journal) bool {
+// hasWireFault reports whether a request, a reply or a change stream was lost in the run. A write
+// that becomes visible late while the members lag also loses its reply: no task is left to wait for
+// it.
+func hasWireFault(j *journal.Journal) bool {
 	gap, lag := false, false
 	for i := range j.Events {
 		var kind faults.Kind
@@ -39,36 +44,35 @@ func troubled(j *journal.Journal) bool {
 			kind = data.Fault.Kind
 		}
 		gap, lag = gap || kind == faults.Gap, lag || kind == faults.Lag
-		if slices.Contains(onTheWire, kind) || gap && lag {
+		if slices.Contains(wireFaults, kind) || gap && lag {
 			return true
 		}
 	}
 	return false
 }
 
-// compare holds a run through the driver against the run straight to the model: step by step, with
-// every operation and every document, unless the driver had to do something about a fault on the
-// wire.
+// compare checks that a run through the driver matches the direct run step by step, in every
+// operation and document, unless the driver had to handle a wire fault.
 func compare(t *testing.T, model, driver *scenarios.Run) (same bool) {
 	t.Helper()
 	for _, violation := range properties.Violations(driver.Journal) {
 		t.Errorf("through the driver: %s", violation)
 	}
 	for _, violation := range properties.Violations(model.Journal) {
-		t.Errorf("straight to the model, so that it is not about the driver: %s", violation)
+		t.Errorf("on the model, without the driver: %s", violation)
 	}
-	if troubled(model.Journal) {
+	if hasWireFault(model.Journal) {
 		return false
 	}
 	if err := driver.Journal.Compare(model.Journal.Lines()); err != nil {
-		t.Errorf("the way through the driver is another one: %v", err)
+		t.Errorf("the run through the driver differs: %v", err)
 	}
 	return true
 }
 
-// TestEveryScenarioGoesThroughTheDriverAsItGoesStraightToTheModel runs two variants of each
-// scenario that have nothing in common, in two orders of tasks.
-func TestEveryScenarioGoesThroughTheDriverAsItGoesStraightToTheModel(t *testing.T) {
+// TestScenariosThroughTheDriverMatchTheModel runs two opposite variants of each scenario, under two
+// schedules.
+func TestScenariosThroughTheDriverMatchTheModel(t *testing.T) {
 	schedules := []faults.Schedule{faults.Listed, faults.Slow}
 	variants := scenarios.Variants()
 	for i := range scenarios.All {
@@ -92,8 +96,8 @@ func TestEveryScenarioGoesThroughTheDriverAsItGoesStraightToTheModel(t *testing.
 					t.Fatal(err)
 				}
 				compare(t, model, driver)
-				// A slow task may lose a lease that the scenario counts on, so what the scenario
-				// expects is held against the model's run too.
+				// A slow task may lose a lease that the scenario relies on, so differences that the
+				// model's run shares are ignored.
 				for _, difference := range driver.Unexpected() {
 					if !slices.Contains(model.Unexpected(), difference) {
 						t.Errorf("%s through the driver: %s", plan.Schedule, difference)
@@ -104,18 +108,17 @@ func TestEveryScenarioGoesThroughTheDriverAsItGoesStraightToTheModel(t *testing.
 	}
 }
 
-// seeded draws from a seed.
-type seeded struct{ *rand.Rand }
+type seededSource struct{ *rand.Rand }
 
-func (s seeded) Below(n int, _ string) int { return s.IntN(n) }
+func (s seededSource) Below(n int, _ string) int { return s.IntN(n) }
 
-func TestRandomPlansGoThroughTheDriverAsTheyGoStraightToTheModel(t *testing.T) {
+func TestRandomPlansGoThroughTheDriverAndMatchTheModel(t *testing.T) {
 	var same, different atomic.Int64
 	t.Run("plans", func(t *testing.T) {
 		for seed := range uint64(*plans) {
 			t.Run("", func(t *testing.T) {
 				t.Parallel()
-				source := seeded{rand.New(rand.NewPCG(seed, 1))}
+				source := seededSource{rand.New(rand.NewPCG(seed, 1))}
 				workload := explore.DrawWorkload(source)
 				plan := explore.DrawPlan(source, workload, explore.Everything())
 				model, err := workload.Run(plan, seed, scenarios.Bug{})
@@ -140,13 +143,13 @@ func TestRandomPlansGoThroughTheDriverAsTheyGoStraightToTheModel(t *testing.T) {
 	})
 	t.Logf("%d plans were the same step by step; in %d the driver saw a fault", same.Load(), different.Load())
 	if same.Load() < int64(*plans/4) || different.Load() < int64(*plans/20) {
-		t.Errorf("%d and %d of %d plans are too few to say something", same.Load(), different.Load(), *plans)
+		t.Errorf("%d and %d of %d plans are too few to be conclusive", same.Load(), different.Load(), *plans)
 	}
 }
 
-// TestTheDriverSendsALostCommandAgain shows that the driver takes part: what the engine gets to see
-// of a lost reply on the shortest way, it does not see here, and the command is applied once.
-func TestTheDriverSendsALostCommandAgain(t *testing.T) {
+// TestTheDriverRetriesALostCommand shows that the driver is involved: the engine sees no error,
+// unlike on the direct path, and the command is applied once.
+func TestTheDriverRetriesALostCommand(t *testing.T) {
 	for _, kind := range []faults.Kind{faults.LoseCall, faults.LoseReply} {
 		entry, _ := faults.Lookup(kind)
 		plan := faults.Plan{Faults: []faults.Fault{{
@@ -218,22 +221,22 @@ func TestTheDriverResumesAChangeStreamAndMissesNothing(t *testing.T) {
 				}
 			}
 			if watched != 2 || notified != 1 || failed != 0 || len(run.Unstruck) > 0 {
-				t.Errorf("opened %d times, %d notifications, %d failures, %d faults did not strike; want 2, 1, 0, 0",
+				t.Errorf("opened %d times, %d notifications, %d failures, %d faults not triggered; want 2, 1, 0, 0",
 					watched, notified, failed, len(run.Unstruck))
 			}
 		})
 	}
 }
 
-// The driver does not resume where nothing can be resumed. The engine hears of it, opens another
-// stream and looks for what it missed.
-func TestAStreamWhoseHistoryIsLostIsTheEnginesToOpenAgain(t *testing.T) {
+// The driver cannot resume such a stream. The engine gets the error, opens another stream and scans
+// for the events that it missed.
+func TestEngineReopensAStreamWhoseHistoryIsLost(t *testing.T) {
 	scenario, err := scenarios.Lookup("history-lost")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, way := range []scenarios.Through{scenarios.ThroughModel, scenarios.ThroughDriver} {
-		run, err := scenario.Run(scenarios.Options{Variant: scenarios.Variant{Delivery: "at-least-once", Replicas: 1}, Through: way})
+	for _, through := range []scenarios.Through{scenarios.ThroughModel, scenarios.ThroughDriver} {
+		run, err := scenario.Run(scenarios.Options{Variant: scenarios.Variant{Delivery: "at-least-once", Replicas: 1}, Through: through})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -249,12 +252,13 @@ func TestAStreamWhoseHistoryIsLostIsTheEnginesToOpenAgain(t *testing.T) {
 			}
 		}
 		if opened != 2 || failed != 1 || reported != 1 || len(run.Unexpected()) > 0 {
-			t.Errorf("%q: opened %d times, %d failures, %d reports, %v; want 2, 1, 1 and nothing", way, opened, failed, reported, run.Unexpected())
+			t.Errorf("%q: opened %d times, %d failures, %d reports, %v; want 2, 1, 1 and nothing", through, opened,
+				failed, reported, run.Unexpected())
 		}
 	}
 }
 
-func TestARunThroughTheDriverIsTheSameEveryTime(t *testing.T) {
+func TestARunThroughTheDriverIsDeterministic(t *testing.T) {
 	scenario, err := scenarios.Lookup("partition")
 	if err != nil {
 		t.Fatal(err)

@@ -14,28 +14,28 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Work is what the handler does: it works, performs the side effect "charge" with the event's ID as
-// idempotency key, and works on.
+// Work describes the handler: it sleeps, performs the side effect "charge" with the event's ID as
+// idempotency key, and sleeps again.
 type Work struct {
 	Time time.Duration
-	// Later is how long it works for all events of a publisher but the first. Default: Time.
+	// Later replaces Time for all but a publisher's first event. Default: Time.
 	Later time.Duration
 	// FailFirst is how many attempts fail before they have the effect.
 	FailFirst int
-	// Misleading failures say that the lease is lost, as those of another library of leases may.
+	// Misleading failures wrap ErrLeaseLost, as errors from another lease library might.
 	Misleading bool
-	// FailBy is how they fail: by an error unless it says otherwise.
+	// FailBy is how those attempts fail. Default: ByError.
 	FailBy FailBy
 	// Permanent and RetryAfter mark the errors, as the engine's functions of these names do.
 	Permanent  bool
 	RetryAfter time.Duration
-	// Fenced effects carry the fence of the guard's claim, and their receiver refuses owners who
-	// were overtaken.
+	// Fenced effects carry the fencing token of the guard's claim, and their receiver refuses stale
+	// owners.
 	Fenced bool
-	// Stubborn work does not look at its context: it goes on after its lease is lost.
+	// Stubborn work ignores its context, so it continues after its lease is lost.
 	Stubborn bool
-	// Publish is how many further events follow each published one, one after the other, each
-	// published to its own topic by the handler of the one before.
+	// Publish is the length of the chain of events that follows each published one. Each is
+	// published to the same topic by the handler of the one before.
 	Publish int
 }
 
@@ -49,13 +49,13 @@ const (
 	ByExit FailBy = "exit"
 )
 
-// ErrDeclined is the error with which handlers fail when Work says so.
+// ErrDeclined is the error of the attempts that FailFirst fails.
 var ErrDeclined = errors.New("declined")
 
 func (k Work) task(eng *engine.Engine) task {
 	return func(ctx context.Context, event engine.Event[Order], perform effect) error {
 		if k.Fenced {
-			perform = fenced
+			perform = fencedEffect
 		}
 		return k.handle(ctx, eng, event, perform)
 	}

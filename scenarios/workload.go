@@ -21,29 +21,28 @@ import (
 // Order is the data of the events that workloads publish.
 type Order struct {
 	Number int
-	// Generation counts the handlers that led to the event: zero for what a publisher published.
+	// Generation counts the handlers that led to the event: zero if a publisher published it.
 	Generation int
 }
 
-// numberHeader is the header that says the number again, so that a handler sees whether it got what
-// was published.
+// numberHeader repeats the number, so that a handler can check that it got what was published.
 const numberHeader = "number"
 
 func (o Order) headers() engine.PublishOptions {
 	return engine.PublishOptions{Headers: map[string]string{numberHeader: strconv.Itoa(o.Number)}}
 }
 
-// Workload is what the processes of a run do, apart from the faults: data, so that it can be drawn
-// at random. The zero value of a field is the default that its comment names.
+// Workload describes what the processes of a run do, apart from the faults. It is plain data, so
+// that it can be generated at random. A zero field means the default that its comment names.
 type Workload struct {
 	// Groups is how many consumer groups there are: "billing", "shipping", … Default 1. Those after
 	// the first do not retry, and do not publish.
 	Groups int
 	// Replicas is how many processes consume in each group. Those of the first are named worker-1,
-	// worker-2, …; those of others have their group in front. Default 1.
+	// worker-2, …; the others are prefixed with their group. Default 1.
 	Replicas int
-	// Partial lets each replica leave out one topic. It needs two replicas and two topics, and is
-	// without effect otherwise.
+	// Partial makes each replica skip one topic. It has no effect with fewer than two replicas or
+	// topics.
 	Partial bool
 	// Standby is how many processes consume besides those of the variant.
 	Standby int
@@ -62,12 +61,12 @@ type Workload struct {
 	PulseLike bool
 	// Keyed gives each publication a key, which a restarted publisher uses again.
 	Keyed bool
-	// Prefix is what the names of the collections begin with. Default: that of the engine.
+	// Prefix is the prefix of the collections' names. Default: the engine's.
 	Prefix string
 	// Topics are subscribed to by every replica, and published to by every publisher. Default: one
 	// topic, "order.created".
 	Topics []TopicLoad
-	// Guard is what the replicas guard their handlers with. Default: Unguarded.
+	// Guard is the handlers' idempotency guard. Default: Unguarded.
 	Guard Guard
 	// GuardLease is how long a claim in Redis lasts. Default 30 s.
 	GuardLease time.Duration
@@ -75,48 +74,47 @@ type Workload struct {
 	SweepEvery time.Duration
 	// Publishers is how many processes publish: publisher, publisher-2, … Default 1.
 	Publishers int
-	// LegacyPublishers is how many of them, the first, are of a release that gives events no
-	// sequence. LegacyWindow is an option of the engines.
+	// LegacyPublishers is how many of them, from the first, publish events without a sequence, as
+	// old releases do. LegacyWindow is an option of the engines.
 	LegacyPublishers int
 	LegacyWindow     time.Duration
 	// PublishAt is when publishing begins. Default 0.
 	PublishAt time.Duration
-	// TransactionFor is how long the transactions are open in which the first publisher publishes.
-	// Default: no transaction.
+	// TransactionFor makes the first publisher use transactions that stay open this long. Default:
+	// no transaction.
 	TransactionFor time.Duration
 	// Latest makes new subscriptions begin with what is published after them. Default: with the
 	// oldest event.
 	Latest bool
-	// RollAt is when worker-1 closes although the others go on, as in a rolling deployment.
+	// RollAt is when worker-1 closes while the others continue, as in a rolling deployment.
 	// Default: never.
 	RollAt time.Duration
-	// Patience is how long worker-1 waits for its handlers then, before it exits. Default: as long
-	// as they take.
+	// Patience is the timeout of that Close, after which worker-1 exits. Default: none.
 	Patience time.Duration
 	// LeaveAt is when worker-1 unsubscribes from everything, to subscribe again a lock timeout
 	// later. Default: never.
 	LeaveAt time.Duration
-	// Upgrade makes the last replica of each group come with a newer policy, which allows one more
-	// retry, after a longer wait. UpgradeAt is when it comes. Default: with the others.
+	// Upgrade gives the last replica of each group a newer policy, with one more retry and a longer
+	// delay. UpgradeAt is when it starts. Default: with the others.
 	Upgrade   bool
 	UpgradeAt time.Duration
-	// Audit makes every replica read the history and the backlog once after it has subscribed, and
-	// subscribe again where that must be refused: to what it has, and after its end.
+	// Audit makes every replica check History and Backlog after it subscribes, and try
+	// subscriptions that must be refused: a duplicate, and one after Close.
 	Audit bool
 	// JoinAt is when the consumers start. Default 0.
 	JoinAt time.Duration
-	// StayFor is how long the processes go on after everything is delivered. Default 0.
+	// StayFor is how long the processes keep running after everything is delivered. Default 0.
 	StayFor time.Duration
-	// CloseAt is when the processes are told to close although handlers may run. Default: when
-	// everything is delivered.
+	// CloseAt is when the processes close, even if handlers are running. Default: when everything
+	// is delivered.
 	CloseAt time.Duration
-	// Through is the engines' way to the database. Default: ThroughModel.
+	// Through selects how the engines reach the database. Default: ThroughModel.
 	Through Through
 	// MongoDB is the release that the database behaves as, like "5.0". Default: the newest.
 	MongoDB string
 
 	bug     Bug
-	numbers map[string]int // of the events whose publishers know their IDs; looked up only
+	numbers map[string]int // order number by event ID, once Publish has returned
 }
 
 // TopicLoad is the load on one topic.
@@ -140,7 +138,7 @@ func (w Workload) withDefaults() Workload {
 		w.Guard = Unguarded
 	}
 	w.Replicas, w.Publishers = max(1, w.Replicas), max(1, w.Publishers)
-	// worlds that run beside each other share the original
+	// Parallel worlds share the original.
 	if w.Topics = slices.Clone(w.Topics); len(w.Topics) == 0 {
 		w.Topics = []TopicLoad{{}}
 	}
@@ -157,8 +155,8 @@ func (w Workload) withDefaults() Workload {
 	return w
 }
 
-// Build adds the workload's processes to a world and returns the function that tells when all its
-// events have been delivered.
+// Build adds the workload's processes to a world. done reports whether all its events have been
+// delivered.
 func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 	w = w.withDefaults()
 	w.numbers = map[string]int{}
@@ -171,7 +169,7 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 	}
 	publishers := make([]progress, w.Publishers)
 	var clients *mongodriver.Clients
-	if w.TransactionFor > 0 { // nobody else needs them
+	if w.TransactionFor > 0 { // only transactions need the driver
 		clients = mongodriver.In(world)
 	}
 	for i := range publishers {
@@ -227,7 +225,7 @@ func (w Workload) options(group int) engine.Options {
 type replica struct {
 	Workload
 	group, number int            // from 0
-	running       map[string]int // handlers of this life, by topic, and all under ""; looked up only
+	running       map[string]int // this incarnation's handlers by topic; the total is under ""
 }
 
 func (r replica) name() string {
@@ -268,12 +266,12 @@ func (r replica) upgraded() bool { return r.Upgrade && r.number == r.Replicas-1 
 
 // consume is the main function of a replica.
 func (r replica) consume(ctx context.Context, p *sim.Process) error {
-	comes := r.JoinAt
+	startAt := r.JoinAt
 	if r.upgraded() {
-		comes = max(comes, r.UpgradeAt)
+		startAt = max(startAt, r.UpgradeAt)
 	}
-	if comes > 0 {
-		if err := p.Sleep(ctx, comes-p.World().Now()); err != nil {
+	if startAt > 0 {
+		if err := p.Sleep(ctx, startAt-p.World().Now()); err != nil {
 			return err
 		}
 	}
@@ -298,7 +296,7 @@ func (r replica) consume(ctx context.Context, p *sim.Process) error {
 		return err
 	}
 	if r.Audit {
-		if err := errors.Join(r.audit(ctx, p, eng), r.subscribeInVain(ctx, eng)); err != nil {
+		if err := errors.Join(r.audit(ctx, p, eng), r.subscribeExpectingRefusal(ctx, eng)); err != nil {
 			return err
 		}
 	}
@@ -327,16 +325,17 @@ func (r replica) consume(ctx context.Context, p *sim.Process) error {
 		p.Close()
 	}
 	if r.Audit {
-		return r.subscribeInVain(ctx, eng)
+		return r.subscribeExpectingRefusal(ctx, eng)
 	}
 	return nil
 }
 
-// subscribeInVain subscribes where no subscription may come of it. Whether one did, the journal
-// tells.
-func (r replica) subscribeInVain(ctx context.Context, eng *engine.Engine) error {
+// subscribeExpectingRefusal tries a subscription that must be refused. The invariants check in the
+// journal that it was.
+func (r replica) subscribeExpectingRefusal(ctx context.Context, eng *engine.Engine) error {
 	topic := r.topics()[0]
-	_, err := engine.NewTopic[Order](topic.Name).Subscribe(ctx, eng, topic.Options, func(context.Context, engine.Event[Order]) error { return nil })
+	_, err := engine.NewTopic[Order](topic.Name).Subscribe(ctx, eng, topic.Options,
+		func(context.Context, engine.Event[Order]) error { return nil })
 	var refused *engine.ConfigurationError
 	if errors.As(err, &refused) || errors.Is(err, engine.ErrClosed) {
 		return nil
@@ -344,9 +343,12 @@ func (r replica) subscribeInVain(ctx context.Context, eng *engine.Engine) error 
 	return err
 }
 
-func (r replica) subscribe(ctx context.Context, p *sim.Process, eng *engine.Engine, guarded protect) (subscriptions []*engine.Subscription, err error) {
+func (r replica) subscribe(
+	ctx context.Context, p *sim.Process, eng *engine.Engine, guarded guardFunc,
+) (subscriptions []*engine.Subscription, err error) {
 	for _, topic := range r.topics() {
-		subscription, err := engine.NewTopic[Order](topic.Name).Subscribe(ctx, eng, topic.Options, guarded(r.expected(topic, topic.Do.task(eng))))
+		subscription, err := engine.NewTopic[Order](topic.Name).Subscribe(ctx, eng, topic.Options,
+			guarded(r.withChecks(topic, topic.Do.task(eng))))
 		if err != nil {
 			return nil, err
 		}
@@ -356,7 +358,9 @@ func (r replica) subscribe(ctx context.Context, p *sim.Process, eng *engine.Engi
 }
 
 // leave unsubscribes, and subscribes again after a while.
-func (r replica) leave(ctx context.Context, p *sim.Process, eng *engine.Engine, subscriptions []*engine.Subscription, guarded protect) error {
+func (r replica) leave(
+	ctx context.Context, p *sim.Process, eng *engine.Engine, subscriptions []*engine.Subscription, guarded guardFunc,
+) error {
 	if err := p.Sleep(ctx, r.LeaveAt-p.World().Now()); err != nil {
 		return err
 	}
@@ -372,11 +376,10 @@ func (r replica) leave(ctx context.Context, p *sim.Process, eng *engine.Engine, 
 	return nil
 }
 
-// delivered tells whether every event has ended in every group, and carried its retention date
-// where there is one. An event that is gone needs nothing but an end of the deliveries that there
-// are.
+// delivered reports whether every event has completed in every group, with its expiry set if there
+// is a retention. A deleted event only needs its existing deliveries to complete.
 func (w Workload) delivered(world *sim.World, ended *sim.Ended) bool {
-	prefix := cmp.Or(w.Prefix, usualPrefix)
+	prefix := cmp.Or(w.Prefix, defaultPrefix)
 	for _, delivery := range world.Documents(prefix + ".deliveries") {
 		if !w.settled(delivery) {
 			return false
@@ -385,7 +388,8 @@ func (w Workload) delivered(world *sim.World, ended *sim.Ended) bool {
 	for _, event := range world.Documents(prefix + ".events") {
 		for _, group := range groupNames[:w.Groups] {
 			id, topic := document.Text(event, "_id"), document.Text(event, "topic")
-			if !ended.Has(world, group, id) && (!w.Latest || !ended.Subscribed(world, group, topic) || ended.Newer(world, group, topic, id)) {
+			if !ended.Has(world, group, id) &&
+				(!w.Latest || !ended.Subscribed(world, group, topic) || ended.Newer(world, group, topic, id)) {
 				return false
 			}
 		}
@@ -394,6 +398,6 @@ func (w Workload) delivered(world *sim.World, ended *sim.Ended) bool {
 }
 
 func (w Workload) settled(delivery bson.D) bool {
-	dated := slices.ContainsFunc(delivery, func(field bson.E) bool { return field.Key == "expiresAt" })
-	return document.Text(delivery, "status") != "pending" && (dated || w.HistoryRetention == engine.KeepForever)
+	hasExpiry := slices.ContainsFunc(delivery, func(field bson.E) bool { return field.Key == "expiresAt" })
+	return document.Text(delivery, "status") != "pending" && (hasExpiry || w.HistoryRetention == engine.KeepForever)
 }

@@ -11,19 +11,22 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// A process locks several jobs at once, keeps them in memory, and runs one after the other. The
-// locks of those that wait run out; another process runs them, and this one does as well. Fixed: a
-// job's lock is renewed before it is run, and if it is lost the job is left alone. (There, slow
-// jobs were what made others wait; a process that stands still is our stand-in. A pause between the
-// renewal and the job itself no twin survives.)
+// A process locks several jobs at once, keeps them in memory, and runs them in turn. The locks of
+// the waiting jobs expire, so another process runs them too. Fixed: a job's lock is renewed before
+// it runs, and the job is skipped if the lock is lost. (In the report, slow jobs delayed the
+// others; a frozen process is our stand-in. Neither twin survives a pause between the renewal and
+// the job.)
 var agenda = Exhibit{
 	Name:    "agenda-256",
 	Source:  "https://github.com/agenda/agenda/issues/256",
 	Story:   "jobs that wait in memory outlive their locks, and are run although others have run them",
 	Promise: "a job is run once",
 	Strikes: "a process freezes for 70 s between two jobs of its batch",
-	// for each job the lock is renewed, and it is completed: the third is the second job's renewal
-	Faults: []faults.Fault{{Kind: faults.Freeze, Process: "worker-1", Point: "driver.update", Position: faults.Before, Occurrence: 3, Span: 70 * time.Second}},
+	// Each job takes a renewal and a completion, so the third update is the second job's renewal.
+	Faults: []faults.Fault{{
+		Kind: faults.Freeze, Process: "worker-1", Point: "driver.update", Position: faults.Before, Occurrence: 3,
+		Span: 70 * time.Second,
+	}},
 	build: func(w *simtest.World, fixed bool) {
 		ran := w.AtMostOnce("a job is run once")
 		add(w, "waiting", "job-1", "job-2", "job-3", "job-4")

@@ -10,31 +10,34 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// What is recovered is found by its lease. A task that is active and has none, because the worker
-// died between the two or because the lease was lost, is found by nobody. Fixed: an active task
-// without a lease counts as one whose lease is over. (How leases got lost is not settled there; a
-// crash between two writes is our stand-in.)
+// Recovery finds tasks by their lease. An active task without one, because the worker died between
+// the two writes or the lease was lost, is never found. Fixed: an active task without a lease
+// counts as expired. (The report does not establish how leases got lost; a crash between two writes
+// is our stand-in.)
 var asynq = Exhibit{
 	Name:    "asynq-1144",
 	Source:  "https://github.com/hibiken/asynq/issues/1144",
 	Story:   "a task that is active and has no lease is never recovered",
 	Promise: "every task ends",
 	Strikes: "the worker dies between making a task active and writing its lease",
-	Faults:  []faults.Fault{{Kind: faults.Crash, Process: "worker-1", Point: "driver.update", Position: faults.Before, Occurrence: 1, Span: 5 * time.Second}},
+	Faults: []faults.Fault{{
+		Kind: faults.Crash, Process: "worker-1", Point: "driver.update", Position: faults.Before, Occurrence: 1,
+		Span: 5 * time.Second,
+	}},
 	build: func(w *simtest.World, fixed bool) {
 		everyJobEnds(w, "every task ends")
 		add(w, "pending", "task-1", "task-2")
 		w.Go("worker-1", asynqWorker)
 		w.Go("recoverer", func(ctx context.Context, p *simtest.Process) error {
 			return every(ctx, 10*time.Second, func() error {
-				over := bson.D{is("state", "active"), is("lease", before(0))}
+				expired := bson.D{is("state", "active"), is("lease", before(0))}
 				if fixed {
-					over = bson.D{is("state", "active"), is("$or", bson.A{
+					expired = bson.D{is("state", "active"), is("$or", bson.A{
 						bson.D{is("lease", before(0))},
 						bson.D{is("lease", nil), is("since", before(30*time.Second))},
 					})}
 				}
-				return setAll(ctx, p, over, is("state", "pending"), is("lease", nil))
+				return setAll(ctx, p, expired, is("state", "pending"), is("lease", nil))
 			})
 		})
 	},

@@ -11,17 +11,20 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// A worker that was stuck loses its lock, and the job goes to another. When the first one wakes up
-// and its work fails, it writes the failure into the job without asking whether the job is still
-// its own. Fixed: the write names the lock's token. (The report was closed without a fix, so the
-// fixed twin is ours.)
+// A stalled worker loses its lock, and the job goes to another. When the first resumes and its work
+// fails, it records the failure without checking that it still owns the job. Fixed: the write is
+// conditional on the lock's token. (The report was closed without a fix, so the fixed twin is
+// ours.)
 var bull = Exhibit{
 	Name:    "bull-1416",
 	Source:  "https://github.com/OptimalBits/bull/issues/1416",
 	Story:   "a worker that has lost its lock writes its failure into the job that another has completed",
 	Promise: "a completed job stays completed",
 	Strikes: "a worker freezes for a minute, with the failure of its job in hand",
-	Faults:  []faults.Fault{{Kind: faults.Freeze, Process: faults.AnyProcess, Point: "driver.update", Position: faults.Before, Occurrence: 1, Span: time.Minute}},
+	Faults: []faults.Fault{{
+		Kind: faults.Freeze, Process: faults.AnyProcess, Point: "driver.update", Position: faults.Before, Occurrence: 1,
+		Span: time.Minute,
+	}},
 	build: func(w *simtest.World, fixed bool) {
 		staysDone(w, "a completed job stays completed")
 		add(w, "waiting", "job-1", "job-2")
@@ -45,7 +48,7 @@ func bullWorker(ctx context.Context, p *simtest.Process, fixed bool) error {
 			return err
 		}
 		time.Sleep(5 * time.Second)                   // work
-		failing := time.Since(began) < 20*time.Second // what goes wrong at first goes well later
+		failing := time.Since(began) < 20*time.Second // a transient failure
 		mine := bson.D{is("_id", job.ID), is("token", token)}
 		switch {
 		case !failing:

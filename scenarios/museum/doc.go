@@ -1,19 +1,17 @@
-// Package museum shows public bugs of job queues and delivery systems in the simulated world.
+// Package museum reproduces public bugs of job queues and delivery systems in the simulator. It is
+// the harness's own; users want [simtest].
 //
-// An exhibit is a twin of a real system, reduced to the few commands of the protocol in which the
-// bug was, and built twice: faulty, as it was, and fixed. Under the exhibit's faults the faulty
-// twin breaks its promise in one run, and the fixed one keeps it whatever the seed. Without faults
-// even the faulty one keeps it: that is why such bugs live for years.
+// An exhibit reduces a real system to the few commands involved in the bug, in two versions
+// (twins): faulty and fixed. Under the exhibit's faults, the faulty twin violates its invariant in
+// one run, and the fixed one keeps it for every seed. Without faults even the faulty twin keeps it,
+// which is why such bugs survive for years.
 //
-// The twins are ordinary Go on MongoDB's driver, in worlds of package simtest, as yours would be. A
-// job is a document of the collection "jobs". To try one, or a protocol of your own, copy twin.go
-// and the exhibit's file, and give what it builds to simtest.Check. A fixed twin is fixed for the
-// exhibit's bug: a search may find others in it.
+// The twins are ordinary Go on MongoDB's driver, in simtest worlds, as your code would be. A job is
+// a document in the collection "jobs". To try one, or a protocol of your own, copy twin.go and the
+// exhibit's file, and pass its build function to simtest.Check. A fixed twin fixes only the
+// exhibit's bug: a search may find others.
 //
-// What the reports say is in the comment of each exhibit; what is our reading or stand-in is in
-// brackets there.
-//
-// To read one, begin with its file: it has the story, and both twins side by side, where fixed
-// makes the difference. To add one, write such a file and put it into Exhibits; the tests ask of it
-// what they ask of all.
+// Each exhibit's file has both twins side by side, selected by the parameter fixed. Its comment
+// summarizes the bug report, with our interpretations and stand-ins in parentheses. To add an
+// exhibit, write such a file and list it in Exhibits; the tests then cover it.
 package museum

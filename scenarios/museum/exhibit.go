@@ -19,16 +19,16 @@ type Exhibit struct {
 	// Source is where the bug was reported.
 	Source string
 	Story  string
-	// Promise is what the faulty twin breaks.
+	// Promise is the invariant that the faulty twin violates.
 	Promise string
-	// Strikes says what goes wrong around the twins; Faults is the same as a plan.
+	// Strikes describes Faults in words.
 	Strikes string
 	Faults  []faults.Fault
 
 	build func(w *simtest.World, fixed bool)
 }
 
-// Exhibits is the museum, in the order of a visit.
+// Exhibits lists all exhibits, in reading order.
 var Exhibits = []Exhibit{
 	river, asynq, bull, agenda, obanReopened, obanPoison, sidekiq, temporal, watermill, solidQueue,
 }
@@ -47,8 +47,8 @@ func Lookup(name string) (*Exhibit, error) {
 	return nil, fmt.Errorf("%w: name %q; allowed: %s", ErrUnknown, name, strings.Join(names, ", "))
 }
 
-// Options says how an exhibit is run. The zero value is the faulty twin, with the exhibit's faults,
-// in the order in which tasks became ready.
+// Options configures a run of an exhibit. The zero value runs the faulty twin with the exhibit's
+// faults and a FIFO schedule.
 type Options struct {
 	Fixed bool
 	Seed  uint64
@@ -56,43 +56,41 @@ type Options struct {
 	Shuffled bool
 }
 
-// Result is what a run has shown.
+// Result is the outcome of a run.
 type Result struct {
-	Broken   *Broken // nil if the promise was kept
-	Finished int     // jobs that are done, or given up as promised
-	Struck   int     // faults
+	Broken   *Broken // nil if the invariant held
+	Finished int     // jobs in a terminal state
+	Struck   int     // number of faults injected
 	Journal  *journal.Journal
 }
 
-// Broken is a broken promise: when it showed, and what.
+// Broken is a violation of the exhibit's invariant.
 type Broken struct {
 	Step int
 	Time time.Duration
 	What string
 }
 
-// visit is how long a run lasts, in virtual time: longer than any of the timeouts of any twin
-// together.
-const visit = 4 * time.Minute
+// runLimit is the longest run, in virtual time. It exceeds the sum of any twin's timeouts.
+const runLimit = 4 * time.Minute
 
-// Run runs one twin of the exhibit in a world of its own. The error says what is wrong with the
-// exhibit's plan.
+// Run runs one twin of the exhibit in a new world. It returns an error if the plan is invalid.
 func (e *Exhibit) Run(o Options) (*Result, error) {
 	plan := faults.Plan{Schedule: faults.Listed, Faults: e.Faults}
 	if o.Shuffled {
 		plan.Schedule = faults.Seeded
 	}
-	options := simtest.Options{Seed: o.Seed, Plan: "# " + e.Name + "\n" + plan.String(), Limit: visit}
+	options := simtest.Options{Seed: o.Seed, Plan: "# " + e.Name + "\n" + plan.String(), Limit: runLimit}
 	report, err := simtest.Explore(options, func(w *simtest.World) {
 		e.build(w, o.Fixed)
-		w.Until(func() bool { return undone(w) == nil }) // sooner than the visit ends
+		w.Until(func() bool { return checkAllEnded(w) == nil }) // stop early once all jobs have ended
 	})
 	if err != nil {
 		return nil, fmt.Errorf("museum: %s: %w", e.Name, err)
 	}
 	result := &Result{Finished: finished(report.Journal), Struck: len(e.Faults) - len(report.Unstruck), Journal: report.Journal}
 	for _, failure := range report.Failures {
-		// that jobs are left over is for the exhibit's promises to judge
+		// Unfinished jobs count only if the exhibit has an invariant about them.
 		if v := failure.Violation; v.Property != "done" {
 			result.Broken = &Broken{v.Step, v.Time, v.What}
 			break
@@ -101,7 +99,7 @@ func (e *Exhibit) Run(o Options) (*Result, error) {
 	return result, nil
 }
 
-// finished counts the jobs that are done with at the end.
+// finished counts the jobs that end in a terminal state.
 func finished(j *journal.Journal) (count int) {
 	last := map[string]bool{} // by job
 	for i := range j.Events {

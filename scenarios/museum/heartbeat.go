@@ -10,19 +10,20 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// What twins share whose processes tell in the collection "peers" that they live.
+// Helpers for twins whose processes write heartbeats to the collection "peers".
 
 // deadAfter is how old the last heartbeat of a process may be.
 const deadAfter = 20 * time.Second
 
-// beat tells that the process lives.
-func beat(ctx context.Context, p *simtest.Process) error {
-	_, err := p.Database().Collection("peers").UpdateOne(ctx, bson.D{is("_id", p.Name())}, to(is("seen", time.Now())), options.UpdateOne().SetUpsert(true))
+// heartbeat records that the process is alive.
+func heartbeat(ctx context.Context, p *simtest.Process) error {
+	_, err := p.Database().Collection("peers").UpdateOne(ctx, bson.D{is("_id", p.Name())}, to(is("seen", time.Now())),
+		options.UpdateOne().SetUpsert(true))
 	return err
 }
 
-// silent returns the names of processes that have not been heard of.
-func silent(ctx context.Context, p *simtest.Process) (names []string, err error) {
+// deadPeers returns the processes whose last heartbeat is older than deadAfter.
+func deadPeers(ctx context.Context, p *simtest.Process) (names []string, err error) {
 	found := p.Database().Collection("peers").Distinct(ctx, "_id", bson.D{is("seen", before(deadAfter))})
 	return names, found.Decode(&names)
 }

@@ -11,17 +11,20 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// Two attempts of one job run at once, since the first was taken for dead. The second one is the
-// last that is allowed, fails, and the job is discarded. Then the first one fails, sees by its own
-// number that there are attempts left, and makes the job available again. Fixed: an attempt writes
-// only into the job that is still running it.
+// Two attempts of one job run at once, since the first was presumed dead. The second is the last
+// one allowed; it fails, and the job is discarded. Then the first fails, sees from its own number
+// that attempts remain, and makes the job available again. Fixed: an attempt updates the job only
+// if it is still the current one.
 var obanReopened = Exhibit{
 	Name:    "oban-532",
 	Source:  "https://github.com/oban-bg/oban/issues/532",
 	Story:   "an attempt that ends late opens a job again that a later attempt has closed",
 	Promise: "a terminal state is final",
 	Strikes: "a worker freezes for a minute before it writes how its attempt ended",
-	Faults:  []faults.Fault{{Kind: faults.Freeze, Process: faults.AnyProcess, Point: "driver.update", Position: faults.Before, Occurrence: 1, Span: time.Minute}},
+	Faults: []faults.Fault{{
+		Kind: faults.Freeze, Process: faults.AnyProcess, Point: "driver.update", Position: faults.Before, Occurrence: 1,
+		Span: time.Minute,
+	}},
 	build: func(w *simtest.World, fixed bool) {
 		staysDone(w, "a terminal state is final")
 		add(w, "available", "job-1")
@@ -32,15 +35,19 @@ var obanReopened = Exhibit{
 	},
 }
 
-// A job that kills its node never tells how it ended, and whoever rescues it does not count: it
-// kills the next node, without end. Fixed: the rescue discards a job whose attempts are used up.
+// A job that kills its node never records an outcome, and the rescuer ignores the attempt limit, so
+// the job kills one node after another. Fixed: the rescuer discards a job that has no attempts
+// left.
 var obanPoison = Exhibit{
 	Name:    "oban-137",
 	Source:  "https://github.com/oban-bg/oban/issues/137",
 	Story:   "a job that kills its worker is tried again beyond its limit",
 	Promise: "a job starts at most three times",
 	Strikes: "the worker dies in the last attempt that the job has",
-	Faults:  []faults.Fault{{Kind: faults.Crash, Process: "worker-1", Point: "driver.findAndModify", Position: faults.After, Occurrence: 3, Span: 5 * time.Second}},
+	Faults: []faults.Fault{{
+		Kind: faults.Crash, Process: "worker-1", Point: "driver.findAndModify", Position: faults.After, Occurrence: 3,
+		Span: 5 * time.Second,
+	}},
 	build: func(w *simtest.World, fixed bool) {
 		w.Always("a job starts at most three times", func() error {
 			for _, job := range simtest.Documents[job](w, "jobs") {
@@ -64,11 +71,11 @@ func obanWorker(ctx context.Context, p *simtest.Process, fixed bool, limit int) 
 			return err
 		}
 		time.Sleep(5 * time.Second) // work, which fails each time
-		which := bson.D{is("_id", job.ID)}
+		filter := bson.D{is("_id", job.ID)}
 		if fixed {
-			which = append(which, is("state", "executing"), is("attempt", job.Attempt))
+			filter = append(filter, is("state", "executing"), is("attempt", job.Attempt))
 		}
-		_, err = set(ctx, p, which, is("state", afterFailure(job.Attempt, limit)))
+		_, err = set(ctx, p, filter, is("state", afterFailure(job.Attempt, limit)))
 		return err
 	})
 }
@@ -81,16 +88,17 @@ func afterFailure(attempt, limit int) string {
 }
 
 // lifeline rescues jobs that have been running for too long.
-func lifeline(ctx context.Context, p *simtest.Process, counts bool, limit int) error {
+func lifeline(ctx context.Context, p *simtest.Process, enforceLimit bool, limit int) error {
 	return every(ctx, 10*time.Second, func() error {
 		lost := bson.D{is("state", "executing"), is("since", before(20*time.Second))}
 		found, err := find(ctx, p, lost)
 		for _, job := range found {
 			outcome := "available"
-			if counts {
+			if enforceLimit {
 				outcome = afterFailure(job.Attempt, limit)
 			}
-			if _, err := set(ctx, p, append(bson.D{is("_id", job.ID), is("attempt", job.Attempt)}, lost...), is("state", outcome)); err != nil {
+			if _, err := set(ctx, p, append(bson.D{is("_id", job.ID), is("attempt", job.Attempt)}, lost...),
+				is("state", outcome)); err != nil {
 				return err
 			}
 		}

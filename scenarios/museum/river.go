@@ -10,30 +10,33 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// A rescuer reads the jobs that have been running for too long, decides what becomes of each, and
-// writes that down by their IDs. A job that was completed in between is put back. Fixed: the write
-// asks again whether the job is running, since the same time.
+// A rescuer reads the jobs that have been running for too long, decides what to do with each, and
+// updates them by ID. A job that completed in between is requeued. Fixed: the update rechecks that
+// the job is still running, with the same start time.
 var river = Exhibit{
 	Name:    "river-1302",
 	Source:  "https://github.com/riverqueue/river/issues/1302",
 	Story:   "a rescuer with an old list puts a job back that was completed meanwhile",
 	Promise: "a completed job stays completed",
 	Strikes: "the rescuer's write hangs for 10 s",
-	Faults:  []faults.Fault{{Kind: faults.Stall, Process: "rescuer", Point: "driver.update", Position: faults.Before, Occurrence: 1, Span: 10 * time.Second}},
+	Faults: []faults.Fault{{
+		Kind: faults.Stall, Process: "rescuer", Point: "driver.update", Position: faults.Before, Occurrence: 1,
+		Span: 10 * time.Second,
+	}},
 	build: func(w *simtest.World, fixed bool) {
 		staysDone(w, "a completed job stays completed")
 		add(w, "available", "job-1", "job-2")
 		w.Go("worker-1", riverWorker)
 		w.Go("rescuer", func(ctx context.Context, p *simtest.Process) error {
-			// never at the instant in which a job ends: that race needs no fault
+			// The odd interval avoids the instant at which a job ends: that race needs no fault.
 			return every(ctx, 5007*time.Millisecond, func() error {
 				stuck, err := find(ctx, p, bson.D{is("state", "running"), is("since", before(15*time.Second))})
 				for _, job := range stuck {
-					which := bson.D{is("_id", job.ID)}
+					filter := bson.D{is("_id", job.ID)}
 					if fixed {
-						which = append(which, is("state", "running"), is("since", job.Since))
+						filter = append(filter, is("state", "running"), is("since", job.Since))
 					}
-					if _, err := set(ctx, p, which, is("state", "available")); err != nil {
+					if _, err := set(ctx, p, filter, is("state", "available")); err != nil {
 						return err
 					}
 				}

@@ -12,38 +12,41 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// A process that has not been heard of for a while is taken for dead, and its jobs are put back,
-// although it only could not tell that it lives. Fixed: a process that has not been able to tell
-// stops its job before anybody may take it, and what it has taken since is not put back. (The
-// report establishes no cause, and the code is not public: a heartbeat that hangs is our reading.)
+// A process whose heartbeats stop is presumed dead and its jobs are requeued, although it is still
+// running them. Fixed: a process that cannot send heartbeats stops its job before another may take
+// it, and jobs that it has fetched since are not requeued. (The report establishes no cause, and
+// the code is not public: a stalled heartbeat is our interpretation.)
 var sidekiq = Exhibit{
 	Name:    "sidekiq-4611",
 	Source:  "https://github.com/sidekiq/sidekiq/issues/4611",
 	Story:   "the job of a live process is \"recovered\", and runs twice at once",
 	Promise: "a job is run by one process at a time",
 	Strikes: "a heartbeat hangs for a minute",
-	Faults:  []faults.Fault{{Kind: faults.Stall, Process: "worker-1", Point: "driver.update", Position: faults.Before, Occurrence: 2, Span: time.Minute}},
+	Faults: []faults.Fault{{
+		Kind: faults.Stall, Process: "worker-1", Point: "driver.update", Position: faults.Before, Occurrence: 2,
+		Span: time.Minute,
+	}},
 	build: func(w *simtest.World, fixed bool) {
 		running := w.AtMostOne("a job is run by one process at a time")
 		add(w, "enqueued", "job-1")
 		for _, name := range []string{"worker-1", "worker-2"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
 				if name == "worker-2" {
-					time.Sleep(3 * time.Second) // it comes later
+					time.Sleep(3 * time.Second) // starts later
 				}
-				var heard atomic.Int64 // when the last heartbeat that got through was sent
-				heard.Store(time.Now().UnixMilli())
-				if err := beat(ctx, p); err != nil {
+				var lastHeartbeat atomic.Int64 // when the last successful heartbeat was sent
+				lastHeartbeat.Store(time.Now().UnixMilli())
+				if err := heartbeat(ctx, p); err != nil {
 					return err
 				}
-				mayWork := func() bool { return !fixed || time.Since(time.UnixMilli(heard.Load())) < deadAfter/2 }
+				mayWork := func() bool { return !fixed || time.Since(time.UnixMilli(lastHeartbeat.Load())) < deadAfter/2 }
 				var tasks errgroup.Group
 				tasks.Go(func() error {
 					return every(ctx, 5*time.Second, func() error {
 						sent := time.Now().UnixMilli()
-						err := beat(ctx, p)
+						err := heartbeat(ctx, p)
 						if err == nil {
-							heard.Store(sent)
+							lastHeartbeat.Store(sent)
 						}
 						return err
 					})
@@ -66,7 +69,7 @@ func sidekiqJob(ctx context.Context, p *simtest.Process, running *simtest.Holder
 	}
 	job, err := take(ctx, p, bson.D{is("state", "enqueued")}, to(is("state", "private"), is("owner", p.Name()), is("since", time.Now())))
 	if job == nil || err != nil || !mayWork() {
-		return err // what was fetched too late is an orphan
+		return err // a job fetched too late becomes an orphan
 	}
 	running.Enter(p)
 	steps := 20
@@ -80,9 +83,9 @@ func sidekiqJob(ctx context.Context, p *simtest.Process, running *simtest.Holder
 	return err
 }
 
-// recoverOrphans puts back the jobs of processes that have not been heard of.
+// recoverOrphans requeues the jobs of dead peers.
 func recoverOrphans(ctx context.Context, p *simtest.Process, fixed bool) error {
-	dead, err := silent(ctx, p)
+	dead, err := deadPeers(ctx, p)
 	for _, peer := range dead {
 		orphans := bson.D{is("state", "private"), is("owner", peer)}
 		if fixed {

@@ -12,18 +12,21 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// A worker whose heartbeats are late is pruned, and what it has claimed is failed, while it
-// finishes just that: neither asks whether the claim was still there. Fixed: whoever takes the
-// claim away decides, and the other finds nothing to decide. (There, each side is a transaction on
-// several tables; here it is one write.)
+// A worker whose heartbeats are late is pruned and its claimed job is failed, just as the worker
+// finishes it. Neither checks that the claim still exists. Fixed: the side that removes the claim
+// decides the outcome. (In the original, each side is a transaction on several tables; here it is
+// one write.)
 var solidQueue = Exhibit{
 	Name:    "solid-queue-589",
 	Source:  "https://github.com/rails/solid_queue/issues/589",
 	Story:   "a job is finished by its worker and failed by whoever prunes the worker",
 	Promise: "a job is finished or failed, and not both",
 	Strikes: "a worker freezes for 40 s before it writes that its job is finished",
-	// the first is a heartbeat
-	Faults: []faults.Fault{{Kind: faults.Freeze, Process: "worker-1", Point: "driver.update", Position: faults.Before, Occurrence: 2, Span: 40 * time.Second}},
+	// The first update is a heartbeat.
+	Faults: []faults.Fault{{
+		Kind: faults.Freeze, Process: "worker-1", Point: "driver.update", Position: faults.Before, Occurrence: 2,
+		Span: 40 * time.Second,
+	}},
 	build: func(w *simtest.World, fixed bool) {
 		w.Always("a job is finished or failed, and not both", func() error {
 			for _, job := range simtest.Documents[struct {
@@ -47,12 +50,12 @@ var solidQueue = Exhibit{
 }
 
 func solidWorker(ctx context.Context, p *simtest.Process, fixed bool) error {
-	if err := beat(ctx, p); err != nil {
+	if err := heartbeat(ctx, p); err != nil {
 		return err
 	}
 	var tasks errgroup.Group
 	tasks.Go(func() error {
-		return every(ctx, 5*time.Second, func() error { return beat(ctx, p) })
+		return every(ctx, 5*time.Second, func() error { return heartbeat(ctx, p) })
 	})
 	tasks.Go(func() error {
 		return every(ctx, time.Second, func() error {
@@ -61,22 +64,23 @@ func solidWorker(ctx context.Context, p *simtest.Process, fixed bool) error {
 				return err
 			}
 			time.Sleep(3 * time.Second) // work
-			which := bson.D{is("_id", job.ID)}
+			filter := bson.D{is("_id", job.ID)}
 			if fixed {
-				which = append(which, is("state", "claimed"), is("owner", p.Name()))
+				filter = append(filter, is("state", "claimed"), is("owner", p.Name()))
 			}
-			_, err = set(ctx, p, which, is("state", completed), is("finished", true))
+			_, err = set(ctx, p, filter, is("state", completed), is("finished", true))
 			return err
 		})
 	})
 	return tasks.Wait()
 }
 
-// prune fails the jobs of processes that have not been heard of.
+// prune fails the jobs of dead peers.
 func prune(ctx context.Context, p *simtest.Process) error {
-	dead, err := silent(ctx, p)
+	dead, err := deadPeers(ctx, p)
 	for _, peer := range dead {
-		if err := setAll(ctx, p, bson.D{is("state", "claimed"), is("owner", peer)}, is("state", failed), is("failure", "process pruned")); err != nil {
+		if err := setAll(ctx, p, bson.D{is("state", "claimed"), is("owner", peer)}, is("state", failed),
+			is("failure", "process pruned")); err != nil {
 			return err
 		}
 	}

@@ -10,12 +10,11 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// The server keeps in memory which activities have a timer for their next heartbeat; that they have
-// one is stored. When it loads its state again, the memory is gone and the mark is not: nobody
-// makes a timer for them, and an activity whose worker died is waited for without end. Fixed:
-// timers are made from what is stored, whatever the mark says. (There, a timer that fires after the
-// reload is acknowledged and not replaced, since the record of it was in memory: that is the same
-// loss, one step later.)
+// The server keeps the activities' heartbeat timers in memory, and stores a flag that they exist.
+// After a reload the timers are gone but the flags remain, so no timer is created, and an activity
+// whose worker died never times out. Fixed: timers are rebuilt from the stored state, whatever the
+// flag says. (In the original, a timer that fires after the reload is acknowledged and not
+// replaced, since its record was in memory: the same loss, one step later.)
 var temporal = Exhibit{
 	Name:    "temporal-771",
 	Source:  "https://github.com/temporalio/temporal/pull/771",
@@ -32,7 +31,7 @@ var temporal = Exhibit{
 		w.Go("server", func(ctx context.Context, p *simtest.Process) error { return temporalServer(ctx, p, fixed) })
 		w.Go("worker-1", temporalWorker)
 		w.Go("worker-2", func(ctx context.Context, p *simtest.Process) error {
-			time.Sleep(20 * time.Second) // it comes later
+			time.Sleep(20 * time.Second) // starts later
 			return temporalWorker(ctx, p)
 		})
 	},
@@ -56,8 +55,8 @@ func temporalServer(ctx context.Context, p *simtest.Process, fixed bool) error {
 			timers = append(timers, activity)
 		}
 		for _, activity := range timers {
-			silent := bson.D{is("_id", activity.ID), is("state", "started"), is("beat", before(10*time.Second))}
-			if _, err := set(ctx, p, silent, is("state", "scheduled"), is("timer", nil)); err != nil {
+			timedOut := bson.D{is("_id", activity.ID), is("state", "started"), is("beat", before(10*time.Second))}
+			if _, err := set(ctx, p, timedOut, is("state", "scheduled"), is("timer", nil)); err != nil {
 				return err
 			}
 		}
@@ -67,7 +66,8 @@ func temporalServer(ctx context.Context, p *simtest.Process, fixed bool) error {
 
 func temporalWorker(ctx context.Context, p *simtest.Process) error {
 	return every(ctx, time.Second, func() error {
-		activity, err := take(ctx, p, bson.D{is("state", "scheduled")}, to(is("state", "started"), is("owner", p.Name()), is("beat", time.Now())))
+		activity, err := take(ctx, p, bson.D{is("state", "scheduled")},
+			to(is("state", "started"), is("owner", p.Name()), is("beat", time.Now())))
 		if activity == nil || err != nil {
 			return err
 		}

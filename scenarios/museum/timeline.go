@@ -11,8 +11,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Timeline writes what happened in a run, one line for each thing that matters: virtual time,
-// scheduler step, process, and a sentence. It ends at the step, unless that is zero.
+// Timeline writes one line for each significant event of a run: virtual time, scheduler step,
+// process and a sentence. It stops after step last, unless that is zero.
 func Timeline(out io.Writer, j *journal.Journal, last int) error {
 	sentence := Sentence()
 	return j.Tell(out, func(event *journal.Event) string {
@@ -23,13 +23,13 @@ func Timeline(out io.Writer, j *journal.Journal, last int) error {
 	})
 }
 
-// Sentence returns what Timeline says about events, which it is told of in order.
+// Sentence returns the function that Timeline describes events with. Call it on events in order.
 func Sentence() func(*journal.Event) string {
 	t := &timeline{jobs: map[string]bson.D{}}
 	return t.sentence
 }
 
-// timeline remembers what was written before.
+// timeline holds the last version of each job.
 type timeline struct {
 	jobs map[string]bson.D
 }
@@ -59,14 +59,14 @@ func (t *timeline) sentence(event *journal.Event) string {
 	return ""
 }
 
-// changed names the fields of a job that are others than before.
+// changed describes the fields of a job that differ from its last version.
 func (t *timeline) changed(job string, now bson.D) string {
 	before := t.jobs[job]
 	t.jobs[job] = now
 	var changes []string
 	for _, field := range now {
 		if was := document.Get(before, field.Key); field.Key != "_id" && was != field.Value {
-			changes = append(changes, fmt.Sprintf("%s %s", field.Key, value(field.Value)))
+			changes = append(changes, fmt.Sprintf("%s %s", field.Key, formatValue(field.Value)))
 		}
 	}
 	if len(changes) == 0 {
@@ -75,8 +75,8 @@ func (t *timeline) changed(job string, now bson.D) string {
 	return strings.Join(changes, ", ")
 }
 
-// value is a field's value in words: dates as what the journal's clock says.
-func value(v any) string {
+// formatValue formats a field's value, with dates as times of day.
+func formatValue(v any) string {
 	switch v := v.(type) {
 	case nil:
 		return "nothing"

@@ -14,20 +14,20 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// What the twins share. To try something of your own, copy this file and one exhibit, and give what
-// it builds to simtest.Check.
+// Helpers shared by the twins. To try a protocol of your own, copy this file and one exhibit, and
+// pass its build function to simtest.Check.
 
 // job is a document of the collection "jobs". Each twin uses some of the fields.
 type job struct {
 	ID      string `bson:"_id"`
 	State   string
 	Attempt int
-	Token   string    `bson:",omitempty"` // of who has it
+	Token   string    `bson:",omitempty"` // of the lock's holder
 	Owner   string    `bson:",omitempty"`
 	Since   time.Time `bson:",omitempty"`
 }
 
-// The states in which a job is done with, whatever the twin calls the others.
+// The terminal states, which all twins share.
 const (
 	completed = "completed"
 	failed    = "failed"
@@ -36,14 +36,14 @@ const (
 
 var final = []string{completed, failed, discarded}
 
-// add puts new jobs into the world.
+// add inserts new jobs.
 func add(w *simtest.World, state string, names ...string) {
 	for _, name := range names {
 		w.Insert("jobs", job{ID: name, State: state})
 	}
 }
 
-// every does something again and again, as loops of servers do, until an error.
+// every calls body after each pause, until it fails or ctx is cancelled.
 func every(ctx context.Context, pause time.Duration, body func() error) error {
 	for ctx.Err() == nil {
 		time.Sleep(pause)
@@ -65,7 +65,7 @@ func find(ctx context.Context, p *simtest.Process, filter bson.D) (all []job, er
 	return all, found.All(ctx, &all)
 }
 
-// take changes the first job that the filter matches, and returns it as it is then, or nil.
+// take updates the first job that matches the filter, and returns the updated job, or nil.
 func take(ctx context.Context, p *simtest.Process, filter, update bson.D) (*job, error) {
 	var taken job
 	first := options.FindOneAndUpdate().SetSort(bson.D{is("_id", 1)}).SetReturnDocument(options.After)
@@ -76,16 +76,16 @@ func take(ctx context.Context, p *simtest.Process, filter, update bson.D) (*job,
 	return &taken, err
 }
 
-// set changes the job that the filter matches, and tells whether there was one.
+// set updates one job that matches the filter, and reports whether there was one.
 func set(ctx context.Context, p *simtest.Process, filter bson.D, fields ...bson.E) (bool, error) {
 	result, err := jobsOf(p).UpdateOne(ctx, filter, to(fields...))
 	return err == nil && result.MatchedCount > 0, err
 }
 
-// setAll changes the jobs that the filter matches, which must not match them any more then.
+// setAll updates all jobs that match the filter. The update must make them stop matching.
 func setAll(ctx context.Context, p *simtest.Process, filter bson.D, fields ...bson.E) error {
 	for {
-		if any, err := set(ctx, p, filter, fields...); err != nil || !any {
+		if matched, err := set(ctx, p, filter, fields...); err != nil || !matched {
 			return err
 		}
 	}
@@ -95,13 +95,13 @@ func is(key string, value any) bson.E { return bson.E{Key: key, Value: value} }
 
 func to(fields ...bson.E) bson.D { return bson.D{is("$set", bson.D(fields))} }
 
-// before matches times that are over for as long as that.
+// before matches times that are at least age ago.
 func before(age time.Duration) bson.D { return bson.D{is("$lte", time.Now().Add(-age))} }
 
-// staysDone promises that a job that is done with is not changed back.
-func staysDone(w *simtest.World, promise string) {
+// staysDone adds the invariant that a job never leaves a terminal state.
+func staysDone(w *simtest.World, invariant string) {
 	was := map[string]string{}
-	w.Always(promise, func() error {
+	w.Always(invariant, func() error {
 		for _, job := range simtest.Documents[job](w, "jobs") {
 			if before := was[job.ID]; before != "" && job.State != before {
 				return fmt.Errorf("%s was %s, and becomes %s", job.ID, before, job.State)
@@ -114,12 +114,12 @@ func staysDone(w *simtest.World, promise string) {
 	})
 }
 
-// everyJobEnds promises that no job is left lying.
-func everyJobEnds(w *simtest.World, promise string) {
-	w.Finally(promise, func() error { return undone(w) })
+// everyJobEnds adds the invariant that every job reaches a terminal state.
+func everyJobEnds(w *simtest.World, invariant string) {
+	w.Finally(invariant, func() error { return checkAllEnded(w) })
 }
 
-func undone(w *simtest.World) error {
+func checkAllEnded(w *simtest.World) error {
 	for _, job := range simtest.Documents[job](w, "jobs") {
 		if !slices.Contains(final, job.State) {
 			return fmt.Errorf("%s is still %s at the end", job.ID, job.State)

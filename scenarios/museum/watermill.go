@@ -11,23 +11,23 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// Who claims a message of a consumer that is gone deletes that consumer, as Redis allows, and with
-// it everything else that was pending for it: nobody can claim that any more. Fixed: a consumer is
-// deleted only if nothing is pending for it.
+// A consumer that claims a message from a dead consumer also deletes that consumer. Redis then
+// drops its other pending messages, which can never be claimed again. Fixed: a consumer is deleted
+// only if it has no pending messages.
 var watermill = Exhibit{
 	Name:    "watermill-redisstream-24",
 	Source:  "https://github.com/ThreeDotsLabs/watermill-redisstream/issues/24",
 	Story:   "a consumer is deleted with messages that are pending for it",
 	Promise: "every message is handled",
 	Strikes: "a consumer dies for good with three messages in hand",
-	// four updates take all messages there are, and the fifth is the first acknowledgement
+	// Four updates fetch all messages, and the fifth is the first acknowledgement.
 	Faults: []faults.Fault{{Kind: faults.Crash, Process: "consumer-1", Point: "driver.update", Position: faults.Before, Occurrence: 5}},
 	build: func(w *simtest.World, fixed bool) {
 		everyJobEnds(w, "every message is handled")
 		add(w, "new", "message-1", "message-2", "message-3")
 		w.Go("consumer-1", func(ctx context.Context, p *simtest.Process) error { return watermillConsumer(ctx, p, fixed) })
 		w.Go("consumer-2", func(ctx context.Context, p *simtest.Process) error {
-			time.Sleep(10 * time.Second) // it comes later
+			time.Sleep(10 * time.Second) // starts later
 			return watermillConsumer(ctx, p, fixed)
 		})
 	},
@@ -40,7 +40,8 @@ func watermillConsumer(ctx context.Context, p *simtest.Process, fixed bool) erro
 	})
 	tasks.Go(func() error {
 		return every(ctx, time.Second, func() error {
-			if err := setAll(ctx, p, bson.D{is("state", "new")}, is("state", "pending"), is("owner", p.Name()), is("since", time.Now())); err != nil {
+			if err := setAll(ctx, p, bson.D{is("state", "new")}, is("state", "pending"), is("owner", p.Name()),
+				is("since", time.Now())); err != nil {
 				return err
 			}
 			mine, err := find(ctx, p, bson.D{is("state", "pending"), is("owner", p.Name())})
@@ -68,6 +69,6 @@ func claimIdle(ctx context.Context, p *simtest.Process, fixed bool) error {
 	if !claimed || err != nil || fixed && len(found) > 1 {
 		return err
 	}
-	// XGROUP DELCONSUMER: what is pending for the consumer is pending no more, and new neither.
+	// XGROUP DELCONSUMER: the consumer's pending messages are now neither pending nor new.
 	return setAll(ctx, p, bson.D{is("state", "pending"), is("owner", found[0].Owner)}, is("state", "unclaimable"))
 }
