@@ -73,7 +73,7 @@ func TestABatchOfAnOrderedTopicSurvivesEveryPairOfFaults(t *testing.T) {
 	at := func(points ...store.Point) (all []faults.Fault) {
 		for _, point := range points {
 			for _, kind := range []faults.Kind{
-				faults.PartialBatch, faults.LoseCall, faults.LoseReply, faults.Late, faults.Conflict,
+				faults.PartialBatch, faults.LoseCall, faults.LoseReply, faults.LateCommand, faults.Conflict,
 				faults.Crash, faults.Freeze, faults.Rollback,
 			} {
 				entry, _ := faults.Lookup(kind)
@@ -106,7 +106,7 @@ func TestABatchOfAnOrderedTopicSurvivesEveryPairOfFaults(t *testing.T) {
 	}
 	for _, first := range at(protocol.OrderHandoff) {
 		cuts, lost := cutsAndLosses(check(first))
-		outage := first.Span > 0 && first.Kind != faults.Late
+		outage := first.Span > 0 && first.Kind != faults.LateCommand
 		if (cuts == 1) != (first.Kind == faults.PartialBatch) || lost > 1 || lost > 0 && !outage {
 			t.Errorf("%s: %d batches cut, %d attempts lost", first, cuts, lost)
 		}

@@ -58,7 +58,7 @@ func (o *orderingChecker) checkPublishOrder(s *State, event *journal.Event) {
 
 func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 	if event.Kind == journal.FaultStruck {
-		if fault := event.Data.(*journal.Fault); fault.Kind == faults.Torn && legacyScans[fault.Point] {
+		if fault := event.Data.(*journal.Fault); fault.Kind == faults.TornFind && legacyScans[fault.Point] {
 			o.from, o.to = event.Time, event.Time+fault.Span
 		}
 	}

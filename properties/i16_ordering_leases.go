@@ -41,7 +41,7 @@ type pendingOrderRelease struct {
 
 func (r *leaseReleaseChecker) orderDelayed(event *journal.Event) {
 	fault := event.Data.(*journal.Fault)
-	if fault.Kind == faults.Late && fault.Point == string(protocol.OrderLease) {
+	if fault.Kind == faults.LateCommand && fault.Point == string(protocol.OrderLease) {
 		r.orders[event.Task] = heldOrder{process: event.Process, late: true}
 	}
 }

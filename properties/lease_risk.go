@@ -28,8 +28,8 @@ func (s *State) riskOf(process int) *leaseRisk {
 // can.
 func (r *leaseRisk) add(kind faults.Kind, now, until, lease time.Duration) {
 	switch kind {
-	case faults.Drop, faults.Delay, faults.Duplicate, faults.FailWatch, faults.Forget, faults.Expire, faults.KeepOn, faults.Delete,
-		faults.DropIndex, faults.Torn, faults.Apart, faults.Stale, faults.SetClock, faults.RedisFailover, faults.PostgresFailover,
+	case faults.Drop, faults.Delay, faults.Duplicate, faults.FailWatch, faults.LoseHistory, faults.TTLPass, faults.TTLPause, faults.Delete,
+		faults.DropIndex, faults.TornFind, faults.TornUpsert, faults.Stale, faults.SetClock, faults.RedisFailover, faults.PostgresFailover,
 		faults.ClusterTimeJump:
 		return
 	case faults.LoseCall, faults.LoseReply, faults.Conflict, faults.PartialBatch:

@@ -175,7 +175,7 @@ func (s *State) faultInjected(event *journal.Event, fault *journal.Fault) {
 	switch fault.Kind {
 	case faults.Refuse, faults.Failover, faults.Lag:
 		s.allFaulted = true // the server refuses or delays every process
-	case faults.Resign:
+	case faults.DeleteSubscriptions:
 		s.allFaulted = true // the subscription's leases and latest policy are lost
 	case faults.Rollback:
 		s.allFaulted = true
@@ -185,7 +185,7 @@ func (s *State) faultInjected(event *journal.Event, fault *journal.Fault) {
 	case faults.ClusterTimeJump:
 		s.jump, s.jumpedTo = max(s.jump, span), max(s.jumpedTo, event.Time+span)
 		span = 0 // the engine must not wait for it to end
-	case faults.Router:
+	case faults.RouterClock:
 		// Another process's router can be skewed as far in the other direction.
 		s.tolerate(min(2*span.Abs(), maxRouterSkew))
 		span = 0
@@ -202,7 +202,7 @@ func (s *State) faultInjected(event *journal.Event, fault *journal.Fault) {
 		s.deposed = max(s.deposed, until)
 	}
 	switch fault.Kind {
-	case faults.SetClock, faults.Drift, faults.Router:
+	case faults.SetClock, faults.Drift, faults.RouterClock:
 		until = math.MaxInt64 // the clock stays wrong
 	}
 	if s.allFaulted {

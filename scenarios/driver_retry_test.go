@@ -43,7 +43,7 @@ func TestADelayedWriteThatTheDriverRetriesCostsNoLease(t *testing.T) {
 			for _, occurrence := range writes[point] {
 				for _, delay := range []time.Duration{time.Second, retryDelay, retryDelay + time.Second} {
 					fault := faults.Fault{
-						Kind: faults.Late, Process: faults.AnyProcess, Point: point,
+						Kind: faults.LateCommand, Process: faults.AnyProcess, Point: point,
 						Position: faults.Before, Occurrence: occurrence, Span: delay,
 					}
 					j := run(fault)

@@ -137,7 +137,7 @@ var deliveries = []Scenario{
 			"it again, and no attempt is spent, even under at-most-once.",
 		Faults: []faults.Fault{
 			{
-				Kind: faults.Late, Process: faults.AnyProcess, Point: string(protocol.OrderClaim),
+				Kind: faults.LateCommand, Process: faults.AnyProcess, Point: string(protocol.OrderClaim),
 				Position: faults.Before, Occurrence: 1, Span: 10 * time.Millisecond,
 			},
 		},
@@ -242,11 +242,11 @@ var deliveries = []Scenario{
 		Workload: Workload{Topics: []TopicLoad{{Do: Work{Time: time.Minute}}}},
 		Faults: []faults.Fault{
 			{
-				Kind: faults.Router, Process: faults.AnyProcess, Point: string(protocol.ReconcileScan),
+				Kind: faults.RouterClock, Process: faults.AnyProcess, Point: string(protocol.ReconcileScan),
 				Position: faults.Before, Occurrence: 1, Span: -150 * time.Millisecond,
 			},
 			{
-				Kind: faults.Router, Process: faults.AnyProcess, Point: string(protocol.ReconcileScan),
+				Kind: faults.RouterClock, Process: faults.AnyProcess, Point: string(protocol.ReconcileScan),
 				Position: faults.Before, Occurrence: 2, Span: 150 * time.Millisecond,
 			},
 			{
@@ -302,7 +302,7 @@ var deliveries = []Scenario{
 			"found.",
 		Workload: Workload{Publishers: 2},
 		Faults: []faults.Fault{{
-			Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish),
+			Kind: faults.VisibilityGap, Process: "publisher", Point: string(protocol.Publish),
 			Position: faults.Before, Occurrence: 1, Span: 2 * time.Second,
 		}},
 		Expect: once,
@@ -326,7 +326,7 @@ var deliveries = []Scenario{
 			"returns.",
 		Workload: Workload{Publishers: 2, Topics: []TopicLoad{{Events: 2, Pause: 7 * time.Second}}},
 		Faults: []faults.Fault{{
-			Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish),
+			Kind: faults.VisibilityGap, Process: "publisher", Point: string(protocol.Publish),
 			Position: faults.Before, Occurrence: 1, Span: 20 * time.Second,
 		}},
 		Expect: once,
@@ -377,7 +377,7 @@ var deliveries = []Scenario{
 		Workload: Workload{Publishers: 2, PollInterval: 7 * time.Second, Topics: []TopicLoad{{Events: 2, Pause: 3500 * time.Millisecond}}},
 		Faults: []faults.Fault{
 			{
-				Kind: faults.Gap, Process: "publisher-2", Point: string(protocol.Publish),
+				Kind: faults.VisibilityGap, Process: "publisher-2", Point: string(protocol.Publish),
 				Position: faults.Before, Occurrence: 1, Span: 4 * time.Second,
 			},
 			{
@@ -425,7 +425,7 @@ var deliveries = []Scenario{
 			"delivered again.",
 		Workload: Workload{HistoryRetention: 2 * time.Second},
 		Faults: []faults.Fault{{
-			Kind: faults.Expire, Process: faults.AnyProcess, Point: string(protocol.RetentionDelivery),
+			Kind: faults.TTLPass, Process: faults.AnyProcess, Point: string(protocol.RetentionDelivery),
 			Position: faults.Unanswered, Occurrence: 1,
 		}},
 		Expect: once,
@@ -436,7 +436,7 @@ var deliveries = []Scenario{
 		Story: "The change stream fails with ChangeStreamHistoryLost before the notification, " +
 			"and cannot be resumed. The next poll finds the event, and a new stream reports " +
 			"later ones.",
-		Faults: []faults.Fault{{Kind: faults.Forget, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}},
+		Faults: []faults.Fault{{Kind: faults.LoseHistory, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}},
 		Expect: once,
 	},
 	{

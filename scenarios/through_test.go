@@ -26,8 +26,8 @@ var allVariants = flag.Bool("all", false, "run every variant of each scenario th
 
 // wireFaults are the faults that the driver sees and handles.
 var wireFaults = []faults.Kind{
-	faults.LoseCall, faults.LoseReply, faults.Late, faults.PartialBatch, faults.Torn, faults.Partition, faults.FailWatch,
-	faults.Forget, faults.Failover, faults.Rollback,
+	faults.LoseCall, faults.LoseReply, faults.LateCommand, faults.PartialBatch, faults.TornFind, faults.Partition, faults.FailWatch,
+	faults.LoseHistory, faults.Failover, faults.Rollback,
 }
 
 // hasWireFault reports whether a request, a reply or a change stream was lost in the run. A write
@@ -43,7 +43,7 @@ func hasWireFault(j *journal.Journal) bool {
 		case *journal.Obstacle:
 			kind = data.Fault.Kind
 		}
-		gap, lag = gap || kind == faults.Gap, lag || kind == faults.Lag
+		gap, lag = gap || kind == faults.VisibilityGap, lag || kind == faults.Lag
 		if slices.Contains(wireFaults, kind) || gap && lag {
 			return true
 		}

@@ -88,7 +88,7 @@ func (e *Exhibit) Run(o Options) (*Result, error) {
 	if err != nil {
 		return nil, fmt.Errorf("museum: %s: %w", e.Name, err)
 	}
-	result := &Result{Finished: finished(report.Journal), Struck: len(e.Faults) - len(report.Unstruck), Journal: report.Journal}
+	result := &Result{Finished: finished(report.Journal), Struck: len(e.Faults) - len(report.NotTriggered), Journal: report.Journal}
 	for _, failure := range report.Failures {
 		// Unfinished jobs count only if the exhibit has an invariant about them.
 		if v := failure.Violation; v.Property != "done" {

@@ -60,7 +60,10 @@ func (v Museum) Run(name string, out io.Writer) (holds bool, err error) {
 
 // runTwin runs an exhibit until its invariant is violated, at most v.Runs times.
 func (v Museum) runTwin(e *museum.Exhibit) (*ExhibitResult, error) {
-	s := &ExhibitResult{Name: e.Name, Source: e.Source, Story: e.Story, Promise: e.Promise, Strikes: e.Strikes, Fixed: v.Fixed, Seed: v.Seed}
+	s := &ExhibitResult{
+		Name: e.Name, Source: e.Source, Story: e.Story, Promise: e.Promise, Strikes: e.Strikes, Fixed: v.Fixed,
+		Seed: v.Seed,
+	}
 	for ; s.Runs < v.Runs && s.Broken == ""; s.Runs++ {
 		s.Seed = v.Seed + uint64(s.Runs)
 		result, err := e.Run(museum.Options{Fixed: v.Fixed, Seed: s.Seed, Shuffled: v.Runs > 1})

@@ -24,7 +24,7 @@ type Config struct {
 	Service  chaos.Service // without Workers, the built-in worker runs
 	Database string        // empty for a temporary one
 	MongoDB  string        // see CheckMongoDB
-	Mutant   string        // planted in the built-in worker
+	Mutant   string        // enabled in the built-in worker
 	Save     string        // the directory for the records of failed rounds
 	Again    string        // the command that repeats the run; Run redacts it
 }
