@@ -17,16 +17,19 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/text/textfile"
 )
 
-// testdata/released records what 8c02526 accepted and wrote. Never regenerate it.
+// testdata/released records what 8c02526 accepted and wrote, and a subfolder each later release.
+// Never regenerate them.
 
 func releasedLines(t *testing.T, name string) (lines []string) {
 	t.Helper()
-	text, err := textfile.Read(filepath.Join("testdata/released", name), textfile.Plan)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, line := range textfile.Lines(text) {
-		lines = append(lines, line)
+	for _, release := range []string{".", "0182653d"} {
+		text, err := textfile.Read(filepath.Join("testdata/released", release, name), textfile.Plan)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, line := range textfile.Lines(text) {
+			lines = append(lines, line)
+		}
 	}
 	return lines
 }

@@ -87,6 +87,7 @@ func Fails(t *testing.T, invariant string, build func(*simtest.World)) string {
 	if err != nil {
 		t.Fatalf("%v: %s", err, description)
 	}
+	keptPlanFails(t, invariant, build)
 	t.Logf("journal %s, seed %d%s", hash[:16], printed.Seed, printed.Plan)
 	return description
 }

@@ -1,0 +1,34 @@
+package twins
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+// recorder collects the errors of a Check that is expected to fail.
+type recorder struct {
+	testing.TB
+	errors strings.Builder
+}
+
+func (r *recorder) Error(values ...any)                 { fmt.Fprintln(&r.errors, values...) }
+func (r *recorder) Errorf(format string, values ...any) { fmt.Fprintf(&r.errors, format, values...) }
+
+// keptPlanFails requires, in a package that keeps plans, that the test's plan still finds its bug.
+// Each plan was written by the release that added its twin: never regenerate one.
+func keptPlanFails(t *testing.T, invariant string, build func(*simtest.World)) {
+	t.Helper()
+	if _, err := os.Stat("testdata/simtest"); err != nil {
+		return
+	}
+	check := &recorder{TB: t}
+	simtest.Check(check, defaults, build)
+	_, again, _ := strings.Cut(check.errors.String(), " fails again: ")
+	if !strings.Contains(again, invariant) {
+		t.Errorf("no kept plan violates %q; FENCEPOST_KEEP=1 writes one for a new twin:\n%s", invariant, &check.errors)
+	}
+}
