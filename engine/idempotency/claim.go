@@ -10,20 +10,22 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 )
 
-// Op is what must happen once.
+// Op describes an operation that must take effect once.
 type Op struct {
+	// Key identifies the operation. It is required.
 	Key Key
-	// Fingerprint tells requests that misuse one key apart; empty if there is nothing to compare,
-	// or not yet.
+	// Fingerprint detects reuse of the key for a different request. Leave it empty if there is
+	// nothing to compare, or if it is not known yet.
 	Fingerprint claims.Fingerprint
-	// Remember until the guard's TTL is over that the key was claimed, also if its owner dies or
-	// releases it. See once.SagaStep.
+	// Remember keeps a record that the key was claimed until the guard's TTL expires, even if its
+	// owner crashes or releases it. [SagaStep] sets it for actions.
 	Remember bool
-	// Detached lets the function go on when its caller gives up: its context keeps the caller's
-	// values, and ends with the claim. A client that leaves has not undone the payment that is
-	// under way, and the retry gets its outcome.
+	// Detached keeps the function running when the caller cancels. Its context keeps the caller's
+	// values, and is cancelled only when the claim ends. A client that disconnects has not undone a
+	// payment in progress, and its retry gets the outcome.
 	Detached bool
-	// FailOpen claims also in a store that may forget. Config.FailOpen says so for all.
+	// FailOpen claims the key even if the store fails its check, and so may lose data.
+	// Config.FailOpen does the same for every operation.
 	FailOpen bool
 }
 
@@ -33,94 +35,97 @@ type Stored struct {
 	Result      claims.Result
 }
 
-// Execution is a claim in the hands of its owner. The guard renews its lease until Complete or
-// Release, one of which must be called once.
+// Execution is a held claim. The guard renews its lease until the owner calls Complete or Release;
+// call exactly one of them.
 type Execution struct {
 	guard    *Guard
 	claim    Claim
 	takeover bool
-	caller   context.Context // of Begin, then of Complete or Release, without its end
+	caller   context.Context // from Begin, then from Complete or Release without cancellation
 	context  claimContext
 	cancel   context.CancelCauseFunc
 
-	fingerprint claims.Fingerprint // of the request, then to store
+	fingerprint claims.Fingerprint // the request's, later the one to store
 	remember    bool
 	failOpen    bool
 	result      claims.Result // to store
-	found       claims.ClaimResult
-	err         error // of the last step
+	response    claims.ClaimResult
+	err         error // of the latest store call
 
-	begun    time.Duration // on the host's monotonic clock, as all below
-	deadline time.Duration // until when this process may act on the claim
-	next     time.Duration // when to renew
-	renewing bool
-	lost     bool
-	finished bool
+	started     time.Duration // these three are readings of the host's monotonic clock
+	deadline    time.Duration // this process must stop acting on the claim by then
+	nextRenewal time.Duration
+	renewing    bool
+	lost        bool
+	finished    bool
 }
 
-// Attempts at storing an outcome, and the pause after the first of them; it doubles.
+// The retry policy of Complete and Release. The backoff doubles after each attempt.
 const (
-	outcomeTries = 3
-	outcomePause = 50 * time.Millisecond
-	// patience is after how long the caller gets its answer although the outcome is not stored: a
-	// call that hangs is not repeated while somebody waits.
-	patience = time.Second
+	maxSettleAttempts = 3
+	settleBackoff     = 50 * time.Millisecond
+	// settleTimeout stops the retries, so that a call that hangs is not repeated while the caller
+	// waits.
+	settleTimeout = time.Second
 )
 
-// Begin claims the key. It returns an execution, or the outcome of an earlier one, or an error that
-// tells why neither: an *InFlightError, ErrBodyMismatch, ErrOutcomeUnknown, ErrCompensated, or
-// ErrUnavailable.
+// Begin claims the key. It returns one of three things: an Execution if the claim is granted, the
+// Stored outcome of an earlier execution, or an error: an [*InFlightError], [ErrBodyMismatch],
+// [ErrOutcomeUnknown], [ErrCompensated] or [ErrUnavailable].
 //
-// It is for adapters; Do and its siblings call it for everybody else.
+// Begin is for writing adapters. Applications use [Do].
 func (g *Guard) Begin(ctx context.Context, op Op) (*Execution, *Stored, error) {
 	if op.Key == "" {
 		return nil, nil, &ConfigurationError{"Op.Key", op.Key, "a non-empty key"}
 	}
-	if op.Detached { // also from a caller who has gone before the claim is sent
+	if op.Detached { // even if the caller cancelled before the claim is sent
 		ctx = context.WithoutCancel(ctx)
 	}
-	x := &Execution{guard: g, claim: Claim{Key: op.Key}, caller: ctx, fingerprint: op.Fingerprint, remember: op.Remember, failOpen: op.FailOpen}
+	x := &Execution{
+		guard: g, claim: Claim{Key: op.Key}, caller: ctx, fingerprint: op.Fingerprint, remember: op.Remember,
+		failOpen: op.FailOpen,
+	}
 	g.host.Enter(x.begin)
 	switch {
 	case x.err != nil:
 		return nil, nil, x.err
-	case x.found.State == claims.Replay:
-		return nil, &Stored{x.found.Fingerprint, x.found.Result}, nil
+	case x.response.State == claims.Replay:
+		return nil, &Stored{x.response.Fingerprint, x.response.Result}, nil
 	}
 	return x, nil, nil
 }
 
-// begin claims the key, and holds it or sets err.
+// begin claims the key and starts renewing it, or sets x.err.
 func (x *Execution) begin() {
 	g := x.guard
 	if x.err = g.admit(x.caller, (g.config.FailOpen || x.failOpen) && !x.remember); x.err != nil {
 		return
 	}
 	x.claim.Token = g.newToken()
-	x.begun = g.host.Monotonic()
-	g.call(x.sendClaim)
-	x.checkAnswer()
+	x.started = g.host.Monotonic()
+	g.trackedCall(x.sendClaim)
+	x.rejectLateGrant()
 	if x.err != nil {
-		if x.caller.Err() == nil { // a caller who has gone is no outage
+		if x.caller.Err() == nil { // cancellation is not an outage
 			g.stats.Unavailable++
 		}
-		x.giveBack(0)
+		x.queueRelease(0)
 		x.err = unavailable(x.err)
 		return
 	}
-	switch x.found.State {
+	switch x.response.State {
 	case claims.Claimed, claims.Takeover:
-		x.claim.Fence, x.takeover = x.found.Fence, x.found.State == claims.Takeover
-		x.hold()
+		x.claim.Fence, x.takeover = x.response.Fence, x.response.State == claims.Takeover
+		x.startRenewing()
 	case claims.Replay:
 		g.stats.Replayed++
 	case claims.InFlight:
-		x.expectAgain()
+		x.releaseDuplicateClaim()
 		g.stats.InFlight++
-		// a clock that jumped back would make it hours
-		x.err = &InFlightError{RetryAfter: min(x.found.LeaseLeft, g.config.Lease)}
-	case claims.Mismatch: // perhaps in flight
-		x.expectAgain()
+		// Cap it: after a backward clock jump it could be hours.
+		x.err = &InFlightError{RetryAfter: min(x.response.LeaseLeft, g.config.Lease)}
+	case claims.Mismatch: // the key may also be in flight
+		x.releaseDuplicateClaim()
 		g.stats.Mismatched++
 		x.err = ErrBodyMismatch
 	case claims.Pinned:
@@ -128,32 +133,33 @@ func (x *Execution) begin() {
 	case claims.Tombstoned:
 		x.err = ErrCompensated
 	default:
-		x.err = fmt.Errorf("%w: the store returned the unknown claim state %d", ErrUnavailable, x.found.State)
+		x.err = fmt.Errorf("%w: the store returned the unknown claim state %d", ErrUnavailable, x.response.State)
 	}
 }
 
 func (x *Execution) sendClaim() {
 	config := &x.guard.config
-	x.found, x.err = config.Store.Claim(x.caller, x.claim.Key, claims.ClaimRequest{
+	x.response, x.err = config.Store.Claim(x.caller, x.claim.Key, claims.ClaimRequest{
 		Token: x.claim.Token, Lease: config.Lease, TTL: config.TTL, Fingerprint: x.fingerprint,
 		Pin: config.Stale == Pin, Remember: x.remember,
 	})
 }
 
-// checkAnswer refuses a claim that was granted so long ago, because the answer or this process
-// stood still, that somebody else may have taken it over.
-func (x *Execution) checkAnswer() {
-	if x.err != nil || (x.found.State != claims.Claimed && x.found.State != claims.Takeover) {
+// rejectLateGrant fails a granted claim whose lease may already have been taken over, because the
+// reply was delayed or this process was paused.
+func (x *Execution) rejectLateGrant() {
+	if x.err != nil || (x.response.State != claims.Claimed && x.response.State != claims.Takeover) {
 		return
 	}
-	if now := x.guard.host.Monotonic(); now >= x.guard.deadline(x.begun) {
-		x.err = fmt.Errorf("the claim was granted after %v, when its lease of %v had expired or was about to", now-x.begun, x.guard.config.Lease)
+	if now := x.guard.host.Monotonic(); now >= x.guard.deadline(x.started) {
+		x.err = fmt.Errorf("the claim was granted after %v, when its lease of %v had expired or was about to",
+			now-x.started, x.guard.config.Lease)
 	}
 }
 
 type claimKey struct{}
 
-// claimContext is the context of a guarded function: it carries the execution.
+// claimContext is the context of a guarded function. It carries the execution.
 type claimContext struct {
 	context.Context
 	execution *Execution
@@ -167,8 +173,8 @@ func (c *claimContext) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-// ClaimFromContext returns the claim under which the function with this context runs. Its Key, or
-// its Fence, is for the receivers of side effects.
+// ClaimFromContext returns the claim that a guarded function runs under. Pass its Key, as an
+// idempotency key, or its Fence, as a fencing token, to the receiver of a side effect.
 func ClaimFromContext(ctx context.Context) (Claim, bool) {
 	x, ok := ctx.Value(claimKey{}).(*Execution)
 	if !ok {
@@ -177,10 +183,10 @@ func ClaimFromContext(ctx context.Context) (Claim, bool) {
 	return x.claim, true
 }
 
-// hold begins to renew the claim. The lease is measured from the moment before it was asked for.
-func (x *Execution) hold() {
+// startRenewing registers the claim for renewal. The lease counts from before the request was sent.
+func (x *Execution) startRenewing() {
 	g := x.guard
-	x.deadline, x.next = g.deadline(x.begun), x.begun+g.config.Lease/renewals
+	x.deadline, x.nextRenewal = g.deadline(x.started), x.started+g.config.Lease/renewalsPerLease
 	x.context.execution = x
 	x.context.Context, x.cancel = context.WithCancelCause(x.caller)
 	g.stats.Claimed++
@@ -189,30 +195,33 @@ func (x *Execution) hold() {
 	}
 	g.held = append(g.held, x)
 	switch {
-	case !g.watching:
-		g.watching = true
-		g.host.Go("idempotency watch", g.watch)
-	case g.host.Monotonic()-x.begun > g.config.Lease/10: // it may sleep until the lease is over
+	case !g.renewerRunning:
+		g.renewerRunning = true
+		g.host.Go("idempotency watch", g.runRenewer)
+	case g.host.Monotonic()-x.started > g.config.Lease/10: // the renewer could sleep past this lease
 		g.changed.Broadcast()
 	}
 }
 
-// Context is for the guarded function. It carries the claim, and is cancelled with ErrLostClaim as
-// its cause before somebody else can take the claim over.
+// Context returns the context for the guarded function. It carries the claim, and is cancelled with
+// cause [ErrLostClaim] before another process can take the claim over.
 func (x *Execution) Context() context.Context { return &x.context }
 
-// Claim returns what the store confirmed.
+// Claim returns the claim that the store granted.
 func (x *Execution) Claim() Claim { return x.claim }
 
-// Takeover tells whether an earlier execution died; it may have done its work.
+// Takeover reports whether the claim was taken over from an execution whose lease expired. That
+// execution may have had its effect.
 func (x *Execution) Takeover() bool { return x.takeover }
 
-// Complete stores the result, whatever became of ctx, under another fingerprint than that of the
-// claim unless it is empty. If the claim is gone and nobody has the key, since a sweeper found it
-// lapsed, the key is claimed anew for the result. On ErrLostClaim somebody else has taken the key
-// over. On any other error the store did not answer several times; the claim is kept until its
-// lease runs out, since what was done must not be given free. Unless another result is there, the
-// guard goes on trying in the background for MaxHold.
+// Complete stores the result, even if ctx is cancelled. A non-empty fingerprint replaces the
+// claim's. If the claim is gone but the key is free, for example after a sweep, Complete claims the
+// key again to store the result.
+//
+// [ErrLostClaim] means that another execution took the key over. Any other error means that several
+// attempts to reach the store failed. The claim is then left to expire rather than released,
+// because the work is done. In both cases the guard retries in the background for Config.MaxHold,
+// unless another result is stored.
 func (x *Execution) Complete(ctx context.Context, fingerprint claims.Fingerprint, result claims.Result) error {
 	x.caller, x.result = context.WithoutCancel(ctx), result
 	if fingerprint != "" {
@@ -223,30 +232,30 @@ func (x *Execution) Complete(ctx context.Context, fingerprint claims.Fingerprint
 }
 
 func (x *Execution) complete() {
-	x.guard.late++ // once it is held no more
-	defer x.guard.lateEnds()
+	x.guard.background++ // Shutdown must still wait after x leaves held
+	defer x.guard.endBackgroundOp()
 	stats := &x.guard.stats
 	x.settle(x.sendComplete)
-	again := x.canBeStored()
+	retry := x.reclaimIfLost()
 	switch {
 	case x.err == nil:
 		stats.Completed++
 		return
 	case errors.Is(x.err, ErrLostClaim):
-		x.lose()
+		x.markLost()
 	default:
 		stats.Unstored++
 		x.err = unavailable(x.err)
 	}
-	if again {
-		x.storeLate()
+	if retry {
+		x.completeInBackground()
 	}
 }
 
 func (x *Execution) sendComplete() { x.err = x.store() }
 
-// Release frees the key, since nothing happened that must not happen again, whatever became of ctx.
-// It is called after the guarded function has returned.
+// Release frees the key so that a retry can run, even if ctx is cancelled. Call it after the
+// guarded function has returned, if it did nothing that must not be repeated.
 func (x *Execution) Release(ctx context.Context) error {
 	x.caller = context.WithoutCancel(ctx)
 	x.guard.host.Enter(x.release)
@@ -254,43 +263,44 @@ func (x *Execution) Release(ctx context.Context) error {
 }
 
 func (x *Execution) release() {
-	x.guard.late++
-	defer x.guard.lateEnds()
+	x.guard.background++
+	defer x.guard.endBackgroundOp()
 	x.settle(x.sendRelease)
 	if x.err == nil {
 		x.guard.stats.Released++
 	}
 	switch {
 	case x.err == nil:
-		x.expectAgain()
+		x.releaseDuplicateClaim()
 	case x.guard.config.Stale == Pin && !errors.Is(x.err, ErrLostClaim):
-		x.releaseLate()
+		x.releaseInBackground()
 	}
 }
 
-// Abandon ends an execution whose outcome nobody knows, because a part of the caller's panicked
-// between the function and Complete or Release: what was done must not be given free, so the claim
-// stays until its lease runs out, and is not renewed. After Complete or Release it does nothing.
+// Abandon stops renewing the claim and leaves it to expire. Defer it in case of a panic between the
+// guarded function and Complete or Release: the work may be done, so the key must not be released.
+// After Complete or Release it does nothing.
 func (x *Execution) Abandon() {
-	if !x.finished { // only its owner sets it
+	if !x.finished { // no lock needed: only the owner sets it
 		x.guard.host.Enter(x.finish)
 	}
 }
 
 func (x *Execution) sendRelease() { x.err = x.guard.config.Store.Release(x.caller, x.claim) }
 
-// settle ends the heartbeat and tries a last step a few times. It can be repeated, since it carries
-// the token.
+// settle stops the heartbeat and sends the final step, Complete or Release, with retries. The token
+// makes the step idempotent.
 func (x *Execution) settle(step func()) {
 	x.finish()
-	pause, began := outcomePause, x.guard.host.Monotonic()
-	for try := 1; ; try++ {
+	backoff, start := settleBackoff, x.guard.host.Monotonic()
+	for attempt := 1; ; attempt++ {
 		x.guard.host.GiveWay(step)
-		if x.err == nil || errors.Is(x.err, ErrLostClaim) || try == outcomeTries || x.guard.host.Monotonic()-began >= patience {
+		if x.err == nil || errors.Is(x.err, ErrLostClaim) || attempt == maxSettleAttempts ||
+			x.guard.host.Monotonic()-start >= settleTimeout {
 			break
 		}
-		_ = x.guard.host.Sleep(context.Background(), pause)
-		pause *= 2
+		_ = x.guard.host.Sleep(context.Background(), backoff)
+		backoff *= 2
 	}
 	if x.err != nil {
 		x.err = fmt.Errorf("key %s, fence %d: %w", x.claim.Key, x.claim.Fence, x.err)
@@ -298,8 +308,8 @@ func (x *Execution) settle(step func()) {
 	}
 }
 
-// finish ends the heartbeat, and waits for a renewal that is under way: no step follows the last
-// one.
+// finish stops the heartbeat and waits for a renewal in progress, so that none follows the final
+// step.
 func (x *Execution) finish() {
 	g := x.guard
 	x.finished = true
@@ -315,19 +325,18 @@ func (x *Execution) finish() {
 	}
 }
 
-// MayRunUnguarded decides, for adapters, whether a function may run without a claim after Begin has
-// failed, and counts it if so: under FailOpen, during an outage of the store. A record that is
-// there but unreadable, a guard that is shut down, and a caller who went away or whose time is up
-// are no outage.
-func (g *Guard) MayRunUnguarded(ctx context.Context, err error) (may bool) {
+// MayRunUnguarded reports whether err, from Begin, is a store outage, during which a fail-open
+// adapter may run its function without a claim. If so it increments Stats.Unguarded. An unreadable
+// record, a guard that is shut down and a done ctx are not outages.
+func (g *Guard) MayRunUnguarded(ctx context.Context, err error) (allowed bool) {
 	var version *VersionError
 	if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrClosed) || errors.As(err, &version) || ctx.Err() != nil {
 		return false
 	}
 	g.host.Enter(func() {
-		if may = !g.closing; may { // else nobody would wait for it
+		if allowed = !g.closing; allowed { // Shutdown would not wait for the function
 			g.stats.Unguarded++
 		}
 	})
-	return may
+	return allowed
 }

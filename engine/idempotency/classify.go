@@ -10,13 +10,13 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// outcomes is the default table: a code is an application's only if the gRPC library never makes it
-// itself (gRPC's guide to status codes lists those that only users generate) and it is no
-// concurrency signal, as ABORTED is.
-var outcomes = []struct {
-	code  codes.Code
-	class Class
-	why   string
+// defaultClasses maps gRPC codes to classes. A code is Application only if the gRPC library never
+// generates it (gRPC's guide to status codes lists these) and it does not signal a concurrency
+// conflict, as ABORTED does.
+var defaultClasses = []struct {
+	code   codes.Code
+	class  Class
+	reason string
 }{
 	{codes.OK, Succeeded, ""},
 	{codes.Canceled, Transport, "the caller went away"},
@@ -40,18 +40,20 @@ var outcomes = []struct {
 type classifier struct {
 	uncoded Class
 	table   [17]Class
-	unknown map[codes.Code]Class // overrides of codes that the table lacks
+	extra   map[codes.Code]Class // overrides for codes beyond the table
 }
 
-// ClassifierOption changes the table.
+// ClassifierOption overrides a default of [NewClassifier].
 type ClassifierOption func(*classifier) error
 
-// NewClassifier returns the default table with the changes. Errors without a gRPC code, and codes
-// that the table does not know, are Transport.
+// NewClassifier returns a Classifier that classifies errors by their gRPC status code.
+//
+// By default InvalidArgument, NotFound, AlreadyExists, FailedPrecondition, OutOfRange and DataLoss
+// are [Application]. Every other code, and any error without a code, is [Transport].
 func NewClassifier(options ...ClassifierOption) (Classifier, error) {
 	c := &classifier{uncoded: Transport}
-	for _, outcome := range outcomes {
-		c.table[outcome.code] = outcome.class
+	for _, entry := range defaultClasses {
+		c.table[entry.code] = entry.class
 	}
 	for _, option := range options {
 		if err := option(c); err != nil {
@@ -85,10 +87,10 @@ func WithCode(code codes.Code, class Class) ClassifierOption {
 			c.table[code] = class
 			return nil
 		}
-		if c.unknown == nil {
-			c.unknown = map[codes.Code]Class{}
+		if c.extra == nil {
+			c.extra = map[codes.Code]Class{}
 		}
-		c.unknown[code] = class
+		c.extra[code] = class
 		return nil
 	}
 }
@@ -100,7 +102,7 @@ func checkClass(field string, class Class) error {
 	return &ConfigurationError{Field: field, Value: class, Allowed: "Application or Transport"}
 }
 
-// Classify judges an error. Of errors that wrap a context's end, none is the application's.
+// Classify implements Classifier. Context cancellation and deadlines are always Transport.
 func (c *classifier) Classify(err error) Class {
 	if err == nil {
 		return Succeeded
@@ -114,32 +116,32 @@ func (c *classifier) Classify(err error) Class {
 	}
 	code := coded.GRPCStatus().Code()
 	switch {
-	case code == codes.OK: // an error that claims to be none
+	case code == codes.OK: // an error with status OK
 		return c.uncoded
 	case int(code) < len(c.table):
 		return c.table[code]
-	case c.unknown[code] != 0:
-		return c.unknown[code]
+	case c.extra[code] != 0:
+		return c.extra[code]
 	}
 	return Transport
 }
 
-// byCode is NewClassifier without options, which cannot fail.
-var byCode, _ = NewClassifier()
+// defaultClassifier has no options, so creating it cannot fail.
+var defaultClassifier, _ = NewClassifier()
 
-// neverStored are errors that say why something was not done. To replay one would keep the effect
-// from ever happening.
+// neverStored are errors that mean the work was not done. Replaying one would prevent the effect
+// forever.
 var neverStored = []error{errHandlerFailed, ErrLostClaim, ErrInFlight, ErrUnavailable}
 
-// classify asks the guard's classifier, or else the table. ctx is the function's: if it has ended,
-// its cause is no answer either.
+// classify uses the guard's Classifier, or the default. ctx is the guarded function's context; its
+// cancellation cause is never stored.
 func classify(ctx context.Context, g *Guard, err error) Class {
 	is := func(reason error) bool { return errors.Is(err, reason) }
-	if ended := context.Cause(ctx); slices.ContainsFunc(neverStored, is) || (ended != nil && is(ended)) {
+	if cause := context.Cause(ctx); slices.ContainsFunc(neverStored, is) || (cause != nil && is(cause)) {
 		return Transport
 	}
-	if own := g.Config().Classifier; own != nil {
-		return own.Classify(err)
+	if custom := g.Config().Classifier; custom != nil {
+		return custom.Classify(err)
 	}
-	return byCode.Classify(err)
+	return defaultClassifier.Classify(err)
 }

@@ -33,3 +33,8 @@ const (
 	Rejection  = claims.Rejection
 	NotStored  = claims.NotStored
 )
+
+// Exact is the former name of [NoJitter].
+//
+// Deprecated: Use NoJitter.
+const Exact = NoJitter

@@ -10,28 +10,28 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/annex"
 )
 
-// Outcome tells how a guarded call came to its answer.
+// Outcome describes how a guarded call was handled.
 type Outcome struct {
 	Claim    claims.Claim // of this execution; zero for replays
-	Replayed bool         // the function was not run: the answer is an earlier execution's
-	Takeover bool         // an earlier execution died, and may have done its work
-	Class    Class        // of what the function returned, or had returned
-	// Stored is false if the next call with the key will not find this outcome: after a Transport
+	Replayed bool         // the function did not run: the result is from an earlier execution
+	Takeover bool         // an earlier execution's lease expired; it may have had its effect
+	Class    Class        // of the function's result, or of the replayed one
+	// Stored is false if the next call with this key will not find the outcome: after a Transport
 	// error, or because of StoreError.
 	Stored bool
-	// why a success or a rejection is not stored: ErrLostClaim, ErrUnavailable, or an encoding
-	// error
+	// StoreError is why a success or a rejection was not stored: ErrLostClaim, ErrUnavailable or an
+	// encoding error.
 	StoreError error
-	Unguarded  bool // run without a claim, under Config.FailOpen
+	Unguarded  bool // the function ran without a claim, under Config.FailOpen
 }
 
-// Codec writes results down and reads them back.
+// Codec encodes results for the store and decodes them for replays.
 type Codec[T any] interface {
 	Encode(value T) ([]byte, error)
 	Decode(stored []byte) (T, error)
 }
 
-// JSON stores values as encoding/json writes them.
+// JSON returns a Codec that uses encoding/json.
 func JSON[T any]() Codec[T] { return jsonCodec[T]{} }
 
 type jsonCodec[T any] struct{}
@@ -43,28 +43,32 @@ func (jsonCodec[T]) Decode(stored []byte) (value T, err error) {
 	return value, err
 }
 
-// none is the codec of functions without a result.
-type none struct{}
+// noResultCodec is the codec of functions that return only an error.
+type noResultCodec struct{}
 
-func (none) Encode(struct{}) ([]byte, error) { return nil, nil }
-func (none) Decode([]byte) (struct{}, error) { return struct{}{}, nil }
+func (noResultCodec) Encode(struct{}) ([]byte, error) { return nil, nil }
+func (noResultCodec) Decode([]byte) (struct{}, error) { return struct{}{}, nil }
 
-// Do runs the function unless the key was executed before, in which case it returns what was
-// returned then: the value, or a *ReplayedRejection. Other errors tell why the function was not
-// run: an *InFlightError, ErrBodyMismatch, ErrOutcomeUnknown, ErrCompensated, ErrResultNotStored,
-// ErrUnavailable.
+// Do runs function once for op.Key. If the key was already executed, Do returns the stored value,
+// or the stored error as a [*ReplayedRejection].
 //
-// What the function returns is judged by the Classifier: a success and an application's error are
-// stored, and any other error releases the key, as do a panic and runtime.Goexit. The Classifier is
-// not asked about the cause with which the function's context has ended, nor about ErrLostClaim,
-// ErrInFlight and ErrUnavailable: they release the key. The error itself is returned unchanged.
-func Do[T any](ctx context.Context, g *Guard, op Op, codec Codec[T], function func(context.Context) (T, error)) (value T, outcome Outcome, err error) {
+// If function can be neither run nor replayed, the error is an [*InFlightError], [ErrBodyMismatch],
+// [ErrOutcomeUnknown], [ErrCompensated], [ErrResultNotStored] or [ErrUnavailable].
+//
+// The function's own error is returned unchanged, and the guard's [Classifier] decides what happens
+// to the key. A success or an [Application] error is stored. Any other error releases the key, as
+// do a panic and runtime.Goexit. So do [ErrLostClaim], [ErrInFlight], [ErrUnavailable] and the
+// cancellation cause of the function's context, whatever the Classifier would return.
+func Do[T any](
+	ctx context.Context, g *Guard, op Op, codec Codec[T], function func(context.Context) (T, error),
+) (value T, outcome Outcome, err error) {
 	if err := checkCall(codec, function); err != nil {
 		return value, outcome, err
 	}
 	execution, stored, err := g.Begin(ctx, op)
 	switch {
-	case err != nil && g.Config().FailOpen && !op.Remember && g.MayRunUnguarded(ctx, err): // else a compensation would not know
+	// A saga action (Remember) never runs unguarded: its compensation needs the record.
+	case err != nil && g.Config().FailOpen && !op.Remember && g.MayRunUnguarded(ctx, err):
 		value, err = function(ctx)
 		return value, Outcome{Unguarded: true, Class: classify(ctx, g, err)}, err
 	case err != nil:
@@ -72,25 +76,25 @@ func Do[T any](ctx context.Context, g *Guard, op Op, codec Codec[T], function fu
 	case stored != nil:
 		return replay(stored.Result, codec)
 	}
-	ended := false
+	returned := false
 	defer func() {
-		if ended {
+		if returned {
 			return
 		}
 		value := recover()
 		host.Rethrow(value)
-		_ = execution.Release(ctx) // it was reported
+		_ = execution.Release(ctx) // the error goes to OnError
 		if value != nil {
 			panic(value)
 		}
 	}()
 	value, err = function(execution.Context())
-	ended = true
+	returned = true
 	defer execution.Abandon() // if the classifier or the codec panics
 	return value, settle(ctx, execution, codec, value, err, classify(execution.Context(), g, err)), err
 }
 
-// checkCall refuses, before anything is claimed, what would panic afterwards.
+// checkCall rejects nil arguments before the key is claimed.
 func checkCall[T any](codec Codec[T], function func(context.Context) (T, error)) error {
 	switch {
 	case codec == nil:
@@ -111,32 +115,32 @@ func replay[T any](result claims.Result, codec Codec[T]) (value T, outcome Outco
 		}
 	case claims.Rejection:
 		outcome.Class = Application
-		err = replayed(result)
+		err = decodeRejection(result)
 	default:
 		err = ErrResultNotStored
 	}
 	return value, outcome, err
 }
 
-// settle stores or releases, by the class of what the function returned.
+// settle stores the outcome or releases the key, depending on class.
 func settle[T any](ctx context.Context, x *Execution, codec Codec[T], value T, err error, class Class) Outcome {
 	outcome := Outcome{Claim: x.Claim(), Takeover: x.Takeover(), Class: class}
 	result := claims.Result{Kind: claims.Success}
 	switch outcome.Class {
 	case Succeeded:
 		payload, encodeErr := codec.Encode(value)
-		// the work is done: it must not be done again
+		// The work is done, so complete the key even if the value cannot be encoded.
 		if result.Payload = payload; encodeErr != nil {
 			result = claims.Result{Kind: claims.NotStored}
 			outcome.StoreError = fmt.Errorf("idempotency: the result of %s cannot be stored: %w", x.Claim().Key, encodeErr)
 		}
 	case Application:
-		result = rejection(err)
+		result = encodeRejection(err)
 		if source, ok := codec.(annex.Source); ok {
 			result.Payload = append(result.Payload, source.Annex()...)
 		}
 	default:
-		_ = x.Release(ctx) // it was reported
+		_ = x.Release(ctx) // the error goes to OnError
 		return outcome
 	}
 	if storeErr := x.Complete(ctx, "", result); storeErr != nil {

@@ -1,43 +1,57 @@
-// Package idempotency makes a side effect happen once although its request comes twice.
+// Package idempotency keeps a side effect from repeating when its request is retried.
 //
-//	guard, err := redisstore.Init(ctx, client, "billing", idempotency.Config{}) // also arms the sweeper
+//	guard, err := redisstore.Init(ctx, client, "billing", idempotency.Config{}) // starts the sweeper
 //	...
 //	receipt, outcome, err := once.Do(ctx, guard, idempotency.Op{Key: key}, once.JSON[Receipt](),
 //		func(ctx context.Context) (Receipt, error) { return charge(ctx, order) })
 //	...
 //	err = guard.Shutdown(ctx)
 //
-// At-least-once delivery runs handlers again, clients repeat requests whose answer was lost, and
-// providers send a webhook until they hear a 2xx. A [Guard] claims a key before the work and stores
-// the outcome after it; whoever comes with the same key gets the stored outcome, or is told that
-// the work is under way:
+// At-least-once delivery reruns handlers, clients retry requests whose response was lost, and
+// providers resend a webhook until they get a 2xx. A [Guard] claims a key before the work and
+// stores the outcome after it. A later call with the same key gets the stored outcome, or
+// [ErrInFlight] while the work is running:
 //
-//	CLAIM key → work (the lease is renewed meanwhile) → COMPLETE with the outcome, or RELEASE if nothing happened
+//	claim the key → run, renewing the lease → store the outcome, or release the key on failure
 //
-// A claim is a lease with a random token and a growing fence number. Only the token's owner can
-// extend, complete or release it. A claim whose owner died lapses, and the next request takes it
-// over: a crash blocks a key for one lease at the most.
+// A claim is a lease with a random owner token and an increasing fencing token. Only its owner can
+// extend, complete or release it. If the owner crashes, the lease expires and the next request
+// takes the claim over, so a crash blocks a key for at most one lease.
 //
-// Adapters are in subpackages: once (functions, webhooks, saga steps), httpidem, grpcidem, and
-// engineidem, enginemongo and enginepg (handlers of the delivery engine). Claims are stored by
-// redisstore or mongoclaims; package claims has the interface for other stores.
+// # Packages
 //
-// # What is promised, and what is not
+// Create a guard with redisstore or mongoclaims, or implement [claims.Store] for another database.
+// Then use it through an adapter:
 //
-// Always: nobody but its owner writes a claim's record; a replay is one stored execution of the
-// same key and the same request; a key is not blocked for longer than a lease by a dead process; a
-// handler does not run without a confirmed claim (unless Config.FailOpen).
+//   - once: functions, webhooks and saga steps
+//   - httpidem, grpcidem: HTTP routes and unary gRPC methods
+//   - engineidem: handlers of the delivery engine
 //
-// Only while no process is paused for longer than its lease, and while the store loses no data: two
-// executions of one key do not overlap, and a client that saw a success gets it replayed, unless
-// that was marked as not stored. Only if, besides, nobody crashes between the effect and its
-// COMPLETE, and the store takes COMPLETE before somebody comes after the lease: at most one effect.
-// For that last window nothing but the receiver of the effect can help: pass [Claim.Key] or
-// [Claim.Fence] on ([ClaimFromContext]), or write effect and claim in one transaction (package
-// durable).
+// If the effect is a database write, prefer enginemongo, enginepg or durable. They commit the claim
+// in the same transaction as the write, which makes it exactly-once.
 //
-// # Turns
+// # Guarantees
 //
-// A Guard asks its [host.Host] for time, ids and tasks. Its exported functions take the host's turn
-// themselves, so they are called by whoever does not hold it: requests, handlers, main.
+// These always hold:
+//
+//   - Only its owner writes a claim's record.
+//   - A replay is the stored outcome of one execution with the same key and request.
+//   - A crashed process blocks a key for at most one lease, unless Config.Stale is [Pin].
+//   - No function runs without a confirmed claim, unless Config.FailOpen is set.
+//
+// These hold while no process pauses for longer than its lease and the store loses no data:
+//
+//   - Two executions of one key do not overlap.
+//   - A success that a client saw is replayed, unless it was marked as not stored.
+//
+// The effect happens at most once if, in addition, the process does not crash between the effect
+// and storing its outcome, and the outcome reaches the store before a retry finds the lease
+// expired. Only the receiver of the effect can close that window. Pass it the Key or the Fence from
+// [ClaimFromContext], or use a transactional guard.
+//
+// # Hosts
+//
+// A Guard gets time, IDs and tasks from its [host.Host], so that it can run in a simulation. Its
+// exported methods call Host.Enter themselves. Call them from ordinary code, such as request
+// handlers and main, and never from inside Enter.
 package idempotency

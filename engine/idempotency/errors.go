@@ -7,54 +7,54 @@ import (
 	"time"
 )
 
-// Sentinel errors. Their texts are the code strings that clients see.
+// Sentinel errors. Their messages are the error codes that HTTP and gRPC clients see.
 var (
-	// ErrInFlight means that another execution of the key is under way. It comes as an
+	// ErrInFlight means that another execution of the key is running. It is wrapped in an
 	// *InFlightError.
 	ErrInFlight = errors.New("idempotency_in_flight")
-	// ErrBodyMismatch means that the key was used before with another request.
+	// ErrBodyMismatch means that the key was already used for a different request.
 	ErrBodyMismatch = errors.New("idempotency_key_body_mismatch")
 	// ErrKeyRequired means that a request has no key, and the adapter's RequireKey is set.
 	ErrKeyRequired = errors.New("idempotency_key_required")
 	// ErrKeyInvalid means that the key of the request is malformed.
 	ErrKeyInvalid = errors.New("idempotency_key_invalid")
-	// ErrTenantRequired and ErrActorRequired mean that the request does not say on whose behalf it
-	// comes.
+	// ErrTenantRequired and ErrActorRequired mean that the request does not identify its tenant or
+	// its actor.
 	ErrTenantRequired = errors.New("idempotency_tenant_required")
 	ErrActorRequired  = errors.New("idempotency_actor_required")
-	// ErrLostClaim means that the claim is not, or no longer, the caller's. It is also the cause
-	// with which the context of a guarded function is cancelled.
+	// ErrLostClaim means that the caller no longer holds the claim. It is also the cancellation
+	// cause of the guarded function's context.
 	ErrLostClaim = errors.New("idempotency_claim_lost")
-	// ErrUnavailable means that the store did not answer, so that nothing was run.
+	// ErrUnavailable means that the store could not be reached or used, so nothing was run.
 	ErrUnavailable = errors.New("idempotency_unavailable")
-	// ErrOutcomeUnknown means that an earlier execution of the key died, and that the policy Pin
-	// forbids another.
+	// ErrOutcomeUnknown means that an earlier execution's lease expired, and the Pin policy forbids
+	// a takeover.
 	ErrOutcomeUnknown = errors.New("idempotency_outcome_unknown")
-	// ErrResultNotStored means that the key was executed to the end, and that its result is not
-	// there to be replayed.
+	// ErrResultNotStored means that the key was executed, but its result is not available for
+	// replay.
 	ErrResultNotStored = errors.New("idempotency_result_not_stored")
-	// ErrCompensated means that the saga step was compensated before the action came.
+	// ErrCompensated means that a saga action arrived after its compensation.
 	ErrCompensated = errors.New("idempotency_compensated")
 	// ErrClosed means that the guard was shut down.
 	ErrClosed = fmt.Errorf("%w: the guard is shut down", ErrUnavailable)
-	// ErrConfiguration is wrapped by every error about an option.
+	// ErrConfiguration is wrapped by every *ConfigurationError.
 	ErrConfiguration = errors.New("idempotency: configuration")
 )
 
-// ConfigurationError says which option is wrong, and what is allowed. It wraps ErrConfiguration.
+// ConfigurationError reports an invalid option or argument. It wraps [ErrConfiguration].
 type ConfigurationError struct {
 	Field   string // for example "Config.Lease"
-	Value   any    // what it was
+	Value   any    // the rejected value
 	Allowed string // for example "10ms to 24h"
 }
 
 func (e *ConfigurationError) Error() string {
-	return fmt.Sprintf("idempotency: %s is %s; allowed: %s", e.Field, written(e.Value), e.Allowed)
+	return fmt.Sprintf("idempotency: %s is %s; allowed: %s", e.Field, formatValue(e.Value), e.Allowed)
 }
 
-// written is a value as it would be looked for in the source: texts in quotation marks, durations
-// with their unit, and of what is neither text nor number nothing but the type.
-func written(value any) string {
+// formatValue formats an option for an error message. Strings are quoted. Composite values, which
+// may hold secrets, show only their type.
+func formatValue(value any) string {
 	if value == nil {
 		return "missing"
 	}
@@ -70,8 +70,8 @@ func written(value any) string {
 // Unwrap returns ErrConfiguration.
 func (e *ConfigurationError) Unwrap() error { return ErrConfiguration }
 
-// InFlightError says for how long the lease of the other execution still lasts. It wraps
-// ErrInFlight.
+// InFlightError reports that another execution holds the key. RetryAfter is at most the remainder
+// of its lease. It wraps [ErrInFlight].
 type InFlightError struct {
 	RetryAfter time.Duration
 }
@@ -83,8 +83,8 @@ func (e *InFlightError) Error() string {
 // Unwrap returns ErrInFlight.
 func (e *InFlightError) Unwrap() error { return ErrInFlight }
 
-// VersionError says that a record was written by a release that this one does not understand. It is
-// never taken for an absent record. It wraps ErrUnavailable.
+// VersionError reports a record in a format that this release does not know. Such a record is never
+// treated as absent. It wraps [ErrUnavailable].
 type VersionError struct {
 	Key     Key
 	Version string

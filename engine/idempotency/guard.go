@@ -13,99 +13,98 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 )
 
-// StalePolicy says what becomes of a claim whose owner died.
+// StalePolicy determines what happens to a claim whose lease has expired.
 type StalePolicy uint8
 
 const (
-	// Reexecute lets the next request take the claim over. The default.
+	// Reexecute lets the next request take the claim over and run again. It is the default.
 	Reexecute StalePolicy = iota
-	// Pin answers ErrOutcomeUnknown until the record's TTL is over: rather nothing than a second
-	// time.
+	// Pin fails requests with ErrOutcomeUnknown until the record's TTL expires. Use it where a
+	// repeated effect is worse than a missing one.
 	Pin
 )
 
-// Config configures a Guard. Store is required; the zero value of every other field is the default
-// that its comment names.
+// Config configures a Guard. Store is required. Every other field has a default.
 type Config struct {
+	// Store holds the claims. The Init functions of redisstore and mongoclaims set it.
 	Store claims.Store
-	// TTL is how long a key is remembered: from its claim, and anew from its completion. Default 24
-	// h.
+	// TTL is how long a key's record is kept, counted from its claim and again from its completion.
+	// Default 24 h.
 	TTL time.Duration
-	// Lease is how long a claim holds without a heartbeat; it is renewed every third of it. Default
-	// 30 s.
+	// Lease is how long a claim lasts without a heartbeat. It is renewed every Lease/3. Default 30
+	// s.
 	Lease time.Duration
-	// MaxHold is how long a claim is renewed at the most, so that a handler that never returns does
-	// not block its key for ever. An outcome that the store does not take is tried for as long
-	// again. Default 15 minutes.
+	// MaxHold limits how long a claim is renewed, so that a stuck handler does not block its key
+	// forever. It also limits the background retries of storing an outcome. Default 15 minutes.
 	MaxHold time.Duration
-	// Classifier judges the errors of guarded functions. Default: by their gRPC codes, as
-	// once.NewClassifier does.
+	// Classifier classifies the errors of guarded functions. Default: NewClassifier with no
+	// options.
 	Classifier Classifier
-	// Stale says what becomes of the claims of the dead. Default Reexecute.
+	// Stale is the policy for claims whose lease has expired. Default Reexecute.
 	Stale StalePolicy
-	// FailOpen runs functions without a claim while the store is unavailable: availability before
-	// safety. Actions of sagas do not run: their compensations would not know of them.
+	// FailOpen runs functions without a claim while the store is unavailable, trading safety for
+	// availability. Saga actions still fail, because their compensations need the record.
 	FailOpen bool
-	// Sweeper tunes the sweeper; DisableSweeper does without.
+	// Sweeper configures the background sweeper. DisableSweeper turns it off.
 	Sweeper        SweeperConfig
 	DisableSweeper bool
-	// Logger gets every error that no caller gets, if OnError is nil. Default slog.Default().
+	// Logger logs background errors if OnError is nil. Default slog.Default().
 	Logger *slog.Logger
-	// OnError gets every error that no caller gets, in the place of Logger. It must not block.
+	// OnError receives background errors instead of Logger. It must not block.
 	OnError func(error)
-	// Host is the machine. Default host.New.
+	// Host provides time, IDs and tasks; simulations replace it. Default host.New.
 	Host host.Host
 }
 
-// Guard makes side effects happen once. Make one with New, or with the Init of a store. It is safe
-// for concurrent use.
+// Guard claims keys and stores outcomes, so that side effects are not repeated. Create one with
+// [Init], [New], or the Init function of a store package. It is safe for concurrent use.
 type Guard struct {
 	config Config
 	host   host.Host
 
-	// a renewal or an execution ended, a call while the guard closes, or the guard closes
-	changed  host.Signal
-	held     []*Execution
-	calls    int // of the store that belong to no execution yet, or any more
-	late     int // outcomes that are being stored, and claims that are being given back
-	doubts   []doubt
-	doubted  host.Signal // there is one more, or the guard closes
-	doubting bool
-	watching bool
-	trusted  bool  // the store has been asked, if it can tell
-	distrust error // what it has said last
-	// monotonic times from which on it is asked again, and that is reported again
+	// changed is broadcast when a renewal ends, and for every event that Shutdown waits for.
+	changed         host.Signal
+	held            []*Execution
+	calls           int // store calls in progress outside any execution
+	background      int // completions and releases in progress or queued
+	pendingReleases []pendingRelease
+	releaseQueued   host.Signal // also broadcast by Shutdown
+	releasing       bool
+	renewerRunning  bool
+	storeChecked    bool  // the store passed Check, or is not a claims.Checker
+	checkErr        error // from the latest Check
+	// Monotonic times that rate-limit Check and the reports of its failure.
 	nextCheck, nextReport time.Duration
 	started               bool
 	closing               bool
 	sweeping              bool
-	stop                  context.CancelCauseFunc // of the sweeper
-	secret                string                  // of this guard, for its tokens
-	tokens                uint64                  // drawn so far
+	stopSweeper           context.CancelCauseFunc
+	secret                string // random prefix of this guard's token seeds
+	tokens                uint64 // generated so far
 	stats                 Stats
 }
 
-// Stats counts since New.
+// Stats holds a guard's counters, cumulative since New.
 type Stats struct {
 	Claimed, TakenOver, Replayed, InFlight, Mismatched int64
 	Completed, Released, Lost                          int64
-	// results that could not be stored while their caller waited
+	// Unstored counts outcomes that could not be stored before Complete returned.
 	Unstored int64
-	// those among them, and among the lost ones, that were stored afterwards
+	// StoredLate counts unstored or lost outcomes that a background retry stored.
 	StoredLate  int64
-	Unavailable int64 // claims that the store did not answer
+	Unavailable int64 // claims that failed because the store was unavailable
 	Unguarded   int64 // executions under FailOpen
 	Sweep       SweepStats
 }
 
-// Bounds of the options.
+// Limits of the duration options.
 const (
-	shortestLease = 10 * time.Millisecond
-	longest       = 366 * 24 * time.Hour
+	minLease    = 10 * time.Millisecond
+	maxDuration = 366 * 24 * time.Hour
 )
 
-// New checks the configuration and starts nothing: Start does. Nothing is claimed in a store that
-// says it cannot be trusted: callers get ErrUnavailable.
+// New validates config and returns a guard, without contacting the store. Call [Guard.Start] next.
+// While the store fails its check (see [claims.Checker]), calls fail with [ErrUnavailable].
 func New(config Config) (*Guard, error) {
 	if config.Store == nil {
 		return nil, &ConfigurationError{"Config.Store", nil, "a store, for example from package redisstore"}
@@ -114,10 +113,10 @@ func New(config Config) (*Guard, error) {
 		return nil, &ConfigurationError{"Config.Stale", config.Stale, "Reexecute or Pin"}
 	}
 	for _, err := range []error{
-		between("Config.TTL", &config.TTL, 24*time.Hour, time.Millisecond, longest),
-		between("Config.Lease", &config.Lease, 30*time.Second, shortestLease, 24*time.Hour),
-		between("Config.MaxHold", &config.MaxHold, 15*time.Minute, shortestLease, longest),
-		config.Sweeper.complete(),
+		normalizeDuration("Config.TTL", &config.TTL, 24*time.Hour, time.Millisecond, maxDuration),
+		normalizeDuration("Config.Lease", &config.Lease, 30*time.Second, minLease, 24*time.Hour),
+		normalizeDuration("Config.MaxHold", &config.MaxHold, 15*time.Minute, minLease, maxDuration),
+		config.Sweeper.applyDefaults(),
 	} {
 		if err != nil {
 			return nil, err
@@ -133,24 +132,26 @@ func New(config Config) (*Guard, error) {
 	if config.Host == nil {
 		config.Host = newRealHost()
 	}
-	_, tells := config.Store.(claims.Checker)
+	_, hasCheck := config.Store.(claims.Checker)
 	return &Guard{
-		config: config, host: config.Host, changed: config.Host.NewSignal(), doubted: config.Host.NewSignal(), trusted: !tells,
+		config: config, host: config.Host, changed: config.Host.NewSignal(), releaseQueued: config.Host.NewSignal(),
+		storeChecked: !hasCheck,
 	}, nil
 }
 
-func between(field string, value *time.Duration, byDefault, least, most time.Duration) error {
+// normalizeDuration applies the default, checks the range and truncates to milliseconds.
+func normalizeDuration(field string, value *time.Duration, fallback, minValue, maxValue time.Duration) error {
 	if *value == 0 {
-		*value = byDefault
+		*value = fallback
 	}
-	if *value < least || *value > most {
-		return &ConfigurationError{field, *value, fmt.Sprintf("%v to %v", least, most)}
+	if *value < minValue || *value > maxValue {
+		return &ConfigurationError{field, *value, fmt.Sprintf("%v to %v", minValue, maxValue)}
 	}
 	*value = value.Truncate(time.Millisecond)
 	return nil
 }
 
-// Init is the whole bootstrap: New, then Start.
+// Init calls [New] and then [Guard.Start].
 func Init(ctx context.Context, config Config) (*Guard, error) {
 	g, err := New(config)
 	if err != nil {
@@ -159,9 +160,9 @@ func Init(ctx context.Context, config Config) (*Guard, error) {
 	return g, g.Start(ctx)
 }
 
-// Start asks the store whether it can be trusted, if it can tell, and arms the sweeper. ctx bounds
-// the start only; Shutdown ends the guard. Starting again does nothing; starting after Shutdown
-// returns ErrClosed.
+// Start checks the store, if it is a [claims.Checker], and starts the sweeper. ctx bounds only the
+// check; the guard runs until Shutdown. Calling Start again starts no second sweeper. After
+// Shutdown it returns [ErrClosed].
 func (g *Guard) Start(ctx context.Context) (err error) {
 	if checker, ok := g.config.Store.(claims.Checker); ok {
 		if err := checker.Check(ctx); err != nil {
@@ -169,7 +170,7 @@ func (g *Guard) Start(ctx context.Context) (err error) {
 		}
 	}
 	g.host.Enter(func() {
-		g.trusted = true
+		g.storeChecked = true
 		switch {
 		case g.closing:
 			err = ErrClosed
@@ -179,18 +180,18 @@ func (g *Guard) Start(ctx context.Context) (err error) {
 		}
 		g.started = true
 		if !g.config.DisableSweeper {
-			g.armSweeper()
+			g.startSweeper()
 		}
 	})
 	return err
 }
 
-// admit tells why nothing may be claimed, if so. Under FailOpen a store that may forget is used all
-// the same: most of what it has claimed is there. What must be remembered is for no such store.
-func (g *Guard) admit(ctx context.Context, mayForget bool) error {
-	if !g.trusted && !g.closing {
-		if problem := g.check(ctx); problem != nil && !mayForget {
-			return fmt.Errorf("%w: the store cannot be used: %w", ErrUnavailable, problem)
+// admit returns an error if no key may be claimed now. With failOpen, a store that fails its check
+// is still used, since it keeps most claims. Operations that must be remembered never set it.
+func (g *Guard) admit(ctx context.Context, failOpen bool) error {
+	if !g.storeChecked && !g.closing {
+		if err := g.checkStore(ctx); err != nil && !failOpen {
+			return fmt.Errorf("%w: the store cannot be used: %w", ErrUnavailable, err)
 		}
 	}
 	if g.closing {
@@ -200,46 +201,49 @@ func (g *Guard) admit(ctx context.Context, mayForget bool) error {
 }
 
 const (
-	checkEvery  = time.Second // for all callers together
-	reportEvery = time.Minute
+	checkInterval  = time.Second // shared by all callers
+	reportInterval = time.Minute
 )
 
-// check asks the store whether it can be trusted, where Start has not found out.
-func (g *Guard) check(ctx context.Context) (problem error) {
+// checkStore runs the store's Check, rate-limited, for a guard whose Start has not succeeded.
+func (g *Guard) checkStore(ctx context.Context) (err error) {
 	now := g.host.Monotonic()
-	if g.distrust != nil && now < g.nextCheck {
-		return g.distrust
+	if g.checkErr != nil && now < g.nextCheck {
+		return g.checkErr
 	}
-	g.nextCheck = now + checkEvery
+	g.nextCheck = now + checkInterval
 	checker := g.config.Store.(claims.Checker)
-	g.call(func() { problem = checker.Check(ctx) })
-	if ctx.Err() != nil { // the caller has gone, which says nothing of the store
-		return problem
+	g.trackedCall(func() { err = checker.Check(ctx) })
+	if ctx.Err() != nil { // cancellation says nothing about the store
+		return err
 	}
-	g.distrust, g.trusted = problem, problem == nil
-	if problem != nil && now >= g.nextReport {
-		g.nextReport = now + reportEvery
-		g.report(fmt.Errorf("idempotency: the store cannot be used: %w", problem))
+	g.checkErr, g.storeChecked = err, err == nil
+	if err != nil && now >= g.nextReport {
+		g.nextReport = now + reportInterval
+		g.report(fmt.Errorf("idempotency: the store cannot be used: %w", err))
 	}
-	return problem
+	return err
 }
 
-// Shutdown stops the sweeper, gives its turn back, refuses new executions and waits for those that
-// run or are being claimed, which go on undisturbed. For outcomes that the store does not take it
-// waits for a lease at the most. When ctx is done first it returns its cause; calling it again goes
-// on waiting.
+// Shutdown stops the sweeper, releases its lease and rejects new executions. It waits for running
+// executions and claims in progress, without cancelling them, and for at most one lease for
+// outcomes that the store has not accepted.
+//
+// If ctx is done first, Shutdown returns an error that wraps its cause. Call it again to keep
+// waiting.
 func (g *Guard) Shutdown(ctx context.Context) (err error) {
 	g.host.Enter(func() {
 		g.closing = true
-		if g.stop != nil {
-			g.stop(ErrClosed)
+		if g.stopSweeper != nil {
+			g.stopSweeper(ErrClosed)
 		}
 		g.changed.Broadcast()
-		g.doubted.Broadcast()
-		// as long as something is held, somebody watches
-		for g.sweeping || g.watching || g.calls > 0 || g.late > 0 {
+		g.releaseQueued.Broadcast()
+		// The renewer runs while any claim is held.
+		for g.sweeping || g.renewerRunning || g.calls > 0 || g.background > 0 {
 			if ctx.Err() != nil {
-				err = fmt.Errorf("idempotency: shutdown: %d executions still run, %d are being claimed, stored or released: %w", len(g.held), g.calls+g.late, context.Cause(ctx))
+				err = fmt.Errorf("idempotency: shutdown: %d executions still run, %d are being claimed, stored or released: %w",
+					len(g.held), g.calls+g.background, context.Cause(ctx))
 				return
 			}
 			g.changed.Wait(ctx, -1)
@@ -248,7 +252,7 @@ func (g *Guard) Shutdown(ctx context.Context) (err error) {
 	return err
 }
 
-// Stats returns what was counted so far.
+// Stats returns a snapshot of the guard's counters.
 func (g *Guard) Stats() (stats Stats) {
 	g.host.Enter(func() { stats = g.stats })
 	return stats
@@ -257,33 +261,32 @@ func (g *Guard) Stats() (stats Stats) {
 // Config returns the configuration with all defaults filled in.
 func (g *Guard) Config() Config { return g.config }
 
-// Report is for adapters: it passes an error that no caller gets to OnError.
+// Report passes a background error to Config.OnError. It is for adapters.
 func (g *Guard) Report(err error) { g.host.Enter(func() { g.report(err) }) }
 
-// report passes an error that no caller gets to OnError, which may do what it likes.
+// report is Report for a caller that is inside Host.Enter.
 func (g *Guard) report(err error) {
-	g.tell(func() { g.config.OnError(err) })
+	g.runCallback(func() { g.config.OnError(err) })
 }
 
-// tell calls a function of the user's that belongs to no caller, so that its panic would be
-// nobody's.
-func (g *Guard) tell(call func()) {
+// runCallback runs a user callback and discards its panic, which has no caller to propagate to.
+func (g *Guard) runCallback(call func()) {
 	g.host.GiveWay(func() {
 		defer func() { host.Rethrow(recover()) }()
 		call()
 	})
 }
 
-// ask runs one call of the store outside the turn.
-func (g *Guard) ask(call func() error) (err error) {
+// callStore runs a store call while other tasks proceed.
+func (g *Guard) callStore(call func() error) (err error) {
 	g.host.GiveWay(func() { err = call() })
 	return err
 }
 
-// call makes a call of the store that Shutdown waits for, outside of the turn.
-func (g *Guard) call(call func()) {
+// trackedCall is like callStore, but Shutdown waits for the call.
+func (g *Guard) trackedCall(call func()) {
 	g.calls++
-	defer func() { // also if the store panics
+	defer func() { // even if the store panics
 		g.calls--
 		if g.closing {
 			g.changed.Broadcast()
@@ -292,21 +295,21 @@ func (g *Guard) call(call func()) {
 	g.host.GiveWay(call)
 }
 
-// newToken draws a token from ids of the host: three for each, two of which are the guard's own and
-// are drawn once. If they are random UUIDv7, that is 222 random bits, 74 of them new.
+// newToken hashes three host IDs: two generated once per guard, and a fresh one. With random
+// UUIDv7s that is 222 random bits, 74 of them new for each token.
 func (g *Guard) newToken() (token claims.Token) {
 	if g.secret == "" {
 		g.secret = g.host.NewID() + g.host.NewID()
 	}
 	g.tokens++
-	var space [128]byte
-	seed := append(append(space[:0], g.secret...), g.host.NewID()...)
+	var buf [128]byte
+	seed := append(append(buf[:0], g.secret...), g.host.NewID()...)
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(seed, g.tokens))
 	copy(token[:], sum[:])
 	return token
 }
 
-// unavailable wraps what a store said when it did not answer.
+// unavailable wraps a store error in ErrUnavailable.
 func unavailable(err error) error {
 	if errors.Is(err, ErrUnavailable) {
 		return err

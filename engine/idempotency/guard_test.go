@@ -33,7 +33,7 @@ func open(t *testing.T, config idempotency.Config) *idempotency.Guard {
 
 var op = idempotency.Op{Key: "req:test", Fingerprint: "c1:a"}
 
-// counted returns a function that counts its runs and answers with their number.
+// counted returns a function that increments runs and returns the new count.
 func counted(runs *int) func(context.Context) (int, error) {
 	return func(context.Context) (int, error) {
 		*runs++
@@ -46,10 +46,13 @@ func do(t *testing.T, g *idempotency.Guard, function func(context.Context) (int,
 	return once.Do(t.Context(), g, op, once.JSON[int](), function)
 }
 
-// TestAnOutageThatRefusesTwoHeartbeatsCostsNoClaim lasts for 21 s of a lease of 30 s.
-func TestAnOutageThatRefusesTwoHeartbeatsCostsNoClaim(t *testing.T) {
+// The outage lasts 21 s of a 30 s lease.
+func TestClaimToleratesTwoFailedHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepExtend: idemtest.LoseRequest}}
+		store := &idemtest.Failing{
+			Store:  &idemtest.Memory{},
+			Always: map[idemtest.Step]idemtest.Failure{idemtest.StepExtend: idemtest.LoseRequest},
+		}
 		g := open(t, idempotency.Config{Store: store, OnError: func(error) {}})
 		time.AfterFunc(21*time.Second, store.Recover)
 		_, outcome, err := do(t, g, func(ctx context.Context) (int, error) {
@@ -62,7 +65,7 @@ func TestAnOutageThatRefusesTwoHeartbeatsCostsNoClaim(t *testing.T) {
 	})
 }
 
-func TestTheDefaultsAreThoseOfTheComments(t *testing.T) {
+func TestDefaultsMatchDocs(t *testing.T) {
 	g, err := idempotency.New(idempotency.Config{Store: &idemtest.Memory{}})
 	if err != nil {
 		t.Fatal(err)
@@ -71,7 +74,7 @@ func TestTheDefaultsAreThoseOfTheComments(t *testing.T) {
 	documented.Defaults(t, g.Config().Sweeper, 4)
 }
 
-func TestR10ASuccessIsStoredAndReplayed(t *testing.T) {
+func TestSuccessIsStoredAndReplayed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, runs := open(t, idempotency.Config{}), 0
 		first, outcome, err := do(t, g, counted(&runs))
@@ -85,7 +88,7 @@ func TestR10ASuccessIsStoredAndReplayed(t *testing.T) {
 	})
 }
 
-func TestR09ACompletedKeyIsRememberedForAFreshDay(t *testing.T) {
+func TestTTLRestartsAtCompletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, runs := open(t, idempotency.Config{}), 0
 		work := func(ctx context.Context) (int, error) {
@@ -104,9 +107,8 @@ func TestR09ACompletedKeyIsRememberedForAFreshDay(t *testing.T) {
 	})
 }
 
-// A handler that dies leaves its claim behind: Begin without an end, under a store whose Extend
-// never arrives.
-func dies(t *testing.T, store claims.Store, policy idempotency.StalePolicy) {
+// leaveCrashedClaim leaves a claim in the store that is neither renewed nor released.
+func leaveCrashedClaim(t *testing.T, store claims.Store, policy idempotency.StalePolicy) {
 	t.Helper()
 	g, err := idempotency.New(idempotency.Config{
 		Store: &idemtest.Failing{Store: store, Always: map[idemtest.Step]idemtest.Failure{
@@ -120,14 +122,14 @@ func dies(t *testing.T, store claims.Store, policy idempotency.StalePolicy) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = x.Release(t.Context()) // ends this side; the record stays
+	_ = x.Release(t.Context()) // stops the local renewal; the record stays
 }
 
-func TestR04TheKeyOfADeadHandlerIsClaimableWhenItsLeaseIsOver(t *testing.T) {
+func TestCrashedOwnersKeyIsTakenOverAfterLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Memory{}
-		began := time.Now()
-		dies(t, store, idempotency.Reexecute)
+		start := time.Now()
+		leaveCrashedClaim(t, store, idempotency.Reexecute)
 		g, runs := open(t, idempotency.Config{Store: store, DisableSweeper: true}), 0
 		_, _, err := do(t, g, counted(&runs))
 		var inFlight *idempotency.InFlightError
@@ -135,8 +137,8 @@ func TestR04TheKeyOfADeadHandlerIsClaimableWhenItsLeaseIsOver(t *testing.T) {
 			t.Fatalf("within the lease: %d runs, %v", runs, err)
 		}
 		time.Sleep(inFlight.RetryAfter)
-		if lease := g.Config().Lease; time.Since(began) > lease {
-			t.Errorf("the key is held for %v, longer than the lease of %v", time.Since(began), lease)
+		if lease := g.Config().Lease; time.Since(start) > lease {
+			t.Errorf("the key is held for %v, longer than the lease of %v", time.Since(start), lease)
 		}
 		if _, outcome, err := do(t, g, counted(&runs)); err != nil || runs != 1 || !outcome.Takeover {
 			t.Errorf("after the lease: %d runs, %+v, %v", runs, outcome, err)
@@ -144,23 +146,23 @@ func TestR04TheKeyOfADeadHandlerIsClaimableWhenItsLeaseIsOver(t *testing.T) {
 	})
 }
 
-func TestC14APinnedKeyOfADeadHandlerIsNeverExecutedAgain(t *testing.T) {
+func TestPinnedKeyIsBlockedUntilTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Memory{}
-		dies(t, store, idempotency.Pin)
+		leaveCrashedClaim(t, store, idempotency.Pin)
 		g, runs := open(t, idempotency.Config{Store: store, Stale: idempotency.Pin}), 0
-		time.Sleep(12 * time.Hour) // the sweeper leaves it alone, too
+		time.Sleep(12 * time.Hour) // the sweeper must not delete it either
 		if _, _, err := do(t, g, counted(&runs)); !errors.Is(err, idempotency.ErrOutcomeUnknown) || runs != 0 {
 			t.Errorf("%d runs, %v", runs, err)
 		}
-		time.Sleep(12 * time.Hour) // its TTL is over
+		time.Sleep(12 * time.Hour) // its TTL has expired
 		if _, _, err := do(t, g, counted(&runs)); err != nil || runs != 1 {
 			t.Errorf("%d runs, %v", runs, err)
 		}
 	})
 }
 
-func TestC03TheClaimIsRenewedEveryThirdOfItsLease(t *testing.T) {
+func TestClaimIsRenewedEveryThirdOfLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Failing{Store: &idemtest.Memory{}}
 		g := open(t, idempotency.Config{Store: store})
@@ -177,10 +179,10 @@ func TestC03TheClaimIsRenewedEveryThirdOfItsLease(t *testing.T) {
 	})
 }
 
-// slowExtend answers a heartbeat late, and the ones after it not at all.
+// slowExtend delays the reply to the first heartbeat, and fails the rest.
 type slowExtend struct {
 	*idemtest.Memory
-	late  time.Duration
+	delay time.Duration
 	calls int
 }
 
@@ -189,29 +191,29 @@ func (s *slowExtend) Extend(ctx context.Context, claim claims.Claim, lease time.
 		return errors.New("the connection is lost")
 	}
 	err := s.Memory.Extend(ctx, claim, lease)
-	time.Sleep(s.late)
+	time.Sleep(s.delay)
 	return err
 }
 
-// The store counts from when it got the heartbeat, which is before it answers.
-func TestC03ALateAnswerToAHeartbeatDoesNotMakeTheLeaseLonger(t *testing.T) {
+// The store starts the lease when it receives the heartbeat, before it replies.
+func TestSlowHeartbeatReplyDoesNotExtendDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &slowExtend{Memory: &idemtest.Memory{}, late: 15 * time.Second}
+		store := &slowExtend{Memory: &idemtest.Memory{}, delay: 15 * time.Second}
 		g := open(t, idempotency.Config{Store: store, DisableSweeper: true, OnError: func(error) {}})
-		began, stopped := time.Now(), time.Duration(0)
+		start, stopped := time.Now(), time.Duration(0)
 		_, _, _ = do(t, g, func(ctx context.Context) (int, error) {
 			<-ctx.Done()
-			stopped = time.Since(began)
+			stopped = time.Since(start)
 			return 0, context.Cause(ctx)
 		})
-		// the heartbeat came after a third of the 30 s
+		// The heartbeat was sent at 10 s, so the lease expires at 40 s.
 		if stopped > 40*time.Second {
 			t.Errorf("the handler was stopped after %v; another may run after 40 s", stopped)
 		}
 	})
 }
 
-func TestC03TokensHave128BitsAndNeverRepeat(t *testing.T) {
+func TestTokensHave128BitsAndNeverRepeat(t *testing.T) {
 	store := &idemtest.Memory{}
 	g := open(t, idempotency.Config{Store: store, DisableSweeper: true})
 	seen := map[claims.Token]bool{}
@@ -223,7 +225,7 @@ func TestC03TokensHave128BitsAndNeverRepeat(t *testing.T) {
 		}
 		token := x.Claim().Token
 		if seen[token] {
-			t.Fatal("a token was drawn twice")
+			t.Fatal("a token was generated twice")
 		}
 		seen[token] = true
 		for j := range token {
@@ -241,24 +243,24 @@ func TestC03TokensHave128BitsAndNeverRepeat(t *testing.T) {
 	}
 }
 
-// counting is a Host of whose IDs everybody can guess all but the first two.
-type counting struct {
+// predictableHost returns a constant ID after the first two.
+type predictableHost struct {
 	host.Host
 	name string
 	ids  int
 }
 
-func (c *counting) NewID() string {
+func (c *predictableHost) NewID() string {
 	if c.ids++; c.ids > 2 {
 		return "known"
 	}
 	return fmt.Sprint(c.name, c.ids)
 }
 
-func TestNobodyGuessesATokenFromLaterIDsOfItsProcess(t *testing.T) {
+func TestTokensDifferDespitePredictableIDs(t *testing.T) {
 	seen := map[claims.Token]bool{}
 	for _, name := range []string{"a", "b"} {
-		g := open(t, idempotency.Config{DisableSweeper: true, Host: &counting{Host: host.New(host.Options{}), name: name}})
+		g := open(t, idempotency.Config{DisableSweeper: true, Host: &predictableHost{Host: host.New(host.Options{}), name: name}})
 		for range 4 {
 			x, _, err := g.Begin(t.Context(), op)
 			if err != nil {
@@ -275,37 +277,37 @@ func TestNobodyGuessesATokenFromLaterIDsOfItsProcess(t *testing.T) {
 	}
 }
 
-func TestC03AHandlerThatNeverReturnsIsNotRenewedForEver(t *testing.T) {
+func TestRenewalStopsAfterMaxHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Memory{}
-		g, began := open(t, idempotency.Config{Store: store}), time.Now()
+		g, start := open(t, idempotency.Config{Store: store}), time.Now()
 		_, outcome, err := do(t, g, func(ctx context.Context) (int, error) {
 			<-ctx.Done()
 			return 0, context.Cause(ctx)
 		})
-		held := time.Since(began)
+		held := time.Since(start)
 		if !errors.Is(err, idempotency.ErrLostClaim) || outcome.Stored {
 			t.Errorf("%+v, %v", outcome, err)
 		}
-		if most := g.Config().MaxHold + g.Config().Lease; held > most || held < g.Config().MaxHold {
-			t.Errorf("held for %v, want %v to %v", held, g.Config().MaxHold, most)
+		if limit := g.Config().MaxHold + g.Config().Lease; held > limit || held < g.Config().MaxHold {
+			t.Errorf("held for %v, want %v to %v", held, g.Config().MaxHold, limit)
 		}
 	})
 }
 
-func TestAStaleOwnerIsToldBeforeAnotherCanStartAndCannotStore(t *testing.T) {
+func TestStaleOwnerIsCancelledAndCannotStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Memory{}
-		cut := open(t, idempotency.Config{Store: &idemtest.Failing{
+		partitioned := open(t, idempotency.Config{Store: &idemtest.Failing{
 			Store: store, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepExtend: idemtest.LoseRequest},
 		}})
 		other, runs := open(t, idempotency.Config{Store: store}), 0
-		value, outcome, err := do(t, cut, func(ctx context.Context) (int, error) {
-			<-ctx.Done() // every heartbeat is lost: this side must give up first
+		value, outcome, err := do(t, partitioned, func(ctx context.Context) (int, error) {
+			<-ctx.Done() // every heartbeat is lost, so the owner must stop first
 			if context.Cause(ctx) != idempotency.ErrLostClaim {
 				t.Errorf("cancelled by %v", context.Cause(ctx))
 			}
-			time.Sleep(cut.Config().Lease / 10)
+			time.Sleep(partitioned.Config().Lease / 10)
 			if _, second, err := do(t, other, counted(&runs)); err != nil || !second.Takeover {
 				t.Errorf("takeover: %+v, %v", second, err)
 			}
@@ -320,11 +322,11 @@ func TestAStaleOwnerIsToldBeforeAnotherCanStartAndCannotStore(t *testing.T) {
 	})
 }
 
-func TestAnOwnerIsToldAtItsNextHeartbeatThatItsClaimIsGone(t *testing.T) {
+func TestHeartbeatDetectsLostClaim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Memory{}
 		g := open(t, idempotency.Config{Store: store, DisableSweeper: true, Lease: 30 * time.Second})
-		began := time.Now()
+		start := time.Now()
 		_, _, _ = do(t, g, func(ctx context.Context) (int, error) {
 			claim, _ := idempotency.ClaimFromContext(ctx)
 			if err := store.Release(t.Context(), claim); err != nil { // as an operator may do
@@ -333,56 +335,57 @@ func TestAnOwnerIsToldAtItsNextHeartbeatThatItsClaimIsGone(t *testing.T) {
 			<-ctx.Done()
 			return 0, context.Cause(ctx)
 		})
-		if told := time.Since(began); told != 10*time.Second {
-			t.Errorf("told after %v, want a third of the lease", told)
+		if elapsed := time.Since(start); elapsed != 10*time.Second {
+			t.Errorf("cancelled after %v, want a third of the lease", elapsed)
 		}
 	})
 }
 
-func TestC10AnUnknownClaimIsGivenBackAndNothingRuns(t *testing.T) {
+func TestClaimWithLostReplyIsReleasedAndNotRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Failing{Store: &idemtest.Memory{}, Script: map[idemtest.Step][]idemtest.Failure{
 			idemtest.StepClaim: {idemtest.LoseReply},
 		}}
 		g, runs := open(t, idempotency.Config{Store: store}), 0
-		if _, _, err := do(t, g, counted(&runs)); !errors.Is(err, idempotency.ErrUnavailable) || !errors.Is(err, idemtest.ErrInjected) || runs != 0 {
+		if _, _, err := do(t, g, counted(&runs)); !errors.Is(err, idempotency.ErrUnavailable) ||
+			!errors.Is(err, idemtest.ErrInjected) || runs != 0 {
 			t.Errorf("%d runs, %v", runs, err)
 		}
-		synctest.Wait() // it is given back in the background
+		synctest.Wait() // it is released in the background
 		if _, _, err := do(t, g, counted(&runs)); err != nil || runs != 1 {
-			t.Errorf("the key was not given back: %v", err)
+			t.Errorf("the key was not released: %v", err)
 		}
 	})
 }
 
-// hanging is a store that answers nothing before the time of a call is over.
-type hanging struct{ claims.Store }
+// hangingStore applies calls only after callTimeout. Claim then fails.
+type hangingStore struct{ claims.Store }
 
-const callTime = 2 * time.Second
+const callTimeout = 2 * time.Second
 
-func (h hanging) Claim(ctx context.Context, key claims.Key, request claims.ClaimRequest) (claims.ClaimResult, error) {
-	time.Sleep(callTime)
+func (h hangingStore) Claim(ctx context.Context, key claims.Key, request claims.ClaimRequest) (claims.ClaimResult, error) {
+	time.Sleep(callTimeout)
 	_, _ = h.Store.Claim(ctx, key, request)
 	return claims.ClaimResult{}, context.DeadlineExceeded
 }
 
-func (h hanging) Release(ctx context.Context, claim claims.Claim) error {
-	time.Sleep(callTime)
+func (h hangingStore) Release(ctx context.Context, claim claims.Claim) error {
+	time.Sleep(callTimeout)
 	return h.Store.Release(ctx, claim)
 }
 
-func TestC10AHangingStoreCostsTheTimeOfOneCallAndShutdownWaitsForTheKeyToBeFree(t *testing.T) {
+func TestHungStoreCostsOneTimeoutAndShutdownAwaitsRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		memory, begun := &idemtest.Memory{}, time.Now()
-		g := open(t, idempotency.Config{Store: hanging{memory}})
+		g := open(t, idempotency.Config{Store: hangingStore{memory}})
 		if _, _, err := do(t, g, counted(new(int))); !errors.Is(err, idempotency.ErrUnavailable) {
 			t.Errorf("got %v", err)
 		}
-		if took := time.Since(begun); took != callTime {
+		if took := time.Since(begun); took != callTimeout {
 			t.Errorf("the caller waited for %v", took)
 		}
 		if memory.Len() != 1 {
-			t.Error("nothing was claimed, so there is nothing to give back")
+			t.Error("nothing was claimed, so there is nothing to release")
 		}
 		if err := g.Shutdown(t.Context()); err != nil || memory.Len() != 0 {
 			t.Errorf("after the shutdown: %v, %d records", err, memory.Len())
@@ -390,7 +393,7 @@ func TestC10AHangingStoreCostsTheTimeOfOneCallAndShutdownWaitsForTheKeyToBeFree(
 	})
 }
 
-func TestC10WithoutTheStoreNothingRunsUnlessFailOpen(t *testing.T) {
+func TestNothingRunsDuringOutageUnlessFailOpen(t *testing.T) {
 	for _, failOpen := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{
@@ -408,9 +411,9 @@ func TestC10WithoutTheStoreNothingRunsUnlessFailOpen(t *testing.T) {
 	}
 }
 
-func TestC10ACallerWhoseTimeIsUpIsNoOutage(t *testing.T) {
+func TestCallerTimeoutDoesNotFailOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, runs := open(t, idempotency.Config{Store: obedient{&idemtest.Memory{}}, FailOpen: true}), 0
+		g, runs := open(t, idempotency.Config{Store: blockingClaimStore{&idemtest.Memory{}}, FailOpen: true}), 0
 		for name, end := range map[string]func(context.Context) (context.Context, context.CancelFunc){
 			"gone": context.WithCancel,
 			"time is up": func(ctx context.Context) (context.Context, context.CancelFunc) {
@@ -427,32 +430,32 @@ func TestC10ACallerWhoseTimeIsUpIsNoOutage(t *testing.T) {
 	})
 }
 
-// obedient answers no claim before its caller has given up, as a driver does.
-type obedient struct{ *idemtest.Memory }
+// blockingClaimStore blocks Claim until its context is done.
+type blockingClaimStore struct{ *idemtest.Memory }
 
-func (o obedient) Claim(ctx context.Context, _ claims.Key, _ claims.ClaimRequest) (claims.ClaimResult, error) {
+func (o blockingClaimStore) Claim(ctx context.Context, _ claims.Key, _ claims.ClaimRequest) (claims.ClaimResult, error) {
 	<-ctx.Done()
 	return claims.ClaimResult{}, ctx.Err()
 }
 
-// late answers claims, which it has granted at once, after a while.
-type late struct {
+// slowReplyStore applies a claim immediately, and delays the reply.
+type slowReplyStore struct {
 	*idemtest.Memory
 	by time.Duration
 }
 
-func (l late) Claim(ctx context.Context, key claims.Key, r claims.ClaimRequest) (claims.ClaimResult, error) {
+func (l slowReplyStore) Claim(ctx context.Context, key claims.Key, r claims.ClaimRequest) (claims.ClaimResult, error) {
 	found, err := l.Memory.Claim(ctx, key, r)
 	time.Sleep(l.by)
 	return found, err
 }
 
-// The guard looks after all its claims at once, and may have just begun to wait for the next time.
-func TestAClaimThatIsAnsweredLateIsRenewedAtOnce(t *testing.T) {
+// One task renews all claims, and it may have just gone to sleep.
+func TestSlowGrantIsRenewedImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const lease = 10 * time.Second
 		store := &idemtest.Memory{}
-		g := open(t, idempotency.Config{Store: late{store, lease * 8 / 10}, Lease: lease, DisableSweeper: true})
+		g := open(t, idempotency.Config{Store: slowReplyStore{store, lease * 8 / 10}, Lease: lease, DisableSweeper: true})
 		begin := func(key idempotency.Key) {
 			x, _, err := g.Begin(t.Context(), idempotency.Op{Key: key})
 			if err != nil {
@@ -469,21 +472,21 @@ func TestAClaimThatIsAnsweredLateIsRenewedAtOnce(t *testing.T) {
 		}
 		go begin("req:1")
 		time.Sleep(lease / 10)
-		go begin("req:2") // its answer comes when the guard has just renewed the first one
+		go begin("req:2") // its reply arrives just after the first claim is renewed
 		time.Sleep(4 * lease)
 	})
 }
 
-func TestAClaimThatIsAnsweredAfterItsLeaseIsGivenBackAndNotUsed(t *testing.T) {
+func TestGrantAfterDeadlineIsReleasedUnused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const lease = 10 * time.Second
 		store, runs := &idemtest.Memory{}, 0
-		punctual := open(t, idempotency.Config{Store: late{store, lease - lease/10 - time.Millisecond}, Lease: lease})
+		punctual := open(t, idempotency.Config{Store: slowReplyStore{store, lease - lease/10 - time.Millisecond}, Lease: lease})
 		if _, outcome, err := do(t, punctual, counted(&runs)); err != nil || runs != 1 || !outcome.Stored {
 			t.Errorf("answered in time: %d runs, %+v, %v", runs, outcome, err)
 		}
 		store, runs = &idemtest.Memory{}, 0
-		g := open(t, idempotency.Config{Store: late{store, lease - lease/10}, Lease: lease})
+		g := open(t, idempotency.Config{Store: slowReplyStore{store, lease - lease/10}, Lease: lease})
 		if _, _, err := do(t, g, counted(&runs)); !errors.Is(err, idempotency.ErrUnavailable) || runs != 0 {
 			t.Errorf("answered too late: %d runs, %v", runs, err)
 		}
@@ -493,7 +496,7 @@ func TestAClaimThatIsAnsweredAfterItsLeaseIsGivenBackAndNotUsed(t *testing.T) {
 	})
 }
 
-func TestC09AnOutcomeIsStoredAlthoughTheCallerIsGone(t *testing.T) {
+func TestOutcomeIsStoredAfterCallerCancels(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, runs := open(t, idempotency.Config{}), 0
 		ctx, cancel := context.WithCancel(t.Context())
@@ -510,7 +513,7 @@ func TestC09AnOutcomeIsStoredAlthoughTheCallerIsGone(t *testing.T) {
 	})
 }
 
-func TestC09StoringIsTriedThreeTimesAndAClaimIsKeptAfterwards(t *testing.T) {
+func TestCompleteIsTriedThreeTimesAndKeepsClaim(t *testing.T) {
 	for tries, stored := range map[int]bool{2: true, 3: false} {
 		for _, failure := range []idemtest.Failure{idemtest.LoseRequest, idemtest.LoseReply} {
 			synctest.Test(t, func(t *testing.T) {
@@ -528,7 +531,7 @@ func TestC09StoringIsTriedThreeTimesAndAClaimIsKeptAfterwards(t *testing.T) {
 				if store.Calls(idemtest.StepRelease) != 0 || memory.Len() != 1 {
 					t.Error("a claim was released after a success")
 				}
-				time.Sleep(29 * time.Second) // what the caller did not wait for
+				time.Sleep(29 * time.Second) // for the background retries
 				if _, outcome, err := do(t, g, counted(&runs)); err != nil || !outcome.Replayed || (g.Stats().StoredLate == 0) != stored {
 					t.Errorf("%d failures, within the lease: %+v, %v, %+v", tries, outcome, err, g.Stats())
 				}
@@ -537,11 +540,11 @@ func TestC09StoringIsTriedThreeTimesAndAClaimIsKeptAfterwards(t *testing.T) {
 	}
 }
 
-func TestR32APanicAndGoexitReleaseTheKeyAndGoOn(t *testing.T) {
+func TestPanicAndGoexitReleaseKeyAndPropagate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, runs := open(t, idempotency.Config{}), 0
-		endings := map[string]func(){"panic": func() { panic("boom") }, "goexit": runtime.Goexit}
-		for name, end := range endings {
+		exits := map[string]func(){"panic": func() { panic("boom") }, "goexit": runtime.Goexit}
+		for name, end := range exits {
 			how := make(chan any)
 			go func() {
 				returned := false
@@ -562,7 +565,7 @@ func TestR32APanicAndGoexitReleaseTheKeyAndGoOn(t *testing.T) {
 	})
 }
 
-func TestR28AnotherRequestUnderTheSameKeyIsRefused(t *testing.T) {
+func TestDifferentRequestWithSameKeyIsRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, runs := open(t, idempotency.Config{}), 0
 		if _, _, err := do(t, g, counted(&runs)); err != nil {
@@ -576,7 +579,7 @@ func TestR28AnotherRequestUnderTheSameKeyIsRefused(t *testing.T) {
 	})
 }
 
-func TestC02AMismatchIsReportedBeforeInFlight(t *testing.T) {
+func TestMismatchTakesPrecedenceOverInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, runs := open(t, idempotency.Config{}), 0
 		_, _, err := do(t, g, func(ctx context.Context) (int, error) {
@@ -595,7 +598,7 @@ func TestC02AMismatchIsReportedBeforeInFlight(t *testing.T) {
 	})
 }
 
-func TestTheClaimTravelsWithTheContext(t *testing.T) {
+func TestContextCarriesClaim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := open(t, idempotency.Config{})
 		_, outcome, err := do(t, g, func(ctx context.Context) (int, error) {
@@ -614,7 +617,7 @@ func TestTheClaimTravelsWithTheContext(t *testing.T) {
 	})
 }
 
-func TestAResultThatCannotBeWrittenIsNotExecutedAgain(t *testing.T) {
+func TestUnencodableResultIsNotExecutedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := open(t, idempotency.Config{})
 		call := func() (chan int, once.Outcome, error) {
@@ -631,10 +634,9 @@ func TestAResultThatCannotBeWrittenIsNotExecutedAgain(t *testing.T) {
 	})
 }
 
-// TestC09AStoreThatIsAwayForHalfALeaseCostsNoSecondRun has a client that asks again and again, and
-// work that ends right before its claim would have been renewed.
-func TestC09AStoreThatIsAwayForHalfALeaseCostsNoSecondRun(t *testing.T) {
-	for away := time.Second; away <= 15*time.Second; away += time.Second {
+// The client retries constantly, and the work ends just before its first renewal is due.
+func TestOutageOfHalfALeaseCausesNoRerun(t *testing.T) {
+	for outage := time.Second; outage <= 15*time.Second; outage += time.Second {
 		synctest.Test(t, func(t *testing.T) {
 			failing := idemtest.LoseRequest
 			store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{
@@ -648,11 +650,11 @@ func TestC09AStoreThatIsAwayForHalfALeaseCostsNoSecondRun(t *testing.T) {
 			if err != nil || outcome.Stored {
 				t.Errorf("%+v, %v", outcome, err)
 			}
-			time.Sleep(away)
+			time.Sleep(outage)
 			store.Recover()
 			for !outcome.Replayed {
 				if _, outcome, err = do(t, g, counted(&runs)); err != nil && !errors.Is(err, idempotency.ErrInFlight) || runs != 1 {
-					t.Fatalf("away for %v: %d runs, %v", away, runs, err)
+					t.Fatalf("away for %v: %d runs, %v", outage, runs, err)
 				}
 				time.Sleep(10 * time.Millisecond)
 			}
@@ -660,14 +662,16 @@ func TestC09AStoreThatIsAwayForHalfALeaseCostsNoSecondRun(t *testing.T) {
 	}
 }
 
-// When the store is back after a lease, whoever comes first counts; nobody's outcome is
-// overwritten.
-func TestC09ALateOutcomeDoesNotReplaceThatOfATakeover(t *testing.T) {
+// After an outage longer than the lease, the first outcome to be stored wins.
+func TestLateOutcomeDoesNotOverwriteTakeover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}}
-		away := open(t, idempotency.Config{Store: store, DisableSweeper: true})
+		store := &idemtest.Failing{
+			Store:  &idemtest.Memory{},
+			Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest},
+		}
+		first := open(t, idempotency.Config{Store: store, DisableSweeper: true})
 		runs := 0
-		if _, outcome, _ := do(t, away, counted(&runs)); outcome.Stored {
+		if _, outcome, _ := do(t, first, counted(&runs)); outcome.Stored {
 			t.Error("stored")
 		}
 		time.Sleep(time.Minute)
@@ -677,19 +681,23 @@ func TestC09ALateOutcomeDoesNotReplaceThatOfATakeover(t *testing.T) {
 		}
 		store.Recover()
 		time.Sleep(time.Minute)
-		if value, outcome, err := do(t, away, counted(&runs)); err != nil || value != 2 || !outcome.Replayed || away.Stats().StoredLate != 0 {
+		if value, outcome, err := do(t, first, counted(&runs)); err != nil || value != 2 || !outcome.Replayed ||
+			first.Stats().StoredLate != 0 {
 			t.Errorf("afterwards: %d, %+v, %v", value, outcome, err)
 		}
 	})
 }
 
-// A sweep finds a lapsed claim before its late outcome has come. Nobody has taken the key over, so
-// the outcome still counts.
-func TestC09ALateOutcomeSurvivesASweep(t *testing.T) {
+// The sweeper deletes the expired claim before its late outcome arrives. There was no takeover, so
+// the outcome is still stored.
+func TestLateOutcomeIsStoredAfterSweep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}}
+		store := &idemtest.Failing{
+			Store:  &idemtest.Memory{},
+			Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest},
+		}
 		g, runs := open(t, idempotency.Config{Store: store, DisableSweeper: true}), 0
-		time.Sleep(time.Hour) // a guard can be older than an outcome may get
+		time.Sleep(time.Hour) // MaxHold must not count from the guard's start
 		if _, outcome, _ := do(t, g, counted(&runs)); outcome.Stored {
 			t.Error("stored")
 		}
@@ -705,10 +713,12 @@ func TestC09ALateOutcomeSurvivesASweep(t *testing.T) {
 	})
 }
 
-// Whoever holds the key when the late outcome comes, after a sweep, is left alone.
-func TestC09ALateOutcomeLeavesTheNextOwnerAlone(t *testing.T) {
+func TestLateOutcomeDoesNotDisturbNextOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}}
+		store := &idemtest.Failing{
+			Store:  &idemtest.Memory{},
+			Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest},
+		}
 		g, runs := open(t, idempotency.Config{Store: store, DisableSweeper: true}), 0
 		_, _, _ = do(t, g, counted(&runs))
 		time.Sleep(time.Minute)
@@ -726,7 +736,7 @@ func TestC09ALateOutcomeLeavesTheNextOwnerAlone(t *testing.T) {
 	})
 }
 
-func TestACallerWhoHasGoneIsNoOutage(t *testing.T) {
+func TestCancellationIsNotCountedAsOutage(t *testing.T) {
 	g := open(t, idempotency.Config{DisableSweeper: true})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -736,9 +746,12 @@ func TestACallerWhoHasGoneIsNoOutage(t *testing.T) {
 	}
 }
 
-func TestC09ALateOutcomeIsGivenUpAfterMaxHold(t *testing.T) {
+func TestLateOutcomeIsAbandonedAfterMaxHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}}
+		store := &idemtest.Failing{
+			Store:  &idemtest.Memory{},
+			Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest},
+		}
 		g := open(t, idempotency.Config{Store: store, DisableSweeper: true, MaxHold: time.Minute})
 		_, _, _ = do(t, g, counted(new(int)))
 		time.Sleep(2 * time.Minute)
@@ -750,9 +763,12 @@ func TestC09ALateOutcomeIsGivenUpAfterMaxHold(t *testing.T) {
 	})
 }
 
-func TestC09AStoreThatRefusesAnOutcomeForLongIsNotAskedWithoutPause(t *testing.T) {
+func TestLateOutcomeRetriesBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}}
+		store := &idemtest.Failing{
+			Store:  &idemtest.Memory{},
+			Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest},
+		}
 		g := open(t, idempotency.Config{Store: store, DisableSweeper: true, MaxHold: time.Hour})
 		_, _, _ = do(t, g, counted(new(int)))
 		time.Sleep(time.Hour)
@@ -762,14 +778,17 @@ func TestC09AStoreThatRefusesAnOutcomeForLongIsNotAskedWithoutPause(t *testing.T
 	})
 }
 
-func TestWhatNobodyIsToldIsLogged(t *testing.T) {
+func TestBackgroundErrorsAreLogged(t *testing.T) {
 	before, logged := slog.Default(), &bytes.Buffer{}
 	defer slog.SetDefault(before)
 	log := slog.New(slog.NewTextHandler(logged, nil))
 	for _, given := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			lost, config := idemtest.LoseRequest, idempotency.Config{DisableSweeper: true}
-			config.Store = &idemtest.Failing{Store: &idemtest.Memory{}, Script: map[idemtest.Step][]idemtest.Failure{idemtest.StepRelease: {lost, lost, lost}}}
+			config.Store = &idemtest.Failing{
+				Store:  &idemtest.Memory{},
+				Script: map[idemtest.Step][]idemtest.Failure{idemtest.StepRelease: {lost, lost, lost}},
+			}
 			if logged.Reset(); given {
 				config.Logger = log
 			} else {
@@ -779,7 +798,9 @@ func TestWhatNobodyIsToldIsLogged(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, _, err := do(t, g, func(context.Context) (int, error) { return 0, io.ErrUnexpectedEOF }); !errors.Is(err, io.ErrUnexpectedEOF) {
+			if _, _, err := do(t, g, func(context.Context) (int, error) {
+				return 0, io.ErrUnexpectedEOF
+			}); !errors.Is(err, io.ErrUnexpectedEOF) {
 				t.Error(err)
 			}
 			if err := g.Shutdown(t.Context()); err != nil || !strings.Contains(logged.String(), string(op.Key)) {
@@ -789,11 +810,16 @@ func TestWhatNobodyIsToldIsLogged(t *testing.T) {
 	}
 }
 
-func TestAnOwnerThatLivesDoesNotLeaveItsKeyPinned(t *testing.T) {
+func TestFailedReleaseIsRetriedUnderPin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepRelease: idemtest.LoseRequest}}
+		store := &idemtest.Failing{
+			Store:  &idemtest.Memory{},
+			Always: map[idemtest.Step]idemtest.Failure{idemtest.StepRelease: idemtest.LoseRequest},
+		}
 		g, runs := open(t, idempotency.Config{Store: store, Stale: idempotency.Pin}), 0
-		if _, _, err := do(t, g, func(context.Context) (int, error) { return 0, io.ErrUnexpectedEOF }); !errors.Is(err, io.ErrUnexpectedEOF) {
+		if _, _, err := do(t, g, func(context.Context) (int, error) {
+			return 0, io.ErrUnexpectedEOF
+		}); !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
@@ -805,7 +831,7 @@ func TestAnOwnerThatLivesDoesNotLeaveItsKeyPinned(t *testing.T) {
 	})
 }
 
-func TestSweepersAtTheirBoundsAreAllowed(t *testing.T) {
+func TestSweeperOptionsAreBounded(t *testing.T) {
 	for _, sweeper := range []idempotency.SweeperConfig{
 		{IntervalJitterRatio: 0.001, BatchSize: 1, MaxBatchesPerPass: 1, Interval: time.Millisecond},
 		{IntervalJitterRatio: 0.9, BatchSize: 1_000_000, MaxBatchesPerPass: 1_000_000, Interval: 24 * time.Hour},
@@ -815,7 +841,8 @@ func TestSweepersAtTheirBoundsAreAllowed(t *testing.T) {
 		}
 	}
 	for field, sweeper := range map[string]idempotency.SweeperConfig{
-		"IntervalJitterRatio": {IntervalJitterRatio: 0.91}, "BatchSize": {BatchSize: 1_000_001}, "MaxBatchesPerPass": {MaxBatchesPerPass: -1},
+		"IntervalJitterRatio": {IntervalJitterRatio: 0.91}, "BatchSize": {BatchSize: 1_000_001},
+		"MaxBatchesPerPass": {MaxBatchesPerPass: -1},
 	} {
 		_, err := idempotency.New(idempotency.Config{Store: &idemtest.Memory{}, Sweeper: sweeper})
 		if err == nil || !strings.Contains(err.Error(), "Config.Sweeper."+field) {
@@ -824,7 +851,7 @@ func TestSweepersAtTheirBoundsAreAllowed(t *testing.T) {
 	}
 }
 
-func TestWrongOptionsAreNamedWithTheirValueAndWhatIsAllowed(t *testing.T) {
+func TestInvalidOptionsAreNamed(t *testing.T) {
 	store := &idemtest.Memory{}
 	for field, config := range map[string]idempotency.Config{
 		"Config.Store":                       {},
@@ -838,8 +865,9 @@ func TestWrongOptionsAreNamedWithTheirValueAndWhatIsAllowed(t *testing.T) {
 		"Config.Sweeper.MaxBatchesPerPass":   {Store: store, Sweeper: idempotency.SweeperConfig{MaxBatchesPerPass: 2_000_000}},
 	} {
 		g, err := idempotency.Init(t.Context(), config)
-		var wrong *idempotency.ConfigurationError
-		if g != nil || !errors.As(err, &wrong) || wrong.Field != field || wrong.Allowed == "" || !errors.Is(err, idempotency.ErrConfiguration) {
+		var configErr *idempotency.ConfigurationError
+		if g != nil || !errors.As(err, &configErr) || configErr.Field != field || configErr.Allowed == "" ||
+			!errors.Is(err, idempotency.ErrConfiguration) {
 			t.Errorf("%s: got %v, %v", field, g, err)
 		}
 	}
@@ -849,7 +877,7 @@ func TestWrongOptionsAreNamedWithTheirValueAndWhatIsAllowed(t *testing.T) {
 	}
 }
 
-func TestWrongOptionsAreWrittenAsInTheSource(t *testing.T) {
+func TestConfigurationErrorFormatsValues(t *testing.T) {
 	for want, value := range map[string]any{
 		`"world"`: idempotency.BucketScope("world"), "1h30m0s": 90 * time.Minute, "missing": nil, "-1": -1, "0.95": 0.95, "false": false,
 		`["/a" "b"]`: []string{"/a", "b"}, "of type *idemtest.Memory": &idemtest.Memory{}, "of type idempotency.Event": once.Event{},
@@ -861,7 +889,7 @@ func TestWrongOptionsAreWrittenAsInTheSource(t *testing.T) {
 	}
 }
 
-func TestACallWithoutCodecOrFunctionClaimsNothing(t *testing.T) {
+func TestNilCodecOrFunctionClaimsNothing(t *testing.T) {
 	store := &idemtest.Memory{}
 	g := open(t, idempotency.Config{Store: store, DisableSweeper: true})
 	json, one := once.JSON[int](), counted(new(int))
@@ -890,7 +918,7 @@ type panickingCodec struct{ once.Codec[int] }
 
 func (panickingCodec) Encode(int) ([]byte, error) { panic("no code") }
 
-func TestAPanicOfTheCodecIsADeathAfterTheEffectAndHoldsNothing(t *testing.T) {
+func TestCodecPanicAbandonsClaim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := open(t, idempotency.Config{DisableSweeper: true})
 		runs := 0
@@ -918,8 +946,7 @@ func TestAPanicOfTheCodecIsADeathAfterTheEffectAndHoldsNothing(t *testing.T) {
 	})
 }
 
-// TestAClaimIsRememberedIfTheCallerSaysSo asks about a key whose claim was released.
-func TestAClaimIsRememberedIfTheCallerSaysSo(t *testing.T) {
+func TestRememberedClaimOutlastsRelease(t *testing.T) {
 	for _, remember := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			g := open(t, idempotency.Config{})

@@ -9,30 +9,27 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 )
 
-// errHandlerFailed makes Do release the key, whatever the Classifier would say.
+// errHandlerFailed makes Do release the key regardless of the Classifier.
 var errHandlerFailed = errors.New("idempotency: the handler failed")
 
-// askAgain is how often an attempt asks for a claim that it cannot have yet.
-const askAgain = time.Second
+// pollInterval is the longest wait between tries to claim a key.
+const pollInterval = time.Second
 
-// Handler guards a handler of the engine: once it has returned nil for an event of the consumer
-// group, it does not run again, although the event is delivered again. The key is the consumer
-// group, the topic and the event's ID.
+// Handler wraps an engine handler so that it skips redeliveries of an event for which it has
+// returned nil. The key is made of the consumer group, the topic and the event ID.
 //
-// After an error, and after a crash in the middle, the handler does run again. An effect that it
-// had before happens twice, unless its receiver refuses a key that it knows: give it the event's
-// ID.
+// After an error or a crash the handler runs again. An effect that it already had then repeats,
+// unless the receiver deduplicates it: pass the event ID as an idempotency key.
 //
-// An attempt that finds another one in flight, or does not reach the store, waits and asks again,
-// as long as its context lasts: neither is the handler's failure, so no retry is spent on it. That
-// the store cannot be reached is reported, at growing distances. (If it were, an event whose first
-// attempt died could run out of retries before the dead attempt's claim has lapsed, and never have
-// its effect.) The engine renews the attempt's lease meanwhile.
+// If another attempt holds the key, or the store is unreachable, the attempt polls until its
+// context is done, while the engine renews its lease. This uses up no retries; otherwise an event
+// could exhaust them before a crashed attempt's claim expires. An outage is reported to
+// Config.OnError at growing intervals.
 //
-// Close the engine before the guard: one that is shut down refuses every event, which spends its
+// Close the engine before the guard. A guard that is shut down fails every event, which uses up its
 // retries.
 //
-// It panics with a *ConfigurationError if one of the two is nil.
+// Handler panics with a [*ConfigurationError] if g or handler is nil.
 func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 	switch {
 	case g == nil:
@@ -42,39 +39,38 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 	}
 	return func(ctx context.Context, event engine.Event[T]) error {
 		key := Event{Group: event.ConsumerGroup, Topic: event.Topic, ID: event.ID}
-		for asked := 1; ; asked++ {
-			called, failed := false, error(nil)
+		for try := 1; ; try++ {
+			called, handlerErr := false, error(nil)
 			_, err := ConsumerWorker(ctx, g, key, func(ctx context.Context) error {
 				called = true
-				if failed = handler(ctx, event); failed != nil {
-					return errHandlerFailed // whatever its class: the engine decides whether there is a retry
+				if handlerErr = handler(ctx, event); handlerErr != nil {
+					return errHandlerFailed // of any class: the engine decides whether to retry
 				}
 				return nil
 			})
 			if errors.Is(err, errHandlerFailed) {
-				return failed
+				return handlerErr
 			}
-			wait := worthWaiting(err)
+			wait := retryDelay(err)
 			if called || wait == 0 || !g.Pause(ctx, wait) {
 				return err
 			}
-			if errors.Is(err, ErrUnavailable) && asked&(asked-1) == 0 {
+			if errors.Is(err, ErrUnavailable) && try&(try-1) == 0 {
 				g.Report(fmt.Errorf("idempotency: event %s waits: %w", event.ID, err))
 			}
 		}
 	}
 }
 
-// worthWaiting says after what time a claim that was not granted may be, or zero if asking again
-// makes no sense.
-func worthWaiting(err error) time.Duration {
-	var held *InFlightError
+// retryDelay returns how long to wait before claiming again, or zero if a retry cannot succeed.
+func retryDelay(err error) time.Duration {
+	var inFlight *InFlightError
 	var version *VersionError
 	switch {
-	case errors.As(err, &held):
-		return max(time.Millisecond, min(held.RetryAfter, askAgain))
+	case errors.As(err, &inFlight):
+		return max(time.Millisecond, min(inFlight.RetryAfter, pollInterval))
 	case errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrClosed) && !errors.As(err, &version):
-		return askAgain
+		return pollInterval
 	}
 	return 0
 }

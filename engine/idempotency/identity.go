@@ -6,14 +6,14 @@ import (
 	"fmt"
 )
 
-// ContextKey is the type of the keys under which authentication leaves who is asking in a request's
-// context, as text.
+// ContextKey is the type of the context keys under which authentication middleware stores the
+// caller's identity. The values must be strings.
 type ContextKey string
 
-// TenantID is where the tenant is found.
+// TenantID is the context key of the tenant.
 const TenantID ContextKey = "tenantId"
 
-// The places where the actor is looked for, in this order.
+// The context keys of the actor, in lookup order.
 const (
 	ActorID      ContextKey = "actorId"
 	UserID       ContextKey = "userId"
@@ -23,10 +23,10 @@ const (
 	PrincipalID  ContextKey = "principalId"
 )
 
-// actorKeys are interfaces already, so that looking costs no allocation.
+// actorKeys holds interface values, so that lookups do not allocate.
 var actorKeys = [...]any{ActorID, UserID, SubjectID, Subject, MembershipID, PrincipalID}
 
-// TenantFrom returns the tenant that authentication has left in the context, or ErrTenantRequired.
+// TenantFrom returns the tenant stored in ctx under [TenantID], or [ErrTenantRequired].
 func TenantFrom(ctx context.Context) (string, error) {
 	if tenant, _ := ctx.Value(TenantID).(string); tenant != "" {
 		return tenant, nil
@@ -34,9 +34,10 @@ func TenantFrom(ctx context.Context) (string, error) {
 	return "", ErrTenantRequired
 }
 
-// ActorFrom returns the first actor that authentication has left in the context, or
-// ErrActorRequired. It passes over none that is there but is no text, or empty: what comes after
-// can be shared, as a membership is, and somebody would get another's answer.
+// ActorFrom returns the value of the first actor key that is set in ctx, or [ErrActorRequired].
+//
+// An empty or non-string value is an error too. Falling back to a later key, such as a shared
+// membership, could replay one user's response to another.
 func ActorFrom(ctx context.Context) (string, error) {
 	for _, key := range actorKeys {
 		found := ctx.Value(key)
@@ -50,27 +51,27 @@ func ActorFrom(ctx context.Context) (string, error) {
 	return "", ErrActorRequired
 }
 
-// Unidentified is for middleware: it returns the error of a request whose tenant or actor was not
-// found, missing (ErrTenantRequired or ErrActorRequired). That is all a client learns. What else
-// the resolver said, such as that its database does not answer, goes to OnError.
-func (g *Guard) Unidentified(missing, said error) error {
-	if said != nil && !errors.Is(said, missing) {
-		g.Report(fmt.Errorf("%w: %w", missing, said))
+// Unidentified is for middleware that could not resolve a tenant or an actor. It returns missing
+// ([ErrTenantRequired] or [ErrActorRequired]), which is all that the client should see. The
+// resolver's own error, cause, goes to Config.OnError.
+func (g *Guard) Unidentified(missing, cause error) error {
+	if cause != nil && !errors.Is(cause, missing) {
+		g.Report(fmt.Errorf("%w: %w", missing, cause))
 	}
 	return missing
 }
 
-// BucketScope says who shares replays.
+// BucketScope determines which callers share idempotency keys, and so replays.
 type BucketScope string
 
-// The scopes. The scope is part of the key, so that they never meet.
+// The scopes. The scope is part of the key, so keys of different scopes never collide.
 const (
-	ActorScope  BucketScope = "actor"  // each actor of a tenant has its own; the default
-	TenantScope BucketScope = "tenant" // all actors of a tenant share one
+	ActorScope  BucketScope = "actor"  // each actor has its own keys; the default
+	TenantScope BucketScope = "tenant" // all actors of a tenant share keys
 )
 
-// ParseKey checks a key that a client sent: 1 to 255 visible ASCII characters, or a quoted string
-// of RFC 8941, which may also contain spaces and equals its bare form. Else ErrKeyInvalid.
+// ParseKey validates a client's idempotency key: 1 to 255 visible ASCII characters, or an RFC 8941
+// quoted string, which may also contain spaces. It returns the unquoted key, or [ErrKeyInvalid].
 func ParseKey(text string) (string, error) {
 	lowest := byte('!')
 	if len(text) > 0 && text[0] == '"' {

@@ -15,7 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/framed"
 )
 
-func TestR26TheUnframedVectorsAreEqualAndTheFramedOnesDiffer(t *testing.T) {
+func TestFramingPreventsKeyCollision(t *testing.T) {
 	one, other := []string{"t1", "POST /a", "dmin/refundsvk"}, []string{"t1", "POST /admin/refunds", "vk"}
 	if ComputeKey(one...) != ComputeKey(other...) {
 		t.Error("the unframed keys differ: the vectors are wrong")
@@ -25,15 +25,15 @@ func TestR26TheUnframedVectorsAreEqualAndTheFramedOnesDiffer(t *testing.T) {
 	}
 }
 
-// Processes of two releases must find each other's keys.
-func TestR26TheKeyOfARequestStaysWhatItIs(t *testing.T) {
+// Different releases must compute the same keys.
+func TestRequestDigestIsStable(t *testing.T) {
 	const want = "req:a81b347dac3890c834845760da407244c52401680ab8b3e4a18acd1e780e81f6"
 	if got := RequestDigest([]byte("t1"), []byte("POST /admin"), nil); got != want {
 		t.Errorf("got %s", got)
 	}
 }
 
-func TestR26DistinctTuplesHaveDistinctPreImages(t *testing.T) {
+func TestDistinctTuplesHaveDistinctPreimages(t *testing.T) {
 	parts := rapid.SliceOfN(rapid.SliceOfN(rapid.ByteRange('a', 'b'), 0, 3), 0, 4)
 	equal := func(a, b [][]byte) bool {
 		if len(a) != len(b) {
@@ -48,13 +48,13 @@ func TestR26DistinctTuplesHaveDistinctPreImages(t *testing.T) {
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := parts.Draw(t, "a"), parts.Draw(t, "b")
-		if same := bytes.Equal(framed.Image(nil, domainRequest, a...), framed.Image(nil, domainRequest, b...)); same != equal(a, b) {
+		if same := bytes.Equal(framed.Append(nil, domainRequest, a...), framed.Append(nil, domainRequest, b...)); same != equal(a, b) {
 			t.Fatalf("%q and %q: same pre-image %v", a, b, same)
 		}
 	})
 }
 
-func TestR14ComputeKeyIsTheUnframedDigestOfTheContract(t *testing.T) {
+func TestComputeKeyHashesConcatenation(t *testing.T) {
 	sum := sha256.Sum256([]byte("abc"))
 	for _, parts := range [][]string{{"abc"}, {"a", "bc"}, {"", "ab", "c"}} {
 		if got := ComputeKey(parts...); got != hex.EncodeToString(sum[:]) {
@@ -63,12 +63,13 @@ func TestR14ComputeKeyIsTheUnframedDigestOfTheContract(t *testing.T) {
 	}
 }
 
-func TestC04KeysAreVisibleASCIIOrTheSameQuoted(t *testing.T) {
+func TestParseKeyAcceptsVisibleOrQuotedASCII(t *testing.T) {
 	longest := strings.Repeat("k", 255)
 	for text, want := range map[string]string{
 		"a": "a", "8e03978e-40d5-43e8-bc93-6894a57f9324": "8e03978e-40d5-43e8-bc93-6894a57f9324", longest: longest,
 		`"a"`: "a", `"` + longest + `"`: longest, `"a\"b\\c"`: `a"b\c`, "~!": "~!", `a"b`: `a"b`,
-		"": "", `""`: "", "a b": "", "a\tb": "", "é": "", longest + "k": "", `"a`: "", `"`: "", `"a"b`: "", `"a\n"`: "", `"a\`: "", "\x7f": "", `"a b"`: "a b",
+		"": "", `""`: "", "a b": "", "a\tb": "", "é": "", longest + "k": "",
+		`"a`: "", `"`: "", `"a"b`: "", `"a\n"`: "", `"a\`: "", "\x7f": "", `"a b"`: "a b",
 	} {
 		got, err := ParseKey(text)
 		if got != want || (err == nil) != (want != "") {
@@ -77,7 +78,7 @@ func TestC04KeysAreVisibleASCIIOrTheSameQuoted(t *testing.T) {
 	}
 }
 
-func TestC05FingerprintsOfOneAlgorithmDifferAndOthersDoNot(t *testing.T) {
+func TestFingerprintsDifferOnlyWithinAlgorithm(t *testing.T) {
 	for _, c := range []struct {
 		a, b    claims.Fingerprint
 		differs bool
@@ -91,7 +92,7 @@ func TestC05FingerprintsOfOneAlgorithmDifferAndOthersDoNot(t *testing.T) {
 	}
 }
 
-func TestR25TheActorIsTheFirstOfSixPlaces(t *testing.T) {
+func TestActorIsFirstContextKeySet(t *testing.T) {
 	ctx := t.Context()
 	if _, err := ActorFrom(ctx); err != ErrActorRequired {
 		t.Errorf("nobody: %v", err)
@@ -122,33 +123,33 @@ func TestR25TheActorIsTheFirstOfSixPlaces(t *testing.T) {
 	}
 }
 
-func TestR05EachProcessDrawsACadenceOfItsOwnEvenlyWithinAFifth(t *testing.T) {
-	const draws, buckets = 10_000, 10
+func TestSweepJitterIsUniform(t *testing.T) {
+	const samples, buckets = 10_000, 10
 	config := SweeperConfig{}
-	if err := config.complete(); err != nil {
+	if err := config.applyDefaults(); err != nil {
 		t.Fatal(err)
 	}
 	low, high := config.Interval*8/10, config.Interval*12/10
 	var counts [buckets]int
-	for seed := range draws {
+	for seed := range samples {
 		sum := sha256.Sum256([]byte{byte(seed), byte(seed >> 8)})
 		token := claims.Token(sum[:16])
-		cadence := config.cadence(token)
-		if cadence < low || cadence > high {
-			t.Fatalf("seed %d: %v is not within %v and %v", seed, cadence, low, high)
+		interval := config.jitteredInterval(token)
+		if interval < low || interval > high {
+			t.Fatalf("seed %d: %v is not within %v and %v", seed, interval, low, high)
 		}
-		if again := config.cadence(token); again != cadence {
-			t.Fatalf("seed %d: %v, then %v", seed, cadence, again)
+		if again := config.jitteredInterval(token); again != interval {
+			t.Fatalf("seed %d: %v, then %v", seed, interval, again)
 		}
-		counts[min(buckets-1, int((cadence-low)*buckets/(high-low)))]++
+		counts[min(buckets-1, int((interval-low)*buckets/(high-low)))]++
 	}
 	for i, count := range counts {
-		if count < draws/buckets*8/10 || count > draws/buckets*12/10 {
-			t.Errorf("bucket %d of %d holds %d of %d", i, buckets, count, draws)
+		if count < samples/buckets*8/10 || count > samples/buckets*12/10 {
+			t.Errorf("bucket %d of %d holds %d of %d", i, buckets, count, samples)
 		}
 	}
-	config.IntervalJitterRatio = Exact
-	if got := config.cadence(claims.Token{255}); got != config.Interval {
+	config.IntervalJitterRatio = NoJitter
+	if got := config.jitteredInterval(claims.Token{255}); got != config.Interval {
 		t.Errorf("exact: %v", got)
 	}
 }

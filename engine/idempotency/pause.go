@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// Pause waits, unless ctx is done first, which it tells, or the guard is shut down. It is for
-// adapters that ask again.
+// Pause sleeps for wait, or until ctx is done or the guard shuts down. It returns false if ctx is
+// done. It is for adapters that poll.
 func (g *Guard) Pause(ctx context.Context, wait time.Duration) bool {
 	g.host.Enter(func() { g.wait(ctx, wait) })
 	return ctx.Err() == nil
 }
 
-// wait is pause for whoever has the turn.
-func (g *Guard) wait(ctx context.Context, span time.Duration) {
-	until := g.host.Monotonic() + span
+// wait is Pause for a caller that is inside Host.Enter.
+func (g *Guard) wait(ctx context.Context, duration time.Duration) {
+	until := g.host.Monotonic() + duration
 	for ctx.Err() == nil && !g.closing {
 		left := until - g.host.Monotonic()
 		if left <= 0 {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestTheReadmeListsEveryGuardScenario(t *testing.T) {
+func TestReadmeListsEveryGuardScenario(t *testing.T) {
 	names := func(file string) []string {
 		text, err := os.ReadFile(file)
 		if err != nil {

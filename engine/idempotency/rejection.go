@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// ReplayedRejection is an application error of an earlier execution, replayed. It carries the gRPC
-// status that it was classified by.
+// ReplayedRejection is the stored [Application] error of an earlier execution. It carries that
+// error's gRPC status.
 type ReplayedRejection struct {
 	Code    codes.Code
 	Message string
@@ -25,7 +25,7 @@ func (e *ReplayedRejection) Error() string {
 	return fmt.Sprintf("replayed rejection: %s: %s", e.Code, e.Message)
 }
 
-// GRPCStatus makes status.FromError and the classifier see the original status.
+// GRPCStatus returns the original status, for status.FromError and the Classifier.
 func (e *ReplayedRejection) GRPCStatus() *status.Status {
 	stored := &spb.Status{}
 	withoutAnnex := proto.UnmarshalOptions{DiscardUnknown: true}
@@ -35,22 +35,22 @@ func (e *ReplayedRejection) GRPCStatus() *status.Status {
 	return status.New(e.Code, e.Message)
 }
 
-// rejection turns an application error into the result that is stored.
-func rejection(err error) claims.Result {
+// encodeRejection converts an application error to a stored result.
+func encodeRejection(err error) claims.Result {
 	coded, _ := status.FromError(err)
-	written := coded.Proto() // a copy
-	// protobuf writes and reads no other
-	written.Message = strings.ToValidUTF8(written.GetMessage(), "\uFFFD")
-	payload, marshalErr := proto.Marshal(written)
-	if marshalErr != nil { // a status whose details cannot be written down
-		written.Details = nil
-		payload, _ = proto.Marshal(written)
+	encoded := coded.Proto() // a copy
+	// Protobuf strings must be valid UTF-8.
+	encoded.Message = strings.ToValidUTF8(encoded.GetMessage(), "\uFFFD")
+	payload, marshalErr := proto.Marshal(encoded)
+	if marshalErr != nil { // the details cannot be encoded
+		encoded.Details = nil
+		payload, _ = proto.Marshal(encoded)
 	}
 	return claims.Result{Kind: claims.Rejection, Payload: payload}
 }
 
-// replayed turns a stored rejection back into an error.
-func replayed(r claims.Result) error {
+// decodeRejection converts a stored rejection back to an error.
+func decodeRejection(r claims.Result) error {
 	stored := &spb.Status{}
 	if err := proto.Unmarshal(r.Payload, stored); err != nil {
 		return fmt.Errorf("%w: the stored rejection is unreadable: %w", ErrResultNotStored, err)

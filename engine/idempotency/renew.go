@@ -7,24 +7,23 @@ import (
 	"time"
 )
 
-// renewals is how often a lease is renewed while it would last: two heartbeats may fail.
-const renewals = 3
+// renewalsPerLease is the number of heartbeat intervals in a lease.
+const renewalsPerLease = 3
 
-// deadline is until when the owner of a claim acts on it that was asked for, or renewed, at a time.
-// A tenth of the lease is kept for a clock that runs slower than the store's.
-func (g *Guard) deadline(asked time.Duration) time.Duration {
-	return asked + g.config.Lease - g.config.Lease/10
+// deadline returns when the owner must stop acting on a claim or renewal sent at sentAt. A tenth of
+// the lease is a margin for a local clock that runs slower than the store's.
+func (g *Guard) deadline(sentAt time.Duration) time.Duration {
+	return sentAt + g.config.Lease - g.config.Lease/10
 }
 
-// watch is one task for all executions of the guard, so that short ones cost no goroutine. It
-// renews what is due and cancels what was lost, and ends when it has found nothing to do for a
-// while.
-func (g *Guard) watch() {
+// runRenewer renews the guard's claims and cancels the expired ones. One task serves all
+// executions, so short ones cost no goroutine. It exits after an idle interval.
+func (g *Guard) runRenewer() {
 	defer func() {
-		g.watching = false
+		g.renewerRunning = false
 		g.changed.Broadcast()
 	}()
-	interval := g.config.Lease / renewals
+	interval := g.config.Lease / renewalsPerLease
 	idle := false
 	for {
 		if len(g.held) == 0 {
@@ -35,12 +34,13 @@ func (g *Guard) watch() {
 			continue
 		}
 		idle = false
-		g.changed.Wait(context.Background(), max(0, g.attend(interval)-g.host.Monotonic()))
+		g.changed.Wait(context.Background(), max(0, g.renewDue(interval)-g.host.Monotonic()))
 	}
 }
 
-// attend does what is due now, and returns when to look again.
-func (g *Guard) attend(interval time.Duration) (next time.Duration) {
+// renewDue starts the renewals that are due, marks expired claims lost, and returns when to run
+// next.
+func (g *Guard) renewDue(interval time.Duration) (next time.Duration) {
 	now := g.host.Monotonic()
 	next = now + interval
 	for _, x := range g.held {
@@ -48,15 +48,15 @@ func (g *Guard) attend(interval time.Duration) (next time.Duration) {
 			continue
 		}
 		if now >= x.deadline {
-			x.lose()
+			x.markLost()
 			continue
 		}
 		next = min(next, x.deadline)
-		if x.renewing || now-x.begun >= g.config.MaxHold {
+		if x.renewing || now-x.started >= g.config.MaxHold {
 			continue
 		}
-		if now < x.next {
-			next = min(next, x.next)
+		if now < x.nextRenewal {
+			next = min(next, x.nextRenewal)
 			continue
 		}
 		x.renewing = true
@@ -65,30 +65,30 @@ func (g *Guard) attend(interval time.Duration) (next time.Duration) {
 	return next
 }
 
-// renew extends the lease once. An error that is no refusal proves nothing: the next heartbeat
-// comes sooner, and the deadline decides.
+// renew extends the lease once. An error other than ErrLostClaim is inconclusive, so the renewal is
+// retried early until the deadline.
 func (x *Execution) renew() {
 	g := x.guard
-	asked := g.host.Monotonic()
-	err := g.ask(func() error {
+	sentAt := g.host.Monotonic()
+	err := g.callStore(func() error {
 		return g.config.Store.Extend(context.WithoutCancel(&x.context), x.claim, g.config.Lease)
 	})
 	switch {
 	case errors.Is(err, ErrLostClaim):
-		x.lose()
+		x.markLost()
 	case err != nil:
-		x.next = g.host.Monotonic() + g.config.Lease/(4*renewals)
+		x.nextRenewal = g.host.Monotonic() + g.config.Lease/(4*renewalsPerLease)
 		g.report(fmt.Errorf("idempotency: heartbeat of %s: %w", x.claim.Key, err))
 	default:
-		x.deadline, x.next = g.deadline(asked), asked+g.config.Lease/renewals
+		x.deadline, x.nextRenewal = g.deadline(sentAt), sentAt+g.config.Lease/renewalsPerLease
 	}
 	x.renewing = false
 	g.changed.Broadcast()
 }
 
-// lose tells the guarded function that the claim is somebody else's, or is about to be. It can be
-// found out more than once.
-func (x *Execution) lose() {
+// markLost cancels the guarded function, because its claim is lost or about to be. It is
+// idempotent.
+func (x *Execution) markLost() {
 	if x.lost {
 		return
 	}

@@ -14,15 +14,15 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 )
 
-func TestR01InitIsTheWholeBootstrapAndArmsTheSweeper(t *testing.T) {
+func TestInitStartsSweeper(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Memory{}
-		dies(t, store, idempotency.Reexecute)
+		leaveCrashedClaim(t, store, idempotency.Reexecute)
 		g, err := idempotency.Init(t.Context(), idempotency.Config{Store: store})
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(7 * time.Minute) // more than 5 minutes and a fifth
+		time.Sleep(7 * time.Minute) // more than the interval plus jitter
 		if store.Len() != 0 || g.Stats().Sweep.Released != 1 {
 			t.Errorf("the stale claim is still there: %+v", g.Stats().Sweep)
 		}
@@ -32,17 +32,17 @@ func TestR01InitIsTheWholeBootstrapAndArmsTheSweeper(t *testing.T) {
 	})
 }
 
-func TestR02TheSweeperCanBeSwitchedOffAndTuned(t *testing.T) {
+func TestSweeperCanBeDisabledAndTuned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Memory{}
-		dies(t, store, idempotency.Reexecute)
+		leaveCrashedClaim(t, store, idempotency.Reexecute)
 		off := open(t, idempotency.Config{Store: store, DisableSweeper: true})
 		time.Sleep(time.Hour)
 		if store.Len() != 1 || off.Stats().Sweep.Passes != 0 {
 			t.Errorf("a switched-off sweeper swept: %+v", off.Stats().Sweep)
 		}
 		tuned := open(t, idempotency.Config{Store: store, Sweeper: idempotency.SweeperConfig{
-			Interval: time.Second, IntervalJitterRatio: idempotency.Exact, BatchSize: 1, MaxBatchesPerPass: 1,
+			Interval: time.Second, IntervalJitterRatio: idempotency.NoJitter, BatchSize: 1, MaxBatchesPerPass: 1,
 		}})
 		time.Sleep(1500 * time.Millisecond)
 		if store.Len() != 0 || tuned.Stats().Sweep.Passes != 1 {
@@ -51,7 +51,7 @@ func TestR02TheSweeperCanBeSwitchedOffAndTuned(t *testing.T) {
 	})
 }
 
-func TestR03ShutdownStopsTheSweeperReleasesItsLeaseAndWaitsForRunningCalls(t *testing.T) {
+func TestShutdownStopsSweeperAndWaitsForCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		memory := &idemtest.Memory{}
 		store := &idemtest.Failing{Store: memory}
@@ -62,7 +62,7 @@ func TestR03ShutdownStopsTheSweeperReleasesItsLeaseAndWaitsForRunningCalls(t *te
 		finished := make(chan once.Outcome, 1)
 		go func() {
 			_, outcome, err := do(t, g, func(ctx context.Context) (int, error) {
-				time.Sleep(2 * time.Minute) // heartbeats go on during the shutdown
+				time.Sleep(2 * time.Minute) // heartbeats continue during the shutdown
 				return 1, ctx.Err()
 			})
 			if err != nil {
@@ -94,9 +94,9 @@ func TestR03ShutdownStopsTheSweeperReleasesItsLeaseAndWaitsForRunningCalls(t *te
 	})
 }
 
-func TestR03ShutdownWaitsForAClaimThatIsUnderWay(t *testing.T) {
+func TestShutdownWaitsForClaimInProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := open(t, idempotency.Config{Store: late{&idemtest.Memory{}, 5 * time.Second}, DisableSweeper: true})
+		g := open(t, idempotency.Config{Store: slowReplyStore{&idemtest.Memory{}, 5 * time.Second}, DisableSweeper: true})
 		ended := false
 		go func() {
 			_, outcome, err := do(t, g, func(context.Context) (int, error) {
@@ -120,24 +120,26 @@ func TestR03ShutdownWaitsForAClaimThatIsUnderWay(t *testing.T) {
 	})
 }
 
-// distant is a store whose outcomes take a while to arrive.
-type distant struct{ *idemtest.Memory }
+// slowSettleStore delays Complete and Release.
+type slowSettleStore struct{ *idemtest.Memory }
 
-func (d distant) Complete(ctx context.Context, claim claims.Claim, f claims.Fingerprint, result claims.Result, ttl time.Duration) error {
+func (d slowSettleStore) Complete(
+	ctx context.Context, claim claims.Claim, f claims.Fingerprint, result claims.Result, ttl time.Duration,
+) error {
 	time.Sleep(time.Second)
 	return d.Memory.Complete(ctx, claim, f, result, ttl)
 }
 
-func (d distant) Release(ctx context.Context, claim claims.Claim) error {
+func (d slowSettleStore) Release(ctx context.Context, claim claims.Claim) error {
 	time.Sleep(time.Second)
 	return d.Memory.Release(ctx, claim)
 }
 
-// Once Shutdown returns, the process exits: an outcome that is under way would be lost.
-func TestR03ShutdownWaitsForTheLastStepOfAnExecution(t *testing.T) {
+// The process exits once Shutdown returns, so an outcome in transit would be lost.
+func TestShutdownWaitsForCompleteAndRelease(t *testing.T) {
 	for last, want := range map[error]idempotency.Stats{nil: {Claimed: 1, Completed: 1}, errors.New("failed"): {Claimed: 1, Released: 1}} {
 		synctest.Test(t, func(t *testing.T) {
-			g := open(t, idempotency.Config{Store: distant{&idemtest.Memory{}}, DisableSweeper: true})
+			g := open(t, idempotency.Config{Store: slowSettleStore{&idemtest.Memory{}}, DisableSweeper: true})
 			go func() { _, _, _ = do(t, g, func(context.Context) (int, error) { return 1, last }) }()
 			synctest.Wait() // for the last step to be sent
 			if err := g.Shutdown(t.Context()); err != nil || g.Stats() != want {
@@ -147,12 +149,12 @@ func TestR03ShutdownWaitsForTheLastStepOfAnExecution(t *testing.T) {
 	}
 }
 
-// When the claim has lapsed, the next request would do again what was done.
-func TestR03ShutdownTriesToStoreALateOutcomeUntilItsClaimLapses(t *testing.T) {
+// Once the lease has expired, the next request may repeat the work anyway.
+func TestShutdownRetriesLateOutcomeUntilLeaseExpires(t *testing.T) {
 	for _, c := range []struct {
-		away, patience, most time.Duration
-		stored               int64
-		err                  error
+		outage, timeout, maxWait time.Duration
+		stored                   int64
+		err                      error
 	}{
 		{0, time.Hour, time.Second, 1, nil},
 		{20 * time.Second, time.Hour, 22 * time.Second, 1, nil},
@@ -160,45 +162,49 @@ func TestR03ShutdownTriesToStoreALateOutcomeUntilItsClaimLapses(t *testing.T) {
 		{time.Hour, time.Hour, 32 * time.Second, 0, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}}
+			store := &idemtest.Failing{
+				Store:  &idemtest.Memory{},
+				Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest},
+			}
 			g := open(t, idempotency.Config{Store: store, DisableSweeper: true})
 			_, _, _ = do(t, g, counted(new(int)))
-			time.AfterFunc(c.away, store.Recover)
-			ctx, cancel := context.WithTimeout(t.Context(), c.patience)
+			time.AfterFunc(c.outage, store.Recover)
+			ctx, cancel := context.WithTimeout(t.Context(), c.timeout)
 			defer cancel()
-			began := time.Now()
-			if err := g.Shutdown(ctx); !errors.Is(err, c.err) || g.Stats().StoredLate != c.stored || time.Since(began) > c.most {
-				t.Errorf("the store is away for %v: after %v, %v, %+v", c.away, time.Since(began), err, g.Stats())
+			start := time.Now()
+			if err := g.Shutdown(ctx); !errors.Is(err, c.err) || g.Stats().StoredLate != c.stored || time.Since(start) > c.maxWait {
+				t.Errorf("the store is away for %v: after %v, %v, %+v", c.outage, time.Since(start), err, g.Stats())
 			}
 		})
 	}
 }
 
-// mute is a store that takes its time not to answer.
-type mute struct{ *idemtest.Memory }
+// timeoutStore fails every claim, and every release after a delay.
+type timeoutStore struct{ *idemtest.Memory }
 
-func (m mute) Claim(context.Context, claims.Key, claims.ClaimRequest) (claims.ClaimResult, error) {
+func (m timeoutStore) Claim(context.Context, claims.Key, claims.ClaimRequest) (claims.ClaimResult, error) {
 	return claims.ClaimResult{}, errors.New("no answer")
 }
 
-func (m mute) Release(context.Context, claims.Claim) error {
+func (m timeoutStore) Release(context.Context, claims.Claim) error {
 	time.Sleep(10 * time.Second)
 	return errors.New("no answer")
 }
 
-// Shutdown does not ask a silent store for each of many keys, but it names them all.
-func TestR03ShutdownReportsEveryPinnedKeyThatMayStayClaimed(t *testing.T) {
+// During an outage Shutdown does not try to release every key, but it reports them all.
+func TestShutdownReportsEveryPinnedKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var pinned []string
 		var g *idempotency.Guard
-		impatient, leave := context.WithCancel(t.Context())
-		leave()
-		g, err := idempotency.New(idempotency.Config{Store: mute{&idemtest.Memory{}}, Stale: idempotency.Pin, OnError: func(err error) {
+		cancelled, cancel := context.WithCancel(t.Context())
+		cancel()
+		store := timeoutStore{&idemtest.Memory{}}
+		g, err := idempotency.New(idempotency.Config{Store: store, Stale: idempotency.Pin, OnError: func(err error) {
 			if !strings.Contains(err.Error(), "may stay claimed") {
 				return
 			}
 			pinned = append(pinned, err.Error())
-			if g.Shutdown(impatient) == nil { // and the process would exit before this is written
+			if g.Shutdown(cancelled) == nil { // the process could exit before the report is written
 				t.Errorf("it is shut down when %d keys are reported", len(pinned))
 			}
 		}})
@@ -207,18 +213,18 @@ func TestR03ShutdownReportsEveryPinnedKeyThatMayStayClaimed(t *testing.T) {
 		}
 		for _, key := range []claims.Key{"a", "b", "c"} {
 			if _, _, err := g.Begin(t.Context(), idempotency.Op{Key: key}); err == nil {
-				t.Error("a claim without an answer was granted")
+				t.Error("a claim without a reply was granted")
 			}
 		}
-		began := time.Now()
-		if err := g.Shutdown(t.Context()); err != nil || len(pinned) != 3 || time.Since(began) > 20*time.Second {
-			t.Errorf("after %v, of 3 keys, these were reported: %q, %v", time.Since(began), pinned, err)
+		start := time.Now()
+		if err := g.Shutdown(t.Context()); err != nil || len(pinned) != 3 || time.Since(start) > 20*time.Second {
+			t.Errorf("after %v, of 3 keys, these were reported: %q, %v", time.Since(start), pinned, err)
 		}
 	})
 }
 
-// A call may end when the guard is closing already, and the store be away for a moment.
-func TestR03ShutdownWaitsForALateOutcomeOfACallThatEndsAfterIt(t *testing.T) {
+// The call ends after Shutdown has begun, during a brief outage.
+func TestShutdownWaitsForLateOutcomeOfRunningCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lost := []idemtest.Failure{idemtest.LoseRequest, idemtest.LoseRequest, idemtest.LoseRequest}
 		store := &idemtest.Failing{Store: &idemtest.Memory{}, Script: map[idemtest.Step][]idemtest.Failure{idemtest.StepComplete: lost}}
@@ -236,7 +242,7 @@ func TestR03ShutdownWaitsForALateOutcomeOfACallThatEndsAfterIt(t *testing.T) {
 	})
 }
 
-func TestR03NothingBeginsAfterShutdown(t *testing.T) {
+func TestNothingStartsAfterShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, err := idempotency.New(idempotency.Config{Store: &idemtest.Memory{}})
 		if err != nil {
@@ -254,7 +260,7 @@ func TestR03NothingBeginsAfterShutdown(t *testing.T) {
 	})
 }
 
-// slowSweep lets a pass be under way when the guard is shut down.
+// slowSweep keeps a pass running until the guard shuts down.
 type slowSweep struct{ *idemtest.Memory }
 
 func (s slowSweep) Sweep(ctx context.Context, cursor claims.Cursor, limit int) (claims.SweepPage, error) {
@@ -266,24 +272,28 @@ func (s slowSweep) Sweep(ctx context.Context, cursor claims.Cursor, limit int) (
 	}
 }
 
-func TestR03ShutdownInTheMiddleOfAPassReleasesTheLease(t *testing.T) {
+func TestShutdownMidPassReleasesSweepLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		memory := &idemtest.Memory{}
 		g, err := idempotency.Init(t.Context(), idempotency.Config{Store: slowSweep{memory}, Sweeper: idempotency.SweeperConfig{
-			Interval: time.Minute, IntervalJitterRatio: idempotency.Exact,
+			Interval: time.Minute, IntervalJitterRatio: idempotency.NoJitter,
 		}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute + time.Second)
-		if turn, err := memory.SweepTurn(t.Context(), claims.SweepRequest{Token: claims.Token{1}, Lease: time.Minute}); err != nil || turn.Held {
+		if turn, err := memory.SweepTurn(t.Context(), claims.SweepRequest{
+			Token: claims.Token{1}, Lease: time.Minute,
+		}); err != nil || turn.Held {
 			t.Fatalf("no pass is under way: %+v, %v", turn, err)
 		}
-		began := time.Now()
-		if err := g.Shutdown(t.Context()); err != nil || time.Since(began) != 0 {
-			t.Errorf("shutdown took %v: %v", time.Since(began), err)
+		start := time.Now()
+		if err := g.Shutdown(t.Context()); err != nil || time.Since(start) != 0 {
+			t.Errorf("shutdown took %v: %v", time.Since(start), err)
 		}
-		if turn, err := memory.SweepTurn(t.Context(), claims.SweepRequest{Token: claims.Token{1}, Lease: time.Minute}); err != nil || !turn.Held {
+		if turn, err := memory.SweepTurn(t.Context(), claims.SweepRequest{
+			Token: claims.Token{1}, Lease: time.Minute,
+		}); err != nil || !turn.Held {
 			t.Errorf("the lease was not released: %+v, %v", turn, err)
 		}
 	})

@@ -14,8 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 )
 
-// litter leaves lapsed claims of the dead behind.
-func litter(t *testing.T, store claims.Store, count int) {
+func addExpiredClaims(t *testing.T, store claims.Store, count int) {
 	t.Helper()
 	for i := range count {
 		_, err := store.Claim(t.Context(), claims.Key(fmt.Sprintf("req:dead:%05d", i)), claims.ClaimRequest{
@@ -28,45 +27,46 @@ func litter(t *testing.T, store claims.Store, count int) {
 	time.Sleep(2 * time.Second)
 }
 
-func TestR05TheDefaultIntervalIsFiveMinutesWithAFifthOfJitter(t *testing.T) {
+func TestSweepIntervalDefaults(t *testing.T) {
 	g := open(t, idempotency.Config{DisableSweeper: true})
 	if s := g.Config().Sweeper; s.Interval != 5*time.Minute || s.IntervalJitterRatio != 0.2 {
 		t.Errorf("got %+v", s)
 	}
 }
 
-// distrusted is a store whose server must not be used as long as there is a problem.
-type distrusted struct {
+// unsafeStore fails Check while checkErr is set.
+type unsafeStore struct {
 	*idemtest.Memory
-	problem error
+	checkErr error
 }
 
-func (d *distrusted) Check(context.Context) error { return d.problem }
+func (d *unsafeStore) Check(context.Context) error { return d.checkErr }
 
-func TestAGuardThatCouldNotStartDoesNothingUntilItCan(t *testing.T) {
+func TestGuardRejectsCallsUntilStoreCheckPasses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, runs := &distrusted{&idemtest.Memory{}, idemtest.ErrInjected}, 0
+		store, runs := &unsafeStore{&idemtest.Memory{}, idemtest.ErrInjected}, 0
 		g, err := idempotency.New(idempotency.Config{Store: store})
 		if err != nil {
 			t.Fatal(err)
 		}
-		refuses := func(when string) {
+		wantRejected := func(when string) {
 			_, _, err := do(t, g, counted(&runs))
 			_, tombstoneErr := g.Tombstone(t.Context(), "another")
-			if !errors.Is(err, idempotency.ErrUnavailable) || !errors.Is(tombstoneErr, idempotency.ErrUnavailable) || runs+store.Len() != 0 {
+			if !errors.Is(err, idempotency.ErrUnavailable) || !errors.Is(tombstoneErr, idempotency.ErrUnavailable) ||
+				runs+store.Len() != 0 {
 				t.Errorf("%s: %v, %v, %d runs, %d records", when, err, tombstoneErr, runs, store.Len())
 			}
 		}
-		refuses("before the start")
+		wantRejected("before the start")
 		if err := g.Start(t.Context()); !errors.Is(err, idemtest.ErrInjected) {
 			t.Errorf("the first start: %v", err)
 		}
-		refuses("when its store must not be used")
+		wantRejected("when its store must not be used")
 		time.Sleep(time.Hour)
 		if g.Stats().Sweep.Passes != 0 {
 			t.Error("it sweeps a server that it must not use")
 		}
-		store.problem = nil
+		store.checkErr = nil
 		time.Sleep(time.Second)
 		if _, _, err := do(t, g, counted(&runs)); err != nil || runs != 1 {
 			t.Errorf("when the store may be used: %v, %d runs", err, runs)
@@ -84,12 +84,12 @@ func TestAGuardThatCouldNotStartDoesNothingUntilItCan(t *testing.T) {
 	})
 }
 
-// After a failover, a server may answer that evicts. Only somebody who is told can change that.
-func TestAPassTellsThatTheStoreCanNoLongerBeTrustedAndSweepsAllTheSame(t *testing.T) {
-	store, runs := &distrusted{&idemtest.Memory{}, nil}, 0
+// After a failover the new server may evict keys. An operator must hear of that.
+func TestSweepReportsFailedCheckAndStillRuns(t *testing.T) {
+	store, runs := &unsafeStore{&idemtest.Memory{}, nil}, 0
 	g := open(t, idempotency.Config{Store: store, DisableSweeper: true})
-	store.problem = idemtest.ErrInjected
-	if err := g.Sweep(t.Context()); !errors.Is(err, store.problem) || g.Stats().Sweep.Cycles != 1 {
+	store.checkErr = idemtest.ErrInjected
+	if err := g.Sweep(t.Context()); !errors.Is(err, store.checkErr) || g.Stats().Sweep.Cycles != 1 {
 		t.Errorf("%v, %+v", err, g.Stats().Sweep)
 	}
 	if _, _, err := do(t, g, counted(&runs)); err != nil || runs != 1 {
@@ -97,11 +97,11 @@ func TestAPassTellsThatTheStoreCanNoLongerBeTrustedAndSweepsAllTheSame(t *testin
 	}
 }
 
-// TestFailOpenClaimsInAStoreThatMayForget has a guard that nobody could start.
-func TestFailOpenClaimsInAStoreThatMayForget(t *testing.T) {
+// The guard is never started.
+func TestFailOpenClaimsInUnsafeStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, runs, told := &distrusted{&idemtest.Memory{}, idemtest.ErrInjected}, 0, 0
-		g, err := idempotency.New(idempotency.Config{Store: store, FailOpen: true, OnError: func(error) { told++ }})
+		store, runs, reports := &unsafeStore{&idemtest.Memory{}, idemtest.ErrInjected}, 0, 0
+		g, err := idempotency.New(idempotency.Config{Store: store, FailOpen: true, OnError: func(error) { reports++ }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -111,8 +111,8 @@ func TestFailOpenClaimsInAStoreThatMayForget(t *testing.T) {
 			}
 			time.Sleep(2 * time.Second)
 		}
-		if runs != 1 || told != 1 || g.Stats().Unguarded != 0 {
-			t.Errorf("%d runs, %d errors, %+v; want one run, and three replays", runs, told, g.Stats())
+		if runs != 1 || reports != 1 || g.Stats().Unguarded != 0 {
+			t.Errorf("%d runs, %d errors, %+v; want one run, and three replays", runs, reports, g.Stats())
 		}
 		if err := g.Shutdown(t.Context()); err != nil {
 			t.Error(err)
@@ -120,12 +120,12 @@ func TestFailOpenClaimsInAStoreThatMayForget(t *testing.T) {
 	})
 }
 
-func TestR06TheCursorPersistsAcrossPassesSoThatEveryStaleKeyIsReleased(t *testing.T) {
+func TestSweepCursorPersistsAcrossPasses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const live, stale, batch, batches = 100, 1000, 10, 7
 		store, truncated := &idemtest.Memory{}, 0
-		// before the others in the walk, and there to stay: whoever begins anew never comes to the
-		// end
+		// These live claims sort first and stay, so a sweep that always restarted would never
+		// finish.
 		for i := range live {
 			_, err := store.Claim(t.Context(), claims.Key(fmt.Sprintf("req:alive:%05d", i)), claims.ClaimRequest{
 				Token: claims.Token{2}, Lease: time.Hour, TTL: 24 * time.Hour,
@@ -134,11 +134,10 @@ func TestR06TheCursorPersistsAcrossPassesSoThatEveryStaleKeyIsReleased(t *testin
 				t.Fatal(err)
 			}
 		}
-		litter(t, store, stale)
+		addExpiredClaims(t, store, stale)
 		passes := 0
 		for store.Len() > live && passes < 1000 {
-			// Each pass is another process: the cursor lies in the store, beside the sweeper's
-			// lease.
+			// Each pass is a new process: the cursor is in the store, with the sweep lease.
 			g := open(t, idempotency.Config{Store: store, DisableSweeper: true, Sweeper: idempotency.SweeperConfig{
 				BatchSize: batch, MaxBatchesPerPass: batches, OnTruncated: func(idempotency.SweepStats) { truncated++ },
 			}})
@@ -147,17 +146,20 @@ func TestR06TheCursorPersistsAcrossPassesSoThatEveryStaleKeyIsReleased(t *testin
 			}
 			passes++
 		}
-		if most := (live + stale + batch*batches - 1) / (batch * batches); passes > most || truncated < passes-1 {
-			t.Errorf("%d passes, %d of them truncated; want at most %d passes", passes, truncated, most)
+		if maxPasses := (live + stale + batch*batches - 1) / (batch * batches); passes > maxPasses || truncated < passes-1 {
+			t.Errorf("%d passes, %d of them truncated; want at most %d passes", passes, truncated, maxPasses)
 		}
 	})
 }
 
-func TestR06EveryPassEventuallyWraps(t *testing.T) {
+func TestSweepEventuallyWraps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Memory{}
-		litter(t, store, 95)
-		g := open(t, idempotency.Config{Store: store, DisableSweeper: true, Sweeper: idempotency.SweeperConfig{BatchSize: 10, MaxBatchesPerPass: 4}})
+		addExpiredClaims(t, store, 95)
+		g := open(t, idempotency.Config{
+			Store: store, DisableSweeper: true,
+			Sweeper: idempotency.SweeperConfig{BatchSize: 10, MaxBatchesPerPass: 4},
+		})
 		for range 3 {
 			if err := g.Sweep(t.Context()); err != nil {
 				t.Fatal(err)
@@ -169,12 +171,12 @@ func TestR06EveryPassEventuallyWraps(t *testing.T) {
 	})
 }
 
-func TestAPanicOfOnTruncatedEndsNeitherTheSweeperNorItsTurn(t *testing.T) {
+func TestSweeperRecoversFromOnTruncatedPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Memory{}
-		litter(t, store, 95)
+		addExpiredClaims(t, store, 95)
 		open(t, idempotency.Config{Store: store, Sweeper: idempotency.SweeperConfig{
-			Interval: time.Minute, IntervalJitterRatio: idempotency.Exact, BatchSize: 10, MaxBatchesPerPass: 4,
+			Interval: time.Minute, IntervalJitterRatio: idempotency.NoJitter, BatchSize: 10, MaxBatchesPerPass: 4,
 			OnTruncated: func(idempotency.SweepStats) { panic("a mistake of the user's") },
 		}})
 		time.Sleep(3*time.Minute + time.Second)
@@ -184,10 +186,10 @@ func TestAPanicOfOnTruncatedEndsNeitherTheSweeperNorItsTurn(t *testing.T) {
 	})
 }
 
-func TestR08OneSweeperOfAServiceRunsAtATime(t *testing.T) {
+func TestOneSweeperPerServiceAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Memory{}
-		litter(t, store, 5)
+		addExpiredClaims(t, store, 5)
 		held, err := store.SweepTurn(t.Context(), claims.SweepRequest{Token: claims.Token{9}, Lease: time.Minute})
 		if err != nil || !held.Held {
 			t.Fatal(held, err)
@@ -196,27 +198,30 @@ func TestR08OneSweeperOfAServiceRunsAtATime(t *testing.T) {
 		if err := g.Sweep(t.Context()); err != nil || store.Len() != 5 || g.Stats().Sweep.Skipped != 1 {
 			t.Errorf("%v, %+v", err, g.Stats().Sweep)
 		}
-		time.Sleep(time.Minute) // the other one died
+		time.Sleep(time.Minute) // the other sweeper crashed
 		if err := g.Sweep(t.Context()); err != nil || store.Len() != 0 {
 			t.Errorf("%v, %+v", err, g.Stats().Sweep)
 		}
 	})
 }
 
-// hesitant is a store whose batches take a second.
-type hesitant struct{ *idemtest.Memory }
+// slowBatchStore takes a second for each sweep batch.
+type slowBatchStore struct{ *idemtest.Memory }
 
-func (h hesitant) Sweep(ctx context.Context, cursor claims.Cursor, limit int) (claims.SweepPage, error) {
+func (h slowBatchStore) Sweep(ctx context.Context, cursor claims.Cursor, limit int) (claims.SweepPage, error) {
 	time.Sleep(time.Second)
 	return h.Memory.Sweep(ctx, cursor, limit)
 }
 
-func TestTwoProcessesTakeTurnsAtSweeping(t *testing.T) {
+func TestConcurrentSweepIsSkipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, passes, skipped := hesitant{&idemtest.Memory{}}, 0, 0
-		litter(t, store, 5)
+		store, passes, skipped := slowBatchStore{&idemtest.Memory{}}, 0, 0
+		addExpiredClaims(t, store, 5)
 		var both sync.WaitGroup
-		guards := []*idempotency.Guard{open(t, idempotency.Config{Store: store, DisableSweeper: true}), open(t, idempotency.Config{Store: store, DisableSweeper: true})}
+		guards := []*idempotency.Guard{
+			open(t, idempotency.Config{Store: store, DisableSweeper: true}),
+			open(t, idempotency.Config{Store: store, DisableSweeper: true}),
+		}
 		for _, g := range guards {
 			both.Go(func() {
 				if err := g.Sweep(t.Context()); err != nil {
@@ -234,16 +239,17 @@ func TestTwoProcessesTakeTurnsAtSweeping(t *testing.T) {
 	})
 }
 
-func TestAFailingPassIsReportedGivesItsTurnBackAndKeepsItsCursor(t *testing.T) {
+func TestFailedPassIsReportedAndResumed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		memory := &idemtest.Memory{}
-		litter(t, memory, 100)
+		addExpiredClaims(t, memory, 100)
 		store := &idemtest.Failing{Store: memory, Script: map[idemtest.Step][]idemtest.Failure{
 			idemtest.StepSweep: {idemtest.None, idemtest.None, idemtest.LoseRequest},
 		}}
 		var reported []error
-		g := open(t, idempotency.Config{Store: store, OnError: func(err error) { reported = append(reported, err) }, Sweeper: idempotency.SweeperConfig{
-			Interval: time.Minute, IntervalJitterRatio: idempotency.Exact, BatchSize: 10,
+		onError := func(err error) { reported = append(reported, err) }
+		g := open(t, idempotency.Config{Store: store, OnError: onError, Sweeper: idempotency.SweeperConfig{
+			Interval: time.Minute, IntervalJitterRatio: idempotency.NoJitter, BatchSize: 10,
 		}})
 		time.Sleep(90 * time.Second)
 		synctest.Wait()
@@ -257,23 +263,23 @@ func TestAFailingPassIsReportedGivesItsTurnBackAndKeepsItsCursor(t *testing.T) {
 	})
 }
 
-type unswept struct{ *idemtest.Memory }
+type failingSweepStore struct{ *idemtest.Memory }
 
-func (unswept) Sweep(context.Context, claims.Cursor, int) (claims.SweepPage, error) {
+func (failingSweepStore) Sweep(context.Context, claims.Cursor, int) (claims.SweepPage, error) {
 	return claims.SweepPage{}, idemtest.ErrInjected
 }
 
-func TestAPassThatFailsIsNoTruncatedOne(t *testing.T) {
-	g := open(t, idempotency.Config{Store: unswept{&idemtest.Memory{}}, DisableSweeper: true})
+func TestFailedPassIsNotCountedAsTruncated(t *testing.T) {
+	g := open(t, idempotency.Config{Store: failingSweepStore{&idemtest.Memory{}}, DisableSweeper: true})
 	if err := g.Sweep(t.Context()); !errors.Is(err, idemtest.ErrInjected) || g.Stats().Sweep.Truncated != 0 {
 		t.Errorf("%v, %+v", err, g.Stats().Sweep)
 	}
 }
 
-func TestASweepUnderAContextThatIsDoneStops(t *testing.T) {
+func TestSweepStopsOnCancel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Memory{}
-		litter(t, store, 5)
+		addExpiredClaims(t, store, 5)
 		g := open(t, idempotency.Config{Store: store, DisableSweeper: true})
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -283,11 +289,11 @@ func TestASweepUnderAContextThatIsDoneStops(t *testing.T) {
 	})
 }
 
-// TestWhatMustBeRememberedIsForNoStoreThatMayForget has a guard whose caller wants the function to
-// run without a claim rather than not at all.
-func TestWhatMustBeRememberedIsForNoStoreThatMayForget(t *testing.T) {
+func TestRememberOverridesFailOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, err := idempotency.New(idempotency.Config{Store: &distrusted{&idemtest.Memory{}, idemtest.ErrInjected}, OnError: func(error) {}})
+		g, err := idempotency.New(idempotency.Config{
+			Store: &unsafeStore{&idemtest.Memory{}, idemtest.ErrInjected}, OnError: func(error) {},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -6,15 +6,16 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 )
 
-// Tombstone closes a key for good, and tells whether it was ever claimed. It is for adapters: a
-// saga step closes its action before it compensates.
+// Tombstone blocks all further claims of a key for Config.TTL, and reports whether the key was ever
+// claimed. It returns an [*InFlightError] if the key is held. It is for adapters: [SagaStep]
+// tombstones an action before it compensates.
 func (g *Guard) Tombstone(ctx context.Context, key Key) (ran bool, err error) {
 	g.host.Enter(func() {
 		if err = g.admit(ctx, false); err != nil {
 			return
 		}
 		var found claims.TombstoneResult
-		g.call(func() { found, err = g.config.Store.Tombstone(ctx, key, g.config.TTL) })
+		g.trackedCall(func() { found, err = g.config.Store.Tombstone(ctx, key, g.config.TTL) })
 		switch {
 		case err != nil:
 			err = unavailable(err)

@@ -8,20 +8,21 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/framed"
 )
 
-// Event names one event for one consumer group.
+// Event identifies one event for one consumer group.
 type Event struct {
 	Group string // consumer group
 	Topic string
 	ID    string
 }
 
-// Key is the key of the event: it is the same in every replica and every attempt.
+// Key returns the event's key, which is the same in every replica and attempt.
 func (e Event) Key() Key {
 	return Key("evt:" + framed.Digest("fencepost.idempotency.event.v1", e.Group, e.Topic, e.ID))
 }
 
-// ConsumerWorker runs the function once for each event of a group. A duplicate is answered with
-// nil, so that it is acknowledged; a replayed rejection with the *ReplayedRejection.
+// ConsumerWorker runs function once per event and consumer group. For a duplicate it returns nil,
+// so that the caller acknowledges it, or the stored [*ReplayedRejection]. See [Do] for other
+// errors.
 func ConsumerWorker(ctx context.Context, g *Guard, e Event, function func(context.Context) error) (Outcome, error) {
 	for _, field := range []struct{ name, value string }{{"Event.Group", e.Group}, {"Event.Topic", e.Topic}, {"Event.ID", e.ID}} {
 		if field.value == "" {
@@ -36,27 +37,27 @@ func run(ctx context.Context, g *Guard, key Key, function func(context.Context) 
 	if function == nil {
 		return Outcome{}, &ConfigurationError{Field: "function", Value: nil, Allowed: "a function"}
 	}
-	_, outcome, err := Do(ctx, g, Op{Key: key}, none{}, func(ctx context.Context) (struct{}, error) {
+	_, outcome, err := Do(ctx, g, Op{Key: key}, noResultCodec{}, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, function(ctx)
 	})
 	return outcome, err
 }
 
-// Delivery names one webhook delivery. Its signature has been checked by the caller.
+// Delivery identifies one webhook delivery. Verify its signature before calling [Webhook].
 type Delivery struct {
 	Provider string
-	ID       string // of the delivery or the event, by the provider
-	// AcknowledgeRejections answers a replayed rejection with nil. Providers retry what is not
-	// acknowledged, and switch endpoints off that never acknowledge.
+	ID       string // the provider's delivery or event ID
+	// AcknowledgeRejections makes Webhook return nil for a replayed rejection. Providers retry
+	// unacknowledged deliveries, and disable endpoints that keep failing.
 	AcknowledgeRejections bool
 }
 
-// Key is the key of the delivery.
+// Key returns the delivery's key.
 func (d Delivery) Key() Key {
 	return Key("hook:" + framed.Digest("fencepost.idempotency.webhook.v1", d.Provider, d.ID))
 }
 
-// Webhook runs the function once for each delivery of a provider.
+// Webhook runs function once per provider and delivery ID. See [Do] for its errors.
 func Webhook(ctx context.Context, g *Guard, d Delivery, function func(context.Context) error) (Outcome, error) {
 	for _, field := range []struct{ name, value string }{{"Delivery.Provider", d.Provider}, {"Delivery.ID", d.ID}} {
 		if field.value == "" {
@@ -71,24 +72,23 @@ func Webhook(ctx context.Context, g *Guard, d Delivery, function func(context.Co
 	return outcome, err
 }
 
-// Phase is one of the two halves of a saga step.
+// Phase selects a saga step's action or its compensation.
 type Phase string
 
-// The phases.
+// The phases of a saga step.
 const (
 	Action     Phase = "action"
 	Compensate Phase = "compensate"
 )
 
-// Step names one half of one step of a saga.
+// Step identifies the action or the compensation of one saga step.
 type Step struct {
 	Saga  string
 	Step  string
 	Phase Phase
 }
 
-// Key is the key of the half step. Both halves of all steps of a saga lie in one slot of a Redis
-// Cluster.
+// Key returns the step's key. All keys of a saga hash to the same Redis Cluster slot.
 func (s Step) Key() Key {
 	const domain = "fencepost.idempotency.saga.v1"
 	return Key(fmt.Sprintf("saga:{%s}:%s", framed.Digest(domain, s.Saga)[:32], framed.Digest(domain, s.Saga, s.Step, string(s.Phase))))
@@ -106,24 +106,26 @@ func (s Step) check() error {
 	return nil
 }
 
-// SagaStep runs one half of a saga step once.
+// SagaStep runs the action or the compensation of a saga step once.
 //
-// A compensation first closes its action for good: an action that comes later gets ErrCompensated,
-// one that is under way makes the compensation wait (an *InFlightError), and if the action was
-// never begun there is nothing to compensate: the function is not run and the zero value is
-// returned, with Outcome.Replayed.
+// A compensation first tombstones its action, so an action that arrives later gets
+// [ErrCompensated]. If the action is running, the compensation gets an [*InFlightError] and should
+// be retried. If the action never started, function is skipped, and SagaStep returns the zero value
+// with Outcome.Replayed set.
 //
-// An action is begun from its claim on, whether or not it had its effect: a compensation is run,
-// too, for an action whose owner died before or after, and for one that failed with an error of the
-// class Transport, and has to find out. The guard remembers for its TTL after the last claim: a
-// compensation that comes later does nothing. So let the TTL be longer than a saga can last. To a
-// store that has lost its data, as Redis can, an action was never begun either. So actions do not
-// run without the store, also under Config.FailOpen.
-func SagaStep[T any](ctx context.Context, g *Guard, s Step, codec Codec[T], function func(context.Context) (T, error)) (value T, outcome Outcome, err error) {
+// An action counts as started once it is claimed, even if it then crashed or failed with a
+// [Transport] error. The compensation must find out whether there is anything to undo.
+//
+// An action whose record expired, or was lost as in a Redis failover, counts as never started. Set
+// Config.TTL, which counts from the last claim, longer than a saga can last. Actions never run
+// without the store, even under Config.FailOpen.
+func SagaStep[T any](
+	ctx context.Context, g *Guard, s Step, codec Codec[T], function func(context.Context) (T, error),
+) (value T, outcome Outcome, err error) {
 	if err := s.check(); err != nil {
 		return value, outcome, err
 	}
-	if err := checkCall(codec, function); err != nil { // before the action is closed
+	if err := checkCall(codec, function); err != nil { // before the action is tombstoned
 		return value, outcome, err
 	}
 	if s.Phase == Compensate {

@@ -19,7 +19,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/redissim/holes"
 )
 
-// guardLease is the lease of the claims in these workloads.
+// guardLease is the claim lease in these workloads.
 const guardLease = 30 * time.Second
 
 func (m *Mutant) guardBug() scenarios.Bug {
@@ -35,20 +35,21 @@ func (m *Mutant) guardBug() scenarios.Bug {
 	return bug
 }
 
-// inRedis makes a workload of two replicas whose handlers do the work under a claim in Redis.
+// inRedis returns a two-replica workload whose handlers run under a claim in Redis.
 func inRedis(do scenarios.Work) scenarios.Workload {
 	return scenarios.Workload{Replicas: 2, Guard: scenarios.Redis, GuardLease: guardLease, Topics: []scenarios.TopicLoad{{Do: do}}}
 }
 
-// swept is inRedis with sweepers.
-func swept(do scenarios.Work) scenarios.Workload {
+// withSweepers is inRedis with sweepers enabled.
+func withSweepers(do scenarios.Work) scenarios.Workload {
 	w := inRedis(do)
 	w.SweepEvery = 5 * time.Second
 	return w
 }
 
-// quick is inRedis with an engine that gives a dead worker up long before its claim has lapsed.
-func quick() scenarios.Workload {
+// shortEngineLease is inRedis with an engine that retries a crashed attempt long before its claim
+// expires.
+func shortEngineLease() scenarios.Workload {
 	w := inRedis(scenarios.Work{})
 	w.LockTimeout, w.PollInterval = 2*time.Second, time.Second
 	return w
@@ -68,51 +69,60 @@ var inPostgres = scenarios.Workload{Replicas: 2, Guard: scenarios.Postgres}
 
 var inMongoDB = scenarios.Workload{Replicas: 2, Guard: scenarios.MongoDB}
 
-func strike(kind faults.Kind, position faults.Position, point string, span time.Duration) []faults.Fault {
+// faultAt returns one fault, injected the first time that any process reaches the point.
+func faultAt(kind faults.Kind, position faults.Position, point string, span time.Duration) []faults.Fault {
 	return []faults.Fault{{Kind: kind, Process: faults.AnyProcess, Point: point, Position: position, Occurrence: 1, Span: span}}
 }
 
-// overtaken stops an owner at its first heartbeat until another has taken its claim over.
-var overtaken = strike(faults.Freeze, faults.Before, "redis.extend", 45*time.Second)
+// freezeUntilTakeover freezes an owner at its first heartbeat until its claim is taken over.
+var freezeUntilTakeover = faultAt(faults.Freeze, faults.Before, "redis.extend", 45*time.Second)
 
 // ofGuards are the mutants of the guards.
 var ofGuards = []Mutant{
 	{
-		Name: "complete-by-anyone", What: "COMPLETE does not check the token: a stale owner stores its outcome over another's claim", Caught: "U1",
-		Workload: inRedis(scenarios.Work{Time: 40 * time.Second, Stubborn: true}), Faults: overtaken, Hole: holes.CompleteByAnyone,
+		Name:     "complete-by-anyone",
+		What:     "COMPLETE does not check the token: a stale owner stores its outcome over another's claim",
+		Caught:   "U1",
+		Workload: inRedis(scenarios.Work{Time: 40 * time.Second, Stubborn: true}), Faults: freezeUntilTakeover,
+		Hole: holes.CompleteByAnyone,
 	},
 	{
 		Name: "release-by-anyone", What: "RELEASE does not check the token: a stale owner frees another's claim", Caught: "U1",
-		Workload: inRedis(scenarios.Work{Time: 40 * time.Second, Stubborn: true, FailFirst: 1}), Faults: overtaken, Hole: holes.ReleaseByAnyone,
+		Workload: inRedis(scenarios.Work{Time: 40 * time.Second, Stubborn: true, FailFirst: 1}),
+		Faults:   freezeUntilTakeover, Hole: holes.ReleaseByAnyone,
 	},
 	{
 		Name: "extend-by-anyone", What: "a heartbeat does not check the token", Caught: "U1",
-		Workload: inRedis(scenarios.Work{Time: 40 * time.Second, Stubborn: true}), Faults: overtaken, Hole: holes.ExtendByAnyone,
+		Workload: inRedis(scenarios.Work{Time: 40 * time.Second, Stubborn: true}), Faults: freezeUntilTakeover, Hole: holes.ExtendByAnyone,
 	},
 	{
 		Name: "sweep-ignores-lease", What: "the sweeper releases the claims of running handlers", Caught: "U1",
-		Workload: swept(scenarios.Work{Time: 12 * time.Second}), Hole: holes.SweepIgnoresLease,
+		Workload: withSweepers(scenarios.Work{Time: 12 * time.Second}), Hole: holes.SweepIgnoresLease,
 	},
 	{
 		Name: "sweep-ignores-state", What: "the sweeper deletes what was completed after its scan", Caught: "U1",
-		Workload: swept(scenarios.Work{Time: 8 * time.Second}), Faults: strike(faults.Stall, faults.Before, "redis.sweep", 10*time.Second), Hole: holes.SweepIgnoresState,
+		Workload: withSweepers(scenarios.Work{Time: 8 * time.Second}),
+		Faults:   faultAt(faults.Stall, faults.Before, "redis.sweep", 10*time.Second), Hole: holes.SweepIgnoresState,
 	},
 	{
 		Name: "takeover-at-once", What: "a claim is taken over without checking its lease", Caught: "U1",
-		Workload: quick(), Faults: strike(faults.Crash, faults.After, "redis.claim", 5*time.Second), Hole: holes.TakeoverAtOnce,
+		Workload: shortEngineLease(), Faults: faultAt(faults.Crash, faults.After, "redis.claim", 5*time.Second), Hole: holes.TakeoverAtOnce,
 	},
 	{
 		Name: "fence-resets", What: "the fence is a counter that is lost with its record", Caught: "U1",
 		Workload: inRedis(scenarios.Work{}), Hole: holes.FenceResets,
-		Faults: append(strike(faults.RedisFailover, faults.After, protocol.Effect, 0), strike(faults.Crash, faults.After, protocol.Effect, 5*time.Second)...),
+		Faults: append(faultAt(faults.RedisFailover, faults.After, protocol.Effect, 0),
+			faultAt(faults.Crash, faults.After, protocol.Effect, 5*time.Second)...),
 	},
 	{
 		Name: "in-flight-is-done", What: "a claim counts as a result, so the event of a dead owner is acknowledged", Caught: "U2",
-		Workload: inRedis(scenarios.Work{}), Faults: strike(faults.Crash, faults.After, "redis.claim", 5*time.Second), Hole: holes.InFlightIsDone,
+		Workload: inRedis(scenarios.Work{}),
+		Faults:   faultAt(faults.Crash, faults.After, "redis.claim", 5*time.Second), Hole: holes.InFlightIsDone,
 	},
 	{
 		Name: "acknowledge-in-flight", What: "an attempt that finds another one in flight succeeds", Caught: "U2",
-		Workload: quick(), Faults: strike(faults.Crash, faults.After, "redis.claim", 5*time.Second), Handler: acknowledgeInFlight,
+		Workload: shortEngineLease(), Faults: faultAt(faults.Crash, faults.After, "redis.claim", 5*time.Second),
+		Handler: acknowledgeInFlight,
 	},
 	{
 		Name: "late-success", What: "the key of an execution that failed is claimed anew, and a success stored", Caught: "U2",
@@ -124,14 +134,17 @@ var ofGuards = []Mutant{
 	},
 	{
 		Name: "lease-of-a-day", What: "claims last for a day", Caught: "U4",
-		Workload: inRedis(scenarios.Work{}), Faults: strike(faults.Crash, faults.After, "redis.claim", 5*time.Second), Hole: holes.LeaseOfADay,
+		Workload: inRedis(scenarios.Work{}),
+		Faults:   faultAt(faults.Crash, faults.After, "redis.claim", 5*time.Second), Hole: holes.LeaseOfADay,
 	},
 	{
 		Name: "lease-and-a-half", What: "claims last longer than the guard's lease", Caught: "U4",
-		Workload: inRedis(scenarios.Work{}), Faults: strike(faults.Crash, faults.After, "redis.claim", 5*time.Second), Hole: holes.LeaseAndAHalf,
+		Workload: inRedis(scenarios.Work{}),
+		Faults:   faultAt(faults.Crash, faults.After, "redis.claim", 5*time.Second), Hole: holes.LeaseAndAHalf,
 	},
 	{
-		Name: "heartbeat-releases-failure", What: "a claim is released while its handler runs, without a rival, and the handler fails", Caught: "U5",
+		Name: "heartbeat-releases-failure",
+		What: "a claim is released while its handler runs, without a rival, and the handler fails", Caught: "U5",
 		Workload: withoutRetries(inRedis(scenarios.Work{Time: 24 * time.Second, FailFirst: 1})), Hole: holes.HeartbeatReleases,
 	},
 	{
@@ -140,27 +153,27 @@ var ofGuards = []Mutant{
 	},
 	{
 		Name: "run-on-unknown-claim", What: "a handler runs although the reply to its claim was lost", Caught: "U6",
-		Workload: inRedis(scenarios.Work{}), Faults: strike(faults.LoseReply, faults.Unanswered, "redis.claim", 0), Handler: runAnyway,
+		Workload: inRedis(scenarios.Work{}), Faults: faultAt(faults.LoseReply, faults.Unanswered, "redis.claim", 0), Handler: runAnyway,
 	},
 	{
 		Name: "late-guard-kept", What: "an unanswered claim is released only once, before it arrives", Caught: "U4",
-		Workload: quick(), Faults: strike(faults.Late, faults.Before, "redis.claim", 700*time.Millisecond),
+		Workload: shortEngineLease(), Faults: faultAt(faults.Late, faults.Before, "redis.claim", 700*time.Millisecond),
 		Source:  []Rewrite{{`over = x.age()+d.pause > lasting`, `over = lasting > 0`}},
 		Package: "engine/idempotency",
 	},
 	{
 		Name: "impatient", What: "an attempt that finds another one in flight fails", Caught: "U7",
-		Workload: quick(), Faults: strike(faults.Crash, faults.After, "redis.claim", 5*time.Second), Handler: impatient,
+		Workload: shortEngineLease(), Faults: faultAt(faults.Crash, faults.After, "redis.claim", 5*time.Second), Handler: failOnInFlight,
 	},
 	{
 		Name: "no-heartbeat", What: "leases are not renewed", Caught: "C-I",
 		Workload: inAnyOrder(inRedis(scenarios.Work{Time: 100 * time.Second, Stubborn: true})), Hole: holes.NoHeartbeat,
-		Faults: strike(faults.Refuse, faults.Before, string(protocol.AttemptHeartbeat), time.Minute),
+		Faults: faultAt(faults.Refuse, faults.Before, string(protocol.AttemptHeartbeat), time.Minute),
 	},
 	{
 		Name: "no-heartbeat-failure", What: "leases are not renewed, and the overtaken execution fails", Caught: "C-I",
 		Workload: inAnyOrder(inRedis(scenarios.Work{Time: 200 * time.Second, Stubborn: true, FailFirst: 1})), Hole: holes.NoHeartbeat,
-		Faults: strike(faults.Refuse, faults.Before, string(protocol.AttemptHeartbeat), 25*time.Second),
+		Faults: faultAt(faults.Refuse, faults.Before, string(protocol.AttemptHeartbeat), 25*time.Second),
 	},
 	{
 		Name: "store-nothing", What: "COMPLETE is answered and not applied", Caught: "C-II",
@@ -176,96 +189,108 @@ var ofGuards = []Mutant{
 	},
 	{
 		Name: "evict-results", What: "Redis evicts results", Caught: "C-II",
-		Workload: inRedis(scenarios.Work{}), Faults: strike(faults.Crash, faults.After, protocol.HandlerEnd, 5*time.Second), Hole: holes.EvictResults,
+		Workload: inRedis(scenarios.Work{}),
+		Faults:   faultAt(faults.Crash, faults.After, protocol.HandlerEnd, 5*time.Second), Hole: holes.EvictResults,
 	},
 	{
 		Name: "results-ignored", What: "a completed key can be claimed", Caught: "C-III",
-		Workload: inRedis(scenarios.Work{}), Faults: strike(faults.Crash, faults.After, protocol.HandlerEnd, 5*time.Second), Hole: holes.ResultsIgnored,
+		Workload: inRedis(scenarios.Work{}),
+		Faults:   faultAt(faults.Crash, faults.After, protocol.HandlerEnd, 5*time.Second), Hole: holes.ResultsIgnored,
 	},
 	{
 		Name: "called-twice", What: "a handler is called again under its claim although it succeeded", Caught: "C-III",
-		Workload: inRedis(scenarios.Work{}), Handler: twice,
+		Workload: inRedis(scenarios.Work{}), Handler: runTwice,
 	},
 	{
 		Name: "claim-commits-alone", What: "the claim of an event commits before the effect", Caught: "D1",
-		Workload: inPostgres, Faults: strike(faults.Crash, faults.Before, protocol.Effect, 5*time.Second),
-		Postgres: instead(pgport.ClaimAndRestore, alone),
+		Workload: inPostgres, Faults: faultAt(faults.Crash, faults.Before, protocol.Effect, 5*time.Second),
+		Postgres: replaceStatement(pgport.ClaimAndRestore, inOwnTransaction),
 	},
 	{
 		Name: "effect-commits-alone", What: "the effect commits before the claim", Caught: "D1",
-		Workload: inPostgres, Faults: strike(faults.Crash, faults.After, "postgres.commit", 5*time.Second),
-		Postgres: instead(pgsim.Effect, alone),
+		Workload: inPostgres, Faults: faultAt(faults.Crash, faults.After, "postgres.commit", 5*time.Second),
+		Postgres: replaceStatement(pgsim.Effect, inOwnTransaction),
 	},
 	{
 		Name: "effect-outlives-claim", What: "the effect commits before the claim, and the server loses only the claim", Caught: "D1",
-		Workload: inPostgres, Postgres: instead(pgsim.Effect, alone),
-		Faults: append(strike(faults.Crash, faults.After, protocol.HandlerEnd, 5*time.Second),
-			faults.Fault{Kind: faults.PostgresFailover, Process: faults.AnyProcess, Point: "postgres.commit", Position: faults.After, Occurrence: 2, Count: 1}),
+		Workload: inPostgres, Postgres: replaceStatement(pgsim.Effect, inOwnTransaction),
+		Faults: append(faultAt(faults.Crash, faults.After, protocol.HandlerEnd, 5*time.Second),
+			faults.Fault{
+				Kind: faults.PostgresFailover, Process: faults.AnyProcess, Point: "postgres.commit",
+				Position: faults.After, Occurrence: 2, Count: 1,
+			}),
 	},
 	{
 		Name: "claim-unread", What: "nothing checks whether the claim inserted a row", Caught: "D1",
-		Workload: inPostgres, Faults: strike(faults.LoseReply, faults.Unanswered, "postgres.commit", 0),
-		Postgres: instead(pgport.ClaimAndRestore, unread),
+		Workload: inPostgres, Faults: faultAt(faults.LoseReply, faults.Unanswered, "postgres.commit", 0),
+		Postgres: replaceStatement(pgport.ClaimAndRestore, ignoreRowCount),
 	},
 	{
 		Name: "claim-unread-alone", What: "nothing checks whether a claim that commits first inserted a row", Caught: "D2",
-		Workload: scenarios.Workload{Replicas: 2, Guard: scenarios.PostgresClaimAlone}, Faults: strike(faults.Crash, faults.After, protocol.Effect, 5*time.Second),
-		Postgres: instead(pgport.ClaimAndRestore, unread),
+		Workload: scenarios.Workload{Replicas: 2, Guard: scenarios.PostgresClaimAlone},
+		Faults:   faultAt(faults.Crash, faults.After, protocol.Effect, 5*time.Second),
+		Postgres: replaceStatement(pgport.ClaimAndRestore, ignoreRowCount),
 	},
 	{
 		Name: "swept-at-once", What: "claims of events are forgotten before the last redelivery", Caught: "D2",
-		Workload: scenarios.Workload{Replicas: 2, Guard: scenarios.PostgresClaimAlone}, Faults: strike(faults.Crash, faults.After, protocol.Effect, 5*time.Second),
-		Postgres: instead(pgport.ClaimAndRestore, func(ctx context.Context, _ pgport.DB, tx pgport.Tx, s *pgport.Statement, args []any) (int64, error) {
-			if _, err := tx.Exec(ctx, pgport.Sweep, int64(0), int64(1000)); err != nil {
-				return 0, err
-			}
-			return tx.Exec(ctx, s, args...)
-		}),
+		Workload: scenarios.Workload{Replicas: 2, Guard: scenarios.PostgresClaimAlone},
+		Faults:   faultAt(faults.Crash, faults.After, protocol.Effect, 5*time.Second),
+		Postgres: replaceStatement(pgport.ClaimAndRestore,
+			func(ctx context.Context, _ pgport.DB, tx pgport.Tx, s *pgport.Statement, args []any) (int64, error) {
+				if _, err := tx.Exec(ctx, pgport.Sweep, int64(0), int64(1000)); err != nil {
+					return 0, err
+				}
+				return tx.Exec(ctx, s, args...)
+			}),
 	},
 	{
 		Name: "held-is-duplicate", What: "an event that another transaction holds counts as a duplicate", Caught: "D1",
-		Workload: inPostgres, Faults: strike(faults.Freeze, faults.Before, "postgres.commit", time.Minute),
-		Postgres: instead(pgport.ClaimAndRestore, func(ctx context.Context, _ pgport.DB, tx pgport.Tx, s *pgport.Statement, args []any) (int64, error) {
-			rows, err := tx.Exec(ctx, s, args...)
-			if pgport.HasCode(err, pgport.LockNotAvailable) {
-				return 0, nil
-			}
-			return rows, err
-		}),
+		Workload: inPostgres, Faults: faultAt(faults.Freeze, faults.Before, "postgres.commit", time.Minute),
+		Postgres: replaceStatement(pgport.ClaimAndRestore,
+			func(ctx context.Context, _ pgport.DB, tx pgport.Tx, s *pgport.Statement, args []any) (int64, error) {
+				rows, err := tx.Exec(ctx, s, args...)
+				if pgport.HasCode(err, pgport.LockNotAvailable) {
+					return 0, nil
+				}
+				return rows, err
+			}),
 	},
 	{
 		Name: "commit-unread", What: "nothing checks whether COMMIT succeeded", Caught: "D1",
-		Workload: inPostgres, Faults: strike(faults.LoseCall, faults.Before, "postgres.commit", 0),
-		Postgres: func(inner pgport.DB) pgport.DB { return &changedDB{inner, nil, nil, true} },
+		Workload: inPostgres, Faults: faultAt(faults.LoseCall, faults.Before, "postgres.commit", 0),
+		Postgres: func(inner pgport.DB) pgport.DB { return &mutatedDB{inner, nil, nil, true} },
 	},
 	{
 		Name: "marker-ignored", What: "an event that has a marker in MongoDB is handled again", Caught: "D1",
-		Workload: inMongoDB, Faults: strike(faults.Crash, faults.After, protocol.HandlerEnd, 5*time.Second),
+		Workload: inMongoDB, Faults: faultAt(faults.Crash, faults.After, protocol.HandlerEnd, 5*time.Second),
 		Package: "engine/idempotency/enginemongo", Source: []Rewrite{{`UpsertedCount == 1`, `UpsertedCount <= 1`}},
 	},
 	{
 		Name: "write-outside-transaction", What: "the handler's writes commit without the marker", Caught: "D1",
-		Workload: inMongoDB, Faults: strike(faults.Crash, faults.After, protocol.Effect, 5*time.Second),
+		Workload: inMongoDB, Faults: faultAt(faults.Crash, faults.After, protocol.Effect, 5*time.Second),
 		Package: "engine/idempotency/enginemongo", Source: []Rewrite{{`handle(inside)`, `handle(ctx)`}},
 	},
 }
 
-// ask is what engineidem.Handler asks for.
-func ask(ctx context.Context, g *idempotency.Guard, event engine.Event[scenarios.Order], handler engine.Handler[scenarios.Order]) error {
+// runGuarded runs the handler under the key that engineidem.Handler uses, without waiting.
+func runGuarded(
+	ctx context.Context, g *idempotency.Guard, event engine.Event[scenarios.Order],
+	handler engine.Handler[scenarios.Order],
+) error {
 	key := once.Event{Group: event.ConsumerGroup, Topic: event.Topic, ID: event.ID}
 	_, err := once.ConsumerWorker(ctx, g, key, func(ctx context.Context) error { return handler(ctx, event) })
 	return err
 }
 
-func impatient(g *idempotency.Guard, handler engine.Handler[scenarios.Order]) engine.Handler[scenarios.Order] {
+func failOnInFlight(g *idempotency.Guard, handler engine.Handler[scenarios.Order]) engine.Handler[scenarios.Order] {
 	return func(ctx context.Context, event engine.Event[scenarios.Order]) error {
-		return ask(ctx, g, event, handler)
+		return runGuarded(ctx, g, event, handler)
 	}
 }
 
-func twice(g *idempotency.Guard, handler engine.Handler[scenarios.Order]) engine.Handler[scenarios.Order] {
+func runTwice(g *idempotency.Guard, handler engine.Handler[scenarios.Order]) engine.Handler[scenarios.Order] {
 	return func(ctx context.Context, event engine.Event[scenarios.Order]) error {
-		return ask(ctx, g, event, func(ctx context.Context, event engine.Event[scenarios.Order]) error {
+		return runGuarded(ctx, g, event, func(ctx context.Context, event engine.Event[scenarios.Order]) error {
 			if err := handler(ctx, event); err != nil {
 				return err
 			}
@@ -276,7 +301,7 @@ func twice(g *idempotency.Guard, handler engine.Handler[scenarios.Order]) engine
 
 func acknowledgeInFlight(g *idempotency.Guard, handler engine.Handler[scenarios.Order]) engine.Handler[scenarios.Order] {
 	return func(ctx context.Context, event engine.Event[scenarios.Order]) error {
-		err := ask(ctx, g, event, handler)
+		err := runGuarded(ctx, g, event, handler)
 		if errors.Is(err, idempotency.ErrInFlight) {
 			return nil
 		}
@@ -284,10 +309,10 @@ func acknowledgeInFlight(g *idempotency.Guard, handler engine.Handler[scenarios.
 	}
 }
 
-// lateSuccess takes for an outcome that came late what was none.
+// lateSuccess reclaims the key after a failed execution, and stores a success.
 func lateSuccess(g *idempotency.Guard, handler engine.Handler[scenarios.Order]) engine.Handler[scenarios.Order] {
 	return func(ctx context.Context, event engine.Event[scenarios.Order]) error {
-		failure := ask(ctx, g, event, handler)
+		failure := runGuarded(ctx, g, event, handler)
 		if failure == nil {
 			return nil
 		}
@@ -301,7 +326,7 @@ func lateSuccess(g *idempotency.Guard, handler engine.Handler[scenarios.Order]) 
 
 func runAnyway(g *idempotency.Guard, handler engine.Handler[scenarios.Order]) engine.Handler[scenarios.Order] {
 	return func(ctx context.Context, event engine.Event[scenarios.Order]) error {
-		err := ask(ctx, g, event, handler)
+		err := runGuarded(ctx, g, event, handler)
 		if errors.Is(err, idempotency.ErrUnavailable) {
 			return handler(ctx, event)
 		}
@@ -309,7 +334,7 @@ func runAnyway(g *idempotency.Guard, handler engine.Handler[scenarios.Order]) en
 	}
 }
 
-// replyFirst stores the outcome in another task.
+// replyFirst returns before a background task stores the outcome.
 func replyFirst(g *idempotency.Guard, handler engine.Handler[scenarios.Order]) engine.Handler[scenarios.Order] {
 	return func(ctx context.Context, event engine.Event[scenarios.Order]) error {
 		key := once.Event{Group: event.ConsumerGroup, Topic: event.Topic, ID: event.ID}.Key()
@@ -331,16 +356,16 @@ func replyFirst(g *idempotency.Guard, handler engine.Handler[scenarios.Order]) e
 	}
 }
 
-// execution of a statement in another way.
-type execution func(ctx context.Context, db pgport.DB, tx pgport.Tx, statement *pgport.Statement, args []any) (int64, error)
+// execFunc executes a statement in place of tx.Exec.
+type execFunc func(ctx context.Context, db pgport.DB, tx pgport.Tx, statement *pgport.Statement, args []any) (int64, error)
 
-// instead makes a change of one statement.
-func instead(statement *pgport.Statement, run execution) func(pgport.DB) pgport.DB {
-	return func(inner pgport.DB) pgport.DB { return &changedDB{inner, statement, run, false} }
+// replaceStatement returns a wrapper that executes one statement with run.
+func replaceStatement(statement *pgport.Statement, run execFunc) func(pgport.DB) pgport.DB {
+	return func(inner pgport.DB) pgport.DB { return &mutatedDB{inner, statement, run, false} }
 }
 
-// alone runs a statement in a transaction of its own.
-func alone(ctx context.Context, db pgport.DB, _ pgport.Tx, statement *pgport.Statement, args []any) (int64, error) {
+// inOwnTransaction runs a statement in a separate transaction.
+func inOwnTransaction(ctx context.Context, db pgport.DB, _ pgport.Tx, statement *pgport.Statement, args []any) (int64, error) {
 	tx, err := db.Begin(ctx, "")
 	if err != nil {
 		return 0, err
@@ -352,43 +377,43 @@ func alone(ctx context.Context, db pgport.DB, _ pgport.Tx, statement *pgport.Sta
 	return rows, tx.Commit(ctx)
 }
 
-// unread does not look whether the claim inserted a row.
-func unread(ctx context.Context, _ pgport.DB, tx pgport.Tx, statement *pgport.Statement, args []any) (int64, error) {
+// ignoreRowCount reports that the claim inserted a row, whether or not it did.
+func ignoreRowCount(ctx context.Context, _ pgport.DB, tx pgport.Tx, statement *pgport.Statement, args []any) (int64, error) {
 	_, err := tx.Exec(ctx, statement, args...)
 	return 1, err
 }
 
-// changedDB runs one statement in another way, or takes every COMMIT for done.
-type changedDB struct {
+// mutatedDB replaces one statement, or treats a COMMIT with an unknown outcome as successful.
+type mutatedDB struct {
 	pgport.DB
-	statement *pgport.Statement
-	run       execution
-	blind     bool
+	statement           *pgport.Statement
+	run                 execFunc
+	ignoreUnknownCommit bool
 }
 
-func (d *changedDB) Begin(ctx context.Context, isolation pgport.Isolation) (pgport.Tx, error) {
+func (d *mutatedDB) Begin(ctx context.Context, isolation pgport.Isolation) (pgport.Tx, error) {
 	tx, err := d.DB.Begin(ctx, isolation)
 	if err != nil {
 		return nil, err
 	}
-	return &changedTx{tx, d}, nil
+	return &mutatedTx{tx, d}, nil
 }
 
-type changedTx struct {
+type mutatedTx struct {
 	pgport.Tx
-	db *changedDB
+	db *mutatedDB
 }
 
-func (t *changedTx) Exec(ctx context.Context, statement *pgport.Statement, args ...any) (int64, error) {
+func (t *mutatedTx) Exec(ctx context.Context, statement *pgport.Statement, args ...any) (int64, error) {
 	if statement == t.db.statement {
 		return t.db.run(ctx, t.db.DB, t.Tx, statement, args)
 	}
 	return t.Tx.Exec(ctx, statement, args...)
 }
 
-func (t *changedTx) Commit(ctx context.Context) error {
+func (t *mutatedTx) Commit(ctx context.Context) error {
 	err := t.Tx.Commit(ctx)
-	if t.db.blind && errors.Is(err, pgport.ErrUnknownOutcome) {
+	if t.db.ignoreUnknownCommit && errors.Is(err, pgport.ErrUnknownOutcome) {
 		return nil
 	}
 	return err

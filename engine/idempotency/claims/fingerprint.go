@@ -2,12 +2,12 @@ package claims
 
 import "strings"
 
-// Fingerprint tells requests with one key apart: a label that names the algorithm, a colon, and a
-// digest, for example "c1:9f86…"; or a digest alone. The empty Fingerprint is not known, and
-// differs from nothing.
+// Fingerprint distinguishes different requests that use the same key. It is an algorithm label, a
+// colon and a digest, such as "c1:9f86…", or a bare digest. The empty Fingerprint means unknown,
+// and matches any other.
 type Fingerprint string
 
-// Label names the algorithm. It is empty if the fingerprint has no colon.
+// Label returns the algorithm label, or "" if the fingerprint has no colon.
 func (f Fingerprint) Label() string {
 	label, _, found := strings.Cut(string(f), ":")
 	if !found {
@@ -16,8 +16,8 @@ func (f Fingerprint) Label() string {
 	return label
 }
 
-// Differs tells whether the two are known to describe different requests. Fingerprints of different
-// algorithms, as a rolling deploy makes them, do not.
+// Differs reports whether f and other are known to describe different requests. Fingerprints of
+// different algorithms, as seen during a rolling deploy, never differ.
 func (f Fingerprint) Differs(other Fingerprint) bool {
 	return f != "" && other != "" && f != other && f.Label() == other.Label()
 }

@@ -1,8 +1,10 @@
-// Package claims is the port between a guard and the store that keeps its claims: what is asked,
-// and what is answered. Who uses a guard does not need it; who writes a store, or an adapter, does.
+// Package claims defines the interface between a guard and the store of its claims. You need it
+// only to write a store or an adapter.
 //
 //	var store claims.Store = &idemtest.Memory{}
 //	guard, err := idempotency.New(idempotency.Config{Store: store})
+//
+// Test a new [Store] with idemtest.Contract.
 package claims
 
 import (
@@ -11,82 +13,84 @@ import (
 	"time"
 )
 
-// Key names what must happen once. It is made of letters, digits, ':', '{', '}' by the guards; the
-// store puts its own prefix before it.
+// Key identifies an operation that must take effect once. The guards build keys from letters,
+// digits, ':', '{' and '}'. A store adds its own prefix.
 type Key string
 
-// Store keeps one record a key. Each method is one atomic step. Implementations
-// are safe for use by several tasks at once, and bound the time of each call themselves.
+// Store keeps one record per key. Each method is atomic. Implementations must be safe for
+// concurrent use, and must apply their own timeout to each call.
 //
-// Leases are judged by the store's clock alone. An error that is none of this package's says
-// nothing about whether the step was applied; every step may be repeated with the same token.
+// Only the store's clock decides whether a lease has expired. After an error other than
+// idempotency.ErrLostClaim, the call may or may not have been applied. Every call is safe to retry
+// with the same token.
 type Store interface {
-	// Claim takes the key if it is free, or if the lease of its claim has lapsed.
+	// Claim takes the key if it is free or its lease has expired.
 	Claim(ctx context.Context, key Key, request ClaimRequest) (ClaimResult, error)
-	// Extend makes the lease last that long from now. ErrLostClaim if the claim is not the
-	// caller's.
+	// Extend resets the lease to last that long from now. It returns ErrLostClaim if the caller
+	// does not own the claim.
 	Extend(ctx context.Context, claim Claim, lease time.Duration) error
-	// Complete stores the result for ttl. It is accepted after the lease has lapsed, as long as
-	// nobody took the claim over; else ErrLostClaim. An empty fingerprint leaves the one of the
-	// claim.
+	// Complete stores the result for ttl. It succeeds even after the lease has expired, unless the
+	// claim was taken over or deleted; then it returns ErrLostClaim. An empty fingerprint keeps the
+	// claim's.
 	Complete(ctx context.Context, claim Claim, fingerprint Fingerprint, result Result, ttl time.Duration) error
-	// Release frees the key, and forgets it unless the claim is to be remembered. ErrLostClaim if
-	// it is held or completed by somebody; no error if it is free.
+	// Release frees the key, and deletes its record unless the claim set Remember. It returns
+	// ErrLostClaim if another owner holds the key or it is completed, and nil if it is already
+	// free.
 	Release(ctx context.Context, claim Claim) error
-	// Tombstone closes the key for ttl: no later Claim gets it. A claim whose lease lasts is left
-	// alone (Held).
+	// Tombstone blocks all claims of the key for ttl. It leaves a claim with a valid lease
+	// unchanged, and returns Held.
 	Tombstone(ctx context.Context, key Key, ttl time.Duration) (TombstoneResult, error)
-	// Sweep deletes lapsed claims, but for pinned and remembered ones, among the next records after
-	// the cursor. Limit is a hint of how many records of the whole database to look at.
+	// Sweep scans the records after cursor and deletes expired claims, except pinned and remembered
+	// ones. limit is a hint for how many records to scan, including those of other services.
 	Sweep(ctx context.Context, cursor Cursor, limit int) (SweepPage, error)
-	// SweepTurn takes, keeps or gives back the right to sweep, which one process of a service has
-	// at a time, together with the place at which the next pass goes on.
+	// SweepTurn acquires, renews or releases the sweep lease, which one process of a service holds
+	// at a time. The cursor for the next pass is stored with it.
 	SweepTurn(ctx context.Context, request SweepRequest) (SweepTurn, error)
 }
 
-// Checker is a Store that can tell at Start whether its server can be trusted with claims.
+// Checker is an optional interface of a Store. Check returns an error if the server is unsafe for
+// claims, for example because it evicts keys.
 type Checker interface {
 	Check(ctx context.Context) error
 }
 
-// Token is 128 bits that only the owner of a claim knows.
+// Token is a 128-bit secret that identifies the owner of a claim.
 type Token [16]byte
 
 func (t Token) String() string { return hex.EncodeToString(t[:]) }
 
-// Claim is what its owner shows to the store. A fence is larger than all earlier ones of the same
-// key: a receiver of side effects that remembers the largest one can refuse an owner who was
-// overtaken.
+// Claim is proof of holding a key. Fence is a fencing token, larger than all earlier ones for the
+// key. A receiver of side effects that tracks the largest one can reject a stale owner.
 type Claim struct {
 	Key   Key
 	Token Token
 	Fence uint64
 }
 
-// ClaimRequest asks for a key.
+// ClaimRequest holds the parameters of Store.Claim.
 type ClaimRequest struct {
 	Token       Token
-	Lease       time.Duration // how long the claim holds without Extend
+	Lease       time.Duration // how long the claim lasts without Extend
 	TTL         time.Duration // how long the record is kept
 	Fingerprint Fingerprint
-	Pin         bool // if this execution dies, nobody may take over
-	// Remember that the key was claimed, for Tombstone, until the record's TTL is over: neither
-	// Release nor Sweep deletes the record.
+	Pin         bool // forbid a takeover after the lease expires
+	// Remember keeps the record until its TTL expires, so that Tombstone can tell that the key was
+	// claimed. Neither Release nor Sweep deletes it.
 	Remember bool
 }
 
-// State is what a Claim found.
+// State is the outcome of Store.Claim.
 type State uint8
 
-// The answers to a Claim.
+// The outcomes of Store.Claim. Only Claimed and Takeover grant the claim.
 const (
 	Claimed    State = iota + 1 // the key was free
-	Takeover                    // its owner's lease had lapsed
-	InFlight                    // somebody else works on it
-	Replay                      // it is completed
-	Mismatch                    // its fingerprint differs
-	Pinned                      // its owner's lease had lapsed, and nobody may take over
-	Tombstoned                  // it is closed
+	Takeover                    // the previous owner's lease had expired
+	InFlight                    // another owner holds the key
+	Replay                      // the key is completed
+	Mismatch                    // the stored fingerprint differs
+	Pinned                      // the lease has expired, but a takeover is forbidden
+	Tombstoned                  // the key is blocked by Tombstone
 )
 
 var stateNames = [...]string{"none", "claimed", "takeover", "in flight", "replay", "mismatch", "pinned", "tombstoned"}
@@ -98,7 +102,7 @@ func (s State) String() string {
 	return "unknown"
 }
 
-// ClaimResult is the answer to a Claim.
+// ClaimResult is the result of Store.Claim. Each field is set for the states in its comment.
 type ClaimResult struct {
 	State       State
 	Fence       uint64        // Claimed, Takeover
@@ -107,14 +111,14 @@ type ClaimResult struct {
 	Result      Result        // Replay
 }
 
-// ResultKind says what a Result holds.
+// ResultKind identifies what a Result holds.
 type ResultKind uint8
 
 // The kinds of results.
 const (
 	Success   ResultKind = iota + 1 // Payload is the encoded value
 	Rejection                       // Payload is a google.rpc.Status
-	NotStored                       // executed to the end; the result could not be kept
+	NotStored                       // the execution finished, but its result could not be stored
 )
 
 // Result is the stored outcome of an execution.
@@ -123,37 +127,37 @@ type Result struct {
 	Payload []byte
 }
 
-// TombstoneResult is the answer to a Tombstone.
+// TombstoneResult is the result of Store.Tombstone.
 type TombstoneResult struct {
-	Held      bool          // somebody works on the key: nothing was changed
+	Held      bool          // the key is in flight; nothing was changed
 	LeaseLeft time.Duration // if Held
-	// the key was claimed, as far as the store remembers, so its work may have been done
+	// Ran means that the store has a record of a claim, so the work may have been done.
 	Ran bool
 }
 
-// Cursor is a place in a sweep. The empty one is the beginning, and the end. Only the store
-// understands others.
+// Cursor is an opaque position in a sweep. The empty Cursor marks both the start and the end.
 type Cursor string
 
-// SweepPage is the answer to a Sweep.
+// SweepPage is the result of Store.Sweep.
 type SweepPage struct {
 	Next     Cursor
-	Scanned  int // records of the whole database that the server was asked to look at
-	Matched  int // records of the service among them
+	Scanned  int // records that the server was asked to scan, of any service
+	Matched  int // scanned records that belong to this service
 	Released int
 }
 
-// SweepRequest is about the right to sweep.
+// SweepRequest holds the parameters of Store.SweepTurn. With neither Save nor Finish, it acquires
+// the sweep lease.
 type SweepRequest struct {
 	Token  Token
 	Lease  time.Duration
-	Save   bool // keep the turn, and store Cursor
-	Finish bool // give the turn back, and store Cursor
+	Save   bool // renew the lease and store Cursor
+	Finish bool // release the lease and store Cursor
 	Cursor Cursor
 }
 
-// SweepTurn is the answer to a SweepRequest.
+// SweepTurn is the result of Store.SweepTurn.
 type SweepTurn struct {
-	Held   bool   // the turn is the caller's (after Finish: was)
-	Cursor Cursor // where to go on
+	Held   bool   // the caller holds the sweep lease, or held it until Finish
+	Cursor Cursor // where to resume
 }

@@ -1,6 +1,5 @@
-// Package durable de-duplicates events in PostgreSQL: claim, business writes and COMMIT are one
-// transaction, so an event has its effect exactly once whatever crashes, as long as the effect is a
-// write in that transaction.
+// Package durable deduplicates events in PostgreSQL. The claim and your writes commit in one
+// transaction, so those writes happen exactly once per event, despite crashes and redeliveries.
 //
 //	x, err := durable.NewPgxExecutor(pool, durable.Options{})
 //	err = x.Migrate(ctx)
@@ -10,20 +9,20 @@
 //		return err
 //	})
 //
-// Acknowledge the event if and only if err is nil: also when the reply to COMMIT was lost, the
-// redelivery finds the row, or does not, and is right in both cases.
+// Acknowledge the event if and only if err is nil. This is also correct when the reply to COMMIT is
+// lost: the redelivery finds the claim exactly if the transaction committed.
 //
-// # What is promised, and what is not
+// # Guarantees
 //
-// Unlike a claim in Redis, a row survives a flush, an eviction and a failover of Redis. It does not
-// survive the loss of PostgreSQL's own last commits (a failover to an asynchronous replica): then
-// the business writes of that transaction are lost with it. A redelivery repairs both; an event
-// that was acknowledged before the failover is not delivered again. What the function does outside
-// of its transaction can happen again. Claims are deleted after the retention: an event that is
-// redelivered later is consumed again (see Options.RefuseOlder).
+// Claims are as durable as your writes. If PostgreSQL loses its latest commits, as in a failover to
+// an asynchronous replica, it loses both together. A redelivery restores both, but an event
+// acknowledged before the failover is not redelivered.
 //
-// The table has no column for the consumer. If more than one consumes a topic in one database, each
-// appends its name to the topic: "orders#billing".
+// Effects outside the transaction can repeat. Claims are deleted after Options.Retention, so a
+// later redelivery is consumed again, unless Options.RefuseOlder is set.
+//
+// The table has no consumer column. If several consumers of a topic share a database, each must
+// append its name to the topic, as in "orders#billing".
 package durable
 
 import (
@@ -40,24 +39,24 @@ import (
 )
 
 var (
-	// ErrRetry means that the transaction lost against another one and can be made again:
-	// serialization failure or deadlock.
+	// ErrRetry means that the transaction hit a serialization failure or a deadlock, and can be
+	// retried.
 	ErrRetry = errors.New("durable: transaction must be retried")
-	// ErrTooOld means that an event is older than its claim would have been kept, so that nobody
-	// knows whether it was consumed.
+	// ErrTooOld means that an event is older than Options.Retention, so its claim may have been
+	// deleted.
 	ErrTooOld = errors.New("durable: event is older than the retention of claims")
-	// ErrShape means that the table is there and is not what this package needs.
-	ErrShape = errors.New("durable: table consumed_events has an unexpected schema")
+	// ErrSchema means that the claims table exists with an incompatible schema.
+	ErrSchema = errors.New("durable: table consumed_events has an unexpected schema")
 )
 
-// Event names an event.
+// Event identifies an event.
 type Event struct {
 	ID    string
 	Topic string    // or "topic#subscriber", if more than one consumer shares the database
-	Time  time.Time // when it was published; only for Options.RefuseOlder
-	// Wait lets Consume ask again every LockTimeout, as long as its context lasts, when another
-	// transaction holds the event, or PostgreSQL cannot be reached to claim it. It holds no
-	// connection meanwhile. Once the function was called, Consume ends.
+	Time  time.Time // when it was published; needed only for Options.RefuseOlder
+	// Wait makes Consume retry every LockTimeout, until its context is done, while another
+	// transaction holds the event or PostgreSQL is unreachable. It holds no connection between
+	// tries. It stops waiting once the function has been called.
 	Wait bool
 }
 
@@ -71,36 +70,35 @@ func (e Event) check() error {
 	return nil
 }
 
-// Outcome tells what became of an event.
+// Outcome reports whether an event was consumed or skipped.
 type Outcome uint8
 
-// The outcomes. Both are to be acknowledged, if there is no error.
+// The outcomes. Acknowledge the event after either, if the error is nil.
 const (
 	Consumed  Outcome = iota + 1 // the function ran, and its writes are committed
-	Duplicate                    // it was consumed before: the function did not run
+	Duplicate                    // the event was already consumed; the function did not run
 )
 
-// Options configures a Consumer. The zero value is the default.
+// Options configures a Consumer. Every field has a default.
 type Options struct {
-	// LockTimeout is how long a claim waits for another transaction that consumes the same event;
-	// then the error is ErrInFlight. A waiting claim holds a connection. The function's own
-	// statements wait as long as the database's lock_timeout lets them. Default 1 s, at most 1
-	// minute.
+	// LockTimeout is how long a claim waits for another transaction that holds the same event,
+	// before it fails with idempotency.ErrInFlight. A waiting claim holds a connection. The
+	// function's own statements keep the database's lock_timeout. Default 1 s, at most 1 minute.
 	LockTimeout time.Duration
-	// Isolation of the transactions. Default: the database's.
+	// Isolation is the isolation level of the transactions. Default: the database's.
 	Isolation pgport.Isolation
-	// Tries is how often a transaction is made that fails with a serialization failure or a
-	// deadlock. Default 3.
+	// Tries is the maximum number of attempts at a transaction that hits a serialization failure or
+	// a deadlock. Default 3.
 	Tries int
-	// Retention is how long claims are kept. It must exceed the time after which the broker stops
-	// redelivering. Default 30 days.
+	// Retention is how long claims are kept. It must exceed the broker's redelivery window. Default
+	// 30 days.
 	Retention time.Duration
-	// RefuseOlder makes Consume refuse events whose Time is older than Retention, with ErrTooOld.
+	// RefuseOlder makes Consume return ErrTooOld for an event whose Time is older than Retention.
 	RefuseOlder bool
-	// OnError gets every error of the sweeper, and errors for which a Handler waits. It must not
-	// block. Default: slog.Default gets them.
+	// OnError receives the sweeper's errors, and those that Event.Wait retries. It must not block.
+	// Default: log them to slog.Default.
 	OnError func(error)
-	// Host is the machine. Default host.New.
+	// Host provides time and tasks; simulations replace it. Default host.New.
 	Host host.Host
 }
 
@@ -132,11 +130,14 @@ func (o Options) withDefaults() (Options, error) {
 	case "", pgport.ReadCommitted, pgport.RepeatableRead, pgport.Serializable:
 		return o, nil
 	}
-	return o, &idempotency.ConfigurationError{Field: "Options.Isolation", Value: o.Isolation, Allowed: "empty, read committed, repeatable read or serializable"}
+	return o, &idempotency.ConfigurationError{
+		Field: "Options.Isolation", Value: o.Isolation,
+		Allowed: "empty, read committed, repeatable read or serializable",
+	}
 }
 
-// Consumer consumes events over a port. NewPgxExecutor makes one for pgx. It is safe for concurrent
-// use.
+// Consumer consumes events through a [pgport.DB]. With pgx, use [NewPgxExecutor]. It is safe for
+// concurrent use.
 type Consumer struct {
 	db      pgport.DB
 	options Options
@@ -148,8 +149,8 @@ type Consumer struct {
 	closed  bool
 }
 
-// Over returns a consumer over a port.
-func Over(db pgport.DB, options Options) (*Consumer, error) {
+// NewConsumer returns a Consumer that uses db.
+func NewConsumer(db pgport.DB, options Options) (*Consumer, error) {
 	options, err := options.withDefaults()
 	if err != nil {
 		return nil, err
@@ -160,29 +161,35 @@ func Over(db pgport.DB, options Options) (*Consumer, error) {
 	return &Consumer{db: db, options: options, host: options.Host, topics: map[string]bool{}, changed: options.Host.NewSignal()}, nil
 }
 
-// Consume claims the event, runs the function and commits, in one transaction. A duplicate is no
-// error.
+// Consume claims the event, runs function and commits, all in one transaction. For a duplicate it
+// returns [Duplicate] and no error.
 //
-// The function runs again, in a new transaction, when its transaction failed with a serialization
-// failure or a deadlock. Its error, and its panic, roll everything back. It must not end the
-// transaction itself, least of all by ROLLBACK AND CHAIN, which nobody notices. ErrInFlight means
-// that another transaction consumes the event: do not acknowledge. So does every other error.
-func (c *Consumer) Consume(ctx context.Context, e Event, function func(ctx context.Context, tx pgport.Tx) error) (outcome Outcome, err error) {
+// After a serialization failure or a deadlock, function runs again in a new transaction. An error
+// or a panic rolls everything back. The function must not end the transaction itself; ROLLBACK AND
+// CHAIN in particular cannot be detected.
+//
+// Do not acknowledge the event after any error. [idempotency.ErrInFlight] means that another
+// transaction is consuming it.
+func (c *Consumer) Consume(
+	ctx context.Context, e Event, function func(ctx context.Context, tx pgport.Tx) error,
+) (outcome Outcome, err error) {
 	if function == nil {
-		return 0, noFunction()
+		return 0, nilFunctionError()
 	}
 	if e.Wait {
-		return c.persist(ctx, e, function)
+		return c.consumeWaiting(ctx, e, function)
 	}
 	return c.consume(ctx, e, function)
 }
 
-func noFunction() error {
+func nilFunctionError() error {
 	return &idempotency.ConfigurationError{Field: "function", Value: nil, Allowed: "a function"}
 }
 
-// consume is Consume, and claims only if there is no function.
-func (c *Consumer) consume(ctx context.Context, e Event, function func(ctx context.Context, tx pgport.Tx) error) (outcome Outcome, err error) {
+// consume is Consume without waiting. With a nil function it only claims.
+func (c *Consumer) consume(
+	ctx context.Context, e Event, function func(ctx context.Context, tx pgport.Tx) error,
+) (outcome Outcome, err error) {
 	if err := c.admit(e); err != nil {
 		return 0, err
 	}
@@ -199,7 +206,7 @@ func (c *Consumer) consumeOnce(ctx context.Context, e Event, function func(ctx c
 	if err != nil {
 		return 0, fmt.Errorf("durable: begin: %w", err)
 	}
-	// after an error, a duplicate, a panic or runtime.Goexit; after Commit it does nothing
+	// Covers errors, duplicates, panics and runtime.Goexit. It is a no-op after Commit.
 	defer func() { _ = tx.Rollback(context.WithoutCancel(ctx)) }()
 	claimed, err := c.claim(ctx, tx, e)
 	if err != nil {
@@ -219,8 +226,8 @@ func (c *Consumer) consumeOnce(ctx context.Context, e Event, function func(ctx c
 	return Consumed, nil
 }
 
-// claim claims within the transaction, waiting for others no longer than LockTimeout. The function
-// waits as it would without a claim: a table that somebody alters must not fail its events.
+// claim inserts the claim under LockTimeout, then restores the previous lock_timeout, so that a
+// concurrent ALTER TABLE does not fail the function's statements.
 func (c *Consumer) claim(ctx context.Context, tx pgport.Tx, e Event) (claimed bool, err error) {
 	timeout := strconv.FormatInt(c.options.LockTimeout.Milliseconds(), 10)
 	before, err := tx.Text(ctx, pgport.LockTimeout, timeout)
@@ -230,10 +237,11 @@ func (c *Consumer) claim(ctx context.Context, tx pgport.Tx, e Event) (claimed bo
 	return inserted(tx.Exec(ctx, pgport.ClaimAndRestore, e.ID, e.Topic, before))
 }
 
-// Claim claims the event within the caller's transaction: it is claimed if and only if that
-// transaction commits. It is false if the event was consumed before. ErrInFlight if another
-// transaction holds the event for longer than lock_timeout; ErrRetry if the transaction's snapshot
-// is older than the other's commit.
+// Claim claims the event in the caller's transaction, so the claim holds if and only if that
+// transaction commits. It returns false if the event was already consumed.
+//
+// It returns [idempotency.ErrInFlight] if another transaction holds the event for longer than
+// lock_timeout, and [ErrRetry] if that transaction committed after this one's snapshot.
 func Claim(ctx context.Context, tx pgport.Executor, e Event) (claimed bool, err error) {
 	if err := e.check(); err != nil {
 		return false, err
@@ -248,7 +256,7 @@ func inserted(rows int64, err error) (claimed bool, _ error) {
 	return rows == 1, nil
 }
 
-// classify adds what an error of the server means that comes from a step of the claim.
+// classify wraps a server error from a claim or commit in the matching sentinel error.
 func classify(err error) error {
 	if pgport.HasCode(err, pgport.LockNotAvailable) {
 		return fmt.Errorf("%w: %w", idempotency.ErrInFlight, err)
@@ -256,8 +264,8 @@ func classify(err error) error {
 	return retryable(err)
 }
 
-// retryable marks what a new transaction may not meet again. That a function waited too long for a
-// lock of its own says nothing about the event.
+// retryable wraps serialization failures and deadlocks in ErrRetry. Unlike classify it ignores lock
+// timeouts: one in the user's function does not mean that the event is in flight.
 func retryable(err error) error {
 	if pgport.HasCode(err, pgport.SerializationFailure, pgport.DeadlockDetected) {
 		return fmt.Errorf("%w: %w", ErrRetry, err)
@@ -265,12 +273,12 @@ func retryable(err error) error {
 	return err
 }
 
-// ConsumeAtMostOnce commits the claim alone, and then runs the function. If the process dies in
-// between, or the function fails, the event is lost: its redelivery is a duplicate. Use it only
-// where running twice is worse than not at all, and the effect cannot be part of a transaction.
+// ConsumeAtMostOnce commits the claim first, and then runs function. If the process crashes in
+// between, or function fails, the event is lost: its redelivery counts as a duplicate. Use it only
+// if the effect cannot be transactional and repeating it is worse than losing it.
 func (c *Consumer) ConsumeAtMostOnce(ctx context.Context, e Event, function func(ctx context.Context) error) (Outcome, error) {
 	if function == nil {
-		return 0, noFunction()
+		return 0, nilFunctionError()
 	}
 	outcome, err := c.consume(ctx, e, nil)
 	if err != nil || outcome == Duplicate {
@@ -297,16 +305,19 @@ func (c *Consumer) admit(e Event) error {
 	return nil
 }
 
-// Worker registers the only function for a topic with this Consumer and returns what consumes its
-// events. Two functions under one topic would take each other's events for duplicates: the second
-// gets an error. So make one Consumer for a database; what another Consumer, another process or a
-// Handler consumes is not seen here.
-func (c *Consumer) Worker(topic string, function func(ctx context.Context, tx pgport.Tx, e Event) error) (func(ctx context.Context, e Event) (Outcome, error), error) {
+// Worker registers function for a topic, and returns a function that consumes the topic's events.
+//
+// Registering a topic twice is an error, because each function would see the other's events as
+// duplicates. The check covers only this Consumer's workers, not other Consumers, other processes
+// or [Handler]. Create one Consumer per database.
+func (c *Consumer) Worker(
+	topic string, function func(ctx context.Context, tx pgport.Tx, e Event) error,
+) (func(ctx context.Context, e Event) (Outcome, error), error) {
 	if topic == "" {
 		return nil, &idempotency.ConfigurationError{Field: "topic", Value: topic, Allowed: "a non-empty name"}
 	}
 	if function == nil {
-		return nil, noFunction()
+		return nil, nilFunctionError()
 	}
 	taken := false
 	c.host.Enter(func() {
@@ -314,7 +325,10 @@ func (c *Consumer) Worker(topic string, function func(ctx context.Context, tx pg
 		c.topics[topic] = true
 	})
 	if taken {
-		return nil, &idempotency.ConfigurationError{Field: "topic", Value: topic, Allowed: `a topic without a consumer; write "topic#subscriber" if there are more`}
+		return nil, &idempotency.ConfigurationError{
+			Field: "topic", Value: topic,
+			Allowed: `a topic without a consumer; write "topic#subscriber" if there are more`,
+		}
 	}
 	return func(ctx context.Context, e Event) (Outcome, error) {
 		if e.Topic != topic {

@@ -31,14 +31,14 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func modelled() (*pgsim.Server, *pgsim.Client, host.Host) {
+func newModel() (*pgsim.Server, *pgsim.Client, host.Host) {
 	server, h := pgsim.New(), host.New(host.Options{})
 	return server, pgsim.NewClient(server, h, time.Now), h
 }
 
-func TestR61R62R63R65TheModelKeepsTheContract(t *testing.T) {
+func TestModelPassesContract(t *testing.T) {
 	pgtest.Contract(t, func(*testing.T) pgtest.Subject {
-		server, client, h := modelled()
+		server, client, h := newModel()
 		return pgtest.Subject{DB: client, Host: h, Effect: pgsim.Effect, Effects: func(key string) (count int) {
 			h.Enter(func() { count = server.Effects(key) })
 			return count
@@ -54,7 +54,10 @@ func database(t *testing.T, connection string) *pgxpool.Pool {
 		t.Fatal(err)
 	}
 	t.Cleanup(pool.Close)
-	for _, sql := range []string{"DROP TABLE IF EXISTS consumed_events", "DROP TABLE IF EXISTS effects", "CREATE TABLE effects (id text NOT NULL)"} {
+	for _, sql := range []string{
+		"DROP TABLE IF EXISTS consumed_events", "DROP TABLE IF EXISTS effects",
+		"CREATE TABLE effects (id text NOT NULL)",
+	} {
 		if _, err := pool.Exec(t.Context(), sql); err != nil {
 			t.Fatal(err)
 		}
@@ -70,7 +73,7 @@ func effects(t *testing.T, pool *pgxpool.Pool, key string) (count int) {
 	return count
 }
 
-func TestR61R62R63R65ARealPostgresKeepsTheContract(t *testing.T) {
+func TestRealPostgresPassesContract(t *testing.T) {
 	t.Parallel()
 	connection := testserver.Postgres(t)
 	pgtest.Contract(t, func(t *testing.T) pgtest.Subject {
@@ -79,23 +82,29 @@ func TestR61R62R63R65ARealPostgresKeepsTheContract(t *testing.T) {
 	})
 }
 
-func TestC17R65R66OnARealPostgres(t *testing.T) {
+func TestOnRealPostgres(t *testing.T) {
 	t.Parallel()
 	connection := testserver.Postgres(t)
-	t.Run("R65 claim and business write commit or roll back together", func(t *testing.T) {
+	t.Run("claim and business write commit or roll back together", func(t *testing.T) {
 		testBusinessWrite(t, database(t, connection+"&default_query_exec_mode=exec")) // as behind PgBouncer
 	})
-	t.Run("C17 a table of another shape fails the boot", func(t *testing.T) { testShape(t, database(t, connection)) })
-	t.Run("a service that does not own the table can start, and one without a database cannot", func(t *testing.T) { testGuest(t, connection) })
-	t.Run("a duplicate with a pool of two does not stall", func(t *testing.T) { testSmallPool(t, database(t, connection+"&pool_max_conns=2")) })
+	t.Run("a schema mismatch fails Migrate", func(t *testing.T) { testSchemaMismatch(t, database(t, connection)) })
+	t.Run("a service that does not own the table can start, and one without a database cannot", func(t *testing.T) {
+		testNonOwner(t, connection)
+	})
+	t.Run("a duplicate with a pool of two does not stall", func(t *testing.T) {
+		testSmallPool(t, database(t, connection+"&pool_max_conns=2"))
+	})
 	t.Run("a handler of the engine has one effect for each group", func(t *testing.T) { testHandler(t, database(t, connection)) })
-	t.Run("a transaction that the function has ended is no success", func(t *testing.T) { testEndedTransaction(t, database(t, connection)) })
-	t.Run("what COMMIT refuses is told from what nobody knows", func(t *testing.T) { testRefusedCommit(t, database(t, connection)) })
-	t.Run("a server that has gone silent does not hold its caller", func(t *testing.T) {
-		t.Parallel() // it waits for the whole time limit of a rollback
+	t.Run("a transaction that the function has ended is no success", func(t *testing.T) {
+		testEndedTransaction(t, database(t, connection))
+	})
+	t.Run("a rejected COMMIT differs from an unknown outcome", func(t *testing.T) { testRefusedCommit(t, database(t, connection)) })
+	t.Run("a hung server does not block its caller", func(t *testing.T) {
+		t.Parallel() // it waits for the whole rollback timeout
 		testSilentServer(t, connection)
 	})
-	t.Run("R66 sweep by hand", func(t *testing.T) { testSweepByHand(t, database(t, connection+"&default_query_exec_mode=exec")) })
+	t.Run("manual sweep", func(t *testing.T) { testManualSweep(t, database(t, connection+"&default_query_exec_mode=exec")) })
 }
 
 var event = durable.Event{ID: "E1", Topic: "orders"}
@@ -154,17 +163,24 @@ func testBusinessWrite(t *testing.T, pool *pgxpool.Pool) {
 	}
 }
 
-func testShape(t *testing.T, pool *pgxpool.Pool) {
+func testSchemaMismatch(t *testing.T, pool *pgxpool.Pool) {
 	for _, sql := range []string{
 		"CREATE TABLE consumed_events (event_id text, topic text, consumed_at timestamptz DEFAULT now(), PRIMARY KEY (event_id))",
-		"CREATE TABLE consumed_events (event_id text, topic text, subscriber text, consumed_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (event_id, topic))",
-		"CREATE TABLE consumed_events (event_id uuid, topic text, consumed_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (event_id, topic))",
-		"CREATE TABLE consumed_events (event_id text, topic text, consumed_at timestamptz NOT NULL, PRIMARY KEY (event_id, topic))",
-		"CREATE TABLE consumed_events (event_id text, topic text, consumed_at timestamptz NOT NULL DEFAULT 'epoch', PRIMARY KEY (event_id, topic))",
-		"CREATE TABLE consumed_events (event_id text, topic text, consumed_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (event_id, topic) DEFERRABLE)",
-		"CREATE UNLOGGED TABLE consumed_events (event_id text, topic text, consumed_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (event_id, topic))",
+		"CREATE TABLE consumed_events (event_id text, topic text, subscriber text, consumed_at timestamptz NOT NULL DEFAULT now(), " +
+			"PRIMARY KEY (event_id, topic))",
+		"CREATE TABLE consumed_events (event_id uuid, topic text, consumed_at timestamptz NOT NULL DEFAULT now(), " +
+			"PRIMARY KEY (event_id, topic))",
+		"CREATE TABLE consumed_events (event_id text, topic text, consumed_at timestamptz NOT NULL, " +
+			"PRIMARY KEY (event_id, topic))",
+		"CREATE TABLE consumed_events (event_id text, topic text, consumed_at timestamptz NOT NULL DEFAULT 'epoch', " +
+			"PRIMARY KEY (event_id, topic))",
+		"CREATE TABLE consumed_events (event_id text, topic text, consumed_at timestamptz NOT NULL DEFAULT now(), " +
+			"PRIMARY KEY (event_id, topic) DEFERRABLE)",
+		"CREATE UNLOGGED TABLE consumed_events (event_id text, topic text, consumed_at timestamptz NOT NULL DEFAULT now(), " +
+			"PRIMARY KEY (event_id, topic))",
 		"CREATE COLLATION IF NOT EXISTS blind (provider = icu, locale = 'und-u-ks-level2', deterministic = false);" +
-			"CREATE TABLE consumed_events (event_id text COLLATE blind, topic text, consumed_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (event_id, topic))",
+			"CREATE TABLE consumed_events (event_id text COLLATE blind, topic text, consumed_at timestamptz NOT NULL DEFAULT now(), " +
+			"PRIMARY KEY (event_id, topic))",
 	} {
 		if _, err := pool.Exec(t.Context(), "DROP TABLE IF EXISTS consumed_events"); err != nil {
 			t.Fatal(err)
@@ -172,13 +188,14 @@ func testShape(t *testing.T, pool *pgxpool.Pool) {
 		if _, err := pool.Exec(t.Context(), sql); err != nil {
 			t.Fatal(err)
 		}
-		var shape *durable.ShapeError
+		var shape *durable.SchemaError
 		if err := durable.Migrate(t.Context(), pool); !errors.As(err, &shape) || shape.Expected == shape.Actual {
 			t.Errorf("%s: %v", sql, err)
 		}
 	}
 	for _, sql := range []string{ // what another library may have written
-		`CREATE TABLE consumed_events (topic text COLLATE "C", event_id text, consumed_at timestamptz NOT NULL DEFAULT CURRENT_TIMESTAMP, PRIMARY KEY (event_id, topic))`,
+		`CREATE TABLE consumed_events (topic text COLLATE "C", event_id text, consumed_at timestamptz NOT NULL DEFAULT CURRENT_TIMESTAMP, ` +
+			`PRIMARY KEY (event_id, topic))`,
 	} {
 		if _, err := pool.Exec(t.Context(), "DROP TABLE consumed_events; "+sql); err != nil {
 			t.Fatal(err)
@@ -189,7 +206,7 @@ func testShape(t *testing.T, pool *pgxpool.Pool) {
 	}
 }
 
-func testGuest(t *testing.T, connection string) {
+func testNonOwner(t *testing.T, connection string) {
 	owner := database(t, connection)
 	if err := durable.Migrate(t.Context(), owner); err != nil {
 		t.Fatal(err)
@@ -222,7 +239,7 @@ func testGuest(t *testing.T, connection string) {
 	}
 }
 
-// A function that ends the transaction itself leaves nothing that COMMIT could make true.
+// COMMIT succeeds after a function's own ROLLBACK, but commits nothing.
 func testEndedTransaction(t *testing.T, pool *pgxpool.Pool) {
 	x, err := durable.NewPgxExecutor(pool, durable.Options{})
 	if err != nil {
@@ -239,7 +256,8 @@ func testEndedTransaction(t *testing.T, pool *pgxpool.Pool) {
 	if !errors.Is(err, pgport.ErrUnknownOutcome) {
 		t.Errorf("an effect that was rolled back is reported as %v", err)
 	}
-	if outcome, err := x.Consume(t.Context(), event, func(context.Context, pgx.Tx) error { return nil }); err != nil || outcome != durable.Consumed {
+	if outcome, err := x.Consume(t.Context(), event, func(context.Context, pgx.Tx) error { return nil }); err != nil ||
+		outcome != durable.Consumed {
 		t.Errorf("its redelivery: %v, %v", outcome, err)
 	}
 }
@@ -279,12 +297,12 @@ func testRefusedCommit(t *testing.T, pool *pgxpool.Pool) {
 	}
 	_, _ = tx.Exec(t.Context(), &pgport.Statement{SQL: shutDown})
 	if err := tx.Rollback(t.Context()); err == nil {
-		t.Error("a server that was shut down has heard ROLLBACK")
+		t.Error("a server that was shut down accepted ROLLBACK")
 	}
 }
 
-// With two connections, one waits for the other's claim: it must give up, and free its connection,
-// before the holder needs a second one.
+// A duplicate that waits for the claim must time out and free its connection, which the holder
+// needs.
 func testSmallPool(t *testing.T, pool *pgxpool.Pool) {
 	x, err := durable.NewPgxExecutor(pool, durable.Options{LockTimeout: 50 * time.Millisecond})
 	if err != nil {
@@ -310,12 +328,13 @@ func testSmallPool(t *testing.T, pool *pgxpool.Pool) {
 	}
 }
 
-func testSweepByHand(t *testing.T, pool *pgxpool.Pool) {
+func testManualSweep(t *testing.T, pool *pgxpool.Pool) {
 	if err := durable.Migrate(t.Context(), pool); err != nil {
 		t.Fatal(err)
 	}
 	for age, want := range map[string]int64{"31 days": 1, "29 days": 0} {
-		if _, err := pool.Exec(t.Context(), "INSERT INTO consumed_events (event_id, topic, consumed_at) VALUES ('old', 't', now() - $1::text::interval)", age); err != nil {
+		const insert = "INSERT INTO consumed_events (event_id, topic, consumed_at) VALUES ('old', 't', now() - $1::text::interval)"
+		if _, err := pool.Exec(t.Context(), insert, age); err != nil {
 			t.Fatal(err)
 		}
 		if deleted, err := durable.Sweep(t.Context(), pool, 30*24*time.Hour, 1000); err != nil || deleted != want {
@@ -329,7 +348,7 @@ func testSweepByHand(t *testing.T, pool *pgxpool.Pool) {
 
 func consumer(t *testing.T, client pgport.DB, options durable.Options) *durable.Consumer {
 	t.Helper()
-	c, err := durable.Over(client, options)
+	c, err := durable.NewConsumer(client, options)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -339,8 +358,8 @@ func consumer(t *testing.T, client pgport.DB, options durable.Options) *durable.
 	return c
 }
 
-func TestNoFunctionIsRefusedBeforeTheEventIsClaimed(t *testing.T) {
-	server, client, h := modelled()
+func TestNilFunctionIsRejectedBeforeClaim(t *testing.T) {
+	server, client, h := newModel()
 	c := consumer(t, client, durable.Options{Host: h})
 	x := durable.Executor{Consumer: c}
 	for name, call := range map[string]func() error{
@@ -359,36 +378,35 @@ func TestNoFunctionIsRefusedBeforeTheEventIsClaimed(t *testing.T) {
 	}
 }
 
-// nothing is a function whose event only has to be claimed.
-func nothing(context.Context, pgport.Tx) error { return nil }
+func noop(context.Context, pgport.Tx) error { return nil }
 
 func write(ctx context.Context, tx pgport.Tx) error {
 	_, err := tx.Exec(ctx, pgsim.Effect, event.ID)
 	return err
 }
 
-// D1: acknowledged means exactly one committed effect, and a redelivery repairs whatever is not
-// acknowledged. Every request is lost in turn, before and after the server did it.
-func TestC16R64AnAcknowledgedEventHasExactlyOneEffectWhicheverRequestIsLost(t *testing.T) {
+// Invariant D1: an acknowledged event has exactly one committed effect, and a redelivery repairs an
+// unacknowledged one. Each request is lost in turn, before and after it is applied.
+func TestOneEffectWhicheverRequestIsLost(t *testing.T) {
 	for _, point := range []string{"begin", pgport.LockTimeout.Name, pgport.Claim.Name, pgsim.Effect.Name, pgsim.PointCommit} {
 		for _, fault := range []pgsim.Fault{pgsim.LoseRequest, pgsim.LoseReply} {
-			server, client, h := modelled()
+			server, client, h := newModel()
 			c := consumer(t, client, durable.Options{Host: h})
-			struck := false
+			injected := false
 			client.Strike = func(at string) pgsim.Fault {
-				if at == point && !struck {
-					struck = true
+				if at == point && !injected {
+					injected = true
 					return fault
 				}
 				return pgsim.NoFault
 			}
 			_, err := c.Consume(t.Context(), event, write)
-			if !struck || !errors.Is(err, pgport.ErrUnknownOutcome) {
+			if !injected || !errors.Is(err, pgport.ErrUnknownOutcome) {
 				t.Errorf("%s, fault %d: acknowledged with %v", point, fault, err)
 			}
 			want := durable.Consumed
 			if point == pgsim.PointCommit && fault == pgsim.LoseReply {
-				want = durable.Duplicate // it was committed: the row settles it
+				want = durable.Duplicate // it did commit
 			}
 			if outcome, err := c.Consume(t.Context(), event, write); err != nil || outcome != want || server.Effects(event.ID) != 1 {
 				t.Errorf("%s, fault %d: redelivery: %v, %v, %d effects", point, fault, outcome, err, server.Effects(event.ID))
@@ -397,10 +415,9 @@ func TestC16R64AnAcknowledgedEventHasExactlyOneEffectWhicheverRequestIsLost(t *t
 	}
 }
 
-// The hole that the one transaction closes: a claim that commits alone loses the event when the
-// process dies behind it.
-func TestC16AClaimThatCommitsAloneLosesTheEventAndTheOneTransactionDoesNot(t *testing.T) {
-	server, client, h := modelled()
+// A claim that commits separately loses the event if the process then crashes.
+func TestOnlyAtMostOnceLosesEventOnCrash(t *testing.T) {
+	server, client, h := newModel()
 	c := consumer(t, client, durable.Options{Host: h})
 	crash := errors.New("the process died")
 	if _, err := c.ConsumeAtMostOnce(t.Context(), event, func(context.Context) error { return crash }); !errors.Is(err, crash) {
@@ -417,22 +434,22 @@ func TestC16AClaimThatCommitsAloneLosesTheEventAndTheOneTransactionDoesNot(t *te
 	}
 }
 
-func TestR67AFailoverThatLosesCommitsLosesTheEffectWithTheClaim(t *testing.T) {
-	server, client, h := modelled()
+func TestFailoverLosesEffectAndClaimTogether(t *testing.T) {
+	server, client, h := newModel()
 	c := consumer(t, client, durable.Options{Host: h})
 	for range 3 {
-		if outcome, err := c.Consume(t.Context(), event, write); err != nil || outcome != durable.Consumed || server.Effects(event.ID) != 1 {
+		if outcome, err := c.Consume(t.Context(), event, write); err != nil || outcome != durable.Consumed ||
+			server.Effects(event.ID) != 1 {
 			t.Errorf("%v, %v, %d effects", outcome, err, server.Effects(event.ID))
 		}
 		server.Failover(1)
 	}
 }
 
-// TestR67AnEventIsADuplicateAlthoughRedisWasFlushed has the twin that is not: a guard on a store
-// that forgets.
-func TestR67AnEventIsADuplicateAlthoughRedisWasFlushed(t *testing.T) {
+// For contrast, a claim guard on Redis runs the same event twice.
+func TestDuplicateIsDetectedAfterRedisFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server, client, h := modelled()
+		server, client, h := newModel()
 		c := consumer(t, client, durable.Options{Host: h})
 		redis := redissim.New(redissim.Options{})
 		store, err := redisport.NewStore(&redissim.Client{Server: redis, Now: time.Now}, "orders")
@@ -443,13 +460,13 @@ func TestR67AnEventIsADuplicateAlthoughRedisWasFlushed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		forgotten := 0
+		redisRuns := 0
 		for range 2 {
 			if _, err := c.Consume(t.Context(), event, write); err != nil {
 				t.Fatal(err)
 			}
 			e := once.Event{Group: "g", Topic: event.Topic, ID: event.ID}
-			if _, err := once.ConsumerWorker(t.Context(), g, e, func(context.Context) error { forgotten++; return nil }); err != nil {
+			if _, err := once.ConsumerWorker(t.Context(), g, e, func(context.Context) error { redisRuns++; return nil }); err != nil {
 				t.Fatal(err)
 			}
 			h.Enter(redis.Flush)
@@ -457,31 +474,31 @@ func TestR67AnEventIsADuplicateAlthoughRedisWasFlushed(t *testing.T) {
 		if err := g.Shutdown(t.Context()); err != nil {
 			t.Error(err)
 		}
-		if server.Effects(event.ID) != 1 || forgotten != 2 {
-			t.Errorf("after a flush: %d effects under PostgreSQL, %d under Redis; want 1 and 2", server.Effects(event.ID), forgotten)
+		if server.Effects(event.ID) != 1 || redisRuns != 2 {
+			t.Errorf("after a flush: %d effects under PostgreSQL, %d under Redis; want 1 and 2", server.Effects(event.ID), redisRuns)
 		}
 	})
 }
 
-func TestR60C17MigrationIsIdempotentAndChecksTheShapeOnTheModel(t *testing.T) {
-	_, client, h := modelled()
+func TestMigrateIsIdempotentAndChecksSchema(t *testing.T) {
+	_, client, h := newModel()
 	c := consumer(t, client, durable.Options{Host: h})
 	if err := c.Migrate(t.Context()); err != nil {
 		t.Error(err)
 	}
-	server, client, h := modelled()
+	server, client, h := newModel()
 	server.Foreign("event_id uuid not null; key event_id")
-	c, err := durable.Over(client, durable.Options{Host: h})
+	c, err := durable.NewConsumer(client, durable.Options{Host: h})
 	if err != nil {
 		t.Fatal(err)
 	}
-	var shape *durable.ShapeError
+	var shape *durable.SchemaError
 	if err := c.Migrate(t.Context()); !errors.As(err, &shape) || !strings.Contains(err.Error(), "event_id uuid") {
 		t.Errorf("got %v", err)
 	}
 }
 
-func TestR61C19TheDefinitionOfTheTableIsPinned(t *testing.T) {
+func TestTableDefinitionIsPinned(t *testing.T) {
 	const shared = `CREATE TABLE IF NOT EXISTS consumed_events (
   event_id text NOT NULL,
   topic text NOT NULL,
@@ -501,39 +518,38 @@ func TestR61C19TheDefinitionOfTheTableIsPinned(t *testing.T) {
 	}
 }
 
-// counted is a database that notes how many claims each statement of a sweep may delete, and the
-// levels of transactions.
-type counted struct {
+// recordingDB records the batch limit of each sweep, and the isolation level of each transaction.
+type recordingDB struct {
 	pgport.DB
 	limits []int64
 	levels []pgport.Isolation
 }
 
-type countedTx struct {
+type recordingTx struct {
 	pgport.Tx
-	of *counted
+	db *recordingDB
 }
 
-func (c *counted) Begin(ctx context.Context, isolation pgport.Isolation) (pgport.Tx, error) {
+func (c *recordingDB) Begin(ctx context.Context, isolation pgport.Isolation) (pgport.Tx, error) {
 	c.levels = append(c.levels, isolation)
 	tx, err := c.DB.Begin(ctx, isolation)
-	return countedTx{tx, c}, err
+	return recordingTx{tx, c}, err
 }
 
-func (tx countedTx) Exec(ctx context.Context, statement *pgport.Statement, args ...any) (int64, error) {
+func (tx recordingTx) Exec(ctx context.Context, statement *pgport.Statement, args ...any) (int64, error) {
 	if statement == pgport.Sweep {
-		tx.of.limits = append(tx.of.limits, args[1].(int64))
+		tx.db.limits = append(tx.db.limits, args[1].(int64))
 	}
 	return tx.Tx.Exec(ctx, statement, args...)
 }
 
-func TestC19AConsumerSweepsInBatchesOfAThousand(t *testing.T) {
+func TestSweeperDeletesInBatchesOf1000(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server, client, h := modelled()
-		db := &counted{DB: client}
+		server, client, h := newModel()
+		db := &recordingDB{DB: client}
 		c := consumer(t, db, durable.Options{Host: h, Retention: time.Hour, Isolation: pgport.Serializable})
 		for i := range 2001 {
-			if _, err := c.Consume(t.Context(), durable.Event{ID: strconv.Itoa(i), Topic: "t"}, nothing); err != nil {
+			if _, err := c.Consume(t.Context(), durable.Event{ID: strconv.Itoa(i), Topic: "t"}, noop); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -546,7 +562,8 @@ func TestC19AConsumerSweepsInBatchesOfAThousand(t *testing.T) {
 		if want := []int64{1000, 1000, 1000}; !slices.Equal(db.limits, want) || server.Claimed("0", "t") || server.Claimed("2000", "t") {
 			t.Errorf("transactions of %v claims; want %v", db.limits, want)
 		}
-		// who waits to migrate must see what others have made, and a sweep collides with nobody
+		// A waiting migration must see others' commits, and a sweep must not hit serialization
+		// failures.
 		want := []pgport.Isolation{pgport.ReadCommitted, pgport.Serializable, pgport.ReadCommitted}
 		if levels := slices.Compact(db.levels); !slices.Equal(levels, want) {
 			t.Errorf("migration, events and sweep are %v; want %v", levels, want)
@@ -554,8 +571,8 @@ func TestC19AConsumerSweepsInBatchesOfAThousand(t *testing.T) {
 	})
 }
 
-func TestC18TwoConsumersUnderOneTopicAreRefused(t *testing.T) {
-	_, client, h := modelled()
+func TestSecondWorkerForTopicIsRejected(t *testing.T) {
+	_, client, h := newModel()
 	c := consumer(t, client, durable.Options{Host: h})
 	work := func(ctx context.Context, tx pgport.Tx, _ durable.Event) error { return write(ctx, tx) }
 	worker, err := c.Worker("orders", work)
@@ -575,13 +592,13 @@ func TestC18TwoConsumersUnderOneTopicAreRefused(t *testing.T) {
 	}
 }
 
-func TestR66TheSweeperRunsAtStartAndOnceADay(t *testing.T) {
+func TestSweeperRunsAtStartAndDaily(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server, client, h := modelled()
+		server, client, h := newModel()
 		c := consumer(t, client, durable.Options{Host: h, OnError: func(err error) { t.Errorf("reported: %v", err) }})
 		c.Start()
 		c.Start()
-		time.Sleep(12 * time.Hour) // sweeps come at the half days of the claim's age
+		time.Sleep(12 * time.Hour) // so that no sweep falls on the retention boundary
 		if _, err := c.Consume(t.Context(), event, write); err != nil {
 			t.Fatal(err)
 		}
@@ -600,49 +617,54 @@ func TestR66TheSweeperRunsAtStartAndOnceADay(t *testing.T) {
 	})
 }
 
-func TestAnEventOlderThanTheRetentionCanBeRefused(t *testing.T) {
-	_, client, h := modelled()
+func TestRefuseOlderRejectsOldEvents(t *testing.T) {
+	_, client, h := newModel()
 	c := consumer(t, client, durable.Options{Host: h, RefuseOlder: true})
 	for age, want := range map[time.Duration]error{time.Hour: nil, 31 * 24 * time.Hour: durable.ErrTooOld} {
 		e := durable.Event{ID: age.String(), Topic: "t", Time: time.Now().Add(-age)}
-		if _, err := c.Consume(t.Context(), e, nothing); !errors.Is(err, want) {
+		if _, err := c.Consume(t.Context(), e, noop); !errors.Is(err, want) {
 			t.Errorf("%v: %v", age, err)
 		}
 	}
-	if _, err := c.Consume(t.Context(), event, nothing); !errors.Is(err, idempotency.ErrConfiguration) {
+	if _, err := c.Consume(t.Context(), event, noop); !errors.Is(err, idempotency.ErrConfiguration) {
 		t.Errorf("an event without a time: %v", err)
 	}
 }
 
-func TestWrongOptionsOfAConsumerAreRefused(t *testing.T) {
+func TestInvalidOptionsAreRejected(t *testing.T) {
 	const tenYears = 10 * 366 * 24 * time.Hour
-	_, client, _ := modelled()
-	for said, o := range map[string]durable.Options{
-		"LockTimeout is 1m0.001s": {LockTimeout: time.Minute + time.Millisecond}, "LockTimeout is -1ns": {LockTimeout: -1}, "Tries is -1": {Tries: -1}, "Tries is 101": {Tries: 101},
-		"Retention is 1m0s": {Retention: time.Minute}, "Retention is 87841h0m0s": {Retention: tenYears + time.Hour}, `Isolation is "chaos"`: {Isolation: "chaos"},
+	_, client, _ := newModel()
+	for want, o := range map[string]durable.Options{
+		"LockTimeout is 1m0.001s": {LockTimeout: time.Minute + time.Millisecond},
+		"LockTimeout is -1ns":     {LockTimeout: -1}, "Tries is -1": {Tries: -1}, "Tries is 101": {Tries: 101},
+		"Retention is 1m0s": {Retention: time.Minute}, "Retention is 87841h0m0s": {Retention: tenYears + time.Hour},
+		`Isolation is "chaos"`: {Isolation: "chaos"},
 	} {
-		if _, err := durable.Over(client, o); !errors.Is(err, idempotency.ErrConfiguration) || !strings.Contains(err.Error(), said) {
+		if _, err := durable.NewConsumer(client, o); !errors.Is(err, idempotency.ErrConfiguration) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v", o, err)
 		}
 	}
-	for _, o := range []durable.Options{{Tries: 1, LockTimeout: time.Millisecond, Retention: time.Hour}, {Tries: 100, LockTimeout: time.Minute, Retention: tenYears}} {
-		if _, err := durable.Over(client, o); err != nil {
+	for _, o := range []durable.Options{
+		{Tries: 1, LockTimeout: time.Millisecond, Retention: time.Hour},
+		{Tries: 100, LockTimeout: time.Minute, Retention: tenYears},
+	} {
+		if _, err := durable.NewConsumer(client, o); err != nil {
 			t.Errorf("%+v: %v", o, err)
 		}
 	}
-	if _, err := durable.Over(nil, durable.Options{}); !errors.Is(err, idempotency.ErrConfiguration) {
+	if _, err := durable.NewConsumer(nil, durable.Options{}); !errors.Is(err, idempotency.ErrConfiguration) {
 		t.Errorf("no database: %v", err)
 	}
 	if _, err := durable.NewPgxExecutor(nil, durable.Options{}); !errors.Is(err, idempotency.ErrConfiguration) {
 		t.Errorf("no pool: %v", err)
 	}
-	c, _ := durable.Over(client, durable.Options{})
-	if _, err := c.Consume(t.Context(), durable.Event{ID: "x"}, nothing); !errors.Is(err, idempotency.ErrConfiguration) {
+	c, _ := durable.NewConsumer(client, durable.Options{})
+	if _, err := c.Consume(t.Context(), durable.Event{ID: "x"}, noop); !errors.Is(err, idempotency.ErrConfiguration) {
 		t.Errorf("no topic: %v", err)
 	}
 }
 
-func TestR68TheDriverIsOnlyWhereItIsNeeded(t *testing.T) {
+func TestPgxIsLinkedOnlyWhereItIsNeeded(t *testing.T) {
 	for folder, needs := range map[string]bool{"..": false, "../redisstore": false, "../httpidem": false, "../pgport": false, ".": true} {
 		out, err := exec.Command("go", "list", "-deps", folder).Output()
 		if err != nil {
@@ -654,8 +676,8 @@ func TestR68TheDriverIsOnlyWhereItIsNeeded(t *testing.T) {
 	}
 }
 
-func TestAnEventWithoutANameIsRefusedByTheNameOfTheField(t *testing.T) {
-	_, client, h := modelled()
+func TestIncompleteEventErrorNamesField(t *testing.T) {
+	_, client, h := newModel()
 	c := consumer(t, client, durable.Options{Host: h})
 	for _, refused := range []struct {
 		event durable.Event
@@ -669,33 +691,33 @@ func TestAnEventWithoutANameIsRefusedByTheNameOfTheField(t *testing.T) {
 		_, err := c.Consume(t.Context(), refused.event, write)
 		claimed, claimErr := durable.Claim(t.Context(), nil, refused.event)
 		for _, err := range []error{err, claimErr} {
-			var wrong *idempotency.ConfigurationError
-			if !errors.As(err, &wrong) || wrong.Field != refused.field || claimed {
+			var configErr *idempotency.ConfigurationError
+			if !errors.As(err, &configErr) || configErr.Field != refused.field || claimed {
 				t.Errorf("%+v: %v", refused.event, err)
 			}
 		}
 	}
 }
 
-// hanging is a database that leaves everybody waiting until it is let go, and then refuses.
+// hanging blocks Begin until unblock is signalled, and then fails it.
 type hanging struct {
 	pgport.DB
-	letGo chan bool
+	unblock chan bool
 }
 
 func (d hanging) Begin(context.Context, pgport.Isolation) (pgport.Tx, error) {
-	<-d.letGo
+	<-d.unblock
 	return nil, errRefused
 }
 
-func TestASweepThatFailsIsReportedUnlessShutdownHasEndedIt(t *testing.T) {
+func TestSweepFailureIsReportedExceptOnShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		db, reported := hanging{letGo: make(chan bool, 1)}, 0
-		c, err := durable.Over(db, durable.Options{OnError: func(error) { reported++ }})
+		db, reported := hanging{unblock: make(chan bool, 1)}, 0
+		c, err := durable.NewConsumer(db, durable.Options{OnError: func(error) { reported++ }})
 		if err != nil {
 			t.Fatal(err)
 		}
-		db.letGo <- true
+		db.unblock <- true
 		c.Start()
 		synctest.Wait()
 		if reported != 1 {
@@ -708,16 +730,16 @@ func TestASweepThatFailsIsReportedUnlessShutdownHasEndedIt(t *testing.T) {
 		if err := c.Shutdown(limited); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Shutdown has waited for a sweep that hangs: %v", err)
 		}
-		close(db.letGo)
+		close(db.unblock)
 		if err := c.Shutdown(t.Context()); err != nil || reported != 1 {
 			t.Errorf("%v, %d reports", err, reported)
 		}
 	})
 }
 
-func TestNobodySweepsAfterShutdown(t *testing.T) {
+func TestStartAfterShutdownDoesNotSweep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server, client, h := modelled()
+		server, client, h := newModel()
 		c := consumer(t, client, durable.Options{Host: h})
 		if _, err := c.Consume(t.Context(), event, write); err != nil {
 			t.Fatal(err)
@@ -725,7 +747,7 @@ func TestNobodySweepsAfterShutdown(t *testing.T) {
 		if err := c.Shutdown(t.Context()); err != nil {
 			t.Error(err)
 		}
-		c.Start() // nobody would stop it
+		c.Start() // must do nothing
 		time.Sleep(32 * 24 * time.Hour)
 		synctest.Wait()
 		h.Enter(func() {
@@ -736,8 +758,8 @@ func TestNobodySweepsAfterShutdown(t *testing.T) {
 	})
 }
 
-func TestASweepThatCannotEndOrWouldDeleteAllIsRefused(t *testing.T) {
-	_, client, h := modelled()
+func TestInvalidSweepArgumentsAreRejected(t *testing.T) {
+	_, client, h := newModel()
 	c := consumer(t, client, durable.Options{Host: h})
 	for _, batch := range []int{0, -1} {
 		if _, err := c.Sweep(t.Context(), time.Hour, batch); !errors.Is(err, idempotency.ErrConfiguration) {
@@ -755,17 +777,21 @@ func TestASweepThatCannotEndOrWouldDeleteAllIsRefused(t *testing.T) {
 	}
 }
 
-// A lock that the function has waited for in vain is a row of its own, and not the event.
-func TestAFunctionRunsAgainOnlyIfItsTransactionLostAgainstAnother(t *testing.T) {
-	_, client, h := modelled()
+// A lock timeout in the function concerns its own rows, not the event's claim.
+func TestOnlyTransactionConflictsAreRetried(t *testing.T) {
+	_, client, h := newModel()
 	c := consumer(t, client, durable.Options{Host: h, Tries: 4})
-	for code, want := range map[string]int{pgport.SerializationFailure: 4, pgport.DeadlockDetected: 4, pgport.LockNotAvailable: 1, pgport.UniqueViolation: 1} {
+	for code, want := range map[string]int{
+		pgport.SerializationFailure: 4, pgport.DeadlockDetected: 4, pgport.LockNotAvailable: 1,
+		pgport.UniqueViolation: 1,
+	} {
 		runs := 0
 		_, err := c.Consume(t.Context(), event, func(context.Context, pgport.Tx) error {
 			runs++
 			return &pgport.Error{Code: code, Message: "no"}
 		})
-		if !pgport.HasCode(err, code) || errors.Is(err, idempotency.ErrInFlight) || errors.Is(err, durable.ErrRetry) != (want > 1) || runs != want {
+		if !pgport.HasCode(err, code) || errors.Is(err, idempotency.ErrInFlight) ||
+			errors.Is(err, durable.ErrRetry) != (want > 1) || runs != want {
 			t.Errorf("%s: %v after %d runs, want %d", code, err, runs, want)
 		}
 	}

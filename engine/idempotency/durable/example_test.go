@@ -10,10 +10,10 @@ import (
 
 const insertInvoice = "INSERT INTO invoices (order_id) VALUES ($1)"
 
-// A consumer of any other broker. Acknowledge when the error is nil: the event was consumed now, or
-// before.
+// A consumer for any broker. Acknowledge the message if the error is nil: the event was consumed,
+// now or earlier.
 func ExampleExecutor_Consume() {
-	var executor *durable.Executor // of NewPgxExecutor
+	var executor *durable.Executor // from NewPgxExecutor
 	consume := func(ctx context.Context, id, orderID string) error {
 		event := durable.Event{ID: id, Topic: "order.created"}
 		_, err := executor.Consume(ctx, event, func(ctx context.Context, tx pgx.Tx) error {

@@ -10,9 +10,9 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 )
 
-// EventOf names an event of the engine for its consumer group: the topic is "topic#group", since
-// several groups may share the database. If either is missing the Topic is empty, which Consume
-// refuses.
+// EventOf converts an engine event. Its Topic is "topic#group", because several consumer groups may
+// share the database. If the topic or the group is missing, Topic is empty, and Consume rejects the
+// event.
 func EventOf[T any](event engine.Event[T]) Event {
 	if event.Topic == "" || event.ConsumerGroup == "" {
 		return Event{ID: event.ID, Time: event.CreatedAt}
@@ -20,21 +20,20 @@ func EventOf[T any](event engine.Event[T]) Event {
 	return Event{ID: event.ID, Topic: event.Topic + "#" + event.ConsumerGroup, Time: event.CreatedAt}
 }
 
-// waiting is EventOf for a handler: no retry is spent on what is not the handler's failure.
-func waiting[T any](event engine.Event[T]) Event {
+// waitingEvent is EventOf with Wait set, so that only the handler's own failures use up retries.
+func waitingEvent[T any](event engine.Event[T]) Event {
 	e := EventOf(event)
 	e.Wait = true
 	return e
 }
 
-// Handler makes a handler for the engine of one whose effect is a write in PostgreSQL: claim, write
-// and COMMIT are one transaction, so the effect happens exactly once for each event of the consumer
-// group that the engine delivers at least once.
+// Handler returns an engine handler that commits the event's claim and handler's writes in one
+// transaction. The writes happen exactly once per delivered event and consumer group.
 //
-// An attempt that finds another one's transaction open, or cannot reach PostgreSQL to claim, waits
-// (Event.Wait). Once the handler was called, its attempt ends with whatever Consume says.
+// An attempt waits (see Event.Wait) while another attempt's transaction is open or PostgreSQL is
+// unreachable. Once handler has been called, the attempt returns the error of [Consumer.Consume].
 //
-// It panics with a *idempotency.ConfigurationError if one of the two is nil.
+// Handler panics with an [*idempotency.ConfigurationError] if c or handler is nil.
 func Handler[T any](c *Consumer, handler func(ctx context.Context, tx pgport.Tx, event engine.Event[T]) error) engine.Handler[T] {
 	switch {
 	case c == nil:
@@ -43,12 +42,12 @@ func Handler[T any](c *Consumer, handler func(ctx context.Context, tx pgport.Tx,
 		panic(&idempotency.ConfigurationError{Field: "handler", Value: nil, Allowed: "a handler"})
 	}
 	return func(ctx context.Context, event engine.Event[T]) error {
-		_, err := c.Consume(ctx, waiting(event), func(ctx context.Context, tx pgport.Tx) error { return handler(ctx, tx, event) })
+		_, err := c.Consume(ctx, waitingEvent(event), func(ctx context.Context, tx pgport.Tx) error { return handler(ctx, tx, event) })
 		return err
 	}
 }
 
-// PgxHandler is Handler with pgx's transaction, and panics as it does.
+// PgxHandler is like [Handler], but passes a pgx transaction.
 func PgxHandler[T any](x *Executor, handler func(ctx context.Context, tx pgx.Tx, event engine.Event[T]) error) engine.Handler[T] {
 	switch {
 	case x == nil:
@@ -57,7 +56,7 @@ func PgxHandler[T any](x *Executor, handler func(ctx context.Context, tx pgx.Tx,
 		panic(&idempotency.ConfigurationError{Field: "handler", Value: nil, Allowed: "a handler"})
 	}
 	return func(ctx context.Context, event engine.Event[T]) error {
-		_, err := x.Consume(ctx, waiting(event), func(ctx context.Context, tx pgx.Tx) error { return handler(ctx, tx, event) })
+		_, err := x.Consume(ctx, waitingEvent(event), func(ctx context.Context, tx pgx.Tx) error { return handler(ctx, tx, event) })
 		return err
 	}
 }

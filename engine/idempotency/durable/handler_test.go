@@ -22,7 +22,7 @@ import (
 
 var delivered = engine.Event[string]{ID: "E1", Topic: "orders", ConsumerGroup: "billing", Attempt: 2}
 
-// counting returns a handler with an effect, which counts its calls.
+// counting returns a handler that writes an effect and counts its calls.
 func counting(c *durable.Consumer, calls *int) engine.Handler[string] {
 	return enginepg.Handler(c, func(ctx context.Context, tx pgport.Tx, _ engine.Event[string]) error {
 		*calls++
@@ -30,10 +30,10 @@ func counting(c *durable.Consumer, calls *int) engine.Handler[string] {
 	})
 }
 
-func TestR64AnAttemptWaitsForAnOpenTransactionAndSpendsNoRetry(t *testing.T) {
+func TestAttemptWaitsForOpenTransaction(t *testing.T) {
 	for _, commit := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			server, client, h := modelled()
+			server, client, h := newModel()
 			c, calls := consumer(t, client, durable.Options{Host: h}), 0
 			holder, err := client.Begin(t.Context(), "")
 			if err != nil {
@@ -63,9 +63,9 @@ func TestR64AnAttemptWaitsForAnOpenTransactionAndSpendsNoRetry(t *testing.T) {
 	}
 }
 
-func TestAnAttemptThatCannotReachPostgresWaitsUntilItsHandlerWasCalled(t *testing.T) {
+func TestAttemptRetriesOutageUntilHandlerIsCalled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server, client, h := modelled()
+		server, client, h := newModel()
 		reported := 0
 		c, calls := consumer(t, client, durable.Options{Host: h, OnError: func(error) { reported++; panic("a mistake of the user's") }}), 0
 		lost := map[string]int{"begin": 1, pgport.LockTimeout.Name: 1, pgport.Claim.Name: 1, pgsim.PointCommit: 1}
@@ -85,18 +85,18 @@ func TestAnAttemptThatCannotReachPostgresWaitsUntilItsHandlerWasCalled(t *testin
 	})
 }
 
-func TestWhatNobodyIsToldIsLogged(t *testing.T) {
+func TestBackgroundErrorsAreLogged(t *testing.T) {
 	before, logged := slog.Default(), &bytes.Buffer{}
 	slog.SetDefault(slog.New(slog.NewTextHandler(logged, nil)))
 	defer slog.SetDefault(before)
 	synctest.Test(t, func(t *testing.T) {
-		_, client, h := modelled()
-		c, calls, struck := consumer(t, client, durable.Options{Host: h}), 0, false
+		_, client, h := newModel()
+		c, calls, injected := consumer(t, client, durable.Options{Host: h}), 0, false
 		client.Strike = func(string) pgsim.Fault {
-			if struck {
+			if injected {
 				return pgsim.NoFault
 			}
-			struck = true
+			injected = true
 			return pgsim.LoseReply
 		}
 		if err := counting(c, &calls)(t.Context(), delivered); err != nil || logged.Len() == 0 {
@@ -105,9 +105,9 @@ func TestWhatNobodyIsToldIsLogged(t *testing.T) {
 	})
 }
 
-func TestWhatPostgresRefusesFailsTheAttempt(t *testing.T) {
-	_, client, h := modelled()
-	c, err := durable.Over(client, durable.Options{Host: h}) // and nobody has migrated
+func TestPermanentServerErrorFailsAttempt(t *testing.T) {
+	_, client, h := newModel()
+	c, err := durable.NewConsumer(client, durable.Options{Host: h}) // not migrated
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,27 +117,29 @@ func TestWhatPostgresRefusesFailsTheAttempt(t *testing.T) {
 	}
 }
 
-// refusing is a database that refuses the first few transactions with an error of the server.
-type refusing struct {
+// rejectingDB fails the first few transactions with a server error.
+type rejectingDB struct {
 	pgport.DB
 	code  string
 	times int
 }
 
-func (r *refusing) Begin(ctx context.Context, isolation pgport.Isolation) (pgport.Tx, error) {
+func (r *rejectingDB) Begin(ctx context.Context, isolation pgport.Isolation) (pgport.Tx, error) {
 	if r.times--; r.times >= 0 {
 		return nil, &pgport.Error{Code: r.code, Message: "not now"}
 	}
 	return r.DB.Begin(ctx, isolation)
 }
 
-func TestAnAttemptWaitsForAServerThatHasNoRoomOrShutsDown(t *testing.T) {
-	for code, waits := range map[string]bool{"08006": true, "53300": true, "57P01": true, "25006": true, "26000": true, "42P05": true, "42501": false} {
+func TestAttemptWaitsOutTransientServerErrors(t *testing.T) {
+	for code, waits := range map[string]bool{
+		"08006": true, "53300": true, "57P01": true, "25006": true, "26000": true, "42P05": true, "42501": false,
+	} {
 		synctest.Test(t, func(t *testing.T) {
-			_, client, h := modelled()
-			consumer(t, client, durable.Options{Host: h}) // it makes the table
-			server := &refusing{client, code, 2}
-			c, err := durable.Over(server, durable.Options{Host: h})
+			_, client, h := newModel()
+			consumer(t, client, durable.Options{Host: h}) // creates the table
+			server := &rejectingDB{client, code, 2}
+			c, err := durable.NewConsumer(server, durable.Options{Host: h})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -180,24 +182,24 @@ func testHandler(t *testing.T, pool *pgxpool.Pool) {
 	}
 }
 
-func TestAnEventThatIsTooOldOrHasNoNameIsNotWaitedFor(t *testing.T) {
+func TestOldOrIncompleteEventFailsImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, client, h := modelled()
+		_, client, h := newModel()
 		c := consumer(t, client, durable.Options{Host: h, RefuseOlder: true})
 		handler := enginepg.Handler(c, func(context.Context, pgport.Tx, engine.Event[string]) error { return nil })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		began, days := time.Now(), 24*time.Hour
+		start, days := time.Now(), 24*time.Hour
 		for _, row := range []struct {
 			event engine.Event[string]
 			want  error
 		}{
-			{engine.Event[string]{ID: "young", Topic: "t", ConsumerGroup: "g", CreatedAt: began.Add(-30 * days)}, nil},
-			{engine.Event[string]{ID: "old", Topic: "t", ConsumerGroup: "g", CreatedAt: began.Add(-30*days - 1)}, durable.ErrTooOld},
-			{engine.Event[string]{ID: "nobody's", Topic: "t", CreatedAt: began}, idempotency.ErrConfiguration},
+			{engine.Event[string]{ID: "young", Topic: "t", ConsumerGroup: "g", CreatedAt: start.Add(-30 * days)}, nil},
+			{engine.Event[string]{ID: "old", Topic: "t", ConsumerGroup: "g", CreatedAt: start.Add(-30*days - 1)}, durable.ErrTooOld},
+			{engine.Event[string]{ID: "nobody's", Topic: "t", CreatedAt: start}, idempotency.ErrConfiguration},
 		} {
-			if err := handler(ctx, row.event); !errors.Is(err, row.want) || time.Since(began) != 0 {
-				t.Errorf("%s: %v after %v", row.event.ID, err, time.Since(began))
+			if err := handler(ctx, row.event); !errors.Is(err, row.want) || time.Since(start) != 0 {
+				t.Errorf("%s: %v after %v", row.event.ID, err, time.Since(start))
 			}
 		}
 	})

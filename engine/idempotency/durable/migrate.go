@@ -7,21 +7,20 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 )
 
-// ShapeError says how the table differs. Nothing is ever altered: whoever reads this decides. It
-// wraps ErrShape.
-type ShapeError struct{ Expected, Actual string }
+// SchemaError describes how the claims table differs from the expected schema. Migrate never alters
+// an existing table. It wraps [ErrSchema].
+type SchemaError struct{ Expected, Actual string }
 
-func (e *ShapeError) Error() string {
-	return fmt.Sprintf("%v: expected %s; found %s", ErrShape, e.Expected, e.Actual)
+func (e *SchemaError) Error() string {
+	return fmt.Sprintf("%v: expected %s; found %s", ErrSchema, e.Expected, e.Actual)
 }
 
-// Unwrap returns ErrShape.
-func (e *ShapeError) Unwrap() error { return ErrShape }
+// Unwrap returns ErrSchema.
+func (e *SchemaError) Unwrap() error { return ErrSchema }
 
-// Migrate makes the table and its index if there is no table, and checks the shape of one that is
-// there. It can be called at every start, by any number of processes at once: an advisory lock
-// makes them take turns. A table that is there is not touched, so whoever may read and write it can
-// start without owning it, and nobody waits for an index.
+// Migrate creates the claims table and its index if the table is missing, and otherwise verifies
+// its schema. Call it at every start; an advisory lock serializes concurrent calls. An existing
+// table is not modified, so the caller need not own it and never waits for an index build.
 func (c *Consumer) Migrate(ctx context.Context) error {
 	tx, err := c.db.Begin(ctx, pgport.ReadCommitted)
 	if err != nil {
@@ -39,7 +38,7 @@ func (c *Consumer) Migrate(ctx context.Context) error {
 		return fmt.Errorf("durable: migrate: %w", err)
 	}
 	if shape != pgport.ExpectedShape {
-		return &ShapeError{Expected: pgport.ExpectedShape, Actual: shape}
+		return &SchemaError{Expected: pgport.ExpectedShape, Actual: shape}
 	}
 	if err := tx.Commit(ctx); err != nil {
 		return fmt.Errorf("durable: migrate: commit: %w", err)
@@ -47,7 +46,7 @@ func (c *Consumer) Migrate(ctx context.Context) error {
 	return nil
 }
 
-// create makes the table and its index, and returns the table's shape.
+// create creates the table and its index, and returns the resulting schema.
 func create(ctx context.Context, tx pgport.Tx) (shape string, err error) {
 	for _, statement := range []*pgport.Statement{pgport.CreateTable, pgport.CreateIndex} {
 		if _, err := tx.Exec(ctx, statement); err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 )
 
-// Execer runs SQL: a pgx pool, connection or transaction.
+// Execer executes SQL. A pgx pool, connection or transaction implements it.
 type Execer interface {
 	Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error)
 }
@@ -23,8 +23,9 @@ type Execer interface {
 // Executor consumes events with pgx. It is safe for concurrent use.
 type Executor struct{ *Consumer }
 
-// NewPgxExecutor returns an executor on the pool, which stays the caller's to close. Each Consume
-// holds one connection; a function that takes a second one from the same pool can starve it.
+// NewPgxExecutor returns an Executor that uses pool. The caller must still close the pool. Each
+// Consume holds one connection, so a function that takes a second one from the same pool can
+// exhaust it.
 //
 // Behind PgBouncer in transaction mode, add default_query_exec_mode=exec to the pool's connection
 // string, unless PgBouncer's max_prepared_statements is above 0. Otherwise a statement can fail
@@ -33,38 +34,40 @@ func NewPgxExecutor(pool *pgxpool.Pool, options Options) (*Executor, error) {
 	if pool == nil {
 		return nil, &idempotency.ConfigurationError{Field: "pool", Value: nil, Allowed: "a pgx pool"}
 	}
-	consumer, err := Over(Port(pool), options)
+	consumer, err := NewConsumer(Port(pool), options)
 	if err != nil {
 		return nil, err
 	}
 	return &Executor{consumer}, nil
 }
 
-// NewDurablePgxExecutor is NewPgxExecutor, under the name that other libraries of this contract
-// give it.
+// NewDurablePgxExecutor is an alias of [NewPgxExecutor], under the name that compatible libraries
+// use.
 var NewDurablePgxExecutor = NewPgxExecutor
 
-// Consume is Consumer.Consume with pgx's transaction.
+// Consume is like [Consumer.Consume], but passes a pgx transaction.
 func (x *Executor) Consume(ctx context.Context, e Event, function func(ctx context.Context, tx pgx.Tx) error) (Outcome, error) {
 	if function == nil {
-		return 0, noFunction()
+		return 0, nilFunctionError()
 	}
 	return x.Consumer.Consume(ctx, e, func(ctx context.Context, tx pgport.Tx) error {
 		return serverError(function(ctx, tx.(*pgxTx).Tx))
 	})
 }
 
-// Worker is Consumer.Worker with pgx's transaction.
-func (x *Executor) Worker(topic string, function func(ctx context.Context, tx pgx.Tx, e Event) error) (func(ctx context.Context, e Event) (Outcome, error), error) {
+// Worker is like [Consumer.Worker], but passes a pgx transaction.
+func (x *Executor) Worker(
+	topic string, function func(ctx context.Context, tx pgx.Tx, e Event) error,
+) (func(ctx context.Context, e Event) (Outcome, error), error) {
 	if function == nil {
-		return nil, noFunction()
+		return nil, nilFunctionError()
 	}
 	return x.Consumer.Worker(topic, func(ctx context.Context, tx pgport.Tx, e Event) error {
 		return serverError(function(ctx, tx.(*pgxTx).Tx, e))
 	})
 }
 
-// Migrate is Consumer.Migrate on a pool.
+// Migrate runs [Consumer.Migrate] on a pool.
 func Migrate(ctx context.Context, pool *pgxpool.Pool) error {
 	x, err := NewPgxExecutor(pool, Options{})
 	if err != nil {
@@ -73,13 +76,13 @@ func Migrate(ctx context.Context, pool *pgxpool.Pool) error {
 	return x.Migrate(ctx)
 }
 
-// ClaimEvent is Claim in a transaction of pgx. On a pool or a connection, where no transaction is
-// open, the claim commits at once: see ConsumeAtMostOnce for what that means.
+// ClaimEvent is like [Claim], for a pgx transaction. On a pool or connection with no open
+// transaction the claim commits immediately, with the risks of [Consumer.ConsumeAtMostOnce].
 func ClaimEvent(ctx context.Context, tx Execer, e Event) (claimed bool, err error) {
 	return Claim(ctx, pgxExecutor{tx}, e)
 }
 
-// Sweep deletes up to batch claims that are older than the span, and returns how many.
+// Sweep deletes up to batch claims older than olderThan, and returns how many it deleted.
 func Sweep(ctx context.Context, db Execer, olderThan time.Duration, batch int) (int64, error) {
 	if err := checkSweep(olderThan, batch); err != nil {
 		return 0, err
@@ -87,7 +90,7 @@ func Sweep(ctx context.Context, db Execer, olderThan time.Duration, batch int) (
 	return pgxExecutor{db}.Exec(ctx, pgport.Sweep, olderThan.Microseconds(), int64(batch))
 }
 
-// Port returns the pool as a port.
+// Port adapts a pgx pool to [pgport.DB].
 func Port(pool *pgxpool.Pool) pgport.DB { return pgxDB{pool} }
 
 type pgxDB struct{ pool *pgxpool.Pool }
@@ -121,9 +124,9 @@ func (t *pgxTx) Text(ctx context.Context, statement *pgport.Statement, args ...a
 	return text, serverError(err)
 }
 
-// Commit tells a refusal, after which nothing is committed, from a connection that was lost, after
-// which nobody knows. Nor does anybody if the function has ended the transaction by a statement of
-// its own: COMMIT would succeed then, with a warning.
+// Commit distinguishes a rejected COMMIT from one with an unknown outcome. The outcome is unknown
+// after a lost connection, and if the function ended the transaction itself, in which case COMMIT
+// would succeed with only a warning.
 func (t *pgxTx) Commit(ctx context.Context) error {
 	const idle = 'I' // PostgreSQL's manual, 55.7, ReadyForQuery
 	if t.Tx.Conn().PgConn().TxStatus() == idle {
@@ -133,17 +136,17 @@ func (t *pgxTx) Commit(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	var refused *pgconn.PgError
-	// connection, shutdown
-	broken := errors.As(err, &refused) && (strings.HasPrefix(refused.Code, "08") || strings.HasPrefix(refused.Code, "57"))
-	if (refused != nil && !broken) || errors.Is(err, pgx.ErrTxCommitRollback) || errors.Is(err, pgx.ErrTxClosed) {
+	var pgErr *pgconn.PgError
+	// SQLSTATE classes 08 (connection exception) and 57 (operator intervention).
+	broken := errors.As(err, &pgErr) && (strings.HasPrefix(pgErr.Code, "08") || strings.HasPrefix(pgErr.Code, "57"))
+	if (pgErr != nil && !broken) || errors.Is(err, pgx.ErrTxCommitRollback) || errors.Is(err, pgx.ErrTxClosed) {
 		return serverError(err)
 	}
 	return fmt.Errorf("%w: %w", pgport.ErrUnknownOutcome, err)
 }
 
-// rollbackTimeout bounds ROLLBACK: a server that hangs would hold the caller for ever. Past it pgx
-// closes the connection, which ends the transaction too.
+// rollbackTimeout keeps a hung server from blocking the caller forever. On timeout pgx closes the
+// connection, which also ends the transaction.
 const rollbackTimeout = 5 * time.Second
 
 func (t *pgxTx) Rollback(ctx context.Context) error {
@@ -155,11 +158,11 @@ func (t *pgxTx) Rollback(ctx context.Context) error {
 	return nil
 }
 
-// serverError makes an error of the server one of the port's.
+// serverError converts a *pgconn.PgError to a *pgport.Error.
 func serverError(err error) error {
-	var refused *pgconn.PgError
-	if errors.As(err, &refused) && !pgport.HasCode(err, refused.Code) {
-		return &pgport.Error{Code: refused.Code, Message: refused.Message, Cause: err}
+	var pgErr *pgconn.PgError
+	if errors.As(err, &pgErr) && !pgport.HasCode(err, pgErr.Code) {
+		return &pgport.Error{Code: pgErr.Code, Message: pgErr.Message, Cause: err}
 	}
 	return err
 }

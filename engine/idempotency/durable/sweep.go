@@ -13,11 +13,11 @@ import (
 const (
 	sweepInterval = 24 * time.Hour
 	sweepBatch    = 1000
-	shortestKept  = time.Minute // a plain 30 is 30 ns, and would delete every claim
+	minSweepAge   = time.Minute // an untyped 30 means 30 ns, and would delete every claim
 )
 
-// Sweep deletes claims that are older than the span, so many in each transaction, until there are
-// none. Several processes may sweep at once: they do not wait for each other.
+// Sweep deletes all claims older than olderThan, batch per transaction. Concurrent sweeps do not
+// block each other.
 func (c *Consumer) Sweep(ctx context.Context, olderThan time.Duration, batch int) (deleted int64, err error) {
 	if err := checkSweep(olderThan, batch); err != nil {
 		return 0, err
@@ -33,8 +33,11 @@ func (c *Consumer) Sweep(ctx context.Context, olderThan time.Duration, batch int
 
 func checkSweep(olderThan time.Duration, batch int) error {
 	switch {
-	case olderThan < shortestKept:
-		return &idempotency.ConfigurationError{Field: "olderThan", Value: olderThan, Allowed: "at least 1m, and longer than an event can be delivered again"}
+	case olderThan < minSweepAge:
+		return &idempotency.ConfigurationError{
+			Field: "olderThan", Value: olderThan,
+			Allowed: "at least 1m, and longer than an event can be delivered again",
+		}
 	case batch < 1:
 		return &idempotency.ConfigurationError{Field: "batch", Value: batch, Allowed: "1 or more"}
 	}
@@ -56,8 +59,8 @@ func (c *Consumer) sweepOnce(ctx context.Context, olderThan time.Duration, batch
 	return rows, nil
 }
 
-// Start sweeps now and then once a day, until Shutdown. Starting again does nothing, nor does
-// starting after Shutdown.
+// Start starts the sweeper, which deletes claims older than Options.Retention now and then once a
+// day. It does nothing if called again or after Shutdown.
 func (c *Consumer) Start() {
 	c.host.Enter(func() {
 		if c.running || c.closed {
@@ -81,13 +84,13 @@ func (c *Consumer) Start() {
 	})
 }
 
-// report passes an error to OnError, whose panic is nobody's.
+// report calls OnError and discards its panic, which has no caller to propagate to.
 func (c *Consumer) report(err error) {
 	defer func() { host.Rethrow(recover()) }()
 	c.options.OnError(err)
 }
 
-// Shutdown stops the sweeper and waits for it, no longer than ctx lasts.
+// Shutdown stops the sweeper, and waits until it exits or ctx is done.
 func (c *Consumer) Shutdown(ctx context.Context) (err error) {
 	c.host.Enter(func() {
 		c.closed = true

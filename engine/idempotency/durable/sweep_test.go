@@ -15,7 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testserver"
 )
 
-func TestSweepOfAPartitionedTableKeepsFreshClaimsAndNeedsOnlyTheDocumentedRights(t *testing.T) {
+func TestPartitionedSweepKeepsFreshClaimsWithDocumentedGrants(t *testing.T) {
 	ctx, address := t.Context(), testserver.Postgres(t)
 	check := func(err error) {
 		t.Helper()

@@ -1,7 +1,10 @@
-// Package engineidem guards handlers of the delivery engine.
+// Package engineidem guards handlers of the delivery engine against redeliveries.
 //
-//	// an event that comes again gets the outcome of the first time
+//	// charge is skipped for an event that it has already handled
 //	_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, engineidem.Handler(guard, charge))
+//
+// If the handler only writes to MongoDB or PostgreSQL, use enginemongo or enginepg, which are
+// exactly-once.
 package engineidem
 
 import (

@@ -10,8 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 )
 
-// inMemory is a guard for examples. In production it is redisstore.Init(ctx, client, "billing",
-// idempotency.Config{}).
+// inMemory returns a guard for examples. In production, use redisstore.Init or mongoclaims.Init.
 func inMemory(ctx context.Context) *idempotency.Guard {
 	guard, err := idempotency.Init(ctx, idempotency.Config{Store: &idemtest.Memory{}})
 	if err != nil {
@@ -22,8 +21,8 @@ func inMemory(ctx context.Context) *idempotency.Guard {
 
 type order struct{ ID string }
 
-// A guarded handler is one line: topic.Subscribe(ctx, e, options, engineidem.Handler(guard,
-// handler)). Here the engine's part, which delivers an event twice, is played by a loop.
+// Pass the wrapped handler to Subscribe. Here a loop stands in for the engine, and delivers the
+// event twice.
 func ExampleHandler() {
 	ctx := context.Background()
 	guard := inMemory(ctx)

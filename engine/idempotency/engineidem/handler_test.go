@@ -21,8 +21,8 @@ import (
 
 var delivered = engine.Event[string]{ID: "E1", Topic: "orders", ConsumerGroup: "billing", Attempt: 2}
 
-// claimOfTheDead leaves a claim of the event behind, under which nobody works.
-func claimOfTheDead(t *testing.T, store claims.Store) {
+// leaveCrashedClaim leaves a claim on the event with no running owner.
+func leaveCrashedClaim(t *testing.T, store claims.Store) {
 	t.Helper()
 	key := once.Event{Group: delivered.ConsumerGroup, Topic: delivered.Topic, ID: delivered.ID}.Key()
 	request := claims.ClaimRequest{Token: claims.Token{1}, Lease: 30 * time.Second, TTL: time.Hour}
@@ -31,7 +31,7 @@ func claimOfTheDead(t *testing.T, store claims.Store) {
 	}
 }
 
-// counting returns a guarded handler that counts its calls and returns the error.
+// counting returns a guarded handler that counts its calls and returns err.
 func counting(g *idempotency.Guard, calls *int, err error) engine.Handler[string] {
 	return engineidem.Handler(g, func(context.Context, engine.Event[string]) error {
 		*calls++
@@ -39,23 +39,23 @@ func counting(g *idempotency.Guard, calls *int, err error) engine.Handler[string
 	})
 }
 
-func TestC15AnAttemptThatFindsAnotherInFlightWaitsAndSpendsNoRetry(t *testing.T) {
+func TestAttemptWaitsForInFlightClaim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Memory{}
-		claimOfTheDead(t, store)
-		g, calls, began := open(t, idempotency.Config{Store: store, DisableSweeper: true}), 0, time.Now()
+		leaveCrashedClaim(t, store)
+		g, calls, start := open(t, idempotency.Config{Store: store, DisableSweeper: true}), 0, time.Now()
 		if err := counting(g, &calls, nil)(t.Context(), delivered); err != nil || calls != 1 {
 			t.Errorf("%d calls, %v", calls, err)
 		}
-		if waited := time.Since(began); waited != 30*time.Second {
+		if waited := time.Since(start); waited != 30*time.Second {
 			t.Errorf("it waited for %v; the lease lasts 30s", waited)
 		}
 	})
 }
 
-func TestC10AnAttemptThatCannotReachTheStoreWaitsAndReports(t *testing.T) {
+func TestAttemptWaitsOutOutageAndReportsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		// the first two are reported, then the fourth
+		// Tries 1, 2, 4, … are reported.
 		lost := []idemtest.Failure{idemtest.LoseRequest, idemtest.LoseReply, idemtest.LoseRequest}
 		store := &idemtest.Failing{Store: &idemtest.Memory{}, Script: map[idemtest.Step][]idemtest.Failure{idemtest.StepClaim: lost}}
 		calls, reported := 0, 0
@@ -70,16 +70,17 @@ func TestC10AnAttemptThatCannotReachTheStoreWaitsAndReports(t *testing.T) {
 	})
 }
 
-func TestAnAttemptWaitsNoLongerThanItsContextOrItsGuard(t *testing.T) {
+func TestAttemptStopsWaitingOnCancelOrShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Memory{}
-		claimOfTheDead(t, store)
+		leaveCrashedClaim(t, store)
 		g, calls := open(t, idempotency.Config{Store: store, DisableSweeper: true}), 0
 		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
 		defer cancel()
-		began := time.Now()
-		if err := counting(g, &calls, nil)(ctx, delivered); !errors.Is(err, idempotency.ErrInFlight) || time.Since(began) != 2500*time.Millisecond {
-			t.Errorf("after %v: %v", time.Since(began), err)
+		start := time.Now()
+		if err := counting(g, &calls, nil)(ctx, delivered); !errors.Is(err, idempotency.ErrInFlight) ||
+			time.Since(start) != 2500*time.Millisecond {
+			t.Errorf("after %v: %v", time.Since(start), err)
 		}
 		ended := make(chan error)
 		go func() { ended <- counting(g, &calls, nil)(t.Context(), delivered) }()
@@ -93,28 +94,27 @@ func TestAnAttemptWaitsNoLongerThanItsContextOrItsGuard(t *testing.T) {
 	})
 }
 
-// newer is a store whose records are of another release.
-type newer struct{ claims.Store }
+// newerVersionStore has only records of an unknown version.
+type newerVersionStore struct{ claims.Store }
 
-func (newer) Claim(_ context.Context, key claims.Key, _ claims.ClaimRequest) (claims.ClaimResult, error) {
+func (newerVersionStore) Claim(_ context.Context, key claims.Key, _ claims.ClaimRequest) (claims.ClaimResult, error) {
 	return claims.ClaimResult{}, &idempotency.VersionError{Key: key, Version: "9"}
 }
 
-func TestAnAttemptDoesNotWaitForARecordThatItCannotRead(t *testing.T) {
+func TestAttemptDoesNotWaitOnVersionError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, calls := open(t, idempotency.Config{Store: newer{}, DisableSweeper: true}), 0
+		g, calls := open(t, idempotency.Config{Store: newerVersionStore{}, DisableSweeper: true}), 0
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		began, version := time.Now(), (*idempotency.VersionError)(nil)
-		if err := counting(g, &calls, nil)(ctx, delivered); !errors.As(err, &version) || calls != 0 || time.Since(began) != 0 {
-			t.Errorf("after %v: %v, %d calls", time.Since(began), err, calls)
+		start, version := time.Now(), (*idempotency.VersionError)(nil)
+		if err := counting(g, &calls, nil)(ctx, delivered); !errors.As(err, &version) || calls != 0 || time.Since(start) != 0 {
+			t.Errorf("after %v: %v, %d calls", time.Since(start), err, calls)
 		}
 	})
 }
 
-// What a handler returns is its own, whatever it looks like: it is not called again within the
-// attempt.
-func TestAHandlerThatWasCalledIsNotWaitedFor(t *testing.T) {
+// A handler's error ends the attempt, even if it looks like one of the guard's.
+func TestHandlerErrorIsNotRetriedWithinAttempt(t *testing.T) {
 	for _, failure := range []error{&idempotency.InFlightError{RetryAfter: time.Second}, idempotency.ErrUnavailable} {
 		synctest.Test(t, func(t *testing.T) {
 			g, calls := open(t, idempotency.Config{}), 0
@@ -125,12 +125,12 @@ func TestAHandlerThatWasCalledIsNotWaitedFor(t *testing.T) {
 	}
 }
 
-func TestAnEngineHandlerHasItsEffectOncePerEventTopicAndGroup(t *testing.T) {
+func TestHandlerRunsOncePerEventTopicAndGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, effects, fail := open(t, idempotency.Config{}), 0, true
 		handler := engineidem.Handler(g, func(ctx context.Context, e engine.Event[string]) error {
 			if _, held := idempotency.ClaimFromContext(ctx); !held {
-				t.Error("the handler would not be told that its claim is lost")
+				t.Error("the handler has no claim in its context")
 			}
 			if fail {
 				return errors.New("no connection")
@@ -149,7 +149,8 @@ func TestAnEngineHandlerHasItsEffectOncePerEventTopicAndGroup(t *testing.T) {
 			}
 		}
 		for i, other := range []engine.Event[string]{
-			{ID: "E1", Topic: "orders", ConsumerGroup: "mail"}, {ID: "E1", Topic: "refunds", ConsumerGroup: "mail"}, {ID: "E2", Topic: "refunds", ConsumerGroup: "mail"},
+			{ID: "E1", Topic: "orders", ConsumerGroup: "mail"}, {ID: "E1", Topic: "refunds", ConsumerGroup: "mail"},
+			{ID: "E2", Topic: "refunds", ConsumerGroup: "mail"},
 		} {
 			if err := handler(t.Context(), other); err != nil || effects != i+2 {
 				t.Errorf("%+v: %d effects, %v", other, effects, err)
@@ -158,7 +159,7 @@ func TestAnEngineHandlerHasItsEffectOncePerEventTopicAndGroup(t *testing.T) {
 	})
 }
 
-func TestAHandlerThatIsNilIsRefusedWhereItIsMounted(t *testing.T) {
+func TestNilArgumentsPanic(t *testing.T) {
 	g := open(t, idempotency.Config{})
 	for name, mount := range map[string]func(){
 		"handler": func() { engineidem.Handler[string](g, nil) },
@@ -166,9 +167,9 @@ func TestAHandlerThatIsNilIsRefusedWhereItIsMounted(t *testing.T) {
 	} {
 		func() {
 			defer func() {
-				wrong, _ := recover().(*idempotency.ConfigurationError)
-				if wrong == nil || wrong.Field != name {
-					t.Errorf("%s: %v", name, wrong)
+				configErr, _ := recover().(*idempotency.ConfigurationError)
+				if configErr == nil || configErr.Field != name {
+					t.Errorf("%s: %v", name, configErr)
 				}
 			}()
 			mount()
@@ -176,12 +177,12 @@ func TestAHandlerThatIsNilIsRefusedWhereItIsMounted(t *testing.T) {
 	}
 }
 
-// coded is an error by which a guard stores a refusal.
+// coded is an error that a guard classifies as Application.
 type coded struct{ error }
 
 func (coded) GRPCStatus() *status.Status { return status.New(codes.NotFound, "not there yet") }
 
-func TestAHandlerRunsAgainWhateverTheClassOfItsError(t *testing.T) {
+func TestHandlerRerunsAfterAnyErrorClass(t *testing.T) {
 	application, err := once.NewClassifier(once.WithDefaultClass(idempotency.Application))
 	if err != nil {
 		t.Fatal(err)

@@ -1,10 +1,13 @@
-// Package enginepg handles events of the delivery engine once, inside a transaction of PostgreSQL.
+// Package enginepg runs handlers of the delivery engine in a PostgreSQL transaction, so that their
+// writes happen exactly once per event.
 //
 //	_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, enginepg.PgxHandler(executor,
 //		func(ctx context.Context, tx pgx.Tx, order engine.Event[Order]) error {
 //			_, err := tx.Exec(ctx, "INSERT INTO invoices …", order.Data.Number)
 //			return err
 //		}))
+//
+// Create the executor with [durable.NewPgxExecutor], then call its Migrate and Start.
 package enginepg
 
 import (
@@ -27,7 +30,7 @@ func Handler[T any](c *durable.Consumer,
 	return durable.Handler(c, handler)
 }
 
-// PgxHandler is Handler with a pgx transaction.
+// PgxHandler is like [Handler], but passes a pgx transaction.
 func PgxHandler[T any](x *durable.Executor,
 	handler func(ctx context.Context, tx pgx.Tx, event engine.Event[T]) error) engine.Handler[T] {
 	return durable.PgxHandler(x, handler)

@@ -16,8 +16,8 @@ const insertInvoice = "INSERT INTO invoices (order_id) VALUES ($1)"
 
 type order struct{ ID string }
 
-// The claim of the event, the handler's write, and COMMIT are one transaction. (Not run here: it
-// needs a PostgreSQL.)
+// The event's claim and the handler's write commit in one transaction. This example needs a
+// PostgreSQL server, so it is not run.
 func ExamplePgxHandler() {
 	ctx := context.Background()
 	pool, err := pgxpool.New(ctx, "postgres://billing@db/billing")
@@ -29,7 +29,7 @@ func ExamplePgxHandler() {
 	if err != nil {
 		panic(err)
 	}
-	// makes the table consumed_events, or checks its shape
+	// Create the consumed_events table, or check its schema.
 	if err := executor.Migrate(ctx); err != nil {
 		panic(err)
 	}
@@ -39,7 +39,6 @@ func ExamplePgxHandler() {
 		_, err := tx.Exec(ctx, insertInvoice, event.Data.ID)
 		return err
 	})
-	// topic.Subscribe(ctx, e, engine.SubscribeOptions{}, handler), with the group of
-	// engine.Options.ConsumerGroup
+	// Pass it to topic.Subscribe. The consumer group is engine.Options.ConsumerGroup.
 	_ = handler
 }

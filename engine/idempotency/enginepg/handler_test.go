@@ -14,7 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 )
 
-func TestAHandlerThatIsNilIsRefusedWhereItIsMounted(t *testing.T) {
+func TestNilArgumentsPanic(t *testing.T) {
 	type event = engine.Event[string]
 	for name, mount := range map[string]struct {
 		field string
@@ -27,9 +27,9 @@ func TestAHandlerThatIsNilIsRefusedWhereItIsMounted(t *testing.T) {
 	} {
 		func() {
 			defer func() {
-				wrong, _ := recover().(*idempotency.ConfigurationError)
-				if wrong == nil || wrong.Field != mount.field {
-					t.Errorf("%s: %v", name, wrong)
+				configErr, _ := recover().(*idempotency.ConfigurationError)
+				if configErr == nil || configErr.Field != mount.field {
+					t.Errorf("%s: %v", name, configErr)
 				}
 			}()
 			mount.mount()
@@ -37,9 +37,8 @@ func TestAHandlerThatIsNilIsRefusedWhereItIsMounted(t *testing.T) {
 	}
 }
 
-// TestAnEventIsKnownByTheSameNameInTheNextRelease has it as it is stored: after a change, what was
-// handled before a deploy would be handled again.
-func TestAnEventIsKnownByTheSameNameInTheNextRelease(t *testing.T) {
+// If the stored identity changed, events handled before a deploy would be handled again.
+func TestStoredEventIdentityIsStable(t *testing.T) {
 	published := time.Unix(1, 0)
 	got := enginepg.EventOf(engine.Event[int]{ID: "E1", Topic: "orders", ConsumerGroup: "billing", CreatedAt: published})
 	if want := (durable.Event{ID: "E1", Topic: "orders#billing", Time: published}); got != want {

@@ -25,23 +25,24 @@ func ExampleUnaryServerInterceptor() {
 
 	const charge = "/payments.v1.Payments/Charge"
 	guarded := grpcidem.UnaryServerInterceptor(guard, grpcidem.Options{Methods: []string{charge}})
-	// authentication leaves tenant and actor in the context
+	// authenticate puts the tenant and the actor in the context.
 	server := grpc.NewServer(grpc.ChainUnaryInterceptor(authenticate, guarded))
 	defer server.Stop()
 
-	// What the server does with a call, without a network:
+	// Call the interceptor as the server would, without a network.
 	call := func(amount int64) {
 		ctx := context.WithValue(context.WithValue(ctx, idempotency.TenantID, "acme"), idempotency.ActorID, "ada")
 		ctx = metadata.NewIncomingContext(ctx, metadata.Pairs(grpcidem.KeyMetadata, "4711"))
-		answer, err := guarded(ctx, wrapperspb.Int64(amount), &grpc.UnaryServerInfo{FullMethod: charge}, func(context.Context, any) (any, error) {
-			fmt.Println("the card is charged")
-			return wrapperspb.String("R-1"), nil
-		})
+		response, err := guarded(ctx, wrapperspb.Int64(amount), &grpc.UnaryServerInfo{FullMethod: charge},
+			func(context.Context, any) (any, error) {
+				fmt.Println("the card is charged")
+				return wrapperspb.String("R-1"), nil
+			})
 		if err != nil {
 			fmt.Println(status.Code(err))
 			return
 		}
-		fmt.Println(answer.(*wrapperspb.StringValue).Value)
+		fmt.Println(response.(*wrapperspb.StringValue).Value)
 	}
 	call(10)
 	call(10)

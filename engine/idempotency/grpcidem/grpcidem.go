@@ -1,33 +1,38 @@
-// Package grpcidem guards unary gRPC methods by a key in the call's metadata.
+// Package grpcidem guards unary gRPC methods with an idempotency key in the call's metadata.
 //
-// Chain it behind authentication, which leaves tenant and actor in the context (see
-// idempotency.TenantFrom):
+// Chain the interceptor after authentication, which must put the tenant and the actor in the
+// context (see [idempotency.TenantFrom]):
 //
 //	grpc.NewServer(grpc.ChainUnaryInterceptor(authenticate, grpcidem.UnaryServerInterceptor(guard, grpcidem.Options{
 //		Methods: []string{"/payments.v1.Payments/Charge"},
 //	})))
 //
-// A success, and an error that the guard's Classifier calls the application's, are stored and
-// replayed with the header metadata idempotency-replayed: true. Any other error frees the key.
-// The handler's header and trailer metadata are replayed too, except for set-cookie.
+// A success or an [idempotency.Application] error is stored, and replayed with the header metadata
+// idempotency-replayed: true. Any other error releases the key. The handler's header and trailer
+// metadata are replayed too, except for set-cookie.
 //
-// Errors of the guard are gRPC statuses whose message is the text of the error of package
-// idempotency: INVALID_ARGUMENT for a malformed key or a missing identity, ABORTED with RetryInfo
-// while the first call runs, FAILED_PRECONDITION if the key was used for another request or its
-// outcome is not known, UNAVAILABLE if the store does not answer. A handler that stops because its
-// claim is lost is answered with ABORTED, whatever it says of the cancelled context: the client has
-// cancelled nothing, and may try again.
+// # Errors
 //
-// What belongs to clients: a request is told from another by its type and the bytes of its
-// deterministic form, and a field that this server does not know, or a google.protobuf.Any, is
-// bytes already. A client that packs such a thing anew for each try, with a map in it, or whose
-// tries reach servers of which some know a field and others do not, can be told FAILED_PRECONDITION
-// although it has asked for the same. It should keep the packed bytes.
+// The guard's errors are gRPC statuses whose message is that of an error in package idempotency:
 //
-// What belongs to servers: answers are stored whole, so their size is bounded only by what the
-// server may send (4 MiB if clients keep gRPC's default). They are replayed from their type's name,
-// which must be in protobuf's global registry, as generated code puts it: a dynamic message, or one
-// of the API before APIv2, is sent once and not replayed.
+//   - INVALID_ARGUMENT: the key is malformed, or the tenant or actor is missing.
+//   - ABORTED, with RetryInfo: the first call is still running.
+//   - FAILED_PRECONDITION: the key was used for another request, or its outcome is unknown.
+//   - UNAVAILABLE: the store is unreachable.
+//
+// A handler that stops because its claim is lost yields ABORTED rather than CANCELLED: the client
+// did not cancel, and may retry.
+//
+// # Limits
+//
+// Requests are compared by type and deterministic encoding. Unknown fields and google.protobuf.Any
+// values are compared as raw bytes. An identical retry can therefore get FAILED_PRECONDITION if the
+// client re-encodes such a value and it contains a map, or if only some servers know a field.
+// Clients should reuse the encoded bytes.
+//
+// Responses are stored whole, limited only by the maximum message size (4 MiB with gRPC's client
+// default). Replay looks the response type up in protobuf's global registry, where generated code
+// registers it. A dynamic or pre-APIv2 message is sent once and not replayed.
 package grpcidem
 
 import (
@@ -52,47 +57,47 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/pace"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/latency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 )
 
-// The metadata of calls and answers.
+// The metadata keys of requests and responses.
 const (
 	KeyMetadata          = "idempotency-key"
 	AlternateKeyMetadata = "x-nodii-idempotency-key"
 	ReplayedMetadata     = "idempotency-replayed" // "true" on replays
-	StoredMetadata       = "idempotency-stored"   // "false" on answers that should have been stored
+	StoredMetadata       = "idempotency-stored"   // "false" if a response could not be stored
 )
 
 // Options configures an interceptor.
 type Options struct {
-	// Methods are the full names of the guarded methods, "/package.Service/Method". Others pass
-	// through, and so do streaming ones: see Check.
+	// Methods are the full names of the guarded methods, as "/package.Service/Method". Other
+	// methods pass through, as do streaming ones; see Check.
 	Methods []string
 	// AllMethods guards every method instead.
 	AllMethods bool
-	// Tenant and Actor say on whose behalf a call comes, if it is not in its context. Default:
-	// idempotency.TenantFrom and idempotency.ActorFrom. An error, or an empty text, is answered
-	// with INVALID_ARGUMENT; what the error says goes to the guard's OnError.
+	// Tenant and Actor identify the caller. Default: idempotency.TenantFrom and
+	// idempotency.ActorFrom. An error or an empty string fails the call with INVALID_ARGUMENT, and
+	// the error goes to the guard's OnError.
 	Tenant func(context.Context) (string, error)
 	Actor  func(context.Context) (string, error)
-	// Scope says who shares replays. Default ActorScope.
+	// Scope determines which callers share keys. Default ActorScope.
 	Scope idempotency.BucketScope
-	// CancelWithClient ends the handler's context when the client gives up or its deadline has
-	// passed. The key is free then, and the repetition runs the handler again, although its payment
-	// may have been made. By default the handler goes on, until its claim ends, and the repetition
-	// gets its answer.
+	// CancelWithClient cancels the handler's context when the client cancels or its deadline
+	// passes. The key is then released, and a retry runs the handler again, even if it had its
+	// effect. By default the handler continues until its claim ends, and the retry gets its
+	// response.
 	CancelWithClient bool
 	// RequireKey rejects a call of a guarded method that has no key, with INVALID_ARGUMENT. By
 	// default the handler runs unguarded.
 	RequireKey bool
 }
 
-// fullName is what a call names its method by. Another spelling would guard nothing.
-var fullName = regexp.MustCompile(`^/[^/\s]+/[^/\s]+$`)
+// fullMethodName matches gRPC's method names. Any other spelling would guard nothing.
+var fullMethodName = regexp.MustCompile(`^/[^/\s]+/[^/\s]+$`)
 
-// UnaryServerInterceptor returns the interceptor. It panics if the options are wrong: they are
-// written in code.
+// UnaryServerInterceptor returns an interceptor that guards the configured methods. It panics with
+// an [*idempotency.ConfigurationError] if g is nil or the options are invalid.
 func UnaryServerInterceptor(g *idempotency.Guard, options Options) grpc.UnaryServerInterceptor {
 	if options.Tenant == nil {
 		options.Tenant = idempotency.TenantFrom
@@ -109,52 +114,56 @@ func UnaryServerInterceptor(g *idempotency.Guard, options Options) grpc.UnarySer
 		panic(&idempotency.ConfigurationError{Field: "guard", Value: nil, Allowed: "a guard from idempotency.New"})
 	case options.Scope != idempotency.ActorScope && options.Scope != idempotency.TenantScope:
 		panic(&idempotency.ConfigurationError{Field: "Options.Scope", Value: options.Scope, Allowed: "ActorScope or TenantScope"})
-	case slices.ContainsFunc(options.Methods, func(name string) bool { return !fullName.MatchString(name) }):
-		panic(&idempotency.ConfigurationError{Field: "Options.Methods", Value: options.Methods, Allowed: "full names, /package.Service/Method"})
+	case slices.ContainsFunc(options.Methods, func(name string) bool { return !fullMethodName.MatchString(name) }):
+		panic(&idempotency.ConfigurationError{
+			Field: "Options.Methods", Value: options.Methods, Allowed: "full names, /package.Service/Method",
+		})
 	case options.AllMethods == (len(options.Methods) > 0):
-		panic(&idempotency.ConfigurationError{Field: "Options.Methods", Value: options.Methods, Allowed: "full method names, or none and AllMethods"})
+		panic(&idempotency.ConfigurationError{
+			Field: "Options.Methods", Value: options.Methods, Allowed: "full method names, or none and AllMethods",
+		})
 	}
 	return (&interceptor{guard: g, options: options}).intercept
 }
 
 type interceptor struct {
-	guard   *idempotency.Guard
-	options Options
-	paces   sync.Map // of each method, a *pace.Pace
+	guard     *idempotency.Guard
+	options   Options
+	latencies sync.Map // method name → *latency.Estimator
 }
 
 func (i *interceptor) intercept(ctx context.Context, request any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	incoming, _ := metadata.FromIncomingContext(ctx)
-	ours, theirs := incoming.Get(KeyMetadata), incoming.Get(AlternateKeyMetadata)
+	primary, alternate := incoming.Get(KeyMetadata), incoming.Get(AlternateKeyMetadata)
 	guarded := i.options.AllMethods || slices.Contains(i.options.Methods, info.FullMethod)
-	switch hasKey := len(ours)+len(theirs) > 0; {
+	switch hasKey := len(primary)+len(alternate) > 0; {
 	case guarded && !hasKey && i.options.RequireKey:
 		return nil, statusOf(idempotency.ErrKeyRequired)
 	case !guarded || !hasKey:
 		return handler(ctx, request)
 	}
-	op, err := i.op(ctx, request, info.FullMethod, ours, theirs)
+	op, err := i.op(ctx, request, info.FullMethod, primary, alternate)
 	if err != nil {
 		return nil, statusOf(err)
 	}
 	op.Detached = !i.options.CancelWithClient
 	stream := newRecorder(ctx, info.FullMethod)
-	// if it ran, the error is the handler's, and goes to the client as it is
+	// If the handler ran, err is its own and reaches the client unchanged.
 	ran, lost := false, false
-	answer, outcome, err := once.Do(ctx, i.guard, op, messages{stream}, func(ctx context.Context) (any, error) {
+	response, outcome, err := once.Do(ctx, i.guard, op, messageCodec{stream}, func(ctx context.Context) (any, error) {
 		ran = true
-		began := time.Now()
-		answer, err := handler(stream.install(ctx), request)
-		i.pace(info.FullMethod).Took(time.Since(began))
-		lost = stoppedBy(ctx, err)
-		return answer, err
+		start := time.Now()
+		response, err := handler(stream.install(ctx), request)
+		i.latency(info.FullMethod).Observe(time.Since(start))
+		lost = stoppedByLostClaim(ctx, err)
+		return response, err
 	})
 	switch {
 	case outcome.Replayed:
 		if rejection, ok := errors.AsType[*once.ReplayedRejection](err); ok {
 			stream.replay(rejection.Details)
 		}
-		// fails only when headers were sent
+		// This fails only if the headers were already sent.
 		_ = grpc.SetHeader(ctx, metadata.Pairs(ReplayedMetadata, "true"))
 	case outcome.StoreError != nil || outcome.Unguarded:
 		_ = grpc.SetHeader(ctx, metadata.Pairs(StoredMetadata, "false"))
@@ -163,29 +172,29 @@ func (i *interceptor) intercept(ctx context.Context, request any, info *grpc.Una
 	case lost:
 		err = status.Error(codes.Aborted, idempotency.ErrLostClaim.Error())
 	case err != nil && !ran:
-		err = statusOf(i.pace(info.FullMethod).Shorten(err))
+		err = statusOf(i.latency(info.FullMethod).CapRetryAfter(err))
 	}
-	return answer, err
+	return response, err
 }
 
-func (i *interceptor) pace(method string) *pace.Pace {
-	known, _ := i.paces.LoadOrStore(method, &pace.Pace{})
-	return known.(*pace.Pace)
+func (i *interceptor) latency(method string) *latency.Estimator {
+	known, _ := i.latencies.LoadOrStore(method, &latency.Estimator{})
+	return known.(*latency.Estimator)
 }
 
-// stoppedBy tells whether the handler returned because its claim is lost.
-func stoppedBy(ctx context.Context, err error) bool {
+// stoppedByLostClaim reports whether the handler returned because its claim was lost.
+func stoppedByLostClaim(ctx context.Context, err error) bool {
 	stopped := errors.Is(err, context.Canceled) || errors.Is(err, idempotency.ErrLostClaim) || status.Code(err) == codes.Canceled
 	return stopped && errors.Is(context.Cause(ctx), idempotency.ErrLostClaim)
 }
 
-// Check tells whether the guarded methods are there, and unary, when the services are registered
-// (grpc.Server is one that has services): a method that is misspelt, or that streams, would be
-// guarded by nobody. The error is an *idempotency.ConfigurationError.
+// Check verifies that every name in options.Methods is a registered unary method, since a misspelt
+// or streaming one would be silently unguarded. Call it with the *grpc.Server after registering the
+// services. The error is an [*idempotency.ConfigurationError].
 func Check(services interface {
 	GetServiceInfo() map[string]grpc.ServiceInfo
 }, options Options) error {
-	unary := map[string]bool{} // looked up only
+	unary := map[string]bool{}
 	for service, info := range services.GetServiceInfo() {
 		for _, method := range info.Methods {
 			unary["/"+service+"/"+method.Name] = !method.IsClientStream && !method.IsServerStream
@@ -193,15 +202,17 @@ func Check(services interface {
 	}
 	for _, name := range options.Methods {
 		if !unary[name] {
-			return &idempotency.ConfigurationError{Field: "Options.Methods", Value: name, Allowed: "unary methods of the registered services"}
+			return &idempotency.ConfigurationError{
+				Field: "Options.Methods", Value: name, Allowed: "unary methods of the registered services",
+			}
 		}
 	}
 	return nil
 }
 
-// op checks in the order key, tenant, actor.
-func (i *interceptor) op(ctx context.Context, request any, method string, ours, theirs []string) (op idempotency.Op, err error) {
-	key, err := clientKey(ours, theirs)
+// op builds the operation. It validates the key, the tenant and the actor, in that order.
+func (i *interceptor) op(ctx context.Context, request any, method string, primary, alternate []string) (op idempotency.Op, err error) {
+	key, err := clientKey(primary, alternate)
 	if err != nil {
 		return op, err
 	}
@@ -220,9 +231,9 @@ func (i *interceptor) op(ctx context.Context, request any, method string, ours, 
 	return op, err
 }
 
-// clientKey reads the key from the two names. Both may be there if they say the same.
-func clientKey(ours, theirs []string) (key string, err error) {
-	for _, values := range [][]string{ours, theirs} {
+// clientKey reads the key from either metadata name. If both are set, they must agree.
+func clientKey(primary, alternate []string) (key string, err error) {
+	for _, values := range [][]string{primary, alternate} {
 		if len(values) == 0 {
 			continue
 		}
@@ -235,9 +246,8 @@ func clientKey(ours, theirs []string) (key string, err error) {
 	return key, nil
 }
 
-// fingerprint is that of a message: its type and its deterministic bytes. Another release of the
-// message's definition, or of the library, may write other bytes, which is why the label names
-// neither.
+// fingerprint hashes a message's type and deterministic encoding. The encoding can change with the
+// version of the message definition or of the library; the label identifies neither.
 func fingerprint(request any) (claims.Fingerprint, error) {
 	message, ok := request.(proto.Message)
 	if !ok {
@@ -253,13 +263,13 @@ func fingerprint(request any) (claims.Fingerprint, error) {
 	return claims.Fingerprint("p1:" + hex.EncodeToString(h.Sum(nil))), nil
 }
 
-// messages stores answers with their type, so that a replay needs no knowledge of the method.
-type messages struct{ *recorder }
+// messageCodec stores a response with its type, so that a replay needs no knowledge of the method.
+type messageCodec struct{ *recorder }
 
-func (m messages) Encode(answer any) ([]byte, error) {
-	message, ok := answer.(proto.Message)
+func (m messageCodec) Encode(response any) ([]byte, error) {
+	message, ok := response.(proto.Message)
 	if !ok {
-		return nil, fmt.Errorf("grpcidem: the response is a %T, not a protobuf message", answer)
+		return nil, fmt.Errorf("grpcidem: the response is a %T, not a protobuf message", response)
 	}
 	packed, err := anypb.New(message)
 	if err != nil {
@@ -269,7 +279,7 @@ func (m messages) Encode(answer any) ([]byte, error) {
 	return append(stored, m.Annex()...), err
 }
 
-func (m messages) Decode(stored []byte) (any, error) {
+func (m messageCodec) Decode(stored []byte) (any, error) {
 	packed := &anypb.Any{}
 	if err := proto.Unmarshal(stored, packed); err != nil {
 		return nil, err
@@ -278,7 +288,7 @@ func (m messages) Decode(stored []byte) (any, error) {
 	return packed.UnmarshalNew()
 }
 
-// statuses are the errors that a client sees. The first that fits is the answer.
+// statuses maps guard errors to gRPC codes. The first match wins.
 var statuses = []struct {
 	err  error
 	code codes.Code
@@ -299,15 +309,15 @@ func statusOf(err error) error {
 		if !errors.Is(err, known.err) {
 			continue
 		}
-		answer := status.New(known.code, known.err.Error())
+		response := status.New(known.code, known.err.Error())
 		var inFlight *idempotency.InFlightError
 		if errors.As(err, &inFlight) {
-			detailed, detailErr := answer.WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(inFlight.RetryAfter)})
+			detailed, detailErr := response.WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(inFlight.RetryAfter)})
 			if detailErr == nil {
-				answer = detailed
+				response = detailed
 			}
 		}
-		return answer.Err()
+		return response.Err()
 	}
 	return err // a replayed rejection carries its own status
 }

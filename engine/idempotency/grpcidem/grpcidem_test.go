@@ -26,7 +26,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// method is served by hand: a service of one method, which needs no generated code.
+// method belongs to a one-method service that is registered without generated code.
 const method = "/payments.v1.Payments/Charge"
 
 type charge func(ctx context.Context, request *structpb.Struct) (*wrapperspb.StringValue, error)
@@ -38,8 +38,7 @@ type service struct {
 	runs   atomic.Int64
 }
 
-// serve starts a real server and a real client, with an authentication that believes the metadata
-// tenant and actor.
+// serve starts a real server and client. Authentication trusts the tenant and actor metadata.
 func serve(t *testing.T, options grpcidem.Options, handle charge) *service {
 	t.Helper()
 	s := &service{T: t, store: &idemtest.Failing{Store: &idemtest.Memory{}}}
@@ -50,7 +49,9 @@ func serve(t *testing.T, options grpcidem.Options, handle charge) *service {
 	server := grpc.NewServer(grpc.ChainUnaryInterceptor(authenticate, grpcidem.UnaryServerInterceptor(guard, options)))
 	server.RegisterService(&grpc.ServiceDesc{
 		ServiceName: "payments.v1.Payments", HandlerType: (*any)(nil),
-		Methods: []grpc.MethodDesc{{MethodName: "Charge", Handler: func(_ any, ctx context.Context, decode func(any) error, chain grpc.UnaryServerInterceptor) (any, error) {
+		Methods: []grpc.MethodDesc{{MethodName: "Charge", Handler: func(
+			_ any, ctx context.Context, decode func(any) error, chain grpc.UnaryServerInterceptor,
+		) (any, error) {
 			request := &structpb.Struct{}
 			if err := decode(request); err != nil {
 				return nil, err
@@ -92,31 +93,31 @@ func authenticate(ctx context.Context, request any, _ *grpc.UnaryServerInfo, nex
 	return next(ctx, request)
 }
 
-type answer struct {
+type response struct {
 	text   string
 	status *status.Status
 	header metadata.MD
 }
 
-func (a answer) replayed() bool { return len(a.header.Get("idempotency-replayed")) == 1 }
+func (a response) replayed() bool { return len(a.header.Get("idempotency-replayed")) == 1 }
 
-// call charges an amount with metadata in pairs; k1, t1 and a1 are what most calls have.
-func (s *service) call(amount float64, pairs ...string) answer {
+// call charges an amount, with the given metadata pairs.
+func (s *service) call(amount float64, pairs ...string) response {
 	s.Helper()
 	request, err := structpb.NewStruct(map[string]any{"amount": amount, "note": "x", "b": true})
 	if err != nil {
 		s.Fatal(err)
 	}
-	var a answer
+	var a response
 	var reply wrapperspb.StringValue
 	err = s.client.Invoke(metadata.AppendToOutgoingContext(s.Context(), pairs...), method, request, &reply, grpc.Header(&a.header))
 	a.text, a.status = reply.GetValue(), status.Convert(err)
 	return a
 }
 
-var usual = []string{"idempotency-key", "k1", "tenant", "t1", "actor", "a1"}
+var defaultMetadata = []string{"idempotency-key", "k1", "tenant", "t1", "actor", "a1"}
 
-func (s *service) expect(code codes.Code, message string, runs int64, a answer) answer {
+func (s *service) expect(code codes.Code, message string, runs int64, a response) response {
 	s.Helper()
 	if a.status.Code() != code || a.status.Message() != message || s.runs.Load() != runs {
 		s.Errorf("got %v %q after %d runs, want %v %q after %d", a.status.Code(), a.status.Message(), s.runs.Load(), code, message, runs)
@@ -130,41 +131,40 @@ func charged(context.Context, *structpb.Struct) (*wrapperspb.StringValue, error)
 	return wrapperspb.String("receipt 1"), nil
 }
 
-func TestR16ASuccessIsReplayedWithItsHeader(t *testing.T) {
+func TestSuccessIsReplayedWithHeader(t *testing.T) {
 	s := serve(t, guarded, charged)
-	first := s.expect(codes.OK, "", 1, s.call(1, usual...))
-	second := s.expect(codes.OK, "", 1, s.call(1, usual...))
+	first := s.expect(codes.OK, "", 1, s.call(1, defaultMetadata...))
+	second := s.expect(codes.OK, "", 1, s.call(1, defaultMetadata...))
 	if first.replayed() || !second.replayed() || first.text != "receipt 1" || second.text != first.text {
 		t.Errorf("first %+v, second %+v", first, second)
 	}
 	for _, key := range [][]string{{"x-nodii-idempotency-key", `"k1"`}, {"x-nodii-idempotency-key", "k1", "idempotency-key", "k1"}} {
-		if other := s.expect(codes.OK, "", 1, s.call(1, append(key, usual[2:]...)...)); !other.replayed() {
+		if other := s.expect(codes.OK, "", 1, s.call(1, append(key, defaultMetadata[2:]...)...)); !other.replayed() {
 			t.Errorf("%q is another key", key)
 		}
 	}
 }
 
-// TestAClientThatGivesUpIsChargedOnce has a handler that pays with its context, as Go code does.
-// The client leaves while the payment is under way, and comes again.
-func TestAClientThatGivesUpIsChargedOnce(t *testing.T) {
+// The handler honors its context. The client cancels during the payment, and retries.
+func TestCancellingClientIsChargedOnce(t *testing.T) {
 	started, left := make(chan bool), make(chan bool)
 	s := serve(t, guarded, func(ctx context.Context, _ *structpb.Struct) (*wrapperspb.StringValue, error) {
 		started <- true
 		<-left
 		return wrapperspb.String("paid"), ctx.Err()
 	})
-	impatient, giveUp := context.WithCancel(metadata.AppendToOutgoingContext(t.Context(), usual...))
-	go func() { <-started; giveUp() }()
-	err := s.client.Invoke(impatient, method, &structpb.Struct{}, &wrapperspb.StringValue{})
+	cancellable, cancel := context.WithCancel(metadata.AppendToOutgoingContext(t.Context(), defaultMetadata...))
+	go func() { <-started; cancel() }()
+	err := s.client.Invoke(cancellable, method, &structpb.Struct{}, &wrapperspb.StringValue{})
 	if status.Code(err) != codes.Canceled {
 		t.Errorf("the client that gave up got %v", err)
 	}
 	left <- true
-	for status.Code(err) != codes.OK { // while the first call ends, the key is in use
+	for status.Code(err) != codes.OK { // the key is in flight until the first call ends
 		var reply wrapperspb.StringValue
-		err = s.client.Invoke(metadata.AppendToOutgoingContext(t.Context(), usual...), method, &structpb.Struct{}, &reply)
+		err = s.client.Invoke(metadata.AppendToOutgoingContext(t.Context(), defaultMetadata...), method, &structpb.Struct{}, &reply)
 		if code := status.Code(err); code != codes.OK && code != codes.Aborted {
-			t.Fatalf("the repetition got %v", err)
+			t.Fatalf("the retry got %v", err)
 		}
 	}
 	if runs := s.runs.Load(); runs != 1 {
@@ -172,13 +172,13 @@ func TestAClientThatGivesUpIsChargedOnce(t *testing.T) {
 	}
 }
 
-func TestR16WithoutAKeyOrOffTheListCallsPassThrough(t *testing.T) {
+func TestUnkeyedAndUnlistedCallsPassThrough(t *testing.T) {
 	for name, c := range map[string]struct {
 		options grpcidem.Options
 		pairs   []string
 	}{
 		"no key":              {guarded, nil},
-		"not on the list":     {grpcidem.Options{Methods: []string{"/other.Service/Method"}}, usual},
+		"not on the list":     {grpcidem.Options{Methods: []string{"/other.Service/Method"}}, defaultMetadata},
 		"no key, all methods": {grpcidem.Options{AllMethods: true}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -189,11 +189,11 @@ func TestR16WithoutAKeyOrOffTheListCallsPassThrough(t *testing.T) {
 		})
 	}
 	s := serve(t, grpcidem.Options{AllMethods: true}, charged)
-	s.call(1, usual...)
-	s.expect(codes.OK, "", 1, s.call(1, usual...))
+	s.call(1, defaultMetadata...)
+	s.expect(codes.OK, "", 1, s.call(1, defaultMetadata...))
 }
 
-func TestR16IdentityAndKeyFailClosed(t *testing.T) {
+func TestIdentityAndKeyFailClosed(t *testing.T) {
 	s := serve(t, guarded, charged)
 	for message, pairs := range map[string][]string{
 		"idempotency_tenant_required": {"idempotency-key", "k1", "actor", "a1"},
@@ -203,19 +203,20 @@ func TestR16IdentityAndKeyFailClosed(t *testing.T) {
 		s.expect(codes.InvalidArgument, message, 0, s.call(1, pairs...))
 	}
 	for _, pairs := range [][]string{
-		{"idempotency-key", "k1", "idempotency-key", "k1"}, {"idempotency-key", "k1", "x-nodii-idempotency-key", "k2"}, {"x-nodii-idempotency-key", ""},
+		{"idempotency-key", "k1", "idempotency-key", "k1"},
+		{"idempotency-key", "k1", "x-nodii-idempotency-key", "k2"}, {"x-nodii-idempotency-key", ""},
 	} {
-		s.expect(codes.InvalidArgument, "idempotency_key_invalid", 0, s.call(1, append(pairs, usual[2:]...)...))
+		s.expect(codes.InvalidArgument, "idempotency_key_invalid", 0, s.call(1, append(pairs, defaultMetadata[2:]...)...))
 	}
 	tenantWide := serve(t, grpcidem.Options{Methods: []string{method}, Scope: idempotency.TenantScope}, charged)
 	tenantWide.expect(codes.OK, "", 1, tenantWide.call(1, "idempotency-key", "k1", "tenant", "t1"))
-	tenantWide.expect(codes.OK, "", 1, tenantWide.call(1, usual...))
+	tenantWide.expect(codes.OK, "", 1, tenantWide.call(1, defaultMetadata...))
 }
 
-func TestR16AnotherRequestIsAFailedPreconditionAndAConcurrentOneIsAborted(t *testing.T) {
+func TestMismatchIsFailedPreconditionAndInFlightIsAborted(t *testing.T) {
 	var s *service
 	s = serve(t, guarded, func(context.Context, *structpb.Struct) (*wrapperspb.StringValue, error) {
-		a := s.expect(codes.Aborted, "idempotency_in_flight", 1, s.call(1, usual...))
+		a := s.expect(codes.Aborted, "idempotency_in_flight", 1, s.call(1, defaultMetadata...))
 		var retry *errdetails.RetryInfo
 		for _, detail := range a.status.Details() {
 			retry, _ = detail.(*errdetails.RetryInfo)
@@ -223,55 +224,55 @@ func TestR16AnotherRequestIsAFailedPreconditionAndAConcurrentOneIsAborted(t *tes
 		if left := retry.GetRetryDelay().AsDuration(); left <= 0 || left > 30*time.Second {
 			t.Errorf("RetryInfo says %v", left)
 		}
-		s.expect(codes.FailedPrecondition, "idempotency_key_body_mismatch", 1, s.call(2, usual...))
+		s.expect(codes.FailedPrecondition, "idempotency_key_body_mismatch", 1, s.call(2, defaultMetadata...))
 		return wrapperspb.String("done"), nil
 	})
-	s.expect(codes.OK, "", 1, s.call(1, usual...))
-	s.expect(codes.FailedPrecondition, "idempotency_key_body_mismatch", 1, s.call(2, usual...))
+	s.expect(codes.OK, "", 1, s.call(1, defaultMetadata...))
+	s.expect(codes.FailedPrecondition, "idempotency_key_body_mismatch", 1, s.call(2, defaultMetadata...))
 }
 
-func TestR16AnApplicationErrorIsReplayedWithItsDetailsAndATransportErrorIsNot(t *testing.T) {
+func TestOnlyApplicationErrorsAreReplayed(t *testing.T) {
 	var next error
 	s := serve(t, guarded, func(context.Context, *structpb.Struct) (*wrapperspb.StringValue, error) { return nil, next })
 	next = status.Error(codes.Unavailable, "try again")
-	s.expect(codes.Unavailable, "try again", 1, s.call(1, usual...))
+	s.expect(codes.Unavailable, "try again", 1, s.call(1, defaultMetadata...))
 	rejected, err := status.New(codes.NotFound, "no card").WithDetails(durationpb.New(7))
 	if err != nil {
 		t.Fatal(err)
 	}
 	next = rejected.Err()
-	s.expect(codes.NotFound, "no card", 2, s.call(1, usual...))
+	s.expect(codes.NotFound, "no card", 2, s.call(1, defaultMetadata...))
 	next = nil
-	a := s.expect(codes.NotFound, "no card", 2, s.call(1, usual...))
+	a := s.expect(codes.NotFound, "no card", 2, s.call(1, defaultMetadata...))
 	if !a.replayed() || len(a.status.Details()) != 1 {
 		t.Errorf("got %+v", a)
 	}
 }
 
-func TestR16WithoutTheStoreTheCallIsUnavailable(t *testing.T) {
+func TestOutageIsUnavailable(t *testing.T) {
 	s := serve(t, guarded, charged)
 	s.store.Always = map[idemtest.Step]idemtest.Failure{idemtest.StepClaim: idemtest.LoseRequest}
-	s.expect(codes.Unavailable, "idempotency_unavailable", 0, s.call(1, usual...))
+	s.expect(codes.Unavailable, "idempotency_unavailable", 0, s.call(1, defaultMetadata...))
 }
 
-func TestC09AnAnswerThatCouldNotBeStoredSaysSo(t *testing.T) {
+func TestUnstoredResponseIsMarked(t *testing.T) {
 	s := serve(t, guarded, charged)
 	s.store.Always = map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}
-	if a := s.expect(codes.OK, "", 1, s.call(1, usual...)); len(a.header.Get("idempotency-stored")) != 1 {
+	if a := s.expect(codes.OK, "", 1, s.call(1, defaultMetadata...)); len(a.header.Get("idempotency-stored")) != 1 {
 		t.Errorf("got %+v", a)
 	}
-	s.store.Recover() // else the shutdown waits
+	s.store.Recover() // otherwise Shutdown waits
 }
 
-func TestWrongOptionsOfAnInterceptorPanic(t *testing.T) {
+func TestInvalidOptionsPanic(t *testing.T) {
 	guard, err := idempotency.New(idempotency.Config{Store: &idemtest.Memory{}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	refused := func(g *idempotency.Guard, o grpcidem.Options) (field string) {
 		defer func() {
-			if wrong, ok := recover().(*idempotency.ConfigurationError); ok {
-				field = wrong.Field
+			if configErr, ok := recover().(*idempotency.ConfigurationError); ok {
+				field = configErr.Field
 			}
 		}()
 		grpcidem.UnaryServerInterceptor(g, o)
@@ -297,8 +298,8 @@ type manyErrors []error
 
 func (manyErrors) Error() string { return "several" }
 
-func TestAnErrorThatCannotBeComparedGoesToTheClient(t *testing.T) {
+func TestUncomparableErrorReachesClient(t *testing.T) {
 	s := serve(t, guarded, func(context.Context, *structpb.Struct) (*wrapperspb.StringValue, error) { return nil, manyErrors{nil} })
-	s.expect(codes.Unknown, "several", 1, s.call(1, usual...))
-	s.expect(codes.Unknown, "several", 2, s.call(1, usual...))
+	s.expect(codes.Unknown, "several", 1, s.call(1, defaultMetadata...))
+	s.expect(codes.Unknown, "several", 2, s.call(1, defaultMetadata...))
 }

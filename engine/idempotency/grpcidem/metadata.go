@@ -20,10 +20,10 @@ const (
 	trailerField protowire.Number = 1001
 )
 
-// recorder is the handler's transport stream. It forwards metadata, and keeps it for replays.
+// recorder is the handler's transport stream. It forwards metadata, and records it for replays.
 //
-// It hides the transport's errors: once the client has gone every call fails, and a handler that
-// returned that error after its effect would release the key.
+// It hides the transport's errors: once the client has disconnected every call fails, and a handler
+// that returned that error after its effect would release the key.
 type recorder struct {
 	call   context.Context // holds the real stream
 	method string
@@ -38,15 +38,15 @@ func newRecorder(call context.Context, method string) *recorder {
 
 func (r *recorder) Method() string { return r.method }
 
-func (r *recorder) SetHeader(md metadata.MD) error  { return r.keep(&r.header, md, grpc.SetHeader) }
-func (r *recorder) SendHeader(md metadata.MD) error { return r.keep(&r.header, md, grpc.SendHeader) }
-func (r *recorder) SetTrailer(md metadata.MD) error { return r.keep(&r.trailer, md, grpc.SetTrailer) }
+func (r *recorder) SetHeader(md metadata.MD) error  { return r.record(&r.header, md, grpc.SetHeader) }
+func (r *recorder) SendHeader(md metadata.MD) error { return r.record(&r.header, md, grpc.SendHeader) }
+func (r *recorder) SetTrailer(md metadata.MD) error { return r.record(&r.trailer, md, grpc.SetTrailer) }
 
-func (r *recorder) keep(in *metadata.MD, md metadata.MD, send func(context.Context, metadata.MD) error) error {
+func (r *recorder) record(in *metadata.MD, md metadata.MD, send func(context.Context, metadata.MD) error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	*in = metadata.Join(*in, md)
-	in.Delete("set-cookie") // it would be replayed to whoever has the key
+	in.Delete("set-cookie") // it would be replayed to anyone with the key
 	_ = send(r.call, md)
 	return nil
 }

@@ -16,10 +16,10 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/grpcidem"
 )
 
-func TestMetadataSetAfterTheClientHasGoneIsReplayed(t *testing.T) {
+func TestMetadataSetAfterDisconnectIsReplayed(t *testing.T) {
 	for _, code := range []codes.Code{codes.OK, codes.NotFound} {
-		retry := metadata.AppendToOutgoingContext(t.Context(), usual...)
-		first, leave := context.WithCancel(retry)
+		retry := metadata.AppendToOutgoingContext(t.Context(), defaultMetadata...)
+		first, cancel := context.WithCancel(retry)
 		calls := make(chan context.Context, 1)
 		options := grpcidem.Options{AllMethods: true, Tenant: func(ctx context.Context) (string, error) {
 			if first.Err() == nil {
@@ -29,7 +29,7 @@ func TestMetadataSetAfterTheClientHasGoneIsReplayed(t *testing.T) {
 			return "t1", nil
 		}}
 		s := serve(t, options, func(ctx context.Context, _ *structpb.Struct) (*wrapperspb.StringValue, error) {
-			leave()
+			cancel()
 			if call, ok := <-calls; ok {
 				<-call.Done()
 			}
@@ -61,14 +61,14 @@ func TestMetadataSetAfterTheClientHasGoneIsReplayed(t *testing.T) {
 	}
 }
 
-func TestAGuardedHandlerCanUseItsTransportStream(t *testing.T) {
+func TestGuardedHandlerCanUseTransportStream(t *testing.T) {
 	s := serve(t, grpcidem.Options{AllMethods: true}, func(ctx context.Context, _ *structpb.Struct) (*wrapperspb.StringValue, error) {
 		name, _ := grpc.Method(ctx)
 		_, err := grpc.ClientSupportedCompressors(ctx)
 		return wrapperspb.String(name), errors.Join(err,
 			grpc.SetSendCompressor(ctx, "identity"), grpc.SetHeader(ctx, metadata.Pairs("receipt", "1")))
 	})
-	if a := s.expect(codes.OK, "", 1, s.call(1, usual...)); a.text != method || len(a.header["receipt"]) != 1 {
+	if a := s.expect(codes.OK, "", 1, s.call(1, defaultMetadata...)); a.text != method || len(a.header["receipt"]) != 1 {
 		t.Errorf("got %+v", a)
 	}
 }
@@ -79,7 +79,7 @@ func TestRequireKeyAppliesToGuardedMethodsOnly(t *testing.T) {
 	}
 	s := serve(t, grpcidem.Options{AllMethods: true, RequireKey: true}, pay)
 	s.expect(codes.InvalidArgument, "idempotency_key_required", 0, s.call(1))
-	s.expect(codes.OK, "", 1, s.call(1, usual...))
+	s.expect(codes.OK, "", 1, s.call(1, defaultMetadata...))
 	s = serve(t, grpcidem.Options{Methods: []string{"/other.Service/Method"}, RequireKey: true}, pay)
 	s.expect(codes.OK, "", 1, s.call(1))
 }

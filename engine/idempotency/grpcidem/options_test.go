@@ -21,8 +21,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/testguard"
 )
 
-// over starts a guard on a store.
-func over(t *testing.T, config idempotency.Config) *idempotency.Guard {
+func newGuard(t *testing.T, config idempotency.Config) *idempotency.Guard {
 	t.Helper()
 	config.DisableSweeper = true
 	g, err := idempotency.Init(t.Context(), config)
@@ -33,7 +32,7 @@ func over(t *testing.T, config idempotency.Config) *idempotency.Guard {
 	return g
 }
 
-// call is what makes a key.
+// call holds the inputs of a key.
 type call struct{ tenant, actor, key, method string }
 
 func (c call) context(t *testing.T) context.Context {
@@ -41,23 +40,27 @@ func (c call) context(t *testing.T) context.Context {
 	return metadata.NewIncomingContext(ctx, metadata.Pairs(grpcidem.KeyMetadata, c.key))
 }
 
-// by calls an interceptor as a server does.
-func (c call) by(t *testing.T, intercept grpc.UnaryServerInterceptor, handler grpc.UnaryHandler) error {
+// invoke calls an interceptor as a server does.
+func (c call) invoke(t *testing.T, intercept grpc.UnaryServerInterceptor, handler grpc.UnaryHandler) error {
 	t.Helper()
 	_, err := intercept(c.context(t), wrapperspb.String("r"), &grpc.UnaryServerInfo{FullMethod: c.method}, handler)
 	return err
 }
 
-func directly(t *testing.T, intercept grpc.UnaryServerInterceptor, handler grpc.UnaryHandler) error {
+func invokeDefault(t *testing.T, intercept grpc.UnaryServerInterceptor, handler grpc.UnaryHandler) error {
 	t.Helper()
-	return call{"t", "a", "k", method}.by(t, intercept, handler)
+	return call{"t", "a", "k", method}.invoke(t, intercept, handler)
 }
 
-func TestNobodyGetsTheAnswerToAnothersCall(t *testing.T) {
-	intercept := grpcidem.UnaryServerInterceptor(over(t, idempotency.Config{Store: &idemtest.Memory{}}), grpcidem.Options{AllMethods: true})
-	for _, c := range []call{{"t", "a", "k", method}, {"t2", "a", "k", method}, {"t", "a2", "k", method}, {"t", "a", "k2", method}, {"t", "a", "K", method}, {"t", "a", "k", method + "2"}} {
+func TestKeysAreScopedByTenantActorAndMethod(t *testing.T) {
+	intercept := grpcidem.UnaryServerInterceptor(newGuard(t, idempotency.Config{Store: &idemtest.Memory{}}),
+		grpcidem.Options{AllMethods: true})
+	for _, c := range []call{
+		{"t", "a", "k", method}, {"t2", "a", "k", method}, {"t", "a2", "k", method}, {"t", "a", "k2", method},
+		{"t", "a", "K", method}, {"t", "a", "k", method + "2"},
+	} {
 		ran := false
-		err := c.by(t, intercept, func(context.Context, any) (any, error) {
+		err := c.invoke(t, intercept, func(context.Context, any) (any, error) {
 			ran = true
 			return wrapperspb.String("x"), nil
 		})
@@ -67,41 +70,45 @@ func TestNobodyGetsTheAnswerToAnothersCall(t *testing.T) {
 	}
 }
 
-// answering is a store with one answer to every claim.
-type answering struct {
+// cannedStore returns the same result for every claim.
+type cannedStore struct {
 	claims.Store
-	answer claims.ClaimResult
+	result claims.ClaimResult
 }
 
-func (a answering) Claim(context.Context, claims.Key, claims.ClaimRequest) (claims.ClaimResult, error) {
-	return a.answer, nil
+func (a cannedStore) Claim(context.Context, claims.Key, claims.ClaimRequest) (claims.ClaimResult, error) {
+	return a.result, nil
 }
 
-func TestACallThatWasHandledAndCannotBeAnsweredIsAFailedPrecondition(t *testing.T) {
-	for want, answer := range map[error]claims.ClaimResult{
+func TestUnreplayableCallIsFailedPrecondition(t *testing.T) {
+	for want, result := range map[error]claims.ClaimResult{
 		idempotency.ErrOutcomeUnknown:  {State: claims.Pinned},
 		idempotency.ErrResultNotStored: {State: claims.Replay, Result: claims.Result{Kind: claims.NotStored}},
 	} {
-		store := answering{answer: answer}
-		intercept := grpcidem.UnaryServerInterceptor(over(t, idempotency.Config{Store: store}), grpcidem.Options{AllMethods: true})
-		err := directly(t, intercept, nil)
+		store := cannedStore{result: result}
+		intercept := grpcidem.UnaryServerInterceptor(newGuard(t, idempotency.Config{Store: store}), grpcidem.Options{AllMethods: true})
+		err := invokeDefault(t, intercept, nil)
 		if status.Code(err) != codes.FailedPrecondition || status.Convert(err).Message() != want.Error() {
 			t.Errorf("%v: got %v", want, err)
 		}
 	}
 }
 
-// The client cancelled nothing, and may try again.
-func TestALostClaimIsAborted(t *testing.T) {
+// The client did not cancel, and may retry.
+func TestLostClaimIsAborted(t *testing.T) {
 	for name, row := range map[string]struct {
-		says func(context.Context) error
-		want codes.Code
-		kept bool // the claim
+		handlerErr func(context.Context) error
+		want       codes.Code
+		kept       bool // the claim is not lost
 	}{
-		"its context's error":     {func(ctx context.Context) error { return ctx.Err() }, codes.Aborted, false},
-		"the cause":               {context.Cause, codes.Aborted, false},
-		"the status":              {func(ctx context.Context) error { return status.FromContextError(ctx.Err()).Err() }, codes.Aborted, false},
-		"an error of its own":     {func(context.Context) error { return status.Error(codes.DataLoss, "half done") }, codes.DataLoss, false},
+		"its context's error": {func(ctx context.Context) error { return ctx.Err() }, codes.Aborted, false},
+		"the cause":           {context.Cause, codes.Aborted, false},
+		"the status": {
+			func(ctx context.Context) error { return status.FromContextError(ctx.Err()).Err() }, codes.Aborted, false,
+		},
+		"an error of its own": {
+			func(context.Context) error { return status.Error(codes.DataLoss, "half done") }, codes.DataLoss, false,
+		},
 		"nothing":                 {func(context.Context) error { return nil }, codes.OK, false},
 		"what another guard said": {func(context.Context) error { return idempotency.ErrUnavailable }, codes.Unknown, true},
 		"that it has given up":    {func(context.Context) error { return status.Error(codes.Canceled, "enough") }, codes.Canceled, true},
@@ -109,13 +116,15 @@ func TestALostClaimIsAborted(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				store := &idemtest.Memory{}
-				intercept := grpcidem.UnaryServerInterceptor(over(t, idempotency.Config{Store: store}), grpcidem.Options{AllMethods: true})
-				err := directly(t, intercept, func(ctx context.Context, _ any) (any, error) {
+				intercept := grpcidem.UnaryServerInterceptor(newGuard(t, idempotency.Config{Store: store}), grpcidem.Options{
+					AllMethods: true,
+				})
+				err := invokeDefault(t, intercept, func(ctx context.Context, _ any) (any, error) {
 					if !row.kept {
 						store.Flush()
 						<-ctx.Done()
 					}
-					return nil, row.says(ctx)
+					return nil, row.handlerErr(ctx)
 				})
 				if status.Code(err) != row.want {
 					t.Errorf("got %v, want %v", err, row.want)
@@ -125,9 +134,9 @@ func TestALostClaimIsAborted(t *testing.T) {
 	}
 }
 
-func TestAResolverThatFindsNobodyIsAboutWhomItResolvesAndItsErrorReported(t *testing.T) {
+func TestResolverFailureIsInvalidArgumentAndReported(t *testing.T) {
 	var reported error
-	guard := over(t, idempotency.Config{Store: &idemtest.Memory{}, OnError: func(err error) { reported = err }})
+	guard := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}, OnError: func(err error) { reported = err }})
 	for name, fail := range map[string]error{"someone": errors.New("no such api key"), "": nil} {
 		resolve := func(context.Context) (string, error) { return name, fail }
 		for want, options := range map[error]grpcidem.Options{
@@ -135,7 +144,7 @@ func TestAResolverThatFindsNobodyIsAboutWhomItResolvesAndItsErrorReported(t *tes
 			idempotency.ErrActorRequired:  {AllMethods: true, Actor: resolve},
 		} {
 			reported = nil
-			err := directly(t, grpcidem.UnaryServerInterceptor(guard, options), nil)
+			err := invokeDefault(t, grpcidem.UnaryServerInterceptor(guard, options), nil)
 			if status.Code(err) != codes.InvalidArgument || status.Convert(err).Message() != want.Error() {
 				t.Errorf("%q, %v: got %v, want %v", name, fail, err, want)
 			}
@@ -146,12 +155,12 @@ func TestAResolverThatFindsNobodyIsAboutWhomItResolvesAndItsErrorReported(t *tes
 	}
 }
 
-// TestWhatIsStoredIsTheSameInTheNextRelease has it as it is stored: after a change, clients that
-// repeat a call during a deploy would be charged twice, or refused.
-func TestWhatIsStoredIsTheSameInTheNextRelease(t *testing.T) {
-	store := &testguard.Noting{}
-	intercept := grpcidem.UnaryServerInterceptor(over(t, idempotency.Config{Store: store}), grpcidem.Options{AllMethods: true})
-	if err := directly(t, intercept, func(context.Context, any) (any, error) { return wrapperspb.String("x"), nil }); err != nil {
+// If the stored format changed, clients that retry during a deploy would be charged twice, or
+// rejected.
+func TestStoredFormatIsStable(t *testing.T) {
+	store := &testguard.RecordingStore{}
+	intercept := grpcidem.UnaryServerInterceptor(newGuard(t, idempotency.Config{Store: store}), grpcidem.Options{AllMethods: true})
+	if err := invokeDefault(t, intercept, func(context.Context, any) (any, error) { return wrapperspb.String("x"), nil }); err != nil {
 		t.Error(err)
 	}
 	const payload = "\n\x2ftype.googleapis.com/google.protobuf.StringValue\x12\x03\n\x01x"
@@ -161,10 +170,11 @@ func TestWhatIsStoredIsTheSameInTheNextRelease(t *testing.T) {
 	}
 }
 
-func TestAnAnswerThatIsNoMessageIsSentOnceAndNotReplayed(t *testing.T) {
-	intercept := grpcidem.UnaryServerInterceptor(over(t, idempotency.Config{Store: &idemtest.Memory{}}), grpcidem.Options{AllMethods: true})
+func TestNonProtoResponseIsNotReplayed(t *testing.T) {
+	intercept := grpcidem.UnaryServerInterceptor(newGuard(t, idempotency.Config{Store: &idemtest.Memory{}}),
+		grpcidem.Options{AllMethods: true})
 	for _, want := range []codes.Code{codes.OK, codes.FailedPrecondition} {
-		err := directly(t, intercept, func(context.Context, any) (any, error) { return "text", nil })
+		err := invokeDefault(t, intercept, func(context.Context, any) (any, error) { return "text", nil })
 		if status.Code(err) != want {
 			t.Errorf("got %v, want %v", err, want)
 		}
@@ -177,32 +187,34 @@ func TestAnAnswerThatIsNoMessageIsSentOnceAndNotReplayed(t *testing.T) {
 	}
 }
 
-func TestAHandlersContextEndsWithItsClientIfThatIsWanted(t *testing.T) {
+func TestCancelWithClientCancelsHandler(t *testing.T) {
 	for _, wanted := range []bool{false, true} {
-		guard := over(t, idempotency.Config{Store: &idemtest.Memory{}})
+		guard := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
 		intercept := grpcidem.UnaryServerInterceptor(guard, grpcidem.Options{AllMethods: true, CancelWithClient: wanted})
-		client, leave := context.WithCancel(call{"t", "a", "k", method}.context(t))
-		_, _ = intercept(client, wrapperspb.String("r"), &grpc.UnaryServerInfo{FullMethod: method}, func(ctx context.Context, _ any) (any, error) {
-			if leave(); (ctx.Err() != nil) != wanted {
-				t.Errorf("CancelWithClient %v: %v", wanted, ctx.Err())
-			}
-			return wrapperspb.String("x"), nil
-		})
+		client, cancel := context.WithCancel(call{"t", "a", "k", method}.context(t))
+		_, _ = intercept(client, wrapperspb.String("r"), &grpc.UnaryServerInfo{FullMethod: method},
+			func(ctx context.Context, _ any) (any, error) {
+				if cancel(); (ctx.Err() != nil) != wanted {
+					t.Errorf("CancelWithClient %v: %v", wanted, ctx.Err())
+				}
+				return wrapperspb.String("x"), nil
+			})
 	}
 }
 
-// A claim of 30 s does not mean that a handler takes that long.
-func TestRetryInfoFollowsWhatTheMethodTakes(t *testing.T) {
+// A 30 s lease does not mean that the handler takes that long.
+func TestRetryInfoFollowsMethodLatency(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		intercept := grpcidem.UnaryServerInterceptor(over(t, idempotency.Config{Store: &idemtest.Memory{}}), grpcidem.Options{AllMethods: true})
-		_ = call{"t", "a", "k1", method}.by(t, intercept, func(context.Context, any) (any, error) {
+		intercept := grpcidem.UnaryServerInterceptor(newGuard(t, idempotency.Config{Store: &idemtest.Memory{}}),
+			grpcidem.Options{AllMethods: true})
+		_ = call{"t", "a", "k1", method}.invoke(t, intercept, func(context.Context, any) (any, error) {
 			time.Sleep(2 * time.Second)
 			return wrapperspb.String("x"), nil
 		})
 		for name, want := range map[string]time.Duration{method: 2 * time.Second, method + "2": 30 * time.Second} {
 			c := call{"t", "a", "k2", name}
-			_ = c.by(t, intercept, func(context.Context, any) (any, error) {
-				details := status.Convert(c.by(t, intercept, nil)).Details()
+			_ = c.invoke(t, intercept, func(context.Context, any) (any, error) {
+				details := status.Convert(c.invoke(t, intercept, nil)).Details()
 				if retry, ok := details[0].(*errdetails.RetryInfo); !ok || retry.GetRetryDelay().AsDuration() != want {
 					t.Errorf("%s: %v, want %v", name, details, want)
 				}
@@ -212,21 +224,24 @@ func TestRetryInfoFollowsWhatTheMethodTakes(t *testing.T) {
 	})
 }
 
-// sent is what a client gets before the answer.
-type sent struct {
+// headerRecorder records the header metadata sent to the client.
+type headerRecorder struct {
 	grpc.ServerTransportStream
 	header metadata.MD
 }
 
-func (s *sent) SetHeader(header metadata.MD) error {
+func (s *headerRecorder) SetHeader(header metadata.MD) error {
 	s.header = metadata.Join(s.header, header)
 	return nil
 }
 
-func TestAnAnswerOfAnOutageSaysThatItIsNotStored(t *testing.T) {
-	store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepClaim: idemtest.LoseRequest}}
-	guard := over(t, idempotency.Config{Store: store, FailOpen: true, OnError: func(error) {}})
-	intercept, client := grpcidem.UnaryServerInterceptor(guard, grpcidem.Options{AllMethods: true}), &sent{}
+func TestUnguardedResponseIsMarkedUnstored(t *testing.T) {
+	store := &idemtest.Failing{
+		Store:  &idemtest.Memory{},
+		Always: map[idemtest.Step]idemtest.Failure{idemtest.StepClaim: idemtest.LoseRequest},
+	}
+	guard := newGuard(t, idempotency.Config{Store: store, FailOpen: true, OnError: func(error) {}})
+	intercept, client := grpcidem.UnaryServerInterceptor(guard, grpcidem.Options{AllMethods: true}), &headerRecorder{}
 	ctx := grpc.NewContextWithServerTransportStream(call{"t", "a", "k", method}.context(t), client)
 	_, err := intercept(ctx, wrapperspb.String("r"), &grpc.UnaryServerInfo{FullMethod: method}, func(context.Context, any) (any, error) {
 		return wrapperspb.String("x"), nil
@@ -240,12 +255,14 @@ type services map[string]grpc.ServiceInfo
 
 func (s services) GetServiceInfo() map[string]grpc.ServiceInfo { return s }
 
-func TestCheckRefusesMethodsThatNobodyWouldGuard(t *testing.T) {
-	registered := services{"payments.v1.Payments": {Methods: []grpc.MethodInfo{{Name: "Charge"}, {Name: "Upload", IsClientStream: true}, {Name: "Watch", IsServerStream: true}}}}
-	for name, fine := range map[string]bool{"Charge": true, "Upload": false, "Watch": false, "Chrage": false} {
+func TestCheckRejectsUnknownAndStreamingMethods(t *testing.T) {
+	registered := services{"payments.v1.Payments": {Methods: []grpc.MethodInfo{
+		{Name: "Charge"}, {Name: "Upload", IsClientStream: true}, {Name: "Watch", IsServerStream: true},
+	}}}
+	for name, valid := range map[string]bool{"Charge": true, "Upload": false, "Watch": false, "Chrage": false} {
 		err := grpcidem.Check(registered, grpcidem.Options{Methods: []string{"/payments.v1.Payments/" + name}})
-		var wrong *idempotency.ConfigurationError
-		if (err == nil) != fine || err != nil && (!errors.As(err, &wrong) || wrong.Value != "/payments.v1.Payments/"+name) {
+		var configErr *idempotency.ConfigurationError
+		if (err == nil) != valid || err != nil && (!errors.As(err, &configErr) || configErr.Value != "/payments.v1.Payments/"+name) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -257,12 +274,13 @@ func TestCheckRefusesMethodsThatNobodyWouldGuard(t *testing.T) {
 	}
 }
 
-func TestTheListOfMethodsIsTheInterceptorsOwn(t *testing.T) {
+func TestMethodsSliceIsCopied(t *testing.T) {
 	methods, runs := []string{method}, 0
-	intercept := grpcidem.UnaryServerInterceptor(over(t, idempotency.Config{Store: &idemtest.Memory{}}), grpcidem.Options{Methods: methods})
+	intercept := grpcidem.UnaryServerInterceptor(newGuard(t, idempotency.Config{Store: &idemtest.Memory{}}),
+		grpcidem.Options{Methods: methods})
 	methods[0] = "/payments.v1.Payments/Refund"
 	for range 2 {
-		err := directly(t, intercept, func(context.Context, any) (any, error) {
+		err := invokeDefault(t, intercept, func(context.Context, any) (any, error) {
 			runs++
 			return wrapperspb.String("x"), nil
 		})

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// The allocations do not depend on the machine, so they are a test. The race detector makes
-// sync.Pool drop what it is given, so the file is not part of such builds.
-func TestTheCostOfAGuardedCallInAllocations(t *testing.T) {
+// Allocation counts do not depend on the machine, so a test can check them. The race detector makes
+// sync.Pool drop items, hence the build constraint.
+func TestAllocationsPerCall(t *testing.T) {
 	set := flag.Lookup("test.benchtime").Value
 	defer func(before string) { _ = set.Set(before) }(set.String())
 	if err := set.Set("1000x"); err != nil {

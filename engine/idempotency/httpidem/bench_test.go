@@ -16,17 +16,16 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 )
 
-// free is a store that grants every claim and keeps nothing: what is left is the middleware's own
-// cost.
-type free struct{ idemtest.Memory }
+// noopStore grants every claim and stores nothing, to isolate the middleware's own cost.
+type noopStore struct{ idemtest.Memory }
 
-func (*free) Claim(context.Context, claims.Key, claims.ClaimRequest) (claims.ClaimResult, error) {
+func (*noopStore) Claim(context.Context, claims.Key, claims.ClaimRequest) (claims.ClaimResult, error) {
 	return claims.ClaimResult{State: claims.Claimed, Fence: 1}, nil
 }
-func (*free) Complete(context.Context, claims.Claim, claims.Fingerprint, claims.Result, time.Duration) error {
+func (*noopStore) Complete(context.Context, claims.Claim, claims.Fingerprint, claims.Result, time.Duration) error {
 	return nil
 }
-func (*free) Release(context.Context, claims.Claim) error { return nil }
+func (*noopStore) Release(context.Context, claims.Claim) error { return nil }
 
 // kilobyte is a JSON body of 1 KiB with 17 members.
 var kilobyte = func() string {
@@ -49,7 +48,7 @@ type repeatable struct{ *bytes.Reader }
 
 func (repeatable) Close() error { return nil }
 
-func answerKilobyte(w http.ResponseWriter, r *http.Request) {
+func echoKilobyte(w http.ResponseWriter, r *http.Request) {
 	buffer := [1024]byte{}
 	_, _ = io.ReadFull(r.Body, buffer[:])
 	w.Header()["Content-Type"] = jsonType
@@ -58,9 +57,8 @@ func answerKilobyte(w http.ResponseWriter, r *http.Request) {
 
 var jsonType = []string{"application/json"}
 
-// measured runs a handler again and again on one request. What it reads, decides and writes is the
-// same in every round.
-func measured(b *testing.B, handler http.Handler, key ...string) {
+// benchmarkHandler serves the same request repeatedly.
+func benchmarkHandler(b *testing.B, handler http.Handler, key ...string) {
 	body := repeatable{bytes.NewReader([]byte(kilobyte))}
 	ctx := context.WithValue(context.WithValue(b.Context(), idempotency.TenantID, "t1"), idempotency.ActorID, "a1")
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://example/payments", nil)
@@ -81,19 +79,19 @@ func measured(b *testing.B, handler http.Handler, key ...string) {
 	}
 }
 
-func BenchmarkUnmounted(b *testing.B) { measured(b, http.HandlerFunc(answerKilobyte)) }
+func BenchmarkUnmounted(b *testing.B) { benchmarkHandler(b, http.HandlerFunc(echoKilobyte)) }
 
 func BenchmarkPassThroughWithoutAKey(b *testing.B) {
-	g := newGuard(b, idempotency.Config{Store: &free{}})
-	measured(b, httpidem.New(g, httpidem.Options{})(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})))
+	g := newGuard(b, idempotency.Config{Store: &noopStore{}})
+	benchmarkHandler(b, httpidem.New(g, httpidem.Options{})(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})))
 }
 
 func BenchmarkFirstCallOf1KiBJSON(b *testing.B) {
-	g := newGuard(b, idempotency.Config{Store: &free{}})
-	measured(b, httpidem.New(g, httpidem.Options{})(http.HandlerFunc(answerKilobyte)), "k1")
+	g := newGuard(b, idempotency.Config{Store: &noopStore{}})
+	benchmarkHandler(b, httpidem.New(g, httpidem.Options{})(http.HandlerFunc(echoKilobyte)), "k1")
 }
 
 func BenchmarkReplayOf1KiBJSON(b *testing.B) {
 	g := newGuard(b, idempotency.Config{Store: &idemtest.Memory{}})
-	measured(b, httpidem.New(g, httpidem.Options{})(http.HandlerFunc(answerKilobyte)), "k1")
+	benchmarkHandler(b, httpidem.New(g, httpidem.Options{})(http.HandlerFunc(echoKilobyte)), "k1")
 }

@@ -17,11 +17,11 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 )
 
-// Labels of fingerprints. A change of an algorithm gets a new label, so that a rolling deploy
-// compares nothing that cannot be compared.
+// Fingerprint labels. A changed algorithm needs a new label, so that a rolling deploy never
+// compares incompatible digests.
 const (
-	wholeLabel = "c1" // c1:digest, of the body's meaning
-	startLabel = "s2" // s2:n:digest, of the first n bytes: the handler has read no more
+	wholeLabel = "c1" // c1:digest, of the canonicalized body
+	startLabel = "s2" // s2:n:digest, of the first n bytes, which is all that the handler read
 	longLabel  = "l2" // l2:n:digest, of all n bytes of a body that is not held in memory
 	formLabel  = "f1" // f1:digest, of a form that outer middleware has parsed
 	rawLabel   = "r1" // r1:n:digest, of the first n raw bytes; only release d7c17bf wrote it
@@ -31,31 +31,31 @@ const (
 type requestBody struct {
 	mediaType, query string
 	contentType      string
-	// known before the handler runs; empty for large bodies
+	// fingerprint is computed before the handler runs. It is empty for large bodies.
 	fingerprint claims.Fingerprint
 	form        claims.Fingerprint // replaces it, if set; see hashParsedForm
 
 	original io.ReadCloser
-	read     []byte       // the whole body, if it fits into memory
-	whole    bytes.Reader // on it
-	rest     io.Reader    // else: what was read of it, and what follows
-	partial  *hashing     // hashes what the handler reads, if the fingerprint is not known before
+	buffered []byte         // the whole body, if it fits in memory
+	whole    bytes.Reader   // reads buffered
+	rest     io.Reader      // otherwise: the bytes read so far, then the remainder
+	partial  *hashingReader // hashes rest as the handler reads it
 	closed   atomic.Bool
 	skip     bool
 }
 
-// readBody reads a body that fits into memory. Of a larger one no more is held than the limit and
-// one piece, and what could not be read to its end is left to the handler to judge.
-func (m *mount) readBody(r *http.Request) *requestBody {
+// readBody buffers a body of up to MaxHashedBody. Of a larger one it holds at most the limit plus
+// one chunk. A read error is left for the handler to see.
+func (m *middleware) readBody(r *http.Request) *requestBody {
 	b := &requestBody{original: r.Body, skip: m.options.SkipBody}
 	if b.skip {
 		return b
 	}
 	b.contentType = r.Header.Get("Content-Type")
 	b.mediaType, b.query = mediaType(b.contentType), sortedQuery(r.URL.RawQuery)
-	// a length of 0 says nothing: somebody may have put another body there
+	// ContentLength 0 is not reliable: middleware may have replaced the body.
 	if r.Body == nil || r.Body == http.NoBody {
-		b.fingerprint = b.wholePrint(nil)
+		b.fingerprint = b.wholeFingerprint(nil)
 		return b
 	}
 	if r.ContentLength > m.options.MaxHashedBody {
@@ -64,37 +64,36 @@ func (m *mount) readBody(r *http.Request) *requestBody {
 	}
 	read, chunks, err := readUpTo(r.Body, r.ContentLength, m.options.MaxHashedBody)
 	switch {
-	case err != nil: // what the body says when it is read again, and else the error
-		b.rest = io.MultiReader(append(chunks, r.Body, failed{err})...)
+	case err != nil: // read the body again, and fall back to the original error
+		b.rest = io.MultiReader(append(chunks, r.Body, errReader{err})...)
 	case chunks != nil:
 		b.rest = io.MultiReader(append(chunks, r.Body)...)
 	default:
-		b.read = read
-		if len(read) == 0 && len(r.PostForm) > 0 { // somebody has read the form before, and the handler gets it
+		b.buffered = read
+		if len(read) == 0 && len(r.PostForm) > 0 { // outer middleware consumed the body to parse the form
 			read = []byte(r.PostForm.Encode())
 		}
-		b.fingerprint = b.wholePrint(read)
+		b.fingerprint = b.wholeFingerprint(read)
 	}
 	return b
 }
 
-type failed struct{ err error }
+type errReader struct{ err error }
 
-func (f failed) Read([]byte) (int, error) { return 0, f.err }
+func (f errReader) Read([]byte) (int, error) { return 0, f.err }
 
-// chunkSize is how much of a body of unknown length is read into one piece. Pieces are not joined,
-// or grown, before the end is seen, so that a large body costs no more than the limit.
+// chunkSize is the first read size for a body of unknown length. Chunks are joined only at EOF, so
+// a large body costs no more memory than the limit.
 const chunkSize = 64 << 10
 
-// readUpTo reads the body to its end, or a little more than the limit, which it returns in pieces,
-// as it does with what came before an error. A known length that is short is read into one piece of
-// that size, and a byte more, where the end is seen. A middleware that decompresses may have left
-// the length of what came, and then the body is longer. Otherwise memory follows what has arrived,
-// not what was promised.
-func readUpTo(body io.Reader, known, limit int64) (whole []byte, pieces []io.Reader, err error) {
+// readUpTo returns the whole body if it fits the limit. Otherwise, and on error, it returns the
+// parts read so far. A short body of known length is read into one chunk, with an extra byte to
+// detect EOF. contentLength is only a hint: decompressing middleware may leave it too small, and
+// memory must grow with the bytes received, not the bytes declared.
+func readUpTo(body io.Reader, contentLength, limit int64) (whole []byte, parts []io.Reader, err error) {
 	size := int64(chunkSize)
-	if known > 0 {
-		size = min(size, known+1)
+	if contentLength > 0 {
+		size = min(size, contentLength+1)
 	}
 	var chunks [][]byte
 	for total := int64(0); total <= limit; size = max(size, min(total, limit+1-total)) {
@@ -114,8 +113,8 @@ func readUpTo(body io.Reader, known, limit int64) (whole []byte, pieces []io.Rea
 	return nil, readers(chunks), nil
 }
 
-// fill reads until the chunk is full, and returns the reader's own error: io.ReadFull would not
-// tell the end of a body from one that was cut off.
+// fill reads until chunk is full, and returns the reader's own error. io.ReadFull would not
+// distinguish a complete body from a truncated one.
 func fill(body io.Reader, chunk []byte) (n int, err error) {
 	for n < len(chunk) && err == nil {
 		var more int
@@ -126,27 +125,27 @@ func fill(body io.Reader, chunk []byte) (n int, err error) {
 }
 
 func readers(chunks [][]byte) []io.Reader {
-	pieces := make([]io.Reader, len(chunks))
+	parts := make([]io.Reader, len(chunks))
 	for i, chunk := range chunks {
-		pieces[i] = bytes.NewReader(chunk)
+		parts[i] = bytes.NewReader(chunk)
 	}
-	return pieces
+	return parts
 }
 
-// attach gives the handler a body with the very bytes that came.
+// attach sets r.Body to a reader of the original bytes.
 func (b *requestBody) attach(r *http.Request) *http.Request {
-	if b.skip || (b.read == nil && b.rest == nil) {
+	if b.skip || (b.buffered == nil && b.rest == nil) {
 		return r
 	}
 	if b.rest != nil {
-		b.partial = &hashing{from: b.rest, hash: b.beginStream(), length: r.ContentLength}
+		b.partial = &hashingReader{from: b.rest, hash: b.beginStream(), length: r.ContentLength}
 	}
-	b.whole.Reset(b.read)
+	b.whole.Reset(b.buffered)
 	r.Body = b
 	return r
 }
 
-// Read is what the handler reads.
+// Read implements io.Reader for the handler.
 func (b *requestBody) Read(p []byte) (int, error) {
 	if b.closed.Load() {
 		return 0, http.ErrBodyReadAfterClose
@@ -157,62 +156,62 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	return b.whole.Read(p)
 }
 
-// Close closes the original.
+// Close closes the original body.
 func (b *requestBody) Close() error {
 	b.closed.Store(true)
 	return b.original.Close()
 }
 
-// hashing hashes what is read through it, until it is sealed.
+// hashingReader hashes what is read through it, until it is sealed.
 //
-// A handler may return while somebody still reads for it: the transport of a proxy whose backend
-// has answered early does. So there is a mutex, which is not held while the client is waited for.
-type hashing struct {
+// Reads can outlive the handler, as in a proxy whose backend responds early. Hence the mutex, which
+// is not held while waiting for the client.
+type hashingReader struct {
 	from   io.Reader
-	length int64 // that was declared; else 0, or negative
+	length int64 // the declared length, if positive
 
 	mu     sync.Mutex
 	hash   *streamHash
 	n      int64
-	ended  bool // the handler has seen the end of the body
+	sawEOF bool
 	sealed bool
 }
 
-func (h *hashing) Read(p []byte) (int, error) {
+func (h *hashingReader) Read(p []byte) (int, error) {
 	n, err := h.from.Read(p)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.sealed { // as net/http says to whoever reads after the handler has returned
+	if h.sealed { // like net/http, for reads after the handler has returned
 		return 0, http.ErrBodyReadAfterClose
 	}
 	_, _ = h.hash.Write(p[:n]) // never fails
 	h.n += int64(n)
-	h.ended = h.ended || err == io.EOF
+	h.sawEOF = h.sawEOF || err == io.EOF
 	return n, err
 }
 
-// seal ends the hashing: nobody gets a byte that is not in the fingerprint.
-func (h *hashing) seal() claims.Fingerprint {
+// seal returns the fingerprint and fails later reads, so that every byte delivered is in it.
+func (h *hashingReader) seal() claims.Fingerprint {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.sealed = true
-	// who parses a form stops at its last boundary, and HTTP/2 tells the end only afterwards
-	if h.ended || (h.n > 0 && h.n == h.length) {
-		return h.hash.print(longLabel, h.n)
+	// A multipart parser stops at the last boundary, and HTTP/2 signals EOF only after that.
+	if h.sawEOF || (h.n > 0 && h.n == h.length) {
+		return h.hash.fingerprint(longLabel, h.n)
 	}
-	return h.hash.print(startLabel, h.n)
+	return h.hash.fingerprint(startLabel, h.n)
 }
 
-// final is the fingerprint to store with the answer: empty if the one of the claim stands. The
-// handler has returned.
-func (b *requestBody) final() claims.Fingerprint {
+// finalFingerprint returns the fingerprint to store with the response, or "" to keep the claim's.
+// Call it after the handler has returned.
+func (b *requestBody) finalFingerprint() claims.Fingerprint {
 	if b.partial == nil || b.form != "" {
 		return ""
 	}
 	return b.partial.seal()
 }
 
-// preamble appends what belongs to a digest beside the body, each part with its length before it.
+// preamble appends the length-prefixed digest inputs that precede the body.
 func (b *requestBody) preamble(to []byte, kind string) []byte {
 	for _, part := range [...]string{"fencepost.http", kind, b.mediaType, b.query} {
 		to = append(binary.BigEndian.AppendUint64(to, uint64(len(part))), part...)
@@ -220,42 +219,42 @@ func (b *requestBody) preamble(to []byte, kind string) []byte {
 	return to
 }
 
-func (b *requestBody) begin(kind string) hash.Hash {
+func (b *requestBody) newHash(kind string) hash.Hash {
 	h := sha256.New()
 	_, _ = h.Write(b.preamble(nil, kind)) // never fails
 	return h
 }
 
-// wholePrint is the fingerprint of a whole body: JSON with sorted names and without white space,
-// forms by their fields, everything else, and whatever is malformed, by its bytes. The form is part
-// of the digest, so that no two forms meet.
-func (b *requestBody) wholePrint(body []byte) claims.Fingerprint {
+// wholeFingerprint hashes a whole body: JSON with sorted keys and no whitespace, forms by their
+// fields, and anything else or malformed by its bytes. The encoding's name is hashed too, so
+// different encodings never collide.
+func (b *requestBody) wholeFingerprint(body []byte) claims.Fingerprint {
 	if len(body) > 0 && (b.mediaType == "application/json" || strings.HasSuffix(b.mediaType, "+json")) {
 		c := canonicalizers.Get().(*canonicalizer)
 		defer c.release()
-		if image, ok := c.canonicalize(b.preamble(c.out[:0], jsonForm), body); ok {
-			return wholeText(sha256.Sum256(image))
+		if encoded, ok := c.canonicalize(b.preamble(c.out[:0], jsonForm), body); ok {
+			return formatWholeFingerprint(sha256.Sum256(encoded))
 		}
 	}
 	form, canonical := canonical(b.mediaType, b.contentType, body)
-	h := b.begin(form)
+	h := b.newHash(form)
 	_, _ = h.Write(canonical) // never fails
-	return wholeText([sha256.Size]byte(h.Sum(nil)))
+	return formatWholeFingerprint([sha256.Size]byte(h.Sum(nil)))
 }
 
-func wholeText(sum [sha256.Size]byte) claims.Fingerprint {
+func formatWholeFingerprint(sum [sha256.Size]byte) claims.Fingerprint {
 	var text [len(wholeLabel) + 1 + 2*sha256.Size]byte
 	copy(text[:], wholeLabel+":")
 	hex.Encode(text[len(wholeLabel)+1:], sum[:])
 	return claims.Fingerprint(text[:])
 }
 
-// largestRecomputed bounds what is read into memory when another release, with another
-// MaxHashedBody, has stored a fingerprint of the whole body.
-const largestRecomputed = 16 << 20
+// maxRecomputedBody limits buffering when a server with a larger MaxHashedBody has stored a
+// whole-body fingerprint.
+const maxRecomputedBody = 16 << 20
 
-// matches tells whether the stored fingerprint may be this request's, or why the body that would
-// tell it cannot be read. It is asked when there is an answer to replay, and may use the body up.
+// matches reports whether the stored fingerprint can be this request's. It runs only before a
+// replay, and may consume the body.
 func (b *requestBody) matches(stored claims.Fingerprint) (bool, error) {
 	label, rest, _ := strings.Cut(string(stored), ":")
 	switch {
@@ -271,8 +270,8 @@ func (b *requestBody) matches(stored claims.Fingerprint) (bool, error) {
 		}
 		return b.streamMatches(stored, label, n)
 	case label == wholeLabel && b.fingerprint == "":
-		body, err := io.ReadAll(io.LimitReader(b.reader(), largestRecomputed+1))
-		return err == nil && len(body) <= largestRecomputed && b.wholePrint(body) == stored, err
+		body, err := io.ReadAll(io.LimitReader(b.reader(), maxRecomputedBody+1))
+		return err == nil && len(body) <= maxRecomputedBody && b.wholeFingerprint(body) == stored, err
 	case label == wholeLabel:
 		return b.fingerprint == stored, nil
 	}
@@ -281,18 +280,18 @@ func (b *requestBody) matches(stored claims.Fingerprint) (bool, error) {
 
 func (b *requestBody) reader() io.Reader {
 	if b.rest == nil {
-		return bytes.NewReader(b.read)
+		return bytes.NewReader(b.buffered)
 	}
 	return b.rest
 }
 
-// mediaType is the type without its parameters, in lower case.
+// mediaType returns the lowercase media type, without parameters.
 func mediaType(contentType string) string {
 	bare, _, _ := strings.Cut(contentType, ";")
 	return strings.ToLower(strings.TrimSpace(bare))
 }
 
-// sortedQuery is the query with its names in order, and the values of each name in theirs.
+// sortedQuery sorts a query by name, keeping the order of each name's values.
 func sortedQuery(raw string) string {
 	if raw == "" {
 		return ""

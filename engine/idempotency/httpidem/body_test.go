@@ -27,14 +27,14 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 )
 
-// echoDigest answers with what a handler can learn of its request's body.
+// echoDigest responds with everything that a handler can observe about the request body.
 func echoDigest(w http.ResponseWriter, r *http.Request) {
 	h := sha256.New()
 	n, err := io.Copy(h, r.Body)
 	fmt.Fprintf(w, "%d %s %v %d %v", n, hex.EncodeToString(h.Sum(nil)), err, r.ContentLength, r.TransferEncoding)
 }
 
-// routers are the two ways in which handlers are usually mounted.
+// routers are two common ways to install the middleware.
 var routers = map[string]func(guarded func(http.Handler) http.Handler, handler http.HandlerFunc) http.Handler{
 	"net/http": func(guarded func(http.Handler) http.Handler, handler http.HandlerFunc) http.Handler {
 		mux := http.NewServeMux()
@@ -60,7 +60,7 @@ func multipartBody(boundary string) (contentType, text string) {
 	return w.FormDataContentType(), b.String()
 }
 
-func TestR38BodiesBelowTheMountAreByteIdenticalToUnmountedOnes(t *testing.T) {
+func TestHandlerSeesUnchangedBody(t *testing.T) {
 	multipartType, multipartText := multipartBody("b0undary")
 	bodies := []struct{ name, contentType, text string }{
 		{"json", "application/json", "{ \"b\" : 1.50,\r\n\"a\":\"\\u0041\" }\n"},
@@ -75,9 +75,12 @@ func TestR38BodiesBelowTheMountAreByteIdenticalToUnmountedOnes(t *testing.T) {
 		guarded := httptest.NewServer(authenticate(route(httpidem.New(g, httpidem.Options{}), echoDigest)))
 		plain := httptest.NewServer(authenticate(route(func(h http.Handler) http.Handler { return h }, echoDigest)))
 		for _, b := range bodies {
-			for encoding, with := range map[string]request{"length": body(b.text), "chunked": chunked(b.text)} {
+			for encoding, with := range map[string]requestOption{"length": body(b.text), "chunked": chunked(b.text)} {
 				s := &service{T: t, url: guarded.URL, client: guarded.Client()}
-				changes := []request{path("/payments/7"), header("Content-Type", b.contentType), with, header("Idempotency-Key", strings.ReplaceAll(b.name+encoding, " ", "-"))}
+				changes := []requestOption{
+					path("/payments/7"), header("Content-Type", b.contentType), with,
+					header("Idempotency-Key", strings.ReplaceAll(b.name+encoding, " ", "-")),
+				}
 				got := s.do(changes...)
 				s.url, s.client = plain.URL, plain.Client()
 				if want := s.do(changes...); got.status != want.status || got.body != want.body || got.status != 200 {
@@ -90,7 +93,7 @@ func TestR38BodiesBelowTheMountAreByteIdenticalToUnmountedOnes(t *testing.T) {
 	}
 }
 
-func TestR38FormsAreParsedBelowTheMountAndTheirFilesAreRemoved(t *testing.T) {
+func TestFormsAreParsedAndTemporaryFilesRemoved(t *testing.T) {
 	folder := t.TempDir()
 	t.Setenv("TMPDIR", folder)
 	contentType, text := multipartBody("b0undary")
@@ -113,7 +116,7 @@ func TestR38FormsAreParsedBelowTheMountAndTheirFilesAreRemoved(t *testing.T) {
 		}
 	})
 	s.expect(200, "", 1, header("Content-Type", contentType), body(text))
-	s.close() // waits for the server to have done with the request
+	s.close() // waits for the server to finish the request
 	if files, _ := os.ReadDir(folder); len(files) != 0 {
 		t.Errorf("left behind: %v", files)
 	}
@@ -125,8 +128,8 @@ func TestR38FormsAreParsedBelowTheMountAndTheirFilesAreRemoved(t *testing.T) {
 	s.expect(200, "", 1, header("Content-Type", "application/x-www-form-urlencoded"), body("b=2&a=1"))
 }
 
-// serveDirectly is serve without a middleware that copies the request, as WithContext does: the
-// server removes the files of the form that belongs to its own request.
+// serveDirectly is serve without middleware that copies the request, as WithContext does. The
+// server only removes the form files of its own request.
 func serveDirectly(t *testing.T, options httpidem.Options, handler http.HandlerFunc) *service {
 	t.Helper()
 	options.Tenant = func(r *http.Request) (string, error) { return r.Header.Get("Tenant"), nil }
@@ -141,7 +144,7 @@ func serveDirectly(t *testing.T, options httpidem.Options, handler http.HandlerF
 	return s
 }
 
-func TestR38AMultipartRetryWithAnotherBoundaryIsTheSameRequest(t *testing.T) {
+func TestMultipartBoundaryIsIgnored(t *testing.T) {
 	s := serve(t, httpidem.Options{}, echoDigest)
 	for i, boundary := range []string{"first", "second"} {
 		contentType, text := multipartBody(boundary)
@@ -150,16 +153,18 @@ func TestR38AMultipartRetryWithAnotherBoundaryIsTheSameRequest(t *testing.T) {
 		}
 	}
 	contentType, text := multipartBody("third")
-	s.expect(422, "idempotency_key_body_mismatch", 1, header("Content-Type", contentType), body(strings.Replace(text, "receipt.bin", "receipt.txt", 1)))
-	s.expect(422, "idempotency_key_body_mismatch", 1, header("Content-Type", contentType), body(strings.Replace(text, "\r\n\r\n1\r\n", "\r\n\r\n2\r\n", 1)))
+	s.expect(422, "idempotency_key_body_mismatch", 1, header("Content-Type", contentType),
+		body(strings.Replace(text, "receipt.bin", "receipt.txt", 1)))
+	s.expect(422, "idempotency_key_body_mismatch", 1, header("Content-Type", contentType),
+		body(strings.Replace(text, "\r\n\r\n1\r\n", "\r\n\r\n2\r\n", 1)))
 }
 
-func TestR38ABodyIsComparedByWhatItMeans(t *testing.T) {
+func TestBodiesAreComparedCanonically(t *testing.T) {
 	for _, c := range []struct{ contentType, first, same, other string }{
 		{"application/merge-patch+json", `{"a":1,"b":2}`, `{"b": 2, "a": 1}`, `{"a":1,"b":3}`},
 		{"application/x-www-form-urlencoded", "a=1&b=x+y", "b=x%20y&a=1", "a=1&b=x"},
 		{"application/x-www-form-urlencoded", "a=1&a=2", "a=1&a=2", "a=1&a=3"},
-		{"application/x-www-form-urlencoded", "a=%zz", "a=%zz", "a=%zy"}, // which is none
+		{"application/x-www-form-urlencoded", "a=%zz", "a=%zz", "a=%zy"}, // malformed
 		{"text/plain", "a=1&b=2", "a=1&b=2", "b=2&a=1"},
 	} {
 		s := serve(t, httpidem.Options{}, created)
@@ -170,10 +175,10 @@ func TestR38ABodyIsComparedByWhatItMeans(t *testing.T) {
 	}
 }
 
-func TestR39TheBoundaryOfOneMiBIsExact(t *testing.T) {
+func TestMaxHashedBodyBoundaryIsExact(t *testing.T) {
 	const limit = 1 << 20
 	for _, size := range []int{limit - 1, limit, limit + 1, 2 * limit} {
-		for name, with := range map[string]func(string) request{"length": body, "chunked": chunked} {
+		for name, with := range map[string]func(string) requestOption{"length": body, "chunked": chunked} {
 			t.Run(fmt.Sprint(size, name), func(t *testing.T) {
 				text := pattern(size)
 				s := serve(t, httpidem.Options{}, echoDigest)
@@ -196,31 +201,32 @@ func TestR39TheBoundaryOfOneMiBIsExact(t *testing.T) {
 	}
 }
 
-// keyOf is the digest of the tests' request.
+// keyOf returns the store key of the default test request.
 func keyOf(key string) claims.Key {
 	return idempotency.RequestDigest([]byte("actor"), []byte("t1"), []byte("a1"), []byte("POST /payments"), []byte(key))
 }
 
-// TestARecordOfAnotherReleaseOrOfTheDeadIsAnswered has what a rolling deploy, and a handler that
-// died, leave behind.
-func TestARecordOfAnotherReleaseOrOfTheDeadIsAnswered(t *testing.T) {
+// A crashed handler and a different release leave these records.
+func TestPinnedAndUnstoredRecordsAre409(t *testing.T) {
 	s := serve(t, httpidem.Options{}, created)
-	leave := func(key string, request claims.ClaimRequest) {
+	seed := func(key string, request claims.ClaimRequest) {
 		request.TTL = time.Hour
 		if found, err := s.store.Claim(t.Context(), keyOf(key), request); err != nil || found.State != claims.Claimed {
 			t.Fatalf("%+v, %v", found, err)
 		}
 	}
-	leave("k1", claims.ClaimRequest{Pin: true})
+	seed("k1", claims.ClaimRequest{Pin: true})
 	s.expect(409, "idempotency_outcome_unknown", 0)
-	leave("k2", claims.ClaimRequest{Lease: time.Hour, Fingerprint: "c9:x"})
-	if err := s.store.Complete(t.Context(), claims.Claim{Key: keyOf("k2")}, "", claims.Result{Kind: claims.NotStored}, time.Hour); err != nil {
+	seed("k2", claims.ClaimRequest{Lease: time.Hour, Fingerprint: "c9:x"})
+	if err := s.store.Complete(t.Context(), claims.Claim{Key: keyOf("k2")}, "", claims.Result{
+		Kind: claims.NotStored,
+	}, time.Hour); err != nil {
 		t.Fatal(err)
 	}
 	s.expect(409, "idempotency_result_not_stored", 0, header("Idempotency-Key", "k2"))
 }
 
-func TestC06ALargeBodyIsComparedByWhatTheHandlerHasRead(t *testing.T) {
+func TestLargeBodyIsComparedByBytesRead(t *testing.T) {
 	const read = 1000
 	s := serve(t, httpidem.Options{MaxHashedBody: 100}, func(w http.ResponseWriter, r *http.Request) {
 		if _, err := io.CopyN(io.Discard, r.Body, read); err != nil {
@@ -235,7 +241,7 @@ func TestC06ALargeBodyIsComparedByWhatTheHandlerHasRead(t *testing.T) {
 	s.expect(422, "idempotency_key_body_mismatch", 1, body(text[:read-1]))
 }
 
-func TestC06ALargeBodyThatWasReadToItsEndIsNotTheBeginningOfALongerOne(t *testing.T) {
+func TestFullyReadLargeBodyDiffersFromLongerOne(t *testing.T) {
 	s := serve(t, httpidem.Options{MaxHashedBody: 100}, echoDigest)
 	text := pattern(5000)
 	s.expect(200, "", 1, body(text))
@@ -244,25 +250,28 @@ func TestC06ALargeBodyThatWasReadToItsEndIsNotTheBeginningOfALongerOne(t *testin
 	s.expect(422, "idempotency_key_body_mismatch", 1, body(text[:4999]))
 }
 
-func TestC06ALargeFormIsTheSameWithAnotherBoundary(t *testing.T) {
+func TestLargeFormIgnoresBoundary(t *testing.T) {
 	s := serve(t, httpidem.Options{MaxHashedBody: 100}, echoDigest)
 	for i, boundary := range []string{"first", "the-second-is-longer"} {
 		contentType, text := multipartBody(boundary)
-		for name, with := range map[string]func(string) request{"length": body, "chunked": chunked} {
+		for name, with := range map[string]func(string) requestOption{"length": body, "chunked": chunked} {
 			if a := s.expect(200, "", 1, header("Content-Type", contentType), with(text)); i == 1 && !a.replayed() {
 				t.Errorf("boundary %s, %s: not replayed", boundary, name)
 			}
 		}
 	}
 	contentType, text := multipartBody("third")
-	s.expect(422, "idempotency_key_body_mismatch", 1, header("Content-Type", contentType), body(strings.Replace(text, "receipt.bin", "receipt.txt", 1)))
+	s.expect(422, "idempotency_key_body_mismatch", 1, header("Content-Type", contentType),
+		body(strings.Replace(text, "receipt.bin", "receipt.txt", 1)))
 }
 
-// HTTP/2 tells the end of a body after its last byte, and who parses a form does not ask for it.
-func TestC06ALargeFormThatIsParsedIsTheSameWithAnotherBoundary(t *testing.T) {
+// HTTP/2 signals EOF after the last byte, and a multipart parser never reads that far.
+func TestLargeParsedFormIgnoresBoundary(t *testing.T) {
 	g := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
 	s := &service{T: t, url: "http://example"}
-	mounted := authenticate(httpidem.New(g, httpidem.Options{MaxHashedBody: 100})(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	mounted := authenticate(httpidem.New(g, httpidem.Options{
+		MaxHashedBody: 100,
+	})(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if r.FormValue("amount") != "1" {
 			t.Error("the form cannot be read")
 		}
@@ -277,12 +286,12 @@ func TestC06ALargeFormThatIsParsedIsTheSameWithAnotherBoundary(t *testing.T) {
 	}
 }
 
-func TestC06ADuplicateOfALargeUploadIsRefusedWithoutReadingItsBody(t *testing.T) {
+func TestDuplicateUploadIsRejectedUnread(t *testing.T) {
 	var s *service
 	read := false
 	var inner http.Handler
 	s = serve(t, httpidem.Options{MaxHashedBody: 100}, func(w http.ResponseWriter, r *http.Request) {
-		duplicate := s.build(func(r *http.Request) { r.Body, r.ContentLength = watched{&read}, 5000 })
+		duplicate := s.build(func(r *http.Request) { r.Body, r.ContentLength = readDetector{&read}, 5000 })
 		recorded := httptest.NewRecorder()
 		inner.ServeHTTP(recorded, duplicate)
 		if recorded.Code != http.StatusConflict {
@@ -296,7 +305,7 @@ func TestC06ADuplicateOfALargeUploadIsRefusedWithoutReadingItsBody(t *testing.T)
 	}
 }
 
-func TestC05AChangedLimitDuringARollingDeployMakesNoFalse422(t *testing.T) {
+func TestChangingMaxHashedBodyCausesNoFalseMismatch(t *testing.T) {
 	store := &idemtest.Memory{}
 	g := newGuard(t, idempotency.Config{Store: store})
 	small := httptest.NewServer(authenticate(httpidem.New(g, httpidem.Options{MaxHashedBody: 100})(http.HandlerFunc(echoDigest))))
@@ -320,9 +329,9 @@ func TestC05AChangedLimitDuringARollingDeployMakesNoFalse422(t *testing.T) {
 	}
 }
 
-// The heap is looked at while the upload is under way, after collecting what is not held.
-func TestR39AnUploadOf64MiBIsNotRetained(t *testing.T) {
-	const size, most = 64 << 20, 2 << 20
+// The heap is sampled during the upload, after a garbage collection.
+func TestLargeUploadIsNotBuffered(t *testing.T) {
+	const size, maxGrowth = 64 << 20, 2 << 20
 	var largest atomic.Uint64
 	inUse := func() uint64 {
 		runtime.GC()
@@ -330,7 +339,7 @@ func TestR39AnUploadOf64MiBIsNotRetained(t *testing.T) {
 		runtime.ReadMemStats(&m)
 		return m.HeapAlloc
 	}
-	for name, with := range map[string]request{
+	for name, with := range map[string]requestOption{
 		"length":  func(r *http.Request) { r.Body, r.ContentLength = io.NopCloser(io.LimitReader(zeros{}, size)), size },
 		"chunked": func(r *http.Request) { r.Body, r.ContentLength = io.NopCloser(io.LimitReader(zeros{}, size)), -1 },
 	} {
@@ -358,8 +367,8 @@ func TestR39AnUploadOf64MiBIsNotRetained(t *testing.T) {
 			}
 			grown := int64(largest.Load()) - int64(before)
 			t.Logf("heap grew by %d KiB at the most", grown>>10)
-			if grown > most {
-				t.Errorf("the heap grew by %d bytes, more than %d", grown, most)
+			if grown > maxGrowth {
+				t.Errorf("the heap grew by %d bytes, more than %d", grown, maxGrowth)
 			}
 		})
 	}
@@ -369,7 +378,7 @@ type zeros struct{}
 
 func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
-func TestABodyThatBreaksOffIsTheHandlersToJudge(t *testing.T) {
+func TestBodyReadErrorReachesHandler(t *testing.T) {
 	g := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
 	var got error
 	handler := httpidem.New(g, httpidem.Options{})(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -391,9 +400,8 @@ func TestABodyThatBreaksOffIsTheHandlersToJudge(t *testing.T) {
 	}
 }
 
-// A chunked upload that the client breaks off must not be taken for a whole one, whatever its body
-// says when it is read again.
-func TestAChunkedBodyThatIsCutOffIsNotTakenForWhole(t *testing.T) {
+// This must hold whatever the body returns when it is read again.
+func TestTruncatedChunkedBodyIsNotTreatedAsComplete(t *testing.T) {
 	g := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
 	var got error
 	handler := authenticate(httpidem.New(g, httpidem.Options{})(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -403,7 +411,7 @@ func TestAChunkedBodyThatIsCutOffIsNotTakenForWhole(t *testing.T) {
 	s := &service{T: t, url: "http://example"}
 	for _, again := range []error{io.ErrUnexpectedEOF, io.EOF} {
 		handler.ServeHTTP(httptest.NewRecorder(), s.build(func(r *http.Request) {
-			r.Body, r.ContentLength = io.NopCloser(io.MultiReader(strings.NewReader("{}"), &broken{again: again})), -1
+			r.Body, r.ContentLength = io.NopCloser(io.MultiReader(strings.NewReader("{}"), &truncatedReader{again: again})), -1
 		}))
 		if got != io.ErrUnexpectedEOF {
 			t.Errorf("the handler read to %v", got)
@@ -411,10 +419,9 @@ func TestAChunkedBodyThatIsCutOffIsNotTakenForWhole(t *testing.T) {
 	}
 }
 
-// A client that heard that its key was used for another request would take a new key, and pay
-// again.
-func TestARepetitionWhoseBodyDoesNotArriveIsNotTakenForAnotherRequest(t *testing.T) {
-	for _, limit := range []int64{0, 5} { // larger bodies are compared as they come
+// After a 422 the client would pick a new key, and pay again.
+func TestTruncatedRetryIsNotAMismatch(t *testing.T) {
+	for _, limit := range []int64{0, 5} { // larger bodies are compared as streams
 		s := serve(t, httpidem.Options{MaxHashedBody: limit}, created)
 		s.expect(201, "", 1)
 		for _, c := range []struct {
@@ -430,26 +437,26 @@ func TestARepetitionWhoseBodyDoesNotArriveIsNotTakenForAnotherRequest(t *testing
 			}
 		}
 		if a := s.expect(201, "", 1); !a.replayed() {
-			t.Errorf("limit %d: the whole repetition is not answered: %+v", limit, a)
+			t.Errorf("limit %d: the whole retry is not answered: %+v", limit, a)
 		}
 	}
 }
 
-// broken is cut off, which it says once or always.
-type broken struct {
-	said  bool
-	again error
+// truncatedReader returns io.ErrUnexpectedEOF once, and after that the error in again.
+type truncatedReader struct {
+	failed bool
+	again  error
 }
 
-func (b *broken) Read([]byte) (int, error) {
-	if b.said {
+func (b *truncatedReader) Read([]byte) (int, error) {
+	if b.failed {
 		return 0, b.again
 	}
-	b.said = true
+	b.failed = true
 	return 0, io.ErrUnexpectedEOF
 }
 
-func TestR38ARequestWithoutABodyHasNoneBelowTheMountEither(t *testing.T) {
+func TestAbsentBodyStaysAbsent(t *testing.T) {
 	g := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
 	for i, none := range []io.ReadCloser{nil, http.NoBody} {
 		handler := httpidem.New(g, httpidem.Options{})(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -463,7 +470,7 @@ func TestR38ARequestWithoutABodyHasNoneBelowTheMountEither(t *testing.T) {
 	}
 }
 
-func TestR38ABodyThatIsLongerThanItsLengthSaysArrivesWhole(t *testing.T) {
+func TestBodyLongerThanContentLengthArrivesWhole(t *testing.T) {
 	var got string
 	g := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
 	guarded := httpidem.New(g, httpidem.Options{})(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -472,7 +479,7 @@ func TestR38ABodyThatIsLongerThanItsLengthSaysArrivesWhole(t *testing.T) {
 			t.Error(err)
 		}
 	}))
-	// what a middleware that decompresses leaves
+	// Decompressing middleware leaves the compressed Content-Length.
 	for i, size := range []int{11, 100_000, 1 << 20, 1<<20 + 1} {
 		text := pattern(size)
 		r := httptest.NewRequest(http.MethodPost, "/payments", io.NopCloser(strings.NewReader(text)))
@@ -484,28 +491,28 @@ func TestR38ABodyThatIsLongerThanItsLengthSaysArrivesWhole(t *testing.T) {
 	}
 }
 
-// closing is a body that tells whether it was closed, as one does that frees what decompresses it.
-type closing struct {
+// closeRecorder records Close, which a decompressing body needs to free its resources.
+type closeRecorder struct {
 	io.Reader
 	closed *bool
 }
 
-func (c closing) Close() error {
+func (c closeRecorder) Close() error {
 	*c.closed = true
 	return nil
 }
 
-func TestAHandlerClosesTheBodyThatItWasSent(t *testing.T) {
+func TestCloseReachesOriginalBody(t *testing.T) {
 	mount, closed := httpidem.New(newGuard(t, idempotency.Config{Store: &idemtest.Memory{}}), httpidem.Options{}), false
 	handler := authenticate(mount(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if err := r.Body.Close(); err != nil || !closed {
 			t.Errorf("closed %v, %v", closed, err)
 		}
 	})))
-	r := httptest.NewRequest(http.MethodPost, "/", closing{strings.NewReader("x"), &closed})
+	r := httptest.NewRequest(http.MethodPost, "/", closeRecorder{strings.NewReader("x"), &closed})
 	r.Header = http.Header{"Idempotency-Key": {"k"}, "Tenant": {"t"}, "Actor": {"a"}}
-	answer := httptest.NewRecorder()
-	if handler.ServeHTTP(answer, r); answer.Code != http.StatusOK {
-		t.Errorf("status %d", answer.Code)
+	recorded := httptest.NewRecorder()
+	if handler.ServeHTTP(recorded, r); recorded.Code != http.StatusOK {
+		t.Errorf("status %d", recorded.Code)
 	}
 }

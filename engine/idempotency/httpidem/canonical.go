@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// The forms in which a body is compared.
+// The encodings in which a body is compared.
 const (
 	rawForm       = "raw"
 	jsonForm      = "json"
@@ -19,36 +19,36 @@ const (
 	multipartForm = "multipart"
 )
 
-// canonical returns a body that is not JSON in the form in which it is compared.
-func canonical(mediaType, contentType string, body []byte) (form string, written []byte) {
+// canonical returns the canonical encoding of a non-JSON body, and that encoding's name.
+func canonical(mediaType, contentType string, body []byte) (form string, encoded []byte) {
 	switch {
 	case len(body) == 0:
-	case mediaType == "application/x-www-form-urlencoded" && body[0] != '{' && body[0] != '[': // curl says so of JSON, too
+	case mediaType == "application/x-www-form-urlencoded" && body[0] != '{' && body[0] != '[': // curl uses this type for JSON too
 		if values, err := url.ParseQuery(string(body)); err == nil {
 			return urlForm, []byte(values.Encode())
 		}
 	case mediaType == "multipart/form-data":
-		if written, ok := canonicalMultipart(contentType, body); ok {
-			return multipartForm, written
+		if encoded, ok := canonicalMultipart(contentType, body); ok {
+			return multipartForm, encoded
 		}
 	}
 	return rawForm, body
 }
 
-// canonicalMultipart writes the parts in their order: clients draw a new boundary for each attempt,
-// so the bytes differ.
-func canonicalMultipart(contentType string, body []byte) (written []byte, ok bool) {
+// canonicalMultipart encodes the parts in order, without the boundary, which clients randomize for
+// each attempt.
+func canonicalMultipart(contentType string, body []byte) (encoded []byte, ok bool) {
 	_, parameters, err := mime.ParseMediaType(contentType)
 	if err != nil || parameters["boundary"] == "" {
 		return nil, false
 	}
 	add := func(text []byte) {
-		written = append(binary.BigEndian.AppendUint64(written, uint64(len(text))), text...)
+		encoded = append(binary.BigEndian.AppendUint64(encoded, uint64(len(text))), text...)
 	}
 	for parts := multipart.NewReader(bytes.NewReader(body), parameters["boundary"]); ; {
 		part, err := parts.NextRawPart()
 		if err == io.EOF {
-			return written, true
+			return encoded, true
 		}
 		if err != nil {
 			return nil, false

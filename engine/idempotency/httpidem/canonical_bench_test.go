@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// manyNames is a megabyte of JSON with 5,000 names of 200 bytes that differ at their ends, in no
-// order.
+// manyNames returns a megabyte of JSON with 5,000 unsorted 200-byte names that differ at the end.
 func manyNames(filling string) []byte {
 	var b strings.Builder
 	b.WriteByte('{')
@@ -25,28 +24,27 @@ func manyNames(filling string) []byte {
 	return []byte(b.String())
 }
 
-// BenchmarkLongNames compares what a body costs before the claim when it is JSON, which is compared
-// by meaning, with what the same bytes cost when they are not: to be read, and hashed as they are.
-// "times" is the quotient of the shortest times, since those were disturbed the least.
+// BenchmarkLongNames compares fingerprinting a body as JSON with hashing the same bytes raw.
+// "times" is the ratio of the fastest runs, which have the least noise.
 func BenchmarkLongNames(b *testing.B) {
 	for _, c := range []struct{ name, filling string }{{"small", "name"}, {"capital", "Name"}, {"accented", "é"}} {
 		b.Run(c.name, func(b *testing.B) {
 			body := manyNames(c.filling)
-			m := &mount{options: Options{MaxHashedBody: 2 << 20}}
+			m := &middleware{options: Options{MaxHashedBody: 2 << 20}}
 			read := func(contentType string) time.Duration {
 				r := httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(body))
 				r.Header["Content-Type"] = []string{contentType}
-				began := time.Now()
+				start := time.Now()
 				if m.readBody(r).fingerprint == "" {
 					b.Fatal("the body was not read")
 				}
-				return time.Since(began)
+				return time.Since(start)
 			}
-			plain, meaning := time.Hour, time.Hour
+			plain, canonical := time.Hour, time.Hour
 			for b.Loop() {
-				plain, meaning = min(plain, read("text/plain")), min(meaning, read("application/json"))
+				plain, canonical = min(plain, read("text/plain")), min(canonical, read("application/json"))
 			}
-			b.ReportMetric(float64(meaning)/float64(plain), "times")
+			b.ReportMetric(float64(canonical)/float64(plain), "times")
 		})
 	}
 }

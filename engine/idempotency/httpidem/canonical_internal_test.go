@@ -24,9 +24,9 @@ func canonicalText(source string) (string, bool) {
 	return string(written), ok
 }
 
-func TestR36TheScopeIsPartOfTheKey(t *testing.T) {
+func TestScopeIsPartOfKey(t *testing.T) {
 	r := httptest.NewRequest(http.MethodPost, "/payments", nil)
-	m := &mount{options: Options{Scope: idempotency.TenantScope, Tenant: func(*http.Request) (string, error) { return "t1", nil }}}
+	m := &middleware{options: Options{Scope: idempotency.TenantScope, Tenant: func(*http.Request) (string, error) { return "t1", nil }}}
 	got, err := m.key(r, []string{"k1"}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -39,7 +39,7 @@ func TestR36TheScopeIsPartOfTheKey(t *testing.T) {
 	}
 }
 
-func TestC07JSONIsComparedBySortedNamesAndTheTextOfItsNumbers(t *testing.T) {
+func TestCanonicalJSONSortsNamesAndKeepsNumberText(t *testing.T) {
 	for source, want := range map[string]string{
 		` { "b" : [ 1 , 2.50, -0, 1e400 ] , "a" : { "d":null,"c":true } } `: `{"a":{"c":true,"d":null},"b":[1,2.50,-0,1e400]}`,
 		`{"a":"\u0041\n\/\"\\\u00e9\ud83d\ude00"}`:                          `{"a":"A\u000a/\"\\é😀"}`,
@@ -52,8 +52,10 @@ func TestC07JSONIsComparedBySortedNamesAndTheTextOfItsNumbers(t *testing.T) {
 	}
 }
 
-func TestC07NumbersThatAFloatWouldMergeStayApart(t *testing.T) {
-	for _, pair := range [][2]string{{"9007199254740992", "9007199254740993"}, {"1", "1.0"}, {"-0", "0"}, {"1e2", "100"}, {`"é"`, "\"e\u0301\""}} {
+func TestNumbersEqualAsFloatsStayDistinct(t *testing.T) {
+	for _, pair := range [][2]string{
+		{"9007199254740992", "9007199254740993"}, {"1", "1.0"}, {"-0", "0"}, {"1e2", "100"}, {`"é"`, "\"e\u0301\""},
+	} {
 		a, _ := canonicalText(pair[0])
 		b, _ := canonicalText(pair[1])
 		if a == b {
@@ -62,7 +64,7 @@ func TestC07NumbersThatAFloatWouldMergeStayApart(t *testing.T) {
 	}
 }
 
-func TestC07WhatCouldBeReadInTwoWaysIsComparedByItsBytes(t *testing.T) {
+func TestAmbiguousJSONIsComparedByBytes(t *testing.T) {
 	for _, source := range []string{
 		`{"a":1,"a":2}`, `{"amount":1,"Amount":2}`, `{"b":1,"B":1,"a":1}`, `{"k":1,"\u212a":1}`, `{"é":1,"É":2}`, `{"ſ":1,"S":2}`,
 		`{"a":1,"\u0061":1}`, `[{"x":{"b":1,"b":1}}]`, "\"\xff\"", `"\ud800"`, `"\ud800\u0041"`, `"\udc00\ud800"`,
@@ -72,9 +74,9 @@ func TestC07WhatCouldBeReadInTwoWaysIsComparedByItsBytes(t *testing.T) {
 			t.Errorf("%q became %s", source, got)
 		}
 		b := &requestBody{mediaType: "application/json"}
-		h := b.begin(rawForm)
+		h := b.newHash(rawForm)
 		_, _ = h.Write([]byte(source))
-		if got := b.wholePrint([]byte(source)); got != wholeText([32]byte(h.Sum(nil))) {
+		if got := b.wholeFingerprint([]byte(source)); got != formatWholeFingerprint([32]byte(h.Sum(nil))) {
 			t.Errorf("%q is not compared by its bytes", source)
 		}
 	}
@@ -83,10 +85,9 @@ func TestC07WhatCouldBeReadInTwoWaysIsComparedByItsBytes(t *testing.T) {
 	}
 }
 
-// Canonical text means the same as its source, is a fixed point, and does not depend on the order
-// of names or on white space.
-func TestC07CanonicalTextMeansTheSameAndIsAFixedPoint(t *testing.T) {
-	values := rapid.Custom(func(t *rapid.T) any { return drawJSON(t, 3) })
+// The canonical text decodes to the same value, is a fixed point, and ignores whitespace.
+func TestCanonicalJSONIsEquivalentAndIdempotent(t *testing.T) {
+	values := rapid.Custom(func(t *rapid.T) any { return randomJSON(t, 3) })
 	rapid.Check(t, func(t *rapid.T) {
 		value := values.Draw(t, "value")
 		compact, err := json.Marshal(value)
@@ -117,7 +118,7 @@ func remarshal(text []byte) []byte {
 	return again
 }
 
-func drawJSON(t *rapid.T, depth int) any {
+func randomJSON(t *rapid.T, depth int) any {
 	switch kind := rapid.IntRange(0, 6).Draw(t, "kind"); {
 	case kind == 0:
 		return nil
@@ -130,14 +131,14 @@ func drawJSON(t *rapid.T, depth int) any {
 	case kind == 4:
 		list := []any{}
 		for range rapid.IntRange(0, 3).Draw(t, "length") {
-			list = append(list, drawJSON(t, depth-1))
+			list = append(list, randomJSON(t, depth-1))
 		}
 		return list
 	}
 	object := map[string]any{}
 	for range rapid.IntRange(0, 4).Draw(t, "names") {
-		name, value := rapid.String().Draw(t, "name"), drawJSON(t, depth-1)
-		// Names that encoding/json takes for the same field are compared by their bytes.
+		name, value := rapid.String().Draw(t, "name"), randomJSON(t, depth-1)
+		// Skip names that differ only in case: they are compared by bytes.
 		same := func(other string) bool { return strings.EqualFold(name, other) }
 		if !slices.ContainsFunc(slices.Collect(maps.Keys(object)), same) {
 			object[name] = value
@@ -146,8 +147,11 @@ func drawJSON(t *rapid.T, depth int) any {
 	return object
 }
 
-func FuzzCanonicalNeverPanicsAndAgreesWithItself(f *testing.F) {
-	for _, seed := range []string{`{"a":[1,{"b":"\u00e9"}]}`, `"\ud83d\ude00"`, `[`, `{"a":1,"a":2}`, `-0.5e+7`, "\x00", "1\x00", `{"a":1,}`, `[,1]`, `"\u+123"`} {
+func FuzzCanonicalJSONIsIdempotent(f *testing.F) {
+	for _, seed := range []string{
+		`{"a":[1,{"b":"\u00e9"}]}`, `"\ud83d\ude00"`, `[`, `{"a":1,"a":2}`, `-0.5e+7`, "\x00", "1\x00", `{"a":1,}`,
+		`[,1]`, `"\u+123"`,
+	} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, source string) {
@@ -164,15 +168,15 @@ func FuzzCanonicalNeverPanicsAndAgreesWithItself(f *testing.F) {
 	})
 }
 
-func TestStoredAnswersThatAreDamagedAreNotSent(t *testing.T) {
-	whole := encodeResponse(201, []line{{"Location", []string{"/1"}}, {"Link", []string{"a", "b"}}}, AllowList(), []byte("body"))
+func TestCorruptStoredResponseIsNotSent(t *testing.T) {
+	whole := encodeResponse(201, []headerField{{"Location", []string{"/1"}}, {"Link", []string{"a", "b"}}}, AllowList(), []byte("body"))
 	for length := range len(whole) - len("body") {
-		// a nil writer would panic if anything were sent
+		// A nil writer panics if anything is sent.
 		if err := sendStored(nil, &http.Request{}, whole[:length]); err == nil {
 			t.Errorf("%d of %d bytes were sent", length, len(whole))
 		}
 	}
-	const endless = "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01" // a number of headers, or of values
+	const endless = "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01" // a huge count
 	for name, damaged := range map[string][]byte{
 		"another version":   append([]byte{9}, whole[1:]...),
 		"a status of 199":   encodeResponse(199, nil, AllowList(), nil),
@@ -188,9 +192,9 @@ func TestStoredAnswersThatAreDamagedAreNotSent(t *testing.T) {
 	}
 }
 
-// encoding/json is the judge of what is JSON: whatever one small change makes of a text, both say
-// the same, but for what is JSON and could be read in two ways.
-func TestC07WhatIsJSONIsWhatEncodingJSONSaysItIs(t *testing.T) {
+// After any one-byte edit, the canonicalizer and encoding/json agree on validity, except for
+// ambiguous JSON.
+func TestValidityAgreesWithEncodingJSON(t *testing.T) {
 	texts := []string{
 		`{"a":[1,-2.5e+10,0,true,false,null,"x\u00e9\n\ud83d\ude00"],"b":{"c":{}},"d":[]}`, ` [ 1 , 2 ] `, `-0.0E-1`, `"\\"`, `{"":""}`,
 	}
@@ -211,9 +215,7 @@ func TestC07WhatIsJSONIsWhatEncodingJSONSaysItIs(t *testing.T) {
 	}
 }
 
-// unambiguous tells whether a valid text has neither repeated names nor strings that are no
-// Unicode: then it survives a round trip through encoding/json with as many names, and without a
-// replacement character.
+// unambiguous reports whether valid JSON has neither repeated names nor invalid Unicode.
 func unambiguous(text string) bool {
 	decoder := json.NewDecoder(strings.NewReader(text))
 	names := map[string]int{}
@@ -237,17 +239,19 @@ func unambiguous(text string) bool {
 	return true
 }
 
-// Requests share the space in which their bodies are written anew. Whether one gives it back too
-// early, the race detector sees best.
-func TestBodiesThatComeAtOnceDoNotMix(t *testing.T) {
+// Requests share pooled buffers. Run with -race to best detect an early release.
+func TestConcurrentBodiesDoNotShareBuffers(t *testing.T) {
 	b := requestBody{mediaType: "application/json"}
 	text := func(digit int) []byte { return bytes.Repeat([]byte{byte('1' + digit)}, 16<<10) }
-	want := []claims.Fingerprint{b.wholePrint(text(0)), b.wholePrint(text(1)), b.wholePrint(text(2)), b.wholePrint(text(3))}
+	want := []claims.Fingerprint{
+		b.wholeFingerprint(text(0)), b.wholeFingerprint(text(1)), b.wholeFingerprint(text(2)),
+		b.wholeFingerprint(text(3)),
+	}
 	var prints sync.WaitGroup
 	for digit, want := range want {
 		prints.Go(func() {
 			for range 20 {
-				if got := b.wholePrint(text(digit)); got != want {
+				if got := b.wholeFingerprint(text(digit)); got != want {
 					t.Errorf("%s, want %s", got, want)
 				}
 			}

@@ -12,8 +12,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 )
 
-// authenticated stands for the authentication that a service has: it leaves tenant and actor in the
-// request's context.
+// authenticated stands in for your authentication middleware. It puts the tenant and the actor in
+// the request's context.
 func authenticated(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx := context.WithValue(r.Context(), idempotency.TenantID, "acme")
@@ -42,9 +42,9 @@ func ExampleNew() {
 		request := httptest.NewRequest("POST", "/payments", strings.NewReader(body))
 		request.Header.Set("Content-Type", "application/json")
 		request.Header.Set("Idempotency-Key", "4711")
-		answer := httptest.NewRecorder()
-		mux.ServeHTTP(answer, request)
-		fmt.Println(answer.Code, answer.Header().Get(httpidem.ReplayedHeader), answer.Body)
+		response := httptest.NewRecorder()
+		mux.ServeHTTP(response, request)
+		fmt.Println(response.Code, response.Header().Get(httpidem.ReplayedHeader), response.Body)
 	}
 	// Output:
 	// the card is charged

@@ -20,8 +20,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// service is a real server with a guarded handler behind an authentication that believes the
-// headers Tenant and Actor.
+// service is a real server with a guarded handler. Authentication trusts the Tenant and Actor
+// headers.
 type service struct {
 	*testing.T
 	url    string
@@ -82,18 +82,18 @@ func serve(t *testing.T, options httpidem.Options, handler http.HandlerFunc) *se
 	return s
 }
 
-// request changes what a request of the tests is; see service.do.
-type request func(*http.Request)
+// requestOption modifies the default request; see service.do.
+type requestOption func(*http.Request)
 
-func header(name string, values ...string) request {
+func header(name string, values ...string) requestOption {
 	return func(r *http.Request) { r.Header[http.CanonicalHeaderKey(name)] = values }
 }
 
-func without(name string) request { return func(r *http.Request) { r.Header.Del(name) } }
+func without(name string) requestOption { return func(r *http.Request) { r.Header.Del(name) } }
 
-func method(name string) request { return func(r *http.Request) { r.Method = name } }
+func method(name string) requestOption { return func(r *http.Request) { r.Method = name } }
 
-func path(p string) request {
+func path(p string) requestOption {
 	return func(r *http.Request) {
 		u, err := r.URL.Parse(p)
 		if err != nil {
@@ -103,19 +103,19 @@ func path(p string) request {
 	}
 }
 
-func body(text string) request {
+func body(text string) requestOption {
 	return func(r *http.Request) {
 		r.Body, r.ContentLength = io.NopCloser(strings.NewReader(text)), int64(len(text))
 	}
 }
 
-func chunked(text string) request {
+func chunked(text string) requestOption {
 	return func(r *http.Request) {
 		r.Body, r.ContentLength = io.NopCloser(struct{ io.Reader }{strings.NewReader(text)}), -1
 	}
 }
 
-type answer struct {
+type reply struct {
 	status  int
 	header  http.Header
 	trailer http.Header
@@ -124,9 +124,9 @@ type answer struct {
 	err     error  // reading the body
 }
 
-func (a answer) replayed() bool { return a.header.Get("Idempotency-Replayed") == "true" }
+func (a reply) replayed() bool { return a.header.Get("Idempotency-Replayed") == "true" }
 
-func (s *service) build(changes ...request) *http.Request {
+func (s *service) build(changes ...requestOption) *http.Request {
 	r, err := http.NewRequestWithContext(s.Context(), http.MethodPost, s.url+"/payments", nil)
 	if err != nil {
 		s.Fatal(err)
@@ -139,8 +139,8 @@ func (s *service) build(changes ...request) *http.Request {
 	return r
 }
 
-// do sends the request of tenant t1 and actor a1 with the key k1 and a small JSON body, changed.
-func (s *service) do(changes ...request) answer {
+// do sends a small JSON body as tenant t1 and actor a1 with the key k1, after applying changes.
+func (s *service) do(changes ...requestOption) reply {
 	s.Helper()
 	response, err := s.client.Do(s.build(changes...))
 	if err != nil {
@@ -148,7 +148,7 @@ func (s *service) do(changes ...request) answer {
 	}
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
-	a := answer{status: response.StatusCode, header: response.Header, trailer: response.Trailer, body: string(text), err: err}
+	a := reply{status: response.StatusCode, header: response.Header, trailer: response.Trailer, body: string(text), err: err}
 	if response.Header.Get("Content-Type") == "application/problem+json" {
 		var p struct {
 			Title  string
@@ -165,7 +165,7 @@ func (s *service) do(changes ...request) answer {
 
 // expect sends a request and checks the status, the problem's code if there is one, and the number
 // of runs so far.
-func (s *service) expect(status int, code string, runs int64, changes ...request) answer {
+func (s *service) expect(status int, code string, runs int64, changes ...requestOption) reply {
 	s.Helper()
 	a := s.do(changes...)
 	if a.status != status || a.code != code || s.runs.Load() != runs {
@@ -187,7 +187,7 @@ func status(code int) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) }
 }
 
-// pattern is a body whose bytes tell their place.
+// pattern returns a body whose bytes depend on their offset.
 func pattern(size int) string {
 	var b bytes.Buffer
 	for i := 0; b.Len() < size; i++ {

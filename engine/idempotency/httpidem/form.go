@@ -23,7 +23,7 @@ func (b *requestBody) hashParsedForm(r *http.Request) error {
 	default: // not parsed, or readBody has covered it
 		return nil
 	}
-	digest := b.begin(formLabel)
+	digest := b.newHash(formLabel)
 	fmt.Fprintf(digest, "%q", r.PostForm.Encode())
 	for _, field := range slices.Sorted(maps.Keys(files)) {
 		for _, file := range files[field] {

@@ -5,90 +5,91 @@ import (
 	"slices"
 )
 
-// HeaderPolicy says whether a header of an answer is stored and replayed. It is asked with the
-// canonical name, however the handler wrote it.
+// HeaderPolicy reports whether a response header is stored and replayed. It receives the canonical
+// header name.
 type HeaderPolicy func(name string) bool
 
 // stores also keeps a removal that the policy does not cover: it has no value to leak.
-func (p HeaderPolicy) stores(l line) bool {
-	name := http.CanonicalHeaderKey(l.name)
-	return p(name) || len(l.values) == 0 && !slices.Contains(never, name)
+func (p HeaderPolicy) stores(f headerField) bool {
+	name := http.CanonicalHeaderKey(f.name)
+	return p(name) || len(f.values) == 0 && !slices.Contains(neverStored, name)
 }
 
-// replayed are the headers that AllowList stores.
-var replayed = []string{"Content-Type", "Content-Encoding", "Content-Language", "Location", "Etag", "Last-Modified", "Link"}
+// defaultAllowed are the headers that AllowList always stores.
+var defaultAllowed = []string{"Content-Type", "Content-Encoding", "Content-Language", "Location", "Etag", "Last-Modified", "Link"}
 
-// never are the headers of one connection or one message, and those that this package and net/http
-// set themselves (RFC 9110, section 7.6.1).
-var never = []string{
+// neverStored are the hop-by-hop headers (RFC 9110, section 7.6.1), and those that this package or
+// net/http sets for each message.
+var neverStored = []string{
 	"Connection", "Keep-Alive", "Proxy-Authenticate", "Proxy-Authorization", "Proxy-Connection", "Te", "Trailer", "Transfer-Encoding",
 	"Upgrade", "Content-Length", "Date", ReplayedHeader, StoredHeader,
 }
 
-// AllowList stores Content-Type, Content-Encoding, Content-Language, Location, ETag, Last-Modified,
-// Link and the further headers. It leaves out cookies, dates, rate limits and trace ids.
-func AllowList(further ...string) HeaderPolicy {
-	names := slices.Clone(replayed)
-	for _, name := range further {
+// AllowList returns a policy that stores only Content-Type, Content-Encoding, Content-Language,
+// Location, ETag, Last-Modified, Link and the extra headers. Cookies, dates, rate limits and trace
+// IDs are thus left out.
+func AllowList(extra ...string) HeaderPolicy {
+	names := slices.Clone(defaultAllowed)
+	for _, name := range extra {
 		names = append(names, http.CanonicalHeaderKey(name))
 	}
-	return func(name string) bool { return slices.Contains(names, name) && !slices.Contains(never, name) }
+	return func(name string) bool { return slices.Contains(names, name) && !slices.Contains(neverStored, name) }
 }
 
-// AllExcept stores every header but the named ones and those that belong to one connection.
-// Set-Cookie should be among them: a cookie is replayed to whoever has the key.
+// AllExcept returns a policy that stores every header except the named and the hop-by-hop ones.
+// Include Set-Cookie, or cookies are replayed to anyone with the key.
 func AllExcept(names ...string) HeaderPolicy {
-	excepted := slices.Clone(never)
+	excluded := slices.Clone(neverStored)
 	for _, name := range names {
-		excepted = append(excepted, http.CanonicalHeaderKey(name))
+		excluded = append(excluded, http.CanonicalHeaderKey(name))
 	}
-	return func(name string) bool { return !slices.Contains(excepted, name) }
+	return func(name string) bool { return !slices.Contains(excluded, name) }
 }
 
-// line is one header of an answer, as it was when the handler said so.
-type line struct {
+// headerField is one response header.
+type headerField struct {
 	name   string
 	values []string
 }
 
-// usualLines is how many headers most answers have at the most.
-const usualLines = 12
+// typicalHeaderCount covers most responses without an allocation.
+const typicalHeaderCount = 12
 
-// snapshot is what a header was. A map of its own would cost two allocations.
-type snapshot struct {
-	lines []line
-	space [usualLines]line
+// headerSnapshot is a shallow copy of an http.Header. Cloning the map would cost two allocations.
+type headerSnapshot struct {
+	fields []headerField
+	buf    [typicalHeaderCount]headerField
 }
 
-func (s *snapshot) take(h http.Header) {
-	s.lines = s.space[:0]
+func (s *headerSnapshot) take(h http.Header) {
+	s.fields = s.buf[:0]
 	for name, values := range h { // the order does not matter: see restore and encodeResponse
-		s.lines = append(s.lines, line{name, values})
+		s.fields = append(s.fields, headerField{name, values})
 	}
 }
 
 // values returns the values of a header.
-func (s *snapshot) values(name string) []string {
-	for _, l := range s.lines {
-		if l.name == name {
-			return l.values
+func (s *headerSnapshot) values(name string) []string {
+	for _, f := range s.fields {
+		if f.name == name {
+			return f.values
 		}
 	}
 	return nil
 }
 
 // get returns the first value of a header, by its canonical name.
-func (s *snapshot) get(name string) string {
+func (s *headerSnapshot) get(name string) string {
 	if values := s.values(name); len(values) > 0 {
 		return values[0]
 	}
 	return ""
 }
 
-// restore makes a header what it was.
-func (s *snapshot) restore(h http.Header) {
+// restore resets h to the snapshot.
+func (s *headerSnapshot) restore(h http.Header) {
 	clear(h)
-	for _, l := range s.lines {
-		h[l.name] = l.values
+	for _, f := range s.fields {
+		h[f.name] = f.values
 	}
 }

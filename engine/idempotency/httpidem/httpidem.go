@@ -1,58 +1,59 @@
-// Package httpidem guards HTTP handlers by the Idempotency-Key header.
+// Package httpidem is HTTP middleware that implements the Idempotency-Key header.
 //
-// Mount it below authentication: it takes tenant and actor from what authentication left in the
-// request's context, and refuses requests that have none.
+// Install it after authentication. It reads the tenant and the actor from the request's context,
+// and rejects keyed requests that lack them.
 //
 //	guarded := httpidem.New(guard, httpidem.Options{})
 //	mux.Handle("POST /payments", authenticate(guarded(payments)))
 //
 // # What a client sees
 //
-// The first request with a key runs the handler. If it answers with 2xx the answer is stored before
-// it is sent, and every repetition of the request gets it again, with Idempotency-Replayed: true,
-// for the guard's TTL. Any other status, and a panic, frees the key, so that a repetition runs the
-// handler again. Errors are problem+json (RFC 9457) whose member "code" is the text of an error of
-// package idempotency: 400 for a malformed key or a missing identity, 409 while the first request
-// runs (with Retry-After), 422 if the key was used for another request, 503 if the store does not
-// answer, or the body of a repetition does not arrive whole.
+// The first POST, PUT, PATCH or DELETE with a key runs the handler. A 2xx response is stored before
+// it is sent, and is replayed to every retry within the guard's TTL, with Idempotency-Replayed:
+// true. Any other status, or a panic, releases the key, so a retry runs the handler again.
 //
-// # Hazards
+// Errors are problem+json (RFC 9457). Their "code" member is the message of an error in package
+// idempotency:
 //
-// A handler that changes something and then answers 4xx is run again by the repetition.
-// CacheableStatus can pin that one status. Never make all of 4xx cacheable: a validation error
-// would outlive its correction.
+//   - 400: the key is malformed, or the tenant or actor is missing.
+//   - 409, with Retry-After: the first request is still running.
+//   - 422: the key was used for a different request.
+//   - 503: the store is unreachable, or the retry's body is truncated.
 //
-// What an actor was allowed to see when the answer was stored is replayed to that actor, even if
-// the permission has been revoked since. Revalidate can refuse it.
+// # Pitfalls
 //
-// An answer that is too large, too slow, a stream, or shorter than its own Content-Length is
-// delivered as usual and not stored: its repetition runs the handler again, although it did its
-// work. PinUncached refuses the repetition instead. The request's context ends with the claim: a
-// stream under a key is cut off when Config.MaxHold and a lease have passed.
+// A handler that has an effect and then responds with 4xx runs again on retry. Use
+// Options.CacheableStatus to store that one status. Never store all of 4xx: a validation error
+// would be replayed after its cause is fixed.
 //
-// A stream is what has a type that only streams have, such as text/event-stream or
-// application/x-ndjson, or the header "X-Accel-Buffering: no", if the handler sets it. Any other
-// answer is held back until the handler has returned, or DrainTimeout has passed, also if the
-// handler flushes it.
+// A stored response is replayed to its actor even if the actor's permission has since been revoked.
+// Options.Revalidate can deny the replay.
 //
-// The key is free when the handler returns with a status that is not stored. http.TimeoutHandler
-// belongs outside of the mount: inside, it returns 503 while the handler that it wraps goes on, and
-// the repetition runs beside it.
+// A response that is too large, too slow, streamed, or shorter than its Content-Length is delivered
+// but not stored, so a retry runs the handler again. Options.PinUncached rejects the retry instead.
+// The request's context ends with the claim, so a keyed stream is cut off after Config.MaxHold plus
+// one lease.
 //
-// The handler goes on when its client gives up, and so it does when a deadline passes that outer
-// middleware has put into the request's context. Set deadlines inside of the mount.
+// A response counts as a stream if it has a streaming media type, such as text/event-stream or
+// application/x-ndjson, or if the handler sets "X-Accel-Buffering: no". Any other response is
+// buffered until the handler returns or Options.DrainTimeout passes, even if the handler flushes.
 //
-// The body is read, up to Options.MaxHashedBody, before the handler is called: a client that sends
-// Expect: 100-continue is told to go on, whatever the handler would have said.
+// Put [http.TimeoutHandler] outside this middleware. Inside, its 503 releases the key while the
+// wrapped handler is still running, and a retry runs concurrently.
 //
-// Bodies are compared as the mount gets them. A client that compresses its body anew for each
-// attempt may send other bytes, since gzip can note the time, and gets 422. Mount it below the
-// middleware that decompresses.
+// The handler keeps running when the client disconnects, or when a deadline set by outer middleware
+// passes. Set context deadlines inside this middleware.
 //
-// A status, a body and headers are stored. Trailers are not: a replay comes without them.
+// Up to Options.MaxHashedBody of the body is read before the handler is called, so a client that
+// sends Expect: 100-continue always gets 100 Continue.
 //
-// Mount it once for a route. The inner of two mounts with one guard finds the key in the hands of
-// the outer one, and answers 409.
+// Decompress request bodies outside this middleware. A client that recompresses for each attempt
+// may send different bytes, since gzip can include a timestamp, and would get 422.
+//
+// The status, headers and body are stored. Trailers are not.
+//
+// Install it once per route. If it is nested with the same guard, the inner one finds the key in
+// flight and responds with 409.
 package httpidem
 
 import (
@@ -68,62 +69,62 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/pace"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/latency"
 )
 
-// Options configures a mount. The zero value is the default.
+// Options configures the middleware. Every field has a default.
 type Options struct {
-	// Tenant and Actor say on whose behalf a request comes, if it is not in the request's context.
-	// Default: idempotency.TenantFrom and idempotency.ActorFrom. An error, or an empty text, is
-	// answered with 400; what the error says goes to the guard's OnError.
+	// Tenant and Actor identify the caller. Default: idempotency.TenantFrom and
+	// idempotency.ActorFrom on the request's context. An error or an empty string yields 400, and
+	// the error goes to the guard's OnError.
 	Tenant func(*http.Request) (string, error)
 	Actor  func(*http.Request) (string, error)
-	// PerHost keeps apart what comes under different Host headers. Set it if the mount serves
-	// several hosts that mean different things, like eu.example and us.example. By default they
-	// share keys, so that a client may repeat a request under another name of the same service.
+	// PerHost scopes keys by the Host header. Set it if the hosts are distinct services, like
+	// eu.example and us.example. By default hosts share keys, so that a client can retry under
+	// another name of the same service.
 	PerHost bool
-	// Scope says who shares replays. Default ActorScope.
+	// Scope determines which callers share keys. Default ActorScope.
 	Scope idempotency.BucketScope
-	// CacheableStatus says which answers are stored. Default: 2xx.
+	// CacheableStatus reports whether a response with this status is stored. Default: 2xx.
 	CacheableStatus func(status int) bool
-	// MaxHashedBody is up to which size a request's body is held in memory and compared by meaning.
-	// Larger ones are compared by the bytes that the handler has read. Default 1 MiB. Only when a
-	// mount with a larger limit has stored the answer does a repetition hold up to 16 MiB.
+	// MaxHashedBody is the largest request body that is buffered and compared in canonical form.
+	// Larger ones are compared by the bytes that the handler read. Default 1 MiB. A retry buffers
+	// up to 16 MiB if a server with a larger limit stored the response.
 	MaxHashedBody int64
-	// SkipBody compares nothing: a key that is used for another body, or with another query, gets
-	// the first answer.
+	// SkipBody disables request comparison: reusing a key with a different body or query replays
+	// the first response.
 	SkipBody bool
-	// MaxCachedResponse is the largest body of an answer that is stored. Default 256 KiB.
+	// MaxCachedResponse is the largest response body that is stored. Default 256 KiB.
 	MaxCachedResponse int64
-	// DrainTimeout is how long the handler may take from its first byte to its return for its
-	// answer to be stored. Default 5 s.
+	// DrainTimeout is how long a response is buffered, from the handler's first write. If the
+	// handler has not returned by then, the response is sent and not stored. Default 5 s.
 	DrainTimeout time.Duration
-	// PinUncached answers repetitions of a success that could not be stored with 409
-	// idempotency_result_not_stored. A handler that panics after it has written a 2xx had success.
+	// PinUncached rejects retries of a success that could not be stored, with 409
+	// idempotency_result_not_stored. A panic after writing a 2xx counts as a success.
 	PinUncached bool
-	// ReplayHeaders says which headers are stored, of those that the handler has set. Default:
+	// ReplayHeaders selects which of the handler's headers are stored. Default:
 	// AllExcept("Set-Cookie").
 	ReplayHeaders HeaderPolicy
-	// Revalidate is asked before an answer is replayed. An error refuses it with 403.
+	// Revalidate is called before each replay. An error denies it with 403.
 	Revalidate func(*http.Request) error
-	// CancelWithClient ends the handler's context when the client gives up. The key is free then,
-	// and the repetition runs the handler again, although its payment may have been made. By
-	// default the handler goes on, until its claim ends, and the repetition gets its answer.
+	// CancelWithClient cancels the handler's context when the client disconnects. The key is then
+	// released, and a retry runs the handler again, even if it had its effect. By default the
+	// handler continues until its claim ends, and the retry gets its response.
 	CancelWithClient bool
-	// RequireKey answers a request without a key with 400 idempotency_key_required. By default the
-	// handler runs, unguarded.
+	// RequireKey rejects a request without a key, with 400 idempotency_key_required. By default the
+	// handler runs unguarded.
 	RequireKey bool
-	// FailOpen runs the handler unguarded while the store does not answer. The guard's
-	// Config.FailOpen does so for all mounts.
+	// FailOpen runs the handler unguarded while the store is unavailable. The guard's
+	// Config.FailOpen does so for every route.
 	FailOpen bool
 }
 
-// The headers of requests and answers, in their canonical form.
+// The request and response headers, in canonical form.
 const (
 	KeyHeader          = "Idempotency-Key"
 	AlternateKeyHeader = "X-Nodii-Idempotency-Key"
 	ReplayedHeader     = "Idempotency-Replayed" // "true" on replays
-	StoredHeader       = "Idempotency-Stored"   // "false" on answers that should have been stored
+	StoredHeader       = "Idempotency-Stored"   // "false" if a response could not be stored
 )
 
 func (o Options) withDefaults() (Options, error) {
@@ -151,13 +152,13 @@ func (o Options) withDefaults() (Options, error) {
 	if o.ReplayHeaders == nil {
 		o.ReplayHeaders = AllExcept("Set-Cookie")
 	}
-	const largest = 64 << 20
+	const maxSize = 64 << 20
 	switch {
 	case o.Scope != idempotency.ActorScope && o.Scope != idempotency.TenantScope:
 		return o, &idempotency.ConfigurationError{Field: "Options.Scope", Value: o.Scope, Allowed: "ActorScope or TenantScope"}
-	case o.MaxHashedBody < 1 || o.MaxHashedBody > largest:
+	case o.MaxHashedBody < 1 || o.MaxHashedBody > maxSize:
 		return o, &idempotency.ConfigurationError{Field: "Options.MaxHashedBody", Value: o.MaxHashedBody, Allowed: "1 to 64 MiB"}
-	case o.MaxCachedResponse < 1 || o.MaxCachedResponse > largest:
+	case o.MaxCachedResponse < 1 || o.MaxCachedResponse > maxSize:
 		return o, &idempotency.ConfigurationError{Field: "Options.MaxCachedResponse", Value: o.MaxCachedResponse, Allowed: "1 to 64 MiB"}
 	case o.DrainTimeout < time.Millisecond || o.DrainTimeout > time.Hour:
 		return o, &idempotency.ConfigurationError{Field: "Options.DrainTimeout", Value: o.DrainTimeout, Allowed: "1ms to 1h"}
@@ -165,8 +166,8 @@ func (o Options) withDefaults() (Options, error) {
 	return o, nil
 }
 
-// New returns a middleware that guards handlers. It panics if the options are wrong: they are
-// written in code.
+// New returns middleware that guards handlers with g. It panics with an
+// [*idempotency.ConfigurationError] if g is nil or the options are invalid.
 func New(g *idempotency.Guard, options Options) func(http.Handler) http.Handler {
 	if g == nil {
 		panic(&idempotency.ConfigurationError{Field: "guard", Value: nil, Allowed: "a guard from idempotency.New"})
@@ -176,44 +177,45 @@ func New(g *idempotency.Guard, options Options) func(http.Handler) http.Handler 
 		panic(err)
 	}
 	options.FailOpen = options.FailOpen || g.Config().FailOpen
-	return func(next http.Handler) http.Handler { return &mount{options: options, guard: g, next: next} }
+	return func(next http.Handler) http.Handler { return &middleware{options: options, guard: g, next: next} }
 }
 
-type mount struct {
+type middleware struct {
 	options Options
 	guard   *idempotency.Guard
 	next    http.Handler
-	pace    pace.Pace // of the handler
+	latency latency.Estimator // of the handler
 }
 
-// ServeHTTP checks in this order: verb, header, its syntax, tenant, actor, claim.
-func (m *mount) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	switch strings.ToUpper(r.Method) { // a handler may take "post" for the same
+// ServeHTTP checks the method, the key's presence and syntax, the tenant and the actor, in that
+// order, and then claims the key.
+func (m *middleware) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	switch strings.ToUpper(r.Method) { // a handler may treat "post" as POST
 	case http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete:
 	default:
 		m.next.ServeHTTP(w, r)
 		return
 	}
-	ours, theirs := r.Header[KeyHeader], r.Header[AlternateKeyHeader]
-	if len(ours)+len(theirs) == 0 {
+	primary, alternate := r.Header[KeyHeader], r.Header[AlternateKeyHeader]
+	if len(primary)+len(alternate) == 0 {
 		if m.options.RequireKey {
-			problem(w, ErrKeyRequired)
+			writeProblem(w, ErrKeyRequired)
 			return
 		}
 		m.next.ServeHTTP(w, r)
 		return
 	}
-	key, err := m.key(r, ours, theirs)
+	key, err := m.key(r, primary, alternate)
 	if err != nil {
-		problem(w, err)
+		writeProblem(w, err)
 		return
 	}
 	m.serve(w, r, key)
 }
 
 // key is the digest of scope, tenant, actor, route and the client's key.
-func (m *mount) key(r *http.Request, ours, theirs []string) (claims.Key, error) {
-	text, err := clientKey(ours, theirs)
+func (m *middleware) key(r *http.Request, primary, alternate []string) (claims.Key, error) {
+	text, err := clientKey(primary, alternate)
 	if err != nil {
 		return "", err
 	}
@@ -227,16 +229,17 @@ func (m *mount) key(r *http.Request, ours, theirs []string) (claims.Key, error) 
 			return "", m.guard.Unidentified(idempotency.ErrActorRequired, err)
 		}
 	}
-	route := r.Method + " " + path(r)
+	route := r.Method + " " + normalizedPath(r)
 	if m.options.PerHost {
-		route = r.Method + " //" + strings.ToLower(r.Host) + path(r)
+		route = r.Method + " //" + strings.ToLower(r.Host) + normalizedPath(r)
 	}
 	return idempotency.RequestDigest([]byte(m.options.Scope), []byte(tenant), []byte(actor), []byte(route), []byte(text)), nil
 }
 
-// path is the path in one spelling: a proxy may write %7E for ~, and the handler sees the same.
-func path(r *http.Request) string {
-	whole := pathAsItCame(r)
+// normalizedPath normalizes percent-encoding: a proxy may write %7E for ~, and the handler sees the
+// same path.
+func normalizedPath(r *http.Request) string {
+	whole := originalPath(r)
 	if !strings.Contains(whole, "%") {
 		return whole
 	}
@@ -249,45 +252,45 @@ func path(r *http.Request) string {
 	return strings.Join(segments, "/")
 }
 
-// pathAsItCame is neither cleaned nor decoded, and has the prefix that http.StripPrefix took away:
-// else two routes could become one.
-func pathAsItCame(r *http.Request) string {
+// originalPath returns the path as received: not cleaned or decoded, and with any prefix that
+// http.StripPrefix removed. Otherwise two routes could share keys.
+func originalPath(r *http.Request) string {
 	seen := r.URL.EscapedPath()
 	whole, _, _ := strings.Cut(r.RequestURI, "?")
-	if !strings.HasPrefix(whole, "/") { // but http://host/path, as clients of proxies write it
-		if asked, err := url.Parse(whole); err == nil {
-			whole = asked.EscapedPath()
+	if !strings.HasPrefix(whole, "/") { // absolute form, http://host/path, as sent to proxies
+		if parsed, err := url.Parse(whole); err == nil {
+			whole = parsed.EscapedPath()
 		}
 	}
 	if strings.HasPrefix(whole, "/") && strings.HasSuffix(whole, seen) {
 		return whole
 	}
-	return seen // a request that no server has read, or whose path somebody has rewritten
+	return seen // a synthetic request, or a rewritten path
 }
 
-// clientKey reads the key from the two headers. Both may be there if they say the same.
-func clientKey(ours, theirs []string) (string, error) {
-	if len(ours) > 1 || len(theirs) > 1 {
+// clientKey reads the key from either header. If both are set, they must agree.
+func clientKey(primary, alternate []string) (string, error) {
+	if len(primary) > 1 || len(alternate) > 1 {
 		return "", idempotency.ErrKeyInvalid
 	}
-	if len(ours) == 0 {
-		ours, theirs = theirs, nil
+	if len(primary) == 0 {
+		primary, alternate = alternate, nil
 	}
-	key, err := idempotency.ParseKey(ours[0])
-	if err != nil || len(theirs) == 0 {
+	key, err := idempotency.ParseKey(primary[0])
+	if err != nil || len(alternate) == 0 {
 		return key, err
 	}
-	if other, _ := idempotency.ParseKey(theirs[0]); other != key { // empty if it is malformed
+	if other, _ := idempotency.ParseKey(alternate[0]); other != key { // empty if it is malformed
 		return "", idempotency.ErrKeyInvalid
 	}
 	return key, nil
 }
 
-func (m *mount) serve(w http.ResponseWriter, r *http.Request, key claims.Key) {
+func (m *middleware) serve(w http.ResponseWriter, r *http.Request, key claims.Key) {
 	body := m.readBody(r)
 	if err := body.hashParsedForm(r); err != nil {
 		m.guard.Report(err)
-		problem(w, idempotency.ErrUnavailable)
+		writeProblem(w, idempotency.ErrUnavailable)
 		return
 	}
 	execution, stored, err := m.guard.Begin(r.Context(), idempotency.Op{
@@ -299,7 +302,7 @@ func (m *mount) serve(w http.ResponseWriter, r *http.Request, key claims.Key) {
 		w.Header().Set(StoredHeader, "false")
 		m.next.ServeHTTP(w, body.attach(r))
 	case err != nil:
-		problem(w, m.pace.Shorten(err))
+		writeProblem(w, m.latency.CapRetryAfter(err))
 	case stored != nil:
 		m.replay(w, r, body, *stored)
 	default:
@@ -307,73 +310,76 @@ func (m *mount) serve(w http.ResponseWriter, r *http.Request, key claims.Key) {
 	}
 }
 
-// run calls the handler, stores its answer or frees the key, and only then answers: whoever sees a
-// 2xx gets it again.
-func (m *mount) run(w http.ResponseWriter, r *http.Request, body *requestBody, execution *idempotency.Execution) {
+// run calls the handler, stores the response or releases the key, and only then responds, so that a
+// 2xx that a client has seen can be replayed.
+func (m *middleware) run(w http.ResponseWriter, r *http.Request, body *requestBody, execution *idempotency.Execution) {
 	rec := newRecorder(w, &m.options)
 	inner := body.attach(r.WithContext(execution.Context()))
-	ended := false
+	returned := false
 	defer func() {
-		r.MultipartForm = inner.MultipartForm // the server removes its files from here
-		if ended {
+		r.MultipartForm = inner.MultipartForm // so that the server removes the temporary files
+		if returned {
 			return
 		}
 		value := recover() // also http.ErrAbortHandler; nil for runtime.Goexit
 		host.Rethrow(value)
-		defer execution.Abandon() // as below
+		defer execution.Abandon() // in case an option's callback panics
 		if status := rec.abandon(); status != 0 {
-			m.settle(r.Context(), rec, status, false, body.final(), execution)
+			m.settle(r.Context(), rec, status, false, body.finalFingerprint(), execution)
 		} else {
-			_ = execution.Release(r.Context()) // it was reported
+			_ = execution.Release(r.Context()) // the error goes to OnError
 		}
 		if value != nil {
 			panic(value)
 		}
 	}()
-	began := time.Now()
+	start := time.Now()
 	m.next.ServeHTTP(rec.forHandler(), inner)
-	m.pace.Took(time.Since(began))
-	ended = true
-	defer execution.Abandon() // if an option panics
-	if status, whole := rec.finish(); !m.settle(r.Context(), rec, status, whole, body.final(), execution) {
+	m.latency.Observe(time.Since(start))
+	returned = true
+	defer execution.Abandon() // in case an option's callback panics
+	if status, complete := rec.finish(); !m.settle(r.Context(), rec, status, complete, body.finalFingerprint(), execution) {
 		rec.markNotStored()
 	}
 	rec.send()
 }
 
-// settle stores or frees, and tells whether what should be stored is.
-func (m *mount) settle(ctx context.Context, rec *recorder, status int, whole bool, print claims.Fingerprint, execution *idempotency.Execution) bool {
+// settle stores the response or releases the key. It returns false if storing failed.
+func (m *middleware) settle(
+	ctx context.Context, rec *recorder, status int, complete bool, fingerprint claims.Fingerprint,
+	execution *idempotency.Execution,
+) bool {
 	cacheable := !rec.hijacked && m.options.CacheableStatus(status)
 	switch {
-	case cacheable && whole:
+	case cacheable && complete:
 		result := claims.Result{Kind: claims.Success, Payload: rec.encode()}
-		return execution.Complete(ctx, print, result) == nil
+		return execution.Complete(ctx, fingerprint, result) == nil
 	case (cacheable || rec.hijacked) && m.options.PinUncached:
-		return execution.Complete(ctx, print, claims.Result{Kind: claims.NotStored}) == nil
+		return execution.Complete(ctx, fingerprint, claims.Result{Kind: claims.NotStored}) == nil
 	}
-	_ = execution.Release(ctx) // it was reported
+	_ = execution.Release(ctx) // the error goes to OnError
 	return true
 }
 
-// replay answers with what was stored, if it belongs to this request.
-func (m *mount) replay(w http.ResponseWriter, r *http.Request, body *requestBody, stored idempotency.Stored) {
+// replay sends the stored response if its fingerprint matches the request.
+func (m *middleware) replay(w http.ResponseWriter, r *http.Request, body *requestBody, stored idempotency.Stored) {
 	same, err := body.matches(stored.Fingerprint)
-	_, tooLarge := errors.AsType[*http.MaxBytesError](err) // the one whose answer is stored was not
+	_, tooLarge := errors.AsType[*http.MaxBytesError](err) // a mismatch: the first request was within the limit
 	switch {
-	case err != nil && !tooLarge: // it may be the same: with a new key the client would pay twice
-		problem(w, fmt.Errorf("%w: the body cannot be read: %w", idempotency.ErrUnavailable, err))
+	case err != nil && !tooLarge: // not 422: the client might pay again under a new key
+		writeProblem(w, fmt.Errorf("%w: the body cannot be read: %w", idempotency.ErrUnavailable, err))
 		return
 	case !same:
-		problem(w, idempotency.ErrBodyMismatch)
+		writeProblem(w, idempotency.ErrBodyMismatch)
 		return
 	}
 	if m.options.Revalidate != nil {
 		if err := m.options.Revalidate(r); err != nil {
-			problem(w, errors.Join(ErrReplayForbidden, err))
+			writeProblem(w, errors.Join(ErrReplayForbidden, err))
 			return
 		}
 	}
-	if err := sendStored(w, r, stored.Result.Payload); err != nil { // also if nothing could be stored
-		problem(w, err)
+	if err := sendStored(w, r, stored.Result.Payload); err != nil { // includes a NotStored result
+		writeProblem(w, err)
 	}
 }

@@ -14,86 +14,84 @@ import (
 	"unicode/utf8"
 )
 
-// deepest is how far JSON may be nested to be compared by meaning.
-const deepest = 64
+// maxDepth is the deepest nesting that is canonicalized.
+const maxDepth = 64
 
 var canonicalizers = sync.Pool{New: func() any { return &canonicalizer{} }}
 
-// canonicalizer writes JSON with sorted names and no white space. Numbers keep their text: rounded
-// to a float64, 2^53 and 2^53+1 would be one, and an amount could be replayed for another. Strings
-// are unescaped and escaped again, so that "\u0041" is "A".
+// canonicalizer rewrites JSON with sorted names and no whitespace. Numbers keep their text: as
+// float64, 2^53 and 2^53+1 are equal, and one amount could be replayed for another. Strings are
+// re-escaped, so "\u0041" equals "A".
 //
-// What is no JSON (RFC 8259), what two parsers could read in two ways (names that repeat, or differ
-// in nothing but case, invalid UTF-8, unpaired surrogates) and what is nested too deeply is
-// refused. The scratch space is kept for the next body: encoding/json would allocate for every
-// value.
+// It rejects invalid JSON (RFC 8259), excessive nesting, and input that parsers could read
+// differently: duplicate names, names that differ only in case, invalid UTF-8 and unpaired
+// surrogates. It reuses its buffers, where encoding/json would allocate for every value.
 type canonicalizer struct {
 	source  []byte
-	at      int
+	pos     int
 	depth   int
 	out     []byte
-	members []member // of all objects that are open
+	members []member // of all open objects
 	sorted  []byte
-	table   []int // of the names of one object; see distinct
+	table   []int // hash table of one object's names; see distinct
 }
 
-// member is one name and its value in out.
+// member locates one name and its value in out.
 type member struct {
 	begin, nameEnd, end int
-	order               uint64 // decides most comparisons; see order
+	sortKey             uint64 // decides most comparisons; see sortByName
 }
 
-// largestKept bounds the scratch space that is kept, until the garbage collector wants it: new
-// space for a megabyte costs as much as its hash.
-const largestKept = 2 << 20
+// maxPooledBuffer limits the buffers that are pooled. It is generous because allocating a megabyte
+// costs as much as hashing it.
+const maxPooledBuffer = 2 << 20
 
 func (c *canonicalizer) release() {
 	c.source = nil
-	if cap(c.out) <= largestKept && cap(c.sorted) <= largestKept {
+	if cap(c.out) <= maxPooledBuffer && cap(c.sorted) <= maxPooledBuffer {
 		canonicalizers.Put(c)
 	}
 }
 
-// canonicalize appends the canonical text to what is in out already. The result is valid until
-// release.
+// canonicalize appends the canonical form of source to out. The result is valid until release.
 func (c *canonicalizer) canonicalize(out, source []byte) ([]byte, bool) {
-	c.source, c.at, c.depth = source, 0, 0
+	c.source, c.pos, c.depth = source, 0, 0
 	c.out, c.members = slices.Grow(out, len(source)), c.members[:0] // rarely longer
-	ok := utf8.Valid(source) && c.value() && c.next() == end
+	ok := utf8.Valid(source) && c.value() && c.next() == eof
 	return c.out, ok
 }
 
-// end is what next and peek return behind the last byte. No JSON has it outside of strings.
-const end = 0
+// eof is what next and peek return at the end of input. Valid JSON has no NUL byte.
+const eof = 0
 
 func (c *canonicalizer) peek() byte {
-	if c.at < len(c.source) {
-		return c.source[c.at]
+	if c.pos < len(c.source) {
+		return c.source[c.pos]
 	}
-	return end
+	return eof
 }
 
-// next skips white space and returns the byte there.
+// next skips whitespace and returns the next byte, without consuming it.
 func (c *canonicalizer) next() byte {
-	for c.at < len(c.source) {
-		switch b := c.source[c.at]; b {
+	for c.pos < len(c.source) {
+		switch b := c.source[c.pos]; b {
 		case ' ', '\t', '\n', '\r':
-			c.at++
-		case end:
+			c.pos++
+		case eof:
 			return 0xFF // a NUL byte is not the end
 		default:
 			return b
 		}
 	}
-	return end
+	return eof
 }
 
-// accept skips white space and the byte, if it is there.
+// accept skips whitespace and consumes b if it is next.
 func (c *canonicalizer) accept(b byte) bool {
 	if c.next() != b {
 		return false
 	}
-	c.at++
+	c.pos++
 	return true
 }
 
@@ -117,54 +115,54 @@ func (c *canonicalizer) value() bool {
 }
 
 func (c *canonicalizer) literal(word string) bool {
-	if !bytes.HasPrefix(c.source[c.at:], []byte(word)) {
+	if !bytes.HasPrefix(c.source[c.pos:], []byte(word)) {
 		return false
 	}
-	c.at += len(word)
+	c.pos += len(word)
 	c.out = append(c.out, word...)
 	return true
 }
 
 // number copies a number as it is written (RFC 8259, section 6).
 func (c *canonicalizer) number() bool {
-	begin := c.at
+	begin := c.pos
 	if c.peek() == '-' {
-		c.at++
+		c.pos++
 	}
 	if c.peek() == '0' {
-		c.at++
+		c.pos++
 	} else if !c.digits() {
 		return false
 	}
 	if c.peek() == '.' {
-		if c.at++; !c.digits() {
+		if c.pos++; !c.digits() {
 			return false
 		}
 	}
 	if b := c.peek(); b == 'e' || b == 'E' {
-		c.at++
+		c.pos++
 		if b := c.peek(); b == '+' || b == '-' {
-			c.at++
+			c.pos++
 		}
 		if !c.digits() {
 			return false
 		}
 	}
-	c.out = append(c.out, c.source[begin:c.at]...)
+	c.out = append(c.out, c.source[begin:c.pos]...)
 	return true
 }
 
 func (c *canonicalizer) digits() bool {
-	begin := c.at
+	begin := c.pos
 	for b := c.peek(); '0' <= b && b <= '9'; b = c.peek() {
-		c.at++
+		c.pos++
 	}
-	return c.at > begin
+	return c.pos > begin
 }
 
 func (c *canonicalizer) nested(read func() bool) bool {
-	c.at++ // the opening bracket
-	if c.depth++; c.depth > deepest {
+	c.pos++ // the opening bracket
+	if c.depth++; c.depth > maxDepth {
 		return false
 	}
 	ok := read()
@@ -215,21 +213,21 @@ func (c *canonicalizer) object() bool {
 
 func (c *canonicalizer) name(m member) []byte { return c.out[m.begin:m.nameEnd] }
 
-// sort puts the members of the object that has just ended in the order of their names, unless two
-// names are the same, or differ in nothing but case.
+// sort orders the members of the object just parsed by name. It returns false if two names are
+// equal, ignoring case.
 func (c *canonicalizer) sort(start, first int) bool {
 	members := c.members[first:]
 	if len(members) > 1 {
-		common := c.common(members)
+		common := c.commonPrefix(members)
 		if !c.distinct(members, common) {
 			return false
 		}
-		c.order(members, common)
+		c.sortByName(members, common)
 	}
 	c.sorted = append(slices.Grow(c.sorted[:0], len(c.out)-start+2), '{')
 	for i, m := range members {
 		if i > 0 {
-			if members[i-1].order == m.order && bytes.Equal(c.name(members[i-1]), c.name(m)) {
+			if members[i-1].sortKey == m.sortKey && bytes.Equal(c.name(members[i-1]), c.name(m)) {
 				return false
 			}
 			c.sorted = append(c.sorted, ',')
@@ -242,13 +240,13 @@ func (c *canonicalizer) sort(start, first int) bool {
 	return true
 }
 
-// common is how many bytes all names have in common at their beginning, in whole characters. Long
-// names often differ in little: only that is looked at again.
-func (c *canonicalizer) common(members []member) int {
+// commonPrefix returns the length of the prefix that all names share, ending at a rune boundary.
+// Long names often differ only near the end, so comparisons skip the prefix.
+func (c *canonicalizer) commonPrefix(members []member) int {
 	begin := c.name(members[0])
 	for _, m := range members[1:] {
 		if name := c.name(m); !bytes.HasPrefix(name, begin) {
-			begin = begin[:shared(begin, name)]
+			begin = begin[:commonPrefixLen(begin, name)]
 		}
 	}
 	for length := len(begin); ; length-- {
@@ -258,26 +256,24 @@ func (c *canonicalizer) common(members []member) int {
 	}
 }
 
-// order sorts by name.
-func (c *canonicalizer) order(members []member, common int) {
+func (c *canonicalizer) sortByName(members []member, common int) {
 	for i := range members {
-		members[i].order = bits.ReverseBytes64(word(c.name(members[i])[common:]))
+		members[i].sortKey = bits.ReverseBytes64(loadWord(c.name(members[i])[common:]))
 	}
 	slices.SortFunc(members, func(a, b member) int {
-		if a.order != b.order {
-			return cmp.Compare(a.order, b.order)
+		if a.sortKey != b.sortKey {
+			return cmp.Compare(a.sortKey, b.sortKey)
 		}
 		return bytes.Compare(c.name(a), c.name(b))
 	})
 }
 
-// distinct reports whether no two names differ in nothing but case. To encoding/json they are one
-// if the struct has a field for it, and the last of them counts: with the names sorted, which one
-// that was would be forgotten.
+// distinct reports whether no two names differ only in case. encoding/json maps such names to one
+// struct field and keeps the last value, so sorting them would change the meaning.
 //
-// Each name goes into a hash table, so that many cost no more than to read them.
+// A hash table keeps the check linear.
 func (c *canonicalizer) distinct(members []member, common int) bool {
-	if !slices.ContainsFunc(members, func(m member) bool { return hasCase(c.name(m)[common:]) }) {
+	if !slices.ContainsFunc(members, func(m member) bool { return needsFolding(c.name(m)[common:]) }) {
 		return true
 	}
 	size := 1 << bits.Len(uint(2*len(members)))
@@ -285,7 +281,7 @@ func (c *canonicalizer) distinct(members []member, common int) bool {
 	clear(c.table)
 	for i, m := range members {
 		c.sorted = appendFolded(c.sorted[:0], c.name(m)[common:])
-		slot := maphash.Bytes(folding, c.sorted)
+		slot := maphash.Bytes(foldSeed, c.sorted)
 		for ; ; slot++ {
 			other := &c.table[slot%uint64(size)]
 			if *other == 0 {
@@ -300,15 +296,14 @@ func (c *canonicalizer) distinct(members []member, common int) bool {
 	return true
 }
 
-// folding is drawn anew in each process, so that nobody can make names whose hashes meet.
-var folding = maphash.MakeSeed()
+// foldSeed is random in each process, so that clients cannot craft hash collisions.
+var foldSeed = maphash.MakeSeed()
 
-// appendFolded appends the name with each letter replaced by the least of those that are the same
-// but for case.
+// appendFolded appends the case-folded name.
 func appendFolded(to, name []byte) []byte {
 	for len(name) > 0 {
-		if letters := word(name); len(name) >= 8 && letters&highs == 0 {
-			to = binary.LittleEndian.AppendUint64(to, letters-between(letters, 'a', 'z')>>2)
+		if letters := loadWord(name); len(name) >= 8 && letters&highBits == 0 {
+			to = binary.LittleEndian.AppendUint64(to, letters-rangeMask(letters, 'a', 'z')>>2)
 			name = name[8:]
 			continue
 		}
@@ -318,7 +313,7 @@ func appendFolded(to, name []byte) []byte {
 	return to
 }
 
-// compareFolded compares texts by the least of the letters that are the same but for case.
+// compareFolded compares a and b after case folding.
 func compareFolded(a, b []byte) int {
 	for len(a) > 0 && len(b) > 0 {
 		r, size := utf8.DecodeRune(a)
@@ -331,6 +326,7 @@ func compareFolded(a, b []byte) int {
 	return cmp.Compare(len(a), len(b))
 }
 
+// folded returns the smallest rune that equals r under simple case folding.
 func folded(r rune) rune {
 	if r < utf8.RuneSelf {
 		if 'a' <= r && r <= 'z' {
@@ -347,47 +343,47 @@ func folded(r rune) rune {
 	}
 }
 
-// text copies a string, unescaped as far as JSON allows.
+// text copies a string, with minimal escaping.
 func (c *canonicalizer) text() bool {
 	c.out = append(c.out, '"')
-	c.at++
-	for begin := c.at; ; {
-		c.at += plain(c.source[c.at:])
+	c.pos++
+	for begin := c.pos; ; {
+		c.pos += unescapedPrefixLen(c.source[c.pos:])
 		switch c.peek() {
 		case '"':
-			c.at++
-			c.out = append(c.out, c.source[begin:c.at]...)
+			c.pos++
+			c.out = append(c.out, c.source[begin:c.pos]...)
 			return true
 		case '\\':
-			c.out = append(c.out, c.source[begin:c.at]...)
+			c.out = append(c.out, c.source[begin:c.pos]...)
 			if !c.escape() {
 				return false
 			}
-			begin = c.at
+			begin = c.pos
 		default: // a control character, or the end
 			return false
 		}
 	}
 }
 
-// escapes are the short ones (RFC 8259, section 7).
+// escapes are the two-character escapes (RFC 8259, section 7).
 var escapes = map[byte]rune{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t'}
 
 // escape reads one escape, or two that make a surrogate pair.
 func (c *canonicalizer) escape() bool {
-	c.at++ // the backslash
+	c.pos++ // the backslash
 	r, short := escapes[c.peek()]
 	if short {
-		c.at++
+		c.pos++
 	} else {
 		var ok bool
 		if r, ok = c.unicode(); !ok {
 			return false
 		}
 		if utf16.IsSurrogate(r) {
-			c.at++
+			c.pos++
 			low, ok := c.unicode()
-			if r = utf16.DecodeRune(r, low); !ok || r == utf8.RuneError || c.source[c.at-6] != '\\' {
+			if r = utf16.DecodeRune(r, low); !ok || r == utf8.RuneError || c.source[c.pos-6] != '\\' {
 				return false
 			}
 		}
@@ -405,10 +401,10 @@ func (c *canonicalizer) escape() bool {
 
 // unicode reads the letter u and four digits.
 func (c *canonicalizer) unicode() (rune, bool) {
-	if c.peek() != 'u' || c.at+5 > len(c.source) {
+	if c.peek() != 'u' || c.pos+5 > len(c.source) {
 		return 0, false
 	}
-	n, err := strconv.ParseUint(string(c.source[c.at+1:c.at+5]), 16, 16)
-	c.at += 5
+	n, err := strconv.ParseUint(string(c.source[c.pos+1:c.pos+5]), 16, 16)
+	c.pos += 5
 	return rune(n), err == nil
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 )
 
-func TestTheDefaultsAreThoseOfTheComments(t *testing.T) {
+func TestDefaultsMatchDocs(t *testing.T) {
 	options, err := Options{}.withDefaults()
 	if err != nil {
 		t.Fatal(err)

@@ -22,7 +22,7 @@ func (s *service) behind(outer http.HandlerFunc) *service {
 }
 
 // invoice is a form with a random boundary. It has no file if name is empty.
-func invoice(field, name, content string) request {
+func invoice(field, name, content string) requestOption {
 	return func(r *http.Request) {
 		var text strings.Builder
 		form := multipart.NewWriter(&text)
@@ -37,7 +37,7 @@ func invoice(field, name, content string) request {
 	}
 }
 
-func TestAFormParsedByOuterMiddlewareIsComparedWithItsFiles(t *testing.T) {
+func TestFormParsedByOuterMiddlewareIsComparedWithFiles(t *testing.T) {
 	const mismatch = "idempotency_key_body_mismatch"
 	for _, limit := range []int64{4, 1 << 20} { // 4: files are on disk, and the body counts as large
 		s := serve(t, httpidem.Options{MaxHashedBody: limit}, status(200)).
@@ -58,7 +58,7 @@ func TestAFormParsedByOuterMiddlewareIsComparedWithItsFiles(t *testing.T) {
 	}
 }
 
-func TestAReplayHasTheHandlersChangesToOuterHeaders(t *testing.T) {
+func TestReplayKeepsHandlersChangesToOuterHeaders(t *testing.T) {
 	names := []string{"Link", "Access-Control-Allow-Origin", "Set-Cookie", "Content-Type"}
 	for _, policy := range []httpidem.HeaderPolicy{nil, httpidem.AllowList()} {
 		s := serve(t, httpidem.Options{ReplayHeaders: policy}, func(w http.ResponseWriter, _ *http.Request) {
@@ -81,7 +81,7 @@ func TestAReplayHasTheHandlersChangesToOuterHeaders(t *testing.T) {
 	}
 }
 
-func TestAQuotedKeyMayContainSpaces(t *testing.T) {
+func TestQuotedKeyMayContainSpaces(t *testing.T) {
 	s := serve(t, httpidem.Options{}, status(200))
 	s.expect(200, "", 1, header("Idempotency-Key", `"order 1"`))
 	s.expect(200, "", 1, header("Idempotency-Key", `"order 1"`))

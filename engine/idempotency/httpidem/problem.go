@@ -10,13 +10,13 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 )
 
-// ErrKeyRequired means that a request has no key, and Options.RequireKey wants one.
+// ErrKeyRequired means that a request has no key, and Options.RequireKey is set.
 var ErrKeyRequired = idempotency.ErrKeyRequired
 
-// ErrReplayForbidden means that Options.Revalidate has refused a replay.
+// ErrReplayForbidden means that Options.Revalidate denied a replay.
 var ErrReplayForbidden = errors.New("idempotency_replay_forbidden")
 
-// problems are the errors that a client sees, by status. The first that fits is the answer.
+// problems maps guard errors to responses. The first match wins.
 var problems = []struct {
 	err    error
 	status int
@@ -27,18 +27,27 @@ var problems = []struct {
 	{idempotency.ErrTenantRequired, http.StatusBadRequest, "The request names no tenant."},
 	{idempotency.ErrActorRequired, http.StatusBadRequest, "The request names no actor."},
 	{idempotency.ErrInFlight, http.StatusConflict, "A request with this idempotency key is being processed."},
-	{idempotency.ErrOutcomeUnknown, http.StatusConflict, "An earlier request with this idempotency key was interrupted; its outcome is unknown."},
-	{idempotency.ErrResultNotStored, http.StatusConflict, "A request with this idempotency key was processed; its response was not stored."},
+	{
+		idempotency.ErrOutcomeUnknown, http.StatusConflict,
+		"An earlier request with this idempotency key was interrupted; its outcome is unknown.",
+	},
+	{
+		idempotency.ErrResultNotStored, http.StatusConflict,
+		"A request with this idempotency key was processed; its response was not stored.",
+	},
 	{idempotency.ErrBodyMismatch, http.StatusUnprocessableEntity, "The idempotency key was used for another request."},
 	{ErrReplayForbidden, http.StatusForbidden, "Access to the stored response is denied."},
-	{idempotency.ErrUnavailable, http.StatusServiceUnavailable, "Idempotency cannot be guaranteed at the moment. This request was not run; an earlier one with this key may have been."},
+	{
+		idempotency.ErrUnavailable, http.StatusServiceUnavailable,
+		"Idempotency cannot be guaranteed at the moment. This request was not run; an earlier one with this key may have been.",
+	},
 }
 
-// retryUnavailable is after how many seconds to ask again when the store does not answer.
+// retryUnavailable is the Retry-After value, in seconds, during a store outage.
 const retryUnavailable = "1"
 
-// problem answers with an error as RFC 9457 wants it. The member "code" is for programs.
-func problem(w http.ResponseWriter, err error) {
+// writeProblem sends err as RFC 9457 problem details, with a machine-readable "code" member.
+func writeProblem(w http.ResponseWriter, err error) {
 	known := problems[len(problems)-1]
 	for _, candidate := range problems {
 		if errors.Is(err, candidate.err) {
@@ -65,7 +74,7 @@ func problem(w http.ResponseWriter, err error) {
 	_, _ = w.Write(text) // the client may be gone
 }
 
-// seconds rounds up, to one at the least: zero would invite a retry that must fail.
+// seconds rounds d up to at least one second: zero would invite a retry that must fail.
 func seconds(d time.Duration) string {
 	return strconv.FormatInt(max(1, int64((d+time.Second-1)/time.Second)), 10)
 }

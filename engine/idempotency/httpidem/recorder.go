@@ -13,26 +13,25 @@ import (
 	"time"
 )
 
-// recorder stands between a handler and its client. It holds the answer back until it is stored,
-// and gives up holding it back, for good, when it is a stream, too large, too slow or hijacked.
+// recorder is the handler's ResponseWriter. It buffers the response until it is stored. It switches
+// permanently to passthrough if the response is a stream, too large, too slow or hijacked.
 //
-// The mutex is for those who come besides the handler: the drain timer, and that by which a proxy
-// flushes.
+// The mutex guards against the drain timer and a reverse proxy's flush timer.
 type recorder struct {
 	client  http.ResponseWriter
 	options *Options
 
-	mu       sync.Mutex
-	outer    http.Header // what middleware had set before the handler
-	header   http.Header // the handler's
-	sent     snapshot    // as it was at WriteHeader
-	status   int         // zero before WriteHeader
-	length   int64       // that the handler has declared, or negative
-	body     []byte
-	passing  bool // what comes goes to the client
-	hijacked bool
-	over     bool // the handler has returned or panicked
-	timer    *time.Timer
+	mu          sync.Mutex
+	outer       http.Header    // what middleware had set before the handler
+	header      http.Header    // the handler's
+	sent        headerSnapshot // as it was at WriteHeader
+	status      int            // zero before WriteHeader
+	length      int64          // the declared Content-Length, or negative
+	body        []byte
+	passthrough bool // writes go straight to the client
+	hijacked    bool
+	finished    bool // the handler has returned or panicked
+	timer       *time.Timer
 }
 
 func newRecorder(client http.ResponseWriter, options *Options) *recorder {
@@ -44,7 +43,7 @@ func newRecorder(client http.ResponseWriter, options *Options) *recorder {
 	return w
 }
 
-// Unwrap lets http.ResponseController find what this type does not have.
+// Unwrap lets http.ResponseController reach the underlying writer.
 func (w *recorder) Unwrap() http.ResponseWriter { return w.client }
 
 // Header implements http.ResponseWriter.
@@ -58,50 +57,51 @@ func (w *recorder) WriteHeader(status int) {
 }
 
 func (w *recorder) writeHeader(status int) {
-	if status < 100 || status > 999 { // as net/http does: now, and not when the answer is sent
+	if status < 100 || status > 999 { // panic now, like net/http, and not when the response is sent
 		panic(fmt.Sprintf("invalid WriteHeader code %v", status))
 	}
 	switch {
-	case w.passing || w.status != 0: // superfluous
+	case w.passthrough || w.status != 0: // superfluous
 	case status >= 100 && status <= 199 && status != http.StatusSwitchingProtocols:
-		replaceHeader(w.client.Header(), w.header) // not the answer yet
+		replaceHeader(w.client.Header(), w.header) // an informational response
 		w.client.WriteHeader(status)
 	default:
 		w.status = status
 		w.sent.take(w.header)
 		w.length = w.declaredLength()
 		if w.unstorable() {
-			w.pass()
+			w.startPassthrough()
 			return
 		}
-		w.timer = time.AfterFunc(w.options.DrainTimeout, w.drained)
+		w.timer = time.AfterFunc(w.options.DrainTimeout, w.onDrainTimeout)
 	}
 }
 
-// streams are the types whose bytes are for now. gRPC-Web is none: its single answers have the same
-// type as its streams. gRPC is one, since its outcome comes in trailers, which are not stored: it
-// has a guard of its own, grpcidem.
-var streams = []string{
+// streamingTypes are the media types that are never buffered. gRPC-Web is not listed, because its
+// unary and streaming responses share a type. gRPC is, because its status is in trailers, which are
+// not stored; use grpcidem for it.
+var streamingTypes = []string{
 	"text/event-stream", "application/x-ndjson", "application/jsonl", "application/json-seq",
-	"application/grpc", "application/grpc+proto", "application/grpc+json", "application/connect+json", "application/connect+proto", "multipart/x-mixed-replace",
+	"application/grpc", "application/grpc+proto", "application/grpc+json", "application/connect+json",
+	"application/connect+proto", "multipart/x-mixed-replace",
 }
 
-// unbuffered is the header that tells proxies, with "no", not to hold an answer back.
-const unbuffered = "X-Accel-Buffering"
+// bufferingHeader, set to "no", tells proxies not to buffer a response.
+const bufferingHeader = "X-Accel-Buffering"
 
-// unstorable tells by the header that the answer will not be stored. A middleware may say of all
-// answers that proxies must not hold them back: only the handler says it of this one.
+// unstorable reports whether the headers rule out storing the response. bufferingHeader counts only
+// if the handler set it: outer middleware may set it on every response.
 func (w *recorder) unstorable() bool {
-	if w.status == http.StatusSwitchingProtocols || slices.Contains(streams, mediaType(w.sent.get("Content-Type"))) {
+	if w.status == http.StatusSwitchingProtocols || slices.Contains(streamingTypes, mediaType(w.sent.get("Content-Type"))) {
 		return true
 	}
-	if strings.EqualFold(w.sent.get(unbuffered), "no") && w.outer.Get(unbuffered) == "" {
+	if strings.EqualFold(w.sent.get(bufferingHeader), "no") && w.outer.Get(bufferingHeader) == "" {
 		return true
 	}
 	return w.length > w.options.MaxCachedResponse
 }
 
-// declaredLength is the Content-Length. net/http ignores one that is no number.
+// declaredLength returns the Content-Length, or -1. Like net/http, it ignores a non-numeric one.
 func (w *recorder) declaredLength() int64 {
 	length, err := strconv.ParseInt(w.sent.get("Content-Length"), 10, 64)
 	if err != nil {
@@ -110,8 +110,7 @@ func (w *recorder) declaredLength() int64 {
 	return length
 }
 
-// bodyless tells whether the answer has no body by its status, whatever is declared (RFC 9110,
-// section 6.4.1).
+// bodyless reports whether the status forbids a body (RFC 9110, section 6.4.1).
 func (w *recorder) bodyless() bool {
 	return w.status == http.StatusNoContent || w.status == http.StatusNotModified
 }
@@ -123,11 +122,11 @@ func (w *recorder) Write(p []byte) (int, error) {
 	if w.status == 0 {
 		w.writeHeader(http.StatusOK)
 	}
-	if !w.passing && int64(len(w.body)+len(p)) > w.options.MaxCachedResponse {
-		w.pass()
+	if !w.passthrough && int64(len(w.body)+len(p)) > w.options.MaxCachedResponse {
+		w.startPassthrough()
 	}
 	switch {
-	case w.passing:
+	case w.passthrough:
 		return w.client.Write(p)
 	case w.bodyless():
 		return 0, http.ErrBodyNotAllowed
@@ -138,9 +137,9 @@ func (w *recorder) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// pass sends what was held back and stops holding back.
-func (w *recorder) pass() {
-	w.passing = true
+// startPassthrough sends the buffered response and stops buffering.
+func (w *recorder) startPassthrough() {
+	w.passthrough = true
 	w.sent.restore(w.client.Header())
 	w.client.WriteHeader(w.status)
 	if len(w.body) > 0 {
@@ -149,31 +148,29 @@ func (w *recorder) pass() {
 	w.body = nil
 }
 
-func (w *recorder) stop() {
+func (w *recorder) stopTimer() {
 	if w.timer != nil {
 		w.timer.Stop()
 	}
 }
 
-// drained is called when the handler took too long from its first byte: its client must not wait
-// any longer.
-func (w *recorder) drained() {
+// onDrainTimeout sends the buffered response of a slow handler.
+func (w *recorder) onDrainTimeout() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.over || w.passing {
+	if w.finished || w.passthrough {
 		return
 	}
-	w.passNow()
+	w.passthroughAndFlush()
 }
 
-// passNow does not leave it in the buffer of the client's writer.
-func (w *recorder) passNow() {
-	w.pass()
-	_ = http.NewResponseController(w.client).Flush() // not every writer can
+func (w *recorder) passthroughAndFlush() {
+	w.startPassthrough()
+	_ = http.NewResponseController(w.client).Flush() // not every writer supports it
 }
 
-// FlushError is called by http.ResponseController. An answer that is held back stays here: proxies
-// flush every answer whose length they do not know. If it is slow, its client gets it by the timer.
+// FlushError is called by http.ResponseController. It does not end buffering, because proxies flush
+// every response of unknown length. The drain timer delivers slow responses.
 func (w *recorder) FlushError() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -183,7 +180,7 @@ func (w *recorder) FlushError() error {
 	if w.status == 0 {
 		w.writeHeader(http.StatusOK)
 	}
-	if !w.passing && (has[http.Flusher](w.client) || has[interface{ FlushError() error }](w.client)) {
+	if !w.passthrough && (implements[http.Flusher](w.client) || implements[interface{ FlushError() error }](w.client)) {
 		return nil
 	}
 	return http.NewResponseController(w.client).Flush()
@@ -193,69 +190,70 @@ func (w *recorder) FlushError() error {
 func (w *recorder) hijack() (net.Conn, *bufio.ReadWriter, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.status != 0 && !w.passing { // the handler goes on behind what it has written
-		w.passNow()
+	if w.status != 0 && !w.passthrough { // send what was written before the hijack
+		w.passthroughAndFlush()
 	}
 	connection, buffered, err := http.NewResponseController(w.client).Hijack()
 	if err == nil {
-		w.hijacked, w.passing = true, true
+		w.hijacked, w.passthrough = true, true
 	}
 	return connection, buffered, err
 }
 
-// finish ends the recording. It returns the status, and whether the whole answer is in hand: not if
-// less was written than declared, which the server cuts off.
-func (w *recorder) finish() (status int, whole bool) {
+// finish ends the recording. It returns the status, and whether the whole response is buffered. A
+// body shorter than its Content-Length is incomplete: the server aborts it.
+func (w *recorder) finish() (status int, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.over = true
-	w.stop()
+	w.finished = true
+	w.stopTimer()
 	if w.status == 0 && !w.hijacked {
 		w.status = http.StatusOK
 		w.sent.take(w.header)
 		w.length = w.declaredLength()
 	}
 	complete := w.length < 0 || w.length == int64(len(w.body)) || w.bodyless()
-	return w.status, !w.passing && complete
+	return w.status, !w.passthrough && complete
 }
 
-// abandon ends the recording of a handler that did not return. It returns the status if there is
-// one: a proxy panics when its backend, or the client, leaves in the middle of an answer.
+// abandon ends the recording of a handler that did not return, and returns its status, or zero. A
+// proxy panics when its backend or the client disconnects mid-response.
 func (w *recorder) abandon() (status int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.over = true
-	w.stop()
+	w.finished = true
+	w.stopTimer()
 	return w.status
 }
 
-// markNotStored tells the client that a repetition would not get this answer, unless the answer is
-// on its way.
+// markNotStored warns the client that a retry will not get this response. It has no effect once the
+// headers are sent.
 func (w *recorder) markNotStored() {
-	w.sent.lines = append(w.sent.lines, line{StoredHeader, []string{"false"}})
+	w.sent.fields = append(w.sent.fields, headerField{StoredHeader, []string{"false"}})
 }
 
-// encode writes the answer for the store. It leaves out what outer middleware has set, such as a
-// CSRF token: a repetition gets its own.
+// encode serializes the response for the store. It omits headers set by outer middleware, such as a
+// CSRF token: a retry gets its own.
 func (w *recorder) encode() []byte {
-	own := w.sent.lines
+	own := w.sent.fields
 	if len(w.outer) > 0 {
-		own = slices.DeleteFunc(slices.Clone(own), func(l line) bool {
-			values, set := w.outer[l.name]
-			return set && slices.Equal(values, l.values)
+		own = slices.DeleteFunc(slices.Clone(own), func(f headerField) bool {
+			values, set := w.outer[f.name]
+			return set && slices.Equal(values, f.values)
 		})
 		own = append(own, w.deleted()...)
 	}
 	return encodeResponse(w.status, own, w.options.ReplayHeaders, w.body)
 }
 
-// deleted returns the outer middleware's headers that the handler removed, as lines without values.
-func (w *recorder) deleted() (lines []line) {
+// deleted returns the outer middleware's headers that the handler removed, as fields without
+// values.
+func (w *recorder) deleted() (lines []headerField) {
 	for name := range w.outer {
-		if slices.ContainsFunc(w.sent.lines, func(l line) bool { return l.name == name }) {
+		if slices.ContainsFunc(w.sent.fields, func(f headerField) bool { return f.name == name }) {
 			continue
 		}
-		removed := line{name: name}
+		removed := headerField{name: name}
 		if name == "Content-Type" && len(w.body) > 0 && w.sent.get("Content-Encoding") == "" {
 			removed.values = []string{http.DetectContentType(w.body)} // as net/http does
 		}
@@ -264,20 +262,20 @@ func (w *recorder) deleted() (lines []line) {
 	return lines
 }
 
-// send answers, or adds the trailers of an answer that is on its way.
+// send writes the response if it is still buffered, and then the trailers.
 func (w *recorder) send() {
 	switch {
-	case w.passing:
-	case w.surprises():
-		w.passNow() // else net/http sends a Content-Length, and no trailers
+	case w.passthrough:
+	case w.hasUndeclaredTrailers():
+		w.passthroughAndFlush() // otherwise net/http sends a Content-Length and no trailers
 	default:
-		w.pass()
+		w.startPassthrough()
 	}
 	w.sendTrailers()
 }
 
-// surprises tells whether there are trailers that the header does not announce.
-func (w *recorder) surprises() bool {
+// hasUndeclaredTrailers reports whether the handler used http.TrailerPrefix.
+func (w *recorder) hasUndeclaredTrailers() bool {
 	for name := range w.header {
 		if strings.HasPrefix(name, http.TrailerPrefix) {
 			return true
@@ -286,8 +284,8 @@ func (w *recorder) surprises() bool {
 	return false
 }
 
-// sendTrailers passes on what the handler has set after WriteHeader. The client's writer may have
-// headers of its own by now, from a middleware that adds them when it sees the status.
+// sendTrailers forwards the headers that the handler set after WriteHeader. It keeps those that
+// outer middleware has added to the client's writer since.
 func (w *recorder) sendTrailers() {
 	header := w.client.Header()
 	for name, values := range w.header {
@@ -302,8 +300,8 @@ func replaceHeader(to, from http.Header) {
 	maps.Copy(to, from)
 }
 
-// A handler may ask its writer for http.Flusher and http.Hijacker by a type assertion. It must get
-// an answer that is true of the client's writer, so there are four types.
+// Handlers detect http.Flusher and http.Hijacker by type assertion. These wrappers expose exactly
+// the interfaces that the client's writer has.
 type (
 	flusher         struct{ *recorder }
 	hijacker        struct{ *recorder }
@@ -316,9 +314,9 @@ func (w flusherHijacker) Flush() { _ = w.FlushError() }
 func (w hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error)        { return w.hijack() }
 func (w flusherHijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) { return w.hijack() }
 
-// forHandler returns the recorder with the abilities of the client's writer.
+// forHandler wraps the recorder to match the optional interfaces of the client's writer.
 func (w *recorder) forHandler() http.ResponseWriter {
-	flushes, hijacks := has[http.Flusher](w.client), has[http.Hijacker](w.client)
+	flushes, hijacks := implements[http.Flusher](w.client), implements[http.Hijacker](w.client)
 	switch {
 	case flushes && hijacks:
 		return flusherHijacker{w}
@@ -330,8 +328,8 @@ func (w *recorder) forHandler() http.ResponseWriter {
 	return w
 }
 
-// has tells whether the writer, or one that it wraps, has an ability.
-func has[T any](w http.ResponseWriter) bool {
+// implements reports whether w, or a writer that it wraps, implements T.
+func implements[T any](w http.ResponseWriter) bool {
 	for {
 		if _, ok := w.(T); ok {
 			return true

@@ -5,27 +5,28 @@ import (
 	"strings"
 )
 
-// SendOnce returns a transport for requests that a guarded handler passes on, as
-// httputil.ReverseProxy does. Nil stands for http.DefaultTransport.
+// SendOnce wraps a transport so that it does not resend keyed requests. Use it when a guarded
+// handler forwards requests, as httputil.ReverseProxy does. A nil transport means
+// http.DefaultTransport.
 //
-// If a connection ends without an answer, Go's http.Transport sends a request again that has an
-// Idempotency-Key: the receiver is expected to know it. A service behind the proxy that does not
-// would do everything twice, or more often. SendOnce sends the key all the same, but in lower case,
-// by which Go does not know it, and the receiver does.
+// If a connection closes without a response, http.Transport resends a request that has an
+// Idempotency-Key, assuming that the receiver deduplicates it. A backend that does not would repeat
+// the work. SendOnce sends the header name in lowercase, which the receiver recognizes and the
+// transport does not.
 func SendOnce(transport http.RoundTripper) http.RoundTripper {
 	if transport == nil {
 		transport = http.DefaultTransport
 	}
-	return once{transport}
+	return sendOnceTransport{transport}
 }
 
-type once struct{ next http.RoundTripper }
+type sendOnceTransport struct{ next http.RoundTripper }
 
-func (o once) RoundTrip(r *http.Request) (*http.Response, error) {
-	sent := *r // which a transport must not change
+func (o sendOnceTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	sent := *r // a RoundTripper must not modify the request
 	sent.Header = r.Header.Clone()
 	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} { // see isReplayable in net/http
-		if values, has := sent.Header[name]; has {
+		if values, ok := sent.Header[name]; ok {
 			delete(sent.Header, name)
 			sent.Header[strings.ToLower(name)] = values
 		}

@@ -12,9 +12,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/httpidem"
 )
 
-// TestAProxySendsOnce has a service that ends connections after the payment: one after another that
-// the proxy has kept open.
-func TestAProxySendsOnce(t *testing.T) {
+// The backend drops the connection after each payment, including one that the proxy kept alive.
+func TestSendOncePreventsProxyResend(t *testing.T) {
 	var paid atomic.Int64
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
@@ -43,32 +42,34 @@ func TestAProxySendsOnce(t *testing.T) {
 	for name, value := range map[string]string{"Idempotency-Key": "k1", "Tenant": "t1", "Actor": "a1"} {
 		request.Header.Set(name, value)
 	}
-	answer, err := s.client.Do(request)
+	response, err := s.client.Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if answer.Body.Close(); answer.StatusCode != http.StatusBadGateway || paid.Load() != 1 {
-		t.Errorf("%s, after %d payments", answer.Status, paid.Load())
+	if response.Body.Close(); response.StatusCode != http.StatusBadGateway || paid.Load() != 1 {
+		t.Errorf("%s, after %d payments", response.Status, paid.Load())
 	}
 }
 
-// TestOneRequestInSeveralSpellings has what proxies and middleware do to a request on its way.
-func TestOneRequestInSeveralSpellings(t *testing.T) {
+// Proxies and middleware can re-encode a request in transit.
+func TestEquivalentPathEncodingsShareKey(t *testing.T) {
 	s := serve(t, httpidem.Options{}, created)
 	post := func(path, contentType, body string) int {
 		request, err := http.NewRequest(http.MethodPost, s.url+path, strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}
-		for name, value := range map[string]string{"Idempotency-Key": path[:3], "Tenant": "t1", "Actor": "a1", "Content-Type": contentType} {
+		for name, value := range map[string]string{
+			"Idempotency-Key": path[:3], "Tenant": "t1", "Actor": "a1", "Content-Type": contentType,
+		} {
 			request.Header.Set(name, value)
 		}
-		answer, err := s.client.Do(request)
+		response, err := s.client.Do(request)
 		if err != nil {
 			t.Fatal(err)
 		}
-		answer.Body.Close()
-		return answer.StatusCode
+		response.Body.Close()
+		return response.StatusCode
 	}
 	for _, path := range []string{"/a/~ann", "/a/%7Eann", "/a/%7eann"} {
 		if post(path, "", ""); s.runs.Load() != 1 {
@@ -88,8 +89,8 @@ func TestOneRequestInSeveralSpellings(t *testing.T) {
 	}
 }
 
-// TestAFormThatSomebodyHasReadIsComparedAllTheSame has a form that is parsed outside of the guard.
-func TestAFormThatSomebodyHasReadIsComparedAllTheSame(t *testing.T) {
+// The Actor resolver parses the form before the middleware reads the body.
+func TestFormConsumedByResolverIsCompared(t *testing.T) {
 	s := serve(t, httpidem.Options{Actor: func(r *http.Request) (string, error) { return r.PostFormValue("user"), nil }}, created)
 	form := header("Content-Type", "application/x-www-form-urlencoded")
 	s.expect(201, "", 1, form, body("user=ann&amount=5"))

@@ -14,29 +14,29 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 )
 
-// storedVersion is the first byte of a stored answer. Version 1 had no lines without values.
+// storedVersion is the first byte of a stored response. Version 1 had no headers without values.
 const storedVersion = 2
 
-// encodeResponse writes an answer: version, status, number of headers, each name, number of values
-// and values, body; numbers as varints, texts with their length before them. It sorts the headers,
-// so that equal answers are stored as equal bytes. One without values is stored too: net/http does
-// not guess a Content-Type that is there with none.
-func encodeResponse(status int, header []line, policy HeaderPolicy, body []byte) []byte {
-	slices.SortFunc(header, func(a, b line) int { return strings.Compare(a.name, b.name) })
+// encodeResponse serializes a response: version, status, header count, then each header's name,
+// value count and values, then the body. Numbers are varints, and strings are length-prefixed.
+// Headers are sorted, so equal responses encode equally. A header without values is kept: an empty
+// Content-Type stops net/http from sniffing one.
+func encodeResponse(status int, header []headerField, policy HeaderPolicy, body []byte) []byte {
+	slices.SortFunc(header, func(a, b headerField) int { return strings.Compare(a.name, b.name) })
 	count := 0
-	for _, l := range header {
-		if policy.stores(l) {
+	for _, f := range header {
+		if policy.stores(f) {
 			count++
 		}
 	}
-	const usual = 64 // bytes of a header
-	encoded := append(make([]byte, 0, len(body)+usual*(count+1)), storedVersion)
+	const typicalFieldSize = 64 // bytes
+	encoded := append(make([]byte, 0, len(body)+typicalFieldSize*(count+1)), storedVersion)
 	encoded = binary.AppendUvarint(encoded, uint64(status))
 	encoded = binary.AppendUvarint(encoded, uint64(count))
-	for _, l := range header {
-		if policy.stores(l) {
-			encoded = binary.AppendUvarint(appendText(encoded, l.name), uint64(len(l.values)))
-			for _, value := range l.values {
+	for _, f := range header {
+		if policy.stores(f) {
+			encoded = binary.AppendUvarint(appendText(encoded, f.name), uint64(len(f.values)))
+			for _, value := range f.values {
 				encoded = appendText(encoded, value)
 			}
 		}
@@ -48,27 +48,27 @@ func appendText(to []byte, text string) []byte {
 	return append(binary.AppendUvarint(to, uint64(len(text))), text...)
 }
 
-// sendStored answers with a stored answer. On an error nothing was sent.
+// sendStored writes a stored response. On error it has written nothing.
 func sendStored(w http.ResponseWriter, r *http.Request, encoded []byte) error {
-	d := decoder{left: encoded}
+	d := decoder{rest: encoded}
 	if version := d.bytes(1); len(version) != 1 || version[0] != storedVersion {
 		return fmt.Errorf("%w: the stored response has an unknown format", idempotency.ErrResultNotStored)
 	}
 	status, lines := d.number(), d.number()
 	fields := http.Header{}
-	for ; lines > 0 && !d.broken; lines-- {
+	for ; lines > 0 && !d.corrupt; lines-- {
 		name := string(d.bytes(d.number()))
 		fields[name] = nil
-		for values := d.number(); values > 0 && !d.broken; values-- {
+		for values := d.number(); values > 0 && !d.corrupt; values-- {
 			fields[name] = append(fields[name], string(d.bytes(d.number())))
 		}
 	}
-	if d.broken || status < 200 || status > 999 {
+	if d.corrupt || status < 200 || status > 999 {
 		return fmt.Errorf("%w: the stored response is corrupt", idempotency.ErrResultNotStored)
 	}
-	body := d.left
+	body := d.rest
 	if fields.Get("Content-Encoding") == "gzip" && !acceptsGzip(r) {
-		plain, err := unzipped(body)
+		plain, err := gunzip(body)
 		if err != nil {
 			return fmt.Errorf("%w: the stored response is corrupt: %w", idempotency.ErrResultNotStored, err)
 		}
@@ -87,8 +87,7 @@ func sendStored(w http.ResponseWriter, r *http.Request, encoded []byte) error {
 	return nil
 }
 
-// acceptsGzip tells whether the client takes what another request of it was given. Source: RFC
-// 9110, section 12.5.3.
+// acceptsGzip reports whether the request accepts gzip (RFC 9110, section 12.5.3).
 func acceptsGzip(r *http.Request) bool {
 	for _, value := range r.Header.Values("Accept-Encoding") {
 		for coding := range strings.SplitSeq(value, ",") {
@@ -102,42 +101,42 @@ func acceptsGzip(r *http.Request) bool {
 	return false
 }
 
-// largestUnzipped bounds what a stored answer may grow to.
-const largestUnzipped = 64 << 20
+// maxUnzippedSize limits the decompressed size of a stored response.
+const maxUnzippedSize = 64 << 20
 
-func unzipped(body []byte) ([]byte, error) {
+func gunzip(body []byte) ([]byte, error) {
 	reader, err := gzip.NewReader(bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
-	plain, err := io.ReadAll(io.LimitReader(reader, largestUnzipped+1))
-	if err == nil && len(plain) > largestUnzipped {
+	plain, err := io.ReadAll(io.LimitReader(reader, maxUnzippedSize+1))
+	if err == nil && len(plain) > maxUnzippedSize {
 		err = errors.New("it is larger than 64 MiB")
 	}
 	return plain, err
 }
 
 type decoder struct {
-	left   []byte
-	broken bool
+	rest    []byte
+	corrupt bool
 }
 
 func (d *decoder) number() uint64 {
-	n, size := binary.Uvarint(d.left)
+	n, size := binary.Uvarint(d.rest)
 	if size <= 0 {
-		d.broken = true
+		d.corrupt = true
 		return 0
 	}
-	d.left = d.left[size:]
+	d.rest = d.rest[size:]
 	return n
 }
 
 func (d *decoder) bytes(n uint64) []byte {
-	if n > uint64(len(d.left)) {
-		d.broken = true
+	if n > uint64(len(d.rest)) {
+		d.corrupt = true
 		return nil
 	}
-	text := d.left[:n]
-	d.left = d.left[n:]
+	text := d.rest[:n]
+	d.rest = d.rest[n:]
 	return text
 }

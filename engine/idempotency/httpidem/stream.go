@@ -11,16 +11,16 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 )
 
-// streamHash hashes a body as it comes. It leaves out the boundary between the parts of a form,
-// since clients draw a new one for each attempt.
+// streamHash hashes a body incrementally. It skips multipart boundaries, which clients randomize
+// for each attempt.
 type streamHash struct {
 	hash     hash.Hash
 	boundary []byte // or nil
-	held     []byte // may be the beginning of a boundary
+	pending  []byte // may be the start of a boundary
 }
 
 func (b *requestBody) beginStream() *streamHash {
-	h := &streamHash{hash: b.begin("stream")}
+	h := &streamHash{hash: b.newHash("stream")}
 	if b.mediaType == "multipart/form-data" {
 		if _, parameters, err := mime.ParseMediaType(b.contentType); err == nil && parameters["boundary"] != "" {
 			h.boundary = []byte(parameters["boundary"])
@@ -34,36 +34,36 @@ func (h *streamHash) Write(p []byte) (int, error) {
 	if h.boundary == nil {
 		return h.hash.Write(p)
 	}
-	h.held = append(h.held, p...)
-	for at := bytes.Index(h.held, h.boundary); at >= 0; at = bytes.Index(h.held, h.boundary) {
-		_, _ = h.hash.Write(h.held[:at])
-		h.held = h.held[at+len(h.boundary):]
+	h.pending = append(h.pending, p...)
+	for at := bytes.Index(h.pending, h.boundary); at >= 0; at = bytes.Index(h.pending, h.boundary) {
+		_, _ = h.hash.Write(h.pending[:at])
+		h.pending = h.pending[at+len(h.boundary):]
 	}
-	sure := max(0, len(h.held)-len(h.boundary)+1)
-	_, _ = h.hash.Write(h.held[:sure])
-	h.held = append([]byte(nil), h.held[sure:]...)
+	safe := max(0, len(h.pending)-len(h.boundary)+1)
+	_, _ = h.hash.Write(h.pending[:safe])
+	h.pending = append([]byte(nil), h.pending[safe:]...)
 	return len(p), nil
 }
 
-// print ends the hashing.
-func (h *streamHash) print(label string, n int64) claims.Fingerprint {
-	_, _ = h.hash.Write(h.held)
-	h.held = nil
+// fingerprint finalizes the hash.
+func (h *streamHash) fingerprint(label string, n int64) claims.Fingerprint {
+	_, _ = h.hash.Write(h.pending)
+	h.pending = nil
 	return claims.Fingerprint(fmt.Sprintf("%s:%d:%s", label, n, hex.EncodeToString(h.hash.Sum(nil))))
 }
 
-// boundaries is by how much a body may be longer than the first one, because its boundaries are.
-const boundaries = 64 << 10
+// boundarySlack is how much longer a retry's body may be because of longer multipart boundaries.
+const boundarySlack = 64 << 10
 
-// streamMatches compares as much of the body as the first handler has read.
+// streamMatches compares as much of the body as the first request's handler read.
 func (b *requestBody) streamMatches(stored claims.Fingerprint, label string, n int64) (bool, error) {
-	h, most := b.beginStream(), n
+	h, limit := b.beginStream(), n
 	switch label {
 	case longLabel:
-		most += boundaries // what is longer still is another body
+		limit += boundarySlack // anything longer is a different body
 	case rawLabel:
-		h = &streamHash{hash: b.begin(rawLabel)}
+		h = &streamHash{hash: b.newHash(rawLabel)}
 	}
-	read, err := io.Copy(h, io.LimitReader(b.reader(), most))
-	return err == nil && (label == longLabel || read == n) && h.print(label, n) == stored, err
+	read, err := io.Copy(h, io.LimitReader(b.reader(), limit))
+	return err == nil && (label == longLabel || read == n) && h.fingerprint(label, n) == stored, err
 }

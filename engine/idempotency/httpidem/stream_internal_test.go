@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-func TestC06ABoundaryIsLeftOutInWhateverPiecesItComes(t *testing.T) {
+func TestBoundaryIsSkippedAcrossWrites(t *testing.T) {
 	const boundary = "aab"
 	b := &requestBody{mediaType: "multipart/form-data", contentType: "multipart/form-data; boundary=" + boundary}
 	text := []byte("--aab\r\na aaaab aa\r\n--aab--a")
-	without := &streamHash{hash: b.begin("stream")}
+	without := &streamHash{hash: b.newHash("stream")}
 	_, _ = without.Write(bytes.ReplaceAll(text, []byte(boundary), nil))
-	want := without.print(longLabel, 1)
+	want := without.fingerprint(longLabel, 1)
 	for size := 1; size <= len(text); size++ {
 		h := b.beginStream()
 		for rest := text; len(rest) > 0; rest = rest[min(size, len(rest)):] {
@@ -20,13 +20,13 @@ func TestC06ABoundaryIsLeftOutInWhateverPiecesItComes(t *testing.T) {
 				t.Fatal(n, err)
 			}
 		}
-		if got := h.print(longLabel, 1); got != want {
+		if got := h.fingerprint(longLabel, 1); got != want {
 			t.Errorf("in pieces of %d bytes: %s, want %s", size, got, want)
 		}
 	}
 }
 
-func TestC11RetryAfterIsRoundedUpToASecondAtTheLeast(t *testing.T) {
+func TestRetryAfterRoundsUpToOneSecond(t *testing.T) {
 	for wait, want := range map[time.Duration]string{0: "1", 1: "1", time.Second: "1", time.Second + 1: "2", 30 * time.Second: "30"} {
 		if got := seconds(wait); got != want {
 			t.Errorf("%v: %s, want %s", wait, got, want)

@@ -23,7 +23,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 )
 
-func TestR41AnAnswerUpTo256KiBIsStoredAndALargerOneDeliveredOnly(t *testing.T) {
+func TestResponsesUpTo256KiBAreStored(t *testing.T) {
 	const limit = 256 << 10
 	for size, stored := range map[int]bool{limit - 1: true, limit: true, limit + 1: false, 4 * limit: false} {
 		for _, write := range []int{size, 1000} {
@@ -50,8 +50,8 @@ func TestR41AnAnswerUpTo256KiBIsStoredAndALargerOneDeliveredOnly(t *testing.T) {
 	}
 }
 
-// slow is a mounted handler in a bubble, so that five seconds take no time.
-func slow(t *testing.T, options httpidem.Options, handler http.HandlerFunc) (call func() *httptest.ResponseRecorder) {
+// serveInBubble guards a handler without a network, for use under synctest.
+func serveInBubble(t *testing.T, options httpidem.Options, handler http.HandlerFunc) (call func() *httptest.ResponseRecorder) {
 	t.Helper()
 	g := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
 	mounted := authenticate(httpidem.New(g, options)(handler))
@@ -63,16 +63,16 @@ func slow(t *testing.T, options httpidem.Options, handler http.HandlerFunc) (cal
 	}
 }
 
-func TestR41AnAnswerThatTakesLongerThanFiveSecondsToWriteIsNotHeldBackAndNotStored(t *testing.T) {
+func TestSlowResponseIsSentAndNotStored(t *testing.T) {
 	for after, stored := range map[time.Duration]bool{4 * time.Second: true, 6 * time.Second: false} {
 		synctest.Test(t, func(t *testing.T) {
 			runs := 0
 			var recorded *httptest.ResponseRecorder
-			call := slow(t, httpidem.Options{}, func(w http.ResponseWriter, _ *http.Request) {
+			call := serveInBubble(t, httpidem.Options{}, func(w http.ResponseWriter, _ *http.Request) {
 				runs++
-				time.Sleep(time.Minute) // before the first byte it may take what it likes
+				time.Sleep(time.Minute) // DrainTimeout starts at the first write
 				_, _ = io.WriteString(w, "first ")
-				if err := http.NewResponseController(w).Flush(); err != nil { // which changes nothing
+				if err := http.NewResponseController(w).Flush(); err != nil { // has no effect
 					t.Error(err)
 				}
 				time.Sleep(after)
@@ -83,14 +83,15 @@ func TestR41AnAnswerThatTakesLongerThanFiveSecondsToWriteIsNotHeldBackAndNotStor
 			if recorded.Body.String() != "first last" || recorded.Flushed == stored {
 				t.Errorf("after %v: %q, flushed %v", after, recorded.Body, recorded.Flushed)
 			}
-			if recorded = call(); (recorded.Header().Get("Idempotency-Replayed") == "true") != stored || recorded.Body.String() != "first last" {
+			if recorded = call(); (recorded.Header().Get("Idempotency-Replayed") == "true") != stored ||
+				recorded.Body.String() != "first last" {
 				t.Errorf("after %v: %v, %q, %d runs", after, recorded.Header(), recorded.Body, runs)
 			}
 		})
 	}
 }
 
-func TestR42ASwitchToAnotherProtocolIsToldAtOnce(t *testing.T) {
+func TestSwitchingProtocolsIsNotBuffered(t *testing.T) {
 	g := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
 	recorded := httptest.NewRecorder()
 	mounted := httpidem.New(g, httpidem.Options{})(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -101,7 +102,7 @@ func TestR42ASwitchToAnotherProtocolIsToldAtOnce(t *testing.T) {
 	authenticate(mounted).ServeHTTP(recorded, (&service{T: t, url: "http://example"}).build())
 }
 
-func TestR41AnAnswerThatSaysItIsTooLargeIsNotHeldBack(t *testing.T) {
+func TestOversizedContentLengthIsNotBuffered(t *testing.T) {
 	for length, sent := range map[string]string{"10": "", "11": "x"} {
 		g := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
 		recorded := httptest.NewRecorder()
@@ -115,7 +116,7 @@ func TestR41AnAnswerThatSaysItIsTooLargeIsNotHeldBack(t *testing.T) {
 	}
 }
 
-func TestR41PinUncachedRefusesARepetitionInsteadOfRunningItAgain(t *testing.T) {
+func TestPinUncachedRejectsRetry(t *testing.T) {
 	s := serve(t, httpidem.Options{PinUncached: true, MaxCachedResponse: 10}, func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, pattern(100))
 	})
@@ -124,13 +125,13 @@ func TestR41PinUncachedRefusesARepetitionInsteadOfRunningItAgain(t *testing.T) {
 	}
 	s.expect(409, "idempotency_result_not_stored", 1)
 	s.expect(422, "idempotency_key_body_mismatch", 1, body("other"))
-	s = serve(t, httpidem.Options{PinUncached: true}, status(http.StatusServiceUnavailable)) // which is no success
+	s = serve(t, httpidem.Options{PinUncached: true}, status(http.StatusServiceUnavailable)) // not a success
 	s.expect(503, "", 1)
 	s.expect(503, "", 2)
 }
 
-// A reverse proxy panics when the client, or the backend, leaves in the middle of an answer.
-func TestR41PinUncachedHoldsWhenSomebodyLeavesInTheMiddleOfTheAnswer(t *testing.T) {
+// A reverse proxy panics when the client or the backend disconnects mid-response.
+func TestPinUncachedHoldsAfterAbortedResponse(t *testing.T) {
 	for name, limit := range map[string]int64{"the client has a part": 10, "the client has nothing": 1000} {
 		t.Run(name, func(t *testing.T) {
 			s := serve(t, httpidem.Options{PinUncached: true, MaxCachedResponse: limit}, func(w http.ResponseWriter, _ *http.Request) {
@@ -146,9 +147,10 @@ func TestR41PinUncachedHoldsWhenSomebodyLeavesInTheMiddleOfTheAnswer(t *testing.
 	}
 }
 
-func TestR42StreamsReachTheClientAtOnceAndAreNotStored(t *testing.T) {
+func TestStreamsAreNeitherBufferedNorStored(t *testing.T) {
 	for _, line := range []string{
-		"Content-Type: application/grpc", "Content-Type: text/event-stream", "Content-Type: application/x-ndjson", "Content-Type: Text/Event-Stream; charset=utf-8",
+		"Content-Type: application/grpc", "Content-Type: text/event-stream", "Content-Type: application/x-ndjson",
+		"Content-Type: Text/Event-Stream; charset=utf-8",
 		"Content-Type: application/x-ndjson;profile=x", "Content-Type: application/jsonl", "Content-Type: application/json-seq",
 		"Content-Type: application/connect+json", "Content-Type: multipart/x-mixed-replace; boundary=x", "X-Accel-Buffering: no",
 	} {
@@ -162,7 +164,7 @@ func TestR42StreamsReachTheClientAtOnceAndAreNotStored(t *testing.T) {
 					if err := http.NewResponseController(w).Flush(); err != nil {
 						t.Error(err)
 					}
-					<-proceed // the client has seen this event before the next is made
+					<-proceed // wait until the client has seen this event
 				}
 			})
 			for range 2 {
@@ -189,7 +191,7 @@ func TestR42StreamsReachTheClientAtOnceAndAreNotStored(t *testing.T) {
 	}
 }
 
-func TestR42WhatAMiddlewareSaysOfAllAnswersMakesNoneAStream(t *testing.T) {
+func TestOuterBufferingHeaderDoesNotMakeAStream(t *testing.T) {
 	s := serve(t, httpidem.Options{}, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "paid") })
 	mounted := s.server.Config.Handler
 	s.server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -203,8 +205,8 @@ func TestR42WhatAMiddlewareSaysOfAllAnswersMakesNoneAStream(t *testing.T) {
 	}
 }
 
-// A proxy flushes every answer whose length it does not know.
-func TestR42AnAnswerThatComesThroughAProxyInPiecesIsStored(t *testing.T) {
+// A proxy flushes every response of unknown length.
+func TestChunkedProxyResponseIsStored(t *testing.T) {
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "one ")
 		w.(http.Flusher).Flush()
@@ -223,7 +225,7 @@ func TestR42AnAnswerThatComesThroughAProxyInPiecesIsStored(t *testing.T) {
 	}
 }
 
-func TestR42AFlushOfAnyKindSendsTheNextPieceOfAStream(t *testing.T) {
+func TestEveryKindOfFlushReachesStream(t *testing.T) {
 	for name, flush := range map[string]func(http.ResponseWriter) error{
 		"controller": func(w http.ResponseWriter) error { return http.NewResponseController(w).Flush() },
 		"assertion":  func(w http.ResponseWriter) error { w.(http.Flusher).Flush(); return nil },
@@ -256,7 +258,7 @@ func TestR42AFlushOfAnyKindSendsTheNextPieceOfAStream(t *testing.T) {
 	}
 }
 
-// Writers of clients: plain can do nothing but write, and each of the others one thing more.
+// Client writers: plain can only write, and each of the others adds one capability.
 type (
 	plain        struct{ http.ResponseWriter }
 	wrapping     struct{ http.ResponseWriter }
@@ -274,7 +276,7 @@ var errNoConnection = errors.New("there is no connection")
 
 func (hijackable) Hijack() (net.Conn, *bufio.ReadWriter, error) { return nil, nil, errNoConnection }
 
-func TestAWriterCanDoWhatTheClientsWriterCanAndNothingElse(t *testing.T) {
+func TestWriterMatchesClientWritersInterfaces(t *testing.T) {
 	for name, c := range map[string]struct {
 		around                     func(*httptest.ResponseRecorder) http.ResponseWriter
 		flusher, hijacker, flushes bool
@@ -313,8 +315,8 @@ func TestAWriterCanDoWhatTheClientsWriterCanAndNothingElse(t *testing.T) {
 	}
 }
 
-// returns tells each time that the mount has returned: with a hijacked connection the client has
-// its answer before.
+// returns signals each time the middleware returns. On a hijacked connection the client has its
+// response before that.
 func (s *service) returns() <-chan struct{} {
 	returned, mounted := make(chan struct{}, 1), s.server.Config.Handler
 	s.server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -324,7 +326,7 @@ func (s *service) returns() <-chan struct{} {
 	return returned
 }
 
-func TestAHijackedConnectionCanBePinned(t *testing.T) {
+func TestHijackedConnectionCanBePinned(t *testing.T) {
 	s := serve(t, httpidem.Options{PinUncached: true}, func(w http.ResponseWriter, _ *http.Request) {
 		connection, _, err := w.(http.Hijacker).Hijack()
 		if err != nil {
@@ -340,7 +342,7 @@ func TestAHijackedConnectionCanBePinned(t *testing.T) {
 	s.expect(409, "idempotency_result_not_stored", 1)
 }
 
-func TestAHijackedConnectionIsTheHandlersAndItsKeyIsFreed(t *testing.T) {
+func TestHijackReleasesKey(t *testing.T) {
 	s := serve(t, httpidem.Options{}, func(w http.ResponseWriter, _ *http.Request) {
 		connection, buffered, err := w.(http.Hijacker).Hijack()
 		if err != nil {
@@ -366,7 +368,7 @@ func TestAHijackedConnectionIsTheHandlersAndItsKeyIsFreed(t *testing.T) {
 	}
 }
 
-func TestWhatWasFlushedBeforeTheConnectionWasHijackedArrives(t *testing.T) {
+func TestOutputBeforeHijackArrives(t *testing.T) {
 	s := serve(t, httpidem.Options{}, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", "7")
 		_, _ = io.WriteString(w, "one ")
@@ -384,12 +386,12 @@ func TestWhatWasFlushedBeforeTheConnectionWasHijackedArrives(t *testing.T) {
 	}
 }
 
-func TestAHijackedConnectionIsNoStatusToJudge(t *testing.T) {
-	asked := func(status int) bool {
+func TestHijackSkipsCacheableStatus(t *testing.T) {
+	cacheable := func(status int) bool {
 		t.Errorf("CacheableStatus was asked about %d", status)
 		return true
 	}
-	s := serve(t, httpidem.Options{CacheableStatus: asked, PinUncached: true}, func(w http.ResponseWriter, _ *http.Request) {
+	s := serve(t, httpidem.Options{CacheableStatus: cacheable, PinUncached: true}, func(w http.ResponseWriter, _ *http.Request) {
 		connection, _, err := w.(http.Hijacker).Hijack()
 		if err != nil {
 			t.Error(err)
@@ -401,9 +403,9 @@ func TestAHijackedConnectionIsNoStatusToJudge(t *testing.T) {
 	s.expect(200, "", 1)
 }
 
-// What differs from its own Content-Length is cut off by the server: the client asks again, and
-// must not get half an answer as a whole one.
-func TestR27AnAnswerThatIsShorterThanItSaysIsNotStored(t *testing.T) {
+// The server aborts a response that is shorter than its Content-Length. The retry must not get the
+// partial response as a complete one.
+func TestResponseShorterThanContentLengthIsNotStored(t *testing.T) {
 	texts := []string{"", "he", "hello"}
 	var s *service
 	s = serve(t, httpidem.Options{}, func(w http.ResponseWriter, _ *http.Request) {
@@ -413,7 +415,8 @@ func TestR27AnAnswerThatIsShorterThanItSaysIsNotStored(t *testing.T) {
 		}
 	})
 	for i, text := range texts {
-		if a := s.expect(200, "", int64(i+1)); a.replayed() || a.body != text || errors.Is(a.err, io.ErrUnexpectedEOF) != (text != "hello") {
+		if a := s.expect(200, "", int64(i+1)); a.replayed() || a.body != text ||
+			errors.Is(a.err, io.ErrUnexpectedEOF) != (text != "hello") {
 			t.Errorf("answer %d: %q, %v", i, a.body, a.err)
 		}
 	}
@@ -422,7 +425,7 @@ func TestR27AnAnswerThatIsShorterThanItSaysIsNotStored(t *testing.T) {
 	}
 }
 
-func TestR38WritingMoreThanWasDeclaredFailsAsItDoesUnmounted(t *testing.T) {
+func TestWritingBeyondContentLengthFails(t *testing.T) {
 	handler := func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", "5")
 		for _, text := range []string{"hello", " world"} {
@@ -438,7 +441,7 @@ func TestR38WritingMoreThanWasDeclaredFailsAsItDoesUnmounted(t *testing.T) {
 			}
 		})
 	}
-	// an answer to a condition says how long the body would be
+	// A 304 declares the length that the body would have.
 	t.Run("without a body", func(t *testing.T) {
 		s := serve(t, httpidem.Options{CacheableStatus: func(int) bool { return true }}, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Length", "5")
@@ -451,7 +454,7 @@ func TestR38WritingMoreThanWasDeclaredFailsAsItDoesUnmounted(t *testing.T) {
 	})
 }
 
-func TestInformationalAnswersAreNotTheAnswer(t *testing.T) {
+func TestInformationalResponsesAreNotFinal(t *testing.T) {
 	s := serve(t, httpidem.Options{}, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Link", "</style.css>; rel=preload")
 		w.WriteHeader(http.StatusEarlyHints)
@@ -492,7 +495,7 @@ func TestHeadersAfterWriteHeaderCountOnlyAsTrailers(t *testing.T) {
 	}
 }
 
-func TestTrailersThatNoHeaderAnnouncesArrive(t *testing.T) {
+func TestUndeclaredTrailersArrive(t *testing.T) {
 	s := serve(t, httpidem.Options{}, func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "short")
 		w.(http.Flusher).Flush()
@@ -511,7 +514,7 @@ func TestTrailersThatNoHeaderAnnouncesArrive(t *testing.T) {
 	}
 }
 
-func TestAHandlerThatWritesNothingAnswers200AndABodyWhereNoneIsAllowedIsRefused(t *testing.T) {
+func TestEmptyAndBodylessResponses(t *testing.T) {
 	s := serve(t, httpidem.Options{}, func(http.ResponseWriter, *http.Request) {})
 	s.expect(200, "", 1)
 	if a := s.expect(200, "", 1); !a.replayed() {
@@ -527,7 +530,7 @@ func TestAHandlerThatWritesNothingAnswers200AndABodyWhereNoneIsAllowedIsRefused(
 	s.expect(204, "", 1)
 }
 
-func TestR32APanicFreesTheKeyAndGoesOn(t *testing.T) {
+func TestPanicReleasesKeyAndPropagates(t *testing.T) {
 	for _, value := range []any{"boom", http.ErrAbortHandler} {
 		g := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
 		runs := 0
@@ -558,9 +561,11 @@ func TestR32APanicFreesTheKeyAndGoesOn(t *testing.T) {
 	}
 }
 
-func TestR32AHandlerThatEndsItsGoroutineFreesTheKey(t *testing.T) {
+func TestGoexitReleasesKey(t *testing.T) {
 	g := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
-	mounted := authenticate(httpidem.New(g, httpidem.Options{})(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { runtime.Goexit() })))
+	mounted := authenticate(httpidem.New(g, httpidem.Options{})(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		runtime.Goexit()
+	})))
 	s, ended := &service{T: t, url: "http://example"}, make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -572,7 +577,7 @@ func TestR32AHandlerThatEndsItsGoroutineFreesTheKey(t *testing.T) {
 	}
 }
 
-func TestC08TheAnswerIsSentAfterItIsStored(t *testing.T) {
+func TestResponseIsSentAfterItIsStored(t *testing.T) {
 	memory := &idemtest.Memory{}
 	store := &completing{Memory: memory}
 	g := newGuard(t, idempotency.Config{Store: store})
@@ -601,12 +606,12 @@ func (c *completing) Complete(ctx context.Context, claim claims.Claim, f claims.
 	return c.Memory.Complete(ctx, claim, f, r, ttl)
 }
 
-func TestC09AClientThatIsGoneDoesNotKeepItsAnswerFromBeingStored(t *testing.T) {
+func TestResponseIsStoredAfterDisconnect(t *testing.T) {
 	g := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
 	s := &service{T: t, url: "http://example"}
-	ctx, leave := context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(t.Context())
 	mounted := authenticate(httpidem.New(g, httpidem.Options{})(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		leave()
+		cancel()
 		created(w, r)
 	})))
 	mounted.ServeHTTP(httptest.NewRecorder(), s.build().WithContext(ctx))
@@ -617,7 +622,7 @@ func TestC09AClientThatIsGoneDoesNotKeepItsAnswerFromBeingStored(t *testing.T) {
 	}
 }
 
-func TestAPanicOfAnOptionHoldsNothing(t *testing.T) {
+func TestOptionPanicDoesNotBlockShutdown(t *testing.T) {
 	for name, handler := range map[string]http.HandlerFunc{
 		"after the handler": func(http.ResponseWriter, *http.Request) {},
 		"after a panic of the handler's": func(w http.ResponseWriter, _ *http.Request) {
@@ -638,7 +643,7 @@ func TestAPanicOfAnOptionHoldsNothing(t *testing.T) {
 	}
 }
 
-func TestR42AStreamThatIsNeverFlushedIsNotStoredEither(t *testing.T) {
+func TestUnflushedStreamIsNotStored(t *testing.T) {
 	for _, contentType := range []string{"text/event-stream", "application/x-ndjson"} {
 		s := serve(t, httpidem.Options{}, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", contentType)

@@ -10,38 +10,39 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 )
 
-// Subject is a store under the contract.
+// Subject is a store under test.
 type Subject struct {
 	Store claims.Store
-	// Pass returns when the clock of the store has moved on by at least the duration.
+	// Pass returns once the store's clock has advanced by at least the duration.
 	Pass func(time.Duration)
-	// Foreign puts so many keys of somebody else into the same database, if the store shares one.
+	// Foreign adds count unrelated keys to the store's database. It is nil if that is not shared.
 	Foreign func(count int)
 }
 
-// Contract checks what a guard relies on. Each test opens a subject without records.
+// Contract tests the store behavior that a guard relies on. Each test calls open for an empty
+// store.
 //
-// It runs on the store in memory, on the Redis model and on a real Redis: a test that the real
-// server fails is wrong, and one that only a model fails is a bug of the model.
+// The suite runs on [Memory], on the Redis model and on a real Redis. A test that the real server
+// fails is wrong; one that only a model fails shows a bug in the model.
 func Contract(t *testing.T, open func(t *testing.T) Subject) {
-	for _, chapter := range []struct {
+	for _, group := range []struct {
 		name  string
 		tests []contractTest
 	}{
-		{"claiming", claiming}, {"keeping", keeping}, {"completing", completing}, {"releasing", releasing},
+		{"claiming", claiming}, {"extending", extending}, {"completing", completing}, {"releasing", releasing},
 		{"tombstones", tombstones}, {"sweeping", sweeping}, {"random steps", randomSteps},
 	} {
-		t.Run(chapter.name, func(t *testing.T) {
-			for _, test := range chapter.tests {
-				t.Run(test.sentence, func(t *testing.T) { test.check(&fixture{T: t, Subject: open(t)}) })
+		t.Run(group.name, func(t *testing.T) {
+			for _, test := range group.tests {
+				t.Run(test.name, func(t *testing.T) { test.check(&fixture{T: t, Subject: open(t)}) })
 			}
 		})
 	}
 }
 
 type contractTest struct {
-	sentence string
-	check    func(f *fixture)
+	name  string
+	check func(f *fixture)
 }
 
 type fixture struct {
@@ -49,12 +50,11 @@ type fixture struct {
 	Subject
 }
 
-// Times of the contract. A short lease has lapsed after lapse, whatever the rounding of clocks; a
-// long one lasts for the whole test.
+// A short lease has expired after pastShort, however clocks round. A long one outlasts the test.
 const (
-	short = 5 * time.Millisecond
-	lapse = 15 * time.Millisecond
-	long  = 10 * time.Minute
+	short     = 5 * time.Millisecond
+	pastShort = 15 * time.Millisecond
+	long      = 10 * time.Minute
 )
 
 const key = claims.Key("req:contract")
@@ -77,7 +77,7 @@ func (f *fixture) claimAs(owner uint64, lease time.Duration, change ...func(*cla
 	return result
 }
 
-// expect claims and fails unless the state is found.
+// expect claims the key, and fails the test unless the result has the given state.
 func (f *fixture) expect(owner uint64, lease time.Duration, state claims.State, change ...func(*claims.ClaimRequest)) claims.ClaimResult {
 	f.Helper()
 	result := f.claimAs(owner, lease, change...)
@@ -87,10 +87,10 @@ func (f *fixture) expect(owner uint64, lease time.Duration, state claims.State, 
 	return result
 }
 
-func owned(owner uint64) claims.Claim { return claims.Claim{Key: key, Token: token(owner)} }
+func claimOf(owner uint64) claims.Claim { return claims.Claim{Key: key, Token: token(owner)} }
 
 func (f *fixture) complete(owner uint64, result claims.Result) error {
-	return f.Store.Complete(f.Context(), owned(owner), "", result, long)
+	return f.Store.Complete(f.Context(), claimOf(owner), "", result, long)
 }
 
 func (f *fixture) tombstone() claims.TombstoneResult {
@@ -102,14 +102,14 @@ func (f *fixture) tombstone() claims.TombstoneResult {
 	return result
 }
 
-func (f *fixture) succeeds(err error) {
+func (f *fixture) must(err error) {
 	f.Helper()
 	if err != nil {
 		f.Fatal(err)
 	}
 }
 
-func (f *fixture) lost(err error) {
+func (f *fixture) wantLost(err error) {
 	f.Helper()
 	if !errors.Is(err, idempotency.ErrLostClaim) {
 		f.Fatalf("got %v, want ErrLostClaim", err)

@@ -23,22 +23,22 @@ var claiming = []contractTest{
 			f.Errorf("got %+v", result)
 		}
 	}},
-	{"the same claim asked for again is claimed again, with the same fence", func(f *fixture) {
+	{"a retried claim is granted again, with the same fence", func(f *fixture) {
 		first := f.expect(1, long, claims.Claimed)
 		if again := f.expect(1, long, claims.Claimed); again.Fence != first.Fence {
 			f.Errorf("fences %d and %d", first.Fence, again.Fence)
 		}
 	}},
-	{"a lapsed claim is taken over, with a larger fence", func(f *fixture) {
+	{"an expired claim is taken over, with a larger fence", func(f *fixture) {
 		first := f.expect(1, short, claims.Claimed)
-		f.Pass(lapse)
+		f.Pass(pastShort)
 		if second := f.expect(2, long, claims.Takeover); second.Fence <= first.Fence {
 			f.Errorf("fence %d after %d", second.Fence, first.Fence)
 		}
 	}},
 	{"fences grow also when the record was released in between", func(f *fixture) {
 		first := f.expect(1, long, claims.Claimed)
-		f.succeeds(f.Store.Release(f.Context(), owned(1)))
+		f.must(f.Store.Release(f.Context(), claimOf(1)))
 		f.Pass(short)
 		if second := f.expect(2, long, claims.Claimed); second.Fence <= first.Fence {
 			f.Errorf("fence %d after %d", second.Fence, first.Fence)
@@ -48,9 +48,9 @@ var claiming = []contractTest{
 		f.expect(1, long, claims.Claimed)
 		f.expect(2, long, claims.Mismatch, fingerprint("c1:b"))
 	}},
-	{"another fingerprint does not take a lapsed claim over", func(f *fixture) {
+	{"another fingerprint does not take an expired claim over", func(f *fixture) {
 		f.expect(1, short, claims.Claimed)
-		f.Pass(lapse)
+		f.Pass(pastShort)
 		f.expect(2, long, claims.Mismatch, fingerprint("c1:b"))
 	}},
 	{"fingerprints that are unknown or of another algorithm are no mismatch", func(f *fixture) {
@@ -65,84 +65,84 @@ var claiming = []contractTest{
 		f.expect(2, long, claims.InFlight, fingerprint("c1:b"))
 		f.expect(2, long, claims.Mismatch, fingerprint("60a3"))
 	}},
-	{"a pinned claim that lapsed is taken over by nobody", func(f *fixture) {
+	{"an expired pinned claim is not taken over", func(f *fixture) {
 		f.expect(1, short, claims.Claimed, pin)
-		f.Pass(lapse)
+		f.Pass(pastShort)
 		f.expect(2, long, claims.Pinned)
 	}},
-	{"who must not take over does not, whatever the first owner said", func(f *fixture) {
+	{"a pinning request does not take over an unpinned claim", func(f *fixture) {
 		f.expect(1, short, claims.Claimed)
-		f.Pass(lapse)
+		f.Pass(pastShort)
 		f.expect(2, long, claims.Pinned, pin)
 	}},
-	{"a record is forgotten after its time to live", func(f *fixture) {
+	{"a record expires after its TTL", func(f *fixture) {
 		f.expect(1, short, claims.Claimed, ttl(short), pin)
-		f.Pass(lapse)
+		f.Pass(pastShort)
 		f.expect(2, long, claims.Claimed)
 	}},
-	{"a record lives as long as its lease at the least", func(f *fixture) {
+	{"a record lives at least as long as its lease", func(f *fixture) {
 		f.expect(1, long, claims.Claimed, ttl(short))
-		f.Pass(lapse)
+		f.Pass(pastShort)
 		f.expect(2, long, claims.InFlight)
 	}},
-	{"nothing happens under a context that is done", func(f *fixture) {
+	{"a cancelled call has no effect", func(f *fixture) {
 		ctx, cancel := context.WithCancel(f.Context())
 		cancel()
 		if _, err := f.Store.Claim(ctx, key, claims.ClaimRequest{Token: token(1), Lease: long, TTL: long}); err == nil {
-			f.Error("the claim was answered")
+			f.Error("the claim succeeded")
 		}
 		f.expect(2, long, claims.Claimed)
 	}},
 }
 
-var keeping = []contractTest{
-	{"a lease that is extended lasts on", func(f *fixture) {
+var extending = []contractTest{
+	{"an extended lease stays valid", func(f *fixture) {
 		f.expect(1, short, claims.Claimed)
-		f.succeeds(f.Store.Extend(f.Context(), owned(1), long))
-		f.Pass(lapse)
+		f.must(f.Store.Extend(f.Context(), claimOf(1), long))
+		f.Pass(pastShort)
 		f.expect(2, long, claims.InFlight)
 	}},
-	{"a lapsed lease that nobody took over can be extended", func(f *fixture) {
+	{"an expired lease can be extended before a takeover", func(f *fixture) {
 		f.expect(1, short, claims.Claimed)
-		f.Pass(lapse)
-		f.succeeds(f.Store.Extend(f.Context(), owned(1), long))
+		f.Pass(pastShort)
+		f.must(f.Store.Extend(f.Context(), claimOf(1), long))
 		f.expect(2, long, claims.InFlight)
 	}},
 	{"an extension keeps the record alive", func(f *fixture) {
-		span := 10 * lapse
+		span := 10 * pastShort
 		for ; ; span *= 2 {
 			f.expect(1, span, claims.Claimed, ttl(span))
-			err := f.Store.Extend(f.Context(), owned(1), long)
+			err := f.Store.Extend(f.Context(), claimOf(1), long)
 			if err == nil {
 				break
 			}
 			if !errors.Is(err, idempotency.ErrLostClaim) || span > time.Second {
 				f.Fatal(err)
 			}
-			f.Pass(span) // a busy machine took longer than that between the two calls
+			f.Pass(span) // on a busy machine the record expired between the two calls
 		}
-		f.Pass(span + lapse)
+		f.Pass(span + pastShort)
 		f.expect(2, long, claims.InFlight)
 	}},
 	{"an extension does not shorten how long a key is remembered", func(f *fixture) {
 		f.expect(1, short, claims.Claimed, pin)
-		f.succeeds(f.Store.Extend(f.Context(), owned(1), short))
-		f.Pass(lapse)
+		f.must(f.Store.Extend(f.Context(), claimOf(1), short))
+		f.Pass(pastShort)
 		f.expect(2, long, claims.Pinned, pin)
 	}},
-	{"nobody extends what is not theirs, is completed, or is gone", func(f *fixture) {
-		f.lost(f.Store.Extend(f.Context(), owned(1), long))
+	{"a foreign, completed or absent claim cannot be extended", func(f *fixture) {
+		f.wantLost(f.Store.Extend(f.Context(), claimOf(1), long))
 		f.expect(1, long, claims.Claimed)
-		f.lost(f.Store.Extend(f.Context(), owned(2), long))
-		f.succeeds(f.complete(1, done))
-		f.lost(f.Store.Extend(f.Context(), owned(1), long))
+		f.wantLost(f.Store.Extend(f.Context(), claimOf(2), long))
+		f.must(f.complete(1, done))
+		f.wantLost(f.Store.Extend(f.Context(), claimOf(1), long))
 	}},
 }
 
 var completing = []contractTest{
 	{"a completed key replays its result, byte for byte", func(f *fixture) {
 		f.expect(1, long, claims.Claimed)
-		f.succeeds(f.complete(1, done))
+		f.must(f.complete(1, done))
 		result := f.expect(2, long, claims.Replay)
 		if result.Result.Kind != done.Kind || string(result.Result.Payload) != string(done.Payload) || result.Fingerprint != "c1:a" {
 			f.Errorf("got %+v", result)
@@ -151,7 +151,7 @@ var completing = []contractTest{
 	{"a large result comes back whole", func(f *fixture) {
 		f.expect(1, long, claims.Claimed)
 		payload := strings.Repeat("0123456789abcdef", 1<<14)
-		f.succeeds(f.complete(1, claims.Result{Kind: claims.Rejection, Payload: []byte(payload)}))
+		f.must(f.complete(1, claims.Result{Kind: claims.Rejection, Payload: []byte(payload)}))
 		result := f.expect(2, long, claims.Replay)
 		if string(result.Result.Payload) != payload || result.Result.Kind != claims.Rejection {
 			f.Errorf("got %d bytes of kind %d", len(result.Result.Payload), result.Result.Kind)
@@ -159,50 +159,50 @@ var completing = []contractTest{
 	}},
 	{"completing again with the same token changes nothing", func(f *fixture) {
 		f.expect(1, long, claims.Claimed)
-		f.succeeds(f.complete(1, done))
-		f.succeeds(f.complete(1, claims.Result{Kind: claims.NotStored}))
+		f.must(f.complete(1, done))
+		f.must(f.complete(1, claims.Result{Kind: claims.NotStored}))
 		if result := f.expect(2, long, claims.Replay); result.Result.Kind != done.Kind {
 			f.Errorf("got %+v", result)
 		}
 	}},
-	{"a late completion is accepted while nobody took over", func(f *fixture) {
+	{"a late completion is accepted before a takeover", func(f *fixture) {
 		f.expect(1, short, claims.Claimed)
-		f.Pass(lapse)
-		f.succeeds(f.complete(1, done))
+		f.Pass(pastShort)
+		f.must(f.complete(1, done))
 		f.expect(2, long, claims.Replay)
 	}},
 	{"a stale owner cannot complete, and changes nothing", func(f *fixture) {
 		f.expect(1, short, claims.Claimed)
-		f.Pass(lapse)
+		f.Pass(pastShort)
 		f.expect(2, long, claims.Takeover)
-		f.lost(f.complete(1, claims.Result{Kind: claims.NotStored}))
+		f.wantLost(f.complete(1, claims.Result{Kind: claims.NotStored}))
 		f.expect(3, long, claims.InFlight)
-		f.succeeds(f.complete(2, done))
-		f.lost(f.complete(1, claims.Result{Kind: claims.NotStored}))
+		f.must(f.complete(2, done))
+		f.wantLost(f.complete(1, claims.Result{Kind: claims.NotStored}))
 		if result := f.expect(3, long, claims.Replay); result.Result.Kind != done.Kind {
 			f.Errorf("got %+v", result)
 		}
 	}},
-	{"nobody completes what is gone", func(f *fixture) {
-		f.lost(f.complete(1, done))
+	{"an absent claim cannot be completed", func(f *fixture) {
+		f.wantLost(f.complete(1, done))
 		f.expect(2, long, claims.Claimed)
 	}},
 	{"a fingerprint given at completion replaces the one of the claim", func(f *fixture) {
 		f.expect(1, long, claims.Claimed, fingerprint(""))
-		f.succeeds(f.Store.Complete(f.Context(), owned(1), "s2:3:abc", done, long))
+		f.must(f.Store.Complete(f.Context(), claimOf(1), "s2:3:abc", done, long))
 		if result := f.expect(2, long, claims.Replay, fingerprint("c1:z")); result.Fingerprint != "s2:3:abc" {
 			f.Errorf("got %q", result.Fingerprint)
 		}
 	}},
 	{"another fingerprint is a mismatch after completion, too", func(f *fixture) {
 		f.expect(1, long, claims.Claimed)
-		f.succeeds(f.complete(1, done))
+		f.must(f.complete(1, done))
 		f.expect(2, long, claims.Mismatch, fingerprint("c1:b"))
 	}},
 	{"a completed record is kept for its own time to live", func(f *fixture) {
 		f.expect(1, long, claims.Claimed)
-		f.succeeds(f.Store.Complete(f.Context(), owned(1), "", done, short))
-		f.Pass(lapse)
+		f.must(f.Store.Complete(f.Context(), claimOf(1), "", done, short))
+		f.Pass(pastShort)
 		f.expect(2, long, claims.Claimed)
 	}},
 }
@@ -210,23 +210,23 @@ var completing = []contractTest{
 var releasing = []contractTest{
 	{"a released key is free", func(f *fixture) {
 		f.expect(1, long, claims.Claimed)
-		f.succeeds(f.Store.Release(f.Context(), owned(1)))
+		f.must(f.Store.Release(f.Context(), claimOf(1)))
 		f.expect(2, long, claims.Claimed, fingerprint("c1:b"))
 	}},
 	{"releasing what is free is no error", func(f *fixture) {
-		f.succeeds(f.Store.Release(f.Context(), owned(1)))
+		f.must(f.Store.Release(f.Context(), claimOf(1)))
 	}},
 	{"a stale owner does not free what another holds", func(f *fixture) {
 		f.expect(1, short, claims.Claimed)
-		f.Pass(lapse)
+		f.Pass(pastShort)
 		f.expect(2, long, claims.Takeover)
-		f.lost(f.Store.Release(f.Context(), owned(1)))
+		f.wantLost(f.Store.Release(f.Context(), claimOf(1)))
 		f.expect(3, long, claims.InFlight)
 	}},
-	{"a completed key is freed by nobody", func(f *fixture) {
+	{"a completed key cannot be released", func(f *fixture) {
 		f.expect(1, long, claims.Claimed)
-		f.succeeds(f.complete(1, done))
-		f.lost(f.Store.Release(f.Context(), owned(1)))
+		f.must(f.complete(1, done))
+		f.wantLost(f.Store.Release(f.Context(), claimOf(1)))
 		f.expect(2, long, claims.Replay)
 	}},
 }

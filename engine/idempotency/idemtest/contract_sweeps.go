@@ -7,7 +7,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 )
 
-// sweepAll makes whole cycles of the records in small steps, and counts.
+// sweepAll sweeps all records in batches, and returns the totals.
 func (f *fixture) sweepAll(batch int) (total claims.SweepPage) {
 	f.Helper()
 	for cursor := claims.Cursor(""); ; {
@@ -49,23 +49,23 @@ func finish(cursor claims.Cursor) func(*claims.SweepRequest) {
 }
 
 var sweeping = []contractTest{
-	{"a sweep releases lapsed claims and nothing else", func(f *fixture) {
+	{"a sweep releases expired claims and nothing else", func(f *fixture) {
 		claim := func(name string, lease time.Duration, change ...func(*claims.ClaimRequest)) {
 			request := claims.ClaimRequest{Token: token(1), Lease: lease, TTL: long}
 			for _, apply := range change {
 				apply(&request)
 			}
 			_, err := f.Store.Claim(f.Context(), claims.Key(name), request)
-			f.succeeds(err)
+			f.must(err)
 		}
 		claim("lapsed", short)
 		claim("pinned", short, pin)
 		claim("held", long)
 		claim("done", short)
-		f.succeeds(f.Store.Complete(f.Context(), claims.Claim{Key: "done", Token: token(1)}, "", done, long))
+		f.must(f.Store.Complete(f.Context(), claims.Claim{Key: "done", Token: token(1)}, "", done, long))
 		_, err := f.Store.Tombstone(f.Context(), "closed", long)
-		f.succeeds(err)
-		f.Pass(lapse)
+		f.must(err)
+		f.Pass(pastShort)
 		if total := f.sweepAll(2); total.Released != 1 || total.Matched < 5 {
 			f.Errorf("got %+v", total)
 		}
@@ -79,24 +79,24 @@ var sweeping = []contractTest{
 			}
 		}
 	}},
-	{"a sweep in small steps finds every lapsed claim among the keys of others", func(f *fixture) {
+	{"a sweep in small steps finds every expired claim among foreign keys", func(f *fixture) {
 		const count = 300
 		for i := range count {
 			request := claims.ClaimRequest{Token: token(1), Lease: short, TTL: long}
 			_, err := f.Store.Claim(f.Context(), claims.Key(fmt.Sprintf("req:%d", i)), request)
-			f.succeeds(err)
+			f.must(err)
 		}
 		if f.Foreign != nil {
 			f.Foreign(2000)
 		}
-		f.Pass(lapse)
+		f.Pass(pastShort)
 		if total := f.sweepAll(50); total.Released != count {
 			f.Errorf("got %+v", total)
 		}
 	}},
-	{"one sweeper has the turn at a time", func(f *fixture) {
+	{"one sweeper holds the sweep lease at a time", func(f *fixture) {
 		if !f.turn(1, long).Held || f.turn(2, long).Held || !f.turn(1, long).Held {
-			f.Error("the turn is not with the first")
+			f.Error("the first sweeper does not hold the lease exclusively")
 		}
 		if !f.turn(1, long, finish("here")).Held {
 			f.Error("the owner could not finish")
@@ -105,17 +105,17 @@ var sweeping = []contractTest{
 			f.Errorf("got %+v", turn)
 		}
 	}},
-	{"a turn that lapsed passes on, with the saved cursor", func(f *fixture) {
+	{"an expired sweep lease passes on, with the saved cursor", func(f *fixture) {
 		f.turn(1, long)
 		if turn := f.turn(1, short, save("there")); !turn.Held {
 			f.Errorf("got %+v", turn)
 		}
-		f.Pass(lapse)
+		f.Pass(pastShort)
 		if turn := f.turn(2, long); !turn.Held || turn.Cursor != "there" {
 			f.Errorf("got %+v", turn)
 		}
 		if f.turn(1, long, save("elsewhere")).Held || f.turn(1, long, finish("elsewhere")).Held {
-			f.Error("a stale sweeper kept the turn")
+			f.Error("a stale sweeper kept the lease")
 		}
 		f.turn(2, long, finish(""))
 		if turn := f.turn(3, long); turn.Cursor != "" {

@@ -9,10 +9,10 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 )
 
-// Step names a method of a store.
+// Step identifies a method of [claims.Store].
 type Step string
 
-// The steps.
+// The methods of a store.
 const (
 	StepClaim     Step = "claim"
 	StepExtend    Step = "extend"
@@ -23,25 +23,25 @@ const (
 	StepSweepTurn Step = "sweep turn"
 )
 
-// Failure says when a call fails.
+// Failure is a way for a call to fail.
 type Failure uint8
 
-// The failures. A caller cannot tell them apart.
+// The failures. The caller cannot tell them apart.
 const (
 	None        Failure = iota
-	LoseRequest         // the request was lost: nothing happened
-	LoseReply           // the reply was lost: it happened
+	LoseRequest         // the call fails without being applied
+	LoseReply           // the call is applied, and then fails
 )
 
-// ErrInjected is what a Failing store answers.
+// ErrInjected is the error of every injected failure.
 var ErrInjected = errors.New("idemtest: injected failure")
 
-// Failing is a store that fails by a script.
+// Failing wraps a store and injects failures into its calls.
 type Failing struct {
 	Store claims.Store
 	// Always fails every call of a step.
 	Always map[Step]Failure
-	// Script fails the next calls of a step, in order; when it is used up, Always decides.
+	// Script fails the next calls of a step, in order. Always applies once it is exhausted.
 	Script map[Step][]Failure
 
 	mu    sync.Mutex
@@ -50,14 +50,14 @@ type Failing struct {
 
 var _ claims.Store = (*Failing)(nil)
 
-// Calls tells how often a step was asked for.
+// Calls returns how often a step was called, including failed calls.
 func (f *Failing) Calls(step Step) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.calls[step]
 }
 
-// Recover ends all failures.
+// Recover clears Always and Script.
 func (f *Failing) Recover() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -78,13 +78,13 @@ func (f *Failing) next(step Step) Failure {
 	return f.Always[step]
 }
 
-func failing[T any](f *Failing, step Step, call func() (T, error)) (answer T, err error) {
+func failing[T any](f *Failing, step Step, call func() (T, error)) (result T, err error) {
 	switch f.next(step) {
 	case LoseRequest:
-		return answer, ErrInjected
+		return result, ErrInjected
 	case LoseReply:
 		_, _ = call()
-		return answer, ErrInjected
+		return result, ErrInjected
 	}
 	return call()
 }
@@ -105,7 +105,9 @@ func (f *Failing) Extend(ctx context.Context, claim claims.Claim, lease time.Dur
 }
 
 // Complete implements claims.Store.
-func (f *Failing) Complete(ctx context.Context, claim claims.Claim, fingerprint claims.Fingerprint, result claims.Result, ttl time.Duration) error {
+func (f *Failing) Complete(
+	ctx context.Context, claim claims.Claim, fingerprint claims.Fingerprint, result claims.Result, ttl time.Duration,
+) error {
 	return failingStep(f, StepComplete, func() error { return f.Store.Complete(ctx, claim, fingerprint, result, ttl) })
 }
 

@@ -8,8 +8,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/record"
 )
 
-// TestALeaseGetsANewFenceUnlessItIsHeld asks for a lease again at other times and by other tokens.
-func TestALeaseGetsANewFenceUnlessItIsHeld(t *testing.T) {
+func TestLeaseGetsNewFenceUnlessStillHeld(t *testing.T) {
 	began, ttl := time.UnixMilli(1_000_000), 10*time.Second
 	mine, other := claims.Token{1}, claims.Token{2}
 	for _, c := range []struct {

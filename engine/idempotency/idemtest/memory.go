@@ -1,5 +1,6 @@
-// Package idemtest has what tests of code with guards need: a store in memory, a store that fails
-// on purpose, and the contract that every store keeps.
+// Package idemtest helps to test code that uses guards. It has an in-memory store ([Memory]), a
+// store that injects failures ([Failing]), and the test suite that every store must pass
+// ([Contract]).
 //
 //	guard, err := idempotency.New(idempotency.Config{Store: &idemtest.Memory{}}) // no Redis needed
 package idemtest
@@ -16,7 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/record"
 )
 
-// Memory is a store in the memory of one process. The zero value is empty and ready.
+// Memory is an in-memory [claims.Store]. The zero value is ready to use.
 type Memory struct {
 	// Now is the store's clock; nil means time.Now.
 	Now func() time.Time
@@ -28,7 +29,7 @@ type Memory struct {
 
 var _ claims.Store = (*Memory)(nil)
 
-// step runs one transition on the live record of the key and keeps what it left.
+// step applies a transition to the key's unexpired record, and stores the result.
 func (m *Memory) step(ctx context.Context, key claims.Key, transition func(now time.Time, r *record.Record)) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -65,8 +66,8 @@ func (m *Memory) Claim(ctx context.Context, key claims.Key, request claims.Claim
 	return result, err
 }
 
-// owned runs a transition that only the owner of the claim may make.
-func (m *Memory) owned(ctx context.Context, claim claims.Claim, transition func(now time.Time, r *record.Record) bool) error {
+// ownerStep applies a transition that requires owning the claim.
+func (m *Memory) ownerStep(ctx context.Context, claim claims.Claim, transition func(now time.Time, r *record.Record) bool) error {
 	held := false
 	err := m.step(ctx, claim.Key, func(now time.Time, r *record.Record) { held = transition(now, r) })
 	if err == nil && !held {
@@ -77,20 +78,22 @@ func (m *Memory) owned(ctx context.Context, claim claims.Claim, transition func(
 
 // Extend implements claims.Store.
 func (m *Memory) Extend(ctx context.Context, claim claims.Claim, lease time.Duration) error {
-	return m.owned(ctx, claim, func(now time.Time, r *record.Record) bool { return r.Extend(now, claim.Token, lease) })
+	return m.ownerStep(ctx, claim, func(now time.Time, r *record.Record) bool { return r.Extend(now, claim.Token, lease) })
 }
 
 // Complete implements claims.Store.
-func (m *Memory) Complete(ctx context.Context, claim claims.Claim, fingerprint claims.Fingerprint, result claims.Result, ttl time.Duration) error {
+func (m *Memory) Complete(
+	ctx context.Context, claim claims.Claim, fingerprint claims.Fingerprint, result claims.Result, ttl time.Duration,
+) error {
 	result.Payload = slices.Clone(result.Payload)
-	return m.owned(ctx, claim, func(now time.Time, r *record.Record) bool {
+	return m.ownerStep(ctx, claim, func(now time.Time, r *record.Record) bool {
 		return r.Complete(now, claim.Token, fingerprint, result, ttl)
 	})
 }
 
 // Release implements claims.Store.
 func (m *Memory) Release(ctx context.Context, claim claims.Claim) error {
-	return m.owned(ctx, claim, func(_ time.Time, r *record.Record) bool { return r.Release(claim.Token) })
+	return m.ownerStep(ctx, claim, func(_ time.Time, r *record.Record) bool { return r.Release(claim.Token) })
 }
 
 // Tombstone implements claims.Store.
@@ -99,9 +102,9 @@ func (m *Memory) Tombstone(ctx context.Context, key claims.Key, ttl time.Duratio
 	return result, err
 }
 
-// Sweep implements claims.Store. The cursor is the last key that was seen.
+// Sweep implements claims.Store. The cursor is the last key scanned.
 func (m *Memory) Sweep(ctx context.Context, cursor claims.Cursor, limit int) (page claims.SweepPage, err error) {
-	for _, key := range m.after(cursor, limit) {
+	for _, key := range m.keysAfter(cursor, limit) {
 		err = m.step(ctx, key, func(now time.Time, r *record.Record) {
 			if r.Sweep(now) {
 				page.Released++
@@ -120,7 +123,7 @@ func (m *Memory) Sweep(ctx context.Context, cursor claims.Cursor, limit int) (pa
 	return page, nil
 }
 
-func (m *Memory) after(cursor claims.Cursor, limit int) []claims.Key {
+func (m *Memory) keysAfter(cursor claims.Cursor, limit int) []claims.Key {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var keys []claims.Key
@@ -143,7 +146,7 @@ func (m *Memory) SweepTurn(ctx context.Context, request claims.SweepRequest) (cl
 	return m.sweeper.SweepTurn(m.now(), request), nil
 }
 
-// Len tells how many records there are, expired ones included.
+// Len returns the number of records, including expired ones.
 func (m *Memory) Len() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -157,7 +160,7 @@ func (m *Memory) Record(key claims.Key) record.Record {
 	return m.records[key].Live(m.now())
 }
 
-// Flush forgets everything, as a server does that lost its data.
+// Flush deletes all records, to simulate data loss.
 func (m *Memory) Flush() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

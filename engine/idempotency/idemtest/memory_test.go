@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestR70TheStoreInMemoryKeepsTheContract(t *testing.T) {
+func TestMemoryPassesContract(t *testing.T) {
 	idemtest.Contract(t, func(*testing.T) idemtest.Subject {
 		var passed atomic.Int64
 		start := time.Now()
@@ -27,8 +27,8 @@ func TestR70TheStoreInMemoryKeepsTheContract(t *testing.T) {
 	})
 }
 
-// The zero value works on the machine's clock.
-func TestR70TheZeroValueOfTheStoreInMemoryWorks(t *testing.T) {
+// The zero value uses the real clock.
+func TestZeroMemoryWorks(t *testing.T) {
 	var m idemtest.Memory
 	result, err := m.Claim(t.Context(), "req:1", claims.ClaimRequest{Lease: time.Hour, TTL: time.Hour})
 	if err != nil || result.State != claims.Claimed || m.Len() != 1 {
@@ -39,7 +39,7 @@ func TestR70TheZeroValueOfTheStoreInMemoryWorks(t *testing.T) {
 	}
 }
 
-func TestR70TheFailingStoreFailsBeforeAndAfterApply(t *testing.T) {
+func TestFailingLosesRequestsAndReplies(t *testing.T) {
 	request := claims.ClaimRequest{Lease: time.Hour, TTL: time.Hour}
 	for failure, records := range map[idemtest.Failure]int{idemtest.LoseRequest: 0, idemtest.LoseReply: 1} {
 		memory := &idemtest.Memory{}
@@ -56,8 +56,8 @@ func TestR70TheFailingStoreFailsBeforeAndAfterApply(t *testing.T) {
 	}
 }
 
-// Each method fails by its own script, with the rest of the store working.
-func TestR70EveryStepCanFail(t *testing.T) {
+// Each method can fail independently of the others.
+func TestEveryStepCanFail(t *testing.T) {
 	ctx := context.Background()
 	claim := claims.Claim{Key: "req:1"}
 	steps := map[idemtest.Step]func(s claims.Store) error{

@@ -12,9 +12,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/record"
 )
 
-// randomSteps draws histories and compares each answer with that of package record, on a clock of
-// its own. Leases are either long or have lapsed before the next step, so that the two clocks need
-// not agree.
+// randomSteps runs random histories and compares each result with package record, which has its own
+// clock. Leases are either long or expired before the next step, so the clocks need not agree.
 var randomSteps = []contractTest{
 	{"histories of one key are those of the state machine", func(f *fixture) {
 		random := rand.New(rand.NewPCG(5, 5))
@@ -29,7 +28,7 @@ var randomSteps = []contractTest{
 					f.Fatalf("history:\n%v", history.history)
 				}
 			}
-			pass(f, histories)
+			expireShortLeases(f, histories)
 			if random.IntN(4) == 0 {
 				sweep(f, histories)
 			}
@@ -37,7 +36,7 @@ var randomSteps = []contractTest{
 	}},
 }
 
-// lockstep is the history of one key.
+// lockstep applies one key's history to both the store and the reference record.
 type lockstep struct {
 	*fixture
 	key     claims.Key
@@ -47,32 +46,32 @@ type lockstep struct {
 	fence   uint64
 }
 
-func (w *lockstep) note(format string, values ...any) {
+func (w *lockstep) logf(format string, values ...any) {
 	w.history = append(w.history, fmt.Sprintf(format, values...)+"\n")
 }
 
-// pass lets the short leases lapse, all together: a real server waits in real time.
-func pass(f *fixture, histories []*lockstep) {
-	if !slices.ContainsFunc(histories, (*lockstep).short) {
+// expireShortLeases waits once for all histories, because a real server waits in real time.
+func expireShortLeases(f *fixture, histories []*lockstep) {
+	if !slices.ContainsFunc(histories, (*lockstep).hasShortLease) {
 		return
 	}
-	f.Pass(lapse)
+	f.Pass(pastShort)
 	for _, w := range histories {
-		w.now = w.now.Add(lapse)
+		w.now = w.now.Add(pastShort)
 		w.record = w.record.Live(w.now)
 	}
 }
 
-// short says whether the record has a lease that must lapse before the next step.
-func (w *lockstep) short() bool {
+// hasShortLease reports whether the record's lease must expire before the next step.
+func (w *lockstep) hasShortLease() bool {
 	return w.record.State == record.Claimed && time.UnixMilli(w.record.LeaseUntil).Sub(w.now) < long/2
 }
 
-// sweep releases what has lapsed, under whichever key.
+// sweep sweeps the store and all reference records, and compares the counts.
 func sweep(f *fixture, histories []*lockstep) {
 	want := 0
 	for _, w := range histories {
-		w.note("sweep")
+		w.logf("sweep")
 		if w.record.Sweep(w.now) {
 			want++
 		}
@@ -83,7 +82,7 @@ func sweep(f *fixture, histories []*lockstep) {
 }
 
 func (w *lockstep) step(random *rand.Rand) {
-	w.now = w.now.Add(time.Microsecond) // fences of the state machine grow, too
+	w.now = w.now.Add(time.Microsecond) // so that the reference's fencing tokens increase too
 	owner := token(random.Uint64N(3))
 	claim := claims.Claim{Key: w.key, Token: owner}
 	lease := []time.Duration{short, long}[random.IntN(2)]
@@ -100,7 +99,7 @@ func (w *lockstep) step(random *rand.Rand) {
 	case 5:
 		w.compare("release", w.Store.Release(w.Context(), claim), w.record.Release(owner))
 	case 6:
-		w.close(random)
+		w.tombstoneRarely(random)
 	}
 }
 
@@ -111,7 +110,7 @@ func (w *lockstep) claim(random *rand.Rand, owner claims.Token, lease time.Durat
 	}
 	got, err := w.Store.Claim(w.Context(), w.key, request)
 	want := w.record.Claim(w.now, request)
-	w.note("claim %x %v pin=%v remember=%v %q: %v", owner[7], lease, request.Pin, request.Remember, request.Fingerprint, got.State)
+	w.logf("claim %x %v pin=%v remember=%v %q: %v", owner[7], lease, request.Pin, request.Remember, request.Fingerprint, got.State)
 	if err != nil || got.State != want.State || got.Fingerprint != want.Fingerprint || (got.LeaseLeft > 0) != (want.LeaseLeft > 0) ||
 		got.Result.Kind != want.Result.Kind || string(got.Result.Payload) != string(want.Result.Payload) {
 		w.Errorf("claim: got %+v, %v; want %+v", got, err, want)
@@ -125,21 +124,21 @@ func (w *lockstep) claim(random *rand.Rand, owner claims.Token, lease time.Durat
 }
 
 func (w *lockstep) compare(step string, err error, held bool) {
-	w.note("%s: %v", step, err)
+	w.logf("%s: %v", step, err)
 	if (err == nil) != held || (err != nil && !errors.Is(err, idempotency.ErrLostClaim)) {
 		w.Errorf("%s: got %v, want held=%v", step, err, held)
 	}
 }
 
-// close writes a tombstone, rarely, since nothing follows it; the history goes on under another
-// key.
-func (w *lockstep) close(random *rand.Rand) {
+// tombstoneRarely sometimes tombstones the key. That is a final state, so the history may then
+// continue under a new key.
+func (w *lockstep) tombstoneRarely(random *rand.Rand) {
 	if random.IntN(4) != 0 {
 		return
 	}
 	got, err := w.Store.Tombstone(w.Context(), w.key, long)
 	want := w.record.Tombstone(w.now, long)
-	w.note("tombstone: %+v", got)
+	w.logf("tombstone: %+v", got)
 	if err != nil || got.Held != want.Held || got.Ran != want.Ran {
 		w.Errorf("tombstone: got %+v, %v; want %+v", got, err, want)
 	}

@@ -8,23 +8,23 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/lease"
 )
 
-// Every replica tries; one does the work. In production the lease is made with lease.New(client,
-// "nightly-report", lease.Options{}); here its Redis is the model that the tests use.
+// Every replica tries, and one does the work. This example uses a simulated Redis; in production,
+// call lease.New(client, "nightly-report", lease.Options{}).
 func ExampleSingle_Do() {
 	ctx := context.Background()
-	nightly, err := lease.Over(modelled(), "nightly-report", lease.Options{})
+	nightly, err := lease.Over(newModel(), "nightly-report", lease.Options{})
 	if err != nil {
 		panic(err)
 	}
 	err = nightly.Do(ctx, func(ctx context.Context, fence uint64) error {
 		fmt.Println("the report is made")
-		// another replica comes meanwhile
+		// Another replica tries meanwhile.
 		err := nightly.Do(ctx, func(context.Context, uint64) error {
 			fmt.Println("never")
 			return nil
 		})
 		fmt.Println("the other one has to wait:", errors.Is(err, lease.ErrHeld))
-		return ctx.Err() // done when the lease is about to be lost: stop then
+		return ctx.Err() // ctx is cancelled before the lease can be lost
 	})
 	fmt.Println(err)
 	// Output:

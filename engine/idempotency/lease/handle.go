@@ -11,7 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 )
 
-// Handle is a lease in the hands of its holder.
+// Handle is a held lease. It is renewed in the background until Release.
 type Handle struct {
 	lease   *Single
 	token   claims.Token
@@ -20,24 +20,24 @@ type Handle struct {
 	cancel  context.CancelCauseFunc
 	changed host.Signal
 
-	asked    time.Duration // monotonic, before the last successful step was sent
+	sentAt   time.Duration // monotonic time just before the last successful request
 	released bool
 	lost     bool
 }
 
-// mix makes 128 bits of two ids.
-func mix(one, two string) (token claims.Token) {
+// newToken hashes two IDs into a token.
+func newToken(one, two string) (token claims.Token) {
 	sum := sha256.Sum256([]byte(one + two))
 	copy(token[:], sum[:])
 	return token
 }
 
-// Fence is larger than that of every earlier holder, also if Redis lost the lease's record, unless
-// its clock was set back by more than it was away.
+// Fence returns the fencing token, which is larger than every earlier holder's. This holds even if
+// Redis lost the lease's record, unless its clock also went back by more than its downtime.
 func (h *Handle) Fence() uint64 { return h.fence }
 
-// Context is for the work. Its cause is ErrLost when the lease is about to end, ErrReleased after
-// Release.
+// Context returns the context for the work. It is cancelled with cause [ErrLost] when the lease is
+// lost or about to expire, and with [ErrReleased] by Release.
 func (h *Handle) Context() context.Context { return h.context }
 
 func (h *Handle) step(ctx context.Context, verb redisport.LeaseVerb) (state redisport.LeaseState, err error) {
@@ -48,62 +48,61 @@ func (h *Handle) step(ctx context.Context, verb redisport.LeaseVerb) (state redi
 	return state, err
 }
 
-// keep renews the lease every half of its time, and when that fails again and again within the rest
-// of it. At the margin it tells the work to stop. It goes on when the work's context has ended: the
-// work may still clean up.
-func (h *Handle) keep() {
+// renewLoop renews the lease every TTL/2, retries failures, and cancels the work Margin before
+// expiry. It keeps renewing after the caller's context is done, since the work may be cleaning up.
+func (h *Handle) renewLoop() {
 	s := h.lease
-	next := h.asked + s.options.TTL/2
+	next := h.sentAt + s.options.TTL/2
 	for !h.released && !h.lost {
-		end := h.asked + s.options.TTL - s.options.Margin
+		end := h.sentAt + s.options.TTL - s.options.Margin
 		now := s.host.Monotonic()
 		switch {
 		case now >= end:
-			h.lose()
+			h.markLost()
 		case now < next:
 			h.changed.Wait(context.Background(), min(next, end)-now)
 		case h.renew(end - now):
-			next = h.asked + s.options.TTL/2
+			next = h.sentAt + s.options.TTL/2
 		default:
 			next = s.host.Monotonic() + s.options.TTL/20
 		}
 	}
 }
 
-// renew extends the lease once, in a task of its own, so that a call that hangs does not keep the
-// work from being told.
-func (h *Handle) renew(patience time.Duration) (renewed bool) {
+// renew extends the lease once. It uses a separate task, so that a hung call cannot delay
+// cancelling the work.
+func (h *Handle) renew(timeout time.Duration) (renewed bool) {
 	s := h.lease
-	asked, done := s.host.Monotonic(), false
+	sentAt, done := s.host.Monotonic(), false
 	s.host.Go("lease renewal "+s.name, func() {
 		state, err := h.step(context.WithoutCancel(h.context), redisport.Renew)
 		done = true
 		switch {
-		case h.released: // the answer is to what came before
+		case h.released: // the reply is stale
 		case err != nil:
 			h.report(fmt.Errorf("renewing lease %s: %w", s.name, err))
 		case !state.Held:
-			h.lose()
+			h.markLost()
 		default:
 			renewed = true
-			h.asked = asked
+			h.sentAt = sentAt
 		}
 		h.changed.Broadcast()
 	})
-	for end := asked + patience; !done && s.host.Monotonic() < end; {
+	for end := sentAt + timeout; !done && s.host.Monotonic() < end; {
 		h.changed.Wait(context.Background(), end-s.host.Monotonic())
 	}
 	return renewed
 }
 
-func (h *Handle) lose() {
+func (h *Handle) markLost() {
 	h.lost = true
 	h.cancel(ErrLost)
 }
 
-// Release stops renewing and gives the lease back, whatever became of ctx. Call it after the work
-// has returned: another process may begin at once. It returns ErrLost if the lease was no longer
-// held. Releasing again does nothing.
+// Release stops renewing and releases the lease, even if ctx is cancelled. Call it after the work
+// has returned, because another process may start immediately. It returns [ErrLost] if the lease
+// was no longer held. Later calls do nothing.
 func (h *Handle) Release(ctx context.Context) (err error) {
 	s := h.lease
 	s.host.Enter(func() {
@@ -115,7 +114,7 @@ func (h *Handle) Release(ctx context.Context) (err error) {
 		h.cancel(ErrReleased)
 		var state redisport.LeaseState
 		state, err = h.step(context.WithoutCancel(ctx), redisport.GiveUp)
-		// a client that lost the reply has asked again: the fence tells that nobody has come since
+		// Compare fencing tokens, not Held: the driver may have retried a release that succeeded.
 		taken := err == nil && state.Fence != h.fence
 		switch {
 		case h.lost || taken:
@@ -128,7 +127,7 @@ func (h *Handle) Release(ctx context.Context) (err error) {
 	return err
 }
 
-// report passes an error to OnError, which may do what it likes.
+// report calls OnError and discards its panic.
 func (h *Handle) report(err error) {
 	h.lease.host.GiveWay(func() {
 		defer func() { host.Rethrow(recover()) }()

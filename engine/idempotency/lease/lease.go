@@ -1,16 +1,16 @@
-// Package lease lets one process of many do a job: a lease in Redis that one holder has at a time,
-// renewed while the work runs, with a fence number that grows from holder to holder.
+// Package lease runs a job in one process at a time. It holds a lease in Redis, renews it while the
+// job runs, and gives each holder an increasing fencing token.
 //
 //	nightly, err := lease.New(client, "nightly-report", lease.Options{})
 //	...
 //	err = nightly.Do(ctx, func(ctx context.Context, fence uint64) error { return report(ctx) })
 //
-// The time to live is how long a crash goes unnoticed, not how long the job takes: a job of any
-// length keeps its lease by renewing it every half of that time. Work is told to stop before
-// another process can have the lease; work that does not listen, and a process that is paused in
-// the wrong moment, can overlap with its successor. So can a holder whose lease Redis has lost, by
-// a flush or a failover, for half the time to live. What the work writes should carry the fence,
-// and the receiver refuse a smaller one than it has seen.
+// Options.TTL is how long a crash goes unnoticed, not a limit on the job: the lease is renewed
+// every TTL/2. The job's context is cancelled before another process can acquire the lease.
+//
+// Holders can still overlap: if the job ignores cancellation, if its process is paused, or for up
+// to TTL/2 if Redis loses the lease in a flush or a failover. Send the fencing token with every
+// write, and have the receiver reject one that is lower than the highest it has seen.
 package lease
 
 import (
@@ -30,19 +30,20 @@ import (
 )
 
 var (
-	// ErrHeld means that another process has the lease. It comes as a *HeldError.
+	// ErrHeld means that another process holds the lease. It is wrapped in a *HeldError.
 	ErrHeld = errors.New("lease is held")
-	// ErrLate means that the lease was granted when it was about to end, so that nothing was begun
-	// under it.
+	// ErrLate means that the grant arrived when the lease was about to expire, so no work was
+	// started.
 	ErrLate = errors.New("lease granted too late")
-	// ErrLost is the cause with which the context of the work is cancelled when the lease is, or is
-	// about to be, somebody else's.
+	// ErrLost is the cancellation cause of the work's context when the lease is lost or about to
+	// expire.
 	ErrLost = errors.New("lease lost")
-	// ErrReleased is the cause with which the context of the work is cancelled by Release.
+	// ErrReleased is the cancellation cause of the work's context after Release.
 	ErrReleased = errors.New("lease released")
 )
 
-// HeldError says for how long the other's lease lasts if it is not renewed. It wraps ErrHeld.
+// HeldError reports that another process holds the lease, which expires after Left unless it is
+// renewed. It wraps [ErrHeld].
 type HeldError struct {
 	Name string
 	Left time.Duration
@@ -53,34 +54,34 @@ func (e *HeldError) Error() string { return fmt.Sprintf("%v: %s, for %v", ErrHel
 // Unwrap returns ErrHeld.
 func (e *HeldError) Unwrap() error { return ErrHeld }
 
-// Options configures a lease. The zero value is the default.
+// Options configures a lease. Every field has a default.
 type Options struct {
-	// TTL is how long the lease holds without being renewed: how soon a crash is noticed. Default
-	// 15 s, 100 ms to 1 h.
+	// TTL is how long the lease lasts without renewal, and so how soon a crash is noticed. Default
+	// 15 s; from 100 ms to 1 h.
 	TTL time.Duration
-	// Margin is how long before the end of an unrenewed lease the work is told to stop. Default
-	// TTL/5; less than TTL/2.
+	// Margin is how long before an unrenewed lease expires the work is cancelled. Default TTL/5; it
+	// must be below TTL/2.
 	Margin time.Duration
-	// OnError gets every error of renewing and releasing. It must not block. Default: slog.Default
-	// gets them.
+	// OnError receives renewal and release errors. It must not block. Default: log them to
+	// slog.Default.
 	OnError func(error)
-	// Host is the machine. Default host.New.
+	// Host provides time, IDs and tasks; simulations replace it. Default host.New.
 	Host host.Host
 }
 
-// Single is a lease that one process holds at a time. It is safe for concurrent use; each Acquire
-// is another holder.
+// Single is a lease with one holder at a time. It is safe for concurrent use; each Acquire competes
+// as a separate holder.
 type Single struct {
-	name    string
-	port    redisport.Port
-	options Options
-	host    host.Host
-	trusted bool // the server has been asked whether it keeps what it is given
+	name          string
+	port          redisport.Port
+	options       Options
+	host          host.Host
+	serverChecked bool // the server passed Port.Check
 }
 
-var names = regexp.MustCompile(`^[A-Za-z0-9._:-]{1,200}$`)
+var validName = regexp.MustCompile(`^[A-Za-z0-9._:-]{1,200}$`)
 
-// New returns the lease with the name on a client, which stays the caller's to close.
+// New returns the named lease, stored through client. The caller must still close the client.
 func New(client redis.UniversalClient, name string, options Options) (*Single, error) {
 	port, err := goredis.New(client, goredis.Options{})
 	if err != nil {
@@ -89,12 +90,12 @@ func New(client redis.UniversalClient, name string, options Options) (*Single, e
 	return Over(port, name, options)
 }
 
-// Over returns the lease with the name on a port.
+// Over is like [New], but takes a [redisport.Port], such as a simulated one, instead of a client.
 func Over(port redisport.Port, name string, options Options) (*Single, error) {
 	if port == nil {
 		return nil, &idempotency.ConfigurationError{Field: "port", Value: nil, Allowed: "a port, for example from package goredis"}
 	}
-	if !names.MatchString(name) {
+	if !validName.MatchString(name) {
 		return nil, &idempotency.ConfigurationError{Field: "name", Value: name, Allowed: "1 to 200 letters, digits, '.', '_', ':' and '-'"}
 	}
 	if options.TTL == 0 {
@@ -118,29 +119,29 @@ func Over(port redisport.Port, name string, options Options) (*Single, error) {
 	return &Single{name: name, port: port, options: options, host: options.Host}, nil
 }
 
-// Acquire takes the lease, or returns a *HeldError. It refuses a server that evicts keys. The end
-// of ctx tells the work to stop. The lease is renewed until Handle.Release all the same, so that
-// nobody else begins while the work ends.
+// Acquire takes the lease, or returns a [*HeldError]. It fails on a server that evicts keys.
+// Cancelling ctx cancels the work, but the lease is renewed until [Handle.Release], so that no
+// other process starts while the work winds down.
 //
-// If Redis does not answer, the lease may be held in nobody's hands; it is over after TTL. If it
-// answers so late that the work would be told to stop at once, the lease is given back, which can
-// take as long again, and Acquire returns ErrLate.
+// If Redis does not reply, the lease may be held with no owner until TTL expires. If the reply is
+// so late that the work would be cancelled immediately, Acquire releases the lease, which can take
+// as long again, and returns [ErrLate].
 func (s *Single) Acquire(ctx context.Context) (handle *Handle, err error) {
 	s.host.Enter(func() { handle, err = s.acquire(ctx) })
 	return handle, err
 }
 
 func (s *Single) acquire(ctx context.Context) (*Handle, error) {
-	if !s.trusted {
-		var problem error
-		s.host.GiveWay(func() { problem = s.port.Check(ctx) })
-		if problem != nil {
-			return nil, fmt.Errorf("acquiring lease %s: %w", s.name, problem)
+	if !s.serverChecked {
+		var err error
+		s.host.GiveWay(func() { err = s.port.Check(ctx) })
+		if err != nil {
+			return nil, fmt.Errorf("acquiring lease %s: %w", s.name, err)
 		}
-		s.trusted = true
+		s.serverChecked = true
 	}
-	h := &Handle{lease: s, changed: s.host.NewSignal(), asked: s.host.Monotonic()}
-	h.token = mix(s.host.NewID(), s.host.NewID())
+	h := &Handle{lease: s, changed: s.host.NewSignal(), sentAt: s.host.Monotonic()}
+	h.token = newToken(s.host.NewID(), s.host.NewID())
 	state, err := h.step(ctx, redisport.Acquire)
 	if err != nil {
 		return nil, fmt.Errorf("acquiring lease %s: %w", s.name, err)
@@ -148,21 +149,22 @@ func (s *Single) acquire(ctx context.Context) (*Handle, error) {
 	if !state.Held {
 		return nil, &HeldError{Name: s.name, Left: state.Left}
 	}
-	if waited := s.host.Monotonic() - h.asked; waited >= s.options.TTL-s.options.Margin {
-		// if that fails too, it is over soon
+	if waited := s.host.Monotonic() - h.sentAt; waited >= s.options.TTL-s.options.Margin {
+		// If this fails too, the lease expires soon.
 		_, _ = h.step(context.WithoutCancel(ctx), redisport.GiveUp)
 		return nil, fmt.Errorf("%w: %s was granted after %v, of %v", ErrLate, s.name, waited, s.options.TTL)
 	}
 	h.fence = state.Fence
 	h.context, h.cancel = context.WithCancelCause(ctx)
-	s.host.Go("lease "+s.name, h.keep)
+	s.host.Go("lease "+s.name, h.renewLoop)
 	return h, nil
 }
 
-// Do acquires the lease, runs the function and releases the lease when it has returned, also if it
-// panics. It returns a *HeldError, ErrLate or what Redis said if the function was not run. If it
-// was, it returns the function's error, or else ErrLost if the lease was lost meanwhile. A lease
-// that cannot be given back is over after TTL.
+// Do acquires the lease, runs function, and releases the lease, even on panic.
+//
+// If function did not run, Do returns the error of [Single.Acquire]. Otherwise it returns the
+// function's error or, if that is nil and the lease was lost meanwhile, [ErrLost]. A lease that
+// cannot be released expires after TTL.
 func (s *Single) Do(ctx context.Context, function func(ctx context.Context, fence uint64) error) (err error) {
 	if function == nil {
 		return &idempotency.ConfigurationError{Field: "function", Value: nil, Allowed: "a function"}

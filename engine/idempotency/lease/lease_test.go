@@ -28,19 +28,18 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// port makes the model, which one task uses at a time, a Port for many. A call takes as long as
-// delay says.
+// port makes the single-threaded Redis model safe for concurrent use, and delays each call.
 type port struct {
 	mu    sync.Mutex
 	inner *redissim.Client
 	delay time.Duration
 }
 
-// change changes the port under the eyes of those who use it.
-func (p *port) change(strike func(string) redissim.Fault, delay time.Duration) {
+// change sets the fault injector and the delay while the port is in use.
+func (p *port) change(inject func(string) redissim.Fault, delay time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.inner.Strike, p.delay = strike, delay
+	p.inner.Strike, p.delay = inject, delay
 }
 
 func (p *port) Run(ctx context.Context, calls ...redisport.Call) ([]redisport.Reply, error) {
@@ -59,7 +58,7 @@ func (p *port) Scan(ctx context.Context, scan redisport.Scan) (redisport.Page, e
 
 func (p *port) Check(ctx context.Context) error { return p.inner.Check(ctx) }
 
-func modelled() *port {
+func newModel() *port {
 	return &port{inner: &redissim.Client{Server: redissim.New(redissim.Options{}), Now: time.Now}}
 }
 
@@ -95,9 +94,9 @@ func release(t *testing.T, h *lease.Handle) {
 	}
 }
 
-func TestR50OneHolderAtATimeAndTheFenceGrows(t *testing.T) {
+func TestOneHolderAtATimeWithIncreasingFence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := modelled()
+		p := newModel()
 		first := acquire(t, single(t, p))
 		_, err := single(t, p).Acquire(t.Context())
 		var held *lease.HeldError
@@ -113,21 +112,21 @@ func TestR50OneHolderAtATimeAndTheFenceGrows(t *testing.T) {
 		if second.Fence() <= first.Fence() {
 			t.Errorf("fence %d after %d", second.Fence(), first.Fence())
 		}
-		release(t, first) // again: nothing
+		release(t, first) // a second Release does nothing
 		release(t, second)
 	})
 }
 
-func TestNobodyGetsALeaseOfAServerThatEvicts(t *testing.T) {
+func TestEvictingServerIsRejected(t *testing.T) {
 	p := &redissim.Client{Server: redissim.New(redissim.Options{Evicts: true}), Now: time.Now}
 	if _, err := single(t, p).Acquire(t.Context()); !errors.Is(err, redisport.ErrEvicts) {
 		t.Errorf("got %v", err)
 	}
 }
 
-func TestR50AJobOfTwentyTimesTheTTLKeepsItsLease(t *testing.T) {
+func TestLongJobKeepsLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := modelled()
+		p := newModel()
 		err := single(t, p).Do(t.Context(), func(ctx context.Context, fence uint64) error {
 			for range 20 * 4 {
 				time.Sleep(ttl / 4)
@@ -143,11 +142,11 @@ func TestR50AJobOfTwentyTimesTheTTLKeepsItsLease(t *testing.T) {
 	})
 }
 
-func TestR50TheLeaseIsRenewedAtHalfItsTimeAndOneFailureIsBorne(t *testing.T) {
+func TestRenewalAtHalfTTLToleratesOneFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, renewals, began := modelled(), []time.Duration{}, time.Now()
+		p, renewals, start := newModel(), []time.Duration{}, time.Now()
 		p.inner.Strike = func(string) redissim.Fault {
-			renewals = append(renewals, time.Since(began))
+			renewals = append(renewals, time.Since(start))
 			if len(renewals) == 2 { // the first renewal
 				return redissim.LoseRequest
 			}
@@ -166,7 +165,7 @@ func TestR50TheLeaseIsRenewedAtHalfItsTimeAndOneFailureIsBorne(t *testing.T) {
 	})
 }
 
-func TestTheWorkIsToldBeforeAnotherCanHaveTheLease(t *testing.T) {
+func TestWorkIsCancelledBeforeLeaseExpires(t *testing.T) {
 	for name, cut := range map[string]func(p *port){
 		"every renewal is lost": func(p *port) {
 			p.change(func(string) redissim.Fault { return redissim.LoseRequest }, 0)
@@ -175,36 +174,36 @@ func TestTheWorkIsToldBeforeAnotherCanHaveTheLease(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				p, began := modelled(), time.Now()
+				p, start := newModel(), time.Now()
 				h := acquire(t, single(t, p))
 				cut(p)
 				<-h.Context().Done()
-				if told := time.Since(began); context.Cause(h.Context()) != lease.ErrLost || told > ttl-ttl/5 || told < ttl/2 {
-					t.Errorf("told after %v: %v", told, context.Cause(h.Context()))
+				if elapsed := time.Since(start); context.Cause(h.Context()) != lease.ErrLost || elapsed > ttl-ttl/5 || elapsed < ttl/2 {
+					t.Errorf("cancelled after %v: %v", elapsed, context.Cause(h.Context()))
 				}
 				p.change(nil, 0)
 				if err := h.Release(t.Context()); !errors.Is(err, lease.ErrLost) {
 					t.Errorf("release: %v", err)
 				}
-				time.Sleep(2 * time.Minute) // what hung comes back, and changes nothing
+				time.Sleep(2 * time.Minute) // the hung call returns, with no effect
 			})
 		})
 	}
 }
 
-// tardy is a port whose answers take a quarter of a lease.
-type tardy struct{ *port }
+// slowReplyPort delays each reply by a quarter of the TTL.
+type slowReplyPort struct{ *port }
 
-func (p tardy) Run(ctx context.Context, calls ...redisport.Call) ([]redisport.Reply, error) {
+func (p slowReplyPort) Run(ctx context.Context, calls ...redisport.Call) ([]redisport.Reply, error) {
 	replies, err := p.port.Run(ctx, calls...)
 	time.Sleep(ttl / 4)
 	return replies, err
 }
 
-// Redis counts from when it got the renewal, which is before it answers.
-func TestALateAnswerToARenewalDoesNotMakeTheLeaseLonger(t *testing.T) {
+// Redis starts the lease when it receives the renewal, before it replies.
+func TestSlowRenewalReplyDoesNotExtendDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, steps, renewed := modelled(), 0, time.Time{}
+		p, steps, renewed := newModel(), 0, time.Time{}
 		p.inner.Strike = func(string) redissim.Fault {
 			if steps++; steps > 2 {
 				return redissim.LoseRequest
@@ -212,10 +211,10 @@ func TestALateAnswerToARenewalDoesNotMakeTheLeaseLonger(t *testing.T) {
 			renewed = time.Now()
 			return redissim.NoFault
 		}
-		h := acquire(t, single(t, tardy{p}))
+		h := acquire(t, single(t, slowReplyPort{p}))
 		<-h.Context().Done()
-		if told := time.Since(renewed); told >= ttl {
-			t.Errorf("told %v after the last renewal, which held for %v", told, ttl)
+		if elapsed := time.Since(renewed); elapsed >= ttl {
+			t.Errorf("cancelled %v after the last renewal, which held for %v", elapsed, ttl)
 		}
 		if err := h.Release(t.Context()); !errors.Is(err, lease.ErrLost) {
 			t.Errorf("release: %v", err)
@@ -223,9 +222,9 @@ func TestALateAnswerToARenewalDoesNotMakeTheLeaseLonger(t *testing.T) {
 	})
 }
 
-func TestAHolderThatWasOvertakenIsToldAndCannotReleaseTheOthersLease(t *testing.T) {
+func TestStaleHolderIsCancelledAndCannotRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := modelled()
+		p := newModel()
 		first := acquire(t, single(t, p))
 		time.Sleep(time.Millisecond)
 		p.inner.Server.Flush() // data loss: the lease is free
@@ -244,9 +243,9 @@ func TestAHolderThatWasOvertakenIsToldAndCannotReleaseTheOthersLease(t *testing.
 	})
 }
 
-func TestR50TheLeaseIsReleasedInTheEndWhateverTheWorkDoes(t *testing.T) {
+func TestDoAlwaysReleases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, failure := modelled(), errors.New("no luck")
+		p, failure := newModel(), errors.New("no luck")
 		s := single(t, p)
 		if err := s.Do(t.Context(), func(context.Context, uint64) error { return failure }); err != failure {
 			t.Errorf("got %v", err)
@@ -272,11 +271,11 @@ func TestR50TheLeaseIsReleasedInTheEndWhateverTheWorkDoes(t *testing.T) {
 	})
 }
 
-func TestR50ALeaseIsReleasedByWhoeverHasNoTimeLeft(t *testing.T) {
+func TestReleaseIgnoresCancelledContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := modelled()
+		p := newModel()
 		ctx, cancel := context.WithCancel(t.Context())
-		h, err := single(t, &obedient{p}).Acquire(ctx)
+		h, err := single(t, &ctxCheckingPort{p}).Acquire(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -288,11 +287,10 @@ func TestR50ALeaseIsReleasedByWhoeverHasNoTimeLeft(t *testing.T) {
 	})
 }
 
-// TestNobodyElseHasTheLeaseWhileTheWorkCleansUp is a deploy: the work is told to stop, and needs a
-// while for that.
-func TestNobodyElseHasTheLeaseWhileTheWorkCleansUp(t *testing.T) {
+// As in a deploy, the work is cancelled and takes a while to stop.
+func TestLeaseIsHeldWhileWorkCleansUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := single(t, modelled())
+		s := single(t, newModel())
 		ctx, terminate := context.WithCancel(t.Context())
 		err := s.Do(ctx, func(ctx context.Context, _ uint64) error {
 			terminate()
@@ -312,19 +310,19 @@ func TestNobodyElseHasTheLeaseWhileTheWorkCleansUp(t *testing.T) {
 	})
 }
 
-// obedient sends nothing for a caller who is gone, as go-redis does.
-type obedient struct{ *port }
+// ctxCheckingPort fails calls whose context is done, as go-redis does.
+type ctxCheckingPort struct{ *port }
 
-func (o *obedient) Run(ctx context.Context, calls ...redisport.Call) ([]redisport.Reply, error) {
+func (o *ctxCheckingPort) Run(ctx context.Context, calls ...redisport.Call) ([]redisport.Reply, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 	return o.port.Run(ctx, calls...)
 }
 
-func TestADeadHolderIsFollowedAfterItsTTL(t *testing.T) {
+func TestCrashedHolderIsReplacedAfterTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, dead := modelled(), modelled()
+		p, dead := newModel(), newModel()
 		dead.inner.Server = p.inner.Server
 		acquire(t, single(t, dead))
 		dead.change(func(string) redissim.Fault { return redissim.LoseRequest }, 0)
@@ -337,11 +335,10 @@ func TestADeadHolderIsFollowedAfterItsTTL(t *testing.T) {
 	})
 }
 
-// The fence must grow although its counter is lost and the clock of the new master is behind by
-// less than the outage took.
-func TestFencesGrowAcrossAFailoverThatLosesTheCounter(t *testing.T) {
+// The counter is lost, and the new master's clock is behind by less than the downtime.
+func TestFenceIncreasesAcrossLossyFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, last := modelled(), uint64(0)
+		p, last := newModel(), uint64(0)
 		for range 50 {
 			h := acquire(t, single(t, p))
 			if h.Fence() <= last {
@@ -355,17 +352,21 @@ func TestFencesGrowAcrossAFailoverThatLosesTheCounter(t *testing.T) {
 	})
 }
 
-func TestWrongOptionsOfALeaseAreRefused(t *testing.T) {
+func TestInvalidOptionsAreRejected(t *testing.T) {
 	for _, c := range []struct {
 		options lease.Options
-		said    string
+		want    string
 	}{
-		{lease.Options{TTL: 100*time.Millisecond - 1}, "Options.TTL is 99.999999ms"}, {lease.Options{TTL: time.Hour + 1}, "Options.TTL is 1h0m0.000000001s"},
-		{lease.Options{TTL: 100 * time.Millisecond}, ""}, {lease.Options{TTL: time.Hour, Margin: 1}, ""}, {lease.Options{Margin: -1}, "Options.Margin is -1ns"},
-		{lease.Options{TTL: time.Second, Margin: time.Second / 2}, "Options.Margin is 500ms"}, {lease.Options{TTL: time.Second, Margin: time.Second/2 - 1}, ""},
+		{lease.Options{TTL: 100*time.Millisecond - 1}, "Options.TTL is 99.999999ms"},
+		{lease.Options{TTL: time.Hour + 1}, "Options.TTL is 1h0m0.000000001s"},
+		{lease.Options{TTL: 100 * time.Millisecond}, ""}, {lease.Options{TTL: time.Hour, Margin: 1}, ""},
+		{lease.Options{Margin: -1}, "Options.Margin is -1ns"},
+		{lease.Options{TTL: time.Second, Margin: time.Second / 2}, "Options.Margin is 500ms"},
+		{lease.Options{TTL: time.Second, Margin: time.Second/2 - 1}, ""},
 	} {
-		s, err := lease.Over(modelled(), "job", c.options)
-		if refused := errors.Is(err, idempotency.ErrConfiguration); refused == (c.said == "") || refused == (s != nil) || refused && !strings.Contains(err.Error(), c.said) {
+		s, err := lease.Over(newModel(), "job", c.options)
+		if refused := errors.Is(err, idempotency.ErrConfiguration); refused == (c.want == "") ||
+			refused == (s != nil) || refused && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: %v", c.options, err)
 		}
 	}
@@ -380,16 +381,16 @@ func TestWrongOptionsOfALeaseAreRefused(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"", "a*", "a b"} {
-		if _, err := lease.Over(modelled(), name, lease.Options{}); !errors.Is(err, idempotency.ErrConfiguration) {
+		if _, err := lease.Over(newModel(), name, lease.Options{}); !errors.Is(err, idempotency.ErrConfiguration) {
 			t.Errorf("name %q: %v", name, err)
 		}
 	}
 }
 
-// realTTL is real time: a machine that stands still for so long loses the lease, and should.
+// realTTL is wall-clock time: a machine that stalls this long correctly loses the lease.
 const realTTL = 1200 * time.Millisecond
 
-func TestR50ARealRedisKeepsTheLease(t *testing.T) {
+func TestRealRedisKeepsLease(t *testing.T) {
 	t.Parallel()
 	client := testserver.RedisClient(t, testserver.Redis(t))
 	s, err := lease.New(client, "job", lease.Options{TTL: realTTL, Host: host.New(host.Options{})})
@@ -403,7 +404,7 @@ func TestR50ARealRedisKeepsTheLease(t *testing.T) {
 				t.Errorf("fence %d after %d", fence, last)
 			}
 			last = fence
-			testserver.Pass(t, client, work)
+			testserver.WaitServerTime(t, client, work)
 			if _, err := s.Acquire(ctx); !errors.Is(err, lease.ErrHeld) {
 				t.Errorf("a second holder: %v", err)
 			}
@@ -415,28 +416,28 @@ func TestR50ARealRedisKeepsTheLease(t *testing.T) {
 	}
 }
 
-func TestR50ARealRedisFreesTheLeaseOfTheDead(t *testing.T) {
+func TestRealRedisExpiresCrashedHoldersLease(t *testing.T) {
 	t.Parallel()
 	address := testserver.Redis(t)
-	client, mortal := testserver.RedisClient(t, address), testserver.RedisClient(t, address)
-	dead, err := lease.New(mortal, "job", lease.Options{TTL: realTTL, OnError: func(error) {}})
+	client, doomedClient := testserver.RedisClient(t, address), testserver.RedisClient(t, address)
+	dead, err := lease.New(doomedClient, "job", lease.Options{TTL: realTTL, OnError: func(error) {}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	heir, err := lease.New(client, "job", lease.Options{TTL: realTTL, Host: host.New(host.Options{})})
+	successor, err := lease.New(client, "job", lease.Options{TTL: realTTL, Host: host.New(host.Options{})})
 	if err != nil {
 		t.Fatal(err)
 	}
 	abandoned := acquire(t, dead)
-	if err := mortal.Close(); err != nil {
+	if err := doomedClient.Close(); err != nil {
 		t.Error(err)
 	}
-	testserver.Pass(t, client, realTTL+10*time.Millisecond)
-	release(t, acquire(t, heir))
+	testserver.WaitServerTime(t, client, realTTL+10*time.Millisecond)
+	release(t, acquire(t, successor))
 	<-abandoned.Context().Done()
 }
 
-func TestR51OneImplementationUnderTwoNames(t *testing.T) {
+func TestWorkerAliasesLease(t *testing.T) {
 	if reflect.TypeFor[worker.SingleActiveLease]() != reflect.TypeFor[lease.Single]() {
 		t.Error("the types differ")
 	}
@@ -445,23 +446,24 @@ func TestR51OneImplementationUnderTwoNames(t *testing.T) {
 	}
 }
 
-func TestR51TheExportedSurfaceIsPinned(t *testing.T) {
+func TestExportedAPIIsPinned(t *testing.T) {
 	text, err := exec.Command("go", "doc", "-all", ".").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	var got []byte // declarations, without what is said about them
+	var got []byte // declarations without their comments
 	for line := range bytes.Lines(text[bytes.Index(text, []byte("VARIABLES")):]) {
-		if trimmed := bytes.TrimSpace(line); len(trimmed) > 0 && !bytes.HasPrefix(trimmed, []byte("//")) && !bytes.HasPrefix(line, []byte("    ")) {
+		if trimmed := bytes.TrimSpace(line); len(trimmed) > 0 && !bytes.HasPrefix(trimmed, []byte("//")) &&
+			!bytes.HasPrefix(line, []byte("    ")) {
 			got = append(got, line...)
 		}
 	}
 	golden.Compare(t, "testdata/surface.txt", string(got))
 }
 
-func TestAnAnswerThatComesWhenTheLeaseIsAboutToEndStartsNoWork(t *testing.T) {
+func TestLateGrantStartsNoWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := modelled()
+		p := newModel()
 		p.change(nil, ttl)
 		err := single(t, p).Do(t.Context(), func(context.Context, uint64) error {
 			t.Error("the work has begun")
@@ -471,14 +473,14 @@ func TestAnAnswerThatComesWhenTheLeaseIsAboutToEndStartsNoWork(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 		p.change(nil, 0)
-		handle := acquire(t, single(t, p)) // it was given back
+		handle := acquire(t, single(t, p)) // it was released
 		if err := handle.Release(t.Context()); err != nil {
 			t.Error(err)
 		}
 	})
 }
 
-// repeating is a port whose client sends every call again, as it does when it lost the reply.
+// repeating sends every call twice, like a client that lost the reply.
 type repeating struct{ *port }
 
 func (r repeating) Run(ctx context.Context, calls ...redisport.Call) ([]redisport.Reply, error) {
@@ -488,38 +490,38 @@ func (r repeating) Run(ctx context.Context, calls ...redisport.Call) ([]redispor
 	return r.port.Run(ctx, calls...)
 }
 
-func TestWorkThatWentWellIsNoFailureWhateverBecomesOfTheRelease(t *testing.T) {
+func TestReleaseFailureDoesNotFailWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := modelled()
+		p := newModel()
 		work := func(context.Context, uint64) error { return nil }
 		if err := single(t, repeating{p}).Do(t.Context(), work); err != nil {
 			t.Errorf("the release was sent twice: %v", err)
 		}
-		away := func(string) redissim.Fault { return redissim.LoseRequest }
-		if err := single(t, p).Do(t.Context(), func(context.Context, uint64) error { p.change(away, 0); return nil }); err != nil {
+		loseAll := func(string) redissim.Fault { return redissim.LoseRequest }
+		if err := single(t, p).Do(t.Context(), func(context.Context, uint64) error { p.change(loseAll, 0); return nil }); err != nil {
 			t.Errorf("the release was lost: %v", err)
 		}
 		time.Sleep(ttl)
 		p.change(nil, 0)
-		err := single(t, p).Do(t.Context(), func(ctx context.Context, _ uint64) error { p.change(away, 0); <-ctx.Done(); return nil })
+		err := single(t, p).Do(t.Context(), func(ctx context.Context, _ uint64) error { p.change(loseAll, 0); <-ctx.Done(); return nil })
 		if !errors.Is(err, lease.ErrLost) {
 			t.Errorf("the lease was lost, and so was the release: %v", err)
 		}
 	})
 }
 
-func TestWhatNobodyIsToldIsLogged(t *testing.T) {
+func TestBackgroundErrorsAreLogged(t *testing.T) {
 	before, logged := slog.Default(), &bytes.Buffer{}
 	slog.SetDefault(slog.New(slog.NewTextHandler(logged, nil)))
 	defer slog.SetDefault(before)
 	synctest.Test(t, func(t *testing.T) {
-		p := modelled()
+		p := newModel()
 		s, err := lease.Over(p, "job", lease.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		away := func(string) redissim.Fault { return redissim.LoseRequest }
-		if err := s.Do(t.Context(), func(context.Context, uint64) error { p.change(away, 0); return nil }); err != nil {
+		loseAll := func(string) redissim.Fault { return redissim.LoseRequest }
+		if err := s.Do(t.Context(), func(context.Context, uint64) error { p.change(loseAll, 0); return nil }); err != nil {
 			t.Error(err)
 		}
 	})
@@ -528,8 +530,8 @@ func TestWhatNobodyIsToldIsLogged(t *testing.T) {
 	}
 }
 
-func TestNoWorkIsRefusedBeforeTheLeaseIsTaken(t *testing.T) {
-	p := modelled()
+func TestNilFunctionIsRejectedBeforeAcquire(t *testing.T) {
+	p := newModel()
 	if err := single(t, p).Do(t.Context(), nil); !errors.Is(err, idempotency.ErrConfiguration) {
 		t.Errorf("got %v", err)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 )
 
-func TestTheDefaultsAreThoseOfTheComments(t *testing.T) {
+func TestDefaultsMatchDocs(t *testing.T) {
 	single, err := Over(&goredis.Adapter{}, "job", Options{})
 	if err != nil {
 		t.Fatal(err)

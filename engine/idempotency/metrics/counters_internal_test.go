@@ -8,7 +8,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 )
 
-func TestEachMetricIsTheFieldOfItsName(t *testing.T) {
+func TestEachMetricReadsItsField(t *testing.T) {
 	for _, c := range counters {
 		var stats idempotency.Stats
 		name := strings.ReplaceAll(strings.TrimPrefix(c.name, "fencepost.guard."), "_", "")

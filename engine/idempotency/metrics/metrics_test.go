@@ -13,7 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 )
 
-func TestMetricsSayWhatTheGuardHasCounted(t *testing.T) {
+func TestMetricsReportGuardStats(t *testing.T) {
 	guard, err := idempotency.Init(t.Context(), idempotency.Config{Store: &idemtest.Memory{}, DisableSweeper: true})
 	if err != nil {
 		t.Fatal(err)
@@ -21,13 +21,14 @@ func TestMetricsSayWhatTheGuardHasCounted(t *testing.T) {
 	reader := sdk.NewManualReader()
 	meter := sdk.NewMeterProvider(sdk.WithReader(reader)).Meter("test")
 	if metrics.Observe(nil, guard, "billing") == nil || metrics.Observe(meter, nil, "billing") == nil {
-		t.Error("nothing was to be observed, and that is no error")
+		t.Error("a nil meter or guard was accepted")
 	}
 	if err := metrics.Observe(meter, guard, "billing"); err != nil {
 		t.Fatal(err)
 	}
 	for range 3 {
-		_, _, err := once.Do(t.Context(), guard, idempotency.Op{Key: "k"}, once.JSON[int](), func(context.Context) (int, error) { return 1, nil })
+		_, _, err := once.Do(t.Context(), guard, idempotency.Op{Key: "k"}, once.JSON[int](),
+			func(context.Context) (int, error) { return 1, nil })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +45,8 @@ func TestMetricsSayWhatTheGuardHasCounted(t *testing.T) {
 			t.Errorf("%s is one of guard %v", m.Name, name)
 		}
 	}
-	if len(got) != 9 || got["fencepost.guard.claimed"] != 1 || got["fencepost.guard.replayed"] != 2 || got["fencepost.guard.unavailable"] != 0 {
+	if len(got) != 9 || got["fencepost.guard.claimed"] != 1 || got["fencepost.guard.replayed"] != 2 ||
+		got["fencepost.guard.unavailable"] != 0 {
 		t.Errorf("%v", got)
 	}
 	if err := guard.Shutdown(t.Context()); err != nil {

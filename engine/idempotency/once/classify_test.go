@@ -28,7 +28,7 @@ func classifier(t *testing.T, options ...once.ClassifierOption) idempotency.Clas
 	return c
 }
 
-func TestR12C01CodedErrorsFollowTheTable(t *testing.T) {
+func TestDefaultClassOfEachCode(t *testing.T) {
 	application := map[codes.Code]bool{3: true, 5: true, 6: true, 9: true, 11: true, 15: true}
 	c := classifier(t)
 	for code := codes.Code(1); code <= 40; code++ {
@@ -47,13 +47,13 @@ func TestR12C01CodedErrorsFollowTheTable(t *testing.T) {
 	}
 }
 
-// fakeOK is an error that claims to carry no error.
+// fakeOK is an error whose gRPC status is OK.
 type fakeOK struct{}
 
 func (fakeOK) Error() string              { return "fake" }
 func (fakeOK) GRPCStatus() *status.Status { return nil }
 
-func TestR11ErrorsWithoutACodeAreTransportUnlessTheDefaultSaysOtherwise(t *testing.T) {
+func TestUncodedErrorsUseDefaultClass(t *testing.T) {
 	for _, err := range []error{errors.New("plain"), fakeOK{}} {
 		if got := classifier(t).Classify(err); got != idempotency.Transport {
 			t.Errorf("%v is %v", err, got)
@@ -64,7 +64,7 @@ func TestR11ErrorsWithoutACodeAreTransportUnlessTheDefaultSaysOtherwise(t *testi
 	}
 }
 
-func TestC01TheEndOfAContextIsTransportWhateverItIsWrappedIn(t *testing.T) {
+func TestContextErrorsAreAlwaysTransport(t *testing.T) {
 	c := classifier(t, once.WithDefaultClass(idempotency.Application))
 	for _, err := range []error{context.Canceled, fmt.Errorf("query: %w", context.DeadlineExceeded)} {
 		if got := c.Classify(err); got != idempotency.Transport {
@@ -73,9 +73,9 @@ func TestC01TheEndOfAContextIsTransportWhateverItIsWrappedIn(t *testing.T) {
 	}
 }
 
-// TestC01WhyAFunctionDidNotRunToItsEndIsNoOutcome has a classifier that takes every error for an
-// answer. What is stored of these would keep the effect from ever happening.
-func TestC01WhyAFunctionDidNotRunToItsEndIsNoOutcome(t *testing.T) {
+// The classifier treats every error as Application. Storing any of these would prevent the effect
+// forever.
+func TestInterruptionsAreNeverStored(t *testing.T) {
 	deploy := errors.New("the process is being replaced")
 	for name, end := range map[string]func(ctx context.Context, cancel context.CancelCauseFunc) error{
 		"its claim is lost": func(ctx context.Context, _ context.CancelCauseFunc) error {
@@ -95,19 +95,21 @@ func TestC01WhyAFunctionDidNotRunToItsEndIsNoOutcome(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g, runs := open(t, idempotency.Config{Classifier: classifier(t, once.WithDefaultClass(idempotency.Application))}), 0
 				ctx, cancel := context.WithCancelCause(t.Context())
-				_, outcome, err := once.Do(ctx, g, op, once.JSON[int](), func(ctx context.Context) (int, error) { return 0, end(ctx, cancel) })
+				_, outcome, err := once.Do(ctx, g, op, once.JSON[int](), func(ctx context.Context) (int, error) {
+					return 0, end(ctx, cancel)
+				})
 				if err == nil || outcome.Class != idempotency.Transport {
 					t.Errorf("%+v, %v", outcome, err)
 				}
 				if _, _, err := do(t, g, counted(&runs)); err != nil || runs != 1 {
-					t.Errorf("the repetition: %v, %d runs", err, runs)
+					t.Errorf("the retry: %v, %d runs", err, runs)
 				}
 			})
 		})
 	}
 }
 
-func TestR13C01TheClassOfACodeCanBeOverridden(t *testing.T) {
+func TestWithCodeOverridesClass(t *testing.T) {
 	c := classifier(t, once.WithCode(codes.PermissionDenied, idempotency.Application),
 		once.WithCode(codes.NotFound, idempotency.Transport), once.WithCode(77, idempotency.Application))
 	for code, want := range map[codes.Code]idempotency.Class{
@@ -128,7 +130,7 @@ func TestR13C01TheClassOfACodeCanBeOverridden(t *testing.T) {
 	}
 }
 
-func TestR10AnApplicationErrorIsReplayedAndATransportErrorIsNot(t *testing.T) {
+func TestOnlyApplicationErrorsAreReplayed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, runs := open(t, idempotency.Config{}), 0
 		detailed, err := status.New(codes.NotFound, "no such order").WithDetails(durationpb.New(42))
@@ -138,7 +140,8 @@ func TestR10AnApplicationErrorIsReplayedAndATransportErrorIsNot(t *testing.T) {
 		fail := func(err error) func(context.Context) (int, error) {
 			return func(context.Context) (int, error) { runs++; return 0, err }
 		}
-		if _, outcome, err := do(t, g, fail(errors.New("connection reset"))); err == nil || outcome.Stored || outcome.Class != idempotency.Transport {
+		if _, outcome, err := do(t, g, fail(errors.New("connection reset"))); err == nil || outcome.Stored ||
+			outcome.Class != idempotency.Transport {
 			t.Errorf("transport: %+v, %v", outcome, err)
 		}
 		if _, outcome, err := do(t, g, fail(detailed.Err())); !errors.Is(err, detailed.Err()) || !outcome.Stored || runs != 2 {
@@ -158,7 +161,7 @@ func TestR10AnApplicationErrorIsReplayedAndATransportErrorIsNot(t *testing.T) {
 	})
 }
 
-func TestAStatusThatDoesNotFitItsRejectionIsNotShown(t *testing.T) {
+func TestInconsistentRejectionDetailsAreIgnored(t *testing.T) {
 	other, err := proto.Marshal(status.New(codes.DataLoss, "half done").Proto())
 	if err != nil {
 		t.Fatal(err)
@@ -171,7 +174,7 @@ func TestAStatusThatDoesNotFitItsRejectionIsNotShown(t *testing.T) {
 	}
 }
 
-func TestARejectionThatIsNoUTF8IsReplayedWithItsCode(t *testing.T) {
+func TestInvalidUTF8RejectionKeepsCode(t *testing.T) {
 	g, runs := open(t, idempotency.Config{}), 0
 	unwritable := &spb.Status{Code: int32(codes.NotFound), Message: "no file \xff!", Details: []*anypb.Any{{TypeUrl: "\xff"}}}
 	for range 2 {

@@ -10,8 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 )
 
-// inMemory is a guard for examples. In production it is redisstore.Init(ctx, client, "billing",
-// idempotency.Config{}).
+// inMemory returns a guard for examples. In production, use redisstore.Init or mongoclaims.Init.
 func inMemory(ctx context.Context) *idempotency.Guard {
 	guard, err := idempotency.Init(ctx, idempotency.Config{Store: &idemtest.Memory{}})
 	if err != nil {
@@ -31,7 +30,7 @@ func ExampleDo() {
 		return receipt{"R-1"}, nil
 	}
 	key := idempotency.RequestDigest([]byte("charge"), []byte("order 4711"))
-	for range 2 { // the second is the repetition of a caller who has not heard the answer
+	for range 2 { // the second call is a retry after a lost response
 		got, outcome, err := once.Do(ctx, guard, idempotency.Op{Key: key}, once.JSON[receipt](), charge)
 		fmt.Println(got.Number, "replayed:", outcome.Replayed, err)
 	}
@@ -41,8 +40,7 @@ func ExampleDo() {
 	// R-1 replayed: true <nil>
 }
 
-// A consumer without the delivery engine. A duplicate is answered with nil, so that it is
-// acknowledged.
+// A consumer for any broker. A duplicate returns nil, so that it is acknowledged.
 func ExampleConsumerWorker() {
 	ctx := context.Background()
 	guard := inMemory(ctx)
@@ -61,7 +59,7 @@ func ExampleConsumerWorker() {
 	// duplicate: true <nil>
 }
 
-// A provider sends a webhook again until it hears a 2xx.
+// A provider resends a webhook until it gets a 2xx.
 func ExampleWebhook() {
 	ctx := context.Background()
 	guard := inMemory(ctx)
@@ -86,13 +84,13 @@ func ExampleWebhook() {
 	// 200
 }
 
-// The flight was booked, the hotel is full, and so the flight is cancelled. The compensation closes
-// the action: if a late repetition of it arrives, nothing is booked again.
+// The flight is booked, but the hotel is full, so the flight is cancelled. After the compensation,
+// a late retry of the action books nothing.
 func ExampleSagaStep() {
 	ctx := context.Background()
 	guard := inMemory(ctx)
 	defer func() { _ = guard.Shutdown(ctx) }()
-	half := func(phase once.Phase, what string) {
+	run := func(phase once.Phase, what string) {
 		step := once.Step{Saga: "trip 7", Step: "flight", Phase: phase}
 		_, _, err := once.SagaStep(ctx, guard, step, once.JSON[string](), func(context.Context) (string, error) {
 			fmt.Println(what)
@@ -102,10 +100,10 @@ func ExampleSagaStep() {
 			fmt.Println("refused: the step was compensated")
 		}
 	}
-	half(once.Action, "the flight is booked")
-	half(once.Compensate, "the flight is cancelled")
-	half(once.Compensate, "the flight is cancelled")
-	half(once.Action, "the flight is booked")
+	run(once.Action, "the flight is booked")
+	run(once.Compensate, "the flight is cancelled")
+	run(once.Compensate, "the flight is cancelled")
+	run(once.Action, "the flight is booked")
 	// Output:
 	// the flight is booked
 	// the flight is cancelled

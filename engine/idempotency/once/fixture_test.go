@@ -20,7 +20,7 @@ func open(t *testing.T, config idempotency.Config) *idempotency.Guard {
 
 var op = idempotency.Op{Key: "req:test", Fingerprint: "c1:a"}
 
-// counted returns a function that counts its runs and answers with their number.
+// counted returns a function that increments runs and returns the new count.
 func counted(runs *int) func(context.Context) (int, error) {
 	return func(context.Context) (int, error) {
 		*runs++

@@ -1,11 +1,12 @@
-// Package once runs a function once for its key, under a guard of package idempotency.
+// Package once runs a function once per key, under an [idempotency.Guard].
 //
 //	receipt, outcome, err := once.Do(ctx, guard, idempotency.Op{Key: key}, once.JSON[Receipt](),
 //		func(ctx context.Context) (Receipt, error) { return charge(ctx, order) })
 //
-// [Do] takes any key. [Webhook], [ConsumerWorker] and [SagaStep] are Do with the key that fits.
-// What the function returns is judged by its gRPC code ([NewClassifier]): a success and a refusal
-// are stored and replayed, and after any other error the next call runs the function again.
+// [Do] takes any key. [Webhook], [ConsumerWorker] and [SagaStep] derive the key for you.
+//
+// Errors are classified by their gRPC code (see [NewClassifier]). A success or a permanent
+// rejection is stored and replayed. After any other error, the next call runs the function again.
 package once
 
 // The implementation is in package idempotency, which exports the same names and cannot import this
@@ -20,7 +21,7 @@ import (
 )
 
 type (
-	// Outcome tells whether a call was executed or replayed, and whether its result is stored.
+	// Outcome reports whether a call was executed or replayed, and whether its result is stored.
 	Outcome = idempotency.Outcome
 	// Codec encodes and decodes stored results.
 	Codec[T any] = idempotency.Codec[T]

@@ -18,11 +18,14 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 )
 
-func TestR13C15AConsumerWorkerRunsOncePerGroupTopicAndEvent(t *testing.T) {
+func TestConsumerWorkerRunsOncePerGroupTopicAndEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, runs := open(t, idempotency.Config{}), 0
 		work := func(context.Context) error { runs++; return nil }
-		events := []once.Event{{Group: "g", Topic: "t", ID: "1"}, {Group: "g", Topic: "t", ID: "2"}, {Group: "g", Topic: "u", ID: "1"}, {Group: "h", Topic: "t", ID: "1"}}
+		events := []once.Event{
+			{Group: "g", Topic: "t", ID: "1"}, {Group: "g", Topic: "t", ID: "2"}, {Group: "g", Topic: "u", ID: "1"},
+			{Group: "h", Topic: "t", ID: "1"},
+		}
 		for round := range 2 {
 			for _, e := range events {
 				if outcome, err := once.ConsumerWorker(t.Context(), g, e, work); err != nil || outcome.Replayed != (round == 1) {
@@ -33,7 +36,9 @@ func TestR13C15AConsumerWorkerRunsOncePerGroupTopicAndEvent(t *testing.T) {
 		if runs != len(events) {
 			t.Errorf("%d runs", runs)
 		}
-		for _, e := range []once.Event{{Group: "", Topic: "t", ID: "1"}, {Group: "g", Topic: "", ID: "1"}, {Group: "g", Topic: "t", ID: ""}} {
+		for _, e := range []once.Event{
+			{Group: "", Topic: "t", ID: "1"}, {Group: "g", Topic: "", ID: "1"}, {Group: "g", Topic: "t", ID: ""},
+		} {
 			if _, err := once.ConsumerWorker(t.Context(), g, e, work); !errors.Is(err, idempotency.ErrConfiguration) {
 				t.Errorf("%+v: %v", e, err)
 			}
@@ -41,7 +46,7 @@ func TestR13C15AConsumerWorkerRunsOncePerGroupTopicAndEvent(t *testing.T) {
 	})
 }
 
-func TestR13C15AWebhookRunsOncePerProviderAndDelivery(t *testing.T) {
+func TestWebhookRunsOncePerProviderAndDelivery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, runs := open(t, idempotency.Config{}), 0
 		work := func(context.Context) error { runs++; return nil }
@@ -59,9 +64,10 @@ func TestR13C15AWebhookRunsOncePerProviderAndDelivery(t *testing.T) {
 	})
 }
 
-func TestAReplayedRejectionOfAWebhookCanBeAcknowledged(t *testing.T) {
+func TestReplayedWebhookRejectionCanBeAcknowledged(t *testing.T) {
 	for id, rejection := range map[string]error{
-		"its own": status.Error(codes.InvalidArgument, "bad"), "of a guard within": &once.ReplayedRejection{Code: codes.InvalidArgument, Message: "bad"},
+		"its own":           status.Error(codes.InvalidArgument, "bad"),
+		"of a guard within": &once.ReplayedRejection{Code: codes.InvalidArgument, Message: "bad"},
 	} {
 		g := open(t, idempotency.Config{})
 		for round, acknowledge := range []bool{true, false, true} {
@@ -74,17 +80,19 @@ func TestAReplayedRejectionOfAWebhookCanBeAcknowledged(t *testing.T) {
 	}
 }
 
-// unreadable is a store whose results are of another version.
+// unreadable is a store that corrupts every result.
 type unreadable struct {
 	*idemtest.Memory
 	kind claims.ResultKind
 }
 
-func (u unreadable) Complete(ctx context.Context, claim claims.Claim, fingerprint claims.Fingerprint, _ claims.Result, ttl time.Duration) error {
+func (u unreadable) Complete(
+	ctx context.Context, claim claims.Claim, fingerprint claims.Fingerprint, _ claims.Result, ttl time.Duration,
+) error {
 	return u.Memory.Complete(ctx, claim, fingerprint, claims.Result{Kind: u.kind, Payload: []byte("?")}, ttl)
 }
 
-func TestAResultThatCannotBeReadIsNoAcknowledgement(t *testing.T) {
+func TestUnreadableResultIsNotAcknowledged(t *testing.T) {
 	for _, kind := range []claims.ResultKind{claims.Success, claims.Rejection, 99} {
 		synctest.Test(t, func(t *testing.T) {
 			g, runs := open(t, idempotency.Config{Store: unreadable{&idemtest.Memory{}, kind}}), 0
@@ -108,7 +116,7 @@ func sagaStep(t *testing.T, g *idempotency.Guard, phase once.Phase, runs *int) (
 	return once.SagaStep(t.Context(), g, once.Step{Saga: "s", Step: "pay", Phase: phase}, once.JSON[int](), counted(runs))
 }
 
-func TestR13C15ASagaStepRunsItsActionAndItsCompensationOnce(t *testing.T) {
+func TestSagaStepRunsEachPhaseOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, actions, compensations := open(t, idempotency.Config{}), 0, 0
 		for range 2 {
@@ -130,7 +138,7 @@ func TestR13C15ASagaStepRunsItsActionAndItsCompensationOnce(t *testing.T) {
 	})
 }
 
-func TestC15ACompensationBeforeItsActionDoesNothingAndALateActionIsRefused(t *testing.T) {
+func TestEarlyCompensationIsSkippedAndBlocksAction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, actions, compensations := open(t, idempotency.Config{}), 0, 0
 		for range 2 {
@@ -145,7 +153,7 @@ func TestC15ACompensationBeforeItsActionDoesNothingAndALateActionIsRefused(t *te
 	})
 }
 
-func TestC15ACompensationWaitsForARunningActionAndFollowsADeadOne(t *testing.T) {
+func TestCompensationWaitsForRunningAction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, runs := &idemtest.Memory{}, 0
 		g := open(t, idempotency.Config{Store: store})
@@ -164,15 +172,14 @@ func TestC15ACompensationWaitsForARunningActionAndFollowsADeadOne(t *testing.T) 
 	})
 }
 
-// dying is the codec of an action whose execution ends after the effect, and before its outcome is
-// stored: its claim lapses.
-type dying struct{ once.Codec[int] }
+// panickingCodec ends an execution after its effect and before its outcome is stored, so its claim
+// expires.
+type panickingCodec struct{ once.Codec[int] }
 
-func (dying) Encode(int) ([]byte, error) { panic("and here it ended") }
+func (panickingCodec) Encode(int) ([]byte, error) { panic("and here it ended") }
 
-// TestC15ACompensationFollowsAnActionThatMayHaveHadItsEffect gives each action's key free, and lets
-// a sweep pass.
-func TestC15ACompensationFollowsAnActionThatMayHaveHadItsEffect(t *testing.T) {
+// Each action's claim is released or expires, and a sweep runs before the compensation.
+func TestCompensationRunsAfterFailedAction(t *testing.T) {
 	for name, attempt := range map[string]func(ctx context.Context) (int, error){
 		"its owner died":          func(context.Context) (int, error) { return 0, nil },
 		"it exited":               func(context.Context) (int, error) { runtime.Goexit(); return 0, nil },
@@ -185,14 +192,15 @@ func TestC15ACompensationFollowsAnActionThatMayHaveHadItsEffect(t *testing.T) {
 				go func() {
 					defer func() { ended <- recover() }()
 					step := once.Step{Saga: "s", Step: "pay", Phase: once.Action}
-					_, _, _ = once.SagaStep(t.Context(), g, step, dying{}, attempt)
+					_, _, _ = once.SagaStep(t.Context(), g, step, panickingCodec{}, attempt)
 				}()
 				<-ended
 				time.Sleep(time.Minute)
 				if err := g.Sweep(t.Context()); err != nil {
 					t.Fatal(err)
 				}
-				if value, outcome, err := sagaStep(t, g, once.Compensate, &runs); err != nil || value != 1 || runs != 1 || outcome.Replayed {
+				if value, outcome, err := sagaStep(t, g, once.Compensate, &runs); err != nil || value != 1 ||
+					runs != 1 || outcome.Replayed {
 					t.Errorf("compensation: %d, %+v, %v; %d runs", value, outcome, err, runs)
 				}
 			})
@@ -200,9 +208,12 @@ func TestC15ACompensationFollowsAnActionThatMayHaveHadItsEffect(t *testing.T) {
 	}
 }
 
-func TestACompensationIsNotDoneBecauseNobodyCanTellWhetherItsActionWas(t *testing.T) {
+func TestCompensationFailsWhenTombstoneFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, runs := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepTombstone: idemtest.LoseRequest}}, 0
+		store, runs := &idemtest.Failing{
+			Store:  &idemtest.Memory{},
+			Always: map[idemtest.Step]idemtest.Failure{idemtest.StepTombstone: idemtest.LoseRequest},
+		}, 0
 		g := open(t, idempotency.Config{Store: store})
 		if _, _, err := sagaStep(t, g, once.Action, new(int)); err != nil {
 			t.Fatal(err)
@@ -217,9 +228,12 @@ func TestACompensationIsNotDoneBecauseNobodyCanTellWhetherItsActionWas(t *testin
 	})
 }
 
-func TestSagaStepsThatMakeNoSenseAreRefused(t *testing.T) {
+func TestInvalidSagaStepsAreRejected(t *testing.T) {
 	g := open(t, idempotency.Config{DisableSweeper: true})
-	for _, step := range []once.Step{{Saga: "", Step: "a", Phase: once.Action}, {Saga: "s", Step: "", Phase: once.Action}, {Saga: "s", Step: "a", Phase: "undo"}} {
+	for _, step := range []once.Step{
+		{Saga: "", Step: "a", Phase: once.Action}, {Saga: "s", Step: "", Phase: once.Action},
+		{Saga: "s", Step: "a", Phase: "undo"},
+	} {
 		_, _, err := once.SagaStep(t.Context(), g, step, once.JSON[int](), counted(new(int)))
 		if !errors.Is(err, idempotency.ErrConfiguration) {
 			t.Errorf("%+v: %v", step, err)
@@ -227,9 +241,12 @@ func TestSagaStepsThatMakeNoSenseAreRefused(t *testing.T) {
 	}
 }
 
-func TestAnActionDoesNotRunWithoutTheStoreSinceItsCompensationWouldNotKnow(t *testing.T) {
+func TestSagaActionIgnoresFailOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, runs := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepClaim: idemtest.LoseRequest}}, 0
+		store, runs := &idemtest.Failing{
+			Store:  &idemtest.Memory{},
+			Always: map[idemtest.Step]idemtest.Failure{idemtest.StepClaim: idemtest.LoseRequest},
+		}, 0
 		g := open(t, idempotency.Config{Store: store, FailOpen: true})
 		if _, _, err := sagaStep(t, g, once.Action, &runs); !errors.Is(err, idempotency.ErrUnavailable) || runs != 0 {
 			t.Errorf("%v, %d runs", err, runs)
@@ -237,14 +254,14 @@ func TestAnActionDoesNotRunWithoutTheStoreSinceItsCompensationWouldNotKnow(t *te
 	})
 }
 
-// halfway is a codec that fails after it has written something that can be read.
-type halfway struct{ once.Codec[int] }
+// partialCodec fails after producing decodable output.
+type partialCodec struct{ once.Codec[int] }
 
-func (halfway) Encode(int) ([]byte, error) { return []byte("4"), errors.New("the disk is full") }
+func (partialCodec) Encode(int) ([]byte, error) { return []byte("4"), errors.New("the disk is full") }
 
-func TestWhatWasStoredInPartIsNotReplayed(t *testing.T) {
+func TestPartlyEncodedResultIsNotReplayed(t *testing.T) {
 	g, runs := open(t, idempotency.Config{}), 41
-	codec := halfway{once.JSON[int]()}
+	codec := partialCodec{once.JSON[int]()}
 	value, outcome, err := once.Do(t.Context(), g, op, codec, counted(&runs))
 	if value != 42 || outcome.StoreError == nil || err != nil {
 		t.Errorf("the first call got %d, %+v, %v", value, outcome, err)
@@ -254,8 +271,8 @@ func TestWhatWasStoredInPartIsNotReplayed(t *testing.T) {
 	}
 }
 
-// A deploy that is taken back leaves results with fields that nobody knows any more.
-func TestAResultOfAnotherReleaseIsReadAsFarAsItIsKnown(t *testing.T) {
+// After a rollback, stored results can have fields that the code does not know.
+func TestJSONCodecIgnoresUnknownFields(t *testing.T) {
 	type receipt struct{ Number int }
 	if got, err := once.JSON[receipt]().Decode([]byte(`{"Number":7,"Currency":"EUR"}`)); err != nil || got.Number != 7 {
 		t.Errorf("%+v, %v", got, err)

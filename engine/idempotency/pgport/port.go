@@ -1,8 +1,8 @@
-// Package pgport is the port between the de-duplication of events and PostgreSQL: named statements
-// in transactions, as data.
+// Package pgport is the interface between package durable and PostgreSQL: transactions that run
+// named statements. It is the guards' own; users want package durable.
 //
-// In production the port is in package durable, a thin adapter on pgx; in a simulation it is
-// sim/pgsim, which knows each statement by its name. One contract suite runs on both.
+// In production, durable implements it with pgx. In a simulation, sim/pgsim implements each
+// statement by name. One contract suite tests both.
 package pgport
 
 import (
@@ -11,51 +11,49 @@ import (
 	"fmt"
 )
 
-// Statement is one SQL statement. Its name is what a model knows it by.
+// Statement is one SQL statement. The simulated database identifies it by Name.
 type Statement struct {
 	Name string
 	SQL  string
 }
 
-// Isolation is the level of a transaction. The empty one is the database's default.
+// Isolation is a transaction isolation level. The empty value means the database's default.
 type Isolation string
 
-// The levels.
+// The isolation levels.
 const (
 	ReadCommitted  Isolation = "read committed"
 	RepeatableRead Isolation = "repeatable read"
 	Serializable   Isolation = "serializable"
 )
 
-// DB opens transactions, each on a connection of its own. It is safe for use by several tasks at
-// once; a Tx is used by one.
+// DB opens transactions, each on its own connection. It is safe for concurrent use; a Tx is not.
 type DB interface {
 	Begin(ctx context.Context, isolation Isolation) (Tx, error)
 }
 
 // Executor runs a statement.
 type Executor interface {
-	// Exec returns the number of rows that the statement concerned.
+	// Exec returns the number of rows affected.
 	Exec(ctx context.Context, statement *Statement, args ...any) (rows int64, err error)
 }
 
-// Tx is one transaction. After an error of the server nothing but Rollback succeeds.
+// Tx is one transaction. After a server error only Rollback succeeds.
 type Tx interface {
 	Executor
-	// Text returns the one value of the one row that the statement returns, as text.
+	// Text runs a statement that returns one row and column, and returns the value as text.
 	Text(ctx context.Context, statement *Statement, args ...any) (string, error)
-	// Commit ends the transaction. An error that wraps ErrUnknownOutcome says nothing about whether
-	// it was committed.
+	// Commit commits the transaction. After ErrUnknownOutcome it may or may not have committed.
 	Commit(ctx context.Context) error
-	// Rollback ends the transaction without its changes. After Commit it does nothing.
+	// Rollback aborts the transaction. After Commit it does nothing.
 	Rollback(ctx context.Context) error
 }
 
-// ErrUnknownOutcome is wrapped by errors of connections that were lost: the server may have done
-// what it was asked, or not.
+// ErrUnknownOutcome is wrapped by errors, such as a lost connection, after which the server may or
+// may not have applied the request.
 var ErrUnknownOutcome = errors.New("outcome unknown")
 
-// The SQLSTATEs that the protocol tells apart (PostgreSQL's manual, appendix A).
+// The SQLSTATE codes that the protocol distinguishes (PostgreSQL's manual, appendix A).
 const (
 	SerializationFailure = "40001"
 	DeadlockDetected     = "40P01"
@@ -64,7 +62,7 @@ const (
 	UniqueViolation      = "23505"
 )
 
-// Error is an error that the server answered with.
+// Error is an error returned by the server.
 type Error struct {
 	Code    string // SQLSTATE
 	Message string
@@ -76,7 +74,7 @@ func (e *Error) Error() string { return fmt.Sprintf("%s (SQLSTATE %s)", e.Messag
 // Unwrap returns the driver's error.
 func (e *Error) Unwrap() error { return e.Cause }
 
-// HasCode tells whether err is, or wraps, an error of the server with one of the codes.
+// HasCode reports whether err is or wraps an [*Error] with one of the codes.
 func HasCode(err error, codes ...string) bool {
 	var server *Error
 	if !errors.As(err, &server) {

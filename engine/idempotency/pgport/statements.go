@@ -1,7 +1,7 @@
 package pgport
 
-// Table is where claims of events are kept. Libraries in other languages share it, and whoever
-// migrates first makes it: so its definition never changes, and has no column for the consumer.
+// Table is the table of event claims. Libraries in other languages share it, and the first to
+// migrate creates it. Its definition therefore never changes, and has no consumer column.
 const Table = "consumed_events"
 
 // The statements of the protocol.
@@ -16,11 +16,10 @@ var (
   PRIMARY KEY (event_id, topic)
 )`}
 	CreateIndex = &Statement{"create index", `CREATE INDEX IF NOT EXISTS consumed_events_consumed_at_idx ON consumed_events (consumed_at)`}
-	// Shape returns the columns and the primary key as one text; ExpectedShape is what it must be.
-	// What would lose claims, or make two events one, is part of it: a table that a crash empties
-	// (unlogged) or that nobody else sees (temporary), a time of consumption that is not the
-	// present, by which the sweep would delete at once or never, a collation that takes different
-	// texts for equal, and a key that is looked at too late for ON CONFLICT (deferrable).
+	// Shape returns the table's columns and primary key as one string, which must equal
+	// ExpectedShape. It includes everything that could lose or conflate claims: an unlogged or
+	// temporary table, a consumed_at default other than the current time (which breaks the sweep),
+	// a nondeterministic collation, and a deferrable key (which ON CONFLICT cannot use).
 	Shape = &Statement{"shape", `SELECT coalesce((
   SELECT CASE c.relpersistence WHEN 'u' THEN 'unlogged; ' WHEN 't' THEN 'temporary; ' ELSE '' END
   FROM pg_class c WHERE c.oid = to_regclass('consumed_events')), '')
@@ -37,19 +36,19 @@ var (
   FROM pg_index i, unnest(i.indkey) WITH ORDINALITY AS k(number, position), pg_attribute a
   WHERE i.indrelid = to_regclass('consumed_events') AND i.indisprimary AND a.attrelid = i.indrelid AND a.attnum = k.number), 'none')`}
 
-	// LockTimeout bounds the waits of the transaction, in milliseconds, and returns what bounded
-	// them before. set_config, since SET takes no parameter; OFFSET 0, so that the old value is
-	// read first.
+	// LockTimeout sets the transaction's lock_timeout, in milliseconds, and returns the previous
+	// value. It uses set_config because SET takes no parameters, and OFFSET 0 so that the old value
+	// is read first.
 	LockTimeout = &Statement{"lock timeout", `SELECT before FROM (SELECT current_setting('lock_timeout') AS before OFFSET 0) AS old
   WHERE set_config('lock_timeout', $1, true) IS NOT NULL`}
-	// Claim inserts (event_id, topic); no row means that somebody else has. It waits while the
-	// other's transaction is open.
+	// Claim inserts (event_id, topic), and affects no row if the event is already claimed. It
+	// blocks while another transaction holds an uncommitted claim.
 	Claim = &Statement{"claim", `INSERT INTO consumed_events (event_id, topic) VALUES ($1, $2) ON CONFLICT (event_id, topic) DO NOTHING`}
-	// ClaimAndRestore is Claim, and lets the transaction wait as LockTimeout has found it, $3. To a
-	// model it is the same statement with one more value.
+	// ClaimAndRestore is Claim, and also restores lock_timeout to $3. The simulated database sees
+	// the same statement with one more argument.
 	ClaimAndRestore = &Statement{Claim.Name, Claim.SQL + ` RETURNING set_config('lock_timeout', $3, true)`}
-	// Sweep deletes up to $2 claims that are older than $1 microseconds, and leaves alone what
-	// others are sweeping. It deletes by primary key, since a ctid repeats across partitions.
+	// Sweep deletes up to $2 claims older than $1 microseconds, skipping rows that another sweep
+	// has locked. It deletes by primary key, since a ctid repeats across partitions.
 	Sweep = &Statement{"sweep", `DELETE FROM consumed_events WHERE (event_id, topic) IN (
   SELECT event_id, topic FROM consumed_events WHERE consumed_at < now() - $1 * interval '1 microsecond'
   ORDER BY consumed_at LIMIT $2 FOR UPDATE SKIP LOCKED)`}
@@ -58,5 +57,6 @@ var (
 // NoTable is what Shape returns if there is no table.
 const NoTable = "no table; key none"
 
-// ExpectedShape is what Shape returns for the table that CreateTable makes.
-const ExpectedShape = "consumed_at timestamp with time zone not null default now(), event_id text not null, topic text not null; key event_id, topic"
+// ExpectedShape is what Shape returns for the table from CreateTable.
+const ExpectedShape = "consumed_at timestamp with time zone not null default now(), " +
+	"event_id text not null, topic text not null; key event_id, topic"

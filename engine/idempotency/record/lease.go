@@ -6,22 +6,22 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 )
 
-// Lease is a lease that one holder has at a time: the sweeper's turn, with its cursor, and the
-// leases of package lease.
+// Lease is the state of an exclusive lease: the sweep lease with its cursor, or one of package
+// lease.
 type Lease struct {
 	Token  claims.Token
-	Until  int64 // Unix milliseconds of the store's clock; zero if nobody holds it
-	TTL    int64 // how long it was when it was last given, in milliseconds
+	Until  int64 // Unix milliseconds on the store's clock; zero if not held
+	TTL    int64 // duration of the latest grant, in milliseconds
 	Fence  uint64
 	Cursor string
-	// Expires is when the store forgets it.
+	// Expires is when the store deletes the record.
 	Expires int64
 }
 
-// KeepLease is how long a lease that nobody touches is remembered, with its fence and cursor.
+// KeepLease is how long an idle lease's record, with its fencing token and cursor, is retained.
 const KeepLease = 30 * 24 * time.Hour
 
-// Live returns the lease, or a new one if it has expired at the time.
+// Live returns l, or the zero Lease if its record has expired by now.
 func (l Lease) Live(now time.Time) Lease {
 	if l.Expires <= now.UnixMilli() {
 		return Lease{}
@@ -29,23 +29,23 @@ func (l Lease) Live(now time.Time) Lease {
 	return l
 }
 
-// Acquire takes the lease if nobody holds it. If somebody does, left is what is left of it.
+// Acquire takes the lease if it is free. Otherwise left is the holder's remaining time.
 func (l *Lease) Acquire(now time.Time, token claims.Token, ttl time.Duration) (held bool, left time.Duration) {
 	ms := now.UnixMilli()
-	l.Until = min(l.Until, ms+l.TTL) // the clock may have been set back; see Record.shorten
+	l.Until = min(l.Until, ms+l.TTL) // the clock may have gone back; see Record.clampLease
 	switch {
 	case l.Until > ms && l.Token != token:
 		return false, time.Duration(l.Until-ms) * time.Millisecond
-	case l.Until <= ms || l.Token != token: // not a repeated request whose reply was lost
+	case l.Until <= ms || l.Token != token: // a new holder, not a retry after a lost reply
 		l.Fence = NextFence(l.Fence, now)
 	}
 	l.Token = token
-	l.keep(ms, ttl)
+	l.extend(ms, ttl)
 	return true, ttl
 }
 
-// Renew extends the lease, and stores the cursor if one is given. The holder keeps it also after it
-// has lapsed, as long as nobody else took it.
+// Renew extends the lease, and stores cursor if it is not nil. An expired lease can be renewed
+// until another holder acquires it.
 func (l *Lease) Renew(now time.Time, token claims.Token, ttl time.Duration, cursor *string) bool {
 	if l.Until == 0 || l.Token != token {
 		return false
@@ -53,11 +53,11 @@ func (l *Lease) Renew(now time.Time, token claims.Token, ttl time.Duration, curs
 	if cursor != nil {
 		l.Cursor = *cursor
 	}
-	l.keep(now.UnixMilli(), ttl)
+	l.extend(now.UnixMilli(), ttl)
 	return true
 }
 
-// Release gives the lease back, and stores the cursor if one is given.
+// Release frees the lease, and stores cursor if it is not nil.
 func (l *Lease) Release(now time.Time, token claims.Token, cursor *string) bool {
 	if !l.Renew(now, token, 0, cursor) {
 		return false
@@ -83,7 +83,7 @@ func (l *Lease) SweepTurn(now time.Time, request claims.SweepRequest) claims.Swe
 	return turn
 }
 
-func (l *Lease) keep(ms int64, ttl time.Duration) {
+func (l *Lease) extend(ms int64, ttl time.Duration) {
 	l.TTL = ttl.Milliseconds()
 	l.Until = ms + l.TTL
 	l.Expires = ms + max(KeepLease, ttl).Milliseconds()

@@ -1,9 +1,9 @@
-// Package record is the state machine of one claim's record: transitions on plain data, apart from
-// the I/O that feeds them.
+// Package record is the state machine of a claim's record, as pure transitions with no I/O. It is
+// the guards' own; users want package idempotency.
 //
-// The Lua scripts of package redisport are the same transitions for a real server. The in-memory
-// store of package idemtest and the Redis model of sim/redissim use these; one contract suite runs
-// on all, so that they cannot drift.
+// The Lua scripts in package redisport implement the same transitions for a real server. The
+// in-memory store in idemtest and the Redis model in sim/redissim use this package. One contract
+// suite tests them all, so that they cannot drift apart.
 package record
 
 import (
@@ -18,28 +18,28 @@ type State byte
 // The states of a record, as the scripts write them.
 const (
 	Absent    State = 0
-	Claimed   State = 'P' // pending: somebody works on it, or died
+	Claimed   State = 'P' // pending: its owner is running, or crashed
 	Completed State = 'C'
-	Freed     State = 'F' // as free as an absent one, but remembered
+	Freed     State = 'F' // released, but retained because of Remember
 	Closed    State = 'X' // a tombstone
 )
 
-// Record is what is stored under a key. Expires is when the store forgets it; the others are the
-// scripts' fields.
+// Record is the data stored under a key. Expires is when the store deletes it; the other fields
+// mirror those of the scripts.
 type Record struct {
 	State       State
 	Token       claims.Token
 	Fence       uint64
-	LeaseUntil  int64 // Unix milliseconds of the store's clock
-	Lease       int64 // how long it was when it was last given, in milliseconds
+	LeaseUntil  int64 // Unix milliseconds on the store's clock
+	Lease       int64 // duration of the latest grant, in milliseconds
 	Fingerprint claims.Fingerprint
 	Result      claims.Result
 	Pin         bool
-	Ran         bool // that the key was claimed is remembered
+	Ran         bool // records that the key was claimed, for Tombstone
 	Expires     int64
 }
 
-// Live returns the record, or an absent one if it has expired at the time.
+// Live returns r, or an absent record if r has expired by now.
 func (r Record) Live(now time.Time) Record {
 	if r.Expires != 0 && r.Expires <= now.UnixMilli() {
 		return Record{}
@@ -47,9 +47,8 @@ func (r Record) Live(now time.Time) Record {
 	return r
 }
 
-// NextFence grows with every claim of a key, and also when the record was lost: the store's
-// microseconds are larger than any that it gave before (unless its clock was set back by more than
-// it was away).
+// NextFence returns the next fencing token. It is at least the store's clock in microseconds, so it
+// increases even if the record was lost, unless the clock also went back by more than the downtime.
 func NextFence(previous uint64, now time.Time) uint64 {
 	return max(previous+1, uint64(now.UnixMicro()))
 }
@@ -57,7 +56,7 @@ func NextFence(previous uint64, now time.Time) uint64 {
 // Claim is the transition of Store.Claim.
 func (r *Record) Claim(now time.Time, request claims.ClaimRequest) claims.ClaimResult {
 	ms := now.UnixMilli()
-	r.shorten(ms)
+	r.clampLease(ms)
 	switch r.State {
 	case Absent, Freed:
 		r.Fence = NextFence(r.Fence, now)
@@ -71,7 +70,7 @@ func (r *Record) Claim(now time.Time, request claims.ClaimRequest) claims.ClaimR
 		return claims.ClaimResult{State: claims.Replay, Fingerprint: r.Fingerprint, Result: r.Result}
 	}
 	switch {
-	case r.Token == request.Token: // the reply to this very claim was lost
+	case r.Token == request.Token: // a retry after a lost reply
 		return r.take(ms, request, claims.Claimed)
 	case r.Fingerprint.Differs(request.Fingerprint):
 		return claims.ClaimResult{State: claims.Mismatch}
@@ -85,9 +84,9 @@ func (r *Record) Claim(now time.Time, request claims.ClaimRequest) claims.ClaimR
 	return r.take(ms, request, claims.Takeover)
 }
 
-// shorten is for a clock that was set back: a lease does not last for longer from now than it was
-// given for. Its owner, who measures it from before, has given up by then.
-func (r *Record) shorten(ms int64) {
+// clampLease limits the remaining lease to its granted duration, in case the clock went back. The
+// owner, which measures from before the grant, has stopped by then.
+func (r *Record) clampLease(ms int64) {
 	if r.State == Claimed {
 		r.LeaseUntil = min(r.LeaseUntil, ms+r.Lease)
 	}
@@ -102,7 +101,7 @@ func (r *Record) take(ms int64, request claims.ClaimRequest, state claims.State)
 	return claims.ClaimResult{State: state, Fence: r.Fence}
 }
 
-// Extend is the transition of Store.Extend; it tells whether the claim is the token's.
+// Extend is the transition of Store.Extend. It reports whether token owns the claim.
 func (r *Record) Extend(now time.Time, token claims.Token, lease time.Duration) bool {
 	if r.State != Claimed || r.Token != token {
 		return false
@@ -119,7 +118,7 @@ func (r *Record) Complete(now time.Time, token claims.Token, fingerprint claims.
 		return false
 	}
 	if r.State == Completed {
-		return true // the reply to this very step was lost
+		return true // a retry after a lost reply
 	}
 	if fingerprint != "" {
 		r.Fingerprint = fingerprint
@@ -133,7 +132,7 @@ func (r *Record) Complete(now time.Time, token claims.Token, fingerprint claims.
 func (r *Record) Release(token claims.Token) bool {
 	switch {
 	case r.State == Absent || r.State == Freed:
-		return true // the reply to this very step was lost, or the store lost the record
+		return true // a retry after a lost reply, or the store lost the record
 	case r.State != Claimed || r.Token != token:
 		return false
 	case r.Ran:
@@ -147,7 +146,7 @@ func (r *Record) Release(token claims.Token) bool {
 // Tombstone is the transition of Store.Tombstone.
 func (r *Record) Tombstone(now time.Time, ttl time.Duration) claims.TombstoneResult {
 	ms := now.UnixMilli()
-	r.shorten(ms)
+	r.clampLease(ms)
 	if r.State == Claimed && r.LeaseUntil > ms {
 		return claims.TombstoneResult{Held: true, LeaseLeft: time.Duration(r.LeaseUntil-ms) * time.Millisecond}
 	}
@@ -156,7 +155,8 @@ func (r *Record) Tombstone(now time.Time, ttl time.Duration) claims.TombstoneRes
 	return claims.TombstoneResult{Ran: ran}
 }
 
-// Sweep is what a sweeper does to one record; it tells whether the record was released.
+// Sweep deletes the record if it is an expired claim that is neither pinned nor remembered, and
+// reports whether it did.
 func (r *Record) Sweep(now time.Time) bool {
 	if r.State != Claimed || r.Pin || r.Ran || r.LeaseUntil > now.UnixMilli() {
 		return false

@@ -11,13 +11,13 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/golden"
 )
 
-// step changes a state, and returns what the caller is told.
+// step is a transition. apply returns the caller's result.
 type step[S any] struct {
-	name string
-	take func(*S) any
+	name  string
+	apply func(*S) any
 }
 
-// walk writes what each step does in each state to which so many of them lead.
+// walk prints the effect of every step in every state that is reachable within depth steps.
 func walk[S any](depth int, steps []step[S]) string {
 	var b strings.Builder
 	states := make([]S, 1)
@@ -29,7 +29,7 @@ func walk[S any](depth int, steps []step[S]) string {
 			b.WriteString(before + "\n")
 			for _, step := range steps {
 				after := state
-				answer := step.take(&after)
+				answer := step.apply(&after)
 				text := fmt.Sprintf("%+v", after)
 				if !slices.Contains(seen, text) {
 					seen, next = append(seen, text), append(next, after)
@@ -43,22 +43,21 @@ func walk[S any](depth int, steps []step[S]) string {
 		states = next
 	}
 	return strings.NewReplacer(
-		mine.String(), "mine", hers.String(), "hers", claims.Token{}.String(), "nobody's",
+		mine.String(), "mine", other.String(), "hers", claims.Token{}.String(), "nobody's",
 		" LeaseLeft:0s", "", " Result:{Kind:0 Payload:[]}", "", " Pin:false", "", " Ran:false", "",
 	).Replace(b.String())
 }
 
-// at is a time in milliseconds after the steps have begun.
+// at returns the time ms milliseconds after the start.
 func at(ms int64) time.Time { return time.UnixMilli(1_000_000 + ms) }
 
 var (
-	mine, hers = claims.Token{1}, claims.Token{2}
-	lease      = 10 * time.Millisecond
+	mine, other = claims.Token{1}, claims.Token{2}
+	lease       = 10 * time.Millisecond
 )
 
-// TestTheTransitionsOfARecord compares them with a file. The contract of stores says what they are
-// for.
-func TestTheTransitionsOfARecord(t *testing.T) {
+// The golden file only detects changes; idemtest.Contract specifies the behavior.
+func TestRecordTransitionsMatchGolden(t *testing.T) {
 	claim := func(ms int64, request claims.ClaimRequest) func(*Record) any {
 		request.Lease, request.TTL = lease, 30*time.Millisecond
 		return func(r *Record) any { return r.Claim(at(ms), request) }
@@ -72,14 +71,14 @@ func TestTheTransitionsOfARecord(t *testing.T) {
 		{"I claim", claim(0, claims.ClaimRequest{Token: mine, Fingerprint: "a"})},
 		{"I claim, to be remembered", claim(0, claims.ClaimRequest{Token: mine, Fingerprint: "a", Remember: true})},
 		{"I claim, pinned", claim(0, claims.ClaimRequest{Token: mine, Fingerprint: "a", Pin: true})},
-		{"she claims", claim(1, claims.ClaimRequest{Token: hers, Fingerprint: "a"})},
-		{"she claims with another body", claim(1, claims.ClaimRequest{Token: hers, Fingerprint: "b"})},
-		{"she claims when a lease is over", claim(10, claims.ClaimRequest{Token: hers, Fingerprint: "a"})},
-		{"she claims when the clock was set back", claim(-20, claims.ClaimRequest{Token: hers, Fingerprint: "a"})},
+		{"she claims", claim(1, claims.ClaimRequest{Token: other, Fingerprint: "a"})},
+		{"she claims with another body", claim(1, claims.ClaimRequest{Token: other, Fingerprint: "b"})},
+		{"she claims when a lease is over", claim(10, claims.ClaimRequest{Token: other, Fingerprint: "a"})},
+		{"she claims when the clock was set back", claim(-20, claims.ClaimRequest{Token: other, Fingerprint: "a"})},
 		{"I extend", func(r *Record) any { return r.Extend(at(5), mine, 4*lease) }},
 		{"I complete", complete(mine, "")},
 		{"I complete another body", complete(mine, "c")},
-		{"she completes", complete(hers, "")},
+		{"she completes", complete(other, "")},
 		{"I release", func(r *Record) any { return r.Release(mine) }},
 		{"it is closed", func(r *Record) any { return r.Tombstone(at(9), time.Second) }},
 		{"it is closed when a lease is over", func(r *Record) any { return r.Tombstone(at(10), time.Second) }},
@@ -89,8 +88,7 @@ func TestTheTransitionsOfARecord(t *testing.T) {
 	}))
 }
 
-// TestTheTransitionsOfALease does the same for a lease.
-func TestTheTransitionsOfALease(t *testing.T) {
+func TestLeaseTransitionsMatchGolden(t *testing.T) {
 	type answer struct {
 		held bool
 		left time.Duration
@@ -104,9 +102,9 @@ func TestTheTransitionsOfALease(t *testing.T) {
 	cursor := "here"
 	golden.Compare(t, "testdata/lease.txt", walk(3, []step[Lease]{
 		{"I acquire", acquire(0, mine)},
-		{"she acquires", acquire(1, hers)},
-		{"she acquires when a lease is over", acquire(10, hers)},
-		{"she acquires when the clock was set back", acquire(-20, hers)},
+		{"she acquires", acquire(1, other)},
+		{"she acquires when a lease is over", acquire(10, other)},
+		{"she acquires when the clock was set back", acquire(-20, other)},
 		{"I renew", func(l *Lease) any { return l.Renew(at(5), mine, 4*lease, nil) }},
 		{"I renew, with a cursor", func(l *Lease) any { return l.Renew(at(5), mine, lease, &cursor) }},
 		{"I release", func(l *Lease) any { return l.Release(at(5), mine, nil) }},

@@ -10,34 +10,34 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/record"
 )
 
-// LeaseVerb is what to do with a lease.
+// LeaseVerb is an operation on a lease.
 type LeaseVerb string
 
-// The verbs.
+// The lease operations.
 const (
 	Acquire LeaseVerb = "acquire"
 	Renew   LeaseVerb = "renew"
 	GiveUp  LeaseVerb = "release"
 )
 
-// LeaseStep is one step of a lease that one holder has at a time.
+// LeaseStep is one request on an exclusive lease.
 type LeaseStep struct {
 	Verb   LeaseVerb
 	Key    string
 	Token  claims.Token
 	TTL    time.Duration
-	Cursor *string // to store beside the lease, if not nil; not with Acquire
+	Cursor *string // stored with the lease if not nil; ignored by Acquire
 }
 
-// LeaseState is the answer to a LeaseStep.
+// LeaseState is the result of a LeaseStep.
 type LeaseState struct {
 	Held   bool
-	Left   time.Duration // of somebody else's lease
+	Left   time.Duration // remaining time of another holder's lease
 	Fence  uint64
 	Cursor string
 }
 
-// Call is the step as a call.
+// Call encodes the step as a script call.
 func (s LeaseStep) Call() Call {
 	save, cursor := "0", ""
 	if s.Cursor != nil {
@@ -48,7 +48,7 @@ func (s LeaseStep) Call() Call {
 	}}
 }
 
-// Run makes the step.
+// Run executes the step.
 func (s LeaseStep) Run(ctx context.Context, port Port) (state LeaseState, err error) {
 	reply, err := Run(ctx, port, s.Call(), 4)
 	if err != nil {
@@ -64,7 +64,8 @@ func (s LeaseStep) Run(ctx context.Context, port Port) (state LeaseState, err er
 	return state, nil
 }
 
-// Run makes one call whose reply has so many parts, unless the record's version is unknown.
+// Run executes one call, and checks that the reply has the given number of parts or reports an
+// unknown record version.
 func Run(ctx context.Context, port Port, call Call, parts int) (Reply, error) {
 	replies, err := port.Run(ctx, call)
 	if err != nil {
@@ -76,10 +77,10 @@ func Run(ctx context.Context, port Port, call Call, parts int) (Reply, error) {
 	return replies[0], nil
 }
 
-// Milliseconds writes a duration for a script.
+// Milliseconds formats a duration as a script argument.
 func Milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
-// Span reads a number of milliseconds that a script answered.
+// Span parses a duration in milliseconds from a script's reply.
 func Span(text string) (time.Duration, error) {
 	ms, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {

@@ -11,20 +11,20 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 )
 
-// server is a port that has one answer.
+// server is a port with a fixed reply.
 type server struct {
 	redisport.Port
 	replies []redisport.Reply
 	err     error
-	asked   []redisport.Call
+	calls   []redisport.Call
 }
 
 func (s *server) Run(_ context.Context, calls ...redisport.Call) ([]redisport.Reply, error) {
-	s.asked = append(s.asked, calls...)
+	s.calls = append(s.calls, calls...)
 	return s.replies, s.err
 }
 
-func TestAStepOfALeaseIsOneCallWithAllThatTheScriptNeeds(t *testing.T) {
+func TestLeaseStepEncodesScriptArguments(t *testing.T) {
 	cursor, token, month := "there", "01000000000000000000000000000000", "2592000000"
 	for _, c := range []struct {
 		step redisport.LeaseStep
@@ -40,16 +40,18 @@ func TestAStepOfALeaseIsOneCallWithAllThatTheScriptNeeds(t *testing.T) {
 		if want := (redisport.LeaseState{Left: 1500 * time.Millisecond, Fence: 7, Cursor: "here"}); err != nil || state != want {
 			t.Errorf("%s: %+v, %v", c.step.Verb, state, err)
 		}
-		if want := []redisport.Call{{Script: redisport.Lease, Key: "job", Args: c.args}}; !reflect.DeepEqual(s.asked, want) {
-			t.Errorf("%s: asked %+v, want %+v", c.step.Verb, s.asked, want)
+		if want := []redisport.Call{{Script: redisport.Lease, Key: "job", Args: c.args}}; !reflect.DeepEqual(s.calls, want) {
+			t.Errorf("%s: asked %+v, want %+v", c.step.Verb, s.calls, want)
 		}
 	}
 }
 
-// What is no answer must not be taken for a lease that is held, or for one that is free.
-func TestWhatIsNoAnswerIsAnError(t *testing.T) {
-	away, step := errors.New("away"), redisport.LeaseStep{Verb: redisport.Acquire}
-	if _, err := step.Run(t.Context(), &server{replies: []redisport.Reply{{"held", "1", "7", ""}}, err: away}); !errors.Is(err, away) {
+// A malformed reply must be read as neither a held nor a free lease.
+func TestMalformedLeaseReplyIsAnError(t *testing.T) {
+	errDown, step := errors.New("away"), redisport.LeaseStep{Verb: redisport.Acquire}
+	if _, err := step.Run(t.Context(), &server{
+		replies: []redisport.Reply{{"held", "1", "7", ""}}, err: errDown,
+	}); !errors.Is(err, errDown) {
 		t.Errorf("the server is away: %v", err)
 	}
 	good := redisport.Reply{"held", "1500", "12", "there"}
@@ -64,7 +66,9 @@ func TestWhatIsNoAnswerIsAnError(t *testing.T) {
 			t.Errorf("%q is %+v", replies, state)
 		}
 	}
-	reply, err := redisport.Run(t.Context(), &server{replies: []redisport.Reply{{"version", "2"}}}, redisport.Call{Script: redisport.Claim}, 6)
+	reply, err := redisport.Run(t.Context(), &server{replies: []redisport.Reply{{"version", "2"}}}, redisport.Call{
+		Script: redisport.Claim,
+	}, 6)
 	if err != nil || len(reply) != 2 {
 		t.Errorf("a record of another version: %q, %v", reply, err)
 	}

@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// locked makes the model, which one task uses at a time, a Port for many.
+// locked makes the single-threaded Redis model safe for concurrent use.
 type locked struct {
 	mu    sync.Mutex
 	inner redisport.Port
@@ -41,17 +41,17 @@ func (l *locked) Scan(ctx context.Context, scan redisport.Scan) (redisport.Page,
 
 func (l *locked) Check(ctx context.Context) error { return l.inner.Check(ctx) }
 
-// modelled is a store on a model whose clock the test moves.
-type modelled struct {
+// modelStore is a store on the Redis model, with a clock that the test advances.
+type modelStore struct {
 	*redisport.Store
 	server *redissim.Server
 	client *redissim.Client
 	now    time.Time
 }
 
-func newModelled(t *testing.T, seed uint64) *modelled {
+func newModelStore(t *testing.T, seed uint64) *modelStore {
 	t.Helper()
-	m := &modelled{server: redissim.New(redissim.Options{Seed: seed}), now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
+	m := &modelStore{server: redissim.New(redissim.Options{Seed: seed}), now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 	m.client = &redissim.Client{Server: m.server, Now: func() time.Time {
 		m.now = m.now.Add(time.Microsecond)
 		return m.now
@@ -64,10 +64,10 @@ func newModelled(t *testing.T, seed uint64) *modelled {
 	return m
 }
 
-func TestTheModelKeepsTheContract(t *testing.T) {
+func TestModelPassesContract(t *testing.T) {
 	for seed := range uint64(4) {
 		idemtest.Contract(t, func(t *testing.T) idemtest.Subject {
-			m := newModelled(t, seed)
+			m := newModelStore(t, seed)
 			return idemtest.Subject{
 				Store: m.Store,
 				Pass:  func(d time.Duration) { m.now = m.now.Add(d) },
@@ -81,8 +81,8 @@ func TestTheModelKeepsTheContract(t *testing.T) {
 	}
 }
 
-// bubble is a store on a model that lives on the clock of a synctest bubble.
-func bubble(t *testing.T) (*redisport.Store, *redissim.Client) {
+// newBubbleStore returns a store on a Redis model that uses the synctest clock.
+func newBubbleStore(t *testing.T) (*redisport.Store, *redissim.Client) {
 	t.Helper()
 	client := &redissim.Client{Server: redissim.New(redissim.Options{}), Now: time.Now}
 	store, err := redisport.NewStore(&locked{inner: client}, "svc")
@@ -92,11 +92,11 @@ func bubble(t *testing.T) (*redisport.Store, *redissim.Client) {
 	return store, client
 }
 
-// The network client repeats a claim whose reply was lost: without a token it would find its own
-// claim in flight.
-func TestALostReplyOfAClaimThatIsRepeatedByTheNetworkClientIsNoWedge(t *testing.T) {
+// The driver resends a claim whose reply was lost. Without the token it would find its own claim in
+// flight.
+func TestDriverRetryOfClaimSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, client := bubble(t)
+		store, client := newBubbleStore(t)
 		losses := 1
 		client.Repeats = 3
 		client.Strike = func(point string) redissim.Fault {
@@ -113,11 +113,11 @@ func TestALostReplyOfAClaimThatIsRepeatedByTheNetworkClientIsNoWedge(t *testing.
 	})
 }
 
-func TestEveryLostRequestAndReplyOfAFirstCallEndsInOneRunOrNone(t *testing.T) {
+func TestLostRequestOrReplyCausesOneRun(t *testing.T) {
 	for _, point := range []string{"claim", "complete"} {
 		for _, fault := range []redissim.Fault{redissim.LoseRequest, redissim.LoseReply} {
 			synctest.Test(t, func(t *testing.T) {
-				store, client := bubble(t)
+				store, client := newBubbleStore(t)
 				lost := false
 				client.Strike = func(at string) redissim.Fault {
 					if at == point && !lost {
@@ -131,7 +131,7 @@ func TestEveryLostRequestAndReplyOfAFirstCallEndsInOneRunOrNone(t *testing.T) {
 				if wantError := point == "claim"; errors.Is(first, idempotency.ErrUnavailable) != wantError {
 					t.Errorf("%s, fault %d: %v", point, fault, first)
 				}
-				synctest.Wait() // a claim without an answer is given back in the background
+				synctest.Wait() // a claim without a reply is released in the background
 				if outcome, err := testguard.Count(t, g, &runs); err != nil || runs != 1 || !outcome.Stored {
 					t.Errorf("%s, fault %d: retry: %d runs, %+v, %v", point, fault, runs, outcome, err)
 				}
@@ -140,12 +140,14 @@ func TestEveryLostRequestAndReplyOfAFirstCallEndsInOneRunOrNone(t *testing.T) {
 	}
 }
 
-func TestR07ASweepFindsTheStaleKeysAmongTwoHundredTimesAsManyOfOthers(t *testing.T) {
+func TestSweepFindsStaleKeysAmongForeignOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const stale, foreign, batch, batches = 50, 9950, 100, 20
-		store, client := bubble(t)
+		store, client := newBubbleStore(t)
 		for i := range stale {
-			_, err := store.Claim(t.Context(), claims.Key(fmt.Sprintf("req:%d", i)), claims.ClaimRequest{Token: claims.Token{1}, Lease: time.Second, TTL: 24 * time.Hour})
+			_, err := store.Claim(t.Context(), claims.Key(fmt.Sprintf("req:%d", i)), claims.ClaimRequest{
+				Token: claims.Token{1}, Lease: time.Second, TTL: 24 * time.Hour,
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -154,7 +156,10 @@ func TestR07ASweepFindsTheStaleKeysAmongTwoHundredTimesAsManyOfOthers(t *testing
 			client.Server.Foreign(fmt.Sprintf("other:%d", i))
 		}
 		time.Sleep(2 * time.Second)
-		g := testguard.Open(t, idempotency.Config{Store: store, DisableSweeper: true, Sweeper: idempotency.SweeperConfig{BatchSize: batch, MaxBatchesPerPass: batches}})
+		g := testguard.Open(t, idempotency.Config{
+			Store: store, DisableSweeper: true,
+			Sweeper: idempotency.SweeperConfig{BatchSize: batch, MaxBatchesPerPass: batches},
+		})
 		passes := 0
 		for g.Stats().Sweep.Cycles == 0 && passes < 100 {
 			passes++
@@ -163,24 +168,30 @@ func TestR07ASweepFindsTheStaleKeysAmongTwoHundredTimesAsManyOfOthers(t *testing
 			}
 		}
 		s := g.Stats().Sweep
-		if most := (stale+foreign)/(batch*batches) + 1; passes > most || s.Released != stale || s.Matched < stale || s.Scanned < stale+foreign {
-			t.Errorf("%d passes (at most %d expected), %+v", passes, most, s)
+		if maxPasses := (stale+foreign)/(batch*batches) + 1; passes > maxPasses || s.Released != stale ||
+			s.Matched < stale || s.Scanned < stale+foreign {
+			t.Errorf("%d passes (at most %d expected), %+v", passes, maxPasses, s)
 		}
 	})
 }
 
-// The cursor of one server means nothing to the next: it must begin anew rather than skip.
-func TestR06AFailoverBetweenPassesDoesNotMakeTheSweeperSkipKeys(t *testing.T) {
+// A cursor is invalid on the next server, so the scan must restart rather than skip keys.
+func TestFailoverDoesNotMakeSweepSkipKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, client := bubble(t)
+		store, client := newBubbleStore(t)
 		for i := range 200 {
-			_, err := store.Claim(t.Context(), claims.Key(fmt.Sprintf("req:%d", i)), claims.ClaimRequest{Token: claims.Token{1}, Lease: time.Second, TTL: 24 * time.Hour})
+			_, err := store.Claim(t.Context(), claims.Key(fmt.Sprintf("req:%d", i)), claims.ClaimRequest{
+				Token: claims.Token{1}, Lease: time.Second, TTL: 24 * time.Hour,
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
 		time.Sleep(2 * time.Second)
-		g := testguard.Open(t, idempotency.Config{Store: store, DisableSweeper: true, Sweeper: idempotency.SweeperConfig{BatchSize: 10, MaxBatchesPerPass: 3}})
+		g := testguard.Open(t, idempotency.Config{
+			Store: store, DisableSweeper: true,
+			Sweeper: idempotency.SweeperConfig{BatchSize: 10, MaxBatchesPerPass: 3},
+		})
 		for pass := 0; g.Stats().Sweep.Cycles == 0 && pass < 100; pass++ {
 			if pass < 5 {
 				client.Server.Restart()
@@ -195,9 +206,9 @@ func TestR06AFailoverBetweenPassesDoesNotMakeTheSweeperSkipKeys(t *testing.T) {
 	})
 }
 
-func TestARecordOfAnUnknownVersionIsNeitherAbsentNorRun(t *testing.T) {
+func TestUnknownRecordVersionIsAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, client := bubble(t)
+		store, client := newBubbleStore(t)
 		client.Server.OtherVersion("idem:svc:req:1", "2")
 		g, runs := testguard.Open(t, idempotency.Config{Store: store, FailOpen: true}), 0
 		_, err := testguard.Count(t, g, &runs)
@@ -211,9 +222,9 @@ func TestARecordOfAnUnknownVersionIsNeitherAbsentNorRun(t *testing.T) {
 	})
 }
 
-func TestAFailoverThatLosesTheResultExecutesAgainAndFencesStillGrow(t *testing.T) {
+func TestLossyFailoverRerunsWithLargerFence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, client := bubble(t)
+		store, client := newBubbleStore(t)
 		g, runs := testguard.Open(t, idempotency.Config{Store: store}), 0
 		first, err := testguard.Count(t, g, &runs)
 		if err != nil {
@@ -224,7 +235,7 @@ func TestAFailoverThatLosesTheResultExecutesAgainAndFencesStillGrow(t *testing.T
 			t.Fatalf("lost %d writes", lost)
 		}
 		second, err := testguard.Count(t, g, &runs)
-		// data loss: no client of Redis can prevent it, and nobody pretends to
+		// No Redis client can prevent this data loss.
 		if err != nil || runs != 2 {
 			t.Errorf("%d runs, %v", runs, err)
 		}
@@ -234,9 +245,9 @@ func TestAFailoverThatLosesTheResultExecutesAgainAndFencesStillGrow(t *testing.T
 	})
 }
 
-func TestAClockThatJumpsBackMakesLeasesLongerAndForwardShorterAndTokensHold(t *testing.T) {
+func TestClockJumpsShiftLeasesButTokensHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, client := bubble(t)
+		store, client := newBubbleStore(t)
 		ctx, request := t.Context(), claims.ClaimRequest{Token: claims.Token{1}, Lease: 30 * time.Second, TTL: time.Hour}
 		if _, err := store.Claim(ctx, testguard.Op.Key, request); err != nil {
 			t.Fatal(err)
@@ -251,19 +262,21 @@ func TestAClockThatJumpsBackMakesLeasesLongerAndForwardShorterAndTokensHold(t *t
 		if found, err := store.Claim(ctx, testguard.Op.Key, request); err != nil || found.State != claims.Takeover {
 			t.Errorf("after a jump forward: %v, %v", found.State, err)
 		}
-		err := store.Complete(ctx, claims.Claim{Key: testguard.Op.Key, Token: claims.Token{1}}, "", claims.Result{Kind: claims.NotStored}, time.Hour)
+		err := store.Complete(ctx, claims.Claim{Key: testguard.Op.Key, Token: claims.Token{1}}, "", claims.Result{
+			Kind: claims.NotStored,
+		}, time.Hour)
 		if !errors.Is(err, idempotency.ErrLostClaim) {
 			t.Errorf("the overtaken owner completed: %v", err)
 		}
 	})
 }
 
-func TestFlushEvictionAndRefusalsAreWhatTheySay(t *testing.T) {
+func TestFlushEvictionAndServerErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store, client := bubble(t)
+		store, client := newBubbleStore(t)
 		g, runs := testguard.Open(t, idempotency.Config{Store: store}), 0
 		refuse := func(err error) {
-			synctest.Wait() // a claim that was refused may still be given back
+			synctest.Wait() // a rejected claim may still have a release pending
 			client.Server.Refuse(err)
 		}
 		for i, lose := range []func(){func() {}, client.Server.Flush, func() { client.Server.Evict("idem:svc:req:1") }} {
@@ -274,7 +287,8 @@ func TestFlushEvictionAndRefusalsAreWhatTheySay(t *testing.T) {
 		}
 		for _, refusal := range []error{redissim.ErrLoading, redissim.ErrReadOnly, redissim.ErrMasterDown} {
 			refuse(refusal)
-			if _, err := testguard.Count(t, g, &runs); !errors.Is(err, idempotency.ErrUnavailable) || !errors.Is(err, redisport.ErrRefused) {
+			if _, err := testguard.Count(t, g, &runs); !errors.Is(err, idempotency.ErrUnavailable) ||
+				!errors.Is(err, redisport.ErrRefused) {
 				t.Errorf("%v: got %v", refusal, err)
 			}
 		}
@@ -285,7 +299,7 @@ func TestFlushEvictionAndRefusalsAreWhatTheySay(t *testing.T) {
 	})
 }
 
-func TestStartRefusesAServerThatEvicts(t *testing.T) {
+func TestStartRejectsEvictingServer(t *testing.T) {
 	client := &redissim.Client{Server: redissim.New(redissim.Options{Evicts: true}), Now: time.Now}
 	store, err := redisport.NewStore(client, "svc")
 	if err != nil {
@@ -296,13 +310,13 @@ func TestStartRefusesAServerThatEvicts(t *testing.T) {
 	}
 }
 
-func TestAStoreWithoutAPortIsRefused(t *testing.T) {
+func TestNilPortIsRejected(t *testing.T) {
 	if _, err := redisport.NewStore(nil, "svc"); !errors.Is(err, idempotency.ErrConfiguration) {
 		t.Errorf("no port: %v", err)
 	}
 }
 
-func TestNamesOfServicesThatArePatternsOrPrefixesAreRefused(t *testing.T) {
+func TestUnsafeServiceIDsAreRejected(t *testing.T) {
 	for _, name := range []string{"", "a*", "a?", "[a]", "a:b", "a b", "{a}", "é"} {
 		if _, err := redisport.NewStore(&redissim.Client{}, name); !errors.Is(err, idempotency.ErrConfiguration) {
 			t.Errorf("%q: %v", name, err)

@@ -1,12 +1,13 @@
-// Package redisport is the port between the idempotency guards and Redis: what is asked of a
-// server, as data. A [Store] keeps claims over it.
+// Package redisport is the interface between the guards and Redis, and implements a claim [Store]
+// on it. It is the guards' own; users want package redisstore.
 //
-// Each step is one Lua script on one key, so it is atomic, works on a Redis Cluster, and is one
-// round trip. In production the Port is package goredis, a thin adapter; in a simulation it is
-// sim/redissim, which knows each script as a named transition. One contract suite runs on both, so
-// that script and transition cannot drift.
+// Each operation is one Lua script on one key, so it is atomic, works on Redis Cluster, and takes
+// one round trip. In production, package goredis implements the [Port]. In a simulation,
+// sim/redissim implements each script by name. One contract suite tests both, so that they cannot
+// drift apart.
 //
-// Redis 6 or newer: scripts call TIME before they write, which needs the replication of effects.
+// It needs Redis 6 or newer: the scripts call TIME before they write, which requires effects
+// replication.
 package redisport
 
 import (
@@ -14,53 +15,52 @@ import (
 	"errors"
 )
 
-// Call is one script on one key.
+// Call is one script invocation on one key.
 type Call struct {
 	Script *Script
 	Key    string
 	Args   []string
 }
 
-// Reply is what a script answered. Numbers are in decimal.
+// Reply is a script's result. Numbers are decimal strings.
 type Reply []string
 
-// Port runs scripts. Implementations are safe for use by several tasks at once and bound the time
-// of every call.
+// Port runs scripts. Implementations must be safe for concurrent use, and must apply a timeout to
+// every call.
 //
-// An error says nothing about which of the calls were applied, unless it wraps ErrRefused. Calls
-// may be applied twice if the network client repeats them: every script can bear that.
+// After an error, any of the calls may have been applied, unless it wraps ErrRefused. The client
+// may also resend a call; every script tolerates that.
 type Port interface {
 	// Run sends the calls in one round trip, and returns a reply for each. The calls are not atomic
 	// together.
 	Run(ctx context.Context, calls ...Call) ([]Reply, error)
-	// Scan is one step of a walk over the keys of all masters: a key that is there all the time is
-	// seen at least once.
+	// Scan returns the next page of keys, across all masters. A key that exists for the whole scan
+	// is returned at least once.
 	Scan(ctx context.Context, scan Scan) (Page, error)
 	// Check loads the scripts, and returns an error if the server evicts keys that have not
 	// expired.
 	Check(ctx context.Context) error
 }
 
-// ErrRefused is wrapped by errors of calls of which none was applied.
+// ErrRefused is wrapped by errors after which no call was applied.
 var ErrRefused = errors.New("refused by the server")
 
-// ErrEvicts means that the server may drop claims to make room. See "maxmemory-policy" in Redis's
-// documentation.
+// ErrEvicts means that the server may evict claims under memory pressure. See "maxmemory-policy" in
+// the Redis documentation.
 var ErrEvicts = errors.New("redis evicts keys: maxmemory-policy must be noeviction")
 
-// ErrNotReplicated means that a call was applied, and that fewer replicas than demanded have
-// confirmed it.
+// ErrNotReplicated means that a call was applied, but too few replicas acknowledged it.
 var ErrNotReplicated = errors.New("too few replicas have confirmed the write")
 
-// Scan asks for the next keys.
+// Scan holds the parameters of Port.Scan.
 type Scan struct {
-	Cursor string // empty: from the beginning
-	Prefix string // of the keys that are wanted, without pattern characters
-	Count  int    // how many keys of the whole database to look at, as a hint
+	Cursor string // empty to start
+	Prefix string // of the keys to return; must have no glob characters
+	Count  int    // a hint for how many keys to examine, matching or not
 }
 
-// Page is the answer to a Scan.
+// Page is the result of Port.Scan.
 type Page struct {
-	Next string // empty: the end
+	Next string // empty at the end
 	Keys []string
 }

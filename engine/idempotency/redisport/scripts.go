@@ -1,6 +1,6 @@
 package redisport
 
-// Script is a Lua script. Its name is what a model knows it by.
+// Script is a Lua script. The simulated server identifies it by Name.
 type Script struct {
 	Name   string
 	Source string
@@ -10,12 +10,12 @@ type Script struct {
 // left alone.
 const Version = "1"
 
-// A claim's record is a hash: v format, s state (P pending, C completed, F free again, X
-// tombstone), t token, n fence, u end of the lease in milliseconds, d how long it was given for, f
-// fingerprint, k kind of result, r payload, p pinned, a "that the key was claimed is remembered".
+// A claim's record is a hash with these fields: v version, s state (P pending, C completed, F
+// freed, X tombstone), t token, n fencing token, u lease expiry in milliseconds, d lease duration,
+// f fingerprint, k result kind, r payload, p pinned, a remembered.
 //
-// Replies begin with a word. "version" is the answer of every script to a record that it does not
-// understand.
+// A reply starts with a status word. Every script returns "version" for a record of an unknown
+// version.
 const prelude = `
 local time = redis.call('TIME')
 local us = time[1] * 1000000 + time[2]
@@ -28,17 +28,15 @@ local r = redis.call('HMGET', KEYS[1], 'v', 's', 't', 'n', 'u', 'f', 'k', 'r', '
 local version, state, token, fence, lease_until, print = r[1], r[2], r[3], tonumber(r[4] or 0), tonumber(r[5] or 0), r[6]
 ` + versionCheck
 
-// shorten is for a clock that was set back: a lease does not last for longer from now than it was
-// given for.
-const shorten = `
+// clampLease limits the remaining lease to its granted duration, in case the clock went back.
+const clampLease = `
 if state == 'P' and r[11] and lease_until > ms + r[11] then
   lease_until = ms + r[11]
   redis.call('HSET', KEYS[1], 'u', text(lease_until))
 end
 `
 
-// ownerPrelude is for steps that only ask whose claim it is: every command in a script costs its
-// caller time.
+// ownerPrelude is a cheaper prelude for scripts that only check ownership.
 const ownerPrelude = `
 local r = redis.call('HMGET', KEYS[1], 'v', 's', 't', 'a')
 local version, state, token, remembered = r[1], r[2], r[3], r[4]
@@ -48,10 +46,10 @@ const versionCheck = `
 if version and version ~= '` + Version + `' then return {'version', version} end
 `
 
-// The scripts. Args are named in the first line of each.
+// The scripts. Each names its arguments in its first line.
 var (
-	// Claim answers {state, fence, lease left in ms, fingerprint, kind, payload}.
-	Claim = &Script{"claim", recordPrelude + shorten + `
+	// Claim returns {state, fence, lease left in ms, fingerprint, kind, payload}.
+	Claim = &Script{"claim", recordPrelude + clampLease + `
 local mine, lease, wanted = ARGV[1], tonumber(ARGV[2]), ARGV[4]
 local function take(word, n)
   n = text(n)
@@ -76,7 +74,7 @@ if r[9] == '1' or ARGV[5] == '1' then return {'pinned', '0', '0', '', '', ''} en
 return take('takeover', math.max(fence + 1, us))
 `}
 
-	// Extend answers {"held"} or {"lost"}.
+	// Extend returns {"held"} or {"lost"}.
 	Extend = &Script{"extend", recordPrelude + `
 local mine, lease = ARGV[1], tonumber(ARGV[2])
 if state ~= 'P' or token ~= mine then return {'lost'} end
@@ -85,7 +83,7 @@ if redis.call('PTTL', KEYS[1]) < lease then redis.call('PEXPIRE', KEYS[1], text(
 return {'held'}
 `}
 
-	// Complete answers {"held"} or {"lost"}.
+	// Complete returns {"held"} or {"lost"}.
 	Complete = &Script{"complete", ownerPrelude + `
 local mine, given, kind, payload, ttl = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[5]
 if (state ~= 'P' and state ~= 'C') or token ~= mine then return {'lost'} end
@@ -102,8 +100,8 @@ redis.call('PEXPIRE', KEYS[1], ttl)
 return {'held'}
 `}
 
-	// Release answers {"held"} or {"lost"}; a free key is no loss. What is to be remembered stays,
-	// until the record expires.
+	// Release returns {"held"}, also for a free key, or {"lost"}. A remembered record stays until
+	// it expires.
 	Release = &Script{"release", ownerPrelude + `
 if not state or state == 'F' then return {'held'} end
 if state ~= 'P' or token ~= ARGV[1] then return {'lost'} end
@@ -116,8 +114,8 @@ end
 return {'held'}
 `}
 
-	// Tombstone answers {"in flight", "ran" or "never"; lease left in ms}.
-	Tombstone = &Script{"tombstone", recordPrelude + shorten + `
+	// Tombstone returns {"in flight", "ran" or "never"; lease left in ms}.
+	Tombstone = &Script{"tombstone", recordPrelude + clampLease + `
 local ttl = ARGV[1]
 if state == 'P' and lease_until > ms then return {'in flight', text(lease_until - ms)} end
 local ran = '0'
@@ -129,8 +127,8 @@ if ran == '1' then return {'ran', '0'} end
 return {'never', '0'}
 `}
 
-	// Sweep answers {"released"} or {"kept"}. Looking and deleting are one step, so no owner can
-	// come in between. What is no hash is not this library's, and no reason to go no further.
+	// Sweep returns {"released"} or {"kept"}. It checks and deletes atomically, so it cannot race
+	// with an owner. A key that is not a hash is foreign, and is skipped without an error.
 	Sweep = &Script{"sweep", `
 if redis.call('TYPE', KEYS[1]).ok ~= 'hash' then return {'kept'} end
 ` + recordPrelude + `
@@ -139,9 +137,9 @@ redis.call('DEL', KEYS[1])
 return {'released'}
 `}
 
-	// Lease acquires, renews or releases a lease that one holder has at a time, and answers {"held"
-	// or "lost", left in ms, fence, cursor}. Its hash has t token, u end, d how long it was given
-	// for, n fence, c cursor.
+	// Lease acquires, renews or releases an exclusive lease, and returns {"held" or "lost", left in
+	// ms, fence, cursor}. Its hash has the fields t token, u expiry, d duration, n fencing token
+	// and c cursor.
 	Lease = &Script{"lease", prelude + `
 local verb, mine, ttl, save, cursor, memory = ARGV[1], ARGV[2], tonumber(ARGV[3]), ARGV[4], ARGV[5], tonumber(ARGV[6])
 local r = redis.call('HMGET', KEYS[1], 't', 'u', 'n', 'c', 'd')
@@ -169,5 +167,5 @@ return answer('held', ttl)
 `}
 )
 
-// Scripts lists them all.
+// Scripts lists all scripts.
 var Scripts = []*Script{Claim, Extend, Complete, Release, Tombstone, Sweep, Lease}

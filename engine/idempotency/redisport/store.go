@@ -11,11 +11,11 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 )
 
-// Store keeps claims in Redis, under keys that begin with "idem:", the service, and another colon.
+// Store keeps claims in Redis, under the key prefix "idem:SERVICE:".
 type Store struct {
-	port   Port
-	prefix string
-	sweep  string
+	port     Port
+	prefix   string
+	sweepKey string
 }
 
 var (
@@ -23,26 +23,28 @@ var (
 	_ claims.Checker = (*Store)(nil)
 )
 
-// services are the names that can be part of a pattern without meaning more than themselves, and
-// none of which begins with another one and a colon.
-var services = regexp.MustCompile(`^[A-Za-z0-9._-]{1,100}$`)
+// validServiceID excludes glob characters and colons, so that one service's scan pattern never
+// matches another's keys.
+var validServiceID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,100}$`)
 
-// NewStore returns a store for the service on a port. On a client of go-redis, package redisstore
-// makes one.
+// NewStore returns a store for the service that uses port. With a go-redis client, use package
+// redisstore.
 func NewStore(port Port, serviceID string) (*Store, error) {
 	if port == nil {
 		return nil, &idempotency.ConfigurationError{Field: "port", Value: nil, Allowed: "a port, for example from package goredis"}
 	}
-	if !services.MatchString(serviceID) {
-		return nil, &idempotency.ConfigurationError{Field: "serviceID", Value: serviceID, Allowed: "1 to 100 letters, digits, '.', '_' and '-'"}
+	if !validServiceID.MatchString(serviceID) {
+		return nil, &idempotency.ConfigurationError{
+			Field: "serviceID", Value: serviceID, Allowed: "1 to 100 letters, digits, '.', '_' and '-'",
+		}
 	}
-	return &Store{port: port, prefix: "idem:" + serviceID + ":", sweep: "idem:" + serviceID}, nil
+	return &Store{port: port, prefix: "idem:" + serviceID + ":", sweepKey: "idem:" + serviceID}, nil
 }
 
-// Check implements idempotency.Checker.
+// Check implements claims.Checker.
 func (s *Store) Check(ctx context.Context) error { return s.port.Check(ctx) }
 
-// run makes one call on the record of the key.
+// run executes a script on the key's record.
 func (s *Store) run(ctx context.Context, script *Script, key claims.Key, parts int, args ...string) (Reply, error) {
 	reply, err := Run(ctx, s.port, Call{Script: script, Key: s.prefix + string(key), Args: args}, parts)
 	if err != nil {
@@ -54,8 +56,8 @@ func (s *Store) run(ctx context.Context, script *Script, key claims.Key, parts i
 	return reply, nil
 }
 
-// words are the answers to a claim.
-var words = map[string]claims.State{
+// claimStates maps the status words of the Claim script to states.
+var claimStates = map[string]claims.State{
 	"claimed": claims.Claimed, "takeover": claims.Takeover, "in flight": claims.InFlight, "replay": claims.Replay,
 	"mismatch": claims.Mismatch, "pinned": claims.Pinned, "tombstoned": claims.Tombstoned,
 }
@@ -67,7 +69,7 @@ func (s *Store) Claim(ctx context.Context, key claims.Key, r claims.ClaimRequest
 	if err != nil {
 		return result, err
 	}
-	result.State = words[reply[0]]
+	result.State = claimStates[reply[0]]
 	result.Fingerprint = claims.Fingerprint(reply[3])
 	if result.Fence, err = strconv.ParseUint(reply[1], 10, 64); err != nil {
 		return result, fmt.Errorf("redis: the claim's fence: %w", err)
@@ -96,8 +98,8 @@ func parseResult(kind, payload string) (claims.Result, error) {
 	return claims.Result{Kind: claims.ResultKind(number), Payload: []byte(payload)}, nil
 }
 
-// owned makes a step that only the owner of a claim may make.
-func (s *Store) owned(ctx context.Context, script *Script, claim claims.Claim, args ...string) error {
+// ownerStep runs a script that requires owning the claim.
+func (s *Store) ownerStep(ctx context.Context, script *Script, claim claims.Claim, args ...string) error {
 	reply, err := s.run(ctx, script, claim.Key, 1, append([]string{claim.Token.String()}, args...)...)
 	if err == nil && reply[0] != "held" {
 		err = idempotency.ErrLostClaim
@@ -107,18 +109,20 @@ func (s *Store) owned(ctx context.Context, script *Script, claim claims.Claim, a
 
 // Extend implements claims.Store.
 func (s *Store) Extend(ctx context.Context, claim claims.Claim, lease time.Duration) error {
-	return s.owned(ctx, Extend, claim, Milliseconds(lease))
+	return s.ownerStep(ctx, Extend, claim, Milliseconds(lease))
 }
 
 // Complete implements claims.Store.
-func (s *Store) Complete(ctx context.Context, claim claims.Claim, fingerprint claims.Fingerprint, result claims.Result, ttl time.Duration) error {
-	return s.owned(ctx, Complete, claim,
+func (s *Store) Complete(
+	ctx context.Context, claim claims.Claim, fingerprint claims.Fingerprint, result claims.Result, ttl time.Duration,
+) error {
+	return s.ownerStep(ctx, Complete, claim,
 		string(fingerprint), strconv.Itoa(int(result.Kind)), string(result.Payload), Milliseconds(ttl))
 }
 
 // Release implements claims.Store.
 func (s *Store) Release(ctx context.Context, claim claims.Claim) error {
-	return s.owned(ctx, Release, claim)
+	return s.ownerStep(ctx, Release, claim)
 }
 
 // Tombstone implements claims.Store.

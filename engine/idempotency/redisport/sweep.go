@@ -7,8 +7,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
 )
 
-// Sweep implements claims.Store: one step of SCAN, and one round trip for all keys of the
-// service that it found. COUNT is about the whole database, so a step may find none of them.
+// Sweep implements claims.Store. It runs one SCAN, and then one round trip for the service's keys
+// in it. COUNT covers the whole database, so a page may have none.
 func (s *Store) Sweep(ctx context.Context, cursor claims.Cursor, limit int) (page claims.SweepPage, err error) {
 	found, err := s.port.Scan(ctx, Scan{Cursor: string(cursor), Prefix: s.prefix, Count: limit})
 	if err != nil {
@@ -36,7 +36,7 @@ func (s *Store) Sweep(ctx context.Context, cursor claims.Cursor, limit int) (pag
 
 // SweepTurn implements claims.Store.
 func (s *Store) SweepTurn(ctx context.Context, r claims.SweepRequest) (claims.SweepTurn, error) {
-	step := LeaseStep{Verb: Acquire, Key: s.sweep, Token: r.Token, TTL: r.Lease}
+	step := LeaseStep{Verb: Acquire, Key: s.sweepKey, Token: r.Token, TTL: r.Lease}
 	cursor := string(r.Cursor)
 	switch {
 	case r.Finish:

@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestARealRedisKeepsTheContract(t *testing.T) {
+func TestRealRedisPassesContract(t *testing.T) {
 	t.Parallel()
 	client := testserver.RedisClient(t, testserver.Redis(t))
 	store, err := redisstore.New(client, "svc", goredis.Options{})
@@ -28,7 +28,7 @@ func TestARealRedisKeepsTheContract(t *testing.T) {
 		}
 		return idemtest.Subject{
 			Store: store,
-			Pass:  func(d time.Duration) { testserver.Pass(t, client, d) },
+			Pass:  func(d time.Duration) { testserver.WaitServerTime(t, client, d) },
 			Foreign: func(count int) {
 				pairs := make([]any, 0, 2*count)
 				for i := range count {

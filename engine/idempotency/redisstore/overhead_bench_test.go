@@ -13,9 +13,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisstore"
 )
 
-// BenchmarkOverhead times a PING, a first call whose function does nothing, and its replay, one
-// after the other in one loop, so that what disturbs the machine disturbs all three. "pings" is how
-// many medians of a PING the median call takes.
+// BenchmarkOverhead times a PING, a first call of an empty function, and its replay in one loop, so
+// that noise affects all three alike. "pings" is the median call's time in median PINGs.
 func BenchmarkOverhead(b *testing.B) {
 	client := testserver.RedisClient(b, testserver.Redis(b))
 	guard, err := redisstore.Init(b.Context(), client, "svc", idempotency.Config{DisableSweeper: true})

@@ -46,7 +46,7 @@ func (c *counter) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Proc
 	}
 }
 
-func TestAFirstCallCostsTwoRoundTripsAndEveryOtherAnswerOne(t *testing.T) {
+func TestFirstCallTakesTwoRoundTripsAndOthersOne(t *testing.T) {
 	client := testserver.RedisClient(t, testserver.Redis(t))
 	trips := &counter{}
 	client.AddHook(trips)
@@ -55,7 +55,7 @@ func TestAFirstCallCostsTwoRoundTripsAndEveryOtherAnswerOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer g.Shutdown(context.Background())
-	_ = client.Ping(t.Context()) // go-redis greets the server again before its second command
+	_ = client.Ping(t.Context()) // go-redis repeats its handshake before its second command
 	cost := func(name string, want int64, call func() error, wanted error) {
 		t.Helper()
 		before := trips.trips.Load()
@@ -78,18 +78,18 @@ func TestAFirstCallCostsTwoRoundTripsAndEveryOtherAnswerOne(t *testing.T) {
 			return err
 		}
 	}
-	nothing := func() {}
+	noop := func() {}
 	cost("first call, with one that finds it in flight", 2+1, call("c1:a", func() {
-		cost("in flight (409)", 1, call("c1:a", nothing), idempotency.ErrInFlight)
+		cost("in flight (409)", 1, call("c1:a", noop), idempotency.ErrInFlight)
 	}), nil)
-	cost("replay", 1, call("c1:a", nothing), nil)
-	cost("mismatch (422)", 1, call("c1:b", nothing), idempotency.ErrBodyMismatch)
+	cost("replay", 1, call("c1:a", noop), nil)
+	cost("mismatch (422)", 1, call("c1:b", noop), idempotency.ErrBodyMismatch)
 	if runs != 1 {
 		t.Errorf("%d runs", runs)
 	}
 }
 
-func TestScriptsThatTheServerForgotAreSentAgain(t *testing.T) {
+func TestFlushedScriptsAreResent(t *testing.T) {
 	client := testserver.RedisClient(t, testserver.Redis(t))
 	g, err := redisstore.Init(t.Context(), client, "svc", idempotency.Config{DisableSweeper: true})
 	if err != nil {
@@ -108,22 +108,22 @@ func TestScriptsThatTheServerForgotAreSentAgain(t *testing.T) {
 	}
 }
 
-// A cursor and a key that somebody else has written cost nothing but themselves.
-func TestTheSweeperIsNotStoppedByWhatOthersHaveWritten(t *testing.T) {
+// A corrupt cursor and a foreign key must not stop the sweep.
+func TestSweeperToleratesForeignData(t *testing.T) {
 	client := testserver.RedisClient(t, testserver.Redis(t))
 	store, err := redisstore.New(client, "svc", goredis.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	lapsed := claims.ClaimRequest{Token: claims.Token{1}, Lease: time.Millisecond, TTL: time.Hour}
-	if _, err := store.Claim(t.Context(), "evt:stale", lapsed); err != nil {
+	expired := claims.ClaimRequest{Token: claims.Token{1}, Lease: time.Millisecond, TTL: time.Hour}
+	if _, err := store.Claim(t.Context(), "evt:stale", expired); err != nil {
 		t.Fatal(err)
 	}
 	longer, err := redisstore.New(client, "svc2", goredis.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = longer.Claim(t.Context(), "evt:stale", lapsed)
+	_, err = longer.Claim(t.Context(), "evt:stale", expired)
 	for _, err := range []error{
 		err,
 		client.Set(t.Context(), "idem:svc:mine", "a text", 0).Err(),
@@ -133,7 +133,7 @@ func TestTheSweeperIsNotStoppedByWhatOthersHaveWritten(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	testserver.Pass(t, client, 2*time.Millisecond)
+	testserver.WaitServerTime(t, client, 2*time.Millisecond)
 	g := testguard.Open(t, idempotency.Config{Store: store, DisableSweeper: true})
 	if err := g.Sweep(t.Context()); err != nil {
 		t.Error(err)
@@ -146,9 +146,9 @@ func TestTheSweeperIsNotStoppedByWhatOthersHaveWritten(t *testing.T) {
 	}
 }
 
-// dropping is a proxy that forwards to a server, and once swallows the reply and cuts the
+// replyDroppingProxy forwards to a server. When armed, it drops one reply and closes the
 // connection.
-func dropping(t *testing.T, server string) (address string, armed *atomic.Bool) {
+func replyDroppingProxy(t *testing.T, server string) (address string, armed *atomic.Bool) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -190,8 +190,8 @@ func dropping(t *testing.T, server string) (address string, armed *atomic.Bool) 
 	return listener.Addr().String(), armed
 }
 
-func TestTheDriverRepeatsALostReplyAndTheClaimIsStillOurs(t *testing.T) {
-	address, armed := dropping(t, testserver.Redis(t))
+func TestDriverRetryAfterLostReplyKeepsClaim(t *testing.T) {
+	address, armed := replyDroppingProxy(t, testserver.Redis(t))
 	g, err := redisstore.Init(t.Context(), testserver.RedisClient(t, address), "svc", idempotency.Config{DisableSweeper: true})
 	if err != nil {
 		t.Fatal(err)
@@ -213,7 +213,7 @@ func TestTheDriverRepeatsALostReplyAndTheClaimIsStillOurs(t *testing.T) {
 	}
 }
 
-func TestStartRefusesARealServerThatEvicts(t *testing.T) {
+func TestStartRejectsRealEvictingServer(t *testing.T) {
 	for policy, refused := range map[string]bool{"allkeys-lru": true, "volatile-ttl": true, "noeviction": false} {
 		client := testserver.RedisClient(t, testserver.Redis(t, "--maxmemory", "100mb", "--maxmemory-policy", policy))
 		store, err := redisstore.New(client, "svc", goredis.Options{})
@@ -226,7 +226,7 @@ func TestStartRefusesARealServerThatEvicts(t *testing.T) {
 	}
 }
 
-func TestARealRecordOfAnUnknownVersionIsNeitherAbsentNorRun(t *testing.T) {
+func TestUnknownRecordVersionIsAnErrorOnRealRedis(t *testing.T) {
 	client := testserver.RedisClient(t, testserver.Redis(t))
 	store, err := redisstore.New(client, "svc", goredis.Options{})
 	if err != nil {
@@ -242,17 +242,18 @@ func TestARealRecordOfAnUnknownVersionIsNeitherAbsentNorRun(t *testing.T) {
 	if _, err := store.Tombstone(t.Context(), "req:1", time.Hour); !errors.As(err, &version) {
 		t.Errorf("tombstone: %v", err)
 	}
-	if page, err := store.Sweep(t.Context(), "", 100); err != nil || page.Released != 0 || client.Exists(t.Context(), "idem:svc:req:1").Val() != 1 {
+	if page, err := store.Sweep(t.Context(), "", 100); err != nil || page.Released != 0 ||
+		client.Exists(t.Context(), "idem:svc:req:1").Val() != 1 {
 		t.Errorf("sweep: %+v, %v", page, err)
 	}
 }
 
-// moments are times of Redis, in milliseconds and microseconds.
-var moments = regexp.MustCompile(`"\d{13,}"`)
+// timestamps matches Redis times in milliseconds or microseconds.
+var timestamps = regexp.MustCompile(`"\d{13,}"`)
 
-// TestRecordsAreTheSameInTheNextRelease has them as they are in Redis, where both releases read
-// them during a deploy. What changes on purpose gets another redisport.Version.
-func TestRecordsAreTheSameInTheNextRelease(t *testing.T) {
+// During a deploy, two releases read the same records. A deliberate change needs a new
+// redisport.Version.
+func TestRecordFormatIsStable(t *testing.T) {
 	client := testserver.RedisClient(t, testserver.Redis(t))
 	store, err := redisstore.New(client, "svc", goredis.Options{})
 	if err != nil {
@@ -270,7 +271,8 @@ func TestRecordsAreTheSameInTheNextRelease(t *testing.T) {
 			return err
 		}},
 		{"idem:svc:req:1", `"a":"1" "n":now "s":"F" "v":"1"`, func() error { return store.Release(ctx, claim) }},
-		{"idem:svc:req:1", `"a":"1" "d":"60000" "f":"c1:b" "k":"1" "n":now "p":"0" "r":"\x00\xff" "s":"C" "t":"TOKEN" "u":"0" "v":"1"`, func() error {
+		{"idem:svc:req:1", `"a":"1" "d":"60000" "f":"c1:b" "k":"1" "n":now "p":"0" ` +
+			`"r":"\x00\xff" "s":"C" "t":"TOKEN" "u":"0" "v":"1"`, func() error {
 			_, err := store.Claim(ctx, claim.Key, request)
 			return errors.Join(err, store.Complete(ctx, claim, "c1:b", result, time.Hour))
 		}},
@@ -286,14 +288,14 @@ func TestRecordsAreTheSameInTheNextRelease(t *testing.T) {
 		if err := c.step(); err != nil {
 			t.Error(err)
 		}
-		record := moments.ReplaceAllString(fmt.Sprintf("%q", client.HGetAll(ctx, c.key).Val()), "now")
+		record := timestamps.ReplaceAllString(fmt.Sprintf("%q", client.HGetAll(ctx, c.key).Val()), "now")
 		if want := "map[" + strings.ReplaceAll(c.want, "TOKEN", claim.Token.String()) + "]"; record != want {
 			t.Errorf("%s is %s, want %s", c.key, record, want)
 		}
 	}
 }
 
-func TestAWriteThatTooFewReplicasConfirmIsNoClaim(t *testing.T) {
+func TestUnreplicatedClaimFails(t *testing.T) {
 	t.Parallel()
 	master := testserver.Redis(t, "--repl-diskless-sync-delay", "0")
 	client := testserver.RedisClient(t, master)
@@ -322,7 +324,7 @@ func TestAWriteThatTooFewReplicasConfirmIsNoClaim(t *testing.T) {
 	}
 }
 
-func TestTheSweeperOfAClusterSeesEveryMaster(t *testing.T) {
+func TestClusterSweepCoversEveryMaster(t *testing.T) {
 	t.Parallel()
 	addresses := cluster(t, 3)
 	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: addresses, ContextTimeoutEnabled: true, DisableIdentity: true})
@@ -331,16 +333,20 @@ func TestTheSweeperOfAClusterSeesEveryMaster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := testguard.Open(t, idempotency.Config{Store: store, DisableSweeper: true, Sweeper: idempotency.SweeperConfig{BatchSize: 10, MaxBatchesPerPass: 5}})
+	g := testguard.Open(t, idempotency.Config{
+		Store: store, DisableSweeper: true, Sweeper: idempotency.SweeperConfig{BatchSize: 10, MaxBatchesPerPass: 5},
+	})
 	const stale = 200
 	for i := range stale {
-		_, err := store.Claim(t.Context(), claims.Key(fmt.Sprint("req:", i)), claims.ClaimRequest{Token: claims.Token{1}, Lease: time.Millisecond, TTL: time.Hour})
+		_, err := store.Claim(t.Context(), claims.Key(fmt.Sprint("req:", i)), claims.ClaimRequest{
+			Token: claims.Token{1}, Lease: time.Millisecond, TTL: time.Hour,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, address := range addresses {
-		testserver.Pass(t, testserver.RedisClient(t, address), 5*time.Millisecond)
+		testserver.WaitServerTime(t, testserver.RedisClient(t, address), 5*time.Millisecond)
 	}
 	for pass := 0; g.Stats().Sweep.Cycles == 0 && pass < 100; pass++ {
 		if err := g.Sweep(t.Context()); err != nil {
@@ -352,7 +358,7 @@ func TestTheSweeperOfAClusterSeesEveryMaster(t *testing.T) {
 	}
 }
 
-// cluster starts so many masters and gives each its share of the slots.
+// cluster starts a cluster of masters with evenly divided slots.
 func cluster(t *testing.T, masters int) (addresses []string) {
 	t.Helper()
 	const slots = 16384
@@ -382,7 +388,7 @@ func cluster(t *testing.T, masters int) (addresses []string) {
 	return addresses
 }
 
-func TestAStoreWithoutAClientOrWithWrongOptionsIsRefused(t *testing.T) {
+func TestInvalidClientOrOptionsAreRejected(t *testing.T) {
 	client := redis.NewClient(&redis.Options{ContextTimeoutEnabled: true})
 	defer client.Close()
 	if _, err := redisstore.New(client, "svc", goredis.Options{Replicas: -1}); !errors.Is(err, idempotency.ErrConfiguration) {
@@ -397,46 +403,46 @@ func TestAStoreWithoutAClientOrWithWrongOptionsIsRefused(t *testing.T) {
 	}
 }
 
-// A server that does not answer must not hold a caller for longer than CallTimeout, although its
-// connection is open.
-func TestAServerThatHangsIsGivenUpAfterCallTimeout(t *testing.T) {
+// The server keeps the connection open but does not reply.
+func TestHungServerTimesOut(t *testing.T) {
 	address := testserver.Redis(t)
 	client := testserver.RedisClient(t, address)
 	store, err := redisstore.New(client, "svc", goredis.Options{CallTimeout: 100 * time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
 	}
-	patient, err := redisstore.New(client, "svc", goredis.Options{})
+	defaultTimeout, err := redisstore.New(client, "svc", goredis.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := patient.Check(t.Context()); err != nil { // loads the scripts
+	if err := defaultTimeout.Check(t.Context()); err != nil { // loads the scripts
 		t.Fatal(err)
 	}
 	if err := client.Do(t.Context(), "CLIENT", "PAUSE", "20000", "ALL").Err(); err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
+	start := time.Now()
 	_, err = store.Claim(t.Context(), "req:1", claims.ClaimRequest{Token: claims.Token{1}, Lease: time.Minute, TTL: time.Minute})
-	if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || took > 10*time.Second {
+	if took := time.Since(start); !errors.Is(err, context.DeadlineExceeded) || took > 10*time.Second {
 		t.Errorf("got %v after %v", err, took)
 	}
 }
 
-func TestR15TheStoreNeedsNeitherPostgresNorAWebServer(t *testing.T) {
+func TestStoreLinksNoPostgresOrWebServer(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", ".").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, imported := range strings.Fields(string(out)) {
-		if strings.HasPrefix(imported, "github.com/jackc") || imported == "google.golang.org/grpc" || strings.HasPrefix(imported, "github.com/go-chi") {
+		if strings.HasPrefix(imported, "github.com/jackc") || imported == "google.golang.org/grpc" ||
+			strings.HasPrefix(imported, "github.com/go-chi") {
 			t.Errorf("redisstore imports %s", imported)
 		}
 	}
 }
 
-// The rights that docs/idempotency.md gives to a user of Redis are enough, and none is too many.
-func TestTheDocumentedRightsAreEnough(t *testing.T) {
+// The ACL is read from docs/idempotency.md.
+func TestDocumentedACLIsSufficientAndMinimal(t *testing.T) {
 	address := testserver.Redis(t)
 	admin := redis.NewClient(&redis.Options{Addr: address, DB: 1})
 	defer admin.Close()
@@ -475,12 +481,14 @@ func TestTheDocumentedRightsAreEnough(t *testing.T) {
 			t.Fatal(err)
 		}
 		store := g.Config().Store
-		for token := range byte(2) { // the second is refused
-			if _, err := store.SweepTurn(t.Context(), claims.SweepRequest{Token: claims.Token{token + 1}, Lease: time.Millisecond}); err != nil {
+		for token := range byte(2) { // the second is rejected
+			if _, err := store.SweepTurn(t.Context(), claims.SweepRequest{
+				Token: claims.Token{token + 1}, Lease: time.Millisecond,
+			}); err != nil {
 				return err
 			}
 		}
-		testserver.Pass(t, admin, 2*time.Millisecond)
+		testserver.WaitServerTime(t, admin, 2*time.Millisecond)
 		if x, _, err := g.Begin(t.Context(), idempotency.Op{Key: claims.Key(strings.Join(rights, ""))}); err != nil {
 			return err
 		} else if err := errors.Join(g.Config().Store.Extend(t.Context(), x.Claim(), time.Second), x.Release(t.Context())); err != nil {

@@ -1,11 +1,13 @@
-// Package redisstore keeps claims in Redis.
+// Package redisstore keeps a guard's claims in Redis.
 //
 //	guard, err := redisstore.Init(ctx, client, "billing", idempotency.Config{})
 //
-// Redis gives each step atomicity and one clock, and forgets the last writes at a failover,
-// everything at a flush, and keys of its choice under an eviction policy: Start refuses such a
-// policy, and no option of a client can undo the first two. What must survive them belongs into
-// package durable.
+// The go-redis client must set ContextTimeoutEnabled.
+//
+// Redis provides atomic steps and a single clock, but it can lose data: recent writes in a
+// failover, everything in a flush, and arbitrary keys under an eviction policy. The guard rejects a
+// server that evicts; no client option prevents the other two. If claims must survive them, use
+// mongoclaims or durable.
 package redisstore
 
 import (
@@ -18,10 +20,11 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport/goredis"
 )
 
-// Store keeps claims in Redis, under keys that begin with "idem:", the service, and another colon.
+// Store keeps claims in Redis, under the key prefix "idem:SERVICE:".
 type Store = redisport.Store
 
-// New returns a store for the service on a client, which stays the caller's to close.
+// New returns a store for the service, without contacting the server. The caller must still close
+// the client.
 func New(client redis.UniversalClient, serviceID string, options goredis.Options) (*Store, error) {
 	port, err := goredis.New(client, options)
 	if err != nil {
@@ -30,8 +33,8 @@ func New(client redis.UniversalClient, serviceID string, options goredis.Options
 	return redisport.NewStore(port, serviceID)
 }
 
-// Init is the whole bootstrap of a guard on Redis: it makes the store, checks the server, and arms
-// the sweeper. The configuration's Store must be nil.
+// Init returns a started guard on Redis: it creates the store, checks the server and starts the
+// sweeper. config.Store must be nil.
 func Init(ctx context.Context, client redis.UniversalClient, serviceID string, config idempotency.Config) (*idempotency.Guard, error) {
 	if config.Store != nil {
 		return nil, &idempotency.ConfigurationError{Field: "Config.Store", Value: config.Store, Allowed: "nil: Init makes it"}

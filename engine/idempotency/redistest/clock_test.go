@@ -12,9 +12,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/redissim"
 )
 
-// When the server's clock has jumped back by an hour, what a dead owner held is free one lease
-// after somebody has asked for it, and not in an hour. The scripts and the model are tried alike.
-func TestAClockThatJumpsBackHoldsNothingForLongerThanALease(t *testing.T) {
+// After the server's clock jumps back an hour, a crashed owner's key is free one lease after the
+// next request, not in an hour. This covers both the scripts and the model.
+func TestBackwardClockJumpBlocksForAtMostOneLease(t *testing.T) {
 	for name, open := range map[string]func(t *testing.T) (port redisport.Port, jump func(time.Duration)){
 		"scripts": func(t *testing.T) (redisport.Port, func(time.Duration)) {
 			client := redistest.NewMemory()
@@ -39,7 +39,9 @@ func TestAClockThatJumpsBackHoldsNothingForLongerThanALease(t *testing.T) {
 					t.Fatal(err)
 				}
 				claimed := func(key claims.Key, token byte) claims.ClaimResult {
-					found, err := store.Claim(t.Context(), key, claims.ClaimRequest{Token: claims.Token{token}, Lease: lease, TTL: 24 * time.Hour})
+					found, err := store.Claim(t.Context(), key, claims.ClaimRequest{
+						Token: claims.Token{token}, Lease: lease, TTL: 24 * time.Hour,
+					})
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -54,7 +56,9 @@ func TestAClockThatJumpsBackHoldsNothingForLongerThanALease(t *testing.T) {
 					return closed
 				}
 				acquire := func(token byte) redisport.LeaseState {
-					state, err := redisport.LeaseStep{Verb: redisport.Acquire, Key: "job", Token: claims.Token{token}, TTL: lease}.Run(t.Context(), port)
+					state, err := redisport.LeaseStep{
+						Verb: redisport.Acquire, Key: "job", Token: claims.Token{token}, TTL: lease,
+					}.Run(t.Context(), port)
 					if err != nil {
 						t.Fatal(err)
 					}

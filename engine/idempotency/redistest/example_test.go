@@ -10,7 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redistest"
 )
 
-// A counter that is told of a timeout does not know whether it has counted.
+// After a timeout, the caller cannot tell whether the increment was applied.
 func ExampleFailing() {
 	ctx, client, failing := context.Background(), redistest.NewMemory(), &redistest.Failing{}
 	defer client.Close()
@@ -25,7 +25,7 @@ func ExampleFailing() {
 	// 2 <nil>
 }
 
-// The guards run on it as they do on a real server.
+// Guards work with Memory as with a real server.
 func ExampleMemory() {
 	ctx, client := context.Background(), redistest.NewMemory()
 	defer client.Close()

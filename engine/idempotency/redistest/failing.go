@@ -11,27 +11,27 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// Failure says how a command fails.
+// Failure is a way for a command to fail.
 type Failure uint8
 
-// The failures. The client cannot tell the two timeouts apart. They come at once: no test has to
-// wait for them.
+// The failures. LoseRequest and LoseReply return the same timeout error, immediately, so that tests
+// need not wait.
 const (
 	None        Failure = iota
-	Refuse              // the server cannot be reached: nothing happened
-	LoseRequest         // the request was lost: nothing happened
-	LoseReply           // the reply was lost: it happened
+	Refuse              // the connection is refused; the command is not applied
+	LoseRequest         // the command times out without being applied
+	LoseReply           // the command is applied, and then times out
 )
 
-// Failing is a hook that makes a go-redis client fail:
+// Failing is a go-redis hook that injects failures:
 //
 //	failing := &redistest.Failing{}
 //	client.AddHook(failing)
 //	failing.Next("set", redistest.LoseReply)
 //
-// Commands go by their names, "set" for example, in any case; the empty name means all. A pipeline,
-// or a transaction, goes by the name of its first command, and fails as a whole. The zero value
-// lets everything pass. It is safe for concurrent use.
+// Command names are case-insensitive, and the empty name matches every command. A pipeline or
+// transaction matches by its first command, and fails as a whole. The zero value injects nothing.
+// It is safe for concurrent use.
 type Failing struct {
 	mu     sync.Mutex
 	always map[string]Failure
@@ -41,7 +41,7 @@ type Failing struct {
 
 var _ redis.Hook = (*Failing)(nil)
 
-// Next makes the next calls of a command fail, in this order. They come before those of Always.
+// Next makes the next calls of a command fail, in order. It takes precedence over Always.
 func (f *Failing) Next(command string, failures ...Failure) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -62,23 +62,23 @@ func (f *Failing) Always(command string, failure Failure) {
 	f.always[strings.ToLower(command)] = failure
 }
 
-// Recover ends all failures.
+// Recover clears all configured failures.
 func (f *Failing) Recover() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.next, f.always = nil, nil
 }
 
-// Calls tells how often a command was sent, or would have been.
+// Calls returns how often a command was called, including failed calls.
 func (f *Failing) Calls(command string) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.calls[strings.ToLower(command)]
 }
 
-// strike counts a round trip and decides how it fails. What is said of a command comes before what
-// is said of all.
-func (f *Failing) strike(command string) Failure {
+// nextFailure counts a round trip and returns its failure. A rule for the command takes precedence
+// over one for all commands.
+func (f *Failing) nextFailure(command string) Failure {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.calls == nil {
@@ -98,7 +98,7 @@ func (f *Failing) strike(command string) Failure {
 	return f.always[""]
 }
 
-// err is what go-redis says of the failure.
+// err returns the error that go-redis would return for the failure.
 func (f Failure) err() error {
 	if f == Refuse {
 		return &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
@@ -112,12 +112,12 @@ func (f *Failing) DialHook(next redis.DialHook) redis.DialHook { return next }
 // ProcessHook implements redis.Hook.
 func (f *Failing) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	return func(ctx context.Context, command redis.Cmder) error {
-		failure := f.strike(command.Name())
+		failure := f.nextFailure(command.Name())
 		switch failure {
 		case None:
 			return next(ctx, command)
 		case LoseReply:
-			_ = next(ctx, command.Clone()) // the reply is lost with the copy
+			_ = next(ctx, command.Clone()) // run a copy, to discard the reply
 		}
 		return failure.err()
 	}
@@ -126,7 +126,7 @@ func (f *Failing) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 // ProcessPipelineHook implements redis.Hook.
 func (f *Failing) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
 	return func(ctx context.Context, commands []redis.Cmder) error {
-		failure := f.strike(first(commands))
+		failure := f.nextFailure(firstCommand(commands))
 		if failure == None {
 			return next(ctx, commands)
 		}
@@ -144,8 +144,8 @@ func (f *Failing) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Proc
 	}
 }
 
-// first is the name of the first command that is not go-redis's own frame of a transaction.
-func first(commands []redis.Cmder) string {
+// firstCommand returns the name of the first command other than MULTI.
+func firstCommand(commands []redis.Cmder) string {
 	for _, command := range commands {
 		if name := command.Name(); name != "multi" {
 			return name

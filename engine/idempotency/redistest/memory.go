@@ -1,12 +1,11 @@
-// Package redistest has two doubles of a Redis client, for the tests of any code that uses
-// go-redis.
+// Package redistest has test doubles for any code that uses go-redis.
 //
 //	client, failing := redistest.NewMemory(), &redistest.Failing{}
 //	client.AddHook(failing)
-//	failing.Next("incr", redistest.LoseReply) // it is done, and the caller does not hear of it
+//	failing.Next("incr", redistest.LoseReply) // INCR is applied, but the caller gets a timeout
 //
-// [Memory] is a client whose server lives in the process of the test. [Failing] is a hook that
-// makes a client fail as the test tells it, be its server in memory or real.
+// [Memory] is a client with an in-process server. [Failing] is a hook that injects failures into
+// any client, in-memory or real.
 package redistest
 
 import (
@@ -20,18 +19,19 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 )
 
-// Memory is a go-redis client on a server of its own, in this process and without a network. It
-// runs Lua scripts, and works inside a bubble of testing/synctest.
+// Memory is a go-redis client with its own in-process server and no network. It runs Lua scripts,
+// and works inside a testing/synctest bubble.
 //
-// If it is made in a world of package simtest, under the deterministic runtime, each process has
-// its own connections, and faults are injected at every command.
+// When it is created in a simtest world, under the deterministic runtime, each process has its own
+// connections, and faults are injected at every command.
 type Memory struct {
 	*redis.Client
-	// Server is for what a client cannot do, such as SetTime. Keys expire by its clock.
+	// Server gives direct access to the server, for example to call SetTime. Keys expire by its
+	// clock.
 	Server *miniredis.Miniredis
 }
 
-// NewMemory starts the server. Close ends both.
+// NewMemory starts a server and returns its client. Close stops both.
 func NewMemory() *Memory {
 	s := store.New()
 	options := &redis.Options{Addr: address, ContextTimeoutEnabled: true, DisableIdentity: true}
@@ -49,11 +49,11 @@ func NewMemory() *Memory {
 	return &Memory{redis.NewClient(options), s.Data}
 }
 
-// address is nobody's. It has numbers, since go-redis would look a name up, which a bubble of
-// testing/synctest cannot bear.
+// address is never dialed. It is numeric because go-redis would resolve a host name, which is not
+// allowed in a testing/synctest bubble.
 const address = "127.0.0.1:6379"
 
-// Close ends the client, and then the server.
+// Close closes the client and stops the server.
 func (m *Memory) Close() error {
 	defer m.Server.Close()
 	return m.Client.Close()

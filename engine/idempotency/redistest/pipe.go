@@ -6,9 +6,8 @@ import (
 	"time"
 )
 
-// buffered is a connection whose Write does not wait until the other end has read, as that of
-// net.Pipe does: a client that writes a long pipeline and a server that answers its first command
-// would wait for each other for ever.
+// buffered adds a write buffer to a net.Pipe connection. Without it, a client that writes a long
+// pipeline deadlocks with a server that replies to the first command.
 type buffered struct {
 	net.Conn
 	mu      sync.Mutex
@@ -24,7 +23,7 @@ func newBuffered(inner net.Conn) *buffered {
 	return b
 }
 
-// pump passes on what was written, until the connection ends.
+// pump forwards buffered writes until the connection closes.
 func (b *buffered) pump() {
 	for {
 		b.mu.Lock()
@@ -63,7 +62,7 @@ func (b *buffered) Close() error {
 	return b.Conn.Close()
 }
 
-// A write is done when it is buffered, so only reading has a deadline.
+// Writes never block, so only reads have a deadline.
 
 func (b *buffered) SetWriteDeadline(time.Time) error     { return nil }
 func (b *buffered) SetDeadline(deadline time.Time) error { return b.SetReadDeadline(deadline) }

@@ -34,7 +34,7 @@ func memory(t *testing.T) *redistest.Memory {
 	return client
 }
 
-func TestR70TheClientInMemoryKeepsTheContractOfTheGuards(t *testing.T) {
+func TestMemoryPassesContract(t *testing.T) {
 	idemtest.Contract(t, func(t *testing.T) idemtest.Subject {
 		client := memory(t)
 		store, err := redisstore.New(client, "svc", goredis.Options{CallTimeout: time.Minute})
@@ -43,7 +43,7 @@ func TestR70TheClientInMemoryKeepsTheContractOfTheGuards(t *testing.T) {
 		}
 		return idemtest.Subject{
 			Store: store,
-			Pass: func(d time.Duration) { // it waits for an entry of a list that nobody makes
+			Pass: func(d time.Duration) { // block on a list that stays empty
 				if err := client.Do(t.Context(), "BLPOP", "nobody's", d.Seconds()).Err(); !errors.Is(err, redis.Nil) {
 					t.Fatal(err)
 				}
@@ -61,7 +61,7 @@ func TestR70TheClientInMemoryKeepsTheContractOfTheGuards(t *testing.T) {
 	})
 }
 
-func TestKeysOfTheClientInMemoryExpireByTheClockOfABubble(t *testing.T) {
+func TestMemoryKeysExpireOnSynctestClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := redistest.NewMemory()
 		defer client.Close()
@@ -79,7 +79,7 @@ func TestKeysOfTheClientInMemoryExpireByTheClockOfABubble(t *testing.T) {
 	})
 }
 
-func TestR70EachFailureOfAClientDoesWhatItSays(t *testing.T) {
+func TestEachFailureBehavesAsDocumented(t *testing.T) {
 	for failure, applied := range map[redistest.Failure]string{
 		redistest.None: "1", redistest.Refuse: "", redistest.LoseRequest: "", redistest.LoseReply: "1",
 	} {
@@ -95,7 +95,8 @@ func TestR70EachFailureOfAClientDoesWhatItSays(t *testing.T) {
 				err := increment(client)
 				var network net.Error
 				timeout := failure == redistest.LoseRequest || failure == redistest.LoseReply
-				if (err != nil) != (failure != redistest.None) || timeout != (errors.As(err, &network) && network.Timeout()) || (failure == redistest.Refuse) != errors.Is(err, syscall.ECONNREFUSED) {
+				if (err != nil) != (failure != redistest.None) || timeout != (errors.As(err, &network) && network.Timeout()) ||
+					(failure == redistest.Refuse) != errors.Is(err, syscall.ECONNREFUSED) {
 					t.Errorf("the client got %v", err)
 				}
 				if got := client.Get(t.Context(), "n").Val(); got != applied || failing.Calls("incr") != 1 {
@@ -120,7 +121,7 @@ func inPipeline(t *testing.T, pipelined func(context.Context, func(redis.Pipelin
 	return err
 }
 
-func TestAGuardWhoseClientFailsRunsNothingAndRecovers(t *testing.T) {
+func TestGuardRunsNothingDuringOutageAndRecovers(t *testing.T) {
 	client, failing, runs := memory(t), &redistest.Failing{}, 0
 	client.AddHook(failing)
 	guard, err := redisstore.Init(t.Context(), client, "svc", idempotency.Config{OnError: func(error) {}})
@@ -129,7 +130,10 @@ func TestAGuardWhoseClientFailsRunsNothingAndRecovers(t *testing.T) {
 	}
 	defer guard.Shutdown(context.Background())
 	call := func() error {
-		_, err := once.Webhook(t.Context(), guard, once.Delivery{Provider: "p", ID: "1"}, func(context.Context) error { runs++; return nil })
+		_, err := once.Webhook(t.Context(), guard, once.Delivery{Provider: "p", ID: "1"}, func(context.Context) error {
+			runs++
+			return nil
+		})
 		return err
 	}
 	failing.Always("", redistest.Refuse)

@@ -1,5 +1,7 @@
-// Package worker is the other name under which the single-active lease of package lease is looked
-// for. Its types are the same types.
+// Package worker provides aliases for package [lease], under the names that compatible libraries
+// use.
+//
+//	nightly, err := worker.NewSingleActiveLease(client, "nightly-report", worker.LeaseOptions{})
 package worker
 
 import "github.com/fencepost-sim/fencepost/engine/idempotency/lease"

@@ -1,5 +1,5 @@
-// Package framed writes lists of texts in a way that can be read back in one way only, so that no
-// two of them have the same digest.
+// Package framed encodes lists of strings with length prefixes, so that different lists never hash
+// the same input.
 package framed
 
 import (
@@ -8,22 +8,22 @@ import (
 	"encoding/hex"
 )
 
-// Digest is the hexadecimal SHA-256 of the parts under a domain label: digests of different kinds
-// never meet.
+// Digest returns the hexadecimal SHA-256 of the parts. The domain label separates digests of
+// different kinds.
 func Digest(domain string, parts ...string) string {
 	asBytes := make([][]byte, len(parts))
 	for i, part := range parts {
 		asBytes[i] = []byte(part)
 	}
-	sum := sha256.Sum256(Image(nil, domain, asBytes...))
+	sum := sha256.Sum256(Append(nil, domain, asBytes...))
 	return hex.EncodeToString(sum[:])
 }
 
-// Image appends what is hashed: the label and the parts, each preceded by its length.
-func Image(image []byte, domain string, parts ...[]byte) []byte {
-	image = append(binary.BigEndian.AppendUint64(image, uint64(len(domain))), domain...)
+// Append appends the domain label and the parts to dst, each prefixed with its length.
+func Append(dst []byte, domain string, parts ...[]byte) []byte {
+	dst = append(binary.BigEndian.AppendUint64(dst, uint64(len(domain))), domain...)
 	for _, part := range parts {
-		image = append(binary.BigEndian.AppendUint64(image, uint64(len(part))), part...)
+		dst = append(binary.BigEndian.AppendUint64(dst, uint64(len(part))), part...)
 	}
-	return image
+	return dst
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 )
 
-// Op is the call that Count makes.
+// Op is the operation that Count runs.
 var Op = idempotency.Op{Key: "req:1", Fingerprint: "c1:a"}
 
-// Count makes the same call once more, and counts in runs how often it was executed.
+// Count runs Op under g, and increments runs if the function is executed.
 func Count(t *testing.T, g *idempotency.Guard, runs *int) (once.Outcome, error) {
 	t.Helper()
 	_, outcome, err := once.Do(t.Context(), g, Op, once.JSON[int](), func(context.Context) (int, error) {

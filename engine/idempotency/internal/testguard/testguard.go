@@ -11,7 +11,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 )
 
-// Host returns a machine whose wall clock nobody may read: it can be wrong, and it can step back.
+// Host returns a host that fails the test if its wall clock is read: that clock can be wrong or
+// step back.
 func Host(t testing.TB) *host.Real {
 	return host.New(host.Options{Now: func() time.Time {
 		t.Error("the wall clock was read")
@@ -19,8 +20,8 @@ func Host(t testing.TB) *host.Real {
 	}})
 }
 
-// Open returns a started guard that is shut down when the test ends. By default its store is in
-// memory, its host is Host, and the test's log gets its errors.
+// Open returns a started guard that is shut down when the test ends. By default it uses an
+// in-memory store and Host, and logs errors to the test.
 func Open(t *testing.T, config idempotency.Config) *idempotency.Guard {
 	t.Helper()
 	if config.Store == nil {

@@ -11,22 +11,22 @@ import (
 	"testing"
 )
 
-// postgresFolders are where Debian's packages put the server's programs, which are not on PATH.
-const postgresFolders = "/usr/lib/postgresql/*/bin"
+// postgresDirs is where Debian installs the server's programs, which are not on PATH.
+const postgresDirs = "/usr/lib/postgresql/*/bin"
 
-// Postgres starts a server with an empty database and returns its connection string. The server
-// refuses to run as root, so root starts it as the user postgres. Further arguments are the
-// server's.
+// Postgres starts a server with an empty database and the extra args, and returns its connection
+// string. The server refuses to run as root, so root starts it as the user postgres.
 func Postgres(t testing.TB, args ...string) (connection string) {
 	t.Helper()
-	folder, port := temporaryFolder(t), freePort(t)
+	folder, port := tempDir(t), freePort(t)
 	data := filepath.Join(folder, "data")
-	initdb := exec.Command(find(t, "initdb", "postgresql", postgresFolders), "-D", data, "-U", "postgres", "-A", "trust", "--no-sync", "-E", "UTF8", "--locale=C")
+	initdb := exec.Command(find(t, "initdb", "postgresql", postgresDirs), "-D", data, "-U", "postgres",
+		"-A", "trust", "--no-sync", "-E", "UTF8", "--locale=C")
 	asPostgres(t, folder, initdb)
 	if out, err := initdb.CombinedOutput(); err != nil {
 		t.Fatalf("initdb: %v\n%s", err, out)
 	}
-	server := exec.Command(find(t, "postgres", "postgresql", postgresFolders), append([]string{
+	server := exec.Command(find(t, "postgres", "postgresql", postgresDirs), append([]string{
 		"-D", data, "-p", port, "-k", folder, "-c", "listen_addresses=127.0.0.1", "-c", "fsync=off", "-c", "deadlock_timeout=50ms",
 	}, args...)...)
 	asPostgres(t, folder, server)
@@ -34,8 +34,8 @@ func Postgres(t testing.TB, args ...string) (connection string) {
 	return fmt.Sprintf("postgres://postgres@127.0.0.1:%s/postgres?sslmode=disable", port)
 }
 
-// asPostgres lets a command run as the user postgres, in a folder of that user's, if this process
-// is root.
+// asPostgres sets the command's directory. If this process is root, it also gives the directory to
+// the user postgres and runs the command as that user.
 func asPostgres(t testing.TB, folder string, command *exec.Cmd) {
 	t.Helper()
 	command.Dir = folder
@@ -46,7 +46,7 @@ func asPostgres(t testing.TB, folder string, command *exec.Cmd) {
 	if err != nil {
 		t.Fatalf("PostgreSQL does not run as root: %v", err)
 	}
-	uid, _ := strconv.Atoi(account.Uid) // numbers, on every system that has this user
+	uid, _ := strconv.Atoi(account.Uid) // numeric on every system that has this user
 	gid, _ := strconv.Atoi(account.Gid)
 	if err := os.Chown(folder, uid, gid); err != nil {
 		t.Fatal(err)

@@ -10,20 +10,19 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// Redis starts a server without persistence and returns its address. Further arguments are the
-// server's.
+// Redis starts a server with the extra args and no persistence, and returns its address.
 func Redis(t testing.TB, args ...string) (address string) {
 	t.Helper()
 	program, port := find(t, "redis-server", "redis-server"), freePort(t)
 	command := exec.Command(program, append([]string{
-		"--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--dir", temporaryFolder(t),
-		"--hz", "500", // how often a second it looks whose time is up; see Pass
+		"--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--dir", tempDir(t),
+		"--hz", "500", // timeout checks per second; see WaitServerTime
 	}, args...)...)
 	run(t, command, "Ready to accept connections")
 	return net.JoinHostPort("127.0.0.1", port)
 }
 
-// RedisClient connects to the address, as a client of the guards must: with deadlines.
+// RedisClient returns a client that honors context deadlines, as the guards require.
 func RedisClient(t testing.TB, address string) *redis.Client {
 	t.Helper()
 	client := redis.NewClient(&redis.Options{Addr: address, ContextTimeoutEnabled: true, DisableIdentity: true})
@@ -31,9 +30,9 @@ func RedisClient(t testing.TB, address string) *redis.Client {
 	return client
 }
 
-// Pass returns when the server's clock has moved on by the duration: only that clock counts. The
-// server spends the time waiting for replicas that it does not have.
-func Pass(t testing.TB, client *redis.Client, span time.Duration) {
+// WaitServerTime returns once the server's own clock has advanced by span. It blocks in WAIT, for
+// replicas that do not exist.
+func WaitServerTime(t testing.TB, client *redis.Client, span time.Duration) {
 	t.Helper()
 	now := func() time.Time {
 		at, err := client.Time(context.Background()).Result()
@@ -44,7 +43,7 @@ func Pass(t testing.TB, client *redis.Client, span time.Duration) {
 	}
 	until := now().Add(span)
 	for left := span; left > 0; left = until.Sub(now()) {
-		if err := client.Wait(context.Background(), 100, max(left, time.Millisecond)).Err(); err != nil { // 0 is for ever
+		if err := client.Wait(context.Background(), 100, max(left, time.Millisecond)).Err(); err != nil { // 0 blocks forever
 			t.Fatal(err)
 		}
 	}

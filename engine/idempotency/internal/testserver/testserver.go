@@ -1,8 +1,8 @@
-// Package testserver starts real servers for tests, from Debian's packages, on the loopback
-// interface and in a folder of their own.
+// Package testserver starts real servers for tests, from Debian's packages, on loopback and in a
+// temporary directory.
 //
-// A server that is not installed makes a test skip, with words that name the package; with CI=true
-// it makes the test fail, since there a skip would hide that nothing was checked.
+// If a server is not installed, the test is skipped with a message that names the package. With
+// CI=true it fails instead, because a skip would hide that nothing was checked.
 package testserver
 
 import (
@@ -39,9 +39,8 @@ func find(t testing.TB, program, debianPackage string, folders ...string) string
 	return ""
 }
 
-// freePort returns a port on which nobody listened a moment ago. It is none of those that the
-// system gives to connections, which others open meanwhile. Nor is the one 10,000 above, on which a
-// member of a Redis cluster listens, too.
+// freePort returns a port that was just free. It is below the ephemeral range, where other
+// connections could take it, and so is the Redis Cluster bus port, 10,000 higher.
 func freePort(t testing.TB) string {
 	t.Helper()
 	for range 100 {
@@ -96,8 +95,8 @@ func run(t testing.TB, command *exec.Cmd, ready string) {
 	}
 }
 
-// temporaryFolder is one that another user can be given, unlike those of testing.T.
-func temporaryFolder(t testing.TB) string {
+// tempDir returns a directory that another user can own, unlike t.TempDir.
+func tempDir(t testing.TB) string {
 	t.Helper()
 	folder, err := os.MkdirTemp("", "fencepost-server-")
 	if err != nil {

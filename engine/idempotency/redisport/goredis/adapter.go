@@ -1,4 +1,6 @@
-// Package goredis is the Port on the go-redis driver: a few lines a method.
+// Package goredis adapts a go-redis client for the guards. Most users need only its [Options]:
+//
+//	store, err := redisstore.New(client, "billing", goredis.Options{Replicas: 1})
 package goredis
 
 import (
@@ -15,17 +17,17 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 )
 
-// Options adjusts the adapter. The zero value is the default.
+// Options configures the adapter. Every field has a default.
 type Options struct {
-	// CallTimeout bounds each round trip, with its repetitions by the driver. Default 2 s.
+	// CallTimeout limits each round trip, including the driver's retries. Default 2 s.
 	CallTimeout time.Duration
-	// Replicas makes every step wait until so many replicas have confirmed it, in the same round
-	// trip (WAIT), for CallTimeout/4 at the most. It makes losing a claim at a failover unlikely,
-	// not impossible. Not for clusters. Default 0.
+	// Replicas makes every call wait, for up to CallTimeout/4, until this many replicas acknowledge
+	// it (WAIT, in the same round trip). Losing a claim in a failover becomes unlikely, but not
+	// impossible. Clusters do not support it. Default 0.
 	Replicas int
 }
 
-// Adapter is a Port.
+// Adapter implements [redisport.Port] with a go-redis client.
 type Adapter struct {
 	client  redis.UniversalClient
 	options Options
@@ -34,9 +36,8 @@ type Adapter struct {
 
 var _ redisport.Port = (*Adapter)(nil)
 
-// New returns an adapter on the client, which stays the caller's to close. The client must respect
-// deadlines (ContextTimeoutEnabled), or a hanging server would hold a caller for longer than
-// CallTimeout.
+// New returns an adapter for client, which the caller must still close. The client must set
+// ContextTimeoutEnabled, or a hung server could block a call beyond CallTimeout.
 func New(client redis.UniversalClient, options Options) (*Adapter, error) {
 	if value := reflect.ValueOf(client); client == nil || value.Kind() == reflect.Pointer && value.IsNil() {
 		return nil, &idempotency.ConfigurationError{Field: "client", Value: nil, Allowed: "a go-redis client"}
@@ -47,19 +48,22 @@ func New(client redis.UniversalClient, options Options) (*Adapter, error) {
 	if options.CallTimeout < time.Millisecond || options.CallTimeout > time.Minute {
 		return nil, &idempotency.ConfigurationError{Field: "Options.CallTimeout", Value: options.CallTimeout, Allowed: "1ms to 1m"}
 	}
-	obeys, cluster := true, false
+	honorsDeadlines, cluster := true, false
 	switch c := client.(type) {
 	case *redis.Client:
-		obeys = c.Options().ContextTimeoutEnabled
+		honorsDeadlines = c.Options().ContextTimeoutEnabled
 	case *redis.ClusterClient:
-		obeys, cluster = c.Options().ContextTimeoutEnabled, true
-	case *redis.Ring: // each process judges by itself which shard is there
-		return nil, &idempotency.ConfigurationError{Field: "client", Value: "a *redis.Ring", Allowed: "a client of one server, of sentinels or of a cluster: a Ring moves keys to other shards"}
+		honorsDeadlines, cluster = c.Options().ContextTimeoutEnabled, true
+	case *redis.Ring: // processes can disagree on which shards are up
+		return nil, &idempotency.ConfigurationError{
+			Field: "client", Value: "a *redis.Ring",
+			Allowed: "a client of one server, of sentinels or of a cluster: a Ring moves keys to other shards",
+		}
 	}
-	if !obeys {
+	if !honorsDeadlines {
 		return nil, &idempotency.ConfigurationError{Field: "ContextTimeoutEnabled of the go-redis client", Value: false, Allowed: "true"}
 	}
-	if most := 16; options.Replicas < 0 || options.Replicas > most || (cluster && options.Replicas > 0) {
+	if maxReplicas := 16; options.Replicas < 0 || options.Replicas > maxReplicas || (cluster && options.Replicas > 0) {
 		return nil, &idempotency.ConfigurationError{Field: "Options.Replicas", Value: options.Replicas, Allowed: "0 to 16; on a cluster 0"}
 	}
 	a := &Adapter{client: client, options: options, scripts: map[*redisport.Script]*redis.Script{}}
@@ -74,7 +78,7 @@ func (a *Adapter) Run(ctx context.Context, calls ...redisport.Call) ([]redisport
 	ctx, cancel := context.WithTimeout(ctx, a.options.CallTimeout)
 	defer cancel()
 	commands, err := a.send(ctx, calls, redis.Scripter.EvalSha, (*redis.Script).Hash)
-	if redis.HasErrorPrefix(err, "NOSCRIPT") { // the server was restarted: send the sources once
+	if redis.HasErrorPrefix(err, "NOSCRIPT") { // the server restarted: resend with the script sources
 		commands, err = a.send(ctx, calls, redis.Scripter.Eval, func(*redis.Script) string { return "" })
 	}
 	if err != nil {
@@ -91,8 +95,8 @@ func (a *Adapter) Run(ctx context.Context, calls ...redisport.Call) ([]redisport
 
 type evaluate func(c redis.Scripter, ctx context.Context, script string, keys []string, args ...any) *redis.Cmd
 
-// send makes one round trip. Replies that say NOSCRIPT were not applied; the others may be applied
-// again.
+// send makes one round trip. Calls that fail with NOSCRIPT were not applied; resending the others
+// is safe.
 func (a *Adapter) send(ctx context.Context, calls []redisport.Call, eval evaluate, name func(*redis.Script) string) ([]*redis.Cmd, error) {
 	one := func(c redis.Scripter, call redisport.Call) *redis.Cmd {
 		script := name(a.scripts[call.Script])
@@ -148,15 +152,16 @@ func (a *Adapter) Check(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if limit, policy := field(info.Val(), "maxmemory"), field(info.Val(), "maxmemory_policy"); limit != "0" && policy != "noeviction" {
+		if limit, policy := infoField(info.Val(), "maxmemory"), infoField(info.Val(), "maxmemory_policy"); limit != "0" &&
+			policy != "noeviction" {
 			return fmt.Errorf("%w; it is %s, with maxmemory %s", redisport.ErrEvicts, policy, limit)
 		}
 	}
 	return nil
 }
 
-// field finds a line of INFO, which are "name:value".
-func field(info, name string) string {
+// infoField returns the value of a "name:value" line of INFO.
+func infoField(info, name string) string {
 	for line := range strings.Lines(info) {
 		if value, found := strings.CutPrefix(line, name+":"); found {
 			return strings.TrimSpace(value)

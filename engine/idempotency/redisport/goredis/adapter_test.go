@@ -18,13 +18,13 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport/goredis"
 )
 
-// server answers commands without a network, and writes them down: one line for each round trip.
+// server is a hook that replies to commands without a network, and logs one line per round trip.
 type server struct {
-	answer func(command string) any
-	trips  []string
+	respond func(command string) any
+	trips   []string
 }
 
-// page is an answer to SCAN.
+// page is a SCAN reply.
 type page struct {
 	keys []string
 	next uint64
@@ -51,18 +51,18 @@ func (s *server) trip(ctx context.Context, commands ...redis.Cmder) (first error
 			text = strings.ReplaceAll(text, script.Source, "SOURCE")
 		}
 		texts = append(texts, text)
-		switch answer := s.answer(text).(type) {
+		switch respond := s.respond(text).(type) {
 		case error:
-			command.SetErr(answer)
+			command.SetErr(respond)
 			if first == nil {
-				first = answer
+				first = respond
 			}
 		case page:
-			command.(*redis.ScanCmd).SetVal(answer.keys, answer.next)
+			command.(*redis.ScanCmd).SetVal(respond.keys, respond.next)
 		case string:
-			command.(*redis.StringCmd).SetVal(answer)
+			command.(*redis.StringCmd).SetVal(respond)
 		default:
-			command.(*redis.Cmd).SetVal(answer)
+			command.(*redis.Cmd).SetVal(respond)
 		}
 	}
 	deadline, _ := ctx.Deadline()
@@ -70,9 +70,9 @@ func (s *server) trip(ctx context.Context, commands ...redis.Cmder) (first error
 	return first
 }
 
-func adapter(t *testing.T, options goredis.Options, answer func(command string) any) (*goredis.Adapter, *server) {
+func adapter(t *testing.T, options goredis.Options, respond func(command string) any) (*goredis.Adapter, *server) {
 	t.Helper()
-	s := &server{answer: answer}
+	s := &server{respond: respond}
 	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", ContextTimeoutEnabled: true})
 	t.Cleanup(func() { _ = client.Close() })
 	client.AddHook(s)
@@ -92,20 +92,20 @@ func (s *server) expect(t *testing.T, name string, trips ...string) {
 
 var errRefused = errors.New("refused")
 
-// complaint is an error that the server itself has sent.
-type complaint string
+// redisError is an error reply from the server.
+type redisError string
 
-func (c complaint) Error() string { return string(c) }
-func (complaint) RedisError()     {}
+func (c redisError) Error() string { return string(c) }
+func (redisError) RedisError()     {}
 
-func TestAWriteCountsWhenAsManyReplicasAsDemandedHaveIt(t *testing.T) {
+func TestWriteNeedsConfiguredReplicas(t *testing.T) {
 	for _, c := range []struct {
-		demanded  int
+		required  int
 		confirmed any
 		enough    bool
 	}{{1, int64(0), false}, {1, int64(1), true}, {2, int64(1), false}, {2, int64(2), true}, {2, int64(3), true}, {2, []any{}, false}} {
 		synctest.Test(t, func(t *testing.T) {
-			a, s := adapter(t, goredis.Options{Replicas: c.demanded}, func(command string) any {
+			a, s := adapter(t, goredis.Options{Replicas: c.required}, func(command string) any {
 				if strings.HasPrefix(command, "WAIT") {
 					return c.confirmed
 				}
@@ -115,28 +115,31 @@ func TestAWriteCountsWhenAsManyReplicasAsDemandedHaveIt(t *testing.T) {
 			if (err == nil) != c.enough || errors.Is(err, redisport.ErrNotReplicated) == c.enough || (len(replies) == 1) != c.enough {
 				t.Errorf("%v replicas: %q, %v", c.confirmed, replies, err)
 			}
-			s.expect(t, "one call", fmt.Sprintf("evalsha HASH 1 k token; WAIT %d 500, within 2s", c.demanded))
+			s.expect(t, "one call", fmt.Sprintf("evalsha HASH 1 k token; WAIT %d 500, within 2s", c.required))
 		})
 	}
 }
 
-// A server that was restarted has forgotten the scripts.
-func TestScriptsAreSentAgainOnceIfTheServerHasForgottenThem(t *testing.T) {
+// A restart clears the server's script cache.
+func TestScriptsAreResentOnceOnNoScript(t *testing.T) {
 	sweep := func(key string) redisport.Call { return redisport.Call{Script: redisport.Sweep, Key: key} }
 	for _, c := range []struct {
 		name  string
 		calls []redisport.Call
-		known bool // the source
+		known bool // EVAL succeeds
 		trips []string
 	}{
 		{"one call", []redisport.Call{sweep("a")}, true, []string{"evalsha HASH 1 a, within 3s", "eval SOURCE 1 a, within 3s"}},
-		{"two calls", []redisport.Call{sweep("a"), sweep("b")}, true, []string{"evalsha HASH 1 a; evalsha HASH 1 b, within 3s", "eval SOURCE 1 a; eval SOURCE 1 b, within 3s"}},
+		{
+			"two calls", []redisport.Call{sweep("a"), sweep("b")}, true,
+			[]string{"evalsha HASH 1 a; evalsha HASH 1 b, within 3s", "eval SOURCE 1 a; eval SOURCE 1 b, within 3s"},
+		},
 		{"in vain", []redisport.Call{sweep("a")}, false, []string{"evalsha HASH 1 a, within 3s", "eval SOURCE 1 a, within 3s"}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			a, s := adapter(t, goredis.Options{CallTimeout: 3 * time.Second}, func(command string) any {
 				if strings.HasPrefix(command, "evalsha") {
-					return complaint("NOSCRIPT No matching script")
+					return redisError("NOSCRIPT No matching script")
 				} else if !c.known {
 					return errRefused
 				}
@@ -156,7 +159,7 @@ func TestScriptsAreSentAgainOnceIfTheServerHasForgottenThem(t *testing.T) {
 	}
 }
 
-func TestAServerThatMayDropClaimsIsRefused(t *testing.T) {
+func TestEvictingServerIsRejected(t *testing.T) {
 	for _, c := range []struct {
 		limit, policy string
 		evicts        bool
@@ -187,9 +190,10 @@ func TestAServerThatMayDropClaimsIsRefused(t *testing.T) {
 	}
 }
 
-func TestAReplicaOfAClusterThatIsAwayKeepsNobodyFromStarting(t *testing.T) {
+func TestUnreachableClusterReplicaDoesNotFailCheck(t *testing.T) {
 	servers := map[string]*server{
-		"master:1": {answer: func(string) any { return "maxmemory:0\r\n" }}, "replica:1": {answer: func(string) any { return errRefused }},
+		"master:1":  {respond: func(string) any { return "maxmemory:0\r\n" }},
+		"replica:1": {respond: func(string) any { return errRefused }},
 	}
 	client := redis.NewClusterClient(&redis.ClusterOptions{
 		ContextTimeoutEnabled: true,
@@ -212,12 +216,12 @@ func TestAReplicaOfAClusterThatIsAwayKeepsNobodyFromStarting(t *testing.T) {
 	}
 }
 
-// TestAWalkBeginsAnewWhenItsServerIsAnother goes on at each cursor that an earlier step gave.
-func TestAWalkBeginsAnewWhenItsServerIsAnother(t *testing.T) {
+// Each case resumes from a cursor that an earlier step could have returned.
+func TestScanRestartsWhenServerChanges(t *testing.T) {
 	for _, c := range []struct {
 		name, cursor string
-		lives        []string // of the server, one for each round trip
-		at           []string // where it is asked to go on
+		runIDs       []string // the server's run_id in each round trip
+		at           []string // the SCAN cursors that must be sent
 		next         string
 	}{
 		{"the first step", "", []string{"a"}, []string{"0"}, "|a|7"},
@@ -230,18 +234,18 @@ func TestAWalkBeginsAnewWhenItsServerIsAnother(t *testing.T) {
 		{"a master that has left", "other|a|5", nil, nil, ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			life := 0
+			trip := 0
 			a, s := adapter(t, goredis.Options{}, func(command string) any {
 				if command == "info server" {
-					life++
-					return "# Server\r\nrun_id:" + c.lives[life-1] + "\r\n"
+					trip++
+					return "# Server\r\nrun_id:" + c.runIDs[trip-1] + "\r\n"
 				} else if strings.HasPrefix(command, "scan 9 ") {
 					return page{[]string{"svc:1"}, 0}
 				}
 				return page{[]string{"svc:1"}, 7}
 			})
 			found, err := a.Scan(t.Context(), redisport.Scan{Cursor: c.cursor, Prefix: "svc:", Count: 10})
-			if err != nil || found.Next != c.next || len(found.Keys) != min(1, len(c.lives)) {
+			if err != nil || found.Next != c.next || len(found.Keys) != min(1, len(c.runIDs)) {
 				t.Errorf("%s: %+v, %v", c.name, found, err)
 			}
 			var trips []string
@@ -274,15 +278,21 @@ func TestOptionsAreBounded(t *testing.T) {
 	}
 }
 
-func TestClientsThatCannotBeBoundedAreRefused(t *testing.T) {
+func TestUnsupportedClientsAreRejected(t *testing.T) {
 	for name, c := range map[string]struct {
 		client  redis.UniversalClient
 		options goredis.Options
 	}{
-		"no deadlines":            {redis.NewClient(&redis.Options{Addr: "127.0.0.1:1"}), goredis.Options{}},
-		"a ring":                  {redis.NewRing(&redis.RingOptions{Addrs: map[string]string{"a": "127.0.0.1:1"}, ContextTimeoutEnabled: true}), goredis.Options{}},
+		"no deadlines": {redis.NewClient(&redis.Options{Addr: "127.0.0.1:1"}), goredis.Options{}},
+		"a ring": {
+			redis.NewRing(&redis.RingOptions{Addrs: map[string]string{"a": "127.0.0.1:1"}, ContextTimeoutEnabled: true}),
+			goredis.Options{},
+		},
 		"a cluster, no deadlines": {redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{"127.0.0.1:1"}}), goredis.Options{}},
-		"a cluster, replicas":     {redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{"127.0.0.1:1"}, ContextTimeoutEnabled: true}), goredis.Options{Replicas: 1}},
+		"a cluster, replicas": {
+			redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{"127.0.0.1:1"}, ContextTimeoutEnabled: true}),
+			goredis.Options{Replicas: 1},
+		},
 	} {
 		if _, err := goredis.New(c.client, c.options); !errors.Is(err, idempotency.ErrConfiguration) {
 			t.Errorf("%s: %v", name, err)

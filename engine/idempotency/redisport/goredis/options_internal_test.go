@@ -8,7 +8,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 )
 
-func TestTheDefaultsAreThoseOfTheComments(t *testing.T) {
+func TestDefaultsMatchDocs(t *testing.T) {
 	client := redis.NewClient(&redis.Options{ContextTimeoutEnabled: true})
 	defer func() { _ = client.Close() }()
 	adapter, err := New(client, Options{})

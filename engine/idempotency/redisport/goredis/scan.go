@@ -13,20 +13,19 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 )
 
-// position is a cursor: the master, the life of its process, and its own cursor. A SCAN cursor
-// means something only to the process that gave it, since another one hashes its keys with another
-// seed (Redis's documentation of SCAN, "Calling SCAN with a corrupted cursor"): it could skip keys.
+// position is a scan cursor: a master, its run_id, and its SCAN cursor. A SCAN cursor is valid only
+// for the process that issued it. Another process hashes keys with a different seed and could skip
+// some (see "Calling SCAN with a corrupted cursor" in the Redis documentation).
 type position struct {
-	node, life string
-	at         uint64
+	node, runID string
+	at          uint64
 }
 
 func (p position) String() string {
-	return strings.Join([]string{p.node, p.life, strconv.FormatUint(p.at, 10)}, "|")
+	return strings.Join([]string{p.node, p.runID, strconv.FormatUint(p.at, 10)}, "|")
 }
 
-// parsePosition takes a text that is none of this adapter's for the beginning: if that were an
-// error, a cursor that somebody has overwritten would end sweeping for good.
+// parsePosition treats a malformed cursor as the start. An error would stop sweeping permanently.
 func parsePosition(cursor string) position {
 	parts := strings.Split(cursor, "|")
 	if len(parts) != 3 {
@@ -63,7 +62,7 @@ func (a *Adapter) masters(ctx context.Context) (found []master, err error) {
 	return found, err
 }
 
-// Scan implements redisport.Port. Masters are walked one after the other.
+// Scan implements redisport.Port. It scans the masters in sequence.
 func (a *Adapter) Scan(ctx context.Context, scan redisport.Scan) (page redisport.Page, err error) {
 	ctx, cancel := context.WithTimeout(ctx, a.options.CallTimeout)
 	defer cancel()
@@ -93,8 +92,8 @@ func (a *Adapter) Scan(ctx context.Context, scan redisport.Scan) (page redisport
 	return page, nil
 }
 
-// scanNode asks one server, in the same round trip, who it is. If it is not who it was, the walk
-// over it begins anew.
+// scanNode runs one SCAN, and reads the server's run_id in the same round trip. If that has
+// changed, it restarts the scan of this node.
 func scanNode(ctx context.Context, client redis.Cmdable, scan redisport.Scan, from position) (keys []string, next position, err error) {
 	var info *redis.StringCmd
 	var step *redis.ScanCmd
@@ -107,10 +106,10 @@ func scanNode(ctx context.Context, client redis.Cmdable, scan redisport.Scan, fr
 		if err != nil {
 			return nil, next, err
 		}
-		life := field(info.Val(), "run_id")
-		if from.at == 0 || life == from.life {
+		runID := infoField(info.Val(), "run_id")
+		if from.at == 0 || runID == from.runID {
 			keys, at := step.Val()
-			return keys, position{from.node, life, at}, nil
+			return keys, position{from.node, runID, at}, nil
 		}
 		from.at = 0
 	}

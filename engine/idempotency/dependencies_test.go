@@ -17,41 +17,41 @@ func dependencies(t *testing.T, packages ...string) []string {
 	return strings.Fields(string(out))
 }
 
-// A program links what it uses. Each row is a program by its imports, and what must not come with
-// them; a name with a slash at its end takes in what is below.
+// programs lists sets of imports, and the packages that they must not link. A trailing slash
+// matches a whole subtree.
 var programs = []struct {
-	name    string
-	imports []string
-	without []string
+	name      string
+	imports   []string
+	forbidden []string
 }{
 	{"the guard alone", []string{"."}, []string{
-		"github.com/redis/", "github.com/jackc/", mongoDriver, "google.golang.org/grpc", ours + "/idempotency/redisport", ours + "/idempotency/once",
+		"github.com/redis/", "github.com/jackc/", mongoDriver, "google.golang.org/grpc",
+		enginePath + "/idempotency/redisport", enginePath + "/idempotency/once",
 	}},
 	{"HTTP with Redis", []string{"./httpidem", "./redisstore", "./lease"}, []string{
-		"github.com/jackc/", "github.com/go-chi/", mongoDriver, "google.golang.org/grpc", ours + "/idempotency/once",
+		"github.com/jackc/", "github.com/go-chi/", mongoDriver, "google.golang.org/grpc", enginePath + "/idempotency/once",
 	}},
 	{"events in PostgreSQL", []string{"./durable"}, []string{
-		"github.com/redis/", mongoDriver, "google.golang.org/grpc", ours + "/idempotency/once",
+		"github.com/redis/", mongoDriver, "google.golang.org/grpc", enginePath + "/idempotency/once",
 	}},
 	{"a function, a webhook, a consumer", []string{"./once", "./redisstore"}, []string{
 		"google.golang.org/grpc", "github.com/jackc/", mongoDriver,
 	}},
-	{"a test in the simulator", []string{"../../simtest"}, []string{"github.com/redis/"}}, // whose driver is a quarter of a first build
+	{"a test in the simulator", []string{"../../simtest"}, []string{"github.com/redis/"}}, // that driver is a quarter of a cold build
 }
 
 const mongoDriver = "go.mongodb.org/mongo-driver/v2/mongo"
 
-// ours is the engine, whose name ends without a slash: package engine itself.
-const ours = "github.com/fencepost-sim/fencepost/engine"
+const enginePath = "github.com/fencepost-sim/fencepost/engine"
 
-func TestR15AProgramLinksOnlyWhatItUses(t *testing.T) {
+func TestProgramLinksOnlyWhatItUses(t *testing.T) {
 	for _, program := range programs {
 		linked := dependencies(t, program.imports...)
 		if len(linked) < 50 {
 			t.Errorf("%s links only %d packages: the list is none", program.name, len(linked))
 		}
 		for _, imported := range linked {
-			for _, unwanted := range program.without {
+			for _, unwanted := range program.forbidden {
 				if imported == unwanted || strings.HasSuffix(unwanted, "/") && strings.HasPrefix(imported, unwanted) {
 					t.Errorf("%s links %s", program.name, imported)
 				}
@@ -60,9 +60,8 @@ func TestR15AProgramLinksOnlyWhatItUses(t *testing.T) {
 	}
 }
 
-// TestR15TheMiddlewareForHTTPNeedsNothingButTheStandardLibrary looks at what the packages import
-// themselves: what the root needs comes with it.
-func TestR15TheMiddlewareForHTTPNeedsNothingButTheStandardLibrary(t *testing.T) {
+// Only direct imports count, not those of package idempotency.
+func TestHTTPMiddlewareImportsNothingButTheStandardLibrary(t *testing.T) {
 	const root = "github.com/fencepost-sim/fencepost/engine/"
 	out, err := exec.Command("go", "list", "-f", `{{join .Imports "\n"}}`, "./httpidem").Output()
 	if err != nil {
@@ -79,7 +78,7 @@ func TestR15TheMiddlewareForHTTPNeedsNothingButTheStandardLibrary(t *testing.T) 
 	}
 }
 
-func TestR14NoMiddlewareUsesTheUnframedKey(t *testing.T) {
+func TestMiddlewareDoesNotUseComputeKey(t *testing.T) {
 	for _, folder := range []string{"httpidem", "grpcidem"} {
 		files, err := filepath.Glob(filepath.Join(folder, "*.go"))
 		if err != nil {

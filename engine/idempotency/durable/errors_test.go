@@ -12,11 +12,11 @@ import (
 
 var errRefused = errors.New("refused")
 
-// failingOnce is a database that refuses one call, counted from the first.
+// failingOnce is a database that fails its nth call.
 type failingOnce struct {
 	pgport.DB
 	calls, nth int
-	open       int // transactions that nobody has ended
+	open       int // transactions not yet ended
 }
 
 func (r *failingOnce) refuse() error {
@@ -37,41 +37,41 @@ func (r *failingOnce) Begin(ctx context.Context, isolation pgport.Isolation) (pg
 
 type failingTx struct {
 	pgport.Tx
-	of *failingOnce
+	db *failingOnce
 }
 
 func (tx failingTx) Exec(ctx context.Context, statement *pgport.Statement, args ...any) (int64, error) {
-	if err := tx.of.refuse(); err != nil {
+	if err := tx.db.refuse(); err != nil {
 		return 0, err
 	}
 	return tx.Tx.Exec(ctx, statement, args...)
 }
 
 func (tx failingTx) Text(ctx context.Context, statement *pgport.Statement, args ...any) (string, error) {
-	if err := tx.of.refuse(); err != nil {
+	if err := tx.db.refuse(); err != nil {
 		return "", err
 	}
 	return tx.Tx.Text(ctx, statement, args...)
 }
 
 func (tx failingTx) Commit(ctx context.Context) error {
-	if err := tx.of.refuse(); err != nil {
+	if err := tx.db.refuse(); err != nil {
 		return err
 	}
 	return tx.Tx.Commit(ctx)
 }
 
 func (tx failingTx) Rollback(ctx context.Context) error {
-	tx.of.open--
+	tx.db.open--
 	return tx.Tx.Rollback(ctx)
 }
 
-func TestWhateverPostgresRefusesIsTold(t *testing.T) {
+func TestEveryDatabaseErrorIsReturned(t *testing.T) {
 	event := durable.Event{ID: "1", Topic: "orders"}
 	for name, call := range map[string]func(c *durable.Consumer) error{
 		"Migrate": func(c *durable.Consumer) error { return c.Migrate(t.Context()) },
 		"Consume": func(c *durable.Consumer) error {
-			_, err := c.Consume(t.Context(), event, nothing)
+			_, err := c.Consume(t.Context(), event, noop)
 			return err
 		},
 		"Worker": func(c *durable.Consumer) error {
@@ -89,9 +89,9 @@ func TestWhateverPostgresRefusesIsTold(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for nth := 1; ; nth++ {
-				_, client, h := modelled()
+				_, client, h := newModel()
 				db := &failingOnce{DB: client}
-				c, err := durable.Over(db, durable.Options{Host: h})
+				c, err := durable.NewConsumer(db, durable.Options{Host: h})
 				if err != nil {
 					t.Fatal(err)
 				}

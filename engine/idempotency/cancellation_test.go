@@ -14,7 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 )
 
-func TestR03AClaimIsKeptWhileItsGuardShutsDown(t *testing.T) {
+func TestClaimIsRenewedDuringShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &idemtest.Memory{}
 		closing, other, runs := open(t, idempotency.Config{Store: store}), open(t, idempotency.Config{Store: store}), 0
@@ -52,52 +52,53 @@ func TestNothingRunsUnguardedAfterShutdown(t *testing.T) {
 	})
 }
 
-func TestAFunctionEndsWithItsCallerUnlessItIsDetached(t *testing.T) {
+func TestCallerCancelsFunctionUnlessDetached(t *testing.T) {
 	for _, detached := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			g, gone := open(t, idempotency.Config{}), errors.New("the client has gone")
 			type trace struct{}
 			ctx, cancel := context.WithCancelCause(context.WithValue(t.Context(), trace{}, "its caller's"))
 			var function context.Context
-			_, _, err := once.Do(ctx, g, idempotency.Op{Key: "k", Detached: detached}, once.JSON[int](), func(ctx context.Context) (int, error) {
-				function = ctx
-				cancel(gone)
-				synctest.Wait()
-				if ended := errors.Is(context.Cause(ctx), gone); ended == detached {
-					t.Errorf("detached %v: the function's context: %v", detached, context.Cause(ctx))
-				}
-				if ctx.Value(trace{}) != "its caller's" {
-					t.Errorf("detached %v: the function does not know for whom it runs", detached)
-				}
-				return 1, nil
-			})
-			if err != nil || function.Err() == nil { // else it would be kept for as long as its caller's
+			_, _, err := once.Do(ctx, g, idempotency.Op{Key: "k", Detached: detached}, once.JSON[int](),
+				func(ctx context.Context) (int, error) {
+					function = ctx
+					cancel(gone)
+					synctest.Wait()
+					if ended := errors.Is(context.Cause(ctx), gone); ended == detached {
+						t.Errorf("detached %v: the function's context: %v", detached, context.Cause(ctx))
+					}
+					if ctx.Value(trace{}) != "its caller's" {
+						t.Errorf("detached %v: the function does not know for whom it runs", detached)
+					}
+					return 1, nil
+				})
+			if err != nil || function.Err() == nil { // otherwise it would leak until the caller's context ends
 				t.Errorf("detached %v: %v, and afterwards the context has ended by %v", detached, err, function.Err())
 			}
 		})
 	}
 }
 
-// punctual does nothing for callers who have gone, as go-redis does.
-type punctual struct{ *idemtest.Memory }
+// ctxCheckingStore fails calls whose context is done, as go-redis does.
+type ctxCheckingStore struct{ *idemtest.Memory }
 
-func (p punctual) Claim(ctx context.Context, key claims.Key, r claims.ClaimRequest) (claims.ClaimResult, error) {
+func (p ctxCheckingStore) Claim(ctx context.Context, key claims.Key, r claims.ClaimRequest) (claims.ClaimResult, error) {
 	if ctx.Err() != nil {
 		return claims.ClaimResult{}, ctx.Err()
 	}
 	return p.Memory.Claim(ctx, key, r)
 }
 
-func (p punctual) Check(ctx context.Context) error { return ctx.Err() }
+func (p ctxCheckingStore) Check(ctx context.Context) error { return ctx.Err() }
 
-// A server hears that its client has left at any time, also before the key is claimed.
-func TestADetachedFunctionRunsAlthoughItsCallerLeftBeforeTheClaim(t *testing.T) {
-	g, err := idempotency.New(idempotency.Config{Store: punctual{&idemtest.Memory{}}})
+// A client can disconnect at any time, even before the key is claimed.
+func TestDetachedFunctionRunsIfCancelledBeforeClaim(t *testing.T) {
+	g, err := idempotency.New(idempotency.Config{Store: ctxCheckingStore{&idemtest.Memory{}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	gone, leave := context.WithCancel(t.Context())
-	leave()
+	gone, cancel := context.WithCancel(t.Context())
+	cancel()
 	runs := 0
 	for want, detached := range []bool{false, true} {
 		_, _, err := once.Do(gone, g, idempotency.Op{Key: "k", Detached: detached}, once.JSON[int](), counted(&runs))
@@ -110,9 +111,8 @@ func TestADetachedFunctionRunsAlthoughItsCallerLeftBeforeTheClaim(t *testing.T) 
 	}
 }
 
-// TestAClaimIsKeptForAFunctionThatGoesOnWithoutItsCaller lets a client go while its request is
-// being handled, and ask again.
-func TestAClaimIsKeptForAFunctionThatGoesOnWithoutItsCaller(t *testing.T) {
+// The client disconnects while its request is running, and retries.
+func TestClaimIsRenewedAfterCallerCancels(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := open(t, idempotency.Config{Lease: 10 * time.Second})
 		ctx, cancel := context.WithCancel(t.Context())
@@ -134,7 +134,7 @@ func TestAClaimIsKeptForAFunctionThatGoesOnWithoutItsCaller(t *testing.T) {
 	})
 }
 
-func TestAFunctionThatDoesNotReturnKeepsNoClaimFromBeingRenewed(t *testing.T) {
+func TestStuckFunctionDoesNotBlockOtherRenewals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, returned := open(t, idempotency.Config{Lease: 10 * time.Second, MaxHold: 10 * time.Second}), make(chan error)
 		go func() {
@@ -145,7 +145,7 @@ func TestAFunctionThatDoesNotReturnKeepsNoClaimFromBeingRenewed(t *testing.T) {
 			returned <- err
 		}()
 		time.Sleep(31 * time.Second) // its claim is lost
-		for n := range 40 {          // at all moments of a lease
+		for n := range 40 {          // at every phase of the renewal interval
 			time.Sleep(time.Minute + time.Duration(n)*700*time.Millisecond)
 			key := idempotency.Key(fmt.Sprint("other", n))
 			_, _, err := once.Do(t.Context(), g, idempotency.Op{Key: key}, once.JSON[int](), func(ctx context.Context) (int, error) {
@@ -163,7 +163,7 @@ func TestAFunctionThatDoesNotReturnKeepsNoClaimFromBeingRenewed(t *testing.T) {
 	})
 }
 
-func TestAPauseEndsWithItsCallerAndWithTheGuard(t *testing.T) {
+func TestPauseEndsOnCancelOrShutdown(t *testing.T) {
 	for name, end := range map[string]func(context.Context, *idempotency.Guard, context.CancelFunc) error{
 		"caller": func(_ context.Context, _ *idempotency.Guard, cancel context.CancelFunc) error { cancel(); return nil },
 		"guard": func(ctx context.Context, g *idempotency.Guard, _ context.CancelFunc) error {
@@ -179,44 +179,44 @@ func TestAPauseEndsWithItsCallerAndWithTheGuard(t *testing.T) {
 					t.Error(err)
 				}
 			})
-			began := time.Now()
-			if on := g.Pause(ctx, time.Minute); on != (name == "guard") || time.Since(began) != time.Second {
-				t.Errorf("with its %s: %v after %v", name, on, time.Since(began))
+			start := time.Now()
+			if on := g.Pause(ctx, time.Minute); on != (name == "guard") || time.Since(start) != time.Second {
+				t.Errorf("with its %s: %v after %v", name, on, time.Since(start))
 			}
 		})
 	}
 }
 
-func TestWhyNobodyIsIdentifiedGoesToOnError(t *testing.T) {
+func TestIdentityResolverErrorGoesToOnError(t *testing.T) {
 	for _, c := range []struct {
-		said     error
+		cause    error
 		reported int
 	}{{nil, 0}, {idempotency.ErrTenantRequired, 0}, {errors.New("no database"), 1}} {
 		synctest.Test(t, func(t *testing.T) {
 			var reports []error
 			g := open(t, idempotency.Config{OnError: func(err error) { reports = append(reports, err) }})
-			if err := g.Unidentified(idempotency.ErrTenantRequired, c.said); err != idempotency.ErrTenantRequired {
-				t.Errorf("the client is told %v", err)
+			if err := g.Unidentified(idempotency.ErrTenantRequired, c.cause); err != idempotency.ErrTenantRequired {
+				t.Errorf("the client got %v", err)
 			}
-			if len(reports) != c.reported || c.reported == 1 && !errors.Is(reports[0], c.said) {
-				t.Errorf("%v: reported %v", c.said, reports)
+			if len(reports) != c.reported || c.reported == 1 && !errors.Is(reports[0], c.cause) {
+				t.Errorf("%v: reported %v", c.cause, reports)
 			}
 		})
 	}
 }
 
-// TestAnOwnerStopsATenthBeforeItsLeaseEnds is for processes whose clock runs slower than the
-// store's: they must have stopped when another one begins.
-func TestAnOwnerStopsATenthBeforeItsLeaseEnds(t *testing.T) {
-	for _, answer := range []time.Duration{0, 20 * time.Second} {
+// The margin lets a process with a slow clock stop before another one starts.
+func TestOwnerIsCancelledBeforeLeaseExpires(t *testing.T) {
+	for _, delay := range []time.Duration{0, 20 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			g, claimed := open(t, idempotency.Config{Store: &idemtest.Failing{
-				Store: late{&idemtest.Memory{}, answer}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepExtend: idemtest.LoseRequest},
+				Store:  slowReplyStore{&idemtest.Memory{}, delay},
+				Always: map[idemtest.Step]idemtest.Failure{idemtest.StepExtend: idemtest.LoseRequest},
 			}}), time.Now()
 			_, _, err := do(t, g, func(ctx context.Context) (int, error) {
 				<-ctx.Done()
 				if held, lease := time.Since(claimed), g.Config().Lease; held != lease-lease/10 {
-					t.Errorf("answered after %v: told after %v of %v", answer, held, lease)
+					t.Errorf("answered after %v: cancelled after %v of %v", delay, held, lease)
 				}
 				return 0, context.Cause(ctx)
 			})

@@ -15,7 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 )
 
-func TestR20C20OnlyFourVerbsAreGuarded(t *testing.T) {
+func TestOnlyFourMethodsAreGuarded(t *testing.T) {
 	for verb, guarded := range map[string]bool{
 		"POST": true, "PUT": true, "PATCH": true, "DELETE": true, "post": true,
 		"GET": false, "HEAD": false, "OPTIONS": false, "QUERY": false, "TRACE": false, "PROPFIND": false,
@@ -30,10 +30,10 @@ func TestR20C20OnlyFourVerbsAreGuarded(t *testing.T) {
 	}
 }
 
-func TestR21TheKeyComesInEitherHeaderAndWithoutOneNothingIsGuarded(t *testing.T) {
+func TestKeyIsReadFromEitherHeader(t *testing.T) {
 	s := serve(t, httpidem.Options{}, created)
 	s.expect(201, "", 1)
-	other := []request{without("Idempotency-Key"), header("x-nodii-idempotency-key", "k1")}
+	other := []requestOption{without("Idempotency-Key"), header("x-nodii-idempotency-key", "k1")}
 	if a := s.expect(201, "", 1, other...); !a.replayed() {
 		t.Error("the other header names another key")
 	}
@@ -46,21 +46,21 @@ func TestR21TheKeyComesInEitherHeaderAndWithoutOneNothingIsGuarded(t *testing.T)
 	}
 }
 
-func TestR21AMountCanDemandAKey(t *testing.T) {
+func TestRequireKeyRejectsUnkeyedRequests(t *testing.T) {
 	s := serve(t, httpidem.Options{RequireKey: true}, created)
 	s.expect(400, "idempotency_key_required", 0, without("Idempotency-Key"))
 	s.expect(201, "", 1)
 	s.expect(201, "", 2, without("Idempotency-Key"), method("QUERY"))
 }
 
-func TestR23R24WithoutTenantOrActorNothingRuns(t *testing.T) {
+func TestMissingTenantOrActorIsRejected(t *testing.T) {
 	s := serve(t, httpidem.Options{}, created)
 	s.expect(400, "idempotency_tenant_required", 0, without("Tenant"))
 	s.expect(400, "idempotency_actor_required", 0, without("Actor"))
 	s.expect(400, "idempotency_tenant_required", 0, without("Tenant"), without("Actor"))
 }
 
-func TestR22TheMountTakesWhatAuthenticationLeft(t *testing.T) {
+func TestTenantComesFromContext(t *testing.T) {
 	s := serve(t, httpidem.Options{}, created)
 	s.expect(201, "", 1)
 	s.expect(201, "", 2, header("Tenant", "t2"))
@@ -69,7 +69,7 @@ func TestR22TheMountTakesWhatAuthenticationLeft(t *testing.T) {
 	}
 }
 
-func TestR25ResolversReplaceTheContext(t *testing.T) {
+func TestResolversOverrideContext(t *testing.T) {
 	fail := errors.New("no such api key")
 	s := serve(t, httpidem.Options{
 		Tenant: func(r *http.Request) (string, error) {
@@ -92,13 +92,14 @@ func TestR25ResolversReplaceTheContext(t *testing.T) {
 		t.Errorf("a request without an actor is nobody's error, and was reported: %v", *reported)
 	}
 	s.expect(400, "idempotency_actor_required", 1, header("X-Org", "o"), header("X-Api-Key", "bad"))
-	if reported := s.reported.Load(); reported == nil || !errors.Is(*reported, fail) || !errors.Is(*reported, idempotency.ErrActorRequired) {
+	if reported := s.reported.Load(); reported == nil || !errors.Is(*reported, fail) ||
+		!errors.Is(*reported, idempotency.ErrActorRequired) {
 		t.Errorf("the resolver's error is not reported")
 	}
 	s.expect(400, "idempotency_tenant_required", 1, header("X-Org", "bad"), header("X-Api-Key", "p"))
 }
 
-func TestR26TheKeyIsFramedSoThatRouteAndKeyCannotRunTogether(t *testing.T) {
+func TestRouteAndKeyCannotCollide(t *testing.T) {
 	s := serve(t, httpidem.Options{}, created)
 	s.expect(201, "", 1, path("/a"), header("Idempotency-Key", "dmin/refundsvk"))
 	s.expect(201, "", 2, path("/admin/refunds"), header("Idempotency-Key", "vk"))
@@ -109,14 +110,17 @@ func TestR26TheKeyIsFramedSoThatRouteAndKeyCannotRunTogether(t *testing.T) {
 	s.expect(201, "", 7, path("/admin/refunds"), header("Idempotency-Key", "VK"))
 }
 
-func TestR27C13TheFirstAnswerIsReplayedWithoutItsCookies(t *testing.T) {
+func TestResponseIsReplayedWithoutCookies(t *testing.T) {
 	s := serve(t, httpidem.Options{}, created)
 	first := s.expect(201, "", 1)
-	var anew []request // by the client, or on the way, for each try
-	for _, name := range []string{"Accept", "Accept-Language", "Authorization", "Cookie", "Date", "Forwarded", "Origin", "Signature", "Traceparent", "User-Agent", "X-Forwarded-For", "X-Request-Id"} {
-		anew = append(anew, header(name, "of the second try"))
+	var perTry []requestOption // headers that can differ between tries
+	for _, name := range []string{
+		"Accept", "Accept-Language", "Authorization", "Cookie", "Date", "Forwarded", "Origin", "Signature",
+		"Traceparent", "User-Agent", "X-Forwarded-For", "X-Request-Id",
+	} {
+		perTry = append(perTry, header(name, "of the second try"))
 	}
-	second := s.expect(201, "", 1, anew...)
+	second := s.expect(201, "", 1, perTry...)
 	if first.replayed() || !second.replayed() || first.body != `{"echo":{"amount":1}}` || first.body != second.body {
 		t.Errorf("first %+v, second %+v", first, second)
 	}
@@ -130,7 +134,7 @@ func TestR27C13TheFirstAnswerIsReplayedWithoutItsCookies(t *testing.T) {
 	}
 }
 
-func TestC13TheReplayedHeadersAreAnOption(t *testing.T) {
+func TestReplayHeadersSelectsHeaders(t *testing.T) {
 	for name, c := range map[string]struct {
 		policy httpidem.HeaderPolicy
 		want   map[string]bool
@@ -155,7 +159,7 @@ func TestC13TheReplayedHeadersAreAnOption(t *testing.T) {
 	}
 }
 
-func TestC13WhatOuterMiddlewareHasSetIsNotReplayedToOthers(t *testing.T) {
+func TestOuterMiddlewareHeadersAreNotReplayed(t *testing.T) {
 	guard := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
 	guarded := httpidem.New(guard, httpidem.Options{ReplayHeaders: httpidem.AllExcept()})(http.HandlerFunc(created))
 	for _, token := range []string{"first", "second"} {
@@ -165,15 +169,18 @@ func TestC13WhatOuterMiddlewareHasSetIsNotReplayedToOthers(t *testing.T) {
 		w.Header().Set("Location", "/") // which the handler replaces
 		authenticate(guarded).ServeHTTP(w, r)
 		replayed := w.Header().Get(httpidem.ReplayedHeader) == "true"
-		if got := w.Header().Get("X-Csrf-Token"); got != token || w.Header().Get("Location") != "/payments/1" || replayed != (token == "second") {
-			t.Errorf("the %s answer has %v", token, w.Header())
+		if got := w.Header().Get("X-Csrf-Token"); got != token || w.Header().Get("Location") != "/payments/1" ||
+			replayed != (token == "second") {
+			t.Errorf("the %s response has %v", token, w.Header())
 		}
 	}
 }
 
-func TestC13ADateAndAConnectionAreNeverReplayedWhateverTheOption(t *testing.T) {
+func TestDateAndHopByHopHeadersAreNeverReplayed(t *testing.T) {
 	const past = "Sat, 01 Jan 2000 00:00:00 GMT"
-	for name, policy := range map[string]httpidem.HeaderPolicy{"allowed": httpidem.AllowList("date", "keep-alive"), "not excepted": httpidem.AllExcept()} {
+	for name, policy := range map[string]httpidem.HeaderPolicy{
+		"allowed": httpidem.AllowList("date", "keep-alive"), "not excepted": httpidem.AllExcept(),
+	} {
 		t.Run(name, func(t *testing.T) {
 			s := serve(t, httpidem.Options{ReplayHeaders: policy}, func(w http.ResponseWriter, r *http.Request) {
 				w.Header().Set("Date", past)
@@ -181,29 +188,29 @@ func TestC13ADateAndAConnectionAreNeverReplayedWhateverTheOption(t *testing.T) {
 				created(w, r)
 			})
 			if a := s.expect(201, "", 1); a.header.Get("Date") != past || a.header.Get("Keep-Alive") == "" {
-				t.Errorf("the first answer: %v", a.header)
+				t.Errorf("the first response: %v", a.header)
 			}
 			if a := s.expect(201, "", 1); !a.replayed() || a.header.Get("Date") == past || a.header.Get("Keep-Alive") != "" {
-				t.Errorf("the second answer: %v", a.header)
+				t.Errorf("the second response: %v", a.header)
 			}
 		})
 	}
 }
 
-func TestC13APolicyIsAskedByTheCanonicalNameHoweverItIsWritten(t *testing.T) {
+func TestHeaderPolicyGetsCanonicalNames(t *testing.T) {
 	s := serve(t, httpidem.Options{ReplayHeaders: httpidem.AllExcept("Set-Cookie")}, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header()["set-cookie"] = []string{"session=secret"}
 		w.Header()["x-total"] = []string{"7"}
 	})
 	if a := s.expect(200, "", 1); a.header.Get("Set-Cookie") == "" {
-		t.Error("the first answer has no cookie")
+		t.Error("the first response has no cookie")
 	}
 	if a := s.expect(200, "", 1); !a.replayed() || a.header.Get("Set-Cookie") != "" || a.header.Get("X-Total") != "7" {
-		t.Errorf("the second answer: %v", a.header)
+		t.Errorf("the second response: %v", a.header)
 	}
 }
 
-func TestR27AnAnswerWithoutATypeIsReplayedWithoutOne(t *testing.T) {
+func TestAbsentContentTypeIsReplayedAbsent(t *testing.T) {
 	s := serve(t, httpidem.Options{}, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header()["Content-Type"] = nil // net/http guesses none then
 		_, _ = io.WriteString(w, "<html>")
@@ -215,18 +222,19 @@ func TestR27AnAnswerWithoutATypeIsReplayedWithoutOne(t *testing.T) {
 	}
 }
 
-func TestR28AnotherBodyQueryOrTypeUnderTheSameKeyIs422(t *testing.T) {
+func TestDifferentBodyQueryOrTypeIs422(t *testing.T) {
 	s := serve(t, httpidem.Options{}, created)
 	s.expect(201, "", 1)
-	for _, change := range []request{
-		body(`{"amount":2}`), body(``), body(`{"amount":1.0}`), path("/payments?dry=1"), header("Content-Type", "text/plain"), without("Content-Type"),
+	for _, change := range []requestOption{
+		body(`{"amount":2}`), body(``), body(`{"amount":1.0}`), path("/payments?dry=1"),
+		header("Content-Type", "text/plain"), without("Content-Type"),
 	} {
 		s.expect(422, "idempotency_key_body_mismatch", 1, change)
 	}
 	s.expect(201, "", 1, header("Content-Type", "Application/JSON ; charset=utf-8"), body(` { "amount" : 1 } `))
 }
 
-func TestC05TheOrderOfQueryNamesDoesNotMatter(t *testing.T) {
+func TestQueryNameOrderIsIgnored(t *testing.T) {
 	s := serve(t, httpidem.Options{}, created)
 	s.expect(201, "", 1, path("/payments?b=2&a=1&a=0"))
 	s.expect(201, "", 1, path("/payments?a=1&b=2&a=0"))
@@ -236,9 +244,9 @@ func TestC05TheOrderOfQueryNamesDoesNotMatter(t *testing.T) {
 	s.expect(422, "idempotency_key_body_mismatch", 2, path("/payments?a=%zy"), malformed)
 }
 
-func TestR29C11AConcurrentRequestIs409WithTheLeaseLeft(t *testing.T) {
+func TestConcurrentRequestIs409WithRetryAfter(t *testing.T) {
 	var s *service
-	// it fails open in an outage, which this is not
+	// FailOpen must not apply: this is not an outage.
 	s = serve(t, httpidem.Options{FailOpen: true}, func(w http.ResponseWriter, _ *http.Request) {
 		a := s.expect(409, "idempotency_in_flight", 1)
 		if retry := a.header.Get("Retry-After"); retry != "30" && retry != "29" {
@@ -252,7 +260,7 @@ func TestR29C11AConcurrentRequestIs409WithTheLeaseLeft(t *testing.T) {
 	s.expect(200, "", 1)
 }
 
-func TestC11RetryAfterFollowsTheLease(t *testing.T) {
+func TestRetryAfterFollowsLease(t *testing.T) {
 	g := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}, Lease: 7 * time.Second})
 	var nested http.Handler
 	got := http.Header{}
@@ -269,10 +277,11 @@ func TestC11RetryAfterFollowsTheLease(t *testing.T) {
 	}
 }
 
-func TestR30C04MalformedKeysAre400(t *testing.T) {
+func TestMalformedKeysAre400(t *testing.T) {
 	s := serve(t, httpidem.Options{}, created)
-	for _, change := range []request{
-		header("Idempotency-Key", ""), header("Idempotency-Key", "a b"), header("Idempotency-Key", "k1", "k1"), header("Idempotency-Key", `"k1`),
+	for _, change := range []requestOption{
+		header("Idempotency-Key", ""), header("Idempotency-Key", "a b"), header("Idempotency-Key", "k1", "k1"),
+		header("Idempotency-Key", `"k1`),
 		header("Idempotency-Key", strings.Repeat("k", 256)), header("Idempotency-Key", "schlüssel"),
 		header("x-nodii-idempotency-key", "k2"), header("x-nodii-idempotency-key", "k1", "k1"), header("x-nodii-idempotency-key", ""),
 		func(r *http.Request) {
@@ -284,7 +293,7 @@ func TestR30C04MalformedKeysAre400(t *testing.T) {
 	s.expect(201, "", 1, header("Idempotency-Key", strings.Repeat("k", 255)))
 }
 
-func TestC02TheFirstThingThatIsWrongIsTheAnswer(t *testing.T) {
+func TestErrorPrecedence(t *testing.T) {
 	s := serve(t, httpidem.Options{}, created)
 	invalid, noTenant, noActor := header("Idempotency-Key", ""), without("Tenant"), without("Actor")
 	s.store.Always = map[idemtest.Step]idemtest.Failure{idemtest.StepClaim: idemtest.LoseRequest}
@@ -295,7 +304,7 @@ func TestC02TheFirstThingThatIsWrongIsTheAnswer(t *testing.T) {
 	s.expect(503, "idempotency_unavailable", 1)
 }
 
-func TestR31R32Only2xxIsStoredAndEverythingElseFreesTheKey(t *testing.T) {
+func TestOnly2xxIsStored(t *testing.T) {
 	for code, stored := range map[int]bool{
 		200: true, 201: true, 202: true, 204: true, 299: true,
 		301: false, 304: false, 400: false, 401: false, 404: false, 409: false, 422: false, 429: false, 500: false, 503: false,
@@ -309,7 +318,7 @@ func TestR31R32Only2xxIsStoredAndEverythingElseFreesTheKey(t *testing.T) {
 	}
 }
 
-func TestR33CacheableStatusWidensWhatIsStored(t *testing.T) {
+func TestCacheableStatusWidensWhatIsStored(t *testing.T) {
 	s := serve(t, httpidem.Options{CacheableStatus: func(code int) bool { return code/100 == 2 || code == 422 }}, status(422))
 	s.do()
 	if a := s.expect(422, "", 1); !a.replayed() {
@@ -317,8 +326,8 @@ func TestR33CacheableStatusWidensWhatIsStored(t *testing.T) {
 	}
 }
 
-// The stated hazard: the handler changes something, and then says that it did not.
-func TestR34AHandlerThatMutatesAndAnswers4xxIsRunAgainUnlessThatStatusIsPinned(t *testing.T) {
+// The documented pitfall: the handler has an effect, and then reports failure.
+func TestHandlerRerunsAfter4xxUnlessCacheable(t *testing.T) {
 	for pinned, effects := range map[bool]int64{false: 2, true: 1} {
 		options := httpidem.Options{}
 		if pinned {
@@ -330,7 +339,7 @@ func TestR34AHandlerThatMutatesAndAnswers4xxIsRunAgainUnlessThatStatusIsPinned(t
 	}
 }
 
-func TestR35ActorsOfOneTenantDoNotSeeEachOthersAnswers(t *testing.T) {
+func TestActorsDoNotShareResponses(t *testing.T) {
 	s := serve(t, httpidem.Options{}, created)
 	s.expect(201, "", 1)
 	if a := s.expect(201, "", 2, header("Actor", "a2")); a.replayed() {
@@ -338,7 +347,7 @@ func TestR35ActorsOfOneTenantDoNotSeeEachOthersAnswers(t *testing.T) {
 	}
 }
 
-func TestR36TenantScopeNeedsNoActorSharesReplaysAndNeverMeetsActorScope(t *testing.T) {
+func TestTenantScopeSharesResponsesWithinScope(t *testing.T) {
 	s := serve(t, httpidem.Options{Scope: idempotency.TenantScope}, created)
 	s.expect(201, "", 1, without("Actor"))
 	if a := s.expect(201, "", 1, header("Actor", "a2")); !a.replayed() {
@@ -346,7 +355,7 @@ func TestR36TenantScopeNeedsNoActorSharesReplaysAndNeverMeetsActorScope(t *testi
 	}
 	s.expect(400, "idempotency_tenant_required", 1, without("Tenant"))
 
-	// The other mount, on the same store, with an actor: it does not meet what the tenant shares.
+	// Actor-scoped middleware on the same store must not see the tenant-scoped response.
 	var runs int
 	actors := httpidem.New(s.guard, httpidem.Options{})(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { runs++ }))
 	r := s.build()
@@ -364,7 +373,7 @@ func (d *discard) Header() http.Header         { return d.header }
 func (d *discard) Write(p []byte) (int, error) { return len(p), nil }
 func (d *discard) WriteHeader(int)             {}
 
-func TestR37ARevokedPermissionDoesNotTouchTheActorsOwnAnswerUnlessRevalidated(t *testing.T) {
+func TestRevokedPermissionBlocksReplayOnlyWithRevalidate(t *testing.T) {
 	revoked := false
 	handler := func(w http.ResponseWriter, _ *http.Request) {
 		if revoked {
@@ -376,7 +385,7 @@ func TestR37ARevokedPermissionDoesNotTouchTheActorsOwnAnswerUnlessRevalidated(t 
 	s.expect(200, "", 1)
 	revoked = true
 	if a := s.expect(200, "", 1); !a.replayed() {
-		t.Error("the residual is gone: document it")
+		t.Error("the replay was denied: update the documented pitfall")
 	}
 	revoked = false
 	s = serve(t, httpidem.Options{Revalidate: func(*http.Request) error {
@@ -391,7 +400,7 @@ func TestR37ARevokedPermissionDoesNotTouchTheActorsOwnAnswerUnlessRevalidated(t 
 	s.expect(403, "idempotency_replay_forbidden", 1)
 }
 
-func TestR40WithSkipBodyTheBodyIsNotRead(t *testing.T) {
+func TestSkipBodyDoesNotReadBody(t *testing.T) {
 	read := false
 	s := serve(t, httpidem.Options{SkipBody: true}, created)
 	s.expect(201, "", 1)
@@ -401,19 +410,19 @@ func TestR40WithSkipBodyTheBodyIsNotRead(t *testing.T) {
 	}
 	g := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
 	untouched := httpidem.New(g, httpidem.Options{SkipBody: true})(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	r := s.build(func(r *http.Request) { r.Body = watched{&read} })
+	r := s.build(func(r *http.Request) { r.Body = readDetector{&read} })
 	authenticate(untouched).ServeHTTP(&discard{header: http.Header{}}, r)
 	if read {
 		t.Error("the body was read")
 	}
 }
 
-type watched struct{ read *bool }
+type readDetector struct{ read *bool }
 
-func (w watched) Read([]byte) (int, error) { *w.read = true; return 0, errors.New("read") }
-func (w watched) Close() error             { return nil }
+func (w readDetector) Read([]byte) (int, error) { *w.read = true; return 0, errors.New("read") }
+func (w readDetector) Close() error             { return nil }
 
-func TestC10WithoutTheStoreTheAnswerIs503UnlessFailOpen(t *testing.T) {
+func TestOutageIs503UnlessFailOpen(t *testing.T) {
 	down := map[idemtest.Step]idemtest.Failure{idemtest.StepClaim: idemtest.LoseRequest}
 	closed := serve(t, httpidem.Options{}, created)
 	closed.store.Always = down
@@ -426,9 +435,10 @@ func TestC10WithoutTheStoreTheAnswerIs503UnlessFailOpen(t *testing.T) {
 	if recorded.Code != http.StatusCreated {
 		t.Errorf("with FailOpen of the guard: %d", recorded.Code)
 	}
-	// the client may repeat a payment that was made
-	if a := closed.do(); strings.Contains(a.body, "nothing was done") || !strings.Contains(a.body, "an earlier one with this key may have been") {
-		t.Errorf("the client is told %s", a.body)
+	// The client may be retrying a payment that succeeded.
+	if a := closed.do(); strings.Contains(a.body, "nothing was done") ||
+		!strings.Contains(a.body, "an earlier one with this key may have been") {
+		t.Errorf("the client got %s", a.body)
 	}
 	open := serve(t, httpidem.Options{FailOpen: true}, created)
 	open.store.Always = down
@@ -439,13 +449,13 @@ func TestC10WithoutTheStoreTheAnswerIs503UnlessFailOpen(t *testing.T) {
 	}
 }
 
-// forgetful is a store that says that it may forget, as a Redis does that evicts.
-type forgetful struct{ *idemtest.Memory }
+// evictingStore fails Check, like a Redis that evicts keys.
+type evictingStore struct{ *idemtest.Memory }
 
-func (forgetful) Check(context.Context) error { return errors.New("it evicts") }
+func (evictingStore) Check(context.Context) error { return errors.New("it evicts") }
 
-func TestC10AMountThatFailsOpenUsesAStoreThatMayForget(t *testing.T) {
-	g, err := idempotency.New(idempotency.Config{Store: forgetful{&idemtest.Memory{}}, OnError: func(error) {}})
+func TestFailOpenUsesUnsafeStore(t *testing.T) {
+	g, err := idempotency.New(idempotency.Config{Store: evictingStore{&idemtest.Memory{}}, OnError: func(error) {}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -462,7 +472,7 @@ func TestC10AMountThatFailsOpenUsesAStoreThatMayForget(t *testing.T) {
 	}
 }
 
-func TestC09AnAnswerThatCouldNotBeStoredIsDeliveredAndSaysSo(t *testing.T) {
+func TestUnstoredResponseIsDeliveredAndMarked(t *testing.T) {
 	s := serve(t, httpidem.Options{}, created)
 	s.store.Always = map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}
 	if a := s.expect(201, "", 1); a.header.Get("Idempotency-Stored") != "false" || a.body != `{"echo":{"amount":1}}` {
@@ -472,52 +482,52 @@ func TestC09AnAnswerThatCouldNotBeStoredIsDeliveredAndSaysSo(t *testing.T) {
 	if s.store.Calls(idemtest.StepRelease) != 0 || s.guard.Stats().Unstored != 1 {
 		t.Errorf("%d releases, %+v", s.store.Calls(idemtest.StepRelease), s.guard.Stats())
 	}
-	s.store.Recover() // else the shutdown waits
+	s.store.Recover() // otherwise Shutdown waits
 }
 
-func TestC12ErrorsAreProblemsThatAreNotCachedOnTheWay(t *testing.T) {
+func TestErrorsAreUncacheableProblems(t *testing.T) {
 	s := serve(t, httpidem.Options{}, created)
 	if a := s.expect(400, "idempotency_key_invalid", 0, header("Idempotency-Key", "")); a.header.Get("Cache-Control") != "no-store" {
 		t.Errorf("got %v", a.header)
 	}
 }
 
-func TestWrongOptionsOfAMountPanic(t *testing.T) {
+func TestInvalidOptionsPanic(t *testing.T) {
 	g := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
-	refused := func(g *idempotency.Guard, o httpidem.Options) (said string) {
+	refused := func(g *idempotency.Guard, o httpidem.Options) (message string) {
 		defer func() {
-			if wrong, ok := recover().(*idempotency.ConfigurationError); ok {
-				said, _, _ = strings.Cut(wrong.Error(), ";")
+			if configErr, ok := recover().(*idempotency.ConfigurationError); ok {
+				message, _, _ = strings.Cut(configErr.Error(), ";")
 			}
 		}()
 		httpidem.New(g, o)
 		return ""
 	}
-	if said := refused(nil, httpidem.Options{}); said != "idempotency: guard is missing" {
-		t.Errorf("no guard: %q", said)
+	if message := refused(nil, httpidem.Options{}); message != "idempotency: guard is missing" {
+		t.Errorf("no guard: %q", message)
 	}
-	const most = 64 << 20
+	const limit = 64 << 20
 	for _, c := range []struct {
 		options httpidem.Options
-		said    string
+		message string
 	}{
 		{httpidem.Options{Scope: "world"}, `idempotency: Options.Scope is "world"`},
 		{httpidem.Options{MaxHashedBody: -1}, "idempotency: Options.MaxHashedBody is -1"},
-		{httpidem.Options{MaxHashedBody: most + 1}, "idempotency: Options.MaxHashedBody is 67108865"},
+		{httpidem.Options{MaxHashedBody: limit + 1}, "idempotency: Options.MaxHashedBody is 67108865"},
 		{httpidem.Options{MaxCachedResponse: -1}, "idempotency: Options.MaxCachedResponse is -1"},
-		{httpidem.Options{MaxCachedResponse: most + 1}, "idempotency: Options.MaxCachedResponse is 67108865"},
+		{httpidem.Options{MaxCachedResponse: limit + 1}, "idempotency: Options.MaxCachedResponse is 67108865"},
 		{httpidem.Options{DrainTimeout: -1}, "idempotency: Options.DrainTimeout is -1ns"},
 		{httpidem.Options{DrainTimeout: time.Hour + 1}, "idempotency: Options.DrainTimeout is 1h0m0.000000001s"},
 		{httpidem.Options{MaxHashedBody: 1, MaxCachedResponse: 1, DrainTimeout: time.Millisecond}, ""},
-		{httpidem.Options{MaxHashedBody: most, MaxCachedResponse: most, DrainTimeout: time.Hour}, ""},
+		{httpidem.Options{MaxHashedBody: limit, MaxCachedResponse: limit, DrainTimeout: time.Hour}, ""},
 	} {
-		if said := refused(g, c.options); said != c.said {
-			t.Errorf("%+v: %q, want %q", c.options, said, c.said)
+		if message := refused(g, c.options); message != c.message {
+			t.Errorf("%+v: %q, want %q", c.options, message, c.message)
 		}
 	}
 }
 
-func TestTheSameRouteUnderTwoPrefixesIsTwoRoutes(t *testing.T) {
+func TestStrippedPrefixIsPartOfRoute(t *testing.T) {
 	s := serve(t, httpidem.Options{}, created)
 	runs := 0
 	mount := httpidem.New(s.guard, httpidem.Options{})(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { runs++ }))
@@ -525,14 +535,18 @@ func TestTheSameRouteUnderTwoPrefixesIsTwoRoutes(t *testing.T) {
 	mux.Handle("/v1/", http.StripPrefix("/v1", authenticate(mount)))
 	mux.Handle("/v2/", http.StripPrefix("/v2", authenticate(mount)))
 	for _, c := range []struct {
-		asked, routed string // by a middleware that rewrites paths
-		runs          int
-	}{{"/v1/pay", "/v1/pay", 1}, {"/v2/pay", "/v2/pay", 2}, {"/v2/pay", "/v2/pay", 2}, {"/v2/pay", "/v2/refund", 3}, {"/v2/pay", "/v2/refund", 3},
-		{"http://example/v1/pay", "/v1/pay", 3}, {"http://example/v2/pay?a=/", "/v2/pay", 3}, {"http://example/v2/cancel", "/v2/cancel", 4}} {
+		requested, routed string // before and after a middleware rewrites the path
+		runs              int
+	}{
+		{"/v1/pay", "/v1/pay", 1}, {"/v2/pay", "/v2/pay", 2}, {"/v2/pay", "/v2/pay", 2},
+		{"/v2/pay", "/v2/refund", 3}, {"/v2/pay", "/v2/refund", 3},
+		{"http://example/v1/pay", "/v1/pay", 3}, {"http://example/v2/pay?a=/", "/v2/pay", 3},
+		{"http://example/v2/cancel", "/v2/cancel", 4},
+	} {
 		r := s.build()
-		r.URL.Path, r.RequestURI = c.routed, c.asked
+		r.URL.Path, r.RequestURI = c.routed, c.requested
 		if mux.ServeHTTP(&discard{header: http.Header{}}, r); runs != c.runs {
-			t.Errorf("%s, routed to %s: %d runs, want %d", c.asked, c.routed, runs, c.runs)
+			t.Errorf("%s, routed to %s: %d runs, want %d", c.requested, c.routed, runs, c.runs)
 		}
 	}
 }

@@ -14,19 +14,19 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/httpidem"
 )
 
-// tricks are what handlers do that middlewares seldom think of. They tell what they have met.
-var tricks = map[string]func(w http.ResponseWriter, tell func(...any)){
+// edgeCases are handler behaviors that middleware often breaks. Each reports what it observes.
+var edgeCases = map[string]func(w http.ResponseWriter, observe func(...any)){
 	"nothing": func(http.ResponseWriter, func(...any)) {},
-	"a flush before anything else": func(w http.ResponseWriter, tell func(...any)) {
-		w.Header().Set("Content-Type", "text/plain") // there is nothing yet to guess it from
-		tell(http.NewResponseController(w).Flush())
+	"a flush before anything else": func(w http.ResponseWriter, observe func(...any)) {
+		w.Header().Set("Content-Type", "text/plain") // there is no body yet to sniff
+		observe(http.NewResponseController(w).Flush())
 		w.Header().Set("X-Late", "1")
-		tell(io.WriteString(w, "x"))
+		observe(io.WriteString(w, "x"))
 	},
-	"an empty write before anything else": func(w http.ResponseWriter, tell func(...any)) {
-		tell(w.Write(nil))
+	"an empty write before anything else": func(w http.ResponseWriter, observe func(...any)) {
+		observe(w.Write(nil))
 		w.Header().Set("X-Late", "1")
-		tell(io.WriteString(w, "<html>"))
+		observe(io.WriteString(w, "<html>"))
 	},
 	"headers of all kinds": func(w http.ResponseWriter, _ func(...any)) {
 		w.Header()["x-lower"] = []string{"1", "2"}
@@ -44,66 +44,66 @@ var tricks = map[string]func(w http.ResponseWriter, tell func(...any)){
 		w.WriteHeader(199)
 		w.WriteHeader(http.StatusCreated)
 	},
-	"impossible statuses": func(w http.ResponseWriter, tell func(...any)) {
+	"impossible statuses": func(w http.ResponseWriter, observe func(...any)) {
 		for _, status := range []int{0, 99, 1000, 999} {
 			func() {
-				defer func() { tell(recover()) }()
+				defer func() { observe(recover()) }()
 				w.WriteHeader(status)
 			}()
 		}
 	},
-	"a body where none may be": func(w http.ResponseWriter, tell func(...any)) {
+	"a body where none may be": func(w http.ResponseWriter, observe func(...any)) {
 		w.WriteHeader(http.StatusNoContent)
-		tell(io.WriteString(w, "x"))
+		observe(io.WriteString(w, "x"))
 	},
-	"a body of what is not modified": func(w http.ResponseWriter, tell func(...any)) {
+	"a body of what is not modified": func(w http.ResponseWriter, observe func(...any)) {
 		w.Header().Set("Content-Length", "5")
 		w.WriteHeader(http.StatusNotModified)
-		tell(io.WriteString(w, "x"))
+		observe(io.WriteString(w, "x"))
 	},
 	"more than was declared":     declared("5", "hello", " world"),
 	"more than nothing":          declared("0", "", "x"),
 	"less than was declared":     declared("5", "he", "ll"),
 	"a length that is no length": declared("five", "he", "llo"),
-	"much": func(w http.ResponseWriter, tell func(...any)) {
+	"much": func(w http.ResponseWriter, observe func(...any)) {
 		for range 3 {
-			tell(io.WriteString(w, strings.Repeat("x", 100<<10)))
+			observe(io.WriteString(w, strings.Repeat("x", 100<<10)))
 		}
 	},
-	"trailers": func(w http.ResponseWriter, tell func(...any)) {
+	"trailers": func(w http.ResponseWriter, observe func(...any)) {
 		w.Header().Set("Trailer", "Sum")
-		tell(io.WriteString(w, "x"))
-		tell(http.NewResponseController(w).Flush())
+		observe(io.WriteString(w, "x"))
+		observe(http.NewResponseController(w).Flush())
 		w.Header().Set("Sum", "1")
 		w.Header().Set(http.TrailerPrefix+"Surprise", "2")
 	},
-	"what only the server's writer can do": func(w http.ResponseWriter, tell func(...any)) {
+	"what only the server's writer can do": func(w http.ResponseWriter, observe func(...any)) {
 		controller := http.NewResponseController(w)
-		tell(controller.SetReadDeadline(time.Time{}), controller.SetWriteDeadline(time.Time{}))
+		observe(controller.SetReadDeadline(time.Time{}), controller.SetWriteDeadline(time.Time{}))
 	},
 }
 
-// declared writes texts under a Content-Length.
-func declared(length string, texts ...string) func(w http.ResponseWriter, tell func(...any)) {
-	return func(w http.ResponseWriter, tell func(...any)) {
+// declared returns a handler that writes texts under the given Content-Length.
+func declared(length string, texts ...string) func(w http.ResponseWriter, observe func(...any)) {
+	return func(w http.ResponseWriter, observe func(...any)) {
 		w.Header().Set("Content-Length", length)
 		for _, text := range texts {
-			tell(io.WriteString(w, text))
+			observe(io.WriteString(w, text))
 		}
 	}
 }
 
-func TestR38AHandlerAndItsClientMeetWhatTheyWouldUnmounted(t *testing.T) {
-	for name, trick := range tricks {
+func TestMiddlewareIsTransparent(t *testing.T) {
+	for name, edgeCase := range edgeCases {
 		t.Run(name, func(t *testing.T) {
 			ended := make(chan string, 1)
 			handler := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-				met := ""
-				trick(w, func(what ...any) { met += fmt.Sprintln(what...) })
-				ended <- met
+				observed := ""
+				edgeCase(w, func(what ...any) { observed += fmt.Sprintln(what...) })
+				ended <- observed
 			})
 			s := serve(t, httpidem.Options{}, handler)
-			ask := func() string {
+			exchange := func() string {
 				hints := ""
 				a := s.do(func(r *http.Request) {
 					*r = *r.WithContext(httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{
@@ -114,14 +114,14 @@ func TestR38AHandlerAndItsClientMeetWhatTheyWouldUnmounted(t *testing.T) {
 					}))
 				})
 				a.header.Del("Date")
-				a.header.Del("Content-Length") // the server counts what it has whole
+				a.header.Del("Content-Length") // the server adds it to fully buffered responses
 				return fmt.Sprintf("%s%d %v %q %v %v\n%s", hints, a.status, a.header, a.body, a.err, a.trailer, <-ended)
 			}
-			mounted := ask()
+			mounted := exchange()
 			plain := httptest.NewServer(handler)
 			defer plain.Close()
 			s.url = plain.URL
-			if unmounted := ask(); mounted != unmounted {
+			if unmounted := exchange(); mounted != unmounted {
 				t.Errorf("mounted:\n%.500s\nunmounted:\n%.500s", mounted, unmounted)
 			}
 		})

@@ -8,8 +8,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 )
 
-// Noting is a store that notes what it was given last.
-type Noting struct {
+// RecordingStore records the arguments of the latest Complete.
+type RecordingStore struct {
 	idemtest.Memory
 	Key         claims.Key
 	Fingerprint claims.Fingerprint
@@ -17,7 +17,9 @@ type Noting struct {
 }
 
 // Complete implements claims.Store.
-func (n *Noting) Complete(ctx context.Context, claim claims.Claim, fingerprint claims.Fingerprint, result claims.Result, ttl time.Duration) error {
+func (n *RecordingStore) Complete(
+	ctx context.Context, claim claims.Claim, fingerprint claims.Fingerprint, result claims.Result, ttl time.Duration,
+) error {
 	n.Key, n.Fingerprint, n.Payload = claim.Key, fingerprint, result.Payload
 	return n.Memory.Complete(ctx, claim, fingerprint, result, ttl)
 }

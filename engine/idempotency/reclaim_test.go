@@ -12,9 +12,12 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 )
 
-func TestAKeyThatIsClaimedAnewForALateOutcomeKeepsItsFingerprint(t *testing.T) {
+func TestReclaimedKeyKeepsFingerprint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest}}
+		store := &idemtest.Failing{
+			Store:  &idemtest.Memory{},
+			Always: map[idemtest.Step]idemtest.Failure{idemtest.StepComplete: idemtest.LoseRequest},
+		}
 		g, runs := open(t, idempotency.Config{Store: store, DisableSweeper: true}), 0
 		request := idempotency.Op{Key: "late", Fingerprint: "p1:aaaa"}
 		if _, outcome, err := once.Do(t.Context(), g, request, once.JSON[int](), counted(&runs)); err != nil || outcome.Stored {
@@ -26,20 +29,25 @@ func TestAKeyThatIsClaimedAnewForALateOutcomeKeepsItsFingerprint(t *testing.T) {
 		}
 		store.Recover()
 		time.Sleep(10 * time.Second)
-		if value, outcome, err := once.Do(t.Context(), g, request, once.JSON[int](), counted(&runs)); err != nil || value != 1 || !outcome.Replayed {
+		if value, outcome, err := once.Do(t.Context(), g, request, once.JSON[int](), counted(&runs)); err != nil ||
+			value != 1 || !outcome.Replayed {
 			t.Errorf("the same request: %d, %+v, %v", value, outcome, err)
 		}
 		request.Fingerprint = "p1:bbbb"
-		if value, _, err := once.Do(t.Context(), g, request, once.JSON[int](), counted(&runs)); !errors.Is(err, idempotency.ErrBodyMismatch) {
+		value, _, err := once.Do(t.Context(), g, request, once.JSON[int](), counted(&runs))
+		if !errors.Is(err, idempotency.ErrBodyMismatch) {
 			t.Errorf("another request gets %d, %v", value, err)
 		}
 	})
 }
 
-// The sweeper is nobody, also if it comes before the first COMPLETE.
-func TestAnOutcomeWhoseClaimWasSweptIsStoredAtOnce(t *testing.T) {
+// A sweep is not a takeover, even if it comes before the first Complete.
+func TestOutcomeOfSweptClaimIsStoredImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &idemtest.Failing{Store: &idemtest.Memory{}, Always: map[idemtest.Step]idemtest.Failure{idemtest.StepExtend: idemtest.LoseRequest}}
+		store := &idemtest.Failing{
+			Store:  &idemtest.Memory{},
+			Always: map[idemtest.Step]idemtest.Failure{idemtest.StepExtend: idemtest.LoseRequest},
+		}
 		g, runs := open(t, idempotency.Config{Store: store, DisableSweeper: true}), 0
 		_, outcome, err := do(t, g, func(context.Context) (int, error) {
 			runs++

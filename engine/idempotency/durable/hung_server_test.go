@@ -17,8 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
 )
 
-// relay passes connections on to a server until it is told to be silent: then nothing comes back
-// any more, and nothing is closed.
+// relay is a TCP proxy. Once silent is set, it drops replies but keeps connections open.
 type relay struct {
 	net.Listener
 	silent atomic.Bool
@@ -71,7 +70,7 @@ func (m muted) Write(p []byte) (int, error) {
 	return m.Writer.Write(p)
 }
 
-// The caller has all the time in the world; only ROLLBACK must not take it.
+// The caller has no deadline, so ROLLBACK needs its own.
 func testSilentServer(t *testing.T, connection string) {
 	address, err := pgxpool.ParseConfig(connection)
 	if err != nil {

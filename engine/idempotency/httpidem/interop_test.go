@@ -17,9 +17,9 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
 )
 
-// A proxy whose backend answers early returns while its transport still reads the body. The race
-// detector watches.
-func TestR38AProxyWhoseBackendAnswersEarlyIsGuardedAsAnyHandler(t *testing.T) {
+// A proxy whose backend responds early returns while its transport is still reading the body. This
+// test relies on the race detector.
+func TestProxyWithEarlyBackendResponseHasNoRace(t *testing.T) {
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Connection", "close")
 		w.WriteHeader(http.StatusCreated)
@@ -32,17 +32,17 @@ func TestR38AProxyWhoseBackendAnswersEarlyIsGuardedAsAnyHandler(t *testing.T) {
 	s := serve(t, httpidem.Options{}, httputil.NewSingleHostReverseProxy(target).ServeHTTP)
 	large := pattern(4 << 20)
 	for i := range 10 {
-		answer, err := s.client.Do(s.build(body(large), header("Idempotency-Key", "k"+strconv.Itoa(i))))
+		response, err := s.client.Do(s.build(body(large), header("Idempotency-Key", "k"+strconv.Itoa(i))))
 		if err != nil {
 			t.Logf("cut off, as a server may do that does not read to the end: %v", err)
 			continue
 		}
-		_ = answer.Body.Close()
+		_ = response.Body.Close()
 	}
 }
 
-// Every byte that somebody got is in the fingerprint.
-func TestC06NobodyReadsABodyWhenItsFingerprintIsTaken(t *testing.T) {
+// Every byte that was read must be in the fingerprint.
+func TestBodyIsUnreadableAfterFingerprinting(t *testing.T) {
 	g := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
 	var left io.ReadCloser
 	handler := httpidem.New(g, httpidem.Options{MaxHashedBody: 10})(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -58,7 +58,7 @@ func TestC06NobodyReadsABodyWhenItsFingerprintIsTaken(t *testing.T) {
 	}
 }
 
-func TestR38AClosedBodyCannotBeRead(t *testing.T) {
+func TestClosedBodyCannotBeRead(t *testing.T) {
 	for name, size := range map[string]int{"held in memory": 10, "larger": 2 << 20} {
 		t.Run(name, func(t *testing.T) {
 			s := serve(t, httpidem.Options{}, func(_ http.ResponseWriter, r *http.Request) {
@@ -72,8 +72,8 @@ func TestR38AClosedBodyCannotBeRead(t *testing.T) {
 	}
 }
 
-// A middleware above the mount puts a body in the place of none.
-func TestR28ABodyWhoseLengthSomebodyForgotToSetIsComparedAllTheSame(t *testing.T) {
+// Outer middleware replaces an empty body without updating ContentLength.
+func TestBodyWithZeroContentLengthIsCompared(t *testing.T) {
 	g := newGuard(t, idempotency.Config{Store: &idemtest.Memory{}})
 	handler := httpidem.New(g, httpidem.Options{})(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if text, err := io.ReadAll(r.Body); err != nil || len(text) != 1 {
@@ -95,8 +95,8 @@ func TestR28ABodyWhoseLengthSomebodyForgotToSetIsComparedAllTheSame(t *testing.T
 	}
 }
 
-// Middlewares add cookies when they see the status, and buffering writers send headers at the end.
-func TestR38HeadersThatAMiddlewareAddsWithTheStatusAreKept(t *testing.T) {
+// Middleware adds cookies in WriteHeader, and buffering writers send headers at the end.
+func TestHeadersAddedAtWriteHeaderAreKept(t *testing.T) {
 	handler := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Trailer", "Sum")
 		w.WriteHeader(http.StatusCreated)
@@ -108,11 +108,14 @@ func TestR38HeadersThatAMiddlewareAddsWithTheStatusAreKept(t *testing.T) {
 			authenticate(inner).ServeHTTP(cookieWriter{w}, r)
 		}), time.Minute, "late")
 	}
-	for name, mounted := range map[string]http.Handler{"unmounted": chain(handler), "mounted": chain(httpidem.New(g, httpidem.Options{})(handler))} {
-		answer := httptest.NewRecorder()
-		mounted.ServeHTTP(answer, (&service{T: t, url: "http://example"}).build())
-		if answer.Code != http.StatusCreated || answer.Header().Get("Set-Cookie") != "session=new" || answer.Header().Get("Sum") != "1" {
-			t.Errorf("%s: %d, %v", name, answer.Code, answer.Header())
+	for name, mounted := range map[string]http.Handler{
+		"unmounted": chain(handler), "mounted": chain(httpidem.New(g, httpidem.Options{})(handler)),
+	} {
+		response := httptest.NewRecorder()
+		mounted.ServeHTTP(response, (&service{T: t, url: "http://example"}).build())
+		if response.Code != http.StatusCreated || response.Header().Get("Set-Cookie") != "session=new" ||
+			response.Header().Get("Sum") != "1" {
+			t.Errorf("%s: %d, %v", name, response.Code, response.Header())
 		}
 	}
 }

@@ -14,35 +14,35 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/once"
 )
 
-// slow runs the first claim when its client has given up: a server does not notice the end of a
-// connection before it has read what came on it.
-type slow struct {
+// lateApplyStore applies the first claim after its client has timed out: a server reads pending
+// requests before it notices a closed connection.
+type lateApplyStore struct {
 	*idemtest.Memory
-	after time.Duration
-	asked bool
+	after  time.Duration
+	called bool
 }
 
-func (s *slow) Claim(ctx context.Context, key claims.Key, request claims.ClaimRequest) (claims.ClaimResult, error) {
-	if s.asked {
+func (s *lateApplyStore) Claim(ctx context.Context, key claims.Key, request claims.ClaimRequest) (claims.ClaimResult, error) {
+	if s.called {
 		return s.Memory.Claim(ctx, key, request)
 	}
-	s.asked = true
+	s.called = true
 	time.AfterFunc(s.after, func() { _, _ = s.Memory.Claim(context.Background(), key, request) })
 	return claims.ClaimResult{}, errors.New("no answer")
 }
 
-func TestAClaimThatComesAfterItsCallerGaveUpBlocksNobodyForLong(t *testing.T) {
+func TestClaimAppliedAfterTimeoutIsReleased(t *testing.T) {
 	for _, after := range []time.Duration{time.Millisecond, 600 * time.Millisecond, 3 * time.Second, 10 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
-			store := &slow{Memory: &idemtest.Memory{}, after: after}
+			store := &lateApplyStore{Memory: &idemtest.Memory{}, after: after}
 			g, err := idempotency.Init(t.Context(), idempotency.Config{Store: store, DisableSweeper: true, OnError: func(error) {}})
 			if err != nil {
 				t.Fatal(err)
 			}
 			op := idempotency.Op{Key: "req:1"}
-			ctx, leave := context.WithCancel(t.Context())
+			ctx, cancel := context.WithCancel(t.Context())
 			_, _, err = g.Begin(ctx, op)
-			leave()
+			cancel()
 			if !errors.Is(err, idempotency.ErrUnavailable) {
 				t.Fatal(err)
 			}
@@ -61,24 +61,26 @@ func TestAClaimThatComesAfterItsCallerGaveUpBlocksNobodyForLong(t *testing.T) {
 	}
 }
 
-// delaying is a store whose driver sends each claim on a second connection, since the first one is
-// slow. What went there arrives as well.
-type delaying struct {
+// duplicatingStore applies each claim again after a delay, like a driver that retries on a second
+// connection while the first request is still in transit.
+type duplicatingStore struct {
 	*idemtest.Memory
 	after time.Duration
 }
 
-func (d delaying) Claim(ctx context.Context, key claims.Key, request claims.ClaimRequest) (claims.ClaimResult, error) {
+func (d duplicatingStore) Claim(ctx context.Context, key claims.Key, request claims.ClaimRequest) (claims.ClaimResult, error) {
 	time.AfterFunc(d.after, func() { _, _ = d.Memory.Claim(context.Background(), key, request) })
 	return d.Memory.Claim(ctx, key, request)
 }
 
 // Under Pin such a claim would block its key for a day.
-func TestAClaimThatArrivesOnceMoreAfterItsReleaseBlocksNobodyForLong(t *testing.T) {
+func TestDuplicateClaimAfterReleaseIsReleased(t *testing.T) {
 	for _, after := range []time.Duration{time.Millisecond, 3 * time.Second, 10 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
-			g, runs := open(t, idempotency.Config{Store: delaying{&idemtest.Memory{}, after}, Stale: idempotency.Pin}), 0
-			if _, _, err := do(t, g, func(context.Context) (int, error) { return 0, io.ErrUnexpectedEOF }); !errors.Is(err, io.ErrUnexpectedEOF) {
+			g, runs := open(t, idempotency.Config{Store: duplicatingStore{&idemtest.Memory{}, after}, Stale: idempotency.Pin}), 0
+			if _, _, err := do(t, g, func(context.Context) (int, error) {
+				return 0, io.ErrUnexpectedEOF
+			}); !errors.Is(err, io.ErrUnexpectedEOF) {
 				t.Error(err)
 			}
 			time.Sleep(2*after + time.Second)
@@ -89,15 +91,17 @@ func TestAClaimThatArrivesOnceMoreAfterItsReleaseBlocksNobodyForLong(t *testing.
 	}
 }
 
-// A request that finds the key in flight leaves such a claim as well. It may arrive when the owner
-// has failed.
-func TestAClaimThatWasRefusedAndArrivesOnceMoreBlocksNobodyForLong(t *testing.T) {
-	for print, refusal := range map[claims.Fingerprint]error{op.Fingerprint: idempotency.ErrInFlight, "c1:other": idempotency.ErrBodyMismatch} {
+// A request that is rejected can leave a duplicate claim too, which may arrive after the owner
+// fails.
+func TestDuplicateOfRejectedClaimIsReleased(t *testing.T) {
+	for fingerprint, refusal := range map[claims.Fingerprint]error{
+		op.Fingerprint: idempotency.ErrInFlight, "c1:other": idempotency.ErrBodyMismatch,
+	} {
 		synctest.Test(t, func(t *testing.T) {
-			g, runs := open(t, idempotency.Config{Store: delaying{&idemtest.Memory{}, 3 * time.Second}, Stale: idempotency.Pin}), 0
+			g, runs := open(t, idempotency.Config{Store: duplicatingStore{&idemtest.Memory{}, 3 * time.Second}, Stale: idempotency.Pin}), 0
 			_, _, _ = do(t, g, func(context.Context) (int, error) {
-				time.Sleep(4 * time.Second) // its own claim has arrived twice
-				if _, _, err := g.Begin(t.Context(), idempotency.Op{Key: op.Key, Fingerprint: print}); !errors.Is(err, refusal) {
+				time.Sleep(4 * time.Second) // the owner's duplicate has arrived
+				if _, _, err := g.Begin(t.Context(), idempotency.Op{Key: op.Key, Fingerprint: fingerprint}); !errors.Is(err, refusal) {
 					t.Errorf("the other request: %v, want %v", err, refusal)
 				}
 				return 0, io.ErrUnexpectedEOF
@@ -110,30 +114,33 @@ func TestAClaimThatWasRefusedAndArrivesOnceMoreBlocksNobodyForLong(t *testing.T)
 	}
 }
 
-// unanswering is a store whose outcomes never come to an answer before the limit of a call.
-type unanswering struct {
+// hungCompleteStore times out on every Complete.
+type hungCompleteStore struct {
 	*idemtest.Memory
 	calls int
 }
 
-func (h *unanswering) Complete(context.Context, claims.Claim, claims.Fingerprint, claims.Result, time.Duration) error {
+func (h *hungCompleteStore) Complete(context.Context, claims.Claim, claims.Fingerprint, claims.Result, time.Duration) error {
 	h.calls++
 	time.Sleep(2 * time.Second)
 	return errors.New("no answer")
 }
 
-func TestACallerWaitsForOneHangingCallAndNoMore(t *testing.T) {
+func TestHungCompleteIsNotRetriedWhileCallerWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, err := idempotency.Init(t.Context(), idempotency.Config{Store: &unanswering{Memory: &idemtest.Memory{}}, DisableSweeper: true, OnError: func(error) {}})
+		g, err := idempotency.Init(t.Context(), idempotency.Config{
+			Store: &hungCompleteStore{Memory: &idemtest.Memory{}}, DisableSweeper: true, OnError: func(error) {},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		began := time.Now()
-		_, outcome, err := once.Do(t.Context(), g, idempotency.Op{Key: "req:1"}, once.JSON[int](), func(context.Context) (int, error) { return 7, nil })
+		start := time.Now()
+		_, outcome, err := once.Do(t.Context(), g, idempotency.Op{Key: "req:1"}, once.JSON[int](),
+			func(context.Context) (int, error) { return 7, nil })
 		if err != nil || outcome.Stored {
 			t.Errorf("%+v, %v", outcome, err)
 		}
-		if waited := time.Since(began); waited > 2*time.Second {
+		if waited := time.Since(start); waited > 2*time.Second {
 			t.Errorf("the caller waited %v for work that was done", waited)
 		}
 		if err := g.Shutdown(t.Context()); err != nil {
