@@ -15,7 +15,7 @@ import (
 // Store is one server during one run.
 type Store interface {
 	Open(Client) Session
-	// Settle continues the requests that can stop waiting. It returns the next timeout, or zero.
+	// Settle resumes the blocked requests that can proceed. It returns the next timeout, or zero.
 	Settle() (next time.Time)
 	// Failover loses the data that the fault names. Every session has been aborted.
 	Failover(faults.Fault)
@@ -28,7 +28,7 @@ type Session interface {
 	// Parse returns the first request in data and its length, or 0 if it is incomplete. An error
 	// ends the test.
 	Parse(data []byte) (Request, int, error)
-	// Hangup says that the client has gone. A request that waits may still finish.
+	// Hangup reports that the client has disconnected. A blocked request may still finish.
 	Hangup()
 	// Abort ends the session now. It may be called repeatedly.
 	Abort()
@@ -52,14 +52,15 @@ type Client interface {
 	Drop()
 }
 
-// Reply is the result of a request. Its texts go into the journal, so they must replay.
+// Reply is the result of a request. Text and Error go into the journal, so they must be
+// deterministic.
 type Reply struct {
 	Data        []byte
 	Rows        int64
 	Text, Error string
 }
 
-// Config places a store in a world.
+// Config describes how a store is attached to a world.
 type Config struct {
 	// Address is the host and port that processes dial. It may be empty.
 	Address string
@@ -79,5 +80,5 @@ type World interface {
 	Faults() []faults.Fault
 }
 
-// ErrWouldBlock fails a request of a check that has to wait: checks run on the scheduler.
+// ErrWouldBlock is returned for a check's request that would block: checks run on the scheduler.
 var ErrWouldBlock = errors.New("a check cannot wait for a lock or for data")

@@ -39,20 +39,20 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 // StartGroup is Start for a caller that waits for cmd itself. The process group may outlive its
 // leader, until release is called or this process exits.
 func StartGroup(cmd *exec.Cmd) (release func(), err error) {
-	dog, err := watch(`read group || exit; read _; kill -s KILL -- "-$group"`)
+	guard, err := watch(`read group || exit; read _; kill -s KILL -- "-$group"`)
 	if err != nil {
 		return nil, err
 	}
 	isolate(cmd)
 	if err := cmd.Start(); err != nil {
-		dog.release()
+		guard.release()
 		return nil, err
 	}
-	if err := dog.tell(strconv.Itoa(cmd.Process.Pid)); err != nil {
-		dog.release()
+	if err := guard.send(strconv.Itoa(cmd.Process.Pid)); err != nil {
+		guard.release()
 		return nil, errors.Join(err, signalGroup(cmd.Process, os.Kill), cmd.Wait())
 	}
-	return dog.release, nil
+	return guard.release, nil
 }
 
 // Done is closed when the process has exited.
@@ -95,12 +95,12 @@ func TempDir(pattern string) (dir string, remove func() error, err error) {
 		return "", nil, err
 	}
 	// The delay lets children that write there die first.
-	dog, err := watch(`read _; [ -d "$1" ] && sleep 1 && rm -rf -- "$1"`, dir)
+	guard, err := watch(`read _; [ -d "$1" ] && sleep 1 && rm -rf -- "$1"`, dir)
 	if err != nil {
 		return "", nil, errors.Join(err, os.Remove(dir))
 	}
 	return dir, func() error {
-		defer dog.release()
+		defer guard.release()
 		return os.RemoveAll(dir)
 	}, nil
 }

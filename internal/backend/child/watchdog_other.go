@@ -15,7 +15,7 @@ type watchdog struct{}
 
 func watch(string, ...string) (*watchdog, error) { return &watchdog{}, nil }
 
-func (*watchdog) tell(string) error { return nil }
+func (*watchdog) send(string) error { return nil }
 
 func (*watchdog) release() {}
 

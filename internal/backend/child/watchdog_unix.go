@@ -22,7 +22,7 @@ type watchdog struct {
 func watch(script string, args ...string) (*watchdog, error) {
 	args = append([]string{"-c", "trap '' HUP INT TERM; " + script, "fencepost-watchdog"}, args...)
 	shell := exec.Command("/bin/sh", args...)
-	isolate(shell) // A signal to our group must not take the watchdog along.
+	isolate(shell) // A signal to our group must not kill the watchdog.
 	pipe, err := shell.StdinPipe()
 	if err == nil {
 		err = shell.Start()
@@ -33,12 +33,13 @@ func watch(script string, args ...string) (*watchdog, error) {
 	return &watchdog{shell, pipe}, nil
 }
 
-func (w *watchdog) tell(line string) error {
+func (w *watchdog) send(line string) error {
 	_, err := fmt.Fprintln(w.pipe, line)
 	return err
 }
 
-// release has the watchdog clean up now. Its script fails if nothing is left, which is usual.
+// release makes the watchdog clean up now. Its script usually fails because nothing is left, so the
+// error is ignored.
 func (w *watchdog) release() {
 	_ = w.pipe.Close()
 	_ = w.shell.Wait()

@@ -17,24 +17,24 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 )
 
-// Image is the one that is taken when none is named.
+// Image is the default image.
 const Image = "mongo:8"
 
-// ErrNoDocker is wrapped by errors of machines on which no container can run.
+// ErrNoDocker is wrapped by the error of Start if Docker is unavailable.
 var ErrNoDocker = errors.New("no Docker runs here")
 
 const (
 	port = "27017/tcp"
-	// patience is how long a replica set may take to have a primary.
-	patience = 30 * time.Second
+	// startTimeout is how long a replica set may take to elect a primary.
+	startTimeout = 30 * time.Second
 )
 
-// Start runs an image and returns the connection string of the replica set in it, and what removes
-// it again. An image with "mongo" in its name is MongoDB's own. Any other must serve a replica set
-// at port 27017 by itself, as "simrun serve" does.
+// Start runs an image, and returns the connection string of its replica set and a function that
+// removes the container. An image with "mongo" in its name is treated as MongoDB's official one.
+// Any other must serve a replica set on port 27017 by itself, as "simrun serve" does.
 func Start(ctx context.Context, image string) (uri string, remove func() error, err error) {
-	log.SetDefault(quiet)
-	provider, err := testcontainers.NewDockerProvider(testcontainers.WithLogger(quiet))
+	log.SetDefault(noopLogger)
+	provider, err := testcontainers.NewDockerProvider(testcontainers.WithLogger(noopLogger))
 	if err != nil {
 		return "", nil, fmt.Errorf("%w: %w", ErrNoDocker, err)
 	}
@@ -42,7 +42,7 @@ func Start(ctx context.Context, image string) (uri string, remove func() error, 
 		return "", nil, fmt.Errorf("%w: %w", ErrNoDocker, err)
 	}
 	settings := []testcontainers.ContainerCustomizer{
-		testcontainers.WithLogger(quiet), testcontainers.WithExposedPorts(port),
+		testcontainers.WithLogger(noopLogger), testcontainers.WithExposedPorts(port),
 	}
 	if strings.Contains(path.Base(image), "mongo") {
 		settings = append(settings, testcontainers.WithCmd("--replSet", "rs0"))
@@ -50,14 +50,15 @@ func Start(ctx context.Context, image string) (uri string, remove func() error, 
 	running, err := testcontainers.Run(ctx, image, settings...)
 	remove = func() error { return testcontainers.TerminateContainer(running, testcontainers.StopTimeout(0)) }
 	if err != nil && strings.Contains(err.Error(), "new reaper") {
-		err = fmt.Errorf("%w (testcontainers removes what is left behind by a container of its own; TESTCONTAINERS_RYUK_DISABLED=true does without)", err)
+		err = fmt.Errorf("%w (testcontainers removes what is left behind by a container of its own; "+
+			"TESTCONTAINERS_RYUK_DISABLED=true does without)", err)
 	}
 	if err != nil {
 		return "", nil, errors.Join(fmt.Errorf("container %s: %w", image, err), remove())
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	address, err := find(ctx, running)
+	address, err := awaitAddress(ctx, running)
 	if err == nil {
 		uri = "mongodb://" + address + "/?directConnection=true"
 		err = initiate(ctx, uri)
@@ -68,10 +69,10 @@ func Start(ctx context.Context, image string) (uri string, remove func() error, 
 	return uri, remove, nil
 }
 
-// find waits until the server listens. Docker may run here or elsewhere: testcontainers' guess is
-// wrong where this machine is itself a container with a Docker of its own.
-func find(ctx context.Context, running testcontainers.Container) (address string, err error) {
-	guess, err := running.Host(ctx)
+// awaitAddress waits until the server listens. It also tries localhost, because testcontainers
+// guesses the wrong host inside a container that runs its own Docker.
+func awaitAddress(ctx context.Context, running testcontainers.Container) (address string, err error) {
+	dockerHost, err := running.Host(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -79,8 +80,8 @@ func find(ctx context.Context, running testcontainers.Container) (address string
 	if err != nil {
 		return "", err
 	}
-	for dialer := (net.Dialer{Timeout: time.Second}); ctx.Err() == nil; time.Sleep(pause) {
-		for _, host := range []string{"localhost", guess} {
+	for dialer := (net.Dialer{Timeout: time.Second}); ctx.Err() == nil; time.Sleep(pollInterval) {
+		for _, host := range []string{"localhost", dockerHost} {
 			address = net.JoinHostPort(host, mapped.Port())
 			connection, err := dialer.DialContext(ctx, "tcp", address)
 			if err == nil {
@@ -88,16 +89,14 @@ func find(ctx context.Context, running testcontainers.Container) (address string
 			}
 		}
 	}
-	return "", fmt.Errorf("it does not listen at %s after %v", address, patience)
+	return "", fmt.Errorf("it does not listen at %s after %v", address, startTimeout)
 }
 
-// pause is how long one waits before one looks again.
-const pause = 50 * time.Millisecond
+const pollInterval = 50 * time.Millisecond
 
-// quiet drops what testcontainers says about its work.
-var quiet = log.NewNoopLogger()
+var noopLogger = log.NewNoopLogger()
 
-// initiate makes a replica set of a new server, and waits for its primary.
+// initiate turns a new server into a replica set, and waits for its primary.
 func initiate(ctx context.Context, uri string) (err error) {
 	client, err := mongo.Connect(options.Client().ApplyURI(uri))
 	if err != nil {
@@ -112,17 +111,20 @@ func initiate(ctx context.Context, uri string) (err error) {
 			SetName string
 		}
 		if err := admin.RunCommand(ctx, bson.D{{Key: "hello", Value: 1}}).Decode(&hello); err != nil {
-			return fmt.Errorf("no primary after %v: %w", patience, err)
+			return fmt.Errorf("no primary after %v: %w", startTimeout, err)
 		}
 		switch {
 		case hello.Primary && hello.SetName != "":
 			return nil
 		case hello.Unready:
-			set := bson.D{{Key: "_id", Value: "rs0"}, {Key: "members", Value: bson.A{bson.D{{Key: "_id", Value: 0}, {Key: "host", Value: "127.0.0.1:27017"}}}}}
+			set := bson.D{
+				{Key: "_id", Value: "rs0"},
+				{Key: "members", Value: bson.A{bson.D{{Key: "_id", Value: 0}, {Key: "host", Value: "127.0.0.1:27017"}}}},
+			}
 			if err := admin.RunCommand(ctx, bson.D{{Key: "replSetInitiate", Value: set}}).Err(); err != nil {
 				return err
 			}
 		}
-		time.Sleep(pause)
+		time.Sleep(pollInterval)
 	}
 }

@@ -15,33 +15,35 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/runtime/gcpolicy"
 )
 
-// The environment of tests that run on a real MongoDB, too.
+// Environment variables of tests that also run on a real MongoDB.
 const (
-	// Which is "local", "local=3", "container" or "container=IMAGE".
-	Which = localmongo.KindVariable
-	// Address names a replica set by its connection string, in the place of a container.
-	Address = localmongo.URIVariable
+	// KindVariable is "local", "local=3", "container" or "container=IMAGE".
+	KindVariable = localmongo.KindVariable
+	// URIVariable is the connection string of an existing replica set, to use instead of a
+	// container.
+	URIVariable = localmongo.URIVariable
 )
 
-// missing says why there is no MongoDB for these tests.
-var missing = fmt.Sprintf("needs a real MongoDB; set %s=local or %s", Which, Address)
+// skipReason says why there is no MongoDB for these tests.
+var skipReason = fmt.Sprintf("needs a real MongoDB; set %s=local or %s", KindVariable, URIVariable)
 
 // TestMain runs the tests of a package that calls URI, with a server if the environment asks for
-// one. Like goleak's, it fails if goroutines are left.
+// one. It fails if goroutines leak.
 func TestMain(m *testing.M) {
 	gcpolicy.CollectSeldom()
-	// Who waits for a lease or a driver needs no core. A given -parallel wins: it is read later.
+	// These tests mostly wait for leases and the driver, so more can run than there are cores. An
+	// explicit -parallel is parsed later, and wins.
 	if err := flag.Set("test.parallel", "8"); err != nil {
 		panic(err)
 	}
 	remove, err := prepare()
 	if err != nil && !errors.Is(err, ErrNoDocker) {
-		fmt.Fprintf(os.Stderr, "%s: %v\n", Which, err)
+		fmt.Fprintf(os.Stderr, "%s: %v\n", KindVariable, err)
 		os.Exit(1)
 	}
 	before := goleak.IgnoreCurrent()
 	code := m.Run()
-	// The server goes first: the clients that monitor a local one keep starting goroutines.
+	// Stop the server first: the clients that monitor a local one keep starting goroutines.
 	if err = remove(); err == nil && code == 0 {
 		err = goleak.Find(before, goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"),
 			goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop")) // Docker's client
@@ -55,12 +57,12 @@ func TestMain(m *testing.M) {
 
 func prepare() (remove func() error, err error) {
 	remove = func() error { return nil }
-	which, image, _ := strings.Cut(os.Getenv(Which), "=")
+	kind, image, _ := strings.Cut(os.Getenv(KindVariable), "=")
 	switch {
-	case which == "" || os.Getenv(Address) != "":
+	case kind == "" || os.Getenv(URIVariable) != "":
 		return remove, nil
-	case which == "local":
-		config, err := localmongo.Parse(os.Getenv(Which), 1)
+	case kind == "local":
+		config, err := localmongo.Parse(os.Getenv(KindVariable), 1)
 		if err != nil {
 			return remove, err
 		}
@@ -68,27 +70,27 @@ func prepare() (remove func() error, err error) {
 		if err != nil {
 			return remove, err
 		}
-		return set.Close, os.Setenv(Address, set.URI())
-	case which != "container":
+		return set.Close, os.Setenv(URIVariable, set.URI())
+	case kind != "container":
 		return remove, errors.New("allowed: local, local=3, container, container=IMAGE")
 	case image == "":
 		image = Image
 	}
-	uri, end, err := Start(context.Background(), image)
+	uri, removeContainer, err := Start(context.Background(), image)
 	if err != nil {
-		missing = err.Error()
+		skipReason = err.Error()
 		return remove, err
 	}
-	return end, os.Setenv(Address, uri)
+	return removeContainer, os.Setenv(URIVariable, uri)
 }
 
-// URI is the connection string of the MongoDB on which a test is to run. Without one the test is
-// skipped, and says why.
+// URI returns the connection string of the test server. If there is none, it skips the test with
+// the reason.
 func URI(t testing.TB) string {
 	t.Helper()
-	uri := os.Getenv(Address)
+	uri := os.Getenv(URIVariable)
 	if uri == "" {
-		t.Skip("SKIP: " + missing)
+		t.Skip("SKIP: " + skipReason)
 	}
 	return uri
 }

@@ -78,19 +78,19 @@ func (m *Member) close() error {
 
 func (m *Member) logPath() string { return filepath.Join(m.dir, "mongod.log") }
 
-// exited explains why the member is gone, or returns nil if it runs.
+// exited returns why the member exited, or nil if it is running.
 func (m *Member) exited() error {
 	select {
 	case <-m.Done():
 		log, _ := os.ReadFile(m.logPath())
-		return fmt.Errorf("%s exited (%v): %s", m.program, m.Wait(), complaint(string(log)))
+		return fmt.Errorf("%s exited (%v): %s", m.program, m.Wait(), firstError(string(log)))
 	default:
 		return nil
 	}
 }
 
-// complaint is the first error in a log, or else its end.
-func complaint(log string) string {
+// firstError returns the first error line of a log, or else the log's tail.
+func firstError(log string) string {
 	for line := range strings.Lines(log) {
 		if strings.Contains(line, `"s":"E"`) || strings.Contains(line, `"s":"F"`) {
 			return strings.TrimSpace(line)
@@ -105,7 +105,7 @@ type role struct {
 	Secondary bool `bson:"secondary"`
 }
 
-// role is zero for a member that does not answer.
+// role returns the zero value for a member that does not respond.
 func (m *Member) role(ctx context.Context) (r role) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

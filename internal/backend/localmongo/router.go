@@ -12,7 +12,7 @@ import (
 func RouterForTest(t testing.TB) string {
 	t.Helper()
 	start := func(role string) *Member {
-		// A change stream through mongos advances only as fast as the idlest server writes.
+		// A change stream through mongos advances only as fast as the least active server writes.
 		args := []string{"--" + role, "--setParameter", "periodicNoopIntervalSecs=1"}
 		return ForTest(t, Config{Members: 1, Args: args, name: role}).Members[0]
 	}

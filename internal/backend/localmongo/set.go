@@ -27,7 +27,7 @@ const electionTimeout = 2 * time.Second
 
 const waitTimeout = 2 * time.Minute
 
-// ErrNotInstalled is wrapped by the error of a machine without mongod.
+// ErrNotInstalled is wrapped by the error of Find and Start if mongod is missing.
 var ErrNotInstalled = errors.New("mongod was not found")
 
 // Config describes a replica set.

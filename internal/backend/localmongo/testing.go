@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The environment of tests that also run on a real MongoDB.
+// Environment variables of tests that also run on a real MongoDB.
 const (
 	// KindVariable is "local" (one member) or "local=3". See also package container.
 	KindVariable = "FENCEPOST_MONGODB"

@@ -12,8 +12,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/backend"
 )
 
-// batch is the messages of one request. It executes at most one statement, so a fault can fall
-// between two statements of a pipeline.
+// batch holds the messages of one request. It executes at most one statement, so a fault can be
+// injected between two statements of a pipeline.
 type batch struct {
 	portal
 	data      []byte

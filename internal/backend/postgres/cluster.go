@@ -1,5 +1,5 @@
-// Package postgres makes real PostgreSQL servers the stores of simulated worlds. A preloaded
-// library gives their backends virtual time, and lets one run at a time.
+// Package postgres attaches real PostgreSQL servers to simulated worlds. A preloaded library gives
+// their backend processes virtual time, and lets only one run at a time.
 package postgres
 
 import (
@@ -59,11 +59,11 @@ func (c *Cluster) preload() string  { return filepath.Join(c.dir, "lockstep.so")
 func (c *Cluster) template() string { return filepath.Join(c.dir, "template") }
 
 func (c *Cluster) initialize(schema string, setup Setup) error {
-	const longestDir = 80 // the path of a Unix socket has at most 107 bytes
-	if len(c.dir) > longestDir {
+	const maxDirLength = 80 // the path of a Unix socket has at most 107 bytes
+	if len(c.dir) > maxDirLength {
 		return fmt.Errorf("%s is too long for a Unix socket: set TMPDIR to a shorter path", c.dir)
 	}
-	if err := errors.Join(c.compilePreload(c.preload()), handOver(c.dir)); err != nil {
+	if err := errors.Join(c.compilePreload(c.preload()), chownToServer(c.dir)); err != nil {
 		return err
 	}
 	err := run(c.command(c.dir, "initdb", "--no-sync", "--auth=trust", "--username=postgres",
@@ -93,7 +93,7 @@ func (c *Cluster) prepare(url, schema string, setup Setup) error {
 			return fmt.Errorf("Options.Setup: %w", err)
 		}
 	}
-	// Each server is a copy of the directory, so the unused databases go.
+	// Drop the unused databases, since each server copies the whole directory.
 	roles, err := execute(ctx, url, resetSQL, "update pg_database set datistemplate = false",
 		"drop database template0", "drop database template1", "vacuum freeze", "select fencepost.reset(true)",
 		"select rolname from pg_roles where rolcanlogin")
@@ -146,7 +146,7 @@ func (c *Cluster) acquire() (*server, error) {
 // release resets a server for the next run, or discards it.
 func (c *Cluster) release(s *server) {
 	if !s.reset() {
-		_, _ = s.stop(false), os.RemoveAll(s.dir) // Close reports what is left
+		_, _ = s.stop(false), os.RemoveAll(s.dir) // Close reports leftover files
 		return
 	}
 	c.mutex.Lock()
@@ -154,7 +154,7 @@ func (c *Cluster) release(s *server) {
 	c.idle = append(c.idle, s)
 }
 
-// Close stops the servers and removes their files. Every run must be over.
+// Close stops the servers and removes their files. Every run must have ended.
 func (c *Cluster) Close() (err error) {
 	for _, s := range c.idle {
 		err = errors.Join(err, s.stop(false))

@@ -16,21 +16,21 @@ import (
 
 var errUnavailable = errors.New("PostgreSQL is not available")
 
-// installation is the server's programs.
+// installation locates the PostgreSQL binaries.
 type installation struct {
 	bin   string
 	major int
 }
 
-// The releases whose exported symbols and timeout numbers the preload relies on.
-const oldest, newest = 14, 18
+// The major versions whose exported symbols and timeout IDs the preloaded library relies on.
+const minMajor, maxMajor = 14, 18
 
-var usualPlaces = []string{
+var defaultBinDirs = []string{
 	"/usr/lib/postgresql/*/bin", "/usr/pgsql-*/bin", "/usr/lib/postgresql*/bin", "/usr/libexec/postgresql*",
 	"/usr/local/pgsql/bin",
 }
 
-// Installed returns why this machine has no server, or nil.
+// Installed returns nil if a supported PostgreSQL is installed, or else an error that says why not.
 func Installed() error {
 	_, err := locate()
 	return err
@@ -42,7 +42,7 @@ func locate() (installation, error) {
 			errUnavailable, runtime.GOOS)
 	}
 	folders, where := filepath.SplitList(os.Getenv("PATH")), "PATH or the usual places"
-	for _, pattern := range usualPlaces {
+	for _, pattern := range defaultBinDirs {
 		matches, _ := filepath.Glob(pattern) // the patterns are valid
 		slices.Reverse(matches)
 		folders = append(folders, matches...)
@@ -60,12 +60,12 @@ func locate() (installation, error) {
 		found := installation{bin: filepath.Dir(program)}
 		version, _ := exec.Command(program, "--version").Output()
 		_, _ = fmt.Sscanf(string(version), "postgres (PostgreSQL) %d", &found.major) // else 0
-		if found.major >= oldest && found.major <= newest {
+		if found.major >= minMajor && found.major <= maxMajor {
 			return found, nil
 		}
 	}
 	return installation{}, fmt.Errorf("%w: no postgres %d to %d in %s: install it (apt-get install postgresql), "+
-		"or set FENCEPOST_POSTGRES_BIN to the folder of postgres and initdb", errUnavailable, oldest, newest, where)
+		"or set FENCEPOST_POSTGRES_BIN to the folder of postgres and initdb", errUnavailable, minMajor, maxMajor, where)
 }
 
 //go:embed preload/lockstep.c
@@ -83,7 +83,7 @@ func (i installation) compilePreload(output string) error {
 	return run(cmd)
 }
 
-// command leaves out the test's environment: PGDATA, PGPORT and the locale must not matter.
+// command does not inherit the test's environment: PGDATA, PGPORT and the locale must not matter.
 func (i installation) command(dir, program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(filepath.Join(i.bin, program), args...)
 	cmd.Dir, cmd.Env = dir, []string{"TZ=UTC", "LD_LIBRARY_PATH=" + os.Getenv("LD_LIBRARY_PATH")}
@@ -100,8 +100,8 @@ func run(cmd *exec.Cmd) error {
 
 const nobody = 65534
 
-// handOver gives a folder to the user that the server runs as.
-func handOver(dir string) error {
+// chownToServer makes the user that the server runs as the owner of a directory tree.
+func chownToServer(dir string) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}

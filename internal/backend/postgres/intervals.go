@@ -14,8 +14,8 @@ const (
 	unit   = `(?P<unit>millisecond|ms|sec|min|hour|s|m|h)(?:ond|ute)?s?`
 )
 
-// computed are the usual ways to make an interval from a number.
-var computed = []*regexp.Regexp{
+// computedIntervals match the usual ways to build an interval from a number.
+var computedIntervals = []*regexp.Regexp{
 	regexp.MustCompile(amount + ` ?\* ?(?:interval )?'1 ?` + unit + `'`),
 	regexp.MustCompile(`'1 ?` + unit + `'(?:::interval)? ?\* ?` + amount),
 	regexp.MustCompile(amount + ` ?\|\| ?' ?` + unit + `'`),
@@ -32,8 +32,8 @@ var (
 
 var goUnits = strings.NewReplacer("millisecond", "ms", "sec", "s", "min", "m", "hour", "h")
 
-// explainIntervals spells out the intervals that a statement computes, since the search learns the
-// length of leases from the journal. The values are those of describeParameter.
+// explainIntervals spells out the intervals that a statement computes, since the search infers
+// lease durations from the journal. The values come from describeParameter.
 func explainIntervals(sql string, values []string) (notes []string) {
 	if sql = strings.ToLower(sql); !strings.Contains(sql, "interval") {
 		return nil
@@ -59,7 +59,7 @@ func explainIntervals(sql string, values []string) (notes []string) {
 			add(match[0], match[1]+"h"+match[2]+"m"+match[3]+"s")
 		}
 	}
-	scan(sql, computed...)
+	scan(sql, computedIntervals...)
 	for _, value := range values {
 		scan(value, inWords)
 		if text := strings.Trim(value, `"`); text != "0" && !inWords.MatchString(value) {

@@ -10,7 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/backend"
 )
 
-// message is one of the wire protocol: a type, a length and a body.
+// message is a wire protocol message: a type, a length and a body.
 type message []byte
 
 const headerSize = 5
@@ -28,7 +28,7 @@ func cut(data []byte) message {
 	if len(data) < headerSize {
 		return nil
 	}
-	size := max(headerSize, 1+int(binary.BigEndian.Uint32(data[1:]))) // the server refuses less
+	size := max(headerSize, 1+int(binary.BigEndian.Uint32(data[1:]))) // the server rejects shorter ones
 	if len(data) < size {
 		return nil
 	}
@@ -64,7 +64,7 @@ func replyOf(output []message) backend.Reply {
 			reply.Rows, _ = strconv.ParseInt(reply.Text[strings.LastIndexByte(reply.Text, ' ')+1:], 10, 64)
 		case 'E':
 			var failure pgproto3.ErrorResponse
-			_ = failure.Decode(m.body()) // the server's own output
+			_ = failure.Decode(m.body()) // server output is well-formed
 			reply.Error = failure.Code + " " + failure.Message
 		}
 	}

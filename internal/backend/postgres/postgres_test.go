@@ -22,11 +22,11 @@ func TestStatementsInTheJournal(t *testing.T) {
 	}
 }
 
-func TestAFailedStartSaysWhyAndLeavesNothing(t *testing.T) {
+func TestFailedStartReportsCauseAndCleansUp(t *testing.T) {
 	if err := Installed(); err != nil && os.Getenv("CI") != "true" {
 		t.Skip(err)
 	}
-	dir, err := os.MkdirTemp("", "") // that of t.TempDir is long, and closed to other users
+	dir, err := os.MkdirTemp("", "") // t.TempDir is too long, and unreadable by other users
 	if err != nil || os.Chmod(dir, 0o755) != nil {
 		t.Fatal(err)
 	}

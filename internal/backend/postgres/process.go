@@ -12,10 +12,10 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// patience bounds each wait for the server, in real time.
-const patience = 15 * time.Second
+// responseTimeout bounds each wait for the server, in real time.
+const responseTimeout = 15 * time.Second
 
-var errSilent = fmt.Errorf("no answer in %v of real time", patience)
+var errTimeout = fmt.Errorf("no answer in %v of real time", responseTimeout)
 
 // process is a backend in lockstep; see preload/lockstep.c.
 type process struct {
@@ -24,7 +24,7 @@ type process struct {
 	greeting    []message
 	data, turns socket
 	unsent      []byte
-	received    []byte // the start of a message
+	received    []byte // an incomplete message
 
 	due       int64  // its next timeout
 	waitEvent uint32 // what it sleeps on
@@ -67,7 +67,7 @@ func (p *process) adopt() (err error) {
 	}
 	s.share(adoptOffset, int64(binary.BigEndian.Uint32(find(p.greeting, 'K').body())))
 	defer s.share(adoptOffset, 0)
-	p.data.write(encode(&pgproto3.Sync{})) // makes it wait anew
+	p.data.write(encode(&pgproto3.Sync{})) // makes it call epoll_wait again
 	if p.turns, err = s.turns.accept(); err != nil {
 		return fmt.Errorf("the server has not loaded LD_PRELOAD. It must be linked dynamically, "+
 			"and TMPDIR must allow execution: %w", err)
@@ -133,7 +133,7 @@ func (p *process) awaitReport() (alive bool) {
 // runnable reports whether a turn could change anything.
 func (p *process) runnable() bool { return p.signals != p.server.signals || p.due <= p.server.now }
 
-// query runs a statement of the harness, and returns its first value.
+// query runs one of the harness's own statements, and returns its first value.
 func (p *process) query(sql string) string {
 	var row pgproto3.DataRow
 	if m := find(p.turn(encode(&pgproto3.Query{String: sql}), 0), 'D'); m != nil && row.Decode(m.body()) == nil {

@@ -27,10 +27,11 @@ type server struct {
 	runs       int
 	signals    int   // counts the turns that may have woken another backend
 	altered    bool  // in a way that no reset undoes
-	failure    error // the first
+	failure    error // the first error
 }
 
-// settings trade durability for speed, and turn off what would run beside a statement.
+// settings trade durability for speed, and turn off background work that would race with
+// statements.
 var settings = []string{
 	"listen_addresses=", "port=5432", "fsync=off", "full_page_writes=off", "wal_level=minimal",
 	"max_wal_senders=0", "max_wal_size=1GB", "checkpoint_timeout=1d", "wal_init_zero=off",
@@ -41,10 +42,10 @@ var settings = []string{
 	"log_min_messages=fatal", "log_min_error_statement=panic",
 }
 
-// setupTime is the clock while the schema is applied: when every world begins.
+// setupTime is the clock while the schema is applied. Every world starts at this time.
 var setupTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// start runs a server on the folder data in dir.
+// start runs a server on dir/data.
 func (c *Cluster) start(dir string) (*server, error) {
 	s := &server{dir: dir}
 	log, err := os.Create(s.path("log"))
@@ -68,7 +69,7 @@ func (c *Cluster) start(dir string) (*server, error) {
 	cmd.Stderr = log
 	cmd.Env = append(cmd.Env, "LD_PRELOAD="+c.preload(),
 		"FENCEPOST_CLOCK="+s.path("clock"), "FENCEPOST_TURNS="+s.path("turns"))
-	err = cmp.Or(sharedErr, turnsErr, s.failure, handOver(dir))
+	err = cmp.Or(sharedErr, turnsErr, s.failure, chownToServer(dir))
 	if err == nil {
 		s.postmaster, err = child.Start(cmd)
 	}
@@ -153,20 +154,21 @@ func (s *server) setClock(now time.Time) {
 }
 
 // take returns a backend with these startup parameters. Starting one costs more than most runs, so
-// they are reused. If the server refuses, the backend has exited and its greeting says why.
+// they are reused. If the server rejects the connection, the backend has exited and its greeting
+// holds the error.
 func (s *server) take(parameters map[string]string) *process {
-	const mostSpare = 40
+	const maxSpare = 40
 	spare := slices.DeleteFunc(slices.Clone(s.processes), func(p *process) bool { return !p.spare })
 	for _, p := range spare {
 		if maps.Equal(p.parameters, parameters) {
-			// The turn shows whether pg_terminate_backend has hit it.
+			// A turn shows whether pg_terminate_backend has killed it.
 			if p.turn(nil, 0); !p.exited {
 				p.spare = false
 				return p
 			}
 		}
 	}
-	if len(spare) > mostSpare {
+	if len(spare) > maxSpare {
 		spare[0].terminate()
 	}
 	return s.connect(parameters)
@@ -174,8 +176,8 @@ func (s *server) take(parameters map[string]string) *process {
 
 // reset restores the initial data, and reports whether the server can be used again.
 func (s *server) reset() bool {
-	const mostRuns = 1000 // the catalogs and the write-ahead log grow with each reset
-	if s.runs++; s.altered || s.failure != nil || s.runs >= mostRuns {
+	const maxRuns = 1000 // the catalogs and the write-ahead log grow with each reset
+	if s.runs++; s.altered || s.failure != nil || s.runs >= maxRuns {
 		return false
 	}
 	admin := s.take(map[string]string{"user": "postgres", "application_name": "fencepost"})

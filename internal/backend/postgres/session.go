@@ -26,7 +26,7 @@ type session struct {
 	running *batch
 	output  []message // of the running batch
 	synced  bool      // the backend is ready for a query
-	gone    bool      // the client has hung up
+	hungUp  bool      // the client has hung up
 }
 
 func (c *session) run(b *batch, refused bool) {
@@ -56,7 +56,7 @@ func (c *session) refuse(b *batch) {
 	default:
 		data = encode(&pgproto3.Parse{Name: invalid, Query: invalid})
 	}
-	if b.endsTransaction() && c.synced { // a failed COMMIT leaves none open
+	if b.endsTransaction() && c.synced { // a failed COMMIT ends the transaction
 		c.output = slices.DeleteFunc(c.process.turn(encode(&pgproto3.Query{String: "rollback"}), 0),
 			func(m message) bool { return m[0] == 'C' || m[0] == 'Z' })
 	}
@@ -79,30 +79,31 @@ func (c *session) turn(data []byte, signal syscall.Signal) {
 	} else if len(c.output) > 0 {
 		c.client.Push(replyOf(c.output).Data)
 	}
-	if c.running, c.output = nil, nil; p.exited || c.gone {
+	if c.running, c.output = nil, nil; p.exited || c.hungUp {
 		c.Abort()
 		c.client.Drop()
 	}
 }
 
-// lasting matches the tags of commands whose effect neither a reset nor its event triggers cover.
-var lasting = regexp.MustCompile(`^(ANALYZE|VACUUM|CLUSTER|REINDEX|\w+ (ROLE|SYSTEM|DATABASE|TABLESPACE|OWNED))`)
+// irreversible matches the tags of commands whose effects a reset does not undo, and its event
+// triggers do not detect.
+var irreversible = regexp.MustCompile(`^(ANALYZE|VACUUM|CLUSTER|REINDEX|\w+ (ROLE|SYSTEM|DATABASE|TABLESPACE|OWNED))`)
 
-// inspect follows the state of the session, and returns the message as the client gets it.
+// inspect tracks the session's state, and returns the message to forward to the client.
 func (c *session) inspect(m message) message {
 	switch b := c.running; {
 	case m[0] == 'Z':
 		c.synced = true
 	case m[0] == 'A':
 		binary.BigEndian.PutUint32(m.body(), c.store.ids[binary.BigEndian.Uint32(m.body())])
-	case m[0] == 'C' && lasting.Match(m.body()):
+	case m[0] == 'C' && irreversible.Match(m.body()):
 		c.store.server.altered = true
 	case b == nil:
 	case m[0] == 'E' && b.refused:
 		return errorMessage("ERROR", "53200", "out of memory")
 	case m[0] == 't' && len(b.described) > 0:
 		var description pgproto3.ParameterDescription
-		_ = description.Decode(m.body()) // the server's own output
+		_ = description.Decode(m.body()) // server output is well-formed
 		b.described[0].types, b.described = description.ParameterOIDs, b.described[1:]
 	}
 	return m
@@ -110,7 +111,7 @@ func (c *session) inspect(m message) message {
 
 // Hangup leaves a waiting statement alone: PostgreSQL notices only when it next reads or writes.
 func (c *session) Hangup() {
-	if c.gone = true; c.running == nil {
+	if c.hungUp = true; c.running == nil {
 		c.Abort()
 	}
 }

@@ -28,11 +28,11 @@ var errStartup = errors.New("a PostgreSQL client does not speak plain protocol 3
 	"TLS is not simulated, so connect with sslmode=disable")
 
 func (c *session) parseStartup(data []byte) (request backend.Request, size int, err error) {
-	const shortest, longest = 8, 10000
-	if len(data) < shortest {
+	const minSize, maxSize = 8, 10000
+	if len(data) < minSize {
 		return request, 0, nil
 	}
-	if size = int(binary.BigEndian.Uint32(data)); size < shortest || size > longest {
+	if size = int(binary.BigEndian.Uint32(data)); size < minSize || size > maxSize {
 		return request, 0, errStartup
 	} else if len(data) < size {
 		return request, 0, nil
@@ -67,7 +67,7 @@ func (c *session) cancel(id uint32, refused bool) {
 	}
 }
 
-// connect accepts any database name and password. A user that the schema lacks is the superuser.
+// connect accepts any database name and password. An unknown user connects as the superuser.
 func (c *session) connect(startup pgproto3.StartupMessage, refused bool) {
 	s, parameters := c.store, startup.Parameters
 	if refused {
@@ -79,12 +79,13 @@ func (c *session) connect(startup pgproto3.StartupMessage, refused bool) {
 	}
 	var p *process
 	s.server.setClock(time.Now())
-	// Whether a backend is spare depends on earlier runs, so it must not draw on this one's seed.
+	// Whether a spare backend exists depends on earlier runs, so taking one must not consume this
+	// run's random numbers.
 	if hooks.Runtime.Outside(func() { p = s.server.take(parameters) }); p.exited {
 		c.reject(p.greeting...)
 		return
 	}
-	// With all digits: two sessions with one seed would generate the same UUIDs.
+	// Keep full precision: two sessions with the same seed would generate the same UUIDs.
 	p.query(fmt.Sprintf("select setseed(%g)", rand.New(rand.NewPCG(s.world.Seed(), uint64(c.id))).Float64()))
 	c.process, c.synced, s.sessions = p, true, append(s.sessions, c)
 	var greeting []message
@@ -101,7 +102,7 @@ func (c *session) connect(startup pgproto3.StartupMessage, refused bool) {
 	c.client.Reply(replyOf(greeting))
 }
 
-func (c *session) reject(why ...message) {
-	c.client.Reply(replyOf(why))
+func (c *session) reject(reason ...message) {
+	c.client.Reply(replyOf(reason))
 	c.client.Drop()
 }

@@ -90,7 +90,7 @@ func (s *statement) bind(bind *pgproto3.Bind) portal {
 	return portal{s.point, s.text + " -- " + strings.Join(shown, ", ")}
 }
 
-// describeParameter shows times relative to now: the search learns the length of leases from them.
+// describeParameter shows times relative to now: the search infers lease durations from them.
 func describeParameter(oid uint32, inBinary bool, value []byte) string {
 	switch {
 	case value == nil:

@@ -18,7 +18,7 @@ type store struct {
 	world    backend.World
 	sessions []*session // those with a backend, oldest first
 	lastID   uint32
-	ids      map[uint32]uint32 // of sessions, by the real ID of their process
+	ids      map[uint32]uint32 // session IDs by real process ID
 }
 
 // Attach adds a server with the initial data to a world.

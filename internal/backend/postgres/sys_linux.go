@@ -11,7 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socket is a Unix socket outside Go's poller, so its waits are in real time and keep the turn.
+// socket is a Unix socket outside Go's poller, so it waits in real time and does not yield to the
+// simulation's scheduler.
 type socket int
 
 func newSocket(path string, listen bool) (socket, error) {
@@ -33,12 +34,12 @@ func newSocket(path string, listen bool) (socket, error) {
 
 // await waits until there is something to read or accept.
 func (s socket) await() error {
-	left := unix.NsecToTimespec(int64(patience)) // the kernel counts it down
+	left := unix.NsecToTimespec(int64(responseTimeout)) // the kernel counts it down
 	for {
 		switch ready, err := unix.Ppoll([]unix.PollFd{{Fd: int32(s), Events: unix.POLLIN}}, &left, nil); {
 		case err == unix.EINTR:
 		case err == nil && ready == 0:
-			return errSilent
+			return errTimeout
 		default:
 			return err
 		}

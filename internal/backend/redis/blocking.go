@@ -1,7 +1,7 @@
 package redis
 
-// A blocking command does not block inside MULTI. So it is retried there, on a peer of its own,
-// until it has a result or times out.
+// A blocking command does not block inside MULTI, so it is polled there, on a separate peer, until
+// it has a result or times out.
 
 import (
 	"slices"
@@ -15,10 +15,10 @@ import (
 type wait struct {
 	command []string
 	peer    *peer
-	until   time.Time // zero for ever
+	until   time.Time // zero means no timeout
 }
 
-// timeoutOf is 0 for a malformed timeout, which the server then refuses.
+// timeoutOf returns 0 for a malformed timeout, which the server then rejects.
 func timeoutOf(command []string) (timeout time.Duration, blocks bool) {
 	at, unit := 0, time.Second
 	switch command[0] {
@@ -36,7 +36,7 @@ func timeoutOf(command []string) (timeout time.Duration, blocks bool) {
 	return time.Duration(number * float64(unit)), true
 }
 
-// streamOption returns the index behind an option of XREAD or XREADGROUP, or 0.
+// streamOption returns the index after an option of XREAD or XREADGROUP, or 0.
 func streamOption(command []string, name string) int {
 	for i := 1; i < len(command); i++ {
 		switch strings.ToUpper(command[i]) {
@@ -72,7 +72,7 @@ func (c *session) block(command []string) bool {
 	return true
 }
 
-// pinLastIDs replaces "$", which would move on with every retry.
+// pinLastIDs replaces "$" with the current last ID, since "$" would advance with every retry.
 func (w *wait) pinLastIDs() {
 	streams := w.command[streamOption(w.command, "STREAMS"):]
 	keys, ids := streams[:len(streams)/2], streams[len(streams)/2:]

@@ -9,7 +9,7 @@ import (
 )
 
 // explainDurations spells out arguments that are idle times or Unix times. Queues keep their
-// visibility timeouts there, and the search learns the length of leases from this text.
+// visibility timeouts there, and the search infers lease durations from this text.
 func explainDurations(command []string, now time.Time) (text string) {
 	if at := idleArgument(command); at > 0 && at < len(command) {
 		if idle, _ := time.ParseDuration(command[at] + "ms"); idle > 0 {

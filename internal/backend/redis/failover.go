@@ -8,18 +8,19 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 )
 
-// databases is how many Redis has by default. miniredis has no limit, so snapshots are kept in the
-// ones above, where their keys go on expiring.
+// databases is Redis's default number of databases. miniredis has no limit, so snapshots are kept
+// in higher-numbered ones, where their keys continue to expire.
 const databases = 16
 
-// history has the state before each of the last writes, in a plan with a failover.
+// history tracks a ring of snapshots, one from before each recent write. It is used only in plans
+// with a failover.
 type history struct {
 	depth  int // how many writes the plan can lose
 	writes int
 	kept   int
 }
 
-// snapshot is the first database of the state before the next write.
+// snapshot returns the first database number of the snapshot taken before the next write.
 func (h *history) snapshot() int { return databases * (1 + h.writes%(h.depth+1)) }
 
 // write runs a command, and records it if it changes anything. A script or a transaction is one

@@ -1,6 +1,6 @@
 package redis
 
-// RESP: cutting commands out of a stream, and showing commands and replies in the journal.
+// RESP: parsing commands from a stream, and formatting commands and replies for the journal.
 
 import (
 	"bytes"
@@ -54,32 +54,32 @@ func parseLength(kind byte, data []byte) (length int, rest []byte, err error) {
 
 func isNil(reply string) bool { return reply == "_\r\n" || reply == "$-1\r\n" || reply == "*-1\r\n" }
 
-// withPasswords are the commands whose arguments stay out of the journal.
-var withPasswords = []string{"AUTH", "HELLO", "ACL", "CONFIG", "MIGRATE"}
+// sensitiveCommands are the commands whose arguments stay out of the journal.
+var sensitiveCommands = []string{"AUTH", "HELLO", "ACL", "CONFIG", "MIGRATE"}
 
 func describeCommand(command []string) string {
-	if slices.Contains(withPasswords, command[0]) {
+	if slices.Contains(sensitiveCommands, command[0]) {
 		return command[0]
 	}
 	return list(command, quote)
 }
 
 func list(items []string, show func(string) string) string {
-	const most = 12
+	const maxItems = 12
 	var shown []string
-	for _, item := range items[:min(len(items), most)] {
+	for _, item := range items[:min(len(items), maxItems)] {
 		shown = append(shown, show(item))
 	}
-	if len(items) > most {
+	if len(items) > maxItems {
 		shown = append(shown, "…")
 	}
 	return strings.Join(shown, " ")
 }
 
 func quote(text string) string {
-	const most = 60
-	if len(text) > most {
-		return fmt.Sprintf("%.*q…", most, text)
+	const maxLength = 60
+	if len(text) > maxLength {
+		return fmt.Sprintf("%.*q…", maxLength, text)
 	}
 	if text == "" || strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return strconv.Quote(text)
@@ -108,7 +108,7 @@ func describeValue(data string) string {
 	case '%':
 		return head[1:] + " entries"
 	case '*', '~', '>':
-		items, _ := proto.ReadArray("*" + data[1:]) // the server's own output
+		items, _ := proto.ReadArray("*" + data[1:]) // server output is well-formed
 		return "[" + list(items, describeValue) + "]"
 	}
 	return head[1:]

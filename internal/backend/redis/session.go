@@ -98,7 +98,8 @@ func (c *session) refuse(command []string) {
 		c.peer.do("DISCARD")
 		c.inMulti, reply = false, "-EXECABORT Transaction discarded because of: "+loading
 	case command[0] == "MULTI":
-		// Redis accepts it while loading. Otherwise the commands behind it would run one by one.
+		// Redis accepts MULTI while loading. Refusing it would run the following commands one by
+		// one.
 		c.run(command)
 		c.peer.do("GET")
 		return
@@ -116,7 +117,7 @@ func (c *session) reply(command []string, data string) {
 	} else if strings.HasPrefix(command[0], "EVAL") {
 		key = 3
 	}
-	if key < len(command) { // the search learns the length of leases from this
+	if key < len(command) { // the search infers lease durations from this
 		if ttl := c.store.Data.DB(c.db).TTL(command[key]); ttl > 0 {
 			reply.Text += fmt.Sprintf(" (expires in %v)", ttl.Round(time.Millisecond))
 		}

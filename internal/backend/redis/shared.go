@@ -19,8 +19,8 @@ func (s *Store) AttachShared(w backend.World) func(context.Context, string, stri
 	}
 }
 
-// sharedConn reconnects when the pool hands it to another process, so that each command meets the
-// faults of its sender.
+// sharedConn reconnects when the pool hands it to another process, so that each command is subject
+// to its sender's faults.
 type sharedConn struct {
 	net.Conn
 	owner *simos.Process

@@ -1,5 +1,5 @@
-// Package redis makes miniredis a store of a simulated world. It calls the command handlers
-// directly, and adds what they lack: blocked clients that are served in order, and failover.
+// Package redis attaches miniredis to a simulated world. It calls the command handlers directly,
+// and adds what they lack: blocked clients that are served in order, and failover.
 package redis
 
 import (
@@ -22,8 +22,8 @@ type Store struct {
 	Data     *miniredis.Miniredis
 	handlers *server.Server
 	world    backend.World
-	resp3    bool       // sessions start in that protocol
-	blocked  []*session // longest first
+	resp3    bool       // sessions start in RESP3
+	blocked  []*session // longest waiting first
 	history  history
 	runID    string
 	skew     time.Duration // of the clock, since a failover
@@ -97,7 +97,7 @@ type peer struct {
 	store   *Store
 	reply   bytes.Buffer
 	running bool
-	push    func([]byte) // takes the messages of subscriptions
+	push    func([]byte) // receives pub/sub messages
 }
 
 func (s *Store) newPeer(db int) *peer {

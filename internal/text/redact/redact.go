@@ -41,8 +41,8 @@ func password(uri string) (from, to int) {
 	return from, at[5]
 }
 
-// Text masks the secrets of every connection string in a text. Known connection strings are masked
-// however malformed they are.
+// Text masks the secrets of every connection string in a text. Those listed in known are masked
+// even if they are too malformed to be detected.
 func Text(text string, known ...string) string {
 	for _, uri := range known {
 		text = strings.ReplaceAll(text, uri, URI(uri))

@@ -94,22 +94,22 @@ static void yield(int64_t until) {
 	signalled = false;
 	if (write(turns, &report, sizeof report) != sizeof report) _exit(2);
 	while ((n = read(turns, &number, 1)) < 0 && errno == EINTR) {}
-	if (n != 1) _exit(2); // the test has gone
+	if (n != 1) _exit(2); // the test has exited
 	if (number) raise(number);
 	if (timeout <= shared->now) raise(SIGALRM);
 }
 
-int epoll_wait(int fd, struct epoll_event *events, int most, int timeout) {
+int epoll_wait(int fd, struct epoll_event *events, int max_events, int timeout) {
 	if (turns < 0 && simulated() && shared->adopt == getpid()) {
 		turns = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 		if (connect(turns, (struct sockaddr *)&address, sizeof address) < 0) abort();
 	}
-	if (turns < 0) return epoll_pwait(fd, events, most, timeout, NULL);
+	if (turns < 0) return epoll_pwait(fd, events, max_events, timeout, NULL);
 	int64_t until = timeout < 0 ? NEVER : shared->now + timeout * 1000LL;
 	for (;;) {
-		// A background process, such as the checkpointer, answers in real time.
-		int patience = *my_wait_event_info >> 24 == WAIT_CLASS_IPC ? 200 : 0;
-		int ready = epoll_pwait(fd, events, most, patience, NULL);
+		// A background process, such as the checkpointer, responds in real time.
+		int wait_ms = *my_wait_event_info >> 24 == WAIT_CLASS_IPC ? 200 : 0;
+		int ready = epoll_pwait(fd, events, max_events, wait_ms, NULL);
 		if (ready != 0 || until <= shared->now) return ready;
 		yield(until);
 	}
