@@ -1,5 +1,5 @@
-// Command billing is a service on the engine: it charges for orders until it gets SIGTERM. This is
-// how one sees what it does when its processes die:
+// Command billing is a service on the engine: it charges for orders until it gets SIGTERM. To see
+// how it behaves when its processes crash:
 //
 //	go build -o billing ./examples/billing
 //	go run ./cmd/simrun chaos --worker "./billing --lock-timeout 2s" --database shop --publish 'order.created={"number": 1}'
@@ -22,7 +22,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
 )
 
-// Order is what customers order.
+// Order is the payload of the topic "order.created".
 type Order struct{ Number int }
 
 func main() {
@@ -41,11 +41,14 @@ func serve(ctx context.Context, uri string, lock time.Duration) error {
 	if err != nil {
 		return err
 	}
-	eng, err := engine.Open(ctx, engine.Options{Store: mongostore.New(client.Database("shop")), ConsumerGroup: "billing", LockTimeout: lock})
+	eng, err := engine.Open(ctx, engine.Options{
+		Store: mongostore.New(client.Database("shop")), ConsumerGroup: "billing", LockTimeout: lock,
+	})
 	if err != nil {
 		return err
 	}
-	_, err = engine.NewTopic[Order]("order.created").Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, charge)
+	orders := engine.NewTopic[Order]("order.created")
+	_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, charge)
 	if err == nil {
 		<-ctx.Done()
 	}
@@ -54,7 +57,7 @@ func serve(ctx context.Context, uri string, lock time.Duration) error {
 	return errors.Join(err, eng.Close(closing), client.Disconnect(closing))
 }
 
-// charge asks for the money. The receiver refuses a second charge with the same order.ID.
+// charge stands in for a call to a payment provider, with order.ID as the idempotency key.
 func charge(_ context.Context, order engine.Event[Order]) error {
 	fmt.Printf("charge for order %d with key %s, attempt %d\n", order.Data.Number, order.ID, order.Attempt)
 	return nil

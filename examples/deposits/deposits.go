@@ -1,10 +1,10 @@
-// Package deposits books deposits in MongoDB. It shows how an effect that is in MongoDB itself
-// happens once although the handler may run more than once: a mark with the event's ID commits in
-// the same transaction as the domain's write, so a second attempt finds the mark, and nothing
-// commits twice or by halves.
+// Package deposits books deposits in MongoDB. It shows how to make a MongoDB write happen exactly
+// once although the handler may run more than once. A deduplication record with the event's ID
+// commits in the same transaction as the write, so a second attempt finds the record and does
+// nothing.
 //
-// Its test runs the handler, with the official driver, through every crash window, and beside it
-// two twins without the transaction: one loses deposits, the other doubles them.
+// Its test runs the handler, with the official driver, through every crash window. It also runs two
+// faulty twins without the transaction: one loses deposits, the other books them twice.
 package deposits
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 )
 
-// Deposit is the data of the topic "deposit.made".
+// Deposit is the payload of the topic "deposit.made".
 type Deposit struct {
 	Account string
 	Cents   int
@@ -34,41 +34,42 @@ func Handler(database *mongo.Database) engine.Handler[Deposit] {
 		}
 		defer session.EndSession(context.WithoutCancel(ctx))
 		_, err = session.WithTransaction(ctx, func(ctx context.Context) (any, error) {
-			if err := mark(ctx, database, event); err != nil {
+			if err := markProcessed(ctx, database, event); err != nil {
 				return nil, err
 			}
 			return nil, book(ctx, database, event.Data)
 		})
-		return unlessDone(err)
+		return ignoreProcessed(err)
 	}
 }
 
-// errDone means that an earlier attempt has done the work.
-var errDone = errors.New("the event was processed before")
+// errProcessed means that an earlier attempt has processed the event.
+var errProcessed = errors.New("the event was processed before")
 
-// mark says that this consumer group has processed the event. It fails with errDone if that has
-// been said before. A TTL index on "at" can delete the marks. Its time must be longer than the
-// engine's EventRetention: until then, the event can come again.
-func mark(ctx context.Context, database *mongo.Database, event engine.Event[Deposit]) error {
+// markProcessed records that this consumer group has processed the event. It returns errProcessed
+// if the record exists. A TTL index on "at" can delete old records. The TTL must exceed the
+// engine's EventRetention: until then, the event can be redelivered.
+func markProcessed(ctx context.Context, database *mongo.Database, event engine.Event[Deposit]) error {
 	_, err := database.Collection("processed").InsertOne(ctx, bson.D{
 		{Key: "_id", Value: event.ConsumerGroup + "#" + event.ID}, {Key: "at", Value: time.Now()},
 	})
 	if mongo.IsDuplicateKeyError(err) {
-		return errDone
+		return errProcessed
 	}
 	return err
 }
 
 func book(ctx context.Context, database *mongo.Database, deposit Deposit) error {
 	change := bson.D{{Key: "$inc", Value: bson.D{{Key: "cents", Value: deposit.Cents}}}}
-	_, err := database.Collection("balances").UpdateOne(ctx, bson.D{{Key: "_id", Value: deposit.Account}}, change, options.UpdateOne().SetUpsert(true))
+	_, err := database.Collection("balances").UpdateOne(ctx, bson.D{{Key: "_id", Value: deposit.Account}}, change,
+		options.UpdateOne().SetUpsert(true))
 	return err
 }
 
-// unlessDone takes "an earlier attempt did it" for the success that it is. No other duplicate key
-// is one: the work's own writes may meet a unique index.
-func unlessDone(err error) error {
-	if errors.Is(err, errDone) {
+// ignoreProcessed treats errProcessed as success. Other duplicate key errors remain errors: the
+// handler's own writes may violate a unique index.
+func ignoreProcessed(err error) error {
+	if errors.Is(err, errProcessed) {
 		return nil
 	}
 	return err

@@ -23,7 +23,7 @@ type Shop struct {
 
 const insertOrder = "insert into orders values ($1) on conflict do nothing"
 
-// Place is faulty. If it stops after the insert, its retry takes the order for a duplicate.
+// Place is faulty. If it stops after the insert, its retry mistakes the order for a duplicate.
 func (s Shop) Place(ctx context.Context, id string) error {
 	inserted, err := s.DB.Exec(ctx, insertOrder, id)
 	if err != nil || inserted.RowsAffected() == 0 {

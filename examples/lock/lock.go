@@ -1,5 +1,5 @@
-// Package lock has a lock in MongoDB that looks right, and one that is. Its test shows how to find
-// out; docs/test-your-own-code.md explains it.
+// Package lock has two locks in MongoDB: Lock looks correct but is not, and LockInTime fixes it.
+// The test finds the bug; docs/test-your-own-code.md explains how.
 package lock
 
 import (
@@ -24,17 +24,17 @@ func Lock(ctx context.Context, locks *mongo.Collection, owner string) (bool, err
 	return err == nil, err
 }
 
-// Unlock gives the lock back.
+// Unlock releases the lock, whoever holds it.
 func Unlock(ctx context.Context, locks *mongo.Collection) error {
 	_, err := locks.DeleteOne(ctx, bson.M{"_id": "lock"})
 	return err
 }
 
-// LockInTime takes the lock for work of up to 15 s. Only the server's clock decides when a lease is
-// over, since the clocks of processes differ. A late reply does not count: the lock may be
-// somebody else's soon.
+// LockInTime takes the lock for up to 15 s of work. Only the server's clock decides when a lease
+// expires, since the clocks of processes differ. It returns false after a late reply, because the
+// lease could expire before the work is done.
 func LockInTime(ctx context.Context, locks *mongo.Collection, owner string) (bool, error) {
-	asked := time.Now()
+	start := time.Now()
 	free := bson.M{"$lt": bson.A{"$until", "$$NOW"}} // also if the document is new
 	ifFree := func(then any, otherwise string) bson.M { return bson.M{"$cond": bson.A{free, then, otherwise}} }
 	attempt := bson.NewObjectID()
@@ -46,10 +46,10 @@ func LockInTime(ctx context.Context, locks *mongo.Collection, owner string) (boo
 	var lock struct{ Attempt bson.ObjectID }
 	upsert := options.FindOneAndUpdate().SetUpsert(true).SetReturnDocument(options.After)
 	err := locks.FindOneAndUpdate(ctx, bson.M{"_id": "lock"}, take, upsert).Decode(&lock)
-	return lock.Attempt == attempt && time.Since(asked) < 15*time.Second, err
+	return lock.Attempt == attempt && time.Since(start) < 15*time.Second, err
 }
 
-// UnlockOwn gives the lock back if it is still the owner's.
+// UnlockOwn releases the lock if owner still holds it.
 func UnlockOwn(ctx context.Context, locks *mongo.Collection, owner string) error {
 	_, err := locks.DeleteOne(ctx, bson.M{"_id": "lock", "owner": owner})
 	return err

@@ -19,12 +19,12 @@ func TestMain(m *testing.M) {
 }
 
 type (
-	locking   func(ctx context.Context, locks *mongo.Collection, owner string) (bool, error)
-	unlocking func(ctx context.Context, locks *mongo.Collection, owner string) error
+	lockFunc   func(ctx context.Context, locks *mongo.Collection, owner string) (bool, error)
+	unlockFunc func(ctx context.Context, locks *mongo.Collection, owner string) error
 )
 
 // workers builds a world: three processes work under the lock.
-func workers(lock locking, unlock unlocking) func(w *simtest.World) {
+func workers(lock lockFunc, unlock unlockFunc) func(w *simtest.World) {
 	return func(w *simtest.World) {
 		holders := w.AtMostOne("one process holds the lock")
 		for _, name := range []string{"a", "b", "c"} {
@@ -49,22 +49,22 @@ func workers(lock locking, unlock unlocking) func(w *simtest.World) {
 	}
 }
 
-func TestOneProcessHoldsTheLockWhateverHappens(t *testing.T) {
+func TestLockInTimeIsExclusiveDespiteFaults(t *testing.T) {
 	simtest.Check(t, simtest.Options{}, workers(LockInTime, UnlockOwn))
 }
 
-func TestTheHarnessShowsThatALateAnswerMakesTwoHolders(t *testing.T) {
+func TestLateReplyGivesLockTwoHolders(t *testing.T) {
 	unlock := func(ctx context.Context, locks *mongo.Collection, _ string) error { return Unlock(ctx, locks) }
 	report, err := simtest.Explore(simtest.Options{}, workers(Lock, unlock))
 	if err != nil || len(report.Failures) == 0 {
 		t.Fatalf("%+v, %v", report, err)
 	}
-	if smallest := report.Failures[0].Shrink(); len(smallest.Outcome.Plan.Faults) != 1 {
-		t.Error(simtest.Describe(smallest))
+	if shrunk := report.Failures[0].Shrink(); len(shrunk.Outcome.Plan.Faults) != 1 {
+		t.Error(simtest.Describe(shrunk))
 	}
 }
 
-func TestThePageShowsThisLock(t *testing.T) {
+func TestGuideQuotesLock(t *testing.T) {
 	page, err := os.ReadFile("../../docs/test-your-own-code.md")
 	if err != nil {
 		t.Fatal(err)
@@ -73,8 +73,8 @@ func TestThePageShowsThisLock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	from, to := strings.Index(string(source), "// Lock takes"), strings.Index(string(source), "// Unlock gives")
+	from, to := strings.Index(string(source), "// Lock takes"), strings.Index(string(source), "// Unlock releases")
 	if !strings.Contains(string(page), string(source[from:to])) {
-		t.Error("the page has another Lock")
+		t.Error("Lock in the guide differs from lock.go")
 	}
 }

@@ -1,8 +1,9 @@
 // Command orders is a complete program on the engine: it publishes orders, charges for each, and
-// closes when all are done.
+// exits when all are done. With --demo it needs no MongoDB: the real driver talks to the built-in
+// model.
 //
 //	FENCEPOST_MONGODB_URI=mongodb://localhost:27017/shop go run ./examples/orders
-//	go run ./examples/orders --demo     without a MongoDB: on the model, through the real driver
+//	go run ./examples/orders --demo
 package main
 
 import (
@@ -52,8 +53,8 @@ func run(ctx context.Context, out io.Writer, uri string, demo bool, count int) (
 		Store:   mongostore.New(database),
 		OnError: func(err error) { fmt.Fprintln(out, "reported:", err) },
 	}, func(_ context.Context, order engine.Event[Order]) error {
-		// order.ID is the same whenever this order is delivered again: whoever takes the money
-		// refuses it a second time.
+		// order.ID is the same on every redelivery, so a payment provider can use it as the
+		// idempotency key.
 		fmt.Fprintf(out, "charge %d cents for order %d, attempt %d\n", order.Data.Cents, order.Data.Number, order.Attempt)
 		charged.add(order.ID)
 		return nil
@@ -70,8 +71,7 @@ func run(ctx context.Context, out io.Writer, uri string, demo bool, count int) (
 	return charged.wait(ctx)
 }
 
-// tally knows which orders were charged. At-least-once delivery may bring one again: it counts
-// once.
+// tally counts the charged orders. Delivery is at least once, so it ignores duplicates.
 type tally struct {
 	lock     sync.Mutex
 	seen     map[string]bool
@@ -118,7 +118,7 @@ func connect(uri string, demo bool) (*mongo.Database, func() error, error) {
 			return nil, nil, err
 		}
 		if name = parsed.Database; name == "" {
-			// it may hold a password: not quoted
+			// The URI may contain a password, so the error omits it.
 			return nil, nil, errors.New("FENCEPOST_MONGODB_URI names no database; allowed: mongodb://HOST/DATABASE")
 		}
 	}

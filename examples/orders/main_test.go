@@ -16,7 +16,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// output is written to by handlers, which run beside each other.
+// output is a buffer that concurrent handlers can write to.
 type output struct {
 	lock sync.Mutex
 	text strings.Builder
@@ -28,9 +28,9 @@ func (o *output) Write(bytes []byte) (int, error) {
 	return o.text.Write(bytes)
 }
 
-// TestOrdersAreChargedOnceEachThroughTheRealDriver is the whole of production but the server:
-// goroutines, the wall clock, the official driver and the wire protocol.
-func TestOrdersAreChargedOnceEachThroughTheRealDriver(t *testing.T) {
+// Everything except the server is real here: goroutines, the wall clock, the official driver and
+// the wire protocol.
+func TestDemoChargesEachOrderOnce(t *testing.T) {
 	var out output
 	if err := run(t.Context(), &out, "", true, 5); err != nil {
 		t.Fatal(err)
@@ -45,7 +45,7 @@ func TestOrdersAreChargedOnceEachThroughTheRealDriver(t *testing.T) {
 	}
 }
 
-func TestWithoutADatabaseItSaysWhatToDo(t *testing.T) {
+func TestBadURIGetsAClearError(t *testing.T) {
 	var out output
 	for uri, want := range map[string]string{
 		"":                  "--demo",
@@ -58,16 +58,15 @@ func TestWithoutADatabaseItSaysWhatToDo(t *testing.T) {
 	}
 }
 
-// bank remembers charges by their keys. It is outside of the service, so it survives its crashes.
+// bank records charges by idempotency key. It runs outside the service, so it survives crashes.
 type bank map[string]bool
 
 func (b bank) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	b[r.Header.Get("Idempotency-Key")] = true
 }
 
-// TestNoOrderIsChargedTwiceWhateverCrashes puts the service, wired as main wires it, through every
-// crash window.
-func TestNoOrderIsChargedTwiceWhateverCrashes(t *testing.T) {
+// The service, wired as in main, runs through every crash window.
+func TestOrdersAreChargedOnceDespiteCrashes(t *testing.T) {
 	simtest.Check(t, simtest.Options{}, func(w *simtest.World) {
 		charged, published := bank{}, false
 		w.Serve("bank.example", charged)
@@ -93,7 +92,7 @@ func TestNoOrderIsChargedTwiceWhateverCrashes(t *testing.T) {
 	})
 }
 
-// chargeWith asks the bank, which takes two charges with one key for the same.
+// chargeWith returns a handler that calls the bank, which deduplicates charges by key.
 func chargeWith(client *http.Client) engine.Handler[Order] {
 	return func(ctx context.Context, order engine.Event[Order]) error {
 		request, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://bank.example/charges", http.NoBody)
@@ -101,10 +100,10 @@ func chargeWith(client *http.Client) engine.Handler[Order] {
 			return err
 		}
 		request.Header.Set("Idempotency-Key", order.ID)
-		answer, err := client.Do(request)
+		response, err := client.Do(request)
 		if err != nil {
 			return err
 		}
-		return answer.Body.Close()
+		return response.Body.Close()
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 )
 
-// Order is the data of an event.
+// Order is the payload of the topic "order.created".
 type Order struct {
 	Number int
 	Cents  int

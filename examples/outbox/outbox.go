@@ -1,9 +1,9 @@
 // Package outbox stores an order and publishes its event in one transaction: either both happen, or
-// neither. Many programs keep a table of events to be sent for that, an outbox. Here the event is
-// in MongoDB already.
+// neither. That usually takes an outbox table of unsent events. Here none is needed, because the
+// engine stores its events in the same MongoDB.
 //
-// Its test runs it through every crash window, beside a twin that publishes after the commit, and
-// loses events.
+// Its test runs it through every crash window. It also runs a faulty twin that publishes after the
+// commit, and loses events.
 package outbox
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 )
 
-// Order is a document of the collection "orders", and the data of the topic "order.placed".
+// Order is a document of the collection "orders", and the payload of the topic "order.placed".
 type Order struct {
 	ID    string `bson:"_id"`
 	Cents int
@@ -24,11 +24,10 @@ type Order struct {
 // Placed is published for every order.
 var Placed = engine.NewTopic[Order]("order.placed")
 
-// Place stores the order and publishes its event. The engine's Store must be on the same client as
-// the database. The context that WithTransaction hands out makes the publication a part of the
-// transaction.
+// Place stores the order and publishes its event. The engine's Store must use the same client as
+// the database. Publishing with the context from WithTransaction joins the transaction.
 //
-// Placing an order again changes nothing, so a caller who got an error may try again.
+// Place is idempotent, so a caller may retry after an error.
 func Place(ctx context.Context, database *mongo.Database, eng *engine.Engine, order Order) error {
 	session, err := database.Client().StartSession()
 	if err != nil {
@@ -37,7 +36,7 @@ func Place(ctx context.Context, database *mongo.Database, eng *engine.Engine, or
 	defer session.EndSession(ctx)
 	_, err = session.WithTransaction(ctx, func(ctx context.Context) (any, error) {
 		orders := database.Collection("orders")
-		if known, err := orders.CountDocuments(ctx, bson.D{{Key: "_id", Value: order.ID}}); err != nil || known > 0 {
+		if count, err := orders.CountDocuments(ctx, bson.D{{Key: "_id", Value: order.ID}}); err != nil || count > 0 {
 			return nil, err
 		}
 		if _, err := orders.InsertOne(ctx, order); err != nil {

@@ -15,13 +15,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-type placing func(context.Context, *mongo.Database, *engine.Engine, Order) error
+type placeFunc func(context.Context, *mongo.Database, *engine.Engine, Order) error
 
-// publishedAfterwards is the broken twin: a process that dies in between has an order without an
+// publishedAfterwards is the faulty twin: a crash between its two writes leaves an order without an
 // event.
 func publishedAfterwards(ctx context.Context, database *mongo.Database, eng *engine.Engine, order Order) error {
 	if _, err := database.Collection("orders").InsertOne(ctx, order); mongo.IsDuplicateKeyError(err) {
-		return nil // it was placed before
+		return nil // already placed
 	} else if err != nil {
 		return err
 	}
@@ -30,7 +30,7 @@ func publishedAfterwards(ctx context.Context, database *mongo.Database, eng *eng
 }
 
 // shop builds a world: one process places two orders, another ships them.
-func shop(place placing) func(w *simtest.World) {
+func shop(place placeFunc) func(w *simtest.World) {
 	return func(w *simtest.World) {
 		shipped := map[string]bool{}
 		w.Go("shop", func(ctx context.Context, p *simtest.Process) error {
@@ -64,11 +64,11 @@ func shop(place placing) func(w *simtest.World) {
 	}
 }
 
-func TestEveryOrderIsShippedWhateverCrashes(t *testing.T) {
+func TestEveryOrderIsShippedDespiteCrashes(t *testing.T) {
 	simtest.Check(t, simtest.Options{Runs: simtest.NoRuns}, shop(Place))
 }
 
-func TestTheHarnessShowsThatAnEventPublishedAfterwardsIsLost(t *testing.T) {
+func TestPublishingAfterCommitLosesEvents(t *testing.T) {
 	report, err := simtest.Explore(simtest.Options{Runs: simtest.NoRuns}, shop(publishedAfterwards))
 	if err != nil {
 		t.Fatal(err)
@@ -78,8 +78,7 @@ func TestTheHarnessShowsThatAnEventPublishedAfterwardsIsLost(t *testing.T) {
 	}
 }
 
-// TestAnEventOfATransactionThatIsAbortedDoesNotExist is the other half of the promise.
-func TestAnEventOfATransactionThatIsAbortedDoesNotExist(t *testing.T) {
+func TestAbortedTransactionPublishesNothing(t *testing.T) {
 	declined := errors.New("declined")
 	simtest.Check(t, simtest.Options{Plan: "schedule listed"}, func(w *simtest.World) {
 		w.Go("shop", func(ctx context.Context, p *simtest.Process) error {

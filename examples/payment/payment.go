@@ -1,9 +1,9 @@
-// Package payment charges customers when orders are created. It shows how a handler makes an effect
-// in somebody else's system happen once although the handler may run more than once: by giving the
-// event's ID as the idempotency key.
+// Package payment charges customers when orders are created. It shows how to make an effect in an
+// external system happen exactly once although the handler may run more than once: pass the event's
+// ID as the idempotency key.
 //
-// Its test runs the handler through every crash window, and beside it a twin that makes up a new
-// key for each attempt, which charges twice.
+// Its test runs the handler through every crash window. It also runs a faulty twin that uses a new
+// key for each attempt, and charges twice.
 package payment
 
 import (
@@ -15,22 +15,22 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 )
 
-// Order is the data of the topic "order.created".
+// Order is the payload of the topic "order.created".
 type Order struct {
 	Customer string
 	Cents    int
 }
 
-// Handler charges for an order. The bank refuses the second charge, since the event's ID is the
-// same in every attempt.
+// Handler charges for an order. The event's ID is the same in every attempt, so the bank
+// deduplicates retries.
 func Handler(client *http.Client) engine.Handler[Order] {
 	return func(ctx context.Context, order engine.Event[Order]) error {
 		return charge(ctx, client, order.ID, order.Data)
 	}
 }
 
-// charge asks the bank for money. A bank worth its name refuses a key that it has seen, and answers
-// as it did the first time.
+// charge calls the bank. For a key that it has seen, the bank repeats its first response and does
+// not charge again.
 func charge(ctx context.Context, client *http.Client, key string, order Order) error {
 	body := fmt.Sprintf(`{"customer": %q, "cents": %d}`, order.Customer, order.Cents)
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://bank.example/charges", strings.NewReader(body))

@@ -1,12 +1,12 @@
-// Package projection keeps a read model of accounts: how much money each has. It needs the events
-// of a topic in order, and each once.
+// Package projection maintains a read model of account balances. It must apply the events of a
+// topic in order, and each exactly once.
 //
-// Order is what an ordered topic gives. "Once" is not: a handler whose worker dies after its write
-// runs again. So the projection keeps, beside each balance, the number of the last change that it
-// contains, and leaves out what it has seen.
+// An ordered topic guarantees the order, but not exactly-once delivery: if a worker crashes after
+// its write, the handler runs again. So each balance stores the number of the last change applied,
+// and the handler skips duplicates.
 //
-// Its test runs the handler through every crash window, and beside it a twin that only adds, which
-// counts changes twice.
+// Its test runs the handler through every crash window. It also runs a faulty twin without that
+// check, which counts changes twice.
 package projection
 
 import (
@@ -16,8 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 )
 
-// Change is the data of the topic "account.changed". Numbers count the changes of an account from
-// 1.
+// Change is the payload of the topic "account.changed". Each account's changes are numbered from 1.
 type Change struct {
 	Account string
 	Number  int
@@ -26,23 +25,23 @@ type Change struct {
 
 // Balance is a row of the read model.
 type Balance struct {
-	Number int // of the last change that it contains
+	Number int // of the last change applied
 	Cents  int
 }
 
-// Store keeps the read model. Update changes one row in one step: nobody sees it half-changed.
+// Store holds the read model. Update changes one row atomically.
 type Store interface {
 	Update(ctx context.Context, account string, change func(Balance) (Balance, error)) error
 }
 
-// Handler applies changes. It must be subscribed in order.
+// Handler applies changes. It needs an ordered subscription.
 func Handler(store Store) engine.Handler[Change] {
 	return func(ctx context.Context, event engine.Event[Change]) error {
 		change := event.Data
 		return store.Update(ctx, change.Account, func(b Balance) (Balance, error) {
 			switch {
 			case change.Number <= b.Number:
-				// an earlier attempt, or an earlier publication of the same change, did it
+				// Already applied by an earlier attempt, or from a duplicate publication.
 				return b, nil
 			case change.Number > b.Number+1:
 				return b, fmt.Errorf("change %d of account %s comes after change %d", change.Number, change.Account, b.Number)
