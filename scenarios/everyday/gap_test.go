@@ -1,7 +1,8 @@
 package everyday
 
-// Writers draw a position and then store their event. A projection that has gone on to a higher
-// position never sees a lower one that is stored later. The fixed twin does both in a transaction.
+// Writers allocate a position and then store their event. A projection that has advanced to a
+// higher position never sees a lower one that is stored later. The fixed twin does both in a
+// transaction.
 
 import (
 	"context"
@@ -25,7 +26,8 @@ type gapEvent struct {
 
 func gapAppend(ctx context.Context, db *mongo.Database, id string) (any, error) {
 	var head gapEvent
-	if err := db.Collection("head").FindOneAndUpdate(ctx, bson.M{"_id": "all"}, bson.M{"$inc": bson.M{"pos": 1}}).Decode(&head); err != nil {
+	err := db.Collection("head").FindOneAndUpdate(ctx, bson.M{"_id": "all"}, bson.M{"$inc": bson.M{"pos": 1}}).Decode(&head)
+	if err != nil {
 		return nil, err
 	}
 	return db.Collection("events").InsertOne(ctx, gapEvent{id, head.Pos})
@@ -60,7 +62,8 @@ func gapWorld(fixed bool) func(*simtest.World) {
 			events := p.Database().Collection("events", options.Collection().SetReadConcern(readconcern.Majority()))
 			for at := 0; ctx.Err() == nil; {
 				var event gapEvent
-				if events.FindOne(ctx, bson.M{"pos": bson.M{"$gt": at}}, options.FindOne().SetSort(bson.M{"pos": 1})).Decode(&event) != nil {
+				byPosition := options.FindOne().SetSort(bson.M{"pos": 1})
+				if events.FindOne(ctx, bson.M{"pos": bson.M{"$gt": at}}, byPosition).Decode(&event) != nil {
 					time.Sleep(time.Second + rand.N(time.Second))
 					continue
 				}

@@ -1,7 +1,7 @@
 package everyday
 
-// A store makes its unique index on first use, and goes on without it if that fails. The fixed twin
-// refuses to write until it has the index.
+// A store creates its unique index on first use, and continues without it if that fails. The fixed
+// twin refuses to write until it has the index.
 
 import (
 	"context"
@@ -26,7 +26,8 @@ type lazyStore struct {
 }
 
 func (s *lazyStore) index(ctx context.Context) error {
-	_, err := s.members.Indexes().CreateOne(ctx, mongo.IndexModel{Keys: bson.M{"user": 1}, Options: options.Index().SetUnique(true)})
+	unique := mongo.IndexModel{Keys: bson.M{"user": 1}, Options: options.Index().SetUnique(true)}
+	_, err := s.members.Indexes().CreateOne(ctx, unique)
 	return err
 }
 
@@ -35,7 +36,7 @@ func (s *lazyStore) tryOnce(ctx context.Context) error {
 	return nil
 }
 
-func (s *lazyStore) insist(ctx context.Context) error {
+func (s *lazyStore) ensureIndex(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.indexed {
@@ -74,5 +75,5 @@ func lazyWorld(prepare func(*lazyStore, context.Context) error) func(*simtest.Wo
 }
 
 func TestLazyIndex(t *testing.T) {
-	twins.Check(t, "a user is a member once", lazyWorld((*lazyStore).tryOnce), lazyWorld((*lazyStore).insist))
+	twins.Check(t, "a user is a member once", lazyWorld((*lazyStore).tryOnce), lazyWorld((*lazyStore).ensureIndex))
 }

@@ -26,8 +26,9 @@ type protocol struct {
 	call  func(ctx context.Context) error
 }
 
-// paying has a shop that retries until the bank answers. The fixed bank knows a repeated request.
-func paying(over protocol, idempotent bool) func(*simtest.World) {
+// paymentWorld has a shop that retries until the bank responds. The fixed bank deduplicates
+// requests.
+func paymentWorld(over protocol, idempotent bool) func(*simtest.World) {
 	return func(w *simtest.World) {
 		var ledger sync.Mutex
 		charges, paid := 0, false
@@ -85,14 +86,14 @@ var overHTTP = protocol{
 }
 
 func TestHTTPBetweenProcesses(t *testing.T) {
-	twins.Check(t, "one charge", paying(overHTTP, false), paying(overHTTP, true))
+	twins.Check(t, "one charge", paymentWorld(overHTTP, false), paymentWorld(overHTTP, true))
 }
 
 func TestADelayedRequestArrivesAfterItsSenderGaveUp(t *testing.T) {
 	twins.NeedRuntime(t)
 	for _, kind := range []string{"stall", "partition"} {
 		plan := "fault " + kind + " process=shop point=net.send.bank position=before span=20s"
-		report, err := simtest.Explore(simtest.Options{Plan: plan}, paying(overHTTP, false))
+		report, err := simtest.Explore(simtest.Options{Plan: plan}, paymentWorld(overHTTP, false))
 		if err != nil || len(report.Failures) != 1 {
 			t.Fatalf("%s: %v, %v", kind, report, err)
 		}
@@ -132,11 +133,11 @@ func TestGRPCBetweenProcesses(t *testing.T) {
 			return err
 		},
 	}
-	twins.Check(t, "one charge", paying(overGRPC, false), paying(overGRPC, true))
+	twins.Check(t, "one charge", paymentWorld(overGRPC, false), paymentWorld(overGRPC, true))
 }
 
 func TestTheTestsOwnServersAreReachable(t *testing.T) {
-	answers := ""
+	responses := ""
 	runPlan(t, "", func(w *simtest.World) {
 		hello := http.HandlerFunc(func(out http.ResponseWriter, _ *http.Request) { fmt.Fprint(out, "hello ") })
 		secure := httptest.NewTLSServer(hello)
@@ -145,18 +146,18 @@ func TestTheTestsOwnServersAreReachable(t *testing.T) {
 		w.Go("a", func(ctx context.Context, _ *simtest.Process) error {
 			first, err1 := post(ctx, http.DefaultClient, "https://bank.example/")
 			second, err2 := post(ctx, secure.Client(), secure.URL)
-			answers = fmt.Sprint(first, second, errors.Join(err1, err2))
+			responses = fmt.Sprint(first, second, errors.Join(err1, err2))
 			return nil
 		})
 	})
-	contains(t, answers, "hello hello <nil>")
+	contains(t, responses, "hello hello <nil>")
 }
 
 func TestNothingLeadsToTheRealNetwork(t *testing.T) {
 	outside := httptest.NewServer(nil)
 	defer outside.Close()
 	address := outside.Listener.Addr().(*net.TCPAddr)
-	runPlan(t, "", alone(func(context.Context, *simtest.Process, *simtest.Wrong) error {
+	runPlan(t, "", oneProcess(func(context.Context, *simtest.Process, *simtest.Wrong) error {
 		_, byPort := net.Dial("tcp", address.String())
 		_, bySocket := net.DialTCP("tcp", nil, address)
 		_, byName := net.Dial("tcp", "nowhere.invalid:80")
@@ -169,13 +170,13 @@ func TestNothingLeadsToTheRealNetwork(t *testing.T) {
 func TestAPanicOfAnHTTPHandlerIsAFinding(t *testing.T) {
 	broken := overHTTP
 	broken.serve = func(func()) error { return overHTTP.serve(func() { panic("no ledger") }) }
-	contains(t, twins.Fails(t, "no process panics", paying(broken, true)), "HTTP handler of bank", "no ledger")
+	contains(t, twins.Fails(t, "no process panics", paymentWorld(broken, true)), "HTTP handler of bank", "no ledger")
 }
 
 func TestOneReadMayReturnPartOfAWrite(t *testing.T) {
 	framing := func(read func(io.Reader, []byte) (int, error)) func(*simtest.World) {
 		return func(w *simtest.World) {
-			alone(func(_ context.Context, p *simtest.Process, wrong *simtest.Wrong) error {
+			oneProcess(func(_ context.Context, p *simtest.Process, wrong *simtest.Wrong) error {
 				conn, err := net.Dial("tcp", "greeter:7")
 				if err != nil {
 					return err

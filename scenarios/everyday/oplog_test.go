@@ -1,7 +1,7 @@
 package everyday
 
-// A mirror was away for longer than the oplog reaches, and tries its old token for ever. The fixed
-// twin forgets the token then, and copies everything anew.
+// A mirror is down for longer than the oplog window, and retries its stale resume token forever.
+// The fixed twin discards the token and copies everything again.
 
 import (
 	"context"
@@ -47,7 +47,8 @@ func oplogMirror(ctx context.Context, db *mongo.Database, apply func(string)) er
 	}
 	for stream.Next(ctx) {
 		apply(stream.Current.Lookup("documentKey", "_id").StringValue())
-		if _, err := state.ReplaceOne(ctx, key, bson.M{"token": stream.ResumeToken()}, options.Replace().SetUpsert(true)); err != nil {
+		_, err := state.ReplaceOne(ctx, key, bson.M{"token": stream.ResumeToken()}, options.Replace().SetUpsert(true))
+		if err != nil {
 			return err
 		}
 	}
@@ -62,16 +63,18 @@ func oplogWorld(fixed bool) func(*simtest.World) {
 		w.Go("mirror", func(ctx context.Context, p *simtest.Process) error {
 			err := oplogMirror(ctx, p.Database(), func(id string) { mirrored.Did(p, id); seen[id] = true })
 			var server mongo.ServerError
-			if fixed && errors.As(err, &server) && (server.HasErrorCode(286) || server.HasErrorCode(280) || server.HasErrorCode(136)) {
-				_, forgot := p.Database().Collection("state").DeleteOne(ctx, bson.M{"_id": "mirror"})
-				return errors.Join(err, forgot)
+			if fixed && errors.As(err, &server) &&
+				(server.HasErrorCode(286) || server.HasErrorCode(280) || server.HasErrorCode(136)) {
+				_, deleteErr := p.Database().Collection("state").DeleteOne(ctx, bson.M{"_id": "mirror"})
+				return errors.Join(err, deleteErr)
 			}
 			return err
 		})
 		w.Go("app", func(ctx context.Context, p *simtest.Process) error {
 			for _, id := range ids {
 				time.Sleep(time.Second)
-				if _, err := p.Database().Collection("items").InsertOne(ctx, bson.M{"_id": id}); err != nil && !mongo.IsDuplicateKeyError(err) {
+				_, err := p.Database().Collection("items").InsertOne(ctx, bson.M{"_id": id})
+				if err != nil && !mongo.IsDuplicateKeyError(err) {
 					return err
 				}
 			}

@@ -31,8 +31,8 @@ func TestMain(m *testing.M) {
 
 type mainFunc = func(ctx context.Context, p *simtest.Process, wrong *simtest.Wrong) error
 
-// alone is a world of one process.
-func alone(main mainFunc) func(*simtest.World) {
+// oneProcess builds a world with a single process, "a".
+func oneProcess(main mainFunc) func(*simtest.World) {
 	return func(w *simtest.World) {
 		wrong := w.Never("something wrong")
 		w.Go("a", func(ctx context.Context, p *simtest.Process) error { return main(ctx, p, wrong) })
@@ -44,7 +44,7 @@ func write(ctx context.Context, p *simtest.Process) error {
 	return err
 }
 
-func together(functions ...func()) {
+func concurrently(functions ...func()) {
 	var all sync.WaitGroup
 	for _, f := range functions {
 		all.Go(f)
@@ -89,7 +89,7 @@ func TestMutexesMayBeHeldAcrossCallsAndCrashes(t *testing.T) {
 				_ = write(ctx, p) // only an injection point
 				inside.Leave(p)
 			}
-			together(work, work)
+			concurrently(work, work)
 			done.Did(p, "work")
 			return nil
 		})
@@ -98,7 +98,7 @@ func TestMutexesMayBeHeldAcrossCallsAndCrashes(t *testing.T) {
 
 func TestARaceInsideOneProcessIsFound(t *testing.T) {
 	counting := func(atomically bool) func(*simtest.World) {
-		return alone(func(_ context.Context, p *simtest.Process, wrong *simtest.Wrong) error {
+		return oneProcess(func(_ context.Context, p *simtest.Process, wrong *simtest.Wrong) error {
 			var mutex sync.Mutex
 			count := 0
 			increment := func() {
@@ -112,7 +112,7 @@ func TestARaceInsideOneProcessIsFound(t *testing.T) {
 				}
 				count = read + 1
 			}
-			if together(increment, increment); count != 2 {
+			if concurrently(increment, increment); count != 2 {
 				wrong.Saw(p, "a lost update")
 			}
 			return nil
@@ -135,28 +135,29 @@ func TestADeadlockIsAFindingWithItsStacks(t *testing.T) {
 		stacks int
 		main   func(a, b *sync.RWMutex)
 	}{
-		"lock order": {2, func(a, b *sync.RWMutex) { together(nested(a, b), nested(b, a)) }},
+		"lock order": {2, func(a, b *sync.RWMutex) { concurrently(nested(a, b), nested(b, a)) }},
 		"recursive read lock": {2, func(a, b *sync.RWMutex) {
-			together(nested(a.RLocker(), a.RLocker()), nested(b, a))
+			concurrently(nested(a.RLocker(), a.RLocker()), nested(b, a))
 		}},
-		"missing unlock": {1, func(a, _ *sync.RWMutex) { together(a.Lock, a.Lock) }},
-		"no receiver":    {2, func(_, _ *sync.RWMutex) { together(func() { make(chan int) <- 1 }) }},
+		"missing unlock": {1, func(a, _ *sync.RWMutex) { concurrently(a.Lock, a.Lock) }},
+		"no receiver":    {2, func(_, _ *sync.RWMutex) { concurrently(func() { make(chan int) <- 1 }) }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			said := twins.Fails(t, "no process deadlocks", alone(func(context.Context, *simtest.Process, *simtest.Wrong) error {
+			world := oneProcess(func(context.Context, *simtest.Process, *simtest.Wrong) error {
 				row.main(new(sync.RWMutex), new(sync.RWMutex))
 				return nil
-			}))
-			if strings.Count(said, "\n  goroutine ") != row.stacks {
-				t.Errorf("want %d stacks: %s", row.stacks, said)
+			})
+			description := twins.Fails(t, "no process deadlocks", world)
+			if strings.Count(description, "\n  goroutine ") != row.stacks {
+				t.Errorf("want %d stacks: %s", row.stacks, description)
 			}
 		})
 	}
 }
 
 func TestAPanicIsAFindingWithItsPlan(t *testing.T) {
-	for _, call := range []func(...func()){together, func(f ...func()) { f[0]() }} {
-		world := alone(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
+	for _, call := range []func(...func()){concurrently, func(f ...func()) { f[0]() }} {
+		world := oneProcess(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
 			call(func() {
 				if err := write(ctx, p); err != nil {
 					panic("cannot write")
@@ -170,24 +171,24 @@ func TestAPanicIsAFindingWithItsPlan(t *testing.T) {
 }
 
 func TestExitEndsOneProcessAndRunsNoDeferredFunction(t *testing.T) {
-	lives := 0
-	runPlan(t, "", alone(func(_ context.Context, p *simtest.Process, _ *simtest.Wrong) error {
+	starts := 0
+	runPlan(t, "", oneProcess(func(_ context.Context, p *simtest.Process, _ *simtest.Wrong) error {
 		defer t.Error("a deferred function ran")
-		if lives = p.Life(); lives == 1 {
-			together(func() { log.New(io.Discard, "", 0).Fatal("fatal") })
+		if starts = p.Life(); starts == 1 {
+			concurrently(func() { log.New(io.Discard, "", 0).Fatal("fatal") })
 		}
 		os.Exit(0)
 		return nil
 	}))
-	if lives != 2 {
-		t.Errorf("%d lives, want a restart after status 1 and none after status 0", lives)
+	if starts != 2 {
+		t.Errorf("%d lives, want a restart after status 1 and none after status 0", starts)
 	}
 }
 
 func TestAProcessThatIgnoresSIGTERMIsKilled(t *testing.T) {
 	var starts []time.Time
 	const plan = "fault terminate process=a point=driver.insert position=after span=10s"
-	runPlan(t, plan, alone(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
+	runPlan(t, plan, oneProcess(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
 		starts = append(starts, time.Now())
 		defer time.Sleep(time.Minute)
 		return write(ctx, p)
@@ -233,7 +234,7 @@ func TestClockSkewStaysWithinItsBound(t *testing.T) {
 }
 
 func TestCodeMayConnectByAConnectionStringAlone(t *testing.T) {
-	report := twins.Passes(t, alone(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
+	report := twins.Passes(t, oneProcess(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
 		client, err := mongo.Connect(options.Client().ApplyURI(p.URI()))
 		if err == nil {
 			_, err = client.Database("app").Collection("notes").InsertOne(ctx, bson.M{})
@@ -264,7 +265,7 @@ func TestStateFromOutsideFailsOneTestWithTheLine(t *testing.T) {
 			return <-outside
 		},
 	} {
-		_, err := simtest.Explore(simtest.Options{}, alone(main))
+		_, err := simtest.Explore(simtest.Options{}, oneProcess(main))
 		if !errors.Is(err, simtest.ErrInvalid) {
 			t.Fatalf("%s: %v", want, err)
 		}
@@ -273,7 +274,7 @@ func TestStateFromOutsideFailsOneTestWithTheLine(t *testing.T) {
 }
 
 func TestAMainFunctionThatBlocksOnPurposeIsNoDeadlock(t *testing.T) {
-	twins.Passes(t, alone(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
+	twins.Passes(t, oneProcess(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
 		forever := make(chan error)
 		go func() {
 			_ = write(ctx, p) // only an injection point
@@ -292,7 +293,7 @@ func TestOnlyAReplayPrints(t *testing.T) {
 	defer file.Close()
 	defer func(stderr *os.File) { os.Stderr = stderr }(os.Stderr)
 	os.Stderr = file
-	printing := alone(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
+	printing := oneProcess(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
 		fmt.Fprint(os.Stderr, runtime.NumCPU(), runtime.GOMAXPROCS(0), " cores")
 		return write(ctx, p)
 	})

@@ -1,6 +1,6 @@
 package everyday
 
-// Publicly reported bugs with half-open connections, written anew from their descriptions.
+// Publicly reported bugs with half-open connections, reimplemented from their descriptions.
 
 import (
 	"context"
@@ -15,8 +15,8 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// prompt has a client whose work must take less than ten minutes, whatever fails in between.
-func prompt(serve func(net.Listener) error, work func(context.Context) error) func(*simtest.World) {
+// livenessWorld has a client whose work must finish within ten minutes, despite faults.
+func livenessWorld(serve func(net.Listener) error, work func(context.Context) error) func(*simtest.World) {
 	return func(w *simtest.World) {
 		hang, done := w.Never("a hang"), false
 		w.Until(func() bool { return done })
@@ -60,7 +60,7 @@ func TestAWriteWithoutADeadlineHangs(t *testing.T) {
 			return err
 		}
 	}
-	twins.Check(t, "a hang", prompt(discard, upload(false)), prompt(discard, upload(true)))
+	twins.Check(t, "a hang", livenessWorld(discard, upload(false)), livenessWorld(discard, upload(true)))
 }
 
 // github.com/connectrpc/connect-go/issues/829
@@ -82,5 +82,5 @@ func TestRetriesReuseADeadHTTP2Connection(t *testing.T) {
 			return ctx.Err()
 		}
 	}
-	twins.Check(t, "a hang", prompt(serve, call(0)), prompt(serve, call(30*time.Second)))
+	twins.Check(t, "a hang", livenessWorld(serve, call(0)), livenessWorld(serve, call(30*time.Second)))
 }

@@ -1,6 +1,6 @@
 package everyday
 
-// Publicly reported bugs in shutting down, written anew from their descriptions.
+// Publicly reported shutdown bugs, reimplemented from their descriptions.
 
 import (
 	"context"
@@ -16,15 +16,15 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// reported checks both twins of a program of one process.
-func reported(t *testing.T, invariant string, program func(fixed bool) mainFunc) {
+// checkTwins checks the faulty and the fixed twin of a single-process program.
+func checkTwins(t *testing.T, invariant string, program func(fixed bool) mainFunc) {
 	t.Helper()
-	twins.Check(t, invariant, alone(program(false)), alone(program(true)))
+	twins.Check(t, invariant, oneProcess(program(false)), oneProcess(program(true)))
 }
 
 // github.com/keybase/client/pull/22797
 func TestShutdownWaitsUnderTheLockThatTheWorkerNeeds(t *testing.T) {
-	reported(t, "no process deadlocks", func(fixed bool) mainFunc {
+	checkTwins(t, "no process deadlocks", func(fixed bool) mainFunc {
 		return func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) (err error) {
 			var mutex sync.Mutex
 			stopped := make(chan struct{})
@@ -48,13 +48,13 @@ func TestShutdownWaitsUnderTheLockThatTheWorkerNeeds(t *testing.T) {
 
 // github.com/coreos/go-systemd/pull/514
 func TestASendIsPendingWhenTheContextIsCancelled(t *testing.T) {
-	reported(t, "no process deadlocks", func(fixed bool) mainFunc {
+	checkTwins(t, "no process deadlocks", func(fixed bool) mainFunc {
 		return func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
 			updates, abort := make(chan error), ctx.Done()
 			if !fixed {
 				abort = nil
 			}
-			together(func() {
+			concurrently(func() {
 				select {
 				case updates <- write(ctx, p):
 				case <-abort:
@@ -72,7 +72,7 @@ func TestASendIsPendingWhenTheContextIsCancelled(t *testing.T) {
 
 // github.com/blinklabs-io/gouroboros/issues/478
 func TestTheSendLoopMissesTheShutdownOnAnEmptyQueue(t *testing.T) {
-	reported(t, "no process deadlocks", func(fixed bool) mainFunc {
+	checkTwins(t, "no process deadlocks", func(fixed bool) mainFunc {
 		return func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
 			queue, done, stopped := make(chan string, 1), make(chan struct{}), make(chan struct{})
 			go func() {
@@ -99,18 +99,18 @@ func TestTheSendLoopMissesTheShutdownOnAnEmptyQueue(t *testing.T) {
 
 // github.com/goravel/goravel/pull/815
 func TestAnUnbufferedChannelLosesTheSignal(t *testing.T) {
-	reported(t, "something wrong", func(fixed bool) mainFunc {
+	checkTwins(t, "something wrong", func(fixed bool) mainFunc {
 		return func(ctx context.Context, p *simtest.Process, wrong *simtest.Wrong) error {
 			quit := make(chan os.Signal, map[bool]int{true: 1}[fixed])
 			signal.Notify(quit, syscall.SIGTERM)
 			if err := write(context.Background(), p); err != nil {
 				return err
 			}
-			told := ctx.Err() != nil
+			cancelled := ctx.Err() != nil
 			select {
 			case <-quit:
 			case <-time.After(10 * time.Second):
-				if told {
+				if cancelled {
 					wrong.Saw(p, "no shutdown after SIGTERM")
 				}
 			}
@@ -121,7 +121,7 @@ func TestAnUnbufferedChannelLosesTheSignal(t *testing.T) {
 
 // github.com/versity/versitygw/issues/732
 func TestEventsInFlightAreLostInAnOrderlyExit(t *testing.T) {
-	reported(t, "something wrong", func(fixed bool) mainFunc {
+	checkTwins(t, "something wrong", func(fixed bool) mainFunc {
 		return func(ctx context.Context, p *simtest.Process, wrong *simtest.Wrong) error {
 			var events sync.WaitGroup
 			var sent atomic.Bool
@@ -142,7 +142,7 @@ func TestEventsInFlightAreLostInAnOrderlyExit(t *testing.T) {
 
 // github.com/go-co-op/gocron/issues/438
 func TestASchedulerRunsEveryMissedSlotAfterASuspend(t *testing.T) {
-	reported(t, "something wrong", func(fixed bool) mainFunc {
+	checkTwins(t, "something wrong", func(fixed bool) mainFunc {
 		return func(ctx context.Context, p *simtest.Process, wrong *simtest.Wrong) error {
 			const every = 10 * time.Second
 			var starts []time.Time

@@ -1,6 +1,6 @@
 package everyday
 
-// Publicly reported bugs in change data capture, written anew from their descriptions.
+// Publicly reported bugs in change data capture, reimplemented from their descriptions.
 
 import (
 	"cmp"
@@ -33,7 +33,7 @@ func (r *replica) snapshot(ctx context.Context, items *mongo.Collection) error {
 	return err
 }
 
-func copying(copier func(context.Context, *mongo.Collection, *replica) error) func(*simtest.World) {
+func copyWorld(copier func(context.Context, *mongo.Collection, *replica) error) func(*simtest.World) {
 	return func(w *simtest.World) {
 		ids, seen, target := []string{"x", "y"}, map[string]bool{}, &replica{}
 		copies := w.AtLeastOnce("each item is copied", ids...)
@@ -58,7 +58,7 @@ func copying(copier func(context.Context, *mongo.Collection, *replica) error) fu
 // github.com/PeerDB-io/peerdb/pull/3068
 func TestChangesDuringTheSnapshotAreLost(t *testing.T) {
 	world := func(fixed bool) func(*simtest.World) {
-		return copying(func(ctx context.Context, items *mongo.Collection, r *replica) (err error) {
+		return copyWorld(func(ctx context.Context, items *mongo.Collection, r *replica) (err error) {
 			var stream *mongo.ChangeStream
 			watch := func() (err error) { stream, err = items.Watch(ctx, mongo.Pipeline{}); return err }
 			if fixed {
@@ -81,7 +81,7 @@ func TestChangesDuringTheSnapshotAreLost(t *testing.T) {
 // github.com/percona/percona-clustersync-mongodb/pull/257
 func TestAnIdleTickOvertakesPendingEvents(t *testing.T) {
 	world := func(fixed bool) func(*simtest.World) {
-		return copying(func(ctx context.Context, items *mongo.Collection, r *replica) error {
+		return copyWorld(func(ctx context.Context, items *mongo.Collection, r *replica) error {
 			err := copyWithTicks(ctx, items, r, fixed)
 			if lost, is := errors.AsType[mongo.ServerError](err); is && lost.HasErrorCode(286) {
 				r.checkpoint = nil

@@ -22,23 +22,23 @@ type item struct{ N int }
 func withItems(main mainFunc) func(*simtest.World) {
 	return func(w *simtest.World) {
 		w.Insert("items", item{}, item{}, item{})
-		alone(main)(w)
+		oneProcess(main)(w)
 	}
 }
 
 func TestTheSearchTriesShortBatches(t *testing.T) {
-	said := twins.Fails(t, "something wrong", withItems(func(ctx context.Context, p *simtest.Process, wrong *simtest.Wrong) error {
+	world := withItems(func(ctx context.Context, p *simtest.Process, wrong *simtest.Wrong) error {
 		cursor, err := p.Database().Collection("items").Find(ctx, bson.M{})
 		if err == nil && cursor.RemainingBatchLength() != 3 {
 			wrong.Saw(p, "a first batch that is not everything")
 		}
 		return err
-	}))
-	contains(t, said, "fault short-batches")
+	})
+	contains(t, twins.Fails(t, "something wrong", world), "fault short-batches")
 }
 
 func TestAWriteOfManyDocumentsIsNotAtomic(t *testing.T) {
-	for fault, when := range map[string]func(*simtest.World, string, func() error){
+	for fault, addCheck := range map[string]func(*simtest.World, string, func() error){
 		"partial-write": (*simtest.World).Finally, "torn-write": (*simtest.World).Always,
 	} {
 		without := simtest.Options{}
@@ -50,7 +50,7 @@ func TestAWriteOfManyDocumentsIsNotAtomic(t *testing.T) {
 				_, err := p.Database().Collection("items").UpdateMany(ctx, bson.M{}, bson.M{"$inc": bson.M{"n": 1}})
 				return err
 			})(w)
-			when(w, "all are equal", func() error {
+			addCheck(w, "all are equal", func() error {
 				if items := simtest.Documents[item](w, "items"); items[0] != items[2] {
 					return fmt.Errorf("%v", items)
 				}
@@ -65,7 +65,7 @@ func TestAWriteOfManyDocumentsIsNotAtomic(t *testing.T) {
 }
 
 func TestACheckpointByClusterTimeLosesEvents(t *testing.T) {
-	said := twins.Fails(t, "each event", func(w *simtest.World) {
+	description := twins.Fails(t, "each event", func(w *simtest.World) {
 		seen, next := w.AtLeastOnce("each event is seen", "x", "y"), &bson.Timestamp{T: 1}
 		w.Until(func() bool { return w.Now() > 20*time.Second+w.LastFault() })
 		w.Go("consumer", func(ctx context.Context, p *simtest.Process) error {
@@ -86,5 +86,5 @@ func TestACheckpointByClusterTimeLosesEvents(t *testing.T) {
 			return err
 		})
 	})
-	contains(t, said, "y: 0 times", "fault crash process=consumer")
+	contains(t, description, "y: 0 times", "fault crash process=consumer")
 }

@@ -1,8 +1,8 @@
 package everyday
 
-// A worker that is told to stop finishes its job, but deletes it with the context that has just
-// been cancelled, so each deployment repeats a job. The fixed twin deletes with a context of its
-// own. The tests with "Signal" take the context from signal.NotifyContext, as a main function does.
+// On shutdown a worker finishes its job, but deletes it with the context that has just been
+// cancelled, so each deployment repeats a job. The fixed twin deletes with a detached context. The
+// tests with "Signal" take the context from signal.NotifyContext, as a main function does.
 
 import (
 	"context"

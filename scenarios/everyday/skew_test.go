@@ -1,7 +1,8 @@
 package everyday
 
-// A leader writes the end of its lease by its own clock, and rivals judge it by theirs. A rival
-// whose clock is ahead takes a healthy lease. The fixed twin lets the server's clock decide.
+// A leader computes its lease's expiry from its own clock, and other candidates compare it with
+// theirs. One whose clock is ahead takes over a valid lease. The fixed twin uses the server's
+// clock.
 
 import (
 	"context"
@@ -21,15 +22,15 @@ const skewLease = 20 * time.Second
 
 type skewCampaign func(context.Context, *mongo.Collection, string) (*mongo.UpdateResult, error)
 
-func skewByOwnClock(ctx context.Context, leases *mongo.Collection, me string) (*mongo.UpdateResult, error) {
+func skewByOwnClock(ctx context.Context, leases *mongo.Collection, owner string) (*mongo.UpdateResult, error) {
 	now := time.Now()
 	return leases.UpdateOne(ctx, bson.M{"_id": "leader", "until": bson.M{"$lt": now}},
-		bson.M{"$set": bson.M{"owner": me, "until": now.Add(skewLease)}})
+		bson.M{"$set": bson.M{"owner": owner, "until": now.Add(skewLease)}})
 }
 
-func skewByServerClock(ctx context.Context, leases *mongo.Collection, me string) (*mongo.UpdateResult, error) {
+func skewByServerClock(ctx context.Context, leases *mongo.Collection, owner string) (*mongo.UpdateResult, error) {
 	return leases.UpdateOne(ctx, bson.M{"_id": "leader", "$expr": bson.M{"$lt": bson.A{"$until", "$$NOW"}}},
-		bson.A{bson.M{"$set": bson.M{"owner": me, "until": bson.M{"$add": bson.A{"$$NOW", skewLease.Milliseconds()}}}}})
+		bson.A{bson.M{"$set": bson.M{"owner": owner, "until": bson.M{"$add": bson.A{"$$NOW", skewLease.Milliseconds()}}}}})
 }
 
 func skewWorld(campaign skewCampaign) func(*simtest.World) {
@@ -39,12 +40,12 @@ func skewWorld(campaign skewCampaign) func(*simtest.World) {
 		for _, name := range []string{"a", "b"} {
 			w.Go(name, func(ctx context.Context, p *simtest.Process) error {
 				for ctx.Err() == nil {
-					asked := time.Now()
+					start := time.Now()
 					res, err := campaign(ctx, p.Database().Collection("leases"), fmt.Sprint(name, p.Life()))
 					if err != nil {
 						return err
 					}
-					if left := skewLease - 2*time.Second - time.Since(asked); res.MatchedCount == 1 && left > 0 {
+					if left := skewLease - 2*time.Second - time.Since(start); res.MatchedCount == 1 && left > 0 {
 						leaders.Enter(p)
 						time.Sleep(left)
 						leaders.Leave(p)

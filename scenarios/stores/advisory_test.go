@@ -26,11 +26,11 @@ func lead(ctx context.Context, p *simtest.Process, leaders *simtest.Holders, fix
 	if _, err := conn.Exec(ctx, "select pg_advisory_lock(7)"); err != nil {
 		return err
 	}
-	sleep(3) // for the last leader to notice
+	sleep(3) // for the previous leader to notice
 	for range 10 {
 		if fixed {
-			soon, cancel := context.WithTimeout(ctx, time.Second)
-			err := conn.Ping(soon)
+			pingCtx, cancel := context.WithTimeout(ctx, time.Second)
+			err := conn.Ping(pingCtx)
 			if cancel(); err != nil {
 				return err
 			}

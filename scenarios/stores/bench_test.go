@@ -15,7 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
 
-// counter connects a process to a store, and returns how it increments a number there.
+// counter connects a process to a store, and returns a function that increments a counter there.
 type counter func(context.Context, *simtest.Process) (increment func())
 
 func mongoCounter(w *simtest.World) counter {
@@ -71,7 +71,7 @@ func benchmark(b *testing.B, point string, store func(*simtest.World) counter) {
 				})
 			}
 		})
-		if err != nil || len(report.Failures)+len(report.Unstruck) > 0 {
+		if err != nil || len(report.Failures)+len(report.NotTriggered) > 0 {
 			b.Fatal(report, err)
 		}
 	}

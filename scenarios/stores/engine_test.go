@@ -16,7 +16,7 @@ import (
 
 func TestEngineHandlersReachBothStores(t *testing.T) {
 	server := twins.Postgres(t, simpostgres.Options{Schema: "create table seen (id text primary key)"})
-	// The faulty handler skips Redis for an event that PostgreSQL has.
+	// The faulty handler skips Redis for an event that is already in PostgreSQL.
 	world := func(fixed bool) func(*simtest.World) {
 		return func(w *simtest.World) {
 			db, cache, topic, published := server.In(w), redistest.NewMemory(), engine.NewTopic[struct{}]("t"), false

@@ -35,21 +35,22 @@ func outcome(err error) string {
 	return "ok"
 }
 
-// steps runs statements, and says their errors. A duration sleeps, and "?" asks for a value.
+// steps runs statements and records their errors. A duration sleeps, and a "?" prefix records the
+// query's value.
 func steps(statements ...string) func(*pg) {
 	return func(a *pg) {
 		for _, statement := range statements {
 			pause, err := time.ParseDuration(statement)
-			if query, asks := strings.CutPrefix(statement, "?"); asks {
+			if query, isQuery := strings.CutPrefix(statement, "?"); isQuery {
 				var value any
 				if err = a.client.QueryRow(a, query).Scan(&value); err == nil {
-					a.say(value)
+					a.record(value)
 				}
 			} else if err != nil {
 				_, err = a.client.Exec(a, statement)
 			}
 			if time.Sleep(pause); err != nil {
-				a.say(outcome(err))
+				a.record(outcome(err))
 			}
 		}
 	}
@@ -68,7 +69,7 @@ func pipeline(a *pg) {
 	batch.Queue(first)
 	batch.Queue("insert into log (note) values ($1)", "x")
 	batch.Queue(second)
-	a.say(outcome(a.client.SendBatch(a, batch).Close()))
+	a.record(outcome(a.client.SendBatch(a, batch).Close()))
 	steps(total)(a)
 }
 
@@ -76,7 +77,7 @@ func copyRows(a *pg) {
 	rows := pgx.CopyFromSlice(600, func(int) ([]any, error) { return []any{strings.Repeat("x", 1000)}, nil })
 	_, err := a.client.CopyFrom(a, pgx.Identifier{"log"}, []string{"note"}, rows)
 	notes := must(pgx.CollectRows(must(a.client.Query(a, "select note from log")), pgx.RowTo[string]))
-	a.say(outcome(err), len(notes))
+	a.record(outcome(err), len(notes))
 }
 
 var commitThenRead = all(steps("begin", first, "commit"), steps("2s", total, "8s", total))
@@ -114,7 +115,7 @@ var postgresScripts = []script[*pgx.Conn]{
 	{"notify", "", all(func(a *pg) {
 		steps("listen jobs")(a)
 		got := must(a.client.WaitForNotification(a))
-		a.say(got.Payload, got.PID)
+		a.record(got.Payload, got.PID)
 	}, steps("begin", "notify jobs, 'hello'", "3s", "commit")), "03s a: hello 2"},
 	{"random values replay", "", all(func(a *pg) {
 		var one, two string
@@ -127,7 +128,7 @@ var postgresScripts = []script[*pgx.Conn]{
 	}), "00s a: 42501; 00s a: x"},
 	{"database/sql", "", all(func(a *pg) {
 		tx := must(must(sql.Open("pgx", a.client.Config().ConnString())).BeginTx(a, nil))
-		a.say(must(must(tx.Exec("update accounts set n = $1", 4)).RowsAffected()), tx.Commit())
+		a.record(must(must(tx.Exec("update accounts set n = $1", 4)).RowsAffected()), tx.Commit())
 		steps(total)(a)
 	}), "00s a: 2 <nil>; 00s a: 8"},
 	{"copy", "", all(copyRows), "00s a: ok 600"},
@@ -160,7 +161,7 @@ func TestPostgres(t *testing.T) {
 	server := twins.Postgres(t, simpostgres.Options{Schema: schema})
 	for _, s := range postgresScripts {
 		t.Run(s.name, func(t *testing.T) {
-			s.play(t, func(w *simtest.World) func(context.Context) *pgx.Conn {
+			s.run(t, func(w *simtest.World) func(context.Context) *pgx.Conn {
 				db := server.In(w)
 				return func(ctx context.Context) *pgx.Conn { return must(pgx.Connect(ctx, db.URL())) }
 			})
@@ -179,12 +180,12 @@ func TestPostgres(t *testing.T) {
 				})
 			}
 		}
-		contains(t, refusal(t, "", connects("replication=database")), "replication protocol is not simulated")
-		contains(t, refusal(t, "", connects("sslmode=require")), "refused TLS")
-		contains(t, refusal(t, "", connects("sslmode=require sslnegotiation=direct")), "sslmode=disable")
-		contains(t, refusal(t, "", connects("no_such_setting=1")), "no_such_setting")
+		contains(t, setupError(t, "", connects("replication=database")), "replication protocol is not simulated")
+		contains(t, setupError(t, "", connects("sslmode=require")), "refused TLS")
+		contains(t, setupError(t, "", connects("sslmode=require sslnegotiation=direct")), "sslmode=disable")
+		contains(t, setupError(t, "", connects("no_such_setting=1")), "no_such_setting")
 		const losesCommits = "fault postgres-failover process=a point=postgres.connect position=after count=1"
-		contains(t, refusal(t, losesCommits, connects("")), "remove its count")
+		contains(t, setupError(t, losesCommits, connects("")), "remove its count")
 	})
 }
 

@@ -31,9 +31,9 @@ func commands(lines ...string) func(*rd) {
 				words = append(words, word)
 			}
 			if value, err := a.client.Do(a, words...).Result(); err != nil && err != redis.Nil {
-				a.say(strings.Fields(err.Error())[0])
+				a.record(strings.Fields(err.Error())[0])
 			} else if line[0] == '?' {
-				a.say(value)
+				a.record(value)
 			}
 		}
 	}
@@ -42,12 +42,12 @@ func commands(lines ...string) func(*rd) {
 func pops(after, timeout time.Duration) func(*rd) {
 	return func(a *rd) {
 		sleep(after)
-		a.say(a.client.BLPop(a, timeout*time.Second, "q").Val())
+		a.record(a.client.BLPop(a, timeout*time.Second, "q").Val())
 	}
 }
 
 func transaction(a *rd) {
-	a.say(a.client.Watch(a, func(tx *redis.Tx) error {
+	a.record(a.client.Watch(a, func(tx *redis.Tx) error {
 		sleep(2)
 		_, err := tx.TxPipelined(a, func(p redis.Pipeliner) error {
 			p.Incr(a, "n")
@@ -57,7 +57,7 @@ func transaction(a *rd) {
 	}, "n") == nil, a.client.MGet(a, "n", "m").Val())
 }
 
-func subscribes(a *rd) { a.say(must(a.client.Subscribe(a, "news").ReceiveMessage(a)).Payload) }
+func subscribes(a *rd) { a.record(must(a.client.Subscribe(a, "news").ReceiveMessage(a)).Payload) }
 
 var incrThenRead = all(commands("incr n"), commands("1s", "?get n", "29s", "?get n"))
 
@@ -74,16 +74,16 @@ var redisScripts = []script[*redis.Client]{
 	}, commands("2s", "rpush q x", "?llen q")), "02s b: 1"},
 	{"streams", "", all(commands("xadd s 1-1 k old", "xgroup create s g $", "4s", "xadd s 2-1 k new"), func(a *rd) {
 		sleep(1)
-		a.say(must(a.client.XRead(a, &redis.XReadArgs{Streams: all("s", "$")}).Result())[0].Messages[0].ID)
+		a.record(must(a.client.XRead(a, &redis.XReadArgs{Streams: all("s", "$")}).Result())[0].Messages[0].ID)
 	}, func(a *rd) {
 		sleep(1)
 		read := &redis.XReadGroupArgs{Group: "g", Consumer: "c", Streams: all("s", ">")}
-		a.say(must(a.client.XReadGroup(a, read).Result())[0].Messages[0].ID)
+		a.record(must(a.client.XReadGroup(a, read).Result())[0].Messages[0].ID)
 	}), "04s b: 2-1; 04s c: 2-1"},
 	{"pubsub", "", all(subscribes, commands("2s", "?publish news x", "1s", "?publish news y")), "02s a: x; 02s b: 1; 03s b: 0"},
 	{"a burst from a script", "", all(func(a *rd) {
 		messages := a.client.PSubscribe(a, "n*").Channel()
-		a.say((<-messages).Payload, (<-messages).Payload, (<-messages).Payload)
+		a.record((<-messages).Payload, (<-messages).Payload, (<-messages).Payload)
 	}, func(a *rd) {
 		sleep(7)
 		a.client.Eval(a, "for i = 1, 3 do redis.call('publish', 'news', i) end", nil)
@@ -122,9 +122,9 @@ func TestRedis(t *testing.T) {
 		return func(context.Context) *redis.Client { return memory.Client }
 	}
 	for _, s := range redisScripts {
-		t.Run(s.name+"/RESP3", func(t *testing.T) { s.play(t, own(redis.Options{})) })
-		t.Run(s.name+"/RESP2", func(t *testing.T) { s.play(t, own(redis.Options{Protocol: 2, DB: 3})) })
-		t.Run(s.name+"/NewMemory", func(t *testing.T) { s.play(t, shared) })
+		t.Run(s.name+"/RESP3", func(t *testing.T) { s.run(t, own(redis.Options{})) })
+		t.Run(s.name+"/RESP2", func(t *testing.T) { s.run(t, own(redis.Options{Protocol: 2, DB: 3})) })
+		t.Run(s.name+"/NewMemory", func(t *testing.T) { s.run(t, shared) })
 	}
 }
 
@@ -152,7 +152,7 @@ func TestRedisFailoverIsSearchedOnRequest(t *testing.T) {
 }
 
 func TestAFakeServerAndChecksShareRedisWithProcesses(t *testing.T) {
-	script[*redis.Client]{processes: all(pops(0, 0)), want: "05s a: [q x]"}.play(t,
+	script[*redis.Client]{processes: all(pops(0, 0)), want: "05s a: [q x]"}.run(t,
 		func(w *simtest.World) func(context.Context) *redis.Client {
 			memory, ctx := redistest.NewMemory(), context.Background()
 			must(memory.Set(ctx, "seed", "x", 0).Result())
@@ -165,7 +165,7 @@ func TestAFakeServerAndChecksShareRedisWithProcesses(t *testing.T) {
 
 func TestRedisExplainsWhatItLacks(t *testing.T) {
 	sends := func(address, data string) string {
-		return refusal(t, "", func(w *simtest.World) {
+		return setupError(t, "", func(w *simtest.World) {
 			simredis.New(w, simredis.Options{})
 			simredis.New(w, simredis.Options{Addr: address})
 			w.Go("a", func(context.Context, *simtest.Process) error {

@@ -19,7 +19,7 @@ import (
 
 type ackWorker struct {
 	checksAck bool // it does not drop the error of LREM
-	rescans   bool // it looks for active tasks again before it ends
+	rescans   bool // it scans for active tasks again before it exits
 }
 
 func (a ackWorker) world(w *simtest.World) {
@@ -33,7 +33,7 @@ func (a ackWorker) world(w *simtest.World) {
 	})
 	done := w.AtLeastOnce("each task is done", "t1", "t2")
 	w.Go("worker", func(ctx context.Context, p *simtest.Process) (err error) {
-		for err == nil { // what an earlier life has left
+		for err == nil { // requeue tasks left over from before a restart
 			err = rdb.LMove(ctx, "active", "waiting", "left", "left").Err()
 		}
 		if !errors.Is(err, redis.Nil) {
@@ -63,7 +63,7 @@ func (a ackWorker) world(w *simtest.World) {
 
 func TestRedisAck(t *testing.T) {
 	contains(t, twins.Fails(t, "no task stays active", ackWorker{}.world), "point=redis.lrem")
-	// go-redis repeats an LMOVE whose reply was lost, so the worker never hears of the first task.
+	// go-redis retries an LMOVE whose reply was lost, so the worker never receives the first task.
 	contains(t, twins.Fails(t, "no task stays active", ackWorker{checksAck: true}.world), "point=redis.lmove")
 	twins.Passes(t, ackWorker{checksAck: true, rescans: true}.world)
 }

@@ -13,34 +13,34 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// script is what processes a, b, … do with a client each, and what they must see.
+// script lists what processes a, b, … do, each with its own client, and what they must observe.
 type script[C any] struct {
 	name, fault string
 	processes   []func(*actor[C])
-	want        string // the lines of actor.say, by time and process
+	want        string // the lines of actor.record, by time and process
 }
 
 type actor[C any] struct {
 	context.Context
 	client C
-	say    func(...any)
+	record func(...any)
 }
 
 func sleep(seconds time.Duration) { time.Sleep(seconds * time.Second) }
 
-// play runs the script and its replays. store returns how a process connects.
-func (s script[C]) play(t *testing.T, store func(*simtest.World) func(context.Context) C) {
+// run runs the script and its replays. store returns the function that connects a process.
+func (s script[C]) run(t *testing.T, store func(*simtest.World) func(context.Context) C) {
 	twins.NeedRuntime(t)
 	hashes := make([]string, 20)
 	err := explore.Each(len(hashes), func(replay int) error {
-		var said []string
+		var lines []string
 		report, err := simtest.Explore(simtest.Options{Plan: "\n" + s.fault}, func(w *simtest.World) {
 			connect, began := store(w), time.Now()
 			for i, process := range s.processes {
 				w.Go(string(rune('a'+i)), func(ctx context.Context, p *simtest.Process) error {
-					process(&actor[C]{ctx, connect(ctx), func(what ...any) {
-						line := fmt.Sprintf("%02.0fs %s: %s", time.Since(began).Seconds(), p.Name(), fmt.Sprintln(what...))
-						said = append(said, strings.TrimSpace(line))
+					process(&actor[C]{ctx, connect(ctx), func(values ...any) {
+						line := fmt.Sprintf("%02.0fs %s: %s", time.Since(began).Seconds(), p.Name(), fmt.Sprintln(values...))
+						lines = append(lines, strings.TrimSpace(line))
 					}})
 					return nil
 				})
@@ -52,9 +52,10 @@ func (s script[C]) play(t *testing.T, store func(*simtest.World) func(context.Co
 		if len(report.Failures) > 0 {
 			return fmt.Errorf("%s", simtest.Describe(&report.Failures[0]))
 		}
-		slices.SortStableFunc(said, func(a, b string) int { return strings.Compare(a[:5], b[:5]) })
-		if got := strings.Join(said, "; "); got != s.want || len(report.Unstruck)+len(report.Ineffective) > 0 {
-			return fmt.Errorf("run %d:\n got %s\nwant %s\nidle faults: %v %v", replay, got, s.want, report.Unstruck, report.Ineffective)
+		slices.SortStableFunc(lines, func(a, b string) int { return strings.Compare(a[:5], b[:5]) })
+		if got := strings.Join(lines, "; "); got != s.want || len(report.NotTriggered)+len(report.Ineffective) > 0 {
+			return fmt.Errorf("run %d:\n got %s\nwant %s\nnot triggered, ineffective: %v %v",
+				replay, got, s.want, report.NotTriggered, report.Ineffective)
 		}
 		hashes[replay] = report.Journal.Hash()
 		return nil
@@ -69,8 +70,8 @@ func (s script[C]) play(t *testing.T, store func(*simtest.World) func(context.Co
 
 func all[T any](items ...T) []T { return items }
 
-// refusal returns the error of a world that cannot be simulated.
-func refusal(t *testing.T, plan string, build func(*simtest.World)) string {
+// setupError returns the error of a world that cannot be simulated.
+func setupError(t *testing.T, plan string, build func(*simtest.World)) string {
 	twins.NeedRuntime(t)
 	_, err := simtest.Explore(simtest.Options{Plan: plan}, func(w *simtest.World) {
 		w.Never("unused")
@@ -79,7 +80,7 @@ func refusal(t *testing.T, plan string, build func(*simtest.World)) string {
 	return fmt.Sprint(err)
 }
 
-// outlastsLease requires that the search delays a process beyond the two minutes that it asks for.
+// outlastsLease requires that the search delays a process beyond its two-minute lease.
 func outlastsLease(t *testing.T, store func(*simtest.World) (acquire func(context.Context) error)) {
 	contains(t, twins.Fails(t, "the lease runs out", func(w *simtest.World) {
 		acquire, late := store(w), w.Never("the lease runs out")

@@ -1,7 +1,7 @@
 package stores
 
-// A worker takes a lock in Redis and works on MongoDB. The faulty lock has no end, so it outlives a
-// crash. The fixed one lasts 10 s, and a goroutine prolongs it while the worker lives.
+// A worker takes a lock in Redis and works on MongoDB. The faulty lock has no TTL, so it outlives a
+// crash. The fixed one expires after 10 s, and a goroutine renews it while the worker is alive.
 
 import (
 	"context"
@@ -17,31 +17,32 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-var watchdogExpire = redis.NewScript(`if redis.call("get", KEYS[1]) ~= ARGV[1] then return 0 end return redis.call("expire", KEYS[1], ARGV[2])`)
+var watchdogExpire = redis.NewScript(`if redis.call("get", KEYS[1]) ~= ARGV[1] then return 0 end ` +
+	`return redis.call("expire", KEYS[1], ARGV[2])`)
 
-func watchdogWorld(lasts time.Duration) func(*simtest.World) {
+func watchdogWorld(ttl time.Duration) func(*simtest.World) {
 	return func(w *simtest.World) {
 		rdb, done := redistest.NewMemory(), w.AtLeastOnce("the job is done", "job")
 		w.Go("worker", func(ctx context.Context, p *simtest.Process) error {
-			me := fmt.Sprint(p.Name(), p.Life())
+			owner := fmt.Sprint(p.Name(), p.Life())
 			for {
-				if ok, err := rdb.SetNX(ctx, "lock", me, lasts).Result(); err != nil {
+				if ok, err := rdb.SetNX(ctx, "lock", owner, ttl).Result(); err != nil {
 					return err
 				} else if ok {
 					break
 				}
 				time.Sleep(2 * time.Second)
 			}
-			defer watchdogExpire.Run(ctx, rdb, []string{"lock"}, me, 0)
+			defer watchdogExpire.Run(ctx, rdb, []string{"lock"}, owner, 0)
 			held, stop := context.WithCancel(ctx)
 			defer stop()
 			go func() {
-				for lasts > 0 {
+				for ttl > 0 {
 					select {
 					case <-held.Done():
 						return
 					case <-time.After(3 * time.Second):
-						watchdogExpire.Run(held, rdb, []string{"lock"}, me, int(lasts.Seconds()))
+						watchdogExpire.Run(held, rdb, []string{"lock"}, owner, int(ttl.Seconds()))
 					}
 				}
 			}()

@@ -20,18 +20,19 @@ const components = "github.com/dapr/components-contrib"
 
 const stateAPI = "https://docs.dapr.io/developing-applications/building-blocks/state-management/state-management-overview/"
 
-var daprHunts = []hunt{
+var daprCases = []libraryCase{
 	{
 		module: components, part: "transactions",
-		promise: "A transaction that succeeds has stored all its operations.", source: stateAPI,
-		breaks: "The commit fails, and Multi returns no error: it discards the transaction's error.",
-		known:  notFound,
+		guarantee: "A transaction that succeeds has stored all its operations.", source: stateAPI,
+		violation: "The commit fails, and Multi returns no error: it discards the transaction's error.",
+		upstream:  notReported,
 		build: func(w *simtest.World) {
 			acknowledged := false
-			open(w, "a", "majority", func(ctx context.Context, store state.Store) error {
-				err := store.(state.TransactionalStore).Multi(ctx, &state.TransactionalStateRequest{Operations: []state.TransactionalStateOperation{
+			goWithStore(w, "a", "majority", func(ctx context.Context, store state.Store) error {
+				request := &state.TransactionalStateRequest{Operations: []state.TransactionalStateOperation{
 					state.SetRequest{Key: "from", Value: "0"}, state.SetRequest{Key: "to", Value: "100"},
-				}})
+				}}
+				err := store.(state.TransactionalStore).Multi(ctx, request)
 				acknowledged = acknowledged || err == nil
 				return err
 			})
@@ -45,12 +46,12 @@ var daprHunts = []hunt{
 	},
 	{
 		module: components, part: "ETags and deletion",
-		promise: "A write with an ETag fails unless the state is the one that was read.", source: stateAPI,
-		breaks: "The state is deleted between reading and writing. The write is an upsert, so it recreates the state.",
-		known:  notFound,
+		guarantee: "A write with an ETag fails unless the state is the one that was read.", source: stateAPI,
+		violation: "The state is deleted between reading and writing. The write is an upsert, so it recreates the state.",
+		upstream:  notReported,
 		build: func(w *simtest.World) {
 			deleted := false
-			open(w, "deletes", "majority", func(ctx context.Context, store state.Store) error {
+			goWithStore(w, "deletes", "majority", func(ctx context.Context, store state.Store) error {
 				if err := store.Set(ctx, &state.SetRequest{Key: "k", Value: "1"}); err != nil || deleted {
 					return err
 				}
@@ -59,14 +60,14 @@ var daprHunts = []hunt{
 				deleted = err == nil
 				return err
 			})
-			open(w, "changes", "majority", func(ctx context.Context, store state.Store) error {
+			goWithStore(w, "changes", "majority", func(ctx context.Context, store state.Store) error {
 				time.Sleep(5 * time.Second)
 				read, err := store.Get(ctx, &state.GetRequest{Key: "k"})
 				if err != nil || read.ETag == nil {
 					return err
 				}
 				err = store.Set(ctx, &state.SetRequest{Key: "k", Value: "2", ETag: read.ETag})
-				return unlessMismatch(err)
+				return ignoreMismatch(err)
 			})
 			w.Finally("what was deleted stays deleted", func() error {
 				if stored := len(simtest.Documents[struct{}](w, "state")); deleted && stored > 0 {
@@ -78,16 +79,18 @@ var daprHunts = []hunt{
 	},
 	{
 		module: components, part: "strong consistency",
-		promise: "With strong consistency, a quorum has the write before it is acknowledged.", source: stateAPI,
-		breaks: "The component ignores the option, and by default waits for the primary alone. The primary fails, and the write is rolled back.",
-		known:  notFound,
+		guarantee: "With strong consistency, a quorum has the write before it is acknowledged.", source: stateAPI,
+		violation: "The component ignores the option, and by default waits for the primary alone. " +
+			"The primary fails, and the write is rolled back.",
+		upstream: notReported,
 		build: func(w *simtest.World) {
 			acknowledged := false
-			open(w, "a", "", func(ctx context.Context, store state.Store) error {
+			goWithStore(w, "a", "", func(ctx context.Context, store state.Store) error {
 				if acknowledged {
 					return nil
 				}
-				err := store.Set(ctx, &state.SetRequest{Key: "k", Value: "v", Options: state.SetStateOption{Consistency: state.Strong}})
+				strong := state.SetStateOption{Consistency: state.Strong}
+				err := store.Set(ctx, &state.SetRequest{Key: "k", Value: "v", Options: strong})
 				acknowledged = err == nil
 				time.Sleep(time.Minute) // until the old primary follows the new one
 				return err
@@ -102,7 +105,7 @@ var daprHunts = []hunt{
 	},
 	{
 		module: components, part: "ETags and counting",
-		promise: "Of two writes with the same ETag one fails, so no update is lost.", source: stateAPI,
+		guarantee: "Of two writes with the same ETag one fails, so no update is lost.", source: stateAPI,
 		build: func(w *simtest.World) {
 			sum := w.NoLostUpdate("no update is lost", func() (total int64) {
 				for _, item := range simtest.Documents[struct{ Value string }](w, "state") {
@@ -112,7 +115,7 @@ var daprHunts = []hunt{
 			})
 			for _, name := range []string{"a", "b"} {
 				w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-					store, err := connectTo(ctx, p, "majority")
+					store, err := openStateStore(ctx, p, "majority")
 					for range 3 {
 						if err == nil {
 							err = increment(ctx, store, func(update func() error) error { return sum.Add(p, 1, update) })
@@ -125,33 +128,34 @@ var daprHunts = []hunt{
 	},
 	{
 		module: components, part: "first write wins",
-		promise: "Of several first writes of a key one wins.", source: stateAPI,
+		guarantee: "Of several first writes of a key one wins.", source: stateAPI,
 		build: func(w *simtest.World) {
 			winners := w.AtMostOnce("at most one wins")
 			for _, name := range []string{"a", "b", "c"} {
 				w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-					store, err := connectTo(ctx, p, "majority")
+					store, err := openStateStore(ctx, p, "majority")
 					if err != nil {
 						return err
 					}
-					err = store.Set(ctx, &state.SetRequest{Key: "k", Value: name, Options: state.SetStateOption{Concurrency: state.FirstWrite}})
+					firstWrite := state.SetStateOption{Concurrency: state.FirstWrite}
+					err = store.Set(ctx, &state.SetRequest{Key: "k", Value: name, Options: firstWrite})
 					if err == nil {
 						winners.Did(p, "k")
 					}
-					return unlessMismatch(err)
+					return ignoreMismatch(err)
 				})
 			}
 		},
 	},
 }
 
-// notFound says that nobody seems to have reported it: its issues were searched in December 2026.
-const notFound = "no report was found"
+// notReported means that a search of the library's issues in December 2026 found no report.
+const notReported = "no report was found"
 
-// open adds a process that has a state store.
-func open(w *simtest.World, name, concern string, main func(ctx context.Context, store state.Store) error) {
+// goWithStore adds a process that has a state store.
+func goWithStore(w *simtest.World, name, concern string, main func(ctx context.Context, store state.Store) error) {
 	w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-		store, err := connectTo(ctx, p, concern)
+		store, err := openStateStore(ctx, p, concern)
 		if err != nil {
 			return err
 		}
@@ -159,8 +163,8 @@ func open(w *simtest.World, name, concern string, main func(ctx context.Context,
 	})
 }
 
-// connectTo opens a state store. An empty write concern is the component's default.
-func connectTo(ctx context.Context, p *simtest.Process, concern string) (state.Store, error) {
+// openStateStore opens a state store. An empty write concern is the component's default.
+func openStateStore(ctx context.Context, p *simtest.Process, concern string) (state.Store, error) {
 	silent := logger.NewLogger("wild")
 	silent.SetOutput(io.Discard)
 	store := dapr.NewMongoDB(silent)
@@ -169,7 +173,7 @@ func connectTo(ctx context.Context, p *simtest.Process, concern string) (state.S
 	}}})
 }
 
-func unlessMismatch(err error) error {
+func ignoreMismatch(err error) error {
 	var mismatch *state.ETagError
 	if errors.As(err, &mismatch) {
 		return nil
@@ -177,7 +181,7 @@ func unlessMismatch(err error) error {
 	return err
 }
 
-// increment adds one to a number, as often as somebody else was faster. try runs each write.
+// increment adds one to a number, and retries on an ETag mismatch. try runs each write.
 func increment(ctx context.Context, store state.Store, try func(update func() error) error) error {
 	for {
 		read, err := store.Get(ctx, &state.GetRequest{Key: "k"})
@@ -185,7 +189,10 @@ func increment(ctx context.Context, store state.Store, try func(update func() er
 			return err
 		}
 		number, _ := strconv.Atoi(string(read.Data))
-		request := &state.SetRequest{Key: "k", Value: []byte(strconv.Itoa(number + 1)), ETag: read.ETag, Options: state.SetStateOption{Concurrency: state.FirstWrite}}
+		request := &state.SetRequest{
+			Key: "k", Value: []byte(strconv.Itoa(number + 1)), ETag: read.ETag,
+			Options: state.SetStateOption{Concurrency: state.FirstWrite},
+		}
 		var mismatch *state.ETagError
 		if err := try(func() error { return store.Set(ctx, request) }); !errors.As(err, &mismatch) {
 			return err

@@ -1,4 +1,4 @@
-// Package wild runs public libraries that live on MongoDB, as they are, in a simulated world, and
-// keeps a record of what breaks their promises. It is a module of its own: who uses Fencepost does
-// not depend on them.
+// Package wild runs unmodified public libraries for MongoDB, PostgreSQL and Redis in a simulated
+// world, and records which of their guarantees break. It is a separate module, so that users of
+// Fencepost do not depend on those libraries.
 package wild

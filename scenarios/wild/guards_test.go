@@ -19,11 +19,11 @@ import (
 
 const fencepost, guardDocs = "github.com/fencepost-sim/fencepost", "../../docs/idempotency.md"
 
-var guardHunts = []hunt{
+var guardCases = []libraryCase{
 	{
 		module: fencepost, part: "durable", source: guardDocs,
-		promise: "An event's writes in the guard's transaction happen exactly once.",
-		schema:  migrated(durable.Migrate),
+		guarantee: "An event's writes in the guard's transaction happen exactly once.",
+		schema:    migrated(durable.Migrate),
 		buildOn: func(w *simtest.World, db *simpostgres.Database) {
 			oneEffectEach(w, db, 1)
 			goWithPool(w, db, workers, func(ctx context.Context, _ *simtest.Process, pool *pgxpool.Pool) error {
@@ -39,9 +39,10 @@ var guardHunts = []hunt{
 	},
 	{
 		module: fencepost, part: "redisstore", source: guardDocs,
-		promise: "Every caller gets a result, and a key that has been replayed does not run again.",
+		guarantee: "Every caller gets a result, and a key that has been replayed does not run again.",
 		build: func(w *simtest.World) {
-			answered, again, replayed := w.AtLeastOnce("each caller gets a result", workers...), w.Never("a finished key runs"), false
+			answered := w.AtLeastOnce("each caller gets a result", workers...)
+			again, replayed := w.Never("a finished key runs"), false
 			goWithRedis(w, func(ctx context.Context, p *simtest.Process, client *redis.Client) error {
 				guard, err := redisstore.Init(ctx, client, "billing", idempotency.Config{})
 				if err != nil {
@@ -49,7 +50,8 @@ var guardHunts = []hunt{
 				}
 				for range 2 {
 					op, finished := idempotency.Op{Key: idempotency.RequestDigest([]byte("charge"))}, replayed
-					_, outcome, err := idempotency.Do(ctx, guard, op, idempotency.JSON[string](), func(context.Context) (string, error) {
+					codec := idempotency.JSON[string]()
+					_, outcome, err := idempotency.Do(ctx, guard, op, codec, func(context.Context) (string, error) {
 						if finished {
 							again.Saw(p, "charge")
 						}
@@ -68,11 +70,12 @@ var guardHunts = []hunt{
 	},
 	{
 		module: fencepost, part: "lease", source: guardDocs,
-		promise: "Work is cancelled before another process can have the lease.",
+		guarantee: "Work is cancelled before another process can have the lease.",
 		build: func(w *simtest.World) {
 			holders := w.AtMostOne("the lease has one holder")
 			goWithRedis(w, func(ctx context.Context, p *simtest.Process, client *redis.Client) error {
-				return must(lease.New(client, "report", lease.Options{TTL: 4 * time.Second})).Do(ctx, func(ctx context.Context, _ uint64) error {
+				reportLease := must(lease.New(client, "report", lease.Options{TTL: 4 * time.Second}))
+				return reportLease.Do(ctx, func(ctx context.Context, _ uint64) error {
 					holders.Enter(p)
 					defer holders.Leave(p)
 					select {

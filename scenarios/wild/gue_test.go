@@ -16,10 +16,10 @@ import (
 
 const gueModule = "github.com/vgarvardt/gue/v5"
 
-var gueHunts = []hunt{{
+var gueCases = []libraryCase{{
 	module: gueModule, part: "job transaction",
-	promise: "A job is locked to one transaction, whose writes commit when the job is done.",
-	source:  "https://pkg.go.dev/github.com/vgarvardt/gue/v5#Job.Tx",
+	guarantee: "A job is locked to one transaction, whose writes commit when the job is done.",
+	source:    "https://pkg.go.dev/github.com/vgarvardt/gue/v5#Job.Tx",
 	schema: migrated(func(ctx context.Context, pool *pgxpool.Pool) error {
 		_, err := pool.Exec(ctx, string(must(os.ReadFile(moduleField(gueModule, "Dir")+"/migrations/schema.sql"))))
 		return err

@@ -14,19 +14,20 @@ const langchaingo = "github.com/tmc/langchaingo"
 
 const chatHistory = "https://github.com/tmc/langchaingo/blob/main/schema/chat_message_history.go"
 
-var langchainHunts = []hunt{
+var langchainCases = []libraryCase{
 	{
 		module: langchaingo, part: "replacing a chat's history",
-		promise: "SetMessages replaces the messages of a chat.", source: chatHistory,
-		breaks: "It deletes the old messages, and then inserts the new ones. A process that stops between the two leaves none: the chat is lost.",
-		known:  notFound,
+		guarantee: "SetMessages replaces the messages of a chat.", source: chatHistory,
+		violation: "It deletes the old messages, and then inserts the new ones. " +
+			"A process that stops between the two leaves none: the chat is lost.",
+		upstream: notReported,
 		build: func(w *simtest.World) {
-			said := false
+			added := false
 			w.Go("a", func(ctx context.Context, p *simtest.Process) error {
-				chat, err := chatIn(ctx, p)
-				if err == nil && !said {
+				chat, err := openChat(ctx, p)
+				if err == nil && !added {
 					err = chat.AddUserMessage(ctx, "my name is Ann")
-					said = err == nil
+					added = err == nil
 				}
 				if err != nil {
 					return err
@@ -35,10 +36,10 @@ var langchainHunts = []hunt{
 				if err != nil || len(messages) == 0 {
 					return err
 				}
-				return chat.SetMessages(ctx, messages) // as the package's own buffers do to cut the history
+				return chat.SetMessages(ctx, messages) // as the package's own buffers do to trim the history
 			})
 			w.Finally("what was said is remembered", func() error {
-				if said && len(simtest.Documents[struct{}](w, "message_store")) == 0 {
+				if added && len(simtest.Documents[struct{}](w, "message_store")) == 0 {
 					return errors.New("the chat has no messages")
 				}
 				return nil
@@ -47,14 +48,14 @@ var langchainHunts = []hunt{
 	},
 	{
 		module: langchaingo, part: "adding to a chat",
-		promise: "A message that was added is in the store.", source: chatHistory,
+		guarantee: "A message that was added is in the store.", source: chatHistory,
 		build: func(w *simtest.World) {
 			stored := w.NoLostUpdate("every message is stored once", func() int64 {
 				return int64(len(simtest.Documents[struct{}](w, "message_store")))
 			})
 			for _, name := range []string{"a", "b"} {
 				w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-					chat, err := chatIn(ctx, p)
+					chat, err := openChat(ctx, p)
 					for n := 0; n < 3 && err == nil; n++ {
 						err = stored.Add(p, 1, func() error { return chat.AddUserMessage(ctx, fmt.Sprint(n)) })
 					}
@@ -65,6 +66,7 @@ var langchainHunts = []hunt{
 	},
 }
 
-func chatIn(ctx context.Context, p *simtest.Process) (*mongo.ChatMessageHistory, error) {
-	return mongo.NewMongoDBChatMessageHistory(ctx, mongo.WithConnectionURL(p.URI()), mongo.WithDataBaseName("app"), mongo.WithSessionID("ann"))
+func openChat(ctx context.Context, p *simtest.Process) (*mongo.ChatMessageHistory, error) {
+	return mongo.NewMongoDBChatMessageHistory(ctx,
+		mongo.WithConnectionURL(p.URI()), mongo.WithDataBaseName("app"), mongo.WithSessionID("ann"))
 }

@@ -17,17 +17,19 @@ import (
 
 const golangMigrate = "github.com/golang-migrate/migrate/v4"
 
-var migrateHunts = []hunt{
+var migrateCases = []libraryCase{
 	{
 		module: golangMigrate, part: "version",
-		promise: "A migration that was applied is not applied again.", source: "https://github.com/golang-migrate/migrate/blob/master/GETTING_STARTED.md",
-		breaks: "The version record is dropped, then inserted again. A process that stops between the two leaves none, so all migrations run again.",
-		known:  "[#779](https://github.com/golang-migrate/migrate/issues/779) asks for an update in its place, for another reason",
+		guarantee: "A migration that was applied is not applied again.",
+		source:    "https://github.com/golang-migrate/migrate/blob/master/GETTING_STARTED.md",
+		violation: "The version record is dropped, then inserted again. " +
+			"A process that stops between the two leaves none, so all migrations run again.",
+		upstream: "[#779](https://github.com/golang-migrate/migrate/issues/779) asks for an update in its place, for another reason",
 		build: func(w *simtest.World) {
 			w.Go("deploy", func(_ context.Context, p *simtest.Process) error {
 				err := up(p)
 				if errors.Is(err, migrate.ErrNoChange) || errors.As(err, &migrate.ErrDirty{}) {
-					return nil // a person has to look
+					return nil // nothing to do, or an operator must repair it
 				}
 				return err
 			})
@@ -45,10 +47,11 @@ var migrateHunts = []hunt{
 	},
 	{
 		module: golangMigrate, part: "lock",
-		promise: "One process migrates at a time.", source: "https://github.com/golang-migrate/migrate/blob/master/database/mongodb/README.md",
+		guarantee: "One process migrates at a time.",
+		source:    "https://github.com/golang-migrate/migrate/blob/master/database/mongodb/README.md",
 		build: func(w *simtest.World) {
 			holders := w.AtMostOne("one process migrates at a time")
-			eachLocks(w, func(p *simtest.Process) {
+			goWithLock(w, func(p *simtest.Process) {
 				holders.Enter(p)
 				time.Sleep(4 * time.Second)
 				holders.Leave(p)
@@ -57,12 +60,13 @@ var migrateHunts = []hunt{
 	},
 	{
 		module: golangMigrate, part: "lock after a crash",
-		promise: "A waiting process gets the lock when its holder is gone.", source: "https://github.com/golang-migrate/migrate/blob/master/database/mongodb/README.md",
-		breaks: "The holder dies. Its lock never expires, and blocks migrations until an operator deletes it.",
-		known:  "[#902](https://github.com/golang-migrate/migrate/issues/902) expects it, after a time-out",
+		guarantee: "A waiting process gets the lock when its holder is gone.",
+		source:    "https://github.com/golang-migrate/migrate/blob/master/database/mongodb/README.md",
+		violation: "The holder dies. Its lock never expires, and blocks migrations until an operator deletes it.",
+		upstream:  "[#902](https://github.com/golang-migrate/migrate/issues/902) expects it, after a time-out",
 		build: func(w *simtest.World) {
 			locked := w.AtLeastOnce("every process has had the lock", "a", "b", "c")
-			eachLocks(w, func(p *simtest.Process) { locked.Did(p, p.Name()) })
+			goWithLock(w, func(p *simtest.Process) { locked.Did(p, p.Name()) })
 		},
 	},
 }
@@ -84,9 +88,9 @@ func up(p *simtest.Process) error {
 	return errors.Join(m.Up())
 }
 
-// eachLocks has three processes do something under the lock. Who does not get it is started again
-// and tries again.
-func eachLocks(w *simtest.World, do func(p *simtest.Process)) {
+// goWithLock adds three processes that call do under the lock. One that fails to get it restarts
+// and retries.
+func goWithLock(w *simtest.World, do func(p *simtest.Process)) {
 	for _, name := range []string{"a", "b", "c"} {
 		w.Go(name, func(_ context.Context, p *simtest.Process) error {
 			driver, err := (&mongodb.Mongo{}).Open(p.URI())

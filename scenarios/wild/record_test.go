@@ -23,17 +23,17 @@ import (
 
 func TestMain(m *testing.M) {
 	logging.Disable()
-	slog.SetDefault(quiet)
+	slog.SetDefault(discardLogger)
 	connect.Main(m)
 }
 
-// hunt is a guarantee of a library, and a world that tests it.
-type hunt struct {
+// libraryCase is a guarantee of a library, and a world that tests it.
+type libraryCase struct {
 	module, part string
-	promise      string
+	guarantee    string
 	source       string // where the library gives the guarantee
-	breaks       string // empty if nothing was found
-	known        string // what the library's issue tracker says
+	violation    string // empty if nothing was found
+	upstream     string // what the library's issue tracker says
 
 	build func(*simtest.World)
 	// A world with PostgreSQL has these instead.
@@ -41,9 +41,9 @@ type hunt struct {
 	buildOn func(*simtest.World, *simpostgres.Database)
 }
 
-var hunts = slices.Concat(
-	migrateHunts, daprHunts, seaweedHunts, langchainHunts,
-	riverHunts, gueHunts, watermillHunts, redsyncHunts, guardHunts,
+var cases = slices.Concat(
+	migrateCases, daprCases, seaweedCases, langchainCases,
+	riverCases, gueCases, watermillCases, redsyncCases, guardCases,
 )
 
 var (
@@ -53,42 +53,42 @@ var (
 
 const record = "README.md"
 
-// TestTheRecordIsTrue requires that what the record calls broken breaks, and nothing else.
+// TestTheRecordIsTrue requires that exactly the guarantees that README.md lists as broken break.
 func TestTheRecordIsTrue(t *testing.T) {
-	for _, h := range hunts {
-		t.Run(h.part, func(t *testing.T) { h.checkRow(t, h.search(t)) })
+	for _, c := range cases {
+		t.Run(c.part, func(t *testing.T) { c.checkRow(t, c.search(t)) })
 	}
 }
 
-// search returns the result as the record shows it.
-func (h hunt) search(t *testing.T) string {
+// search returns the result as README.md shows it.
+func (c libraryCase) search(t *testing.T) string {
 	options := simtest.Options{Budget: *budget}
-	if h.schema != nil {
+	if c.schema != nil {
 		options.Limit = 5 * time.Minute // a stuck queue would poll for hours
-		server := twins.Postgres(t, *h.schema)
-		h.build = func(w *simtest.World) { h.buildOn(w, server.In(w)) }
+		server := twins.Postgres(t, *c.schema)
+		c.build = func(w *simtest.World) { c.buildOn(w, server.In(w)) }
 	}
-	report, err := simtest.Explore(options, h.build)
+	report, err := simtest.Explore(options, c.build)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if t.Log(report.Runs, "runs:", report.Stages); report.Warning != "" {
 		t.Error(report.Warning)
 	}
-	if found := len(report.Failures) > 0; found != (h.breaks != "") {
-		t.Errorf("found: %t; the record says: %q", found, h.breaks)
+	if found := len(report.Failures) > 0; found != (c.violation != "") {
+		t.Errorf("found: %t; the record says: %q", found, c.violation)
 	}
 	switch {
 	case len(report.Failures) > 0:
-		smallest := report.Failures[0].Shrink()
-		description := simtest.Describe(smallest)
+		shrunk := report.Failures[0].Shrink()
+		description := simtest.Describe(shrunk)
 		if t.Log(description); strings.Contains(description, "does not repeat") {
 			t.Error("the failure does not replay")
 		}
-		if h.schema != nil {
-			replaysExactly(t, smallest)
+		if c.schema != nil {
+			replaysExactly(t, shrunk)
 		}
-		return fmt.Sprintf("%s `%s`", h.breaks, planOf(smallest))
+		return fmt.Sprintf("%s `%s`", c.violation, planOf(shrunk))
 	case report.Cut != "":
 		return fmt.Sprintf("Nothing found in %d plans, when the time budget ended the search.", report.Runs)
 	}
@@ -122,22 +122,22 @@ func moduleField(module, field string) string {
 	return strings.TrimSpace(string(must(exec.Command("go", "list", "-m", "-f", "{{."+field+"}}", module).Output())))
 }
 
-// checkRow compares all but plans and their number, which change with the search.
-func (h hunt) checkRow(t *testing.T, result string) {
-	library := strings.TrimPrefix(h.module, "github.com/")
-	if h.module != fencepost {
-		library += " " + moduleField(h.module, "Version")
+// checkRow compares everything except the plans and their count, which change with the search.
+func (c libraryCase) checkRow(t *testing.T, result string) {
+	library := strings.TrimPrefix(c.module, "github.com/")
+	if c.module != fencepost {
+		library += " " + moduleField(c.module, "Version")
 	}
-	head := fmt.Sprintf("| %s | %s | [%s](%s) | ", library, h.part, h.promise, h.source)
+	head := fmt.Sprintf("| %s | %s | [%s](%s) | ", library, c.part, c.guarantee, c.source)
 	content := string(must(os.ReadFile(record)))
 	if !*update || t.Failed() {
-		if !strings.Contains(content, head+cmp.Or(h.breaks, "Nothing found")) {
+		if !strings.Contains(content, head+cmp.Or(c.violation, "Nothing found")) {
 			t.Errorf("%s lacks this row: write it with -update", record)
 		}
 		return
 	}
-	lines, row := strings.SplitAfter(content, "\n"), head+result+" | "+cmp.Or(h.known, "–")+" |\n"
-	if i := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, " | "+h.part+" | ") }); i >= 0 {
+	lines, row := strings.SplitAfter(content, "\n"), head+result+" | "+cmp.Or(c.upstream, "–")+" |\n"
+	if i := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, " | "+c.part+" | ") }); i >= 0 {
 		lines[i] = row
 	} else {
 		lines = append(lines, row)

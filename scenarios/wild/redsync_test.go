@@ -19,18 +19,18 @@ const (
 	redsyncUntil  = "https://pkg.go.dev/" + redsyncModule + "#Mutex.Until"
 )
 
-var redsyncHunts = []hunt{
+var redsyncCases = []libraryCase{
 	{
 		module: redsyncModule, part: "three servers", source: redsyncUntil,
-		promise: "A mutex has one holder for as long as Until says.",
-		build:   redsyncWorld(3, false),
+		guarantee: "A mutex has one holder for as long as Until says.",
+		build:     redsyncWorld(3, false),
 	},
 	{
 		module: redsyncModule, part: "one server that fails over", source: redsyncUntil,
-		promise: "A mutex has one holder for as long as Until says.",
-		breaks:  "The replica lacks the key, so a second process locks. `acquire` sends SET NX, and waits for no replica.",
-		known:   "a limit of asynchronous replication, not a bug",
-		build:   redsyncWorld(1, true),
+		guarantee: "A mutex has one holder for as long as Until says.",
+		violation: "The replica lacks the key, so a second process locks. `acquire` sends SET NX, and waits for no replica.",
+		upstream:  "a limit of asynchronous replication, not a bug",
+		build:     redsyncWorld(1, true),
 	},
 }
 
@@ -60,7 +60,7 @@ func redsyncWorld(servers int, failover bool) func(*simtest.World) {
 					}
 				}
 				work()
-				_, _ = mutex.ExtendContext(ctx) // Until says what came of it
+				_, _ = mutex.ExtendContext(ctx) // Until reflects the result
 				work()
 				_, _ = mutex.UnlockContext(ctx) // or else it expires
 				return nil

@@ -15,7 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/simpostgres"
 )
 
-var quiet = slog.New(slog.DiscardHandler)
+var discardLogger = slog.New(slog.DiscardHandler)
 
 const (
 	riverModule = "github.com/riverqueue/river"
@@ -23,26 +23,26 @@ const (
 )
 
 var riverSchema = migrated(func(ctx context.Context, pool *pgxpool.Pool) error {
-	migrator := must(rivermigrate.New(riverpgxv5.New(pool), &rivermigrate.Config{Logger: quiet}))
+	migrator := must(rivermigrate.New(riverpgxv5.New(pool), &rivermigrate.Config{Logger: discardLogger}))
 	_, err := migrator.Migrate(ctx, rivermigrate.DirectionUp, nil)
 	return err
 })
 
-var riverHunts = []hunt{
+var riverCases = []libraryCase{
 	{
 		module: riverModule, part: "client start", source: riverDocs + "#Client.Start",
-		promise: "A client that has started fetches and works jobs.",
-		breaks: "The connection is lost while a queue's producer sends LISTEN. `producer.StartWorkContext` takes " +
+		guarantee: "A client that has started fetches and works jobs.",
+		violation: "The connection is lost while a queue's producer sends LISTEN. `producer.StartWorkContext` takes " +
 			"\"conn closed\" for a shutdown, so Start returns nil, and the client never fetches from that queue.",
-		known:   "no report was found",
-		schema:  riverSchema,
-		buildOn: func(w *simtest.World, db *simpostgres.Database) { riverWorld(w, db, false) },
+		upstream: "no report was found",
+		schema:   riverSchema,
+		buildOn:  func(w *simtest.World, db *simpostgres.Database) { riverWorld(w, db, false) },
 	},
 	{
 		module: riverModule, part: "jobs with PollOnly", source: riverDocs,
-		promise: "A job whose transaction commits is worked, even if its worker dies.",
-		schema:  riverSchema,
-		buildOn: func(w *simtest.World, db *simpostgres.Database) { riverWorld(w, db, true) },
+		guarantee: "A job whose transaction commits is worked, even if its worker dies.",
+		schema:    riverSchema,
+		buildOn:   func(w *simtest.World, db *simpostgres.Database) { riverWorld(w, db, true) },
 	},
 }
 
@@ -55,7 +55,7 @@ func riverWorld(w *simtest.World, db *simpostgres.Database, pollOnly bool) {
 	until(w, db, "select exists (select from river_job where state = 'completed')")
 	goWithPool(w, db, []string{"shop"}, func(ctx context.Context, _ *simtest.Process, pool *pgxpool.Pool) error {
 		time.Sleep(500 * time.Millisecond)
-		client := must(river.NewClient(riverpgxv5.New(pool), &river.Config{Logger: quiet}))
+		client := must(river.NewClient(riverpgxv5.New(pool), &river.Config{Logger: discardLogger}))
 		return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
 			inserted, err := tx.Exec(ctx, insertOrder, 1)
 			if inserted.RowsAffected() > 0 {
@@ -73,7 +73,7 @@ func riverWorld(w *simtest.World, db *simpostgres.Database, pollOnly bool) {
 			return ctx.Err()
 		}))
 		client := must(river.NewClient(riverpgxv5.New(pool), &river.Config{
-			Logger: quiet, Workers: handlers, Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: 1}},
+			Logger: discardLogger, Workers: handlers, Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: 1}},
 			JobTimeout: 10 * time.Second, RescueStuckJobsAfter: 20 * time.Second, FetchPollInterval: 5 * time.Second,
 			PollOnly: pollOnly,
 		}))

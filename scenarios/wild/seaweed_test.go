@@ -18,16 +18,16 @@ const seaweedfs = "github.com/seaweedfs/seaweedfs"
 
 const filerStore = "https://github.com/seaweedfs/seaweedfs/blob/master/weed/filer/filerstore.go"
 
-var seaweedHunts = []hunt{
+var seaweedCases = []libraryCase{
 	{
 		module: seaweedfs, part: "finding a file",
-		promise: "A lookup returns \"not found\" only if the file does not exist.", source: filerStore,
-		breaks: "The query fails, and the store reports a missing file. A caller that then creates it overwrites it.",
-		known:  "[#10356](https://github.com/seaweedfs/seaweedfs/issues/10356) reports the same of another database",
+		guarantee: "A lookup returns \"not found\" only if the file does not exist.", source: filerStore,
+		violation: "The query fails, and the store reports a missing file. A caller that then creates it overwrites it.",
+		upstream:  "[#10356](https://github.com/seaweedfs/seaweedfs/issues/10356) reports the same of another database",
 		build: func(w *simtest.World) {
 			wrong := w.Never("a file that exists is not found")
 			w.Go("a", func(ctx context.Context, p *simtest.Process) error {
-				store, err := filesIn(p)
+				store, err := openFilerStore(p)
 				if err != nil {
 					return err
 				}
@@ -43,14 +43,14 @@ var seaweedHunts = []hunt{
 	},
 	{
 		module: seaweedfs, part: "listing a folder",
-		promise: "A listing that succeeds has all files.", source: filerStore,
-		breaks: "The store ignores the cursor's error. If `getMore` fails, the listing ends after the first 101 files.",
-		known:  "[#6559](https://github.com/seaweedfs/seaweedfs/pull/6559) fixes a similar bug for another database",
+		guarantee: "A listing that succeeds has all files.", source: filerStore,
+		violation: "The store ignores the cursor's error. If `getMore` fails, the listing ends after the first 101 files.",
+		upstream:  "[#6559](https://github.com/seaweedfs/seaweedfs/pull/6559) fixes a similar bug for another database",
 		build: func(w *simtest.World) {
 			const files = 150
 			wrong := w.Never("a listing lacks files")
 			w.Go("a", func(ctx context.Context, p *simtest.Process) error {
-				store, err := filesIn(p)
+				store, err := openFilerStore(p)
 				for n := 0; n < files && err == nil; n++ {
 					err = store.InsertEntry(ctx, &filer.Entry{FullPath: util.FullPath(fmt.Sprintf("/photos/%03d", n))})
 				}
@@ -71,8 +71,8 @@ var seaweedHunts = []hunt{
 	},
 }
 
-// filesIn opens the store of a filer.
-func filesIn(p *simtest.Process) (*seaweed.MongodbStore, error) {
+// openFilerStore opens SeaweedFS's MongoDB metadata store.
+func openFilerStore(p *simtest.Process) (*seaweed.MongodbStore, error) {
 	settings := viper.New()
 	settings.Set("uri", p.URI())
 	settings.Set("database", "app")

@@ -27,7 +27,10 @@ func must[T any](value T, err error) T {
 }
 
 // goWithPool adds a process of each name.
-func goWithPool(w *simtest.World, db *simpostgres.Database, names []string, main func(context.Context, *simtest.Process, *pgxpool.Pool) error) {
+func goWithPool(
+	w *simtest.World, db *simpostgres.Database, names []string,
+	main func(context.Context, *simtest.Process, *pgxpool.Pool) error,
+) {
 	for _, name := range names {
 		w.Go(name, func(ctx context.Context, p *simtest.Process) error {
 			return main(ctx, p, must(pgxpool.New(ctx, db.URL()+"&pool_max_conns=4")))

@@ -24,11 +24,11 @@ var watermillSchema = migrated(func(_ context.Context, pool *pgxpool.Pool) error
 	return subscriber(pool).SubscribeInitialize("orders")
 })
 
-var watermillHunts = []hunt{
+var watermillCases = []libraryCase{
 	{
 		module: watermillModule, part: "offsets", source: watermillDocs + "#DefaultPostgreSQLOffsetsAdapter",
-		promise: "No message is skipped, even if publishers commit out of order.",
-		schema:  watermillSchema,
+		guarantee: "No message is skipped, even if publishers commit out of order.",
+		schema:    watermillSchema,
 		buildOn: func(w *simtest.World, db *simpostgres.Database) {
 			received := w.AtLeastOnce("each message is received", "1", "2")
 			publishAndHandle(w, db, func(p *simtest.Process, m *message.Message) error {
@@ -39,11 +39,11 @@ var watermillHunts = []hunt{
 	},
 	{
 		module: watermillModule, part: "handler transaction", source: watermillDocs + "#TxFromContext",
-		promise: "The subscriber's transaction commits only if the message was processed.",
-		breaks: "The ack deadline passes. `Subscriber.query` then returns no error, so it commits the handler's writes " +
+		guarantee: "The subscriber's transaction commits only if the message was processed.",
+		violation: "The ack deadline passes. `Subscriber.query` then returns no error, so it commits the handler's writes " +
 			"without the offset. The message is delivered again, and they happen twice.",
-		known:  "[#224](https://github.com/ThreeDotsLabs/watermill/issues/224) reports that a nack does not roll back",
-		schema: watermillSchema,
+		upstream: "[#224](https://github.com/ThreeDotsLabs/watermill/issues/224) reports that a nack does not roll back",
+		schema:   watermillSchema,
 		buildOn: func(w *simtest.World, db *simpostgres.Database) {
 			oneEffectEach(w, db, 1, 2)
 			publishAndHandle(w, db, func(_ *simtest.Process, m *message.Message) error {

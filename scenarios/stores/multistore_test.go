@@ -15,19 +15,19 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest/simredis"
 )
 
-// failing collects the errors of a check that is meant to fail.
-type failing struct {
+// errorRecorder collects the errors of a check that is meant to fail.
+type errorRecorder struct {
 	testing.TB
 	text string
 }
 
-func (f *failing) Error(args ...any) { f.text += fmt.Sprint(args...) }
+func (f *errorRecorder) Error(args ...any) { f.text += fmt.Sprint(args...) }
 
 func TestThreeStoresAndHTTPInOneReport(t *testing.T) {
 	server, pages := twins.Postgres(t, simpostgres.Options{Schema: counterSchema}), t.TempDir()
 	defer flag.Set("simtest.report", flag.Lookup("simtest.report").Value.String())
 	must(0, flag.Set("simtest.report", pages))
-	check := &failing{TB: t}
+	check := &errorRecorder{TB: t}
 	plan := "fault crash process=a point=redis.incr position=after span=1s"
 	simtest.Check(check, simtest.Options{Plan: plan}, func(w *simtest.World) {
 		db, cache := server.In(w), simredis.New(w, simredis.Options{})
