@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// report is the line that a consumer prints for each job. Job 0 says that it is ready.
+// report is the line that a consumer prints for each job. Job 0 signals that the consumer is ready.
 type report struct {
 	job     int
 	latency time.Duration
@@ -58,7 +58,7 @@ func (r *row) measure(ctx context.Context) (err error) {
 
 	time.Sleep(300 * time.Millisecond)
 	for i := range *isolated {
-		time.Sleep(15*time.Millisecond + rand.N(barePoll)) // not in step with anybody's polling
+		time.Sleep(15*time.Millisecond + rand.N(barePoll)) // jitter avoids synchronizing with a poll interval
 		if err := q.publish(ctx, newJobs(backlog+1+i, 1)); err != nil {
 			return err
 		}
@@ -124,7 +124,7 @@ func (f *fleet) stop() {
 	}
 }
 
-// consume is a consumer process. It starts at the first line of its input and exits at the end.
+// consume runs a consumer process. It starts on the first line of its input and exits at EOF.
 func consume(ctx context.Context) error {
 	var kind, namespace string
 	var workers int

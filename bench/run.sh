@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")"
 tmp=$(mktemp -d)
 for bin in /usr/lib/postgresql/*/bin; do PATH=$PATH:$bin; done
-postgres() ( # which refuses to run as root
+postgres() ( # PostgreSQL refuses to run as root
   cd "$tmp"
   if [ "$(id -u)" = 0 ]; then runuser -u postgres -- "$(command -v "$1")" "${@:2}"; else "$@"; fi >/dev/null
 )

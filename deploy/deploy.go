@@ -1,4 +1,4 @@
-// Package deploy has files for other people's machines: GitHub Actions, GitLab and Kubernetes. Its
-// tests read them with the linter and the types of those who will. It is a module of its own, since
-// nobody else needs what they import.
+// Package deploy holds templates for GitHub Actions, GitLab and Kubernetes. Its tests validate them
+// with actionlint and the Kubernetes API types. It is a separate module, to keep those dependencies
+// out of the main one.
 package deploy

@@ -15,23 +15,25 @@ import (
 )
 
 func TestWorkflowsPassActionlint(t *testing.T) {
-	var said bytes.Buffer
-	linter, err := actionlint.NewLinter(&said, &actionlint.LinterOptions{Color: actionlint.ColorOptionKindNever})
+	var output bytes.Buffer
+	linter, err := actionlint.NewLinter(&output, &actionlint.LinterOptions{Color: actionlint.ColorOptionKindNever})
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The project is where the action lies that the first one uses.
+	// The project's root holds the local action that ci.yml uses.
 	project, err := actionlint.NewProject("..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	errors, err := linter.LintFiles([]string{"../.github/workflows/ci.yml", "../.github/workflows/release.yml", "github-search.yml", "github-tests.yml"}, project)
+	errors, err := linter.LintFiles([]string{
+		"../.github/workflows/ci.yml", "../.github/workflows/release.yml", "github-search.yml", "github-tests.yml",
+	}, project)
 	if err != nil || len(errors) > 0 {
-		t.Errorf("%v\n%s", err, said.String())
+		t.Errorf("%v\n%s", err, output.String())
 	}
 }
 
-// read decodes a file, and fails if it has a field that the type has not.
+// read decodes a YAML file, and fails on unknown fields.
 func read(t *testing.T, path string, into any) {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -43,19 +45,20 @@ func read(t *testing.T, path string, into any) {
 	}
 }
 
-// simrun calls the command with the words that a file gives it.
-func simrun(t *testing.T, words ...string) (out string, err error) {
+// simrun runs the command with the arguments from a template.
+func simrun(t *testing.T, args ...string) (out string, err error) {
 	t.Helper()
-	command := exec.CommandContext(t.Context(), "go", append([]string{"-C", "..", "run", "./cmd/simrun"}, words...)...)
-	said, err := command.CombinedOutput()
-	return string(said), err
+	command := exec.CommandContext(t.Context(), "go", append([]string{"-C", "..", "run", "./cmd/simrun"}, args...)...)
+	output, err := command.CombinedOutput()
+	return string(output), err
 }
 
-func TestTheJobForKubernetesHasAShardForEachIndex(t *testing.T) {
+func TestKubernetesJobHasOneShardPerIndex(t *testing.T) {
 	var job batchv1.Job
 	read(t, "kubernetes.yaml", &job)
 	spec := job.Spec
-	if job.APIVersion != "batch/v1" || job.Kind != "Job" || *spec.CompletionMode != batchv1.IndexedCompletion || *spec.Completions != *spec.Parallelism {
+	if job.APIVersion != "batch/v1" || job.Kind != "Job" ||
+		*spec.CompletionMode != batchv1.IndexedCompletion || *spec.Completions != *spec.Parallelism {
 		t.Errorf("%+v", spec)
 	}
 	args := spec.Template.Spec.Containers[0].Args
@@ -70,7 +73,7 @@ func TestTheJobForKubernetesHasAShardForEachIndex(t *testing.T) {
 	}
 }
 
-func TestTheJobForGitLabCallsTheGateAndShowsItsReport(t *testing.T) {
+func TestGitLabJobRunsGateAndPublishesReport(t *testing.T) {
 	var file struct {
 		Fencepost struct {
 			Image     string   `json:"image"`
@@ -87,15 +90,15 @@ func TestTheJobForGitLabCallsTheGateAndShowsItsReport(t *testing.T) {
 	if !found || file.Fencepost.Artifacts.Reports["junit"] != file.Fencepost.Artifacts.Paths[0]+"/junit.xml" {
 		t.Errorf("%+v", file)
 	}
-	// Here is no file for the gate, and nothing else is wrong.
-	words := strings.Fields(line)
-	words[len(words)-1] = t.TempDir()
-	if out, err := simrun(t, words...); err == nil || !strings.Contains(out, "there is no fencepost.yaml") {
-		t.Errorf("simrun %q: %v\n%s", words, err, out)
+	// The missing gate file must be the only error.
+	args := strings.Fields(line)
+	args[len(args)-1] = t.TempDir()
+	if out, err := simrun(t, args...); err == nil || !strings.Contains(out, "there is no fencepost.yaml") {
+		t.Errorf("simrun %q: %v\n%s", args, err, out)
 	}
 }
 
-func TestTheJobForUsersTestsHasAShardForEachIndex(t *testing.T) {
+func TestKubernetesTestJobHasOneShardPerIndex(t *testing.T) {
 	var job batchv1.Job
 	read(t, "kubernetes-tests.yaml", &job)
 	env := job.Spec.Template.Spec.Containers[0].Env

@@ -7,7 +7,7 @@ permissions:
   contents: read
 
 jobs:
-  # Everything that must hold, as on any other machine.
+  # The full CI script, as developers run it locally.
   everything:
     runs-on: ubuntu-latest
     timeout-minutes: 90
@@ -22,7 +22,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2 # installs MongoDB
       - run: .ci/run
 
-  # The action that others use, on this repository.
+  # Runs the published action on this repository.
   action:
     runs-on: ubuntu-latest
     steps:
@@ -31,7 +31,7 @@ jobs:
         with:
           file: .ci/gate.yaml
 
-  # The release's configuration, checked by its own command.
+  # Validates the GoReleaser configuration.
   release:
     runs-on: ubuntu-latest
     steps:

@@ -1,4 +1,4 @@
-# A tag like v0.1.0 makes a draft of a release, as .goreleaser.yaml says.
+# A tag such as v0.1.0 creates a draft release; see .goreleaser.yaml.
 name: release
 on:
   push:

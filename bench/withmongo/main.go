@@ -1,5 +1,5 @@
-// Command withmongo runs a program with a throw-away mongod in BENCH_MONGODB_URI. It is apart from
-// the benchmark so that the benchmark builds against older releases.
+// Command withmongo runs a program with a temporary mongod in BENCH_MONGODB_URI. It is separate
+// from the benchmark so that the benchmark builds against older releases.
 package main
 
 import (

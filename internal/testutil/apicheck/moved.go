@@ -59,7 +59,7 @@ var (
 	qualified   = regexp.MustCompile(regexp.QuoteMeta(module) + `[\w/]*\.\w+`)
 )
 
-// explain reports whether the change is only in the package of moved types.
+// explain reports whether the change consists only of types that moved to another package.
 func (m moves) explain(change apidiff.Change) bool {
 	message := qualified.ReplaceAllStringFunc(change.Message, func(name string) string {
 		if bare, ok := m[name]; ok {

@@ -1,4 +1,4 @@
-// Package documented compares options with what their comments say.
+// Package documented checks that the defaults of option fields match their doc comments.
 package documented
 
 import (
@@ -14,21 +14,21 @@ import (
 	"time"
 )
 
-// Defaults takes options whose defaults are filled in, of the package in whose folder the test
-// runs. It fails if a field has another value than the default that its comment names, or if not as
-// many comments name one as expected.
+// Defaults takes an options struct of the package under test, with its defaults filled in. It fails
+// if a field differs from the default that its comment states, or if the number of comments that
+// state one differs from expected.
 func Defaults(t *testing.T, filled any, expected int) {
 	t.Helper()
 	value, named := reflect.ValueOf(filled), 0
 	for _, field := range fields(t, value.Type().Name()) {
-		said := byDefault.FindStringSubmatch(strings.Join(strings.Fields(field.Doc.Text()), " "))
-		if said == nil {
+		match := defaultPattern.FindStringSubmatch(strings.Join(strings.Fields(field.Doc.Text()), " "))
+		if match == nil {
 			continue
 		}
 		named++
 		for _, name := range field.Names {
-			if got := value.FieldByName(name.Name); !means(said[1], said[2], said[3], got) {
-				t.Errorf("%s.%s is %v by default, and its comment says %q", value.Type(), name, got, said[0])
+			if got := value.FieldByName(name.Name); !matches(match[1], match[2], match[3], got) {
+				t.Errorf("%s.%s is %v by default, and its comment says %q", value.Type(), name, got, match[0])
 			}
 		}
 	}
@@ -37,15 +37,15 @@ func Defaults(t *testing.T, filled any, expected int) {
 	}
 }
 
-// byDefault finds a text, or a number and its unit.
-var byDefault = regexp.MustCompile(`Default (?:"(.*?)"|(\d+(?:[.,]\d+)*)(?: (ms|s|minutes|h|days|KiB|MiB)\b)?)`)
+// defaultPattern matches a quoted string, or a number and its unit.
+var defaultPattern = regexp.MustCompile(`Default (?:"(.*?)"|(\d+(?:[.,]\d+)*)(?: (ms|s|minutes|h|days|KiB|MiB)\b)?)`)
 
 var units = map[string]float64{
 	"": 1, "ms": float64(time.Millisecond), "s": float64(time.Second), "minutes": float64(time.Minute),
 	"h": float64(time.Hour), "days": float64(24 * time.Hour), "KiB": 1 << 10, "MiB": 1 << 20,
 }
 
-func means(text, number, unit string, value reflect.Value) bool {
+func matches(text, number, unit string, value reflect.Value) bool {
 	if number == "" {
 		return value.String() == text
 	}

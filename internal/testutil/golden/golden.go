@@ -1,4 +1,4 @@
-// Package golden compares what tests see with files, which the flag -update writes anew.
+// Package golden compares test output with golden files. The -update flag rewrites them.
 package golden
 
 import (
@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// Update is set if the files are to be written anew.
+// Update is the -update flag: rewrite the golden files.
 var Update = flag.Bool("update", false, "write the files anew with which tests compare")
 
-// Compare fails the test if the file has another text, and shows the lines that differ.
+// Compare fails the test if got differs from the file, and shows the lines that differ.
 func Compare(t testing.TB, file, got string) {
 	t.Helper()
 	if *Update {
@@ -27,19 +27,19 @@ func Compare(t testing.TB, file, got string) {
 	if got == string(want) {
 		return
 	}
-	lines := beyond("now", got, string(want)) + beyond("was", string(want), got)
+	lines := linesOnlyIn("now", got, string(want)) + linesOnlyIn("was", string(want), got)
 	if lines == "" {
 		lines = "the same lines, in another order or number\n"
 	}
 	t.Errorf("%s:\n%sIf that is meant: go test -run '%s' -update", file, lines, t.Name())
 }
 
-// beyond lists the lines that the other text lacks.
-func beyond(when, text, other string) (lines string) {
+// linesOnlyIn lists the lines of text that other lacks, each prefixed with label.
+func linesOnlyIn(label, text, other string) (lines string) {
 	others := strings.Split(other, "\n")
 	for line := range strings.SplitSeq(text, "\n") {
 		if !slices.Contains(others, line) {
-			lines += when + ": " + line + "\n"
+			lines += label + ": " + line + "\n"
 		}
 	}
 	return lines

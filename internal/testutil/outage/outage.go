@@ -1,5 +1,5 @@
-// Package outage runs a small shop just after an outage of its payment provider. It is the subject
-// of the console's demo, and of the tests of the operator's tools.
+// Package outage runs a small shop just after an outage of its payment provider. It is the fixture
+// for the console's demo and for the tests of the operator tools.
 package outage
 
 import (
@@ -16,7 +16,7 @@ import (
 
 // The shop's subscriptions.
 var (
-	// Billing has Orders failed deliveries. A retry succeeds.
+	// Billing has one failed delivery for each order. A manual retry succeeds.
 	Billing = operate.Scope{Group: "billing", Topic: "order.placed"}
 	// Mail is at-most-once, and has failed for the first order.
 	Mail = operate.Scope{Group: "mail", Topic: "order.placed"}
@@ -35,7 +35,7 @@ type order struct {
 
 const firstOrder = 1041
 
-// Shop has running workers.
+// Shop is the running fixture.
 type Shop struct {
 	Client *operate.Client
 	// Orders and Entries are event IDs, in order.
@@ -44,7 +44,7 @@ type Shop struct {
 	engines []*engine.Engine
 }
 
-// Start returns when the failures are stored.
+// Start starts the workers and publishes the events. It returns when the failures are stored.
 func Start(ctx context.Context, database store.Store) (*Shop, error) {
 	client, err := operate.New(operate.Options{Store: database})
 	if err != nil {
@@ -127,7 +127,7 @@ func (s *Shop) awaitFailures(ctx context.Context) error {
 	)
 }
 
-// Await waits until so many deliveries are in the state.
+// Await waits until exactly want deliveries are in the state.
 func (s *Shop) Await(ctx context.Context, scope operate.Scope, state operate.State, want int) error {
 	query := operate.Query{Filter: operate.Filter{Scope: scope, State: state}}
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {

@@ -78,7 +78,7 @@ func subscribe(t *testing.T, eng *engine.Engine, topic string, h engine.Handler[
 	return must(engine.NewTopic[int](topic).Subscribe(t.Context(), eng, options, h))
 }
 
-// await waits until the engine's collection has that many matching documents.
+// await waits until exactly want documents match in the engine's collection with this suffix.
 func await(t *testing.T, database *mongo.Database, suffix string, filter bson.M, want int64) {
 	t.Helper()
 	names := must(database.ListCollectionNames(t.Context(), bson.M{"name": bson.M{"$regex": suffix + "$"}}))
