@@ -30,14 +30,15 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/majority"
 )
 
-// Options configures a Guard. The zero value is the default.
+// Options configures a Guard. Every field has a default.
 type Options struct {
 	// Collection holds the markers. Default "consumed_events".
 	Collection string
 	// Retention is how long a marker is kept. An event that is redelivered later is handled again.
 	// Default 30 days, at least 1 hour.
 	Retention time.Duration
-	// OnError is told why an attempt is waiting. It must not block. Default: slog.Default.
+	// OnError receives the errors that make an attempt wait. It must not block. Default: log them
+	// to slog.Default.
 	OnError func(error)
 	// Host provides timers. Default host.New.
 	Host host.Host

@@ -95,7 +95,7 @@ func (s shop) concurrently(t *testing.T) {
 	s.expect(t, 1, <-second)
 }
 
-func TestAnEventIsCommittedOnce(t *testing.T) {
+func TestEventIsCommittedOnce(t *testing.T) {
 	testmongo.Both(t, func(t *testing.T, uri string) {
 		database, waiting := testmongo.Database(t, uri), make(chan error, 16)
 		guard, err := enginemongo.Init(t.Context(), database, enginemongo.Options{

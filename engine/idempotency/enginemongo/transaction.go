@@ -25,7 +25,7 @@ const (
 	// abortBudget is how long it reruns after other transient errors in a row. The server labels a
 	// transaction that took too long as transient, although every rerun will end the same way.
 	abortBudget = time.Minute
-	// firstReport is when OnError first hears of reruns. The interval then doubles.
+	// firstReport is when reruns are first reported to OnError. The interval then doubles.
 	firstReport = 10 * time.Second
 
 	minBackoff = 5 * time.Millisecond
@@ -40,7 +40,7 @@ const (
 // Handler retries it without a time limit.
 var errBlocked = errors.New("another transaction holds the event, or MongoDB is unavailable")
 
-// consume runs transactions until one commits, fails for good, or a budget is spent.
+// consume runs transactions until one commits, fails permanently, or a budget is spent.
 func (g *Guard) consume(ctx context.Context, event string, marker bson.D, handle func(context.Context) error) error {
 	session, err := g.markers.Database().Client().StartSession()
 	if err != nil {
@@ -139,8 +139,8 @@ func hasLabel(err error, label string) bool {
 	return ok && labeled.HasErrorLabel(label)
 }
 
-// backoff is exponential. Its jitter is a hash, which separates rivals and keeps simulated runs
-// deterministic.
+// backoff is exponential. Its jitter is a hash, which staggers competing attempts and keeps
+// simulated runs deterministic.
 func backoff(event string, try int) time.Duration {
 	limit := min(minBackoff<<min(try, 10), maxBackoff)
 	return limit/2 + time.Duration(crc32.ChecksumIEEE(fmt.Append(nil, event, try)))%(limit/2)

@@ -21,9 +21,9 @@ import (
 
 const version = 1
 
-// keepFree is how long the document of a free key stays. It holds the last fence, since the
-// server's clock counts milliseconds and could repeat one.
-const keepFree = time.Hour
+// freeKeyRetention is how long a free key's document is kept. It holds the last fencing token,
+// which the server's millisecond clock could otherwise repeat.
+const freeKeyRetention = time.Hour
 
 type document struct {
 	Version int       `bson:"version"`
@@ -58,14 +58,14 @@ func (s *Store) transition(ctx context.Context, key claims.Key, step func(time.T
 		r.Fence = max(r.Fence, stored.Fence)
 		*stored = storedRecord(r)
 		if r.State == record.Absent {
-			return now.Add(keepFree).UnixMilli()
+			return now.Add(freeKeyRetention).UnixMilli()
 		}
 		return r.Expires
 	})
 }
 
-// modify applies change to a document's value, and starts again if another writer came between.
-// change returns when the document expires, in Unix milliseconds.
+// modify applies change to a document's value, and retries after a concurrent write. change returns
+// when the document expires, in Unix milliseconds.
 func modify[T storedRecord | storedLease](ctx context.Context, s *Store, id string,
 	change func(now time.Time, value *T) int64) error {
 	ctx, cancel := s.operation(ctx)
@@ -110,7 +110,7 @@ func (s *Store) read(ctx context.Context, id string) (current document, err erro
 		{Key: "$setOnInsert", Value: bson.D{
 			{Key: "version", Value: version},
 			{Key: "value", Value: bson.D{}},
-			{Key: "expiresAt", Value: time.Now().Add(keepFree)},
+			{Key: "expiresAt", Value: time.Now().Add(freeKeyRetention)},
 		}},
 	}
 	upsert := options.FindOneAndUpdate().SetUpsert(true).SetReturnDocument(options.After)

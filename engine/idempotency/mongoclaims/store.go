@@ -21,7 +21,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/record"
 )
 
-// Options configures a Store. The zero value is the default.
+// Options configures a Store. Every field has a default.
 type Options struct {
 	// Collection holds the claims. Services may share it. Default "idempotency_claims".
 	Collection string
@@ -100,7 +100,7 @@ func (s *Store) Extend(ctx context.Context, claim claims.Claim, lease time.Durat
 // Complete implements claims.Store.
 func (s *Store) Complete(ctx context.Context, claim claims.Claim, fingerprint claims.Fingerprint,
 	result claims.Result, ttl time.Duration) error {
-	if len(result.Payload) > maxPayload { // an error would let the claim lapse and the effect repeat
+	if len(result.Payload) > maxPayload { // an error would let the claim expire and the effect repeat
 		result = claims.Result{Kind: claims.NotStored}
 	}
 	return s.asOwner(ctx, claim.Key, func(now time.Time, r *record.Record) bool {

@@ -29,7 +29,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func TestTheStoreKeepsTheContract(t *testing.T) {
+func TestStorePassesContract(t *testing.T) {
 	testmongo.Both(t, func(t *testing.T, uri string) {
 		database := testmongo.Database(t, uri)
 		idemtest.Contract(t, func(t *testing.T) idemtest.Subject {
@@ -69,7 +69,7 @@ func (s *service) expectReplay(t *testing.T, key idempotency.Key) {
 	}
 }
 
-func TestAKeyIsExecutedOnce(t *testing.T) {
+func TestKeyIsExecutedOnce(t *testing.T) {
 	testmongo.Both(t, func(t *testing.T, uri string) {
 		database := testmongo.Database(t, uri)
 		s, ctx := start(t, database), t.Context()
@@ -115,7 +115,7 @@ func TestAKeyIsExecutedOnce(t *testing.T) {
 	})
 }
 
-func TestALostReplyCausesNoSecondExecution(t *testing.T) {
+func TestLostReplyCausesNoSecondExecution(t *testing.T) {
 	for _, command := range []string{"findAndModify", "update"} {
 		s := start(t, testmongo.Database(t, mongotest.Options{Faults: "lose-reply command=" + command}.Start(t)))
 		_, err := s.charge(t.Context(), "key", "first")
@@ -124,7 +124,7 @@ func TestALostReplyCausesNoSecondExecution(t *testing.T) {
 	}
 }
 
-func TestAResultSurvivesTheLossOfThePrimary(t *testing.T) {
+func TestResultSurvivesLossOfPrimary(t *testing.T) {
 	set := localmongo.ForTest(t, localmongo.Config{Members: 3})
 	database := testmongo.Database(t, set.URI())
 	s := start(t, database)

@@ -15,17 +15,17 @@ import (
 
 // Sweep implements claims.Store. The cursor is the last key scanned.
 func (s *Store) Sweep(ctx context.Context, cursor claims.Cursor, limit int) (claims.SweepPage, error) {
-	found, err := s.scan(ctx, cursor, limit)
+	docs, err := s.scan(ctx, cursor, limit)
 	if err != nil {
 		return claims.SweepPage{}, fmt.Errorf("mongodb: scanning claims: %w", err)
 	}
-	page := claims.SweepPage{Scanned: len(found), Matched: len(found)}
-	for _, one := range found {
-		key := claims.Key(strings.TrimPrefix(one.ID, s.service+":"))
-		if len(found) == limit {
+	page := claims.SweepPage{Scanned: len(docs), Matched: len(docs)}
+	for _, doc := range docs {
+		key := claims.Key(strings.TrimPrefix(doc.ID, s.service+":"))
+		if len(docs) == limit {
 			page.Next = claims.Cursor(key)
 		}
-		if one.Value.State != record.Claimed {
+		if doc.Value.State != record.Claimed {
 			continue
 		}
 		var released bool
@@ -45,7 +45,7 @@ type scanned struct {
 	Value storedRecord `bson:"value"`
 }
 
-func (s *Store) scan(ctx context.Context, after claims.Cursor, limit int) (found []scanned, err error) {
+func (s *Store) scan(ctx context.Context, after claims.Cursor, limit int) (docs []scanned, err error) {
 	ctx, cancel := s.operation(ctx)
 	defer cancel()
 	ids := bson.D{
@@ -55,9 +55,9 @@ func (s *Store) scan(ctx context.Context, after claims.Cursor, limit int) (found
 	rows, err := s.collection.Find(ctx, bson.D{{Key: "_id", Value: ids}, {Key: "version", Value: version}},
 		options.Find().SetSort(bson.M{"_id": 1}).SetLimit(int64(limit)).SetProjection(bson.M{"value.state": 1}))
 	if err == nil {
-		err = rows.All(ctx, &found)
+		err = rows.All(ctx, &docs)
 	}
-	return found, err
+	return docs, err
 }
 
 // storedLease fixes the stored field names of a record.Lease.
