@@ -14,7 +14,8 @@ import (
 
 // Aggregation is an aggregate command. Source: manual, "Aggregation Pipeline".
 type Aggregation struct {
-	// empty for an aggregation on the database: its first stage brings the documents
+	// Collection is empty for a database-level aggregation, whose first stage produces the
+	// documents.
 	Collection string
 	Pipeline   []bson.D
 	Let        bson.D
@@ -23,25 +24,25 @@ type Aggregation struct {
 	Session    string // for $listLocalSessions
 	Collation  bson.D
 
-	point store.Point // under which the server keeps what it compiles
+	point store.Point // cache key of the compiled pipeline
 }
 
-// pipelineHost is the server as one aggregate command sees it.
+// pipelineHost gives the stages of one aggregate command access to the server.
 type pipelineHost struct {
 	server               *Server
 	database, collection string
-	nesting              int         // of the sub-pipeline that runs
+	nesting              int         // depth of the running sub-pipeline
 	at                   expr.Moment // a copy: sub-pipelines compile queries of their own
 }
 
 func (h *pipelineHost) Read(name string, pipeline []bson.D, at *expr.Moment) ([]bson.D, error) {
-	if h.nesting == maxViews {
-		return nil, mongoerr.New(232, "Maximum number of nested sub-pipelines exceeded. Limit is %d", maxViews)
+	if h.nesting == maxViewDepth {
+		return nil, mongoerr.New(232, "Maximum number of nested sub-pipelines exceeded. Limit is %d", maxViewDepth)
 	}
 	h.nesting++
 	defer func() { h.nesting-- }()
-	from, view := h.server.underView(h.database, name)
-	q, rest, err := h.server.leading(Aggregation{Collection: from}, slices.Concat(view, pipeline))
+	from, view := h.server.resolveView(h.database, name)
+	q, rest, err := h.server.leadingQuery(Aggregation{Collection: from}, slices.Concat(view, pipeline))
 	if err != nil {
 		return nil, err
 	}
@@ -76,12 +77,12 @@ func (h *pipelineHost) scan(name string, q *query) ([]bson.D, error) {
 func (s *Server) Aggregate(caller Caller, database string, a Aggregation) (documents []bson.D, err error) {
 	stages, err := normalizeStages(a.Pipeline)
 	if err == nil && s.older {
-		err = s.options.Version.knows(stages)
+		err = s.options.Version.checkOperators(stages)
 	}
 	if err != nil {
 		return nil, err
 	}
-	err = s.within(caller, Writes(stages), func() error {
+	err = s.runAs(caller, Writes(stages), func() error {
 		if err := checkDatabase(database); err != nil {
 			return err
 		}
@@ -101,24 +102,24 @@ func normalizeStages(pipeline []bson.D) (stages []bson.D, err error) {
 	return stages, nil
 }
 
-// read runs a pipeline that does not write.
-func (s *Server) read(database string, request *Request) ([]bson.D, error) {
+// readAggregate runs a read-only pipeline.
+func (s *Server) readAggregate(database string, request *Request) ([]bson.D, error) {
 	if Writes(request.Pipeline) {
 		return nil, mongoerr.Unmodelled("an aggregation of the engine that writes")
 	}
-	return s.answer(database, Aggregation{Collection: request.Collection, Pipeline: request.Pipeline, Hint: request.Hint, point: request.Point})
+	return s.cachedAggregate(database, Aggregation{Collection: request.Collection, Pipeline: request.Pipeline, Hint: request.Hint, point: request.Point})
 }
 
 func (s *Server) aggregate(database string, a Aggregation, stages []bson.D) ([]bson.D, error) {
 	named := a.Collection
-	if under, view := s.underView(database, named); under != named {
+	if source, view := s.resolveView(database, named); source != named {
 		if len(a.Collation) > 0 {
 			return nil, mongoerr.New(mongoerr.OptionNotSupportedOnView, "Cannot override a view's default collation of simple")
 		}
-		a.Collection, stages = under, slices.Concat(view, stages)
+		a.Collection, stages = source, slices.Concat(view, stages)
 	}
-	a.Collation = s.inherit(database, a.Collection, a.Collation)
-	q, rest, err := s.leading(a, stages)
+	a.Collation = s.effectiveCollation(database, a.Collection, a.Collation)
+	q, rest, err := s.leadingQuery(a, stages)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +130,7 @@ func (s *Server) aggregate(database string, a Aggregation, stages []bson.D) ([]b
 			return nil, err
 		}
 	}
-	steps, err := s.stepsOf(a, rest)
+	steps, err := s.compileSteps(a, rest)
 	if err != nil {
 		return nil, err
 	}
@@ -142,11 +143,11 @@ func (s *Server) aggregate(database string, a Aggregation, stages []bson.D) ([]b
 	return r.Run(steps, documents)
 }
 
-// leading makes a query of the stages with which a pipeline begins, as far as an index can help
-// with them. It reads no more than a $limit that follows lets through. Source: manual, "Aggregation
-// Pipeline Optimization".
-func (s *Server) leading(a Aggregation, stages []bson.D) (*query, []bson.D, error) {
-	request := &s.lead
+// leadingQuery turns the leading $match and $sort stages into a query that can use an index, and
+// returns the remaining stages. A $limit that follows also limits the query. Source: manual,
+// "Aggregation Pipeline Optimization".
+func (s *Server) leadingQuery(a Aggregation, stages []bson.D) (*query, []bson.D, error) {
+	request := &s.leadingRequest
 	*request = Request{Command: store.Command{Point: a.point, Hint: a.Hint}, HintKeys: a.HintKeys, Let: a.Let, Collation: a.Collation}
 	var filters bson.A
 	for a.Collection != "" && len(stages) > 0 && len(stages[0]) == 1 && stages[0][0].Key == "$match" {
@@ -171,24 +172,24 @@ func (s *Server) leading(a Aggregation, stages []bson.D) (*query, []bson.D, erro
 	}
 	q, err := s.compile(request)
 	if len(stages) > 0 && len(stages[0]) == 1 && stages[0][0].Key == "$limit" {
-		n, _ := bsonval.WholeNumber(stages[0][0].Value) // the stage itself says what is wrong with it
+		n, _ := bsonval.WholeNumber(stages[0][0].Value) // the stage itself reports an invalid value
 		q.limit = int(max(0, n))
 	}
 	return q, stages, err
 }
 
-// stepsOf compiles the rest of a pipeline, unless the last one of the same step was the same. The
-// engine's own say what step they are of, and an idle engine repeats them.
-func (s *Server) stepsOf(a Aggregation, rest []bson.D) (steps []agg.Step, err error) {
+// compileSteps compiles the stages after the leading query. It caches them by store.Point, because
+// an idle engine repeats its pipelines.
+func (s *Server) compileSteps(a Aggregation, rest []bson.D) (steps []agg.Step, err error) {
 	if a.point == "" {
 		return agg.ParseSteps(rest, a.Collection == "")
 	}
 	p := s.preparedFor(a.point)
-	if p.steps == nil || !slices.EqualFunc(p.later, rest, bsonval.IdenticalDocuments) {
+	if p.steps == nil || !slices.EqualFunc(p.stepsSource, rest, bsonval.IdenticalDocuments) {
 		if steps, err = agg.ParseSteps(rest, a.Collection == ""); err != nil {
 			return nil, err
 		}
-		p.later, p.steps = rest, steps
+		p.stepsSource, p.steps = rest, steps
 	}
 	return p.steps, nil
 }

@@ -110,7 +110,7 @@ func TestAPipelineUsesAnIndexForItsFirstStages(t *testing.T) {
 		insert(t, s, doc("_id", i, "x", i))
 	}
 	run(t, s, createIndexes(store.Index{Name: "x", Keys: doc("x", 1)}))
-	q, rest, err := s.leading(Aggregation{Collection: "c"}, []bson.D{doc("$match", doc("x", 3)), doc("$sort", doc("x", 1)), doc("$limit", 1)})
+	q, rest, err := s.leadingQuery(Aggregation{Collection: "c"}, []bson.D{doc("$match", doc("x", 3)), doc("$sort", doc("x", 1)), doc("$limit", 1)})
 	if err != nil || len(rest) != 1 {
 		t.Fatalf("%d stages are left: %v", len(rest), err)
 	}
@@ -128,7 +128,7 @@ func TestAPipelineReadsNoMoreThanItsLimit(t *testing.T) {
 	}
 	run(t, s, createIndexes(store.Index{Name: "x", Keys: doc("x", 1)}))
 	for _, match := range []bson.D{doc("x", doc("$gt", 3)), doc("$or", a{doc("x", doc("$gt", 3)), doc("x", 3)})} {
-		q, _, err := s.leading(Aggregation{Collection: "c"}, []bson.D{doc("$match", match), doc("$sort", doc("x", 1)), doc("$limit", int64(2))})
+		q, _, err := s.leadingQuery(Aggregation{Collection: "c"}, []bson.D{doc("$match", match), doc("$sort", doc("x", 1)), doc("$limit", int64(2))})
 		if err != nil {
 			t.Fatal(err)
 		}

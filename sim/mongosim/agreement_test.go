@@ -12,8 +12,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/matcher"
 )
 
-// few draws from a small set of values of all shapes, so that filters often match.
-var few = rapid.Map(rapid.SampledFrom([]any{
+// sampleValues generates values from a small set of all shapes, so that filters often match.
+var sampleValues = rapid.Map(rapid.SampledFrom([]any{
 	nil, 0, 1, 1, 2, 1.0, "a", bson.DateTime(1), bson.A{}, bson.A{0, 1}, bson.A{1, 2}, bson.A{0, 2}, bson.A{nil, 2}, bson.A{bson.A{1}, "a"},
 	doc("b", 1), doc("b", nil), doc("b", bson.A{0, 2}), doc("c", 1), bson.A{doc("b", 0), doc("b", 2)}, bson.A{doc("b", 1, "c", 2), doc("c", 0)},
 	bson.MinKey{}, bson.MaxKey{},
@@ -25,24 +25,24 @@ var few = rapid.Map(rapid.SampledFrom([]any{
 	return out
 })
 
-// shaped draws a document of the few values.
-var shaped = rapid.Custom(func(t *rapid.T) bson.D {
+// sampleDocuments generates documents of sampleValues.
+var sampleDocuments = rapid.Custom(func(t *rapid.T) bson.D {
 	out := bson.D{}
 	for _, name := range []string{"a", "b", "c"} {
 		if rapid.IntRange(0, 3).Draw(t, "has "+name) > 0 {
-			out = append(out, bson.E{Key: name, Value: few.Draw(t, name)})
+			out = append(out, bson.E{Key: name, Value: sampleValues.Draw(t, name)})
 		}
 	}
 	return out
 })
 
-// filters draws filters of every kind that an index may serve, and others.
+// filters generates filters of every kind that an index may serve, and others.
 func filters(depth int) *rapid.Generator[bson.D] {
 	return rapid.Custom(func(t *rapid.T) bson.D {
 		out := bson.D{}
 		for range rapid.SampledFrom([]int{0, 1, 1, 1, 2, 2, 3}).Draw(t, "conditions") {
 			path := rapid.SampledFrom([]string{"a", "a", "b", "b", "c", "a.b", "b.c", "a.0"}).Draw(t, "path")
-			value := few
+			value := sampleValues
 			switch rapid.IntRange(0, 13).Draw(t, "operator") {
 			case 0, 1, 2:
 				if v := value.Draw(t, "equal"); bsonval.ClassOf(v) != bsonval.ClassUndefined && bsonval.ClassOf(v) != bsonval.ClassRegex {
@@ -107,8 +107,8 @@ func definitions(t *rapid.T) store.Index {
 	return x
 }
 
-// identities names the documents in order.
-func identities(records []*record) bson.A {
+// recordIDs returns the _ids of the records, in order.
+func recordIDs(records []*record) bson.A {
 	out := bson.A{}
 	for _, r := range records {
 		out = append(out, r.document[0].Value)
@@ -124,16 +124,16 @@ func TestIndexesAgreeWithAScan(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := c.build(newIndex(definition)); err != nil {
+		if err := c.buildIndex(newIndex(definition)); err != nil {
 			t.Fatal(err)
 		}
 		for i := range rapid.IntRange(0, 20).Draw(t, "documents") {
-			d := append(doc("_id", i), shaped.Draw(t, "document")...)
+			d := append(doc("_id", i), sampleDocuments.Draw(t, "document")...)
 			if err := c.insert(canonicalDocument(d)); err != nil {
 				continue // parallel arrays
 			}
 			if rapid.IntRange(0, 3).Draw(t, "then") == 0 {
-				_ = c.replace(c.last, canonicalDocument(append(doc("_id", i), shaped.Draw(t, "replacement")...)))
+				_ = c.replace(c.last, canonicalDocument(append(doc("_id", i), sampleDocuments.Draw(t, "replacement")...)))
 			}
 		}
 		for range 100 {
@@ -178,10 +178,10 @@ func checkAgreement(t *rapid.T, c *collection) {
 	var plan Plan
 	got, gotErr := c.find(&q, &plan)
 	if wantErr != nil || gotErr != nil {
-		return // an error can depend on which documents are looked at
+		return // an error can depend on which documents are scanned
 	}
-	if bsonval.Compare(identities(got), identities(want)) != 0 {
+	if bsonval.Compare(recordIDs(got), recordIDs(want)) != 0 {
 		t.Fatalf("filter %s sort %s: index %q found %s, a scan %s", bsonval.Format(filter), bsonval.Format(order), plan.Index,
-			bsonval.Format(identities(got)), bsonval.Format(identities(want)))
+			bsonval.Format(recordIDs(got)), bsonval.Format(recordIDs(want)))
 	}
 }

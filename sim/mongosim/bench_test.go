@@ -103,7 +103,7 @@ func BenchmarkUpdateByID(b *testing.B) {
 	})
 }
 
-// BenchmarkSetByID is an update of one document by its _id that no other index has to follow.
+// BenchmarkSetByID updates one document by _id, without changing any indexed field.
 func BenchmarkSetByID(b *testing.B) {
 	eachSize(b, func(b *testing.B, s *Server, ids []string) {
 		repeat(b, s, func(i int) store.Command {

@@ -15,15 +15,15 @@ import (
 // Capped collections keep the order of insertion, and make room for new documents by deleting the
 // oldest. Source: manual, "Capped Collections".
 
-// limits say how much a capped collection holds.
-type limits struct{ bytes, documents int64 } // 0 documents is no limit
+// cappedLimits is the capacity of a capped collection.
+type cappedLimits struct{ bytes, documents int64 } // 0 documents is no limit
 
-// parseCapped reads the options of create about a capped collection. It returns them as
-// listCollections shows them.
-func parseCapped(options bson.D) (*limits, bson.D, error) {
-	size, most := bsonval.Get(options, "size"), bsonval.Get(options, "max")
+// parseCapped parses the capped options of create. It also returns the options as listCollections
+// shows them.
+func parseCapped(options bson.D) (*cappedLimits, bson.D, error) {
+	size, maxDocuments := bsonval.Get(options, "size"), bsonval.Get(options, "max")
 	if !bsonval.Truth(bsonval.Get(options, "capped")) {
-		if !bsonval.IsMissing(size) || !bsonval.IsMissing(most) {
+		if !bsonval.IsMissing(size) || !bsonval.IsMissing(maxDocuments) {
 			return nil, nil, mongoerr.New(mongoerr.InvalidOptions, "the 'capped' field needs to be true when either the 'size' or 'max' fields are present")
 		}
 		return nil, options, nil
@@ -33,23 +33,23 @@ func parseCapped(options bson.D) (*limits, bson.D, error) {
 		return nil, nil, mongoerr.New(mongoerr.InvalidOptions, "the 'size' field is required when 'capped' is true: a number from 1 to 2^50")
 	}
 	// Source: manual, "create", size.
-	l := &limits{bytes: max(4096, (bytes+255)/256*256)}
-	if !bsonval.IsMissing(most) {
-		if l.documents, ok = bsonval.WholeNumber(most); !ok || l.documents > math.MaxInt32 {
+	l := &cappedLimits{bytes: max(4096, (bytes+255)/256*256)}
+	if !bsonval.IsMissing(maxDocuments) {
+		if l.documents, ok = bsonval.WholeNumber(maxDocuments); !ok || l.documents > math.MaxInt32 {
 			return nil, nil, mongoerr.New(mongoerr.BadValue, "max in a capped collection has to be < 2^31 or not set")
 		}
 		l.documents = max(0, l.documents)
 	}
-	shown := append(bson.D{}, options...)
-	shown[bsonval.Position(shown, "size")].Value = bsonval.Narrow(l.bytes)
-	return l, shown, nil
+	listed := append(bson.D{}, options...)
+	listed[bsonval.Position(listed, "size")].Value = bsonval.Narrow(l.bytes)
+	return l, listed, nil
 }
 
-// makeRoom deletes the oldest documents of a capped collection that holds too much. Change streams
-// do not show it.
-func (s *Server) makeRoom(c *collection) {
+// evictOldest deletes the oldest documents until a capped collection is within its limits. Change
+// streams do not report these deletes.
+func (s *Server) evictOldest(c *collection) {
 	l := c.settings.capped
-	for c.first != c.last && (c.weight > l.bytes || l.documents > 0 && int64(c.size) > l.documents) {
+	for c.first != c.last && (c.dataSize > l.bytes || l.documents > 0 && int64(c.size) > l.documents) {
 		oldest := c.first
 		c.remove(oldest)
 		s.log(Entry{
@@ -58,8 +58,8 @@ func (s *Server) makeRoom(c *collection) {
 	}
 }
 
-// restore puts back a document that had to make room: as the oldest.
-func (c *collection) restore(d bson.D) error {
+// restoreEvicted reinserts an evicted document as the oldest.
+func (c *collection) restoreEvicted(d bson.D) error {
 	if err := c.insert(d); err != nil || c.first == c.last {
 		return err
 	}
@@ -67,25 +67,25 @@ func (c *collection) restore(d bson.D) error {
 	c.last, r.previous.next = r.previous, nil
 	r.previous, r.next, oldest.previous, c.first = nil, oldest, r, r
 	r.sequence = oldest.sequence - 1
-	r.tie = r.sequence
+	r.tiebreak = r.sequence
 	return nil
 }
 
-// Tail reads a capped collection in the order of insertion, and then what is added to it. Source:
-// manual, "Tailable Cursors".
+// Tail is a tailable cursor: it reads a capped collection in insertion order, then follows new
+// inserts. Source: manual, "Tailable Cursors".
 type Tail struct {
-	server *Server
-	of     *collection
-	last   *record // that it has looked at, or nil
-	match  func(d bson.D, at *expr.Moment) (bool, error)
-	show   *agg.Projection
-	let    bson.D
-	skip   int64 // documents that match and are not wanted
+	server     *Server
+	collection *collection
+	last       *record // last scanned, or nil
+	match      func(d bson.D, at *expr.Moment) (bool, error)
+	projection *agg.Projection
+	let        bson.D
+	skip       int64 // matching documents still to skip
 }
 
 // Tail opens a tailable cursor. It returns nil if there is no such collection.
 func (s *Server) Tail(caller Caller, database string, request *Request) (t *Tail, err error) {
-	err = s.within(caller, false, func() error {
+	err = s.runAs(caller, false, func() error {
 		t, err = s.tail(database, request)
 		return err
 	})
@@ -102,11 +102,11 @@ func (s *Server) tail(database string, request *Request) (*Tail, error) {
 	if err != nil {
 		return nil, err
 	}
-	rules, err := bsonval.ParseCollation(s.inherit(database, request.Collection, request.Collation))
+	rules, err := bsonval.ParseCollation(s.effectiveCollation(database, request.Collection, request.Collation))
 	if err != nil {
 		return nil, err
 	}
-	if rules != nil && comparesInFilter(filter) != "" {
+	if rules != nil && textComparisonInFilter(filter) != "" {
 		return nil, mongoerr.Unmodelled("$expr with a collation in a tailable cursor")
 	}
 	if t.match, err = n.Matcher(rules); err != nil {
@@ -117,16 +117,16 @@ func (s *Server) tail(database string, request *Request) (*Tail, error) {
 		if err != nil {
 			return nil, err
 		}
-		if t.show, err = agg.ParseProjection(specification); err != nil {
+		if t.projection, err = agg.ParseProjection(specification); err != nil {
 			return nil, err
 		}
 	}
-	t.of = s.catalog.lookup(database, request.Collection)
+	t.collection = s.catalog.lookup(database, request.Collection)
 	switch sort := request.Sort; {
-	case t.of == nil:
+	case t.collection == nil:
 		return nil, nil
-	case t.of.settings.capped == nil:
-		return nil, mongoerr.New(mongoerr.BadValue, "error processing query: ns=%s: tailable cursor requested on non capped collection", t.of.namespace())
+	case t.collection.settings.capped == nil:
+		return nil, mongoerr.New(mongoerr.BadValue, "error processing query: ns=%s: tailable cursor requested on non capped collection", t.collection.namespace())
 	case len(sort) > 0 && (len(sort) != 1 || sort[0].Key != "$natural" || bsonval.IsDescending(sort[0].Value)):
 		return nil, mongoerr.New(mongoerr.BadValue, "cannot use tailable option with a sort other than {$natural: 1}")
 	}
@@ -134,13 +134,13 @@ func (s *Server) tail(database string, request *Request) (*Tail, error) {
 }
 
 // Holds reports whether the collection has documents: a cursor on an empty one ends at once.
-func (t *Tail) Holds() bool { return t.of.size > 0 }
+func (t *Tail) Holds() bool { return t.collection.size > 0 }
 
 // NextEvent returns the next document that matches, or nil if there is none yet.
 func (t *Tail) NextEvent() (bson.D, error) {
-	next := t.of.first
+	next := t.collection.first
 	if t.last != nil {
-		if t.of.byID(t.last.document[0].Value) != t.last {
+		if t.collection.byID(t.last.document[0].Value) != t.last {
 			return nil, mongoerr.New(mongoerr.CappedPositionLost, "CollectionScan died due to failure to restore tailable cursor position. Last seen record id: RecordId(%d)",
 				t.last.sequence)
 		}
@@ -162,24 +162,24 @@ func (t *Tail) NextEvent() (bson.D, error) {
 			t.skip--
 			continue
 		}
-		if t.show == nil {
+		if t.projection == nil {
 			return next.document, nil
 		}
-		return t.show.Apply(next.document, q.at)
+		return t.projection.Apply(next.document, q.at)
 	}
 	return nil, nil
 }
 
-// Token and Invalidated are for those who read change streams, too: a tailable cursor has no
-// tokens, and does not end by itself.
+// Token returns nil: a tailable cursor has no resume tokens. Token and Invalidated let callers
+// treat a Tail like a [Stream].
 func (t *Tail) Token() bson.D { return nil }
 
 // Invalidated is always false.
 func (t *Tail) Invalidated() bool { return false }
 
-// cappedInTransaction refuses what a transaction may not do. Source: manual, "Capped Collections",
-// "Restrictions".
-func (s *Server) cappedInTransaction(c *collection) error {
+// checkNotCapped rejects a transaction's write to a capped collection. Source: manual, "Capped
+// Collections", "Restrictions".
+func (s *Server) checkNotCapped(c *collection) error {
 	if c.settings.capped == nil {
 		return nil
 	}

@@ -41,7 +41,7 @@ func (c *catalog) collections(name string) []*collection {
 	return nil
 }
 
-// add takes in a collection whose name is free.
+// add registers a collection whose name is not in use.
 func (c *catalog) add(added *collection) {
 	i := slices.IndexFunc(c.databases, func(d *database) bool { return d.name == added.database })
 	if i < 0 {
@@ -50,7 +50,7 @@ func (c *catalog) add(added *collection) {
 	c.databases[i].collections = append(c.databases[i].collections, added)
 }
 
-// remove takes a collection out, and its database if that was the last.
+// remove deletes a collection, and its database if that is then empty.
 func (c *catalog) remove(removed *collection) {
 	for i, d := range c.databases {
 		if d.name != removed.database {
@@ -64,24 +64,23 @@ func (c *catalog) remove(removed *collection) {
 	}
 }
 
-// clone returns a copy of the collection that can be changed by itself. The documents, which are
-// never changed, are shared.
+// clone returns an independent copy of the collection. The documents are immutable, and shared.
 func (c *collection) clone() *collection {
 	out := &collection{
-		database: c.database, name: c.name, seed: c.seed, size: c.size, sequence: c.sequence, weight: c.weight, settings: c.settings,
+		database: c.database, name: c.name, seed: c.seed, size: c.size, sequence: c.sequence, dataSize: c.dataSize, settings: c.settings,
 		indexes: make([]*index, len(c.indexes)),
 	}
-	twins := make([]record, c.size)
+	copies := make([]record, c.size)
 	i := 0
 	for r := c.first; r != nil; r = r.next {
-		twin := &twins[i]
-		*twin = record{document: r.document, keys: slices.Clone(r.keys), sequence: r.sequence, tie: r.tie, previous: out.last}
+		copied := &copies[i]
+		*copied = record{document: r.document, keys: slices.Clone(r.keys), sequence: r.sequence, tiebreak: r.tiebreak, previous: out.last}
 		if out.last == nil {
-			out.first = twin
+			out.first = copied
 		} else {
-			out.last.next = twin
+			out.last.next = copied
 		}
-		out.last, r.twin = twin, twin
+		out.last, r.counterpart = copied, copied
 		i++
 	}
 	for i, x := range c.indexes {
@@ -90,135 +89,134 @@ func (c *collection) clone() *collection {
 		out.indexes[i] = &copied
 	}
 	for r := c.first; r != nil; r = r.next {
-		r.twin = nil
+		r.counterpart = nil
 	}
 	return out
 }
 
-// clone copies the sequence; each entry leads to the twin of its record.
-func (s *ordered) clone() ordered {
-	out := ordered{size: s.size, blocks: make([][]entry, len(s.blocks))}
+// clone copies the entries, pointing each at the counterpart of its record.
+func (s *sortedEntries) clone() sortedEntries {
+	out := sortedEntries{size: s.size, blocks: make([][]entry, len(s.blocks))}
 	for i, block := range s.blocks {
 		copied := make([]entry, len(block))
 		for j, e := range block {
-			copied[j] = entry{e.key, e.record.twin}
+			copied[j] = entry{e.key, e.record.counterpart}
 		}
 		out.blocks[i] = copied
 	}
 	return out
 }
 
-// apply carries out an entry of the oplog that another member, or a transaction, has made. The data
-// is then as it was there after it.
+// apply replays an oplog entry from another member or from a transaction.
 func (c *catalog) apply(e *Entry, seed uint64) error {
-	on := c.lookup(e.Database, e.Collection)
-	if on == nil && e.Operation != Create && e.Operation != Insert {
+	target := c.lookup(e.Database, e.Collection)
+	if target == nil && e.Operation != Create && e.Operation != Insert {
 		if e.ID == nil {
-			return nil // about a collection that is gone, or the whole database
+			return nil // the entry is for a dropped collection, or a whole database
 		}
 		return mongoerr.New(mongoerr.NamespaceNotFound, "no collection %s.%s for an entry of the oplog", e.Database, e.Collection)
 	}
 	switch e.Operation {
 	case Create:
-		if on == nil {
+		if target == nil {
 			created := newCollection(e.Database, e.Collection, seed)
 			if e.Detail != nil {
-				created.set(e.Detail.Settings)
+				created.configure(e.Detail.Settings)
 			}
 			c.add(created)
 		}
 	case Insert:
-		if on == nil {
-			on = newCollection(e.Database, e.Collection, seed)
-			c.add(on)
+		if target == nil {
+			target = newCollection(e.Database, e.Collection, seed)
+			c.add(target)
 		}
-		return on.insert(e.After)
+		return target.insert(e.After)
 	case Update, Replace:
-		return on.replace(on.byID(e.ID), e.After)
+		return target.replace(target.byID(e.ID), e.After)
 	case Delete:
-		on.remove(on.byID(e.ID))
+		target.remove(target.byID(e.ID))
 	case CreateIndexes:
 		for _, definition := range e.Detail.Indexes {
-			if err := on.build(newIndex(definition)); err != nil {
+			if err := target.buildIndex(newIndex(definition)); err != nil {
 				return err
 			}
 		}
 	case DropIndexes:
 		for _, definition := range e.Detail.Indexes {
-			on.dropIndex(definition.Name)
+			target.dropIndex(definition.Name)
 		}
 	case Modify:
-		on.settings = e.Detail.Settings
+		target.settings = e.Detail.Settings
 		for _, definition := range e.Detail.Indexes {
-			on.redefine(definition)
+			target.modifyIndex(definition)
 		}
 	case Drop:
-		c.remove(on)
+		c.remove(target)
 	case Rename:
-		c.rename(on, e.Detail.Database, e.Detail.Collection)
+		c.rename(target, e.Detail.Database, e.Detail.Collection)
 	}
 	return nil
 }
 
-// undo takes back an entry about a document. The data is then as it was before it.
+// undo reverts a document write, or the creation of a collection or index.
 func (c *catalog) undo(e *Entry) error {
-	on := c.lookup(e.Database, e.Collection)
-	if on == nil {
+	target := c.lookup(e.Database, e.Collection)
+	if target == nil {
 		return nil
 	}
 	switch e.Operation {
 	case Insert:
-		on.remove(on.byID(e.ID))
+		target.remove(target.byID(e.ID))
 	case Update, Replace:
-		return on.replace(on.byID(e.ID), e.Before)
+		return target.replace(target.byID(e.ID), e.Before)
 	case Delete:
 		if e.Overwritten {
-			return on.restore(e.Before)
+			return target.restoreEvicted(e.Before)
 		}
-		return on.insert(e.Before)
+		return target.insert(e.Before)
 	case Create:
-		c.remove(on)
+		c.remove(target)
 	case CreateIndexes:
 		for _, definition := range e.Detail.Indexes {
-			on.dropIndex(definition.Name)
+			target.dropIndex(definition.Name)
 		}
 	}
 	return nil
 }
 
-func (c *catalog) rename(on *collection, database, name string) {
+func (c *catalog) rename(target *collection, database, name string) {
 	if replaced := c.lookup(database, name); replaced != nil {
 		c.remove(replaced)
 	}
-	c.remove(on)
-	on.database, on.name = database, name
-	c.add(on)
+	c.remove(target)
+	target.database, target.name = database, name
+	c.add(target)
 }
 
-// settings are the options of a collection that the model knows.
+// settings are the modelled options of a collection.
 type settings struct {
-	// recordPreImages: change streams can show documents as they were before a change.
+	// recordPreImages lets change streams show documents as they were before a change.
 	recordPreImages bool
-	view            *viewOn    // nil for a collection
-	capped          *limits    // nil without
-	validator       *validator // nil without
-	collation       bson.D     // of what names none itself
+	view            *viewDefinition // nil for a collection
+	capped          *cappedLimits   // nil if not capped
+	validator       *validator      // nil if none
+	collation       bson.D          // default for operations that specify none
 	// document is what listCollections shows as options.
 	document bson.D
 }
 
-// set gives the settings to a new collection.
-func (c *collection) set(given settings) {
+// configure applies the settings to a new collection.
+func (c *collection) configure(given settings) {
 	if c.settings = given; given.capped != nil {
-		c.seed = 0 // it keeps the order of insertion
+		c.seed = 0 // capped collections keep insertion order
 	}
 }
 
-// Handle holds on to a collection as whoever opened a cursor on it does: one that is made later
-// under the same name is another.
+// Handle identifies one collection, as an open cursor does. A collection created later under the
+// same name is a different one.
 type Handle struct{ collection *collection }
 
-// Handle returns a handle of the collection that has the name now, or nil if there is none.
+// Handle returns a handle to the named collection, or nil if it does not exist.
 func (s *Server) Handle(database, name string) *Handle {
 	if c := s.catalog.lookup(database, name); c != nil {
 		return &Handle{c}
@@ -226,8 +224,7 @@ func (s *Server) Handle(database, name string) *Handle {
 	return nil
 }
 
-// Namespace is the name that the collection of a handle has now, or empty if there is no such
-// collection any more.
+// Namespace returns the current name of the handle's collection, or "" if it was dropped.
 func (s *Server) Namespace(h *Handle) string {
 	c := h.collection
 	if s.catalog.lookup(c.database, c.name) != c {

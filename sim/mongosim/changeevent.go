@@ -10,9 +10,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/updates"
 )
 
-// describe makes the document of a change event. Source: manual, "Change Events".
-func (st *Stream) describe(e *Entry, token bson.D) (bson.D, error) {
-	operation, changes := st.update(e)
+// buildEvent builds the document of a change event. Source: manual, "Change Events".
+func (st *Stream) buildEvent(e *Entry, token bson.D) (bson.D, error) {
+	operation, changes := st.classify(e)
 	event := bson.D{
 		{Key: "_id", Value: token},
 		{Key: "operationType", Value: string(operation)},
@@ -45,7 +45,7 @@ func (st *Stream) describe(e *Entry, token bson.D) (bson.D, error) {
 	if operation == Update {
 		event = append(event, bson.E{Key: "updateDescription", Value: changes})
 	}
-	if description := st.operation(e); st.request.Expanded && description != nil {
+	if description := st.operationDescription(e); st.request.Expanded && description != nil {
 		event = append(event, bson.E{Key: "operationDescription", Value: description})
 	}
 	before, err := st.beforeChange(e)
@@ -63,7 +63,7 @@ func namespace(database, collection string) bson.D {
 	return d
 }
 
-// fullDocument is the document after the change, as far as the stream wants it.
+// fullDocument returns the event's fullDocument field, according to the stream's options.
 func (st *Stream) fullDocument(e *Entry, operation Operation) (any, error) {
 	switch operation {
 	case Insert, Replace:
@@ -85,14 +85,15 @@ func (st *Stream) fullDocument(e *Entry, operation Operation) (any, error) {
 			return e.After, nil
 		}
 		if st.request.FullDocument == "required" {
-			return nil, noImage("post", e)
+			return nil, missingImageError("post", e)
 		}
 		return nil, nil
 	}
 	return bsonval.Missing{}, nil
 }
 
-// beforeChange is the document before the change, as far as the stream wants it.
+// beforeChange returns the event's fullDocumentBeforeChange field, according to the stream's
+// options.
 func (st *Stream) beforeChange(e *Entry) (any, error) {
 	if e.Operation != Update && e.Operation != Replace && e.Operation != Delete {
 		return bsonval.Missing{}, nil
@@ -103,23 +104,23 @@ func (st *Stream) beforeChange(e *Entry) (any, error) {
 			return e.Before, nil
 		}
 		if st.request.BeforeChange == "required" {
-			return bsonval.Missing{}, noImage("pre", e)
+			return bsonval.Missing{}, missingImageError("pre", e)
 		}
 		return nil, nil
 	}
 	return bsonval.Missing{}, nil
 }
 
-func noImage(which string, e *Entry) error {
+func missingImageError(which string, e *Entry) error {
 	return mongoerr.New(mongoerr.NoMatchingDocument, "Change stream was configured to require a %s-image for all update, delete and replace events, "+
 		"but the %s-image was not found for event: { ns: %s.%s, documentKey: { _id: %s } }", which, which, e.Database, e.Collection, bsonval.Format(e.ID))
 }
 
-// operation is what an event says of an operation on a collection or its indexes.
-func (st *Stream) operation(e *Entry) any {
+// operationDescription returns that field for an event on a collection or its indexes.
+func (st *Stream) operationDescription(e *Entry) any {
 	switch e.Operation {
 	case Create:
-		description := bson.D{{Key: "idIndex", Value: describe(newCollection("", "", 0).indexes[0].Index)}}
+		description := bson.D{{Key: "idIndex", Value: describeIndex(newCollection("", "", 0).indexes[0].Index)}}
 		if e.Detail != nil {
 			description = append(description, e.Detail.Settings.document...)
 		}
@@ -127,7 +128,7 @@ func (st *Stream) operation(e *Entry) any {
 	case CreateIndexes, DropIndexes:
 		list := bson.A{}
 		for _, x := range e.Detail.Indexes {
-			list = append(list, describe(x))
+			list = append(list, describeIndex(x))
 		}
 		return bson.D{{Key: "indexes", Value: list}}
 	case Rename:
@@ -139,32 +140,32 @@ func (st *Stream) operation(e *Entry) any {
 		return description
 	case Modify:
 		if len(e.Detail.Indexes) > 0 {
-			return bson.D{{Key: "index", Value: describe(e.Detail.Indexes[0])}}
+			return bson.D{{Key: "index", Value: describeIndex(e.Detail.Indexes[0])}}
 		}
 		return e.Detail.Settings.document
 	}
 	return nil
 }
 
-// UUID identifies the collection that has the name now.
+// UUID returns the UUID of the named collection.
 func (s *Server) UUID(database, name string) bson.Binary {
 	return s.uuid(&Entry{Time: s.clusterTime, Database: database, Collection: name})
 }
 
-// uuid tells apart the collections that had the same name at different times: by when each was
-// created.
+// uuid derives the UUID of an entry's collection from its creation time, so that a recreated
+// collection gets a new one.
 func (s *Server) uuid(e *Entry) bson.Binary {
 	var created bson.Timestamp
-	look := func(o *Entry) {
+	consider := func(o *Entry) {
 		if o.Operation == Create && o.Database == e.Database && o.Collection == e.Collection && !o.Time.After(e.Time) {
 			created = o.Time
 		}
 	}
 	for i := range s.oplog.created {
-		look(&s.oplog.created[i])
+		consider(&s.oplog.created[i])
 	}
 	for i := s.oplog.first; i < s.oplog.length && !s.oplog.at(i).Time.After(e.Time); i++ {
-		look(s.oplog.at(i))
+		consider(s.oplog.at(i))
 	}
 	name := e.Database + "." + e.Collection
 	data := binary.BigEndian.AppendUint64(nil, bsonval.Scramble(uint64(created.T)<<32|uint64(created.I), name))
@@ -172,8 +173,8 @@ func (s *Server) uuid(e *Entry) bson.Binary {
 	return bson.Binary{Subtype: bson.TypeBinaryUUID, Data: data}
 }
 
-// update returns as which operation a stream shows the entry, and of an update what has changed.
-func (st *Stream) update(e *Entry) (Operation, bson.D) {
+// classify returns the entry's operationType and, for an update, its updateDescription.
+func (st *Stream) classify(e *Entry) (Operation, bson.D) {
 	if e.Operation != Update {
 		return e.Operation, nil
 	}

@@ -18,62 +18,62 @@ func (q *query) collate(request *Request) (err error) {
 	if q.at.Collation, err = bsonval.ParseCollation(request.Collation); q.at.Collation == nil || err != nil {
 		return err
 	}
-	if found := comparesInFilter(request.Filter); found != "" {
+	if found := textComparisonInFilter(request.Filter); found != "" {
 		return mongoerr.Unmodelled(found + " in $expr with a collation")
 	}
 	return nil
 }
 
-// findCollated is find with a collation. It looks at all documents: indexes without the collation
-// are of no use to it.
+// findCollated is find with a collation. It scans the whole collection, because indexes without the
+// collation cannot serve it.
 func (c *collection) findCollated(q *query) ([]*record, error) {
 	rules := q.at.Collation
 	filter, err := matcher.FoldCondition(rules, &q.filter)
 	if err != nil {
 		return nil, err
 	}
-	w := &winners{q: q, sorted: len(q.sort) > 0 || c.seed != 0 && q.natural == 0}
+	w := &collector{q: q, sorted: len(q.sort) > 0 || c.seed != 0 && q.natural == 0}
 	err = c.visit(access{backward: q.natural < 0}, &Plan{}, func(r *record) (bool, error) {
 		folded := rules.Document(r.document)
 		ok, err := filter.Matches(r.document, folded, q.at)
 		if !ok || err != nil {
 			return true, err
 		}
-		return w.add(&record{document: folded, sequence: r.sequence, tie: r.tie, twin: r})
+		return w.add(&record{document: folded, sequence: r.sequence, tiebreak: r.tiebreak, counterpart: r})
 	})
 	if err != nil {
 		return nil, err
 	}
 	found := w.result()
 	for i := range found {
-		found[i] = found[i].twin
+		found[i] = found[i].counterpart
 	}
 	return found, nil
 }
 
-// comparing are the operators of expressions whose results depend on a collation.
-var comparing = []string{
+// collationSensitive lists the operators whose results depend on a collation.
+var collationSensitive = []string{
 	"$eq", "$ne", "$gt", "$gte", "$lt", "$lte", "$cmp", "$in", "$max", "$min", "$maxN", "$minN", "$addToSet", "$setUnion", "$setEquals",
 	"$setIntersection", "$setDifference", "$setIsSubset", "$indexOfArray", "$sortArray", "$top", "$bottom", "$topN", "$bottomN", "$pull", "$pullAll",
 }
 
-// compares finds an expression that could compare text. The model has no collation there, and so
-// refuses it with one.
-func compares(v any) (operator string) {
+// textComparison returns the first operator in v that could compare text, or "". The model does not
+// apply collations to expressions, so it refuses that combination.
+func textComparison(v any) (operator string) {
 	switch v := v.(type) {
 	case bson.A:
 		for _, e := range v {
-			if found := compares(e); found != "" {
+			if found := textComparison(e); found != "" {
 				return found
 			}
 		}
 	case bson.D:
 		for _, field := range v {
 			operands, several := field.Value.(bson.A)
-			if slices.Contains(comparing, field.Key) && !(several && slices.ContainsFunc(operands, textless)) && !textless(field.Value) {
+			if slices.Contains(collationSensitive, field.Key) && !(several && slices.ContainsFunc(operands, hasNoText)) && !hasNoText(field.Value) {
 				return field.Key
 			}
-			if found := compares(field.Value); found != "" {
+			if found := textComparison(field.Value); found != "" {
 				return found
 			}
 		}
@@ -81,8 +81,8 @@ func compares(v any) (operator string) {
 	return ""
 }
 
-// textless: what is compared with a number or a date is not compared as text.
-func textless(v any) bool {
+// hasNoText reports whether v cannot contain text, so that comparing with it needs no collation.
+func hasNoText(v any) bool {
 	switch bsonval.ClassOf(v) {
 	case bsonval.ClassString, bsonval.ClassObject, bsonval.ClassArray:
 		return false
@@ -90,12 +90,12 @@ func textless(v any) bool {
 	return true
 }
 
-// comparesInFilter is compares for a filter, where only $expr has expressions.
-func comparesInFilter(v any) string {
+// textComparisonInFilter is textComparison for a filter, where only $expr has expressions.
+func textComparisonInFilter(v any) string {
 	switch v := v.(type) {
 	case bson.A:
 		for _, e := range v {
-			if found := comparesInFilter(e); found != "" {
+			if found := textComparisonInFilter(e); found != "" {
 				return found
 			}
 		}
@@ -103,9 +103,9 @@ func comparesInFilter(v any) string {
 		for _, field := range v {
 			found := ""
 			if field.Key == "$expr" {
-				found = compares(field.Value)
+				found = textComparison(field.Value)
 			} else {
-				found = comparesInFilter(field.Value)
+				found = textComparisonInFilter(field.Value)
 			}
 			if found != "" {
 				return found
@@ -119,17 +119,17 @@ func comparesInFilter(v any) string {
 func checkCollated(stages []bson.D) error {
 	for _, stage := range stages {
 		if len(stage) != 1 {
-			continue // which is refused later
+			continue // rejected later, by the parser
 		}
 		found := ""
 		switch name, value := stage[0].Key, stage[0].Value; name {
 		case "$match":
-			found = comparesInFilter(value)
+			found = textComparisonInFilter(value)
 		case "$lookup", "$unionWith", "$facet", "$graphLookup":
 			found = name
 		case "$sort":
 		default:
-			found = compares(value)
+			found = textComparison(value)
 		}
 		if found != "" {
 			return mongoerr.Unmodelled(found + " in an aggregation with a collation")
@@ -138,15 +138,15 @@ func checkCollated(stages []bson.D) error {
 	return nil
 }
 
-// checkCollatedChange refuses updates that would compare text without the collation.
-func checkCollatedChange(request *Request) error {
+// checkCollatedUpdate refuses updates that would compare text without the collation.
+func checkCollatedUpdate(request *Request) error {
 	rules, err := bsonval.ParseCollation(request.Collation)
 	if rules == nil || err != nil {
 		return err
 	}
-	found := compares(request.Update)
+	found := textComparison(request.Update)
 	for _, stage := range request.Pipeline {
-		found = cmp.Or(found, compares(stage))
+		found = cmp.Or(found, textComparison(stage))
 	}
 	for _, fields := range request.Update {
 		d, _ := fields.Value.(bson.D)
@@ -172,18 +172,18 @@ func indexCollation(options bson.D) (*bsonval.Collation, error) {
 }
 
 // checkIndexOptions returns the options as listIndexes shows them.
-func checkIndexOptions(x store.Index) (shown bson.D, err error) {
+func checkIndexOptions(x store.Index) (listed bson.D, err error) {
 	options, err := bsonval.NormalizeDocument(x.Options)
 	if err != nil {
 		return nil, err
 	}
 	for _, field := range options {
 		switch field.Key {
-		case "background": // which has no effect since MongoDB 4.2, and is kept
-			shown = append(shown, field)
+		case "background": // ignored since MongoDB 4.2, but still listed
+			listed = append(listed, field)
 		case "weights", "default_language", "language_override", "textIndexVersion",
 			"2dsphereIndexVersion", "wildcardProjection":
-			shown = append(shown, field)
+			listed = append(listed, field)
 		case "collation":
 			rules, err := indexCollation(options)
 			if err != nil {
@@ -195,12 +195,12 @@ func checkIndexOptions(x store.Index) (shown bson.D, err error) {
 			if x.Partial != nil && !bsonval.IdenticalDocuments(rules.Document(x.Partial), x.Partial) {
 				return nil, mongoerr.Unmodelled("text in the partialFilterExpression of an index with a collation")
 			}
-			shown = append(shown, bson.E{Key: field.Key, Value: rules.Options})
+			listed = append(listed, bson.E{Key: field.Key, Value: rules.Options})
 		default:
 			return nil, mongoerr.Unmodelled("an index with " + field.Key)
 		}
 	}
-	return shown, nil
+	return listed, nil
 }
 
 // collate reads the collation that a collection is created with.
@@ -229,9 +229,9 @@ func (s *settings) collate() error {
 	return nil
 }
 
-// inherit returns the collation of an operation: its own, or that of the collection. Source:
+// effectiveCollation returns the collation of an operation: its own, or that of the collection. Source:
 // manual, "Collation", "Collation and Index Use".
-func (s *Server) inherit(database, name string, own bson.D) bson.D {
+func (s *Server) effectiveCollation(database, name string, own bson.D) bson.D {
 	if len(own) == 0 {
 		if c := s.lookup(database, name); c != nil {
 			return c.settings.collation
@@ -240,9 +240,10 @@ func (s *Server) inherit(database, name string, own bson.D) bson.D {
 	return own
 }
 
-// checkTextID refuses text as an _id where it would have to be unique by a collation.
+// checkTextID refuses an _id with text in a collection with a collation, because the model's _id
+// index does not collate.
 func (c *collection) checkTextID(id any) error {
-	if c.settings.collation != nil && !textless(id) {
+	if c.settings.collation != nil && !hasNoText(id) {
 		return mongoerr.Unmodelled("text in the _id of a collection with a collation")
 	}
 	return nil

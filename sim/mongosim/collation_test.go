@@ -11,7 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-func collating(strength int) bson.D { return doc("locale", "en", "strength", strength) }
+func collationOf(strength int) bson.D { return doc("locale", "en", "strength", strength) }
 
 func execute(t *testing.T, s *Server, request Request) Outcome {
 	t.Helper()
@@ -25,7 +25,7 @@ func execute(t *testing.T, s *Server, request Request) Outcome {
 
 // Source: manual, "Collation Document", strength: level 1 compares base letters, level 2 accents,
 // too, and level 3 case.
-func TestACollationComparesTextAsItsStrengthSays(t *testing.T) {
+func TestCollationStrengthDecidesTextComparison(t *testing.T) {
 	s := New(Options{})
 	insert(t, s, doc("_id", 1, "n", "cafe"), doc("_id", 2, "n", "Café"), doc("_id", 3, "n", "CAFE"), doc("_id", 4, "n", "zoo", "tags", a{"B", "x"}),
 		doc("_id", 5, "n", 7), doc("_id", 6, "n", doc("in", "Bar")))
@@ -46,12 +46,12 @@ func TestACollationComparesTextAsItsStrengthSays(t *testing.T) {
 		"range":          {doc("n", doc("$gt", "CAFZ")), 2, a{4}},
 		"inside":         {doc("n", doc("in", "bar")), 2, a{6}},
 		"element":        {doc("tags", doc("$elemMatch", doc("$eq", "X"))), 2, a{4}},
-		"expression":     {doc("n", doc("$regex", "^caf")), 1, a{1}}, // which has no collation
+		"expression":     {doc("n", doc("$regex", "^caf")), 1, a{1}}, // a regex ignores the collation
 		"without text":   {doc("$expr", doc("$eq", a{"$n", 7})), 1, a{5}},
 		"other type":     {doc("n", doc("$type", "object")), 1, a{6}},
 		"simple, if not": {doc("n", "cafe"), 0, a{1}},
 	} {
-		rules := collating(row.strength)
+		rules := collationOf(row.strength)
 		if row.strength == 0 {
 			rules = doc("locale", "simple")
 		}
@@ -64,7 +64,7 @@ func TestACollationComparesTextAsItsStrengthSays(t *testing.T) {
 func TestEveryOperationTakesACollation(t *testing.T) {
 	s := New(Options{})
 	insert(t, s, doc("_id", 1, "n", "b"), doc("_id", 2, "n", "C"), doc("_id", 3, "n", "a"), doc("_id", 4, "n", "B"), doc("_id", 5, "n", "a10"), doc("_id", 6, "n", "a9"))
-	rules := collating(2)
+	rules := collationOf(2)
 	sorted := execute(t, s, Request{Command: store.Command{Kind: store.Find, Sort: doc("n", 1, "_id", 1)}, Collation: rules})
 	same(t, ids(sorted.Documents), a{3, 5, 6, 1, 4, 2})
 	numbers := execute(t, s, Request{Command: store.Command{Kind: store.Find, Sort: doc("n", -1), Limit: 5}, Collation: doc("locale", "en", "numericOrdering", true)})
@@ -96,10 +96,10 @@ func TestEveryOperationTakesACollation(t *testing.T) {
 }
 
 // Source: manual, "createIndexes", collation; src/mongo/db/storage/duplicate_key_error_info.cpp.
-func TestAUniqueIndexWithACollationTakesEachTextOnce(t *testing.T) {
+func TestUniqueIndexUsesItsCollation(t *testing.T) {
 	s := New(Options{})
-	unique := store.Index{Name: "n", Keys: doc("n", 1), Unique: true, Options: doc("collation", collating(2))}
-	for range 2 { // the same again is no harm
+	unique := store.Index{Name: "n", Keys: doc("n", 1), Unique: true, Options: doc("collation", collationOf(2))}
+	for range 2 { // creating it again succeeds
 		run(t, s, store.Command{Kind: store.CreateIndexes, Collection: "c", Indexes: []store.Index{unique}})
 	}
 	insert(t, s, doc("_id", 1, "n", "Ann"), doc("_id", 2, "n", "Änn"))
@@ -122,9 +122,9 @@ func TestAUniqueIndexWithACollationTakesEachTextOnce(t *testing.T) {
 }
 
 // Source: manual, "create", collation.
-func TestWhatNamesNoCollationHasThatOfTheCollection(t *testing.T) {
+func TestOperationsInheritTheCollectionCollation(t *testing.T) {
 	s := New(Options{})
-	if err := create(s, "c", "collation", collating(2), "capped", true, "size", 4096); err != nil {
+	if err := create(s, "c", "collation", collationOf(2), "capped", true, "size", 4096); err != nil {
 		t.Fatal(err)
 	}
 	run(t, s, store.Command{Kind: store.CreateIndexes, Collection: "c", Indexes: []store.Index{{Name: "n", Keys: doc("n", 1), Unique: true}}})
@@ -163,18 +163,18 @@ func TestACollationThatIsNotModelledIsRefused(t *testing.T) {
 		request Request
 		code    int32
 	}{
-		"strength 4":      {Request{Collation: collating(4)}, mongoerr.NotImplemented},
-		"strength 6":      {Request{Collation: collating(6)}, mongoerr.BadValue},
+		"strength 4":      {Request{Collation: collationOf(4)}, mongoerr.NotImplemented},
+		"strength 6":      {Request{Collation: collationOf(6)}, mongoerr.BadValue},
 		"case level":      {Request{Collation: doc("locale", "en", "caseLevel", true)}, mongoerr.NotImplemented},
 		"own rules":       {Request{Collation: doc("locale", "da")}, mongoerr.NotImplemented},
 		"no language":     {Request{Collation: doc("locale", "en-US-")}, mongoerr.BadValue},
 		"no locale":       {Request{Collation: doc("strength", 1)}, 40414},
 		"unknown field":   {Request{Collation: doc("locale", "en", "level", 1)}, 40415},
 		"simple and more": {Request{Collation: doc("locale", "simple", "strength", 1)}, mongoerr.BadValue},
-		"expression":      {Request{Command: store.Command{Filter: doc("$expr", doc("$eq", a{"$n", "x"}))}, Collation: collating(1)}, mongoerr.NotImplemented},
-		"pull":            {Request{Command: store.Command{Kind: store.Update, Update: doc("$pull", doc("n", "X"))}, Collation: collating(1)}, mongoerr.NotImplemented},
+		"expression":      {Request{Command: store.Command{Filter: doc("$expr", doc("$eq", a{"$n", "x"}))}, Collation: collationOf(1)}, mongoerr.NotImplemented},
+		"pull":            {Request{Command: store.Command{Kind: store.Update, Update: doc("$pull", doc("n", "X"))}, Collation: collationOf(1)}, mongoerr.NotImplemented},
 		"positional": {Request{Command: store.Command{Kind: store.Update, Filter: doc("n", "X"), Update: doc("$set", doc("n.$", "y"))},
-			Collation: collating(1)}, mongoerr.NotImplemented},
+			Collation: collationOf(1)}, mongoerr.NotImplemented},
 	} {
 		row.request.Collection = "c"
 		if row.request.Kind == "" {
@@ -185,7 +185,7 @@ func TestACollationThatIsNotModelledIsRefused(t *testing.T) {
 		}
 	}
 	for _, stage := range []bson.D{doc("$lookup", doc()), doc("$set", doc("a", doc("$eq", a{"$n", "x"}))), doc("$match", doc("$expr", doc("$gt", a{"$n", "$m"})))} {
-		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "c", Collation: collating(1), Pipeline: stages(stage)}); !store.HasCode(err, mongoerr.NotImplemented) {
+		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "c", Collation: collationOf(1), Pipeline: stages(stage)}); !store.HasCode(err, mongoerr.NotImplemented) {
 			t.Errorf("%v: %v", stage, err)
 		}
 	}

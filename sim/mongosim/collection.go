@@ -15,16 +15,16 @@ type record struct {
 	document       bson.D // immutable; an update replaces it
 	keys           []keySet
 	sequence       uint64  // in natural order
-	tie            uint64  // order among equals: the sequence, or a hash
-	visited        uint64  // the last scan that saw it
-	twin           *record // while the collection is being copied
+	tiebreak       uint64  // orders equal keys: the sequence, or a hash
+	visited        uint64  // scanID of the last scan that saw it
+	counterpart    *record // its copy during a clone; the original of a collated copy
 	previous, next *record
 }
 
-// before is the order among documents that MongoDB leaves unordered.
+// before orders the documents that MongoDB leaves unordered.
 func (r *record) before(o *record) bool {
-	if r.tie != o.tie {
-		return r.tie < o.tie
+	if r.tiebreak != o.tiebreak {
+		return r.tiebreak < o.tiebreak
 	}
 	return r.sequence < o.sequence
 }
@@ -69,16 +69,16 @@ type collection struct {
 	first, last    *record
 	size           int
 	sequence       uint64
-	scan           uint64
-	weight         int64 // bytes of the documents, if it is capped
+	scanID         uint64
+	dataSize       int64 // bytes of the documents, if it is capped
 	settings       settings
 	spares         []spareCopy
 }
 
-var idDesign = newDesign(store.Index{Name: "_id_", Keys: bson.D{{Key: "_id", Value: int32(1)}}})
+var idIndexSpec = newIndexSpec(store.Index{Name: "_id_", Keys: bson.D{{Key: "_id", Value: int32(1)}}})
 
 func newCollection(database, name string, seed uint64) *collection {
-	return &collection{database: database, name: name, seed: seed, indexes: []*index{{design: idDesign}}}
+	return &collection{database: database, name: name, seed: seed, indexes: []*index{{indexSpec: idIndexSpec}}}
 }
 
 func (c *collection) namespace() string { return c.database + "." + c.name }
@@ -96,9 +96,9 @@ func (c *collection) insert(d bson.D) error {
 		}
 	}
 	c.sequence++
-	r := &record{document: d, keys: keys, sequence: c.sequence, tie: c.sequence, previous: c.last}
+	r := &record{document: d, keys: keys, sequence: c.sequence, tiebreak: c.sequence, previous: c.last}
 	if c.seed != 0 {
-		r.tie = bsonval.Scramble(c.seed, keys[0].first)
+		r.tiebreak = bsonval.Scramble(c.seed, keys[0].first)
 	}
 	if c.last == nil {
 		c.first = r
@@ -108,7 +108,7 @@ func (c *collection) insert(d bson.D) error {
 	c.last = r
 	c.size++
 	if c.settings.capped != nil {
-		c.weight += int64(bsonval.Size(d))
+		c.dataSize += int64(bsonval.Size(d))
 	}
 	for i, x := range c.indexes {
 		x.add(r, keys[i])
@@ -122,7 +122,7 @@ func (c *collection) replace(r *record, d bson.D) error {
 	var names [16]string
 	keys, changed := buffer[:0], appendChanged(names[:0], r.document, d)
 	for i, x := range c.indexes {
-		if !x.touchedBy(changed) {
+		if !x.affectedBy(changed) {
 			keys = append(keys, r.keys[i])
 			continue
 		}
@@ -144,7 +144,7 @@ func (c *collection) replace(r *record, d bson.D) error {
 		}
 	}
 	if c.settings.capped != nil {
-		c.weight += int64(bsonval.Size(d) - bsonval.Size(r.document))
+		c.dataSize += int64(bsonval.Size(d) - bsonval.Size(r.document))
 	}
 	r.document = d
 	return nil
@@ -166,7 +166,7 @@ func (c *collection) remove(r *record) {
 	}
 	c.size--
 	if c.settings.capped != nil {
-		c.weight -= int64(bsonval.Size(r.document))
+		c.dataSize -= int64(bsonval.Size(r.document))
 	}
 }
 
@@ -175,20 +175,20 @@ func (c *collection) checkUnique(x *index, keys keySet, self *record, d bson.D) 
 	if !x.unique() || keys.first == "" {
 		return nil
 	}
-	if x.holds(keys.first, self) {
-		return c.duplicate(x, d, keys.first)
+	if x.containsKey(keys.first, self) {
+		return c.duplicateKeyError(x, d, keys.first)
 	}
 	for _, key := range keys.more {
-		if x.holds(key, self) {
-			return c.duplicate(x, d, key)
+		if x.containsKey(key, self) {
+			return c.duplicateKeyError(x, d, key)
 		}
 	}
 	return nil
 }
 
-// duplicate describes a duplicate key as servers do: message, pattern and value. Source:
-// src/mongo/db/storage/ duplicate_key_error_info.cpp and the manual's examples of E11000.
-func (c *collection) duplicate(x *index, d bson.D, key string) error {
+// duplicateKeyError builds the server's E11000 error, with message, key pattern and key value.
+// Source: src/mongo/db/storage/duplicate_key_error_info.cpp and the manual's examples of E11000.
+func (c *collection) duplicateKeyError(x *index, d bson.D, key string) error {
 	name := x.Name
 	if x.collation != nil {
 		d, name = x.collation.Document(d), name+" collation: "+bsonval.Format(x.collation.Options)
@@ -198,7 +198,7 @@ func (c *collection) duplicate(x *index, d bson.D, key string) error {
 	value := make(bson.D, len(values))
 	for i, v := range values {
 		if key, is := v.(string); is && x.collation != nil {
-			v = fmt.Sprintf("0x%x", key) // a server knows no more
+			v = fmt.Sprintf("0x%x", key) // a server has only the collation key
 		}
 		text += []string{" ", ", "}[min(i, 1)] + x.Keys[i].Key + ": " + bsonval.Format(v)
 		value[i] = bson.E{Key: x.Keys[i].Key, Value: v}
@@ -209,9 +209,9 @@ func (c *collection) duplicate(x *index, d bson.D, key string) error {
 	return err
 }
 
-// build adds an index over the documents that are there. A unique index over duplicates fails and
-// leaves none.
-func (c *collection) build(x *index) error {
+// buildIndex adds an index over the existing documents. If they violate a unique index, it fails
+// and adds nothing.
+func (c *collection) buildIndex(x *index) error {
 	keys := make([]keySet, 0, c.size)
 	for r := c.first; r != nil; r = r.next {
 		k, err := x.keysOf(r.document)

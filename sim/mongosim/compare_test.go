@@ -66,7 +66,7 @@ func TestEqualNumbersOfAllTypesAreOneKey(t *testing.T) {
 	}
 }
 
-// values draws BSON values that are near each other, so that they meet.
+// values generates BSON values from narrow ranges, so that they are often equal.
 func values(depth int) *rapid.Generator[any] {
 	return rapid.Map(rapid.Custom(func(t *rapid.T) any {
 		kinds := 12
@@ -120,7 +120,7 @@ func documents(depth int) *rapid.Generator[bson.D] {
 	})
 }
 
-func TestComparisonIsATotalOrderThatKeysFollow(t *testing.T) {
+func TestComparisonIsATotalOrderConsistentWithKeys(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		x, y, z := values(2).Draw(t, "x"), values(2).Draw(t, "y"), values(2).Draw(t, "z")
 		if bsonval.Compare(x, y) != -bsonval.Compare(y, x) {
@@ -142,7 +142,7 @@ func TestComparisonIsATotalOrderThatKeysFollow(t *testing.T) {
 	})
 }
 
-func TestSizeIsThatOfTheEncoding(t *testing.T) {
+func TestSizeEqualsEncodedLength(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		document := documents(3).Draw(t, "document")
 		encoded, err := bson.Marshal(document)

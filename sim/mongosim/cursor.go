@@ -19,15 +19,15 @@ type Cursor struct {
 	request  *Request
 	majority bool
 
-	open    bool
-	size    int    // of the batch that is being read
-	left    int    // documents until the limit
-	access  access // without its index, which may belong to another copy of the collection
-	index   string
-	natural int
-	last    *record         // only its place in the order is read
-	key     string          // of last in the index
-	seen    map[string]bool // encoded _ids, where a document has several keys
+	open      bool
+	size      int    // of the current batch
+	remaining int    // documents until the limit
+	access    access // without its index, which may belong to another copy of the collection
+	index     string
+	natural   int
+	last      *record         // used only for its sort position
+	key       string          // of last in the index
+	seen      map[string]bool // encoded _ids, where a document has several keys
 }
 
 // Find returns the first size documents of a find and a cursor for the others. If the cursor is
@@ -45,7 +45,7 @@ func (cur *Cursor) Next(caller Caller, size int) ([]bson.D, *Cursor, error) {
 	cur.size, cur.server.cursor = size, cur
 	found, err := cur.server.Execute(caller, cur.database, cur.request)
 	cur.server.cursor = nil
-	if err != nil || !cur.open || len(found.Documents) < size || cur.left == 0 {
+	if err != nil || !cur.open || len(found.Documents) < size || cur.remaining == 0 {
 		return found.Documents, nil, err
 	}
 	return found.Documents, cur, nil
@@ -63,7 +63,7 @@ func (cur *Cursor) scan(c *collection, q *query, skip int) ([]*record, error) {
 		return found[skip:], err
 	}
 	cur.open, cur.access, cur.natural = true, *q.streamed, q.natural
-	cur.left = cmp.Or(q.limit, math.MaxInt)
+	cur.remaining = cmp.Or(q.limit, math.MaxInt)
 	if x := cur.access.index; x != nil {
 		cur.index, cur.access.index = x.Name, nil
 		if x.multikey {
@@ -80,7 +80,7 @@ func (cur *Cursor) indexIn(c *collection) int {
 }
 
 func (cur *Cursor) advance(c *collection, returned []*record) {
-	cur.left -= len(returned)
+	cur.remaining -= len(returned)
 	for _, r := range returned {
 		if cur.last = r; cur.seen != nil {
 			cur.seen[r.keys[0].first] = true
@@ -115,15 +115,15 @@ func (cur *Cursor) resume(c *collection, q *query) ([]*record, error) {
 			cur.seen[cur.last.keys[0].first] = true
 		}
 	}
-	q.limit, q.natural = min(cur.size, cur.left), cur.natural
-	q.passed = func(r *record) bool { return cur.passed(r, i) }
+	q.limit, q.natural = min(cur.size, cur.remaining), cur.natural
+	q.alreadyScanned = func(r *record) bool { return cur.alreadyScanned(r, i) }
 	found, err := c.collect(q, a, &Plan{})
 	cur.advance(c, found)
 	return found, err
 }
 
-// passed reports whether the scan has already been where the record is now.
-func (cur *Cursor) passed(r *record, index int) bool {
+// alreadyScanned reports whether the scan has passed the record's current position.
+func (cur *Cursor) alreadyScanned(r *record, index int) bool {
 	switch {
 	case cur.last == nil || cur.seen != nil:
 		return cur.seen[r.keys[0].first]

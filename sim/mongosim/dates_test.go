@@ -20,7 +20,7 @@ func date(t testing.TB, text string) bson.DateTime {
 	return bson.NewDateTimeFromTime(at)
 }
 
-func evaluated(t *testing.T, expression any) (any, error) {
+func evaluateOnServer(t *testing.T, expression any) (any, error) {
 	t.Helper()
 	s := New(Options{})
 	insert(t, s, doc("_id", 1))
@@ -31,9 +31,9 @@ func evaluated(t *testing.T, expression any) (any, error) {
 	return bsonval.Get(found[0], "v"), nil
 }
 
-// Source of each row: manual, the page on the operator, whose examples they are.
-func TestDatesAreTakenApartAndPutTogether(t *testing.T) {
-	at, early, cake := date(t, "2014-01-01T08:15:39.736Z"), date(t, "2017-01-01T01:29:09.123Z"), date(t, "2020-05-18T14:10:30Z")
+// The cases are the examples on each operator's page in the manual.
+func TestDateOperators(t *testing.T) {
+	at, early, spring := date(t, "2014-01-01T08:15:39.736Z"), date(t, "2017-01-01T01:29:09.123Z"), date(t, "2020-05-18T14:10:30Z")
 	newYork := "America/New_York"
 	for _, row := range []struct {
 		expression bson.D
@@ -100,13 +100,13 @@ func TestDatesAreTakenApartAndPutTogether(t *testing.T) {
 		{doc("$dateDiff", doc("startDate", date(t, "2021-01-01T00:00:59Z"), "endDate", date(t, "2020-12-31T23:59:00Z"), "unit", "minute")), int64(-1)},
 		{doc("$dateDiff", doc("startDate", at, "endDate", at+5, "unit", "millisecond")), int64(5)},
 
-		{doc("$dateTrunc", doc("date", cake, "unit", "week", "binSize", 2, "timezone", "America/Los_Angeles", "startOfWeek", "Monday")), date(t, "2020-05-11T07:00:00Z")},
-		{doc("$dateTrunc", doc("date", cake, "unit", "month")), date(t, "2020-05-01T00:00:00Z")},
-		{doc("$dateTrunc", doc("date", cake, "unit", "quarter", "timezone", newYork)), date(t, "2020-04-01T04:00:00Z")},
-		{doc("$dateTrunc", doc("date", cake, "unit", "minute", "binSize", 15)), date(t, "2020-05-18T14:00:00Z")},
+		{doc("$dateTrunc", doc("date", spring, "unit", "week", "binSize", 2, "timezone", "America/Los_Angeles", "startOfWeek", "Monday")), date(t, "2020-05-11T07:00:00Z")},
+		{doc("$dateTrunc", doc("date", spring, "unit", "month")), date(t, "2020-05-01T00:00:00Z")},
+		{doc("$dateTrunc", doc("date", spring, "unit", "quarter", "timezone", newYork)), date(t, "2020-04-01T04:00:00Z")},
+		{doc("$dateTrunc", doc("date", spring, "unit", "minute", "binSize", 15)), date(t, "2020-05-18T14:00:00Z")},
 		{doc("$dateTrunc", doc("date", date(t, "1999-12-31T23:00:00Z"), "unit", "year", "binSize", 2)), date(t, "1998-01-01T00:00:00Z")},
 	} {
-		got, err := evaluated(t, row.expression)
+		got, err := evaluateOnServer(t, row.expression)
 		if err != nil {
 			t.Errorf("%s: %v", bsonval.Format(canonical(t, row.expression)), err)
 			continue
@@ -118,7 +118,7 @@ func TestDatesAreTakenApartAndPutTogether(t *testing.T) {
 }
 
 // Source of the codes: src/mongo/db/pipeline/expression.cpp.
-func TestWhatIsWrongWithADateIsSaid(t *testing.T) {
+func TestInvalidDateExpressionsFailWithServerCodes(t *testing.T) {
 	at := date(t, "2014-01-01T08:15:39.736Z")
 	for _, row := range []struct {
 		expression bson.D
@@ -159,7 +159,7 @@ func TestWhatIsWrongWithADateIsSaid(t *testing.T) {
 		{doc("$dateTrunc", doc("date", at, "unit", "day", "binSize", 0)), 5439018},
 		{doc("$dateTrunc", doc("date", at, "unit", "week", "startOfWeek", "x")), 5439016},
 	} {
-		if got, err := evaluated(t, row.expression); !store.HasCode(err, row.code) {
+		if got, err := evaluateOnServer(t, row.expression); !store.HasCode(err, row.code) {
 			t.Errorf("%s: got %v, %v; want code %d", bsonval.Format(canonical(t, row.expression)), got, err, row.code)
 		}
 	}

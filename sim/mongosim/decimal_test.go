@@ -35,7 +35,7 @@ func TestDecimalsKeepTheirDigits(t *testing.T) {
 	}
 }
 
-func TestMoneyInDecimalsIsCounted(t *testing.T) {
+func TestUpdatesAndAccumulatorsKeepDecimalsExact(t *testing.T) {
 	s := New(Options{})
 	insert(t, s, doc("_id", 1, "price", decimal("19.90")), doc("_id", 2, "price", decimal("0.10")), doc("_id", 3, "price", 1))
 	run(t, s, updateOne(doc("_id", 1), doc("$inc", doc("price", decimal("0.10")), "$mul", doc("none", decimal("1.25")), "$max", doc("most", decimal("7.0")))))
@@ -49,7 +49,7 @@ func TestMoneyInDecimalsIsCounted(t *testing.T) {
 	}
 }
 
-func TestWhatTheModelCannotDoWithDecimalsItRefuses(t *testing.T) {
+func TestUnmodelledDecimalOperationsAreRefused(t *testing.T) {
 	d := decimal("1.5")
 	for _, expression := range []bson.D{
 		doc("$abs", d), doc("$floor", d), doc("$ceil", d), doc("$round", d), doc("$trunc", a{d, 1}), doc("$sqrt", d), doc("$pow", a{d, 2}), doc("$mod", a{d, 2}),

@@ -9,4 +9,4 @@ import (
 // DescribeIndex returns an index definition as listIndexes shows it.
 //
 // Deprecated: run listIndexes.
-func DescribeIndex(x store.Index) bson.D { return describe(x) }
+func DescribeIndex(x store.Index) bson.D { return describeIndex(x) }

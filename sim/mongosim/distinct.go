@@ -10,12 +10,12 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 )
 
-// Distinct returns the values of a field among the documents that match, each once, in order. An
-// array stands for its elements. Source: manual, "distinct".
+// Distinct returns the sorted, distinct values of a field in the matching documents. An array
+// contributes its elements. Source: manual, "distinct".
 func (s *Server) Distinct(caller Caller, database, field string, request *Request) (values bson.A, err error) {
 	request.Kind = store.Find
-	err = s.within(caller, false, func() error {
-		request.Collation = s.inherit(database, request.Collection, request.Collation)
+	err = s.runAs(caller, false, func() error {
+		request.Collation = s.effectiveCollation(database, request.Collection, request.Collation)
 		found, err := s.find(database, request)
 		if err != nil {
 			return err

@@ -8,7 +8,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/matcher"
 )
 
-// find returns the records that match, in order and up to the limit. plan, if not nil, learns how.
+// find returns the matching records, in order and up to the limit. It fills in plan, if not nil.
 func (c *collection) find(q *query, plan *Plan) ([]*record, error) {
 	if q.at.Collation != nil {
 		return c.findCollated(q)
@@ -28,7 +28,7 @@ func (c *collection) find(q *query, plan *Plan) ([]*record, error) {
 			return c.union(q, branches, plan)
 		}
 	}
-	a, err := c.choose(q)
+	a, err := c.chooseAccess(q)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +41,7 @@ func (c *collection) find(q *query, plan *Plan) ([]*record, error) {
 	return found, err
 }
 
-// exactID returns the _id that the filter demands.
+// exactID returns the _id that the filter requires, if any.
 func (q *query) exactID() (id any, ok bool) {
 	for i := range q.filter.Children {
 		n := &q.filter.Children[i]
@@ -75,14 +75,14 @@ func (c *collection) byID(id any) *record {
 	return e.record
 }
 
-// collect scans, matches, and brings into order.
+// collect scans, filters and sorts.
 func (c *collection) collect(q *query, a access, plan *Plan) ([]*record, error) {
-	w := &winners{q: q, sorted: !a.ordered || a.index == nil && q.natural == 0 && c.seed != 0}
+	w := &collector{q: q, sorted: !a.ordered || a.index == nil && q.natural == 0 && c.seed != 0}
 	if q.resumable && a.ordered {
 		q.streamed = new(a)
 	}
 	err := c.visit(a, plan, func(r *record) (more bool, err error) {
-		if q.passed != nil && q.passed(r) {
+		if q.alreadyScanned != nil && q.alreadyScanned(r) {
 			return true, nil
 		}
 		plan.DocsExamined++
@@ -98,31 +98,31 @@ func (c *collection) collect(q *query, a access, plan *Plan) ([]*record, error) 
 	return w.result(), nil
 }
 
-// winners gathers the records that match.
-type winners struct {
+// collector gathers the matching records, applying the sort and the limit.
+type collector struct {
 	q       *query
-	sorted  bool      // they have to be sorted; otherwise they come in the right order
+	sorted  bool      // whether to sort; otherwise records arrive in order
 	records []*record // if not sorted
 	found   []candidate
-	keys    []byte  // of those that were found
+	keys    []byte  // concatenated sort keys of found
 	best    *record // with limit 1 only the best is kept
 	bestKey []byte
 	key     []byte
 }
 
-// candidate is a record, and where the key is by which it is sorted.
+// candidate is a record and the bounds of its sort key in collector.keys.
 type candidate struct {
 	*record
 	from, to int
 }
 
-func (w *winners) add(r *record) (more bool, err error) {
+func (w *collector) add(r *record) (more bool, err error) {
 	if !w.sorted {
 		w.records = append(w.records, r)
 		return w.q.limit == 0 || len(w.records) < w.q.limit, nil
 	}
 	if w.q.limit == 1 {
-		return true, w.compete(r)
+		return true, w.keepBest(r)
 	}
 	from := len(w.keys)
 	if w.keys, err = bsonval.SortKey(slices.Grow(w.keys, bsonval.KeyRoom), r.document, w.q.sort); err != nil {
@@ -132,8 +132,8 @@ func (w *winners) add(r *record) (more bool, err error) {
 	return true, nil
 }
 
-// compete keeps the record if it is better than the best so far.
-func (w *winners) compete(r *record) (err error) {
+// keepBest keeps the record if it sorts before the best so far.
+func (w *collector) keepBest(r *record) (err error) {
 	if w.key, err = bsonval.SortKey(slices.Grow(w.key[:0], bsonval.KeyRoom), r.document, w.q.sort); err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ func (w *winners) compete(r *record) (err error) {
 	return nil
 }
 
-func (w *winners) result() []*record {
+func (w *collector) result() []*record {
 	if w.best != nil {
 		return []*record{w.best}
 	}
@@ -172,7 +172,7 @@ func (w *winners) result() []*record {
 	return out
 }
 
-// visit calls a function for each record, at most once, until it wants no more.
+// visit calls each at most once per record, until it returns false.
 func (c *collection) visit(a access, plan *Plan, each func(r *record) (more bool, err error)) error {
 	if a.index == nil {
 		r := c.first
@@ -192,7 +192,7 @@ func (c *collection) visit(a access, plan *Plan, each func(r *record) (more bool
 		}
 		return nil
 	}
-	c.scan++
+	c.scanID++
 	intervals := a.intervals
 	if a.backward {
 		intervals = slices.Clone(intervals)
@@ -219,8 +219,8 @@ func (c *collection) visitInterval(a access, in matcher.Interval, plan *Plan, ea
 			return true, nil
 		}
 		plan.KeysExamined++
-		if e.record.visited != c.scan {
-			e.record.visited = c.scan
+		if e.record.visited != c.scanID {
+			e.record.visited = c.scanID
 			more, err := each(e.record)
 			if !more || err != nil {
 				return more, err

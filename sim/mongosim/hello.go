@@ -46,7 +46,7 @@ func (s *Server) hello() bson.D {
 		bson.E{Key: "maxBsonObjectSize", Value: int32(bsonval.MaxDocumentSize)},
 		bson.E{Key: "maxMessageSizeBytes", Value: int32(maxMessageSizeBytes)},
 		bson.E{Key: "maxWriteBatchSize", Value: int32(maxWriteBatchSize)},
-		bson.E{Key: "localTime", Value: bson.NewDateTimeFromTime(s.now.Add(s.router))},
+		bson.E{Key: "localTime", Value: bson.NewDateTimeFromTime(s.now.Add(s.routerSkew))},
 		bson.E{Key: "logicalSessionTimeoutMinutes", Value: int32(30)},
 		bson.E{Key: "connectionId", Value: int32(1)},
 		bson.E{Key: "minWireVersion", Value: int32(0)},
@@ -56,12 +56,12 @@ func (s *Server) hello() bson.D {
 	)
 }
 
-// Term is the number of the last election that the server has heard of.
+// Term returns the latest election term known to the server.
 func (s *Server) Term() int64 { return s.term }
 
-// electionID tells the primaries of different terms apart: that of a later term is greater, and
-// drivers do not believe one with a smaller. Source: the drivers' specification "Server Discovery
-// and Monitoring"; how it is made of the term, OID::fromTerm in src/mongo/bson/oid.cpp.
+// electionID grows with the term, so drivers can ignore a stale primary. Source: the drivers'
+// specification "Server Discovery and Monitoring"; the encoding is OID::fromTerm in
+// src/mongo/bson/oid.cpp.
 func electionID(term int64) (id bson.ObjectID) {
 	binary.BigEndian.PutUint32(id[:4], 0x7fffffff)
 	binary.BigEndian.PutUint64(id[4:], uint64(term))

@@ -138,7 +138,7 @@ func TestUniqueness(t *testing.T) {
 }
 
 // The shape is the one that the manual shows for E11000, and that drivers parse.
-func TestDuplicateKeysOfManyTypesAreWrittenAsServersDo(t *testing.T) {
+func TestDuplicateKeyMessagesMatchTheServerFormat(t *testing.T) {
 	for _, row := range []struct {
 		value any
 		want  string
@@ -213,7 +213,7 @@ func TestPlansAreThoseAServerWouldChoose(t *testing.T) {
 	}
 }
 
-func TestTheSeedDecidesTheOrderAmongEquals(t *testing.T) {
+func TestSeedBreaksSortTies(t *testing.T) {
 	orders := map[string]bool{}
 	for seed := range uint64(20) {
 		for _, size := range []int{5, 50} { // by a scan and by an index
@@ -242,9 +242,9 @@ func TestTheSeedDecidesTheOrderAmongEquals(t *testing.T) {
 	}
 }
 
-func TestAnOrderedSequenceStaysSorted(t *testing.T) {
+func TestSortedEntriesStaySorted(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var s ordered
+		var s sortedEntries
 		held := map[int]*record{}
 		for i := range rapid.IntRange(1, 2000).Draw(t, "steps") {
 			n := (i * 7919) % 1000

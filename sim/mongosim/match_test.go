@@ -27,7 +27,7 @@ func matchesDocument(t testing.TB, filter, document bson.D) bool {
 }
 
 // Each row: a filter, the documents that it matches, the documents that it does not.
-var matching = []struct {
+var matchCases = []struct {
 	source string
 	filter bson.D
 	yes    []bson.D
@@ -83,7 +83,7 @@ var matching = []struct {
 var nan = func() float64 { zero := 0.0; return zero / zero }()
 
 func TestFiltersMatchWhatTheManualSays(t *testing.T) {
-	for _, row := range matching {
+	for _, row := range matchCases {
 		for _, document := range row.yes {
 			if !matchesDocument(t, row.filter, document) {
 				t.Errorf("%s: %s does not match %s", row.source, bsonval.Format(canonical(t, row.filter)), bsonval.Format(canonical(t, document)))
@@ -192,10 +192,10 @@ func TestExpressionsFailWithMongoDBsCodes(t *testing.T) {
 	}
 }
 
-// A filter either is refused with a code or evaluates without panic, and its negation says the
-// opposite.
+// A filter is either refused with a code, or evaluates without a panic to the opposite of its
+// negation.
 func FuzzFilter(f *testing.F) {
-	for _, row := range matching {
+	for _, row := range matchCases {
 		filter, _ := bson.Marshal(row.filter)
 		for _, document := range append(row.yes, row.no...) {
 			encoded, _ := bson.Marshal(document)

@@ -2,13 +2,13 @@ package mongosim
 
 import "go.mongodb.org/mongo-driver/v2/bson"
 
-// noopEvery is how many seconds a primary waits before it writes a no-op, so that the logical clock
-// goes on without writes. Source: src/mongo/db/repl/noop_writer.cpp, periodicNoopIntervalSecs.
-const noopEvery = 10
+// noopIntervalSeconds is how often an idle primary writes a no-op to advance the logical clock.
+// Source: src/mongo/db/repl/noop_writer.cpp, periodicNoopIntervalSecs.
+const noopIntervalSeconds = 10
 
-// OperationTime is the time that a majority read answers with: everything up to then can be read,
-// and nothing that was read is newer. It is zero for a standalone. Source: manual, "Causal
-// Consistency"; src/mongo/db/service_entry_point_shard_role.cpp, computeOperationTime.
+// OperationTime returns the operationTime of a majority read: the read sees every write up to that
+// time, and none after it. It is zero for a standalone. Source: manual, "Causal Consistency";
+// src/mongo/db/service_entry_point_shard_role.cpp, computeOperationTime.
 func (s *Server) OperationTime() bson.Timestamp {
 	committed := s.CommittedLen()
 	if s.options.Standalone || committed == 0 {
@@ -21,14 +21,15 @@ func (s *Server) OperationTime() bson.Timestamp {
 	return last
 }
 
-// beat lets the logical clock of an idle primary go on.
-func (s *Server) beat() {
+// writeIdleNoop advances an idle primary's logical clock as the periodic no-op would, without
+// adding an oplog entry.
+func (s *Server) writeIdleNoop() {
 	if s.role != primary || s.options.Standalone || s.oplog.length == 0 {
 		return
 	}
 	last := s.oplog.last().Time
-	if idle := s.now.Unix() - int64(last.T); idle >= noopEvery {
-		s.noop = bson.Timestamp{T: last.T + uint32(idle/noopEvery*noopEvery), I: 1}
+	if idle := s.now.Unix() - int64(last.T); idle >= noopIntervalSeconds {
+		s.noop = bson.Timestamp{T: last.T + uint32(idle/noopIntervalSeconds*noopIntervalSeconds), I: 1}
 		s.Gossip(s.noop)
 	}
 }

@@ -93,7 +93,7 @@ func TestOperatorsOnTextArraysAndNumbers(t *testing.T) {
 		{doc("$convert", doc("input", "x", "to", 16, "onError", "no")), "no"},
 		{doc("$convert", doc("input", nil, "to", "int", "onNull", 0)), 0},
 	} {
-		got, err := evaluated(t, row.expression)
+		got, err := evaluateOnServer(t, row.expression)
 		if want := canonical(t, row.want); err != nil || !bsonval.Identical(canonical(t, got), want) {
 			t.Errorf("%s: got %s, %v; want %s", bsonval.Format(canonical(t, row.expression)), bsonval.Format(got), err, bsonval.Format(want))
 		}
@@ -101,7 +101,7 @@ func TestOperatorsOnTextArraysAndNumbers(t *testing.T) {
 }
 
 // Source of the codes: src/mongo/db/pipeline/expression.cpp.
-func TestOperatorsRefuseWhatTheyCannotTake(t *testing.T) {
+func TestOperatorsRejectInvalidArguments(t *testing.T) {
 	for _, row := range []struct {
 		expression bson.D
 		code       int32
@@ -116,7 +116,7 @@ func TestOperatorsRefuseWhatTheyCannotTake(t *testing.T) {
 		{doc("$pow", a{0, -1}), 28764}, {doc("$pow", a{2, 0.5}), mongoerr.NotImplemented}, {doc("$toObjectId", "x"), mongoerr.ConversionFailure},
 		{doc("$convert", doc("input", 1, "to", "decimal")), mongoerr.NotImplemented},
 	} {
-		if got, err := evaluated(t, row.expression); !store.HasCode(err, row.code) {
+		if got, err := evaluateOnServer(t, row.expression); !store.HasCode(err, row.code) {
 			t.Errorf("%s: got %v, %v; want code %d", bsonval.Format(canonical(t, row.expression)), got, err, row.code)
 		}
 	}

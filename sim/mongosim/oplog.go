@@ -8,10 +8,10 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
-// Operation says what an oplog entry did.
+// Operation is the type of an oplog entry.
 type Operation string
 
-// The operations. But for Noop they are also the operationType of their change events.
+// The operations. Except for Noop, they are also the operationType of their change events.
 const (
 	Insert        Operation = "insert"
 	Update        Operation = "update"
@@ -27,11 +27,11 @@ const (
 	Noop          Operation = "noop" // a new primary's first entry
 )
 
-// Entry is one applied write. Its documents must not be changed. A standalone keeps entries too:
-// they are how a simulation sees what was done.
+// Entry is one applied write. Its documents must not be modified. A standalone keeps entries too,
+// so that a simulation can observe its writes.
 type Entry struct {
 	Time bson.Timestamp
-	// place among the entries with the same time, which a transaction or a batch makes
+	// Index orders the entries of a transaction or batch, which share one Time.
 	Index                uint32
 	Term                 int64 // of the primary that made it
 	Wall                 bson.DateTime
@@ -47,24 +47,23 @@ type Entry struct {
 	Detail               *Detail    // of operations on collections and indexes, and of some updates
 }
 
-func (e *Entry) concerns(database, name string) bool {
+func (e *Entry) affects(database, name string) bool {
 	return e.Database == database && e.Collection == name ||
 		e.Operation == Rename && e.Detail.Database == database && e.Detail.Collection == name
 }
 
-func (e *Entry) onDocument() bool { return e.Before != nil || e.After != nil }
+func (e *Entry) isDocumentWrite() bool { return e.Before != nil || e.After != nil }
 
-// Detail is what an operation did that neither names nor documents tell.
+// Detail holds the operation-specific fields of an Entry.
 type Detail struct {
 	Indexes              []store.Index // that were created, dropped, or changed
-	Settings             settings      // that the collection has now
+	Settings             settings      // the collection's new settings
 	Database, Collection string        // Rename: the new name
 	Replaced             bool          // Rename: another collection had that name
-	Whole                [][]string    // Update: the paths of documents and arrays that operators have written as a whole
+	Whole                [][]string    // Update: paths of documents and arrays that were overwritten whole
 }
 
-// log records a write that has been carried out: in the oplog, or in the transaction that it
-// belongs to.
+// log records an applied write in the oplog, or in its transaction.
 func (s *Server) log(e Entry) {
 	if s.statement != nil && (e.ID != nil || s.statement.InTransaction) {
 		e.Origin = s.statement
@@ -80,43 +79,42 @@ func (s *Server) log(e Entry) {
 func (s *Server) append(e Entry) {
 	e.Wall, e.Term = bson.NewDateTimeFromTime(s.now), s.term
 	if added := s.oplog.add(e); e.Origin != nil {
-		s.remember(added)
+		s.recordStatement(added)
 	}
 }
 
 // OplogLen returns the number of entries.
 func (s *Server) OplogLen() int { return s.oplog.length }
 
-// OplogSince returns the entries from number n on. They may be the server's own, and must not be
-// changed.
+// OplogSince returns the entries from position n on. They may alias the oplog, and must not be
+// modified.
 func (s *Server) OplogSince(n int) []Entry { return s.oplog.since(n) }
 
-// ForgetHistory makes change streams and resume tokens that have not yet seen entry n fail, as when
-// a server has overwritten the oldest part of its oplog. OplogSince still has them.
-func (s *Server) ForgetHistory(n int) { s.history = min(max(s.history, n), s.oplog.length) }
+// ForgetHistory simulates an oplog rollover: change streams and resume tokens before entry n fail.
+// OplogSince still returns those entries.
+func (s *Server) ForgetHistory(n int) { s.historyStart = min(max(s.historyStart, n), s.oplog.length) }
 
-// Trim drops all but about the newest entries of the oplog, so that a server can run for long. What
-// is committed on all members, and what no open transaction began before, can go. A change stream
-// or snapshot that goes back further fails, and so does a rollback, which needs the whole oplog.
+// Trim drops all but about the newest keep oplog entries, to bound the memory of a long-running
+// server. It keeps uncommitted entries and those that open transactions need. Change streams and
+// snapshots that reach further back fail, and so does a rollback, which needs the whole oplog.
 func (s *Server) Trim(keep int) {
 	n := min(s.oplog.length-keep, s.CommittedLen()-1)
 	for _, t := range s.open {
 		n = min(n, t.position)
 	}
 	if s.oplog.trim(n); s.oplog.first > 0 {
-		// one is left before it: who asks for an earlier time is led there
+		// Searches for an earlier time end at the first retained entry, so it must count as lost.
 		s.ForgetHistory(s.oplog.first + 1)
 	}
 }
 
-// after returns the number of the first entry later than the time, or than the one with the index
-// at that time.
-func (s *Server) after(t bson.Timestamp, index uint32) int {
+// firstAfter returns the position of the first entry later than (t, index).
+func (s *Server) firstAfter(t bson.Timestamp, index uint32) int {
 	return s.oplog.search(func(e *Entry) bool { return e.Time.After(t) || e.Time.Equal(t) && e.Index > index })
 }
 
-// from returns the number of the first entry at the time or later.
-func (s *Server) from(t bson.Timestamp) int {
+// firstAtOrAfter returns the position of the first entry at or after t.
+func (s *Server) firstAtOrAfter(t bson.Timestamp) int {
 	return s.oplog.search(func(e *Entry) bool { return !e.Time.Before(t) })
 }
 
@@ -128,10 +126,10 @@ func (s *Server) LastWrite() bson.Timestamp {
 	return s.oplog.last().Time
 }
 
-// EverCreated reports whether the server has created such a collection, even if it is gone now.
+// EverCreated reports whether the collection was ever created, even if it was dropped since.
 func (s *Server) EverCreated(database, name string) bool {
 	creates := func(e *Entry) bool {
-		return (e.Operation == Create || e.Operation == Rename) && e.concerns(database, name)
+		return (e.Operation == Create || e.Operation == Rename) && e.affects(database, name)
 	}
 	for i := s.oplog.first; i < s.oplog.length; i++ {
 		if creates(s.oplog.at(i)) {

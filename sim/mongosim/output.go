@@ -14,35 +14,34 @@ import (
 )
 
 func (h *pipelineHost) Replace(database, collection string, documents []bson.D) error {
-	defer h.server.seeNewest()()
-	return h.server.supplant(cmp.Or(database, h.database), collection, documents)
+	defer h.server.useLatestData()()
+	return h.server.replaceCollection(cmp.Or(database, h.database), collection, documents)
 }
 
-// seeNewest is for what writes: a pipeline may have read what a majority had. The function that it
-// returns goes back to that.
-func (s *Server) seeNewest() (back func()) {
-	seen := s.view
+// useLatestData leaves the read snapshot until restore is called. A pipeline may read at majority,
+// but must write to the latest data.
+func (s *Server) useLatestData() (restore func()) {
+	saved := s.view
 	if s.transaction == nil {
 		s.view = nil
 	}
-	return func() { s.view = seen }
+	return func() { s.view = saved }
 }
 
-// supplant puts documents in the place of a collection, which keeps its settings and indexes. They
-// are stored under another name first, so that a failure leaves the old collection as it was.
-// Sources: manual, "$out", "Replace Existing Collection"; document_source_out.cpp in
-// src/mongo/db/pipeline.
-func (s *Server) supplant(database, name string, documents []bson.D) error {
+// replaceCollection replaces a collection's documents, keeping its settings and indexes. It fills a
+// temporary collection first, so that a failure leaves the old one unchanged. Sources: manual,
+// "$out", "Replace Existing Collection"; document_source_out.cpp in src/mongo/db/pipeline.
+func (s *Server) replaceCollection(database, name string, documents []bson.D) error {
 	var options settings
 	var indexes []*index
 	if old := s.lookup(database, name); old != nil {
 		if old.settings.view != nil {
-			return notOnView(old)
+			return viewNotSupported(old)
 		}
 		if old.settings.capped != nil {
 			return mongoerr.New(17152, "namespace '%s' is capped so it can't be used for $out", old.namespace())
 		}
-		if err := s.busy(old); err != nil {
+		if err := s.checkNotInUse(old); err != nil {
 			return err
 		}
 		options, indexes = old.settings, old.indexes[1:]
@@ -56,12 +55,12 @@ func (s *Server) supplant(database, name string, documents []bson.D) error {
 	return nil
 }
 
-// fill gives indexes and documents to a new collection.
+// fill adds indexes and documents to a new collection.
 func (s *Server) fill(c *collection, indexes []*index, documents []bson.D) error {
 	definitions := make([]store.Index, len(indexes))
 	for i, x := range indexes {
 		definitions[i] = x.Index
-		if err := c.build(newIndex(x.Index)); err != nil {
+		if err := c.buildIndex(newIndex(x.Index)); err != nil {
 			return err
 		}
 	}
@@ -85,10 +84,10 @@ func (s *Server) storeResult(c *collection, d bson.D) error {
 
 func (h *pipelineHost) Merge(m *agg.Merging, in []bson.D) error {
 	s := h.server
-	defer s.seeNewest()()
+	defer s.useLatestData()()
 	c := s.create(cmp.Or(m.Database, h.database), m.Collection)
 	if c.settings.view != nil {
-		return notOnView(c)
+		return viewNotSupported(c)
 	}
 	for _, d := range in {
 		var existing *record
@@ -116,7 +115,7 @@ func (s *Server) mergeOne(m *agg.Merging, c *collection, existing *record, d bso
 	case "keepExisting":
 		return nil
 	case "fail":
-		return c.duplicate(c.indexes[0], d, bsonval.KeyOf(bsonval.Get(d, "_id")))
+		return c.duplicateKeyError(c.indexes[0], d, bsonval.KeyOf(bsonval.Get(d, "_id")))
 	case "merge":
 		merged, err := expr.EvaluateMergeObjects("$merge", []any{existing.document, d})
 		if err != nil {
@@ -125,6 +124,6 @@ func (s *Server) mergeOne(m *agg.Merging, c *collection, existing *record, d bso
 		d = merged.(bson.D)
 	}
 	q := &query{at: s.moment()}
-	_, err := s.change(c, existing, &updates.Replacement{Document: d, Stamp: s.modifiers.Stamp}, q)
+	_, err := s.updateRecord(c, existing, &updates.Replacement{Document: d, Stamp: s.modifiers.Stamp}, q)
 	return err
 }

@@ -10,8 +10,8 @@ import (
 )
 
 // Source: manual, "$out", "Replace Existing Collection" and "Index Constraints".
-func TestOutReplacesTheDocumentsAndNothingElseOrNothingAtAll(t *testing.T) {
-	set, m := three(t)
+func TestOutReplacesDocumentsAtomicallyAndKeepsIndexes(t *testing.T) {
+	set, m := newThreeMemberSet(t)
 	insert(t, m[0], doc("_id", 1, "x", 1), doc("_id", 2, "x", 1))
 	options := doc("changeStreamPreAndPostImages", doc("enabled", true))
 	if err := m[0].CreateWith(Caller{Now: noon}, "db", "old", options); err != nil {
@@ -22,21 +22,21 @@ func TestOutReplacesTheDocumentsAndNothingElseOrNothingAtAll(t *testing.T) {
 	run(t, m[0], unique)
 	run(t, m[0], store.Command{Kind: store.Insert, Collection: "old", Documents: []bson.D{doc("_id", 9)}})
 	set.ReplicateAll(noon)
-	insert(t, m[0], doc("_id", 3, "x", 1)) // which no majority has yet
+	insert(t, m[0], doc("_id", 3, "x", 1)) // not yet majority-committed
 	for _, row := range []struct {
-		most int
-		code int32
-		want bson.D
+		limit int
+		code  int32
+		want  bson.D
 	}{{2, mongoerr.DuplicateKey, doc("_id", 9)}, {1, 0, doc("_id", 1, "x", 1)}} {
-		pipeline := stages(doc("$sort", doc("_id", 1)), doc("$limit", row.most), doc("$out", "old"))
+		pipeline := stages(doc("$sort", doc("_id", 1)), doc("$limit", row.limit), doc("$out", "old"))
 		if _, err := m[0].Aggregate(Caller{Now: noon, Majority: true}, "db", Aggregation{Collection: "c", Pipeline: pipeline}); code(err) != row.code {
-			t.Errorf("%d documents: %v", row.most, err)
+			t.Errorf("%d documents: %v", row.limit, err)
 		}
 		set.ReplicateAll(noon)
 		for _, s := range m {
 			same(t, s.Documents("db", "old"), []bson.D{row.want})
 			if old := s.catalog.lookup("db", "old"); len(old.indexes) != 2 || !old.indexes[1].unique() || !old.settings.recordPreImages || len(s.catalog.collections("db")) != 2 {
-				t.Errorf("%d documents: other indexes, settings or collections", row.most)
+				t.Errorf("%d documents: other indexes, settings or collections", row.limit)
 			}
 		}
 	}

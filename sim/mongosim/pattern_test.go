@@ -7,8 +7,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 )
 
-// What PCRE says (pcre2pattern(3)), and Go's regular expressions do not.
-func TestRegularExpressionsAreThoseOfPCRE(t *testing.T) {
+// The cases are those where PCRE (pcre2pattern(3)) differs from Go's regexp.
+func TestRegularExpressionsFollowPCRE(t *testing.T) {
 	for _, row := range []struct {
 		pattern, options string
 		yes, no          []string

@@ -13,45 +13,45 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/updates"
 )
 
-// Plan says how a command finds its documents.
+// Plan describes how a command finds its documents.
 type Plan struct {
 	Index        string // the index, or "" for a scan of the collection
-	KeysExamined int    // index keys that were looked at
+	KeysExamined int
 	DocsExamined int
 	Returned     int
-	SortInMemory bool // the index, if any, does not give the order that was asked for
+	SortInMemory bool // no index provides the requested order
 }
 
-// query is what a command looks for.
+// query is the compiled filter, sort, limit and hint of a command.
 type query struct {
-	filter  matcher.Node
-	demands []matcher.Predicate // what the filter demands of paths
-	sort    []bsonval.KeyField
-	natural int // 1 or -1: {$natural: …}
-	limit   int // 0 is no limit
-	hint    string
+	filter     matcher.Node
+	predicates []matcher.Predicate // the filter's constraints on paths
+	sort       []bsonval.KeyField
+	natural    int // 1 or -1: {$natural: …}
+	limit      int // 0 is no limit
+	hint       string
 	// hintKeys is a hint by key pattern.
 	hintKeys bson.D
 	at       *expr.Moment
 
-	resumable bool               // a cursor may continue the scan
-	streamed  *access            // how, if it is resumable and needed no sort in memory
-	passed    func(*record) bool // records that earlier batches have covered, or nil
+	resumable      bool               // a cursor may continue the scan
+	streamed       *access            // the access to resume, if it needed no in-memory sort
+	alreadyScanned func(*record) bool // records that earlier batches have covered, or nil
 }
 
-// access is one way to find the documents of a query.
+// access is an access path: one way to find the documents of a query.
 type access struct {
 	index     *index // nil for a scan of the collection
 	intervals []matcher.Interval
 	backward  bool
-	ordered   bool // the documents come in the order that was asked for
+	ordered   bool // the scan yields the requested order
 	merged    bool // a server would get the order by merging the intervals
 	score     int
 
 	lead    [maxLead]*matcher.Predicate // equalities on the leading fields
-	leading int                         // how many
+	leading int                         // number of them
 	next    matcher.Span                // range on the field after them
-	ranged  bool                        // whether there is one
+	ranged  bool                        // whether next is set
 }
 
 // maxLead is the number of leading fields whose equalities are used.
@@ -61,11 +61,11 @@ const maxLead = 8
 // That holds for sorted queries only: without a sort, the index decides the order.
 const smallCollection = 8
 
-// choose picks the index. A server lets its candidates race and remembers the winner (manual,
-// "Query Plans"); the model ranks them: an exact unique key first, then by the number of leading
-// fields with equality, then whether the index gives the order, then whether the next field has a
-// range, then by age.
-func (c *collection) choose(q *query) (access, error) {
+// chooseAccess picks the index. A server races its candidate plans and caches the winner (manual,
+// "Query Plans"). The model ranks them: an exact unique key first, then by the number of leading
+// fields with equality, then whether the index provides the order, then whether the next field has
+// a range, then by age.
+func (c *collection) chooseAccess(q *query) (access, error) {
 	scan := access{ordered: len(q.sort) == 0}
 	if d := q.hintKeys; len(d) == 1 && d[0].Key == "$natural" {
 		backward := bsonval.IsDescending(d[0].Value)
@@ -77,9 +77,9 @@ func (c *collection) choose(q *query) (access, error) {
 	if q.natural != 0 {
 		return access{backward: q.natural < 0, ordered: true}, nil
 	}
-	q.demands = matcher.Predicates(q.demands, q.filter.Children, q.at)
+	q.predicates = matcher.Predicates(q.predicates, q.filter.Children, q.at)
 	if c.size > largeCollection {
-		q.demands = matcher.Absences(q.demands, q.filter.Children)
+		q.predicates = matcher.Absences(q.predicates, q.filter.Children)
 	}
 	if q.hinted() {
 		i := slices.IndexFunc(c.indexes, func(x *index) bool {
@@ -94,16 +94,16 @@ func (c *collection) choose(q *query) (access, error) {
 		if c.indexes[i].collation != nil {
 			return scan, nil
 		}
-		a := c.indexes[i].consider(q)
+		a := c.indexes[i].planAccess(q)
 		a.build()
 		return a, nil
 	}
 	best := scan
 	for _, x := range c.indexes {
-		if x.Hidden || !x.complete(q) {
+		if x.Hidden || !x.coversQuery(q) {
 			continue
 		}
-		if a := x.consider(q); a.score > best.score {
+		if a := x.planAccess(q); a.score > best.score {
 			best = a
 		}
 	}
@@ -124,15 +124,15 @@ func hintError(hint string) error {
 			"to an existing index (%s)", hint)
 }
 
-// complete reports whether the index holds every document that the query can match.
-func (x *index) complete(q *query) bool {
+// coversQuery reports whether the index holds every document that the query can match.
+func (x *index) coversQuery(q *query) bool {
 	if x.collation != nil || x.kind != "" {
-		return false // it has other keys
+		return false // its keys are not the plain field values
 	}
-	if x.partial != nil && !matcher.Implies(q.filter.Children, q.demands, x.partial) {
+	if x.partial != nil && !matcher.Implies(q.filter.Children, q.predicates, x.partial) {
 		return false
 	}
-	return !x.Sparse || slices.ContainsFunc(q.demands, func(p matcher.Predicate) bool {
+	return !x.Sparse || slices.ContainsFunc(q.predicates, func(p matcher.Predicate) bool {
 		return !p.Missing && !p.Aggregation && slices.ContainsFunc(x.fields, func(f bsonval.KeyField) bool { return f.Path == p.Path })
 	})
 }
@@ -141,13 +141,12 @@ func (x *index) complete(q *query) bool {
 // internalQueryMaxScansToExplode.
 const maxIntervals = 200
 
-// consider works out how the index would serve the query. A score of zero means that it is of no
-// use.
-func (x *index) consider(q *query) access {
+// planAccess plans and scores a scan of the index. A score of zero means that the index is useless.
+func (x *index) planAccess(q *query) access {
 	a := access{index: x}
 	combinations := 1
 	for a.leading < min(len(x.fields), maxLead) {
-		p := x.equality(q.demands, x.fields[a.leading].Path)
+		p := x.equality(q.predicates, x.fields[a.leading].Path)
 		if p == nil || combinations*len(p.Spans) > maxIntervals {
 			break
 		}
@@ -157,7 +156,7 @@ func (x *index) consider(q *query) access {
 		a.score += 10
 	}
 	if a.leading < len(x.fields) {
-		if a.next, a.ranged = x.rangeOn(q.demands, x.fields[a.leading].Path); a.ranged {
+		if a.next, a.ranged = x.rangeOn(q.predicates, x.fields[a.leading].Path); a.ranged {
 			a.score += 5
 		}
 	} else if x.unique() && combinations == 1 {
@@ -167,26 +166,26 @@ func (x *index) consider(q *query) access {
 	return a
 }
 
-// order finds out whether the scan gives the order that was asked for.
+// order determines whether the scan yields the requested order.
 func (a *access) order(q *query, combinations int) {
 	if len(q.sort) == 0 {
 		a.ordered = true
 		return
 	}
 	if a.index.multikey {
-		return // a document has several keys: the first that is met need not be the one to sort by
+		return // the first key scanned of a document need not be its sort key
 	}
 	if combinations == 1 {
-		a.ordered, a.backward = a.gives(q.sort, false)
+		a.ordered, a.backward = a.providesOrder(q.sort, false)
 	} else {
-		a.merged, _ = a.gives(q.sort, true)
+		a.merged, _ = a.providesOrder(q.sort, true)
 	}
 	if a.ordered || a.merged {
 		a.score += 6
 	}
 }
 
-// build makes the intervals.
+// build computes the index intervals to scan.
 func (a *access) build() {
 	if a.index == nil {
 		return
@@ -210,9 +209,9 @@ func (a *access) build() {
 // single reports whether the field is bound to one value.
 func (a *access) single(i int) bool { return i < a.leading && len(a.lead[i].Spans) == 1 }
 
-// gives walks the sort order along the index's fields. Fields bound to a single value do not
-// matter; with merging neither do fields bound to a few.
-func (a *access) gives(sort []bsonval.KeyField, merging bool) (gives, backward bool) {
+// providesOrder reports whether the index yields the sort order, and in which direction. It skips
+// fields bound to one value and, when merging, fields bound to several.
+func (a *access) providesOrder(sort []bsonval.KeyField, merging bool) (ok, backward bool) {
 	fields := a.index.fields
 	i, decided := 0, false
 	for _, s := range sort {
@@ -229,35 +228,36 @@ func (a *access) gives(sort []bsonval.KeyField, merging bool) (gives, backward b
 		if i != at {
 			return false, false
 		}
-		against := fields[i].Descending != s.Descending
-		if decided && against != backward {
+		reversed := fields[i].Descending != s.Descending
+		if decided && reversed != backward {
 			return false, false
 		}
-		backward, decided = against, true
+		backward, decided = reversed, true
 		i++
 	}
 	return true, backward
 }
 
-// equality returns the demand that binds the path to the fewest values.
-func (x *index) equality(demands []matcher.Predicate, path string) (best *matcher.Predicate) {
-	for i := range demands {
-		if p := &demands[i]; p.Path == path && p.Points && x.takes(p) && (best == nil || len(p.Spans) < len(best.Spans)) {
+// equality returns the predicate that binds the path to the fewest values.
+func (x *index) equality(predicates []matcher.Predicate, path string) (best *matcher.Predicate) {
+	for i := range predicates {
+		if p := &predicates[i]; p.Path == path && p.Points && x.canUse(p) && (best == nil || len(p.Spans) < len(best.Spans)) {
 			best = p
 		}
 	}
 	return best
 }
 
-// takes: an index with arrays in it cannot serve $expr, which compares whole arrays.
-func (x *index) takes(p *matcher.Predicate) bool { return !p.Aggregation || !x.multikey }
+// canUse reports whether the index can serve p. A multikey index cannot serve $expr, which compares
+// whole arrays.
+func (x *index) canUse(p *matcher.Predicate) bool { return !p.Aggregation || !x.multikey }
 
-// rangeOn intersects the ranges on a path. With arrays in the index, two ranges may be met by two
-// elements, so that only one can be used.
-func (x *index) rangeOn(demands []matcher.Predicate, path string) (s matcher.Span, found bool) {
-	for i := range demands {
-		p := &demands[i]
-		if p.Path != path || !x.takes(p) {
+// rangeOn intersects the ranges on a path. A multikey index can use only one range, because
+// different array elements may satisfy different ranges.
+func (x *index) rangeOn(predicates []matcher.Predicate, path string) (s matcher.Span, found bool) {
+	for i := range predicates {
+		p := &predicates[i]
+		if p.Path != path || !x.canUse(p) {
 			continue
 		}
 		t := p.Hull().Spans[0]

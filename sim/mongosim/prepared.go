@@ -12,66 +12,67 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/updates"
 )
 
-// A program sends the same few commands again and again, with other values in them. To compile them
-// was a quarter of what a run cost. So what the last command of a step was compiled into is kept:
-// the next that has the same form only puts its values into it. Any other is compiled.
+// A program repeats a few commands with different values, and compiling them took a quarter of a
+// run's time. So the last compiled command of each store.Point is cached. The next command of the
+// same shape only binds its values; any other is compiled again.
 
-// prepared is what the last command of a step was compiled into.
+// prepared caches the compiled parts of the last command of a store.Point.
 type prepared struct {
-	of         store.Point
-	filter     []matcher.Node
-	pipeline   updates.Pipeline
-	update     updates.Updater // the same
-	sort       bson.D
-	order      []bsonval.KeyField // that sort asks for
-	natural    int                // the same
-	projection bson.D
-	show       *agg.Projection
-	later      []bson.D                   // stages of a pipeline, without those with which it begins
-	steps      []agg.Step                 // that they ask for
-	designs    map[string]*preparedDesign // by the name of the index
-	watched    []bson.D                   // the pipeline of a change stream
-	changes    []streamStage              // the same
+	point              store.Point
+	filter             []matcher.Node
+	pipeline           updates.Pipeline
+	update             updates.Updater // pipeline, as an interface value
+	sort               bson.D
+	order              []bsonval.KeyField // compiled from sort
+	natural            int                // compiled from sort
+	projectionSource   bson.D
+	compiledProjection *agg.Projection
+	stepsSource        []bson.D                      // a pipeline's stages after its leading query
+	steps              []agg.Step                    // compiled from stepsSource
+	indexSpecs         map[string]*preparedIndexSpec // by index name
+	streamSource       []bson.D                      // a change stream's pipeline
+	streamStages       []streamStage                 // compiled from streamSource
 }
 
-type preparedDesign struct {
+type preparedIndexSpec struct {
 	given store.Index
-	*design
+	*indexSpec
 }
 
-type preparedSteps map[store.Point]*prepared
+type preparedByPoint map[store.Point]*prepared
 
-// spare holds what servers have compiled that are no longer needed. It cannot show in what others
-// do: a command is compiled into the same, with and without.
-var spare sync.Pool
+// preparedPool holds the caches of recycled servers. Sharing them is deterministic, because a
+// command compiles to the same result with or without a cache.
+var preparedPool sync.Pool
 
-func (s *Server) preparedFor(step store.Point) *prepared {
-	if s.latest != nil && s.latest.of == step {
-		return s.latest // a command asks several times
+func (s *Server) preparedFor(point store.Point) *prepared {
+	if s.lastPrepared != nil && s.lastPrepared.point == point {
+		return s.lastPrepared // one command calls this several times
 	}
 	if s.prepared == nil {
-		if s.prepared, _ = spare.Get().(preparedSteps); s.prepared == nil {
-			s.prepared = preparedSteps{}
+		if s.prepared, _ = preparedPool.Get().(preparedByPoint); s.prepared == nil {
+			s.prepared = preparedByPoint{}
 		}
 	}
-	p := s.prepared[step]
+	p := s.prepared[point]
 	if p == nil {
-		p = &prepared{of: step}
-		s.prepared[step] = p
+		p = &prepared{point: point}
+		s.prepared[point] = p
 	}
-	s.latest = p
+	s.lastPrepared = p
 	return p
 }
 
-// Recycle gives what the server has compiled to others. Nobody needs to call it.
+// Recycle releases the server's cache of compiled commands for reuse by other servers. Calling it
+// is optional.
 func (s *Server) Recycle() {
 	if s.prepared != nil {
-		spare.Put(s.prepared)
-		s.prepared, s.latest = nil, nil
+		preparedPool.Put(s.prepared)
+		s.prepared, s.lastPrepared = nil, nil
 	}
 }
 
-func (p *prepared) conditions(filter bson.D) ([]matcher.Node, error) {
+func (p *prepared) compileFilter(filter bson.D) ([]matcher.Node, error) {
 	if matcher.RefillConditions(p.filter, filter) {
 		return p.filter, nil
 	}
@@ -83,7 +84,7 @@ func (p *prepared) conditions(filter bson.D) ([]matcher.Node, error) {
 	return p.filter, err
 }
 
-func (p *prepared) sorting(q *query, sort bson.D) error {
+func (p *prepared) compileSort(q *query, sort bson.D) error {
 	canonical, err := bsonval.NormalizeDocument(sort)
 	if err != nil {
 		return err
@@ -98,40 +99,40 @@ func (p *prepared) sorting(q *query, sort bson.D) error {
 	return nil
 }
 
-// projected returns nil for an empty projection.
-func (p *prepared) projected(specification bson.D) (*agg.Projection, error) {
+// compileProjection returns nil for an empty projection.
+func (p *prepared) compileProjection(specification bson.D) (*agg.Projection, error) {
 	canonical, err := bsonval.NormalizeDocument(specification)
 	if err != nil || len(canonical) == 0 {
 		return nil, err
 	}
-	if !bsonval.IdenticalDocuments(canonical, p.projection) {
-		show, err := agg.ParseProjection(canonical)
+	if !bsonval.IdenticalDocuments(canonical, p.projectionSource) {
+		projection, err := agg.ParseProjection(canonical)
 		if err != nil {
 			return nil, err
 		}
-		p.projection, p.show = canonical, show
+		p.projectionSource, p.compiledProjection = canonical, projection
 	}
-	return p.show, nil
+	return p.compiledProjection, nil
 }
 
-// mostDesigns bounds what is kept for a client that makes up names.
-const mostDesigns = 100
+// maxIndexSpecs bounds the cache when a client generates index names.
+const maxIndexSpecs = 100
 
-// design checks the definition of an index, and compiles it.
-func (p *prepared) design(given store.Index) (*design, error) {
-	if known := p.designs[given.Name]; known != nil && identicalDefinitions(&known.given, &given) {
-		return known.design, nil
+// compileIndex validates and compiles an index definition.
+func (p *prepared) compileIndex(given store.Index) (*indexSpec, error) {
+	if cached := p.indexSpecs[given.Name]; cached != nil && identicalDefinitions(&cached.given, &given) {
+		return cached.indexSpec, nil
 	}
 	definition, err := checkDefinition(given)
 	if err != nil {
 		return nil, err
 	}
-	if len(p.designs)%mostDesigns == 0 {
-		p.designs = map[string]*preparedDesign{}
+	if len(p.indexSpecs)%maxIndexSpecs == 0 {
+		p.indexSpecs = map[string]*preparedIndexSpec{}
 	}
-	made := newDesign(definition)
-	p.designs[given.Name] = &preparedDesign{given, made}
-	return made, nil
+	spec := newIndexSpec(definition)
+	p.indexSpecs[given.Name] = &preparedIndexSpec{given, spec}
+	return spec, nil
 }
 
 func identicalDefinitions(a, b *store.Index) bool {
@@ -141,7 +142,7 @@ func identicalDefinitions(a, b *store.Index) bool {
 		(a.Options == nil) == (b.Options == nil) && bsonval.IdenticalDocuments(a.Options, b.Options)
 }
 
-func (p *prepared) stages(given []bson.D) (updates.Updater, error) {
+func (p *prepared) compileUpdatePipeline(given []bson.D) (updates.Updater, error) {
 	if p.update != nil && p.pipeline.Refill(given) {
 		return p.update, nil
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/updates"
 )
 
-// alike are documents of which many have the same form, and others nearly.
-var alike = []bson.D{
+// similarDocuments have identical or nearly identical shapes.
+var similarDocuments = []bson.D{
 	{},
 	{{Key: "a", Value: "one"}},
 	{{Key: "a", Value: nil}},
@@ -36,7 +36,7 @@ var alike = []bson.D{
 	{{Key: "b", Value: "one"}, {Key: "a", Value: "two"}},
 }
 
-var likeFilters = []bson.D{
+var similarFilters = []bson.D{
 	{{Key: "a", Value: bson.D{{Key: "$eq", Value: 1}}}},
 	{{Key: "a", Value: bson.D{{Key: "$gt", Value: 1}}}},
 	{{Key: "a", Value: bson.D{{Key: "$gt", Value: "one"}, {Key: "$lte", Value: "two"}}}},
@@ -59,30 +59,30 @@ var likeFilters = []bson.D{
 	{{Key: "$comment", Value: "one"}},
 }
 
-var likeValues = []any{
+var similarValues = []any{
 	bson.D{{Key: "$literal", Value: "$a"}}, bson.D{{Key: "$literal", Value: bson.D{{Key: "b", Value: 3}}}},
 	bson.D{{Key: "$add", Value: bson.A{"$a", 1}}}, bson.D{{Key: "$add", Value: bson.A{"$a", 2, 3}}}, bson.D{{Key: "$add", Value: "$a"}},
 	bson.D{{Key: "$cond", Value: bson.A{true, "one", "two"}}}, bson.D{{Key: "$cond", Value: bson.A{false, "$a", "two"}}},
 	bson.D{{Key: "$switch", Value: bson.A{true, "one", "two"}}},
 }
 
-// TestWhatIsCompiledOnceIsTheSameAsCompiledAnew prepares every document after every other.
-func TestWhatIsCompiledOnceIsTheSameAsCompiledAnew(t *testing.T) {
-	filters := append(append([]bson.D{}, alike...), likeFilters...)
-	reused := everyPair(t, filters, func(p *prepared, d bson.D) (any, error) { return p.conditions(d) }, func(p *prepared) any { return first(p.filter) })
+// TestReusedCompilationEqualsFreshCompilation prepares every document after every other.
+func TestReusedCompilationEqualsFreshCompilation(t *testing.T) {
+	filters := append(append([]bson.D{}, similarDocuments...), similarFilters...)
+	reused := everyPair(t, filters, func(p *prepared, d bson.D) (any, error) { return p.compileFilter(d) }, func(p *prepared) any { return first(p.filter) })
 	if reused < len(filters) {
 		t.Errorf("filters: %d of the conditions were used again", reused)
 	}
 	var changes []bson.D
-	for _, d := range alike {
+	for _, d := range similarDocuments {
 		changes = append(changes, bson.D{{Key: "$set", Value: d}})
 	}
-	for _, v := range likeValues {
+	for _, v := range similarValues {
 		changes = append(changes, bson.D{{Key: "$set", Value: bson.D{{Key: "a", Value: v}}}})
 	}
 	changes = append(changes, bson.D{{Key: "$unset", Value: "a"}}, bson.D{{Key: "$unset", Value: "b"}})
 	reused = everyPair(t, changes, func(p *prepared, d bson.D) (any, error) {
-		u, err := p.stages([]bson.D{d})
+		u, err := p.compileUpdatePipeline([]bson.D{d})
 		if err != nil {
 			return nil, err
 		}
@@ -93,20 +93,21 @@ func TestWhatIsCompiledOnceIsTheSameAsCompiledAnew(t *testing.T) {
 	}
 }
 
-// forget what was put into the expressions last: it says nothing about what they do.
-func forget(compiled any) {
+// clearSources clears the input that each expression was last bound to, which does not affect its
+// behaviour.
+func clearSources(compiled any) {
 	switch c := compiled.(type) {
 	case []matcher.Node:
 		for i := range c {
-			forget(c[i].Expr)
+			clearSources(c[i].Expr)
 		}
 	case []agg.Addition:
 		for i := range c {
-			forget(c[i].Value)
+			clearSources(c[i].Value)
 		}
 	case *expr.Expression:
 		for i := 0; c != nil && i < len(c.Args); i++ {
-			forget(&c.Args[i])
+			clearSources(&c.Args[i])
 		}
 		if c != nil {
 			c.Given = nil
@@ -121,22 +122,21 @@ func first[T any](list []T) any {
 	return &list[0]
 }
 
-// everyPair compiles each document anew and after each other one, and counts how often that was
-// spared.
-func everyPair(t *testing.T, documents []bson.D, compile func(*prepared, bson.D) (any, error), memory func(*prepared) any) (reused int) {
+// everyPair compiles each document fresh and after every other one, and counts the cache hits.
+func everyPair(t *testing.T, documents []bson.D, compile func(*prepared, bson.D) (any, error), identity func(*prepared) any) (reused int) {
 	t.Helper()
 	for _, before := range documents {
 		for _, d := range documents {
-			anew, refused := compile(&prepared{}, d)
+			fresh, freshErr := compile(&prepared{}, d)
 			p := &prepared{}
 			_, _ = compile(p, before)
-			was := memory(p)
+			previous := identity(p)
 			again, err := compile(p, d)
-			forget(again)
-			if (err == nil) != (refused == nil) || refused == nil && !reflect.DeepEqual(anew, again) {
-				t.Errorf("%v after %v: %+v, %v; anew: %+v, %v", d, before, again, err, anew, refused)
+			clearSources(again)
+			if (err == nil) != (freshErr == nil) || freshErr == nil && !reflect.DeepEqual(fresh, again) {
+				t.Errorf("%v after %v: %+v, %v; fresh: %+v, %v", d, before, again, err, fresh, freshErr)
 			}
-			if was != nil && was == memory(p) {
+			if previous != nil && previous == identity(p) {
 				reused++
 			}
 		}

@@ -22,7 +22,7 @@ type Progress struct {
 	end   int // oplog length after the last write, or 0 if another command ran since
 }
 
-// ErrYield means that a write with Progress.Yield has more documents to go.
+// ErrYield means that a write with Progress.Yield has documents left.
 var ErrYield = errors.New("mongosim: the write yielded between two documents")
 
 // The server's parameters internalInsertMaxBatchSize and batchedDeletesTargetBatchDocs.
@@ -31,7 +31,8 @@ const (
 	deleteBatch = 10
 )
 
-// batchLength is how many such entries of the running command may share a cluster time.
+// batchLength returns how many entries of this operation may share a cluster time in the running
+// command.
 func (s *Server) batchLength(operation Operation) int {
 	switch {
 	case s.progress == nil || !s.progress.SharedTime:
@@ -79,14 +80,14 @@ func (s *Server) writeEach(
 		case i > 0 && p.Yield:
 			err = ErrYield
 		case length > 1:
-			err = s.guardAll(c, found[i:min(i+length, len(found))])
+			err = s.checkBatchConflicts(c, found[i:min(i+length, len(found))])
 		}
 		modified := false
 		if err == nil {
 			modified, err = write(r)
 		}
 		if err != nil {
-			p.remember(found[:i])
+			p.markDone(found[:i])
 			return store.Reply{}, err // a server does not count what it wrote before an error
 		}
 		p.reply.Matched++
@@ -97,17 +98,17 @@ func (s *Server) writeEach(
 	return p.reply, nil
 }
 
-// guardAll lets a batch wait before its first write, since it is atomic.
-func (s *Server) guardAll(c *collection, batch []*record) error {
+// checkBatchConflicts checks a whole batch before its first write, since a batch is atomic.
+func (s *Server) checkBatchConflicts(c *collection, batch []*record) error {
 	for _, r := range batch {
-		if err := s.guard(c, r.document[0].Value, nil); err != nil {
+		if err := s.checkWriteConflict(c, r.document[0].Value, nil); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (p *Progress) remember(written []*record) {
+func (p *Progress) markDone(written []*record) {
 	if p.done == nil {
 		p.done = map[string]bool{}
 	}

@@ -11,27 +11,25 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// ReplicaSet is a group of servers that replicate the primary's oplog. Nothing happens in it by
-// itself: a simulation, or the wire server, says when a member replicates, who is elected, and
-// which member is cut off, and so chooses what can go wrong:
+// ReplicaSet is a group of servers that replicate the primary's oplog. It is passive: a simulation,
+// or the wire server, decides when a member replicates, is elected or is isolated, and so chooses
+// the failures:
 //
 //   - between a write and Replicate, the write is acknowledged by the primary alone (w: 1), and
 //     secondaries are stale;
 //   - StepDown leaves the set without a primary until Elect;
-//   - Isolate and Elect make a second primary: the old one, which cannot know, goes on answering
-//     until StepDown, Heal, or a message from the new one; what it has written meanwhile is rolled
-//     back when it replicates again.
+//   - Isolate and Elect create a second primary. The old one keeps serving until StepDown, Heal, or
+//     a message from the new one. Its writes since are rolled back when it replicates again.
 //
 // It is not safe for concurrent use, and neither are its servers.
 //
-// Source: manual, "Replica Set Elections", "Rollbacks During Replica Set Failover"; the commit
-// point and the election rule are those of the protocol that MongoDB calls pv1
-// (src/mongo/db/repl/README.md).
+// Source: manual, "Replica Set Elections", "Rollbacks During Replica Set Failover". The commit
+// point and the election rule follow MongoDB's protocol pv1 (src/mongo/db/repl/README.md).
 type ReplicaSet struct {
-	name    string
-	members []*Server
-	term    int64
-	cut     []bool // members that the others cannot reach
+	name     string
+	members  []*Server
+	term     int64
+	isolated []bool // members that the others cannot reach
 }
 
 // Errors of the replica set.
@@ -40,10 +38,10 @@ var (
 	ErrNotElectable = errors.New("mongosim: the candidate's oplog is behind that of a voter")
 )
 
-// NewReplicaSet returns a set with as many members, of which the first is the primary.
+// NewReplicaSet returns a set with the given number of members. The first is the primary.
 func NewReplicaSet(options Options, members int) *ReplicaSet {
 	options.Standalone = false
-	set := &ReplicaSet{name: cmp.Or(options.Name, replicaSetName), term: 1, cut: make([]bool, members)}
+	set := &ReplicaSet{name: cmp.Or(options.Name, replicaSetName), term: 1, isolated: make([]bool, members)}
 	for i := range members {
 		s := New(options)
 		s.set, s.member = set, i
@@ -58,8 +56,7 @@ func NewReplicaSet(options Options, members int) *ReplicaSet {
 // Members returns the servers.
 func (r *ReplicaSet) Members() []*Server { return r.members }
 
-// Primary returns the primary of the highest term, or nil. A deposed one that does not know it yet
-// is not meant.
+// Primary returns the primary of the current term, or nil. It never returns a stale primary.
 func (r *ReplicaSet) Primary() *Server {
 	for _, s := range r.members {
 		if s.role == primary && s.term == r.term {
@@ -75,23 +72,23 @@ func (r *ReplicaSet) check(member int) {
 	}
 }
 
-// Isolate cuts a member off from the others. Clients still reach it.
-func (r *ReplicaSet) Isolate(member int) { r.check(member); r.cut[member] = true }
+// Isolate partitions a member from the others. Clients still reach it.
+func (r *ReplicaSet) Isolate(member int) { r.check(member); r.isolated[member] = true }
 
-// Heal connects a member again. A deposed primary learns of the new term and steps down.
+// Heal reconnects a member. A stale primary learns of the new term and steps down.
 func (r *ReplicaSet) Heal(now time.Time, member int) {
 	r.check(member)
-	r.cut[member] = false
+	r.isolated[member] = false
 	for i, s := range r.members {
-		if !r.cut[i] && s.role == primary && s.term < r.term {
+		if !r.isolated[i] && s.role == primary && s.term < r.term {
 			s.stepDown(now)
 		}
 	}
-	r.advance()
+	r.advanceCommitPoints()
 }
 
-// StepDown makes a member a secondary, as a primary becomes one that is told to or that has seen no
-// majority for an election timeout. Its open transactions are aborted.
+// StepDown makes a member a secondary and aborts its open transactions. A real primary does so on
+// request, or after an election timeout without contact to a majority.
 func (r *ReplicaSet) StepDown(now time.Time, member int) {
 	r.check(member)
 	r.members[member].stepDown(now)
@@ -102,25 +99,25 @@ func (s *Server) stepDown(now time.Time) {
 	s.KillTransactions()
 	if s.role == primary {
 		s.role = secondary
-		s.changes++
+		s.stateChanges++
 	}
 }
 
 // Elect makes a member the primary of a new term. It fails if it cannot reach a majority of members
-// whose oplogs are not ahead of its own. Other primaries within reach step down.
+// whose oplogs are not ahead of its own. Other reachable primaries step down.
 func (r *ReplicaSet) Elect(now time.Time, candidate int) error {
 	r.check(candidate)
-	if r.cut[candidate] && len(r.members) > 1 {
+	if r.isolated[candidate] && len(r.members) > 1 {
 		return ErrNoMajority
 	}
 	c := r.members[candidate]
 	votes, reached := 0, 0
 	for i, s := range r.members {
-		if i != candidate && r.cut[i] {
+		if i != candidate && r.isolated[i] {
 			continue
 		}
 		reached++
-		if !s.ahead(c) {
+		if !s.isAheadOf(c) {
 			votes++
 		}
 	}
@@ -132,19 +129,19 @@ func (r *ReplicaSet) Elect(now time.Time, candidate int) error {
 	}
 	r.term++
 	for i, s := range r.members {
-		if i != candidate && !r.cut[i] {
+		if i != candidate && !r.isolated[i] {
 			s.stepDown(now)
 		}
 	}
 	c.now, c.role, c.term = now, primary, r.term
-	c.changes++
+	c.stateChanges++
 	c.log(Entry{Operation: Noop})
-	r.advance()
+	r.advanceCommitPoints()
 	return nil
 }
 
-// ahead compares the ends of two oplogs.
-func (s *Server) ahead(o *Server) bool {
+// isAheadOf compares the last entries of two oplogs, by term and then by position.
+func (s *Server) isAheadOf(o *Server) bool {
 	mine, theirs := s.lastTerm(), o.lastTerm()
 	return mine > theirs || mine == theirs && s.oplog.length > o.oplog.length
 }
@@ -156,13 +153,13 @@ func (s *Server) lastTerm() int64 {
 	return s.oplog.last().Term
 }
 
-// Replicate lets a member take up to limit entries (all of them if limit is negative) from the
-// primary, after taking back those that the primary does not have. It returns how many it took and
-// the entries that were rolled back, oldest first. Without a primary within reach it does nothing.
+// Replicate rolls back a member's entries that the primary lacks, then applies up to limit entries
+// from the primary (all if limit is negative). It returns the number applied and the entries rolled
+// back, oldest first. It does nothing without a reachable primary.
 func (r *ReplicaSet) Replicate(now time.Time, member, limit int) (applied int, rolledBack []Entry) {
 	r.check(member)
 	s, source := r.members[member], r.Primary()
-	if source == nil || s == source || r.cut[member] || r.cut[source.member] {
+	if source == nil || s == source || r.isolated[member] || r.isolated[source.member] {
 		return 0, nil
 	}
 	if s.role == primary {
@@ -172,22 +169,22 @@ func (r *ReplicaSet) Replicate(now time.Time, member, limit int) (applied int, r
 	common := commonLength(&s.oplog, &source.oplog)
 	rolledBack = s.rollBack(common)
 	for s.oplog.length < source.oplog.length && (limit < 0 || applied < limit) {
-		s.take(*source.oplog.at(s.oplog.length))
+		s.applyEntry(*source.oplog.at(s.oplog.length))
 		applied++
 	}
-	r.advance()
+	r.advanceCommitPoints()
 	return applied, rolledBack
 }
 
-// ReplicateAll lets every member within reach take everything.
+// ReplicateAll brings every reachable member up to date.
 func (r *ReplicaSet) ReplicateAll(now time.Time) {
 	for i := range r.members {
 		r.Replicate(now, i, -1)
 	}
 }
 
-// commonLength is how many entries two oplogs share. Two entries at the same place with the same
-// term are the same, and so are all before them.
+// commonLength returns the length of the common prefix of two oplogs. If two entries have the same
+// position and term, the logs are identical up to there.
 func commonLength(a, b *oplog) int {
 	n := min(a.length, b.length)
 	for n > 0 && a.at(n-1).Term != b.at(n-1).Term {
@@ -196,8 +193,8 @@ func commonLength(a, b *oplog) int {
 	return n
 }
 
-// take applies an entry of another member.
-func (s *Server) take(e Entry) {
+// applyEntry applies an oplog entry and appends it to the server's own oplog.
+func (s *Server) applyEntry(e Entry) {
 	if err := s.catalog.apply(&e, s.options.Seed); err != nil {
 		panic("mongosim: a member cannot apply an entry of the oplog: " + err.Error())
 	}
@@ -205,11 +202,11 @@ func (s *Server) take(e Entry) {
 		s.clusterTime = e.Time
 	}
 	if added := s.oplog.add(e); e.Origin != nil {
-		s.remember(added)
+		s.recordStatement(added)
 	}
 }
 
-// rollBack goes back to an earlier length of the oplog by applying all of it anew.
+// rollBack truncates the oplog to length, and rebuilds the data by replaying it.
 func (s *Server) rollBack(length int) []Entry {
 	if length == s.oplog.length {
 		return nil
@@ -220,17 +217,17 @@ func (s *Server) rollBack(length int) []Entry {
 	undone, old := slices.Clone(s.oplog.since(length)), s.oplog
 	s.catalog, s.sessions, s.oplog, s.majority = catalog{}, nil, oplog{}, nil
 	for n := range length {
-		s.take(*old.at(n))
+		s.applyEntry(*old.at(n))
 	}
-	s.changes++
+	s.stateChanges++
 	return undone
 }
 
-// advance moves the commit points: the primary's to what a majority has, if the newest of that is
-// of its term; those of the members within reach after it.
-func (r *ReplicaSet) advance() {
+// advanceCommitPoints moves the primary's commit point to the newest majority-replicated entry, if
+// that is of the current term. Reachable members follow.
+func (r *ReplicaSet) advanceCommitPoints() {
 	p := r.Primary()
-	if p == nil || r.cut[p.member] && len(r.members) > 1 {
+	if p == nil || r.isolated[p.member] && len(r.members) > 1 {
 		return
 	}
 	lengths := make([]int, 0, len(r.members))
@@ -238,12 +235,12 @@ func (r *ReplicaSet) advance() {
 		lengths = append(lengths, commonLength(&s.oplog, &p.oplog))
 	}
 	slices.Sort(lengths)
-	n := lengths[(len(lengths)-1)/2] // what at least a majority has
+	n := lengths[(len(lengths)-1)/2] // replicated to a majority
 	if n > p.committed && p.oplog.at(n-1).Term == p.term {
 		p.committed = n
 	}
 	for i, s := range r.members {
-		if !r.cut[i] {
+		if !r.isolated[i] {
 			s.committed = max(s.committed, min(p.committed, commonLength(&s.oplog, &p.oplog)))
 		}
 	}
@@ -256,7 +253,7 @@ func (s *Server) Replicated(n int) int {
 	}
 	count := 0
 	for i, o := range s.set.members {
-		if o == s || !s.set.cut[i] && !s.set.cut[s.member] && commonLength(&o.oplog, &s.oplog) >= n {
+		if o == s || !s.set.isolated[i] && !s.set.isolated[s.member] && commonLength(&o.oplog, &s.oplog) >= n {
 			count++
 		}
 	}
@@ -267,8 +264,8 @@ func (s *Server) Replicated(n int) int {
 // as far as this server knows.
 func (s *Server) MajorityCommitted(n int) bool { return s.CommittedLen() >= n }
 
-// CommittedLen is how many entries of the oplog can no longer be rolled back, as far as this server
-// knows.
+// CommittedLen returns the server's commit point: the number of oplog entries that it knows cannot
+// be rolled back.
 func (s *Server) CommittedLen() int {
 	if s.set == nil || len(s.set.members) == 1 {
 		return s.oplog.length
@@ -276,14 +273,14 @@ func (s *Server) CommittedLen() int {
 	return s.committed
 }
 
-// StateChanges counts what makes a client look at the server anew: elections, step-downs,
-// rollbacks.
-func (s *Server) StateChanges() int64 { return s.changes }
+// StateChanges counts the events that make a client rediscover the server: elections, step-downs
+// and rollbacks.
+func (s *Server) StateChanges() int64 { return s.stateChanges }
 
 // Set returns the replica set of the server, or nil for a standalone.
 func (s *Server) Set() *ReplicaSet { return s.set }
 
-// Member is the server's place in its set.
+// Member returns the server's index in its set.
 func (s *Server) Member() int { return s.member }
 
 type role uint8
@@ -293,11 +290,11 @@ const (
 	secondary
 )
 
-// IsPrimary reports whether the server believes to be the primary.
+// IsPrimary reports whether the server considers itself the primary.
 func (s *Server) IsPrimary() bool { return s.role == primary }
 
-// checkRole refuses what only a primary does. Codes: the drivers' specification "Server Discovery
-// and Monitoring".
+// checkRole rejects primary-only operations on a secondary. Codes: the drivers' specification
+// "Server Discovery and Monitoring".
 func (s *Server) checkRole(writes, secondaryOK bool) error {
 	switch {
 	case s.role == primary:
@@ -310,11 +307,11 @@ func (s *Server) checkRole(writes, secondaryOK bool) error {
 	return nil
 }
 
-// transient adds the label of errors after which the whole transaction may be tried again.
+// transient labels err TransientTransactionError, which lets the client retry the transaction.
 func transient(err error) error {
-	var answer *store.Error
-	if errors.As(err, &answer) && !answer.HasLabel(labelTransient) {
-		answer.Labels = append(answer.Labels, labelTransient)
+	var serverErr *store.Error
+	if errors.As(err, &serverErr) && !serverErr.HasLabel(labelTransient) {
+		serverErr.Labels = append(serverErr.Labels, labelTransient)
 	}
 	return err
 }

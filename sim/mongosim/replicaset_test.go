@@ -14,7 +14,7 @@ import (
 // Source of the rules: manual, "Replica Set Elections", "Rollbacks During Replica Set Failover",
 // "Read Concern".
 
-func three(t testing.TB) (*ReplicaSet, []*Server) {
+func newThreeMemberSet(t testing.TB) (*ReplicaSet, []*Server) {
 	t.Helper()
 	set := NewReplicaSet(Options{Seed: 3}, 3)
 	return set, set.Members()
@@ -38,7 +38,7 @@ func read(t testing.TB, s *Server, caller Caller) []bson.D {
 }
 
 func TestSecondariesAreStaleUntilTheyReplicate(t *testing.T) {
-	set, m := three(t)
+	set, m := newThreeMemberSet(t)
 	insert(t, m[0], doc("_id", 1))
 	run(t, m[0], createIndexes(store.Index{Name: "x", Keys: doc("x", 1)}))
 	insert(t, m[0], doc("_id", 2))
@@ -56,8 +56,8 @@ func TestSecondariesAreStaleUntilTheyReplicate(t *testing.T) {
 	}
 }
 
-func TestASecondaryThatLagsHasNothingThatOnlyThePrimaryHas(t *testing.T) {
-	set, m := three(t)
+func TestLaggingReadsOmitUnreplicatedWrites(t *testing.T) {
+	set, m := newThreeMemberSet(t)
 	insert(t, m[0], doc("_id", 1))
 	set.ReplicateAll(noon)
 	insert(t, m[0], doc("_id", 2))
@@ -67,26 +67,26 @@ func TestASecondaryThatLagsHasNothingThatOnlyThePrimaryHas(t *testing.T) {
 	same(t, read(t, m[0], lagging), []bson.D{doc("_id", 1), doc("_id", 2)})
 }
 
-func TestMajorityReadsAndStreamsShowOnlyWhatAMajorityHas(t *testing.T) {
-	set, m := three(t)
+func TestMajorityReadsAndStreamsSeeOnlyCommittedWrites(t *testing.T) {
+	set, m := newThreeMemberSet(t)
 	st := watch(t, m[0], store.Watch{})
 	insert(t, m[0], doc("_id", 1))
 	if m[0].MajorityCommitted(m[0].OplogLen()) || m[0].Replicated(m[0].OplogLen()) != 1 {
-		t.Error("nobody else has it")
+		t.Error("committed without replication")
 	}
 	same(t, read(t, m[0], Caller{Majority: true}), []bson.D{})
 	same(t, read(t, m[0], Caller{}), []bson.D{doc("_id", 1)})
-	nothing(t, st)
+	expectNoChange(t, st)
 	set.Replicate(noon, 2, -1)
 	if !m[0].MajorityCommitted(m[0].OplogLen()) || m[0].Replicated(m[0].OplogLen()) != 2 {
-		t.Error("two of three have it")
+		t.Error("not committed with two of three members")
 	}
 	same(t, read(t, m[0], Caller{Majority: true}), []bson.D{doc("_id", 1)})
 	same(t, next(t, st).Key, doc("_id", 1))
 }
 
 func TestAWriteThatWasNotReplicatedIsRolledBackAfterAFailover(t *testing.T) {
-	set, m := three(t)
+	set, m := newThreeMemberSet(t)
 	insert(t, m[0], doc("_id", 1))
 	set.ReplicateAll(noon)
 	set.Isolate(0)
@@ -96,12 +96,12 @@ func TestAWriteThatWasNotReplicatedIsRolledBackAfterAFailover(t *testing.T) {
 	if !m[0].IsPrimary() || set.Primary() != m[1] {
 		t.Fatal("the old primary cannot know of the new one")
 	}
-	same(t, read(t, m[0], Caller{}), []bson.D{doc("_id", 2)}) // a local read of what will be gone
+	same(t, read(t, m[0], Caller{}), []bson.D{doc("_id", 2)}) // a local read sees a write that will be rolled back
 	insert(t, m[1], doc("_id", 3))
 	set.Replicate(noon, 2, -1)
 	set.Heal(noon, 0)
 	if m[0].IsPrimary() {
-		t.Fatal("a deposed primary that learns of the term goes on")
+		t.Fatal("a stale primary did not step down on learning the new term")
 	}
 	applied, rolledBack := set.Replicate(noon, 0, -1)
 	if applied != 2 || len(rolledBack) != 2 || rolledBack[0].Operation != Insert || rolledBack[1].Operation != Delete {
@@ -113,7 +113,7 @@ func TestAWriteThatWasNotReplicatedIsRolledBackAfterAFailover(t *testing.T) {
 }
 
 func TestAnElectionNeedsAMajorityThatIsNotAhead(t *testing.T) {
-	set, m := three(t)
+	set, m := newThreeMemberSet(t)
 	insert(t, m[0], doc("_id", 1))
 	set.Replicate(noon, 1, -1)
 	if err := set.Elect(noon, 2); !errors.Is(err, ErrNotElectable) {
@@ -132,12 +132,12 @@ func TestAnElectionNeedsAMajorityThatIsNotAhead(t *testing.T) {
 }
 
 func TestTheCommitPointWaitsForAnEntryOfTheNewTerm(t *testing.T) {
-	set, m := three(t)
+	set, m := newThreeMemberSet(t)
 	set.Isolate(2)
 	insert(t, m[0], doc("_id", 1))
 	set.Isolate(0)
 	set.Heal(noon, 2)
-	elect(t, set, 1) // has nothing of it
+	elect(t, set, 1) // member 1 lacks the write
 	if _, rolledBack := set.Replicate(noon, 2, -1); rolledBack != nil {
 		t.Errorf("rolled back %v", rolledBack)
 	}
@@ -146,17 +146,17 @@ func TestTheCommitPointWaitsForAnEntryOfTheNewTerm(t *testing.T) {
 	}
 }
 
-func TestANewPrimaryRecognisesWhatTheOldOneDid(t *testing.T) {
-	set, m := three(t)
+func TestSessionStateSurvivesFailover(t *testing.T) {
+	set, m := newThreeMemberSet(t)
 	statement := &Statement{Session: "a", Number: 5}
 	_, err := m[0].Execute(Caller{Now: noon, Statement: statement}, "db",
 		&Request{Command: store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 1)}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	in := begin(t, m[0], "b", 1)
-	must(t, m[0], in, set1(2))
-	commit(t, m[0], in)
+	txn := begin(t, m[0], "b", 1)
+	must(t, m[0], txn, set1(2))
+	commit(t, m[0], txn)
 	set.ReplicateAll(noon)
 	set.StepDown(noon, 0)
 	elect(t, set, 1)
@@ -172,25 +172,25 @@ func TestANewPrimaryRecognisesWhatTheOldOneDid(t *testing.T) {
 func set1(id any) store.Command { return set(id, 1) }
 
 func TestSteppingDownAbortsOpenTransactions(t *testing.T) {
-	set, m := three(t)
-	in := begin(t, m[0], "a", 1)
-	must(t, m[0], in, set1(1))
+	set, m := newThreeMemberSet(t)
+	txn := begin(t, m[0], "a", 1)
+	must(t, m[0], txn, set1(1))
 	set.StepDown(noon, 0)
 	if set.Primary() != nil {
 		t.Error("there is still a primary")
 	}
-	if err := m[0].Commit(noon, in); code(err) != mongoerr.NotWritablePrimary {
+	if err := m[0].Commit(noon, txn); code(err) != mongoerr.NotWritablePrimary {
 		t.Errorf("committed on a secondary: %v", err)
 	}
 	set.ReplicateAll(noon)
 	elect(t, set, 0)
-	if err := m[0].Commit(noon, in); code(err) != mongoerr.NoSuchTransaction {
+	if err := m[0].Commit(noon, txn); code(err) != mongoerr.NoSuchTransaction {
 		t.Errorf("committed after the return: %v", err)
 	}
 }
 
-func TestOnlyThePrimaryLetsDocumentsExpire(t *testing.T) {
-	set, m := three(t)
+func TestOnlyThePrimaryExpiresDocuments(t *testing.T) {
+	set, m := newThreeMemberSet(t)
 	run(t, m[0], createIndexes(store.Index{Name: "ttl", Keys: doc("at", 1), ExpireAfterSeconds: seconds(0)}))
 	insert(t, m[0], doc("_id", 1, "at", noon.Add(-1)))
 	set.ReplicateAll(noon)

@@ -78,14 +78,14 @@ func canonical(t testing.TB, v any) any {
 	return out
 }
 
-func TestWhatIsInsertedIsFound(t *testing.T) {
+func TestFindReturnsInsertedDocuments(t *testing.T) {
 	s := New(Options{})
 	insert(t, s, doc("x", 1, "_id", "a"), doc("_id", "b", "x", int64(2)))
 	same(t, find(t, s, doc("x", doc("$gte", 1.5))), []bson.D{doc("_id", "b", "x", int64(2))})
 	same(t, find(t, s, doc("_id", "a")), []bson.D{doc("_id", "a", "x", 1)})
 }
 
-func TestLeaseIsTakenByOneOnly(t *testing.T) {
+func TestLeaseHasOneHolder(t *testing.T) {
 	s := New(Options{})
 	insert(t, s, doc("_id", "s"))
 	lease := store.Command{
@@ -131,7 +131,7 @@ func TestDuplicateKeyErrorNamesIndexAndValue(t *testing.T) {
 	same(t, err.KeyValue, doc("a", "x", "b", nil))
 }
 
-func TestAnUpsertOfAnIDThatIsNullSaysSo(t *testing.T) {
+func TestUpsertReportsANullID(t *testing.T) {
 	reply := run(t, New(Options{}), store.Command{
 		Kind: store.Update, Collection: "c", Filter: doc("_id", nil), Update: doc("$set", doc("a", 1)), Upsert: true,
 	})

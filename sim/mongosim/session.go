@@ -8,41 +8,40 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// What a server remembers of a session, so that a write which is sent twice is applied once. Every
-// statement of a retryable write leaves its number in the oplog, from which each member learns it:
-// a new primary recognises what the old one did, if it was not rolled back. A statement that
-// changed nothing leaves nothing, and runs again. Source: the drivers' specification "Retryable
-// Writes"; src/mongo/db/session/session_txn_record.idl.
+// Session state makes a retried write apply only once. Each statement of a retryable write records
+// its number in the oplog, so a new primary recognises the old one's writes unless they were rolled
+// back. A statement that changed nothing leaves no entry, and runs again. Source: the drivers'
+// specification "Retryable Writes"; src/mongo/db/session/session_txn_record.idl.
 
-// Statement is the identity of one write.
+// Statement identifies one write in a session.
 type Statement struct {
 	Session string // the client's id of its session
 	Number  int64  // txnNumber
-	Place   int32  // in the batch, from 0
-	// InTransaction: the write belongs to a multi-document transaction, which counts as a whole.
+	Place   int32  // index in the batch, from 0
+	// InTransaction marks a write of a multi-document transaction, which is tracked as a whole.
 	InTransaction bool
 }
 
-// memory is what is known of a session.
-type memory struct {
+// sessionState tracks a session's latest txnNumber.
+type sessionState struct {
 	number      int64
-	statements  []Entry      // that have been carried out with the number, by their places
-	transaction *Transaction // with the number, if it is one
+	statements  []Entry      // executed under number, sorted by Statement.Place
+	transaction *Transaction // nil unless number is a transaction's
 	committed   bool
 }
 
-func (s *Server) session(id string) *memory {
+func (s *Server) session(id string) *sessionState {
 	if s.sessions == nil {
-		s.sessions = map[string]*memory{}
+		s.sessions = map[string]*sessionState{}
 	}
 	if s.sessions[id] == nil {
-		s.sessions[id] = &memory{number: -1}
+		s.sessions[id] = &sessionState{number: -1}
 	}
 	return s.sessions[id]
 }
 
-// remember learns from an entry of the oplog.
-func (s *Server) remember(e *Entry) {
+// recordStatement updates the session state from an oplog entry.
+func (s *Server) recordStatement(e *Entry) {
 	m := s.session(e.Origin.Session)
 	if e.Origin.Number != m.number {
 		m.start(e.Origin.Number)
@@ -55,18 +54,17 @@ func (s *Server) remember(e *Entry) {
 	m.statements = slices.Insert(m.statements, at, *e)
 }
 
-// find tells where the statement with that place in the batch is, or would be.
-func (m *memory) find(place int32) (at int, found bool) {
-	return slices.BinarySearchFunc(m.statements, place, func(e Entry, place int32) int { return cmp.Compare(e.Origin.Place, place) })
+// find returns the position, or insertion point, of the statement with that batch index.
+func (m *sessionState) find(index int32) (at int, found bool) {
+	return slices.BinarySearchFunc(m.statements, index, func(e Entry, index int32) int { return cmp.Compare(e.Origin.Place, index) })
 }
 
-func (m *memory) start(number int64) {
-	*m = memory{number: number}
+func (m *sessionState) start(number int64) {
+	*m = sessionState{number: number}
 }
 
-// Executed returns the entry that a statement made when it was sent before, or nil if it was not.
-// An error means that the session has gone on to another transaction, or that the server does not
-// remember sessions.
+// Executed returns the oplog entry of a statement's earlier execution, or nil if there was none. It
+// fails if the session has moved on to another transaction, or if the server is a standalone.
 func (s *Server) Executed(statement *Statement) (*Entry, error) {
 	if s.options.Standalone {
 		return nil, mongoerr.New(mongoerr.IllegalOperation, "Transaction numbers are only allowed on a replica set member or mongos")
@@ -80,7 +78,7 @@ func (s *Server) Executed(statement *Statement) (*Entry, error) {
 		return nil, mongoerr.New(mongoerr.TransactionTooOld, "Retryable write with txnNumber %d is prohibited on session %x because a newer "+
 			"retryable write with txnNumber %d has already started on this session.", statement.Number, statement.Session, m.number)
 	case statement.Number > m.number:
-		s.leave(m)
+		s.abortSessionTransaction(m)
 		m.start(statement.Number)
 	case m.transaction != nil || m.committed:
 		return nil, mongoerr.New(50767+10, "Cannot run a retryable write with the txnNumber %d of a transaction", statement.Number)
@@ -92,18 +90,17 @@ func (s *Server) Executed(statement *Statement) (*Entry, error) {
 	return &m.statements[i], nil
 }
 
-// leave aborts the transaction of a session that goes on to the next.
-func (s *Server) leave(m *memory) {
+func (s *Server) abortSessionTransaction(m *sessionState) {
 	if m.transaction != nil && !m.transaction.ended() {
 		s.abort(m.transaction)
 	}
 }
 
-// EndSession forgets a session and aborts its transaction, if there is one under way. A retryable
-// write of it that is sent after that counts as new.
+// EndSession discards a session and aborts its open transaction, if any. A later retry of one of
+// its writes counts as a new write.
 func (s *Server) EndSession(id string) {
 	if m := s.sessions[id]; m != nil {
-		s.leave(m)
+		s.abortSessionTransaction(m)
 		delete(s.sessions, id)
 	}
 }
@@ -115,7 +112,7 @@ func (s *Server) KillTransactions() {
 	}
 }
 
-// Repeat is the outcome of a statement that was carried out before, and left the entry.
+// Repeat reconstructs the outcome of an already executed statement from its oplog entry.
 func (s *Server) Repeat(e *Entry, request *Request) (Outcome, error) {
 	var o Outcome
 	switch e.Operation {

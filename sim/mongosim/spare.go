@@ -38,7 +38,7 @@ func (t *Transaction) revert(c *collection) error {
 			deletes--
 		}
 		switch {
-		case !e.concerns(c.database, c.name):
+		case !e.affects(c.database, c.name):
 		case e.Operation == Delete:
 			c.relink(t.removed[deletes])
 		default:
@@ -71,7 +71,7 @@ func (c *collection) relink(r *record) {
 // reuseCopy adds a spare copy to a transaction's view, or returns nil if none fits.
 func (v *view) reuseCopy(live *collection) *collection {
 	if v.server.transaction == nil {
-		return nil // other views do not give their copies back
+		return nil // only transactions return their copies
 	}
 	for i, spare := range slices.Backward(live.spares) {
 		if spare.position > v.position {
@@ -97,10 +97,10 @@ func (v *view) catchUp(spare spareCopy) bool {
 	}
 	for i := spare.position; i < v.position; i++ {
 		e := log.at(i)
-		if !e.concerns(spare.database, spare.name) {
+		if !e.affects(spare.database, spare.name) {
 			continue
 		}
-		if !e.onDocument() || v.copies.apply(e, spare.seed) != nil {
+		if !e.isDocumentWrite() || v.copies.apply(e, spare.seed) != nil {
 			return false
 		}
 	}

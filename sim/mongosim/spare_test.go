@@ -29,16 +29,16 @@ func TestAReusedCopyShowsTheCommittedData(t *testing.T) {
 	reused := 0
 	for i := range int64(300) {
 		reused += len(s.catalog.lookup("db", "c").spares)
-		in := begin(t, s, "a", i)
+		txn := begin(t, s, "a", i)
 		for _, read := range []store.Command{{Kind: store.Find}, {Kind: store.Find, Hint: "x"}} {
 			read.Collection = "c"
-			same(t, must(t, s, in, read).Documents, run(t, s, read).Documents)
+			same(t, must(t, s, txn, read).Documents, run(t, s, read).Documents)
 		}
 		for range 4 {
-			must(t, s, in, write())
+			must(t, s, txn, write())
 		}
 		if random.IntN(2) == 0 {
-			commit(t, s, in)
+			commit(t, s, txn)
 		}
 		s.KillTransactions()
 		outside := write()
@@ -60,9 +60,9 @@ func BenchmarkOneUpdateTransaction(b *testing.B) {
 			s, n := numbered(b, 0, documents), 0
 			transact := func() {
 				n++
-				in := begin(b, s, "a", int64(n))
-				must(b, s, in, set(n%documents, -n))
-				commit(b, s, in)
+				txn := begin(b, s, "a", int64(n))
+				must(b, s, txn, set(n%documents, -n))
+				commit(b, s, txn)
 			}
 			transact()
 			for b.Loop() {

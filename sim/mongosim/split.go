@@ -11,17 +11,17 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// $changeStreamSplitLargeEvent sends an event that no reply could hold in several fragments.
-// Source: manual, "$changeStreamSplitLargeEvent"; src/mongo/db/pipeline/
-// change_stream_split_event_helpers.cpp.
+// $changeStreamSplitLargeEvent splits an event that is too large for a reply into fragments.
+// Source: manual, "$changeStreamSplitLargeEvent";
+// src/mongo/db/pipeline/change_stream_split_event_helpers.cpp.
 
-// maxEventSize is what an event may have without being split.
+// maxEventSize is the size of the largest event that is not split.
 const maxEventSize = bsonval.MaxDocumentSize + 8*1024
 
-type splitting struct {
+type splitState struct {
 	pending []bson.D
 	last    bson.D // the token of the last fragment that was sent
-	skip    int    // fragments that a client which resumes has had
+	skip    int    // fragments that a resuming client already has
 }
 
 func (st *Stream) nextFragment() (bson.D, error) {
@@ -48,23 +48,23 @@ func (st *Stream) nextFragment() (bson.D, error) {
 	return fragment, nil
 }
 
-// fragments takes an event apart, the smallest fields first. A field is never split.
-func fragments(event bson.D, place resumePoint) ([]bson.D, error) {
+// fragments splits an event, smallest fields first. A field is never split.
+func fragments(event bson.D, point resumePoint) ([]bson.D, error) {
 	fields := slices.DeleteFunc(slices.Clone(event), func(f bson.E) bool { return f.Key == "_id" })
-	weight := func(f bson.E) int { return bsonval.Size(bson.D{f}) }
-	slices.SortFunc(fields, func(x, y bson.E) int { return cmp.Or(weight(x)-weight(y), strings.Compare(x.Key, y.Key)) })
-	const frame = 200 // of the token and splitEvent
+	size := func(f bson.E) int { return bsonval.Size(bson.D{f}) }
+	slices.SortFunc(fields, func(x, y bson.E) int { return cmp.Or(size(x)-size(y), strings.Compare(x.Key, y.Key)) })
+	const overhead = 200 // of the token and splitEvent
 	var out []bson.D
 	used := maxEventSize
 	for _, field := range fields {
-		n := weight(field)
-		if n+frame > maxEventSize {
+		n := size(field)
+		if n+overhead > maxEventSize {
 			return nil, mongoerr.New(7182500, "Splitting change event failed: fragment size %d is greater than maximum allowed fragment size %d",
-				n+frame, maxEventSize)
+				n+overhead, maxEventSize)
 		}
 		if used+n > maxEventSize {
-			place.fragment++
-			out, used = append(out, bson.D{{Key: "_id", Value: place.token()}, {Key: "splitEvent"}}), frame
+			point.fragment++
+			out, used = append(out, bson.D{{Key: "_id", Value: point.token()}, {Key: "splitEvent"}}), overhead
 		}
 		last := len(out) - 1
 		out[last], used = append(out[last], field), used+n

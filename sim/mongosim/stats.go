@@ -7,9 +7,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// How much there is in collections and databases. Sources: manual, "collStats", "dbStats" and
-// "$collStats". Sizes are those of the documents, and of the keys of the indexes, as if they took
-// as much on a disk; they are divided by the scale.
+// Collection and database statistics. Storage sizes are the plain sizes of the documents and index
+// keys, divided by the scale. Sources: manual, "collStats", "dbStats" and "$collStats".
 
 // CollectionStats answers collStats, also for a collection that does not exist.
 func (s *Server) CollectionStats(database, name string, scale int64) (bson.D, error) {
@@ -18,7 +17,7 @@ func (s *Server) CollectionStats(database, name string, scale int64) (bson.D, er
 		c = &collection{database: database, name: name}
 	}
 	if c.settings.view != nil {
-		return nil, notOnView(c)
+		return nil, viewNotSupported(c)
 	}
 	return c.stats(scale), nil
 }
@@ -48,7 +47,7 @@ func (c *collection) stats(scale int64) bson.D {
 		bson.E{Key: "indexSizes", Value: sizes}, bson.E{Key: "scaleFactor", Value: bsonval.Narrow(scale)})
 }
 
-// bytes are the sizes of the documents, and of the keys of each index.
+// bytes returns the total size of the documents, and of the keys of each index.
 func (c *collection) bytes() (data int64, keys []int64) {
 	keys = make([]int64, len(c.indexes))
 	for r := c.first; r != nil; r = r.next {
@@ -69,9 +68,9 @@ func (s *Server) DatabaseStats(database string, scale int64) bson.D {
 			continue
 		}
 		collections, objects, indexes = collections+1, objects+int64(c.size), indexes+int64(len(c.indexes))
-		size, ofIndexes := c.bytes()
+		size, indexSizes := c.bytes()
 		data += size
-		for _, n := range ofIndexes {
+		for _, n := range indexSizes {
 			keys += n
 		}
 	}

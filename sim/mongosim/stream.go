@@ -13,32 +13,32 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// Stream is a change stream on one collection, a database, or everything. It reads the oplog when
-// asked, shows only what a majority of the members has, and needs no closing.
+// Stream is a change stream on a collection, a database or the cluster. It reads the oplog on
+// demand, reports only majority-committed changes, and needs no closing.
 type Stream struct {
-	server      *Server
-	database    string
-	request     StreamRequest
-	stages      []streamStage
-	next        int    // number of the next oplog entry to look at
-	ended       *Entry // the drop or rename that the stream has not yet shown its invalidation for
-	done        bool
-	foreign     bool   // the resume token is of an event that this stream does not show
-	invalidated bson.D // token of the invalidation
-	split       *splitting
+	server        *Server
+	database      string
+	request       StreamRequest
+	stages        []streamStage
+	next          int    // position of the next oplog entry to scan
+	invalidatedBy *Entry // a drop or rename whose invalidate event is pending
+	done          bool
+	tokenNotFound bool   // the stream filters out the resume token's event
+	invalidated   bson.D // token of the invalidation
+	split         *splitState
 }
 
-// streamStage is one stage after $changeStream: a condition, or a change of the event's document.
+// streamStage is one stage after $changeStream: a filter or a transformation of the event.
 type streamStage struct {
 	match *matcher.Node
 	run   agg.Stage
 }
 
-// StreamRequest is a store.Watch with what drivers can ask for and the engine does not.
+// StreamRequest extends store.Watch with the driver options that the engine does not use.
 type StreamRequest struct {
 	store.Watch         // without a Collection, the whole database
 	Cluster      bool   // all databases
-	StartAfter   bson.D // like ResumeAfter, but also an invalidation's token
+	StartAfter   bson.D // like ResumeAfter, but accepts an invalidate token
 	StartAt      *bson.Timestamp
 	FullDocument string // of updates: "", "default", "updateLookup", "whenAvailable", "required"
 	BeforeChange string // "", "off", "whenAvailable", "required"
@@ -62,12 +62,12 @@ func (s *Server) Stream(database string, request StreamRequest) (*Stream, error)
 		return nil, err
 	}
 	if s.older {
-		if err := s.options.Version.shows(&request); err != nil {
+		if err := s.options.Version.checkStream(&request); err != nil {
 			return nil, err
 		}
 	}
 	if c := s.catalog.lookup(database, request.Collection); c != nil && c.settings.view != nil {
-		return nil, notOnView(c)
+		return nil, viewNotSupported(c)
 	}
 	st := &Stream{server: s, database: database, request: request, next: s.CommittedLen()}
 	if err := st.compile(); err != nil {
@@ -76,11 +76,11 @@ func (s *Server) Stream(database string, request StreamRequest) (*Stream, error)
 	return st, st.start()
 }
 
-// compile compiles the pipeline, unless the last stream of the same step had the same.
+// compile compiles the pipeline, unless it is cached for the request's store.Point.
 func (st *Stream) compile() error {
 	p, given := st.server.preparedFor(st.request.Point), st.request.Pipeline
-	if slices.EqualFunc(p.watched, given, bsonval.IdenticalDocuments) {
-		st.stages = p.changes
+	if slices.EqualFunc(p.streamSource, given, bsonval.IdenticalDocuments) {
+		st.stages = p.streamStages
 		return nil
 	}
 	for _, d := range given {
@@ -89,15 +89,15 @@ func (st *Stream) compile() error {
 		}
 	}
 	if st.split == nil {
-		p.watched, p.changes = given, st.stages
+		p.streamSource, p.streamStages = given, st.stages
 	}
 	return nil
 }
 
 func (r *StreamRequest) check() error {
 	given := 0
-	for _, is := range []bool{r.ResumeAfter != nil, r.StartAfter != nil, r.StartAt != nil} {
-		if is {
+	for _, isSet := range []bool{r.ResumeAfter != nil, r.StartAfter != nil, r.StartAt != nil} {
+		if isSet {
 			given++
 		}
 	}
@@ -113,7 +113,7 @@ func (r *StreamRequest) check() error {
 	return nil
 }
 
-// start goes to the place from which the stream was asked to show changes.
+// start seeks to the requested resume token or start time.
 func (st *Stream) start() error {
 	s := st.server
 	token := st.request.ResumeAfter
@@ -130,7 +130,7 @@ func (st *Stream) start() error {
 			return mongoerr.New(mongoerr.InvalidResumeToken,
 				"Attempting to resume a change stream using 'resumeAfter' is not allowed from an invalidate notification.")
 		}
-		st.next = s.after(p.time, p.index)
+		st.next = s.firstAfter(p.time, p.index)
 		if p.fragment > 0 {
 			if st.split == nil {
 				return mongoerr.New(mongoerr.ChangeStreamFatal, "To resume from a split event, the $changeStream pipeline must include a $changeStreamSplitLargeEvent stage")
@@ -140,16 +140,16 @@ func (st *Stream) start() error {
 			st.resumeAfter(p)
 		}
 	case st.request.StartAt != nil:
-		st.next = s.from(*st.request.StartAt)
+		st.next = s.firstAtOrAfter(*st.request.StartAt)
 	}
-	if st.next < s.history {
+	if st.next < s.historyStart {
 		return HistoryLost()
 	}
 	return nil
 }
 
-// resumeAfter looks for the token's event. A server replays it through the pipeline, and fails when
-// a later event comes out first.
+// resumeAfter checks the token's event. A server replays it through the pipeline, and fails if a
+// later event comes out first.
 func (st *Stream) resumeAfter(p resumePoint) {
 	if st.next <= st.server.oplog.first {
 		return
@@ -158,20 +158,20 @@ func (st *Stream) resumeAfter(p resumePoint) {
 	if !e.Time.Equal(p.time) || e.Index != p.index {
 		return // this member has not replicated it yet
 	}
-	if st.foreign = !st.concerns(e); st.foreign {
+	if st.tokenNotFound = !st.includes(e); st.tokenNotFound {
 		return
 	}
-	if st.ends(e) {
-		st.ended = e
+	if st.isInvalidatedBy(e) {
+		st.invalidatedBy = e
 	}
 	if len(st.stages) > 0 {
 		event, err := st.filtered(e, p.token())
-		st.foreign = event == nil && err == nil
+		st.tokenNotFound = event == nil && err == nil
 	}
 }
 
-// HistoryLost is what a change stream ends with whose place the oplog no longer has
-// (ChangeStreamHistoryLost). No driver resumes it.
+// HistoryLost returns the ChangeStreamHistoryLost error, which ends a stream whose resume point has
+// left the oplog. Drivers do not resume after it.
 func HistoryLost() error {
 	return mongoerr.New(mongoerr.HistoryLost,
 		"Executor error during getMore :: caused by :: Resume of change stream was not possible, as the "+
@@ -208,7 +208,7 @@ func (st *Stream) addStage(d bson.D) error {
 		if options, ok := d[0].Value.(bson.D); !ok || len(options) > 0 {
 			return mongoerr.New(7182800, "%s spec should be an empty object", name)
 		}
-		st.split = &splitting{}
+		st.split = &splitState{}
 		return nil
 	case "$redact":
 		return mongoerr.Unmodelled(name)
@@ -226,7 +226,7 @@ func (st *Stream) Next() (change store.Change, available bool, err error) {
 	if err != nil || e == nil {
 		return store.Change{}, false, err
 	}
-	operation, _ := st.update(e)
+	operation, _ := st.classify(e)
 	change = store.Change{Token: token, Operation: string(operation), Time: e.Time}
 	if event != nil {
 		change.Document, _ = bsonval.Get(event, "fullDocument").(bson.D)
@@ -255,10 +255,10 @@ func (st *Stream) NextEvent() (bson.D, error) {
 	return event, err
 }
 
-// Invalidated reports whether the stream has shown its last event.
+// Invalidated reports whether the stream has returned its last event.
 func (st *Stream) Invalidated() bool { return st.done }
 
-// Token resumes the stream after all that it has looked at, also before its first event.
+// Token returns a resume token for the position scanned so far, even before the first event.
 func (st *Stream) Token() bson.D {
 	if st.split != nil && len(st.split.pending) > 0 {
 		return st.split.last
@@ -266,17 +266,17 @@ func (st *Stream) Token() bson.D {
 	if st.invalidated != nil {
 		return st.invalidated
 	}
-	p := resumePoint{kind: tokenMark}
+	p := resumePoint{kind: tokenHighWaterMark}
 	if last := st.next - 1; last >= 0 && last < st.server.oplog.length {
 		p.time, p.index = st.server.oplog.at(last).Time, st.server.oplog.at(last).Index
 	}
 	return p.token()
 }
 
-// advance goes on to the next event that matches. The event's document is made if it is wanted, or
-// if a stage needs it.
-func (st *Stream) advance(wanted bool) (e *Entry, token, event bson.D, err error) {
-	if st.ended != nil {
+// advance moves to the next matching event. It builds the event document only if needEvent is set
+// or the resume token was not found.
+func (st *Stream) advance(needEvent bool) (e *Entry, token, event bson.D, err error) {
+	if st.invalidatedBy != nil {
 		if e, token, event, err = st.invalidate(); event != nil || err != nil {
 			return e, token, event, err
 		}
@@ -284,38 +284,38 @@ func (st *Stream) advance(wanted bool) (e *Entry, token, event bson.D, err error
 	if st.done {
 		return nil, nil, nil, store.ErrStreamClosed
 	}
-	if st.next < st.server.history {
+	if st.next < st.server.historyStart {
 		return nil, nil, nil, HistoryLost()
 	}
 	for visible := st.server.CommittedLen(); st.next < visible; {
 		e = st.server.oplog.at(st.next)
 		st.next++
-		if !st.concerns(e) {
+		if !st.includes(e) {
 			continue
 		}
-		if st.ends(e) {
-			st.ended = e
+		if st.isInvalidatedBy(e) {
+			st.invalidatedBy = e
 		}
 		token = resumePoint{time: e.Time, index: e.Index, kind: tokenEvent}.token()
-		if !wanted && !st.foreign {
+		if !needEvent && !st.tokenNotFound {
 			return e, token, nil, nil
 		}
-		if event, err = st.filtered(e, token); event != nil && st.foreign {
+		if event, err = st.filtered(e, token); event != nil && st.tokenNotFound {
 			return nil, nil, nil, mongoerr.New(mongoerr.ChangeStreamFatal,
 				"cannot resume stream; the resume token was not found. %s", bsonval.Format(token))
 		}
 		if event != nil || err != nil {
 			return e, token, event, err
 		}
-		if st.ended != nil {
-			return st.advance(wanted)
+		if st.invalidatedBy != nil {
+			return st.advance(needEvent)
 		}
 	}
 	return nil, nil, nil, nil
 }
 
-// concerns reports whether the stream shows such an entry at all.
-func (st *Stream) concerns(e *Entry) bool {
+// includes reports whether the entry is in the stream's scope, before any pipeline stage.
+func (st *Stream) includes(e *Entry) bool {
 	if e.Overwritten {
 		return false
 	}
@@ -336,9 +336,9 @@ func (st *Stream) concerns(e *Entry) bool {
 	return e.Database == st.database && (st.request.Collection == "" && !strings.HasPrefix(e.Collection, "system.") || e.Collection == st.request.Collection)
 }
 
-// ends reports whether the entry invalidates the stream. Source: manual, "Change Events",
+// isInvalidatedBy reports whether the entry invalidates the stream. Source: manual, "Change Events",
 // "invalidate Event".
-func (st *Stream) ends(e *Entry) bool {
+func (st *Stream) isInvalidatedBy(e *Entry) bool {
 	switch {
 	case st.request.Cluster:
 		return false
@@ -348,11 +348,10 @@ func (st *Stream) ends(e *Entry) bool {
 	return e.Operation == Drop || e.Operation == Rename
 }
 
-// invalidate ends the stream with an event, unless the pipeline does not let it through: then it
-// just ends.
+// invalidate ends the stream with an invalidate event, which the pipeline may filter out.
 func (st *Stream) invalidate() (*Entry, bson.D, bson.D, error) {
-	e := st.ended
-	st.ended, st.done = nil, true
+	e := st.invalidatedBy
+	st.invalidatedBy, st.done = nil, true
 	st.invalidated = resumePoint{time: e.Time, index: e.Index, kind: tokenInvalidate}.token()
 	event := bson.D{
 		{Key: "_id", Value: st.invalidated}, {Key: "operationType", Value: "invalidate"},
@@ -361,16 +360,16 @@ func (st *Stream) invalidate() (*Entry, bson.D, bson.D, error) {
 	if !st.server.isBefore(V60) {
 		event = append(event, bson.E{Key: "wallTime", Value: e.Wall})
 	}
-	event, err := st.pass(event)
+	event, err := st.runStages(event)
 	return e, st.invalidated, event, err
 }
 
 func (st *Stream) filtered(e *Entry, token bson.D) (bson.D, error) {
-	event, err := st.describe(e, token)
+	event, err := st.buildEvent(e, token)
 	if err != nil {
 		return nil, err
 	}
-	event, err = st.pass(event)
+	event, err = st.runStages(event)
 	if event == nil || err != nil || len(st.stages) == 0 {
 		return event, err
 	}
@@ -381,8 +380,8 @@ func (st *Stream) filtered(e *Entry, token bson.D) (bson.D, error) {
 	return event, nil
 }
 
-// pass runs an event through the stages, and returns nil if one does not let it through.
-func (st *Stream) pass(event bson.D) (bson.D, error) {
+// runStages runs an event through the pipeline, and returns nil if it is filtered out.
+func (st *Stream) runStages(event bson.D) (bson.D, error) {
 	at := st.server.moment()
 	for i := range st.stages {
 		if n := st.stages[i].match; n != nil {

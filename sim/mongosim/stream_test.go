@@ -32,10 +32,10 @@ func next(t testing.TB, st *Stream) store.Change {
 	return change
 }
 
-func nothing(t testing.TB, st *Stream) {
+func expectNoChange(t testing.TB, st *Stream) {
 	t.Helper()
 	if change, available, err := st.Next(); available || err != nil {
-		t.Fatalf("a change too many: %+v %v", change, err)
+		t.Fatalf("unexpected change: %+v %v", change, err)
 	}
 }
 
@@ -49,11 +49,11 @@ func code(err error) int32 {
 }
 
 // Source: manual, "Change Streams" and "Change Events".
-func TestStreamsShowWhatHappensAfterTheyOpen(t *testing.T) {
+func TestStreamsReportChangesAfterTheyOpen(t *testing.T) {
 	s := New(Options{})
 	insert(t, s, doc("_id", 0))
 	st := watch(t, s, store.Watch{})
-	nothing(t, st)
+	expectNoChange(t, st)
 	insert(t, s, doc("_id", 1, "x", 1))
 	run(t, s, updateOne(doc("_id", 1), doc("$set", doc("x", 2))))
 	run(t, s, updateOne(doc("_id", 1), doc("$set", doc("x", 2)))) // changes nothing
@@ -71,7 +71,7 @@ func TestStreamsShowWhatHappensAfterTheyOpen(t *testing.T) {
 		}
 		same(t, change.Document, want.document)
 	}
-	nothing(t, st)
+	expectNoChange(t, st)
 }
 
 func TestStreamsFilterOnTheServer(t *testing.T) {
@@ -83,7 +83,7 @@ func TestStreamsFilterOnTheServer(t *testing.T) {
 	run(t, s, updateOne(doc("_id", 1), doc("$set", doc("topic", "a"))))
 	same(t, next(t, st).Key, doc("_id", 2))
 	same(t, next(t, st).Key, doc("_id", 1))
-	nothing(t, st)
+	expectNoChange(t, st)
 }
 
 func TestStreamsResumeAfterATokenWithoutGapOrRepetition(t *testing.T) {
@@ -98,7 +98,7 @@ func TestStreamsResumeAfterATokenWithoutGapOrRepetition(t *testing.T) {
 		for j := i + 1; j < 5; j++ {
 			same(t, next(t, second).Key, doc("_id", j))
 		}
-		nothing(t, second)
+		expectNoChange(t, second)
 	}
 }
 
@@ -133,11 +133,11 @@ func TestStreamsFailWithMongoDBsCodes(t *testing.T) {
 		t.Errorf("a stream that fell behind: %v", err)
 	}
 	if len(s.OplogSince(0)) != 4 {
-		t.Error("the history of the simulation is gone")
+		t.Error("ForgetHistory dropped oplog entries")
 	}
 }
 
-func TestATrimmedOplogServesWhatIsNew(t *testing.T) {
+func TestTrimmedOplogServesRecentEntries(t *testing.T) {
 	s := New(Options{})
 	insert(t, s, doc("_id", 0))
 	begin, uuid := s.LastWrite(), s.uuid(s.oplog.last())
@@ -147,7 +147,7 @@ func TestATrimmedOplogServesWhatIsNew(t *testing.T) {
 		s.Trim(300)
 		same(t, next(t, following).Key, doc("_id", i+1))
 	}
-	if held := s.OplogLen() - s.oplog.first; held < 300 || held > 300+1<<pieceBits {
+	if held := s.OplogLen() - s.oplog.first; held < 300 || held > 300+1<<chunkBits {
 		t.Errorf("%d of %d entries are held", held, s.OplogLen())
 	}
 	same(t, s.uuid(s.oplog.last()), uuid)
@@ -165,7 +165,7 @@ func TestATrimmedOplogServesWhatIsNew(t *testing.T) {
 		t.Fatal(err)
 	}
 	same(t, next(t, last).Key, doc("_id", 1000))
-	find := everything()
+	find := findAll()
 	find.Collection = "c"
 	if _, err := s.Execute(Caller{Now: noon, At: &ReadAt{Time: begin}}, "db", &Request{Command: find}); code(err) != mongoerr.SnapshotTooOld {
 		t.Errorf("an old snapshot: %v", err)
@@ -277,7 +277,7 @@ func TestTheLogicalClockNeverGoesBack(t *testing.T) {
 	}
 }
 
-// See gap.go.
+// See reserve.go.
 func TestAReservedTimestampBecomesVisibleLate(t *testing.T) {
 	s := New(Options{})
 	publish := func(id string) store.Command {
@@ -307,7 +307,7 @@ func TestHelloDescribesTheServer(t *testing.T) {
 	}
 }
 
-func TestUnorderedInsertsGoOn(t *testing.T) {
+func TestUnorderedInsertsContinueAfterErrors(t *testing.T) {
 	s := New(Options{})
 	documents := []bson.D{doc("_id", 1), doc("_id", 1), doc("_id", a{}), doc("_id", 2)}
 	reply, err := s.Run(noon, "db", store.Command{Kind: store.Insert, Collection: "c", Documents: documents})
@@ -322,7 +322,7 @@ func TestUnorderedInsertsGoOn(t *testing.T) {
 	}
 }
 
-func TestServersMakeAnIDWhereThereIsNone(t *testing.T) {
+func TestServerGeneratesMissingIDs(t *testing.T) {
 	s, again := New(Options{Seed: 5}), New(Options{Seed: 5})
 	for _, server := range []*Server{s, again} {
 		insert(t, server, doc("x", 1), doc("x", 2))
@@ -372,7 +372,7 @@ func TestValuesAreEncodedAsTheDriverDoes(t *testing.T) {
 }
 
 // Source: the tests of operators in src/mongo/db/update, and pipeline_executor_test.cpp there.
-func TestAnEventTellsWhatTheServerLogs(t *testing.T) {
+func TestUpdateEventsMatchTheServerOplog(t *testing.T) {
 	long := strings.Repeat("x", 200)
 	for _, row := range []struct {
 		before, update bson.D

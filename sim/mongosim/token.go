@@ -11,19 +11,19 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// A resume token names a place in the oplog. It looks like a server's: a document with one string
-// of hexadecimal digits that starts with 82 and the time; the rest is ours. Applications may not
-// read it.
+// A resume token encodes an oplog position. Like a server's, it is a document with one hexadecimal
+// string that starts with 82 and the time. The rest is the model's own format, since tokens are
+// opaque to applications.
 
 type tokenKind string
 
 const (
-	tokenEvent      tokenKind = "46" // after an event
-	tokenInvalidate tokenKind = "49" // after the event that ended the stream
-	tokenMark       tokenKind = "4D" // after all that there was up to then
+	tokenEvent         tokenKind = "46" // after an event
+	tokenInvalidate    tokenKind = "49" // after the event that ended the stream
+	tokenHighWaterMark tokenKind = "4D" // after all entries up to that time
 )
 
-// resumePoint is what a token says.
+// resumePoint is a decoded resume token.
 type resumePoint struct {
 	time  bson.Timestamp
 	index uint32
@@ -64,7 +64,7 @@ func parseToken(d bson.D) (resumePoint, error) {
 	}
 	p := resumePoint{bson.Timestamp{T: uint32(seconds), I: uint32(increment)}, uint32(index), tokenKind(data[18:20]), uint16(fragment)}
 	switch p.kind {
-	case tokenEvent, tokenInvalidate, tokenMark:
+	case tokenEvent, tokenInvalidate, tokenHighWaterMark:
 		return p, nil
 	}
 	return bad()

@@ -13,22 +13,21 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// Transactions see the data as it was when they began, and their own writes. Of two that change the
-// same document the first to do so goes on; the other fails at once with WriteConflict. Writes
-// outside of transactions wait instead. Nobody sees a transaction's writes before it commits, and
-// then all of them at once. Source: manual, "Transactions", and "Production Considerations",
-// "In-progress Transactions and Write Conflicts".
+// Transactions have snapshot isolation and see their own writes. If two write the same document,
+// the first writer wins and the other fails at once with WriteConflict. Writes outside transactions
+// wait instead. A transaction's writes become visible atomically at commit. Source: manual,
+// "Transactions", and "Production Considerations", "In-progress Transactions and Write Conflicts".
 
-// Transaction is a multi-document transaction under way.
+// Transaction is a multi-document transaction.
 type Transaction struct {
-	// ReadConcern is the level that the client began it with. The model does not read it.
+	// ReadConcern is the level that the client requested. The model does not use it.
 	ReadConcern string
 
 	view
 	session string
 	number  int64
 	entries []Entry
-	removed []*record // by its Delete entries, in their order
+	removed []*record // one per Delete entry, in order
 	state   transactionState
 	expires time.Time
 	commit  bson.Timestamp
@@ -42,31 +41,32 @@ const (
 	aborted
 )
 
-// TransactionLifetime is how long a transaction may last, unless the server is told otherwise.
-// Source: manual, transactionLifetimeLimitSeconds.
+// TransactionLifetime is the default time limit of a transaction. Source: manual,
+// transactionLifetimeLimitSeconds.
 const TransactionLifetime = 60 * time.Second
 
 // TransactionLifetime is how long a transaction may last on this server.
 func (s *Server) TransactionLifetime() time.Duration { return cmp.Or(s.lifetime, TransactionLifetime) }
 
-// SetTransactionLifetime is for transactions that begin from now on.
+// SetTransactionLifetime sets the time limit of transactions that begin from now on.
 func (s *Server) SetTransactionLifetime(lifetime time.Duration) { s.lifetime = lifetime }
 
 func (t *Transaction) ended() bool { return t.state != inProgress }
 
-func (t *Transaction) gone() error {
-	return t.without("Transaction with { txnNumber: %d } has been aborted.")
+func (t *Transaction) endedError() error {
+	return t.endedErrorf("Transaction with { txnNumber: %d } has been aborted.")
 }
 
-// without is the error of a statement whose transaction is not there.
-func (t *Transaction) without(format string) error {
+// endedErrorf returns the error for a statement of an ended transaction. format is the message if
+// it was aborted.
+func (t *Transaction) endedErrorf(format string) error {
 	if t.state == committed {
 		return mongoerr.New(mongoerr.TransactionCommitted, "Transaction with { txnNumber: %d } has been committed.", t.number)
 	}
 	return transient(mongoerr.New(mongoerr.NoSuchTransaction, format, t.number))
 }
 
-// Begin starts the transaction with the number in a session. What the session did before has ended.
+// Begin starts the transaction with the given number in a session, aborting any earlier one.
 func (s *Server) Begin(now time.Time, session string, number int64) (*Transaction, error) {
 	s.now = now
 	if s.options.Standalone {
@@ -85,7 +85,7 @@ func (s *Server) Begin(now time.Time, session string, number int64) (*Transactio
 				number, m.describe())
 		}
 	}
-	s.leave(m)
+	s.abortSessionTransaction(m)
 	m.start(number)
 	t := &Transaction{view: *s.viewAt(s.oplog.length), session: session, number: number, expires: now.Add(s.TransactionLifetime())}
 	m.transaction, s.open = t, append(s.open, t)
@@ -97,7 +97,7 @@ func tooOld(session string, number, newest int64) error {
 		"with txnNumber %d has already started on this session.", number, session, newest)
 }
 
-func (m *memory) describe() string {
+func (m *sessionState) describe() string {
 	switch {
 	case m.transaction == nil && !m.committed:
 		return "None"
@@ -129,7 +129,7 @@ func (s *Server) Continue(now time.Time, session string, number int64) (*Transac
 	return m.transaction, nil
 }
 
-// Commit makes the transaction's writes visible. To commit it again is a success.
+// Commit makes the transaction's writes visible. It is idempotent.
 func (s *Server) Commit(now time.Time, t *Transaction) error {
 	s.now = now
 	if t.state == committed {
@@ -139,9 +139,9 @@ func (s *Server) Commit(now time.Time, t *Transaction) error {
 		return err
 	}
 	if t.ended() {
-		return t.gone()
+		return t.endedError()
 	}
-	if err := s.createdMeanwhile(t); err != nil {
+	if err := s.checkCreateConflict(t); err != nil {
 		s.abort(t)
 		return err
 	}
@@ -162,10 +162,10 @@ func (s *Server) Commit(now time.Time, t *Transaction) error {
 	return nil
 }
 
-// createdMeanwhile refuses to commit a new collection whose name somebody else has given to one
+// checkCreateConflict fails a commit that creates a collection which another client has created
 // since the transaction began. Source: src/mongo/db/catalog/collection_catalog.cpp,
-// ensureCollectionIsNew, which the command commitTransaction calls.
-func (s *Server) createdMeanwhile(t *Transaction) error {
+// ensureCollectionIsNew, which commitTransaction calls.
+func (s *Server) checkCreateConflict(t *Transaction) error {
 	for i := range t.entries {
 		if e := &t.entries[i]; e.Operation == Create && s.catalog.lookup(e.Database, e.Collection) != nil {
 			return writeConflict(fmt.Sprintf("Collection namespace '%s.%s' is already in use.", e.Database, e.Collection))
@@ -182,7 +182,7 @@ func (s *Server) checkCatalogUnchanged(database, name string) error {
 	}
 
 	for i := s.transaction.position; i < s.oplog.length; i++ {
-		if e := s.oplog.at(i); e.concerns(database, name) && !e.onDocument() {
+		if e := s.oplog.at(i); e.affects(database, name) && !e.isDocumentWrite() {
 			if e.Operation == Create {
 				return nil // the transaction creates it too, and the commit conflicts
 			}
@@ -193,11 +193,11 @@ func (s *Server) checkCatalogUnchanged(database, name string) error {
 	return nil
 }
 
-// Abort ends the transaction without a trace.
+// Abort ends the transaction and discards its writes.
 func (s *Server) Abort(now time.Time, t *Transaction) error {
 	s.now = now
 	if t.ended() {
-		return t.gone()
+		return t.endedError()
 	}
 	s.abort(t)
 	return nil
@@ -221,7 +221,7 @@ func (s *Server) close(t *Transaction) {
 	}
 }
 
-// ExpireTransactions aborts those that have lasted too long.
+// ExpireTransactions aborts the transactions that have exceeded their lifetime.
 func (s *Server) ExpireTransactions(now time.Time) {
 	s.now = now
 	s.expireTransactions()
@@ -248,21 +248,20 @@ func (s *Server) expireTransactions() {
 
 const labelTransient = store.LabelTransientTransaction
 
-// onDocument is why a write to a document conflicts with another.
-const onDocument = "Write conflict during plan execution and yielding is disabled."
+const documentConflictReason = "Write conflict during plan execution and yielding is disabled."
 
-func writeConflict(why string) error {
-	return transient(mongoerr.New(mongoerr.WriteConflict, "Caused by :: %s :: Please retry your operation or multi-document transaction.", why))
+func writeConflict(reason string) error {
+	return transient(mongoerr.New(mongoerr.WriteConflict, "Caused by :: %s :: Please retry your operation or multi-document transaction.", reason))
 }
 
 // codeNotInTransaction is OperationNotSupportedInTransaction.
 const codeNotInTransaction = 263
 
-// indexable refuses indexes that the running transaction may not build: it may do so only on a
-// collection that it has itself created and put nothing into. To ask for indexes that exist is no
-// harm. Source: manual, "Transactions", "Create Collections and Indexes in a Transaction"; the
-// order of the tests is that of src/mongo/db/commands/create_indexes.cpp.
-func (s *Server) indexable(database string, request *Request) error {
+// checkIndexBuildAllowed lets a transaction build indexes only on an empty collection that it
+// created itself. Requesting existing indexes is always allowed. Source: manual, "Transactions",
+// "Create Collections and Indexes in a Transaction"; the order of the checks follows
+// src/mongo/db/commands/create_indexes.cpp.
+func (s *Server) checkIndexBuildAllowed(database string, request *Request) error {
 	if s.transaction == nil {
 		return nil
 	}
@@ -270,27 +269,27 @@ func (s *Server) indexable(database string, request *Request) error {
 	if c == nil || !c.lacksAny(request.Indexes) {
 		return nil
 	}
-	fault := ""
+	problem := ""
 	switch {
 	case !s.transaction.created(c):
-		fault = "existing"
+		problem = "existing"
 	case c.size > 0:
-		fault = "non-empty"
+		problem = "non-empty"
 	default:
 		return nil
 	}
-	return mongoerr.New(codeNotInTransaction, "Cannot create new indexes on %s collection %s in a multi-document transaction.", fault, c.namespace())
+	return mongoerr.New(codeNotInTransaction, "Cannot create new indexes on %s collection %s in a multi-document transaction.", problem, c.namespace())
 }
 
-// lacksAny reports whether a collection has not all of the indexes. Whoever builds them says what
-// is wrong with a definition.
+// lacksAny reports whether any of the indexes is missing. It returns false for an invalid
+// definition, which createIndexes reports.
 func (c *collection) lacksAny(definitions []store.Index) bool {
 	for _, definition := range definitions {
 		definition, err := checkDefinition(definition)
 		if err != nil {
 			return false
 		}
-		if exists, err := conflict(c.indexes, newDesign(definition)); err != nil {
+		if exists, err := checkIndexConflict(c.indexes, newIndexSpec(definition)); err != nil {
 			return false
 		} else if !exists {
 			return true
@@ -305,40 +304,41 @@ func (t *Transaction) created(c *collection) bool {
 	})
 }
 
-// guard refuses a write that another transaction is in the way of. after is nil for a deletion.
-func (s *Server) guard(c *collection, id any, after bson.D) error {
+// checkWriteConflict rejects a write that conflicts with another transaction. after is nil for a
+// delete.
+func (s *Server) checkWriteConflict(c *collection, id any, after bson.D) error {
 	t := s.transaction
 	if t == nil && len(s.open) == 0 {
 		return nil
 	}
 	for _, other := range s.open {
-		if other != t && other.holds(c, id, after) {
+		if other != t && other.conflictsWith(c, id, after) {
 			if t == nil {
 				return ErrBlocked
 			}
-			return writeConflict(onDocument)
+			return writeConflict(documentConflictReason)
 		}
 	}
 	if t == nil {
 		return nil
 	}
-	if err := s.cappedInTransaction(c); err != nil {
+	if err := s.checkNotCapped(c); err != nil {
 		return err
 	}
 	for i := t.position; i < s.oplog.length; i++ {
 		if e := s.oplog.at(i); e.ID != nil && e.Collection == c.name && e.Database == c.database && bsonval.Equal(e.ID, id) {
-			return writeConflict(onDocument)
+			return writeConflict(documentConflictReason)
 		}
 	}
-	if after != nil && s.taken(t, c, id, after) {
-		return writeConflict(onDocument)
+	if after != nil && s.keyCommittedSince(t, c, id, after) {
+		return writeConflict(documentConflictReason)
 	}
 	return nil
 }
 
-// holds reports whether the transaction has written the document, or one with the same key in a
+// conflictsWith reports whether the transaction has written the document, or one with the same key in a
 // unique index.
-func (t *Transaction) holds(c *collection, id any, after bson.D) bool {
+func (t *Transaction) conflictsWith(c *collection, id any, after bson.D) bool {
 	for i := range t.entries {
 		e := &t.entries[i]
 		if e.Collection != c.name || e.Database != c.database || e.ID == nil {
@@ -348,7 +348,7 @@ func (t *Transaction) holds(c *collection, id any, after bson.D) bool {
 			return true
 		}
 		for _, x := range c.indexes {
-			if after != nil && e.After != nil && x.unique() && !x.isID() && x.share(after, e.After) {
+			if after != nil && e.After != nil && x.unique() && !x.isID() && x.sharesKey(after, e.After) {
 				return true
 			}
 		}
@@ -356,16 +356,16 @@ func (t *Transaction) holds(c *collection, id any, after bson.D) bool {
 	return false
 }
 
-// taken reports whether a document that was committed after the transaction began has a key of the
+// keyCommittedSince reports whether a document that was committed after the transaction began has a key of the
 // new one in a unique index.
-func (s *Server) taken(t *Transaction, c *collection, id any, after bson.D) bool {
+func (s *Server) keyCommittedSince(t *Transaction, c *collection, id any, after bson.D) bool {
 	for i := t.position; i < s.oplog.length; i++ {
 		e := s.oplog.at(i)
 		if e.After == nil || e.Collection != c.name || e.Database != c.database || bsonval.Equal(e.ID, id) {
 			continue
 		}
 		for _, x := range c.indexes {
-			if x.unique() && !x.isID() && x.share(after, e.After) {
+			if x.unique() && !x.isID() && x.sharesKey(after, e.After) {
 				return true
 			}
 		}
@@ -373,8 +373,8 @@ func (s *Server) taken(t *Transaction, c *collection, id any, after bson.D) bool
 	return false
 }
 
-// share reports whether two documents have a key in common.
-func (x *index) share(a, b bson.D) bool {
+// sharesKey reports whether two documents have a key in common.
+func (x *index) sharesKey(a, b bson.D) bool {
 	one, err := x.keysOf(a)
 	if err != nil {
 		return false

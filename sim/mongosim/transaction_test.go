@@ -30,9 +30,9 @@ func within(s *Server, t *Transaction, command store.Command) (Outcome, error) {
 	return s.Execute(caller, "db", &Request{Command: command})
 }
 
-func must(t testing.TB, s *Server, in *Transaction, command store.Command) Outcome {
+func must(t testing.TB, s *Server, txn *Transaction, command store.Command) Outcome {
 	t.Helper()
-	outcome, err := within(s, in, command)
+	outcome, err := within(s, txn, command)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,11 +43,11 @@ func set(id, value any) store.Command {
 	return store.Command{Kind: store.Update, Filter: doc("_id", id), Update: doc("$set", doc("x", value)), Upsert: true}
 }
 
-func everything() store.Command { return store.Command{Kind: store.Find, Sort: doc("_id", 1)} }
+func findAll() store.Command { return store.Command{Kind: store.Find, Sort: doc("_id", 1)} }
 
-func commit(t testing.TB, s *Server, in *Transaction) {
+func commit(t testing.TB, s *Server, txn *Transaction) {
 	t.Helper()
-	if err := s.Commit(noon, in); err != nil {
+	if err := s.Commit(noon, txn); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -55,25 +55,25 @@ func commit(t testing.TB, s *Server, in *Transaction) {
 func TestATransactionSeesItsSnapshotAndItsOwnWrites(t *testing.T) {
 	s := New(Options{})
 	insert(t, s, doc("_id", 1, "x", 1), doc("_id", 2, "x", 1))
-	in := begin(t, s, "a", 1)
+	txn := begin(t, s, "a", 1)
 	insert(t, s, doc("_id", 3, "x", 1)) // committed after it began
 	run(t, s, store.Command{Kind: store.Delete, Collection: "c", Filter: doc("_id", 2)})
-	must(t, s, in, set(1, 2))
-	must(t, s, in, set(9, 2))
-	same(t, must(t, s, in, everything()).Documents, []bson.D{doc("_id", 1, "x", 2), doc("_id", 2, "x", 1), doc("_id", 9, "x", 2)})
-	same(t, must(t, s, nil, everything()).Documents, []bson.D{doc("_id", 1, "x", 1), doc("_id", 3, "x", 1)})
-	commit(t, s, in)
-	same(t, must(t, s, nil, everything()).Documents, []bson.D{doc("_id", 1, "x", 2), doc("_id", 3, "x", 1), doc("_id", 9, "x", 2)})
+	must(t, s, txn, set(1, 2))
+	must(t, s, txn, set(9, 2))
+	same(t, must(t, s, txn, findAll()).Documents, []bson.D{doc("_id", 1, "x", 2), doc("_id", 2, "x", 1), doc("_id", 9, "x", 2)})
+	same(t, must(t, s, nil, findAll()).Documents, []bson.D{doc("_id", 1, "x", 1), doc("_id", 3, "x", 1)})
+	commit(t, s, txn)
+	same(t, must(t, s, nil, findAll()).Documents, []bson.D{doc("_id", 1, "x", 2), doc("_id", 3, "x", 1), doc("_id", 9, "x", 2)})
 }
 
-func TestAllWritesOfATransactionBecomeVisibleAtOneTime(t *testing.T) {
+func TestTransactionWritesBecomeVisibleAtomically(t *testing.T) {
 	s := New(Options{})
 	st := watch(t, s, store.Watch{})
-	in := begin(t, s, "a", 1)
-	must(t, s, in, set(1, 1))
-	must(t, s, in, set(2, 1))
-	nothing(t, st)
-	commit(t, s, in)
+	txn := begin(t, s, "a", 1)
+	must(t, s, txn, set(1, 1))
+	must(t, s, txn, set(2, 1))
+	expectNoChange(t, st)
+	commit(t, s, txn)
 	entries := s.OplogSince(s.OplogLen() - 2)
 	if !entries[0].Time.Equal(entries[1].Time) {
 		t.Errorf("written at %v and %v", entries[0].Time, entries[1].Time)
@@ -86,23 +86,23 @@ func TestAllWritesOfATransactionBecomeVisibleAtOneTime(t *testing.T) {
 
 func TestAnAbortedTransactionLeavesNoTrace(t *testing.T) {
 	s := New(Options{})
-	in := begin(t, s, "a", 1)
-	must(t, s, in, set(1, 1))
-	if err := s.Abort(noon, in); err != nil {
+	txn := begin(t, s, "a", 1)
+	must(t, s, txn, set(1, 1))
+	if err := s.Abort(noon, txn); err != nil {
 		t.Fatal(err)
 	}
 	if len(s.Documents("db", "c")) != 0 || s.OplogLen() != 0 {
-		t.Error("something is there")
+		t.Error("the aborted transaction left data behind")
 	}
-	if err := s.Commit(noon, in); code(err) != mongoerr.NoSuchTransaction {
+	if err := s.Commit(noon, txn); code(err) != mongoerr.NoSuchTransaction {
 		t.Errorf("committed afterwards: %v", err)
 	}
-	if _, err := within(s, in, everything()); code(err) != mongoerr.NoSuchTransaction {
+	if _, err := within(s, txn, findAll()); code(err) != mongoerr.NoSuchTransaction {
 		t.Errorf("used afterwards: %v", err)
 	}
 }
 
-func TestOfTwoTransactionsOnOneDocumentTheFirstWriterGoesOn(t *testing.T) {
+func TestFirstWriterWinsAWriteConflict(t *testing.T) {
 	for name, committed := range map[string]bool{"while the first is open": false, "after the first has committed": true} {
 		s := New(Options{})
 		insert(t, s, doc("_id", 1, "x", 0))
@@ -112,8 +112,8 @@ func TestOfTwoTransactionsOnOneDocumentTheFirstWriterGoesOn(t *testing.T) {
 			commit(t, s, one)
 		}
 		_, err := within(s, two, set(1, 2))
-		var answer *store.Error
-		if code(err) != mongoerr.WriteConflict || !errors.As(err, &answer) || !answer.HasLabel(store.LabelTransientTransaction) {
+		var serverErr *store.Error
+		if code(err) != mongoerr.WriteConflict || !errors.As(err, &serverErr) || !serverErr.HasLabel(store.LabelTransientTransaction) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if err := s.Commit(noon, two); code(err) != mongoerr.NoSuchTransaction {
@@ -140,11 +140,11 @@ func TestUniqueKeysOfOpenTransactionsConflict(t *testing.T) {
 	}
 }
 
-func TestAWriteOutsideWaitsForTheTransactionAndLeavesNothingBehindMeanwhile(t *testing.T) {
+func TestWriteBlockedByATransactionHasNoEffect(t *testing.T) {
 	s := New(Options{})
 	insert(t, s, doc("_id", 1, "x", 0), doc("_id", 2, "x", 0))
-	in := begin(t, s, "a", 1)
-	must(t, s, in, set(2, 1))
+	txn := begin(t, s, "a", 1)
+	must(t, s, txn, set(2, 1))
 	before := s.OplogLen()
 	all := store.Command{Kind: store.Update, Multi: true, Update: doc("$inc", doc("x", 10))}
 	if _, err := within(s, nil, all); !errors.Is(err, ErrBlocked) {
@@ -153,17 +153,17 @@ func TestAWriteOutsideWaitsForTheTransactionAndLeavesNothingBehindMeanwhile(t *t
 	if s.OplogLen() != before {
 		t.Error("half of the write was done")
 	}
-	commit(t, s, in)
+	commit(t, s, txn)
 	must(t, s, nil, all)
-	same(t, must(t, s, nil, everything()).Documents, []bson.D{doc("_id", 1, "x", 10), doc("_id", 2, "x", 11)})
+	same(t, must(t, s, nil, findAll()).Documents, []bson.D{doc("_id", 1, "x", 10), doc("_id", 2, "x", 11)})
 }
 
-func TestATransactionEndsWithItsTimeItsErrorsAndItsSession(t *testing.T) {
+func TestTransactionAbortsOnTimeoutErrorOrSessionReuse(t *testing.T) {
 	s := New(Options{})
 	insert(t, s, doc("_id", 1))
 	late := begin(t, s, "a", 1)
 	if found, err := s.Continue(noon.Add(TransactionLifetime), "a", 1); err != nil || !found.ended() {
-		t.Errorf("it outlives its time: %v", err)
+		t.Errorf("the transaction outlived its lifetime: %v", err)
 	}
 	failed := begin(t, s, "b", 1)
 	if _, err := within(s, failed, store.Command{Kind: store.Insert, Documents: []bson.D{doc("_id", 1)}}); code(err) != mongoerr.DuplicateKey {
@@ -171,8 +171,8 @@ func TestATransactionEndsWithItsTimeItsErrorsAndItsSession(t *testing.T) {
 	}
 	left := begin(t, s, "c", 1)
 	begin(t, s, "c", 2)
-	for name, in := range map[string]*Transaction{"time": late, "error": failed, "session": left} {
-		if err := s.Commit(noon, in); code(err) != mongoerr.NoSuchTransaction {
+	for name, txn := range map[string]*Transaction{"time": late, "error": failed, "session": left} {
+		if err := s.Commit(noon, txn); code(err) != mongoerr.NoSuchTransaction {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -184,11 +184,11 @@ func TestATransactionEndsWithItsTimeItsErrorsAndItsSession(t *testing.T) {
 	}
 }
 
-func TestToCommitAgainIsASuccess(t *testing.T) {
+func TestCommitIsIdempotent(t *testing.T) {
 	s := New(Options{})
-	in := begin(t, s, "a", 1)
-	must(t, s, in, set(1, 1))
-	commit(t, s, in)
+	txn := begin(t, s, "a", 1)
+	must(t, s, txn, set(1, 1))
+	commit(t, s, txn)
 	length := s.OplogLen()
 	again, err := s.Continue(noon, "a", 1)
 	if err != nil {
@@ -205,13 +205,13 @@ func TestToCommitAgainIsASuccess(t *testing.T) {
 
 func TestACollectionAndItsIndexesCanBeMadeInATransaction(t *testing.T) {
 	s := New(Options{})
-	in := begin(t, s, "a", 1)
-	must(t, s, in, createIndexes(store.Index{Name: "x", Keys: doc("x", 1), Unique: true}))
-	must(t, s, in, set(1, 1))
+	txn := begin(t, s, "a", 1)
+	must(t, s, txn, createIndexes(store.Index{Name: "x", Keys: doc("x", 1), Unique: true}))
+	must(t, s, txn, set(1, 1))
 	if _, exists := s.IndexCount(Caller{Now: noon, SecondaryOK: true}, "db", "c"); exists {
 		t.Error("others see it before it is committed")
 	}
-	commit(t, s, in)
+	commit(t, s, txn)
 	fail(t, s, mongoerr.DuplicateKey, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 2, "x", 1)}})
 }
 
@@ -237,11 +237,11 @@ func TestATransactionBuildsIndexesOnlyOnAnEmptyCollectionOfItsOwn(t *testing.T) 
 			for _, command := range c.prepare {
 				must(t, s, nil, command)
 			}
-			in := begin(t, s, "a", 1)
+			txn := begin(t, s, "a", 1)
 			for _, command := range c.inside {
-				must(t, s, in, command)
+				must(t, s, txn, command)
 			}
-			_, err := within(s, in, createIndexes(c.index))
+			_, err := within(s, txn, createIndexes(c.index))
 			if c.code != 0 && !store.HasCode(err, c.code) || c.code == 0 && err != nil {
 				t.Errorf("got %v; want code %d", err, c.code)
 			}
@@ -255,7 +255,7 @@ func TestASnapshotReadSeesThePast(t *testing.T) {
 	then := s.LastWrite()
 	run(t, s, store.Command{Kind: store.Update, Collection: "c", Filter: doc(), Update: doc("$set", doc("x", 2))})
 	insert(t, s, doc("_id", 2))
-	find := everything()
+	find := findAll()
 	find.Collection = "c"
 	past, err := s.Execute(Caller{Now: noon, At: &ReadAt{Time: then}}, "db", &Request{Command: find})
 	if err != nil {
@@ -269,7 +269,7 @@ func TestASnapshotReadSeesThePast(t *testing.T) {
 }
 
 // Source: the drivers' specification "Retryable Writes".
-func TestAStatementThatIsSentAgainIsRecognised(t *testing.T) {
+func TestRetriedStatementIsRecognised(t *testing.T) {
 	s := New(Options{})
 	statement := &Statement{Session: "a", Number: 1}
 	increment := &Request{Command: store.Command{
@@ -291,34 +291,34 @@ func TestAStatementThatIsSentAgainIsRecognised(t *testing.T) {
 	same(t, again.Created, first.Created)
 	for _, other := range []*Statement{{Session: "a", Number: 1, Place: 1}, {Session: "b", Number: 1}, {Session: "a", Number: 2}} {
 		if done, err := s.Executed(other); err != nil || done != nil {
-			t.Errorf("%+v is taken for it: %v", other, err)
+			t.Errorf("%+v is treated as a retry: %v", other, err)
 		}
 	}
 	if _, err := s.Executed(statement); code(err) != mongoerr.TransactionTooOld {
-		t.Errorf("a number that is over: %v", err)
+		t.Errorf("a stale txnNumber: %v", err)
 	}
 	if _, err := New(Options{Standalone: true}).Executed(statement); code(err) != mongoerr.IllegalOperation {
 		t.Errorf("on a standalone: %v", err)
 	}
 }
 
-func TestATransactionDoesNotCommitACollectionThatSomebodyElseHasCreated(t *testing.T) {
+func TestCommitConflictsWithConcurrentCollectionCreation(t *testing.T) {
 	others := func(s *Server) {
 		run(t, s, createIndexes(store.Index{Name: "x", Keys: doc("x", 1), Unique: true}))
 		insert(t, s, doc("_id", 2, "x", 7))
 	}
 	for name, first := range map[string]bool{"before its write": true, "after its write": false} {
 		s := New(Options{})
-		in := begin(t, s, "a", 1)
+		txn := begin(t, s, "a", 1)
 		if first {
 			others(s)
-			must(t, s, in, set(1, 7))
+			must(t, s, txn, set(1, 7))
 		} else {
-			must(t, s, in, set(1, 8))
+			must(t, s, txn, set(1, 8))
 			others(s)
 		}
-		var answer *store.Error
-		if err := s.Commit(noon, in); !errors.As(err, &answer) || answer.Code != mongoerr.WriteConflict || !answer.HasLabel(store.LabelTransientTransaction) {
+		var serverErr *store.Error
+		if err := s.Commit(noon, txn); !errors.As(err, &serverErr) || serverErr.Code != mongoerr.WriteConflict || !serverErr.HasLabel(store.LabelTransientTransaction) {
 			t.Errorf("%s: %v", name, err)
 		}
 		same(t, s.Documents("db", "c"), []bson.D{doc("_id", 2, "x", 7)})
@@ -326,7 +326,7 @@ func TestATransactionDoesNotCommitACollectionThatSomebodyElseHasCreated(t *testi
 }
 
 // Source: manual, "Production Considerations", "In-progress Transactions and DDL Operations".
-func TestWhatChangesACollectionWaitsForATransactionThatHasWrittenToIt(t *testing.T) {
+func TestDDLWaitsForOpenTransactions(t *testing.T) {
 	for name, change := range map[string]func(s *Server) error{
 		"an index": func(s *Server) error {
 			_, err := within(s, nil, createIndexes(store.Index{Name: "x", Keys: doc("x", 1), Unique: true}))
@@ -341,13 +341,13 @@ func TestWhatChangesACollectionWaitsForATransactionThatHasWrittenToIt(t *testing
 		s := New(Options{})
 		insert(t, s, doc("_id", 1, "x", 1), doc("_id", 2, "x", 2))
 		run(t, s, store.Command{Kind: store.Insert, Collection: "other", Documents: []bson.D{doc("_id", 3)}})
-		in := begin(t, s, "a", 1)
-		must(t, s, in, set(1, 2))
+		txn := begin(t, s, "a", 1)
+		must(t, s, txn, set(1, 2))
 		before := s.OplogLen()
 		if err := change(s); !errors.Is(err, ErrBlocked) || s.OplogLen() != before {
 			t.Errorf("%s: %v", name, err)
 		}
-		commit(t, s, in)
-		same(t, must(t, s, nil, everything()).Documents, []bson.D{doc("_id", 1, "x", 2), doc("_id", 2, "x", 2)})
+		commit(t, s, txn)
+		same(t, must(t, s, nil, findAll()).Documents, []bson.D{doc("_id", 1, "x", 2), doc("_id", 2, "x", 2)})
 	}
 }

@@ -11,22 +11,22 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/matcher"
 )
 
-// ExpireTTL is one pass of the TTL monitor at the given time of the server's clock: it deletes
-// every document with an expired date in a TTL index, and returns how many. Other types than dates
-// do not expire; of an array the earliest date counts. Source: manual, "TTL Indexes".
+// ExpireTTL runs one pass of the TTL monitor at the given server time. It deletes every document
+// with an expired date in a TTL index, and returns how many. Only dates expire; in an array, the
+// earliest counts. Source: manual, "TTL Indexes".
 func (s *Server) ExpireTTL(now time.Time) int { return s.ExpireSome(now, math.MaxInt) }
 
-// ExpireSome is ExpireTTL for at most so many documents.
-func (s *Server) ExpireSome(now time.Time, most int) int {
+// ExpireSome is like ExpireTTL, but deletes at most limit documents.
+func (s *Server) ExpireSome(now time.Time, limit int) int {
 	s.now = now
 	deleted := 0
 	if s.role != primary {
-		return 0 // a secondary deletes what the primary has deleted
+		return 0 // a secondary only replicates the primary's deletes
 	}
 	for _, d := range s.catalog.databases {
 		for _, c := range d.collections {
 			for _, x := range c.indexes {
-				for _, r := range x.expired(bson.NewDateTimeFromTime(now), most-deleted) {
+				for _, r := range x.expired(bson.NewDateTimeFromTime(now), limit-deleted) {
 					if s.remove(c, r, true) == nil {
 						deleted++
 					}
@@ -53,8 +53,8 @@ func (s *Server) NextExpiry() (next time.Time, ok bool) {
 	return earliest.Time(), ok
 }
 
-// expired returns the first records that the index lets expire at the time, each once.
-func (x *index) expired(now bson.DateTime, most int) []*record {
+// expired returns up to limit distinct records that have expired by now.
+func (x *index) expired(now bson.DateTime, limit int) []*record {
 	if x.ExpireAfterSeconds == nil {
 		return nil
 	}
@@ -64,7 +64,7 @@ func (x *index) expired(now bson.DateTime, most int) []*record {
 	seen := map[*record]bool{}
 	for p := x.entries.seek(in.Start); ; p = x.entries.next(p) {
 		e, ok := x.entries.at(p)
-		if !ok || e.key >= in.End || len(records) >= most {
+		if !ok || e.key >= in.End || len(records) >= limit {
 			return records
 		}
 		if x.multikey {

@@ -17,7 +17,7 @@ func updateOne(filter, update bson.D) store.Command {
 
 // Each row: the document before (with _id 1), an update, and the document after; nil means that
 // nothing is modified.
-var updating = []struct {
+var updateCases = []struct {
 	source string
 	before bson.D
 	update bson.D
@@ -66,7 +66,7 @@ var updating = []struct {
 }
 
 func TestUpdateOperatorsDoWhatTheManualSays(t *testing.T) {
-	for _, row := range updating {
+	for _, row := range updateCases {
 		t.Run(row.source, func(t *testing.T) {
 			s := New(Options{})
 			before := canonical(t, append(doc("_id", 1), row.before...))
@@ -84,7 +84,7 @@ func TestUpdateOperatorsDoWhatTheManualSays(t *testing.T) {
 				t.Errorf("got %s, want %s", bsonval.Format(got), bsonval.Format(want))
 			}
 			if first := s.OplogSince(1)[0].After; !bsonval.Identical(first, before) {
-				t.Errorf("the version before was changed in place: %s", bsonval.Format(first))
+				t.Errorf("the previous version was changed in place: %s", bsonval.Format(first))
 			}
 		})
 	}
@@ -206,7 +206,7 @@ func TestUpsertsStartFromTheFiltersEqualities(t *testing.T) {
 		Filter: doc("$and", a{doc("x", 1), doc("x", 2)}), Update: doc("$set", doc("y", 1))})
 }
 
-func TestDocumentsHaveALargestSizeAndDepth(t *testing.T) {
+func TestDocumentSizeAndDepthAreLimited(t *testing.T) {
 	s := New(Options{})
 	big := make([]byte, bsonval.MaxDocumentSize)
 	fail(t, s, mongoerr.BadValue, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 1, "x", big)}})
@@ -238,10 +238,10 @@ func TestManyDocumentsAreUpdatedAndDeleted(t *testing.T) {
 	}
 }
 
-// An update either is refused with a code, or gives a document that keeps its _id, agrees with its
-// own report of change, and leaves the version before as it was.
+// An update is either refused with a code, or keeps the _id, reports correctly whether it changed
+// the document, and leaves the previous version intact.
 func FuzzUpdate(f *testing.F) {
-	for _, row := range updating {
+	for _, row := range updateCases {
 		before, _ := bson.Marshal(append(doc("_id", 1), row.before...))
 		update, _ := bson.Marshal(row.update)
 		f.Add(before, update, false)
@@ -269,7 +269,7 @@ func FuzzUpdate(f *testing.F) {
 		reply, err := s.Run(noon, "db", command)
 		after := s.Documents("db", "c")[0]
 		if again, _ := bson.Marshal(before); string(again) != string(encoded) {
-			t.Fatal("the version before was changed")
+			t.Fatal("the previous version was changed")
 		}
 		if err != nil {
 			mustBeServerError(t, err)

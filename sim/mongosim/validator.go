@@ -88,7 +88,7 @@ func (s settings) withValidation(changes bson.D) (settings, error) {
 // validate checks a new version of a document. r is nil for an insert.
 func (s *Server) validate(c *collection, r *record, d bson.D) error {
 	v := c.settings.validator
-	if v == nil || s.unvalidated {
+	if v == nil || s.bypassValidation {
 		return nil
 	}
 	if v.unmodelled != nil {

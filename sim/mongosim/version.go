@@ -11,20 +11,20 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// Version is the release of MongoDB that a server behaves as. Empty is the newest. Older ones
-// differ in what programs come across first. The sources are where the code asks for the version.
+// Version is the MongoDB release that a server models. Empty is the newest. Only the differences
+// that programs commonly meet are modelled, and each version check in the code cites its source.
 //
-//   - before 8.0 there is no command bulkWrite, and updateOne takes no sort;
+//   - before 8.0 there is no bulkWrite command, and updateOne takes no sort;
 //   - before 7.0 it is an error to create a collection that exists, or to drop one that does not;
 //   - before 6.0 change events have no wallTime and no images, and streams cannot show expanded
 //     events;
-//   - before 5.0 updates refuse field names that begin with a dollar sign, indexes help $expr with
-//     $eq only, commands have no let, and writes wait for the primary alone by default.
+//   - before 5.0 updates refuse field names that begin with a dollar sign, indexes serve $expr with
+//     $eq only, commands have no let, and the default write concern is w: 1.
 //
 // Expression operators and stages are refused by versions that do not have them yet.
 type Version string
 
-// The versions that there are.
+// The modelled versions.
 const (
 	V44 Version = "4.4"
 	V50 Version = "5.0"
@@ -33,16 +33,16 @@ const (
 	V80 Version = "8.0"
 )
 
-// Versions lists them, oldest first.
+// Versions lists the modelled versions, oldest first.
 var Versions = []Version{V44, V50, V60, V70, V80}
 
-// releases say what servers tell about themselves: their last number, and their wire version.
-// Source: src/mongo/db/wire_version.h.
+// releases holds the patch number and wire version that each server reports. Source:
+// src/mongo/db/wire_version.h.
 var releases = map[Version]struct{ patch, wire int32 }{
 	V44: {29, 9}, V50: {31, 13}, V60: {20, 17}, V70: {16, 21}, V80: {4, 25},
 }
 
-// ParseVersion reads the name of a version. Empty is the newest.
+// ParseVersion parses a version such as "7.0". Empty is the newest.
 func ParseVersion(text string) (Version, error) {
 	if v := Version(text); text == "" || slices.Contains(Versions, v) {
 		return v, nil
@@ -55,7 +55,7 @@ func (v Version) Before(other Version) bool {
 	return v != "" && slices.Index(Versions, v) < slices.Index(Versions, other)
 }
 
-// Numbers are the three numbers of the release.
+// Numbers returns the major, minor and patch numbers of the release.
 func (v Version) Numbers() (numbers [3]int32) {
 	if _, err := fmt.Sscanf(string(v), "%d.%d", &numbers[0], &numbers[1]); err != nil {
 		panic("mongosim: a version that ParseVersion refuses: " + string(v))
@@ -67,43 +67,43 @@ func (v Version) Numbers() (numbers [3]int32) {
 // Version is the release that the server behaves as. It is never empty.
 func (s *Server) Version() Version { return s.options.Version }
 
-// isBefore costs the newest version next to nothing.
+// isBefore is Version.Before with a fast path for the newest version.
 func (s *Server) isBefore(v Version) bool { return s.older && s.options.Version.Before(v) }
 
-// younger are the operators that are not in all versions. Source: manual, "Aggregation Operators"
-// and "Aggregation Stages", "New in version".
-var younger = map[string]Version{
+// introducedIn maps newer operators to their first modelled version. Source: manual, "Aggregation
+// Operators" and "Aggregation Stages", "New in version".
+var introducedIn = map[string]Version{
 	"$dateAdd": V50, "$dateDiff": V50, "$dateSubtract": V50, "$dateTrunc": V50,
 	"$getField": V50, "$setField": V50, "$unsetField": V50,
 	"$documents": V60, "$sortArray": V60,
 }
 
-// knowsAll refuses a command of whose operators the version does not have one.
-func (v Version) knowsAll(request *Request) error {
-	err := v.knows(bson.A{request.Filter, request.Projection, request.Pipeline, request.Let})
+// checkRequest rejects a command that uses an operator that the version lacks.
+func (v Version) checkRequest(request *Request) error {
+	err := v.checkOperators(bson.A{request.Filter, request.Projection, request.Pipeline, request.Let})
 	for _, statement := range request.Statements {
 		if err == nil {
-			err = v.knows(bson.A{statement.Filter, statement.Pipeline})
+			err = v.checkOperators(bson.A{statement.Filter, statement.Pipeline})
 		}
 	}
 	return err
 }
 
-func (v Version) knows(value any) (err error) {
+func (v Version) checkOperators(value any) (err error) {
 	switch value := value.(type) {
 	case []bson.D:
 		for i := 0; i < len(value) && err == nil; i++ {
-			err = v.knows(value[i])
+			err = v.checkOperators(value[i])
 		}
 	case bson.A:
 		for i := 0; i < len(value) && err == nil; i++ {
-			err = v.knows(value[i])
+			err = v.checkOperators(value[i])
 		}
 	case bson.D:
 		for i := 0; i < len(value) && err == nil; i++ {
 			if name := value[i].Key; name != "$literal" {
-				err = v.knows(value[i].Value)
-				if since, is := younger[name]; is && v.Before(since) {
+				err = v.checkOperators(value[i].Value)
+				if since, ok := introducedIn[name]; ok && v.Before(since) {
 					return unrecognized(name)
 				}
 			}
@@ -112,9 +112,9 @@ func (v Version) knows(value any) (err error) {
 	return err
 }
 
-// shows refuses a change stream that the version cannot open. Source: manual, "$changeStream", "New
+// checkStream refuses a change stream that the version cannot open. Source: manual, "$changeStream", "New
 // in version 6.0".
-func (v Version) shows(request *StreamRequest) error {
+func (v Version) checkStream(request *StreamRequest) error {
 	switch {
 	case !v.Before(V60):
 	case request.Expanded:
@@ -122,9 +122,9 @@ func (v Version) shows(request *StreamRequest) error {
 	case request.FullDocument == "whenAvailable" || request.FullDocument == "required":
 		return mongoerr.New(mongoerr.BadValue, "Enumeration value '%s' for field '$changeStream.fullDocument' is not a valid value.", request.FullDocument)
 	case request.BeforeChange != "" && request.BeforeChange != "off":
-		return mongoerr.Unmodelled("fullDocumentBeforeChange before MongoDB 6.0") // where nothing documents it
+		return mongoerr.Unmodelled("fullDocumentBeforeChange before MongoDB 6.0") // undocumented there
 	}
-	return v.knows(request.Pipeline)
+	return v.checkOperators(request.Pipeline)
 }
 
 func unrecognized(name string) error {

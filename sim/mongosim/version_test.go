@@ -12,7 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-func TestAVersionRefusesWhatCameLater(t *testing.T) {
+func TestOlderVersionsRefuseNewerFeatures(t *testing.T) {
 	upsert := func(update bson.D) store.Command {
 		return store.Command{Kind: store.Update, Collection: "c", Filter: doc("_id", 1), Update: update, Upsert: true}
 	}
@@ -46,8 +46,8 @@ func TestAVersionRefusesWhatCameLater(t *testing.T) {
 			insert := store.Command{Kind: store.Insert, Collection: "old", Documents: []bson.D{doc("stored", doc("$by", "an insert"), "list", a{1})}}
 			run(t, s, insert)
 			_, err := s.Run(noon, "db", c.command)
-			var refused *store.Error
-			if errors.As(err, &refused); version.Before(c.since) && (refused == nil || refused.Code != c.code) || !version.Before(c.since) && err != nil {
+			var serverErr *store.Error
+			if errors.As(err, &serverErr); version.Before(c.since) && (serverErr == nil || serverErr.Code != c.code) || !version.Before(c.since) && err != nil {
 				t.Errorf("%s: %+v: got %v; it is allowed since %s, and before the code is %d", version, c.command, err, c.since, c.code)
 			}
 		}
@@ -55,7 +55,7 @@ func TestAVersionRefusesWhatCameLater(t *testing.T) {
 }
 
 // Source: manual, "$expr", "Behavior".
-func TestIndexesHelpComparisonsInExpressionsSinceMongoDB50(t *testing.T) {
+func TestExprComparisonsUseIndexesSinceMongoDB50(t *testing.T) {
 	for _, version := range Versions {
 		s := New(Options{Version: version})
 		run(t, s, store.Command{Kind: store.CreateIndexes, Collection: "c", Indexes: []store.Index{{Keys: doc("n", 1)}}})
@@ -74,7 +74,7 @@ func TestIndexesHelpComparisonsInExpressionsSinceMongoDB50(t *testing.T) {
 	}
 }
 
-func TestStreamsShowWhatTheVersionHas(t *testing.T) {
+func TestStreamFeaturesDependOnTheVersion(t *testing.T) {
 	for _, version := range Versions {
 		s := New(Options{Version: version})
 		stream, err := s.OpenStream("db", store.Watch{Collection: "c"})

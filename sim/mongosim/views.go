@@ -11,23 +11,23 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// Views: names for what a pipeline makes of a collection. Source: manual, "Views".
+// A view is a named pipeline over a collection. Source: manual, "Views".
 
-// viewOn is the definition of a view, on a collection or another view of the same database.
-type viewOn struct {
+// viewDefinition defines a view on a collection or another view of the same database.
+type viewDefinition struct {
 	source   string
 	pipeline []bson.D
 }
 
-// maxViews is how many views may lie upon each other. Source: src/mongo/db/views/view_graph.h.
-const maxViews = 20
+// maxViewDepth limits the nesting of views. Source: src/mongo/db/views/view_graph.h.
+const maxViewDepth = 20
 
-func notOnView(c *collection) error {
+func viewNotSupported(c *collection) error {
 	return mongoerr.New(mongoerr.CommandNotSupportedOnView, "Namespace %s is a view, not a collection", c.namespace())
 }
 
 // parseView reads the options of create that define a view.
-func parseView(options bson.D) (*viewOn, error) {
+func parseView(options bson.D) (*viewDefinition, error) {
 	source, pipeline := bsonval.Get(options, "viewOn"), bsonval.Get(options, "pipeline")
 	if bsonval.IsMissing(source) {
 		if !bsonval.IsMissing(pipeline) {
@@ -42,7 +42,7 @@ func parseView(options bson.D) (*viewOn, error) {
 	if bsonval.Position(options, "capped") >= 0 {
 		return nil, mongoerr.New(mongoerr.InvalidOptions, "Cannot create a view with the option 'capped'")
 	}
-	v := &viewOn{source: name}
+	v := &viewDefinition{source: name}
 	if bsonval.IsMissing(pipeline) {
 		return v, nil
 	}
@@ -57,14 +57,14 @@ func parseView(options bson.D) (*viewOn, error) {
 	return v, err
 }
 
-// checkView refuses a view that would be made of itself, or of too many others.
-func (s *Server) checkView(database, name string, v *viewOn) error {
+// checkView rejects a view that is cyclic or nested too deeply.
+func (s *Server) checkView(database, name string, v *viewDefinition) error {
 	for depth := 1; v != nil; depth++ {
 		if v.source == name {
 			return mongoerr.New(mongoerr.GraphContainsCycle, "View cycle detected: %s.%s", database, name)
 		}
-		if depth > maxViews {
-			return mongoerr.New(mongoerr.ViewDepthLimitExceeded, "View depth too deep: limit is %d", maxViews)
+		if depth > maxViewDepth {
+			return mongoerr.New(mongoerr.ViewDepthLimitExceeded, "View depth too deep: limit is %d", maxViewDepth)
 		}
 		c := s.lookup(database, v.source)
 		if c == nil {
@@ -75,15 +75,15 @@ func (s *Server) checkView(database, name string, v *viewOn) error {
 	return nil
 }
 
-// underView returns the collection that lies under a name, and the stages that make the view of it.
-func (s *Server) underView(database, name string) (collection string, stages []bson.D) {
+// resolveView returns the collection underlying a name, and the stages of the views in between.
+func (s *Server) resolveView(database, name string) (collection string, stages []bson.D) {
 	for c := s.lookup(database, name); c != nil && c.settings.view != nil; c = s.lookup(database, name) {
 		name, stages = c.settings.view.source, slices.Concat(c.settings.view.pipeline, stages)
 	}
 	return name, stages
 }
 
-// findInView answers a find on a view, which is an aggregation there.
+// findInView runs a find on a view, as an aggregation.
 func (s *Server) findInView(database string, request *Request) (store.Reply, error) {
 	a := Aggregation{Collection: request.Collection, Collation: request.Collation, Let: request.Let, Hint: request.Hint, HintKeys: request.HintKeys}
 	stage := func(name string, value any) { a.Pipeline = append(a.Pipeline, bson.D{{Key: name, Value: value}}) }

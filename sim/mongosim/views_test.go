@@ -57,7 +57,7 @@ func TestAViewIsReadLikeACollectionAndNeverWritten(t *testing.T) {
 }
 
 // Source: src/mongo/db/views/view_catalog_helpers.cpp and view_graph.cpp.
-func TestAViewThatCannotBeIsRefused(t *testing.T) {
+func TestInvalidViewsAreRefused(t *testing.T) {
 	s := New(Options{})
 	if err := create(s, "v", "viewOn", "w"); err != nil {
 		t.Fatal(err)
@@ -81,7 +81,7 @@ func TestAViewThatCannotBeIsRefused(t *testing.T) {
 	}
 }
 
-func inserted(t *testing.T, s *Server, ids ...int) {
+func insertIDs(t *testing.T, s *Server, ids ...int) {
 	t.Helper()
 	for _, id := range ids {
 		run(t, s, store.Command{Kind: store.Insert, Collection: "log", Documents: []bson.D{doc("_id", id)}})
@@ -97,7 +97,7 @@ func ids(documents []bson.D) bson.A {
 }
 
 // Source: manual, "Capped Collections".
-func TestACappedCollectionForgetsTheOldest(t *testing.T) {
+func TestCappedCollectionEvictsOldestDocuments(t *testing.T) {
 	set := NewReplicaSet(Options{Seed: 7}, 2) // a seed that shuffles other collections
 	s := set.Primary()
 	if err := create(s, "log", "capped", true, "size", 5000, "max", 3); err != nil {
@@ -111,7 +111,7 @@ func TestACappedCollectionForgetsTheOldest(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := s.ClusterTime()
-	inserted(t, s, 9, 1, 8, 2)
+	insertIDs(t, s, 9, 1, 8, 2)
 	set.ReplicateAll(noon)
 	for _, member := range set.Members() {
 		same(t, ids(member.Documents("db", "log")), a{1, 8, 2})
@@ -140,12 +140,12 @@ func TestACappedCollectionForgetsTheOldest(t *testing.T) {
 }
 
 // Source: manual, "Tailable Cursors"; src/mongo/db/exec/collection_scan.cpp.
-func TestATailableCursorSeesWhatIsAdded(t *testing.T) {
+func TestTailableCursorSeesNewDocuments(t *testing.T) {
 	s := New(Options{})
 	if err := create(s, "log", "capped", true, "size", 4096, "max", 3); err != nil {
 		t.Fatal(err)
 	}
-	inserted(t, s, 1, 2)
+	insertIDs(t, s, 1, 2)
 	tail, err := s.Tail(Caller{Now: noon}, "db", &Request{Command: store.Command{Collection: "log", Filter: doc("_id", doc("$ne", 2)), Projection: doc("_id", 1)}})
 	if err != nil {
 		t.Fatal(err)
@@ -159,10 +159,10 @@ func TestATailableCursorSeesWhatIsAdded(t *testing.T) {
 	}
 	expect(1)
 	expect(nil)
-	inserted(t, s, 3)
+	insertIDs(t, s, 3)
 	expect(3)
 	expect(nil)
-	inserted(t, s, 4, 5, 6) // 3 is gone: what came after it may be, too
+	insertIDs(t, s, 4, 5, 6) // evicts 3, the cursor's position
 	if _, err := tail.NextEvent(); !store.HasCode(err, mongoerr.CappedPositionLost) {
 		t.Errorf("got %v", err)
 	}

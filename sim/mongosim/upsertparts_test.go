@@ -10,9 +10,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 )
 
-// TestUpsertsThatRaceEndAsOnAServer lets another client do the same upsert between the search and
+// TestRacingUpsertsBehaveAsOnAServer lets another client do the same upsert between the search and
 // the insertion of the first.
-func TestUpsertsThatRaceEndAsOnAServer(t *testing.T) {
+func TestRacingUpsertsBehaveAsOnAServer(t *testing.T) {
 	for name, row := range map[string]struct {
 		filter    bson.D
 		unique    bson.D // an index

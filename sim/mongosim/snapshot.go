@@ -9,14 +9,13 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// view is the data as it was at a point of the oplog, for snapshot reads, transactions, and
-// majority reads: copies of collections, each made when it is first touched, from which everything
-// later has been taken back.
+// view is a snapshot of the data at an oplog position, for snapshot reads, transactions and
+// majority reads. It copies each collection on first use, and undoes the later writes in the copy.
 type view struct {
 	server   *Server
-	position int // entries of the oplog before this one are seen
+	position int // earlier oplog entries are visible
 	copies   catalog
-	// failure is why the view could not be made. Whoever uses the view asks for it afterwards.
+	// failure is set if a lookup could not build its copy. Callers check it after the operation.
 	failure error
 }
 
@@ -30,7 +29,7 @@ func (v *view) lookup(database, name string) *collection {
 	later := v.server.oplog.since(v.position)
 	for i := range later {
 		e := &later[i]
-		if !e.concerns(database, name) {
+		if !e.affects(database, name) {
 			continue
 		}
 		switch e.Operation {
@@ -38,7 +37,7 @@ func (v *view) lookup(database, name string) *collection {
 			return nil
 		case Insert, Update, Replace, Delete, Noop, DropDatabase:
 		case CreateIndexes, DropIndexes, Modify:
-			if !v.server.isBefore(V70) { // which reads the catalog of the snapshot's time
+			if !v.server.isBefore(V70) { // 7.0 reads the catalog as of the snapshot
 				continue
 			}
 			fallthrough
@@ -67,22 +66,22 @@ func (v *view) lookup(database, name string) *collection {
 	return c
 }
 
-// ReadAt is the point of time that a snapshot read sees.
+// ReadAt is the cluster time of a snapshot read.
 type ReadAt struct{ Time bson.Timestamp }
 
-// ReadBehind makes a read see what a secondary had at a time that has passed.
+// ReadBehind makes a read see the data that a lagging secondary had at Time.
 type ReadBehind struct {
 	Time time.Time
-	// Least is how many entries of the oplog it has in any case.
+	// Least is the minimum number of oplog entries that the secondary has applied.
 	Least int
-	// After is what the secondary waits for before it answers: afterClusterTime.
+	// After is the read's afterClusterTime, which the secondary waits for.
 	After bson.Timestamp
 }
 
-// behind is how much of the oplog a secondary has that lags: nothing that may still be rolled back,
-// unless the read waits for it. A change of indexes is no snapshot's, so the lag begins after the
-// last.
-func (s *Server) behind(at *ReadBehind) int {
+// laggedPosition returns the oplog position of a lagging secondary. It excludes uncommitted
+// entries, unless the read waits for them. Snapshots cannot undo catalog changes such as index
+// builds, so the lag starts after the last one.
+func (s *Server) laggedPosition(at *ReadBehind) int {
 	wall := bson.NewDateTimeFromTime(at.Time)
 	position := max(at.Least, min(s.CommittedLen(), s.oplog.search(func(e *Entry) bool { return e.Wall > wall })))
 	for i := position; i < s.oplog.length; i++ {
@@ -108,13 +107,13 @@ func (s *Server) snapshot(caller *Caller) (*view, error) {
 		if caller.At.Time.After(s.clusterTime) {
 			return nil, mongoerr.New(mongoerr.InvalidOptions, "readConcern atClusterTime value must not be greater than the current clusterTime.")
 		}
-		position := s.after(caller.At.Time, ^uint32(0))
-		if position < s.history {
+		position := s.firstAfter(caller.At.Time, ^uint32(0))
+		if position < s.historyStart {
 			return nil, mongoerr.New(mongoerr.SnapshotTooOld, "Read timestamp %s is older than the oldest available timestamp.", bsonval.Format(caller.At.Time))
 		}
 		return s.viewAt(position), nil
 	case caller.Behind != nil:
-		return s.viewAt(s.behind(caller.Behind)), nil
+		return s.viewAt(s.laggedPosition(caller.Behind)), nil
 	case caller.Majority && s.CommittedLen() < s.oplog.length:
 		if s.majority == nil || s.majority.position != s.CommittedLen() {
 			s.majority = s.viewAt(s.CommittedLen())

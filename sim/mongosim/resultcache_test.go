@@ -9,7 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
-func TestTheSameQuestionHasANewAnswerWhenSomethingHasChanged(t *testing.T) {
+func TestCachedAggregationIsNeverStale(t *testing.T) {
 	s, now := New(Options{}), time.Unix(1000, 0)
 	run := func(command store.Command) []bson.D {
 		t.Helper()
@@ -19,7 +19,7 @@ func TestTheSameQuestionHasANewAnswerWhenSomethingHasChanged(t *testing.T) {
 		}
 		return reply.Documents
 	}
-	ask := func(stage bson.D) any {
+	aggregate := func(stage bson.D) any {
 		t.Helper()
 		found := run(store.Command{Kind: store.Aggregate, Collection: "c", Pipeline: []bson.D{stage}})
 		return found[len(found)-1][0].Value
@@ -33,7 +33,7 @@ func TestTheSameQuestionHasANewAnswerWhenSomethingHasChanged(t *testing.T) {
 	count := bson.D{{Key: "$count", Value: "n"}}
 	for n := int32(1); n < 4; n++ {
 		for range 2 {
-			if got := ask(count); got != n {
+			if got := aggregate(count); got != n {
 				t.Errorf("there are %v documents, want %d", got, n)
 			}
 		}
@@ -41,11 +41,11 @@ func TestTheSameQuestionHasANewAnswerWhenSomethingHasChanged(t *testing.T) {
 	}
 
 	for _, value := range []any{"$$NOW", bson.D{{Key: "$rand", Value: bson.D{}}}, "$$CLUSTER_TIME"} {
-		question := bson.D{{Key: "$replaceWith", Value: bson.D{{Key: "v", Value: value}}}}
-		before := ask(question)
+		stage := bson.D{{Key: "$replaceWith", Value: bson.D{{Key: "v", Value: value}}}}
+		before := aggregate(stage)
 		now = now.Add(time.Second)
 		s.Gossip(bson.Timestamp{T: uint32(now.Unix())})
-		if after := ask(question); after == before {
+		if after := aggregate(stage); after == before {
 			t.Errorf("%v is still %v", value, after)
 		}
 	}

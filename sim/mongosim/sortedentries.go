@@ -2,9 +2,9 @@ package mongosim
 
 import "slices"
 
-// ordered is a sorted sequence of index entries: a row of sorted blocks. For the few documents of a
-// simulated world it is one sorted slice; with a million entries an insertion still moves little.
-type ordered struct {
+// sortedEntries holds index entries in a list of sorted blocks. The few documents of a simulation
+// fit in one block, and with a million entries an insertion still moves little data.
+type sortedEntries struct {
 	blocks [][]entry
 	size   int
 }
@@ -24,16 +24,16 @@ func (e entry) less(o entry) bool {
 	return e.record.before(o.record)
 }
 
-// place is a position in the sequence; the end has a block after the last.
-type place struct{ block, index int }
+// entryPosition locates an entry. At the end, block equals the number of blocks.
+type entryPosition struct{ block, index int }
 
-// seek returns the place of the first entry whose key is not below the given one.
-func (s *ordered) seek(key string) place {
+// seek returns the position of the first entry whose key is at least key.
+func (s *sortedEntries) seek(key string) entryPosition {
 	return s.search(func(e entry) bool { return e.key < key })
 }
 
-// search returns the place of the first entry that is not below.
-func (s *ordered) search(below func(entry) bool) place {
+// search returns the position of the first entry for which below is false.
+func (s *sortedEntries) search(below func(entry) bool) entryPosition {
 	lo, hi := 0, len(s.blocks)
 	for lo < hi {
 		mid := (lo + hi) / 2
@@ -45,7 +45,7 @@ func (s *ordered) search(below func(entry) bool) place {
 		}
 	}
 	if lo == len(s.blocks) {
-		return place{lo, 0}
+		return entryPosition{lo, 0}
 	}
 	block := s.blocks[lo]
 	i, j := 0, len(block)
@@ -57,34 +57,34 @@ func (s *ordered) search(below func(entry) bool) place {
 			j = mid
 		}
 	}
-	return place{lo, i}
+	return entryPosition{lo, i}
 }
 
-func (s *ordered) at(p place) (entry, bool) {
+func (s *sortedEntries) at(p entryPosition) (entry, bool) {
 	if p.block < 0 || p.block >= len(s.blocks) {
 		return entry{}, false
 	}
 	return s.blocks[p.block][p.index], true
 }
 
-func (s *ordered) next(p place) place {
+func (s *sortedEntries) next(p entryPosition) entryPosition {
 	if p.index+1 < len(s.blocks[p.block]) {
-		return place{p.block, p.index + 1}
+		return entryPosition{p.block, p.index + 1}
 	}
-	return place{p.block + 1, 0}
+	return entryPosition{p.block + 1, 0}
 }
 
-func (s *ordered) previous(p place) place {
+func (s *sortedEntries) previous(p entryPosition) entryPosition {
 	if p.index > 0 {
-		return place{p.block, p.index - 1}
+		return entryPosition{p.block, p.index - 1}
 	}
 	if p.block == 0 {
-		return place{-1, 0}
+		return entryPosition{-1, 0}
 	}
-	return place{p.block - 1, len(s.blocks[p.block-1]) - 1}
+	return entryPosition{p.block - 1, len(s.blocks[p.block-1]) - 1}
 }
 
-func (s *ordered) insert(e entry) {
+func (s *sortedEntries) insert(e entry) {
 	s.size++
 	if len(s.blocks) == 0 {
 		s.blocks = append(s.blocks, append(make([]entry, 0, 8), e))
@@ -92,14 +92,14 @@ func (s *ordered) insert(e entry) {
 	}
 	p := s.search(func(o entry) bool { return o.less(e) })
 	if p.block == len(s.blocks) {
-		p = place{p.block - 1, len(s.blocks[p.block-1])}
+		p = entryPosition{p.block - 1, len(s.blocks[p.block-1])}
 	}
 	block := slices.Insert(s.blocks[p.block], p.index, e)
 	s.blocks[p.block] = block
 	if len(block) > blockSize {
 		half := len(block) / 2
 		if p.index == len(block)-1 {
-			half = len(block) - 1 // keys that only grow leave full blocks behind
+			half = len(block) - 1 // ascending inserts keep their blocks full
 		}
 		right := append(make([]entry, 0, blockSize+1), block[half:]...)
 		clear(block[half:])
@@ -108,9 +108,9 @@ func (s *ordered) insert(e entry) {
 	}
 }
 
-// move puts one entry in the place of another. Often that is the same place, as for a counter at
-// the end of a compound key.
-func (s *ordered) move(from, to entry) {
+// move replaces one entry with another. Often it can do so in place, as for a counter at the end of
+// a compound key.
+func (s *sortedEntries) move(from, to entry) {
 	p := s.search(func(o entry) bool { return o.less(from) })
 	found, ok := s.at(p)
 	if !ok || found != from {
@@ -126,7 +126,7 @@ func (s *ordered) move(from, to entry) {
 	s.insert(to)
 }
 
-func (s *ordered) remove(e entry) {
+func (s *sortedEntries) remove(e entry) {
 	p := s.search(func(o entry) bool { return o.less(e) })
 	found, ok := s.at(p)
 	if !ok || found != e {

@@ -12,8 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// createIndexes adds the indexes that do not exist yet: all of them, or none. It creates the
-// collection.
+// createIndexes atomically adds the missing indexes, creating the collection if necessary.
 func (s *Server) createIndexes(database string, command *Request) error {
 	if len(command.Indexes) == 0 {
 		return mongoerr.New(mongoerr.BadValue, "Must specify at least one index to create")
@@ -30,32 +29,32 @@ func (s *Server) createIndexes(database string, command *Request) error {
 		if c != nil && c.settings.collation != nil && bsonval.Position(definition.Options, "collation") < 0 {
 			definition.Options = append(slices.Clip(definition.Options), bson.E{Key: "collation", Value: c.settings.collation})
 		}
-		wanted, err := s.preparedFor(command.Point).design(definition)
+		wanted, err := s.preparedFor(command.Point).compileIndex(definition)
 		if err != nil {
 			return err
 		}
-		exists, err := conflict(existing, wanted)
+		exists, err := checkIndexConflict(existing, wanted)
 		if err != nil {
 			return err
 		}
 		if !exists {
-			x := &index{design: wanted}
+			x := &index{indexSpec: wanted}
 			missing = append(missing, x)
 			existing = append(existing, x)
 		}
 	}
 	if c != nil && len(missing) > 0 {
-		if err := s.busy(c); err != nil {
+		if err := s.checkNotInUse(c); err != nil {
 			return err
 		}
 	}
 	if c = s.create(database, command.Collection); len(missing) == 0 {
 		return nil
 	}
-	had, definitions := len(c.indexes), make([]store.Index, len(missing))
+	countBefore, definitions := len(c.indexes), make([]store.Index, len(missing))
 	for i, x := range missing {
-		if err := c.build(x); err != nil {
-			c.forget(had)
+		if err := c.buildIndex(x); err != nil {
+			c.truncateIndexes(countBefore)
 			return err
 		}
 		definitions[i] = x.Index
@@ -64,21 +63,21 @@ func (s *Server) createIndexes(database string, command *Request) error {
 	return nil
 }
 
-// forget drops the indexes from number n on.
-func (c *collection) forget(n int) {
+// truncateIndexes keeps only the first n indexes.
+func (c *collection) truncateIndexes(n int) {
 	c.indexes = c.indexes[:n]
 	for r := c.first; r != nil; r = r.next {
 		r.keys = r.keys[:n]
 	}
 }
 
-// conflict compares a definition with the indexes that exist. exists means that there is nothing to
-// do. The key pattern, uniqueness, sparseness and the partial filter identify an index. Source:
-// manual, "createIndexes"; the order of the tests and their codes follow
+// checkIndexConflict compares a definition with the existing indexes, and reports whether it is one
+// of them. The key pattern, uniqueness, sparseness and the partial filter identify an index.
+// Source: manual, "createIndexes"; the order of the checks and their codes follow
 // src/mongo/db/catalog/index_catalog_impl.cpp.
-func conflict(existing []*index, wanted *design) (exists bool, err error) {
+func checkIndexConflict(existing []*index, wanted *indexSpec) (exists bool, err error) {
 	for _, x := range existing {
-		if x.design == wanted {
+		if x.indexSpec == wanted {
 			return true, nil
 		}
 		if x.Name != wanted.Name {
@@ -174,7 +173,7 @@ func checkDefinition(x store.Index) (store.Index, error) {
 	if x.ExpireAfterSeconds != nil {
 		if len(x.Keys) > 1 {
 			return x, mongoerr.New(mongoerr.CannotCreateIndex,
-				"TTL indexes are single-field indexes, compound indexes do not support TTL. Index spec: %s", bsonval.Format(describe(x)))
+				"TTL indexes are single-field indexes, compound indexes do not support TTL. Index spec: %s", bsonval.Format(describeIndex(x)))
 		}
 		if *x.ExpireAfterSeconds < 0 {
 			return x, mongoerr.New(mongoerr.CannotCreateIndex,
@@ -260,8 +259,8 @@ func (s *Server) listIndexes(database string, command *Request) (store.Reply, er
 	return reply, nil
 }
 
-// describe writes a definition the way listIndexes shows it: only options that were given.
-func describe(x store.Index) bson.D {
+// describeIndex returns a definition as listIndexes shows it, with only the options that were set.
+func describeIndex(x store.Index) bson.D {
 	d := bson.D{{Key: "v", Value: int32(2)}, {Key: "key", Value: x.Keys}, {Key: "name", Value: x.Name}}
 	if x.Unique {
 		d = append(d, bson.E{Key: "unique", Value: true})
