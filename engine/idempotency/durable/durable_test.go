@@ -194,8 +194,8 @@ func testSchemaMismatch(t *testing.T, pool *pgxpool.Pool) {
 		}
 	}
 	for _, sql := range []string{ // what another library may have written
-		`CREATE TABLE consumed_events (topic text COLLATE "C", event_id text, consumed_at timestamptz NOT NULL DEFAULT CURRENT_TIMESTAMP, ` +
-			`PRIMARY KEY (event_id, topic))`,
+		`CREATE TABLE consumed_events (topic text COLLATE "C", event_id text, ` +
+			`consumed_at timestamptz NOT NULL DEFAULT CURRENT_TIMESTAMP, PRIMARY KEY (event_id, topic))`,
 	} {
 		if _, err := pool.Exec(t.Context(), "DROP TABLE consumed_events; "+sql); err != nil {
 			t.Fatal(err)

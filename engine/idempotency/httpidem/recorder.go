@@ -143,7 +143,7 @@ func (w *recorder) startPassthrough() {
 	w.sent.restore(w.client.Header())
 	w.client.WriteHeader(w.status)
 	if len(w.body) > 0 {
-		_, _ = w.client.Write(w.body) // the client may be gone; the next write tells the handler
+		_, _ = w.client.Write(w.body) // the client may be gone; the next write reports it
 	}
 	w.body = nil
 }
