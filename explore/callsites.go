@@ -9,6 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -92,23 +93,17 @@ func faultPerCallSite(kind faults.Kind, position faults.Position) (all []Disturb
 		if err != nil {
 			return nil, err
 		}
-		tasks, last, counts := map[int]string{}, map[int]string{}, map[[2]string]int{}
-		for i := range run.Journal.Events {
-			event := &run.Journal.Events[i]
-			switch event.Kind {
-			case journal.TaskStarted:
+		tasks, last := map[int]string{}, map[int]string{} // by task: its kind, and its previous point
+		for _, event := range run.Journal.Events {
+			if event.Kind == journal.TaskStarted {
 				tasks[event.Task] = strings.TrimRight(event.Data.(*journal.Task).Name, "0123456789")
-			case journal.Issued:
-				process, point := run.Journal.ProcessName(event.Process), event.Data.(*journal.Command).Point
-				counts[[2]string{process, point}]++
-				from := callSite{tasks[event.Task], last[event.Task], point}
-				last[event.Task] = point
-				if !known[from] {
-					known[from] = true
-					all = append(all, Disturbed{base, faults.Fault{
-						Kind: kind, Process: process, Point: point, Position: position, Occurrence: counts[[2]string{process, point}],
-					}})
-				}
+			}
+		}
+		for _, call := range search.Calls(run.Journal) {
+			from := callSite{tasks[call.Task], last[call.Task], call.Point}
+			if last[call.Task] = call.Point; !known[from] {
+				known[from] = true
+				all = append(all, Disturbed{base, call.Fault(kind, position)})
 			}
 		}
 		run.Journal.Recycle()

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -74,17 +75,10 @@ func decisionsOf(outcome *Outcome) (decisions []decision) {
 }
 
 func firedAt(j *journal.Journal, fault faults.Fault) int {
-	i := slices.IndexFunc(j.Events, func(event journal.Event) bool {
-		switch data := event.Data.(type) {
-		case *journal.Fault:
-			return data.Fault == fault
-		case *journal.Obstacle:
-			return data.Fault == fault
+	for i := range j.Events {
+		if fired, is := search.FaultOf(&j.Events[i]); is && fired == fault {
+			return j.Events[i].Step
 		}
-		return false
-	})
-	if i < 0 {
-		return 0
 	}
-	return j.Events[i].Step
+	return 0
 }

@@ -52,7 +52,8 @@ func (n *names) observe(write *journal.Write) {
 		n.name(write.Key, "delivery of "+n.number(event, "E")+n.groupSuffix(group))
 	case kind == "history":
 		n.events[write.Key] = event
-		n.name(write.Key, fmt.Sprintf("%s attempt %d%s", n.number(event, "E"), number(write.Document, "attempt"), n.groupSuffix(group)))
+		attempt, _ := document.Get(write.Document, "attempt").(int64)
+		n.name(write.Key, fmt.Sprintf("%s attempt %d%s", n.number(event, "E"), attempt, n.groupSuffix(group)))
 	case kind == "subscriptions" && group != "":
 		n.name(write.Key, group+" ← "+document.Text(write.Document, "topic"))
 	}

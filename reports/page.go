@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/timeline"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -238,7 +239,7 @@ func describeFaults(j *journal.Journal, names *names) string {
 		case len(injected) == 3:
 			more++
 		default:
-			injected = append(injected, fmt.Sprintf("%s: %s", j.ProcessName(j.Events[i].Process), names.abbreviate(describeFault(fault))))
+			injected = append(injected, fmt.Sprintf("%s: %s", j.ProcessName(j.Events[i].Process), names.abbreviate(timeline.Fault(fault.Fault, false))))
 		}
 	}
 	if len(injected) == 0 {

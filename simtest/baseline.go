@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -45,7 +46,7 @@ func (s subject) checkBaseline(j *journal.Journal) error {
 		return fmt.Errorf("%w: there is no invariant; "+
 			"say what must hold with World.Always, World.Finally, or a helper such as World.ExactlyOnce",
 			ErrNothingHappens)
-	case len(commandSites(j)) == 0 && (!s.seen.concurrent.Load() || s.seen.dialWarning() != ""):
+	case len(search.Calls(j)) == 0 && (!s.seen.concurrent.Load() || s.seen.dialWarning() != ""):
 		return fmt.Errorf("%w: no process called a database or a server, so no fault can be injected%s", ErrNothingHappens, lastError(j))
 	}
 	for i, name := range j.Processes {

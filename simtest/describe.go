@@ -3,10 +3,17 @@ package simtest
 import (
 	"cmp"
 	"fmt"
+	"io"
+	"path"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/search"
+	"github.com/fencepost-sim/fencepost/internal/timeline"
+	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // Describe formats a failure: the violation, the options that reproduce it, and the timeline. It
@@ -24,11 +31,11 @@ func Describe(failure *explore.Failure) string {
 	if failure.Outcome.Journal == nil {
 		return head
 	}
-	var timeline strings.Builder
-	if err := writeFailureTimeline(&timeline, failure); err != nil {
+	var text strings.Builder
+	if err := writeFailureTimeline(&text, failure); err != nil {
 		return head + err.Error() // a strings.Builder does not fail
 	}
-	return head + abridge(timeline.String())
+	return head + abridge(text.String())
 }
 
 const replays = 5
@@ -98,4 +105,25 @@ func abridge(timeline string) string {
 		return timeline
 	}
 	return strings.Join(lines[:maxLines], "") + fmt.Sprintf("  … %d more …\n", omitted) + strings.Join(lines[len(lines)-maxLines:], "")
+}
+
+// writeFailureTimeline writes the timeline of a failure, with the source line of each Redis command
+// and SQL statement.
+func writeFailureTimeline(out io.Writer, failure *explore.Failure) error {
+	j := failure.Outcome.Journal
+	texts := timeline.User(j, hasEngine(j), evidence(j, failure.Violation))
+	if slices.ContainsFunc(search.Calls(j), func(s search.Site) bool { return faultspec.Relayed(s.Point) }) {
+		callers := explore.CallersOf(failure.Subject, failure.Outcome)
+		pending := map[int][]explore.Line{} // by task
+		for i, event := range j.Events {
+			if command, is := event.Data.(*journal.Command); is && faultspec.Relayed(command.Point) {
+				pending[event.Task] = callers.Lines(i)
+			}
+			if lines := pending[event.Task]; texts[i] != "" && len(lines) > 0 {
+				delete(pending, event.Task)
+				texts[i] += fmt.Sprintf("  (%s:%d)", path.Base(lines[0].File), lines[0].Line)
+			}
+		}
+	}
+	return j.Tell(out, timeline.InOrder(texts))
 }

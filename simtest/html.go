@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/timeline"
 	"github.com/fencepost-sim/fencepost/reports"
 )
 
@@ -61,6 +62,7 @@ func writePage(path, test string, failure *explore.Failure) error {
 	reproduce := strings.Replace(replayOptions(failure), "Options{", "simtest.Options{", 1)
 	page := reports.PageOfFailure(test, reports.Found{Failure: failure, Reproduce: reproduce})
 	page.Evidence = evidence(failure.Outcome.Journal, failure.Violation)
-	page.Sentence = sentences(failure.Outcome.Journal, page.Evidence)
+	j := failure.Outcome.Journal
+	page.Sentence = timeline.InOrder(timeline.User(j, hasEngine(j), page.Evidence))
 	return errors.Join(page.Write(file), file.Close())
 }

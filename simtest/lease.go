@@ -11,6 +11,8 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -34,7 +36,7 @@ func leases(j *journal.Journal) (all []time.Duration) {
 			all = append(all, documentDurations(data.Document, startTime.Add(event.Time))...)
 		case *journal.Command:
 			all = append(all, commandDurations(data.Name, startTime.Add(event.Time))...)
-			if ofStore(data.Point) {
+			if faultspec.Relayed(data.Point) {
 				all = append(all, storeDurations(data.Name)...)
 			}
 		case *journal.Remark:
@@ -170,7 +172,7 @@ const assumedLease = 36 * time.Second
 // faultSpans returns the fault durations worth trying: one that a retry survives, and some that
 // outlast the configured lease and the leases and pauses of the run.
 func faultSpans(j *journal.Journal, configured time.Duration) []time.Duration {
-	all := []time.Duration{shortSpan}
+	all := []time.Duration{search.ShortSpan}
 	outlast := func(d time.Duration) {
 		longer := (d + d/4).Round(time.Second)
 		if !slices.ContainsFunc(all, func(known time.Duration) bool { return longer < known*3/2 && known < longer*3/2 }) {
@@ -190,7 +192,7 @@ func faultSpans(j *journal.Journal, configured time.Duration) []time.Duration {
 	if len(observed) > 0 && hasTTL(j) {
 		longest := observed[len(observed)-1]
 		// End just after the TTL monitor removes the document: the next holder may finish soon.
-		all = append(all, longest.Truncate(ttlMonitorPeriod)+ttlMonitorPeriod+2*shortSpan)
+		all = append(all, longest.Truncate(ttlMonitorPeriod)+ttlMonitorPeriod+2*search.ShortSpan)
 		outlast(longest + ttlMonitorPeriod)
 	}
 	if len(observed) == 0 && configured == 0 {

@@ -9,14 +9,9 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/internal/timeline"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
-
-// randomIDs matches the IDs that differ between runs of any program: ObjectIDs and UUIDs, as text
-// and as bytes, and the hosts and connections of Process.URI.
-var randomIDs = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}` +
-	`|\b(?:[0-9a-f]{24}|[0-9a-f]{32})\b|\{[0-9]+ \[[0-9 ]+\]\}` +
-	`|\bp[0-9]+\.fencepost\.sock(?:\[-?[0-9]+\])?`)
 
 // normalizeIDs numbers the random IDs in order of appearance, so that runs that differ in nothing
 // else compare equal.
@@ -24,7 +19,7 @@ func normalizeIDs(lines []string) []string {
 	names := map[string]string{}
 	renamed := make([]string, len(lines))
 	for i, line := range lines {
-		renamed[i] = randomIDs.ReplaceAllStringFunc(line, func(id string) string {
+		renamed[i] = timeline.RandomIDs.ReplaceAllStringFunc(line, func(id string) string {
 			if names[id] == "" {
 				names[id] = fmt.Sprintf("ID%d", len(names)+1)
 			}

@@ -3,7 +3,6 @@ package simtest
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
@@ -68,11 +68,16 @@ type Options struct {
 // Strategy selects how a search chooses its plans.
 type Strategy string
 
-// The strategies are those of simrun explore.
+// The strategies.
 const (
 	// Places injects each default fault alone at each injection point.
 	Places Strategy = "places"
-	// Exhaustive adds every single change of the schedule, and every pair of faults.
+	// AllPairs adds every fault in recovery code, every single change of the schedule, and every
+	// pair of faults.
+	AllPairs Strategy = "all-pairs"
+	// Exhaustive is the same as AllPairs. In simrun explore the word means another strategy.
+	//
+	// Deprecated: Use AllPairs.
 	Exhaustive Strategy = "exhaustive"
 	// Random tries plans of several faults under random schedules.
 	Random Strategy = "random"
@@ -148,8 +153,8 @@ func (o Options) check() error {
 		return invalid("Options.ClockSkew", o.ClockSkew, "a positive duration, 0 for 30s, NoSkew")
 	case !validShard:
 		return invalid("Options.Shard or FENCEPOST_SHARD", o.Shard, "I/N with I from 0 to N-1, such as 0/8")
-	case o.Strategy != "" && strategies[o.Strategy] == nil:
-		names := fmt.Sprint(slices.Sorted(maps.Keys(strategies)))
+	case o.Strategy != "" && search.Test.Strategy(string(o.Strategy)).Name == "":
+		names := fmt.Sprint(search.Test.Names())
 		return invalid("Options.Strategy or FENCEPOST_STRATEGY", o.Strategy, names)
 	}
 	for _, kind := range o.Without {

@@ -15,8 +15,10 @@ import (
 
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -69,27 +71,29 @@ func notSimulated() string {
 
 func (h *searcher) notTried() map[faults.Kind]string {
 	reasons := map[faults.Kind]string{}
-	sites := allSites(h.baseline)
-	sampled := h.engine && h.options.Strategy != Places && h.options.Strategy != Exhaustive // by enginePlans
+	o, sites := h.subject.options, search.ProcessSites(h.Baseline)
+	strategy := Strategy(search.Test.Strategy(string(o.Strategy)).Name)
+	sampled := h.engine && strategy != Places && strategy != AllPairs // by enginePlans
 	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
-		applies := slices.ContainsFunc(h.singleFaults, func(f faults.Fault) bool { return f.Kind == entry.Kind })
-		switch kind := entry.Kind; {
-		case h.report.Tried[kind] > 0:
-		case !h.options.allows(kind), kind == faults.RedisFailover && !h.seen.searches(kind) &&
-			slices.ContainsFunc(sites, func(s site) bool { return s.of(ofRedis) }):
+		applies := slices.ContainsFunc(h.Singles, func(f faults.Fault) bool { return f.Kind == entry.Kind })
+		kind, needs := entry.Kind, search.Needs(entry.Kind)
+		switch {
+		case h.Tried[kind] > 0:
+		case !o.allows(kind), kind == faults.RedisFailover && !h.subject.seen.searches(kind) &&
+			slices.ContainsFunc(sites, func(s search.Site) bool { return s.Of(faultspec.Redis) }):
 			reasons[kind] = "turned off"
 		case !simos.Available() && (kind == faults.SetClock || kind == faults.Terminate):
 			reasons[kind] = "not simulated"
-		case !h.engine && requirements[kind].what == needsEngine.what:
+		case !h.engine && needs.What == search.AnEngine.What:
 			reasons[kind] = "needs an engine"
 		case sampled && slices.Contains(explore.Everything().Kinds, kind) && kind != faults.Delete && kind != faults.DeleteSubscriptions:
 			reasons[kind] = "in no random plan that ran"
-		case applies && h.engine && h.options.Strategy == "" && kind != faults.Terminate:
+		case applies && h.engine && o.Strategy == "" && kind != faults.Terminate:
 			reasons[kind] = "only by Strategy places"
 		case applies:
 			reasons[kind] = "not reached"
-		case !h.engine && slices.ContainsFunc(h.injections, func(in injection) bool { return in.kind == kind }),
-			requirements[kind].met != nil && !slices.ContainsFunc(sites, func(s site) bool { return effective(kind, s, h.engine) }):
+		case !h.engine && search.Enumerates(kind),
+			!slices.ContainsFunc(sites, func(s search.Site) bool { return needs.Met(s, h.engine) }):
 			reasons[kind] = "no injection point"
 		default:
 			reasons[kind] = "only by Options.Plan"

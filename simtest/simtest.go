@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/search"
 )
 
 // ErrInvalid is wrapped by every error about invalid options or an invalid world.
@@ -127,11 +128,11 @@ func (s subject) runPlan() (*Report, error) {
 	j := outcome.Journal
 	// A notification fault stays pending as long as it can fire again.
 	pending := slices.DeleteFunc(slices.Clone(outcome.Unstruck), func(f faults.Fault) bool {
-		return f.Point == "" && slices.Contains(injected(j), f)
+		return f.Point == "" && slices.Contains(search.Injected(j), f)
 	})
 	return &Report{
 		Runs: 1, Failures: s.failures("the plan", outcome), Journal: j,
-		NotTriggered: pending, Unstruck: pending, Ineffective: ineffective(j),
+		NotTriggered: pending, Unstruck: pending, Ineffective: search.Ineffective(j, hasEngine(j)),
 	}, nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -37,8 +38,8 @@ func mustExplore(t *testing.T, options Options, build func(*World)) *Report {
 }
 
 func TestEveryStrategyFindsAWriteThatIsRepeated(t *testing.T) {
-	for strategy := range strategies {
-		report := mustExplore(t, Options{Strategy: strategy}, func(w *World) {
+	for _, strategy := range search.Test.Names() {
+		report := mustExplore(t, Options{Strategy: Strategy(strategy)}, func(w *World) {
 			w.Go("a", insertNote)
 			w.Finally("one note", func() error {
 				if n := len(w.Documents("notes")); n > 1 {
@@ -56,8 +57,8 @@ func TestEveryStrategyFindsAWriteThatIsRepeated(t *testing.T) {
 // One process has to overtake twelve calls of the other, which random choices hardly ever do.
 func TestPCTFindsAnOrderWithoutAnyFault(t *testing.T) {
 	options := Options{Strategy: PCT}
-	for _, in := range injections(&journal.Journal{}, options) {
-		options.Without = append(options.Without, in.kind)
+	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
+		options.Without = append(options.Without, entry.Kind)
 	}
 	report := mustExplore(t, options, func(w *World) {
 		late := w.Never("a late start")

@@ -142,7 +142,7 @@ func TestGateFileInitAndValidation(t *testing.T) {
 		"scenarios: [{names: [monday]}]":                 "line 1: scenarios[0].names[0]: ",
 		"scenarios: [{variants: all}]":                   "names is empty",
 		"# tests: {packages: [x]}":                       "lists nothing to check",
-		"search: [{strategy: guess}]":                    `--strategy "guess"; allowed: exhaustive`,
+		"search: [{strategy: guess}]":                    `--strategy "guess"; allowed: crashes`,
 		"search: [{strategy: orders, coverage: 3}]":      "allowed: places, random",
 		"mutants: [none]":                                "allowed: scan-skips-first",
 		"chaos: [{scenario: wrong-clocks}]":              "allowed: no-faults",

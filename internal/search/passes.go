@@ -120,3 +120,16 @@ func firstOccurrence(p faults.Plan, fails func(faults.Plan) bool) faults.Plan {
 	}
 	return p
 }
+
+// PreferCrash tries a crash in the place of a plan's only fault, since a crash is the easiest fault
+// to understand and to accept. It stops at the first plan that fails.
+func PreferCrash(p faults.Plan, fails func(faults.Plan) bool) {
+	if len(p.Faults) != 1 || p.Faults[0].Kind == faults.Crash {
+		return
+	}
+	for _, position := range faults.Positions {
+		if fails(faults.Plan{Faults: []faults.Fault{visitOf(p.Faults[0]).Crash(position)}}) {
+			return
+		}
+	}
+}

@@ -1,120 +1,178 @@
 package search
 
+// The named strategies, and the stages that they run.
+
 import (
-	"math/rand/v2"
 	"slices"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 )
 
-// Strategy is a numbered sequence of cases.
-type Strategy[Case any] struct {
-	Count int
-	// Case is called on several goroutines at once.
-	Case func(number int) Case
-	// Learn, if set, receives the cases that reached something new. It never runs concurrently with
-	// Case.
-	Learn func(Case)
+// Subject is a kind of subject for which strategies are offered.
+type Subject int
+
+const (
+	// Engine is the engine with its workloads, in simrun explore. Package explore runs those.
+	Engine Subject = iota
+	// Test is a user's test, in package simtest. Named.Stages runs those.
+	Test
+)
+
+// Named is a strategy that users can choose.
+type Named struct {
+	Name string
+	// Alias is a released name. "exhaustive" means crashes to one subject, all-pairs to the other.
+	Alias string
+	// Does says what it does for each Subject; "" if it is not offered there.
+	Does [2]string
+	// Stages gets the number of plans for a random stage.
+	Stages func(x *Staged, runs int)
 }
 
-// Endless is the Count of a strategy that only a budget ends.
-const Endless = 1 << 30
-
-// Source supplies random numbers: from a seed, or from a property-testing library.
-type Source interface {
-	// Below returns a number from 0 to n-1. The name says what it is for.
-	Below(n int, name string) int
+// strategies is the table behind --strategy and simtest.Options.Strategy.
+var strategies = []Named{
+	{Name: "crashes", Alias: "exhaustive", Does: [2]string{
+		Engine: "a crash at every injection point, up to --depth crashes a run",
+	}},
+	{Name: "orders", Does: [2]string{
+		Engine: "every schedule with up to --preemptions preemptions",
+	}},
+	{Name: "all-pairs", Alias: "exhaustive", Stages: (*Staged).allPairs, Does: [2]string{
+		Test: "places, then every fault in a recovery, every single preemption and every pair of faults",
+	}},
+	{Name: "random", Stages: (*Staged).Random, Does: [2]string{
+		Engine: "random workloads, faults and schedules",
+		Test:   "random faults and schedules",
+	}},
+	{Name: "pct", Stages: (*Staged).pct, Does: [2]string{
+		Engine: "random, with priority scheduling for bugs of depth --depth",
+		Test:   "random, with priority scheduling for bugs of depth 3",
+	}},
+	{Name: "coverage", Stages: (*Staged).guided, Does: [2]string{
+		Engine: "random, mutating the runs that reached something new",
+		Test:   "random, mutating the runs that reached a new sequence of calls",
+	}},
+	{Name: "places", Stages: func(x *Staged, _ int) { x.places() }, Does: [2]string{
+		Engine: "every fault at every injection point; fails if one is missed",
+		Test:   "every default fault alone at every call of the fault-free run",
+	}},
 }
 
-type seeded struct{ generator *rand.PCG }
-
-func (s seeded) Below(n int, _ string) int { return int(s.generator.Uint64() % uint64(n)) }
-
-// Seeded returns the source of one case of a search.
-func Seeded(seed uint64, number int) Source { return seeded{rand.NewPCG(seed, uint64(number))} }
-
-// Seed returns a random seed for a run.
-func Seed(s Source) uint64 { return uint64(s.Below(1<<32, "seed")) }
-
-// Enumerate tries each case of a list.
-func Enumerate[Case any](cases []Case) Strategy[Case] {
-	return Strategy[Case]{Count: len(cases), Case: func(i int) Case { return cases[i] }}
+// Strategies lists those that are offered for the subject.
+func (s Subject) Strategies() []Named {
+	return slices.DeleteFunc(slices.Clone(strategies), func(n Named) bool { return n.Does[s] == "" })
 }
 
-// Space is what the random strategies need to know about a subject's cases.
-type Space[Case any] struct {
-	Seed     uint64
-	Generate func(Source) Case
-	// Fault returns a random fault that fits the case.
-	Fault func(Source, Case) faults.Fault
-	// Parts returns the plan and the seed inside a case.
-	Parts func(*Case) (*faults.Plan, *uint64)
-}
-
-// Trials is the space of a subject that never changes.
-func Trials(seed uint64, plan func(Source) faults.Plan, fault func(Source) faults.Fault) Space[Trial] {
-	return Space[Trial]{
-		Seed:     seed,
-		Generate: func(s Source) Trial { return Trial{plan(s), Seed(s)} },
-		Fault:    func(s Source, _ Trial) faults.Fault { return fault(s) },
-		Parts:    func(t *Trial) (*faults.Plan, *uint64) { return &t.Plan, &t.Seed },
+// Names lists the names of the subject's strategies, followed by their aliases.
+func (s Subject) Names() (names []string) {
+	var aliases []string
+	for _, n := range s.Strategies() {
+		if names = append(names, n.Name); n.Alias != "" {
+			aliases = append(aliases, n.Alias)
+		}
 	}
+	return append(names, aliases...)
 }
 
-// Random generates each case independently.
-func (s Space[Case]) Random(count int) Strategy[Case] {
-	return Strategy[Case]{Count: count, Case: func(i int) Case { return s.Generate(Seeded(s.Seed, i)) }}
+// Strategy looks one up by its name or alias. It returns the zero value if there is none.
+func (s Subject) Strategy(name string) Named {
+	for _, n := range s.Strategies() {
+		if name != "" && (name == n.Name || name == n.Alias) {
+			return n
+		}
+	}
+	return Named{}
 }
 
-// PCT is Random under faults.Priorities, for bugs that need depth ordering constraints in runs of
-// about the given number of steps.
-func (s Space[Case]) PCT(count, depth, steps int) Strategy[Case] {
-	return Strategy[Case]{Count: count, Case: func(i int) Case {
-		c := s.Generate(Seeded(s.Seed, i))
-		plan, _ := s.Parts(&c)
-		plan.Schedule, plan.Depth, plan.Steps = faults.Priorities, depth, steps
-		return c
-	}}
+// Standard runs the default stages, with that many random schedules and that many plans in each
+// stage of two faults.
+func (x *Staged) Standard(runs, pairs int) {
+	pairs *= min(1, len(x.Singles))
+	x.places()
+	x.recoveries(pairs)
+	x.staleCrashes(pairs)
+	x.try("random schedules", runs, func(i int) Trial {
+		plan := faults.Plan{Schedule: faults.Seeded}
+		if i%2 == 1 && len(x.Singles) > 0 {
+			plan.Faults = []faults.Fault{x.randomFault(Seeded(x.Seed, i))}
+		}
+		return Trial{Plan: plan, Seed: x.Seed + uint64(i)}
+	})
+	x.try("pairs of faults", pairs, func(i int) Trial {
+		source := Seeded(x.Seed, i)
+		return x.trialWith(x.randomFault(source), x.randomFault(source))
+	})
 }
 
-// Guided starts with random cases, and then mostly mutates those that reached something new.
-func (s Space[Case]) Guided(count int) Strategy[Case] {
-	var corpus []Case
-	return Strategy[Case]{
-		Count: count,
-		Case: func(i int) Case {
-			source := Seeded(s.Seed, i)
-			if len(corpus) == 0 || source.Below(4, "afresh") == 0 {
-				return s.Generate(source)
+func (x *Staged) places() { x.EachAlone("single faults", x.Singles) }
+
+func (x *Staged) allPairs(int) {
+	x.places()
+	x.recoveries(Endless)
+	var changes []Trial
+	if !x.Stopped() {
+		_, _, x.Err = x.Run(x.trialWith(), func(step int, ready []int) {
+			for take := 1; take < len(ready); take++ {
+				trial := x.trialWith()
+				trial.Plan.Choices = []faults.Choice{{Step: step, Take: take}}
+				changes = append(changes, trial)
 			}
-			return s.mutate(source, corpus[source.Below(len(corpus), "parent")])
-		},
-		Learn: func(c Case) { corpus = append(corpus, c) },
+		})
+	}
+	x.stage("changes of the schedule", Enumerate(changes), x.Shard)
+	x.try("pairs of faults", len(x.Singles)*(len(x.Singles)-1)/2, func(i int) Trial {
+		second := 1
+		for ; i >= second; second++ {
+			i -= second
+		}
+		return x.trialWith(x.Singles[i], x.Singles[second])
+	})
+}
+
+// Random is a stage of random plans.
+func (x *Staged) Random(count int) { x.stage("random plans", x.space().Random(count), x.Shard) }
+
+// pct looks for bugs that need up to three ordering constraints, as nearly all do.
+func (x *Staged) pct(count int) {
+	x.stage("PCT schedules", x.space().PCT(count, 3, x.Baseline.Steps()), x.Shard)
+}
+
+func (x *Staged) guided(count int) {
+	strategy := x.space().Guided(count)
+	if len(x.Singles) == 0 {
+		strategy = x.space().Random(count) // there is no fault to mutate with
+	}
+	x.stage("coverage-guided plans", strategy, x.Shard)
+}
+
+// SpendBudget divides the rest of the budget among the random strategies.
+func (x *Staged) SpendBudget(deadline time.Time) {
+	stages := []func(int){x.Random, x.pct, x.guided}
+	for i, stage := range stages {
+		if left := time.Until(deadline); left > 0 {
+			x.Deadline = time.Now().Add(left / time.Duration(len(stages)-i))
+			x.Seed++ // avoid repeating the previous stage's plans
+			stage(Endless)
+		}
 	}
 }
 
-// maxFaults bounds the faults of a mutated plan.
-const maxFaults = 6
+func (x *Staged) randomFault(source Source) faults.Fault {
+	return x.Singles[source.Below(len(x.Singles), "fault")]
+}
 
-func (s Space[Case]) mutate(source Source, c Case) Case {
-	plan, seed := s.Parts(&c)
-	all, at := slices.Clone(plan.Faults), 0
-	if len(all) > 0 {
-		at = source.Below(len(all), "which")
+func (x *Staged) space() Space[Trial] {
+	if x.Plans != nil {
+		return Trials(x.Seed, x.Plans, x.randomFault)
 	}
-	switch change := source.Below(5, "change"); {
-	case change == 0 || len(all) == 0:
-		*seed = Seed(source)
-		all = append(all, s.Fault(source, c))
-	case change == 1:
-		all = slices.Delete(all, at, at+1)
-	case change == 2:
-		all[at].Occurrence = 1 + source.Below(12, "occurrence")
-	case change == 3:
-		all[at] = s.Fault(source, c)
-	default:
-		all = append(all, s.Fault(source, c))
-	}
-	plan.Faults = all[:min(len(all), maxFaults)]
-	return c
+	return Trials(x.Seed, func(source Source) faults.Plan {
+		plan := faults.Plan{Schedule: faults.Seeded}
+		for range min(len(x.Singles), source.Below(4, "faults")) {
+			fault := x.randomFault(source)
+			fault.Occurrence += source.Below(len(plan.Faults)+1, "later") // retries add visits
+			plan.Faults = append(plan.Faults, fault)
+		}
+		return plan
+	}, x.randomFault)
 }

@@ -8,6 +8,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+	"github.com/fencepost-sim/fencepost/internal/timeline"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -25,44 +26,22 @@ func Timeline(out io.Writer, j *journal.Journal, last int) error {
 
 // Sentence returns the function that Timeline describes events with. Call it on events in order.
 func Sentence() func(*journal.Event) string {
-	t := &timeline{jobs: map[string]bson.D{}}
-	return t.sentence
-}
-
-// timeline holds the last version of each job.
-type timeline struct {
-	jobs map[string]bson.D
-}
-
-func (t *timeline) sentence(event *journal.Event) string {
-	switch event.Kind {
-	case journal.ProcessStarted:
-		if life := event.Data.(*journal.Life).Number; life > 1 {
-			return fmt.Sprintf("restarts (incarnation %d)", life)
+	seen := jobs{}
+	return func(event *journal.Event) string {
+		if write, is := event.Data.(*journal.Write); is && event.Kind == journal.Wrote && write.Collection == "jobs" {
+			return write.Key + ": " + seen.changed(write.Key, write.Document)
 		}
-		return "starts"
-	case journal.ProcessDied:
-		return "✗ DIES"
-	case journal.ProcessFrozen:
-		return "✗ FREEZES for " + event.Data.(*journal.Pause).Span.String()
-	case journal.ProcessThawed:
-		return "goes on"
-	case journal.FaultStruck:
-		return "✗ FAULT: " + event.Data.(*journal.Fault).String()
-	case journal.Wrote:
-		if write := event.Data.(*journal.Write); write.Collection == "jobs" {
-			return write.Key + ": " + t.changed(write.Key, write.Document)
-		}
-	case journal.Remarked:
-		return event.Data.(*journal.Remark).Text
+		return timeline.Describe(event)
 	}
-	return ""
 }
+
+// jobs holds the last version of each job.
+type jobs map[string]bson.D
 
 // changed describes the fields of a job that differ from its last version.
-func (t *timeline) changed(job string, now bson.D) string {
-	before := t.jobs[job]
-	t.jobs[job] = now
+func (t jobs) changed(job string, now bson.D) string {
+	before := t[job]
+	t[job] = now
 	var changes []string
 	for _, field := range now {
 		if was := document.Get(before, field.Key); field.Key != "_id" && was != field.Value {

@@ -17,7 +17,7 @@ var layers = [][]string{
 	{"explore"},
 	{"properties"},
 	{"scenarios"},
-	{"internal/search", "internal/mutation"},
+	{"internal/search", "internal/mutation", "internal/timeline"},
 	{"sim"},
 	{"internal/backend", "internal/runtime"},
 	{"faults", "internal/faultspec"},

@@ -12,6 +12,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/reports"
 )
@@ -37,8 +38,8 @@ type Search struct {
 
 // Check rejects invalid or conflicting settings.
 func (x *Search) Check() error {
-	if !slices.Contains(StrategyNames(), x.Strategy) {
-		return fmt.Errorf("--strategy %q; allowed: %s", x.Strategy, strings.Join(StrategyNames(), ", "))
+	if names := search.Engine.Names(); !slices.Contains(names, x.Strategy) {
+		return fmt.Errorf("--strategy %q; allowed: %s", x.Strategy, strings.Join(names, ", "))
 	}
 	if info, err := os.Stat(x.Save); err == nil && !info.IsDir() {
 		return fmt.Errorf("--save %q is not a folder", x.Save)
@@ -92,9 +93,8 @@ func (x *Search) search(ctx context.Context, stderr io.Writer) (*searchResult, e
 			x.Bases = append(x.Bases, explore.GuardedBases()...)
 		}
 	}
-	at := slices.Index(StrategyNames(), x.Strategy)
 	defer bar.Clear()
-	result, err := Strategies[at].run(x)
+	result, err := runners[search.Engine.Strategy(x.Strategy).Name](x)
 	if err != nil {
 		return nil, err
 	}

@@ -7,28 +7,13 @@ import (
 	"github.com/fencepost-sim/fencepost/explore"
 )
 
-// Strategies is the table behind --strategy, its help and its completion.
-var Strategies = []struct {
-	Name, Help string
-	run        func(*Search) (*searchResult, error)
-}{
-	{"exhaustive", "a crash at every injection point, up to --depth crashes a run", (*Search).exhaustive},
-	{"orders", "every schedule with up to --preemptions preemptions", (*Search).orders},
-	{"random", "random workloads, faults and schedules", (*Search).random},
-	{"pct", "random, with priority scheduling for bugs of depth --depth", (*Search).random},
-	{"coverage", "random, mutating the runs that reached something new", (*Search).coverage},
-	{"places", "every fault at every injection point; fails if one is missed", (*Search).places},
+// runners runs each strategy that package search offers for the engine.
+var runners = map[string]func(*Search) (*searchResult, error){
+	"crashes": (*Search).crashes, "orders": (*Search).orders, "places": (*Search).places,
+	"random": (*Search).random, "pct": (*Search).random, "coverage": (*Search).coverage,
 }
 
-// StrategyNames lists the names in Strategies.
-func StrategyNames() (names []string) {
-	for _, s := range Strategies {
-		names = append(names, s.Name)
-	}
-	return names
-}
-
-func (x *Search) exhaustive() (*searchResult, error) {
+func (x *Search) crashes() (*searchResult, error) {
 	depth := x.Depth
 	if depth == 0 {
 		depth = 2

@@ -170,7 +170,7 @@ func (r reader) searches(entries []value) (steps []step) {
 	for _, entry := range entries {
 		fields := entry.fields("strategy", "runs", "seed", "depth", "coverage")
 		coverage := percentage(fields["coverage"])
-		if s := fields["strategy"].text(); coverage > 0 && (s == "exhaustive" || s == "orders") {
+		if s := fields["strategy"].text(); coverage > 0 && (s == "crashes" || s == "exhaustive" || s == "orders") {
 			fields["coverage"].fail("strategy %s does not measure it; allowed: places, random, pct, coverage", s)
 		}
 		delete(fields, "coverage")

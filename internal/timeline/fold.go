@@ -1,11 +1,20 @@
-package simtest
+package timeline
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
+
+// RandomIDs matches the IDs that differ between runs of any program: ObjectIDs and UUIDs, as text
+// and as bytes, and the hosts and connections of simtest's Process.URI.
+var RandomIDs = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}` +
+	`|\b(?:[0-9a-f]{24}|[0-9a-f]{32})\b|\{[0-9]+ \[[0-9 ]+\]\}` +
+	`|\bp[0-9]+\.fencepost\.sock(?:\[-?[0-9]+\])?`)
+
+var numbers = regexp.MustCompile(`[0-9]+`)
 
 // maxCycle is the most event groups in a cycle that is folded, such as one round of a crash loop.
 const maxCycle = 12
@@ -46,7 +55,7 @@ func fold(j *journal.Journal, texts []string, events []int) {
 
 func groupEvents(texts []string, events []int) (all []eventGroup) {
 	for _, event := range events {
-		pattern := numbers.ReplaceAllString(randomIDs.ReplaceAllString(texts[event], "ID"), "0")
+		pattern := numbers.ReplaceAllString(RandomIDs.ReplaceAllString(texts[event], "ID"), "0")
 		if last := len(all) - 1; last >= 0 && all[last].pattern == pattern {
 			all[last].events = append(all[last].events, event)
 		} else {

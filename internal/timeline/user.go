@@ -1,66 +1,30 @@
-package simtest
+package timeline
 
 import (
 	"fmt"
-	"io"
-	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/explore"
-	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// writeTimeline writes the timeline of a run: each command with its writes and its result, and the
-// protocol steps of engines.
-func writeTimeline(out io.Writer, j *journal.Journal, evidence []int) error {
-	return j.Tell(out, sentences(j, evidence))
-}
-
-// writeFailureTimeline is writeTimeline with the source line of each Redis command and SQL
-// statement.
-func writeFailureTimeline(out io.Writer, failure *explore.Failure) error {
-	j := failure.Outcome.Journal
-	if !slices.ContainsFunc(commandSites(j), func(s site) bool { return ofStore(s.point) }) {
-		return writeTimeline(out, j, evidence(j, failure.Violation))
-	}
-	callers := explore.CallersOf(failure.Subject, failure.Outcome)
-	sentence, index := sentences(j, evidence(j, failure.Violation)), -1
-	pendingCallers := map[int][]explore.Line{} // by task
-	return j.Tell(out, func(event *journal.Event) string {
-		index++
-		if command, is := event.Data.(*journal.Command); is && ofStore(command.Point) {
-			pendingCallers[event.Task] = callers.Lines(index)
-		}
-		text := sentence(event)
-		if lines := pendingCallers[event.Task]; text != "" && len(lines) > 0 {
-			delete(pendingCallers, event.Task)
-			text += fmt.Sprintf("  (%s:%d)", path.Base(lines[0].File), lines[0].Line)
-		}
-		return text
-	})
-}
-
-// sentences returns a function that gives the timeline text of each event. It must be called once
-// for every event, in order. Evidence is never folded.
-func sentences(j *journal.Journal, evidence []int) func(*journal.Event) string {
-	own, protocol := newTimeline(j), func(*journal.Event) string { return "" }
-	engine := hasEngine(j)
-	if engine {
-		protocol = reports.Sentence(j)
-	}
+// User returns the text of every event of a user's test: each command with its writes and its
+// result, and the protocol steps of engines, if the world has any. Repetitions are folded, except
+// for the events whose indexes are in evidence.
+func User(j *journal.Journal, engine bool, evidence []int) []string {
+	own, protocol := newUserView(j), Engine()
 	texts := make([]string, len(j.Events))
 	byProcess := make([][]int, len(j.Processes)+1) // the indexes of events that have a text
 	for i := range j.Events {
 		event := &j.Events[i]
-		texts[i] = protocol(event)
-		if engine && !isUserEvent(event) {
-			continue
+		if engine {
+			if texts[i] = protocol(event); !isUserEvent(event) {
+				continue
+			}
 		}
 		texts[i] = own.sentence(event)
 		switch {
@@ -75,11 +39,7 @@ func sentences(j *journal.Journal, evidence []int) func(*journal.Event) string {
 	for _, events := range byProcess {
 		fold(j, texts, events)
 	}
-	next := -1
-	return func(*journal.Event) string {
-		next++
-		return texts[next]
-	}
+	return texts
 }
 
 // isUserEvent reports whether an event comes from the user's code rather than from an engine.
@@ -93,11 +53,11 @@ func isUserEvent(event *journal.Event) bool {
 	case *journal.Write:
 		point = data.Point
 	}
-	return backendOf(point) != ofEngine || event.Kind == journal.ProcessDied || event.Kind == journal.Remarked
+	return faultspec.BackendOf(point) != faultspec.Engine || event.Kind == journal.ProcessDied || event.Kind == journal.Remarked
 }
 
-type timeline struct {
-	journal *journal.Journal
+type userView struct {
+	start   time.Time
 	command map[int]string // by task
 	number  map[int]int64  // by task: the document count, or the HTTP status
 	// by the step of a request: the reply came at once, with no fault in between
@@ -113,12 +73,14 @@ type relayed struct {
 	result string
 }
 
-func newTimeline(j *journal.Journal) *timeline {
-	s := &timeline{journal: j, command: map[int]string{}, number: map[int]int64{}, prompt: map[int]bool{}}
+func newUserView(j *journal.Journal) *userView {
+	s := &userView{command: map[int]string{}, number: map[int]int64{}, prompt: map[int]bool{}}
 	s.relayed, s.pending = map[int]*relayed{}, map[int]bool{}
 	issued := map[int]*journal.Event{} // by task
 	for i := range j.Events {
 		switch event := &j.Events[i]; event.Kind {
+		case journal.RunStarted:
+			s.start = time.UnixMilli(event.Data.(*journal.Start).Clock)
 		case journal.Issued:
 			issued[event.Task] = event
 		case journal.FaultStruck:
@@ -132,11 +94,11 @@ func newTimeline(j *journal.Journal) *timeline {
 	return s
 }
 
-func (s *timeline) sentence(event *journal.Event) string {
+func (s *userView) sentence(event *journal.Event) string {
 	switch data := event.Data.(type) {
 	case *journal.Command:
 		s.command[event.Task] = strings.TrimSpace(data.Collection + " " + data.Name)
-		if ofStore(data.Point) {
+		if faultspec.Relayed(data.Point) {
 			s.command[event.Task] = abbreviate(data.Name)
 			s.relayed[event.Task] = &relayed{prompt: s.prompt[event.Step]}
 		}
@@ -148,14 +110,14 @@ func (s *timeline) sentence(event *journal.Event) string {
 	case *journal.Reply:
 		if event.Kind == journal.Applied {
 			s.number[event.Task] = data.Documents
-			if backendOf(data.Point) == ofHTTP && s.pending[event.Task] {
+			if faultspec.BackendOf(data.Point) == faultspec.HTTP && s.pending[event.Task] {
 				return s.served(event.Task, s.result(event.Task, data))
 			}
 			return ""
 		}
 		return s.command[event.Task] + " → " + s.result(event.Task, data)
 	case *journal.Write:
-		return describeWrite(event.Kind, data)
+		return s.describeWrite(event.Kind, data)
 	case *journal.Remark:
 		command := s.relayed[event.Task]
 		if command == nil {
@@ -166,70 +128,46 @@ func (s *timeline) sentence(event *journal.Event) string {
 		}
 		return s.served(event.Task, data.Text)
 	case *journal.Fault:
-		return "✗ FAULT: " + describeFault(data.Fault)
-	case *journal.Member:
-		if event.Kind == journal.PrimaryElected {
-			return fmt.Sprintf("member %d is elected primary", data.Number)
+		return "✗ FAULT: " + Fault(data.Fault, true)
+	case *journal.Pause:
+		return "" // the fault's line says it
+	case *journal.End:
+		if event.Kind == journal.ProcessDied && data.Reason == "done" {
+			return "its main function has returned"
 		}
-		return fmt.Sprintf("member %d rejoins as a secondary, and rolls back %d writes", data.Number, data.Undone)
+	case *journal.Problem:
+		if event.Kind == journal.ErrorReported {
+			return "✗ its main function returns: " + data.Error
+		}
 	}
-	return s.describeLifecycle(event)
+	return Describe(event)
 }
 
 // served shows that a command took effect, although its caller has no reply yet.
-func (s *timeline) served(task int, result string) string {
+func (s *userView) served(task int, result string) string {
 	return "● the server runs " + shorten(s.command[task], 40) + " → " + result
 }
 
-func describeWrite(kind journal.Kind, write *journal.Write) string {
+func (s *userView) describeWrite(kind journal.Kind, write *journal.Write) string {
 	switch kind {
 	case journal.Deleted:
 		return fmt.Sprintf("● %s %s is deleted", write.Collection, write.Key)
 	case journal.Expired:
 		return fmt.Sprintf("● %s %s expires", write.Collection, write.Key)
 	}
-	return fmt.Sprintf("● %s %s is now %s", write.Collection, write.Key, brief(write.Document))
-}
-
-func (s *timeline) describeLifecycle(event *journal.Event) string {
-	switch data := event.Data.(type) {
-	case *journal.Life:
-		if data.Number > 1 {
-			return fmt.Sprintf("restarts (incarnation %d)", data.Number)
-		}
-		return "starts"
-	case *journal.End:
-		switch {
-		case event.Kind == journal.RunEnded:
-			return "the run ends: " + data.Reason
-		case data.Reason == "done":
-			return "its main function has returned"
-		}
-		return "✗ DIES (" + data.Reason + ")"
-	case *journal.Problem:
-		if event.Kind == journal.ErrorReported {
-			return "✗ its main function returns: " + data.Error
-		}
-	}
-	switch event.Kind {
-	case journal.ProcessThawed:
-		return "thaws"
-	case journal.ProcessClosing:
-		return "gets SIGTERM"
-	}
-	return ""
+	return fmt.Sprintf("● %s %s is now %s", write.Collection, write.Key, s.brief(write.Document))
 }
 
 // result formats the reply that a process received.
-func (s *timeline) result(task int, reply *journal.Reply) string {
+func (s *userView) result(task int, reply *journal.Reply) string {
 	switch number := s.number[task]; {
 	case reply.Error != "":
 		return shorten(reply.Error, 80)
 	case s.relayed[task] != nil:
 		return s.relayed[task].result
-	case backendOf(reply.Point) == ofNetwork:
+	case faultspec.BackendOf(reply.Point) == faultspec.Network:
 		return "sent"
-	case backendOf(reply.Point) == ofHTTP:
+	case faultspec.BackendOf(reply.Point) == faultspec.HTTP:
 		return fmt.Sprintf("status %d", number)
 	case number == 1:
 		return "1 document"
@@ -238,25 +176,12 @@ func (s *timeline) result(task int, reply *journal.Reply) string {
 	}
 }
 
-func describeFault(fault faults.Fault) string {
-	entry, _ := faults.Lookup(fault.Kind)
-	text := string(fault.Kind)
-	if fault.Point != "" {
-		text += fmt.Sprintf(", %s %s", fault.Position, fault.Point)
-	}
-	text += ": " + entry.What
-	if fault.Span != 0 {
-		text += "; " + entry.Span + " " + fault.Span.String()
-	}
-	return text
-}
-
 // brief formats a document without its _id, truncated to fit a line.
-func brief(document bson.D) string {
+func (s *userView) brief(document bson.D) string {
 	var fields []string
 	for _, field := range document {
 		if field.Key != "_id" {
-			fields = append(fields, field.Key+": "+briefValue(field.Value))
+			fields = append(fields, field.Key+": "+s.briefValue(field.Value))
 		}
 	}
 	return shorten("{"+strings.Join(fields, ", ")+"}", 200)
@@ -277,19 +202,19 @@ func abbreviate(command string) string {
 	return shorten(command, 200)
 }
 
-func briefValue(value any) string {
+func (s *userView) briefValue(value any) string {
 	switch v := value.(type) {
 	case string:
 		return fmt.Sprintf("%q", v)
 	case bson.DateTime:
-		if at := v.Time().UTC(); at.Before(startTime) || at.Sub(startTime) >= 24*time.Hour {
+		if at := v.Time().UTC(); at.Before(s.start) || at.Sub(s.start) >= 24*time.Hour {
 			return at.Format("2006-01-02 15:04:05")
 		}
 		return v.Time().UTC().Format("15:04:05.000")
 	case bson.Binary:
 		return fmt.Sprintf("%d bytes", len(v.Data))
 	case bson.D:
-		return brief(v)
+		return s.brief(v)
 	}
 	return fmt.Sprint(value)
 }

@@ -1,0 +1,205 @@
+package search
+
+// Which faults a staged search injects, where, and for how long.
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// injection is a fault that the search tries at every site that fits, once with each span.
+type injection struct {
+	kind     faults.Kind
+	position faults.Position
+	at       func(Site, *Staged) bool // nil: only a plan that is given injects the kind
+	spans    func(*Staged) []time.Duration
+	needs    Requirement // of the kind, if it has no effect at some sites; one row states it
+}
+
+const (
+	before, unanswered, after = faults.Before, faults.Unanswered, faults.After
+
+	restartDelay   = 5 * time.Second
+	electionTime   = 5 * time.Second
+	gracePeriod    = 30 * time.Second // between SIGTERM and SIGKILL, as in Kubernetes
+	retransmission = 15 * time.Minute // until Linux gives up on a silent peer
+)
+
+// ShortSpan is shorter than MongoDB's driver waits for a server.
+const ShortSpan = time.Second
+
+// injections has the faults that are most likely to find a bug first.
+var injections = []injection{
+	{faults.LoseReply, unanswered, call, span(0), aCall},
+	{faults.Crash, unanswered, call, span(restartDelay), nothing},
+	{faults.RedisFailover, after, call, span(0), backend("a Redis command", faultspec.Redis)},
+	{faults.PostgresFailover, after, call, span(0), backend("a PostgreSQL statement", faultspec.Postgres)},
+	{faults.TornUpsert, before, mongo, span(ShortSpan), anUpsert},
+	{faults.Stale, before, mongo, span(ShortSpan), aSecondaryRead},
+	{faults.ShortBatches, before, many, span(0), point("driver.find", "driver.aggregate")},
+	{faults.PartialWrite, before, many, span(0), point("driver.update", "driver.delete")},
+	{faults.TornWrite, before, many, leases, point("driver.insert", "driver.update", "driver.delete")},
+	{faults.Partition, before, call, leases, nothing},
+	{faults.Stall, before, call, leases, nothing},
+	{faults.Crash, after, request, span(restartDelay), nothing},
+	{faults.Conflict, before, contended, span(0), aCommand},
+	{faults.LoseCall, before, call, span(0), aCall},
+	{faults.Crash, before, call, span(restartDelay), nothing},
+	{faults.Partition, unanswered, call, leases, nothing},
+	{faults.Stall, unanswered, request, leases, nothing},
+	{faults.Failover, unanswered, mongo, span(electionTime), nothing},
+	{faults.Rollback, before, mongo, span(electionTime), nothing},
+	{faults.Refuse, before, call, span(restartDelay), aCall},
+	{faults.Freeze, before, call, leases, nothing},
+	{faults.Freeze, unanswered, call, leases, nothing},
+	{faults.Freeze, after, request, leases, nothing},
+	{faults.Failover, before, mongo, span(electionTime), nothing},
+	{faults.Terminate, after, signalled, span(gracePeriod), nothing},
+	{faults.Terminate, unanswered, signalled, span(gracePeriod), nothing},
+	{faults.SetClock, before, start, skews(1, -1, 10, -10), aClock},
+	{faults.SetClock, after, early, skews(1, -1), aClock}, // a step, as NTP makes one
+	{faults.SplitPacket, before, call, span(0), point(simos.PointSend)},
+	{faults.HalfOpen, before, early, span(retransmission), point(simos.PointSend)},
+	{faults.FailWatch, "", stream, span(0), nothing},
+	{faults.LoseHistory, "", stream, span(0), nothing},
+
+	{kind: faults.VisibilityGap, needs: aCommand},
+	{kind: faults.LateCommand, needs: aCommand},
+	{kind: faults.TornFind, needs: backend("a query of the engine", faultspec.Engine)},
+	{kind: faults.PartialBatch, needs: backend("a batch of the engine", faultspec.Engine)},
+	{kind: faults.Drift, needs: AnEngine},
+	{kind: faults.Unlock, needs: AnEngine},
+	{kind: faults.Delete, needs: AnEngine},
+	{kind: faults.DeleteSubscriptions, needs: AnEngine},
+}
+
+// The sites of an injection.
+
+func start(s Site, _ *Staged) bool     { return s.Of(faultspec.Process) }
+func stream(s Site, _ *Staged) bool    { return s.Point == "" }
+func call(s Site, x *Staged) bool      { return !stream(s, x) && !start(s, x) }
+func request(s Site, x *Staged) bool   { return call(s, x) && !s.Of(faultspec.Network) } // has a reply
+func early(s Site, x *Staged) bool     { return call(s, x) && s.Occurrence <= 2 }
+func signalled(s Site, x *Staged) bool { return call(s, x) && simos.Available() }
+func mongo(s Site, _ *Staged) bool     { return s.Of(faultspec.Mongo) }
+func contended(s Site, x *Staged) bool { return mongo(s, x) && x.transactions }
+func many(s Site, _ *Staged) bool      { return s.Documents > 1 }
+
+// The spans of an injection.
+
+func leases(x *Staged) []time.Duration { return x.LeaseSpans }
+
+func span(d time.Duration) func(*Staged) []time.Duration {
+	return func(*Staged) []time.Duration { return []time.Duration{d} }
+}
+
+func skews(divisors ...time.Duration) func(*Staged) []time.Duration {
+	return func(x *Staged) (all []time.Duration) {
+		for _, divisor := range divisors {
+			all = append(all, x.ClockSkew/divisor)
+		}
+		return all
+	}
+}
+
+// Requirement is the condition under which a fault has an effect. The zero value always holds.
+type Requirement struct {
+	What string
+	met  func(s Site, engine bool) bool
+}
+
+// AnEngine is the requirement of the faults that act on an engine.
+var AnEngine = Requirement{"an engine", func(_ Site, engine bool) bool { return engine }}
+
+var (
+	nothing  Requirement
+	aCall    = Requirement{"a call", func(s Site, _ bool) bool { return !s.Of(faultspec.Process) }}
+	aCommand = backend("a MongoDB command", faultspec.Mongo, faultspec.Engine)
+	anUpsert = Requirement{"an upsert", func(s Site, _ bool) bool {
+		return strings.Contains(s.Command, " upsert") || s.Of(faultspec.Engine)
+	}}
+	aSecondaryRead = Requirement{"a read from a secondary", func(s Site, _ bool) bool {
+		return strings.Contains(s.Command, " readPreference ")
+	}}
+	aClock = Requirement{
+		"the deterministic runtime: add func TestMain(m *testing.M) { simtest.Main(m) }",
+		func(_ Site, engine bool) bool { return engine || simos.Available() },
+	}
+)
+
+func backend(what string, backends ...faultspec.Backend) Requirement {
+	return Requirement{what, func(s Site, _ bool) bool { return slices.ContainsFunc(backends, s.Of) }}
+}
+
+func point(prefixes ...string) Requirement {
+	return Requirement{"the point " + strings.Join(prefixes, " or "), func(s Site, _ bool) bool {
+		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(s.Point, prefix) })
+	}}
+}
+
+// Met reports whether the requirement holds at the site, in a world with or without an engine.
+func (r Requirement) Met(s Site, engine bool) bool { return r.met == nil || r.met(s, engine) }
+
+// Needs returns the requirement of a kind of fault.
+func Needs(kind faults.Kind) Requirement {
+	for _, in := range injections {
+		if in.kind == kind && in.needs.met != nil {
+			return in.needs
+		}
+	}
+	return nothing
+}
+
+// Enumerates reports whether a staged search injects the kind wherever it fits.
+func Enumerates(kind faults.Kind) bool {
+	return slices.ContainsFunc(injections, func(in injection) bool { return in.kind == kind && in.at != nil })
+}
+
+// FaultsAt combines every injection with every site that fits, ordered by occurrence: all first
+// visits to a point, then all second visits, and so on.
+func (x *Staged) FaultsAt(sites []Site) (all []faults.Fault) {
+	for _, in := range injections {
+		if in.at == nil || !x.Allows(in.kind) {
+			continue
+		}
+		needs, spans := Needs(in.kind), in.spans(x)
+		for _, s := range sites {
+			if !in.at(s, x) || !needs.Met(s, false) {
+				continue
+			}
+			fault := s.Fault(in.kind, in.position)
+			if s.Point == "" {
+				fault.Count = 1
+			}
+			for _, fault.Span = range spans {
+				all = append(all, fault)
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b faults.Fault) int { return cmp.Compare(a.Occurrence, b.Occurrence) })
+	return all
+}
+
+// Ineffective lists the faults of a run that fired without effect, each with the reason.
+func Ineffective(j *journal.Journal, engine bool) (all []string) {
+	commands := map[int]string{} // by task
+	for i := range j.Events {
+		switch event := &j.Events[i]; data := event.Data.(type) {
+		case *journal.Command:
+			commands[event.Task] = data.Name
+		case *journal.Fault:
+			if needs := Needs(data.Kind); !needs.Met(Site{Visit: visitOf(data.Fault), Command: commands[event.Task]}, engine) {
+				all = append(all, fmt.Sprintf("%s; it needs %s", data.Fault, needs.What))
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,153 @@
+package search
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/runtime/digest"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// MaxFailures is the number of failing runs that ends a stage.
+const MaxFailures = 10
+
+// Staged searches one fixed subject in stages, with faults at the sites of its fault-free run.
+// Set the fields up to Deadline, call Begin, then run stages. After a failure, an error or the end
+// of the budget, the remaining stages do nothing.
+type Staged struct {
+	// Run runs a trial, on several goroutines at once. watch may be nil; see sim.Config. If the run
+	// fails, it returns a function that records the failure. Those are called in the trials' order.
+	// The search recycles the journal.
+	Run      func(t Trial, watch func(step int, ready []int)) (j *journal.Journal, record func(), err error)
+	Baseline *journal.Journal
+	Allows   func(faults.Kind) bool
+	// Plans, if set, replaces the generator of random plans.
+	Plans      func(Source) faults.Plan
+	LeaseSpans []time.Duration // of the faults that must outlast a lease
+	ClockSkew  time.Duration
+	Seed       uint64
+	Shard      Shard
+	Deadline   time.Time // zero for none
+
+	Singles []faults.Fault // every injection at every site of the baseline
+	Runs    int
+	Tried   map[faults.Kind]int
+	Stages  []string // such as "100 of 100 random schedules"
+	Cut     string   // the entry of Stages in which the budget ended
+	Failed  bool
+	Err     error
+
+	transactions   bool          // the baseline has one
+	baselineVisits map[Visit]int // by process and point
+	aftermath      map[faults.Fault]aftermath
+	covered        map[digest.Sum]bool
+}
+
+// Begin enumerates the single faults.
+func (x *Staged) Begin() {
+	x.Tried, x.baselineVisits = map[faults.Kind]int{}, map[Visit]int{}
+	x.aftermath, x.covered = map[faults.Fault]aftermath{}, map[digest.Sum]bool{}
+	sites := ProcessSites(x.Baseline)
+	for _, s := range sites {
+		x.baselineVisits[Visit{Process: s.Process, Point: s.Point}]++
+	}
+	x.transactions = slices.ContainsFunc(sites, func(s Site) bool { return s.Point == "driver.commitTransaction" })
+	x.Singles = x.FaultsAt(sites)
+}
+
+// Stopped reports whether further stages would do nothing.
+func (x *Staged) Stopped() bool { return x.Err != nil || x.Failed || x.Cut != "" }
+
+func (x *Staged) trialWith(all ...faults.Fault) Trial { return Trial{faults.Plan{Faults: all}, x.Seed} }
+
+// EachAlone is a stage that tries the faults one at a time.
+func (x *Staged) EachAlone(name string, all []faults.Fault) { x.stage(name, x.alone(all), x.Shard) }
+
+func (x *Staged) alone(all []faults.Fault) Strategy[Trial] {
+	return Strategy[Trial]{Count: len(all), Case: func(i int) Trial { return x.trialWith(all[i]) }}
+}
+
+func (x *Staged) try(name string, count int, trial func(i int) Trial) {
+	x.stage(name, Strategy[Trial]{Count: count, Case: trial}, x.Shard)
+}
+
+func (x *Staged) stage(name string, strategy Strategy[Trial], shard Shard) {
+	count, earlier := shard.Share(strategy.Count), x.Runs
+	if x.Stopped() || count == 0 {
+		return
+	}
+	budget := &Budget{Deadline: x.Deadline, Failures: MaxFailures, AfterFailure: time.Second}
+	_, x.Err = Completed(Run(strategy, shard, func(trial Trial) (*summary, error) {
+		j, record, err := x.Run(trial, nil)
+		if err != nil {
+			return nil, err
+		}
+		defer j.Recycle()
+		run := &summary{plan: trial.Plan, record: record, injected: Injected(j)}
+		if len(trial.Plan.Faults) == 1 && trial.Plan.Schedule == "" {
+			run.after = new(x.aftermathOf(trial.Plan.Faults[0], j))
+		}
+		if strategy.Learn != nil {
+			run.features = features(j)
+		}
+		return run, budget.Spend(record != nil)
+	}, x.collect))
+	ran := x.Runs - earlier
+	extent := fmt.Sprintf("%d of %d %s", ran, count, name)
+	if strategy.Count == Endless {
+		extent = fmt.Sprintf("%d %s", ran, name)
+	} else if ran < count && !x.Stopped() {
+		x.Cut = extent
+	}
+	x.Stages = append(x.Stages, extent)
+}
+
+// summary is what the search retains of a run, since journals are too large.
+type summary struct {
+	plan     faults.Plan
+	record   func() // nil unless it failed
+	injected []faults.Fault
+	after    *aftermath // of a single fault
+	features []digest.Sum
+}
+
+func (x *Staged) collect(_ int, run *summary) (novel bool) {
+	if x.Runs++; run.record != nil {
+		x.Failed = true
+		run.record()
+	}
+	for _, fault := range run.injected {
+		x.Tried[fault.Kind]++
+	}
+	if run.after != nil {
+		x.aftermath[run.plan.Faults[0]] = *run.after
+	}
+	known := len(x.covered)
+	for _, feature := range run.features {
+		x.covered[feature] = true
+	}
+	return len(x.covered) > known
+}
+
+// features returns the coverage of a run: a digest of every three consecutive replies or faults of
+// a process.
+func features(j *journal.Journal) (all []digest.Sum) {
+	recent := make([][3]int64, len(j.Processes)+1)
+	for i := range j.Events {
+		event, step := &j.Events[i], digest.Sum(0)
+		switch data := event.Data.(type) {
+		case *journal.Reply:
+			step = step.Text(data.Point).Numbers(min(data.Documents, 2), int64(min(len(data.Error), 1)))
+		case *journal.Fault:
+			step = step.Text(string(data.Kind))
+		default:
+			continue
+		}
+		last := &recent[event.Process]
+		*last = [3]int64{last[1], last[2], int64(step)}
+		all = append(all, digest.Sum(0).Numbers(last[:]...))
+	}
+	return all
+}
