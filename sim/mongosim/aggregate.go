@@ -107,7 +107,9 @@ func (s *Server) readAggregate(database string, request *Request) ([]bson.D, err
 	if Writes(request.Pipeline) {
 		return nil, mongoerr.Unmodelled("an aggregation of the engine that writes")
 	}
-	return s.cachedAggregate(database, Aggregation{Collection: request.Collection, Pipeline: request.Pipeline, Hint: request.Hint, point: request.Point})
+	return s.cachedAggregate(database, Aggregation{
+		Collection: request.Collection, Pipeline: request.Pipeline, Hint: request.Hint, point: request.Point,
+	})
 }
 
 func (s *Server) aggregate(database string, a Aggregation, stages []bson.D) ([]bson.D, error) {

@@ -15,7 +15,8 @@ import (
 // sampleValues generates values from a small set of all shapes, so that filters often match.
 var sampleValues = rapid.Map(rapid.SampledFrom([]any{
 	nil, 0, 1, 1, 2, 1.0, "a", bson.DateTime(1), bson.A{}, bson.A{0, 1}, bson.A{1, 2}, bson.A{0, 2}, bson.A{nil, 2}, bson.A{bson.A{1}, "a"},
-	doc("b", 1), doc("b", nil), doc("b", bson.A{0, 2}), doc("c", 1), bson.A{doc("b", 0), doc("b", 2)}, bson.A{doc("b", 1, "c", 2), doc("c", 0)},
+	doc("b", 1), doc("b", nil), doc("b", bson.A{0, 2}), doc("c", 1), bson.A{doc("b", 0), doc("b", 2)},
+	bson.A{doc("b", 1, "c", 2), doc("c", 0)},
 	bson.MinKey{}, bson.MaxKey{},
 }), func(v any) any {
 	out, _, err := bsonval.Normalize(v)
@@ -89,7 +90,9 @@ func filters(depth int) *rapid.Generator[bson.D] {
 
 func definitions(t *rapid.T) store.Index {
 	x := store.Index{Name: "x"}
-	for _, path := range rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"a", "b", "c", "a.b", "b.c"}), 1, 3, rapid.ID[string]).Draw(t, "fields") {
+	for _, path := range rapid.SliceOfNDistinct(
+		rapid.SampledFrom([]string{"a", "b", "c", "a.b", "b.c"}), 1, 3, rapid.ID[string],
+	).Draw(t, "fields") {
 		x.Keys = append(x.Keys, bson.E{Key: path, Value: int32(rapid.SampledFrom([]int{1, -1}).Draw(t, "direction"))})
 	}
 	if rapid.Bool().Draw(t, "and _id") {

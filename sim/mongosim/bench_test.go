@@ -18,7 +18,13 @@ func history(b *testing.B, documents int) *Server {
 		{Name: "created", Keys: doc("consumerGroup", int32(1), "topic", int32(1), "createdAt", int32(-1), "_id", int32(-1))},
 		{Name: "event", Keys: doc("eventId", int32(1), "createdAt", int32(-1))},
 		{Name: "locks", Keys: doc("status", int32(1), "lockedUntil", int32(1))},
-		{Name: "pending", Keys: doc("consumerGroup", int32(1), "topic", int32(1), "status", int32(1), "nextAttemptAt", int32(1), "createdAt", int32(1))},
+		{
+			Name: "pending",
+			Keys: doc(
+				"consumerGroup", int32(1), "topic", int32(1), "status", int32(1), "nextAttemptAt", int32(1),
+				"createdAt", int32(1),
+			),
+		},
 		{Name: "ttl", Keys: doc("expiresAt", int32(1)), ExpireAfterSeconds: &ttl},
 	}})
 	for i := range documents {
@@ -98,7 +104,10 @@ func BenchmarkUpdateByID(b *testing.B) {
 		repeat(b, s, func(i int) store.Command {
 			return store.Command{Kind: store.Update, Collection: "c",
 				Filter: bson.D{{Key: "_id", Value: ids[i%len(ids)]}, {Key: "status", Value: "pending"}},
-				Update: bson.D{{Key: "$inc", Value: bson.D{{Key: "attempt", Value: int64(1)}}}, {Key: "$set", Value: bson.D{{Key: "lockToken", Value: "t"}}}}}
+				Update: bson.D{
+					{Key: "$inc", Value: bson.D{{Key: "attempt", Value: int64(1)}}},
+					{Key: "$set", Value: bson.D{{Key: "lockToken", Value: "t"}}},
+				}}
 		})
 	})
 }
@@ -108,7 +117,8 @@ func BenchmarkSetByID(b *testing.B) {
 	eachSize(b, func(b *testing.B, s *Server, ids []string) {
 		repeat(b, s, func(i int) store.Command {
 			return store.Command{Kind: store.Update, Collection: "c",
-				Filter: bson.D{{Key: "_id", Value: ids[i%len(ids)]}}, Update: bson.D{{Key: "$set", Value: bson.D{{Key: "lockToken", Value: i}}}}}
+				Filter: bson.D{{Key: "_id", Value: ids[i%len(ids)]}},
+				Update: bson.D{{Key: "$set", Value: bson.D{{Key: "lockToken", Value: i}}}}}
 		})
 	})
 }

@@ -24,13 +24,15 @@ func parseCapped(options bson.D) (*cappedLimits, bson.D, error) {
 	size, maxDocuments := bsonval.Get(options, "size"), bsonval.Get(options, "max")
 	if !bsonval.Truth(bsonval.Get(options, "capped")) {
 		if !bsonval.IsMissing(size) || !bsonval.IsMissing(maxDocuments) {
-			return nil, nil, mongoerr.New(mongoerr.InvalidOptions, "the 'capped' field needs to be true when either the 'size' or 'max' fields are present")
+			return nil, nil, mongoerr.New(mongoerr.InvalidOptions,
+				"the 'capped' field needs to be true when either the 'size' or 'max' fields are present")
 		}
 		return nil, options, nil
 	}
 	bytes, ok := bsonval.WholeNumber(size)
 	if !ok || bytes < 1 || bytes > 1<<50 {
-		return nil, nil, mongoerr.New(mongoerr.InvalidOptions, "the 'size' field is required when 'capped' is true: a number from 1 to 2^50")
+		return nil, nil, mongoerr.New(mongoerr.InvalidOptions,
+			"the 'size' field is required when 'capped' is true: a number from 1 to 2^50")
 	}
 	// Source: manual, "create", size.
 	l := &cappedLimits{bytes: max(4096, (bytes+255)/256*256)}
@@ -53,7 +55,8 @@ func (s *Server) evictOldest(c *collection) {
 		oldest := c.first
 		c.remove(oldest)
 		s.log(Entry{
-			Operation: Delete, Database: c.database, Collection: c.name, ID: oldest.document[0].Value, Before: oldest.document, Overwritten: true,
+			Operation: Delete, Database: c.database, Collection: c.name, ID: oldest.document[0].Value,
+			Before: oldest.document, Overwritten: true,
 		})
 	}
 }
@@ -126,7 +129,9 @@ func (s *Server) tail(database string, request *Request) (*Tail, error) {
 	case t.collection == nil:
 		return nil, nil
 	case t.collection.settings.capped == nil:
-		return nil, mongoerr.New(mongoerr.BadValue, "error processing query: ns=%s: tailable cursor requested on non capped collection", t.collection.namespace())
+		return nil, mongoerr.New(mongoerr.BadValue,
+			"error processing query: ns=%s: tailable cursor requested on non capped collection",
+			t.collection.namespace())
 	case len(sort) > 0 && (len(sort) != 1 || sort[0].Key != "$natural" || bsonval.IsDescending(sort[0].Value)):
 		return nil, mongoerr.New(mongoerr.BadValue, "cannot use tailable option with a sort other than {$natural: 1}")
 	}
@@ -141,7 +146,8 @@ func (t *Tail) NextEvent() (bson.D, error) {
 	next := t.collection.first
 	if t.last != nil {
 		if t.collection.byID(t.last.document[0].Value) != t.last {
-			return nil, mongoerr.New(mongoerr.CappedPositionLost, "CollectionScan died due to failure to restore tailable cursor position. Last seen record id: RecordId(%d)",
+			return nil, mongoerr.New(mongoerr.CappedPositionLost,
+				"CollectionScan died due to failure to restore tailable cursor position. Last seen record id: RecordId(%d)",
 				t.last.sequence)
 		}
 		next = t.last.next

@@ -112,8 +112,10 @@ func (st *Stream) beforeChange(e *Entry) (any, error) {
 }
 
 func missingImageError(which string, e *Entry) error {
-	return mongoerr.New(mongoerr.NoMatchingDocument, "Change stream was configured to require a %s-image for all update, delete and replace events, "+
-		"but the %s-image was not found for event: { ns: %s.%s, documentKey: { _id: %s } }", which, which, e.Database, e.Collection, bsonval.Format(e.ID))
+	return mongoerr.New(mongoerr.NoMatchingDocument,
+		"Change stream was configured to require a %s-image for all update, delete and replace events, "+
+			"but the %s-image was not found for event: { ns: %s.%s, documentKey: { _id: %s } }", which, which, e.Database,
+		e.Collection, bsonval.Format(e.ID))
 }
 
 // operationDescription returns that field for an event on a collection or its indexes.

@@ -54,7 +54,8 @@ func (c *collection) findCollated(q *query) ([]*record, error) {
 // collationSensitive lists the operators whose results depend on a collation.
 var collationSensitive = []string{
 	"$eq", "$ne", "$gt", "$gte", "$lt", "$lte", "$cmp", "$in", "$max", "$min", "$maxN", "$minN", "$addToSet", "$setUnion", "$setEquals",
-	"$setIntersection", "$setDifference", "$setIsSubset", "$indexOfArray", "$sortArray", "$top", "$bottom", "$topN", "$bottomN", "$pull", "$pullAll",
+	"$setIntersection", "$setDifference", "$setIsSubset", "$indexOfArray", "$sortArray", "$top", "$bottom", "$topN",
+	"$bottomN", "$pull", "$pullAll",
 }
 
 // textComparison returns the first operator in v that could compare text, or "". The model does not
@@ -70,7 +71,8 @@ func textComparison(v any) (operator string) {
 	case bson.D:
 		for _, field := range v {
 			operands, several := field.Value.(bson.A)
-			if slices.Contains(collationSensitive, field.Key) && !(several && slices.ContainsFunc(operands, hasNoText)) && !hasNoText(field.Value) {
+			if slices.Contains(collationSensitive, field.Key) &&
+				!(several && slices.ContainsFunc(operands, hasNoText)) && !hasNoText(field.Value) {
 				return field.Key
 			}
 			if found := textComparison(field.Value); found != "" {
@@ -211,7 +213,9 @@ func (s *settings) collate() error {
 	}
 	given, ok := s.document[i].Value.(bson.D)
 	if !ok {
-		return mongoerr.New(mongoerr.TypeMismatch, "BSON field 'create.collation' is the wrong type '%s', expected type 'object'", bsonval.TypeName(s.document[i].Value))
+		return mongoerr.New(mongoerr.TypeMismatch,
+			"BSON field 'create.collation' is the wrong type '%s', expected type 'object'",
+			bsonval.TypeName(s.document[i].Value))
 	}
 	rules, err := bsonval.ParseCollation(given)
 	if err != nil {
@@ -229,8 +233,8 @@ func (s *settings) collate() error {
 	return nil
 }
 
-// effectiveCollation returns the collation of an operation: its own, or that of the collection. Source:
-// manual, "Collation", "Collation and Index Use".
+// effectiveCollation returns the collation of an operation: its own, or that of the collection.
+// Source: manual, "Collation", "Collation and Index Use".
 func (s *Server) effectiveCollation(database, name string, own bson.D) bson.D {
 	if len(own) == 0 {
 		if c := s.lookup(database, name); c != nil {

@@ -27,7 +27,8 @@ func execute(t *testing.T, s *Server, request Request) Outcome {
 // too, and level 3 case.
 func TestCollationStrengthDecidesTextComparison(t *testing.T) {
 	s := New(Options{})
-	insert(t, s, doc("_id", 1, "n", "cafe"), doc("_id", 2, "n", "Café"), doc("_id", 3, "n", "CAFE"), doc("_id", 4, "n", "zoo", "tags", a{"B", "x"}),
+	insert(t, s, doc("_id", 1, "n", "cafe"), doc("_id", 2, "n", "Café"), doc("_id", 3, "n", "CAFE"),
+		doc("_id", 4, "n", "zoo", "tags", a{"B", "x"}),
 		doc("_id", 5, "n", 7), doc("_id", 6, "n", doc("in", "Bar")))
 	for name, row := range map[string]struct {
 		filter   bson.D
@@ -63,11 +64,17 @@ func TestCollationStrengthDecidesTextComparison(t *testing.T) {
 // Source: manual, "Collation", "Operations that Support Collation".
 func TestEveryOperationTakesACollation(t *testing.T) {
 	s := New(Options{})
-	insert(t, s, doc("_id", 1, "n", "b"), doc("_id", 2, "n", "C"), doc("_id", 3, "n", "a"), doc("_id", 4, "n", "B"), doc("_id", 5, "n", "a10"), doc("_id", 6, "n", "a9"))
+	insert(
+		t, s, doc("_id", 1, "n", "b"), doc("_id", 2, "n", "C"), doc("_id", 3, "n", "a"), doc("_id", 4, "n", "B"),
+		doc("_id", 5, "n", "a10"), doc("_id", 6, "n", "a9"),
+	)
 	rules := collationOf(2)
 	sorted := execute(t, s, Request{Command: store.Command{Kind: store.Find, Sort: doc("n", 1, "_id", 1)}, Collation: rules})
 	same(t, ids(sorted.Documents), a{3, 5, 6, 1, 4, 2})
-	numbers := execute(t, s, Request{Command: store.Command{Kind: store.Find, Sort: doc("n", -1), Limit: 5}, Collation: doc("locale", "en", "numericOrdering", true)})
+	numbers := execute(t, s, Request{
+		Command:   store.Command{Kind: store.Find, Sort: doc("n", -1), Limit: 5},
+		Collation: doc("locale", "en", "numericOrdering", true),
+	})
 	same(t, ids(numbers.Documents), a{2, 4, 1, 5, 6})
 	first := execute(t, s, Request{Command: store.Command{Kind: store.Find, Sort: doc("n", -1), Limit: 1}, Collation: rules})
 	same(t, ids(first.Documents), a{2})
@@ -78,19 +85,28 @@ func TestEveryOperationTakesACollation(t *testing.T) {
 	}
 	same(t, values, a{"a", "a10", "a9", "b", "C"})
 	groups, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "c", Collation: rules, Pipeline: stages(
-		doc("$skip", 0), doc("$match", doc("n", doc("$in", a{"B", "c"}))), doc("$sort", doc("n", -1, "_id", 1)), doc("$group", doc("_id", "$n", "k", doc("$sum", 1))))})
+		doc("$skip", 0), doc("$match", doc("n", doc("$in", a{"B", "c"}))), doc("$sort", doc("n", -1, "_id", 1)),
+		doc("$group", doc("_id", "$n", "k", doc("$sum", 1))))})
 	if err != nil {
 		t.Fatal(err)
 	}
 	same(t, groups, []bson.D{doc("_id", "C", "k", 1), doc("_id", "b", "k", 2)})
 
-	if n := execute(t, s, Request{Command: store.Command{Kind: store.Update, Filter: doc("n", "B"), Update: doc("$set", doc("u", 1)), Multi: true}, Collation: rules}).Modified; n != 2 {
+	if n := execute(t, s, Request{
+		Command:   store.Command{Kind: store.Update, Filter: doc("n", "B"), Update: doc("$set", doc("u", 1)), Multi: true},
+		Collation: rules,
+	}).Modified; n != 2 {
 		t.Errorf("%d documents were updated", n)
 	}
-	if d := execute(t, s, Request{Command: store.Command{Kind: store.FindAndModify, Filter: doc("n", "c"), Update: doc("$set", doc("u", 2))}, Collation: rules}).Document; bsonval.Compare(bsonval.Get(d, "_id"), int32(2)) != 0 {
+	if d := execute(t, s, Request{
+		Command:   store.Command{Kind: store.FindAndModify, Filter: doc("n", "c"), Update: doc("$set", doc("u", 2))},
+		Collation: rules,
+	}).Document; bsonval.Compare(bsonval.Get(d, "_id"), int32(2)) != 0 {
 		t.Errorf("found %v", d)
 	}
-	if n := execute(t, s, Request{Command: store.Command{Kind: store.Delete, Filter: doc("n", "A"), Multi: true}, Collation: rules}).Matched; n != 1 {
+	if n := execute(t, s, Request{
+		Command: store.Command{Kind: store.Delete, Filter: doc("n", "A"), Multi: true}, Collation: rules,
+	}).Matched; n != 1 {
 		t.Errorf("%d documents were deleted", n)
 	}
 }
@@ -103,11 +119,15 @@ func TestUniqueIndexUsesItsCollation(t *testing.T) {
 		run(t, s, store.Command{Kind: store.CreateIndexes, Collection: "c", Indexes: []store.Index{unique}})
 	}
 	insert(t, s, doc("_id", 1, "n", "Ann"), doc("_id", 2, "n", "Änn"))
-	err := fail(t, s, mongoerr.DuplicateKey, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 3, "n", "ANN")}})
+	err := fail(t, s, mongoerr.DuplicateKey, store.Command{
+		Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 3, "n", "ANN")},
+	})
 	if !strings.Contains(err.Message, `index: n collation: { locale: "en"`) || !strings.Contains(err.Message, `dup key: { n: "0x`) {
 		t.Errorf("got %s", err.Message)
 	}
-	fail(t, s, mongoerr.DuplicateKey, store.Command{Kind: store.Update, Collection: "c", Filter: doc("_id", 2), Update: doc("$set", doc("n", "ann"))})
+	fail(t, s, mongoerr.DuplicateKey, store.Command{
+		Kind: store.Update, Collection: "c", Filter: doc("_id", 2), Update: doc("$set", doc("n", "ann")),
+	})
 	for i := range 20 { // so that an index would be used if it could
 		insert(t, s, doc("n", i))
 	}
@@ -117,7 +137,8 @@ func TestUniqueIndexUsesItsCollation(t *testing.T) {
 	simple.Options = nil
 	fail(t, s, mongoerr.IndexKeySpecsConflict, store.Command{Kind: store.CreateIndexes, Collection: "c", Indexes: []store.Index{simple}})
 	listed := run(t, s, store.Command{Kind: store.ListIndexes, Collection: "c"}).Documents[1]
-	same(t, bsonval.Get(listed, "collation"), doc("locale", "en", "caseLevel", false, "caseFirst", "off", "strength", 2, "numericOrdering", false,
+	same(t, bsonval.Get(listed, "collation"), doc("locale", "en", "caseLevel", false, "caseFirst", "off", "strength", 2,
+		"numericOrdering", false,
 		"alternate", "non-ignorable", "maxVariable", "punct", "normalization", false, "backwards", false, "version", "57.1"))
 }
 
@@ -127,7 +148,10 @@ func TestOperationsInheritTheCollectionCollation(t *testing.T) {
 	if err := create(s, "c", "collation", collationOf(2), "capped", true, "size", 4096); err != nil {
 		t.Fatal(err)
 	}
-	run(t, s, store.Command{Kind: store.CreateIndexes, Collection: "c", Indexes: []store.Index{{Name: "n", Keys: doc("n", 1), Unique: true}}})
+	run(t, s, store.Command{
+		Kind: store.CreateIndexes, Collection: "c",
+		Indexes: []store.Index{{Name: "n", Keys: doc("n", 1), Unique: true}},
+	})
 	insert(t, s, doc("_id", 1, "n", "Ann"), doc("_id", 2, "n", "Bob"))
 	fail(t, s, mongoerr.DuplicateKey, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 3, "n", "ANN")}})
 	same(t, ids(find(t, s, doc("n", "ann"))), a{1})
@@ -150,7 +174,9 @@ func TestOperationsInheritTheCollectionCollation(t *testing.T) {
 	if d, err := tail.NextEvent(); err != nil || bsonval.Compare(bsonval.Get(d, "_id"), int32(2)) != 0 {
 		t.Errorf("a tailable cursor found %v, %v", d, err)
 	}
-	if n := run(t, s, store.Command{Kind: store.Update, Collection: "c", Filter: doc("n", "bob"), Update: doc("$set", doc("m", 1))}).Matched; n != 1 {
+	if n := run(t, s, store.Command{
+		Kind: store.Update, Collection: "c", Filter: doc("n", "bob"), Update: doc("$set", doc("m", 1)),
+	}).Matched; n != 1 {
 		t.Errorf("%d documents were updated", n)
 	}
 	fail(t, s, mongoerr.NotImplemented, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", "text")}})
@@ -171,8 +197,17 @@ func TestACollationThatIsNotModelledIsRefused(t *testing.T) {
 		"no locale":       {Request{Collation: doc("strength", 1)}, 40414},
 		"unknown field":   {Request{Collation: doc("locale", "en", "level", 1)}, 40415},
 		"simple and more": {Request{Collation: doc("locale", "simple", "strength", 1)}, mongoerr.BadValue},
-		"expression":      {Request{Command: store.Command{Filter: doc("$expr", doc("$eq", a{"$n", "x"}))}, Collation: collationOf(1)}, mongoerr.NotImplemented},
-		"pull":            {Request{Command: store.Command{Kind: store.Update, Update: doc("$pull", doc("n", "X"))}, Collation: collationOf(1)}, mongoerr.NotImplemented},
+		"expression": {
+			Request{Command: store.Command{Filter: doc("$expr", doc("$eq", a{"$n", "x"}))}, Collation: collationOf(1)},
+			mongoerr.NotImplemented,
+		},
+		"pull": {
+			Request{
+				Command:   store.Command{Kind: store.Update, Update: doc("$pull", doc("n", "X"))},
+				Collation: collationOf(1),
+			},
+			mongoerr.NotImplemented,
+		},
 		"positional": {Request{Command: store.Command{Kind: store.Update, Filter: doc("n", "X"), Update: doc("$set", doc("n.$", "y"))},
 			Collation: collationOf(1)}, mongoerr.NotImplemented},
 	} {
@@ -184,8 +219,13 @@ func TestACollationThatIsNotModelledIsRefused(t *testing.T) {
 			t.Errorf("%s: got %v, want code %d", name, err, row.code)
 		}
 	}
-	for _, stage := range []bson.D{doc("$lookup", doc()), doc("$set", doc("a", doc("$eq", a{"$n", "x"}))), doc("$match", doc("$expr", doc("$gt", a{"$n", "$m"})))} {
-		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "c", Collation: collationOf(1), Pipeline: stages(stage)}); !store.HasCode(err, mongoerr.NotImplemented) {
+	for _, stage := range []bson.D{
+		doc("$lookup", doc()), doc("$set", doc("a", doc("$eq", a{"$n", "x"}))),
+		doc("$match", doc("$expr", doc("$gt", a{"$n", "$m"}))),
+	} {
+		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{
+			Collection: "c", Collation: collationOf(1), Pipeline: stages(stage),
+		}); !store.HasCode(err, mongoerr.NotImplemented) {
 			t.Errorf("%v: %v", stage, err)
 		}
 	}

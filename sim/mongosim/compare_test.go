@@ -33,7 +33,8 @@ var ascending = bson.A{
 	bson.Binary{}, bson.Binary{Data: []byte{1}}, bson.Binary{Subtype: 4, Data: []byte{0}}, bson.Binary{Data: []byte{0, 0}},
 	bson.ObjectID{}, bson.ObjectID{1}, false, true, bson.DateTime(-1), bson.DateTime(0), bson.DateTime(1),
 	bson.Timestamp{}, bson.Timestamp{I: 1}, bson.Timestamp{T: 1}, bson.Timestamp{T: math.MaxUint32},
-	bson.Regex{Pattern: "a"}, bson.Regex{Pattern: "a", Options: "i"}, bson.JavaScript("a"), bson.CodeWithScope{Code: "a", Scope: bson.D{}}, bson.MaxKey{},
+	bson.Regex{Pattern: "a"}, bson.Regex{Pattern: "a", Options: "i"}, bson.JavaScript("a"),
+	bson.CodeWithScope{Code: "a", Scope: bson.D{}}, bson.MaxKey{},
 }
 
 func TestValuesOfAllTypesHaveOneOrder(t *testing.T) {

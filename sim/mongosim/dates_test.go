@@ -24,7 +24,9 @@ func evaluateOnServer(t *testing.T, expression any) (any, error) {
 	t.Helper()
 	s := New(Options{})
 	insert(t, s, doc("_id", 1))
-	found, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "c", Pipeline: stages(doc("$replaceWith", doc("v", expression)))})
+	found, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{
+		Collection: "c", Pipeline: stages(doc("$replaceWith", doc("v", expression))),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +65,10 @@ func TestDateOperators(t *testing.T) {
 		{doc("$dateToString", doc("date", at, "format", "%j %U %G-W%V-%u %b %B 100%%")), "001 00 2014-W01-3 Jan January 100%"},
 		{doc("$dateToString", doc("date", nil, "onNull", "none")), "none"},
 
-		{doc("$dateToParts", doc("date", early)), doc("year", 2017, "month", 1, "day", 1, "hour", 1, "minute", 29, "second", 9, "millisecond", 123)},
+		{
+			doc("$dateToParts", doc("date", early)),
+			doc("year", 2017, "month", 1, "day", 1, "hour", 1, "minute", 29, "second", 9, "millisecond", 123),
+		},
 		{doc("$dateToParts", doc("date", early, "timezone", newYork)),
 			doc("year", 2016, "month", 12, "day", 31, "hour", 20, "minute", 29, "second", 9, "millisecond", 123)},
 		{doc("$dateToParts", doc("date", early, "iso8601", true)),
@@ -87,20 +92,75 @@ func TestDateOperators(t *testing.T) {
 		{doc("$toDate", "2018-03-20 11:00:06 +0500"), date(t, "2018-03-20T06:00:06Z")},
 
 		{doc("$dateAdd", doc("startDate", date(t, "2020-10-31T12:10:05Z"), "unit", "month", "amount", 1)), date(t, "2020-11-30T12:10:05Z")},
-		{doc("$dateAdd", doc("startDate", date(t, "2021-03-27T12:00:00Z"), "unit", "day", "amount", 1, "timezone", "Europe/Paris")), date(t, "2021-03-28T11:00:00Z")},
-		{doc("$dateAdd", doc("startDate", date(t, "2021-03-27T12:00:00Z"), "unit", "hour", "amount", 24, "timezone", "Europe/Paris")), date(t, "2021-03-28T12:00:00Z")},
-		{doc("$dateSubtract", doc("startDate", date(t, "2020-12-31T12:10:05Z"), "unit", "quarter", "amount", 1)), date(t, "2020-09-30T12:10:05Z")},
+		{
+			doc("$dateAdd", doc(
+				"startDate", date(t, "2021-03-27T12:00:00Z"), "unit", "day", "amount", 1, "timezone", "Europe/Paris",
+			)),
+			date(t, "2021-03-28T11:00:00Z"),
+		},
+		{
+			doc("$dateAdd", doc(
+				"startDate", date(t, "2021-03-27T12:00:00Z"), "unit", "hour", "amount", 24, "timezone", "Europe/Paris",
+			)),
+			date(t, "2021-03-28T12:00:00Z"),
+		},
+		{
+			doc("$dateSubtract", doc("startDate", date(t, "2020-12-31T12:10:05Z"), "unit", "quarter", "amount", 1)),
+			date(t, "2020-09-30T12:10:05Z"),
+		},
 		{doc("$dateSubtract", doc("startDate", at, "unit", "week", "amount", nil)), nil},
 
-		{doc("$dateDiff", doc("startDate", date(t, "2020-12-31T23:59:59Z"), "endDate", date(t, "2021-01-01T00:00:00Z"), "unit", "year")), int64(1)},
-		{doc("$dateDiff", doc("startDate", date(t, "2021-01-31T00:00:00Z"), "endDate", date(t, "2021-02-28T00:00:00Z"), "unit", "month")), int64(1)},
-		{doc("$dateDiff", doc("startDate", date(t, "2021-01-24T00:00:00Z"), "endDate", date(t, "2021-01-25T00:00:00Z"), "unit", "week")), int64(0)},
-		{doc("$dateDiff", doc("startDate", date(t, "2021-01-24T00:00:00Z"), "endDate", date(t, "2021-01-25T00:00:00Z"), "unit", "week", "startOfWeek", "Mon")), int64(1)},
-		{doc("$dateDiff", doc("startDate", date(t, "2020-11-01T04:30:00Z"), "endDate", date(t, "2020-11-01T07:30:00Z"), "unit", "hour", "timezone", newYork)), int64(3)},
-		{doc("$dateDiff", doc("startDate", date(t, "2021-01-01T00:00:59Z"), "endDate", date(t, "2020-12-31T23:59:00Z"), "unit", "minute")), int64(-1)},
+		{
+			doc("$dateDiff", doc(
+				"startDate", date(t, "2020-12-31T23:59:59Z"), "endDate", date(t, "2021-01-01T00:00:00Z"),
+				"unit", "year",
+			)),
+			int64(1),
+		},
+		{
+			doc("$dateDiff", doc(
+				"startDate", date(t, "2021-01-31T00:00:00Z"), "endDate", date(t, "2021-02-28T00:00:00Z"),
+				"unit", "month",
+			)),
+			int64(1),
+		},
+		{
+			doc("$dateDiff", doc(
+				"startDate", date(t, "2021-01-24T00:00:00Z"), "endDate", date(t, "2021-01-25T00:00:00Z"),
+				"unit", "week",
+			)),
+			int64(0),
+		},
+		{
+			doc("$dateDiff", doc(
+				"startDate", date(t, "2021-01-24T00:00:00Z"), "endDate", date(t, "2021-01-25T00:00:00Z"),
+				"unit", "week", "startOfWeek", "Mon",
+			)),
+			int64(1),
+		},
+		{
+			doc("$dateDiff", doc(
+				"startDate", date(t, "2020-11-01T04:30:00Z"), "endDate", date(t, "2020-11-01T07:30:00Z"),
+				"unit", "hour", "timezone", newYork,
+			)),
+			int64(3),
+		},
+		{
+			doc("$dateDiff", doc(
+				"startDate", date(t, "2021-01-01T00:00:59Z"), "endDate", date(t, "2020-12-31T23:59:00Z"),
+				"unit", "minute",
+			)),
+			int64(-1),
+		},
 		{doc("$dateDiff", doc("startDate", at, "endDate", at+5, "unit", "millisecond")), int64(5)},
 
-		{doc("$dateTrunc", doc("date", spring, "unit", "week", "binSize", 2, "timezone", "America/Los_Angeles", "startOfWeek", "Monday")), date(t, "2020-05-11T07:00:00Z")},
+		{
+			doc("$dateTrunc", doc(
+				"date", spring, "unit", "week", "binSize", 2, "timezone", "America/Los_Angeles",
+				"startOfWeek", "Monday",
+			)),
+			date(t, "2020-05-11T07:00:00Z"),
+		},
 		{doc("$dateTrunc", doc("date", spring, "unit", "month")), date(t, "2020-05-01T00:00:00Z")},
 		{doc("$dateTrunc", doc("date", spring, "unit", "quarter", "timezone", newYork)), date(t, "2020-04-01T04:00:00Z")},
 		{doc("$dateTrunc", doc("date", spring, "unit", "minute", "binSize", 15)), date(t, "2020-05-18T14:00:00Z")},
@@ -112,7 +172,8 @@ func TestDateOperators(t *testing.T) {
 			continue
 		}
 		if !bsonval.Identical(canonical(t, got), canonical(t, row.want)) {
-			t.Errorf("%s: got %s, want %s", bsonval.Format(canonical(t, row.expression)), bsonval.Format(got), bsonval.Format(canonical(t, row.want)))
+			t.Errorf("%s: got %s, want %s", bsonval.Format(canonical(t, row.expression)), bsonval.Format(got),
+				bsonval.Format(canonical(t, row.want)))
 		}
 	}
 }

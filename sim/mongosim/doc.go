@@ -21,4 +21,6 @@
 // the source of a fact; no MongoDB text or code is copied. MongoDB operators that the model lacks
 // are refused with code 238 (NotImplemented), never ignored. Operators that MongoDB lacks too get
 // MongoDB's own error.
+//
+// [simtest]: https://pkg.go.dev/github.com/fencepost-sim/fencepost/simtest
 package mongosim

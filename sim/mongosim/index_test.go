@@ -43,15 +43,25 @@ func TestIndexConflicts(t *testing.T) {
 		{"another name and direction", store.Index{Name: "y", Keys: doc("a", 1, "b", 1)}, 0, 3},
 		{"the _id index under any name", store.Index{Name: "mine", Keys: doc("_id", 1)}, 0, 2},
 		{"the _id index with an option", store.Index{Name: "_id_", Keys: doc("_id", 1), Unique: true}, mongoerr.InvalidIndexOption, 2},
-		{"a compound TTL index", store.Index{Name: "y", Keys: doc("a", 1, "c", 1), ExpireAfterSeconds: seconds(1)}, mongoerr.CannotCreateIndex, 2},
+		{
+			"a compound TTL index", store.Index{Name: "y", Keys: doc("a", 1, "c", 1), ExpireAfterSeconds: seconds(1)},
+			mongoerr.CannotCreateIndex, 2,
+		},
 		{"a negative expiry", store.Index{Name: "y", Keys: doc("c", 1), ExpireAfterSeconds: seconds(-1)}, mongoerr.CannotCreateIndex, 2},
 		{"a zero direction", store.Index{Name: "y", Keys: doc("c", 0)}, mongoerr.CannotCreateIndex, 2},
 		{"no keys", store.Index{Name: "y"}, mongoerr.CannotCreateIndex, 2},
 		{"an unknown kind", store.Index{Name: "y", Keys: doc("c", "tree")}, mongoerr.CannotCreateIndex, 2},
 		{"a 2d index", store.Index{Name: "y", Keys: doc("c", "2d")}, mongoerr.NotImplemented, 2},
 		{"partial with $ne", store.Index{Name: "y", Keys: doc("c", 1), Partial: doc("c", doc("$ne", 1))}, mongoerr.CannotCreateIndex, 2},
-		{"partial with $exists: false", store.Index{Name: "y", Keys: doc("c", 1), Partial: doc("c", doc("$exists", false))}, mongoerr.CannotCreateIndex, 2},
-		{"partial and sparse", store.Index{Name: "y", Keys: doc("c", 1), Partial: doc("c", 1), Sparse: true}, mongoerr.CannotCreateIndex, 2},
+		{
+			"partial with $exists: false",
+			store.Index{Name: "y", Keys: doc("c", 1), Partial: doc("c", doc("$exists", false))},
+			mongoerr.CannotCreateIndex, 2,
+		},
+		{
+			"partial and sparse", store.Index{Name: "y", Keys: doc("c", 1), Partial: doc("c", 1), Sparse: true},
+			mongoerr.CannotCreateIndex, 2,
+		},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			s := New(Options{})
@@ -99,17 +109,35 @@ func TestUniqueness(t *testing.T) {
 		code   int32
 	}{
 		{"missing is null", store.Index{Keys: doc("k", 1), Unique: true}, doc(), doc("k", nil), mongoerr.DuplicateKey},
-		{"equal numbers of other types", store.Index{Keys: doc("k", 1), Unique: true}, doc("k", 7), doc("k", decimal("7.0")), mongoerr.DuplicateKey},
+		{
+			"equal numbers of other types", store.Index{Keys: doc("k", 1), Unique: true}, doc("k", 7),
+			doc("k", decimal("7.0")), mongoerr.DuplicateKey,
+		},
 		{"descending", store.Index{Keys: doc("k", -1), Unique: true}, doc("k", "x"), doc("k", "x"), mongoerr.DuplicateKey},
 		{"one of two fields differs", store.Index{Keys: doc("k", 1, "l", 1), Unique: true}, doc("k", 1, "l", 1), doc("k", 1, "l", 2), 0},
 		{"sparse skips the missing", store.Index{Keys: doc("k", 1), Unique: true, Sparse: true}, doc(), doc(), 0},
-		{"sparse holds null", store.Index{Keys: doc("k", 1), Unique: true, Sparse: true}, doc("k", nil), doc("k", nil), mongoerr.DuplicateKey},
-		{"outside of the partial filter", store.Index{Keys: doc("k", 1), Unique: true, Partial: doc("on", true)}, doc("k", 1, "on", true), doc("k", 1), 0},
-		{"inside of the partial filter", store.Index{Keys: doc("k", 1), Unique: true, Partial: doc("on", true)}, doc("k", 1, "on", true), doc("k", 1, "on", true), mongoerr.DuplicateKey},
+		{
+			"sparse holds null", store.Index{Keys: doc("k", 1), Unique: true, Sparse: true}, doc("k", nil),
+			doc("k", nil), mongoerr.DuplicateKey,
+		},
+		{
+			"outside of the partial filter", store.Index{Keys: doc("k", 1), Unique: true, Partial: doc("on", true)},
+			doc("k", 1, "on", true), doc("k", 1), 0,
+		},
+		{
+			"inside of the partial filter", store.Index{Keys: doc("k", 1), Unique: true, Partial: doc("on", true)},
+			doc("k", 1, "on", true), doc("k", 1, "on", true), mongoerr.DuplicateKey,
+		},
 		{"an element of an array", store.Index{Keys: doc("k", 1), Unique: true}, doc("k", a{1, 2}), doc("k", 2), mongoerr.DuplicateKey},
 		{"the same element twice in one document", store.Index{Keys: doc("k", 1), Unique: true}, doc("k", a{1, 1}), doc("k", 2), 0},
-		{"in documents of an array", store.Index{Keys: doc("k.x", 1), Unique: true}, doc("k", a{doc("x", 1)}), doc("k", doc("x", 1)), mongoerr.DuplicateKey},
-		{"parallel arrays", store.Index{Keys: doc("k", 1, "l", 1)}, doc("k", a{1}, "l", 1), doc("k", a{1}, "l", a{1}), mongoerr.CannotIndexParallelArrays},
+		{
+			"in documents of an array", store.Index{Keys: doc("k.x", 1), Unique: true}, doc("k", a{doc("x", 1)}),
+			doc("k", doc("x", 1)), mongoerr.DuplicateKey,
+		},
+		{
+			"parallel arrays", store.Index{Keys: doc("k", 1, "l", 1)}, doc("k", a{1}, "l", 1),
+			doc("k", a{1}, "l", a{1}), mongoerr.CannotIndexParallelArrays,
+		},
 		{"two fields of one array", store.Index{Keys: doc("k.x", 1, "k.y", 1)}, doc(), doc("k", a{doc("x", 1, "y", 2), doc("x", 2)}), 0},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -129,7 +157,9 @@ func TestUniqueness(t *testing.T) {
 				} else {
 					fail(t, s, row.code, command)
 				}
-				if listed := len(run(t, s, store.Command{Kind: store.ListIndexes, Collection: "c"}).Documents); built == "after" && row.code != 0 && listed != 1 {
+				if listed := len(
+					run(t, s, store.Command{Kind: store.ListIndexes, Collection: "c"}).Documents,
+				); built == "after" && row.code != 0 && listed != 1 {
 					t.Error("a failed build left an index")
 				}
 			}
@@ -151,7 +181,9 @@ func TestDuplicateKeyMessagesMatchTheServerFormat(t *testing.T) {
 		s := New(Options{})
 		run(t, s, createIndexes(store.Index{Keys: doc("k", 1), Unique: true}))
 		insert(t, s, doc("_id", 1, "k", row.value))
-		err := fail(t, s, mongoerr.DuplicateKey, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 2, "k", row.value)}})
+		err := fail(t, s, mongoerr.DuplicateKey, store.Command{
+			Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 2, "k", row.value)},
+		})
 		if want := "E11000 duplicate key error collection: db.c index: k_1 dup key: { k: " + row.want + " }"; err.Message != want {
 			t.Errorf("got %s, want %s", err.Message, want)
 		}
@@ -171,7 +203,8 @@ func TestPlansAreThoseAServerWouldChoose(t *testing.T) {
 		store.Index{Name: "list", Keys: doc("list", 1)},
 	))
 	for i := range 100 {
-		insert(t, s, doc("_id", i, "topic", "t", "created", i%10, "sequence", 100-i, "group", "g", "event", i, "status", i%3, "until", bson.DateTime(i),
+		insert(t, s, doc("_id", i, "topic", "t", "created", i%10, "sequence", 100-i, "group", "g", "event", i,
+			"status", i%3, "until", bson.DateTime(i),
 			"list", a{i, 1000 + i}))
 	}
 	page := doc("topic", "t", "$or", a{doc("sequence", doc("$gt", 90)), doc("sequence", 90, "_id", doc("$gt", 5))})
@@ -186,8 +219,14 @@ func TestPlansAreThoseAServerWouldChoose(t *testing.T) {
 		{doc("group", "g", "event", 5), nil, 0, Plan{Index: "unique", KeysExamined: 1, DocsExamined: 1, Returned: 1}},
 		{page, doc("sequence", 1, "_id", 1), 5, Plan{Index: "sequence", KeysExamined: 5, DocsExamined: 5, Returned: 5}},
 		{doc("topic", "t"), doc("created", -1, "_id", -1), 3, Plan{Index: "created", KeysExamined: 3, DocsExamined: 3, Returned: 3}},
-		{doc("topic", "t"), doc("created", -1, "_id", 1), 3, Plan{Index: "created", KeysExamined: 100, DocsExamined: 100, Returned: 3, SortInMemory: true}},
-		{doc("status", 1, "$expr", doc("$lte", a{"$until", bson.DateTime(9)})), nil, 0, Plan{Index: "status", KeysExamined: 3, DocsExamined: 3, Returned: 3}},
+		{
+			doc("topic", "t"), doc("created", -1, "_id", 1), 3,
+			Plan{Index: "created", KeysExamined: 100, DocsExamined: 100, Returned: 3, SortInMemory: true},
+		},
+		{
+			doc("status", 1, "$expr", doc("$lte", a{"$until", bson.DateTime(9)})), nil, 0,
+			Plan{Index: "status", KeysExamined: 3, DocsExamined: 3, Returned: 3},
+		},
 		{doc("status", doc("$in", a{0, 1})), doc("until", 1), 0, Plan{Index: "status", KeysExamined: 67, DocsExamined: 67, Returned: 67}},
 		{doc("sparse", nil), nil, 0, Plan{DocsExamined: 100, Returned: 100}},
 		{doc("sparse", 1), nil, 0, Plan{Index: "sparse"}},
@@ -200,7 +239,8 @@ func TestPlansAreThoseAServerWouldChoose(t *testing.T) {
 		command := store.Command{Kind: store.Find, Collection: "c", Filter: row.filter, Sort: row.sort, Limit: row.limit}
 		got, err := s.Explain("db", command)
 		if err != nil || got != row.want {
-			t.Errorf("%s sort %s: %+v %v, want %+v", bsonval.Format(canonical(t, row.filter)), bsonval.Format(canonical(t, row.sort)), got, err, row.want)
+			t.Errorf("%s sort %s: %+v %v, want %+v", bsonval.Format(canonical(t, row.filter)),
+				bsonval.Format(canonical(t, row.sort)), got, err, row.want)
 		}
 	}
 	hinted := store.Command{Kind: store.Find, Collection: "c", Filter: doc("topic", "t"), Hint: "created"}
@@ -224,7 +264,9 @@ func TestSeedBreaksSortTies(t *testing.T) {
 				for id := range size {
 					insert(t, s, doc("_id", id, "k", 1))
 				}
-				for _, document := range run(t, s, store.Command{Kind: store.Find, Collection: "c", Filter: doc("k", 1), Sort: doc("k", 1), Limit: 5}).Documents {
+				for _, document := range run(t, s, store.Command{
+					Kind: store.Find, Collection: "c", Filter: doc("k", 1), Sort: doc("k", 1), Limit: 5,
+				}).Documents {
 					twice[i] += fmt.Sprint(document[0].Value, " ")
 				}
 			}
@@ -273,7 +315,7 @@ func TestSortedEntriesStaySorted(t *testing.T) {
 	})
 }
 
-// Source: manual, "Comparison/Sort Order", "Arrays": the sort looks at the whole array, also at the
+// Source: manual, "Comparison/Sort Order", "Arrays": the sort uses the whole array, including the
 // elements that are outside of the index bounds.
 func TestArraysAreSortedByElementsOutsideOfTheBounds(t *testing.T) {
 	s := New(Options{})

@@ -86,7 +86,8 @@ func checkIndexConflict(existing []*index, wanted *indexSpec) (exists bool, err 
 		if !sameIdentity(x.Index, wanted.Index) {
 			return false, mongoerr.New(mongoerr.IndexKeySpecsConflict,
 				"An existing index has the same name as the requested index. When index names are "+
-					"not specified, they are auto generated and can cause conflicts. Please refer to our documentation. Requested index: %s, "+
+					"not specified, they are auto generated and can cause conflicts. "+
+					"Please refer to our documentation. Requested index: %s, "+
 					"existing index: %s", bsonval.Format(wanted.description), bsonval.Format(x.description))
 		}
 		if !sameOptions(x.Index, wanted.Index) {
@@ -168,12 +169,14 @@ func checkDefinition(x store.Index) (store.Index, error) {
 	}
 	if x.Name == "_id_" {
 		return x, mongoerr.New(mongoerr.BadValue,
-			"The index name '_id_' is reserved for the _id index, which must have key pattern {_id: 1}, found key: %s", bsonval.Format(x.Keys))
+			"The index name '_id_' is reserved for the _id index, which must have key pattern {_id: 1}, found key: %s",
+			bsonval.Format(x.Keys))
 	}
 	if x.ExpireAfterSeconds != nil {
 		if len(x.Keys) > 1 {
 			return x, mongoerr.New(mongoerr.CannotCreateIndex,
-				"TTL indexes are single-field indexes, compound indexes do not support TTL. Index spec: %s", bsonval.Format(describeIndex(x)))
+				"TTL indexes are single-field indexes, compound indexes do not support TTL. Index spec: %s",
+				bsonval.Format(describeIndex(x)))
 		}
 		if *x.ExpireAfterSeconds < 0 {
 			return x, mongoerr.New(mongoerr.CannotCreateIndex,

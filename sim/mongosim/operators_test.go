@@ -95,7 +95,8 @@ func TestOperatorsOnTextArraysAndNumbers(t *testing.T) {
 	} {
 		got, err := evaluateOnServer(t, row.expression)
 		if want := canonical(t, row.want); err != nil || !bsonval.Identical(canonical(t, got), want) {
-			t.Errorf("%s: got %s, %v; want %s", bsonval.Format(canonical(t, row.expression)), bsonval.Format(got), err, bsonval.Format(want))
+			t.Errorf("%s: got %s, %v; want %s", bsonval.Format(canonical(t, row.expression)), bsonval.Format(got), err,
+				bsonval.Format(want))
 		}
 	}
 }
@@ -108,12 +109,16 @@ func TestOperatorsRejectInvalidArguments(t *testing.T) {
 	}{
 		{doc("$split", a{1, "x"}), 40085}, {doc("$split", a{"x", ""}), 40087}, {doc("$strLenCP", nil), 34471},
 		{doc("$substrBytes", a{"é", 1, 1}), 28656}, {doc("$substrBytes", a{"é", 0, 1}), 28657}, {doc("$substrCP", a{"x", -1, 1}), 34455},
-		{doc("$trim", doc("input", 1)), 50699}, {doc("$trim", doc("chars", "x")), 50695}, {doc("$replaceOne", doc("input", 1, "find", "a", "replacement", "b")), 51746},
+		{doc("$trim", doc("input", 1)), 50699}, {doc("$trim", doc("chars", "x")), 50695},
+		{doc("$replaceOne", doc("input", 1, "find", "a", "replacement", "b")), 51746},
 		{doc("$regexMatch", doc("input", 1, "regex", "a")), 51104}, {doc("$slice", a{1, 1}), 28724}, {doc("$slice", a{a{}, 1, 0}), 28729},
-		{doc("$range", a{0, 5, 0}), 34449}, {doc("$objectToArray", 1), 40390}, {doc("$arrayToObject", a{a{1}}), 40398}, {doc("$setUnion", a{1}), 17043},
+		{doc("$range", a{0, 5, 0}), 34449}, {doc("$objectToArray", 1), 40390}, {doc("$arrayToObject", a{a{1}}), 40398},
+		{doc("$setUnion", a{1}), 17043},
 		{doc("$reduce", doc("input", a{}, "in", 1)), 40078}, {doc("$reduce", doc("input", 1, "initialValue", 1, "in", 1)), 40080},
-		{doc("$sortArray", doc("input", a{}, "sortBy", 2)), mongoerr.BadValue}, {doc("$round", a{1.5, 101}), 51083}, {doc("$sqrt", -1), 28714},
-		{doc("$pow", a{0, -1}), 28764}, {doc("$pow", a{2, 0.5}), mongoerr.NotImplemented}, {doc("$toObjectId", "x"), mongoerr.ConversionFailure},
+		{doc("$sortArray", doc("input", a{}, "sortBy", 2)), mongoerr.BadValue}, {doc("$round", a{1.5, 101}), 51083},
+		{doc("$sqrt", -1), 28714},
+		{doc("$pow", a{0, -1}), 28764}, {doc("$pow", a{2, 0.5}), mongoerr.NotImplemented},
+		{doc("$toObjectId", "x"), mongoerr.ConversionFailure},
 		{doc("$convert", doc("input", 1, "to", "decimal")), mongoerr.NotImplemented},
 	} {
 		if got, err := evaluateOnServer(t, row.expression); !store.HasCode(err, row.code) {
@@ -136,7 +141,9 @@ func TestBucketsGroupByRange(t *testing.T) {
 		40194: doc("groupBy", "$born", "boundaries", a{2, 1}), 40192: doc("groupBy", "$born", "boundaries", a{2}),
 		40199: doc("groupBy", "$born", "boundaries", a{1, 3}, "default", 2), 40197: doc("by", 1),
 	} {
-		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "c", Pipeline: stages(doc("$bucket", options))}); !store.HasCode(err, code) {
+		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{
+			Collection: "c", Pipeline: stages(doc("$bucket", options)),
+		}); !store.HasCode(err, code) {
 			t.Errorf("%s: %v", bsonval.Format(canonical(t, options)), err)
 		}
 	}
@@ -157,7 +164,9 @@ func TestAProjectionShortensArrays(t *testing.T) {
 		"the match":     {doc("n.$", 1), doc("_id", 1, "n", a{3})},
 		"match, others": {doc("n.$", 1, "born", 1), doc("_id", 1, "born", 1842, "n", a{3})},
 	} {
-		found := run(t, s, store.Command{Kind: store.Find, Collection: "c", Filter: doc("_id", 1, "n", 3), Projection: row.projection}).Documents
+		found := run(t, s, store.Command{
+			Kind: store.Find, Collection: "c", Filter: doc("_id", 1, "n", 3), Projection: row.projection,
+		}).Documents
 		if !bsonval.IdenticalDocuments(found[0], canonical(t, row.want).(bson.D)) {
 			t.Errorf("%s: got %s", name, bsonval.Format(found[0]))
 		}

@@ -109,7 +109,8 @@ func (s *Server) mergeOne(m *agg.Merging, c *collection, existing *record, d bso
 		case "discard":
 			return nil
 		}
-		return mongoerr.New(13113, "$merge could not find a matching document in the target collection for at least one document in the source collection")
+		return mongoerr.New(13113,
+			"$merge could not find a matching document in the target collection for at least one document in the source collection")
 	}
 	switch m.Matched {
 	case "keepExisting":

@@ -29,13 +29,16 @@ func TestOutReplacesDocumentsAtomicallyAndKeepsIndexes(t *testing.T) {
 		want  bson.D
 	}{{2, mongoerr.DuplicateKey, doc("_id", 9)}, {1, 0, doc("_id", 1, "x", 1)}} {
 		pipeline := stages(doc("$sort", doc("_id", 1)), doc("$limit", row.limit), doc("$out", "old"))
-		if _, err := m[0].Aggregate(Caller{Now: noon, Majority: true}, "db", Aggregation{Collection: "c", Pipeline: pipeline}); code(err) != row.code {
+		if _, err := m[0].Aggregate(
+			Caller{Now: noon, Majority: true}, "db", Aggregation{Collection: "c", Pipeline: pipeline},
+		); code(err) != row.code {
 			t.Errorf("%d documents: %v", row.limit, err)
 		}
 		set.ReplicateAll(noon)
 		for _, s := range m {
 			same(t, s.Documents("db", "old"), []bson.D{row.want})
-			if old := s.catalog.lookup("db", "old"); len(old.indexes) != 2 || !old.indexes[1].unique() || !old.settings.recordPreImages || len(s.catalog.collections("db")) != 2 {
+			if old := s.catalog.lookup("db", "old"); len(old.indexes) != 2 || !old.indexes[1].unique() ||
+				!old.settings.recordPreImages || len(s.catalog.collections("db")) != 2 {
 				t.Errorf("%d documents: other indexes, settings or collections", row.limit)
 			}
 		}
@@ -51,8 +54,13 @@ func TestMergeByID(t *testing.T) {
 		name  string
 		value any
 		code  int32
-	}{{"on", "_id", 0}, {"on", a{"_id"}, 0}, {"on", a{"x"}, mongoerr.NotImplemented}, {"let", doc("v", 1), mongoerr.NotImplemented}, {"lte", 1, 40415}} {
-		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "c", Pipeline: stages(doc("$merge", doc("into", "into", row.name, row.value)))}); code(err) != row.code {
+	}{
+		{"on", "_id", 0}, {"on", a{"_id"}, 0}, {"on", a{"x"}, mongoerr.NotImplemented},
+		{"let", doc("v", 1), mongoerr.NotImplemented}, {"lte", 1, 40415},
+	} {
+		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{
+			Collection: "c", Pipeline: stages(doc("$merge", doc("into", "into", row.name, row.value))),
+		}); code(err) != row.code {
 			t.Errorf("%s: %v: %v", row.name, row.value, err)
 		}
 	}
@@ -62,7 +70,8 @@ func TestMergeByID(t *testing.T) {
 		code               int32
 	}{
 		{"replace", "fail", 0}, {"merge", "discard", 0}, {"keepExisting", "insert", 0}, {"fail", "insert", mongoerr.DuplicateKey},
-		{"keep", "insert", mongoerr.BadValue}, {"merge", "", mongoerr.BadValue}, {"keepExisting", "discard", 51181}, {"fail", "fail", 51181},
+		{"keep", "insert", mongoerr.BadValue}, {"merge", "", mongoerr.BadValue}, {"keepExisting", "discard", 51181},
+		{"fail", "fail", 51181},
 	} {
 		stage := doc("$merge", doc("into", "into", "whenMatched", row.matched, "whenNotMatched", row.unmatched))
 		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "c", Pipeline: stages(stage)}); code(err) != row.code {

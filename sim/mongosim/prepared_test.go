@@ -69,7 +69,10 @@ var similarValues = []any{
 // TestReusedCompilationEqualsFreshCompilation prepares every document after every other.
 func TestReusedCompilationEqualsFreshCompilation(t *testing.T) {
 	filters := append(append([]bson.D{}, similarDocuments...), similarFilters...)
-	reused := everyPair(t, filters, func(p *prepared, d bson.D) (any, error) { return p.compileFilter(d) }, func(p *prepared) any { return first(p.filter) })
+	reused := everyPair(
+		t, filters, func(p *prepared, d bson.D) (any, error) { return p.compileFilter(d) },
+		func(p *prepared) any { return first(p.filter) },
+	)
 	if reused < len(filters) {
 		t.Errorf("filters: %d of the conditions were used again", reused)
 	}

@@ -48,7 +48,10 @@ func TestSecondariesAreStaleUntilTheyReplicate(t *testing.T) {
 	same(t, read(t, m[1], stale), []bson.D{doc("_id", 1)})
 	set.ReplicateAll(noon)
 	same(t, read(t, m[1], stale), []bson.D{doc("_id", 1), doc("_id", 2)})
-	same(t, run(t, m[2], store.Command{Kind: store.ListIndexes, Collection: "c"}).Documents, run(t, m[0], store.Command{Kind: store.ListIndexes, Collection: "c"}).Documents)
+	same(
+		t, run(t, m[2], store.Command{Kind: store.ListIndexes, Collection: "c"}).Documents,
+		run(t, m[0], store.Command{Kind: store.ListIndexes, Collection: "c"}).Documents,
+	)
 	fail(t, m[1], mongoerr.NotWritablePrimary, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 3)}})
 	_, err := m[1].Execute(Caller{Now: noon}, "db", &Request{Command: store.Command{Kind: store.Find, Collection: "c"}})
 	if code(err) != mongoerr.NotPrimaryNoSecondaryOk {

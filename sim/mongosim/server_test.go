@@ -123,7 +123,9 @@ func TestDuplicateKeyErrorNamesIndexAndValue(t *testing.T) {
 		{Name: "pair", Keys: doc("a", 1, "b", -1), Unique: true},
 	}})
 	insert(t, s, doc("_id", 1, "a", "x"))
-	err := fail(t, s, mongoerr.DuplicateKey, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 2, "a", "x", "b", nil)}})
+	err := fail(t, s, mongoerr.DuplicateKey, store.Command{
+		Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("_id", 2, "a", "x", "b", nil)},
+	})
 	if want := `E11000 duplicate key error collection: db.c index: pair dup key: { a: "x", b: null }`; err.Message != want {
 		t.Errorf("got %s", err.Message)
 	}

@@ -43,7 +43,8 @@ func (v *view) lookup(database, name string) *collection {
 			fallthrough
 		default:
 			v.failure = mongoerr.New(mongoerr.SnapshotUnavailable,
-				"Unable to read from a snapshot due to pending collection catalog changes to %s.%s; please retry the operation.", database, name)
+				"Unable to read from a snapshot due to pending collection catalog changes to %s.%s; please retry the operation.",
+				database, name)
 			return nil
 		}
 	}
@@ -105,11 +106,13 @@ func (s *Server) snapshot(caller *Caller) (*view, error) {
 			return nil, mongoerr.New(mongoerr.IllegalOperation, "node needs to be a replica set member to use readConcern: snapshot")
 		}
 		if caller.At.Time.After(s.clusterTime) {
-			return nil, mongoerr.New(mongoerr.InvalidOptions, "readConcern atClusterTime value must not be greater than the current clusterTime.")
+			return nil, mongoerr.New(mongoerr.InvalidOptions,
+				"readConcern atClusterTime value must not be greater than the current clusterTime.")
 		}
 		position := s.firstAfter(caller.At.Time, ^uint32(0))
 		if position < s.historyStart {
-			return nil, mongoerr.New(mongoerr.SnapshotTooOld, "Read timestamp %s is older than the oldest available timestamp.", bsonval.Format(caller.At.Time))
+			return nil, mongoerr.New(mongoerr.SnapshotTooOld,
+				"Read timestamp %s is older than the oldest available timestamp.", bsonval.Format(caller.At.Time))
 		}
 		return s.viewAt(position), nil
 	case caller.Behind != nil:

@@ -33,8 +33,9 @@ func (st *Stream) nextFragment() (bson.D, error) {
 		}
 		if bsonval.Size(event) <= maxEventSize {
 			if s.skip > 0 {
-				return nil, mongoerr.New(mongoerr.ChangeStreamFatal, "Attempted to resume from a split event fragment, but the event in the resumed stream was not "+
-					"large enough to be split")
+				return nil, mongoerr.New(mongoerr.ChangeStreamFatal,
+					"Attempted to resume from a split event fragment, but the event in the resumed stream was not "+
+						"large enough to be split")
 			}
 			return event, nil
 		}
@@ -59,7 +60,8 @@ func fragments(event bson.D, point resumePoint) ([]bson.D, error) {
 	for _, field := range fields {
 		n := size(field)
 		if n+overhead > maxEventSize {
-			return nil, mongoerr.New(7182500, "Splitting change event failed: fragment size %d is greater than maximum allowed fragment size %d",
+			return nil, mongoerr.New(7182500,
+				"Splitting change event failed: fragment size %d is greater than maximum allowed fragment size %d",
 				n+overhead, maxEventSize)
 		}
 		if used+n > maxEventSize {

@@ -25,7 +25,8 @@ func (s *Server) CollectionStats(database, name string, scale int64) (bson.D, er
 func (c *collection) stats(scale int64) bson.D {
 	data, keys := c.bytes()
 	stats := bson.D{
-		{Key: "ns", Value: c.namespace()}, {Key: "size", Value: bsonval.Narrow(data / scale)}, {Key: "count", Value: bsonval.Narrow(int64(c.size))},
+		{Key: "ns", Value: c.namespace()}, {Key: "size", Value: bsonval.Narrow(data / scale)},
+		{Key: "count", Value: bsonval.Narrow(int64(c.size))},
 	}
 	if c.size > 0 {
 		stats = append(stats, bson.E{Key: "avgObjSize", Value: bsonval.Narrow(data / int64(c.size))})
@@ -39,11 +40,15 @@ func (c *collection) stats(scale int64) bson.D {
 		bson.E{Key: "numOrphanDocs", Value: int32(0)}, bson.E{Key: "storageSize", Value: bsonval.Narrow(data / scale)},
 		bson.E{Key: "freeStorageSize", Value: int32(0)}, bson.E{Key: "capped", Value: capped != nil})
 	if capped != nil {
-		stats = append(stats, bson.E{Key: "max", Value: bsonval.Narrow(capped.documents)}, bson.E{Key: "maxSize", Value: bsonval.Narrow(capped.bytes / scale)})
+		stats = append(
+			stats, bson.E{Key: "max", Value: bsonval.Narrow(capped.documents)},
+			bson.E{Key: "maxSize", Value: bsonval.Narrow(capped.bytes / scale)},
+		)
 	}
 	return append(stats,
 		bson.E{Key: "nindexes", Value: int32(len(c.indexes))}, bson.E{Key: "indexBuilds", Value: bson.A{}},
-		bson.E{Key: "totalIndexSize", Value: bsonval.Narrow(total / scale)}, bson.E{Key: "totalSize", Value: bsonval.Narrow((data + total) / scale)},
+		bson.E{Key: "totalIndexSize", Value: bsonval.Narrow(total / scale)},
+		bson.E{Key: "totalSize", Value: bsonval.Narrow((data + total) / scale)},
 		bson.E{Key: "indexSizes", Value: sizes}, bson.E{Key: "scaleFactor", Value: bsonval.Narrow(scale)})
 }
 
@@ -79,9 +84,12 @@ func (s *Server) DatabaseStats(database string, scale int64) bson.D {
 		average = float64(data) / float64(objects)
 	}
 	return bson.D{
-		{Key: "db", Value: database}, {Key: "collections", Value: collections}, {Key: "views", Value: views}, {Key: "objects", Value: objects},
-		{Key: "avgObjSize", Value: average}, {Key: "dataSize", Value: float64(data) / divisor}, {Key: "storageSize", Value: float64(data) / divisor},
-		{Key: "indexes", Value: indexes}, {Key: "indexSize", Value: float64(keys) / divisor}, {Key: "totalSize", Value: float64(data+keys) / divisor},
+		{Key: "db", Value: database}, {Key: "collections", Value: collections}, {Key: "views", Value: views},
+		{Key: "objects", Value: objects},
+		{Key: "avgObjSize", Value: average}, {Key: "dataSize", Value: float64(data) / divisor},
+		{Key: "storageSize", Value: float64(data) / divisor},
+		{Key: "indexes", Value: indexes}, {Key: "indexSize", Value: float64(keys) / divisor},
+		{Key: "totalSize", Value: float64(data+keys) / divisor},
 		{Key: "scaleFactor", Value: scale}, {Key: "fsUsedSize", Value: 0.0}, {Key: "fsTotalSize", Value: 0.0},
 	}
 }

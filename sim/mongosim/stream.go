@@ -105,10 +105,13 @@ func (r *StreamRequest) check() error {
 		return mongoerr.New(40674, "Only one type of resume option is allowed, but multiple were found.")
 	}
 	if !slices.Contains([]string{"", "default", "updateLookup", "whenAvailable", "required"}, r.FullDocument) {
-		return mongoerr.New(mongoerr.BadValue, "Enumeration value '%s' for field '$changeStream.fullDocument' is not a valid value.", r.FullDocument)
+		return mongoerr.New(mongoerr.BadValue,
+			"Enumeration value '%s' for field '$changeStream.fullDocument' is not a valid value.", r.FullDocument)
 	}
 	if !slices.Contains([]string{"", "off", "whenAvailable", "required"}, r.BeforeChange) {
-		return mongoerr.New(mongoerr.BadValue, "Enumeration value '%s' for field '$changeStream.fullDocumentBeforeChange' is not a valid value.", r.BeforeChange)
+		return mongoerr.New(mongoerr.BadValue,
+			"Enumeration value '%s' for field '$changeStream.fullDocumentBeforeChange' is not a valid value.",
+			r.BeforeChange)
 	}
 	return nil
 }
@@ -133,7 +136,8 @@ func (st *Stream) start() error {
 		st.next = s.firstAfter(p.time, p.index)
 		if p.fragment > 0 {
 			if st.split == nil {
-				return mongoerr.New(mongoerr.ChangeStreamFatal, "To resume from a split event, the $changeStream pipeline must include a $changeStreamSplitLargeEvent stage")
+				return mongoerr.New(mongoerr.ChangeStreamFatal,
+					"To resume from a split event, the $changeStream pipeline must include a $changeStreamSplitLargeEvent stage")
 			}
 			st.next, st.split.skip = st.next-1, int(p.fragment)
 		} else if p.kind == tokenEvent {
@@ -333,11 +337,12 @@ func (st *Stream) includes(e *Entry) bool {
 	if e.Operation == Rename && e.Detail.Database == st.database && e.Detail.Collection == st.request.Collection {
 		return true
 	}
-	return e.Database == st.database && (st.request.Collection == "" && !strings.HasPrefix(e.Collection, "system.") || e.Collection == st.request.Collection)
+	return e.Database == st.database &&
+		(st.request.Collection == "" && !strings.HasPrefix(e.Collection, "system.") || e.Collection == st.request.Collection)
 }
 
-// isInvalidatedBy reports whether the entry invalidates the stream. Source: manual, "Change Events",
-// "invalidate Event".
+// isInvalidatedBy reports whether the entry invalidates the stream. Source: manual, "Change
+// Events", "invalidate Event".
 func (st *Stream) isInvalidatedBy(e *Entry) bool {
 	switch {
 	case st.request.Cluster:

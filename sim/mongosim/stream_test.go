@@ -167,7 +167,9 @@ func TestTrimmedOplogServesRecentEntries(t *testing.T) {
 	same(t, next(t, last).Key, doc("_id", 1000))
 	find := findAll()
 	find.Collection = "c"
-	if _, err := s.Execute(Caller{Now: noon, At: &ReadAt{Time: begin}}, "db", &Request{Command: find}); code(err) != mongoerr.SnapshotTooOld {
+	if _, err := s.Execute(Caller{
+		Now: noon, At: &ReadAt{Time: begin},
+	}, "db", &Request{Command: find}); code(err) != mongoerr.SnapshotTooOld {
 		t.Errorf("an old snapshot: %v", err)
 	}
 }
@@ -210,7 +212,8 @@ func TestDocumentsExpireByTheServersClock(t *testing.T) {
 			t.Error("an empty server has something to expire")
 		}
 		run(t, s, createIndexes(store.Index{Name: "ttl", Keys: doc("at", direction), ExpireAfterSeconds: seconds(10)}))
-		insert(t, s, doc("_id", 1, "at", at(0)), doc("_id", 2, "at", at(1)), doc("_id", 3), doc("_id", 4, "at", nil), doc("_id", 5, "at", 5),
+		insert(t, s, doc("_id", 1, "at", at(0)), doc("_id", 2, "at", at(1)), doc("_id", 3), doc("_id", 4, "at", nil),
+			doc("_id", 5, "at", 5),
 			doc("_id", 6, "at", a{at(60000), at(-5000)}), doc("_id", 7, "at", "2000-01-01"), doc("_id", 8, "at", a{1, 2}))
 		if due, ok := s.NextExpiry(); !ok || !due.Equal(noon.Add(5*time.Second)) {
 			t.Errorf("next expiry at %v", due)
@@ -355,15 +358,20 @@ func TestValuesAreEncodedAsTheDriverDoes(t *testing.T) {
 	kind, value, _ := bson.MarshalValue("v")
 	text := "p"
 	insert(t, s, bson.D{
-		{Key: "_id", Value: 1}, {Key: "time", Value: noon.Add(999 * time.Microsecond)}, {Key: "int", Value: 1 << 40}, {Key: "bytes", Value: []byte{1}},
-		{Key: "raw", Value: bson.Raw(raw)}, {Key: "value", Value: bson.RawValue{Type: kind, Value: value}}, {Key: "named", Value: named("n")},
-		{Key: "documents", Value: []bson.D{doc("x", 1)}}, {Key: "strings", Value: []string{"s"}}, {Key: "pointer", Value: &text}, {Key: "nil", Value: (*string)(nil)},
+		{Key: "_id", Value: 1}, {Key: "time", Value: noon.Add(999 * time.Microsecond)}, {Key: "int", Value: 1 << 40},
+		{Key: "bytes", Value: []byte{1}},
+		{Key: "raw", Value: bson.Raw(raw)}, {Key: "value", Value: bson.RawValue{Type: kind, Value: value}},
+		{Key: "named", Value: named("n")},
+		{Key: "documents", Value: []bson.D{doc("x", 1)}}, {Key: "strings", Value: []string{"s"}},
+		{Key: "pointer", Value: &text}, {Key: "nil", Value: (*string)(nil)},
 		{Key: "null", Value: bson.Null{}}, {Key: "struct", Value: struct{ X uint8 }{7}}, {Key: "kind", Value: store.Find},
 	})
 	want := bson.D{
 		{Key: "_id", Value: int32(1)}, {Key: "time", Value: bson.NewDateTimeFromTime(noon)}, {Key: "int", Value: int64(1 << 40)},
-		{Key: "bytes", Value: bson.Binary{Data: []byte{1}}}, {Key: "raw", Value: bson.D{{Key: "r", Value: int64(1)}}}, {Key: "value", Value: "v"}, {Key: "named", Value: "n"},
-		{Key: "documents", Value: bson.A{bson.D{{Key: "x", Value: int32(1)}}}}, {Key: "strings", Value: bson.A{"s"}}, {Key: "pointer", Value: "p"}, {Key: "nil", Value: nil},
+		{Key: "bytes", Value: bson.Binary{Data: []byte{1}}}, {Key: "raw", Value: bson.D{{Key: "r", Value: int64(1)}}},
+		{Key: "value", Value: "v"}, {Key: "named", Value: "n"},
+		{Key: "documents", Value: bson.A{bson.D{{Key: "x", Value: int32(1)}}}}, {Key: "strings", Value: bson.A{"s"}},
+		{Key: "pointer", Value: "p"}, {Key: "nil", Value: nil},
 		{Key: "null", Value: nil}, {Key: "struct", Value: bson.D{{Key: "x", Value: int32(7)}}}, {Key: "kind", Value: "find"},
 	}
 	if got := s.Documents("db", "c")[0]; !bsonval.Identical(got, want) {
@@ -380,7 +388,10 @@ func TestUpdateEventsMatchTheServerOplog(t *testing.T) {
 		updated        bson.D // nil: the event is a replacement
 		removed        a
 	}{
-		{before: doc("a", doc("city", "A", "zip", 1)), update: doc("$set", doc("a", doc("city", "B"))), updated: doc("a", doc("city", "B"))},
+		{
+			before: doc("a", doc("city", "A", "zip", 1)), update: doc("$set", doc("a", doc("city", "B"))),
+			updated: doc("a", doc("city", "B")),
+		},
 		{before: doc("a", doc("city", "A", "zip", 1)), update: doc("$set", doc("a.city", "B")), updated: doc("a.city", "B")},
 		{before: doc("a", a{1}), update: doc("$set", doc("a.0", 2)), updated: doc("a.0", 2)},
 		{before: doc("a", a{0, 1, 2}), update: doc("$pull", doc("a", 0)), updated: doc("a", a{1, 2})},
@@ -391,8 +402,14 @@ func TestUpdateEventsMatchTheServerOplog(t *testing.T) {
 		{before: doc("a", a{0, 1}), update: doc("$push", doc("a", doc("$each", a{2}, "$slice", -2))), updated: doc("a", a{1, 2})},
 		{before: doc("a", a{0, 1}), update: doc("$push", doc("a", doc("$each", a{2}, "$slice", -9))), updated: doc("a.2", 2)},
 		{before: doc("a", a{0, 1}), update: doc("$addToSet", doc("a", 2)), updated: doc("a.2", 2)},
-		{before: doc("a", a{doc("n", 1), doc("n", 2)}), update: doc("$inc", doc("a.$[].n", 1)), updated: doc("a", a{doc("n", 2), doc("n", 3)})},
-		{before: doc("a", a{doc("n", 1, "m", 0), doc("n", 2)}), update: doc("$max", doc("a.$[].n", 2)), updated: doc("a.0", doc("n", 2, "m", 0))},
+		{
+			before: doc("a", a{doc("n", 1), doc("n", 2)}), update: doc("$inc", doc("a.$[].n", 1)),
+			updated: doc("a", a{doc("n", 2), doc("n", 3)}),
+		},
+		{
+			before: doc("a", a{doc("n", 1, "m", 0), doc("n", 2)}), update: doc("$max", doc("a.$[].n", 2)),
+			updated: doc("a.0", doc("n", 2, "m", 0)),
+		},
 		{before: doc("a", a{doc("n", 1, "m", 0)}), update: doc("$max", doc("a.$[].n", 2)), updated: doc("a.0.n", 2)},
 		{before: doc("a", 1), update: doc("$unset", doc("a", "")), updated: doc(), removed: a{"a"}},
 

@@ -81,7 +81,8 @@ func (s *Server) Begin(now time.Time, session string, number int64) (*Transactio
 		return nil, tooOld(session, number, m.number)
 	case number == m.number:
 		if m.transaction == nil || m.transaction.state != aborted || len(m.statements) > 0 {
-			return nil, mongoerr.New(50911, "Cannot start a transaction at given transaction number %d a transaction with the same number is in state %s",
+			return nil, mongoerr.New(50911,
+				"Cannot start a transaction at given transaction number %d a transaction with the same number is in state %s",
 				number, m.describe())
 		}
 	}
@@ -93,8 +94,9 @@ func (s *Server) Begin(now time.Time, session string, number int64) (*Transactio
 }
 
 func tooOld(session string, number, newest int64) error {
-	return mongoerr.New(mongoerr.TransactionTooOld, "Cannot start transaction with { txnNumber: %d } on session %x because a newer transaction "+
-		"with txnNumber %d has already started on this session.", number, session, newest)
+	return mongoerr.New(mongoerr.TransactionTooOld,
+		"Cannot start transaction with { txnNumber: %d } on session %x because a newer transaction "+
+			"with txnNumber %d has already started on this session.", number, session, newest)
 }
 
 func (m *sessionState) describe() string {
@@ -121,8 +123,9 @@ func (s *Server) Continue(now time.Time, session string, number int64) (*Transac
 	case number < m.number:
 		return nil, tooOld(session, number, m.number)
 	case number > m.number || m.transaction == nil && !m.committed:
-		return nil, transient(mongoerr.New(mongoerr.NoSuchTransaction, "Given transaction number %d does not match any in-progress transactions. "+
-			"The active transaction number is %d", number, m.number))
+		return nil, transient(mongoerr.New(mongoerr.NoSuchTransaction,
+			"Given transaction number %d does not match any in-progress transactions. "+
+				"The active transaction number is %d", number, m.number))
 	case m.committed:
 		return &Transaction{session: session, number: number, state: committed, commit: s.LastWrite()}, nil
 	}
@@ -251,7 +254,8 @@ const labelTransient = store.LabelTransientTransaction
 const documentConflictReason = "Write conflict during plan execution and yielding is disabled."
 
 func writeConflict(reason string) error {
-	return transient(mongoerr.New(mongoerr.WriteConflict, "Caused by :: %s :: Please retry your operation or multi-document transaction.", reason))
+	return transient(mongoerr.New(mongoerr.WriteConflict,
+		"Caused by :: %s :: Please retry your operation or multi-document transaction.", reason))
 }
 
 // codeNotInTransaction is OperationNotSupportedInTransaction.
@@ -278,7 +282,8 @@ func (s *Server) checkIndexBuildAllowed(database string, request *Request) error
 	default:
 		return nil
 	}
-	return mongoerr.New(codeNotInTransaction, "Cannot create new indexes on %s collection %s in a multi-document transaction.", problem, c.namespace())
+	return mongoerr.New(codeNotInTransaction,
+		"Cannot create new indexes on %s collection %s in a multi-document transaction.", problem, c.namespace())
 }
 
 // lacksAny reports whether any of the indexes is missing. It returns false for an invalid
@@ -336,8 +341,8 @@ func (s *Server) checkWriteConflict(c *collection, id any, after bson.D) error {
 	return nil
 }
 
-// conflictsWith reports whether the transaction has written the document, or one with the same key in a
-// unique index.
+// conflictsWith reports whether the transaction has written the document, or one with the same key
+// in a unique index.
 func (t *Transaction) conflictsWith(c *collection, id any, after bson.D) bool {
 	for i := range t.entries {
 		e := &t.entries[i]
@@ -356,8 +361,8 @@ func (t *Transaction) conflictsWith(c *collection, id any, after bson.D) bool {
 	return false
 }
 
-// keyCommittedSince reports whether a document that was committed after the transaction began has a key of the
-// new one in a unique index.
+// keyCommittedSince reports whether a document that was committed after the transaction began has a
+// key of the new one in a unique index.
 func (s *Server) keyCommittedSince(t *Transaction, c *collection, id any, after bson.D) bool {
 	for i := t.position; i < s.oplog.length; i++ {
 		e := s.oplog.at(i)

@@ -166,7 +166,9 @@ func TestTransactionAbortsOnTimeoutErrorOrSessionReuse(t *testing.T) {
 		t.Errorf("the transaction outlived its lifetime: %v", err)
 	}
 	failed := begin(t, s, "b", 1)
-	if _, err := within(s, failed, store.Command{Kind: store.Insert, Documents: []bson.D{doc("_id", 1)}}); code(err) != mongoerr.DuplicateKey {
+	if _, err := within(s, failed, store.Command{
+		Kind: store.Insert, Documents: []bson.D{doc("_id", 1)},
+	}); code(err) != mongoerr.DuplicateKey {
 		t.Fatal(err)
 	}
 	left := begin(t, s, "c", 1)
@@ -230,7 +232,10 @@ func TestATransactionBuildsIndexesOnlyOnAnEmptyCollectionOfItsOwn(t *testing.T) 
 		"empty, but older":         {prepare: []store.Command{{Kind: store.CreateCollection}}, index: x, code: codeNotInTransaction},
 		"an index that exists":     {prepare: []store.Command{set(1, 1), createIndexes(x)}, index: x},
 		"another than exists":      {prepare: []store.Command{set(1, 1), createIndexes(x)}, index: y, code: codeNotInTransaction},
-		"a bad definition":         {prepare: []store.Command{set(1, 1)}, index: store.Index{Name: "z", Keys: doc()}, code: mongoerr.CannotCreateIndex},
+		"a bad definition": {
+			prepare: []store.Command{set(1, 1)}, index: store.Index{Name: "z", Keys: doc()},
+			code: mongoerr.CannotCreateIndex,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := New(Options{})
@@ -263,7 +268,9 @@ func TestASnapshotReadSeesThePast(t *testing.T) {
 	}
 	same(t, past.Documents, []bson.D{doc("_id", 1, "x", 1)})
 	s.ForgetHistory(s.OplogLen())
-	if _, err := s.Execute(Caller{Now: noon, At: &ReadAt{Time: then}}, "db", &Request{Command: find}); code(err) != mongoerr.SnapshotTooOld {
+	if _, err := s.Execute(Caller{
+		Now: noon, At: &ReadAt{Time: then},
+	}, "db", &Request{Command: find}); code(err) != mongoerr.SnapshotTooOld {
 		t.Errorf("beyond the history: %v", err)
 	}
 }
@@ -273,7 +280,8 @@ func TestRetriedStatementIsRecognised(t *testing.T) {
 	s := New(Options{})
 	statement := &Statement{Session: "a", Number: 1}
 	increment := &Request{Command: store.Command{
-		Kind: store.FindAndModify, Collection: "c", Filter: doc("_id", 1), Update: doc("$inc", doc("n", 1)), Upsert: true, Projection: doc("n", 1),
+		Kind: store.FindAndModify, Collection: "c", Filter: doc("_id", 1), Update: doc("$inc", doc("n", 1)),
+		Upsert: true, Projection: doc("n", 1),
 	}}
 	first, err := s.Execute(Caller{Now: noon, Statement: statement}, "db", increment)
 	if err != nil {
@@ -318,7 +326,8 @@ func TestCommitConflictsWithConcurrentCollectionCreation(t *testing.T) {
 			others(s)
 		}
 		var serverErr *store.Error
-		if err := s.Commit(noon, txn); !errors.As(err, &serverErr) || serverErr.Code != mongoerr.WriteConflict || !serverErr.HasLabel(store.LabelTransientTransaction) {
+		if err := s.Commit(noon, txn); !errors.As(err, &serverErr) || serverErr.Code != mongoerr.WriteConflict ||
+			!serverErr.HasLabel(store.LabelTransientTransaction) {
 			t.Errorf("%s: %v", name, err)
 		}
 		same(t, s.Documents("db", "c"), []bson.D{doc("_id", 2, "x", 7)})

@@ -84,7 +84,9 @@ func (x *index) nextExpiry() (bson.DateTime, bool) {
 	var e entry
 	var ok bool
 	if x.fields[0].Descending {
-		e, ok = x.entries.at(x.entries.previous(x.entries.seek(matcher.Directed(string([]byte{byte(bsonval.ClassDate)}), true) + bsonval.Above)))
+		e, ok = x.entries.at(x.entries.previous(x.entries.seek(
+			matcher.Directed(string([]byte{byte(bsonval.ClassDate)}), true) + bsonval.Above,
+		)))
 	} else {
 		e, ok = x.entries.at(x.entries.seek(string([]byte{byte(bsonval.ClassDate)})))
 	}

@@ -26,8 +26,14 @@ var updateCases = []struct {
 	{"manual, $set", doc("x", 1), doc("$set", doc("x", 2)), doc("x", 2)},
 	{"manual, $set: no change", doc("x", 1), doc("$set", doc("x", 1)), nil},
 	{"another type is a change (src/mongo/db/update/set_node.cpp)", doc("x", 1), doc("$set", doc("x", int64(1))), doc("x", int64(1))},
-	{"manual, Update Operators Behavior: order of new fields", doc(), doc("$set", doc("z", 1, "b", 1), "$inc", doc("a", 1)), doc("a", 1, "b", 1, "z", 1)},
-	{"manual, Update Operators Behavior: numeric names", doc("f", doc("x", 0)), doc("$set", doc("f.10", 1, "f.9", 1)), doc("f", doc("x", 0, "9", 1, "10", 1))},
+	{
+		"manual, Update Operators Behavior: order of new fields", doc(),
+		doc("$set", doc("z", 1, "b", 1), "$inc", doc("a", 1)), doc("a", 1, "b", 1, "z", 1),
+	},
+	{
+		"manual, Update Operators Behavior: numeric names", doc("f", doc("x", 0)),
+		doc("$set", doc("f.10", 1, "f.9", 1)), doc("f", doc("x", 0, "9", 1, "10", 1)),
+	},
 	{"manual, $set: embedded", doc(), doc("$set", doc("a.b.c", 1)), doc("a", doc("b", doc("c", 1)))},
 	{"manual, $set: array elements", doc("f", a{1, 2}), doc("$set", doc("f.1", 9, "f.3", 7)), doc("f", a{1, 9, nil, 7})},
 	{"manual, $unset", doc("x", 1, "y", 2), doc("$unset", doc("x", "", "z", "")), doc("y", 2)},
@@ -44,17 +50,30 @@ var updateCases = []struct {
 	{"manual, $currentDate", doc(), doc("$currentDate", doc("x", true)), doc("x", noon)},
 	{"manual, $rename", doc("x", 1, "y", 2), doc("$rename", doc("x", "z", "nothing", "n")), doc("y", 2, "z", 1)},
 	{"manual, $push", doc(), doc("$push", doc("f", 1)), doc("f", a{1})},
-	{"manual, $push: $each, $sort, $slice", doc("f", a{3}), doc("$push", doc("f", doc("$each", a{1, 2}, "$sort", 1, "$slice", -2))), doc("f", a{2, 3})},
+	{
+		"manual, $push: $each, $sort, $slice", doc("f", a{3}),
+		doc("$push", doc("f", doc("$each", a{1, 2}, "$sort", 1, "$slice", -2))), doc("f", a{2, 3}),
+	},
 	{"manual, $position", doc("f", a{1, 2}), doc("$push", doc("f", doc("$each", a{9}, "$position", 1))), doc("f", a{1, 9, 2})},
-	{"manual, $sort: by field", doc("f", a{doc("n", 2)}), doc("$push", doc("f", doc("$each", a{doc("n", 3), doc("n", 1)}, "$sort", doc("n", -1)))), doc("f", a{doc("n", 3), doc("n", 2), doc("n", 1)})},
+	{
+		"manual, $sort: by field", doc("f", a{doc("n", 2)}),
+		doc("$push", doc("f", doc("$each", a{doc("n", 3), doc("n", 1)}, "$sort", doc("n", -1)))),
+		doc("f", a{doc("n", 3), doc("n", 2), doc("n", 1)}),
+	},
 	{"manual, $slice: zero", doc("f", a{1}), doc("$push", doc("f", doc("$each", a{2}, "$slice", 0))), doc("f", a{})},
 	{"manual, $addToSet", doc("f", a{1}), doc("$addToSet", doc("f", doc("$each", a{1.0, 2, 2}))), doc("f", a{1, 2})},
 	{"manual, $addToSet: no change", doc("f", a{1}), doc("$addToSet", doc("f", 1)), nil},
 	{"manual, $pop", doc("f", a{1, 2, 3}), doc("$pop", doc("f", -1)), doc("f", a{2, 3})},
 	{"manual, $pull: value", doc("f", a{1, 2, 1}), doc("$pull", doc("f", 1)), doc("f", a{2})},
 	{"manual, $pull: condition", doc("f", a{1, 5, 9}), doc("$pull", doc("f", doc("$gte", 5))), doc("f", a{1})},
-	{"manual, $pull: documents", doc("f", a{doc("x", 1, "y", 1), doc("x", 2)}), doc("$pull", doc("f", doc("x", 1))), doc("f", a{doc("x", 2)})},
-	{"an element that is an array does not stand for its elements (src/mongo/db/update/pull_node.cpp)", doc("f", a{a{1, 2}, 1}), doc("$pull", doc("f", 1)), doc("f", a{a{1, 2}})},
+	{
+		"manual, $pull: documents", doc("f", a{doc("x", 1, "y", 1), doc("x", 2)}), doc("$pull", doc("f", doc("x", 1))),
+		doc("f", a{doc("x", 2)}),
+	},
+	{
+		"an element that is an array does not stand for its elements (src/mongo/db/update/pull_node.cpp)",
+		doc("f", a{a{1, 2}, 1}), doc("$pull", doc("f", 1)), doc("f", a{a{1, 2}}),
+	},
 	{"but it is a value itself", doc("f", a{a{1, 2}, a{2}}), doc("$pull", doc("f", a{1, 2})), doc("f", a{a{2}})},
 	{"$pull: $or on the fields of elements (src/mongo/db/update/pull_node.cpp)", doc("f", a{doc("x", 1), doc("x", 2), doc("y", 3)}),
 		doc("$pull", doc("f", doc("$or", a{doc("x", 1), doc("y", 3)}))), doc("f", a{doc("x", 2)})},
@@ -151,9 +170,19 @@ func TestPipelineUpdates(t *testing.T) {
 		{doc("x", 1, "y", 2), []bson.D{doc("$project", doc("y", 1))}, doc("y", 2)},
 		{doc("x", 1, "y", 2), []bson.D{doc("$project", doc("y", 0))}, doc("x", 1)},
 		{doc("x", doc("k", 1)), []bson.D{doc("$replaceWith", "$x")}, doc("k", 1)},
-		{doc("x", doc("k", 1)), []bson.D{doc("$replaceRoot", doc("newRoot", doc("$mergeObjects", a{"$$ROOT", doc("n", 1)})))}, doc("x", doc("k", 1), "n", 1)},
-		{doc("f", a{doc("x", 1), doc("x", 2)}), []bson.D{doc("$set", doc("f.y", 0))}, doc("f", a{doc("x", 1, "y", 0), doc("x", 2, "y", 0)})},
-		{doc(), []bson.D{doc("$set", doc("at", "$$NOW", "until", doc("$add", a{"$$NOW", 1000})))}, doc("at", noon, "until", bson.NewDateTimeFromTime(noon)+1000)},
+		{
+			doc("x", doc("k", 1)),
+			[]bson.D{doc("$replaceRoot", doc("newRoot", doc("$mergeObjects", a{"$$ROOT", doc("n", 1)})))},
+			doc("x", doc("k", 1), "n", 1),
+		},
+		{
+			doc("f", a{doc("x", 1), doc("x", 2)}), []bson.D{doc("$set", doc("f.y", 0))},
+			doc("f", a{doc("x", 1, "y", 0), doc("x", 2, "y", 0)}),
+		},
+		{
+			doc(), []bson.D{doc("$set", doc("at", "$$NOW", "until", doc("$add", a{"$$NOW", 1000})))},
+			doc("at", noon, "until", bson.NewDateTimeFromTime(noon)+1000),
+		},
 	} {
 		s := New(Options{})
 		insert(t, s, append(doc("_id", 1), row.before...))
@@ -172,8 +201,10 @@ func TestPipelineUpdatesAreRefusedWithMongoDBsCodes(t *testing.T) {
 		stage bson.D
 		code  int32
 	}{
-		{doc("$foo", doc()), 40324}, {doc("$match", doc()), mongoerr.InvalidOptions}, {doc("$set", doc("x", doc("$foo", 1))), mongoerr.InvalidPipelineOperator},
-		{doc("$set", doc("x", 1), "$unset", "y"), 40323}, {doc("$replaceWith", "$x"), 40228}, {doc("$set", doc("_id", 2)), mongoerr.ImmutableField},
+		{doc("$foo", doc()), 40324}, {doc("$match", doc()), mongoerr.InvalidOptions},
+		{doc("$set", doc("x", doc("$foo", 1))), mongoerr.InvalidPipelineOperator},
+		{doc("$set", doc("x", 1), "$unset", "y"), 40323}, {doc("$replaceWith", "$x"), 40228},
+		{doc("$set", doc("_id", 2)), mongoerr.ImmutableField},
 		{doc("$set", doc("a", 1, "a.b", 2)), 31249},
 	} {
 		fail(t, s, row.code, store.Command{Kind: store.Update, Collection: "c", Filter: doc("_id", 1), Pipeline: []bson.D{row.stage}})

@@ -20,13 +20,19 @@ func TestRacingUpsertsBehaveAsOnAServer(t *testing.T) {
 		documents int
 		duplicate bool
 	}{
-		"no index":                    {filter: bson.D{{Key: "user", Value: "x"}}, documents: 2},
-		"an index on the field":       {filter: bson.D{{Key: "user", Value: "x"}}, unique: bson.D{{Key: "user", Value: 1}}, documents: 1},
-		"an index on both":            {filter: bson.D{{Key: "user", Value: "x"}, {Key: "day", Value: 1}}, unique: bson.D{{Key: "day", Value: 1}, {Key: "user", Value: 1}}, documents: 1},
-		"the _id":                     {filter: bson.D{{Key: "_id", Value: "x"}}, documents: 1},
-		"the _id in a list of one":    {filter: bson.D{{Key: "_id", Value: bson.D{{Key: "$in", Value: bson.A{"x"}}}}}, documents: 1},
-		"more than the _id":           {filter: bson.D{{Key: "_id", Value: "x"}, {Key: "kind", Value: "k"}}, documents: 1, duplicate: true},
-		"not only equalities":         {filter: bson.D{{Key: "_id", Value: "x"}, {Key: "n", Value: bson.D{{Key: "$lt", Value: 9}}}}, documents: 1, duplicate: true},
+		"no index":              {filter: bson.D{{Key: "user", Value: "x"}}, documents: 2},
+		"an index on the field": {filter: bson.D{{Key: "user", Value: "x"}}, unique: bson.D{{Key: "user", Value: 1}}, documents: 1},
+		"an index on both": {
+			filter: bson.D{{Key: "user", Value: "x"}, {Key: "day", Value: 1}},
+			unique: bson.D{{Key: "day", Value: 1}, {Key: "user", Value: 1}}, documents: 1,
+		},
+		"the _id":                  {filter: bson.D{{Key: "_id", Value: "x"}}, documents: 1},
+		"the _id in a list of one": {filter: bson.D{{Key: "_id", Value: bson.D{{Key: "$in", Value: bson.A{"x"}}}}}, documents: 1},
+		"more than the _id":        {filter: bson.D{{Key: "_id", Value: "x"}, {Key: "kind", Value: "k"}}, documents: 1, duplicate: true},
+		"not only equalities": {
+			filter: bson.D{{Key: "_id", Value: "x"}, {Key: "n", Value: bson.D{{Key: "$lt", Value: 9}}}}, documents: 1,
+			duplicate: true,
+		},
 		"updateMany is not run again": {filter: bson.D{{Key: "_id", Value: "x"}}, multi: true, documents: 1, duplicate: true},
 	} {
 		for _, kind := range []store.Kind{store.Update, store.FindAndModify} {
@@ -37,13 +43,17 @@ func TestRacingUpsertsBehaveAsOnAServer(t *testing.T) {
 				s := New(Options{})
 				if row.unique != nil {
 					index := store.Index{Name: "only", Keys: row.unique, Unique: true}
-					if _, err := s.Run(noon, "db", store.Command{Kind: store.CreateIndexes, Collection: "c", Indexes: []store.Index{index}}); err != nil {
+					if _, err := s.Run(noon, "db", store.Command{
+						Kind: store.CreateIndexes, Collection: "c", Indexes: []store.Index{index},
+					}); err != nil {
 						t.Fatal(err)
 					}
 				}
 				upsert := func(part Part) error {
 					_, err := s.Execute(Caller{Now: noon, Part: part}, "db", &Request{Command: store.Command{
-						Kind: kind, Collection: "c", Filter: row.filter, Update: bson.D{{Key: "$inc", Value: bson.D{{Key: "n", Value: int32(1)}}}}, Upsert: true, Multi: row.multi,
+						Kind: kind, Collection: "c", Filter: row.filter,
+						Update: bson.D{{Key: "$inc", Value: bson.D{{Key: "n", Value: int32(1)}}}}, Upsert: true,
+						Multi: row.multi,
 					}})
 					return err
 				}

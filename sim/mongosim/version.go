@@ -112,15 +112,16 @@ func (v Version) checkOperators(value any) (err error) {
 	return err
 }
 
-// checkStream refuses a change stream that the version cannot open. Source: manual, "$changeStream", "New
-// in version 6.0".
+// checkStream refuses a change stream that the version cannot open. Source: manual,
+// "$changeStream", "New in version 6.0".
 func (v Version) checkStream(request *StreamRequest) error {
 	switch {
 	case !v.Before(V60):
 	case request.Expanded:
 		return mongoerr.New(40415, "BSON field '$changeStream.showExpandedEvents' is an unknown field.")
 	case request.FullDocument == "whenAvailable" || request.FullDocument == "required":
-		return mongoerr.New(mongoerr.BadValue, "Enumeration value '%s' for field '$changeStream.fullDocument' is not a valid value.", request.FullDocument)
+		return mongoerr.New(mongoerr.BadValue,
+			"Enumeration value '%s' for field '$changeStream.fullDocument' is not a valid value.", request.FullDocument)
 	case request.BeforeChange != "" && request.BeforeChange != "off":
 		return mongoerr.Unmodelled("fullDocumentBeforeChange before MongoDB 6.0") // undocumented there
 	}

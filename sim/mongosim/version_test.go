@@ -28,9 +28,23 @@ func TestOlderVersionsRefuseNewerFeatures(t *testing.T) {
 		{V50, mongoerr.DollarPrefixedFieldName, upsert(doc("$setOnInsert", deep))},
 		{V50, mongoerr.DollarPrefixedFieldName, upsert(doc("$set", deep))},
 		{V50, mongoerr.DollarPrefixedFieldName, upsert(deep)},
-		{V50, mongoerr.DollarPrefixedFieldName, store.Command{Kind: store.Update, Collection: "old", Filter: bson.D{}, Update: doc("$set", deep)}},
-		{V50, mongoerr.DollarPrefixedFieldName, store.Command{Kind: store.Update, Collection: "old", Filter: bson.D{}, Update: doc("$set", doc("list.0", doc("$x", 1)))}},
-		{V50, mongoerr.DollarPrefixedFieldName, store.Command{Kind: store.Update, Collection: "old", Filter: bson.D{}, Pipeline: []bson.D{doc("$set", doc("n", 1))}}},
+		{
+			V50, mongoerr.DollarPrefixedFieldName,
+			store.Command{Kind: store.Update, Collection: "old", Filter: bson.D{}, Update: doc("$set", deep)},
+		},
+		{
+			V50, mongoerr.DollarPrefixedFieldName,
+			store.Command{
+				Kind: store.Update, Collection: "old", Filter: bson.D{},
+				Update: doc("$set", doc("list.0", doc("$x", 1))),
+			},
+		},
+		{
+			V50, mongoerr.DollarPrefixedFieldName,
+			store.Command{
+				Kind: store.Update, Collection: "old", Filter: bson.D{}, Pipeline: []bson.D{doc("$set", doc("n", 1))},
+			},
+		},
 		{V44, 0, store.Command{Kind: store.Update, Collection: "old", Filter: bson.D{}, Update: doc("$set", doc("n", 1))}},
 		{V44, 0, upsert(doc("$set", doc("other", doc("$ref", "c", "$id", 1, "$db", "d"))))},
 		{V50, mongoerr.BadValue, store.Command{Kind: store.Insert, Collection: "c", Documents: []bson.D{doc("$price", 1)}}},
@@ -43,11 +57,15 @@ func TestOlderVersionsRefuseNewerFeatures(t *testing.T) {
 	} {
 		for _, version := range Versions {
 			s := New(Options{Version: version})
-			insert := store.Command{Kind: store.Insert, Collection: "old", Documents: []bson.D{doc("stored", doc("$by", "an insert"), "list", a{1})}}
+			insert := store.Command{
+				Kind: store.Insert, Collection: "old",
+				Documents: []bson.D{doc("stored", doc("$by", "an insert"), "list", a{1})},
+			}
 			run(t, s, insert)
 			_, err := s.Run(noon, "db", c.command)
 			var serverErr *store.Error
-			if errors.As(err, &serverErr); version.Before(c.since) && (serverErr == nil || serverErr.Code != c.code) || !version.Before(c.since) && err != nil {
+			if errors.As(err, &serverErr); version.Before(c.since) && (serverErr == nil || serverErr.Code != c.code) ||
+				!version.Before(c.since) && err != nil {
 				t.Errorf("%s: %+v: got %v; it is allowed since %s, and before the code is %d", version, c.command, err, c.since, c.code)
 			}
 		}

@@ -50,7 +50,10 @@ func parseView(options bson.D) (*viewDefinition, error) {
 	if v.pipeline, err = agg.DocumentsOf(pipeline, "'pipeline' must be an array"); err != nil {
 		return nil, err
 	}
-	if err := agg.RefuseStages(v.pipeline, mongoerr.OptionNotSupportedOnView, "The aggregation stage %s is not supported in a view", "$out", "$merge", "$changeStream"); err != nil {
+	if err := agg.RefuseStages(
+		v.pipeline, mongoerr.OptionNotSupportedOnView, "The aggregation stage %s is not supported in a view", "$out",
+		"$merge", "$changeStream",
+	); err != nil {
 		return nil, err
 	}
 	_, err = agg.ParseSteps(v.pipeline, false)
@@ -85,7 +88,10 @@ func (s *Server) resolveView(database, name string) (collection string, stages [
 
 // findInView runs a find on a view, as an aggregation.
 func (s *Server) findInView(database string, request *Request) (store.Reply, error) {
-	a := Aggregation{Collection: request.Collection, Collation: request.Collation, Let: request.Let, Hint: request.Hint, HintKeys: request.HintKeys}
+	a := Aggregation{
+		Collection: request.Collection, Collation: request.Collation, Let: request.Let, Hint: request.Hint,
+		HintKeys: request.HintKeys,
+	}
 	stage := func(name string, value any) { a.Pipeline = append(a.Pipeline, bson.D{{Key: name, Value: value}}) }
 	if len(request.Filter) > 0 {
 		stage("$match", request.Filter)

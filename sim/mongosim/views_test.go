@@ -24,28 +24,39 @@ func TestAViewIsReadLikeACollectionAndNeverWritten(t *testing.T) {
 	if err := create(s, "upper", "viewOn", "open", "pipeline", a{doc("$match", doc("n", doc("$gt", 2)))}); err != nil {
 		t.Fatal(err)
 	}
-	read := store.Command{Kind: store.Find, Collection: "open", Filter: doc("n", doc("$lt", 9)), Sort: doc("n", -1), Limit: 1, Projection: doc("n", 1)}
+	read := store.Command{
+		Kind: store.Find, Collection: "open", Filter: doc("n", doc("$lt", 9)), Sort: doc("n", -1), Limit: 1,
+		Projection: doc("n", 1),
+	}
 	same(t, run(t, s, read).Documents, []bson.D{doc("_id", 3, "n", 3)})
 	same(t, run(t, s, store.Command{Kind: store.Find, Collection: "upper"}).Documents, []bson.D{doc("_id", 3, "n", 3)})
 	for name, pipeline := range map[string][]bson.D{
-		"by itself":     stages(doc("$count", "n")),
-		"of a $lookup":  stages(doc("$limit", 1), doc("$lookup", doc("from", "open", "localField", "n", "foreignField", "n", "as", "o")), doc("$project", doc("_id", 0, "n", doc("$size", "$o")))),
+		"by itself": stages(doc("$count", "n")),
+		"of a $lookup": stages(
+			doc("$limit", 1), doc("$lookup", doc("from", "open", "localField", "n", "foreignField", "n", "as", "o")),
+			doc("$project", doc("_id", 0, "n", doc("$size", "$o"))),
+		),
 		"of $unionWith": stages(doc("$match", doc("n", 9)), doc("$unionWith", "upper"), doc("$count", "n")),
 	} {
 		found, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "open", Pipeline: pipeline})
-		if want := map[string]int{"by itself": 2}[name]; err != nil || len(found) != 1 || bsonval.Compare(bsonval.Get(found[0], "n"), int32(max(want, 1))) != 0 {
+		if want := map[string]int{"by itself": 2}[name]; err != nil || len(found) != 1 ||
+			bsonval.Compare(bsonval.Get(found[0], "n"), int32(max(want, 1))) != 0 {
 			t.Errorf("%s: %v, %v", name, found, err)
 		}
 	}
 	for _, write := range []store.Command{
-		{Kind: store.Insert, Documents: []bson.D{doc("_id", 4)}}, {Kind: store.Update, Update: doc("$set", doc("n", 1))}, {Kind: store.Delete},
-		{Kind: store.FindAndModify, Update: doc("$set", doc("n", 1))}, {Kind: store.CreateIndexes, Indexes: []store.Index{{Keys: doc("n", 1)}}}, {Kind: store.ListIndexes},
+		{Kind: store.Insert, Documents: []bson.D{doc("_id", 4)}},
+		{Kind: store.Update, Update: doc("$set", doc("n", 1))}, {Kind: store.Delete},
+		{Kind: store.FindAndModify, Update: doc("$set", doc("n", 1))},
+		{Kind: store.CreateIndexes, Indexes: []store.Index{{Keys: doc("n", 1)}}}, {Kind: store.ListIndexes},
 	} {
 		write.Collection = "open"
 		fail(t, s, mongoerr.CommandNotSupportedOnView, write)
 	}
 	for _, stage := range []string{"$out", "$merge"} {
-		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "c", Pipeline: stages(doc(stage, "open"))}); !store.HasCode(err, mongoerr.CommandNotSupportedOnView) {
+		if _, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{
+			Collection: "c", Pipeline: stages(doc(stage, "open")),
+		}); !store.HasCode(err, mongoerr.CommandNotSupportedOnView) {
 			t.Errorf("%s: %v", stage, err)
 		}
 	}
@@ -53,7 +64,9 @@ func TestAViewIsReadLikeACollectionAndNeverWritten(t *testing.T) {
 		t.Errorf("a change stream on a view: %v", err)
 	}
 	same(t, run(t, s, store.Command{Kind: store.ListCollections, Filter: doc("type", "view", "name", "upper")}).Documents,
-		[]bson.D{doc("name", "upper", "type", "view", "options", doc("viewOn", "open", "pipeline", a{doc("$match", doc("n", doc("$gt", 2)))}))})
+		[]bson.D{doc("name", "upper", "type", "view", "options", doc("viewOn", "open", "pipeline", a{doc("$match", doc(
+			"n", doc("$gt", 2),
+		))}))})
 }
 
 // Source: src/mongo/db/views/view_catalog_helpers.cpp and view_graph.cpp.
@@ -129,7 +142,9 @@ func TestCappedCollectionEvictsOldestDocuments(t *testing.T) {
 		}
 	}
 	for time, want := range map[bson.Timestamp]bson.A{before: {}, s.ClusterTime(): {1, 8, 2}} {
-		found, err := s.Execute(Caller{Now: noon, At: &ReadAt{time}}, "db", &Request{Command: store.Command{Kind: store.Find, Collection: "log"}})
+		found, err := s.Execute(Caller{Now: noon, At: &ReadAt{time}}, "db", &Request{Command: store.Command{
+			Kind: store.Find, Collection: "log",
+		}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -146,14 +161,17 @@ func TestTailableCursorSeesNewDocuments(t *testing.T) {
 		t.Fatal(err)
 	}
 	insertIDs(t, s, 1, 2)
-	tail, err := s.Tail(Caller{Now: noon}, "db", &Request{Command: store.Command{Collection: "log", Filter: doc("_id", doc("$ne", 2)), Projection: doc("_id", 1)}})
+	tail, err := s.Tail(Caller{Now: noon}, "db", &Request{Command: store.Command{
+		Collection: "log", Filter: doc("_id", doc("$ne", 2)), Projection: doc("_id", 1),
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	expect := func(want any) {
 		t.Helper()
 		got, err := tail.NextEvent()
-		if err != nil || got == nil && want != nil || got != nil && bsonval.Compare(canonical(t, bsonval.Get(got, "_id")), canonical(t, want)) != 0 {
+		if err != nil || got == nil && want != nil ||
+			got != nil && bsonval.Compare(canonical(t, bsonval.Get(got, "_id")), canonical(t, want)) != 0 {
 			t.Fatalf("got %v, %v; want %v", got, err, want)
 		}
 	}
@@ -167,7 +185,9 @@ func TestTailableCursorSeesNewDocuments(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	insert(t, s, doc("_id", 1))
-	if _, err := s.Tail(Caller{Now: noon}, "db", &Request{Command: store.Command{Collection: "c"}}); !store.HasCode(err, mongoerr.BadValue) {
+	if _, err := s.Tail(Caller{Now: noon}, "db", &Request{Command: store.Command{
+		Collection: "c",
+	}}); !store.HasCode(err, mongoerr.BadValue) {
 		t.Errorf("a collection that is not capped: %v", err)
 	}
 }
@@ -179,7 +199,9 @@ func TestASampleComesFromTheSeed(t *testing.T) {
 		for i := range 50 {
 			insert(t, s, doc("_id", i))
 		}
-		found, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{Collection: "c", Pipeline: stages(doc("$sort", doc("_id", 1)), doc("$sample", doc("size", size)))})
+		found, err := s.Aggregate(Caller{Now: noon}, "db", Aggregation{
+			Collection: "c", Pipeline: stages(doc("$sort", doc("_id", 1)), doc("$sample", doc("size", size))),
+		})
 		return ids(found), err
 	}
 	first, err := sample(1, 5)
@@ -210,7 +232,10 @@ func TestALargeEventIsSplit(t *testing.T) {
 	}
 	large := string(make([]byte, 10<<20))
 	insert(t, s, doc("_id", 1, "s", large))
-	request := StreamRequest{Watch: store.Watch{Collection: "c", Pipeline: stages(doc("$changeStreamSplitLargeEvent", doc()))}, BeforeChange: "required", FullDocument: "required"}
+	request := StreamRequest{
+		Watch:        store.Watch{Collection: "c", Pipeline: stages(doc("$changeStreamSplitLargeEvent", doc()))},
+		BeforeChange: "required", FullDocument: "required",
+	}
 	open := func(after bson.D) *Stream {
 		t.Helper()
 		request.ResumeAfter = after
