@@ -10,21 +10,20 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 )
 
-// Fault is what happens to one request.
+// Fault is a fault injected into one request.
 type Fault uint8
 
-// The faults. The caller cannot tell them apart; the connection is gone in both cases, and its
-// transaction with it.
+// The faults. The caller cannot tell them apart: both lose the connection and its open transaction.
 const (
 	NoFault     Fault = iota
 	LoseRequest       // the server never saw it
-	LoseReply         // the server did it
+	LoseReply         // the server executed it
 )
 
-// Point of COMMIT; all other points are names of statements, and "begin".
+// PointCommit is the injection point of COMMIT. The other points are "begin" and statement names.
 const PointCommit = "commit"
 
-// Client is a port on a server: a pool of connections.
+// Client is a connection pool that implements pgport.DB on a Server.
 type Client struct {
 	server  *Server
 	host    host.Host
@@ -34,23 +33,23 @@ type Client struct {
 
 	// Connections is the size of the pool; zero means no limit.
 	Connections int
-	// Strike, if set, decides what happens to a request.
+	// Strike, if set, returns the fault to inject into a request.
 	Strike func(point string) Fault
 }
 
 var _ pgport.DB = (*Client)(nil)
 
-// NewClient returns a pool of connections. Whoever waits for another transaction, or for a
-// connection, waits on the host. All clients of a server share one host, whose turn is what
-// serialises the server's steps, or have hosts of one simulated world.
+// NewClient returns a connection pool. Waits for a transaction or a connection block on the host.
+// All clients of a server must share one host, which serializes the server's steps, or use hosts of
+// one simulated world.
 func NewClient(server *Server, h host.Host, now func() time.Time) *Client {
 	c := &Client{server: server, host: h, now: now, changed: h.NewSignal()}
 	server.clients = append(server.clients, c)
 	return c
 }
 
-// Disconnect is what the server does when the process of the pool has died: it rolls back what is
-// open. Clients of other processes that waited for it go on.
+// Disconnect models the death of the pool's process: the server rolls back its open transactions,
+// which unblocks other clients that waited for them.
 func (c *Client) Disconnect() {
 	for len(c.open) > 0 {
 		c.open[0].Drop()
@@ -58,7 +57,7 @@ func (c *Client) Disconnect() {
 	c.server.clients = slices.DeleteFunc(c.server.clients, func(other *Client) bool { return other == c })
 }
 
-func (c *Client) strike(point string) Fault {
+func (c *Client) injectFault(point string) Fault {
 	if c.Strike == nil {
 		return NoFault
 	}
@@ -74,7 +73,7 @@ func (c *Client) Begin(ctx context.Context, isolation pgport.Isolation) (pgport.
 	return tx, nil
 }
 
-// Open is Begin, for who wants to look into the transaction, or lose it.
+// Open is like Begin, but returns a *Tx, which callers can inspect or drop.
 func (c *Client) Open(ctx context.Context, isolation pgport.Isolation) (tx *Tx, err error) {
 	c.host.Enter(func() {
 		for c.Connections > 0 && len(c.open) >= c.Connections && ctx.Err() == nil {
@@ -83,8 +82,8 @@ func (c *Client) Open(ctx context.Context, isolation pgport.Isolation) (tx *Tx, 
 		switch {
 		case ctx.Err() != nil:
 			err = context.Cause(ctx)
-		case c.strike("begin") != NoFault:
-			err = lost()
+		case c.injectFault("begin") != NoFault:
+			err = connectionLost()
 		default:
 			tx = &Tx{client: c, transaction: c.server.begin(c.now(), isolation)}
 			c.open = append(c.open, tx)
@@ -93,50 +92,52 @@ func (c *Client) Open(ctx context.Context, isolation pgport.Isolation) (tx *Tx, 
 	return tx, err
 }
 
-func lost() error { return fmt.Errorf("pgsim: connection lost: %w", pgport.ErrUnknownOutcome) }
+func connectionLost() error {
+	return fmt.Errorf("pgsim: connection lost: %w", pgport.ErrUnknownOutcome)
+}
 
 // Tx is one transaction on one connection.
 type Tx struct {
 	client      *Client
 	transaction *transaction
-	over        bool
+	ended       bool
 }
 
 // Exec implements pgport.Tx.
 func (t *Tx) Exec(ctx context.Context, statement *pgport.Statement, args ...any) (int64, error) {
-	a, err := t.run(ctx, statement, args)
-	return a.rows, err
+	res, err := t.run(ctx, statement, args)
+	return res.rows, err
 }
 
 // Text implements pgport.Tx.
 func (t *Tx) Text(ctx context.Context, statement *pgport.Statement, args ...any) (string, error) {
-	a, err := t.run(ctx, statement, args)
-	return a.text, err
+	res, err := t.run(ctx, statement, args)
+	return res.text, err
 }
 
-// run makes a request, and waits as long as it has to, within lock_timeout.
-func (t *Tx) run(ctx context.Context, statement *pgport.Statement, args []any) (a answer, err error) {
+// run executes a statement, waiting for locks up to lock_timeout.
+func (t *Tx) run(ctx context.Context, statement *pgport.Statement, args []any) (res result, err error) {
 	c := t.client
 	c.host.Enter(func() {
-		if c.strike(statement.Name) != NoFault {
+		if c.injectFault(statement.Name) != NoFault {
 			t.Drop()
 		}
-		asked := c.host.Monotonic()
+		start := c.host.Monotonic()
 		for {
-			if t.over || !slices.Contains(c.server.open, t.transaction) {
+			if t.ended || !slices.Contains(c.server.open, t.transaction) {
 				t.Drop()
-				err = lost()
+				err = connectionLost()
 				return
 			}
-			a, err = c.server.exec(t.transaction, c.now(), statement, args)
-			if err != nil || a.waitFor == 0 {
+			res, err = c.server.exec(t.transaction, c.now(), statement, args)
+			if err != nil || res.waitFor == 0 {
 				return
 			}
-			patience := time.Duration(-1)
+			remaining := time.Duration(-1)
 			if timeout := t.transaction.lockTimeout; timeout > 0 {
-				patience = max(0, timeout-(c.host.Monotonic()-asked))
+				remaining = max(0, timeout-(c.host.Monotonic()-start))
 			}
-			if !c.changed.Wait(ctx, patience) {
+			if !c.changed.Wait(ctx, remaining) {
 				if err = c.server.timeOut(t.transaction); ctx.Err() != nil {
 					err = context.Cause(ctx)
 				}
@@ -144,15 +145,15 @@ func (t *Tx) run(ctx context.Context, statement *pgport.Statement, args []any) (
 			}
 		}
 	})
-	return a, err
+	return res, err
 }
 
 // close ends the transaction on the server and frees the connection.
 func (t *Tx) close(commit bool) error {
-	if t.over {
+	if t.ended {
 		return nil
 	}
-	t.over = true
+	t.ended = true
 	c := t.client
 	err := c.server.end(t.transaction, commit)
 	c.open = slices.DeleteFunc(c.open, func(other *Tx) bool { return other == t })
@@ -160,12 +161,12 @@ func (t *Tx) close(commit bool) error {
 	return err
 }
 
-// Drop is the loss of the connection: the server rolls back what is not committed. It is called by
-// who has the turn.
+// Drop models a lost connection: the server rolls back the transaction. The caller must hold the
+// host's turn (see [host.Host]).
 func (t *Tx) Drop() { _ = t.close(false) }
 
-// Over tells whether the transaction has ended, or its connection is lost.
-func (t *Tx) Over() bool { return t.over }
+// Over reports whether the transaction has ended or lost its connection.
+func (t *Tx) Over() bool { return t.ended }
 
 // Claim is a row of the table.
 type Claim struct {
@@ -184,11 +185,11 @@ func (t *Tx) Claims() (claims []Claim) {
 // Commit implements pgport.Tx.
 func (t *Tx) Commit(context.Context) (err error) {
 	t.client.host.Enter(func() {
-		gone := t.over || !slices.Contains(t.client.server.open, t.transaction)
-		fault := t.client.strike(PointCommit)
+		gone := t.ended || !slices.Contains(t.client.server.open, t.transaction)
+		fault := t.client.injectFault(PointCommit)
 		err = t.close(fault != LoseRequest)
 		if gone || fault != NoFault {
-			err = lost()
+			err = connectionLost()
 		}
 	})
 	return err

@@ -9,14 +9,14 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 )
 
-// Effect is the business write of tests and simulations: one more row for the key $1 in a table
-// without a unique key.
+// Effect is the business write of tests and simulations. It inserts a row for the key $1 into a
+// table without a unique key.
 var Effect = &pgport.Statement{Name: "effect", SQL: `INSERT INTO effects (id) VALUES ($1)`}
 
 // Server is one database.
 type Server struct {
 	table, index bool
-	shape        string // of a table that somebody else has made
+	shape        string // set if another library created the table
 	rows         []*row // in the order of insertion
 	effects      []string
 	open         []*transaction
@@ -30,23 +30,22 @@ type Server struct {
 type row struct {
 	event, topic string
 	at           time.Time
-	inserter     int // transaction that has not committed yet; zero if committed
-	deleter      int // transaction that has deleted it and not committed yet
-	commit       int // number of the commit that made it
+	inserter     int // uncommitted transaction that inserted it, or 0
+	deleter      int // uncommitted transaction that deleted it, or 0
+	commit       int // number of the commit that inserted it
 }
 
 // commit is what one transaction changed.
 type commit struct {
 	inserted, deleted []*row
 	effects           []string
-	table, index      bool // made by it
+	table, index      bool // it created the table, the index
 }
 
-// transaction is an open transaction.
 type transaction struct {
 	id          int
 	isolation   pgport.Isolation
-	snapshot    int // commits that it sees; -1 before its first statement
+	snapshot    int // number of commits visible to it; -1 before its first statement
 	began       time.Time
 	changes     commit
 	failed      bool
@@ -65,21 +64,22 @@ func (s *Server) begin(now time.Time, isolation pgport.Isolation) *transaction {
 	return t
 }
 
-func refuse(code, format string, values ...any) error {
+func sqlError(code, format string, values ...any) error {
 	return &pgport.Error{Code: code, Message: fmt.Sprintf(format, values...)}
 }
 
-// answer is what a statement came to: rows and a text, or the transaction to wait for.
-type answer struct {
+// result is a statement's outcome: a row count and a text, or the transaction to wait for.
+type result struct {
 	rows    int64
 	text    string
 	waitFor int
 }
 
 // exec runs one statement of an open transaction. An error fails the transaction.
-func (s *Server) exec(t *transaction, now time.Time, statement *pgport.Statement, args []any) (a answer, err error) {
+func (s *Server) exec(t *transaction, now time.Time, statement *pgport.Statement, args []any) (res result, err error) {
 	if t.failed {
-		return a, refuse(pgport.InFailedTransaction, "current transaction is aborted, commands ignored until end of transaction block")
+		return res, sqlError(pgport.InFailedTransaction,
+			"current transaction is aborted, commands ignored until end of transaction block")
 	}
 	if t.snapshot < 0 {
 		t.snapshot = len(s.commits)
@@ -87,50 +87,50 @@ func (s *Server) exec(t *transaction, now time.Time, statement *pgport.Statement
 	t.waitsFor = 0
 	switch statement.Name {
 	case pgport.MigrationLock.Name:
-		a, err = s.migrationLock(t)
+		res, err = s.migrationLock(t)
 	case pgport.CreateTable.Name:
 		s.createTable(t)
 	case pgport.CreateIndex.Name:
 		t.changes.index, s.index = !s.index, true
 	case pgport.Shape.Name:
-		a.text = s.shapeText()
+		res.text = s.shapeText()
 	case pgport.LockTimeout.Name:
-		a.text = strconv.FormatInt(t.lockTimeout.Milliseconds(), 10)
+		res.text = strconv.FormatInt(t.lockTimeout.Milliseconds(), 10)
 		err = t.setLockTimeout(args[0])
 	case pgport.Claim.Name:
-		a, err = s.claim(t, args)
+		res, err = s.claim(t, args)
 	case pgport.Sweep.Name:
-		a.rows = s.sweep(t, args)
+		res.rows = s.sweep(t, args)
 	case Effect.Name:
-		t.changes.effects, a.rows = append(t.changes.effects, args[0].(string)), 1
+		t.changes.effects, res.rows = append(t.changes.effects, args[0].(string)), 1
 	default:
-		err = refuse("0A000", "pgsim does not know the statement %q", statement.Name)
+		err = sqlError("0A000", "pgsim does not know the statement %q", statement.Name)
 	}
-	if a.waitFor != 0 {
-		if t.waitsFor = a.waitFor; s.deadlock(t) {
-			err = refuse(pgport.DeadlockDetected, "deadlock detected")
+	if res.waitFor != 0 {
+		if t.waitsFor = res.waitFor; s.deadlock(t) {
+			err = sqlError(pgport.DeadlockDetected, "deadlock detected")
 		}
 	}
 	t.failed = t.failed || err != nil
-	return a, err
+	return res, err
 }
 
 func (t *transaction) setLockTimeout(value any) error {
 	ms, err := strconv.ParseInt(value.(string), 10, 64)
 	if err != nil {
-		return refuse("22023", "invalid value for parameter \"lock_timeout\": %q", value)
+		return sqlError("22023", "invalid value for parameter \"lock_timeout\": %q", value)
 	}
 	t.lockTimeout = time.Duration(ms) * time.Millisecond
 	return nil
 }
 
-func (s *Server) migrationLock(t *transaction) (a answer, err error) {
+func (s *Server) migrationLock(t *transaction) (res result, err error) {
 	if s.migrating != 0 && s.migrating != t.id {
-		a.waitFor = s.migrating
-		return a, nil
+		res.waitFor = s.migrating
+		return res, nil
 	}
 	s.migrating = t.id
-	return a, nil
+	return res, nil
 }
 
 func (s *Server) createTable(t *transaction) {
@@ -149,12 +149,12 @@ func (s *Server) shapeText() string {
 	return pgport.NoTable
 }
 
-// claim is INSERT … ON CONFLICT DO NOTHING: it waits for whoever has the key in an open
-// transaction, and for whoever is deleting it. Above read committed, a row that the snapshot does
-// not show cannot be passed over in silence (manual, 13.2.2).
-func (s *Server) claim(t *transaction, args []any) (a answer, err error) {
+// claim is INSERT … ON CONFLICT DO NOTHING. It waits for an open transaction that has inserted or
+// deleted the key. Above read committed, a conflict with a row outside the snapshot is a
+// serialization failure (manual, 13.2.2).
+func (s *Server) claim(t *transaction, args []any) (res result, err error) {
 	if !s.table {
-		return a, refuse("42P01", "relation %q does not exist", pgport.Table)
+		return res, sqlError("42P01", "relation %q does not exist", pgport.Table)
 	}
 	event, topic := args[0].(string), args[1].(string)
 	for _, r := range s.rows {
@@ -163,30 +163,30 @@ func (s *Server) claim(t *transaction, args []any) (a answer, err error) {
 		}
 		switch {
 		case r.inserter == t.id:
-			return a, nil
+			return res, nil
 		case r.inserter != 0:
-			a.waitFor = r.inserter
-			return a, nil
+			res.waitFor = r.inserter
+			return res, nil
 		case r.deleter != 0:
-			a.waitFor = r.deleter
-			return a, nil
+			res.waitFor = r.deleter
+			return res, nil
 		case r.commit > t.snapshot && (t.isolation == pgport.RepeatableRead || t.isolation == pgport.Serializable):
-			return a, refuse(pgport.SerializationFailure, "could not serialize access due to concurrent update")
+			return res, sqlError(pgport.SerializationFailure, "could not serialize access due to concurrent update")
 		}
-		return a, nil
+		return res, nil
 	}
 	// now() is when the transaction began
 	r := &row{event: event, topic: topic, at: t.began, inserter: t.id}
 	s.rows = append(s.rows, r)
 	t.changes.inserted = append(t.changes.inserted, r)
-	a.rows = 1
+	res.rows = 1
 	if len(args) > 2 { // pgport.ClaimAndRestore
 		err = t.setLockTimeout(args[2])
 	}
-	return a, err
+	return res, err
 }
 
-// sweep deletes the oldest claims, and passes over those that others have locked.
+// sweep deletes the oldest claims, skipping rows that other transactions have locked.
 func (s *Server) sweep(t *transaction, args []any) (deleted int64) {
 	limit := t.began.Add(-time.Duration(args[0].(int64)) * time.Microsecond)
 	var old []*row
@@ -204,7 +204,7 @@ func (s *Server) sweep(t *transaction, args []any) (deleted int64) {
 	return deleted
 }
 
-// deadlock tells whether the transaction waits for itself, through others.
+// deadlock reports whether the transaction is in a wait cycle.
 func (s *Server) deadlock(t *transaction) bool {
 	for at := t.waitsFor; at != 0; {
 		if at == t.id {
@@ -222,10 +222,10 @@ func (s *Server) deadlock(t *transaction) bool {
 // timeOut fails a statement that waited for too long.
 func (s *Server) timeOut(t *transaction) error {
 	t.failed, t.waitsFor = true, 0
-	return refuse(pgport.LockNotAvailable, "canceling statement due to lock timeout")
+	return sqlError(pgport.LockNotAvailable, "canceling statement due to lock timeout")
 }
 
-// end closes a transaction. A failed one is rolled back, whatever was asked.
+// end closes a transaction. A failed one is rolled back even if commit is true.
 func (s *Server) end(t *transaction, commit bool) error {
 	i := slices.Index(s.open, t)
 	if i < 0 {
@@ -238,7 +238,7 @@ func (s *Server) end(t *transaction, commit bool) error {
 	if !commit || t.failed {
 		s.undo(t.changes)
 		if commit {
-			return refuse(pgport.InFailedTransaction, "commit unexpectedly resulted in rollback")
+			return sqlError(pgport.InFailedTransaction, "commit unexpectedly resulted in rollback")
 		}
 		return nil
 	}
@@ -251,7 +251,7 @@ func (s *Server) end(t *transaction, commit bool) error {
 	return nil
 }
 
-// undo takes the changes of an open transaction back.
+// undo reverts the changes of a transaction.
 func (s *Server) undo(c commit) {
 	s.rows = slices.DeleteFunc(s.rows, func(r *row) bool { return slices.Contains(c.inserted, r) })
 	for _, r := range c.deleted {
@@ -260,7 +260,7 @@ func (s *Server) undo(c commit) {
 	s.table, s.index = s.table && !c.table, s.index && !c.index
 }
 
-// Effects is how often the effect of the key is committed.
+// Effects returns the number of committed effects for the key.
 func (s *Server) Effects(key string) (count int) {
 	for _, effect := range s.effects {
 		if effect == key {
@@ -270,22 +270,22 @@ func (s *Server) Effects(key string) (count int) {
 	return count
 }
 
-// Claimed tells whether the claim of an event is committed.
+// Claimed reports whether the claim of an event is committed.
 func (s *Server) Claimed(event, topic string) bool {
 	return slices.ContainsFunc(s.rows, func(r *row) bool { return r.inserter == 0 && r.event == event && r.topic == topic })
 }
 
-// Foreign makes a table of another shape, as another library may have made it.
+// Foreign creates the table with a different schema, as another library might have.
 func (s *Server) Foreign(shape string) { s.table, s.shape = true, shape }
 
-// Lost is what a failover has forgotten: commits, the newest first.
+// Lost lists what a failover rolled back, newest commit first.
 type Lost struct {
 	Claims  []Claim
 	Effects []string
 }
 
-// Failover puts a standby into the place of the server, which has not seen the last commits, except
-// that it knows the table and its index. Transactions that are open are gone.
+// Failover promotes a standby that lacks the last lostCommits commits. It never loses the creation
+// of the table or its index. Open transactions are aborted.
 func (s *Server) Failover(lostCommits int) (lost Lost) {
 	for len(s.open) > 0 {
 		_ = s.end(s.open[0], false)
@@ -308,7 +308,7 @@ func (s *Server) Failover(lostCommits int) (lost Lost) {
 	return lost
 }
 
-// wake lets all look again who wait for a transaction, or for a connection.
+// wake wakes all callers that wait for a transaction or a connection.
 func (s *Server) wake() {
 	for _, client := range s.clients {
 		client.changed.Broadcast()

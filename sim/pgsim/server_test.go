@@ -25,7 +25,7 @@ func begin(t *testing.T, c *pgsim.Client) pgport.Tx {
 	return tx
 }
 
-func TestWhoeverFindsThePoolEmptyWaitsForAConnection(t *testing.T) {
+func TestBeginWaitsWhenPoolIsExhausted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := pgsim.NewClient(pgsim.New(), host.New(host.Options{}), time.Now)
 		c.Connections = 2
@@ -48,7 +48,7 @@ func TestWhoeverFindsThePoolEmptyWaitsForAConnection(t *testing.T) {
 	})
 }
 
-func TestAFailoverEndsOpenTransactionsAndWhatTheyWaitFor(t *testing.T) {
+func TestFailoverAbortsOpenTransactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, h := pgsim.New(), host.New(host.Options{})
 		c := pgsim.NewClient(server, h, time.Now)
@@ -66,7 +66,7 @@ func TestAFailoverEndsOpenTransactionsAndWhatTheyWaitFor(t *testing.T) {
 	})
 }
 
-func TestAFailoverEndsTheWaitForAnotherTransaction(t *testing.T) {
+func TestFailoverUnblocksWaitingStatement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, h := pgsim.New(), host.New(host.Options{})
 		c := pgsim.NewClient(server, h, time.Now)
@@ -85,12 +85,12 @@ func TestAFailoverEndsTheWaitForAnotherTransaction(t *testing.T) {
 		synctest.Wait()
 		h.Enter(func() { server.Failover(0) })
 		if err := <-got; !errors.Is(err, pgport.ErrUnknownOutcome) {
-			t.Errorf("who waited: %v", err)
+			t.Errorf("the blocked statement: %v", err)
 		}
 	})
 }
 
-func TestAFailoverForgetsTheLastCommitsAndKeepsTheTable(t *testing.T) {
+func TestFailoverLosesLastCommitsButKeepsTable(t *testing.T) {
 	server, h := pgsim.New(), host.New(host.Options{})
 	c := pgsim.NewClient(server, h, time.Now)
 	for _, statements := range [][]*pgport.Statement{{pgport.CreateTable}, {pgport.Claim, pgsim.Effect}, {pgsim.Effect}} {
@@ -106,7 +106,8 @@ func TestAFailoverForgetsTheLastCommitsAndKeepsTheTable(t *testing.T) {
 	}
 	var lost pgsim.Lost
 	h.Enter(func() { lost = server.Failover(9) })
-	if len(lost.Effects) != 2 || len(lost.Claims) != 1 || lost.Claims[0].Event != "a" || server.Effects("a") != 0 || server.Claimed("a", "t") {
+	if len(lost.Effects) != 2 || len(lost.Claims) != 1 || lost.Claims[0].Event != "a" ||
+		server.Effects("a") != 0 || server.Claimed("a", "t") {
 		t.Errorf("lost %+v; %d effects, claimed %v", lost, server.Effects("a"), server.Claimed("a", "t"))
 	}
 	if rows, err := begin(t, c).Exec(t.Context(), pgport.Claim, "a", "t"); rows != 1 || err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 )
 
-// Fault is what happens to one round trip.
+// Fault is a fault injected into one round trip.
 type Fault uint8
 
 // The faults. The caller cannot tell them apart.
@@ -15,19 +15,18 @@ const (
 	NoFault     Fault = iota
 	LoseRequest       // nothing was applied
 	LoseReply         // everything was applied
-	CutMidway         // of several calls, the first half was applied
+	CutMidway         // the first half of the calls was applied
 )
 
-// Client is a Port on a server in the same process. It is used by one task at a time.
+// Client implements redisport.Port on an in-process Server. Only one task may use it at a time.
 type Client struct {
 	Server *Server
 	// Now is the true time; the server's clock may differ.
 	Now func() time.Time
-	// Strike, if set, decides what happens to a round trip. The point is the name of its first
-	// script, or "scan".
+	// Strike, if set, returns the fault to inject into a round trip. The injection point is the
+	// name of its first script, or "scan".
 	Strike func(point string) Fault
-	// Repeats is how often the network client sends a round trip again that failed, without telling
-	// the caller.
+	// Repeats is how many times the network client silently retries a failed round trip.
 	Repeats int
 }
 
@@ -39,15 +38,15 @@ func (c *Client) Run(ctx context.Context, calls ...redisport.Call) (replies []re
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx) // go-redis sends nothing under a context that is done
 		}
-		if replies, err = c.once(calls); err == nil {
+		if replies, err = c.roundTrip(calls); err == nil {
 			break
 		}
 	}
 	return replies, err
 }
 
-func (c *Client) once(calls []redisport.Call) ([]redisport.Reply, error) {
-	fault := c.strike(calls[0].Script.Name)
+func (c *Client) roundTrip(calls []redisport.Call) ([]redisport.Reply, error) {
+	fault := c.injectFault(calls[0].Script.Name)
 	switch fault {
 	case LoseRequest:
 		return nil, ErrLost
@@ -61,7 +60,7 @@ func (c *Client) once(calls []redisport.Call) ([]redisport.Reply, error) {
 	return replies, err
 }
 
-func (c *Client) strike(point string) Fault {
+func (c *Client) injectFault(point string) Fault {
 	if c.Strike == nil {
 		return NoFault
 	}
@@ -73,7 +72,7 @@ func (c *Client) Scan(ctx context.Context, scan redisport.Scan) (redisport.Page,
 	if ctx.Err() != nil {
 		return redisport.Page{}, context.Cause(ctx)
 	}
-	if c.strike("scan") != NoFault {
+	if c.injectFault("scan") != NoFault {
 		return redisport.Page{}, ErrLost
 	}
 	return c.Server.Scan(c.Now(), scan)

@@ -15,7 +15,7 @@ import (
 
 // Options configures a Server.
 type Options struct {
-	// Seed decides in which order SCAN finds keys.
+	// Seed determines the order in which SCAN returns keys.
 	Seed uint64
 	// Evicts makes Check fail, as a server with an eviction policy does.
 	Evicts bool
@@ -23,40 +23,40 @@ type Options struct {
 
 // Server is one Redis. Its zero value is not usable; see New.
 type Server struct {
-	options Options
-	life    uint64 // counts the processes that served: their hash seeds and run ids differ
-	offset  time.Duration
-	refusal error
+	options     Options
+	incarnation uint64 // counts restarts and failovers; each changes the hash seed and run ID
+	offset      time.Duration
+	refusal     error
 
 	values map[string]value
 	table  *table
 	undo   []undo
 }
 
-// value is what lies under a key: a claim's record, a lease, or something of somebody else.
+// value is what a key holds: a claim's record, a lease, or another application's data.
 type value struct {
 	record  record.Record
 	lease   record.Lease
 	foreign bool
-	version string // of a record, if not ours
+	version string // set if the record has another format version
 }
 
 // undo restores a key to what it was before a write.
 type undo struct {
 	key    string
 	before value
-	there  bool
+	exists bool
 }
 
-// keepUndo is how many writes a failover can lose at the most.
-const keepUndo = 1024
+// maxUndo is the maximum number of writes that a failover can lose.
+const maxUndo = 1024
 
 // New returns an empty server.
 func New(options Options) *Server {
 	return &Server{options: options, values: map[string]value{}, table: newTable(options.Seed)}
 }
 
-// Run runs the calls in order. An error means that the server refused the call, and those behind
+// Run runs the calls in order. An error means that the server rejected a call, and ran none after
 // it.
 func (s *Server) Run(now time.Time, calls ...redisport.Call) ([]redisport.Reply, error) {
 	if s.refusal != nil {
@@ -85,7 +85,7 @@ func (s *Server) Scan(now time.Time, scan redisport.Scan) (page redisport.Page, 
 	}
 	cursor := s.cursor(scan.Cursor)
 	var found []string
-	// COUNT bounds the keys before MATCH; ten times as many buckets may be empty
+	// COUNT limits the keys before MATCH filters them. Up to ten times as many buckets are visited.
 	for rounds := 10 * scan.Count; ; rounds-- {
 		cursor = s.table.scan(cursor, func(key string) { found = append(found, key) })
 		if cursor == 0 || rounds <= 0 || len(found) >= scan.Count {
@@ -98,23 +98,22 @@ func (s *Server) Scan(now time.Time, scan redisport.Scan) (page redisport.Page, 
 		}
 	}
 	if cursor != 0 {
-		page.Next = fmt.Sprintf("%d|%d", s.life, cursor)
+		page.Next = fmt.Sprintf("%d|%d", s.incarnation, cursor)
 	}
 	return page, nil
 }
 
-// cursor reads a cursor. One of an earlier life of the server, and a text that is none, mean the
-// beginning.
+// cursor parses a cursor. An invalid one, or one from an earlier incarnation, restarts the scan.
 func (s *Server) cursor(text string) uint64 {
-	life, at, _ := strings.Cut(text, "|")
+	incarnation, at, _ := strings.Cut(text, "|")
 	cursor, err := strconv.ParseUint(at, 10, 64)
-	if err != nil || life != strconv.FormatUint(s.life, 10) {
+	if err != nil || incarnation != strconv.FormatUint(s.incarnation, 10) {
 		return 0
 	}
 	return cursor
 }
 
-// live tells whether the key is there, and drops it if it has expired: expiry is lazy.
+// live reports whether the key exists. Expiry is lazy, so it deletes the key if it has expired.
 func (s *Server) live(key string, now time.Time) bool {
 	v := s.values[key]
 	if v.foreign || v.version != "" {
@@ -129,8 +128,8 @@ func (s *Server) live(key string, now time.Time) bool {
 
 // get returns the live value of a key.
 func (s *Server) get(key string, now time.Time) value {
-	v, there := s.values[key]
-	if !there || !s.live(key, now) {
+	v, exists := s.values[key]
+	if !exists || !s.live(key, now) {
 		return value{}
 	}
 	return v
@@ -138,27 +137,27 @@ func (s *Server) get(key string, now time.Time) value {
 
 // put writes a value, and drop deletes a key; both can be undone by a failover.
 func (s *Server) put(key string, v value) {
-	before, there := s.values[key]
-	s.remember(undo{key, before, there})
-	if !there {
+	before, exists := s.values[key]
+	s.logUndo(undo{key, before, exists})
+	if !exists {
 		s.table.add(key)
 	}
 	s.values[key] = v
 }
 
 func (s *Server) drop(key string) {
-	before, there := s.values[key]
-	if !there {
+	before, exists := s.values[key]
+	if !exists {
 		return
 	}
-	s.remember(undo{key, before, true})
+	s.logUndo(undo{key, before, true})
 	s.table.remove(key)
 	delete(s.values, key)
 }
 
-func (s *Server) remember(u undo) {
-	if len(s.undo) == keepUndo {
-		s.undo = append(s.undo[:0], s.undo[keepUndo/2:]...)
+func (s *Server) logUndo(u undo) {
+	if len(s.undo) == maxUndo {
+		s.undo = append(s.undo[:0], s.undo[maxUndo/2:]...)
 	}
 	s.undo = append(s.undo, u)
 }
@@ -171,7 +170,7 @@ func (s *Server) Record(now time.Time, key string) record.Record {
 	return s.get(key, now.Add(s.offset)).record
 }
 
-// Foreign stores a key that is nobody's claim.
+// Foreign stores a key that belongs to another application.
 func (s *Server) Foreign(key string) { s.put(key, value{foreign: true}) }
 
 // OtherVersion stores a record that a newer release has written.
@@ -188,42 +187,43 @@ func (s *Server) Evict(key string) { s.drop(key) }
 // JumpClock sets the server's clock forward or back.
 func (s *Server) JumpClock(by time.Duration) { s.offset += by }
 
-// Failover puts a replica into the place of the server, which has not seen the last writes (fewer,
-// if there were not so many), and whose clock differs by the jump.
+// Failover promotes a replica that lacks up to lostWrites of the last writes, and whose clock
+// differs by jump. It returns the number of writes lost.
 func (s *Server) Failover(lostWrites int, jump time.Duration) (lost int) {
 	for lost < lostWrites && len(s.undo) > 0 {
 		last := s.undo[len(s.undo)-1]
 		s.undo = s.undo[:len(s.undo)-1]
 		lost++
-		if last.there {
+		if last.exists {
 			s.values[last.key] = last.before
 		} else {
 			delete(s.values, last.key)
 		}
 	}
-	s.life++
+	s.incarnation++
 	s.rebuild()
 	s.JumpClock(jump)
 	return lost
 }
 
-// Restart replaces the server's process, with all its data.
+// Restart restarts the server without losing data.
 func (s *Server) Restart() { s.Failover(0, 0) }
 
 // Errors with which a server refuses every command for a while.
 var (
 	ErrReadOnly   = fmt.Errorf("%w: READONLY You can't write against a read only replica", redisport.ErrRefused)
 	ErrLoading    = fmt.Errorf("%w: LOADING Redis is loading the dataset in memory", redisport.ErrRefused)
-	ErrMasterDown = fmt.Errorf("%w: MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'", redisport.ErrRefused)
+	ErrMasterDown = fmt.Errorf("%w: MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'",
+		redisport.ErrRefused)
 )
 
-// Refuse makes the server answer every call with the error; nil makes it serve again.
+// Refuse makes the server fail every call with err. Passing nil restores service.
 func (s *Server) Refuse(err error) { s.refusal = err }
 
 // ErrLost is what a client gets when a request or its reply is lost.
 var ErrLost = errors.New("redissim: connection lost")
 
-// Check is what redisport.Port.Check finds.
+// Check returns the result of redisport.Port.Check for this server.
 func (s *Server) Check() error {
 	if s.options.Evicts {
 		return redisport.ErrEvicts
@@ -231,8 +231,8 @@ func (s *Server) Check() error {
 	return s.refusal
 }
 
-// Dump is the content of the server as text, sorted by key, with the write that a failover would
-// lose first: what two servers must agree in to be in the same state.
+// Dump returns the server's state as text, for comparing two servers. It lists the keys in sorted
+// order, then the write that a failover would lose first.
 func (s *Server) Dump() (lines []string) {
 	for _, key := range slices.Sorted(maps.Keys(s.values)) {
 		lines = append(lines, fmt.Sprint(key, s.values[key]))
@@ -240,5 +240,5 @@ func (s *Server) Dump() (lines []string) {
 	if len(s.undo) > 0 {
 		lines = append(lines, fmt.Sprint("undo ", s.undo[len(s.undo)-1]))
 	}
-	return append(lines, fmt.Sprint(s.life, s.offset, s.refusal))
+	return append(lines, fmt.Sprint(s.incarnation, s.offset, s.refusal))
 }

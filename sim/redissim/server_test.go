@@ -17,9 +17,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var start = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// walk makes a whole SCAN, changing the keyspace between the steps, and returns how often each key
-// was seen.
-func walk(t interface{ Fatalf(string, ...any) }, s *redissim.Server, count int, between func(step int)) map[string]int {
+// scanAll runs a full SCAN, calling between after each step, and returns how often each key was
+// seen.
+func scanAll(t interface{ Fatalf(string, ...any) }, s *redissim.Server, count int, between func(step int)) map[string]int {
 	seen := map[string]int{}
 	cursor := ""
 	for step := 0; ; step++ {
@@ -40,39 +40,39 @@ func walk(t interface{ Fatalf(string, ...any) }, s *redissim.Server, count int, 
 	}
 }
 
-func TestAScanSeesEveryKeyThatIsThereThroughoutWhileTheTableGrowsAndShrinks(t *testing.T) {
+func TestScanSeesStableKeysDuringResizes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := redissim.New(redissim.Options{Seed: rapid.Uint64().Draw(t, "seed")})
-		stay := rapid.IntRange(0, 60).Draw(t, "stay")
-		for i := range stay {
+		stable := rapid.IntRange(0, 60).Draw(t, "stay")
+		for i := range stable {
 			s.Foreign(fmt.Sprintf("k:%d", i))
 		}
-		passing := 0
+		transient := 0
 		churn := rapid.IntRange(-40, 40)
-		seen := walk(t, s, rapid.IntRange(1, 20).Draw(t, "count"), func(step int) {
+		seen := scanAll(t, s, rapid.IntRange(1, 20).Draw(t, "count"), func(step int) {
 			if step > 50 {
 				return
 			}
 			by := churn.Draw(t, "churn")
 			for ; by > 0; by-- {
-				s.Foreign(fmt.Sprintf("k:passing:%d", passing))
-				passing++
+				s.Foreign(fmt.Sprintf("k:passing:%d", transient))
+				transient++
 			}
-			for ; by < 0 && passing > 0; by++ {
-				passing--
-				s.Evict(fmt.Sprintf("k:passing:%d", passing))
+			for ; by < 0 && transient > 0; by++ {
+				transient--
+				s.Evict(fmt.Sprintf("k:passing:%d", transient))
 			}
 		})
-		for i := range stay {
+		for i := range stable {
 			if seen[fmt.Sprintf("k:%d", i)] == 0 {
-				t.Fatalf("key %d of %d was there throughout and not seen", i, stay)
+				t.Fatalf("key %d of %d was there throughout and not seen", i, stable)
 			}
 		}
 	})
 }
 
-// That duplicates occur at all, and that a step can be empty, is what code on top must bear.
-func TestAScanRepeatsKeysWhenTheTableShrinksAndHasEmptySteps(t *testing.T) {
+// Callers must tolerate duplicates and empty pages, so the model has to produce both.
+func TestScanReturnsDuplicatesAndEmptyPages(t *testing.T) {
 	repeated, empty := false, false
 	for seed := range uint64(50) {
 		s := redissim.New(redissim.Options{Seed: seed})
@@ -80,7 +80,7 @@ func TestAScanRepeatsKeysWhenTheTableShrinksAndHasEmptySteps(t *testing.T) {
 			s.Foreign(fmt.Sprintf("k:%d", i))
 		}
 		evicted := 20
-		for _, times := range walk(t, s, 5, func(int) {
+		for _, times := range scanAll(t, s, 5, func(int) {
 			for range 30 {
 				if evicted < 600 {
 					s.Evict(fmt.Sprintf("k:%d", evicted))
@@ -104,7 +104,7 @@ func TestAScanRepeatsKeysWhenTheTableShrinksAndHasEmptySteps(t *testing.T) {
 	}
 }
 
-func TestTheCountIsAboutAllKeysAndTheSeedDecidesTheOrder(t *testing.T) {
+func TestScanCountAppliesBeforeMatch(t *testing.T) {
 	first := map[string]bool{}
 	for seed := range uint64(20) {
 		s := redissim.New(redissim.Options{Seed: seed})
@@ -114,7 +114,7 @@ func TestTheCountIsAboutAllKeysAndTheSeedDecidesTheOrder(t *testing.T) {
 		s.Foreign("k:1")
 		s.Foreign("k:2")
 		steps := 0
-		for key := range walk(t, s, 10, func(int) { steps++ }) {
+		for key := range scanAll(t, s, 10, func(int) { steps++ }) {
 			first[key] = true
 		}
 		if steps < 50 {
@@ -126,7 +126,7 @@ func TestTheCountIsAboutAllKeysAndTheSeedDecidesTheOrder(t *testing.T) {
 	}
 }
 
-func TestAFailoverUndoesTheLastWritesInOrder(t *testing.T) {
+func TestFailoverUndoesLastWrites(t *testing.T) {
 	s := redissim.New(redissim.Options{})
 	for i := range 10 {
 		s.Foreign(fmt.Sprintf("k:%d", i))
@@ -136,7 +136,7 @@ func TestAFailoverUndoesTheLastWritesInOrder(t *testing.T) {
 		t.Errorf("lost %d", lost)
 	}
 	var keys []string
-	for key := range walk(t, s, 100, func(int) {}) {
+	for key := range scanAll(t, s, 100, func(int) {}) {
 		keys = append(keys, key)
 	}
 	slices.Sort(keys)
@@ -148,7 +148,7 @@ func TestAFailoverUndoesTheLastWritesInOrder(t *testing.T) {
 	}
 }
 
-func TestUnknownScriptsWrongArgumentsAndForeignKeysAreRefused(t *testing.T) {
+func TestInvalidCallsAreRejected(t *testing.T) {
 	s := redissim.New(redissim.Options{})
 	s.Foreign("taken")
 	for name, call := range map[string]redisport.Call{
@@ -165,7 +165,7 @@ func TestUnknownScriptsWrongArgumentsAndForeignKeysAreRefused(t *testing.T) {
 		}
 	}
 	if replies, err := s.Run(start, redisport.Call{Script: redisport.Sweep, Key: "taken"}); err != nil || replies[0][0] != "kept" {
-		t.Errorf("a sweep that finds somebody else's key: %v, %v", replies, err)
+		t.Errorf("sweep of a foreign key: %v, %v", replies, err)
 	}
 	if s.Len() != 1 {
 		t.Errorf("refused calls left %d keys", s.Len())

@@ -5,28 +5,28 @@ import (
 	"slices"
 )
 
-// table is the hash table of a keyspace, kept only for what SCAN can see of it: in which bucket a
-// key lies, and how buckets split and merge. It grows and shrinks by moving one bucket at each
-// access, so that for a while there are two (Redis, dict.c: dictRehash).
+// table models the keyspace's hash table as far as SCAN can observe it: which bucket holds a key,
+// and how buckets split and merge. It rehashes incrementally, one bucket per access, so two tables
+// exist during a resize (Redis, dict.c: dictRehash).
 type table struct {
 	seed    uint64
 	buckets [2][][]string
-	// buckets of the first table that were moved to the second; -1 when there is only one
+	// moved counts the buckets rehashed into the second table, or is -1 outside a resize.
 	moved int
 	used  int
 }
 
-// initialSize is that of a new table (DICT_HT_INITIAL_SIZE).
+// initialSize is the bucket count of a new table (DICT_HT_INITIAL_SIZE).
 const initialSize = 4
 
-// minimalFill is the percentage below which a table shrinks (HASHTABLE_MIN_FILL).
-const minimalFill = 10
+// minFillPercent is the percentage below which a table shrinks (HASHTABLE_MIN_FILL).
+const minFillPercent = 10
 
 func newTable(seed uint64) *table {
 	return &table{seed: seed, moved: -1, buckets: [2][][]string{make([][]string, initialSize)}}
 }
 
-// hash is FNV-1a with a seed and a finalizer. Redis uses SipHash; nobody may rely on either.
+// hash is seeded FNV-1a with a finalizer. Redis uses SipHash; callers must not depend on either.
 func (t *table) hash(key string) uint64 {
 	h := 14695981039346656037 ^ t.seed
 	for i := range len(key) {
@@ -38,9 +38,9 @@ func (t *table) hash(key string) uint64 {
 
 func slot(buckets [][]string, hash uint64) *[]string { return &buckets[hash&uint64(len(buckets)-1)] }
 
-// add puts a key into the table that is not there.
+// add inserts a key that is not in the table.
 func (t *table) add(key string) {
-	t.moveOne()
+	t.rehashStep()
 	if t.moved < 0 && t.used >= len(t.buckets[0]) {
 		t.resize(t.used + 1)
 	}
@@ -53,9 +53,9 @@ func (t *table) add(key string) {
 	t.used++
 }
 
-// remove takes a key out that is there.
+// remove deletes a key that is in the table.
 func (t *table) remove(key string) {
-	t.moveOne()
+	t.rehashStep()
 	for i := range t.buckets {
 		if len(t.buckets[i]) == 0 {
 			continue
@@ -67,14 +67,14 @@ func (t *table) remove(key string) {
 			break
 		}
 	}
-	if size := len(t.buckets[0]); t.moved < 0 && size > initialSize && t.used*100/size < minimalFill {
+	if size := len(t.buckets[0]); t.moved < 0 && size > initialSize && t.used*100/size < minFillPercent {
 		t.resize(max(t.used, initialSize))
 	}
 }
 
-func (t *table) resize(least int) {
+func (t *table) resize(minSize int) {
 	size := initialSize
-	for size < least {
+	for size < minSize {
 		size *= 2
 	}
 	if size != len(t.buckets[0]) {
@@ -82,8 +82,8 @@ func (t *table) resize(least int) {
 	}
 }
 
-// moveOne moves one bucket that is not empty, or passes over ten that are.
-func (t *table) moveOne() {
+// rehashStep moves one non-empty bucket, or skips up to ten empty ones.
+func (t *table) rehashStep() {
 	for range 10 {
 		if t.moved < 0 {
 			return
@@ -105,12 +105,11 @@ func (t *table) moveOne() {
 	}
 }
 
-// scan visits the keys at the cursor and returns the next one; zero is the end. The cursor counts
-// in the order of reversed bits, so that what was visited stays visited when buckets split or
-// merge: a key that is there throughout is visited, perhaps more than once (Redis, dict.c: the
-// comment of dictScan).
+// scan visits the keys at the cursor and returns the next cursor, or zero at the end. The cursor
+// increments in reverse bit order, so visited buckets stay visited when they split or merge. A key
+// present for the whole scan is visited at least once (Redis, dict.c: the comment on dictScan).
 func (t *table) scan(cursor uint64, visit func(key string)) uint64 {
-	t.moveOne()
+	t.rehashStep()
 	small, large := t.buckets[0], t.buckets[0]
 	if t.moved >= 0 {
 		large = t.buckets[1]

@@ -13,27 +13,27 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 )
 
-// transitions are the scripts, as the model understands them.
+// transitions model the scripts, by name.
 var transitions = map[string]func(s *Server, now time.Time, call redisport.Call) (redisport.Reply, error){
 	redisport.Claim.Name: onRecord(6, func(now time.Time, r *record.Record, a *arguments) redisport.Reply {
 		request := claims.ClaimRequest{
-			Token: a.token(0), Lease: a.span(1), TTL: a.span(2), Fingerprint: claims.Fingerprint(a.text(3)),
+			Token: a.token(0), Lease: a.duration(1), TTL: a.duration(2), Fingerprint: claims.Fingerprint(a.text(3)),
 			Pin: a.text(4) == "1", Remember: a.text(5) == "1",
 		}
 		return claimReply(r.Claim(now, request))
 	}),
 	redisport.Extend.Name: onRecord(2, func(now time.Time, r *record.Record, a *arguments) redisport.Reply {
-		return held(r.Extend(now, a.token(0), a.span(1)))
+		return heldReply(r.Extend(now, a.token(0), a.duration(1)))
 	}),
 	redisport.Complete.Name: onRecord(5, func(now time.Time, r *record.Record, a *arguments) redisport.Reply {
 		result := claims.Result{Kind: claims.ResultKind(a.number(2)), Payload: []byte(a.text(3))}
-		return held(r.Complete(now, a.token(0), claims.Fingerprint(a.text(1)), result, a.span(4)))
+		return heldReply(r.Complete(now, a.token(0), claims.Fingerprint(a.text(1)), result, a.duration(4)))
 	}),
 	redisport.Release.Name: onRecord(1, func(_ time.Time, r *record.Record, a *arguments) redisport.Reply {
-		return held(r.Release(a.token(0)))
+		return heldReply(r.Release(a.token(0)))
 	}),
 	redisport.Tombstone.Name: onRecord(1, func(now time.Time, r *record.Record, a *arguments) redisport.Reply {
-		switch found := r.Tombstone(now, a.span(0)); {
+		switch found := r.Tombstone(now, a.duration(0)); {
 		case found.Held:
 			return redisport.Reply{"in flight", redisport.Milliseconds(found.LeaseLeft)}
 		case found.Ran:
@@ -50,7 +50,7 @@ var transitions = map[string]func(s *Server, now time.Time, call redisport.Call)
 	redisport.Lease.Name: leaseStep,
 }
 
-// claimWords are the words of the script for the answers to a claim.
+// claimWords are the script's reply strings for each claim state.
 var claimWords = [...]string{
 	claims.Claimed: "claimed", claims.Takeover: "takeover", claims.InFlight: "in flight", claims.Replay: "replay",
 	claims.Mismatch: "mismatch", claims.Pinned: "pinned", claims.Tombstoned: "tombstoned",
@@ -67,7 +67,7 @@ func claimReply(result claims.ClaimResult) redisport.Reply {
 	}
 }
 
-func held(is bool) redisport.Reply {
+func heldReply(is bool) redisport.Reply {
 	if is {
 		return redisport.Reply{"held"}
 	}
@@ -76,7 +76,9 @@ func held(is bool) redisport.Reply {
 
 // onRecord lifts a transition on a record to the keyspace. Nothing is written when nothing changed,
 // so that the undo log holds writes only.
-func onRecord(arity int, transition func(now time.Time, r *record.Record, a *arguments) redisport.Reply) func(*Server, time.Time, redisport.Call) (redisport.Reply, error) {
+func onRecord(
+	arity int, transition func(now time.Time, r *record.Record, a *arguments) redisport.Reply,
+) func(*Server, time.Time, redisport.Call) (redisport.Reply, error) {
 	return func(s *Server, now time.Time, call redisport.Call) (redisport.Reply, error) {
 		v := s.get(call.Key, now)
 		switch {
@@ -98,7 +100,7 @@ func onRecord(arity int, transition func(now time.Time, r *record.Record, a *arg
 			return nil, a.err
 		}
 		switch {
-		case same(r, v.record):
+		case sameRecord(r, v.record):
 		case r.State == record.Absent:
 			s.drop(call.Key)
 		default:
@@ -108,11 +110,12 @@ func onRecord(arity int, transition func(now time.Time, r *record.Record, a *arg
 	}
 }
 
-func same(a, b record.Record) bool {
+func sameRecord(a, b record.Record) bool {
 	payloads := slices.Equal(a.Result.Payload, b.Result.Payload)
 	a.Result.Payload, b.Result.Payload = nil, nil
-	return payloads && a.State == b.State && a.Token == b.Token && a.Fence == b.Fence && a.LeaseUntil == b.LeaseUntil && a.Lease == b.Lease &&
-		a.Fingerprint == b.Fingerprint && a.Result.Kind == b.Result.Kind && a.Pin == b.Pin && a.Ran == b.Ran && a.Expires == b.Expires
+	return payloads && a.State == b.State && a.Token == b.Token && a.Fence == b.Fence &&
+		a.LeaseUntil == b.LeaseUntil && a.Lease == b.Lease && a.Fingerprint == b.Fingerprint &&
+		a.Result.Kind == b.Result.Kind && a.Pin == b.Pin && a.Ran == b.Ran && a.Expires == b.Expires
 }
 
 func leaseStep(s *Server, now time.Time, call redisport.Call) (redisport.Reply, error) {
@@ -121,32 +124,32 @@ func leaseStep(s *Server, now time.Time, call redisport.Call) (redisport.Reply, 
 		return nil, fmt.Errorf("WRONGTYPE Operation against a key holding the wrong kind of value: %s", call.Key)
 	}
 	a := &arguments{list: call.Args}
-	l, token, ttl := v.lease, a.token(1), a.span(2)
+	l, token, ttl := v.lease, a.token(1), a.duration(2)
 	var cursor *string
 	if text := a.text(4); a.text(3) == "1" {
 		cursor = &text
 	}
-	ours, left := false, time.Duration(0)
+	owned, left := false, time.Duration(0)
 	switch verb := redisport.LeaseVerb(a.text(0)); verb {
 	case redisport.Acquire:
-		ours, left = l.Acquire(now, token, ttl)
+		owned, left = l.Acquire(now, token, ttl)
 	case redisport.Renew:
-		ours = l.Renew(now, token, ttl, cursor)
+		owned = l.Renew(now, token, ttl, cursor)
 	case redisport.GiveUp:
-		ours = l.Release(now, token, cursor)
+		owned = l.Release(now, token, cursor)
 	default:
 		return nil, fmt.Errorf("the verb %q is none of a lease's", verb)
 	}
 	if a.err != nil {
 		return nil, a.err
 	}
-	if ours || l != v.lease {
+	if owned || l != v.lease {
 		s.put(call.Key, value{lease: l})
 	}
-	return redisport.Reply{held(ours)[0], redisport.Milliseconds(left), strconv.FormatUint(l.Fence, 10), l.Cursor}, nil
+	return redisport.Reply{heldReply(owned)[0], redisport.Milliseconds(left), strconv.FormatUint(l.Fence, 10), l.Cursor}, nil
 }
 
-// arguments reads what a script gets. The first error is kept.
+// arguments parses a script's arguments and records a parse error in err.
 type arguments struct {
 	list []string
 	err  error
@@ -168,7 +171,9 @@ func (a *arguments) number(i int) int64 {
 	return n
 }
 
-func (a *arguments) span(i int) time.Duration { return time.Duration(a.number(i)) * time.Millisecond }
+func (a *arguments) duration(i int) time.Duration {
+	return time.Duration(a.number(i)) * time.Millisecond
+}
 
 func (a *arguments) token(i int) (token claims.Token) {
 	if n, err := hex.Decode(token[:], []byte(a.text(i))); (err != nil || n != len(token)) && a.err == nil {
@@ -177,10 +182,10 @@ func (a *arguments) token(i int) (token claims.Token) {
 	return token
 }
 
-// rebuild hashes all keys with the seed of this life of the server. Their order is that of their
-// names first, so that nothing depends on the order of a Go map.
+// rebuild rehashes all keys with this incarnation's seed. It inserts them in sorted order, to stay
+// independent of map iteration order.
 func (s *Server) rebuild() {
-	s.table = newTable(s.options.Seed + s.life*0x9E3779B97F4A7C15)
+	s.table = newTable(s.options.Seed + s.incarnation*0x9E3779B97F4A7C15)
 	for _, key := range slices.Sorted(maps.Keys(s.values)) {
 		s.table.add(key)
 	}

@@ -1,6 +1,6 @@
-// Package holes holds the known weaknesses of guards that live in what Redis is
-// asked to do, planted to prove that the invariants find them: each lets a server run one script as
-// if the hole were not closed.
+// Package holes has mutants of the guards' Redis scripts, which prove that the invariants detect
+// known weaknesses. Each one runs a script as if one of its safeguards were missing. It is the
+// harness's own; users want [simtest].
 package holes
 
 import (
@@ -11,41 +11,37 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/redissim"
 )
 
-// Hole is a weakness. The zero value is none.
+// Hole is a mutant of a script. The zero value changes nothing.
 type Hole string
 
 // The holes.
 const (
-	CompleteByAnyone Hole = "complete-by-anyone" // hole 3: COMPLETE without a look at the token
-	// hole 4: RELEASE by a stale owner frees another's claim
-	ReleaseByAnyone   Hole = "release-by-anyone"
-	ExtendByAnyone    Hole = "extend-by-anyone"    // hole 10: a heartbeat renews another's lease
-	SweepIgnoresLease Hole = "sweep-ignores-lease" // hole 1: a live handler's claim is swept
-	SweepIgnoresState Hole = "sweep-ignores-state" // hole 2: a result is swept
-	NoHeartbeat       Hole = "no-heartbeat"        // hole 1: staleness by age
-	LeaseOfADay       Hole = "lease-of-a-day"      // the wedge that R4 forbids
-	LeaseAndAHalf     Hole = "lease-and-a-half"    // a smaller one
-	TakeoverAtOnce    Hole = "takeover-at-once"    // the lease is not looked at
-	ReleaseOnSuccess  Hole = "release-on-success"  // the result is thrown away
-	StoreNothing      Hole = "store-nothing"       // COMPLETE is answered and not applied
-	EvictResults      Hole = "evict-results"       // hole 20: the server makes room
+	CompleteByAnyone  Hole = "complete-by-anyone"  // COMPLETE does not check the token
+	ReleaseByAnyone   Hole = "release-by-anyone"   // a stale owner releases another's claim
+	ExtendByAnyone    Hole = "extend-by-anyone"    // a heartbeat renews another's lease
+	SweepIgnoresLease Hole = "sweep-ignores-lease" // a live handler's claim is swept
+	SweepIgnoresState Hole = "sweep-ignores-state" // a result is swept
+	NoHeartbeat       Hole = "no-heartbeat"        // heartbeats do not extend the lease
+	LeaseOfADay       Hole = "lease-of-a-day"      // a crashed owner blocks its key for a day
+	LeaseAndAHalf     Hole = "lease-and-a-half"    // the same, for 1.5 leases
+	TakeoverAtOnce    Hole = "takeover-at-once"    // a takeover ignores the lease
+	ReleaseOnSuccess  Hole = "release-on-success"  // the result is discarded
+	StoreNothing      Hole = "store-nothing"       // COMPLETE is acknowledged but not applied
+	EvictResults      Hole = "evict-results"       // the server evicts results
 	ResultsIgnored    Hole = "results-ignored"     // a completed key can be claimed again
-	// hole 15: what tells events apart is not part of the key
-	OneKey Hole = "one-key"
-	// hole 4: somebody gives a claim back while its handler runs
-	HeartbeatReleases Hole = "heartbeat-releases"
-	InFlightIsDone    Hole = "in-flight-is-done" // a claim is taken for a result
-	// hole 13: the fence is a counter, and is lost with the record
-	FenceResets Hole = "fence-resets"
+	OneKey            Hole = "one-key"             // all events share one key
+	HeartbeatReleases Hole = "heartbeat-releases"  // a running handler's claim is released
+	InFlightIsDone    Hole = "in-flight-is-done"   // a claim is mistaken for a result
+	FenceResets       Hole = "fence-resets"        // the fence is lost with the record
 )
 
-// byAnyone are scripts that look as if the caller held the claim.
+// byAnyone are the scripts that run with the current owner's token instead of the caller's.
 var byAnyone = map[Hole]*redisport.Script{
 	CompleteByAnyone: redisport.Complete, ReleaseByAnyone: redisport.Release, ExtendByAnyone: redisport.Extend,
 }
 
-// Run lets the server run a call, with the hole if there is one. The lease is that of all claims.
-// The call may be changed.
+// Run runs a call on the server with the mutant applied. lease is the lease duration of all claims.
+// It may modify the call.
 func (h Hole) Run(server *redissim.Server, now time.Time, lease time.Duration, call *redisport.Call) (redisport.Reply, error) {
 	found := server.Record(now, call.Key)
 	argument := func(i int, value string) {

@@ -11,11 +11,11 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// grouped is one field of $group.
-type grouped struct {
-	name  string
-	make  func() expr.Accumulator
-	value *expr.Expression
+// groupField is one output field of $group.
+type groupField struct {
+	name           string
+	newAccumulator func() expr.Accumulator
+	value          *expr.Expression
 }
 
 func parseGroup(_ string, value any) (Step, error) {
@@ -31,12 +31,12 @@ func parseGroup(_ string, value any) (Step, error) {
 	if err != nil {
 		return nil, err
 	}
-	var fields []grouped
+	var fields []groupField
 	for _, field := range d {
 		if field.Key == "_id" {
 			continue
 		}
-		f, err := parseGrouped(field)
+		f, err := parseGroupField(field)
 		if err != nil {
 			return nil, err
 		}
@@ -45,8 +45,8 @@ func parseGroup(_ string, value any) (Step, error) {
 	return func(r *Aggregation, in []bson.D) ([]bson.D, error) { return r.group(in, id, fields) }, nil
 }
 
-func parseGrouped(field bson.E) (grouped, error) {
-	f := grouped{name: field.Key}
+func parseGroupField(field bson.E) (groupField, error) {
+	f := groupField{name: field.Key}
 	if strings.Contains(field.Key, ".") {
 		return f, mongoerr.New(40235, "The field name '%s' cannot contain '.'", field.Key)
 	}
@@ -63,13 +63,13 @@ func parseGrouped(field bson.E) (grouped, error) {
 	name, operand := call[0].Key, call[0].Value
 	if pickers[name] != nil {
 		var err error
-		if f.make, operand, err = parsePicker(name, operand); err == nil {
+		if f.newAccumulator, operand, err = parsePicker(name, operand); err == nil {
 			f.value, err = expr.Parse(operand)
 		}
 		return f, err
 	}
-	if f.make = expr.Accumulators[name]; f.make == nil {
-		if slices.Contains(otherAccumulators, name) {
+	if f.newAccumulator = expr.Accumulators[name]; f.newAccumulator == nil {
+		if slices.Contains(unmodelledAccumulators, name) {
 			return f, mongoerr.Unmodelled("the accumulator " + name)
 		}
 		return f, mongoerr.New(15952, "unknown group operator '%s'", name)
@@ -80,7 +80,7 @@ func parseGrouped(field bson.E) (grouped, error) {
 		}
 		operand = int32(1)
 	}
-	if a, several := operand.(bson.A); several {
+	if a, isArray := operand.(bson.A); isArray {
 		return f, mongoerr.New(40237, "The %s accumulator is a unary operator, but got %d arguments", name, len(a))
 	}
 	var err error
@@ -88,14 +88,15 @@ func parseGrouped(field bson.E) (grouped, error) {
 	return f, err
 }
 
-var otherAccumulators = []string{
+var unmodelledAccumulators = []string{
 	"$accumulator", "$median", "$percentile", "$stdDevPop", "$stdDevSamp",
 }
 
 func parseSortByCount(name string, value any) (Step, error) {
 	if s, ok := value.(string); !ok || !strings.HasPrefix(s, "$") {
 		if d, ok := value.(bson.D); !ok || len(d) == 0 {
-			return nil, mongoerr.New(40147, "the sortByCount field must be defined as a $-prefixed path or an expression inside an object")
+			return nil, mongoerr.New(40147,
+				"the sortByCount field must be defined as a $-prefixed path or an expression inside an object")
 		}
 	}
 	group, err := parseGroup(name, bson.D{

@@ -11,8 +11,8 @@ import (
 
 // The stages that write: $out and $merge. Sources: manual, the pages of the same names.
 
-// output is where $out and $merge write.
-func output(name string, value any) (database, collection string, err error) {
+// parseTarget returns the namespace that $out or $merge writes to.
+func parseTarget(name string, value any) (database, collection string, err error) {
 	switch v := value.(type) {
 	case string:
 		return "", v, nil
@@ -27,13 +27,13 @@ func output(name string, value any) (database, collection string, err error) {
 }
 
 func parseOut(name string, value any) (Step, error) {
-	database, collection, err := output(name, value)
+	database, collection, err := parseTarget(name, value)
 	return func(r *Aggregation, in []bson.D) ([]bson.D, error) {
 		return []bson.D{}, r.Database.Replace(database, collection, in)
 	}, err
 }
 
-// merging is a compiled $merge on _id.
+// Merging is a compiled $merge on _id.
 type Merging struct {
 	Database, Collection string
 	Matched, Unmatched   string
@@ -49,7 +49,7 @@ func parseMerge(name string, value any) (Step, error) {
 			switch field.Key {
 			case "into":
 			case "on":
-				if fields, several := field.Value.(bson.A); text != "_id" && !(several && len(fields) == 1 && fields[0] == "_id") {
+				if fields, isArray := field.Value.(bson.A); text != "_id" && !(isArray && len(fields) == 1 && fields[0] == "_id") {
 					return nil, mongoerr.Unmodelled("$merge on other fields than _id")
 				}
 			case "whenMatched":
@@ -69,24 +69,29 @@ func parseMerge(name string, value any) (Step, error) {
 		return nil, err
 	}
 	var err error
-	m.Database, m.Collection, err = output(name, into)
+	m.Database, m.Collection, err = parseTarget(name, into)
 	return m.Run, err
 }
 
-// check refuses modes that a server does not know. Source:
+// check rejects modes that the server does not support. Source:
 // src/mongo/db/pipeline/document_source_merge.cpp.
 func (m *Merging) check() error {
 	switch {
 	case !slices.Contains([]string{"replace", "merge", "keepExisting", "fail"}, m.Matched):
-		return mongoerr.New(mongoerr.BadValue, "Enumeration value '%s' for field '$merge.whenMatched' is not a valid value.", m.Matched)
+		return mongoerr.New(mongoerr.BadValue,
+			"Enumeration value '%s' for field '$merge.whenMatched' is not a valid value.", m.Matched)
 	case !slices.Contains([]string{"insert", "discard", "fail"}, m.Unmatched):
-		return mongoerr.New(mongoerr.BadValue, "Enumeration value '%s' for field '$merge.whenNotMatched' is not a valid value.", m.Unmatched)
+		return mongoerr.New(mongoerr.BadValue,
+			"Enumeration value '%s' for field '$merge.whenNotMatched' is not a valid value.", m.Unmatched)
 	case m.Unmatched != "insert" && (m.Matched == "keepExisting" || m.Matched == "fail"):
-		return mongoerr.New(51181, "Combination of $merge modes 'whenMatched: %s' and 'whenNotMatched: %s' is not supported", m.Matched, m.Unmatched)
+		return mongoerr.New(51181,
+			"Combination of $merge modes 'whenMatched: %s' and 'whenNotMatched: %s' is not supported",
+			m.Matched, m.Unmatched)
 	}
 	return nil
 }
 
+// Run merges the documents into the target collection and returns none.
 func (m *Merging) Run(r *Aggregation, in []bson.D) ([]bson.D, error) {
 	return []bson.D{}, r.Database.Merge(m, in)
 }

@@ -11,14 +11,15 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// stage turns a document into another.
-type Stage func(d bson.D, at *expr.Moment) (bson.D, error)
+// Stage transforms one document.
+type Stage func(d bson.D, env *expr.Moment) (bson.D, error)
 
+// ParseStage compiles a stage that is allowed in an update pipeline.
 func ParseStage(name string, value any) (Stage, error) {
 	switch name {
 	case "$set", "$addFields":
 		additions, err := ParseAddFields(name, value)
-		return func(d bson.D, at *expr.Moment) (bson.D, error) { return SetFields(d, additions, at) }, err
+		return func(d bson.D, env *expr.Moment) (bson.D, error) { return SetFields(d, additions, env) }, err
 	case "$unset":
 		return parseUnsetStage(value)
 	case "$project":
@@ -48,18 +49,19 @@ func ParseStage(name string, value any) (Stage, error) {
 	return nil, mongoerr.New(40324, "Unrecognized pipeline stage name: '%s'", name)
 }
 
-// otherStages exist, but not in updates.
+// OtherStages lists the stages that MongoDB has but does not allow in updates.
 const OtherStages = "$match $sort $limit $skip $group $unwind $lookup $facet $count $out $merge $bucket $bucketAuto $sample " +
 	"$redact $geoNear $graphLookup $unionWith $setWindowFields $densify $fill $documents $changeStream $collStats $indexStats " +
 	"$sortByCount $currentOp $listSessions $planCacheStats $search $vectorSearch"
 
-// addition is one field of $set: an expression, or fields to set inside.
+// Addition is one field of $set: an expression, or nested fields to set.
 type Addition struct {
 	name  string
 	Value *expr.Expression
 	inner []Addition
 }
 
+// ParseAddFields compiles the operand of $set or $addFields.
 func ParseAddFields(name string, value any) ([]Addition, error) {
 	d, ok := value.(bson.D)
 	if !ok {
@@ -71,13 +73,14 @@ func ParseAddFields(name string, value any) ([]Addition, error) {
 	return parseAdditions(nil, d)
 }
 
-func SetFields(d bson.D, additions []Addition, at *expr.Moment) (bson.D, error) {
-	s := at.On(d)
+// SetFields returns a copy of d with the additions applied.
+func SetFields(d bson.D, additions []Addition, env *expr.Moment) (bson.D, error) {
+	s := env.On(d)
 	return addFields(d, additions, &s)
 }
 
-// parseAdditions turns dotted paths and nested documents into a tree. All expressions see the
-// document as it came in.
+// parseAdditions turns dotted paths and nested documents into a tree. All expressions see the input
+// document.
 func parseAdditions(tree []Addition, d bson.D) ([]Addition, error) {
 	for _, field := range d {
 		parts := bsonval.SplitPath(field.Key)
@@ -92,7 +95,7 @@ func parseAdditions(tree []Addition, d bson.D) ([]Addition, error) {
 	return tree, nil
 }
 
-// parseAddition adds one path, which is valid.
+// parseAddition adds one validated path to the tree.
 func parseAddition(tree []Addition, path string, parts []string, value any) ([]Addition, error) {
 	i := slices.IndexFunc(tree, func(a Addition) bool { return a.name == parts[0] })
 	nested, isDocument := value.(bson.D)
@@ -120,10 +123,10 @@ func parseAddition(tree []Addition, path string, parts []string, value any) ([]A
 
 func addFields(d bson.D, additions []Addition, s *expr.Scope) (bson.D, error) {
 	out := append(make(bson.D, 0, len(d)+len(additions)), d...)
-	room := bsonval.Budget(bsonval.MaxValueSize)
+	budget := bsonval.Budget(bsonval.MaxValueSize)
 	for i := range additions {
 		a := &additions[i]
-		at := bsonval.Position(out, a.name)
+		index := bsonval.Position(out, a.name)
 		var v any
 		var err error
 		if a.Value != nil {
@@ -132,16 +135,16 @@ func addFields(d bson.D, additions []Addition, s *expr.Scope) (bson.D, error) {
 			v, err = addInside(bsonval.Get(out, a.name), a.inner, s)
 		}
 		if err == nil {
-			err = room.Spend(v)
+			err = budget.Spend(v)
 		}
 		switch {
 		case err != nil:
 			return nil, err
-		case bsonval.IsMissing(v) && at >= 0:
-			out = slices.Delete(out, at, at+1)
+		case bsonval.IsMissing(v) && index >= 0:
+			out = slices.Delete(out, index, index+1)
 		case bsonval.IsMissing(v):
-		case at >= 0:
-			out[at].Value = v
+		case index >= 0:
+			out[index].Value = v
 		default:
 			out = append(out, bson.E{Key: a.name, Value: v})
 		}
@@ -149,18 +152,18 @@ func addFields(d bson.D, additions []Addition, s *expr.Scope) (bson.D, error) {
 	return out, nil
 }
 
-// addInside sets fields in a document, in each element of an array, or in a new document in the
-// place of anything else.
+// addInside sets fields in a document or in each element of an array. Any other value is replaced
+// by a new document.
 func addInside(v any, additions []Addition, s *expr.Scope) (any, error) {
 	switch v := v.(type) {
 	case bson.D:
 		return addFields(v, additions, s)
 	case bson.A:
-		out, room := make(bson.A, len(v)), bsonval.Budget(bsonval.MaxValueSize)
+		out, budget := make(bson.A, len(v)), bsonval.Budget(bsonval.MaxValueSize)
 		for i := range v {
 			var err error
 			if out[i], err = addInside(v[i], additions, s); err == nil {
-				err = room.Spend(out[i])
+				err = budget.Spend(out[i])
 			}
 			if err != nil {
 				return nil, err
@@ -197,20 +200,23 @@ func parseReplaceRoot(value any) (Stage, error) {
 	if err != nil {
 		return nil, err
 	}
-	return func(d bson.D, at *expr.Moment) (bson.D, error) {
-		v, err := e.Evaluate(d, at)
+	return func(d bson.D, env *expr.Moment) (bson.D, error) {
+		v, err := e.Evaluate(d, env)
 		if err != nil {
 			return nil, err
 		}
 		root, ok := v.(bson.D)
 		if !ok {
 			return nil, mongoerr.New(40228,
-				"'replacement document' must evaluate to an object, but resulting value was: %s. Type of resulting value: '%s'", bsonval.Format(v), bsonval.TypeName(v))
+				"'replacement document' must evaluate to an object, but resulting value was: %s. Type of resulting value: '%s'",
+				bsonval.Format(v), bsonval.TypeName(v))
 		}
 		return root, nil
 	}, nil
 }
 
+// RefillAdditions binds the constants of fields to a compiled tree, and reports whether both have
+// the same shape.
 func RefillAdditions(tree []Addition, fields bson.D) bool {
 	if len(tree) != len(fields) {
 		return false

@@ -11,8 +11,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// projection says which fields to keep, which to drop, and which to compute. Source: manual,
-// "$project" and "Project Fields to Return from Query".
+// Projection specifies which fields to keep, drop or compute. Source: manual, "$project" and
+// "Project Fields to Return from Query".
 type Projection struct {
 	inclusion bool
 	keepID    bool
@@ -20,32 +20,33 @@ type Projection struct {
 	Computed  []Addition
 }
 
-// projected is a field that is kept or dropped: whole, or only some fields of it.
+// projected is a field to keep or drop, either entirely or only its inner fields.
 type projected struct {
 	name  string
 	inner []projected
 }
 
+// ParseProjection compiles the projection of a query or of $project.
 func ParseProjection(nested bson.D) (*Projection, error) {
 	p := &Projection{keepID: true, fields: make([]projected, 0, len(nested))}
-	d, err := withPaths(make(bson.D, 0, len(nested)), "", nested)
+	d, err := flattenPaths(make(bson.D, 0, len(nested)), "", nested)
 	if err != nil {
 		return nil, err
 	}
 	decided := false
 	for _, field := range d {
-		shortened, including, err := shorten(field)
+		arrayExpr, including, err := parseArrayProjection(field)
 		if err != nil {
 			return nil, err
 		}
-		if shortened != nil {
+		if arrayExpr != nil {
 			field.Key = strings.TrimSuffix(field.Key, ".$")
-			p.Computed = append(p.Computed, Addition{name: field.Key, Value: shortened})
+			p.Computed = append(p.Computed, Addition{name: field.Key, Value: arrayExpr})
 			if !including {
 				continue
 			}
 		}
-		include, plain := flag(field.Value)
+		include, plain := inclusionFlag(field.Value)
 		if plain && field.Key == "_id" {
 			p.keepID = include
 			if len(d) == 1 {
@@ -63,7 +64,7 @@ func ParseProjection(nested bson.D) (*Projection, error) {
 			return nil, mongoerr.New(31254, "Cannot do exclusion on field %s in inclusion projection", field.Key)
 		}
 		p.inclusion, decided = include, true
-		if shortened != nil && !plain {
+		if arrayExpr != nil && !plain {
 			continue
 		}
 		if err := p.Add(field, plain); err != nil {
@@ -73,27 +74,29 @@ func ParseProjection(nested bson.D) (*Projection, error) {
 	return p, nil
 }
 
-// withPaths writes {a: {b: 1}} as {"a.b": 1}, which means the same.
-// Source: manual, "$project", "Include Specific Fields from Embedded Documents".
-func withPaths(out bson.D, prefix string, d bson.D) (bson.D, error) {
+// flattenPaths rewrites {a: {b: 1}} as the equivalent {"a.b": 1}. Source: manual, "$project",
+// "Include Specific Fields from Embedded Documents".
+func flattenPaths(out bson.D, prefix string, d bson.D) (bson.D, error) {
 	for _, field := range d {
 		field.Key = prefix + field.Key
 		nested, ok := field.Value.(bson.D)
 		if ok && len(nested) == 0 {
-			return nil, mongoerr.New(51270, "An empty sub-projection is not a valid value. Found empty object at path %s", field.Key)
+			return nil, mongoerr.New(51270,
+				"An empty sub-projection is not a valid value. Found empty object at path %s", field.Key)
 		}
 		if !ok || strings.HasPrefix(nested[0].Key, "$") {
 			out = append(out, field)
 			continue
 		}
 		var err error
-		if out, err = withPaths(out, field.Key+".", nested); err != nil {
+		if out, err = flattenPaths(out, field.Key+".", nested); err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
 }
 
+// Add adds a field: a kept or dropped one if plain is true, otherwise a computed one.
 func (p *Projection) Add(field bson.E, plain bool) error {
 	parts := bsonval.SplitPath(field.Key)
 	err := bsonval.CheckFieldPath(field.Key, parts)
@@ -107,8 +110,8 @@ func (p *Projection) Add(field bson.E, plain bool) error {
 	return err
 }
 
-// flag reads a projection's yes or no.
-func flag(v any) (include, plain bool) {
+// inclusionFlag reads a boolean or number as include or exclude. plain is false for other values.
+func inclusionFlag(v any) (include, plain bool) {
 	switch v.(type) {
 	case bool, int32, int64, float64, bson.Decimal128:
 		return bsonval.Truth(v), true
@@ -134,7 +137,8 @@ func parseProjected(tree []projected, path string, parts []string) ([]projected,
 	return tree, err
 }
 
-func (p *Projection) Apply(d bson.D, at *expr.Moment) (bson.D, error) {
+// Apply returns the projection of d.
+func (p *Projection) Apply(d bson.D, env *expr.Moment) (bson.D, error) {
 	out := make(bson.D, 0, len(d))
 	for i := range d {
 		if d[i].Key == "_id" && !slices.ContainsFunc(p.fields, func(f projected) bool { return f.name == "_id" }) {
@@ -150,11 +154,11 @@ func (p *Projection) Apply(d bson.D, at *expr.Moment) (bson.D, error) {
 	if p.Computed == nil {
 		return out, nil
 	}
-	s := at.On(d)
+	s := env.On(d)
 	return addFields(out, p.Computed, &s)
 }
 
-// project returns what is left of a field.
+// project returns the projected value of a field, or Missing if it is dropped.
 func project(field bson.E, fields []projected, inclusion bool) any {
 	i := slices.IndexFunc(fields, func(f projected) bool { return f.name == field.Key })
 	if i < 0 {

@@ -9,8 +9,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// parseSample is for $sample, which picks documents by the server's seed, as $rand does. Sources:
-// manual, "$sample"; codes from src/mongo/db/pipeline/document_source_sample.cpp.
+// parseSample compiles $sample. Like $rand, it depends on the server's seed. Sources: manual,
+// "$sample"; codes from src/mongo/db/pipeline/document_source_sample.cpp.
 func parseSample(name string, value any) (Step, error) {
 	d, ok := value.(bson.D)
 	if !ok {

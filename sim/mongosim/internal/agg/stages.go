@@ -14,29 +14,30 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// step is a stage of an aggregation: it turns all documents into others.
+// Step is a compiled aggregation stage. It transforms the whole list of documents.
 type Step func(r *Aggregation, in []bson.D) ([]bson.D, error)
 
-// aggregation is what the stages of a running pipeline see.
+// Aggregation is the state that the stages of a running pipeline share.
 type Aggregation struct {
 	Database Database
 	Session  string // shown by $listLocalSessions
 	At       *expr.Moment
 }
 
-// Database serves the stages that read or write collections. An empty database name means that of
-// the command.
+// Database serves the stages that read or write collections. An empty database name means the
+// command's database.
 type Database interface {
 	// Read runs a sub-pipeline on a collection or view.
-	Read(collection string, pipeline []bson.D, at *expr.Moment) ([]bson.D, error)
-	// Replace is $out.
+	Read(collection string, pipeline []bson.D, env *expr.Moment) ([]bson.D, error)
+	// Replace implements $out.
 	Replace(database, collection string, documents []bson.D) error
-	// Merge is $merge.
+	// Merge implements $merge.
 	Merge(m *Merging, documents []bson.D) error
-	// Stats is collStats of the collection that the command names.
+	// Stats returns collStats for the command's collection.
 	Stats(scale int64) (bson.D, error)
 }
 
+// Run passes the documents through the steps in order.
 func (r *Aggregation) Run(steps []Step, documents []bson.D) (out []bson.D, err error) {
 
 	for _, next := range steps {
@@ -49,8 +50,9 @@ func (r *Aggregation) Run(steps []Step, documents []bson.D) (out []bson.D, err e
 
 const maxStages = 1000 // as on a server
 
-// parseSteps compiles a pipeline. sourced: its first stage must bring the documents.
-func ParseSteps(stages []bson.D, sourced bool) ([]Step, error) {
+// ParseSteps compiles a pipeline. If needsSource is true, the first stage must produce the
+// documents.
+func ParseSteps(stages []bson.D, needsSource bool) ([]Step, error) {
 	if len(stages) > maxStages {
 		return nil, mongoerr.New(7749501, "Pipeline length must be no longer than %d stages", maxStages)
 	}
@@ -64,8 +66,9 @@ func ParseSteps(stages []bson.D, sourced bool) ([]Step, error) {
 		switch {
 		case source && i > 0:
 			return nil, mongoerr.New(40602, "%s is only valid as the first stage in a pipeline.", name)
-		case sourced && !source && i == 0:
-			return nil, mongoerr.New(mongoerr.InvalidNamespace, "{aggregate: 1} is not valid for '%s'; a collection is required.", name)
+		case needsSource && !source && i == 0:
+			return nil, mongoerr.New(mongoerr.InvalidNamespace,
+				"{aggregate: 1} is not valid for '%s'; a collection is required.", name)
 		case (name == "$out" || name == "$merge") && i < len(stages)-1:
 			return nil, mongoerr.New(40601, "%s can only be the final stage in the pipeline", name)
 		}
@@ -73,28 +76,30 @@ func ParseSteps(stages []bson.D, sourced bool) ([]Step, error) {
 		if steps[i], err = parseStep(name, d[0].Value); err != nil {
 			return nil, err
 		}
-		// A server computes nothing for documents beyond the limit, so they cause no errors.
+		// Move $limit up: the server computes nothing for documents beyond it, so they cause no
+		// errors.
 		for j := i; name == "$limit" && j > 0 && slices.Contains(documentStages, stages[j-1][0].Key); j-- {
 			steps[j-1], steps[j] = steps[j], steps[j-1]
 		}
 	}
-	if sourced && len(stages) == 0 {
+	if needsSource && len(stages) == 0 {
 		return nil, mongoerr.New(mongoerr.InvalidNamespace, "{aggregate: 1} is not valid for an empty pipeline.")
 	}
 	return steps, nil
 }
 
-// sources are the stages that bring documents of their own.
+// sources are the stages that produce documents without input.
 var sources = []string{"$documents", "$currentOp", "$listLocalSessions", "$changeStream", "$indexStats", "$collStats"}
 
+// StepTable maps a stage's name to its parser. Stages that map one document to one are not in it.
 var StepTable map[string]func(name string, value any) (Step, error)
 
-func init() { // the table refers to functions that refer to it
+func init() { // avoids an initialization cycle
 	StepTable = map[string]func(string, any) (Step, error){
 		"$match": parseMatch, "$sort": parseSortStep, "$limit": parseLimit, "$skip": parseSkip,
 		"$count": parseCount, "$group": parseGroup, "$sortByCount": parseSortByCount, "$unwind": parseUnwind,
 		"$lookup": parseLookup, "$unionWith": parseUnion, "$facet": parseFacet, "$out": parseOut, "$merge": parseMerge,
-		"$documents": parseDocuments, "$currentOp": parseNothing, "$listLocalSessions": parseSessions,
+		"$documents": parseDocuments, "$currentOp": parseCurrentOp, "$listLocalSessions": parseSessions,
 		"$sample": parseSample, "$bucket": parseBucket, "$collStats": parseCollStats,
 	}
 }
@@ -105,7 +110,7 @@ func parseStep(name string, value any) (Step, error) {
 	}
 	if slices.Contains(documentStages, name) {
 		run, err := ParseStage(name, value)
-		return each(run), err
+		return perDocument(run), err
 	}
 	if slices.Contains(strings.Fields(OtherStages), name) {
 		return nil, mongoerr.Unmodelled("the stage " + name)
@@ -113,16 +118,16 @@ func parseStep(name string, value any) (Step, error) {
 	return nil, mongoerr.New(40324, "Unrecognized pipeline stage name: '%s'", name)
 }
 
-// documentStages turn one document into one.
+// documentStages map one document to one document.
 var documentStages = []string{"$set", "$addFields", "$unset", "$project", "$replaceWith", "$replaceRoot"}
 
-func each(run Stage) Step {
+func perDocument(run Stage) Step {
 	return func(r *Aggregation, in []bson.D) ([]bson.D, error) {
-		out, room := make([]bson.D, len(in)), bsonval.Budget(bsonval.MaxStageSize)
+		out, budget := make([]bson.D, len(in)), bsonval.Budget(bsonval.MaxStageSize)
 		for i, d := range in {
 			var err error
 			if out[i], err = run(d, r.At); err == nil {
-				err = room.Spend(out[i])
+				err = budget.Spend(out[i])
 			}
 			if err != nil {
 				return nil, err
@@ -172,12 +177,12 @@ func parseSortStep(_ string, value any) (Step, error) {
 	return func(r *Aggregation, in []bson.D) ([]bson.D, error) {
 		type keyed struct {
 			key   []byte
-			place int
+			index int
 		}
 		sorted := make([]keyed, len(in))
 		for i, d := range in {
-			if rules := r.At.Collation; rules != nil {
-				d = rules.Document(d)
+			if collation := r.At.Collation; collation != nil {
+				d = collation.Document(d)
 			}
 			key, err := bsonval.SortKey(nil, d, fields)
 			if err != nil {
@@ -186,11 +191,11 @@ func parseSortStep(_ string, value any) (Step, error) {
 			sorted[i] = keyed{key, i}
 		}
 		slices.SortFunc(sorted, func(a, b keyed) int {
-			return cmp.Or(bytes.Compare(a.key, b.key), a.place-b.place)
+			return cmp.Or(bytes.Compare(a.key, b.key), a.index-b.index)
 		})
 		out := make([]bson.D, len(in))
 		for i, k := range sorted {
-			out[i] = in[k.place]
+			out[i] = in[k.index]
 		}
 		return out, nil
 	}, nil
@@ -199,7 +204,8 @@ func parseSortStep(_ string, value any) (Step, error) {
 func parseLimit(_ string, value any) (Step, error) {
 	n, ok := bsonval.WholeNumber(value)
 	if !ok {
-		return nil, mongoerr.New(2107201, "invalid argument to $limit stage: Expected a number in: $limit: %s", bsonval.Format(value))
+		return nil, mongoerr.New(2107201, "invalid argument to $limit stage: Expected a number in: $limit: %s",
+			bsonval.Format(value))
 	}
 	if n <= 0 {
 		return nil, mongoerr.New(15958, "the limit must be positive")
@@ -210,7 +216,8 @@ func parseLimit(_ string, value any) (Step, error) {
 func parseSkip(_ string, value any) (Step, error) {
 	n, ok := bsonval.WholeNumber(value)
 	if !ok || n < 0 {
-		return nil, mongoerr.New(5107200, "invalid argument to $skip stage: Expected a non-negative number in: $skip: %s", bsonval.Format(value))
+		return nil, mongoerr.New(5107200,
+			"invalid argument to $skip stage: Expected a non-negative number in: $skip: %s", bsonval.Format(value))
 	}
 	return func(_ *Aggregation, in []bson.D) ([]bson.D, error) { return in[min(int64(len(in)), n):], nil }, nil
 }
@@ -255,14 +262,14 @@ func parseFacet(_ string, value any) (Step, error) {
 		}
 	}
 	return func(r *Aggregation, in []bson.D) ([]bson.D, error) {
-		out, room := make(bson.D, len(d)), bsonval.Budget(bsonval.MaxValueSize)
+		out, budget := make(bson.D, len(d)), bsonval.Budget(bsonval.MaxValueSize)
 		for i := range d {
 			found, err := r.Run(facets[i], in)
 			if err != nil {
 				return nil, err
 			}
 			out[i] = bson.E{Key: d[i].Key, Value: arrayOfDocuments(found)}
-			if err := room.Spend(out[i].Value); err != nil {
+			if err := budget.Spend(out[i].Value); err != nil {
 				return nil, err
 			}
 		}
@@ -270,10 +277,13 @@ func parseFacet(_ string, value any) (Step, error) {
 	}, nil
 }
 
-// notInFacets are the stages that $facet refuses. Source: manual, "$facet", "Behavior".
-var notInFacets = append([]string{"$facet", "$out", "$merge", "$geoNear", "$planCacheStats", "$search", "$searchMeta", "$vectorSearch"}, sources...)
+// notInFacets are the stages that $facet rejects. Source: manual, "$facet", "Behavior".
+var notInFacets = append([]string{
+	"$facet", "$out", "$merge", "$geoNear", "$planCacheStats", "$search", "$searchMeta", "$vectorSearch",
+}, sources...)
 
-// refuseStages refuses a pipeline inside of a stage that has one of the stages.
+// RefuseStages returns an error if a sub-pipeline contains one of the stages. text is the message,
+// with a %s for the stage.
 func RefuseStages(pipeline []bson.D, code int32, text string, stages ...string) error {
 	for _, d := range pipeline {
 		if len(d) == 1 && slices.Contains(stages, d[0].Key) {
@@ -291,10 +301,11 @@ func arrayOfDocuments(documents []bson.D) bson.A {
 	return a
 }
 
-func DocumentsOf(value any, otherwise string) ([]bson.D, error) {
+// DocumentsOf converts an array of documents. message is the error text if value is not an array.
+func DocumentsOf(value any, message string) ([]bson.D, error) {
 	a, ok := value.(bson.A)
 	if !ok {
-		return nil, mongoerr.New(40170, "%s, found: %s", otherwise, bsonval.TypeName(value))
+		return nil, mongoerr.New(40170, "%s, found: %s", message, bsonval.TypeName(value))
 	}
 	documents := make([]bson.D, len(a))
 	for i, e := range a {
@@ -319,13 +330,12 @@ func parseDocuments(_ string, value any) (Step, error) {
 	}, nil
 }
 
-// parseNothing is for stages about what a server is busy with: the model runs one command at a
-// time, and is never busy.
-func parseNothing(string, any) (Step, error) {
+// parseCurrentOp compiles $currentOp. Its result is empty: the model runs one command at a time.
+func parseCurrentOp(string, any) (Step, error) {
 	return func(*Aggregation, []bson.D) ([]bson.D, error) { return []bson.D{}, nil }, nil
 }
 
-// parseSessions is for $listLocalSessions, of which the model knows the caller's.
+// parseSessions compiles $listLocalSessions. The model lists only the caller's session.
 func parseSessions(string, any) (Step, error) {
 	return func(r *Aggregation, _ []bson.D) ([]bson.D, error) {
 		if r.Session == "" {
@@ -338,14 +348,14 @@ func parseSessions(string, any) (Step, error) {
 	}, nil
 }
 
-func (r *Aggregation) group(in []bson.D, id *expr.Expression, fields []grouped) ([]bson.D, error) {
+func (r *Aggregation) group(in []bson.D, id *expr.Expression, fields []groupField) ([]bson.D, error) {
 	type group struct {
-		id   any
-		sums []expr.Accumulator
+		id           any
+		accumulators []expr.Accumulator
 	}
 	var groups []*group
 	byKey := map[string]*group{}
-	room := bsonval.Budget(bsonval.MaxStageSize)
+	budget := bsonval.Budget(bsonval.MaxStageSize)
 	for _, d := range in {
 		v, err := id.Evaluate(d, r.At)
 		if err != nil {
@@ -355,28 +365,28 @@ func (r *Aggregation) group(in []bson.D, id *expr.Expression, fields []grouped) 
 			v = nil
 		}
 		folded := v
-		if rules := r.At.Collation; rules != nil {
-			folded = rules.Fold(v)
+		if collation := r.At.Collation; collation != nil {
+			folded = collation.Fold(v)
 		}
 		key := bsonval.KeyOf(folded)
 		g := byKey[key]
 		if g == nil {
-			if err := room.Spend(v); err != nil {
+			if err := budget.Spend(v); err != nil {
 				return nil, err
 			}
 			g = &group{id: v}
 			for _, f := range fields {
-				g.sums = append(g.sums, f.make())
+				g.accumulators = append(g.accumulators, f.newAccumulator())
 			}
 			byKey[key], groups = g, append(groups, g)
 		}
 		for i, f := range fields {
 			v, err := f.value.Evaluate(d, r.At)
 			if err == nil {
-				err = room.Spend(v)
+				err = budget.Spend(v)
 			}
 			if err == nil {
-				err = g.sums[i].Add(v)
+				err = g.accumulators[i].Add(v)
 			}
 			if err != nil {
 				return nil, err
@@ -387,14 +397,13 @@ func (r *Aggregation) group(in []bson.D, id *expr.Expression, fields []grouped) 
 	for i, g := range groups {
 		out[i] = bson.D{{Key: "_id", Value: g.id}}
 		for j, f := range fields {
-			out[i] = append(out[i], bson.E{Key: f.name, Value: g.sums[j].Result()})
+			out[i] = append(out[i], bson.E{Key: f.name, Value: g.accumulators[j].Result()})
 		}
 	}
 	return out, nil
 }
 
-// parseCollStats is for $collStats, of which the model knows the sizes and the count. How long
-// commands took is nothing that it could tell.
+// parseCollStats compiles $collStats. The model has sizes and counts, but no latency statistics.
 func parseCollStats(_ string, value any) (Step, error) {
 	d, ok := value.(bson.D)
 	if !ok {
@@ -407,22 +416,25 @@ func parseCollStats(_ string, value any) (Step, error) {
 		case field.Key != "count" && field.Key != "storageStats":
 			return nil, mongoerr.New(40415, "BSON field '$collStats.%s' is an unknown field.", field.Key)
 		case !is:
-			return nil, mongoerr.New(mongoerr.TypeMismatch, "BSON field '$collStats.%s' is the wrong type '%s', expected type 'object'", field.Key, bsonval.TypeName(field.Value))
+			return nil, mongoerr.New(mongoerr.TypeMismatch,
+				"BSON field '$collStats.%s' is the wrong type '%s', expected type 'object'",
+				field.Key, bsonval.TypeName(field.Value))
 		case field.Key == "storageStats":
 			if n, ok := bsonval.WholeNumber(bsonval.Get(inner, "scale")); bsonval.Position(inner, "scale") >= 0 && (!ok || n < 1) {
-				return nil, mongoerr.New(51024, "BSON field 'scale' value must be >= 1, actual value '%s'", bsonval.Format(bsonval.Get(inner, "scale")))
+				return nil, mongoerr.New(51024, "BSON field 'scale' value must be >= 1, actual value '%s'",
+					bsonval.Format(bsonval.Get(inner, "scale")))
 			}
 		}
 	}
 	return func(r *Aggregation, _ []bson.D) ([]bson.D, error) {
-		storage, asked := bsonval.Get(d, "storageStats").(bson.D)
+		storage, wantStorage := bsonval.Get(d, "storageStats").(bson.D)
 		scale, _ := bsonval.WholeNumber(bsonval.Get(storage, "scale"))
 		stats, err := r.Database.Stats(max(scale, 1))
 		if err != nil {
 			return nil, err
 		}
 		out := bson.D{stats[0], {Key: "localTime", Value: r.At.Time()}} // ns comes first
-		if asked {
+		if wantStorage {
 			out = append(out, bson.E{Key: "storageStats", Value: stats[1:]})
 		}
 		if bsonval.Position(d, "count") >= 0 {

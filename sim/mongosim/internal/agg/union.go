@@ -23,15 +23,17 @@ func parseUnion(_ string, value any) (Step, error) {
 			return nil, err
 		}
 	default:
-		return nil, mongoerr.New(mongoerr.FailedToParse, "the $unionWith stage specification must be an object or string, but found %s", bsonval.TypeName(value))
+		return nil, mongoerr.New(mongoerr.FailedToParse,
+			"the $unionWith stage specification must be an object or string, but found %s", bsonval.TypeName(value))
 	}
 	if u.collection == "" {
 		return nil, mongoerr.Unmodelled("$unionWith without coll")
 	}
-	if err := RefuseStages(u.pipeline, 31441, "%s is not allowed within a $unionWith's sub-pipeline", "$out", "$merge", "$changeStream"); err != nil {
+	if err := RefuseStages(u.pipeline, 31441, "%s is not allowed within a $unionWith's sub-pipeline",
+		"$out", "$merge", "$changeStream"); err != nil {
 		return nil, err
 	}
-	// What is wrong with the pipeline is wrong even without documents.
+	// Validate the sub-pipeline now, so that it fails even if there are no documents.
 	if _, err := ParseSteps(u.pipeline, false); err != nil {
 		return nil, err
 	}
@@ -44,7 +46,9 @@ func (u *union) parse(specification bson.D) (err error) {
 		case "coll":
 			text, ok := field.Value.(string)
 			if !ok {
-				return mongoerr.New(mongoerr.TypeMismatch, "BSON field '$unionWith.coll' is the wrong type '%s', expected type 'string'", bsonval.TypeName(field.Value))
+				return mongoerr.New(mongoerr.TypeMismatch,
+					"BSON field '$unionWith.coll' is the wrong type '%s', expected type 'string'",
+					bsonval.TypeName(field.Value))
 			}
 			u.collection = text
 		case "pipeline":
@@ -58,7 +62,7 @@ func (u *union) parse(specification bson.D) (err error) {
 	return nil
 }
 
-// run appends what the pipeline makes of the other collection.
+// Run appends the result of the sub-pipeline on the other collection.
 func (u *union) Run(r *Aggregation, in []bson.D) ([]bson.D, error) {
 	found, err := r.Database.Read(u.collection, u.pipeline, r.At)
 	if err != nil {

@@ -16,6 +16,7 @@ var bsonTypes = []struct {
 	{16, "int"}, {17, "timestamp"}, {18, "long"}, {19, "decimal"}, {-1, "minKey"}, {127, "maxKey"},
 }
 
+// TypeWanted returns the alias of a BSON type that is given by alias or number, as in $type.
 func TypeWanted(w any) (string, error) {
 	if alias, ok := w.(string); ok {
 		if alias == "number" {
@@ -40,7 +41,7 @@ func TypeWanted(w any) (string, error) {
 	return "", mongoerr.New(mongoerr.BadValue, "Invalid numerical type code: %d", number)
 }
 
-// typeName is a BSON type's alias. Source: MongoDB manual, "BSON Types".
+// TypeName returns the alias of a value's BSON type. Source: MongoDB manual, "BSON Types".
 func TypeName(v any) string {
 	switch v.(type) {
 	case Missing:

@@ -11,32 +11,33 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// Collations compare text by the rules of a language, so that "a" can equal "A" and "á". Source:
+// Collations compare strings by the rules of a language, so that "a" can equal "A" and "á". Source:
 // manual, "Collation".
 //
-// What is compared with a collation is folded first: in the place of each text stands its collation
-// key. What is equal then has the same key, and the order of the keys is the order of the texts. So
-// conditions, sort orders and indexes need to know nothing of collations.
+// Values are folded before they are compared: each string is replaced by its collation key. Equal
+// strings have the same key, and keys sort like their strings. So filters, sorts and indexes need
+// no knowledge of collations.
 
-// collation is one that is not simple.
+// Collation is any collation other than the simple (binary) one.
 type Collation struct {
-	Options  bson.D // all of them, as listIndexes shows them
+	Options  bson.D // with defaults, as listIndexes shows them
 	collator *collate.Collator
 	buffer   collate.Buffer
 }
 
-// collationDefaults are the options with the only values that the model has, but for those that
-// parseCollation reads. Source: manual, "Collation Document".
+// collationDefaults are the default options. Only locale, strength and numericOrdering may be
+// changed in the model. Source: manual, "Collation Document".
 var collationDefaults = bson.D{
 	{Key: "locale"}, {Key: "caseLevel", Value: false}, {Key: "caseFirst", Value: "off"}, {Key: "strength", Value: int32(3)},
 	{Key: "numericOrdering", Value: false}, {Key: "alternate", Value: "non-ignorable"}, {Key: "maxVariable", Value: "punct"},
 	{Key: "normalization", Value: false}, {Key: "backwards", Value: false}, {Key: "version", Value: "57.1"},
 }
 
-// ownRules are locales whose defaults are not these.
-var ownRules = []string{"da", "fr_CA", "mt", "th"}
+// specialLocales have other defaults, and are not modelled.
+var specialLocales = []string{"da", "fr_CA", "mt", "th"}
 
-// parseCollation returns nil for the simple collation, which compares bytes.
+// ParseCollation compiles a collation document. It returns nil for the simple collation, which
+// compares bytes.
 func ParseCollation(given bson.D) (*Collation, error) {
 	given, err := NormalizeDocument(given)
 	if err != nil || len(given) == 0 {
@@ -48,7 +49,8 @@ func ParseCollation(given bson.D) (*Collation, error) {
 		if i < 0 {
 			return nil, mongoerr.New(40415, "BSON field 'collation.%s' is an unknown field.", field.Key)
 		}
-		if !slices.Contains([]string{"locale", "strength", "numericOrdering"}, field.Key) && Compare(field.Value, options[i].Value) != 0 {
+		if !slices.Contains([]string{"locale", "strength", "numericOrdering"}, field.Key) &&
+			Compare(field.Value, options[i].Value) != 0 {
 			return nil, mongoerr.Unmodelled("a collation with " + field.Key + ": " + Format(field.Value))
 		}
 		options[i].Value = field.Value
@@ -70,7 +72,9 @@ func ParseCollation(given bson.D) (*Collation, error) {
 	strength, ok := WholeNumber(Get(options, "strength"))
 	switch {
 	case !ok || strength < 1 || strength > 5:
-		return nil, mongoerr.New(mongoerr.BadValue, "Enumeration value '%s' for field 'collation.strength' is not a valid value.", Format(Get(options, "strength")))
+		return nil, mongoerr.New(mongoerr.BadValue,
+			"Enumeration value '%s' for field 'collation.strength' is not a valid value.",
+			Format(Get(options, "strength")))
 	case strength > 3:
 		return nil, mongoerr.Unmodelled("a collation with strength 4 or 5; 1, 2 and 3 are")
 	}
@@ -89,13 +93,13 @@ func localeNamed(locale string) (language.Tag, error) {
 	}
 	base, _ := tag.Base()
 	known := slices.ContainsFunc(collate.Supported(), func(t language.Tag) bool { b, _ := t.Base(); return b == base })
-	if !known || strings.Contains(locale, "@") || slices.Contains(ownRules, locale) {
+	if !known || strings.Contains(locale, "@") || slices.Contains(specialLocales, locale) {
 		return tag, mongoerr.Unmodelled("a collation with the locale " + locale)
 	}
 	return tag, nil
 }
 
-// fold puts collation keys in the place of text. Numbers, dates and names of fields stay.
+// Fold replaces strings with their collation keys. Other values and field names are unchanged.
 func (c *Collation) Fold(v any) any {
 	switch v := v.(type) {
 	case string:
@@ -119,6 +123,7 @@ func (c *Collation) key(text string) string {
 	return string(c.collator.KeyFromString(&c.buffer, text))
 }
 
+// Document is Fold for a document.
 func (c *Collation) Document(d bson.D) bson.D {
 	out := make(bson.D, len(d))
 	for i := range d {

@@ -10,11 +10,12 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// class is the place of a BSON type in the order across types. Types of one class are compared by
-// value. Source: MongoDB manual, "Comparison/Sort Order"; the numbers keep the server's order
+// Class is the rank of a BSON type in the cross-type sort order. Types of one class are compared by
+// value. Source: MongoDB manual, "Comparison/Sort Order". The numbers follow the server's order
 // (canonicalizeBSONType) and are all between 1 and 127, which the key encoding relies on.
 type Class uint8
 
+// The classes, in sort order.
 const (
 	ClassMinKey    Class = 1
 	ClassUndefined Class = 2 // and missing
@@ -35,6 +36,7 @@ const (
 	ClassMaxKey    Class = 127
 )
 
+// ClassOf returns the class of a canonical value.
 func ClassOf(v any) Class {
 	switch v.(type) {
 	case string, bson.Symbol:
@@ -74,7 +76,7 @@ func ClassOf(v any) Class {
 	}
 }
 
-// compare orders two canonical values as MongoDB sorts them.
+// Compare orders two canonical values as MongoDB sorts them.
 func Compare(a, b any) int {
 	if x, ok := a.(string); ok {
 		if y, ok := b.(string); ok {
@@ -120,7 +122,7 @@ func Compare(a, b any) int {
 	return 0 // the classes with one value
 }
 
-// equal reports whether two values are the same to a query: equal numbers of different types are.
+// Equal reports whether two values are equal in a query. Numbers of different types can be equal.
 func Equal(a, b any) bool {
 	switch x := a.(type) {
 	case string:
@@ -138,8 +140,8 @@ func Equal(a, b any) bool {
 	return Compare(a, b) == 0
 }
 
-// identical reports whether two values have the same type and encoding, so that writing one over
-// the other changes nothing.
+// Identical reports whether two values have the same type and encoding, so that overwriting one
+// with the other changes nothing.
 func Identical(a, b any) bool {
 	switch x := a.(type) {
 	case string:
@@ -167,6 +169,7 @@ func Identical(a, b any) bool {
 	return false
 }
 
+// IdenticalDocuments is Identical for documents.
 func IdenticalDocuments(x, y bson.D) bool {
 	if len(x) != len(y) {
 		return false
@@ -182,6 +185,7 @@ func IdenticalDocuments(x, y bson.D) bool {
 	return true
 }
 
+// IdenticalArrays is Identical for arrays.
 func IdenticalArrays(x, y bson.A) bool {
 	if len(x) != len(y) {
 		return false
@@ -194,9 +198,8 @@ func IdenticalArrays(x, y bson.A) bool {
 	return true
 }
 
-// compareDocuments goes field by field: first the class of the value, then the name, then the
-// value; the shorter of two documents that agree so far is the smaller. Source: manual,
-// "Comparison/Sort Order", "Objects".
+// CompareDocuments compares field by field: the value's class, then the name, then the value. A
+// prefix sorts before the longer document. Source: manual, "Comparison/Sort Order", "Objects".
 func CompareDocuments(x, y bson.D) int {
 	for i := range min(len(x), len(y)) {
 		if c := cmp.Compare(ClassOf(x[i].Value), ClassOf(y[i].Value)); c != 0 {
@@ -212,6 +215,7 @@ func CompareDocuments(x, y bson.D) int {
 	return cmp.Compare(len(x), len(y))
 }
 
+// CompareArrays compares element by element. A prefix sorts before the longer array.
 func CompareArrays(x, y bson.A) int {
 	for i := range min(len(x), len(y)) {
 		if c := Compare(x[i], y[i]); c != 0 {
@@ -244,8 +248,8 @@ func text(v any) string {
 	return string(v.(bson.Symbol))
 }
 
-// compareNumbers compares by value, whatever the types. NaN equals itself and is below every other
-// number.
+// CompareNumbers compares numbers of any type by value. NaN equals itself and sorts below every
+// other number.
 func CompareNumbers(a, b any) int {
 	x, xInt := Integer(a)
 	y, yInt := Integer(b)
@@ -256,7 +260,7 @@ func CompareNumbers(a, b any) int {
 	g, gIs := b.(float64)
 	switch {
 	case fIs && gIs:
-		return cmp.Compare(f, g) // orders NaN first, and takes -0 for 0
+		return cmp.Compare(f, g) // NaN sorts first, and -0 equals 0
 	case fIs && yInt:
 		return -compareIntFloat(y, f)
 	case xInt && gIs:
@@ -265,7 +269,7 @@ func CompareNumbers(a, b any) int {
 	return compareDecimals(a, b)
 }
 
-// integer returns the value of an int32 or int64.
+// Integer returns the value of an int32 or int64.
 func Integer(v any) (int64, bool) {
 	switch v := v.(type) {
 	case int32:
@@ -276,7 +280,7 @@ func Integer(v any) (int64, bool) {
 	return 0, false
 }
 
-// compareIntFloat is exact also where a float64 cannot hold the integer.
+// compareIntFloat is exact even if a float64 cannot represent the integer.
 func compareIntFloat(n int64, f float64) int {
 	switch {
 	case math.IsNaN(f):
@@ -299,8 +303,8 @@ func compareDecimals(a, b any) int {
 	return x.Cmp(y)
 }
 
-// rational returns the exact value of a number, or its place outside the finite ones: -2 NaN, -1
-// and 1 the infinities.
+// Rational returns the exact value of a finite number. Otherwise special is -2 for NaN, -1 for -Inf
+// and 1 for +Inf.
 func Rational(v any) (exact *big.Rat, special int) {
 	switch v := v.(type) {
 	case int32:

@@ -10,22 +10,21 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// Arithmetic on Decimal128 by IEEE 754-2008, as servers do it: a result has at most 34 digits, a
-// half goes to the even digit, and zeros at the end count: 1.10 + 2.20 is 3.30. Source:
+// Decimal128 arithmetic follows IEEE 754-2008, as on the server: a result has at most 34 digits,
+// ties round to even, and trailing zeros are significant (1.10 + 2.20 is 3.30). Source:
 // src/mongo/platform/decimal128.h.
 
 const decimalDigits = 34
 
-// scaled is a number that is neither infinite nor NaN: digits * 10^exponent, with a sign, which
-// zero has, too.
+// scaled is a finite number, digits * 10^exponent. The sign is separate, so zero has one too.
 type scaled struct {
-	digits   *big.Int // not below zero
+	digits   *big.Int // never negative
 	exponent int
 	negative bool
 }
 
-// scale reads a number of any type. A double counts with 15 digits, zeros at the end among them.
-// Source: src/mongo/platform/decimal128.cpp, the constructor for doubles.
+// scale converts a number of any type. A double gets 15 digits, including trailing zeros. Source:
+// src/mongo/platform/decimal128.cpp, the constructor for doubles.
 func scale(v any) (scaled, bool) {
 	if n, ok := Integer(v); ok {
 		digits := big.NewInt(n)
@@ -46,16 +45,16 @@ func scale(v any) (scaled, bool) {
 	return scaled{digits.Abs(digits), exponent, high>>63 == 1}, true
 }
 
-// value rounds to what a Decimal128 can hold.
+// value rounds to a Decimal128.
 func (d scaled) value() bson.Decimal128 {
 	digits, exponent := d.digits, d.exponent
-	if more := max(len(digits.String())-decimalDigits, bson.MinDecimal128Exp-exponent); more > 0 {
-		unit, rest := powerOfTen(more), new(big.Int)
+	if excess := max(len(digits.String())-decimalDigits, bson.MinDecimal128Exp-exponent); excess > 0 {
+		unit, rest := powerOfTen(excess), new(big.Int)
 		digits, rest = new(big.Int).QuoRem(digits, unit, rest)
 		if half := rest.Lsh(rest, 1).Cmp(unit); half > 0 || half == 0 && digits.Bit(0) == 1 {
 			digits.Add(digits, big.NewInt(1))
 		}
-		exponent += more
+		exponent += excess
 	}
 	rounded, ok := bson.ParseDecimal128FromBigInt(digits, exponent)
 	if !ok {
@@ -70,9 +69,10 @@ func (d scaled) value() bson.Decimal128 {
 
 func powerOfTen(n int) *big.Int { return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(n)), nil) }
 
+// IsDecimal reports whether v is a Decimal128.
 func IsDecimal(v any) bool { _, is := v.(bson.Decimal128); return is }
 
-// decimally computes with two numbers of which one is a decimal.
+// Decimally applies compute to two numbers, at least one of which is a decimal.
 func Decimally(a, b any, compute func(x, y scaled) scaled) (any, error) {
 	x, okX := scale(a)
 	y, okY := scale(b)
@@ -105,13 +105,13 @@ func multiplyScaled(x, y scaled) scaled {
 	return scaled{new(big.Int).Mul(x.digits, y.digits), x.exponent + y.exponent, x.negative != y.negative}
 }
 
-// divideScaled divides by what is not zero.
+// DivideScaled returns x/y. y must not be zero.
 func DivideScaled(x, y scaled) scaled {
-	const extra = 2*decimalDigits + 2 // so that there is always more than a Decimal128 can hold
+	const extra = 2*decimalDigits + 2 // always more digits than a Decimal128 holds
 	digits, rest := new(big.Int).QuoRem(new(big.Int).Mul(x.digits, powerOfTen(extra)), y.digits, new(big.Int))
 	d := scaled{digits, x.exponent - y.exponent - extra, x.negative != y.negative}
 	if rest.Sign() != 0 {
-		digits.SetBit(digits, 0, 1) // what is left is too small to see, but it decides a half
+		digits.SetBit(digits, 0, 1) // sticky bit: the remainder breaks a rounding tie
 		return d
 	}
 	for ten := big.NewInt(10); d.exponent < x.exponent-y.exponent; d.exponent++ {
@@ -124,7 +124,8 @@ func DivideScaled(x, y scaled) scaled {
 	return d
 }
 
-// isMultiple divides as decimals, so that 0.3 is a multiple of 0.1. The divisor is not zero.
+// IsMultiple reports whether v is a multiple of a non-zero divisor. It divides as decimals, so 0.3
+// is a multiple of 0.1.
 func IsMultiple(v, divisor any) bool {
 	x, okX := scale(v)
 	y, okY := scale(divisor)

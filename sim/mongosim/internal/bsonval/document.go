@@ -12,15 +12,16 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// missing stands for a field that is not there. It is never stored.
+// Missing represents an absent field. It is never stored.
 type Missing struct{}
 
+// IsMissing reports whether v is Missing.
 func IsMissing(v any) bool {
 	_, is := v.(Missing)
 	return is
 }
 
-// get returns the value of a top-level field, or missing{}.
+// Get returns the value of a top-level field, or Missing.
 func Get(d bson.D, name string) any {
 	for i := range d {
 		if d[i].Key == name {
@@ -30,7 +31,7 @@ func Get(d bson.D, name string) any {
 	return Missing{}
 }
 
-// position returns the place of a top-level field, or -1.
+// Position returns the index of a top-level field, or -1.
 func Position(d bson.D, name string) int {
 	for i := range d {
 		if d[i].Key == name {
@@ -40,7 +41,7 @@ func Position(d bson.D, name string) int {
 	return -1
 }
 
-// arrayAsDocument names the elements of an array by their positions, as BSON does.
+// ArrayAsDocument converts an array to a document keyed by index, as BSON encodes it.
 func ArrayAsDocument(a bson.A) bson.D {
 	d := make(bson.D, len(a))
 	for i, v := range a {
@@ -49,7 +50,7 @@ func ArrayAsDocument(a bson.A) bson.D {
 	return d
 }
 
-// withIDFirst returns the document with _id as its first field, as servers store it.
+// WithIDFirst returns the document with _id as its first field, as the server stores it.
 func WithIDFirst(d bson.D) bson.D {
 	i := Position(d, "_id")
 	if i <= 0 {
@@ -61,15 +62,14 @@ func WithIDFirst(d bson.D) bson.D {
 	return append(out, d[i+1:]...)
 }
 
-// Limits of the server. Source: MongoDB manual, "MongoDB Limits and Thresholds"; the nesting of
-// stored documents is the server's maxBSONDepth (200) less the 20 levels that it keeps for itself
-// (src/mongo/bson/bson_depth.h).
+// Server limits. Source: MongoDB manual, "MongoDB Limits and Thresholds". MaxDepth is the server's
+// maxBSONDepth (200) minus the 20 levels that it reserves (src/mongo/bson/bson_depth.h).
 const (
 	MaxDocumentSize = 16 * 1024 * 1024
 	MaxDepth        = 180
 )
 
-// size returns the number of bytes of the document's BSON encoding.
+// Size returns the length of the document's BSON encoding.
 func Size(d bson.D) int {
 	n := 5
 	for i := range d {
@@ -78,6 +78,7 @@ func Size(d bson.D) int {
 	return n
 }
 
+// ValueSize returns the length of a value's BSON encoding, without type byte and field name.
 func ValueSize(v any) int {
 	switch v := v.(type) {
 	case string:
@@ -113,10 +114,11 @@ func ValueSize(v any) int {
 		}
 		return n
 	default:
-		return 0 // null, undefined, the two ends
+		return 0 // null, undefined, MinKey, MaxKey
 	}
 }
 
+// Digits returns the number of decimal digits of a non-negative integer.
 func Digits(i int) int {
 	n := 1
 	for ; i >= 10; i /= 10 {
@@ -125,7 +127,7 @@ func Digits(i int) int {
 	return n
 }
 
-// tooDeep reports whether a value nests deeper than the remaining levels.
+// TooDeep reports whether a value is nested more than levels deep.
 func TooDeep(v any, levels int) bool {
 	switch v := v.(type) {
 	case bson.D:
@@ -136,7 +138,8 @@ func TooDeep(v any, levels int) bool {
 	return false
 }
 
-// checkID refuses what may not be an _id. Source: MongoDB manual, "Documents", "The _id Field".
+// CheckID rejects values that are invalid as an _id. Source: MongoDB manual, "Documents", "The _id
+// Field".
 func CheckID(id any) *store.Error {
 	switch id := id.(type) {
 	case bson.A:
@@ -156,7 +159,7 @@ func CheckID(id any) *store.Error {
 	return nil
 }
 
-// wholeNumber reads an integer of any numeric type.
+// WholeNumber returns the value of a number of any type, if it is an integer.
 func WholeNumber(v any) (int64, bool) {
 	if n, ok := Integer(v); ok {
 		return n, true
@@ -172,8 +175,8 @@ func WholeNumber(v any) (int64, bool) {
 	return 0, false
 }
 
-// truth is how MongoDB reads a value as yes or no: everything but false, zero, null, and missing is
-// yes.
+// Truth converts a value to a boolean as MongoDB does: everything except false, zero, null,
+// undefined and missing is true.
 func Truth(v any) bool {
 	switch v := v.(type) {
 	case bool:
@@ -186,7 +189,7 @@ func Truth(v any) bool {
 	return true
 }
 
-// float reads a number that is not a decimal.
+// Float converts an int32, int64 or double to float64.
 func Float(v any) (float64, bool) {
 	if n, ok := Integer(v); ok {
 		return float64(n), true
@@ -195,7 +198,7 @@ func Float(v any) (float64, bool) {
 	return f, ok
 }
 
-// truncated returns the whole part of a number.
+// Truncated returns the integer part of a number.
 func Truncated(v any) (int64, bool) {
 	if n, ok := Integer(v); ok {
 		return n, true
@@ -208,11 +211,13 @@ func Truncated(v any) (int64, bool) {
 	return whole.Int64(), whole.IsInt64()
 }
 
+// Absent reports whether v is null, undefined or missing.
 func Absent(v any) bool {
 	c := ClassOf(v)
 	return c == ClassNull || c == ClassUndefined
 }
 
+// IsNaN reports whether v is a double or decimal NaN.
 func IsNaN(v any) bool {
 	switch v := v.(type) {
 	case float64:

@@ -10,7 +10,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// format writes a value the way servers write it into error messages.
+// Format formats a value as the server does in error messages.
 func Format(v any) string {
 	var b strings.Builder
 	formatTo(&b, v)

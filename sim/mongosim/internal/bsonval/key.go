@@ -9,18 +9,17 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// Index keys are byte strings whose plain order is the order of the values they stand for, so that
-// an index compares keys without looking at types. A descending component has all its bits
-// inverted.
+// Index keys are byte strings that sort like the values they encode, so an index compares keys
+// without regard to types. A descending component has all its bits inverted.
 //
-// Every value's encoding starts with its class, a byte between 1 and 127 (128 to 254 when
-// inverted), and no encoding is the beginning of another. So 0xFF after a whole number of
-// components stands above all keys that begin with them, and a class byte alone stands below all
-// values of the class.
+// Every encoding starts with the value's class, a byte between 1 and 127 (128 to 254 when
+// inverted), and no encoding is a prefix of another. So a class byte alone sorts below all values
+// of that class.
 
+// Above, appended to complete key components, sorts after every key that starts with them.
 const Above = "\xff"
 
-// appendKey appends the encoding of one component.
+// AppendKey appends the encoding of one key component.
 func AppendKey(b []byte, v any, descending bool) []byte {
 	start := len(b)
 	b = AppendValue(b, v)
@@ -30,21 +29,23 @@ func AppendKey(b []byte, v any, descending bool) []byte {
 	return b
 }
 
+// Invert flips all bits of b, which reverses its sort order.
 func Invert(b []byte) {
 	for i := range b {
 		b[i] = ^b[i]
 	}
 }
 
-// keyRoom is enough for nearly all keys: a buffer that begins with less grows several times.
+// KeyRoom is a buffer capacity that fits nearly all keys without growing.
 const KeyRoom = 128
 
-// keyOf returns the encoding of one ascending value.
+// KeyOf returns the ascending encoding of one value.
 func KeyOf(v any) string {
 	var buffer [64]byte
 	return string(AppendValue(buffer[:0], v))
 }
 
+// AppendValue appends the ascending encoding of one value.
 func AppendValue(b []byte, v any) []byte {
 	c := ClassOf(v)
 	b = append(b, byte(c))
@@ -93,8 +94,8 @@ func AppendValue(b []byte, v any) []byte {
 	return b // the classes with one value
 }
 
-// appendDocument writes class, name and value of each field, in the order in which compareDocuments
-// looks at them.
+// appendDocument encodes each field's class, name and value, in the order that CompareDocuments
+// compares them.
 func appendDocument(b []byte, d bson.D) []byte {
 	for i := range d {
 		b = append(b, byte(ClassOf(d[i].Value)))
@@ -104,7 +105,7 @@ func appendDocument(b []byte, d bson.D) []byte {
 	return append(b, 0)
 }
 
-// appendText ends a string by 00 01, and writes a zero byte in it as 00 FF.
+// appendText terminates a string with 00 01, and escapes a zero byte as 00 FF.
 func appendText(b []byte, s string) []byte {
 	for {
 		i := strings.IndexByte(s, 0)
@@ -116,8 +117,8 @@ func appendText(b []byte, s string) []byte {
 	}
 }
 
-// appendNumber writes the largest float64 that is not above the number, and then what is left,
-// which is nothing for all but huge integers and decimals.
+// appendNumber encodes the largest float64 not above the number, then the remainder. The remainder
+// is zero except for huge integers and decimals.
 func appendNumber(b []byte, v any) []byte {
 	switch v := v.(type) {
 	case int32:
@@ -144,7 +145,7 @@ func appendFloat(b []byte, f float64) []byte {
 		return binary.BigEndian.AppendUint64(b, 0)
 	}
 	if f == 0 {
-		f = 0 // also for -0
+		f = 0 // normalize -0
 	}
 	bits := math.Float64bits(f)
 	if bits>>63 == 1 {
@@ -169,7 +170,7 @@ func appendRational(b []byte, exact *big.Rat) []byte {
 		floor = math.Nextafter(floor, math.Inf(-1))
 	}
 	if math.IsInf(floor, -1) {
-		// Below all float64: counted from a number that is below all decimals.
+		// Below every float64: encode the offset from a number that is below every decimal.
 		rest.SetInt(powerOfTen(decimalShift))
 		return appendRest(appendFloat(b, floor), rest.Add(rest, exact))
 	}
@@ -177,8 +178,7 @@ func appendRational(b []byte, exact *big.Rat) []byte {
 	return appendRest(appendFloat(b, floor), rest.Sub(exact, rest))
 }
 
-// appendRest writes a number that is not negative: nothing, or the number of its digits and the
-// digits.
+// appendRest encodes a non-negative remainder: a zero byte, or the digit count and the digits.
 func appendRest(b []byte, rest *big.Rat) []byte {
 	if rest.Sign() == 0 {
 		return append(b, 0)
@@ -191,8 +191,8 @@ func appendRest(b []byte, rest *big.Rat) []byte {
 	return append(append(b, strings.TrimRight(digits, "0")...), 0)
 }
 
-// scramble hashes an encoded _id with the seed (FNV-1a, then the finalizer of MurmurHash3: both
-// public domain).
+// Scramble hashes a string, such as an encoded _id, with a seed (FNV-1a, then the MurmurHash3
+// finalizer; both are public domain).
 func Scramble(seed uint64, id string) uint64 {
 	h := seed ^ 0xcbf29ce484222325
 	for i := range len(id) {

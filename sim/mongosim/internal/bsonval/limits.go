@@ -13,11 +13,12 @@ const (
 	maxPathLength = 200 // components, as on a server
 	maxValueDepth = 200
 	MaxValueSize  = 64 << 20  // of one computed value
-	MaxStageSize  = 512 << 20 // of all that one stage computes
-	// ElementCost is what a field or an array element counts beside its content.
+	MaxStageSize  = 512 << 20 // of one stage's total output
+	// ElementCost is the overhead charged for each field or array element.
 	ElementCost = 16
 )
 
+// CheckPathLength rejects a dotted path with too many components.
 func CheckPathLength(path string) error {
 	if len(path) >= maxPathLength && strings.Count(path, ".") >= maxPathLength {
 		return mongoerr.New(mongoerr.Overflow, "FieldPath is too long: more than %d components", maxPathLength)
@@ -25,10 +26,10 @@ func CheckPathLength(path string) error {
 	return nil
 }
 
-// budget is how many bytes may still be computed.
+// Budget is the number of bytes that may still be computed.
 type Budget int
 
-// reserve is for a value that has not been built yet.
+// Reserve charges size bytes for a value that has not been built yet.
 func (b *Budget) Reserve(size int) error {
 	if *b -= Budget(size); *b < 0 {
 		return mongoerr.New(mongoerr.ExceededMemoryLimit,
@@ -38,7 +39,8 @@ func (b *Budget) Reserve(size int) error {
 	return nil
 }
 
-// spend charges a value. It stops at the limit: parts that are shared can add up to any size.
+// Spend charges the size of a value. It stops walking at the limit, because shared parts can add up
+// to any size.
 func (b *Budget) Spend(v any) error { return b.walk(v, maxValueDepth) }
 
 func (b *Budget) walk(v any, levels int) (err error) {
@@ -64,8 +66,8 @@ func (b *Budget) walk(v any, levels int) (err error) {
 	return b.Reserve(ElementCost)
 }
 
-// checkSize refuses to build a value of so many bytes.
+// CheckSize rejects a size above MaxValueSize.
 func CheckSize(size int) error {
-	room := Budget(MaxValueSize)
-	return room.Reserve(size)
+	budget := Budget(MaxValueSize)
+	return budget.Reserve(size)
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// appendPlainKey encodes the key of a document that has no array on the way of any field.
+// AppendPlainKey appends a document's index key. single is false if a path meets an array, in which
+// case the document is multikey.
 func AppendPlainKey(b []byte, d bson.D, fields []KeyField) (key []byte, single bool) {
 	for i := range fields {
 		var v any = d
@@ -31,6 +32,7 @@ func AppendPlainKey(b []byte, d bson.D, fields []KeyField) (key []byte, single b
 	return b, true
 }
 
+// EncodeRow appends the index key for one value per field.
 func EncodeRow(b []byte, row []any, fields []KeyField) []byte {
 	for i, v := range row {
 		b = AppendKey(b, v, fields[i].Descending)
@@ -38,11 +40,10 @@ func EncodeRow(b []byte, row []any, fields []KeyField) []byte {
 	return b
 }
 
-// expand returns the rows of values that a document has for the fields: one row, or one for each
-// element of the array that lies on the way. Several fields may go through the same array, but two
-// different arrays are refused. An empty array is indexed as undefined. Source: manual, "Multikey
-// Indexes"; the elements' order of visits follows the server's key generator
-// (src/mongo/db/index/btree_key_generator.h).
+// Expand returns a document's index entries as rows of values: one row, or one per element of an
+// array on the paths. Several fields may traverse the same array, but parallel arrays are an error.
+// An empty array is indexed as undefined. Source: manual, "Multikey Indexes"; elements are visited
+// in the order of the server's key generator (src/mongo/db/index/btree_key_generator.h).
 func Expand(d bson.D, fields []KeyField) ([][]any, error) {
 	g := &generator{fields: fields}
 	values, rests := make([]any, len(fields)), make([][]string, len(fields))
@@ -58,13 +59,13 @@ type generator struct {
 	rows   [][]any
 }
 
-// arrayAt is where a field's path runs into an array.
+// arrayAt is an array that a field's path traverses.
 type arrayAt struct {
 	array bson.A
 	path  string
 }
 
-// expand goes on from values, each with the rest of its path. It owns neither slice.
+// expand continues from values, each with its remaining path. It modifies neither slice.
 func (g *generator) expand(values []any, rests [][]string) error {
 	values, rests = slices.Clone(values), slices.Clone(rests)
 	found := make([]*arrayAt, len(values))
@@ -108,8 +109,7 @@ func (g *generator) expand(values []any, rests [][]string) error {
 	return nil
 }
 
-// element marks a value that was taken out of an array at the end of its path: not to be opened
-// again.
+// element wraps an array element at the end of its path, so that it is not expanded again.
 type element struct{ value any }
 
 // advance follows the rest of a path down to its end or to an array.
@@ -136,7 +136,7 @@ func (g *generator) advance(i int, v any, rest []string) (any, []string, *arrayA
 	}
 }
 
-// enter goes from an array to one of its elements.
+// enter steps from an array into one of its elements.
 func (g *generator) enter(array bson.A, v any, rest []string) (any, []string) {
 	if len(rest) == 0 {
 		return element{v}, nil

@@ -11,14 +11,14 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// Inside the model a BSON value has exactly one Go type: string, bool, int32, int64, float64, nil
+// Inside the model each BSON type has exactly one Go type: string, bool, int32, int64, float64, nil
 // for null, and the bson package's DateTime, Timestamp, ObjectID, Binary, D, A, Decimal128, Regex,
-// JavaScript, Symbol, CodeWithScope, DBPointer, Undefined, MinKey and MaxKey. Commands are brought
-// into this form at the border, the way the driver would encode them, so that nothing behind it has
-// to think about time.Time or int.
+// JavaScript, Symbol, CodeWithScope, DBPointer, Undefined, MinKey and MaxKey. Commands are
+// converted to this canonical form on entry, as the driver would encode them, so no other code
+// handles time.Time or int.
 
-// normalizeDocument returns the canonical form of the document. What is canonical already is not
-// copied.
+// NormalizeDocument returns the canonical form of a document. Parts that are already canonical are
+// not copied.
 func NormalizeDocument(d bson.D) (bson.D, error) {
 	for i := range d {
 		value, changed, err := Normalize(d[i].Value)
@@ -32,7 +32,7 @@ func NormalizeDocument(d bson.D) (bson.D, error) {
 	return d, nil
 }
 
-// normalizeFrom copies a document whose field i is the first that had to change.
+// normalizeFrom copies a document whose first non-canonical field is at index i.
 func normalizeFrom(d bson.D, i int, value any) (bson.D, error) {
 	out := make(bson.D, len(d))
 	copy(out, d)
@@ -65,7 +65,7 @@ func normalizeArray(a bson.A) (bson.A, bool, error) {
 	return out, copied, nil
 }
 
-// normalize returns the canonical form of a value, and whether it differs from what was given.
+// Normalize returns the canonical form of a value, and whether it differs from the input.
 func Normalize(given any) (any, bool, error) {
 	switch v := given.(type) {
 	case nil, string, bool, int32, int64, float64, bson.DateTime, bson.Timestamp, bson.ObjectID, bson.Binary,
@@ -78,7 +78,7 @@ func Normalize(given any) (any, bool, error) {
 		}
 		out, err := NormalizeDocument(v)
 		if err == nil && (len(v) == 0 || &out[0] == &v[0]) {
-			return given, false, nil // out would be put into a new interface
+			return given, false, nil // returning out would allocate an interface value
 		}
 		return out, len(v) > 0, err
 	case bson.A:
@@ -118,7 +118,7 @@ func Normalize(given any) (any, bool, error) {
 	}
 }
 
-// narrow encodes a Go int as the driver does: 32 bits if it fits.
+// Narrow encodes a Go int as the driver does: as an int32 if it fits.
 func Narrow(n int64) any {
 	if n >= math.MinInt32 && n <= math.MaxInt32 {
 		return int32(n)
@@ -184,7 +184,7 @@ func normalizeReflect(v any) (any, error) {
 func normalizeSlice(r reflect.Value) (out any, done bool, err error) {
 	switch r.Type().Elem() {
 	case reflect.TypeFor[byte](), reflect.TypeFor[bson.E]():
-		return nil, false, nil // binary, or a document under another name
+		return nil, false, nil // binary, or a named document type
 	}
 	if r.Kind() == reflect.Slice && r.IsNil() {
 		return nil, true, nil
@@ -198,13 +198,14 @@ func normalizeSlice(r reflect.Value) (out any, done bool, err error) {
 	return array, true, nil
 }
 
-// plain returns the canonical form of a value in whose place any other plain value can stand.
+// Plain returns the canonical form of a simple scalar. Such values are interchangeable in a
+// compiled filter or expression.
 func Plain(value any) (canonical any, is bool) {
 	switch value.(type) {
 	case nil, string, bool, int32, int64, float64, bson.DateTime, bson.Timestamp, bson.ObjectID:
 		return value, true
 	case time.Time, int:
-		canonical, _, _ = Normalize(value) // which these types cannot fail
+		canonical, _, _ = Normalize(value) // cannot fail for these types
 		return canonical, true
 	}
 	return nil, false

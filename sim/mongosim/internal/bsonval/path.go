@@ -9,7 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// splitPath returns the components of a dotted path.
+// SplitPath returns the components of a dotted path.
 func SplitPath(path string) []string {
 	if strings.IndexByte(path, '.') < 0 {
 		return []string{path}
@@ -17,7 +17,7 @@ func SplitPath(path string) []string {
 	return strings.Split(path, ".")
 }
 
-// arrayIndex reads a path component as a position in an array: decimal, without leading zeros.
+// ArrayIndex parses a path component as an array index: decimal, without leading zeros.
 func ArrayIndex(component string) (int, bool) {
 	if component == "" || len(component) > 9 || len(component) > 1 && component[0] == '0' {
 		return 0, false
@@ -31,8 +31,8 @@ func ArrayIndex(component string) (int, bool) {
 	return n, err == nil
 }
 
-// visitPath visits the values at a path, as $lookup and distinct see them. An array stands for its
-// elements, unless the next component is a position in it.
+// VisitPath visits the values at a path, as $lookup and distinct see them. An array is expanded to
+// its elements, unless the next component is an index.
 func VisitPath(v any, path []string, visit func(any)) {
 	switch a, isArray := v.(bson.A); {
 	case IsMissing(v):
@@ -53,7 +53,7 @@ func VisitPath(v any, path []string, visit func(any)) {
 	}
 }
 
-// checkFieldPath refuses a path that no stage and no expression may name
+// CheckFieldPath rejects a path that is invalid in stages and expressions
 // (src/mongo/db/pipeline/field_path.cpp).
 func CheckFieldPath(path string, components []string) error {
 	switch {
@@ -73,6 +73,7 @@ func CheckFieldPath(path string, components []string) error {
 	return nil
 }
 
+// CheckFieldName rejects a name that is invalid as a component of a field path.
 func CheckFieldName(name string) error {
 	switch {
 	case name == "":
@@ -85,8 +86,8 @@ func CheckFieldName(name string) error {
 	return nil
 }
 
-// follow goes down a path. Through an array it collects what each of its documents has there.
-// Source: manual, "Field Paths" and "Aggregation Expressions".
+// Follow returns the value at a path. At an array, it collects the values from each of its
+// documents. Source: manual, "Field Paths" and "Aggregation Expressions".
 func Follow(v any, path []string) any {
 	for i, component := range path {
 		switch x := v.(type) {
@@ -109,9 +110,10 @@ func Follow(v any, path []string) any {
 	return v
 }
 
+// LastComponent returns the last component of a dotted path.
 func LastComponent(path string) string { return path[strings.LastIndexByte(path, '.')+1:] }
 
-// replaceAt returns a copy of a document with another value at the path, or without it.
+// ReplaceAt returns a copy of d with value at the path. Missing removes the field.
 func ReplaceAt(d bson.D, parts []string, value any) bson.D {
 	out := append(make(bson.D, 0, len(d)+1), d...)
 	i := Position(out, parts[0])
@@ -134,7 +136,7 @@ func ReplaceAt(d bson.D, parts []string, value any) bson.D {
 	return append(out, bson.E{Key: parts[0], Value: value})
 }
 
-// inside returns a field of a document, or an element of an array.
+// Inside returns a field of a document or an element of an array, or Missing.
 func Inside(v any, part string) any {
 	switch v := v.(type) {
 	case bson.D:

@@ -10,26 +10,27 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// pattern is a regular expression, for one of two engines.
+// Pattern is a regular expression, compiled for one of two engines.
 type Pattern struct {
 	linear       *regexp.Regexp
 	backtracking *regexp2.Regexp
 }
 
-// matches: a regular expression matches strings, and a stored regular expression that is the same.
-// The error says that it could not be decided.
-func (p Pattern) Matches(v, same any) (bool, error) {
+// Matches reports whether v is a matching string, or a stored regular expression equal to source.
+// It returns an error if the engine fails.
+func (p Pattern) Matches(v, source any) (bool, error) {
 	switch v := v.(type) {
 	case string:
 		return p.Match(v)
 	case bson.Symbol:
 		return p.Match(string(v))
 	case bson.Regex:
-		return v == same, nil
+		return v == source, nil
 	}
 	return false, nil
 }
 
+// Match reports whether the pattern matches text.
 func (p Pattern) Match(text string) (bool, error) {
 	if p.linear != nil {
 		return p.linear.MatchString(text), nil
@@ -41,9 +42,9 @@ func (p Pattern) Match(text string) (bool, error) {
 	return matched, nil
 }
 
-// compileRegex makes what MongoDB does with PCRE (manual, "$regex"). Go's engine does most of it,
-// in linear time. What it lacks, such as look-ahead and back references, a backtracking engine
-// does, which has no limit of time: a deterministic model has no clock for one.
+// CompileRegex emulates MongoDB's PCRE (manual, "$regex"). Go's linear-time engine handles most
+// patterns. The rest, such as lookahead and backreferences, use a backtracking engine. That one has
+// no timeout, because a deterministic model has no clock.
 func CompileRegex(text, options string) (Pattern, error) {
 	flags := ""
 	for _, o := range options {
@@ -71,22 +72,21 @@ func CompileRegex(text, options string) (Pattern, error) {
 	return Pattern{backtracking: compiled}, nil
 }
 
-// inlineMultiline finds the option m inside of a pattern.
+// inlineMultiline matches an inline m flag.
 var inlineMultiline = regexp.MustCompile(`\(\?[a-z]*m`)
 
-// The white space of PCRE has the vertical tab, which both engines leave out.
+// PCRE's white space includes the vertical tab, which both engines omit.
 const (
 	space    = `\t-\r `
 	notSpace = `\x00-\x08\x0e-\x1f!-\x{10ffff}`
 )
 
-// translate rewrites what PCRE means by something else: white space, and $, which also matches
-// before a line feed at the end. It tells whether Go's engine can have the result, should it know
-// the rest of the syntax.
+// translate rewrites the constructs that differ in PCRE: white space, and $, which also matches
+// before a final line feed. simple is false if the rewrite needs the backtracking engine.
 func translate(text string, multiline bool) (translated string, simple bool) {
 	var b strings.Builder
 	simple = true
-	class := 0 // position of the [ that is open, from 1
+	class := 0 // 1-based position of the open [, or 0
 	for i := 0; i < len(text); i++ {
 		c := text[i]
 		switch {
@@ -95,7 +95,7 @@ func translate(text string, multiline bool) (translated string, simple bool) {
 			b.WriteString(escape(text[i], class > 0))
 		case class > 0:
 			b.WriteByte(c)
-			if c == ']' && i > class && text[class:i] != "^" { // as the first character it is one of the class
+			if c == ']' && i > class && text[class:i] != "^" { // a leading ] is a literal
 				class = 0
 			} else if c == '[' && i+1 < len(text) && text[i+1] == ':' {
 				if end := strings.Index(text[i:], ":]"); end > 0 { // [:alpha:]

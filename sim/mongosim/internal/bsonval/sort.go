@@ -10,8 +10,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// sortKey encodes what a document is sorted by: of an array its smallest element, descending its
-// largest. Source: manual, "Comparison/Sort Order", "Arrays".
+// SortKey appends a document's sort key. An array sorts by its smallest element, or by its largest
+// if descending. Source: manual, "Comparison/Sort Order", "Arrays".
 func SortKey(b []byte, d bson.D, fields []KeyField) ([]byte, error) {
 	if key, single := AppendPlainKey(b, d, fields); single {
 		return key, nil
@@ -20,22 +20,23 @@ func SortKey(b []byte, d bson.D, fields []KeyField) ([]byte, error) {
 	if err != nil {
 		return b, mongoerr.New(mongoerr.BadValue, "cannot sort with keys that are parallel arrays")
 	}
-	var least []byte
+	var minKey []byte
 	for i, row := range rows {
-		if key := EncodeRow(nil, row, fields); i == 0 || bytes.Compare(key, least) < 0 {
-			least = key
+		if key := EncodeRow(nil, row, fields); i == 0 || bytes.Compare(key, minKey) < 0 {
+			minKey = key
 		}
 	}
-	return append(b, least...), nil
+	return append(b, minKey...), nil
 }
 
+// KeyField is one field of an index key pattern or a sort order.
 type KeyField struct {
 	Path       string
 	Components []string
 	Descending bool
 }
 
-// fieldsOf reads an index's key pattern, or a sort order.
+// FieldsOf parses an index key pattern or a sort order.
 func FieldsOf(pattern bson.D) []KeyField {
 	fields := make([]KeyField, len(pattern))
 	for i := range pattern {
@@ -44,11 +45,12 @@ func FieldsOf(pattern bson.D) []KeyField {
 	return fields
 }
 
+// IsDescending reports whether a direction is a negative number.
 func IsDescending(direction any) bool {
 	return ClassOf(direction) == ClassNumber && CompareNumbers(direction, int32(0)) < 0
 }
 
-// parseSort compiles a canonical sort order. natural is the direction of {$natural: …}, or 0.
+// ParseSort compiles a canonical sort order. natural is the direction of {$natural: …}, or 0.
 func ParseSort(sort bson.D) (fields []KeyField, natural int, err error) {
 	if len(sort) == 0 {
 		return nil, 0, nil
@@ -73,6 +75,7 @@ func ParseSort(sort bson.D) (fields []KeyField, natural int, err error) {
 	return FieldsOf(sort), 0, nil
 }
 
+// SortElements sorts an array in place by a direction or a sort document. A nil order does nothing.
 func SortElements(a bson.A, by any) {
 	switch by := by.(type) {
 	case nil:

@@ -8,29 +8,30 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 )
 
-// The stage $group and its accumulators. Source: manual, "$group". Groups come in the order in
-// which they were first met; MongoDB promises none.
+// The accumulators of $group. Source: manual, "$group". Groups are returned in order of first
+// appearance; MongoDB guarantees no order.
 
-// accumulator gathers the values of a group.
+// Accumulator aggregates the values of a group.
 type Accumulator interface {
 	Add(v any) error
 	Result() any
 }
 
+// Accumulators maps an accumulator's name to its constructor.
 var Accumulators = map[string]func() Accumulator{
 	"$sum":          func() Accumulator { return &sum{total: int32(0)} },
 	"$avg":          func() Accumulator { return &average{sum: sum{total: int32(0)}} },
-	"$min":          func() Accumulator { return &best{sign: -1} },
-	"$max":          func() Accumulator { return &best{sign: 1} },
-	"$first":        func() Accumulator { return &end{} },
-	"$last":         func() Accumulator { return &end{last: true} },
+	"$min":          func() Accumulator { return &extremum{sign: -1} },
+	"$max":          func() Accumulator { return &extremum{sign: 1} },
+	"$first":        func() Accumulator { return &firstOrLast{} },
+	"$last":         func() Accumulator { return &firstOrLast{last: true} },
 	"$push":         func() Accumulator { return &list{} },
 	"$addToSet":     func() Accumulator { return &list{distinct: true} },
 	"$mergeObjects": func() Accumulator { return &merger{} },
 	"$count":        func() Accumulator { return &sum{total: int32(0)} },
 }
 
-// sum ignores what is not a number.
+// sum ignores non-numeric values.
 type sum struct{ total any }
 
 func (s *sum) Add(v any) (err error) {
@@ -67,38 +68,38 @@ func (a *average) Result() any {
 	return a.total // it is infinite
 }
 
-// best keeps the smallest or the largest.
-type best struct {
+// extremum keeps the minimum or maximum.
+type extremum struct {
 	sign  int
 	value any
 }
 
-func (b *best) Add(v any) error {
+func (b *extremum) Add(v any) error {
 	if !bsonval.Absent(v) && (b.value == nil || bsonval.Compare(v, b.value)*b.sign > 0) {
 		b.value = v
 	}
 	return nil
 }
 
-func (b *best) Result() any { return b.value }
+func (b *extremum) Result() any { return b.value }
 
-// end keeps the first or the last.
-type end struct {
-	last, any bool
-	value     any
+// firstOrLast keeps the first or the last value.
+type firstOrLast struct {
+	last, seen bool
+	value      any
 }
 
-func (e *end) Add(v any) error {
+func (e *firstOrLast) Add(v any) error {
 	if bsonval.IsMissing(v) {
 		v = nil
 	}
-	if e.last || !e.any {
-		e.value, e.any = v, true
+	if e.last || !e.seen {
+		e.value, e.seen = v, true
 	}
 	return nil
 }
 
-func (e *end) Result() any { return e.value }
+func (e *firstOrLast) Result() any { return e.value }
 
 type list struct {
 	distinct bool

@@ -12,35 +12,36 @@ import (
 )
 
 func evaluateAdd(_ string, values []any) (any, error) {
-	var date, dated = bson.DateTime(0), false
+	var date, hasDate = bson.DateTime(0), false
 	var sum any = int32(0)
 	for _, v := range values {
 		switch x := v.(type) {
 		case nil, bsonval.Missing, bson.Undefined:
 			return nil, nil
 		case bson.DateTime:
-			if dated {
+			if hasDate {
 				return nil, mongoerr.New(16612, "only one date allowed in an $add expression")
 			}
-			date, dated = x, true
+			date, hasDate = x, true
 			continue
 		}
 		if bsonval.ClassOf(v) != bsonval.ClassNumber {
-			return nil, mongoerr.New(mongoerr.TypeMismatch, "$add only supports numeric or date types, not %s", bsonval.TypeName(v))
+			return nil, mongoerr.New(mongoerr.TypeMismatch, "$add only supports numeric or date types, not %s",
+				bsonval.TypeName(v))
 		}
 		var err error
 		if sum, err = bsonval.Total(sum, v); err != nil {
 			return nil, err
 		}
 	}
-	if dated {
-		return moveDate(date, sum, 1)
+	if hasDate {
+		return addMillis(date, sum, 1)
 	}
 	return sum, nil
 }
 
-// moveDate adds milliseconds, rounded if they are not whole.
-func moveDate(date bson.DateTime, by any, sign int64) (any, error) {
+// addMillis adds milliseconds to a date, rounding a fractional amount.
+func addMillis(date bson.DateTime, by any, sign int64) (any, error) {
 	n, ok := bsonval.Integer(by)
 	if !ok {
 		f, ok := by.(float64)
@@ -65,7 +66,7 @@ func evaluateSubtract(_ string, values []any) (any, error) {
 			return int64(date - other), nil
 		}
 		if bsonval.ClassOf(b) == bsonval.ClassNumber {
-			return moveDate(date, b, -1)
+			return addMillis(date, b, -1)
 		}
 	}
 	if bsonval.ClassOf(a) != bsonval.ClassNumber || bsonval.ClassOf(b) != bsonval.ClassNumber {
@@ -168,7 +169,7 @@ func rounding(round func(float64) float64) func(string, []any) (any, error) {
 	}
 }
 
-func conversion(v any, to string) error {
+func conversionError(v any, to string) error {
 	return mongoerr.New(241, "Unsupported conversion from %s to %s in $convert with no onError value", bsonval.TypeName(v), to)
 }
 
@@ -193,12 +194,12 @@ func evaluateToLong(_ string, values []any) (any, error) {
 		return nil, mongoerr.New(241,
 			"Conversion would overflow target type in $convert with no onError value: %s", bsonval.Format(v))
 	}
-	return nil, conversion(values[0], "long")
+	return nil, conversionError(values[0], "long")
 }
 
 func evaluateToInt(name string, values []any) (any, error) {
 	if _, date := values[0].(bson.DateTime); date {
-		return nil, conversion(values[0], "int")
+		return nil, conversionError(values[0], "int")
 	}
 	v, err := evaluateToLong(name, values)
 	if v == nil || err != nil {
@@ -234,7 +235,7 @@ func evaluateToDouble(_ string, values []any) (any, error) {
 			return f, nil
 		}
 	}
-	return nil, conversion(values[0], "double")
+	return nil, conversionError(values[0], "double")
 }
 
 func evaluateToDate(_ string, values []any) (any, error) {
@@ -252,13 +253,13 @@ func evaluateToDate(_ string, values []any) (any, error) {
 			return bson.DateTime(n), nil
 		}
 	case string:
-		t, err := readFree(v, time.UTC)
+		t, err := parseFreeformDate(v, time.UTC)
 		if err != nil {
 			return nil, err
 		}
 		return bson.NewDateTimeFromTime(t), nil
 	}
-	return nil, conversion(values[0], "date")
+	return nil, conversionError(values[0], "date")
 }
 
 func evaluateToBool(_ string, values []any) (any, error) {
@@ -279,17 +280,17 @@ func evaluateToString(_ string, values []any) (any, error) {
 	case bson.DateTime:
 		return v.Time().UTC().Format("2006-01-02T15:04:05.000Z"), nil
 	case float64:
-		return doubleText(v), nil
+		return formatDouble(v), nil
 	case bool, int32, int64, bson.Decimal128:
 		return bsonval.Format(v), nil
 	}
-	return nil, conversion(values[0], "string")
+	return nil, conversionError(values[0], "string")
 }
 
-// doubleText writes a double as $toString does: with an exponent from 1e16 on, and below 0.0001.
+// formatDouble formats a double as $toString does: with an exponent from 1e16 up and below 0.0001.
 // Source: src/mongo/db/pipeline/expression.cpp, performFormatDouble, and
-// src/mongo/bson/util/builder.h, which leaves it to the library fmt.
-func doubleText(v float64) string {
+// src/mongo/bson/util/builder.h, which delegates to the fmt library.
+func formatDouble(v float64) string {
 	switch abs := math.Abs(v); {
 	case math.IsInf(v, 0):
 		return map[bool]string{true: "-Infinity", false: "Infinity"}[v < 0]

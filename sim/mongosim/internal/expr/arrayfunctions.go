@@ -32,17 +32,20 @@ var namedArrayFunctions = map[string]func(string, any) (Expression, error){
 	"$reduce": parseReduce, "$sortArray": parseSortArray, "$zip": parseZip,
 }
 
+// EvaluateSlice implements $slice on evaluated arguments.
 func EvaluateSlice(_ string, values []any) (any, error) {
 	if slices.ContainsFunc(values, bsonval.Absent) {
 		return nil, nil
 	}
 	a, ok := values[0].(bson.A)
 	if !ok {
-		return nil, mongoerr.New(28724, "First argument to $slice must be an array, but is of type: %s", bsonval.TypeName(values[0]))
+		return nil, mongoerr.New(28724, "First argument to $slice must be an array, but is of type: %s",
+			bsonval.TypeName(values[0]))
 	}
 	first, ok := bsonval.WholeNumber(values[1])
 	if !ok {
-		return nil, mongoerr.New(28725, "Second argument to $slice must be a numeric value, but is of type: %s", bsonval.TypeName(values[1]))
+		return nil, mongoerr.New(28725, "Second argument to $slice must be a numeric value, but is of type: %s",
+			bsonval.TypeName(values[1]))
 	}
 	length := int64(len(a))
 	if len(values) == 2 {
@@ -54,7 +57,8 @@ func EvaluateSlice(_ string, values []any) (any, error) {
 	n, ok := bsonval.WholeNumber(values[2])
 	switch {
 	case !ok:
-		return nil, mongoerr.New(28727, "Third argument to $slice must be numeric, but is of type: %s", bsonval.TypeName(values[2]))
+		return nil, mongoerr.New(28727, "Third argument to $slice must be numeric, but is of type: %s",
+			bsonval.TypeName(values[2]))
 	case n <= 0:
 		return nil, mongoerr.New(28729, "Third argument to $slice must be positive: %s", bsonval.Format(values[2]))
 	}
@@ -70,7 +74,8 @@ func evaluateRange(_ string, values []any) (any, error) {
 	for i, v := range values {
 		n, ok := bsonval.WholeNumber(v)
 		if !ok || n != int64(int32(n)) {
-			return nil, mongoerr.New([]int32{34444, 34446, 34448}[i], "$range requires numbers that a 32-bit integer can represent, found value: %s", bsonval.Format(v))
+			return nil, mongoerr.New([]int32{34444, 34446, 34448}[i],
+				"$range requires numbers that a 32-bit integer can represent, found value: %s", bsonval.Format(v))
 		}
 		numbers[i] = n
 	}
@@ -94,7 +99,8 @@ func evaluateReverse(_ string, values []any) (any, error) {
 	}
 	a, ok := values[0].(bson.A)
 	if !ok {
-		return nil, mongoerr.New(34435, "The argument to $reverseArray must be an array, but was of type: %s", bsonval.TypeName(values[0]))
+		return nil, mongoerr.New(34435, "The argument to $reverseArray must be an array, but was of type: %s",
+			bsonval.TypeName(values[0]))
 	}
 	out := slices.Clone(a)
 	slices.Reverse(out)
@@ -116,8 +122,8 @@ func evaluateObjectToArray(_ string, values []any) (any, error) {
 	return out, nil
 }
 
-// evaluateArrayToObject takes [["a", 1], …] and [{k: "a", v: 1}, …]. The last value of a name
-// counts.
+// evaluateArrayToObject accepts [["a", 1], …] and [{k: "a", v: 1}, …]. For a repeated key, the last
+// value wins.
 func evaluateArrayToObject(_ string, values []any) (any, error) {
 	if bsonval.Absent(values[0]) {
 		return nil, nil
@@ -132,19 +138,26 @@ func evaluateArrayToObject(_ string, values []any) (any, error) {
 		switch e := element.(type) {
 		case bson.A:
 			if len(e) != 2 {
-				return nil, mongoerr.New(40397, "$arrayToObject requires an array of size 2 arrays,found array of size: %d", len(e))
+				return nil, mongoerr.New(40397,
+					"$arrayToObject requires an array of size 2 arrays,found array of size: %d", len(e))
 			}
 			name, value = e[0], e[1]
 		case bson.D:
-			if name, value = bsonval.Get(e, "k"), bsonval.Get(e, "v"); len(e) != 2 || bsonval.IsMissing(name) || bsonval.IsMissing(value) {
-				return nil, mongoerr.New(40393, "$arrayToObject requires an object with keys 'k' and 'v'. Missing either or both keys from: %s", bsonval.Format(e))
+			name, value = bsonval.Get(e, "k"), bsonval.Get(e, "v")
+			if len(e) != 2 || bsonval.IsMissing(name) || bsonval.IsMissing(value) {
+				return nil, mongoerr.New(40393,
+					"$arrayToObject requires an object with keys 'k' and 'v'. Missing either or both keys from: %s",
+					bsonval.Format(e))
 			}
 		default:
 			return nil, mongoerr.New(40398, "Unrecognised input type format for $arrayToObject: %s", bsonval.TypeName(element))
 		}
 		key, ok := name.(string)
 		if !ok {
-			return nil, mongoerr.New(40394, "$arrayToObject requires an object with keys 'k' and 'v', where the value of 'k' must be of type string. Found type: %s", bsonval.TypeName(name))
+			return nil, mongoerr.New(40394,
+				"$arrayToObject requires an object with keys 'k' and 'v', "+
+					"where the value of 'k' must be of type string. Found type: %s",
+				bsonval.TypeName(name))
 		}
 		if i := bsonval.Position(out, key); i >= 0 {
 			out[i].Value = value
@@ -161,9 +174,10 @@ func evaluateIndexOfArray(name string, values []any) (any, error) {
 	}
 	a, ok := values[0].(bson.A)
 	if !ok {
-		return nil, mongoerr.New(40090, "$indexOfArray requires an array as a first argument, found: %s", bsonval.TypeName(values[0]))
+		return nil, mongoerr.New(40090, "$indexOfArray requires an array as a first argument, found: %s",
+			bsonval.TypeName(values[0]))
 	}
-	start, end, err := bounds(name, values[2:], len(a))
+	start, end, err := searchBounds(name, values[2:], len(a))
 	if err != nil {
 		return nil, err
 	}
@@ -175,15 +189,16 @@ func evaluateIndexOfArray(name string, values []any) (any, error) {
 	return int32(-1), nil
 }
 
-// sets reads the arguments of a set operator. null is true if one is null.
-func sets(name string, values []any, code int32) (all []bson.A, null bool, err error) {
+// setOperands converts the arguments of a set operator. null is true if any of them is null.
+func setOperands(name string, values []any, code int32) (all []bson.A, null bool, err error) {
 	for _, v := range values {
 		if bsonval.Absent(v) {
 			return nil, true, nil
 		}
 		a, ok := v.(bson.A)
 		if !ok {
-			return nil, false, mongoerr.New(code, "All operands of %s must be arrays. One argument is of type: %s", name, bsonval.TypeName(v))
+			return nil, false, mongoerr.New(code, "All operands of %s must be arrays. One argument is of type: %s",
+				name, bsonval.TypeName(v))
 		}
 		all = append(all, a)
 	}
@@ -194,7 +209,7 @@ func includes(a bson.A, v any) bool {
 	return slices.ContainsFunc(a, func(e any) bool { return bsonval.Equal(e, v) })
 }
 
-// asSet returns the elements in order, each once, as servers do.
+// asSet returns the elements sorted and deduplicated, as the server does.
 func asSet(a bson.A) bson.A {
 	out := append(bson.A{}, a...)
 	bsonval.SortElements(out, int32(1))
@@ -202,7 +217,7 @@ func asSet(a bson.A) bson.A {
 }
 
 func evaluateSetUnion(name string, values []any) (any, error) {
-	all, null, err := sets(name, values, 17043)
+	all, null, err := setOperands(name, values, 17043)
 	if null || err != nil {
 		return nil, err
 	}
@@ -210,7 +225,7 @@ func evaluateSetUnion(name string, values []any) (any, error) {
 }
 
 func evaluateSetIntersection(name string, values []any) (any, error) {
-	all, null, err := sets(name, values, 17047)
+	all, null, err := setOperands(name, values, 17047)
 	if null || err != nil {
 		return nil, err
 	}
@@ -225,7 +240,7 @@ func evaluateSetIntersection(name string, values []any) (any, error) {
 }
 
 func evaluateSetDifference(name string, values []any) (any, error) {
-	all, null, err := sets(name, values, 17048)
+	all, null, err := setOperands(name, values, 17048)
 	if null || err != nil {
 		return nil, err
 	}
@@ -239,7 +254,7 @@ func evaluateSetDifference(name string, values []any) (any, error) {
 }
 
 func evaluateSetEquals(name string, values []any) (any, error) {
-	all, null, err := sets(name, values, 17044)
+	all, null, err := setOperands(name, values, 17044)
 	if null {
 		err = mongoerr.New(17044, "All operands of $setEquals must be arrays. One argument is of type: null")
 	}
@@ -256,7 +271,7 @@ func evaluateSetEquals(name string, values []any) (any, error) {
 }
 
 func evaluateSetIsSubset(name string, values []any) (any, error) {
-	all, null, err := sets(name, values, 17046)
+	all, null, err := setOperands(name, values, 17046)
 	if null {
 		err = mongoerr.New(17046, "both operands of $setIsSubset must be arrays. One argument is of type: null")
 	}
@@ -266,7 +281,7 @@ func evaluateSetIsSubset(name string, values []any) (any, error) {
 	return !slices.ContainsFunc(all[0], func(v any) bool { return !includes(all[1], v) }), nil
 }
 
-// elementsTrue looks for an element that decides: for one that is true, or that is not.
+// elementsTrue implements $anyElementTrue if decisive is true, and $allElementsTrue otherwise.
 func elementsTrue(code int32, decisive bool) func(string, []any) (any, error) {
 	return func(name string, values []any) (any, error) {
 		a, ok := values[0].(bson.A)
@@ -312,7 +327,8 @@ func parseReduce(name string, value any) (Expression, error) {
 func parseSortArray(name string, value any) (Expression, error) {
 	d, ok := value.(bson.D)
 	if !ok {
-		return Expression{}, mongoerr.New(2942500, "$sortArray requires an object as an argument, found: %s", bsonval.TypeName(value))
+		return Expression{}, mongoerr.New(2942500, "$sortArray requires an object as an argument, found: %s",
+			bsonval.TypeName(value))
 	}
 	by := bsonval.Get(d, "sortBy")
 	switch {
@@ -321,8 +337,8 @@ func parseSortArray(name string, value any) (Expression, error) {
 	case bsonval.IsMissing(by):
 		return Expression{}, mongoerr.New(2942503, "$sortArray requires 'sortBy' to be specified")
 	}
-	directions, several := by.(bson.D)
-	if !several {
+	directions, isDocument := by.(bson.D)
+	if !isDocument {
 		directions = bson.D{{Value: by}}
 	}
 	for _, direction := range directions {
@@ -336,7 +352,8 @@ func parseSortArray(name string, value any) (Expression, error) {
 		}
 		a, ok := values[0].(bson.A)
 		if !ok {
-			return nil, mongoerr.New(2942504, "The input argument to $sortArray must be an array, but was of type: %s", bsonval.TypeName(values[0]))
+			return nil, mongoerr.New(2942504, "The input argument to $sortArray must be an array, but was of type: %s",
+				bsonval.TypeName(values[0]))
 		}
 		out := slices.Clone(a)
 		bsonval.SortElements(out, by)
@@ -354,7 +371,7 @@ func parseZip(name string, value any) (Expression, error) {
 			return nil, err
 		}
 		inputs, _ := v.(bson.A)
-		all, null, err := sets(name, inputs, 34468)
+		all, null, err := setOperands(name, inputs, 34468)
 		if null || err != nil {
 			return nil, err
 		}

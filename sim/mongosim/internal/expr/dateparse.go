@@ -20,7 +20,8 @@ func dateFromString(p *parameters) (any, error) {
 	}
 	pattern, ok := layout.(string)
 	if !ok && !bsonval.Absent(layout) {
-		return nil, mongoerr.New(40684, "$dateFromString requires that 'format' be a string, found: %s with value %s", bsonval.TypeName(layout), bsonval.Format(layout))
+		return nil, mongoerr.New(40684, "$dateFromString requires that 'format' be a string, found: %s with value %s",
+			bsonval.TypeName(layout), bsonval.Format(layout))
 	}
 	if err := checkDateFormat(pattern, "dGHjLmMSuVYzZbB%"); err != nil {
 		return nil, err
@@ -39,15 +40,17 @@ func dateFromString(p *parameters) (any, error) {
 	text, ok := v.(string)
 	switch {
 	case !ok:
-		err = mongoerr.New(mongoerr.ConversionFailure, "$dateFromString requires that 'dateString' be a string, found: %s with value %s", bsonval.TypeName(v), bsonval.Format(v))
+		err = mongoerr.New(mongoerr.ConversionFailure,
+			"$dateFromString requires that 'dateString' be a string, found: %s with value %s",
+			bsonval.TypeName(v), bsonval.Format(v))
 	case zone == nil || bsonval.Absent(layout):
 		return nil, nil
 	default:
 		var t time.Time
 		if p.has("format") {
-			t, err = readFormatted(text, pattern, zone)
+			t, err = parseFormattedDate(text, pattern, zone)
 		} else {
-			t, err = readFree(text, zone)
+			t, err = parseFreeformDate(text, zone)
 		}
 		if err == nil {
 			return bson.NewDateTimeFromTime(t), nil
@@ -59,23 +62,24 @@ func dateFromString(p *parameters) (any, error) {
 	return nil, err
 }
 
-// plainLayouts and zonedLayouts are the forms that are understood without a format. MongoDB's
-// library understands more.
+// plainLayouts and zonedLayouts are the layouts accepted without a format. MongoDB accepts more.
 var (
 	plainLayouts = []string{
-		"2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02 15:04:05", "2006-01-02 15:04", "2006-01-02", "20060102", "20060102T150405",
+		"2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02 15:04:05", "2006-01-02 15:04", "2006-01-02",
+		"20060102", "20060102T150405",
 		"1/2/2006", "1/2/2006 15:04:05", "January 2, 2006", "Jan 2, 2006", "2 January 2006", "2 Jan 2006",
 	}
 	zonedLayouts = []string{
-		"2006-01-02T15:04:05Z07:00", "2006-01-02T15:04:05Z0700", "2006-01-02T15:04Z07:00", "2006-01-02 15:04:05Z07:00", "2006-01-02 15:04:05 Z07:00",
+		"2006-01-02T15:04:05Z07:00", "2006-01-02T15:04:05Z0700", "2006-01-02T15:04Z07:00",
+		"2006-01-02 15:04:05Z07:00", "2006-01-02 15:04:05 Z07:00",
 		"2006-01-02 15:04:05 Z0700", "2006-01-02Z07:00", "20060102T150405Z07:00", time.RFC1123Z,
 	}
 )
 
 var isoShaped = regexp.MustCompile(`^\d{4}-\d`)
 
-// readFree reads a string without a format.
-func readFree(text string, zone *time.Location) (time.Time, error) {
+// parseFreeformDate parses a date string without a format.
+func parseFreeformDate(text string, zone *time.Location) (time.Time, error) {
 	for _, layout := range plainLayouts {
 		if t, err := time.ParseInLocation(layout, text, zone); err == nil {
 			return t, nil
@@ -84,7 +88,8 @@ func readFree(text string, zone *time.Location) (time.Time, error) {
 	for _, layout := range zonedLayouts {
 		t, err := time.Parse(layout, text)
 		if err == nil && zone != time.UTC {
-			err = mongoerr.New(mongoerr.ConversionFailure, "you cannot pass in a date/time string with time zone information together with a timezone argument")
+			err = mongoerr.New(mongoerr.ConversionFailure,
+				"you cannot pass in a date/time string with time zone information together with a timezone argument")
 			return t, err
 		}
 		if err == nil {
@@ -97,12 +102,12 @@ func readFree(text string, zone *time.Location) (time.Time, error) {
 	return time.Time{}, mongoerr.New(mongoerr.ConversionFailure, "Error parsing date string '%s'", text)
 }
 
-// formatWidths are how many digits a number has at most.
+// formatWidths are the maximum digits for each format specifier.
 var formatWidths = map[byte]int{'Y': 4, 'G': 4, 'm': 2, 'd': 2, 'H': 2, 'M': 2, 'S': 2, 'L': 3, 'j': 3, 'V': 2, 'u': 1}
 
-// readFormatted reads a string by a format that was checked.
-func readFormatted(text, layout string, zone *time.Location) (time.Time, error) {
-	wrong := func(why string) error {
+// parseFormattedDate parses a date string with a validated format.
+func parseFormattedDate(text, layout string, zone *time.Location) (time.Time, error) {
+	parseError := func(why string) error {
 		return mongoerr.New(mongoerr.ConversionFailure, "Error parsing date string '%s'; %s", text, why)
 	}
 	found, rest := map[byte]int{}, text
@@ -112,7 +117,7 @@ func readFormatted(text, layout string, zone *time.Location) (time.Time, error) 
 				i++
 			}
 			if !strings.HasPrefix(rest, layout[i:i+1]) {
-				return time.Time{}, wrong("The separation symbol could not be found")
+				return time.Time{}, parseError("The separation symbol could not be found")
 			}
 			rest = rest[1:]
 			continue
@@ -120,17 +125,17 @@ func readFormatted(text, layout string, zone *time.Location) (time.Time, error) 
 		i++
 		n, length, ok := readPart(rest, layout[i])
 		if !ok {
-			return time.Time{}, wrong("no value for %" + layout[i:i+1])
+			return time.Time{}, parseError("no value for %" + layout[i:i+1])
 		}
 		found[layout[i]], rest = n, rest[length:]
 	}
 	if rest != "" {
-		return time.Time{}, wrong("Trailing data")
+		return time.Time{}, parseError("Trailing data")
 	}
-	return assemble(found, zone, wrong)
+	return assembleDate(found, zone, parseError)
 }
 
-// readPart reads the value of one format character, and tells how long it was.
+// readPart parses the value of one format specifier, and returns the length consumed.
 func readPart(text string, part byte) (value, length int, ok bool) {
 	switch part {
 	case 'b', 'B':
@@ -154,7 +159,7 @@ func readPart(text string, part byte) (value, length int, ok bool) {
 	return value, length, err == nil
 }
 
-// readOffset reads an offset from UTC, such as +0100 or in minutes +60, and returns minutes.
+// readOffset parses a UTC offset, such as +0100, or +60 if minutes is true. It returns minutes.
 func readOffset(text string, minutes bool) (value, length int, ok bool) {
 	if strings.HasPrefix(text, "Z") && !minutes {
 		return 0, 1, true
@@ -173,15 +178,16 @@ func readOffset(text string, minutes bool) (value, length int, ok bool) {
 	return offset / 60, length, true
 }
 
-// assemble makes a time of the parts that a format had.
-func assemble(found map[byte]int, zone *time.Location, wrong func(string) error) (time.Time, error) {
+// assembleDate builds a time from the values of the format specifiers.
+func assembleDate(found map[byte]int, zone *time.Location, parseError func(string) error) (time.Time, error) {
 	has := func(part byte) bool { _, is := found[part]; return is }
 	for _, offset := range []byte{'z', 'Z'} {
 		if !has(offset) {
 			continue
 		}
 		if zone != time.UTC {
-			return time.Time{}, mongoerr.New(mongoerr.ConversionFailure, "you cannot pass in a date/time string with GMT offset together with a timezone argument")
+			return time.Time{}, mongoerr.New(mongoerr.ConversionFailure,
+				"you cannot pass in a date/time string with GMT offset together with a timezone argument")
 		}
 		zone = time.FixedZone("", found[offset]*60)
 	}
@@ -197,11 +203,11 @@ func assemble(found map[byte]int, zone *time.Location, wrong func(string) error)
 	case has('Y') && has('j'):
 		month, day = 1, found['j']
 	case !has('Y') || month == 0 || day == 0:
-		return time.Time{}, wrong("an incomplete date/time string has been found, with elements missing")
+		return time.Time{}, parseError("an incomplete date/time string has been found, with elements missing")
 	case month > 12 || day > 31 || found['H'] > 24 || found['M'] > 59 || found['S'] > 59:
-		return time.Time{}, wrong("The parsed date was invalid")
+		return time.Time{}, parseError("The parsed date was invalid")
 	case time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC).Day() != day:
-		return time.Time{}, wrong("The parsed date was invalid")
+		return time.Time{}, parseError("The parsed date was invalid")
 	}
 	return time.Date(year, time.Month(month), day, found['H'], found['M'], found['S'], found['L']*1e6, zone), nil
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"time"
-	_ "time/tzdata" // so that a time zone is the same on every machine that has none
+	_ "time/tzdata" // for machines without a time zone database
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -12,11 +12,11 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// Operators that take dates apart and put them together. Sources: manual, "Date Expression
-// Operators"; codes and order of checks from src/mongo/db/pipeline/expression.cpp and
+// Operators that split and build dates. Sources: manual, "Date Expression Operators"; codes and
+// order of checks from src/mongo/db/pipeline/expression.cpp and
 // src/mongo/db/query/datetime/date_time_support.cpp.
 
-// dateParts are the operators that tell one part of a date.
+// dateParts are the operators that extract one part of a date.
 var dateParts = map[string]func(t time.Time) any{
 	"$year":         func(t time.Time) any { return int32(t.Year()) },
 	"$month":        func(t time.Time) any { return int32(t.Month()) },
@@ -39,7 +39,7 @@ func weekOf(t time.Time) int { return (t.YearDay() + 6 - int(t.Weekday())) / 7 }
 // isoDay is 1 on Monday and 7 on Sunday.
 func isoDay(t time.Time) int { return (int(t.Weekday())+6)%7 + 1 }
 
-// dateOperators are the others, with their arguments.
+// dateOperators are the remaining date operators, with their signatures.
 var dateOperators = map[string]struct {
 	signature
 	evaluate func(p *parameters) (any, error)
@@ -58,7 +58,6 @@ var dateOperators = map[string]struct {
 		dateTrunc},
 }
 
-// parseDateOperator compiles those of dateOperators.
 func parseDateOperator(name string, value any) (Expression, error) {
 	operator := dateOperators[name]
 	if d, ok := value.(bson.D); ok {
@@ -74,12 +73,13 @@ func parseDateOperator(name string, value any) (Expression, error) {
 	return operator.parse(name, value, operator.evaluate)
 }
 
-// parseDatePart compiles those of dateParts, whose argument is a date, or a document that names a
+// parseDatePart compiles an operator of dateParts. Its argument is a date, or a document with a
 // date and a time zone.
 func parseDatePart(name string, value any) (Expression, error) {
 	if a, ok := value.(bson.A); ok {
 		if len(a) != 1 {
-			return Expression{}, mongoerr.New(40536, "%s accepts exactly one argument if given an array, but was given %d", name, len(a))
+			return Expression{}, mongoerr.New(40536,
+				"%s accepts exactly one argument if given an array, but was given %d", name, len(a))
 		}
 		value = a[0]
 	}
@@ -108,7 +108,7 @@ func parseDatePart(name string, value any) (Expression, error) {
 	})
 }
 
-// checkZone refuses a time zone that there is not, also where there are no documents.
+// checkZone rejects an unknown constant time zone, even if there are no documents.
 func checkZone(arguments bson.D) error {
 	name, constant := bsonval.Get(arguments, "timezone").(string)
 	if !constant || strings.HasPrefix(name, "$") {
@@ -118,7 +118,7 @@ func checkZone(arguments bson.D) error {
 	return err
 }
 
-// zone is the time zone of a call, or nil if it is null.
+// zone returns the timezone argument, or nil if it is null.
 func (p *parameters) zone() (*time.Location, error) {
 	v, err := p.value("timezone", "UTC")
 	if err != nil || bsonval.Absent(v) {
@@ -136,7 +136,7 @@ func (p *parameters) zone() (*time.Location, error) {
 	return zone, err
 }
 
-// zoneNamed knows Olson's names and offsets like +01, -0330 and +05:45.
+// zoneNamed accepts Olson names and offsets such as +01, -0330 and +05:45.
 func zoneNamed(name string) (*time.Location, error) {
 	for _, layout := range []string{"-07", "-0700", "-07:00"} {
 		if t, err := time.Parse(layout, name); err == nil {
@@ -152,7 +152,7 @@ func zoneNamed(name string) (*time.Location, error) {
 	return nil, mongoerr.New(40485, "unrecognized time zone identifier: %q", name)
 }
 
-// dateOf converts what stands for a date: an ObjectID and a timestamp do, too.
+// dateOf converts a date, a timestamp or an ObjectID to a date.
 func dateOf(v any) (bson.DateTime, error) {
 	switch v := v.(type) {
 	case bson.DateTime:
@@ -172,7 +172,8 @@ func dateToString(p *parameters) (any, error) {
 	}
 	layout, ok := given.(string)
 	if !ok && !bsonval.Absent(given) {
-		return nil, mongoerr.New(18533, "$dateToString requires that 'format' be a string, found: %s with value %s", bsonval.TypeName(given), bsonval.Format(given))
+		return nil, mongoerr.New(18533, "$dateToString requires that 'format' be a string, found: %s with value %s",
+			bsonval.TypeName(given), bsonval.Format(given))
 	}
 	if err := checkDateFormat(layout, "dGHjLmMSuUVwYzZbB%"); err != nil {
 		return nil, err
@@ -198,7 +199,7 @@ func dateToString(p *parameters) (any, error) {
 			layout += "Z"
 		}
 	}
-	return writeDate(layout, date.Time().In(zone))
+	return formatDate(layout, date.Time().In(zone))
 }
 
 func checkDateFormat(layout, known string) error {
@@ -216,10 +217,11 @@ func checkDateFormat(layout, known string) error {
 	return nil
 }
 
-func writeDate(layout string, t time.Time) (string, error) {
+func formatDate(layout string, t time.Time) (string, error) {
 	isoYear, isoWeek := t.ISOWeek()
 	if t.Year() < 0 || t.Year() > 9999 {
-		return "", mongoerr.New(18537, "Could not convert date to string: date component was outside the supported range of 0-9999: %d", t.Year())
+		return "", mongoerr.New(18537,
+			"Could not convert date to string: date component was outside the supported range of 0-9999: %d", t.Year())
 	}
 	var b strings.Builder
 	for i := 0; i < len(layout); i++ {
@@ -253,7 +255,7 @@ func writeDate(layout string, t time.Time) (string, error) {
 	return b.String(), nil
 }
 
-// dateLayouts are the formats that Go has, too.
+// dateLayouts are the format specifiers that have a Go layout.
 var dateLayouts = map[byte]string{
 	'Y': "2006", 'm': "01", 'd': "02", 'H': "15", 'M': "04", 'S': "05", 'b': "Jan", 'B': "January", 'z': "-0700", 'j': "002",
 }
@@ -282,26 +284,29 @@ func dateToParts(p *parameters) (any, error) {
 	parts := bson.D{{Key: "year", Value: int32(t.Year())}, {Key: "month", Value: int32(t.Month())}, {Key: "day", Value: int32(t.Day())}}
 	if iso == true {
 		year, week := t.ISOWeek()
-		parts = bson.D{{Key: "isoWeekYear", Value: int32(year)}, {Key: "isoWeek", Value: int32(week)}, {Key: "isoDayOfWeek", Value: int32(isoDay(t))}}
+		parts = bson.D{
+			{Key: "isoWeekYear", Value: int32(year)}, {Key: "isoWeek", Value: int32(week)},
+			{Key: "isoDayOfWeek", Value: int32(isoDay(t))},
+		}
 	}
 	return append(parts, bson.E{Key: "hour", Value: int32(t.Hour())}, bson.E{Key: "minute", Value: int32(t.Minute())},
 		bson.E{Key: "second", Value: int32(t.Second())}, bson.E{Key: "millisecond", Value: int32(t.Nanosecond() / 1e6)}), nil
 }
 
-// checkFromParts: a date has a year of one of two calendars, and only parts of that one.
+// checkFromParts requires a calendar year or an ISO week year, and rejects mixing their parts.
 func checkFromParts(d bson.D) error {
-	of := func(names ...string) (given bool) {
+	hasAny := func(names ...string) (given bool) {
 		for _, name := range names {
 			given = given || bsonval.Position(d, name) >= 0
 		}
 		return given
 	}
-	switch natural := of("year"); {
-	case !natural && !of("isoWeekYear"):
+	switch natural := hasAny("year"); {
+	case !natural && !hasAny("isoWeekYear"):
 		return mongoerr.New(40516, "$dateFromParts requires either 'year' or 'isoWeekYear' to be present")
-	case natural && of("isoWeekYear", "isoWeek", "isoDayOfWeek"):
+	case natural && hasAny("isoWeekYear", "isoWeek", "isoDayOfWeek"):
 		return mongoerr.New(40489, "$dateFromParts does not allow mixing natural dates with ISO dates")
-	case !natural && of("month", "day"):
+	case !natural && hasAny("month", "day"):
 		return mongoerr.New(40525, "$dateFromParts does not allow mixing ISO dates with natural dates")
 	}
 	return nil
@@ -314,23 +319,25 @@ func dateFromParts(p *parameters) (any, error) {
 	}
 	parts := make([]int, len(names))
 	for i, name := range names {
-		byDefault := int32(0)
+		fallback := int32(0)
 		if i < 3 {
-			byDefault = 1
+			fallback = 1
 		}
-		v, err := p.value(name, byDefault)
+		v, err := p.value(name, fallback)
 		if err != nil || bsonval.Absent(v) {
 			return nil, err
 		}
 		n, ok := bsonval.WholeNumber(v)
 		switch {
 		case !ok:
-			return nil, mongoerr.New(40515, "'%s' must evaluate to an integer, found %s with value %s", name, bsonval.TypeName(v), bsonval.Format(v))
+			return nil, mongoerr.New(40515, "'%s' must evaluate to an integer, found %s with value %s",
+				name, bsonval.TypeName(v), bsonval.Format(v))
 		case i == 0 && (n < 1 || n > 9999):
 			return nil, mongoerr.New(map[string]int32{"year": 40523, "isoWeekYear": 31095}[name],
 				"'%s' must evaluate to an integer in the range 1 to 9999, found %d", name, n)
 		case i > 0 && i < 5 && (n < -32768 || n > 32767):
-			return nil, mongoerr.New(31034, "'%s' must evaluate to a value in the range [-32768, 32767]; value %d is not in range", name, n)
+			return nil, mongoerr.New(31034,
+				"'%s' must evaluate to a value in the range [-32768, 32767]; value %d is not in range", name, n)
 		}
 		parts[i] = int(n)
 	}
@@ -344,7 +351,7 @@ func dateFromParts(p *parameters) (any, error) {
 		fourth := time.Date(parts[0], 1, 4, 0, 0, 0, 0, time.UTC)
 		month, day = 1, 4-isoDay(fourth)+(parts[1]-1)*7+parts[2]
 	}
-	// Seconds and milliseconds may be so many that nanoseconds overflow.
+	// Added separately: large seconds and milliseconds would overflow as nanoseconds.
 	t := time.Date(parts[0], time.Month(month), day, parts[3], parts[4], 0, 0, zone)
 	return bson.NewDateTimeFromTime(t) + bson.DateTime(parts[5])*1000 + bson.DateTime(parts[6]), nil
 }

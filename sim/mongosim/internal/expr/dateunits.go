@@ -17,10 +17,10 @@ import (
 
 var dateUnits = []string{"millisecond", "second", "minute", "hour", "day", "week", "month", "quarter", "year"}
 
-// milliseconds are the lengths of the units that always have the same.
+// milliseconds are the lengths of the fixed-length units.
 var milliseconds = map[string]int64{"millisecond": 1, "second": 1000, "minute": 60_000, "hour": 3_600_000}
 
-// unit is the unit of a call, or empty if it is null.
+// unit returns the unit argument, or "" if it is null.
 func (p *parameters) unit(operator string) (string, error) {
 	v, err := p.value("unit", nil)
 	if err != nil || bsonval.Absent(v) {
@@ -31,12 +31,13 @@ func (p *parameters) unit(operator string) (string, error) {
 		return "", mongoerr.New(5439013, "%s requires 'unit' to be a string, but got %s", operator, bsonval.TypeName(v))
 	}
 	if !slices.Contains(dateUnits, name) {
-		return "", mongoerr.New(mongoerr.FailedToParse, "%s parameter 'unit' value parsing failed :: caused by :: unknown time unit value: %s", operator, name)
+		return "", mongoerr.New(mongoerr.FailedToParse,
+			"%s parameter 'unit' value parsing failed :: caused by :: unknown time unit value: %s", operator, name)
 	}
 	return name, nil
 }
 
-// firstDay is the day that weeks start with. ok is false if it is null.
+// firstDay returns the startOfWeek argument. ok is false if it is null.
 func (p *parameters) firstDay(operator string) (day time.Weekday, ok bool, err error) {
 	v, err := p.value("startOfWeek", "sunday")
 	if err != nil || bsonval.Absent(v) {
@@ -44,17 +45,19 @@ func (p *parameters) firstDay(operator string) (day time.Weekday, ok bool, err e
 	}
 	name, ok := v.(string)
 	if !ok {
-		return 0, false, mongoerr.New(5439015, "%s requires 'startOfWeek' to be a string, but got %s", operator, bsonval.TypeName(v))
+		return 0, false, mongoerr.New(5439015, "%s requires 'startOfWeek' to be a string, but got %s",
+			operator, bsonval.TypeName(v))
 	}
 	for day := time.Sunday; day <= time.Saturday; day++ {
 		if full := day.String(); strings.EqualFold(name, full) || strings.EqualFold(name, full[:3]) {
 			return day, true, nil
 		}
 	}
-	return 0, false, mongoerr.New(5439016, "%s parameter 'startOfWeek' value cannot be recognized as a day of a week: %s", operator, name)
+	return 0, false, mongoerr.New(5439016,
+		"%s parameter 'startOfWeek' value cannot be recognized as a day of a week: %s", operator, name)
 }
 
-// dateAdd is for $dateAdd, and with the sign -1 for $dateSubtract.
+// dateAdd implements $dateAdd, or $dateSubtract if sign is -1.
 func dateAdd(p *parameters, operator string, sign int64) (any, error) {
 	start, err := p.value("startDate", nil)
 	if err != nil || bsonval.Absent(start) {
@@ -80,7 +83,7 @@ func dateAdd(p *parameters, operator string, sign int64) (any, error) {
 	if !ok {
 		return nil, mongoerr.New(5166405, "%s expects integer amount of time units", operator)
 	}
-	// No date is further from another: 2^64 milliseconds.
+	// Reject amounts that would overflow a date.
 	if length := max(milliseconds[unit], 1); amount > 1<<62/length || amount < -(1<<62)/length {
 		return nil, mongoerr.New(5976500, "invalid dateAdd 'amount' parameter value: %d %s", amount, unit)
 	}
@@ -100,14 +103,14 @@ func addUnits(date bson.DateTime, unit string, amount int64, zone *time.Location
 		day += 7 * int(amount)
 	default:
 		month += time.Month(amount) * time.Month(monthsIn(unit))
-		// of a shorter month, the last day
+		// Clamp to the last day of a shorter month.
 		day = min(day, time.Date(year, month+1, 0, 0, 0, 0, 0, time.UTC).Day())
 	}
 	hour, minute, second := t.Clock()
 	return bson.NewDateTimeFromTime(time.Date(year, month, day, hour, minute, second, t.Nanosecond(), zone))
 }
 
-// monthsIn is the length of a unit from month on.
+// monthsIn returns the length in months of a month, quarter or year.
 func monthsIn(unit string) int { return map[string]int{"month": 1, "quarter": 3, "year": 12}[unit] }
 
 func dateDiff(p *parameters) (any, error) {
@@ -136,7 +139,8 @@ func dateDiff(p *parameters) (any, error) {
 	var times [2]bson.DateTime
 	for i, name := range []string{"startDate", "endDate"} {
 		if times[i], err = dateOf(dates[i]); err != nil {
-			return nil, mongoerr.New(5166307, "$dateDiff requires '%s' to be a date, but got %s", name, bsonval.TypeName(dates[i]))
+			return nil, mongoerr.New(5166307, "$dateDiff requires '%s' to be a date, but got %s",
+				name, bsonval.TypeName(dates[i]))
 		}
 	}
 	if unit == "millisecond" {
@@ -145,38 +149,38 @@ func dateDiff(p *parameters) (any, error) {
 	return unitsBetween(times[0].Time().In(zone), times[1].Time().In(zone), unit, first), nil
 }
 
-// unitsBetween counts how often a unit begins between the two: a minute before midnight and a
-// minute after it are a day apart.
+// unitsBetween counts the unit boundaries between two times: a minute before midnight and a minute
+// after it are one day apart.
 func unitsBetween(from, to time.Time, unit string, first time.Weekday) int64 {
 	switch length := milliseconds[unit]; {
 	case length > 0:
-		// by the clock on the wall, without what it was put forward or back
+		// Count on the wall clock, then undo any change of the UTC offset.
 		_, before := from.Zone()
 		_, after := to.Zone()
-		return wall(to, length) - wall(from, length) + int64(before-after)*1000/length
+		return wallClockUnits(to, length) - wallClockUnits(from, length) + int64(before-after)*1000/length
 	case unit == "day":
-		return days(to) - days(from)
+		return dayNumber(to) - dayNumber(from)
 	case unit == "week":
-		return (days(to) - days(from) + sinceFirst(from, first) - sinceFirst(to, first)) / 7
+		return (dayNumber(to) - dayNumber(from) + daysIntoWeek(from, first) - daysIntoWeek(to, first)) / 7
 	}
 	inUnit := monthsIn(unit)
 	months := func(t time.Time) int64 { return int64(t.Year()*12+int(t.Month())-1) / int64(inUnit) }
 	return months(to) - months(from)
 }
 
-// wall counts units of the length on the clock of the time's zone.
-func wall(t time.Time, length int64) int64 {
+// wallClockUnits returns t's local time in units of length milliseconds.
+func wallClockUnits(t time.Time, length int64) int64 {
 	hour, minute, second := t.Clock()
-	return days(t)*(86_400_000/length) + int64(hour*3600+minute*60+second)*1000/length
+	return dayNumber(t)*(86_400_000/length) + int64(hour*3600+minute*60+second)*1000/length
 }
 
-// days numbers the days of the calendar.
-func days(t time.Time) int64 {
+// dayNumber returns t's local date in days since the Unix epoch.
+func dayNumber(t time.Time) int64 {
 	year, month, day := t.Date()
 	return time.Date(year, month, day, 0, 0, 0, 0, time.UTC).Unix() / 86400
 }
 
-func sinceFirst(t time.Time, first time.Weekday) int64 { return int64((t.Weekday() - first + 7) % 7) }
+func daysIntoWeek(t time.Time, first time.Weekday) int64 { return int64((t.Weekday() - first + 7) % 7) }
 
 func dateTrunc(p *parameters) (any, error) {
 	v, err := p.value("date", nil)
@@ -190,7 +194,9 @@ func dateTrunc(p *parameters) (any, error) {
 	bin, ok := bsonval.WholeNumber(size)
 	switch {
 	case !ok:
-		return nil, mongoerr.New(5439017, "$dateTrunc requires 'binSize' to be a 64-bit integer, but got value '%s' of type %s", bsonval.Format(size), bsonval.TypeName(size))
+		return nil, mongoerr.New(5439017,
+			"$dateTrunc requires 'binSize' to be a 64-bit integer, but got value '%s' of type %s",
+			bsonval.Format(size), bsonval.TypeName(size))
 	case bin <= 0:
 		return nil, mongoerr.New(5439018, "$dateTrunc requires 'binSize' to be greater than 0, but got value %d", bin)
 	}
@@ -218,8 +224,8 @@ func dateTrunc(p *parameters) (any, error) {
 	return truncateDate(date, unit, bin, zone, first), nil
 }
 
-// truncateDate goes back to the beginning of a bin. Bins are counted from the first of January
-// 2000, those of weeks from the first start of a week after it.
+// truncateDate rounds down to the start of a bin. Bins are counted from 1 January 2000, and week
+// bins from the first start of a week on or after it.
 func truncateDate(date bson.DateTime, unit string, bin int64, zone *time.Location, first time.Weekday) bson.DateTime {
 	zero := time.Date(2000, 1, 1, 0, 0, 0, 0, zone)
 	if unit == "week" {

@@ -10,16 +10,16 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// expression is a compiled aggregation expression, as in $expr and update pipelines.
+// Expression is a compiled aggregation expression, as in $expr and update pipelines.
 type Expression struct {
 	Kind     expressionKind
-	value    any      // constant; variable: its text
-	Path     []string // variable: the path under it; document: the names of args
+	value    any      // constant: its value; variable: its source text
+	Path     []string // variable: the path below it; document: the field names of Args
 	variable string
 	Args     []Expression
 	Function *Function
-	constant bool // a call of constants only
-	// of the call that was put into this one last: a program may send the very same again
+	constant bool // a call whose arguments are all constant
+	// Given is the call that was bound last. It is skipped if the caller passes the same one again.
 	Given *bson.E
 }
 
@@ -27,24 +27,24 @@ type expressionKind uint8
 
 const (
 	kindConstant expressionKind = iota
-	kindLiteral                 // a constant that was marked as one
+	kindLiteral                 // a constant wrapped in $literal
 	kindVariable                // with a path; the document itself is the variable ROOT
 	kindDocument
 	kindArray
 	KindCall
 )
 
-// function is an operator of the expression language. Exactly one of strict and lazy is set: strict
-// gets the values of its arguments, lazy the arguments.
+// Function is an operator of the expression language. Exactly one of strict and Lazy is set: strict
+// receives evaluated arguments, Lazy unevaluated ones.
 type Function struct {
-	Name     string
-	min, max int // numbers of arguments; max < 0 is any number
-	strict   func(name string, values []any) (any, error)
-	Lazy     func(args []Expression, scope *Scope) (any, error)
-	builds   bool // the result contains the arguments, so their size counts
+	Name       string
+	min, max   int // argument count; max < 0 means no limit
+	strict     func(name string, values []any) (any, error)
+	Lazy       func(args []Expression, scope *Scope) (any, error)
+	embedsArgs bool // the result contains the arguments, so their size counts
 }
 
-// scope is what an expression sees.
+// Scope holds the document and the variables that an expression can refer to.
 type Scope struct {
 	Root bson.D
 	At   *Moment
@@ -54,27 +54,28 @@ type Scope struct {
 	outer *Scope
 }
 
-func (e *Expression) Evaluate(d bson.D, at *Moment) (any, error) {
-	at.scope = at.On(d)
-	return e.In(&at.scope)
+// Evaluate evaluates the expression on a document.
+func (e *Expression) Evaluate(d bson.D, env *Moment) (any, error) {
+	env.scope = env.On(d)
+	return e.In(&env.scope)
 }
 
-// on is the scope of expressions on a document.
-func (at *Moment) On(d bson.D) Scope {
-	s := Scope{Root: d, At: at}
-	if at.Variables != nil {
-		s.outer = at.Variables
+// On returns the scope for expressions on a document.
+func (env *Moment) On(d bson.D) Scope {
+	s := Scope{Root: d, At: env}
+	if env.Variables != nil {
+		s.outer = env.Variables
 	}
 	return s
 }
 
-// bind evaluates variables within a scope, which may be nil, and puts them into a new one.
-func Bind(variables bson.D, outer *Scope, at *Moment) (*Scope, error) {
-	within := outer
-	if within == nil {
-		within = &Scope{At: at}
+// Bind evaluates variables in the outer scope, which may be nil, and returns a scope that has them.
+func Bind(variables bson.D, outer *Scope, env *Moment) (*Scope, error) {
+	scope := outer
+	if scope == nil {
+		scope = &Scope{At: env}
 	}
-	bound, room := outer, bsonval.Budget(bsonval.MaxValueSize)
+	bound, budget := outer, bsonval.Budget(bsonval.MaxValueSize)
 	for _, v := range variables {
 		if c := v.Key; c == "" || (c[0] < 'a' || c[0] > 'z') && c[0] < 0x80 {
 			return nil, mongoerr.New(mongoerr.FailedToParse, "'%s' starts with an invalid character for a user variable name", c)
@@ -83,16 +84,16 @@ func Bind(variables bson.D, outer *Scope, at *Moment) (*Scope, error) {
 		if err != nil {
 			return nil, err
 		}
-		value, err := e.within(within, &room)
+		value, err := e.evaluateCharged(scope, &budget)
 		if err != nil {
 			return nil, err
 		}
-		bound = &Scope{Root: within.Root, At: at, name: v.Key, value: value, outer: bound}
+		bound = &Scope{Root: scope.Root, At: env, name: v.Key, value: value, outer: bound}
 	}
 	return bound, nil
 }
 
-// parseExpression compiles a canonical value.
+// Parse compiles a canonical value as an expression.
 func Parse(v any) (*Expression, error) {
 	e, err := parseValue(v)
 	return &e, err
@@ -157,7 +158,8 @@ func parseDocument(d bson.D) (Expression, error) {
 	e := Expression{Kind: kindDocument, Path: make([]string, len(d)), Args: make([]Expression, len(d))}
 	for i := range d {
 		if strings.HasPrefix(d[i].Key, "$") {
-			return e, mongoerr.New(15983, "An object representing an expression must have exactly one field: %s", bsonval.Format(d))
+			return e, mongoerr.New(15983, "An object representing an expression must have exactly one field: %s",
+				bsonval.Format(d))
 		}
 		if err := bsonval.CheckFieldName(d[i].Key); err != nil {
 			return e, err
@@ -186,18 +188,18 @@ func parseCall(d bson.D) (Expression, error) {
 	}
 	f, known := functions[name]
 	if !known {
-		if refusedExpressions[name] {
+		if unmodelledExpressions[name] {
 			return Expression{}, mongoerr.Unmodelled(name)
 		}
 		return Expression{}, mongoerr.New(mongoerr.InvalidPipelineOperator, "Unrecognized expression '%s'", name)
 	}
 	e := Expression{Kind: KindCall, Function: f}
-	arguments, several := value.(bson.A)
-	if !several {
+	arguments, isArray := value.(bson.A)
+	if !isArray {
 		arguments = bson.A{value}
 	}
 	if len(arguments) < f.min || f.max >= 0 && len(arguments) > f.max {
-		return e, wrongCount(name, f, len(arguments))
+		return e, arityError(name, f, len(arguments))
 	}
 	e.Args = make([]Expression, len(arguments))
 	for i := range arguments {
@@ -206,12 +208,12 @@ func parseCall(d bson.D) (Expression, error) {
 			return e, err
 		}
 	}
-	return e, e.tryConstants()
+	return e, e.checkConstantCall()
 }
 
-// tryConstants refuses a call of constants that cannot succeed, as a server does that evaluates
-// what is constant before it looks at any document (Expression::optimize in its source).
-func (e *Expression) tryConstants() error {
+// checkConstantCall evaluates a call whose arguments are all constant, to report its error early.
+// The server also folds constants before it reads any document (Expression::optimize).
+func (e *Expression) checkConstantCall() error {
 	varies := func(a Expression) bool { return a.Kind > kindLiteral && !a.constant }
 	if e.Function.strict == nil || len(e.Args) == 0 || slices.ContainsFunc(e.Args, varies) {
 		return nil
@@ -221,7 +223,7 @@ func (e *Expression) tryConstants() error {
 	return err
 }
 
-func wrongCount(name string, f *Function, given int) error {
+func arityError(name string, f *Function, given int) error {
 	switch {
 	case f.min == f.max:
 		return mongoerr.New(16020, "Expression %s takes exactly %d arguments. %d were passed in.", name, f.min, given)
@@ -232,28 +234,28 @@ func wrongCount(name string, f *Function, given int) error {
 		"Expression %s takes at least %d arguments, and at most %d, but %d were passed in.", name, f.min, f.max, given)
 }
 
-// in evaluates the expression.
+// In evaluates the expression in a scope.
 func (e *Expression) In(s *Scope) (any, error) {
 	switch e.Kind {
 	case kindConstant, kindLiteral:
 		return e.value, nil
 	case kindVariable:
-		return e.inVariable(s)
+		return e.evaluateVariable(s)
 	case kindDocument:
-		return e.inDocument(s)
+		return e.evaluateDocument(s)
 	case kindArray:
-		return e.inArray(s)
+		return e.evaluateArray(s)
 	}
 	if e.Function.Lazy != nil {
 		return e.Function.Lazy(e.Args, s)
 	}
-	// The values lie on a stack that the whole command uses: evaluating an argument leaves it as it
-	// was.
-	base, room := len(s.At.Stack), bsonval.Budget(bsonval.MaxValueSize)
+	// Argument values go on a stack that the whole command shares. Evaluating an argument leaves
+	// the stack unchanged.
+	base, budget := len(s.At.Stack), bsonval.Budget(bsonval.MaxValueSize)
 	for i := range e.Args {
 		v, err := e.Args[i].In(s)
-		if err == nil && (e.Function.builds || e.Args[i].Kind > kindVariable) {
-			err = room.Spend(v)
+		if err == nil && (e.Function.embedsArgs || e.Args[i].Kind > kindVariable) {
+			err = budget.Spend(v)
 		}
 		if err != nil {
 			s.At.Stack = s.At.Stack[:base]
@@ -266,16 +268,16 @@ func (e *Expression) In(s *Scope) (any, error) {
 	return v, err
 }
 
-// within evaluates an expression whose value is kept, and charges it to the budget.
-func (e *Expression) within(s *Scope, room *bsonval.Budget) (any, error) {
+// evaluateCharged evaluates an expression whose value is kept, and charges it to the budget.
+func (e *Expression) evaluateCharged(s *Scope, budget *bsonval.Budget) (any, error) {
 	v, err := e.In(s)
 	if err != nil {
 		return nil, err
 	}
-	return v, room.Spend(v)
+	return v, budget.Spend(v)
 }
 
-func (e *Expression) inVariable(s *Scope) (any, error) {
+func (e *Expression) evaluateVariable(s *Scope) (any, error) {
 	var v any
 	switch e.variable {
 	case "ROOT":
@@ -303,11 +305,11 @@ func (e *Expression) inVariable(s *Scope) (any, error) {
 	return bsonval.Follow(v, e.Path), nil
 }
 
-func (e *Expression) inDocument(s *Scope) (any, error) {
+func (e *Expression) evaluateDocument(s *Scope) (any, error) {
 	d := make(bson.D, 0, len(e.Args))
-	room := bsonval.Budget(bsonval.MaxValueSize)
+	budget := bsonval.Budget(bsonval.MaxValueSize)
 	for i := range e.Args {
-		v, err := e.Args[i].within(s, &room)
+		v, err := e.Args[i].evaluateCharged(s, &budget)
 		if err != nil {
 			return nil, err
 		}
@@ -318,11 +320,11 @@ func (e *Expression) inDocument(s *Scope) (any, error) {
 	return d, nil
 }
 
-func (e *Expression) inArray(s *Scope) (any, error) {
+func (e *Expression) evaluateArray(s *Scope) (any, error) {
 	a := make(bson.A, len(e.Args))
-	room := bsonval.Budget(bsonval.MaxValueSize)
+	budget := bsonval.Budget(bsonval.MaxValueSize)
 	for i := range e.Args {
-		v, err := e.Args[i].within(s, &room)
+		v, err := e.Args[i].evaluateCharged(s, &budget)
 		if err != nil {
 			return nil, err
 		}
@@ -334,11 +336,12 @@ func (e *Expression) inArray(s *Scope) (any, error) {
 	return a, nil
 }
 
+// IsField reports whether the expression is a field path in the current document.
 func (e *Expression) IsField() bool {
 	return e.Kind == kindVariable && e.variable == "ROOT" && len(e.Path) > 0
 }
 
-// isFixed reports whether the expression has the same value for every document.
+// IsFixed reports whether the expression has the same value for every document.
 func (e *Expression) IsFixed() bool {
 	switch e.Kind {
 	case kindConstant, kindLiteral:

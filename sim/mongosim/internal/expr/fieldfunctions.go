@@ -10,7 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// The operators on fields whose names hold dots and dollars. Source: manual, "$getField",
+// Operators on fields whose names contain dots or dollar signs. Source: manual, "$getField",
 // "$setField", "$unsetField".
 
 func parseGetField(name string, value any) (Expression, error) {
@@ -37,7 +37,8 @@ func literal(field any) any {
 func evaluateGetField(name string, values []any) (any, error) {
 	field, ok := values[0].(string)
 	if !ok {
-		return nil, mongoerr.New(5654602, "%s requires 'field' to evaluate to type String, found %s", name, bsonval.TypeName(values[0]))
+		return nil, mongoerr.New(5654602, "%s requires 'field' to evaluate to type String, found %s",
+			name, bsonval.TypeName(values[0]))
 	}
 	if d, ok := values[1].(bson.D); ok {
 		return bsonval.Get(d, field), nil
@@ -48,7 +49,7 @@ func evaluateGetField(name string, values []any) (any, error) {
 	return bsonval.Missing{}, nil
 }
 
-// parseSetField is also for $unsetField, which sets to nothing.
+// parseSetField also compiles $unsetField, which sets the field to $$REMOVE.
 func parseSetField(name string, value any) (Expression, error) {
 	d, ok := value.(bson.D)
 	if !ok {
@@ -60,7 +61,8 @@ func parseSetField(name string, value any) (Expression, error) {
 	}
 	for i, part := range []any{field, input, to} {
 		if bsonval.IsMissing(part) {
-			return Expression{}, mongoerr.New(4161102, "%s requires '%s' to be specified", name, []string{"field", "input", "value"}[i])
+			return Expression{}, mongoerr.New(4161102, "%s requires '%s' to be specified",
+				name, []string{"field", "input", "value"}[i])
 		}
 	}
 	if _, ok := field.(string); !ok {
@@ -68,7 +70,7 @@ func parseSetField(name string, value any) (Expression, error) {
 			return Expression{}, mongoerr.New(4161106, "%s requires 'field' to evaluate to a constant", name)
 		}
 	}
-	return parseArguments(&Function{Name: name, strict: evaluateSetField, builds: true}, bson.A{literal(field), input, to})
+	return parseArguments(&Function{Name: name, strict: evaluateSetField, embedsArgs: true}, bson.A{literal(field), input, to})
 }
 
 func evaluateSetField(name string, values []any) (any, error) {
@@ -86,8 +88,8 @@ func evaluateSetField(name string, values []any) (any, error) {
 	return bsonval.ReplaceAt(d, []string{field}, values[2]), nil
 }
 
-// parseRand is for $rand: a number from 0 to below 1, which the server's seed decides. Source:
-// manual, "$rand".
+// parseRand compiles $rand: a number in [0, 1) that depends on the server's seed. Source: manual,
+// "$rand".
 func parseRand(name string, value any) (Expression, error) {
 	if d, ok := value.(bson.D); !ok || len(d) > 0 {
 		if a, ok := value.(bson.A); !ok || len(a) > 0 {

@@ -18,7 +18,7 @@ import (
 // Operators".
 var functions map[string]*Function
 
-// namedArguments are the operators whose arguments have names.
+// namedArguments holds the parsers of operators with named arguments.
 var namedArguments map[string]func(name string, value any) (Expression, error)
 
 func strict(minimum, maximum int, f func(name string, values []any) (any, error)) *Function {
@@ -29,7 +29,7 @@ func lazy(minimum, maximum int, f func(args []Expression, s *Scope) (any, error)
 	return &Function{min: minimum, max: maximum, Lazy: f}
 }
 
-func init() { // the table refers to functions that refer to it
+func init() { // avoids an initialization cycle
 	functions = map[string]*Function{
 		"$eq":  comparison(func(c int) any { return c == 0 }),
 		"$ne":  comparison(func(c int) any { return c != 0 }),
@@ -84,7 +84,7 @@ func init() { // the table refers to functions that refer to it
 		f.Name = name
 	}
 	for _, name := range []string{"$concat", "$concatArrays", "$setUnion", "$objectToArray"} {
-		functions[name].builds = true
+		functions[name].embedsArgs = true
 	}
 	namedArguments = map[string]func(string, any) (Expression, error){
 		"$cond":     parseCond,
@@ -106,8 +106,8 @@ func init() { // the table refers to functions that refer to it
 	}
 }
 
-// refusedExpressions exist in MongoDB and not in the model.
-var refusedExpressions = func() map[string]bool {
+// unmodelledExpressions exist in MongoDB but not in the model.
+var unmodelledExpressions = func() map[string]bool {
 	names := "$accumulator $acos $acosh $asin $asinh $atan $atan2 $atanh $binarySize $bitAnd $bitNot $bitOr $bitXor $bsonSize " +
 		"$cos $cosh $degreesToRadians $exp $firstN $function $lastN $ln $log $log10 $maxN $median $meta $minN $percentile " +
 		"$radiansToDegrees $regexFind $regexFindAll $sampleRate $sin $sinh $stdDevPop $stdDevSamp $tan $tanh $toDecimal " +
@@ -165,7 +165,7 @@ func parseCond(name string, value any) (Expression, error) {
 	if !ok || len(d) > 0 && strings.HasPrefix(d[0].Key, "$") {
 		a, _ := value.(bson.A)
 		if len(a) != 3 {
-			return Expression{}, wrongCount(name, f, max(len(a), 1))
+			return Expression{}, arityError(name, f, max(len(a), 1))
 		}
 		return parseArguments(f, a)
 	}
@@ -203,7 +203,8 @@ func evaluateIfNull(args []Expression, s *Scope) (v any, err error) {
 	return v, nil
 }
 
-// parseSwitch makes a call whose arguments are case, then, case, then, …, and the default, if any.
+// parseSwitch flattens the branches into arguments: case, then, case, then, …, and the default, if
+// any.
 func parseSwitch(name string, value any) (Expression, error) {
 	d, ok := value.(bson.D)
 	if !ok {
@@ -264,9 +265,9 @@ func parseLet(_ string, value any) (Expression, error) {
 		names, arguments = append(names, v.Key), append(arguments, v.Value)
 	}
 	return parseArguments(&Function{Name: "$let", Lazy: func(args []Expression, s *Scope) (any, error) {
-		inner, room := s, bsonval.Budget(bsonval.MaxValueSize)
+		inner, budget := s, bsonval.Budget(bsonval.MaxValueSize)
 		for i, name := range names {
-			v, err := args[i].within(s, &room)
+			v, err := args[i].evaluateCharged(s, &budget)
 			if err != nil {
 				return nil, err
 			}
@@ -320,10 +321,10 @@ func parseEach(name string, value any, body string, collect func(out bson.A, ele
 		if !ok {
 			return nil, mongoerr.New(16883, "input to %s must be an array not %s", name, bsonval.TypeName(v))
 		}
-		out, room := bson.A{}, bsonval.Budget(bsonval.MaxValueSize)
+		out, budget := bson.A{}, bsonval.Budget(bsonval.MaxValueSize)
 		for _, element := range elements {
 			inner := &Scope{Root: s.Root, At: s.At, name: as, value: element, outer: s}
-			result, err := args[1].within(inner, &room)
+			result, err := args[1].evaluateCharged(inner, &budget)
 			if err != nil {
 				return nil, err
 			}
@@ -378,6 +379,7 @@ func changeCase(change func(rune) rune) func(string, []any) (any, error) {
 	}
 }
 
+// EvaluateMergeObjects implements $mergeObjects on evaluated arguments.
 func EvaluateMergeObjects(_ string, values []any) (any, error) {
 	if len(values) == 1 {
 		if a, ok := values[0].(bson.A); ok {
@@ -416,7 +418,8 @@ func evaluateIn(_ string, values []any) (any, error) {
 func evaluateSize(_ string, values []any) (any, error) {
 	a, ok := values[0].(bson.A)
 	if !ok {
-		return nil, mongoerr.New(17124, "The argument to $size must be an array, but was of type: %s", bsonval.TypeName(values[0]))
+		return nil, mongoerr.New(17124, "The argument to $size must be an array, but was of type: %s",
+			bsonval.TypeName(values[0]))
 	}
 	return int32(len(a)), nil
 }
@@ -462,7 +465,7 @@ func evaluateConcatArrays(_ string, values []any) (any, error) {
 	return out, nil
 }
 
-// mapASCII changes the case as servers do: of ASCII letters only.
+// mapASCII changes the case of ASCII letters only, as the server does.
 func mapASCII(change func(rune) rune, s string) string {
 	out := []byte(s)
 	for i, b := range out {

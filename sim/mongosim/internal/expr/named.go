@@ -9,13 +9,12 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// signature is an operator whose arguments have names, as far as parsing it goes. The codes are
-// those that MongoDB answers with.
+// signature describes how to parse an operator with named arguments. The error codes are MongoDB's.
 type signature struct {
-	// names of all arguments. One that must be given is followed by the code for its absence, as in
-	// date:18628.
-	names               string
-	notObject, notKnown int32
+	// names lists all arguments. A required one is followed by the error code for its absence, as
+	// in date:18628.
+	names                              string
+	notObjectCode, unknownArgumentCode int32
 }
 
 // parameters are the arguments of one call. An argument that was not given is nil.
@@ -29,11 +28,11 @@ type parameters struct {
 // has reports whether the argument was given.
 func (p *parameters) has(name string) bool { return p.given[slices.Index(p.names, name)] }
 
-// value evaluates an argument. One that was not given has the default.
-func (p *parameters) value(name string, byDefault any) (any, error) {
+// value evaluates an argument, or returns fallback if it was not given.
+func (p *parameters) value(name string, fallback any) (any, error) {
 	i := slices.Index(p.names, name)
 	if !p.given[i] {
-		return byDefault, nil
+		return fallback, nil
 	}
 	return p.args[i].In(p.scope)
 }
@@ -42,7 +41,7 @@ func (p *parameters) value(name string, byDefault any) (any, error) {
 func (g signature) parse(operator string, value any, evaluate func(p *parameters) (any, error)) (Expression, error) {
 	d, ok := value.(bson.D)
 	if !ok {
-		return Expression{}, mongoerr.New(g.notObject, "%s only supports an object as its argument", operator)
+		return Expression{}, mongoerr.New(g.notObjectCode, "%s only supports an object as its argument", operator)
 	}
 	fields := strings.Fields(g.names)
 	p := parameters{names: make([]string, len(fields)), given: make([]bool, len(fields))}
@@ -53,7 +52,7 @@ func (g signature) parse(operator string, value any, evaluate func(p *parameters
 	for _, argument := range d {
 		i := slices.Index(p.names, argument.Key)
 		if i < 0 {
-			return Expression{}, mongoerr.New(g.notKnown, "Unrecognized argument to %s: %s. Expected arguments are %s",
+			return Expression{}, mongoerr.New(g.unknownArgumentCode, "Unrecognized argument to %s: %s. Expected arguments are %s",
 				operator, argument.Key, strings.Join(p.names, ", "))
 		}
 		arguments[i], p.given[i] = argument.Value, true

@@ -15,8 +15,8 @@ import (
 // depends on the machine, such as $sin and $exp, are left out.
 
 var numberFunctions = map[string]*Function{
-	"$sum":        strict(0, -1, gathered("$sum")),
-	"$avg":        strict(0, -1, gathered("$avg")),
+	"$sum":        strict(0, -1, accumulate("$sum")),
+	"$avg":        strict(0, -1, accumulate("$avg")),
 	"$round":      strict(1, 2, withoutDecimals(toPlace(math.RoundToEven))),
 	"$trunc":      strict(1, 2, withoutDecimals(toPlace(math.Trunc))),
 	"$sqrt":       strict(1, 1, withoutDecimals(evaluateSqrt)),
@@ -24,9 +24,9 @@ var numberFunctions = map[string]*Function{
 	"$toObjectId": strict(1, 1, evaluateToObjectID),
 }
 
-// gathered does with the arguments, or the elements of the only one, what the accumulator does with
-// a group.
-func gathered(accumulator string) func(string, []any) (any, error) {
+// accumulate applies an accumulator to the arguments, or to the elements of a single array
+// argument.
+func accumulate(accumulator string) func(string, []any) (any, error) {
 	return func(_ string, values []any) (any, error) {
 		if len(values) == 1 {
 			if a, ok := values[0].(bson.A); ok {
@@ -43,7 +43,7 @@ func gathered(accumulator string) func(string, []any) (any, error) {
 	}
 }
 
-// toPlace rounds to a place after the decimal point, or, if it is negative, before it.
+// toPlace rounds to a decimal place. A negative place is left of the decimal point.
 func toPlace(round func(float64) float64) func(string, []any) (any, error) {
 	whole := rounding(round)
 	return func(name string, values []any) (any, error) {
@@ -55,7 +55,8 @@ func toPlace(round func(float64) float64) func(string, []any) (any, error) {
 		}
 		place, ok := bsonval.WholeNumber(values[1])
 		if !ok || place < -20 || place > 100 {
-			return nil, mongoerr.New(51083, "cannot apply %s with precision value %s value must be in [-20, 100]", name, bsonval.Format(values[1]))
+			return nil, mongoerr.New(51083, "cannot apply %s with precision value %s value must be in [-20, 100]",
+				name, bsonval.Format(values[1]))
 		}
 		if n, isInt := bsonval.Integer(values[0]); isInt {
 			if place >= 0 {
@@ -75,12 +76,12 @@ func toPlace(round func(float64) float64) func(string, []any) (any, error) {
 		case name == "$round":
 			return strconv.ParseFloat(strconv.FormatFloat(f, 'f', int(place), 64), 64)
 		}
-		digits := strconv.FormatFloat(f, 'f', 1100, 64) // all that a double can have
+		digits := strconv.FormatFloat(f, 'f', 1100, 64) // enough for the exact value of any double
 		return strconv.ParseFloat(digits[:len(digits)-1100+int(place)], 64)
 	}
 }
 
-// roundInteger cuts the last digits off, or rounds them to the nearest, and a half to even.
+// roundInteger truncates the last digits, or rounds half to even if nearest is true.
 func roundInteger(n, digits int64, nearest bool) int64 {
 	if digits > 18 {
 		return 0
@@ -155,18 +156,24 @@ func evaluateToObjectID(_ string, values []any) (any, error) {
 	case string:
 		id, err := bson.ObjectIDFromHex(v)
 		if err != nil {
-			return nil, mongoerr.New(mongoerr.ConversionFailure, "Failed to parse objectId '%s' in $convert with no onError value: Invalid string length for parsing to OID, expected 24 but found %d",
-				v, len(v))
+			return nil, mongoerr.New(mongoerr.ConversionFailure,
+				"Failed to parse objectId '%s' in $convert with no onError value: "+
+					"Invalid string length for parsing to OID, expected 24 but found %d", v, len(v))
 		}
 		return id, nil
 	}
-	return nil, conversion(values[0], "objectId")
+	return nil, conversionError(values[0], "objectId")
 }
 
-// conversions are the operators that $convert stands for, by the names and numbers of types.
+// conversions maps the target type of $convert, by alias and by number, to its operator.
 var conversions = map[any]string{
-	"double": "$toDouble", int32(1): "$toDouble", "string": "$toString", int32(2): "$toString", "objectId": "$toObjectId", int32(7): "$toObjectId",
-	"bool": "$toBool", int32(8): "$toBool", "date": "$toDate", int32(9): "$toDate", "int": "$toInt", int32(16): "$toInt", "long": "$toLong", int32(18): "$toLong",
+	"double": "$toDouble", int32(1): "$toDouble",
+	"string": "$toString", int32(2): "$toString",
+	"objectId": "$toObjectId", int32(7): "$toObjectId",
+	"bool": "$toBool", int32(8): "$toBool",
+	"date": "$toDate", int32(9): "$toDate",
+	"int": "$toInt", int32(16): "$toInt",
+	"long": "$toLong", int32(18): "$toLong",
 }
 
 func parseConvert(name string, value any) (Expression, error) {
@@ -201,7 +208,7 @@ func parseConvert(name string, value any) (Expression, error) {
 	})
 }
 
-// withoutDecimals is for functions that the model does not have for decimals.
+// withoutDecimals wraps a function that is not modelled for decimals, so that it rejects them.
 func withoutDecimals(f func(string, []any) (any, error)) func(string, []any) (any, error) {
 	return func(name string, values []any) (any, error) {
 		for _, v := range values {

@@ -8,8 +8,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 )
 
-// refill puts the constants of an expression into a compiled one, and reports whether all else was
-// the same.
+// Refill binds the constants of value to a compiled expression, so that it can be reused. It
+// reports whether both have the same shape.
 func (e *Expression) Refill(value any) (same bool) {
 	switch e.Kind {
 	case kindConstant:
@@ -50,10 +50,11 @@ func (e *Expression) refillDocument(value any) bool {
 	return true
 }
 
-// refillCall is for the functions of the table: those with named arguments are made for each call.
+// refillCall handles only operators in the functions table. Those with named arguments get a new
+// Function for each call, so they never match.
 func (e *Expression) refillCall(value any) bool {
 	d, is := value.(bson.D)
-	if !is || len(d) != 1 || e.constant { // the compiler tries it
+	if !is || len(d) != 1 || e.constant { // Parse must check a constant call
 		return false
 	}
 	if e.Given == &d[0] {
@@ -62,7 +63,7 @@ func (e *Expression) refillCall(value any) bool {
 	if e.Given = &d[0]; functions[d[0].Key] != e.Function {
 		return false
 	}
-	if arguments, several := d[0].Value.(bson.A); several {
+	if arguments, isArray := d[0].Value.(bson.A); isArray {
 		return e.refillArguments(arguments)
 	}
 	return len(e.Args) == 1 && e.Args[0].Refill(d[0].Value)

@@ -11,7 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// Operators on text. Sources: manual, "String Expression Operators"; codes from
+// String operators. Sources: manual, "String Expression Operators"; codes from
 // src/mongo/db/pipeline/expression.cpp.
 
 var textFunctions = map[string]*Function{
@@ -40,9 +40,13 @@ func evaluateSplit(_ string, values []any) (any, error) {
 	by, isDelimiter := values[1].(string)
 	switch {
 	case !isText:
-		return nil, mongoerr.New(40085, "$split requires an expression that evaluates to a string as a first argument, found: %s", bsonval.TypeName(values[0]))
+		return nil, mongoerr.New(40085,
+			"$split requires an expression that evaluates to a string as a first argument, found: %s",
+			bsonval.TypeName(values[0]))
 	case !isDelimiter:
-		return nil, mongoerr.New(40086, "$split requires an expression that evaluates to a string as a second argument, found: %s", bsonval.TypeName(values[1]))
+		return nil, mongoerr.New(40086,
+			"$split requires an expression that evaluates to a string as a second argument, found: %s",
+			bsonval.TypeName(values[1]))
 	case by == "":
 		return nil, mongoerr.New(40087, "$split requires a non-empty separator")
 	}
@@ -66,8 +70,8 @@ func lengthOf(code int32, length func(string) int) func(string, []any) (any, err
 	}
 }
 
-// written is a value as text, where an operator takes others than strings.
-func written(name string, v any) (string, error) {
+// coerceToString converts a value for the operators that also accept non-strings.
+func coerceToString(name string, v any) (string, error) {
 	switch v := v.(type) {
 	case nil, bsonval.Missing, bson.Undefined:
 		return "", nil
@@ -82,7 +86,7 @@ func written(name string, v any) (string, error) {
 }
 
 func evaluateSubstrBytes(name string, values []any) (any, error) {
-	text, err := written(name, values[0])
+	text, err := coerceToString(name, values[0])
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +94,8 @@ func evaluateSubstrBytes(name string, values []any) (any, error) {
 	length, okLength := bsonval.Truncated(values[2])
 	switch {
 	case !okStart || bsonval.ClassOf(values[1]) != bsonval.ClassNumber:
-		return nil, mongoerr.New(16034, "%s: starting index must be a numeric type (is BSON type %s)", name, bsonval.TypeName(values[1]))
+		return nil, mongoerr.New(16034, "%s: starting index must be a numeric type (is BSON type %s)",
+			name, bsonval.TypeName(values[1]))
 	case !okLength || bsonval.ClassOf(values[2]) != bsonval.ClassNumber:
 		return nil, mongoerr.New(16035, "%s: length must be a numeric type (is BSON type %s)", name, bsonval.TypeName(values[2]))
 	case start < 0:
@@ -112,7 +117,7 @@ func evaluateSubstrBytes(name string, values []any) (any, error) {
 }
 
 func evaluateSubstrCP(name string, values []any) (any, error) {
-	text, err := written(name, values[0])
+	text, err := coerceToString(name, values[0])
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +125,8 @@ func evaluateSubstrCP(name string, values []any) (any, error) {
 	length, okLength := bsonval.WholeNumber(values[2])
 	switch {
 	case !okStart:
-		return nil, mongoerr.New(34450, "%s: starting index must be a numeric type (is BSON type %s)", name, bsonval.TypeName(values[1]))
+		return nil, mongoerr.New(34450, "%s: starting index must be a numeric type (is BSON type %s)",
+			name, bsonval.TypeName(values[1]))
 	case !okLength:
 		return nil, mongoerr.New(34452, "%s: length must be a numeric type (is BSON type %s)", name, bsonval.TypeName(values[2]))
 	case start < 0:
@@ -128,17 +134,17 @@ func evaluateSubstrCP(name string, values []any) (any, error) {
 	case length < 0:
 		return nil, mongoerr.New(34454, "%s: length must be a nonnegative integer.", name)
 	}
-	letters := []rune(text)
-	letters = letters[min(start, int64(len(letters))):]
-	return string(letters[:min(length, int64(len(letters)))]), nil
+	runes := []rune(text)
+	runes = runes[min(start, int64(len(runes))):]
+	return string(runes[:min(length, int64(len(runes)))]), nil
 }
 
 func evaluateCompareCase(name string, values []any) (any, error) {
-	x, err := written(name, values[0])
+	x, err := coerceToString(name, values[0])
 	if err != nil {
 		return nil, err
 	}
-	y, err := written(name, values[1])
+	y, err := coerceToString(name, values[1])
 	return int32(strings.Compare(mapASCII(unicode.ToUpper, x), mapASCII(unicode.ToUpper, y))), err
 }
 
@@ -150,42 +156,47 @@ func evaluateIndexOfCP(name string, values []any) (any, error) {
 	return indexIn(name, values, utf8.RuneCountInString, func(s string, n int) string { return string([]rune(s)[n:]) })
 }
 
-// indexIn finds a text in another, in units that the functions measure and cut.
+// indexIn finds a substring. length and from measure and slice in the operator's unit: bytes or
+// code points.
 func indexIn(name string, values []any, length func(string) int, from func(string, int) string) (any, error) {
 	if bsonval.Absent(values[0]) {
 		return nil, nil
 	}
 	text, isText := values[0].(string)
-	wanted, isWanted := values[1].(string)
+	substring, isSubstringText := values[1].(string)
 	if !isText {
-		return nil, mongoerr.New(40091, "%s requires a string as the first argument, found: %s", name, bsonval.TypeName(values[0]))
+		return nil, mongoerr.New(40091, "%s requires a string as the first argument, found: %s",
+			name, bsonval.TypeName(values[0]))
 	}
-	if !isWanted {
-		return nil, mongoerr.New(40092, "%s requires a string as the second argument, found: %s", name, bsonval.TypeName(values[1]))
+	if !isSubstringText {
+		return nil, mongoerr.New(40092, "%s requires a string as the second argument, found: %s",
+			name, bsonval.TypeName(values[1]))
 	}
-	start, end, err := bounds(name, values[2:], length(text))
+	start, end, err := searchBounds(name, values[2:], length(text))
 	if err != nil || start > end {
 		return int32(-1), err
 	}
-	i := strings.Index(from(text, start), wanted)
+	i := strings.Index(from(text, start), substring)
 	if i < 0 {
 		return int32(-1), nil
 	}
-	at := start + length(from(text, start)[:i])
-	if at+length(wanted) > end {
+	index := start + length(from(text, start)[:i])
+	if index+length(substring) > end {
 		return int32(-1), nil
 	}
-	return int32(at), nil
+	return int32(index), nil
 }
 
-// bounds reads where a search starts and ends, which both can be left out.
-func bounds(name string, values []any, length int) (start, end int, err error) {
+// searchBounds reads the optional start and end of a search.
+func searchBounds(name string, values []any, length int) (start, end int, err error) {
 	out := []int{0, length}
 	for i, v := range values {
 		n, ok := bsonval.WholeNumber(v)
 		switch {
 		case !ok:
-			return 0, 0, mongoerr.New(40096, "%s requires an integral starting index and ending index, found a value of type: %s", name, bsonval.TypeName(v))
+			return 0, 0, mongoerr.New(40096,
+				"%s requires an integral starting index and ending index, found a value of type: %s",
+				name, bsonval.TypeName(v))
 		case n < 0:
 			return 0, 0, mongoerr.New(40097, "%s requires a nonnegative starting index and ending index, found: %d", name, n)
 		}
@@ -202,7 +213,8 @@ func parseTrim(name string, value any) (Expression, error) {
 		}
 		text, ok := v.(string)
 		if !ok {
-			return nil, mongoerr.New(50699, "%s requires its input to be a string, got %s (of type %s) instead.", name, bsonval.Format(v), bsonval.TypeName(v))
+			return nil, mongoerr.New(50699, "%s requires its input to be a string, got %s (of type %s) instead.",
+				name, bsonval.Format(v), bsonval.TypeName(v))
 		}
 		// Source: manual, "$trim", "Whitespace Characters".
 		given, err := p.value("chars", "\x00 \t\n\v\f\r\u00a0\u1680\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2007\u2008\u2009\u200a")
@@ -211,7 +223,8 @@ func parseTrim(name string, value any) (Expression, error) {
 		}
 		set, ok := given.(string)
 		if !ok {
-			return nil, mongoerr.New(50700, "%s requires 'chars' to be a string, got %s (of type %s) instead.", name, bsonval.Format(given), bsonval.TypeName(given))
+			return nil, mongoerr.New(50700, "%s requires 'chars' to be a string, got %s (of type %s) instead.",
+				name, bsonval.Format(given), bsonval.TypeName(given))
 		}
 		if name != "$rtrim" {
 			text = strings.TrimLeft(text, set)
@@ -234,7 +247,8 @@ func parseReplace(name string, value any) (Expression, error) {
 			}
 			var ok bool
 			if texts[i], ok = v.(string); !ok && !bsonval.Absent(v) {
-				return nil, mongoerr.New(int32(51746-i), "%s requires that '%s' be a string, found: %s", name, argument, bsonval.Format(v))
+				return nil, mongoerr.New(int32(51746-i), "%s requires that '%s' be a string, found: %s",
+					name, argument, bsonval.Format(v))
 			}
 			null = null || !ok
 		}

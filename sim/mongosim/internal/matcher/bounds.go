@@ -11,8 +11,8 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// span is a range of one component of index keys, in their ascending encoding. An end may be a
-// class byte alone, which stands below all values of the class.
+// Span is a range of one index key component, in ascending encoding. A bound may be a class byte
+// alone, which sorts below all values of that class.
 type Span struct {
 	low, high         string
 	lowOpen, highOpen bool
@@ -25,30 +25,30 @@ const (
 
 func (s Span) isPoint() bool { return s.low == s.high && !s.lowOpen && !s.highOpen }
 
-// predicate is what a filter demands of one path: every document that the filter matches has a key
-// there in one of the spans.
+// Predicate is a filter's constraint on one path: every matching document has a key for that path
+// in one of the spans.
 type Predicate struct {
 	Path  string
 	Spans []Span // sorted
-	// Points: all spans are single values.
+	// Points is true if all spans are single values.
 	Points bool
-	// Aggregation: it comes from $expr, which does not look into arrays.
+	// Aggregation is true if the predicate comes from $expr, which does not expand arrays.
 	Aggregation bool
-	// Missing: it can match a document without the field, which a sparse index does not hold.
+	// Missing is true if it can match a document without the field, which a sparse index omits.
 	Missing bool
 }
 
-// predicates collects what the filter demands. at gives $$NOW its value.
-func Predicates(out []Predicate, nodes []Node, at *expr.Moment) []Predicate {
+// Predicates appends the predicates that the filter implies. env supplies $$NOW.
+func Predicates(out []Predicate, nodes []Node, env *expr.Moment) []Predicate {
 	for i := range nodes {
 		n := &nodes[i]
 		switch n.Op {
 		case OpAnd:
-			out = Predicates(out, n.Children, at)
+			out = Predicates(out, n.Children, env)
 		case OpOr:
-			out = appendHulls(out, n, at)
+			out = appendHulls(out, n, env)
 		case opExpr:
-			out = appendAggregation(out, n.Expr, at)
+			out = appendAggregation(out, n.Expr, env)
 		case OpEq, opGt, opGte, opLt, OpLte, opIn:
 			if p, ok := n.predicate(); ok {
 				out = append(out, p)
@@ -103,7 +103,7 @@ func (n *Node) predicate() (Predicate, bool) {
 	return p, true
 }
 
-// rangeOf makes the span of a comparison inside a bracket.
+// RangeOf returns the span of a comparison within the type bracket [low, high).
 func RangeOf(op operator, v any, low, high string) Span {
 	s := Span{low: low, high: high, highOpen: true}
 	switch op {
@@ -119,11 +119,11 @@ func RangeOf(op operator, v any, low, high string) Span {
 	return s
 }
 
-// appendHulls: what every branch of an $or demands of the same path, widened to one range.
-func appendHulls(out []Predicate, or *Node, at *expr.Moment) []Predicate {
+// appendHulls appends one enclosing range for each path that every branch of an $or constrains.
+func appendHulls(out []Predicate, or *Node, env *expr.Moment) []Predicate {
 	var common []Predicate
 	for i := range or.Children {
-		branch := Predicates(nil, or.Children[i].Children, at)
+		branch := Predicates(nil, or.Children[i].Children, env)
 		for j := range branch {
 			branch[j] = branch[j].Hull()
 		}
@@ -157,6 +157,7 @@ func joinHulls(common, branch []Predicate) []Predicate {
 	return joined
 }
 
+// Hull returns the predicate widened to one span that encloses all its spans.
 func (p Predicate) Hull() Predicate {
 	if len(p.Spans) > 1 {
 		first, end := p.Spans[0], p.Spans[len(p.Spans)-1]
@@ -172,21 +173,22 @@ func (p Predicate) Hull() Predicate {
 
 var flipped = map[string]string{"$eq": "$eq", "$gt": "$lt", "$gte": "$lte", "$lt": "$gt", "$lte": "$gte"}
 
-// appendAggregation: since MongoDB 5.0 a comparison in $expr between a field and a constant may use
-// an index. It compares across types, and missing is below all. Source: manual, "$expr",
-// "Behavior". Before, only $eq could: src/mongo/db/matcher/rewrite_expr.cpp at that time.
-func appendAggregation(out []Predicate, e *expr.Expression, at *expr.Moment) []Predicate {
+// appendAggregation appends the predicates of $expr. Since MongoDB 5.0, a comparison of a field
+// with a constant may use an index. It compares across types, and missing sorts lowest. Source:
+// manual, "$expr", "Behavior". Earlier versions did so only for $eq
+// (src/mongo/db/matcher/rewrite_expr.cpp).
+func appendAggregation(out []Predicate, e *expr.Expression, env *expr.Moment) []Predicate {
 	if e.Kind != expr.KindCall {
 		return out
 	}
 	if e.Function.Name == "$and" {
 		for i := range e.Args {
-			out = appendAggregation(out, &e.Args[i], at)
+			out = appendAggregation(out, &e.Args[i], env)
 		}
 		return out
 	}
 	name := e.Function.Name
-	if flipped[name] == "" || at.Before50 && name != "$eq" {
+	if flipped[name] == "" || env.Before50 && name != "$eq" {
 		return out
 	}
 	field, bound := &e.Args[0], &e.Args[1]
@@ -196,8 +198,9 @@ func appendAggregation(out []Predicate, e *expr.Expression, at *expr.Moment) []P
 	if !field.IsField() || !bound.IsFixed() {
 		return out
 	}
-	v, err := bound.Evaluate(nil, at)
-	if err != nil || bsonval.ClassOf(v) == bsonval.ClassArray || bsonval.ClassOf(v) == bsonval.ClassUndefined || bsonval.ClassOf(v) == bsonval.ClassNull {
+	v, err := bound.Evaluate(nil, env)
+	if err != nil || bsonval.ClassOf(v) == bsonval.ClassArray || bsonval.ClassOf(v) == bsonval.ClassUndefined ||
+		bsonval.ClassOf(v) == bsonval.ClassNull {
 		return out
 	}
 	p := Predicate{Path: strings.Join(field.Path, "."), Aggregation: true, Missing: name == "$lt" || name == "$lte"}
@@ -209,41 +212,42 @@ func appendAggregation(out []Predicate, e *expr.Expression, at *expr.Moment) []P
 	return append(out, p)
 }
 
-// implies reports whether every document that has the demands also matches the partial filter. It
-// may say no where the answer is yes. Source: manual, "Partial Indexes", "Query Coverage".
-func Implies(filter []Node, demands []Predicate, partial *Node) bool {
+// Implies reports whether every document that matches the filter, whose predicates are given, also
+// matches a partial index's filter. False negatives are possible. Source: manual, "Partial
+// Indexes", "Query Coverage".
+func Implies(filter []Node, predicates []Predicate, partial *Node) bool {
 	switch partial.Op {
 	case OpAnd:
 		for i := range partial.Children {
-			if !Implies(filter, demands, &partial.Children[i]) {
+			if !Implies(filter, predicates, &partial.Children[i]) {
 				return false
 			}
 		}
 		return true
 	case OpOr:
 		for i := range partial.Children {
-			if Implies(filter, demands, &partial.Children[i]) {
+			if Implies(filter, predicates, &partial.Children[i]) {
 				return true
 			}
 		}
 		return false
 	case OpExists:
-		return hasCondition(filter, partial) || slices.ContainsFunc(demands, func(p Predicate) bool {
+		return hasCondition(filter, partial) || slices.ContainsFunc(predicates, func(p Predicate) bool {
 			return p.Path == partial.Path && !p.Missing && !p.Aggregation
 		})
 	case opType:
 		return hasCondition(filter, partial)
 	}
-	wanted, ok := partial.predicate()
+	want, ok := partial.predicate()
 	if !ok {
 		return hasCondition(filter, partial)
 	}
-	return slices.ContainsFunc(demands, func(p Predicate) bool {
-		return p.Path == partial.Path && !p.Aggregation && p.within(wanted)
+	return slices.ContainsFunc(predicates, func(p Predicate) bool {
+		return p.Path == partial.Path && !p.Aggregation && p.within(want)
 	})
 }
 
-// within reports whether each span lies in one of the other's.
+// within reports whether each span of p lies in a span of o.
 func (p Predicate) within(o Predicate) bool {
 	for _, s := range p.Spans {
 		if !slices.ContainsFunc(o.Spans, func(t Span) bool {
@@ -257,18 +261,18 @@ func (p Predicate) within(o Predicate) bool {
 	return true
 }
 
-// hasCondition reports whether the filter contains the very condition.
-func hasCondition(filter []Node, wanted *Node) bool {
+// hasCondition reports whether the filter contains an identical condition.
+func hasCondition(filter []Node, want *Node) bool {
 	return slices.ContainsFunc(filter, func(n Node) bool {
 		if n.Op == OpAnd {
-			return hasCondition(n.Children, wanted)
+			return hasCondition(n.Children, want)
 		}
-		return n.Op == wanted.Op && n.Path == wanted.Path && bsonval.Identical(n.Value, wanted.Value) &&
-			(n.Op != opType || slices.Equal(n.types, wanted.types))
+		return n.Op == want.Op && n.Path == want.Path && bsonval.Identical(n.Value, want.Value) &&
+			(n.Op != opType || slices.Equal(n.types, want.types))
 	})
 }
 
-// checkPartial refuses conditions that a partial index does not support. Source: manual, "Partial
+// CheckPartial rejects conditions that a partial index does not support. Source: manual, "Partial
 // Indexes".
 func CheckPartial(n *Node) error {
 	switch n.Op {
@@ -289,6 +293,7 @@ func CheckPartial(n *Node) error {
 			"$type, $and and $or are")
 }
 
+// Intersect returns the intersection of two spans.
 func (s Span) Intersect(t Span) Span {
 	if t.low > s.low || t.low == s.low && t.lowOpen {
 		s.low, s.lowOpen = t.low, t.lowOpen
@@ -299,7 +304,7 @@ func (s Span) Intersect(t Span) Span {
 	return s
 }
 
-// absences adds that the filter demands fields to be missing: an index holds null for them.
+// Absences appends a predicate for each {$exists: false}. An index stores null for a missing field.
 func Absences(out []Predicate, nodes []Node) []Predicate {
 	for i := range nodes {
 		switch n := &nodes[i]; {

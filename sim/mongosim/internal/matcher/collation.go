@@ -10,15 +10,15 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// collated is a condition that is to be met with a collation. Regular expressions have none: they
-// see the document itself.
+// collated is a condition evaluated under a collation. Regular expressions ignore the collation and
+// see the original document.
 type collated struct {
 	node     Node
 	original bool
-	parts    []collated // of a junction
+	parts    []collated // operands of a logical operator
 }
 
-// foldCondition folds the values of a condition.
+// FoldCondition replaces the strings in a condition with their collation keys.
 func FoldCondition(c *bsonval.Collation, n *Node) (out collated, err error) {
 	out.node = *n
 	switch n.Op {
@@ -64,18 +64,18 @@ func foldElements(c *bsonval.Collation, nodes []Node) ([]Node, error) {
 	return folded, nil
 }
 
-func (n *collated) Matches(d, folded bson.D, at *expr.Moment) (bool, error) {
+func (n *collated) Matches(d, folded bson.D, env *expr.Moment) (bool, error) {
 	switch n.node.Op {
 	case OpAnd, OpOr, opNor, opNot:
 	default:
 		if n.original {
-			return n.node.Matches(d, at)
+			return n.node.Matches(d, env)
 		}
-		return n.node.Matches(folded, at)
+		return n.node.Matches(folded, env)
 	}
 	decisive := n.node.Op == OpOr || n.node.Op == opNor
 	for i := range n.parts {
-		ok, err := n.parts[i].Matches(d, folded, at)
+		ok, err := n.parts[i].Matches(d, folded, env)
 		if err != nil {
 			return false, err
 		}
@@ -86,12 +86,11 @@ func (n *collated) Matches(d, folded bson.D, at *expr.Moment) (bool, error) {
 	return n.node.Op == OpAnd || n.node.Op == opNor, nil
 }
 
-// matcher returns the function that tells whether a document matches. Without a collation it is the
-// condition's own.
-func (n *Node) Matcher(c *bsonval.Collation) (func(d bson.D, at *expr.Moment) (bool, error), error) {
+// Matcher returns a function that matches documents under a collation, which may be nil.
+func (n *Node) Matcher(c *bsonval.Collation) (func(d bson.D, env *expr.Moment) (bool, error), error) {
 	if c == nil {
 		return n.Matches, nil
 	}
 	condition, err := FoldCondition(c, n)
-	return func(d bson.D, at *expr.Moment) (bool, error) { return condition.Matches(d, c.Document(d), at) }, err
+	return func(d bson.D, env *expr.Moment) (bool, error) { return condition.Matches(d, c.Document(d), env) }, err
 }

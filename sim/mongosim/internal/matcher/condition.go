@@ -66,6 +66,7 @@ func one(n Node, err error) ([]Node, error) { return []Node{n}, err }
 
 var comparisons = map[string]operator{"$gt": opGt, "$gte": opGte, "$lt": opLt, "$lte": OpLte}
 
+// Negation returns the negation of the conjunction of the nodes.
 func Negation(n ...Node) Node { return Node{Op: opNot, Children: n} }
 
 func parseIn(path, name string, value any) ([]Node, error) {

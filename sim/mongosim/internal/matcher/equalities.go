@@ -2,11 +2,12 @@ package matcher
 
 import "go.mongodb.org/mongo-driver/v2/bson"
 
+// OnlyEqualities reports whether a filter is a conjunction of equalities.
 func OnlyEqualities(n *Node) bool {
 	for i := range n.Children {
 		switch child := &n.Children[i]; {
 		case child.Op == OpEq:
-		case child.Op == opIn && len(child.Value.(bson.A)) == 1 && child.details == nil: // a server makes an equality of it
+		case child.Op == opIn && len(child.Value.(bson.A)) == 1 && child.details == nil: // the server rewrites it to $eq
 		case child.Op == OpAnd && OnlyEqualities(child):
 		default:
 			return false
@@ -15,8 +16,8 @@ func OnlyEqualities(n *Node) bool {
 	return true
 }
 
-// appendEqualities finds the equalities that must hold: not under $or with several branches, nor
-// under a negation.
+// AppendEqualities appends the equalities that every match must satisfy. It skips negations, and
+// $or with several branches.
 func AppendEqualities(out bson.D, n *Node) (bson.D, error) {
 	for i := range n.Children {
 		child := &n.Children[i]

@@ -10,16 +10,17 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// A filter is compiled once for each command into a tree of nodes, and evaluated for each document.
-// Compiling checks it, so that a malformed filter fails also where there are no documents.
+// A filter is compiled once per command into a tree of nodes, and evaluated for each document.
+// Compiling validates it, so a malformed filter fails even if there are no documents.
 
 type operator uint8
 
+// The operators of a Node.
 const (
 	OpAnd operator = iota
 	OpOr
 	opNor
-	opNot // of its children, joined by and
+	opNot // negates the conjunction of its children
 	opTrue
 	opFalse
 	opExpr
@@ -39,19 +40,19 @@ const (
 	OpElemMatchObject // children apply to the element's fields
 )
 
-// node is one condition.
+// Node is one condition of a filter.
 type Node struct {
 	Op       operator
 	field    string   // first component of the path
 	rest     []string // the other components
 	Path     string
-	Value    any    // the operand; of opIn a bson.A
-	Children []Node // opAnd, opOr, opNor, opNot, opElemMatch…
+	Value    any    // the operand; a bson.A for opIn
+	Children []Node // OpAnd, OpOr, opNor, opNot and $elemMatch
 	Expr     *expr.Expression
 	*details
 }
 
-// details are what only some operators need.
+// details holds the fields that only some operators need.
 type details struct {
 	patterns []bsonval.Pattern // opRegex: one; opIn: nil, or for each value nil or its pattern
 	types    []string
@@ -60,7 +61,7 @@ type details struct {
 	schema   schema
 }
 
-// parseFilter compiles a canonical filter. The root is always opAnd.
+// Parse compiles a canonical filter. The root is always OpAnd.
 func Parse(filter bson.D) (Node, error) {
 	if len(filter) == 0 {
 		return Node{Op: OpAnd}, nil
@@ -69,6 +70,7 @@ func Parse(filter bson.D) (Node, error) {
 	return Node{Op: OpAnd, Children: children}, err
 }
 
+// ParseConditions compiles the fields of a filter and appends them to nodes.
 func ParseConditions(nodes []Node, filter bson.D) ([]Node, error) {
 	for i := range filter {
 		var err error
@@ -97,7 +99,7 @@ func parseTopLevel(nodes []Node, name string, value any) ([]Node, error) {
 		return append(nodes, Node{Op: opExpr, Expr: expr}), err
 	case "$comment":
 		return nodes, nil
-	case "$ref", "$id", "$db": // the fields of a DBRef, as $elemMatch asks for them
+	case "$ref", "$id", "$db": // DBRef fields, which $elemMatch can query
 		return parseEquality(nodes, name, value)
 	case "$alwaysTrue", "$alwaysFalse":
 		if n, ok := bsonval.Integer(value); !ok || n != 1 {
@@ -139,8 +141,8 @@ func parseBranches(name string, value any) ([]Node, error) {
 	return branches, nil
 }
 
-// isOperators reports whether a value in a filter is a set of operators rather than a document to
-// compare with. References ($ref, $id, $db) are documents.
+// IsOperators reports whether a value in a filter is a set of operators rather than a document to
+// compare with. DBRefs ($ref, $id, $db) are documents.
 func IsOperators(value any) (bson.D, bool) {
 	d, ok := value.(bson.D)
 	if !ok || len(d) == 0 || !strings.HasPrefix(d[0].Key, "$") {
@@ -153,7 +155,7 @@ func IsOperators(value any) (bson.D, bool) {
 	return d, true
 }
 
-// on makes a condition on the path.
+// On returns a condition on a path.
 func On(path string, op operator, value any) Node {
 	n := Node{Op: op, Path: path, field: path, Value: value}
 	if i := strings.IndexByte(path, '.'); i >= 0 {
@@ -162,6 +164,7 @@ func On(path string, op operator, value any) Node {
 	return n
 }
 
+// ParseField compiles the conditions on one path and appends them to nodes.
 func ParseField(nodes []Node, path string, value any) ([]Node, error) {
 	if err := bsonval.CheckPathLength(path); err != nil {
 		return nil, err
@@ -191,7 +194,7 @@ func parseEquality(nodes []Node, path string, value any) ([]Node, error) {
 	return append(nodes, On(path, OpEq, value)), nil
 }
 
-// usesExpr reports whether $expr occurs in the filter.
+// UsesExpr reports whether the filter contains $expr.
 func (n *Node) UsesExpr() bool {
 	for i := range n.Children {
 		if n.Children[i].UsesExpr() {

@@ -2,9 +2,10 @@ package matcher
 
 import "github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 
-// interval is a range of index keys, from the first to before the end.
+// Interval is the half-open range [Start, End) of index keys.
 type Interval struct{ Start, End string }
 
+// Extend returns every prefix followed by every point. It may modify prefixes.
 func Extend(prefixes []string, points []Span, descending bool) []string {
 	if len(prefixes) == 1 && len(points) == 1 {
 		prefixes[0] += Directed(points[0].low, descending)
@@ -19,6 +20,7 @@ func Extend(prefixes []string, points []Span, descending bool) []string {
 	return out
 }
 
+// Directed converts an ascending key to the given direction.
 func Directed(key string, descending bool) string {
 	if !descending {
 		return key
@@ -28,6 +30,7 @@ func Directed(key string, descending bool) string {
 	return string(b)
 }
 
+// Interval returns the range of keys that start with prefix and continue within the span.
 func (s Span) Interval(prefix string, descending bool) Interval {
 	low, high, lowOpen, highOpen := s.low, s.high, s.lowOpen, s.highOpen
 	if descending {

@@ -9,66 +9,67 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/expr"
 )
 
-// matches evaluates the condition. Evaluation of $expr may fail, as on a server.
-func (n *Node) Matches(d bson.D, at *expr.Moment) (bool, error) {
+// Matches reports whether d satisfies the condition. Evaluating $expr may fail, as on a server.
+func (n *Node) Matches(d bson.D, env *expr.Moment) (bool, error) {
 	switch n.Op {
 	case OpAnd:
-		return All(n.Children, d, at)
+		return All(n.Children, d, env)
 	case OpOr, opNor:
 		for i := range n.Children {
-			ok, err := n.Children[i].Matches(d, at)
+			ok, err := n.Children[i].Matches(d, env)
 			if ok || err != nil {
 				return n.Op == OpOr, err
 			}
 		}
 		return n.Op == opNor, nil
 	case opNot:
-		ok, err := All(n.Children, d, at)
+		ok, err := All(n.Children, d, env)
 		return !ok, err
 	case opTrue, opFalse:
 		return n.Op == opTrue, nil
 	case opSchema:
 		return n.schema(d), nil
 	case opExpr:
-		v, err := n.Expr.Evaluate(d, at)
+		v, err := n.Expr.Evaluate(d, env)
 		return bsonval.Truth(v), err
 	}
 	if n.rest == nil {
-		return n.leaf(bsonval.Get(d, n.field), at)
+		return n.leaf(bsonval.Get(d, n.field), env)
 	}
-	return n.walk(bsonval.Get(d, n.field), n.rest, at)
+	return n.walk(bsonval.Get(d, n.field), n.rest, env)
 }
 
-func All(nodes []Node, d bson.D, at *expr.Moment) (bool, error) {
+// All reports whether d satisfies all the conditions.
+func All(nodes []Node, d bson.D, env *expr.Moment) (bool, error) {
 	for i := range nodes {
-		if ok, err := nodes[i].Matches(d, at); !ok || err != nil {
+		if ok, err := nodes[i].Matches(d, env); !ok || err != nil {
 			return false, err
 		}
 	}
 	return true, nil
 }
 
-// walk follows the rest of a dotted path. An array on the way stands for each of its documents,
-// and, if the next component is a number, for its element at that place. Source: manual, "Query an
-// Array of Embedded Documents".
-func (n *Node) walk(v any, rest []string, at *expr.Moment) (bool, error) {
+// walk follows the rest of a dotted path. At an array it tries each embedded document and, if the
+// next component is a number, the element at that index. Source: manual, "Query an Array of
+// Embedded Documents".
+func (n *Node) walk(v any, rest []string, env *expr.Moment) (bool, error) {
 	switch v := v.(type) {
 	case bson.D:
 		next := bsonval.Get(v, rest[0])
 		if len(rest) == 1 {
-			return n.leaf(next, at)
+			return n.leaf(next, env)
 		}
-		return n.walk(next, rest[1:], at)
+		return n.walk(next, rest[1:], env)
 	case bson.A:
-		return n.walkArray(v, rest, at)
+		return n.walkArray(v, rest, env)
 	}
-	return n.test(bsonval.Missing{}, at)
+	return n.test(bsonval.Missing{}, env)
 }
 
-func (n *Node) walkArray(a bson.A, rest []string, at *expr.Moment) (bool, error) {
+func (n *Node) walkArray(a bson.A, rest []string, env *expr.Moment) (bool, error) {
 	for _, e := range a {
 		if d, ok := e.(bson.D); ok {
-			if ok, err := n.walk(d, rest, at); ok || err != nil {
+			if ok, err := n.walk(d, rest, env); ok || err != nil {
 				return ok, err
 			}
 		}
@@ -78,30 +79,30 @@ func (n *Node) walkArray(a bson.A, rest []string, at *expr.Moment) (bool, error)
 		return false, nil
 	}
 	if len(rest) == 1 {
-		return n.test(a[i], at) // an array at that position does not stand for its elements
+		return n.test(a[i], env) // an array at that index is not expanded
 	}
 	switch a[i].(type) {
 	case bson.D, bson.A:
-		return n.walk(a[i], rest[1:], at)
+		return n.walk(a[i], rest[1:], env)
 	}
 	return false, nil
 }
 
-// leaf tests the value at the end of the path. An array there stands for each element and for
-// itself; to $size and $elemMatch only for itself.
-func (n *Node) leaf(v any, at *expr.Moment) (bool, error) {
+// leaf tests the value at the end of the path. For an array it tests each element and the array
+// itself; $size and $elemMatch test only the array.
+func (n *Node) leaf(v any, env *expr.Moment) (bool, error) {
 	if a, ok := v.(bson.A); ok && n.Op != opSize && n.Op != OpElemMatchObject && n.Op != opElemMatchValue {
 		for _, e := range a {
-			if ok, err := n.test(e, at); ok || err != nil {
+			if ok, err := n.test(e, env); ok || err != nil {
 				return ok, err
 			}
 		}
 	}
-	return n.test(v, at)
+	return n.test(v, env)
 }
 
 // test applies the operator to one value.
-func (n *Node) test(v any, at *expr.Moment) (bool, error) {
+func (n *Node) test(v any, env *expr.Moment) (bool, error) {
 	switch n.Op {
 	case OpEq:
 		return matchesEqual(v, n.Value), nil
@@ -128,22 +129,23 @@ func (n *Node) test(v any, at *expr.Moment) (bool, error) {
 	case opRegex:
 		return n.patterns[0].Matches(v, n.Value)
 	case opElemMatchValue, OpElemMatchObject:
-		return n.matchesElement(v, at)
+		return n.matchesElement(v, env)
 	}
 	panic("mongosim: a filter has a condition without a meaning")
 }
 
-// matchesEqual: null also means missing. Source: manual, "Query for Null or Missing Fields".
-func matchesEqual(v, wanted any) bool {
-	if wanted == nil {
+// matchesEqual is equality in which null also matches missing. Source: manual, "Query for Null or
+// Missing Fields".
+func matchesEqual(v, want any) bool {
+	if want == nil {
 		return v == nil || bsonval.IsMissing(v)
 	}
-	return bsonval.Equal(v, wanted)
+	return bsonval.Equal(v, want)
 }
 
-// matchesRange compares within one type only, with two exceptions: missing is like null, and
-// everything can be compared to the two ends. NaN is in a range only with NaN, and only if the
-// range includes its bound. Source: manual, "Comparison Query Operators", "Type Bracketing".
+// matchesRange compares within one type only, with two exceptions: missing equals null, and
+// everything compares with MinKey and MaxKey. NaN matches only an inclusive bound of NaN. Source:
+// manual, "Comparison Query Operators", "Type Bracketing".
 func matchesRange(op operator, v, bound any) bool {
 	cv, cb := bsonval.ClassOf(v), bsonval.ClassOf(bound)
 	if cv != cb {
@@ -170,11 +172,11 @@ func matchesRange(op operator, v, bound any) bool {
 }
 
 func (n *Node) matchesIn(v any) (matches bool, err error) {
-	for i, wanted := range n.Value.(bson.A) {
+	for i, want := range n.Value.(bson.A) {
 		if n.details != nil && n.patterns[i] != (bsonval.Pattern{}) {
-			matches, err = n.patterns[i].Matches(v, wanted)
+			matches, err = n.patterns[i].Matches(v, want)
 		} else {
-			matches = matchesEqual(v, wanted)
+			matches = matchesEqual(v, want)
 		}
 		if matches || err != nil {
 			break
@@ -183,14 +185,14 @@ func (n *Node) matchesIn(v any) (matches bool, err error) {
 	return matches, err
 }
 
-func (n *Node) matchesElement(v any, at *expr.Moment) (bool, error) {
+func (n *Node) matchesElement(v any, env *expr.Moment) (bool, error) {
 	a, ok := v.(bson.A)
 	if !ok {
 		return false, nil
 	}
 	for _, e := range a {
 		if n.Op == opElemMatchValue {
-			if ok, err := allOf(n.Children, e, at); ok || err != nil {
+			if ok, err := allOf(n.Children, e, env); ok || err != nil {
 				return ok, err
 			}
 			continue
@@ -202,29 +204,29 @@ func (n *Node) matchesElement(v any, at *expr.Moment) (bool, error) {
 		if !ok {
 			continue
 		}
-		if ok, err := All(n.Children, d, at); ok || err != nil {
+		if ok, err := All(n.Children, d, env); ok || err != nil {
 			return ok, err
 		}
 	}
 	return false, nil
 }
 
-// allOf tests an element of an array by itself: if it is an array, too, it does not stand for its
-// elements (src/mongo/db/matcher/expression_array.cpp).
-func allOf(nodes []Node, element any, at *expr.Moment) (bool, error) {
+// allOf tests one array element against all nodes. A nested array is not expanded
+// (src/mongo/db/matcher/expression_array.cpp).
+func allOf(nodes []Node, element any, env *expr.Moment) (bool, error) {
 	for i := range nodes {
 		var ok bool
 		var err error
 		switch n := &nodes[i]; n.Op {
 		case opNot:
-			ok, err = allOf(n.Children, element, at)
+			ok, err = allOf(n.Children, element, env)
 			ok = !ok
 		case OpAnd:
-			ok, err = allOf(n.Children, element, at)
+			ok, err = allOf(n.Children, element, env)
 		case opTrue, opFalse:
 			ok = n.Op == opTrue
 		default:
-			ok, err = n.test(element, at)
+			ok, err = n.test(element, env)
 		}
 		if !ok || err != nil {
 			return false, err

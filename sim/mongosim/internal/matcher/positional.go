@@ -11,9 +11,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/expr"
 )
 
-// Locate returns the position that the positional operator $ stands for.
-func (n *Node) Locate(d bson.D, at *expr.Moment) (position int, found bool) {
-	return matchedElement(n.Children, d, at)
+// Locate returns the array index that the positional operator $ refers to.
+func (n *Node) Locate(d bson.D, env *expr.Moment) (position int, found bool) {
+	return matchedElement(n.Children, d, env)
 }
 
 var evaluationOrder = []operator{
@@ -21,10 +21,10 @@ var evaluationOrder = []operator{
 	OpEq, OpLte, opLt, opGt, opGte, opRegex, opMod, OpExists, opIn, opType,
 }
 
-// matchedElement returns the position of the array element by which the filter matches. If several
-// conditions are about arrays, the last counts, after the server has sorted them by operator and
-// path.
-func matchedElement(nodes []Node, d bson.D, at *expr.Moment) (position int, found bool) {
+// matchedElement returns the index of the array element that the filter matched. If several
+// conditions match in arrays, the last one wins, after sorting by operator and path as the server
+// does.
+func matchedElement(nodes []Node, d bson.D, env *expr.Moment) (position int, found bool) {
 	nodes = slices.Clone(nodes)
 	slices.SortStableFunc(nodes, func(a, b Node) int {
 		rank := slices.Index(evaluationOrder, a.Op) - slices.Index(evaluationOrder, b.Op)
@@ -34,13 +34,13 @@ func matchedElement(nodes []Node, d bson.D, at *expr.Moment) (position int, foun
 		n := &nodes[i]
 		switch n.Op {
 		case OpAnd:
-			if p, ok := matchedElement(n.Children, d, at); ok {
+			if p, ok := matchedElement(n.Children, d, env); ok {
 				position, found = p, true
 			}
 		case OpOr:
 			for j := range n.Children {
-				if ok, _ := n.Children[j].Matches(d, at); ok {
-					if p, ok := matchedElement(n.Children[j:j+1], d, at); ok {
+				if ok, _ := n.Children[j].Matches(d, env); ok {
+					if p, ok := matchedElement(n.Children[j:j+1], d, env); ok {
 						position, found = p, true
 					}
 					break
@@ -48,7 +48,7 @@ func matchedElement(nodes []Node, d bson.D, at *expr.Moment) (position int, foun
 			}
 		case opNor, opNot, opTrue, opFalse, opExpr, opSchema:
 		default:
-			if p, ok := n.element(bsonval.Get(d, n.field), n.rest, at); ok {
+			if p, ok := n.element(bsonval.Get(d, n.field), n.rest, env); ok {
 				position, found = p, true
 			}
 		}
@@ -58,22 +58,22 @@ func matchedElement(nodes []Node, d bson.D, at *expr.Moment) (position int, foun
 
 // element follows the rest of a path to the first array, and finds the first of its elements that
 // matches.
-func (n *Node) element(v any, rest []string, at *expr.Moment) (int, bool) {
+func (n *Node) element(v any, rest []string, env *expr.Moment) (int, bool) {
 	switch v := v.(type) {
 	case bson.D:
 		if len(rest) > 0 {
-			return n.element(bsonval.Get(v, rest[0]), rest[1:], at)
+			return n.element(bsonval.Get(v, rest[0]), rest[1:], env)
 		}
 	case bson.A:
 		if len(rest) > 0 {
 			if i, numeric := bsonval.ArrayIndex(rest[0]); numeric && i < len(v) {
-				if p, ok := n.element(v[i], rest[1:], at); ok {
+				if p, ok := n.element(v[i], rest[1:], env); ok {
 					return p, true
 				}
 			}
 		}
 		for i, e := range v {
-			if n.matchesAt(e, rest, at) {
+			if n.matchesAt(e, rest, env) {
 				return i, true
 			}
 		}
@@ -82,18 +82,18 @@ func (n *Node) element(v any, rest []string, at *expr.Moment) (int, bool) {
 }
 
 // matchesAt tests one element of an array.
-func (n *Node) matchesAt(e any, rest []string, at *expr.Moment) bool {
+func (n *Node) matchesAt(e any, rest []string, env *expr.Moment) bool {
 	var ok bool
 	switch {
 	case len(rest) == 0 && (n.Op == OpElemMatchObject || n.Op == opElemMatchValue):
-		ok, _ = n.matchesElement(bson.A{e}, at)
+		ok, _ = n.matchesElement(bson.A{e}, env)
 	case n.Op == opSize:
 	case len(rest) > 0:
 		if d, isDocument := e.(bson.D); isDocument {
-			ok, _ = n.walk(d, rest, at)
+			ok, _ = n.walk(d, rest, env)
 		}
 	default:
-		ok, _ = n.test(e, at)
+		ok, _ = n.test(e, env)
 	}
 	return ok
 }

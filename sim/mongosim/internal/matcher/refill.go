@@ -8,15 +8,15 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 )
 
-// refillConditions puts the values of a filter into compiled conditions, and reports whether its
-// form was the same. If it was not, the conditions are of no use any more.
+// RefillConditions binds the values of a filter to compiled conditions, and reports whether both
+// have the same shape. If not, the conditions must be discarded.
 func RefillConditions(nodes []Node, filter bson.D) bool {
 	for _, field := range filter {
 		if len(nodes) == 0 {
 			return false
 		}
 		same, count := nodes[0].refillJunction(field.Key, field.Value), 1
-		if operators, are := IsOperators(field.Value); are && !strings.HasPrefix(field.Key, "$") {
+		if operators, ok := IsOperators(field.Value); ok && !strings.HasPrefix(field.Key, "$") {
 			same, count = refillOperators(nodes, field.Key, operators), len(operators)
 		}
 		if !same {
@@ -27,14 +27,15 @@ func RefillConditions(nodes []Node, filter bson.D) bool {
 	return len(nodes) == 0
 }
 
-// refillJunction is for all fields of a filter but those with operators.
+// refillJunction handles a filter field without operators: $expr, a logical operator or an
+// equality.
 func (n *Node) refillJunction(name string, value any) bool {
 	switch name {
 	case "$expr":
 		return n.Op == opExpr && n.Expr.Refill(value)
 	case "$and", "$or", "$nor":
-		branches, are := value.(bson.A)
-		if !are || n.Op != junctions[name] || len(branches) != len(n.Children) {
+		branches, ok := value.(bson.A)
+		if !ok || n.Op != junctions[name] || len(branches) != len(n.Children) {
 			return false
 		}
 		for i := range branches {
@@ -95,6 +96,6 @@ func (n *Node) refillList(path string, value any) bool {
 			return false
 		}
 	}
-	n.Value, _, _ = bsonval.Normalize(value) // which plain values cannot fail
+	n.Value, _, _ = bsonval.Normalize(value) // cannot fail for scalars
 	return true
 }

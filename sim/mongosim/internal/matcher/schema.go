@@ -22,7 +22,7 @@ func parseSchema(given any) (schema, error) {
 	return valid, p.err
 }
 
-// schemaParser keeps the first error. After one, what it compiles must not be run.
+// schemaParser keeps the first error. After an error, the compiled schema must not be run.
 type schemaParser struct{ err error }
 
 func (p *schemaParser) fail(code int32, keyword, problem string) {
@@ -316,7 +316,7 @@ func containsUnordered(a bson.A, v any) bool {
 	return slices.ContainsFunc(a, func(e any) bool { return equalUnordered(e, v) })
 }
 
-// equalUnordered is JSON's equality, to which the order of fields does not matter.
+// equalUnordered is JSON equality, which ignores field order.
 func equalUnordered(a, b any) bool {
 	switch x := a.(type) {
 	case bson.D:

@@ -1,2 +1,2 @@
-// Package mongoerr has MongoDB's error codes, and makes the errors that the model answers with.
+// Package mongoerr defines MongoDB's error codes and builds the errors that the model returns.
 package mongoerr

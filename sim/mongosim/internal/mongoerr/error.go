@@ -6,9 +6,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
-// Codes of MongoDB's error table (src/mongo/base/error_codes.yml, in the manual as "Error Codes")
-// that the model answers with. Codes without a name in that table are shown by servers as
-// "LocationNNNNN".
+// The MongoDB error codes that the model returns (src/mongo/base/error_codes.yml; manual, "Error
+// Codes"). The server shows a code without a name as "LocationNNNNN".
 const (
 	BadValue                  = 2
 	FailedToParse             = 9
@@ -60,7 +59,7 @@ const (
 	NotPrimaryNoSecondaryOk   = 13435
 )
 
-// codeNames are the names in MongoDB's error table, also of errors that only a fail point makes.
+// codeNames are the names in MongoDB's error table, including errors that only fail points cause.
 var codeNames = map[int32]string{
 	1:     "InternalError",
 	2:     "BadValue",
@@ -161,17 +160,17 @@ func codeName(code int32) string {
 	return fmt.Sprintf("Location%d", code)
 }
 
-// refuse makes the error that a server answers with.
+// New returns a server error with the given code.
 func New(code int32, format string, args ...any) *store.Error {
 	return &store.Error{Code: code, CodeName: codeName(code), Message: fmt.Sprintf(format, args...)}
 }
 
-// unmodelled refuses what MongoDB would do and the model does not.
+// Unmodelled returns the error for a MongoDB feature that the model lacks.
 func Unmodelled(what string) *store.Error {
 	return New(NotImplemented, "mongosim does not model %s", what)
 }
 
-// Reading dates out of strings. Sources: manual, "$dateFromString"; TimeZoneDatabase::fromString in
+// ConversionFailure is the code for a value that cannot be converted, such as an invalid date
+// string. Sources: manual, "$dateFromString"; TimeZoneDatabase::fromString in
 // src/mongo/db/query/datetime/date_time_support.cpp.
-
 const ConversionFailure = 241

@@ -10,12 +10,13 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
+// Apply implements Updater.
 func (m *Modifiers) Apply(before bson.D, q Selection, inserting bool) (bson.D, bool, error) {
 	m.before, m.Whole = before, nil
-	var places [][][]string // by change
+	var paths [][][]string // resolved paths, indexed like m.changes
 	if m.positional {
 		var err error
-		if places, err = m.places(before, q, inserting); err != nil {
+		if paths, err = m.resolvePaths(before, q, inserting); err != nil {
 			return nil, false, err
 		}
 	}
@@ -44,22 +45,22 @@ func (m *Modifiers) Apply(before bson.D, q Selection, inserting bool) (bson.D, b
 			after = make(bson.D, len(before), len(before)+len(m.changes)-i)
 			copy(after, before)
 		}
-		var did bool
+		var modified bool
 		var err error
 		switch {
 		case len(c.parts) == 1:
-			m.place = c.parts
-			after, did, err = m.applyHere(after, c, c.parts[0], q)
+			m.currentPath = c.parts
+			after, modified, err = m.applyHere(after, c, c.parts[0], q)
 		case c.positional:
-			after, did, err = m.applyAt(after, c, places[i], q)
+			after, modified, err = m.applyAt(after, c, paths[i], q)
 		default:
-			m.place = c.parts
-			after, did, err = m.applyBelow(after, c, c.parts, q)
+			m.currentPath = c.parts
+			after, modified, err = m.applyBelow(after, c, c.parts, q)
 		}
 		if err != nil {
 			return nil, false, err
 		}
-		changed = changed || did
+		changed = changed || modified
 	}
 	if !changed {
 		return before, false, nil
@@ -67,7 +68,7 @@ func (m *Modifiers) Apply(before bson.D, q Selection, inserting bool) (bson.D, b
 	return after, true, nil
 }
 
-// applyHere changes one field of a document that it may write to.
+// applyHere changes one field of d in place.
 func (m *Modifiers) applyHere(d bson.D, c *change, field string, q Selection) (bson.D, bool, error) {
 	i := bsonval.Position(d, field)
 	var old any = bsonval.Missing{}
@@ -86,60 +87,59 @@ func (m *Modifiers) applyHere(d bson.D, c *change, field string, q Selection) (b
 	case i < 0:
 		i, d = len(d), append(d, bson.E{Key: field})
 	}
-	did := c.modifies(old, value)
-	if did {
-		m.wrote(c, old, value)
+	modified := c.modifies(old, value)
+	if modified {
+		m.recordWrite(c, old, value)
 	}
 	d[i].Value = value
-	if m.Before50 && did {
-		err = storableField(d, i, c.path)
+	if m.Before50 && modified {
+		err = checkStorableField(d, i, c.path)
 	}
-	return d, did, err
+	return d, modified, err
 }
 
-// applyAt changes a field in all the places that a positional path stands for.
-func (m *Modifiers) applyAt(d bson.D, c *change, places [][]string, q Selection) (bson.D, bool, error) {
+// applyAt applies a change at every path that its positional path resolved to.
+func (m *Modifiers) applyAt(d bson.D, c *change, paths [][]string, q Selection) (bson.D, bool, error) {
 	var changed [][]string
-	for _, parts := range places {
-		var did bool
+	for _, parts := range paths {
+		var modified bool
 		var err error
-		m.place = parts
-		if d, did, err = m.applyBelow(d, c, parts, q); err != nil {
+		m.currentPath = parts
+		if d, modified, err = m.applyBelow(d, c, parts, q); err != nil {
 			return nil, false, err
 		}
-		if did {
+		if modified {
 			changed = append(changed, parts)
 		}
 	}
-	if len(places) > 1 && len(changed) > 0 {
-		m.wroteElements(places, changed)
+	if len(paths) > 1 && len(changed) > 0 {
+		m.recordElements(paths, changed)
 	}
 	return d, len(changed) > 0, nil
 }
 
-// applyBelow changes a field of a document inside a document that it may write to; the inner one is
-// copied.
+// applyBelow changes a nested field. It modifies d in place and copies the inner document.
 func (m *Modifiers) applyBelow(d bson.D, c *change, parts []string, q Selection) (bson.D, bool, error) {
 	i := bsonval.Position(d, parts[0])
 	if i < 0 {
 		if !c.operator.creates {
 			return d, false, nil
 		}
-		value, did, err := m.applyInside(bson.D{}, c, parts[0], parts[1:], q)
-		if err != nil || !did {
+		value, modified, err := m.applyInside(bson.D{}, c, parts[0], parts[1:], q)
+		if err != nil || !modified {
 			return d, false, err
 		}
 		return append(d, bson.E{Key: parts[0], Value: value}), true, nil
 	}
-	value, did, err := m.applyInside(d[i].Value, c, parts[0], parts[1:], q)
-	if err != nil || !did {
+	value, modified, err := m.applyInside(d[i].Value, c, parts[0], parts[1:], q)
+	if err != nil || !modified {
 		return d, false, err
 	}
 	d[i].Value = value
 	return d, true, nil
 }
 
-// applyInside returns a changed copy of a value that lies on the way.
+// applyInside returns a changed copy of an intermediate value on the path.
 func (m *Modifiers) applyInside(v any, c *change, name string, parts []string, q Selection) (any, bool, error) {
 	switch v := v.(type) {
 	case bson.D:
@@ -151,13 +151,14 @@ func (m *Modifiers) applyInside(v any, c *change, name string, parts []string, q
 	case bson.A:
 		return m.applyInArray(v, c, name, parts, q)
 	}
-	return v, false, m.endsAt(v, c, name, parts[0])
+	return v, false, m.nonViablePath(v, c, name, parts[0])
 }
 
-// endsAt is the error of a path that goes on beyond a value without fields. Of the operators that
-// create nothing, only $unset does not mind. Source: src/mongo/db/update/modifier_node.cpp,
-// allowNonViablePath; src/mongo/db/update/update_leaf_node.cpp, checkViability.
-func (m *Modifiers) endsAt(v any, c *change, name, next string) error {
+// nonViablePath returns the error for a path that continues past a value without fields. Of the
+// operators that create nothing, only $unset tolerates that. Source:
+// src/mongo/db/update/modifier_node.cpp, allowNonViablePath;
+// src/mongo/db/update/update_leaf_node.cpp, checkViability.
+func (m *Modifiers) nonViablePath(v any, c *change, name, next string) error {
 	switch {
 	case c.operator.creates:
 		return mongoerr.New(mongoerr.PathNotViable, "Cannot create field '%s' in element {%s: %s}", next, name, bsonval.Format(v))
@@ -165,10 +166,10 @@ func (m *Modifiers) endsAt(v any, c *change, name, next string) error {
 		return nil
 	}
 	return mongoerr.New(mongoerr.PathNotViable, "Cannot use the part (%s) of (%s) to traverse the element ({%s: %s})",
-		next, strings.Join(m.place, "."), name, bsonval.Format(v))
+		next, strings.Join(m.currentPath, "."), name, bsonval.Format(v))
 }
 
-func asAny(d bson.D, did bool, err error) (any, bool, error) { return d, did, err }
+func asAny(d bson.D, modified bool, err error) (any, bool, error) { return d, modified, err }
 
 // maxPadding is how far beyond its end an array may be written. Source: the server's
 // kMaxPaddingAllowed.
@@ -177,7 +178,7 @@ const maxPadding = 1500000
 func (m *Modifiers) applyInArray(a bson.A, c *change, name string, parts []string, q Selection) (any, bool, error) {
 	i, numeric := bsonval.ArrayIndex(parts[0])
 	if !numeric {
-		return a, false, m.endsAt(a, c, name, parts[0])
+		return a, false, m.nonViablePath(a, c, name, parts[0])
 	}
 	if i >= len(a) && !c.operator.creates {
 		return a, false, nil
@@ -192,29 +193,29 @@ func (m *Modifiers) applyInArray(a bson.A, c *change, name string, parts []strin
 		old = a[i]
 	}
 	var value any
-	var did bool
+	var modified bool
 	var err error
 	if len(parts) == 1 {
 		if value, err = c.operator.compute(m, c, old, q.At); bsonval.IsMissing(value) {
-			value = nil // $unset of an array's element leaves null in its place
+			value = nil // $unset sets an array element to null
 		}
-		if did = c.modifies(old, value); did {
-			m.wrote(c, old, value)
+		if modified = c.modifies(old, value); modified {
+			m.recordWrite(c, old, value)
 		}
-		if m.Before50 && did && err == nil {
+		if m.Before50 && modified && err == nil {
 			err = Storable(value, c.path)
 		}
 	} else {
 		if bsonval.IsMissing(old) {
 			old = bson.D{}
 		}
-		value, did, err = m.applyInside(old, c, parts[0], parts[1:], q)
+		value, modified, err = m.applyInside(old, c, parts[0], parts[1:], q)
 	}
-	if err != nil || !did {
+	if err != nil || !modified {
 		return a, false, err
 	}
 	if i >= len(a) {
-		m.wroteBeyond(len(parts))
+		m.recordPadding(len(parts))
 	}
 	for len(copied) <= i {
 		copied = append(copied, nil)
@@ -223,8 +224,8 @@ func (m *Modifiers) applyInArray(a bson.A, c *change, name string, parts []strin
 	return copied, true, nil
 }
 
-// modifies reports whether a server counts the write. It does for a $push that sorts, or whose
-// elements $slice drops again.
+// modifies reports whether the server counts the write as a modification. That includes a $push
+// that sorts, or whose new elements $slice drops.
 func (c *change) modifies(old, value any) bool {
 	pushes := c.operator.name == "$push" && (len(c.push.each) > 0 || c.push.sort != nil)
 	return c.operator.always || pushes || !bsonval.Identical(old, value)

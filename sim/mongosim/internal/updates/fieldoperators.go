@@ -11,7 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// checkRename reports whether the source of a $rename exists. Neither end may lie in an array.
+// checkRename reports whether the source of a $rename exists. Neither path may traverse an array.
 func (m *Modifiers) checkRename(c *change) (exists bool, err error) {
 	from := c.operand.([]string)
 	var v any = m.before
@@ -72,8 +72,8 @@ func computeMul(m *Modifiers, c *change, old any, _ *expr.Moment) (any, error) {
 	return m.arithmetic(c, old, bsonval.Times)
 }
 
-// named names the document that is being changed, as servers do in errors.
-func (m *Modifiers) named() string {
+// documentLabel identifies the document being updated, as the server does in errors.
+func (m *Modifiers) documentLabel() string {
 	id := bsonval.Get(m.before, "_id")
 	if bsonval.IsMissing(id) {
 		return "{ no id }"
@@ -81,13 +81,13 @@ func (m *Modifiers) named() string {
 	return "{_id: " + bsonval.Format(id) + "}"
 }
 
-// arithmetic is like that of expressions, but an int64 that overflows is an error.
-// Source: manual, "$inc"; the message of arithmetic_node.cpp.
+// arithmetic follows the rules of expressions, except that int64 overflow is an error. Source:
+// manual, "$inc"; the message is from arithmetic_node.cpp.
 func (m *Modifiers) arithmetic(c *change, old any, by *bsonval.Operation) (any, error) {
 	if bsonval.ClassOf(old) != bsonval.ClassNumber {
 		return nil, mongoerr.New(mongoerr.TypeMismatch,
 			"Cannot apply %s to a value of non-numeric type. %s has the field '%s' of non-numeric type %s",
-			c.operator.name, m.named(), bsonval.LastComponent(c.path), bsonval.TypeName(old))
+			c.operator.name, m.documentLabel(), bsonval.LastComponent(c.path), bsonval.TypeName(old))
 	}
 	x, intX := bsonval.Integer(old)
 	y, intY := bsonval.Integer(c.operand)
@@ -95,7 +95,8 @@ func (m *Modifiers) arithmetic(c *change, old any, by *bsonval.Operation) (any, 
 		z, ok := by.Ints(x, y)
 		if !ok {
 			return nil, mongoerr.New(mongoerr.BadValue,
-				"Failed to apply %s operations to current value (%s) for document %s", c.operator.name, bsonval.Format(old), m.named())
+				"Failed to apply %s operations to current value (%s) for document %s",
+				c.operator.name, bsonval.Format(old), m.documentLabel())
 		}
 		return bsonval.SameWidth(z, old, c.operand), nil
 	}
@@ -111,7 +112,7 @@ func computeExtreme(sign int) func(*Modifiers, *change, any, *expr.Moment) (any,
 	}
 }
 
-// checkCurrentDate reads the operand into the name of the wanted type. Source: manual,
+// checkCurrentDate replaces the operand with the name of the requested type. Source: manual,
 // "$currentDate".
 func checkCurrentDate(c *change) error {
 	switch v := c.operand.(type) {
@@ -136,11 +137,11 @@ func checkCurrentDate(c *change) error {
 			"({$type: 'timestamp/date'}).", bsonval.TypeName(c.operand))
 }
 
-func computeCurrentDate(m *Modifiers, c *change, _ any, at *expr.Moment) (any, error) {
+func computeCurrentDate(m *Modifiers, c *change, _ any, env *expr.Moment) (any, error) {
 	if c.operand == "timestamp" {
 		return m.Stamp(), nil
 	}
-	return at.Time(), nil
+	return env.Time(), nil
 }
 
 func checkBit(c *change) error {
@@ -173,7 +174,8 @@ func computeBit(m *Modifiers, c *change, old any, _ *expr.Moment) (any, error) {
 		x, ok := bsonval.Integer(old)
 		if !ok {
 			return nil, mongoerr.New(mongoerr.BadValue,
-				"Cannot apply $bit to a value of non-integral type.%s has the field %s of non-integer type %s", m.named(), bsonval.LastComponent(c.path), bsonval.TypeName(old))
+				"Cannot apply $bit to a value of non-integral type.%s has the field %s of non-integer type %s",
+				m.documentLabel(), bsonval.LastComponent(c.path), bsonval.TypeName(old))
 		}
 		y, _ := bsonval.Integer(field.Value)
 		z := x

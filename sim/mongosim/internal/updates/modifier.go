@@ -5,24 +5,24 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/expr"
 )
 
-// modifier is an update operator. Its function gets the value that is there, or missing{}, and
-// returns the value to put there, or missing{} to leave nothing.
+// modifier is an update operator. compute gets the current value or Missing, and returns the new
+// value, or Missing to remove the field.
 type modifier struct {
 	name string
-	// creates says whether the operator makes the documents on the way to its path.
+	// creates is true if the operator creates missing intermediate documents.
 	creates bool
 	check   func(c *change) error
-	compute func(m *Modifiers, c *change, old any, at *expr.Moment) (value any, err error)
-	// always: it counts as a change even if the value is the same.
+	compute func(m *Modifiers, c *change, old any, env *expr.Moment) (value any, err error)
+	// always is true if it counts as a change even when the value is the same.
 	always bool
 }
 
 var modifierTable map[string]*modifier
 
-// renameOperator puts a value at the new path; an $unset takes it from the old.
+// renameOperator sets the new path. A separate $unset removes the old one.
 var renameOperator = &modifier{name: "$rename", creates: true, compute: computeRename}
 
-func init() { // the table refers to functions that refer to it
+func init() { // avoids an initialization cycle
 	table := []*modifier{
 		{name: "$set", creates: true, compute: computeSet},
 		{name: "$setOnInsert", creates: true, compute: computeSet},

@@ -8,17 +8,18 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// pipeline is an update made of aggregation stages. Source: manual, "Updates with Aggregation
+// Pipeline is an update made of aggregation stages. Source: manual, "Updates with Aggregation
 // Pipeline".
 type Pipeline []updateStage
 
-// updateStage sets fields, or runs.
+// updateStage is a compiled stage: Set for $set and $addFields, otherwise run.
 type updateStage struct {
 	source bson.D
 	Set    []agg.Addition
 	run    agg.Stage
 }
 
+// ParsePipeline compiles an update pipeline.
 func ParsePipeline(stages []bson.D) (Pipeline, error) {
 	p := make(Pipeline, len(stages))
 	for i, d := range stages {
@@ -40,6 +41,7 @@ func ParsePipeline(stages []bson.D) (Pipeline, error) {
 	return p, nil
 }
 
+// Apply implements Updater.
 func (p Pipeline) Apply(before bson.D, q Selection, _ bool) (bson.D, bool, error) {
 	after := before
 	var err error
@@ -55,7 +57,7 @@ func (p Pipeline) Apply(before bson.D, q Selection, _ bool) (bson.D, bool, error
 	}
 	if id := bsonval.Get(before, "_id"); !bsonval.IsMissing(id) {
 		if bsonval.IsMissing(bsonval.Get(after, "_id")) {
-			// A pipeline that loses the _id keeps it: src/mongo/db/update/pipeline_executor.cpp.
+			// The server restores a dropped _id: src/mongo/db/update/pipeline_executor.cpp.
 			after = append(bson.D{{Key: "_id", Value: id}}, after...)
 		}
 		after = bsonval.WithIDFirst(after)
@@ -63,6 +65,8 @@ func (p Pipeline) Apply(before bson.D, q Selection, _ bool) (bson.D, bool, error
 	return after, !bsonval.IdenticalDocuments(before, after), nil
 }
 
+// Refill binds the constants of stages to the compiled pipeline, and reports whether both have the
+// same shape.
 func (p Pipeline) Refill(stages []bson.D) bool {
 	if len(p) != len(stages) {
 		return false
@@ -74,8 +78,8 @@ func (p Pipeline) Refill(stages []bson.D) bool {
 		case p[i].Set == nil && !bsonval.IdenticalDocuments(d, p[i].source):
 			return false
 		case p[i].Set != nil:
-			fields, are := d[0].Value.(bson.D)
-			if !are || !agg.RefillAdditions(p[i].Set, fields) {
+			fields, ok := d[0].Value.(bson.D)
+			if !ok || !agg.RefillAdditions(p[i].Set, fields) {
 				return false
 			}
 		}

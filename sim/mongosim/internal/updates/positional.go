@@ -38,11 +38,13 @@ func parseArrayFilters(filters []bson.D) ([]arrayFilter, error) {
 			return nil, err
 		}
 		if name == "" {
-			return nil, mongoerr.New(mongoerr.FailedToParse, "Cannot use an expression without a top-level field name in arrayFilters")
+			return nil, mongoerr.New(mongoerr.FailedToParse,
+				"Cannot use an expression without a top-level field name in arrayFilters")
 		}
 		for _, other := range out {
 			if other.name == name {
-				return nil, mongoerr.New(mongoerr.FailedToParse, "Found multiple array filters with the same top-level field name %s", name)
+				return nil, mongoerr.New(mongoerr.FailedToParse,
+					"Found multiple array filters with the same top-level field name %s", name)
 			}
 		}
 		out = append(out, arrayFilter{name: name, condition: condition})
@@ -50,7 +52,7 @@ func parseArrayFilters(filters []bson.D) ([]arrayFilter, error) {
 	return out, nil
 }
 
-// filterName finds the one top-level field that an array filter is about.
+// filterName returns the single top-level field that an array filter refers to.
 func filterName(d bson.D, name string) (string, error) {
 	for _, field := range d {
 		found, _, _ := strings.Cut(field.Key, ".")
@@ -66,11 +68,13 @@ func filterName(d bson.D, name string) (string, error) {
 			continue
 		}
 		if c := found; c == "" || c[0] < 'a' || c[0] > 'z' || strings.ContainsFunc(c, notAlphanumeric) {
-			return "", mongoerr.New(mongoerr.BadValue, "Error parsing array filter: The top-level field name must be an alphanumeric string "+
-				"beginning with a lowercase letter, found '%s'", found)
+			return "", mongoerr.New(mongoerr.BadValue,
+				"Error parsing array filter: The top-level field name must be an alphanumeric string "+
+					"beginning with a lowercase letter, found '%s'", found)
 		}
 		if name != "" && name != found {
-			return "", mongoerr.New(mongoerr.FailedToParse, "Error parsing array filter: Expected a single top-level field name, found '%s' and '%s'", name, found)
+			return "", mongoerr.New(mongoerr.FailedToParse,
+				"Error parsing array filter: Expected a single top-level field name, found '%s' and '%s'", name, found)
 		}
 		name = found
 	}
@@ -87,18 +91,21 @@ func (m *Modifiers) positionalPart(c *change, i int) (bool, error) {
 	switch {
 	case part == "$":
 		if i == 0 {
-			return false, mongoerr.New(mongoerr.BadValue, "Cannot have positional (i.e. '$') element in the first position in path '%s'", c.path)
+			return false, mongoerr.New(mongoerr.BadValue,
+				"Cannot have positional (i.e. '$') element in the first position in path '%s'", c.path)
 		}
 		for _, other := range c.parts[i+1:] {
 			if other == "$" {
-				return false, mongoerr.New(mongoerr.BadValue, "Too many positional (i.e. '$') elements found in path '%s'", c.path)
+				return false, mongoerr.New(mongoerr.BadValue,
+					"Too many positional (i.e. '$') elements found in path '%s'", c.path)
 			}
 		}
 		return true, nil
 	case !strings.HasPrefix(part, "$[") || !strings.HasSuffix(part, "]"):
 		return false, nil
 	case i == 0:
-		return false, mongoerr.New(mongoerr.BadValue, "Cannot have array filter identifier (i.e. '$[<id>]') element in the first position in path '%s'", c.path)
+		return false, mongoerr.New(mongoerr.BadValue,
+			"Cannot have array filter identifier (i.e. '$[<id>]') element in the first position in path '%s'", c.path)
 	}
 	if name := part[2 : len(part)-1]; name != "" {
 		filter := m.arrayFilter(name)
@@ -122,27 +129,29 @@ func (m *Modifiers) arrayFilter(name string) *arrayFilter {
 func (m *Modifiers) checkFiltersUsed(update bson.D) error {
 	for i := range m.filters {
 		if !m.filters[i].used {
-			return mongoerr.New(mongoerr.FailedToParse, "The array filter for identifier '%s' was not used in the update %s", m.filters[i].name, bsonval.Format(update))
+			return mongoerr.New(mongoerr.FailedToParse,
+				"The array filter for identifier '%s' was not used in the update %s",
+				m.filters[i].name, bsonval.Format(update))
 		}
 	}
 	return nil
 }
 
-// resolve puts the matched position in the place of $.
+// resolve replaces $ with the index of the matched element.
 func (m *Modifiers) resolve(c *change, q Selection, inserting bool) ([]string, error) {
 	parts := c.parts
 	for i, part := range c.parts {
 		if part != "$" {
 			continue
 		}
-		at, found := -1, false
+		index, found := -1, false
 		if !inserting {
-			at, found = q.Filter.Locate(m.before, q.At)
+			index, found = q.Filter.Locate(m.before, q.At)
 		}
 		if !found {
 			return nil, mongoerr.New(mongoerr.BadValue, "The positional operator did not find the match needed from the query.")
 		}
-		parts = append(append(append([]string{}, parts[:i]...), strconv.Itoa(at)), parts[i+1:]...)
+		parts = append(append(append([]string{}, parts[:i]...), strconv.Itoa(index)), parts[i+1:]...)
 	}
 	return parts, nil
 }

@@ -92,15 +92,15 @@ func computePush(m *Modifiers, c *change, old any, _ *expr.Moment) (any, error) 
 		return nil, err
 	}
 	p := c.push
-	at := len(a)
+	index := len(a)
 	if p.position != nil {
-		at = int(min(*p.position, int64(len(a))))
-		if at < 0 {
-			at = max(0, len(a)+at)
+		index = int(min(*p.position, int64(len(a))))
+		if index < 0 {
+			index = max(0, len(a)+index)
 		}
 	}
 	out := make(bson.A, 0, len(a)+len(p.each))
-	out = append(append(append(out, a[:at]...), p.each...), a[at:]...)
+	out = append(append(append(out, a[:index]...), p.each...), a[index:]...)
 	bsonval.SortElements(out, p.sort)
 	if p.slice != nil {
 		switch n := *p.slice; {
@@ -113,7 +113,7 @@ func computePush(m *Modifiers, c *change, old any, _ *expr.Moment) (any, error) 
 	return out, nil
 }
 
-// arrayOf returns the array that is there; a missing field is an empty one.
+// arrayOf returns the field's current array. A missing field counts as empty.
 func (m *Modifiers) arrayOf(c *change, old any) (bson.A, error) {
 	switch old := old.(type) {
 	case bsonval.Missing:
@@ -124,9 +124,11 @@ func (m *Modifiers) arrayOf(c *change, old any) (bson.A, error) {
 	switch c.operator.name {
 	case "$push":
 		return nil, mongoerr.New(mongoerr.BadValue,
-			"The field '%s' must be an array but is of type %s in document %s", c.path, bsonval.TypeName(old), m.named())
+			"The field '%s' must be an array but is of type %s in document %s", c.path, bsonval.TypeName(old), m.documentLabel())
 	case "$addToSet":
-		return nil, mongoerr.New(mongoerr.BadValue, "Cannot apply $addToSet to non-array field. Field named '%s' has non-array type %s", bsonval.LastComponent(c.path), bsonval.TypeName(old))
+		return nil, mongoerr.New(mongoerr.BadValue,
+			"Cannot apply $addToSet to non-array field. Field named '%s' has non-array type %s",
+			bsonval.LastComponent(c.path), bsonval.TypeName(old))
 	case "$pop":
 		return nil, mongoerr.New(mongoerr.TypeMismatch,
 			"Path '%s' contains an element of non-array type '%s'", c.path, bsonval.TypeName(old))
@@ -196,7 +198,8 @@ func checkPull(c *change) error {
 	} else if d, ok := c.operand.(bson.D); !ok {
 		c.values = bson.A{c.operand}
 		return nil
-	} else if _, operators := matcher.IsOperators(d); operators && !slices.Contains([]string{"$and", "$or", "$nor", "$expr"}, d[0].Key) {
+	} else if _, operators := matcher.IsOperators(d); operators &&
+		!slices.Contains([]string{"$and", "$or", "$nor", "$expr"}, d[0].Key) {
 		n.Children, err = matcher.ParseField(nil, "", d)
 	} else {
 		n.Children, err = matcher.ParseConditions(nil, d)
@@ -209,13 +212,14 @@ func checkPull(c *change) error {
 func checkPullAll(c *change) error {
 	values, ok := c.operand.(bson.A)
 	if !ok {
-		return mongoerr.New(mongoerr.BadValue, "$pullAll requires an array argument but was given a %s", bsonval.TypeName(c.operand))
+		return mongoerr.New(mongoerr.BadValue, "$pullAll requires an array argument but was given a %s",
+			bsonval.TypeName(c.operand))
 	}
 	c.values = values
 	return nil
 }
 
-func computePull(m *Modifiers, c *change, old any, at *expr.Moment) (any, error) {
+func computePull(m *Modifiers, c *change, old any, env *expr.Moment) (any, error) {
 	if bsonval.IsMissing(old) {
 		return old, nil
 	}
@@ -225,7 +229,7 @@ func computePull(m *Modifiers, c *change, old any, at *expr.Moment) (any, error)
 	}
 	out := bson.A{}
 	for _, e := range a {
-		drop, err := c.pulls(e, at)
+		drop, err := c.pulls(e, env)
 		if err != nil {
 			return nil, err
 		}
@@ -239,18 +243,18 @@ func computePull(m *Modifiers, c *change, old any, at *expr.Moment) (any, error)
 	return out, nil
 }
 
-// pulls tells whether an element is to go. Values are compared with it as a whole: an array does
-// not stand for its elements (src/mongo/db/update/pull_node.cpp).
-func (c *change) pulls(element any, at *expr.Moment) (bool, error) {
+// pulls reports whether to remove an element. Values are compared with the whole element: a nested
+// array is not expanded (src/mongo/db/update/pull_node.cpp).
+func (c *change) pulls(element any, env *expr.Moment) (bool, error) {
 	if c.pull == nil {
 		return slices.ContainsFunc(c.values, func(v any) bool { return bsonval.Equal(element, v) }), nil
 	}
 	if c.pull.Op == matcher.OpAnd {
-		return matcher.All(c.pull.Children, bson.D{{Key: "", Value: element}}, at)
+		return matcher.All(c.pull.Children, bson.D{{Key: "", Value: element}}, env)
 	}
 	d, ok := element.(bson.D)
 	if !ok {
 		return false, nil
 	}
-	return matcher.All(c.pull.Children, d, at)
+	return matcher.All(c.pull.Children, d, env)
 }

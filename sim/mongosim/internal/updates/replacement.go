@@ -10,7 +10,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// replacement is an update that names the whole new document. The _id stays.
+// Replacement is an update that replaces the whole document except its _id.
 type Replacement struct {
 	Document bson.D
 	Stamp    func() bson.Timestamp
@@ -27,13 +27,14 @@ func parseReplacement(d bson.D, stamp func() bson.Timestamp) (Updater, error) {
 	return &Replacement{d, stamp}, nil
 }
 
+// Apply implements Updater.
 func (r *Replacement) Apply(before bson.D, _ Selection, inserting bool) (bson.D, bool, error) {
 	after := r.Document
 	if id := bsonval.Get(before, "_id"); !bsonval.IsMissing(id) {
 		if given := bsonval.Get(after, "_id"); bsonval.IsMissing(given) {
 			after = append(bson.D{{Key: "_id", Value: id}}, after...)
 		} else if !inserting || !bsonval.Equal(given, id) {
-			after = bsonval.WithIDFirst(after) // a changed _id is refused by the caller
+			after = bsonval.WithIDFirst(after) // the caller rejects a changed _id
 		}
 	}
 	after = StampZeros(after, r.Stamp)
@@ -41,8 +42,8 @@ func (r *Replacement) Apply(before bson.D, _ Selection, inserting bool) (bson.D,
 	return after, !bsonval.IdenticalDocuments(before, r.Document) || !bsonval.IdenticalDocuments(before, after), nil
 }
 
-// stampZeros puts the server's time in the place of an empty timestamp at the top level, except in
-// _id. Source: manual, "BSON Types", "Timestamps".
+// StampZeros replaces empty top-level timestamps, except in _id, with the server's time. Source:
+// manual, "BSON Types", "Timestamps".
 func StampZeros(d bson.D, stamp func() bson.Timestamp) bson.D {
 	copied := false
 	for i := range d {

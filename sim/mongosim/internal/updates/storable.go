@@ -10,16 +10,15 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// storable refuses what no update could store before MongoDB 5.0: a field whose name begins with a
-// dollar sign, unless it belongs to a DBRef. Source: src/mongo/db/update/storage_validation.cpp at
-// that time.
+// Storable rejects what an update could not store before MongoDB 5.0: a $-prefixed field name
+// outside a DBRef. Source: src/mongo/db/update/storage_validation.cpp in those versions.
 func Storable(v any, path string) error {
 	switch v := v.(type) {
 	case bson.A:
 		return Storable(bsonval.ArrayAsDocument(v), path)
 	case bson.D:
 		for i := range v {
-			if err := storableField(v, i, strings.TrimPrefix(path+"."+v[i].Key, ".")); err != nil {
+			if err := checkStorableField(v, i, strings.TrimPrefix(path+"."+v[i].Key, ".")); err != nil {
 				return err
 			}
 		}
@@ -27,16 +26,17 @@ func Storable(v any, path string) error {
 	return nil
 }
 
-// storableField is storable for one field of a document, whose path is given.
-func storableField(d bson.D, i int, path string) error {
-	if strings.HasPrefix(d[i].Key, "$") && !isReference(d, i) {
-		return mongoerr.New(mongoerr.DollarPrefixedFieldName, "The dollar ($) prefixed field '%s' in '%s' is not valid for storage.", d[i].Key, path)
+// checkStorableField checks field i of d, whose full path is given.
+func checkStorableField(d bson.D, i int, path string) error {
+	if strings.HasPrefix(d[i].Key, "$") && !isDBRefField(d, i) {
+		return mongoerr.New(mongoerr.DollarPrefixedFieldName,
+			"The dollar ($) prefixed field '%s' in '%s' is not valid for storage.", d[i].Key, path)
 	}
 	return Storable(d[i].Value, path)
 }
 
-// insertable does the same for an insert, which was checked at the top level only. Source:
-// src/mongo/db/ops/insert.cpp at that time.
+// Insertable rejects $-prefixed names in an insert before MongoDB 5.0, which checked only the top
+// level. Source: src/mongo/db/ops/insert.cpp in those versions.
 func Insertable(d bson.D) error {
 	for _, field := range d {
 		if strings.HasPrefix(field.Key, "$") {
@@ -46,10 +46,9 @@ func Insertable(d bson.D) error {
 	return nil
 }
 
-// isReference reports whether a field is one of those of a DBRef, in its place: $ref, $id, and
-// perhaps $db.
-func isReference(d bson.D, i int) bool {
-	place := slices.Index([]string{"$ref", "$id", "$db"}, d[i].Key)
-	first := i - place
-	return place >= 0 && first >= 0 && first+1 < len(d) && d[first].Key == "$ref" && d[first+1].Key == "$id"
+// isDBRefField reports whether field i is part of a well-ordered DBRef: $ref, $id, optional $db.
+func isDBRefField(d bson.D, i int) bool {
+	offset := slices.Index([]string{"$ref", "$id", "$db"}, d[i].Key)
+	first := i - offset
+	return offset >= 0 && first >= 0 && first+1 < len(d) && d[first].Key == "$ref" && d[first+1].Key == "$id"
 }

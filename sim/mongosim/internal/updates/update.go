@@ -15,10 +15,10 @@ import (
 // its paths and is sorted by them, since servers apply operators in the order of their paths
 // (manual, "Update Operators", "Update Operators Behavior").
 
-// updater turns one version of a document into the next.
+// Updater turns one version of a document into the next.
 type Updater interface {
-	// Apply returns the new version, and whether it is a change. inserting is true for a document
-	// that an upsert builds. The old version stays as it is.
+	// Apply returns the new version, and whether it counts as a change. inserting is true for a
+	// document that an upsert builds. before is not modified.
 	Apply(before bson.D, q Selection, inserting bool) (after bson.D, changed bool, err error)
 }
 
@@ -28,18 +28,18 @@ type Selection struct {
 	At     *expr.Moment
 }
 
-// modifiers is an update made of operators.
+// Modifiers is an update made of operators.
 type Modifiers struct {
-	changes    []change
-	components []string // the parts of all paths
-	filters    []arrayFilter
-	positional bool                  // some change is
-	before     bson.D                // the version that is being changed
-	place      []string              // the path that is being changed
-	Whole      [][]string            // see Detail
-	Stamp      func() bson.Timestamp // takes the next time of the logical clock
-	Before50   bool                  // the server is older than MongoDB 5.0
-	Before80   bool
+	changes     []change
+	components  []string // backing array for single-component paths
+	filters     []arrayFilter
+	positional  bool                  // some change has a positional path
+	before      bson.D                // the document being updated
+	currentPath []string              // the concrete path being written
+	Whole       [][]string            // paths written as a whole, for Describe
+	Stamp       func() bson.Timestamp // advances the logical clock
+	Before50    bool                  // the server is older than MongoDB 5.0
+	Before80    bool
 }
 
 // change is one operator on one path.
@@ -48,14 +48,15 @@ type change struct {
 	path     string
 	parts    []string
 	operand  any
-	// positional: some part stands for elements of an array.
+	// positional is true if the path contains $, $[] or $[name].
 	positional bool
 	push       *pushOptions
 	pull       *matcher.Node
-	values     bson.A // of $pull and $pullAll, in the place of pull
+	values     bson.A // values to remove for $pull and $pullAll, if pull is nil
 }
 
-// parse compiles a canonical update document: operators, into m, or a whole new document.
+// Parse compiles a canonical update document. It compiles operators into m, and returns a
+// Replacement for any other document.
 func (m *Modifiers) Parse(update bson.D, arrayFilters []bson.D, multi bool) (Updater, error) {
 	if len(update) == 0 || !strings.HasPrefix(update[0].Key, "$") {
 		if len(arrayFilters) > 0 {
@@ -84,7 +85,8 @@ func (m *Modifiers) Parse(update bson.D, arrayFilters []bson.D, multi bool) (Upd
 				"Modifiers operate on fields but we found type %s instead. For example: {$mod: "+
 					"{<field>: ...}} not {%s: %s}", bsonval.TypeName(update[i].Value), update[i].Key, bsonval.Format(update[i].Value))
 		case m.Before50 && len(fields) == 0: // source: manual, "$set", "Behavior"
-			return nil, mongoerr.New(mongoerr.FailedToParse, "'%s' is empty. You must specify a field like so: {%s: {<field>: ...}}", update[i].Key, update[i].Key)
+			return nil, mongoerr.New(mongoerr.FailedToParse,
+				"'%s' is empty. You must specify a field like so: {%s: {<field>: ...}}", update[i].Key, update[i].Key)
 		}
 		for j := range fields {
 			var err error
@@ -101,7 +103,7 @@ func (m *Modifiers) Parse(update bson.D, arrayFilters []bson.D, multi bool) (Upd
 	if err := m.checkFiltersUsed(update); err != nil {
 		return nil, err
 	}
-	return m, m.order()
+	return m, m.sortAndCheck()
 }
 
 func (m *Modifiers) add(operator *modifier, path string, operand any) error {
@@ -112,7 +114,7 @@ func (m *Modifiers) add(operator *modifier, path string, operand any) error {
 		return err
 	}
 	m.changes = append(m.changes, change{operator: operator, path: path, parts: m.split(path), operand: operand})
-	c := &m.changes[len(m.changes)-1] // in its place at once: a variable would be an allocation
+	c := &m.changes[len(m.changes)-1] // built in place: a local would escape to the heap
 	for i, part := range c.parts {
 		if part != "" && part[0] == '$' {
 			positional, err := m.positionalPart(c, i)
@@ -141,9 +143,11 @@ func (m *Modifiers) addRename(from string, to any) error {
 	case !ok:
 		return mongoerr.New(mongoerr.BadValue, "The 'to' field for $rename must be a string: %s: %s", from, bsonval.Format(to))
 	case target == from:
-		return mongoerr.New(mongoerr.BadValue, "The source and target field for $rename must differ: %s: %s", from, bsonval.Format(to))
+		return mongoerr.New(mongoerr.BadValue, "The source and target field for $rename must differ: %s: %s",
+			from, bsonval.Format(to))
 	case strings.HasPrefix(target, from+".") || strings.HasPrefix(from, target+"."):
-		return mongoerr.New(mongoerr.BadValue, "The source and target field for $rename must not be on the same path: %s: %s", from, bsonval.Format(to))
+		return mongoerr.New(mongoerr.BadValue,
+			"The source and target field for $rename must not be on the same path: %s: %s", from, bsonval.Format(to))
 	case strings.Contains("."+from, ".$"):
 		return mongoerr.New(mongoerr.BadValue, "The source field for $rename may not be dynamic: %s", from)
 	case strings.Contains("."+target, ".$"):
@@ -155,7 +159,7 @@ func (m *Modifiers) addRename(from string, to any) error {
 	return m.add(renameOperator, target, bsonval.SplitPath(from))
 }
 
-// split is splitPath, but for a path of one component without a new slice.
+// split is SplitPath without an allocation for single-component paths.
 func (m *Modifiers) split(path string) []string {
 	if strings.IndexByte(path, '.') >= 0 {
 		return bsonval.SplitPath(path)

@@ -10,18 +10,18 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 )
 
-// What an event tells of an update is what the server's oplog has of it. An update operator writes
-// there what it has written (src/mongo/db/update/modifier_node.cpp, logUpdate). Of a pipeline, what
-// differs is written, or the new document if that is shorter: then the event is a replacement
+// A change event describes an update as the oplog records it. An update operator logs what it wrote
+// (src/mongo/db/update/modifier_node.cpp, logUpdate). A pipeline logs a diff, or the new document
+// if that is smaller, in which case the event is a replacement
 // (src/mongo/db/update/pipeline_executor.cpp, document_diff_calculator.cpp).
 
-// describeUpdate returns an event's updateDescription, or nil if the server logs a replacement.
-func Describe(before, after bson.D, whole [][]string, piped, expanded bool) bson.D {
+// Describe returns an event's updateDescription, or nil if the server logs a replacement.
+func Describe(before, after bson.D, whole [][]string, isPipeline, expanded bool) bson.D {
 	d := difference{
 		updated: bson.D{}, removed: bson.A{}, truncated: bson.A{}, paths: bson.D{},
-		piped: piped, whole: whole,
+		isPipeline: isPipeline, whole: whole,
 	}
-	if bytes := d.documents(nil, before, after); piped && bytes+sizeOfDelta >= bsonval.Size(after) {
+	if bytes := d.documents(nil, before, after); isPipeline && bytes+deltaOverhead >= bsonval.Size(after) {
 		return nil
 	}
 	out := bson.D{
@@ -34,23 +34,23 @@ func Describe(before, after bson.D, whole [][]string, piped, expanded bool) bson
 	return out
 }
 
-// sizeOfDelta is what an entry of the oplog has around a difference. Source:
+// deltaOverhead is the size of an oplog entry's envelope around a diff. Source:
 // src/mongo/db/update/update_oplog_entry_serialization.h.
-const sizeOfDelta = 15
+const deltaOverhead = 15
 
 type difference struct {
 	updated   bson.D
 	removed   bson.A
 	truncated bson.A
-	// paths spells out the paths that dots or numbers in names make ambiguous.
-	paths bson.D
-	piped bool       // the update was a pipeline
-	whole [][]string // what operators have written as a whole
+	// paths disambiguates the paths whose field names contain dots or are numeric.
+	paths      bson.D
+	isPipeline bool       // the update was a pipeline
+	whole      [][]string // paths that operators wrote as a whole
 }
 
-// wrote remembers that an operator has written a whole document or array over another. Only what
-// $push appends is logged by itself, and since MongoDB 8.0 what $addToSet does.
-func (m *Modifiers) wrote(c *change, old, value any) {
+// recordWrite records that an operator overwrote a whole document or array. Appended elements are
+// logged individually only for $push and, since MongoDB 8.0, $addToSet.
+func (m *Modifiers) recordWrite(c *change, old, value any) {
 	switch value := value.(type) {
 	case bson.D:
 		if _, same := old.(bson.D); !same {
@@ -65,7 +65,7 @@ func (m *Modifiers) wrote(c *change, old, value any) {
 	default:
 		return
 	}
-	m.Whole = append(m.Whole, slices.Clone(m.place))
+	m.Whole = append(m.Whole, slices.Clone(m.currentPath))
 }
 
 // appends reports whether $push has only added to the end of an array.
@@ -74,25 +74,24 @@ func (p *pushOptions) appends(before, after int) bool {
 		(p.position == nil || *p.position > int64(before))
 }
 
-// wroteElements remembers what a server logs if a path stood for several elements of an array: the
-// whole array, or the only element that has changed. Source:
+// recordElements records what the server logs when a path resolved to several array elements: the
+// whole array, or the element if only one changed. Source:
 // src/mongo/db/update/update_array_node.cpp.
-func (m *Modifiers) wroteElements(places, changed [][]string) {
-	at := 0
-	for !slices.ContainsFunc(places, func(place []string) bool { return place[at] != places[0][at] }) {
-		at++
+func (m *Modifiers) recordElements(paths, changed [][]string) {
+	depth := 0
+	for !slices.ContainsFunc(paths, func(path []string) bool { return path[depth] != paths[0][depth] }) {
+		depth++
 	}
-	if !slices.ContainsFunc(changed, func(place []string) bool { return place[at] != changed[0][at] }) {
-		at++
+	if !slices.ContainsFunc(changed, func(path []string) bool { return path[depth] != changed[0][depth] }) {
+		depth++
 	}
-	m.Whole = append(m.Whole, slices.Clone(changed[0][:at]))
+	m.Whole = append(m.Whole, slices.Clone(changed[0][:depth]))
 }
 
-// below returns a path with one component more. The components are strings, or int32 for places in
-// arrays.
-func below(path []any, component any) []any { return append(path[:len(path):len(path)], component) }
+// childPath returns a copy of path with one more component: a string, or an int32 array index.
+func childPath(path []any, component any) []any { return append(path[:len(path):len(path)], component) }
 
-// name joins a path, and remembers it if it can be misread. Source: manual, "update Event",
+// name joins a path, and records it if it is ambiguous. Source: manual, "update Event",
 // disambiguatedPaths.
 func (d *difference) name(path []any) string {
 	parts, ambiguous := make([]string, len(path)), false
@@ -111,27 +110,27 @@ func (d *difference) name(path []any) string {
 }
 
 func partOf(component any) string {
-	if place, is := component.(int32); is {
-		return strconv.Itoa(int(place))
+	if index, is := component.(int32); is {
+		return strconv.Itoa(int(index))
 	}
 	return component.(string)
 }
 
-// documents lists what differs between two documents. It returns how long a server takes that to be
-// in its oplog, where updated, inserted and removed fields have a section each. Fields that have
-// moved are inserted again.
+// documents records the differences between two documents. It returns the size of the diff in the
+// oplog, where updated, inserted and removed fields each have a section. Moved fields count as
+// inserted.
 func (d *difference) documents(path []any, before, after bson.D) int {
 	bytes, updates, inserts := 5, 0, 0
 	const section = 8
-	var gone []string
+	var removed []string
 	for len(before) > 0 && len(after) > 0 {
 		switch old, field := before[0], after[0]; {
 		case old.Key != field.Key:
-			gone = append(gone, old.Key)
+			removed = append(removed, old.Key)
 			before = before[1:]
 			continue
 		case !bsonval.Identical(old.Value, field.Value):
-			n, nested := d.value(below(path, field.Key), old.Value, field.Value)
+			n, nested := d.value(childPath(path, field.Key), old.Value, field.Value)
 			if bytes += 2 + len(field.Key) + n; nested {
 				bytes++
 			} else {
@@ -141,23 +140,23 @@ func (d *difference) documents(path []any, before, after bson.D) int {
 		before, after = before[1:], after[1:]
 	}
 	for _, field := range before {
-		gone = append(gone, field.Key)
+		removed = append(removed, field.Key)
 	}
 	for _, field := range after {
-		d.updated = append(d.updated, bson.E{Key: d.name(below(path, field.Key)), Value: field.Value})
+		d.updated = append(d.updated, bson.E{Key: d.name(childPath(path, field.Key)), Value: field.Value})
 		bytes, inserts = bytes+2+len(field.Key)+bsonval.ValueSize(field.Value), section
-		gone = slices.DeleteFunc(gone, func(name string) bool { return name == field.Key })
+		removed = slices.DeleteFunc(removed, func(name string) bool { return name == field.Key })
 	}
-	for _, name := range gone {
-		d.removed = append(d.removed, d.name(below(path, name)))
+	for _, name := range removed {
+		d.removed = append(d.removed, d.name(childPath(path, name)))
 		bytes += 3 + len(name)
 	}
-	return bytes + updates + inserts + min(len(gone), 1)*section
+	return bytes + updates + inserts + min(len(removed), 1)*section
 }
 
-// value tells of a value that differs, from the inside (nested) or as a whole.
+// value records a changed value, either as a nested diff or as a whole.
 func (d *difference) value(path []any, before, after any) (bytes int, nested bool) {
-	rest := *d
+	saved := *d
 	if !d.isWhole(path) {
 		switch y := after.(type) {
 		case bson.D:
@@ -170,10 +169,10 @@ func (d *difference) value(path []any, before, after any) (bytes int, nested boo
 			}
 		}
 	}
-	if nested && (!d.piped || bytes < bsonval.ValueSize(after)) {
+	if nested && (!d.isPipeline || bytes < bsonval.ValueSize(after)) {
 		return bytes, true
 	}
-	*d = rest
+	*d = saved
 	d.updated = append(d.updated, bson.E{Key: d.name(path), Value: after})
 	return bsonval.ValueSize(after), false
 }
@@ -185,8 +184,8 @@ func (d *difference) isWhole(path []any) bool {
 	})
 }
 
-// arrays is documents for the elements of arrays, which are named by their places. Of those that
-// are missing at the end, the new length tells.
+// arrays records the differences between two arrays, by index. Elements removed from the end are
+// recorded as a new length.
 func (d *difference) arrays(path []any, before, after bson.A) int {
 	bytes := 9
 	if len(after) < len(before) {
@@ -199,7 +198,7 @@ func (d *difference) arrays(path []any, before, after bson.A) int {
 			old = before[i]
 		}
 		if !d.isPadding(path, i, old) && !bsonval.Identical(old, element) {
-			n, _ := d.value(below(path, int32(i)), old, element)
+			n, _ := d.value(childPath(path, int32(i)), old, element)
 			bytes += 3 + bsonval.Digits(i) + n
 		}
 	}
@@ -208,16 +207,16 @@ func (d *difference) arrays(path []any, before, after bson.A) int {
 
 // isPadding reports whether a new element only fills the gap before one that an operator has set.
 func (d *difference) isPadding(path []any, i int, old any) bool {
-	return bsonval.IsMissing(old) && d.isWhole(below(path, padded)) && !d.isWhole(below(path, int32(i)))
+	return bsonval.IsMissing(old) && d.isWhole(childPath(path, padded)) && !d.isWhole(childPath(path, int32(i)))
 }
 
-// padded, after the path of an array in Detail.Whole, says that its new elements are listed there
-// one by one. No update path has an empty component.
+// padded, after an array's path in Modifiers.Whole, marks that its new elements are listed
+// individually. It is unambiguous, because no update path has an empty component.
 const padded = ""
 
-// wroteBeyond remembers an element that was set past the end of an array. rest is the length of
-// the path from that element on.
-func (m *Modifiers) wroteBeyond(rest int) {
-	element := m.place[:len(m.place)-rest+1]
+// recordPadding records an element that was set past the end of an array. rest is the length of the
+// path from that element on.
+func (m *Modifiers) recordPadding(rest int) {
+	element := m.currentPath[:len(m.currentPath)-rest+1]
 	m.Whole = append(m.Whole, slices.Clone(element), append(slices.Clone(element[:len(element)-1]), padded))
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// seedDocument sets the fields that the filter demands to equal a value, in the order of their
-// paths (src/mongo/db/update/update_driver.cpp keeps them in a sorted map). A whole new document
-// takes only the _id.
+// SeedDocument builds an upsert's initial document from the filter's equalities, in path order
+// (src/mongo/db/update/update_driver.cpp keeps them in a sorted map). A replacement takes only the
+// _id.
 func SeedDocument(filter *matcher.Node, u Updater) (bson.D, error) {
 	equalities, err := matcher.AppendEqualities(nil, filter)
 	if err != nil {
@@ -34,15 +34,15 @@ func SeedDocument(filter *matcher.Node, u Updater) (bson.D, error) {
 	seed := make(bson.D, 0, len(equalities)+8)
 	for _, e := range equalities {
 
-		if seed, err = plant(seed, e.Key, bsonval.SplitPath(e.Key), e.Value); err != nil {
+		if seed, err = setPath(seed, e.Key, bsonval.SplitPath(e.Key), e.Value); err != nil {
 			return nil, err
 		}
 	}
 	return seed, nil
 }
 
-// plant sets a value in a document under construction, making the documents on the way.
-func plant(d bson.D, path string, parts []string, value any) (bson.D, error) {
+// setPath sets a value in a document under construction, creating intermediate documents.
+func setPath(d bson.D, path string, parts []string, value any) (bson.D, error) {
 	i := bsonval.Position(d, parts[0])
 	if len(parts) == 1 {
 		return append(d, bson.E{Key: parts[0], Value: value}), nil
@@ -55,7 +55,7 @@ func plant(d bson.D, path string, parts []string, value any) (bson.D, error) {
 		return nil, mongoerr.New(mongoerr.NotSingleValueField,
 			"cannot infer query fields to set, path '%s' is matched twice", path)
 	}
-	inner, err := plant(inner, path, parts[1:], value)
+	inner, err := setPath(inner, path, parts[1:], value)
 	d[i].Value = inner
 	return d, err
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// Two changes of one update must not touch each other: neither may write to the other's path, or
-// inside of it. What positional parts stand for is known only with the document. Source:
+// Two changes in one update conflict if one writes to the other's path, or below it. Positional
+// paths can be checked only once the document is known. Source:
 // src/mongo/db/update/update_node.cpp, update_array_node.cpp.
 
-// order sorts the changes by path, numeric components as numbers, and refuses two that touch each
-// other in every document.
-func (m *Modifiers) order() error {
+// sortAndCheck sorts the changes by path, numeric components as numbers, and rejects conflicts that
+// do not depend on the document.
+func (m *Modifiers) sortAndCheck() error {
 	slices.SortStableFunc(m.changes, func(a, b change) int { return slices.CompareFunc(a.parts, b.parts, compareComponents) })
 	for i := 1; i < len(m.changes); i++ {
 		a, b := m.changes[i-1].parts, m.changes[i].parts
@@ -31,7 +31,7 @@ func (m *Modifiers) order() error {
 	}
 	for i := range m.changes {
 		for j := range i {
-			if err := m.changes[i].mixes(&m.changes[j]); err != nil {
+			if err := m.changes[i].checkMixedAccess(&m.changes[j]); err != nil {
 				return err
 			}
 		}
@@ -43,14 +43,14 @@ func conflictingUpdate(c *change, at string) error {
 	return mongoerr.New(mongoerr.ConflictingUpdate, "Updating the path '%s' would create a conflict at '%s'", c.path, at)
 }
 
-// mixes refuses two paths of which one goes on with elements, as $[] and $[name], where the other
-// one goes on with a field.
-func (c *change) mixes(other *change) error {
+// checkMixedAccess rejects two paths that continue from the same prefix, one with $[] or $[name]
+// and the other with a field.
+func (c *change) checkMixedAccess(other *change) error {
 	for i, part := range c.parts {
 		if i == len(other.parts) {
 			return nil
 		}
-		if i > 0 && standsForElements(part) != standsForElements(other.parts[i]) {
+		if i > 0 && isElementSelector(part) != isElementSelector(other.parts[i]) {
 			return conflictingUpdate(c, strings.Join(c.parts[:i], "."))
 		}
 		if part != other.parts[i] {
@@ -60,11 +60,11 @@ func (c *change) mixes(other *change) error {
 	return nil
 }
 
-func standsForElements(part string) bool { return strings.HasPrefix(part, "$[") }
+func isElementSelector(part string) bool { return strings.HasPrefix(part, "$[") }
 
-// places returns the paths in the document for which each change stands, and refuses two changes
-// that touch each other there. Array filters see the document as it is before the update.
-func (m *Modifiers) places(before bson.D, q Selection, inserting bool) ([][][]string, error) {
+// resolvePaths returns the concrete paths of each change, and rejects conflicts between them. Array
+// filters see the document before the update.
+func (m *Modifiers) resolvePaths(before bson.D, q Selection, inserting bool) ([][][]string, error) {
 	all := make([][][]string, len(m.changes))
 	for i := range m.changes {
 		parts, err := m.resolve(&m.changes[i], q, inserting)
@@ -75,7 +75,7 @@ func (m *Modifiers) places(before bson.D, q Selection, inserting bool) ([][][]st
 			return nil, err
 		}
 		for _, others := range all[:i] {
-			if at := commonPlace(all[i], others); at != nil {
+			if at := conflictingPath(all[i], others); at != nil {
 				return nil, mongoerr.New(mongoerr.ConflictingUpdate, "Update created a conflict at '%s'", strings.Join(at, "."))
 			}
 		}
@@ -83,9 +83,9 @@ func (m *Modifiers) places(before bson.D, q Selection, inserting bool) ([][][]st
 	return all, nil
 }
 
-// commonPlace returns a path of one list that is also one of the other list, or contains one; nil
-// without.
-func commonPlace(paths, others [][]string) []string {
+// conflictingPath returns a path in one list that equals or is a prefix of a path in the other, or
+// nil.
+func conflictingPath(paths, others [][]string) []string {
 	for _, path := range paths {
 		for _, other := range others {
 			if n := min(len(path), len(other)); slices.Equal(path[:n], other[:n]) {
@@ -96,20 +96,22 @@ func commonPlace(paths, others [][]string) []string {
 	return nil
 }
 
-// expand appends the paths in a value for which a path with $[] and $[name] stands.
+// expand appends the concrete paths in v that a path with $[] and $[name] resolves to.
 func (m *Modifiers) expand(paths [][]string, v any, prefix, parts []string, q Selection) ([][]string, error) {
 	if len(parts) == 0 {
 		return append(paths, prefix), nil
 	}
-	if !standsForElements(parts[0]) {
+	if !isElementSelector(parts[0]) {
 		return m.expand(paths, bsonval.Inside(v, parts[0]), append(slices.Clip(prefix), parts[0]), parts[1:], q)
 	}
 	a, isArray := v.(bson.A)
 	switch {
 	case bsonval.IsMissing(v):
-		return nil, mongoerr.New(mongoerr.BadValue, "The path '%s' must exist in the document in order to apply array updates.", strings.Join(prefix, "."))
+		return nil, mongoerr.New(mongoerr.BadValue,
+			"The path '%s' must exist in the document in order to apply array updates.", strings.Join(prefix, "."))
 	case !isArray:
-		return nil, mongoerr.New(mongoerr.BadValue, "Cannot apply array updates to non-array element %s: %s", prefix[len(prefix)-1], bsonval.Format(v))
+		return nil, mongoerr.New(mongoerr.BadValue, "Cannot apply array updates to non-array element %s: %s",
+			prefix[len(prefix)-1], bsonval.Format(v))
 	}
 	for i, e := range a {
 		selected, err := m.selects(parts[0], e, q)
@@ -126,7 +128,7 @@ func (m *Modifiers) expand(paths [][]string, v any, prefix, parts []string, q Se
 	return paths, nil
 }
 
-// selects tells whether $[] or $[name] stands for an element.
+// selects reports whether $[] or $[name] selects an element.
 func (m *Modifiers) selects(part string, element any, q Selection) (bool, error) {
 	filter := m.arrayFilter(part[2 : len(part)-1])
 	if filter == nil {

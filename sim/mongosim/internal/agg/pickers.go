@@ -11,27 +11,27 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// Accumulators that keep several values of a group, or the one that comes first in an order.
-// Sources: manual, "$firstN", "$maxN", "$top", "$topN" and their opposites;
+// Accumulators that select N values of a group, or the first or last in a sort order. Sources:
+// manual, "$firstN", "$maxN", "$top", "$topN" and their opposites;
 // src/mongo/db/pipeline/accumulator_multi.cpp.
 
-// picker is one of them.
+// picker collects all values of a group and selects from them at the end.
 type picker struct {
-	most     int // -1 for the whole answer instead of an array of it
-	keep     func(all []picked, most int) []picked
-	sort     []bsonval.KeyField // of $top and $bottom
-	gathered []picked
+	limit      int // -1 returns a single value instead of an array
+	keep       func(all []picked, limit int) []picked
+	sort       []bsonval.KeyField // of $top and $bottom
+	candidates []picked
 }
 
 type picked struct {
-	key   string // in the order of which it is kept
+	key   string // sort key
 	value any
 }
 
 func (p *picker) Add(v any) error {
 	pick := picked{value: v}
 	if p.sort != nil {
-		d := v.(bson.D) // as parsePicker makes it
+		d := v.(bson.D) // built by parsePicker
 		key, err := bsonval.SortKey(nil, d[0].Value.(bson.D), p.sort)
 		if err != nil {
 			return err
@@ -41,13 +41,13 @@ func (p *picker) Add(v any) error {
 	if bsonval.IsMissing(pick.value) {
 		pick.value = nil
 	}
-	p.gathered = append(p.gathered, pick)
+	p.candidates = append(p.candidates, pick)
 	return nil
 }
 
 func (p *picker) Result() any {
-	kept := p.keep(p.gathered, max(p.most, 1))
-	if p.most < 0 {
+	kept := p.keep(p.candidates, max(p.limit, 1))
+	if p.limit < 0 {
 		return kept[0].value
 	}
 	values := make(bson.A, len(kept))
@@ -60,7 +60,7 @@ func (p *picker) Result() any {
 func firstOf(all []picked, n int) []picked { return all[:min(n, len(all))] }
 func lastOf(all []picked, n int) []picked  { return all[max(0, len(all)-n):] }
 
-// extremes keeps the smallest, or with the sign -1 the largest, without null.
+// extremes keeps the smallest values, or the largest if sign is -1. It ignores nulls.
 func extremes(sign int) func([]picked, int) []picked {
 	return func(all []picked, n int) []picked {
 		all = slices.DeleteFunc(slices.Clone(all), func(p picked) bool { return bsonval.Absent(p.value) })
@@ -69,12 +69,12 @@ func extremes(sign int) func([]picked, int) []picked {
 	}
 }
 
-func topOf(all []picked, n int) []picked { return firstOf(inOrder(all, 1), n) }
+func topOf(all []picked, n int) []picked { return firstOf(sortedByKey(all, 1), n) }
 
-// bottomOf keeps, as topOf does, the first of those whose keys are equal.
-func bottomOf(all []picked, n int) []picked { return inOrder(firstOf(inOrder(all, -1), n), 1) }
+// bottomOf, like topOf, prefers earlier values among equal keys.
+func bottomOf(all []picked, n int) []picked { return sortedByKey(firstOf(sortedByKey(all, -1), n), 1) }
 
-func inOrder(all []picked, sign int) []picked {
+func sortedByKey(all []picked, sign int) []picked {
 	all = slices.Clone(all)
 	slices.SortStableFunc(all, func(x, y picked) int { return sign * strings.Compare(x.key, y.key) })
 	return all
@@ -85,34 +85,36 @@ var pickers = map[string]func([]picked, int) []picked{
 	"$top": topOf, "$topN": topOf, "$bottom": bottomOf, "$bottomN": bottomOf,
 }
 
-// parsePicker compiles the operand of one, and returns what makes the accumulator and the value
-// that it gets of each document.
+// parsePicker compiles a picker's operand. It returns the accumulator's constructor and the
+// expression to evaluate for each document.
 func parsePicker(name string, operand any) (func() expr.Accumulator, any, error) {
 	ordered := strings.HasPrefix(name, "$top") || strings.HasPrefix(name, "$bottom")
-	// the arguments, with the codes for their absence, and those for no document and for others
-	wanted, missed, wrong := []string{"n", "input"}, []int32{5787906, 5787907}, []int32{5787801, 5787901}
+	// wrongCodes are the error codes for a non-document operand and for an unknown argument.
+	required := []string{"n", "input"}
+	missingCodes, wrongCodes := []int32{5787906, 5787907}, []int32{5787801, 5787901}
 	if ordered {
-		wanted, missed, wrong = []string{"n", "output", "sortBy"}, []int32{5788003, 5788004, 5788005}, []int32{5788001, 5788002}
+		required = []string{"n", "output", "sortBy"}
+		missingCodes, wrongCodes = []int32{5788003, 5788004, 5788005}, []int32{5788001, 5788002}
 	}
-	p := picker{most: -1, keep: pickers[name]}
+	p := picker{limit: -1, keep: pickers[name]}
 	if !strings.HasSuffix(name, "N") {
-		wanted, missed = wanted[1:], missed[1:]
+		required, missingCodes = required[1:], missingCodes[1:]
 	}
 	d, ok := operand.(bson.D)
 	if !ok {
-		return nil, nil, mongoerr.New(wrong[0], "specification must be an object; found %s", bsonval.Format(operand))
+		return nil, nil, mongoerr.New(wrongCodes[0], "specification must be an object; found %s", bsonval.Format(operand))
 	}
 	for _, field := range d {
-		if !slices.Contains(wanted, field.Key) {
-			return nil, nil, mongoerr.New(wrong[1], "Unknown argument to %s '%s'", name, field.Key)
+		if !slices.Contains(required, field.Key) {
+			return nil, nil, mongoerr.New(wrongCodes[1], "Unknown argument to %s '%s'", name, field.Key)
 		}
 	}
-	for i, argument := range wanted {
+	for i, argument := range required {
 		if bsonval.Position(d, argument) < 0 {
-			return nil, nil, mongoerr.New(missed[i], "Missing value for '%s'", argument)
+			return nil, nil, mongoerr.New(missingCodes[i], "Missing value for '%s'", argument)
 		}
 	}
-	if wanted[0] == "n" {
+	if required[0] == "n" {
 		v := bsonval.Get(d, "n")
 		n, ok := bsonval.WholeNumber(v)
 		switch {
@@ -123,7 +125,7 @@ func parsePicker(name string, operand any) (func() expr.Accumulator, any, error)
 		case n < 1:
 			return nil, nil, mongoerr.New(5787908, "'n' must be greater than 0, found %d", n)
 		}
-		p.most = int(min(n, 1<<31-1))
+		p.limit = int(min(n, 1<<31-1))
 	}
 	value := bsonval.Get(d, "input")
 	if ordered {
@@ -138,5 +140,5 @@ func parsePicker(name string, operand any) (func() expr.Accumulator, any, error)
 
 		value = bson.D{{Key: "root", Value: "$$ROOT"}, {Key: "output", Value: bsonval.Get(d, "output")}}
 	}
-	return func() expr.Accumulator { made := p; return &made }, value, nil
+	return func() expr.Accumulator { fresh := p; return &fresh }, value, nil
 }
