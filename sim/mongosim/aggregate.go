@@ -31,11 +31,11 @@ type Aggregation struct {
 type pipelineHost struct {
 	server               *Server
 	database, collection string
-	nesting              int         // depth of the running sub-pipeline
-	at                   expr.Moment // a copy: sub-pipelines compile queries of their own
+	nesting              int      // depth of the running sub-pipeline
+	at                   expr.Env // a copy: sub-pipelines compile queries of their own
 }
 
-func (h *pipelineHost) Read(name string, pipeline []bson.D, at *expr.Moment) ([]bson.D, error) {
+func (h *pipelineHost) Read(name string, pipeline []bson.D, at *expr.Env) ([]bson.D, error) {
 	if h.nesting == maxViewDepth {
 		return nil, mongoerr.New(232, "Maximum number of nested sub-pipelines exceeded. Limit is %d", maxViewDepth)
 	}
@@ -55,7 +55,7 @@ func (h *pipelineHost) Read(name string, pipeline []bson.D, at *expr.Moment) ([]
 	if err != nil {
 		return nil, err
 	}
-	inner := &agg.Aggregation{Database: h, At: at}
+	inner := &agg.Aggregation{Database: h, Env: at}
 	return inner.Run(steps, documents)
 }
 
@@ -126,8 +126,8 @@ func (s *Server) aggregate(database string, a Aggregation, stages []bson.D) ([]b
 		return nil, err
 	}
 	host := &pipelineHost{server: s, database: database, collection: named, at: *q.at}
-	r := &agg.Aggregation{Database: host, Session: a.Session, At: &host.at}
-	if r.At.Collation != nil {
+	r := &agg.Aggregation{Database: host, Session: a.Session, Env: &host.at}
+	if r.Env.Collation != nil {
 		if err := checkCollated(stages); err != nil {
 			return nil, err
 		}

@@ -167,7 +167,7 @@ func checkAgreement(t *rapid.T, c *collection) {
 	if err != nil {
 		return // not a filter
 	}
-	q := query{filter: root, at: &expr.Moment{Now: 1}}
+	q := query{filter: root, at: &expr.Env{Now: 1}}
 	var order bson.D
 	for _, path := range rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"a", "b", "c", "a.b"}), 0, 2, rapid.ID[string]).Draw(t, "sort") {
 		order = append(order, bson.E{Key: path, Value: int32(rapid.SampledFrom([]int{1, -1}).Draw(t, "sort direction"))})

@@ -22,7 +22,7 @@ func Matches(filter, document bson.D) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return n.Matches(document, &expr.Moment{})
+	return n.Matches(document, &expr.Env{})
 }
 
 // SizeOf returns a document's encoded size in bytes. Its values must have the types that the driver

@@ -22,7 +22,7 @@ type cappedLimits struct{ bytes, documents int64 } // 0 documents is no limit
 // shows them.
 func parseCapped(options bson.D) (*cappedLimits, bson.D, error) {
 	size, maxDocuments := bsonval.Get(options, "size"), bsonval.Get(options, "max")
-	if !bsonval.Truth(bsonval.Get(options, "capped")) {
+	if !bsonval.Truthy(bsonval.Get(options, "capped")) {
 		if !bsonval.IsMissing(size) || !bsonval.IsMissing(maxDocuments) {
 			return nil, nil, mongoerr.New(mongoerr.InvalidOptions,
 				"the 'capped' field needs to be true when either the 'size' or 'max' fields are present")
@@ -43,7 +43,7 @@ func parseCapped(options bson.D) (*cappedLimits, bson.D, error) {
 		l.documents = max(0, l.documents)
 	}
 	listed := append(bson.D{}, options...)
-	listed[bsonval.Position(listed, "size")].Value = bsonval.Narrow(l.bytes)
+	listed[bsonval.FieldIndex(listed, "size")].Value = bsonval.Narrow(l.bytes)
 	return l, listed, nil
 }
 
@@ -80,7 +80,7 @@ type Tail struct {
 	server     *Server
 	collection *collection
 	last       *record // last scanned, or nil
-	match      func(d bson.D, at *expr.Moment) (bool, error)
+	match      func(d bson.D, at *expr.Env) (bool, error)
 	projection *agg.Projection
 	let        bson.D
 	skip       int64 // matching documents still to skip
@@ -152,7 +152,7 @@ func (t *Tail) NextEvent() (bson.D, error) {
 		}
 		next = t.last.next
 	}
-	q := &query{at: &expr.Moment{}}
+	q := &query{at: &expr.Env{}}
 	*q.at = *t.server.moment()
 	if err := q.let(t.let); err != nil {
 		return nil, err

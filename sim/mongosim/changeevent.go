@@ -170,8 +170,8 @@ func (s *Server) uuid(e *Entry) bson.Binary {
 		consider(s.oplog.at(i))
 	}
 	name := e.Database + "." + e.Collection
-	data := binary.BigEndian.AppendUint64(nil, bsonval.Scramble(uint64(created.T)<<32|uint64(created.I), name))
-	data = binary.BigEndian.AppendUint64(data, bsonval.Scramble(s.options.Seed, name))
+	data := binary.BigEndian.AppendUint64(nil, bsonval.Hash(uint64(created.T)<<32|uint64(created.I), name))
+	data = binary.BigEndian.AppendUint64(data, bsonval.Hash(s.options.Seed, name))
 	return bson.Binary{Subtype: bson.TypeBinaryUUID, Data: data}
 }
 

@@ -207,7 +207,7 @@ func checkIndexOptions(x store.Index) (listed bson.D, err error) {
 
 // collate reads the collation that a collection is created with.
 func (s *settings) collate() error {
-	i := bsonval.Position(s.document, "collation")
+	i := bsonval.FieldIndex(s.document, "collation")
 	if i < 0 {
 		return nil
 	}

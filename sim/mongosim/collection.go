@@ -98,7 +98,7 @@ func (c *collection) insert(d bson.D) error {
 	c.sequence++
 	r := &record{document: d, keys: keys, sequence: c.sequence, tiebreak: c.sequence, previous: c.last}
 	if c.seed != 0 {
-		r.tiebreak = bsonval.Scramble(c.seed, keys[0].first)
+		r.tiebreak = bsonval.Hash(c.seed, keys[0].first)
 	}
 	if c.last == nil {
 		c.first = r

@@ -103,7 +103,7 @@ func (cur *Cursor) resume(c *collection, q *query) ([]*record, error) {
 	if cur.last != nil && cur.seen == nil {
 		for j := range a.intervals {
 			if in := &a.intervals[j]; a.backward {
-				in.End = min(in.End, cur.key+bsonval.Above)
+				in.End = min(in.End, cur.key+bsonval.MaxSuffix)
 			} else {
 				in.Start = max(in.Start, cur.key)
 			}

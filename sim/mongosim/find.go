@@ -125,7 +125,7 @@ func (w *collector) add(r *record) (more bool, err error) {
 		return true, w.keepBest(r)
 	}
 	from := len(w.keys)
-	if w.keys, err = bsonval.SortKey(slices.Grow(w.keys, bsonval.KeyRoom), r.document, w.q.sort); err != nil {
+	if w.keys, err = bsonval.SortKey(slices.Grow(w.keys, bsonval.KeyCapacity), r.document, w.q.sort); err != nil {
 		return false, err
 	}
 	w.found = append(w.found, candidate{r, from, len(w.keys)})
@@ -134,7 +134,7 @@ func (w *collector) add(r *record) (more bool, err error) {
 
 // keepBest keeps the record if it sorts before the best so far.
 func (w *collector) keepBest(r *record) (err error) {
-	if w.key, err = bsonval.SortKey(slices.Grow(w.key[:0], bsonval.KeyRoom), r.document, w.q.sort); err != nil {
+	if w.key, err = bsonval.SortKey(slices.Grow(w.key[:0], bsonval.KeyCapacity), r.document, w.q.sort); err != nil {
 		return err
 	}
 	if w.best != nil {

@@ -26,7 +26,7 @@ func (s *Server) createIndexes(database string, command *Request) error {
 	}
 	var missing []*index
 	for _, definition := range command.Indexes {
-		if c != nil && c.settings.collation != nil && bsonval.Position(definition.Options, "collation") < 0 {
+		if c != nil && c.settings.collation != nil && bsonval.FieldIndex(definition.Options, "collation") < 0 {
 			definition.Options = append(slices.Clip(definition.Options), bson.E{Key: "collation", Value: c.settings.collation})
 		}
 		wanted, err := s.preparedFor(command.Point).compileIndex(definition)
@@ -235,7 +235,7 @@ func checkKeys(keys bson.D) error {
 					"Index key contains an illegal field name: field name starts with '$'.")
 			}
 		}
-		if bsonval.Position(keys, key.Key) != i {
+		if bsonval.FieldIndex(keys, key.Key) != i {
 			return mongoerr.New(mongoerr.BadValue, "Field name duplicated in index key pattern: %s", key.Key)
 		}
 	}

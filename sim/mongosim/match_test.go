@@ -19,7 +19,7 @@ func matchesDocument(t testing.TB, filter, document bson.D) bool {
 	if err != nil {
 		t.Fatalf("%s: %v", bsonval.Format(canonical(t, filter)), err)
 	}
-	ok, err := n.Matches(canonical(t, document).(bson.D), &expr.Moment{Now: 1000, Replicated: true})
+	ok, err := n.Matches(canonical(t, document).(bson.D), &expr.Env{Now: 1000, Replicated: true})
 	if err != nil {
 		t.Fatalf("%s: %v", bsonval.Format(canonical(t, filter)), err)
 	}
@@ -199,7 +199,7 @@ func evaluate(t testing.TB, source any, document bson.D) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return e.Evaluate(canonical(t, document).(bson.D), &expr.Moment{Now: 1000, ClusterTime: bson.Timestamp{T: 1, I: 2}, Replicated: true})
+	return e.Evaluate(canonical(t, document).(bson.D), &expr.Env{Now: 1000, ClusterTime: bson.Timestamp{T: 1, I: 2}, Replicated: true})
 }
 
 // Source of each: MongoDB manual, "Aggregation Operators", the page of the operator.
@@ -287,7 +287,7 @@ func FuzzFilter(f *testing.F) {
 			mustBeServerError(t, err)
 			return
 		}
-		at := &expr.Moment{}
+		at := &expr.Env{}
 		got, err := n.Matches(document, at)
 		if err != nil {
 			mustBeServerError(t, err)

@@ -82,7 +82,7 @@ func (s *Server) storeResult(c *collection, d bson.D) error {
 	return s.store(c, bsonval.WithIDFirst(d))
 }
 
-func (h *pipelineHost) Merge(m *agg.Merging, in []bson.D) error {
+func (h *pipelineHost) Merge(m *agg.MergeStage, in []bson.D) error {
 	s := h.server
 	defer s.useLatestData()()
 	c := s.create(cmp.Or(m.Database, h.database), m.Collection)
@@ -101,7 +101,7 @@ func (h *pipelineHost) Merge(m *agg.Merging, in []bson.D) error {
 	return nil
 }
 
-func (s *Server) mergeOne(m *agg.Merging, c *collection, existing *record, d bson.D) error {
+func (s *Server) mergeOne(m *agg.MergeStage, c *collection, existing *record, d bson.D) error {
 	if existing == nil {
 		switch m.Unmatched {
 		case "insert":

@@ -32,7 +32,7 @@ type query struct {
 	hint       string
 	// hintKeys is a hint by key pattern.
 	hintKeys bson.D
-	at       *expr.Moment
+	at       *expr.Env
 
 	resumable      bool               // a cursor may continue the scan
 	streamed       *access            // the access to resume, if it needed no in-memory sort
@@ -79,7 +79,7 @@ func (c *collection) chooseAccess(q *query) (access, error) {
 	}
 	q.predicates = matcher.Predicates(q.predicates, q.filter.Children, q.at)
 	if c.size > largeCollection {
-		q.predicates = matcher.Absences(q.predicates, q.filter.Children)
+		q.predicates = matcher.AppendMissingPredicates(q.predicates, q.filter.Children)
 	}
 	if q.hinted() {
 		i := slices.IndexFunc(c.indexes, func(x *index) bool {
@@ -114,7 +114,7 @@ func (c *collection) chooseAccess(q *query) (access, error) {
 	return best, nil
 }
 
-func (q *query) selection() updates.Selection { return updates.Selection{Filter: &q.filter, At: q.at} }
+func (q *query) selection() updates.Selection { return updates.Selection{Filter: &q.filter, Env: q.at} }
 
 func (q *query) hinted() bool { return q.hint != "" || len(q.hintKeys) > 0 }
 
@@ -193,14 +193,14 @@ func (a *access) build() {
 	fields := a.index.fields
 	prefixes := []string{""}
 	for i := range a.leading {
-		prefixes = matcher.Extend(prefixes, a.lead[i].Spans, fields[i].Descending)
+		prefixes = matcher.ExtendPrefixes(prefixes, a.lead[i].Spans, fields[i].Descending)
 	}
 	a.intervals = make([]matcher.Interval, len(prefixes))
 	for i, prefix := range prefixes {
 		if a.ranged {
 			a.intervals[i] = a.next.Interval(prefix, fields[a.leading].Descending)
 		} else {
-			a.intervals[i] = matcher.Interval{Start: prefix, End: prefix + bsonval.Above}
+			a.intervals[i] = matcher.Interval{Start: prefix, End: prefix + bsonval.MaxSuffix}
 		}
 	}
 	slices.SortFunc(a.intervals, func(x, y matcher.Interval) int { return strings.Compare(x.Start, y.Start) })

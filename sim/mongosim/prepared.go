@@ -73,7 +73,7 @@ func (s *Server) Recycle() {
 }
 
 func (p *prepared) compileFilter(filter bson.D) ([]matcher.Node, error) {
-	if matcher.RefillConditions(p.filter, filter) {
+	if matcher.RebindConditions(p.filter, filter) {
 		return p.filter, nil
 	}
 	canonical, err := bsonval.NormalizeDocument(filter)
@@ -143,7 +143,7 @@ func identicalDefinitions(a, b *store.Index) bool {
 }
 
 func (p *prepared) compileUpdatePipeline(given []bson.D) (updates.Updater, error) {
-	if p.update != nil && p.pipeline.Refill(given) {
+	if p.update != nil && p.pipeline.Rebind(given) {
 		return p.update, nil
 	}
 	stages := make([]bson.D, len(given))

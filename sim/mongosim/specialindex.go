@@ -30,9 +30,9 @@ func indexKind(keys bson.D) string {
 // checkSpecial returns the definition as listIndexes shows it.
 func checkSpecial(x store.Index) (store.Index, error) {
 	switch kind := indexKind(x.Keys); {
-	case kind != "text" && bsonval.Position(x.Options, "weights") >= 0:
+	case kind != "text" && bsonval.FieldIndex(x.Options, "weights") >= 0:
 		return x, mongoerr.New(mongoerr.CannotCreateIndex, "'weights' is only allowed in a text index")
-	case kind != "wildcard" && bsonval.Position(x.Options, "wildcardProjection") >= 0:
+	case kind != "wildcard" && bsonval.FieldIndex(x.Options, "wildcardProjection") >= 0:
 		return x, mongoerr.New(mongoerr.BadValue, "'wildcardProjection' is only allowed in a wildcard index")
 	case kind == "hashed" && x.Unique:
 		return x, mongoerr.New(16764, "Currently hashed indexes cannot guarantee uniqueness.")
@@ -49,7 +49,7 @@ func checkSpecial(x store.Index) (store.Index, error) {
 }
 
 func withDefault(d bson.D, name string, v any) bson.D {
-	if bsonval.Position(d, name) >= 0 {
+	if bsonval.FieldIndex(d, name) >= 0 {
 		return d
 	}
 	return append(slices.Clip(d), bson.E{Key: name, Value: v})
@@ -83,7 +83,7 @@ func (x *index) checkIndexable(d bson.D) error {
 	if x.kind != "hashed" {
 		return nil
 	}
-	if _, single := bsonval.AppendPlainKey(nil, d, x.fields); !single {
+	if _, single := bsonval.AppendSingleKey(nil, d, x.fields); !single {
 		return mongoerr.New(16766, "hashed indexes do not currently support array values")
 	}
 	return nil

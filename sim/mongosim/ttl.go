@@ -85,7 +85,7 @@ func (x *index) nextExpiry() (bson.DateTime, bool) {
 	var ok bool
 	if x.fields[0].Descending {
 		e, ok = x.entries.at(x.entries.previous(x.entries.seek(
-			matcher.Directed(string([]byte{byte(bsonval.ClassDate)}), true) + bsonval.Above,
+			matcher.OrientKey(string([]byte{byte(bsonval.ClassDate)}), true) + bsonval.MaxSuffix,
 		)))
 	} else {
 		e, ok = x.entries.at(x.entries.seek(string([]byte{byte(bsonval.ClassDate)})))
@@ -93,7 +93,7 @@ func (x *index) nextExpiry() (bson.DateTime, bool) {
 	if !ok {
 		return 0, false
 	}
-	key := matcher.Directed(e.key, x.fields[0].Descending)
+	key := matcher.OrientKey(e.key, x.fields[0].Descending)
 	if bsonval.Class(key[0]) != bsonval.ClassDate {
 		return 0, false
 	}

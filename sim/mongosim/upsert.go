@@ -36,7 +36,7 @@ func (s *Server) upsert(database, name string, q *query, u updates.Updater) (bso
 		return nil, mongoerr.New(mongoerr.Overflow, "The document to upsert exceeds %d levels of nesting", bsonval.MaxDepth)
 	}
 	if s.before50 {
-		if err := updates.Storable(d, ""); err != nil {
+		if err := updates.CheckStorable(d, ""); err != nil {
 			return nil, err
 		}
 	}

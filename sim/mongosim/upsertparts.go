@@ -68,7 +68,7 @@ func (s *Server) shouldRetryUpsert(request *Request, err error) bool {
 	}
 	for _, field := range duplicate.KeyPattern {
 		value := bsonval.Get(duplicate.KeyValue, field.Key)
-		if i := bsonval.Position(equalities, field.Key); i < 0 || !bsonval.Equal(equalities[i].Value, value) {
+		if i := bsonval.FieldIndex(equalities, field.Key); i < 0 || !bsonval.Equal(equalities[i].Value, value) {
 			return false
 		}
 	}

@@ -37,7 +37,7 @@ func parseValidator(options bson.D) (*validator, error) {
 		return nil, err
 	}
 	action, err := enumOption(options, "validationAction", "error", "warn")
-	if err != nil || bsonval.Position(options, "validator") < 0 {
+	if err != nil || bsonval.FieldIndex(options, "validator") < 0 {
 		return nil, err
 	}
 	source, ok := bsonval.Get(options, "validator").(bson.D)
@@ -103,7 +103,7 @@ func (s *Server) validate(c *collection, r *record, d bson.D) error {
 		return err
 	}
 	valid := func(d bson.D) bool {
-		ok, err := matches(d, &expr.Moment{Now: bson.NewDateTimeFromTime(s.now)})
+		ok, err := matches(d, &expr.Env{Now: bson.NewDateTimeFromTime(s.now)})
 		return ok && err == nil
 	}
 	if valid(d) || v.moderate && r != nil && !valid(r.document) {

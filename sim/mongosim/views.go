@@ -39,7 +39,7 @@ func parseView(options bson.D) (*viewDefinition, error) {
 	if !ok || name == "" {
 		return nil, mongoerr.New(mongoerr.BadValue, "'viewOn' cannot be empty")
 	}
-	if bsonval.Position(options, "capped") >= 0 {
+	if bsonval.FieldIndex(options, "capped") >= 0 {
 		return nil, mongoerr.New(mongoerr.InvalidOptions, "Cannot create a view with the option 'capped'")
 	}
 	v := &viewDefinition{source: name}
@@ -50,7 +50,7 @@ func parseView(options bson.D) (*viewDefinition, error) {
 	if v.pipeline, err = agg.DocumentsOf(pipeline, "'pipeline' must be an array"); err != nil {
 		return nil, err
 	}
-	if err := agg.RefuseStages(
+	if err := agg.RejectStages(
 		v.pipeline, mongoerr.OptionNotSupportedOnView, "The aggregation stage %s is not supported in a view", "$out",
 		"$merge", "$changeStream",
 	); err != nil {
@@ -96,7 +96,7 @@ func (s *Server) findInView(database string, request *Request) (store.Reply, err
 	if len(request.Filter) > 0 {
 		stage("$match", request.Filter)
 	}
-	if bsonval.Position(request.Sort, "$natural") >= 0 {
+	if bsonval.FieldIndex(request.Sort, "$natural") >= 0 {
 		return store.Reply{}, mongoerr.New(mongoerr.InvalidPipelineOperator, "Sort option $natural is not supported on views")
 	}
 	if len(request.Sort) > 0 {

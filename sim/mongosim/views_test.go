@@ -258,7 +258,7 @@ func TestALargeEventIsSplit(t *testing.T) {
 			same(t, bsonval.Get(event, "splitEvent"), doc("fragment", fragment, "of", of))
 		}
 		for _, field := range fields {
-			if bsonval.Position(event, field) < 0 {
+			if bsonval.FieldIndex(event, field) < 0 {
 				t.Errorf("fragment %d lacks %s", fragment, field)
 			}
 		}

@@ -48,7 +48,7 @@ func parseArrayProjection(field bson.E) (compiled *expr.Expression, including bo
 		}
 		compiled, err = arrayExpression(field.Key, "$elemMatch", func(a bson.A, s *expr.Scope) (any, error) {
 			for _, e := range a {
-				if ok, err := n.Matches(bson.D{{Key: "e", Value: bson.A{e}}}, s.At); ok || err != nil {
+				if ok, err := n.Matches(bson.D{{Key: "e", Value: bson.A{e}}}, s.Env); ok || err != nil {
 					return bson.A{e}, err
 				}
 			}
@@ -81,10 +81,10 @@ func arrayExpression(path, operator string, change func(a bson.A, s *expr.Scope)
 
 // matchedElement keeps the array element that the query matched.
 func matchedElement(a bson.A, s *expr.Scope) (any, error) {
-	if s.At.Filter == nil {
+	if s.Env.Filter == nil {
 		return nil, mongoerr.Unmodelled("the positional operator in the projection of findAndModify")
 	}
-	i, found := s.At.Filter.Locate(s.Root, s.At)
+	i, found := s.Env.Filter.Locate(s.Root, s.Env)
 	if !found || i >= len(a) {
 		return nil, mongoerr.New(51246,
 			"Executor error during find command :: caused by :: positional operator '.$' couldn't find a matching element in the array")

@@ -54,7 +54,7 @@ func parseLookup(_ string, value any) (Step, error) {
 			return nil, err
 		}
 	}
-	if err := RefuseStages(j.pipeline, 51047, "%s is not allowed within a $lookup's sub-pipeline",
+	if err := RejectStages(j.pipeline, 51047, "%s is not allowed within a $lookup's sub-pipeline",
 		"$out", "$merge", "$changeStream"); err != nil {
 		return nil, err
 	}
@@ -101,7 +101,7 @@ func (j *join) Run(r *Aggregation, in []bson.D) ([]bson.D, error) {
 		if additions, err = parseAddition(additions, j.as, bsonval.SplitPath(j.as), value); err != nil {
 			return nil, err
 		}
-		s := r.At.On(d)
+		s := r.Env.NewScope(d)
 		if out[i], err = addFields(d, additions, &s); err == nil {
 			err = budget.Spend(out[i])
 		}
@@ -114,11 +114,11 @@ func (j *join) Run(r *Aggregation, in []bson.D) ([]bson.D, error) {
 
 // foreignDocuments returns the documents that join with d.
 func (j *join) foreignDocuments(r *Aggregation, d bson.D) ([]bson.D, error) {
-	env := *r.At
+	env := *r.Env
 	env.Stack = nil
 	if len(j.let) > 0 {
-		s := r.At.On(d)
-		s.At = &env
+		s := r.Env.NewScope(d)
+		s.Env = &env
 		bound, err := expr.Bind(j.let, &s, &env)
 		if err != nil {
 			return nil, err
@@ -223,7 +223,7 @@ func (u *unwind) Run(_ *Aggregation, in []bson.D) ([]bson.D, error) {
 		case isArray && u.keepEmpty:
 			out = append(out, u.withIndex(bsonval.ReplaceAt(d, u.parts, bsonval.Missing{}), nil))
 		case isArray:
-		case !bsonval.Absent(v) || u.keepEmpty:
+		case !bsonval.IsNullish(v) || u.keepEmpty:
 			out = append(out, u.withIndex(d, nil))
 		}
 	}

@@ -33,14 +33,14 @@ func parseOut(name string, value any) (Step, error) {
 	}, err
 }
 
-// Merging is a compiled $merge on _id.
-type Merging struct {
+// MergeStage is a compiled $merge on _id.
+type MergeStage struct {
 	Database, Collection string
 	Matched, Unmatched   string
 }
 
 func parseMerge(name string, value any) (Step, error) {
-	m := Merging{Matched: "merge", Unmatched: "insert"}
+	m := MergeStage{Matched: "merge", Unmatched: "insert"}
 	into := value
 	if d, ok := value.(bson.D); ok {
 		into = bsonval.Get(d, "into")
@@ -75,7 +75,7 @@ func parseMerge(name string, value any) (Step, error) {
 
 // check rejects modes that the server does not support. Source:
 // src/mongo/db/pipeline/document_source_merge.cpp.
-func (m *Merging) check() error {
+func (m *MergeStage) check() error {
 	switch {
 	case !slices.Contains([]string{"replace", "merge", "keepExisting", "fail"}, m.Matched):
 		return mongoerr.New(mongoerr.BadValue,
@@ -92,6 +92,6 @@ func (m *Merging) check() error {
 }
 
 // Run merges the documents into the target collection and returns none.
-func (m *Merging) Run(r *Aggregation, in []bson.D) ([]bson.D, error) {
+func (m *MergeStage) Run(r *Aggregation, in []bson.D) ([]bson.D, error) {
 	return []bson.D{}, r.Database.Merge(m, in)
 }

@@ -63,7 +63,7 @@ func lastOf(all []picked, n int) []picked  { return all[max(0, len(all)-n):] }
 // extremes keeps the smallest values, or the largest if sign is -1. It ignores nulls.
 func extremes(sign int) func([]picked, int) []picked {
 	return func(all []picked, n int) []picked {
-		all = slices.DeleteFunc(slices.Clone(all), func(p picked) bool { return bsonval.Absent(p.value) })
+		all = slices.DeleteFunc(slices.Clone(all), func(p picked) bool { return bsonval.IsNullish(p.value) })
 		slices.SortStableFunc(all, func(x, y picked) int { return sign * bsonval.Compare(x.value, y.value) })
 		return firstOf(all, n)
 	}
@@ -110,7 +110,7 @@ func parsePicker(name string, operand any) (func() expr.Accumulator, any, error)
 		}
 	}
 	for i, argument := range required {
-		if bsonval.Position(d, argument) < 0 {
+		if bsonval.FieldIndex(d, argument) < 0 {
 			return nil, nil, mongoerr.New(missingCodes[i], "Missing value for '%s'", argument)
 		}
 	}

@@ -12,14 +12,14 @@ import (
 )
 
 // Stage transforms one document.
-type Stage func(d bson.D, env *expr.Moment) (bson.D, error)
+type Stage func(d bson.D, env *expr.Env) (bson.D, error)
 
 // ParseStage compiles a stage that is allowed in an update pipeline.
 func ParseStage(name string, value any) (Stage, error) {
 	switch name {
 	case "$set", "$addFields":
 		additions, err := ParseAddFields(name, value)
-		return func(d bson.D, env *expr.Moment) (bson.D, error) { return SetFields(d, additions, env) }, err
+		return func(d bson.D, env *expr.Env) (bson.D, error) { return SetFields(d, additions, env) }, err
 	case "$unset":
 		return parseUnsetStage(value)
 	case "$project":
@@ -74,8 +74,8 @@ func ParseAddFields(name string, value any) ([]Addition, error) {
 }
 
 // SetFields returns a copy of d with the additions applied.
-func SetFields(d bson.D, additions []Addition, env *expr.Moment) (bson.D, error) {
-	s := env.On(d)
+func SetFields(d bson.D, additions []Addition, env *expr.Env) (bson.D, error) {
+	s := env.NewScope(d)
 	return addFields(d, additions, &s)
 }
 
@@ -126,11 +126,11 @@ func addFields(d bson.D, additions []Addition, s *expr.Scope) (bson.D, error) {
 	budget := bsonval.Budget(bsonval.MaxValueSize)
 	for i := range additions {
 		a := &additions[i]
-		index := bsonval.Position(out, a.name)
+		index := bsonval.FieldIndex(out, a.name)
 		var v any
 		var err error
 		if a.Value != nil {
-			v, err = a.Value.In(s)
+			v, err = a.Value.EvaluateIn(s)
 		} else {
 			v, err = addInside(bsonval.Get(out, a.name), a.inner, s)
 		}
@@ -200,7 +200,7 @@ func parseReplaceRoot(value any) (Stage, error) {
 	if err != nil {
 		return nil, err
 	}
-	return func(d bson.D, env *expr.Moment) (bson.D, error) {
+	return func(d bson.D, env *expr.Env) (bson.D, error) {
 		v, err := e.Evaluate(d, env)
 		if err != nil {
 			return nil, err
@@ -215,19 +215,19 @@ func parseReplaceRoot(value any) (Stage, error) {
 	}, nil
 }
 
-// RefillAdditions binds the constants of fields to a compiled tree, and reports whether both have
+// RebindAdditions binds the constants of fields to a compiled tree, and reports whether both have
 // the same shape.
-func RefillAdditions(tree []Addition, fields bson.D) bool {
+func RebindAdditions(tree []Addition, fields bson.D) bool {
 	if len(tree) != len(fields) {
 		return false
 	}
 	for i, field := range fields {
 		same := tree[i].name == field.Key
 		if tree[i].Value != nil {
-			same = same && tree[i].Value.Refill(field.Value)
+			same = same && tree[i].Value.Rebind(field.Value)
 		} else {
 			nested, is := field.Value.(bson.D)
-			same = same && is && RefillAdditions(tree[i].inner, nested)
+			same = same && is && RebindAdditions(tree[i].inner, nested)
 		}
 		if !same {
 			return false

@@ -114,7 +114,7 @@ func (p *Projection) Add(field bson.E, plain bool) error {
 func inclusionFlag(v any) (include, plain bool) {
 	switch v.(type) {
 	case bool, int32, int64, float64, bson.Decimal128:
-		return bsonval.Truth(v), true
+		return bsonval.Truthy(v), true
 	}
 	return false, false
 }
@@ -138,7 +138,7 @@ func parseProjected(tree []projected, path string, parts []string) ([]projected,
 }
 
 // Apply returns the projection of d.
-func (p *Projection) Apply(d bson.D, env *expr.Moment) (bson.D, error) {
+func (p *Projection) Apply(d bson.D, env *expr.Env) (bson.D, error) {
 	out := make(bson.D, 0, len(d))
 	for i := range d {
 		if d[i].Key == "_id" && !slices.ContainsFunc(p.fields, func(f projected) bool { return f.name == "_id" }) {
@@ -154,7 +154,7 @@ func (p *Projection) Apply(d bson.D, env *expr.Moment) (bson.D, error) {
 	if p.Computed == nil {
 		return out, nil
 	}
-	s := env.On(d)
+	s := env.NewScope(d)
 	return addFields(out, p.Computed, &s)
 }
 

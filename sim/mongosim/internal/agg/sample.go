@@ -36,7 +36,7 @@ func parseSample(name string, value any) (Step, error) {
 		out := slices.Clone(in)
 		chosen := int(min(n, int64(len(out))))
 		for i := range chosen {
-			j := i + int(r.At.Draw(name)%uint64(len(out)-i))
+			j := i + int(r.Env.Random(name)%uint64(len(out)-i))
 			out[i], out[j] = out[j], out[i]
 		}
 		return out[:chosen], nil

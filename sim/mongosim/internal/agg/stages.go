@@ -21,18 +21,18 @@ type Step func(r *Aggregation, in []bson.D) ([]bson.D, error)
 type Aggregation struct {
 	Database Database
 	Session  string // shown by $listLocalSessions
-	At       *expr.Moment
+	Env      *expr.Env
 }
 
 // Database serves the stages that read or write collections. An empty database name means the
 // command's database.
 type Database interface {
 	// Read runs a sub-pipeline on a collection or view.
-	Read(collection string, pipeline []bson.D, env *expr.Moment) ([]bson.D, error)
+	Read(collection string, pipeline []bson.D, env *expr.Env) ([]bson.D, error)
 	// Replace implements $out.
 	Replace(database, collection string, documents []bson.D) error
 	// Merge implements $merge.
-	Merge(m *Merging, documents []bson.D) error
+	Merge(m *MergeStage, documents []bson.D) error
 	// Stats returns collStats for the command's collection.
 	Stats(scale int64) (bson.D, error)
 }
@@ -126,7 +126,7 @@ func perDocument(run Stage) Step {
 		out, budget := make([]bson.D, len(in)), bsonval.Budget(bsonval.MaxStageSize)
 		for i, d := range in {
 			var err error
-			if out[i], err = run(d, r.At); err == nil {
+			if out[i], err = run(d, r.Env); err == nil {
 				err = budget.Spend(out[i])
 			}
 			if err != nil {
@@ -145,12 +145,12 @@ func parseMatch(_ string, value any) (Step, error) {
 	n, err := matcher.Parse(filter)
 	return func(r *Aggregation, in []bson.D) ([]bson.D, error) {
 		out := []bson.D{}
-		matches, err := n.Matcher(r.At.Collation)
+		matches, err := n.Matcher(r.Env.Collation)
 		if err != nil {
 			return nil, err
 		}
 		for _, d := range in {
-			ok, err := matches(d, r.At)
+			ok, err := matches(d, r.Env)
 			if err != nil {
 				return nil, err
 			}
@@ -181,7 +181,7 @@ func parseSortStep(_ string, value any) (Step, error) {
 		}
 		sorted := make([]keyed, len(in))
 		for i, d := range in {
-			if collation := r.At.Collation; collation != nil {
+			if collation := r.Env.Collation; collation != nil {
 				d = collation.Document(d)
 			}
 			key, err := bsonval.SortKey(nil, d, fields)
@@ -254,7 +254,7 @@ func parseFacet(_ string, value any) (Step, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := RefuseStages(pipeline, 40600, "%s is not allowed to be used within a $facet stage", notInFacets...); err != nil {
+		if err := RejectStages(pipeline, 40600, "%s is not allowed to be used within a $facet stage", notInFacets...); err != nil {
 			return nil, err
 		}
 		if facets[i], err = ParseSteps(pipeline, false); err != nil {
@@ -282,9 +282,9 @@ var notInFacets = append([]string{
 	"$facet", "$out", "$merge", "$geoNear", "$planCacheStats", "$search", "$searchMeta", "$vectorSearch",
 }, sources...)
 
-// RefuseStages returns an error if a sub-pipeline contains one of the stages. text is the message,
+// RejectStages returns an error if a sub-pipeline contains one of the stages. text is the message,
 // with a %s for the stage.
-func RefuseStages(pipeline []bson.D, code int32, text string, stages ...string) error {
+func RejectStages(pipeline []bson.D, code int32, text string, stages ...string) error {
 	for _, d := range pipeline {
 		if len(d) == 1 && slices.Contains(stages, d[0].Key) {
 			return mongoerr.New(code, text, d[0].Key)
@@ -322,7 +322,7 @@ func parseDocuments(_ string, value any) (Step, error) {
 		return nil, err
 	}
 	return func(r *Aggregation, _ []bson.D) ([]bson.D, error) {
-		v, err := e.Evaluate(bson.D{}, r.At)
+		v, err := e.Evaluate(bson.D{}, r.Env)
 		if err != nil {
 			return nil, err
 		}
@@ -343,7 +343,7 @@ func parseSessions(string, any) (Step, error) {
 		}
 		return []bson.D{{
 			{Key: "_id", Value: bson.D{{Key: "id", Value: bson.Binary{Subtype: bson.TypeBinaryUUID, Data: []byte(r.Session)}}}},
-			{Key: "lastUse", Value: r.At.Time()},
+			{Key: "lastUse", Value: r.Env.Time()},
 		}}, nil
 	}, nil
 }
@@ -357,7 +357,7 @@ func (r *Aggregation) group(in []bson.D, id *expr.Expression, fields []groupFiel
 	byKey := map[string]*group{}
 	budget := bsonval.Budget(bsonval.MaxStageSize)
 	for _, d := range in {
-		v, err := id.Evaluate(d, r.At)
+		v, err := id.Evaluate(d, r.Env)
 		if err != nil {
 			return nil, err
 		}
@@ -365,7 +365,7 @@ func (r *Aggregation) group(in []bson.D, id *expr.Expression, fields []groupFiel
 			v = nil
 		}
 		folded := v
-		if collation := r.At.Collation; collation != nil {
+		if collation := r.Env.Collation; collation != nil {
 			folded = collation.Fold(v)
 		}
 		key := bsonval.KeyOf(folded)
@@ -381,7 +381,7 @@ func (r *Aggregation) group(in []bson.D, id *expr.Expression, fields []groupFiel
 			byKey[key], groups = g, append(groups, g)
 		}
 		for i, f := range fields {
-			v, err := f.value.Evaluate(d, r.At)
+			v, err := f.value.Evaluate(d, r.Env)
 			if err == nil {
 				err = budget.Spend(v)
 			}
@@ -420,7 +420,7 @@ func parseCollStats(_ string, value any) (Step, error) {
 				"BSON field '$collStats.%s' is the wrong type '%s', expected type 'object'",
 				field.Key, bsonval.TypeName(field.Value))
 		case field.Key == "storageStats":
-			if n, ok := bsonval.WholeNumber(bsonval.Get(inner, "scale")); bsonval.Position(inner, "scale") >= 0 && (!ok || n < 1) {
+			if n, ok := bsonval.WholeNumber(bsonval.Get(inner, "scale")); bsonval.FieldIndex(inner, "scale") >= 0 && (!ok || n < 1) {
 				return nil, mongoerr.New(51024, "BSON field 'scale' value must be >= 1, actual value '%s'",
 					bsonval.Format(bsonval.Get(inner, "scale")))
 			}
@@ -433,11 +433,11 @@ func parseCollStats(_ string, value any) (Step, error) {
 		if err != nil {
 			return nil, err
 		}
-		out := bson.D{stats[0], {Key: "localTime", Value: r.At.Time()}} // ns comes first
+		out := bson.D{stats[0], {Key: "localTime", Value: r.Env.Time()}} // ns comes first
 		if wantStorage {
 			out = append(out, bson.E{Key: "storageStats", Value: stats[1:]})
 		}
-		if bsonval.Position(d, "count") >= 0 {
+		if bsonval.FieldIndex(d, "count") >= 0 {
 			out = append(out, bson.E{Key: "count", Value: bsonval.Get(stats, "count")})
 		}
 		return []bson.D{out}, nil

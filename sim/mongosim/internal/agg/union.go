@@ -29,7 +29,7 @@ func parseUnion(_ string, value any) (Step, error) {
 	if u.collection == "" {
 		return nil, mongoerr.Unmodelled("$unionWith without coll")
 	}
-	if err := RefuseStages(u.pipeline, 31441, "%s is not allowed within a $unionWith's sub-pipeline",
+	if err := RejectStages(u.pipeline, 31441, "%s is not allowed within a $unionWith's sub-pipeline",
 		"$out", "$merge", "$changeStream"); err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (u *union) parse(specification bson.D) (err error) {
 
 // Run appends the result of the sub-pipeline on the other collection.
 func (u *union) Run(r *Aggregation, in []bson.D) ([]bson.D, error) {
-	found, err := r.Database.Read(u.collection, u.pipeline, r.At)
+	found, err := r.Database.Read(u.collection, u.pipeline, r.Env)
 	if err != nil {
 		return nil, err
 	}

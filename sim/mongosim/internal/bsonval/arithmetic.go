@@ -23,15 +23,15 @@ var (
 	Times = &Operation{MultiplyInts, func(x, y float64) float64 { return x * y }, multiplyScaled}
 )
 
-// Total adds a number to a sum. Mixing doubles and decimals is not modelled: MongoDB versions
+// AddToSum adds a number to a sum. Mixing doubles and decimals is not modelled: MongoDB versions
 // differ in how many digits of the double they use.
-func Total(sum, v any) (any, error) {
+func AddToSum(sum, v any) (any, error) {
 	_, sumIsDouble := sum.(float64)
 	_, valueIsDouble := v.(float64)
 	if sumIsDouble && IsDecimal(v) || valueIsDouble && IsDecimal(sum) {
 		return nil, mongoerr.Unmodelled("a sum of doubles and decimals")
 	}
-	return Widened(sum, v, Plus)
+	return Calculate(sum, v, Plus)
 }
 
 // SameWidth returns n as an int32 if a and b are both int32 and n fits, otherwise as an int64.
@@ -57,8 +57,8 @@ func MultiplyInts(x, y int64) (int64, bool) {
 	return z, z/y == x && (z < 0) == ((x < 0) != (y < 0))
 }
 
-// Widened applies an operation by the rules of expressions: an overflowing int64 becomes a double.
-func Widened(a, b any, op *Operation) (any, error) {
+// Calculate applies an operation as expressions do: an overflowing int64 becomes a double.
+func Calculate(a, b any, op *Operation) (any, error) {
 	x, intX := Integer(a)
 	y, intY := Integer(b)
 	if intX && intY {
@@ -69,7 +69,7 @@ func Widened(a, b any, op *Operation) (any, error) {
 	f, okX := Float(a)
 	g, okY := Float(b)
 	if !okX || !okY {
-		return Decimally(a, b, op.decimals)
+		return CalculateDecimal(a, b, op.decimals)
 	}
 	return op.floats(f, g), nil
 }

@@ -16,8 +16,8 @@ var bsonTypes = []struct {
 	{16, "int"}, {17, "timestamp"}, {18, "long"}, {19, "decimal"}, {-1, "minKey"}, {127, "maxKey"},
 }
 
-// TypeWanted returns the alias of a BSON type that is given by alias or number, as in $type.
-func TypeWanted(w any) (string, error) {
+// ParseTypeAlias returns the alias of a BSON type that is given by alias or number, as in $type.
+func ParseTypeAlias(w any) (string, error) {
 	if alias, ok := w.(string); ok {
 		if alias == "number" {
 			return alias, nil

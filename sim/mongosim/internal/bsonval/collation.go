@@ -45,7 +45,7 @@ func ParseCollation(given bson.D) (*Collation, error) {
 	}
 	options := slices.Clone(collationDefaults)
 	for _, field := range given {
-		i := Position(options, field.Key)
+		i := FieldIndex(options, field.Key)
 		if i < 0 {
 			return nil, mongoerr.New(40415, "BSON field 'collation.%s' is an unknown field.", field.Key)
 		}
@@ -78,9 +78,9 @@ func ParseCollation(given bson.D) (*Collation, error) {
 	case strength > 3:
 		return nil, mongoerr.Unmodelled("a collation with strength 4 or 5; 1, 2 and 3 are")
 	}
-	options[Position(options, "strength")].Value = int32(strength)
+	options[FieldIndex(options, "strength")].Value = int32(strength)
 	ignored := [][]collate.Option{1: {collate.IgnoreCase, collate.IgnoreDiacritics}, 2: {collate.IgnoreCase}, 3: nil}[strength]
-	if Truth(Get(options, "numericOrdering")) {
+	if Truthy(Get(options, "numericOrdering")) {
 		ignored = append(ignored, collate.Numeric)
 	}
 	return &Collation{Options: options, collator: collate.New(tag, ignored...)}, nil

@@ -72,8 +72,8 @@ func powerOfTen(n int) *big.Int { return new(big.Int).Exp(big.NewInt(10), big.Ne
 // IsDecimal reports whether v is a Decimal128.
 func IsDecimal(v any) bool { _, is := v.(bson.Decimal128); return is }
 
-// Decimally applies compute to two numbers, at least one of which is a decimal.
-func Decimally(a, b any, compute func(x, y scaled) scaled) (any, error) {
+// CalculateDecimal applies compute to two numbers, at least one of which is a decimal.
+func CalculateDecimal(a, b any, compute func(x, y scaled) scaled) (any, error) {
 	x, okX := scale(a)
 	y, okY := scale(b)
 	if !okX || !okY {

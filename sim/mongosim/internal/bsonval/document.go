@@ -31,8 +31,8 @@ func Get(d bson.D, name string) any {
 	return Missing{}
 }
 
-// Position returns the index of a top-level field, or -1.
-func Position(d bson.D, name string) int {
+// FieldIndex returns the index of a top-level field, or -1.
+func FieldIndex(d bson.D, name string) int {
 	for i := range d {
 		if d[i].Key == name {
 			return i
@@ -52,7 +52,7 @@ func ArrayAsDocument(a bson.A) bson.D {
 
 // WithIDFirst returns the document with _id as its first field, as the server stores it.
 func WithIDFirst(d bson.D) bson.D {
-	i := Position(d, "_id")
+	i := FieldIndex(d, "_id")
 	if i <= 0 {
 		return d
 	}
@@ -175,9 +175,9 @@ func WholeNumber(v any) (int64, bool) {
 	return 0, false
 }
 
-// Truth converts a value to a boolean as MongoDB does: everything except false, zero, null,
+// Truthy converts a value to a boolean as MongoDB does: everything except false, zero, null,
 // undefined and missing is true.
-func Truth(v any) bool {
+func Truthy(v any) bool {
 	switch v := v.(type) {
 	case bool:
 		return v
@@ -211,8 +211,8 @@ func Truncated(v any) (int64, bool) {
 	return whole.Int64(), whole.IsInt64()
 }
 
-// Absent reports whether v is null, undefined or missing.
-func Absent(v any) bool {
+// IsNullish reports whether v is null, undefined or missing.
+func IsNullish(v any) bool {
 	c := ClassOf(v)
 	return c == ClassNull || c == ClassUndefined
 }

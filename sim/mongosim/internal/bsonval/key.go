@@ -16,8 +16,8 @@ import (
 // inverted), and no encoding is a prefix of another. So a class byte alone sorts below all values
 // of that class.
 
-// Above, appended to complete key components, sorts after every key that starts with them.
-const Above = "\xff"
+// MaxSuffix is appended to complete key components to sort after every key that starts with them.
+const MaxSuffix = "\xff"
 
 // AppendKey appends the encoding of one key component.
 func AppendKey(b []byte, v any, descending bool) []byte {
@@ -36,8 +36,8 @@ func Invert(b []byte) {
 	}
 }
 
-// KeyRoom is a buffer capacity that fits nearly all keys without growing.
-const KeyRoom = 128
+// KeyCapacity is a buffer capacity that fits nearly all keys without growing.
+const KeyCapacity = 128
 
 // KeyOf returns the ascending encoding of one value.
 func KeyOf(v any) string {
@@ -191,9 +191,9 @@ func appendRest(b []byte, rest *big.Rat) []byte {
 	return append(append(b, strings.TrimRight(digits, "0")...), 0)
 }
 
-// Scramble hashes a string, such as an encoded _id, with a seed (FNV-1a, then the MurmurHash3
+// Hash hashes a string, such as an encoded _id, with a seed (FNV-1a, then the MurmurHash3
 // finalizer; both are public domain).
-func Scramble(seed uint64, id string) uint64 {
+func Hash(seed uint64, id string) uint64 {
 	h := seed ^ 0xcbf29ce484222325
 	for i := range len(id) {
 		h = (h ^ uint64(id[i])) * 0x100000001b3

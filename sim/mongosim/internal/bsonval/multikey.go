@@ -9,9 +9,9 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// AppendPlainKey appends a document's index key. single is false if a path meets an array, in which
-// case the document is multikey.
-func AppendPlainKey(b []byte, d bson.D, fields []KeyField) (key []byte, single bool) {
+// AppendSingleKey appends a document's index key. single is false if a path meets an array, in
+// which case the document is multikey.
+func AppendSingleKey(b []byte, d bson.D, fields []KeyField) (key []byte, single bool) {
 	for i := range fields {
 		var v any = d
 		for _, component := range fields[i].Components {
@@ -40,11 +40,11 @@ func EncodeRow(b []byte, row []any, fields []KeyField) []byte {
 	return b
 }
 
-// Expand returns a document's index entries as rows of values: one row, or one per element of an
+// IndexRows returns a document's index entries as rows of values: one row, or one per element of an
 // array on the paths. Several fields may traverse the same array, but parallel arrays are an error.
 // An empty array is indexed as undefined. Source: manual, "Multikey Indexes"; elements are visited
 // in the order of the server's key generator (src/mongo/db/index/btree_key_generator.h).
-func Expand(d bson.D, fields []KeyField) ([][]any, error) {
+func IndexRows(d bson.D, fields []KeyField) ([][]any, error) {
 	g := &generator{fields: fields}
 	values, rests := make([]any, len(fields)), make([][]string, len(fields))
 	for i := range fields {
@@ -142,7 +142,7 @@ func (g *generator) enter(array bson.A, v any, rest []string) (any, []string) {
 		return element{v}, nil
 	}
 	if n, numeric := ArrayIndex(rest[0]); numeric {
-		if d, ok := v.(bson.D); !ok || Position(d, rest[0]) < 0 {
+		if d, ok := v.(bson.D); !ok || FieldIndex(d, rest[0]) < 0 {
 			if n >= len(array) {
 				return Missing{}, nil
 			}

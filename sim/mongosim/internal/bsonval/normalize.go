@@ -198,9 +198,9 @@ func normalizeSlice(r reflect.Value) (out any, done bool, err error) {
 	return array, true, nil
 }
 
-// Plain returns the canonical form of a simple scalar. Such values are interchangeable in a
+// Scalar returns the canonical form of a simple scalar. Such values are interchangeable in a
 // compiled filter or expression.
-func Plain(value any) (canonical any, is bool) {
+func Scalar(value any) (canonical any, is bool) {
 	switch value.(type) {
 	case nil, string, bool, int32, int64, float64, bson.DateTime, bson.Timestamp, bson.ObjectID:
 		return value, true

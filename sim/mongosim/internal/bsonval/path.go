@@ -44,11 +44,11 @@ func VisitPath(v any, path []string, visit func(any)) {
 		visit(v)
 	default:
 		if _, numeric := ArrayIndex(path[0]); numeric || !isArray {
-			VisitPath(Inside(v, path[0]), path[1:], visit)
+			VisitPath(Child(v, path[0]), path[1:], visit)
 			return
 		}
 		for _, e := range a {
-			VisitPath(Inside(e, path[0]), path[1:], visit)
+			VisitPath(Child(e, path[0]), path[1:], visit)
 		}
 	}
 }
@@ -86,9 +86,9 @@ func CheckFieldName(name string) error {
 	return nil
 }
 
-// Follow returns the value at a path. At an array, it collects the values from each of its
+// ResolvePath returns the value at a path. At an array, it collects the values from each of its
 // documents. Source: manual, "Field Paths" and "Aggregation Expressions".
-func Follow(v any, path []string) any {
+func ResolvePath(v any, path []string) any {
 	for i, component := range path {
 		switch x := v.(type) {
 		case bson.D:
@@ -97,7 +97,7 @@ func Follow(v any, path []string) any {
 			collected := bson.A{}
 			for _, e := range x {
 				if d, ok := e.(bson.D); ok {
-					if found := Follow(d, path[i:]); !IsMissing(found) {
+					if found := ResolvePath(d, path[i:]); !IsMissing(found) {
 						collected = append(collected, found)
 					}
 				}
@@ -116,7 +116,7 @@ func LastComponent(path string) string { return path[strings.LastIndexByte(path,
 // ReplaceAt returns a copy of d with value at the path. Missing removes the field.
 func ReplaceAt(d bson.D, parts []string, value any) bson.D {
 	out := append(make(bson.D, 0, len(d)+1), d...)
-	i := Position(out, parts[0])
+	i := FieldIndex(out, parts[0])
 	if len(parts) > 1 {
 		var inner bson.D
 		if i >= 0 {
@@ -136,8 +136,8 @@ func ReplaceAt(d bson.D, parts []string, value any) bson.D {
 	return append(out, bson.E{Key: parts[0], Value: value})
 }
 
-// Inside returns a field of a document or an element of an array, or Missing.
-func Inside(v any, part string) any {
+// Child returns a field of a document or an element of an array, or Missing.
+func Child(v any, part string) any {
 	switch v := v.(type) {
 	case bson.D:
 		return Get(v, part)

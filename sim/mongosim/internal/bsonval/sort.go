@@ -13,10 +13,10 @@ import (
 // SortKey appends a document's sort key. An array sorts by its smallest element, or by its largest
 // if descending. Source: manual, "Comparison/Sort Order", "Arrays".
 func SortKey(b []byte, d bson.D, fields []KeyField) ([]byte, error) {
-	if key, single := AppendPlainKey(b, d, fields); single {
+	if key, single := AppendSingleKey(b, d, fields); single {
 		return key, nil
 	}
-	rows, err := Expand(d, fields)
+	rows, err := IndexRows(d, fields)
 	if err != nil {
 		return b, mongoerr.New(mongoerr.BadValue, "cannot sort with keys that are parallel arrays")
 	}
@@ -95,7 +95,7 @@ func elementKey(v any, fields []KeyField) string {
 	d, _ := v.(bson.D)
 	var b []byte
 	for i := range fields {
-		found := Follow(d, fields[i].Components)
+		found := ResolvePath(d, fields[i].Components)
 		if IsMissing(found) {
 			found = nil
 		}

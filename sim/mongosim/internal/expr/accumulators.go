@@ -36,7 +36,7 @@ type sum struct{ total any }
 
 func (s *sum) Add(v any) (err error) {
 	if bsonval.ClassOf(v) == bsonval.ClassNumber {
-		s.total, err = bsonval.Total(s.total, v)
+		s.total, err = bsonval.AddToSum(s.total, v)
 	}
 	return err
 }
@@ -62,7 +62,7 @@ func (a *average) Result() any {
 	if total, ok := bsonval.Float(a.total); ok {
 		return total / float64(a.count)
 	}
-	if mean, err := bsonval.Decimally(a.total, a.count, bsonval.DivideScaled); err == nil {
+	if mean, err := bsonval.CalculateDecimal(a.total, a.count, bsonval.DivideScaled); err == nil {
 		return mean
 	}
 	return a.total // it is infinite
@@ -75,7 +75,7 @@ type extremum struct {
 }
 
 func (b *extremum) Add(v any) error {
-	if !bsonval.Absent(v) && (b.value == nil || bsonval.Compare(v, b.value)*b.sign > 0) {
+	if !bsonval.IsNullish(v) && (b.value == nil || bsonval.Compare(v, b.value)*b.sign > 0) {
 		b.value = v
 	}
 	return nil

@@ -30,7 +30,7 @@ func evaluateAdd(_ string, values []any) (any, error) {
 				bsonval.TypeName(v))
 		}
 		var err error
-		if sum, err = bsonval.Total(sum, v); err != nil {
+		if sum, err = bsonval.AddToSum(sum, v); err != nil {
 			return nil, err
 		}
 	}
@@ -58,7 +58,7 @@ func addMillis(date bson.DateTime, by any, sign int64) (any, error) {
 
 func evaluateSubtract(_ string, values []any) (any, error) {
 	a, b := values[0], values[1]
-	if bsonval.Absent(a) || bsonval.Absent(b) {
+	if bsonval.IsNullish(a) || bsonval.IsNullish(b) {
 		return nil, nil
 	}
 	if date, ok := a.(bson.DateTime); ok {
@@ -72,20 +72,20 @@ func evaluateSubtract(_ string, values []any) (any, error) {
 	if bsonval.ClassOf(a) != bsonval.ClassNumber || bsonval.ClassOf(b) != bsonval.ClassNumber {
 		return nil, mongoerr.New(mongoerr.TypeMismatch, "can't $subtract %s from %s", bsonval.TypeName(b), bsonval.TypeName(a))
 	}
-	return bsonval.Widened(a, b, bsonval.Minus)
+	return bsonval.Calculate(a, b, bsonval.Minus)
 }
 
 func evaluateMultiply(_ string, values []any) (any, error) {
 	var product any = int32(1)
 	for _, v := range values {
-		if bsonval.Absent(v) {
+		if bsonval.IsNullish(v) {
 			return nil, nil
 		}
 		if bsonval.ClassOf(v) != bsonval.ClassNumber {
 			return nil, mongoerr.New(mongoerr.TypeMismatch, "$multiply only supports numeric types, not %s", bsonval.TypeName(v))
 		}
 		var err error
-		if product, err = bsonval.Widened(product, v, bsonval.Times); err != nil {
+		if product, err = bsonval.Calculate(product, v, bsonval.Times); err != nil {
 			return nil, err
 		}
 	}
@@ -93,7 +93,7 @@ func evaluateMultiply(_ string, values []any) (any, error) {
 }
 
 func evaluateDivide(_ string, values []any) (any, error) {
-	if bsonval.Absent(values[0]) || bsonval.Absent(values[1]) {
+	if bsonval.IsNullish(values[0]) || bsonval.IsNullish(values[1]) {
 		return nil, nil
 	}
 	if bsonval.ClassOf(values[0]) != bsonval.ClassNumber || bsonval.ClassOf(values[1]) != bsonval.ClassNumber {
@@ -106,13 +106,13 @@ func evaluateDivide(_ string, values []any) (any, error) {
 	x, okX := bsonval.Float(values[0])
 	y, okY := bsonval.Float(values[1])
 	if !okX || !okY {
-		return bsonval.Decimally(values[0], values[1], bsonval.DivideScaled)
+		return bsonval.CalculateDecimal(values[0], values[1], bsonval.DivideScaled)
 	}
 	return x / y, nil
 }
 
 func evaluateMod(_ string, values []any) (any, error) {
-	if bsonval.Absent(values[0]) || bsonval.Absent(values[1]) {
+	if bsonval.IsNullish(values[0]) || bsonval.IsNullish(values[1]) {
 		return nil, nil
 	}
 	x, intX := bsonval.Integer(values[0])
@@ -263,10 +263,10 @@ func evaluateToDate(_ string, values []any) (any, error) {
 }
 
 func evaluateToBool(_ string, values []any) (any, error) {
-	if bsonval.Absent(values[0]) {
+	if bsonval.IsNullish(values[0]) {
 		return nil, nil
 	}
-	return bsonval.Truth(values[0]), nil
+	return bsonval.Truthy(values[0]), nil
 }
 
 func evaluateToString(_ string, values []any) (any, error) {

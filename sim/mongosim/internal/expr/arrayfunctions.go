@@ -34,7 +34,7 @@ var namedArrayFunctions = map[string]func(string, any) (Expression, error){
 
 // EvaluateSlice implements $slice on evaluated arguments.
 func EvaluateSlice(_ string, values []any) (any, error) {
-	if slices.ContainsFunc(values, bsonval.Absent) {
+	if slices.ContainsFunc(values, bsonval.IsNullish) {
 		return nil, nil
 	}
 	a, ok := values[0].(bson.A)
@@ -94,7 +94,7 @@ func evaluateRange(_ string, values []any) (any, error) {
 }
 
 func evaluateReverse(_ string, values []any) (any, error) {
-	if bsonval.Absent(values[0]) {
+	if bsonval.IsNullish(values[0]) {
 		return nil, nil
 	}
 	a, ok := values[0].(bson.A)
@@ -108,7 +108,7 @@ func evaluateReverse(_ string, values []any) (any, error) {
 }
 
 func evaluateObjectToArray(_ string, values []any) (any, error) {
-	if bsonval.Absent(values[0]) {
+	if bsonval.IsNullish(values[0]) {
 		return nil, nil
 	}
 	d, ok := values[0].(bson.D)
@@ -125,7 +125,7 @@ func evaluateObjectToArray(_ string, values []any) (any, error) {
 // evaluateArrayToObject accepts [["a", 1], …] and [{k: "a", v: 1}, …]. For a repeated key, the last
 // value wins.
 func evaluateArrayToObject(_ string, values []any) (any, error) {
-	if bsonval.Absent(values[0]) {
+	if bsonval.IsNullish(values[0]) {
 		return nil, nil
 	}
 	a, ok := values[0].(bson.A)
@@ -159,7 +159,7 @@ func evaluateArrayToObject(_ string, values []any) (any, error) {
 					"where the value of 'k' must be of type string. Found type: %s",
 				bsonval.TypeName(name))
 		}
-		if i := bsonval.Position(out, key); i >= 0 {
+		if i := bsonval.FieldIndex(out, key); i >= 0 {
 			out[i].Value = value
 		} else {
 			out = append(out, bson.E{Key: key, Value: value})
@@ -169,7 +169,7 @@ func evaluateArrayToObject(_ string, values []any) (any, error) {
 }
 
 func evaluateIndexOfArray(name string, values []any) (any, error) {
-	if bsonval.Absent(values[0]) {
+	if bsonval.IsNullish(values[0]) {
 		return nil, nil
 	}
 	a, ok := values[0].(bson.A)
@@ -192,7 +192,7 @@ func evaluateIndexOfArray(name string, values []any) (any, error) {
 // setOperands converts the arguments of a set operator. null is true if any of them is null.
 func setOperands(name string, values []any, code int32) (all []bson.A, null bool, err error) {
 	for _, v := range values {
-		if bsonval.Absent(v) {
+		if bsonval.IsNullish(v) {
 			return nil, true, nil
 		}
 		a, ok := v.(bson.A)
@@ -288,7 +288,7 @@ func elementsTrue(code int32, decisive bool) func(string, []any) (any, error) {
 		if !ok {
 			return nil, mongoerr.New(code, "%s's argument must be an array, but is %s", name, bsonval.TypeName(values[0]))
 		}
-		return slices.ContainsFunc(a, func(v any) bool { return bsonval.Truth(v) == decisive }) == decisive, nil
+		return slices.ContainsFunc(a, func(v any) bool { return bsonval.Truthy(v) == decisive }) == decisive, nil
 	}
 }
 
@@ -307,18 +307,18 @@ func parseReduce(name string, value any) (Expression, error) {
 		return Expression{}, mongoerr.New(40076, "$reduce found an unknown argument")
 	}
 	return parseArguments(&Function{Name: name, Lazy: func(args []Expression, s *Scope) (any, error) {
-		v, err := args[0].In(s)
-		if err != nil || bsonval.Absent(v) {
+		v, err := args[0].EvaluateIn(s)
+		if err != nil || bsonval.IsNullish(v) {
 			return nil, err
 		}
 		a, ok := v.(bson.A)
 		if !ok {
 			return nil, mongoerr.New(40080, "$reduce requires that 'input' be an array, found: %s", bsonval.Format(v))
 		}
-		value, err := args[1].In(s)
+		value, err := args[1].EvaluateIn(s)
 		for i := 0; i < len(a) && err == nil; i++ {
-			outer := &Scope{Root: s.Root, At: s.At, name: "value", value: value, outer: s}
-			value, err = args[2].In(&Scope{Root: s.Root, At: s.At, name: "this", value: a[i], outer: outer})
+			outer := &Scope{Root: s.Root, Env: s.Env, name: "value", value: value, outer: s}
+			value, err = args[2].EvaluateIn(&Scope{Root: s.Root, Env: s.Env, name: "this", value: a[i], outer: outer})
 		}
 		return value, err
 	}}, arguments)
@@ -347,7 +347,7 @@ func parseSortArray(name string, value any) (Expression, error) {
 		}
 	}
 	return parseArguments(&Function{Name: name, strict: func(_ string, values []any) (any, error) {
-		if bsonval.Absent(values[0]) {
+		if bsonval.IsNullish(values[0]) {
 			return nil, nil
 		}
 		a, ok := values[0].(bson.A)

@@ -19,7 +19,7 @@ func dateFromString(p *parameters) (any, error) {
 		return nil, err
 	}
 	pattern, ok := layout.(string)
-	if !ok && !bsonval.Absent(layout) {
+	if !ok && !bsonval.IsNullish(layout) {
 		return nil, mongoerr.New(40684, "$dateFromString requires that 'format' be a string, found: %s with value %s",
 			bsonval.TypeName(layout), bsonval.Format(layout))
 	}
@@ -34,7 +34,7 @@ func dateFromString(p *parameters) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if bsonval.Absent(v) {
+	if bsonval.IsNullish(v) {
 		return p.value("onNull", nil)
 	}
 	text, ok := v.(string)
@@ -43,7 +43,7 @@ func dateFromString(p *parameters) (any, error) {
 		err = mongoerr.New(mongoerr.ConversionFailure,
 			"$dateFromString requires that 'dateString' be a string, found: %s with value %s",
 			bsonval.TypeName(v), bsonval.Format(v))
-	case zone == nil || bsonval.Absent(layout):
+	case zone == nil || bsonval.IsNullish(layout):
 		return nil, nil
 	default:
 		var t time.Time

@@ -93,7 +93,7 @@ func parseDatePart(name string, value any) (Expression, error) {
 	part := dateParts[name]
 	return signature{"date:40539 timezone", 40535, 40535}.parse(name, d, func(p *parameters) (any, error) {
 		v, err := p.value("date", nil)
-		if err != nil || bsonval.Absent(v) {
+		if err != nil || bsonval.IsNullish(v) {
 			return nil, err
 		}
 		date, err := dateOf(v)
@@ -121,18 +121,18 @@ func checkZone(arguments bson.D) error {
 // zone returns the timezone argument, or nil if it is null.
 func (p *parameters) zone() (*time.Location, error) {
 	v, err := p.value("timezone", "UTC")
-	if err != nil || bsonval.Absent(v) {
+	if err != nil || bsonval.IsNullish(v) {
 		return nil, err
 	}
 	name, ok := v.(string)
 	if !ok {
 		return nil, mongoerr.New(40517, "timezone must evaluate to a string, found %s", bsonval.TypeName(v))
 	}
-	if known := p.scope.At.zone; known != nil && known.String() == name {
+	if known := p.scope.Env.zone; known != nil && known.String() == name {
 		return known, nil
 	}
 	zone, err := zoneNamed(name)
-	p.scope.At.zone = zone
+	p.scope.Env.zone = zone
 	return zone, err
 }
 
@@ -171,7 +171,7 @@ func dateToString(p *parameters) (any, error) {
 		return nil, err
 	}
 	layout, ok := given.(string)
-	if !ok && !bsonval.Absent(given) {
+	if !ok && !bsonval.IsNullish(given) {
 		return nil, mongoerr.New(18533, "$dateToString requires that 'format' be a string, found: %s with value %s",
 			bsonval.TypeName(given), bsonval.Format(given))
 	}
@@ -186,11 +186,11 @@ func dateToString(p *parameters) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if bsonval.Absent(v) {
+	if bsonval.IsNullish(v) {
 		return p.value("onNull", nil)
 	}
 	date, err := dateOf(v)
-	if zone == nil || bsonval.Absent(given) || err != nil {
+	if zone == nil || bsonval.IsNullish(given) || err != nil {
 		return nil, err
 	}
 	if !p.has("format") {
@@ -265,7 +265,7 @@ func dateToParts(p *parameters) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, ok := iso.(bool); !ok && !bsonval.Absent(iso) {
+	if _, ok := iso.(bool); !ok && !bsonval.IsNullish(iso) {
 		return nil, mongoerr.New(40521, "iso8601 must evaluate to a bool, found %s", bsonval.TypeName(iso))
 	}
 	zone, err := p.zone()
@@ -273,7 +273,7 @@ func dateToParts(p *parameters) (any, error) {
 		return nil, err
 	}
 	v, err := p.value("date", nil)
-	if err != nil || zone == nil || bsonval.Absent(v) || bsonval.Absent(iso) {
+	if err != nil || zone == nil || bsonval.IsNullish(v) || bsonval.IsNullish(iso) {
 		return nil, err
 	}
 	date, err := dateOf(v)
@@ -297,7 +297,7 @@ func dateToParts(p *parameters) (any, error) {
 func checkFromParts(d bson.D) error {
 	hasAny := func(names ...string) (given bool) {
 		for _, name := range names {
-			given = given || bsonval.Position(d, name) >= 0
+			given = given || bsonval.FieldIndex(d, name) >= 0
 		}
 		return given
 	}
@@ -324,7 +324,7 @@ func dateFromParts(p *parameters) (any, error) {
 			fallback = 1
 		}
 		v, err := p.value(name, fallback)
-		if err != nil || bsonval.Absent(v) {
+		if err != nil || bsonval.IsNullish(v) {
 			return nil, err
 		}
 		n, ok := bsonval.WholeNumber(v)

@@ -23,7 +23,7 @@ var milliseconds = map[string]int64{"millisecond": 1, "second": 1000, "minute": 
 // unit returns the unit argument, or "" if it is null.
 func (p *parameters) unit(operator string) (string, error) {
 	v, err := p.value("unit", nil)
-	if err != nil || bsonval.Absent(v) {
+	if err != nil || bsonval.IsNullish(v) {
 		return "", err
 	}
 	name, ok := v.(string)
@@ -40,7 +40,7 @@ func (p *parameters) unit(operator string) (string, error) {
 // firstDay returns the startOfWeek argument. ok is false if it is null.
 func (p *parameters) firstDay(operator string) (day time.Weekday, ok bool, err error) {
 	v, err := p.value("startOfWeek", "sunday")
-	if err != nil || bsonval.Absent(v) {
+	if err != nil || bsonval.IsNullish(v) {
 		return 0, false, err
 	}
 	name, ok := v.(string)
@@ -60,7 +60,7 @@ func (p *parameters) firstDay(operator string) (day time.Weekday, ok bool, err e
 // dateAdd implements $dateAdd, or $dateSubtract if sign is -1.
 func dateAdd(p *parameters, operator string, sign int64) (any, error) {
 	start, err := p.value("startDate", nil)
-	if err != nil || bsonval.Absent(start) {
+	if err != nil || bsonval.IsNullish(start) {
 		return nil, err
 	}
 	unit, err := p.unit(operator)
@@ -68,7 +68,7 @@ func dateAdd(p *parameters, operator string, sign int64) (any, error) {
 		return nil, err
 	}
 	v, err := p.value("amount", nil)
-	if err != nil || bsonval.Absent(v) {
+	if err != nil || bsonval.IsNullish(v) {
 		return nil, err
 	}
 	zone, err := p.zone()
@@ -117,7 +117,7 @@ func dateDiff(p *parameters) (any, error) {
 	var dates [2]any
 	for i, name := range []string{"startDate", "endDate"} {
 		var err error
-		if dates[i], err = p.value(name, nil); err != nil || bsonval.Absent(dates[i]) {
+		if dates[i], err = p.value(name, nil); err != nil || bsonval.IsNullish(dates[i]) {
 			return nil, err
 		}
 	}
@@ -184,11 +184,11 @@ func daysIntoWeek(t time.Time, first time.Weekday) int64 { return int64((t.Weekd
 
 func dateTrunc(p *parameters) (any, error) {
 	v, err := p.value("date", nil)
-	if err != nil || bsonval.Absent(v) {
+	if err != nil || bsonval.IsNullish(v) {
 		return nil, err
 	}
 	size, err := p.value("binSize", int32(1))
-	if err != nil || bsonval.Absent(size) {
+	if err != nil || bsonval.IsNullish(size) {
 		return nil, err
 	}
 	bin, ok := bsonval.WholeNumber(size)

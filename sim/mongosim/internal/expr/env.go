@@ -8,15 +8,15 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 )
 
-// Moment is the evaluation environment of one command. Its time is the same for all documents.
-type Moment struct {
+// Env is the evaluation environment of one command. Its time is the same for all documents.
+type Env struct {
 	Now         bson.DateTime  // $$NOW
 	ClusterTime bson.Timestamp // $$CLUSTER_TIME
 	Replicated  bool           // standalones have no $$CLUSTER_TIME
 	Before50    bool           // the server is older than MongoDB 5.0
 
-	Draws     uint64 // counter behind $rand, initialized from the server's seed and time
-	Variables *Scope // the command's let variables, or nil
+	RandomState uint64 // counter behind $rand, initialized from the server's seed and time
+	Variables   *Scope // the command's let variables, or nil
 
 	zone      *time.Location     // cached from the last date operator
 	Collation *bsonval.Collation // nil for the simple collation
@@ -25,34 +25,34 @@ type Moment struct {
 	scope Scope // of the expression being evaluated
 	Stack []any // evaluated arguments
 
-	Consulted *bool // if not nil, set to true when the result depends on time or randomness
+	Volatile *bool // if not nil, set to true when the result depends on time or randomness
 }
 
 // Locator finds the array element that a filter matched in a document.
 type Locator interface {
-	Locate(d bson.D, env *Moment) (position int, found bool)
+	Locate(d bson.D, env *Env) (position int, found bool)
 }
 
-func (m *Moment) markVolatile() {
-	if m.Consulted != nil {
-		*m.Consulted = true
+func (m *Env) markVolatile() {
+	if m.Volatile != nil {
+		*m.Volatile = true
 	}
 }
 
 // Time returns $$NOW.
-func (m *Moment) Time() bson.DateTime {
+func (m *Env) Time() bson.DateTime {
 	m.markVolatile()
 	return m.Now
 }
 
-func (m *Moment) logicalTime() bson.Timestamp {
+func (m *Env) logicalTime() bson.Timestamp {
 	m.markVolatile()
 	return m.ClusterTime
 }
 
-// Draw returns the next random number for the named operator.
-func (m *Moment) Draw(name string) uint64 {
+// Random returns the next random number for the named operator.
+func (m *Env) Random(name string) uint64 {
 	m.markVolatile()
-	m.Draws++
-	return bsonval.Scramble(m.Draws, name)
+	m.RandomState++
+	return bsonval.Hash(m.RandomState, name)
 }

@@ -47,7 +47,7 @@ type Function struct {
 // Scope holds the document and the variables that an expression can refer to.
 type Scope struct {
 	Root bson.D
-	At   *Moment
+	Env  *Env
 	// The innermost user variable, of $let, $map and $filter.
 	name  string
 	value any
@@ -55,14 +55,14 @@ type Scope struct {
 }
 
 // Evaluate evaluates the expression on a document.
-func (e *Expression) Evaluate(d bson.D, env *Moment) (any, error) {
-	env.scope = env.On(d)
-	return e.In(&env.scope)
+func (e *Expression) Evaluate(d bson.D, env *Env) (any, error) {
+	env.scope = env.NewScope(d)
+	return e.EvaluateIn(&env.scope)
 }
 
-// On returns the scope for expressions on a document.
-func (env *Moment) On(d bson.D) Scope {
-	s := Scope{Root: d, At: env}
+// NewScope returns the scope for expressions on a document.
+func (env *Env) NewScope(d bson.D) Scope {
+	s := Scope{Root: d, Env: env}
 	if env.Variables != nil {
 		s.outer = env.Variables
 	}
@@ -70,10 +70,10 @@ func (env *Moment) On(d bson.D) Scope {
 }
 
 // Bind evaluates variables in the outer scope, which may be nil, and returns a scope that has them.
-func Bind(variables bson.D, outer *Scope, env *Moment) (*Scope, error) {
+func Bind(variables bson.D, outer *Scope, env *Env) (*Scope, error) {
 	scope := outer
 	if scope == nil {
-		scope = &Scope{At: env}
+		scope = &Scope{Env: env}
 	}
 	bound, budget := outer, bsonval.Budget(bsonval.MaxValueSize)
 	for _, v := range variables {
@@ -88,7 +88,7 @@ func Bind(variables bson.D, outer *Scope, env *Moment) (*Scope, error) {
 		if err != nil {
 			return nil, err
 		}
-		bound = &Scope{Root: scope.Root, At: env, name: v.Key, value: value, outer: bound}
+		bound = &Scope{Root: scope.Root, Env: env, name: v.Key, value: value, outer: bound}
 	}
 	return bound, nil
 }
@@ -219,7 +219,7 @@ func (e *Expression) checkConstantCall() error {
 		return nil
 	}
 	e.constant = true
-	_, err := e.Evaluate(nil, &Moment{})
+	_, err := e.Evaluate(nil, &Env{})
 	return err
 }
 
@@ -234,8 +234,8 @@ func arityError(name string, f *Function, given int) error {
 		"Expression %s takes at least %d arguments, and at most %d, but %d were passed in.", name, f.min, f.max, given)
 }
 
-// In evaluates the expression in a scope.
-func (e *Expression) In(s *Scope) (any, error) {
+// EvaluateIn evaluates the expression in a scope.
+func (e *Expression) EvaluateIn(s *Scope) (any, error) {
 	switch e.Kind {
 	case kindConstant, kindLiteral:
 		return e.value, nil
@@ -251,26 +251,26 @@ func (e *Expression) In(s *Scope) (any, error) {
 	}
 	// Argument values go on a stack that the whole command shares. Evaluating an argument leaves
 	// the stack unchanged.
-	base, budget := len(s.At.Stack), bsonval.Budget(bsonval.MaxValueSize)
+	base, budget := len(s.Env.Stack), bsonval.Budget(bsonval.MaxValueSize)
 	for i := range e.Args {
-		v, err := e.Args[i].In(s)
+		v, err := e.Args[i].EvaluateIn(s)
 		if err == nil && (e.Function.embedsArgs || e.Args[i].Kind > kindVariable) {
 			err = budget.Spend(v)
 		}
 		if err != nil {
-			s.At.Stack = s.At.Stack[:base]
+			s.Env.Stack = s.Env.Stack[:base]
 			return nil, err
 		}
-		s.At.Stack = append(s.At.Stack, v)
+		s.Env.Stack = append(s.Env.Stack, v)
 	}
-	v, err := e.Function.strict(e.Function.Name, s.At.Stack[base:])
-	s.At.Stack = s.At.Stack[:base]
+	v, err := e.Function.strict(e.Function.Name, s.Env.Stack[base:])
+	s.Env.Stack = s.Env.Stack[:base]
 	return v, err
 }
 
 // evaluateCharged evaluates an expression whose value is kept, and charges it to the budget.
 func (e *Expression) evaluateCharged(s *Scope, budget *bsonval.Budget) (any, error) {
-	v, err := e.In(s)
+	v, err := e.EvaluateIn(s)
 	if err != nil {
 		return nil, err
 	}
@@ -286,14 +286,14 @@ func (e *Expression) evaluateVariable(s *Scope) (any, error) {
 		}
 		v = s.Root
 	case "NOW":
-		v = s.At.Time()
+		v = s.Env.Time()
 	case "REMOVE":
 		return bsonval.Missing{}, nil
 	case "CLUSTER_TIME":
-		if !s.At.Replicated {
+		if !s.Env.Replicated {
 			return nil, mongoerr.New(51144, "Builtin variable '$$CLUSTER_TIME' is not available")
 		}
-		v = s.At.logicalTime()
+		v = s.Env.logicalTime()
 	default:
 		for s.name != e.variable {
 			if s = s.outer; s == nil {
@@ -302,7 +302,7 @@ func (e *Expression) evaluateVariable(s *Scope) (any, error) {
 		}
 		v = s.value
 	}
-	return bsonval.Follow(v, e.Path), nil
+	return bsonval.ResolvePath(v, e.Path), nil
 }
 
 func (e *Expression) evaluateDocument(s *Scope) (any, error) {

@@ -43,7 +43,7 @@ func evaluateGetField(name string, values []any) (any, error) {
 	if d, ok := values[1].(bson.D); ok {
 		return bsonval.Get(d, field), nil
 	}
-	if bsonval.Absent(values[1]) {
+	if bsonval.IsNullish(values[1]) {
 		return values[1], nil
 	}
 	return bsonval.Missing{}, nil
@@ -78,7 +78,7 @@ func evaluateSetField(name string, values []any) (any, error) {
 	if !ok {
 		return nil, mongoerr.New(4161107, "%s requires 'field' to evaluate to type String", name)
 	}
-	if bsonval.Absent(values[1]) {
+	if bsonval.IsNullish(values[1]) {
 		return nil, nil
 	}
 	d, ok := values[1].(bson.D)
@@ -97,6 +97,6 @@ func parseRand(name string, value any) (Expression, error) {
 		}
 	}
 	return Expression{Kind: KindCall, Function: &Function{Name: name, Lazy: func(_ []Expression, s *Scope) (any, error) {
-		return float64(s.At.Draw(name)>>11) / math.Exp2(53), nil
+		return float64(s.Env.Random(name)>>11) / math.Exp2(53), nil
 	}}}, nil
 }

@@ -41,7 +41,7 @@ func init() { // avoids an initialization cycle
 
 		"$and":    lazy(0, -1, evaluateAnd),
 		"$or":     lazy(0, -1, evaluateOr),
-		"$not":    strict(1, 1, func(_ string, v []any) (any, error) { return !bsonval.Truth(v[0]), nil }),
+		"$not":    strict(1, 1, func(_ string, v []any) (any, error) { return !bsonval.Truthy(v[0]), nil }),
 		"$cond":   lazy(3, 3, evaluateCond),
 		"$ifNull": lazy(2, -1, evaluateIfNull),
 
@@ -127,8 +127,8 @@ func comparison(result func(c int) any) *Function {
 
 func evaluateAnd(args []Expression, s *Scope) (any, error) {
 	for i := range args {
-		v, err := args[i].In(s)
-		if err != nil || !bsonval.Truth(v) {
+		v, err := args[i].EvaluateIn(s)
+		if err != nil || !bsonval.Truthy(v) {
 			return false, err
 		}
 	}
@@ -137,11 +137,11 @@ func evaluateAnd(args []Expression, s *Scope) (any, error) {
 
 func evaluateOr(args []Expression, s *Scope) (any, error) {
 	for i := range args {
-		v, err := args[i].In(s)
+		v, err := args[i].EvaluateIn(s)
 		if err != nil {
 			return nil, err
 		}
-		if bsonval.Truth(v) {
+		if bsonval.Truthy(v) {
 			return true, nil
 		}
 	}
@@ -149,14 +149,14 @@ func evaluateOr(args []Expression, s *Scope) (any, error) {
 }
 
 func evaluateCond(args []Expression, s *Scope) (any, error) {
-	condition, err := args[0].In(s)
+	condition, err := args[0].EvaluateIn(s)
 	if err != nil {
 		return nil, err
 	}
-	if bsonval.Truth(condition) {
-		return args[1].In(s)
+	if bsonval.Truthy(condition) {
+		return args[1].EvaluateIn(s)
 	}
-	return args[2].In(s)
+	return args[2].EvaluateIn(s)
 }
 
 func parseCond(name string, value any) (Expression, error) {
@@ -196,7 +196,7 @@ func parseArguments(f *Function, arguments bson.A) (Expression, error) {
 
 func evaluateIfNull(args []Expression, s *Scope) (v any, err error) {
 	for i := range args {
-		if v, err = args[i].In(s); err != nil || !bsonval.Absent(v) {
+		if v, err = args[i].EvaluateIn(s); err != nil || !bsonval.IsNullish(v) {
 			return v, err
 		}
 	}
@@ -234,19 +234,19 @@ func parseSwitch(name string, value any) (Expression, error) {
 
 func evaluateSwitch(args []Expression, s *Scope) (any, error) {
 	for ; len(args) >= 2; args = args[2:] {
-		v, err := args[0].In(s)
+		v, err := args[0].EvaluateIn(s)
 		if err != nil {
 			return nil, err
 		}
-		if bsonval.Truth(v) {
-			return args[1].In(s)
+		if bsonval.Truthy(v) {
+			return args[1].EvaluateIn(s)
 		}
 	}
 	if len(args) == 0 {
 		return nil, mongoerr.New(40066,
 			"$switch could not find a matching branch for an input, and no default was specified.")
 	}
-	return args[0].In(s)
+	return args[0].EvaluateIn(s)
 }
 
 func parseLet(_ string, value any) (Expression, error) {
@@ -271,9 +271,9 @@ func parseLet(_ string, value any) (Expression, error) {
 			if err != nil {
 				return nil, err
 			}
-			inner = &Scope{Root: s.Root, At: s.At, name: name, value: v, outer: inner}
+			inner = &Scope{Root: s.Root, Env: s.Env, name: name, value: v, outer: inner}
 		}
-		return args[len(names)].In(inner)
+		return args[len(names)].EvaluateIn(inner)
 	}}, append(arguments, body))
 }
 
@@ -288,7 +288,7 @@ func parseMap(name string, value any) (Expression, error) {
 
 func parseFilterExpression(name string, value any) (Expression, error) {
 	return parseEach(name, value, "cond", func(out bson.A, element, result any) bson.A {
-		if bsonval.Truth(result) {
+		if bsonval.Truthy(result) {
 			out = append(out, element)
 		}
 		return out
@@ -313,8 +313,8 @@ func parseEach(name string, value any, body string, collect func(out bson.A, ele
 		as = "this"
 	}
 	return parseArguments(&Function{Name: name, Lazy: func(args []Expression, s *Scope) (any, error) {
-		v, err := args[0].In(s)
-		if err != nil || bsonval.Absent(v) {
+		v, err := args[0].EvaluateIn(s)
+		if err != nil || bsonval.IsNullish(v) {
 			return nil, err
 		}
 		elements, ok := v.(bson.A)
@@ -323,7 +323,7 @@ func parseEach(name string, value any, body string, collect func(out bson.A, ele
 		}
 		out, budget := bson.A{}, bsonval.Budget(bsonval.MaxValueSize)
 		for _, element := range elements {
-			inner := &Scope{Root: s.Root, At: s.At, name: as, value: element, outer: s}
+			inner := &Scope{Root: s.Root, Env: s.Env, name: as, value: element, outer: s}
 			result, err := args[1].evaluateCharged(inner, &budget)
 			if err != nil {
 				return nil, err
@@ -343,7 +343,7 @@ func extreme(sign int) func(string, []any) (any, error) {
 		}
 		var best any
 		for _, v := range values {
-			if !bsonval.Absent(v) && (best == nil || bsonval.Compare(v, best)*sign > 0) {
+			if !bsonval.IsNullish(v) && (best == nil || bsonval.Compare(v, best)*sign > 0) {
 				best = v
 			}
 		}
@@ -354,7 +354,7 @@ func extreme(sign int) func(string, []any) (any, error) {
 func evaluateConcat(_ string, values []any) (any, error) {
 	var b strings.Builder
 	for _, v := range values {
-		if bsonval.Absent(v) {
+		if bsonval.IsNullish(v) {
 			return nil, nil
 		}
 		s, ok := v.(string)
@@ -368,7 +368,7 @@ func evaluateConcat(_ string, values []any) (any, error) {
 
 func changeCase(change func(rune) rune) func(string, []any) (any, error) {
 	return func(name string, values []any) (any, error) {
-		if bsonval.Absent(values[0]) {
+		if bsonval.IsNullish(values[0]) {
 			return "", nil
 		}
 		s, ok := values[0].(string)
@@ -388,7 +388,7 @@ func EvaluateMergeObjects(_ string, values []any) (any, error) {
 	}
 	merged := bson.D{}
 	for _, v := range values {
-		if bsonval.Absent(v) {
+		if bsonval.IsNullish(v) {
 			continue
 		}
 		d, ok := v.(bson.D)
@@ -397,7 +397,7 @@ func EvaluateMergeObjects(_ string, values []any) (any, error) {
 				"$mergeObjects requires object inputs, but input %s is of type %s", bsonval.Format(v), bsonval.TypeName(v))
 		}
 		for _, field := range d {
-			if i := bsonval.Position(merged, field.Key); i >= 0 {
+			if i := bsonval.FieldIndex(merged, field.Key); i >= 0 {
 				merged[i].Value = field.Value
 			} else {
 				merged = append(merged, field)
@@ -425,7 +425,7 @@ func evaluateSize(_ string, values []any) (any, error) {
 }
 
 func evaluateArrayElemAt(name string, values []any) (any, error) {
-	if bsonval.Absent(values[0]) || bsonval.Absent(values[1]) {
+	if bsonval.IsNullish(values[0]) || bsonval.IsNullish(values[1]) {
 		return nil, nil
 	}
 	a, ok := values[0].(bson.A)
@@ -453,7 +453,7 @@ func elementAt(i int32) func(string, []any) (any, error) {
 func evaluateConcatArrays(_ string, values []any) (any, error) {
 	out := bson.A{}
 	for _, v := range values {
-		if bsonval.Absent(v) {
+		if bsonval.IsNullish(v) {
 			return nil, nil
 		}
 		a, ok := v.(bson.A)

@@ -34,7 +34,7 @@ func (p *parameters) value(name string, fallback any) (any, error) {
 	if !p.given[i] {
 		return fallback, nil
 	}
-	return p.args[i].In(p.scope)
+	return p.args[i].EvaluateIn(p.scope)
 }
 
 // parse compiles a call.

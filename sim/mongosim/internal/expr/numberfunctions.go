@@ -47,10 +47,10 @@ func accumulate(accumulator string) func(string, []any) (any, error) {
 func toPlace(round func(float64) float64) func(string, []any) (any, error) {
 	whole := rounding(round)
 	return func(name string, values []any) (any, error) {
-		if len(values) == 1 || bsonval.Absent(values[0]) {
+		if len(values) == 1 || bsonval.IsNullish(values[0]) {
 			return whole(name, values[:1])
 		}
-		if bsonval.Absent(values[1]) {
+		if bsonval.IsNullish(values[1]) {
 			return nil, nil
 		}
 		place, ok := bsonval.WholeNumber(values[1])
@@ -98,7 +98,7 @@ func roundInteger(n, digits int64, nearest bool) int64 {
 }
 
 func evaluateSqrt(_ string, values []any) (any, error) {
-	if bsonval.Absent(values[0]) {
+	if bsonval.IsNullish(values[0]) {
 		return nil, nil
 	}
 	f, ok := bsonval.Float(values[0])
@@ -112,7 +112,7 @@ func evaluateSqrt(_ string, values []any) (any, error) {
 }
 
 func evaluatePow(_ string, values []any) (any, error) {
-	if bsonval.Absent(values[0]) || bsonval.Absent(values[1]) {
+	if bsonval.IsNullish(values[0]) || bsonval.IsNullish(values[1]) {
 		return nil, nil
 	}
 	base, okBase := bsonval.Float(values[0])
@@ -183,10 +183,10 @@ func parseConvert(name string, value any) (Expression, error) {
 			return nil, err
 		}
 		input, err := p.value("input", nil)
-		if err != nil || bsonval.Absent(to) {
+		if err != nil || bsonval.IsNullish(to) {
 			return nil, err
 		}
-		if bsonval.Absent(input) {
+		if bsonval.IsNullish(input) {
 			return p.value("onNull", nil)
 		}
 		if n, ok := bsonval.WholeNumber(to); ok {

@@ -33,7 +33,7 @@ var namedTextFunctions = map[string]func(string, any) (Expression, error){
 }
 
 func evaluateSplit(_ string, values []any) (any, error) {
-	if bsonval.Absent(values[0]) || bsonval.Absent(values[1]) {
+	if bsonval.IsNullish(values[0]) || bsonval.IsNullish(values[1]) {
 		return nil, nil
 	}
 	text, isText := values[0].(string)
@@ -159,7 +159,7 @@ func evaluateIndexOfCP(name string, values []any) (any, error) {
 // indexIn finds a substring. length and from measure and slice in the operator's unit: bytes or
 // code points.
 func indexIn(name string, values []any, length func(string) int, from func(string, int) string) (any, error) {
-	if bsonval.Absent(values[0]) {
+	if bsonval.IsNullish(values[0]) {
 		return nil, nil
 	}
 	text, isText := values[0].(string)
@@ -208,7 +208,7 @@ func searchBounds(name string, values []any, length int) (start, end int, err er
 func parseTrim(name string, value any) (Expression, error) {
 	return signature{"input:50695 chars", 50696, 50694}.parse(name, value, func(p *parameters) (any, error) {
 		v, err := p.value("input", nil)
-		if err != nil || bsonval.Absent(v) {
+		if err != nil || bsonval.IsNullish(v) {
 			return nil, err
 		}
 		text, ok := v.(string)
@@ -218,7 +218,7 @@ func parseTrim(name string, value any) (Expression, error) {
 		}
 		// Source: manual, "$trim", "Whitespace Characters".
 		given, err := p.value("chars", "\x00 \t\n\v\f\r\u00a0\u1680\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2007\u2008\u2009\u200a")
-		if err != nil || bsonval.Absent(given) {
+		if err != nil || bsonval.IsNullish(given) {
 			return nil, err
 		}
 		set, ok := given.(string)
@@ -246,7 +246,7 @@ func parseReplace(name string, value any) (Expression, error) {
 				return nil, err
 			}
 			var ok bool
-			if texts[i], ok = v.(string); !ok && !bsonval.Absent(v) {
+			if texts[i], ok = v.(string); !ok && !bsonval.IsNullish(v) {
 				return nil, mongoerr.New(int32(51746-i), "%s requires that '%s' be a string, found: %s",
 					name, argument, bsonval.Format(v))
 			}
@@ -277,7 +277,7 @@ func parseRegexMatch(name string, value any) (Expression, error) {
 			return nil, err
 		}
 		options, err := p.value("options", nil)
-		if err != nil || bsonval.Absent(input) || bsonval.Absent(regex) {
+		if err != nil || bsonval.IsNullish(input) || bsonval.IsNullish(regex) {
 			return false, err
 		}
 		text, ok := input.(string)
@@ -285,7 +285,7 @@ func parseRegexMatch(name string, value any) (Expression, error) {
 			return nil, mongoerr.New(51104, "%s needs 'input' to be of type string", name)
 		}
 		given, ok := options.(string)
-		if !ok && !bsonval.Absent(options) {
+		if !ok && !bsonval.IsNullish(options) {
 			return nil, mongoerr.New(51106, "%s needs 'options' to be of type string", name)
 		}
 		pattern, isText := regex.(string)

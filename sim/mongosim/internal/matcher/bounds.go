@@ -39,7 +39,7 @@ type Predicate struct {
 }
 
 // Predicates appends the predicates that the filter implies. env supplies $$NOW.
-func Predicates(out []Predicate, nodes []Node, env *expr.Moment) []Predicate {
+func Predicates(out []Predicate, nodes []Node, env *expr.Env) []Predicate {
 	for i := range nodes {
 		n := &nodes[i]
 		switch n.Op {
@@ -120,7 +120,7 @@ func RangeOf(op operator, v any, low, high string) Span {
 }
 
 // appendHulls appends one enclosing range for each path that every branch of an $or constrains.
-func appendHulls(out []Predicate, or *Node, env *expr.Moment) []Predicate {
+func appendHulls(out []Predicate, or *Node, env *expr.Env) []Predicate {
 	var common []Predicate
 	for i := range or.Children {
 		branch := Predicates(nil, or.Children[i].Children, env)
@@ -177,7 +177,7 @@ var flipped = map[string]string{"$eq": "$eq", "$gt": "$lt", "$gte": "$lte", "$lt
 // with a constant may use an index. It compares across types, and missing sorts lowest. Source:
 // manual, "$expr", "Behavior". Earlier versions did so only for $eq
 // (src/mongo/db/matcher/rewrite_expr.cpp).
-func appendAggregation(out []Predicate, e *expr.Expression, env *expr.Moment) []Predicate {
+func appendAggregation(out []Predicate, e *expr.Expression, env *expr.Env) []Predicate {
 	if e.Kind != expr.KindCall {
 		return out
 	}
@@ -304,12 +304,13 @@ func (s Span) Intersect(t Span) Span {
 	return s
 }
 
-// Absences appends a predicate for each {$exists: false}. An index stores null for a missing field.
-func Absences(out []Predicate, nodes []Node) []Predicate {
+// AppendMissingPredicates appends a predicate for each {$exists: false}. An index stores null for a
+// missing field.
+func AppendMissingPredicates(out []Predicate, nodes []Node) []Predicate {
 	for i := range nodes {
 		switch n := &nodes[i]; {
 		case n.Op == OpAnd:
-			out = Absences(out, n.Children)
+			out = AppendMissingPredicates(out, n.Children)
 		case n.Op == opNot && len(n.Children) == 1 && n.Children[0].Op == OpExists:
 			out = append(out, Predicate{Path: n.Children[0].Path, Spans: []Span{pointAt(nil)}, Points: true, Missing: true})
 		}

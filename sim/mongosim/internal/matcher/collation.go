@@ -64,7 +64,7 @@ func foldElements(c *bsonval.Collation, nodes []Node) ([]Node, error) {
 	return folded, nil
 }
 
-func (n *collated) Matches(d, folded bson.D, env *expr.Moment) (bool, error) {
+func (n *collated) Matches(d, folded bson.D, env *expr.Env) (bool, error) {
 	switch n.node.Op {
 	case OpAnd, OpOr, opNor, opNot:
 	default:
@@ -87,10 +87,10 @@ func (n *collated) Matches(d, folded bson.D, env *expr.Moment) (bool, error) {
 }
 
 // Matcher returns a function that matches documents under a collation, which may be nil.
-func (n *Node) Matcher(c *bsonval.Collation) (func(d bson.D, env *expr.Moment) (bool, error), error) {
+func (n *Node) Matcher(c *bsonval.Collation) (func(d bson.D, env *expr.Env) (bool, error), error) {
 	if c == nil {
 		return n.Matches, nil
 	}
 	condition, err := FoldCondition(c, n)
-	return func(d bson.D, env *expr.Moment) (bool, error) { return condition.Matches(d, c.Document(d), env) }, err
+	return func(d bson.D, env *expr.Env) (bool, error) { return condition.Matches(d, c.Document(d), env) }, err
 }

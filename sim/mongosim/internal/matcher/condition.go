@@ -11,7 +11,7 @@ func parseOperator(path, name string, value any, siblings bson.D) ([]Node, error
 	switch name {
 	case "$eq":
 		if _, ok := value.(bson.Regex); ok {
-			return one(On(path, OpEq, value), nil)
+			return one(NewCondition(path, OpEq, value), nil)
 		}
 		return parseEquality(nil, path, value)
 	case "$gt", "$gte", "$lt", "$lte":
@@ -21,17 +21,17 @@ func parseOperator(path, name string, value any, siblings bson.D) ([]Node, error
 		case bson.Undefined:
 			return nil, mongoerr.New(mongoerr.BadValue, "cannot compare to undefined")
 		}
-		return one(On(path, comparisons[name], value), nil)
+		return one(NewCondition(path, comparisons[name], value), nil)
 	case "$ne":
 		if _, ok := value.(bson.Regex); ok {
 			return nil, mongoerr.New(mongoerr.BadValue, "Can't have regex as arg to $ne.")
 		}
-		return one(Negation(On(path, OpEq, value)), nil)
+		return one(Negation(NewCondition(path, OpEq, value)), nil)
 	case "$in", "$nin":
 		return parseIn(path, name, value)
 	case "$exists":
-		n := On(path, OpExists, nil)
-		if !bsonval.Truth(value) {
+		n := NewCondition(path, OpExists, nil)
+		if !bsonval.Truthy(value) {
 			n = Negation(n)
 		}
 		return one(n, nil)
@@ -46,7 +46,7 @@ func parseOperator(path, name string, value any, siblings bson.D) ([]Node, error
 	case "$regex":
 		return parseRegex(path, value, siblings)
 	case "$options":
-		if bsonval.Position(siblings, "$regex") < 0 {
+		if bsonval.FieldIndex(siblings, "$regex") < 0 {
 			return nil, mongoerr.New(mongoerr.BadValue, "$options needs a $regex")
 		}
 		return nil, nil
@@ -74,7 +74,7 @@ func parseIn(path, name string, value any) ([]Node, error) {
 	if !ok {
 		return nil, mongoerr.New(mongoerr.BadValue, "%s needs an array", name)
 	}
-	n := On(path, opIn, array)
+	n := NewCondition(path, opIn, array)
 	for i, v := range array {
 		if _, ok := IsOperators(v); ok {
 			return nil, mongoerr.New(mongoerr.BadValue, "cannot nest $ under $in")
@@ -124,7 +124,7 @@ func parseSize(path string, value any) ([]Node, error) {
 		return nil, mongoerr.New(mongoerr.FailedToParse,
 			"Failed to parse $size. Expected a non-negative number in: $size: %s", bsonval.Format(value))
 	}
-	return []Node{On(path, opSize, n)}, nil
+	return []Node{NewCondition(path, opSize, n)}, nil
 }
 
 func parseMod(path string, value any) ([]Node, error) {
@@ -136,7 +136,7 @@ func parseMod(path string, value any) ([]Node, error) {
 		return nil, mongoerr.New(mongoerr.BadValue,
 			"malformed mod, %s elements", map[bool]string{true: "not enough", false: "too many"}[len(array) < 2])
 	}
-	n := On(path, opMod, nil)
+	n := NewCondition(path, opMod, nil)
 	n.details = &details{}
 	for i, to := range []*int64{&n.divisor, &n.modulus} {
 		whole, ok := bsonval.Truncated(array[i])
@@ -163,7 +163,7 @@ func parseElemMatch(path string, value any) ([]Node, error) {
 			onValue = false
 		}
 	}
-	n := On(path, OpElemMatchObject, nil)
+	n := NewCondition(path, OpElemMatchObject, nil)
 	var err error
 	if onValue {
 		n.Op = opElemMatchValue
@@ -217,10 +217,10 @@ func parseType(path string, value any) ([]Node, error) {
 	if len(wanted) == 0 {
 		return nil, mongoerr.New(mongoerr.FailedToParse, "%s must match at least one type", path)
 	}
-	n := On(path, opType, nil)
+	n := NewCondition(path, opType, nil)
 	n.details = &details{}
 	for _, w := range wanted {
-		name, err := bsonval.TypeWanted(w)
+		name, err := bsonval.ParseTypeAlias(w)
 		if err != nil {
 			return nil, err
 		}

@@ -155,8 +155,8 @@ func IsOperators(value any) (bson.D, bool) {
 	return d, true
 }
 
-// On returns a condition on a path.
-func On(path string, op operator, value any) Node {
+// NewCondition returns a condition on a path.
+func NewCondition(path string, op operator, value any) Node {
 	n := Node{Op: op, Path: path, field: path, Value: value}
 	if i := strings.IndexByte(path, '.'); i >= 0 {
 		n.field, n.rest = path[:i], strings.Split(path[i+1:], ".")
@@ -191,7 +191,7 @@ func parseEquality(nodes []Node, path string, value any) ([]Node, error) {
 	if _, ok := value.(bson.Undefined); ok {
 		return nil, mongoerr.New(mongoerr.BadValue, "cannot compare to undefined")
 	}
-	return append(nodes, On(path, OpEq, value)), nil
+	return append(nodes, NewCondition(path, OpEq, value)), nil
 }
 
 // UsesExpr reports whether the filter contains $expr.

@@ -5,23 +5,23 @@ import "github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 // Interval is the half-open range [Start, End) of index keys.
 type Interval struct{ Start, End string }
 
-// Extend returns every prefix followed by every point. It may modify prefixes.
-func Extend(prefixes []string, points []Span, descending bool) []string {
+// ExtendPrefixes returns every prefix followed by every point. It may modify prefixes.
+func ExtendPrefixes(prefixes []string, points []Span, descending bool) []string {
 	if len(prefixes) == 1 && len(points) == 1 {
-		prefixes[0] += Directed(points[0].low, descending)
+		prefixes[0] += OrientKey(points[0].low, descending)
 		return prefixes
 	}
 	out := make([]string, 0, len(prefixes)*len(points))
 	for _, prefix := range prefixes {
 		for _, p := range points {
-			out = append(out, prefix+Directed(p.low, descending))
+			out = append(out, prefix+OrientKey(p.low, descending))
 		}
 	}
 	return out
 }
 
-// Directed converts an ascending key to the given direction.
-func Directed(key string, descending bool) string {
+// OrientKey converts an ascending key to the given direction.
+func OrientKey(key string, descending bool) string {
 	if !descending {
 		return key
 	}
@@ -34,14 +34,14 @@ func Directed(key string, descending bool) string {
 func (s Span) Interval(prefix string, descending bool) Interval {
 	low, high, lowOpen, highOpen := s.low, s.high, s.lowOpen, s.highOpen
 	if descending {
-		low, high, lowOpen, highOpen = Directed(s.high, true), Directed(s.low, true), s.highOpen, s.lowOpen
+		low, high, lowOpen, highOpen = OrientKey(s.high, true), OrientKey(s.low, true), s.highOpen, s.lowOpen
 	}
 	i := Interval{prefix + low, prefix + high}
 	if lowOpen {
-		i.Start += bsonval.Above
+		i.Start += bsonval.MaxSuffix
 	}
 	if !highOpen {
-		i.End += bsonval.Above
+		i.End += bsonval.MaxSuffix
 	}
 	return i
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // Matches reports whether d satisfies the condition. Evaluating $expr may fail, as on a server.
-func (n *Node) Matches(d bson.D, env *expr.Moment) (bool, error) {
+func (n *Node) Matches(d bson.D, env *expr.Env) (bool, error) {
 	switch n.Op {
 	case OpAnd:
 		return All(n.Children, d, env)
@@ -31,7 +31,7 @@ func (n *Node) Matches(d bson.D, env *expr.Moment) (bool, error) {
 		return n.schema(d), nil
 	case opExpr:
 		v, err := n.Expr.Evaluate(d, env)
-		return bsonval.Truth(v), err
+		return bsonval.Truthy(v), err
 	}
 	if n.rest == nil {
 		return n.leaf(bsonval.Get(d, n.field), env)
@@ -40,7 +40,7 @@ func (n *Node) Matches(d bson.D, env *expr.Moment) (bool, error) {
 }
 
 // All reports whether d satisfies all the conditions.
-func All(nodes []Node, d bson.D, env *expr.Moment) (bool, error) {
+func All(nodes []Node, d bson.D, env *expr.Env) (bool, error) {
 	for i := range nodes {
 		if ok, err := nodes[i].Matches(d, env); !ok || err != nil {
 			return false, err
@@ -52,7 +52,7 @@ func All(nodes []Node, d bson.D, env *expr.Moment) (bool, error) {
 // walk follows the rest of a dotted path. At an array it tries each embedded document and, if the
 // next component is a number, the element at that index. Source: manual, "Query an Array of
 // Embedded Documents".
-func (n *Node) walk(v any, rest []string, env *expr.Moment) (bool, error) {
+func (n *Node) walk(v any, rest []string, env *expr.Env) (bool, error) {
 	switch v := v.(type) {
 	case bson.D:
 		next := bsonval.Get(v, rest[0])
@@ -66,7 +66,7 @@ func (n *Node) walk(v any, rest []string, env *expr.Moment) (bool, error) {
 	return n.test(bsonval.Missing{}, env)
 }
 
-func (n *Node) walkArray(a bson.A, rest []string, env *expr.Moment) (bool, error) {
+func (n *Node) walkArray(a bson.A, rest []string, env *expr.Env) (bool, error) {
 	for _, e := range a {
 		if d, ok := e.(bson.D); ok {
 			if ok, err := n.walk(d, rest, env); ok || err != nil {
@@ -90,7 +90,7 @@ func (n *Node) walkArray(a bson.A, rest []string, env *expr.Moment) (bool, error
 
 // leaf tests the value at the end of the path. For an array it tests each element and the array
 // itself; $size and $elemMatch test only the array.
-func (n *Node) leaf(v any, env *expr.Moment) (bool, error) {
+func (n *Node) leaf(v any, env *expr.Env) (bool, error) {
 	if a, ok := v.(bson.A); ok && n.Op != opSize && n.Op != OpElemMatchObject && n.Op != opElemMatchValue {
 		for _, e := range a {
 			if ok, err := n.test(e, env); ok || err != nil {
@@ -102,7 +102,7 @@ func (n *Node) leaf(v any, env *expr.Moment) (bool, error) {
 }
 
 // test applies the operator to one value.
-func (n *Node) test(v any, env *expr.Moment) (bool, error) {
+func (n *Node) test(v any, env *expr.Env) (bool, error) {
 	switch n.Op {
 	case OpEq:
 		return matchesEqual(v, n.Value), nil
@@ -185,7 +185,7 @@ func (n *Node) matchesIn(v any) (matches bool, err error) {
 	return matches, err
 }
 
-func (n *Node) matchesElement(v any, env *expr.Moment) (bool, error) {
+func (n *Node) matchesElement(v any, env *expr.Env) (bool, error) {
 	a, ok := v.(bson.A)
 	if !ok {
 		return false, nil
@@ -213,7 +213,7 @@ func (n *Node) matchesElement(v any, env *expr.Moment) (bool, error) {
 
 // allOf tests one array element against all nodes. A nested array is not expanded
 // (src/mongo/db/matcher/expression_array.cpp).
-func allOf(nodes []Node, element any, env *expr.Moment) (bool, error) {
+func allOf(nodes []Node, element any, env *expr.Env) (bool, error) {
 	for i := range nodes {
 		var ok bool
 		var err error

@@ -12,7 +12,7 @@ import (
 )
 
 // Locate returns the array index that the positional operator $ refers to.
-func (n *Node) Locate(d bson.D, env *expr.Moment) (position int, found bool) {
+func (n *Node) Locate(d bson.D, env *expr.Env) (position int, found bool) {
 	return matchedElement(n.Children, d, env)
 }
 
@@ -24,7 +24,7 @@ var evaluationOrder = []operator{
 // matchedElement returns the index of the array element that the filter matched. If several
 // conditions match in arrays, the last one wins, after sorting by operator and path as the server
 // does.
-func matchedElement(nodes []Node, d bson.D, env *expr.Moment) (position int, found bool) {
+func matchedElement(nodes []Node, d bson.D, env *expr.Env) (position int, found bool) {
 	nodes = slices.Clone(nodes)
 	slices.SortStableFunc(nodes, func(a, b Node) int {
 		rank := slices.Index(evaluationOrder, a.Op) - slices.Index(evaluationOrder, b.Op)
@@ -58,7 +58,7 @@ func matchedElement(nodes []Node, d bson.D, env *expr.Moment) (position int, fou
 
 // element follows the rest of a path to the first array, and finds the first of its elements that
 // matches.
-func (n *Node) element(v any, rest []string, env *expr.Moment) (int, bool) {
+func (n *Node) element(v any, rest []string, env *expr.Env) (int, bool) {
 	switch v := v.(type) {
 	case bson.D:
 		if len(rest) > 0 {
@@ -82,7 +82,7 @@ func (n *Node) element(v any, rest []string, env *expr.Moment) (int, bool) {
 }
 
 // matchesAt tests one element of an array.
-func (n *Node) matchesAt(e any, rest []string, env *expr.Moment) bool {
+func (n *Node) matchesAt(e any, rest []string, env *expr.Env) bool {
 	var ok bool
 	switch {
 	case len(rest) == 0 && (n.Op == OpElemMatchObject || n.Op == opElemMatchValue):

@@ -31,7 +31,7 @@ func parseRegex(path string, value any, siblings bson.D) ([]Node, error) {
 }
 
 func regexNode(path, text, options string, value any) (Node, error) {
-	n := On(path, opRegex, value)
+	n := NewCondition(path, opRegex, value)
 	compiled, err := bsonval.CompileRegex(text, options)
 	n.details = &details{patterns: []bsonval.Pattern{compiled}}
 	return n, err

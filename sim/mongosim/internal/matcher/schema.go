@@ -74,7 +74,7 @@ func (p *schemaParser) keyword(name string, given any, siblings bson.D) schema {
 		operand[string](p, name, given)
 	case "exclusiveMinimum", "exclusiveMaximum":
 		operand[bool](p, name, given)
-		if bound := "m" + name[len("exclusiveM"):]; bsonval.Position(siblings, bound) < 0 {
+		if bound := "m" + name[len("exclusiveM"):]; bsonval.FieldIndex(siblings, bound) < 0 {
 			p.fail(mongoerr.FailedToParse, name, "needs "+bound)
 		}
 	case "type", "bsonType":
@@ -138,7 +138,7 @@ func (p *schemaParser) types(name string, given any) schema {
 		if name == "type" {
 			alias = jsonTypes[alias]
 		}
-		if _, err := bsonval.TypeWanted(alias); err != nil {
+		if _, err := bsonval.ParseTypeAlias(alias); err != nil {
 			p.fail(mongoerr.BadValue, name, "has the unknown type "+bsonval.Format(v))
 		}
 		allowed = append(allowed, alias)
@@ -152,7 +152,7 @@ func (p *schemaParser) types(name string, given any) schema {
 func (p *schemaParser) required(name string, given any) schema {
 	var fields []Node
 	for _, v := range p.list(name, given) {
-		fields = append(fields, On(operand[string](p, name, v), OpExists, nil))
+		fields = append(fields, NewCondition(operand[string](p, name, v), OpExists, nil))
 	}
 	return onType(func(d bson.D) bool {
 		ok, _ := All(fields, d, nil) // $exists cannot fail
@@ -170,7 +170,7 @@ func (p *schemaParser) dependencies(given bson.D) schema {
 			valid = p.schema(field.Value)
 		}
 		rules = append(rules, onType(func(d bson.D) bool {
-			return bsonval.Position(d, field.Key) < 0 || valid(d)
+			return bsonval.FieldIndex(d, field.Key) < 0 || valid(d)
 		}))
 	}
 	return allRules(rules)

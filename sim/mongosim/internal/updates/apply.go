@@ -70,12 +70,12 @@ func (m *Modifiers) Apply(before bson.D, q Selection, inserting bool) (bson.D, b
 
 // applyHere changes one field of d in place.
 func (m *Modifiers) applyHere(d bson.D, c *change, field string, q Selection) (bson.D, bool, error) {
-	i := bsonval.Position(d, field)
+	i := bsonval.FieldIndex(d, field)
 	var old any = bsonval.Missing{}
 	if i >= 0 {
 		old = d[i].Value
 	}
-	value, err := c.operator.compute(m, c, old, q.At)
+	value, err := c.operator.compute(m, c, old, q.Env)
 	if err != nil {
 		return nil, false, err
 	}
@@ -120,7 +120,7 @@ func (m *Modifiers) applyAt(d bson.D, c *change, paths [][]string, q Selection) 
 
 // applyBelow changes a nested field. It modifies d in place and copies the inner document.
 func (m *Modifiers) applyBelow(d bson.D, c *change, parts []string, q Selection) (bson.D, bool, error) {
-	i := bsonval.Position(d, parts[0])
+	i := bsonval.FieldIndex(d, parts[0])
 	if i < 0 {
 		if !c.operator.creates {
 			return d, false, nil
@@ -196,14 +196,14 @@ func (m *Modifiers) applyInArray(a bson.A, c *change, name string, parts []strin
 	var modified bool
 	var err error
 	if len(parts) == 1 {
-		if value, err = c.operator.compute(m, c, old, q.At); bsonval.IsMissing(value) {
+		if value, err = c.operator.compute(m, c, old, q.Env); bsonval.IsMissing(value) {
 			value = nil // $unset sets an array element to null
 		}
 		if modified = c.modifies(old, value); modified {
 			m.recordWrite(c, old, value)
 		}
 		if m.Before50 && modified && err == nil {
-			err = Storable(value, c.path)
+			err = CheckStorable(value, c.path)
 		}
 	} else {
 		if bsonval.IsMissing(old) {

@@ -102,7 +102,7 @@ func (m *Modifiers) expand(paths [][]string, v any, prefix, parts []string, q Se
 		return append(paths, prefix), nil
 	}
 	if !isElementSelector(parts[0]) {
-		return m.expand(paths, bsonval.Inside(v, parts[0]), append(slices.Clip(prefix), parts[0]), parts[1:], q)
+		return m.expand(paths, bsonval.Child(v, parts[0]), append(slices.Clip(prefix), parts[0]), parts[1:], q)
 	}
 	a, isArray := v.(bson.A)
 	switch {
@@ -134,5 +134,5 @@ func (m *Modifiers) selects(part string, element any, q Selection) (bool, error)
 	if filter == nil {
 		return true, nil
 	}
-	return filter.condition.Matches(bson.D{{Key: filter.name, Value: element}}, q.At)
+	return filter.condition.Matches(bson.D{{Key: filter.name, Value: element}}, q.Env)
 }

@@ -25,7 +25,7 @@ func (m *Modifiers) checkRename(c *change) (exists bool, err error) {
 				"cannot use the part (%s) of (%s) to traverse the element (%s)",
 				part, strings.Join(from, "."), bsonval.Format(v))
 		}
-		if v = bsonval.Inside(v, part); bsonval.IsMissing(v) {
+		if v = bsonval.Child(v, part); bsonval.IsMissing(v) {
 			return false, nil
 		}
 	}
@@ -37,16 +37,16 @@ func (m *Modifiers) checkRename(c *change) (exists bool, err error) {
 		if bsonval.ClassOf(v) == bsonval.ClassArray {
 			return false, mongoerr.New(mongoerr.BadValue, "The destination field cannot be an array element")
 		}
-		v = bsonval.Inside(v, part)
+		v = bsonval.Child(v, part)
 	}
 	return true, nil
 }
 
-func computeRename(m *Modifiers, c *change, _ any, _ *expr.Moment) (any, error) {
-	return bsonval.Follow(m.before, c.operand.([]string)), nil
+func computeRename(m *Modifiers, c *change, _ any, _ *expr.Env) (any, error) {
+	return bsonval.ResolvePath(m.before, c.operand.([]string)), nil
 }
 
-func computeSet(_ *Modifiers, c *change, _ any, _ *expr.Moment) (any, error) { return c.operand, nil }
+func computeSet(_ *Modifiers, c *change, _ any, _ *expr.Env) (any, error) { return c.operand, nil }
 
 func checkNumber(what string) func(*change) error {
 	return func(c *change) error {
@@ -58,14 +58,14 @@ func checkNumber(what string) func(*change) error {
 	}
 }
 
-func computeInc(m *Modifiers, c *change, old any, _ *expr.Moment) (any, error) {
+func computeInc(m *Modifiers, c *change, old any, _ *expr.Env) (any, error) {
 	if bsonval.IsMissing(old) {
 		return c.operand, nil
 	}
 	return m.arithmetic(c, old, bsonval.Plus)
 }
 
-func computeMul(m *Modifiers, c *change, old any, _ *expr.Moment) (any, error) {
+func computeMul(m *Modifiers, c *change, old any, _ *expr.Env) (any, error) {
 	if bsonval.IsMissing(old) {
 		old = int32(0)
 	}
@@ -100,11 +100,11 @@ func (m *Modifiers) arithmetic(c *change, old any, by *bsonval.Operation) (any, 
 		}
 		return bsonval.SameWidth(z, old, c.operand), nil
 	}
-	return bsonval.Widened(old, c.operand, by)
+	return bsonval.Calculate(old, c.operand, by)
 }
 
-func computeExtreme(sign int) func(*Modifiers, *change, any, *expr.Moment) (any, error) {
-	return func(_ *Modifiers, c *change, old any, _ *expr.Moment) (any, error) {
+func computeExtreme(sign int) func(*Modifiers, *change, any, *expr.Env) (any, error) {
+	return func(_ *Modifiers, c *change, old any, _ *expr.Env) (any, error) {
 		if bsonval.IsMissing(old) || bsonval.Compare(c.operand, old)*sign > 0 {
 			return c.operand, nil
 		}
@@ -137,7 +137,7 @@ func checkCurrentDate(c *change) error {
 			"({$type: 'timestamp/date'}).", bsonval.TypeName(c.operand))
 }
 
-func computeCurrentDate(m *Modifiers, c *change, _ any, env *expr.Moment) (any, error) {
+func computeCurrentDate(m *Modifiers, c *change, _ any, env *expr.Env) (any, error) {
 	if c.operand == "timestamp" {
 		return m.Stamp(), nil
 	}
@@ -166,7 +166,7 @@ func checkBit(c *change) error {
 	return nil
 }
 
-func computeBit(m *Modifiers, c *change, old any, _ *expr.Moment) (any, error) {
+func computeBit(m *Modifiers, c *change, old any, _ *expr.Env) (any, error) {
 	if bsonval.IsMissing(old) {
 		old = int32(0)
 	}

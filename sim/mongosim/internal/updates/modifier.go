@@ -12,7 +12,7 @@ type modifier struct {
 	// creates is true if the operator creates missing intermediate documents.
 	creates bool
 	check   func(c *change) error
-	compute func(m *Modifiers, c *change, old any, env *expr.Moment) (value any, err error)
+	compute func(m *Modifiers, c *change, old any, env *expr.Env) (value any, err error)
 	// always is true if it counts as a change even when the value is the same.
 	always bool
 }
@@ -26,7 +26,7 @@ func init() { // avoids an initialization cycle
 	table := []*modifier{
 		{name: "$set", creates: true, compute: computeSet},
 		{name: "$setOnInsert", creates: true, compute: computeSet},
-		{name: "$unset", compute: func(*Modifiers, *change, any, *expr.Moment) (any, error) { return bsonval.Missing{}, nil }},
+		{name: "$unset", compute: func(*Modifiers, *change, any, *expr.Env) (any, error) { return bsonval.Missing{}, nil }},
 		renameOperator,
 		{name: "$inc", creates: true, check: checkNumber("increment"), compute: computeInc},
 		{name: "$mul", creates: true, check: checkNumber("multiply"), compute: computeMul},

@@ -47,9 +47,9 @@ func (p Pipeline) Apply(before bson.D, q Selection, _ bool) (bson.D, bool, error
 	var err error
 	for _, stage := range p {
 		if stage.Set != nil {
-			after, err = agg.SetFields(after, stage.Set, q.At)
+			after, err = agg.SetFields(after, stage.Set, q.Env)
 		} else {
-			after, err = stage.run(after, q.At)
+			after, err = stage.run(after, q.Env)
 		}
 		if err != nil {
 			return nil, false, err
@@ -65,9 +65,9 @@ func (p Pipeline) Apply(before bson.D, q Selection, _ bool) (bson.D, bool, error
 	return after, !bsonval.IdenticalDocuments(before, after), nil
 }
 
-// Refill binds the constants of stages to the compiled pipeline, and reports whether both have the
+// Rebind binds the constants of stages to the compiled pipeline, and reports whether both have the
 // same shape.
-func (p Pipeline) Refill(stages []bson.D) bool {
+func (p Pipeline) Rebind(stages []bson.D) bool {
 	if len(p) != len(stages) {
 		return false
 	}
@@ -79,7 +79,7 @@ func (p Pipeline) Refill(stages []bson.D) bool {
 			return false
 		case p[i].Set != nil:
 			fields, ok := d[0].Value.(bson.D)
-			if !ok || !agg.RefillAdditions(p[i].Set, fields) {
+			if !ok || !agg.RebindAdditions(p[i].Set, fields) {
 				return false
 			}
 		}

@@ -146,7 +146,7 @@ func (m *Modifiers) resolve(c *change, q Selection, inserting bool) ([]string, e
 		}
 		index, found := -1, false
 		if !inserting {
-			index, found = q.Filter.Locate(m.before, q.At)
+			index, found = q.Filter.Locate(m.before, q.Env)
 		}
 		if !found {
 			return nil, mongoerr.New(mongoerr.BadValue, "The positional operator did not find the match needed from the query.")

@@ -86,7 +86,7 @@ func (p *pushOptions) read(field bson.E) error {
 	return nil
 }
 
-func computePush(m *Modifiers, c *change, old any, _ *expr.Moment) (any, error) {
+func computePush(m *Modifiers, c *change, old any, _ *expr.Env) (any, error) {
 	a, err := m.arrayOf(c, old)
 	if err != nil {
 		return nil, err
@@ -154,7 +154,7 @@ func checkAddToSet(c *change) error {
 	return nil
 }
 
-func computeAddToSet(m *Modifiers, c *change, old any, _ *expr.Moment) (any, error) {
+func computeAddToSet(m *Modifiers, c *change, old any, _ *expr.Env) (any, error) {
 	a, err := m.arrayOf(c, old)
 	if err != nil {
 		return nil, err
@@ -177,7 +177,7 @@ func checkPop(c *change) error {
 	return nil
 }
 
-func computePop(m *Modifiers, c *change, old any, _ *expr.Moment) (any, error) {
+func computePop(m *Modifiers, c *change, old any, _ *expr.Env) (any, error) {
 	a, err := m.arrayOf(c, old)
 	if err != nil || len(a) == 0 {
 		return old, err
@@ -219,7 +219,7 @@ func checkPullAll(c *change) error {
 	return nil
 }
 
-func computePull(m *Modifiers, c *change, old any, env *expr.Moment) (any, error) {
+func computePull(m *Modifiers, c *change, old any, env *expr.Env) (any, error) {
 	if bsonval.IsMissing(old) {
 		return old, nil
 	}
@@ -245,7 +245,7 @@ func computePull(m *Modifiers, c *change, old any, env *expr.Moment) (any, error
 
 // pulls reports whether to remove an element. Values are compared with the whole element: a nested
 // array is not expanded (src/mongo/db/update/pull_node.cpp).
-func (c *change) pulls(element any, env *expr.Moment) (bool, error) {
+func (c *change) pulls(element any, env *expr.Env) (bool, error) {
 	if c.pull == nil {
 		return slices.ContainsFunc(c.values, func(v any) bool { return bsonval.Equal(element, v) }), nil
 	}

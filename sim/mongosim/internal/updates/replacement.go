@@ -37,14 +37,14 @@ func (r *Replacement) Apply(before bson.D, _ Selection, inserting bool) (bson.D,
 			after = bsonval.WithIDFirst(after) // the caller rejects a changed _id
 		}
 	}
-	after = StampZeros(after, r.Stamp)
+	after = FillEmptyTimestamps(after, r.Stamp)
 	// A server compares before it adds the _id, so a replacement without one is always a write.
 	return after, !bsonval.IdenticalDocuments(before, r.Document) || !bsonval.IdenticalDocuments(before, after), nil
 }
 
-// StampZeros replaces empty top-level timestamps, except in _id, with the server's time. Source:
-// manual, "BSON Types", "Timestamps".
-func StampZeros(d bson.D, stamp func() bson.Timestamp) bson.D {
+// FillEmptyTimestamps replaces empty top-level timestamps, except in _id, with the server's time.
+// Source: manual, "BSON Types", "Timestamps".
+func FillEmptyTimestamps(d bson.D, stamp func() bson.Timestamp) bson.D {
 	copied := false
 	for i := range d {
 		if t, ok := d[i].Value.(bson.Timestamp); ok && t.IsZero() && d[i].Key != "_id" {

@@ -10,12 +10,12 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/mongoerr"
 )
 
-// Storable rejects what an update could not store before MongoDB 5.0: a $-prefixed field name
+// CheckStorable rejects what an update could not store before MongoDB 5.0: a $-prefixed field name
 // outside a DBRef. Source: src/mongo/db/update/storage_validation.cpp in those versions.
-func Storable(v any, path string) error {
+func CheckStorable(v any, path string) error {
 	switch v := v.(type) {
 	case bson.A:
-		return Storable(bsonval.ArrayAsDocument(v), path)
+		return CheckStorable(bsonval.ArrayAsDocument(v), path)
 	case bson.D:
 		for i := range v {
 			if err := checkStorableField(v, i, strings.TrimPrefix(path+"."+v[i].Key, ".")); err != nil {
@@ -32,12 +32,12 @@ func checkStorableField(d bson.D, i int, path string) error {
 		return mongoerr.New(mongoerr.DollarPrefixedFieldName,
 			"The dollar ($) prefixed field '%s' in '%s' is not valid for storage.", d[i].Key, path)
 	}
-	return Storable(d[i].Value, path)
+	return CheckStorable(d[i].Value, path)
 }
 
-// Insertable rejects $-prefixed names in an insert before MongoDB 5.0, which checked only the top
-// level. Source: src/mongo/db/ops/insert.cpp in those versions.
-func Insertable(d bson.D) error {
+// CheckInsertable rejects $-prefixed names in an insert before MongoDB 5.0, which checked only the
+// top level. Source: src/mongo/db/ops/insert.cpp in those versions.
+func CheckInsertable(d bson.D) error {
 	for _, field := range d {
 		if strings.HasPrefix(field.Key, "$") {
 			return mongoerr.New(mongoerr.BadValue, "Document can't have $ prefixed field names: %s", field.Key)

@@ -25,7 +25,7 @@ type Updater interface {
 // Selection is how the command found the document that it updates.
 type Selection struct {
 	Filter *matcher.Node
-	At     *expr.Moment
+	Env    *expr.Env
 }
 
 // Modifiers is an update made of operators.

@@ -43,7 +43,7 @@ func SeedDocument(filter *matcher.Node, u Updater) (bson.D, error) {
 
 // setPath sets a value in a document under construction, creating intermediate documents.
 func setPath(d bson.D, path string, parts []string, value any) (bson.D, error) {
-	i := bsonval.Position(d, parts[0])
+	i := bsonval.FieldIndex(d, parts[0])
 	if len(parts) == 1 {
 		return append(d, bson.E{Key: parts[0], Value: value}), nil
 	}

@@ -8,15 +8,15 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongosim/internal/bsonval"
 )
 
-// Refill binds the constants of value to a compiled expression, so that it can be reused. It
+// Rebind binds the constants of value to a compiled expression, so that it can be reused. It
 // reports whether both have the same shape.
-func (e *Expression) Refill(value any) (same bool) {
+func (e *Expression) Rebind(value any) (same bool) {
 	switch e.Kind {
 	case kindConstant:
 		if text, is := value.(string); is && strings.HasPrefix(text, "$") {
 			return false
 		}
-		e.value, same = bsonval.Plain(value)
+		e.value, same = bsonval.Scalar(value)
 		return same
 	case kindLiteral:
 		d, is := value.(bson.D)
@@ -29,30 +29,30 @@ func (e *Expression) Refill(value any) (same bool) {
 	case kindVariable:
 		return e.value != nil && e.value == value
 	case kindDocument:
-		return e.refillDocument(value)
+		return e.rebindDocument(value)
 	case kindArray:
 		list, is := value.(bson.A)
-		return is && list != nil && e.refillArguments(list)
+		return is && list != nil && e.rebindArguments(list)
 	}
-	return e.refillCall(value)
+	return e.rebindCall(value)
 }
 
-func (e *Expression) refillDocument(value any) bool {
+func (e *Expression) rebindDocument(value any) bool {
 	d, is := value.(bson.D)
 	if !is || d == nil || len(d) != len(e.Args) {
 		return false
 	}
 	for i := range d {
-		if d[i].Key != e.Path[i] || !e.Args[i].Refill(d[i].Value) {
+		if d[i].Key != e.Path[i] || !e.Args[i].Rebind(d[i].Value) {
 			return false
 		}
 	}
 	return true
 }
 
-// refillCall handles only operators in the functions table. Those with named arguments get a new
+// rebindCall handles only operators in the functions table. Those with named arguments get a new
 // Function for each call, so they never match.
-func (e *Expression) refillCall(value any) bool {
+func (e *Expression) rebindCall(value any) bool {
 	d, is := value.(bson.D)
 	if !is || len(d) != 1 || e.constant { // Parse must check a constant call
 		return false
@@ -64,17 +64,17 @@ func (e *Expression) refillCall(value any) bool {
 		return false
 	}
 	if arguments, isArray := d[0].Value.(bson.A); isArray {
-		return e.refillArguments(arguments)
+		return e.rebindArguments(arguments)
 	}
-	return len(e.Args) == 1 && e.Args[0].Refill(d[0].Value)
+	return len(e.Args) == 1 && e.Args[0].Rebind(d[0].Value)
 }
 
-func (e *Expression) refillArguments(given bson.A) bool {
+func (e *Expression) rebindArguments(given bson.A) bool {
 	if len(given) != len(e.Args) {
 		return false
 	}
 	for i := range given {
-		if !e.Args[i].Refill(given[i]) {
+		if !e.Args[i].Rebind(given[i]) {
 			return false
 		}
 	}
