@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -21,72 +22,57 @@ var supportedKinds = []faults.Kind{
 	faults.Late, faults.Conflict, faults.Failover, Restart,
 }
 
-// faultQueue holds the faults that have not fired yet.
+// faultQueue holds the faults of a run.
 type faultQueue struct {
-	mu      sync.Mutex
-	pending []*pendingFault
-}
-
-// pendingFault is a fault with the number of times its point was reached.
-type pendingFault struct {
-	faults.Fault
-	seen     int
-	anywhere bool // fire at any eligible point
+	mu       sync.Mutex
+	planned  faultspec.Matcher[faults.Fault]
+	anywhere bool // see allowAnyPoint
 }
 
 func (p *faultQueue) add(faults ...faults.Fault) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.anywhere = false
 	for _, f := range faults {
-		p.pending = append(p.pending, &pendingFault{Fault: f})
+		p.planned.Add(f, f.Occurrence, 1)
 	}
 }
 
-// due counts a process's visit to a point, and removes and returns the faults that fire there.
+// due counts a process's visit to a point, and returns the faults that fire there.
 func (p *faultQueue) due(process *process, point string) (due []faults.Fault) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.pending = slices.DeleteFunc(p.pending, func(w *pendingFault) bool {
-		if w.anywhere && process.name != publisher && slices.Contains(injectionPoints(w.Kind), point) {
-			w.Point = point
+	matches := func(f *faults.Fault) bool {
+		if p.anywhere && process.name != publisher && slices.Contains(injectionPoints(f.Kind), point) {
+			f.Point = point
 		}
-		if w.Point != point || w.Process != faults.AnyProcess && w.Process != process.name {
-			return false
-		}
-		if process.neverKilled && (w.Kind == faults.Crash || w.Kind == Restart) {
-			return false
-		}
-		if w.seen++; w.seen != w.Occurrence {
-			return false
-		}
-		due = append(due, w.Fault)
-		return true
-	})
+		spared := process.neverKilled && (f.Kind == faults.Crash || f.Kind == Restart)
+		return f.Point == point && (f.Process == faults.AnyProcess || f.Process == process.name) && !spared
+	}
+	for _, planned := range p.planned.Due(matches) {
+		planned.Done, due = true, append(due, planned.Fault)
+	}
 	return due
 }
 
-// allowAnyPoint lets pending faults fire at the next eligible point of any worker.
+// allowAnyPoint lets pending faults fire at the next eligible point of any worker, until the next
+// call of add.
 func (p *faultQueue) allowAnyPoint() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, w := range p.pending {
-		w.anywhere = true
-	}
+	p.anywhere = true
 }
 
 func (p *faultQueue) clear() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.pending = nil
+	p.planned = nil
 }
 
-func (p *faultQueue) remaining() (remaining []faults.Fault) {
+func (p *faultQueue) remaining() []faults.Fault {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, w := range p.pending {
-		remaining = append(remaining, w.Fault)
-	}
-	return remaining
+	return p.planned.Pending()
 }
 
 // outcome is the effect of faults on an operation.

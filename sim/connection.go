@@ -37,15 +37,15 @@ func (c *connection) Exchange(m port.Message) error {
 
 func (c *connection) Poll(point string, apply func()) error {
 	w, t := c.begin()
-	occurrence, poll := w.countHit(t, point), call{w, t, database, port.Message{Point: point}}
-	if w.inject(t, point, occurrence, faults.Before) || poll.unreachable() {
+	due, poll := w.countHit(t, point), call{w, t, database, port.Message{Point: point}}
+	if w.inject(t, due, faults.Before) || poll.unreachable() {
 		return fmt.Errorf("%s: %w", lostRequest, store.ErrUnknownOutcome)
 	}
 	apply()
-	if w.inject(t, point, occurrence, faults.Unanswered) || poll.unreachable() {
+	if w.inject(t, due, faults.Unanswered) || poll.unreachable() {
 		return fmt.Errorf("%s: %w", lostReply, store.ErrUnknownOutcome)
 	}
-	w.inject(t, point, occurrence, faults.After)
+	w.inject(t, due, faults.After)
 	return nil
 }
 

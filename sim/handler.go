@@ -71,12 +71,12 @@ func (h *simulatedHost) Handle(ctx context.Context, attempt observe.Attempt, han
 		process: h.process, inst: h.inst, id: attempt.Event, topic: attempt.Topic, group: attempt.Group,
 		delivery: attempt.Delivery, attempt: attempt.Number, task: w.current.id, context: ctx,
 	}
-	occurrence := w.countHit(w.current, protocol.HandlerStart)
-	w.inject(w.current, protocol.HandlerStart, occurrence, faults.Before)
+	due := w.countHit(w.current, protocol.HandlerStart)
+	w.inject(w.current, due, faults.Before)
 	w.record(r.event(journal.HandlerStarted, ""))
 	w.handlers = append(w.handlers, r)
 	defer w.removeHandler(r)
-	w.inject(w.current, protocol.HandlerStart, occurrence, faults.After)
+	w.inject(w.current, due, faults.After)
 	ended := false
 	defer func() {
 		if !ended && !h.inst.dead { // a panic or runtime.Goexit
@@ -113,11 +113,11 @@ func (r *handlerRun) effect(name, key string) *journal.Effect {
 
 func (r *handlerRun) end(errText string) {
 	w := r.process.world
-	occurrence := w.countHit(w.current, protocol.HandlerEnd)
-	w.inject(w.current, protocol.HandlerEnd, occurrence, faults.Before)
+	due := w.countHit(w.current, protocol.HandlerEnd)
+	w.inject(w.current, due, faults.Before)
 	r.watchContext() // it may have been cancelled in this step
 	w.record(r.event(journal.HandlerEnded, errText))
-	w.inject(w.current, protocol.HandlerEnd, occurrence, faults.After)
+	w.inject(w.current, due, faults.After)
 }
 
 // ErrNotInHandler is returned by Effect, Call and Sleep when the context is not that of a handler
@@ -192,8 +192,8 @@ func perform(ctx context.Context, name, key string, receive func(*World) error) 
 		}
 		return err
 	}
-	occurrence := w.countHit(w.current, protocol.Effect)
-	lost := w.inject(w.current, protocol.Effect, occurrence, faults.Before)
+	due := w.countHit(w.current, protocol.Effect)
+	lost := w.inject(w.current, due, faults.Before)
 	w.current.pause()
 	switch {
 	case ctx.Err() != nil:
@@ -204,11 +204,11 @@ func perform(ctx context.Context, name, key string, receive func(*World) error) 
 	if err = receive(w); err == nil {
 		w.record(journal.Event{Kind: journal.EffectPerformed, Process: r.process.index, Task: r.task, Data: r.effect(name, key)})
 	}
-	if w.inject(w.current, protocol.Effect, occurrence, faults.Unanswered) {
+	if w.inject(w.current, due, faults.Unanswered) {
 		err = ErrNoAnswer
 	}
 	w.current.pause()
-	w.inject(w.current, protocol.Effect, occurrence, faults.After)
+	w.inject(w.current, due, faults.After)
 	return err
 }
 

@@ -8,53 +8,38 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// hitCount is how often an injection point was hit, by one process and by all.
-type hitCount struct{ process, total int }
+// dueFaults are the faults planned for one hit of an injection point, at any position.
+type dueFaults []*faultspec.Planned[faults.Fault]
 
-// countHit counts a hit of the injection point. It returns zero if no fault is pending there.
-func (w *World) countHit(t *task, point string) hitCount {
-	if !slices.ContainsFunc(w.pending, func(f faults.Fault) bool { return f.Point == point }) {
-		return hitCount{}
-	}
-	t.process.counts[point]++
-	w.counts[point]++
-	if slices.Contains(w.journal.Processes, faults.AnyProcess) { // a process is named "any"
-		if t.process.name != faults.AnyProcess {
-			return hitCount{process: t.process.counts[point]}
-		}
-		return hitCount{total: t.process.counts[point]}
-	}
-	return hitCount{t.process.counts[point], w.counts[point]}
+// countHit counts a hit of the injection point. Counts go on across restarts of a process.
+func (w *World) countHit(t *task, point string) dueFaults {
+	return w.faults.Due(func(f *faults.Fault) bool {
+		return f.Point == point && (f.Process == t.process.name ||
+			f.Process == faults.AnyProcess && !slices.Contains(w.journal.Processes, faults.AnyProcess)) // unless one has that name
+	})
 }
 
-func (r hitCount) matches(f faults.Fault, process string) bool {
-	if f.Process == faults.AnyProcess {
-		return f.Occurrence == r.total
-	}
-	return f.Process == process && f.Occurrence == r.process
+func (w *World) hasPendingFaults() bool {
+	return slices.ContainsFunc(w.faults, func(p *faultspec.Planned[faults.Fault]) bool { return !p.Done })
 }
 
 // callFaults change how a server handles a call. They do not fire at other injection points.
 var callFaults = []faults.Kind{faults.Conflict, faults.Gap, faults.Late, faults.Torn, faults.Apart, faults.Stale, faults.PartialBatch}
 
-// inject applies the faults planned for this point and position; of callFaults, only those allowed.
+// inject applies the due faults of this position; of callFaults, only those allowed.
 // It reports whether the in-flight message is lost. If the process is killed it does not return.
-func (w *World) inject(t *task, point string, occurrence hitCount, position faults.Position, allowed ...faults.Kind) (lost bool) {
-	for occurrence != (hitCount{}) {
-		i := slices.IndexFunc(w.pending, func(f faults.Fault) bool {
-			return f.Point == point && f.Position == position && occurrence.matches(f, t.process.name) &&
-				(slices.Contains(allowed, f.Kind) || !slices.Contains(callFaults, f.Kind))
-		})
-		if i < 0 {
-			return lost
+func (w *World) inject(t *task, due dueFaults, position faults.Position, allowed ...faults.Kind) (lost bool) {
+	for _, p := range due {
+		kind := p.Fault.Kind
+		if !p.Done && p.Fault.Position == position && (slices.Contains(allowed, kind) || !slices.Contains(callFaults, kind)) {
+			p.Done = true
+			w.recordFault(t, p.Fault)
+			lost = w.applyFault(t, p.Fault) || lost
 		}
-		fault := w.pending[i]
-		w.pending = slices.Delete(w.pending, i, i+1)
-		w.recordFault(t, fault)
-		lost = w.applyFault(t, fault) || lost
 	}
 	return lost
 }

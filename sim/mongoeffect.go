@@ -25,8 +25,8 @@ func DocumentEffect(ctx context.Context, key string, insert func(bson.D) error) 
 	}
 	w := r.process.world
 	w.panicInBubble("DocumentEffect")
-	occurrence := w.countHit(w.current, protocol.Effect)
-	if w.inject(w.current, protocol.Effect, occurrence, faults.Before) {
+	due := w.countHit(w.current, protocol.Effect)
+	if w.inject(w.current, due, faults.Before) {
 		return ErrNoAnswer
 	}
 	err = insert(bson.D{
@@ -35,10 +35,10 @@ func DocumentEffect(ctx context.Context, key string, insert func(bson.D) error) 
 		{Key: "delivery", Value: r.delivery},
 		{Key: "attempt", Value: int64(r.attempt)},
 	})
-	if w.inject(w.current, protocol.Effect, occurrence, faults.Unanswered) {
+	if w.inject(w.current, due, faults.Unanswered) {
 		err = ErrNoAnswer
 	}
-	w.inject(w.current, protocol.Effect, occurrence, faults.After)
+	w.inject(w.current, due, faults.After)
 	return err
 }
 

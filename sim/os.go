@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 	"github.com/fencepost-sim/fencepost/sim/internal/port"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -15,7 +16,7 @@ import (
 
 // PointProcessStart is the injection point before the main function of World.Go. A clock that is
 // set there is wrong from the first instruction.
-const PointProcessStart = "process.start"
+const PointProcessStart = faultspec.ProcessStart
 
 // link implements simos.Link.
 type link struct{ connection }
@@ -36,22 +37,22 @@ func (l *link) Send(point, what string, deliver func(simos.Transit)) (err error)
 		c := call{w, t, externalPeer, port.Message{Point: point, Kind: what}}
 		c.issue()
 		t.sending = true
-		occurrence := w.countHit(t, point)
-		lost := w.inject(t, point, occurrence, faults.Before) || slices.Contains(w.refusals, point)
+		due := w.countHit(t, point)
+		lost := w.inject(t, due, faults.Before) || slices.Contains(w.refusals, point)
 		if fault, fired := l.Injected(faults.HalfOpen); fired {
 			err = simos.HalfOpen(fault.Span)
 		} else if !lost {
 			_, split := l.Injected(faults.SplitPacket)
 			deliver(simos.Transit{Delay: t.delay, Split: split})
 			c.applied(0, nil)
-			lost = w.inject(t, point, occurrence, faults.Unanswered)
+			lost = w.inject(t, due, faults.Unanswered)
 		}
 		errText := ""
 		if lost {
 			err, errText = ErrNoAnswer, "the connection was reset"
 		}
 		c.reply(journal.Answered, 0, errText)
-		w.inject(t, point, occurrence, faults.After)
+		w.inject(t, due, faults.After)
 	})
 	return err
 }

@@ -59,7 +59,7 @@ func (w *World) digestFault(fault faults.Fault) {
 }
 
 func (w *World) endsEarly() bool {
-	if w.isKnown == nil || len(w.pending) > 0 || w.closing {
+	if w.isKnown == nil || w.closing || w.hasPendingFaults() {
 		return false
 	}
 	future, complete := w.stateDigest()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/backend"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 	"github.com/fencepost-sim/fencepost/sim/internal/port"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -119,13 +120,13 @@ func (c *relayConn) next() {
 
 func (c *relayConn) exchange() {
 	w, t := c.owner.begin()
-	r, occurrence := c.queue[0], hitCount{}
+	r, due := c.queue[0], dueFaults(nil)
 	r.call = call{w, t, externalPeer, port.Message{Point: r.Point, Kind: r.Text}}
 	if t.callerStack, t.sending = r.callerStack, true; r.Point != "" {
 		r.call.issue()
-		occurrence = w.countHit(t, r.Point)
+		due = w.countHit(t, r.Point)
 	}
-	if lost := c.roundTrip(r, occurrence); lost != "" {
+	if lost := c.roundTrip(r, due); lost != "" {
 		r.errText, c.held = lost, nil
 		c.socket.End(true)
 		c.endSession()
@@ -134,7 +135,7 @@ func (c *relayConn) exchange() {
 	}
 	if r.Point != "" {
 		r.call.reply(journal.Answered, 0, r.errText)
-		c.inject(r, occurrence, faults.After)
+		c.inject(due, faults.After)
 	}
 	if r.stage == replied {
 		w.wakes = append(w.wakes, wake{c.owner.inst, c.deliver, true})
@@ -144,9 +145,9 @@ func (c *relayConn) exchange() {
 const clientGone = "the client has closed the connection"
 
 // roundTrip returns why there is no reply, or "".
-func (c *relayConn) roundTrip(r *relayed, occurrence hitCount) (lost string) {
+func (c *relayConn) roundTrip(r *relayed, due dueFaults) (lost string) {
 	w, t := c.owner.begin()
-	if c.inject(r, occurrence, faults.Before) {
+	if c.inject(due, faults.Before) {
 		return lostRequest
 	}
 	r.stage = inTransit
@@ -163,7 +164,7 @@ func (c *relayConn) roundTrip(r *relayed, occurrence hitCount) (lost string) {
 		return clientGone
 	case r.stage != replied:
 		return lostConnection
-	case c.inject(r, occurrence, faults.Unanswered):
+	case c.inject(due, faults.Unanswered):
 		return lostReply
 	}
 	for until := w.now + c.delay(t); w.now < until; {
@@ -180,22 +181,21 @@ func (c *relayConn) delay(t *task) time.Duration {
 }
 
 // inject is World.inject plus the store's own failover.
-func (c *relayConn) inject(r *relayed, occurrence hitCount, position faults.Position) (lost bool) {
+func (c *relayConn) inject(due dueFaults, position faults.Position) (lost bool) {
 	w, t := c.owner.begin()
-	i := slices.IndexFunc(w.pending, func(f faults.Fault) bool {
-		return f.Kind == c.relay.failover && f.Point == r.Point && f.Position == position &&
-			occurrence.matches(f, t.process.name)
+	i := slices.IndexFunc(due, func(p *faultspec.Planned[faults.Fault]) bool {
+		return p.Fault.Kind == c.relay.failover && p.Fault.Position == position
 	})
 	if i >= 0 {
-		fault := w.pending[i]
-		w.pending = slices.Delete(w.pending, i, i+1)
+		fault := due[i].Fault
+		due[i].Done = true
 		w.recordFault(t, fault)
 		c.relay.use(func() {
 			c.relay.Disconnect()
 			c.relay.store.Failover(fault)
 		})
 	}
-	return w.inject(t, r.Point, occurrence, position) || i >= 0
+	return w.inject(t, due, position) || i >= 0
 }
 
 func (c *relayConn) arrive() {

@@ -56,7 +56,7 @@ func (w *World) Go(name string, main Main) *Process {
 			})
 		}
 		ctx, inst := p.userGoroutines().Context, p.instance
-		w.inject(w.current, PointProcessStart, w.countHit(w.current, PointProcessStart), faults.Before)
+		w.inject(w.current, w.countHit(w.current, PointProcessStart), faults.Before)
 		exit := w.current.start(func() {
 			inst.os.Run(func() { inst.os.Main(func() { err = main(ctx, p) }) })
 		}, func() {})

@@ -170,28 +170,18 @@ func (f *Fault) validate(spec *faultspec.Spec) error {
 	return nil
 }
 
-// plannedFault is a fault with its match count.
-type plannedFault struct {
-	Fault
-	seen  int
-	fired bool
-}
+type plannedFault = faultspec.Planned[Fault]
 
 // Unstruck returns the planned faults that have not fired yet, in plan order.
-func (s *Server) Unstruck() (faults []Fault) {
+func (s *Server) Unstruck() []Fault {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, f := range s.faults {
-		if !f.fired {
-			faults = append(faults, f.Fault)
-		}
-	}
-	return faults
+	return s.faults.Pending()
 }
 
 // markFired records and reports that the fault fired. The caller holds the lock.
 func (s *Server) markFired(f *plannedFault, command string) {
-	f.fired = true
+	f.Done = true
 	s.onFault(f.Fault, command)
 }
 
@@ -200,8 +190,11 @@ func (s *Server) markFired(f *plannedFault, command string) {
 func (s *Server) scheduleFaults(faults []Fault) {
 	s.startedAt = s.now()
 	for _, f := range faults {
-		planned := &plannedFault{Fault: f}
-		s.faults = append(s.faults, planned)
+		occurrence, count := f.Occurrence, f.Count
+		if f.timed() {
+			occurrence, count = 1, All
+		}
+		planned := s.faults.Add(f, occurrence, count)
 		if f.Kind == StepDown && f.Command == "" {
 			s.afterFunc(f.After, func() { s.injectStepDown(planned, "") })
 		}
@@ -215,16 +208,15 @@ func (s *Server) injectStepDown(f *plannedFault, command string) {
 		return
 	}
 	s.markFired(f, command)
-	s.stepDown(set.Primary().Member(), f.For)
+	s.stepDown(set.Primary().Member(), f.Fault.For)
 }
 
-// due counts a match and reports whether the fault fires for it.
-func (f *plannedFault) due(elapsed time.Duration) bool {
-	f.seen++
-	if f.For > 0 && f.Kind != StepDown {
-		return elapsed >= f.After && elapsed < f.After+f.For
-	}
-	return f.seen >= f.Occurrence && (f.Count == All || f.seen < f.Occurrence+f.Count)
+// timed reports whether the fault fires during a span of time, instead of by occurrence.
+func (f *Fault) timed() bool { return f.For > 0 && f.Kind != StepDown }
+
+// applies reports whether the fault covers the collection at this time since the server's start.
+func (f *Fault) applies(collection string, elapsed time.Duration) bool {
+	return (f.Collection == "" || f.Collection == collection) && (!f.timed() || elapsed >= f.After && elapsed < f.After+f.For)
 }
 
 // housekeepingCommands are sent by drivers for monitoring and cleanup.
@@ -238,12 +230,12 @@ func (r *request) dueFault() (due *Fault) {
 	if r.name == "getMore" {
 		collection, _ = r.value("collection").(string)
 	}
-	for _, f := range r.faults {
-		matches := f.Command == r.name || f.Command == AnyCommand && !slices.Contains(housekeepingCommands, r.name)
-		if f.Kind == DropNotifications || !matches || f.Collection != "" && f.Collection != collection || !f.due(r.now().Sub(r.startedAt)) {
-			continue
-		}
-		if f.Kind == StepDown {
+	matches := func(f *Fault) bool {
+		named := f.Command == r.name || f.Command == AnyCommand && !slices.Contains(housekeepingCommands, r.name)
+		return f.Kind != DropNotifications && named && f.applies(collection, r.now().Sub(r.startedAt))
+	}
+	for _, f := range r.faults.Due(matches) {
+		if f.Fault.Kind == StepDown {
 			r.injectStepDown(f, r.name)
 		} else if due == nil {
 			r.markFired(f, r.name)
@@ -283,15 +275,14 @@ func (t *lossyStream) NextEvent() (bson.D, error) {
 }
 
 // dropsEvent reports whether a fault drops the event. The caller holds the lock.
-func (s *Server) dropsEvent(event bson.D) (dropped bool) {
+func (s *Server) dropsEvent(event bson.D) bool {
 	namespace, _ := find(event, "ns")
 	d, _ := namespace.(bson.D)
-	collection, _ := find(d, "coll")
-	for _, f := range s.faults {
-		if f.Kind == DropNotifications && (f.Collection == "" || f.Collection == collection) && f.due(0) && !dropped {
-			s.markFired(f, "")
-			dropped = true
-		}
+	coll, _ := find(d, "coll")
+	collection, _ := coll.(string)
+	due := s.faults.Due(func(f *Fault) bool { return f.Kind == DropNotifications && f.applies(collection, 0) })
+	if len(due) > 0 {
+		s.markFired(due[0], "")
 	}
-	return dropped
+	return len(due) > 0
 }

@@ -28,6 +28,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
@@ -88,7 +89,7 @@ type Server struct {
 	cursors      map[int64]*cursor
 	lastCursor   int64
 	failPoints   []*failPoint
-	faults       []*plannedFault
+	faults       faultspec.Matcher[Fault]
 	timers       []*time.Timer
 	ttlInterval  time.Duration // between passes of the TTL monitor
 	ttlTicker    *time.Ticker  // nil until Serve
