@@ -204,7 +204,7 @@ func read(root, name string) (*file, error) {
 	return &file{path: name, source: string(source), tree: tree, positions: positions.File(tree.Package)}, nil
 }
 
-// activeVariable names the variable that holds the number of the active mutation in each mutated package.
+// activeVariable holds the number of the active mutation in each mutated package.
 const activeVariable = "chosenMutation"
 
 // activationFile returns the source file that declares that variable.

@@ -76,8 +76,8 @@ func (s *Score) add(one mutantResult) {
 	}
 }
 
-// dropUnbuilt removes the mutants that could not be built from the score. That includes survivors of the
-// simulation that "go test" rejects because it runs "go vet".
+// dropUnbuilt removes the mutants that could not be built from the score. That includes survivors
+// of the simulation that "go test" rejects because it runs "go vet".
 func (s *Score) dropUnbuilt(all, built []operators.Mutant) {
 	for _, one := range all {
 		if !slices.ContainsFunc(built, func(m operators.Mutant) bool { return m.Name == one.Name }) {

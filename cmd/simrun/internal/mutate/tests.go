@@ -180,8 +180,8 @@ func (t *test) command(ctx context.Context, mutant string, args ...string) *exec
 	return command
 }
 
-// firstGroupDuration is the total duration of the tests in the first process. It quadruples with each further
-// process.
+// firstGroupDuration is the total duration of the tests in the first process. It quadruples with
+// each further process.
 const firstGroupDuration = 300 * time.Millisecond
 
 func (t *tests) try(ctx context.Context, one *operators.Mutant, budget time.Duration) (result trials.Result, err error) {
@@ -271,7 +271,8 @@ func (t *tests) isExcluded(one *test) bool {
 	return slices.Contains(t.excluded, one)
 }
 
-// testBudgetFactor scales the budget for tests. The slow ones run last, and few mutants get that far.
+// testBudgetFactor scales the budget for tests. The slow ones run last, and few mutants get that
+// far.
 const testBudgetFactor = 3
 
 // timeoutFactor is how much slower than their baseline tests may run under load.

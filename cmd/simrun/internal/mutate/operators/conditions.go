@@ -33,8 +33,8 @@ func conditions(f *file, node ast.Node, parents []ast.Node) {
 	}
 }
 
-// logicalOperands drops each operand of && and ||, and swaps the two operators. A dropped operand stays in
-// the source, so that its variables are still used.
+// logicalOperands drops each operand of && and ||, and swaps the two operators. A dropped operand
+// stays in the source, so that its variables are still used.
 func (f *file) logicalOperands(n *ast.BinaryExpr) {
 	x, y := f.of(n.X), f.of(n.Y)
 	switch n.Op {
