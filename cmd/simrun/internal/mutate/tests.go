@@ -136,7 +136,9 @@ func (t *tests) testPackages(root string) (selected []operators.Package, err err
 func isTest(file string) bool { return strings.HasSuffix(file, "_test.go") }
 
 // baseline runs each test of a package alone, and records the statements that it covers.
-func (t *tests) baseline(ctx context.Context, source *operators.Source, pkg operators.Package, program string) (found []*test, err error) {
+func (t *tests) baseline(
+	ctx context.Context, source *operators.Source, pkg operators.Package, program string,
+) (found []*test, err error) {
 	folder := filepath.Join(source.Root, filepath.FromSlash(pkg.Folder))
 	list := exec.CommandContext(ctx, program, "-test.list=.")
 	list.Dir = folder
