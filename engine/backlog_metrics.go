@@ -9,44 +9,43 @@ import (
 	"go.opentelemetry.io/otel/metric"
 )
 
-// measureBacklog lets the meter ask for the backlog whenever it collects, until the engine closes.
-//
-// Like OpenTelemetry's own, a meter may let nobody register or unregister while it collects, and
-// what it collects waits for the engine's turn. So both happen without the turn.
-func (e *Engine) measureBacklog() (err error) {
+// A meter may block registration while it collects, as OpenTelemetry's own does, and collecting
+// waits for the engine's turn. So the gauges are registered and unregistered outside the turn.
+
+func (e *Engine) startGauges() (err error) {
 	if e.options.Meter != nil {
-		e.host.GiveWay(func() { e.unmeasure, err = e.registerBacklog() })
+		e.process.Host.GiveWay(func() { e.unregisterGauges, err = e.registerGauges() })
 	}
-	return err
+	if err != nil {
+		return fmt.Errorf("fencepost: Options.Meter: %w", err)
+	}
+	return nil
 }
 
-func (e *Engine) endMeasuring() {
-	if e.options.Meter == nil {
+func (e *Engine) stopGauges() {
+	if e.unregisterGauges == nil {
 		return
 	}
-	e.task("unmeasure", func() {
+	e.process.Go("unmeasure", func() {
 		var err error
-		e.host.GiveWay(func() { err = e.unmeasure() })
-		e.report(err)
+		e.process.Host.GiveWay(func() { err = e.unregisterGauges() })
+		e.process.Report(err)
 	})
 }
 
-func (e *Engine) registerBacklog() (end func() error, err error) {
-	defer func() {
-		if err != nil {
-			err = fmt.Errorf("fencepost: Options.Meter: %w", err)
-		}
-	}()
-	events, err := e.options.Meter.Int64ObservableGauge("fencepost.backlog.events",
-		metric.WithDescription("Events that the group has not done yet, by state, and those that have failed for good."), metric.WithUnit("{event}"))
+// registerGauges makes the meter call Backlog whenever it collects.
+func (e *Engine) registerGauges() (unregister func() error, err error) {
+	events, err := e.options.Meter.Int64ObservableGauge("fencepost.backlog.events", metric.WithUnit("{event}"),
+		metric.WithDescription("Events that the group has not done yet, by state, and those that have failed for good."))
 	if err != nil {
 		return nil, err
 	}
-	age, err := e.options.Meter.Float64ObservableGauge("fencepost.backlog.age",
-		metric.WithDescription("How long the oldest event has been there that has not ended."), metric.WithUnit("s"))
+	age, err := e.options.Meter.Float64ObservableGauge("fencepost.backlog.age", metric.WithUnit("s"),
+		metric.WithDescription("How long the oldest event has been there that has not ended."))
 	if err != nil {
 		return nil, err
 	}
+	labels := e.process.Telemetry.Labels
 	registration, err := e.options.Meter.RegisterCallback(func(ctx context.Context, o metric.Observer) error {
 		all, err := e.Backlog(ctx)
 		for _, b := range all {
@@ -54,11 +53,11 @@ func (e *Engine) registerBacklog() (end func() error, err error) {
 				state string
 				n     int
 			}{{"undiscovered", b.Undiscovered}, {"waiting", b.Waiting}, {"running", b.Running}, {"failed", b.Failed}} {
-				o.ObserveInt64(events, int64(part.n), e.labels(b.Topic, attribute.String("fencepost.state", part.state)))
+				o.ObserveInt64(events, int64(part.n), labels(b.Topic, attribute.String("fencepost.state", part.state)))
 			}
-			o.ObserveFloat64(age, b.Age.Seconds(), e.labels(b.Topic))
+			o.ObserveFloat64(age, b.Age.Seconds(), labels(b.Topic))
 		}
-		if errors.Is(err, ErrClosed) { // it is about to be unregistered
+		if errors.Is(err, ErrClosed) { // the callback is about to be unregistered
 			return nil
 		}
 		return err

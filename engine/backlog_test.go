@@ -332,7 +332,7 @@ func lowerLimit(part any) any {
 		}
 		return changed
 	case int32:
-		if part == engine.MostCounted {
+		if part == engine.MaxBacklogCount {
 			return int32(3)
 		}
 	}

@@ -10,6 +10,11 @@ import (
 // Deprecated: use [Guarantee].
 type Delivery = Guarantee
 
+// MostCounted is where Backlog stops counting.
+//
+// Deprecated: use [MaxBacklogCount].
+const MostCounted = MaxBacklogCount
+
 // The injection points of the protocol.
 //
 // Deprecated: fault plans name points by their text, such as "attempt.claim".

@@ -1,46 +1,47 @@
-// Package engine delivers events, durably and recoverably, on nothing but MongoDB.
+// Package engine is durable event delivery on MongoDB, with consumer groups, ordering and retries.
 //
-//	orders := engine.NewTopic[OrderCreated]("order.created")
+//	orders := engine.NewTopic[Order]("order.created")
 //
 //	eng, err := engine.Open(ctx, engine.Options{Store: mongostore.New(database), ConsumerGroup: "billing"})
 //	...
-//	_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(ctx context.Context, order engine.Event[OrderCreated]) error {
-//		return charge(ctx, order.ID, order.Data) // order.ID is the idempotency key
-//	})
-//	_, err = orders.Publish(ctx, eng, OrderCreated{…})
+//	_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{},
+//		func(ctx context.Context, order engine.Event[Order]) error {
+//			return charge(ctx, order.ID, order.Data) // order.ID is the idempotency key
+//		})
+//	_, err = orders.Publish(ctx, eng, Order{Number: 1})
 //	...
 //	err = eng.Close(ctx)
 //
+// Start with [Open], [Topic.Subscribe] and [Topic.Publish]. [Engine.History] and [Engine.Backlog]
+// show what has happened and what is waiting. Package engine/operate retries, skips and pauses.
+//
 // A publisher stores an event once. Every consumer group that subscribes to its topic gets one
-// delivery of it, and every delivery one or more numbered attempts, each a record in the history
+// delivery of it. A delivery has one or more numbered attempts, each a document in the history
 // collection:
 //
 //	event → delivery (pending) → attempt (pending) → attempt (leased) → handler
 //	      → attempt (success or error) → delivery (success, next attempt, or error)
 //
-// Workers lease attempts, renew the lease while the handler runs, and complete an attempt only with
-// the fencing token that they got with the lease. Whatever a crash leaves behind, any replica of
-// the group repairs: an expired lease is reaped ([CodeWorkerLost]), and five kinds of half-written
-// state are reconciled.
+// A worker leases an attempt, renews the lease while the handler runs, and records the outcome with
+// the lease's fencing token. Any replica of the group recovers from a crash: it fails attempts whose
+// lease has expired ([CodeWorkerLost]), and makes the writes that a dead worker left out.
 //
 // # Guarantees
 //
-// Delivery is at least once unless the subscription asks for at most once. At-least-once delivery
-// cannot know whether an external side effect happened before a machine disappeared: the handler
-// runs again, with the same event ID. Effects that must happen once need a receiver that refuses
-// the second one; see engine/idempotency.
+// Delivery is at least once, unless the subscription asks for [AtMostOnce]. After a crash the engine
+// cannot know whether a handler's side effect happened, so the handler runs again with the same
+// event ID. An effect that must happen once needs a receiver that deduplicates: see package
+// engine/idempotency.
 //
 // A handler's context is cancelled, with [ErrLeaseLost] as its cause, before the lease can pass to
-// another worker. A handler that ignores its context, or a process that is frozen and thawed, can
-// still run beside its successor for a while. No database can prevent that; what it cannot do is
-// record an outcome.
+// another worker. A handler that ignores its context, or whose process was paused, can still overlap
+// with its successor. No database can prevent that. But it cannot record an outcome.
 //
 // # Clocks
 //
-// Every lease is set and compared by the database's clock ($$NOW); a worker measures what is left
-// of its own lease on its monotonic clock, from the moment before it asked. The wall clocks of
-// workers therefore never decide who owns what. Only the publication date of an event comes from
-// its publisher.
+// The database's clock ($$NOW) grants and expires every lease. A worker measures what is left of its
+// lease on its monotonic clock, from just before its request. So the workers' wall clocks never
+// decide who owns what. Only an event's CreatedAt comes from its publisher's clock.
 //
 // # Stored fields
 //
@@ -53,7 +54,7 @@
 //
 //	data, headers, expiresAt
 //	encoding*        client or client-json-tags, if the publisher's client has a registry or options
-//	sequence         its stamp: a cluster time. Absent in legacy events (Pulse before 4.4)
+//	sequence         its stamp, a cluster time. Absent in legacy events (Pulse before 4.4)
 //	firstSequence*   its first stamp, if it was restamped
 //	unsettled*       discovery still has to check that the stamp became visible in time
 //

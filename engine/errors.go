@@ -3,32 +3,34 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/process"
 )
 
 var (
-	// ErrConfiguration is wrapped by every error about an option, a subscription or a topology that
-	// does not fit.
+	// ErrConfiguration is wrapped by every [*ConfigurationError].
 	ErrConfiguration = errors.New("fencepost: configuration")
-	// ErrIndex is wrapped by every error about an index that is missing, different or cannot be
-	// built.
+	// ErrIndex is wrapped by every [*IndexError].
 	ErrIndex = errors.New("fencepost: index")
-	// ErrLeaseLost means that this worker no longer owns what it works on. It is the cause with
-	// which a handler's context is cancelled, and what OnError gets when an outcome was fenced out.
-	ErrLeaseLost = errors.New("fencepost: lease lost")
+	// ErrLeaseLost means that a worker no longer owns its attempt. It is the cause with which the
+	// handler's context is cancelled. Options.OnError gets it when an outcome was fenced out.
+	ErrLeaseLost = process.ErrLeaseLost
 	// ErrClosed is returned by calls on an engine that is closing or closed.
-	ErrClosed = errors.New("fencepost: engine closed")
+	ErrClosed = process.ErrClosed
 )
 
-// ConfigurationError says which option is wrong, and what is allowed. It wraps ErrConfiguration.
+// ConfigurationError reports an invalid option, argument or server topology, and what is allowed.
+// It wraps [ErrConfiguration].
 type ConfigurationError struct {
 	Field   string // for example "Options.LockTimeout"
-	Value   any    // what it was
+	Value   any    // the invalid value
 	Allowed string // for example "at least 30ms"
 }
 
 func (e *ConfigurationError) Error() string {
 	value := fmt.Sprintf("%#v", e.Value)
-	if readable, ok := e.Value.(fmt.Stringer); ok { // a duration, say
+	if readable, ok := e.Value.(fmt.Stringer); ok { // such as a duration
 		value = readable.String()
 	}
 	return fmt.Sprintf("fencepost: %s is %s; allowed: %s", e.Field, value, e.Allowed)
@@ -36,14 +38,14 @@ func (e *ConfigurationError) Error() string {
 
 func (e *ConfigurationError) Unwrap() error { return ErrConfiguration }
 
-// IndexError says which index is wrong. The engine never drops or replaces an index: whoever reads
-// this decides. It wraps ErrIndex and the server's error, if there is one.
+// IndexError reports an index that differs from the expected one, or cannot be built. The engine
+// never drops or replaces an index; that is left to you. It wraps [ErrIndex] and Cause.
 type IndexError struct {
 	Collection string
 	Index      string
 	Expected   string
 	Actual     string
-	Cause      error
+	Cause      error // the server's error, if any
 }
 
 func (e *IndexError) Error() string {
@@ -62,15 +64,31 @@ func (e *IndexError) Unwrap() []error {
 	return []error{ErrIndex, e.Cause}
 }
 
-// The codes that a failed attempt carries in its history record.
+// UndiscoveredError reports that events of a topic may have expired undelivered, because no replica
+// of the group scanned for longer than Options.EventRetention. One process passes it to its
+// Options.OnError. The subscription keeps it in the field "undiscovered".
+type UndiscoveredError struct {
+	ConsumerGroup, Topic string
+	// From and Until bound when the possibly missing events were published, by the database's clock.
+	From, Until time.Time
+}
+
+func (e *UndiscoveredError) Error() string {
+	return fmt.Sprintf("fencepost: events of topic %s that were published from %s to %s may have expired "+
+		"before group %s discovered them: none of its replicas was scanning",
+		e.Topic, e.From.UTC().Format(time.RFC3339), e.Until.UTC().Format(time.RFC3339), e.ConsumerGroup)
+}
+
+// The values of AttemptFailure.Code.
 const (
-	// the handler returned an error, panicked, or could not decode the event
+	// CodeHandlerError means that the handler failed or panicked, or the data could not be decoded.
 	CodeHandlerError = "handler_error"
-	CodeWorkerLost   = "worker_lost" // the worker stopped renewing its lease
-	// the event was removed by retention before the handler could run
+	// CodeWorkerLost means that the worker did not renew its lease in time.
+	CodeWorkerLost = "worker_lost"
+	// CodeEventExpired means that retention removed the event before its handler could run.
 	CodeEventExpired = "event_expired"
-	// a left-over attempt of a delivery that had ended
+	// CodeAlreadyTerminal is for a leftover attempt of a delivery that had already ended.
 	CodeAlreadyTerminal = "delivery_already_terminal"
-	// a left-over attempt whose delivery was removed by retention
+	// CodeDeliveryMissing is for a leftover attempt of a delivery that retention had removed.
 	CodeDeliveryMissing = "delivery_missing"
 )

@@ -1,69 +1,72 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// AttemptStatus is what became of an attempt.
+// AttemptStatus is the state of an attempt.
 type AttemptStatus string
 
 const (
-	// queued, waiting for its retry, or being executed: see LockState
-	AttemptPending AttemptStatus = statusPending
-	// its handler succeeded, and the worker could write so
-	AttemptSuccess AttemptStatus = statusSuccess
-	// it failed, or its worker was lost: see Attempt.Error
-	AttemptError AttemptStatus = statusError
+	// AttemptPending is queued, waiting for its retry, or running: see [LockState].
+	AttemptPending AttemptStatus = "pending"
+	// AttemptSuccess means that the handler succeeded, and its worker recorded that.
+	AttemptSuccess AttemptStatus = "success"
+	// AttemptError means that the handler failed, or its worker was lost: see Attempt.Error.
+	AttemptError AttemptStatus = "error"
 )
 
-// LockState tells pending attempts apart, by the database's clock. It is empty for attempts that
-// have ended.
+// LockState is the state of a pending attempt's lease, by the database's clock. It is empty for
+// attempts that have ended.
 type LockState string
 
 const (
-	LockQueued LockState = "queued" // nobody has leased it
-	LockActive LockState = "active" // a worker is executing it
-	// its worker has stopped renewing the lease; it will be reaped
+	// LockQueued has no lease.
+	LockQueued LockState = "queued"
+	// LockActive is leased to a worker.
+	LockActive LockState = "active"
+	// LockExpired has a lease that was not renewed in time. The attempt will be reaped.
 	LockExpired LockState = "expired"
 )
 
 // HistoryQuery selects attempts. Zero values select everything.
 //
-// The database looks from the newest on, so a query that matches little reads much of a long
-// history. Only EventID has an index of its own.
+// Only EventID has an index of its own. Other queries scan from the newest attempt on, so one that
+// matches little reads much of a long history.
 type HistoryQuery struct {
 	Topic         string
 	EventID       string
-	ConsumerGroup string // any group's, not only the engine's own
+	ConsumerGroup string // any group, not only the engine's own
 	Status        AttemptStatus
 	LockState     LockState // selects pending attempts, whatever Status says
 	From, To      time.Time // of the creation of the attempt, both inclusive, in whole milliseconds
-	// After continues where a page ended: its Next.
+	// After is the Next of the previous page.
 	After string
-	// Limit is how many attempts a page has. Default 100, at most 500.
+	// Limit is the page size. Default 100, at most 500.
 	Limit int
 }
 
-// HistoryPage is a part of the answer, the newest attempts first.
+// HistoryPage is one page of attempts, newest first.
 //
-// They are in the order of their IDs, which are UUIDv7 of the workers that created them: workers
-// whose clocks differ can make attempts of the same moment stand in another order than that of
-// CreatedAt. Paging neither repeats nor omits one that was there when it began.
+// They are ordered by ID, a UUIDv7 of the process that created them. With clock skew that order can
+// differ from that of CreatedAt. Paging neither repeats nor omits an attempt that existed when it
+// began.
 type HistoryPage struct {
 	Attempts []Attempt
 	Next     string // for HistoryQuery.After; empty on the last page
 }
 
-// Attempt is a record of the history. Dates are the database's; those that the attempt does not
-// have yet are zero.
+// Attempt is one numbered try of a delivery. Times are by the database's clock, and zero until set.
 type Attempt struct {
 	ID            string
 	DeliveryID    string
@@ -92,41 +95,38 @@ type Attempt struct {
 
 // AttemptFailure says why an attempt failed.
 type AttemptFailure struct {
-	Code    string // CodeHandlerError and its like
-	Name    string // the Go type of the error, or what happened
+	Code    string // one of the Code constants, such as CodeHandlerError
+	Name    string // the Go type of the error, or a name such as "panic"
 	Message string
 	Stack   string // of a panic: package, file and line
 }
 
-// History finds attempts. It reads from the primary, and what a majority of the members has. The
-// error of a wrong query is a *ConfigurationError.
+// History returns a page of the attempts that match the query. It reads majority-committed data from
+// the primary. An invalid query returns a [*ConfigurationError].
 func (e *Engine) History(ctx context.Context, query HistoryQuery) (page HistoryPage, err error) {
-	e.host.Enter(func() { page, err = e.history(ctx, query) })
+	e.process.Host.Enter(func() { page, err = e.history(ctx, query) })
 	return page, err
 }
 
 const (
-	usualPage   = 100
-	largestPage = 500
+	defaultPageSize = 100
+	maxPageSize     = 500
 )
 
 func (e *Engine) history(ctx context.Context, query HistoryQuery) (HistoryPage, error) {
-	if e.closing {
+	if e.process.Closing {
 		return HistoryPage{}, ErrClosed
 	}
-	limit := query.Limit
-	if limit == 0 {
-		limit = usualPage
-	}
-	if limit < 1 || limit > largestPage {
-		return HistoryPage{}, &ConfigurationError{"HistoryQuery.Limit", query.Limit, fmt.Sprintf("1 to %d", largestPage)}
+	limit := cmp.Or(query.Limit, defaultPageSize)
+	if limit < 1 || limit > maxPageSize {
+		return HistoryPage{}, &ConfigurationError{"HistoryQuery.Limit", query.Limit, fmt.Sprintf("1 to %d", maxPageSize)}
 	}
 	filter, err := query.filter()
 	if err != nil {
 		return HistoryPage{}, err
 	}
-	reply, err := e.run(ctx, store.Command{
-		Point: protocol.HistoryFind, Kind: store.Find, Collection: e.collections.history,
+	reply, err := e.process.Run(ctx, store.Command{
+		Point: protocol.HistoryFind, Kind: store.Find, Collection: e.process.Commands.History,
 		Filter: filter, Projection: attemptFields,
 		Sort:  bson.D{is("_id", int32(-1))},
 		Limit: int64(limit) + 1,
@@ -136,7 +136,7 @@ func (e *Engine) history(ctx context.Context, query HistoryQuery) (HistoryPage, 
 	}
 	var page HistoryPage
 	for _, found := range reply.Documents[:min(limit, len(reply.Documents))] {
-		page.Attempts = append(page.Attempts, publicAttempt(found))
+		page.Attempts = append(page.Attempts, decodeAttempt(found))
 	}
 	if len(reply.Documents) > limit {
 		page.Next = page.Attempts[limit-1].ID
@@ -157,14 +157,15 @@ func (q HistoryQuery) filter() (filter bson.D, err error) {
 	default:
 		return nil, &ConfigurationError{"HistoryQuery.Status", q.Status, `"pending", "success" or "error"`}
 	}
+	pending := is("status", lifecycle.Pending)
 	switch q.LockState {
 	case "":
 	case LockQueued:
-		filter = append(filter, is("status", statusPending), is("lockedUntil", absent))
+		filter = append(filter, pending, is("lockedUntil", bson.D{is("$exists", false)}))
 	case LockActive:
-		filter = append(filter, is("status", statusPending), is("$expr", bson.D{is("$gt", bson.A{"$lockedUntil", "$$NOW"})}))
+		filter = append(filter, pending, is("$expr", bson.D{is("$gt", bson.A{"$lockedUntil", "$$NOW"})}))
 	case LockExpired:
-		filter = append(filter, is("status", statusPending), is("lockedUntil", present), isOver)
+		filter = append(filter, pending, is("lockedUntil", bson.D{is("$exists", true)}), lifecycle.LeaseExpired)
 	default:
 		return nil, &ConfigurationError{"HistoryQuery.LockState", q.LockState, `"queued", "active" or "expired"`}
 	}
@@ -184,20 +185,12 @@ func (q HistoryQuery) filter() (filter bson.D, err error) {
 	return filter, nil
 }
 
-// attemptFields are the fields of a record, and the database's time, by which its lock state is
-// told.
-var attemptFields = func() bson.D {
-	fields := bson.D{is("now", "$$NOW")}
-	for _, name := range []string{
-		"deliveryId", "eventId", "consumerGroup", "topic", "attempt", "status", "createdAt", "nextAttemptAt", "lockOwner", "lockToken",
-		"startedAt", "lockedAt", "lockedUntil", "heartbeatAt", "endedAt", "durationMs", "error", "expiresAt",
-	} {
-		fields = append(fields, is(name, int32(1)))
-	}
-	return fields
-}()
+// attemptFields includes the database's time, from which the lock state follows.
+var attemptFields = append(bson.D{is("now", "$$NOW")}, lifecycle.Ascending(
+	"deliveryId", "eventId", "consumerGroup", "topic", "attempt", "status", "createdAt", "nextAttemptAt", "lockOwner",
+	"lockToken", "startedAt", "lockedAt", "lockedUntil", "heartbeatAt", "endedAt", "durationMs", "error", "expiresAt")...)
 
-func publicAttempt(found bson.D) Attempt {
+func decodeAttempt(found bson.D) Attempt {
 	text := func(key string) string { return document.Text(found, key) }
 	date := func(key string) time.Time {
 		if at, ok := document.Get(found, key).(bson.DateTime); ok {
@@ -205,18 +198,19 @@ func publicAttempt(found bson.D) Attempt {
 		}
 		return time.Time{}
 	}
+	integer := func(key string) int64 { return document.Integer(document.Get(found, key)) }
 	attempt := Attempt{
 		ID: text("_id"), DeliveryID: text("deliveryId"), EventID: text("eventId"), ConsumerGroup: text("consumerGroup"),
-		Topic: text("topic"), Number: int(document.Integer(document.Get(found, "attempt"))), Status: AttemptStatus(text("status")),
+		Topic: text("topic"), Number: int(integer("attempt")), Status: AttemptStatus(text("status")),
 		CreatedAt: date("createdAt"), NextAttemptAt: date("nextAttemptAt"),
-		LockOwner: text("lockOwner"), LockToken: text("lockToken"),
-		StartedAt: date("startedAt"), LockedAt: date("lockedAt"), LockedUntil: date("lockedUntil"), HeartbeatAt: date("heartbeatAt"),
-		EndedAt: date("endedAt"), Duration: time.Duration(document.Integer(document.Get(found, "durationMs"))) * time.Millisecond,
-		ExpiresAt: date("expiresAt"),
+		LockOwner: text("lockOwner"), LockToken: text("lockToken"), StartedAt: date("startedAt"),
+		LockedAt: date("lockedAt"), LockedUntil: date("lockedUntil"), HeartbeatAt: date("heartbeatAt"),
+		EndedAt: date("endedAt"), Duration: time.Duration(integer("durationMs")) * time.Millisecond, ExpiresAt: date("expiresAt"),
 	}
 	if failure, ok := document.Get(found, "error").(bson.D); ok {
 		attempt.Error = &AttemptFailure{
-			document.Text(failure, "code"), document.Text(failure, "name"), document.Text(failure, "message"), document.Text(failure, "stack"),
+			Code: document.Text(failure, "code"), Name: document.Text(failure, "name"),
+			Message: document.Text(failure, "message"), Stack: document.Text(failure, "stack"),
 		}
 	}
 	switch {

@@ -1,140 +1,134 @@
 package engine
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
-	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.opentelemetry.io/otel/trace"
 
-	"github.com/fencepost-sim/fencepost/engine/internal/payload"
-	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/engine/internal/publisher"
+	"github.com/fencepost-sim/fencepost/engine/internal/telemetry"
+	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
 )
 
-// publishTries bounds how often one publication is sent while its outcome is unknown.
-const publishTries = 3
+// PublishOptions configures one publication.
+type PublishOptions struct {
+	// Headers are passed to handlers as Event.Headers.
+	Headers map[string]string
+	// Key makes the publication idempotent. While the topic has an event with this key (see
+	// Options.EventRetention), publishing again stores nothing and returns the same ID, even if the
+	// data differs. Never reuse a key for another event. Default: none.
+	Key string
+}
 
-// publish stores an event by an upsert, since only an update can have the server stamp it
-// ($currentDate): the sequence orders the events of a topic by the database's clock, whatever the
-// publishers' clocks say.
-func (e *Engine) publish(ctx context.Context, topic string, data any, headers map[string]string) (string, error) {
-	if e.refuses(ctx) {
-		return "", ErrClosed
+// Publish stores an event and returns its ID. After a nil error the event is durable, and every
+// subscribed group gets it. If ctx belongs to a transaction of the store's client, the event is
+// stored if and only if that commits.
+//
+// If the outcome of the write is unknown, as after a lost connection, Publish resends the event
+// under the same ID, which cannot store it twice. If it still fails, the event may or may not be
+// stored. Publishing again then creates a second event, unless it has a PublishOptions.Key.
+func (t Topic[T]) Publish(ctx context.Context, e *Engine, data T, options ...PublishOptions) (id string, err error) {
+	if err := t.validate(); err != nil {
+		return "", err
 	}
-	id := e.host.NewID()
-	fields := e.eventFields(topic, data, headers)
-	if e.inTransaction(ctx) {
-		return id, e.publishInTransaction(ctx, id, fields)
+	headers, key := map[string]string{}, ""
+	for _, option := range options {
+		maps.Copy(headers, option.Headers)
+		key = cmp.Or(option.Key, key)
 	}
-	sent := e.host.Monotonic()
-	stored, err := e.storeEvent(ctx, id, fields)
+	ctx, span := e.process.Telemetry.StartPublish(ctx, t.name, headers)
+	defer func() { endSpan(span, err) }()
+	message, err := e.encode(t.name, data, headers, key)
 	if err != nil {
 		return "", err
 	}
-	if !stored.stamp.IsZero() && e.written(sent, stored.at).IsLate(stored.stamp) {
-		if err := e.restamp(ctx, id, stored.stamp); err != nil {
-			return "", err
+	e.process.Host.Enter(func() { id, err = e.publisher.Publish(ctx, t.name, message) })
+	e.observePublication(ctx, t.name, id, err)
+	return id, err
+}
+
+// Message is one event of [Topic.PublishAll].
+type Message[T any] struct {
+	Data    T
+	Headers map[string]string
+	Key     string // see PublishOptions.Key
+}
+
+// PublishAll stores many events, with one command per thousand, and returns their IDs in the order
+// of the messages. An ordered topic delivers them in that order, unless one command takes longer
+// than five seconds: then its first events can come last.
+//
+// It is not atomic, unless ctx belongs to a transaction. With an error it returns the IDs of the
+// leading messages that are certainly stored. Each of the others may or may not be. Like Publish,
+// it resends events while the outcome of a write is unknown.
+func (t Topic[T]) PublishAll(ctx context.Context, e *Engine, messages []Message[T]) (ids []string, err error) {
+	if err := t.validate(); err != nil {
+		return nil, err
+	}
+	traceHeaders := map[string]string{}
+	ctx, span := e.process.Telemetry.StartPublish(ctx, t.name, traceHeaders)
+	defer func() { endSpan(span, err) }()
+	encoded := make([]publisher.Message, len(messages))
+	for i, message := range messages {
+		headers := map[string]string{}
+		maps.Copy(headers, message.Headers)
+		maps.Copy(headers, traceHeaders) // replaces those of a forwarded event, as Publish does
+		if encoded[i], err = e.encode(t.name, message.Data, headers, message.Key); err != nil {
+			return nil, fmt.Errorf("%w (message %d of %d)", err, i+1, len(messages))
 		}
 	}
-	e.telemetry.published.Add(ctx, 1, e.labels(topic))
-	if subscribed := e.subscriptions.find(topic); subscribed != nil {
-		e.news.announce(subscribed, id)
+	e.process.Host.Enter(func() { ids, err = e.publisher.PublishAll(ctx, t.name, encoded) })
+	for _, id := range ids {
+		e.observePublication(ctx, t.name, id, nil)
 	}
-	return id, nil
+	for range messages[len(ids):] {
+		e.observePublication(ctx, t.name, "", err)
+	}
+	return ids, err
 }
 
-// refuses tells whether it is too late to publish. A handler that Close waits for may finish its
-// work, and what it publishes belongs to it.
-func (e *Engine) refuses(ctx context.Context) bool {
-	return e.closing && !e.inHandler(ctx) || e.context.Err() != nil
+// A MongoDB document has at most 16 MiB. An event needs room for the fields that discovery adds
+// later: one without it could not be restamped, and would block its topic.
+const (
+	maxDataSize  = 16<<20 - 16<<10
+	maxEventSize = 16<<20 - 8<<10 // of data, headers and topic together
+)
+
+// encode also checks the size of the event.
+func (e *Engine) encode(topic string, data any, headers map[string]string, key string) (publisher.Message, error) {
+	encoded, err := e.codec.Encode(data)
+	if err != nil {
+		return publisher.Message{}, fmt.Errorf("fencepost: topic %s: data cannot be stored as BSON: %w", topic, err)
+	}
+	message := publisher.Message{Data: encoded, Headers: headers, Key: key, Size: len(topic) + len(encoded.Value)}
+	for _, name := range slices.Sorted(maps.Keys(headers)) {
+		message.Size += len(name) + len(headers[name]) + 7 // type, length and two terminators
+	}
+	const advice = "at most %d bytes of BSON; store large content elsewhere, and publish a reference"
+	switch {
+	case len(encoded.Value) > maxDataSize:
+		return message, &ConfigurationError{"data", len(encoded.Value), fmt.Sprintf(advice, maxDataSize)}
+	case message.Size > maxEventSize:
+		return message, &ConfigurationError{"data, headers and topic", message.Size, fmt.Sprintf(advice, maxEventSize)}
+	}
+	return message, nil
 }
 
-func (e *Engine) inTransaction(ctx context.Context) bool {
-	s, can := e.store.(store.Transactional)
-	return can && s.InTransaction(ctx)
+// observePublication shows a simulation the result that the caller gets.
+func (e *Engine) observePublication(ctx context.Context, topic, id string, err error) {
+	if e.observer != nil {
+		e.observer.Published(observe.Publication{Event: id, Topic: topic, InTransaction: e.process.InTransaction(ctx)}, err)
+	}
 }
 
-// publishInTransaction adds an event to the caller's transaction. It is not sent again: after an
-// error the whole transaction is for the caller to repeat. Discovery looks after its stamp.
-func (e *Engine) publishInTransaction(ctx context.Context, id string, fields bson.D) error {
-	filter, update := storing(id, unsettled(fields))
-	_, err := e.run(ctx, store.Command{
-		Point: protocol.Publish, Kind: store.Update, Collection: e.collections.events,
-		Filter: filter, Update: update, Upsert: true,
-	})
-	return err
-}
-
-// storing is the upsert that stores an event, unless it is stored.
-func storing(id string, fields bson.D) (filter, update bson.D) {
-	return bson.D{is("_id", id), is("sequence", absent)}, bson.D{is("$setOnInsert", fields), stampNow}
-}
-
-// unsettled marks an event that becomes visible at some other time than that of its stamp.
-func unsettled(fields bson.D) bson.D { return append(fields, is("unsettled", true)) }
-
-// publication is when an event was stamped, and when it was visible at the latest.
-type publication struct{ stamp, at bson.Timestamp }
-
-func (e *Engine) storeEvent(ctx context.Context, id string, fields bson.D) (stored publication, err error) {
-	filter, update := storing(id, fields)
-	command := store.Command{
-		Point: protocol.Publish, Kind: store.FindAndModify, Collection: e.collections.events,
-		Filter: filter, Update: update, Projection: bson.D{is("sequence", int32(1))}, Upsert: true,
+func endSpan(span trace.Span, err error) {
+	var message string
+	if err != nil {
+		message = err.Error()
 	}
-	reply, err := e.send(ctx, command)
-	if duplicate := err; store.IsDuplicateKey(err) {
-		// The ID is ours alone: an earlier sending of this command has stored it. A majority
-		// may not have it yet. A write that changes nothing waits for that.
-		reply, err = e.run(ctx, store.Command{
-			Point: protocol.PublishVerify, Kind: store.FindAndModify, Collection: e.collections.events,
-			Filter: bson.D{is("_id", id)}, Update: bson.D{is("$unset", bson.D{is("verified", "")})}, Projection: command.Projection,
-		})
-		if err == nil && reply.Document == nil {
-			err = whyMissing(duplicate)
-		}
-	}
-	return publication{decodeEvent(reply.Document).Sequence, reply.Time}, err
-}
-
-// whyMissing explains an event that was refused as a duplicate and is not stored. Either a unique
-// index that somebody has added refuses it, or a failover has rolled back an earlier sending.
-func whyMissing(duplicate error) error {
-	otherIndex := func(e *store.Error) bool { return !strings.Contains(e.Message, " index: _id_ ") }
-	server, _ := errors.AsType[*store.Error](duplicate)
-	if otherIndex(server) || slices.ContainsFunc(server.Others, otherIndex) {
-		return duplicate
-	}
-	return fmt.Errorf("fencepost: %s: %w: an event is missing after it was sent again", protocol.Publish, store.ErrUnknownOutcome)
-}
-
-// send sends a publication, and again while its outcome is unknown.
-func (e *Engine) send(ctx context.Context, command store.Command) (store.Reply, error) {
-	reply, err := e.run(ctx, command)
-	for try := 1; try < publishTries && errors.Is(err, store.ErrUnknownOutcome) && ctx.Err() == nil; try++ {
-		reply, err = e.run(ctx, command)
-	}
-	return reply, err
-}
-
-func (e *Engine) eventFields(topic string, data any, headers map[string]string) bson.D {
-	fields := bson.D{is("topic", topic), is("data", data), is("createdAt", bson.NewDateTimeFromTime(e.host.Now()))}
-	if encoding := e.codec.Encoding(); encoding != payload.Default {
-		fields = append(fields, is("encoding", string(encoding)))
-	}
-	if len(headers) > 0 {
-		var ordered bson.D
-		for _, key := range slices.Sorted(maps.Keys(headers)) {
-			ordered = append(ordered, is(key, headers[key]))
-		}
-		fields = append(fields, is("headers", ordered))
-	}
-	if e.options.EventRetention != KeepForever {
-		fields = append(fields, is("expiresAt", after(bson.NewDateTimeFromTime(e.serverNow()), e.options.EventRetention)))
-	}
-	return fields
+	telemetry.EndSpan(span, message)
 }

@@ -168,8 +168,7 @@ func fileOf(frame runtime.Frame) (file string, shown bool) {
 		return "", false // a generic function of another package, named after its caller
 	}
 	if relative, is := strings.CutPrefix(folder+"/", module); is {
-		engine := strings.HasPrefix(relative, "engine/") && !slices.Contains(forwardingPackages, strings.TrimSuffix(relative, "/")) &&
-			!strings.Contains(frame.Function, "engine.(*core).")
+		engine := strings.HasPrefix(relative, "engine/") && !slices.Contains(forwardingPackages, strings.TrimSuffix(relative, "/"))
 		return relative + file, engine || test || strings.HasPrefix(relative, "examples/")
 	}
 	relative, is := strings.CutPrefix(folder+"/", mainModule)
@@ -178,6 +177,6 @@ func fileOf(frame runtime.Frame) (file string, shown bool) {
 
 // forwardingPackages are the engine's packages that only pass commands on.
 var forwardingPackages = []string{
-	"engine/host", "engine/store", "engine/store/mongostore",
+	"engine/host", "engine/store", "engine/store/mongostore", "engine/internal/process",
 	"engine/idempotency/redisport", "engine/idempotency/pgport",
 }

@@ -62,13 +62,13 @@ func TestStepMapsToItsCommandOrTheLastFault(t *testing.T) {
 	source := CallersOf(Load{Workload: run.Workload}, outcome)
 	injected := slices.IndexFunc(run.Journal.Events, func(e journal.Event) bool { return e.Kind == journal.FaultStruck })
 	handled := slices.IndexFunc(run.Journal.Events, func(e journal.Event) bool { return e.Kind == journal.HandlerStarted })
-	if lines := source.At(run.Journal.Events[handled].Step); len(lines) == 0 || lines[0].File != "engine/claim.go" {
+	if lines := source.At(run.Journal.Events[handled].Step); len(lines) == 0 || lines[0].File != "engine/internal/executor/claim.go" {
 		t.Errorf("the start of a handler leads to %v", lines)
 	}
 	for step, what := range map[int]string{
 		run.Journal.Events[injected].Step: "a command", run.Journal.Steps(): "the end of the run",
 	} {
-		if lines := source.At(step); len(lines) == 0 || lines[0].File != "engine/complete.go" {
+		if lines := source.At(step); len(lines) == 0 || lines[0].File != "engine/internal/executor/complete.go" {
 			t.Errorf("%s leads to %v", what, lines)
 		}
 	}

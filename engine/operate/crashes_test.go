@@ -11,7 +11,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/engine/internal/control"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -129,12 +129,12 @@ func TestEachSafeguardHasAMutantThatIsKilled(t *testing.T) {
 		name, incident, killer string
 		mutate                 func(*store.Command)
 	}{
-		{"stale failure", "retry at 3s", "I15 ", unfenced(protocol.DeliveryFail, control.RetriedAfter)},
-		{"stale skip", "skip, then retry", "I15 ", unfenced(protocol.SkipDelivery, control.RetriedAfter)},
+		{"stale failure", "retry at 3s", "I15 ", unfenced(protocol.DeliveryFail, lifecycle.RetriedAfter)},
+		{"stale skip", "skip, then retry", "I15 ", unfenced(protocol.SkipDelivery, lifecycle.RetriedAfter)},
 		{"stale retry", "retry at 3s, two operators", "I6 ", unfenced(protocol.RetryReopen, "finalAttempt")},
-		{"stale delivery expiry", "retry at 15s", "I10 ", unfenced(protocol.RetentionDelivery, control.RetriedAfter)},
-		{"stale attempt expiry", "retry at 15s", "I10 ", unfenced(protocol.RetentionAttempts, control.RetriedAfter)},
-		{"stale keep", "retry all", "I10 ", unfenced(protocol.RetryKeep, control.RetriedAfter)},
+		{"stale delivery expiry", "retry at 15s", "I10 ", unfenced(protocol.RetentionDelivery, lifecycle.RetriedAfter)},
+		{"stale attempt expiry", "retry at 15s", "I10 ", unfenced(protocol.RetentionAttempts, lifecycle.RetriedAfter)},
+		{"stale keep", "retry all", "I10 ", unfenced(protocol.RetryKeep, lifecycle.RetriedAfter)},
 		{"skip of a running attempt", "skip", "I3 ", unfenced(protocol.SkipAttempt, "lockToken")},
 		{"stale pause", "pause, unordered true", "audit", unfenced(protocol.TopicPause, "pauseRevision")},
 		{"attempts not kept", "retry all", "I10 ", func(c *store.Command) {
@@ -144,7 +144,7 @@ func TestEachSafeguardHasAMutantThatIsKilled(t *testing.T) {
 		}},
 		{"pause not polled", "pause, unordered true", "I9 ", func(c *store.Command) {
 			if c.Point == protocol.ReconcileScan && c.Pipeline != nil {
-				unpaused := bson.D{{Key: "$match", Value: bson.D{{Key: control.Paused, Value: nil}}}}
+				unpaused := bson.D{{Key: "$match", Value: bson.D{{Key: lifecycle.Paused, Value: nil}}}}
 				c.Pipeline = append(slices.Clone(c.Pipeline), unpaused)
 			}
 		}},

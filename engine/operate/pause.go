@@ -5,7 +5,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/engine/internal/control"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
@@ -63,7 +63,7 @@ func (c *Client) pauseCommand(s subscription, request Request, paused bool) stor
 	}
 	set := doc("pauseRevision", s.Revision+1)
 	if s.Paused != paused {
-		set = append(set, is(control.Paused, paused), request.record(kind))
+		set = append(set, is(lifecycle.Paused, paused), request.record(kind))
 	}
 	return store.Command{
 		Point: point, Kind: store.Update, Collection: c.subscriptions,

@@ -7,7 +7,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/engine/internal/control"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
@@ -36,7 +36,7 @@ func (c *Client) warnOfOldReplicas(ctx context.Context, s subscription, r *Resul
 			if a.StartedAt.After(newest) {
 				newest = a.StartedAt
 			}
-			if a.StartedAt.After(newestOld) && !strings.HasSuffix(a.Worker, control.OwnerSuffix) {
+			if a.StartedAt.After(newestOld) && !strings.HasSuffix(a.Worker, lifecycle.OwnerSuffix) {
 				newestOld = a.StartedAt
 			}
 		}

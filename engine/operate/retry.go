@@ -9,7 +9,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/engine/internal/control"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
@@ -188,7 +188,7 @@ func (d storedDelivery) reopen(request Request) store.Statement {
 		},
 		Pipeline: []bson.D{
 			doc("$set", bson.D{
-				is("status", statusPending), is(control.RetriedAfter, int64(d.summary().Attempt)),
+				is("status", statusPending), is(lifecycle.RetriedAfter, int64(d.summary().Attempt)),
 				is("updatedAt", "$$NOW"), request.record("retry"),
 			}),
 			doc("$unset", bson.A{"expiresAt", "endedAt", "finalAttempt", "error"}),
@@ -207,7 +207,7 @@ func (c *Client) createAttempts(ctx context.Context, deliveries []storedDelivery
 		if d.Status != statusPending || d.last().Number > d.RetriedAfter {
 			continue
 		}
-		retry := control.Retry{
+		retry := lifecycle.Retry{
 			Delivery: d.ID, Event: d.EventID, Group: d.Group, Topic: d.Topic,
 			After: int64(d.RetriedAfter), At: d.UpdatedAt,
 		}

@@ -5,7 +5,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/engine/internal/control"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
@@ -105,7 +105,7 @@ func (c *Client) skipDelivery(d storedDelivery, attempt bson.D) store.Command {
 	number, ended := int64(d.last().Number), document.Get(attempt, "endedAt")
 	return store.Command{
 		Point: protocol.SkipDelivery, Kind: store.Update, Collection: c.deliveries,
-		Filter: bson.D{is("_id", d.ID), is("status", statusPending), control.NotRetriedSince(number)},
+		Filter: bson.D{is("_id", d.ID), is("status", statusPending), lifecycle.NotRetriedSince(number)},
 		Update: doc("$set", bson.D{
 			is("status", statusError), is("finalAttempt", number), is("endedAt", ended),
 			is("updatedAt", ended), is("error", document.Get(attempt, "error")),

@@ -15,14 +15,14 @@ var ofAnswers = []Mutant{
 	{
 		Name: "handler-of-another-topic", What: "an event is given to the handler of another topic", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{Name: "a"}, scenarios.TopicLoad{Name: "b"}),
-		Source:   []Rewrite{{`deliver := x.topic.deliver`, `deliver := w.subscriptions.topics[0].deliver`}},
+		Source:   []Rewrite{{`handler := x.topic.Handler`, `handler := x.topics.Topics[0].Handler`}},
 	},
 	{
 		Name: "limit-ignored", What: "MaxConcurrency is ignored", Caught: "I9",
 		Workload: topics(scenarios.TopicLoad{
 			Events: 4, Together: 4, Options: engine.SubscribeOptions{Unordered: true, MaxConcurrency: 1}, Do: scenarios.Work{Time: time.Second},
 		}),
-		Source: []Rewrite{{`if o.MaxConcurrency == 0 {`, `if true {`}},
+		Source: []Rewrite{{`cmp.Or(o.MaxConcurrency, workers)`, `workers`}},
 	},
 	{
 		Name: "backlog-of-the-failed", What: "Backlog counts only recent failures", Caught: "I14",
@@ -30,19 +30,26 @@ var ofAnswers = []Mutant{
 			Replicas: 2, Audit: true, RollAt: time.Minute, StayFor: 2 * time.Minute,
 			Topics: []scenarios.TopicLoad{{Options: engine.SubscribeOptions{MaxRetries: engine.NoRetries}, Do: scenarios.Work{FailFirst: 1}}},
 		},
-		Source: []Rewrite{{`ofTopic, is("status", statusError)`, `ofTopic, is("status", statusPending)`}},
+		Source: []Rewrite{{`ofTopic, is("status", lifecycle.Error)`, `ofTopic, is("status", lifecycle.Pending)`}},
 	},
 	{
 		Name: "history-of-one-topic", What: "History leaves out what has succeeded", Caught: "I14",
 		Workload: scenarios.Workload{Replicas: 2, Audit: true, RollAt: time.Minute, StayFor: 2 * time.Minute},
-		Source:   []Rewrite{{`var created bson.D`, `filter = append(filter, is("status", bson.D{is("$ne", statusSuccess)})); var created bson.D`}},
+		Source: []Rewrite{{
+			`var created bson.D`,
+			`filter = append(filter, is("status", bson.D{is("$ne", "success")})); var created bson.D`,
+		}},
 	},
 	{
 		Name: "published-twice", What: "a publication whose outcome is unknown is made again under another ID", Caught: "I17",
-		Source: []Rewrite{{`try < publishTries`, `try < 1`}, {
-			"stored, err := e.storeEvent(ctx, id, fields)\n",
-			"stored, err := e.storeEvent(ctx, id, fields)\nif errors.Is(err, store.ErrUnknownOutcome) { id = e.host.NewID(); stored, err = e.storeEvent(ctx, id, fields) }\n",
-		}},
+		Source: []Rewrite{
+			{`try < maxTries`, `try < 1`},
+			{
+				`err := p.storeOne(ctx, event)`,
+				`err := p.storeOne(ctx, event)
+			if errors.Is(err, store.ErrUnknownOutcome) { event.ID = p.Host.NewID(); stamp, visible, err = p.storeOne(ctx, event) }`,
+			},
+		},
 		Workload: scenarios.Workload{Replicas: 2, Topics: []scenarios.TopicLoad{{Events: 2}}},
 		Faults: []faults.Fault{{
 			Kind: faults.LoseReply, Process: "publisher", Point: string(protocol.Publish), Position: faults.Unanswered, Occurrence: 1,
@@ -50,29 +57,25 @@ var ofAnswers = []Mutant{
 	},
 	{
 		Name: "expires-early", What: "events are kept for a day, whatever their publisher's EventRetention", Caught: "I10",
-		Source: []Rewrite{{`after(bson.NewDateTimeFromTime(e.serverNow()), e.options.EventRetention)`, `after(bson.NewDateTimeFromTime(e.serverNow()), min(e.options.EventRetention, oneDay))`}},
+		Source: []Rewrite{{`p.ServerNow()), p.EventRetention)`, `p.ServerNow()), min(p.EventRetention, 86_400e9))`}},
 	},
 	{
 		Name: "last-message-first", What: "PublishAll stores the messages from the last to the first", Caught: "I7",
 		Workload: topics(scenarios.TopicLoad{Events: 3, Together: 3}),
 		Source: []Rewrite{{
-			`command.Statements = append(command.Statements, store.Statement{Filter: filter, Update: update, Upsert: true})`,
-			`command.Statements = append([]store.Statement{{Filter: filter, Update: update, Upsert: true}}, command.Statements...)`,
+			`Map(events, NewEvent.upsert)`,
+			`func() []store.Statement { s := Map(events, NewEvent.upsert); slices.Reverse(s); return s }()`,
 		}},
 	},
 	{
 		Name: "leased-for-too-long", What: "a lease lasts three times the lock timeout", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
-		Source:   []Rewrite{{`endAfter(options.LockTimeout)`, `endAfter(3 * options.LockTimeout)`}},
+		Source:   []Rewrite{{`nowPlus(lockTimeout)`, `nowPlus(3 * lockTimeout)`}},
 	},
 	{
 		Name: "runs-again-unseen", What: "a handler that was stopped runs again as the same attempt", Caught: "I6",
 		Workload: topics(scenarios.TopicLoad{Options: unordered, Do: scenarios.Work{Time: 40 * time.Second}}),
-		Source: []Rewrite{{
-			`return x.fail(failure{code: CodeWorkerLost, name: "LeaseLost"`,
-			`if w := x.workers; true { x.refuse(w.context); return nil }
-			return x.fail(failure{code: CodeWorkerLost, name: "LeaseLost"`,
-		}},
+		Source:   []Rewrite{{`case r.cancelled:`, `case r.cancelled: if true { x.release(); return nil }`}},
 		Faults: []faults.Fault{{
 			Kind: faults.Partition, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat), Position: faults.Before, Occurrence: 1, Span: 18 * time.Second,
 		}},
@@ -80,7 +83,10 @@ var ofAnswers = []Mutant{
 	{
 		Name: "one-heartbeat", What: "a lease counts as lost when one heartbeat has failed", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{Options: unordered, Do: scenarios.Work{Time: 25 * time.Second}}),
-		Source:   []Rewrite{{`err := x.renew()`, `err := x.renew(); x.lost = x.lost || err != nil; x.signal.Broadcast()`}},
+		Source: []Rewrite{{
+			`x.Report(x.renew())`,
+			`err := x.renew(); x.lost = x.lost || err != nil; x.signal.Broadcast(); x.Report(err)`,
+		}},
 		Faults: []faults.Fault{{
 			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat), Position: faults.Before, Occurrence: 1,
 		}},

@@ -19,17 +19,17 @@ var ofBatches = []Mutant{
 		Name: "batch-kept", What: "a batch that was claimed in part is not released", Caught: "I16",
 		Workload: backlog(unordered, scenarios.Work{}),
 		Faults:   []faults.Fault{inject(faults.PartialBatch, protocol.AttemptClaim, 1, 0)},
-		Source:   []Rewrite{{`w.releaseBatch(ctx, leased, len(attempts))`, ``}},
+		Source:   []Rewrite{{`e.releaseBatch(attempts, token, len(attempts))`, ``}},
 	},
 	{
 		Name: "batch-unfenced", What: "a batch of successes is written without its tokens", Caught: "I3",
 		Workload: backlog(unordered, scenarios.Work{Time: time.Second}),
-		Source:   []Rewrite{{`, is("lockToken", claimed[0].token)`, ``}},
+		Source:   []Rewrite{{`held(ids, claimed[0].Token)`, `bson.D{ids, isPending}`}},
 	},
 	{
 		Name: "batch-believed", What: "workers run candidates that another process has claimed", Caught: "I3",
 		Workload: scenarios.Workload{Replicas: 3, JoinAt: time.Second, Topics: backlog(unordered, scenarios.Work{}).Topics},
-		Source:   []Rewrite{{`unsure = leased`, `unsure = nil`}}, Seeds: 200,
+		Source:   []Rewrite{{`partial = token`, `partial = ""`}}, Seeds: 200,
 	},
 	{
 		Name: "batch-fenced-in-silence", What: "a batch of successes that was fenced out counts as recorded", Caught: "I18",
@@ -44,7 +44,7 @@ var ofBatches = []Mutant{
 		Name: "prefetch-past-failure", What: "an ordered topic runs a prefetched event after a failure", Caught: "I7",
 		Workload: backlog(engine.SubscribeOptions{}, scenarios.Work{}),
 		Faults:   []faults.Fault{inject(faults.LoseCall, protocol.OrderClaim, 3, 0)},
-		Source:   []Rewrite{{"if x == nil {\n\t\t*p = prefetch{}", `if x == nil { return w.claimPrefetched(ctx, previous, owner)`}},
+		Source:   []Rewrite{{"if x == nil {\n\t\t*p = prefetch{}", `if x == nil { return e.claimPrefetched(previous)`}},
 	},
 	{
 		Name: "handoff-kept", What: "the claim of a handoff whose reply was lost is not released", Caught: "I16",
@@ -53,7 +53,7 @@ var ofBatches = []Mutant{
 			Kind: faults.LoseReply, Process: faults.AnyProcess, Point: string(protocol.OrderHandoff),
 			Position: faults.Unanswered, Occurrence: 1,
 		}},
-		Source: []Rewrite{{`w.report(w.doubts.settle(w.context, err, next.release))`, ``}},
+		Source: []Rewrite{{`x.Report(x.leases.ReleaseAfterError(x.Context, err, next.sendRelease))`, ``}},
 	},
 	{
 		Name: "handoff-believed", What: "a handoff that was fenced out counts as a success", Caught: "I18",

@@ -9,8 +9,6 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-const discoveryPackage = "engine/internal/discovery"
-
 func inject(kind faults.Kind, point store.Point, occurrence int, span time.Duration) faults.Fault {
 	fault := stall(point, span)
 	fault.Kind, fault.Occurrence = kind, occurrence
@@ -23,33 +21,31 @@ var ofDiscovery = []Mutant{
 		Name: "stuck-with-the-clock", What: "cursors wait while cluster time is ahead of the primary's clock", Caught: "I10",
 		Workload: scenarios.Workload{StayFor: 10 * time.Minute},
 		Faults:   []faults.Fault{jumpAhead},
-		Source:   []Rewrite{{`d.clock.ConfirmStuck()`, ``}},
+		Source:   []Rewrite{{`p.clock.ConfirmStuck()`, ``}},
 	},
 	{
 		Name: "slow-write-trusted", What: "a publisher times its write by a cluster time that is stuck", Caught: "I1",
 		Workload: scenarios.Workload{Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}}},
 		Faults:   []faults.Fault{jumpAhead, inject(faults.Gap, protocol.Publish, 1, 3*time.Minute)},
-		Package:  discoveryPackage,
 		Source:   []Rewrite{{` || w.Took >= slowestWrite`, ``}},
 	},
 	{
 		Name: "old-mark-trusted", What: "discovery judges a marked event by a cluster time that is stuck", Caught: "I1",
 		Workload: scenarios.Workload{Groups: 2, Keyed: true, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}}},
 		Faults:   []faults.Fault{jumpAhead, inject(faults.Gap, protocol.Publish, 1, 3*time.Minute)},
-		Package:  discoveryPackage,
 		Source:   []Rewrite{{` || !stamp.After(c.recent)`, ``}}, Seeds: 50,
 	},
 	{
 		Name: "expired-in-window", What: "a delivery expires while the fast path can still create it", Caught: "I5",
 		Workload: scenarios.Workload{Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}}},
 		Faults:   []faults.Fault{jumpAhead, stall(protocol.DeliveryCreate, 5*time.Minute)},
-		Source:   []Rewrite{{`delivery.ended()), begunUntil(event.Sequence))`, `delivery.ended()), 0*begunUntil(event.Sequence))`}},
+		Source:   []Rewrite{{`lifecycle.FastPathDeadline(delivery.EventPosition().Sequence)`, `0`}},
 	},
 	{
 		Name: "discovery-not-renewed", What: "a slow discovery pass does not renew its lease", Caught: "I19",
 		Workload: scenarios.Workload{TransactionFor: 5 * time.Second, Topics: []scenarios.TopicLoad{{Events: 40, Together: 2}}},
 		Faults:   []faults.Fault{inject(faults.SlowDatabase, protocol.ReconcileScan, 1, time.Second)},
-		Source:   []Rewrite{{`if p.lease.deadline-asked > p.lease.span/2 {`, `if true {`}},
+		Source:   []Rewrite{{`if p.held.Deadline-sent > p.held.Span/2 {`, `if true {`}},
 	},
 	{
 		Name: "pulse-head-unordered", What: "a delivery of Pulse runs first because its order key was not filled in", Caught: "I7",
@@ -57,20 +53,19 @@ var ofDiscovery = []Mutant{
 			DiscoveryBatch: 1, JoinAt: 500 * time.Millisecond, Publishers: 2, PulseLike: true, Workers: 1,
 			Topics: []scenarios.TopicLoad{{Name: "topic-1", Events: 9}},
 		},
-		Source: []Rewrite{{`ids = append(ids, head.eventID)`, ``}}, Seeds: 50,
+		Source: []Rewrite{{`ids = append(ids, head.EventID)`, ``}}, Seeds: 50,
 	},
 	{
 		Name: "rescan-one-page", What: "the scan for stragglers reads its first page only", Caught: "I1",
 		Workload: scenarios.Workload{Publishers: 2, DiscoveryBatch: 1, Topics: []scenarios.TopicLoad{{Events: 12, Options: unordered}}},
 		Faults:   []faults.Fault{inject(faults.Gap, protocol.Publish, 15, 2*time.Second)},
-		Package:  discoveryPackage,
 		Source:   []Rewrite{{`more = len(page) == f.IndexPage`, `more = false`}},
 	},
 	{
 		Name: "refused-and-remembered", What: "the fast path remembers an event whose delivery was refused", Caught: "I1",
 		Workload: scenarios.Workload{PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Options: unordered}}},
 		Faults:   []faults.Fault{stall(protocol.DeliveryCreate, 10*time.Second)},
-		Source:   []Rewrite{{`return len(created), false, errAttempts`, `return len(created), true, errAttempts`}},
+		Source:   []Rewrite{{`return len(created), false, offerErr`, `return len(created), true, offerErr`}},
 	},
 	{
 		Name: "first-stamp-overwritten", What: "a second new stamp replaces an event's order key", Caught: "I7",

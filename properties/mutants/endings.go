@@ -22,7 +22,7 @@ var ofEndings = []Mutant{
 			},
 			crash(string(protocol.DeliverySucceed)),
 		},
-		Source: []Rewrite{{`		if delivery.place.IsZero() {`, `		if true {`}},
+		Source: []Rewrite{{`case delivery.OrderKey.IsZero():`, `case true:`}},
 	},
 	{
 		Name: "expiry-with-attempt", What: "a failed attempt gets its expiry date while its delivery is pending", Caught: "I10",
@@ -51,12 +51,15 @@ var ofEndings = []Mutant{
 			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.Reap),
 			Position: faults.Unanswered, Occurrence: 28, Span: time.Minute,
 		}},
-		Source: []Rewrite{{`if delivery.id == "" {`, `if true {`}},
+		Source: []Rewrite{{`if delivery.ID == "" {`, `if true {`}},
 	},
 	{
 		Name: "retention-swapped", What: "the delivery gets its expiry date before its attempts do", Caught: "I10",
 		Workload: scenarios.Workload{}, Faults: []faults.Fault{crash(string(protocol.RetentionDelivery))},
-		Source: []Rewrite{{`err := r.dateAttempts(`, `err := r.dateDeliveries(`}, {`return r.dateDeliveries(`, `return r.dateAttempts(`}},
+		Source: []Rewrite{
+			{`Commands.ExpireAttempts(`, `Commands.ExpireDeliveries(`},
+			{`Commands.ExpireDeliveries(`, `Commands.ExpireAttempts(`},
+		},
 	},
 	{
 		Name: "success-taken-for-error", What: "reconciliation treats a successful attempt as failed", Caught: "I11",
@@ -82,7 +85,7 @@ var ofEndings = []Mutant{
 				Position: faults.Before, Occurrence: 1, Span: 5 * time.Second,
 			},
 		},
-		Source: []Rewrite{{`r.subscriptions.find(delivery.topic).passed(delivery)`, `true`}},
+		Source: []Rewrite{{`feed.Cursor.Passed(delivery.EventPosition())`, `feed != nil`}},
 	},
 	{
 		Name: "close-without-drain", What: "Close returns while handlers run", Caught: "I13",
@@ -90,19 +93,19 @@ var ofEndings = []Mutant{
 			Replicas: 2, CloseAt: 10 * time.Second,
 			Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: 45 * time.Second}}},
 		},
-		Source: []Rewrite{{`if e.inHandler(ctx)`, `if true`}},
+		Source: []Rewrite{{`if !e.process.InHandler(ctx)`, `if false`}},
 	},
 	{
 		Name: "close-leaves-one", What: "Close returns while one task still runs", Caught: "I13",
 		Workload: scenarios.Workload{
 			Replicas: 1, CloseAt: 2 * time.Second, Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: 10 * time.Second}}},
 		},
-		Source: []Rewrite{{`e.tasks > 0`, `e.tasks > 1`}}, Seeds: 20,
+		Source: []Rewrite{{`p.tasks > 0`, `p.tasks > 1`}}, Seeds: 20,
 	},
 	{
 		Name: "close-waits-for-the-poll", What: "Close does not wake the task that waits for the next poll", Caught: "I13",
 		Workload: scenarios.Workload{Replicas: 1, PollInterval: time.Minute, CloseAt: 2 * time.Second, Topics: []scenarios.TopicLoad{{}}},
-		Source:   []Rewrite{{"e.work.signal.Broadcast()\n\te.news.wake()", "e.work.signal.Broadcast()"}},
+		Source:   []Rewrite{{`e.pollerHints.Wake()`, ``}},
 	},
 	{
 		Name: "close-gives-up-quietly", What: "Close returns no error when it times out with handlers running", Caught: "I13",
@@ -114,7 +117,10 @@ var ofEndings = []Mutant{
 	{
 		Name: "taken-after-leaving", What: "a process starts what it was claiming when it unsubscribed", Caught: "I13",
 		Workload: scenarios.Workload{Replicas: 1, LeaveAt: time.Second, Topics: []scenarios.TopicLoad{{Options: unordered}}},
-		Source:   []Rewrite{{`return topic.subscribed && !topic.subscription.paused`, `return !topic.subscription.paused`}, {`result.left = !x.topic.subscribed`, `result.left = false`}},
+		Source: []Rewrite{
+			{`return topic.Subscribed && !topic.Paused`, `return !topic.Paused`},
+			{`r.unsubscribed = !x.topic.Subscribed`, `r.unsubscribed = false`},
+		},
 		Faults: []faults.Fault{{
 			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim), Position: faults.Unanswered, Occurrence: 1, Span: 2 * time.Second,
 		}},
@@ -122,7 +128,7 @@ var ofEndings = []Mutant{
 	{
 		Name: "taken-while-closing", What: "a process starts what it was claiming when Close was called", Caught: "I13",
 		Workload: scenarios.Workload{Replicas: 2, RollAt: time.Second, Topics: []scenarios.TopicLoad{{Options: unordered, Events: 4}}},
-		Source:   []Rewrite{{`paused && !w.closing`, `paused && w != nil`}},
+		Source:   []Rewrite{{`Paused && !e.Closing`, `Paused`}},
 		Faults: []faults.Fault{{
 			Kind: faults.Stall, Process: "worker-1", Point: string(protocol.AttemptClaim), Position: faults.Unanswered, Occurrence: 1, Span: 2 * time.Second,
 		}},
@@ -141,12 +147,12 @@ var ofEndings = []Mutant{
 		Workload: scenarios.Workload{Replicas: 2, RollAt: 5 * time.Second, Topics: []scenarios.TopicLoad{
 			{Events: 4, Options: unordered, Do: scenarios.Work{Time: 80 * time.Second}},
 		}},
-		Source: []Rewrite{{`!x.finished && !x.lost`, `!x.finished && !x.lost && !w.closing`}}, Seeds: 20,
+		Source: []Rewrite{{`!x.finished && !x.lost`, `!x.finished && !x.lost && !x.Closing`}}, Seeds: 20,
 	},
 	{
 		Name: "handler-blamed", What: "a handler that was stopped because its lease seemed lost is recorded as failed", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{Options: single, Do: scenarios.Work{Time: time.Minute}}),
-		Source:   []Rewrite{{`case outcome.stopped`, `case false`}},
+		Source:   []Rewrite{{`case r.cancelled`, `case false`}},
 		Faults: []faults.Fault{{
 			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
 			Position: faults.Unanswered, Occurrence: 1, Span: 18 * time.Second,
@@ -158,8 +164,8 @@ var ofEndings = []Mutant{
 		// so that they are found at once
 		Faults: []faults.Fault{{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}},
 		Source: []Rewrite{
-			{`fresh := `, `fresh := true || `},
-			{`min(w.host.Monotonic()+interval, x.deadline-interval/2)`, `w.host.Monotonic() + interval`},
+			{`fresh := e.Now()`, `fresh := true || e.Now()`},
+			{`min(x.Now()+interval, x.deadline-interval/2)`, `x.Now() + interval`},
 		},
 	},
 	{
@@ -174,7 +180,7 @@ var ofEndings = []Mutant{
 	{
 		Name: "give-up-early", What: "the last retry is not made", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{FailFirst: 9}}),
-		Source:   []Rewrite{{`attempt.number > policy.maxRetries`, `attempt.number >= policy.maxRetries`}},
+		Source:   []Rewrite{{`failed.Number > p.MaxRetries`, `failed.Number >= p.MaxRetries`}},
 	},
 	{
 		Name: "heartbeat-dropped", What: "heartbeats are not sent, but count as acknowledged", Caught: "I14",
@@ -186,7 +192,7 @@ var ofEndings = []Mutant{
 	{
 		Name: "second-replica-fails", What: "a replica that creates the subscription at the same time as another fails", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
-		Source:   []Rewrite{{"if err != nil && !store.IsDuplicateKey(err) {\n\t\treturn subscriptionDocument{}, err", "if err != nil {\n\t\treturn subscriptionDocument{}, err"}},
+		Source:   []Rewrite{{`now)); err != nil && !store.IsDuplicateKey(err) {`, `now)); err != nil {`}},
 	},
 	{
 		Name: "fenced-out-in-silence", What: "no error reports that a handler has returned too late, and that its outcome does not count", Caught: "I18",
@@ -194,20 +200,20 @@ var ofEndings = []Mutant{
 			{Options: unordered, Do: scenarios.Work{Time: 45 * time.Second, Stubborn: true}},
 		}},
 		Source: []Rewrite{{
-			"case err == nil:\n\t\t\treturn attemptDocument{}, x.fencedOut(status)",
-			"case err == nil:\n\t\t\treturn attemptDocument{}, nil",
+			"case err == nil:\n\t\t\treturn lifecycle.Attempt{}, x.fencedOut(status)",
+			`case err == nil: return lifecycle.Attempt{}, nil`,
 		}},
 		Faults: []faults.Fault{stall(protocol.AttemptHeartbeat, 2*time.Minute)},
 	},
 	{
 		Name: "headers-lost", What: "a handler does not get the headers that were published", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
-		Source:   []Rewrite{{`event.Headers[header.Key], _ = header.Value.(string)`, `_ = header`}},
+		Source:   []Rewrite{{`headers[header.Key], _ = header.Value.(string)`, `_ = header`}},
 	},
 	{
 		Name: "quiet-sweep", What: "a failed scan for leftovers is not reported", Caught: "I18",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
-		Source:   []Rewrite{{`c.report(c.repair.sweep(c.context))`, `_ = c.repair.sweep(c.context)`}},
+		Source:   []Rewrite{{`m.Report(m.sweepLeftovers(ctx))`, `_ = m.sweepLeftovers(ctx)`}},
 		Faults: []faults.Fault{{
 			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.LeftoverScan), Position: faults.Before, Occurrence: 1,
 		}},
@@ -215,7 +221,7 @@ var ofEndings = []Mutant{
 	{
 		Name: "opened-in-spite", What: "an engine opens although listing the collections failed", Caught: "I18",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
-		Source:   []Rewrite{{`e.createCollections(ctx); err != nil {`, `e.createCollections(ctx); err != nil && e == nil {`}},
+		Source:   []Rewrite{{`s.createCollections(ctx); err != nil {`, `s.createCollections(ctx); err != nil && false {`}},
 		Faults: []faults.Fault{{
 			Kind: faults.LoseReply, Process: faults.AnyProcess, Point: string(protocol.ListCollections), Position: faults.Unanswered, Occurrence: 1,
 		}},
@@ -228,7 +234,10 @@ var ofEndings = []Mutant{
 	{
 		Name: "lost-unnoticed", What: "a worker that finds an ordered topic taken does not report that its subscription check failed", Caught: "I18",
 		Workload: scenarios.Workload{Replicas: 2, Topics: []scenarios.TopicLoad{{Events: 3, Do: scenarios.Work{Time: time.Second}}}}, Seeds: 200,
-		Source: []Rewrite{{"// usually somebody else is at it\n\t\treturn nil, w.subscriptions.ensureStillSubscribed(ctx, topic)", "_ = w.subscriptions.ensureStillSubscribed(ctx, topic)\n\t\treturn nil, nil"}},
+		Source: []Rewrite{{
+			`return nil, e.topics.RestoreIfDeleted(e.Context, topic)`,
+			`_ = e.topics.RestoreIfDeleted(e.Context, topic); return nil, nil`,
+		}},
 		Faults: []faults.Fault{{
 			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.SubscriptionFind), Position: faults.Before, Occurrence: 5,
 		}},
@@ -236,12 +245,12 @@ var ofEndings = []Mutant{
 	{
 		Name: "made-in-1970", What: "the first attempt of a delivery has no creation time", Caught: "I14",
 		Workload: scenarios.Workload{Replicas: 2, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 3}}},
-		Source:   []Rewrite{{`d.deliveries.newAttempt(delivery, 1, now, now)`, `d.deliveries.newAttempt(delivery, 1, 0, now)`}},
+		Source:   []Rewrite{{`delivery, 1, now, now)`, `delivery, 1, 0, now)`}},
 	},
 	{
 		Name: "freed-until-later", What: "a released attempt keeps its lease expiry", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{}),
-		Source:   []Rewrite{{`Filter: filter, Update: unlock,`, `Filter: filter, Update: bson.D{is("$unset", bson.D{is("lockToken", "")})},`}},
+		Source:   []Rewrite{{`Filter: filter, Update: unlock,`, `Filter: filter, Update: bson.D{unset("lockToken")},`}},
 		Faults: []faults.Fault{{
 			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.EventRead), Position: faults.Before, Occurrence: 1,
 		}},

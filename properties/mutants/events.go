@@ -37,12 +37,12 @@ var ofEvents = []Mutant{
 	{
 		Name: "publish-fails-in-vain", What: "a publisher gets an error although its event is stored and nothing went wrong", Caught: "I17",
 		Workload: scenarios.Workload{CloseAt: time.Minute}, // it is published again every second
-		Source:   []Rewrite{{`.Sequence, reply.Time}, err`, `.Sequence, reply.Time}, errors.Join(err, ErrLeaseLost)`}},
+		Source:   []Rewrite{{`.Sequence, reply.Time, err`, `.Sequence, reply.Time, errors.Join(err, process.ErrLeaseLost)`}},
 	},
 	{
 		Name: "transaction-stores-nothing", What: "an event that is published in a transaction is not stored", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, TransactionFor: time.Second},
-		Source:   []Rewrite{{`Filter: filter, Update: update, Upsert: true,`, `Filter: filter, Update: update,`}},
+		Source:   []Rewrite{{`Update: upsert.Update, Upsert: true,`, `Update: upsert.Update,`}},
 	},
 	{
 		Name: "write-concern-one", What: "the write concern is not pinned: a publication is acknowledged that a failover rolls back", Caught: "I1",
@@ -65,13 +65,11 @@ var ofEvents = []Mutant{
 			{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All},
 			crash(string(protocol.CursorAdvance)),
 		},
-		Package: discoveryPackage,
-		Source:  []Rewrite{{`if err := p.Port.Materialize(`, `if target != lease.Cursor { _ = p.Port.Advance(target) }; if err := p.Port.Materialize(`}},
+		Source: []Rewrite{{`if err := p.Port.Materialize(`, `if target != lease.Cursor { _ = p.Port.Advance(target) }; if err := p.Port.Materialize(`}},
 	},
 	{
 		Name: "no-horizon", What: "the cursor moves to the newest event that is visible", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2},
-		Package:  discoveryPackage,
 		Source:   []Rewrite{{`if !s.rescanned && len(f.Seen) > 0`, `if false`}, {`covered && old`, `covered && (true || old)`}},
 		Faults: []faults.Fault{{
 			Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish),
@@ -83,7 +81,7 @@ var ofEvents = []Mutant{
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, TransactionFor: 20 * time.Second, Topics: []scenarios.TopicLoad{
 			{Events: 3, Pause: 5 * time.Second},
 		}},
-		Source: []Rewrite{{`append(fields, is("unsettled", true))`, `fields`}},
+		Source: []Rewrite{{`fields = append(fields, isMarked)`, ``}},
 		// streams tell, too
 		Faults: []faults.Fault{{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}},
 	},
@@ -91,8 +89,8 @@ var ofEvents = []Mutant{
 		Name: "late-answer-trusted", What: "a publisher does not check the delay between its event's stamp and write", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}}},
 		Source: []Rewrite{
-			{`!stored.stamp.IsZero() && e.written(sent, stored.at).IsLate(stored.stamp)`, `sent < 0`},
-			{`event.Marked || event.Legacy() || !discovery.IsLate(event.Sequence, visible)`, `true`},
+			{`p.write(sent, visible).IsLate(stamp)`, `p.write(sent, visible).IsLate(stamp) && false`},
+			ignoreLateNotices,
 		},
 		Faults: []faults.Fault{{
 			Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish),
@@ -102,10 +100,7 @@ var ofEvents = []Mutant{
 	{
 		Name: "one-new-stamp", What: "an event that became visible late is restamped, and the new stamp is not checked", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 12, Pause: 5 * time.Second}}},
-		Source: []Rewrite{
-			{"!c.written(sent, reply.Time).IsLate(stamp) {", "sent >= 0 {"},
-			{`event.Marked || event.Legacy() || !discovery.IsLate(event.Sequence, visible)`, `true`}, // nor do change streams tell
-		},
+		Source:   []Rewrite{{`!p.write(sent, reply.Time).IsLate(stamp) {`, `sent >= 0 {`}, ignoreLateNotices},
 		Faults: []faults.Fault{
 			{Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1, Span: 20 * time.Second},
 			{Kind: faults.Gap, Process: "publisher", Point: string(protocol.EventRestamp), Position: faults.Before, Occurrence: 1, Span: 20 * time.Second},
@@ -117,9 +112,7 @@ var ofEvents = []Mutant{
 			Latest: true, JoinAt: 1500 * time.Millisecond, PublishAt: time.Second, Publishers: 2,
 			Topics: []scenarios.TopicLoad{{Events: 3, Pause: time.Second}},
 		},
-		Source: []Rewrite{
-			{`before, err := s.newest(ctx, topic, feed, 1, "$lt", now)`, `before, err := s.newest(ctx, topic, feed, 1, "$gte", now)`},
-		},
+		Source: []Rewrite{{`topic, "$lt", until, 1)`, `topic, "$gte", until, 1)`}},
 		Faults: []faults.Fault{{
 			Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish),
 			Position: faults.Before, Occurrence: 1, Span: 2 * time.Second,
@@ -128,7 +121,6 @@ var ofEvents = []Mutant{
 	{
 		Name: "legacy-trusted", What: "the cursor moves to the newest legacy event, as if publishers had one clock", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, LegacyPublishers: 2},
-		Package:  discoveryPackage,
 		Source:   []Rewrite{{`old = event.CreatedAt < WindowStart(s.AsOf, f.LegacyWindow).CreatedAt`, `old = true`}},
 		Faults: []faults.Fault{
 			{Kind: faults.SetClock, Process: "publisher", Point: string(protocol.ListCollections), Position: faults.Before, Occurrence: 1, Span: -5 * time.Minute},
@@ -138,7 +130,6 @@ var ofEvents = []Mutant{
 	{
 		Name: "scan-age-ignored", What: "the cursor moves by a scan that was made long before its lease", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 1, Publishers: 2},
-		Package:  discoveryPackage,
 		Source:   []Rewrite{{`target := f.safeCursor`, `s.Horizon.T = p.Port.Clock().Horizon().T + uint32((p.Port.Now() - s.Began).Seconds()); target := f.safeCursor`}}, Seeds: 200,
 		Faults: []faults.Fault{
 			{
@@ -166,27 +157,30 @@ var ofEvents = []Mutant{
 				Position: faults.Before, Occurrence: 2, Span: 20 * time.Second,
 			},
 		},
-		Source: []Rewrite{{`BeginScan(d.host.Monotonic(), &d.clock)`, `BeginScan(d.host.Monotonic(), &discovery.Clock{Time: bson.Timestamp{T: uint32(d.host.Now().Unix())}})`}},
+		Source: []Rewrite{{
+			`BeginScan(p.Now(), &p.clock)`,
+			`BeginScan(p.Now(), &discovery.Clock{Time: bson.Timestamp{T: uint32(p.Host.Now().Unix())}})`,
+		}},
 	},
 	{
 		Name: "policy-set-back", What: "a replica with an older policy replaces the newer one", Caught: "I17",
 		Workload: scenarios.Workload{Replicas: 2, Upgrade: true, LeaveAt: time.Second, PublishAt: time.Minute},
-		Source:   []Rewrite{{`case wanted.version < stored.policy.version, stored.policy.same(wanted):`, `case stored.policy.same(wanted):`}},
+		Source:   []Rewrite{{`case wanted.Version < stored.Policy.Version, `, `case `}},
 	},
 	{
 		Name: "subscribed-twice", What: "a process can subscribe again to a topic that it has: the new handler replaces the old one", Caught: "I17",
 		Workload: scenarios.Workload{Replicas: 1, Audit: true, PublishAt: time.Minute},
-		Source:   []Rewrite{{`if topic.subscribed || topic.subscribing {`, `if topic.subscribing {`}},
+		Source:   []Rewrite{{`if topic.Subscribed || topic.subscribing {`, `if topic.subscribing {`}},
 	},
 	{
 		Name: "latest-from-the-start", What: "a new Latest group gets all earlier events", Caught: "I17",
 		Workload: scenarios.Workload{Replicas: 1, Latest: true, JoinAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 2}}},
-		Source:   []Rewrite{{`return append(fields, storedSkipped(skipped)...), nil`, `_ = skipped; return fields, nil`}},
+		Source:   []Rewrite{{`created.Skipped = append(created.Skipped, recent...)`, `_ = recent`}},
 	},
 	{
 		Name: "beginning-forgotten", What: "a deleted subscription is restored without the events that its group skips", Caught: "I17",
 		Workload: scenarios.Workload{Replicas: 2, Latest: true, JoinAt: time.Second, PollInterval: time.Second, Topics: []scenarios.TopicLoad{{Events: 4, Pause: 700 * time.Millisecond}}},
-		Source:   []Rewrite{{`document = append(document, storedSkipped(topic.beforeStart)...)`, ``}},
+		Source:   []Rewrite{{` Skipped: topic.skipped,`, ``}},
 		Faults: []faults.Fault{
 			{Kind: faults.Resign, Process: faults.AnyProcess, Point: string(protocol.DiscoveryLegacy), Position: faults.After, Occurrence: 1},
 			{Kind: faults.Crash, Process: faults.AnyProcess, Point: string(protocol.SubscriptionCreate), Position: faults.After, Occurrence: 2, Span: time.Second},
@@ -195,7 +189,7 @@ var ofEvents = []Mutant{
 	{
 		Name: "latest-from-a-transaction", What: "a new Latest group gets an earlier event of a long transaction", Caught: "I17",
 		Workload: scenarios.Workload{Replicas: 1, Latest: true, TransactionFor: 7 * time.Second, JoinAt: 8 * time.Second},
-		Source:   []Rewrite{{`db, decodeEvents(reply.Documents),`, `db, nil,`}},
+		Source:   []Rewrite{{`stamper, lifecycle.DecodeEvents(reply.Documents),`, `stamper, nil,`}},
 	},
 	{
 		Name: "settled-and-restamped", What: "an event gets a new stamp although another process has confirmed its stamp", Caught: "I17",
@@ -203,23 +197,23 @@ var ofEvents = []Mutant{
 			Replicas: 2, Groups: 2, Latest: true, TransactionFor: 100 * time.Millisecond, JoinAt: 8 * time.Second,
 			Topics: []scenarios.TopicLoad{{Events: 3}},
 		},
-		Source: []Rewrite{{`is("sequence", stamp), is("unsettled", true)},`, `is("sequence", stamp)},`}},
+		Source: []Rewrite{{`is("sequence", stamp), isMarked}`, `is("sequence", stamp)}`}},
 		Faults: []faults.Fault{inject(faults.Stall, protocol.EventRestamp, 4, time.Second)}, Seeds: 100, Known: 3,
 	},
 	{
 		Name: "earliest-from-now", What: "a new Earliest group starts at the latest event, and stores that policy", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 1, JoinAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 2}}},
-		Source:   []Rewrite{{`if wanted.offsetReset == string(Earliest) {`, `if wanted.offsetReset == "" {`}},
+		Source:   []Rewrite{{`if wanted.OffsetReset != lifecycle.Earliest {`, `if true {`}},
 	},
 	{
 		Name: "old-options-told", What: "a replica with an older policy gets its own options, not those in force", Caught: "I17",
 		Workload: scenarios.Workload{Replicas: 2, Upgrade: true, LeaveAt: time.Second, PublishAt: time.Minute},
-		Source:   []Rewrite{{`options.adopt(stored.policy)`, ``}},
+		Source:   []Rewrite{{`s.options.adopt(s.topic.Policy)`, ``}},
 	},
 	{
 		Name: "stored-and-failed", What: "a publication whose reply was lost, and which is sent again, fails because it is stored", Caught: "I17",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
-		Source:   []Rewrite{{"reply, err = e.run(ctx, store.Command{\n\t\t\tPoint: protocol.PublishVerify", "reply, _ = e.run(ctx, store.Command{\n\t\t\tPoint: protocol.PublishVerify"}},
+		Source:   []Rewrite{{`err = p.Run(ctx, p.Commands.AwaitPublished(`, `_ = p.Run(ctx, p.Commands.AwaitPublished(`}},
 		Faults: []faults.Fault{{
 			Kind: faults.LoseReply, Process: faults.AnyProcess, Point: string(protocol.Publish), Position: faults.Unanswered, Occurrence: 1,
 		}},
@@ -227,7 +221,7 @@ var ofEvents = []Mutant{
 	{
 		Name: "together-and-failed", What: "events that are published together, and sent again, fail because they are stored", Caught: "I17",
 		Workload: topics(scenarios.TopicLoad{Events: 3, Together: 3, Options: unordered}),
-		Source:   []Rewrite{{"if !store.IsDuplicateKey(err) {\n\t\treturn reply.Time, err", "if true {\n\t\treturn reply.Time, err"}},
+		Source:   []Rewrite{{`if !store.IsDuplicateKey(duplicate) {`, `if true {`}},
 		Faults: []faults.Fault{{
 			Kind: faults.LoseReply, Process: faults.AnyProcess, Point: string(protocol.Publish), Position: faults.Unanswered, Occurrence: 1,
 		}},
@@ -235,10 +229,7 @@ var ofEvents = []Mutant{
 	{
 		Name: "together-and-late", What: "PublishAll does not check that its events became visible in time", Caught: "I1",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 6, Together: 2, Pause: 5 * time.Second}}},
-		Source: []Rewrite{
-			{`if !write.IsLate(event.Sequence) {`, `if true {`},
-			{`event.Marked || event.Legacy() || !discovery.IsLate(event.Sequence, visible)`, `true`}, // nor do change streams tell
-		},
+		Source:   []Rewrite{{`if !write.IsLate(event.Sequence) {`, `if true {`}, ignoreLateNotices},
 		Faults: []faults.Fault{{
 			Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish),
 			Position: faults.Before, Occurrence: 1, Span: 20 * time.Second,
@@ -249,7 +240,7 @@ var ofEvents = []Mutant{
 		Workload: scenarios.Workload{
 			Replicas: 2, Publishers: 2, TransactionFor: 20 * time.Second, Topics: []scenarios.TopicLoad{{Events: 4, Together: 2, Pause: 5 * time.Second}},
 		},
-		Source: []Rewrite{{`inTransaction || event.key != ""`, `event.key != ""`}},
+		Source: []Rewrite{{`inTransaction || message.Key != ""`, `message.Key != ""`}},
 		Faults: []faults.Fault{{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}}, // streams tell, too
 	},
 }

@@ -77,7 +77,7 @@ var ofLeases = []Mutant{
 	{
 		Name: "lease-from-the-answer", What: "a lease is timed from the reply to a heartbeat, not from its request", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Options: unordered, Do: scenarios.Work{Time: 4 * time.Minute}}),
-		Source:   []Rewrite{{"x.deadline = w.deadline(asked)", "_, x.deadline = asked, w.deadline(w.host.Monotonic())"}},
+		Source:   []Rewrite{{`x.deadline = lease.Deadline(sent,`, `_, x.deadline = sent, lease.Deadline(x.Now(),`}},
 		Faults: []faults.Fault{
 			{Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat), Position: faults.Unanswered, Occurrence: 1, Span: 15 * time.Second},
 			{Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat), Position: faults.Before, Occurrence: 2, Span: 2 * time.Minute},
@@ -86,13 +86,13 @@ var ofLeases = []Mutant{
 	{
 		Name: "order-deadline-ignored", What: "a worker under an older ordering lease assumes a full lease for the next attempt", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Events: 2, Do: scenarios.Work{Time: 9 * time.Second, Later: 2 * time.Minute}}),
-		Source:   []Rewrite{{`x.deadline = min(x.deadline, x.order.deadline)`, `x.deadline = max(x.deadline, x.order.deadline)`}},
+		Source:   []Rewrite{{`min(x.deadline, x.order.Deadline)`, `max(x.deadline, x.order.Deadline)`}},
 		Faults:   []faults.Fault{stall(protocol.OrderHeartbeat, 2*time.Minute)},
 	},
 	{
 		Name: "heartbeats-slow-down", What: "heartbeats back off after a failure until the lease is lost", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{Options: unordered, Do: scenarios.Work{Time: 2 * time.Minute}}),
-		Source:   []Rewrite{{`next = min(next, last) //`, `interval *= 3; next = w.host.Monotonic() + interval //`}},
+		Source:   []Rewrite{{`next = min(next, last)`, `interval *= 3; next = x.Now() + interval`}},
 		Faults: []faults.Fault{{
 			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat), Position: faults.Before, Occurrence: 1,
 		}},
@@ -110,7 +110,7 @@ var ofLeases = []Mutant{
 	{
 		Name: "start-unchecked", What: "a handler starts without a last check of the lease", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{}),
-		Source:   []Rewrite{{`x.lost || stopped || w.host.Monotonic() >= x.deadline`, `false && stopped`}},
+		Source:   []Rewrite{{` || x.lost || cancelled() || x.Now() >= x.deadline`, ``}},
 		Faults: []faults.Fault{{
 			Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.EventRead),
 			Position: faults.After, Occurrence: 1, Span: time.Minute,
@@ -140,7 +140,7 @@ var ofLeases = []Mutant{
 			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.CursorSettle),
 			Position: faults.Before, Occurrence: 1, Span: 40 * time.Second,
 		}},
-		Source: []Rewrite{{`bson.A{moves, value,`, `bson.A{bson.D{is("$or", bson.A{true, moves})}, value,`}},
+		Source: []Rewrite{{`bson.A{allowed, value,`, `bson.A{bson.D{is("$or", bson.A{true, allowed})}, value,`}},
 	},
 	{
 		Name: "discovery-lease-taken", What: "a discovery lease is taken although another holds it", Caught: "I3",
@@ -243,7 +243,7 @@ var ofLeases = []Mutant{
 		Name: "begun-too-late", What: "a worker may start an event whose delivery has ended and expired", Caught: "I5",
 		Workload: scenarios.Workload{Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}}},
 		Faults:   []faults.Fault{stall(protocol.DeliveryCreate, 150*time.Second)},
-		Source:   []Rewrite{{`"$$NOW", begunUntil(events[0].Sequence))`, `"$$NOW", begunUntil(events[0].Sequence)+3_600_000)`}},
+		Source:   []Rewrite{{`FastPathDeadline(events[0].Sequence)`, `FastPathDeadline(events[0].Sequence) + 3_600_000`}},
 	},
 	{
 		Name: "begun-without-looking", What: "a paused worker may create the first attempt of an expired delivery", Caught: "I5",
@@ -251,7 +251,7 @@ var ofLeases = []Mutant{
 		Faults: []faults.Fault{{
 			Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.DeliveryCreate), Position: faults.After, Occurrence: 1, Span: 150 * time.Second,
 		}},
-		Source: []Rewrite{{`inTime("$$NOW", begunUntil(o.event.Sequence))`, `"$$NOW"`}},
+		Source: []Rewrite{{`valueBefore("$$NOW", FastPathDeadline(stamp))`, `"$$NOW"`}},
 	},
 	{
 		Name: "heartbeat-believed", What: "a heartbeat that matched nothing counts as a renewal, so a worker continues without its lease", Caught: "I15",
@@ -288,7 +288,7 @@ var ofLeases = []Mutant{
 	{
 		Name: "late-claim-kept", What: "a claim that the server runs after its worker has released it is not released again", Caught: "I16",
 		Workload: scenarios.Workload{Replicas: 1, Topics: []scenarios.TopicLoad{{Options: unordered}}},
-		Source:   []Rewrite{{`if !held && errors.Is(asked,`, `if held && errors.Is(asked,`}},
+		Source:   []Rewrite{{`if !held && errors.Is(requestErr,`, `if held && errors.Is(requestErr,`}},
 		Faults: []faults.Fault{{
 			Kind: faults.Late, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim), Position: faults.Before, Occurrence: 1, Span: 10 * time.Millisecond,
 		}},
@@ -298,7 +298,7 @@ var ofLeases = []Mutant{
 		Workload: scenarios.Workload{Replicas: 1, Workers: 1, Topics: []scenarios.TopicLoad{
 			{Options: unordered, Events: 15, Pause: time.Second, Do: scenarios.Work{Time: 4 * time.Second}},
 		}},
-		Source: []Rewrite{{`held || d.host.Monotonic() >= d.list[i].until`, `true`}},
+		Source: []Rewrite{{`held || m.Now() >= m.pending[i].until`, `true`}},
 		Faults: []faults.Fault{{
 			Kind: faults.Late, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim), Position: faults.Before, Occurrence: 2, Span: 20 * time.Second,
 		}},
@@ -306,7 +306,10 @@ var ofLeases = []Mutant{
 	{
 		Name: "order-kept", What: "a worker that cannot continue an ordered topic keeps its lease: the topic stalls until it expires", Caught: "I16",
 		Workload: topics(scenarios.TopicLoad{Events: 4, Do: scenarios.Work{Time: time.Second}}),
-		Source:   []Rewrite{{"if next == nil {\n\t\terr = errors.Join(err, w.leaveHead(", "if next == nil && err == nil {\n\t\terr = errors.Join(err, w.leaveHead("}},
+		Source: []Rewrite{{
+			"if next == nil {\n\t\terr = errors.Join(",
+			`if next == nil && err == nil { err = errors.Join(`,
+		}},
 		Faults: []faults.Fault{{
 			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.OrderHead), Position: faults.Before, Occurrence: 2,
 		}},
@@ -314,13 +317,16 @@ var ofLeases = []Mutant{
 	{
 		Name: "closed-with-order", What: "a worker that closes after a handler keeps the lease of its ordered topic: it stalls for the others", Caught: "I16",
 		Workload: scenarios.Workload{Replicas: 2, RollAt: 2500 * time.Millisecond, Topics: []scenarios.TopicLoad{{Events: 4, Do: scenarios.Work{Time: time.Second}}}},
-		Source:   []Rewrite{{`goOn := failed == nil`, `if w.closing { return nil, nil }; goOn := failed == nil`}},
+		Source:   []Rewrite{{`proceed := failure == nil`, `if e.Closing { return nil, nil }; proceed := failure == nil`}},
 		Seeds:    20,
 	},
 	{
 		Name: "refusal-forgotten", What: "a worker ignores a failed release of an attempt that it cannot run", Caught: "I16",
 		Workload: topics(scenarios.TopicLoad{}),
-		Source:   []Rewrite{{"if err != nil {\n\t\tx.workers.doubts.add(x.release)", "if false {\n\t\tx.workers.doubts.add(x.release)"}},
+		Source: []Rewrite{{
+			`x.Report(x.leases.ReleaseOrRetry(x.Context, x.sendRelease))`,
+			`_, err := x.sendRelease(x.Context); x.Report(err)`,
+		}},
 		Faults: []faults.Fault{
 			{Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.EventRead), Position: faults.Before, Occurrence: 1},
 			{Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.AttemptRelease), Position: faults.Before, Occurrence: 1},
@@ -337,7 +343,10 @@ var ofLeases = []Mutant{
 	{
 		Name: "order-returned-once", What: "a worker does not retry the release of an ordering lease: the topic stalls until it expires", Caught: "I16",
 		Workload: topics(scenarios.TopicLoad{Events: 2, Pause: 10 * time.Second}),
-		Source:   []Rewrite{{"if err != nil {\n\t\ts.doubts.add(release)", "if false {\n\t\ts.doubts.add(release)"}},
+		Source: []Rewrite{{
+			`return m.ReleaseOrRetry(ctx, m.releaser(topic, kind, l))`,
+			`_, err := m.releaser(topic, kind, l)(ctx); return err`,
+		}},
 		Faults: []faults.Fault{{
 			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.OrderRelease), Position: faults.Before, Occurrence: 1,
 		}},

@@ -19,9 +19,8 @@ var ofOrder = []Mutant{
 		Name: "loss-by-error", What: "a handler that returns ErrLeaseLost counts as a lost lease", Caught: "I8",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{FailFirst: 1, Misleading: true}}),
 		Source: []Rewrite{{
-			`x.outcome = &result`,
-			`x.lost = x.lost || strings.Contains(result.problem(), ErrLeaseLost.Error())
-			x.outcome = &result`,
+			`return handler(ctx, event, x.attempt)`,
+			`err := handler(ctx, event, x.attempt); x.lost = x.lost || errors.Is(err, process.ErrLeaseLost); return err`,
 		}},
 	},
 	{
@@ -32,12 +31,12 @@ var ofOrder = []Mutant{
 				Options: engine.SubscribeOptions{MaxRetries: 2, RetryDelay: 2 * time.Second, RetryMultiplier: 2}, Do: scenarios.Work{FailFirst: 9},
 			}},
 		},
-		Source: []Rewrite{{`if topic.subscription.policy.delivery == string(AtMostOnce) {`, `if true {`}},
+		Source: []Rewrite{{`if topic.Policy.Delivery == lifecycle.AtMostOnce {`, `if true {`}},
 	},
 	{
 		Name: "legacy-left", What: "a worker leaves legacy events to the holder of the discovery lease, who scans for others", Caught: "I8",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, LegacyPublishers: 1},
-		Source:   []Rewrite{{`topic.legacyLeft = true`, `return`}, eager}, Seeds: 2000,
+		Source:   []Rewrite{{`topic.Hints.LegacyBlocked = true`, `return`}, noNoticeDelay}, Seeds: 2000,
 	},
 	{
 		Name: "full-of-known", What: "a page of events that others have discovered counts as the last page", Caught: "I8",
@@ -46,17 +45,12 @@ var ofOrder = []Mutant{
 			LegacyPublishers: 2, LegacyWindow: 15 * time.Minute, Publishers: 2,
 			Topics: []scenarios.TopicLoad{{Events: 2, Pause: 700 * time.Millisecond}},
 		},
-		Package: discoveryPackage,
-		Source:  []Rewrite{{`return s.full && dropped,`, `return s.full && dropped && false,`}}, Seeds: 2000,
+		Source: []Rewrite{{`return s.full && dropped,`, `return s.full && dropped && false,`}}, Seeds: 2000,
 	},
 	{
 		Name: "legacy-hurried", What: "discovery retries without backoff after a scan for legacy events failed", Caught: "I8",
 		Workload: scenarios.Workload{LegacyPublishers: 1},
-		Source: []Rewrite{{
-			`more, err := d.discover(ctx, topic, &topic.legacy, looks[i])`,
-			`more, err := d.discover(ctx, topic, &topic.legacy, looks[i])
-			more = more || err != nil`,
-		}},
+		Source:   []Rewrite{{"if more {\n\t\t\tp.hints.ScanNow,", `if more || err != nil { p.hints.ScanNow,`}},
 		Faults: []faults.Fault{{
 			Kind: faults.Refuse, Process: faults.AnyProcess, Point: string(protocol.DeliveryCreate),
 			Position: faults.Before, Occurrence: 1, Span: 5 * time.Second,
@@ -65,8 +59,7 @@ var ofOrder = []Mutant{
 	{
 		Name: "notice-forgotten", What: "a straggler that the change stream shows waits for the next scan", Caught: "I8",
 		Workload: scenarios.Workload{Replicas: 1, Publishers: 2, LegacyPublishers: 2, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 10, Options: unordered}}}, Seeds: 100,
-		Package: discoveryPackage,
-		Source:  []Rewrite{{`|| f.noticedStraggler()`, `|| f.noticedStraggler() && false`}},
+		Source: []Rewrite{{`|| f.noticedStraggler()`, `|| f.noticedStraggler() && false`}},
 	},
 	{
 		Name: "number-skipped", What: "the next attempt's number is one too high", Caught: "I6",
@@ -106,10 +99,15 @@ var ofOrder = []Mutant{
 		Name: "head-left", What: "two replicas each leave the head of an ordered topic to the other", Caught: "I8",
 		Workload: scenarios.Workload{Replicas: 2, Workers: 1, PollInterval: 3 * time.Second, HistoryRetention: engine.KeepForever, Topics: []scenarios.TopicLoad{{Events: 1, Do: scenarios.Work{Publish: 3}}}}, Seeds: 200,
 		Source: []Rewrite{
-			{`if seen.ready`, `if seen.ready && false`}, eager, noRescan,
-			// two short delays widen the race
-			{`documents := make([]bson.D, len(deliveries))`, `_ = d.host.Sleep(ctx, batchDelay); documents := make([]bson.D, len(deliveries))`},
-			{`w.report(w.subscriptions.giveBack(`, `if head != nil { _ = w.host.Sleep(ctx, 2*batchDelay) }; w.report(w.subscriptions.giveBack(`},
+			{`if found.ready`, `if false && found.ready`},
+			noNoticeDelay,
+			noRescan,
+			// Two short delays widen the race.
+			{`ids := lifecycle.Map(deliveries,`, `_ = p.Host.Sleep(p.Context, 5e6); ids := lifecycle.Map(deliveries,`},
+			{
+				`e.Report(e.leases.Release(`,
+				`if head != nil { _ = e.Host.Sleep(e.Context, 2*batchDelay) }; e.Report(e.leases.Release(`,
+			},
 		},
 	},
 	{
@@ -122,8 +120,7 @@ var ofOrder = []Mutant{
 			},
 			{Kind: faults.Drop, Process: "worker-1", Occurrence: 3, Count: 1},
 		},
-		Package: discoveryPackage,
-		Source:  []Rewrite{{`urgent := news`, `urgent := false && news`}},
+		Source: []Rewrite{{`urgent := hasFresh`, `urgent := false && hasFresh`}},
 	},
 	{
 		Name: "success-rows-ignored", What: "reconciliation does not see successful attempts", Caught: "I8",
@@ -151,7 +148,7 @@ var ofOrder = []Mutant{
 	{
 		Name: "no-pause-after-errors", What: "a worker tries again at once after an error", Caught: "I8",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
-		Source:   []Rewrite{{`first := max(shortestPause`, `return; first := max(shortestPause`}},
+		Source:   []Rewrite{{`first := max(MinPause`, `return; first := max(MinPause`}},
 		Faults: append([]faults.Fault{{
 			Kind: faults.Refuse, Process: faults.AnyProcess, Point: string(protocol.EventRead),
 			Position: faults.Before, Occurrence: 1, Span: 5 * time.Second,
@@ -162,14 +159,14 @@ var ofOrder = []Mutant{
 		Workload: scenarios.Workload{Replicas: 1, PollInterval: 5 * time.Minute, Topics: []scenarios.TopicLoad{
 			{Events: 3, Pause: 300 * time.Millisecond, Options: unordered, Do: scenarios.Work{FailFirst: 1}},
 		}},
-		Source: []Rewrite{{`due := dueAttempt{`, `if len(n.due) > 0 { return }; due := dueAttempt{`}},
+		Source: []Rewrite{{`due := timer{`, `if len(p.timers) > 0 { return }; due := timer{`}},
 	},
 	{
 		Name: "skipped-topic-forgotten", What: "a topic that had no free slot is not tried again", Caught: "I8",
 		Workload: scenarios.Workload{Replicas: 1, PollInterval: time.Minute, Topics: []scenarios.TopicLoad{{
 			Events: 6, Do: scenarios.Work{Time: time.Second}, Options: engine.SubscribeOptions{Unordered: true, MaxConcurrency: 1},
 		}}},
-		Source: []Rewrite{{`topic.skipped && forThem`, `false`}}, Seeds: 50,
+		Source: []Rewrite{{`if topic.Hints.PassedOver {`, `if false {`}}, Seeds: 50,
 	},
 	{
 		Name: "ticket-forgets", What: "a claim that found nothing hides what became claimable while it was in flight", Caught: "I8",
@@ -177,7 +174,11 @@ var ofOrder = []Mutant{
 		Workload: scenarios.Workload{Replicas: 2, Workers: 1, TransactionFor: time.Millisecond, PollInterval: time.Minute, Topics: []scenarios.TopicLoad{
 			{Events: 6, Pause: time.Millisecond, Options: unordered},
 		}},
-		Source: []Rewrite{{`w.known = w.known[max(0, len(w.known)-(w.added-t.added)):]`, `w.known = nil`}, eager, noRescan}, Seeds: 300,
+		Source: []Rewrite{
+			{`w.known = w.known[max(0, len(w.known)-(w.added-t.added)):]`, `w.known = nil`},
+			noNoticeDelay,
+			noRescan,
+		}, Seeds: 300,
 	},
 	{
 		Name: "slot-after-claim", What: "a concurrency slot is counted only after the claim was answered", Caught: "I9",
@@ -186,7 +187,7 @@ var ofOrder = []Mutant{
 			Options: engine.SubscribeOptions{Unordered: true, MaxConcurrency: 1},
 		}),
 		Seeds:  50,
-		Source: []Rewrite{{`topic.running++`, `defer func() { topic.running++ }()`}},
+		Source: []Rewrite{{`topic.Running++`, `defer func() { topic.Running++ }()`}},
 	},
 	{
 		Name: "no-rotation", What: "topics are always served in the same order", Caught: "I12",
@@ -197,7 +198,7 @@ var ofOrder = []Mutant{
 			},
 			{Name: "healthy", Options: unordered},
 		}},
-		Source: []Rewrite{{`*turn++`, ``}, {`slices.Index(topics, ticket.topic); likely > 0 &&`, `slices.Index(topics, nil); likely > 0 &&`}},
+		Source: []Rewrite{{`*rotation++`, ``}, {`slices.Index(topics, ticket.Topic)`, `slices.Index(topics, nil)`}},
 	},
 	{
 		Name: "shared-rotation", What: "the loops share one rotation of the topics, and fall into step", Caught: "I12",
@@ -206,14 +207,17 @@ var ofOrder = []Mutant{
 			{Name: "quiet", Events: 3, Options: unordered},
 		}},
 		Faults: []faults.Fault{{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}},
-		Source: []Rewrite{{`rotated(&c.turn)`, `rotated(&c.work.turn)`}}, Seeds: 20,
+		Source: []Rewrite{{`&p.topics.PollerRotation`, `&p.topics.WorkerRotation`}}, Seeds: 20,
 	},
 	{
 		Name: "newest-first", What: "the newest due attempt is claimed first: under load the old ones starve", Caught: "I12",
 		Workload: scenarios.Workload{Replicas: 1, Workers: 1, Topics: []scenarios.TopicLoad{
 			{Events: 5, Pause: 100 * time.Millisecond, Options: unordered, Do: scenarios.Work{Time: time.Second}},
 		}},
-		Source: []Rewrite{{`Hint: indexClaimable, Sort: byDate,`, `Sort: bson.D{is("nextAttemptAt", int32(-1))},`}},
+		Source: []Rewrite{{
+			`Sort: byDueDate, Hint: IndexClaimable, NoRetry`,
+			`Sort: bson.D{is("nextAttemptAt", int32(-1))}, NoRetry`,
+		}},
 	},
 	{
 		Name: "place-forgotten", What: "an event that gets a new stamp loses its position in an ordered topic for groups that come later", Caught: "I7",
@@ -223,10 +227,6 @@ var ofOrder = []Mutant{
 	{
 		Name: "moved-away", What: "a full batch is delivered before an event that is ordered before it, and whose stamp comes later", Caught: "I7",
 		Workload: movedAway,
-		Package:  discoveryPackage,
-		Source:   []Rewrite{{`!p.Scan.full && !p.torn {`, `true {`}}, Seeds: 200,
+		Source:   []Rewrite{{`!p.Scan.full && !p.raced {`, `true {`}}, Seeds: 200,
 	},
 }
-
-// noRescan removes the scan after a lost race for the discovery lease, which hides lost wake-ups.
-var noRescan = Rewrite{`p.news.retryAt = p.Now() + mostPatience`, `p.news.retryAt = 0`}

@@ -31,16 +31,22 @@ func stall(point store.Point, span time.Duration) faults.Fault {
 
 // retryAtMostOnce retries lost workers under at-most-once, too.
 var retryAtMostOnce = []Rewrite{{
-	`policy := topic.subscription.policy`,
-	`policy := topic.subscription.policy
-	if attempt.errorCode == CodeWorkerLost {
-		policy.delivery, policy.maxRetries = string(AtLeastOnce), attempt.number
+	`advice := decodeAdvice(failed.Error)`,
+	`advice := decodeAdvice(failed.Error)
+	if failed.ErrorCode == CodeWorkerLost {
+		p.Delivery, p.MaxRetries = "at-least-once", failed.Number
 	}`,
 }}
 
-// eager makes every process look at once at what a change stream shows. That costs commands and
-// breaks nothing, but processes get into each other's way more often.
-var eager = Rewrite{`2*d.patience)); needed {`, `2*d.patience)); true {`}
+// These rewrites are harmless alone. They remove a mechanism that would mask a mutant.
+var (
+	// noNoticeDelay makes every process scan at once after a notification, so they race more often.
+	noNoticeDelay = Rewrite{`2*p.noticeDelay)); needed {`, `2*p.noticeDelay)); true {`}
+	// noRescan removes the scan after a lost race for the discovery lease.
+	noRescan = Rewrite{`p.hints.ScanAt = p.Now() + maxNoticeDelay`, `p.hints.ScanAt = 0`}
+	// ignoreLateNotices keeps consumers from marking events that the change stream shows late.
+	ignoreLateNotices = Rewrite{`event.Marked || event.Legacy() || !discovery.IsLate(event.Sequence, visible)`, `true`}
+)
 
 // claimKept gives nothing back that was claimed and cannot be run.
 func claimKept(c store.Command) (store.Reply, bool) {

@@ -31,25 +31,25 @@ type Clock struct {
 }
 
 type reading struct {
-	at              bson.Timestamp
-	asked, answered time.Duration
+	at             bson.Timestamp
+	sent, received time.Duration
 }
 
 // Observe records the cluster time of a reply, with the monotonic times of its round trip.
-func (c *Clock) Observe(at bson.Timestamp, asked, answered time.Duration) {
+func (c *Clock) Observe(at bson.Timestamp, sent, received time.Duration) {
 	if at.After(c.Time) {
 		c.Time = at
 	}
-	for len(c.readings) > 0 && asked-c.readings[0].answered >= protocol.StuckWindow {
+	for len(c.readings) > 0 && sent-c.readings[0].received >= protocol.StuckWindow {
 		c.old, c.readings = c.readings[0].at, c.readings[1:]
 		c.old.I++
 	}
-	if n := len(c.readings); n == 0 || answered-c.readings[n-1].answered >= readingInterval {
-		c.readings = append(c.readings, reading{c.Time, asked, answered})
+	if n := len(c.readings); n == 0 || received-c.readings[n-1].received >= readingInterval {
+		c.readings = append(c.readings, reading{c.Time, sent, received})
 	}
 	c.recent = c.Time
 	for _, r := range c.readings {
-		if answered-r.asked < slowestWrite {
+		if received-r.sent < slowestWrite {
 			c.recent = r.at
 			break
 		}

@@ -71,10 +71,10 @@ func TestNoPairOfFaultsLosesOrReordersAnEvent(t *testing.T) {
 
 func TestNotificationsAreBounded(t *testing.T) {
 	var f Feed
-	for range mostNoticed + 5 {
+	for range maxNoticed + 5 {
 		f.Notice(Position{})
 	}
-	if len(f.noticed) != mostNoticed {
-		t.Errorf("%d are kept, want %d", len(f.noticed), mostNoticed)
+	if len(f.noticed) != maxNoticed {
+		t.Errorf("%d are kept, want %d", len(f.noticed), maxNoticed)
 	}
 }

@@ -10,8 +10,8 @@ import (
 const (
 	// FewSeen is up to how many seen events a scan reads again, to save a query for stragglers.
 	FewSeen = 20
-	// mostNoticed bounds the notifications that wait for a rescan, which a backlog can put off.
-	mostNoticed = 1000
+	// maxNoticed bounds the notifications that wait for a rescan, which a backlog can put off.
+	maxNoticed = 1000
 )
 
 // Config is fixed while a process is subscribed.
@@ -80,15 +80,15 @@ func (f *Feed) SetCursor(to Position) {
 
 // Notice records a notification, which may turn out to be of a straggler.
 func (f *Feed) Notice(event Position) {
-	if len(f.noticed) < mostNoticed {
+	if len(f.noticed) < maxNoticed {
 		f.noticed = append(f.noticed, event)
 	}
 }
 
 // needsRescan is true once in a poll interval. An ordered topic also rescans before new events,
 // which must not overtake what was visible before them.
-func (f *Feed) needsRescan(now time.Duration, news bool) bool {
-	urgent := news && f.Ordered
+func (f *Feed) needsRescan(now time.Duration, hasFresh bool) bool {
+	urgent := hasFresh && f.Ordered
 	return len(f.Seen) > 0 && (now >= f.nextRescan || urgent || f.noticedStraggler())
 }
 

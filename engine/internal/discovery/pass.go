@@ -12,7 +12,7 @@ type Pass struct {
 	Scan Scan
 	Port Port
 
-	torn bool // a transaction committed between the scan and the rescan
+	raced bool // a transaction committed between the scan and the rescan
 }
 
 // Run reports whether the caller should scan again at once.
@@ -64,7 +64,7 @@ func (p *Pass) rescan() (usable bool, err error) {
 		return false, err
 	}
 	s.rescanned = true
-	if p.torn = f.Ordered && s.missed(marked); p.torn {
+	if p.raced = f.Ordered && s.missed(marked); p.raced {
 		// Earlier events of that transaction may be before the cursor. Starting over would find
 		// them, but never ends while transactions commit faster than the database answers.
 		earlier, err := p.Port.Marked(f.Cursor, f.Page)
@@ -78,15 +78,15 @@ func (p *Pass) rescan() (usable bool, err error) {
 	return true, nil
 }
 
-// mostSweeps keeps a steady stream of stragglers from stopping an ordered topic.
-const mostSweeps = 4
+// maxSweeps keeps a steady stream of stragglers from stopping an ordered topic.
+const maxSweeps = 4
 
 // findStragglers returns the unseen events before the frontier. Several pages are not a snapshot:
 // a later one can show an event while an earlier one has missed its predecessor. So an ordered
 // topic sweeps until two results agree.
 func (p *Pass) findStragglers() (stragglers []Event, err error) {
 	var unseen, previous []Position
-	for range mostSweeps {
+	for range maxSweeps {
 		var pages int
 		if unseen, pages, err = p.sweep(); err != nil {
 			return nil, err
@@ -213,19 +213,19 @@ func (p *Pass) underLease(lease *Lease) (again, advanced bool, err error) {
 		}
 	}
 	if target == lease.Cursor {
-		return s.full || p.torn, false, nil
+		return s.full || p.raced, false, nil
 	}
 	if err = p.Port.Advance(target); err == nil {
 		f.SetCursor(target)
 	}
-	return s.full || p.torn, err == nil, err
+	return s.full || p.raced, err == nil, err
 }
 
 // withRestamped adds the events that an ordered topic must run before some of those found, but
 // whose new stamps lie beyond the scan.
 func (p *Pass) withRestamped(found []Event) ([]Event, Moved, error) {
 	f := p.Feed
-	if !f.Ordered || f.Legacy || !p.Scan.full && !p.torn {
+	if !f.Ordered || f.Legacy || !p.Scan.full && !p.raced {
 		return found, f.Moved, nil
 	}
 	next := Moved{f.Moved.Key, p.Port.Clock().Time}

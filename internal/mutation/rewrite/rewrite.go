@@ -7,7 +7,9 @@ package rewrite
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 )
@@ -40,24 +42,29 @@ func Planted() string {
 }
 
 // Replace returns the edit that replaces old, which must occur exactly once in the package's
-// non-test files. folder is slash-separated, from the module's root.
-func Replace(root, folder, old, text string) (Edit, error) {
-	paths, err := filepath.Glob(filepath.Join(root, filepath.FromSlash(folder), "*.go"))
-	if err != nil {
-		return Edit{}, err
+// non-test files. folder is slash-separated, from the module's root. Further folders, which may be
+// glob patterns, count as part of the package.
+func Replace(root, folder, old, text string, further ...string) (Edit, error) {
+	var paths []string
+	for _, pattern := range append([]string{folder}, further...) {
+		matches, err := fs.Glob(os.DirFS(root), path.Join(pattern, "*.go"))
+		if err != nil {
+			return Edit{}, err
+		}
+		paths = append(paths, matches...)
 	}
 	edit, times := Edit{}, 0
-	for _, path := range paths {
-		if strings.HasSuffix(path, "_test.go") {
+	for _, file := range paths {
+		if strings.HasSuffix(file, "_test.go") {
 			continue
 		}
-		source, err := os.ReadFile(path)
+		source, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(file)))
 		if err != nil {
 			return Edit{}, err
 		}
 		if n := strings.Count(string(source), old); n > 0 {
 			at := strings.Index(string(source), old)
-			edit = Edit{File: folder + "/" + filepath.Base(path), Start: at, End: at + len(old), Text: text}
+			edit = Edit{File: file, Start: at, End: at + len(old), Text: text}
 			times += n
 		}
 	}

@@ -101,13 +101,13 @@ func Mutations(root string) (all []rewrite.Mutation, err error) {
 		if len(m.Source) == 0 {
 			continue
 		}
-		folder := m.Package
+		folder, further := m.Package, []string(nil)
 		if folder == "" {
-			folder = "engine"
+			folder, further = "engine", []string{"engine/internal/*"}
 		}
 		one := rewrite.Mutation{Name: m.Name}
 		for _, piece := range m.Source {
-			edit, mismatch := rewrite.Replace(root, folder, piece.Old, piece.New)
+			edit, mismatch := rewrite.Replace(root, folder, piece.Old, piece.New, further...)
 			if mismatch != nil {
 				err = errors.Join(err, fmt.Errorf("mutant %s does not fit its source any more: %w. "+
 					"Update its Source in properties/mutants", m.Name, mismatch))

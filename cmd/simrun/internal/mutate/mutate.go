@@ -27,7 +27,7 @@ import (
 var defaultPackages = []string{
 	module + "engine", module + "engine/idempotency", module + "engine/idempotency/once",
 	module + "engine/idempotency/durable", module + "engine/idempotency/record",
-	module + "engine/idempotency/redisport", module + "engine/internal/discovery",
+	module + "engine/idempotency/redisport", module + "engine/internal/...",
 }
 
 const module = "github.com/fencepost-sim/fencepost/"
@@ -132,7 +132,7 @@ func (m *session) choose(source *operators.Source) error {
 	})
 	if len(source.Mutants) == 0 {
 		return fmt.Errorf("no mutant in %s has %q in its name; allowed: a package, a function, a piece of source, "+
-			"or a location like engine/lease.go or engine/lease.go:51",
+			"or a location like engine/retry.go or engine/retry.go:51",
 			strings.Join(m.Packages, " "), m.Only)
 	}
 	if m.Sample > 0 {

@@ -50,7 +50,10 @@ func TestMutantsInTheEngineAreKilledByCoveringRuns(t *testing.T) {
 		}
 		return some
 	}
-	all := mutate(t, Options{Only: "engine subscriptions.giveBack: ", Runs: 1, Budget: 2 * time.Second, Packages: []string{"../../../../engine"}})
+	all := mutate(t, Options{
+		Only: "lease Manager.ReleaseOrRetry: ", Runs: 1, Budget: 2 * time.Second,
+		Packages: []string{"../../../../engine/internal/lease"},
+	})
 	given := 0
 	for name, one := range all {
 		if one.Reached == 0 {

@@ -1,0 +1,118 @@
+package executor
+
+import (
+	"context"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lease"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+	"github.com/fencepost-sim/fencepost/engine/internal/wakeup"
+	"github.com/fencepost-sim/fencepost/engine/store"
+)
+
+func (e *Executor) newExecution(topic *subscription.Topic, owner string, order *lease.Lease) *execution {
+	return &execution{Executor: e, topic: topic, owner: owner, order: order}
+}
+
+// newClaim gives x a token and a deadline.
+func (x *execution) newClaim() lifecycle.Claim {
+	x.token, x.signal = x.Host.NewID(), x.Host.NewSignal()
+	x.deadline = lease.Deadline(x.Now(), x.LockTimeout)
+	if x.order != nil {
+		x.deadline = min(x.deadline, x.order.Deadline)
+	}
+	return lifecycle.Claim{Owner: x.owner, Token: x.token, OrderEnds: x.orderEnds()}
+}
+
+func (x *execution) orderEnds() bson.DateTime {
+	if x.order == nil {
+		return 0
+	}
+	return x.order.Ends
+}
+
+func (x *execution) held() lifecycle.Held {
+	return lifecycle.Held{Attempt: x.attempt.ID, Token: x.token}
+}
+
+// claim sends the claim of a single attempt. It returns x if that may run, and otherwise nil.
+func (x *execution) claim(command store.Command) (*execution, error) {
+	reply, err := x.Run(x.Context, command)
+	tooLate := store.HasCode(err, store.CodeConversionFailure) // for the fast path
+	if tooLate {
+		x.Report(err)
+	}
+	if tooLate || store.IsDuplicateKey(err) { // another process has created the attempt, or will
+		x.hints.Wake()
+		return nil, nil
+	}
+	if err != nil {
+		x.Report(x.leases.ReleaseAfterError(x.Context, err, x.sendRelease))
+		return nil, err
+	}
+	if reply.Document != nil {
+		x.attempt = lifecycle.DecodeAttempt(reply.Document)
+	} else if reply.Matched == 0 {
+		return nil, nil
+	}
+	x.hints.CountClaim()
+	if x.event == nil { // unless it was prefetched, or is on the fast path
+		found, err := x.Run(x.Context, x.Commands.ReadClaimed([]lifecycle.Attempt{x.attempt}, "", reply.Time))
+		if err != nil {
+			x.release() // a failing database is not the handler's failure
+			return nil, err
+		}
+		x.attach(lifecycle.DecodeJoined(found.Documents))
+	}
+	return x.admit()
+}
+
+func (x *execution) attach(found lifecycle.Joined) {
+	x.delivery, x.event = found.Deliveries[x.attempt.DeliveryID], found.Events[x.attempt.EventID]
+}
+
+// admit is the last check of every claim: this process must still want the attempt, and its
+// delivery must be pending. If not, it releases or ends the attempt and returns nil.
+func (x *execution) admit() (*execution, error) {
+	switch {
+	case !x.wants(x.topic):
+		x.release()
+		return nil, nil
+	case x.delivery.Status != lifecycle.Pending: // or gone
+		return nil, x.endLeftover()
+	}
+	return x, nil
+}
+
+func (e *Executor) wants(topic *subscription.Topic) bool {
+	return topic.Subscribed && !topic.Paused && !e.Closing
+}
+
+// release makes the attempt claimable again without having run it. No retry is spent.
+func (x *execution) release() { x.Report(x.leases.ReleaseOrRetry(x.Context, x.sendRelease)) }
+
+func (x *execution) sendRelease(ctx context.Context) (held bool, err error) {
+	reply, err := x.Run(ctx, x.Commands.Release(x.topic.Name, x.held()))
+	return reply.Matched > 0, err
+}
+
+// claimOffer creates the first attempt of an event on the fast path. If that fails, reconciliation
+// creates it, unless it exists.
+func (e *Executor) claimOffer(offer *wakeup.Offer, owner string) (x *execution, err error) {
+	defer func() {
+		if x == nil {
+			e.freeSlot(offer.Topic)
+		}
+	}()
+	first := e.newExecution(offer.Topic, owner, nil)
+	if first.delivery = offer.Delivery; offer.Event.Whole {
+		first.event = &offer.Event
+	}
+	x, err = first.claim(e.Commands.CreateClaimed(e.Host.NewID(), offer.Delivery, offer.Event.Sequence, first.newClaim()))
+	if x == nil {
+		e.maintenance.QueueRepair(offer.Delivery.ID)
+	}
+	return x, err
+}

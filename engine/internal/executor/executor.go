@@ -1,0 +1,183 @@
+// Package executor is the workers: each claims an attempt, renews its lease, runs its handler, and
+// records the outcome.
+//
+//	executor.go    the worker's loop, and the choice of a topic
+//	claim.go       what all claims share, and the fast path's claim
+//	unordered.go   batched claims
+//	ordered.go     claims under the ordering lease; prefetch.go speeds up a backlog
+//	execution.go   the handler and its heartbeat
+//	complete.go    outcomes; completer.go ends deliveries in batches
+package executor
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lease"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/maintenance"
+	"github.com/fencepost-sim/fencepost/engine/internal/poller"
+	"github.com/fencepost-sim/fencepost/engine/internal/process"
+	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+	"github.com/fencepost-sim/fencepost/engine/internal/wakeup"
+)
+
+// Executor is the state that the workers of a process share.
+type Executor struct {
+	*process.Process
+	topics      *subscription.Registry
+	leases      *lease.Manager
+	maintenance *maintenance.Maintenance
+	poller      *poller.Poller
+	hints       *wakeup.Workers
+	pollerHints *wakeup.Poller
+
+	states    map[*subscription.Topic]*topicState
+	successes batcher[*success]
+	completer completer
+	handlers  int // that are running
+}
+
+// topicState is what only workers know about a topic.
+type topicState struct {
+	claims   claimQueue // if it is unordered
+	prefetch prefetch   // if it is ordered
+}
+
+// New returns an executor for the registry's topics.
+func New(topics *subscription.Registry, leases *lease.Manager, m *maintenance.Maintenance, p *poller.Poller,
+	pollerHints *wakeup.Poller) *Executor {
+	return &Executor{
+		Process: topics.Process, topics: topics, leases: leases, maintenance: m, poller: p,
+		hints: leases.WorkerHints, pollerHints: pollerHints, states: map[*subscription.Topic]*topicState{},
+	}
+}
+
+func (e *Executor) stateOf(topic *subscription.Topic) *topicState {
+	if e.states[topic] == nil {
+		e.states[topic] = &topicState{}
+	}
+	return e.states[topic]
+}
+
+// Work is one worker. It runs attempts until the process closes.
+func (e *Executor) Work() {
+	owner, failures := e.Host.NewID(), 0
+	owner = owner[:max(0, len(owner)-len(lifecycle.OwnerSuffix))] + lifecycle.OwnerSuffix
+	for !e.Closing || e.hints.HasOffers() {
+		if !e.hints.HasTickets() {
+			e.pollerHints.Flush()
+		}
+		ticket, ok := e.hints.Take()
+		if !ok {
+			continue
+		}
+		err := e.Supervise(func() error {
+			x, err := e.acquire(owner, ticket)
+			e.hints.Done(ticket, x != nil)
+			if x == nil {
+				return err
+			}
+			return e.execute(x)
+		})
+		if failures++; err == nil || errors.Is(err, process.ErrLeaseLost) {
+			failures = 0
+			continue
+		}
+		e.BackOff(failures)
+		e.hints.Wake() // the work is still there
+	}
+}
+
+// execute runs the attempt, and then those that follow it in an ordered topic.
+func (e *Executor) execute(x *execution) (failures error) {
+	defer e.freeSlot(x.topic)
+	for x != nil {
+		err := x.run()
+		next, nextErr := e.claimNext(x, err)
+		x, failures = next, errors.Join(failures, err, nextErr)
+	}
+	return failures
+}
+
+func (e *Executor) freeSlot(topic *subscription.Topic) {
+	topic.Running--
+	e.hints.SlotFreed(topic)
+}
+
+// acquire leases one attempt, or returns nil. It tries the topics in turn, also after an error.
+func (e *Executor) acquire(owner string, ticket wakeup.Ticket) (*execution, error) {
+	if ticket.Offer != nil {
+		return e.claimOffer(ticket.Offer, owner)
+	}
+	topics := e.topics.Rotated(&e.topics.WorkerRotation)
+	if likely := slices.Index(topics, ticket.Topic); likely > 0 && e.hints.Prefers(ticket) {
+		topics[0], topics[likely] = topics[likely], topics[0]
+	}
+	slices.SortStableFunc(topics, func(a, b *subscription.Topic) int { return e.priority(a) - e.priority(b) })
+	var failures, batchErr error
+	for _, topic := range topics {
+		if e.priority(topic) == skipped {
+			continue
+		}
+		if topic.Running >= topic.MaxConcurrency {
+			topic.Hints.PassedOver = true
+			continue
+		}
+		x, err := e.claimInSlot(topic, owner, ticket)
+		if err == process.ErrReported {
+			err, batchErr = nil, err
+		}
+		if failures = errors.Join(failures, err); x == nil {
+			continue
+		}
+		e.hints.FoundIn(topic)
+		if failures != nil {
+			e.Report(failures) // now, not after the handler
+			e.hints.Wake()     // for the topics that failed
+		}
+		return x, nil
+	}
+	return nil, cmp.Or(failures, batchErr)
+}
+
+// claimInSlot takes a slot of the topic, and keeps it only if there is an attempt to run.
+func (e *Executor) claimInSlot(topic *subscription.Topic, owner string, ticket wakeup.Ticket) (x *execution, err error) {
+	topic.Running++ // before the first command yields the turn
+	defer func() {  // also if the store panics
+		if x != nil {
+			return
+		}
+		if topic.Running--; e.hints.WokenSince(ticket) {
+			e.hints.SlotFreed(topic)
+		}
+	}()
+	version := e.hints.Version(topic)
+	if topic.Unordered {
+		x, err = e.claimUnordered(topic, owner)
+	} else {
+		x, err = e.claimOrdered(topic, owner)
+	}
+	if topic.Hints.EmptyAt = 0; x == nil && err == nil {
+		e.hints.MarkEmpty(topic, version, len(e.topics.Topics))
+	}
+	return x, err
+}
+
+// The order in which a free worker tries topics.
+const (
+	unserved = iota // may have work, and has no worker
+	served
+	skipped
+)
+
+func (e *Executor) priority(topic *subscription.Topic) int {
+	switch {
+	case e.hints.SeemsEmpty(topic) || topic.Paused:
+		return skipped
+	case topic.Running > 0:
+		return served
+	}
+	return unserved
+}

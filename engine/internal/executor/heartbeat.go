@@ -1,0 +1,65 @@
+package executor
+
+import (
+	"context"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lease"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/store"
+)
+
+// heartbeat renews the lease about every third of the lock timeout until the outcome is recorded,
+// also while the process is closing. Errors are only reported: the deadline decides what they mean.
+func (x *execution) heartbeat() {
+	interval := x.LockTimeout / 3
+	next := min(x.Now()+interval, x.deadline-interval/2) // the claim's reply may have been late
+	for !x.finished && !x.lost {
+		if left := next - x.Now(); left > 0 {
+			x.signal.Wait(context.Background(), left)
+			continue
+		}
+		x.Report(x.renew())
+		next = x.Now() + interval
+		if last := x.deadline - interval/2; last > x.Now() {
+			next = min(next, last) // after a slow heartbeat, a whole interval would be too late
+		}
+	}
+}
+
+// renew extends the ordering lease, and then the attempt's lease up to the end of that. So if the
+// process stalls in between, no attempt outlives the lease that keeps others from its topic.
+//
+// A lease is lost when no document matches its token. One that matched and did not change, because
+// the dates are equal, is not lost.
+func (x *execution) renew() (err error) {
+	sent, held := x.Now(), true
+	if x.order != nil {
+		held, err = x.renewOrder()
+	}
+	if held {
+		var reply store.Reply
+		reply, err = x.Run(x.Context, x.Commands.Heartbeat(x.held(), x.orderEnds()))
+		held = reply.Matched > 0
+	}
+	if err != nil {
+		return err
+	}
+	if held {
+		x.deadline = lease.Deadline(sent, x.LockTimeout)
+		if x.order != nil {
+			x.order.Deadline = max(x.order.Deadline, x.deadline) // a later attempt may have renewed it
+		}
+	} else {
+		x.lost = true
+	}
+	x.signal.Broadcast()
+	return nil
+}
+
+func (x *execution) renewOrder() (held bool, err error) {
+	reply, err := x.Run(x.Context, x.Commands.RenewLease(lifecycle.OrderingLease, x.topic.ID, x.order.Token, x.LockTimeout))
+	if reply.Document != nil { // a later renewal may have overtaken this one
+		x.order.Ends = max(x.order.Ends, lifecycle.OrderingLease.EndIn(reply.Document))
+	}
+	return reply.Document != nil, err
+}

@@ -1,0 +1,125 @@
+package executor
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lease"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+)
+
+// An ordered topic runs only its head, the oldest pending delivery, and only under the ordering
+// lease. The head is never skipped, so an event that waits for its retry blocks the topic.
+
+// claimOrdered acquires the ordering lease, and claims the head.
+func (e *Executor) claimOrdered(topic *subscription.Topic, owner string) (*execution, error) {
+	if !topic.Hints.HasHead { // without a head there is no need for the lease
+		head, err := e.readHead(topic, protocol.OrderPeek)
+		if head == nil {
+			return nil, err
+		}
+		topic.Hints.HasMore = true
+	}
+	topic.Hints.HasHead = false
+	order, _, err := e.leases.Acquire(e.Context, topic, lifecycle.OrderingLease)
+	if err != nil {
+		return nil, err
+	}
+	if order == nil { // usually another worker has it
+		return nil, e.topics.RestoreIfDeleted(e.Context, topic)
+	}
+	e.stateOf(topic).prefetch = prefetch{expires: e.prefetchExpiry()}
+	x, head, err := e.claimHead(topic, owner, order)
+	if x == nil {
+		err = errors.Join(err, e.releaseOrder(topic, order, head))
+	}
+	return x, err
+}
+
+// claimNext claims the next head under the ordering lease of the execution that has just ended. If
+// there is none, or the worker must yield, it releases the lease.
+func (e *Executor) claimNext(x *execution, failure error) (next *execution, err error) {
+	if x.order == nil {
+		return nil, nil
+	}
+	topic := x.topic
+	proceed := failure == nil && !e.Closing && topic.Subscribed
+	var head *lifecycle.Delivery
+	switch {
+	case x.next != nil:
+		next, err = x.next.admit()
+	case proceed && e.mustYield(x):
+		e.hints.WakeFor(topic) // for its next turn
+	case proceed:
+		if next, err = e.claimPrefetched(x); next == nil && err == nil {
+			next, head, err = e.claimHead(topic, x.owner, x.order)
+		}
+		topic.Hints.HasMore = next != nil
+	}
+	if next == nil {
+		err = errors.Join(err, e.releaseOrder(topic, x.order, head))
+	}
+	return next, err
+}
+
+// mustYield reports whether the worker has to release the ordering lease after this execution.
+func (e *Executor) mustYield(x *execution) bool {
+	// Short handlers send no heartbeats, so the lease ages. Half of it leaves time for the first.
+	fresh := e.Now()+e.LockTimeout/2 < x.order.Deadline
+	return e.othersStarve(x.topic) || !fresh || !x.topic.Hints.HasMore
+}
+
+// othersStarve reports whether work may wait in a topic that has no worker. An ordered topic can
+// use only one, so it does not yield to a topic that has some.
+func (e *Executor) othersStarve(topic *subscription.Topic) bool {
+	starves := func(other *subscription.Topic) bool {
+		return other != topic && other.Subscribed && e.priority(other) == unserved
+	}
+	return e.hints.HasOffers() || e.hints.HasTickets() && slices.ContainsFunc(e.topics.Topics, starves)
+}
+
+// releaseOrder releases the ordering lease. head is what could not be claimed, or nil.
+func (e *Executor) releaseOrder(topic *subscription.Topic, order *lease.Lease, head *lifecycle.Delivery) error {
+	e.stateOf(topic).prefetch = prefetch{}
+	e.Report(e.leases.Release(e.Context, topic, lifecycle.OrderingLease, order))
+	if head == nil {
+		return nil
+	}
+	return e.maintenance.RepairHead(e.Context, topic, *head)
+}
+
+// claimHead reads the head again, now under the lease, and claims its attempt.
+func (e *Executor) claimHead(topic *subscription.Topic, owner string, order *lease.Lease) (
+	x *execution, head *lifecycle.Delivery, err error) {
+	if head, err = e.readHead(topic, protocol.OrderHead); head == nil {
+		return nil, nil, err
+	}
+	x = e.newExecution(topic, owner, order)
+	if x, err = x.claim(e.Commands.ClaimHead(*head, x.newClaim())); err != nil {
+		return nil, nil, err
+	}
+	return x, head, nil
+}
+
+// readHead returns the head, or nil. A delivery without an order key gets one first, and the head
+// may then be another.
+func (e *Executor) readHead(topic *subscription.Topic, point store.Point) (*lifecycle.Delivery, error) {
+	for filled := ""; ; {
+		found, err := e.FindOne(e.Context, e.Commands.Heads(point, topic.Name, topic.Completing))
+		if found == nil {
+			return nil, err
+		}
+		head := lifecycle.DecodeDelivery(found)
+		if document.Has(found, "eventSequence") || head.ID == filled { // or its event is gone
+			return &head, nil
+		}
+		filled = head.ID
+		if err := e.poller.FillOrderKeys(topic, head); err != nil {
+			return nil, err
+		}
+	}
+}

@@ -1,0 +1,171 @@
+package lifecycle
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// CreateFirstAttempts inserts attempt 1 of each delivery, with the ID at the same index.
+func (c *Commands) CreateFirstAttempts(ids []string, deliveries []Delivery, now bson.DateTime) store.Command {
+	documents := make([]bson.D, len(deliveries))
+	for i, delivery := range deliveries {
+		documents[i] = c.newAttempt(ids[i], delivery, 1, now, now)
+	}
+	return store.Command{
+		Point: protocol.AttemptCreate, Kind: store.Insert, Collection: c.History, Documents: documents, Unordered: true,
+	}
+}
+
+// RepairFirstAttempt inserts attempt 1 of a delivery whose creator did not.
+func (c *Commands) RepairFirstAttempt(id string, delivery Delivery) store.Command {
+	return store.Command{
+		Point: protocol.AttemptCreate, Kind: store.Insert, Collection: c.History,
+		Documents: []bson.D{c.newAttempt(id, delivery, 1, delivery.CreatedAt, delivery.CreatedAt)},
+	}
+}
+
+// CreateRetry inserts the attempt after a failed one. The delay counts from the failure, so the due
+// date is the same whoever creates it, and however late.
+func (c *Commands) CreateRetry(id string, delivery Delivery, failed Attempt, delay time.Duration) store.Command {
+	delivery.RetriedAfter = max(delivery.RetriedAfter, failed.RetriedAfter) // it was read earlier
+	return store.Command{
+		Point: protocol.AttemptRetry, Kind: store.Insert, Collection: c.History,
+		Documents: []bson.D{c.newAttempt(id, delivery, failed.Number+1, failed.EndedAt, After(failed.EndedAt, delay))},
+	}
+}
+
+func (c *Commands) newAttempt(id string, delivery Delivery, number int64, now, due bson.DateTime) bson.D {
+	dates := bson.D{is("createdAt", now), is("nextAttemptAt", due)}
+	return slices.Concat(bson.D{is("_id", id)}, c.attemptFields(delivery, number), dates)
+}
+
+func (c *Commands) attemptFields(delivery Delivery, number int64) bson.D {
+	fields := bson.D{
+		is("deliveryId", delivery.ID), is("eventId", delivery.EventID), c.ofGroup, is("topic", delivery.Topic),
+		is("attempt", number), isPending,
+	}
+	if delivery.RetriedAfter != 0 {
+		fields = append(fields, is(RetriedAfter, delivery.RetriedAfter))
+	}
+	return fields
+}
+
+// Held names an attempt, and the token with which a worker leased it.
+type Held struct{ Attempt, Token string }
+
+// held is the fence of every write by a lease holder. It stops matching when the attempt is
+// released, completed or reaped.
+func held(attempts bson.E, token string) bson.D {
+	return bson.D{attempts, isPending, is("lockToken", token)}
+}
+
+func (h Held) fence() bson.D { return held(is("_id", h.Attempt), h.Token) }
+
+// Heartbeat renews an attempt's lease. orderEnds is as in Claim.
+func (c *Commands) Heartbeat(attempt Held, orderEnds bson.DateTime) store.Command {
+	return store.Command{
+		Point: protocol.AttemptHeartbeat, Kind: store.Update, Collection: c.History,
+		Filter: attempt.fence(), Hint: indexID,
+		Pipeline: setStage(is("heartbeatAt", "$$NOW"), extended("lockedUntil", c.leaseEndWithin(orderEnds))),
+	}
+}
+
+var unlock = bson.D{unset("startedAt", "lockOwner", "lockToken", "lockedAt", "lockedUntil", "heartbeatAt")}
+
+// Release makes a leased attempt claimable again, without spending it. If the reply to the claim
+// was lost, the attempt's ID is empty, and the token alone finds it.
+func (c *Commands) Release(topic string, attempt Held) store.Command {
+	filter := attempt.fence()
+	if attempt.Attempt == "" {
+		filter = append(c.PendingIn(topic), is("lockToken", attempt.Token))
+	}
+	return store.Command{
+		Point: protocol.AttemptRelease, Kind: store.Update, Collection: c.History, Filter: filter, Update: unlock,
+	}
+}
+
+// ReleaseBatch releases what ClaimBatch leased.
+func (c *Commands) ReleaseBatch(candidates []Attempt, token string) store.Command {
+	return store.Command{
+		Point: protocol.AttemptRelease, Kind: store.Update, Collection: c.History,
+		Filter: held(among("_id", candidates, attemptID), token), Update: unlock, Multi: true, Hint: indexID,
+	}
+}
+
+// outcome is the update that ends an attempt. The lock fields stay, so that history shows who ran
+// it. expiresAt goes: nothing may expire before its delivery has ended.
+func outcome(status string, extra ...bson.E) []bson.D {
+	fields := bson.D{
+		is("status", status),
+		is("endedAt", "$$NOW"),
+		is("durationMs", bson.D{is("$subtract", bson.A{"$$NOW", "$startedAt"})}),
+	}
+	return append(setStage(append(fields, extra...)...), bson.D{is("$unset", bson.A{"expiresAt"})})
+}
+
+func failed(why Failure) []bson.D { return outcome(Error, is("error", literal(why.document()))) }
+
+var (
+	succeeded  = outcome(Success)
+	workerLost = failed(Failure{Code: CodeWorkerLost, Name: "WorkerLost", Message: "the worker stopped renewing its lease"})
+)
+
+// Succeed records a success, and returns the attempt.
+func (c *Commands) Succeed(attempt Held) store.Command {
+	return store.Command{
+		Point: protocol.AttemptSucceed, Kind: store.FindAndModify, Collection: c.History,
+		Filter: attempt.fence(), Pipeline: succeeded, Hint: indexID,
+	}
+}
+
+// SucceedBatch records successes, each fenced by its own token. The reply only counts them.
+func (c *Commands) SucceedBatch(attempts []Held) store.Command {
+	var statements []store.Statement
+	for _, claimed := range groupBy(attempts, func(h Held) string { return h.Token }) {
+		ids := among("_id", claimed, func(h Held) string { return h.Attempt })
+		statements = append(statements, store.Statement{Filter: held(ids, claimed[0].Token), Pipeline: succeeded, Multi: true})
+	}
+	return store.Command{
+		Point: protocol.AttemptSucceed, Kind: store.Update, Collection: c.History,
+		Statements: statements, Unordered: true, Hint: indexID,
+	}
+}
+
+// Fail records a failure, and returns the attempt.
+func (c *Commands) Fail(attempt Held, why Failure) store.Command {
+	return store.Command{
+		Point: protocol.AttemptFail, Kind: store.FindAndModify, Collection: c.History,
+		Filter: attempt.fence(), Pipeline: failed(why), Hint: indexID,
+	}
+}
+
+var (
+	// wasLeased lets the index scan skip attempts without a lease.
+	wasLeased     = is("lockedUntil", bson.D{is("$gte", bson.DateTime(math.MinInt64))})
+	byLeaseExpiry = Ascending("lockedUntil")
+)
+
+// Reap fails one attempt whose lease has expired, and returns it. Finding and ending it is one
+// command, so no heartbeat can come between.
+func (c *Commands) Reap(topics Topics) store.Command {
+	return store.Command{
+		Point: protocol.Reap, Kind: store.FindAndModify, Collection: c.History,
+		Filter: bson.D{c.ofGroup, topics.filter, isPending, is("lockToken", present), wasLeased, LeaseExpired},
+		Sort:   byLeaseExpiry, Pipeline: workerLost,
+	}
+}
+
+// EndLeftover fails an attempt whose delivery has ended or is gone, and returns it. If a worker has
+// claimed it meanwhile, that worker ends it.
+func (c *Commands) EndLeftover(attempt Attempt, delivery Delivery) store.Command {
+	return store.Command{
+		Point: protocol.LeftoverEnd, Kind: store.FindAndModify, Collection: c.History,
+		Filter: bson.D{is("_id", attempt.ID), isPending, LeaseExpired}, Pipeline: failed(LeftoverFailure(delivery)),
+	}
+}

@@ -1,0 +1,224 @@
+package lifecycle
+
+import (
+	"cmp"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+)
+
+// The statuses of deliveries and attempts.
+const (
+	Pending = "pending"
+	Success = "success"
+	Error   = "error"
+)
+
+type (
+	// Event is a document of the events collection.
+	Event = discovery.Event
+	// Position is an event's position in a feed, or a cursor.
+	Position = discovery.Position
+)
+
+// DecodeEvent, like the other decoders, returns the zero value for nil.
+func DecodeEvent(stored bson.D) (event Event) {
+	for _, field := range stored {
+		switch field.Key {
+		case "_id":
+			event.ID, _ = field.Value.(string)
+		case "topic":
+			event.Topic, _ = field.Value.(string)
+		case "data":
+			event.Data = field.Value
+		case "encoding":
+			event.Encoding, _ = field.Value.(string)
+		case "headers":
+			event.Headers, _ = field.Value.(bson.D)
+		case "createdAt":
+			event.CreatedAt, _ = field.Value.(bson.DateTime)
+		case "sequence":
+			event.Sequence, _ = field.Value.(bson.Timestamp)
+		case "firstSequence":
+			event.First, _ = field.Value.(bson.Timestamp)
+		case "unsettled":
+			event.Marked, _ = field.Value.(bool)
+		}
+	}
+	return event
+}
+
+// DecodeEvents decodes the result of a query.
+func DecodeEvents(stored []bson.D) []Event { return Map(stored, DecodeEvent) }
+
+// Subscription is a consumer group's state for one topic. It never expires.
+type Subscription struct {
+	ID     string
+	Policy Policy
+	Paused bool
+
+	Cursor       Position
+	LegacyCursor Position
+	Skipped      []Position // events after the cursors that predate a group that started at Latest
+	Moved        discovery.Moved
+}
+
+// DecodeSubscription decodes a document of the subscriptions collection.
+func DecodeSubscription(stored bson.D) Subscription {
+	s := Subscription{Policy: decodePolicy(stored)}
+	for _, field := range stored {
+		switch field.Key {
+		case "_id":
+			s.ID, _ = field.Value.(string)
+		case Paused:
+			s.Paused, _ = field.Value.(bool)
+		case "cursorSequence":
+			s.Cursor.Sequence, _ = field.Value.(bson.Timestamp)
+		case "cursorSequenceEventId":
+			s.Cursor.EventID, _ = field.Value.(string)
+		case "cursorCreatedAt":
+			s.LegacyCursor.CreatedAt, _ = field.Value.(bson.DateTime)
+		case "cursorEventId":
+			s.LegacyCursor.EventID, _ = field.Value.(string)
+		case "movedPlace":
+			s.Moved.Key, _ = field.Value.(bson.Timestamp)
+		case "movedAt":
+			s.Moved.At, _ = field.Value.(bson.Timestamp)
+		case "skipped":
+			entries, _ := field.Value.(bson.A)
+			for _, entry := range entries {
+				event, _ := entry.(bson.D)
+				s.Skipped = append(s.Skipped, DecodeEvent(event).Position())
+			}
+		}
+	}
+	return s
+}
+
+// CursorOf returns the group's cursor in the feed.
+func (s Subscription) CursorOf(feed *discovery.Feed) Position {
+	if feed.Legacy {
+		return s.LegacyCursor
+	}
+	return s.Cursor
+}
+
+// Delivery is one consumer group's duty to handle one event.
+type Delivery struct {
+	ID, EventID, Topic, Status    string
+	CreatedAt, UpdatedAt, EndedAt bson.DateTime
+	RetriedAfter                  int64
+
+	OrderKey       bson.Timestamp // zero if a Pulse replica created the delivery
+	Restamped      bson.Timestamp // the event's stamp, if that differs from OrderKey
+	Legacy         bool           // the event has no stamp
+	EventCreatedAt bson.DateTime
+}
+
+// DecodeDelivery decodes a document of the deliveries collection.
+func DecodeDelivery(stored bson.D) (d Delivery) {
+	for _, field := range stored {
+		switch field.Key {
+		case "_id":
+			d.ID, _ = field.Value.(string)
+		case "eventId":
+			d.EventID, _ = field.Value.(string)
+		case "topic":
+			d.Topic, _ = field.Value.(string)
+		case "status":
+			d.Status, _ = field.Value.(string)
+		case "createdAt":
+			d.CreatedAt, _ = field.Value.(bson.DateTime)
+		case "updatedAt":
+			d.UpdatedAt, _ = field.Value.(bson.DateTime)
+		case "endedAt":
+			d.EndedAt, _ = field.Value.(bson.DateTime)
+		case "eventRestamped":
+			d.Restamped, _ = field.Value.(bson.Timestamp)
+		case "eventSequence":
+			d.OrderKey, _ = field.Value.(bson.Timestamp)
+		case RetriedAfter:
+			d.RetriedAfter = document.Integer(field.Value)
+		case "eventLegacy":
+			d.Legacy, _ = field.Value.(bool)
+		case "eventCreatedAt":
+			d.EventCreatedAt, _ = field.Value.(bson.DateTime)
+		}
+	}
+	return d
+}
+
+// DecodeDeliveries decodes the result of a query.
+func DecodeDeliveries(stored []bson.D) []Delivery { return Map(stored, DecodeDelivery) }
+
+// DeliveryIDs lists the IDs of deliveries.
+func DeliveryIDs(deliveries []Delivery) []string { return Map(deliveries, deliveryID) }
+
+func deliveryID(d Delivery) string { return d.ID }
+
+// Ended is when the delivery ended. Early versions of Pulse stored no endedAt.
+func (d Delivery) Ended() bson.DateTime { return cmp.Or(d.EndedAt, d.UpdatedAt) }
+
+// EventPosition is the position that the group's cursor must pass before the delivery may expire.
+func (d Delivery) EventPosition() Position {
+	if d.Legacy {
+		return Position{CreatedAt: d.EventCreatedAt, EventID: d.EventID}
+	}
+	return Position{Sequence: cmp.Or(d.Restamped, d.OrderKey), EventID: d.EventID}
+}
+
+// Attempt is one numbered try of a delivery.
+type Attempt struct {
+	ID, DeliveryID, EventID, Topic       string
+	Number                               int64
+	Status, LockToken                    string
+	CreatedAt, DueAt, StartedAt, EndedAt bson.DateTime
+	ErrorCode                            string
+	Error                                bson.D // a stored Failure
+	RetriedAfter                         int64
+}
+
+// DecodeAttempt decodes a document of the history collection.
+func DecodeAttempt(stored bson.D) (a Attempt) {
+	for _, field := range stored {
+		switch field.Key {
+		case "_id":
+			a.ID, _ = field.Value.(string)
+		case "deliveryId":
+			a.DeliveryID, _ = field.Value.(string)
+		case "eventId":
+			a.EventID, _ = field.Value.(string)
+		case "topic":
+			a.Topic, _ = field.Value.(string)
+		case "attempt":
+			a.Number = document.Integer(field.Value)
+		case "status":
+			a.Status, _ = field.Value.(string)
+		case RetriedAfter:
+			a.RetriedAfter = document.Integer(field.Value)
+		case "lockToken":
+			a.LockToken, _ = field.Value.(string)
+		case "createdAt":
+			a.CreatedAt, _ = field.Value.(bson.DateTime)
+		case "nextAttemptAt":
+			a.DueAt, _ = field.Value.(bson.DateTime)
+		case "startedAt":
+			a.StartedAt, _ = field.Value.(bson.DateTime)
+		case "endedAt":
+			a.EndedAt, _ = field.Value.(bson.DateTime)
+		case "error":
+			a.Error, _ = field.Value.(bson.D)
+			a.ErrorCode = document.Text(a.Error, "code")
+		}
+	}
+	return a
+}
+
+// DecodeAttempts decodes the result of a query.
+func DecodeAttempts(stored []bson.D) []Attempt { return Map(stored, DecodeAttempt) }
+
+func attemptID(a Attempt) string { return a.ID }
+
+func attemptDeliveryID(a Attempt) string { return a.DeliveryID }

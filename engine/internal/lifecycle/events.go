@@ -1,0 +1,144 @@
+package lifecycle
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// NewEvent is an event to be stored.
+type NewEvent struct {
+	ID, Topic string
+	Data      bson.RawValue
+	Encoding  string
+	Headers   map[string]string
+	CreatedAt bson.DateTime
+	ExpiresAt bson.DateTime // zero for never
+	// Marked is for an event whose publisher cannot check when it becomes visible. Discovery does.
+	Marked bool
+}
+
+var (
+	// stampNow has the server write its cluster time into the event. That orders a topic's events
+	// whatever the publishers' clocks say.
+	stampNow  = is("$currentDate", bson.D{is("sequence", bson.D{is("$type", "timestamp")})})
+	isMarked  = is("unsettled", true)
+	onlyStamp = Ascending("sequence")
+)
+
+// upsert stores the event. It is no insert, because only an update can use $currentDate. Sent
+// again, it fails with a duplicate key.
+func (e NewEvent) upsert() store.Statement {
+	fields := bson.D{is("topic", e.Topic), is("data", e.Data), is("createdAt", e.CreatedAt)}
+	if e.Encoding != "" {
+		fields = append(fields, is("encoding", e.Encoding))
+	}
+	if len(e.Headers) > 0 {
+		header := func(name string) bson.E { return is(name, e.Headers[name]) }
+		fields = append(fields, is("headers", bson.D(Map(slices.Sorted(maps.Keys(e.Headers)), header))))
+	}
+	if e.ExpiresAt != 0 {
+		fields = append(fields, is("expiresAt", e.ExpiresAt))
+	}
+	if e.Marked {
+		fields = append(fields, isMarked)
+	}
+	return store.Statement{
+		Filter: bson.D{is("_id", e.ID), is("sequence", absent)},
+		Update: bson.D{is("$setOnInsert", fields), stampNow}, Upsert: true,
+	}
+}
+
+// Publish stores an event, and returns its stamp.
+func (c *Commands) Publish(event NewEvent) store.Command {
+	upsert := event.upsert()
+	return store.Command{
+		Point: protocol.Publish, Kind: store.FindAndModify, Collection: c.Events,
+		Filter: upsert.Filter, Update: upsert.Update, Projection: onlyStamp, Upsert: true,
+	}
+}
+
+// PublishInTransaction stores a marked event.
+func (c *Commands) PublishInTransaction(event NewEvent) store.Command {
+	event.Marked = true
+	upsert := event.upsert()
+	return store.Command{
+		Point: protocol.Publish, Kind: store.Update, Collection: c.Events,
+		Filter: upsert.Filter, Update: upsert.Update, Upsert: true,
+	}
+}
+
+// PublishAll stores events, and continues after a duplicate.
+func (c *Commands) PublishAll(events []NewEvent) store.Command {
+	return store.Command{
+		Point: protocol.Publish, Kind: store.Update, Collection: c.Events,
+		Statements: Map(events, NewEvent.upsert), Unordered: true,
+	}
+}
+
+// noChange is an update that only waits for its write concern.
+var noChange = bson.D{unset("verified")}
+
+// AwaitPublished waits until a majority has an event that was refused as a duplicate, and returns
+// its stamp.
+func (c *Commands) AwaitPublished(id string) store.Command {
+	return store.Command{
+		Point: protocol.PublishVerify, Kind: store.FindAndModify, Collection: c.Events,
+		Filter: bson.D{is("_id", id)}, Update: noChange, Projection: onlyStamp,
+	}
+}
+
+// AwaitAllPublished is AwaitPublished for several events. The reply only counts them.
+func (c *Commands) AwaitAllPublished(ids []string) store.Command {
+	return store.Command{
+		Point: protocol.PublishVerify, Kind: store.Update, Collection: c.Events,
+		Filter: bson.D{in("_id", ids)}, Update: noChange, Multi: true,
+	}
+}
+
+// restamp keeps the first stamp in firstSequence. That stays the event's order key, also for groups
+// that find it later.
+func restamp(old bson.Timestamp) bson.D {
+	return bson.D{stampNow, is("$min", bson.D{is("firstSequence", old)})}
+}
+
+// Restamp replaces a stamp that became visible late, and returns the new one.
+func (c *Commands) Restamp(id string, stamp bson.Timestamp) store.Command {
+	return store.Command{
+		Point: protocol.EventRestamp, Kind: store.FindAndModify, Collection: c.Events,
+		Filter: bson.D{is("_id", id), is("sequence", stamp)}, Update: restamp(stamp), Projection: onlyStamp,
+	}
+}
+
+// Mark makes every scan find an event that became visible late.
+func (c *Commands) Mark(event Event) store.Command {
+	return store.Command{
+		Point: protocol.EventDoubt, Kind: store.Update, Collection: c.Events,
+		Filter: bson.D{is("_id", event.ID), is("sequence", event.Sequence)}, Update: set(isMarked),
+	}
+}
+
+// RestampMarked replaces the stamps of marked events.
+func (c *Commands) RestampMarked(events []*Event) store.Command {
+	return c.updateMarked(protocol.EventRestamp, events, restamp)
+}
+
+// Unmark confirms the stamps of marked events.
+func (c *Commands) Unmark(events []*Event) store.Command {
+	return c.updateMarked(protocol.EventSettle, events, func(bson.Timestamp) bson.D { return bson.D{unset("unsettled")} })
+}
+
+func (c *Commands) updateMarked(point store.Point, events []*Event, update func(stamp bson.Timestamp) bson.D) store.Command {
+	statements := Map(events, func(event *Event) store.Statement {
+		stamp := cmp.Or(event.Restamped, event.Sequence)
+		return store.Statement{Filter: bson.D{is("_id", event.ID), is("sequence", stamp), isMarked}, Update: update(stamp)}
+	})
+	return store.Command{
+		Point: point, Kind: store.Update, Collection: c.Events, Statements: statements, Unordered: true, Hint: indexID,
+	}
+}

@@ -1,0 +1,86 @@
+package lifecycle
+
+import (
+	"strings"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+)
+
+// The codes of failures. Package engine documents them.
+const (
+	CodeHandlerError    = "handler_error"
+	CodeWorkerLost      = "worker_lost"
+	CodeEventExpired    = "event_expired"
+	CodeAlreadyTerminal = "delivery_already_terminal"
+	CodeDeliveryMissing = "delivery_missing"
+)
+
+// Failure is the error record of an attempt.
+type Failure struct {
+	Code, Name, Message, Stack string
+	Advice                     Advice
+}
+
+// Limits of a record's texts, in bytes. An oversized error must not fail the write that records it.
+const (
+	maxName    = 256
+	maxMessage = 2048
+	maxStack   = 4096
+)
+
+func (f Failure) document() bson.D {
+	fields := bson.D{
+		is("code", f.Code),
+		is("name", truncate(f.Name, maxName)),
+		is("message", truncate(f.Message, maxMessage)),
+	}
+	if f.Stack != "" {
+		fields = append(fields, is("stack", truncate(f.Stack, maxStack)))
+	}
+	return append(fields, f.Advice.fields()...)
+}
+
+func truncate(text string, limit int) string {
+	text = strings.ToValidUTF8(text, "\uFFFD")
+	if len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit-len("…")], "") + "…"
+}
+
+// LeftoverFailure ends an attempt whose delivery has ended, or is gone and thus the zero value.
+func LeftoverFailure(delivery Delivery) Failure {
+	if delivery.Status == "" {
+		return Failure{Code: CodeDeliveryMissing, Name: "Leftover", Message: "the delivery was removed by retention"}
+	}
+	return Failure{Code: CodeAlreadyTerminal, Name: "Leftover", Message: "the delivery had ended as " + delivery.Status}
+}
+
+// Advice is what a handler asked for about its retry.
+type Advice struct {
+	Permanent bool
+	HasDelay  bool
+	Delay     time.Duration
+}
+
+func (a Advice) fields() bson.D {
+	switch {
+	case a.Permanent:
+		return bson.D{is("permanent", true)}
+	case a.HasDelay:
+		return bson.D{is("retryAfterMs", a.Delay.Milliseconds())}
+	}
+	return nil
+}
+
+func decodeAdvice(failure bson.D) Advice {
+	delay := document.Get(failure, "retryAfterMs")
+	return Advice{
+		Permanent: document.Get(failure, "permanent") == true,
+		HasDelay:  delay != nil,
+		Delay:     time.Duration(document.Integer(delay)) * time.Millisecond,
+	}
+}

@@ -1,0 +1,65 @@
+package lifecycle
+
+import (
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// The stored protocol between operators (package operate) and replicas.
+//
+// A retry reopens a failed delivery and sets its RetriedAfter to the number of its last attempt.
+// The number is copied to its attempts. It only grows, so it is a fencing token: a write that was
+// decided before the retry, such as a failure or an expiry date, no longer matches.
+
+const (
+	// RetriedAfter is a field of deliveries and attempts. It is absent until the first retry.
+	RetriedAfter = "retriedAfter"
+	// Paused is a boolean field of subscriptions.
+	Paused = "paused"
+	// OwnerSuffix ends the lockOwner of workers that follow this protocol.
+	// It replaces the last random digits, so that the owner stays a UUIDv7, as Pulse's is.
+	OwnerSuffix = "fe9ce002"
+)
+
+// NotRetriedSince matches unless an operator has retried after that attempt or a later one.
+func NotRetriedSince(attempt int64) bson.E {
+	return is(RetriedAfter, bson.D{is("$not", bson.D{is("$gte", attempt)})})
+}
+
+// AwaitsRetry reports whether an operator has reopened the delivery and its next attempt is
+// missing. The attempts are in ascending order.
+func (d Delivery) AwaitsRetry(attempts []Attempt) bool {
+	return d.RetriedAfter > 0 && (len(attempts) == 0 || attempts[len(attempts)-1].Number <= d.RetriedAfter)
+}
+
+// Retry is a delivery that an operator has reopened.
+type Retry struct {
+	Delivery, Event, Group, Topic string
+	After                         int64 // the number of its last attempt
+	At                            bson.DateTime
+}
+
+// KeepAttempts removes the expiry of the earlier attempts. It must precede CreateAttempt, whose
+// document tells reconciliation that nothing is left to do.
+func (r Retry) KeepAttempts(history string) store.Command {
+	return store.Command{
+		Point: protocol.RetryKeep, Kind: store.Update, Collection: history, Multi: true,
+		Filter: bson.D{is("deliveryId", r.Delivery), is("attempt", bson.D{is("$lte", r.After)}), NotRetriedSince(r.After)},
+		Update: append(set(is(RetriedAfter, r.After)), unset("expiresAt")),
+	}
+}
+
+// CreateAttempt inserts the next attempt, due at once. The unique index admits only one.
+func (r Retry) CreateAttempt(history, id string) store.Command {
+	return store.Command{
+		Point: protocol.RetryAttempt, Kind: store.Insert, Collection: history,
+		Documents: []bson.D{{
+			is("_id", id), is("deliveryId", r.Delivery), is("eventId", r.Event),
+			is("consumerGroup", r.Group), is("topic", r.Topic),
+			is("attempt", r.After+1), isPending, is(RetriedAfter, r.After),
+			is("createdAt", r.At), is("nextAttemptAt", r.At),
+		}},
+	}
+}

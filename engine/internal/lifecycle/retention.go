@@ -1,0 +1,51 @@
+package lifecycle
+
+import (
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// Expiry is when TTL indexes remove an ended delivery and its attempts.
+type Expiry struct {
+	Delivery     string
+	RetriedAfter int64 // as read from the delivery
+	At           bson.DateTime
+}
+
+// expire has one statement for all deliveries with the same values. field holds their IDs.
+func expire(expiries []Expiry, field string, condition bson.E) (statements []store.Statement) {
+	for _, alike := range groupBy(expiries, func(e Expiry) [2]int64 { return [2]int64{int64(e.At), e.RetriedAfter} }) {
+		ids := among(field, alike, func(e Expiry) string { return e.Delivery })
+		statements = append(statements, store.Statement{
+			Filter: bson.D{ids, condition, NotRetriedSince(alike[0].RetriedAfter + 1)},
+			Update: set(is("expiresAt", alike[0].At)), Multi: true,
+		})
+	}
+	return statements
+}
+
+// ExpireAttempts sets the expiry of the deliveries' ended attempts.
+func (c *Commands) ExpireAttempts(expiries []Expiry) store.Command {
+	return store.Command{
+		Point: protocol.RetentionAttempts, Kind: store.Update, Collection: c.History,
+		Statements: expire(expiries, "deliveryId", hasEnded), Unordered: true, Hint: IndexAttempts,
+	}
+}
+
+// ExpireLeftover is ExpireAttempts for an attempt that ended after its delivery.
+func (c *Commands) ExpireLeftover(expiry Expiry) store.Command {
+	return store.Command{
+		Point: protocol.RetentionAttempts, Kind: store.Update, Collection: c.History,
+		Statements: expire([]Expiry{expiry}, "deliveryId", hasEnded),
+	}
+}
+
+// ExpireDeliveries must follow ExpireAttempts: a delivery without an expiry shows that work is left.
+func (c *Commands) ExpireDeliveries(expiries []Expiry) store.Command {
+	return store.Command{
+		Point: protocol.RetentionDelivery, Kind: store.Update, Collection: c.Deliveries,
+		Statements: expire(expiries, "_id", is("expiresAt", absent)), Unordered: true, Hint: indexID,
+	}
+}

@@ -1,0 +1,143 @@
+package lifecycle
+
+import (
+	"slices"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+)
+
+// CreateSubscription inserts the group's subscription.
+func (c *Commands) CreateSubscription(topic string, s Subscription, now bson.DateTime) store.Command {
+	return c.insertSubscription(topic, s, now, cursorFields(true, s.LegacyCursor), cursorFields(false, s.Cursor))
+}
+
+// RestoreSubscription inserts a deleted subscription again, with the progress that a process knows.
+func (c *Commands) RestoreSubscription(topic string, s Subscription, now bson.DateTime) store.Command {
+	return c.insertSubscription(topic, s, now,
+		cursorFields(false, s.Cursor), cursorFields(true, s.LegacyCursor), movedFields(s.Moved))
+}
+
+func (c *Commands) insertSubscription(topic string, s Subscription, now bson.DateTime, progress ...bson.D) store.Command {
+	fields := slices.Concat(
+		bson.D{
+			is("_id", s.ID), c.ofGroup, is("topic", topic),
+			is("ordered", s.Policy.Ordered), is("offsetReset", s.Policy.OffsetReset), is("delivery", s.Policy.Delivery),
+		},
+		s.Policy.versionedFields(),
+		bson.D{is("createdAt", now), is("updatedAt", now)},
+		slices.Concat(progress...),
+		skippedField(s.Skipped),
+	)
+	return store.Command{
+		Point: protocol.SubscriptionCreate, Kind: store.Insert, Collection: c.Subscriptions, Documents: []bson.D{fields},
+	}
+}
+
+var touch = is("$currentDate", bson.D{is("updatedAt", true)})
+
+// ReplacePolicy is a compare-and-swap on the policy's version.
+func (c *Commands) ReplacePolicy(stored Subscription, wanted Policy) store.Command {
+	version := is("configVersion", stored.Policy.Version)
+	if stored.Policy.Version == 0 { // Pulse 4.4.3 stores none
+		version = is("configVersion", bson.D{is("$in", bson.A{nil, int64(0)})})
+	}
+	fields := append(bson.D{is("offsetReset", wanted.OffsetReset)}, wanted.versionedFields()...)
+	return store.Command{
+		Point: protocol.SubscriptionReplace, Kind: store.Update, Collection: c.Subscriptions,
+		Filter: bson.D{is("_id", stored.ID), version}, Update: append(set(fields...), touch),
+	}
+}
+
+// TopicLease is one of the two leases that are stored in a subscription.
+type TopicLease struct {
+	owner, token, until     string // its fields
+	acquire, renew, release store.Point
+}
+
+var (
+	// DiscoveryLease is the right to create a topic's deliveries and to move its cursors.
+	DiscoveryLease = &TopicLease{
+		"discoveryLockOwner", "discoveryLockToken", "discoveryLockedUntil",
+		protocol.DiscoveryLease, protocol.DiscoveryRenew, protocol.DiscoveryRelease,
+	}
+	// OrderingLease is the right to claim in an ordered topic.
+	OrderingLease = &TopicLease{
+		"orderedLockOwner", "orderedLockToken", "orderedLockedUntil",
+		protocol.OrderLease, protocol.OrderHeartbeat, protocol.OrderRelease,
+	}
+)
+
+func (l *TopicLease) fields() []string { return []string{l.owner, l.token, l.until} }
+
+func (l *TopicLease) heldBy(subscription, token string) bson.D {
+	return bson.D{is("_id", subscription), is(l.token, token)}
+}
+
+// EndIn reads the end of the lease from a subscription.
+func (l *TopicLease) EndIn(subscription bson.D) bson.DateTime {
+	ends, _ := document.Get(subscription, l.until).(bson.DateTime)
+	return ends
+}
+
+// AcquireLease takes a lease that is free, and returns the subscription.
+func (c *Commands) AcquireLease(l *TopicLease, subscription, token string, span time.Duration) store.Command {
+	return store.Command{
+		Point: l.acquire, Kind: store.FindAndModify, Collection: c.Subscriptions, NoRetry: true,
+		Filter:   bson.D{is("_id", subscription), reached(l.until)},
+		Pipeline: setStage(is(l.owner, token), is(l.token, token), is(l.until, nowPlus(span))),
+	}
+}
+
+// RenewLease extends a lease, and returns the subscription. An expired lease can be renewed too:
+// whoever takes it over, or swaps the cursor, removes its token.
+func (c *Commands) RenewLease(l *TopicLease, subscription, token string, span time.Duration) store.Command {
+	return store.Command{
+		Point: l.renew, Kind: store.FindAndModify, Collection: c.Subscriptions,
+		Filter: l.heldBy(subscription, token), Pipeline: setStage(extended(l.until, nowPlus(span))),
+	}
+}
+
+// ReleaseLease frees a lease.
+func (c *Commands) ReleaseLease(l *TopicLease, subscription, token string) store.Command {
+	return store.Command{
+		Point: l.release, Kind: store.Update, Collection: c.Subscriptions,
+		Filter: l.heldBy(subscription, token), Update: bson.D{unset(l.fields()...)},
+	}
+}
+
+// RecordScan stores that the group has seen all events up to a scan that began age ago, and returns
+// the subscription. If the previous record is older than the retention of events, it also stores a
+// Gap with the token.
+func (c *Commands) RecordScan(subscription, token string, age, retention time.Duration) store.Command {
+	ago := func(d time.Duration) bson.D { return bson.D{is("$subtract", bson.A{"$$NOW", d.Milliseconds()})} }
+	missed := bson.D{is("$and", bson.A{
+		bson.D{is("$gt", bson.A{"$discoveredAt", nil})},
+		bson.D{is("$lt", bson.A{"$discoveredAt", ago(retention)})},
+	})}
+	gap := bson.D{is("from", "$discoveredAt"), is("until", ago(retention)), is("foundBy", token)}
+	return store.Command{
+		Point: protocol.DiscoveryMark, Kind: store.FindAndModify, Collection: c.Subscriptions,
+		Filter: bson.D{is("_id", subscription)},
+		Pipeline: setStage(extended("discoveredAt", ago(age)),
+			is("undiscovered", bson.D{is("$cond", bson.A{missed, gap, "$undiscovered"})})),
+	}
+}
+
+// Gap is a period whose events may have expired before the group scanned for them.
+type Gap struct {
+	From, Until time.Time
+	FoundBy     string // the token of RecordScan
+}
+
+// DecodeGap reads the last gap from a subscription.
+func DecodeGap(subscription bson.D) Gap {
+	gap, _ := document.Get(subscription, "undiscovered").(bson.D)
+	from, _ := document.Get(gap, "from").(bson.DateTime)
+	until, _ := document.Get(gap, "until").(bson.DateTime)
+	return Gap{from.Time(), until.Time(), document.Text(gap, "foundBy")}
+}

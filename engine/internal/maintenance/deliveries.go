@@ -1,0 +1,84 @@
+package maintenance
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+)
+
+// AfterSuccess ends the delivery of a successful attempt, unless it has ended.
+func (m *Maintenance) AfterSuccess(ctx context.Context, attempt lifecycle.Attempt) (changed bool, err error) {
+	return m.endDelivery(ctx, m.Commands.SucceedDelivery(attempt))
+}
+
+// AfterFailure creates the retry of a failed attempt, or ends its delivery. The worker, the reaper
+// and reconciliation all call it. It reads the policy again, so that a replica with an older
+// configuration follows the newer one.
+func (m *Maintenance) AfterFailure(ctx context.Context, delivery lifecycle.Delivery, failed lifecycle.Attempt) (changed bool, err error) {
+	defer func() {
+		if err != nil {
+			m.QueueRepair(delivery.ID)
+		}
+	}()
+	topic := m.topics.Find(failed.Topic)
+	if err := m.topics.Refresh(ctx, topic); err != nil {
+		return false, err
+	}
+	delay, retry := topic.Policy.RetryAfter(failed, m.LockTimeout)
+	if !retry {
+		changed, err = m.endDelivery(ctx, m.Commands.FailDelivery(failed))
+		if changed || errors.Is(err, store.ErrUnknownOutcome) { // better twice than never
+			m.logFailure(slog.LevelError, "fencepost: delivery failed permanently", failed)
+		}
+		return changed, err
+	}
+	changed, err = m.insertAttempt(ctx, m.Commands.CreateRetry(m.Host.NewID(), delivery, failed, delay))
+	m.pollerHints.RetryDueIn(delay, topic) // it may exist even after an error
+	if changed {
+		m.logFailure(slog.LevelWarn, "fencepost: attempt failed", failed, slog.Duration("next", delay))
+	}
+	return changed, err
+}
+
+// logFailure is called by the replica that writes what follows, so each attempt gets one line.
+func (m *Maintenance) logFailure(level slog.Level, message string, failed lifecycle.Attempt, more ...slog.Attr) {
+	m.Log(level, message, append([]slog.Attr{
+		slog.String("topic", failed.Topic), slog.String("event", failed.EventID), slog.Int64("attempt", failed.Number),
+		slog.String("code", failed.ErrorCode), slog.String("error", document.Text(failed.Error, "message")),
+	}, more...)...)
+}
+
+// insertAttempt accepts a duplicate: another replica has created the same attempt.
+func (m *Maintenance) insertAttempt(ctx context.Context, insert store.Command) (created bool, err error) {
+	if _, err = m.Run(ctx, insert); store.IsDuplicateKey(err) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+func (m *Maintenance) endDelivery(ctx context.Context, command store.Command) (changed bool, err error) {
+	reply, err := m.Run(ctx, command)
+	if reply.Document == nil {
+		return false, err
+	}
+	delivery := lifecycle.DecodeDelivery(reply.Document)
+	m.Telemetry.DeliveryEnded(ctx, delivery.Topic, delivery.Status)
+	m.DeliveryEnded(delivery)
+	return true, nil
+}
+
+// DeliveryEnded queues the delivery for its expiry. An ordered topic now has a new head.
+func (m *Maintenance) DeliveryEnded(delivery lifecycle.Delivery) {
+	topic := m.topics.Find(delivery.Topic)
+	if topic == nil {
+		return
+	}
+	m.Retention.enqueue(topic, delivery)
+	if !topic.Unordered {
+		m.workerHints.Claimable(topic, 1)
+	}
+}

@@ -1,0 +1,71 @@
+// Package maintenance moves deliveries on after their attempts, and repairs what crashes leave.
+//
+//	deliveries.go  what follows an attempt: a retry, or the end of the delivery
+//	reconcile.go   completes deliveries whose worker died between two writes
+//	reap.go        ends attempts whose lease has expired, and leftover attempts
+//	retention.go   sets the expiry of ended deliveries
+//
+// Any replica may do any of it. All writes are idempotent or fenced, so replicas converge.
+package maintenance
+
+import (
+	"context"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/process"
+	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+	"github.com/fencepost-sim/fencepost/engine/internal/wakeup"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// Maintenance is the part that the poller and the workers call.
+type Maintenance struct {
+	*process.Process
+	Retention *Retention
+
+	topics      *subscription.Registry
+	workerHints *wakeup.Workers
+	pollerHints *wakeup.Poller
+
+	repairQueue []string // deliveries that this process may have left incomplete
+	round       round
+	sweptTo     string        // the attempt ID after which the next sweep continues
+	nextSweep   time.Duration // monotonic
+}
+
+// New returns the maintenance of the registry's topics.
+func New(topics *subscription.Registry, workers *wakeup.Workers, poller *wakeup.Poller) *Maintenance {
+	return &Maintenance{
+		Process: topics.Process, Retention: &Retention{Process: topics.Process, topics: topics},
+		topics: topics, workerHints: workers, pollerHints: poller,
+	}
+}
+
+// Pass runs once per poll, with the poll's page of pending deliveries. It sends further commands
+// only where that page, or a timer, calls for them. It reports whether there may be more to do.
+func (m *Maintenance) Pass(ctx context.Context, pending []lifecycle.Delivery) (more bool) {
+	found, err := m.reconcile(ctx, m.round.advance(pending, m.ReconcileBatch, m.Host.NewID))
+	m.Report(err)
+	now, more := m.Now(), found.repaired
+	sweep := now >= m.nextSweep
+	if found.claimable {
+		m.workerHints.Wake()
+	}
+	if found.leased {
+		reaped, err := m.reapAll(ctx)
+		m.Report(err)
+		more = more || reaped
+	}
+	m.Report(m.Retention.expireQueued(ctx))
+	if m.Retention.scanNeeded || m.Retention.behindBacklog || sweep {
+		full, err := m.Retention.scan(ctx, !m.Retention.scanNeeded)
+		m.Report(err)
+		more = more || full
+	}
+	if sweep { // for what blocks nothing: leftovers, and deliveries without an expiry
+		m.nextSweep = now + protocol.SweepLeases*m.LockTimeout
+		m.Report(m.sweepLeftovers(ctx))
+	}
+	return more
+}

@@ -1,0 +1,128 @@
+package maintenance
+
+import (
+	"fmt"
+	"testing"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/process"
+	"github.com/fencepost-sim/fencepost/engine/internal/process/processtest"
+	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+	"github.com/fencepost-sim/fencepost/engine/store"
+)
+
+// newMaintenance has one unordered topic, whose history expires.
+func newMaintenance(config process.Config) (*Maintenance, *subscription.Topic) {
+	topic := &subscription.Topic{Name: "orders", Subscribed: true, Unordered: true, Policy: lifecycle.Policy{Retention: 1}}
+	return New(&subscription.Registry{Process: processtest.New(config), Topics: []*subscription.Topic{topic}}, nil, nil), topic
+}
+
+func TestRepairQueueIsBounded(t *testing.T) {
+	m, _ := newMaintenance(process.Config{})
+	for n := range maxQueuedRepairs + 5 {
+		m.QueueRepair("first", fmt.Sprint(n))
+	}
+	if len(m.repairQueue) != maxQueuedRepairs || m.repairQueue[maxQueuedRepairs-1] != fmt.Sprint(maxQueuedRepairs-2) {
+		t.Errorf("%d are queued, want each of the first %d once", len(m.repairQueue), maxQueuedRepairs)
+	}
+	for _, before := range []int{maxQueuedRepairs/2 - 1, maxQueuedRepairs / 2} {
+		m.repairQueue = make([]string, before)
+		if m.QueueRepairIfRoom("may not exist"); len(m.repairQueue) != maxQueuedRepairs/2 {
+			t.Errorf("after %d, %d are queued, want %d", before, len(m.repairQueue), maxQueuedRepairs/2)
+		}
+	}
+}
+
+func TestPassTakesPartOfTheRepairQueue(t *testing.T) {
+	m, _ := newMaintenance(process.Config{ReconcileBatch: 2})
+	m.repairQueue = make([]string, 2*pagesPerPass+3)
+	if _, err := m.repairQueued(t.Context()); err != nil || len(m.repairQueue) != 3 {
+		t.Errorf("%d are left for the next pass, want 3; %v", len(m.repairQueue), err)
+	}
+}
+
+// Each round has two pages.
+func TestWorkerGetsOneRoundToEndItsDelivery(t *testing.T) {
+	m, topic := newMaintenance(process.Config{})
+	delivery := func(n int) lifecycle.Delivery {
+		return lifecycle.Delivery{ID: fmt.Sprint(n), EventID: fmt.Sprint(n), Topic: topic.Name}
+	}
+	for n := range 100 {
+		for _, page := range [][]lifecycle.Delivery{{delivery(3 * n), delivery(3*n + 1)}, {delivery(3*n + 2)}} {
+			for _, found := range m.round.advance(page, 2, m.Host.NewID) {
+				if !m.leaveToWorker(found) {
+					t.Errorf("round %d: %s is ended at once", n, found.ID)
+				}
+			}
+		}
+		for old := max(0, 3*n-3); old < 3*n; old++ {
+			if m.leaveToWorker(delivery(old)) {
+				t.Errorf("round %d: %d is still left to its worker", n, old)
+			}
+		}
+	}
+	if held := len(m.round.graceOver) + len(m.round.inGrace); held != 6 {
+		t.Errorf("%d deliveries are remembered, want those of the last two rounds", held)
+	}
+}
+
+func TestFullExpiryQueueFallsBackToScans(t *testing.T) {
+	m, topic := newMaintenance(process.Config{DiscoveryBatch: 1})
+	r := m.Retention
+	for n := range queuedBatches + 1 {
+		if r.scanNeeded || r.scanWithCursor {
+			t.Errorf("a scan is due after %d deliveries", n)
+		}
+		r.enqueue(topic, lifecycle.Delivery{})
+	}
+	if len(r.queue) != queuedBatches || !r.scanNeeded || !r.scanWithCursor {
+		t.Errorf("%d are queued; a scan is due: %v, %v", len(r.queue), r.scanNeeded, r.scanWithCursor)
+	}
+}
+
+// The cursor has not passed the event of one delivery. A page holds one.
+func TestRetentionScansUntilNothingIsLeft(t *testing.T) {
+	waiting := []bson.D{{
+		{Key: "_id", Value: "d"}, {Key: "topic", Value: "orders"}, {Key: "status", Value: lifecycle.Success},
+		{Key: "eventSequence", Value: bson.Timestamp{T: 9}},
+	}}
+	m, topic := newMaintenance(process.Config{ReconcileBatch: 1, DiscoveryBatch: 1})
+	r := m.Retention
+	for n, c := range []struct {
+		backlog                                   bool
+		page                                      []bson.D
+		behindBacklog, scanNeeded, scanWithCursor bool
+	}{
+		{true, waiting, true, true, true}, {true, nil, true, false, false}, {true, nil, false, false, false},
+		{false, waiting, false, true, true}, {false, nil, false, false, false},
+	} {
+		topic.Stamped.Backlog = c.backlog
+		m.Store = processtest.Store(func(store.Command) (store.Reply, error) { return store.Reply{Documents: c.page}, nil })
+		more, err := r.scan(t.Context(), false)
+		if more || err != nil || r.behindBacklog != c.behindBacklog || r.scanNeeded != c.scanNeeded || r.scanWithCursor != c.scanWithCursor {
+			t.Errorf("pass %d: %v, %v; got %+v, want %+v", n, more, err, r, c)
+		}
+	}
+	m.Store = processtest.Store(processtest.Unreachable)
+	if _, err := r.scan(t.Context(), false); err == nil || !r.scanNeeded {
+		t.Errorf("without a reply: %v; another scan is due: %v", err, r.scanNeeded)
+	}
+	if !topic.Stamped.Owned || len(topic.Stamped.Seen) != 1 {
+		t.Errorf("the cursor is not led past the event: %+v", topic.Stamped)
+	}
+}
+
+func TestOnlyUnseenEventsWaitForABacklog(t *testing.T) {
+	m, topic := newMaintenance(process.Config{})
+	ended := []lifecycle.Delivery{
+		{Topic: "orders", EventID: "unseen", OrderKey: bson.Timestamp{T: 1}},
+		{Topic: "orders", EventID: "seen", OrderKey: bson.Timestamp{T: 2}},
+	}
+	topic.Stamped.Backlog = true
+	topic.Stamped.Remember(ended[1].EventPosition(), 0)
+	if both, seen := m.Retention.leadCursorPast(ended), m.Retention.leadCursorPast(ended[1:]); !both || seen {
+		t.Errorf("it waits with an unseen event: %v, and without one: %v", both, seen)
+	}
+}

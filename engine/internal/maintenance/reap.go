@@ -1,0 +1,78 @@
+package maintenance
+
+import (
+	"context"
+	"errors"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+)
+
+// reapAll reaps up to a batch of attempts. A process that dies can leave hundreds.
+func (m *Maintenance) reapAll(ctx context.Context) (reaped bool, err error) {
+	for range m.ReconcileBatch {
+		more, err := m.reap(ctx)
+		if reaped = reaped || more; err != nil || !more {
+			return reaped, err
+		}
+	}
+	return reaped, nil
+}
+
+// reap fails one attempt whose lease has expired, and writes what follows.
+func (m *Maintenance) reap(ctx context.Context) (reaped bool, err error) {
+	reply, err := m.Run(ctx, m.Commands.Reap(m.topics.Filter))
+	if reply.Document == nil {
+		return false, err
+	}
+	lost := lifecycle.DecodeAttempt(reply.Document)
+	m.Telemetry.Reaped(ctx, lost.Topic)
+	m.Telemetry.AttemptEnded(ctx, lost)
+	found, err := m.FindOne(ctx, m.Commands.DeliveryOfReaped(lost))
+	if err != nil {
+		m.QueueRepair(lost.DeliveryID)
+		return true, err
+	}
+	delivery := lifecycle.DecodeDelivery(found)
+	if delivery.Status != lifecycle.Pending {
+		return true, m.Retention.ExpireLeftover(ctx, lost, delivery)
+	}
+	_, err = m.AfterFailure(ctx, delivery, lost)
+	return true, err
+}
+
+// sweepLeftovers ends the leftovers in the next page of overdue attempts.
+//
+// A leftover is a pending attempt whose delivery has ended or is gone. A repairing process creates
+// one if it is paused between its read and its write. It never runs, since a worker checks the
+// delivery first. But in an ordered topic no worker would claim it, and it would stay for ever.
+func (m *Maintenance) sweepLeftovers(ctx context.Context) error {
+	reply, err := m.Run(ctx, m.Commands.OverdueAttempts(m.topics.Filter, m.sweptTo, m.ReconcileBatch))
+	if err != nil {
+		return err
+	}
+	overdue := lifecycle.DecodeAttempts(reply.Documents)
+	if m.sweptTo = ""; len(overdue) == 0 {
+		return nil
+	}
+	if len(overdue) == m.ReconcileBatch {
+		m.sweptTo = overdue[len(overdue)-1].ID
+	}
+	if reply, err = m.Run(ctx, m.Commands.DeliveriesOfOverdue(overdue)); err != nil {
+		return err
+	}
+	deliveries := lifecycle.DecodeJoined(reply.Documents).Deliveries
+	for _, attempt := range overdue {
+		if delivery := deliveries[attempt.DeliveryID]; delivery.Status != lifecycle.Pending {
+			err = errors.Join(err, m.endLeftover(ctx, attempt, delivery))
+		}
+	}
+	return err
+}
+
+func (m *Maintenance) endLeftover(ctx context.Context, attempt lifecycle.Attempt, delivery lifecycle.Delivery) error {
+	reply, err := m.Run(ctx, m.Commands.EndLeftover(attempt, delivery))
+	if reply.Document == nil {
+		return err
+	}
+	return m.Retention.ExpireLeftover(ctx, lifecycle.DecodeAttempt(reply.Document), delivery)
+}

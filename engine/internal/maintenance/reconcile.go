@@ -1,0 +1,218 @@
+package maintenance
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+)
+
+const (
+	// pagesPerPass bounds one pass. Incomplete deliveries further back in a backlog wait for a later
+	// one, except for the head of an ordered topic: see RepairHead.
+	pagesPerPass = 8
+	// maxQueuedRepairs bounds the repair queue.
+	maxQueuedRepairs = 1000
+)
+
+// QueueRepair makes the next pass begin with deliveries for which this process could not write what
+// had to follow. Otherwise reconciliation would reach them only after the whole backlog.
+func (m *Maintenance) QueueRepair(deliveries ...string) {
+	for _, id := range deliveries {
+		if len(m.repairQueue) < maxQueuedRepairs && !slices.Contains(m.repairQueue, id) {
+			m.repairQueue = append(m.repairQueue, id)
+		}
+	}
+}
+
+// QueueRepairIfRoom is QueueRepair for deliveries that may not exist. It leaves room for others.
+func (m *Maintenance) QueueRepairIfRoom(deliveries ...string) {
+	if len(m.repairQueue) < maxQueuedRepairs/2 {
+		m.QueueRepair(deliveries...)
+	}
+}
+
+// round is a scan over all pending deliveries by event ID, which can take many passes. Healthy
+// deliveries that wait for something thus do not hide incomplete ones behind them.
+type round struct {
+	after string // the event ID after which the next page begins; empty between rounds
+	until string // an ID from when the round began: newer deliveries can wait for the next one
+	// Deliveries with a successful attempt that the previous round, and this one, have left to
+	// their worker to end.
+	graceOver, inGrace []string
+}
+
+// advance moves the round past a page, which it returns.
+func (r *round) advance(page []lifecycle.Delivery, limit int, newID func() string) []lifecycle.Delivery {
+	first := r.after == ""
+	if first {
+		r.graceOver, r.inGrace = r.inGrace, nil
+	}
+	if r.after = ""; len(page) < limit {
+		return page
+	}
+	if first {
+		r.until = newID()
+	}
+	r.after = page[len(page)-1].EventID
+	return page
+}
+
+// NextPage selects the pending deliveries that the next Pass needs.
+func (m *Maintenance) NextPage() lifecycle.PendingPage {
+	return lifecycle.PendingPage{Topics: m.topics.Filter, After: m.round.after, Limit: m.ReconcileBatch}
+}
+
+// findings summarizes some pending deliveries and their attempts.
+type findings struct {
+	repaired  bool // by this process
+	leased    bool // an attempt has a lease, live or expired
+	claimable bool // an attempt waits to be claimed, now or later
+	ready     bool // an attempt was due when it was created, or has succeeded
+}
+
+func (f findings) merge(other findings) findings {
+	return findings{
+		f.repaired || other.repaired, f.leased || other.leased, f.claimable || other.claimable, f.ready || other.ready,
+	}
+}
+
+// reconcile repairs the queued deliveries, the given page, and the pages that follow it.
+func (m *Maintenance) reconcile(ctx context.Context, page []lifecycle.Delivery) (findings, error) {
+	all, err := m.repairQueued(ctx)
+	for pages := 1; ; pages++ {
+		found, repairErr := m.repairAll(ctx, page)
+		all, err = all.merge(found), errors.Join(err, repairErr)
+		if m.round.after == "" {
+			return all, err
+		}
+		if pages == pagesPerPass {
+			if m.round.after > m.round.until { // new events can come faster than a round advances
+				m.round.after = ""
+			}
+			return all.merge(findings{leased: true, claimable: true}), err // the rest is unknown
+		}
+		reply, scanErr := m.Run(ctx, m.Commands.PendingDeliveries(m.NextPage()))
+		if scanErr != nil {
+			return all, errors.Join(err, scanErr)
+		}
+		page = m.round.advance(lifecycle.DecodeDeliveries(reply.Documents), m.ReconcileBatch, m.Host.NewID)
+	}
+}
+
+// repairQueued takes as many from the queue as a pass takes from the round.
+func (m *Maintenance) repairQueued(ctx context.Context) (found findings, err error) {
+	ids := m.repairQueue[:min(len(m.repairQueue), pagesPerPass*m.ReconcileBatch)]
+	if len(ids) == 0 {
+		return found, nil
+	}
+	m.repairQueue = m.repairQueue[len(ids):]
+	defer func() {
+		if err != nil {
+			m.QueueRepair(ids...)
+		}
+	}()
+	reply, err := m.Run(ctx, m.Commands.PendingAmong(ids))
+	if err != nil {
+		return found, err
+	}
+	m.round.graceOver = append(m.round.graceOver, ids...) // no worker is about to end them
+	return m.repairAll(ctx, lifecycle.DecodeDeliveries(reply.Documents))
+}
+
+// RepairHead repairs the head of an ordered topic whose attempt could not be claimed. It checks the
+// same head once per poll interval: usually that is running, or waits for its retry.
+//
+// Call it after releasing the ordering lease. The attempt may have been created after the claim, by
+// a process that found the lease taken and left the topic to this one.
+func (m *Maintenance) RepairHead(ctx context.Context, topic *subscription.Topic, head lifecycle.Delivery) error {
+	now := m.Now()
+	if now < topic.Timers.RepairHead && topic.Timers.LastHead == head.ID {
+		return nil
+	}
+	topic.Timers.RepairHead, topic.Timers.LastHead = now+m.PollInterval, head.ID
+	found, err := m.repairAll(ctx, []lifecycle.Delivery{head})
+	if found.ready {
+		m.workerHints.Wake()
+	}
+	return err
+}
+
+func (m *Maintenance) repairAll(ctx context.Context, pending []lifecycle.Delivery) (found findings, err error) {
+	if len(pending) == 0 {
+		return found, nil
+	}
+	reply, err := m.Run(ctx, m.Commands.LastAttempts(pending))
+	if err != nil {
+		return found, err
+	}
+	attempts := map[string][]lifecycle.Attempt{}
+	for _, attempt := range lifecycle.DecodeAttempts(reply.Documents) {
+		attempts[attempt.DeliveryID] = append(attempts[attempt.DeliveryID], attempt)
+		found.ready = found.ready || attempt.Status == lifecycle.Success
+		if free := attempt.LockToken == ""; attempt.Status == lifecycle.Pending {
+			found = found.merge(findings{leased: !free, claimable: free, ready: free && attempt.DueAt <= attempt.CreatedAt})
+		}
+	}
+	for _, delivery := range pending {
+		repaired, repairErr := m.repair(ctx, delivery, attempts[delivery.ID])
+		found.repaired, err = found.repaired || repaired, errors.Join(err, repairErr)
+	}
+	return found, err
+}
+
+// repair makes the write that a pending delivery is missing, if any. Its attempts are in ascending
+// order.
+func (m *Maintenance) repair(ctx context.Context, delivery lifecycle.Delivery, attempts []lifecycle.Attempt) (repaired bool, err error) {
+	var missing string
+	success := slices.IndexFunc(attempts, func(a lifecycle.Attempt) bool { return a.Status == lifecycle.Success })
+	switch {
+	case delivery.AwaitsRetry(attempts):
+		missing = "attempt after an operator's retry"
+		repaired, err = m.completeOperatorRetry(ctx, delivery)
+	case len(attempts) == 0:
+		missing = "first attempt"
+		repaired, err = m.insertAttempt(ctx, m.Commands.RepairFirstAttempt(m.Host.NewID(), delivery))
+		m.workerHints.Wake()
+	case success >= 0 && m.leaveToWorker(delivery):
+	case success >= 0:
+		missing = "end after success"
+		repaired, err = m.AfterSuccess(ctx, attempts[success])
+	case attempts[len(attempts)-1].Status == lifecycle.Error:
+		missing = "what follows an error"
+		repaired, err = m.AfterFailure(ctx, delivery, attempts[len(attempts)-1])
+	}
+	if repaired {
+		m.Telemetry.Repaired(ctx, delivery.Topic, missing)
+	}
+	return repaired, err
+}
+
+// leaveToWorker reports whether a worker may be about to end a delivery whose attempt has
+// succeeded. Unordered topics end them in batches, so they get one round of grace.
+func (m *Maintenance) leaveToWorker(delivery lifecycle.Delivery) bool {
+	topic := m.topics.Find(delivery.Topic)
+	if topic != nil && slices.Contains(topic.Completing, delivery.ID) {
+		return true
+	}
+	if topic == nil || !topic.Unordered || slices.Contains(m.round.graceOver, delivery.ID) {
+		return false
+	}
+	m.round.inGrace = append(m.round.inGrace, delivery.ID)
+	return true
+}
+
+// completeOperatorRetry finishes a retry whose operator may have died.
+func (m *Maintenance) completeOperatorRetry(ctx context.Context, d lifecycle.Delivery) (created bool, err error) {
+	retry := lifecycle.Retry{
+		Delivery: d.ID, Event: d.EventID, Group: m.Group, Topic: d.Topic, After: d.RetriedAfter, At: d.UpdatedAt,
+	}
+	if _, err := m.Run(ctx, retry.KeepAttempts(m.Commands.History)); err != nil {
+		return false, err
+	}
+	created, err = m.insertAttempt(ctx, retry.CreateAttempt(m.Commands.History, m.Host.NewID()))
+	m.workerHints.Wake()
+	return created, err
+}

@@ -1,0 +1,175 @@
+package maintenance
+
+import (
+	"context"
+	"slices"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/process"
+	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+)
+
+// queuedBatches bounds the queue. A delivery takes some 200 bytes, and waits there for some 10 s.
+const queuedBatches = 100
+
+// Retention gives an ended delivery and all its attempts one expiry date.
+//
+// A delivery is what keeps its event from being discovered again, so it gets its expiry only after
+// the group's cursor has passed the event. A process queues the deliveries that it ends. A scan
+// finds those that the queue has lost.
+type Retention struct {
+	*process.Process
+	topics *subscription.Registry
+
+	queue     []lifecycle.Delivery
+	scannedTo string // the delivery ID after which the next scan continues
+
+	scanNeeded     bool // deliveries outside the queue may be ready for their expiry
+	scanWithCursor bool // deliveries outside the queue wait for the cursor
+	behindBacklog  bool // deliveries wait for a cursor that is still in a backlog
+}
+
+// CursorMoved notes that waiting deliveries may be ready.
+func (r *Retention) CursorMoved() { r.scanNeeded = r.scanNeeded || r.scanWithCursor }
+
+// WaitsForCursor reports whether deliveries are queued.
+func (r *Retention) WaitsForCursor() bool { return len(r.queue) > 0 }
+
+// of returns how many milliseconds a topic's history is kept, or false for ever.
+func (r *Retention) of(topic *subscription.Topic) (milliseconds int64, expires bool) {
+	if topic.Policy.Retention == 0 { // Pulse stored the subscription
+		return r.HistoryRetention.Milliseconds(), r.HistoryRetention > 0
+	}
+	return topic.Policy.Retention, topic.Policy.Retention != lifecycle.KeepForever
+}
+
+func (r *Retention) keepsForever(topic *subscription.Topic) bool {
+	_, expires := r.of(topic)
+	return !expires
+}
+
+// expiryOf is never before the fast path's deadline. That can be far away if cluster time is ahead
+// of the primary's clock.
+func (r *Retention) expiryOf(delivery lifecycle.Delivery) lifecycle.Expiry {
+	kept, _ := r.of(r.topics.Find(delivery.Topic))
+	at := max(delivery.Ended()+bson.DateTime(kept), lifecycle.FastPathDeadline(delivery.EventPosition().Sequence))
+	return lifecycle.Expiry{Delivery: delivery.ID, RetriedAfter: delivery.RetriedAfter, At: at}
+}
+
+// mayExpire reports whether the cursor has passed the event. A delivery that a Pulse replica created
+// does not record its event's position, and expires as it does under Pulse.
+func (r *Retention) mayExpire(delivery lifecycle.Delivery) bool {
+	feed := r.topics.Find(delivery.Topic).Feed(delivery.Legacy)
+	return delivery.OrderKey.IsZero() || feed.Cursor.Passed(delivery.EventPosition())
+}
+
+func (r *Retention) enqueue(topic *subscription.Topic, delivery lifecycle.Delivery) {
+	switch {
+	case r.keepsForever(topic):
+	case len(r.queue) < queuedBatches*r.DiscoveryBatch:
+		r.queue = append(r.queue, delivery)
+	default:
+		r.scanNeeded, r.scanWithCursor = true, true
+	}
+}
+
+func (r *Retention) expireQueued(ctx context.Context) error {
+	var ready, waiting []lifecycle.Delivery
+	for _, delivery := range r.queue {
+		switch {
+		case !r.topics.Find(delivery.Topic).Subscribed: // its cursor moves in other processes only
+		case r.mayExpire(delivery):
+			ready = append(ready, delivery)
+		default:
+			waiting = append(waiting, delivery)
+		}
+	}
+	r.queue = waiting
+	err := r.expire(ctx, ready)
+	if err != nil {
+		r.queue = append(r.queue, ready...)
+	}
+	return err
+}
+
+// scan handles the next page of ended deliveries without an expiry. abandoned leaves recent ones to
+// the process that ended them. It reports whether it made progress and there may be more.
+func (r *Retention) scan(ctx context.Context, abandoned bool) (more bool, err error) {
+	topics := slices.DeleteFunc(r.topics.Subscribed(), r.keepsForever)
+	if len(topics) == 0 {
+		return false, nil
+	}
+	first := r.scannedTo == ""
+	reply, err := r.Run(ctx, r.Commands.DeliveriesWithoutExpiry(subscription.FilterOf(topics), r.scannedTo, abandoned, r.ReconcileBatch))
+	if err != nil {
+		r.scanNeeded = true
+		return false, err
+	}
+	page := lifecycle.DecodeDeliveries(reply.Documents)
+	full := len(page) == r.ReconcileBatch
+	if r.scannedTo = ""; full {
+		r.scannedTo = page[len(page)-1].ID
+	}
+	ready := slices.DeleteFunc(slices.Clone(page), func(delivery lifecycle.Delivery) bool { return !r.mayExpire(delivery) })
+	r.behindBacklog = r.leadCursorPast(page) || r.behindBacklog && !first
+	r.scanNeeded, r.scanWithCursor = full, len(ready) < len(page)
+	err = r.expire(ctx, ready)
+	return full && len(ready) > 0 && err == nil, err
+}
+
+// leadCursorPast makes this process move the cursor past the events of ended deliveries. The process
+// that discovered them may have died, and the events may be gone. Then no scan finds them, and the
+// cursor would wait for the topic's next event. It reports whether a backlog has to come first.
+func (r *Retention) leadCursorPast(ended []lifecycle.Delivery) (behindBacklog bool) {
+	for _, delivery := range ended {
+		feed, event := r.topics.Find(delivery.Topic).Feed(delivery.Legacy), delivery.EventPosition()
+		switch {
+		case delivery.OrderKey.IsZero():
+		case feed.Backlog:
+			behindBacklog = behindBacklog || !feed.Knows(event)
+		default:
+			if feed.Owned = true; !feed.Knows(event) {
+				feed.Remember(event, 0)
+			}
+		}
+	}
+	return behindBacklog
+}
+
+// expire sets the expiries. A newer policy may keep some of the deliveries for ever by now.
+func (r *Retention) expire(ctx context.Context, deliveries []lifecycle.Delivery) error {
+	deliveries = slices.DeleteFunc(slices.Clone(deliveries), func(delivery lifecycle.Delivery) bool {
+		return r.keepsForever(r.topics.Find(delivery.Topic))
+	})
+	for batch := range slices.Chunk(deliveries, r.DiscoveryBatch) {
+		_, err := r.Run(ctx, r.Commands.ExpireAttempts(lifecycle.Map(batch, r.expiryOf)))
+		if err == nil {
+			_, err = r.Run(ctx, r.Commands.ExpireDeliveries(lifecycle.Map(batch, r.expiryOf)))
+		}
+		if err != nil {
+			r.scanNeeded = true
+			return err
+		}
+	}
+	return nil
+}
+
+// ExpireLeftover sets the expiry of an attempt whose delivery has ended, or is gone and thus the
+// zero value. The write also matches the delivery's other attempts, so it uses the delivery's date.
+func (r *Retention) ExpireLeftover(ctx context.Context, attempt lifecycle.Attempt, delivery lifecycle.Delivery) error {
+	topic := r.topics.Find(attempt.Topic)
+	if r.keepsForever(topic) {
+		return nil
+	}
+	delivery.RetriedAfter = max(delivery.RetriedAfter, attempt.RetriedAfter)
+	if delivery.ID == "" {
+		delivery.ID, delivery.Topic, delivery.EndedAt = attempt.DeliveryID, attempt.Topic, attempt.EndedAt
+	}
+	_, err := r.Run(ctx, r.Commands.ExpireLeftover(r.expiryOf(delivery)))
+	if err != nil { // no scan would find an attempt without a delivery
+		r.enqueue(topic, delivery)
+	}
+	return err
+}

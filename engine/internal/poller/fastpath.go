@@ -1,0 +1,65 @@
+package poller
+
+import (
+	"errors"
+	"slices"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/wakeup"
+)
+
+// An isolated event takes a fast path to an idle worker of this process: a scan that reads its data,
+// the creation of its delivery, and the creation of its first attempt, already leased. That is three
+// round trips. The usual path, which is cheaper for many events, takes six.
+//
+// The fast path needs no discovery lease. That lease keeps processes from materializing the same
+// backlog, and it ends before retention can remove what its holder creates. A few events are no
+// backlog, and lifecycle.FastPathDeadline ends early enough too.
+
+func (p *port) FreeWorkers() int {
+	if !p.fastPath || p.topic.Paused {
+		return 0
+	}
+	return min(p.workerHints.Free(), p.topic.MaxConcurrency-p.topic.Running)
+}
+
+func (p *port) Start(events []lifecycle.Event) (int, bool, error) {
+	created, err := p.createInSlots(events)
+	offerErr := p.offer(events, created)
+	if errors.Is(err, errTooLate) {
+		return len(created), false, offerErr
+	}
+	if err = errors.Join(err, offerErr); err == nil {
+		p.adaptNoticeDelay(len(created) > 0)
+	}
+	return len(created), true, err
+}
+
+// createInSlots creates the deliveries, and keeps a slot of the topic for each.
+func (p *port) createInSlots(events []lifecycle.Event) (created []lifecycle.Delivery, err error) {
+	p.topic.Running += len(events)                             // before the command yields the turn
+	defer func() { p.freeSlots(len(events) - len(created)) }() // also if the store panics
+	deadline := lifecycle.FastPathDeadline(events[0].Sequence)
+	return p.createDeliveries(p.Commands.UpsertDeliveries, events, lifecycle.ServerTime, deadline)
+}
+
+func (p *port) freeSlots(n int) {
+	if p.topic.Running -= n; n > 0 {
+		p.workerHints.SlotFreed(p.topic)
+	}
+}
+
+// offer hands deliveries to the workers that are still idle. The rest get claimable attempts.
+func (p *port) offer(events []lifecycle.Event, created []lifecycle.Delivery) error {
+	offered := min(len(created), max(0, p.workerHints.Free()))
+	for _, delivery := range created[:offered] {
+		i := slices.IndexFunc(events, func(event lifecycle.Event) bool { return event.ID == delivery.EventID })
+		p.workerHints.Offer(&wakeup.Offer{Topic: p.topic, Delivery: delivery, Event: events[i]})
+	}
+	p.freeSlots(len(created) - offered)
+	// Cluster time may be far ahead of real time.
+	now := min(bson.DateTime(events[0].Sequence.T)*1000, bson.NewDateTimeFromTime(p.Host.Now()))
+	return p.createFirstAttempts(p.topic, created[offered:], now)
+}

@@ -1,0 +1,68 @@
+package poller
+
+import (
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
+	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// Publishers of Pulse before 4.4 do not stamp their events. Such legacy events are found by their
+// publisher's createdAt, behind a cursor of their own, as Pulse finds them. Clocks differ, so that
+// cursor trails the present by the legacy window, and rescans find stragglers.
+//
+// This costs little without such publishers. A process scans for legacy events when it subscribes,
+// when a change stream opens or shows one, and every few lock timeouts. It scans in every poll only
+// while some are within the window, or without a change stream.
+//
+// Legacy events are ordered by creation, then by ID. Their order relative to stamped events is not
+// guaranteed, since the two clocks do not compare. If both are waiting, the earlier goes first.
+
+// discoverLegacy discovers the topics' legacy events, if a scan is due.
+func (p *Poller) discoverLegacy(topics []*subscription.Topic) error {
+	now := p.Now()
+	isNew := func(topic *subscription.Topic) bool { return !topic.Hints.LegacyScanned }
+	if now < p.nextLegacy && !slices.ContainsFunc(topics, isNew) {
+		return nil
+	}
+	if p.nextLegacy = now + p.PollInterval; p.streaming {
+		p.nextLegacy = now + protocol.SweepLeases*p.LockTimeout
+	}
+	s := p.beginScan(topics, true, false)
+	if err := p.runScan(s); err != nil {
+		p.nextLegacy = now + p.PollInterval
+		return err
+	}
+	for i, topic := range topics {
+		topic.Hints.LegacyScanned = true
+		more, err := p.discover(s, i)
+		if more {
+			p.hints.ScanNow, p.nextLegacy = true, now
+		}
+		if err != nil || len(topic.Legacy.Seen) > 0 {
+			p.nextLegacy = min(p.nextLegacy, now+p.PollInterval)
+		}
+		p.Report(err)
+	}
+	return nil
+}
+
+// deferLegacy is for a legacy scan that found the lease taken. One lease serves both feeds of a
+// topic, so its holder may not scan for legacy events.
+func (p *Poller) deferLegacy(topic *subscription.Topic) {
+	topic.Hints.LegacyBlocked = true
+	p.nextLegacy = min(p.nextLegacy, p.Now()+p.PollInterval)
+}
+
+// scanOtherFeed is for a process that has held the lease for one feed, and may have kept another
+// process from the other.
+func (p *Poller) scanOtherFeed(topic *subscription.Topic, feed *discovery.Feed) {
+	switch {
+	case feed.Legacy:
+		p.hints.ScanNow = true
+	case topic.Hints.LegacyBlocked:
+		p.nextLegacy = p.Now()
+	}
+	topic.Hints.LegacyBlocked = false
+}

@@ -1,0 +1,131 @@
+package poller
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/process"
+	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+)
+
+// errTooLate says that the database has refused to create deliveries.
+var errTooLate = fmt.Errorf("%w: delivery.create missed its deadline; retrying on the next scan", process.ErrLeaseLost)
+
+// Materialize creates deliveries, each with its first attempt. The unique indexes make it
+// idempotent. Reconciliation completes a delivery that is left without its attempt.
+func (p *port) Materialize(events []lifecycle.Event) (err error) {
+	for batch := range slices.Chunk(events, p.DiscoveryBatch) {
+		if len(batch) > 1 { // for one event, the write is as cheap as the query
+			if batch, err = p.withoutDeliveries(batch); err != nil {
+				return err
+			}
+		}
+		if len(batch) == 0 {
+			continue
+		}
+		if err := p.renewIfHalfOver(); err != nil {
+			return err
+		}
+		write := p.Commands.UpsertDeliveries
+		if len(batch) > 1 {
+			write = p.Commands.InsertDeliveries
+		}
+		created, err := p.createDeliveries(write, batch, p.granted, p.held.Ends)
+		p.adaptNoticeDelay(len(created) > 0)
+		if err = errors.Join(err, p.createFirstAttempts(p.topic, created, p.granted)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// withoutDeliveries leaves out the events that other replicas have materialized.
+func (p *port) withoutDeliveries(events []lifecycle.Event) ([]lifecycle.Event, error) {
+	reply, err := p.runUnderLease(p.Commands.DeliveriesOfEvents(eventIDs(events)))
+	if err != nil {
+		return nil, err
+	}
+	delivered := map[string]bool{}
+	for _, delivery := range reply.Documents {
+		delivered[document.Text(delivery, "eventId")] = true
+	}
+	rest := slices.DeleteFunc(slices.Clone(events), func(event lifecycle.Event) bool { return delivered[event.ID] })
+	if len(rest) < len(events) {
+		p.workerHints.WakeFor(p.topic) // their attempts may be claimable
+	}
+	return rest, nil
+}
+
+// deliveryWrite is Commands.UpsertDeliveries or Commands.InsertDeliveries.
+type deliveryWrite func(deliveries []lifecycle.Delivery, now, deadline bson.DateTime) store.Command
+
+// createDeliveries returns the deliveries that it has created, also with an error. Existing ones are
+// left to their creator.
+func (p *Poller) createDeliveries(write deliveryWrite, events []lifecycle.Event, now, deadline bson.DateTime) (
+	created []lifecycle.Delivery, err error) {
+	deliveries := lifecycle.Map(events, func(event lifecycle.Event) lifecycle.Delivery {
+		return lifecycle.NewDelivery(p.Host.NewID(), event)
+	})
+	reply, err := p.Run(p.Context, write(deliveries, now, deadline))
+	for i, id := range reply.Upserts {
+		if id != nil {
+			created = append(created, deliveries[i])
+		}
+	}
+	if len(created) < len(events) {
+		p.workerHints.Wake()
+	}
+	if errors.Is(err, store.ErrUnknownOutcome) {
+		p.maintenance.QueueRepairIfRoom(lifecycle.DeliveryIDs(deliveries)...)
+	}
+	switch {
+	case store.IsDuplicateKey(err): // another replica was faster
+		err = nil
+	case store.HasCode(err, store.CodeConversionFailure):
+		err = errTooLate
+	}
+	return created, err
+}
+
+func (p *Poller) createFirstAttempts(topic *subscription.Topic, deliveries []lifecycle.Delivery, now bson.DateTime) error {
+	if len(deliveries) == 0 {
+		return nil
+	}
+	ids := lifecycle.Map(deliveries, func(lifecycle.Delivery) string { return p.Host.NewID() })
+	reply, err := p.Run(p.Context, p.Commands.CreateFirstAttempts(ids, deliveries, now))
+	topic.Hints.HasHead = topic.Hints.HasHead || reply.Inserted > 0
+	topic.Hints.HasMore = topic.Hints.HasMore || reply.Inserted > 1
+	p.workerHints.Claimable(topic, int(reply.Inserted))
+	if err == nil || store.IsDuplicateKey(err) { // reconciliation was faster
+		return nil
+	}
+	p.maintenance.QueueRepair(lifecycle.DeliveryIDs(deliveries)...)
+	return err
+}
+
+// FillOrderKeys adds order keys to the pending deliveries that Pulse replicas have created without
+// one. The database sorts those first, so they would overtake earlier events. A delivery whose event
+// is gone stays without.
+func (p *Poller) FillOrderKeys(topic *subscription.Topic, head lifecycle.Delivery) error {
+	reply, err := p.Run(p.Context, p.Commands.DeliveriesWithoutOrderKey(topic.Name, p.DiscoveryBatch))
+	if len(reply.Documents) == 0 {
+		return err
+	}
+	ids := lifecycle.Map(reply.Documents, func(delivery bson.D) string { return document.Text(delivery, "eventId") })
+	if !slices.Contains(ids, head.EventID) { // newer ones can have pushed it off the page
+		ids = append(ids, head.EventID)
+	}
+	events, err := p.fetch(p.Commands.EventsByID(false, ids))
+	if len(events) == 0 {
+		return err
+	}
+	const longPast = bson.DateTime(0) // a delivery that is gone by now is not created again
+	_, err = p.createDeliveries(p.Commands.UpsertDeliveries, events, lifecycle.ServerTime, longPast)
+	return err
+}

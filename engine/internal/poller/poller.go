@@ -1,0 +1,231 @@
+// Package poller is the loop that finds work. It scans for new events, runs package discovery
+// against the database, and starts maintenance. One task per process does that, so an idle process
+// costs the same whatever its number of workers.
+package poller
+
+import (
+	"log/slog"
+	"slices"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
+	"github.com/fencepost-sim/fencepost/engine/internal/lease"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/maintenance"
+	"github.com/fencepost-sim/fencepost/engine/internal/process"
+	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+	"github.com/fencepost-sim/fencepost/engine/internal/wakeup"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+)
+
+// Poller runs a pass when an event is published in this process or shown by the change stream, and
+// a full pass, with maintenance, in every poll interval. Times are monotonic.
+type Poller struct {
+	*process.Process
+	topics      *subscription.Registry
+	leases      *lease.Manager
+	maintenance *maintenance.Maintenance
+	workerHints *wakeup.Workers
+	hints       *wakeup.Poller
+	// gapError returns an *engine.UndiscoveredError.
+	gapError func(topic string, from, until time.Time) error
+
+	nextPoll   time.Duration
+	lastPass   time.Duration // when it began
+	nextLegacy time.Duration // of the next scan for legacy events
+	lastPoll   cachedPoll
+	clock      discovery.Clock
+
+	streaming   bool              // a change stream is open
+	noticeDelay time.Duration     // how long a notification is left to other processes
+	notices     []notice          // that are left to them
+	lateEvents  []lifecycle.Event // that still have to be marked
+}
+
+// New returns a poller for the registry's topics.
+func New(topics *subscription.Registry, leases *lease.Manager, m *maintenance.Maintenance, hints *wakeup.Poller,
+	gapError func(topic string, from, until time.Time) error) *Poller {
+	return &Poller{
+		Process: topics.Process, topics: topics, leases: leases, maintenance: m,
+		workerHints: leases.WorkerHints, hints: hints, gapError: gapError,
+	}
+}
+
+// PollNow starts a full pass at once.
+func (p *Poller) PollNow() {
+	p.nextPoll = p.Now()
+	p.hints.Wake()
+}
+
+// Loop runs passes until the process closes.
+func (p *Poller) Loop() {
+	for !p.Closing {
+		p.hints.FireTimers()
+		if len(p.notices) > 0 && p.notices[0].at <= p.Now() {
+			_ = p.Supervise(p.checkNotices)
+		}
+		now := p.Now()
+		full := now >= p.nextPoll
+		if wait, needed := p.waitBeforePass(now); needed && !full {
+			p.hints.Wait(wait)
+			continue
+		}
+		p.lastPass = now
+		announced := len(p.hints.Announced)
+		for _, announcement := range p.hints.Announced {
+			endQuiet(announcement.Topic)
+		}
+		p.hints.ScanNow, p.hints.Announced = false, nil
+		if full {
+			p.nextPoll = p.Now() + p.PollInterval
+		}
+		_ = p.Supervise(func() error { return p.pass(full, announced) })
+	}
+}
+
+// waitBeforePass lets announcements gather for a moment if no worker is free for them. Those of an
+// ordered topic do not wait: its worker, maybe in another process, needs the next delivery.
+func (p *Poller) waitBeforePass(now time.Duration) (wait time.Duration, needed bool) {
+	next := p.hints.NextTimer(p.nextPoll)
+	if len(p.notices) > 0 {
+		next = min(next, p.notices[0].at)
+	}
+	wait = max(0, next-now)
+	if p.hints.ScanNow || len(p.hints.Announced) == 0 {
+		return wait, !p.hints.ScanNow
+	}
+	gather := p.lastPass + process.MinPause - now
+	ordered := func(a wakeup.Announcement) bool { return !a.Topic.Unordered }
+	return min(wait, gather), gather > 0 && p.workerHints.Free() <= 0 && !slices.ContainsFunc(p.hints.Announced, ordered)
+}
+
+// pass discovers the events of all topics. If there may be more, it sets the hints for another one.
+func (p *Poller) pass(full bool, announced int) error {
+	p.Report(p.markLateEvents())
+	topics := p.topics.Rotated(&p.topics.PollerRotation)
+	scanned := topics
+	if !full {
+		scanned = slices.DeleteFunc(slices.Clone(topics), p.isQuiet)
+	}
+	s := p.beginScan(scanned, false, 0 < announced && announced <= p.workerHints.Free())
+	run := p.runScan
+	if full {
+		run = p.poll
+	}
+	if err := run(s); err != nil {
+		p.hints.ScanNow = p.hints.ScanNow || full // at least scan for events again at once
+		return err
+	}
+	for i, topic := range scanned {
+		if s.query.Topics[i].Probe {
+			continue
+		}
+		more, err := p.discover(s, i)
+		switch {
+		case more:
+			p.hints.ScanNow = true
+		case err == nil:
+			err = p.recordScan(topic, s.results[i].Began)
+		}
+		p.Report(err) // the other topics go on
+	}
+	p.Report(p.discoverLegacy(topics))
+	if full {
+		p.Report(p.checkClusterTime())
+	}
+	p.hints.DropSeen()
+	return nil
+}
+
+// poll is runScan with maintenance. One command serves both.
+func (p *Poller) poll(s *scan) error {
+	if len(s.topics) == 0 {
+		return nil
+	}
+	found, err := p.readEvents(p.pollCommand(s.query), p.clock.Time)
+	if err != nil {
+		return err
+	}
+	pending, events, paused := s.query.DecodePoll(found)
+	for _, topic := range s.topics {
+		p.setPaused(topic, slices.Contains(paused, topic.Name))
+	}
+	if p.maintenance.Pass(p.Context, pending) {
+		p.nextPoll = p.Now()
+	}
+	return p.endScan(s, events)
+}
+
+// cachedPoll saves an idle process from building the same command again and again.
+type cachedPoll struct {
+	topics  []lifecycle.TopicScan
+	after   string
+	command store.Command
+}
+
+func (p *Poller) pollCommand(query lifecycle.Scan) store.Command {
+	page := p.maintenance.NextPage()
+	if query.WithData { // not idle
+		return p.Commands.Poll(page, query)
+	}
+	if !slices.Equal(p.lastPoll.topics, query.Topics) || p.lastPoll.after != page.After {
+		p.lastPoll = cachedPoll{query.Topics, page.After, p.Commands.Poll(page, query)}
+	}
+	return p.lastPoll.command
+}
+
+func (p *Poller) setPaused(topic *subscription.Topic, paused bool) {
+	if paused == topic.Paused {
+		return
+	}
+	topic.Paused = paused
+	message := "fencepost: topic paused by an operator"
+	if !paused {
+		message = "fencepost: topic resumed"
+		p.workerHints.Wake()
+	}
+	p.Log(slog.LevelInfo, message, slog.String("topic", topic.Name))
+}
+
+// recordsPerRetention is how often in the lifetime of an event a group records that it has scanned.
+const recordsPerRetention = 8
+
+// recordScan records a complete scan, and returns an error if events may have expired before it.
+// Such events leave no trace, so the only evidence is that the group did not scan for too long.
+func (p *Poller) recordScan(topic *subscription.Topic, began time.Duration) error {
+	now := p.Now()
+	if p.EventRetention < 0 || now < topic.Timers.RecordScan {
+		return nil
+	}
+	token := p.Host.NewID() // makes only one replica report a gap
+	reply, err := p.Run(p.Context, p.Commands.RecordScan(topic.ID, token, now-began, p.EventRetention))
+	if reply.Document == nil {
+		return err
+	}
+	topic.Timers.RecordScan = now + max(p.PollInterval, p.EventRetention/recordsPerRetention)
+	if gap := lifecycle.DecodeGap(reply.Document); gap.FoundBy == token {
+		return p.gapError(topic.Name, gap.From, gap.Until)
+	}
+	return nil
+}
+
+// checkClusterTime asks the primary why cluster time stands still. If replication has stalled,
+// cursors must wait: writes are about to become visible. If cluster time is ahead of the primary's
+// clock, they go on.
+func (p *Poller) checkClusterTime() error {
+	if !p.clock.SeemsStuck() {
+		return nil
+	}
+	reply, err := p.Run(p.Context, store.Command{Point: protocol.Hello, Kind: store.Hello})
+	local, ok := document.Get(reply.Document, "localTime").(bson.DateTime)
+	if second := time.Unix(int64(p.clock.Time.T), 0); ok && local.Time().Before(second) {
+		p.clock.ConfirmStuck()
+		p.Log(slog.LevelWarn, "fencepost: cluster time is stuck at "+second.UTC().Format(time.RFC3339)+
+			", ahead of the primary's clock; new events and history do not expire before then")
+	}
+	return err
+}

@@ -1,0 +1,116 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+)
+
+const (
+	// codeBadValue is the server's error for a hint that names no index.
+	codeBadValue = 2
+	// hintPause is how long such a hint is left out.
+	hintPause = 10 * time.Minute
+)
+
+// Run sends one command, and yields the turn meanwhile. If the hinted index was dropped, or has
+// another name, it sends the command again without the hint.
+func (p *Process) Run(ctx context.Context, command store.Command) (store.Reply, error) {
+	if until, missing := p.missingIndexes[command.Hint]; missing && p.Now() < until {
+		command.Hint = ""
+	}
+	reply, err := p.roundTrip(ctx, command)
+	if command.Hint == "" || !store.HasCode(err, codeBadValue) || errors.Is(err, store.ErrUnknownOutcome) {
+		return reply, err
+	}
+	p.missingIndexes[command.Hint], command.Hint = p.Now()+hintPause, ""
+	return p.roundTrip(ctx, command)
+}
+
+// FindOne returns the first document of a query, or nil.
+func (p *Process) FindOne(ctx context.Context, query store.Command) (bson.D, error) {
+	query.Limit = 1
+	reply, err := p.Run(ctx, query)
+	if err != nil || len(reply.Documents) == 0 {
+		return nil, err
+	}
+	return reply.Documents[0], nil
+}
+
+// InTransaction reports whether commands with ctx join a transaction of the caller.
+func (p *Process) InTransaction(ctx context.Context) bool {
+	s, ok := p.Store.(store.Transactional)
+	return ok && s.InTransaction(ctx)
+}
+
+// call is a command in flight. Commands are large and frequent, so calls are pooled.
+type call struct {
+	ctx     context.Context
+	command store.Command
+	reply   store.Reply
+	err     error
+	send    func()
+}
+
+func (p *Process) roundTrip(ctx context.Context, command store.Command) (store.Reply, error) {
+	var c *call
+	if last := len(p.spare) - 1; last >= 0 {
+		c, p.spare = p.spare[last], p.spare[:last]
+	} else {
+		c = &call{}
+		c.send = func() { c.reply, c.err = p.Store.Run(c.ctx, c.command) }
+	}
+	c.ctx, c.command = ctx, command
+	p.Host.GiveWay(c.send)
+
+	reply, err := c.reply, c.err
+	p.observeClusterTime(reply.Time)
+	*c = call{send: c.send}
+	p.spare = append(p.spare, c)
+	if err != nil {
+		return reply, fmt.Errorf("fencepost: %s: %w", command.Point, err)
+	}
+	return reply, nil
+}
+
+// serverClock extrapolates the server's wall clock by the monotonic clock.
+type serverClock struct {
+	base       time.Time
+	baseAt     time.Duration
+	lastSecond uint32 // of cluster time, as last observed
+}
+
+// Hello asks the server about itself, and sets the clock of ServerNow.
+func (p *Process) Hello(ctx context.Context) (bson.D, error) {
+	p.clock.baseAt, p.clock.lastSecond = p.Now(), 0
+	reply, err := p.Run(ctx, store.Command{Point: protocol.Hello, Kind: store.Hello})
+	if now, ok := document.Get(reply.Document, "localTime").(bson.DateTime); ok {
+		p.clock.base = now.Time()
+	} else {
+		p.clock.base = p.Host.Now()
+	}
+	return reply.Document, err
+}
+
+// ServerNow estimates the server's clock, which decides when events expire. By the wall clock of a
+// publisher that is behind, an event could expire before any group has seen it.
+func (p *Process) ServerNow() time.Time { return p.clock.base.Add(p.Now() - p.clock.baseAt) }
+
+// observeClusterTime corrects the estimate once a second. The monotonic clock can stop while the
+// machine is suspended.
+func (p *Process) observeClusterTime(at bson.Timestamp) {
+	if at.T <= p.clock.lastSecond {
+		return
+	}
+	p.clock.lastSecond = at.T
+	if behind := time.Unix(int64(at.T), 0).Sub(p.ServerNow()); behind > 0 {
+		p.clock.base = p.clock.base.Add(behind)
+	}
+}

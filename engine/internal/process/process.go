@@ -1,0 +1,126 @@
+// Package process is what all parts of one engine share: its configuration, its tasks and their
+// shutdown, the way to the database, and the reporting of errors.
+//
+// All of the engine runs in turns (see package host). Between two calls of the store, of Sleep or
+// of Wait, a task has the engine to itself, so nothing needs a lock.
+package process
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine/host"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/telemetry"
+	"github.com/fencepost-sim/fencepost/engine/store"
+)
+
+// Package engine exports and documents these errors.
+var (
+	ErrLeaseLost = errors.New("fencepost: lease lost")
+	ErrClosed    = errors.New("fencepost: engine closed")
+)
+
+// Config holds the validated engine.Options.
+type Config struct {
+	Store                   store.Store
+	Host                    host.Host
+	Group, CollectionPrefix string
+
+	EventRetention, HistoryRetention        time.Duration // negative to keep for ever
+	PollInterval, LockTimeout, LegacyWindow time.Duration
+	Workers, DiscoveryBatch, ReconcileBatch int
+
+	Logger    *slog.Logger
+	OnError   func(error)
+	Telemetry *telemetry.Telemetry
+	// Invalid returns an *engine.ConfigurationError.
+	Invalid func(field string, value any, allowed string) error
+}
+
+// Process is one open engine.
+type Process struct {
+	Config
+	Commands *lifecycle.Commands
+
+	// Context is for database calls and handlers. It is cancelled when Close stops waiting.
+	Context context.Context
+	// UntilClosing is for the change stream and for backoff. It is cancelled when Close is called.
+	UntilClosing context.Context
+	Closing      bool
+
+	cancel, beginClosing context.CancelCauseFunc
+	tasks                int
+	taskEnded            host.Signal
+
+	clock          serverClock
+	missingIndexes map[string]time.Duration // by name: until when the index is not hinted
+	spare          []*call
+}
+
+// New returns a process without tasks. The caller holds the turn.
+func New(config Config) *Process {
+	p := &Process{
+		Config:         config,
+		Commands:       lifecycle.NewCommands(config.CollectionPrefix, config.Group, config.LockTimeout),
+		taskEnded:      config.Host.NewSignal(),
+		missingIndexes: map[string]time.Duration{},
+	}
+	p.Context, p.cancel = context.WithCancelCause(context.Background())
+	p.UntilClosing, p.beginClosing = context.WithCancelCause(p.Context)
+	return p
+}
+
+// Now is the host's monotonic clock.
+func (p *Process) Now() time.Duration { return p.Host.Monotonic() }
+
+// Go starts a task that Drain waits for. Saved runs record the name, so it must not change.
+func (p *Process) Go(name string, run func()) {
+	p.BeginTask()
+	p.Host.Go(name, func() {
+		defer p.EndTask()
+		run()
+	})
+}
+
+// BeginTask makes Drain wait for the caller, until it calls EndTask.
+func (p *Process) BeginTask() { p.tasks++ }
+
+// EndTask ends what BeginTask began.
+func (p *Process) EndTask() {
+	p.tasks--
+	p.taskEnded.Broadcast()
+}
+
+// BeginClosing asks all tasks to end.
+func (p *Process) BeginClosing() {
+	p.Closing = true
+	p.beginClosing(ErrClosed)
+}
+
+// Drain waits until all tasks have ended or ctx is done. Then it cancels Context.
+func (p *Process) Drain(ctx context.Context) error {
+	for p.tasks > 0 {
+		if !p.taskEnded.Wait(ctx, -1) && ctx.Err() != nil {
+			p.cancel(ErrClosed)
+			return context.Cause(ctx)
+		}
+	}
+	if p.Context.Err() == nil { // the first call
+		p.Log(slog.LevelInfo, "fencepost: stopped")
+	}
+	p.cancel(ErrClosed)
+	return nil
+}
+
+type handlerKey struct{}
+
+// HandlerContext returns Context with a value that InHandler recognizes.
+func (p *Process) HandlerContext() context.Context {
+	return context.WithValue(p.Context, handlerKey{}, p)
+}
+
+// InHandler reports whether ctx belongs to a handler of this process.
+func (p *Process) InHandler(ctx context.Context) bool { return ctx.Value(handlerKey{}) == p }

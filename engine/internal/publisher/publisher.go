@@ -1,0 +1,135 @@
+// Package publisher stores events, and replaces stamps that became visible late. Package discovery
+// explains why a stamp must become visible in time.
+package publisher
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/process"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// Publisher stores events.
+type Publisher struct {
+	*process.Process
+	Encoding string
+	// OnPublished is called for each event that was stored outside a transaction.
+	OnPublished func(topic, id string)
+}
+
+// Message is an encoded event that has no ID yet.
+type Message struct {
+	Data    bson.RawValue
+	Headers map[string]string
+	Key     string
+	Size    int // of data, headers and topic, in bytes
+}
+
+// Publish stores one event, and returns its ID.
+func (p *Publisher) Publish(ctx context.Context, topic string, message Message) (string, error) {
+	if message.Key != "" {
+		ids, err := p.PublishAll(ctx, topic, []Message{message})
+		if err != nil {
+			return "", err
+		}
+		return ids[0], nil
+	}
+	if p.isClosedFor(ctx) {
+		return "", process.ErrClosed
+	}
+	event := p.newEvent(topic, message)
+	if p.InTransaction(ctx) { // not sent again: after an error the caller repeats the transaction
+		_, err := p.Run(ctx, p.Commands.PublishInTransaction(event))
+		return event.ID, err
+	}
+	sent := p.Now()
+	stamp, visible, err := p.storeOne(ctx, event)
+	if err == nil && !stamp.IsZero() && p.write(sent, visible).IsLate(stamp) {
+		err = p.restamp(ctx, event.ID, stamp)
+	}
+	if err != nil {
+		return "", err
+	}
+	p.published(ctx, topic, event.ID)
+	return event.ID, nil
+}
+
+// isClosedFor lets a handler that Close waits for still publish.
+func (p *Publisher) isClosedFor(ctx context.Context) bool {
+	return p.Closing && !p.InHandler(ctx) || p.Context.Err() != nil
+}
+
+func (p *Publisher) newEvent(topic string, message Message) lifecycle.NewEvent {
+	event := lifecycle.NewEvent{
+		ID: p.eventID(topic, message.Key), Topic: topic, Data: message.Data, Encoding: p.Encoding, Headers: message.Headers,
+		CreatedAt: bson.NewDateTimeFromTime(p.Host.Now()),
+	}
+	if p.EventRetention > 0 {
+		event.ExpiresAt = lifecycle.After(bson.NewDateTimeFromTime(p.ServerNow()), p.EventRetention)
+	}
+	return event
+}
+
+// eventID returns a new ID, or the UUIDv8 of a key, so that the _id index deduplicates. A unique
+// index on the key would not do: earlier releases refuse to open beside one.
+//
+// The first byte is zero because a round of reconciliation stops at the current UUIDv7. This is a
+// stored format: it must not change.
+func (p *Publisher) eventID(topic, key string) string {
+	if key == "" {
+		return p.Host.NewID()
+	}
+	id := sha256.Sum256(fmt.Appendf(nil, "%d:%s%s", len(topic), topic, key))
+	id[0], id[6], id[8] = 0, id[6]&0x0f|0x80, id[8]&0x3f|0x80
+	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:16])
+}
+
+func (p *Publisher) published(ctx context.Context, topic string, ids ...string) {
+	p.Telemetry.Published(ctx, topic, len(ids))
+	for _, id := range ids {
+		p.OnPublished(topic, id)
+	}
+}
+
+// storeOne returns the event's stamp, and a cluster time at which it was visible.
+func (p *Publisher) storeOne(ctx context.Context, event lifecycle.NewEvent) (stamp, visible bson.Timestamp, err error) {
+	reply, err := p.send(ctx, p.Commands.Publish(event))
+	if duplicate := err; store.IsDuplicateKey(err) { // the ID is new, so an earlier try stored it
+		reply, err = p.Run(ctx, p.Commands.AwaitPublished(event.ID))
+		if err == nil && reply.Document == nil {
+			err = explainMissing(duplicate)
+		}
+	}
+	return lifecycle.DecodeEvent(reply.Document).Sequence, reply.Time, err
+}
+
+// maxTries bounds how often a publication is sent while its outcome is unknown.
+const maxTries = 3
+
+func (p *Publisher) send(ctx context.Context, command store.Command) (store.Reply, error) {
+	reply, err := p.Run(ctx, command)
+	for try := 1; try < maxTries && errors.Is(err, store.ErrUnknownOutcome) && ctx.Err() == nil; try++ {
+		reply, err = p.Run(ctx, command)
+	}
+	return reply, err
+}
+
+// explainMissing is for an event that was refused as a duplicate and is not stored. Either a user's
+// unique index refused it, or a failover rolled back an earlier try.
+func explainMissing(duplicate error) error {
+	otherIndex := func(e *store.Error) bool { return !strings.Contains(e.Message, " index: _id_ ") }
+	server, _ := errors.AsType[*store.Error](duplicate)
+	if otherIndex(server) || slices.ContainsFunc(server.Others, otherIndex) {
+		return duplicate
+	}
+	return fmt.Errorf("fencepost: %s: %w: an event is missing after it was sent again", protocol.Publish, store.ErrUnknownOutcome)
+}

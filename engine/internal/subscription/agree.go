@@ -1,0 +1,77 @@
+package subscription
+
+import (
+	"context"
+	"fmt"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/store"
+)
+
+// maxAgreeTries bounds the retries after other replicas have replaced the policy concurrently.
+const maxAgreeTries = 10
+
+// agree returns the group's subscription. The policy with the higher version wins. Equal versions
+// that differ are refused.
+func (r *Registry) agree(ctx context.Context, topic string, wanted lifecycle.Policy) (stored lifecycle.Subscription, err error) {
+	refuse := func(remedy string) error {
+		return r.Invalid("SubscribeOptions for topic "+topic, wanted.String(),
+			"what consumer group "+r.Group+" has stored: "+stored.Policy.String()+"; "+remedy)
+	}
+	for range maxAgreeTries {
+		stored, err = r.findOrCreate(ctx, topic, wanted)
+		if err == nil && stored.Policy.Retention == 0 { // Pulse stored it
+			err = r.refuseNewerPulse(ctx, topic)
+		}
+		switch {
+		case err != nil:
+			return stored, err
+		case !stored.Policy.Compatible(wanted):
+			return stored, refuse("ordered and delivery can only change with another consumer group")
+		case wanted.Version < stored.Policy.Version, stored.Policy.Matches(wanted):
+			return stored, nil
+		case wanted.Version == stored.Policy.Version:
+			return stored, refuse("or a higher SubscribeOptions.Version, to replace it")
+		}
+		if reply, err := r.Run(ctx, r.Commands.ReplacePolicy(stored, wanted)); err != nil || reply.Matched > 0 {
+			stored.Policy = wanted
+			return stored, err
+		}
+	}
+	return stored, fmt.Errorf("fencepost: the policy of group %s for topic %s keeps changing concurrently", r.Group, topic)
+}
+
+// findOrCreate relies on the unique index to make racing replicas agree on one subscription.
+func (r *Registry) findOrCreate(ctx context.Context, topic string, wanted lifecycle.Policy) (lifecycle.Subscription, error) {
+	find := r.Commands.FindSubscription(topic)
+	if stored, err := r.FindOne(ctx, find); stored != nil || err != nil {
+		return lifecycle.DecodeSubscription(stored), err
+	}
+	created, now := lifecycle.Subscription{ID: r.Host.NewID(), Policy: wanted}, bson.NewDateTimeFromTime(r.Host.Now())
+	if wanted.OffsetReset != lifecycle.Earliest {
+		if err := r.startAtLatest(ctx, topic, &created); err != nil {
+			return created, err
+		}
+	}
+	if _, err := r.Run(ctx, r.Commands.CreateSubscription(topic, created, now)); err != nil && !store.IsDuplicateKey(err) {
+		return created, err
+	}
+	stored, err := r.FindOne(ctx, find)
+	if err == nil && stored == nil {
+		err = fmt.Errorf("fencepost: the subscription of group %s to topic %s vanished while it was created", r.Group, topic)
+	}
+	return lifecycle.DecodeSubscription(stored), err
+}
+
+// refuseNewerPulse prevents a silent loss. The cursor of Pulse 4.5 or later has passed these
+// events, and this engine does not know the statuses of their deliveries.
+func (r *Registry) refuseNewerPulse(ctx context.Context, topic string) error {
+	unfinished, err := r.FindOne(ctx, r.Commands.NewerPulseDeliveries(topic))
+	if err != nil || unfinished == nil {
+		return err
+	}
+	return r.Invalid("Options.ConsumerGroup", r.Group,
+		"a group without deliveries of topic "+topic+" that Pulse 4.5 or later has not ended; let it end them first")
+}

@@ -1,0 +1,160 @@
+package subscription
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/process"
+	"github.com/fencepost-sim/fencepost/engine/store"
+)
+
+// Registry holds the topics of a process.
+type Registry struct {
+	*process.Process
+	// OnRestored is called when a deleted subscription was stored again.
+	OnRestored func()
+
+	Topics []*Topic         // in the order of their first subscription
+	Filter lifecycle.Topics // matches those that are subscribed
+
+	// Loops that shared a rotation could fall into step, and always begin with the same topic.
+	WorkerRotation, PollerRotation Rotation
+}
+
+// Find returns the topic with the name, or nil.
+func (r *Registry) Find(name string) *Topic {
+	for _, topic := range r.Topics {
+		if topic.Name == name {
+			return topic
+		}
+	}
+	return nil
+}
+
+// Rotation is where a loop's next walk over the topics begins.
+type Rotation int
+
+// Subscribed lists the subscribed topics.
+func (r *Registry) Subscribed() []*Topic {
+	return slices.DeleteFunc(slices.Clone(r.Topics), func(topic *Topic) bool { return !topic.Subscribed })
+}
+
+// Rotated is Subscribed, beginning at another topic each time.
+func (r *Registry) Rotated(rotation *Rotation) []*Topic {
+	topics := r.Subscribed()
+	if len(topics) == 0 {
+		return nil
+	}
+	*rotation++
+	first := int(*rotation) % len(topics)
+	return append(topics[first:len(topics):len(topics)], topics[:first]...)
+}
+
+// indexPages is how many discovery batches a rescan reads at once. It reads only index keys.
+const indexPages = 10
+
+// Subscribe agrees on the policy with the group, and makes the topic available to workers.
+func (r *Registry) Subscribe(ctx context.Context, name string, wanted lifecycle.Policy, maxConcurrency int,
+	handler Handler) (*Topic, error) {
+	if r.Closing {
+		return nil, process.ErrClosed
+	}
+	topic := r.Find(name)
+	if topic == nil {
+		topic = NewTopic(name)
+		r.Topics = append(r.Topics, topic)
+	}
+	if topic.Subscribed || topic.subscribing {
+		return nil, r.Invalid("topic", name, "a topic to which this process is not subscribed yet")
+	}
+	topic.subscribing = true // before the first command yields the turn
+	r.BeginTask()            // nothing of this engine writes after Close has returned
+	defer func() {
+		topic.subscribing = false
+		r.EndTask()
+	}()
+	stored, err := r.agree(ctx, name, wanted)
+	if err != nil {
+		return nil, err
+	}
+	if r.Closing {
+		return nil, process.ErrClosed
+	}
+	topic.Unordered, topic.MaxConcurrency, topic.Handler = !wanted.Ordered, maxConcurrency, handler
+	r.activate(topic, stored)
+	return topic, nil
+}
+
+func (r *Registry) activate(topic *Topic, stored lifecycle.Subscription) {
+	topic.ID, topic.Policy, topic.Paused = stored.ID, stored.Policy, stored.Paused
+	for _, feed := range []*discovery.Feed{&topic.Stamped, &topic.Legacy} {
+		feed.Config = discovery.Config{
+			Ordered: !topic.Unordered, Page: r.DiscoveryBatch, IndexPage: indexPages * r.DiscoveryBatch,
+			Poll: r.PollInterval, LegacyWindow: r.LegacyWindow,
+		}
+		feed.SetCursor(stored.CursorOf(feed))
+		feed.Backlog = true // until the first scan
+	}
+	topic.Skip(stored.Skipped)
+	topic.Timers.RecordScan, topic.Hints.LegacyScanned = r.Now()+r.PollInterval, false
+	r.setSubscribed(topic, true)
+}
+
+// Unsubscribe stops workers from claiming in the topic.
+func (r *Registry) Unsubscribe(topic *Topic) { r.setSubscribed(topic, false) }
+
+func (r *Registry) setSubscribed(topic *Topic, subscribed bool) {
+	topic.Subscribed = subscribed
+	r.Filter = FilterOf(r.Subscribed())
+}
+
+// FilterOf matches the documents of the topics.
+func FilterOf(topics []*Topic) lifecycle.Topics {
+	return lifecycle.NewTopics(lifecycle.Map(topics, func(topic *Topic) string { return topic.Name }))
+}
+
+// Refresh reads the group's current policy. Under at-most-once, nothing in it affects an attempt.
+func (r *Registry) Refresh(ctx context.Context, topic *Topic) error {
+	if topic.Policy.Delivery == lifecycle.AtMostOnce {
+		return nil
+	}
+	stored, err := r.FindOne(ctx, r.Commands.FindSubscription(topic.Name))
+	if stored != nil {
+		topic.Learn(lifecycle.DecodeSubscription(stored).Policy)
+	}
+	return err
+}
+
+// RestoreIfDeleted stores the subscription again if it was deleted, with the cursors that this
+// process knows, and returns an error for OnError. Without it the whole group would wait silently.
+// Call it when a topic's lease seems taken. It checks at most once per poll interval.
+func (r *Registry) RestoreIfDeleted(ctx context.Context, topic *Topic) error {
+	now := r.Now()
+	if now < topic.nextCheck {
+		return nil
+	}
+	topic.nextCheck = now + r.PollInterval
+	found, err := r.FindOne(ctx, r.Commands.FindSubscription(topic.Name))
+	if found != nil {
+		topic.ID = lifecycle.DecodeSubscription(found).ID // another replica may have restored it
+	}
+	if found != nil || err != nil {
+		return err
+	}
+	known := lifecycle.Subscription{
+		ID: r.Host.NewID(), Policy: topic.Policy, Cursor: topic.Stamped.Cursor, LegacyCursor: topic.Legacy.Cursor,
+		Moved: topic.Stamped.Moved, Skipped: topic.skipped,
+	}
+	_, err = r.Run(ctx, r.Commands.RestoreSubscription(topic.Name, known, bson.NewDateTimeFromTime(r.Host.Now())))
+	if err != nil && !store.IsDuplicateKey(err) {
+		return err
+	}
+	r.OnRestored()
+	return fmt.Errorf("fencepost: the subscription of group %s to topic %s was deleted; "+
+		"it is stored again from the last position that this process knows", r.Group, topic.Name)
+}

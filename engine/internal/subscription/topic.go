@@ -1,0 +1,115 @@
+// Package subscription holds the topics to which a process is subscribed, and keeps each in
+// agreement with the subscription that its consumer group has stored.
+package subscription
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+)
+
+// Handler calls the user's handler.
+type Handler func(context.Context, lifecycle.Event, lifecycle.Attempt) error
+
+// Topic is a process's state for one topic. It outlives Unsubscribe, so that handlers that still
+// run keep counting against MaxConcurrency. Times are monotonic.
+type Topic struct {
+	Name           string
+	Subscribed     bool
+	Unordered      bool
+	MaxConcurrency int
+	Handler        Handler
+
+	// The group's subscription, as last read.
+	ID     string
+	Policy lifecycle.Policy
+	Paused bool
+
+	Stamped, Legacy discovery.Feed
+	Running         int      // slots of MaxConcurrency that are taken
+	Completing      []string // prefetched deliveries that have succeeded, and are not ended yet
+
+	Hints  Hints
+	Timers Timers
+
+	subscribing bool
+	skipped     []lifecycle.Position // of Subscription.Skipped, which the cursors have not passed
+	nextCheck   time.Duration        // of whether the subscription still exists
+}
+
+// Hints save commands or latency. A wrong one costs only that.
+type Hints struct {
+	Wakeups    int  // how often the topic may have got work
+	EmptyAt    int  // the wake-up version at which the last claim found nothing, or zero
+	EmptyUntil int  // the count of claims up to which the topic is then skipped
+	PassedOver bool // a worker found no free slot
+	HasHead    bool // this process has created an attempt that may be the ordered topic's head
+	HasMore    bool // another head may follow the current one
+
+	QuietSince    bson.Timestamp // the topic had no event between its cursor and this stamp
+	QuietUntil    time.Duration  // until when it is only probed
+	LegacyScanned bool           // since Subscribe
+	LegacyBlocked bool           // a legacy scan found the discovery lease taken
+}
+
+// Timers pace periodic work on a topic.
+type Timers struct {
+	RecordScan time.Duration
+	RepairHead time.Duration
+	LastHead   string // the delivery that RepairHead is for
+}
+
+// NewTopic returns a topic that is not subscribed yet.
+func NewTopic(name string) *Topic { return &Topic{Name: name, Legacy: discovery.Feed{Legacy: true}} }
+
+// Feed returns the feed of stamped or of legacy events.
+func (t *Topic) Feed(legacy bool) *discovery.Feed {
+	if legacy {
+		return &t.Legacy
+	}
+	return &t.Stamped
+}
+
+// FeedOf returns the feed of the event at the position.
+func (t *Topic) FeedOf(event lifecycle.Position) *discovery.Feed {
+	return t.Feed(event.Sequence.IsZero())
+}
+
+// Knows reports whether the event at the position needs no delivery any more.
+func (t *Topic) Knows(event lifecycle.Position) bool { return t.FeedOf(event).Knows(event) }
+
+// Learn adopts a stored policy if it is newer, and this process can follow it.
+func (t *Topic) Learn(stored lifecycle.Policy) {
+	if stored.Version > t.Policy.Version && stored.Compatible(t.Policy) {
+		t.Policy = stored
+	}
+}
+
+// Skip treats events that predate the group as seen. They are listed newest first.
+func (t *Topic) Skip(events []lifecycle.Position) {
+	t.skipped = nil
+	for _, event := range slices.Backward(events) {
+		if feed := t.FeedOf(event); !feed.Cursor.Passed(event) {
+			feed.Remember(event, 0)
+			feed.Owned = true // this process moves the cursor past them
+			t.skipped = append(t.skipped, event)
+		}
+	}
+}
+
+// CursorMove describes a move of the feed's cursor.
+func (t *Topic) CursorMove(feed *discovery.Feed, to lifecycle.Position) lifecycle.CursorMove {
+	remains := func(event lifecycle.Position) bool {
+		own := t.FeedOf(event)
+		return !own.Cursor.Passed(event) && !(own == feed && to.Passed(event))
+	}
+	return lifecycle.CursorMove{
+		Subscription: t.ID, Legacy: feed.Legacy, To: to,
+		DropSkipped: len(t.skipped) > 0 && !slices.ContainsFunc(t.skipped, remains),
+	}
+}

@@ -1,5 +1,0 @@
-package engine
-
-import "github.com/fencepost-sim/fencepost/engine/host"
-
-func newRealHost() host.Host { return host.New(host.Options{}) }

@@ -1,0 +1,178 @@
+package engine
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+)
+
+// Guarantee says how often an event may reach a handler.
+type Guarantee string
+
+const (
+	// AtLeastOnce retries after errors and lost workers. The default.
+	AtLeastOnce Guarantee = "at-least-once"
+	// AtMostOnce never starts a handler twice for one event, and never retries.
+	AtMostOnce Guarantee = "at-most-once"
+)
+
+// OffsetReset says where a new subscription begins. It has no effect once the group has one.
+type OffsetReset string
+
+const (
+	// Latest begins with the events that become visible after the group's first Subscribe,
+	// including those of transactions that were open then. If more than 10,000 events were published
+	// in the seconds before, the group also gets the oldest of those. The default.
+	Latest OffsetReset = "latest"
+	// Earliest begins with the oldest event that retention has kept.
+	Earliest OffsetReset = "earliest"
+)
+
+// NoRetries, as MaxRetries, makes the first attempt the only one.
+const NoRetries = -1
+
+// NoDelay, as RetryDelay, retries at once.
+const NoDelay time.Duration = -1
+
+// SubscribeOptions configures a subscription. The zero value of a field selects its default.
+//
+// All fields but MaxConcurrency, together with Options.HistoryRetention, are the group's policy.
+// Its replicas must agree on it; see Version.
+type SubscribeOptions struct {
+	// Version numbers the policy. Raise it to change the policy: a higher version atomically
+	// replaces the stored one, and running replicas follow when they next discover events. A replica
+	// with a lower version adopts the stored policy. One with the same version and other options is
+	// refused. Unordered and Delivery cannot change, since attempts may be running under the old
+	// rule: use a new consumer group. Default 0, at most 1,000,000,000.
+	Version int
+	// Unordered lets the topic's events run concurrently. By default they run one at a time, in the
+	// order in which the database received them, and an event that waits for its retry blocks the
+	// topic.
+	//
+	// An event that takes five seconds or more to become visible can be delivered out of order.
+	Unordered bool
+	// OffsetReset defaults to Latest.
+	OffsetReset OffsetReset
+	// Delivery defaults to AtLeastOnce.
+	Delivery Guarantee
+	// MaxRetries is how many attempts may follow the first. Default 3, at most 1,000,000; NoRetries
+	// for none. Always none with AtMostOnce.
+	MaxRetries int
+	// RetryDelay is the wait before the second attempt. Default 1 s; NoDelay for none.
+	RetryDelay time.Duration
+	// RetryMultiplier multiplies the wait before each further attempt. Default 2. The longest wait
+	// may not exceed 100 years. An event whose worker is lost twice waits up to a LockTimeout
+	// longer: see "Poison events" in the package's README.
+	RetryMultiplier float64
+	// MaxConcurrency is how many handlers of this topic run at once in this process. Default
+	// Options.Workers; always 1 for an ordered topic.
+	MaxConcurrency int
+	// MaxRetryDelay caps the backoff. It must be at least RetryDelay and 1 ms. Default: no cap.
+	MaxRetryDelay time.Duration
+}
+
+func (o SubscribeOptions) withDefaults(workers int) (SubscribeOptions, error) {
+	switch o.OffsetReset {
+	case "":
+		o.OffsetReset = Latest
+	case Latest, Earliest:
+	default:
+		return o, &ConfigurationError{"SubscribeOptions.OffsetReset", o.OffsetReset, `"latest" or "earliest"`}
+	}
+	switch o.Delivery {
+	case "":
+		o.Delivery = AtLeastOnce
+	case AtLeastOnce, AtMostOnce:
+	default:
+		return o, &ConfigurationError{"SubscribeOptions.Delivery", o.Delivery, `"at-least-once" or "at-most-once"`}
+	}
+	if o.Version < 0 || o.Version > 1_000_000_000 {
+		return o, &ConfigurationError{"SubscribeOptions.Version", o.Version, "0 to 1000000000"}
+	}
+	if err := o.retryDefaults(); err != nil {
+		return o, err
+	}
+	o.MaxConcurrency = cmp.Or(o.MaxConcurrency, workers)
+	if o.MaxConcurrency < 1 || o.MaxConcurrency > 10_000 {
+		return o, &ConfigurationError{"SubscribeOptions.MaxConcurrency", o.MaxConcurrency, "1 to 10000"}
+	}
+	if !o.Unordered {
+		o.MaxConcurrency = 1
+	}
+	return o, nil
+}
+
+func (o *SubscribeOptions) retryDefaults() error {
+	if o.Delivery == AtMostOnce {
+		if o.MaxRetries > 0 {
+			return &ConfigurationError{"SubscribeOptions.MaxRetries", o.MaxRetries, "0 or NoRetries with AtMostOnce"}
+		}
+		o.MaxRetries = NoRetries
+	}
+	switch {
+	case o.MaxRetries == 0:
+		o.MaxRetries = 3
+	case o.MaxRetries == NoRetries:
+		o.MaxRetries = 0
+	case o.MaxRetries < 0 || o.MaxRetries > 1_000_000:
+		return &ConfigurationError{"SubscribeOptions.MaxRetries", o.MaxRetries, "NoRetries, or 1 to 1000000"}
+	}
+	switch {
+	case o.RetryDelay == 0:
+		o.RetryDelay = time.Second
+	case o.RetryDelay == NoDelay:
+		o.RetryDelay = 0
+	case o.RetryDelay < 0:
+		return &ConfigurationError{"SubscribeOptions.RetryDelay", o.RetryDelay, "NoDelay, or above zero"}
+	}
+	o.RetryMultiplier = cmp.Or(o.RetryMultiplier, 2)
+	if !(o.RetryMultiplier > 0) || math.IsInf(o.RetryMultiplier, 0) {
+		return &ConfigurationError{"SubscribeOptions.RetryMultiplier", o.RetryMultiplier, "a finite number above zero"}
+	}
+	return o.validateLongestDelay()
+}
+
+func (o *SubscribeOptions) validateLongestDelay() error {
+	if o.MaxRetryDelay != 0 {
+		if minimum := max(o.RetryDelay, time.Millisecond); o.MaxRetryDelay < minimum || o.MaxRetryDelay > century {
+			return &ConfigurationError{"SubscribeOptions.MaxRetryDelay", o.MaxRetryDelay,
+				fmt.Sprintf("%v to 100 years, or 0 for no cap", minimum)}
+		}
+		return nil
+	}
+	exponent := o.MaxRetries - 1
+	wait := float64(o.RetryDelay) * math.Pow(o.RetryMultiplier, float64(exponent))
+	if o.MaxRetries > 0 && o.RetryDelay > 0 && !(wait <= float64(century)) {
+		return &ConfigurationError{"SubscribeOptions.RetryDelay and RetryMultiplier",
+			fmt.Sprintf("%v × %v^%d", o.RetryDelay, o.RetryMultiplier, exponent), "a longest wait of at most 100 years"}
+	}
+	return nil
+}
+
+func (o SubscribeOptions) policy(retention time.Duration) lifecycle.Policy {
+	p := lifecycle.Policy{
+		Version:     int64(o.Version),
+		Ordered:     !o.Unordered,
+		OffsetReset: string(o.OffsetReset),
+		Delivery:    string(o.Delivery),
+		MaxRetries:  int64(o.MaxRetries),
+		RetryDelay:  o.RetryDelay.Milliseconds(),
+		Multiplier:  o.RetryMultiplier,
+		MaxDelay:    o.MaxRetryDelay.Milliseconds(),
+		Retention:   max(1, retention.Milliseconds()), // zero would mean that Pulse stored it
+	}
+	if retention == KeepForever {
+		p.Retention = lifecycle.KeepForever
+	}
+	return p
+}
+
+// adopt copies the stored policy into the options.
+func (o *SubscribeOptions) adopt(p lifecycle.Policy) {
+	o.Version, o.OffsetReset, o.MaxRetries = int(p.Version), OffsetReset(p.OffsetReset), int(p.MaxRetries)
+	o.RetryDelay, o.RetryMultiplier = time.Duration(p.RetryDelay)*time.Millisecond, p.Multiplier
+	o.MaxRetryDelay = time.Duration(p.MaxDelay) * time.Millisecond
+}
