@@ -23,24 +23,24 @@
 //	      → attempt (success or error) → delivery (success, next attempt, or error)
 //
 // A worker leases an attempt, renews the lease while the handler runs, and records the outcome with
-// the lease's fencing token. Any replica of the group recovers from a crash: it fails attempts whose
-// lease has expired ([CodeWorkerLost]), and makes the writes that a dead worker left out.
+// the lease's fencing token. Any replica of the group recovers from a crash: it fails attempts
+// whose lease has expired ([CodeWorkerLost]), and makes the writes that a dead worker left out.
 //
 // # Guarantees
 //
-// Delivery is at least once, unless the subscription asks for [AtMostOnce]. After a crash the engine
-// cannot know whether a handler's side effect happened, so the handler runs again with the same
-// event ID. An effect that must happen once needs a receiver that deduplicates: see package
+// Delivery is at least once, unless the subscription asks for [AtMostOnce]. After a crash the
+// engine cannot know whether a handler's side effect happened, so the handler runs again with the
+// same event ID. An effect that must happen once needs a receiver that deduplicates: see package
 // engine/idempotency.
 //
 // A handler's context is cancelled, with [ErrLeaseLost] as its cause, before the lease can pass to
-// another worker. A handler that ignores its context, or whose process was paused, can still overlap
-// with its successor. No database can prevent that. But it cannot record an outcome.
+// another worker. A handler that ignores its context, or whose process was paused, can still
+// overlap with its successor. No database can prevent that. But it cannot record an outcome.
 //
 // # Clocks
 //
-// The database's clock ($$NOW) grants and expires every lease. A worker measures what is left of its
-// lease on its monotonic clock, from just before its request. So the workers' wall clocks never
+// The database's clock ($$NOW) grants and expires every lease. A worker measures what is left of
+// its lease on its monotonic clock, from just before its request. So the workers' wall clocks never
 // decide who owns what. Only an event's CreatedAt comes from its publisher's clock.
 //
 // # Stored fields

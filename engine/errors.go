@@ -69,7 +69,8 @@ func (e *IndexError) Unwrap() []error {
 // Options.OnError. The subscription keeps it in the field "undiscovered".
 type UndiscoveredError struct {
 	ConsumerGroup, Topic string
-	// From and Until bound when the possibly missing events were published, by the database's clock.
+	// From and Until bound when the possibly missing events were published, by the database's
+	// clock.
 	From, Until time.Time
 }
 

@@ -101,8 +101,8 @@ type AttemptFailure struct {
 	Stack   string // of a panic: package, file and line
 }
 
-// History returns a page of the attempts that match the query. It reads majority-committed data from
-// the primary. An invalid query returns a [*ConfigurationError].
+// History returns a page of the attempts that match the query. It reads majority-committed data
+// from the primary. An invalid query returns a [*ConfigurationError].
 func (e *Engine) History(ctx context.Context, query HistoryQuery) (page HistoryPage, err error) {
 	e.process.Host.Enter(func() { page, err = e.history(ctx, query) })
 	return page, err

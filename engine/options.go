@@ -44,9 +44,9 @@ type Options struct {
 	// Default "orionjs.pulse".
 	CollectionPrefix string
 
-	// EventRetention is how long an event is kept after its publication. Default 7 days; KeepForever
-	// turns expiry off. Give all processes the same value: a consumer uses its own to detect an
-	// UndiscoveredError.
+	// EventRetention is how long an event is kept after its publication. Default 7 days;
+	// KeepForever turns expiry off. Give all processes the same value: a consumer uses its own to
+	// detect an UndiscoveredError.
 	EventRetention time.Duration
 	// HistoryRetention is how long a delivery and its attempts are kept after it has ended. It must
 	// exceed the longest publication: if a publisher gets its reply later than that, its event is
@@ -63,10 +63,11 @@ type Options struct {
 	// ChangeStreams defaults to ChangeStreamsAuto.
 	ChangeStreams ChangeStreams
 	// LegacyWindow is the largest clock skew between publishers of Pulse before 4.4, whose events
-	// are ordered by their own clocks. Without such publishers it has no effect. Default 10 minutes,
-	// at least 1 s, at most 24 h.
+	// are ordered by their own clocks. Without such publishers it has no effect. Default 10
+	// minutes, at least 1 s, at most 24 h.
 	LegacyWindow time.Duration
-	// DiscoveryBatch is how many events one scan turns into deliveries. Default 100, at most 10,000.
+	// DiscoveryBatch is how many events one scan turns into deliveries. Default 100, at most
+	// 10,000.
 	DiscoveryBatch int
 	// ReconcileBatch is how many pending deliveries recovery checks with one query. A poll sends up
 	// to eight such queries. Default 25, at most 10,000.

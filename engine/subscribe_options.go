@@ -24,8 +24,8 @@ type OffsetReset string
 
 const (
 	// Latest begins with the events that become visible after the group's first Subscribe,
-	// including those of transactions that were open then. If more than 10,000 events were published
-	// in the seconds before, the group also gets the oldest of those. The default.
+	// including those of transactions that were open then. If more than 10,000 events were
+	// published in the seconds before, the group also gets the oldest of those. The default.
 	Latest OffsetReset = "latest"
 	// Earliest begins with the oldest event that retention has kept.
 	Earliest OffsetReset = "earliest"
@@ -43,10 +43,10 @@ const NoDelay time.Duration = -1
 // Its replicas must agree on it; see Version.
 type SubscribeOptions struct {
 	// Version numbers the policy. Raise it to change the policy: a higher version atomically
-	// replaces the stored one, and running replicas follow when they next discover events. A replica
-	// with a lower version adopts the stored policy. One with the same version and other options is
-	// refused. Unordered and Delivery cannot change, since attempts may be running under the old
-	// rule: use a new consumer group. Default 0, at most 1,000,000,000.
+	// replaces the stored one, and running replicas follow when they next discover events. A
+	// replica with a lower version adopts the stored policy. One with the same version and other
+	// options is refused. Unordered and Delivery cannot change, since attempts may be running under
+	// the old rule: use a new consumer group. Default 0, at most 1,000,000,000.
 	Version int
 	// Unordered lets the topic's events run concurrently. By default they run one at a time, in the
 	// order in which the database received them, and an event that waits for its retry blocks the

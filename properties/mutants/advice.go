@@ -23,8 +23,10 @@ var ofAdvice = []Mutant{
 	},
 	{
 		Name: "cap-ignored", What: "the backoff grows beyond MaxRetryDelay", Caught: "I6",
-		Workload: topics(scenarios.TopicLoad{Options: engine.SubscribeOptions{MaxRetryDelay: time.Second}, Do: scenarios.Work{FailFirst: 2}}),
-		Source:   []Rewrite{{`cmp.Or(p.MaxDelay,`, `cmp.Or(0,`}},
+		Workload: topics(scenarios.TopicLoad{
+			Options: engine.SubscribeOptions{MaxRetryDelay: time.Second}, Do: scenarios.Work{FailFirst: 2},
+		}),
+		Source: []Rewrite{{`cmp.Or(p.MaxDelay,`, `cmp.Or(0,`}},
 	},
 	{
 		Name: "key-ignored", What: "publishing a key again stores a second event", Caught: "I17",

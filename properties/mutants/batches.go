@@ -10,7 +10,9 @@ import (
 )
 
 func backlog(options engine.SubscribeOptions, work scenarios.Work) scenarios.Workload {
-	return scenarios.Workload{JoinAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 6, Together: 6, Options: options, Do: work}}}
+	return scenarios.Workload{
+		JoinAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 6, Together: 6, Options: options, Do: work}},
+	}
 }
 
 // ofBatches are bugs in batched claims and acknowledgements, and in prefetching.

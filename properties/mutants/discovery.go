@@ -31,15 +31,19 @@ var ofDiscovery = []Mutant{
 	},
 	{
 		Name: "old-mark-trusted", What: "discovery judges a marked event by a cluster time that is stuck", Caught: "I1",
-		Workload: scenarios.Workload{Groups: 2, Keyed: true, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}}},
-		Faults:   []faults.Fault{jumpAhead, inject(faults.Gap, protocol.Publish, 1, 3*time.Minute)},
-		Source:   []Rewrite{{` || !stamp.After(c.recent)`, ``}}, Seeds: 50,
+		Workload: scenarios.Workload{
+			Groups: 2, Keyed: true, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}},
+		},
+		Faults: []faults.Fault{jumpAhead, inject(faults.Gap, protocol.Publish, 1, 3*time.Minute)},
+		Source: []Rewrite{{` || !stamp.After(c.recent)`, ``}}, Seeds: 50,
 	},
 	{
 		Name: "expired-in-window", What: "a delivery expires while the fast path can still create it", Caught: "I5",
-		Workload: scenarios.Workload{Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}}},
-		Faults:   []faults.Fault{jumpAhead, stall(protocol.DeliveryCreate, 5*time.Minute)},
-		Source:   []Rewrite{{`lifecycle.FastPathDeadline(delivery.EventPosition().Sequence)`, `0`}},
+		Workload: scenarios.Workload{
+			Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}},
+		},
+		Faults: []faults.Fault{jumpAhead, stall(protocol.DeliveryCreate, 5*time.Minute)},
+		Source: []Rewrite{{`lifecycle.FastPathDeadline(delivery.EventPosition().Sequence)`, `0`}},
 	},
 	{
 		Name: "discovery-not-renewed", What: "a slow discovery pass does not renew its lease", Caught: "I19",
@@ -57,9 +61,11 @@ var ofDiscovery = []Mutant{
 	},
 	{
 		Name: "rescan-one-page", What: "the scan for stragglers reads its first page only", Caught: "I1",
-		Workload: scenarios.Workload{Publishers: 2, DiscoveryBatch: 1, Topics: []scenarios.TopicLoad{{Events: 12, Options: unordered}}},
-		Faults:   []faults.Fault{inject(faults.Gap, protocol.Publish, 15, 2*time.Second)},
-		Source:   []Rewrite{{`more = len(page) == f.IndexPage`, `more = false`}},
+		Workload: scenarios.Workload{
+			Publishers: 2, DiscoveryBatch: 1, Topics: []scenarios.TopicLoad{{Events: 12, Options: unordered}},
+		},
+		Faults: []faults.Fault{inject(faults.Gap, protocol.Publish, 15, 2*time.Second)},
+		Source: []Rewrite{{`more = len(page) == f.IndexPage`, `more = false`}},
 	},
 	{
 		Name: "refused-and-remembered", What: "the fast path remembers an event whose delivery was refused", Caught: "I1",
@@ -69,9 +75,14 @@ var ofDiscovery = []Mutant{
 	},
 	{
 		Name: "first-stamp-overwritten", What: "a second new stamp replaces an event's order key", Caught: "I7",
-		Workload: scenarios.Workload{Keyed: true, JoinAt: 10 * time.Second, PollInterval: 20 * time.Second, Topics: []scenarios.TopicLoad{{Events: 2, Together: 2}}},
-		Faults:   []faults.Fault{inject(faults.PartialBatch, protocol.EventRestamp, 1, 0), inject(faults.LoseCall, protocol.PublishStamps, 1, 0)},
-		Source:   []Rewrite{{`is("$min", bson.D{is("firstSequence"`, `is("$set", bson.D{is("firstSequence"`}},
+		Workload: scenarios.Workload{
+			Keyed: true, JoinAt: 10 * time.Second, PollInterval: 20 * time.Second,
+			Topics: []scenarios.TopicLoad{{Events: 2, Together: 2}},
+		},
+		Faults: []faults.Fault{
+			inject(faults.PartialBatch, protocol.EventRestamp, 1, 0), inject(faults.LoseCall, protocol.PublishStamps, 1, 0),
+		},
+		Source: []Rewrite{{`is("$min", bson.D{is("firstSequence"`, `is("$set", bson.D{is("firstSequence"`}},
 	},
 }
 

@@ -14,19 +14,24 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// ofLeases are mistakes about leases and what they protect.
+// ofLeases are bugs in leases and fencing.
 var ofLeases = []Mutant{
 	notUnique(Mutant{
-		Name: "delivery-not-unique", What: "the unique index on group and event is missing, and a late discoverer is not refused", Caught: "I2",
+		Name: "delivery-not-unique",
+		What: "the unique index on group and event is missing, and a late discoverer is not refused", Caught: "I2",
 		Command: at(statements(func(s store.Statement) store.Statement {
-			s = unfenced(s) // and an upsert finds nothing that it could be unique with
-			s.Filter = bson.D{{Key: "consumerGroup", Value: "billing"}, {Key: "eventId", Value: document.Get(s.Filter, "eventId")}, {Key: "never", Value: bson.D{{Key: "$exists", Value: true}}}}
+			s = unfenced(s) // and the upsert never matches the existing delivery
+			s.Filter = bson.D{
+				{Key: "consumerGroup", Value: "billing"}, {Key: "eventId", Value: document.Get(s.Filter, "eventId")},
+				{Key: "never", Value: bson.D{{Key: "$exists", Value: true}}},
+			}
 			return s
 		}), protocol.DeliveryCreate),
 		Workload: topics(scenarios.TopicLoad{}), Faults: []faults.Fault{stall(protocol.DeliveryCreate, 40*time.Second)},
 	}, "pulse_deliveries_group_event_unique"),
 	notUnique(Mutant{
-		Name: "retry-not-unique", What: "the unique index on delivery and attempt is missing when the retry is created", Caught: "I2",
+		Name: "retry-not-unique", What: "the unique index on delivery and attempt is missing when the retry is created",
+		Caught:   "I2",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{FailFirst: 1}}),
 		Faults:   []faults.Fault{stall(protocol.AttemptRetry, 10*time.Second)},
 	}, "pulse_history_delivery_attempt_unique"),
@@ -51,13 +56,15 @@ var ofLeases = []Mutant{
 		Command: at(withoutFilter("lockToken"), protocol.AttemptHeartbeat),
 	},
 	{
-		Name: "claim-on-one-member", What: "the write concern is not pinned: a handler starts on a claim that a failover rolls back", Caught: "I3",
+		Name: "claim-on-one-member",
+		What: "the write concern is not pinned: a handler starts on a claim that a failover rolls back", Caught: "I3",
 		Source: []Rewrite{{`writeconcern.Majority()`, `writeconcern.W1()`}}, Package: "engine/store/mongostore",
 		Workload: scenarios.Workload{Replicas: 2, Through: scenarios.ThroughDriver, Topics: []scenarios.TopicLoad{
 			{Options: unordered, Do: scenarios.Work{Time: 20 * time.Second}},
 		}},
 		Faults: []faults.Fault{{
-			Kind: faults.Rollback, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim), Position: faults.Before, Occurrence: 1, Span: 5 * time.Second,
+			Kind: faults.Rollback, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim),
+			Position: faults.Before, Occurrence: 1, Span: 5 * time.Second,
 		}},
 	},
 	{
@@ -79,12 +86,19 @@ var ofLeases = []Mutant{
 		Workload: topics(scenarios.TopicLoad{Options: unordered, Do: scenarios.Work{Time: 4 * time.Minute}}),
 		Source:   []Rewrite{{`x.deadline = lease.Deadline(sent,`, `_, x.deadline = sent, lease.Deadline(x.Now(),`}},
 		Faults: []faults.Fault{
-			{Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat), Position: faults.Unanswered, Occurrence: 1, Span: 15 * time.Second},
-			{Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat), Position: faults.Before, Occurrence: 2, Span: 2 * time.Minute},
+			{
+				Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
+				Position: faults.Unanswered, Occurrence: 1, Span: 15 * time.Second,
+			},
+			{
+				Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
+				Position: faults.Before, Occurrence: 2, Span: 2 * time.Minute,
+			},
 		},
 	},
 	{
-		Name: "order-deadline-ignored", What: "a worker under an older ordering lease assumes a full lease for the next attempt", Caught: "I3",
+		Name: "order-deadline-ignored",
+		What: "a worker under an older ordering lease assumes a full lease for the next attempt", Caught: "I3",
 		Workload: topics(scenarios.TopicLoad{Events: 2, Do: scenarios.Work{Time: 9 * time.Second, Later: 2 * time.Minute}}),
 		Source:   []Rewrite{{`min(x.deadline, x.order.Deadline)`, `max(x.deadline, x.order.Deadline)`}},
 		Faults:   []faults.Fault{stall(protocol.OrderHeartbeat, 2*time.Minute)},
@@ -94,7 +108,8 @@ var ofLeases = []Mutant{
 		Workload: topics(scenarios.TopicLoad{Options: unordered, Do: scenarios.Work{Time: 2 * time.Minute}}),
 		Source:   []Rewrite{{`next = min(next, last)`, `interval *= 3; next = x.Now() + interval`}},
 		Faults: []faults.Fault{{
-			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat), Position: faults.Before, Occurrence: 1,
+			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
+			Position: faults.Before, Occurrence: 1,
 		}},
 	},
 	{
@@ -174,7 +189,8 @@ var ofLeases = []Mutant{
 			{Options: unordered, Do: scenarios.Work{FailFirst: 1}},
 		}},
 		Faults: []faults.Fault{{
-			Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.AttemptFail), Position: faults.Before, Occurrence: 1, Span: 40 * time.Second,
+			Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.AttemptFail),
+			Position: faults.Before, Occurrence: 1, Span: 40 * time.Second,
 		}},
 		Command: at(withoutFilter("status"), protocol.AttemptFail),
 	},
@@ -185,7 +201,8 @@ var ofLeases = []Mutant{
 		Command:  at(withoutFilter("status"), protocol.AttemptSucceed, protocol.AttemptFail),
 	},
 	{
-		Name: "dated-as-failed", What: "an attempt that gets its expiry date is marked as failed, also if it succeeded", Caught: "I4",
+		Name: "dated-as-failed", What: "an attempt that gets its expiry date is marked as failed, also if it succeeded",
+		Caught:   "I4",
 		Workload: topics(scenarios.TopicLoad{}),
 		Command: at(statements(func(s store.Statement) store.Statement {
 			dated, _ := document.Get(s.Update, "$set").(bson.D)
@@ -194,7 +211,8 @@ var ofLeases = []Mutant{
 		}), protocol.RetentionAttempts),
 	},
 	{
-		Name: "policy-with-retries", What: "at-most-once is stored beside a number of retries, which a lost worker's event then gets", Caught: "I5",
+		Name: "policy-with-retries",
+		What: "at-most-once is stored beside a number of retries, which a lost worker's event then gets", Caught: "I5",
 		Workload: topics(scenarios.TopicLoad{Options: single}), Faults: []faults.Fault{crash(protocol.HandlerStart)},
 		Source: retryAtMostOnce,
 		Command: at(func(c store.Command) store.Command {
@@ -204,22 +222,25 @@ var ofLeases = []Mutant{
 		Reply: replies(func(r store.Reply) store.Reply {
 			r.Documents = slices.Clone(r.Documents)
 			for i := range r.Documents {
-				// as the process wants it
+				// The process sees the policy that it asked for.
 				r.Documents[i] = replaced(r.Documents[i], "maxRetries", int64(0))
 			}
 			return r
 		}, protocol.SubscriptionFind),
 	},
 	{
-		Name: "giving-up-unlocks", What: "a worker that gives up unlocks the attempt instead of ending it, under at-most-once", Caught: "I5",
+		Name: "giving-up-unlocks",
+		What: "a worker that gives up unlocks the attempt instead of ending it, under at-most-once", Caught: "I5",
 		Workload: topics(scenarios.TopicLoad{Options: single, Do: scenarios.Work{Time: 45 * time.Second}}),
 		Faults:   []faults.Fault{stall(protocol.AttemptHeartbeat, 2*time.Minute)},
 		Command: at(func(c store.Command) store.Command {
 			set, _ := document.Get(c.Pipeline[0], "$set").(bson.D)
-			if failure, ok := document.Get(set, "error").(bson.D); !ok || document.Text(document.Get(failure, "$literal").(bson.D), "code") != engine.CodeWorkerLost {
+			failure, ok := document.Get(set, "error").(bson.D)
+			if !ok || document.Text(document.Get(failure, "$literal").(bson.D), "code") != engine.CodeWorkerLost {
 				return c
 			}
-			return withPipeline(c, bson.D{{Key: "$unset", Value: bson.A{"lockToken", "lockedUntil", "lockOwner", "lockedAt", "startedAt", "heartbeatAt"}}})
+			fields := bson.A{"lockToken", "lockedUntil", "lockOwner", "lockedAt", "startedAt", "heartbeatAt"}
+			return withPipeline(c, bson.D{{Key: "$unset", Value: fields}})
 		}, protocol.AttemptFail),
 		Reply: func(c store.Command, r store.Reply) store.Reply {
 			if c.Point == protocol.AttemptFail && document.Has(c.Pipeline[0], "$unset") {
@@ -235,29 +256,38 @@ var ofLeases = []Mutant{
 	},
 	{
 		Name: "late-discoverer", What: "a discoverer may create a delivery after its lease has expired", Caught: "I5",
-		Workload: scenarios.Workload{Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}}},
-		Faults:   []faults.Fault{stall(protocol.DeliveryCreate, 150*time.Second)},
-		Command:  at(statements(unfenced), protocol.DeliveryCreate),
+		Workload: scenarios.Workload{
+			Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}},
+		},
+		Faults:  []faults.Fault{stall(protocol.DeliveryCreate, 150*time.Second)},
+		Command: at(statements(unfenced), protocol.DeliveryCreate),
 	},
 	{
 		Name: "begun-too-late", What: "a worker may start an event whose delivery has ended and expired", Caught: "I5",
-		Workload: scenarios.Workload{Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}}},
-		Faults:   []faults.Fault{stall(protocol.DeliveryCreate, 150*time.Second)},
-		Source:   []Rewrite{{`FastPathDeadline(events[0].Sequence)`, `FastPathDeadline(events[0].Sequence) + 3_600_000`}},
+		Workload: scenarios.Workload{
+			Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}},
+		},
+		Faults: []faults.Fault{stall(protocol.DeliveryCreate, 150*time.Second)},
+		Source: []Rewrite{{`FastPathDeadline(events[0].Sequence)`, `FastPathDeadline(events[0].Sequence) + 3_600_000`}},
 	},
 	{
 		Name: "begun-without-looking", What: "a paused worker may create the first attempt of an expired delivery", Caught: "I5",
-		Workload: scenarios.Workload{Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}}},
+		Workload: scenarios.Workload{
+			Replicas: 2, HistoryRetention: 2 * time.Second, Topics: []scenarios.TopicLoad{{Options: single}},
+		},
 		Faults: []faults.Fault{{
-			Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.DeliveryCreate), Position: faults.After, Occurrence: 1, Span: 150 * time.Second,
+			Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.DeliveryCreate),
+			Position: faults.After, Occurrence: 1, Span: 150 * time.Second,
 		}},
 		Source: []Rewrite{{`valueBefore("$$NOW", FastPathDeadline(stamp))`, `"$$NOW"`}},
 	},
 	{
-		Name: "heartbeat-believed", What: "a heartbeat that matched nothing counts as a renewal, so a worker continues without its lease", Caught: "I15",
+		Name: "heartbeat-believed",
+		What: "a heartbeat that matched nothing counts as a renewal, so a worker continues without its lease", Caught: "I15",
 		Workload: topics(scenarios.TopicLoad{Options: unordered, Do: scenarios.Work{Time: 90 * time.Second, Stubborn: true}}),
 		Faults: []faults.Fault{{
-			Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat), Position: faults.Before, Occurrence: 1, Span: 45 * time.Second,
+			Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
+			Position: faults.Before, Occurrence: 1, Span: 45 * time.Second,
 		}},
 		Reply: replies(func(r store.Reply) store.Reply {
 			r.Matched = max(r.Matched, 1)
@@ -265,10 +295,12 @@ var ofLeases = []Mutant{
 		}, protocol.AttemptHeartbeat),
 	},
 	{
-		Name: "ended-by-everybody", What: "ending a delivery that has ended reports success: its end is counted, and acted upon, twice", Caught: "I15",
+		Name: "ended-by-everybody",
+		What: "ending a delivery that has ended reports success: its end is counted, and acted upon, twice", Caught: "I15",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{FailFirst: 2}}),
 		Faults: []faults.Fault{{
-			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.DeliverySucceed), Position: faults.Before, Occurrence: 1, Span: time.Minute,
+			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.DeliverySucceed),
+			Position: faults.Before, Occurrence: 1, Span: time.Minute,
 		}},
 		Reply: replies(func(r store.Reply) store.Reply {
 			if r.Document == nil {
@@ -278,19 +310,23 @@ var ofLeases = []Mutant{
 		}, protocol.DeliverySucceed),
 	},
 	{
-		Name: "claim-kept", What: "a claim whose reply was lost is not released: its lease expires, and costs an attempt", Caught: "I16",
+		Name: "claim-kept",
+		What: "a claim whose reply was lost is not released: its lease expires, and costs an attempt", Caught: "I16",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
 		Faults: []faults.Fault{{
-			Kind: faults.LoseReply, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim), Position: faults.Unanswered, Occurrence: 1,
+			Kind: faults.LoseReply, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim),
+			Position: faults.Unanswered, Occurrence: 1,
 		}},
-		Swallow: claimKept, Seeds: 20,
+		Swallow: dropReleases, Seeds: 20,
 	},
 	{
-		Name: "late-claim-kept", What: "a claim that the server runs after its worker has released it is not released again", Caught: "I16",
+		Name: "late-claim-kept",
+		What: "a claim that the server runs after its worker has released it is not released again", Caught: "I16",
 		Workload: scenarios.Workload{Replicas: 1, Topics: []scenarios.TopicLoad{{Options: unordered}}},
 		Source:   []Rewrite{{`if !held && errors.Is(requestErr,`, `if held && errors.Is(requestErr,`}},
 		Faults: []faults.Fault{{
-			Kind: faults.Late, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim), Position: faults.Before, Occurrence: 1, Span: 10 * time.Millisecond,
+			Kind: faults.Late, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim),
+			Position: faults.Before, Occurrence: 1, Span: 10 * time.Millisecond,
 		}},
 	},
 	{
@@ -300,25 +336,32 @@ var ofLeases = []Mutant{
 		}},
 		Source: []Rewrite{{`held || m.Now() >= m.pending[i].until`, `true`}},
 		Faults: []faults.Fault{{
-			Kind: faults.Late, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim), Position: faults.Before, Occurrence: 2, Span: 20 * time.Second,
+			Kind: faults.Late, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim),
+			Position: faults.Before, Occurrence: 2, Span: 20 * time.Second,
 		}},
 	},
 	{
-		Name: "order-kept", What: "a worker that cannot continue an ordered topic keeps its lease: the topic stalls until it expires", Caught: "I16",
+		Name: "order-kept",
+		What: "a worker that cannot continue an ordered topic keeps its lease: the topic stalls until it expires", Caught: "I16",
 		Workload: topics(scenarios.TopicLoad{Events: 4, Do: scenarios.Work{Time: time.Second}}),
 		Source: []Rewrite{{
 			"if next == nil {\n\t\terr = errors.Join(",
 			`if next == nil && err == nil { err = errors.Join(`,
 		}},
 		Faults: []faults.Fault{{
-			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.OrderHead), Position: faults.Before, Occurrence: 2,
+			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.OrderHead),
+			Position: faults.Before, Occurrence: 2,
 		}},
 	},
 	{
-		Name: "closed-with-order", What: "a worker that closes after a handler keeps the lease of its ordered topic: it stalls for the others", Caught: "I16",
-		Workload: scenarios.Workload{Replicas: 2, RollAt: 2500 * time.Millisecond, Topics: []scenarios.TopicLoad{{Events: 4, Do: scenarios.Work{Time: time.Second}}}},
-		Source:   []Rewrite{{`proceed := failure == nil`, `if e.Closing { return nil, nil }; proceed := failure == nil`}},
-		Seeds:    20,
+		Name: "closed-with-order",
+		What: "a worker that closes after a handler keeps the lease of its ordered topic: it stalls for the others", Caught: "I16",
+		Workload: scenarios.Workload{
+			Replicas: 2, RollAt: 2500 * time.Millisecond,
+			Topics: []scenarios.TopicLoad{{Events: 4, Do: scenarios.Work{Time: time.Second}}},
+		},
+		Source: []Rewrite{{`proceed := failure == nil`, `if e.Closing { return nil, nil }; proceed := failure == nil`}},
+		Seeds:  20,
 	},
 	{
 		Name: "refusal-forgotten", What: "a worker ignores a failed release of an attempt that it cannot run", Caught: "I16",
@@ -328,27 +371,36 @@ var ofLeases = []Mutant{
 			`_, err := x.sendRelease(x.Context); x.Report(err)`,
 		}},
 		Faults: []faults.Fault{
-			{Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.EventRead), Position: faults.Before, Occurrence: 1},
-			{Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.AttemptRelease), Position: faults.Before, Occurrence: 1},
+			{
+				Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.EventRead),
+				Position: faults.Before, Occurrence: 1,
+			},
+			{
+				Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.AttemptRelease),
+				Position: faults.Before, Occurrence: 1,
+			},
 		},
 	},
 	{
 		Name: "unread-kept", What: "an attempt whose event could not be read is not released", Caught: "I16",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
 		Faults: append([]faults.Fault{{
-			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.EventRead), Position: faults.Before, Occurrence: 1,
+			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.EventRead),
+			Position: faults.Before, Occurrence: 1,
 		}}, noNotices...),
-		Swallow: claimKept,
+		Swallow: dropReleases,
 	},
 	{
-		Name: "order-returned-once", What: "a worker does not retry the release of an ordering lease: the topic stalls until it expires", Caught: "I16",
+		Name: "order-returned-once",
+		What: "a worker does not retry the release of an ordering lease: the topic stalls until it expires", Caught: "I16",
 		Workload: topics(scenarios.TopicLoad{Events: 2, Pause: 10 * time.Second}),
 		Source: []Rewrite{{
 			`return m.ReleaseOrRetry(ctx, m.releaser(topic, kind, l))`,
 			`_, err := m.releaser(topic, kind, l)(ctx); return err`,
 		}},
 		Faults: []faults.Fault{{
-			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.OrderRelease), Position: faults.Before, Occurrence: 1,
+			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.OrderRelease),
+			Position: faults.Before, Occurrence: 1,
 		}},
 	},
 }

@@ -1,9 +1,8 @@
-// Package mutants holds planted bugs. Each proves that a property is able to fail: with the bug,
-// some run violates it; without the bug, the same run holds.
+// Package mutants holds known bugs that show that each invariant can fail: some run violates it
+// with the bug, and the same run holds without. It is the harness's own; users want [simtest].
 //
-// Most mutants change the commands that the engine sends, or the replies that it gets, at one step
-// of the protocol. Those that cannot be said that way are rewrites of the source. The engine knows
-// nothing of them: they are in programs that package planting builds.
+// Most mutants change the engine's commands, or their replies, at one step of the protocol. The
+// others rewrite its source, and exist only in programs that package planting builds.
 package mutants
 
 import (
@@ -21,45 +20,42 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/redissim/holes"
 )
 
-// Mutant is a planted bug, and the runs in which it shows.
+// Mutant is a bug, and the runs that expose it.
 type Mutant struct {
 	Name string
 	What string
-	// Caught is the ID of the property that must catch it.
+	// Caught is the ID of the invariant that must kill it.
 	Caught string
-	// Workload and Faults are the load and the faults under which it shows; the schedule is
-	// searched.
+	// Workload and Faults expose it. The schedule is searched.
 	Workload scenarios.Workload
 	Faults   []faults.Fault
 	// Seeds is how many seeded schedules are tried after the default order.
 	Seeds int
-	// Known is the seed of a schedule that has shown it, which saves the search as long as the
-	// engine takes the same steps.
+	// Known is the seed of a schedule that has killed it. It saves the search as long as the engine
+	// takes the same steps.
 	Known uint64
 
 	// Command changes a command before it is sent.
 	Command func(store.Command) store.Command
-	// Reply changes what the engine gets to see.
+	// Reply changes a reply before the engine gets it.
 	Reply func(store.Command, store.Reply) store.Reply
-	// Swallow keeps a command from being sent at all, and makes the reply up.
+	// Swallow drops a command, and fakes its reply.
 	Swallow func(store.Command) (store.Reply, bool)
-	// Source changes the source of a package. The mutant is there only in programs that package
-	// planting builds.
+	// Source rewrites a package, in programs that package planting builds.
 	Source []Rewrite
-	// Package is the folder of that package. Default engine.
+	// Package is the folder of that package. Default: engine and its internal packages.
 	Package string
 
-	// Hole is one in what Redis is asked to do; Handler takes the place of the guard around
-	// handlers; Postgres changes what is asked of PostgreSQL.
+	// Hole removes a check from the Redis scripts. Handler replaces the guard around handlers.
+	// Postgres changes the statements to PostgreSQL.
 	Hole     holes.Hole
 	Handler  func(guard *idempotency.Guard, handler engine.Handler[scenarios.Order]) engine.Handler[scenarios.Order]
 	Postgres func(inner pgport.DB) pgport.DB
 }
 
-// Rewrite puts a new piece of source in the place of an old one, which lies inside a function and
-// occurs exactly once in the package, in whatever file: the shorter it is, the longer it fits. When
-// the code has changed and a test says that it does not fit any more, plant the same mistake in the
-// code as it is now.
+// Rewrite replaces source text. Old must be inside a function, and occur exactly once in the
+// package. A short one survives more refactoring. When a test says that it no longer fits, express
+// the same bug in the current code.
 type Rewrite struct{ Old, New string }
 
 // Names lists all mutants.
@@ -71,7 +67,7 @@ func Names() []string {
 	return names
 }
 
-// Bug returns the mutant as a bug to plant; none if it is a rewrite of the source.
+// Bug returns the mutant as a scenario's bug. That is empty for a rewrite of the source.
 func (m *Mutant) Bug() scenarios.Bug {
 	var bug scenarios.Bug
 	if m.Workload.Guard != "" {
@@ -105,21 +101,20 @@ func (s *mutated) Run(ctx context.Context, command store.Command) (store.Reply, 
 	return reply, err
 }
 
-// Kill is how a mutant was caught.
+// Kill is the run that killed a mutant.
 type Kill struct {
 	Mutant     *Mutant
 	Seed       uint64
 	Runs       int
 	Plan       faults.Plan // shrunk
 	Violation  properties.Violation
-	Properties []string // IDs of all properties that were violated by the run
+	Properties []string // IDs of all invariants that the run violated
 }
 
-// Shrink makes the plan of a run smaller that fails: scenarios.Shrink or scenarios.ShrinkFaults.
+// Shrink minimizes a failing plan: scenarios.Shrink or scenarios.ShrinkFaults.
 type Shrink func(plan faults.Plan, fails func(faults.Plan) bool) faults.Plan
 
-// Hunt searches for a run in which the property catches the mutant: the default order first, then
-// seeded schedules.
+// Hunt searches for a run that kills the mutant: the default order first, then seeded schedules.
 func (m *Mutant) Hunt(shrink Shrink) (*Kill, error) {
 	for n := range m.Seeds + 1 {
 		plan, seed := faults.Plan{Faults: m.Faults, Schedule: faults.Seeded}, uint64(n+1)
@@ -140,20 +135,20 @@ func (m *Mutant) Hunt(shrink Shrink) (*Kill, error) {
 	return nil, fmt.Errorf("mutant %s: %s was not violated in %d runs", m.Name, m.Caught, m.Seeds+1)
 }
 
-// patience is how long a run is waited for that has lost something: longer than any recovery, and
-// far shorter than what a healthy run may take.
-const patience = 20 * time.Minute
+// runLimit ends a run that has lost an event. It is longer than any recovery, and far shorter than
+// the default limit.
+const runLimit = 20 * time.Minute
 
-func (m *Mutant) load() scenarios.Workload {
+func (m *Mutant) boundedWorkload() scenarios.Workload {
 	w := m.Workload
 	if w.CloseAt == 0 {
-		w.CloseAt = patience
+		w.CloseAt = runLimit
 	}
 	return w
 }
 
 func (m *Mutant) try(plan faults.Plan, seed uint64, shrink Shrink) (*Kill, error) {
-	run, err := m.load().Run(plan, seed, m.Bug())
+	run, err := m.boundedWorkload().Run(plan, seed, m.Bug())
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +157,7 @@ func (m *Mutant) try(plan faults.Plan, seed uint64, shrink Shrink) (*Kill, error
 		return nil, nil
 	}
 	small := shrink(run.Listed(), func(candidate faults.Plan) bool {
-		again, err := m.load().Run(candidate, seed, m.Bug())
+		again, err := m.boundedWorkload().Run(candidate, seed, m.Bug())
 		if err != nil {
 			return false
 		}
@@ -172,7 +167,7 @@ func (m *Mutant) try(plan faults.Plan, seed uint64, shrink Shrink) (*Kill, error
 	return &Kill{Mutant: m, Seed: seed, Plan: small, Violation: *found, Properties: ids}, nil
 }
 
-// violations returns the first violation of the property that must catch the mutant, and the IDs of
+// violations returns the first violation of the invariant that must kill the mutant, and the IDs of
 // all that were violated.
 func (m *Mutant) violations(run *scenarios.Run) (found *properties.Violation, ids []string) {
 	for _, verdict := range properties.Check(run.Journal) {

@@ -13,7 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// ofOrder are mistakes about the order and the time in which events are handled.
+// ofOrder are bugs in ordering, fairness and latency.
 var ofOrder = []Mutant{
 	{
 		Name: "loss-by-error", What: "a handler that returns ErrLeaseLost counts as a lost lease", Caught: "I8",
@@ -28,13 +28,15 @@ var ofOrder = []Mutant{
 		Workload: scenarios.Workload{
 			Replicas: 2, Upgrade: true, UpgradeAt: 100 * time.Millisecond,
 			Topics: []scenarios.TopicLoad{{
-				Options: engine.SubscribeOptions{MaxRetries: 2, RetryDelay: 2 * time.Second, RetryMultiplier: 2}, Do: scenarios.Work{FailFirst: 9},
+				Options: engine.SubscribeOptions{MaxRetries: 2, RetryDelay: 2 * time.Second, RetryMultiplier: 2},
+				Do:      scenarios.Work{FailFirst: 9},
 			}},
 		},
 		Source: []Rewrite{{`if topic.Policy.Delivery == lifecycle.AtMostOnce {`, `if true {`}},
 	},
 	{
-		Name: "legacy-left", What: "a worker leaves legacy events to the holder of the discovery lease, who scans for others", Caught: "I8",
+		Name: "legacy-left",
+		What: "a worker leaves legacy events to the holder of the discovery lease, who scans for others", Caught: "I8",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, LegacyPublishers: 1},
 		Source:   []Rewrite{{`topic.Hints.LegacyBlocked = true`, `return`}, noNoticeDelay}, Seeds: 2000,
 	},
@@ -58,7 +60,11 @@ var ofOrder = []Mutant{
 	},
 	{
 		Name: "notice-forgotten", What: "a straggler that the change stream shows waits for the next scan", Caught: "I8",
-		Workload: scenarios.Workload{Replicas: 1, Publishers: 2, LegacyPublishers: 2, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 10, Options: unordered}}}, Seeds: 100,
+		Workload: scenarios.Workload{
+			Replicas: 1, Publishers: 2, LegacyPublishers: 2, PublishAt: time.Second,
+			Topics: []scenarios.TopicLoad{{Events: 10, Options: unordered}},
+		},
+		Seeds:  100,
 		Source: []Rewrite{{`|| f.noticedStraggler()`, `|| f.noticedStraggler() && false`}},
 	},
 	{
@@ -83,11 +89,21 @@ var ofOrder = []Mutant{
 		Command: at(withoutFilter("deliveryId"), protocol.OrderClaim),
 	},
 	{
-		Name: "attempt-outlives-order", What: "the lease of an ordered attempt is renewed for longer than the ordering lease", Caught: "I7",
-		Workload: scenarios.Workload{Replicas: 2, LegacyPublishers: 1, Topics: []scenarios.TopicLoad{{Events: 2, Do: scenarios.Work{Time: time.Minute}}}}, Seeds: 500,
+		Name: "attempt-outlives-order",
+		What: "the lease of an ordered attempt is renewed for longer than the ordering lease", Caught: "I7",
+		Workload: scenarios.Workload{
+			Replicas: 2, LegacyPublishers: 1, Topics: []scenarios.TopicLoad{{Events: 2, Do: scenarios.Work{Time: time.Minute}}},
+		},
+		Seeds: 500,
 		Faults: []faults.Fault{
-			{Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.OrderHeartbeat), Position: faults.Unanswered, Occurrence: 1, Span: 12 * time.Second},
-			{Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat), Position: faults.After, Occurrence: 1, Span: 30 * time.Second},
+			{
+				Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.OrderHeartbeat),
+				Position: faults.Unanswered, Occurrence: 1, Span: 12 * time.Second,
+			},
+			{
+				Kind: faults.Freeze, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
+				Position: faults.After, Occurrence: 1, Span: 30 * time.Second,
+			},
 		},
 		Command: at(func(c store.Command) store.Command {
 			renewed, _ := document.Get(c.Pipeline[0], "$set").(bson.D)
@@ -97,7 +113,11 @@ var ofOrder = []Mutant{
 	},
 	{
 		Name: "head-left", What: "two replicas each leave the head of an ordered topic to the other", Caught: "I8",
-		Workload: scenarios.Workload{Replicas: 2, Workers: 1, PollInterval: 3 * time.Second, HistoryRetention: engine.KeepForever, Topics: []scenarios.TopicLoad{{Events: 1, Do: scenarios.Work{Publish: 3}}}}, Seeds: 200,
+		Workload: scenarios.Workload{
+			Replicas: 2, Workers: 1, PollInterval: 3 * time.Second, HistoryRetention: engine.KeepForever,
+			Topics: []scenarios.TopicLoad{{Events: 1, Do: scenarios.Work{Publish: 3}}},
+		},
+		Seeds: 200,
 		Source: []Rewrite{
 			{`if found.ready`, `if false && found.ready`},
 			noNoticeDelay,
@@ -170,10 +190,11 @@ var ofOrder = []Mutant{
 	},
 	{
 		Name: "ticket-forgets", What: "a claim that found nothing hides what became claimable while it was in flight", Caught: "I8",
-		// in transactions, since other events that come alone are made for a certain worker
-		Workload: scenarios.Workload{Replicas: 2, Workers: 1, TransactionFor: time.Millisecond, PollInterval: time.Minute, Topics: []scenarios.TopicLoad{
-			{Events: 6, Pause: time.Millisecond, Options: unordered},
-		}},
+		// Transactions keep the events off the fast path.
+		Workload: scenarios.Workload{
+			Replicas: 2, Workers: 1, TransactionFor: time.Millisecond, PollInterval: time.Minute,
+			Topics: []scenarios.TopicLoad{{Events: 6, Pause: time.Millisecond, Options: unordered}},
+		},
 		Source: []Rewrite{
 			{`w.known = w.known[max(0, len(w.known)-(w.added-t.added)):]`, `w.known = nil`},
 			noNoticeDelay,
@@ -220,13 +241,15 @@ var ofOrder = []Mutant{
 		}},
 	},
 	{
-		Name: "place-forgotten", What: "an event that gets a new stamp loses its position in an ordered topic for groups that come later", Caught: "I7",
-		Workload: movedAway,
+		Name: "place-forgotten",
+		What: "an event that gets a new stamp loses its position in an ordered topic for groups that come later", Caught: "I7",
+		Workload: restampedEvents,
 		Source:   []Rewrite{{`bson.D{stampNow, is("$min", bson.D{is("firstSequence", old)})}`, `bson.D{stampNow}`}}, Seeds: 200,
 	},
 	{
-		Name: "moved-away", What: "a full batch is delivered before an event that is ordered before it, and whose stamp comes later", Caught: "I7",
-		Workload: movedAway,
+		Name: "moved-away",
+		What: "a full batch is delivered before an event that is ordered before it, and whose stamp comes later", Caught: "I7",
+		Workload: restampedEvents,
 		Source:   []Rewrite{{`!p.Scan.full && !p.raced {`, `true {`}}, Seeds: 200,
 	},
 }

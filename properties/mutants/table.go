@@ -11,7 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// topics makes a workload of two replicas.
+// topics returns a workload of two replicas.
 func topics(loads ...scenarios.TopicLoad) scenarios.Workload {
 	return scenarios.Workload{Replicas: 2, Topics: loads}
 }
@@ -22,11 +22,15 @@ var (
 )
 
 func crash(point string) faults.Fault {
-	return faults.Fault{Kind: faults.Crash, Process: faults.AnyProcess, Point: point, Position: faults.After, Occurrence: 1, Span: 5 * time.Second}
+	return faults.Fault{
+		Kind: faults.Crash, Process: faults.AnyProcess, Point: point, Position: faults.After, Occurrence: 1, Span: 5 * time.Second,
+	}
 }
 
 func stall(point store.Point, span time.Duration) faults.Fault {
-	return faults.Fault{Kind: faults.Stall, Process: faults.AnyProcess, Point: string(point), Position: faults.Before, Occurrence: 1, Span: span}
+	return faults.Fault{
+		Kind: faults.Stall, Process: faults.AnyProcess, Point: string(point), Position: faults.Before, Occurrence: 1, Span: span,
+	}
 }
 
 // retryAtMostOnce retries lost workers under at-most-once, too.
@@ -48,19 +52,20 @@ var (
 	ignoreLateNotices = Rewrite{`event.Marked || event.Legacy() || !discovery.IsLate(event.Sequence, visible)`, `true`}
 )
 
-// claimKept gives nothing back that was claimed and cannot be run.
-func claimKept(c store.Command) (store.Reply, bool) {
+// dropReleases never releases a claimed attempt.
+func dropReleases(c store.Command) (store.Reply, bool) {
 	return store.Reply{}, c.Point == protocol.AttemptRelease
 }
 
-var unlock = faults.Fault{Kind: faults.Unlock, Process: faults.AnyProcess, Point: protocol.HandlerStart, Position: faults.After, Occurrence: 1}
+var unlock = faults.Fault{
+	Kind: faults.Unlock, Process: faults.AnyProcess, Point: protocol.HandlerStart, Position: faults.After, Occurrence: 1,
+}
 
-// All mutants: those of the engine, by the property that must catch them, those that mix up groups,
-// and those of the guards.
-var All = slices.Concat(ofEvents, ofLeases, ofOrder, ofEndings, mixedGroups(), ofAnswers, ofBatches, ofAdvice, ofDiscovery, ofGuards)
+// All lists the mutants of the engine, then those of the guards.
+var All = slices.Concat(ofEvents, ofLeases, ofOrder, ofOutcomes, mixedGroups(), ofAPI, ofBatches, ofAdvice, ofDiscovery, ofGuards)
 
-// movedAway has two groups find events of long transactions, one after the other.
-var movedAway = scenarios.Workload{
+// restampedEvents has two groups discover the events of long transactions, one after the other.
+var restampedEvents = scenarios.Workload{
 	Groups: 2, Publishers: 2, JoinAt: 8 * time.Second, DiscoveryBatch: 1, TransactionFor: 50 * time.Second,
 	Topics: []scenarios.TopicLoad{{Events: 2, Together: 3}},
 }

@@ -20,7 +20,7 @@ func stamped(seconds ...int) (events []Event) {
 // nothing of what comes after its last event.
 func TestWhatALookBackAddsToAScan(t *testing.T) {
 	for _, c := range []struct {
-		marked, fresh, late []int // what the scan has found, and then the look back
+		marked, fresh, late []int // what the scan has found, and then the scan back
 		full                bool
 		missed              bool // something has become visible in between
 		joined              []int
@@ -37,18 +37,19 @@ func TestWhatALookBackAddsToAScan(t *testing.T) {
 		{marked: []int{-3}, fresh: []int{9}, late: []int{2, -3, -4}, full: true, missed: true, joined: []int{2, -3, -4}},
 		{marked: []int{-1}, late: []int{2}, joined: []int{-1, 2}}, // its mark shows it behind the cursor, too
 	} {
-		feed, look := &Feed{nextRescan: time.Hour}, Scan{fresh: stamped(c.fresh...), stragglers: stamped(c.late...), full: c.full, rescanned: true}
-		if got := look.missed(stamped(c.marked...)); got != c.missed {
+		feed := &Feed{nextRescan: time.Hour}
+		scan := Scan{fresh: stamped(c.fresh...), stragglers: stamped(c.late...), full: c.full, rescanned: true}
+		if got := scan.missed(stamped(c.marked...)); got != c.missed {
 			t.Errorf("%+v: missed %v", c, got)
 		}
-		look.join(feed, stamped(c.marked...))
+		scan.join(feed, stamped(c.marked...))
 		same := func(a, b Event) bool { return a.Position() == b.Position() && a.Marked == b.Marked }
-		if !slices.EqualFunc(look.stragglers, stamped(c.joined...), same) {
-			t.Errorf("%+v: joined to %+v", c, look.stragglers)
+		if !slices.EqualFunc(scan.stragglers, stamped(c.joined...), same) {
+			t.Errorf("%+v: joined to %+v", c, scan.stragglers)
 		}
 		leftOut := len(c.joined) < len(c.late)
-		if look.rescanned == leftOut || (feed.nextRescan == 0) != leftOut {
-			t.Errorf("%+v: the cursor may move: %v; the next look is at %v", c, look.rescanned, feed.nextRescan)
+		if scan.rescanned == leftOut || (feed.nextRescan == 0) != leftOut {
+			t.Errorf("%+v: the cursor may move: %v; the next scan is at %v", c, scan.rescanned, feed.nextRescan)
 		}
 	}
 }
@@ -59,9 +60,9 @@ func TestAFullBatchHasLookedBackIfItComesPastTheFrontier(t *testing.T) {
 		found      []int
 		full, back bool
 	}{{[]int{1, 2}, false, true}, {[]int{1, 2}, true, false}, {[]int{1, 2, 4}, true, true}} {
-		look := Scan{frontier: Position{Sequence: bson.Timestamp{T: 3}}, rescanned: true}
-		if new(Feed).EndScan(&look, stamped(c.found...), c.full); look.rescanned != c.back {
-			t.Errorf("%+v: looked back: %v", c, look.rescanned)
+		scan := Scan{frontier: Position{Sequence: bson.Timestamp{T: 3}}, rescanned: true}
+		if new(Feed).EndScan(&scan, stamped(c.found...), c.full); scan.rescanned != c.back {
+			t.Errorf("%+v: looked back: %v", c, scan.rescanned)
 		}
 	}
 }
@@ -78,7 +79,7 @@ func TestTheCursorMovesOnlyOverWhatIsSettled(t *testing.T) {
 	for _, c := range []struct {
 		from        int   // where it stands
 		seen, found []int // events that the process has remembered, and that it materializes now
-		frontier    int   // where the look began
+		frontier    int   // where the scan began
 		full, back  bool
 		want        int
 	}{
@@ -96,15 +97,15 @@ func TestTheCursorMovesOnlyOverWhatIsSettled(t *testing.T) {
 		for _, event := range stamped(c.seen...) {
 			feed.Remember(event.Position(), 0)
 		}
-		look := Scan{frontier: at(c.frontier), fresh: stamped(c.found...), full: c.full, rescanned: c.back, Horizon: bson.Timestamp{T: 95}}
-		if got := feed.safeCursor(look, look.fresh); got != at(c.want) {
+		scan := Scan{frontier: at(c.frontier), fresh: stamped(c.found...), full: c.full, rescanned: c.back, Horizon: bson.Timestamp{T: 95}}
+		if got := feed.safeCursor(scan, scan.fresh); got != at(c.want) {
 			t.Errorf("%+v: it moves to %+v", c, got)
 		}
 	}
 }
 
 // TestWhenDiscoveryLooksBack has a process that has seen some events, at the seconds 10, 20 and so
-// on, and whose next look back is due now or later.
+// on, and whose next scan back is due now or later.
 func TestWhenDiscoveryLooksBack(t *testing.T) {
 	for _, c := range []struct {
 		seen, batch     int
@@ -153,7 +154,7 @@ func TestWhatLiesBehindAFullBatchIsLookedAtSoon(t *testing.T) {
 		feed := &Feed{}
 		feed.Remember(stamped(c.heard)[0].Position(), 1)
 		if feed.scheduleRescan(time.Hour, &Scan{frontier: stamped(10)[0].Position(), full: c.full}); feed.nextRescan != c.next {
-			t.Errorf("%+v: the next look is at %v", c, feed.nextRescan)
+			t.Errorf("%+v: the next scan is at %v", c, feed.nextRescan)
 		}
 	}
 }

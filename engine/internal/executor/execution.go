@@ -112,7 +112,8 @@ func (x *execution) call(ctx context.Context, handler subscription.Handler, even
 }
 
 // record writes the attempt's outcome. A handler that fails after it was cancelled is not to blame.
-// The lease may still be held, say after a late reply to a heartbeat: then the worker counts as lost.
+// The lease may still be held, say after a late reply to a heartbeat: then the worker counts as
+// lost.
 func (x *execution) record(r result) error {
 	switch {
 	case !r.started:

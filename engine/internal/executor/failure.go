@@ -58,8 +58,8 @@ func adviceOf(err error) (advice lifecycle.Advice, cause error) {
 const maxFrames = 64
 
 // panicStack lists package, file and line of each frame from the current panic down to guard. It is
-// stored, and equal runs must store equal documents. So it omits what differs between runs, machines
-// or builds: addresses, goroutine numbers, folders and the names of closures.
+// stored, and equal runs must store equal documents. So it omits what differs between runs,
+// machines or builds: addresses, goroutine numbers, folders and the names of closures.
 func panicStack() string {
 	var counters [maxFrames]uintptr
 	frames := runtime.CallersFrames(counters[:runtime.Callers(0, counters[:])])

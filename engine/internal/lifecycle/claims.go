@@ -105,8 +105,8 @@ func (c *Commands) HandOff(finished Held, next Attempt, claim Claim, deadline bs
 	}
 }
 
-// CreateClaimed is the fast path's claim: it creates a delivery's first attempt, already leased, and
-// returns it. The unique index refuses it if another process has repaired the delivery.
+// CreateClaimed is the fast path's claim: it creates a delivery's first attempt, already leased,
+// and returns it. The unique index refuses it if another process has repaired the delivery.
 //
 // The worker does not read the delivery again. If it was paused, the delivery may have been
 // repaired, handled and removed meanwhile. So the write fails from FastPathDeadline on.

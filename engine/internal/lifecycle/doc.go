@@ -22,7 +22,8 @@
 // # Transitions
 //
 // A crash can follow any write. The last column says what it leaves behind, and what repairs that.
-// A test checks that the tables list every write, and that claims and outcomes are fenced as stated.
+// A test checks that the tables list every write, and that claims and outcomes are fenced as
+// stated.
 //
 // Attempts (attempts.go, claims.go):
 //

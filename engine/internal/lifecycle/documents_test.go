@@ -10,8 +10,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
 )
 
-// Each field has a value of its own. Numbers also have the types that Pulse and the database's tools
-// give them.
+// Each field has a value of its own. Numbers also have the types that Pulse and the database's
+// tools give them.
 func TestDecodersReadEveryField(t *testing.T) {
 	at := func(n uint32) bson.Timestamp { return bson.Timestamp{T: n, I: n} }
 	date := func(n int64) bson.DateTime { return bson.DateTime(n) }

@@ -42,7 +42,8 @@ func (c *Commands) ExpireLeftover(expiry Expiry) store.Command {
 	}
 }
 
-// ExpireDeliveries must follow ExpireAttempts: a delivery without an expiry shows that work is left.
+// ExpireDeliveries must follow ExpireAttempts: a delivery without an expiry shows that work is
+// left.
 func (c *Commands) ExpireDeliveries(expiries []Expiry) store.Command {
 	return store.Command{
 		Point: protocol.RetentionDelivery, Kind: store.Update, Collection: c.Deliveries,

@@ -12,7 +12,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// The queries of discovery. The caller sets Command.After where a query must be causally consistent.
+// The queries of discovery. The caller sets Command.After where a query must be causally
+// consistent.
 
 // feed describes how stamped or legacy events are selected and ordered.
 type feed struct {

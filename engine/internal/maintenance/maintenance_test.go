@@ -101,7 +101,8 @@ func TestRetentionScansUntilNothingIsLeft(t *testing.T) {
 		topic.Stamped.Backlog = c.backlog
 		m.Store = processtest.Store(func(store.Command) (store.Reply, error) { return store.Reply{Documents: c.page}, nil })
 		more, err := r.scan(t.Context(), false)
-		if more || err != nil || r.behindBacklog != c.behindBacklog || r.scanNeeded != c.scanNeeded || r.scanWithCursor != c.scanWithCursor {
+		if more || err != nil || r.behindBacklog != c.behindBacklog ||
+			r.scanNeeded != c.scanNeeded || r.scanWithCursor != c.scanWithCursor {
 			t.Errorf("pass %d: %v, %v; got %+v, want %+v", n, more, err, r, c)
 		}
 	}

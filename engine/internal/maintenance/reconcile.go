@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// pagesPerPass bounds one pass. Incomplete deliveries further back in a backlog wait for a later
-	// one, except for the head of an ordered topic: see RepairHead.
+	// pagesPerPass bounds one pass. Incomplete deliveries further back in a backlog wait for a
+	// later one, except for the head of an ordered topic: see RepairHead.
 	pagesPerPass = 8
 	// maxQueuedRepairs bounds the repair queue.
 	maxQueuedRepairs = 1000

@@ -58,8 +58,8 @@ func (r *Retention) expiryOf(delivery lifecycle.Delivery) lifecycle.Expiry {
 	return lifecycle.Expiry{Delivery: delivery.ID, RetriedAfter: delivery.RetriedAfter, At: at}
 }
 
-// mayExpire reports whether the cursor has passed the event. A delivery that a Pulse replica created
-// does not record its event's position, and expires as it does under Pulse.
+// mayExpire reports whether the cursor has passed the event. A delivery that a Pulse replica
+// created does not record its event's position, and expires as it does under Pulse.
 func (r *Retention) mayExpire(delivery lifecycle.Delivery) bool {
 	feed := r.topics.Find(delivery.Topic).Feed(delivery.Legacy)
 	return delivery.OrderKey.IsZero() || feed.Cursor.Passed(delivery.EventPosition())
@@ -119,9 +119,10 @@ func (r *Retention) scan(ctx context.Context, abandoned bool) (more bool, err er
 	return full && len(ready) > 0 && err == nil, err
 }
 
-// leadCursorPast makes this process move the cursor past the events of ended deliveries. The process
-// that discovered them may have died, and the events may be gone. Then no scan finds them, and the
-// cursor would wait for the topic's next event. It reports whether a backlog has to come first.
+// leadCursorPast makes this process move the cursor past the events of ended deliveries. The
+// process that discovered them may have died, and the events may be gone. Then no scan finds them,
+// and the cursor would wait for the topic's next event. It reports whether a backlog has to come
+// first.
 func (r *Retention) leadCursorPast(ended []lifecycle.Delivery) (behindBacklog bool) {
 	for _, delivery := range ended {
 		feed, event := r.topics.Find(delivery.Topic).Feed(delivery.Legacy), delivery.EventPosition()

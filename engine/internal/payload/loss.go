@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
-	"sync"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
@@ -144,7 +143,6 @@ func hasExportedContent(v reflect.Value) bool {
 
 // hasOnlyRuntimeState is true for locks, and for protobuf messages without fields.
 func hasOnlyRuntimeState(t reflect.Type) bool {
-	pointer := reflect.PointerTo(t)
-	return pointer.Implements(reflect.TypeFor[sync.Locker]()) && t.PkgPath() == "sync" ||
-		pointer.Implements(reflect.TypeFor[interface{ ProtoMessage() }]())
+	isLock := t.PkgPath() == "sync" && strings.HasSuffix(t.Name(), "Mutex")
+	return isLock || reflect.PointerTo(t).Implements(reflect.TypeFor[interface{ ProtoMessage() }]())
 }

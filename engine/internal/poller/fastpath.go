@@ -10,9 +10,9 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/wakeup"
 )
 
-// An isolated event takes a fast path to an idle worker of this process: a scan that reads its data,
-// the creation of its delivery, and the creation of its first attempt, already leased. That is three
-// round trips. The usual path, which is cheaper for many events, takes six.
+// An isolated event takes a fast path to an idle worker of this process: a scan that reads its
+// data, the creation of its delivery, and the creation of its first attempt, already leased. That
+// is three round trips. The usual path, which is cheaper for many events, takes six.
 //
 // The fast path needs no discovery lease. That lease keeps processes from materializing the same
 // backlog, and it ends before retention can remove what its holder creates. A few events are no

@@ -10,9 +10,9 @@ import (
 )
 
 // The change stream notifies every process of every event, and one is enough to discover it. So a
-// process that was not needed last time delays its reaction, longer each time, and then asks whether
-// another was faster. That is one command, whatever the size of the fleet. In effect one process
-// discovers for the group without an election, and the others take over when it is gone.
+// process that was not needed last time delays its reaction, longer each time, and then asks
+// whether another was faster. That is one command, whatever the size of the fleet. In effect one
+// process discovers for the group without an election, and the others take over when it is gone.
 
 const (
 	minNoticeDelay = 10 * time.Millisecond

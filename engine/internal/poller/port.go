@@ -28,7 +28,8 @@ type port struct {
 	granted  bson.DateTime // when held was granted, by the database's clock
 }
 
-// discover runs discovery on the result of a scan's i-th topic. It reports whether there may be more.
+// discover runs discovery on the result of a scan's i-th topic. It reports whether there may be
+// more.
 func (p *Poller) discover(s *scan, i int) (more bool, err error) {
 	t := &port{Poller: p, topic: s.topics[i], feed: s.topics[i].Feed(s.query.Legacy), fastPath: s.fastPath}
 	t.Stamper = publisher.Stamper{Process: p.Process, Send: t.runUnderLease}

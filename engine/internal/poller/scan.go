@@ -110,9 +110,10 @@ func (p *Poller) fetch(query store.Command) ([]lifecycle.Event, error) {
 	return lifecycle.DecodeEvents(found), err
 }
 
-// Each topic adds three branches to a scan, and the server plans each branch. So a process with many
-// topics leaves out the quiet ones, which had no events. A poll probes them all with two branches,
-// from the start of the visibility window. A probe moves no cursor: a hit only ends the quiet.
+// Each topic adds three branches to a scan, and the server plans each branch. So a process with
+// many topics leaves out the quiet ones, which had no events. A poll probes them all with two
+// branches, from the start of the visibility window. A probe moves no cursor: a hit only ends the
+// quiet.
 
 // manyTopics is from how many topics on that pays.
 const manyTopics = 5

@@ -62,8 +62,8 @@ func (s Setup) errSharded() error {
 	return s.Invalid("Options.CollectionPrefix", s.CollectionPrefix, "collections that are not sharded")
 }
 
-// probeUnsharded sends the filters of a claim and of the end of a delivery, matching nothing. Before
-// MongoDB 7.0, a sharded collection refuses them because they lack the shard key.
+// probeUnsharded sends the filters of a claim and of the end of a delivery, matching nothing.
+// Before MongoDB 7.0, a sharded collection refuses them because they lack the shard key.
 func (s Setup) probeUnsharded(ctx context.Context) error {
 	for _, probe := range []store.Command{
 		{

@@ -85,8 +85,8 @@ func is(key string, value any) bson.E { return bson.E{Key: key, Value: value} }
 // probeID is the value by which probes match no document.
 const probeID = "fencepost: is this understood?"
 
-// unsupportedCodes are the errors for an unknown feature: MongoDB's, of which 16436, 17276 and 40324
-// are about stages and variables, and 303 of Amazon DocumentDB.
+// unsupportedCodes are the errors for an unknown feature: MongoDB's, of which 16436, 17276 and
+// 40324 are about stages and variables, and 303 of Amazon DocumentDB.
 var unsupportedCodes = []int32{9, 59, 72, 115, 168, 238, 303, 304, 16436, 17276, 40324}
 
 // checkFeatures probes for what other databases with MongoDB's wire protocol often lack. Without

@@ -56,8 +56,9 @@ func (r *Registry) startAtLatest(ctx context.Context, topic string, created *lif
 	return nil
 }
 
-// confirmStamps confirms the stamps of the topic's existing marked events, so that none is restamped
-// later and taken for new. Other processes may do the same concurrently. It returns the cluster time.
+// confirmStamps confirms the stamps of the topic's existing marked events, so that none is
+// restamped later and taken for new. Other processes may do the same concurrently. It returns the
+// cluster time.
 func (r *Registry) confirmStamps(ctx context.Context, topic string) (bson.Timestamp, error) {
 	stamper := publisher.Stamper{
 		Process: r.Process, Send: func(command store.Command) (store.Reply, error) { return r.Run(ctx, command) },

@@ -38,7 +38,8 @@ func TestEmptyClaimCancelsOlderTickets(t *testing.T) {
 	}
 }
 
-// One worker holds the topic's only slot during a claim that finds nothing, and another passes over.
+// One worker holds the topic's only slot during a claim that finds nothing, and another passes
+// over.
 func TestFreedSlotWakesWaitingWorkers(t *testing.T) {
 	for name, c := range map[string]struct {
 		meanwhile func(*Workers, *subscription.Topic)

@@ -197,7 +197,8 @@ func (w *Workers) CountClaim() { w.claims++ }
 // Version changes whenever the topic may have got work. It is never zero.
 func (w *Workers) Version(topic *subscription.Topic) int { return 1 + w.anyTopic + topic.Hints.Wakeups }
 
-// MarkEmpty records that a claim which began at the version found nothing, in one of so many topics.
+// MarkEmpty records that a claim which began at the version found nothing, in one of so many
+// topics.
 func (w *Workers) MarkEmpty(topic *subscription.Topic, version, topics int) {
 	topic.Hints.EmptyAt, topic.Hints.EmptyUntil = version, w.claims+emptyRounds*topics
 }

@@ -35,7 +35,7 @@ func without(document bson.D, keys ...string) bson.D {
 	return slices.DeleteFunc(slices.Clone(document), func(e bson.E) bool { return slices.Contains(keys, e.Key) })
 }
 
-// notUnique builds an index without its uniqueness, and hides that when it is looked at.
+// notUnique builds an index without its uniqueness, and hides that from listIndexes.
 func notUnique(m Mutant, index string) Mutant {
 	also := m.Command
 	m.Command = func(c store.Command) store.Command {
@@ -89,7 +89,7 @@ func withPipeline(c store.Command, stages ...bson.D) store.Command {
 	return c
 }
 
-// replaced changes a field in its place.
+// replaced changes the value of a field, and keeps its position.
 func replaced(document bson.D, key string, value any) bson.D {
 	document = slices.Clone(document)
 	for i := range document {

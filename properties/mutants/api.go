@@ -9,9 +9,8 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// ofAnswers do something else than what users have asked for, or been told. The engine's own
-// documents agree with each other all the same.
-var ofAnswers = []Mutant{
+// ofAPI contradict the user's options or the API's results. The stored documents stay consistent.
+var ofAPI = []Mutant{
 	{
 		Name: "handler-of-another-topic", What: "an event is given to the handler of another topic", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{Name: "a"}, scenarios.TopicLoad{Name: "b"}),
@@ -20,7 +19,8 @@ var ofAnswers = []Mutant{
 	{
 		Name: "limit-ignored", What: "MaxConcurrency is ignored", Caught: "I9",
 		Workload: topics(scenarios.TopicLoad{
-			Events: 4, Together: 4, Options: engine.SubscribeOptions{Unordered: true, MaxConcurrency: 1}, Do: scenarios.Work{Time: time.Second},
+			Events: 4, Together: 4, Options: engine.SubscribeOptions{Unordered: true, MaxConcurrency: 1},
+			Do: scenarios.Work{Time: time.Second},
 		}),
 		Source: []Rewrite{{`cmp.Or(o.MaxConcurrency, workers)`, `workers`}},
 	},
@@ -28,7 +28,9 @@ var ofAnswers = []Mutant{
 		Name: "backlog-of-the-failed", What: "Backlog counts only recent failures", Caught: "I14",
 		Workload: scenarios.Workload{
 			Replicas: 2, Audit: true, RollAt: time.Minute, StayFor: 2 * time.Minute,
-			Topics: []scenarios.TopicLoad{{Options: engine.SubscribeOptions{MaxRetries: engine.NoRetries}, Do: scenarios.Work{FailFirst: 1}}},
+			Topics: []scenarios.TopicLoad{{
+				Options: engine.SubscribeOptions{MaxRetries: engine.NoRetries}, Do: scenarios.Work{FailFirst: 1},
+			}},
 		},
 		Source: []Rewrite{{`ofTopic, is("status", lifecycle.Error)`, `ofTopic, is("status", lifecycle.Pending)`}},
 	},
@@ -52,7 +54,8 @@ var ofAnswers = []Mutant{
 		},
 		Workload: scenarios.Workload{Replicas: 2, Topics: []scenarios.TopicLoad{{Events: 2}}},
 		Faults: []faults.Fault{{
-			Kind: faults.LoseReply, Process: "publisher", Point: string(protocol.Publish), Position: faults.Unanswered, Occurrence: 1,
+			Kind: faults.LoseReply, Process: "publisher", Point: string(protocol.Publish), Position: faults.Unanswered,
+			Occurrence: 1,
 		}},
 	},
 	{
@@ -77,7 +80,8 @@ var ofAnswers = []Mutant{
 		Workload: topics(scenarios.TopicLoad{Options: unordered, Do: scenarios.Work{Time: 40 * time.Second}}),
 		Source:   []Rewrite{{`case r.cancelled:`, `case r.cancelled: if true { x.release(); return nil }`}},
 		Faults: []faults.Fault{{
-			Kind: faults.Partition, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat), Position: faults.Before, Occurrence: 1, Span: 18 * time.Second,
+			Kind: faults.Partition, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
+			Position: faults.Before, Occurrence: 1, Span: 18 * time.Second,
 		}},
 	},
 	{
@@ -88,7 +92,8 @@ var ofAnswers = []Mutant{
 			`err := x.renew(); x.lost = x.lost || err != nil; x.signal.Broadcast(); x.Report(err)`,
 		}},
 		Faults: []faults.Fault{{
-			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat), Position: faults.Before, Occurrence: 1,
+			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.AttemptHeartbeat),
+			Position: faults.Before, Occurrence: 1,
 		}},
 	},
 }

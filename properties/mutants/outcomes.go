@@ -12,13 +12,15 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// ofEndings are mistakes about what is recorded and reported, and the end of a process.
-var ofEndings = []Mutant{
+// ofOutcomes are bugs in recorded outcomes, retention, error reporting and Close.
+var ofOutcomes = []Mutant{
 	{
-		Name: "cursor-left-behind", What: "the cursor stays in front of an event that is gone, and its delivery is kept for ever", Caught: "I10",
+		Name: "cursor-left-behind",
+		What: "the cursor stays in front of an event that is gone, and its delivery is kept for ever", Caught: "I10",
 		Faults: []faults.Fault{
 			{
-				Kind: faults.Delete, Process: faults.AnyProcess, Point: string(protocol.DeliverySucceed), Position: faults.After, Occurrence: 1,
+				Kind: faults.Delete, Process: faults.AnyProcess, Point: string(protocol.DeliverySucceed),
+				Position: faults.After, Occurrence: 1,
 			},
 			crash(string(protocol.DeliverySucceed)),
 		},
@@ -45,7 +47,8 @@ var ofEndings = []Mutant{
 		}), protocol.RetentionAttempts, protocol.RetentionDelivery),
 	},
 	{
-		Name: "dated-by-the-lost", What: "a lost attempt that ends late sets the expiry of its delivery's attempts from its own end", Caught: "I10",
+		Name: "dated-by-the-lost",
+		What: "a lost attempt that ends late sets the expiry of its delivery's attempts from its own end", Caught: "I10",
 		Workload: scenarios.Workload{Replicas: 3},
 		Faults: []faults.Fault{crash(protocol.HandlerStart), {
 			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.Reap),
@@ -104,8 +107,10 @@ var ofEndings = []Mutant{
 	},
 	{
 		Name: "close-waits-for-the-poll", What: "Close does not wake the task that waits for the next poll", Caught: "I13",
-		Workload: scenarios.Workload{Replicas: 1, PollInterval: time.Minute, CloseAt: 2 * time.Second, Topics: []scenarios.TopicLoad{{}}},
-		Source:   []Rewrite{{`e.pollerHints.Wake()`, ``}},
+		Workload: scenarios.Workload{
+			Replicas: 1, PollInterval: time.Minute, CloseAt: 2 * time.Second, Topics: []scenarios.TopicLoad{{}},
+		},
+		Source: []Rewrite{{`e.pollerHints.Wake()`, ``}},
 	},
 	{
 		Name: "close-gives-up-quietly", What: "Close returns no error when it times out with handlers running", Caught: "I13",
@@ -122,15 +127,19 @@ var ofEndings = []Mutant{
 			{`r.unsubscribed = !x.topic.Subscribed`, `r.unsubscribed = false`},
 		},
 		Faults: []faults.Fault{{
-			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim), Position: faults.Unanswered, Occurrence: 1, Span: 2 * time.Second,
+			Kind: faults.Stall, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim),
+			Position: faults.Unanswered, Occurrence: 1, Span: 2 * time.Second,
 		}},
 	},
 	{
 		Name: "taken-while-closing", What: "a process starts what it was claiming when Close was called", Caught: "I13",
-		Workload: scenarios.Workload{Replicas: 2, RollAt: time.Second, Topics: []scenarios.TopicLoad{{Options: unordered, Events: 4}}},
-		Source:   []Rewrite{{`Paused && !e.Closing`, `Paused`}},
+		Workload: scenarios.Workload{
+			Replicas: 2, RollAt: time.Second, Topics: []scenarios.TopicLoad{{Options: unordered, Events: 4}},
+		},
+		Source: []Rewrite{{`Paused && !e.Closing`, `Paused`}},
 		Faults: []faults.Fault{{
-			Kind: faults.Stall, Process: "worker-1", Point: string(protocol.AttemptClaim), Position: faults.Unanswered, Occurrence: 1, Span: 2 * time.Second,
+			Kind: faults.Stall, Process: "worker-1", Point: string(protocol.AttemptClaim), Position: faults.Unanswered,
+			Occurrence: 1, Span: 2 * time.Second,
 		}},
 	},
 	{
@@ -150,7 +159,8 @@ var ofEndings = []Mutant{
 		Source: []Rewrite{{`!x.finished && !x.lost`, `!x.finished && !x.lost && !x.Closing`}}, Seeds: 20,
 	},
 	{
-		Name: "handler-blamed", What: "a handler that was stopped because its lease seemed lost is recorded as failed", Caught: "I14",
+		Name: "handler-blamed", What: "a handler that was stopped because its lease seemed lost is recorded as failed",
+		Caught:   "I14",
 		Workload: topics(scenarios.TopicLoad{Options: single, Do: scenarios.Work{Time: time.Minute}}),
 		Source:   []Rewrite{{`case r.cancelled`, `case false`}},
 		Faults: []faults.Fault{{
@@ -159,9 +169,14 @@ var ofEndings = []Mutant{
 		}},
 	},
 	{
-		Name: "old-order-lease", What: "the next event starts under an ordering lease that is about to expire, and its first heartbeat is slow", Caught: "I14",
-		Workload: scenarios.Workload{Replicas: 1, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Events: 5, Do: scenarios.Work{Time: 8 * time.Second}}}},
-		// so that they are found at once
+		Name:   "old-order-lease",
+		What:   "the next event starts under an ordering lease that is about to expire, and its first heartbeat is slow",
+		Caught: "I14",
+		Workload: scenarios.Workload{
+			Replicas: 1, PublishAt: time.Second,
+			Topics: []scenarios.TopicLoad{{Events: 5, Do: scenarios.Work{Time: 8 * time.Second}}},
+		},
+		// One poll then finds all events.
 		Faults: []faults.Fault{{Kind: faults.Drop, Process: faults.AnyProcess, Occurrence: 1, Count: faults.All}},
 		Source: []Rewrite{
 			{`fresh := e.Now()`, `fresh := true || e.Now()`},
@@ -190,12 +205,14 @@ var ofEndings = []Mutant{
 		},
 	},
 	{
-		Name: "second-replica-fails", What: "a replica that creates the subscription at the same time as another fails", Caught: "I14",
+		Name: "second-replica-fails", What: "a replica that creates the subscription at the same time as another fails",
+		Caught:   "I14",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
 		Source:   []Rewrite{{`now)); err != nil && !store.IsDuplicateKey(err) {`, `now)); err != nil {`}},
 	},
 	{
-		Name: "fenced-out-in-silence", What: "no error reports that a handler has returned too late, and that its outcome does not count", Caught: "I18",
+		Name: "fenced-out-in-silence",
+		What: "no error reports that a handler has returned too late, and that its outcome does not count", Caught: "I18",
 		Workload: scenarios.Workload{Replicas: 2, StayFor: 5 * time.Minute, Topics: []scenarios.TopicLoad{
 			{Options: unordered, Do: scenarios.Work{Time: 45 * time.Second, Stubborn: true}},
 		}},
@@ -215,7 +232,8 @@ var ofEndings = []Mutant{
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
 		Source:   []Rewrite{{`m.Report(m.sweepLeftovers(ctx))`, `_ = m.sweepLeftovers(ctx)`}},
 		Faults: []faults.Fault{{
-			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.LeftoverScan), Position: faults.Before, Occurrence: 1,
+			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.LeftoverScan),
+			Position: faults.Before, Occurrence: 1,
 		}},
 	},
 	{
@@ -223,7 +241,8 @@ var ofEndings = []Mutant{
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
 		Source:   []Rewrite{{`s.createCollections(ctx); err != nil {`, `s.createCollections(ctx); err != nil && false {`}},
 		Faults: []faults.Fault{{
-			Kind: faults.LoseReply, Process: faults.AnyProcess, Point: string(protocol.ListCollections), Position: faults.Unanswered, Occurrence: 1,
+			Kind: faults.LoseReply, Process: faults.AnyProcess, Point: string(protocol.ListCollections),
+			Position: faults.Unanswered, Occurrence: 1,
 		}},
 	},
 	{
@@ -232,14 +251,19 @@ var ofEndings = []Mutant{
 		Source:   []Rewrite{{"is(\"heartbeatAt\", \"$$NOW\"),\n\t}", "}"}},
 	},
 	{
-		Name: "lost-unnoticed", What: "a worker that finds an ordered topic taken does not report that its subscription check failed", Caught: "I18",
-		Workload: scenarios.Workload{Replicas: 2, Topics: []scenarios.TopicLoad{{Events: 3, Do: scenarios.Work{Time: time.Second}}}}, Seeds: 200,
+		Name: "lost-unnoticed",
+		What: "a worker that finds an ordered topic taken does not report that its subscription check failed", Caught: "I18",
+		Workload: scenarios.Workload{
+			Replicas: 2, Topics: []scenarios.TopicLoad{{Events: 3, Do: scenarios.Work{Time: time.Second}}},
+		},
+		Seeds: 200,
 		Source: []Rewrite{{
 			`return nil, e.topics.RestoreIfDeleted(e.Context, topic)`,
 			`_ = e.topics.RestoreIfDeleted(e.Context, topic); return nil, nil`,
 		}},
 		Faults: []faults.Fault{{
-			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.SubscriptionFind), Position: faults.Before, Occurrence: 5,
+			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.SubscriptionFind),
+			Position: faults.Before, Occurrence: 5,
 		}},
 	},
 	{
@@ -252,7 +276,8 @@ var ofEndings = []Mutant{
 		Workload: topics(scenarios.TopicLoad{}),
 		Source:   []Rewrite{{`Filter: filter, Update: unlock,`, `Filter: filter, Update: bson.D{unset("lockToken")},`}},
 		Faults: []faults.Fault{{
-			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.EventRead), Position: faults.Before, Occurrence: 1,
+			Kind: faults.LoseCall, Process: faults.AnyProcess, Point: string(protocol.EventRead),
+			Position: faults.Before, Occurrence: 1,
 		}},
 	},
 }
