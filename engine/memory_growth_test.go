@@ -17,7 +17,8 @@ import (
 func countElements(v reflect.Value, seen map[uintptr]bool) (n int) {
 	switch v.Kind() {
 	case reflect.Pointer:
-		inEngine := strings.HasSuffix(v.Type().Elem().PkgPath(), "fencepost/engine")
+		path := v.Type().Elem().PkgPath()
+		inEngine := strings.HasSuffix(path, "fencepost/engine") || strings.Contains(path, "fencepost/engine/internal/")
 		if v.IsNil() || !inEngine || seen[v.Pointer()] {
 			return 0
 		}
@@ -32,7 +33,9 @@ func countElements(v reflect.Value, seen map[uintptr]bool) (n int) {
 			n += 1 + countElements(v.Index(i), seen)
 		}
 	case reflect.Map:
-		n = v.Len()
+		for _, value := range v.Seq2() {
+			n += 1 + countElements(value, seen)
+		}
 	}
 	return n
 }

@@ -68,7 +68,7 @@ var exceptions = map[string]string{
 
 	"sim/journal Collections: map range":         "the names are sorted before they are returned",
 	"sim/mongosim/internal/expr init: map range": "updates each entry independently",
-	"properties gone: map range":                 "the same",
+	"properties stopReleasing: map range":        "the same",
 	"scenarios withoutZeros: map range":          "fills another map, whose encoding is sorted",
 }
 
