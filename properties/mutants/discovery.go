@@ -26,7 +26,7 @@ var ofDiscovery = []Mutant{
 	{
 		Name: "slow-write-trusted", What: "a publisher times its write by a cluster time that is stuck", Caught: "I1",
 		Workload: scenarios.Workload{Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}}},
-		Faults:   []faults.Fault{jumpAhead, inject(faults.Gap, protocol.Publish, 1, 3*time.Minute)},
+		Faults:   []faults.Fault{jumpAhead, inject(faults.VisibilityGap, protocol.Publish, 1, 3*time.Minute)},
 		Source:   []Rewrite{{` || w.Took >= slowestWrite`, ``}},
 	},
 	{
@@ -34,7 +34,7 @@ var ofDiscovery = []Mutant{
 		Workload: scenarios.Workload{
 			Groups: 2, Keyed: true, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 3, Pause: 5 * time.Second}},
 		},
-		Faults: []faults.Fault{jumpAhead, inject(faults.Gap, protocol.Publish, 1, 3*time.Minute)},
+		Faults: []faults.Fault{jumpAhead, inject(faults.VisibilityGap, protocol.Publish, 1, 3*time.Minute)},
 		Source: []Rewrite{{` || !stamp.After(c.recent)`, ``}}, Seeds: 50,
 	},
 	{
@@ -64,7 +64,7 @@ var ofDiscovery = []Mutant{
 		Workload: scenarios.Workload{
 			Publishers: 2, DiscoveryBatch: 1, Topics: []scenarios.TopicLoad{{Events: 12, Options: unordered}},
 		},
-		Faults: []faults.Fault{inject(faults.Gap, protocol.Publish, 15, 2*time.Second)},
+		Faults: []faults.Fault{inject(faults.VisibilityGap, protocol.Publish, 15, 2*time.Second)},
 		Source: []Rewrite{{`more = len(page) == f.IndexPage`, `more = false`}},
 	},
 	{

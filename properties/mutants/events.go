@@ -78,7 +78,7 @@ var ofEvents = []Mutant{
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2},
 		Source:   []Rewrite{{`if !s.rescanned && len(f.Seen) > 0`, `if false`}, {`covered && old`, `covered && (true || old)`}},
 		Faults: []faults.Fault{{
-			Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish),
+			Kind: faults.VisibilityGap, Process: "publisher", Point: string(protocol.Publish),
 			Position: faults.Before, Occurrence: 1, Span: 2 * time.Second,
 		}},
 	},
@@ -102,7 +102,7 @@ var ofEvents = []Mutant{
 			ignoreLateNotices,
 		},
 		Faults: []faults.Fault{{
-			Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish),
+			Kind: faults.VisibilityGap, Process: "publisher", Point: string(protocol.Publish),
 			Position: faults.Before, Occurrence: 1, Span: 20 * time.Second,
 		}},
 	},
@@ -115,11 +115,11 @@ var ofEvents = []Mutant{
 		Source: []Rewrite{{`!p.write(sent, reply.Time).IsLate(stamp) {`, `sent >= 0 {`}, ignoreLateNotices},
 		Faults: []faults.Fault{
 			{
-				Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish), Position: faults.Before,
+				Kind: faults.VisibilityGap, Process: "publisher", Point: string(protocol.Publish), Position: faults.Before,
 				Occurrence: 1, Span: 20 * time.Second,
 			},
 			{
-				Kind: faults.Gap, Process: "publisher", Point: string(protocol.EventRestamp), Position: faults.Before,
+				Kind: faults.VisibilityGap, Process: "publisher", Point: string(protocol.EventRestamp), Position: faults.Before,
 				Occurrence: 1, Span: 20 * time.Second,
 			},
 		},
@@ -132,7 +132,7 @@ var ofEvents = []Mutant{
 		},
 		Source: []Rewrite{{`topic, "$lt", until, 1)`, `topic, "$gte", until, 1)`}},
 		Faults: []faults.Fault{{
-			Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish),
+			Kind: faults.VisibilityGap, Process: "publisher", Point: string(protocol.Publish),
 			Position: faults.Before, Occurrence: 1, Span: 2 * time.Second,
 		}},
 	},
@@ -161,7 +161,7 @@ var ofEvents = []Mutant{
 		Seeds: 200,
 		Faults: []faults.Fault{
 			{
-				Kind: faults.Gap, Process: "publisher-2", Point: string(protocol.Publish),
+				Kind: faults.VisibilityGap, Process: "publisher-2", Point: string(protocol.Publish),
 				Position: faults.Before, Occurrence: 1, Span: 4 * time.Second,
 			},
 			{
@@ -178,7 +178,7 @@ var ofEvents = []Mutant{
 		}, Seeds: 20,
 		Faults: []faults.Fault{
 			{
-				Kind: faults.Gap, Process: "publisher-2", Point: string(protocol.Publish),
+				Kind: faults.VisibilityGap, Process: "publisher-2", Point: string(protocol.Publish),
 				Position: faults.Before, Occurrence: 1, Span: 4 * time.Second,
 			},
 			{
@@ -217,7 +217,7 @@ var ofEvents = []Mutant{
 		Source: []Rewrite{{` Skipped: topic.skipped,`, ``}},
 		Faults: []faults.Fault{
 			{
-				Kind: faults.Resign, Process: faults.AnyProcess, Point: string(protocol.DiscoveryLegacy),
+				Kind: faults.DeleteSubscriptions, Process: faults.AnyProcess, Point: string(protocol.DiscoveryLegacy),
 				Position: faults.After, Occurrence: 1,
 			},
 			{
@@ -278,7 +278,7 @@ var ofEvents = []Mutant{
 		},
 		Source: []Rewrite{{`if !write.IsLate(event.Sequence) {`, `if true {`}, ignoreLateNotices},
 		Faults: []faults.Fault{{
-			Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish),
+			Kind: faults.VisibilityGap, Process: "publisher", Point: string(protocol.Publish),
 			Position: faults.Before, Occurrence: 1, Span: 20 * time.Second,
 		}},
 	},

@@ -325,7 +325,7 @@ var ofLeases = []Mutant{
 		Workload: scenarios.Workload{Replicas: 1, Topics: []scenarios.TopicLoad{{Options: unordered}}},
 		Source:   []Rewrite{{`if !held && errors.Is(requestErr,`, `if held && errors.Is(requestErr,`}},
 		Faults: []faults.Fault{{
-			Kind: faults.Late, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim),
+			Kind: faults.LateCommand, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim),
 			Position: faults.Before, Occurrence: 1, Span: 10 * time.Millisecond,
 		}},
 	},
@@ -336,7 +336,7 @@ var ofLeases = []Mutant{
 		}},
 		Source: []Rewrite{{`held || m.Now() >= m.pending[i].until`, `true`}},
 		Faults: []faults.Fault{{
-			Kind: faults.Late, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim),
+			Kind: faults.LateCommand, Process: faults.AnyProcess, Point: string(protocol.AttemptClaim),
 			Position: faults.Before, Occurrence: 2, Span: 20 * time.Second,
 		}},
 	},

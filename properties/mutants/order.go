@@ -135,7 +135,7 @@ var ofOrder = []Mutant{
 		Workload: scenarios.Workload{Replicas: 1, Publishers: 2, Topics: []scenarios.TopicLoad{{Events: 2}}},
 		Faults: []faults.Fault{
 			{
-				Kind: faults.Gap, Process: "publisher", Point: string(protocol.Publish),
+				Kind: faults.VisibilityGap, Process: "publisher", Point: string(protocol.Publish),
 				Position: faults.Before, Occurrence: 1, Span: 10 * time.Millisecond,
 			},
 			{Kind: faults.Drop, Process: "worker-1", Occurrence: 3, Count: 1},
