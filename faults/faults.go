@@ -77,6 +77,8 @@ const (
 	TornWrite    Kind = "torn-write"    // lets others run during a multi-document write
 	PartialWrite Kind = "partial-write" // interrupts updateMany or deleteMany
 
+	PreemptAtomics Kind = "preempt-atomics" // also switches goroutines at atomic functions
+
 	// LoseRequest is another name for LoseCall, which matches its spelling in plans.
 	LoseRequest = LoseCall
 )
@@ -207,6 +209,8 @@ var UserCode = []Entry{
 	{Kind: TornWrite, What: "others run after the first document of a write of many",
 		Positions: []Position{Before}, Span: "for", Shrinks: "remove; first occurrence"},
 	{Kind: PartialWrite, What: "updateMany or deleteMany is interrupted after its first document",
+		Positions: []Position{Before}, Shrinks: "remove; first occurrence"},
+	{Kind: PreemptAtomics, What: "from now on, goroutines also switch at atomic functions and atomic.Pointer",
 		Positions: []Position{Before}, Shrinks: "remove; first occurrence"},
 }
 

@@ -83,6 +83,8 @@ func (w *World) applyFault(t *task, fault faults.Fault) (lost bool) {
 	case faults.SetClock:
 		t.process.clock.offset = fault.Span
 		t.process.updateOS()
+	case faults.PreemptAtomics:
+		t.process.instance.os.PreemptAtomics()
 	case faults.Drift:
 		t.process.clock.drift(w.now, fault.Span)
 	case faults.Router:

@@ -28,6 +28,16 @@ func (l *link) PartitionedFor() time.Duration {
 	return l.process.partitionedUntil - l.process.world.bubble.Now()
 }
 
+// maxOutput bounds the writes that a run keeps of its programs' output.
+const maxOutput = 10_000
+
+func (l *link) Print(text string) {
+	w := l.process.world
+	if j := w.journal; len(j.Output) < maxOutput {
+		j.Output = append(j.Output, journal.Output{Before: len(j.Events), Time: w.bubble.Now(), Process: l.process.index, Text: text})
+	}
+}
+
 // Send differs from a call in that nothing waits for the packet: a stall or a partition delays it,
 // and it arrives even if the sender has given up or died.
 func (l *link) Send(point, what string, deliver func(simos.Transit)) (err error) {

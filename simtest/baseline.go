@@ -2,10 +2,13 @@ package simtest
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/search"
+	"github.com/fencepost-sim/fencepost/internal/timeline"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -41,6 +44,12 @@ func checkEngineBaseline(j *journal.Journal) error {
 
 // checkBaseline rejects a world without an engine whose search would pass vacuously.
 func (s subject) checkBaseline(j *journal.Journal) error {
+	for i, name := range j.Processes {
+		if crashLooping(j, i+1) {
+			return fmt.Errorf("%w: process %s keeps failing, even without faults%s%s",
+				ErrNothingHappens, name, lastError(j), lastOutput(j, i+1))
+		}
+	}
 	switch {
 	case s.seen.invariants.Load() == 0:
 		return fmt.Errorf("%w: there is no invariant; "+
@@ -49,12 +58,23 @@ func (s subject) checkBaseline(j *journal.Journal) error {
 	case len(search.Calls(j)) == 0 && (!s.seen.concurrent.Load() || s.seen.dialWarning() != ""):
 		return fmt.Errorf("%w: no process called a database or a server, so no fault can be injected%s", ErrNothingHappens, lastError(j))
 	}
-	for i, name := range j.Processes {
-		if crashLooping(j, i+1) {
-			return fmt.Errorf("%w: process %s fails again and again, even without faults%s", ErrNothingHappens, name, lastError(j))
+	return nil
+}
+
+// lastOutput quotes the end of what a program printed, which usually says why it exits.
+func lastOutput(j *journal.Journal, process int) string {
+	const maxLines = 10
+	var lines []string
+	for _, output := range slices.Backward(j.Output) {
+		if output.Process == process && len(lines) < maxLines {
+			lines = append(slices.Collect(strings.Lines(output.Text)), lines...)
 		}
 	}
-	return nil
+	text := ""
+	for _, line := range slices.Compact(lines[max(0, len(lines)-maxLines):]) {
+		text += "\n  │ " + timeline.Printable(line)
+	}
+	return text
 }
 
 // crashLooping reports whether a process keeps exiting with an error, and gets no further in its

@@ -66,6 +66,9 @@ func replayOptions(failure *explore.Failure) string {
 		if s.options.Lease > 0 {
 			fields += ", Lease: " + durationLiteral(s.options.Lease)
 		}
+		if s.options.Isolate {
+			fields += ", Isolate: true"
+		}
 		if s.options.AllowPanics {
 			fields += ", AllowPanics: true"
 		}
@@ -125,5 +128,5 @@ func writeFailureTimeline(out io.Writer, failure *explore.Failure) error {
 			}
 		}
 	}
-	return j.Tell(out, timeline.InOrder(texts))
+	return timeline.Write(out, j, texts)
 }

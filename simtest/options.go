@@ -63,6 +63,10 @@ type Options struct {
 	Without []faults.Kind
 	// AllowPanics treats a panic as an ordinary crash, not as a violation.
 	AllowPanics bool
+	// Isolate gives each incarnation of a World.Go process its own package variables and
+	// environment, as [World.Exec] does. Without it all processes share them, and the result names
+	// each variable of your module that one of them writes. Variables of test files are always shared.
+	Isolate bool
 }
 
 // Strategy selects how a search chooses its plans.

@@ -90,7 +90,7 @@ func TestVacuousWorldsAreRejected(t *testing.T) {
 			hold(w)
 			w.Go("a", func(context.Context, *simtest.Process) error { return nil })
 		},
-		"a fails again and again, even without faults; the last error, of a: no configuration": func(w *simtest.World) {
+		"a keeps failing, even without faults; the last error, of a: no configuration": func(w *simtest.World) {
 			hold(w)
 			w.Go("a", func(ctx context.Context, p *simtest.Process) error {
 				return errors.Join(p.Mongo().Ping(ctx, nil), errors.New("no configuration"))

@@ -42,7 +42,9 @@ func (w *World) Go(name string, main func(ctx context.Context, p *Process) error
 	if main == nil {
 		panic(fmt.Sprintf("simtest: process %q has no main function", name))
 	}
-	w.ordinary = true
+	if w.ordinary = true; w.isolate {
+		main = w.isolated(main)
+	}
 	w.World.Go(name, func(ctx context.Context, p *sim.Process) error {
 		return main(ctx, &Process{world: w, sim: p, incarnation: p.Incarnation(), contact: p.Contact()})
 	})

@@ -45,6 +45,9 @@ type Report struct {
 	Cut string
 	// Warning describes nondeterminism, or an address that a process could not reach.
 	Warning string
+	// NotSimulated names what the runs used that is outside the simulation, such as a package
+	// variable that processes share. A pass says nothing about faults there.
+	NotSimulated []string `json:",omitempty"`
 
 	// Ineffective lists the faults of Options.Plan that fired but had no effect, with the reason.
 	Ineffective []string
@@ -66,8 +69,10 @@ func notSimulated() string {
 		return ""
 	}
 	return "Mutexes, goroutine order, randomness, clock skew, signals and sockets are not simulated " +
-		"without the deterministic runtime: " + cmp.Or(overlay.Fallback(), addMain) + "."
+		"without the deterministic runtime: " + missingRuntime() + "."
 }
+
+func missingRuntime() string { return cmp.Or(overlay.Fallback(), addMain) }
 
 func (h *searcher) notTried() map[faults.Kind]string {
 	reasons := map[faults.Kind]string{}
@@ -84,6 +89,8 @@ func (h *searcher) notTried() map[faults.Kind]string {
 			reasons[kind] = "turned off"
 		case !simos.Available() && (kind == faults.SetClock || kind == faults.Terminate):
 			reasons[kind] = "not simulated"
+		case kind == faults.PreemptAtomics && h.UseAtomics == nil:
+			reasons[kind] = "no injection point"
 		case !h.engine && needs.What == search.AnEngine.What:
 			reasons[kind] = "needs an engine"
 		case sampled && slices.Contains(explore.Everything().Kinds, kind) && kind != faults.Delete && kind != faults.DeleteSubscriptions:
@@ -108,6 +115,10 @@ func (r *Report) log(t testing.TB, singlePlan bool) {
 		if line != "" {
 			t.Log(line)
 		}
+	}
+	for _, text := range r.NotSimulated {
+		t.Log("not simulated: " + text)
+		notify(t, "not simulated: "+text)
 	}
 	if r.Cut != "" {
 		t.Log(CutShort + r.Cut)

@@ -31,7 +31,7 @@ func (s subject) search(baseline *journal.Journal, report *Report) error {
 	h.Staged = search.Staged{
 		Run: h.run, Baseline: baseline, Seed: o.Seed, Shard: search.Shard(shard), Deadline: deadline,
 		Allows:     func(kind faults.Kind) bool { return o.allows(kind) && s.seen.searches(kind) },
-		LeaseSpans: faultSpans(baseline, o.Lease), ClockSkew: o.ClockSkew,
+		LeaseSpans: faultSpans(baseline, o.Lease), ClockSkew: o.ClockSkew, UseAtomics: *s.seen.atomicHosts.Load(),
 	}
 	h.Begin()
 	report.Windows = len(search.Calls(baseline))
@@ -88,6 +88,7 @@ func (h *searcher) standardWithEngine() {
 		return f.Kind != faults.SetClock && (f.Kind != faults.Terminate || f.Position != faults.After)
 	}))
 	h.Random(h.subject.options.Runs)
+	h.AtomicSchedules(h.subject.options.Runs)
 }
 
 // crashes is the strategy of that name in simrun explore, as a stage.

@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/search"
+	"github.com/fencepost-sim/fencepost/internal/timeline"
 )
 
 // ErrInvalid is wrapped by every error about invalid options or an invalid world.
@@ -72,6 +73,11 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 	for _, fault := range report.Ineffective {
 		t.Errorf("this fault of Options.Plan has no effect: %s", fault)
 	}
+	if j := report.Journal; j != nil && len(j.Output) > 0 && len(report.Failures) == 0 {
+		var text strings.Builder
+		_ = timeline.Write(&text, j, timeline.User(j, hasEngine(j), nil)) // a strings.Builder does not fail
+		t.Log("the timeline, with the programs' output:\n" + text.String())
+	}
 	report.log(t, options.Plan != "") // last, so that failures are printed first
 }
 
@@ -90,9 +96,18 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 	}
 	gcpolicy.CollectSeldom()
 	s := subject{options, build, &observations{}, &reportTracker{reported: map[string]bool{}}}
+	run := s.runSearch
 	if options.Plan != "" {
-		return s.runPlan()
+		run = s.runPlan
 	}
+	report, err := run()
+	if report != nil {
+		report.NotSimulated = s.seen.limits.list()
+	}
+	return report, err
+}
+
+func (s subject) runSearch() (*Report, error) {
 	baseline, warning, err := s.runBaseline()
 	if err != nil {
 		return nil, err

@@ -25,7 +25,7 @@ type stores struct {
 // Stores is where packages simredis and simpostgres attach. Tests do not call it.
 func (w *World) Stores() store.World {
 	if w.stores.kernel == nil {
-		w.stores.abort(errors.New("simredis and simpostgres need the deterministic runtime. " + notSimulated()))
+		w.refuse(errors.New("simredis and simpostgres need the deterministic runtime. " + notSimulated()))
 	}
 	return &w.stores
 }
@@ -41,8 +41,9 @@ func (w *World) populate(build func(*World)) {
 	w.stores.kernel.Services().Run(func() { build(w) })
 }
 
-func (s *stores) abort(err error) {
-	s.Fail(err)
+// refuse ends the test's build function with an error that is no finding.
+func (w *World) refuse(err error) {
+	w.stores.Fail(err)
 	panic(err)
 }
 
@@ -55,7 +56,7 @@ func (s *stores) Attach(server store.Store, config store.Config) func() net.Conn
 	dial := func() net.Conn { return relay.Dial(cmp.Or(simos.Current(), s.kernel.Services()), endpoint) }
 	endpoint, err := s.kernel.Bind(config.Address, dial)
 	if err != nil {
-		s.abort(err)
+		s.world.refuse(err)
 	}
 	return dial
 }

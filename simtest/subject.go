@@ -35,12 +35,15 @@ type observations struct {
 	unusedURI    atomic.Bool // a URI was handed out but never dialed
 	unknownHosts atomic.Pointer[string]
 	failovers    atomic.Pointer[[]faults.Kind] // those that its stores opted in to
+	atomicHosts  atomic.Pointer[[]string]
+	limits       limits // of all runs
 }
 
 func (o *observations) record(w *World, kernel *simos.Kernel) {
 	o.invariants.Store(int64(len(w.always) + len(w.finalChecks)))
 	o.concurrent.Store(kernel.Concurrent())
 	o.failovers.Store(new(w.stores.failovers))
+	o.atomicHosts.Store(new(kernel.AtomicHosts()))
 	o.unusedURI.Store(w.clients.Unheard())
 	if kernel != nil && kernel.Unknown != nil {
 		o.unknownHosts.Store(new(strings.Join(kernel.Unknown, ", ")))
@@ -86,6 +89,7 @@ func (s subject) inBubble(config sim.Config, issuing func(int, []uintptr)) (outc
 func (s subject) run(config sim.Config, issuing func(int, []uintptr)) (_ *explore.Outcome, err error) {
 	time.Sleep(time.Until(startTime))
 	w := &World{explicitLimit: s.options.Limit, lease: s.options.Lease, autoLimit: ordinaryLimit, faults: config.Plan.Faults}
+	w.isolate = s.options.Isolate
 	kernel := simos.Begin(w.kernelConfig(config.Seed, s.options))
 	defer kernel.End()
 	w.stores = stores{world: w, kernel: kernel, seed: config.Seed}
@@ -96,6 +100,7 @@ func (s subject) run(config sim.Config, issuing func(int, []uintptr)) (_ *explor
 		w.stores.each((*sim.Relay).Disconnect)
 		w.checkFinally()
 		s.seen.record(w, kernel)
+		s.seen.limits.add(w.limits)
 		s.reports.record(w.requiredReports)
 	}
 	if w.World, err = sim.New(config); err != nil {
@@ -144,7 +149,8 @@ const (
 )
 
 const misuseAdvice = "A package variable outlives crashes, and all runs share it. " +
-	"Create clients, channels and registries in the main function of the process, and use its ctx."
+	"Set Options.Isolate, or run the program with World.Exec, to give each process its own. " +
+	"What a test file declares stays shared: create that in the main function of the process."
 
 func (w *World) kernelConfig(seed uint64, o Options) simos.Config {
 	finding := func(invariant string, allowed bool) func(string) {
@@ -158,7 +164,7 @@ func (w *World) kernelConfig(seed uint64, o Options) simos.Config {
 	return simos.Config{
 		Seed: seed, Quiet: o.Plan == "",
 		Panic: finding(noPanic, o.AllowPanics), Deadlock: finding(noDeadlock, false),
-		Stores: &w.stores,
+		Stores: &w.stores, NotSimulated: func(key, text string) { w.limits = append(w.limits, limit{key, text}) },
 		Misuse: func(what string) {
 			w.misuse = cmp.Or(w.misuse, fmt.Errorf("%w: %s\n%s", ErrInvalid, what, misuseAdvice))
 			w.End("cannot be simulated")

@@ -75,6 +75,7 @@ var injections = []injection{
 	{kind: faults.LateCommand, needs: aCommand},
 	{kind: faults.TornFind, needs: backend("a query of the engine", faultspec.Engine)},
 	{kind: faults.PartialBatch, needs: backend("a batch of the engine", faultspec.Engine)},
+	{kind: faults.PreemptAtomics, needs: theRuntime},
 	{kind: faults.Drift, needs: AnEngine},
 	{kind: faults.Unlock, needs: AnEngine},
 	{kind: faults.Delete, needs: AnEngine},
@@ -129,7 +130,8 @@ var (
 	aSecondaryRead = Requirement{"a read from a secondary", func(s Site, _ bool) bool {
 		return strings.Contains(s.Command, " readPreference ")
 	}}
-	aClock = Requirement{
+	theRuntime = Requirement{aClock.What, func(Site, bool) bool { return simos.Available() }}
+	aClock     = Requirement{
 		"the deterministic runtime: add func TestMain(m *testing.M) { simtest.Main(m) }",
 		func(_ Site, engine bool) bool { return engine || simos.Available() },
 	}

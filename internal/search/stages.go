@@ -27,6 +27,7 @@ type Staged struct {
 	Plans      func(Source) faults.Plan
 	LeaseSpans []time.Duration // of the faults that must outlast a lease
 	ClockSkew  time.Duration
+	UseAtomics []string // the processes whose goroutines call atomic functions
 	Seed       uint64
 	Shard      Shard
 	Deadline   time.Time // zero for none

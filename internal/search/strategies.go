@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
 )
 
 // Subject is a kind of subject for which strategies are offered.
@@ -92,17 +93,39 @@ func (x *Staged) Standard(runs, pairs int) {
 	x.places()
 	x.recoveries(pairs)
 	x.staleCrashes(pairs)
-	x.try("random schedules", runs, func(i int) Trial {
-		plan := faults.Plan{Schedule: faults.Seeded}
-		if i%2 == 1 && len(x.Singles) > 0 {
-			plan.Faults = []faults.Fault{x.randomFault(Seeded(x.Seed, i))}
-		}
-		return Trial{Plan: plan, Seed: x.Seed + uint64(i)}
-	})
+	x.schedules("random schedules", runs, nil)
+	x.AtomicSchedules(runs)
 	x.try("pairs of faults", pairs, func(i int) Trial {
 		source := Seeded(x.Seed, i)
 		return x.trialWith(x.randomFault(source), x.randomFault(source))
 	})
+}
+
+// schedules is a stage of random schedules with the given faults. Every other one has one more.
+func (x *Staged) schedules(name string, runs int, given []faults.Fault) {
+	x.try(name, runs, func(i int) Trial {
+		plan := faults.Plan{Schedule: faults.Seeded, Faults: given}
+		if i%2 == 1 && len(x.Singles) > 0 {
+			plan.Faults = append(slices.Clip(given), x.randomFault(Seeded(x.Seed, i)))
+		}
+		return Trial{Plan: plan, Seed: x.Seed + uint64(i)}
+	})
+}
+
+// AtomicSchedules is a stage of random schedules that also switch at atomic functions.
+func (x *Staged) AtomicSchedules(runs int) {
+	if preempt := x.preemptAtomics(); preempt != nil {
+		x.schedules("schedules that switch at atomic functions", runs, preempt)
+	}
+}
+
+func (x *Staged) preemptAtomics() (all []faults.Fault) {
+	for _, process := range x.UseAtomics {
+		if x.Allows(faults.PreemptAtomics) {
+			all = append(all, Visit{process, faultspec.ProcessStart, 1}.Fault(faults.PreemptAtomics, faults.Before))
+		}
+	}
+	return all
 }
 
 func (x *Staged) places() { x.EachAlone("single faults", x.Singles) }
@@ -173,6 +196,7 @@ func (x *Staged) space() Space[Trial] {
 			fault.Occurrence += source.Below(len(plan.Faults)+1, "later") // retries add visits
 			plan.Faults = append(plan.Faults, fault)
 		}
+		plan.Faults = append(plan.Faults, x.preemptAtomics()...)
 		return plan
 	}, x.randomFault)
 }

@@ -53,9 +53,14 @@ func fold(j *journal.Journal, texts []string, events []int) {
 	}
 }
 
+// pattern is a text without its IDs and numbers.
+func pattern(text string) string {
+	return numbers.ReplaceAllString(RandomIDs.ReplaceAllString(text, "ID"), "0")
+}
+
 func groupEvents(texts []string, events []int) (all []eventGroup) {
 	for _, event := range events {
-		pattern := numbers.ReplaceAllString(RandomIDs.ReplaceAllString(texts[event], "ID"), "0")
+		pattern := pattern(texts[event])
 		if last := len(all) - 1; last >= 0 && all[last].pattern == pattern {
 			all[last].events = append(all[last].events, event)
 		} else {

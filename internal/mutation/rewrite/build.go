@@ -136,9 +136,9 @@ func overlay(
 		return nil, nil, err
 	}
 	write := func(name, text string) error {
-		at := filepath.Join(folder, strconv.Itoa(len(replaced))+".go")
+		at := filepath.Join(folder, strconv.Itoa(len(replaced)), path.Base(name)) // the rewriter goes by the name
 		replaced[filepath.Join(target.Root, filepath.FromSlash(name))] = at
-		return os.WriteFile(at, []byte(text), 0o600)
+		return errors.Join(os.Mkdir(filepath.Dir(at), 0o700), os.WriteFile(at, []byte(text), 0o600))
 	}
 	var packages []string
 	for _, f := range files {

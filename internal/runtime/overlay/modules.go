@@ -14,13 +14,24 @@ import (
 	"strings"
 )
 
-// patchLibraries adds the libraries that the module uses to the overlay.
-func (b *build) patchLibraries(progress io.Writer) error {
+// patchModules adds what the overlay changes outside the standard library.
+func (b *build) patchModules(tested string, progress io.Writer) error {
 	if !b.workspace() && (b.GOMOD == "" || b.GOMOD == os.DevNull) {
 		return nil // go test will say that there is no module
 	}
+	err := b.patchLibraries(progress)
+	if err == nil && b.fallback == "" {
+		err = b.linkPrograms(tested)
+	}
+	if err != nil || len(b.replaced) == 0 {
+		return err
+	}
+	return b.replace(b.replaced)
+}
+
+// patchLibraries adds the libraries that the module uses to the overlay.
+func (b *build) patchLibraries(progress io.Writer) error {
 	roots := b.libraryRoots()
-	var replacements []string
 	for _, l := range libraries {
 		root := roots[l.module]
 		if root == "" || b.fallback != "" && !l.dialer {
@@ -33,18 +44,35 @@ func (b *build) patchLibraries(progress io.Writer) error {
 			fmt.Fprintf(progress, "fencepost: %s is not fully simulated: %v\n", l.module, err)
 			continue
 		}
-		if b.downloaded(root) {
-			if root, err = b.cache.link(root); err != nil {
-				return err
-			}
-			replacements = append(replacements, "-replace="+l.module+"="+root)
+		if root, err = b.editable(l.module, root); err != nil {
+			return err
 		}
 		b.files[filepath.Join(root, l.file)] = text
 	}
-	if len(replacements) == 0 {
-		return nil
+	return nil
+}
+
+// editable returns the folder under which the overlay can change a module.
+func (b *build) editable(module, root string) (_ string, err error) {
+	if b.downloaded(root) {
+		root, err = b.cache.link(root)
+		b.replaced = append(b.replaced, "-replace="+module+"="+root)
 	}
-	return b.replace(replacements)
+	return root, err
+}
+
+// list runs go list with the user's flags that select packages.
+func (b *build) list(arguments ...string) ([]byte, error) {
+	command := []string{"list", "-e"}
+	if mode, given := b.flag("mod"); given { // -mod=mod would add to go.mod
+		command = append(command, "-mod="+strings.Replace(mode, "mod", "readonly", 1))
+	}
+	for _, name := range []string{"tags", "modfile"} {
+		if value, given := b.flag(name); given {
+			command = append(command, "-"+name+"="+value)
+		}
+	}
+	return goOutput(append(command, arguments...)...)
 }
 
 func (b *build) workspace() bool { return b.GOWORK != "" && b.GOWORK != "off" }
@@ -52,10 +80,6 @@ func (b *build) workspace() bool { return b.GOWORK != "" && b.GOWORK != "off" }
 // libraryRoots returns the folders of the libraries, by module. It asks for packages, because that
 // downloads a missing module and also finds a vendored one.
 func (b *build) libraryRoots() map[string]string {
-	list := []string{"list", "-e", "-find", "-f", "{{.Dir}}"}
-	if mode, given := b.flag("mod"); given { // -mod=mod would add the libraries to go.mod
-		list = append(list, "-mod="+strings.Replace(mode, "mod", "readonly", 1))
-	}
 	roots := map[string]string{}
 	for _, l := range libraries {
 		if _, asked := roots[l.module]; asked {
@@ -64,7 +88,7 @@ func (b *build) libraryRoots() map[string]string {
 		// One at a time: go list fails for a module that only a dependency requires, which no test
 		// can then import. Any other failure is for go test to report.
 		name := path.Join(l.module, path.Dir(l.file))
-		out, _ := goOutput(append(list, name)...)
+		out, _ := b.list("-find", "-f", "{{.Dir}}", name)
 		below := filepath.FromSlash(strings.TrimPrefix(name, l.module))
 		roots[l.module] = strings.TrimSuffix(strings.TrimSpace(string(out)), below)
 	}

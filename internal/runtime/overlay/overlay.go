@@ -3,7 +3,8 @@
 //
 // The patch is generated from the installed toolchain, and passed to the go command with -overlay.
 // Neither the toolchain nor the user's module changes. std.go lists the edits, _std holds the code
-// that they call, and package hooks is the interface that the harness sees.
+// that they call, and package hooks is the interface that the harness sees. The command in rewriter
+// makes package variables belong to processes.
 package overlay
 
 import (
@@ -32,7 +33,7 @@ func Fallback() string { return os.Getenv(fallbackVariable) }
 
 // toolchain is what go env reports.
 type toolchain struct {
-	GOROOT, GOVERSION, GOMODCACHE, GOMOD, GOWORK, GOFLAGS, GOEXE string
+	GOROOT, GOVERSION, GOMODCACHE, GOMOD, GOWORK, GOFLAGS, GOHOSTOS, GOHOSTARCH string
 }
 
 // build is a go command in preparation.
@@ -45,13 +46,14 @@ type build struct {
 	env      []string
 	files    map[string]string // of the overlay: contents by path
 	fallback string
+	replaced []string // edits of go.mod, for the downloaded modules that the overlay changes
 }
 
 // Test returns the command "go test ARGUMENTS" with the overlay, for the module in the current
 // folder. If the overlay cannot be used, tests are built without it, and say so. Notices, such as
 // that of a first build, go to progress.
 func Test(ctx context.Context, arguments []string, progress io.Writer) (*exec.Cmd, error) {
-	b, err := prepare(arguments, progress)
+	b, err := prepare(arguments, allPackages, progress)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +63,7 @@ func Test(ctx context.Context, arguments []string, progress io.Writer) (*exec.Cm
 // Compile returns the command "go test -c" for a caller with an overlay of its own. Go takes only
 // one, so Compile adds the runtime's files to replace, which the caller passes with -overlay.
 func Compile(ctx context.Context, replace map[string]string) (*exec.Cmd, error) {
-	b, err := prepare(nil, io.Discard)
+	b, err := prepare(nil, allPackages, io.Discard)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +75,11 @@ func Compile(ctx context.Context, replace map[string]string) (*exec.Cmd, error) 
 // would lose the caller's overlay.
 const NoRebuild = fallbackVariable + "=it was not available when the test was built"
 
-func prepare(arguments []string, progress io.Writer) (*build, error) {
+// allPackages is the go command's pattern for the main module, or those of the workspace.
+const allPackages = "work"
+
+// prepare sets up a build of tests of the packages that match a pattern.
+func prepare(arguments []string, tested string, progress io.Writer) (*build, error) {
 	b := &build{program: "go", files: map[string]string{}}
 	settings, err := goOutput("env", "-json")
 	if err != nil {
@@ -93,13 +99,16 @@ func prepare(arguments []string, progress io.Writer) (*build, error) {
 	if _, own := b.flag("overlay"); own {
 		return b, nil
 	}
-	if err := b.patchLibraries(progress); err != nil {
+	if err := b.patchModules(tested, progress); err != nil {
 		return nil, err
 	}
 	file, created, err := b.cache.overlay(b.files)
 	if created && b.fallback == "" {
 		fmt.Fprintf(progress, "fencepost: compiling %s with the deterministic runtime. "+
 			"The first build can take a few minutes; Go caches it.\n", b.GOVERSION)
+	}
+	if _, own := b.flag("toolexec"); err == nil && !own && b.fallback == "" {
+		err = b.useRewriter()
 	}
 	// Vet would analyze the whole patched standard library again.
 	b.flags = append(b.flags, "-overlay="+file, "-vet=off")
@@ -142,7 +151,7 @@ func (b *build) patchRuntime() (err error) {
 		return err
 	}
 	if b.files = files; root != b.GOROOT {
-		b.program = filepath.Join(root, "bin", "go"+b.GOEXE)
+		b.program = filepath.Join(root, "bin", "go"+b.hostExe())
 		b.env = append(b.env, "GOROOT="+root, "GOTOOLCHAIN=local")
 	}
 	return nil

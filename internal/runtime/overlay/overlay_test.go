@@ -128,7 +128,7 @@ func TestUsersBuildsGetTheOverlay(t *testing.T) {
 
 func TestAProductionBinaryWithTheOverlayRefusesToStart(t *testing.T) {
 	enterApp(t)
-	b, err := prepare(nil, io.Discard)
+	b, err := prepare(nil, ".", io.Discard)
 	must(t, err)
 	command := b.test(t.Context(), []string{"./server"})
 	command.Args[1] = "run"

@@ -45,7 +45,7 @@ func rebuildAndRun() (status int, err error) {
 		return 0, errors.New("the test has no build information")
 	}
 	flags := buildFlags(info.Settings, testing.CoverMode())
-	b, err := prepare(flags, os.Stderr)
+	b, err := prepare(flags, ".", os.Stderr)
 	if err != nil {
 		return 0, err
 	}

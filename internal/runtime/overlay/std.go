@@ -29,7 +29,10 @@ func stdFiles(goroot, goVersion string) (map[string]string, error) {
 	}
 	root := filepath.Join(goroot, "src")
 	shared := strings.Replace(hooks.Source, "package hooks", "package runtime", 1)
-	files := map[string]string{filepath.Join(root, "runtime", "sim_types.go"): shared}
+	files := map[string]string{
+		filepath.Join(root, "runtime", "sim_types.go"):  shared,
+		filepath.Join(root, "sync", "atomic", "sim.go"): preemptibleAtomics(),
+	}
 	for name, edits := range stdEdits(release) {
 		text, err := patch(root, name, edits)
 		if err != nil {
@@ -95,6 +98,7 @@ func stdEdits(release string) map[string][]edit {
 			{`(?s)\nfunc execute\(.*?casgstatus\(gp, _Grunnable, _Grunning\)`,
 				"${0}; if gp.sim.doomed { simDestroy(gp) }", 1},
 			prologue("gdestroy", "simForget(gp)"),
+			{`(?s)(\nfunc doInit1\(.*?\t\t\t)f\(\)`, "${1}simInitStep(f, i == 0)", 1},
 		},
 		"runtime/debug.go": { // pools that are sized by the cores must replay on any machine
 			prologue("GOMAXPROCS", "if SimCurrent() != nil { return 4 }"),
@@ -180,9 +184,14 @@ func stdEdits(release string) map[string][]edit {
 		},
 
 		"os/tempfile.go": {replace("runtime_rand runtime.rand", "runtime_rand runtime.simRealRand")},
-		"os/file.go":     {prologue("(f *File) Write", "if f.simMuted() { return len(b), nil }")},
-		"os/proc.go":     {prologue("Exit", "runtime.SimDie(runtime.SimDeath{Code: code})")},
-		"os/exec.go":     {prologue("Getpid", "if p := runtime.SimCurrent(); p != nil { return p.PID }")},
+		"os/file.go":     {prologue("(f *File) Write", "if f.simCapture(b) { return len(b), nil }")},
+		"os/env.go": {
+			replace("syscall.Getenv(", "simGetenv(").repeated(2), replace("syscall.Setenv(", "simSetenv("),
+			replace("syscall.Unsetenv(", "simUnsetenv("), replace("syscall.Clearenv(", "simClearenv("),
+			replace("syscall.Environ(", "simEnviron("), replace(`"syscall"`, `_ "syscall"`),
+		},
+		"os/proc.go": {prologue("Exit", "runtime.SimDie(runtime.SimDeath{Code: code})")},
+		"os/exec.go": {prologue("Getpid", "if p := runtime.SimCurrent(); p != nil { return p.PID }")},
 		"os/sys.go": {
 			importRuntime, prologue("Hostname", "if p := simrt.SimCurrent(); p != nil { return p.Host, nil }"),
 		},

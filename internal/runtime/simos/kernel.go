@@ -28,6 +28,9 @@ type Config struct {
 	Quiet bool
 	// Panic and Deadlock report findings. Misuse reports code that cannot be simulated.
 	Panic, Deadlock, Misuse func(what string)
+	// NotSimulated reports a limit of the simulation that the run has met. One text is shown for
+	// each key.
+	NotSimulated func(key, text string)
 	// Served returns the transport to a host that is an http.Handler, or nil.
 	Served func(from *Process, host string) http.RoundTripper
 	// Connect dials a backend. It returns nil, nil for an address that is not a backend's.
@@ -60,6 +63,8 @@ type Link interface {
 	Send(point, what string, deliver func(Transit)) error
 	// PartitionedFor is how much longer the process's machine is cut off.
 	PartitionedFor() time.Duration
+	// Print records what a program wrote to its standard output or error.
+	Print(text string)
 	// Exit ends the process, with a failure or with nil. It calls report first, unless the run is
 	// closing. It does not block.
 	Exit(failure error, report func())
@@ -114,7 +119,7 @@ func (k *Kernel) newProcess(host, life int, link Link) *Process {
 	p, pid := &Process{kernel: k, host: host, Link: link}, firstPID+100_000*host+life
 	p.state = hooks.SimProcess{
 		Host: k.hosts[host], PID: pid, Random: rand.NewPCG(k.Seed, uint64(pid)).Uint64(),
-		Locals: map[any]any{}, System: p, Died: p.died,
+		Locals: map[any]any{}, System: p, Died: p.died, WroteShared: p.wroteShared,
 	}
 	return p
 }
@@ -138,12 +143,27 @@ func (unfailing) Send(_, _ string, deliver func(Transit)) error {
 	return nil
 }
 
+func (unfailing) Print(string)                  {}
 func (unfailing) PartitionedFor() time.Duration { return 0 }
 func (unfailing) Exit(_ error, report func())   { report() }
 
 // Concurrent reports whether a process has started a goroutine. k may be nil.
 func (k *Kernel) Concurrent() bool {
 	return k != nil && slices.ContainsFunc(k.processes, func(p *Process) bool { return p.state.Spawned > 0 })
+}
+
+// AtomicHosts lists the hosts whose goroutines could have been switched at an atomic function. k may
+// be nil.
+func (k *Kernel) AtomicHosts() (hosts []string) {
+	if k == nil {
+		return nil
+	}
+	for _, p := range k.processes {
+		if p.state.UsedAtomics && !slices.Contains(hosts, p.state.Host) {
+			hosts = append(hosts, p.state.Host)
+		}
+	}
+	return hosts
 }
 
 // Shutdown reports deadlocks, and kills every process but the services. k may be nil.

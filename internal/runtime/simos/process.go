@@ -27,6 +27,9 @@ type Process struct {
 	terminated int64 // when it first got SIGTERM
 	population int   // of goroutines, at that time
 	mayIdle    bool
+
+	program, booting bool
+	written          []string // shared variables that were reported
 }
 
 // Current returns the process of the calling goroutine, or nil.
@@ -115,16 +118,36 @@ func (p *Process) Panicked(value any) {
 	p.kernel.Panic(fmt.Sprintf("an HTTP handler of %s panics: %v%s", p.state.Host, value, formatStack(callers())))
 }
 
-// Muted is asked before each write to standard output or error. A test's own log is never muted.
-func (p *Process) Muted() bool {
-	return p.kernel.Quiet && !slices.ContainsFunc(callers(), func(pc uintptr) bool {
+// Capture is asked before each write to standard output or error. It reports whether the write is
+// taken care of. A test's own log never is.
+func (p *Process) Capture(text string) bool {
+	if !p.kernel.Quiet && !p.program || slices.ContainsFunc(callers(), func(pc uintptr) bool {
 		return strings.HasPrefix(runtime.FuncForPC(pc).Name(), "testing.")
-	})
+	}) {
+		return false
+	}
+	if p.state.Globals != nil {
+		p.Print(text)
+	}
+	return true
+}
+
+// PreemptAtomics adds atomic functions to the process's preemption points. p may be nil.
+func (p *Process) PreemptAtomics() {
+	if p != nil {
+		p.state.PreemptAtomics = true
+	}
 }
 
 // Terminate delivers SIGTERM, the only simulated signal. p may be nil.
 func (p *Process) Terminate() {
 	if p == nil {
+		return
+	}
+	if p.program && len(p.sigterm) == 0 && !p.state.Halted {
+		p.CheckDeadlock()
+		p.state.Halted = true
+		p.Exit(nil, func() {})
 		return
 	}
 	if p.terminated == 0 {

@@ -1,5 +1,7 @@
 package hooks
 
+import "unsafe"
+
 // The overlay compiles this file into package runtime as well. The types are aliases of unnamed
 // structs, so both copies are identical types, and an overlay of another version is not recognized.
 
@@ -19,6 +21,31 @@ type SimProcess = struct {
 	System any
 	// Died is called on the goroutine that ends the process. It must not block.
 	Died func(SimDeath)
+
+	// Globals holds an isolated process's copies of package variables, and Packages marks the
+	// packages of its program. Isolate sets both.
+	Globals  []unsafe.Pointer
+	Packages []bool
+	// Args and Env replace os.Args and the environment of an isolated process.
+	Args, Env []string
+	// WroteShared is called before a write to a variable of the user's that all processes share.
+	WroteShared func(variable string, pinned bool)
+
+	// PreemptAtomics adds atomic functions and atomic.Pointer to the preemption points. Plans of
+	// earlier releases replay only without them. UsedAtomics says that it would have mattered.
+	PreemptAtomics, UsedAtomics bool
+}
+
+// SimPackage is a package that the rewriter has seen.
+type SimPackage = struct {
+	Path                 string
+	Imports, TestImports string // separated by spaces
+	Limit                string // why its isolation is incomplete, if it is
+	Own                  bool   // it is the user's, not a dependency
+	Always               bool   // every program initializes it
+	Tested               bool   // it has test files
+	Main                 func() // of a main package
+	Steps                []func()
 }
 
 // SimDeath is why a process ended itself. With neither Panic nor Misuse it called os.Exit.
@@ -71,4 +98,8 @@ type SimHooks = struct {
 	Blocked func(p *SimProcess, stacks bool) []SimGoroutine
 	// Outside runs a function outside the bubble, in real time. The simulation waits for it.
 	Outside func(func())
+	// Packages lists the rewritten packages in the order of their initialization.
+	Packages func() []*SimPackage
+	// Isolate gives a process its own variables of the marked packages. It must then run their Steps.
+	Isolate func(p *SimProcess, packages []bool)
 }

@@ -1,13 +1,79 @@
 package os
 
-import "runtime"
+import (
+	"internal/stringslite"
+	"runtime"
+	"slices"
+	"syscall"
+)
 
-// simMuted reports whether a write is output of a simulated process that nobody wants to see.
-func (f *File) simMuted() bool {
+// simBoot initializes this package for an isolated process. The rewriter knows its name.
+func simBoot() { Args = runtime.SimCurrent().Args }
+
+// simCapture reports whether the simulation has taken a process's standard output or error.
+func (f *File) simCapture(data []byte) bool {
 	p := runtime.SimCurrent()
 	if p == nil || f != Stdout && f != Stderr {
 		return false
 	}
-	system, is := p.System.(interface{ Muted() bool })
-	return is && system.Muted()
+	system, is := p.System.(interface{ Capture(text string) bool })
+	return is && system.Capture(string(data))
+}
+
+// simEnv returns the environment of an isolated process, or nil.
+func simEnv() *[]string {
+	if p := runtime.SimCurrent(); p != nil && p.Globals != nil {
+		return &p.Env
+	}
+	return nil
+}
+
+func simGetenv(key string) (string, bool) {
+	env := simEnv()
+	if env == nil {
+		return syscall.Getenv(key)
+	}
+	for _, entry := range slices.Backward(*env) {
+		if name, value, _ := stringslite.Cut(entry, "="); name == key {
+			return value, true
+		}
+	}
+	return "", false
+}
+
+func simSetenv(key, value string) error {
+	env := simEnv()
+	if env == nil {
+		return syscall.Setenv(key, value)
+	}
+	if key == "" || stringslite.IndexByte(key, '=') >= 0 || stringslite.IndexByte(key+value, 0) >= 0 {
+		return syscall.EINVAL
+	}
+	simUnsetenv(key)
+	*env = append(*env, key+"="+value)
+	return nil
+}
+
+func simUnsetenv(key string) error {
+	env := simEnv()
+	if env == nil {
+		return syscall.Unsetenv(key)
+	}
+	*env = slices.DeleteFunc(*env, func(entry string) bool { return stringslite.HasPrefix(entry, key+"=") })
+	return nil
+}
+
+func simClearenv() {
+	if env := simEnv(); env != nil {
+		*env = nil
+		return
+	}
+	syscall.Clearenv()
+}
+
+func simEnviron() []string {
+	if env := simEnv(); env != nil {
+		return slices.Clone(*env)
+	}
+	return syscall.Environ()
 }

@@ -50,6 +50,7 @@ func (*Frames) SimHooks() *SimHooks {
 	*h = SimHooks{
 		Begin: simBegin, End: simEnd, Enter: SimEnter, Current: SimCurrent, Kill: simKill,
 		Blocked: simBlocked, Outside: simOutside,
+		Packages: func() []*SimPackage { return simPackages }, Isolate: simIsolate,
 	}
 	return h
 }
@@ -223,9 +224,9 @@ func simYield() {
 
 // simGosched lets time pass in a loop that polls: it may be waiting for a timer or a reply.
 func simGosched() {
-	const mostSpins, pause = 100, 10e6
+	const maxSpins, pause = 100, 10e6
 	gp := getg()
-	if gp.sim.spins++; gp.sim.spins > mostSpins && gp.sim.process != nil {
+	if gp.sim.spins++; gp.sim.spins > maxSpins && gp.sim.process != nil {
 		timeSleep(pause)
 		return
 	}
@@ -242,9 +243,12 @@ func SimPreempt(pc uintptr) {
 		return
 	}
 	w := simOf(gp)
-	if w == nil || w.queue == 0 {
-		return
+	if w != nil && w.queue != 0 && w.isPreemptible(pc) && w.turn.next()%2 == 0 {
+		simYield()
 	}
+}
+
+func (w *simWorld) isPreemptible(pc uintptr) bool {
 	slot := &simSites[pc%uintptr(len(simSites))]
 	site := slot.Load()
 	if site>>1 != uint64(pc) {
@@ -253,7 +257,16 @@ func SimPreempt(pc uintptr) {
 		}
 		slot.Store(site)
 	}
-	if site&1 == 1 && w.turn.next()%2 == 0 {
-		simYield()
+	return site&1 == 1
+}
+
+// SimPreemptAtomic is SimPreempt for the operations that only some plans preempt.
+func SimPreemptAtomic(pc uintptr) {
+	switch p := getg().sim.process; {
+	case p == nil:
+	case p.PreemptAtomics:
+		SimPreempt(pc)
+	case !p.UsedAtomics && p.Spawned > 0 && SimOn():
+		p.UsedAtomics = simOf(getg()).isPreemptible(pc)
 	}
 }

@@ -1,0 +1,129 @@
+package simtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/sim"
+)
+
+// Program is an unmodified Go program for [World.Exec]. Set either Main or Package.
+type Program struct {
+	// Main is the program's main function, if the test can name it.
+	Main func()
+	// Package is the import path of a main package. Write it as a string literal in a test file of
+	// this package: the build finds it there, and links the program into the test. For a program of
+	// another module, run "go get -tool" with that path first.
+	Package string
+	// Args are the command-line arguments, without the program's name.
+	Args []string
+	// Env is the environment, as KEY=VALUE. Nothing is inherited from the test. In a value, and in
+	// Args, [MongoURI] stands for the address of the world's MongoDB.
+	Env []string
+}
+
+// MongoURI is replaced in Program.Args and Program.Env by the process's connection string, which
+// [Process.URI] returns.
+const MongoURI = "mongodb://simtest.invalid"
+
+// Exec adds a process that runs a whole program. Each incarnation starts as a real one does, with
+// its own package variables, init functions, flags, environment and default logger. That holds for
+// the program's dependencies too. Variables of test files stay shared, and checks see none of a
+// process's variables.
+//
+// The process ends when main returns or calls os.Exit. After a crash, a panic or an exit status
+// other than 0, it restarts. What it prints appears in the timeline. A run waits for main to
+// return, so a world of servers should say when it is done, with [World.Until].
+//
+// Exec needs the deterministic runtime; see [Main].
+func (w *World) Exec(name string, program Program) {
+	image, err := program.image()
+	if err != nil {
+		w.refuse(fmt.Errorf("World.Exec(%q): %w", name, err))
+	}
+	main := program.Main
+	if main == nil {
+		main = image.Main
+	}
+	w.ordinary = true
+	w.World.Go(name, func(_ context.Context, p *sim.Process) error {
+		expand := func(list ...string) []string {
+			list = slices.Clone(list)
+			for i, text := range list {
+				if strings.Contains(text, MongoURI) {
+					list[i] = strings.ReplaceAll(text, MongoURI, w.clients.URI(p))
+				}
+			}
+			return list
+		}
+		args := append([]string{commandName(image.Path)}, expand(program.Args...)...)
+		simos.Current().Exec(image, args, append([]string{"HOSTNAME=" + name}, expand(program.Env...)...))
+		main()
+		return nil
+	})
+}
+
+func (p Program) image() (*simos.Image, error) {
+	if i := slices.IndexFunc(p.Env, func(entry string) bool { return strings.Index(entry, "=") < 1 }); i >= 0 {
+		return nil, fmt.Errorf("Program.Env[%d] is not of the form KEY=VALUE", i) // it may be a secret
+	}
+	if (p.Main == nil) == (p.Package == "") {
+		return nil, errors.New("set exactly one of Program.Main and Program.Package")
+	}
+	if err := needRewriter(); err != nil {
+		return nil, err
+	}
+	if p.Main != nil {
+		return simos.ImageOf(p.Main)
+	}
+	image, err := simos.LoadImage(p.Package, false)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("%w. Program.Package must be the full import path of a main package that \"go list\" finds, "+
+			"written as one string literal in a test file of this package. "+
+			"For another module's program, run: go get -tool %s", err, p.Package)
+	case image.Main == nil:
+		return nil, fmt.Errorf("%s is not a main package; give a function of it as Program.Main", p.Package)
+	}
+	return image, nil
+}
+
+func needRewriter() error {
+	switch {
+	case !simos.Available():
+		return errors.New("isolated processes need the deterministic runtime: " + missingRuntime())
+	case !simos.Rewritten():
+		return errors.New("isolated processes cannot be combined with the build flag -toolexec")
+	}
+	return nil
+}
+
+var majorVersion = regexp.MustCompile(`/v\d+$`)
+
+// commandName is what go build would call the executable.
+func commandName(importPath string) string {
+	return path.Base(majorVersion.ReplaceAllString(strings.TrimSuffix(importPath, "_test"), ""))
+}
+
+// isolated wraps the main function of World.Go for Options.Isolate.
+func (w *World) isolated(main func(context.Context, *Process) error) func(context.Context, *Process) error {
+	if err := needRewriter(); err != nil {
+		w.refuse(fmt.Errorf("Options.Isolate: %w", err))
+	}
+	image, err := simos.ImageOf(main)
+	if err != nil {
+		w.refuse(fmt.Errorf("Options.Isolate: %w", err))
+	}
+	env := os.Environ()
+	return func(ctx context.Context, p *Process) error {
+		simos.Current().Boot(image, []string{commandName(image.Path)}, env)
+		return main(ctx, p)
+	}
+}
