@@ -19,7 +19,7 @@ const Restart faults.Kind = "restart"
 // supportedKinds can be injected into real processes.
 var supportedKinds = []faults.Kind{
 	faults.Crash, faults.Freeze, faults.Stall, faults.LoseCall, faults.LoseReply, faults.Partition,
-	faults.Late, faults.Conflict, faults.Failover, Restart,
+	faults.LateCommand, faults.Conflict, faults.Failover, Restart,
 }
 
 // faultQueue holds the faults of a run.
@@ -138,7 +138,7 @@ func (l *incarnation) inject(fault faults.Fault, task int, hangUp func()) outcom
 		l.partition(fault.Span)
 		r.tasks.Go(func() { r.holdFault(fault.Span, func() {}) })
 		return lost
-	case faults.Late:
+	case faults.LateCommand:
 		hangUp()
 		r.holdFault(fault.Span, func() {})
 		return abandoned

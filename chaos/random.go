@@ -26,7 +26,7 @@ var defaultMix = faultMix{
 	{faults.LoseCall, 3, 0, 0},
 	{faults.LoseReply, 4, 0, 0},
 	{faults.Partition, 3, 100 * time.Millisecond, 4 * time.Second},
-	{faults.Late, 2, 10 * time.Millisecond, time.Second},
+	{faults.LateCommand, 2, 10 * time.Millisecond, time.Second},
 	{faults.Conflict, 1, 0, 0},
 	{faults.Failover, 1, time.Second, 2 * time.Second},
 	{Restart, 2, 0, 0},
@@ -95,7 +95,7 @@ func injectionPoints(kind faults.Kind) (points []string) {
 		}
 	}
 	switch kind {
-	case faults.Conflict, faults.Late:
+	case faults.Conflict, faults.LateCommand:
 		return points // these apply only to database commands
 	case faults.LoseCall, faults.LoseReply:
 		return append(points, protocol.Effect)

@@ -102,7 +102,7 @@ func TestOpenValidatesAShardedCluster(t *testing.T) {
 func TestRouterClockSkewBreaksLeases(t *testing.T) {
 	load := scenarios.Workload{Replicas: 2, Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: time.Minute}}}}
 	run, err := load.Run(faults.Plan{Faults: []faults.Fault{{
-		Kind: faults.Router, Process: "worker-2", Point: string(protocol.DiscoveryScan), Position: faults.Before,
+		Kind: faults.RouterClock, Process: "worker-2", Point: string(protocol.DiscoveryScan), Position: faults.Before,
 		Occurrence: 1, Span: 40 * time.Second,
 	}}}, 1, scenarios.Bug{})
 	if err != nil {

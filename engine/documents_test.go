@@ -25,7 +25,7 @@ import (
 // topic names begin with "$", which the database must not read as a field path.
 func TestStoredDocumentsMatchGolden(t *testing.T) {
 	late := faults.Fault{
-		Kind: faults.Gap, Process: "process", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1,
+		Kind: faults.VisibilityGap, Process: "process", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1,
 		Span: 20 * time.Second,
 	}
 	w, err := sim.New(sim.Config{Limit: 10 * time.Minute, Plan: faults.Plan{Faults: []faults.Fault{late}}})

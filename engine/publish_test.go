@@ -90,7 +90,7 @@ func TestPublishAllStoresOnceAndKeepsOrder(t *testing.T) {
 		return []faults.Fault{{Kind: kind, Process: "process", Point: string(protocol.Publish), Position: position, Occurrence: occurrence}}
 	}
 	slow := []faults.Fault{{
-		Kind: faults.Gap, Process: "process", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1,
+		Kind: faults.VisibilityGap, Process: "process", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1,
 		Span: 20 * time.Second,
 	}}
 	for name, faulty := range map[string][]faults.Fault{

@@ -301,7 +301,7 @@ func wantNoData(t *testing.T) func(store.Point, []bson.D) {
 // Events are published, restamped, marked and expired. Only the inserts may notify.
 func TestChangeStreamCarriesOnlyNewEvents(t *testing.T) {
 	slow := faults.Fault{
-		Kind: faults.Gap, Process: "process", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1,
+		Kind: faults.VisibilityGap, Process: "process", Point: string(protocol.Publish), Position: faults.Before, Occurrence: 1,
 		Span: 20 * time.Second,
 	}
 	w, err := sim.New(sim.Config{Limit: 20 * time.Minute, Plan: faults.Plan{Faults: []faults.Fault{slow}}})

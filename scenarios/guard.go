@@ -97,7 +97,7 @@ func (r replica) redisGuard(ctx context.Context, p *sim.Process) (guardFunc, err
 	guard, err := idempotency.Init(ctx, idempotency.Config{
 		Store: store, Host: p.Host(), Lease: r.GuardLease, OnError: p.Report,
 		DisableSweeper: r.SweepEvery == 0,
-		Sweeper:        idempotency.SweeperConfig{Interval: r.SweepEvery, IntervalJitterRatio: idempotency.Exact},
+		Sweeper:        idempotency.SweeperConfig{Interval: r.SweepEvery, IntervalJitterRatio: idempotency.NoJitter},
 	})
 	if err != nil {
 		return nil, err
@@ -112,7 +112,7 @@ func (r replica) redisGuard(ctx context.Context, p *sim.Process) (guardFunc, err
 }
 
 func (r replica) postgresGuard(ctx context.Context, p *sim.Process) (guardFunc, error) {
-	consumer, err := durable.Over(p.Postgres(), durable.Options{Host: p.Host(), OnError: p.Report})
+	consumer, err := durable.NewConsumer(p.Postgres(), durable.Options{Host: p.Host(), OnError: p.Report})
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ func (w *World) hasPendingFaults() bool {
 }
 
 // callFaults change how a server handles a call. They do not fire at other injection points.
-var callFaults = []faults.Kind{faults.Conflict, faults.Gap, faults.Late, faults.Torn, faults.Apart, faults.Stale, faults.PartialBatch}
+var callFaults = []faults.Kind{faults.Conflict, faults.VisibilityGap, faults.LateCommand, faults.TornFind, faults.TornUpsert, faults.Stale, faults.PartialBatch}
 
 // inject applies the due faults of this position; of callFaults, only those allowed.
 // It reports whether the in-flight message is lost. If the process is killed it does not return.
@@ -66,15 +66,15 @@ func (w *World) applyFault(t *task, fault faults.Fault) (lost bool) {
 		w.refuse(fault.Point, fault.Span)
 	case faults.Conflict:
 		t.conflict = true // applied by exchange
-	case faults.Expire:
+	case faults.TTLPass:
 		w.ExpireNow()
 	case faults.Delete:
 		w.deleteEvents()
-	case faults.Resign:
+	case faults.DeleteSubscriptions:
 		w.deleteSubscriptions()
 	case faults.DropIndex:
 		w.dropIndexes()
-	case faults.KeepOn:
+	case faults.TTLPause:
 		w.ttlPauses++
 		w.holdWhileAlive(fault.Span, func() { w.ttlPauses-- })
 	case faults.Partition:
@@ -87,23 +87,23 @@ func (w *World) applyFault(t *task, fault faults.Fault) (lost bool) {
 		t.process.instance.os.PreemptAtomics()
 	case faults.Drift:
 		t.process.clock.drift(w.now, fault.Span)
-	case faults.Router:
+	case faults.RouterClock:
 		t.process.clock.routerSkew = fault.Span
 	case faults.ClusterTimeJump:
 		w.model.Gossip(bson.Timestamp{T: uint32(w.ServerNow().Add(fault.Span).Unix())})
-	case faults.Gap:
+	case faults.VisibilityGap:
 		t.gap = fault.Span // applied by exchange
-	case faults.Torn:
+	case faults.TornFind:
 		t.tornPause = fault.Span // applied when the find runs
 	case faults.PartialBatch:
 		t.batchLimit = max(1, fault.Count) // applied when the batch runs
 	case faults.SlowDatabase:
 		t.process.latency, t.process.slowUntil = fault.Span, w.now+faults.SlowSpans*fault.Span
-	case faults.Apart:
+	case faults.TornUpsert:
 		t.upsertPause = fault.Span // applied when the upsert runs
 	case faults.Stale:
 		t.readLag = fault.Span // applied when the read runs
-	case faults.Late:
+	case faults.LateCommand:
 		t.lateBy = fault.Span // applied by exchange
 	case faults.Failover:
 		w.failOver(fault.Span)

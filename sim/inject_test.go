@@ -28,8 +28,8 @@ func TestCallFaultsFireOnlyOnCalls(t *testing.T) {
 		{faults.Conflict, 0, protocol.HandlerStart, false},
 		{faults.Conflict, 0, protocol.Effect, false},
 		{faults.Conflict, 0, string(protocol.AttemptSucceed), true},
-		{faults.Gap, time.Second, protocol.HandlerEnd, false},
-		{faults.Gap, time.Second, string(protocol.Publish), true},
+		{faults.VisibilityGap, time.Second, protocol.HandlerEnd, false},
+		{faults.VisibilityGap, time.Second, string(protocol.Publish), true},
 	} {
 		plan := faults.Plan{Faults: []faults.Fault{fault(row.kind, faults.Before, row.point, row.span)}}
 		w, err := sim.New(sim.Config{Limit: time.Minute, Plan: plan})
@@ -101,7 +101,7 @@ func TestTornFindIsNotASnapshot(t *testing.T) {
 	for _, span := range []time.Duration{0, 2 * time.Second} {
 		plan, want := faults.Plan{}, "abc"
 		if span > 0 {
-			plan.Faults, want = []faults.Fault{fault(faults.Torn, faults.Before, string(protocol.HistoryFind), span)}, "abcd"
+			plan.Faults, want = []faults.Fault{fault(faults.TornFind, faults.Before, string(protocol.HistoryFind), span)}, "abcd"
 		}
 		w, err := sim.New(sim.Config{Plan: plan})
 		if err != nil {
@@ -146,7 +146,7 @@ func TestTornFindIsNotASnapshot(t *testing.T) {
 // does not support that fault.
 func TestFaultOfLostCallDoesNotLeakToNextCall(t *testing.T) {
 	publish := string(protocol.Publish)
-	plan := faults.Plan{Faults: []faults.Fault{fault(faults.Gap, faults.Before, publish, time.Second)}}
+	plan := faults.Plan{Faults: []faults.Fault{fault(faults.VisibilityGap, faults.Before, publish, time.Second)}}
 	for n := range 3 { // once per send attempt
 		lost := fault(faults.LoseCall, faults.Before, publish, 0)
 		lost.Occurrence = n + 1

@@ -23,9 +23,9 @@ func TestFaultsOfTheTTLMonitor(t *testing.T) {
 		gone   time.Duration
 	}{
 		"none":     {nil, time.Minute},
-		"ttl-pass": {planOf(faults.Expire, 0), 40 * time.Second},
+		"ttl-pass": {planOf(faults.TTLPass, 0), 40 * time.Second},
 		// the pause ends at 3 min 10 s
-		"ttl-pause": {planOf(faults.KeepOn, 150*time.Second), 4 * time.Minute},
+		"ttl-pause": {planOf(faults.TTLPause, 150*time.Second), 4 * time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, err := sim.New(sim.Config{Limit: 5 * time.Minute, Plan: faults.Plan{Faults: row.faults}})

@@ -26,7 +26,7 @@ var faultsAtEachStep = []faults.Fault{
 	{Kind: faults.Crash, Position: faults.Unanswered, Span: 2 * time.Second},
 	{Kind: faults.Crash, Position: faults.After, Span: 2 * time.Second},
 	{Kind: faults.LoseReply, Position: faults.Unanswered},
-	{Kind: faults.Late, Position: faults.Before, Span: 10 * time.Second},
+	{Kind: faults.LateCommand, Position: faults.Before, Span: 10 * time.Second},
 	{Kind: faults.Freeze, Position: faults.Before, Span: 10 * time.Second},
 	{Kind: faults.Rollback, Position: faults.Before, Span: 2 * time.Second},
 }
@@ -158,7 +158,7 @@ func TestEachSafeguardHasAMutantThatIsKilled(t *testing.T) {
 		in := all[slices.IndexFunc(all, func(in incident) bool { return in.name == m.incident })]
 		in.mutate = m.mutate
 		kills := func(fault faults.Fault) bool {
-			if fault.Kind != faults.Late && fault.Kind != faults.Freeze {
+			if fault.Kind != faults.LateCommand && fault.Kind != faults.Freeze {
 				return false
 			}
 			_, problems := in.run(0, fault)

@@ -157,7 +157,7 @@ var ofGuards = []Mutant{
 	},
 	{
 		Name: "late-guard-kept", What: "an unanswered claim is released only once, before it arrives", Caught: "U4",
-		Workload: shortEngineLease(), Faults: faultAt(faults.Late, faults.Before, "redis.claim", 700*time.Millisecond),
+		Workload: shortEngineLease(), Faults: faultAt(faults.LateCommand, faults.Before, "redis.claim", 700*time.Millisecond),
 		Source:  []Rewrite{{`over = x.age()+d.pause > lasting`, `over = lasting > 0`}},
 		Package: "engine/idempotency",
 	},
