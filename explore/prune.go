@@ -40,7 +40,7 @@ type continuation struct {
 type prunedRun struct {
 	plan       faults.Plan
 	state      digest.Sum
-	after      int // how many failures of its unit precede it
+	after      int // index in Unit.failures at which its own failures belong
 	extraSteps int // steps of the run after the state
 }
 

@@ -24,7 +24,7 @@ func RequestDigest(parts ...[]byte) Key {
 }
 
 // ComputeKey returns the hexadecimal SHA-256 of the concatenated parts. It exists to share keys
-// with other idempotency libraries that derive them this way (the D163 contract).
+// with other idempotency libraries that derive them this way.
 //
 // Never use it for requests: "/a"+"dmin" and "/admin" collide. Use [RequestDigest].
 func ComputeKey(parts ...string) string {

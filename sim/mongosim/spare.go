@@ -12,7 +12,7 @@ type spareCopy struct {
 	position int
 }
 
-// maxSpares bounds the memory. Beyond so many concurrent transactions, each makes a new copy.
+// maxSpares bounds the memory. Concurrent transactions beyond this number each make a new copy.
 const maxSpares = 16
 
 // keepCopies undoes an ended transaction's writes in its copies, and keeps those for reuse.

@@ -42,8 +42,8 @@ type Event struct {
 	Whole     bool // Data and Headers were read
 	CreatedAt bson.DateTime
 	Sequence  bson.Timestamp // its stamp when it was read
-	First     bson.Timestamp // its first stamp, if Sequence is another
-	Restamped bson.Timestamp // the stamp that this process has given it since
+	First     bson.Timestamp // its original stamp, if it was restamped before the read
+	Restamped bson.Timestamp // its new stamp, if this process restamped it after the read
 	Marked    bool
 
 	moved bool // found by its order key; a later scan will reach its position

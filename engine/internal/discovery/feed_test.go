@@ -143,8 +143,8 @@ func TestWhenDiscoveryLooksBack(t *testing.T) {
 	}
 }
 
-// TestWhatLiesBehindAFullBatchIsLookedAtSoon has looks that began at second 10, by a process that
-// has heard of the event of another second.
+// The scan began with the frontier at second 10. Since then, the process has seen an event of the
+// given second.
 func TestWhatLiesBehindAFullBatchIsLookedAtSoon(t *testing.T) {
 	for _, c := range []struct {
 		heard int

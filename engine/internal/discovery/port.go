@@ -39,7 +39,7 @@ type Port interface {
 	// Advance stores the cursor and releases the lease, fenced by it.
 	Advance(to Position) error
 	Release() error
-	// SwapCursor stores the cursor if it is still at from and nobody has the lease. It revokes an
+	// SwapCursor stores the cursor if it is still at from and the lease is free. It revokes an
 	// expired lease, and returns the stored cursor.
 	SwapCursor(from, to Position) (Position, error)
 	// CursorWanted reports whether something else in the process waits for the cursor.

@@ -101,7 +101,7 @@ type replica struct {
 	dead  bool
 }
 
-// call injects the planned fault into a command of so many parts.
+// call runs a command that has the given number of parts, and injects the planned fault.
 func (r *replica) call(parts int, apply func(part int)) (err error) {
 	if r.dead {
 		return errInjected

@@ -37,12 +37,12 @@ type execution struct {
 	signal     host.Signal
 }
 
-// result is what became of a handler.
+// result is the outcome of a handler call.
 type result struct {
 	started      bool
-	unsubscribed bool               // why it was not started
+	unsubscribed bool               // not started, because the topic was unsubscribed
 	failure      *lifecycle.Failure // nil for success
-	cancelled    bool               // for a lost lease, before it returned
+	cancelled    bool               // the lease was lost before the handler returned
 }
 
 func (r result) message() string {

@@ -174,8 +174,9 @@ func (e *Executor) leaseAll(topic *subscription.Topic, owner string, attempts []
 	return claimed, nil
 }
 
-// releaseBatch releases a batch that may hold up to so many attempts. The server may be in the
-// middle of the claim, so it keeps trying until all are released or the claim can no longer arrive.
+// releaseBatch releases a batch in which at most outstanding attempts are leased. The server may be
+// in the middle of the claim, so it retries until all are released or the claim can no longer
+// arrive.
 func (e *Executor) releaseBatch(attempts []lifecycle.Attempt, token string, outstanding int) {
 	release := func(ctx context.Context) (all bool, err error) {
 		reply, err := e.Run(ctx, e.Commands.ReleaseBatch(attempts, token))

@@ -30,7 +30,7 @@ type Lease struct {
 func Deadline(sent, span time.Duration) time.Duration { return sent + span - span/10 }
 
 const (
-	// discoverySpan is short, because nobody discovers for that long when the holder dies.
+	// discoverySpan is short, because discovery stalls for that long when the holder dies.
 	discoverySpan = 2 * time.Second
 	// writesPerLease is how many writes a discovery lease lasts on a slow database.
 	writesPerLease = 4

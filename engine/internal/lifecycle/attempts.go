@@ -31,7 +31,7 @@ func (c *Commands) RepairFirstAttempt(id string, delivery Delivery) store.Comman
 }
 
 // CreateRetry inserts the attempt after a failed one. The delay counts from the failure, so the due
-// date is the same whoever creates it, and however late.
+// date does not depend on which process creates the retry, or when.
 func (c *Commands) CreateRetry(id string, delivery Delivery, failed Attempt, delay time.Duration) store.Command {
 	delivery.RetriedAfter = max(delivery.RetriedAfter, failed.RetriedAfter) // it was read earlier
 	return store.Command{

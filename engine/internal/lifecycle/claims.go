@@ -43,8 +43,8 @@ func (c *Commands) leaseFields(claim Claim) bson.D {
 	}
 }
 
-// leaseEndWithin keeps an attempt's lease from outlasting the ordering lease. Whoever takes that
-// over must find no live attempt in the topic, even if the head is another event by then.
+// leaseEndWithin keeps an attempt's lease from outlasting the ordering lease. The next holder of
+// that lease must find no live attempt in the topic, even if another event is first by then.
 func (c *Commands) leaseEndWithin(orderEnds bson.DateTime) bson.D {
 	if orderEnds == 0 {
 		return c.leaseEnd
@@ -92,7 +92,7 @@ func (c *Commands) ClaimPrefetched(attempt Attempt, claim Claim) store.Command {
 }
 
 // HandOff records a success and then claims the next attempt, in one ordered command. The finished
-// attempt must be leased until the deadline at least. Nobody can reap it before, so a delayed
+// attempt must be leased until the deadline at least. It cannot be reaped before then, so a delayed
 // command cannot claim past a failed attempt.
 func (c *Commands) HandOff(finished Held, next Attempt, claim Claim, deadline bson.DateTime) store.Command {
 	filter, pipeline := c.claim(claim, is("_id", next.ID), is("$and", bson.A{bson.D{is("$expr", before(deadline))}}))

@@ -94,7 +94,7 @@ func (c *Commands) AcquireLease(l *TopicLease, subscription, token string, span 
 }
 
 // RenewLease extends a lease, and returns the subscription. An expired lease can be renewed too:
-// whoever takes it over, or swaps the cursor, removes its token.
+// that is safe, because a takeover or a cursor swap removes its token.
 func (c *Commands) RenewLease(l *TopicLease, subscription, token string, span time.Duration) store.Command {
 	return store.Command{
 		Point: l.renew, Kind: store.FindAndModify, Collection: c.Subscriptions,

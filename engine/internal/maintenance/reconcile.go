@@ -102,7 +102,7 @@ func (m *Maintenance) reconcile(ctx context.Context, page []lifecycle.Delivery) 
 	}
 }
 
-// repairQueued takes as many from the queue as a pass takes from the round.
+// repairQueued repairs deliveries from the repair queue, at most pagesPerPass pages of them.
 func (m *Maintenance) repairQueued(ctx context.Context) (found findings, err error) {
 	ids := m.repairQueue[:min(len(m.repairQueue), pagesPerPass*m.ReconcileBatch)]
 	if len(ids) == 0 {

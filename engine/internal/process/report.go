@@ -41,7 +41,7 @@ func (p *Process) Supervise(iteration func() error) (err error) {
 // MinPause is the shortest wait between iterations of a loop that could otherwise spin.
 const MinPause = 10 * time.Millisecond
 
-// BackOff waits after so many consecutive failures: exponentially, up to the poll interval.
+// BackOff waits exponentially longer with each consecutive failure, up to the poll interval.
 func (p *Process) BackOff(failures int) {
 	first := max(MinPause, p.PollInterval/64)
 	_ = p.Host.Sleep(p.UntilClosing, min(p.PollInterval, first<<min(failures-1, 6)))

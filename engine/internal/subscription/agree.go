@@ -65,8 +65,9 @@ func (r *Registry) findOrCreate(ctx context.Context, topic string, wanted lifecy
 	return lifecycle.DecodeSubscription(stored), err
 }
 
-// refuseNewerPulse prevents a silent loss. The cursor of Pulse 4.5 or later has passed these
-// events, and this engine does not know the statuses of their deliveries.
+// refuseNewerPulse fails if Pulse 4.5 or later (the TypeScript library that shares these
+// collections) has left unfinished deliveries. They would be lost silently: the cursor has passed
+// their events, and this engine does not know their statuses.
 func (r *Registry) refuseNewerPulse(ctx context.Context, topic string) error {
 	unfinished, err := r.FindOne(ctx, r.Commands.NewerPulseDeliveries(topic))
 	if err != nil || unfinished == nil {

@@ -20,7 +20,7 @@ type Registry struct {
 	OnRestored func()
 
 	Topics []*Topic         // in the order of their first subscription
-	Filter lifecycle.Topics // matches those that are subscribed
+	Filter lifecycle.Topics // matches the subscribed topics
 
 	// Loops that shared a rotation could fall into step, and always begin with the same topic.
 	WorkerRotation, PollerRotation Rotation

@@ -38,22 +38,23 @@ type Topic struct {
 	Timers Timers
 
 	subscribing bool
-	skipped     []lifecycle.Position // of Subscription.Skipped, which the cursors have not passed
-	nextCheck   time.Duration        // of whether the subscription still exists
+	skipped     []lifecycle.Position // from Subscription.Skipped; the cursors have not passed them
+	nextCheck   time.Duration        // when to check that the subscription still exists
 }
 
-// Hints save commands or latency. A wrong one costs only that.
+// Hints save commands or latency; a wrong hint never affects correctness. The head of an ordered
+// topic is its oldest pending delivery.
 type Hints struct {
 	Wakeups    int  // how often the topic may have got work
 	EmptyAt    int  // the wake-up version at which the last claim found nothing, or zero
-	EmptyUntil int  // the count of claims up to which the topic is then skipped
+	EmptyUntil int  // the topic is skipped until the process has made this many claims
 	PassedOver bool // a worker found no free slot
 	HasHead    bool // this process has created an attempt that may be the ordered topic's head
-	HasMore    bool // another head may follow the current one
+	HasMore    bool // more deliveries may be pending behind the head
 
 	QuietSince    bson.Timestamp // the topic had no event between its cursor and this stamp
-	QuietUntil    time.Duration  // until when it is only probed
-	LegacyScanned bool           // since Subscribe
+	QuietUntil    time.Duration  // the topic is only probed until this time
+	LegacyScanned bool           // legacy events were scanned since Subscribe
 	LegacyBlocked bool           // a legacy scan found the discovery lease taken
 }
 

@@ -87,8 +87,8 @@ func (w *Workers) speculate() {
 // Interrupt makes all idle workers return from Take.
 func (w *Workers) Interrupt() { w.signal.Broadcast() }
 
-// Claimable wakes workers for so many attempts. In an ordered topic only the head can be claimed,
-// and its worker continues with the next.
+// Claimable wakes workers for the given number of attempts. In an ordered topic only the head can
+// be claimed, and its worker continues with the next.
 func (w *Workers) Claimable(topic *subscription.Topic, attempts int) {
 	if attempts == 0 {
 		return
@@ -109,7 +109,7 @@ func (w *Workers) Claimable(topic *subscription.Topic, attempts int) {
 	}
 }
 
-// AtLeast makes sure that so many workers will claim.
+// AtLeast ensures that at least the given number of workers will try to claim.
 func (w *Workers) AtLeast(topic *subscription.Topic, workers int) {
 	w.Claimable(topic, max(0, workers-len(w.known)))
 }
@@ -197,8 +197,8 @@ func (w *Workers) CountClaim() { w.claims++ }
 // Version changes whenever the topic may have got work. It is never zero.
 func (w *Workers) Version(topic *subscription.Topic) int { return 1 + w.anyTopic + topic.Hints.Wakeups }
 
-// MarkEmpty records that a claim which began at the version found nothing, in one of so many
-// topics.
+// MarkEmpty records that a claim which began at the given version found nothing. The topic is then
+// skipped for a number of claims proportional to the number of topics.
 func (w *Workers) MarkEmpty(topic *subscription.Topic, version, topics int) {
 	topic.Hints.EmptyAt, topic.Hints.EmptyUntil = version, w.claims+emptyRounds*topics
 }
