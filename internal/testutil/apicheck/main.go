@@ -81,19 +81,11 @@ func check(release, source string, current []*types.Package) error {
 		return err
 	}
 	accepted := strings.FieldsFunc(string(list), func(r rune) bool { return r == '\n' })
-	report := apidiff.ModuleChanges(
-		&apidiff.Module{Path: module, Packages: released},
-		&apidiff.Module{Path: module, Packages: current})
-	moved, members := movedTypes(released, current)
-	var broken []string
+	broken := incompatible(released, current)
 	var problems []error
-	for _, change := range slices.Concat(report.Changes, members) {
-		if change.Compatible || moved.explain(change) {
-			continue
-		}
-		broken = append(broken, change.Message)
-		if !slices.Contains(accepted, change.Message) {
-			problems = append(problems, fmt.Errorf("%s: incompatible: %s", release, change.Message))
+	for _, message := range broken {
+		if !slices.Contains(accepted, message) {
+			problems = append(problems, fmt.Errorf("%s: incompatible: %s", release, message))
 		}
 	}
 	for _, line := range accepted {
@@ -104,4 +96,19 @@ func check(release, source string, current []*types.Package) error {
 	fmt.Printf("%s: %d packages, %d incompatible changes, %d accepted\n",
 		release, len(released), len(broken), len(accepted))
 	return errors.Join(problems...)
+}
+
+// incompatible lists the changes that can break a program.
+func incompatible(released, current []*types.Package) (messages []string) {
+	report := apidiff.ModuleChanges(
+		&apidiff.Module{Path: module, Packages: released},
+		&apidiff.Module{Path: module, Packages: current})
+	moved, members := movedTypes(released, current)
+	internal := followInternal(released, current, moved)
+	for _, change := range slices.Concat(report.Changes, members, internal) {
+		if !change.Compatible && !moved.explain(change) {
+			messages = append(messages, change.Message)
+		}
+	}
+	return messages
 }

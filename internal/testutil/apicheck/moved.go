@@ -12,7 +12,7 @@ import (
 	"golang.org/x/exp/apidiff"
 )
 
-// moves maps the old and the new qualified name of each moved type to its bare name.
+// moves maps the old and the new qualified name of each moved type to one name for both.
 type moves map[string]string
 
 // movedTypes also returns the changes to the fields and methods of those types.

@@ -5,30 +5,33 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
-	"slices"
+	"strings"
 	"testing"
-
-	"golang.org/x/exp/apidiff"
 )
 
-// build type-checks the packages a and b.
-func build(t *testing.T, a, b string) *apidiff.Module {
+// build type-checks the package a, which imports the package b from folder. It returns the public
+// ones.
+func build(t *testing.T, a, folder, b string) (public []*types.Package) {
 	base := &baseline{token.NewFileSet(), map[string][]*ast.File{}, map[string]*types.Package{}}
-	built := &apidiff.Module{Path: module}
-	for _, source := range []string{"package b;" + b, "package a;" + a} {
-		file, err := parser.ParseFile(base.positions, "", source, 0)
+	if b != "" {
+		a = `import "` + module + "/" + folder + `";` + a
+	}
+	for _, source := range []struct{ folder, text string }{{folder, "package b;" + b}, {"a", "package a;" + a}} {
+		file, err := parser.ParseFile(base.positions, "", source.text, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		path := module + "/" + file.Name.Name
+		path := module + "/" + source.folder
 		base.files[path] = []*ast.File{file}
 		p, err := base.Import(path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		built.Packages = append(built.Packages, p)
+		if !isInternal(path) {
+			public = append(public, p)
+		}
 	}
-	return built
+	return public
 }
 
 func TestAMoveHidesNoBreak(t *testing.T) {
@@ -42,12 +45,43 @@ func TestAMoveHidesNoBreak(t *testing.T) {
 		"function changed": {"type T = b.T; func F(*T) {}", whole},
 		"no alias":         {whole + "; func F(b.T) {}", whole},
 	} {
-		old, current := build(t, whole+"; func F(T) {}", ""), build(t, `import "`+module+`/b";`+now.a, now.b)
-		moved, members := movedTypes(old.Packages, current.Packages)
-		broken := slices.DeleteFunc(append(members, apidiff.ModuleChanges(old, current).Changes...),
-			func(c apidiff.Change) bool { return c.Compatible || moved.explain(c) })
+		broken := incompatible(build(t, whole+"; func F(T) {}", "b", ""), build(t, now.a, "b", now.b))
 		if (len(broken) == 0) != (name == "only moved") {
 			t.Errorf("%s: incompatible changes: %v", name, broken)
+		}
+	}
+}
+
+func TestInternalTypesAreComparedByTheirReachableMembers(t *testing.T) {
+	const a = "func F() *b.T { return nil }; type S struct{ List []b.T }"
+	const b = `type T struct{ N int; hidden int; inner }; type inner struct{ Promoted int }
+		func (*T) Next(int) U { return 0 }; type U uint8; func (U) Deep() {}
+		func (T) Use(Open, Sealed) {}; type Open interface{ A() }; type Sealed interface{ B(U) }
+		type Unreachable struct{ Gone int }`
+	for name, c := range map[string]struct {
+		edits []string
+		want  string
+	}{
+		"only moved":              {},
+		"type renamed":            {edits: []string{"T", "Renamed"}},
+		"hidden parts changed":    {edits: []string{"hidden", "other", "Gone", "Other", "inner", "embedded"}},
+		"sealed interface grew":   {edits: []string{"B(U)", "B(U); C()"}},
+		"sealed interface shrank": {[]string{"B(U)", ""}, "Sealed.B: removed"},
+		"open interface grew":     {[]string{"A()", "A(); C()"}, "Open: was"},
+		"field renamed":           {[]string{"N int", "M int"}, "T.N: removed"},
+		"field changed":           {[]string{"N int", "N string"}, "T.N: was int, is string"},
+		"promoted field renamed":  {[]string{"Promoted", "Other"}, "T.Promoted: removed"},
+		"method changed":          {[]string{"Next(int)", "Next()"}, "T.Next: was"},
+		"indirect method gone":    {[]string{"Deep", "Other"}, "U.Deep: removed"},
+		"kind changed":            {[]string{"uint8", "int"}, "U: was uint8, is int"},
+		"not comparable":          {[]string{"hidden int", "hidden []int"}, "T: no longer comparable"},
+		"signature changed":       {[]string{"*b.T", "[]b.T"}, "F: changed"},
+		"one type became two":     {[]string{"[]b.T", "[]b.Unreachable"}, "S.List: changed"},
+	} {
+		edit := strings.NewReplacer(c.edits...).Replace
+		broken := incompatible(build(t, a, "internal/b", b), build(t, edit(a), "internal/layer/b", edit(b)))
+		if c.want == "" && len(broken) > 0 || c.want != "" && (len(broken) != 1 || !strings.Contains(broken[0], c.want)) {
+			t.Errorf("%s: got %q, want %q", name, broken, c.want)
 		}
 	}
 }
