@@ -21,9 +21,9 @@ const MaxBacklogCount = 10_000
 // It is not a snapshot: an event that changes its state meanwhile can count twice.
 type Backlog struct {
 	Topic string
-	// Undiscovered events are published, and have no delivery in the group yet. Legacy events, of
-	// Pulse before 4.4, do not count. While this process has more to scan than Backlog checks, it
-	// is a lower bound, and at least 1.
+	// Undiscovered events are published, and have no delivery in the group yet. Events from the
+	// legacy Pulse library before 4.4 do not count. While this process has more to scan than
+	// Backlog checks, the count is a lower bound, and at least 1.
 	Undiscovered int
 	// Waiting events wait for a worker, for their retry, or for the events before them.
 	Waiting int
@@ -60,15 +60,16 @@ func (e *Engine) backlog(ctx context.Context) (all []Backlog, err error) {
 	return all, nil
 }
 
-// backlogQuery counts states in the order in which an event passes through them, and what it
-// subtracts first. So it may count an event twice, but misses none.
+// backlogQuery counts the states in the order in which an event passes through them, and takes a
+// count that is subtracted from another first. So it may count an event twice, but misses none.
 func (e *Engine) backlogQuery(topic *subscription.Topic) store.Command {
 	c, ofGroup, ofTopic := e.process.Commands, is("consumerGroup", e.options.ConsumerGroup), is("topic", topic.Name)
 	seen := topic.Stamped.Frontier().Sequence // by this process; others may be further
 	newer, older := bson.D{is("$gt", seen)}, bson.D{is("$lte", seen)}
 	unscanned := bson.D{ofTopic, is("sequence", newer)}
 	anyStatus := is("status", bson.D{is("$in", bson.A{lifecycle.Pending, lifecycle.Success, lifecycle.Error})})
-	// After the limit, so that the server cannot choose an index that grows with retention.
+	// only filters after the limit, so that the server cannot choose an index whose scan grows with
+	// retention.
 	only := func(field string, condition bson.D) bson.D { return bson.D{is("$match", bson.D{is(field, condition)})} }
 
 	pipeline := countStages("discovered", "", bson.D{ofGroup, ofTopic, anyStatus, is("eventSequence", newer)})
@@ -108,8 +109,8 @@ func firstMatches(match bson.D, by string) []bson.D {
 // maxLookups bounds the restamped events whose deliveries are looked up one by one.
 const maxLookups = 200
 
-// countUndelivered counts restamped events without a delivery, which their positions do not show.
-// At its limit it counts at least one, since the rest is unknown.
+// countUndelivered counts restamped events that have no delivery, which their positions alone do
+// not reveal. If it reaches maxLookups it counts at least one, since the rest is unknown.
 func countUndelivered(deliveries string, ofGroup bson.E) []bson.D {
 	ifMissing := func(value any) bson.D {
 		return bson.D{is("$cond", bson.A{bson.D{is("$size", "$deliveries")}, nil, value})}

@@ -10,7 +10,8 @@ import (
 )
 
 // A meter may block registration while it collects, as OpenTelemetry's own does, and collecting
-// waits for the engine's turn. So the gauges are registered and unregistered outside the turn.
+// waits for the engine's turn (see package host). To avoid a deadlock, the gauges are registered
+// and unregistered without holding the turn.
 
 func (e *Engine) startGauges() (err error) {
 	if e.options.Meter != nil {

@@ -46,9 +46,10 @@
 // # Stored fields
 //
 // The four collections are orionjs.pulse.events and so on, unless Options.CollectionPrefix is set.
-// Collections and indexes are those of Pulse 4.4.3 (TypeScript), so replicas of both kinds can
-// share a database. Pulse ignores the fields with a star. Each document has a string _id, a topic
-// and a createdAt; all but events have a consumerGroup. TTL indexes delete by expiresAt.
+// Collections and indexes are those of Pulse 4.4.3, the legacy TypeScript library, so Pulse and
+// this engine can share a database. Pulse ignores the fields with a star. Each document has a
+// string _id, a topic and a createdAt; all but events have a consumerGroup. TTL indexes delete by
+// expiresAt.
 //
 // events, one for each publication:
 //

@@ -185,7 +185,7 @@ func (q HistoryQuery) filter() (filter bson.D, err error) {
 	return filter, nil
 }
 
-// attemptFields includes the database's time, from which the lock state follows.
+// attemptFields includes the database's time, which is needed to derive the lock state.
 var attemptFields = append(bson.D{is("now", "$$NOW")}, lifecycle.Ascending(
 	"deliveryId", "eventId", "consumerGroup", "topic", "attempt", "status", "createdAt", "nextAttemptAt", "lockOwner",
 	"lockToken", "startedAt", "lockedAt", "lockedUntil", "heartbeatAt", "endedAt", "durationMs", "error", "expiresAt")...)

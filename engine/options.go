@@ -62,9 +62,9 @@ type Options struct {
 	Workers int
 	// ChangeStreams defaults to ChangeStreamsAuto.
 	ChangeStreams ChangeStreams
-	// LegacyWindow is the largest clock skew between publishers of Pulse before 4.4, whose events
-	// are ordered by their own clocks. Without such publishers it has no effect. Default 10
-	// minutes, at least 1 s, at most 24 h.
+	// LegacyWindow is the largest clock skew between publishers that use the legacy Pulse library
+	// before 4.4, whose events are ordered by their own clocks. Without such publishers it has no
+	// effect. Default 10 minutes, at least 1 s, at most 24 h.
 	LegacyWindow time.Duration
 	// DiscoveryBatch is how many events one scan turns into deliveries. Default 100, at most
 	// 10,000.

@@ -92,7 +92,7 @@ func (t Topic[T]) PublishAll(ctx context.Context, e *Engine, messages []Message[
 }
 
 // A MongoDB document has at most 16 MiB. An event needs room for the fields that discovery adds
-// later: one without it could not be restamped, and would block its topic.
+// later. Without that room it could not be restamped, and would block its topic.
 const (
 	maxDataSize  = 16<<20 - 16<<10
 	maxEventSize = 16<<20 - 8<<10 // of data, headers and topic together
@@ -118,7 +118,7 @@ func (e *Engine) encode(topic string, data any, headers map[string]string, key s
 	return message, nil
 }
 
-// observePublication shows a simulation the result that the caller gets.
+// observePublication reports the caller's result to the simulation's observer.
 func (e *Engine) observePublication(ctx context.Context, topic, id string, err error) {
 	if e.observer != nil {
 		e.observer.Published(observe.Publication{Event: id, Topic: topic, InTransaction: e.process.InTransaction(ctx)}, err)

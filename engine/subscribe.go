@@ -51,7 +51,7 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 	return s, nil
 }
 
-// untyped decodes stored events for the handler.
+// untyped wraps a typed handler in one that decodes the stored event first.
 func untyped[T any](e *Engine, handler Handler[T]) subscription.Handler {
 	return func(ctx context.Context, stored lifecycle.Event, attempt lifecycle.Attempt) error {
 		data, err := payload.Decode[T](e.codec, stored.Data, payload.Encoding(stored.Encoding))

@@ -162,7 +162,7 @@ func (o SubscribeOptions) policy(retention time.Duration) lifecycle.Policy {
 		RetryDelay:  o.RetryDelay.Milliseconds(),
 		Multiplier:  o.RetryMultiplier,
 		MaxDelay:    o.MaxRetryDelay.Milliseconds(),
-		Retention:   max(1, retention.Milliseconds()), // zero would mean that Pulse stored it
+		Retention:   max(1, retention.Milliseconds()), // zero marks a legacy Pulse policy
 	}
 	if retention == KeepForever {
 		p.Retention = lifecycle.KeepForever

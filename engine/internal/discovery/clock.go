@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// slowestWrite is after how much elapsed time a stamp is late, whatever cluster time says. The
+	// slowestWrite is the elapsed time after which a stamp is late, regardless of cluster time. The
 	// rest of StuckWindow is a margin for clock drift and for reads from a deposed primary.
 	slowestWrite = protocol.StuckWindow * 3 / 4
 	// readingInterval bounds the readings that a Clock keeps.
@@ -56,14 +56,14 @@ func (c *Clock) Observe(at bson.Timestamp, sent, received time.Duration) {
 	}
 }
 
-// SeemsStuck reports whether the second has not changed for a StuckWindow, and ConfirmStuck has
-// not been called for it. Stalled replication looks the same.
+// SeemsStuck reports whether the seconds of cluster time have not advanced for a StuckWindow, and
+// ConfirmStuck has not been called since. Stalled replication has the same symptom.
 func (c *Clock) SeemsStuck() bool { return c.old.T == c.Time.T && c.stuckAt != c.Time.T }
 
-// ConfirmStuck says that the current second is ahead of the primary's clock.
+// ConfirmStuck records that cluster time is ahead of the primary's clock.
 func (c *Clock) ConfirmStuck() { c.stuckAt = c.Time.T }
 
-// Horizon is the stamp before which every event was visible at Time, or gets a new stamp.
+// Horizon returns a stamp such that every earlier event was visible at Time, or will be restamped.
 func (c *Clock) Horizon() bson.Timestamp {
 	if c.stuckAt != 0 && c.stuckAt == c.Time.T {
 		return c.old
@@ -71,8 +71,8 @@ func (c *Clock) Horizon() bson.Timestamp {
 	return WindowStart(c.Time, 0).Sequence
 }
 
-// isLate is IsLate for an event that a query has returned. A stamp of unknown age is late: another
-// process may know that cluster time is stuck.
+// isLate is IsLate for an event that a query has returned. A stamp of unknown age counts as late,
+// because another process may know that cluster time is stuck.
 func (c *Clock) isLate(stamp bson.Timestamp) bool {
 	return IsLate(stamp, c.Time) || !stamp.After(c.recent)
 }

@@ -49,7 +49,7 @@ type Event struct {
 	moved bool // found by its order key; a later scan will reach its position
 }
 
-// Legacy reports whether the event has no stamp, like those of Pulse before 4.4.
+// Legacy reports whether the event has no stamp, like those of the legacy Pulse library before 4.4.
 func (e Event) Legacy() bool { return e.Sequence.IsZero() }
 
 // Position is where the event was when it was read.
@@ -60,8 +60,8 @@ func (e Event) Position() Position {
 	return Position{Sequence: e.Sequence, EventID: e.ID}
 }
 
-// OrderKey is never zero, which a server may replace by the present. Years that a timestamp cannot
-// hold are clamped.
+// OrderKey returns the event's sort key in an ordered topic. It is never zero, since a server may
+// replace a zero timestamp with the current time. Dates outside a timestamp's range are clamped.
 func (e Event) OrderKey() bson.Timestamp {
 	if !e.Legacy() {
 		return cmp.Or(e.First, e.Sequence)

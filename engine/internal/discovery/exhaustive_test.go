@@ -39,7 +39,7 @@ func run(script []publication, config Config, stuck bool, plan map[int]fault) (c
 	return r.calls, w.violation
 }
 
-// Every fault at every call, followed by every fault at every later call.
+// Injects every fault at every call, combined with every fault at every later call.
 func TestNoPairOfFaultsLosesOrReordersAnEvent(t *testing.T) {
 	for name, script := range scripts {
 		for variant := range 12 {

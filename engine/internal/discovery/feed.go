@@ -8,9 +8,10 @@ import (
 )
 
 const (
-	// FewSeen is up to how many seen events a scan reads again, to save a query for stragglers.
+	// FewSeen is the maximum number of seen events that a scan rereads to avoid a separate query
+	// for stragglers.
 	FewSeen = 20
-	// maxNoticed bounds the notifications that wait for a rescan, which a backlog can put off.
+	// maxNoticed bounds the notifications that wait for a rescan, which a backlog can delay.
 	maxNoticed = 1000
 )
 
@@ -28,17 +29,17 @@ type Feed struct {
 	Config
 	Legacy  bool
 	Cursor  Position   // the group's, as last read
-	Seen    []Position // after the cursor and in no need of a delivery; ascending
-	Owned   bool       // this process has to move the cursor over Seen
+	Seen    []Position // events after the cursor that need no delivery; ascending
+	Owned   bool       // this process must advance the cursor past Seen
 	Backlog bool       // the last scan was full
 	Moved   Moved
 
 	nextRescan time.Duration
-	noticed    []Position // shown by the change stream, and by no scan yet
+	noticed    []Position // reported by the change stream, not yet by a scan
 }
 
-// Moved says that all restamped events up to an order key had deliveries at a cluster time. It is
-// stored beside the cursor, so that a new process need not read a backlog's restamped events again.
+// Moved records that, at cluster time At, all restamped events up to order key Key had deliveries.
+// It is stored with the cursor, so that a new process need not reread a backlog's restamped events.
 type Moved struct{ Key, At bson.Timestamp }
 
 // Frontier is the newest position that was seen, or the cursor.
@@ -67,7 +68,8 @@ func (f *Feed) Remember(event Position, rescanAt time.Duration) {
 	}
 }
 
-// SetCursor records the group's cursor. It goes back if a deleted subscription was stored again.
+// SetCursor records the group's cursor. The cursor moves backwards if a deleted subscription was
+// restored.
 func (f *Feed) SetCursor(to Position) {
 	if f.Cursor.Compare(to) > 0 {
 		f.Moved = Moved{}
@@ -78,7 +80,7 @@ func (f *Feed) SetCursor(to Position) {
 	}
 }
 
-// Notice records a notification, which may turn out to be of a straggler.
+// Notice records a change stream notification, whose event may turn out to be a straggler.
 func (f *Feed) Notice(event Position) {
 	if len(f.noticed) < maxNoticed {
 		f.noticed = append(f.noticed, event)
@@ -97,7 +99,8 @@ func (f *Feed) noticedStraggler() bool {
 	return slices.ContainsFunc(f.noticed, func(event Position) bool { return event.Compare(f.Frontier()) < 0 })
 }
 
-// scheduleRescan makes it due at once if the frontier has jumped beyond a full scan meanwhile.
+// scheduleRescan schedules the next rescan after a poll interval, or immediately if the scan was
+// full and the frontier has advanced since it began.
 func (f *Feed) scheduleRescan(now time.Duration, s *Scan) {
 	if f.nextRescan = now + f.Poll; s.full && f.Frontier().Compare(s.frontier) > 0 {
 		f.nextRescan = 0

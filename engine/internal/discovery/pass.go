@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// Pass takes a feed from a finished scan to deliveries and a new cursor. The feed may be stale: the
-// lease brings the true cursor, and a move without the lease is a compare-and-swap.
+// Pass turns a finished scan of a feed into deliveries and a new cursor. The feed may be stale:
+// acquiring the lease returns the stored cursor, and a move without the lease is a
+// compare-and-swap.
 type Pass struct {
 	Feed *Feed
 	Scan Scan
@@ -106,7 +107,8 @@ func (p *Pass) findStragglers() (stragglers []Event, err error) {
 	return stragglers, nil
 }
 
-// sweep reads index keys, as many as the event rate times the window.
+// sweep lists the unseen positions between the cursor and the frontier. It reads only index keys,
+// about the event rate times the window.
 func (p *Pass) sweep() (unseen []Position, pages int, err error) {
 	f, s := p.Feed, &p.Scan
 	for at, more := f.Cursor, true; more; pages++ {
@@ -124,7 +126,7 @@ func (p *Pass) sweep() (unseen []Position, pages int, err error) {
 	return unseen, pages, nil
 }
 
-// dropDelivered saves the lease for events that other processes have discovered.
+// dropDelivered drops events that other processes have discovered, so that they cost no lease.
 func (p *Pass) dropDelivered() (dropped bool, err error) {
 	s := &p.Scan
 	events := slices.Concat(s.stragglers, s.fresh)
@@ -152,8 +154,8 @@ func (p *Pass) remember(events ...Event) {
 	}
 }
 
-// fitsFastPath is for a few events within the window. No delivery of theirs can have expired,
-// which is what the lease otherwise guards against.
+// fitsFastPath reports whether the scan found only a few events, all within the window. None of
+// their deliveries can have expired, which is what the lease otherwise guards against.
 func (p *Pass) fitsFastPath() bool {
 	s := &p.Scan
 	return !p.Feed.Ordered && len(s.stragglers) == 0 && len(s.fresh) <= p.Port.FreeWorkers() &&
@@ -162,8 +164,9 @@ func (p *Pass) fitsFastPath() bool {
 		})
 }
 
-// swapCursor moves the cursor over events that have deliveries. It leaves that to the process that
-// created them, unless this one waits for it or has too much to remember.
+// swapCursor advances the cursor past events that have deliveries. Normally the process that
+// created them does this. Another process does it only if it waits for the cursor or Seen has grown
+// too long.
 func (p *Pass) swapCursor() error {
 	f := p.Feed
 	to := f.safeCursor(p.Scan, nil)

@@ -6,8 +6,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// Port is the database and the process, as one pass over one feed sees them. Queries return events
-// by position. A write that fails may have been applied, also in part.
+// Port gives one pass over one feed access to the database and the process. Queries return events
+// sorted by position. A write that fails may have been applied, fully or in part.
 type Port interface {
 	Stamper
 
@@ -15,7 +15,7 @@ type Port interface {
 	Now() time.Duration
 	Clock() *Clock
 
-	// Positions lists those after one position, up to the stamp of another.
+	// Positions lists the event positions after the first argument, up to the stamp of upTo.
 	Positions(after, upTo Position, asOf bson.Timestamp, limit int) ([]Position, error)
 	Fetch(events []Position) ([]Event, error)
 	// Marked returns marked events up to the stamp of a position.
@@ -23,7 +23,7 @@ type Port interface {
 	// Restamped returns the events with a stamp after the given one and an order key up to key. It
 	// may leave out what done covers.
 	Restamped(after, key bson.Timestamp, done Moved) ([]Event, error)
-	// Delivered returns IDs of events that have deliveries. It may leave any out.
+	// Delivered returns IDs of events that have deliveries. The result may be incomplete.
 	Delivered(events []Event) (map[string]bool, error)
 
 	// FreeWorkers is how many events can take the fast path.
@@ -50,5 +50,5 @@ type Port interface {
 type Lease struct {
 	Cursor  Position
 	Moved   Moved
-	Skipped []Position // events from before a group that started with the latest
+	Skipped []Position // events that predate a group that started at Latest
 }

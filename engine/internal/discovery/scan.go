@@ -12,8 +12,8 @@ import (
 type Scan struct {
 	From    Position
 	Began   time.Duration
-	AsOf    bson.Timestamp // it must show all that was visible at this cluster time
-	Horizon bson.Timestamp // the clock's, at AsOf
+	AsOf    bson.Timestamp // the result must include all that was visible at this cluster time
+	Horizon bson.Timestamp // Clock.Horizon at AsOf
 
 	frontier   Position
 	fresh      []Event // after the frontier
@@ -34,7 +34,7 @@ func (f *Feed) BeginScan(now time.Duration, clock *Clock) Scan {
 	return s
 }
 
-// EndScan takes the result.
+// EndScan records the scan's result, split into fresh events and stragglers.
 func (f *Feed) EndScan(s *Scan, found []Event, full bool) {
 	for _, event := range found {
 		switch at := event.Position(); {
@@ -57,8 +57,8 @@ func (f *Feed) EndScan(s *Scan, found []Event, full bool) {
 // endsEarly reports whether the scan was full before it passed the frontier.
 func (s *Scan) endsEarly() bool { return s.full && len(s.fresh) == 0 }
 
-// missed reports whether the rescan found a marked event that the scan, which found those given,
-// would have shown. Its transaction has then committed in between.
+// missed reports whether the rescan found a marked event that the scan should have returned but did
+// not. That event's transaction committed between the two. marked is what the scan returned.
 func (s *Scan) missed(marked []Event) bool {
 	var scanned Position
 	if found := slices.Concat(marked, s.fresh); len(found) > 0 {
@@ -69,8 +69,8 @@ func (s *Scan) missed(marked []Event) bool {
 	})
 }
 
-// join adds marked events to the stragglers of a rescan. If there may be more marked events, the
-// stragglers after these wait, and so does the cursor.
+// join adds marked events to the stragglers of a rescan. If there may be more marked events, later
+// stragglers are deferred to the next rescan, and the cursor does not move.
 func (s *Scan) join(f *Feed, marked []Event) {
 	if len(marked) == 0 {
 		return

@@ -13,7 +13,7 @@ import (
 // Window is the visibility window, in seconds of cluster time.
 const Window = protocol.VisibilitySeconds
 
-// IsLate reports whether a visibility window of cluster time lies between the two.
+// IsLate reports whether visible is at least a visibility window of cluster time after stamp.
 func IsLate(stamp, visible bson.Timestamp) bool {
 	return int64(visible.T) >= int64(stamp.T)+Window
 }
@@ -24,13 +24,14 @@ type Write struct {
 	Took    time.Duration
 }
 
-// IsLate reports whether a cursor may have passed one of its stamps before it was visible.
+// IsLate reports whether a cursor may have passed the stamp before the write became visible.
 func (w Write) IsLate(stamp bson.Timestamp) bool {
 	return IsLate(stamp, w.Visible) || w.Took >= slowestWrite
 }
 
-// WindowStart is where the windows of both feeds begin at a time. Earlier events are all visible,
-// or get new stamps. legacy is how far the clocks of legacy publishers may be off.
+// WindowStart returns where the windows of the stamped and legacy feeds begin at a cluster time.
+// Earlier events are all visible, or will be restamped. legacy is the maximum clock skew of legacy
+// publishers.
 func WindowStart(at bson.Timestamp, legacy time.Duration) Position {
 	return Position{
 		Sequence:  bson.Timestamp{T: max(at.T, Window) - Window},
@@ -50,9 +51,9 @@ type Stamper interface {
 // ErrRestamped says that another process is confirming the same events.
 var ErrRestamped = errors.New("fencepost: event was restamped concurrently")
 
-// ConfirmStamps gives the marked events stamps that no cursor has passed, and unmarks them. They
-// were visible at the clock's time. It must precede their deliveries, which record the final stamp
-// and are kept until the cursor has passed it.
+// ConfirmStamps gives the marked events stamps that no cursor has passed, and unmarks them. The
+// events must have been visible at the clock's time. Call it before creating their deliveries,
+// which record the final stamp and are kept until the cursor has passed it.
 func ConfirmStamps(db Stamper, events []Event, clock *Clock) error {
 	var marked, late []*Event
 	for i := range events {

@@ -94,11 +94,11 @@ func (w *world) event(id string) *storedEvent { return &w.events[id[0]-'a'] }
 // replica is a process, and the Port of its passes.
 type replica struct {
 	*world
-	feed  Feed
-	heard Clock
-	plan  map[int]fault // by call
-	calls int
-	dead  bool
+	feed     Feed
+	observed Clock
+	plan     map[int]fault // by call
+	calls    int
+	dead     bool
 }
 
 // call runs a command that has the given number of parts, and injects the planned fault.
@@ -117,7 +117,7 @@ func (r *replica) call(parts int, apply func(part int)) (err error) {
 	case delay:
 		r.tick()
 		marked, _ := r.rival.query(1, func(e *Event) bool { return e.Marked })
-		_ = ConfirmStamps(r.rival, marked, &r.rival.heard)
+		_ = ConfirmStamps(r.rival, marked, &r.rival.observed)
 	case pause:
 		for range Window + 3 {
 			r.tick()
@@ -132,22 +132,22 @@ func (r *replica) call(parts int, apply func(part int)) (err error) {
 }
 
 func (r *replica) query(limit int, match func(*Event) bool) (found []Event, err error) {
-	asked := r.Now()
+	sent := r.Now()
 	err = r.call(1, func(int) {
 		found = r.find(limit, match)
-		r.heard.Observe(r.clock, asked, r.Now())
+		r.observed.Observe(r.clock, sent, r.Now())
 	})
 	return found, err
 }
 
 func (r *replica) pass() (again bool) {
 	if r.dead {
-		r.dead, r.heard, r.feed = false, Clock{}, Feed{Config: r.feed.Config, Cursor: r.stored.Cursor}
+		r.dead, r.observed, r.feed = false, Clock{}, Feed{Config: r.feed.Config, Cursor: r.stored.Cursor}
 	}
-	if r.heard.SeemsStuck() {
-		r.heard.ConfirmStuck()
+	if r.observed.SeemsStuck() {
+		r.observed.ConfirmStuck()
 	}
-	s := r.feed.BeginScan(r.Now(), &r.heard)
+	s := r.feed.BeginScan(r.Now(), &r.observed)
 	found, err := r.query(r.feed.Page, func(e *Event) bool { return e.Marked || !s.From.Passed(e.Position()) })
 	if err == nil {
 		r.feed.EndScan(&s, found, len(found) == r.feed.Page)
@@ -164,7 +164,7 @@ func (r *replica) Now() time.Duration {
 	return time.Duration(r.now) * time.Second
 }
 
-func (r *replica) Clock() *Clock      { return &r.heard }
+func (r *replica) Clock() *Clock      { return &r.observed }
 func (r *replica) FreeWorkers() int   { return 2 }
 func (r *replica) CursorWanted() bool { return true }
 

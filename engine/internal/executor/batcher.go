@@ -19,7 +19,7 @@ const (
 // batcher merges concurrent requests of workers into one command, like a group commit. The first
 // worker of a batch sends it, and the others wait for the result.
 type batcher[R any] struct {
-	open     *batch[R] // that still takes requests
+	open     *batch[R] // the batch that still accepts requests
 	inFlight int
 	drained  host.Signal // inFlight became zero
 }
@@ -30,8 +30,9 @@ type batch[R any] struct {
 	signal   host.Signal
 }
 
-// do returns after some worker's send has handled the request, or has panicked. busy says that
-// other workers may be about to join. linger, if not nil, can keep a new batch open for longer.
+// do adds the request to a batch, and returns once that batch's send has returned or panicked. busy
+// means that other workers may be about to join. linger, if not nil, can keep a new batch open for
+// longer.
 func (b *batcher[R]) do(p *process.Process, request R, busy bool, linger func(), send func([]R)) {
 	if joined := b.open; joined != nil && len(joined.requests) < maxBatch {
 		joined.requests = append(joined.requests, request)

@@ -40,7 +40,7 @@ func (x *execution) held() lifecycle.Held {
 // claim sends the claim of a single attempt. It returns x if that may run, and otherwise nil.
 func (x *execution) claim(command store.Command) (*execution, error) {
 	reply, err := x.Run(x.Context, command)
-	tooLate := store.HasCode(err, store.CodeConversionFailure) // for the fast path
+	tooLate := store.HasCode(err, store.CodeConversionFailure) // the fast path's deadline passed
 	if tooLate {
 		x.Report(err)
 	}
@@ -90,7 +90,7 @@ func (e *Executor) wants(topic *subscription.Topic) bool {
 	return topic.Subscribed && !topic.Paused && !e.Closing
 }
 
-// release makes the attempt claimable again without having run it. No retry is spent.
+// release makes the attempt claimable again without running it. This does not use up a retry.
 func (x *execution) release() { x.Report(x.leases.ReleaseOrRetry(x.Context, x.sendRelease)) }
 
 func (x *execution) sendRelease(ctx context.Context) (held bool, err error) {

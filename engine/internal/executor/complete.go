@@ -6,7 +6,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 )
 
-// success is one worker's part in a batch of successes.
+// success is one worker's entry in a batch of successful outcomes.
 type success struct {
 	*execution
 	done bool
@@ -36,7 +36,8 @@ func (x *execution) succeed() error {
 	return own.err
 }
 
-// succeedAlone also ends the delivery in an ordered topic, to make the next one the head.
+// succeedAlone records the success with its own command. In an ordered topic it also ends the
+// delivery, which unblocks the next one.
 func (x *execution) succeedAlone() error {
 	ended, err := x.complete(nil)
 	if err != nil {
@@ -51,7 +52,7 @@ func (x *execution) succeedAlone() error {
 }
 
 // succeedBatch records successes with one command, whose reply only counts matches. Unless all
-// matched, each worker goes on alone and learns its own outcome.
+// matched, each worker resends its own write to learn its outcome.
 func (e *Executor) succeedBatch(batch []*success) {
 	for _, s := range batch {
 		s.inBatch = true

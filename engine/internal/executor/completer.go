@@ -33,7 +33,8 @@ func (e *Executor) completeLater(c completion) {
 	}
 }
 
-// completeQueued ends the first deliveries at once. More gather while it pauses.
+// completeQueued ends the first queued deliveries immediately, then pauses between batches so that
+// more can accumulate.
 func (e *Executor) completeQueued() {
 	for len(e.completer.queue) > 0 {
 		queue := e.completer.queue

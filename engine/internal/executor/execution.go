@@ -26,7 +26,7 @@ type execution struct {
 	owner, token string
 	deadline     time.Duration // monotonic
 	order        *lease.Lease  // the ordering lease; nil in an unordered topic
-	next         *execution    // claimed together with this one's success
+	next         *execution    // claimed by the command that recorded this success
 
 	prefetched bool
 	lost       bool // a heartbeat has found the lease gone
@@ -103,7 +103,8 @@ func (x *execution) call(ctx context.Context, handler subscription.Handler, even
 	r.started = true
 	r.failure = &lifecycle.Failure{Code: lifecycle.CodeHandlerError, Name: "Goexit", Message: "the handler ended its goroutine"}
 	x.Host.GiveWay(func() {
-		// Before this task has its turn again, the worker may cancel a handler that has returned.
+		// Check now: by the time this task is scheduled again, the worker may have cancelled a
+		// handler that had already returned.
 		defer func() { r.cancelled = cancelled() }()
 		ctx, span := x.Telemetry.StartHandler(ctx, event, x.attempt.Number)
 		defer func() { telemetry.EndSpan(span, r.message()) }()
@@ -111,9 +112,9 @@ func (x *execution) call(ctx context.Context, handler subscription.Handler, even
 	})
 }
 
-// record writes the attempt's outcome. A handler that fails after it was cancelled is not to blame.
-// The lease may still be held, say after a late reply to a heartbeat: then the worker counts as
-// lost.
+// record writes the attempt's outcome. A failure after cancellation is not recorded as the
+// handler's error. If the lease is still held, for example after a late heartbeat reply, it is
+// recorded as a lost worker.
 func (x *execution) record(r result) error {
 	switch {
 	case !r.started:

@@ -1,5 +1,5 @@
-// Package executor is the workers: each claims an attempt, renews its lease, runs its handler, and
-// records the outcome.
+// Package executor runs the workers. Each claims an attempt, renews its lease, runs its handler,
+// and records the outcome.
 //
 //	executor.go    the worker's loop, and the choice of a topic
 //	claim.go       what all claims share, and the fast path's claim
@@ -36,10 +36,10 @@ type Executor struct {
 	states    map[*subscription.Topic]*topicState
 	successes batcher[*success]
 	completer completer
-	handlers  int // that are running
+	handlers  int // how many are running
 }
 
-// topicState is what only workers know about a topic.
+// topicState is the per-topic state that only workers use.
 type topicState struct {
 	claims   claimQueue // if it is unordered
 	prefetch prefetch   // if it is ordered
@@ -106,7 +106,7 @@ func (e *Executor) freeSlot(topic *subscription.Topic) {
 	e.hints.SlotFreed(topic)
 }
 
-// acquire leases one attempt, or returns nil. It tries the topics in turn, also after an error.
+// acquire leases one attempt, or returns nil. It tries each topic, and continues after an error.
 func (e *Executor) acquire(owner string, ticket wakeup.Ticket) (*execution, error) {
 	if ticket.Offer != nil {
 		return e.claimOffer(ticket.Offer, owner)

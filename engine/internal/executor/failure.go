@@ -32,7 +32,7 @@ func guard(handler func() error) (failure *lifecycle.Failure) {
 	}
 }
 
-// WithAdvice wraps a handler's error with what it asks for about its retry.
+// WithAdvice wraps a handler's error with the handler's retry advice.
 func WithAdvice(err error, advice lifecycle.Advice) error { return &advisedError{err, advice} }
 
 type advisedError struct {
@@ -42,7 +42,8 @@ type advisedError struct {
 
 func (e *advisedError) Unwrap() error { return e.error }
 
-// adviceOf also returns the error without an outer advisedError, since its type names the failure.
+// adviceOf returns the error's retry advice. It also strips an outer advisedError, since the
+// failure is named after the error's type.
 func adviceOf(err error) (advice lifecycle.Advice, cause error) {
 	cause = err
 	defer func() { host.Rethrow(recover()) }() // a user's Unwrap or As may panic

@@ -9,7 +9,8 @@ import (
 )
 
 // heartbeat renews the lease about every third of the lock timeout until the outcome is recorded,
-// also while the process is closing. Errors are only reported: the deadline decides what they mean.
+// even while the process is closing. Errors are only reported: the attempt continues until its
+// deadline.
 func (x *execution) heartbeat() {
 	interval := x.LockTimeout / 3
 	next := min(x.Now()+interval, x.deadline-interval/2) // the claim's reply may have been late
@@ -26,11 +27,11 @@ func (x *execution) heartbeat() {
 	}
 }
 
-// renew extends the ordering lease, and then the attempt's lease up to the end of that. So if the
-// process stalls in between, no attempt outlives the lease that keeps others from its topic.
+// renew extends the ordering lease first, and then the attempt's lease, but not beyond the ordering
+// lease. So even if the process stalls in between, no attempt outlives the ordering lease.
 //
-// A lease is lost when no document matches its token. One that matched and did not change, because
-// the dates are equal, is not lost.
+// A lease is lost when no document matches its token. A write that matches but changes nothing,
+// because the dates are equal, still counts as a renewal.
 func (x *execution) renew() (err error) {
 	sent, held := x.Now(), true
 	if x.order != nil {

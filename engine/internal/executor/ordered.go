@@ -12,10 +12,10 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// An ordered topic runs only its head, the oldest pending delivery, and only under the ordering
-// lease. The head is never skipped, so an event that waits for its retry blocks the topic.
+// The head of an ordered topic is its oldest pending delivery. Only the head runs, and only under
+// the ordering lease. It is never skipped, so an event that waits for its retry blocks the topic.
 
-// claimOrdered acquires the ordering lease, and claims the head.
+// claimOrdered acquires the ordering lease, and claims the oldest pending delivery's attempt.
 func (e *Executor) claimOrdered(topic *subscription.Topic, owner string) (*execution, error) {
 	if !topic.Hints.HasHead { // without a head there is no need for the lease
 		head, err := e.readHead(topic, protocol.OrderPeek)
@@ -40,8 +40,8 @@ func (e *Executor) claimOrdered(topic *subscription.Topic, owner string) (*execu
 	return x, err
 }
 
-// claimNext claims the next head under the ordering lease of the execution that has just ended. If
-// there is none, or the worker must yield, it releases the lease.
+// claimNext claims the next delivery's attempt under the ordering lease of the execution that has
+// just ended. If there is none, or the worker must yield, it releases the lease.
 func (e *Executor) claimNext(x *execution, failure error) (next *execution, err error) {
 	if x.order == nil {
 		return nil, nil
@@ -68,13 +68,14 @@ func (e *Executor) claimNext(x *execution, failure error) (next *execution, err 
 
 // mustYield reports whether the worker has to release the ordering lease after this execution.
 func (e *Executor) mustYield(x *execution) bool {
-	// Short handlers send no heartbeats, so the lease ages. Half of it leaves time for the first.
+	// Short handlers send no heartbeats, so nothing renews the lease. Require half a lock timeout,
+	// which leaves time for the next handler's first heartbeat.
 	fresh := e.Now()+e.LockTimeout/2 < x.order.Deadline
 	return e.othersStarve(x.topic) || !fresh || !x.topic.Hints.HasMore
 }
 
-// othersStarve reports whether work may wait in a topic that has no worker. An ordered topic can
-// use only one, so it does not yield to a topic that has some.
+// othersStarve reports whether work may be waiting in a topic that has no worker. An ordered topic
+// can use only one worker, so it does not yield to topics that already have one.
 func (e *Executor) othersStarve(topic *subscription.Topic) bool {
 	starves := func(other *subscription.Topic) bool {
 		return other != topic && other.Subscribed && e.priority(other) == unserved
@@ -82,7 +83,7 @@ func (e *Executor) othersStarve(topic *subscription.Topic) bool {
 	return e.hints.HasOffers() || e.hints.HasTickets() && slices.ContainsFunc(e.topics.Topics, starves)
 }
 
-// releaseOrder releases the ordering lease. head is what could not be claimed, or nil.
+// releaseOrder releases the ordering lease. head is the delivery that could not be claimed, or nil.
 func (e *Executor) releaseOrder(topic *subscription.Topic, order *lease.Lease, head *lifecycle.Delivery) error {
 	e.stateOf(topic).prefetch = prefetch{}
 	e.Report(e.leases.Release(e.Context, topic, lifecycle.OrderingLease, order))
@@ -92,7 +93,7 @@ func (e *Executor) releaseOrder(topic *subscription.Topic, order *lease.Lease, h
 	return e.maintenance.RepairHead(e.Context, topic, *head)
 }
 
-// claimHead reads the head again, now under the lease, and claims its attempt.
+// claimHead rereads the oldest pending delivery, now under the lease, and claims its attempt.
 func (e *Executor) claimHead(topic *subscription.Topic, owner string, order *lease.Lease) (
 	x *execution, head *lifecycle.Delivery, err error) {
 	if head, err = e.readHead(topic, protocol.OrderHead); head == nil {
@@ -105,8 +106,8 @@ func (e *Executor) claimHead(topic *subscription.Topic, owner string, order *lea
 	return x, head, nil
 }
 
-// readHead returns the head, or nil. A delivery without an order key gets one first, and the head
-// may then be another.
+// readHead returns the oldest pending delivery, or nil. If that has no order key, it fills in the
+// key and reads again, since the order may have changed.
 func (e *Executor) readHead(topic *subscription.Topic, point store.Point) (*lifecycle.Delivery, error) {
 	for filled := ""; ; {
 		found, err := e.FindOne(e.Context, e.Commands.Heads(point, topic.Name, topic.Completing))

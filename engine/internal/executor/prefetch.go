@@ -20,8 +20,9 @@ const (
 	// with their number, up to maxPrefetch.
 	prefetchAfter = 2
 	maxPrefetch   = 32
-	// prefetchLifetime bounds how long an earlier event that became visible late can be overtaken.
-	// On a slow database it is prefetchRoundTrips instead, or no window would ever be used up.
+	// prefetchLifetime bounds how long prefetched events can overtake an earlier one that became
+	// visible late. On a slow database the bound is prefetchRoundTrips instead, or every window
+	// would expire before it was used up.
 	prefetchLifetime   = 250 * time.Millisecond
 	prefetchRoundTrips = maxPrefetch + 8
 )
@@ -67,7 +68,7 @@ func (x *execution) takePrefetched() *execution {
 }
 
 // claimPrefetched claims the first attempt of the delivery that follows the previous execution. If
-// it returns nil, the head must be read.
+// it returns nil, the caller must query for the oldest pending delivery.
 func (e *Executor) claimPrefetched(previous *execution) (*execution, error) {
 	p := previous.window()
 	if !previous.succeeded || !previous.mayPrefetch() {

@@ -21,7 +21,7 @@ const (
 	// candidateBatches is how many batches one scan buffers, up to maxCandidates attempts.
 	candidateBatches = 16
 	maxCandidates    = 1024
-	// batchTries is how often a worker loses a race for candidates before it claims alone. Then
+	// batchTries is how many races for candidates a worker may lose before it claims alone. Then
 	// the server picks the attempt, so there is no race to lose.
 	batchTries = 8
 	// successDelay is the longest that a claim waits for workers that record their success.
@@ -34,7 +34,7 @@ type claimQueue struct {
 	candidates []lifecycle.Attempt // oldest first
 	expires    time.Duration       // of the candidates
 	contended  bool                // a race was lost since the last scan
-	aloneUntil time.Duration       // no batches before
+	aloneUntil time.Duration       // batching is off until then
 }
 
 func (q *claimQueue) take(limit int) (taken []lifecycle.Attempt) {
@@ -43,7 +43,7 @@ func (q *claimQueue) take(limit int) (taken []lifecycle.Attempt) {
 	return taken
 }
 
-// claimRequest is one worker's part in a batch. Without a result, nothing was due.
+// claimRequest is one worker's entry in a batch. An empty result means that no attempt was due.
 type claimRequest struct {
 	execution *execution
 	lost      bool // another claim took its candidate
@@ -88,9 +88,10 @@ func (e *Executor) claimOldest(topic *subscription.Topic, owner string) (*execut
 	return x.claim(e.Commands.ClaimOldest(topic.Name, x.newClaim()))
 }
 
-// awaitSuccesses lets the workers that are recording a success join a claim. Handlers never end at
-// quite the same time, so without it batches split and stay split. While a handler runs, the
-// database is not the bottleneck, and waiting would only idle a worker.
+// awaitSuccesses waits briefly so that workers that are recording a success can join a claim.
+// Handlers never end at quite the same time, so batches would otherwise fragment. It does not wait
+// while a handler runs: the database is not the bottleneck then, and waiting would only idle a
+// worker.
 func (e *Executor) awaitSuccesses() {
 	if e.handlers == 0 {
 		e.successes.drain(e.Process, min(successDelay, e.LockTimeout/100))
@@ -117,8 +118,8 @@ func (e *Executor) claimBatch(topic *subscription.Topic, owner string, batch []*
 		}
 	}
 	if len(claimed) < len(picked) {
-		// Another process works on the same candidates: move away from it by a random distance.
-		// The next scan starts at the oldest again.
+		// Another process is claiming the same candidates, so skip a random number of them. The
+		// next scan starts at the oldest again.
 		q.take(int(lifecycle.Hash(e.Host.NewID()) % uint32(len(q.candidates)/2+1)))
 		q.contended = true
 	}
@@ -127,11 +128,12 @@ func (e *Executor) claimBatch(topic *subscription.Topic, owner string, batch []*
 
 func (e *Executor) scanCandidates(topic *subscription.Topic, q *claimQueue, batch int) error {
 	size := batch
-	if q.contended { // there must be room to move away from other processes
+	if q.contended { // buffer enough to skip past other processes
 		size, q.contended = e.Workers, false
 	}
 	reply, err := e.Run(e.Context, e.Commands.Candidates(topic.Name, min(candidateBatches*size, maxCandidates)))
-	// A concurrent scan may have refilled the buffer, and this result has what was taken since.
+	// A concurrent scan may have refilled the buffer, and this result may include attempts claimed
+	// since.
 	if err == nil && len(q.candidates) < batch {
 		q.candidates, q.expires = lifecycle.DecodeAttempts(reply.Documents), e.Now()+protocol.CandidateLifetime
 	}

@@ -1,7 +1,7 @@
-// Package lease times leases on the holder's side, acquires the two leases of a topic, and releases
-// leases whose acquisition had an unknown outcome.
+// Package lease tracks lease deadlines on the holder's side, acquires a topic's discovery and
+// ordering leases, and releases leases whose acquisition had an unknown outcome.
 //
-// The database's clock alone grants and expires a lease. The holder measures what is left of it on
+// The database's clock alone grants and expires a lease. The holder measures the remaining time on
 // its monotonic clock.
 package lease
 
@@ -25,8 +25,9 @@ type Lease struct {
 	Ends     bson.DateTime // by the database's clock
 }
 
-// Deadline is when the holder stops, given when it sent its request. The database granted the lease
-// later than that. A tenth is a margin for a slow local clock, and for a handler to react.
+// Deadline returns when the holder must stop, given when it sent its request. The database granted
+// the lease later than that. A tenth of the span is held back for a slow local clock, and for a
+// handler to react.
 func Deadline(sent, span time.Duration) time.Duration { return sent + span - span/10 }
 
 const (

@@ -53,7 +53,7 @@ func (m *Manager) RetryRelease(release ReleaseFunc) {
 	}
 }
 
-// retryLoop tries twice within the shortest lease that a claim can get.
+// retryLoop retries pending releases, twice within the shortest lease that a claim can get.
 func (m *Manager) retryLoop() {
 	interval := max(process.MinPause, m.LockTimeout/20)
 	for len(m.pending) > 0 {
@@ -66,8 +66,9 @@ func (m *Manager) retryLoop() {
 	m.retrying = false
 }
 
-// retryAll begins with the newest. After an outage there can be thousands, and only the last few
-// can still arrive. Leases that were granted long ago have expired by themselves.
+// retryAll retries the pending releases, newest first. After an outage there can be thousands, and
+// only the last few requests can still arrive. Leases that were granted long ago have already
+// expired.
 func (m *Manager) retryAll() error {
 	now := m.Now()
 	m.pending = slices.DeleteFunc(m.pending, func(p pendingRelease) bool { return now-p.until >= m.LockTimeout })

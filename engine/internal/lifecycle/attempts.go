@@ -22,7 +22,7 @@ func (c *Commands) CreateFirstAttempts(ids []string, deliveries []Delivery, now 
 	}
 }
 
-// RepairFirstAttempt inserts attempt 1 of a delivery whose creator did not.
+// RepairFirstAttempt inserts attempt 1 of a delivery that was left without one.
 func (c *Commands) RepairFirstAttempt(id string, delivery Delivery) store.Command {
 	return store.Command{
 		Point: protocol.AttemptCreate, Kind: store.Insert, Collection: c.History,
@@ -98,8 +98,8 @@ func (c *Commands) ReleaseBatch(candidates []Attempt, token string) store.Comman
 	}
 }
 
-// outcome is the update that ends an attempt. The lock fields stay, so that history shows who ran
-// it. expiresAt goes: nothing may expire before its delivery has ended.
+// outcome is the update that ends an attempt. The lock fields stay, so that history shows which
+// worker ran it. expiresAt is removed: nothing may expire before its delivery has ended.
 func outcome(status string, extra ...bson.E) []bson.D {
 	fields := bson.D{
 		is("status", status),

@@ -8,11 +8,11 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// The six ways to lease an attempt. Five take an existing one, and get their filter from claim.
-// CreateClaimed creates its own.
+// There are six ways to lease an attempt. Five take an existing one, and get their filter from
+// claim. CreateClaimed creates its own.
 //
 // A claim is sent with NoRetry or as a multi-update, which drivers do not resend. After an unknown
-// outcome, the worker releases by its token.
+// outcome, the worker releases the attempt by its token.
 
 // Claim is the lease that a worker asks for.
 type Claim struct {
@@ -91,9 +91,9 @@ func (c *Commands) ClaimPrefetched(attempt Attempt, claim Claim) store.Command {
 	}
 }
 
-// HandOff records a success and then claims the next attempt, in one ordered command. The finished
-// attempt must be leased until the deadline at least. It cannot be reaped before then, so a delayed
-// command cannot claim past a failed attempt.
+// HandOff records a success and then claims the next attempt, in one ordered command. The caller
+// must hold the finished attempt's lease until at least the deadline. That attempt cannot be reaped
+// before then, so a delayed command cannot claim the next one after it has failed.
 func (c *Commands) HandOff(finished Held, next Attempt, claim Claim, deadline bson.DateTime) store.Command {
 	filter, pipeline := c.claim(claim, is("_id", next.ID), is("$and", bson.A{bson.D{is("$expr", before(deadline))}}))
 	return store.Command{
@@ -121,8 +121,8 @@ func (c *Commands) CreateClaimed(id string, delivery Delivery, stamp bson.Timest
 	}
 }
 
-// FastPathDeadline is until when the fast path may create an event's delivery and first attempt.
-// No history expires earlier, so what does not exist by then never existed.
+// FastPathDeadline is the latest time at which the fast path may create an event's delivery and
+// first attempt. No history expires earlier, so until then a missing document was never created.
 func FastPathDeadline(stamp bson.Timestamp) bson.DateTime {
 	return bson.DateTime(stamp.T+discovery.Window) * 1000
 }

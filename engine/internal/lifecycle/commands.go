@@ -28,7 +28,7 @@ type Commands struct {
 	// Parts of many commands, built once.
 	ofGroup     bson.E
 	leaseEnd    bson.D // of an attempt's lease that starts now
-	minLeaseEnd bson.D // a tenth of that: the margin that a holder keeps
+	minLeaseEnd bson.D // a tenth of leaseEnd: the holder's safety margin
 	oneLeaseAgo bson.D
 }
 
@@ -89,6 +89,6 @@ func valueBefore(value any, deadline bson.DateTime) bson.D {
 	return bson.D{is("$cond", bson.A{before(deadline), value, failUpdate})}
 }
 
-// failUpdate converts text to a number. It refers to a field, so that the server does not evaluate
-// it in advance, as it does with constants.
+// failUpdate is an expression that always fails, by converting text to a number. It refers to a
+// field, so that the server does not evaluate it in advance, as it does with constants.
 var failUpdate = bson.D{is("$toLong", bson.D{is("$concat", bson.A{"too late to materialize", ifNull("none", "")})})}

@@ -16,7 +16,7 @@ type CursorMove struct {
 	DropSkipped  bool // the cursors have then passed all of Subscription.Skipped
 }
 
-// removedFields go with the move.
+// removedFields lists the fields that the move unsets.
 func (m CursorMove) removedFields() []string {
 	if m.DropSkipped {
 		return append([]string{"skipped"}, DiscoveryLease.fields()...)
@@ -24,7 +24,7 @@ func (m CursorMove) removedFields() []string {
 	return DiscoveryLease.fields()
 }
 
-// AdvanceCursor moves the cursor under the discovery lease, and releases that.
+// AdvanceCursor moves the cursor under the discovery lease, and releases the lease.
 func (c *Commands) AdvanceCursor(move CursorMove, token string, moved discovery.Moved) store.Command {
 	fields := append(cursorFields(move.Legacy, move.To), movedFields(moved)...)
 	return store.Command{
@@ -62,7 +62,8 @@ func cursorIsAt(legacy bool, at Position) bson.D {
 	return bson.D{is("$and", bson.A(Map(cursorFields(legacy, at), equals)))}
 }
 
-// cursorFields and movedFields omit zero timestamps, which a server would replace by the present.
+// cursorFields and movedFields omit zero timestamps, which a server would replace with the current
+// time.
 func cursorFields(legacy bool, at Position) bson.D {
 	switch {
 	case at == (Position{}):

@@ -39,8 +39,8 @@ func (d Delivery) identity() bson.D {
 	return fields
 }
 
-// UpsertDeliveries creates deliveries before the deadline. To existing ones it only adds missing
-// fields, at any time.
+// UpsertDeliveries creates deliveries, but only before the deadline. It adds missing fields to
+// existing deliveries regardless of the deadline.
 func (c *Commands) UpsertDeliveries(deliveries []Delivery, now, deadline bson.DateTime) store.Command {
 	var created any = now
 	if now == ServerTime {
@@ -65,9 +65,9 @@ func (c *Commands) UpsertDeliveries(deliveries []Delivery, now, deadline bson.Da
 	}
 }
 
-// InsertDeliveries is cheaper for deliveries that are unlikely to exist. It is an upsert only to
-// carry the deadline. By _id it needs no query plan, and Multi spares the server the bookkeeping of
-// a retryable write.
+// InsertDeliveries is cheaper for deliveries that are unlikely to exist. It uses an upsert only to
+// enforce the deadline. A filter on _id needs no query plan, and Multi spares the server the
+// bookkeeping of a retryable write.
 func (c *Commands) InsertDeliveries(deliveries []Delivery, now, deadline bson.DateTime) store.Command {
 	insert := func(delivery Delivery) store.Statement {
 		fields := append(delivery.identity(), c.ofGroup, is("eventId", delivery.EventID),

@@ -105,13 +105,13 @@ func (s Subscription) CursorOf(feed *discovery.Feed) Position {
 	return s.Cursor
 }
 
-// Delivery is one consumer group's duty to handle one event.
+// Delivery tracks one consumer group's handling of one event.
 type Delivery struct {
 	ID, EventID, Topic, Status    string
 	CreatedAt, UpdatedAt, EndedAt bson.DateTime
 	RetriedAfter                  int64
 
-	OrderKey       bson.Timestamp // zero if a Pulse replica created the delivery
+	OrderKey       bson.Timestamp // zero if the legacy Pulse library created it
 	Restamped      bson.Timestamp // the event's stamp, if that differs from OrderKey
 	Legacy         bool           // the event has no stamp
 	EventCreatedAt bson.DateTime
@@ -158,7 +158,7 @@ func DeliveryIDs(deliveries []Delivery) []string { return Map(deliveries, delive
 
 func deliveryID(d Delivery) string { return d.ID }
 
-// Ended is when the delivery ended. Early versions of Pulse stored no endedAt.
+// Ended is when the delivery ended. Early versions of the legacy Pulse library stored no endedAt.
 func (d Delivery) Ended() bson.DateTime { return cmp.Or(d.EndedAt, d.UpdatedAt) }
 
 // EventPosition is the position that the group's cursor must pass before the delivery may expire.

@@ -10,8 +10,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
 )
 
-// Every field has a distinct value, so a mix-up shows. Numbers come in each BSON type that Pulse
-// (the TypeScript library) or the database's tools write.
+// Every field has a distinct value, so swapped fields fail the test. Numbers come in each BSON type
+// that the legacy Pulse library or the database's tools write.
 func TestDecodersReadEveryField(t *testing.T) {
 	at := func(n uint32) bson.Timestamp { return bson.Timestamp{T: n, I: n} }
 	date := func(n int64) bson.DateTime { return bson.DateTime(n) }

@@ -19,7 +19,8 @@ type NewEvent struct {
 	Headers   map[string]string
 	CreatedAt bson.DateTime
 	ExpiresAt bson.DateTime // zero for never
-	// Marked is for an event whose publisher cannot check when it becomes visible. Discovery does.
+	// Marked is set if the publisher cannot check when the event becomes visible. Discovery then
+	// checks instead.
 	Marked bool
 }
 
@@ -31,8 +32,8 @@ var (
 	onlyStamp = Ascending("sequence")
 )
 
-// upsert stores the event. It is no insert, because only an update can use $currentDate. Sent
-// again, it fails with a duplicate key.
+// upsert stores the event. It is not an insert, because only an update can use $currentDate. If
+// resent, it fails with a duplicate key.
 func (e NewEvent) upsert() store.Statement {
 	fields := bson.D{is("topic", e.Topic), is("data", e.Data), is("createdAt", e.CreatedAt)}
 	if e.Encoding != "" {

@@ -51,7 +51,8 @@ func truncate(text string, limit int) string {
 	return strings.ToValidUTF8(text[:limit-len("…")], "") + "…"
 }
 
-// LeftoverFailure ends an attempt whose delivery has ended, or is gone and thus the zero value.
+// LeftoverFailure is the failure of an attempt whose delivery has ended or is gone. For a missing
+// delivery, pass the zero value.
 func LeftoverFailure(delivery Delivery) Failure {
 	if delivery.Status == "" {
 		return Failure{Code: CodeDeliveryMissing, Name: "Leftover", Message: "the delivery was removed by retention"}
@@ -59,7 +60,7 @@ func LeftoverFailure(delivery Delivery) Failure {
 	return Failure{Code: CodeAlreadyTerminal, Name: "Leftover", Message: "the delivery had ended as " + delivery.Status}
 }
 
-// Advice is what a handler asked for about its retry.
+// Advice is a handler's request about whether and when to retry.
 type Advice struct {
 	Permanent bool
 	HasDelay  bool

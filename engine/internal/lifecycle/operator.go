@@ -18,8 +18,8 @@ const (
 	RetriedAfter = "retriedAfter"
 	// Paused is a boolean field of subscriptions.
 	Paused = "paused"
-	// OwnerSuffix ends the lockOwner of workers that follow this protocol.
-	// It replaces the last random digits, so that the owner stays a UUIDv7, as Pulse's is.
+	// OwnerSuffix ends the lockOwner of workers that follow this protocol. It replaces the last
+	// random digits, so that the owner stays a UUIDv7, as in the legacy Pulse library.
 	OwnerSuffix = "fe9ce002"
 )
 

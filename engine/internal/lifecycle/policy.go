@@ -33,7 +33,7 @@ type Policy struct {
 	RetryDelay  int64   // milliseconds
 	Multiplier  float64 // of RetryDelay, for each further attempt
 	MaxDelay    int64   // milliseconds; zero for no cap
-	Retention   int64   // of history: milliseconds, KeepForever, or zero if Pulse stored the policy
+	Retention   int64   // of history: milliseconds, KeepForever, or zero in a legacy Pulse policy
 }
 
 func decodePolicy(subscription bson.D) Policy {
@@ -64,8 +64,8 @@ func (p Policy) versionedFields() bson.D {
 		is("configVersion", p.Version),
 	}
 	if p.MaxDelay > 0 {
-		// The cap names its version: a release that does not know the field leaves it behind when
-		// it replaces the policy.
+		// The cap is stored with its policy version, because a release that does not know the field
+		// leaves a stale cap behind when it replaces the policy.
 		fields = append(fields, is("maxRetryDelayMs", p.MaxDelay), is("maxRetryDelayVersion", p.Version))
 	}
 	return fields
@@ -121,8 +121,9 @@ func (p Policy) backoff(n int64) time.Duration {
 	return time.Duration(min(float64(p.RetryDelay)*factor, float64(limit))) * time.Millisecond
 }
 
-// poisonJitter separates events whose worker was lost again. An event that kills its process also
-// interrupts those that run beside it. They would all come due together and use up their retries.
+// poisonJitter spreads out the retries of events that repeatedly lose their worker. An event that
+// crashes its process also interrupts those that run concurrently. Without jitter they would all be
+// retried together and use up their retries.
 func poisonJitter(failed Attempt, lockTimeout time.Duration) time.Duration {
 	if failed.ErrorCode != CodeWorkerLost || failed.Number < 2 {
 		return 0

@@ -8,8 +8,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// The queries of publishers, workers and maintenance. Where one takes a cluster time, it shows at
-// least what was written by then. Otherwise another router could read from a deposed primary.
+// The queries of publishers, workers and maintenance. A query that takes a cluster time returns at
+// least what was written by then. Without that, another router could read from a deposed primary.
 
 // ExistingEvents finds which of the IDs are stored.
 func (c *Commands) ExistingEvents(ids []string) store.Command {
@@ -40,7 +40,7 @@ func (c *Commands) FindSubscription(topic string) store.Command {
 	}
 }
 
-// NewerPulseDeliveries finds unfinished deliveries of Pulse 4.5 or later.
+// NewerPulseDeliveries finds unfinished deliveries of the legacy Pulse library, 4.5 or later.
 func (c *Commands) NewerPulseDeliveries(topic string) store.Command {
 	return store.Command{
 		Point: protocol.SubscriptionFind, Kind: store.Find, Collection: c.Deliveries,
@@ -91,7 +91,7 @@ func (c *Commands) Heads(point store.Point, topic string, except []string) store
 	}
 }
 
-// DeliveriesWithoutOrderKey finds pending deliveries that a Pulse replica created.
+// DeliveriesWithoutOrderKey finds pending deliveries that the legacy Pulse library created.
 func (c *Commands) DeliveriesWithoutOrderKey(topic string, limit int) store.Command {
 	return store.Command{
 		Point: protocol.OrderHead, Kind: store.Find, Collection: c.Deliveries,
@@ -175,7 +175,7 @@ func (c *Commands) pendingFilter(page PendingPage) bson.D {
 	return bson.D{c.ofGroup, page.Topics.filter, isPending, is("eventId", bson.D{is("$gt", page.After)})}
 }
 
-// PendingDeliveries finds a page of them.
+// PendingDeliveries finds a page of pending deliveries.
 func (c *Commands) PendingDeliveries(page PendingPage) store.Command {
 	return store.Command{
 		Point: protocol.ReconcileScan, Kind: store.Find, Collection: c.Deliveries,
@@ -196,8 +196,8 @@ var lastThree = bson.A{
 	bson.D{is("$sort", Ascending("attempt"))},
 }
 
-// LastAttempts finds the last few attempts of each delivery, in ascending order. The last one shows
-// what is missing, and there can be a million before it.
+// LastAttempts finds the last few attempts of each delivery, in ascending order. The last one is
+// enough to decide on a repair, and a delivery can have a million.
 func (c *Commands) LastAttempts(deliveries []Delivery) store.Command {
 	return store.Command{
 		Point: protocol.ReconcileAttempts, Kind: store.Aggregate, Collection: c.Deliveries,
@@ -220,7 +220,7 @@ func (c *Commands) DeliveryOfReaped(attempt Attempt) store.Command {
 	}
 }
 
-// OverdueAttempts finds, after an ID, attempts without a live lease that have been due for a lock
+// OverdueAttempts finds a page of attempts that have no live lease and have been due for a lock
 // timeout.
 func (c *Commands) OverdueAttempts(topics Topics, after string, limit int) store.Command {
 	overdue := bson.D{is("$lte", bson.A{"$nextAttemptAt", c.oneLeaseAgo})}
@@ -241,8 +241,8 @@ func (c *Commands) DeliveriesOfOverdue(attempts []Attempt) store.Command {
 	}
 }
 
-// DeliveriesWithoutExpiry finds, after an ID, ended deliveries that have no expiry. abandoned
-// selects those that ended a lock timeout ago, or do not say when.
+// DeliveriesWithoutExpiry finds a page of ended deliveries that have no expiry. abandoned selects
+// those that ended at least a lock timeout ago, or have no end date.
 func (c *Commands) DeliveriesWithoutExpiry(topics Topics, after string, abandoned bool, limit int) store.Command {
 	filter := bson.D{is("expiresAt", absent), c.ofGroup, topics.filter, hasEnded, is("_id", bson.D{is("$gt", after)})}
 	if abandoned {

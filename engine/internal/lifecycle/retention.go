@@ -14,7 +14,8 @@ type Expiry struct {
 	At           bson.DateTime
 }
 
-// expire has one statement for all deliveries with the same values. field holds their IDs.
+// expire builds one statement per group of deliveries with equal values. field is the document
+// field that holds the delivery ID.
 func expire(expiries []Expiry, field string, condition bson.E) (statements []store.Statement) {
 	for _, alike := range groupBy(expiries, func(e Expiry) [2]int64 { return [2]int64{int64(e.At), e.RetriedAfter} }) {
 		ids := among(field, alike, func(e Expiry) string { return e.Delivery })
@@ -42,8 +43,8 @@ func (c *Commands) ExpireLeftover(expiry Expiry) store.Command {
 	}
 }
 
-// ExpireDeliveries must follow ExpireAttempts: a delivery without an expiry shows that work is
-// left.
+// ExpireDeliveries sets the deliveries' expiry. It must follow ExpireAttempts, because recovery
+// only revisits deliveries that have no expiry.
 func (c *Commands) ExpireDeliveries(expiries []Expiry) store.Command {
 	return store.Command{
 		Point: protocol.RetentionDelivery, Kind: store.Update, Collection: c.Deliveries,

@@ -87,7 +87,8 @@ type Scan struct {
 type TopicScan struct {
 	Topic string
 	From  Position
-	// Probe topics share two branches, from their earliest From, instead of having three each.
+	// Probe topics share two $or branches, which start at their earliest From. Other topics have
+	// three branches each.
 	Probe bool
 }
 
@@ -171,7 +172,8 @@ func (s Scan) DecodePoll(found []bson.D) (pending []Delivery, events []Event, pa
 	return DecodeDeliveries(found[:deliveries]), s.Decode(found[deliveries:]), pausedTopics
 }
 
-// EventPositions lists positions after one, up to the stamp of another. It reads only an index.
+// EventPositions lists the event positions that follow after, up to the stamp of upTo. It reads
+// only an index.
 func (c *Commands) EventPositions(legacy bool, topic string, after, upTo Position, limit int) store.Command {
 	f := feedOf(legacy)
 	return store.Command{

@@ -31,7 +31,7 @@ func (m *Maintenance) AfterFailure(ctx context.Context, delivery lifecycle.Deliv
 	delay, retry := topic.Policy.RetryAfter(failed, m.LockTimeout)
 	if !retry {
 		changed, err = m.endDelivery(ctx, m.Commands.FailDelivery(failed))
-		if changed || errors.Is(err, store.ErrUnknownOutcome) { // better twice than never
+		if changed || errors.Is(err, store.ErrUnknownOutcome) { // a duplicate is better than none
 			m.logFailure(slog.LevelError, "fencepost: delivery failed permanently", failed)
 		}
 		return changed, err
@@ -44,7 +44,8 @@ func (m *Maintenance) AfterFailure(ctx context.Context, delivery lifecycle.Deliv
 	return changed, err
 }
 
-// logFailure is called by the replica that writes what follows, so each attempt gets one line.
+// logFailure logs a failed attempt. Only the replica that creates the retry or ends the delivery
+// calls it, so each attempt gets one line.
 func (m *Maintenance) logFailure(level slog.Level, message string, failed lifecycle.Attempt, more ...slog.Attr) {
 	m.Log(level, message, append([]slog.Attr{
 		slog.String("topic", failed.Topic), slog.String("event", failed.EventID), slog.Int64("attempt", failed.Number),
@@ -71,7 +72,8 @@ func (m *Maintenance) endDelivery(ctx context.Context, command store.Command) (c
 	return true, nil
 }
 
-// DeliveryEnded queues the delivery for its expiry. An ordered topic now has a new head.
+// DeliveryEnded queues the delivery to get its expiry. In an ordered topic, the next delivery can
+// now run.
 func (m *Maintenance) DeliveryEnded(delivery lifecycle.Delivery) {
 	topic := m.topics.Find(delivery.Topic)
 	if topic == nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// Maintenance is the part that the poller and the workers call.
+// Maintenance is the package's entry point for the poller and the workers.
 type Maintenance struct {
 	*process.Process
 	Retention *Retention
@@ -63,7 +63,7 @@ func (m *Maintenance) Pass(ctx context.Context, pending []lifecycle.Delivery) (m
 		m.Report(err)
 		more = more || full
 	}
-	if sweep { // for what blocks nothing: leftovers, and deliveries without an expiry
+	if sweep { // non-urgent work: leftovers, and deliveries without an expiry
 		m.nextSweep = now + protocol.SweepLeases*m.LockTimeout
 		m.Report(m.sweepLeftovers(ctx))
 	}

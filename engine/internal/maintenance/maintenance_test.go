@@ -13,7 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
-// newMaintenance has one unordered topic, whose history expires.
+// newMaintenance returns a Maintenance with one unordered topic, whose history expires.
 func newMaintenance(config process.Config) (*Maintenance, *subscription.Topic) {
 	topic := &subscription.Topic{Name: "orders", Subscribed: true, Unordered: true, Policy: lifecycle.Policy{Retention: 1}}
 	return New(&subscription.Registry{Process: processtest.New(config), Topics: []*subscription.Topic{topic}}, nil, nil), topic
@@ -43,8 +43,8 @@ func TestPassTakesPartOfTheRepairQueue(t *testing.T) {
 	}
 }
 
-// Each round has two pages.
-func TestWorkerGetsOneRoundToEndItsDelivery(t *testing.T) {
+// Each full scan of the pending deliveries has two pages.
+func TestWorkerGetsOneFullScanToEndItsDelivery(t *testing.T) {
 	m, topic := newMaintenance(process.Config{})
 	delivery := func(n int) lifecycle.Delivery {
 		return lifecycle.Delivery{ID: fmt.Sprint(n), EventID: fmt.Sprint(n), Topic: topic.Name}
@@ -82,7 +82,7 @@ func TestFullExpiryQueueFallsBackToScans(t *testing.T) {
 	}
 }
 
-// The cursor has not passed the event of one delivery. A page holds one.
+// The cursor has not passed the event of one delivery. The page size is one.
 func TestRetentionScansUntilNothingIsLeft(t *testing.T) {
 	waiting := []bson.D{{
 		{Key: "_id", Value: "d"}, {Key: "topic", Value: "orders"}, {Key: "status", Value: lifecycle.Success},

@@ -7,7 +7,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 )
 
-// reapAll reaps up to a batch of attempts. A process that dies can leave hundreds.
+// reapAll reaps up to a batch of attempts. A crashed process can leave hundreds of expired leases.
 func (m *Maintenance) reapAll(ctx context.Context) (reaped bool, err error) {
 	for range m.ReconcileBatch {
 		more, err := m.reap(ctx)
@@ -18,7 +18,7 @@ func (m *Maintenance) reapAll(ctx context.Context) (reaped bool, err error) {
 	return reaped, nil
 }
 
-// reap fails one attempt whose lease has expired, and writes what follows.
+// reap fails one attempt whose lease has expired, then creates its retry or ends its delivery.
 func (m *Maintenance) reap(ctx context.Context) (reaped bool, err error) {
 	reply, err := m.Run(ctx, m.Commands.Reap(m.topics.Filter))
 	if reply.Document == nil {

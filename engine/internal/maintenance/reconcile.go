@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// pagesPerPass bounds one pass. Incomplete deliveries further back in a backlog wait for a
-	// later one, except for the head of an ordered topic: see RepairHead.
+	// pagesPerPass bounds one pass. Incomplete deliveries deeper in a backlog wait for a later
+	// pass, except for an ordered topic's oldest pending delivery: see RepairHead.
 	pagesPerPass = 8
 	// maxQueuedRepairs bounds the repair queue.
 	maxQueuedRepairs = 1000
 )
 
-// QueueRepair makes the next pass begin with deliveries for which this process could not write what
-// had to follow. Otherwise reconciliation would reach them only after the whole backlog.
+// QueueRepair makes the next pass begin with deliveries whose follow-up write failed in this
+// process. Otherwise reconciliation would reach them only after the whole backlog.
 func (m *Maintenance) QueueRepair(deliveries ...string) {
 	for _, id := range deliveries {
 		if len(m.repairQueue) < maxQueuedRepairs && !slices.Contains(m.repairQueue, id) {
@@ -34,17 +34,17 @@ func (m *Maintenance) QueueRepairIfRoom(deliveries ...string) {
 	}
 }
 
-// round is a scan over all pending deliveries by event ID, which can take many passes. Healthy
-// deliveries that wait for something thus do not hide incomplete ones behind them.
+// round is one full scan of the pending deliveries by event ID, which can span many passes. So
+// healthy deliveries that are merely waiting cannot hide incomplete ones behind them.
 type round struct {
-	after string // the event ID after which the next page begins; empty between rounds
-	until string // an ID from when the round began: newer deliveries can wait for the next one
-	// Deliveries with a successful attempt that the previous round, and this one, have left to
-	// their worker to end.
+	after string // the event ID after which the next page begins; empty between scans
+	until string // an ID generated when the scan began; newer deliveries wait for the next scan
+	// Deliveries with a successful attempt that were left for their worker to end: graceOver by the
+	// previous scan, inGrace by this one.
 	graceOver, inGrace []string
 }
 
-// advance moves the round past a page, which it returns.
+// advance moves the scan past a page, and returns the page.
 func (r *round) advance(page []lifecycle.Delivery, limit int, newID func() string) []lifecycle.Delivery {
 	first := r.after == ""
 	if first {
@@ -89,7 +89,7 @@ func (m *Maintenance) reconcile(ctx context.Context, page []lifecycle.Delivery) 
 			return all, err
 		}
 		if pages == pagesPerPass {
-			if m.round.after > m.round.until { // new events can come faster than a round advances
+			if m.round.after > m.round.until { // new events can arrive faster than the scan advances
 				m.round.after = ""
 			}
 			return all.merge(findings{leased: true, claimable: true}), err // the rest is unknown
@@ -122,8 +122,9 @@ func (m *Maintenance) repairQueued(ctx context.Context) (found findings, err err
 	return m.repairAll(ctx, lifecycle.DecodeDeliveries(reply.Documents))
 }
 
-// RepairHead repairs the head of an ordered topic whose attempt could not be claimed. It checks the
-// same head once per poll interval: usually that is running, or waits for its retry.
+// RepairHead repairs an ordered topic's oldest pending delivery, whose attempt could not be
+// claimed. It checks the same delivery only once per poll interval, since that is usually running
+// or waiting for its retry.
 //
 // Call it after releasing the ordering lease. The attempt may have been created after the claim, by
 // a process that found the lease taken and left the topic to this one.
@@ -191,7 +192,8 @@ func (m *Maintenance) repair(ctx context.Context, delivery lifecycle.Delivery, a
 }
 
 // leaveToWorker reports whether a worker may be about to end a delivery whose attempt has
-// succeeded. Unordered topics end them in batches, so they get one round of grace.
+// succeeded. Unordered topics end deliveries in batches, so reconciliation waits for one more full
+// scan.
 func (m *Maintenance) leaveToWorker(delivery lifecycle.Delivery) bool {
 	topic := m.topics.Find(delivery.Topic)
 	if topic != nil && slices.Contains(topic.Completing, delivery.ID) {

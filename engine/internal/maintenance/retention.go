@@ -11,7 +11,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
 )
 
-// queuedBatches bounds the queue. A delivery takes some 200 bytes, and waits there for some 10 s.
+// queuedBatches bounds the queue. A delivery takes about 200 bytes, and stays queued for about 10
+// s.
 const queuedBatches = 100
 
 // Retention gives an ended delivery and all its attempts one expiry date.
@@ -37,9 +38,9 @@ func (r *Retention) CursorMoved() { r.scanNeeded = r.scanNeeded || r.scanWithCur
 // WaitsForCursor reports whether deliveries are queued.
 func (r *Retention) WaitsForCursor() bool { return len(r.queue) > 0 }
 
-// of returns how many milliseconds a topic's history is kept, or false for ever.
+// of returns how many milliseconds a topic's history is kept, or false if it never expires.
 func (r *Retention) of(topic *subscription.Topic) (milliseconds int64, expires bool) {
-	if topic.Policy.Retention == 0 { // Pulse stored the subscription
+	if topic.Policy.Retention == 0 { // the legacy Pulse library stored the subscription
 		return r.HistoryRetention.Milliseconds(), r.HistoryRetention > 0
 	}
 	return topic.Policy.Retention, topic.Policy.Retention != lifecycle.KeepForever
@@ -50,16 +51,16 @@ func (r *Retention) keepsForever(topic *subscription.Topic) bool {
 	return !expires
 }
 
-// expiryOf is never before the fast path's deadline. That can be far away if cluster time is ahead
-// of the primary's clock.
+// expiryOf returns the delivery's expiry, which is never before the fast path's deadline. That
+// deadline can be far in the future if cluster time is ahead of the primary's clock.
 func (r *Retention) expiryOf(delivery lifecycle.Delivery) lifecycle.Expiry {
 	kept, _ := r.of(r.topics.Find(delivery.Topic))
 	at := max(delivery.Ended()+bson.DateTime(kept), lifecycle.FastPathDeadline(delivery.EventPosition().Sequence))
 	return lifecycle.Expiry{Delivery: delivery.ID, RetriedAfter: delivery.RetriedAfter, At: at}
 }
 
-// mayExpire reports whether the cursor has passed the event. A delivery that a Pulse replica
-// created does not record its event's position, and expires as it does under Pulse.
+// mayExpire reports whether the cursor has passed the event. A delivery that the legacy Pulse
+// library created does not record its event's position, and expires as it does in that library.
 func (r *Retention) mayExpire(delivery lifecycle.Delivery) bool {
 	feed := r.topics.Find(delivery.Topic).Feed(delivery.Legacy)
 	return delivery.OrderKey.IsZero() || feed.Cursor.Passed(delivery.EventPosition())
@@ -119,10 +120,10 @@ func (r *Retention) scan(ctx context.Context, abandoned bool) (more bool, err er
 	return full && len(ready) > 0 && err == nil, err
 }
 
-// leadCursorPast makes this process move the cursor past the events of ended deliveries. The
+// leadCursorPast makes this process advance the cursor past the events of ended deliveries. The
 // process that discovered them may have died, and the events may be gone. Then no scan finds them,
-// and the cursor would wait for the topic's next event. It reports whether a backlog has to come
-// first.
+// and the cursor would wait for the topic's next event. It reports whether a backlog must be
+// discovered first.
 func (r *Retention) leadCursorPast(ended []lifecycle.Delivery) (behindBacklog bool) {
 	for _, delivery := range ended {
 		feed, event := r.topics.Find(delivery.Topic).Feed(delivery.Legacy), delivery.EventPosition()
@@ -139,7 +140,8 @@ func (r *Retention) leadCursorPast(ended []lifecycle.Delivery) (behindBacklog bo
 	return behindBacklog
 }
 
-// expire sets the expiries. A newer policy may keep some of the deliveries for ever by now.
+// expire sets the expiries. It allows for a newer policy that keeps some of the deliveries for
+// ever.
 func (r *Retention) expire(ctx context.Context, deliveries []lifecycle.Delivery) error {
 	deliveries = slices.DeleteFunc(slices.Clone(deliveries), func(delivery lifecycle.Delivery) bool {
 		return r.keepsForever(r.topics.Find(delivery.Topic))
@@ -157,8 +159,8 @@ func (r *Retention) expire(ctx context.Context, deliveries []lifecycle.Delivery)
 	return nil
 }
 
-// ExpireLeftover sets the expiry of an attempt whose delivery has ended, or is gone and thus the
-// zero value. The write also matches the delivery's other attempts, so it uses the delivery's date.
+// ExpireLeftover sets the expiry of an attempt whose delivery has ended or is gone (the zero
+// value). The write also matches the delivery's other attempts, so it uses the delivery's date.
 func (r *Retention) ExpireLeftover(ctx context.Context, attempt lifecycle.Attempt, delivery lifecycle.Delivery) error {
 	topic := r.topics.Find(attempt.Topic)
 	if r.keepsForever(topic) {

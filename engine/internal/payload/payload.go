@@ -1,7 +1,8 @@
 // Package payload converts the data of events to and from BSON, as the user's client does.
 //
-// An event records its [Encoding], so that consumers read it as it was written. Events without one,
-// which include all of earlier releases and of Pulse, use the defaults of package bson.
+// An event records its [Encoding], so that consumers read it as it was written. Events without one
+// use the defaults of package bson. That includes all events from earlier releases and from the
+// legacy Pulse library.
 package payload
 
 import (

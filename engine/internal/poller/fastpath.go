@@ -37,7 +37,7 @@ func (p *port) Start(events []lifecycle.Event) (int, bool, error) {
 	return len(created), true, err
 }
 
-// createInSlots creates the deliveries, and keeps a slot of the topic for each.
+// createInSlots creates the deliveries, and reserves one of the topic's concurrency slots for each.
 func (p *port) createInSlots(events []lifecycle.Event) (created []lifecycle.Delivery, err error) {
 	p.topic.Running += len(events)                             // before the command yields the turn
 	defer func() { p.freeSlots(len(events) - len(created)) }() // also if the store panics

@@ -8,16 +8,16 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// Publishers of Pulse before 4.4 do not stamp their events. Such legacy events are found by their
-// publisher's createdAt, behind a cursor of their own, as Pulse finds them. Clocks differ, so that
-// cursor trails the present by the legacy window, and rescans find stragglers.
+// Before version 4.4, the legacy Pulse library does not stamp its events. As in that library, such
+// legacy events are found by their publisher's createdAt, with a separate cursor. Clocks differ, so
+// that cursor trails the current time by the legacy window, and rescans find stragglers.
 //
 // This costs little without such publishers. A process scans for legacy events when it subscribes,
-// when a change stream opens or shows one, and every few lock timeouts. It scans in every poll only
-// while some are within the window, or without a change stream.
+// when a change stream opens or reports one, and every few lock timeouts. It scans in every poll
+// only while some are within the window, or if it has no change stream.
 //
 // Legacy events are ordered by creation, then by ID. Their order relative to stamped events is not
-// guaranteed, since the two clocks do not compare. If both are waiting, the earlier goes first.
+// guaranteed, since the two clocks are not comparable. If both are waiting, the earlier goes first.
 
 // discoverLegacy discovers the topics' legacy events, if a scan is due.
 func (p *Poller) discoverLegacy(topics []*subscription.Topic) error {
@@ -48,15 +48,15 @@ func (p *Poller) discoverLegacy(topics []*subscription.Topic) error {
 	return nil
 }
 
-// deferLegacy is for a legacy scan that found the lease taken. One lease serves both feeds of a
-// topic, so its holder may not scan for legacy events.
+// deferLegacy reschedules a legacy scan that found the lease taken. One lease serves both feeds of
+// a topic, so its holder might not be scanning for legacy events.
 func (p *Poller) deferLegacy(topic *subscription.Topic) {
 	topic.Hints.LegacyBlocked = true
 	p.nextLegacy = min(p.nextLegacy, p.Now()+p.PollInterval)
 }
 
-// scanOtherFeed is for a process that has held the lease for one feed, and may have kept another
-// process from the other.
+// scanOtherFeed schedules a scan of the topic's other feed. While this process held the lease for
+// one feed, it may have blocked another process from scanning the other.
 func (p *Poller) scanOtherFeed(topic *subscription.Topic, feed *discovery.Feed) {
 	switch {
 	case feed.Legacy:

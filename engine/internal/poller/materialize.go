@@ -65,8 +65,8 @@ func (p *port) withoutDeliveries(events []lifecycle.Event) ([]lifecycle.Event, e
 // deliveryWrite is Commands.UpsertDeliveries or Commands.InsertDeliveries.
 type deliveryWrite func(deliveries []lifecycle.Delivery, now, deadline bson.DateTime) store.Command
 
-// createDeliveries returns the deliveries that it has created, also with an error. Existing ones
-// are left to their creator.
+// createDeliveries returns the deliveries that it has created, even with an error. It omits
+// existing ones, whose creator is responsible for their attempts.
 func (p *Poller) createDeliveries(write deliveryWrite, events []lifecycle.Event, now, deadline bson.DateTime) (
 	created []lifecycle.Delivery, err error) {
 	deliveries := lifecycle.Map(events, func(event lifecycle.Event) lifecycle.Delivery {
@@ -109,9 +109,9 @@ func (p *Poller) createFirstAttempts(topic *subscription.Topic, deliveries []lif
 	return err
 }
 
-// FillOrderKeys adds order keys to the pending deliveries that Pulse replicas have created without
+// FillOrderKeys adds order keys to pending deliveries that the legacy Pulse library created without
 // one. The database sorts those first, so they would overtake earlier events. A delivery whose
-// event is gone stays without.
+// event is gone gets no key.
 func (p *Poller) FillOrderKeys(topic *subscription.Topic, head lifecycle.Delivery) error {
 	reply, err := p.Run(p.Context, p.Commands.DeliveriesWithoutOrderKey(topic.Name, p.DiscoveryBatch))
 	if len(reply.Documents) == 0 {

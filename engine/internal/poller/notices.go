@@ -9,17 +9,18 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
-// The change stream notifies every process of every event, and one is enough to discover it. So a
-// process that was not needed last time delays its reaction, longer each time, and then asks
-// whether another was faster. That is one command, whatever the size of the fleet. In effect one
-// process discovers for the group without an election, and the others take over when it is gone.
+// The change stream notifies every process of every event, but only one needs to discover it. So a
+// process that was not needed last time backs off exponentially, and then queries whether another
+// was faster. That is one command, whatever the size of the fleet. In effect one process discovers
+// for the group without an election, and the others take over when it is gone.
 
 const (
 	minNoticeDelay = 10 * time.Millisecond
 	maxNoticeDelay = protocol.MaxDiscoveryDelay
 )
 
-// notice is a notification that is left to other processes until a monotonic time.
+// notice is a notification that this process defers until a monotonic time, so that another can
+// handle it first.
 type notice struct {
 	at    time.Duration
 	topic *subscription.Topic
@@ -48,7 +49,8 @@ func (p *Poller) scanFor(topic *subscription.Topic, event lifecycle.Event) {
 	p.hints.Announce(topic, event.ID)
 }
 
-// adaptNoticeDelay takes whether this process was needed to discover an event.
+// adaptNoticeDelay resets the delay if this process was needed to discover an event, and otherwise
+// doubles it.
 func (p *Poller) adaptNoticeDelay(needed bool) {
 	if p.noticeDelay = min(maxNoticeDelay, max(minNoticeDelay, 2*p.noticeDelay)); needed {
 		p.noticeDelay = 0

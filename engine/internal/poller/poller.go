@@ -35,15 +35,15 @@ type Poller struct {
 	gapError func(topic string, from, until time.Time) error
 
 	nextPoll   time.Duration
-	lastPass   time.Duration // when it began
+	lastPass   time.Duration // when the last pass began
 	nextLegacy time.Duration // of the next scan for legacy events
 	lastPoll   cachedPoll
 	clock      discovery.Clock
 
 	streaming   bool              // a change stream is open
-	noticeDelay time.Duration     // how long a notification is left to other processes
-	notices     []notice          // that are left to them
-	lateEvents  []lifecycle.Event // that still have to be marked
+	noticeDelay time.Duration     // how long notifications are deferred
+	notices     []notice          // the deferred notifications
+	lateEvents  []lifecycle.Event // late events that are not marked yet
 }
 
 // New returns a poller for the registry's topics.
@@ -87,8 +87,9 @@ func (p *Poller) Loop() {
 	}
 }
 
-// waitBeforePass lets announcements gather for a moment if no worker is free for them. Those of an
-// ordered topic do not wait: its worker, maybe in another process, needs the next delivery.
+// waitBeforePass returns a short delay to batch announcements while no worker is free.
+// Announcements of an ordered topic are not delayed: its worker, possibly in another process, needs
+// the next delivery.
 func (p *Poller) waitBeforePass(now time.Duration) (wait time.Duration, needed bool) {
 	next := p.hints.NextTimer(p.nextPoll)
 	if len(p.notices) > 0 {
@@ -191,7 +192,7 @@ func (p *Poller) setPaused(topic *subscription.Topic, paused bool) {
 	p.Log(slog.LevelInfo, message, slog.String("topic", topic.Name))
 }
 
-// recordsPerRetention is how often in the lifetime of an event a group records that it has scanned.
+// recordsPerRetention is how many times per event retention period a group records a complete scan.
 const recordsPerRetention = 8
 
 // recordScan records a complete scan, and returns an error if events may have expired before it.
@@ -213,9 +214,9 @@ func (p *Poller) recordScan(topic *subscription.Topic, began time.Duration) erro
 	return nil
 }
 
-// checkClusterTime asks the primary why cluster time stands still. If replication has stalled,
-// cursors must wait: writes are about to become visible. If cluster time is ahead of the primary's
-// clock, they go on.
+// checkClusterTime queries the primary to find out why cluster time has stopped. If replication has
+// stalled, cursors must wait, since writes are about to become visible. If cluster time is ahead of
+// the primary's clock, they may advance.
 func (p *Poller) checkClusterTime() error {
 	if !p.clock.SeemsStuck() {
 		return nil

@@ -18,7 +18,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
-// newPoller has one subscribed topic.
+// newPoller returns a poller with one subscribed topic.
 func newPoller(config process.Config) *Poller {
 	p := processtest.New(config)
 	topics := &subscription.Registry{Process: p, Topics: []*subscription.Topic{{Subscribed: true}}}
@@ -27,7 +27,7 @@ func newPoller(config process.Config) *Poller {
 	return New(topics, &lease.Manager{Process: p, WorkerHints: workers}, maintenance.New(topics, workers, hints), hints, nil)
 }
 
-// A full pass scans again by itself, since the next poll is an interval away.
+// A failed full pass must schedule its own rescan, since the next poll is an interval away.
 func TestWakeupDuringAFailedScanIsNotLost(t *testing.T) {
 	for _, c := range []struct{ full, woken, again bool }{
 		{false, false, false}, {false, true, true}, {true, false, true}, {true, true, true},
@@ -103,7 +103,7 @@ type idleSignal func()
 func (idleSignal) Broadcast()                                 {}
 func (s idleSignal) Wait(context.Context, time.Duration) bool { s(); return true }
 
-// Two events came while two workers were idle. Only one still is when the deliveries exist.
+// Two events arrive while two workers are idle. Only one is still idle once the deliveries exist.
 func TestDeliveryThatNoWorkerTakesKeepsNoSlot(t *testing.T) {
 	p := &port{Poller: newPoller(process.Config{}), topic: &subscription.Topic{Running: 2, Unordered: true}}
 	var err error

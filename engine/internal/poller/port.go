@@ -62,7 +62,7 @@ func (p *port) Restamped(after, key bson.Timestamp, done discovery.Moved) ([]lif
 	return p.fetch(p.Commands.RestampedEvents(p.feed.Legacy, p.topic.Name, after, key, done))
 }
 
-// Delivered asks only while another process seems to do the discovering.
+// Delivered queries the database only while another process seems to be discovering events.
 func (p *port) Delivered(events []lifecycle.Event) (map[string]bool, error) {
 	if p.noticeDelay == 0 {
 		return nil, nil
@@ -117,7 +117,8 @@ func (p *port) runUnderLease(command store.Command) (store.Reply, error) {
 	return p.Run(p.Context, command)
 }
 
-// renewIfHalfOver doubles the span each time, so a pass can take any number of commands.
+// renewIfHalfOver renews the discovery lease once half of it has elapsed. It doubles the span each
+// time, so a pass can take any number of commands.
 func (p *port) renewIfHalfOver() error {
 	sent, span := p.Now(), min(2*p.held.Span, p.LockTimeout)
 	if p.held.Deadline-sent > p.held.Span/2 {

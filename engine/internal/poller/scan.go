@@ -110,12 +110,12 @@ func (p *Poller) fetch(query store.Command) ([]lifecycle.Event, error) {
 	return lifecycle.DecodeEvents(found), err
 }
 
-// Each topic adds three branches to a scan, and the server plans each branch. So a process with
-// many topics leaves out the quiet ones, which had no events. A poll probes them all with two
-// branches, from the start of the visibility window. A probe moves no cursor: a hit only ends the
-// quiet.
+// Each topic adds three $or branches to a scan, and the server plans each branch. So a process with
+// many topics omits the quiet ones, which had no recent events. A poll probes them all with two
+// branches, from the start of the visibility window. A probe moves no cursor: a hit only returns
+// the topic to normal scans.
 
-// manyTopics is from how many topics on that pays.
+// manyTopics is the number of topics from which probing is worthwhile.
 const manyTopics = 5
 
 func (p *Poller) isQuiet(topic *subscription.Topic) bool {
@@ -124,8 +124,9 @@ func (p *Poller) isQuiet(topic *subscription.Topic) bool {
 
 func endQuiet(topic *subscription.Topic) { topic.Hints.QuietUntil = 0 }
 
-// updateQuiet takes the result of a scan or a probe. The quiet ends after a few lock timeouts, so
-// that a scan from the cursor finds the late events of dead publishers.
+// updateQuiet updates whether the topic is quiet after a scan or a probe. A topic stays quiet for
+// only a few lock timeouts, so that a scan from the cursor finds the late events of dead
+// publishers.
 func (p *Poller) updateQuiet(topic *subscription.Topic, result discovery.Scan, probe, empty bool) {
 	if !empty || len(topic.Stamped.Seen) > 0 || len(p.topics.Topics) < manyTopics || result.AsOf.IsZero() {
 		endQuiet(topic)

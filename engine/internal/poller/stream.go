@@ -15,7 +15,7 @@ import (
 )
 
 // maxResume is how long a stream tries to resume at the same token. Before it replies, a server
-// reads all that was written since to any collection, which can exceed the client's timeout.
+// reads every later write to any collection, which can exceed the client's timeout.
 const maxResume = 10 * time.Minute
 
 // Listen follows the change stream until the process closes. A stream that fails is reported, and
@@ -82,8 +82,9 @@ func (p *Poller) streamError(err error) error {
 	return fmt.Errorf("fencepost: change stream: %w", err)
 }
 
-// noteIfLate queues an unmarked event that became visible late. Its publisher restamps it. But if
-// that has died, only the change stream shows both the stamp and the time of the write.
+// noteIfLate queues an unmarked event that became visible late. Normally its publisher restamps it.
+// But if the publisher has died, only the change stream has both the stamp and the time of the
+// write.
 func (p *Poller) noteIfLate(event lifecycle.Event, visible bson.Timestamp) {
 	if event.Marked || event.Legacy() || !discovery.IsLate(event.Sequence, visible) {
 		return

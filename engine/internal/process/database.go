@@ -16,7 +16,7 @@ import (
 const (
 	// codeBadValue is the server's error for a hint that names no index.
 	codeBadValue = 2
-	// hintPause is how long such a hint is left out.
+	// hintPause is how long a hint for a missing index is omitted.
 	hintPause = 10 * time.Minute
 )
 
@@ -99,8 +99,8 @@ func (p *Process) Hello(ctx context.Context) (bson.D, error) {
 	return reply.Document, err
 }
 
-// ServerNow estimates the server's clock, which decides when events expire. By the wall clock of a
-// publisher that is behind, an event could expire before any group has seen it.
+// ServerNow estimates the server's clock, which decides when events expire. If a publisher used its
+// own clock and that was behind, an event could expire before any group had seen it.
 func (p *Process) ServerNow() time.Time { return p.clock.base.Add(p.Now() - p.clock.baseAt) }
 
 // observeClusterTime corrects the estimate once a second. The monotonic clock can stop while the

@@ -1,8 +1,9 @@
-// Package process is what all parts of one engine share: its configuration, its tasks and their
-// shutdown, the way to the database, and the reporting of errors.
+// Package process holds what all parts of one engine share: its configuration, its tasks and their
+// shutdown, database access, and error reporting.
 //
-// All of the engine runs in turns (see package host). Between two calls of the store, of Sleep or
-// of Wait, a task has the engine to itself, so nothing needs a lock.
+// The engine's tasks are scheduled cooperatively: only the one that holds the turn runs (see
+// package host). A task yields the turn only when it calls the store, Sleep or Wait, so nothing
+// needs a lock.
 package process
 
 import (

@@ -41,7 +41,7 @@ type emptyStore struct{ store.Store }
 
 func (emptyStore) Run(context.Context, store.Command) (store.Reply, error) { return store.Reply{}, nil }
 
-// A pooled call may not be used again for an hour.
+// A call can sit unused in the pool for an hour, so it must not retain memory.
 func TestPooledCallRetainsNothing(t *testing.T) {
 	p := &Process{Config: Config{Host: inlineHost{}, Store: emptyStore{}}}
 	if _, err := p.Run(t.Context(), store.Command{Documents: make([]bson.D, 1)}); err != nil {

@@ -14,7 +14,7 @@ import (
 // ErrReported makes a loop back off after an error that another task reports.
 var ErrReported = errors.New("fencepost: batch failed")
 
-// Report passes an error that no caller gets to OnError, which may panic or call the engine.
+// Report passes a background error to OnError, which may panic or call the engine.
 func (p *Process) Report(err error) {
 	if err == nil || err == ErrReported {
 		return

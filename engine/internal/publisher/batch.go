@@ -46,9 +46,9 @@ func batchLength(messages []Message) (count int) {
 	return count
 }
 
-// publishBatch marks keyed events like those of transactions. A publisher that finds its event
-// stored cannot know whether the stamp became visible in time, and a new stamp could deliver an old
-// event again.
+// publishBatch stores one batch. Keyed events are marked, like those of transactions: a publisher
+// that finds its event already stored cannot know whether the stamp became visible in time, and a
+// new stamp could deliver an old event again.
 func (p *Publisher) publishBatch(ctx context.Context, topic string, messages []Message) (ids []string, err error) {
 	var events []lifecycle.NewEvent
 	var unkeyed []string
@@ -72,7 +72,7 @@ func (p *Publisher) publishBatch(ctx context.Context, topic string, messages []M
 	}
 	sent := p.Now()
 	visible, err := p.storeBatch(ctx, events)
-	// After a quicker reply no stamp can be late. Stamps count whole seconds.
+	// If the reply came quickly, no stamp can be late. Stamps have a resolution of one second.
 	if write := p.write(sent, visible); err == nil && len(unkeyed) > 0 && write.Took >= (discovery.Window-1)*time.Second {
 		err = p.restampLate(ctx, unkeyed, write)
 	}

@@ -63,7 +63,8 @@ func (p *Publisher) Publish(ctx context.Context, topic string, message Message) 
 	return event.ID, nil
 }
 
-// isClosedFor lets a handler that Close waits for still publish.
+// isClosedFor reports whether the engine refuses a publication. Running handlers may still publish
+// while Close waits for them.
 func (p *Publisher) isClosedFor(ctx context.Context) bool {
 	return p.Closing && !p.InHandler(ctx) || p.Context.Err() != nil
 }
@@ -80,10 +81,10 @@ func (p *Publisher) newEvent(topic string, message Message) lifecycle.NewEvent {
 }
 
 // eventID returns a new ID, or the UUIDv8 of a key, so that the _id index deduplicates. A unique
-// index on the key would not do: earlier releases refuse to open beside one.
+// index on the key is not an option: earlier releases refuse to open if one exists.
 //
-// The first byte is zero because a round of reconciliation stops at the current UUIDv7. This is a
-// stored format: it must not change.
+// The first byte is zero because reconciliation scans event IDs only up to the current UUIDv7. This
+// is a stored format: it must not change.
 func (p *Publisher) eventID(topic, key string) string {
 	if key == "" {
 		return p.Host.NewID()
@@ -123,8 +124,8 @@ func (p *Publisher) send(ctx context.Context, command store.Command) (store.Repl
 	return reply, err
 }
 
-// explainMissing is for an event that was refused as a duplicate and is not stored. Either a user's
-// unique index refused it, or a failover rolled back an earlier try.
+// explainMissing returns the error for an event that was refused as a duplicate but is not stored.
+// Either a user's unique index refused it, or a failover rolled back an earlier try.
 func explainMissing(duplicate error) error {
 	otherIndex := func(e *store.Error) bool { return !strings.Contains(e.Message, " index: _id_ ") }
 	server, _ := errors.AsType[*store.Error](duplicate)

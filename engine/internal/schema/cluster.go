@@ -16,13 +16,13 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
-// In a sharded cluster $$NOW is the clock of the router, and commands take any router. So one clock
-// grants a lease, and another finds it expired. The margin of lease.Deadline covers a small skew.
+// In a sharded cluster $$NOW is the router's clock, and a command can go to any router. So one
+// clock may grant a lease and another expire it. The margin of lease.Deadline covers a small skew.
 
 const (
 	// skewDivisor gives the allowed skew as a fraction of the lock timeout.
 	skewDivisor = 100
-	// clockSamples is how often the time is asked for. Each reply comes from any router.
+	// clockSamples is how many times the clock is sampled. Each reply can come from any router.
 	clockSamples = 16
 
 	codeShardKeyNotFound = 61
@@ -85,8 +85,8 @@ func (s Setup) probeUnsharded(ctx context.Context) error {
 	return nil
 }
 
-// routerSkew is a lower bound on the skew between the routers that reply: their latency counts in
-// their favour.
+// routerSkew returns a lower bound on the clock skew between the routers that reply. Differences
+// that latency could explain do not count.
 func (s Setup) routerSkew(ctx context.Context) (time.Duration, error) {
 	earliest, latest := time.Duration(math.MaxInt64), time.Duration(math.MinInt64)
 	for range clockSamples {

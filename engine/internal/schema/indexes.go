@@ -37,7 +37,8 @@ var (
 	atDate      = new(int32) // a TTL of 0 s: documents expire at the date that they hold
 )
 
-// Indexes named pulse_ are shared with Pulse. The unique ones make replicas converge on one record.
+// Indexes named pulse_ are shared with the legacy Pulse library. The unique ones make replicas
+// converge on one record.
 var (
 	eventIndexes = []store.Index{
 		{Name: "pulse_events_topic_created_id", Keys: keys("topic", "createdAt", "_id")},
@@ -60,11 +61,11 @@ var (
 	deliveryIndexes = []store.Index{
 		{Name: lifecycle.IndexDelivery, Keys: keys("consumerGroup", "eventId"), Unique: true},
 		{Name: "pulse_deliveries_acquisition", Keys: keys("consumerGroup", "topic", "status", "eventCreatedAt", "eventId")},
-		// The heads of ordered topics. Pulse has it since 4.5.
+		// Finds an ordered topic's oldest pending delivery. Pulse has this index since 4.5.
 		{Name: lifecycle.IndexHead, Keys: keys("consumerGroup", "topic", "status", "eventSequence", "eventId")},
-		// The pages of reconciliation.
+		// Serves reconciliation's paging through pending deliveries.
 		{Name: "fencepost_deliveries_pending", Keys: keys("status", "consumerGroup", "eventId"), Partial: pendingOnly},
-		// Ended deliveries without an expiry, apart from pending ones, which have none either.
+		// Separates ended deliveries without an expiry from pending ones, which have none either.
 		{Name: "fencepost_deliveries_undated", Keys: keys("consumerGroup", "status", "expiresAt", "_id")},
 		{Name: "pulse_deliveries_expires_at_ttl", Keys: keys("expiresAt"), ExpireAfterSeconds: atDate},
 	}
@@ -74,7 +75,7 @@ var (
 		{Name: "pulse_history_event", Keys: append(keys("eventId"), newestFirst)},
 		{Name: "pulse_history_dead_locks", Keys: keys("status", "lockedUntil")},
 		{Name: "pulse_history_pending_acquisition", Keys: keys("consumerGroup", "topic", "status", "nextAttemptAt", "createdAt")},
-		{ // attempts that wait for a worker, apart from those that have one
+		{ // separates unclaimed attempts from leased ones
 			Name: lifecycle.IndexClaimable, Keys: keys("consumerGroup", "topic", "lockToken", "nextAttemptAt", "createdAt"),
 			Partial: pendingOnly,
 		},
@@ -89,8 +90,8 @@ type IndexProblem struct {
 	Cause                               error
 }
 
-// createTries is how often indexes are requested. A primary that steps down goes on building, and a
-// request to its successor waits for that.
+// createTries is how many times index creation is tried. A primary that steps down continues the
+// build, and a request to its successor waits for it.
 const createTries = 3
 
 func (s Setup) ensureIndexes(ctx context.Context, c collection) error {
@@ -100,7 +101,7 @@ func (s Setup) ensureIndexes(ctx context.Context, c collection) error {
 		_, cause = s.Run(ctx, store.Command{
 			Point: protocol.CreateIndexes, Kind: store.CreateIndexes, Collection: c.name, Indexes: missing,
 		})
-		// Another replica may have built them meanwhile, so the error alone decides nothing.
+		// Another replica may have built the indexes meanwhile, so check again despite the error.
 		if missing, err = s.missingIndexes(ctx, c); !errors.Is(cause, store.ErrUnknownOutcome) {
 			break
 		}

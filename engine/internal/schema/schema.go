@@ -82,15 +82,15 @@ func findByName(documents []bson.D, name string) bson.D {
 
 func is(key string, value any) bson.E { return bson.E{Key: key, Value: value} }
 
-// probeID is the value by which probes match no document.
+// probeID is a value that no document has, so that probes match nothing.
 const probeID = "fencepost: is this understood?"
 
 // unsupportedCodes are the errors for an unknown feature: MongoDB's, of which 16436, 17276 and
 // 40324 are about stages and variables, and 303 of Amazon DocumentDB.
 var unsupportedCodes = []int32{9, 59, 72, 115, 168, 238, 303, 304, 16436, 17276, 40324}
 
-// checkFeatures probes for what other databases with MongoDB's wire protocol often lack. Without
-// that an engine would start, and deliver nothing.
+// checkFeatures probes for features that MongoDB-compatible databases often lack. Without this
+// check an engine would start, and deliver nothing.
 func (s Setup) checkFeatures(ctx context.Context) error {
 	nothing := bson.D{is("_id", probeID)}
 	matchNothing := bson.D{is("$match", nothing)}

@@ -22,7 +22,7 @@ func (r *Registry) agree(ctx context.Context, topic string, wanted lifecycle.Pol
 	}
 	for range maxAgreeTries {
 		stored, err = r.findOrCreate(ctx, topic, wanted)
-		if err == nil && stored.Policy.Retention == 0 { // Pulse stored it
+		if err == nil && stored.Policy.Retention == 0 { // the legacy Pulse library stored it
 			err = r.refuseNewerPulse(ctx, topic)
 		}
 		switch {

@@ -13,14 +13,15 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
-// A group that starts at the latest gets what becomes visible after its start. The newest stamp is
-// no boundary for that: an event with an earlier one may become visible later. So the cursor starts
-// behind the visibility window, like every cursor. The subscription lists the events within the
-// window that already exist, and processes skip them until the cursor has passed them.
+// A group that starts at Latest gets the events that become visible after its start. The newest
+// stamp cannot serve as the boundary: an event with an earlier stamp may become visible later. So
+// the cursor starts behind the visibility window, like every cursor. The subscription lists the
+// events within the window that already exist, and processes skip them until the cursor has passed
+// them.
 
 const (
-	// maxSkipped bounds that list to the newest events. The group also gets any others within the
-	// window, since a cursor among them could pass an event that is not visible yet.
+	// maxSkipped limits the skip list to the newest events. Older events within the window are
+	// delivered, since a cursor placed among them could pass an event that is not visible yet.
 	maxSkipped = 10_000
 	// confirmPage is how many marked events are confirmed at once.
 	confirmPage = 1000

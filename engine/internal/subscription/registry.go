@@ -22,7 +22,8 @@ type Registry struct {
 	Topics []*Topic         // in the order of their first subscription
 	Filter lifecycle.Topics // matches the subscribed topics
 
-	// Loops that shared a rotation could fall into step, and always begin with the same topic.
+	// Each loop has its own rotation. With a shared one, a loop could always begin at the same
+	// topic.
 	WorkerRotation, PollerRotation Rotation
 }
 
@@ -36,7 +37,7 @@ func (r *Registry) Find(name string) *Topic {
 	return nil
 }
 
-// Rotation is where a loop's next walk over the topics begins.
+// Rotation is the index of the topic at which a loop's next iteration begins.
 type Rotation int
 
 // Subscribed lists the subscribed topics.
@@ -118,7 +119,8 @@ func FilterOf(topics []*Topic) lifecycle.Topics {
 	return lifecycle.NewTopics(lifecycle.Map(topics, func(topic *Topic) string { return topic.Name }))
 }
 
-// Refresh reads the group's current policy. Under at-most-once, nothing in it affects an attempt.
+// Refresh reads the group's current policy. An at-most-once topic does not need it, since no policy
+// change affects its attempts.
 func (r *Registry) Refresh(ctx context.Context, topic *Topic) error {
 	if topic.Policy.Delivery == lifecycle.AtMostOnce {
 		return nil
@@ -130,9 +132,9 @@ func (r *Registry) Refresh(ctx context.Context, topic *Topic) error {
 	return err
 }
 
-// RestoreIfDeleted stores the subscription again if it was deleted, with the cursors that this
-// process knows, and returns an error for OnError. Without it the whole group would wait silently.
-// Call it when a topic's lease seems taken. It checks at most once per poll interval.
+// RestoreIfDeleted recreates a deleted subscription with the cursors that this process knows, and
+// returns an error for OnError. Otherwise the whole group would stall silently. Call it when a
+// topic's lease seems taken. It checks at most once per poll interval.
 func (r *Registry) RestoreIfDeleted(ctx context.Context, topic *Topic) error {
 	now := r.Now()
 	if now < topic.nextCheck {

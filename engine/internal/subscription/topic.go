@@ -45,10 +45,10 @@ type Topic struct {
 // Hints save commands or latency; a wrong hint never affects correctness. The head of an ordered
 // topic is its oldest pending delivery.
 type Hints struct {
-	Wakeups    int  // how often the topic may have got work
+	Wakeups    int  // wake-ups for this topic so far
 	EmptyAt    int  // the wake-up version at which the last claim found nothing, or zero
 	EmptyUntil int  // the topic is skipped until the process has made this many claims
-	PassedOver bool // a worker found no free slot
+	PassedOver bool // a worker skipped the topic for lack of a free slot
 	HasHead    bool // this process has created an attempt that may be the ordered topic's head
 	HasMore    bool // more deliveries may be pending behind the head
 

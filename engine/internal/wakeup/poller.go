@@ -70,8 +70,8 @@ func (p *Poller) Flush() {
 	}
 }
 
-// DropSeen drops the announcements of events that the last pass has seen. Of many it drops none:
-// another scan is cheaper than looking them up.
+// DropSeen drops the announcements of events that the last pass has seen. If there are many, it
+// keeps them all: another scan is cheaper than checking each.
 func (p *Poller) DropSeen() {
 	if len(p.Announced) > discovery.FewSeen {
 		return
@@ -105,7 +105,7 @@ func (p *Poller) FireTimers() {
 	}
 }
 
-// NextTimer is when FireTimers has work next, or the limit if that is earlier.
+// NextTimer returns when FireTimers must next be called, or the limit if that is earlier.
 func (p *Poller) NextTimer(limit time.Duration) time.Duration {
 	if len(p.timers) > 0 {
 		limit = min(limit, p.timers[0].at)

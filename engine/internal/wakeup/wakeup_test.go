@@ -10,7 +10,7 @@ import (
 
 func newWorkers() *Workers { return NewWorkers(processtest.Host{}.NewSignal()) }
 
-// Another process has taken what this one had made claimable.
+// Another process has claimed the attempts that this one made claimable.
 func TestEmptyClaimCancelsOlderTickets(t *testing.T) {
 	w, topic := newWorkers(), &subscription.Topic{Unordered: true}
 	next := func() Ticket {
@@ -38,8 +38,8 @@ func TestEmptyClaimCancelsOlderTickets(t *testing.T) {
 	}
 }
 
-// One worker holds the topic's only slot during a claim that finds nothing, and another passes
-// over.
+// One worker holds the topic's only slot during a claim that finds nothing, while another worker
+// skips the topic.
 func TestFreedSlotWakesWaitingWorkers(t *testing.T) {
 	for name, c := range map[string]struct {
 		meanwhile func(*Workers, *subscription.Topic)

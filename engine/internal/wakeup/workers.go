@@ -20,8 +20,8 @@ const (
 	// backlogStreak is how many speculative claims in a row must succeed to suggest a backlog that
 	// another process created.
 	backlogStreak = 3
-	// emptyRounds is for how many turns of the other topics an empty one is skipped, unless it gets
-	// a wake-up.
+	// emptyRounds is for how many rotations through the other topics an empty topic is skipped,
+	// unless it gets a wake-up.
 	emptyRounds = 8
 )
 
@@ -36,7 +36,7 @@ type Workers struct {
 	maybe bool // there may be other attempts: a speculative claim is due
 
 	added        int // attempts that this process has made claimable
-	wakeups      int // those, and wake-ups for speculative claims
+	wakeups      int // added, plus wake-ups for speculative claims
 	anyTopic     int // wake-ups that named no topic
 	claims       int // claim commands that found something
 	streak       int // speculative claims in a row that found something
@@ -59,10 +59,10 @@ type Ticket struct {
 	Offer *Offer
 	Topic *subscription.Topic // of a known attempt
 
-	added, wakeups int // when it was taken
+	added, wakeups int // the counters of Workers when the ticket was taken
 }
 
-// Wake says that any topic may have a claimable attempt.
+// Wake signals that any topic may have a claimable attempt.
 func (w *Workers) Wake() {
 	w.anyTopic++
 	w.wakeOne()
@@ -87,7 +87,7 @@ func (w *Workers) speculate() {
 // Interrupt makes all idle workers return from Take.
 func (w *Workers) Interrupt() { w.signal.Broadcast() }
 
-// Claimable wakes workers for the given number of attempts. In an ordered topic only the head can
+// Claimable wakes workers for the given number of attempts. In an ordered topic only the oldest can
 // be claimed, and its worker continues with the next.
 func (w *Workers) Claimable(topic *subscription.Topic, attempts int) {
 	if attempts == 0 {
@@ -120,8 +120,8 @@ func (w *Workers) Offer(offer *Offer) {
 	w.signal.Broadcast()
 }
 
-// SlotFreed recalls a worker if one has passed over the topic. That does not count as a wake-up, or
-// two workers would recall each other for ever.
+// SlotFreed wakes a worker if one skipped the topic for lack of a slot. This is not counted in
+// wakeups, or two workers would wake each other for ever.
 func (w *Workers) SlotFreed(topic *subscription.Topic) {
 	if topic.Hints.PassedOver {
 		topic.Hints.PassedOver = false
@@ -169,8 +169,8 @@ func (w *Workers) Take() (t Ticket, ok bool) {
 	return t, true
 }
 
-// Done takes the result of a ticket. After a speculative claim that succeeded there may be more.
-// After any claim that found nothing, only what became claimable since is left.
+// Done records whether a ticket's claim found an attempt. A successful speculative claim triggers
+// another. An empty claim cancels all tickets except those added since this one was taken.
 func (w *Workers) Done(t Ticket, found bool) {
 	switch {
 	case t.Offer != nil:
@@ -188,13 +188,14 @@ func (w *Workers) Done(t Ticket, found bool) {
 // FoundIn records the topic in which a worker has found an attempt.
 func (w *Workers) FoundIn(topic *subscription.Topic) { w.lastFruitful = topic }
 
-// Prefers reports whether the ticket's topic goes first. If it had the last turn, it does not.
+// Prefers reports whether the ticket's topic should be tried first. For fairness, it is false for
+// the topic that was served last.
 func (w *Workers) Prefers(t Ticket) bool { return t.Topic != w.lastFruitful }
 
 // CountClaim counts a claim command that found something.
 func (w *Workers) CountClaim() { w.claims++ }
 
-// Version changes whenever the topic may have got work. It is never zero.
+// Version changes whenever the topic may have new work. It is never zero.
 func (w *Workers) Version(topic *subscription.Topic) int { return 1 + w.anyTopic + topic.Hints.Wakeups }
 
 // MarkEmpty records that a claim which began at the given version found nothing. The topic is then
