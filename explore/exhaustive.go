@@ -207,7 +207,7 @@ func (w *walk) crash(before []Window, last Window, depth int) error {
 	w.unit.Visited[Chain(chain...)]++
 	w.unit.add(outcome, failuresOf(w.base.Name, subject, outcome))
 	if ended != nil {
-		ended.after = len(w.unit.failures)
+		ended.failureIndex = len(w.unit.failures)
 		w.unit.pruned = append(w.unit.pruned, *ended)
 	}
 	if depth == 1 {

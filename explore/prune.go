@@ -11,13 +11,12 @@ import (
 )
 
 // statePruner ends a run early when it reaches a state that another run has reached: the same world
-// state and the same state of the invariant checkers. The other run decides the verdict on the
-// rest.
+// state and the same state of the invariant checkers. The other run's verdict then applies to both.
 //
 // Results do not depend on which run came first, because fillIn adds the other run's outcome. So
 // shards, each with its own pruner, together find what a single search finds.
 //
-// One run in a hundred continues anyway, to verify that it continues like the other.
+// One run in a hundred is not pruned, to verify that equal states have equal continuations.
 type statePruner struct {
 	mutex   sync.Mutex
 	claimed map[digest.Sum]bool
@@ -38,10 +37,10 @@ type continuation struct {
 
 // prunedRun is a run that was ended at a state that another run had reached.
 type prunedRun struct {
-	plan       faults.Plan
-	state      digest.Sum
-	after      int // index in Unit.failures at which its own failures belong
-	extraSteps int // steps of the run after the state
+	plan         faults.Plan
+	state        digest.Sum
+	failureIndex int // index in Unit.failures at which its own failures belong
+	extraSteps   int // steps of the run after the state
 }
 
 func newStatePruner() *statePruner {
@@ -104,9 +103,9 @@ func (f *statePruner) fillIn(u *Unit, base Base, x Exhaustive) error {
 			return err
 		}
 		outcome.Journal = nil // there may be thousands; Shrink recreates it
-		u.failures = append(u.failures, failures[from:run.after]...)
+		u.failures = append(u.failures, failures[from:run.failureIndex]...)
 		u.failures = append(u.failures, failuresOf(base.Name, subject, outcome)...)
-		from = run.after
+		from = run.failureIndex
 	}
 	u.failures = append(u.failures, failures[from:]...)
 	return nil
@@ -157,7 +156,7 @@ func continuationDigest(outcome *Outcome, from int) (sum digest.Sum) {
 	return sum.Numbers(int64(outcome.Undecided))
 }
 
-// withoutDocument drops documents, which are large and determined by the rest.
+// withoutDocument drops an event's documents, which are large and follow from the other data.
 func withoutDocument(data journal.Data) journal.Data {
 	switch d := data.(type) {
 	case *journal.Write:

@@ -239,7 +239,8 @@ func describeFaults(j *journal.Journal, names *names) string {
 		case len(injected) == 3:
 			more++
 		default:
-			injected = append(injected, fmt.Sprintf("%s: %s", j.ProcessName(j.Events[i].Process), names.abbreviate(timeline.Fault(fault.Fault, false))))
+			injected = append(injected, fmt.Sprintf("%s: %s",
+				j.ProcessName(j.Events[i].Process), names.abbreviate(timeline.Fault(fault.Fault, false))))
 		}
 	}
 	if len(injected) == 0 {

@@ -28,7 +28,10 @@ func (w *World) hasPendingFaults() bool {
 }
 
 // callFaults change how a server handles a call. They do not fire at other injection points.
-var callFaults = []faults.Kind{faults.Conflict, faults.VisibilityGap, faults.LateCommand, faults.TornFind, faults.TornUpsert, faults.Stale, faults.PartialBatch}
+var callFaults = []faults.Kind{
+	faults.Conflict, faults.VisibilityGap, faults.LateCommand, faults.TornFind, faults.TornUpsert,
+	faults.Stale, faults.PartialBatch,
+}
 
 // inject applies the due faults of this position; of callFaults, only those allowed.
 // It reports whether the in-flight message is lost. If the process is killed it does not return.

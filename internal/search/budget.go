@@ -50,7 +50,7 @@ func (b *Budget) Spend(failed bool) error {
 	}
 }
 
-// Completed turns ErrSpent into a search that succeeded but is incomplete.
+// Completed reports whether a search ran to its end. ErrSpent yields false and no error.
 func Completed(err error) (bool, error) {
 	if errors.Is(err, ErrSpent) {
 		return false, nil

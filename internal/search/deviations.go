@@ -14,7 +14,7 @@ type ChoicePoint struct {
 }
 
 // Deviations returns the schedule deviations after a step, except those that only swap commuting
-// steps. total counts those too.
+// steps. total includes the omitted ones.
 func Deviations(j *journal.Journal, points []ChoicePoint, after int) (deviations []faults.Choice, total int) {
 	steps := footprints(j)
 	for _, point := range points {
@@ -35,14 +35,14 @@ func Deviations(j *journal.Journal, points []ChoicePoint, after int) (deviations
 type footprint struct {
 	task, process int
 	reads, writes []string // collections
-	everything    bool     // it advanced the clock, injected a fault, or changed a process or stream
+	global        bool     // depends on all other steps: a clock advance, fault, or process or stream change
 }
 
 type footprintList []footprint // by step, from 1
 
 func footprints(j *journal.Journal) footprintList {
 	steps := make(footprintList, j.Steps()+2)
-	collection := map[int]string{} // by task: that of its command in flight
+	collection := map[int]string{} // by task: the collection of its command in flight
 	for _, event := range j.Events {
 		f := &steps[event.Step]
 		switch event.Kind {
@@ -57,7 +57,7 @@ func footprints(j *journal.Journal) footprintList {
 		case journal.Advanced, journal.FaultStruck,
 			journal.ProcessStarted, journal.ProcessDied, journal.ProcessFrozen, journal.ProcessThawed,
 			journal.ProcessClosing, journal.ProcessClosed, journal.StreamOpened, journal.StreamFailed:
-			f.everything = true
+			f.global = true
 		}
 	}
 	return steps
@@ -82,7 +82,7 @@ func (l footprintList) overtakesDependent(step int, task int) bool {
 }
 
 func (f *footprint) depends(other *footprint) bool {
-	return f.everything || other.everything || f.process == other.process ||
+	return f.global || other.global || f.process == other.process ||
 		overlap(f.writes, other.writes) || overlap(f.writes, other.reads) || overlap(f.reads, other.writes)
 }
 

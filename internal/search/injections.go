@@ -19,9 +19,9 @@ import (
 type injection struct {
 	kind     faults.Kind
 	position faults.Position
-	at       func(Site, *Staged) bool // nil: only a plan that is given injects the kind
+	at       func(Site, *Staged) bool // nil if only explicit plans inject the kind
 	spans    func(*Staged) []time.Duration
-	needs    Requirement // of the kind, if it has no effect at some sites; one row states it
+	needs    Requirement // for a kind that has no effect at some sites; set in one of its rows
 }
 
 const (
@@ -33,10 +33,10 @@ const (
 	retransmission = 15 * time.Minute // until Linux gives up on a silent peer
 )
 
-// ShortSpan is shorter than MongoDB's driver waits for a server.
+// ShortSpan is a fault duration below the MongoDB driver's server selection timeout.
 const ShortSpan = time.Second
 
-// injections has the faults that are most likely to find a bug first.
+// injections lists the faults to try, with those most likely to find a bug first.
 var injections = []injection{
 	{faults.LoseReply, unanswered, call, span(0), aCall},
 	{faults.Crash, unanswered, call, span(restartDelay), nothing},
@@ -82,7 +82,7 @@ var injections = []injection{
 	{kind: faults.DeleteSubscriptions, needs: AnEngine},
 }
 
-// The sites of an injection.
+// Predicates that select the sites of an injection.
 
 func start(s Site, _ *Staged) bool     { return s.Of(faultspec.Process) }
 func stream(s Site, _ *Staged) bool    { return s.Point == "" }
@@ -94,7 +94,7 @@ func mongo(s Site, _ *Staged) bool     { return s.Of(faultspec.Mongo) }
 func contended(s Site, x *Staged) bool { return mongo(s, x) && x.transactions }
 func many(s Site, _ *Staged) bool      { return s.Documents > 1 }
 
-// The spans of an injection.
+// Functions that return the durations of an injection.
 
 func leases(x *Staged) []time.Duration { return x.LeaseSpans }
 

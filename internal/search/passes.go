@@ -121,8 +121,8 @@ func firstOccurrence(p faults.Plan, fails func(faults.Plan) bool) faults.Plan {
 	return p
 }
 
-// PreferCrash tries a crash in the place of a plan's only fault, since a crash is the easiest fault
-// to understand and to accept. It stops at the first plan that fails.
+// PreferCrash tries to replace a plan's only fault with a crash, the easiest fault to understand
+// and to accept as realistic. It stops at the first plan that fails.
 func PreferCrash(p faults.Plan, fails func(faults.Plan) bool) {
 	if len(p.Faults) != 1 || p.Faults[0].Kind == faults.Crash {
 		return

@@ -1,7 +1,7 @@
 package search
 
-// Recovery code runs only after a fault, so it is tested least. The search finds its calls in the
-// runs of single faults, and injects a second fault at each.
+// Recovery code runs only after a fault, so it is tested least. The search finds recovery calls in
+// single-fault runs, and injects a second fault at each.
 
 import (
 	"slices"
@@ -38,8 +38,8 @@ func (x *Staged) aftermathOf(fault faults.Fault, j *journal.Journal) (after afte
 	return after
 }
 
-// probes returns the single faults whose recoveries are searched: the first maxProbes, and a crash
-// at every call. Every shard must run them all, to derive the same list of plans.
+// probes returns the single faults whose recovery is explored: the first maxProbes, and a crash at
+// every call. Every shard must run them all, to derive the same list of plans.
 func (x *Staged) probes() (all []faults.Fault) {
 	const maxProbes = 300
 	for i, fault := range x.Singles {

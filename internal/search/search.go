@@ -35,11 +35,11 @@ func (s Shard) Share(count int) int {
 	return (count - s.Number + of - 1) / of
 }
 
-// round is how many cases run in parallel before their results are collected.
+// round is the batch size: how many cases run in parallel before their results are collected.
 const round = 64
 
 // Run runs the shard's cases of a strategy, until one returns an error. collect gets each result
-// that is not nil, in order, and reports whether that run reached something new.
+// that is not nil, in order, and reports whether that run reached new coverage.
 func Run[Case, Result any](
 	s Strategy[Case], shard Shard,
 	run func(Case) (*Result, error), collect func(number int, result *Result) (novel bool),

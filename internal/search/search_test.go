@@ -29,7 +29,8 @@ func TestShardsTogetherRunEveryCaseOnce(t *testing.T) {
 	}
 }
 
-// The subject fails with four faults. Random plans have one, so only guidance can get there.
+// The subject fails only with four faults. Random plans have one, so only a guided search finds the
+// failure.
 func TestGuidanceBuildsOnNovelCasesUntilTheBudgetIsSpent(t *testing.T) {
 	fault := func(Source) faults.Fault { return faults.Fault{Kind: faults.Crash} }
 	plan := func(s Source) faults.Plan { return faults.Plan{Faults: []faults.Fault{fault(s)}} }

@@ -9,15 +9,15 @@ import (
 
 // Limits of shrinking one failure.
 const (
-	reseeds    = 6         // seeds per simplification, since the same seed then gives another schedule
-	otherSeeds = 40        // to replace a PCT schedule
-	maxSteps   = 3_000_000 // of the scheduler
+	reseeds    = 6         // seeds per simplification, which changes a seed's schedule
+	otherSeeds = 40        // seeds tried in place of a PCT schedule
+	maxSteps   = 3_000_000 // scheduler steps
 )
 
 // Verdict is what the shrinker needs to know about a run.
 type Verdict struct {
-	Fails  bool        // in the same way as the original
-	Steps  int         // of the scheduler
+	Fails  bool        // the run fails in the same way as the original
+	Steps  int         // scheduler steps
 	Listed faults.Plan // repeats a failing run without a random schedule
 }
 
@@ -34,12 +34,12 @@ type Shrinker[Subject any] struct {
 }
 
 // Shrink first simplifies the subject and drops faults, under the original kind of schedule. Then
-// it lists the scheduling decisions, and drops those.
+// it makes the scheduling decisions explicit, and drops the unneeded ones.
 func (s *Shrinker[Subject]) Shrink() {
 	for s.simplifySubject() || s.dropFault() || s.simplifySchedule() {
 	}
 	fails := func(plan faults.Plan) bool { return s.try(s.Subject, plan, s.Trial.Seed) }
-	if listed := s.Listed; fails(listed) { // it does, unless the subject is nondeterministic
+	if listed := s.Listed; fails(listed) { // true unless the subject is nondeterministic
 		ShrinkPlan(listed, fails)
 	}
 }

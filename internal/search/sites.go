@@ -32,13 +32,13 @@ func (v Visit) Crash(position faults.Position) faults.Fault {
 
 func visitOf(f faults.Fault) Visit { return Visit{f.Process, f.Point, f.Occurrence} }
 
-// Site is a visit with what happened there.
+// Site is a Visit, with details of the call or handler step that occurred there.
 type Site struct {
 	Visit
 	Step, Task int
 	Call       bool // a command was sent, as opposed to a step of a handler
 	Command    string
-	Documents  int64 // that the command read or wrote
+	Documents  int64 // how many the command read or wrote
 }
 
 // Of reports whether the backend serves the site.
@@ -77,11 +77,11 @@ func Sites(j *journal.Journal) (all []Site) {
 		case *journal.Fault:
 			prevented := data.Position == faults.Before && (data.Kind == faults.Crash || data.Kind == faults.LoseCall)
 			if prevented && slices.Contains(slices.Collect(maps.Values(eventPoints)), data.Point) {
-				visit(event, data.Point) // it counts, although no event records it
+				visit(event, data.Point) // counts as a visit, although no event records it
 			}
 		default:
 			if effect, is := data.(*journal.Effect); is && effect.Row {
-				continue // its command was the visit
+				continue // already counted with its command
 			}
 			if point := eventPoints[event.Kind]; point != "" {
 				all = append(all, visit(event, point))

@@ -12,7 +12,7 @@ type Strategy[Case any] struct {
 	Count int
 	// Case is called on several goroutines at once.
 	Case func(number int) Case
-	// Learn, if set, receives the cases that reached something new. It never runs concurrently with
+	// Learn, if set, receives the cases that reached new coverage. It never runs concurrently with
 	// Case.
 	Learn func(Case)
 }
@@ -22,7 +22,7 @@ const Endless = 1 << 30
 
 // Source supplies random numbers: from a seed, or from a property-testing library.
 type Source interface {
-	// Below returns a number from 0 to n-1. The name says what it is for.
+	// Below returns a number from 0 to n-1. name labels the choice.
 	Below(n int, name string) int
 }
 
@@ -66,8 +66,8 @@ func (s Space[Case]) Random(count int) Strategy[Case] {
 	return Strategy[Case]{Count: count, Case: func(i int) Case { return s.Generate(Seeded(s.Seed, i)) }}
 }
 
-// PCT is Random under faults.Priorities, for bugs that need depth ordering constraints in runs of
-// about the given number of steps.
+// PCT (probabilistic concurrency testing) is Random with the faults.Priorities schedule. It targets
+// bugs that need depth ordering constraints, in runs of about the given number of steps.
 func (s Space[Case]) PCT(count, depth, steps int) Strategy[Case] {
 	return Strategy[Case]{Count: count, Case: func(i int) Case {
 		c := s.Generate(Seeded(s.Seed, i))
@@ -77,7 +77,7 @@ func (s Space[Case]) PCT(count, depth, steps int) Strategy[Case] {
 	}}
 }
 
-// Guided starts with random cases, and then mostly mutates those that reached something new.
+// Guided starts with random cases, and then mostly mutates those that reached new coverage.
 func (s Space[Case]) Guided(count int) Strategy[Case] {
 	var corpus []Case
 	return Strategy[Case]{

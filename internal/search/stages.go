@@ -17,9 +17,9 @@ const MaxFailures = 10
 // Set the fields up to Deadline, call Begin, then run stages. After a failure, an error or the end
 // of the budget, the remaining stages do nothing.
 type Staged struct {
-	// Run runs a trial, on several goroutines at once. watch may be nil; see sim.Config. If the run
-	// fails, it returns a function that records the failure. Those are called in the trials' order.
-	// The search recycles the journal.
+	// Run runs a trial, and is called concurrently. watch may be nil; see sim.Config. For a failing
+	// run it returns a function that records the failure; the search calls these in trial order.
+	// The search reuses the journal's memory.
 	Run      func(t Trial, watch func(step int, ready []int)) (j *journal.Journal, record func(), err error)
 	Baseline *journal.Journal
 	Allows   func(faults.Kind) bool
@@ -36,11 +36,11 @@ type Staged struct {
 	Runs    int
 	Tried   map[faults.Kind]int
 	Stages  []string // such as "100 of 100 random schedules"
-	Cut     string   // the entry of Stages in which the budget ended
+	Cut     string   // the entry of Stages during which the budget ran out
 	Failed  bool
 	Err     error
 
-	transactions   bool          // the baseline has one
+	transactions   bool          // the baseline run uses a transaction
 	baselineVisits map[Visit]int // by process and point
 	aftermath      map[faults.Fault]aftermath
 	covered        map[digest.Sum]bool

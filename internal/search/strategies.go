@@ -23,11 +23,12 @@ const (
 // Named is a strategy that users can choose.
 type Named struct {
 	Name string
-	// Alias is a released name. "exhaustive" means crashes to one subject, all-pairs to the other.
+	// Alias is a name from an earlier release. "exhaustive" means crashes for one Subject, and
+	// all-pairs for the other.
 	Alias string
-	// Does says what it does for each Subject; "" if it is not offered there.
+	// Does describes the strategy for each Subject, or is "" where it is not offered.
 	Does [2]string
-	// Stages gets the number of plans for a random stage.
+	// Stages runs the strategy. runs is the number of plans in a random stage.
 	Stages func(x *Staged, runs int)
 }
 
@@ -76,7 +77,7 @@ func (s Subject) Names() (names []string) {
 	return append(names, aliases...)
 }
 
-// Strategy looks one up by its name or alias. It returns the zero value if there is none.
+// Strategy returns the strategy with the name or alias, or the zero value if there is none.
 func (s Subject) Strategy(name string) Named {
 	for _, n := range s.Strategies() {
 		if name != "" && (name == n.Name || name == n.Alias) {
@@ -86,8 +87,8 @@ func (s Subject) Strategy(name string) Named {
 	return Named{}
 }
 
-// Standard runs the default stages, with that many random schedules and that many plans in each
-// stage of two faults.
+// Standard runs the default stages. runs is the number of random schedules, and pairs the number of
+// plans in each two-fault stage.
 func (x *Staged) Standard(runs, pairs int) {
 	pairs *= min(1, len(x.Singles))
 	x.places()
@@ -101,7 +102,8 @@ func (x *Staged) Standard(runs, pairs int) {
 	})
 }
 
-// schedules is a stage of random schedules with the given faults. Every other one has one more.
+// schedules is a stage of random schedules with the given faults. Every second run adds a random
+// fault.
 func (x *Staged) schedules(name string, runs int, given []faults.Fault) {
 	x.try(name, runs, func(i int) Trial {
 		plan := faults.Plan{Schedule: faults.Seeded, Faults: given}
@@ -156,7 +158,7 @@ func (x *Staged) allPairs(int) {
 // Random is a stage of random plans.
 func (x *Staged) Random(count int) { x.stage("random plans", x.space().Random(count), x.Shard) }
 
-// pct looks for bugs that need up to three ordering constraints, as nearly all do.
+// pct targets bugs that need up to three ordering constraints, which covers nearly all.
 func (x *Staged) pct(count int) {
 	x.stage("PCT schedules", x.space().PCT(count, 3, x.Baseline.Steps()), x.Shard)
 }

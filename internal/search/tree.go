@@ -3,13 +3,13 @@ package search
 import "slices"
 
 // Chooser picks one of several options for a run of Tree, or returns -1 to end the run. It calls
-// state only where the run leaves the known path.
+// state only once the run is past the replayed prefix of choices.
 type Chooser[State comparable] func(options int, state func() State) int
 
 // Walk is the result of Tree.
 type Walk struct {
 	States, Runs int
-	Truncated    bool  // by the limit of states
+	Truncated    bool  // the state limit was reached
 	Choices      []int // of the last run
 }
 

@@ -38,11 +38,11 @@ var agenda = Exhibit{
 						return err
 					}
 					for _, job := range batch {
-						mine := bson.D{is("_id", job.ID), is("token", job.Token), is("state", "waiting")}
+						mine := bson.D{elem("_id", job.ID), elem("token", job.Token), elem("state", "waiting")}
 						if !fixed {
-							mine = bson.D{is("_id", job.ID)}
+							mine = bson.D{elem("_id", job.ID)}
 						}
-						locked, err := set(ctx, p, mine, is("lock", time.Now().Add(30*time.Second)))
+						locked, err := set(ctx, p, mine, elem("lock", time.Now().Add(30*time.Second)))
 						if err != nil {
 							return err
 						}
@@ -51,7 +51,7 @@ var agenda = Exhibit{
 						}
 						time.Sleep(5 * time.Second) // work
 						ran.Did(p, job.ID)
-						if _, err := set(ctx, p, mine, is("state", completed)); err != nil {
+						if _, err := set(ctx, p, mine, elem("state", completed)); err != nil {
 							return err
 						}
 					}
@@ -64,9 +64,9 @@ var agenda = Exhibit{
 
 func lockTwo(ctx context.Context, p *simtest.Process) (batch []*job, err error) {
 	for len(batch) < 2 {
-		free := bson.D{is("state", "waiting"), is("$or", bson.A{bson.D{is("lock", nil)}, bson.D{is("lock", before(0))}})}
+		free := bson.D{elem("state", "waiting"), elem("$or", bson.A{bson.D{elem("lock", nil)}, bson.D{elem("lock", before(0))}})}
 		token := fmt.Sprintf("%s, %v", p.Name(), time.Now().UnixMilli())
-		job, err := take(ctx, p, free, to(is("lock", time.Now().Add(30*time.Second)), is("token", token)))
+		job, err := take(ctx, p, free, to(elem("lock", time.Now().Add(30*time.Second)), elem("token", token)))
 		if job == nil || err != nil {
 			return batch, err
 		}

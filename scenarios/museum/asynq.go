@@ -30,14 +30,14 @@ var asynq = Exhibit{
 		w.Go("worker-1", asynqWorker)
 		w.Go("recoverer", func(ctx context.Context, p *simtest.Process) error {
 			return every(ctx, 10*time.Second, func() error {
-				expired := bson.D{is("state", "active"), is("lease", before(0))}
+				expired := bson.D{elem("state", "active"), elem("lease", before(0))}
 				if fixed {
-					expired = bson.D{is("state", "active"), is("$or", bson.A{
-						bson.D{is("lease", before(0))},
-						bson.D{is("lease", nil), is("since", before(30*time.Second))},
+					expired = bson.D{elem("state", "active"), elem("$or", bson.A{
+						bson.D{elem("lease", before(0))},
+						bson.D{elem("lease", nil), elem("since", before(30*time.Second))},
 					})}
 				}
-				return setAll(ctx, p, expired, is("state", "pending"), is("lease", nil))
+				return setAll(ctx, p, expired, elem("state", "pending"), elem("lease", nil))
 			})
 		})
 	},
@@ -45,15 +45,15 @@ var asynq = Exhibit{
 
 func asynqWorker(ctx context.Context, p *simtest.Process) error {
 	return every(ctx, time.Second, func() error {
-		task, err := take(ctx, p, bson.D{is("state", "pending")}, to(is("state", "active"), is("since", time.Now())))
+		task, err := take(ctx, p, bson.D{elem("state", "pending")}, to(elem("state", "active"), elem("since", time.Now())))
 		if task == nil || err != nil {
 			return err
 		}
-		if _, err := set(ctx, p, bson.D{is("_id", task.ID)}, is("lease", time.Now().Add(30*time.Second))); err != nil {
+		if _, err := set(ctx, p, bson.D{elem("_id", task.ID)}, elem("lease", time.Now().Add(30*time.Second))); err != nil {
 			return err
 		}
 		time.Sleep(3 * time.Second) // work
-		_, err = set(ctx, p, bson.D{is("_id", task.ID), is("state", "active")}, is("state", completed))
+		_, err = set(ctx, p, bson.D{elem("_id", task.ID), elem("state", "active")}, elem("state", completed))
 		return err
 	})
 }

@@ -39,24 +39,24 @@ func bullWorker(ctx context.Context, p *simtest.Process, fixed bool) error {
 	return every(ctx, time.Second, func() error {
 		taken++
 		token := fmt.Sprintf("%s, life %d, no. %d", p.Name(), p.Life(), taken)
-		free := bson.D{is("$or", bson.A{
-			bson.D{is("state", "waiting")},
-			bson.D{is("state", "active"), is("lock", before(0))},
+		free := bson.D{elem("$or", bson.A{
+			bson.D{elem("state", "waiting")},
+			bson.D{elem("state", "active"), elem("lock", before(0))},
 		})}
-		job, err := take(ctx, p, free, to(is("state", "active"), is("token", token), is("lock", time.Now().Add(30*time.Second))))
+		job, err := take(ctx, p, free, to(elem("state", "active"), elem("token", token), elem("lock", time.Now().Add(30*time.Second))))
 		if job == nil || err != nil {
 			return err
 		}
 		time.Sleep(5 * time.Second)                   // work
 		failing := time.Since(began) < 20*time.Second // a transient failure
-		mine := bson.D{is("_id", job.ID), is("token", token)}
+		mine := bson.D{elem("_id", job.ID), elem("token", token)}
 		switch {
 		case !failing:
-			_, err = set(ctx, p, mine, is("state", completed))
+			_, err = set(ctx, p, mine, elem("state", completed))
 		case fixed:
-			_, err = set(ctx, p, mine, is("state", failed))
+			_, err = set(ctx, p, mine, elem("state", failed))
 		default:
-			_, err = set(ctx, p, bson.D{is("_id", job.ID)}, is("state", failed))
+			_, err = set(ctx, p, bson.D{elem("_id", job.ID)}, elem("state", failed))
 		}
 		return err
 	})

@@ -65,17 +65,17 @@ var obanPoison = Exhibit{
 
 func obanWorker(ctx context.Context, p *simtest.Process, fixed bool, limit int) error {
 	return every(ctx, time.Second, func() error {
-		begin := append(to(is("state", "executing"), is("since", time.Now())), is("$inc", bson.D{is("attempt", 1)}))
-		job, err := take(ctx, p, bson.D{is("state", "available")}, begin)
+		begin := append(to(elem("state", "executing"), elem("since", time.Now())), elem("$inc", bson.D{elem("attempt", 1)}))
+		job, err := take(ctx, p, bson.D{elem("state", "available")}, begin)
 		if job == nil || err != nil {
 			return err
 		}
 		time.Sleep(5 * time.Second) // work, which fails each time
-		filter := bson.D{is("_id", job.ID)}
+		filter := bson.D{elem("_id", job.ID)}
 		if fixed {
-			filter = append(filter, is("state", "executing"), is("attempt", job.Attempt))
+			filter = append(filter, elem("state", "executing"), elem("attempt", job.Attempt))
 		}
-		_, err = set(ctx, p, filter, is("state", afterFailure(job.Attempt, limit)))
+		_, err = set(ctx, p, filter, elem("state", afterFailure(job.Attempt, limit)))
 		return err
 	})
 }
@@ -90,15 +90,15 @@ func afterFailure(attempt, limit int) string {
 // lifeline rescues jobs that have been running for too long.
 func lifeline(ctx context.Context, p *simtest.Process, enforceLimit bool, limit int) error {
 	return every(ctx, 10*time.Second, func() error {
-		lost := bson.D{is("state", "executing"), is("since", before(20*time.Second))}
+		lost := bson.D{elem("state", "executing"), elem("since", before(20*time.Second))}
 		found, err := find(ctx, p, lost)
 		for _, job := range found {
 			outcome := "available"
 			if enforceLimit {
 				outcome = afterFailure(job.Attempt, limit)
 			}
-			if _, err := set(ctx, p, append(bson.D{is("_id", job.ID), is("attempt", job.Attempt)}, lost...),
-				is("state", outcome)); err != nil {
+			if _, err := set(ctx, p, append(bson.D{elem("_id", job.ID), elem("attempt", job.Attempt)}, lost...),
+				elem("state", outcome)); err != nil {
 				return err
 			}
 		}

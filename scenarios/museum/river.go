@@ -30,13 +30,13 @@ var river = Exhibit{
 		w.Go("rescuer", func(ctx context.Context, p *simtest.Process) error {
 			// The odd interval avoids the instant at which a job ends: that race needs no fault.
 			return every(ctx, 5007*time.Millisecond, func() error {
-				stuck, err := find(ctx, p, bson.D{is("state", "running"), is("since", before(15*time.Second))})
+				stuck, err := find(ctx, p, bson.D{elem("state", "running"), elem("since", before(15*time.Second))})
 				for _, job := range stuck {
-					filter := bson.D{is("_id", job.ID)}
+					filter := bson.D{elem("_id", job.ID)}
 					if fixed {
-						filter = append(filter, is("state", "running"), is("since", job.Since))
+						filter = append(filter, elem("state", "running"), elem("since", job.Since))
 					}
-					if _, err := set(ctx, p, filter, is("state", "available")); err != nil {
+					if _, err := set(ctx, p, filter, elem("state", "available")); err != nil {
 						return err
 					}
 				}
@@ -48,12 +48,12 @@ var river = Exhibit{
 
 func riverWorker(ctx context.Context, p *simtest.Process) error {
 	return every(ctx, time.Second, func() error {
-		job, err := take(ctx, p, bson.D{is("state", "available")}, to(is("state", "running"), is("since", time.Now())))
+		job, err := take(ctx, p, bson.D{elem("state", "available")}, to(elem("state", "running"), elem("since", time.Now())))
 		if job == nil || err != nil {
 			return err
 		}
 		time.Sleep(18 * time.Second) // work
-		_, err = set(ctx, p, bson.D{is("_id", job.ID), is("state", "running")}, is("state", completed))
+		_, err = set(ctx, p, bson.D{elem("_id", job.ID), elem("state", "running")}, elem("state", completed))
 		return err
 	})
 }

@@ -67,7 +67,8 @@ func sidekiqJob(ctx context.Context, p *simtest.Process, running *simtest.Holder
 	if !mayWork() {
 		return nil
 	}
-	job, err := take(ctx, p, bson.D{is("state", "enqueued")}, to(is("state", "private"), is("owner", p.Name()), is("since", time.Now())))
+	job, err := take(ctx, p, bson.D{elem("state", "enqueued")},
+		to(elem("state", "private"), elem("owner", p.Name()), elem("since", time.Now())))
 	if job == nil || err != nil || !mayWork() {
 		return err // a job fetched too late becomes an orphan
 	}
@@ -78,7 +79,7 @@ func sidekiqJob(ctx context.Context, p *simtest.Process, running *simtest.Holder
 	}
 	running.Leave(p)
 	if steps == 0 {
-		_, err = set(ctx, p, bson.D{is("_id", job.ID), is("owner", p.Name()), is("state", "private")}, is("state", completed))
+		_, err = set(ctx, p, bson.D{elem("_id", job.ID), elem("owner", p.Name()), elem("state", "private")}, elem("state", completed))
 	}
 	return err
 }
@@ -87,11 +88,11 @@ func sidekiqJob(ctx context.Context, p *simtest.Process, running *simtest.Holder
 func recoverOrphans(ctx context.Context, p *simtest.Process, fixed bool) error {
 	dead, err := deadPeers(ctx, p)
 	for _, peer := range dead {
-		orphans := bson.D{is("state", "private"), is("owner", peer)}
+		orphans := bson.D{elem("state", "private"), elem("owner", peer)}
 		if fixed {
-			orphans = append(orphans, is("since", before(deadAfter)))
+			orphans = append(orphans, elem("since", before(deadAfter)))
 		}
-		if err := setAll(ctx, p, orphans, is("state", "enqueued"), is("owner", nil)); err != nil {
+		if err := setAll(ctx, p, orphans, elem("state", "enqueued"), elem("owner", nil)); err != nil {
 			return err
 		}
 	}

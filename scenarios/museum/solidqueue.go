@@ -59,16 +59,16 @@ func solidWorker(ctx context.Context, p *simtest.Process, fixed bool) error {
 	})
 	tasks.Go(func() error {
 		return every(ctx, time.Second, func() error {
-			job, err := take(ctx, p, bson.D{is("state", "ready")}, to(is("state", "claimed"), is("owner", p.Name())))
+			job, err := take(ctx, p, bson.D{elem("state", "ready")}, to(elem("state", "claimed"), elem("owner", p.Name())))
 			if job == nil || err != nil {
 				return err
 			}
 			time.Sleep(3 * time.Second) // work
-			filter := bson.D{is("_id", job.ID)}
+			filter := bson.D{elem("_id", job.ID)}
 			if fixed {
-				filter = append(filter, is("state", "claimed"), is("owner", p.Name()))
+				filter = append(filter, elem("state", "claimed"), elem("owner", p.Name()))
 			}
-			_, err = set(ctx, p, filter, is("state", completed), is("finished", true))
+			_, err = set(ctx, p, filter, elem("state", completed), elem("finished", true))
 			return err
 		})
 	})
@@ -79,8 +79,8 @@ func solidWorker(ctx context.Context, p *simtest.Process, fixed bool) error {
 func prune(ctx context.Context, p *simtest.Process) error {
 	dead, err := deadPeers(ctx, p)
 	for _, peer := range dead {
-		if err := setAll(ctx, p, bson.D{is("state", "claimed"), is("owner", peer)}, is("state", failed),
-			is("failure", "process pruned")); err != nil {
+		if err := setAll(ctx, p, bson.D{elem("state", "claimed"), elem("owner", peer)}, elem("state", failed),
+			elem("failure", "process pruned")); err != nil {
 			return err
 		}
 	}

@@ -40,23 +40,23 @@ var temporal = Exhibit{
 func temporalServer(ctx context.Context, p *simtest.Process, fixed bool) error {
 	var timers []job
 	if fixed {
-		started, err := find(ctx, p, bson.D{is("state", "started")})
+		started, err := find(ctx, p, bson.D{elem("state", "started")})
 		if err != nil {
 			return err
 		}
 		timers = started
 	}
 	return every(ctx, time.Second, func() error {
-		unwatched, err := find(ctx, p, bson.D{is("state", "started"), is("timer", nil)})
+		unwatched, err := find(ctx, p, bson.D{elem("state", "started"), elem("timer", nil)})
 		for _, activity := range unwatched {
-			if _, err := set(ctx, p, bson.D{is("_id", activity.ID)}, is("timer", true)); err != nil {
+			if _, err := set(ctx, p, bson.D{elem("_id", activity.ID)}, elem("timer", true)); err != nil {
 				return err
 			}
 			timers = append(timers, activity)
 		}
 		for _, activity := range timers {
-			timedOut := bson.D{is("_id", activity.ID), is("state", "started"), is("beat", before(10*time.Second))}
-			if _, err := set(ctx, p, timedOut, is("state", "scheduled"), is("timer", nil)); err != nil {
+			timedOut := bson.D{elem("_id", activity.ID), elem("state", "started"), elem("beat", before(10*time.Second))}
+			if _, err := set(ctx, p, timedOut, elem("state", "scheduled"), elem("timer", nil)); err != nil {
 				return err
 			}
 		}
@@ -66,19 +66,19 @@ func temporalServer(ctx context.Context, p *simtest.Process, fixed bool) error {
 
 func temporalWorker(ctx context.Context, p *simtest.Process) error {
 	return every(ctx, time.Second, func() error {
-		activity, err := take(ctx, p, bson.D{is("state", "scheduled")},
-			to(is("state", "started"), is("owner", p.Name()), is("beat", time.Now())))
+		activity, err := take(ctx, p, bson.D{elem("state", "scheduled")},
+			to(elem("state", "started"), elem("owner", p.Name()), elem("beat", time.Now())))
 		if activity == nil || err != nil {
 			return err
 		}
-		mine := bson.D{is("_id", activity.ID), is("state", "started"), is("owner", p.Name())}
+		mine := bson.D{elem("_id", activity.ID), elem("state", "started"), elem("owner", p.Name())}
 		for range 6 {
 			time.Sleep(2 * time.Second) // work
-			if _, err := set(ctx, p, mine, is("beat", time.Now())); err != nil {
+			if _, err := set(ctx, p, mine, elem("beat", time.Now())); err != nil {
 				return err
 			}
 		}
-		_, err = set(ctx, p, mine, is("state", completed))
+		_, err = set(ctx, p, mine, elem("state", completed))
 		return err
 	})
 }

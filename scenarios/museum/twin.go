@@ -58,7 +58,7 @@ func jobsOf(p *simtest.Process) *mongo.Collection { return p.Database().Collecti
 
 // find reads jobs, in the order of their names.
 func find(ctx context.Context, p *simtest.Process, filter bson.D) (all []job, err error) {
-	found, err := jobsOf(p).Find(ctx, filter, options.Find().SetSort(bson.D{is("_id", 1)}))
+	found, err := jobsOf(p).Find(ctx, filter, options.Find().SetSort(bson.D{elem("_id", 1)}))
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func find(ctx context.Context, p *simtest.Process, filter bson.D) (all []job, er
 // take updates the first job that matches the filter, and returns the updated job, or nil.
 func take(ctx context.Context, p *simtest.Process, filter, update bson.D) (*job, error) {
 	var taken job
-	first := options.FindOneAndUpdate().SetSort(bson.D{is("_id", 1)}).SetReturnDocument(options.After)
+	first := options.FindOneAndUpdate().SetSort(bson.D{elem("_id", 1)}).SetReturnDocument(options.After)
 	err := jobsOf(p).FindOneAndUpdate(ctx, filter, update, first).Decode(&taken)
 	if errors.Is(err, mongo.ErrNoDocuments) {
 		return nil, nil
@@ -91,12 +91,12 @@ func setAll(ctx context.Context, p *simtest.Process, filter bson.D, fields ...bs
 	}
 }
 
-func is(key string, value any) bson.E { return bson.E{Key: key, Value: value} }
+func elem(key string, value any) bson.E { return bson.E{Key: key, Value: value} }
 
-func to(fields ...bson.E) bson.D { return bson.D{is("$set", bson.D(fields))} }
+func to(fields ...bson.E) bson.D { return bson.D{elem("$set", bson.D(fields))} }
 
 // before matches times that are at least age ago.
-func before(age time.Duration) bson.D { return bson.D{is("$lte", time.Now().Add(-age))} }
+func before(age time.Duration) bson.D { return bson.D{elem("$lte", time.Now().Add(-age))} }
 
 // staysDone adds the invariant that a job never leaves a terminal state.
 func staysDone(w *simtest.World, invariant string) {

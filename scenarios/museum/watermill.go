@@ -40,14 +40,15 @@ func watermillConsumer(ctx context.Context, p *simtest.Process, fixed bool) erro
 	})
 	tasks.Go(func() error {
 		return every(ctx, time.Second, func() error {
-			if err := setAll(ctx, p, bson.D{is("state", "new")}, is("state", "pending"), is("owner", p.Name()),
-				is("since", time.Now())); err != nil {
+			if err := setAll(ctx, p, bson.D{elem("state", "new")}, elem("state", "pending"), elem("owner", p.Name()),
+				elem("since", time.Now())); err != nil {
 				return err
 			}
-			mine, err := find(ctx, p, bson.D{is("state", "pending"), is("owner", p.Name())})
+			mine, err := find(ctx, p, bson.D{elem("state", "pending"), elem("owner", p.Name())})
 			for _, message := range mine {
 				time.Sleep(time.Second) // work
-				if _, err := set(ctx, p, bson.D{is("_id", message.ID), is("state", "pending")}, is("state", completed)); err != nil {
+				pending := bson.D{elem("_id", message.ID), elem("state", "pending")}
+				if _, err := set(ctx, p, pending, elem("state", completed)); err != nil {
 					return err
 				}
 			}
@@ -60,15 +61,15 @@ func watermillConsumer(ctx context.Context, p *simtest.Process, fixed bool) erro
 // claimIdle takes over one message that has been pending for another consumer for a long time, and
 // deletes that consumer.
 func claimIdle(ctx context.Context, p *simtest.Process, fixed bool) error {
-	idle := bson.D{is("state", "pending"), is("owner", bson.D{is("$ne", p.Name())}), is("since", before(30*time.Second))}
+	idle := bson.D{elem("state", "pending"), elem("owner", bson.D{elem("$ne", p.Name())}), elem("since", before(30*time.Second))}
 	found, err := find(ctx, p, idle)
 	if len(found) == 0 || err != nil {
 		return err
 	}
-	claimed, err := set(ctx, p, append(bson.D{is("_id", found[0].ID)}, idle...), is("owner", p.Name()), is("since", time.Now()))
+	claimed, err := set(ctx, p, append(bson.D{elem("_id", found[0].ID)}, idle...), elem("owner", p.Name()), elem("since", time.Now()))
 	if !claimed || err != nil || fixed && len(found) > 1 {
 		return err
 	}
 	// XGROUP DELCONSUMER: the consumer's pending messages are now neither pending nor new.
-	return setAll(ctx, p, bson.D{is("state", "pending"), is("owner", found[0].Owner)}, is("state", "unclaimable"))
+	return setAll(ctx, p, bson.D{elem("state", "pending"), elem("owner", found[0].Owner)}, elem("state", "unclaimable"))
 }

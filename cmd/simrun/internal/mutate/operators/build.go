@@ -19,7 +19,7 @@ func (s *Source) Build(ctx context.Context, target rewrite.Target) error {
 	for {
 		var mutations []rewrite.Mutation
 		if target.Watched {
-			mutations = append(mutations, s.watch())
+			mutations = append(mutations, s.coverageMutation())
 		}
 		for _, m := range s.Mutants {
 			mutations = append(mutations, m.Mutation)
@@ -40,8 +40,8 @@ func (s *Source) Build(ctx context.Context, target rewrite.Target) error {
 	}
 }
 
-// watch instruments each statement with its number.
-func (s *Source) watch() rewrite.Mutation {
+// coverageMutation instruments each statement with its number.
+func (s *Source) coverageMutation() rewrite.Mutation {
 	m := rewrite.Mutation{Name: Watch}
 	for i, statement := range s.Statements {
 		if !s.has(statement.File) {
