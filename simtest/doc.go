@@ -37,6 +37,9 @@
 //   - Redis and PostgreSQL, from the subpackages simredis and simpostgres;
 //   - the event delivery engine, through [Process.Engine].
 //
+// [World.Exec] runs a whole, unmodified program, with its own package variables, flags and
+// environment. Options.Isolate gives the processes of World.Go the same.
+//
 // Call [Main] from TestMain to get the deterministic runtime, which also simulates mutexes,
 // goroutine order, randomness, clock skew, signals and sockets.
 //

@@ -11,8 +11,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 )
 
-// Lock takes the lock, or returns false if somebody else has it. It is free again after 30 s,
-// should its holder die.
+// Lock takes the lock, or returns false if another process holds it. It expires after 30 s, in
+// case its holder dies.
 func Lock(ctx context.Context, locks *mongo.Collection, owner string) (bool, error) {
 	now := time.Now()
 	free := bson.M{"_id": "lock", "until": bson.M{"$lt": now}}

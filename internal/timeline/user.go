@@ -58,6 +58,7 @@ func isUserEvent(event *journal.Event) bool {
 
 type userView struct {
 	start   time.Time
+	closing bool           // the processes have been asked to exit
 	command map[int]string // by task
 	number  map[int]int64  // by task: the document count, or the HTTP status
 	// by the step of a request: the reply came at once, with no fault in between
@@ -95,6 +96,7 @@ func newUserView(j *journal.Journal) *userView {
 }
 
 func (s *userView) sentence(event *journal.Event) string {
+	s.closing = s.closing || event.Kind == journal.ProcessClosing
 	switch data := event.Data.(type) {
 	case *journal.Command:
 		s.command[event.Task] = strings.TrimSpace(data.Collection + " " + data.Name)
@@ -132,6 +134,9 @@ func (s *userView) sentence(event *journal.Event) string {
 	case *journal.Pause:
 		return "" // the fault's line says it
 	case *journal.End:
+		if event.Kind == journal.ProcessDied && data.Reason == "exit" && s.closing {
+			return "exits"
+		}
 		if event.Kind == journal.ProcessDied && data.Reason == "done" {
 			return "its main function has returned"
 		}

@@ -43,6 +43,11 @@ replace github.com/fencepost-sim/fencepost => ../fencepost
 `,
 	"app/app.go":         "package app\n\nfunc Covered() int { return 1 }\n",
 	"app/server/main.go": "package main\n\nfunc main() { println(\"serving\") }\n",
+	// A test may link this program, but must not initialize it.
+	"app/mailer/main.go":        "package main\n\nvar queue = func() int { panic(1) }()\n\nfunc init() { panic(2) }\n\nfunc main() { queue++ }\n",
+	"app/mailer/main_test.go":   "package main\n",
+	"app/broken/broken.go":      "package broken\n\nvar count int\n\nfunc Add() { count++; count = \"one\" }\n",
+	"app/broken/broken_test.go": "package broken\n",
 	"app/app_test.go": `//go:build sim
 
 package app
@@ -59,9 +64,23 @@ import (
 
 func TestMain(m *testing.M) { connect.Main(m) }
 
+type Program struct{ Package string }
+
+var mailer = Program{Package: "example.com/app/mailer"}
+
 func TestBuild(t *testing.T) {
 	Covered()
-	_, patched := reflect.TypeFor[*runtime.Frames]().MethodByName("SimHooks")
+	hooks := reflect.ValueOf(new(runtime.Frames)).MethodByName("SimHooks")
+	patched := hooks.IsValid()
+	if patched {
+		for _, p := range hooks.Call(nil)[0].Elem().FieldByName("Packages").Call(nil)[0].Seq2() {
+			if p := p.Elem(); p.FieldByName("Limit").String() != "" {
+				t.Error(p)
+			} else if !p.FieldByName("Main").IsNil() {
+				t.Log("linked:", p.FieldByName("Path"))
+			}
+		}
+	}
 	t.Log("dialer:", topology.Changed(), "runtime:", patched, uuid.Must(uuid.NewV7()))
 }
 `,
@@ -106,21 +125,28 @@ func expect(t *testing.T, command *exec.Cmd, wanted ...string) {
 func TestUsersBuildsGetTheOverlay(t *testing.T) {
 	enterApp(t)
 	const patched = "dialer: true runtime: true"
+	const linked = "linked: example.com/app/mailer"
 	plain := func(flags ...string) *exec.Cmd {
 		return exec.Command("go", append([]string{"test", "-vet=off", "-v", "-tags=sim"}, flags...)...)
 	}
-	expect(t, plain("-cover"), patched, "coverage: 100.0% of statements") // in the workspace
+	expect(t, plain("-cover"), patched, linked, "coverage: 100.0% of statements") // in the workspace
 
 	t.Setenv("GOWORK", "off")
 	direct, err := Test(t.Context(), []string{"-v", "-tags", "sim"}, io.Discard)
 	must(t, err)
-	expect(t, direct, patched)
+	expect(t, direct, patched, linked)
+	covered, err := Test(t.Context(), []string{"-v", "-tags", "sim", "-coverpkg=.,./mailer"}, io.Discard)
+	must(t, err)
+	expect(t, covered, linked, "coverage: 25.0% of statements")
+	broken, err := Test(t.Context(), []string{"./broken"}, io.Discard)
+	must(t, err)
+	expect(t, broken, filepath.FromSlash("broken/broken.go")+`:5:31: cannot use "one"`)
 	if text, _ := os.ReadFile("go.mod"); string(text) != app["app/go.mod"] {
 		t.Errorf("go.mod was changed:\n%s", text)
 	}
 
 	must(t, exec.Command("go", "mod", "vendor").Run())
-	expect(t, plain(), patched)
+	expect(t, plain(), patched, linked)
 
 	t.Setenv(Variable, "off")
 	expect(t, plain(), "dialer: true runtime: false", "without the runtime overlay", "PASS")

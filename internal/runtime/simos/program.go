@@ -75,12 +75,14 @@ func LoadImage(path string, tests bool) (*Image, error) {
 			return
 		}
 		image.marked[i] = true
-		imports := all[i].Imports
-		if tests {
-			imports += " " + all[i].TestImports
-		}
-		for imported := range strings.FieldsSeq(imports) {
+		for imported := range strings.FieldsSeq(all[i].Imports) {
 			mark(imported)
+		}
+		for imported := range strings.FieldsSeq(all[i].TestImports) {
+			// A main package is imported only to be linked, except by its own external tests.
+			if k, known := index[imported]; tests && known && (all[k].Main == nil || path == imported+"_test") {
+				mark(imported)
+			}
 		}
 	}
 	for i, p := range all {

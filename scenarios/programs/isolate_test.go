@@ -1,0 +1,114 @@
+package programs
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
+	"github.com/fencepost-sim/fencepost/scenarios/programs/internal/state"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+// freshState is what Go's own initialization gives.
+var freshState = state.Describe()
+
+func each(main func(p *simtest.Process)) func(*simtest.World) {
+	return func(w *simtest.World) {
+		for _, name := range []string{"a", "b"} {
+			w.Go(name, func(_ context.Context, p *simtest.Process) error {
+				main(p)
+				return nil
+			})
+		}
+	}
+}
+
+func TestIsolateSeparatesVariablesAndEnvironment(t *testing.T) {
+	t.Setenv("INHERITED", "yes")
+	var seen []string
+	var returned error
+	report := once(t, simtest.Options{Isolate: true}, each(func(p *simtest.Process) {
+		before := state.Describe()
+		state.Change()
+		os.Setenv("NODE", p.Name())
+		time.Sleep(time.Second)
+		if before == freshState && state.Describe() != freshState && os.Getenv("NODE") == p.Name() {
+			seen = append(seen, os.Getenv("INHERITED"))
+		}
+		returned = state.ErrBusy
+	}))
+	if strings.Join(seen, " ") != "yes yes" || state.Describe() != freshState || report.NotSimulated != nil {
+		t.Errorf("seen %q, shared state %s, not simulated: %q", seen, state.Describe(), report.NotSimulated)
+	}
+	if !errors.Is(returned, state.ErrBusy) {
+		t.Error("a process has its own sentinel error")
+	}
+}
+
+func TestAWriteToASharedVariableIsReported(t *testing.T) {
+	var counts []int64
+	report := once(t, simtest.Options{}, each(func(*simtest.Process) { counts = append(counts, state.Count()) }))
+	if counts[1] != counts[0]+1 {
+		t.Errorf("without Isolate the processes must share the counter: %v", counts)
+	}
+	if notes := report.NotSimulated; len(notes) != 1 ||
+		!strings.Contains(notes[0], "state.calls is written at state.go:79") || !strings.Contains(notes[0], "Options.Isolate") {
+		t.Errorf("got %q", notes)
+	}
+}
+
+func TestAVariableThatCannotBeIsolatedIsReported(t *testing.T) {
+	notes := once(t, simtest.Options{Isolate: true}, each(func(*simtest.Process) { state.WriteLinked() })).NotSimulated
+	if len(notes) != 1 || !strings.Contains(notes[0], "state.linked") || !strings.Contains(notes[0], "linkname") {
+		t.Errorf("got %q", notes)
+	}
+}
+
+// admitting lets two goroutines ask for one place.
+func admitting(newAdmit func() func() bool) func(*simtest.World) {
+	return func(w *simtest.World) {
+		wrong := w.Never("both are admitted")
+		w.Go("a", func(_ context.Context, p *simtest.Process) error {
+			var group sync.WaitGroup
+			var admitted [2]bool
+			admit := newAdmit()
+			for i := range admitted {
+				group.Go(func() { admitted[i] = admit() })
+			}
+			if group.Wait(); admitted[0] && admitted[1] {
+				wrong.Saw(p, "two")
+			}
+			return nil
+		})
+	}
+}
+
+func TestCheckThenActOnAtomicFunctions(t *testing.T) {
+	twins.Check(t, "both are admitted", admitting(func() func() bool {
+		var n int64
+		return func() bool { return atomic.LoadInt64(&n) == 0 && atomic.AddInt64(&n, 1) > 0 }
+	}), admitting(func() func() bool {
+		var n int64
+		return func() bool { return atomic.CompareAndSwapInt64(&n, 0, 1) }
+	}))
+}
+
+func TestCheckThenActOnAnAtomicPointer(t *testing.T) {
+	twins.Check(t, "both are admitted", admitting(func() func() bool {
+		var owner atomic.Pointer[int]
+		return func() bool {
+			free := owner.Load() == nil
+			owner.Store(new(1))
+			return free
+		}
+	}), admitting(func() func() bool {
+		var owner atomic.Pointer[int]
+		return func() bool { return owner.Swap(new(1)) == nil }
+	}))
+}
