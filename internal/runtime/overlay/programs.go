@@ -148,7 +148,9 @@ func (b *build) rename(p listed) error {
 				text = slices.Insert(text, t.offset, []byte("main ")...) // an external test keeps its name for it
 			}
 		}
-		b.files[filepath.Join(folder, name)] = string(text)
+		// The go command allows //go:debug only in package main. The line directive is for errors.
+		source := strings.ReplaceAll(strings.TrimPrefix(string(text), "\ufeff"), "//go:debug ", "// go:debug ")
+		b.files[filepath.Join(folder, name)] = fmt.Sprintf("//line %s:1:1\n%s", filepath.Join(p.Dir, name), source)
 	}
 	return nil
 }

@@ -184,7 +184,10 @@ func stdEdits(release string) map[string][]edit {
 		},
 
 		"os/tempfile.go": {replace("runtime_rand runtime.rand", "runtime_rand runtime.simRealRand")},
-		"os/file.go":     {prologue("(f *File) Write", "if f.simCapture(b) { return len(b), nil }")},
+		"os/file.go": {
+			prologue("(f *File) Write", "if f.simCapture(b) { return len(b), nil }"),
+			replace("f.appendMode = flag&O_APPEND != 0", "§; f.simOpened(flag)"),
+		},
 		"os/env.go": {
 			replace("syscall.Getenv(", "simGetenv(").repeated(2), replace("syscall.Setenv(", "simSetenv("),
 			replace("syscall.Unsetenv(", "simUnsetenv("), replace("syscall.Clearenv(", "simClearenv("),

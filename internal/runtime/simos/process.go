@@ -28,8 +28,9 @@ type Process struct {
 	population int   // of goroutines, at that time
 	mayIdle    bool
 
-	program, booting bool
-	written          []string // shared variables that were reported
+	program, booting, wroteFile bool
+	files                       []*os.File // that an isolated process has opened
+	written                     []string   // shared variables that were reported
 }
 
 // Current returns the process of the calling goroutine, or nil.
@@ -69,6 +70,7 @@ func (p *Process) Kill() {
 			l.close()
 		}
 	}
+	p.closeFiles()
 	for len(p.conns) > 0 {
 		p.conns[0].close()
 	}

@@ -104,6 +104,7 @@ func load(c *compilation) (*source, error) {
 		trees = append(trees, tree)
 		s.files = append(s.files, &file{name: name, tree: tree, token: s.set.File(tree.Package), text: text})
 	}
+	s.renameCoveredMain()
 	imports, err := readImports(s.set, c.flag("-importcfg"))
 	if err != nil {
 		return nil, err
@@ -114,6 +115,20 @@ func load(c *compilation) (*source, error) {
 	}
 	s.pkg, err = config.Check(c.path, s.set, trees, s.info)
 	return s, err
+}
+
+// renameCoveredMain repeats the overlay's renaming of a linked main package. The coverage tool reads
+// the original files.
+func (s *source) renameCoveredMain() {
+	if !slices.ContainsFunc(s.files, func(f *file) bool { return f.tree.Name.Name == linkedMain }) {
+		return
+	}
+	for _, f := range s.files {
+		if name := f.tree.Name; name.Name == "main" {
+			f.edits = append(f.edits, edit{name.Pos(), name.End(), linkedMain})
+			name.Name = linkedMain
+		}
+	}
 }
 
 // folder returns where the package's source is. The compiler may be given copies: from the overlay,

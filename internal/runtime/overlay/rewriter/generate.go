@@ -67,7 +67,8 @@ func (r *rewriter) generate() string {
 		if r.first[v] != "" {
 			first = r.first[v]
 		} else if r.setByLinker(v) {
-			first = fmt.Sprintf("func(_simInitial string) func() { return func() { %s = _simInitial } }(%s)", ownCopy(v), v.Name())
+			const restore = "func(_simInitial string) func() { return func() { %s = _simInitial } }(%s)"
+			first = fmt.Sprintf(restore, ownCopy(v), v.Name())
 		}
 		fmt.Fprintf(&declarations, "var %s uint32\n", indexName(v))
 		fmt.Fprintf(&registrations, "%s = _simVariable(%q, &%s, %t, %s)\n",
@@ -116,7 +117,8 @@ func (e packageEntry) String() string {
 // not rewritten. A test that runs the package says so.
 func markShared(c *compilation, cause error) ([]string, error) {
 	reason, _, _ := strings.Cut(cause.Error(), "\n")
-	entry := packageEntry{path: c.path, main: "nil", limit: "could not be rewritten, so all processes share its variables: " + reason}
+	entry := packageEntry{path: c.path, main: "nil"}
+	entry.limit = "could not be rewritten, so all processes share its variables: " + reason
 	name := ""
 	for _, path := range c.files {
 		tree, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ImportsOnly)

@@ -27,7 +27,7 @@ var std = map[string]policy{
 	"log":               {always: true},
 	"log/slog":          {always: true},
 	"database/sql":      {always: true, only: []string{"drivers", "driversMu"}},
-	"net/http":          {always: true, only: []string{"DefaultClient", "DefaultTransport", "DefaultServeMux", "defaultServeMux"}},
+	"net/http":          {always: true, only: httpDefaults},
 	"net/http/httputil": {only: []string{}},
 	"net/http/pprof":    {},
 	"net/rpc":           {},
@@ -40,6 +40,8 @@ var std = map[string]policy{
 	"image/png":         {},
 	"runtime/pprof":     {only: []string{"profiles"}},
 }
+
+var httpDefaults = []string{"DefaultClient", "DefaultTransport", "DefaultServeMux", "defaultServeMux"}
 
 // sharedModules hold no state of a program, and are costly or harmful to initialize again.
 var sharedModules = []string{
@@ -60,8 +62,8 @@ func policyFor(c *compilation) policy {
 		return p
 	}
 	below := func(root string) bool { return strings.HasPrefix(strings.TrimSuffix(path, "_test")+"/", root+"/") }
-	// The only package with the path main is the one that go test generates.
-	return policy{shared: path == "main" || slices.ContainsFunc(sharedModules, below) && !slices.ContainsFunc(subjects, below)}
+	shared := slices.ContainsFunc(sharedModules, below) && !slices.ContainsFunc(subjects, below)
+	return policy{shared: shared || path == "main"} // that path is of the package that go test generates
 }
 
 func (p policy) ignores(files []string) bool {

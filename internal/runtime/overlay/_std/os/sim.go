@@ -20,6 +20,15 @@ func (f *File) simCapture(data []byte) bool {
 	return is && system.Capture(string(data))
 }
 
+// simOpened tells the simulation of a file that a process has opened.
+func (f *File) simOpened(flag int) {
+	if p := runtime.SimCurrent(); p != nil {
+		if system, is := p.System.(interface{ Opened(f *File, write bool) }); is {
+			system.Opened(f, flag&(O_WRONLY|O_RDWR) != 0)
+		}
+	}
+}
+
 // simEnv returns the environment of an isolated process, or nil.
 func simEnv() *[]string {
 	if p := runtime.SimCurrent(); p != nil && p.Globals != nil {
