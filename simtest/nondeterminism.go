@@ -87,7 +87,7 @@ func likelyCause(one, two string) string {
 	}
 	switch {
 	case simos.Available():
-		return "runs share something, such as a package variable or a file"
+		return "runs share something, such as a file, or a package variable that Options.Isolate would separate"
 	case numbers.ReplaceAllString(one, "0") == numbers.ReplaceAllString(two, "0") && kind(one) == `"advanced"`:
 		return "a goroutine waits for a random time, or runs share something"
 	case dates.ReplaceAllString(one, "") == dates.ReplaceAllString(two, ""):
