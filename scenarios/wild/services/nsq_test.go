@@ -79,3 +79,9 @@ func TestNSQKeepsItsQueueAtSIGTERM(t *testing.T) {
 	run := replays(t, simtest.Options{Plan: plan}, nsqWorld(t))
 	printed(t, run, "flushing 1 memory", "NSQ: bye", "TCP: listening")
 }
+
+// nsqd locks its data folder, so it restarts only if the crash has released the lock.
+func TestNSQRestartsAfterACrash(t *testing.T) {
+	const plan = "crash process=nsqd point=net.send.client position=before span=5s"
+	printed(t, replays(t, simtest.Options{Plan: plan}, nsqWorld(t)), "TCP: listening", "TCP: listening")
+}
