@@ -65,7 +65,8 @@ type Options struct {
 	AllowPanics bool
 	// Isolate gives each incarnation of a World.Go process its own package variables and
 	// environment, as [World.Exec] does. Without it all processes share them, and the result names
-	// each variable of your module that one of them writes. Variables of test files are always shared.
+	// each variable of your module that one of them writes. Variables of test files are always
+	// shared.
 	Isolate bool
 }
 

@@ -44,7 +44,8 @@ replace github.com/fencepost-sim/fencepost => ../fencepost
 	"app/app.go":         "package app\n\nfunc Covered() int { return 1 }\n",
 	"app/server/main.go": "package main\n\nfunc main() { println(\"serving\") }\n",
 	// A test may link this program, but must not initialize it.
-	"app/mailer/main.go":        "package main\n\nvar queue = func() int { panic(1) }()\n\nfunc init() { panic(2) }\n\nfunc main() { queue++ }\n",
+	"app/mailer/main.go": "package main\n\nvar queue = func() int { panic(1) }()\n\n" +
+		"func init() { panic(2) }\n\nfunc main() { queue++ }\n",
 	"app/mailer/main_test.go":   "package main\n",
 	"app/mailer/debug.go":       "//go:debug panicnil=1\npackage main\n",
 	"app/broken/broken.go":      "package broken\n\nvar count int\n\nfunc Add() { count++; count = \"one\" }\n",

@@ -152,8 +152,8 @@ func (k *Kernel) Concurrent() bool {
 	return k != nil && slices.ContainsFunc(k.processes, func(p *Process) bool { return p.state.Spawned > 0 })
 }
 
-// AtomicHosts lists the hosts whose goroutines could have been switched at an atomic function. k may
-// be nil.
+// AtomicHosts lists the hosts whose goroutines could have been switched at an atomic function. k
+// may be nil.
 func (k *Kernel) AtomicHosts() (hosts []string) {
 	if k == nil {
 		return nil

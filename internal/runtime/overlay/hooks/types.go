@@ -100,6 +100,6 @@ type SimHooks = struct {
 	Outside func(func())
 	// Packages lists the rewritten packages in the order of their initialization.
 	Packages func() []*SimPackage
-	// Isolate gives a process its own variables of the marked packages. It must then run their Steps.
+	// Isolate gives a process its own variables of the marked packages, before their Steps run.
 	Isolate func(p *SimProcess, packages []bool)
 }

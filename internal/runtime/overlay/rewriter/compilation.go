@@ -117,8 +117,8 @@ func load(c *compilation) (*source, error) {
 	return s, err
 }
 
-// renameCoveredMain repeats the overlay's renaming of a linked main package. The coverage tool reads
-// the original files.
+// renameCoveredMain repeats the overlay's renaming of a linked main package. The coverage tool
+// reads the original files.
 func (s *source) renameCoveredMain() {
 	if !slices.ContainsFunc(s.files, func(f *file) bool { return f.tree.Name.Name == linkedMain }) {
 		return

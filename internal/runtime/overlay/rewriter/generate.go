@@ -75,7 +75,8 @@ func (r *rewriter) generate() string {
 			indexName(v), r.pkg.Name()+"."+v.Name(), v.Name(), r.classes[v] == pinned, first)
 	}
 	entry := packageEntry{path: r.path, own: r.own, always: r.always, main: "nil", steps: r.steps}
-	if _, has := r.pkg.Scope().Lookup("main").(*types.Func); has && !r.shared && slices.Contains([]string{"main", linkedMain}, r.pkg.Name()) {
+	_, hasMain := r.pkg.Scope().Lookup("main").(*types.Func)
+	if name := r.pkg.Name(); hasMain && !r.shared && (name == "main" || name == linkedMain) {
 		entry.main = "main"
 	}
 	for _, f := range r.files {

@@ -20,7 +20,12 @@ type rewriter struct {
 }
 
 // rewritePackage returns the arguments with which the compiler builds the rewritten package.
-func rewritePackage(c *compilation) ([]string, error) {
+func rewritePackage(c *compilation) (arguments []string, err error) {
+	defer func() { // a bug here must not break the build of a test that needs no isolation
+		if value := recover(); value != nil {
+			err = fmt.Errorf("panic: %v", value)
+		}
+	}()
 	s, err := load(c)
 	if err != nil {
 		return nil, err
