@@ -3,6 +3,7 @@ package rules
 // This file finds the "go test" commands in scripts and pages.
 
 import (
+	"io/fs"
 	"path"
 	"regexp"
 	"strings"
@@ -24,8 +25,9 @@ var (
 	braces     = regexp.MustCompile(`^(.*)\{(.*)\}$`)
 )
 
-// testCommands returns the commands in a file. In a page, "." is the page's folder.
-func testCommands(file, text string) (commands []testCommand) {
+// testCommands returns the commands in a file. In a page, "." is the page's folder. A page
+// beside a go.mod runs all of its commands there.
+func testCommands(repository fs.FS, file, text string) (commands []testCommand) {
 	text = strings.ReplaceAll(text, "\\\n", " ")
 	for _, variable := range assignment.FindAllStringSubmatch(text, -1) {
 		text = strings.ReplaceAll(text, "$"+variable[1], variable[2])
@@ -35,6 +37,8 @@ func testCommands(file, text string) (commands []testCommand) {
 		folder, here := match[1]+match[2], path.Dir(file)
 		if folder != "" {
 			here = folder
+		} else if _, err := fs.Stat(repository, path.Join(here, "go.mod")); err == nil && here != "." {
+			folder = here
 		}
 		command := parseArguments(match[4], folder, here)
 		command.text = strings.TrimSpace(match[0])

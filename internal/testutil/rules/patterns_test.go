@@ -21,7 +21,7 @@ func TestCommandsInScriptsAndPagesSelectExistingTests(t *testing.T) {
 			return err
 		}
 		text, err := fs.ReadFile(repository, file)
-		checked += len(testCommands(file, string(text)))
+		checked += len(testCommands(repository, file, string(text)))
 		for _, problem := range commandProblems(repository, file, string(text)) {
 			t.Errorf("%s: %s", file, problem)
 		}
@@ -79,7 +79,7 @@ var (
 
 func commandProblems(repository fs.FS, file, text string) (problems []string) {
 	unchecked := len(selectorFlag.FindAllString(text, -1))
-	for _, command := range testCommands(file, text) {
+	for _, command := range testCommands(repository, file, text) {
 		// In a page, these stand for the reader's own code.
 		if len(command.packages) == 0 || !isScript(file) &&
 			(slices.Contains(command.packages, "yours") || slices.Contains(command.packages, "...")) {
