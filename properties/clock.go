@@ -21,9 +21,9 @@ func (s *State) latest(t time.Duration) time.Duration   { return t + s.slack }
 // punctual reports whether times are exact, and no runnable task was ever kept waiting.
 func (s *State) punctual() bool { return s.exact() && s.Forced == 0 }
 
-// occurred is the earliest time at which a process can have done what it reports now. A real
+// earliestAction is the earliest time at which a process can have done what it reports now. A real
 // process can be frozen between the action and the report.
-func (s *State) occurred(process int) time.Duration {
+func (s *State) earliestAction(process int) time.Duration {
 	if !s.exact() && s.Frozen(process) {
 		return s.frozenAt[process]
 	}

@@ -69,8 +69,8 @@ type Guards struct {
 	// Processes whose COMPLETE or transaction was hit by a fault.
 	faulted      map[int]bool
 	disconnected bool                  // PostgreSQL failed over, which drops every connection
-	pausedAt     map[int]time.Duration // until when a process, or one of its calls, was paused
-	frozenAt     map[int]time.Duration // until when a process was frozen
+	pausedUntil  map[int]time.Duration // until when a process, or one of its calls, was paused
+	frozenUntil  map[int]time.Duration // until when a process was frozen
 	ofHandler    map[int]*Execution    // the last execution of each task
 }
 
@@ -134,7 +134,7 @@ func newGuards(store string) *Guards {
 		Store:   store,
 		records: map[string]Claim{}, owners: map[string]*owner{}, requests: map[int]*guardClaim{},
 		faulted: map[int]bool{}, gaveUp: map[int]time.Duration{},
-		pausedAt: map[int]time.Duration{}, frozenAt: map[int]time.Duration{}, ofHandler: map[int]*Execution{},
+		pausedUntil: map[int]time.Duration{}, frozenUntil: map[int]time.Duration{}, ofHandler: map[int]*Execution{},
 	}
 }
 
@@ -290,9 +290,9 @@ func (x *Execution) succeeded() bool { return x.Returned && x.Error == "" }
 func (g *Guards) faultInjected(event *journal.Event, fault *journal.Fault) {
 	switch fault.Kind {
 	case faults.Freeze, faults.Stall:
-		g.pausedAt[event.Process] = max(g.pausedAt[event.Process], event.Time+fault.Span)
+		g.pausedUntil[event.Process] = max(g.pausedUntil[event.Process], event.Time+fault.Span)
 		if fault.Kind == faults.Freeze {
-			g.frozenAt[event.Process] = max(g.frozenAt[event.Process], event.Time+fault.Span)
+			g.frozenUntil[event.Process] = max(g.frozenUntil[event.Process], event.Time+fault.Span)
 		}
 	case faults.RedisFailover:
 		g.DataLost, g.clockSet = true, g.clockSet || fault.Span != 0
@@ -321,14 +321,14 @@ func (g *Guards) wasFaulted(process int) bool {
 // Paused reports whether the execution or one of its calls was paused, or all tasks were delayed.
 // It may then have outlived its lease without being cancelled in time.
 func (g *Guards) Paused(s *State, x *Execution) bool {
-	until, paused := g.pausedAt[x.Process]
+	until, paused := g.pausedUntil[x.Process]
 	return s.Forced > 0 || paused && until >= x.Started
 }
 
 // Frozen reports whether the execution's process was frozen, or all tasks were delayed. A stalled
 // call does not count: the guard can still cancel the execution in time.
 func (g *Guards) Frozen(s *State, x *Execution) bool {
-	until, frozen := g.frozenAt[x.Process]
+	until, frozen := g.frozenUntil[x.Process]
 	return s.Forced > 0 || frozen && until >= x.Started
 }
 

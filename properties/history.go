@@ -38,8 +38,8 @@ var verbNames = [...]string{
 	"unlocks", "expires", "reopens after", "skips",
 }
 
-// verbs maps the steps that make up a history to their verbs.
-var verbs = map[store.Point]verb{
+// opKindByStep maps the steps that make up a history to their verbs.
+var opKindByStep = map[store.Point]verb{
 	protocol.AttemptClaim: claims, protocol.OrderClaim: claims, protocol.AttemptHeartbeat: renews, protocol.AttemptRelease: releasesLease,
 	protocol.AttemptSucceed: succeeds, protocol.AttemptFail: fails, protocol.AttemptVerify: reads, protocol.Reap: reaps,
 	protocol.LeftoverEnd: sweeps, protocol.AttemptRetry: retries, protocol.DeliverySucceed: ends, protocol.DeliveryFail: ends,
@@ -136,7 +136,7 @@ func (h *history) faultInjected(kind faults.Kind) {
 
 func (h *history) called(s *State, event *journal.Event, request *journal.Question) {
 	point := store.Point(request.Point)
-	verb, known := verbs[point]
+	verb, known := opKindByStep[point]
 	if !known {
 		return
 	}

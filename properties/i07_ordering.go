@@ -81,7 +81,7 @@ func (o *orderingChecker) Observe(s *State, event *journal.Event) {
 		if subscription.recreated.step != 0 && other.Started <= subscription.recreated.at+s.shortestLease(other.Process) {
 			continue
 		}
-		running := other != started && !other.Ended && other.Started <= s.occurred(event.Process)
+		running := other != started && !other.Ended && other.Started <= s.earliestAction(event.Process)
 		if running && other.Group == started.Group && other.Topic == started.Topic && s.HoldsLease(other) {
 			s.Violate("expected one handler at a time; saw event %s start while event %s holds its lease",
 				started.EventID, other.EventID)

@@ -36,7 +36,7 @@ func (d *acknowledgedChecker) Observe(s *State, event *journal.Event) {
 	}
 	started := event.Data.(*journal.Attempt)
 	previous, known := d.succeeded[started.Group+"\x00"+started.Event]
-	if known && previous.at <= s.occurred(event.Process) && !s.forgottenByReset(previous.delivery, previous.at) {
+	if known && previous.at <= s.earliestAction(event.Process) && !s.forgottenByReset(previous.delivery, previous.at) {
 		s.Violate("expected no redelivery after a recorded success; "+
 			"saw group %s handle event %s again",
 			started.Group, started.Event)

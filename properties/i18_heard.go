@@ -36,9 +36,9 @@ type commandFailure struct {
 
 // outcome records a handler that has returned.
 type outcome struct {
-	process, life int
-	attempt       *journal.Attempt
-	at            time.Duration
+	process, incarnation int
+	attempt              *journal.Attempt
+	at                   time.Duration
 }
 
 func (u *errorReportingChecker) Observe(s *State, event *journal.Event) {
@@ -186,7 +186,7 @@ func (u *errorReportingChecker) check(s *State, process int) {
 func (u *errorReportingChecker) checkOutcomes(s *State, process int) {
 	recorded := s.Now - 3*s.shortestLease(process)
 	for _, o := range u.outcomes {
-		if o.process != process || o.life != s.Life(process) || max(o.at, s.LastFault) >= recorded || s.Forced > 0 {
+		if o.process != process || o.incarnation != s.Life(process) || max(o.at, s.LastFault) >= recorded || s.Forced > 0 {
 			continue
 		}
 		for _, attempt := range s.AttemptsOf(o.attempt.Delivery) {

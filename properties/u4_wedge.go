@@ -36,7 +36,7 @@ const releaseSlack = 2 * time.Second
 
 // releaseImpeded reports whether a fault may have kept the process from releasing a claim.
 func (g *Guards) releaseImpeded(s *State, process int) bool {
-	return s.Forced > 0 || g.pausedAt[process] > 0 || g.wasFaulted(process)
+	return s.Forced > 0 || g.pausedUntil[process] > 0 || g.wasFaulted(process)
 }
 
 func (noWedgeChecker) Finish(*State) {}

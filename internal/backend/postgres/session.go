@@ -104,7 +104,7 @@ func (c *session) inspect(m message) message {
 	case m[0] == 't' && len(b.described) > 0:
 		var description pgproto3.ParameterDescription
 		_ = description.Decode(m.body()) // server output is well-formed
-		b.described[0].types, b.described = description.ParameterOIDs, b.described[1:]
+		b.described[0].paramOIDs, b.described = description.ParameterOIDs, b.described[1:]
 	}
 	return m
 }

@@ -19,8 +19,8 @@ import (
 
 type statement struct {
 	portal
-	types  []uint32
-	secret bool
+	paramOIDs []uint32
+	secret    bool
 }
 
 var (
@@ -28,7 +28,7 @@ var (
 	literalOrComment = regexp.MustCompile(`(?s)'[^']*'|--[^\n]*|/\*.*?\*/`)
 )
 
-func newStatement(sql string, types []uint32) *statement {
+func newStatement(sql string, paramOIDs []uint32) *statement {
 	if strings.Contains(sql, "--") || strings.Contains(sql, "/*") {
 		sql = literalOrComment.ReplaceAllStringFunc(sql, func(match string) string {
 			if match[0] == '\'' {
@@ -45,7 +45,7 @@ func newStatement(sql string, types []uint32) *statement {
 	if secret {
 		sql = literal.ReplaceAllString(sql, "'…'")
 	}
-	return &statement{portal{pointOf(lower), sql}, types, secret}
+	return &statement{portal{pointOf(lower), sql}, paramOIDs, secret}
 }
 
 // pointOf names a statement by its verb and its first table, such as postgres.update.jobs.
@@ -76,8 +76,8 @@ func (s *statement) bind(bind *pgproto3.Bind) portal {
 	var values, shown []string
 	for i, value := range bind.Parameters {
 		var oid uint32
-		if i < len(s.types) {
-			oid = s.types[i]
+		if i < len(s.paramOIDs) {
+			oid = s.paramOIDs[i]
 		}
 		formats := bind.ParameterFormatCodes
 		inBinary := len(formats) > 0 && formats[min(i, len(formats)-1)] == pgtype.BinaryFormatCode
