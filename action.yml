@@ -7,6 +7,9 @@ inputs:
   report:
     description: The folder for the reports
     default: fencepost-report
+  artifact:
+    description: The name under which that folder is uploaded. Each job of a matrix needs its own.
+    default: fencepost-report
 runs:
   using: composite
   steps:
@@ -28,5 +31,5 @@ runs:
     - uses: actions/upload-artifact@v7
       if: always()
       with:
-        name: fencepost-report
+        name: ${{ inputs.artifact }}
         path: ${{ inputs.report }}
