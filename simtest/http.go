@@ -1,13 +1,16 @@
 package simtest
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/runtime/panicked"
@@ -58,6 +61,19 @@ func (t *transport) serve(host string, server http.Handler, out *httptest.Respon
 // for use in plans.
 func PointOfHost(host string) string { return "http." + host }
 
+// received returns a client's request as a real server hands it to a handler.
+func received(sent *http.Request, body string) *http.Request {
+	r := sent.Clone(context.WithoutCancel(sent.Context()))
+	r.Body, r.ContentLength = io.NopCloser(strings.NewReader(body)), int64(len(body))
+	r.RequestURI, r.RemoteAddr, r.Host = sent.URL.RequestURI(), "192.0.2.1:1234", cmp.Or(sent.Host, sent.URL.Host)
+	r.URL = &url.URL{Path: cmp.Or(sent.URL.Path, "/"), RawPath: sent.URL.RawPath, RawQuery: sent.URL.RawQuery}
+	r.Proto, r.ProtoMajor, r.ProtoMinor = "HTTP/1.1", 1, 1 // a redirected request has none
+	if sent.URL.Scheme == "https" {
+		r.TLS = &tls.ConnectionState{HandshakeComplete: true, ServerName: sent.URL.Hostname()}
+	}
+	return r
+}
+
 // RoundTrip implements http.RoundTripper.
 func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	var body strings.Builder
@@ -76,10 +92,7 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	what, recorder := fmt.Sprintf("%s %s %s", request.Method, request.URL.RequestURI(), body.String()), httptest.NewRecorder()
 	aborted := false
 	err := t.contact.Call(request.Context(), PointOfHost(request.URL.Hostname()), what, func() int64 {
-		arrived := request.Clone(context.WithoutCancel(request.Context()))
-		arrived.Body = io.NopCloser(strings.NewReader(body.String()))
-		arrived.RequestURI, arrived.RemoteAddr = request.URL.RequestURI(), "192.0.2.1:1234"
-		aborted = t.serve(request.URL.Hostname(), server, recorder, arrived)
+		aborted = t.serve(request.URL.Hostname(), server, recorder, received(request, body.String()))
 		return int64(recorder.Code)
 	})
 	switch {
