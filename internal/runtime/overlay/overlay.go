@@ -99,14 +99,15 @@ func prepare(arguments []string, tested string, progress io.Writer) (*build, err
 	if _, own := b.flag("overlay"); own {
 		return b, nil
 	}
-	if err := b.patchModules(tested, progress); err != nil {
-		return nil, err
-	}
-	file, created, err := b.cache.overlay(b.files)
-	if created && b.fallback == "" {
+	// Before the modules are added: a linked program changes the overlay with each edit.
+	if _, first, _ := b.cache.overlay(b.files); first && b.fallback == "" { // an error recurs below
 		fmt.Fprintf(progress, "fencepost: compiling %s with the deterministic runtime. "+
 			"The first build can take a few minutes; Go caches it.\n", b.GOVERSION)
 	}
+	if err := b.patchModules(tested, progress); err != nil {
+		return nil, err
+	}
+	file, _, err := b.cache.overlay(b.files)
 	if _, own := b.flag("toolexec"); err == nil && !own && b.fallback == "" {
 		err = b.useRewriter()
 	}
