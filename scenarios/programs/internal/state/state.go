@@ -82,4 +82,7 @@ func Count() int64 { return atomic.AddInt64(&calls, 1) }
 var linked int
 
 // WriteLinked writes a variable that other packages could reach by its linker name.
-func WriteLinked() { linked++ }
+func WriteLinked() int {
+	linked++
+	return linked
+}
