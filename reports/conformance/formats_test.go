@@ -129,7 +129,7 @@ func TestSARIFIsValidAndPointsAtTheSource(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if line := strings.Split(string(source), "\n")[*location.Region.StartLine-1]; !strings.Contains(line, ".run(") {
+	if line := strings.Split(string(source), "\n")[*location.Region.StartLine-1]; !strings.Contains(line, ".Run(") {
 		t.Errorf("%s:%d is %q, which issues no command", *location.ArtifactLocation.URI, *location.Region.StartLine, line)
 	}
 }
