@@ -123,15 +123,20 @@ func (p *Process) Panicked(value any) {
 // Capture is asked before each write to standard output or error. It reports whether the write is
 // taken care of. A test's own log never is.
 func (p *Process) Capture(text string) bool {
-	if !p.kernel.Quiet && !p.program || slices.ContainsFunc(callers(), func(pc uintptr) bool {
-		return strings.HasPrefix(runtime.FuncForPC(pc).Name(), "testing.")
-	}) {
+	if !p.kernel.Quiet && !p.program || inTestLog() {
 		return false
 	}
 	if p.state.Globals != nil {
 		p.Print(text)
 	}
 	return true
+}
+
+// inTestLog reports whether package testing is among the callers.
+func inTestLog() bool {
+	return slices.ContainsFunc(callers(), func(pc uintptr) bool {
+		return strings.HasPrefix(runtime.FuncForPC(pc).Name(), "testing.")
+	})
 }
 
 // PreemptAtomics adds atomic functions to the process's preemption points. p may be nil.

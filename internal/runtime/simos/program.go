@@ -3,7 +3,6 @@ package simos
 // Isolated processes, which have their own package variables, arguments and environment.
 
 import (
-	"errors"
 	"fmt"
 	"net/url"
 	"reflect"
@@ -24,9 +23,6 @@ type Image struct {
 	steps  []func()
 	limits []string
 }
-
-// ErrNotLinked is returned for a package that the rewriter has not seen in this binary.
-var ErrNotLinked = errors.New("not part of this test binary")
 
 // Rewritten reports whether the program was built with the source rewriter.
 func Rewritten() bool { return Available() && len(hooks.Runtime.Packages()) > 0 }
@@ -65,7 +61,7 @@ func LoadImage(path string, tests bool) (*Image, error) {
 	}
 	root, linked := index[path]
 	if !linked {
-		return nil, fmt.Errorf("package %s is %w", path, ErrNotLinked)
+		return nil, fmt.Errorf("package %s is not part of this test binary", path)
 	}
 	image := &Image{Path: path, Main: all[root].Main, marked: make([]bool, len(all))}
 	var mark func(path string)
