@@ -11,10 +11,9 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/durable"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/durable/pgconsumer"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/engineidem"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
-	"github.com/fencepost-sim/fencepost/engine/idempotency/enginepg"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/sim"
@@ -112,7 +111,7 @@ func (r replica) redisGuard(ctx context.Context, p *sim.Process) (guardFunc, err
 }
 
 func (r replica) postgresGuard(ctx context.Context, p *sim.Process) (guardFunc, error) {
-	consumer, err := durable.NewConsumer(p.Postgres(), durable.Options{Host: p.Host(), OnError: p.Report})
+	consumer, err := pgconsumer.New(p.Postgres(), pgconsumer.Options{Host: p.Host(), OnError: p.Report})
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +122,7 @@ func (r replica) postgresGuard(ctx context.Context, p *sim.Process) (guardFunc, 
 	if r.Guard == PostgresClaimAlone {
 		return func(t task) engine.Handler[Order] {
 			return func(ctx context.Context, event engine.Event[Order]) error {
-				_, err := consumer.ConsumeAtMostOnce(ctx, enginepg.EventOf(event), func(ctx context.Context) error {
+				_, err := consumer.ConsumeAtMostOnce(ctx, pgconsumer.EventOf(event), func(ctx context.Context) error {
 					return sim.Guarded(t.with(externalEffect))(ctx, event)
 				})
 				return err
@@ -131,7 +130,7 @@ func (r replica) postgresGuard(ctx context.Context, p *sim.Process) (guardFunc, 
 		}, nil
 	}
 	return func(t task) engine.Handler[Order] {
-		return enginepg.Handler(consumer, func(ctx context.Context, tx pgport.Tx, event engine.Event[Order]) error {
+		return pgconsumer.Handler(consumer, func(ctx context.Context, tx pgport.Tx, event engine.Event[Order]) error {
 			return sim.Guarded(t.with(func(ctx context.Context, key string) error {
 				_, err := tx.Exec(ctx, pgsim.Effect, key)
 				return err

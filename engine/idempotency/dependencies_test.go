@@ -37,7 +37,10 @@ var programs = []struct {
 	{"a function, a webhook, a consumer", []string{"./once", "./redisstore"}, []string{
 		"google.golang.org/grpc", "github.com/jackc/", mongoDriver,
 	}},
-	{"a test in the simulator", []string{"../../simtest"}, []string{"github.com/redis/"}}, // that driver is a quarter of a cold build
+	// A user's first test compiles its imports twice, and these are among the slowest.
+	{"a test in the simulator", []string{"../../simtest"}, []string{
+		"github.com/redis/", "github.com/jackc/", "github.com/alicebob/", "google.golang.org/grpc", "database/sql", "go/types",
+	}},
 }
 
 const mongoDriver = "go.mongodb.org/mongo-driver/v2/mongo"

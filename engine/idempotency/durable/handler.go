@@ -7,44 +7,24 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/durable/pgconsumer"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 )
 
 // EventOf converts an engine event. Its Topic is "topic#group", because several consumer groups may
 // share the database. If the topic or the group is missing, Topic is empty, and Consume rejects the
 // event.
-func EventOf[T any](event engine.Event[T]) Event {
-	if event.Topic == "" || event.ConsumerGroup == "" {
-		return Event{ID: event.ID, Time: event.CreatedAt}
-	}
-	return Event{ID: event.ID, Topic: event.Topic + "#" + event.ConsumerGroup, Time: event.CreatedAt}
-}
-
-// waitingEvent is EventOf with Wait set, so that only the handler's own failures use up retries.
-func waitingEvent[T any](event engine.Event[T]) Event {
-	e := EventOf(event)
-	e.Wait = true
-	return e
-}
+func EventOf[T any](event engine.Event[T]) Event { return pgconsumer.EventOf(event) }
 
 // Handler returns an engine handler that commits the event's claim and handler's writes in one
 // transaction. The writes happen exactly once per delivered event and consumer group.
 //
 // An attempt waits (see Event.Wait) while another attempt's transaction is open or PostgreSQL is
-// unreachable. Once handler has been called, the attempt returns the error of [Consumer.Consume].
+// unreachable. Once handler has been called, the attempt returns the error of Consumer.Consume.
 //
 // Handler panics with an [*idempotency.ConfigurationError] if c or handler is nil.
 func Handler[T any](c *Consumer, handler func(ctx context.Context, tx pgport.Tx, event engine.Event[T]) error) engine.Handler[T] {
-	switch {
-	case c == nil:
-		panic(&idempotency.ConfigurationError{Field: "consumer", Value: nil, Allowed: "a consumer from durable.NewConsumer"})
-	case handler == nil:
-		panic(&idempotency.ConfigurationError{Field: "handler", Value: nil, Allowed: "a handler"})
-	}
-	return func(ctx context.Context, event engine.Event[T]) error {
-		_, err := c.Consume(ctx, waitingEvent(event), func(ctx context.Context, tx pgport.Tx) error { return handler(ctx, tx, event) })
-		return err
-	}
+	return pgconsumer.Handler(c, handler)
 }
 
 // PgxHandler is like [Handler], but passes a pgx transaction.
@@ -56,7 +36,9 @@ func PgxHandler[T any](x *Executor, handler func(ctx context.Context, tx pgx.Tx,
 		panic(&idempotency.ConfigurationError{Field: "handler", Value: nil, Allowed: "a handler"})
 	}
 	return func(ctx context.Context, event engine.Event[T]) error {
-		_, err := x.Consume(ctx, waitingEvent(event), func(ctx context.Context, tx pgx.Tx) error { return handler(ctx, tx, event) })
+		e := EventOf(event)
+		e.Wait = true
+		_, err := x.Consume(ctx, e, func(ctx context.Context, tx pgx.Tx) error { return handler(ctx, tx, event) })
 		return err
 	}
 }

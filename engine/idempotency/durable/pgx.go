@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/durable/pgconsumer"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 )
 
@@ -45,7 +46,7 @@ func NewPgxExecutor(pool *pgxpool.Pool, options Options) (*Executor, error) {
 // use.
 var NewDurablePgxExecutor = NewPgxExecutor
 
-// Consume is like [Consumer.Consume], but passes a pgx transaction.
+// Consume is like [pgconsumer.Consumer.Consume], but passes a pgx transaction.
 func (x *Executor) Consume(ctx context.Context, e Event, function func(ctx context.Context, tx pgx.Tx) error) (Outcome, error) {
 	if function == nil {
 		return 0, nilFunctionError()
@@ -55,7 +56,7 @@ func (x *Executor) Consume(ctx context.Context, e Event, function func(ctx conte
 	})
 }
 
-// Worker is like [Consumer.Worker], but passes a pgx transaction.
+// Worker is like [pgconsumer.Consumer.Worker], but passes a pgx transaction.
 func (x *Executor) Worker(
 	topic string, function func(ctx context.Context, tx pgx.Tx, e Event) error,
 ) (func(ctx context.Context, e Event) (Outcome, error), error) {
@@ -67,7 +68,11 @@ func (x *Executor) Worker(
 	})
 }
 
-// Migrate runs [Consumer.Migrate] on a pool.
+func nilFunctionError() error {
+	return &idempotency.ConfigurationError{Field: "function", Value: nil, Allowed: "a function"}
+}
+
+// Migrate runs [pgconsumer.Consumer.Migrate] on a pool.
 func Migrate(ctx context.Context, pool *pgxpool.Pool) error {
 	x, err := NewPgxExecutor(pool, Options{})
 	if err != nil {
@@ -77,17 +82,15 @@ func Migrate(ctx context.Context, pool *pgxpool.Pool) error {
 }
 
 // ClaimEvent is like [Claim], for a pgx transaction. On a pool or connection with no open
-// transaction the claim commits immediately, with the risks of [Consumer.ConsumeAtMostOnce].
+// transaction the claim commits immediately, with the risks of
+// [pgconsumer.Consumer.ConsumeAtMostOnce].
 func ClaimEvent(ctx context.Context, tx Execer, e Event) (claimed bool, err error) {
 	return Claim(ctx, pgxExecutor{tx}, e)
 }
 
 // Sweep deletes up to batch claims older than olderThan, and returns how many it deleted.
 func Sweep(ctx context.Context, db Execer, olderThan time.Duration, batch int) (int64, error) {
-	if err := checkSweep(olderThan, batch); err != nil {
-		return 0, err
-	}
-	return pgxExecutor{db}.Exec(ctx, pgport.Sweep, olderThan.Microseconds(), int64(batch))
+	return pgconsumer.Sweep(ctx, pgxExecutor{db}, olderThan, batch)
 }
 
 // Port adapts a pgx pool to [pgport.DB].

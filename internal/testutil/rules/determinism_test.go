@@ -27,6 +27,7 @@ var deterministic = []string{
 	"engine/idempotency", "engine/idempotency/claims", "engine/idempotency/durable", "engine/idempotency/engineidem",
 	"engine/idempotency/enginepg", "engine/idempotency/internal/framed", "engine/idempotency/lease",
 	"engine/idempotency/once", "engine/idempotency/pgport", "engine/idempotency/record", "engine/idempotency/redisport",
+	"engine/idempotency/durable/pgconsumer",
 	"faults", "sim", "sim/internal/port", "sim/journal", "sim/mongosim/...", "sim/redissim/...", "sim/pgsim",
 	"scenarios", "properties", "properties/mutants",
 	"internal/protocol/...", "internal/runtime/digest", "internal/runtime/panicked",

@@ -1,4 +1,4 @@
-package durable
+package pgconsumer
 
 import (
 	"context"
@@ -29,6 +29,14 @@ func (c *Consumer) Sweep(ctx context.Context, olderThan time.Duration, batch int
 			return deleted, err
 		}
 	}
+}
+
+// Sweep implements durable.Sweep.
+func Sweep(ctx context.Context, db pgport.Executor, olderThan time.Duration, batch int) (int64, error) {
+	if err := checkSweep(olderThan, batch); err != nil {
+		return 0, err
+	}
+	return db.Exec(ctx, pgport.Sweep, olderThan.Microseconds(), int64(batch))
 }
 
 func checkSweep(olderThan time.Duration, batch int) error {

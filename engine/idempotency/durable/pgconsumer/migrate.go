@@ -1,4 +1,4 @@
-package durable
+package pgconsumer
 
 import (
 	"context"
