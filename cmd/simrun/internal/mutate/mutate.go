@@ -26,8 +26,8 @@ import (
 // defaultPackages are those that simulated runs go through.
 var defaultPackages = []string{
 	module + "engine", module + "engine/idempotency", module + "engine/idempotency/once",
-	module + "engine/idempotency/durable", module + "engine/idempotency/record",
-	module + "engine/idempotency/redisport", module + "engine/internal/...",
+	module + "engine/idempotency/durable", module + "engine/idempotency/durable/pgconsumer",
+	module + "engine/idempotency/record", module + "engine/idempotency/redisport", module + "engine/internal/...",
 }
 
 const module = "github.com/fencepost-sim/fencepost/"
