@@ -18,6 +18,7 @@ type moves map[string]string
 // movedTypes also returns the changes to the fields and methods of those types.
 func movedTypes(released, current []*types.Package) (moved moves, members []apidiff.Change) {
 	moved = moves{}
+	renamed := map[*types.TypeName]*types.Named{} // apidiff pairs types by name
 	for _, old := range released {
 		i := slices.IndexFunc(current, func(p *types.Package) bool { return p.Path() == old.Path() })
 		if i < 0 {
@@ -29,9 +30,13 @@ func movedTypes(released, current []*types.Package) (moved moves, members []apid
 			if !isType || was.IsAlias() || target == nil {
 				continue
 			}
-			moved[old.Path()+"."+name], moved[target.Path()+"."+name] = name, name
+			moved[old.Path()+"."+name], moved[qualifiedName(target)] = name, name
+			if target.Obj().Name() != name {
+				renamed[was] = target
+				continue
+			}
 			about := regexp.MustCompile(`^(\(\*)?` + name + `\b`)
-			for _, change := range apidiff.Changes(old, target).Changes {
+			for _, change := range apidiff.Changes(old, target.Obj().Pkg()).Changes {
 				if about.MatchString(change.Message) {
 					change.Message = "." + strings.TrimPrefix(old.Path(), module) + "." + change.Message
 					members = append(members, change)
@@ -39,17 +44,28 @@ func movedTypes(released, current []*types.Package) (moved moves, members []apid
 			}
 		}
 	}
-	return moved, members
+	return moved, append(members, compareRenamed(renamed, moved)...)
 }
 
-// aliasTarget returns the other package whose type of the same name p exports, or nil.
-func aliasTarget(p *types.Package, name string) *types.Package {
+func compareRenamed(renamed map[*types.TypeName]*types.Named, moved moves) (changes []apidiff.Change) {
+	f := &internalTypes{moved: moved, pairs: map[*types.TypeName]*types.TypeName{}}
+	for was, is := range renamed {
+		name := "." + strings.TrimPrefix(was.Pkg().Path(), module) + "." + was.Name()
+		for _, problem := range f.compareMembers(was.Type(), is) {
+			changes = append(changes, apidiff.Change{Message: name + problem})
+		}
+	}
+	return append(changes, f.changes...)
+}
+
+// aliasTarget returns the type of another package that p exports under a name, or nil.
+func aliasTarget(p *types.Package, name string) *types.Named {
 	alias, ok := p.Scope().Lookup(name).(*types.TypeName)
 	if !ok || !alias.IsAlias() || !alias.Exported() {
 		return nil
 	}
-	if named, ok := types.Unalias(alias.Type()).(*types.Named); ok && named.Obj().Name() == name {
-		return named.Obj().Pkg()
+	if named, ok := types.Unalias(alias.Type()).(*types.Named); ok && named.Obj().Pkg() != p {
+		return named
 	}
 	return nil
 }

@@ -52,6 +52,19 @@ func TestAMoveHidesNoBreak(t *testing.T) {
 	}
 }
 
+func TestAMoveWithANewNameHidesNoBreak(t *testing.T) {
+	for b, compatible := range map[string]bool{
+		"type U struct{ N int }; func (*U) M() {}":    true,
+		"type U struct{ N string }; func (*U) M() {}": false,
+		"type U struct{ N int }":                      false,
+	} {
+		released := build(t, "type T struct{ N int }; func (*T) M() {}; func F(T) {}", "b", "")
+		if broken := incompatible(released, build(t, "type T = b.U; func F(T) {}", "b", b)); (len(broken) == 0) != compatible {
+			t.Errorf("%s: incompatible changes: %v", b, broken)
+		}
+	}
+}
+
 func TestInternalTypesAreComparedByTheirReachableMembers(t *testing.T) {
 	const a = "func F() *b.T { return nil }; type S struct{ List []b.T }"
 	const b = `type T struct{ N int; hidden int; inner }; type inner struct{ Promoted int }
