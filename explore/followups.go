@@ -23,7 +23,7 @@ var recoveries = map[store.Point][]store.Point{
 	protocol.OrderLease:        {protocol.OrderRelease},
 	protocol.EventRead:         {protocol.AttemptRelease, protocol.Reap},
 	protocol.AttemptHeartbeat:  {protocol.Reap, protocol.ReapDelivery, protocol.AttemptRetry},
-	protocol.AttemptSucceed:    {protocol.AttemptVerify, protocol.ReconcileAttempts, protocol.DeliverySucceed},
+	protocol.AttemptSucceed:    {protocol.AttemptVerify, protocol.ReconcileAttempts, protocol.DeliverySucceed, protocol.Reap},
 	protocol.AttemptFail:       {protocol.AttemptVerify, protocol.AttemptRetry, protocol.DeliveryFail},
 	protocol.DeliverySucceed:   {protocol.ReconcileAttempts, protocol.ReconcileUndated},
 	protocol.RetentionAttempts: {protocol.ReconcileUndated, protocol.RetentionDelivery},

@@ -106,12 +106,14 @@ func DrawWorkload(s Source) scenarios.Workload {
 	w.Keyed = oneOf(s, "keyed", false, false, false, true)
 	// Pulse's deliveries expire without regard to the cursor, so they need a long retention.
 	w.PulseLike = w.HistoryRetention <= 0 && oneOf(s, "Pulse-like", false, false, false, true)
-	if oneOf(s, "backlog", false, false, false, false, true) { // for batches, prefetching and many pages
-		topic := &w.Topics[0]
-		topic.Events, topic.Together, topic.Options.MaxConcurrency = 12, 6, 3
-		topic.Do = scenarios.Work{Time: oneOf(s, "quick work", 0, 2*time.Millisecond, 20*time.Millisecond)}
-	}
 	drawDailyUse(s, &w)
+	if oneOf(s, "backlog", false, false, false, true) {
+		drawBacklog(s, &w)
+	}
+	// Some failures show only later: a report that never comes, or history that expires too early.
+	if oneOf(s, "stay", false, hasBacklog(w), hasBacklog(w), hasBacklog(w), true) {
+		w.StayFor = 4 * w.LockTimeout
+	}
 	return w
 }
 
@@ -180,6 +182,9 @@ func randomTopic(s Source, name string, lock time.Duration) scenarios.TopicLoad 
 // DrawPlan returns a random schedule and up to six random faults for the workload.
 func DrawPlan(s Source, w scenarios.Workload, swarm Swarm) faults.Plan {
 	terrain := terrainOf(w)
+	if hasBacklog(w) {
+		return drawBacklogPlan(s, terrain, swarm, w.Topics[0])
+	}
 	plan := DrawPlanIn(s, terrain, swarm)
 	plan.Faults = append(plan.Faults, followUps(s, terrain, swarm)...)
 	return plan

@@ -186,6 +186,7 @@ type Attempt struct {
 	HeartbeatAt  time.Duration
 	EndedAt      time.Duration
 	advice       advice
+	lapsed       bool // expiredInTakeover was true before one of its writes
 	Took         time.Duration
 	Expires      bson.DateTime
 	Gone         bool
@@ -340,6 +341,7 @@ func (s *State) wroteAttempt(event *journal.Event, write *journal.Write) {
 		s.Attempt.Before = &before
 	}
 	s.recordClaimer(now.Token, event)
+	now.lapsed = known.lapsed || s.expiredInTakeover(known)
 	*known = now
 	s.Attempt.After = known
 }

@@ -40,11 +40,21 @@ func (s *State) finished(subscription *Subscription, d *Delivery) bool {
 	}
 	switch last := attempts[len(attempts)-1]; last.Status {
 	case "pending":
-		return subscription.AtMostOnce && last.Token != ""
+		return subscription.AtMostOnce && (last.Token != "" || last.lapsed)
 	case "error":
 		return last.advice.permanent || last.Number > subscription.MaxRetries
 	}
 	return true
+}
+
+// expiredInTakeover reports whether the attempt holds an expired lease while its group is replaced.
+// The takeover cannot tell whether its handler has run, even if the worker releases it later.
+func (s *State) expiredInTakeover(attempt *Attempt) bool {
+	if attempt.Token == "" || attempt.LockedUntil > s.latest(s.Now) {
+		return false
+	}
+	subscription := s.SubscriptionOf(attempt.Group, attempt.Topic)
+	return subscription != nil && subscription.successor != ""
 }
 
 // awaitedBySuccessor reports whether a takeover must wait for a handler of the subscription: it
