@@ -6,6 +6,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
 // Independent faults almost never meet in a rare path. These generators aim at them.
@@ -64,4 +65,12 @@ func faultAt(s Source, t Terrain, swarm Swarm, wanted func(store.Point) bool) (f
 	fault.Process, fault.Point = faults.AnyProcess, oneOf(s, "aimed point", points...)
 	fault.Occurrence = oneOf(s, "aimed occurrence", 1, 1, 2)
 	return fault, true
+}
+
+// latencyAlone slows the database down from the first subscription on. Progress under latency can
+// be judged only without other faults.
+func latencyAlone(s Source, t Terrain) []faults.Fault {
+	t.Store = scenarios.Unguarded // no failover of the guard's store
+	fault, _ := faultAt(s, t, Swarm{[]faults.Kind{faults.SlowDatabase}}, func(p store.Point) bool { return p == protocol.SubscriptionFind })
+	return []faults.Fault{fault}
 }

@@ -186,6 +186,10 @@ func DrawPlan(s Source, w scenarios.Workload, swarm Swarm) faults.Plan {
 		return drawBacklogPlan(s, terrain, swarm, w.Topics[0])
 	}
 	plan := DrawPlanIn(s, terrain, swarm)
+	if slices.Contains(swarm.Kinds, faults.SlowDatabase) && s.Below(8, "only latency") == 7 {
+		plan.Faults = latencyAlone(s, terrain)
+		return plan
+	}
 	plan.Faults = append(plan.Faults, followUps(s, terrain, swarm)...)
 	return plan
 }

@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -37,6 +38,9 @@ func (r replica) succeed(ctx context.Context, p *sim.Process) error {
 		o.Replaces, o.Unordered = groupNames[0], !o.Unordered
 	}
 	_, err = r.subscribe(ctx, p, eng, func(t task) engine.Handler[Order] { return t.with(externalEffect) })
+	if errors.Is(err, engine.ErrClosed) { // the run ended while the takeover waited
+		return nil
+	}
 	return err
 }
 
