@@ -84,7 +84,8 @@ type Policy struct {
 // policies lists the policies that the process may apply now. That includes the previous one if the
 // process may have read it before it was replaced.
 func (s *State) policies(subscription *Subscription, process int) []Policy {
-	if subscription.former != (Policy{}) && (s.Now == subscription.replaced || s.stalledSince(subscription.replaced) || s.Struck(process)) {
+	if subscription.former != (Policy{}) &&
+		(s.Now == subscription.replaced || s.mayActLate(process, subscription.replaced) || s.Faulted(process)) {
 		return []Policy{subscription.Policy, subscription.former}
 	}
 	return []Policy{subscription.Policy}

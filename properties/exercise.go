@@ -27,13 +27,16 @@ type Count struct {
 }
 
 // Status tells an invariant that held from one that judged nothing.
-func (v Verdict) Status() Status {
+func (v Verdict) Status() Status { return StatusOf(len(v.Violations) > 0, v.Checked, v.Excused) }
+
+// StatusOf is the status for the given counts, of cases or of runs.
+func StatusOf(violated bool, checked, excused int) Status {
 	switch {
-	case len(v.Violations) > 0:
+	case violated:
 		return Violated
-	case v.Checked > 0:
+	case checked > 0:
 		return Held
-	case v.Excused > 0:
+	case excused > 0:
 		return Excused
 	}
 	return NotExercised
@@ -67,7 +70,7 @@ func (e Exercise) String() string {
 	return strings.Join(parts, ", ")
 }
 
-// The reasons for which a case is excused.
+// The reasons for which a case is excused. Each use needs a row in excuses_test.go.
 const (
 	byStall       = "stall"
 	byFault       = "fault"
@@ -79,7 +82,6 @@ const (
 	byDataLoss    = "data loss"
 	byLateEvent   = "late event"
 	byLegacyScan  = "legacy scan"
-	byLostRace    = "lost race"
 	byStepLimit   = "step limit"
 )
 

@@ -318,18 +318,18 @@ func (g *Guards) wasFaulted(process int) bool {
 	return g.faulted[process] || g.faulted[anyProcess] || g.disconnected
 }
 
-// Paused reports whether the execution or one of its calls was paused, or all tasks were delayed.
+// Paused reports whether the execution or one of its calls was paused, or its process stalled.
 // It may then have outlived its lease without being cancelled in time.
 func (g *Guards) Paused(s *State, x *Execution) bool {
 	until, paused := g.pausedUntil[x.Process]
-	return s.stalledSince(x.Started-g.Lease) || paused && until >= x.Started
+	return s.stalledSince(x.Process, x.Started-g.Lease) || paused && until >= x.Started
 }
 
-// Frozen reports whether the execution's process was frozen, or all tasks were delayed. A stalled
-// call does not count: the guard can still cancel the execution in time.
+// Frozen reports whether the execution's process was frozen or stalled. A delayed call does not
+// count: the guard can still cancel the execution in time.
 func (g *Guards) Frozen(s *State, x *Execution) bool {
 	until, frozen := g.frozenUntil[x.Process]
-	return s.stalledSince(x.Started-g.Lease) || frozen && until >= x.Started
+	return s.stalledSince(x.Process, x.Started-g.Lease) || frozen && until >= x.Started
 }
 
 // postgresClaimed records the reply to a claim in PostgreSQL.

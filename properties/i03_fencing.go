@@ -163,12 +163,12 @@ func (s *State) holds(token string, event *journal.Event) bool {
 }
 
 // checkCancelled checks that a reaped attempt's handler was cancelled first, unless its process is
-// frozen, or a stall came during the lease or after it.
+// frozen, or stalled during the lease.
 func checkCancelled(s *State, attempt *Attempt) {
 	for _, h := range s.Handlers {
 		if !h.Ended && h.DeliveryID == attempt.DeliveryID && h.Number == attempt.Number && !h.Cancelled &&
 			!s.excused(byFreeze, s.Frozen(h.Process)) &&
-			!s.excused(byStall, s.stalledSince(attempt.LockedUntil-s.longestLease())) {
+			!s.excused(byStall, s.stalledBetween(h.Process, attempt.LockedUntil-s.longestLease(), attempt.LockedUntil)) {
 			s.Violate("expected the handler to be cancelled before attempt %d of delivery %s is reaped; "+
 				"saw it still running in %s",
 				attempt.Number, attempt.DeliveryID, s.Journal.ProcessName(h.Process))

@@ -139,6 +139,7 @@ func (s *State) late(event *Event) bool {
 func (b *recoveryChecker) checkEvent(s *State, subscription *Subscription, event *Event, bound time.Duration) {
 	since := max(event.Stored, s.LastFault, s.lastAction, subscription.since,
 		b.servedSince[subscriptionKey{subscription.Group, subscription.Topic}])
+	bound += s.stallTime(allProcesses, since, s.Now) // any process may hold what the event needs
 	ended := time.Duration(-1)
 	for _, delivery := range b.deliveries[groupEvent{subscription.Group, event.ID}] {
 		if delivery.Terminal() {
@@ -188,7 +189,7 @@ func (b *recoveryChecker) bound(s *State, subscription *Subscription) time.Durat
 			poll = 0
 		}
 	}
-	sum := s.Forced + b.postponed + discoveryDelay + protocol.MaxSuccessDelay + protocol.MaxEndingDelay + goroutineSteps
+	sum := b.postponed + discoveryDelay + protocol.MaxSuccessDelay + protocol.MaxEndingDelay + goroutineSteps
 	for _, attempt := range s.Attempts {
 		sum += attempt.advice.delay
 	}

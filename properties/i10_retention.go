@@ -153,7 +153,8 @@ func (d *retentionChecker) Finish(s *State) {
 		if !delivery.Terminal() || delivery.Gone {
 			continue
 		}
-		if delivery.Expires == 0 && max(delivery.Ended, s.LastFault)+grace+s.Forced < d.closing {
+		since := max(delivery.Ended, s.LastFault)
+		if delivery.Expires == 0 && since+grace+s.stallTime(allProcesses, since, s.Now) < d.closing {
 			s.Violate("expected an expiry on completed delivery %s; saw none", delivery.ID)
 		}
 		for _, attempt := range s.AttemptsOf(delivery.ID) {

@@ -1,6 +1,7 @@
 package properties
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -8,170 +9,126 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// A process with a free slot for an unordered topic starts only a bounded number of other topics'
-// handlers first. An attempt that appears while a claim is in flight may be missed by that claim.
+// The bounds leave room for batches and races, so the check need not know how claims are made.
 var fairness = Property{
 	ID: "I12", Name: "fairness", Conformance: true,
-	Statement: "No due attempt starves: topics take turns, and a claim takes the oldest " +
-		"attempt that was already waiting, unless it avoids another process's batch.",
+	Statement: "In unordered topics, no due attempt starves: younger attempts overtake it only a bounded number " +
+		"of times. So do other topics, in a process that has a free slot for it and whose claims succeed.",
 	New: func() Checker {
-		return &fairnessChecker{
-			requested: map[string]time.Duration{}, waiting: map[string]time.Duration{},
-			named: map[string]bool{}, batchSize: map[int]int64{}, lost: map[int]time.Duration{},
-		}
+		return &fairnessChecker{attempts: map[string]overtakes{}, topics: map[subscriber]overtakes{}}
 	},
 }
 
-// fairnessChecker counts, for each process and topic, how many handlers of other topics started
-// while the topic waited.
+const (
+	maxAttemptOvertakes = 4  // by younger attempts of the same topic
+	maxTopicOvertakes   = 16 // by handlers of each other topic
+)
+
 type fairnessChecker struct {
-	queues    []*queue
-	requested map[string]time.Duration // when a claim was sent, by token
-	waiting   map[string]time.Duration // since when an attempt is unclaimed
-	named     map[string]bool          // attempts that a claim has named, and the tokens of such claims
-	batchSize map[int]int64            // by task: how many attempts its claim names
-	lost      map[int]time.Duration    // by process: when it last lost a race
+	attempts map[string]overtakes // by ID, since the attempt was last written
+	topics   map[subscriber]overtakes
 }
 
-type queue struct {
-	process, life int
-	limit         Limit
-	group         string
-	overtaken     int
-	at            time.Duration // when the last one started: handlers that take no time count once
+// overtakes counts how often something that waits was overtaken.
+type overtakes struct {
+	count int
+	last  time.Duration
 }
 
-// maxOvertakes is how many handlers per other topic and worker may go first.
-const maxOvertakes = 16
+// countOvertake adds one to the key's count, unless the last was at most gap ago. It reports whether
+// that exceeds the limit, and then starts over.
+func countOvertake[K comparable](s *State, counts map[K]overtakes, key K, gap time.Duration, limit int) bool {
+	o := counts[key]
+	if o.count > 0 && s.Now <= s.latest(o.last+gap) {
+		return false
+	}
+	counts[key] = overtakes{(o.count + 1) % (limit + 1), s.Now}
+	return o.count == limit
+}
 
 func (f *fairnessChecker) Observe(s *State, event *journal.Event) {
 	switch event.Kind {
-	case journal.Answered:
-		if reply := event.Data.(*journal.Reply); reply.Point == string(protocol.AttemptClaim) && reply.Error != "" {
-			f.claimFailed(s, event.Process)
-		}
-	case journal.Called:
-		if request := event.Data.(*journal.Question); request.Point == string(protocol.AttemptClaim) {
-			if _, resent := f.requested[request.Token]; !resent {
-				f.requested[request.Token] = event.Time
-			}
-			if request.Key != "" {
-				f.named[request.Key], f.named[request.Token] = true, true
-				f.batchSize[event.Task]++
-			}
-		}
-	case journal.Returned:
-		if event.Data.(*journal.Answer).Documents < f.batchSize[event.Task] {
-			f.lost[event.Process] = event.Time
-		}
-		delete(f.batchSize, event.Task)
 	case journal.Wrote:
-		if s.Attempt != nil && s.Attempt.After.Token == "" {
-			f.waiting[s.Attempt.After.ID] = event.Time
-		}
-		if s.Attempt != nil && pointOf(event) == string(protocol.AttemptClaim) {
-			f.checkOldest(s, event.Process, s.Attempt)
+		if c := s.Attempt; c != nil {
+			delete(f.attempts, c.After.ID)
+			if pointOf(event) == string(protocol.AttemptClaim) {
+				f.claimed(s, c.After)
+			}
 		}
 	case journal.HandlerStarted:
 		f.started(s, event.Process, event.Data.(*journal.Attempt))
+	case journal.Answered:
+		if reply := event.Data.(*journal.Reply); reply.Point == string(protocol.AttemptClaim) && reply.Error != "" {
+			f.reset(event.Process)
+		}
+	case journal.ProcessDied:
+		f.reset(event.Process)
 	}
 }
 
-// checkOldest checks that the claim skipped no attempt that was due earlier. After a replica set
-// fault, the journal does not show what the claim saw.
-func (f *fairnessChecker) checkOldest(s *State, process int, claim *Change[Attempt]) {
-	now := claim.After
-	if claim.Before == nil || claim.Before.Token != "" || now.Token == "" {
-		return
-	}
-	rival := func(other *Attempt) bool {
-		return other.Status == "pending" && other.Token == "" && !other.Gone && other.Topic == now.Topic && other.Group == now.Group
-	}
-	if !slices.ContainsFunc(s.Attempts, rival) || s.excused(byFault, s.allFaulted) {
-		return
-	}
-	seen, batch := f.requested[now.Token], f.named[now.Token]
-	if batch { // It picks from a recent scan, and skips ahead in it after it has lost a race.
-		seen -= protocol.CandidateLifetime
-		lost, has := f.lost[process]
-		if s.excused(byLostRace, has && lost >= seen) || s.excused(byFault, s.Struck(process)) ||
-			s.excused(byInexactTime, !s.exact()) || s.excused(byStall, s.stallMayCostLease(seen)) {
-			return
-		}
-	}
-	s.checked()
+func (f *fairnessChecker) reset(process int) {
+	maps.DeleteFunc(f.topics, func(key subscriber, _ overtakes) bool { return key.process == process })
+}
+
+// claimed counts a claim against the older attempts that wait. Claims that can stem from one scan
+// count once.
+func (f *fairnessChecker) claimed(s *State, claimed *Attempt) {
+	contested := false
 	for _, other := range s.Attempts {
-		if other.Due < now.Due && rival(other) && f.waiting[other.ID] <= seen && !(batch && f.named[other.ID]) {
-			s.Violate("expected %s to claim the oldest waiting attempt of topic %s; "+
-				"saw it take one due at %v before one due at %v",
-				s.Journal.ProcessName(process), now.Topic, now.Due, other.Due)
-			return
+		if !other.unclaimed(claimed.Group, claimed.Topic) {
+			continue
 		}
+		contested = true
+		if other.Due < claimed.Due &&
+			countOvertake(s, f.attempts, other.ID, protocol.CandidateLifetime, maxAttemptOvertakes) {
+			s.Violate("expected the oldest waiting attempt of topic %s to be claimed; "+
+				"saw the one due at %v overtaken %d times", other.Topic, other.Due, maxAttemptOvertakes+1)
+		}
+	}
+	if contested {
+		s.checked()
 	}
 }
 
+// started counts a handler against the process's other topics that wait. Handlers that take no time
+// count once.
 func (f *fairnessChecker) started(s *State, process int, attempt *journal.Attempt) {
-	f.grow(s)
-	others := len(s.Subscriptions)
-	for _, q := range f.queues {
-		switch {
-		case q.process != process || q.life != s.Life(process) || q.group != attempt.Group:
-		case q.limit.Topic == attempt.Topic, !q.waits(s):
-			q.overtaken = 0
-		case s.running(process, attempt.Topic) == 1 && s.running(process, q.limit.Topic) > 0:
-			// Every topic is entitled to one worker.
-		case q.overtaken > 0 && q.at == s.Now:
-		default:
-			s.checked()
-			q.at = s.Now
-			if q.overtaken++; q.overtaken > maxOvertakes*others {
-				s.Violate("expected topics to take turns; "+
-					"saw %s start %d handlers of other topics while topic %s was due",
-					s.Journal.ProcessName(process), q.overtaken, q.limit.Topic)
-				q.overtaken = 0
+	limit := maxTopicOvertakes * len(s.Subscriptions)
+	for _, engine := range s.Engines {
+		if engine.Process != process || engine.Life != s.Life(process) || engine.Group != attempt.Group {
+			continue
+		}
+		for _, slots := range engine.Limits {
+			switch waiter := (subscriber{process, attempt.Group, slots.Topic}); {
+			case slots.Topic == attempt.Topic, !s.hasWorkAndSlot(waiter, slots.Most):
+				delete(f.topics, waiter)
+			case s.running(process, attempt.Topic) == 1 && s.running(process, slots.Topic) > 0:
+				// Every topic is entitled to one worker.
+			default:
+				s.checked()
+				if countOvertake(s, f.topics, waiter, 0, limit) {
+					s.Violate("expected topics to take turns; "+
+						"saw %s start %d handlers of other topics while topic %s was due",
+						s.Journal.ProcessName(process), limit+1, slots.Topic)
+				}
 			}
 		}
 	}
 }
 
-// claimFailed resets the process's counts. A process whose claim fails is not unfair, however many
-// handlers of other topics start meanwhile. The journal does not name the claim's topic.
-func (f *fairnessChecker) claimFailed(s *State, process int) {
-	for _, q := range f.queues {
-		if q.process == process && q.life == s.Life(process) {
-			q.overtaken = 0
-		}
-	}
+// hasWorkAndSlot reports whether an unordered topic has a due attempt that the process could start.
+func (s *State) hasWorkAndSlot(w subscriber, slots int) bool {
+	subscription := s.SubscriptionOf(w.group, w.topic)
+	return subscription != nil && !subscription.Ordered && !s.heldBack(w.process, subscription) &&
+		s.running(w.process, w.topic) < slots &&
+		slices.ContainsFunc(s.Attempts, func(a *Attempt) bool {
+			return a.unclaimed(w.group, w.topic) && s.latest(a.Due) <= s.Now
+		})
 }
 
-// grow adds a queue for each new engine and topic.
-func (f *fairnessChecker) grow(s *State) {
-	known := 0
-	for _, open := range s.Engines {
-		for _, limit := range open.Limits {
-			if known++; known > len(f.queues) {
-				f.queues = append(f.queues, &queue{process: open.Process, life: open.Life, limit: limit, group: open.Group})
-			}
-		}
-	}
-}
-
-// waits reports whether the topic has a due attempt and the process has a free slot for it.
-func (q *queue) waits(s *State) bool {
-	if subscription := s.SubscriptionOf(q.group, q.limit.Topic); subscription == nil || subscription.Ordered ||
-		s.heldBack(q.process, subscription) {
-		return false
-	}
-	if s.running(q.process, q.limit.Topic) >= q.limit.Most {
-		return false
-	}
-	for _, attempt := range s.Attempts {
-		if attempt.Topic == q.limit.Topic && attempt.Group == q.group && attempt.Status == "pending" &&
-			attempt.Token == "" && s.latest(attempt.Due) <= s.Now && !attempt.Gone {
-			return true
-		}
-	}
-	return false
+// unclaimed reports whether the attempt is of that group and topic, and waits for a claim.
+func (a *Attempt) unclaimed(group, topic string) bool {
+	return a.Status == "pending" && a.Token == "" && !a.Gone && a.Topic == topic && a.Group == group
 }
 
 func (s *State) running(process int, topic string) (handlers int) {
@@ -183,4 +140,4 @@ func (s *State) running(process int, topic string) (handlers int) {
 	return handlers
 }
 
-func (f *fairnessChecker) Finish(*State) {}
+func (*fairnessChecker) Finish(*State) {}

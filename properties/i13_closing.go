@@ -102,7 +102,8 @@ func (d *closingChecker) Observe(s *State, event *journal.Event) {
 func (d *closingChecker) checkTime(s *State, event *journal.Event) {
 	problem, request, name := event.Data.(*journal.Problem).Error, d.requests[event.Process], s.Journal.ProcessName(event.Process)
 	took := event.Time - request.since
-	slow := s.excused(byStall, s.stalledSince(request.since)) || !s.checkedUnless(byFault, s.Struck(event.Process))
+	slow := s.excused(byStall, s.stalledSince(event.Process, request.since)) ||
+		!s.checkedUnless(byFault, s.Faulted(event.Process))
 	switch {
 	case problem == "" && request.timeout > 0 && took > request.timeout && !slow:
 		s.Violate("expected %s to close within %v; saw it take %v", name, request.timeout, took)
@@ -122,7 +123,7 @@ func (d *closingChecker) checkTime(s *State, event *journal.Event) {
 			name, request.timeout, took, problem)
 	default:
 		d.timedOut = append(d.timedOut, event.Process)
-		if !d.faulty && s.exact() && !s.stallMayCostLease(request.since) {
+		if !d.faulty && s.exact() && !s.excused(byStall, s.stalledSince(event.Process, request.since-2*s.longestLease())) {
 			checkGrace(s, event.Process, request.since+request.timeout+protocol.CloseGrace)
 		}
 	}
@@ -169,12 +170,13 @@ func (d *closingChecker) checkNoNewWork(s *State, process int, started *journal.
 	}
 	name := s.Journal.ProcessName(process)
 	if at, left := d.left[subscriber{process, started.Group, started.Topic}]; left && at < s.Now &&
-		!s.excused(byStall, s.stalledSince(at)) {
+		!s.excused(byStall, s.mayActLate(process, at)) {
 		s.Violate("expected no new work after unsubscribing; "+
 			"saw %s start event %s of topic %s, which it left at %v",
 			name, started.Event, started.Topic, at)
 	}
-	if request, closing := d.requests[process]; closing && request.since < s.Now && !s.excused(byStall, s.stalledSince(request.since)) {
+	if request, closing := d.requests[process]; closing && request.since < s.Now &&
+		!s.excused(byStall, s.mayActLate(process, request.since)) {
 		s.Violate("expected no new work after Close; saw %s start event %s after the request at %v",
 			name, started.Event, request.since)
 	}

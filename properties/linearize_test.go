@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // op builds an operation on a single delivery. A return time of 0 means that it got no reply.
@@ -245,6 +247,24 @@ func TestExhaustedSearchIsUndecided(t *testing.T) {
 	(&linearizabilityChecker{h}).Finish(s)
 	if verdict.Undecided+len(verdict.Violations) != 1 {
 		t.Errorf("neither decided nor counted: %+v", verdict)
+	}
+}
+
+func TestOnlyAnExhaustedSearchExcusesAContradiction(t *testing.T) {
+	withLostRenewals := func(n int) (verdict Verdict) {
+		h := newHistory()
+		h.operations = []*operation{op(1, 2, claims, 1, "a", matched), op(50, 51, claims, 1, "b", matched)}
+		for i := range n {
+			h.operations = append(h.operations, during(time.Duration(i), 0, op(3+i, 0, renews, 1, "a", unknown)))
+		}
+		(&linearizabilityChecker{h}).Finish(&State{verdict: &verdict, Journal: &journal.Journal{}})
+		return verdict
+	}
+	n := 0
+	for ; n < 40 && withLostRenewals(n).Status() == Violated; n++ {
+	}
+	if v := withLostRenewals(n); n < 4 || v.Exercise().String() != "1 excused (step limit)" {
+		t.Errorf("with %d lost renewals: %+v", n, v)
 	}
 }
 

@@ -101,11 +101,11 @@ func checkRecorded(s *State, event *journal.Event) {
 // hasSeenPauseState reports whether the process must have polled since the latest pause or resume.
 func (s *State) hasSeenPauseState(process int, subscription *Subscription) bool {
 	since := subscription.pauseChanged
-	if s.Struck(process) {
+	if s.Faulted(process) {
 		since = max(since, s.LastFault)
 	}
 	return !slices.ContainsFunc(s.Engines, func(e *Engine) bool {
-		return e.Process == process && s.Now <= s.latest(since+e.PollInterval+s.Forced)
+		return e.Process == process && s.Now <= s.latest(since+e.PollInterval+s.stallTime(process, since, s.Now))
 	})
 }
 

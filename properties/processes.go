@@ -153,8 +153,13 @@ func (s *State) Frozen(process int) bool {
 	return s.frozen[process] || (was && s.latest(thawed) >= s.Now)
 }
 
-// Struck reports whether a fault has affected the process.
-func (s *State) Struck(process int) bool { return s.allFaulted || s.faulted[process] }
+// Faulted reports whether a fault has affected the process.
+func (s *State) Faulted(process int) bool { return s.allFaulted || s.faulted[process] }
+
+// faultedSince reports whether a fault has affected the process at or after the given time.
+func (s *State) faultedSince(process int, t time.Duration) bool {
+	return s.Faulted(process) && max(s.allDisturbed, s.disturbed[process]) >= s.earliest(t)-s.reconnectDelay()
+}
 
 // recentlyFaulted reports whether the process can have lost a lease at the given time: a fault
 // affected it within one lock timeout before.
@@ -165,7 +170,7 @@ func (s *State) recentlyFaulted(process int, at time.Duration) bool {
 			longest = max(longest, e.LockTimeout)
 		}
 	}
-	return s.Struck(process) && max(s.allDisturbed, s.disturbed[process]) >= s.earliest(at)-longest-s.reconnectDelay()
+	return s.faultedSince(process, at-longest)
 }
 
 // Author returns the task and incarnation that caused the event. A write enters the journal when a

@@ -35,7 +35,8 @@ type State struct {
 	Ended         string // the reason, once the run has ended
 	LastFault     time.Duration
 	Forced        time.Duration // how far the clock was advanced while tasks were runnable
-	stalledUntil  time.Duration // when that last happened
+	stalls        []stall
+	stallsKnown   bool          // see readStallsAhead
 	lastAction    time.Duration // of an operator
 	start         time.Time
 	slack         time.Duration // see clock.go
@@ -108,12 +109,17 @@ func (s *State) apply(event *journal.Event) {
 	case journal.RunStarted:
 		start := event.Data.(*journal.Start)
 		s.start = time.UnixMilli(start.Clock)
-		s.tolerate(start.Slack)
+		if s.tolerate(start.Slack); !s.exact() {
+			s.readStallsAhead()
+		}
 	case journal.RunEnded:
 		s.Ended = event.Data.(*journal.End).Reason
 	case journal.Advanced:
 		if advance := event.Data.(*journal.Advance); advance.Ready > 0 && advance.Span > 0 {
-			s.Forced, s.stalledUntil = s.Forced+advance.Span, event.Time
+			s.Forced += advance.Span
+		}
+		if !s.stallsKnown {
+			s.recordStall(event)
 		}
 	case journal.FaultStruck:
 		s.faultInjected(event, event.Data.(*journal.Fault))

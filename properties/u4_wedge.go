@@ -39,7 +39,7 @@ const releaseSlack = 2 * time.Second
 // releaseImpeded reports whether a fault may have kept the process from releasing a claim that it
 // requested at the given time.
 func (g *Guards) releaseImpeded(s *State, process int, requested time.Duration) bool {
-	return s.excused(byStall, s.stalledSince(requested-g.Lease)) ||
+	return s.excused(byStall, s.stalledSince(process, requested-g.Lease)) ||
 		s.excused(byFault, g.pausedUntil[process] > 0 || g.wasFaulted(process))
 }
 

@@ -98,15 +98,16 @@ func writeCSV(out io.Writer, results []Result) error {
 		}
 		_ = w.Write(fields)
 	}
-	line("kind", "name", "runs", "failed", "check", "status", "step", "virtual_seconds", "what", "line", "reproduce")
+	line("kind", "name", "runs", "failed", "check", "status", "step", "virtual_seconds", "what", "line", "reproduce",
+		"exercise")
 	for _, r := range results {
 		head := []string{r.Kind, r.Name, strconv.Itoa(r.Runs), strconv.Itoa(r.Failed)}
 		if len(r.Checks) == 0 || r.Skipped != "" {
-			line(append(head, "", string(r.Status()), "", "", r.Skipped, "", r.Reproduce)...)
+			line(append(head, "", string(r.Status()), "", "", r.Skipped, "", r.Reproduce, "")...)
 		}
 		for _, c := range r.Checks {
 			if len(c.Violations) == 0 && r.Skipped == "" {
-				line(append(head, c.Title(), string(Holds), "", "", "", "", r.Reproduce)...)
+				line(append(head, c.Title(), string(Holds), "", "", "", "", r.Reproduce, string(c.exercised()))...)
 			}
 			for _, v := range c.Violations {
 				where := ""
@@ -114,7 +115,7 @@ func writeCSV(out io.Writer, results []Result) error {
 					where = fmt.Sprintf("%s:%d", v.Lines[0].File, v.Lines[0].Line)
 				}
 				line(append(head, c.Title(), string(Violated), strconv.Itoa(v.Step),
-					strconv.FormatFloat(v.Time.Seconds(), 'f', 3, 64), v.What, where, v.Reproduce)...)
+					strconv.FormatFloat(v.Time.Seconds(), 'f', 3, 64), v.What, where, v.Reproduce, string(c.exercised()))...)
 			}
 		}
 	}

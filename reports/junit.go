@@ -38,6 +38,7 @@ type (
 )
 
 // writeJUnit writes JUnit's XML: a suite for each result, and a test case for each of its checks.
+// An invariant that judged no case is skipped.
 func writeJUnit(out io.Writer, results []Result) error {
 	all := junitSuites{}
 	for i := range results {
@@ -81,6 +82,9 @@ func junitSuiteOf(r *Result) junitSuite {
 		if violations := r.Checks[i].Violations; len(violations) > 0 {
 			suite.Failures++
 			one.Failure = []junitMessage{failureOf(one.Name, violations)}
+		} else if r.Checks[i].Vacuous() {
+			suite.Skipped++
+			one.Skipped = &junitMessage{Message: r.Checks[i].whyVacuous()}
 		}
 	}
 	suite.Cases[0].Time = suite.Time // readers add up the cases

@@ -40,6 +40,7 @@ type Replay struct {
 	// Build identifies the program that wrote the journal, if that is known.
 	Build string
 
+	stalled []stalledProcess
 	format2 bool // Lines are in the encoding of format 2
 }
 
@@ -47,6 +48,7 @@ type Replay struct {
 func NewReplay(run *scenarios.Run) *Replay {
 	r := NewRegression(run)
 	r.Hash, r.Lines = run.Journal.Hash(), run.Journal.Lines()
+	r.stalled = stalledIn(run.Journal)
 	return r
 }
 
@@ -81,6 +83,9 @@ func (r *Replay) Write(out io.Writer) error {
 	}
 	fmt.Fprintf(w, "seed %d\n%s", r.Seed, r.Plan)
 	if len(r.Lines) > 0 {
+		for _, stalled := range r.stalled {
+			fmt.Fprintln(w, stalled)
+		}
 		fmt.Fprintf(w, "hash %s\njournal\n", r.Hash)
 	}
 	for _, line := range r.Lines {
@@ -123,6 +128,7 @@ func (r *Replay) Stored() (*scenarios.Run, error) {
 	if err := r.Verify(); err != nil {
 		return nil, err
 	}
+	restoreStalled(&decoder.Journal, r.stalled)
 	run := &scenarios.Run{
 		Variant: r.Variant, Workload: r.Workload, Guard: r.Guard, Seed: r.Seed, Plan: r.Plan,
 		Journal: &decoder.Journal, StoredHash: r.Hash,

@@ -46,6 +46,7 @@ func ReadReplay(in io.Reader) (*Replay, error) {
 	if match := buildLine.FindStringSubmatch(text[:min(len(text), 1024)]); match != nil {
 		r.Build = match[1]
 	}
+	r.stalled = readStalled(text)
 	r.Plan, err = faults.Parse(r.plan.String())
 	switch {
 	case err != nil:

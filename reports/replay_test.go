@@ -7,9 +7,12 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
@@ -107,4 +110,27 @@ func FuzzReadReplay(f *testing.F) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestASavedRunNamesItsStalledProcesses(t *testing.T) {
+	w := scenarios.Workload{Replicas: 2, Topics: []scenarios.TopicLoad{{Events: 20, Pause: time.Second}}}
+	run, err := w.Run(faults.Plan{Schedule: faults.Slow}, 1, scenarios.Bug{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var file bytes.Buffer
+	if err := NewReplay(run).Write(&file); err != nil {
+		t.Fatal(err)
+	}
+	saved, err := ReadReplay(&file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stored, err := saved.Stored()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := stalledIn(stored.Journal), stalledIn(run.Journal); len(want) == 0 || !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }

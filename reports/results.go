@@ -105,6 +105,28 @@ func (c *Check) Vacuous() bool {
 	return c.Exercise != nil && c.Exercise.Vacuous() || c.Runs != nil && c.Runs.Exercised == 0
 }
 
+// exercised returns what the check showed, or "" if its cases were not counted.
+func (c *Check) exercised() properties.Status {
+	switch {
+	case c.Exercise != nil:
+		return c.Exercise.Status
+	case c.Runs != nil:
+		return properties.StatusOf(len(c.Violations) > 0, c.Runs.Exercised, c.Runs.Excused)
+	}
+	return ""
+}
+
+// whyVacuous says why a vacuous check judged no case.
+func (c *Check) whyVacuous() string {
+	switch {
+	case c.Exercise != nil:
+		return c.Exercise.String()
+	case c.Runs.Excused > 0:
+		return fmt.Sprintf("excused in %d runs, and checked in none", c.Runs.Excused)
+	}
+	return string(properties.NotExercised)
+}
+
 // Add merges in the result of another run of the same item.
 func (r *Result) Add(other Result) {
 	merged := r.Runs > 0

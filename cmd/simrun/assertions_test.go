@@ -34,6 +34,9 @@ func checkAssertions(t *testing.T, path string) {
 		if a.Message == "" || a.ID != a.Message || !a.MustHit || a.Display == "" {
 			t.Errorf("%+v", a)
 		}
+		if status, has := a.Details["status"].(string); has {
+			counts[status]++
+		}
 		switch {
 		case !a.Hit:
 			counts[a.Type+" declared"]++
@@ -46,7 +49,8 @@ func checkAssertions(t *testing.T, path string) {
 			}
 		}
 	}
-	if counts["always declared"] < 20 || counts["always violated"] == 0 ||
+	if counts["held"] == 0 || counts["not exercised"] == 0 || counts["violated"] != counts["always violated"] ||
+		counts["always declared"] < 20 || counts["always violated"] == 0 ||
 		counts["always holds"]+counts["always violated"] != counts["always declared"] ||
 		counts["reachability holds"] == 0 || counts["reachability declared"] <= counts["reachability holds"] {
 		t.Errorf("%v", counts)

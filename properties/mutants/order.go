@@ -233,7 +233,7 @@ var ofOrder = []Mutant{
 	{
 		Name: "newest-first", What: "the newest due attempt is claimed first: under load the old ones starve", Caught: "I12",
 		Workload: scenarios.Workload{Replicas: 1, Workers: 1, Topics: []scenarios.TopicLoad{
-			{Events: 5, Pause: 100 * time.Millisecond, Options: unordered, Do: scenarios.Work{Time: time.Second}},
+			{Events: 8, Pause: 100 * time.Millisecond, Options: unordered, Do: scenarios.Work{Time: 2 * time.Second}},
 		}},
 		Source: []Rewrite{{
 			`Sort: byDueDate, Hint: IndexClaimable, NoRetry`,

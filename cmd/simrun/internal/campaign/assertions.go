@@ -28,6 +28,10 @@ func (r *searchResult) assertions() (all []reports.Assertion) {
 		name := p.ID + " " + p.Name
 		failure, failed := violated[name]
 		details := map[string]any{"statement": p.Statement, "runs": r.Runs}
+		if runs := r.Exercised[p.ID]; !r.uncounted {
+			details["status"] = properties.StatusOf(failed, runs.Exercised, runs.Excused)
+			details["exercised"], details["excused"] = runs.Exercised, runs.Excused
+		}
 		if failed {
 			details["violation"] = failure.Violation.String()
 		}

@@ -146,7 +146,7 @@ func (a *apiResultsChecker) checkSubscription(s *State, event *journal.Event, go
 	a.upToDate = slices.DeleteFunc(a.upToDate, func(task int) bool { return task == event.Task })
 
 	stored := s.SubscriptionOf(got.Group, got.Topic)
-	if stored == nil || stored.AtMostOnce || s.Struck(event.Process) {
+	if stored == nil || stored.AtMostOnce || s.Faulted(event.Process) {
 		return // there are no retries, or a newer policy overtook the delayed call
 	}
 	if upToDate && (got.MaxRetries != stored.MaxRetries || got.RetryDelay != stored.RetryDelay) {

@@ -11,26 +11,29 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// A delivery completes as its last attempt did, and fails only when no retry is left. Without a
-// fault, no lease is lost and no error is reported. The engine never panics.
+// A delivery completes as its last attempt did, and fails only when no retry is left. Before the
+// first fault, no lease is lost and no error is reported. The engine never panics.
 // An operator's action records who did it and why. A snooze, or an interruption by Close, is not
 // recorded as a failure.
 var truth = Property{
 	ID: "I14", Name: "truth",
 	Statement:     "Handlers get what was published, and the history records what they really did.",
 	SkipsCommands: true,
-	New:           func() Checker { return &truthChecker{} },
+	New:           func() Checker { return &truthChecker{closing: map[int]bool{}} },
 }
 
 type truthChecker struct {
-	reported  []*journal.Event // errors that no stall explains
-	disrupted bool             // a process died, or a change stream broke
+	closing    map[int]bool     // processes whose Close was called
+	reported   []*journal.Event // errors that no stall explains
+	disruption *journal.Event   // the first fault, death of a process or broken change stream
 }
 
 func (h *truthChecker) Observe(s *State, event *journal.Event) {
 	switch event.Kind {
 	case journal.ErrorReported:
-		if !s.excused(byStall, s.stallMayCauseError(event.Process)) {
+		// A call that Close interrupts returns ErrClosed. That is its result, and no failure.
+		interrupted := h.closing[event.Process] && causeClosed.begins(event.Data.(*journal.Problem).Error)
+		if !interrupted && !s.excused(byStall, s.stallMayCauseError(event.Process)) {
 			h.reported = append(h.reported, event)
 		}
 		if problem := event.Data.(*journal.Problem).Error; causeEnginePanic.in(problem) ||
@@ -39,13 +42,22 @@ func (h *truthChecker) Observe(s *State, event *journal.Event) {
 				s.Journal.ProcessName(event.Process), problem)
 		}
 		checkFencedOut(s, event)
+	case journal.ProcessClosing:
+		h.closing[event.Process] = true
 	case journal.ProcessDied:
-		reason := event.Data.(*journal.End).Reason
-		h.disrupted = h.disrupted || reason != sim.DiedByExit && reason != sim.DiedByPanic // an exit or panic of its own excuses nothing
+		delete(h.closing, event.Process)
+		// An exit or panic of its own excuses nothing.
+		if reason := event.Data.(*journal.End).Reason; reason != sim.DiedByExit && reason != sim.DiedByPanic {
+			h.disruption = cmp.Or(h.disruption, event)
+		}
+	case journal.ProcessClosed:
+		if event.Data.(*journal.Problem).Error != "" {
+			h.disruption = cmp.Or(h.disruption, event)
+		}
 	case journal.Wrote:
 		checkRecorded(s, event)
-	case journal.StreamFailed:
-		h.disrupted = true
+	case journal.FaultStruck, journal.StreamFailed:
+		h.disruption = cmp.Or(h.disruption, event)
 	case journal.HandlerEnded:
 		if ended := event.Data.(*journal.Attempt); causeWrongPayload.begins(ended.Error) {
 			s.Violate("expected the handler to get event %s as published; saw %s",
@@ -98,7 +110,7 @@ func checkCause(s *State, process int, cancelled *journal.Attempt) {
 // leaseLossExcused reports whether a stall or a fault explains a lease that was lost at that time.
 func leaseLossExcused(s *State, process int, at time.Duration, group, topic string) bool {
 	return s.excused(byFault, s.mayLoseLease(process, at, s.isOrdered(group, topic))) ||
-		s.excused(byStall, s.stallMayCostLease(at))
+		s.excused(byStall, s.stallMayCostLease(process, at))
 }
 
 // checkDates checks an attempt's creation, lease and heartbeat times.
@@ -231,7 +243,7 @@ func checkDelivery(s *State, delivery *Delivery, process int) {
 
 func (h *truthChecker) Finish(s *State) {
 	for _, event := range h.reported {
-		if s.excused(byFault, len(s.faulted) > 0 || h.disrupted) {
+		if s.excused(byFault, h.disruption != nil && h.disruption.Time <= s.latest(event.Time)) {
 			continue
 		}
 		s.Violate("expected no error without a fault; saw %s report one at step %d: %s",

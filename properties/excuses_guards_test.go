@@ -1,0 +1,110 @@
+package properties_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine/idempotency"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/scenarios"
+	"github.com/fencepost-sim/fencepost/sim"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/sim/redissim"
+	"github.com/fencepost-sim/fencepost/sim/redissim/holes"
+)
+
+// The bounds of the guards' excuses.
+
+func redisFailover(at, clockJump time.Duration) edit {
+	return fault(1, at, faults.Fault{Kind: faults.RedisFailover, Span: clockJump})
+}
+
+func redisLoss(at time.Duration) edit { return redisFailover(at, 0) }
+
+func postgresLoss(at time.Duration) edit {
+	return event(journal.Deleted, 0, at, &journal.Write{Collection: sim.PostgresCollection})
+}
+
+// until is the bound of a cause that excuses only what follows it.
+func until(t *testing.T, id, reason string, run *journal.Journal, violation string, cause func(time.Duration) edit) bound {
+	at := violationIn(t, run, id, violation).Time
+	return bound{id, reason, run, violation, edits{cause(at)}, edits{cause(at + tick)}}
+}
+
+// inProcess is the bound of a fault that excuses its process from then on.
+func inProcess(t *testing.T, id string, run *journal.Journal, violation string, worker int) bound {
+	at := violationIn(t, run, id, violation).Time
+	return bound{id, "fault", run, violation, edits{partition(at, worker)},
+		edits{partition(at, other(worker)), partition(at+tick, worker)}}
+}
+
+func claimBounds(t *testing.T) []bound {
+	neverReleases := func(server *redissim.Server, now time.Time, call *redisport.Call) (redisport.Reply, error) {
+		if call.Script == redisport.Release {
+			return redisport.Reply{"released"}, nil
+		}
+		return holes.Hole("none").Run(server, now, lease, call)
+	}
+	kept := recorded(t, scenarios.Workload{Replicas: 2, Guard: scenarios.Redis, PublishAt: 2 * time.Minute},
+		scenarios.Bug{Script: neverReleases}, faults.Fault{
+			Kind: faults.LateCommand, Process: faults.AnyProcess, Point: "redis.claim",
+			Position: faults.Before, Occurrence: 1, Span: 700 * time.Millisecond,
+		})
+	late := eventsOf(t, kept, journal.FaultStruck)[0]
+	impatient := edited(recorded(t, scenarios.Workload{
+		Guard: scenarios.Postgres, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Do: scenarios.Work{FailFirst: 1}}},
+	}, scenarios.Bug{}), without(journal.ExecutionStarted))
+	ofPostgres := func(kind faults.Kind) edit { return fault(1, tick, faults.Fault{Kind: kind, Point: "postgres.claim"}) }
+	return []bound{
+		{"U4", "fault", mutantRun(t, "lease-and-a-half"), "abandoned claim to expire",
+			edits{redisFailover(tick, time.Second)}, edits{redisLoss(tick)}},
+		from("U4", "stall", kept, "late claim", late.Time-lease, late.Process),
+		inProcess(t, "U4", kept, "late claim", late.Process),
+		{"U7", "fault", impatient, "wait for its claim", edits{ofPostgres(faults.Refuse)}, edits{ofPostgres(faults.LoseCall)}},
+	}
+}
+
+func overlapBounds(t *testing.T) []bound {
+	run := mutantRun(t, "no-heartbeat")
+	first := eventsOf(t, run, journal.ExecutionStarted)[0]
+	cancelled := func(at time.Duration) edit {
+		return copied(journal.Event{
+			Kind: journal.ExecutionCancelled, Process: first.Process, Task: first.Task,
+			Data: &journal.Attempt{Error: idempotency.ErrLostClaim.Error()},
+		}, at)
+	}
+	paused := from("C-I", "pause", run, "one execution at a time", first.Time-lease, first.Process)
+	paused.inside = append(paused.inside, fault(first.Process, first.Time, faults.Fault{Kind: faults.Freeze}))
+	paused.outside = append(paused.outside, fault(first.Process, first.Time-tick, faults.Fault{Kind: faults.Freeze}),
+		fault(first.Process, first.Time, faults.Fault{Kind: faults.Stall}))
+
+	inPostgres := recorded(t, scenarios.Workload{
+		Replicas: 2, Guard: scenarios.Postgres, Topics: []scenarios.TopicLoad{{Do: scenarios.Work{Time: 10 * time.Second}}},
+	}, scenarios.Bug{})
+	second := eventsOf(t, inPostgres, journal.ExecutionStarted)[0]
+	owner := second.Process
+	second.Process, second.Task = other(owner), -1
+	return []bound{
+		paused,
+		until(t, "C-I", "data loss", run, "one execution at a time", redisLoss),
+		until(t, "C-I", "lost claim", run, "one execution at a time", cancelled),
+		inProcess(t, "C-I", edited(inPostgres, copied(second, second.Time+time.Second)), "one execution at a time", owner),
+	}
+}
+
+func effectBounds(t *testing.T) []bound {
+	unstored, twice := mutantRun(t, "store-nothing"), mutantRun(t, "called-twice")
+	first, repeated := eventsOf(t, unstored, journal.ExecutionStarted)[0], eventsOf(t, twice, journal.ExecutionStarted)[0]
+	window := from("C-III", "known window", twice, "at most one effect", repeated.Time-lease, repeated.Process)
+	window.inside = append(window.inside, redisLoss(repeated.Time), partition(repeated.Time, repeated.Process))
+	window.outside = append(window.outside, redisLoss(repeated.Time+tick), partition(repeated.Time, other(repeated.Process)))
+	return []bound{
+		until(t, "C-II", "data loss", unstored, "a stored result", redisLoss),
+		from("C-II", "pause", unstored, "a stored result", first.Time-lease, first.Process),
+		inProcess(t, "C-II", unstored, "a stored result", first.Process),
+		window,
+		until(t, "D1", "data loss", mutantRun(t, "commit-unread"), "saw none", postgresLoss),
+		until(t, "D2", "data loss", mutantRun(t, "claim-unread-alone"), "at most one effect", postgresLoss),
+	}
+}
