@@ -35,8 +35,8 @@ type overtakes struct {
 	last  time.Duration
 }
 
-// countOvertake adds one to the key's count, unless the last was at most gap ago. It reports whether
-// that exceeds the limit, and then starts over.
+// countOvertake adds one to the key's count, unless the last was at most gap ago. It reports
+// whether that exceeds the limit, and then starts over.
 func countOvertake[K comparable](s *State, counts map[K]overtakes, key K, gap time.Duration, limit int) bool {
 	o := counts[key]
 	if o.count > 0 && s.Now <= s.latest(o.last+gap) {
