@@ -90,9 +90,9 @@ func (m *session) run(ctx context.Context) (err error) {
 		}
 		m.score.Failing = by.failing
 	}
-	left := others
+	left := byUnit(others)
 	if m.Tests {
-		left = append(left, m.survivors(simulated)...)
+		left = append(left, byUnit(m.survivors(simulated))...)
 	}
 	for i, one := range left {
 		by := &tests{scratch: filepath.Join(folder, strconv.Itoa(i))}
@@ -104,20 +104,15 @@ func (m *session) run(ctx context.Context) (err error) {
 	return nil
 }
 
-// survivors returns the mutants that no simulated run killed, by package.
-func (m *session) survivors(simulated *operators.Source) (packages []*operators.Source) {
+// survivors returns the mutants that no simulated run killed.
+func (m *session) survivors(simulated *operators.Source) *operators.Source {
 	survives := map[string]bool{}
 	for _, one := range m.score.Mutants {
 		survives[one.Name] = one.Found == ""
 	}
-	for _, p := range simulated.Packages {
-		one := simulated.Only(func(other operators.Package) bool { return other == p })
-		one.Mutants = slices.DeleteFunc(one.Mutants, func(m operators.Mutant) bool { return !survives[m.Name] })
-		if len(one.Mutants) > 0 {
-			packages = append(packages, one)
-		}
-	}
-	return packages
+	left := *simulated
+	left.Mutants = slices.DeleteFunc(slices.Clone(left.Mutants), func(m operators.Mutant) bool { return !survives[m.Name] })
+	return &left
 }
 
 // choose removes the mutants that the options do not select.

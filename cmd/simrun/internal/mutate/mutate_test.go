@@ -112,9 +112,9 @@ func TestWait(t *testing.T) {
 `,
 }
 
-func TestMutantsInOtherModulesAreKilledByTheirTests(t *testing.T) {
+func enterModule(t *testing.T, files map[string]string) {
 	folder := t.TempDir()
-	for name, text := range userModule {
+	for name, text := range files {
 		path := filepath.Join(folder, filepath.FromSlash(name))
 		if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
 			t.Fatal(err)
@@ -124,6 +124,10 @@ func TestMutantsInOtherModulesAreKilledByTheirTests(t *testing.T) {
 		}
 	}
 	t.Chdir(folder)
+}
+
+func TestMutantsInOtherModulesAreKilledByTheirTests(t *testing.T) {
+	enterModule(t, userModule)
 	all := mutate(t, Options{Only: "queue/queue.go", Budget: time.Second, Packages: []string{"./queue"}})
 	if one := all["queue Queue.Mark: skip q.marked = true"]; one.KilledBy != byGolden {
 		t.Errorf("only a golden file notices %+v", one)
@@ -210,5 +214,29 @@ func TestReleasedJSONFields(t *testing.T) {
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&Score{}); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestInternalPackagesAreTestedThroughTheirOwner(t *testing.T) {
+	enterModule(t, map[string]string{
+		"go.mod":                        "module example.com/yours\n\ngo 1.26\n",
+		"shop/internal/sum/sum.go":      "package sum\n\nfunc Add(total *int, n int) { *total += n }\n",
+		"shop/internal/sum/sum_test.go": "package sum\n\nimport \"testing\"\n\nfunc TestZero(t *testing.T) { Add(new(0), 0) }\n",
+		"shop/shop.go":                  "package shop\n\nimport \"example.com/yours/shop/internal/sum\"\n\nvar Add = sum.Add\n",
+		"shop/shop_test.go": `package shop
+
+import "testing"
+
+func TestTotal(t *testing.T) {
+	total := 1
+	if Add(&total, 2); total != 3 {
+		t.Fatal(total)
+	}
+}
+`,
+	})
+	all := mutate(t, Options{Budget: time.Second, Packages: []string{"./shop/internal/sum"}})
+	if one := all["shop/internal/sum Add: skip *total += n"]; one.By != "TestTotal" {
+		t.Errorf("want a kill by TestTotal, got %+v", all)
 	}
 }

@@ -17,9 +17,8 @@ import (
 
 const command = module + "cmd/simrun/internal/judge"
 
-// splitByEvaluator splits the source into the packages that simulated runs link, and each other
-// package.
-func splitByEvaluator(source *operators.Source) (simulated *operators.Source, others []*operators.Source, err error) {
+// splitByEvaluator splits the source into the packages that simulated runs link, and the others.
+func splitByEvaluator(source *operators.Source) (simulated, others *operators.Source, err error) {
 	linked := map[string]bool{}
 	if slices.ContainsFunc(source.Packages, func(p operators.Package) bool {
 		return strings.HasPrefix(p.Path, module)
@@ -32,12 +31,7 @@ func splitByEvaluator(source *operators.Source) (simulated *operators.Source, ot
 		packages.Visit(loaded, nil, func(p *packages.Package) { linked[p.PkgPath] = true })
 	}
 	simulated = source.Only(func(p operators.Package) bool { return linked[p.Path] })
-	for _, p := range source.Packages {
-		if one := source.Only(func(other operators.Package) bool { return other == p }); !linked[p.Path] && len(one.Mutants) > 0 {
-			others = append(others, one)
-		}
-	}
-	return simulated, others, nil
+	return simulated, source.Only(func(p operators.Package) bool { return !linked[p.Path] }), nil
 }
 
 // allTrials is a variable so that tests can run fewer.

@@ -15,8 +15,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/tools/go/packages"
-
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/mutate/operators"
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/explore/trials"
@@ -25,13 +23,11 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
 )
 
-// tests kills the mutants of one package by tests: its own, and those of importers in the parent
-// and child folders. Without any, it uses importers among the siblings, or else all importers. Each
-// test first runs without a mutant, to measure its coverage and duration. A mutant then gets only
-// the tests that cover it, quickest first, with -short.
+// tests kills the mutants of one unit by the tests that testPackages selects. Each test first runs
+// without a mutant, to measure its coverage and duration. A mutant then gets only the tests that
+// cover it, quickest first, with -short.
 type tests struct {
-	scratch string // folder
-	tested  operators.Package
+	scratch string  // folder
 	all     []*test // the quickest first
 
 	mutex    sync.Mutex
@@ -50,17 +46,17 @@ type test struct {
 }
 
 func (t *tests) prepare(ctx context.Context, source *operators.Source, say func(string)) error {
-	t.tested, t.passed = source.Packages[0], map[string]bool{}
+	t.passed = map[string]bool{}
 	if err := os.MkdirAll(t.scratch, 0o700); err != nil {
 		return err
 	}
-	selected, err := t.testPackages(source.Root)
+	selected, err := testPackages(source)
 	if err != nil {
 		return err
 	}
 	for i, pkg := range selected {
 		say("building the tests of " + pkg.Path + " with the mutants")
-		program := filepath.Join(t.scratch, fmt.Sprintf("%s%d.exe", path.Base(t.tested.Path), i))
+		program := filepath.Join(t.scratch, fmt.Sprintf("%s%d.exe", path.Base(pkg.Path), i))
 		target := rewrite.Target{Package: pkg.Path, Test: true, Output: program, Watched: true}
 		if usesSimtest(ctx, source.Root, pkg.Path) {
 			target.Go = overlay.Compile
@@ -86,54 +82,6 @@ func usesSimtest(ctx context.Context, root, name string) bool {
 	out, _ := list.Output() // the build reports a broken package
 	return slices.Contains(strings.Fields(string(out)), module+"simtest")
 }
-
-// testPackages returns the packages whose tests run.
-func (t *tests) testPackages(root string) (selected []operators.Package, err error) {
-	const mode = packages.NeedName | packages.NeedFiles | packages.NeedImports | packages.NeedForTest
-	loaded, err := packages.Load(&packages.Config{Mode: mode, Dir: root, Tests: true}, "./...")
-	if err != nil {
-		return nil, err
-	}
-	importing := map[string]bool{} // external tests count as their package's
-	for _, p := range loaded {
-		if p.Imports[t.tested.Path] != nil {
-			importing[cmp.Or(p.ForTest, p.PkgPath)] = true
-		}
-	}
-	above := path.Dir(t.tested.Folder)
-	var neighbours, others []operators.Package
-	for _, p := range loaded {
-		if p.ForTest == "" || !slices.ContainsFunc(p.GoFiles, isTest) {
-			continue
-		}
-		pkg := operators.Package{Path: p.ForTest}
-		if folder, err := filepath.Rel(root, p.Dir); err == nil {
-			pkg.Folder = filepath.ToSlash(folder)
-		}
-		imports := importing[pkg.Path]
-		switch {
-		case pkg.Path == t.tested.Path, imports && (pkg.Folder == above || path.Dir(pkg.Folder) == t.tested.Folder):
-			selected = append(selected, pkg)
-		case imports && strings.HasPrefix(pkg.Folder, above+"/"):
-			neighbours = append(neighbours, pkg)
-		case imports:
-			others = append(others, pkg)
-		}
-	}
-	for _, further := range [][]operators.Package{neighbours, others} {
-		if len(selected) == 0 {
-			selected = further
-		}
-	}
-	seen := map[operators.Package]bool{} // a package can have tests inside and outside
-	return slices.DeleteFunc(selected, func(p operators.Package) bool {
-		known := seen[p]
-		seen[p] = true
-		return known
-	}), nil
-}
-
-func isTest(file string) bool { return strings.HasSuffix(file, "_test.go") }
 
 // baseline runs each test of a package alone, and records the statements that it covers.
 func (t *tests) baseline(
