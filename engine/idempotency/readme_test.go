@@ -1,24 +1,31 @@
 package idempotency_test
 
 import (
+	"maps"
 	"os"
 	"regexp"
-	"slices"
+	"strconv"
 	"testing"
+
+	simulated "github.com/fencepost-sim/fencepost/scenarios"
 )
 
-func TestReadmeListsEveryGuardScenario(t *testing.T) {
-	names := func(file string) []string {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		found := regexp.MustCompile(`\b(idem|pg)(-[a-z]+)+`).FindAllString(string(text), -1)
-		slices.Sort(found)
-		return slices.Compact(found)
+func TestReadmeListsTheScenariosThatLoseOrRepeatAnEffect(t *testing.T) {
+	page, err := os.ReadFile("README.md")
+	if err != nil {
+		t.Fatal(err)
 	}
-	listed, defined := names("README.md"), names("../../scenarios/guarded.go")
-	if len(listed) == 0 || !slices.Equal(listed, defined) {
-		t.Errorf("listed %q\ndefined %q", listed, defined)
+	listed, want := map[string]string{}, map[string]string{}
+	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\|.*\\| (\\d) \\|$").FindAllStringSubmatch(string(page), -1) {
+		listed[row[1]] = row[2]
+	}
+	guarded := regexp.MustCompile(`^(idem|pg)-`)
+	for _, s := range simulated.All {
+		if effects := s.Expect(simulated.DefaultVariant).Effects; guarded.MatchString(s.Name) && effects != 1 {
+			want[s.Name] = strconv.Itoa(effects)
+		}
+	}
+	if len(want) == 0 || !maps.Equal(listed, want) {
+		t.Errorf("listed %v, want %v", listed, want)
 	}
 }

@@ -1,5 +1,5 @@
 // Package regressions holds the plans of runs that once exposed a bug, or the limit of a guarantee.
-// It is the harness's own; users want [simtest]. The README of package scenarios describes each.
+// It is the harness's own; users want [simtest].
 package regressions
 
 import "embed"
