@@ -12,7 +12,6 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim"
-	"github.com/fencepost-sim/fencepost/sim/mongodriver"
 )
 
 // slowStore delays each reply, and passes each command to observe.
@@ -47,44 +46,10 @@ func counted(ctx context.Context, t *testing.T, eng *engine.Engine, topic engine
 	return &handled
 }
 
-// A transaction begins every second and stays open for six. Each reply takes 700 ms.
 func TestASlowDatabaseDoesNotStarveTransactionalTopics(t *testing.T) {
 	for _, unordered := range []bool{true, false} {
-		w, err := sim.New(sim.Config{Limit: 66 * time.Second})
-		if err != nil {
-			t.Fatal(err)
-		}
-		clients := mongodriver.In(w)
-		for i := range 6 {
-			w.Add(fmt.Sprint("publisher-", i), func(ctx context.Context, p *sim.Process) error {
-				shared, inTransaction, err := clients.Transactions(p)
-				if err != nil {
-					return err
-				}
-				eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "shop", Store: shared, ChangeStreams: engine.ChangeStreamsDisabled})
-				err = errors.Join(err, p.Sleep(ctx, time.Duration(i)*time.Second))
-				for n := 0; n < 10 && err == nil; n++ {
-					err = inTransaction(ctx, func(ctx context.Context) error {
-						_, err := orders.Publish(ctx, eng, n)
-						return errors.Join(err, p.Sleep(ctx, 6*time.Second))
-					})
-				}
-				return err
-			})
-		}
-		w.Add("worker", func(ctx context.Context, p *sim.Process) error {
-			slow := &slowStore{Store: p.Store(), process: p}
-			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: slow})
-			if err == nil {
-				counted(ctx, t, eng, orders, unordered, 0)
-				slow.latency = 700 * time.Millisecond
-			}
-			return err
-		})
-		w.Run()
-		n := len(w.Model().Documents(sim.Database, "orionjs.pulse.deliveries"))
-		if t.Logf("unordered %v: %d of 60 events discovered", unordered, n); n < 45 {
-			t.Error("want at least 45")
+		if got := publishOverSlowLink(t, unordered, 6*time.Second, 66*time.Second); got.discovered < 45 {
+			t.Errorf("unordered %v: %d of 60 events discovered, want at least 45", unordered, got.discovered)
 		}
 	}
 }
