@@ -54,6 +54,56 @@ func TestASlowDatabaseDoesNotStarveTransactionalTopics(t *testing.T) {
 	}
 }
 
+func TestMarkedEventsGetDeliveriesWithoutAQuery(t *testing.T) {
+	inside(t, func(ctx context.Context, p *sim.Process) {
+		sent := map[store.Point]int{}
+		watched := &slowStore{Store: p.Store(), observe: func(c store.Command) { sent[c.Point]++ }}
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: watched})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := range 3 {
+			_, failed := orders.Publish(ctx, eng, i, engine.PublishOptions{Key: fmt.Sprint("marked-", i)})
+			err = errors.Join(err, failed)
+		}
+		handled := counted(ctx, t, eng, orders, true, 0)
+		err = errors.Join(err, p.Sleep(ctx, time.Second))
+		if err != nil || *handled != 3 || sent[protocol.EventSettle] != 1 || sent[protocol.DiscoveryKnown] != 0 {
+			t.Errorf("%d of 3 events handled, with the commands %v; %v", *handled, sent, err)
+		}
+	})
+}
+
+// The first write of expiries takes 20 s, and the last event is published meanwhile.
+func TestDiscoveryContinuesWhileExpiriesAreWritten(t *testing.T) {
+	inside(t, func(ctx context.Context, p *sim.Process) {
+		writes := 0
+		slow := &slowStore{Store: p.Store(), observe: func(c store.Command) {
+			if c.Point != protocol.RetentionAttempts {
+				return
+			}
+			if writes++; writes == 1 {
+				_ = p.Sleep(ctx, 20*time.Second)
+			}
+		}}
+		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Store: slow})
+		if err != nil {
+			t.Fatal(err)
+		}
+		handled := counted(ctx, t, eng, orders, true, 0)
+		for _, pause := range []time.Duration{15 * time.Second, 15 * time.Second, 5 * time.Second} {
+			_, failed := orders.Publish(ctx, eng, 0)
+			err = errors.Join(err, failed, p.Sleep(ctx, pause))
+		}
+		if err != nil || *handled != 3 || writes != 1 {
+			t.Errorf("%d events handled and %d writes begun, want 3 and 1; %v", *handled, writes, err)
+		}
+		if _ = p.Sleep(ctx, 9*time.Second); writes != 2 {
+			t.Errorf("%d writes, want a second one for the events that ended meanwhile", writes)
+		}
+	})
+}
+
 func TestAnOrderedTopicKeepsAWorkerBesideABusyUnorderedOne(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})

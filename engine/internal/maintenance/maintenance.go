@@ -57,7 +57,7 @@ func (m *Maintenance) Pass(ctx context.Context, pending []lifecycle.Delivery) (m
 		m.Report(err)
 		more = more || reaped
 	}
-	m.Report(m.Retention.expireQueued(ctx))
+	m.Retention.expireQueued(ctx)
 	if m.Retention.scanNeeded || m.Retention.behindBacklog || sweep {
 		full, err := m.Retention.scan(ctx, !m.Retention.scanNeeded)
 		m.Report(err)

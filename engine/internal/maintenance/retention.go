@@ -25,6 +25,7 @@ type Retention struct {
 	topics *subscription.Registry
 
 	queue     []lifecycle.Delivery
+	expiring  bool   // a task is writing the expiries of deliveries from the queue
 	scannedTo string // the delivery ID after which the next scan continues
 
 	scanNeeded     bool // deliveries outside the queue may be ready for their expiry
@@ -76,7 +77,12 @@ func (r *Retention) enqueue(topic *subscription.Topic, delivery lifecycle.Delive
 	}
 }
 
-func (r *Retention) expireQueued(ctx context.Context) error {
+// expireQueued sets the expiries that are ready, in a task of its own. In a backlog those writes
+// would take a fifth of the poller's time, and the workers would run out of attempts.
+func (r *Retention) expireQueued(ctx context.Context) {
+	if r.expiring {
+		return
+	}
 	var ready, waiting []lifecycle.Delivery
 	for _, delivery := range r.queue {
 		switch {
@@ -87,12 +93,16 @@ func (r *Retention) expireQueued(ctx context.Context) error {
 			waiting = append(waiting, delivery)
 		}
 	}
-	r.queue = waiting
-	err := r.expire(ctx, ready)
-	if err != nil {
-		r.queue = append(r.queue, ready...)
+	if r.queue = waiting; len(ready) == 0 {
+		return
 	}
-	return err
+	r.expiring = true
+	r.Go("expiry", func() {
+		if r.Supervise(func() error { return r.expire(ctx, ready) }) != nil {
+			r.queue = append(r.queue, ready...)
+		}
+		r.expiring = false
+	})
 }
 
 // scan handles the next page of ended deliveries without an expiry. abandoned leaves recent ones to

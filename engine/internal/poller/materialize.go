@@ -21,7 +21,9 @@ var errTooLate = fmt.Errorf("%w: delivery.create missed its deadline; retrying o
 // idempotent. Reconciliation completes a delivery that is left without its attempt.
 func (p *port) Materialize(events []lifecycle.Event) (err error) {
 	for batch := range slices.Chunk(events, p.DiscoveryBatch) {
-		if len(batch) > 1 { // for one event, the write is as cheap as the query
+		// For one event, the write is as cheap as the query. A marked event shows that no other
+		// replica has been here, since it would have removed the mark.
+		if len(batch) > 1 && !slices.ContainsFunc(batch, func(event lifecycle.Event) bool { return event.Marked }) {
 			if batch, err = p.withoutDeliveries(batch); err != nil {
 				return err
 			}
