@@ -193,7 +193,7 @@ var ofOrder = []Mutant{
 		// Transactions keep the events off the fast path.
 		Workload: scenarios.Workload{
 			Replicas: 2, Workers: 1, TransactionFor: time.Millisecond, PollInterval: time.Minute,
-			Topics: []scenarios.TopicLoad{{Events: 6, Pause: time.Millisecond, Options: unordered}},
+			Topics: []scenarios.TopicLoad{{Events: 2, Pause: time.Millisecond, Options: unordered}},
 		},
 		Source: []Rewrite{
 			{`w.known = w.known[max(0, len(w.known)-(w.added-t.added)):]`, `w.known = nil`},
