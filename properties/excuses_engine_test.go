@@ -132,6 +132,8 @@ func closingBounds(t *testing.T) []bound {
 	start := eventsOf(t, healthy, journal.HandlerStarted)[1]
 	started, before := start.Data.(*journal.Attempt), start.Time-time.Second
 	left := event(journal.Unsubscribed, start.Process, before, &journal.Subscription{Group: started.Group, Topic: started.Topic})
+	closed := edited(healthy, event(journal.ProcessClosing, start.Process, before, nil))
+	thaw := func(at time.Duration, process int) edit { return event(journal.ProcessThawed, process, at, nil) }
 	const rollAt = 2 * time.Minute
 	impatient := recorded(t, scenarios.Workload{
 		Replicas: 2, Workers: 1, LockTimeout: lease, RollAt: rollAt, Patience: time.Second,
@@ -143,8 +145,9 @@ func closingBounds(t *testing.T) []bound {
 		from("I13", "stall", slow, "close promptly", lateEvent.CloseAt, 1),
 		{"I13", "fault", slow, "close promptly", edits{partition(before, 1)}, edits{partition(before, 2)}},
 		from("I13", "stall", edited(healthy, left), "after unsubscribing", before, start.Process),
-		from("I13", "stall", edited(healthy, event(journal.ProcessClosing, start.Process, before, nil)),
-			"no new work after Close", before, start.Process),
+		{"I13", "freeze", closed, "no new work after Close", edits{thaw(before, start.Process)},
+			around(thaw, before, start.Process)},
+		{"I13", "inexact times", closed, "no new work after Close", edits{inexact}, edits{unedited}},
 		from("I13", "stall", slowClose(impatient, time.Minute), "wait longer", rollAt-2*lease, 1),
 	}
 }

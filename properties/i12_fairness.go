@@ -12,8 +12,8 @@ import (
 // The bounds leave room for batches and races, so the check need not know how claims are made.
 var fairness = Property{
 	ID: "I12", Name: "fairness", Conformance: true,
-	Statement: "In unordered topics, no due attempt starves: younger attempts overtake it only a bounded number " +
-		"of times. So do other topics, in a process that has a free slot for it and whose claims succeed.",
+	Statement: "Younger attempts and other topics overtake a due, unordered attempt only a bounded number " +
+		"of times, given a free slot and successful claims.",
 	New: func() Checker {
 		return &fairnessChecker{attempts: map[string]overtakes{}, topics: map[subscriber]overtakes{}}
 	},

@@ -162,24 +162,26 @@ func (d *closingChecker) checkHandlersCancelled(s *State, process int) {
 	}
 }
 
-// checkNoNewWork checks that no handler starts after Unsubscribe or Close. A process that was
-// frozen or stalled may have begun the start earlier.
+// checkNoNewWork checks that no handler starts after Unsubscribe or Close.
 func (d *closingChecker) checkNoNewWork(s *State, process int, started *journal.Attempt) {
-	if _, thawed := s.thawed[process]; thawed || !s.exact() {
-		return
-	}
 	name := s.Journal.ProcessName(process)
-	if at, left := d.left[subscriber{process, started.Group, started.Topic}]; left && at < s.Now &&
-		!s.excused(byStall, s.mayActLate(process, at)) {
+	if at, left := d.left[subscriber{process, started.Group, started.Topic}]; left && startsTooLate(s, process, at) {
 		s.Violate("expected no new work after unsubscribing; "+
 			"saw %s start event %s of topic %s, which it left at %v",
 			name, started.Event, started.Topic, at)
 	}
-	if request, closing := d.requests[process]; closing && request.since < s.Now &&
-		!s.excused(byStall, s.mayActLate(process, request.since)) {
+	if request, closing := d.requests[process]; closing && startsTooLate(s, process, request.since) {
 		s.Violate("expected no new work after Close; saw %s start event %s after the request at %v",
 			name, started.Event, request.since)
 	}
+}
+
+// startsTooLate judges a handler that starts now, in a process that was asked to stop at the given
+// time. One that was frozen or stalled since may have begun the start earlier.
+func startsTooLate(s *State, process int, asked time.Duration) bool {
+	thawed, wasFrozen := s.thawed[process]
+	return asked < s.Now && !s.excused(byInexactTime, !s.exact()) &&
+		!s.excused(byFreeze, wasFrozen && thawed >= asked) && !s.excused(byStall, s.mayActLate(process, asked))
 }
 
 func (d *closingChecker) checkNotClosed(s *State, process int, what string) {

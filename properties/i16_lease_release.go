@@ -13,8 +13,8 @@ import (
 // that expires costs a retry, and an ordering lease blocks its topic until then.
 var leaseRelease = Property{
 	ID: "I16", Name: "giving back", Conformance: true,
-	Statement: "A live process releases the leases that it does not use, before they expire and before Close " +
-		"returns. This holds if no fault affects it in the last half of a lock timeout, or a whole one before Close.",
+	Statement: "A live process releases an unused lease before it expires, given half a lock timeout without " +
+		"a fault; and before Close returns, given a whole one.",
 	SkipsCommands: true,
 	New: func() Checker {
 		return &leaseReleaseChecker{stopped: map[int]bool{}, failing: map[leaseID]bool{}}

@@ -15,8 +15,8 @@ import (
 // because its lease was lost.
 var errorReporting = Property{
 	ID: "I18", Name: "heard", Conformance: true,
-	Statement: "No failure is silent: it is returned to the caller, or reported to OnError. " +
-		"This holds unless the process dies or is closed first.",
+	Statement: "Every failure is returned to the caller or reported to OnError, " +
+		"unless the process dies or closes first.",
 	New: func() Checker { return &errorReportingChecker{reaped: map[string]bool{}, loops: map[int]bool{}} },
 }
 

@@ -12,8 +12,7 @@ import (
 // wait is judged when it ends; I1 finds an event that is never discovered.
 var progress = Property{
 	ID: "I19", Name: "progress", Conformance: true,
-	Statement: "A slow database slows discovery down, but never stops it. " +
-		"This holds until another fault is injected, or a process leaves.",
+	Statement:     "A slow database never stops discovery, unless another fault is injected or a process leaves.",
 	SkipsCommands: true,
 	New: func() Checker {
 		return &progressChecker{discovered: map[groupEvent]bool{}, last: map[subscriptionKey]time.Duration{}}
