@@ -284,7 +284,7 @@ const (
 func runTrial(t Trial, workload scenarios.Workload, plan faults.Plan, seed uint64) (*Verdict, error) {
 	if workload.CloseAt == 0 {
 		workload.CloseAt = closeAt
-		if t.Drawn > 0 {
+		if t.Drawn > 0 || t.Regression != "" { // most regressions were random runs
 			workload.CloseAt = closeRandomAt
 		}
 	}
