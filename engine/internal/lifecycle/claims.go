@@ -87,7 +87,7 @@ func (c *Commands) ClaimPrefetched(attempt Attempt, claim Claim) store.Command {
 	filter, pipeline := c.claim(claim, is("_id", attempt.ID))
 	return store.Command{
 		Point: protocol.OrderClaim, Kind: store.Update, Collection: c.History,
-		Filter: filter, Pipeline: pipeline, Multi: true, Hint: indexID, NoRetry: true,
+		Filter: filter, Pipeline: pipeline, Multi: true, Hint: indexID,
 	}
 }
 

@@ -19,19 +19,22 @@ func TestDecodersReadEveryField(t *testing.T) {
 		{DecodeEvent(bson.D{
 			is("_id", "e"), is("topic", "t"), is("data", 1), is("encoding", "client"), is("headers", bson.D{is("h", "v")}),
 			is("createdAt", date(2)), is("sequence", at(3)), is("firstSequence", at(4)), is("unsettled", true),
+			is("delayedAt", date(5)), is("delayMs", int64(1)),
 		}), Event{
 			ID: "e", Topic: "t", Data: 1, Encoding: "client", Headers: bson.D{is("h", "v")},
-			CreatedAt: 2, Sequence: at(3), First: at(4), Marked: true,
+			CreatedAt: 2, Sequence: at(3), First: at(4), Marked: true, NotBefore: 6,
 		}},
+		{DecodeEvent(bson.D{is("createdAt", date(2))}), Event{CreatedAt: 2}},
+		{Map([]any{int32(1), int64(2), 3.5, "4"}, Number), []float64{1, 2, 3.5, 0}},
 		{DecodeSubscription(bson.D{
 			is("_id", "s"), is("ordered", true), is("offsetReset", "latest"), is("delivery", "at-most-once"),
 			is("configVersion", int32(1)), is("historyRetentionMs", int64(2)), is("maxRetries", float64(3)),
 			is("retryDelayMs", int32(4)), is("retryBackoffMultiplier", int32(5)), is("paused", true),
 			is("cursorSequence", at(6)), is("cursorSequenceEventId", "e6"), is("cursorCreatedAt", date(7)), is("cursorEventId", "e7"),
 			is("movedPlace", at(8)), is("movedAt", at(9)), is("skipped", bson.A{bson.D{is("_id", "e10"), is("sequence", at(10))}}),
-			is("maxRetryDelayMs", int32(11)), is("maxRetryDelayVersion", int64(1)),
+			is("maxRetryDelayMs", int32(11)), is("maxRetryDelayVersion", int64(1)), is("pauseRevision", int32(12)), is("removing", true),
 		}), Subscription{
-			ID: "s", Paused: true, Policy: Policy{
+			ID: "s", Paused: true, PauseRevision: 12, Removing: true, Policy: Policy{
 				Version: 1, Ordered: true, OffsetReset: "latest", Delivery: "at-most-once",
 				MaxRetries: 3, RetryDelay: 4, Multiplier: 5, Retention: 2, MaxDelay: 11,
 			},
@@ -42,16 +45,18 @@ func TestDecodersReadEveryField(t *testing.T) {
 			is("_id", "d"), is("eventId", "e"), is("topic", "t"), is("status", "error"),
 			is("createdAt", date(1)), is("updatedAt", date(2)), is("endedAt", date(3)),
 			is("eventRestamped", at(4)), is("eventSequence", at(5)), is("eventLegacy", true), is("eventCreatedAt", date(6)),
+			is("retriedAfter", int32(7)), is("notBefore", date(8)),
 		}), Delivery{
 			ID: "d", EventID: "e", Topic: "t", Status: "error", CreatedAt: 1, UpdatedAt: 2, EndedAt: 3,
-			Restamped: at(4), OrderKey: at(5), Legacy: true, EventCreatedAt: 6,
+			Restamped: at(4), OrderKey: at(5), Legacy: true, EventCreatedAt: 6, RetriedAfter: 7, NotBefore: 8,
 		}},
 		{DecodeAttempt(bson.D{
 			is("_id", "a"), is("deliveryId", "d"), is("eventId", "e"), is("topic", "t"), is("attempt", int32(1)),
 			is("status", "error"), is("lockToken", "l"), is("createdAt", date(2)), is("nextAttemptAt", date(3)),
 			is("startedAt", date(4)), is("endedAt", date(5)), is("error", bson.D{is("code", "worker_lost")}),
+			is("retriedAfter", int32(6)),
 		}), Attempt{
-			ID: "a", DeliveryID: "d", EventID: "e", Topic: "t", Number: 1, Status: "error", LockToken: "l",
+			ID: "a", DeliveryID: "d", EventID: "e", Topic: "t", Number: 1, Status: "error", LockToken: "l", RetriedAfter: 6,
 			CreatedAt: 2, DueAt: 3, StartedAt: 4, EndedAt: 5, ErrorCode: "worker_lost", Error: bson.D{is("code", "worker_lost")},
 		}},
 	} {

@@ -1,0 +1,145 @@
+package lifecycle
+
+import (
+	"reflect"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/discovery"
+	"github.com/fencepost-sim/fencepost/engine/store"
+)
+
+var (
+	policy = Policy{
+		Version: 1, Ordered: true, OffsetReset: Earliest, Delivery: AtMostOnce, MaxRetries: 2, RetryDelay: 3, Multiplier: 4, Retention: 5,
+	}
+	subscribed = doc{
+		"_id": "s", "consumerGroup": "group", "topic": "topic", "createdAt": now - 9, "updatedAt": now - 9,
+		"configVersion": int64(1), "ordered": true, "offsetReset": "earliest", "delivery": "at-most-once",
+		"maxRetries": int64(2), "retryDelayMs": int64(3), "retryBackoffMultiplier": 4.0, "historyRetentionMs": int64(5),
+	}
+	progress = Subscription{
+		ID: "s", Policy: policy, Cursor: Position{Sequence: stamp(5), EventID: "e"}, LegacyCursor: Position{CreatedAt: 6, EventID: "l"},
+		Skipped: []Position{{Sequence: stamp(7), EventID: "f"}, {CreatedAt: 8, EventID: "m"}},
+		Moved:   discovery.Moved{Key: stamp(1), At: stamp(2)},
+	}
+	discovering = doc{"discoveryLockOwner": "token", "discoveryLockToken": "token", "discoveryLockedUntil": now + 1}
+)
+
+func TestNewSubscriptions(t *testing.T) {
+	db := newDatabase(t)
+	db.run(commands.CreateSubscription("topic", Subscription{ID: "s", Policy: policy}, now-9))
+	db.holds(commands.Subscriptions, subscribed)
+
+	restored := progress
+	restored.Policy.MaxDelay = 1
+	created := restored
+	created.Moved = discovery.Moved{}
+	for _, c := range []struct {
+		command store.Command
+		want    Subscription
+	}{{commands.CreateSubscription("topic", restored, now), created}, {commands.RestoreSubscription("topic", restored, now), restored}} {
+		db := newDatabase(t)
+		db.run(c.command)
+		if got := DecodeSubscription(db.run(commands.FindSubscription("topic")).Documents[0]); !reflect.DeepEqual(got, c.want) {
+			t.Errorf("got  %+v\nwant %+v", got, c.want)
+		}
+	}
+}
+
+func TestUpdatesOfSubscriptions(t *testing.T) {
+	newer := policy
+	newer.Version, newer.OffsetReset = 2, "latest"
+	replaced := doc{"configVersion": int64(2), "offsetReset": "latest", "updatedAt": now}
+	leased, otherID := subscribed.with(discovering), doc{"_id": "other"}
+	notOurs := []doc{otherID, {"discoveryLockToken": "other"}}
+	scanned := func(ago bson.DateTime) doc { return subscribed.with(doc{"discoveredAt": now - ago}) }
+	record := commands.RecordScan("s", "token", time.Millisecond, time.Second)
+	checkUpdates(t, []update{
+		{name: "policy", command: commands.ReplacePolicy(progress, newer), target: subscribed, changes: replaced,
+			misses: []doc{otherID, {"configVersion": int64(3)}, {"configVersion": nil}}},
+		{name: "policy of Pulse", command: commands.ReplacePolicy(Subscription{ID: "s"}, newer), target: subscribed.with(doc{"configVersion": nil}),
+			changes: replaced, misses: []doc{{"configVersion": int64(1)}}},
+		{name: "acquire", command: commands.AcquireLease(DiscoveryLease, "s", "token", time.Millisecond), target: subscribed,
+			changes: discovering, misses: []doc{otherID, {"discoveryLockedUntil": now + 1}}},
+		{name: "renew", command: commands.RenewLease(DiscoveryLease, "s", "token", time.Second), target: leased,
+			changes: doc{"discoveryLockedUntil": now + 1000}, misses: notOurs},
+		{name: "release", command: commands.ReleaseLease(DiscoveryLease, "s", "token"), target: leased,
+			changes: doc{"discoveryLockOwner": nil, "discoveryLockToken": nil, "discoveryLockedUntil": nil}, misses: notOurs},
+		{name: "first scan", command: record, target: subscribed, changes: doc{"discoveredAt": now - 1}, misses: []doc{otherID}},
+		{name: "scan in time", command: record, target: scanned(1000).with(doc{"undiscovered": "kept"}), changes: doc{"discoveredAt": now - 1}},
+		{name: "scan after a gap", command: record, target: scanned(1001), changes: doc{
+			"discoveredAt": now - 1, "undiscovered": bson.D{is("from", now-1001), is("until", now-1000), is("foundBy", "token")},
+		}},
+	})
+	checkQueries(t, []query{
+		{name: "find", command: commands.FindSubscription("topic"), base: subscribed, hits: []doc{{}}, misses: elsewhere},
+		{name: "health", command: commands.HealthCheck(), base: subscribed, hits: []doc{{}}, misses: elsewhere[:1], fields: []string{"_id"}},
+	})
+}
+
+func TestCursorMoves(t *testing.T) {
+	move := CursorMove{Subscription: "s", To: Position{Sequence: stamp(6), EventID: "f"}, DropSkipped: true}
+	atCursor := subscribed.with(discovering, doc{"cursorSequence": stamp(5), "cursorSequenceEventId": "e", "skipped": bson.A{}})
+	moved := func(more doc) doc {
+		changes := doc{"cursorSequence": stamp(6), "cursorSequenceEventId": "f", "updatedAt": now}.with(more)
+		for field := range discovering.with(doc{"skipped": true}) {
+			changes[field] = nil
+		}
+		return changes
+	}
+	swap, free, refused := commands.SwapCursor(move, progress.Cursor), atCursor.with(doc{"discoveryLockedUntil": now}), doc{"updatedAt": now}
+	first := commands.SwapCursor(move, Position{})
+	checkUpdates(t, []update{
+		{name: "advance", command: commands.AdvanceCursor(move, "token", progress.Moved), target: atCursor,
+			changes: moved(doc{"movedPlace": stamp(1), "movedAt": stamp(2)}), misses: []doc{{"_id": "other"}, {"discoveryLockToken": "other"}}},
+		{name: "advance plainly", command: commands.AdvanceCursor(move, "token", discovery.Moved{}), target: atCursor, changes: moved(nil)},
+		{name: "swap", command: swap, target: free, changes: moved(nil), misses: []doc{{"_id": "other"}}},
+		{name: "swap under a lease", command: swap, target: atCursor, changes: refused},
+		{name: "swap from another stamp", command: swap, target: free.with(doc{"cursorSequence": stamp(4)}), changes: refused},
+		{name: "swap from another event", command: swap, target: free.with(doc{"cursorSequenceEventId": "d"}), changes: refused},
+		{name: "first swap", command: first, target: subscribed, changes: moved(nil)},
+		{name: "first swap too late", command: first, target: free, changes: refused},
+	})
+}
+
+func TestRetireFixesTheSuccessorsStart(t *testing.T) {
+	for revision, stored := range map[int64]doc{0: subscribed, 3: subscribed.with(doc{"pauseRevision": int64(3), "actions": bson.A{"earlier"}})} {
+		old := progress
+		old.PauseRevision = revision
+		db := newDatabase(t).insert(commands.Subscriptions, stored.with(doc{"_id": "other"}), stored)
+		reply := db.run(commands.Retire(old, "$new"))
+		got, want := DecodeSubscription(reply.Document), Successor{"$new", old.Cursor, old.LegacyCursor, old.Skipped}
+		if got.ID != "s" || !got.Paused || got.PauseRevision != revision+1 || !reflect.DeepEqual(got.Successor, want) {
+			t.Errorf("got %+v", got)
+		}
+		earlier, _ := stored["actions"].(bson.A)
+		action := bson.D{is("kind", "pause"), is("at", now), is("by", "group $new"), is("reason", "it replaces this group")}
+		if again := db.run(commands.Retire(old, "rival")); again.Document != nil {
+			t.Errorf("a rival that read revision %d retired it again", revision)
+		}
+		db.holds(commands.Subscriptions, stored.with(doc{"_id": "other"}), stored.with(doc{
+			"paused": true, "pauseRevision": revision + 1, "successor": anyValue, "actions": append(earlier, action),
+		}))
+	}
+}
+
+func TestUnfinished(t *testing.T) {
+	retrying, once := Policy{MaxRetries: 1}, Policy{Delivery: AtMostOnce}
+	for _, c := range []struct {
+		policy Policy
+		last   Attempt
+		want   bool
+	}{
+		{retrying, Attempt{}, true}, {retrying, Attempt{Status: Success}, false},
+		{retrying, Attempt{Status: Error, Number: 1}, true}, {retrying, Attempt{Status: Error, Number: 2}, false},
+		{retrying, Attempt{Status: Pending, LockToken: "expired"}, true},
+		{once, Attempt{Status: Pending}, true}, {once, Attempt{Status: Pending, LockToken: "expired"}, false},
+	} {
+		if got := c.policy.Unfinished(c.last); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
