@@ -25,7 +25,7 @@ func (noOverlapChecker) Observe(s *State, event *journal.Event) {
 		if s.excused(byLostClaim, x.Cancelled) || s.excused(byPause, g.Frozen(s, x)) {
 			continue
 		}
-		if s.excused(byFault, g.Store != inRedis && g.wasFaulted(x.Process)) {
+		if s.excused(byFault, g.Store != inRedis && g.wasFaulted(s, x.Process, x.Started)) {
 			continue // its transaction is gone
 		}
 		s.Violate("expected one execution at a time; saw %s start event %s while %s ran it",

@@ -27,7 +27,7 @@ func (storedResultChecker) Observe(s *State, event *journal.Event) {
 		case x == nil:
 		case x.Completed:
 			s.checked()
-		case !s.excused(byPause, g.Paused(s, x)) && s.checkedUnless(byFault, g.wasFaulted(x.Process)):
+		case !s.excused(byPause, g.Paused(s, x)) && s.checkedUnless(byFault, g.wasFaulted(s, x.Process, x.Started)):
 			s.Violate("expected a stored result when event %s succeeded; saw none",
 				h.EventID)
 		}

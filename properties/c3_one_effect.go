@@ -59,7 +59,7 @@ func (g *Guards) window(s *State, earlier, now *Execution) string {
 		return WindowPaused
 	case earlier.Cancelled || now.Cancelled:
 		return WindowTold
-	case !earlier.Completed && g.wasFaulted(earlier.Process):
+	case !earlier.Completed && g.wasFaulted(s, earlier.Process, earlier.Started):
 		return WindowUnstored
 	}
 	return ""

@@ -143,7 +143,7 @@ func closingBounds(t *testing.T) []bound {
 	}, scenarios.Bug{})
 	return []bound{
 		from("I13", "stall", slow, "close promptly", lateEvent.CloseAt, 1),
-		{"I13", "fault", slow, "close promptly", edits{partition(before, 1)}, edits{partition(before, 2)}},
+		from("I13", "fault", slow, "close promptly", lateEvent.CloseAt-2*lease, 1),
 		from("I13", "stall", edited(healthy, left), "after unsubscribing", before, start.Process),
 		{"I13", "freeze", closed, "no new work after Close", edits{thaw(before, start.Process)},
 			around(thaw, before, start.Process)},

@@ -32,11 +32,11 @@ func until(t *testing.T, id, reason string, run *journal.Journal, violation stri
 	return bound{id, reason, run, violation, edits{cause(at)}, edits{cause(at + tick)}}
 }
 
-// inProcess is the bound of a fault that excuses its process from then on.
-func inProcess(t *testing.T, id string, run *journal.Journal, violation string, worker int) bound {
-	at := violationIn(t, run, id, violation).Time
-	return bound{id, "fault", run, violation, edits{partition(at, worker)},
-		edits{partition(at, other(worker)), partition(at+tick, worker)}}
+// duringClaim is the bound of a fault between a lease before a claim and the violation.
+func duringClaim(t *testing.T, id string, run *journal.Journal, violation string, claimed time.Duration, worker int) bound {
+	b, at := from(id, "fault", run, violation, claimed-lease, worker), violationIn(t, run, id, violation).Time
+	b.inside, b.outside = append(b.inside, partition(at, worker)), append(b.outside, partition(at+tick, worker))
+	return b
 }
 
 func claimBounds(t *testing.T) []bound {
@@ -55,13 +55,17 @@ func claimBounds(t *testing.T) []bound {
 	impatient := edited(recorded(t, scenarios.Workload{
 		Guard: scenarios.Postgres, PublishAt: time.Second, Topics: []scenarios.TopicLoad{{Do: scenarios.Work{FailFirst: 1}}},
 	}, scenarios.Bug{}), without(journal.ExecutionStarted))
-	ofPostgres := func(kind faults.Kind) edit { return fault(1, tick, faults.Fault{Kind: kind, Point: "postgres.claim"}) }
+	started := eventsOf(t, impatient, journal.HandlerStarted)[0].Time
+	ofPostgres := func(kind faults.Kind, at time.Duration) edit {
+		return fault(1, at, faults.Fault{Kind: kind, Point: "postgres.claim"})
+	}
 	return []bound{
 		{"U4", "fault", mutantRun(t, "lease-and-a-half"), "abandoned claim to expire",
 			edits{redisFailover(tick, time.Second)}, edits{redisLoss(tick)}},
 		from("U4", "stall", kept, "late claim", late.Time-lease, late.Process),
-		inProcess(t, "U4", kept, "late claim", late.Process),
-		{"U7", "fault", impatient, "wait for its claim", edits{ofPostgres(faults.Refuse)}, edits{ofPostgres(faults.LoseCall)}},
+		duringClaim(t, "U4", kept, "late claim", late.Time, late.Process),
+		{"U7", "fault", impatient, "wait for its claim", edits{ofPostgres(faults.Refuse, started)},
+			edits{ofPostgres(faults.LoseCall, started), ofPostgres(faults.Refuse, started-tick)}},
 	}
 }
 
@@ -89,7 +93,7 @@ func overlapBounds(t *testing.T) []bound {
 		paused,
 		until(t, "C-I", "data loss", run, "one execution at a time", redisLoss),
 		until(t, "C-I", "lost claim", run, "one execution at a time", cancelled),
-		inProcess(t, "C-I", edited(inPostgres, copied(second, second.Time+time.Second)), "one execution at a time", owner),
+		duringClaim(t, "C-I", edited(inPostgres, copied(second, second.Time+time.Second)), "one execution at a time", second.Time, owner),
 	}
 }
 
@@ -102,7 +106,7 @@ func effectBounds(t *testing.T) []bound {
 	return []bound{
 		until(t, "C-II", "data loss", unstored, "a stored result", redisLoss),
 		from("C-II", "pause", unstored, "a stored result", first.Time-lease, first.Process),
-		inProcess(t, "C-II", unstored, "a stored result", first.Process),
+		duringClaim(t, "C-II", unstored, "a stored result", first.Time, first.Process),
 		window,
 		until(t, "D1", "data loss", mutantRun(t, "commit-unread"), "saw none", postgresLoss),
 		until(t, "D2", "data loss", mutantRun(t, "claim-unread-alone"), "at most one effect", postgresLoss),

@@ -66,9 +66,9 @@ type Guards struct {
 	requests map[int]*guardClaim   // by task
 	gaveUp   map[int]time.Duration // by task: when its claim failed without a reply
 	clockSet bool                  // Redis's clock was changed
-	// Processes whose COMPLETE or transaction was hit by a fault.
-	faulted      map[int]bool
-	disconnected bool                  // PostgreSQL failed over, which drops every connection
+
+	faultedUntil map[int]time.Duration // until when a fault kept a process, or any, from the store
+	refusedUntil time.Duration         // until when the store refused commands, or zero
 	pausedUntil  map[int]time.Duration // until when a process, or one of its calls, was paused
 	frozenUntil  map[int]time.Duration // until when a process was frozen
 	ofHandler    map[int]*Execution    // the last execution of each task
@@ -133,7 +133,7 @@ func newGuards(store string) *Guards {
 	return &Guards{
 		Store:   store,
 		records: map[string]Claim{}, owners: map[string]*owner{}, requests: map[int]*guardClaim{},
-		faulted: map[int]bool{}, gaveUp: map[int]time.Duration{},
+		faultedUntil: map[int]time.Duration{}, gaveUp: map[int]time.Duration{},
 		pausedUntil: map[int]time.Duration{}, frozenUntil: map[int]time.Duration{}, ofHandler: map[int]*Execution{},
 	}
 }
@@ -155,7 +155,7 @@ func (s *State) applyToGuards(event *journal.Event) {
 	case journal.ExecutionCancelled:
 		// Losing the engine's lease does not affect the claim.
 		if x := g.running(event); x != nil {
-			x.Cancelled = causeClaimLost.in(event.Data.(*journal.Attempt).Error) || g.wasFaulted(x.Process)
+			x.Cancelled = causeClaimLost.in(event.Data.(*journal.Attempt).Error) || g.wasFaulted(s, x.Process, x.Started)
 		}
 	case journal.EffectPerformed:
 		if x := g.running(event); x != nil {
@@ -297,25 +297,38 @@ func (g *Guards) faultInjected(event *journal.Event, fault *journal.Fault) {
 	case faults.RedisFailover:
 		g.DataLost, g.clockSet = true, g.clockSet || fault.Span != 0
 	case faults.PostgresFailover:
-		g.disconnected = true
+		g.cutOff(anyProcess, event.Time) // it drops every connection
 	case faults.Partition:
-		g.faulted[event.Process] = true
+		g.cutOff(event.Process, event.Time+fault.Span)
 	case faults.Refuse, faults.Conflict, faults.LoseCall, faults.LoseReply:
 		switch ofStore := strings.HasPrefix(fault.Point, "redis.") || strings.HasPrefix(fault.Point, "postgres.") ||
 			fault.Point == protocol.Effect; {
 		case ofStore && fault.Kind == faults.Refuse:
-			g.faulted[anyProcess] = true // the server refuses every process
+			g.cutOff(anyProcess, event.Time+fault.Span) // the server refuses every process
+			g.refusedUntil = max(g.refusedUntil, event.Time+fault.Span)
 		case ofStore:
-			g.faulted[event.Process] = true
+			g.cutOff(event.Process, event.Time)
 		}
 	}
 }
 
-// anyProcess stands for all processes in Guards.faulted.
+// anyProcess stands for all processes in Guards.faultedUntil.
 const anyProcess = -1
 
-func (g *Guards) wasFaulted(process int) bool {
-	return g.faulted[process] || g.faulted[anyProcess] || g.disconnected
+func (g *Guards) cutOff(process int, until time.Duration) {
+	if before, known := g.faultedUntil[process]; !known || until > before {
+		g.faultedUntil[process] = until
+	}
+}
+
+// wasFaulted reports whether a fault has kept the process from the store since it requested a claim
+// that it had at the given time.
+func (g *Guards) wasFaulted(s *State, process int, claimed time.Duration) bool {
+	since := s.earliest(claimed) - max(g.Lease, s.longestLease()) - s.reconnectDelay()
+	return slices.ContainsFunc([]int{process, anyProcess}, func(p int) bool {
+		until, faulted := g.faultedUntil[p]
+		return faulted && until >= since
+	})
 }
 
 // Paused reports whether the execution or one of its calls was paused, or its process stalled.

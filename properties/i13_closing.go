@@ -103,7 +103,7 @@ func (d *closingChecker) checkTime(s *State, event *journal.Event) {
 	problem, request, name := event.Data.(*journal.Problem).Error, d.requests[event.Process], s.Journal.ProcessName(event.Process)
 	took := event.Time - request.since
 	slow := s.excused(byStall, s.stalledSince(event.Process, request.since)) ||
-		!s.checkedUnless(byFault, s.Faulted(event.Process))
+		!s.checkedUnless(byFault, s.faultedSince(event.Process, request.since-2*s.longestLease()))
 	switch {
 	case problem == "" && request.timeout > 0 && took > request.timeout && !slow:
 		s.Violate("expected %s to close within %v; saw it take %v", name, request.timeout, took)

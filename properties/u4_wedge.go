@@ -39,8 +39,9 @@ const releaseSlack = 2 * time.Second
 // releaseImpeded reports whether a fault may have kept the process from releasing a claim that it
 // requested at the given time.
 func (g *Guards) releaseImpeded(s *State, process int, requested time.Duration) bool {
+	until, paused := g.pausedUntil[process]
 	return s.excused(byStall, s.stalledSince(process, requested-g.Lease)) ||
-		s.excused(byFault, g.pausedUntil[process] > 0 || g.wasFaulted(process))
+		s.excused(byFault, paused && until >= requested-g.Lease || g.wasFaulted(s, process, requested))
 }
 
 func (noWedgeChecker) Finish(*State) {}

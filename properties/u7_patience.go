@@ -22,7 +22,7 @@ func (patienceChecker) Observe(s *State, event *journal.Event) {
 	if h == nil || h.Error == "" || h.Cancelled || g.OfHandler(event.Task, h.Started) != nil {
 		return
 	}
-	if s.excused(byFault, g.Store == inPostgres && g.faulted[anyProcess]) {
+	if s.excused(byFault, g.Store == inPostgres && g.refusedUntil > 0 && g.refusedUntil >= s.earliest(h.Started)) {
 		return // a refusal by PostgreSQL is not transient
 	}
 	s.Violate("expected attempt %d of event %s to wait for its claim; saw it fail: %s",
