@@ -275,18 +275,29 @@ func (b *Bench) basesReaching(point string) ([]string, error) {
 	return b.visits[point], nil
 }
 
-// When a run that never finishes its work is closed. Healthy runs end earlier.
+// When a run that never finishes its work is closed, not counting its handlers' time. Healthy runs
+// end earlier.
 const (
 	closeAt       = 20 * time.Minute
 	closeRandomAt = 3 * time.Hour
 )
 
+// handlerTime is how long the handlers of a group take, one after the other.
+func handlerTime(w scenarios.Workload) (sum time.Duration) {
+	for _, topic := range w.Topics {
+		calls := max(1, w.Publishers) * topic.Events * (topic.Do.Publish + 1) * (topic.Do.FailFirst + 1)
+		sum += time.Duration(calls) * max(topic.Do.Time, topic.Do.Later)
+	}
+	return sum
+}
+
 func runTrial(t Trial, workload scenarios.Workload, plan faults.Plan, seed uint64) (*Verdict, error) {
 	if workload.CloseAt == 0 {
 		workload.CloseAt = closeAt
-		if t.Drawn > 0 || t.Regression != "" { // most regressions were random runs
+		if t.Drawn > 0 {
 			workload.CloseAt = closeRandomAt
 		}
+		workload.CloseAt += 2 * handlerTime(workload)
 	}
 	run, err := workload.Run(plan, seed, scenarios.Bug{})
 	if err != nil {
