@@ -19,7 +19,8 @@ import (
 
 // Serve adds an external HTTP service under a host name, such as a payment provider. It belongs to
 // no process, so it survives crashes. It handles one request at a time, and the handler may sleep.
-// Processes reach it with [Process.HTTPClient].
+// Processes reach it with any http.Client, or without the deterministic runtime with
+// [Process.HTTPClient].
 func (w *World) Serve(host string, handler http.Handler) {
 	if host == "" || handler == nil {
 		panic(fmt.Sprintf("simtest: World.Serve: host %q, handler is nil: %t; allowed: a name, and a handler", host, handler == nil))

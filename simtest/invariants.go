@@ -218,10 +218,14 @@ func (w *World) NoLostUpdate(invariant string, stored func() int64) *Sum {
 	s := &Sum{}
 	w.requireReport(invariant, "Add", "around each update", func() bool { return s.reported })
 	w.Finally(invariant, func() error {
-		if total := stored(); total < s.low || total > s.high {
+		switch total := stored(); {
+		case total >= s.low && total <= s.high:
+			return nil
+		case s.low == s.high:
+			return fmt.Errorf("%d is stored; after what was acknowledged it must be %d", total, s.low)
+		default:
 			return fmt.Errorf("%d is stored; after what was tried and acknowledged it must be from %d to %d", total, s.low, s.high)
 		}
-		return nil
 	})
 	return s
 }

@@ -125,8 +125,8 @@ func logIfStale(t testing.TB, path string, report *Report) {
 	t.Cleanup(func() {
 		t.Helper()
 		if used, _ := plansInUse.LoadAndDelete(key); used == false {
-			t.Logf("%s has no use any more: delete or edit it. This fault is never injected: %s",
-				path, report.NotTriggered[0])
+			t.Logf("%s has no use any more: its fault is never injected, as after a fix that replaces the call. "+
+				"The search covers the new code, so delete the plan, or edit its line: %s", path, report.NotTriggered[0])
 		}
 	})
 }

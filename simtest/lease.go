@@ -228,7 +228,7 @@ func (w *World) extendLimit() time.Duration {
 }
 
 // limitHint returns a remark for a violation that a longer run might have avoided: the run reached
-// its limit, and either a lease had not expired or there was no fault.
+// its limit, and a lease had not expired, Until did not hold, or there was no fault.
 func (w *World) limitHint() string {
 	if w.Now() < w.limit() {
 		return ""
@@ -248,7 +248,10 @@ func (w *World) limitHint() string {
 			}
 		}
 	}
-	if len(w.faults) == 0 {
+	switch {
+	case w.until != nil && !w.finished:
+		return hint + ", since the condition of World.Until never held"
+	case len(w.faults) == 0:
 		return hint
 	}
 	return ""

@@ -8,6 +8,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/faultspec"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -88,8 +89,9 @@ type userView struct {
 }
 
 type relayed struct {
-	prompt bool
-	result string
+	prompt  bool
+	result  string
+	stalled time.Duration
 }
 
 func newUserView(j *journal.Journal) *userView {
@@ -159,6 +161,9 @@ func (s *userView) sentence(event *journal.Event) string {
 		}
 		return s.served(event.Task, command.result)
 	case *journal.Fault:
+		if command := s.relayed[event.Task]; command != nil && data.Kind == faults.Stall {
+			command.stalled += data.Span
+		}
 		return "✗ FAULT: " + Fault(data.Fault, true)
 	case *journal.Pause:
 		return "" // the fault's line says it
@@ -219,6 +224,9 @@ func (s *userView) result(task int, reply *journal.Reply) string {
 	switch number := s.number[task]; {
 	case reply.Error != "":
 		return shorten(reply.Error, 80)
+	case s.relayed[task] != nil && s.relayed[task].stalled >= time.Second:
+		// A client can read a reply at its deadline, and discard it.
+		return fmt.Sprintf("%s, %v late: the client may have timed out", s.relayed[task].result, s.relayed[task].stalled)
 	case s.relayed[task] != nil:
 		return s.relayed[task].result
 	case faultspec.BackendOf(reply.Point) == faultspec.Network:

@@ -102,6 +102,8 @@ var redisScripts = []script[*redis.Client]{
 		"00s a: LOADING; 01s b: <nil>; 30s b: <nil>"},
 	{"refusal in a transaction", "fault refuse process=a point=redis.decr position=before span=20s", all(transaction),
 		"02s a: false [<nil> <nil>]"},
+	{"refusal at the start of a transaction", "fault refuse process=a point=redis.multi position=before span=1s",
+		all(commands("?multi", "?incr n", "?exec", "?incr n")), "00s a: OK; 00s a: LOADING; 00s a: EXECABORT; 00s a: 1"},
 	{"failover", "fault redis-failover process=a point=redis.ping position=after count=2",
 		all(commands("set k 1 ex 10", "2s", "set k 2", "set new 1", "set k 3 nx", "ping", "?mget k new", "9s", "?get k")),
 		"02s a: [1 <nil>]; 11s a: <nil>"},
@@ -191,4 +193,23 @@ func TestFaultsOutlastALeaseThatAScriptSets(t *testing.T) {
 			return client.Eval(ctx, "return redis.call('set', KEYS[1], 1, 'ex', 120)", all("lock")).Err()
 		}
 	})
+}
+
+func TestAFailureExplainsALateReplyAndAnUnfinishedRun(t *testing.T) {
+	twins.NeedRuntime(t)
+	const plan = "fault stall process=a point=redis.incr position=before span=2s"
+	report, err := simtest.Explore(simtest.Options{Plan: plan}, func(w *simtest.World) {
+		server := simredis.New(w, simredis.Options{})
+		sum := w.NoLostUpdate("it counts once", func() int64 { return 0 })
+		w.Go("a", func(ctx context.Context, p *simtest.Process) error {
+			client := redis.NewClient(&redis.Options{Addr: server.Addr()})
+			defer p.Wait(ctx)
+			return sum.Add(p, 1, func() error { return client.Incr(ctx, "n").Err() })
+		})
+		w.Until(func() bool { return false })
+	})
+	if err != nil || len(report.Failures) == 0 {
+		t.Fatal(report, err)
+	}
+	contains(t, simtest.Describe(&report.Failures[0]), "it must be 1.", "World.Until never held", "INCR n → 1, 2s late")
 }

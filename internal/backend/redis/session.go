@@ -21,6 +21,7 @@ type session struct {
 	repeats bool     // it is a scan whose page is to come again
 	db      int
 	inMulti bool
+	loading bool // a refusal at MULTI lasts for the whole transaction
 }
 
 func (c *session) Parse(data []byte) (backend.Request, int, error) {
@@ -43,7 +44,7 @@ func (c *session) run(command []string, refused bool) {
 		}
 	}
 	switch c.command = command; {
-	case refused:
+	case refused, c.loading && command[0] != "DISCARD":
 		c.refuse()
 	case resp.ScanCursor(command) > 0:
 		c.scan()
@@ -60,10 +61,8 @@ func (c *session) refuse() {
 		c.conn.Do("DISCARD")
 		reply = resp.Errorf("EXECABORT Transaction discarded because of: " + loading)
 	case name == "MULTI":
-		// Redis accepts MULTI while loading. Refusing it would run the following commands one by
-		// one.
-		reply = c.conn.Do(name)
-		c.conn.Do("GET")
+		// Redis accepts MULTI while loading, and refuses what follows.
+		reply, c.loading = c.conn.Do(name), true
 	case c.inMulti:
 		c.conn.Do("GET") // a malformed command makes EXEC fail, as a refused one does
 	}
@@ -102,6 +101,7 @@ func (c *session) track(reply resp.Value) {
 			c.db, _ = strconv.Atoi(c.command[1]) // the server has accepted it
 		}
 	}
+	c.loading = c.loading && c.inMulti
 }
 
 // explainExpiry shows when the command's key expires. The search infers lease durations from this.
