@@ -67,7 +67,7 @@ func TestOld(t *testing.T)   { t.Log("testdata/simtest/TestOld/1.txt has no use 
 	}
 	for _, want := range []string{
 		"TestBad/one: x_test.go:6: two holders", "reproduce simrun test example -run '^TestBad$/^one$'",
-		"injection points were reached", "tests      2 of 7 tests passed, 3 SKIPPED, 2 FAILED",
+		"injection points were reached", "tests      2 of 6 tests passed, 2 SKIPPED, outdated plans: 1, 2 FAILED",
 		"after 1 of 9 single faults", "TestOld/1.txt has no use", "GATE FAILED",
 	} {
 		if !strings.Contains(out, want) {

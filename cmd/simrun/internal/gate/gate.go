@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -123,10 +124,12 @@ func printStage(out io.Writer, name string, results []reports.Result, took time.
 
 // count summarizes the results. A test result covers a package, so its checks are counted instead.
 func count(tests bool, results []reports.Result) string {
-	all, failed, skipped, runs := 0, 0, 0, 0
+	all, failed, skipped, outdated, runs := 0, 0, 0, 0, 0
 	for i := range results {
 		runs += results[i].Runs
 		switch {
+		case strings.HasSuffix(results[i].Name, outdatedPlan):
+			outdated++
 		case results[i].Skipped != "" && !fails(results[i]):
 			skipped++
 			all++
@@ -149,6 +152,9 @@ func count(tests bool, results []reports.Result) string {
 	line := fmt.Sprintf("%d of %d%s passed", all-failed-skipped, all, what)
 	if skipped > 0 {
 		line += fmt.Sprintf(", %d SKIPPED", skipped)
+	}
+	if outdated > 0 {
+		line += fmt.Sprintf(", outdated plans: %d", outdated)
 	}
 	if failed > 0 {
 		line += fmt.Sprintf(", %d FAILED", failed)

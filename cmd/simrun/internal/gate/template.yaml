@@ -30,5 +30,5 @@ tests:
 # Fail on anything incomplete or skipped, such as a search that ran out of budget.
 strict: false
 
-# HTML (index.html), JUnit, SARIF, Markdown, JSON and CSV.
+# HTML (index.html), JUnit, SARIF, Markdown, JSON and CSV. Add the folder to .gitignore.
 report: fencepost-report

@@ -172,7 +172,7 @@ func (t *testResults) add(event testEvent) {
 	}
 	for _, stale := range stalePlan.FindAllString(output, -1) {
 		t.results = append(t.results,
-			reports.Result{Kind: "go test", Name: key + " (kept plan)", Skipped: stale})
+			reports.Result{Kind: "go test", Name: key + outdatedPlan, Skipped: stale})
 	}
 	if why := incomplete(output); why != "" && event.Action == "pass" {
 		t.results = append(t.results, reports.Result{Kind: "go test", Name: strings.TrimSpace(key), Skipped: why})
@@ -196,6 +196,9 @@ func (t *testResults) packageFailure(event testEvent) (text string, topLevel []s
 
 // stalePlan finds a kept plan whose fault is no longer injected. The search still ran.
 var stalePlan = regexp.MustCompile(`\S+ has no use any more: [^\n]*`)
+
+// outdatedPlan ends the name of its result, which is no test.
+const outdatedPlan = " (kept plan)"
 
 // replayLine captures the flags that replay a simtest failure.
 var replayLine = regexp.MustCompile(`(?m)^\s*reproduce .*?( -simtest\.seed=.*)$`)
