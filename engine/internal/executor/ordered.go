@@ -71,15 +71,13 @@ func (e *Executor) mustYield(x *execution) bool {
 	// Short handlers send no heartbeats, so nothing renews the lease. Require half a lock timeout,
 	// which leaves time for the next handler's first heartbeat.
 	fresh := e.Now()+e.LockTimeout/2 < x.order.Deadline
-	return e.othersStarve(x.topic) || !fresh || !x.topic.Hints.HasMore
+	return e.othersStarve() || !fresh || !x.topic.Hints.HasMore
 }
 
 // othersStarve reports whether work may be waiting in a topic that has no worker. An ordered topic
 // can use only one worker, so it does not yield to topics that already have one.
-func (e *Executor) othersStarve(topic *subscription.Topic) bool {
-	starves := func(other *subscription.Topic) bool {
-		return other != topic && other.Subscribed && e.priority(other) == unserved
-	}
+func (e *Executor) othersStarve() bool {
+	starves := func(other *subscription.Topic) bool { return other.Subscribed && e.priority(other) == unserved }
 	return e.hints.HasOffers() || e.hints.HasTickets() && slices.ContainsFunc(e.topics.Topics, starves)
 }
 

@@ -205,6 +205,13 @@ func TestQueriesOfAttempts(t *testing.T) {
 	})
 }
 
+func TestOneRunningAttemptIsEnough(t *testing.T) {
+	db := newDatabase(t).insert(commands.History, running, running.with(doc{"_id": "b"}))
+	if got := db.run(commands.RunningAttempts("topic")).Documents; len(got) != 1 {
+		t.Errorf("found %v", got)
+	}
+}
+
 func TestJoins(t *testing.T) {
 	db := newDatabase(t).insert(commands.Events, doc{"_id": "e"}, doc{"_id": "other"})
 	db.insert(commands.Deliveries, doc{"_id": "d", "eventId": "e"}, doc{"_id": "other", "eventId": "other"})

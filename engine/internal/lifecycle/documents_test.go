@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"math"
 	"reflect"
 	"testing"
 	"time"
@@ -87,6 +88,39 @@ func TestBackoffIsExponentialAndBounded(t *testing.T) {
 	} {
 		if got := c.policy.backoff(c.attempt); got != c.want {
 			t.Errorf("%v, after attempt %d: got %v, want %v", c.policy, c.attempt, got, c.want)
+		}
+	}
+}
+
+func TestWhatEndsADeliveryWithoutARetry(t *testing.T) {
+	for _, c := range []struct {
+		policy Policy
+		failed Attempt
+	}{
+		{Policy{MaxRetries: 1, Delivery: AtMostOnce}, Attempt{Number: 1}},
+		{Policy{MaxRetries: 1}, Attempt{Number: 1, ErrorCode: CodeEventExpired}},
+		{Policy{MaxRetries: 1}, Attempt{Number: 1, Error: bson.D{is("permanent", true)}}},
+		{Policy{MaxRetries: 1}, Attempt{Number: 2}},
+	} {
+		if delay, retry := c.policy.RetryAfter(c.failed, time.Second); retry || delay != 0 {
+			t.Errorf("%+v: a retry after %v", c, delay)
+		}
+	}
+}
+
+// The last two would take years if every retry were added up.
+func TestRetriesOutlast(t *testing.T) {
+	doubling := Policy{MaxRetries: 3, RetryDelay: 1, Multiplier: 2}
+	for _, c := range []struct {
+		policy Policy
+		limit  time.Duration
+		want   bool
+	}{
+		{doubling, 7 * time.Millisecond, false}, {doubling, 7*time.Millisecond - 1, true}, {doubling, 3 * time.Millisecond, true},
+		{Policy{MaxRetries: math.MaxInt64}, 0, false}, {Policy{MaxRetries: math.MaxInt64, RetryDelay: 1, Multiplier: 1}, time.Second, true},
+	} {
+		if got := c.policy.RetriesOutlast(c.limit); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
 		}
 	}
 }

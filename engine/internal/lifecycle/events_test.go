@@ -131,6 +131,12 @@ func TestPollJoinsThreeQueries(t *testing.T) {
 	}
 }
 
+func TestPollOfAPausedTopicAlone(t *testing.T) {
+	if _, _, paused := (Scan{}).DecodePoll([]bson.D{{is("topic", "topic"), is("paused", true)}}); len(paused) != 1 {
+		t.Errorf("paused: %v", paused)
+	}
+}
+
 // Without this time, a router could answer from a deposed primary.
 func TestReadsAfterAWriteCarryItsTime(t *testing.T) {
 	for _, c := range []store.Command{

@@ -46,6 +46,7 @@ func sample(t reflect.Type, name string) reflect.Value {
 // write is one statement of a transition.
 type write struct {
 	transition, collection string
+	ordered                bool // it is part of a batch that stops at an error
 	store.Statement
 }
 
@@ -62,11 +63,12 @@ func writes() (all []write) {
 			if !ok || !c.Kind.Writes() {
 				continue
 			}
+			ordered := c.Statements != nil && !c.Unordered
 			if c.Statements == nil {
 				c.Statements = []store.Statement{{Filter: c.Filter, Update: c.Update, Pipeline: c.Pipeline, Upsert: c.Upsert}}
 			}
 			for _, statement := range c.Statements {
-				all = append(all, write{name, c.Collection, statement})
+				all = append(all, write{name, c.Collection, ordered, statement})
 			}
 		}
 	}
@@ -134,6 +136,15 @@ func TestLeasedAttemptChangesOnlyByItsHolderOrAfterExpiry(t *testing.T) {
 	want := []string{"EndLeftover", "Fail", "HandOff", "Heartbeat", "Reap", "Release", "ReleaseBatch", "Snooze", "Succeed", "SucceedBatch"}
 	if !slices.Equal(checked, want) {
 		t.Errorf("checked %v, want %v", checked, want)
+	}
+}
+
+// One statement that fails must not hold up the others.
+func TestOnlyAHandOffIsAnOrderedBatch(t *testing.T) {
+	for _, w := range writes() {
+		if w.ordered && w.transition != "HandOff" && w.transition != "ExpireLeftover" { // which has one statement
+			t.Errorf("%s stops at its first error", w.transition)
+		}
 	}
 }
 
