@@ -73,6 +73,24 @@ type rig struct {
 	events  int
 }
 
+// patientHost yields until every other task has run, whatever Go's scheduler does.
+type patientHost struct {
+	host.Host
+	yielding chan bool
+}
+
+func (h patientHost) Sleep(ctx context.Context, d time.Duration) error {
+	if d > 0 {
+		return h.Host.Sleep(ctx, d)
+	}
+	h.GiveWay(func() {
+		h.yielding <- true
+		synctest.Wait()
+		<-h.yielding
+	})
+	return context.Cause(ctx)
+}
+
 const unordered, ordered = true, false
 
 // with runs a subtest that holds the turn of a new process with one topic.
@@ -81,7 +99,7 @@ func with(t *testing.T, name string, unordered bool, test func(r *rig)) {
 		synctest.Test(t, func(t *testing.T) {
 			h := host.New(host.Options{})
 			h.Enter(func() {
-				r := newRig(t, h)
+				r := newRig(t, patientHost{h, make(chan bool, 1)})
 				defer func() {
 					r.BeginClosing()
 					r.hints.Interrupt()
