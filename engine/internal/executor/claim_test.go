@@ -8,6 +8,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
 	"github.com/fencepost-sim/fencepost/engine/internal/wakeup"
 	"github.com/fencepost-sim/fencepost/engine/store"
@@ -143,7 +144,19 @@ func TestCandidatesAreBufferedForAWhile(t *testing.T) {
 	with(t, "one for two", unordered, func(r *rig) {
 		r.backlog(r.topic, 1)
 		r.claimsTogether(2, 1)
+		equal(r, "contended", r.stateOf(r.topic).claims.contended, false)
 	})
+	for name, c := range map[string]struct {
+		fault    fault
+		buffered int
+	}{"a scan does not replace a refill": {noFault, 2}, "nor does a failed one": {lostRequest, 1}} {
+		with(t, name, unordered, func(r *rig) {
+			q := &r.stateOf(r.topic).claims
+			r.inject(protocol.AttemptScan, c.fault.after(func() { q.candidates = make([]lifecycle.Attempt, c.buffered) }))
+			_ = r.scanCandidates(r.topic, q, 2)
+			equal(r, "buffered", len(q.candidates), c.buffered)
+		})
+	}
 }
 
 func TestLostRaces(t *testing.T) {

@@ -68,8 +68,8 @@ func TestSuccessesShareCommands(t *testing.T) {
 }
 
 func TestAfterAFailedBatchEachLearnsItsOutcome(t *testing.T) {
-	with(t, "lost reply", unordered, func(r *rig) {
-		r.inject(protocol.AttemptSucceed, lostReply)
+	with(t, "unconfirmed", unordered, func(r *rig) {
+		r.inject(protocol.AttemptSucceed, unconfirmed)
 		for i, err := range r.succeedTogether(2, busy) {
 			r.fails(err, nil, "")
 			equal(r, "delivery", r.status(i+1), lifecycle.Success)

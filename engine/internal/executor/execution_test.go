@@ -17,7 +17,9 @@ func TestStackOfANestedPanicIsThatOfTheHandler(t *testing.T) {
 		defer func() { panic("and again") }()
 		panic("once")
 	})
-	if frame, more, _ := strings.Cut(failure.Stack, "\n"); !strings.Contains(frame, "executor/execution_test.go:") || more != "" {
+	// Mutation testing adds frames of this package.
+	frame, more, _ := strings.Cut(failure.Stack, "\n")
+	if !strings.Contains(frame, "executor/execution_test.go:") || strings.Count(more, "\n") != strings.Count(more, "executor/failure.go:") {
 		t.Errorf("got %q", failure.Stack)
 	}
 }

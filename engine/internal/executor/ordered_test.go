@@ -154,9 +154,14 @@ func TestPrefetching(t *testing.T) {
 			filled + "succeed head claim release attempts end", nil},
 		{"an attempt is taken", 5, 2, func(r *rig) { r.inject(protocol.OrderClaim, noFault, noFault, noMatch, noMatch) },
 			filled + "head claim release attempts", nil},
+		{"a lost claim starts over", 5, 5, func(r *rig) { r.inject(protocol.OrderClaim, noFault, noFault, noMatch) },
+			filled + plainly + plainly + plainly + "window4 head release", nil},
+		{"a retry is not prefetched", 6, 6, func(r *rig) {
+			r.set(r.Commands.History, id(3), bson.E{Key: "attempt", Value: 2})
+		}, warmUp + "window4 window4 read " + plainly + "window6 window6 read claim handoff handoff succeed window12 head release", nil},
 		{"the claim fails", 5, 2, func(r *rig) { r.inject(protocol.OrderClaim, noFault, noFault, lostReply) },
 			filled + "release release", errNetwork},
-		{"the first query fails", 5, 2, func(r *rig) { r.inject(protocol.OrderHead, noFault, noFault, lostRequest) },
+		{"the first query fails", 5, 2, func(r *rig) { r.inject(protocol.OrderHead, noFault, noFault, unconfirmed) },
 			warmUp + "window4 release", errNetwork},
 		{"the second query fails", 5, 2, func(r *rig) { r.inject(protocol.OrderHead, noFault, noFault, noFault, lostRequest) },
 			warmUp + "window4 window4 release", errNetwork},

@@ -53,6 +53,12 @@ func lostReply(apply func() (store.Reply, error)) (store.Reply, error) {
 	return store.Reply{}, errNetwork
 }
 
+// unconfirmed is a reply with an error, as when the write concern is not met.
+func unconfirmed(apply func() (store.Reply, error)) (store.Reply, error) {
+	reply, _ := apply()
+	return reply, errNetwork
+}
+
 func after(first func()) fault { return fault(noFault).after(first) }
 
 func (f fault) after(first func()) fault {

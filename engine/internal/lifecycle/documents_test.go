@@ -117,6 +117,7 @@ func TestRetriesOutlast(t *testing.T) {
 		want   bool
 	}{
 		{doubling, 7 * time.Millisecond, false}, {doubling, 7*time.Millisecond - 1, true}, {doubling, 3 * time.Millisecond, true},
+		{Policy{MaxRetries: 1, RetryDelay: 4, Multiplier: 2}, 4 * time.Millisecond, false},
 		{Policy{MaxRetries: math.MaxInt64}, 0, false}, {Policy{MaxRetries: math.MaxInt64, RetryDelay: 1, Multiplier: 1}, time.Second, true},
 	} {
 		if got := c.policy.RetriesOutlast(c.limit); got != c.want {

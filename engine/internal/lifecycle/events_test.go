@@ -137,6 +137,19 @@ func TestPollOfAPausedTopicAlone(t *testing.T) {
 	}
 }
 
+func TestTheChangeStreamOmitsTheData(t *testing.T) {
+	watch := commands.WatchEvents(time.Second, nil)
+	change := doc{"_id": "token", "operationType": "insert", "documentKey": "key", "clusterTime": stamp(5), "fullDocument": stamped.ordered()}
+	db := newDatabase(t).insert("changes", change, change.with(doc{"_id": "other", "operationType": "update"}))
+	got := db.run(store.Command{Kind: store.Aggregate, Collection: "changes", Pipeline: watch.Pipeline}).Documents
+	if want := change.with(doc{"fullDocument": stamped.with(doc{"data": nil}).ordered()}); len(got) != 1 || !want.equals(got[0]) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if watch.MaxAwait != time.Second {
+		t.Errorf("a getMore waits for %v", watch.MaxAwait)
+	}
+}
+
 // Without this time, a router could answer from a deposed primary.
 func TestReadsAfterAWriteCarryItsTime(t *testing.T) {
 	for _, c := range []store.Command{
