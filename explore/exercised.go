@@ -6,13 +6,27 @@ import (
 	"github.com/fencepost-sim/fencepost/properties"
 )
 
-// Exercised counts runs by invariant ID. An invariant that no run had a case for has no entry.
+// Exercised counts runs by invariant ID. A missing entry means none.
 type Exercised map[string]RunCount
 
 // RunCount is in how many runs an invariant judged a case, and in how many it excused one.
 type RunCount struct {
 	Exercised int `json:"exercised"`
 	Excused   int `json:"excused"`
+}
+
+// Plus returns the sum of two counts.
+func (c RunCount) Plus(other RunCount) RunCount {
+	return RunCount{c.Exercised + other.Exercised, c.Excused + other.Excused}
+}
+
+// Exercised has an entry for each invariant that applies to the run, also if it had no case.
+func (o *Outcome) Exercised() Exercised {
+	all := make(Exercised, len(o.cases))
+	for id, count := range o.cases {
+		all[id] = RunCount{min(1, count.Checked), min(1, count.Excused)}
+	}
+	return all
 }
 
 // caseCounts holds the cases of one run, or of a part of it, by invariant ID.
@@ -57,5 +71,5 @@ func (e *Exercised) add(id string, runs RunCount) {
 	if *e == nil {
 		*e = Exercised{}
 	}
-	(*e)[id] = RunCount{(*e)[id].Exercised + runs.Exercised, (*e)[id].Excused + runs.Excused}
+	(*e)[id] = (*e)[id].Plus(runs)
 }

@@ -2,6 +2,7 @@ package reports
 
 import (
 	"encoding/csv"
+	"io"
 	"strings"
 	"testing"
 
@@ -42,5 +43,31 @@ func TestJUnitAndCSVShowWhatWasNotChecked(t *testing.T) {
 		if err != nil || rows[0][11] != "exercise" || rows[1][11] != c.exercise {
 			t.Errorf("CSV: %q, %v; want %q", rows, err, c.exercise)
 		}
+	}
+}
+
+func TestMergedResultsAndSummariesShowWhatWasNotChecked(t *testing.T) {
+	round := func(fencing, retries properties.Count) Result {
+		return Result{Runs: 1, Checks: []Check{
+			{Name: "recovery in time"},
+			{ID: "I3", Name: "fencing", Exercise: new(properties.Verdict{Count: fencing}.Exercise())},
+			{ID: "I6", Name: "numbering", Exercise: new(properties.Verdict{Count: retries}.Exercise())},
+		}}
+	}
+	var all Result
+	all.Add(round(properties.Count{Checked: 5}, properties.Count{}))
+	all.Add(round(properties.Count{}, properties.Count{Excused: 2}))
+	all.Count(explore.Exercised{"I3": {Exercised: 1}})
+	if c := all.Checks; c[0].Runs != nil || *c[1].Runs != (explore.RunCount{Exercised: 2}) || *c[2].Runs != (explore.RunCount{Excused: 1}) {
+		t.Errorf("got %v, %v and %v", c[0].Runs, c[1].Runs, c[2].Runs)
+	}
+	for _, write := range []func(io.Writer, []Result) error{writeMarkdown, writeOverview} {
+		var out strings.Builder
+		if err := write(&out, []Result{all}); err != nil || !strings.Contains(out.String(), "Not exercised, or always excused: I6.") {
+			t.Errorf("%v\n%s", err, out.String())
+		}
+	}
+	if got := Unchecked(all, round(properties.Count{}, properties.Count{Checked: 1})); got != "" {
+		t.Errorf("another result has checked it: %s", got)
 	}
 }

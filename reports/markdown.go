@@ -20,6 +20,9 @@ func writeMarkdown(out io.Writer, results []Result) error {
 		counts[results[i].Status()]++
 	}
 	fmt.Fprintf(&b, "## Fencepost: %s\n\n", formatTotals(counts))
+	if unchecked := Unchecked(results...); unchecked != "" {
+		b.WriteString(unchecked + "\n\n")
+	}
 	b.WriteString("| | what | runs | |\n|---|---|---:|---|\n")
 	for _, status := range []Status{Violated, Skipped, Holds} {
 		for i := range results {

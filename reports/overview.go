@@ -93,6 +93,9 @@ func overviewOf(results []Result) *overview {
 		o.Status, o.Verdict = Skipped, fmt.Sprintf("%d skipped", counts[Skipped])
 		o.Headline = fmt.Sprintf("%d of %d were not checked; nothing else was violated.", counts[Skipped], len(results))
 	}
+	if o.Status != Violated {
+		o.Headline = strings.TrimSpace(o.Headline + " " + Unchecked(results...))
+	}
 	return o
 }
 

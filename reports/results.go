@@ -43,7 +43,7 @@ type Check struct {
 	Violations []Violation `json:"violations"`
 	Notes      []string    `json:"notes,omitempty"` // exemptions that a conditional invariant applied
 	// Exercise is what an invariant checked, in the result of one run. Runs is in how many runs it
-	// checked something, in that of a search.
+	// checked something, in that of several.
 	Exercise *properties.Exercise `json:"exercise,omitempty"`
 	Runs     *explore.RunCount    `json:"runs,omitempty"`
 }
@@ -100,36 +100,11 @@ func (c *Check) Title() string { return strings.TrimSpace(c.ID + " " + c.Name) }
 // Label is Title for people: it has the plain name.
 func (c *Check) Label() string { return properties.Plain(c.Title()) }
 
-// Vacuous reports whether the check is an invariant that is known to have judged no case.
-func (c *Check) Vacuous() bool {
-	return c.Exercise != nil && c.Exercise.Vacuous() || c.Runs != nil && c.Runs.Exercised == 0
-}
-
-// exercised returns what the check showed, or "" if its cases were not counted.
-func (c *Check) exercised() properties.Status {
-	switch {
-	case c.Exercise != nil:
-		return c.Exercise.Status
-	case c.Runs != nil:
-		return properties.StatusOf(len(c.Violations) > 0, c.Runs.Exercised, c.Runs.Excused)
-	}
-	return ""
-}
-
-// whyVacuous says why a vacuous check judged no case.
-func (c *Check) whyVacuous() string {
-	switch {
-	case c.Exercise != nil:
-		return c.Exercise.String()
-	case c.Runs.Excused > 0:
-		return fmt.Sprintf("excused in %d runs, and checked in none", c.Runs.Excused)
-	}
-	return string(properties.NotExercised)
-}
-
 // Add merges in the result of another run of the same item.
 func (r *Result) Add(other Result) {
-	merged := r.Runs > 0
+	if r.Runs > 0 {
+		r.Count(other.exercised())
+	}
 	r.Runs, r.Failed, r.Took = r.Runs+other.Runs, r.Failed+other.Failed, r.Took+other.Took
 	for _, check := range other.Checks {
 		i := slices.IndexFunc(r.Checks, func(c Check) bool { return c.Title() == check.Title() })
@@ -138,17 +113,6 @@ func (r *Result) Add(other Result) {
 			continue
 		}
 		r.Checks[i].Violations = append(r.Checks[i].Violations, check.Violations...)
-	}
-	if merged {
-		r.ForgetExercise()
-	}
-}
-
-// ForgetExercise removes the counts of a single run from a result that has come to cover more.
-func (r *Result) ForgetExercise() {
-	r.Checks = slices.Clone(r.Checks) // the run's own page may share them
-	for i := range r.Checks {
-		r.Checks[i].Exercise = nil
 	}
 }
 

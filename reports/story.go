@@ -214,6 +214,11 @@ func staleWrite(j *journal.Journal, v properties.Violation, names *names) (sente
 		if held.Token == "" || token == held.Token || held.Until <= s.Now {
 			return
 		}
+		if token == "" && s.Claimer(held.Token).Process == event.Process {
+			sentence = "The write named no fencing token. It came from the holder's process, " +
+				"but would also have matched for a worker that had lost the lease."
+			return
+		}
 		write := "The write"
 		if at := slices.Index(names.ids, token); at >= 0 && at < slices.Index(names.ids, held.Token) {
 			write = "The stale write"

@@ -49,9 +49,9 @@ func checkAssertions(t *testing.T, path string) {
 			}
 		}
 	}
-	if counts["held"] == 0 || counts["not exercised"] == 0 || counts["violated"] != counts["always violated"] ||
+	if counts["held"] == 0 || counts["held"] != counts["always holds"] || counts["violated"] != counts["always violated"] ||
 		counts["always declared"] < 20 || counts["always violated"] == 0 ||
-		counts["always holds"]+counts["always violated"] != counts["always declared"] ||
+		counts["always holds"]+counts["always violated"] >= counts["always declared"] || // not all are exercised
 		counts["reachability holds"] == 0 || counts["reachability declared"] <= counts["reachability holds"] {
 		t.Errorf("%v", counts)
 	}

@@ -20,6 +20,8 @@ func TestGateDemandsThatInvariantsAreExercised(t *testing.T) {
 		"{I2: 4}":          {exitViolated, "exercised: I2 uniqueness in 3 runs, required: 4\n"},
 		"4":                {exitViolated, "; I17 API results in 3 runs, required: 4; I18"},
 		"{all: 4, I1: 0}":  {exitViolated, "exercised: I2 uniqueness in 3 runs, required: 4; I3"},
+		"{I2: }":           {exitUsage, "exercised.I2: \"\""},
+		"":                 {exitUsage, "exercised: \"\""},
 		"{I99: 1}":         {exitUsage, "search[0].exercised.I99: unknown key; allowed: all, I1, "},
 		"-1":               {exitUsage, "allowed: a number of runs"},
 		"{I2: frequently}": {exitUsage, "exercised.I2: \"frequently\""},
@@ -60,5 +62,16 @@ func TestShardsOfEarlierVersionsMergeWithoutCounts(t *testing.T) {
 	}
 	if out := merge(string(oldShard)); !strings.Contains(out, "exercised each invariant: unknown") || strings.Contains(out, "not exercised") {
 		t.Error(out)
+	}
+}
+
+func TestSeveralRunsOfAScenarioSayWhatTheyDidNotCheck(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	exit, out, stderr := simrun("--scenario", "no-faults", "--runs", "3", "--report", folder)
+	junit, err := os.ReadFile(filepath.Join(folder, "junit.xml"))
+	if exit != exitHolds || err != nil || !strings.Contains(out, "Not exercised, or always excused: I6, ") ||
+		!strings.Contains(string(junit), `<skipped message="not exercised"`) {
+		t.Errorf("exit %d, %v: %s%s\n%s", exit, err, out, stderr, junit)
 	}
 }

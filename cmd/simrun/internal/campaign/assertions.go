@@ -28,14 +28,16 @@ func (r *searchResult) assertions() (all []reports.Assertion) {
 		name := p.ID + " " + p.Name
 		failure, failed := violated[name]
 		details := map[string]any{"statement": p.Statement, "runs": r.Runs}
+		hit := r.Runs > 0
 		if runs := r.Exercised[p.ID]; !r.uncounted {
+			hit = failed || runs.Exercised > 0
 			details["status"] = properties.StatusOf(failed, runs.Exercised, runs.Excused)
 			details["exercised"], details["excused"] = runs.Exercised, runs.Excused
 		}
 		if failed {
 			details["violation"] = failure.Violation.String()
 		}
-		all = append(all, reports.Assertion{Message: name, Hit: r.Runs > 0, Holds: !failed, Details: details})
+		all = append(all, reports.Assertion{Message: name, Hit: hit, Holds: !failed, Details: details})
 	}
 	if r.points == nil {
 		return all

@@ -108,17 +108,15 @@ func (t *variantTally) add(run runResult) {
 		return
 	}
 	result := &t.results[len(t.results)-1]
-	result.ForgetExercise()
 	if run.failed != nil {
 		t.addFailure(run.failed)
 	}
-	switch {
-	case run.failed == nil:
-		result.Runs++
-	case result.Failed < maxShownFailures:
+	if run.failed != nil && result.Failed < maxShownFailures {
 		result.Add(reports.Checked(run.failed, BugOf(nil)))
-	default:
-		result.Runs++
+		return
+	}
+	result.Count(run.exercised)
+	if result.Runs++; run.failed != nil {
 		result.Failed++
 	}
 }

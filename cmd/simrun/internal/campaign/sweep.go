@@ -28,6 +28,7 @@ type runResult struct {
 	steps     int
 	failed    *scenarios.Run
 	undecided int
+	exercised explore.Exercised
 	err       error
 	// checked is the result of a variant's first run, if a report is requested.
 	checked *reports.Result
@@ -38,7 +39,7 @@ type runResult struct {
 func (r *Scenario) sweep(out, stderr io.Writer) (holds bool, err error) {
 	result := &sweepResult{
 		Scenario: r.Scenario.Name, Seeds: [2]uint64{r.Seed, r.Seed + uint64(r.Runs) - 1}, Schedule: r.Schedule, First: []*reports.Summary{},
-		Reproduce: r.commandLine(),
+		Reproduce: r.commandLine(), Exercised: explore.Exercised{},
 	}
 	for _, variant := range r.Variants {
 		result.Variants = append(result.Variants, variant.String())
@@ -58,6 +59,9 @@ func (r *Scenario) sweep(out, stderr io.Writer) (holds bool, err error) {
 		result.Runs++
 		result.Steps += run.steps
 		result.Undecided += run.undecided
+		for id, runs := range run.exercised {
+			result.Exercised[id] = result.Exercised[id].Plus(runs)
+		}
 		io.WriteString(digest, run.hash)
 		tally.add(run)
 		if run.failed != nil {
@@ -164,7 +168,7 @@ func (r *Scenario) runAt(index int) runResult {
 	}
 	result := runResult{index: index, hash: run.Journal.Hash(), steps: run.Journal.Steps()}
 	judged := explore.Judge(run)
-	result.undecided = judged.Undecided
+	result.undecided, result.exercised = judged.Undecided, judged.Exercised()
 	if r.seen != nil {
 		r.seen.Add(judged)
 	}
@@ -185,7 +189,7 @@ func (s *sweepResult) writeText(out io.Writer) error {
 	fmt.Fprintf(&b, "%s: %d runs (seeds %d to %d of %s), %d steps, %d failed\n",
 		s.Scenario, s.Runs, s.Seeds[0], s.Seeds[1], strings.Join(s.Variants, " "), s.Steps, s.Failed)
 	if s.Holds {
-		fmt.Fprintf(&b, "all invariants held in every run, and all outcomes were as expected\n")
+		fmt.Fprintln(&b, strings.TrimSpace("No invariant was violated, and all outcomes were as expected. "+reports.UncheckedOf(s.Exercised)))
 	}
 	if s.Undecided > 0 {
 		fmt.Fprintf(&b, "%d deliveries had a history that could not be decided (I15)\n", s.Undecided)
@@ -211,6 +215,7 @@ type sweepResult struct {
 	Hash      string             `json:"hash"` // over the hashes of all runs, in order
 	Failed    int                `json:"failed"`
 	Undecided int                `json:"undecided"` // deliveries whose history could not be decided
+	Exercised explore.Exercised  `json:"exercised"`
 	Holds     bool               `json:"holds"`
 	Schedule  faults.Schedule    `json:"schedule"`
 	Reproduce string             `json:"reproduce"`

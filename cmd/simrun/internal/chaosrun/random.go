@@ -41,7 +41,7 @@ func (r *randomRun) addRound(round *chaos.Round) error {
 		if path, err := r.keep(round, result); err != nil {
 			r.warn(fmt.Sprintf("could not save round %d: %v", round.Number, err))
 		} else {
-			verdict += "; " + path + " has the whole record"
+			verdict += "; " + path + " lists all, with the timeline"
 		}
 	}
 	r.Result.Add(result)

@@ -142,10 +142,13 @@ func violationLines(checks ...reports.Check) (lines []string) {
 func (r *Report) conclude(out io.Writer) error {
 	if r.stall > 0 {
 		fmt.Fprintf(out, "The machine or the database stalled for up to %v. "+
-			"Timing checks are relaxed after a stall.\n", r.stall.Round(time.Millisecond))
+			"Timing checks are relaxed around a stall.\n", r.stall.Round(time.Millisecond))
 	}
 	if r.Result.Note != "" {
 		fmt.Fprintf(out, "Warning: %s.\n", r.Result.Note)
+	}
+	if unchecked := reports.Unchecked(r.Result); unchecked != "" {
+		fmt.Fprintln(out, unchecked)
 	}
 	verdict := "IT HOLDS: no invariant was violated"
 	switch r.Result.Status() {

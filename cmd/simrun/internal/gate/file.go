@@ -187,7 +187,7 @@ func (r reader) searches(entries []value) (steps []step) {
 
 // minimumRuns reads one number for all invariants, or a mapping from IDs and "all" to numbers.
 func minimumRuns(v value) map[string]int {
-	if v.node == nil {
+	if !v.given {
 		return nil
 	}
 	keys := []string{"all"}
@@ -195,13 +195,13 @@ func minimumRuns(v value) map[string]int {
 		keys = append(keys, p.ID)
 	}
 	fields := map[string]value{"all": v}
-	if v.node.Kind == yaml.MappingNode {
+	if v.node != nil && v.node.Kind == yaml.MappingNode {
 		fields = v.fields(keys...)
 	}
 	minimums := map[string]int{}
 	for _, key := range keys {
 		minimums[key] = minimums["all"]
-		if field := fields[key]; field.node != nil {
+		if field := fields[key]; field.given {
 			runs, err := strconv.Atoi(field.text())
 			if err != nil || runs < 0 {
 				field.fail("%q; allowed: a number of runs, like 10", field.text())
