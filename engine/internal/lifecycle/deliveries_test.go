@@ -114,6 +114,15 @@ func TestQueriesOfDeliveries(t *testing.T) {
 	})
 }
 
+// The model reads these pages from the index of IDs. A server may choose another.
+func TestPagesByIDAreSorted(t *testing.T) {
+	for _, c := range []store.Command{commands.DeliveriesWithoutExpiry(topics, "", false, 1), commands.OverdueAttempts(topics, "", 1)} {
+		if len(c.Sort) != 1 || c.Sort[0] != is("_id", int32(1)) {
+			t.Errorf("%s sorts by %v", c.Point, c.Sort)
+		}
+	}
+}
+
 func TestDatesOfADelivery(t *testing.T) {
 	for _, c := range []struct{ got, want bson.DateTime }{
 		{Delivery{OrderKey: stamp(5), EventCreatedAt: 1}.FirstDue(), 5000},
