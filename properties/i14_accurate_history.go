@@ -23,9 +23,9 @@ var truth = Property{
 }
 
 type truthChecker struct {
-	closing    map[int]bool     // processes whose Close was called
-	reported   []*journal.Event // errors that no stall explains
-	disruption *journal.Event   // the first fault, death of a process or broken change stream
+	closing   map[int]bool     // processes whose Close was called
+	reported  []*journal.Event // errors that no stall explains
+	disrupted *time.Duration   // by the first fault, death of a process or broken change stream
 }
 
 func (h *truthChecker) Observe(s *State, event *journal.Event) {
@@ -48,16 +48,16 @@ func (h *truthChecker) Observe(s *State, event *journal.Event) {
 		delete(h.closing, event.Process)
 		// An exit or panic of its own excuses nothing.
 		if reason := event.Data.(*journal.End).Reason; reason != sim.DiedByExit && reason != sim.DiedByPanic {
-			h.disruption = cmp.Or(h.disruption, event)
+			h.disrupted = cmp.Or(h.disrupted, new(event.Time))
 		}
 	case journal.ProcessClosed:
 		if event.Data.(*journal.Problem).Error != "" {
-			h.disruption = cmp.Or(h.disruption, event)
+			h.disrupted = cmp.Or(h.disrupted, new(event.Time))
 		}
 	case journal.Wrote:
 		checkRecorded(s, event)
 	case journal.FaultStruck, journal.StreamFailed:
-		h.disruption = cmp.Or(h.disruption, event)
+		h.disrupted = cmp.Or(h.disrupted, new(event.Time))
 	case journal.HandlerEnded:
 		if ended := event.Data.(*journal.Attempt); causeWrongPayload.begins(ended.Error) {
 			s.Violate("expected the handler to get event %s as published; saw %s",
@@ -243,7 +243,7 @@ func checkDelivery(s *State, delivery *Delivery, process int) {
 
 func (h *truthChecker) Finish(s *State) {
 	for _, event := range h.reported {
-		if s.excused(byFault, h.disruption != nil && h.disruption.Time <= s.latest(event.Time)) {
+		if s.excused(byFault, h.disrupted != nil && *h.disrupted <= s.latest(event.Time)) {
 			continue
 		}
 		s.Violate("expected no error without a fault; saw %s report one at step %d: %s",
