@@ -121,6 +121,7 @@ func TestRandomPlansGoThroughTheDriverAndMatchTheModel(t *testing.T) {
 				t.Parallel()
 				source := seededSource{rand.New(rand.NewPCG(seed, 1))}
 				workload := explore.DrawWorkload(source)
+				workload.ClientTimeout = 0 // only the model can have one
 				plan := explore.DrawPlan(source, workload, explore.Everything())
 				model, err := workload.Run(plan, seed, scenarios.Bug{})
 				if err != nil {
