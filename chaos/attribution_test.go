@@ -5,23 +5,8 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
-
-// The worker's own release can fail inside the driver, where the proxy does not see it.
-func TestAReleaseAfterTheNextClaimIsNotTheWorkers(t *testing.T) {
-	r, l := newRecord(), &incarnation{process: &process{index: 1}, number: 1}
-	worker := 0
-	for _, token := range []string{"a", "b"} {
-		set := bson.D{{Key: "lockOwner", Value: "worker"}, {Key: "lockToken", Value: token}}
-		worker = r.taskOf(l, store.Command{Point: protocol.AttemptClaim, Pipeline: []bson.D{{{Key: "$set", Value: set}}}})
-	}
-	release := store.Command{Point: protocol.AttemptRelease, Filter: bson.D{{Key: "lockToken", Value: "a"}}}
-	if r.taskOf(l, release) == worker {
-		t.Error("the release is attributed to the worker, whose next claim is in flight")
-	}
-}
 
 func TestAnInterruptedReapIsTheAuthorOfALostAttempt(t *testing.T) {
 	r := newRecord()
@@ -43,21 +28,20 @@ func TestAnInterruptedReapIsTheAuthorOfALostAttempt(t *testing.T) {
 	}
 }
 
-// I16 uses that read to determine which of the batch's leases the worker knows about.
-func TestTheReadAfterABatchBelongsToItsClaimer(t *testing.T) {
+// A background task retries the release of a worker's old claim while that worker claims again.
+func TestOverlappingCommandsOfOneLeaseOwnerShareNoTask(t *testing.T) {
 	r, l := newRecord(), &incarnation{process: &process{index: 1}, number: 1}
-	task := func(command string) int {
+	tasks := map[int]bool{}
+	claim := `{"findAndModify": "x.history", "comment": "order.claim", "update": [{"$set": {"lockOwner": "w", "lockToken": "a"}}]}`
+	release := `{"update": "x.history", "comment": "attempt.release", "updates": [{"q": {"lockToken": "a"}, "u": {}}]}`
+	for _, command := range []string{claim, release, claim} {
 		var body bson.D
 		if err := bson.UnmarshalExtJSON([]byte(command), false, &body); err != nil {
 			t.Fatal(err)
 		}
-		return r.taskOf(l, commandOf(body))
+		tasks[r.recordCall(l, nil, body).task] = true
 	}
-	claimer := task(`{"update": "x.history", "comment": "attempt.claim", "updates": [{"multi": true,
-		"q": {"_id": {"$in": ["a", "b"]}}, "u": [{"$set": {"lockOwner": "w", "lockToken": "t"}}]}]}`)
-	reader := task(`{"aggregate": "x.deliveries", "comment": "event.read", "pipeline": [{"$match": {}},
-		{"$unionWith": {"pipeline": [{"$match": {"_id": {"$in": ["a", "b"]}, "lockToken": "t"}}]}}]}`)
-	if reader != claimer {
-		t.Errorf("task %d claims, and task %d reads", claimer, reader)
+	if len(tasks) != 3 {
+		t.Errorf("three commands have the tasks %v, so their replies can be mixed up", tasks)
 	}
 }

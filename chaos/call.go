@@ -16,7 +16,8 @@ import (
 )
 
 // call is one command seen by a proxy. A driver's retry of a write is the same call: the server
-// deduplicates it by session and txnNumber.
+// deduplicates it by session and txnNumber. Each call has a task of its own: the proxy cannot tell
+// which goroutine sent it, and a wrong guess would pair a reply with another request.
 type call struct {
 	incarnation   *incarnation
 	task          int
@@ -74,7 +75,7 @@ func (r *record) recordCall(l *incarnation, request wire.Frame, body bson.D) *ca
 		return earlier
 	}
 	c := &call{
-		incarnation: l, sentIndex: len(r.entries), task: r.taskOf(l, command), point: string(command.Point), collection: command.Collection,
+		incarnation: l, sentIndex: len(r.entries), task: r.newTask(l), point: string(command.Point), collection: command.Collection,
 		writes: slices.Contains(writeCommands, body[0].Key), questions: sim.QuestionsOf(command),
 	}
 	if c.request = request; c.writes {
@@ -109,55 +110,6 @@ func retryKey(body bson.D) string {
 	}
 	return fmt.Sprintf("%x %d", id.Data, number)
 }
-
-// besideTheWorker are the steps that can be in flight while the lease's worker sends another.
-var besideTheWorker = []store.Point{protocol.AttemptHeartbeat, protocol.AttemptSucceed, protocol.AttemptVerify}
-
-// taskOf infers which task of the process sent a command, from the worker name and lease token in
-// it. The caller holds the lock.
-func (r *record) taskOf(l *incarnation, command store.Command) int {
-	if command.Point == protocol.OrderHandoff && len(command.Statements) == 2 {
-		command = command.Parts()[1] // the claim names the worker
-	}
-	token, owner := document.Text(command.Filter, "lockToken"), ""
-	batch := len(sim.QuestionsOf(command)) > 1 // for several workers, which then share its token
-	if len(command.Pipeline) > 0 {
-		set, _ := document.Get(command.Pipeline[0], "$set").(bson.D)
-		if owner = document.Text(set, "lockOwner"); owner != "" {
-			task := r.task(l, owner)
-			r.claimed(task, l.scopedKey(document.Text(set, "lockToken")), batch, command.Point)
-			return task
-		}
-	}
-	task, known := r.tasks[l.scopedKey(token)]
-	if command.Point == protocol.EventRead {
-		task, known = r.tasks[batchReadKey(l.scopedKey(token))]
-	}
-	if token == "" || !known || batch || slices.Contains(besideTheWorker, command.Point) {
-		return r.newTask(l)
-	}
-	if command.Point == protocol.AttemptRelease {
-		// Any further release comes from another task: the worker has moved on.
-		delete(r.tasks, l.scopedKey(token))
-	}
-	return task
-}
-
-// claimed gives a worker its new token. Unless it hands off, it is done with its last one: a
-// release that the proxy sees only now is a retry, sent by another task.
-func (r *record) claimed(task int, token string, batch bool, point store.Point) {
-	if point == protocol.AttemptClaim {
-		delete(r.tasks, r.lastToken[task])
-	}
-	if batch {
-		r.tasks[batchReadKey(token)] = task
-	} else {
-		r.tasks[token], r.lastToken[task] = task, token
-	}
-}
-
-// batchReadKey maps the read after a batch claim to the claiming task.
-func batchReadKey(token string) string { return "read " + token }
 
 // commandOf parses an engine command from its wire form.
 func commandOf(body bson.D) store.Command {

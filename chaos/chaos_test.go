@@ -130,25 +130,6 @@ func TestWriteWithLateReplyPrecedesItsEffects(t *testing.T) {
 	}
 }
 
-// A claim with an unknown outcome is released repeatedly while its worker moves on.
-func TestOnlyTheFirstReleaseIsTheWorkersOwn(t *testing.T) {
-	r, l := newRecord(), &incarnation{process: &process{index: 1}, number: 1}
-	claim := func(token string) int {
-		set := bson.D{{Key: "lockOwner", Value: "worker"}, {Key: "lockToken", Value: token}}
-		return r.taskOf(l, store.Command{Point: protocol.AttemptClaim, Pipeline: []bson.D{{{Key: "$set", Value: set}}}})
-	}
-	release := func(token string) int {
-		return r.taskOf(l, store.Command{Point: protocol.AttemptRelease, Filter: bson.D{{Key: "lockToken", Value: token}}})
-	}
-	worker := claim("a")
-	if first, again := release("a"), release("a"); first != worker || again == worker {
-		t.Errorf("the worker is task %d; the claim was released by %d, and then by %d", worker, first, again)
-	}
-	if next := claim("b"); next != worker || release("b") != worker {
-		t.Errorf("the worker is task %d, and claims as %d", worker, next)
-	}
-}
-
 // A write that finds no primary succeeds on the driver's retry, so the engine sees no failure.
 func TestDriverRetryHidesTheFirstError(t *testing.T) {
 	r, l := newRecord(), &incarnation{process: &process{index: 1}, number: 1}

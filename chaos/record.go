@@ -18,12 +18,11 @@ import (
 // record holds a run's observations in order. Each is recorded before any process can react to it,
 // so causes precede their effects.
 type record struct {
-	mu        sync.Mutex
-	began     time.Time      // truncated to milliseconds, the precision of BSON dates
-	tasks     map[string]int // task numbers, by scopedKey
-	lastToken map[int]string // by task: the key in tasks of its last claim
-	lastTask  int
-	sent      map[string]*call // by retryKey
+	mu       sync.Mutex
+	began    time.Time      // truncated to milliseconds, the precision of BSON dates
+	tasks    map[string]int // task numbers, by scopedKey
+	lastTask int
+	sent     map[string]*call // by retryKey
 	*round
 	feed
 }
@@ -48,7 +47,7 @@ func newRecord() *record {
 	now := time.Now()
 	return &record{
 		began: now.Add(-time.Duration(now.Nanosecond() % int(time.Millisecond))), tasks: map[string]int{},
-		lastToken: map[int]string{}, sent: map[string]*call{}, round: &round{}, feed: newFeed(),
+		sent: map[string]*call{}, round: &round{}, feed: newFeed(),
 	}
 }
 
@@ -79,7 +78,7 @@ func (r *record) task(l *incarnation, name string) int {
 	return number
 }
 
-// scopedKey qualifies a task name or token with the incarnation.
+// scopedKey qualifies a task name with the incarnation.
 func (l *incarnation) scopedKey(name string) string {
 	return fmt.Sprint(l.index, " ", l.number, " ", name)
 }
@@ -98,7 +97,6 @@ func (r *record) nextRound(processes []*process) *round {
 	defer r.mu.Unlock()
 	previous := r.round
 	r.round, r.tasks, r.sent = &round{}, map[string]int{}, map[string]*call{}
-	clear(r.lastToken)
 	var subscribed []journal.Event
 	for _, p := range processes {
 		l := p.alive(0)
