@@ -20,7 +20,7 @@ import (
 type record struct {
 	mu       sync.Mutex
 	began    time.Time      // truncated to milliseconds, the precision of BSON dates
-	tasks    map[string]int // task numbers, by scopedKey
+	tasks    map[string]int // task numbers, by incarnation and name
 	lastTask int
 	sent     map[string]*call // by retryKey
 	*round
@@ -69,18 +69,13 @@ func (r *record) add(event journal.Event) int {
 
 // task returns the number of the named task, creating it if needed. The caller holds the lock.
 func (r *record) task(l *incarnation, name string) int {
-	key := l.scopedKey(name)
+	key := fmt.Sprint(l.index, " ", l.number, " ", name)
 	number, known := r.tasks[key]
 	if !known {
 		number = r.newTask(l)
 		r.tasks[key] = number
 	}
 	return number
-}
-
-// scopedKey qualifies a task name with the incarnation.
-func (l *incarnation) scopedKey(name string) string {
-	return fmt.Sprint(l.index, " ", l.number, " ", name)
 }
 
 func (r *record) newTask(l *incarnation) int {

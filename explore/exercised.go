@@ -21,12 +21,13 @@ func (c RunCount) Plus(other RunCount) RunCount {
 }
 
 // Exercised has an entry for each invariant that applies to the run, also if it had no case.
-func (o *Outcome) Exercised() Exercised {
-	all := make(Exercised, len(o.cases))
-	for id, count := range o.cases {
-		all[id] = RunCount{min(1, count.Checked), min(1, count.Excused)}
+func (o *Outcome) Exercised() Exercised { return o.cases.asRun() }
+
+// Add adds other counts, also their entries that are zero.
+func (e Exercised) Add(other Exercised) {
+	for id, runs := range other {
+		e[id] = e[id].Plus(runs)
 	}
-	return all
 }
 
 // caseCounts holds the cases of one run, or of a part of it, by invariant ID.
@@ -52,11 +53,16 @@ func (c caseCounts) plus(factor int, other caseCounts) caseCounts {
 	return sum
 }
 
-func (e *Exercised) addRun(counts caseCounts) {
-	for id, count := range counts {
-		e.add(id, RunCount{min(1, count.Checked), min(1, count.Excused)})
+// asRun counts the cases as those of one run.
+func (c caseCounts) asRun() Exercised {
+	all := make(Exercised, len(c))
+	for id, count := range c {
+		all[id] = RunCount{min(1, count.Checked), min(1, count.Excused)}
 	}
+	return all
 }
+
+func (e *Exercised) addRun(counts caseCounts) { e.merge(counts.asRun()) }
 
 func (e *Exercised) merge(other Exercised) {
 	for id, runs := range other {

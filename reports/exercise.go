@@ -69,9 +69,7 @@ func (r *Result) Count(more explore.Exercised) {
 func Unchecked(results ...Result) string {
 	all := explore.Exercised{}
 	for i := range results {
-		for id, runs := range results[i].exercised() {
-			all[id] = all[id].Plus(runs)
-		}
+		all.Add(results[i].exercised())
 	}
 	return UncheckedOf(all)
 }

@@ -59,9 +59,7 @@ func (r *Scenario) sweep(out, stderr io.Writer) (holds bool, err error) {
 		result.Runs++
 		result.Steps += run.steps
 		result.Undecided += run.undecided
-		for id, runs := range run.exercised {
-			result.Exercised[id] = result.Exercised[id].Plus(runs)
-		}
+		result.Exercised.Add(run.exercised)
 		io.WriteString(digest, run.hash)
 		tally.add(run)
 		if run.failed != nil {
