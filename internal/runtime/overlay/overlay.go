@@ -112,9 +112,23 @@ func prepare(arguments []string, tested string, progress io.Writer) (*build, err
 	if _, own := b.flag("toolexec"); err == nil && !own && b.fallback == "" {
 		err = b.useRewriter()
 	}
+	// Without the runtime, another flag would only keep Go from reusing the ordinary build.
+	if b.fallback == "" && !b.mayBeDebugged() {
+		b.flags = append(b.flags, "-gcflags=all=-dwarf=false") // a tenth of the compiler's time
+	}
 	// Vet would analyze the whole patched standard library again.
 	b.flags = append(b.flags, "-overlay="+file, "-vet=off")
 	return b, err
+}
+
+// mayBeDebugged reports whether the user sets compiler flags, or keeps a binary that is linked with
+// debug information.
+func (b *build) mayBeDebugged() bool {
+	_, tuned := b.flag("gcflags")
+	_, compiled := b.flag("c")
+	_, saved := b.flag("o")
+	linker, _ := b.flag("ldflags")
+	return tuned || (compiled || saved) && !slices.Contains(strings.Fields(linker), "-w")
 }
 
 // flag returns the last value that the user gave a flag of the go command.

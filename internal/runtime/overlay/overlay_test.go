@@ -183,6 +183,31 @@ func TestTheOverlayIsLeftOutWhereItDoesNotFit(t *testing.T) {
 	}
 }
 
+func TestOnlyBuildsThatMayBeDebuggedHaveDebugInformation(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, c := range []struct {
+		arguments []string
+		goflags   string
+		omitted   bool
+	}{
+		{arguments: []string{"./..."}, omitted: true},
+		{arguments: []string{"-c", "-ldflags=-s -w"}, omitted: true},
+		{arguments: []string{".", "-args", "-c"}, omitted: true},
+		{arguments: []string{"-c"}},
+		{arguments: []string{"-o", "sim.test", "-ldflags=-X main.version=1"}},
+		{arguments: []string{"-gcflags", "all=-N -l"}},
+		{goflags: "-gcflags=all=-l"},
+		{arguments: []string{"-race"}},
+	} {
+		t.Setenv("GOFLAGS", c.goflags)
+		command, err := Test(t.Context(), c.arguments, io.Discard)
+		must(t, err)
+		if slices.Contains(command.Args, "-gcflags=all=-dwarf=false") != c.omitted {
+			t.Errorf("%+v: %q", c, command.Args)
+		}
+	}
+}
+
 func TestARebuildKeepsTheFlags(t *testing.T) {
 	settings := []debug.BuildSetting{
 		{Key: "-buildmode", Value: "exe"}, {Key: "-race", Value: "true"},
