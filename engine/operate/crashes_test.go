@@ -1,6 +1,7 @@
 package operate_test
 
 import (
+	"cmp"
 	"flag"
 	"math/rand/v2"
 	"regexp"
@@ -106,6 +107,22 @@ func TestActionsSurviveRandomPairsOfFaults(t *testing.T) {
 				break
 			}
 		}
+	}
+}
+
+// A pause that stalls before its read may take effect after another operator's resume.
+func TestAPauseThatOverlapsAResumeMayLast(t *testing.T) {
+	in := pause(true)
+	in.operators = 2
+	judge := in.check
+	in.check = func(o outcome) string { return cmp.Or(expect(o.topic.Paused, "a pause", o.topic), judge(o)) }
+	_, problems := in.run(7,
+		faults.Fault{Kind: faults.Freeze, Process: "operator-2", Point: string(protocol.OperatorRead),
+			Position: faults.Before, Occurrence: 3, Span: 8 * time.Second},
+		faults.Fault{Kind: faults.Crash, Process: "operator-2", Point: string(protocol.TopicResume),
+			Position: faults.Before, Occurrence: 1, Span: time.Second})
+	if problems != nil {
+		t.Error(problems)
 	}
 }
 

@@ -227,7 +227,8 @@ func pause(unordered bool) incident {
 		},
 		check: func(o outcome) string {
 			if o.topic.Paused {
-				return expect(!o.finished, "the resume to last", o.topic)
+				const paused, resumed = 0, 1 // steps of the script
+				return expect(!o.follows(resumed, paused), "the resume to last", o.topic)
 			}
 			return cmp.Or(allSucceeded(o.events), expect(o.changed <= len(o.topic.Actions), "a record of each change", o))
 		},

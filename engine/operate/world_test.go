@@ -41,10 +41,27 @@ type step struct {
 type outcome struct {
 	changed  int  // sum of all results
 	finished bool // an operator got through the script
+	calls    []*call
 	topic    operate.TopicStatus
 	events   []operate.Detail
 	stored   int // documents of the group
 	audited  bool
+}
+
+// call is one try of a step. If its operator crashes, it lasts until the audit.
+type call struct {
+	step         int
+	began, ended time.Duration
+	succeeded    bool
+}
+
+// follows reports whether a step succeeded in a call that began after all calls of another step had
+// ended. Calls that overlap may take effect in either order.
+func (o outcome) follows(step, other int) bool {
+	return slices.ContainsFunc(o.calls, func(later *call) bool {
+		overlaps := func(c *call) bool { return c.step == other && c.ended >= later.began }
+		return later.step == step && later.succeeded && !slices.ContainsFunc(o.calls, overlaps)
+	})
 }
 
 const auditAt = 60 * time.Second
@@ -132,12 +149,15 @@ func (in incident) operate(ctx context.Context, p *sim.Process, ids []string, o 
 	if p.Incarnation() > 1 {
 		return nil
 	}
-	for _, step := range in.script {
+	for i, step := range in.script {
 		for at := step.at; ; at = p.World().Now() + time.Second {
 			if at > auditAt-20*time.Second || sleepUntil(ctx, p, at) != nil {
 				return nil
 			}
+			c := &call{step: i, began: p.World().Now(), ended: auditAt}
+			o.calls = append(o.calls, c)
 			result, err := step.act(ctx, clientOf(p), ids[0])
+			c.ended, c.succeeded = p.World().Now(), err == nil
 			if o.changed += result.Changed; err == nil {
 				break
 			}
