@@ -151,7 +151,7 @@ var Catalogue = []Entry{
 		Positions: []Position{Before}, Shrinks: "remove; first occurrence"},
 	{Kind: LoseReply, What: "lose the reply: it happened, the caller gets a network error",
 		Positions: []Position{Unanswered}, Shrinks: "remove; first occurrence"},
-	{Kind: Refuse, Alias: "refuse", What: "the server rejects every command at this point",
+	{Kind: Refuse, Alias: "refuse", What: "the server rejects every command at this injection point",
 		Positions: []Position{Before}, Span: "for", Shrinks: "remove; first occurrence"},
 	{Kind: Conflict, What: "abort one write with WriteConflict or serialization_failure",
 		Positions: []Position{Before}, Shrinks: "remove; first occurrence"},

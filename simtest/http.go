@@ -86,6 +86,7 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	}
 	server := t.world.servers[request.URL.Hostname()]
 	if server == nil {
+		t.world.unknownHosts.add([]limit{{request.URL.Hostname(), request.URL.Hostname()}})
 		return nil, &net.DNSError{
 			Err: "no such host in the simulated world; World.Serve adds one", Name: request.URL.Host, IsNotFound: true,
 		}

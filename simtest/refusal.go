@@ -19,7 +19,7 @@ func (w *World) refusedCall(key, text string) {
 // blameRefusal turns a violation into an error, unless the program is known to do without what was
 // refused, as it does without an optional socket for logs.
 func (s subject) blameRefusal(plan faults.Plan, outcome *explore.Outcome, refusals []limit) error {
-	faultFree := len(plan.Faults)+len(plan.Choices) == 0 && plan.Schedule == ""
+	faultFree := isFaultFree(plan)
 	if len(outcome.Violations) == 0 {
 		for _, refusal := range refusals {
 			if faultFree { // so that the verdict does not depend on the order of runs

@@ -114,8 +114,13 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 		run = s.runPlan
 	}
 	report, err := run()
+	unreached := s.seen.dialWarning() // only now: a host may be dialed only in recovery
 	if report != nil {
 		report.NotSimulated = s.seen.limits.list()
+		report.Warning = strings.TrimSpace(unreached + "\n" + report.Warning)
+	}
+	if err != nil && unreached != "" {
+		err = fmt.Errorf("%w\n%s", err, unreached)
 	}
 	return report, err
 }
@@ -125,8 +130,7 @@ func (s subject) runSearch() (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	unreached := s.seen.dialWarning()
-	report := &Report{Runs: 2, Warning: strings.TrimSpace(unreached + "\n" + warning)}
+	report := &Report{Runs: 2, Warning: warning}
 	if err := s.checkBaseline(baseline.Journal); err != nil && strings.Contains(err.Error(), "(NotImplemented)") {
 		return nil, err // a command that the model lacks is not a violation
 	}
@@ -137,9 +141,6 @@ func (s subject) runSearch() (*Report, error) {
 		report = nil
 	} else if len(report.Failures) == 0 {
 		err = s.reports.check(report, s.options.Shard != "")
-	}
-	if err != nil && unreached != "" {
-		err = fmt.Errorf("%w\n%s", err, unreached)
 	}
 	return report, err
 }

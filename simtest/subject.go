@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"slices"
@@ -34,30 +35,38 @@ type subject struct {
 // observations are facts about the last world that its journal does not show.
 type observations struct {
 	invariants   atomic.Int64
-	concurrent   atomic.Bool // a process started a goroutine
-	unusedURI    atomic.Bool // a URI was handed out but never dialed
-	unknownHosts atomic.Pointer[string]
+	concurrent   atomic.Bool                   // a process started a goroutine
+	unusedURI    atomic.Bool                   // a URI was handed out but never dialed
+	unknownHosts limits                        // of all runs
 	failovers    atomic.Pointer[[]faults.Kind] // those that its stores opted in to
 	atomicHosts  atomic.Pointer[[]string]
 	limits       limits   // of all runs
 	harmless     sync.Map // the keys of refusals in spite of which a run has passed
 }
 
-func (o *observations) record(w *World, kernel *simos.Kernel) {
+func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) {
 	o.invariants.Store(int64(len(w.always) + len(w.finalChecks) + w.otherInvariants))
 	o.concurrent.Store(kernel.Concurrent())
 	o.failovers.Store(new(w.stores.failovers))
 	o.atomicHosts.Store(new(kernel.AtomicHosts()))
 	o.unusedURI.Store(w.clients.Unheard())
-	if kernel != nil && kernel.Unknown != nil {
-		o.unknownHosts.Store(new(strings.Join(kernel.Unknown, ", ")))
+	hosts, loopback := kernel.Missing()
+	if !isFaultFree(plan) {
+		loopback = nil // a fault may have kept the process from listening
 	}
+	for _, host := range slices.Concat(hosts, loopback) {
+		o.unknownHosts.add([]limit{{host, host}})
+	}
+}
+
+func isFaultFree(plan faults.Plan) bool {
+	return len(plan.Faults)+len(plan.Choices) == 0 && plan.Schedule == ""
 }
 
 // dialWarning returns a warning if a process could not reach its database or server.
 func (o *observations) dialWarning() string {
-	if unknown := o.unknownHosts.Load(); unknown != nil {
-		return "a process dialed " + *unknown + ", which the simulated network does not have: " +
+	if unknown := o.unknownHosts.list(); len(unknown) > 0 {
+		return "a process dialed " + strings.Join(unknown, ", ") + ", which the simulated network does not have: " +
 			"use p.URI() for MongoDB, simredis or simpostgres for those stores, " +
 			"and add other hosts with World.Go or World.Serve"
 	}
@@ -97,7 +106,7 @@ func (s subject) inBubble(config sim.Config, issuing func(int, []uintptr)) (outc
 func (s subject) run(config sim.Config, issuing func(int, []uintptr), refusals *[]limit) (_ *explore.Outcome, err error) {
 	time.Sleep(time.Until(startTime))
 	w := &World{explicitLimit: s.options.Limit, lease: s.options.Lease, autoLimit: ordinaryLimit, faults: config.Plan.Faults}
-	w.isolate = s.options.Isolate
+	w.isolate, w.unknownHosts = s.options.Isolate, &s.seen.unknownHosts
 	kernel := simos.Begin(w.kernelConfig(config.Seed, s))
 	w.storage = storageOf(kernel)
 	defer func() { err = cmp.Or(err, w.storage.Close()) }()
@@ -109,7 +118,7 @@ func (s subject) run(config sim.Config, issuing func(int, []uintptr), refusals *
 	config.Finally = func() { // before the remaining goroutines are released
 		w.stores.each((*sim.Relay).Disconnect)
 		w.checkFinally()
-		s.seen.record(w, kernel)
+		s.seen.record(w, kernel, config.Plan)
 		s.seen.limits.add(w.limits)
 		s.reports.record(w.requiredReports)
 	}
@@ -192,6 +201,7 @@ func (w *World) kernelConfig(seed uint64, s subject) simos.Config {
 			}
 			return nil
 		},
+		ServedHosts: func() []string { return slices.Sorted(maps.Keys(w.servers)) },
 		Connect: func(ctx context.Context, _ *simos.Process, network, address string) (net.Conn, error) {
 			return mongodriver.Dialer{Next: noBackend{}}.DialContext(ctx, network, address)
 		},

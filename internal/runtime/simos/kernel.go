@@ -40,6 +40,8 @@ type Config struct {
 	PowerLoss bool
 	// Served returns the transport to a host that is an http.Handler, or nil.
 	Served func(from *Process, host string) http.RoundTripper
+	// ServedHosts lists those hosts.
+	ServedHosts func() []string
 	// Connect dials a backend. It returns nil, nil for an address that is not a backend's.
 	Connect func(ctx context.Context, from *Process, network, address string) (net.Conn, error)
 	// Stores is where Redis and PostgreSQL attach.
@@ -49,8 +51,6 @@ type Config struct {
 // Kernel runs the processes of one simulation.
 type Kernel struct {
 	Config
-	// Unknown lists the hosts that processes asked for, and that do not exist.
-	Unknown []string
 	// Leaks, if it is set before the processes start, has them checked for goroutine leaks.
 	Leaks *LeakWatch
 
@@ -59,6 +59,7 @@ type Kernel struct {
 	hosts     []string
 	listeners []*listener
 	endpoints []*Endpoint
+	missing   missing
 	mailboxes map[portOf]*mailbox
 	sockets   []*conn // that have a descriptor
 	lastPort  int

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -44,11 +43,7 @@ func (k *Kernel) resolve(name string) (int, error) {
 			return host, nil
 		}
 	}
-	if !slices.Contains(k.Unknown, name) {
-		k.Unknown = append(k.Unknown, name)
-	}
-	problem := "no such host in the simulated network, which has: " + strings.Join(k.hosts, ", ")
-	return 0, &net.DNSError{Err: problem, Name: name, IsNotFound: true}
+	return 0, k.noSuchHost(name)
 }
 
 func (k *Kernel) parse(address string) (host, port int, err error) {
@@ -125,6 +120,7 @@ func (p *Process) Listen(network, address string) (net.Listener, error) {
 		l := &listener{owner: p, address: k.ephemeral(p.host)}
 		l.address.Port = cmp.Or(port, l.address.Port)
 		k.listeners = append(k.listeners, l)
+		k.missing.listened(portOf{p.host, l.address.Port})
 		return l, nil
 	}
 	return nil, &net.OpError{Op: "listen", Net: network, Err: err}
@@ -154,6 +150,9 @@ var errRefused = os.NewSyscallError("connect", syscall.ECONNREFUSED)
 
 func (p *Process) dial(ctx context.Context, network, address string) (*conn, error) {
 	k := p.kernel
+	if err := k.wrongPortOfStore(address); err != nil {
+		return nil, err
+	}
 	host, port, err := p.parseTCP(network, address)
 	switch {
 	case err != nil:
@@ -161,9 +160,7 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 	case host == 0 && k.listenerAt(p.host, port) != nil:
 		host = p.host
 	case host == 0 && k.listenerAt(0, port) == nil:
-		if !slices.Contains(k.Unknown, address) {
-			k.Unknown = append(k.Unknown, address)
-		}
+		k.missing.refused(portOf{p.host, port}, address)
 		return nil, fmt.Errorf("%w (simulated: dial another process by its name)", errRefused)
 	}
 	var delay time.Duration

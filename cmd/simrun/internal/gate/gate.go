@@ -110,13 +110,15 @@ func printStage(out io.Writer, name string, results []reports.Result, took time.
 			fmt.Fprintf(out, "  note  %s: %s\n", result.Name, result.Note)
 		}
 		for _, check := range result.Checks {
-			if len(check.Violations) == 0 {
-				continue
+			shown := check.Violations // those of a test are of different invariants
+			if result.Kind != "go test" {
+				shown = shown[:min(1, len(shown))]
 			}
-			first := check.Violations[0]
-			fmt.Fprintf(out, "  FAIL  %s: %s: %s\n", result.Name, check.Label(), first.What)
-			if line := cmp.Or(first.Reproduce, result.Reproduce); line != "" {
-				fmt.Fprintf(out, "        reproduce %s\n", line)
+			for _, violation := range shown {
+				fmt.Fprintf(out, "  FAIL  %s: %s: %s\n", result.Name, check.Label(), violation.What)
+				if line := cmp.Or(violation.Reproduce, result.Reproduce); line != "" {
+					fmt.Fprintf(out, "        reproduce %s\n", line)
+				}
 			}
 		}
 	}

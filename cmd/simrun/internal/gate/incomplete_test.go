@@ -15,6 +15,8 @@ func TestAPassWithACaveatIsIncomplete(t *testing.T) {
 		"nondeterminism: two runs without faults differ":                    "nondeterminism: two runs",
 		"Sockets are not simulated without the deterministic runtime: off.": "not simulated without the",
 		"not simulated: the package variable x":                             "not simulated: the package variable x",
+		"a process dialed mail.example, which the simulated network":        "a process dialed mail.example",
+		"a connection string of p.URI could not be dialed":                  "a connection string",
 		"faults tried: crash 3\n        not tried (not simulated): sigterm": "",
 	} {
 		tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}

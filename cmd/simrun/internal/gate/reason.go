@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -53,6 +54,12 @@ func reason(output, folder string) string {
 		}
 	}
 	return noReason
+}
+
+// laterFailures returns the messages of all simtest failures but the first.
+func laterFailures(output string) []string {
+	all := slices.DeleteFunc(message.FindAllString(output, -1), func(m string) bool { return !replayLine.MatchString(m) })
+	return all[min(1, len(all)):]
 }
 
 // sourceLine is empty if the line cannot be read.

@@ -153,19 +153,14 @@ func (t *testResults) add(event testEvent) {
 		if len(failed) > 0 {
 			rerun += " -run " + shell.Quote(shell.RunPattern(failed...))
 		}
-		// The kept plan stays on the CI machine, and a shorter local search may miss the failure.
-		if replay := replayLine.FindStringSubmatch(output); replay != nil && event.Test != "" {
-			rerun += replay[1]
+		for _, text := range append([]string{output}, laterFailures(output)...) {
+			check.Violations = append(check.Violations, t.violation(event, text, rerun))
 		}
-		what := reason(output, t.folder(event.Package))
-		if what == noReason && slices.ContainsFunc(result.Checks, func(c reports.Check) bool {
+		if first := &check.Violations[0]; first.What == noReason && slices.ContainsFunc(result.Checks, func(c reports.Check) bool {
 			return len(c.Violations) > 0 && strings.HasPrefix(c.Name, event.Test+"/")
 		}) {
-			what = "a subtest failed"
+			first.What = "a subtest failed"
 		}
-		check.Violations = []reports.Violation{{
-			What: what, Story: output, Lines: t.lines(event, what), Reproduce: rerun, Page: pageIn(output),
-		}}
 	}
 	for _, match := range keptLine.FindAllStringSubmatch(output, -1) {
 		t.kept = append(t.kept, path.Join(t.folder(event.Package), match[1]))
@@ -179,6 +174,16 @@ func (t *testResults) add(event testEvent) {
 		return
 	}
 	t.results[i].Checks = append(t.results[i].Checks, check)
+}
+
+// violation describes the first failure in a test's output.
+func (t *testResults) violation(event testEvent, output, rerun string) reports.Violation {
+	// The kept plan stays on the CI machine, and a shorter local search may miss the failure.
+	if replay := replayLine.FindStringSubmatch(output); replay != nil && event.Test != "" {
+		rerun += replay[1]
+	}
+	what := reason(output, t.folder(event.Package))
+	return reports.Violation{What: what, Story: output, Lines: t.lines(event, what), Reproduce: rerun, Page: pageIn(output)}
 }
 
 // packageFailure explains a package that failed without a failing test: a build error, or a test

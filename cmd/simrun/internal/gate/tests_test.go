@@ -1,6 +1,9 @@
 package gate
 
 import (
+	"context"
+	"io"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -23,6 +26,29 @@ func TestSimtestFailureIncludesItsPlan(t *testing.T) {
 		"    a_test.go:2: charged twice\n        \n        reproduce go test pay" + flags + "\n")
 	if got.What != "a_test.go:2: charged twice" || !strings.HasSuffix(got.Reproduce, flags) {
 		t.Errorf("got %q, %q", got.What, got.Reproduce)
+	}
+}
+
+func TestEachFailureOfATestIsPrintedWithItsPlan(t *testing.T) {
+	tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}
+	for _, output := range []string{
+		"    a_test.go:2: charged twice\n        \n        reproduce go test pay -simtest.seed=1\n",
+		"    a_test.go:2: never recovers\n        \n        reproduce go test pay -simtest.seed=2\n",
+		"    a_test.go:2: faults tried: crash 3\n",
+	} {
+		tested.add(testEvent{Action: "output", Package: "pay", Test: "TestPay", Output: output})
+	}
+	tested.add(testEvent{Action: "fail", Package: "pay", Test: "TestPay"})
+	r := reader{Gate: &Gate{}}
+	if err := r.read("tests: {packages: [x]}"); err != nil {
+		t.Fatal(err)
+	}
+	r.stages[0].steps = []step{func(context.Context) error { r.findings.Results = tested.results; return nil }}
+	var out strings.Builder
+	passed, err := r.Run(t.Context(), &out, io.Discard)
+	want := regexp.MustCompile(`1 FAILED.*\n.*charged twice\n.*seed=1\n.*never recovers\n.*seed=2\n`)
+	if err != nil || passed || !want.MatchString(out.String()) {
+		t.Errorf("passed %t, %v\n%s", passed, err, &out)
 	}
 }
 
