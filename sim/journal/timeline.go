@@ -15,8 +15,11 @@ func (j *Journal) Tell(out io.Writer, sentence func(*Event) string) error {
 		if text == "" {
 			continue
 		}
-		if _, err := fmt.Fprintf(out, "%12s  %5d  %-10s  %s\n", Clock(event.Time), event.Step,
-			j.ProcessName(event.Process), text); err != nil {
+		process := j.ProcessName(event.Process)
+		if event.Kind == RunEnded {
+			process = "" // not the database, which a world may not even have
+		}
+		if _, err := fmt.Fprintf(out, "%12s  %5d  %-10s  %s\n", Clock(event.Time), event.Step, process, text); err != nil {
 			return err
 		}
 	}
