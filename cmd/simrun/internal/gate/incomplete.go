@@ -11,8 +11,8 @@ import (
 )
 
 // caveats match what simtest logs about a pass that vouches for less than was asked: its search ran
-// out of budget, its runs do not replay, it lacked the runtime, it used something unsimulated, or it
-// dialed an address that the world lacks.
+// out of budget, its runs do not replay, it lacked the runtime, it used something unsimulated, or
+// it dialed an address that the world lacks.
 var caveats = regexp.MustCompile(`(?m)(?:` + regexp.QuoteMeta(simtest.CutShort) +
 	`|nondeterminism: two runs |not simulated without the deterministic runtime: ` +
 	`|\.go:\d+: (?:not simulated: |a process dialed |a connection string of p\.URI )).*$`)
