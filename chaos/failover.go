@@ -65,6 +65,19 @@ func (l *incarnation) failOver(recorded *journal.Fault) {
 	})
 }
 
+// maxFailover is longer than a local replica set waits for a member, since its error says more.
+const maxFailover = 3 * time.Minute
+
+// awaitFailovers waits until the replica set has recovered. A member that is slow to rejoin must
+// not use up the workers' time to recover, nor count as their failure.
+func (r *run) awaitFailovers() error {
+	recovered, err := r.wait(maxFailover, func() bool { return r.failovers.Load() == 0 })
+	if err == nil && !recovered {
+		err = inconclusive(fmt.Errorf("the replica set has not recovered from a failover after %v", maxFailover))
+	}
+	return err
+}
+
 // stepDown forces an election, and waits for its winner. That may be the same member again.
 func (d *database) stepDown(ctx context.Context, span time.Duration) error {
 	// Without a catch-up period: on a set of one, it would use up the whole step-down.

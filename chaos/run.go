@@ -181,9 +181,16 @@ func (r *run) settle(timeout time.Duration, published func() bool) (settled bool
 		return published() && r.activeFaults.Load() == 0 && r.unreadyWorker(false) == nil && r.record.countUnsettled() == 0
 	}
 	for deadline := time.Now().Add(timeout); ; {
-		inTime, err := r.wait(time.Until(deadline), isSettled)
+		inTime, err := r.wait(time.Until(deadline), func() bool { return r.failovers.Load() > 0 || isSettled() })
 		if err != nil {
 			return false, err
+		}
+		if r.failovers.Load() > 0 {
+			if err := r.awaitFailovers(); err != nil {
+				return false, err
+			}
+			deadline = time.Now().Add(timeout)
+			continue
 		}
 		// The change stream lags: it may not have shown the last event, or the last completion.
 		if err := r.catchUp(); err != nil {
