@@ -22,7 +22,7 @@ func TestClaimChecksTolerateRealEventOrders(t *testing.T) {
 		return newEvent(journal.Wrote, &journal.Write{
 			Point: string(point), Collection: "x.history", Key: id, Document: bson.D{
 				{Key: "status", Value: "pending"}, {Key: "lockToken", Value: token},
-				{Key: "nextAttemptAt", Value: due}, {Key: "lockedUntil", Value: bson.DateTime(60_000)},
+				{Key: "nextAttemptAt", Value: due}, {Key: "lockedUntil", Value: bson.DateTime(90_000)},
 			},
 		})
 	}

@@ -163,6 +163,19 @@ func releaseBounds(t *testing.T) []bound {
 	}
 }
 
+// A round of a chaos run begins with the leases of the last one, whose holders may have crashed.
+func TestALeaseFromBeforeTheJournalIsNotJudgedByItsExpiry(t *testing.T) {
+	kept := mutantRun(t, "claim-kept")
+	holder, expiry := reapedLease(kept)
+	for begins, judged := range map[time.Duration]bool{expiry - lease: true, expiry - lease + tick: false} {
+		run := edited(kept, event(journal.ProcessStarted, holder, begins, &journal.Life{Number: 1}))
+		blamed := func(v properties.Violation) bool { return strings.HasPrefix(v.String(), "I16 ") }
+		if slices.ContainsFunc(properties.Violations(run), blamed) != judged {
+			t.Errorf("a journal from %v on, and an expiry at %v: want judged %t", begins, expiry, judged)
+		}
+	}
+}
+
 // storedEvents returns the writes that store events.
 func storedEvents(t *testing.T, j *journal.Journal) []journal.Event {
 	return slices.DeleteFunc(eventsOf(t, j, journal.Wrote), func(e journal.Event) bool {

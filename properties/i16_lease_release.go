@@ -17,18 +17,20 @@ var leaseRelease = Property{
 		"a fault; and before Close returns, given a whole one.",
 	SkipsCommands: true,
 	New: func() Checker {
-		return &leaseReleaseChecker{stopped: map[int]bool{}, failing: map[leaseID]bool{}}
+		return &leaseReleaseChecker{started: map[int]time.Duration{}, stopped: map[int]bool{}, failing: map[leaseID]bool{}}
 	},
 }
 
 type leaseReleaseChecker struct {
-	stopped map[int]bool     // processes that are closing or dead
-	failing map[leaseID]bool // leases that were used to record a failure
+	started map[int]time.Duration // since when the journal has each process
+	stopped map[int]bool          // processes that are closing or dead
+	failing map[leaseID]bool      // leases that were used to record a failure
 }
 
 func (r *leaseReleaseChecker) Observe(s *State, event *journal.Event) {
 	switch event.Kind {
 	case journal.ProcessStarted:
+		r.started[event.Process] = s.Now
 		delete(r.stopped, event.Process)
 	case journal.ProcessClosing, journal.ProcessDied:
 		r.stopped[event.Process] = true
@@ -82,11 +84,13 @@ func idleSince(s *State, subscription *Subscription) time.Duration {
 	return 0
 }
 
-// checkExpired judges a lease that has expired, and was unused since the given time.
+// checkExpired judges a lease that has expired, and was unused since the given time. Its last term
+// must be in the journal: a round of a chaos run inherits leases, but not their holders' faults.
 func (r *leaseReleaseChecker) checkExpired(s *State, lease Lease, since time.Duration, what string) {
 	holder := s.Claimer(lease.Token)
-	lastHalf := lease.Until - s.shortestLease(holder.Process)/2
-	if holder.Life == s.Life(holder.Process) && !r.stopped[holder.Process] && s.latest(since) <= lastHalf {
+	term := s.shortestLease(holder.Process)
+	lastHalf, observed := lease.Until-term/2, r.started[holder.Process] <= s.latest(lease.Until-term)
+	if observed && holder.Life == s.Life(holder.Process) && !r.stopped[holder.Process] && s.latest(since) <= lastHalf {
 		blameHolder(s, holder.Process, lastHalf, lease.Until, what, "expire")
 	}
 }
