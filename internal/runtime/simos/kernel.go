@@ -51,6 +51,8 @@ type Config struct {
 // Kernel runs the processes of one simulation.
 type Kernel struct {
 	Config
+	// Unknown lists the hosts that processes asked for, and that do not exist.
+	Unknown []string
 	// Leaks, if it is set before the processes start, has them checked for goroutine leaks.
 	Leaks *LeakWatch
 
@@ -59,7 +61,7 @@ type Kernel struct {
 	hosts     []string
 	listeners []*listener
 	endpoints []*Endpoint
-	missing   missing
+	unheard   map[portOf]string // see dialedInVain
 	mailboxes map[portOf]*mailbox
 	sockets   []*conn // that have a descriptor
 	lastPort  int
@@ -101,7 +103,7 @@ func Begin(config Config) *Kernel {
 		return nil
 	}
 	hooks.Runtime.Begin(config.Seed, preemptible)
-	k := &Kernel{Config: config, lastPort: firstEphemeralPort, never: make(chan struct{})}
+	k := &Kernel{Config: config, lastPort: firstEphemeralPort, never: make(chan struct{}), unheard: map[portOf]string{}}
 	k.storage = simdisk.Storage{Undoable: config.PowerLoss, Limit: simdisk.DefaultLimit, NotSimulated: config.NotSimulated}
 	k.AddHost(servicesHost)
 	k.services = k.newProcess(0, 1, unfailing{})

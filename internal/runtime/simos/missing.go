@@ -9,32 +9,18 @@ import (
 	"strings"
 )
 
-type missing struct {
-	hosts []string
-	// local has the address by which a process dialed a port of its own host in vain. It is empty
-	// for a port that has had a listener: that dial only came too early or too late.
-	local map[portOf]string
-}
-
-func (m *missing) add(host string) {
-	if !slices.Contains(m.hosts, host) {
-		m.hosts = append(m.hosts, host)
+func (k *Kernel) addUnknown(host string) {
+	if !slices.Contains(k.Unknown, host) {
+		k.Unknown = append(k.Unknown, host)
 	}
 }
 
-func (m *missing) refused(port portOf, address string) {
-	if _, known := m.local[port]; !known {
-		m.set(port, address)
+// dialedInVain records the address by which a process dialed a port of its own host. A listener
+// sets the entry to "" for good: such a dial only came too early or too late.
+func (k *Kernel) dialedInVain(port portOf, address string) {
+	if _, known := k.unheard[port]; !known {
+		k.unheard[port] = address
 	}
-}
-
-func (m *missing) listened(port portOf) { m.set(port, "") }
-
-func (m *missing) set(port portOf, address string) {
-	if m.local == nil {
-		m.local = map[portOf]string{}
-	}
-	m.local[port] = address
 }
 
 // Missing returns the unknown hosts that processes asked for, and the loopback addresses that they
@@ -43,12 +29,12 @@ func (k *Kernel) Missing() (hosts, loopback []string) {
 	if k == nil {
 		return nil, nil
 	}
-	for _, address := range k.missing.local {
+	for _, address := range k.unheard {
 		if address != "" {
 			loopback = append(loopback, address)
 		}
 	}
-	return k.missing.hosts, loopback
+	return k.Unknown, loopback
 }
 
 func (k *Kernel) noSuchHost(name string) error {
@@ -62,7 +48,7 @@ func (k *Kernel) noSuchHost(name string) error {
 			described += " (World.Serve answers only the clients of net/http)"
 		}
 	}
-	k.missing.add(described)
+	k.addUnknown(described)
 	problem := "no such host in the simulated network, which has: " + strings.Join(known, ", ")
 	return &net.DNSError{Err: problem, Name: name, IsNotFound: true}
 }
@@ -76,7 +62,7 @@ func (k *Kernel) wrongPortOfStore(address string) error {
 	for _, e := range k.endpoints {
 		if !e.address.IP.IsLoopback() && e.address.IP.Equal(k.storeIP(name)) {
 			hint := fmt.Sprintf("%s listens on port %d", e.name, e.address.Port)
-			k.missing.add(fmt.Sprintf("%s (%s)", address, hint))
+			k.addUnknown(fmt.Sprintf("%s (%s)", address, hint))
 			return fmt.Errorf("%w (simulated: %s)", errRefused, hint)
 		}
 	}

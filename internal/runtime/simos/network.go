@@ -120,7 +120,7 @@ func (p *Process) Listen(network, address string) (net.Listener, error) {
 		l := &listener{owner: p, address: k.ephemeral(p.host)}
 		l.address.Port = cmp.Or(port, l.address.Port)
 		k.listeners = append(k.listeners, l)
-		k.missing.listened(portOf{p.host, l.address.Port})
+		k.unheard[portOf{p.host, l.address.Port}] = ""
 		return l, nil
 	}
 	return nil, &net.OpError{Op: "listen", Net: network, Err: err}
@@ -160,7 +160,7 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 	case host == 0 && k.listenerAt(p.host, port) != nil:
 		host = p.host
 	case host == 0 && k.listenerAt(0, port) == nil:
-		k.missing.refused(portOf{p.host, port}, address)
+		k.dialedInVain(portOf{p.host, port}, address)
 		return nil, fmt.Errorf("%w (simulated: dial another process by its name)", errRefused)
 	}
 	var delay time.Duration
