@@ -59,9 +59,7 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 	}
 }
 
-func isFaultFree(plan faults.Plan) bool {
-	return len(plan.Faults)+len(plan.Choices) == 0 && plan.Schedule == ""
-}
+func isFaultFree(plan faults.Plan) bool { return plan.Size() == 0 && plan.Schedule == "" }
 
 // dialWarning returns a warning if a process could not reach its database or server.
 func (o *observations) dialWarning() string {

@@ -99,7 +99,8 @@ func fails(r reports.Result) bool {
 }
 
 func printStage(out io.Writer, name string, results []reports.Result, took time.Duration) {
-	fmt.Fprintf(out, "%-10s %s, %.1f s\n", name, count(name == "tests", results), took.Seconds())
+	tests := name == "tests"
+	fmt.Fprintf(out, "%-10s %s, %.1f s\n", name, count(tests, results), took.Seconds())
 	for _, result := range results {
 		if result.Skipped != "" && fails(result) {
 			fmt.Fprintf(out, "  FAIL  %s: %s\n", result.Name, result.Skipped)
@@ -111,7 +112,7 @@ func printStage(out io.Writer, name string, results []reports.Result, took time.
 		}
 		for _, check := range result.Checks {
 			shown := check.Violations // those of a test are of different invariants
-			if result.Kind != "go test" {
+			if !tests {
 				shown = shown[:min(1, len(shown))]
 			}
 			for _, violation := range shown {
