@@ -6,11 +6,15 @@ import (
 	"testing"
 )
 
-// The file records what release 0182653d accepted. Never regenerate it.
+// The files record what each release accepted. Never regenerate them.
 func TestReleasedCommandsAndFlags(t *testing.T) {
-	text, err := os.ReadFile("testdata/flags-0182653d.txt")
-	if err != nil {
-		t.Fatal(err)
+	var text []byte
+	for _, release := range []string{"0182653d", "8f79ceb7"} {
+		lines, err := os.ReadFile("testdata/flags-" + release + ".txt")
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, lines...)
 	}
 	for line := range strings.Lines(string(text)) {
 		name, flags, _ := strings.Cut(line, ":")

@@ -22,7 +22,7 @@ import (
 
 func releasedLines(t *testing.T, name string) (lines []string) {
 	t.Helper()
-	for _, release := range []string{".", "0182653d"} {
+	for _, release := range []string{".", "0182653d", "8f79ceb7"} {
 		text, err := textfile.Read(filepath.Join("testdata/released", release, name), textfile.Plan)
 		if err != nil {
 			t.Fatal(err)

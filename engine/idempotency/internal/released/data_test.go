@@ -16,6 +16,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
@@ -28,7 +29,7 @@ import (
 const downtime = 2 * time.Minute
 
 func eachRelease(t *testing.T, file string, test func(t *testing.T, fixture []byte)) {
-	for _, release := range []string{"d7c17bf", "8c02526", "0182653d"} {
+	for _, release := range []string{"d7c17bf", "8c02526", "0182653d", "8f79ceb7"} {
 		t.Run(release, func(t *testing.T) { test(t, must(os.ReadFile(filepath.Join("testdata", release, file)))) })
 	}
 }
@@ -38,6 +39,12 @@ func moveTimes(document bson.D, seconds int64) {
 		switch value := field.Value.(type) {
 		case bson.D:
 			moveTimes(value, seconds)
+		case bson.A:
+			for _, element := range value {
+				if nested, ok := element.(bson.D); ok {
+					moveTimes(nested, seconds)
+				}
+			}
 		case bson.DateTime:
 			if value > 0 {
 				document[i].Value = value + bson.DateTime(seconds*1000)
@@ -50,20 +57,26 @@ func moveTimes(document bson.D, seconds int64) {
 	}
 }
 
+// restore loads a recorded database.
+func restore(t *testing.T, uri string, text []byte) *mongo.Database {
+	var fixture mongoFixture
+	check(bson.UnmarshalExtJSON(text, true, &fixture))
+	database, shift := testmongo.Database(t, uri), time.Since(fixture.Recorded)-downtime
+	for _, c := range fixture.Collections {
+		indexes := bson.D{{Key: "createIndexes", Value: c.Name}, {Key: "indexes", Value: c.Indexes}}
+		check(database.RunCommand(t.Context(), indexes).Err())
+		for _, document := range c.Documents {
+			moveTimes(document, int64(shift.Seconds()))
+			must(database.Collection(c.Name).InsertOne(t.Context(), document))
+		}
+	}
+	return database
+}
+
 func TestTheEngineFinishesTheWorkOfARelease(t *testing.T) {
 	testmongo.Both(t, func(t *testing.T, uri string) {
 		eachRelease(t, "mongodb.json", func(t *testing.T, text []byte) {
-			var fixture mongoFixture
-			check(bson.UnmarshalExtJSON(text, true, &fixture))
-			database, shift := testmongo.Database(t, uri), time.Since(fixture.Recorded)-downtime
-			for _, c := range fixture.Collections {
-				indexes := bson.D{{Key: "createIndexes", Value: c.Name}, {Key: "indexes", Value: c.Indexes}}
-				check(database.RunCommand(t.Context(), indexes).Err())
-				for _, document := range c.Documents {
-					moveTimes(document, int64(shift.Seconds()))
-					must(database.Collection(c.Name).InsertOne(t.Context(), document))
-				}
-			}
+			database := restore(t, uri, text)
 			var mu sync.Mutex
 			eng, handled := openEngine(t, database), map[string][]string{}
 			for _, topic := range topics {

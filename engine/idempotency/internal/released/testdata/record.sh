@@ -10,6 +10,10 @@ git -C "$(git rev-parse --show-toplevel)" archive "$1" | tar -x -C "$tree"
 recorder=$tree/engine/idempotency/recorder
 mkdir -p "$FIXTURES" "$recorder"
 cp ../app_test.go record_test.go "$recorder"
+case $1 in
+d7c17bf | 8c02526 | 0182653d) ;;
+*) cp ../features_app_test.go record_features_test.go "$recorder" ;;
+esac
 cd "$recorder"
 if [ "$1" = 8c02526 ]; then # it has these names in subpackages only
 	sed -E -i 's/idempotency\.(Do|JSON|Webhook|Delivery|SagaStep|Step|Phase)\b/once.\1/g

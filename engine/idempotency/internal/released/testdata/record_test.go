@@ -24,10 +24,13 @@ func save(name string, data []byte) {
 	check(os.WriteFile(filepath.Join(os.Getenv("FIXTURES"), name), data, 0o644))
 }
 
-func TestRecordMongoDB(t *testing.T) {
-	ctx := t.Context()
+func emptyDatabase(name string) *mongo.Database {
 	client := must(mongo.Connect(options.Client().ApplyURI(os.Getenv("FENCEPOST_TEST_MONGODB_URI"))))
-	database := client.Database("fixture_" + filepath.Base(os.Getenv("FIXTURES")))
+	return client.Database(name + "_" + filepath.Base(os.Getenv("FIXTURES")))
+}
+
+func TestRecordMongoDB(t *testing.T) {
+	ctx, database := t.Context(), emptyDatabase("fixture")
 	eng, running := openEngine(t, database), make(chan bool, 8)
 	for _, topic := range topics {
 		subscription := subscribe(t, eng, topic, func(context.Context, engine.Event[int]) error {
@@ -51,6 +54,10 @@ func TestRecordMongoDB(t *testing.T) {
 	}
 	await(t, database, "deliveries", bson.M{"status": "success"}, 2)
 	await(t, database, "history", bson.M{"attempt": 2}, 1)
+	saveDatabase(ctx, "mongodb.json", database)
+}
+
+func saveDatabase(ctx context.Context, file string, database *mongo.Database) {
 	fixture := mongoFixture{Recorded: time.Now()}
 	for _, name := range must(database.ListCollectionNames(ctx, bson.D{})) {
 		c := collection{Name: name}
@@ -59,7 +66,7 @@ func TestRecordMongoDB(t *testing.T) {
 		fixture.Collections = append(fixture.Collections, c)
 	}
 	text := must(bson.MarshalExtJSON(fixture, true, false))
-	save("mongodb.json", regexp.MustCompile(`([\[,])(\{"(_id|v)":)`).ReplaceAll(text, []byte("$1\n$2")))
+	save(file, regexp.MustCompile(`([\[,])(\{"(_id|v)":)`).ReplaceAll(text, []byte("$1\n$2")))
 }
 
 func TestRecordRedis(t *testing.T) {

@@ -1,0 +1,62 @@
+package released
+
+// The features that the engine has had since release 8f79ceb7, as an application uses them.
+
+import (
+	"context"
+	"math/big"
+	"reflect"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
+)
+
+// transfer can only be stored with the codec of openWithCodec.
+type transfer struct {
+	Amount *big.Int
+	UserID string `json:"user_id"`
+}
+
+func transferOf(amount int64) transfer { return transfer{big.NewInt(amount), "ada"} }
+
+// featureTopics has the options of the group "billing". Each topic is named after the state in
+// which the release left its event 1.
+var featureTopics = map[string]engine.SubscribeOptions{
+	"undiscovered":         {},
+	"delayed":              {},
+	"delayed-undiscovered": {},
+	"delayed-for-a-day":    {Unordered: true},
+	"snoozed":              {MaxRetries: engine.NoRetries},
+	"snoozed-for-a-day":    {Unordered: true},
+	"timed-out":            {Timeout: time.Second, RetryDelay: time.Minute},
+	"replaced":             {Replaces: "legacy"},
+}
+
+// openWithCodec opens an engine whose client has JSON tags, and stores a *big.Int as text.
+func openWithCodec(t *testing.T, database *mongo.Database, group string) *engine.Engine {
+	registry, bigInt := bson.NewRegistry(), reflect.TypeFor[*big.Int]()
+	registry.RegisterTypeEncoder(bigInt, bson.ValueEncoderFunc(
+		func(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
+			return w.WriteString(v.Interface().(*big.Int).String())
+		}))
+	registry.RegisterTypeDecoder(bigInt, bson.ValueDecoderFunc(
+		func(_ bson.DecodeContext, r bson.ValueReader, v reflect.Value) error {
+			text, err := r.ReadString()
+			n, _ := new(big.Int).SetString(text, 10)
+			v.Set(reflect.ValueOf(n))
+			return err
+		}))
+	database = database.Client().Database(database.Name(),
+		options.Database().SetRegistry(registry).SetBSONOptions(&options.BSONOptions{UseJSONStructTags: true}))
+	eng := must(engine.Open(t.Context(), engine.Options{
+		Store: mongostore.New(database), ConsumerGroup: group, PollInterval: 100 * time.Millisecond,
+	}))
+	t.Cleanup(func() { check(eng.Close(context.Background())) })
+	return eng
+}
