@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
@@ -114,7 +115,7 @@ func (p *Process) asleep(w waitGraph) bool {
 	}
 	woken := func(g goroutine) bool { return g.Since >= p.terminated }
 	unmoved := len(w.goroutines) == p.population && !slices.ContainsFunc(w.goroutines, woken)
-	unfinished := unmoved || len(p.sigterm) > 0
+	unfinished := unmoved || p.handles(syscall.SIGTERM)
 	for _, g := range w.goroutines {
 		if !w.internal(g) {
 			return false

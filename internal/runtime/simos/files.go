@@ -68,8 +68,7 @@ func (diskHost) CallSite() string   { return ownSite(callers()) }
 func (h diskHost) Abort(problem string) {
 	h.kernel.Abort("process " + h.state.Host + ": " + problem)
 	h.Exit(errors.New("cannot be simulated"), func() {})
-	h.state.Halted = true
-	select {} // until it is killed
+	h.halt()
 }
 
 // stopsOnPurpose reports whether a panic is how the process gives up on a failed disk, as most

@@ -4,11 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
@@ -18,13 +16,12 @@ import (
 // Process is one life of a simulated process.
 type Process struct {
 	Link
-	kernel  *Kernel
-	host    int
-	state   hooks.SimProcess
-	inMain  bool
-	conns   []*conn
-	sigterm []chan<- os.Signal
-	signals []chan<- os.Signal // of other signals: who waits for them has not leaked
+	kernel *Kernel
+	host   int
+	state  hooks.SimProcess
+	inMain bool
+	conns  []*conn
+	signals
 
 	terminated int64 // when it first got SIGTERM
 	population int   // of goroutines, at that time
@@ -94,12 +91,17 @@ func (p *Process) Main(main func()) {
 			p.inMain = false
 			if value := recover(); value != nil {
 				p.died(hooks.SimDeath{Panic: value})
-				p.state.Halted = true
-				select {} // until it is killed
+				p.halt()
 			}
 		}()
 	}
 	main()
+}
+
+// halt stops the calling process, which has reported its exit, until it is killed.
+func (p *Process) halt() {
+	p.state.Halted = true
+	select {}
 }
 
 func (p *Process) died(death hooks.SimDeath) {
@@ -158,53 +160,6 @@ func inTestLog() bool {
 func (p *Process) PreemptAtomics() {
 	if p != nil {
 		p.state.PreemptAtomics = true
-	}
-}
-
-// Terminate delivers SIGTERM, the only simulated signal. p may be nil.
-func (p *Process) Terminate() {
-	if p == nil {
-		return
-	}
-	p.checkLiveLeaks()
-	if p.program && len(p.sigterm) == 0 && !p.state.Halted {
-		p.CheckDeadlock()
-		p.state.Halted = true
-		p.Exit(nil, func() {})
-		return
-	}
-	if p.terminated == 0 {
-		p.terminated, p.population = time.Now().UnixNano(), len(hooks.Runtime.Blocked(&p.state, false))
-	}
-	for _, c := range p.sigterm {
-		select {
-		case c <- syscall.SIGTERM:
-		default:
-		}
-	}
-}
-
-func includesSIGTERM(signals []os.Signal) bool {
-	return len(signals) == 0 || slices.Contains(signals, os.Signal(syscall.SIGTERM))
-}
-
-// Notify is signal.Notify.
-func (p *Process) Notify(c chan<- os.Signal, signals []os.Signal) {
-	if !includesSIGTERM(signals) {
-		p.signals = append(p.signals, c)
-		p.MayIdle()
-	} else if !slices.Contains(p.sigterm, c) {
-		p.sigterm = append(p.sigterm, c)
-	}
-}
-
-// Stop is signal.Stop.
-func (p *Process) Stop(c chan<- os.Signal) { p.sigterm = without(p.sigterm, c) }
-
-// Reset is signal.Reset and signal.Ignore.
-func (p *Process) Reset(signals []os.Signal) {
-	if includesSIGTERM(signals) {
-		p.sigterm = nil
 	}
 }
 

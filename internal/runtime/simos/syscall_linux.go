@@ -30,7 +30,7 @@ var harmless = []uintptr{
 
 var trapNames = map[uintptr]string{
 	syscall.SYS_SOCKET: "socket", syscall.SYS_SOCKETPAIR: "socketpair", syscall.SYS_EPOLL_CREATE1: "epoll_create1",
-	syscall.SYS_INOTIFY_INIT1: "inotify_init1", syscall.SYS_EVENTFD2: "eventfd2", syscall.SYS_KILL: "kill",
+	syscall.SYS_INOTIFY_INIT1: "inotify_init1", syscall.SYS_EVENTFD2: "eventfd2",
 	syscall.SYS_PPOLL: "ppoll", syscall.SYS_PIPE2: "pipe2", syscall.SYS_UMASK: "umask",
 }
 
@@ -58,6 +58,9 @@ func (p *Process) syscall(c *syscalls.Call) syscalls.Result {
 		if r, known := socket.syscall(c); known {
 			return r
 		}
+	}
+	if r, known := p.signalCall(c); known {
+		return r
 	}
 	if p == p.kernel.services { // the test's own files are real
 		return c.Real()

@@ -12,6 +12,7 @@ import (
 // Constants that package syscall lacks, and that are the same on every architecture.
 const (
 	Openat2, Faccessat2, Fchmodat2 = 437, 439, 452
+	PidfdSendSignal, PidfdOpen     = 424, 434
 
 	CurrentFolder = -100   // AT_FDCWD
 	NoFollow      = 0x100  // AT_SYMLINK_NOFOLLOW
