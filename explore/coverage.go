@@ -8,6 +8,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -80,7 +81,7 @@ func declaredFaults() (all []faults.Fault) {
 			all = append(all, faults.Fault{Kind: entry.Kind, Process: faults.AnyProcess, Occurrence: 1, Count: 1, Span: safeSpan(entry)})
 		default:
 			for _, point := range everywhere.pointsFor(entry.Kind) {
-				for _, position := range positionsAt(point) {
+				for _, position := range search.PositionsAt(point) {
 					if slices.Contains(entry.Positions, position) && appliesAt(entry.Kind, point) {
 						all = append(all, faults.Fault{
 							Kind: entry.Kind, Process: faults.AnyProcess, Point: point, Position: position,

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/scenarios"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // Crashes yields each run of the base with that many crashes, in windows that wanted accepts. A nil
@@ -26,12 +26,7 @@ func (b Base) Crashes(seed uint64, crashes int, wanted func(Window) bool) iter.S
 			case depth >= max(1, crashes):
 				return yield(run, nil)
 			}
-			lastFault := 0
-			for _, event := range run.Journal.Events {
-				if event.Kind == journal.FaultStruck {
-					lastFault = event.Step
-				}
-			}
+			lastFault := search.LastFaultStep(run.Journal)
 			for _, window := range Windows(run.Journal) {
 				if window.Step < lastFault || wanted != nil && !wanted(window) {
 					continue

@@ -217,7 +217,7 @@ func (w *walk) crash(before []Window, last Window, depth int) error {
 	if err := w.tally.add(outcome); err != nil {
 		return err
 	}
-	lastFault, crashes := lastFaultStep(outcome.Journal), w.dedupFor(w.base, outcome.Journal)
+	lastFault, crashes := search.LastFaultStep(outcome.Journal), w.dedupFor(w.base, outcome.Journal)
 	for _, next := range w.selectWindows(w.base, outcome.Journal) {
 		longer := Chain(append(slices.Clone(chain), next.Cell())...)
 		if next.Step <= lastFault || w.before[longer] > 0 || w.visited[longer] {
@@ -258,13 +258,4 @@ func (x Exhaustive) dedupFor(base Base, j *journal.Journal) *crashDedup {
 func (x Exhaustive) canPrune(subject Subject) bool {
 	_, is := subject.(Load)
 	return is && x.Observe == nil && x.Bug.Decorate == nil
-}
-
-func lastFaultStep(j *journal.Journal) int {
-	for _, event := range slices.Backward(j.Events) {
-		if event.Kind == journal.FaultStruck {
-			return event.Step
-		}
-	}
-	return 0
 }

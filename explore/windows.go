@@ -27,20 +27,10 @@ func (w Window) Crash() faults.Fault {
 
 // Windows lists every crash window of a run.
 func Windows(j *journal.Journal) (windows []Window) {
-	for _, s := range search.Sites(j) {
-		for _, position := range positionsAt(s.Point) {
-			windows = append(windows, Window{s.Process, s.Point, s.Occurrence, position, s.Step})
-		}
+	for _, w := range search.Windows(j) {
+		windows = append(windows, Window{w.Process, w.Point, w.Occurrence, w.Position, w.Step})
 	}
 	return windows
-}
-
-// positionsAt lists the positions around a point: the start and the end of a handler have no reply.
-func positionsAt(point string) []faults.Position {
-	if point == protocol.HandlerStart || point == protocol.HandlerEnd {
-		return []faults.Position{faults.Before, faults.After}
-	}
-	return faults.Positions
 }
 
 // Cell is a point with a position: what the enumeration must visit.
@@ -57,7 +47,7 @@ func Cells() (cells []Cell) {
 		points = append(points, string(step.Point))
 	}
 	for _, point := range append(points, protocol.UserSteps...) {
-		for _, position := range positionsAt(point) {
+		for _, position := range search.PositionsAt(point) {
 			cells = append(cells, Cell{point, position})
 		}
 	}

@@ -12,8 +12,6 @@ type clock struct {
 	rate      time.Duration // drift per hour
 	since     time.Duration // when the rate was set
 	priorGain time.Duration // drift accumulated before that
-	// routerSkew is the clock offset of the process's database router.
-	routerSkew time.Duration
 }
 
 // gained is by how much the clock has run ahead of true time since the world began.

@@ -10,6 +10,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
@@ -45,8 +46,8 @@ func (s *serverCommand) execute(between func()) (documents int64, err error) {
 		s.Command = interleaved(s.Command)
 	}
 	// Most commands have one part, which need not be copied.
-	if torn := c.process.world.tornFindPause(); torn != 0 && s.Kind == store.Find {
-		s.reply, err = s.executeTornFind(server, torn)
+	if torn, fired := c.Injected(faults.TornFind); fired && s.Kind == store.Find {
+		s.reply, err = s.executeTornFind(server, torn.Span)
 	} else if len(s.Documents) < 2 && len(s.Statements) == 0 {
 		s.reply, err = run(ctx, c, server, &s.Request)
 	} else {
@@ -63,8 +64,8 @@ func (s *serverCommand) execute(between func()) (documents int64, err error) {
 // executeBatch runs a batch one document at a time.
 func (s *serverCommand) executeBatch(server *mongosim.Server, between func()) (store.Reply, error) {
 	first, left := true, -1
-	if t := s.connection.process.world.current; t != nil && t.batchLimit > 0 {
-		left, t.batchLimit = t.batchLimit, 0
+	if partial, fired := s.connection.process.world.current.take(faults.PartialBatch); fired {
+		left = max(1, partial.Count)
 	}
 	return s.Gather(func(part store.Command) (store.Reply, error) {
 		if !first {
@@ -79,14 +80,6 @@ func (s *serverCommand) executeBatch(server *mongosim.Server, between func()) (s
 }
 
 var errBatchInterrupted = fmt.Errorf("sim: the batch was interrupted: %w", store.ErrUnknownOutcome)
-
-// tornFindPause returns how long the running task's find pauses halfway.
-func (w *World) tornFindPause() time.Duration {
-	if w.current == nil {
-		return 0
-	}
-	return w.current.tornPause
-}
 
 // executeTornFind reads half of the documents, pauses, and reads the rest. Source: manual, "Read
 // Isolation, Consistency, and Recency", "Cursor Snapshot".

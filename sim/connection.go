@@ -11,7 +11,6 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/sim/internal/port"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
@@ -82,13 +81,12 @@ func (c *connection) Sleep(ctx context.Context, wait time.Duration) {
 // BetweenUpsert implements port.Connection.
 func (c *connection) BetweenUpsert() func() {
 	w := c.process.world
-	if w.current == nil || w.current.upsertPause == 0 {
+	if _, fired := c.Injected(faults.TornUpsert); !fired {
 		return nil
 	}
 	return func() {
-		pause := w.current.upsertPause
-		if w.current.upsertPause = 0; pause > 0 { // only once per batch
-			w.stall(w.current, pause)
+		if torn, fired := w.current.take(faults.TornUpsert); fired { // only once per batch
+			w.stall(w.current, torn.Span)
 		}
 	}
 }
@@ -96,30 +94,16 @@ func (c *connection) BetweenUpsert() func() {
 // Secondary implements port.Connection. Every member has the initial documents.
 func (c *connection) Secondary() *mongosim.ReadBehind {
 	w := c.process.world
-	if w.current == nil || w.current.readLag == 0 {
+	stale, fired := c.Injected(faults.Stale)
+	if !fired {
 		return nil
 	}
-	return &mongosim.ReadBehind{Time: w.ServerNow().Add(-w.current.readLag), Least: w.initialWrites}
+	return &mongosim.ReadBehind{Time: w.ServerNow().Add(-stale.Span), Least: w.initialWrites}
 }
 
 // Injected implements port.Connection.
 func (c *connection) Injected(kind faults.Kind) (_ faults.Fault, fired bool) {
-	w := c.process.world
-	if w.current == nil || !slices.ContainsFunc(w.config.Plan.Faults, func(f faults.Fault) bool { return f.Kind == kind }) {
-		return faults.Fault{}, false
-	}
-	for _, event := range slices.Backward(w.journal.Events) {
-		if event.Task != w.current.id {
-			continue
-		}
-		if fault, is := event.Data.(*journal.Fault); is && fault.Kind == kind {
-			return fault.Fault, true
-		}
-		if event.Kind == journal.Issued || event.Kind == journal.TaskStarted {
-			break
-		}
-	}
-	return faults.Fault{}, false
+	return c.process.world.current.injected(kind)
 }
 
 func (c *connection) Pause() {

@@ -1,23 +1,57 @@
 package sim
 
+// How the faults of a plan fire. Each kind is defined with its backend, in a file faults_*.go or in
+// the package of its store.
+
 import (
 	"slices"
 	"time"
 
-	"go.mongodb.org/mongo-driver/v2/bson"
-
-	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/injection"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
+
+// The names that the definitions of faults use most.
+type (
+	definition = injection.Definition
+	try        = injection.Try
+	site       = injection.Site
+	setting    = injection.Setting
+)
+
+const before, unanswered, after = faults.Before, faults.Unanswered, faults.After
+
+// effect is what a fault does when it fires. A fault without one changes how a server handles the
+// call: the server finds it with task.injected.
+type effect func(t *task, fault faults.Fault)
+
+var effects = map[faults.Kind]effect{}
+
+func define(d definition, apply effect) {
+	injection.Define(d)
+	effects[d.Kind] = apply
+}
+
+// defineForServer defines a fault that fires only at the calls of the peers that support it, and
+// stays pending elsewhere.
+func defineForServer(d definition, peers ...*peer) {
+	injection.Define(d)
+	serverFaults = append(serverFaults, d.Kind)
+	for _, p := range peers {
+		p.faultKinds = append(p.faultKinds, d.Kind)
+	}
+}
+
+var serverFaults []faults.Kind
 
 // dueFaults are the faults planned for one hit of an injection point, at any position.
 type dueFaults []*faultspec.Planned[faults.Fault]
 
 // countHit counts a hit of the injection point. Counts go on across restarts of a process.
 func (w *World) countHit(t *task, point string) dueFaults {
-	t.point = point
+	t.point, t.fired = point, nil
 	return w.countHitOf(t.process, point)
 }
 
@@ -32,30 +66,28 @@ func (w *World) hasPendingFaults() bool {
 	return slices.ContainsFunc(w.faults, func(p *faultspec.Planned[faults.Fault]) bool { return !p.Done })
 }
 
-// callFaults change how a server handles a call. They do not fire at other injection points.
-var callFaults = []faults.Kind{
-	faults.Conflict, faults.VisibilityGap, faults.LateCommand, faults.TornFind, faults.TornUpsert,
-	faults.Stale, faults.PartialBatch,
-}
-
-// inject applies the due faults of this position; of callFaults, only those allowed.
+// inject applies the due faults of this position; of serverFaults, only those that are supported.
 // It reports whether the in-flight message is lost. If the process is killed it does not return.
-func (w *World) inject(t *task, due dueFaults, position faults.Position, allowed ...faults.Kind) (lost bool) {
-	if t.sending && position == faults.Unanswered {
+func (w *World) inject(t *task, due dueFaults, position faults.Position, supported ...faults.Kind) (lost bool) {
+	if t.sending && position == unanswered {
 		w.packetSent(t)
 	}
+	t.lost = false
 	for _, p := range due {
 		kind := p.Fault.Kind
-		if !p.Done && p.Fault.Position == position && (slices.Contains(allowed, kind) || !slices.Contains(callFaults, kind)) {
-			p.Done = true
-			w.recordFault(t, p.Fault)
-			lost = w.applyFault(t, p.Fault) || lost
+		if p.Done || p.Fault.Position != position || slices.Contains(serverFaults, kind) && !slices.Contains(supported, kind) {
+			continue
+		}
+		p.Done, t.fired = true, append(t.fired, p.Fault)
+		w.recordFault(t, p.Fault)
+		if apply := effects[kind]; apply != nil {
+			apply(t, p.Fault)
 		}
 	}
-	if position != faults.After && !lost {
-		lost = t.addLatency()
+	if position != after && !t.lost {
+		t.addLatency()
 	}
-	return lost
+	return t.lost
 }
 
 func (w *World) recordFault(t *task, fault faults.Fault) {
@@ -63,144 +95,24 @@ func (w *World) recordFault(t *task, fault faults.Fault) {
 	w.recordTask(journal.FaultStruck, t, &journal.Fault{Fault: fault})
 }
 
-// applyFault applies one fault to the running task's process.
-func (w *World) applyFault(t *task, fault faults.Fault) (lost bool) {
-	switch fault.Kind {
-	case faults.Crash:
-		t.process.kill("crash", fault.Span)
-		panic(host.Killed{})
-	case faults.PowerLoss:
-		t.process.losePower(fault)
-		panic(host.Killed{})
-	case faults.DiskFull:
-		w.config.Kernel.FillDisk(t.process.name, fault.Span)
-		w.holdWhileAlive(fault.Span, func() {})
-	case faults.Freeze:
-		t.process.freeze(fault.Span)
-		if !t.detached {
-			t.pause()
-		}
-	case faults.Terminate:
-		t.process.terminate(fault.Position, fault.Span)
-	case faults.Stall:
-		return !t.detached && w.stallCall(t, fault.Span)
-	case faults.Pause:
-		w.pauseGoroutine(t, fault.Span)
-	case faults.Latency:
-		t.process.setLatency(fault.Span)
-	case faults.Refuse:
-		w.refuse(fault.Point, fault.Span)
-	case faults.Conflict:
-		t.conflict = true // applied by exchange
-	case faults.TTLPass:
-		w.ExpireNow()
-	case faults.Delete:
-		w.deleteEvents()
-	case faults.DeleteSubscriptions:
-		w.deleteSubscriptions()
-	case faults.DropIndex:
-		w.dropIndexes()
-	case faults.TTLPause:
-		w.ttlPauses++
-		w.holdWhileAlive(fault.Span, func() { w.ttlPauses-- })
-	case faults.Partition:
-		w.partition(t.process, fault.Span)
-		return !t.sending
-	case faults.SetClock:
-		t.process.clock.offset = fault.Span
-		t.process.updateOS()
-	case faults.PreemptAtomics:
-		t.process.instance.os.PreemptAtomics()
-	case faults.Drift:
-		t.process.clock.drift(w.now, fault.Span)
-	case faults.RouterClock:
-		t.process.clock.routerSkew = fault.Span
-	case faults.ClusterTimeJump:
-		w.model.Gossip(bson.Timestamp{T: uint32(w.ServerNow().Add(fault.Span).Unix())})
-	case faults.VisibilityGap:
-		t.gap = fault.Span // applied by exchange
-	case faults.TornFind:
-		t.tornPause = fault.Span // applied when the find runs
-	case faults.PartialBatch:
-		t.batchLimit = max(1, fault.Count) // applied when the batch runs
-	case faults.SlowDatabase:
-		t.process.latency, t.process.slowUntil = fault.Span, w.now+faults.SlowSpans*fault.Span
-	case faults.TornUpsert:
-		t.upsertPause = fault.Span // applied when the upsert runs
-	case faults.Stale:
-		t.readLag = fault.Span // applied when the read runs
-	case faults.LateCommand:
-		t.lateBy = fault.Span // applied by exchange
-	case faults.Failover:
-		w.failOver(fault.Span)
-	case faults.Rollback:
-		w.rollBack(t.process, fault.Span)
-	case faults.Lag:
-		w.lag(fault.Span)
-	case faults.Unlock:
-		w.unlock(t.process)
-	case faults.RedisFailover:
-		w.failOverRedis(fault.Count, fault.Span)
-	case faults.PostgresFailover:
-		w.failOverPostgres(fault.Count)
-	case faults.LoseCall, faults.LoseReply:
-		return true
-	}
-	return false
-}
-
-// stallCall stalls a call whose context may end first, in which case the message is lost. Outside a
-// bubble, callers wait until their client's timeout.
-func (w *World) stallCall(t *task, span time.Duration) (lost bool) {
-	if t.sending {
-		t.delay += span
-		w.holdRun(span, func() {})
-		return false
-	}
-	if after, timesOut := w.timesOut(t.callContext, span); timesOut {
-		w.holdRun(span, func() {})
-		w.stall(t, after)
-		return true
-	}
-	if w.bubble == nil || t.callContext == nil {
-		w.stall(t, span)
-		return false
-	}
-	w.holdRun(span, func() {})
-	t.sleep(t.callContext, span, nil)
-	return t.callContext.Err() != nil
-}
-
-// stall blocks one call. The run does not end before it returns.
-func (w *World) stall(t *task, span time.Duration) {
-	inst := t.process.instance
-	w.holdRun(span, func() {
-		if !inst.dead {
-			w.makeReady(t)
-		}
-	})
-	t.suspend()
-}
-
-func (w *World) refuse(point string, span time.Duration) {
-	w.refusals = append(w.refusals, point)
-	w.holdWhileAlive(span, func() {
-		i := slices.Index(w.refusals, point)
-		w.refusals = slices.Delete(w.refusals, i, i+1)
-	})
-}
-
-// partition cuts the process off from the database. It affects the machine, so it survives a
-// restart.
-func (w *World) partition(p *Process, span time.Duration) {
-	p.partitions++
-	p.partitionedUntil = max(p.partitionedUntil, w.now+span)
-	for _, f := range w.feeds {
-		if f.process == p {
-			f.fail(errPartitioned)
+// injected returns the fault of a kind that has fired at the task's current call. t may be nil.
+func (t *task) injected(kind faults.Kind) (_ faults.Fault, fired bool) {
+	if t != nil {
+		for _, fault := range slices.Backward(t.fired) {
+			if fault.Kind == kind {
+				return fault, true
+			}
 		}
 	}
-	w.holdWhileAlive(span, func() { p.partitions-- })
+	return faults.Fault{}, false
+}
+
+// take is injected for a fault that acts only once in a call.
+func (t *task) take(kind faults.Kind) (fault faults.Fault, fired bool) {
+	if fault, fired = t.injected(kind); fired {
+		t.fired = slices.DeleteFunc(t.fired, func(f faults.Fault) bool { return f.Kind == kind })
+	}
+	return fault, fired
 }
 
 // holdRun calls onEnd after a fault's duration, and keeps the run open until then.

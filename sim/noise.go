@@ -28,16 +28,15 @@ func (p *Process) setLatency(most time.Duration) {
 	p.maxLatency, p.latencies = most, newRandom(p.world.config.Seed, stream|uint64(p.index))
 }
 
-// addLatency delays the request or reply of a task's call, and reports whether the caller gave up
-// meanwhile.
-func (t *task) addLatency() (lost bool) {
+// addLatency delays the request or reply of a task's call. It is lost if the caller gives up.
+func (t *task) addLatency() {
 	p := t.process
 	if p.maxLatency == 0 || !faultspec.IsCall(t.point) {
-		return false
+		return
 	}
 	// Most latencies are far below the maximum, so that a retry with a short timeout gets through.
 	delay := time.Duration(p.latencies.next()%uint64(p.maxLatency)) >> p.latencies.below(5)
-	return p.world.stallCall(t, delay)
+	t.lost = p.world.stallCall(t, delay)
 }
 
 // watchOperations makes the lock, channel and atomic operations of an incarnation injection points.

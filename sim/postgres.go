@@ -70,7 +70,7 @@ type simulatedPostgres struct {
 
 var _ pgport.DB = (*simulatedPostgres)(nil)
 
-var postgresPeer = &peer{faultKinds: []faults.Kind{faults.Conflict}, lost: pgport.ErrUnknownOutcome, refused: func(kind string) error {
+var postgresPeer = &peer{lost: pgport.ErrUnknownOutcome, refused: func(kind string) error {
 	// insufficient_privilege
 	return &pgport.Error{Code: "42501", Message: "permission denied: " + kind}
 }, conflict: func() error {

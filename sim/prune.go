@@ -84,7 +84,7 @@ func (w *World) stateDigest() (sum digest.Sum, complete bool) {
 		sum = sum.Numbers(int64(state()))
 	}
 	for _, p := range w.processes {
-		if p.frozen > 0 || p.partitions > 0 || p.clock != (clock{}) {
+		if p.frozen > 0 || p.partitions > 0 || p.clock != (clock{}) || w.mongo.routerSkews[p] != 0 {
 			return 0, false
 		}
 		sum = sum.Numbers(int64(p.incarnation)).Flags(p.dead)

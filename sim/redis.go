@@ -53,7 +53,7 @@ type simulatedRedis struct {
 
 var _ redisport.Port = (*simulatedRedis)(nil)
 
-var redisPeer = &peer{faultKinds: []faults.Kind{faults.LateCommand}, lost: redissim.ErrLost, refused: func(kind string) error {
+var redisPeer = &peer{lost: redissim.ErrLost, refused: func(kind string) error {
 	return fmt.Errorf("%w: NOPERM this user has no permissions to run %s", redisport.ErrRefused, kind)
 }}
 

@@ -40,8 +40,7 @@ type relayed struct {
 	call        call
 	callerStack []uintptr
 	errText     string
-	injected    []faults.Fault // before it was sent
-	waited      bool           // Run has returned, so a reply has to restart runDirectly
+	waited      bool // Run has returned, so a reply has to restart runDirectly
 }
 
 type relayStage int
@@ -123,7 +122,7 @@ func (c *relayConn) next() {
 func (c *relayConn) exchange() {
 	w, t := c.owner.begin()
 	r, due := c.queue[0], dueFaults(nil)
-	r.call = call{w, t, externalPeer, port.Message{Point: r.Point, Kind: r.Text}}
+	r.call = call{w, t, externalPeer, port.Message{Point: r.Point, Kind: r.Text, Op: r.Op}}
 	if t.callerStack, t.sending = r.callerStack, true; r.Point != "" {
 		r.call.issue()
 		c.annotate(t, "")
@@ -152,11 +151,6 @@ func (c *relayConn) roundTrip(r *relayed, due dueFaults) (lost string) {
 	w, t := c.owner.begin()
 	if c.inject(due, faults.Before) {
 		return lostRequest
-	}
-	for _, planned := range due {
-		if planned.Done {
-			r.injected = append(r.injected, planned.Fault)
-		}
 	}
 	r.stage = inTransit
 	if delay := c.delay(t); delay > 0 {
@@ -219,13 +213,8 @@ func (c *relayConn) arrive() {
 }
 
 // Injected implements backend.Client.
-func (c *relayConn) Injected(kind faults.Kind) (fault faults.Fault, found bool) {
-	for _, fault := range c.queue[0].injected {
-		if fault.Kind == kind {
-			return fault, true
-		}
-	}
-	return fault, false
+func (c *relayConn) Injected(kind faults.Kind) (faults.Fault, bool) {
+	return c.queue[0].call.task.injected(kind)
 }
 
 // Reply implements backend.Client.

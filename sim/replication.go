@@ -79,7 +79,7 @@ func (w *World) Router() time.Duration {
 	if w.current == nil {
 		return 0
 	}
-	return w.current.process.clock.routerSkew
+	return w.mongo.routerSkews[w.current.process]
 }
 
 // Documents returns the majority-committed documents of a collection, which cannot be rolled back.

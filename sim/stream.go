@@ -28,7 +28,7 @@ func (s *simulatedStore) Watch(ctx context.Context, watch store.Watch) (store.St
 	w := c.process.world
 	var model *mongosim.Stream
 	err := c.Exchange(port.Message{
-		Point: string(watch.Point), Kind: port.KindWatch, Collection: watch.Collection,
+		Point: string(watch.Point), Kind: port.KindWatch, Collection: watch.Collection, Op: port.EngineWatch,
 		Apply: func(func()) (_ int64, err error) {
 			model, err = c.server().OpenStream(Database, watch)
 			return 0, err

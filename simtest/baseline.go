@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/operation"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/internal/timeline"
@@ -104,4 +105,8 @@ func crashLooping(j *journal.Journal, process int) bool {
 		}
 	}
 	return exits > 2 && commands <= maxCommands && end-began <= longest+time.Second
+}
+
+func usesUnsupported(j *journal.Journal) bool {
+	return slices.ContainsFunc(search.Calls(j), func(s search.Site) bool { return s.Has(operation.Unsupported) })
 }

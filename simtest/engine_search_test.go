@@ -2,6 +2,7 @@ package simtest_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,7 +40,12 @@ func shopWithWrite(w *simtest.World, failed func(*simtest.Process)) {
 }
 
 func TestEngineSearchLosesHandlerRepliesSystematically(t *testing.T) {
-	options := simtest.Options{Runs: simtest.NoRuns, Without: []faults.Kind{faults.Crash, faults.LoseCall}}
+	options := simtest.Options{Runs: simtest.NoRuns}
+	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
+		if entry.Kind != faults.LoseReply {
+			options.Without = append(options.Without, entry.Kind)
+		}
+	}
 	found, err := explore(t, options, func(w *simtest.World) {
 		failures := w.Never("a write fails")
 		shopWithWrite(w, func(p *simtest.Process) { failures.Saw(p, "an error") })
@@ -58,8 +64,8 @@ func TestAReportSaysWhyAFaultWasNotTried(t *testing.T) {
 	for kind, want := range map[faults.Kind]string{
 		faults.LoseReply:   "",
 		faults.Crash:       "turned off",
-		faults.LateCommand: "in no random plan that ran",
-		faults.Failover:    "in no random plan that ran",
+		faults.LateCommand: "not reached",
+		faults.Failover:    "",
 		faults.Stale:       "no injection point",
 		faults.Unlock:      "only by Options.Plan",
 	} {

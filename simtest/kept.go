@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/attribute"
 	"github.com/fencepost-sim/fencepost/internal/text/textfile"
 )
 
@@ -66,7 +67,8 @@ func isPlanOf(path, test string) bool {
 }
 
 // keep saves the plan of a failure if keepVariable is set, and returns a line that names the file.
-func keep(test string, failure *explore.Failure) string {
+func keep(t testing.TB, failure *explore.Failure) string {
+	test := t.Name()
 	if os.Getenv(keepVariable) == "" || failure.Outcome.Journal == nil {
 		return ""
 	}
@@ -80,6 +82,7 @@ func keep(test string, failure *explore.Failure) string {
 	if err != nil {
 		return fmt.Sprintf("\nnot kept: %v\n", err)
 	}
+	attribute.Set(t, attribute.Kept, path)
 	return fmt.Sprintf("\nkept      %s: commit it, and it is tried first from now on\n", path)
 }
 
@@ -125,8 +128,10 @@ func logIfStale(t testing.TB, path string, report *Report) {
 	t.Cleanup(func() {
 		t.Helper()
 		if used, _ := plansInUse.LoadAndDelete(key); used == false {
-			t.Logf("%s has no use any more: its fault is never injected, as after a fix that replaces the call. "+
+			note := fmt.Sprintf("%s is obsolete: its injection point is no longer reached, as after a fix that replaces the call. "+
 				"The search covers the new code, so delete the plan, or edit its line: %s", path, report.NotTriggered[0])
+			t.Logf("%s", note)
+			attribute.Set(t, attribute.Obsolete, note)
 		}
 	})
 }

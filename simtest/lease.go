@@ -2,7 +2,6 @@ package simtest
 
 import (
 	"fmt"
-	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -11,8 +10,8 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/internal/faultspec"
-	"github.com/fencepost-sim/fencepost/internal/search"
+	"github.com/fencepost-sim/fencepost/internal/injection"
+	"github.com/fencepost-sim/fencepost/internal/operation"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -35,32 +34,10 @@ func leases(j *journal.Journal) (all []time.Duration) {
 		case *journal.Write:
 			all = append(all, documentDurations(data.Document, startTime.Add(event.Time))...)
 		case *journal.Command:
-			all = append(all, commandDurations(data.Name, startTime.Add(event.Time))...)
-			if faultspec.Relayed(data.Point) {
-				all = append(all, storeDurations(data.Name)...)
-			}
-		case *journal.Remark:
-			all = append(all, storeDurations(data.Text)...)
+			all = append(all, data.Operation().Leases...)
 		}
 	}
 	return slices.DeleteFunc(all, implausibleLease)
-}
-
-// These match durations in the journal entries of Redis and PostgreSQL.
-var (
-	relative = regexp.MustCompile(`(?:expires in |= now[+-]|= interval )([0-9][0-9.hms]+)`)
-	interval = regexp.MustCompile(`(?i)'([0-9.]+) ?(ms|s|m|h)(?:ec|econd|in|inute|our)?s?'`)
-)
-
-func storeDurations(text string) (all []time.Duration) {
-	for _, pattern := range []*regexp.Regexp{relative, interval} {
-		for _, match := range pattern.FindAllStringSubmatch(text, -1) {
-			if d, err := time.ParseDuration(strings.ToLower(strings.Join(match[1:], ""))); err == nil {
-				all = append(all, d)
-			}
-		}
-	}
-	return all
 }
 
 // durationFields matches the names of fields that hold durations.
@@ -76,7 +53,8 @@ func documentDurations(document bson.D, now time.Time) (all []time.Duration) {
 			all = append(all, documentDurations(value, now)...)
 		case int32, int64, float64, string:
 			text := fmt.Sprint(value)
-			if ahead, is := untilUnixTime(text, now); is {
+			number, _ := strconv.ParseFloat(text, 64) // 0 if it is not a number
+			if ahead, is := operation.UntilUnixTime(number, now); is {
 				all = append(all, ahead)
 			} else if durationFields.MatchString(field.Key) {
 				all = append(all, durationOf(field.Key, text))
@@ -84,18 +62,6 @@ func documentDurations(document bson.D, now time.Time) (all []time.Duration) {
 		}
 	}
 	return all
-}
-
-// untilUnixTime returns the time until a Unix timestamp of any unit. It accepts only timestamps
-// within a day of now, which other numbers rarely are.
-func untilUnixTime(number string, now time.Time) (ahead time.Duration, is bool) {
-	n, _ := strconv.ParseFloat(number, 64) // 0 if it is not a number
-	for _, unit := range []time.Duration{time.Second, time.Millisecond, time.Microsecond, time.Nanosecond} {
-		if d := n*float64(unit) - float64(now.UnixNano()); math.Abs(d) < float64(24*time.Hour) {
-			return time.Duration(d), true
-		}
-	}
-	return 0, false
 }
 
 // durationOf guesses the unit of a number from its name and its size: a time.Duration is stored in
@@ -116,43 +82,9 @@ func durationOf(name, value string) time.Duration {
 	return time.Duration(min(number, 2*maxLease.Seconds()) * float64(time.Second))
 }
 
-// comparedTime matches a timestamp in a comparison of a query.
-var comparedTime = regexp.MustCompile(`\$[lg]te?: (\d{4}-[0-9T:.-]+Z|\d{10,19})`)
-
-// offsets match leases that are expressed relative to the server's clock, or by a TTL index. A TTL
-// above its limit is data retention, not a lease.
-var offsets = []struct {
-	pattern *regexp.Regexp
-	unit    string
-	limit   time.Duration
-}{
-	{regexp.MustCompile(`"\$\$NOW", (\d+)`), "ms", maxLease},
-	{regexp.MustCompile(`amount: (\d+), startDate: "\$\$NOW", unit: "second"`), "s", maxLease},
-	{regexp.MustCompile(`amount: (\d+), startDate: "\$\$NOW", unit: "minute"`), "m", maxLease},
-	{regexp.MustCompile(`expireAfterSeconds: (\d+)`), "s", 10 * time.Minute},
-}
-
 // ttlMonitorPeriod is how long an expired document can remain. Source: MongoDB's manual, "TTL
 // Indexes".
 const ttlMonitorPeriod = time.Minute
-
-func commandDurations(text string, now time.Time) (all []time.Duration) {
-	for _, match := range comparedTime.FindAllStringSubmatch(text, -1) {
-		if at, err := time.Parse(time.RFC3339, match[1]); err == nil {
-			all = append(all, now.Sub(at).Abs())
-		} else if ahead, is := untilUnixTime(match[1], now); is {
-			all = append(all, ahead.Abs())
-		}
-	}
-	for _, offset := range offsets {
-		for _, match := range offset.pattern.FindAllStringSubmatch(text, -1) {
-			if d, err := time.ParseDuration(match[1] + offset.unit); err == nil && d <= offset.limit {
-				all = append(all, d)
-			}
-		}
-	}
-	return all
-}
 
 // pauses returns the gaps between a process's commands that are as long as a lease.
 func pauses(j *journal.Journal) (all []time.Duration) {
@@ -172,7 +104,7 @@ const assumedLease = 36 * time.Second
 // faultSpans returns the fault durations worth trying: one that a retry survives, and some that
 // outlast the configured lease and the leases and pauses of the run.
 func faultSpans(j *journal.Journal, configured time.Duration) []time.Duration {
-	all := []time.Duration{search.ShortSpan}
+	all := []time.Duration{injection.ShortSpan}
 	outlast := func(d time.Duration) {
 		longer := (d + d/4).Round(time.Second)
 		if !slices.ContainsFunc(all, func(known time.Duration) bool { return longer < known*3/2 && known < longer*3/2 }) {
@@ -192,7 +124,7 @@ func faultSpans(j *journal.Journal, configured time.Duration) []time.Duration {
 	if len(observed) > 0 && hasTTL(j) {
 		longest := observed[len(observed)-1]
 		// End just after the TTL monitor removes the document: the next holder may finish soon.
-		all = append(all, longest.Truncate(ttlMonitorPeriod)+ttlMonitorPeriod+2*search.ShortSpan)
+		all = append(all, longest.Truncate(ttlMonitorPeriod)+ttlMonitorPeriod+2*injection.ShortSpan)
 		outlast(longest + ttlMonitorPeriod)
 	}
 	if len(observed) == 0 && configured == 0 {
@@ -205,7 +137,7 @@ func faultSpans(j *journal.Journal, configured time.Duration) []time.Duration {
 func hasTTL(j *journal.Journal) bool {
 	return slices.ContainsFunc(j.Events, func(event journal.Event) bool {
 		command, is := event.Data.(*journal.Command)
-		return is && strings.Contains(command.Name, "expireAfterSeconds")
+		return is && command.Operation().Has(operation.ExpiresLate)
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
-	"github.com/fencepost-sim/fencepost/internal/search"
+	"github.com/fencepost-sim/fencepost/internal/injection"
 )
 
 // The leases last 10 minutes, and the pause 4.
@@ -41,7 +41,7 @@ func TestFaultsOutlastLeasesInEveryEncoding(t *testing.T) {
 		configured time.Duration
 		want       []time.Duration
 	}{
-		"nothing":   {insert("n", 600), 0, []time.Duration{search.ShortSpan, 45 * time.Second}},
+		"nothing":   {insert("n", 600), 0, []time.Duration{injection.ShortSpan, 45 * time.Second}},
 		"an option": {insert("n", 600), 10 * time.Minute, nil},
 		"a time ahead": {func(ctx context.Context, c *mongo.Collection) error {
 			return insert("lock", bson.M{"until": time.Now().Add(10 * time.Minute)})(ctx, c)
@@ -66,11 +66,11 @@ func TestFaultsOutlastLeasesInEveryEncoding(t *testing.T) {
 			index := mongo.IndexModel{Keys: bson.M{"at": 1}, Options: options.Index().SetExpireAfterSeconds(600)}
 			_, err := c.Indexes().CreateOne(ctx, index)
 			return err
-		}, 0, []time.Duration{search.ShortSpan, 12*time.Minute + 30*time.Second, 11*time.Minute + 2*time.Second}},
+		}, 0, []time.Duration{injection.ShortSpan, 12*time.Minute + 30*time.Second, 11*time.Minute + 2*time.Second}},
 		"a pause": {func(ctx context.Context, c *mongo.Collection) error {
 			time.Sleep(4 * time.Minute)
 			return insert("n", 600)(ctx, c)
-		}, 0, []time.Duration{search.ShortSpan, 5 * time.Minute, 45 * time.Second}},
+		}, 0, []time.Duration{injection.ShortSpan, 5 * time.Minute, 45 * time.Second}},
 	} {
 		report, err := Explore(Options{Plan: "schedule listed"}, func(w *World) {
 			w.Go("a", func(ctx context.Context, p *Process) error { return row.call(ctx, p.Database().Collection("c")) })
@@ -79,7 +79,7 @@ func TestFaultsOutlastLeasesInEveryEncoding(t *testing.T) {
 			t.Fatal(err)
 		}
 		if row.want == nil {
-			row.want = []time.Duration{search.ShortSpan, 12*time.Minute + 30*time.Second}
+			row.want = []time.Duration{injection.ShortSpan, 12*time.Minute + 30*time.Second}
 		}
 		if got := faultSpans(report.Journal, row.configured); !slices.Equal(got, row.want) {
 			t.Errorf("%s: got %v, want %v", name, got, row.want)

@@ -20,27 +20,24 @@ import (
 //
 // The zero value injects the default faults at each call and between calls, then tries 100 faults
 // in recovery code, 100 random schedules and 100 pairs of faults. In a world with an engine it
-// injects a crash at every step, loses each request and reply of your own calls, then tries 100
-// random plans.
+// first injects a crash at every step.
 // [Report.NotTried] lists the faults that were left out.
 //
 // Where a field names an environment variable, that variable applies if the field is zero.
 type Options struct {
 	// Seed is the random seed. Default 1, or FENCEPOST_SEED.
 	Seed uint64
-	// Runs is the number of plans in each random stage. Default 100; NoRuns for none. With an
-	// engine, random plans omit faults that no handler can survive, such as deleting unhandled
-	// events.
+	// Runs is the number of plans in each random stage. Default 100; NoRuns for none.
 	Runs int
-	// Pairs tries a hundred times as many pairs of faults. With an engine it injects a second
+	// Pairs tries a hundred times as many pairs of faults. With an engine it also injects a second
 	// crash after each first one, which takes minutes.
 	Pairs bool
 	// Plan, if set, is the only plan to run. Paste it from a failure, or write it in the syntax of
 	// [faults.Parse]. Check fails if one of its faults is not triggered or has no effect.
 	Plan string
-	// Budget bounds the search, in real time. Default 20 s, or FENCEPOST_BUDGET. The default search
-	// of a world with an engine always runs to completion. Shrinking a failure gets half as much
-	// again, and at least 5 s.
+	// Budget bounds the search, in real time. Default 20 s, or FENCEPOST_BUDGET. In a world with an
+	// engine, the default begins only after the crash at every step. Shrinking a failure gets half
+	// as much again, and at least 5 s.
 	Budget time.Duration
 	// Limit is the virtual time at which a run is shut down, at least 1 ms. Default 4 hours with an
 	// engine. Without one it is 5 minutes, or three times the longest lease, up to 3 hours.
@@ -72,7 +69,8 @@ type Options struct {
 	// shared.
 	Isolate bool
 
-	log func(line string) // see logging
+	log           func(line string) // see logging
+	defaultBudget bool              // neither Budget nor its variable is set
 }
 
 // logging makes a search report its progress to a test. Without -v the test's log is held back
@@ -163,6 +161,7 @@ func (o Options) resolved() (Options, error) {
 	)
 	err = cmp.Or(err, o.check())
 	o.Seed, o.Runs = cmp.Or(o.Seed, 1), max(0, cmp.Or(o.Runs, 100))
+	o.defaultBudget = o.defaultBudget || o.Budget == 0
 	o.Budget, o.ClockSkew = cmp.Or(o.Budget, 20*time.Second), cmp.Or(o.ClockSkew, 30*time.Second)
 	return o, err
 }
@@ -182,8 +181,8 @@ func (o Options) check() error {
 		return invalid("Options.ClockSkew", o.ClockSkew, "a positive duration, 0 for 30s, NoSkew")
 	case !validShard:
 		return invalid("Options.Shard or FENCEPOST_SHARD", o.Shard, "I/N with I from 0 to N-1, such as 0/8")
-	case o.Strategy != "" && search.Test.Strategy(string(o.Strategy)).Name == "":
-		names := fmt.Sprint(search.Test.Names())
+	case o.Strategy != "" && search.ByName(string(o.Strategy)).Name == "":
+		names := fmt.Sprint(search.Names())
 		return invalid("Options.Strategy or FENCEPOST_STRATEGY", o.Strategy, names)
 	}
 	for _, kind := range o.Without {

@@ -16,7 +16,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/attribute"
+	"github.com/fencepost-sim/fencepost/internal/injection"
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 	"github.com/fencepost-sim/fencepost/internal/search"
@@ -89,32 +90,24 @@ const (
 var unsearchable = []string{noInjectionPoint, needsEngine, onlyByPlan}
 
 func (h *searcher) notTried() map[faults.Kind]string {
-	reasons := map[faults.Kind]string{}
-	o, sites := h.subject.options, search.ProcessSites(h.Baseline)
-	strategy := Strategy(search.Test.Strategy(string(o.Strategy)).Name)
-	sampled := h.engine && strategy != Places && strategy != AllPairs // by enginePlans
+	reasons, sites := map[faults.Kind]string{}, search.ProcessSites(h.Baseline)
+	engineOnly, _ := injection.Lookup(faults.Unlock)
 	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
-		applies := slices.ContainsFunc(h.Singles, func(f faults.Fault) bool { return f.Kind == entry.Kind })
-		kind, needs := entry.Kind, search.Needs(entry.Kind)
+		kind := entry.Kind
+		d, _ := injection.Lookup(kind)
+		canAct := slices.ContainsFunc(sites, func(s search.Site) bool { return d.Needs.Met(s, &h.Setting) })
+		enumerated := slices.ContainsFunc(d.Tries, func(t injection.Try) bool { return t.Priority != injection.Sampled })
 		switch {
 		case h.Tried[kind] > 0:
-		case !o.allows(kind), kind == faults.RedisFailover && !h.subject.seen.searches(kind) &&
-			slices.ContainsFunc(sites, func(s search.Site) bool { return s.Of(faultspec.Redis) }):
+		case !h.subject.options.allows(kind), canAct && !h.allows(kind):
 			reasons[kind] = "turned off"
+		case h.Offers(kind):
+			reasons[kind] = "not reached"
 		case !simos.Available() && (kind == faults.SetClock || kind == faults.Terminate || kind == faults.Pause):
 			reasons[kind] = "not simulated"
-		case kind == faults.PreemptAtomics && h.UseAtomics == nil:
-			reasons[kind] = noInjectionPoint
-		case !h.engine && needs.What == search.AnEngine.What:
+		case !canAct && d.Needs.What == engineOnly.Needs.What:
 			reasons[kind] = needsEngine
-		case sampled && slices.Contains(explore.Everything().Kinds, kind) && kind != faults.Delete && kind != faults.DeleteSubscriptions:
-			reasons[kind] = "in no random plan that ran"
-		case applies && h.engine && o.Strategy == "" && kind != faults.Terminate:
-			reasons[kind] = "only by Strategy places"
-		case applies:
-			reasons[kind] = "not reached"
-		case !h.engine && search.Enumerates(kind),
-			!slices.ContainsFunc(sites, func(s search.Site) bool { return needs.Met(s, h.engine) }):
+		case !canAct, enumerated, kind == faults.PreemptAtomics && h.UseAtomics == nil:
 			reasons[kind] = noInjectionPoint
 		default:
 			reasons[kind] = onlyByPlan
@@ -132,17 +125,19 @@ func (r *Report) log(t testing.TB, singlePlan bool) {
 	}
 	for _, text := range r.NotSimulated {
 		t.Log("not simulated: " + text)
-		notify(t, "not simulated: "+text)
+		notify(t, attribute.Incomplete, "not simulated: "+text)
 	}
 	if overlay.Fallback() != "" && !simos.Available() {
-		notify(t, notSimulated())
+		notify(t, attribute.Incomplete, notSimulated())
+	} else if !simos.Available() {
+		attribute.Set(t, attribute.Incomplete, notSimulated())
 	}
 	if r.Cut != "" {
 		t.Log(CutShort + r.Cut)
-		notify(t, CutShort+r.Cut)
+		notify(t, attribute.Incomplete, CutShort+r.Cut)
 	}
 	if r.Warning != "" && len(r.Failures) == 0 {
-		notify(t, r.Warning)
+		notify(t, attribute.Incomplete, r.Warning)
 	}
 }
 
@@ -195,8 +190,10 @@ func (r *Report) summary(singlePlan bool) string {
 	return fmt.Sprintf("stopped at the first failure, after %d runs (%s tried)", r.Runs, tried)
 }
 
-// notify appends to the file that simrun test prints, since go test hides a passing test's log.
-func notify(t testing.TB, note string) {
+// notify tells the gate, and appends to the file that simrun test prints, since go test hides a
+// passing test's log.
+func notify(t testing.TB, key attribute.Key, note string) {
+	attribute.Set(t, key, note)
 	name := os.Getenv("FENCEPOST_NOTES")
 	if name == "" {
 		return

@@ -4,13 +4,10 @@ package simtest
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/faultspec"
-	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/injection"
 	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -30,8 +27,8 @@ func (s subject) search(baseline *journal.Journal, report *Report) error {
 	h := &searcher{subject: s, engine: hasEngine(baseline), report: report}
 	h.Staged = search.Staged{
 		Run: h.run, Baseline: baseline, Seed: o.Seed, Shard: search.Shard(shard), Deadline: deadline,
-		Allows: h.allows, Progress: func(extent string) { o.progress("searching: " + extent) },
-		LeaseSpans: faultSpans(baseline, o.Lease), ClockSkew: o.ClockSkew, UseAtomics: *s.seen.atomicHosts.Load(),
+		Setting:  injection.Setting{Allows: h.allows, LeaseSpans: faultSpans(baseline, o.Lease), ClockSkew: o.ClockSkew},
+		Progress: func(extent string) { o.progress("searching: " + extent) }, UseAtomics: *s.seen.atomicHosts.Load(),
 	}
 	if err := h.survey(); err != nil {
 		return err
@@ -39,15 +36,17 @@ func (s subject) search(baseline *journal.Journal, report *Report) error {
 	h.Begin()
 	report.Windows = len(search.Calls(baseline))
 	if h.Err = s.checkBaseline(baseline); h.engine {
-		h.Err, h.Plans = checkEngineBaseline(baseline), enginePlans(baseline, o)
+		h.Err = checkEngineBaseline(baseline)
 	}
-	switch named := search.Test.Strategy(string(o.Strategy)); {
+	named := search.ByName(string(o.Strategy))
+	if h.engine && named.Stages == nil {
+		h.everyCrash()
+	}
+	switch {
 	case named.Stages != nil && o.Long:
 		named.Stages(&h.Staged, search.Endless)
 	case named.Stages != nil:
 		named.Stages(&h.Staged, o.Runs)
-	case h.engine:
-		h.standardWithEngine()
 	case o.Pairs:
 		h.Standard(o.Runs, 100*o.Runs)
 	default:
@@ -67,18 +66,13 @@ func (s subject) search(baseline *journal.Journal, report *Report) error {
 	return h.Err
 }
 
-// allows leaves noisy time out of a world with an engine, whose invariants bound delays by the
-// faults that the engine's own search knows.
 func (h *searcher) allows(kind faults.Kind) bool {
-	noise := kind == faults.Pause || kind == faults.Latency
-	return h.subject.options.allows(kind) && h.subject.seen.searches(kind) && !(noise && h.engine)
+	d, _ := injection.Lookup(kind)
+	return h.subject.options.allows(kind) && (!d.OptIn || h.subject.seen.optedIn(kind))
 }
 
 // survey repeats the fault-free run, to learn its call sites and where its goroutines synchronize.
 func (h *searcher) survey() error {
-	if h.engine {
-		return nil
-	}
 	h.report.Runs++
 	_, err := h.subject.inBubble(sim.Config{Seed: h.Seed, Synchronizing: h.Survey.Synchronizing}, h.Survey.Issuing)
 	return err
@@ -96,60 +90,19 @@ func (h *searcher) run(trial search.Trial, watch func(int, []int)) (j *journal.J
 	return j, record, nil
 }
 
-// standardWithEngine enumerates fewer kinds of faults: the engine has many steps, and its own tests
-// cover the rest.
-func (h *searcher) standardWithEngine() {
-	h.Deadline = time.Time{}
-	h.crashes()
-	h.EachAlone("lost requests and replies", slices.DeleteFunc(slices.Clone(h.Singles), func(f faults.Fault) bool {
-		return faultspec.BackendOf(f.Point) == faultspec.Engine || f.Kind != faults.LoseCall && f.Kind != faults.LoseReply
-	}))
-	starts := slices.DeleteFunc(slices.Concat(search.ProcessSites(h.Baseline), search.Sites(h.Baseline)), func(s search.Site) bool {
-		return s.Point != faultspec.ProcessStart && s.Point != protocol.HandlerStart
-	})
-	h.EachAlone("signals and clock skews", slices.DeleteFunc(h.FaultsAt(starts), func(f faults.Fault) bool {
-		return f.Kind != faults.SetClock && (f.Kind != faults.Terminate || f.Position != faults.After)
-	}))
-	h.Random(h.subject.options.Runs)
-	h.AtomicSchedules(h.subject.options.Runs)
-}
-
-// crashes is the strategy of that name in simrun explore, as a stage.
-func (h *searcher) crashes() {
-	if h.Stopped() || !h.Allows(faults.Crash) {
-		return
+// everyCrash crashes an engine in every window, since it promises to survive each. That is bounded
+// only by a budget that the user has set.
+func (h *searcher) everyCrash() {
+	o := h.subject.options
+	if o.defaultBudget {
+		h.Deadline = time.Time{}
+		defer func() { h.Deadline = time.Now().Add(o.Budget) }()
 	}
-	exhaustive := explore.Exhaustive{
-		Bases: []explore.Base{{Name: "a crash", Other: h.subject}}, Seed: h.Seed, Depth: 1,
-		Shard: explore.Shard(h.Shard), Limits: explore.Limits{Failures: search.MaxFailures},
+	h.report.Windows = len(search.Windows(h.Baseline))
+	if missed := h.EveryCrash(); missed > 0 {
+		h.report.Cut = fmt.Sprintf("%d crashes never reached their injection point, since runs differ", missed)
 	}
-	if h.subject.options.Pairs {
-		exhaustive.Depth = 2
-	}
-	found, err := exhaustive.Run()
-	if h.Err = err; err != nil {
-		return
-	}
-	h.report.Windows, h.report.Failures, h.Failed = found.Windows, found.Failures, len(found.Failures) > 0
-	h.Runs, h.Tried[faults.Crash] = h.Runs+found.Runs, found.Runs
-	h.Stages = append(h.Stages, fmt.Sprintf("%d crashes", found.Runs))
-	if missed := len(found.Unstruck); missed > 0 {
-		h.report.Cut = fmt.Sprintf("%d crashes never reached their injection point, since runs differ; the first: %s",
-			missed, found.Unstruck[0])
-	}
-}
-
-// enginePlans returns the plan generator of the engine's own search, restricted by the options.
-func enginePlans(baseline *journal.Journal, o Options) func(search.Source) faults.Plan {
-	terrain := explore.TerrainOf(baseline)
-	return func(source search.Source) faults.Plan {
-		plan := explore.DrawPlanIn(source, terrain, explore.DrawSwarm(source))
-		plan.Faults = slices.DeleteFunc(plan.Faults, func(f faults.Fault) bool { return !o.allows(f.Kind) })
-		for i, fault := range plan.Faults {
-			if fault.Kind == faults.SetClock {
-				plan.Faults[i].Span = min(max(fault.Span, -o.ClockSkew), o.ClockSkew)
-			}
-		}
-		return plan
+	if o.Pairs {
+		h.SecondCrashes()
 	}
 }

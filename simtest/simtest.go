@@ -70,7 +70,7 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 	}
 	for _, smallest := range shrinkEach(options, report.Failures) {
 		t.Error("violated: " + Describe(smallest) + check.replayLine(smallest) +
-			check.writeReport(smallest) + keep(t.Name(), smallest))
+			check.writeReport(smallest) + keep(t, smallest))
 	}
 	for _, fault := range report.NotTriggered {
 		if names := report.Journal.Processes; fault.Process != faults.AnyProcess && !slices.Contains(names, fault.Process) {
@@ -131,7 +131,7 @@ func (s subject) runSearch() (*Report, error) {
 		return nil, err
 	}
 	report := &Report{Runs: 2, Warning: warning}
-	if err := s.checkBaseline(baseline.Journal); err != nil && strings.Contains(err.Error(), "(NotImplemented)") {
+	if err := s.checkBaseline(baseline.Journal); err != nil && usesUnsupported(baseline.Journal) {
 		return nil, err // a command that the model lacks is not a violation
 	}
 	if report.Failures = s.failures("no fault", baseline); len(report.Failures) > 0 {
@@ -159,13 +159,14 @@ func (s subject) runPlan() (*Report, error) {
 	pending := slices.DeleteFunc(slices.Clone(outcome.Unstruck), func(f faults.Fault) bool {
 		return f.Point == "" && slices.Contains(search.Injected(j), f)
 	})
+	ineffective, pending := search.Ineffective(j, pending)
 	tried := map[faults.Kind]int{}
 	for _, fault := range search.Injected(j) {
 		tried[fault.Kind]++
 	}
 	return &Report{
 		Runs: 1, Failures: s.failures("the plan", outcome), Journal: j, Tried: tried,
-		NotTriggered: pending, Unstruck: pending, Ineffective: search.Ineffective(j, hasEngine(j)),
+		NotTriggered: pending, Unstruck: pending, Ineffective: ineffective,
 	}, nil
 }
 

@@ -79,11 +79,8 @@ func (s *stores) each(do func(*sim.Relay)) {
 	}
 }
 
-// searches reports whether the search may inject the kind. A store must opt in to its failover.
-func (o *observations) searches(kind faults.Kind) bool {
-	if kind != faults.RedisFailover && kind != faults.PostgresFailover {
-		return true
-	}
+// optedIn reports whether a store has asked the search for its failover.
+func (o *observations) optedIn(kind faults.Kind) bool {
 	wanted := o.failovers.Load()
 	return wanted != nil && slices.Contains(*wanted, kind)
 }

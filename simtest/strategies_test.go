@@ -38,7 +38,7 @@ func mustExplore(t *testing.T, options Options, build func(*World)) *Report {
 }
 
 func TestEveryStrategyFindsAWriteThatIsRepeated(t *testing.T) {
-	for _, strategy := range search.Test.Names() {
+	for _, strategy := range search.Names() {
 		report := mustExplore(t, Options{Strategy: Strategy(strategy)}, func(w *World) {
 			w.Go("a", insertNote)
 			w.Finally("one note", func() error {

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
-	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
 )
 
@@ -26,13 +25,10 @@ var exploreCommand = &command{
 
 func strategyHelp() string {
 	help := "Failures are shrunk and saved. Ctrl-C prints the results so far.\n\nStrategies:\n"
-	for _, s := range search.Engine.Strategies() {
-		help += fmt.Sprintf("  %-11s %s\n", s.Name, s.Does[search.Engine])
-		if s.Alias != "" {
-			help += fmt.Sprintf("  %-11s the same as %s\n", s.Alias, s.Name)
-		}
+	for _, s := range campaign.Strategies {
+		help += fmt.Sprintf("  %-11s %s\n", s.Name, s.Does)
 	}
-	return help
+	return help + fmt.Sprintf("  %-11s the same as crashes\n", "exhaustive")
 }
 
 type exploreOptions struct{ campaign.Search }
@@ -40,7 +36,7 @@ type exploreOptions struct{ campaign.Search }
 func (o *exploreOptions) define(f *flagSet) {
 	o.Search = campaign.Search{Strategy: "random", Runs: 10000, Preemptions: 1, Seed: 1, Save: "found"}
 	o.Limits.Failures = 20 // further ones are mostly duplicates
-	f.text(&o.Strategy, "strategy", "S", "search strategy", search.Engine.Names()...)
+	f.text(&o.Strategy, "strategy", "S", "search strategy", campaign.StrategyNames()...)
 	f.number(&o.Runs, "runs", 1, maxRuns, "maximum runs of random, pct and coverage")
 	f.number(&o.Depth, "depth", 1, 5, "exhaustive: crashes a run (default 2); pct: bug depth (default 3)")
 	f.number(&o.Preemptions, "preemptions", 1, 5, "orders: preemptions a run")

@@ -52,8 +52,8 @@ import "testing"
 func TestGood(t *testing.T) {}
 func TestBad(t *testing.T)  { t.Run("one", func(t *testing.T) { t.Error("two holders") }) }
 func TestLater(t *testing.T) { t.Skip("no Docker") }
-func TestCut(t *testing.T)   { t.Log("searched only in part: after 1 of 9 single faults the budget of 1s was over") }
-func TestOld(t *testing.T)   { t.Log("testdata/simtest/TestOld/1.txt has no use any more: the run never comes there") }
+func TestCut(t *testing.T)   { t.Attr("fencepost.incomplete", "searched only in part: after 1 of 9 single faults the budget of 1s was over") }
+func TestOld(t *testing.T)   { t.Attr("fencepost.obsolete", "testdata/simtest/TestOld/1.txt is obsolete") }
 `,
 		"fencepost.yaml": "tests: {packages: [./...]}\nsearch: [{strategy: random, runs: 3, coverage: 90}]\nreport: out\n",
 	} {
@@ -68,7 +68,7 @@ func TestOld(t *testing.T)   { t.Log("testdata/simtest/TestOld/1.txt has no use 
 	for _, want := range []string{
 		"TestBad/one: x_test.go:6: two holders", "reproduce simrun test example -run '^TestBad$/^one$'",
 		"injection points were reached", "tests      2 of 6 tests passed, 2 SKIPPED, outdated plans: 1, 2 FAILED",
-		"after 1 of 9 single faults", "TestOld/1.txt has no use", "GATE FAILED",
+		"after 1 of 9 single faults", "TestOld/1.txt is obsolete", "GATE FAILED",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("output lacks %q:\n%s", want, out)

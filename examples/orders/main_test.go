@@ -104,6 +104,10 @@ func chargeWith(client *http.Client) engine.Handler[Order] {
 		if err != nil {
 			return err
 		}
-		return response.Body.Close()
+		defer response.Body.Close()
+		if response.StatusCode != http.StatusOK {
+			return fmt.Errorf("the bank answers %s", response.Status)
+		}
+		return nil
 	}
 }

@@ -10,7 +10,17 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/operation"
 )
+
+// Register adds a kind of store, whose injection points begin with its name and a dot, and the
+// catalogue entries of its own faults. Their definitions follow, by injection.Define. Call it while
+// the program initializes.
+func Register(name faultspec.Backend, entries ...faults.Entry) {
+	faultspec.AddStore(name)
+	faults.UserCode = append(faults.UserCode, entries...)
+}
 
 // Store is one server during one run.
 type Store interface {
@@ -39,6 +49,8 @@ type Request struct {
 	// Point is the injection point. Protocol overhead has none.
 	Point string
 	Text  string
+	// Op is what it does, if the point does not say all. The store may complete it until the reply.
+	Op *operation.Op
 	// Run leads to one Client.Reply, now or later. A refused request gets an error.
 	Run func(refused bool)
 }

@@ -9,7 +9,7 @@ import (
 // Backend is what serves an injection point: the part of the point's name before the first dot.
 type Backend string
 
-// The backends. A new one also needs an entry in backends.
+// The backends. AddStore adds further ones.
 const (
 	Mongo    Backend = "driver"
 	HTTP     Backend = "http"
@@ -23,7 +23,17 @@ const (
 	Engine   Backend = "" // any other name is a step of the engine's protocol
 )
 
-var backends = []Backend{Mongo, HTTP, Network, Files, Process, Redis, Postgres, Time, Sync}
+var (
+	local   = []Backend{Files, Process, Time, Sync}
+	remote  = []Backend{Mongo, HTTP, Network, Redis, Postgres}
+	relayed = []Backend{Redis, Postgres}
+)
+
+// AddStore adds a backend that a sim.Relay serves. Call it while the program initializes.
+func AddStore(store Backend) { remote, relayed = append(remote, store), append(relayed, store) }
+
+// Remote lists the backends that user code reaches on another machine.
+func Remote() []Backend { return remote }
 
 // ProcessStart is the injection point before a process's main function.
 const ProcessStart = "process.start"
@@ -58,19 +68,17 @@ func Passive(point string) bool {
 
 // IsCall reports whether the point is a call of the user's code to another machine.
 func IsCall(point string) bool {
-	return slices.Contains([]Backend{Mongo, HTTP, Network, Redis, Postgres}, BackendOf(point)) && !Passive(point)
+	return slices.Contains(remote, BackendOf(point)) && !Passive(point)
 }
 
 // BackendOf returns the backend of an injection point.
 func BackendOf(point string) Backend {
-	if prefix, _, _ := strings.Cut(point, "."); slices.Contains(backends, Backend(prefix)) {
-		return Backend(prefix)
+	prefix, _, _ := strings.Cut(point, ".")
+	if b := Backend(prefix); slices.Contains(remote, b) || slices.Contains(local, b) {
+		return b
 	}
 	return Engine
 }
 
 // Relayed reports whether a sim.Relay serves the point.
-func Relayed(point string) bool { return BackendOf(point) == Redis || BackendOf(point) == Postgres }
-
-// Autocommit ends the result of a PostgreSQL statement that has committed its own writes.
-const Autocommit = " (committed)"
+func Relayed(point string) bool { return slices.Contains(relayed, BackendOf(point)) }

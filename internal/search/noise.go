@@ -6,11 +6,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/injection"
 )
-
-// maxPause is a little longer than the common period of five seconds. A goroutine that alone stands
-// still for much longer is not plausible.
-const maxPause = 6 * time.Second
 
 var latencies = []time.Duration{5 * time.Millisecond, 50 * time.Millisecond, 500 * time.Millisecond}
 
@@ -31,8 +28,8 @@ func (x *Staged) noise(source Source) (all []faults.Fault) {
 		for tries := 0; at.library && tries < 8; tries++ { // prefer the code under test
 			at = operations[source.Below(len(operations), "operation")]
 		}
-		pause := at.Fault(faults.Pause, before)
-		pause.Span = (maxPause >> source.Below(10, "span")).Round(time.Millisecond)
+		pause := at.Fault(faults.Pause, faults.Before)
+		pause.Span = (injection.MaxPause >> source.Below(10, "span")).Round(time.Millisecond)
 		all = append(all, pause)
 	}
 	return all

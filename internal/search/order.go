@@ -9,16 +9,9 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/injection"
 	"github.com/fencepost-sim/fencepost/internal/runtime/digest"
 )
-
-// candidate is a fault, with what decides its place in the order.
-type candidate struct {
-	fault faults.Fault
-	site  int // an index of the sites
-	span  int // an index of its injection's spans
-	row   int // an index of injections
-}
 
 // callSite identifies the code behind a site, as far as it is known.
 type callSite struct {
@@ -26,7 +19,7 @@ type callSite struct {
 	code           digest.Sum
 }
 
-func (s Site) callSite() callSite {
+func callSiteOf(s Site) callSite {
 	if s.Of(faultspec.Time) {
 		return callSite{s.Process, "", s.Code}
 	}
@@ -38,7 +31,7 @@ func (s Site) callSite() callSite {
 func ranks(sites []Site) map[Visit]int {
 	rank, visits := map[Visit]int{}, map[callSite]int{}
 	for _, s := range sites {
-		own := s.callSite()
+		own := callSiteOf(s)
 		anyone := callSite{"", own.point, own.code}
 		rank[s.Visit] = visits[own] + min(1, visits[anyone])
 		visits[own]++
@@ -51,12 +44,6 @@ func ranks(sites []Site) map[Visit]int {
 // tried. Later visits are most likely polls, which could take the whole budget.
 const maxFirstCrashes = 16
 
-// isFirstCrash selects one crash for each state that a process can leave behind: after each call
-// has been applied, and between an effect and the call that would record it.
-func isFirstCrash(f faults.Fault, s Site) bool {
-	return f.Kind == faults.Crash && (f.Position == unanswered || f.Position == before && s.Acted)
-}
-
 // inOrder returns a crash at every call first. Then the kinds take turns, each starting at another
 // site, and each going to every call site before it returns to one.
 func inOrder(candidates []candidate, sites []Site) (all []faults.Fault) {
@@ -67,7 +54,7 @@ func inOrder(candidates []candidate, sites []Site) (all []faults.Fault) {
 	queues, kinds := [][]candidate{nil}, []faults.Kind{""} // the first queue has the first crashes
 	for _, c := range candidates {
 		kind := c.fault.Kind
-		if isFirstCrash(c.fault, sites[c.site]) && rank[c.site] <= maxFirstCrashes {
+		if c.priority == injection.FirstCrash && rank[c.site] <= maxFirstCrashes {
 			kind = ""
 		}
 		if !slices.Contains(kinds, kind) {
@@ -79,7 +66,7 @@ func inOrder(candidates []candidate, sites []Site) (all []faults.Fault) {
 	for i, queue := range queues {
 		turn := func(c candidate) int { return (c.site + len(sites) - i%len(sites)) % len(sites) }
 		slices.SortFunc(queue, func(a, b candidate) int {
-			return cmp.Or(rank[a.site]-rank[b.site], a.span-b.span, a.row-b.row, turn(a)-turn(b))
+			return cmp.Or(rank[a.site]-rank[b.site], a.variant-b.variant, a.try-b.try, turn(a)-turn(b))
 		})
 	}
 	for _, c := range queues[0] {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/injection"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -30,7 +31,7 @@ func (x *Staged) aftermathOf(fault faults.Fault, j *journal.Journal) (after afte
 		if s.Process != fault.Process {
 			continue
 		}
-		if previous == visitOf(fault) {
+		if previous == injection.VisitOf(fault) {
 			after.next = s.Visit
 		}
 		previous = s.Visit
@@ -77,7 +78,7 @@ func (x *Staged) recoveries(limit int) {
 	seconds := x.FaultsAt(sites)
 	x.try("faults in recoveries", min(limit, len(seconds)), func(i int) Trial {
 		second := seconds[i]
-		return x.trialWith(cause[visitOf(second)], second)
+		return x.trialWith(cause[injection.VisitOf(second)], second)
 	})
 }
 

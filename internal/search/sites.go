@@ -9,53 +9,10 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/faultspec"
-	"github.com/fencepost-sim/fencepost/internal/runtime/digest"
+	"github.com/fencepost-sim/fencepost/internal/injection"
+	"github.com/fencepost-sim/fencepost/internal/operation"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
-
-// Visit is one arrival of a process at an injection point. An empty point stands for a notification
-// of the process's change streams.
-type Visit struct {
-	Process, Point string
-	Occurrence     int
-}
-
-// Fault returns a fault at the visit.
-func (v Visit) Fault(kind faults.Kind, position faults.Position) faults.Fault {
-	return faults.Fault{Kind: kind, Process: v.Process, Point: v.Point, Occurrence: v.Occurrence, Position: position}
-}
-
-// Crash returns a crash at the visit, after which the process restarts.
-func (v Visit) Crash(position faults.Position) faults.Fault {
-	crash := v.Fault(faults.Crash, position)
-	crash.Span = restartDelay
-	return crash
-}
-
-func visitOf(f faults.Fault) Visit { return Visit{f.Process, f.Point, f.Occurrence} }
-
-// Site is a Visit, with details of the call or handler step that occurred there.
-type Site struct {
-	Visit
-	Step, Task int
-	Call       bool // a command was sent, as opposed to a step of a handler
-	Command    string
-	Result     string // as the timeline shows it, for Redis and PostgreSQL
-	Documents  int64  // how many the command read or wrote
-
-	// Acted says that the process has reported an effect since its previous call.
-	Acted bool
-	// WasUnsynced and Unsynced say that a power loss would change its files, before and after.
-	WasUnsynced, Unsynced bool
-
-	Event int           // its index in the journal
-	Time  time.Duration // virtual
-	Code  digest.Sum    // tells call sites apart, if a Survey has seen them
-	Quiet time.Duration // after an operation: until its process next does something
-}
-
-// Of reports whether the backend serves the site.
-func (s Site) Of(b faultspec.Backend) bool { return s.Point != "" && faultspec.BackendOf(s.Point) == b }
 
 // eventPoints names the injection points that send no command, by the event that records a visit.
 var eventPoints = map[journal.Kind]string{
@@ -82,7 +39,7 @@ func Sites(j *journal.Journal) (all []Site) {
 		case *journal.Command:
 			if data.Point != "" {
 				site := visit(event, data.Point)
-				site.Call, site.Command, site.Event, lastCall[event.Task] = true, data.Name, i, len(all)
+				site.Call, site.Op, site.Event, lastCall[event.Task] = true, data.Operation(), i, len(all)
 				site.Acted, acted[event.Process] = acted[event.Process], false
 				site.WasUnsynced, site.Unsynced = unsynced[event.Process], unsynced[event.Process]
 				all = append(all, site)
@@ -94,9 +51,7 @@ func Sites(j *journal.Journal) (all []Site) {
 				all[at].Unsynced, unsynced[event.Process] = data.Documents > 0, data.Documents > 0
 			}
 		case *journal.Remark:
-			if at, known := lastCall[event.Task]; known && faultspec.Relayed(all[at].Point) {
-				all[at].Result = data.Text
-			} else {
+			if at, known := lastCall[event.Task]; !known || !faultspec.Relayed(all[at].Point) { // else a store's reply
 				acted[event.Process] = true
 			}
 		case *journal.Fault:
@@ -121,17 +76,21 @@ func Calls(j *journal.Journal) []Site {
 	return slices.DeleteFunc(Sites(j), func(s Site) bool { return !s.Call })
 }
 
+func siteAt(process, point string, occurrence int, at time.Duration) Site {
+	return injection.SiteAt(Visit{Process: process, Point: point, Occurrence: occurrence}, at)
+}
+
 // firstNotifications is how many of a process's notifications are sites.
 const firstNotifications = 4
 
-// ProcessSites lists the calls of a run, the start of each process, and its first notifications.
+// ProcessSites adds to Sites the start of each process, and its first notifications.
 func ProcessSites(j *journal.Journal) []Site {
-	all := Calls(j)
+	all := Sites(j)
 	for _, process := range j.Processes {
-		all = append(all, Site{Visit: Visit{process, faultspec.ProcessStart, 1}})
-		if slices.ContainsFunc(all, func(s Site) bool { return s.Process == process && s.Command == "watch" }) {
+		all = append(all, siteAt(process, faultspec.ProcessStart, 1, 0))
+		if slices.ContainsFunc(all, func(s Site) bool { return s.Process == process && s.Has(operation.Watches) }) {
 			for n := range firstNotifications {
-				all = append(all, Site{Visit: Visit{process, "", n + 1}})
+				all = append(all, siteAt(process, "", n+1, 0))
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/injection"
 )
 
 // roundSpans are the values to which a span shrinks.
@@ -18,15 +19,11 @@ var roundSpans = func() (all []time.Duration) {
 	return all
 }()
 
-// fixedSpans are the kinds whose span is a setting of the environment. A shorter one would be
-// another fault: SIGTERM without a grace period is a crash.
-var fixedSpans = []faults.Kind{faults.Terminate, faults.HalfOpen, faults.Failover, faults.Rollback}
-
 // shorterSpans bisects the round values below each span.
 func shorterSpans(p faults.Plan, fails func(faults.Plan) bool) faults.Plan {
 	for i, fault := range p.Faults {
 		entry, _ := faults.Lookup(fault.Kind)
-		if entry.Zero != "" || slices.Contains(fixedSpans, fault.Kind) { // Zero: as the restart delay of a crash
+		if d, _ := injection.Lookup(fault.Kind); entry.Zero != "" || d.FixedSpan { // Zero: as the restart delay of a crash
 			continue
 		}
 		high, _ := slices.BinarySearch(roundSpans, fault.Span.Abs())

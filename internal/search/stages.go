@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/injection"
 	"github.com/fencepost-sim/fencepost/internal/runtime/digest"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -25,11 +25,7 @@ type Staged struct {
 	Run      func(t Trial, watch func(step int, ready []int)) (j *journal.Journal, record func(), err error)
 	Baseline *journal.Journal
 	Survey   Survey // of a run like the baseline; optional
-	Allows   func(faults.Kind) bool
-	// Plans, if set, replaces the generator of random plans.
-	Plans      func(Source) faults.Plan
-	LeaseSpans []time.Duration // of the faults that must outlast a lease
-	ClockSkew  time.Duration
+	injection.Setting
 	UseAtomics []string // the processes whose goroutines call atomic functions
 	Seed       uint64
 	Shard      Shard
@@ -47,10 +43,9 @@ type Staged struct {
 	// FirstFailure is the number of the first failing run, from 1.
 	FirstFailure int
 
-	transactions   bool            // the baseline run uses a transaction
-	baselineVisits map[Visit]int   // by process and point
-	callers        map[string]bool // the processes that make calls
-	reported       time.Time       // when Progress was last due
+	sampled        [][]faults.Fault // by kind: those that only random plans have
+	baselineVisits map[Visit]int    // by process and point
+	reported       time.Time        // when Progress was last due
 	aftermath      map[faults.Fault]aftermath
 	covered        map[digest.Sum]bool
 }
@@ -59,14 +54,27 @@ type Staged struct {
 func (x *Staged) Begin() {
 	x.Tried, x.baselineVisits = map[faults.Kind]int{}, map[Visit]int{}
 	x.aftermath, x.covered = map[faults.Fault]aftermath{}, map[digest.Sum]bool{}
-	x.callers, x.reported = map[string]bool{}, time.Now()
+	x.reported = time.Now()
 	sites := x.Survey.sites(x.Baseline)
 	for _, s := range sites {
-		x.callers[s.Process] = x.callers[s.Process] || faultspec.IsCall(s.Point)
 		x.baselineVisits[Visit{Process: s.Process, Point: s.Point}]++
 	}
-	x.transactions = slices.ContainsFunc(sites, func(s Site) bool { return s.Point == "driver.commitTransaction" })
-	x.Singles = x.FaultsAt(sites)
+	x.Observe(sites)
+	enumerated, sampled := x.candidates(sites)
+	x.Singles = inOrder(enumerated, sites)
+	for i, c := range sampled {
+		if i == 0 || c.fault.Kind != sampled[i-1].fault.Kind {
+			x.sampled = append(x.sampled, nil)
+		}
+		x.sampled[len(x.sampled)-1] = append(x.sampled[len(x.sampled)-1], c.fault)
+	}
+}
+
+// Offers reports whether the search has a fault of the kind to try.
+func (x *Staged) Offers(kind faults.Kind) bool {
+	ofKind := func(f faults.Fault) bool { return f.Kind == kind }
+	return slices.ContainsFunc(x.Singles, ofKind) ||
+		slices.ContainsFunc(x.sampled, func(all []faults.Fault) bool { return ofKind(all[0]) })
 }
 
 // Stopped reports whether further stages would do nothing.

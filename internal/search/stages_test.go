@@ -8,17 +8,23 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/injection"
 	"github.com/fencepost-sim/fencepost/internal/runtime/digest"
+	_ "github.com/fencepost-sim/fencepost/sim" // defines the faults
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 func TestCrashesComeFirstAndThenKindsTakeTurnsAtNewCallSites(t *testing.T) {
 	var sites []Site // five polls, and then a call from another line
 	for i, code := range []digest.Sum{1, 1, 1, 1, 1, 2} {
-		sites = append(sites, Site{Visit: Visit{"a", "http.bank", i + 1}, Call: true, Code: code})
+		s := siteAt("a", "http.bank", i+1, 0)
+		s.Call, s.Code = true, code
+		sites = append(sites, s)
 	}
-	kinds := []faults.Kind{faults.LoseReply, faults.Stall, faults.Crash, faults.LoseCall}
-	x := Staged{LeaseSpans: []time.Duration{time.Second}, Allows: func(k faults.Kind) bool { return slices.Contains(kinds, k) }}
+	kinds := []faults.Kind{faults.Crash, faults.Stall, faults.LoseCall, faults.LoseReply}
+	x := Staged{Setting: injection.Setting{
+		LeaseSpans: []time.Duration{time.Second}, Allows: func(k faults.Kind) bool { return slices.Contains(kinds, k) },
+	}}
 	all := x.FaultsAt(sites)
 	var crashed, lost []int
 	for _, fault := range all[:len(sites)] {
@@ -53,7 +59,7 @@ func TestALongStageReportsItsProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var lines []string
 		x := Staged{
-			Baseline: &journal.Journal{}, Allows: func(faults.Kind) bool { return true },
+			Baseline: &journal.Journal{}, Setting: injection.Setting{Allows: func(faults.Kind) bool { return true }},
 			Progress: func(extent string) { lines = append(lines, extent) },
 			Run: func(Trial, func(int, []int)) (*journal.Journal, func(), error) {
 				time.Sleep(progressInterval * 2 / 3)

@@ -1,35 +1,13 @@
 package search
 
-// Where the faults of storage are tried.
+// What the sites of a run say about storage.
 
 import (
 	"slices"
 
-	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/faultspec"
-	"github.com/fencepost-sim/fencepost/internal/runtime/simdisk"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
-
-func file(s Site, _ *Staged) bool            { return s.Of(faultspec.Files) }
-func fileAfterEffect(s Site, x *Staged) bool { return file(s, x) && (s.Acted || s.Occurrence == 1) }
-
-func needsSpace(s Site, _ *Staged) bool {
-	return s.Point == simdisk.PointOpen || s.Point == simdisk.PointWrite
-}
-
-// A power loss differs from a crash only while something is unsynced. A test that leaves out
-// crashes does not expect one either.
-
-func unsyncedCall(s Site, x *Staged) bool { return s.Call && s.Unsynced && x.Allows(faults.Crash) }
-
-func unsyncedBetween(s Site, x *Staged) bool {
-	return s.WasUnsynced && (waiting(s, x) || file(s, x) && s.Acted) && x.Allows(faults.Crash)
-}
-
-func unsyncedExit(s Site, x *Staged) bool {
-	return s.WasUnsynced && s.Point == faultspec.ProcessExit && x.Allows(faults.Crash)
-}
 
 // exits returns a site for each process that succeeds before the run ends.
 func exits(j *journal.Journal) (all []Site) {
@@ -39,16 +17,10 @@ func exits(j *journal.Journal) (all []Site) {
 			break
 		}
 		if event.Kind == journal.ProcessDied && event.Data.(*journal.End).Reason == "done" {
-			all = append(all, Site{Visit: Visit{j.ProcessName(event.Process), faultspec.ProcessExit, 1}, Time: event.Time})
+			all = append(all, siteAt(j.ProcessName(event.Process), faultspec.ProcessExit, 1, event.Time))
 		}
 	}
 	return all
-}
-
-// outcomes returns the typical ones, and a random one that differs from site to site.
-func outcomes(powerLoss faults.Fault) []simdisk.Outcome {
-	random := simdisk.RandomOutcomes + simdisk.Outcome(powerLoss.Occurrence)
-	return []simdisk.Outcome{simdisk.NamesSurvive, simdisk.NothingSurvives, simdisk.LastWriteTorn, random}
 }
 
 // maxFileVisits bounds the sites of one line of code. A log can have thousands that are all alike.
@@ -65,7 +37,7 @@ func withStorage(sites, waits []Site) []Site {
 	}
 	visits := map[callSite]int{}
 	return slices.DeleteFunc(slices.Concat(sites, waits), func(s Site) bool {
-		visits[s.callSite()]++
-		return file(s, nil) && visits[s.callSite()] > maxFileVisits
+		visits[callSiteOf(s)]++
+		return s.Of(faultspec.Files) && visits[callSiteOf(s)] > maxFileVisits
 	})
 }

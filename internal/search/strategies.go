@@ -10,66 +10,26 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/faultspec"
 )
 
-// Subject is a kind of subject for which strategies are offered.
-type Subject int
-
-const (
-	// Engine is the engine with its workloads, in simrun explore. Package explore runs those.
-	Engine Subject = iota
-	// Test is a user's test, in package simtest. Named.Stages runs those.
-	Test
-)
-
 // Named is a strategy that users can choose.
 type Named struct {
-	Name string
-	// Alias is a name from an earlier release. "exhaustive" means crashes for one Subject, and
-	// all-pairs for the other.
-	Alias string
-	// Does describes the strategy for each Subject, or is "" where it is not offered.
-	Does [2]string
+	Name  string
+	Alias string // a name from an earlier release
 	// Stages runs the strategy. runs is the number of plans in a random stage.
 	Stages func(x *Staged, runs int)
 }
 
-// strategies is the table behind --strategy and simtest.Options.Strategy.
 var strategies = []Named{
-	{Name: "crashes", Alias: "exhaustive", Does: [2]string{
-		Engine: "a crash at every injection point, up to --depth crashes a run",
-	}},
-	{Name: "orders", Does: [2]string{
-		Engine: "every schedule with up to --preemptions preemptions",
-	}},
-	{Name: "all-pairs", Alias: "exhaustive", Stages: (*Staged).allPairs, Does: [2]string{
-		Test: "places, then every fault in a recovery, every single preemption and every pair of faults",
-	}},
-	{Name: "random", Stages: (*Staged).Random, Does: [2]string{
-		Engine: "random workloads, faults and schedules",
-		Test:   "random faults and schedules",
-	}},
-	{Name: "pct", Stages: (*Staged).pct, Does: [2]string{
-		Engine: "random, with priority scheduling for bugs of depth --depth",
-		Test:   "random, with priority scheduling for bugs of depth 3",
-	}},
-	{Name: "coverage", Stages: (*Staged).guided, Does: [2]string{
-		Engine: "random, mutating the runs that reached something new",
-		Test:   "random, mutating the runs that reached a new sequence of calls",
-	}},
-	{Name: "places", Stages: func(x *Staged, _ int) { x.places() }, Does: [2]string{
-		Engine: "every fault at every injection point; fails if one is missed",
-		Test:   "every default fault alone at every injection point of the fault-free run",
-	}},
+	{"all-pairs", "exhaustive", (*Staged).allPairs},
+	{"random", "", (*Staged).Random},
+	{"pct", "", (*Staged).pct},
+	{"coverage", "", (*Staged).guided},
+	{"places", "", func(x *Staged, _ int) { x.places() }},
 }
 
-// Strategies lists those that are offered for the subject.
-func (s Subject) Strategies() []Named {
-	return slices.DeleteFunc(slices.Clone(strategies), func(n Named) bool { return n.Does[s] == "" })
-}
-
-// Names lists the names of the subject's strategies, followed by their aliases.
-func (s Subject) Names() (names []string) {
+// Names lists the names of the strategies, followed by their aliases.
+func Names() (names []string) {
 	var aliases []string
-	for _, n := range s.Strategies() {
+	for _, n := range strategies {
 		if names = append(names, n.Name); n.Alias != "" {
 			aliases = append(aliases, n.Alias)
 		}
@@ -77,9 +37,9 @@ func (s Subject) Names() (names []string) {
 	return append(names, aliases...)
 }
 
-// Strategy returns the strategy with the name or alias, or the zero value if there is none.
-func (s Subject) Strategy(name string) Named {
-	for _, n := range s.Strategies() {
+// ByName returns the strategy with the name or alias, or the zero value if there is none.
+func ByName(name string) Named {
+	for _, n := range strategies {
 		if name != "" && (name == n.Name || name == n.Alias) {
 			return n
 		}
@@ -128,7 +88,7 @@ func (x *Staged) AtomicSchedules(runs int) {
 func (x *Staged) preemptAtomics() (all []faults.Fault) {
 	for _, process := range x.UseAtomics {
 		if x.Allows(faults.PreemptAtomics) {
-			all = append(all, Visit{process, faultspec.ProcessStart, 1}.Fault(faults.PreemptAtomics, faults.Before))
+			all = append(all, siteAt(process, faultspec.ProcessStart, 1, 0).Fault(faults.PreemptAtomics, faults.Before))
 		}
 	}
 	return all
@@ -187,14 +147,16 @@ func (x *Staged) SpendBudget(deadline time.Time) {
 	}
 }
 
+// randomFault returns a single fault, or as often a sampled one.
 func (x *Staged) randomFault(source Source) faults.Fault {
+	if len(x.sampled) > 0 && source.Below(2, "sampled") == 0 {
+		ofKind := x.sampled[source.Below(len(x.sampled), "kind")]
+		return ofKind[source.Below(len(ofKind), "fault")]
+	}
 	return x.Singles[source.Below(len(x.Singles), "fault")]
 }
 
 func (x *Staged) space() Space[Trial] {
-	if x.Plans != nil {
-		return Trials(x.Seed, x.Plans, x.randomFault)
-	}
 	return Trials(x.Seed, func(source Source) faults.Plan {
 		plan := faults.Plan{Schedule: faults.Seeded}
 		for range min(len(x.Singles), source.Below(4, "faults")) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/injection"
 	"github.com/fencepost-sim/fencepost/internal/runtime/digest"
 	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -18,11 +19,11 @@ import (
 // Survey observes a fault-free run more closely than its journal does. The zero value is ready.
 type Survey struct {
 	stacks     map[int]digest.Sum // by the journal index of a command
-	operations []operation
+	operations []synchronization
 	visits     map[Visit]int
 }
 
-type operation struct {
+type synchronization struct {
 	Site
 	library bool
 }
@@ -50,8 +51,9 @@ func (s *Survey) Synchronizing(process string, now time.Duration, at simos.Opera
 	}
 	point := Visit{Process: process, Point: at.Point}
 	s.visits[point]++
-	site := Site{Visit: Visit{process, at.Point, s.visits[point]}, Time: now, Code: digest.Sum(at.Line)}
-	s.operations = append(s.operations, operation{site, at.Library})
+	site := siteAt(process, at.Point, s.visits[point], now)
+	site.Code = digest.Sum(at.Line)
+	s.operations = append(s.operations, synchronization{site, at.Library})
 }
 
 // sites lists every site of the surveyed run.
@@ -63,8 +65,8 @@ func (s *Survey) sites(j *journal.Journal) []Site {
 		}
 		// One goroutine often writes all the packets of a connection, so its stack says little.
 		// A file operation has none, but names its line.
-		if all[i].Code = s.stacks[site.Event]; site.Of(faultspec.Network) || site.Of(faultspec.Files) {
-			all[i].Code = all[i].Code.Text(site.Command)
+		if all[i].Code = s.stacks[site.Event]; site.Of(faultspec.Network, faultspec.Files) {
+			all[i].Code = all[i].Code.Text(j.Events[site.Event].Data.(*journal.Command).Name)
 		}
 	}
 	all = append(all, receipts(j, all)...)
@@ -75,9 +77,10 @@ func (s *Survey) sites(j *journal.Journal) []Site {
 // receipts returns a site of the receiver for each packet.
 func receipts(j *journal.Journal, sites []Site) (all []Site) {
 	for _, sent := range sites {
-		if to, is := strings.CutPrefix(sent.Point, simos.PointSend); is && slices.Contains(j.Processes, to) {
-			at := Visit{to, faultspec.PointReceive + sent.Process, sent.Occurrence}
-			all = append(all, Site{Visit: at, Time: sent.Time, Code: sent.Code})
+		if strings.HasPrefix(sent.Point, simos.PointSend) && slices.Contains(j.Processes, sent.Peer) {
+			received := siteAt(sent.Peer, faultspec.PointReceive+sent.Process, sent.Occurrence, sent.Time)
+			received.Code = sent.Code
+			all = append(all, received)
 		}
 	}
 	return all
@@ -112,9 +115,7 @@ func (s *Survey) activity(j *journal.Journal, sites []Site) map[string][]moment 
 	return all
 }
 
-// minWait is the shortest gap between two moments that counts as a wait. Requests reach the world
-// up to 10 ms late.
-const minWait = 20 * time.Millisecond
+const minWait = injection.MinWait
 
 // Bounds on the waits that are sites: a loop would yield hundreds that are all alike.
 const (
@@ -137,7 +138,9 @@ func waits(j *journal.Journal, activity map[string][]moment) (all []Site) {
 			similar[last]++
 			count++
 			middle := ((from.time + to.time) / 2).Round(minWait / 4)
-			all = append(all, Site{Visit: Visit{process, faultspec.TimePoint(middle), 1}, Time: middle, Code: last})
+			wait := siteAt(process, faultspec.TimePoint(middle), 1, middle)
+			wait.Code = last
+			all = append(all, wait)
 		}
 	}
 	return all
@@ -167,11 +170,11 @@ func (s *Survey) pauses(activity map[string][]moment) []Site {
 	var own, library []Site
 	times := map[callSite][]time.Duration{}
 	for _, o := range s.operations {
-		seen := times[o.callSite()]
+		seen := times[callSiteOf(o.Site)]
 		if n := len(seen); n == maxVisitsOfLine || n > 0 && o.Time-seen[n-1] < minWait {
 			continue
 		}
-		times[o.callSite()] = append(seen, o.Time)
+		times[callSiteOf(o.Site)] = append(seen, o.Time)
 		moments := activity[o.Process]
 		next, _ := slices.BinarySearchFunc(moments, o.Time+minWait, func(m moment, at time.Duration) int {
 			return cmp.Compare(m.time, at)

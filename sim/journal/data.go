@@ -6,6 +6,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/operation"
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
 )
 
@@ -50,6 +51,16 @@ type Command struct {
 	Collection string
 	// Detail is for timelines only. It may differ between equal runs, as temporary paths do.
 	Detail string `json:",omitempty"`
+	// Op is for the search. It is nil if the point says all that is known, as in a saved run.
+	Op *operation.Op `json:"-"`
+}
+
+// Operation returns what the command does.
+func (c *Command) Operation() operation.Op {
+	if c.Op == nil {
+		return operation.At(c.Point)
+	}
+	return *c.Op
 }
 
 // Reply is the outcome of a command, at the server or at the caller.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/operation"
 	"github.com/fencepost-sim/fencepost/internal/runtime/bubble"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/internal/port"
@@ -139,7 +140,8 @@ func (c *client) exchangeOnTask(ctx context.Context, request []byte, cmd command
 			err = context.Cause(ctx)
 		}
 	default:
-		message := port.Message{Point: e.point(), Kind: e.kind(), Collection: cmd.collection, Apply: e.answer}
+		e.op = e.operation()
+		message := port.Message{Point: e.point(), Kind: e.kind(), Collection: cmd.collection, Op: e.op, Apply: e.answer}
 		if onTask {
 			message.Context = ctx
 		}
@@ -186,7 +188,8 @@ type exchange struct {
 	*client
 	command
 	context context.Context
-	step    *step // of the engine's protocol, or nil
+	step    *step         // of the engine's protocol, or nil
+	op      *operation.Op // nil if it is not journaled
 	request []byte
 	reply   []byte
 	failure error // of the connection
@@ -220,8 +223,11 @@ func (e *exchange) isInjectedConflict(err error) bool {
 	return e.step == nil && e.reply == nil && store.HasCode(err, codeWriteConflict)
 }
 
-// codeWriteConflict is the code of WriteConflict. Source: MongoDB's manual, "Error Codes".
-const codeWriteConflict = 112
+// Source: MongoDB's manual, "Error Codes".
+const (
+	codeWriteConflict  = 112
+	codeNotImplemented = 238
+)
 
 // inTransaction reports whether the command is part of a transaction.
 func (e *exchange) inTransaction() bool {
@@ -274,7 +280,10 @@ func (e *exchange) answer(between func()) (number int64, err error) {
 		}
 		e.committed[e.session] = e.txnNumber()
 	}
-	return e.documentCount(body), errorIn(body)
+	if err = errorIn(body); e.step == nil && e.op != nil && store.HasCode(err, codeNotImplemented) {
+		e.op.Does |= operation.Unsupported
+	}
+	return e.documentCount(body), err
 }
 
 // wait blocks in virtual time. An engine's change stream waits without a timeout: empty batches and

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
+	"github.com/fencepost-sim/fencepost/internal/operation"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/internal/port"
 )
@@ -17,6 +18,7 @@ import (
 // context, since not every command has a comment.
 type step struct {
 	point, kind string
+	op          *operation.Op
 	statements  bool      // the command has several statements
 	stream      bool      // it reads a change stream
 	feed        port.Feed // of the change stream
@@ -91,7 +93,7 @@ func (s *driverStore) Run(ctx context.Context, c store.Command) (store.Reply, er
 	if s.connection.Check(); ctx.Err() != nil {
 		return store.Reply{}, context.Cause(ctx)
 	}
-	current := &step{point: string(c.Point), kind: string(c.Kind), statements: len(c.Statements) > 0}
+	current := &step{point: string(c.Point), kind: string(c.Kind), op: port.OpOf(&c), statements: len(c.Statements) > 0}
 	return s.inner.Run(context.WithValue(ctx, stepKey{}, current), c)
 }
 
@@ -99,7 +101,7 @@ func (s *driverStore) Watch(ctx context.Context, watch store.Watch) (store.Strea
 	if s.connection.Check(); ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	current := &step{point: string(watch.Point), kind: port.KindWatch}
+	current := &step{point: string(watch.Point), kind: port.KindWatch, op: port.EngineWatch}
 	inner, err := s.inner.Watch(context.WithValue(ctx, stepKey{}, current), watch)
 	if err != nil {
 		return nil, err

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/fencepost-sim/fencepost/internal/backend"
+	"github.com/fencepost-sim/fencepost/internal/operation"
 )
 
 // batch holds the messages of one request. It executes at most one statement, so a fault can be
@@ -21,6 +23,7 @@ type batch struct {
 	described  []*statement
 	describing *statement
 	refused    bool
+	op         operation.Op
 }
 
 // portal is a statement with its parameters.
@@ -31,6 +34,11 @@ type bound struct {
 	portal
 	source        *statement
 	resultFormats []int16
+	leases        []time.Duration
+}
+
+var verbEffects = map[string]operation.Effect{
+	"select": operation.Reads, "insert": operation.Writes, "update": operation.Writes, "delete": operation.Writes,
 }
 
 func (b *batch) endsTransaction() bool {
@@ -66,14 +74,15 @@ func (c *session) Parse(data []byte) (backend.Request, int, error) {
 	if b.last == 'E' {
 		b.data = append(b.data, encode(&pgproto3.Flush{})...)
 	}
-	return backend.Request{Point: b.point, Text: b.text, Run: func(refused bool) { c.run(b, refused) }}, size, nil
+	b.op = operation.At(b.point)
+	b.op.Does, b.op.Leases = verbEffects[b.op.Verb], b.leases
+	return backend.Request{Point: b.point, Text: b.text, Op: &b.op, Run: func(refused bool) { c.run(b, refused) }}, size, nil
 }
 
 func (c *session) add(b *batch, m message) (err error) {
 	switch b.last = m[0]; m[0] {
 	case 'Q':
-		b.source = newStatement(m.text(), nil)
-		b.portal = b.source.bind(&pgproto3.Bind{})
+		b.bound = newStatement(m.text(), nil).bind(&pgproto3.Bind{})
 	case 'P':
 		var parse pgproto3.Parse
 		err = parse.Decode(m.body())
@@ -86,8 +95,7 @@ func (c *session) add(b *batch, m message) (err error) {
 	case 'B':
 		var bind pgproto3.Bind
 		err = bind.Decode(m.body())
-		source := c.statement(bind.PreparedStatement)
-		c.portals[bind.DestinationPortal] = bound{source.bind(&bind), source, bind.ResultFormatCodes}
+		c.portals[bind.DestinationPortal] = c.statement(bind.PreparedStatement).bind(&bind)
 	case 'E':
 		b.bound = c.portals[m.text()]
 		b.portal = cmp.Or(b.portal, portal{"postgres.fetch", "fetch " + m.text()})

@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -32,17 +31,34 @@ var (
 
 var goUnits = strings.NewReplacer("millisecond", "ms", "sec", "s", "min", "m", "hour", "h")
 
-// explainIntervals spells out the intervals that a statement computes, since the search infers
-// lease durations from the journal. The values come from describeParameter.
-func explainIntervals(sql string, values []string) (notes []string) {
+var literalInterval = regexp.MustCompile(`(?i)'([0-9.]+) ?(ms|s|m|h)(?:ec|econd|in|inute|our)?s?'`)
+
+// literalIntervals returns those that a statement spells out, such as '30 seconds'.
+func literalIntervals(sql string) (all []time.Duration) {
+	if !strings.Contains(sql, "'") {
+		return nil
+	}
+	for _, match := range literalInterval.FindAllStringSubmatch(sql, -1) {
+		if d, err := time.ParseDuration(strings.ToLower(match[1] + match[2])); err == nil {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+type interval struct {
+	source   string
+	duration time.Duration
+}
+
+// computedIn returns the intervals that a statement computes. They may be leases.
+func computedIn(sql string, values []parameter) (all []interval) {
 	if sql = strings.ToLower(sql); !strings.Contains(sql, "interval") {
 		return nil
 	}
 	add := func(source, duration string) {
-		d, err := time.ParseDuration(duration)
-		note := fmt.Sprintf("%s = interval %v", source, d)
-		if err == nil && !slices.Contains(notes, note) {
-			notes = append(notes, note)
+		if d, err := time.ParseDuration(duration); err == nil && !slices.Contains(all, interval{source, d}) {
+			all = append(all, interval{source, d})
 		}
 	}
 	scan := func(text string, patterns ...*regexp.Regexp) {
@@ -50,7 +66,7 @@ func explainIntervals(sql string, values []string) (notes []string) {
 			for _, match := range pattern.FindAllStringSubmatch(text, -1) {
 				number := match[pattern.SubexpIndex("amount")]
 				if i, _ := strconv.Atoi(number[1:]); number[0] == '$' && 0 < i && i <= len(values) {
-					number = strings.Trim(values[i-1], `"`)
+					number = values[i-1].value
 				}
 				add(number, number+goUnits.Replace(match[pattern.SubexpIndex("unit")]))
 			}
@@ -60,11 +76,13 @@ func explainIntervals(sql string, values []string) (notes []string) {
 		}
 	}
 	scan(sql, computedIntervals...)
-	for _, value := range values {
-		scan(value, inWords)
-		if text := strings.Trim(value, `"`); text != "0" && !inWords.MatchString(value) {
-			add(value, text) // PostgreSQL also reads Go's 2m0s
+	for _, p := range values {
+		const maxLength = 40
+		if quoted := `"` + p.value + `"`; p.isText && len(p.value) <= maxLength {
+			if scan(quoted, inWords); p.value != "0" && !inWords.MatchString(quoted) {
+				add(quoted, p.value) // PostgreSQL also reads Go's 2m0s
+			}
 		}
 	}
-	return notes
+	return all
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/backend"
-	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/operation"
 )
 
 // session implements backend.Session.
@@ -83,8 +83,10 @@ func (c *session) turn(data []byte, signal syscall.Signal) {
 	if c.running != nil {
 		reply := replyOf(c.output)
 		reply.Values = c.running.firstValues(c.output)
-		if p.committed && !c.running.endsTransaction() {
-			reply.Text += faultspec.Autocommit
+		if p.committed {
+			if c.running.op.Does |= operation.Commits; !c.running.endsTransaction() {
+				reply.Text += " (committed)"
+			}
 		}
 		c.client.Reply(reply)
 	} else if len(c.output) > 0 {

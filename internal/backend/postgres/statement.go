@@ -70,58 +70,78 @@ func pointOf(sql string) string {
 	return "postgres." + words[0]
 }
 
-func (s *statement) bind(bind *pgproto3.Bind) portal {
+func (s *statement) bind(bind *pgproto3.Bind) bound {
+	b := bound{portal: s.portal, source: s, resultFormats: bind.ResultFormatCodes, leases: literalIntervals(s.text)}
 	if s.secret {
-		return s.portal
+		return b
 	}
-	var values, shown []string
+	var values []parameter
+	var shown []string
 	for i, value := range bind.Parameters {
 		var oid uint32
 		if i < len(s.paramOIDs) {
 			oid = s.paramOIDs[i]
 		}
-		values = append(values, describeParameter(oid, isBinary(bind.ParameterFormatCodes, i), value))
-		shown = append(shown, fmt.Sprintf("$%d = %s", i+1, values[i]))
+		values = append(values, decodeParameter(oid, isBinary(bind.ParameterFormatCodes, i), value))
+		shown, b.leases = append(shown, fmt.Sprintf("$%d = %s", i+1, values[i])), append(b.leases, values[i].duration.Abs())
 	}
-	if shown = append(shown, explainIntervals(s.text, values)...); len(shown) == 0 {
-		return s.portal
+	for _, computed := range computedIn(s.text, values) {
+		shown = append(shown, fmt.Sprintf("%s = interval %v", computed.source, computed.duration))
+		b.leases = append(b.leases, computed.duration)
 	}
-	return portal{s.point, s.text + " -- " + strings.Join(shown, ", ")}
+	if len(shown) > 0 {
+		b.text += " -- " + strings.Join(shown, ", ")
+	}
+	return b
 }
 
-// describeParameter shows times relative to now: the search infers lease durations from them.
-func describeParameter(oid uint32, inBinary bool, value []byte) string {
+// parameter is a value of a statement or of its result.
+type parameter struct {
+	value    string
+	isText   bool
+	duration time.Duration // of an interval, or from now to a time
+}
+
+func (p parameter) String() string {
+	if p.isText {
+		return fmt.Sprintf("%.40q", p.value)
+	}
+	return p.value
+}
+
+// decodeParameter shows times relative to now, so that a timeline shows leases.
+func decodeParameter(oid uint32, inBinary bool, value []byte) parameter {
 	switch {
 	case value == nil:
-		return "NULL"
+		return parameter{value: "NULL"}
 	case oid == pgtype.XIDOID, oid == pgtype.XID8OID:
-		return "xid" // they differ from run to run
+		return parameter{value: "xid"} // they differ from run to run
 	case !inBinary, oid == pgtype.TextOID, oid == pgtype.VarcharOID:
-		return fmt.Sprintf("%.40q", value)
+		return parameter{value: string(value), isText: true}
 	}
 	var padded [16]byte
 	copy(padded[:], value)
 	number := int64(binary.BigEndian.Uint64(padded[:]))
 	switch oid {
 	case pgtype.BoolOID:
-		return fmt.Sprint(number != 0)
+		return parameter{value: fmt.Sprint(number != 0)}
 	case pgtype.Int2OID, pgtype.Int4OID, pgtype.Int8OID:
-		return fmt.Sprint(number >> max(0, 64-8*len(value)))
+		return parameter{value: fmt.Sprint(number >> max(0, 64-8*len(value)))}
 	case pgtype.Float8OID:
-		return strconv.FormatFloat(math.Float64frombits(uint64(number)), 'g', 15, 64)
+		return parameter{value: strconv.FormatFloat(math.Float64frombits(uint64(number)), 'g', 15, 64)}
 	case pgtype.UUIDOID:
-		return pgtype.UUID{Bytes: padded, Valid: true}.String()
+		return parameter{value: pgtype.UUID{Bytes: padded, Valid: true}.String()}
 	case pgtype.IntervalOID:
-		if binary.BigEndian.Uint64(padded[8:]) == 0 { // no days or months
-			return fmt.Sprint("interval ", time.Duration(number)*time.Microsecond)
+		if d := time.Duration(number) * time.Microsecond; binary.BigEndian.Uint64(padded[8:]) == 0 { // no days or months
+			return parameter{value: fmt.Sprint("interval ", d), duration: d}
 		}
 	case pgtype.TimestampOID, pgtype.TimestamptzOID:
 		const year2000 = 946684800e6
 		at := time.UnixMicro(number + year2000)
 		if ahead := time.Until(at).Round(time.Millisecond); ahead.Abs() <= 24*time.Hour {
-			return strings.Replace("now+"+ahead.String(), "+-", "-", 1)
+			return parameter{value: strings.Replace("now+"+ahead.String(), "+-", "-", 1), duration: ahead}
 		}
-		return at.UTC().Format(time.RFC3339)
+		return parameter{value: at.UTC().Format(time.RFC3339)}
 	}
-	return fmt.Sprintf("%d bytes", len(value))
+	return parameter{value: fmt.Sprintf("%d bytes", len(value))}
 }

@@ -30,7 +30,7 @@ func (b *batch) firstValues(output []message) string {
 	}
 	var shown []string
 	for i, column := range columns[:min(len(columns), len(row.Values), maxValues)] {
-		value := describeParameter(column.DataTypeOID, isBinary(b.resultFormats, i), row.Values[i])
+		value := decodeParameter(column.DataTypeOID, isBinary(b.resultFormats, i), row.Values[i]).String()
 		if secretColumn.Match(column.Name) {
 			value = "…"
 		}

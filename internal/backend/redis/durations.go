@@ -9,11 +9,12 @@ import (
 )
 
 // explainDurations spells out arguments that are idle times or Unix times. Queues keep their
-// visibility timeouts there, and the search infers lease durations from this text.
-func explainDurations(command []string, now time.Time) (text string) {
+// visibility timeouts there, so they may be leases.
+func (c *session) explainDurations(now time.Time) (text string) {
+	command := c.command
 	if at := idleArgument(command); at > 0 && at < len(command) {
 		if idle, _ := time.ParseDuration(command[at] + "ms"); idle > 0 {
-			return fmt.Sprintf(" (%s = interval %v)", command[at], idle)
+			return fmt.Sprintf(" (%s = interval %v)", command[at], c.noteLease(idle))
 		}
 	}
 	if !strings.HasPrefix(command[0], "Z") && !strings.HasPrefix(command[0], "EVAL") {
@@ -26,7 +27,13 @@ func explainDurations(command []string, now time.Time) (text string) {
 			furthest, text = ahead.Abs(), fmt.Sprintf(" (%s = now+%v)", argument, ahead)
 		}
 	}
+	c.noteLease(furthest)
 	return strings.Replace(text, "+-", "-", 1)
+}
+
+func (c *session) noteLease(d time.Duration) time.Duration {
+	c.op.Leases = append(c.op.Leases, d)
+	return d
 }
 
 // idleArgument returns the index of a stream command's minimum idle time, or 0.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/backend"
 	"github.com/fencepost-sim/fencepost/internal/backend/redis/resp"
+	"github.com/fencepost-sim/fencepost/internal/operation"
 )
 
 // session implements backend.Session, and is the resp.Client of its connection.
@@ -17,8 +18,9 @@ type session struct {
 	store *Store
 	conn  resp.Conn // nil until the first command
 
-	command []string // the running one
-	repeats bool     // it is a scan whose page is to come again
+	command []string      // the running one
+	op      *operation.Op // of that
+	repeats bool          // it is a scan whose page is to come again
 	db      int
 	inMulti bool
 	loading bool // a refusal at MULTI lasts for the whole transaction
@@ -30,9 +32,17 @@ func (c *session) Parse(data []byte) (backend.Request, int, error) {
 		return backend.Request{}, 0, err
 	}
 	command[0] = strings.ToUpper(command[0])
-	request := backend.Request{Run: func(refused bool) { c.run(command, refused) }}
+	point := "redis." + strings.ToLower(command[0])
+	op := operation.At(point)
+	if resp.ScanCursor(command) > 0 {
+		op.Does = operation.Reads | operation.Scans
+	}
+	request := backend.Request{Op: &op, Run: func(refused bool) {
+		c.op = &op
+		c.run(command, refused)
+	}}
 	if command[0] != "CLIENT" { // clients announce themselves with it, and ignore the result
-		request.Point, request.Text = "redis."+strings.ToLower(command[0]), describeCommand(command)
+		request.Point, request.Text = point, describeCommand(command)
 	}
 	return request, length, nil
 }
@@ -82,7 +92,7 @@ func (c *session) Reply(data []byte) {
 	c.track(value)
 	reply := describeReply(c.command, value)
 	reply.Data = data
-	reply.Text += c.explainExpiry() + explainDurations(c.command, time.Now())
+	reply.Text += c.explainExpiry() + c.explainDurations(time.Now())
 	c.Client.Reply(reply)
 }
 
@@ -104,7 +114,7 @@ func (c *session) track(reply resp.Value) {
 	c.loading = c.loading && c.inMulti
 }
 
-// explainExpiry shows when the command's key expires. The search infers lease durations from this.
+// explainExpiry shows when the command's key expires, which may be a lease.
 func (c *session) explainExpiry() string {
 	key := 1
 	if name := c.command[0]; strings.HasPrefix(name, "EVAL") || strings.HasPrefix(name, "FCALL") {
@@ -114,7 +124,7 @@ func (c *session) explainExpiry() string {
 	}
 	if key < len(c.command) {
 		if ttl := c.store.server.TTL(c.db, c.command[key]); ttl > 0 {
-			return fmt.Sprintf(" (expires in %v)", ttl.Round(time.Millisecond))
+			return fmt.Sprintf(" (expires in %v)", c.noteLease(ttl.Round(time.Millisecond)))
 		}
 	}
 	return ""

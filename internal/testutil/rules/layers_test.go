@@ -19,10 +19,10 @@ var layers = [][]string{
 	{"scenarios"},
 	{"internal/search", "internal/mutation", "internal/timeline"},
 	{"sim"},
-	{"internal/backend", "internal/runtime"},
-	{"faults", "internal/faultspec"},
+	{"internal/backend", "internal/runtime", "internal/injection"},
+	{"faults", "internal/faultspec", "internal/operation"},
 	{"engine", "internal/protocol", "internal/opsformat"},
-	{"internal/text"},
+	{"internal/text", "internal/attribute"},
 }
 
 // upward lists the released packages whose API needs a higher layer than that of their folder.
@@ -35,7 +35,7 @@ var upward = map[string][]string{
 
 // separate lists, for a folder, the folders that it must not import, directly or not.
 var separate = map[string][]string{
-	"internal/search":           {"engine", "scenarios", "properties", "explore"},
+	"internal/search":           {"engine", "scenarios", "properties", "explore", "sim/mongosim", "internal/backend/redis", "internal/backend/postgres"},
 	"internal/backend/redis":    {"internal/backend/postgres"},
 	"internal/backend/postgres": {"internal/backend/redis"},
 	"internal/runtime":          {"engine"},

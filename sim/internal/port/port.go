@@ -11,6 +11,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/operation"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
@@ -83,6 +84,7 @@ type Message struct {
 	Point      string // the injection point
 	Kind       string
 	Collection string
+	Op         *operation.Op // nil if the point says all
 	// Context is the waiting task's context, or nil. In a world with ordinary code, which sets
 	// deadlines, a hanging call is abandoned when it ends.
 	Context context.Context

@@ -12,7 +12,6 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
 	"github.com/fencepost-sim/fencepost/explore"
-	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
 	"github.com/fencepost-sim/fencepost/reports"
 )
@@ -40,7 +39,7 @@ type Search struct {
 
 // Check rejects invalid or conflicting settings.
 func (x *Search) Check() error {
-	if names := search.Engine.Names(); !slices.Contains(names, x.Strategy) {
+	if names := StrategyNames(); !slices.Contains(names, x.Strategy) {
 		return fmt.Errorf("--strategy %q; allowed: %s", x.Strategy, strings.Join(names, ", "))
 	}
 	if info, err := os.Stat(x.Save); err == nil && !info.IsDir() {
@@ -98,7 +97,7 @@ func (x *Search) search(ctx context.Context, stderr io.Writer) (*searchResult, e
 		}
 	}
 	defer bar.Clear()
-	result, err := runners[search.Engine.Strategy(x.Strategy).Name](x)
+	result, err := x.runStrategy()
 	if err != nil {
 		return nil, err
 	}

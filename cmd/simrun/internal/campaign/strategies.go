@@ -2,15 +2,38 @@ package campaign
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/explore"
 )
 
-// runners runs each strategy that package search offers for the engine.
-var runners = map[string]func(*Search) (*searchResult, error){
-	"crashes": (*Search).crashes, "orders": (*Search).orders, "places": (*Search).places,
-	"random": (*Search).random, "pct": (*Search).random, "coverage": (*Search).coverage,
+// Strategy is a value of --strategy.
+type Strategy struct {
+	Name, Does string
+	run        func(*Search) (*searchResult, error)
+}
+
+// Strategies lists those of the engine's search.
+var Strategies = []Strategy{
+	{"crashes", "a crash at every injection point, up to --depth crashes a run", (*Search).crashes},
+	{"orders", "every schedule with up to --preemptions preemptions", (*Search).orders},
+	{"random", "random workloads, faults and schedules", (*Search).random},
+	{"pct", "random, with priority scheduling for bugs of depth --depth", (*Search).random},
+	{"coverage", "random, mutating the runs that reached something new", (*Search).coverage},
+	{"places", "every fault at every injection point; fails if one is missed", (*Search).places},
+}
+
+// StrategyNames ends with "exhaustive", a former name of the first strategy.
+func StrategyNames() (names []string) {
+	for _, s := range Strategies {
+		names = append(names, s.Name)
+	}
+	return append(names, "exhaustive")
+}
+
+func (x *Search) runStrategy() (*searchResult, error) {
+	return Strategies[slices.Index(StrategyNames(), x.Strategy)%len(Strategies)].run(x)
 }
 
 func (x *Search) crashes() (*searchResult, error) {

@@ -6,25 +6,22 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/attribute"
 	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-func TestAPassWithACaveatIsIncomplete(t *testing.T) {
-	for log, want := range map[string]string{
-		"searched only in part: the budget was spent":                       "searched only in part: the budget",
-		"nondeterminism: two runs without faults differ":                    "nondeterminism: two runs",
-		"Sockets are not simulated without the deterministic runtime: off.": "not simulated without the",
-		"not simulated: the package variable x":                             "not simulated: the package variable x",
-		"a process dialed mail.example, which the simulated network":        "a process dialed mail.example",
-		"a connection string of p.URI could not be dialed":                  "a connection string",
-		"faults tried: crash 3\n        not tried (not simulated): sigterm": "",
+func TestOnlyAnAttributeMakesAPassIncomplete(t *testing.T) {
+	for want, event := range map[string]testEvent{
+		"incomplete: any words": {Action: "attr", Key: attribute.Incomplete, Value: "any words"},
+		"":                      {Action: "output", Output: "    a_test.go:1: " + simtest.CutShort + "a user's own log\n"},
 	} {
 		tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}
-		tested.add(testEvent{Action: "output", Package: "pay", Test: "TestPay", Output: "    a_test.go:1: " + log + "\n"})
+		event.Package, event.Test = "pay", "TestPay"
+		tested.add(event)
 		tested.add(testEvent{Action: "pass", Package: "pay", Test: "TestPay"})
-		got := tested.results[len(tested.results)-1].Skipped
-		if want == "" && got != "" || want != "" && !strings.HasPrefix(got, "incomplete: "+want) {
-			t.Errorf("%q: got %q", log, got)
+		if got := tested.results[len(tested.results)-1].Skipped; got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

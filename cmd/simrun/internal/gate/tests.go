@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/attribute"
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/text/shell"
 	"github.com/fencepost-sim/fencepost/reports"
@@ -31,6 +32,8 @@ type testSuite struct {
 type testEvent struct {
 	Action, Package, Test, Output string
 	ImportPath, FailedBuild       string // of a package that is compiled
+	Key                           attribute.Key
+	Value                         string
 	Elapsed                       float64
 }
 
@@ -43,7 +46,7 @@ func (g *Gate) test(ctx context.Context, suite testSuite) error {
 	if err != nil {
 		return err
 	}
-	command.Env = append(command.Environ(), "FENCEPOST_KEEP=yes")
+	command.Env = append(command.Environ(), "FENCEPOST_KEEP=yes", attribute.Variable+"=yes")
 	if suite.budget != "" {
 		command.Env = append(command.Env, "FENCEPOST_BUDGET="+suite.budget)
 	}
@@ -91,11 +94,12 @@ func (g *Gate) test(ctx context.Context, suite testSuite) error {
 
 // testResults aggregates the events of go test into one result per package.
 type testResults struct {
-	results []reports.Result
-	output  map[string][]byte   // by package and test, or by import path for a build
-	running map[string][]string // by package: tests that have not ended
-	module  string              // empty if unknown
-	kept    []string            // saved plans of failed tests
+	results    []reports.Result
+	output     map[string][]byte   // by package and test, or by import path for a build
+	running    map[string][]string // by package: tests that have not ended
+	attributes []testEvent         // of tests that have not ended
+	module     string              // empty if unknown
+	kept       []string            // saved plans of failed tests
 }
 
 func (t *testResults) add(event testEvent) {
@@ -113,6 +117,9 @@ func (t *testResults) add(event testEvent) {
 	switch event.Action {
 	case "output":
 		t.output[key] = append(t.output[key], event.Output...)
+		return
+	case "attr":
+		t.attributes = append(t.attributes, event)
 		return
 	case "run":
 		t.running[event.Package] = append(t.running[event.Package], event.Test)
@@ -162,18 +169,30 @@ func (t *testResults) add(event testEvent) {
 			first.What = "a subtest failed"
 		}
 	}
-	for _, match := range keptLine.FindAllStringSubmatch(output, -1) {
-		t.kept = append(t.kept, path.Join(t.folder(event.Package), match[1]))
+	for _, plan := range t.take(event, attribute.Kept) {
+		t.kept = append(t.kept, path.Join(t.folder(event.Package), plan))
 	}
-	for _, stale := range stalePlan.FindAllString(output, -1) {
-		t.results = append(t.results,
-			reports.Result{Kind: "go test", Name: key + outdatedPlan, Skipped: stale})
+	for _, obsolete := range t.take(event, attribute.Obsolete) { // the search still ran
+		t.results = append(t.results, reports.Result{Kind: "go test", Name: key + outdatedPlan, Skipped: obsolete})
 	}
-	if why := incomplete(output); why != "" && event.Action == "pass" {
-		t.results = append(t.results, reports.Result{Kind: "go test", Name: strings.TrimSpace(key), Skipped: why})
+	if why := t.take(event, attribute.Incomplete); why != nil && event.Action == "pass" {
+		skipped := "incomplete: " + strings.Join(why, "; ")
+		t.results = append(t.results, reports.Result{Kind: "go test", Name: strings.TrimSpace(key), Skipped: skipped})
 		return
 	}
 	t.results[i].Checks = append(t.results[i].Checks, check)
+}
+
+// take removes the attributes of a test that have the key, and returns their distinct values.
+func (t *testResults) take(of testEvent, key attribute.Key) (values []string) {
+	t.attributes = slices.DeleteFunc(t.attributes, func(a testEvent) bool {
+		matches := a.Package == of.Package && a.Test == of.Test && a.Key == key
+		if matches && !slices.Contains(values, a.Value) {
+			values = append(values, a.Value)
+		}
+		return matches
+	})
+	return values
 }
 
 // violation describes the first failure in a test's output.
@@ -199,10 +218,7 @@ func (t *testResults) packageFailure(event testEvent) (text string, topLevel []s
 	return text, topLevel
 }
 
-// stalePlan finds a kept plan whose fault is no longer injected. The search still ran.
-var stalePlan = regexp.MustCompile(`\S+ has no use any more: [^\n]*`)
-
-// outdatedPlan ends the name of its result, which is no test.
+// outdatedPlan ends the name of the result for an obsolete plan, which is no test.
 const outdatedPlan = " (kept plan)"
 
 // replayLine captures the flags that replay a simtest failure.
@@ -237,9 +253,6 @@ func (t *testResults) lines(event testEvent, what string) []explore.Line {
 func (t *testResults) folder(name string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(name, t.module), "/")
 }
-
-// keptLine matches the line in which simtest names a saved plan.
-var keptLine = regexp.MustCompile(`(?m)^\s*kept      ([^:\n]+): commit it`)
 
 // pageLine matches the line in which simtest names a failure's page.
 var pageLine = regexp.MustCompile(`(?m)^\s*report    (.+\.html)$`)

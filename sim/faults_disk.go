@@ -1,16 +1,58 @@
 package sim
 
-// The injection points and faults of storage.
+// The faults of storage, and their injection points.
 
 import (
 	"context"
 	"slices"
 
+	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	in "github.com/fencepost-sim/fencepost/internal/injection"
 	"github.com/fencepost-sim/fencepost/internal/runtime/simdisk"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
+
+var file = in.Of(faultspec.Files)
+
+func init() {
+	// A power loss differs from a crash only while something is unsynced. A test that leaves out
+	// crashes does not expect one either.
+	leavesUnsynced := func(s site, x *setting) bool { return s.Call && s.Unsynced && x.Allows(faults.Crash) }
+	hasUnsynced := func(s site, x *setting) bool { return s.WasUnsynced && x.Allows(faults.Crash) }
+	define(definition{Kind: faults.PowerLoss, Needs: theRuntime, Counts: powerLossOutcomes, Tries: []try{
+		{Position: unanswered, At: leavesUnsynced, Spans: restarting},
+		{Position: before, At: in.And(hasUnsynced, waiting), Spans: restarting},
+		{Position: before, At: in.And(hasUnsynced, file, in.Acted), Spans: restarting},
+		{Position: before, At: in.And(hasUnsynced, in.Point(faultspec.ProcessExit))},
+	}}, func(t *task, f faults.Fault) {
+		t.process.losePower(f)
+		panic(host.Killed{})
+	})
+
+	define(definition{Kind: faults.DiskFull, Needs: theRuntime, Tries: []try{
+		{Position: before, At: in.Point(simdisk.PointOpen, simdisk.PointWrite), Spans: restarting},
+	}}, func(t *task, f faults.Fault) {
+		w := t.process.world
+		w.config.Kernel.FillDisk(t.process.name, f.Span)
+		w.holdWhileAlive(f.Span, func() {})
+	})
+
+	// link.File applies it.
+	in.Define(definition{
+		Kind: faults.IOError, Needs: in.Requirement{What: "an operation on a file", Holds: file},
+		Tries: []try{{Position: before, At: file}},
+	})
+}
+
+// powerLossOutcomes returns the typical ones, and a random one that differs from site to site.
+func powerLossOutcomes(f faults.Fault) []int {
+	return []int{
+		int(simdisk.NamesSurvive), int(simdisk.NothingSurvives), int(simdisk.LastWriteTorn),
+		int(simdisk.RandomOutcomes) + f.Occurrence,
+	}
+}
 
 // File runs on the caller's goroutine, and takes a step of the scheduler only for a fault. So files
 // cost little, and do not shift the schedule of a plan that has no fault there.

@@ -1,0 +1,30 @@
+// Package attribute carries what the gate needs to know from a test to simrun, as attributes in the
+// output of go test -json. A verdict therefore never depends on the wording of a message.
+package attribute
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// Key says what the value of an attribute is.
+type Key string
+
+// The keys.
+const (
+	Incomplete Key = "fencepost.incomplete" // why a pass vouches for less than was asked
+	Obsolete   Key = "fencepost.obsolete"   // a kept plan that injects nothing any more
+	Kept       Key = "fencepost.kept"       // the file of a plan that was just saved
+)
+
+// Variable is set by the gate. Without it tests set no attributes, which would repeat their log.
+const Variable = "FENCEPOST_ATTRIBUTES"
+
+// Set sets an attribute of the test to the first line of the value.
+func Set(t testing.TB, key Key, value string) {
+	if os.Getenv(Variable) != "" {
+		line, _, _ := strings.Cut(strings.ReplaceAll(value, "\r", ""), "\n")
+		t.Attr(string(key), line)
+	}
+}

@@ -1,0 +1,20 @@
+package postgres
+
+// The faults of PostgreSQL. store.Failover and session.run apply them.
+
+import (
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	in "github.com/fencepost-sim/fencepost/internal/injection"
+	"github.com/fencepost-sim/fencepost/internal/operation"
+)
+
+func init() {
+	aStatement := in.Requirement{What: "a PostgreSQL statement", Holds: in.Of(faultspec.Postgres)}
+	in.Define(in.Definition{Kind: faults.PostgresFailover, Needs: aStatement, Tries: []in.Try{{Position: faults.After, At: in.Call}}})
+
+	autocommits := in.And(in.Doing(operation.Commits), in.Not(in.Point("postgres.commit", "postgres.end")))
+	in.Define(in.Definition{Kind: faults.SlowCommit, Needs: aStatement, Tries: []in.Try{
+		{Position: faults.Before, At: autocommits, Spans: in.Leases},
+	}})
+}

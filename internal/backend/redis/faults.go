@@ -1,0 +1,21 @@
+package redis
+
+// The faults of Redis. Store.Failover and session.scan apply them.
+
+import (
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	in "github.com/fencepost-sim/fencepost/internal/injection"
+	"github.com/fencepost-sim/fencepost/internal/operation"
+)
+
+func init() {
+	in.Define(in.Definition{
+		Kind: faults.RedisFailover, Needs: in.Requirement{What: "a Redis command", Holds: in.Of(faultspec.Redis)},
+		Tries: []in.Try{{Position: faults.After, At: in.Call}}, OptIn: true,
+	})
+	aScan := in.Requirement{What: "a Redis scan", Holds: in.And(in.Of(faultspec.Redis), in.Doing(operation.Scans))}
+	for _, kind := range []faults.Kind{faults.ShortScan, faults.RepeatScan} {
+		in.Define(in.Definition{Kind: kind, Needs: aScan, Tries: []in.Try{{Position: faults.Before, At: in.Early}}})
+	}
+}

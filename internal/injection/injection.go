@@ -1,0 +1,109 @@
+// Package injection is the contract between the backends and the search. A backend defines each of
+// its faults in one place: where it can act, where the search tries it, and with which spans. The
+// search reads these definitions, and so names no store.
+package injection
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+)
+
+// Definition is one kind of fault, as the search sees it. Its effect stands beside it, in its
+// backend.
+type Definition struct {
+	Kind faults.Kind
+	// Needs says where the fault can act. A plan that puts it elsewhere is reported.
+	Needs Requirement
+	// Tries lists where the search injects it, the most promising first. Without any, only a given
+	// plan does.
+	Tries []Try
+	// Counts, if set, returns the values of Fault.Count to try.
+	Counts func(faults.Fault) []int
+	// FixedSpan says that the span is a setting of the environment, which shrinking leaves alone:
+	// SIGTERM without a grace period would be a crash.
+	FixedSpan bool
+	// OptIn says that the search tries the fault only in a world whose store asks for it.
+	OptIn bool
+}
+
+// Try is a set of sites at which the search injects a fault, once with each span.
+type Try struct {
+	Position faults.Position
+	At       Where
+	Spans    Spans // nil if the fault has none
+	Priority Priority
+}
+
+// Priority says when the search gets to a Try.
+type Priority int
+
+// The priorities.
+const (
+	// Enumerated faults are each tried alone.
+	Enumerated Priority = iota
+	// FirstCrash selects one crash for each state that a process can leave behind. These come
+	// first.
+	FirstCrash
+	// Sampled faults occur only in random plans, since they rarely matter alone.
+	Sampled
+)
+
+// Requirement is the condition under which a fault has an effect. The zero value always holds.
+type Requirement struct {
+	What  string
+	Holds Where
+}
+
+// Met reports whether the requirement holds at the site.
+func (r Requirement) Met(s Site, x *Setting) bool { return r.Holds == nil || r.Holds(s, x) }
+
+// definitions is in the order of the catalogue, so it does not depend on that of imports.
+var definitions []Definition
+
+// Define adds a fault of the catalogue. Backends call it while the program initializes.
+func Define(d Definition) {
+	catalogue := slices.Concat(faults.Catalogue, faults.UserCode)
+	index := func(d Definition) int {
+		return slices.IndexFunc(catalogue, func(e faults.Entry) bool { return e.Kind == d.Kind })
+	}
+	if _, defined := Lookup(d.Kind); defined || index(d) < 0 {
+		panic("injection: " + d.Kind + " is defined twice, or is not in the catalogue")
+	}
+	definitions = append(definitions, d)
+	slices.SortFunc(definitions, func(a, b Definition) int { return index(a) - index(b) })
+}
+
+// All lists the definitions of the backends that the program links.
+func All() []Definition { return definitions }
+
+// Lookup returns the definition of a kind. That of a backend which is not linked can act nowhere.
+func Lookup(kind faults.Kind) (_ Definition, defined bool) {
+	if i := slices.IndexFunc(definitions, func(d Definition) bool { return d.Kind == kind }); i >= 0 {
+		return definitions[i], true
+	}
+	never := func(Site, *Setting) bool { return false }
+	return Definition{Kind: kind, Needs: Requirement{"a store that this world does not have", never}}, false
+}
+
+// At returns the faults of one of the definition's tries at a site, if it fits.
+func (d Definition) At(try Try, s Site, x *Setting) (all []faults.Fault) {
+	if !try.At(s, x) || !d.Needs.Met(s, x) {
+		return nil
+	}
+	fault, spans := s.Fault(d.Kind, try.Position), []time.Duration{0}
+	if try.Spans != nil {
+		spans = try.Spans(s, x)
+	}
+	for _, fault.Span = range spans {
+		counts := []int{0}
+		if d.Counts != nil {
+			counts = d.Counts(fault)
+		}
+		for _, fault.Count = range counts {
+			all = append(all, fault)
+		}
+	}
+	return all
+}

@@ -1,0 +1,89 @@
+package search
+
+// Which faults a search has to choose from. The backends define them; see package injection.
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/injection"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// The names of package injection that a search uses most.
+type (
+	Site  = injection.Site
+	Visit = injection.Visit
+)
+
+// candidate is a fault, with what decides its place in the order.
+type candidate struct {
+	fault    faults.Fault
+	site     int // an index of the sites
+	try      int // an index of its definition's tries
+	variant  int // among the faults of that try at the site
+	priority injection.Priority
+}
+
+// candidates combines every definition with every site that fits.
+func (x *Staged) candidates(sites []Site) (enumerated, sampled []candidate) {
+	for _, d := range injection.All() {
+		if !x.Allows(d.Kind) {
+			continue
+		}
+		for t, try := range d.Tries {
+			for i, s := range sites {
+				for n, fault := range d.At(try, s, &x.Setting) {
+					if c := (candidate{fault, i, t, n, try.Priority}); c.priority == injection.Sampled {
+						sampled = append(sampled, c)
+					} else {
+						enumerated = append(enumerated, c)
+					}
+				}
+			}
+		}
+	}
+	return enumerated, sampled
+}
+
+// FaultsAt lists the single faults at the sites, in the order in which to try them.
+func (x *Staged) FaultsAt(sites []Site) []faults.Fault {
+	enumerated, _ := x.candidates(sites)
+	return inOrder(enumerated, sites)
+}
+
+// Ineffective lists the faults of a plan that reached their injection point but cannot act there,
+// each with the reason. unreached is what remains of the pending faults.
+func Ineffective(j *journal.Journal, pending []faults.Fault) (reasons []string, unreached []faults.Fault) {
+	sites, setting := Sites(j), &injection.Setting{}
+	setting.Observe(sites)
+	check := func(fault faults.Fault, s Site) (acts bool) {
+		d, _ := injection.Lookup(fault.Kind)
+		if acts = d.Needs.Met(s, setting); !acts {
+			reasons = append(reasons, fmt.Sprintf("%s; it needs %s", fault, d.Needs.What))
+		}
+		return acts
+	}
+	for i := range j.Events {
+		if fault, is := j.Events[i].Data.(*journal.Fault); is {
+			event := &j.Events[i]
+			s := injection.SiteAt(Visit{Process: j.ProcessName(event.Process), Point: fault.Point}, event.Time)
+			for _, call := range sites {
+				if call.Task == event.Task && call.Point == s.Point && call.Event < i {
+					s = call
+				}
+			}
+			check(fault.Fault, s)
+		}
+	}
+	for _, fault := range pending {
+		i := slices.IndexFunc(sites, func(s Site) bool {
+			return s.Point == fault.Point && s.Occurrence == fault.Occurrence && (s.Process == fault.Process || fault.Process == faults.AnyProcess)
+		})
+		if i < 0 || check(fault, sites[i]) {
+			unreached = append(unreached, fault)
+		}
+	}
+	return reasons, unreached
+}

@@ -1,0 +1,181 @@
+package sim
+
+// The faults of MongoDB: of one command, of a change stream, and of the deployment.
+
+import (
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	in "github.com/fencepost-sim/fencepost/internal/injection"
+	"github.com/fencepost-sim/fencepost/internal/operation"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// mongoFaults is the state of those that last.
+type mongoFaults struct {
+	ttlPauses   int
+	slowReplies map[*Process]slowdown
+	routerSkews map[*Process]time.Duration
+}
+
+type slowdown struct{ latency, until time.Duration }
+
+const electionTime = 5 * time.Second
+
+var (
+	driverCommand = in.Of(faultspec.Mongo)
+	aCommand      = in.Requirement{What: "a MongoDB command", Holds: in.Of(faultspec.Mongo, faultspec.Engine)}
+	aMongoClient  = in.Requirement{What: "a process that uses MongoDB", Holds: func(s site, x *setting) bool {
+		return x.Uses(s.Process, faultspec.Mongo, faultspec.Engine)
+	}}
+	aMongoDB = in.Requirement{What: "a world that uses MongoDB", Holds: func(_ site, x *setting) bool {
+		return x.Uses("", faultspec.Mongo, faultspec.Engine)
+	}}
+	briefly = in.Lasting(in.ShortSpan)
+)
+
+func manyDocuments(s site, _ *setting) bool { return s.Documents > 1 }
+
+func init() {
+	defineCommandFaults()
+	defineStreamFaults()
+	defineDeploymentFaults()
+}
+
+// defineCommandFaults defines those that the server applies while it runs the command.
+func defineCommandFaults() {
+	transactions := func(_ site, x *setting) bool { return x.Does(faultspec.Mongo, operation.Commits) }
+	writes := in.Doing(operation.Writes)
+	defineForServer(definition{Kind: faults.Conflict, Needs: aCommand, Tries: []try{
+		{Position: before, At: in.And(driverCommand, transactions)}, inEngine(writes, nil),
+	}}, database, postgresPeer)
+	defineForServer(definition{Kind: faults.LateCommand, Needs: aCommand, Tries: []try{inEngine(writes, restarting)}},
+		database, redisPeer)
+	defineForServer(definition{Kind: faults.VisibilityGap, Needs: aCommand, Tries: []try{
+		inEngine(in.Point(string(protocol.Publish)), in.Lasting(2*time.Second)), // which the server stamps
+	}}, database)
+	defineForServer(definition{
+		Kind: faults.TornUpsert, Needs: in.Requirement{What: "an upsert", Holds: in.Doing(operation.Upserts)},
+		Tries: []try{{Position: before, At: driverCommand, Spans: briefly}, inEngine(writes, briefly)},
+	}, database)
+	defineForServer(definition{
+		Kind: faults.Stale, Needs: in.Requirement{What: "a read from a secondary", Holds: in.Doing(operation.ReadsSecondary)},
+		Tries: []try{{Position: before, At: driverCommand, Spans: briefly}},
+	}, database)
+	defineForServer(definition{
+		Kind: faults.TornFind, Needs: in.Requirement{What: "a query of the engine", Holds: engineStep},
+		Tries: []try{inEngine(in.And(in.Doing(operation.Reads), manyDocuments), briefly)},
+	}, database)
+	defineForServer(definition{
+		Kind: faults.PartialBatch, Needs: in.Requirement{What: "a batch of the engine", Holds: engineStep},
+		Tries: []try{inEngine(in.And(writes, manyDocuments), nil)},
+	}, database)
+	// Package mongodriver applies these.
+	many := []try{{Position: before, At: manyDocuments}}
+	in.Define(definition{Kind: faults.ShortBatches, Needs: in.AtPoint("driver.find", "driver.aggregate"), Tries: many})
+	in.Define(definition{Kind: faults.PartialWrite, Needs: in.AtPoint("driver.update", "driver.delete"), Tries: many})
+	in.Define(definition{
+		Kind: faults.TornWrite, Needs: in.AtPoint("driver.insert", "driver.update", "driver.delete"),
+		Tries: []try{{Position: before, At: manyDocuments, Spans: in.Leases}},
+	})
+}
+
+// defineStreamFaults defines those that feed.deliver applies to a notification.
+func defineStreamFaults() {
+	notification := func(s site, _ *setting) bool { return s.Point == "" }
+	ofEngine := in.And(notification, func(s site, x *setting) bool { return x.Uses(s.Process, faultspec.Engine) })
+	add := func(kind faults.Kind, where try) {
+		in.Define(definition{Kind: kind, Tries: []try{where}, Counts: func(faults.Fault) []int { return []int{1} }})
+	}
+	add(faults.FailWatch, try{At: notification})
+	add(faults.LoseHistory, try{At: notification})
+	add(faults.Drop, try{At: ofEngine, Priority: in.Sampled})
+	add(faults.Duplicate, try{At: ofEngine, Priority: in.Sampled})
+	add(faults.Delay, try{At: ofEngine, Priority: in.Sampled, Spans: restarting})
+}
+
+func defineDeploymentFaults() {
+	election := in.Lasting(electionTime)
+	define(definition{Kind: faults.Failover, Needs: aMongoDB, FixedSpan: true, Tries: []try{
+		{Position: unanswered, At: driverCommand, Spans: election},
+		{Position: before, At: driverCommand, Spans: election},
+		inEngine(in.Call, election),
+	}}, func(t *task, f faults.Fault) { t.process.world.failOver(f.Span) })
+
+	define(definition{Kind: faults.Rollback, Needs: aMongoDB, FixedSpan: true, Tries: []try{
+		{Position: before, At: driverCommand, Spans: election}, inEngine(in.Call, election),
+	}}, func(t *task, f faults.Fault) { t.process.world.rollBack(t.process, f.Span) })
+
+	define(definition{Kind: faults.Lag, Needs: aMongoDB, Tries: []try{inEngine(in.Call, election)}},
+		func(t *task, f faults.Fault) { t.process.world.lag(f.Span) })
+
+	define(definition{Kind: faults.TTLPass, Needs: aMongoDB, Tries: []try{inEngine(in.Call, nil)}},
+		func(t *task, _ faults.Fault) { t.process.world.ExpireNow() })
+
+	define(definition{Kind: faults.TTLPause, Needs: aMongoDB, Tries: []try{inEngine(in.Call, in.OneLease)}},
+		func(t *task, f faults.Fault) {
+			w := t.process.world
+			w.mongo.ttlPauses++
+			w.holdWhileAlive(f.Span, func() { w.mongo.ttlPauses-- })
+		})
+
+	define(definition{Kind: faults.ClusterTimeJump, Needs: aMongoDB, Tries: []try{inEngine(in.Call, in.Lasting(time.Minute))}},
+		func(t *task, f faults.Fault) {
+			w := t.process.world
+			w.model.Gossip(bson.Timestamp{T: uint32(w.ServerNow().Add(f.Span).Unix())})
+		})
+
+	// These spans are as much as the shortest lease of an engine tolerates.
+	const slight = 10 * time.Millisecond
+	define(definition{Kind: faults.SlowDatabase, Needs: aMongoClient, Tries: []try{inEngine(in.Call, in.Lasting(slight))}},
+		func(t *task, f faults.Fault) {
+			w := t.process.world
+			setFor(&w.mongo.slowReplies, t.process, slowdown{f.Span, w.now + faults.SlowSpans*f.Span})
+		})
+	define(definition{Kind: faults.RouterClock, Needs: aMongoClient, Tries: []try{inEngine(in.Call, in.Lasting(slight, -slight))}},
+		func(t *task, f faults.Fault) { setFor(&t.process.world.mongo.routerSkews, t.process, f.Span) })
+}
+
+// setFor makes the map on first use: most runs need none.
+func setFor[T any](values *map[*Process]T, p *Process, value T) {
+	if *values == nil {
+		*values = map[*Process]T{}
+	}
+	(*values)[p] = value
+}
+
+// slowReply applies faults.SlowDatabase, and reports whether the caller gave up meanwhile.
+func (w *World) slowReply(t *task) (lost bool) {
+	slow := w.mongo.slowReplies[t.process]
+	return w.now < slow.until && w.stallCall(t, slow.latency)
+}
+
+// applyWithGap completes on the server even if the process freezes, dies or times out meanwhile.
+func (c call) applyWithGap(gap time.Duration) (err error) {
+	w, inst, visible := c.world, c.task.process.instance, false
+	server := w.serverOf(c.task.process)
+	stamp := server.Reserve(w.ServerNow())
+	after, timesOut := w.timesOut(c.Context, gap)
+	w.holdRun(gap, func() {
+		documents := int64(0)
+		if err = errSteppedDown; w.serverOf(c.task.process) == server {
+			server.Stamped(stamp, func() { documents, err = c.Apply(func() {}) })
+		}
+		c.applied(documents, err)
+		if visible = true; !inst.dead && !timesOut {
+			w.makeReady(c.task)
+		}
+	})
+	if timesOut {
+		c.task.command = nil // the server still uses it, so do not recycle it
+		w.stall(c.task, after)
+		return errClientTimeout
+	}
+	for !visible {
+		c.task.suspend()
+	}
+	return err
+}

@@ -1,0 +1,118 @@
+package sim
+
+// The faults between a process and any of its peers.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	in "github.com/fencepost-sim/fencepost/internal/injection"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+)
+
+// retransmission is how long Linux takes to give up on a silent peer.
+const retransmission = 15 * time.Minute
+
+var aCall = in.Requirement{
+	What: "a call", Holds: in.And(in.Not(in.Passive), in.Not(in.Of(faultspec.Process, faultspec.Sync, faultspec.Files))),
+}
+
+func init() {
+	lose := func(t *task, _ faults.Fault) { t.lost = true }
+	define(definition{Kind: faults.LoseCall, Needs: aCall, Tries: []try{{Position: before, At: in.Call}}}, lose)
+	define(definition{Kind: faults.LoseReply, Needs: aCall, Tries: []try{
+		{Position: unanswered, At: in.And(in.Call, in.Not(in.Point(simos.PointDatagram)))},
+	}}, lose)
+
+	define(definition{Kind: faults.Refuse, Needs: aCall, Tries: []try{{Position: before, At: in.Call, Spans: restarting}}},
+		func(t *task, f faults.Fault) { t.process.world.refuse(f.Point, f.Span) })
+
+	define(definition{Kind: faults.Stall, Needs: in.Requirement{What: aCall.What, Holds: in.Not(in.Passive)}, Tries: []try{
+		{Position: before, At: in.Call, Spans: in.Leases},
+		{Position: before, At: file, Spans: in.OneLease},
+		{Position: unanswered, At: in.Request, Spans: in.Leases},
+	}}, func(t *task, f faults.Fault) {
+		if !t.detached && t.process.world.stallCall(t, f.Span) {
+			t.lost = true
+		}
+	})
+
+	define(definition{Kind: faults.Partition, Tries: []try{
+		{Position: before, At: in.Call, Spans: in.Leases},
+		{Position: unanswered, At: in.Call, Spans: in.Leases},
+		{Position: before, At: waiting, Spans: in.OneLease},
+	}}, func(t *task, f faults.Fault) {
+		t.process.world.partition(t.process, f.Span)
+		t.lost = t.lost || !t.sending
+	})
+
+	aCaller := func(s site, x *setting) bool { return x.Uses(s.Process, faultspec.Remote()...) }
+	define(definition{Kind: faults.Latency, Needs: in.Requirement{What: "a process that makes calls", Holds: aCaller}, Tries: []try{
+		{Position: before, At: processStart, Spans: in.Lasting(500 * time.Millisecond)},
+	}}, func(t *task, f faults.Fault) { t.process.setLatency(f.Span) })
+
+	// link.Send applies these to a packet.
+	in.Define(definition{Kind: faults.SplitPacket, Needs: in.AtPoint(simos.PointSend), Tries: []try{{Position: before, At: in.Call}}})
+	in.Define(definition{Kind: faults.HalfOpen, Needs: in.AtPoint(simos.PointSend), FixedSpan: true, Tries: []try{
+		{Position: before, At: in.Call, Spans: in.Lasting(retransmission)},
+	}})
+	in.Define(definition{Kind: faults.DuplicatePacket, Needs: in.AtPoint(simos.PointDatagram), Tries: []try{
+		{Position: before, At: in.Call},
+	}})
+}
+
+// stallCall stalls a call whose context may end first, in which case the message is lost. Outside a
+// bubble, callers wait until their client's timeout.
+func (w *World) stallCall(t *task, span time.Duration) (lost bool) {
+	if t.sending {
+		t.delay += span
+		w.holdRun(span, func() {})
+		return false
+	}
+	if after, timesOut := w.timesOut(t.callContext, span); timesOut {
+		w.holdRun(span, func() {})
+		w.stall(t, after)
+		return true
+	}
+	if w.bubble == nil || t.callContext == nil {
+		w.stall(t, span)
+		return false
+	}
+	w.holdRun(span, func() {})
+	t.sleep(t.callContext, span, nil)
+	return t.callContext.Err() != nil
+}
+
+// stall blocks one call. The run does not end before it returns.
+func (w *World) stall(t *task, span time.Duration) {
+	inst := t.process.instance
+	w.holdRun(span, func() {
+		if !inst.dead {
+			w.makeReady(t)
+		}
+	})
+	t.suspend()
+}
+
+func (w *World) refuse(point string, span time.Duration) {
+	w.refusals = append(w.refusals, point)
+	w.holdWhileAlive(span, func() {
+		i := slices.Index(w.refusals, point)
+		w.refusals = slices.Delete(w.refusals, i, i+1)
+	})
+}
+
+// partition cuts the process off from the database. It affects the machine, so it survives a
+// restart.
+func (w *World) partition(p *Process, span time.Duration) {
+	p.partitions++
+	p.partitionedUntil = max(p.partitionedUntil, w.now+span)
+	for _, f := range w.feeds {
+		if f.process == p {
+			f.fail(errPartitioned)
+		}
+	}
+	w.holdWhileAlive(span, func() { p.partitions-- })
+}

@@ -1,0 +1,100 @@
+package sim
+
+// The faults of a process: its life, its clocks and its goroutines.
+
+import (
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine/host"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	in "github.com/fencepost-sim/fencepost/internal/injection"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+)
+
+// gracePeriod is the time between SIGTERM and SIGKILL, as in Kubernetes.
+const gracePeriod = 30 * time.Second
+
+const runtimeAdvice = "the deterministic runtime: add func TestMain(m *testing.M) { simtest.Main(m) }"
+
+var (
+	processStart = in.Point(faultspec.ProcessStart)
+	handlerStart = in.Point(protocol.HandlerStart)
+	waiting      = in.Of(faultspec.Time)
+	restarting   = in.Lasting(in.RestartDelay)
+	theRuntime   = in.Requirement{What: runtimeAdvice, Holds: underRuntime}
+)
+
+func underRuntime(site, *setting) bool { return simos.Available() }
+
+func init() {
+	firstVisit := func(s site, _ *setting) bool { return s.Occurrence == 1 && !s.Acted }
+	define(definition{Kind: faults.Crash, Tries: []try{
+		{Position: unanswered, At: in.Call, Spans: restarting, Priority: in.FirstCrash},
+		{Position: unanswered, At: file, Spans: restarting, Priority: in.FirstCrash},
+		// between an effect and the call that would record it
+		{Position: before, At: in.Acted, Spans: restarting, Priority: in.FirstCrash},
+		{Position: before, At: in.And(in.Call, in.Not(in.Acted)), Spans: restarting},
+		{Position: before, At: in.And(file, firstVisit), Spans: restarting},
+		{Position: before, At: in.Passive, Spans: restarting},
+		{Position: after, At: in.Request, Spans: restarting},
+	}}, func(t *task, f faults.Fault) {
+		t.process.kill("crash", f.Span)
+		panic(host.Killed{})
+	})
+
+	define(definition{Kind: faults.Freeze, Tries: []try{
+		{Position: before, At: in.Call, Spans: in.Leases},
+		{Position: unanswered, At: in.Call, Spans: in.Leases},
+		{Position: after, At: in.Request, Spans: in.Leases},
+		{Position: before, At: waiting, Spans: in.OneLease},
+	}}, func(t *task, f faults.Fault) {
+		if t.process.freeze(f.Span); !t.detached {
+			t.pause()
+		}
+	})
+
+	grace := in.Lasting(gracePeriod)
+	define(definition{Kind: faults.Terminate, FixedSpan: true, Tries: []try{
+		{Position: after, At: in.And(handlerStart, underRuntime), Spans: grace},
+		{Position: before, At: in.And(in.Passive, underRuntime), Spans: grace},
+		{Position: after, At: in.And(in.Call, underRuntime), Spans: grace},
+		{Position: unanswered, At: in.And(in.Call, underRuntime), Spans: grace},
+	}}, func(t *task, f faults.Fault) { t.process.terminate(f.Position, f.Span) })
+
+	aClock := func(s site, x *setting) bool { return simos.Available() || anEngine.Met(s, x) }
+	define(definition{Kind: faults.SetClock, Needs: in.Requirement{What: runtimeAdvice, Holds: aClock}, Tries: []try{
+		{Position: before, At: processStart, Spans: skews(1, -1, 10, -10)},
+		{Position: after, At: in.Early, Spans: skews(1, -1)}, // a step, as NTP makes one
+		{Position: after, At: handlerStart, Spans: skews(1, -1)},
+	}}, func(t *task, f faults.Fault) {
+		t.process.clock.offset = f.Span
+		t.process.updateOS()
+	})
+
+	define(definition{Kind: faults.Pause, Needs: theRuntime, Tries: []try{
+		{Position: before, At: in.Of(faultspec.Sync), Spans: pauses},
+	}}, func(t *task, f faults.Fault) { t.process.world.pauseGoroutine(t, f.Span) })
+
+	define(definition{Kind: faults.PreemptAtomics, Needs: theRuntime},
+		func(t *task, _ faults.Fault) { t.process.instance.os.PreemptAtomics() })
+}
+
+// skews returns fractions of the largest clock skew.
+func skews(divisors ...time.Duration) in.Spans {
+	return func(_ site, x *setting) (all []time.Duration) {
+		for _, divisor := range divisors {
+			all = append(all, x.ClockSkew/divisor)
+		}
+		return all
+	}
+}
+
+// pauses end just after the process's next timer or reply, or outlast all of a few seconds.
+func pauses(s site, _ *setting) []time.Duration {
+	if short := (s.Quiet + in.MinWait).Round(time.Millisecond); s.Quiet > 0 && short < in.MaxPause {
+		return []time.Duration{in.MaxPause, short}
+	}
+	return []time.Duration{in.MaxPause}
+}
