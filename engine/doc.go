@@ -54,7 +54,8 @@
 // events, one for each publication:
 //
 //	data, headers, expiresAt
-//	encoding*        client or client-json-tags, if the publisher's client has a registry or options
+//	encoding*        client or client-json-tags, if the publisher's registry or options had an effect
+//	codecs*          the types in data that a registered codec has encoded
 //	sequence         its stamp, a cluster time. Absent in legacy events (Pulse before 4.4)
 //	firstSequence*   its first stamp, if it was restamped
 //	delayMs*, delayedAt*   its delay, and from when that counts

@@ -3,6 +3,7 @@ package engine_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/big"
 	"reflect"
 	"strings"
@@ -114,6 +115,48 @@ func TestLargestEventLeavesRoomForARestamp(t *testing.T) {
 		for _, err := range []error{one, all} {
 			if !errors.Is(err, engine.ErrConfiguration) || !strings.Contains(err.Error(), "headers") || len(ids) > 0 {
 				t.Errorf("one byte more: got %v, and IDs %v", err, ids)
+			}
+		}
+	})
+}
+
+// The recipe is that of docs/upgrading.md: one deploy with the default codec, and the next without.
+func TestUpgradeRecipeKeepsPayloads(t *testing.T) {
+	registry, duration := bson.NewRegistry(), reflect.TypeFor[time.Duration]()
+	registry.RegisterTypeEncoder(duration, bson.ValueEncoderFunc(func(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
+		return w.WriteInt64(v.Int() / 1e6)
+	}))
+	registry.RegisterTypeDecoder(duration, bson.ValueDecoderFunc(func(_ bson.DecodeContext, r bson.ValueReader, v reflect.Value) error {
+		ms, err := r.ReadInt64()
+		v.SetInt(ms * 1e6)
+		return err
+	}))
+	testmongo.Both(t, func(t *testing.T, uri string) {
+		client, err := mongo.Connect(options.Client().ApplyURI(uri).SetRegistry(registry))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = client.Disconnect(context.Background()) })
+		name := testmongo.Database(t, uri).Name()
+		plain := options.Database().SetRegistry(bson.NewRegistry()).SetBSONOptions(&options.BSONOptions{})
+		deploys := []*engine.Engine{openOnDatabase(t, client.Database(name, plain)), openOnDatabase(t, client.Database(name))}
+		for i := range 4 {
+			topic, got := engine.NewTopic[time.Duration](fmt.Sprint(i)), make(chan time.Duration, 1)
+			_, err := topic.Subscribe(t.Context(), deploys[i%2], engine.SubscribeOptions{},
+				func(_ context.Context, event engine.Event[time.Duration]) error { got <- event.Data; return nil })
+			if err == nil {
+				_, err = topic.Publish(t.Context(), deploys[i/2], 5*time.Second)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			select {
+			case wait := <-got:
+				if wait != 5*time.Second {
+					t.Errorf("from deploy %d to deploy %d, 5s became %v", i/2+1, i%2+1, wait)
+				}
+			case <-time.After(time.Minute):
+				t.Fatalf("deploy %d did not get the event of deploy %d", i%2+1, i/2+1)
 			}
 		}
 	})

@@ -110,12 +110,12 @@ func (e *Engine) encode(topic string, data any, options PublishOptions) (publish
 	if options.Delay > century {
 		return publisher.Message{}, &ConfigurationError{"Delay", options.Delay, "at most 100 years"}
 	}
-	encoded, err := e.codec.Encode(data)
+	encoded, format, err := e.codec.Encode(data)
 	if err != nil {
 		return publisher.Message{}, fmt.Errorf("fencepost: topic %s: data cannot be stored as BSON: %w", topic, err)
 	}
 	message := publisher.Message{
-		Data: encoded, Headers: options.Headers, Key: options.Key, Delay: roundDelay(options.Delay),
+		Data: encoded, Format: format, Headers: options.Headers, Key: options.Key, Delay: roundDelay(options.Delay),
 		Size: len(topic) + len(encoded.Value),
 	}
 	for _, name := range slices.Sorted(maps.Keys(options.Headers)) {

@@ -60,7 +60,7 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 // untyped wraps a typed handler in one that decodes the stored event first.
 func untyped[T any](e *Engine, handler Handler[T]) subscription.Handler {
 	return func(ctx context.Context, stored lifecycle.Event, attempt lifecycle.Attempt) error {
-		data, err := payload.Decode[T](e.codec, stored.Data, payload.Encoding(stored.Encoding))
+		data, err := payload.Decode[T](e.codec, stored.Data, payload.Format{Encoding: payload.Encoding(stored.Encoding), Codecs: stored.Codecs})
 		if err != nil {
 			return fmt.Errorf("fencepost: topic %s: event %s does not fit %T: %w", stored.Topic, stored.ID, data, err)
 		}

@@ -10,6 +10,9 @@ type Codec struct {
 	// Encoder and Decoder apply the client's other options. Each is nil if there are none.
 	Encoder func(*bson.Encoder)
 	Decoder func(*bson.Decoder)
+	// Overridden is the client's registry, if the database has another. It encodes nothing, and
+	// decodes only what a publisher has encoded with a codec that Registry lacks.
+	Overridden *bson.Registry
 }
 
 // WithCodec is a Store whose client has a Codec. A Store that wraps another one implements it with

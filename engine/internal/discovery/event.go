@@ -37,7 +37,8 @@ type Event struct {
 	ID        string
 	Topic     string
 	Data      any
-	Encoding  string // of Data
+	Encoding  string   // of Data
+	Codecs    []string // of Data; nil if it lists none
 	Headers   bson.D
 	Whole     bool // Data and Headers were read
 	CreatedAt bson.DateTime

@@ -36,6 +36,9 @@ func DecodeEvent(stored bson.D) (event Event) {
 			event.Data = field.Value
 		case "encoding":
 			event.Encoding, _ = field.Value.(string)
+		case "codecs":
+			names, _ := field.Value.(bson.A)
+			event.Codecs = Map(names, func(name any) string { text, _ := name.(string); return text })
 		case "headers":
 			event.Headers, _ = field.Value.(bson.D)
 		case "createdAt":

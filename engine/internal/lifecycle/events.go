@@ -17,6 +17,7 @@ type NewEvent struct {
 	ID, Topic string
 	Data      bson.RawValue
 	Encoding  string
+	Codecs    []string // stored unless nil
 	Headers   map[string]string
 	CreatedAt bson.DateTime
 	ExpiresAt bson.DateTime // zero for never
@@ -41,6 +42,9 @@ func (e NewEvent) upsert() store.Statement {
 	fields := bson.D{is("topic", e.Topic), is("data", e.Data), is("createdAt", e.CreatedAt)}
 	if e.Encoding != "" {
 		fields = append(fields, is("encoding", e.Encoding))
+	}
+	if e.Codecs != nil {
+		fields = append(fields, is("codecs", array(e.Codecs)))
 	}
 	if len(e.Headers) > 0 {
 		header := func(name string) bson.E { return is(name, e.Headers[name]) }

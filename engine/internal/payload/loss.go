@@ -74,7 +74,7 @@ func (f lossFinder) findInStruct(v reflect.Value) *lossError {
 		field := t.Field(i)
 		opaque = opaque && !field.IsExported()
 		switch {
-		case f.isSkipped(field):
+		case isSkipped(field, f.jsonTags):
 			opaque = false
 		case field.IsExported():
 			if lost := f.find(v.Field(i)); lost != nil {
@@ -91,9 +91,9 @@ func (f lossFinder) findInStruct(v reflect.Value) *lossError {
 	return nil
 }
 
-func (f lossFinder) isSkipped(field reflect.StructField) bool {
+func isSkipped(field reflect.StructField, jsonTags bool) bool {
 	tag, tagged := field.Tag.Lookup("bson")
-	if !tagged && f.jsonTags {
+	if !tagged && jsonTags {
 		tag, tagged = field.Tag.Lookup("json")
 	}
 	if !tagged && !strings.Contains(string(field.Tag), ":") { // the driver accepts a bare tag
@@ -112,8 +112,7 @@ func (f lossFinder) hasOwnEncoder(v reflect.Value) bool {
 		return v.CanAddr()
 	}
 	generic, _ := f.registry.LookupEncoder(plainTypes[v.Kind()])
-	a, b := reflect.ValueOf(own), reflect.ValueOf(generic)
-	return a.Type() != b.Type() || a.Kind() == reflect.Func && a.Pointer() != b.Pointer()
+	return differ(own, generic)
 }
 
 // pointerMethodEncoder is the type of the encoder for a type whose marshaler has a pointer

@@ -1,14 +1,16 @@
 // Package payload converts the data of events to and from BSON, as the user's client does.
 //
-// An event records its [Encoding], so that consumers read it as it was written. Events without one
-// use the defaults of package bson. That includes all events from earlier releases and from the
-// legacy Pulse library.
+// An event records its [Format], so that consumers read it as it was written, or refuse it. Events
+// without one use the defaults of package bson. That includes all events from releases up to
+// 0182653d and from the legacy Pulse library.
 package payload
 
 import (
 	"bytes"
 	"cmp"
 	"reflect"
+	"slices"
+	"sync"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -29,22 +31,28 @@ const (
 // must never be used both with and without JSON tags.
 var standardRegistry = map[bool]*bson.Registry{false: bson.NewRegistry(), true: bson.NewRegistry()}
 
+// Format is how an event's data was encoded.
+type Format struct {
+	Encoding Encoding
+	// Codecs names the types in the data that a registered encoder has written, in sorted order.
+	// It is nil if that is unknown: the publisher has no codec, or is release 8f79ceb7.
+	Codecs []string
+}
+
 // Codec encodes and decodes the data of events. It is safe for concurrent use.
-type Codec struct{ client store.Codec }
+type Codec struct {
+	client store.Codec
+	cache  *cache
+}
+
+// cache holds what was found out about the user's types.
+type cache struct {
+	surveys    sync.Map // reflect.Type → survey
+	registries sync.Map // decoding → *bson.Registry
+}
 
 // New returns the codec for a client.
-func New(client store.Codec) Codec { return Codec{client} }
-
-// Encoding is what events that this codec encodes must record.
-func (c Codec) Encoding() Encoding {
-	switch {
-	case c.client.JSONTags:
-		return ClientJSONTags
-	case c.client.Registry != nil || c.client.Encoder != nil || c.client.Decoder != nil:
-		return Client
-	}
-	return Default
-}
+func New(client store.Codec) Codec { return Codec{client, &cache{}} }
 
 func (c Codec) registry(jsonTags bool) *bson.Registry {
 	if jsonTags != c.client.JSONTags {
@@ -54,7 +62,7 @@ func (c Codec) registry(jsonTags bool) *bson.Registry {
 }
 
 // Encode returns data as BSON. It refuses a value whose content BSON would drop.
-func (c Codec) Encode(data any) (bson.RawValue, error) {
+func (c Codec) Encode(data any) (bson.RawValue, Format, error) {
 	var buffer bytes.Buffer
 	registry := c.registry(c.client.JSONTags)
 	encoder := bson.NewEncoder(bson.NewDocumentWriter(&buffer))
@@ -66,16 +74,40 @@ func (c Codec) Encode(data any) (bson.RawValue, error) {
 		c.client.Encoder(encoder)
 	}
 	if err := encoder.Encode(bson.D{{Key: "data", Value: data}}); err != nil {
-		return bson.RawValue{}, err
+		return bson.RawValue{}, Format{}, err
 	}
 	if lost := (lossFinder{registry, c.client.JSONTags}).find(reflect.ValueOf(data)); lost != nil {
-		return bson.RawValue{}, lost
+		return bson.RawValue{}, Format{}, lost
 	}
-	return bson.Raw(buffer.Bytes()).LookupErr("data")
+	encoded, err := bson.Raw(buffer.Bytes()).LookupErr("data")
+	return encoded, c.formatOf(reflect.ValueOf(data)), err
 }
 
-// Decode converts the stored data of an event to a T. Null and absent data are the zero value.
-func Decode[T any](c Codec, stored any, encoding Encoding) (data T, err error) {
+// formatOf labels data by what the codec does to it. A registry that changes nothing gets the
+// default encoding: release 8f79ceb7 reads only that field, and would apply its own registry.
+func (c Codec) formatOf(data reflect.Value) Format {
+	hasOptions := c.client.JSONTags || c.client.Encoder != nil || c.client.Decoder != nil
+	if c.client.Registry == nil && !hasOptions {
+		return Format{}
+	}
+	found := survey{encoded: []string{}}
+	if c.client.Registry != nil {
+		c.surveyValue(data, &found)
+	}
+	slices.Sort(found.encoded)
+	format := Format{Codecs: slices.Compact(found.encoded)}
+	switch {
+	case c.client.JSONTags:
+		format.Encoding = ClientJSONTags
+	case hasOptions || len(format.Codecs) > 0 || found.decoded:
+		format.Encoding = Client
+	}
+	return format
+}
+
+// Decode converts the stored data of an event to a T. Null and absent data are the zero value. It
+// fails if T has a type that the publisher wrote with a codec which this client lacks.
+func Decode[T any](c Codec, stored any, format Format) (data T, err error) {
 	if stored == nil {
 		return data, nil
 	}
@@ -83,13 +115,17 @@ func Decode[T any](c Codec, stored any, encoding Encoding) (data T, err error) {
 	if err != nil {
 		return data, err
 	}
-	if encoding == Default {
+	if format.Encoding == Default && format.Codecs == nil {
 		err = bson.Raw(document).Lookup("data").Unmarshal(&data)
 		return data, err
 	}
+	registry, err := c.registryFor(reflect.TypeFor[T](), format)
+	if err != nil {
+		return data, err
+	}
 	decoder := bson.NewDecoder(bson.NewDocumentReader(bytes.NewReader(document)))
-	decoder.SetRegistry(c.registry(encoding == ClientJSONTags))
-	if encoding == ClientJSONTags {
+	decoder.SetRegistry(registry)
+	if format.Encoding == ClientJSONTags {
 		decoder.UseJSONStructTags()
 	}
 	if c.client.Decoder != nil {

@@ -41,7 +41,7 @@ func TestEncodeRefusesContentThatBSONWouldDrop(t *testing.T) {
 		"data.Price would be lost":      struct{ Price cents }{cents{5}},
 		"data.base would be lost: BSON": struct{ base }{base{"a"}},
 	} {
-		if _, err := payload.New(store.Codec{}).Encode(data); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := payload.New(store.Codec{}).Encode(data); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%T: got %v, want %q", data, err, want)
 		}
 	}
@@ -62,7 +62,7 @@ func TestEncodeAcceptsWhatLosesNothing(t *testing.T) {
 			Cache *big.Int `bson:"-"`
 		}{big.NewInt(1)},
 	} {
-		got, err := payload.New(store.Codec{}).Encode(data)
+		got, _, err := payload.New(store.Codec{}).Encode(data)
 		want, _ := bson.Marshal(bson.D{{Key: "data", Value: data}})
 		if err != nil || !got.Equal(bson.Raw(want).Lookup("data")) {
 			t.Errorf("%T: got %v, %v", data, got, err)
@@ -81,12 +81,12 @@ func TestConsumersDecodeAsThePublisherEncoded(t *testing.T) {
 		payload.New(store.Codec{Registry: bson.NewRegistry(), JSONTags: true}),
 	}
 	for i, publisher := range codecs {
-		stored, err := publisher.Encode(user{"u1"})
+		stored, format, err := publisher.Encode(user{"u1"})
 		if err != nil {
 			t.Fatal(err)
 		}
 		for j, consumer := range codecs {
-			if got, err := payload.Decode[user](consumer, stored, publisher.Encoding()); got.UserID != "u1" || err != nil {
+			if got, err := payload.Decode[user](consumer, stored, format); got.UserID != "u1" || err != nil {
 				t.Errorf("from %d to %d: got %+v, %v", i, j, got, err)
 			}
 		}
@@ -96,8 +96,87 @@ func TestConsumersDecodeAsThePublisherEncoded(t *testing.T) {
 func TestDecoderOptionsSpareEventsWithoutAnEncoding(t *testing.T) {
 	codec, stored := payload.New(store.Codec{Decoder: (*bson.Decoder).DefaultDocumentM}), bson.D{{Key: "a", Value: "b"}}
 	for encoding, want := range map[payload.Encoding]any{payload.Default: stored, payload.Client: bson.M{"a": "b"}} {
-		if got, err := payload.Decode[any](codec, stored, encoding); !reflect.DeepEqual(got, want) || err != nil {
+		if got, err := payload.Decode[any](codec, stored, payload.Format{Encoding: encoding}); !reflect.DeepEqual(got, want) || err != nil {
 			t.Errorf("%q: got %#v, %v", encoding, got, err)
 		}
+	}
+}
+
+// inMilliseconds returns a registry that stores a time.Duration as milliseconds.
+func inMilliseconds() *bson.Registry {
+	registry, duration := bson.NewRegistry(), reflect.TypeFor[time.Duration]()
+	registry.RegisterTypeEncoder(duration, bson.ValueEncoderFunc(func(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
+		return w.WriteInt64(time.Duration(v.Int()).Milliseconds())
+	}))
+	registry.RegisterTypeDecoder(duration, bson.ValueDecoderFunc(func(_ bson.DecodeContext, r bson.ValueReader, v reflect.Value) error {
+		ms, err := r.ReadInt64()
+		v.SetInt(ms * int64(time.Millisecond))
+		return err
+	}))
+	return registry
+}
+
+func TestDataIsDecodedAsItWasEncodedOrRefused(t *testing.T) {
+	type job struct {
+		Wait  time.Duration `json:"pause"`
+		Later map[string][]*time.Duration
+	}
+	type client struct {
+		store.Codec
+		writes, reads bool // milliseconds
+	}
+	clients := map[string]client{
+		"none":               {},
+		"options":            {Codec: store.Codec{Encoder: (*bson.Encoder).NilMapAsEmpty}},
+		"tags":               {Codec: store.Codec{JSONTags: true}},
+		"empty registry":     {Codec: store.Codec{Registry: bson.NewRegistry()}},
+		"overridden":         {store.Codec{Registry: bson.NewRegistry(), Overridden: inMilliseconds()}, false, true},
+		"registry":           {store.Codec{Registry: inMilliseconds()}, true, true},
+		"registry with tags": {store.Codec{Registry: inMilliseconds(), JSONTags: true}, true, true},
+	}
+	sent := job{5 * time.Second, map[string][]*time.Duration{"a": {new(time.Minute)}}}
+	for from, publisher := range clients {
+		for _, data := range []any{sent, &sent} {
+			stored, format, err := payload.New(publisher.Codec).Encode(data)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for to, consumer := range clients {
+				got, err := payload.Decode[job](payload.New(consumer.Codec), stored, format)
+				if refused := publisher.writes && !consumer.reads; refused != (err != nil) || !refused && !reflect.DeepEqual(got, sent) {
+					t.Errorf("from %s to %s: got %+v, %v; want refused = %v", from, to, got, err, refused)
+				}
+			}
+		}
+	}
+}
+
+func TestFormatSaysWhatTheRegistryDid(t *testing.T) {
+	codec := payload.New(store.Codec{Registry: inMilliseconds()})
+	changed, unchanged := payload.Format{Encoding: payload.Client, Codecs: []string{"Duration"}}, payload.Format{Codecs: []string{}}
+	for _, c := range []struct {
+		data any
+		want payload.Format
+	}{
+		{time.Second, changed},
+		{bson.M{"a": bson.A{1, time.Second}, "b": time.Second}, changed},
+		{struct{ Any any }{bson.D{{Key: "a", Value: time.Second}}}, changed},
+		{bson.M{"a": int64(1), "at": time.Unix(1, 0), "none": nil}, unchanged},
+		{struct {
+			Skipped time.Duration `bson:"-"`
+		}{}, unchanged},
+		{nil, unchanged},
+	} {
+		if _, got, err := codec.Encode(c.data); err != nil || !reflect.DeepEqual(got, c.want) {
+			t.Errorf("%v: got %#v, %v; want %#v", c.data, got, err, c.want)
+		}
+	}
+}
+
+// Release 8f79ceb7 stored an encoding without codecs.
+func TestEventWithoutAListOfCodecsUsesTheConsumersRegistry(t *testing.T) {
+	codec := payload.New(store.Codec{Registry: inMilliseconds()})
+	if got, err := payload.Decode[time.Duration](codec, int64(5000), payload.Format{Encoding: payload.Client}); got != 5*time.Second {
+		t.Errorf("got %v, %v", got, err)
 	}
 }

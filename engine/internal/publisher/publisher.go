@@ -14,6 +14,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/payload"
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -22,7 +23,6 @@ import (
 // Publisher stores events.
 type Publisher struct {
 	*process.Process
-	Encoding string
 	// OnPublished is called for each event that was stored outside a transaction.
 	OnPublished func(topic, id string)
 }
@@ -30,6 +30,7 @@ type Publisher struct {
 // Message is an encoded event that has no ID yet.
 type Message struct {
 	Data    bson.RawValue
+	Format  payload.Format
 	Headers map[string]string
 	Key     string
 	Delay   time.Duration
@@ -73,7 +74,8 @@ func (p *Publisher) isClosedFor(ctx context.Context) bool {
 
 func (p *Publisher) newEvent(topic string, message Message) lifecycle.NewEvent {
 	event := lifecycle.NewEvent{
-		ID: p.eventID(topic, message.Key), Topic: topic, Data: message.Data, Encoding: p.Encoding, Headers: message.Headers,
+		ID: p.eventID(topic, message.Key), Topic: topic, Data: message.Data, Headers: message.Headers,
+		Encoding: string(message.Format.Encoding), Codecs: message.Format.Codecs,
 		CreatedAt: bson.NewDateTimeFromTime(p.Host.Now()), Delay: message.Delay,
 	}
 	if p.EventRetention > 0 {
