@@ -77,6 +77,7 @@
 //	paused*, actions*        an operator's pause, and who did what and why
 //	pauseRevision*           counts pauses and resumes, which fences a delayed one
 //	successor*               the group that replaces this one, and its first cursors and skipped
+//	predecessors*            the groups that it has replaced, newest first, and their removedAt
 //	removing*                an operator has begun to remove it
 //	updatedAt
 //

@@ -59,7 +59,7 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 
 // untyped wraps a typed handler in one that decodes the stored event first.
 func untyped[T any](e *Engine, handler Handler[T]) subscription.Handler {
-	return func(ctx context.Context, stored lifecycle.Event, attempt lifecycle.Attempt) error {
+	return func(ctx context.Context, stored lifecycle.Event, attempt lifecycle.Attempt, replaced []string) error {
 		data, err := payload.Decode[T](e.codec, stored.Data, payload.Format{Encoding: payload.Encoding(stored.Encoding), Codecs: stored.Codecs})
 		if err != nil {
 			return fmt.Errorf("fencepost: topic %s: event %s does not fit %T: %w", stored.Topic, stored.ID, data, err)
@@ -67,6 +67,9 @@ func untyped[T any](e *Engine, handler Handler[T]) subscription.Handler {
 		event := Event[T]{
 			ID: stored.ID, Topic: stored.Topic, Data: data, Headers: decodeHeaders(stored.Headers), CreatedAt: stored.CreatedAt.Time(),
 			Attempt: int(attempt.Number), DeliveryID: attempt.DeliveryID, ConsumerGroup: e.options.ConsumerGroup,
+		}
+		if replaced != nil {
+			event.lineage = &lineage{event.ConsumerGroup, replaced}
 		}
 		if e.observer == nil {
 			return handler(ctx, event)

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 )
@@ -39,6 +40,32 @@ type Event[T any] struct {
 	Attempt       int
 	DeliveryID    string
 	ConsumerGroup string
+
+	lineage *lineage // nil unless the group has replaced another
+}
+
+type lineage struct {
+	group    string
+	replaced []string
+}
+
+// ConsumerGroups returns ConsumerGroup, followed by the groups that it has replaced (see
+// SubscribeOptions.Replaces) and that may handle this event too, newest first. A handler that
+// deduplicates by group must check and record the event under each. The guards do that.
+//
+// If you extend ConsumerGroup, for example to "billing/email" for a second guard, the other names
+// are extended in the same way.
+func (e Event[T]) ConsumerGroups() []string {
+	groups := []string{e.ConsumerGroup}
+	if e.lineage == nil {
+		return groups
+	}
+	for _, replaced := range e.lineage.replaced {
+		if name := strings.Replace(e.ConsumerGroup, e.lineage.group, replaced, 1); !slices.Contains(groups, name) {
+			groups = append(groups, name)
+		}
+	}
+	return groups
 }
 
 // Handler processes one event. An error, a panic or runtime.Goexit fails the attempt, and the next

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
@@ -16,7 +17,8 @@ var errHandlerFailed = errors.New("idempotency: the handler failed")
 const pollInterval = time.Second
 
 // Handler wraps an engine handler so that it skips redeliveries of an event for which it has
-// returned nil. The key is made of the consumer group, the topic and the event ID.
+// returned nil. The key is made of the consumer group, the topic and the event ID. A group that
+// has replaced others claims their keys too.
 //
 // After an error or a crash the handler runs again. An effect that it already had then repeats,
 // unless the receiver deduplicates it: pass the event ID as an idempotency key.
@@ -38,26 +40,37 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 		panic(&ConfigurationError{Field: "handler", Value: nil, Allowed: "a handler"})
 	}
 	return func(ctx context.Context, event engine.Event[T]) error {
-		key := Event{Group: event.ConsumerGroup, Topic: event.Topic, ID: event.ID}
-		for try := 1; ; try++ {
-			called, handlerErr := false, error(nil)
-			_, err := ConsumerWorker(ctx, g, key, func(ctx context.Context) error {
-				called = true
-				if handlerErr = handler(ctx, event); handlerErr != nil {
-					return errHandlerFailed // of any class: the engine decides whether to retry
-				}
-				return nil
-			})
-			if errors.Is(err, errHandlerFailed) {
-				return handlerErr
+		// The oldest group's claim is innermost, so that every group passes the same Key, and a
+		// growing Fence, to a receiver. All take their claims in one order, and cannot deadlock.
+		run := func(ctx context.Context) error { return handler(ctx, event) }
+		for _, group := range slices.Backward(event.ConsumerGroups()) {
+			key, inner := Event{Group: group, Topic: event.Topic, ID: event.ID}, run
+			run = func(ctx context.Context) error { return g.consumeWaiting(ctx, key, inner) }
+		}
+		return run(ctx)
+	}
+}
+
+// consumeWaiting runs the function unless the key has a result, and waits while it cannot tell.
+func (g *Guard) consumeWaiting(ctx context.Context, key Event, function func(context.Context) error) error {
+	for try := 1; ; try++ {
+		called, handlerErr := false, error(nil)
+		_, err := ConsumerWorker(ctx, g, key, func(ctx context.Context) error {
+			called = true
+			if handlerErr = function(ctx); handlerErr != nil {
+				return errHandlerFailed // of any class: the engine decides whether to retry
 			}
-			wait := retryDelay(err)
-			if called || wait == 0 || !g.Pause(ctx, wait) {
-				return err
-			}
-			if errors.Is(err, ErrUnavailable) && try&(try-1) == 0 {
-				g.Report(fmt.Errorf("idempotency: event %s waits: %w", event.ID, err))
-			}
+			return nil
+		})
+		if errors.Is(err, errHandlerFailed) {
+			return handlerErr
+		}
+		wait := retryDelay(err)
+		if called || wait == 0 || !g.Pause(ctx, wait) {
+			return err
+		}
+		if errors.Is(err, ErrUnavailable) && try&(try-1) == 0 {
+			g.Report(fmt.Errorf("idempotency: event %s waits: %w", key.ID, err))
 		}
 	}
 }

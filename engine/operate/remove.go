@@ -92,6 +92,9 @@ func (c *Client) remove(ctx context.Context, s subscription, request Request) er
 			return refused("another operator has just changed %s", s.describe())
 		}
 	}
+	if _, err := c.write(ctx, lifecycle.RecordRemoval(c.subscriptions, s.Group, s.Topic)); err != nil {
+		return err
+	}
 	for _, collection := range []string{c.deliveries, c.history} { // replicas repair the reverse
 		if err := c.deleteAll(ctx, s, collection); err != nil {
 			return err

@@ -50,13 +50,18 @@ var errProcessed = errors.New("the event was processed before")
 // if the record exists. A TTL index on "at" can delete old records. The TTL must exceed the
 // engine's EventRetention: until then, the event can be redelivered.
 func markProcessed(ctx context.Context, database *mongo.Database, event engine.Event[Deposit]) error {
-	_, err := database.Collection("processed").InsertOne(ctx, bson.D{
-		{Key: "_id", Value: event.ConsumerGroup + "#" + event.ID}, {Key: "at", Value: time.Now()},
-	})
-	if mongo.IsDuplicateKeyError(err) {
-		return errProcessed
+	for _, group := range event.ConsumerGroups() { // more than one after SubscribeOptions.Replaces
+		_, err := database.Collection("processed").InsertOne(ctx, bson.D{
+			{Key: "_id", Value: group + "#" + event.ID}, {Key: "at", Value: time.Now()},
+		})
+		if mongo.IsDuplicateKeyError(err) {
+			return errProcessed
+		}
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 func book(ctx context.Context, database *mongo.Database, deposit Deposit) error {

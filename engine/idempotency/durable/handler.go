@@ -13,7 +13,7 @@ import (
 
 // EventOf converts an engine event. Its Topic is "topic#group", because several consumer groups may
 // share the database. If the topic or the group is missing, Topic is empty, and Consume rejects the
-// event.
+// event. If the group has replaced others, a claim of the result covers them too.
 func EventOf[T any](event engine.Event[T]) Event { return pgconsumer.EventOf(event) }
 
 // Handler returns an engine handler that commits the event's claim and handler's writes in one

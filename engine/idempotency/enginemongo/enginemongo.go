@@ -77,9 +77,10 @@ func Init(ctx context.Context, database *mongo.Database, o Options) (*Guard, err
 // retryDelay is the wait before a blocked attempt tries again.
 const retryDelay = time.Second
 
-// Handler runs the handler in a transaction, unless its consumer group has committed the event
-// before. An error or a panic aborts the transaction. After a transient error, such as a write
-// conflict, the handler runs again: return database errors, or wrap them with %w.
+// Handler runs the handler in a transaction, unless its consumer group, or one that it has
+// replaced, has committed the event before. An error or a panic aborts the transaction. After a
+// transient error, such as a write conflict, the handler runs again: return database errors, or
+// wrap them with %w.
 //
 // While another transaction holds the event, or MongoDB is unreachable, the attempt waits and uses
 // up no retry. It reruns after write conflicts for five minutes, which outlasts the transaction of
@@ -97,13 +98,14 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 		if event.ID == "" {
 			return &idempotency.ConfigurationError{Field: "Event.ID", Value: "", Allowed: "a non-empty string"}
 		}
-		id := bson.D{
-			{Key: "group", Value: event.ConsumerGroup},
-			{Key: "topic", Value: event.Topic},
-			{Key: "event", Value: event.ID},
+		var markers []bson.D
+		for _, group := range event.ConsumerGroups() {
+			markers = append(markers, bson.D{
+				{Key: "group", Value: group}, {Key: "topic", Value: event.Topic}, {Key: "event", Value: event.ID},
+			})
 		}
 		for try := 1; ; try++ {
-			err := g.consume(ctx, event.ID, id, func(ctx context.Context) error { return handler(ctx, event) })
+			err := g.consume(ctx, event.ID, markers, func(ctx context.Context) error { return handler(ctx, event) })
 			if !errors.Is(err, errBlocked) {
 				return err
 			}

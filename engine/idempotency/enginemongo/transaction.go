@@ -41,7 +41,7 @@ const (
 var errBlocked = errors.New("another transaction holds the event, or MongoDB is unavailable")
 
 // consume runs transactions until one commits, fails permanently, or a budget is spent.
-func (g *Guard) consume(ctx context.Context, event string, marker bson.D, handle func(context.Context) error) error {
+func (g *Guard) consume(ctx context.Context, event string, markers []bson.D, handle func(context.Context) error) error {
 	session, err := g.markers.Database().Client().StartSession()
 	if err != nil {
 		return fmt.Errorf("enginemongo: starting a session: %w", err)
@@ -50,7 +50,7 @@ func (g *Guard) consume(ctx context.Context, event string, marker bson.D, handle
 	start := g.monotonic()
 	lastConflict, nextReport := start, firstReport
 	for try := 0; ; try++ {
-		err := g.transact(ctx, session, event, marker, handle)
+		err := g.transact(ctx, session, event, markers, handle)
 		if !hasLabel(err, labelTransient) {
 			return err
 		}
@@ -75,7 +75,7 @@ func (g *Guard) consume(ctx context.Context, event string, marker bson.D, handle
 }
 
 // transact runs one transaction.
-func (g *Guard) transact(ctx context.Context, session *mongo.Session, event string, marker bson.D,
+func (g *Guard) transact(ctx context.Context, session *mongo.Session, event string, markers []bson.D,
 	handle func(context.Context) error) error {
 	err := session.StartTransaction(options.Transaction().SetReadPreference(readpref.Primary()).
 		SetReadConcern(readconcern.Snapshot()).SetWriteConcern(writeconcern.Majority()))
@@ -83,7 +83,12 @@ func (g *Guard) transact(ctx context.Context, session *mongo.Session, event stri
 		return fmt.Errorf("enginemongo: starting a transaction: %w", err)
 	}
 	inside := mongo.NewSessionContext(ctx, session)
-	first, err := g.mark(inside, marker)
+	first := true
+	for _, marker := range markers {
+		if err == nil && first {
+			first, err = g.mark(inside, marker)
+		}
+	}
 	if err == nil && first {
 		err = handle(inside)
 	}

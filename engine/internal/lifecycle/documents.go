@@ -73,6 +73,7 @@ type Subscription struct {
 	PauseRevision int64
 	Removing      bool // an operator has begun to remove it
 	Successor     Successor
+	Predecessors  []Predecessor // newest first
 
 	Cursor       Position
 	LegacyCursor Position
@@ -95,6 +96,8 @@ func DecodeSubscription(stored bson.D) Subscription {
 			s.Removing, _ = field.Value.(bool)
 		case SuccessorField:
 			s.Successor = decodeSuccessor(field.Value)
+		case PredecessorsField:
+			s.Predecessors = decodePredecessors(field.Value)
 		case "cursorSequence":
 			s.Cursor.Sequence, _ = field.Value.(bson.Timestamp)
 		case "cursorSequenceEventId":

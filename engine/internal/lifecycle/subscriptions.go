@@ -32,6 +32,7 @@ func (c *Commands) insertSubscription(topic string, s Subscription, now bson.Dat
 		bson.D{is("createdAt", now), is("updatedAt", now)},
 		slices.Concat(progress...),
 		skippedField(s.Skipped),
+		predecessorsField(s.Predecessors),
 	)
 	return store.Command{
 		Point: protocol.SubscriptionCreate, Kind: store.Insert, Collection: c.Subscriptions, Documents: []bson.D{fields},

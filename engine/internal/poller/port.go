@@ -84,7 +84,7 @@ func (p *port) Acquire() (*discovery.Lease, error) {
 	}
 	p.held, p.granted = held, lifecycle.After(held.Ends, -held.Span)
 	stored := lifecycle.DecodeSubscription(found)
-	p.topic.Learn(stored.Policy)
+	p.topic.Follow(stored)
 	p.feed.SetCursor(stored.CursorOf(p.feed))
 	if slices.ContainsFunc(stored.Skipped, func(event lifecycle.Position) bool { return !p.topic.Knows(event) }) {
 		p.topic.Skip(stored.Skipped) // or every scan would find them again
@@ -162,7 +162,7 @@ func (p *port) SwapCursor(from, to lifecycle.Position) (lifecycle.Position, erro
 		return from, p.topics.RestoreIfDeleted(p.Context, p.topic)
 	}
 	stored := lifecycle.DecodeSubscription(reply.Document)
-	p.topic.Learn(stored.Policy)
+	p.topic.Follow(stored)
 	if stored.CursorOf(p.feed) != from {
 		p.maintenance.Retention.CursorMoved()
 	}

@@ -49,10 +49,11 @@ func (r *Registry) findOrCreate(ctx context.Context, topic string, wanted lifecy
 	lifecycle.Subscription, error) {
 	find := r.Commands.FindSubscription(topic)
 	if stored, err := r.FindOne(ctx, find); stored != nil || err != nil {
+		own := lifecycle.DecodeSubscription(stored)
 		if err == nil && replaces != "" {
-			err = r.warnIfResumed(ctx, topic, replaces)
+			err = r.checkReplaced(ctx, topic, replaces, &own)
 		}
-		return lifecycle.DecodeSubscription(stored), err
+		return own, err
 	}
 	created, now := lifecycle.Subscription{ID: r.Host.NewID(), Policy: wanted}, bson.NewDateTimeFromTime(r.Host.Now())
 	if replaces != "" {

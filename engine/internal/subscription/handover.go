@@ -55,6 +55,7 @@ func (r *Registry) takeOver(ctx context.Context, topic, group string, created *l
 		return err
 	}
 	start := h.old.Successor
+	created.Predecessors = h.old.Lineage(group)
 	created.Cursor, created.LegacyCursor, created.Skipped = start.Cursor, start.LegacyCursor, start.Skipped
 	for _, legacy := range []bool{true, false} {
 		finished, err := h.finishedAfterCursor(ctx, legacy)
@@ -67,16 +68,19 @@ func (r *Registry) takeOver(ctx context.Context, topic, group string, created *l
 	return nil
 }
 
-// warnIfResumed is for a group that is subscribed already, and so takes nothing over. After a
+// checkReplaced is for a group that is subscribed already, and so takes nothing over. After a
 // rollback the old group runs again, and a second deploy would silently double every event.
-func (r *Registry) warnIfResumed(ctx context.Context, topic, group string) error {
+func (r *Registry) checkReplaced(ctx context.Context, topic, group string, own *lifecycle.Subscription) error {
 	find := r.Commands.OfGroup(group).FindSubscription(topic)
 	find.Point = protocol.SubscriptionHandover
-	old, err := r.FindOne(ctx, find)
-	if old != nil && !lifecycle.DecodeSubscription(old).Paused {
+	found, err := r.FindOne(ctx, find)
+	switch old := lifecycle.DecodeSubscription(found); {
+	case found != nil && !old.Paused:
 		r.Log(slog.LevelWarn, "fencepost: Replaces has no effect, since this group is subscribed already, and the old "+
 			"group is not paused: both get every event; to take over again, stop and remove this group first",
 			slog.String("topic", topic), slog.String("replaces", group))
+	case old.Successor.Group == r.Group && own.Predecessors == nil: // release 8f79ceb7 took over
+		own.Predecessors = old.Lineage(group)
 	}
 	return err
 }

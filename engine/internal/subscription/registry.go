@@ -117,6 +117,7 @@ func (r *Registry) warnOfRisks(topic string, stored lifecycle.Subscription) {
 
 func (r *Registry) activate(topic *Topic, stored lifecycle.Subscription) {
 	topic.ID, topic.Policy, topic.Paused = stored.ID, stored.Policy, stored.Paused
+	topic.Predecessors = stored.Predecessors
 	for _, feed := range []*discovery.Feed{&topic.Stamped, &topic.Legacy} {
 		feed.Config = discovery.Config{
 			Ordered: !topic.Unordered, Page: r.DiscoveryBatch, IndexPage: indexPages * r.DiscoveryBatch,
@@ -151,7 +152,7 @@ func (r *Registry) Refresh(ctx context.Context, topic *Topic) error {
 	}
 	stored, err := r.FindOne(ctx, r.Commands.FindSubscription(topic.Name))
 	if stored != nil {
-		topic.Learn(lifecycle.DecodeSubscription(stored).Policy)
+		topic.Follow(lifecycle.DecodeSubscription(stored))
 	}
 	return err
 }
@@ -174,7 +175,7 @@ func (r *Registry) RestoreIfDeleted(ctx context.Context, topic *Topic) error {
 	}
 	known := lifecycle.Subscription{
 		ID: r.Host.NewID(), Policy: topic.Policy, Cursor: topic.Stamped.Cursor, LegacyCursor: topic.Legacy.Cursor,
-		Moved: topic.Stamped.Moved, Skipped: topic.skipped,
+		Moved: topic.Stamped.Moved, Skipped: topic.skipped, Predecessors: topic.Predecessors,
 	}
 	_, err = r.Run(ctx, r.Commands.RestoreSubscription(topic.Name, known, bson.NewDateTimeFromTime(r.Host.Now())))
 	if err != nil && !store.IsDuplicateKey(err) {

@@ -13,8 +13,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 )
 
-// Handler calls the user's handler.
-type Handler func(context.Context, lifecycle.Event, lifecycle.Attempt) error
+// Handler calls the user's handler. replaced is the result of Topic.Replaced.
+type Handler func(ctx context.Context, event lifecycle.Event, attempt lifecycle.Attempt, replaced []string) error
 
 // Topic is a process's state for one topic. It outlives Unsubscribe, so that handlers that still
 // run keep counting against MaxConcurrency. Times are monotonic.
@@ -27,9 +27,10 @@ type Topic struct {
 	Handler        Handler
 
 	// The group's subscription, as last read.
-	ID     string
-	Policy lifecycle.Policy
-	Paused bool
+	ID           string
+	Policy       lifecycle.Policy
+	Paused       bool
+	Predecessors []lifecycle.Predecessor
 
 	Stamped, Legacy discovery.Feed
 	Running         int      // slots of MaxConcurrency that are taken
@@ -91,6 +92,24 @@ func (t *Topic) Learn(stored lifecycle.Policy) {
 	if stored.Version > t.Policy.Version && stored.Compatible(t.Policy) {
 		t.Policy = stored
 	}
+}
+
+// Follow adopts what other processes may have changed in the subscription.
+func (t *Topic) Follow(stored lifecycle.Subscription) {
+	t.Learn(stored.Policy)
+	if stored.Predecessors != nil {
+		t.Predecessors = stored.Predecessors
+	}
+}
+
+// Replaced lists the groups with which this one shares the event, newest first.
+func (t *Topic) Replaced(event lifecycle.Event) (groups []string) {
+	for _, p := range t.Predecessors {
+		if p.MayHandle(event) {
+			groups = append(groups, p.Group)
+		}
+	}
+	return groups
 }
 
 // Skip treats events that predate the group as seen. They are listed newest first.

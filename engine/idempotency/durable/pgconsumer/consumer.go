@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
@@ -37,6 +38,25 @@ type Event struct {
 	// transaction holds the event or PostgreSQL is unreachable. It holds no connection between
 	// tries. It stops waiting once the function has been called.
 	Wait bool
+
+	// shared lists the Topic that EventOf gave it, and then those of the groups that the consumer's
+	// group has replaced. They are joined by NUL, so that events stay comparable.
+	shared string
+}
+
+// claimEach claims the event under each of its topics, and reports whether all claims were new.
+func (e Event) claimEach(claim func(topic string) (bool, error)) (claimed bool, err error) {
+	claimed, err = claim(e.Topic)
+	own, others, _ := strings.Cut(e.shared, "\x00")
+	if others == "" || !strings.Contains(e.Topic, own) {
+		return claimed, err
+	}
+	for other := range strings.SplitSeq(others, "\x00") {
+		if claimed && err == nil {
+			claimed, err = claim(strings.Replace(e.Topic, own, other, 1)) // the caller may have extended Topic
+		}
+	}
+	return claimed, err
 }
 
 func (e Event) check() error {
@@ -208,11 +228,13 @@ func (c *Consumer) consumeOnce(ctx context.Context, e Event, function func(ctx c
 // concurrent ALTER TABLE does not fail the function's statements.
 func (c *Consumer) claim(ctx context.Context, tx pgport.Tx, e Event) (claimed bool, err error) {
 	timeout := strconv.FormatInt(c.options.LockTimeout.Milliseconds(), 10)
-	before, err := tx.Text(ctx, pgport.LockTimeout, timeout)
-	if err != nil {
-		return false, classify(fmt.Errorf("durable: lock timeout: %w", err))
-	}
-	return inserted(tx.Exec(ctx, pgport.ClaimAndRestore, e.ID, e.Topic, before))
+	return e.claimEach(func(topic string) (bool, error) {
+		before, err := tx.Text(ctx, pgport.LockTimeout, timeout)
+		if err != nil {
+			return false, classify(fmt.Errorf("durable: lock timeout: %w", err))
+		}
+		return inserted(tx.Exec(ctx, pgport.ClaimAndRestore, e.ID, topic, before))
+	})
 }
 
 // Claim implements durable.Claim.
@@ -220,7 +242,7 @@ func Claim(ctx context.Context, tx pgport.Executor, e Event) (claimed bool, err 
 	if err := e.check(); err != nil {
 		return false, err
 	}
-	return inserted(tx.Exec(ctx, pgport.Claim, e.ID, e.Topic))
+	return e.claimEach(func(topic string) (bool, error) { return inserted(tx.Exec(ctx, pgport.Claim, e.ID, topic)) })
 }
 
 func inserted(rows int64, err error) (claimed bool, _ error) {

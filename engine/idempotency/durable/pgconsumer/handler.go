@@ -2,6 +2,7 @@ package pgconsumer
 
 import (
 	"context"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
@@ -13,7 +14,11 @@ func EventOf[T any](event engine.Event[T]) Event {
 	if event.Topic == "" || event.ConsumerGroup == "" {
 		return Event{ID: event.ID, Time: event.CreatedAt}
 	}
-	return Event{ID: event.ID, Topic: event.Topic + "#" + event.ConsumerGroup, Time: event.CreatedAt}
+	e := Event{ID: event.ID, Topic: event.Topic + "#" + event.ConsumerGroup, Time: event.CreatedAt}
+	if groups := event.ConsumerGroups(); len(groups) > 1 {
+		e.shared = event.Topic + "#" + strings.Join(groups, "\x00"+event.Topic+"#")
+	}
+	return e
 }
 
 // Handler implements durable.Handler.
