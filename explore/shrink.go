@@ -46,11 +46,15 @@ func (f *Failure) Shrink() *Failure {
 			outcome.Journal.Recycle()
 			return search.Verdict{Steps: steps}
 		}
-		smallest = outcome
-		return search.Verdict{Fails: true, Steps: steps, Listed: outcome.Listed()}
+		return search.Verdict{Fails: true, Steps: steps, Listed: outcome.Listed(), Adopt: func() { smallest = outcome }}
 	}
 	if smallest.Journal == nil {
-		s.Run(s.Subject, s.Trial)
+		if verdict := s.Run(s.Subject, s.Trial); verdict.Fails {
+			verdict.Adopt()
+		}
+	}
+	if smallest.Journal != nil && s.Rules.Symptom != nil {
+		s.Fired = search.Injected(smallest.Journal)
 	}
 	s.Shrink()
 	violation := smallest.Violations[slices.IndexFunc(smallest.Violations, same)]

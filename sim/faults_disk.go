@@ -21,7 +21,8 @@ func init() {
 	// crashes does not expect one either.
 	leavesUnsynced := func(s site, x *setting) bool { return s.Call && s.Unsynced && x.Allows(faults.Crash) }
 	hasUnsynced := func(s site, x *setting) bool { return s.WasUnsynced && x.Allows(faults.Crash) }
-	define(definition{Kind: faults.PowerLoss, Needs: theRuntime, Counts: powerLossOutcomes, Tries: []try{
+	hasFiles := func(s site, x *setting) bool { return x.Uses(s.Process, faultspec.Files) && x.Allows(faults.Crash) }
+	define(definition{Kind: faults.PowerLoss, Needs: theRuntime, Outage: hasFiles, Counts: powerLossOutcomes, Tries: []try{
 		{Position: unanswered, At: leavesUnsynced, Spans: restarting},
 		{Position: before, At: in.And(hasUnsynced, waiting), Spans: restarting},
 		{Position: before, At: in.And(hasUnsynced, file, in.Acted), Spans: restarting},
@@ -42,7 +43,7 @@ func init() {
 	// link.File applies it.
 	in.Define(definition{
 		Kind: faults.IOError, Needs: in.Requirement{What: "an operation on a file", Holds: file},
-		Tries: []try{{Position: before, At: file}},
+		Tries: []try{{Position: before, At: file, Priority: in.FirstError}},
 	})
 }
 

@@ -21,7 +21,9 @@ var aCall = in.Requirement{
 
 func init() {
 	lose := func(t *task, _ faults.Fault) { t.lost = true }
-	define(definition{Kind: faults.LoseCall, Needs: aCall, Tries: []try{{Position: before, At: in.Call}}}, lose)
+	define(definition{Kind: faults.LoseCall, Needs: aCall, Tries: []try{
+		{Position: before, At: in.Call, Priority: in.FirstError},
+	}}, lose)
 	define(definition{Kind: faults.LoseReply, Needs: aCall, Tries: []try{
 		{Position: unanswered, At: in.And(in.Call, in.Not(in.Point(simos.PointDatagram)))},
 	}}, lose)
@@ -39,7 +41,9 @@ func init() {
 		}
 	})
 
-	define(definition{Kind: faults.Partition, Tries: []try{
+	aCaller := func(s site, x *setting) bool { return x.Uses(s.Process, faultspec.Remote()...) }
+	connected := func(s site, x *setting) bool { return aCaller(s, x) || x.Uses(s.Process, faultspec.Engine) }
+	define(definition{Kind: faults.Partition, Outage: connected, Tries: []try{
 		{Position: before, At: in.Call, Spans: in.Leases},
 		{Position: unanswered, At: in.Call, Spans: in.Leases},
 		{Position: before, At: waiting, Spans: in.OneLease},
@@ -48,7 +52,6 @@ func init() {
 		t.lost = t.lost || !t.sending
 	})
 
-	aCaller := func(s site, x *setting) bool { return x.Uses(s.Process, faultspec.Remote()...) }
 	define(definition{Kind: faults.Latency, Needs: in.Requirement{What: "a process that makes calls", Holds: aCaller}, Tries: []try{
 		{Position: before, At: processStart, Spans: in.Lasting(500 * time.Millisecond)},
 	}}, func(t *task, f faults.Fault) { t.process.setLatency(f.Span) })

@@ -30,7 +30,7 @@ func underRuntime(site, *setting) bool { return simos.Available() }
 
 func init() {
 	firstVisit := func(s site, _ *setting) bool { return s.Occurrence == 1 && !s.Acted }
-	define(definition{Kind: faults.Crash, Tries: []try{
+	define(definition{Kind: faults.Crash, Outage: in.Anywhere, Tries: []try{
 		{Position: unanswered, At: in.Call, Spans: restarting, Priority: in.FirstCrash},
 		{Position: unanswered, At: file, Spans: restarting, Priority: in.FirstCrash},
 		// between an effect and the call that would record it
@@ -44,7 +44,7 @@ func init() {
 		panic(host.Killed{})
 	})
 
-	define(definition{Kind: faults.Freeze, Tries: []try{
+	define(definition{Kind: faults.Freeze, Outage: in.Anywhere, Tries: []try{
 		{Position: before, At: in.Call, Spans: in.Leases},
 		{Position: unanswered, At: in.Call, Spans: in.Leases},
 		{Position: after, At: in.Request, Spans: in.Leases},
@@ -56,7 +56,7 @@ func init() {
 	})
 
 	grace := in.Lasting(gracePeriod)
-	define(definition{Kind: faults.Terminate, FixedSpan: true, Tries: []try{
+	define(definition{Kind: faults.Terminate, FixedSpan: true, Outage: underRuntime, Tries: []try{
 		{Position: after, At: in.And(handlerStart, underRuntime), Spans: grace},
 		{Position: before, At: in.And(in.Passive, underRuntime), Spans: grace},
 		{Position: after, At: in.And(in.Call, underRuntime), Spans: grace},

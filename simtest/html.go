@@ -44,6 +44,9 @@ func (c checkID) writeReport(failure *explore.Failure) string {
 	if c.number > 1 {
 		test = fmt.Sprintf("%s %d", test, c.number)
 	}
+	if c.finding > 1 {
+		test = fmt.Sprintf("%s, finding %d", test, c.finding)
+	}
 	name := fileName(tests+"-"+test+"-"+failure.Violation.Property) + ".html"
 	path, err := filepath.Abs(filepath.Join(*reportDir, name))
 	if err == nil {

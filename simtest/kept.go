@@ -101,7 +101,13 @@ func checkKept(t testing.TB, check checkID, options Options, build func(w *World
 		if err != nil {
 			t.Fatalf("%s: %v", path, err)
 		}
-		for _, failure := range explore.PerProperty(report.Failures) {
+		failures := report.Failures
+		if len(failures) > 0 { // the search counts those that are accepted
+			if failures, err = newTriage(failures[0].Subject.(subject)).unexplained(failures); err != nil {
+				t.Fatalf("%s: %v", path, err)
+			}
+		}
+		for _, failure := range explore.PerProperty(failures) {
 			failed = true
 			t.Errorf("%s fails again: %s", path, Describe(&failure)+check.replayLine(&failure)+check.writeReport(&failure))
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/injection"
 	"github.com/fencepost-sim/fencepost/internal/operation"
+	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -152,11 +153,28 @@ func (w *World) extendLimit() time.Duration {
 	for _, d := range leases(w.Journal()) {
 		lease = max(lease, d)
 	}
-	more := 3*lease - w.Now()
-	if more > 0 {
-		w.autoLimit = 3 * lease
+	limit := 3 * lease
+	if len(w.faults) > search.FewFaults { // together they may have used up the time to recover in
+		quiet := max(limit, ordinaryLimit)
+		if w.until == nil {
+			quiet /= 2 // such a run may always last until its limit
+		}
+		limit = max(limit, w.calmSince()+quiet)
 	}
-	return more
+	if limit > w.Now() {
+		w.autoLimit = limit
+	}
+	return limit - w.Now()
+}
+
+// calmSince returns when the last fault so far fired, or ended.
+func (w *World) calmSince() time.Duration {
+	for _, event := range slices.Backward(w.Journal().Events) {
+		if event.Kind == journal.FaultStruck {
+			return max(event.Time, w.LastFault())
+		}
+	}
+	return 0
 }
 
 // limitHint returns a remark for a violation that a longer run might have avoided: the run reached

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -20,7 +21,8 @@ import (
 //
 // The zero value injects the default faults at each call and between calls, then tries 100 faults
 // in recovery code, 100 random schedules and 100 pairs of faults. In a world with an engine it
-// first injects a crash at every step.
+// first injects a crash at every step. If the single faults would not fit the budget, it spends
+// three runs in four on plans with many faults instead.
 // [Report.NotTried] lists the faults that were left out.
 //
 // Where a field names an environment variable, that variable applies if the field is zero.
@@ -36,8 +38,8 @@ type Options struct {
 	// [faults.Parse]. Check fails if one of its faults is not triggered or has no effect.
 	Plan string
 	// Budget bounds the search, in real time. Default 20 s, or FENCEPOST_BUDGET. In a world with an
-	// engine, the default begins only after the crash at every step. Shrinking a failure gets half
-	// as much again, and at least 5 s.
+	// engine, the default begins only after the crash at every step. Shrinking a failure gets what
+	// the search has left, and half a budget or 5 s on top.
 	Budget time.Duration
 	// Limit is the virtual time at which a run is shut down, at least 1 ms. Default 4 hours with an
 	// engine. Without one it is 5 minutes, or three times the longest lease, up to 3 hours.
@@ -52,8 +54,8 @@ type Options struct {
 
 	// Strategy replaces the default stages. Default FENCEPOST_STRATEGY.
 	Strategy Strategy
-	// Long continues with random, PCT and coverage-guided plans until Budget is spent. Default
-	// FENCEPOST_LONG.
+	// Long continues with random, PCT, coverage-guided and swarm plans until Budget is spent.
+	// Default FENCEPOST_LONG.
 	Long bool
 	// Shard runs one part of the search, such as "0/8" to "7/8". Default FENCEPOST_SHARD.
 	Shard string
@@ -61,6 +63,14 @@ type Options struct {
 	ClockSkew time.Duration
 	// Without lists the kinds of fault that the search must not inject.
 	Without []faults.Kind
+	// Exclude leaves faults out for one process or one peer. See also [World.Driver].
+	Exclude []Exclusion
+	// KeepGoing goes on after the first failure, and reports up to ten findings with distinct
+	// causes. Default FENCEPOST_KEEP_GOING.
+	KeepGoing bool
+	// Accept lists known findings, which do not fail the test or end the search. The result names
+	// each, and says if it did not occur. A given Plan fails all the same.
+	Accept []Finding
 	// AllowPanics treats a panic as an ordinary crash, not as a violation.
 	AllowPanics bool
 	// Isolate gives each incarnation of a World.Go process its own package variables and
@@ -110,6 +120,8 @@ const (
 	Random Strategy = "random"
 	// PCT is Random with priority scheduling, which finds bugs of few ordering constraints.
 	PCT Strategy = "pct"
+	// Swarm tries plans with many faults across the workload, of a random subset of the kinds.
+	Swarm Strategy = "swarm"
 	// Coverage mutates the plans that led to new sequences of calls.
 	Coverage Strategy = "coverage"
 )
@@ -158,6 +170,7 @@ func (o Options) resolved() (Options, error) {
 		fromEnvironment(&o.Seed, "FENCEPOST_SEED", "a positive number", parseSeed),
 		fromEnvironment(&o.Budget, "FENCEPOST_BUDGET", "a duration, such as 10m", time.ParseDuration),
 		fromEnvironment(&o.Long, "FENCEPOST_LONG", "true or false", strconv.ParseBool),
+		fromEnvironment(&o.KeepGoing, "FENCEPOST_KEEP_GOING", "true or false", strconv.ParseBool),
 	)
 	err = cmp.Or(err, o.check())
 	o.Seed, o.Runs = cmp.Or(o.Seed, 1), max(0, cmp.Or(o.Runs, 100))
@@ -190,7 +203,14 @@ func (o Options) check() error {
 			return invalid("Options.Without", kind, "the kinds of package faults")
 		}
 	}
-	return nil
+	var errs []error
+	for _, exclusion := range o.Exclude {
+		errs = append(errs, exclusion.check())
+	}
+	for _, finding := range o.Accept {
+		errs = append(errs, finding.check())
+	}
+	return errors.Join(errs...)
 }
 
 func (o Options) shard() (shard explore.Shard, valid bool) {

@@ -43,6 +43,8 @@ func (o Options) withReplay() Options {
 type checkID struct {
 	test   string
 	number int // among those of the test, from 1
+	// finding numbers the failures of Options.KeepGoing, which may violate the same invariant.
+	finding int
 }
 
 // checkCounts has an *atomic.Int64 for each testing.TB. With -count, a name would not be unique.
@@ -57,7 +59,9 @@ func checkCount(t testing.TB) *atomic.Int64 {
 	return count.(*atomic.Int64)
 }
 
-func nextCheck(t testing.TB) checkID { return checkID{t.Name(), int(checkCount(t).Add(1))} }
+func nextCheck(t testing.TB) checkID {
+	return checkID{test: t.Name(), number: int(checkCount(t).Add(1))}
+}
 
 // selected applies -simtest.check. It is meant for the test that -run names, although go test also
 // runs that test's parents and subtests.

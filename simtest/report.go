@@ -60,6 +60,13 @@ type Report struct {
 	Tried map[faults.Kind]int
 	// NotTried gives the reason for each kind of fault that was never injected.
 	NotTried map[faults.Kind]string
+	// InWorkload is the part of Tried that fired after the start-up and before the shutdown.
+	InWorkload map[faults.Kind]int `json:",omitempty"`
+	// CallSites counts the places in the code from which the fault-free workload makes a call or
+	// changes a file. CallSitesHit counts those at which a fault fired.
+	CallSites, CallSitesHit int `json:",omitempty"`
+	// Accepted has an entry for each of Options.Accept.
+	Accepted []Accepted `json:",omitempty"`
 }
 
 // CutShort is the prefix of the log line that reports an incomplete search. go test shows that line
@@ -116,9 +123,9 @@ func (h *searcher) notTried() map[faults.Kind]string {
 	return reasons
 }
 
-func (r *Report) log(t testing.TB, singlePlan bool) {
+func (r *Report) log(t testing.TB, options Options) {
 	t.Helper()
-	for _, line := range []string{notSimulated(), r.faultSummary(), r.summary(singlePlan), r.Warning} {
+	for _, line := range []string{notSimulated(), r.faultSummary(), r.summary(options), r.Warning} {
 		if line != "" {
 			t.Log(line)
 		}
@@ -132,24 +139,66 @@ func (r *Report) log(t testing.TB, singlePlan bool) {
 	} else if !simos.Available() {
 		attribute.Set(t, attribute.Incomplete, notSimulated())
 	}
+	r.logAccepted(t, options)
 	if r.Cut != "" {
 		t.Log(CutShort + r.Cut)
 		notify(t, attribute.Incomplete, CutShort+r.Cut)
+		if len(r.Failures) == 0 { // such a pass must not look like any other
+			options.alsoWithoutV("passed a partial search; faults tried: " + r.coverage())
+		}
 	}
 	if r.Warning != "" && len(r.Failures) == 0 {
 		notify(t, attribute.Incomplete, r.Warning)
 	}
 }
 
+// logAccepted keeps accepted findings in view. One that a complete search does not meet is gone.
+func (r *Report) logAccepted(t testing.TB, options Options) {
+	t.Helper()
+	for _, a := range r.Accepted {
+		key, note := attribute.Accepted, fmt.Sprintf("accepted finding, in %d runs: {%s}: %s", a.Runs, a.Finding, a.Finding.Reason)
+		switch {
+		case a.Runs > 0:
+		case r.Cut != "" || len(r.Failures) > 0:
+			note = fmt.Sprintf("accepted finding, not met in this partial search: {%s}: %s", a.Finding, a.Finding.Reason)
+		default:
+			key, note = attribute.Gone, fmt.Sprintf("an accepted finding is gone, so remove it from Options.Accept: {%s}", a.Finding)
+		}
+		t.Log(note)
+		options.alsoWithoutV(note)
+		notify(t, key, note)
+	}
+}
+
+func countsByKind(counts map[faults.Kind]int) (text string, total int) {
+	var kinds []string
+	for _, kind := range slices.Sorted(maps.Keys(counts)) {
+		kinds, total = append(kinds, fmt.Sprintf("%s %d", kind, counts[kind])), total+counts[kind]
+	}
+	return cmp.Or(strings.Join(kinds, ", "), "none"), total
+}
+
 func (r *Report) faultSummary() string {
 	if r.Tried == nil {
 		return ""
 	}
-	var tried []string
-	for _, kind := range slices.Sorted(maps.Keys(r.Tried)) {
-		tried = append(tried, fmt.Sprintf("%s %d", kind, r.Tried[kind]))
+	return "faults tried: " + r.coverage() + r.notTriedSummary(*listUntried)
+}
+
+// coverage says what hit the workload.
+func (r *Report) coverage() string {
+	text, all := countsByKind(r.Tried)
+	if r.InWorkload == nil {
+		return text
 	}
-	return "faults tried: " + cmp.Or(strings.Join(tried, ", "), "none") + r.notTriedSummary(*listUntried)
+	text, inWorkload := countsByKind(r.InWorkload)
+	if text += " in the workload"; r.CallSites > 0 {
+		text += fmt.Sprintf(", at %d of its %d call sites (%d%%)", r.CallSitesHit, r.CallSites, 100*r.CallSitesHit/r.CallSites)
+	}
+	if all > inWorkload {
+		text += fmt.Sprintf("; %d more in start-up and shutdown", all-inWorkload)
+	}
+	return text
 }
 
 var listUntried = flag.Bool("simtest.untried", false, "list each kind of fault that was not tried, with the reason")
@@ -177,13 +226,15 @@ func (r *Report) notTriedSummary(full bool) (text string) {
 	return fmt.Sprintf("\nnot tried: %s (-simtest.untried says why)", strings.Join(relevant, ", "))
 }
 
-func (r *Report) summary(singlePlan bool) string {
+func (r *Report) summary(o Options) string {
 	tried := strings.Join(r.Stages, ", ")
 	switch {
-	case singlePlan:
+	case o.Plan != "":
 		return "only the given plan was run"
 	case len(r.Failures) == 0:
 		return fmt.Sprintf("no failure in %d runs: %s tried", r.Runs, cmp.Or(tried, "no plan"))
+	case o.KeepGoing && tried != "":
+		return fmt.Sprintf("%d distinct findings in %d runs: %s tried", len(r.Failures), r.Runs, tried)
 	case tried == "":
 		return fmt.Sprintf("stopped at the first failure, after %d runs", r.Runs)
 	}
@@ -206,5 +257,12 @@ func notify(t testing.TB, key attribute.Key, note string) {
 	}
 	if err != nil {
 		t.Errorf("FENCEPOST_NOTES: %v", err)
+	}
+}
+
+// alsoWithoutV prints a line of a passing test's log, which go test shows only with -v.
+func (o Options) alsoWithoutV(line string) {
+	if testing.Testing() && !testing.Verbose() {
+		o.progress(line)
 	}
 }

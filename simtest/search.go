@@ -3,6 +3,7 @@ package simtest
 // A test as a subject of package search.
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -19,18 +20,23 @@ type searcher struct {
 	subject subject
 	engine  bool // the world has one
 	report  *Report
+	triage  *triage
 }
 
 func (s subject) search(baseline *journal.Journal, report *Report) error {
 	o, deadline := s.options, time.Now().Add(s.options.Budget)
 	shard, _ := o.shard()
-	h := &searcher{subject: s, engine: hasEngine(baseline), report: report}
+	h := &searcher{subject: s, engine: hasEngine(baseline), report: report, triage: newTriage(s)}
 	h.Staged = search.Staged{
-		Run: h.run, Baseline: baseline, Seed: o.Seed, Shard: search.Shard(shard), Deadline: deadline,
+		Run: h.run, Baseline: baseline, Seed: o.Seed, Shard: search.Shard(shard), Deadline: deadline, KeepGoing: o.KeepGoing,
 		Setting:  injection.Setting{Allows: h.allows, LeaseSpans: faultSpans(baseline, o.Lease), ClockSkew: o.ClockSkew},
 		Progress: func(extent string) { o.progress("searching: " + extent) }, UseAtomics: *s.seen.atomicHosts.Load(),
 	}
-	if err := h.survey(); err != nil {
+	if o.Strategy == "" && o.Runs > 0 {
+		h.Budget = o.Budget
+	}
+	s.seen.deadline.Store(&deadline)
+	if err := cmp.Or(h.applyScope(), h.survey()); err != nil {
 		return err
 	}
 	h.Begin()
@@ -63,7 +69,9 @@ func (s subject) search(baseline *journal.Journal, report *Report) error {
 		report.FirstFailure = report.Runs + h.FirstFailure
 	}
 	report.Runs, report.Stages, report.Tried, report.NotTried = report.Runs+h.Runs, h.Stages, h.Tried, h.notTried()
-	return h.Err
+	report.InWorkload, report.Accepted = h.Covered.Faults, h.triage.accepted
+	report.CallSitesHit, report.CallSites = h.Covered.CallSites()
+	return cmp.Or(h.Err, h.checkReached())
 }
 
 func (h *searcher) allows(kind faults.Kind) bool {
@@ -78,16 +86,20 @@ func (h *searcher) survey() error {
 	return err
 }
 
-func (h *searcher) run(trial search.Trial, watch func(int, []int)) (j *journal.Journal, record func(), err error) {
-	outcome, err := h.subject.Run(trial.Plan, trial.Seed, watch)
+func (h *searcher) run(trial search.Trial, hooks search.Hooks) (j *journal.Journal, record func(), err error) {
+	outcome, err := h.subject.inBubble(sim.Config{Plan: trial.Plan, Seed: trial.Seed, Watch: hooks.Watch}, hooks.Issuing)
 	if err != nil {
 		return nil, nil, err
 	}
 	j, outcome.Journal = outcome.Journal, nil // Shrink recreates it
-	if failures := h.subject.failures(fmt.Sprintf("seed %d", trial.Seed), outcome); failures != nil {
+	failures, err := h.triage.unexplained(h.subject.failures(fmt.Sprintf("seed %d", trial.Seed), outcome))
+	if h.KeepGoing {
+		failures = h.triage.distinct(failures)
+	}
+	if failures != nil {
 		record = func() { h.report.Failures = append(h.report.Failures, failures...) }
 	}
-	return j, record, nil
+	return j, record, err
 }
 
 // everyCrash crashes an engine in every window, since it promises to survive each. That is bounded

@@ -15,23 +15,28 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/timeline"
 )
 
-// shrinkEach shrinks the first failure of each invariant. It announces them first, since shrinking
-// may take long.
+// shrinkEach shrinks the first failure of each invariant, or with KeepGoing every failure, since
+// those are distinct. It announces them first, since shrinking may take long.
 func shrinkEach(o Options, failures []explore.Failure) []*explore.Failure {
-	first := explore.PerProperty(failures)
-	if len(first) == 0 || o.Plan != "" {
-		return explore.ShrinkEach(first)
+	if resolved, _ := o.resolved(); !resolved.KeepGoing { // the search has validated them
+		failures = explore.PerProperty(failures)
 	}
-	for _, failure := range first {
+	if len(failures) == 0 || o.Plan != "" {
+		return explore.ShrinkEach(failures)
+	}
+	for _, failure := range failures {
 		headline, _, _ := strings.Cut(failure.Violation.String(), "\n")
 		o.progress("shrinking a failure: " + headline)
 	}
-	began := time.Now()
-	smallest := explore.ShrinkEach(first)
-	resolved, _ := o.resolved() // the search has validated them
-	if limit := resolved.shrinkBudget(); time.Since(began) > limit {
+	began, limit := time.Now(), failures[0].Subject.(subject).ShrinkRules().Budget
+	smallest := make([]*explore.Failure, len(failures))
+	_ = explore.Each(len(failures), func(i int) error { // it returns no error
+		smallest[i] = failures[i].Shrink()
+		return nil
+	})
+	if time.Since(began) > limit {
 		o.progress(fmt.Sprintf("shrinking stopped after %v, so the plan may not be minimal; "+
-			"Options.Budget gives more time", limit))
+			"Options.Budget gives more time", limit.Round(time.Second)))
 	}
 	return smallest
 }
@@ -41,7 +46,11 @@ func (o Options) shrinkBudget() time.Duration { return max(o.Budget/2, 5*time.Se
 
 // ShrinkRules implements search.Ruled.
 func (s subject) ShrinkRules() search.Rules {
-	return search.Rules{Budget: s.options.shrinkBudget(), Symptom: symptom}
+	rules := search.Rules{Budget: s.options.shrinkBudget(), Symptom: symptom}
+	if deadline := s.seen.deadline.Load(); deadline != nil && !s.options.KeepGoing { // which needs the rest itself
+		rules.Budget += max(0, time.Until(*deadline))
+	}
+	return rules
 }
 
 var (

@@ -68,8 +68,12 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, smallest := range shrinkEach(options, report.Failures) {
-		t.Error("violated: " + Describe(smallest) + check.replayLine(smallest) +
+	for i, smallest := range shrinkEach(options, report.Failures) {
+		accept := ""
+		if s := smallest.Subject.(subject); s.options.KeepGoing && smallest.Outcome.Journal != nil {
+			check.finding, accept = i+1, acceptLine(smallest)
+		}
+		t.Error("violated: " + Describe(smallest) + check.replayLine(smallest) + accept +
 			check.writeReport(smallest) + keep(t, smallest))
 	}
 	for _, fault := range report.NotTriggered {
@@ -87,7 +91,8 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 		_ = timeline.Write(&text, j, timeline.User(j, hasEngine(j), nil)) // a strings.Builder does not fail
 		t.Log("the timeline, with the programs' output:\n" + text.String())
 	}
-	report.log(t, options.Plan != "") // last, so that failures are printed first
+	options, _ = options.resolved() // Explore has validated them
+	report.log(t, options)          // last, so that failures are printed first
 }
 
 // Explore runs the search of [Check] and returns the result instead of failing a test. A violation

@@ -40,8 +40,10 @@ type observations struct {
 	unknownHosts limits                        // of all runs
 	failovers    atomic.Pointer[[]faults.Kind] // those that its stores opted in to
 	atomicHosts  atomic.Pointer[[]string]
-	limits       limits   // of all runs
-	harmless     sync.Map // the keys of refusals in spite of which a run has passed
+	scope        atomic.Pointer[scope]     // of a fault-free run
+	deadline     atomic.Pointer[time.Time] // of the search
+	limits       limits                    // of all runs
+	harmless     sync.Map                  // the keys of refusals in spite of which a run has passed
 }
 
 func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) {
@@ -53,6 +55,8 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 	hosts, loopback := kernel.Missing()
 	if !isFaultFree(plan) {
 		loopback = nil // a fault may have kept the process from listening
+	} else {
+		o.scope.Store(&scope{w.drivers, time.Duration(w.ready.Load()), w.until != nil, w.limit(), slices.Sorted(maps.Keys(w.servers))})
 	}
 	for _, host := range slices.Concat(hosts, loopback) {
 		o.unknownHosts.add([]limit{{host, host}})

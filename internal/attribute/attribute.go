@@ -15,6 +15,8 @@ type Key string
 const (
 	Incomplete Key = "fencepost.incomplete" // why a pass vouches for less than was asked
 	Obsolete   Key = "fencepost.obsolete"   // a kept plan that injects nothing any more
+	Accepted   Key = "fencepost.accepted"   // a finding of Options.Accept
+	Gone       Key = "fencepost.gone"       // one that a complete search did not meet
 	Kept       Key = "fencepost.kept"       // the file of a plan that was just saved
 )
 

@@ -19,6 +19,9 @@ type Definition struct {
 	// Tries lists where the search injects it, the most promising first. Without any, only a given
 	// plan does.
 	Tries []Try
+	// Outage, if set, selects the processes that the fault can hit at any time, alone or together
+	// with others. Runs with many faults inject it so.
+	Outage Where
 	// Counts, if set, returns the values of Fault.Count to try.
 	Counts func(faults.Fault) []int
 	// FixedSpan says that the span is a setting of the environment, which shrinking leaves alone:
@@ -46,6 +49,8 @@ const (
 	// FirstCrash selects one crash for each state that a process can leave behind. These come
 	// first.
 	FirstCrash
+	// FirstError selects the one error that every call site gets before any gets a second fault.
+	FirstError
 	// Sampled faults occur only in random plans, since they rarely matter alone.
 	Sampled
 )

@@ -14,6 +14,9 @@ import (
 // Where selects sites.
 type Where func(Site, *Setting) bool
 
+// Anywhere selects every site.
+func Anywhere(Site, *Setting) bool { return true }
+
 // Call selects calls to another machine.
 func Call(s Site, _ *Setting) bool { return s.Call && !s.Of(faultspec.Files) }
 

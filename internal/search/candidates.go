@@ -35,6 +35,9 @@ func (x *Staged) candidates(sites []Site) (enumerated, sampled []candidate) {
 		for t, try := range d.Tries {
 			for i, s := range sites {
 				for n, fault := range d.At(try, s, &x.Setting) {
+					if x.spares(d.Kind, s) {
+						break
+					}
 					if c := (candidate{fault, i, t, n, try.Priority}); c.priority == injection.Sampled {
 						sampled = append(sampled, c)
 					} else {
@@ -47,10 +50,12 @@ func (x *Staged) candidates(sites []Site) (enumerated, sampled []candidate) {
 	return enumerated, sampled
 }
 
+func (x *Staged) spares(kind faults.Kind, s Site) bool { return x.Spares != nil && x.Spares(kind, s) }
+
 // FaultsAt lists the single faults at the sites, in the order in which to try them.
 func (x *Staged) FaultsAt(sites []Site) []faults.Fault {
 	enumerated, _ := x.candidates(sites)
-	return inOrder(enumerated, sites)
+	return x.inOrder(enumerated, sites)
 }
 
 // Ineffective lists the faults of a plan that reached their injection point but cannot act there,

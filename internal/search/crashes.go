@@ -33,6 +33,13 @@ func PositionsAt(point string) []faults.Position {
 	return faults.Positions
 }
 
+// windows lists those that the search may crash in, with the workload's first.
+func (x *Staged) windows(j *journal.Journal) []Window {
+	all, phases := slices.DeleteFunc(Windows(j), func(w Window) bool { return x.spares(faults.Crash, w.Site) }), x.phases.endingAs(j)
+	slices.SortStableFunc(all, func(a, b Window) int { return int(phases.Of(a.Site) - phases.Of(b.Site)) })
+	return all
+}
+
 // cell is what the visits to a window have in common.
 type cell struct {
 	point    string
@@ -40,9 +47,9 @@ type cell struct {
 }
 
 // firstOfEachCell returns a crash at the first window of each cell after a step.
-func firstOfEachCell(j *journal.Journal, after int) (all []faults.Fault) {
+func (x *Staged) firstOfEachCell(j *journal.Journal, after int) (all []faults.Fault) {
 	seen := map[cell]bool{}
-	for _, w := range Windows(j) {
+	for _, w := range x.windows(j) {
 		if c := (cell{w.Point, w.Position}); w.Step > after && !seen[c] {
 			seen[c], all = true, append(all, w.Crash(w.Position))
 		}
@@ -58,7 +65,7 @@ func (x *Staged) EveryCrash() (missed int) {
 	}
 	var all []faults.Fault
 	tried := map[faults.Fault]bool{}
-	for _, w := range Windows(x.Baseline) {
+	for _, w := range x.windows(x.Baseline) {
 		all, tried[w.Crash(w.Position)] = append(all, w.Crash(w.Position)), true
 	}
 	earlier := x.Runs - x.Tried[faults.Crash]
@@ -72,15 +79,15 @@ func (x *Staged) SecondCrashes() {
 	if x.Stopped() || !x.Allows(faults.Crash) {
 		return
 	}
-	firsts := firstOfEachCell(x.Baseline, 0)
+	firsts := x.firstOfEachCell(x.Baseline, 0)
 	pairs := make([][]Trial, len(firsts))
 	x.Err = Each(len(firsts), func(i int) error {
-		j, _, err := x.Run(x.trialWith(firsts[i]), nil)
+		j, _, err := x.Run(x.trialWith(firsts[i]), Hooks{})
 		if err != nil {
 			return err
 		}
 		defer j.Recycle()
-		for _, second := range firstOfEachCell(j, LastFaultStep(j)) {
+		for _, second := range x.firstOfEachCell(j, LastFaultStep(j)) {
 			pairs[i] = append(pairs[i], x.trialWith(firsts[i], second))
 		}
 		return nil

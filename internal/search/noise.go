@@ -28,6 +28,9 @@ func (x *Staged) noise(source Source) (all []faults.Fault) {
 		for tries := 0; at.library && tries < 8; tries++ { // prefer the code under test
 			at = operations[source.Below(len(operations), "operation")]
 		}
+		if x.spares(faults.Pause, at.Site) {
+			continue
+		}
 		pause := at.Fault(faults.Pause, faults.Before)
 		pause.Span = (injection.MaxPause >> source.Below(10, "span")).Round(time.Millisecond)
 		all = append(all, pause)

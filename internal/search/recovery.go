@@ -23,7 +23,11 @@ type aftermath struct {
 
 func (x *Staged) aftermathOf(fault faults.Fault, j *journal.Journal) (after aftermath) {
 	var previous Visit
+	phases := x.phases.endingAs(j)
 	for _, s := range Calls(j) {
+		if x.DoneAtShutdown && phases.Of(s) == Shutdown {
+			break
+		}
 		beyond := s.Occurrence - x.baselineVisits[Visit{Process: s.Process, Point: s.Point}]
 		if beyond > 0 && beyond <= maxExtraVisits {
 			after.recoveryCalls = append(after.recoveryCalls, s)
@@ -87,7 +91,8 @@ func (x *Staged) recoveries(limit int) {
 func (x *Staged) staleCrashes(limit int) {
 	var trials []Trial
 	for _, probe := range x.probes() {
-		if next := x.aftermath[probe].next; probe.Kind == faults.Stall && next.Point != "" && x.Allows(faults.Crash) {
+		if next := x.aftermath[probe].next; probe.Kind == faults.Stall && next.Point != "" && x.Allows(faults.Crash) &&
+			!x.spares(faults.Crash, injection.SiteAt(next, 0)) {
 			trials = append(trials, x.trialWith(probe, next.Crash(faults.Before)))
 		}
 	}

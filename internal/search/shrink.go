@@ -12,6 +12,7 @@ import (
 const (
 	reseeds    = 6         // seeds per simplification, which changes a seed's schedule
 	otherSeeds = 40        // seeds tried in place of a PCT schedule
+	maxChoices = 2000      // scheduling decisions of a test that are worth dropping one by one
 	maxSteps   = 3_000_000 // scheduler steps
 )
 
@@ -20,6 +21,8 @@ type Verdict struct {
 	Fails  bool        // the run fails in the same way as the original
 	Steps  int         // scheduler steps
 	Listed faults.Plan // repeats a failing run without a random schedule
+	// Adopt, if set, is called when a failing run becomes the smallest so far.
+	Adopt func()
 }
 
 // Rules restrict shrinking. The zero value accepts any run that violates the same invariant, which
@@ -36,13 +39,15 @@ type Rules struct {
 // Ruled is a subject with its own Rules.
 type Ruled interface{ ShrinkRules() Rules }
 
-// Shrinker minimizes a failing run. The last run that fails is the result.
+// Shrinker minimizes a failing run. The last run that it adopts is the result.
 type Shrinker[Subject any] struct {
 	// Subject, Trial and Listed are the smallest failure so far.
 	Subject Subject
 	Trial   Trial
 	Listed  faults.Plan
+	Fired   []faults.Fault // in the first of them; without it, faults are dropped one at a time
 
+	// Run may be called concurrently.
 	Run     func(Subject, Trial) Verdict
 	Simpler func(Subject) iter.Seq[Subject]
 	Rules   Rules
@@ -55,6 +60,7 @@ type Shrinker[Subject any] struct {
 // it makes the scheduling decisions explicit, and drops the unneeded ones.
 func (s *Shrinker[Subject]) Shrink() {
 	s.began = time.Now()
+	s.reduce()
 	for s.simplifySubject() || s.dropFault() || s.simplifySchedule() {
 	}
 	allowed := passes
@@ -62,20 +68,29 @@ func (s *Shrinker[Subject]) Shrink() {
 		allowed = conservativePasses
 	}
 	fails := func(plan faults.Plan) bool { return s.try(s.Subject, plan, s.Trial.Seed) }
-	if listed := s.Listed; fails(listed) { // true unless the subject is nondeterministic
+	switch listed := s.Listed; {
+	case s.conservative() && len(listed.Choices) > maxChoices: // the seed says the same in one line
+		shorterSpans(s.Trial.Plan, fails)
+	case fails(listed): // true unless the subject is nondeterministic
 		applyPasses(allowed, listed, fails)
 	}
 }
 
 func (s *Shrinker[Subject]) conservative() bool { return s.Rules.Symptom != nil }
 
+func (s *Shrinker[Subject]) spent() bool {
+	return s.steps > maxSteps || s.Rules.Budget > 0 && time.Since(s.began) > s.Rules.Budget
+}
+
 func (s *Shrinker[Subject]) try(subject Subject, plan faults.Plan, seed uint64) bool {
-	if s.steps > maxSteps || s.Rules.Budget > 0 && time.Since(s.began) > s.Rules.Budget {
-		return false
-	}
-	verdict := s.Run(subject, Trial{plan, seed})
+	return !s.spent() && s.adopt(subject, Trial{plan, seed}, s.Run(subject, Trial{plan, seed}))
+}
+
+func (s *Shrinker[Subject]) adopt(subject Subject, trial Trial, verdict Verdict) bool {
 	if s.steps += verdict.Steps; verdict.Fails {
-		s.Subject, s.Trial, s.Listed = subject, Trial{plan, seed}, verdict.Listed
+		if s.Subject, s.Trial, s.Listed = subject, trial, verdict.Listed; verdict.Adopt != nil {
+			verdict.Adopt()
+		}
 	}
 	return verdict.Fails
 }

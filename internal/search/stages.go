@@ -15,53 +15,83 @@ import (
 // MaxFailures is the number of failing runs that ends a stage.
 const MaxFailures = 10
 
+// Hooks observe a run; see sim.Config.Watch and sim.World.Issuing. Either may be nil.
+type Hooks struct {
+	Watch   func(step int, ready []int)
+	Issuing func(event int, stack []uintptr)
+}
+
 // Staged searches one fixed subject in stages, with faults at the sites of its fault-free run.
 // Set the fields up to Deadline, call Begin, then run stages. After a failure, an error or the end
 // of the budget, the remaining stages do nothing.
 type Staged struct {
-	// Run runs a trial, and is called concurrently. watch may be nil; see sim.Config. For a failing
-	// run it returns a function that records the failure; the search calls these in trial order.
-	// The search reuses the journal's memory.
-	Run      func(t Trial, watch func(step int, ready []int)) (j *journal.Journal, record func(), err error)
+	// Run runs a trial, and is called concurrently. For a failing run it returns a function that
+	// records the failure; the search calls these in trial order. The search reuses the journal's
+	// memory.
+	Run      func(Trial, Hooks) (j *journal.Journal, record func(), err error)
 	Baseline *journal.Journal
 	Survey   Survey // of a run like the baseline; optional
 	injection.Setting
+	// Spares, if set, keeps a kind of fault away from a site.
+	Spares     func(faults.Kind, Site) bool
 	UseAtomics []string // the processes whose goroutines call atomic functions
-	Seed       uint64
-	Shard      Shard
+
+	Ready time.Duration // see PhasesOf
+	// DoneAtShutdown says that the workload is complete when the shutdown begins.
+	DoneAtShutdown bool
+	// Limit is the virtual time at which a run is shut down, and Slack is how long the faults of
+	// one run may last in all. Zero sets no bound.
+	Limit, Slack time.Duration
+
+	Seed  uint64
+	Shard Shard
+	// KeepGoing lets the search go on after a failure, up to MaxFailures.
+	KeepGoing bool
 	// Progress, if set, is told now and then how far a long stage has come.
 	Progress func(extent string)
+	// Budget, if set, lets the search sample where the single faults would take longer.
+	Budget   time.Duration
 	Deadline time.Time // zero for none
 
-	Singles []faults.Fault // every injection at every site of the baseline
-	Runs    int
-	Tried   map[faults.Kind]int
-	Stages  []string // such as "100 of 100 random schedules"
-	Cut     string   // the entry of Stages during which the budget ran out
-	Failed  bool
-	Err     error
+	// Sampling says that the single faults do not fit the budget.
+	Sampling bool
+	Covered  Covered
+	Singles  []faults.Fault // every injection at every site of the baseline
+	Runs     int
+	Tried    map[faults.Kind]int
+	Stages   []string // such as "100 of 100 random schedules"
+	Cut      string   // the entry of Stages during which the budget ran out
+	Failed   bool
+	Err      error
 	// FirstFailure is the number of the first failing run, from 1.
 	FirstFailure int
 
-	sampled        [][]faults.Fault // by kind: those that only random plans have
-	baselineVisits map[Visit]int    // by process and point
-	reported       time.Time        // when Progress was last due
-	aftermath      map[faults.Fault]aftermath
-	covered        map[digest.Sum]bool
+	sites              []Site
+	phases             Phases
+	ranAlone, failures int
+	sampled            [][]faults.Fault // by kind: those that only random plans have
+	baselineVisits     map[Visit]int    // by process and point
+	reported           time.Time        // when Progress was last due
+	aftermath          map[faults.Fault]aftermath
+	features           map[digest.Sum]bool
 }
 
 // Begin enumerates the single faults.
 func (x *Staged) Begin() {
 	x.Tried, x.baselineVisits = map[faults.Kind]int{}, map[Visit]int{}
-	x.aftermath, x.covered = map[faults.Fault]aftermath{}, map[digest.Sum]bool{}
+	x.aftermath, x.features = map[faults.Fault]aftermath{}, map[digest.Sum]bool{}
 	x.reported = time.Now()
 	sites := x.Survey.sites(x.Baseline)
 	for _, s := range sites {
 		x.baselineVisits[Visit{Process: s.Process, Point: s.Point}]++
 	}
 	x.Observe(sites)
-	enumerated, sampled := x.candidates(sites)
-	x.Singles = inOrder(enumerated, sites)
+	x.sites, x.phases = sites, PhasesOf(x.Baseline, x.Ready)
+	x.Singles, x.Covered = x.singles(sites), x.newCovered()
+	if x.Sampling = x.Budget > 0 && !x.fits(); x.Sampling {
+		x.Singles = x.singles(sites) // in another order
+	}
+	_, sampled := x.candidates(slices.DeleteFunc(slices.Clone(sites), func(s Site) bool { return x.phases.Of(s) != Workload }))
 	for i, c := range sampled {
 		if i == 0 || c.fault.Kind != sampled[i-1].fault.Kind {
 			x.sampled = append(x.sampled, nil)
@@ -78,7 +108,9 @@ func (x *Staged) Offers(kind faults.Kind) bool {
 }
 
 // Stopped reports whether further stages would do nothing.
-func (x *Staged) Stopped() bool { return x.Err != nil || x.Failed || x.Cut != "" }
+func (x *Staged) Stopped() bool {
+	return x.Err != nil || x.Cut != "" || x.Failed && (!x.KeepGoing || x.failures >= MaxFailures)
+}
 
 func (x *Staged) trialWith(all ...faults.Fault) Trial { return Trial{faults.Plan{Faults: all}, x.Seed} }
 
@@ -105,6 +137,9 @@ func (x *Staged) stage(name string, strategy Strategy[Trial], shard Shard) {
 		return fmt.Sprintf("%d of %d %s", ran, count, name)
 	}
 	budget := &Budget{Deadline: x.Deadline, Failures: MaxFailures, AfterFailure: time.Second}
+	if x.KeepGoing {
+		budget.Failures, budget.AfterFailure = MaxFailures-x.failures, 0
+	}
 	budget.Progress = func(ran, _ int) {
 		if x.Progress != nil && time.Since(x.reported) >= progressInterval {
 			x.reported = time.Now()
@@ -112,12 +147,18 @@ func (x *Staged) stage(name string, strategy Strategy[Trial], shard Shard) {
 		}
 	}
 	_, x.Err = Completed(Run(strategy, shard, func(trial Trial) (*summary, error) {
-		j, record, err := x.Run(trial, nil)
+		var hooks Hooks
+		var survey *Survey
+		if len(trial.Plan.Faults) > FewFaults {
+			survey = &Survey{}
+			hooks.Issuing = survey.Issuing
+		}
+		j, record, err := x.Run(trial, hooks)
 		if err != nil {
 			return nil, err
 		}
 		defer j.Recycle()
-		run := &summary{plan: trial.Plan, record: record, injected: Injected(j)}
+		run := &summary{plan: trial.Plan, record: record, injected: Injected(j), hits: x.hits(j, survey)}
 		if len(trial.Plan.Faults) == 1 && trial.Plan.Schedule == "" {
 			run.after = new(x.aftermathOf(trial.Plan.Faults[0], j))
 		}
@@ -140,6 +181,7 @@ type summary struct {
 	plan     faults.Plan
 	record   func() // nil unless it failed
 	injected []faults.Fault
+	hits     []hit
 	after    *aftermath // of a single fault
 	features []digest.Sum
 }
@@ -147,19 +189,21 @@ type summary struct {
 func (x *Staged) collect(_ int, run *summary) (novel bool) {
 	if x.Runs++; run.record != nil {
 		x.Failed, x.FirstFailure = true, cmp.Or(x.FirstFailure, x.Runs)
+		x.failures++
 		run.record()
 	}
 	for _, fault := range run.injected {
 		x.Tried[fault.Kind]++
 	}
-	if run.after != nil {
+	if x.Covered.add(run.hits); run.after != nil {
+		x.ranAlone++
 		x.aftermath[run.plan.Faults[0]] = *run.after
 	}
-	known := len(x.covered)
+	known := len(x.features)
 	for _, feature := range run.features {
-		x.covered[feature] = true
+		x.features[feature] = true
 	}
-	return len(x.covered) > known
+	return len(x.features) > known
 }
 
 // features returns the coverage of a run: a digest of every three consecutive replies or faults of

@@ -1,20 +1,23 @@
 package search
 
 import (
+	"fmt"
 	"iter"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/injection"
 	"github.com/fencepost-sim/fencepost/internal/runtime/digest"
 	_ "github.com/fencepost-sim/fencepost/sim" // defines the faults
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-func TestCrashesComeFirstAndThenKindsTakeTurnsAtNewCallSites(t *testing.T) {
+func TestEachCallSiteGetsACrashAndAnErrorBeforeAnyIsVisitedAgain(t *testing.T) {
 	var sites []Site // five polls, and then a call from another line
 	for i, code := range []digest.Sum{1, 1, 1, 1, 1, 2} {
 		s := siteAt("a", "http.bank", i+1, 0)
@@ -26,31 +29,21 @@ func TestCrashesComeFirstAndThenKindsTakeTurnsAtNewCallSites(t *testing.T) {
 		LeaseSpans: []time.Duration{time.Second}, Allows: func(k faults.Kind) bool { return slices.Contains(kinds, k) },
 	}}
 	all := x.FaultsAt(sites)
-	var crashed, lost []int
-	for _, fault := range all[:len(sites)] {
-		if fault.Kind == faults.Crash {
-			crashed = append(crashed, fault.Occurrence)
-		}
+	var order []string
+	distinct := map[faults.Fault]bool{}
+	for _, fault := range all {
+		order, distinct[fault] = append(order, fmt.Sprint(fault.Kind, " ", fault.Occurrence)), true
 	}
-	if want := []int{1, 6, 2, 3, 4, 5}; !slices.Equal(crashed, want) {
-		t.Errorf("the first crashes are at %v, want %v", crashed, want)
+	want := []string{"crash 1", "crash 6", "lose-request 1", "lose-request 6", "crash 2", "crash 3", "crash 4", "crash 5"}
+	if !slices.Equal(order[:len(want)], want) {
+		t.Errorf("it begins with %q, want %q", order[:len(want)], want)
 	}
-	for i, fault := range all[len(sites):][:2*len(kinds)] {
+	for i, fault := range all[len(want):][:2*len(kinds)] {
 		if fault.Kind != kinds[i%len(kinds)] {
 			t.Errorf("turn %d is of %s", i, fault.Kind)
 		}
-		if fault.Kind == faults.LoseReply {
-			lost = append(lost, fault.Occurrence)
-		}
 	}
-	if slices.Sort(lost); !slices.Equal(lost, []int{1, 6}) {
-		t.Errorf("the first replies are lost at %v", lost)
-	}
-	distinct := map[faults.Fault]bool{}
-	for _, fault := range all {
-		distinct[fault] = true
-	}
-	if want := len(sites) * (1 + 3 + 2 + 1); len(all) != want || len(distinct) != want { // the positions of the kinds
+	if want := len(sites) * (3 + 2 + 1 + 1); len(all) != want || len(distinct) != want { // the positions of the kinds
 		t.Errorf("%d faults, %d distinct, want %d", len(all), len(distinct), want)
 	}
 }
@@ -61,7 +54,7 @@ func TestALongStageReportsItsProgress(t *testing.T) {
 		x := Staged{
 			Baseline: &journal.Journal{}, Setting: injection.Setting{Allows: func(faults.Kind) bool { return true }},
 			Progress: func(extent string) { lines = append(lines, extent) },
-			Run: func(Trial, func(int, []int)) (*journal.Journal, func(), error) {
+			Run: func(Trial, Hooks) (*journal.Journal, func(), error) {
 				time.Sleep(progressInterval * 2 / 3)
 				return &journal.Journal{}, nil, nil
 			},
@@ -91,4 +84,26 @@ func TestShrinkingStopsAtItsBudgetWithTheSmallestFailureSoFar(t *testing.T) {
 			t.Errorf("%d faults are left, want 90", len(s.Trial.Plan.Faults))
 		}
 	})
+}
+
+func TestAPlanOfManyFaultsShrinksInFewRuns(t *testing.T) {
+	var plan faults.Plan
+	for i := range 36 {
+		kind := []faults.Kind{faults.Crash, faults.PowerLoss, faults.Freeze}[i/3%3]
+		at := siteAt(fmt.Sprint("member-", i%3), faultspec.TimePoint(time.Duration(i/3)*time.Second), 1, 0)
+		plan.Faults = append(plan.Faults, at.Fault(kind, faults.Before))
+	}
+	needed, runs := plan.Faults[21:23], atomic.Int64{}
+	s := Shrinker[int]{
+		Trial: Trial{Plan: plan}, Fired: plan.Faults[:30],
+		Simpler: func(int) iter.Seq[int] { return slices.Values([]int{}) },
+		Run: func(_ int, trial Trial) Verdict {
+			runs.Add(1)
+			all := trial.Plan.Faults
+			return Verdict{Fails: slices.Contains(all, needed[0]) && slices.Contains(all, needed[1]), Listed: trial.Plan}
+		},
+	}
+	if s.Shrink(); !slices.Equal(s.Trial.Plan.Faults, needed) || runs.Load() >= int64(len(plan.Faults)) {
+		t.Errorf("after %d runs:\n%s", runs.Load(), s.Trial.Plan)
+	}
 }

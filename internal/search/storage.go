@@ -3,8 +3,6 @@ package search
 // What the sites of a run say about storage.
 
 import (
-	"slices"
-
 	"github.com/fencepost-sim/fencepost/internal/faultspec"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -23,11 +21,8 @@ func exits(j *journal.Journal) (all []Site) {
 	return all
 }
 
-// maxFileVisits bounds the sites of one line of code. A log can have thousands that are all alike.
-const maxFileVisits = 16
-
-// withStorage marks the waits and exits with something unsynced, and thins out file sites.
-func withStorage(sites, waits []Site) []Site {
+// markUnsynced marks the waits and exits at which their process has something unsynced.
+func markUnsynced(waits, sites []Site) []Site {
 	for i, wait := range waits {
 		for _, s := range sites {
 			if s.Call && s.Process == wait.Process && s.Time <= wait.Time {
@@ -35,9 +30,5 @@ func withStorage(sites, waits []Site) []Site {
 			}
 		}
 	}
-	visits := map[callSite]int{}
-	return slices.DeleteFunc(slices.Concat(sites, waits), func(s Site) bool {
-		visits[callSiteOf(s)]++
-		return s.Of(faultspec.Files) && visits[callSiteOf(s)] > maxFileVisits
-	})
+	return waits
 }

@@ -23,6 +23,7 @@ var strategies = []Named{
 	{"random", "", (*Staged).Random},
 	{"pct", "", (*Staged).pct},
 	{"coverage", "", (*Staged).guided},
+	{"swarm", "", (*Staged).Swarm},
 	{"places", "", func(x *Staged, _ int) { x.places() }},
 }
 
@@ -48,8 +49,12 @@ func ByName(name string) Named {
 }
 
 // Standard runs the default stages. runs is the number of random schedules, and pairs the number of
-// plans in each two-fault stage.
+// plans in each two-fault stage. If the single faults do not fit the budget, it samples instead.
 func (x *Staged) Standard(runs, pairs int) {
+	if x.Sampling {
+		x.sample()
+		return
+	}
 	pairs *= min(1, len(x.Singles))
 	x.places()
 	x.recoveries(pairs)
@@ -87,8 +92,8 @@ func (x *Staged) AtomicSchedules(runs int) {
 
 func (x *Staged) preemptAtomics() (all []faults.Fault) {
 	for _, process := range x.UseAtomics {
-		if x.Allows(faults.PreemptAtomics) {
-			all = append(all, siteAt(process, faultspec.ProcessStart, 1, 0).Fault(faults.PreemptAtomics, faults.Before))
+		if start := siteAt(process, faultspec.ProcessStart, 1, 0); x.Allows(faults.PreemptAtomics) && !x.spares(faults.PreemptAtomics, start) {
+			all = append(all, start.Fault(faults.PreemptAtomics, faults.Before))
 		}
 	}
 	return all
@@ -101,13 +106,13 @@ func (x *Staged) allPairs(int) {
 	x.recoveries(Endless)
 	var changes []Trial
 	if !x.Stopped() {
-		_, _, x.Err = x.Run(x.trialWith(), func(step int, ready []int) {
+		_, _, x.Err = x.Run(x.trialWith(), Hooks{Watch: func(step int, ready []int) {
 			for take := 1; take < len(ready); take++ {
 				trial := x.trialWith()
 				trial.Plan.Choices = []faults.Choice{{Step: step, Take: take}}
 				changes = append(changes, trial)
 			}
-		})
+		}})
 	}
 	x.stage("changes of the schedule", Enumerate(changes), x.Shard)
 	x.try("pairs of faults", len(x.Singles)*(len(x.Singles)-1)/2, func(i int) Trial {
@@ -137,7 +142,7 @@ func (x *Staged) guided(count int) {
 
 // SpendBudget divides the rest of the budget among the random strategies.
 func (x *Staged) SpendBudget(deadline time.Time) {
-	stages := []func(int){x.Random, x.pct, x.guided}
+	stages := []func(int){x.Random, x.pct, x.guided, x.Swarm}
 	for i, stage := range stages {
 		if left := time.Until(deadline); left > 0 {
 			x.Deadline = time.Now().Add(left / time.Duration(len(stages)-i))

@@ -21,6 +21,9 @@ type Survey struct {
 	stacks     map[int]digest.Sum // by the journal index of a command
 	operations []synchronization
 	visits     map[Visit]int
+	// synchronized counts all operations, and kept those of each line that are in operations.
+	synchronized int
+	kept         map[callSite]int
 }
 
 type synchronization struct {
@@ -28,7 +31,8 @@ type synchronization struct {
 	library bool
 }
 
-// maxOperations bounds the memory of a survey.
+// maxOperations bounds the memory of a survey. Beyond it, only lines that are new are kept: a
+// start-up alone can have that many.
 const maxOperations = 50_000
 
 // Issuing is the hook of sim.World.Issuing.
@@ -43,16 +47,17 @@ func (s *Survey) Issuing(event int, stack []uintptr) {
 
 // Synchronizing is the hook of sim.Config.
 func (s *Survey) Synchronizing(process string, now time.Duration, at simos.Operation) {
-	if len(s.operations) == maxOperations {
-		return
-	}
-	if s.visits == nil {
-		s.visits = map[Visit]int{}
+	if s.synchronized++; s.visits == nil {
+		s.visits, s.kept = map[Visit]int{}, map[callSite]int{}
 	}
 	point := Visit{Process: process, Point: at.Point}
 	s.visits[point]++
+	line := callSite{process, at.Point, digest.Sum(at.Line)}
+	if s.kept[line]++; len(s.operations) >= maxOperations && s.kept[line] > 1 {
+		return
+	}
 	site := siteAt(process, at.Point, s.visits[point], now)
-	site.Code = digest.Sum(at.Line)
+	site.Code = line.code
 	s.operations = append(s.operations, synchronization{site, at.Library})
 }
 
@@ -60,18 +65,31 @@ func (s *Survey) Synchronizing(process string, now time.Duration, at simos.Opera
 func (s *Survey) sites(j *journal.Journal) []Site {
 	all := ProcessSites(j)
 	for i, site := range all {
-		if !site.Call {
-			continue
-		}
-		// One goroutine often writes all the packets of a connection, so its stack says little.
-		// A file operation has none, but names its line.
-		if all[i].Code = s.stacks[site.Event]; site.Of(faultspec.Network, faultspec.Files) {
-			all[i].Code = all[i].Code.Text(j.Events[site.Event].Data.(*journal.Command).Name)
+		if site.Call {
+			all[i].Code = s.code(j, site.Event)
 		}
 	}
 	all = append(all, receipts(j, all)...)
 	activity := s.activity(j, all)
-	return slices.Concat(withStorage(all, append(waits(j, activity), exits(j)...)), s.pauses(activity))
+	return slices.Concat(all, markUnsynced(append(waits(j, activity), exits(j)...), all), s.pauses(activity))
+}
+
+// code tells the call sites of commands apart, by their stacks.
+func (s *Survey) code(j *journal.Journal, event int) digest.Sum {
+	code, command := s.stacks[event], j.Events[event].Data.(*journal.Command)
+	switch faultspec.BackendOf(command.Point) {
+	case faultspec.Files: // it has no stack, but names its line
+		return code.Text(command.Name)
+	case faultspec.Network:
+		// One goroutine often writes all the packets of a connection, so its stack says little.
+		// What a packet begins with says more, once its sizes and IDs are left out.
+		for word := range strings.FieldsFuncSeq(command.Name, func(r rune) bool { return r == ' ' || r == '/' }) {
+			if !strings.ContainsAny(word, "0123456789") {
+				code = code.Text(word)
+			}
+		}
+	}
+	return code
 }
 
 // receipts returns a site of the receiver for each packet.
@@ -125,7 +143,7 @@ const (
 
 // waits returns a site in the middle of each time in which a process sleeps or is idle.
 func waits(j *journal.Journal, activity map[string][]moment) (all []Site) {
-	end := shutdownTime(j)
+	end := Phases{}.endingAs(j).closing
 	for _, process := range j.Processes {
 		moments, similar, count := activity[process], map[digest.Sum]int{}, 0
 		var last digest.Sum // the code that ran last
@@ -144,16 +162,6 @@ func waits(j *journal.Journal, activity map[string][]moment) (all []Site) {
 		}
 	}
 	return all
-}
-
-// shutdownTime returns when the run began to end.
-func shutdownTime(j *journal.Journal) (at time.Duration) {
-	for i := range j.Events {
-		if at = j.Events[i].Time; j.Events[i].Kind == journal.ProcessClosing {
-			break
-		}
-	}
-	return at
 }
 
 // Bounds on the operations that are sites. Random plans reach the others. Libraries have many more
@@ -193,7 +201,10 @@ func (s *Survey) pauses(activity map[string][]moment) []Site {
 
 // firstVisits returns up to limit sites, and prefers the first visits to each call site.
 func firstVisits(sites []Site, limit int) []Site {
-	rank := ranks(sites)
+	rank := map[Visit]int{}
+	for i, r := range ranks(sites) {
+		rank[sites[i].Visit] = r
+	}
 	slices.SortStableFunc(sites, func(a, b Site) int { return cmp.Compare(rank[a.Visit], rank[b.Visit]) })
 	return sites[:min(limit, len(sites))]
 }

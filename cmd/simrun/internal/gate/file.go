@@ -252,8 +252,9 @@ func (r reader) chaos(entries []value) []step {
 
 func (r reader) tests(entries []value) (steps []step) {
 	for _, entry := range entries {
-		fields := entry.fields("packages", "budget", "timeout")
+		fields := entry.fields("packages", "budget", "timeout", "keep-going")
 		suite := testSuite{budget: duration(fields["budget"]), timeout: duration(fields["timeout"])}
+		suite.keepGoing = boolean(fields["keep-going"])
 		for _, pattern := range fields["packages"].items() {
 			suite.packages = append(suite.packages, pattern.text())
 		}
@@ -266,12 +267,16 @@ func (r reader) tests(entries []value) (steps []step) {
 	return steps
 }
 
+// boolean accepts the spellings of YAML's core schema.
 func boolean(v value) bool {
-	text := v.text()
-	if text != "" && text != "true" && text != "false" {
-		v.fail("%q; allowed: true, false", text)
+	switch text := v.text(); text {
+	case "true", "True", "TRUE":
+		return true
+	case "", "false", "False", "FALSE":
+	default:
+		v.fail("%q must be true or false", text)
 	}
-	return text == "true"
+	return false
 }
 
 func duration(v value) string {

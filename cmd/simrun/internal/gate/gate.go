@@ -133,6 +133,7 @@ func count(tests bool, results []reports.Result) string {
 		switch {
 		case strings.HasSuffix(results[i].Name, outdatedPlan):
 			outdated++
+		case strings.HasSuffix(results[i].Name, goneFinding):
 		case results[i].Skipped != "" && !fails(results[i]):
 			skipped++
 			all++

@@ -49,3 +49,25 @@ func TestAStrictGateFailsOnAnythingIncomplete(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestAnAcceptedFindingStaysVisibleAndOneThatIsGoneFailsAStrictGate(t *testing.T) {
+	for key, want := range map[attribute.Key]string{
+		attribute.Accepted: "note  pay: TestPay: the finding\n",
+		attribute.Gone:     "SKIP  pay TestPay (accepted finding): the finding\n",
+	} {
+		tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}
+		tested.add(testEvent{Action: "attr", Package: "pay", Test: "TestPay", Key: key, Value: "the finding"})
+		tested.add(testEvent{Action: "pass", Package: "pay", Test: "TestPay"})
+		r := reader{Gate: &Gate{}}
+		if err := r.read("tests: {packages: [x], keep-going: True}\nstrict: TRUE"); err != nil {
+			t.Fatal(err)
+		}
+		r.stages[0].steps = []step{func(context.Context) error { r.findings.Results = tested.results; return nil }}
+		var out strings.Builder
+		passed, err := r.Run(t.Context(), &out, io.Discard)
+		if err != nil || passed != (key == attribute.Accepted) || !strings.Contains(out.String(), want) ||
+			!strings.Contains(out.String(), "1 of 1 tests passed") {
+			t.Errorf("%s: passed %t, %v\n%s", key, passed, err, &out)
+		}
+	}
+}

@@ -6,6 +6,7 @@ tests:
   packages: [./...]
   budget: 20s
   timeout: 10m
+  keep-going: false # true lists every distinct finding of a test, not only the first
 
 # Your service as real processes, with faults injected. Give it short leases.
 # chaos:

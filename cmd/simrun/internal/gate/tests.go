@@ -26,6 +26,7 @@ import (
 type testSuite struct {
 	packages        []string
 	budget, timeout string
+	keepGoing       bool
 }
 
 // testEvent is a line of "go test -json" (go doc test2json).
@@ -49,6 +50,9 @@ func (g *Gate) test(ctx context.Context, suite testSuite) error {
 	command.Env = append(command.Environ(), "FENCEPOST_KEEP=yes", attribute.Variable+"=yes")
 	if suite.budget != "" {
 		command.Env = append(command.Env, "FENCEPOST_BUDGET="+suite.budget)
+	}
+	if suite.keepGoing {
+		command.Env = append(command.Env, "FENCEPOST_KEEP_GOING=true")
 	}
 	if g.Report != "" {
 		folder, err := filepath.Abs(g.Report)
@@ -175,6 +179,12 @@ func (t *testResults) add(event testEvent) {
 	for _, obsolete := range t.take(event, attribute.Obsolete) { // the search still ran
 		t.results = append(t.results, reports.Result{Kind: "go test", Name: key + outdatedPlan, Skipped: obsolete})
 	}
+	for _, accepted := range t.take(event, attribute.Accepted) {
+		t.results[i].Note = strings.TrimPrefix(t.results[i].Note+"; "+event.Test+": "+accepted, "; ")
+	}
+	for _, gone := range t.take(event, attribute.Gone) {
+		t.results = append(t.results, reports.Result{Kind: "go test", Name: key + goneFinding, Skipped: gone})
+	}
 	if why := t.take(event, attribute.Incomplete); why != nil && event.Action == "pass" {
 		skipped := "incomplete: " + strings.Join(why, "; ")
 		t.results = append(t.results, reports.Result{Kind: "go test", Name: strings.TrimSpace(key), Skipped: skipped})
@@ -218,8 +228,11 @@ func (t *testResults) packageFailure(event testEvent) (text string, topLevel []s
 	return text, topLevel
 }
 
-// outdatedPlan ends the name of the result for an obsolete plan, which is no test.
-const outdatedPlan = " (kept plan)"
+// These end the names of results that are no tests.
+const (
+	outdatedPlan = " (kept plan)"
+	goneFinding  = " (accepted finding)"
+)
 
 // replayLine captures the flags that replay a simtest failure.
 var replayLine = regexp.MustCompile(`(?m)^\s*reproduce .*?( -simtest\.seed=.*)$`)

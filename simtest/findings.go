@@ -1,0 +1,231 @@
+package simtest
+
+// Telling findings apart by their cause, so that one does not hide the others.
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/injection"
+	"github.com/fencepost-sim/fencepost/internal/search"
+	"github.com/fencepost-sim/fencepost/properties"
+)
+
+// Finding describes a known violation by its cause, for [Options.Accept]. Invariant and Reason are
+// required, and so is at least one other field.
+//
+// Fault, Process and Point describe a fault that the violation needs. A run that fails with such a
+// fault is repeated without it: if it still fails, it shows another bug, and that is reported.
+type Finding struct {
+	// Invariant is the name of the violated invariant.
+	Invariant string
+	// Message is a part of the violation's text, such as the source line of a panic.
+	Message string
+	// Fault is the kind of the fault.
+	Fault faults.Kind
+	// Process is the process that it hits.
+	Process string
+	// Point is its injection point, or a prefix of that with a final *, such as "postgres.*".
+	Point string
+	// Reason says why the finding is accepted, such as a link to its bug report.
+	Reason string
+}
+
+func (f Finding) check() error {
+	_, known := faults.Lookup(f.Fault)
+	problem := ""
+	switch {
+	case strings.TrimSpace(f.Invariant) == "":
+		problem = "Invariant must not be empty"
+	case strings.TrimSpace(f.Reason) == "":
+		problem = "Reason must say why the finding is accepted"
+	case !f.needsFault() && f.Message == "":
+		problem = "set Fault, Process, Point or Message, or it would accept every violation of the invariant"
+	case f.Fault != "" && !known:
+		problem = fmt.Sprintf("%q is not a kind of package faults", f.Fault)
+	default:
+		return nil
+	}
+	return fmt.Errorf("%w: Options.Accept, for %q: %s", ErrInvalid, f.Invariant, problem)
+}
+
+func (f Finding) needsFault() bool { return f.Fault != "" || f.Process != "" || f.Point != "" }
+
+func (f Finding) describes(v properties.Violation) bool {
+	return f.Invariant == v.Property && strings.Contains(v.What, f.Message)
+}
+
+func (f Finding) causedBy(fault faults.Fault) bool {
+	prefix, wildcard := strings.CutSuffix(f.Point, "*")
+	return (f.Fault == "" || f.Fault == fault.Kind) && (f.Process == "" || f.Process == fault.Process) &&
+		(f.Point == "" || f.Point == fault.Point || wildcard && strings.HasPrefix(fault.Point, prefix))
+}
+
+// String returns the fields that are set, except Reason, as in Go code.
+func (f Finding) String() string {
+	var fields []string
+	for _, field := range [][2]string{
+		{"Invariant", f.Invariant}, {"Message", f.Message}, {"Fault", string(f.Fault)}, {"Process", f.Process}, {"Point", f.Point},
+	} {
+		if field[1] != "" {
+			fields = append(fields, fmt.Sprintf("%s: %q", field[0], field[1]))
+		}
+	}
+	return strings.Join(fields, ", ")
+}
+
+// Accepted says how often a search met a finding of [Options.Accept].
+type Accepted struct {
+	Finding Finding
+	// Runs counts the runs that failed for that cause. If it is 0, the finding may be fixed.
+	Runs int
+}
+
+// causeOf describes one fault of a violation. An outage hits a whole process, so many points lead
+// to the same bug. Any other fault concerns one call, which fails alike whatever the error.
+func causeOf(v properties.Violation, fault faults.Fault) Finding {
+	if d, _ := injection.Lookup(fault.Kind); d.Outage != nil || fault.Point == "" || fault.Point == faultspec.ProcessStart {
+		return Finding{Invariant: v.Property, Fault: fault.Kind}
+	}
+	return Finding{Invariant: v.Property, Point: fault.Point}
+}
+
+// cause is a finding that a search knows: accepted, or already reported.
+type cause struct {
+	faults   []Finding // all of them are needed
+	violates func(properties.Violation) bool
+	accepted *Accepted
+}
+
+// triage sorts the failures of a search. Runs are concurrent.
+type triage struct {
+	subject  subject
+	accepted []Accepted
+
+	mutex  sync.Mutex
+	causes []cause
+}
+
+func newTriage(s subject) *triage {
+	t := &triage{subject: s, accepted: make([]Accepted, len(s.options.Accept))}
+	for i, finding := range s.options.Accept {
+		t.accepted[i].Finding = finding
+		c := cause{violates: finding.describes, accepted: &t.accepted[i]}
+		if finding.needsFault() {
+			c.faults = []Finding{finding}
+		}
+		t.causes = append(t.causes, c)
+	}
+	return t
+}
+
+// explaining returns a known cause that may be the failure's, and the plan without its first fault.
+func (t *triage) explaining(failure explore.Failure) (_ cause, without faults.Plan, known bool) {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	without, fired := failure.Outcome.Plan, firedIn(failure.Outcome)
+	for _, c := range t.causes {
+		missing := func(f Finding) bool { return !slices.ContainsFunc(fired, f.causedBy) }
+		if c.violates(failure.Violation) && !slices.ContainsFunc(c.faults, missing) {
+			if len(c.faults) > 0 {
+				without.Faults = slices.DeleteFunc(slices.Clone(without.Faults), c.faults[0].causedBy)
+			}
+			return c, without, true
+		}
+	}
+	return cause{}, without, false
+}
+
+func firedIn(outcome *explore.Outcome) []faults.Fault {
+	return slices.DeleteFunc(slices.Clone(outcome.Plan.Faults), func(f faults.Fault) bool {
+		return f.Point != "" && slices.Contains(outcome.Unstruck, f) // that of a notification can stay pending
+	})
+}
+
+// unexplained returns the failures that have no known cause. Each may be of another run than the
+// given one: of its plan without the faults of known causes.
+func (t *triage) unexplained(failures []explore.Failure) (rest []explore.Failure, err error) {
+	for _, failure := range failures {
+		c, without, known := t.explaining(failure)
+		for known && len(c.faults) > 0 && !isFaultFree(without) {
+			outcome, err := t.subject.Run(without, failure.Outcome.Seed, nil)
+			if err != nil {
+				return nil, err
+			}
+			outcome.Journal = nil
+			again := t.subject.failures(failure.Name, outcome)
+			i := slices.IndexFunc(again, func(f explore.Failure) bool { return f.Violation.Property == failure.Violation.Property })
+			if i < 0 {
+				rest = append(rest, t.onlyUnknown(again)...) // the known failure hid these
+				break
+			}
+			failure = again[i]
+			c, without, known = t.explaining(failure)
+		}
+		if !known {
+			rest = append(rest, failure)
+		} else if c.accepted != nil {
+			t.mutex.Lock()
+			c.accepted.Runs++
+			t.mutex.Unlock()
+		}
+	}
+	return rest, nil
+}
+
+func (t *triage) onlyUnknown(failures []explore.Failure) []explore.Failure {
+	return slices.DeleteFunc(failures, func(f explore.Failure) bool {
+		_, _, known := t.explaining(f)
+		return known
+	})
+}
+
+// distinct shrinks each failure to learn its cause, and returns those whose cause is new.
+func (t *triage) distinct(failures []explore.Failure) (fresh []explore.Failure) {
+	for _, failure := range failures {
+		if len(failure.Outcome.Plan.Faults) > 1 {
+			failure = *failure.Shrink()
+			failure.Outcome.Journal = nil
+		}
+		v := failure.Violation
+		c := cause{violates: func(other properties.Violation) bool {
+			return other.Property == v.Property && symptom(other.What) == symptom(v.What)
+		}}
+		for _, fault := range firedIn(failure.Outcome) {
+			c.faults = append(c.faults, causeOf(v, fault))
+		}
+		if t.learn(c, v) {
+			fresh = append(fresh, failure)
+		}
+	}
+	return fresh
+}
+
+// learn adds a cause, unless a concurrent run has just done so.
+func (t *triage) learn(c cause, v properties.Violation) (isNew bool) {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	if slices.ContainsFunc(t.causes, func(known cause) bool { return known.violates(v) && slices.Equal(known.faults, c.faults) }) {
+		return false
+	}
+	t.causes = append(t.causes, c)
+	return true
+}
+
+// acceptLine shows how to accept a shrunk failure.
+func acceptLine(failure *explore.Failure) string {
+	finding := Finding{Invariant: failure.Violation.Property}
+	if fired := search.Injected(failure.Outcome.Journal); len(fired) > 0 {
+		finding = causeOf(failure.Violation, fired[len(fired)-1])
+	} else {
+		firstLine, _, _ := strings.Cut(failure.Violation.What, "\n")
+		finding.Message = cmp.Or(sourceLine.FindString(failure.Violation.What), firstLine)
+	}
+	return fmt.Sprintf("\naccept    Options{Accept: []simtest.Finding{{%s, Reason: \"…\"}}}\n", finding)
+}

@@ -1,0 +1,118 @@
+package simtest
+
+// Where a search injects faults: which processes and peers it spares, and where the workload
+// begins.
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/search"
+)
+
+// Driver marks processes as drivers of the workload, such as a test's client. The search injects no
+// fault into them, which leaves its budget to the system under test. They still see the faults of
+// the processes that they call.
+func (w *World) Driver(processes ...string) { w.drivers = append(w.drivers, processes...) }
+
+// Ready says that start-up is over, and that the workload begins. Call it from a process, such as a
+// driver that has seen the service answer. Only the first call counts, and it changes nothing in
+// the run.
+//
+// The search spends most of its budget after that moment. Without Ready, it takes each process to
+// be starting until it first waits, hears from another process, or reports to an invariant.
+func (w *World) Ready() { w.ready.CompareAndSwap(0, int64(max(1, time.Since(startTime)))) }
+
+// Exclusion keeps the search from injecting faults in one place. A fault is left out if it matches
+// every field that is set. [Options.Without] leaves a kind out everywhere.
+type Exclusion struct {
+	// Process is the name of a process.
+	Process string
+	// Peer is the other end of a call: a process, a host of [World.Serve], or a kind of store,
+	// which is "mongodb", "postgres" or "redis".
+	Peer string
+	// Kinds lists the kinds of fault.
+	Kinds []faults.Kind
+}
+
+func (e Exclusion) matches(kind faults.Kind, s search.Site) bool {
+	return (e.Process == "" || e.Process == s.Process) && (e.Peer == "" || e.Peer == s.Peer) &&
+		(len(e.Kinds) == 0 || slices.Contains(e.Kinds, kind))
+}
+
+func (e Exclusion) check() error {
+	if e.Process == "" && e.Peer == "" {
+		return fmt.Errorf("%w: an entry of Options.Exclude must name a Process or a Peer; Options.Without leaves out whole kinds", ErrInvalid)
+	}
+	for _, kind := range e.Kinds {
+		if _, known := faults.Lookup(kind); !known {
+			return fmt.Errorf("%w: Options.Exclude: %q is not a kind of package faults", ErrInvalid, kind)
+		}
+	}
+	return nil
+}
+
+// scope is what a fault-free run says about where to inject.
+type scope struct {
+	drivers []string
+	ready   time.Duration // 0 if Ready was not called
+	until   bool          // the world has that condition
+	limit   time.Duration
+	peers   []string // the hosts of World.Serve
+}
+
+// exclusions returns those of the options and of the drivers. A name that the world lacks is most
+// likely misspelled, and would silently exclude nothing.
+func (h *searcher) exclusions(in *scope) ([]Exclusion, error) {
+	all := slices.Clone(h.subject.options.Exclude)
+	for _, driver := range in.drivers {
+		all = append(all, Exclusion{Process: driver})
+	}
+	peers := slices.Concat(h.Baseline.Processes, in.peers)
+	for _, call := range search.Calls(h.Baseline) {
+		if call.Peer != "" && !slices.Contains(peers, call.Peer) {
+			peers = append(peers, call.Peer)
+		}
+	}
+	for _, e := range all {
+		if e.Process != "" && !slices.Contains(h.Baseline.Processes, e.Process) {
+			return nil, fmt.Errorf("%w: World.Driver or Options.Exclude names the process %q, but the world has %q",
+				ErrInvalid, e.Process, h.Baseline.Processes)
+		}
+		if e.Peer != "" && !slices.Contains(peers, e.Peer) {
+			return nil, fmt.Errorf("%w: Options.Exclude names the peer %q, but the world has %q", ErrInvalid, e.Peer, peers)
+		}
+	}
+	return all, nil
+}
+
+// applyScope tells the search where to inject.
+func (h *searcher) applyScope() error {
+	in := h.subject.seen.scope.Load()
+	exclusions, err := h.exclusions(in)
+	h.Spares = func(kind faults.Kind, s search.Site) bool {
+		return slices.ContainsFunc(exclusions, func(e Exclusion) bool { return e.matches(kind, s) })
+	}
+	h.Ready, h.DoneAtShutdown, h.Limit = in.ready, in.until, in.limit
+	if limit := h.subject.options.Limit; limit > 0 { // which no fault extends
+		end := h.Baseline.Events[len(h.Baseline.Events)-1].Time
+		h.Slack = max(limit-end, limit/2) / 2
+	}
+	return err
+}
+
+// checkReached rejects a search whose faults all missed the workload: its pass would say nothing.
+func (h *searcher) checkReached() error {
+	switch {
+	case h.Failed, len(h.Covered.Faults) > 0, h.Shard.Of > 1:
+	case h.Cut != "":
+		return fmt.Errorf("%w: the budget of %v was spent before any fault hit the workload; "+
+			"Options.Budget gives more time, and World.Ready says where the start-up ends", ErrNothingHappens, h.subject.options.Budget)
+	case len(h.Tried) > 0:
+		return fmt.Errorf("%w: every fault fell into the start-up or the shutdown; "+
+			"does the workload make any call after World.Ready, and before World.Until holds?", ErrNothingHappens)
+	}
+	return nil
+}
