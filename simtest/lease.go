@@ -167,14 +167,14 @@ func (w *World) extendLimit() time.Duration {
 	return limit - w.Now()
 }
 
-// calmSince returns when the last fault so far fired, or ended.
-func (w *World) calmSince() time.Duration {
-	for _, event := range slices.Backward(w.Journal().Events) {
-		if event.Kind == journal.FaultStruck {
-			return max(event.Time, w.LastFault())
+// calmSince returns when the faults that have fired so far are over.
+func (w *World) calmSince() (calm time.Duration) {
+	for _, event := range w.Journal().Events {
+		if fault, is := event.Data.(*journal.Fault); is {
+			calm = max(calm, event.Time+fault.Span)
 		}
 	}
-	return 0
+	return calm
 }
 
 // limitHint returns a remark for a violation that a longer run might have avoided: the run reached

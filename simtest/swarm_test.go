@@ -103,3 +103,21 @@ func TestARunWithManyFaultsGetsTimeToRecover(t *testing.T) {
 		t.Errorf("%v, after %v", report.Failures, report.Tried)
 	}
 }
+
+func TestLatencyThatNeverEndsDoesNotExtendARun(t *testing.T) {
+	plan := "fault latency point=process.start span=1s\n" + strings.Repeat("fault lose-request point=http.bank\n", 3)
+	report := mustExplore(t, Options{Plan: plan}, func(w *World) {
+		serve(w, "bank")
+		w.Until(func() bool { return w.Now() > time.Hour })
+		w.Go("poller", func(ctx context.Context, p *Process) error {
+			for ctx.Err() == nil {
+				_ = post(p, "bank")
+				time.Sleep(10 * time.Second)
+			}
+			return nil
+		})
+	})
+	if len(report.Failures) != 1 || report.Failures[0].Violation.Time > 6*time.Minute {
+		t.Error(report.Failures)
+	}
+}
