@@ -3,6 +3,7 @@ package twins
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -18,8 +19,8 @@ type recorder struct {
 func (r *recorder) Error(values ...any)                 { fmt.Fprintln(&r.errors, values...) }
 func (r *recorder) Errorf(format string, values ...any) { fmt.Fprintf(&r.errors, format, values...) }
 
-// KeptPlanFails requires, in a package that keeps plans, that the test's plan still finds its bug.
-// Each plan was written by the release that added its twin: never regenerate one.
+// KeptPlanFails requires, in a package that keeps plans, that each of the test's plans still finds
+// its bug. Releases wrote them: never regenerate one.
 func KeptPlanFails(t *testing.T, invariant string, build func(*simtest.World)) {
 	t.Helper()
 	if _, err := os.Stat("testdata/simtest"); err != nil {
@@ -27,8 +28,28 @@ func KeptPlanFails(t *testing.T, invariant string, build func(*simtest.World)) {
 	}
 	check := &recorder{TB: t}
 	simtest.Check(check, defaults, build)
+	for _, path := range keptPlans(t) {
+		if !strings.Contains(check.errors.String(), path+" fails again: ") {
+			t.Errorf("%s does not find its bug", path)
+		}
+	}
 	_, again, failed := strings.Cut(check.errors.String(), " fails again: ")
 	if !failed || !strings.Contains(again, invariant) {
 		t.Errorf("no kept plan violates %q; FENCEPOST_KEEP=1 writes one for a new twin:\n%s", invariant, &check.errors)
 	}
+}
+
+// keptPlans lists the files that name the test.
+func keptPlans(t *testing.T) (paths []string) {
+	all, _ := filepath.Glob("testdata/simtest/*/*.txt") // the pattern is valid
+	for _, path := range all {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(string(text), "\n# test: "+t.Name()+"\n") {
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }
