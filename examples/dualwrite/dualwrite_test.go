@@ -8,7 +8,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
@@ -17,7 +16,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	logging.Disable() // go-redis logs every failed dial
+	twins.SilenceRedis()
 	simtest.Main(m)
 }
 

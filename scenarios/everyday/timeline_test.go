@@ -43,7 +43,7 @@ func TestATimelineNamesGRPCCallsAndRefusedConnections(t *testing.T) {
 			for range 2 { // the second call's headers refer to the first's
 				_, _ = client.Check(ctx, &health.HealthCheckRequest{Service: "secret"}, grpc.WaitForReady(true))
 			}
-			_, _ = client.List(ctx, &health.HealthListRequest{})
+			_ = conn.Invoke(ctx, "/grpc.health.v1.Health/Missing", &health.HealthCheckRequest{}, &health.HealthCheckResponse{})
 			done = true
 			return nil
 		})

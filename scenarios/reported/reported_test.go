@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redis/go-redis/v9/logging"
-
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -15,7 +13,7 @@ import (
 var firstTry = flag.Bool("first-try", false, "search each twin once with default options, and log a table")
 
 func TestMain(m *testing.M) {
-	logging.Disable()
+	twins.SilenceRedis()
 	simtest.Main(m)
 }
 

@@ -4,13 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redis/go-redis/v9/logging"
-
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
 func TestMain(m *testing.M) {
-	logging.Disable()
+	twins.SilenceRedis()
 	simtest.Main(m)
 }
 

@@ -98,7 +98,7 @@ func (c *client) ok(command bson.D) bson.Raw {
 }
 
 func succeeded(reply bson.Raw) bool {
-	ok, _ := reply.Lookup("ok").AsFloat64OK()
+	ok, _ := reply.Lookup("ok").AsInt64OK()
 	return ok == 1
 }
 

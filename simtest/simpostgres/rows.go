@@ -17,7 +17,7 @@ import (
 // no fault affects it, and it panics on an error. If a process has locked the table, a check of
 // Always or Until is postponed to the next step.
 func Rows[T any](db *Database, sql string, args ...any) []T {
-	return collect(db, pgx.RowToStructByNameLax[T], sql, args)
+	return collect(db, rowToStruct[T], sql, args)
 }
 
 // Values is Rows for a query of one column.

@@ -16,6 +16,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/readconcern"
 	"go.mongodb.org/mongo-driver/v2/mongo/readpref"
 	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/mongosession"
 )
 
 const (
@@ -93,7 +95,7 @@ func (g *Guard) transact(ctx context.Context, session *mongo.Session, event stri
 		err = handle(inside)
 	}
 	switch {
-	case err == nil && !session.TransactionRunning():
+	case err == nil && !mongosession.InTransaction(session):
 		return errors.New("enginemongo: the handler must not commit or abort the transaction")
 	case err == nil && ctx.Err() == nil:
 		return g.commit(ctx, session, event)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"os"
+	"reflect"
 	"strings"
 	"sync"
 	"syscall"
@@ -117,10 +118,18 @@ func (f *Failing) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 		case None:
 			return next(ctx, command)
 		case LoseReply:
-			_ = next(ctx, command.Clone()) // run a copy, to discard the reply
+			_ = next(ctx, clone(command)) // run a copy, to discard the reply
 		}
 		return failure.err()
 	}
+}
+
+// clone copies a command that has not run. Older versions of go-redis have no Cmder.Clone.
+func clone(command redis.Cmder) redis.Cmder {
+	original := reflect.ValueOf(command).Elem()
+	copied := reflect.New(original.Type())
+	copied.Elem().Set(original)
+	return copied.Interface().(redis.Cmder)
 }
 
 // ProcessPipelineHook implements redis.Hook.
@@ -133,7 +142,7 @@ func (f *Failing) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Proc
 		if failure == LoseReply {
 			copies := make([]redis.Cmder, len(commands))
 			for i, command := range commands {
-				copies[i] = command.Clone()
+				copies[i] = clone(command)
 			}
 			_ = next(ctx, copies)
 		}

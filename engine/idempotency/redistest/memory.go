@@ -34,7 +34,7 @@ type Memory struct {
 // NewMemory starts a server and returns its client. Close stops both.
 func NewMemory() *Memory {
 	s := store.New()
-	options := &redis.Options{Addr: address, ContextTimeoutEnabled: true, DisableIdentity: true}
+	options := &redis.Options{Addr: address, ContextTimeoutEnabled: true, DisableIndentity: true}
 	options.Dialer = func(context.Context, string, string) (net.Conn, error) {
 		inner, err := s.Data.Dial()
 		if err != nil {

@@ -15,8 +15,9 @@ import (
 const (
 	traceParent = "traceparent"
 	traceState  = "tracestate"
+	flagRandom  = trace.TraceFlags(0x02) // older versions of package trace have no name for it
 	// Other flags are reserved for future versions.
-	traceFlags = trace.FlagsSampled | trace.FlagsRandom
+	traceFlags = trace.FlagsSampled | flagRandom
 )
 
 // injectTrace puts the context's span into headers, if there is one.

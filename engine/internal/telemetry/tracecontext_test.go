@@ -10,6 +10,12 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
+// propagatorHasRandomFlag is false for versions from before level 2 of W3C Trace Context.
+func propagatorHasRandomFlag() bool {
+	carrier := propagation.MapCarrier{traceParent: "00-00000000000000000000000000000009-0000000000000001-03"}
+	return trace.SpanContextFromContext(propagation.TraceContext{}.Extract(context.Background(), carrier)).IsValid()
+}
+
 func TestTraceHeadersMatchOpenTelemetrysPropagator(t *testing.T) {
 	state, err := trace.ParseTraceState("vendor=1,other=2")
 	if err != nil {
@@ -23,6 +29,9 @@ func TestTraceHeadersMatchOpenTelemetrysPropagator(t *testing.T) {
 		}),
 		trace.NewSpanContext(trace.SpanContextConfig{TraceID: trace.TraceID{1}, SpanID: trace.SpanID{3}, TraceFlags: 255}),
 	} {
+		if span.TraceFlags()&flagRandom != 0 && !propagatorHasRandomFlag() {
+			continue
+		}
 		ctx := trace.ContextWithSpanContext(context.Background(), span)
 		ours, theirs := map[string]string{}, propagation.MapCarrier{}
 		injectTrace(ctx, ours)
@@ -47,7 +56,7 @@ func TestTraceHeadersMatchOpenTelemetrysPropagator(t *testing.T) {
 			ours := trace.SpanContextFromContext(extractTrace(context.Background(), headers))
 			carrier := propagation.MapCarrier{traceParent: parent, traceState: state}
 			theirs := trace.SpanContextFromContext(propagation.TraceContext{}.Extract(context.Background(), carrier))
-			if !ours.Equal(theirs) {
+			if !ours.Equal(theirs) && (ours.TraceFlags()&flagRandom == 0 || propagatorHasRandomFlag()) {
 				t.Errorf("%q, %q: read %v, want %v", parent, state, ours, theirs)
 			}
 		}

@@ -49,7 +49,7 @@ func (s *Store) Codec() (store.Codec, error) {
 		{o.AllowTruncatingDoubles, (*bson.Decoder).AllowTruncatingDoubles},
 		{o.BinaryAsSlice, (*bson.Decoder).BinaryAsSlice},
 		{o.DefaultDocumentM, (*bson.Decoder).DefaultDocumentM},
-		{o.DefaultDocumentMap, (*bson.Decoder).DefaultDocumentMap},
+		defaultDocumentMap(o),
 		{o.ObjectIDAsHexString, (*bson.Decoder).ObjectIDAsHexString},
 		{o.UseLocalTimeZone, (*bson.Decoder).UseLocalTimeZone},
 		{o.ZeroMaps, (*bson.Decoder).ZeroMaps},
@@ -71,6 +71,14 @@ func privateField[F, S any](owner *S, name string) (*F, error) {
 type setting[T any] struct {
 	on    bool
 	apply func(*T)
+}
+
+// defaultDocumentMap looks up an option that the driver has had since version 2.5.
+func defaultDocumentMap(o *options.BSONOptions) setting[bson.Decoder] {
+	field := reflect.ValueOf(o).Elem().FieldByName("DefaultDocumentMap")
+	return setting[bson.Decoder]{field.IsValid() && field.Bool(), func(d *bson.Decoder) {
+		any(d).(interface{ DefaultDocumentMap() }).DefaultDocumentMap()
+	}}
 }
 
 // applyAll returns a function that applies the settings that are on, or nil if none is.

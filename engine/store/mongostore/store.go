@@ -39,6 +39,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/readpref"
 	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/mongosession"
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
@@ -125,7 +126,7 @@ func (s *Store) Run(ctx context.Context, command store.Command) (store.Reply, er
 // inside Session.WithTransaction.
 func (s *Store) InTransaction(ctx context.Context) bool {
 	session := mongo.SessionFromContext(ctx)
-	return session != nil && session.TransactionRunning()
+	return session != nil && mongosession.InTransaction(session)
 }
 
 // sessionAfter starts a session for one command. Only a session exposes the server's logical clock,

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/testcontainers/testcontainers-go"
-	"github.com/testcontainers/testcontainers-go/log"
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
@@ -33,21 +32,19 @@ const (
 // removes the container. An image with "mongo" in its name is treated as MongoDB's official one.
 // Any other must serve a replica set on port 27017 by itself, as "simrun serve" does.
 func Start(ctx context.Context, image string) (uri string, remove func() error, err error) {
-	log.SetDefault(noopLogger)
-	provider, err := testcontainers.NewDockerProvider(testcontainers.WithLogger(noopLogger))
+	provider, err := testcontainers.NewDockerProvider(testcontainers.WithLogger(noLog{}))
 	if err != nil {
 		return "", nil, fmt.Errorf("%w: %w", ErrNoDocker, err)
 	}
 	if err := errors.Join(provider.Health(ctx), provider.Close()); err != nil {
 		return "", nil, fmt.Errorf("%w: %w", ErrNoDocker, err)
 	}
-	settings := []testcontainers.ContainerCustomizer{
-		testcontainers.WithLogger(noopLogger), testcontainers.WithExposedPorts(port),
-	}
+	request := testcontainers.GenericContainerRequest{Started: true, Logger: noLog{}}
+	request.Image, request.ExposedPorts = image, []string{port}
 	if strings.Contains(path.Base(image), "mongo") {
-		settings = append(settings, testcontainers.WithCmd("--replSet", "rs0"))
+		request.Cmd = []string{"--replSet", "rs0"}
 	}
-	running, err := testcontainers.Run(ctx, image, settings...)
+	running, err := testcontainers.GenericContainer(ctx, request)
 	remove = func() error { return testcontainers.TerminateContainer(running, testcontainers.StopTimeout(0)) }
 	if err != nil && strings.Contains(err.Error(), "new reaper") {
 		err = fmt.Errorf("%w (testcontainers removes what is left behind by a container of its own; "+
@@ -94,7 +91,9 @@ func awaitAddress(ctx context.Context, running testcontainers.Container) (addres
 
 const pollInterval = 50 * time.Millisecond
 
-var noopLogger = log.NewNoopLogger()
+type noLog struct{}
+
+func (noLog) Printf(string, ...any) {}
 
 // initiate turns a new server into a replica set, and waits for its primary.
 func initiate(ctx context.Context, uri string) (err error) {

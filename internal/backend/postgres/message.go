@@ -46,9 +46,23 @@ func find(all []message, kind byte) message {
 
 func encode(messages ...pgproto3.Message) (data []byte) {
 	for _, m := range messages {
-		data, _ = m.Encode(data) // only a message of a gigabyte fails
+		switch m := any(m).(type) { // the signature changed in pgx 5.5.4
+		case interface{ Encode([]byte) []byte }:
+			data = m.Encode(data)
+		case interface{ Encode([]byte) ([]byte, error) }:
+			data, _ = m.Encode(data) // only a message of a gigabyte fails
+		}
 	}
 	return data
+}
+
+// newMessage encodes a message whose type in pgproto3 differs between versions of pgx.
+func newMessage(kind byte, fields ...uint32) message {
+	m := binary.BigEndian.AppendUint32([]byte{kind}, uint32(4+4*len(fields)))
+	for _, field := range fields {
+		m = binary.BigEndian.AppendUint32(m, field)
+	}
+	return m
 }
 
 func errorMessage(severity, code, text string) message {

@@ -8,10 +8,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
-
-	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/fencepost-sim/fencepost/internal/backend"
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
@@ -37,8 +36,9 @@ func (c *session) parseStartup(data []byte) (request backend.Request, size int, 
 	} else if len(data) < size {
 		return request, 0, nil
 	}
-	var startup pgproto3.StartupMessage
-	switch code := binary.BigEndian.Uint32(data[4:]); {
+	code := binary.BigEndian.Uint32(data[4:])
+	parameters, valid := startupParameters(data[minSize:size])
+	switch {
 	case code == sslRequest, code == gssRequest:
 		request.Text = "request encryption"
 		request.Run = func(bool) {
@@ -47,15 +47,25 @@ func (c *session) parseStartup(data []byte) (request backend.Request, size int, 
 	case code == cancelRequest && size >= 16:
 		request.Point, request.Text = "postgres.cancel", "cancel request"
 		request.Run = func(refused bool) { c.cancel(binary.BigEndian.Uint32(data[8:]), refused) }
-	case startup.Decode(data[4:size]) != nil:
+	case code>>16 != protocol30>>16, !valid:
 		err = errStartup
-	case startup.Parameters["replication"] != "":
+	case parameters["replication"] != "":
 		err = errors.New("PostgreSQL's replication protocol is not simulated: poll a table, or use LISTEN")
 	default:
 		c.started, request.Point, request.Text = true, "postgres.connect", "connect"
-		request.Run = func(refused bool) { c.connect(startup, refused) }
+		request.Run = func(refused bool) { c.connect(code, parameters, refused) }
 	}
 	return request, size, err
+}
+
+// startupParameters parses pairs of strings. Older versions of pgproto3 reject protocol 3.2.
+func startupParameters(data []byte) (parameters map[string]string, valid bool) {
+	words := strings.Split(string(data), "\x00")
+	parameters = map[string]string{}
+	for ; len(words) > 2; words = words[2:] {
+		parameters[words[0]] = words[1]
+	}
+	return parameters, slices.Equal(words, []string{"", ""})
 }
 
 func (c *session) cancel(id uint32, refused bool) {
@@ -68,8 +78,8 @@ func (c *session) cancel(id uint32, refused bool) {
 }
 
 // connect accepts any database name and password. An unknown user connects as the superuser.
-func (c *session) connect(startup pgproto3.StartupMessage, refused bool) {
-	s, parameters := c.store, startup.Parameters
+func (c *session) connect(version uint32, parameters map[string]string, refused bool) {
+	s := c.store
 	if refused {
 		c.reject(errorMessage("FATAL", "57P03", "the database system is starting up"))
 		return
@@ -90,13 +100,13 @@ func (c *session) connect(startup pgproto3.StartupMessage, refused bool) {
 	p.query(fmt.Sprintf("select setseed(%g)", random.Float64()))
 	c.process, c.synced, s.sessions = p, true, append(s.sessions, c)
 	var greeting []message
-	if startup.ProtocolVersion != protocol30 {
-		greeting = append(greeting, encode(&pgproto3.NegotiateProtocolVersion{}))
+	if version != protocol30 {
+		greeting = append(greeting, newMessage('v', 0, 0)) // NegotiateProtocolVersion: 3.0, no options
 	}
 	for _, m := range p.greeting {
 		if m[0] == 'K' {
 			s.ids[binary.BigEndian.Uint32(m.body())] = c.id
-			m = encode(&pgproto3.BackendKeyData{ProcessID: c.id, SecretKey: []byte("none")})
+			m = newMessage('K', c.id, binary.BigEndian.Uint32([]byte("none")))
 		}
 		greeting = append(greeting, m)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/pgtype"
 )
@@ -111,10 +112,11 @@ func (p parameter) String() string {
 
 // decodeParameter shows times relative to now, so that a timeline shows leases.
 func decodeParameter(oid uint32, inBinary bool, value []byte) parameter {
+	const xid8OID = 5069 // not in every version of pgtype
 	switch {
 	case value == nil:
 		return parameter{value: "NULL"}
-	case oid == pgtype.XIDOID, oid == pgtype.XID8OID:
+	case oid == pgtype.XIDOID, oid == xid8OID:
 		return parameter{value: "xid"} // they differ from run to run
 	case !inBinary, oid == pgtype.TextOID, oid == pgtype.VarcharOID:
 		return parameter{value: string(value), isText: true}
@@ -130,7 +132,7 @@ func decodeParameter(oid uint32, inBinary bool, value []byte) parameter {
 	case pgtype.Float8OID:
 		return parameter{value: strconv.FormatFloat(math.Float64frombits(uint64(number)), 'g', 15, 64)}
 	case pgtype.UUIDOID:
-		return parameter{value: pgtype.UUID{Bytes: padded, Valid: true}.String()}
+		return parameter{value: uuid.UUID(padded).String()}
 	case pgtype.IntervalOID:
 		if d := time.Duration(number) * time.Microsecond; binary.BigEndian.Uint64(padded[8:]) == 0 { // no days or months
 			return parameter{value: fmt.Sprint("interval ", d), duration: d}

@@ -34,7 +34,7 @@ go 1.26.0
 require (
 	github.com/fencepost-sim/fencepost v0.0.0
 	github.com/google/uuid v1.6.0
-	go.mongodb.org/mongo-driver/v2 v2.10.0
+	go.mongodb.org/mongo-driver/v2 v2.4.1
 )
 
 replace go.mongodb.org/mongo-driver/v2 => ../driver

@@ -25,7 +25,7 @@ func Redis(t testing.TB, args ...string) (address string) {
 // RedisClient returns a client that honors context deadlines, as the guards require.
 func RedisClient(t testing.TB, address string) *redis.Client {
 	t.Helper()
-	client := redis.NewClient(&redis.Options{Addr: address, ContextTimeoutEnabled: true, DisableIdentity: true})
+	client := redis.NewClient(&redis.Options{Addr: address, ContextTimeoutEnabled: true, DisableIndentity: true})
 	t.Cleanup(func() { _ = client.Close() })
 	return client
 }
