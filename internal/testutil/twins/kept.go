@@ -19,6 +19,10 @@ type recorder struct {
 func (r *recorder) Error(values ...any)                 { fmt.Fprintln(&r.errors, values...) }
 func (r *recorder) Errorf(format string, values ...any) { fmt.Fprintf(&r.errors, format, values...) }
 
+// NeedsOtherVersion has, by file name, the kept plans that depend on a newer version of a library
+// under test than this build has. ".ci/newest -all" requires them too. Set it in an init function.
+var NeedsOtherVersion = map[string]string{}
+
 // KeptPlanFails requires, in a package that keeps plans, that each of the test's plans still finds
 // its bug. Releases wrote them: never regenerate one.
 func KeptPlanFails(t *testing.T, invariant string, build func(*simtest.World)) {
@@ -29,7 +33,9 @@ func KeptPlanFails(t *testing.T, invariant string, build func(*simtest.World)) {
 	check := &recorder{TB: t}
 	simtest.Check(check, defaults, build)
 	for _, path := range keptPlans(t) {
-		if !strings.Contains(check.errors.String(), path+" fails again: ") {
+		if needs := NeedsOtherVersion[filepath.Base(path)]; needs != "" {
+			t.Logf("%s is not required to find its bug: it was found with %s", path, needs)
+		} else if !strings.Contains(check.errors.String(), path+" fails again: ") {
 			t.Errorf("%s does not find its bug", path)
 		}
 	}
