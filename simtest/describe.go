@@ -26,7 +26,7 @@ func Describe(failure *explore.Failure) string {
 	head := fmt.Sprintf("%s\n\n%s\n\n", failure.Violation, replayOptions(failure)) + acceptedNote(failure.Outcome.Plan)
 	if repeated := countReplays(failure); repeated < replays || failure.Outcome.Journal == nil {
 		head += fmt.Sprintf("This failure does not repeat reliably: %d of %d replays showed it. %s\n\n",
-			repeated, replays, cmp.Or(notSimulated(), "Runs may share a package variable."))
+			repeated, replays, cmp.Or(notSimulated(), "Runs may share a package variable, such as a library's cache: see DoNotPreempt."))
 	}
 	if failure.Outcome.Journal == nil {
 		return head

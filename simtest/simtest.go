@@ -122,6 +122,7 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 	unreached := s.seen.dialWarning() // only now: a host may be dialed only in recovery
 	if report != nil {
 		report.NotSimulated = s.seen.limits.list()
+		report.discountStorage(options)
 		report.Warning = strings.TrimSpace(unreached + "\n" + report.Warning)
 	}
 	if err != nil && unreached != "" {

@@ -33,7 +33,8 @@ import (
 type Options struct {
 	// Schema is SQL that runs once.
 	Schema string
-	// Setup runs once after Schema, outside the simulation. Use it for a migration tool.
+	// Setup runs once after Schema, outside the simulation. Use it for a migration tool. The URL
+	// has a loopback port of its own, which closes when Setup returns.
 	Setup func(ctx context.Context, url string) error
 	// Addr is the host and port in the simulated network. Set it for code with a fixed address, or
 	// for a second server. Default postgres.invalid:5432.
@@ -84,6 +85,7 @@ type Database struct {
 
 // In adds the database to a world. Call it in the function that builds the world.
 func (s *Server) In(w *simtest.World) *Database {
+	simos.Reserve(s.address)
 	dial, err := s.cluster.Attach(w.Stores(), s.address)
 	if err != nil {
 		w.Stores().Fail(err)

@@ -116,11 +116,9 @@ func initiate(ctx context.Context, uri string) (err error) {
 		case hello.Primary && hello.SetName != "":
 			return nil
 		case hello.Unready:
-			set := bson.D{
-				{Key: "_id", Value: "rs0"},
-				{Key: "members", Value: bson.A{bson.D{{Key: "_id", Value: 0}, {Key: "host", Value: "127.0.0.1:27017"}}}},
-			}
-			if err := admin.RunCommand(ctx, bson.D{{Key: "replSetInitiate", Value: set}}).Err(); err != nil {
+			// By default the member has the container's host name. With a loopback address, a client
+			// that drops directConnection would discover the developer's own server.
+			if err := admin.RunCommand(ctx, bson.D{{Key: "replSetInitiate", Value: bson.D{}}}).Err(); err != nil {
 				return err
 			}
 		}

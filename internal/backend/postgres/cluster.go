@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -85,7 +84,11 @@ func (c *Cluster) initialize(schema string, setup Setup) error {
 	if err != nil {
 		return err
 	}
-	err = c.prepare("postgres://postgres@/postgres?sslmode=disable&port=5432&host="+url.QueryEscape(s.dir), schema, setup)
+	address, stopForwarding, err := forward(s.path(".s.PGSQL.5432"))
+	if err == nil {
+		err = c.prepare("postgres://postgres@"+address+"/postgres?sslmode=disable", schema, setup)
+		stopForwarding()
+	}
 	if err := errors.Join(err, s.stop(err == nil)); err != nil {
 		return err
 	}

@@ -37,6 +37,9 @@ func stdFiles(goroot, goVersion string) (map[string]string, error) {
 	all := stdEdits(release)
 	maps.Copy(all, systemEdits())
 	maps.Copy(all, networkEdits())
+	for name, edits := range guardEdits() {
+		all[name] = slices.Concat(all[name], edits)
+	}
 	for name, edits := range all {
 		text, err := patch(root, name, edits)
 		if err != nil {

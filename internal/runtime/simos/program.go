@@ -4,7 +4,6 @@ package simos
 
 import (
 	"fmt"
-	"net/url"
 	"reflect"
 	"runtime"
 	"slices"
@@ -34,14 +33,7 @@ func ImageOf[F any](function F) (*Image, error) {
 	pc := reflect.ValueOf(function).Pointer()
 	f := runtime.FuncForPC(pc)
 	file, _ := f.FileLine(pc)
-	name, _, _ := strings.Cut(f.Name(), "[") // type arguments hold paths too
-	slash := strings.LastIndex(name, "/") + 1
-	last, _, _ := strings.Cut(name[slash:], ".")
-	path, err := url.PathUnescape(name[:slash] + last) // the linker escapes dots
-	if err != nil {
-		return nil, err
-	}
-	return LoadImage(path, strings.HasSuffix(file, "_test.go"))
+	return LoadImage(packageOf(f.Name()), strings.HasSuffix(file, "_test.go"))
 }
 
 type imageKey struct {
@@ -104,6 +96,7 @@ func (p *Process) Boot(image *Image, args, env []string) {
 	hooks.Runtime.Isolate(&p.state, image.marked)
 	for _, limit := range image.limits {
 		p.kernel.NotSimulated(limit, limit)
+		p.noteFilesOfC(limit)
 	}
 	if len(image.limits) == 0 {
 		p.files.Isolate()

@@ -26,7 +26,7 @@ var stdFolders = strings.Fields("archive bufio compress context crypto database 
 	"testing text time unique vendor")
 
 // infrastructure fills caches under locks in the first run only, so preempting it would break
-// replay. It is also not what the user is testing.
+// replay. It is also not what the user is testing. docs/runtime.md has the rule.
 var infrastructure = []string{
 	"go.mongodb.org/", "google.golang.org/", "go.opentelemetry.io/",
 	"github.com/hashicorp/go-msgpack/", "github.com/ugorji/go/codec",
@@ -46,11 +46,6 @@ func ofUser(frame runtime.Frame) bool {
 		return false
 	}
 	return !slices.ContainsFunc(infrastructure, func(prefix string) bool { return strings.HasPrefix(frame.Function, prefix) })
-}
-
-func preemptible(pc uintptr) bool {
-	frame, _ := runtime.CallersFrames([]uintptr{pc}).Next()
-	return ofUser(frame)
 }
 
 func callers() []uintptr {

@@ -82,7 +82,7 @@ func (r *rewriter) generate() string {
 	for _, f := range r.files {
 		entry.addImports(f.name, f.tree)
 		if strings.HasPrefix(filepath.Base(f.name), "_cgo_") && !r.std {
-			entry.limit = "uses cgo, and all processes share the state of its C code"
+			entry.limit = cgoLimit(r.compilation.files)
 		}
 	}
 	return fmt.Sprintf(preamble+"%s\nfunc init() {\n%s\n%s}\n", r.pkg.Name(), &declarations, entry, &registrations)

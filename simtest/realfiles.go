@@ -1,0 +1,27 @@
+package simtest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+)
+
+// discountStorage keeps a search on real files from passing for a test of storage. A power loss may
+// have been injected, but has left those files as they were.
+func (r *Report) discountStorage(options Options) {
+	for _, note := range r.NotSimulated {
+		if !strings.HasPrefix(note, simos.UntestedStorage) {
+			continue
+		}
+		if r.NotTried != nil {
+			delete(r.Tried, faults.PowerLoss)
+			delete(r.InWorkload, faults.PowerLoss)
+			r.NotTried[faults.PowerLoss] = "the files are real"
+		}
+		if testing.Testing() && !testing.Verbose() { // with -v, the log has it
+			options.progress(note)
+		}
+	}
+}
