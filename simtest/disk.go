@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -75,7 +76,7 @@ func (d Disk) CopyFS(folder string, tree fs.FS) {
 			if err != nil {
 				return err
 			} else if entry.IsDir() {
-				return os.MkdirAll(path, 0o755)
+				return seedFolder(path)
 			}
 			content, err := fs.ReadFile(tree, name)
 			if err != nil {
@@ -87,13 +88,23 @@ func (d Disk) CopyFS(folder string, tree fs.FS) {
 }
 
 func seedFile(path string, content []byte) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+	if err := seedFolder(filepath.Dir(path)); err != nil {
 		return err
 	}
-	if err := os.WriteFile(path, content, 0o644); err != nil {
-		return err
+	return cmp.Or(os.WriteFile(path, content, 0o644), dateSeeded(path))
+}
+
+func seedFolder(path string) error {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return nil
 	}
-	return os.Chtimes(path, time.Now(), time.Now())
+	return cmp.Or(seedFolder(filepath.Dir(path)), os.Mkdir(path, 0o755), dateSeeded(path))
+}
+
+// dateSeeded dates a new file and its folder by the simulated clock.
+func dateSeeded(path string) error {
+	now := time.Now()
+	return cmp.Or(os.Chtimes(path, now, now), os.Chtimes(filepath.Dir(path), now, now))
 }
 
 // asTest runs an operation where no fault reaches it. Its failure is the test's, not a finding.

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/signal"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -51,5 +52,27 @@ func TestAnUnhandledSignalEndsOnlyItsProcess(t *testing.T) {
 	j := program(t, "", func() { _ = must(os.FindProcess(os.Getpid())).Kill() }).Journal
 	if failed := errorsOf(j); !strings.HasPrefix(failed, "signal: killed\n") || count(j, journal.ProcessStarted) < 2 {
 		t.Errorf("%d starts, errors %q", count(j, journal.ProcessStarted), failed)
+	}
+}
+
+// As in etcd, the handler keeps a lock so that main cannot exit before the signal is sent again.
+func TestWaitingForTheGoroutineThatEndsTheProcessIsNoDeadlock(t *testing.T) {
+	report := program(t, "", func() {
+		var exiting sync.Mutex
+		stop, stopped := make(chan os.Signal, 1), make(chan bool)
+		signal.Notify(stop, syscall.SIGTERM)
+		go func() {
+			<-stop
+			exiting.Lock()
+			close(stopped)
+			time.Sleep(time.Second)
+			signal.Stop(stop)
+			_ = syscall.Kill(os.Getpid(), syscall.SIGTERM)
+		}()
+		<-stopped
+		exiting.Lock()
+	})
+	if report.Failures != nil {
+		t.Error(report.Failures)
 	}
 }

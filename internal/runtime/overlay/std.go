@@ -124,7 +124,9 @@ func stdEdits(release string) map[string][]edit {
 		"runtime/debug.go": { // pools that are sized by the cores must replay on any machine
 			prologue("GOMAXPROCS", "if SimCurrent() != nil { return 4 }"),
 			prologue("NumCPU", "if SimCurrent() != nil { return 4 }"),
+			prologue("NumGoroutine", "if simMortal() { return simGoroutines() }"),
 		},
+		"runtime/malloc.go": {prologue("mallocgcLarge", "simAllocating(size)")},
 		"runtime/mgc.go": {
 			keepTurn,
 			prologue("(gp *g) isMaybeRunnable", "if gp.bubble != nil { return gp.simMayWake() }"),
@@ -160,7 +162,8 @@ func stdEdits(release string) map[string][]edit {
 			replace("t := new(timeTimer)", "§; t.simProcess = SimCurrent()"),
 			replace("gp.bubble = bubble", "§; gp.sim.process = t.simProcess"),
 			replace("gp.bubble = nil", "§; gp.sim.process = nil"),
-			replace("sec = bubble.now / ", "if bubble.sim.on { return simNow(bubble) }; §"),
+			prologue("time_runtimeNano", "simCount()"),
+			replace("sec = bubble.now / ", "if bubble.sim.on { simCount(); return simNow(bubble) }; §"),
 			// A timer gets its tie-breaker when it is made: select would do it in address order.
 			replace("t.rand = cheaprand()", "if !SimOn() { § }"),
 			replace("t.isFake = true", "§; t.rand = simTie()").repeated(2),
@@ -195,9 +198,14 @@ func stdEdits(release string) map[string][]edit {
 			prologue("(p *Pool) Put", "if own := p.sim(); own != nil { own.put(x); return }"),
 			prologue("(p *Pool) Get", "if own := p.sim(); own != nil { return own.get(p.New) }"),
 		},
-		"testing/testing.go": reportToSimulation(),
+		"testing/testing.go": append(reportToSimulation(), prologue("Testing", "if simInProgram() { return false }")),
 		"context/context.go": {prologue("AfterFunc", "f = simBind(f)")},
-		"time/time.go":       {replace("mono -= startNano", "if !runtimeIsBubbled() { § }")},
+		"time/zoneinfo.go": {
+			importRuntime,
+			prologue("(l *Location) get", "if p := simrt.SimCurrent(); l == &localLoc && p != nil && p.Zone != nil "+
+				"{ return p.Zone.(*Location) }"),
+		},
+		"time/time.go": {replace("mono -= startNano", "if !runtimeIsBubbled() { § }")},
 
 		"math/rand/rand.go": {seeded},
 		"math/rand/rng.go": { // as math/rand/v2/sim.go
@@ -216,11 +224,15 @@ func stdEdits(release string) map[string][]edit {
 		"net/http/server.go": {
 			prologue("(mux *ServeMux) register", "mux = mux.simOwn()"),
 			prologue("(mux *ServeMux) ServeHTTP", "mux = mux.simFor(r)"),
+			replace("func (mux *ServeMux) Handler(", "§r *Request) (h Handler, pattern string) "+
+				"{ return mux.simFor(r).simHandler(r) }; func (mux *ServeMux) simHandler("),
 			prologue("(sh serverHandler) ServeHTTP", "if simProcess() { defer simReportPanic() }"),
 		},
 		"net/http/transport.go": {
 			replace("type Transport struct {", "§ sim simOwner"),
 			prologue("(t *Transport) CloseIdleConnections", "t = t.simOwn()"),
+			// HTTP/2 registers its scheme while simOwn clones the Transport.
+			prologue("(t *Transport) RegisterProtocol", `if scheme != "https" && simProcess() { t = t.simOwn() }`),
 			prologue("ProxyFromEnvironment", "if simProcess() { return nil, nil }"),
 		},
 	}

@@ -9,24 +9,66 @@ func systemEdits() map[string][]edit {
 	intercept := func(function, rest string) edit {
 		return prologue(function, "if simrt.SimIntercepts() { return simSyscall(trap, a1, a2, a3, "+rest+") }")
 	}
+	setting := func(function, results string) edit {
+		return prologue(function, "if runtime.SimCurrent() != nil { return "+results+" }")
+	}
+	noError := []edit{replace("rawSyscallNoError(", "simSyscallNoError(").repeated(anyTimes)}
+	ownStreams := []edit{{`\((os\.Std(?:in|out)),`, "(*os.SimStream(&${1}),", 3}}
 	return map[string][]edit{
-		// Package golang.org/x/sys/unix jumps here too. Syscall and Syscall6 call RawSyscall6 after
-		// they have left Go's scheduler, where no hook can run.
+		// Package golang.org/x/sys/unix jumps here too. Syscall and Syscall6 leave Go's scheduler
+		// before they reach RawSyscall6, and no hook can run there.
 		"syscall/syscall_linux.go": {
 			importRuntime, intercept("Syscall", "0, 0, 0"), intercept("Syscall6", "a4, a5, a6"),
-			intercept("RawSyscall", "0, 0, 0"),
+			intercept("RawSyscall6", "a4, a5, a6"), replace("err = RawSyscall6(trap", "err = simRealSyscall(trap").repeated(2),
+		},
+		"syscall/zsyscall_linux_amd64.go": noError,
+		"syscall/zsyscall_linux_arm64.go": noError,
+		"syscall/exec_unix.go": {
+			prologue("forkExec", inProcess+"{ return simForkExec(s, argv0, argv, attr) }"),
+			prologue("Exec", inProcess+"{ return s.Replace(argv0) }"),
+		},
+		"syscall/env_unix.go": {
+			prologue("Getenv", "if simOwnVariable(key) { return SimEnv.Get(key) }"),
+			prologue("Setenv", "if simIsolated() { return SimEnv.Set(key, value) }"),
+			prologue("Unsetenv", "if simIsolated() { return SimEnv.Unset(key) }"),
+			prologue("Clearenv", "if simIsolated() { SimEnv.Clear(); return }"),
+			prologue("Environ", "if simIsolated() { return SimEnv.Environ() }"),
+		},
+		"runtime/runtime.go": {prologue("syscall_Exit", "SimDie(SimDeath{Code: code})")},
+		"runtime/debug/garbage.go": {
+			setting("SetGCPercent", `int(simSetting("GC percent", int64(percent), 100))`),
+			setting("SetMaxStack", `int(simSetting("largest stack", int64(bytes), 1e9))`),
+			setting("SetMaxThreads", `int(simSetting("most threads", int64(threads), 10000))`),
+			setting("SetMemoryLimit", "simMemoryLimit(limit)"),
+		},
+		"fmt/print.go": ownStreams,
+		"fmt/scan.go":  ownStreams,
+		"internal/poll/fd_unix.go": {
+			// A blocking descriptor is closed without waiting for its readers.
+			replace("err := fd.pd.init(fd)", "if fd.simAdopt() { fd.isBlocking = 1; return nil }; §"),
+		},
+		"internal/poll/fd_poll_runtime.go": {
+			replace("type pollDesc struct {", "§ sim *simPipe"),
+			prologue("(pd *pollDesc) evict", "if pd.sim != nil { pd.sim.evict(); return }"),
+			prologue("(pd *pollDesc) prepare", "if pd.sim != nil { return pd.sim.prepare(mode) }"),
+			prologue("(pd *pollDesc) wait", "if pd.sim != nil { return pd.sim.wait(mode) }"),
+			prologue("(pd *pollDesc) pollable", "if pd.sim != nil { return true }"),
+			replace("if fd.pd.runtimeCtx == 0 {", "if fd.pd.sim != nil { return fd.pd.sim.setDeadline(t, mode) }; §"),
 		},
 		"internal/poll/fd_mutex.go": {
+			prologue("(fd *FD) readLock", "if fd.pd.sim != nil { return fd.incref() }"),
+			prologue("(fd *FD) readUnlock", "if fd.pd.sim != nil { fd.decref(); return }"),
 			prologue("(fd *FD) writeLock", "if fd.simUnlocked() { return fd.incref() }"),
 			prologue("(fd *FD) writeUnlock", "if fd.simUnlocked() { fd.decref(); return }"),
 		},
 		"os/tempfile.go": {replace("runtime_rand runtime.rand", "runtime_rand runtime.simRealRand")},
 		"os/file.go": {
-			prologue("(f *File) Write", "if f.simCapture(b) { return len(b), nil }"),
+			prologue("(f *File) Write", "if n, taken, err := f.simCapture(b); taken { return n, err }"),
 			replace("f.appendMode = flag&O_APPEND != 0", "§; f.simOpened(flag)"),
 		},
-		"os/file_unix.go": {replace("runtime.SetFinalizer(f.file, (*file).close)", "§; f.simWrapped(fd)")},
-		"os/root_unix.go": {replace("runtime.SetFinalizer(r.root, (*root).Close)", "§; r.root.simWrapped()")},
+		"os/file_posix.go": {prologue("(f *File) Close", "if p := f.simStreamOf(); p != nil { return f.simCloseStream(p) }")},
+		"os/file_unix.go":  {replace("runtime.SetFinalizer(f.file, (*file).close)", "§; f.simWrapped(fd)")},
+		"os/root_unix.go":  {replace("runtime.SetFinalizer(r.root, (*root).Close)", "§; r.root.simWrapped()")},
 		"os/exec/exec.go": {
 			importRuntime, // a program has no PATH, so its look-up fails first
 			prologue("(c *Cmd) Start", "if p := simrt.SimCurrent(); p != nil && c.Err != nil { "+
@@ -48,6 +90,8 @@ func systemEdits() map[string][]edit {
 		"os/signal/signal.go": {
 			prologue("Notify", inProcess+"{ s.Notify(c, sig); return }"),
 			prologue("Stop", inProcess+"{ s.Stop(c); return }"),
+			prologue("Ignore", inProcess+"{ s.Ignore(sig); return }"),
+			prologue("Ignored", inProcess+"{ return s.Ignored(sig) }"),
 			prologue("cancel", inProcess+"{ s.Reset(sigs); return }"),
 		},
 		"runtime/mfinal.go": {
@@ -75,7 +119,7 @@ func networkEdits() map[string][]edit {
 		"net/fd_posix.go": {replace("type netFD struct {", "§ sim simSocket")},
 		"net/dial.go": {
 			prologue("(d *Dialer) DialContext", inProcess+"{ return simDial(s, ctx, d, network, address) }"),
-			prologue("(lc *ListenConfig) Listen", inProcess+"{ return simListen(s, network, address) }"),
+			prologue("(lc *ListenConfig) Listen", inProcess+"{ return simListen(s, lc, network, address) }"),
 		},
 		"net/sock_posix.go": {prologue("socket", inProcess+"{ return nil, s.RefuseSocket(net) }")},
 		"net/net.go": {

@@ -3,16 +3,13 @@ package simdisk
 // The unsynced content of files, and its loss.
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
+	"strconv"
+	"time"
 )
-
-// largestUndoable bounds the memory for one file. Sparse files can be huge.
-const largestUndoable = 128 << 20
 
 // file is a regular file that a process has opened for writing.
 type file struct {
@@ -22,38 +19,23 @@ type file struct {
 
 	// Only in an undoable run:
 	handle  *os.File
-	durable []byte
+	durable content
 	changes []change
 	spoiled bool // a failed sync has dropped changes, which reads still show
-}
-
-func (f *file) content() ([]byte, error) {
-	info, err := f.handle.Stat()
-	if err != nil {
-		return nil, err
-	}
-	if info.Size() > largestUndoable {
-		return nil, fmt.Errorf("it is larger than %d MiB", largestUndoable>>20)
-	}
-	content := make([]byte, info.Size())
-	if _, err := f.handle.ReadAt(content, 0); err != nil && err != io.EOF {
-		return nil, err
-	}
-	return content, nil
 }
 
 // snapshot takes the file's content as durable.
 func (s *Storage) snapshot(f *file) {
 	var err error
 	f.changes, f.spoiled = nil, false
-	if f.durable, err = f.content(); err != nil {
+	if f.durable, err = readContent(f.handle); err != nil {
 		s.giveUp(f, err)
 	}
 }
 
 func (s *Storage) giveUp(f *file, cause error) {
 	s.NotSimulated("power loss", fmt.Sprintf("a power loss leaves the file %s as it is: %v", f.name, cause))
-	f.handle, f.durable, f.changes = nil, nil, nil
+	f.handle, f.durable, f.changes = nil, content{}, nil
 }
 
 // changed records a change that the disk's host has made.
@@ -66,11 +48,7 @@ func (d *Disk) changed(f *file, c change) {
 		s.files = append(s.files, f)
 	}
 	f.writer = d
-	switch {
-	case f.handle == nil:
-	case c.end() > largestUndoable:
-		s.giveUp(f, fmt.Errorf("it is larger than %d MiB", largestUndoable>>20))
-	default:
+	if f.handle != nil {
 		f.changes = append(f.changes, c)
 	}
 }
@@ -80,7 +58,8 @@ func (s *Storage) synced(f *file) {
 	if f.mapper != nil && f.handle != nil {
 		s.snapshot(f)
 	}
-	f.durable, f.changes = applyAll(f.durable, f.changes), nil
+	f.durable.apply(f.changes)
+	f.changes = nil
 	if f.mapper == nil && !f.spoiled {
 		f.writer, s.files = nil, slices.DeleteFunc(s.files, func(other *file) bool { return other == f })
 	}
@@ -89,7 +68,7 @@ func (s *Storage) synced(f *file) {
 // syncFailed drops the unsynced writes. Linux marks their pages as clean, so the next sync succeeds
 // without them.
 func (f *file) syncFailed() {
-	size := int64(len(f.durable))
+	size := f.durable.size
 	for i, c := range f.changes {
 		size = c.sizeAfter(size)
 		f.changes[i] = change{offset: size}
@@ -97,36 +76,40 @@ func (f *file) syncFailed() {
 	f.spoiled = f.writer != nil
 }
 
-// mappedChanges returns the stores through a mapping, which no system call has shown.
-func (f *file) mappedChanges(content []byte) (stores []change) {
-	expected := resize(applyAll(slices.Clone(f.durable), f.changes), int64(len(content)))
-	for at := 0; at < len(content); at += sector {
-		if end := min(at+sector, len(content)); !bytes.Equal(content[at:end], expected[at:end]) {
-			stores = append(stores, change{int64(at), content[at:end]})
-		}
-	}
-	return stores
-}
-
 // losePower rewrites the file. It returns a sentence if the content has changed.
 func (f *file) losePower(c chooser) (string, error) {
-	before, err := f.content()
-	if err != nil {
+	info, statErr := f.handle.Stat()
+	before, err := readContent(f.handle)
+	if err = errors.Join(err, statErr); err != nil {
 		return "", err
 	}
-	if f.mapper != nil {
-		f.changes = append(f.changes, f.mappedChanges(before)...)
+	if f.mapper != nil { // no system call has shown the stores through a mapping
+		expected := f.durable.clone()
+		expected.apply(f.changes)
+		f.changes = append(f.changes, before.changesFrom(&expected)...)
 	}
-	after := c.survivor(f.durable, f.changes)
-	if f.durable, f.changes = after, nil; bytes.Equal(before, after) {
+	after := c.survivor(&f.durable, f.changes)
+	f.durable, f.changes = after, nil
+	prefix := after.size <= before.size && after.changesFrom(&before) == nil
+	if prefix && after.size == before.size {
 		return "", nil
 	}
-	_, err = f.handle.WriteAt(after, 0)
-	err = errors.Join(err, f.handle.Truncate(int64(len(after))))
-	if bytes.HasPrefix(before, after) {
-		return fmt.Sprintf("%s keeps %d of its %d bytes", f.name, len(after), len(before)), err
+	err = errors.Join(after.store(f.handle, &before), redate(procPath(int(f.handle.Fd())), info.ModTime()))
+	if prefix {
+		return fmt.Sprintf("%s keeps %d of its %d bytes", f.name, after.size, before.size), err
 	}
-	return fmt.Sprintf("%s loses unsynced writes, and has %d bytes", f.name, len(after)), err
+	return fmt.Sprintf("%s loses unsynced writes, and has %d bytes", f.name, after.size), err
+}
+
+func procPath(number int) string { return "/proc/self/fd/" + strconv.Itoa(number) }
+
+// redate takes back the real date that a file gets when the simulation itself changes it. Only the
+// file's owner can, so for another user it keeps that date.
+func redate(path string, to time.Time) error {
+	if err := os.Chtimes(path, to, to); !errors.Is(err, os.ErrPermission) {
+		return err
+	}
+	return nil
 }
 
 // LosePower takes back changes that the disk's host has not synced, and says which. Its process
@@ -139,7 +122,9 @@ func (d *Disk) LosePower(o Outcome) (lost []string, failed error) {
 		}
 		if f.handle != nil {
 			text, err := f.losePower(c)
-			if failed = errors.Join(failed, err); text != "" {
+			if errors.Is(err, errTooLarge) {
+				s.giveUp(f, err)
+			} else if failed = errors.Join(failed, err); text != "" {
 				lost = append(lost, text)
 			}
 		}

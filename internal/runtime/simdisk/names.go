@@ -3,13 +3,14 @@ package simdisk
 // Changes of folders that are not yet durable.
 
 import (
+	"cmp"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // nameChange is a creation, a removal or a rename. Paths are the machine's, without symbolic links.
@@ -23,15 +24,16 @@ type nameChange struct {
 
 // entry is enough of a removed file, folder or link to restore it.
 type entry struct {
-	mode    fs.FileMode
-	content *os.File
-	target  string
+	mode     fs.FileMode
+	content  *os.File
+	target   string
+	modified time.Time
 }
 
 func (e *entry) restore(path string) error {
 	switch {
 	case e.mode.IsDir():
-		return os.Mkdir(path, e.mode.Perm())
+		return cmp.Or(os.Mkdir(path, e.mode.Perm()), redate(path, e.modified))
 	case e.mode&fs.ModeSymlink != 0:
 		return os.Symlink(e.target, path)
 	case e.content == nil: // such as a named pipe
@@ -41,8 +43,7 @@ func (e *entry) restore(path string) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(restored, io.NewSectionReader(e.content, 0, 1<<62))
-	return errors.Join(err, restored.Close())
+	return errors.Join(copySparse(restored, e.content), restored.Close(), redate(path, e.modified))
 }
 
 func (n nameChange) undo() (err error) {
@@ -114,6 +115,11 @@ func (d *Disk) loseNames(c chooser) (undone []string, failed error) {
 		// The test itself may have removed or replaced the file since.
 		if err := n.undo(); !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) {
 			failed = errors.Join(failed, err)
+		}
+		for _, path := range [...]string{n.from, n.to} {
+			if d.root != "" && within(path, d.root) {
+				_ = redate(filepath.Dir(path), time.Now()) // the folder may be undone next
+			}
 		}
 		undone = append(undone, n.text+" is undone")
 	}

@@ -17,6 +17,7 @@ import (
 const noFolder = -1 // the call has no argument for one
 
 func (p *Process) onPath(c *call) (_ result, known bool) {
+	byFlags := func(i int) lookup { return linkItselfIf(c.Int(i)&syscalls.NoFollow != 0) }
 	switch c.Trap {
 	case syscall.SYS_OPENAT:
 		return p.open(c), true
@@ -29,7 +30,7 @@ func (p *Process) onPath(c *call) (_ result, known bool) {
 	case syscall.SYS_SYMLINKAT:
 		return p.create(c, 1, 2), true
 	case syscall.SYS_LINKAT:
-		if _, err := p.resolve(c, 0, 1, true); err != nil {
+		if _, err := p.resolve(c, 0, 1, linkItselfIf(c.Int(4)&syscalls.Follow == 0), changes); err != nil {
 			return syscalls.Of(0, err), true
 		}
 		return p.create(c, 2, 3), true
@@ -38,21 +39,33 @@ func (p *Process) onPath(c *call) (_ result, known bool) {
 	case syscall.SYS_UNLINKAT:
 		return p.remove(c), true
 	case syscalls.Fstatat:
-		return p.redirect(c, 0, 1, false, func() result { return p.stat(c, 2) }), true
-	case syscall.SYS_FACCESSAT, syscalls.Faccessat2, syscalls.Statx:
-		return p.redirect(c, 0, 1, false, c.Real), true
+		return p.redirect(c, 0, 1, byFlags(3), reads, func() result { return p.stat(c, 2) }), true
+	case syscall.SYS_FACCESSAT:
+		return p.redirect(c, 0, 1, followLink, reads, c.Real), true
+	case syscalls.Faccessat2:
+		return p.redirect(c, 0, 1, byFlags(3), reads, c.Real), true
+	case syscalls.Statx:
+		return p.redirect(c, 0, 1, byFlags(2), reads, c.Real), true
 	case syscall.SYS_READLINKAT:
-		return p.redirect(c, 0, 1, false, func() result { return p.readlink(c) }), true
-	case syscall.SYS_FCHMODAT, syscalls.Fchmodat2, syscall.SYS_FCHOWNAT, syscall.SYS_UTIMENSAT:
-		return p.redirect(c, 0, 1, true, c.Real), true
+		return p.redirect(c, 0, 1, linkItself, reads, func() result { return p.readlink(c) }), true
+	case syscall.SYS_FCHMODAT, syscalls.Futimesat:
+		return p.redirect(c, 0, 1, followLink, changes, c.Real), true
+	case syscalls.Fchmodat2, syscall.SYS_UTIMENSAT:
+		return p.redirect(c, 0, 1, byFlags(3), changes, c.Real), true
+	case syscall.SYS_FCHOWNAT:
+		return p.redirect(c, 0, 1, byFlags(4), changes, c.Real), true
 	case syscall.SYS_STATFS:
-		return p.redirect(c, noFolder, 0, false, func() result { return p.statfs(c) }), true
+		return p.redirect(c, noFolder, 0, followLink, reads, func() result { return p.statfs(c) }), true
 	case syscall.SYS_FSTATFS:
 		return p.statfs(c), true
-	case syscall.SYS_GETXATTR, syscall.SYS_LGETXATTR, syscall.SYS_LISTXATTR, syscall.SYS_LLISTXATTR:
-		return p.redirect(c, noFolder, 0, false, c.Real), true
-	case syscall.SYS_SETXATTR, syscall.SYS_LSETXATTR, syscall.SYS_REMOVEXATTR, syscall.SYS_LREMOVEXATTR:
-		return p.redirect(c, noFolder, 0, true, c.Real), true
+	case syscall.SYS_GETXATTR, syscall.SYS_LISTXATTR:
+		return p.redirect(c, noFolder, 0, followLink, reads, c.Real), true
+	case syscall.SYS_LGETXATTR, syscall.SYS_LLISTXATTR:
+		return p.redirect(c, noFolder, 0, linkItself, reads, c.Real), true
+	case syscall.SYS_SETXATTR, syscall.SYS_REMOVEXATTR, syscalls.Utime, syscalls.Utimes:
+		return p.redirect(c, noFolder, 0, followLink, changes, c.Real), true
+	case syscall.SYS_LSETXATTR, syscall.SYS_LREMOVEXATTR:
+		return p.redirect(c, noFolder, 0, linkItself, changes, c.Real), true
 	case syscall.SYS_GETCWD, syscall.SYS_CHDIR, syscall.SYS_FCHDIR:
 		return p.workingDirectory(c), true
 	}
@@ -60,11 +73,17 @@ func (p *Process) onPath(c *call) (_ result, known bool) {
 }
 
 // redirect makes a call that is no injection point.
-func (p *Process) redirect(c *call, folder, i int, write bool, real func() result) result {
-	if !p.confined() || c.Text(i) == "" { // the call is about the descriptor
+func (p *Process) redirect(c *call, folder, i int, how lookup, to access, real func() result) result {
+	if !p.confined() {
 		return real()
 	}
-	at, err := p.resolve(c, folder, i, write)
+	if c.Text(i) == "" { // the call is about the descriptor
+		if to != reads && folder != noFolder && !p.mayChange(c.Int(folder)) {
+			return syscalls.Fail(syscall.EROFS)
+		}
+		return real()
+	}
+	at, err := p.resolve(c, folder, i, how, to)
 	if err != nil {
 		return syscalls.Of(0, err)
 	}
@@ -86,13 +105,17 @@ func (p *Process) workingDirectory(c *call) result {
 	var err error
 	switch {
 	case !p.confined():
+		if c.Trap != syscall.SYS_GETCWD {
+			p.NotSimulated("chdir", "a process changes the working directory, at "+p.host.CallSite()+
+				". All processes and runs share it: run the program with World.Exec to give it its own")
+		}
 		return c.Real()
 	case c.Trap == syscall.SYS_GETCWD && int(c.Args[1]) <= len(p.cwd):
 		return syscalls.Fail(syscall.ERANGE)
 	case c.Trap == syscall.SYS_GETCWD:
 		return result{Value: uintptr(c.Fill(0, append([]byte(p.cwd), 0)))}
 	case c.Trap == syscall.SYS_CHDIR:
-		to, err = p.resolve(c, noFolder, 0, false)
+		to, err = p.resolve(c, noFolder, 0, followLink, reads)
 	default:
 		to.real, err = os.Readlink(procPath(c.Int(0)))
 		to.seen = p.seen(to.real)
@@ -111,11 +134,22 @@ func (p *Process) open(c *call) result {
 	if !write && !p.confined() {
 		return p.opened(c.Real(), place{name: filepath.Base(c.Text(1))}, flags)
 	}
-	at, err := p.resolve(c, 0, 1, write)
-	if err != nil {
+	how, to := linkItselfIf(flags&syscall.O_NOFOLLOW != 0), reads
+	if flags&syscall.O_CREAT != 0 && flags&syscall.O_EXCL != 0 {
+		how = entryItself
+	}
+	if write {
+		to = writesContent
+	}
+	at, err := p.resolve(c, 0, 1, how, to)
+	if p.confined() && !at.device && (isSpecial(at.real) || err == syscall.EROFS && isSpecial(at.seen)) {
+		p.host.Refuse("device", "a program opens the device, socket or named pipe "+at.name)
+		return syscalls.Fail(syscall.ENXIO)
+	} else if err != nil {
 		return syscalls.Of(0, err)
 	}
-	if info, err := os.Stat(at.real); !write || isDevice(at.seen) || err == nil && !info.Mode().IsRegular() {
+	c.Set(3, c.Int(3)&^p.umask)
+	if !write || at.device || isIrregular(at.real) {
 		r := c.Real()
 		p.missed(at, r)
 		return p.opened(r, at, flags)
@@ -127,6 +161,17 @@ func (p *Process) open(c *call) result {
 		verb = "open and truncate"
 	}
 	return p.visit(PointOpen, verb, at.name, func() result { return p.openForWriting(c, at, flags) })
+}
+
+// isSpecial reports whether opening a path could block, or reach hardware or another program.
+func isSpecial(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.Mode().IsRegular() && !info.IsDir()
+}
+
+func isIrregular(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.Mode().IsRegular()
 }
 
 func (p *Process) openForWriting(c *call, at place, flags int) result {
@@ -147,6 +192,7 @@ func (p *Process) openForWriting(c *call, at place, flags int) result {
 	d.file = p.track(number, d.id, at.name)
 	if creates {
 		p.touch(number)
+		p.overrideUmask(at.real, c.Int(3))
 		p.renamed(nameChange{to: at.real, created: d.file, text: "the creation of " + at.name})
 	} else if flags&syscall.O_TRUNC != 0 && syscall.Ftruncate(number, 0) == nil {
 		p.modified(number, d.file, change{})
@@ -162,12 +208,12 @@ func (p *Process) opened(r result, at place, flags int) result {
 	number := int(r.Value)
 	delete(p.descriptors, number) // the test has closed a file of a process
 	s := status(number)
-	if kind := s.Mode & syscall.S_IFMT; kind == syscall.S_IFDIR || kind == syscall.S_IFREG && !isDevice(at.seen) {
+	if kind := s.Mode & syscall.S_IFMT; kind == syscall.S_IFDIR || kind == syscall.S_IFREG && !at.device || at.stream {
 		if p.descriptors == nil {
 			p.descriptors = map[int]*descriptor{}
 		}
 		p.descriptors[number] = &descriptor{
-			owner: p, id: fileID{s.Dev, s.Ino}, name: at.name, flags: flags, folder: kind == syscall.S_IFDIR,
+			owner: p, id: fileID{s.Dev, s.Ino}, name: at.name, flags: flags, folder: kind == syscall.S_IFDIR, stream: at.stream,
 		}
 	}
 	return r
@@ -194,14 +240,17 @@ func (p *Process) truncate(c *call) result {
 
 // create makes a folder, a link or a special file.
 func (p *Process) create(c *call, folder, i int) result {
-	at, err := p.resolve(c, folder, i, true)
-	if err == nil && p.confined() && c.Trap == syscall.SYS_SYMLINKAT {
-		var target string
-		target, err = p.linkTarget(at, c.Text(0))
-		c.SetText(0, target)
-	}
-	if err != nil {
+	at, err := p.resolve(c, folder, i, entryItself, changes)
+	switch kind := c.Int(2) & syscall.S_IFMT; {
+	case err != nil:
 		return syscalls.Of(0, err)
+	case c.Trap == syscall.SYS_SYMLINKAT && p.confined():
+		c.SetText(0, p.disk.linkTarget(c.Text(0)))
+	case c.Trap == syscall.SYS_MKNODAT && (kind == syscall.S_IFCHR || kind == syscall.S_IFBLK):
+		p.host.Refuse("device", "a process creates the device "+at.name)
+		return syscalls.Fail(syscall.EPERM)
+	case c.Trap == syscall.SYS_MKDIRAT, c.Trap == syscall.SYS_MKNODAT:
+		c.Set(2, c.Int(2)&^p.umask)
 	}
 	return p.visit(PointOpen, "create", at.name, func() result {
 		if _, err := os.Lstat(at.real); err != nil && p.full() {
@@ -211,6 +260,7 @@ func (p *Process) create(c *call, folder, i int) result {
 		if now := p.host.Now(); r.OK() {
 			if c.Trap == syscall.SYS_MKDIRAT {
 				_ = os.Chtimes(at.real, now, now) // it has just been made
+				p.overrideUmask(at.real, c.Int(2))
 			}
 			p.renamed(nameChange{to: at.real, text: "the creation of " + at.name})
 		}
@@ -221,10 +271,14 @@ func (p *Process) create(c *call, folder, i int) result {
 func (p *Process) rename(c *call) result {
 	const noReplace = 1 // RENAME_NOREPLACE
 	if c.Trap == syscalls.Renameat2 && c.Int(4)&^noReplace != 0 {
-		return syscalls.Fail(syscall.EINVAL) // as a file system that cannot exchange names
+		p.host.Refuse("renameat2", "a process exchanges two names with renameat2")
+		return syscalls.Fail(syscall.EINVAL) // as a file system that cannot
 	}
-	from, fromErr := p.resolve(c, 0, 1, true)
-	to, toErr := p.resolve(c, 2, 3, true)
+	from, fromErr := p.resolve(c, 0, 1, entryItself, changes)
+	to, toErr := p.resolve(c, 2, 3, entryItself, changes)
+	if fromErr == nil && toErr == nil {
+		fromErr = p.copyTree(from.seen)
+	}
 	if err := cmp.Or(fromErr, toErr); err != nil {
 		return syscalls.Of(0, err)
 	}
@@ -244,7 +298,7 @@ func (p *Process) rename(c *call) result {
 }
 
 func (p *Process) remove(c *call) result {
-	at, err := p.resolve(c, 0, 1, true)
+	at, err := p.resolve(c, 0, 1, entryItself, changes)
 	if err != nil {
 		return syscalls.Of(0, err)
 	}
@@ -253,6 +307,9 @@ func (p *Process) remove(c *call) result {
 		return c.Real()
 	}
 	return p.visit(PointRemove, "remove", at.name, func() result {
+		if p.machineEntries(at.seen) != nil {
+			return syscalls.Fail(syscall.ENOTEMPTY)
+		}
 		removed, r := p.keep(at.real), c.Real()
 		if r.OK() {
 			p.hide(at)
@@ -306,7 +363,7 @@ func (s *Storage) keep(path string) *entry {
 	if err != nil {
 		return nil
 	}
-	e := &entry{mode: info.Mode()}
+	e := &entry{mode: info.Mode(), modified: info.ModTime()}
 	if e.mode&fs.ModeSymlink != 0 {
 		e.target, err = os.Readlink(path)
 	} else if e.mode.IsRegular() {

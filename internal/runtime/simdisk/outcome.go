@@ -2,10 +2,7 @@ package simdisk
 
 // What a power loss leaves of a file's unsynced changes.
 
-import (
-	"math/rand/v2"
-	"slices"
-)
+import "math/rand/v2"
 
 // sector is the unit that a disk writes atomically.
 const sector = 512
@@ -36,22 +33,6 @@ func (c change) sizeAfter(size int64) int64 {
 		return c.offset
 	}
 	return max(size, c.end())
-}
-
-func resize(content []byte, size int64) []byte {
-	if grown := size - int64(len(content)); grown > 0 {
-		return append(content, make([]byte, grown)...)
-	}
-	return content[:size]
-}
-
-// applyAll returns the content after all changes. It reuses its memory.
-func applyAll(content []byte, changes []change) []byte {
-	for _, c := range changes {
-		content = resize(content, c.sizeAfter(int64(len(content))))
-		copy(content[c.offset:], c.data)
-	}
-	return content
 }
 
 // chooser makes the choices of one power loss.
@@ -122,9 +103,9 @@ func (c chooser) tear(write change, size int64) []byte {
 
 // survivor returns what a power loss leaves of a file. Sizes reach the disk in order, and after the
 // data that they cover. Overwritten sectors reach it in any order.
-func (c chooser) survivor(durable []byte, changes []change) []byte {
+func (c chooser) survivor(durable *content, changes []change) content {
 	kept, torn := c.sizes(changes)
-	size, reached := int64(len(durable)), map[int64]int{} // by sector: how many changes
+	size, reached := durable.size, map[int64]int{} // by sector: how many changes
 	reach := func(from, to int64, i int) {
 		for s := from / sector; s*sector < to; s++ {
 			reached[s] = i + 1
@@ -142,24 +123,24 @@ func (c chooser) survivor(durable []byte, changes []change) []byte {
 			size = part.sizeAfter(size)
 		}
 	}
-	content, chosen := slices.Clone(durable), map[int64]bool{}
+	left, chosen := durable.clone(), map[int64]bool{}
 	for i, write := range changes {
 		if i < kept {
-			content = resize(content, write.sizeAfter(int64(len(content))))
-		} else if content = resize(content, size); write.data == nil {
+			left.resize(write.sizeAfter(left.size))
+		} else if left.resize(size); write.data == nil {
 			break // what follows a lost truncation went to other blocks
 		}
-		for at, end := write.offset, min(write.end(), int64(len(content))); at < end; {
+		for at, end := write.offset, min(write.end(), left.size); at < end; {
 			s := at / sector
 			next := min((s+1)*sector, end)
 			if !chosen[s] {
 				chosen[s], reached[s] = true, max(reached[s], c.overwrites(kept, len(changes)))
 			}
 			if i < reached[s] {
-				copy(content[at:next], write.data[at-write.offset:])
+				left.write(at, write.data[at-write.offset:next-write.offset])
 			}
 			at = next
 		}
 	}
-	return content
+	return left
 }

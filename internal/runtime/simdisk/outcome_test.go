@@ -10,6 +10,10 @@ import (
 
 func write(offset int64, text string) change { return change{offset, []byte(text)} }
 
+func survivor(o Outcome, durable []byte, changes []change) []byte {
+	return dense(newChooser(o).survivor(sparse(durable), changes))
+}
+
 func TestTheTypicalOutcomes(t *testing.T) {
 	long := strings.Repeat("x", 3*sector)
 	for _, c := range []struct {
@@ -25,7 +29,7 @@ func TestTheTypicalOutcomes(t *testing.T) {
 		{"a new size", "abc", []change{{offset: 1}}, [...]string{"abc", "a", "a"}},
 	} {
 		for o, want := range c.want {
-			if got := newChooser(Outcome(o)).survivor([]byte(c.durable), c.changes); string(got) != want {
+			if got := survivor(Outcome(o), []byte(c.durable), c.changes); string(got) != want {
 				t.Errorf("%s, outcome %d: got %q, want %q", c.name, o, got, want)
 			}
 		}
@@ -45,8 +49,8 @@ func TestALogKeepsAPrefixThatHoldsAllThatWasSynced(t *testing.T) {
 			changes = append(changes, randomWrite(random, size, i+1))
 			size = changes[i].end()
 		}
-		got := newChooser(Outcome(seed)).survivor(durable, changes)
-		if !bytes.HasPrefix(got, durable) || !bytes.HasPrefix(applyAll(slices.Clone(durable), changes), got) {
+		got := survivor(Outcome(seed), durable, changes)
+		if !bytes.HasPrefix(got, durable) || !bytes.HasPrefix(applyAll(durable, changes), got) {
 			t.Fatalf("seed %d: %v", seed, got)
 		}
 		sizes[len(got)] = true
@@ -65,14 +69,14 @@ func TestEverySectorIsOneThatTheCacheOnceHeld(t *testing.T) {
 		for i := range 4 {
 			changes = append(changes, randomWrite(random, random.Int64N(5*sector), i+1))
 		}
-		got := newChooser(Outcome(seed)).survivor(durable, changes)
+		got := survivor(Outcome(seed), durable, changes)
 		if len(got) != size {
 			t.Fatalf("seed %d: %d bytes", seed, len(got))
 		}
 		for at := 0; at < size; at += sector {
 			held := false
 			for n := range len(changes) + 1 {
-				held = held || bytes.Equal(got[at:at+sector], applyAll(slices.Clone(durable), changes[:n])[at:at+sector])
+				held = held || bytes.Equal(got[at:at+sector], applyAll(durable, changes[:n])[at:at+sector])
 			}
 			if !held {
 				t.Fatalf("seed %d: the sector at %d never was %v", seed, at, got[at:at+sector])
@@ -86,9 +90,9 @@ func TestEverySectorIsOneThatTheCacheOnceHeld(t *testing.T) {
 }
 
 func TestAFailedSyncLosesItsWritesForGood(t *testing.T) {
-	f := &file{writer: &Disk{}, durable: []byte("ab"), changes: []change{write(2, "cd")}}
+	f := &file{writer: &Disk{}, durable: *sparse([]byte("ab")), changes: []change{write(2, "cd")}}
 	f.syncFailed()
-	if got := applyAll(f.durable, append(f.changes, write(4, "ef"))); string(got) != "ab\x00\x00ef" {
+	if got := applyAll(dense(f.durable), append(f.changes, write(4, "ef"))); string(got) != "ab\x00\x00ef" {
 		t.Errorf("got %q", got)
 	}
 }

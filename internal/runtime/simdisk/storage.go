@@ -7,11 +7,13 @@ package simdisk
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -80,8 +82,15 @@ func (d *Disk) Path(name string) (string, error) {
 	return filepath.Join(d.root, filepath.Clean(name)), nil
 }
 
+// A disk's folder has a unique prefix. On a process's goroutine os.MkdirTemp uses that process's
+// seeded random numbers, so a retry after a collision with a parallel run would shift them.
+var (
+	folderPrefix = fmt.Sprintf("fencepost-disk-%d-%x-", os.Getpid(), time.Now().UnixNano())
+	lastFolder   atomic.Int64
+)
+
 func (d *Disk) create() (err error) {
-	root, err := os.MkdirTemp("", "fencepost-disk-")
+	root, err := os.MkdirTemp("", fmt.Sprint(folderPrefix, lastFolder.Add(1), "-"))
 	if err == nil {
 		root, err = filepath.EvalSymlinks(root)
 	}
@@ -89,7 +98,20 @@ func (d *Disk) create() (err error) {
 		return err
 	}
 	d.root, d.removed = root, map[string]bool{}
-	return errors.Join(os.Mkdir(root+WorkingDirectory, 0o755), os.Mkdir(root+"/tmp", 0o755))
+	for _, folder := range []string{WorkingDirectory, "/tmp"} {
+		err = errors.Join(err, os.Mkdir(root+folder, 0o755), redate(root+folder, time.Now()))
+	}
+	return errors.Join(err, redate(root, time.Now()))
+}
+
+// holds reports whether a path of the machine is on one of the disks.
+func (s *Storage) holds(real string) bool {
+	for _, d := range s.disks {
+		if d.root != "" && within(real, d.root) {
+			return true
+		}
+	}
+	return false
 }
 
 // Fill makes every operation that needs space fail, until the time.
@@ -169,6 +191,12 @@ type Host interface {
 	TrueNow() time.Time
 	// CallSite returns the calling line of the user's code, or "" if none is involved.
 	CallSite() string
+	// PID is the simulated one.
+	PID() int
+	// Capture is asked before a write to standard output or error. It reports whether it took it.
+	Capture(text string) bool
+	// Refuse reports a call that fails only because it is not simulated.
+	Refuse(key, what string)
 	// Abort ends the run with an error that is no finding. It does not return.
 	Abort(problem string)
 }

@@ -9,14 +9,11 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strconv"
 	"syscall"
 	"unsafe"
 
 	"github.com/fencepost-sim/fencepost/internal/runtime/syscalls"
 )
-
-func procPath(number int) string { return "/proc/self/fd/" + strconv.Itoa(number) }
 
 func status(number int) (s syscall.Stat_t) {
 	_ = syscall.Fstat(number, &s) // a closed descriptor has no type and no size
@@ -93,18 +90,21 @@ func (d *descriptor) writable() bool {
 	return d != nil && d.file != nil && d.flags&syscall.O_ACCMODE != syscall.O_RDONLY
 }
 
+// written copies the data of a call that writes.
+func written(c *call) []byte {
+	if c.Trap == syscall.SYS_WRITE || c.Trap == syscall.SYS_PWRITE64 {
+		return c.Bytes(1, int(c.Args[2]))
+	}
+	return c.Gather(1)
+}
+
 func (p *Process) write(c *call, d *descriptor) result {
 	number := c.Int(0)
 	if !d.writable() {
 		p.wroteForeign(number)
 		return c.Real()
 	}
-	var data []byte
-	if c.Trap == syscall.SYS_WRITE || c.Trap == syscall.SYS_PWRITE64 {
-		data = c.Bytes(1, int(c.Args[2]))
-	} else {
-		data = c.Gather(1)
-	}
+	data := written(c)
 	if len(data) == 0 {
 		return result{}
 	}
@@ -163,12 +163,14 @@ func (p *Process) wroteForeign(number int) {
 // resize is ftruncate or fallocate.
 func (p *Process) resize(c *call, d *descriptor) result {
 	if !d.writable() {
+		p.wroteForeign(c.Int(0))
 		return c.Real()
 	}
 	number, verb, size := c.Int(0), "truncate", int64(c.Args[1])
 	if c.Trap == syscall.SYS_FALLOCATE {
 		const keepSize = 1 // FALLOC_FL_KEEP_SIZE
 		if c.Int(1)&^keepSize != 0 {
+			p.host.Refuse("fallocate", "a process punches a hole into a file, or moves a range of it")
 			return syscalls.Fail(syscall.EOPNOTSUPP) // as a file system without holes
 		}
 		if verb, size = "allocate", status(number).Size; c.Int(1) == 0 {

@@ -32,6 +32,10 @@ func (p *Process) CheckDeadlock() {
 	if p == nil || p.state.Dead || p.state.Frozen {
 		return
 	}
+	if what := p.describeSpinning(); what != "" && p.kernel.Spins != nil {
+		p.kernel.Spins(what)
+		return
+	}
 	if p.deadlocked(false) == nil {
 		p.checkLiveLeaks()
 		return

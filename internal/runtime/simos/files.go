@@ -65,6 +65,12 @@ func (diskHost) Now() time.Time     { return time.Now() }
 func (diskHost) TrueNow() time.Time { return trueNow() }
 func (diskHost) CallSite() string   { return ownSite(callers()) }
 
+func (h diskHost) PID() int { return h.state.PID }
+
+func (h diskHost) Refuse(key, what string) {
+	h.kernel.Refused(key, what+", at "+callSite(callers())+". The call fails")
+}
+
 func (h diskHost) Abort(problem string) {
 	h.kernel.Abort("process " + h.state.Host + ": " + problem)
 	h.Exit(errors.New("cannot be simulated"), func() {})
@@ -88,7 +94,9 @@ func (k *Kernel) WithoutFolders(text string) string {
 
 // Wrapped is called for each new os.File.
 func (p *Process) Wrapped(descriptor int, abandon func() (open bool)) {
-	if p.files != nil {
+	if end := p.kernel.pipes[descriptor]; end != nil {
+		end.abandon = abandon
+	} else if p.files != nil {
 		p.files.Wrapped(descriptor, abandon)
 	}
 }
@@ -106,7 +114,7 @@ var errNotSimulated = fmt.Errorf("not simulated by Fencepost: %w", errors.ErrUns
 
 // refuse reports something that fails only because it is not simulated.
 func (p *Process) refuse(key, what string) error {
-	p.kernel.Refused(key, what+", at "+callSite(callers())+". The call fails")
+	diskHost{p}.Refuse(key, what)
 	return errNotSimulated
 }
 
@@ -118,9 +126,15 @@ func (p *Process) Subprocess(name string) error {
 	case p.program:
 		return p.refuse("subprocess", what)
 	default:
+		p.sharePipes()
 		p.kernel.NotSimulated("subprocess", what+", at "+callSite(callers())+". It runs for real, outside the simulation")
 	}
 	return nil
+}
+
+// Replace is syscall.Exec, which would replace the test binary.
+func (p *Process) Replace(name string) error {
+	return p.refuse("exec", "a process replaces itself with the program "+filepath.Base(name))
 }
 
 // RefuseSocket is called for each kind of socket that the network lacks.

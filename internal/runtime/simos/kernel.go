@@ -55,6 +55,8 @@ type Kernel struct {
 	Unknown []string
 	// Leaks, if it is set before the processes start, has them checked for goroutine leaks.
 	Leaks *LeakWatch
+	// Spins, if set, reports a goroutine that polls for ever.
+	Spins func(what string)
 
 	services  *Process
 	processes []*Process // every life
@@ -67,6 +69,12 @@ type Kernel struct {
 	lastPort  int
 	storage   simdisk.Storage
 	unlocked  event // a lock of a file
+	pipes     map[int]*pipeEnd
+	piped     event // a pipe has changed
+	// loopbackPorts has the host of each ephemeral port that was bound to loopback.
+	loopbackPorts  map[int]int
+	spinning       string // describes a goroutine that polled when its process was told to stop
+	hugeAllocation string // describes the last one
 	// never is part of every wait for the network. It tells the deadlock check that another
 	// process can end the wait.
 	never chan struct{}
@@ -104,6 +112,7 @@ func Begin(config Config) *Kernel {
 	}
 	hooks.Runtime.Begin(config.Seed, preemptible)
 	k := &Kernel{Config: config, lastPort: firstEphemeralPort, never: make(chan struct{}), unheard: map[portOf]string{}}
+	k.pipes, k.loopbackPorts = map[int]*pipeEnd{}, map[int]int{}
 	k.storage = simdisk.Storage{Undoable: config.PowerLoss, Limit: simdisk.DefaultLimit, NotSimulated: config.NotSimulated}
 	k.AddHost(servicesHost)
 	k.services = k.newProcess(0, 1, unfailing{})
@@ -118,6 +127,7 @@ func (k *Kernel) End() {
 	hooks.Runtime.End()
 	for _, p := range k.processes {
 		p.files.Exit() // the run may have been cut short
+		p.closePipes()
 	}
 }
 
@@ -147,6 +157,7 @@ func (k *Kernel) newProcess(host, life int, link Link) *Process {
 	p.state = hooks.SimProcess{
 		Host: k.hosts[host], PID: pid, Random: rand.NewPCG(k.Seed, uint64(pid)).Uint64(),
 		Locals: map[any]any{}, System: p, Died: p.died, WroteShared: p.wroteShared, TraceStarts: k.Leaks != nil,
+		Busy: p.busy, Allocating: p.allocating,
 	}
 	p.interceptSyscalls()
 	return p

@@ -13,6 +13,21 @@ type listener struct {
 	closed   bool
 	changed  event
 	deadline time.Time
+	// loopbackAt is the line that has bound it to loopback, if one has.
+	loopbackAt string
+}
+
+// bindToLoopback keeps working the tests that give a listener's address to another process. An
+// ephemeral port is unique in the simulation, so it leads here from every host. With a fixed port,
+// a process of World.Go is told the address of its host.
+func (l *listener) bindToLoopback(ephemeral bool) {
+	p := l.owner
+	if l.loopbackAt = callSite(callers()); ephemeral {
+		p.kernel.loopbackPorts[l.address.Port] = p.host
+	}
+	if ephemeral || p.program {
+		l.address.IP = ipOf(0)
+	}
 }
 
 func (l *listener) Accept() (net.Conn, error) {

@@ -38,12 +38,26 @@ func (k *Kernel) resolve(name string) (int, error) {
 	if name == "" || ip.IsLoopback() || ip.IsUnspecified() {
 		return 0, nil
 	}
-	for host, known := range k.hosts {
-		if strings.EqualFold(known, strings.TrimSuffix(name, ".")) || ip.Equal(ipOf(host)) {
-			return host, nil
-		}
+	if host, known := k.hostNamed(name); known {
+		return host, nil
 	}
 	return 0, k.noSuchHost(name)
+}
+
+// hostNamed takes a name or an IP address.
+func (k *Kernel) hostNamed(name string) (host int, known bool) {
+	ip := net.ParseIP(name)
+	for host, known := range k.hosts {
+		if strings.EqualFold(known, strings.TrimSuffix(name, ".")) || ip.Equal(ipOf(host)) {
+			return host, true
+		}
+	}
+	return 0, false
+}
+
+func isLoopback(address string) bool {
+	name, _, _ := net.SplitHostPort(address)
+	return strings.EqualFold(name, servicesHost) || net.ParseIP(name).IsLoopback()
 }
 
 func (k *Kernel) parse(address string) (host, port int, err error) {
@@ -106,7 +120,8 @@ func (p *Process) Lookup(name string) (net.IP, error) {
 	return ipOf(host), err
 }
 
-// Listen is net.Listen. Every listener is reachable under its process's name.
+// Listen is net.Listen. Every listener is reachable under its process's name, and the result says
+// so if that takes another host to one on loopback.
 func (p *Process) Listen(network, address string) (net.Listener, error) {
 	k := p.kernel
 	host, port, err := p.parseTCP(network, address)
@@ -115,10 +130,15 @@ func (p *Process) Listen(network, address string) (net.Listener, error) {
 	case host != 0 && host != p.host:
 		err = os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)
 	case k.listenerAt(p.host, port) != nil:
-		err = os.NewSyscallError("bind", syscall.EADDRINUSE)
+		if err = os.NewSyscallError("bind", syscall.EADDRINUSE); p.reusesPorts {
+			diskHost{p}.Refuse("SO_REUSEPORT", "a process listens twice on one port, with SO_REUSEPORT")
+		}
 	default:
 		l := &listener{owner: p, address: k.ephemeral(p.host)}
 		l.address.Port = cmp.Or(port, l.address.Port)
+		if p != k.services && isLoopback(address) {
+			l.bindToLoopback(port == 0)
+		}
 		k.listeners = append(k.listeners, l)
 		k.unheard[portOf{p.host, l.address.Port}] = ""
 		return l, nil
@@ -159,6 +179,8 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 		return nil, err
 	case host == 0 && k.listenerAt(p.host, port) != nil:
 		host = p.host
+	case host == 0 && k.listenerAt(0, port) == nil && k.loopbackPorts[port] != 0:
+		host = k.loopbackPorts[port]
 	case host == 0 && k.listenerAt(0, port) == nil:
 		k.dialedInVain(portOf{p.host, port}, address)
 		return nil, fmt.Errorf("%w (simulated: dial another process by its name)", errRefused)
@@ -184,8 +206,15 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 	if l == nil || ctx.Err() != nil {
 		return nil, cmp.Or(ctx.Err(), errRefused)
 	}
-	client := &conn{owner: p, address: k.ephemeral(p.host)}
-	client.peer = &conn{owner: l.owner, address: l.address, peer: client}
+	from, to := k.ephemeral(p.host), &net.TCPAddr{IP: ipOf(host), Port: port}
+	if named, _, _ := k.parse(address); named == 0 && host == p.host { // by loopback
+		from.IP, to.IP = ipOf(0), ipOf(0)
+	} else if host != p.host && p != k.services && l.loopbackAt != "" {
+		k.NotSimulated("loopback "+l.loopbackAt, "a process reaches a listener that "+k.hosts[host]+" has bound to loopback, at "+
+			l.loopbackAt+". In production only that host could")
+	}
+	client := &conn{owner: p, address: from}
+	client.peer = &conn{owner: l.owner, address: to, peer: client}
 	p.conns = append(p.conns, client)
 	l.owner.conns = append(l.owner.conns, client.peer)
 	l.backlog = append(l.backlog, client.peer)

@@ -30,6 +30,8 @@ type Process struct {
 	diskFailed       bool // it has seen EIO or ENOSPC
 	program, booting bool
 	files            *simdisk.Process // nil for the services
+	reusesPorts      bool             // it has set SO_REUSEPORT
+	pollers          []*poller
 	udpSockets       []*udpSocket
 	written          []string // shared variables that were reported
 }
@@ -75,6 +77,8 @@ func (p *Process) Kill() {
 		}
 	}
 	p.files.Exit()
+	p.closePipes()
+	p.kernel.piped.signal()
 	for len(p.udpSockets) > 0 {
 		p.udpSockets[0].close()
 	}
@@ -98,9 +102,10 @@ func (p *Process) Main(main func()) {
 	main()
 }
 
-// halt stops the calling process, which has reported its exit, until it is killed.
+// halt stops the calling process, which has reported its exit, until it is killed. Whoever waits
+// for the caller is not deadlocked: the process is over.
 func (p *Process) halt() {
-	p.state.Halted = true
+	p.state.Halted, p.mayIdle = true, true
 	select {}
 }
 

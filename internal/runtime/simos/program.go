@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/runtime/simdisk"
@@ -111,9 +112,24 @@ func (p *Process) Boot(image *Image, args, env []string) {
 // Exec is Boot for a whole program. Its output goes to the timeline, its files to its disk, and
 // SIGTERM ends it unless it handles the signal.
 func (p *Process) Exec(image *Image, args, env []string) {
-	p.program, p.state.Confined = true, simdisk.Supported
+	p.program, p.state.Program, p.state.Confined = true, true, simdisk.Supported
+	p.setZone(env)
 	p.files.Confine()
 	p.Boot(image, args, env)
+}
+
+// setZone makes time.Local follow TZ. As in Go, an unknown zone is UTC.
+func (p *Process) setZone(env []string) {
+	for _, entry := range env {
+		if name, is := strings.CutPrefix(entry, "TZ="); is {
+			p.state.Zone = time.UTC
+			Outside(func() {
+				if zone, err := time.LoadLocation(strings.TrimPrefix(name, ":")); err == nil && zone != time.Local {
+					p.state.Zone = zone
+				}
+			})
+		}
+	}
 }
 
 // wroteShared reports a write that a crash would not undo, and that other processes would see.

@@ -68,6 +68,12 @@ func (s *signals) Reset(list []os.Signal) {
 	}
 }
 
+// Ignore is signal.Ignore.
+func (s *signals) Ignore(list []os.Signal) {
+	s.Reset(list)
+	s.ignored |= setOf(list...)
+}
+
 // Ignored is signal.Ignored.
 func (s *signals) Ignored(signal os.Signal) bool { return s.ignored&setOf(signal) != 0 }
 
@@ -92,6 +98,7 @@ func (p *Process) Terminate() {
 	if p == nil {
 		return
 	}
+	p.noteSpinning()
 	p.checkLiveLeaks()
 	if p.program && !p.handles(syscall.SIGTERM) && !p.Ignored(syscall.SIGTERM) && !p.state.Halted {
 		p.CheckDeadlock()

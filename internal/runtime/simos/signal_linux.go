@@ -23,20 +23,6 @@ var (
 	stopping = setOf(syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
 )
 
-func (p *Process) signalCall(c *syscalls.Call) (_ syscalls.Result, known bool) {
-	switch c.Trap {
-	case syscall.SYS_KILL:
-		return p.kill(c, c.Int(0), syscall.Signal(c.Int(1))), true
-	case syscall.SYS_TGKILL:
-		return p.kill(c, c.Int(0), syscall.Signal(c.Int(2))), true
-	case syscall.SYS_TKILL:
-		return p.kill(c, 0, syscall.Signal(c.Int(1))), true
-	case syscalls.PidfdOpen:
-		return syscalls.Fail(syscall.ENOSYS), true // package os falls back to kill
-	}
-	return syscalls.Result{}, false
-}
-
 // kill treats a process as alone on its host, and as the leader of its group.
 func (p *Process) kill(c *syscalls.Call, target int, signal syscall.Signal) syscalls.Result {
 	switch pid := max(target, -target); {
@@ -47,7 +33,7 @@ func (p *Process) kill(c *syscalls.Call, target int, signal syscall.Signal) sysc
 	case !p.program && isChild(pid):
 		return c.Real()
 	case signal != 0 && pid < firstPID:
-		_ = p.refuse("signal", "a process sends a signal to a process outside the simulation") // ESRCH is the error
+		return p.refuseCall("signal", "a process sends a signal to a process outside the simulation", syscall.ESRCH)
 	}
 	return syscalls.Fail(syscall.ESRCH)
 }
@@ -68,8 +54,7 @@ func (p *Process) raise(signal syscall.Signal) syscalls.Result {
 	case signal == syscall.SIGKILL, !caught && deadly&setOf(signal) != 0:
 		p.dieOf(signal)
 	case signal == syscall.SIGSTOP, !caught && stopping&setOf(signal) != 0:
-		_ = p.refuse("stop", "a process suspends itself with a signal") // ENOSYS is the error
-		return syscalls.Fail(syscall.ENOSYS)
+		return p.refuseCall("stop", "a process suspends itself with a signal", syscall.ENOSYS)
 	}
 	p.deliver(signal)
 	return syscalls.Result{}

@@ -57,7 +57,7 @@ func callers() []uintptr {
 func callSite(stack []uintptr) string {
 	for frames, more := runtime.CallersFrames(stack), true; more; {
 		var frame runtime.Frame
-		if frame, more = frames.Next(); ofUser(frame) {
+		if frame, more = frames.Next(); ofUser(frame) && !strings.HasPrefix(frame.Function, "golang.org/x/sys/") {
 			return fmt.Sprintf("%s:%d", path.Base(frame.File), frame.Line)
 		}
 	}
@@ -107,19 +107,6 @@ func ownSite(stack []uintptr) (site string) {
 		}
 	}
 	return site
-}
-
-// rawSyscall reports whether user code makes a system call through package syscall or x/sys.
-func rawSyscall(stack []uintptr) bool {
-	wrappers := []string{module + "internal/runtime/", "runtime.", "syscall.", "golang.org/x/sys/"}
-	for frames, more := runtime.CallersFrames(stack), true; more; {
-		var frame runtime.Frame
-		frame, more = frames.Next()
-		if !slices.ContainsFunc(wrappers, func(prefix string) bool { return strings.HasPrefix(frame.Function, prefix) }) {
-			return ofUser(frame)
-		}
-	}
-	return false
 }
 
 // formatStack returns a line for each frame of the user, or for all if the user has none. It is the

@@ -16,6 +16,7 @@ const (
 
 	CurrentFolder = -100   // AT_FDCWD
 	NoFollow      = 0x100  // AT_SYMLINK_NOFOLLOW
+	Follow        = 0x400  // AT_SYMLINK_FOLLOW
 	RemoveFolder  = 0x200  // AT_REMOVEDIR
 	EmptyPath     = 0x1000 // AT_EMPTY_PATH
 )

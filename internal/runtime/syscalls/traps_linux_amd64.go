@@ -11,6 +11,15 @@ const (
 	CopyFileRange = 326
 	Pwritev2      = 328
 	Statx         = 332
+
+	Utime, Utimes, Futimesat = syscall.SYS_UTIME, syscall.SYS_UTIMES, syscall.SYS_FUTIMESAT
+)
+
+// OldReads and OldEvents are calls that newer architectures lack: those that only read, and those
+// that wait for events.
+var (
+	OldReads  = []uintptr{syscall.SYS_GETDENTS, syscall.SYS_GETPGRP}
+	OldEvents = []uintptr{syscall.SYS_EPOLL_WAIT, syscall.SYS_POLL, syscall.SYS_INOTIFY_INIT}
 )
 
 // modernize replaces the old calls, which C libraries that were translated to Go still make.
@@ -65,6 +74,8 @@ func (c *Call) modernize() {
 	case syscall.SYS_LCHOWN:
 		as(syscall.SYS_FCHOWNAT, cwd, 0, 1, 2)
 		c.Set(4, NoFollow)
+	case syscall.SYS_PIPE:
+		as(syscall.SYS_PIPE2, 0)
 	case syscall.SYS_DUP2:
 		if c.Args[0] != c.Args[1] {
 			as(syscall.SYS_DUP3, 0, 1)

@@ -43,6 +43,18 @@ type SimProcess = struct {
 	Syscall func(SimSyscall) (result, errno uintptr)
 	// Confined says that its files are on a disk of its own, so their names can follow the seed.
 	Confined bool
+	// Program says that it runs a whole program, which must not see that it is under test.
+	Program bool
+	// Zone, if set, is the *time.Location that time.Local stands for.
+	Zone any
+
+	// Busy is called now and then, on a goroutine whose process has made very many lock, channel,
+	// atomic, clock or system calls at one instant. It reports whether it has let time pass.
+	Busy func(goroutine int) (slept bool)
+	// Operations counts those calls at the virtual time Instant.
+	Operations, Instant int64
+	// Allocating is called before an allocation of SimHugeAllocation bytes or more.
+	Allocating func(bytes uintptr)
 }
 
 // SimSyscall is a system call. An argument that points into the caller's stack, which may move, is
@@ -100,6 +112,8 @@ type SimHolder = struct {
 const (
 	// SimMutexWait is the state of a goroutine that waits for a Mutex, RWMutex or Once.
 	SimMutexWait = "mutex"
+	// SimHugeAllocation is the size from which SimProcess.Allocating is called.
+	SimHugeAllocation = 256 << 20
 	// SimWouldBlock is the panic of the goroutine that called Begin, if it needs a mutex whose
 	// holder is blocked. Waiting would stop the scheduler that the holder waits for.
 	SimWouldBlock = "a blocked goroutine holds this mutex"
@@ -135,4 +149,13 @@ type SimHooks = struct {
 	Isolate func(p *SimProcess, packages []bool)
 	// StackTop is the end of the caller's stack, until its next call that may grow the stack.
 	StackTop func() uintptr
+
+	// Bubble identifies the caller's simulation for Clock and Interrupt, which are called outside.
+	Bubble func() unsafe.Pointer
+	// Clock returns the virtual time.
+	Clock func(bubble unsafe.Pointer) int64
+	// Interrupt stops the world, and shows inspect the goroutine that has the turn. The process is
+	// nil unless a goroutine of a process is running. inspect must take no lock. If it returns
+	// true, the goroutine is destroyed.
+	Interrupt func(bubble unsafe.Pointer, inspect func(p *SimProcess, stack []uintptr) (destroy bool))
 }

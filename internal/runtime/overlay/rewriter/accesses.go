@@ -12,6 +12,7 @@ type accesses struct {
 	writes    map[ast.Expr]bool   // the uses of a variable through which something is written
 	written   map[*types.Var]bool // it, or an element or field of it, is assigned
 	addressed map[*types.Var]bool
+	methods   map[*types.Var][]*types.Func // that are selected on it
 }
 
 // mutators are the methods of sync.Map and the atomic types that write.
@@ -21,7 +22,7 @@ var mutators = []string{
 }
 
 func (s *source) findAccesses() accesses {
-	a := accesses{map[ast.Expr]bool{}, map[*types.Var]bool{}, map[*types.Var]bool{}}
+	a := accesses{map[ast.Expr]bool{}, map[*types.Var]bool{}, map[*types.Var]bool{}, map[*types.Var][]*types.Func{}}
 	write := func(targets ...ast.Expr) {
 		for _, target := range targets {
 			if use, v := s.root(target); v != nil {
@@ -57,10 +58,56 @@ func (s *source) findAccesses() accesses {
 				if s.takesAddress(n) {
 					address(n.X)
 				}
+				if method, is := s.object(n).(*types.Func); is && s.packageVariable(n.X) != nil {
+					a.methods[s.packageVariable(n.X)] = append(a.methods[s.packageVariable(n.X)], method)
+				}
 			}
 		}
 	}
 	return a
+}
+
+// mutates reports whether a method of this package writes to its receiver, itself or through
+// another method.
+func (s *source) mutates(method *types.Func) bool { return s.mutatesBelow(method.Origin(), 0) }
+
+func (s *source) mutatesBelow(method *types.Func, depth int) bool {
+	const maxDepth = 4 // ends recursion
+	if method.Pkg() != s.pkg || depth > maxDepth {
+		return false
+	}
+	receiver := method.Signature().Recv()
+	if _, copied := receiver.Type().Underlying().(*types.Struct); copied {
+		return false
+	}
+	onReceiver := func(e ast.Expr) bool {
+		for whole(e) != nil {
+			e = whole(e)
+		}
+		return e != nil && s.object(e) == receiver
+	}
+	part := func(e ast.Expr) bool { return whole(e) != nil && onReceiver(e) }
+	for _, declaration := range s.fileAt(method.Pos()).tree.Decls {
+		if d, is := declaration.(*ast.FuncDecl); !is || d.Name.Pos() != method.Pos() {
+			continue
+		}
+		for node := range ast.Preorder(declaration) {
+			found := false
+			switch n := node.(type) {
+			case *ast.AssignStmt:
+				found = slices.ContainsFunc(n.Lhs, part)
+			case *ast.IncDecStmt:
+				found = part(n.X)
+			case *ast.CallExpr:
+				callee, is := s.object(n.Fun).(*types.Func)
+				found = part(s.writtenBy(n)) || is && part(n.Fun) && s.mutatesBelow(callee.Origin(), depth+1)
+			}
+			if found {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // takesAddress reports whether a selector is a pointer method of a value.
@@ -105,22 +152,26 @@ func (s *source) root(e ast.Expr) (ast.Expr, *types.Var) {
 		if v := s.packageVariable(e); v != nil {
 			return e, v
 		}
-		switch part := e.(type) {
-		case *ast.ParenExpr:
-			e = part.X
-		case *ast.SelectorExpr:
-			e = part.X
-		case *ast.IndexExpr:
-			e = part.X
-		case *ast.SliceExpr:
-			e = part.X
-		case *ast.StarExpr:
-			e = part.X
-		default:
-			e = nil
-		}
+		e = whole(e)
 	}
 	return nil, nil
+}
+
+// whole returns the operand of which an expression selects a part, or nil.
+func whole(e ast.Expr) ast.Expr {
+	switch part := e.(type) {
+	case *ast.ParenExpr:
+		return part.X
+	case *ast.SelectorExpr:
+		return part.X
+	case *ast.IndexExpr:
+		return part.X
+	case *ast.SliceExpr:
+		return part.X
+	case *ast.StarExpr:
+		return part.X
+	}
+	return nil
 }
 
 // object returns what an identifier or a selector names, or nil.

@@ -17,11 +17,13 @@ type class int
 const (
 	// foreign variables are not rewritten: those of tests, tools and embedded files.
 	foreign class = iota
-	// constant variables never change, so all processes share them. Sentinel errors are among them,
-	// and errors.Is works in a test's checks.
+	// constant variables never change, so all processes share them.
 	constant
 	// pinned variables must stay shared: assembly or a linkname directive refers to them.
 	pinned
+	// sentinel errors start with the shared value, so that errors.Is works in a test's checks. Each
+	// process has its own variable, since another package or a pointer may assign to it.
+	sentinel
 	// lazy variables are initialized at a process's first use, which no program can tell.
 	lazy
 	// eager variables are initialized when a process starts.
@@ -92,13 +94,41 @@ func (c *classifier) initialized(v *types.Var, step *types.Initializer) class {
 	if len(step.Lhs) > 1 || !c.pure(step.Rhs, true) {
 		return eager
 	}
-	sentinel := types.Implements(v.Type(), errorType) && !c.info.Types[step.Rhs].IsNil()
+	isError := types.Implements(v.Type(), errorType) && !c.info.Types[step.Rhs].IsNil() && !c.changes(v, step.Rhs)
 	_, literal := step.Rhs.(*ast.CompositeLit)
 	table := !c.own && literal && step.Rhs.End()-step.Rhs.Pos() > largeTable && immutable(v.Type(), true)
-	if (c.classes[v] == constant || (sentinel || table) && !c.written[v]) && c.pure(step.Rhs, false) {
-		return constant
+	_, pointer := v.Type().Underlying().(*types.Pointer)
+	switch shared := c.classes[v] == constant || (isError || table) && !c.written[v]; {
+	case !shared || !c.pure(step.Rhs, false):
+		return lazy
+	case isError && (v.Exported() || c.addressed[v]) && (pointer || types.IsInterface(v.Type())):
+		return sentinel
 	}
-	return lazy
+	return constant
+}
+
+// changes reports whether the value of an error variable has state: the package calls a method on
+// it that assigns to the receiver, or it starts as an empty list of errors.
+func (c *classifier) changes(v *types.Var, initializer ast.Expr) bool {
+	if slices.ContainsFunc(c.methods[v], c.mutates) {
+		return true
+	}
+	pointer, is := v.Type().Underlying().(*types.Pointer)
+	if !is {
+		return false
+	}
+	if address, is := initializer.(*ast.UnaryExpr); is {
+		if literal, is := address.X.(*ast.CompositeLit); is && len(literal.Elts) > 0 {
+			return false
+		}
+	} else if call, is := initializer.(*ast.CallExpr); !is || c.object(call.Fun) != types.Universe.Lookup("new") {
+		return false
+	}
+	fields, is := pointer.Elem().Underlying().(*types.Struct)
+	return is && slices.ContainsFunc(slices.Collect(fields.Fields()), func(f *types.Var) bool {
+		list, is := f.Type().Underlying().(*types.Slice)
+		return is && types.Implements(list.Elem(), errorType)
+	})
 }
 
 // immutable reports whether no code can change what a value refers to. With containers, that
@@ -145,7 +175,10 @@ func (c *classifier) pure(e ast.Expr, perProcess bool) bool {
 		return true
 	}
 	if v := c.packageVariable(e); v != nil {
-		return c.classes[v] == constant || v.Pkg() != c.pkg && !c.isolated(v)
+		if v.Pkg() == c.pkg {
+			return c.classes[v] == constant || c.classes[v] == sentinel
+		}
+		return !c.isolated(v) && !isSetting(v) || v.Pkg().Scope().Lookup(sentinelMark(v)) != nil
 	}
 	switch e := e.(type) {
 	case *ast.FuncLit, *ast.Ident: // a function, a field name, or a parameter of a constructor
@@ -212,6 +245,16 @@ func (c *classifier) isConstructor(f *types.Func) bool {
 	}
 	return false
 }
+
+// isStream reports whether a variable is os.Stdin, os.Stdout or os.Stderr.
+func isStream(v *types.Var) bool { return pathOf(v) == "os" && strings.HasPrefix(v.Name(), "Std") }
+
+// isSetting selects the variables of the standard library that programs assign to. It matters when
+// an initializer reads them.
+func isSetting(v *types.Var) bool { return isStream(v) || pathOf(v) == "time" && v.Name() == "Local" }
+
+// sentinelMark names the constant that tells other packages of a sentinel.
+func sentinelMark(v *types.Var) string { return "SimSentinel_" + v.Name() }
 
 // isolated reports whether uses of a variable go through the runtime. For another package's, the
 // export data tells.

@@ -30,7 +30,21 @@ type wrapped struct{ error }
 
 func wrap(err error) error { return &wrapped{err} }
 
+type list struct{ all []error }
+
+func (l *list) Error() string { return "" }
+
+type tally struct{ n int }
+
+func (t *tally) Error() string { return "" }
+func (t *tally) count()        { t.add(1) }
+func (t *tally) add(n int)     { t.n += n }
+
 var (
+	problems             = &list{}
+	failures, errFixed   = &tally{1}, &tally{2}
+	errPrivate, errSaved = errors.New("a"), errors.New("b")
+	output               = os.Stdout
 	ErrPlain, ErrWrapped = errors.New("a"), wrap(ErrPlain)
 	lastErr              = errors.New("none")
 	limit, changed       = 1, 2
@@ -46,7 +60,7 @@ var (
 	table                = []int{TABLE}
 )
 
-func use() { lastErr = nil; changed++; mutex.Lock(); _ = sliced[:] }
+func use() { lastErr = nil; changed++; mutex.Lock(); _ = sliced[:]; failures.count(); _, _ = errFixed.Error(), &errSaved }
 `
 
 // A variable that is wrongly shared hides bugs. One that is wrongly lazy can miss a side effect.
@@ -71,7 +85,8 @@ func TestVariablesAreSharedOnlyIfNoProcessCanChangeThem(t *testing.T) {
 		classes := classify(loaded).classes
 		for name, want := range map[string]class{
 			"embedded": foreign, "linked": pinned, "table": table,
-			"ErrPlain": constant, "ErrWrapped": constant, "limit": constant, "word": constant,
+			"ErrPlain": sentinel, "ErrWrapped": sentinel, "errSaved": sentinel, "errPrivate": constant, "errFixed": constant,
+			"problems": lazy, "failures": lazy, "output": eager, "limit": constant, "word": constant,
 			"lastErr": lazy, "changed": lazy, "Exported": lazy, "mutex": lazy, "sliced": lazy, "cache": lazy,
 			"alias": lazy, "once": lazy, "home": eager, "copied": eager,
 		} {

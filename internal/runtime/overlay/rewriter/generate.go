@@ -66,6 +66,9 @@ func (r *rewriter) generate() string {
 		first := "nil"
 		if r.first[v] != "" {
 			first = r.first[v]
+		} else if r.classes[v] == sentinel {
+			first = fmt.Sprintf("func() { %s = %s }", ownCopy(v), v.Name())
+			fmt.Fprintf(&declarations, "const %s = true\n", sentinelMark(v))
 		} else if r.setByLinker(v) {
 			const restore = "func(_simInitial string) func() { return func() { %s = _simInitial } }(%s)"
 			first = fmt.Sprintf(restore, ownCopy(v), v.Name())

@@ -45,6 +45,13 @@ func run(tool string, arguments []string) error {
 		return err
 	}
 	c := parseCompilation(arguments)
+	if c.path == unixPackage {
+		hooked, err := hookUnix(c)
+		if err != nil {
+			return err
+		}
+		return execute(tool, hooked, os.Stdout)
+	}
 	if len(c.files) == 0 || policyFor(c).ignores(c.files) {
 		return execute(tool, arguments, os.Stdout)
 	}

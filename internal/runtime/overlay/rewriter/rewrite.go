@@ -97,7 +97,7 @@ func (r *rewriter) repeatInitializer(step *types.Initializer) {
 		return name
 	}
 	switch {
-	case r.classes[v] == constant && r.own:
+	case (r.classes[v] == constant || r.classes[v] == sentinel) && r.own:
 		r.constants = append(r.constants, add(v.Name()))
 	case r.classes[v] == lazy && !r.setByLinker(v):
 		r.first[v] = add(ownCopy(v))
@@ -157,7 +157,13 @@ func (r *rewriter) redirect(root ast.Node) (edits []edit) {
 			}
 			return r.info.Types[e].Value == nil // len(array) must stay a constant
 		}
-		if r.isolated(v) {
+		if isStream(v) && v.Pkg() != r.pkg {
+			accessor := "SimStream"
+			if selector != nil {
+				accessor = selector.X.(*ast.Ident).Name + "." + accessor
+			}
+			edits = append(edits, insert(e.Pos(), "(*"+accessor+"(&"), insert(e.End(), "))"))
+		} else if r.isolated(v) {
 			accessor, index := "_simVar", indexName(v)
 			if r.writes[e] {
 				accessor = "_simWrite"

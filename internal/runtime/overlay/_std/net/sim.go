@@ -3,6 +3,7 @@ package net
 import (
 	"context"
 	"runtime"
+	"syscall"
 )
 
 type simNetwork interface {
@@ -10,6 +11,8 @@ type simNetwork interface {
 	Listen(network, address string) (Listener, error)
 	// BindUDP opens a socket, which is connected unless remote is empty.
 	BindUDP(network, local, remote string) (Conn, error)
+	// Control calls the function of a Dialer or ListenConfig with the resolved address.
+	Control(network, address string, control func(network, address string, c syscall.RawConn) error) error
 	Lookup(host string) (IP, error)
 	// Interfaces lists the process's network interfaces, with one address for each.
 	Interfaces() ([]Interface, []Addr)

@@ -59,6 +59,15 @@ func simCause[T any](value T, err error) (T, error) {
 }
 
 func simDial(s simNetwork, ctx context.Context, d *Dialer, network, address string) (c Conn, err error) {
+	control := d.Control
+	if d.ControlContext != nil {
+		control = func(network, address string, c syscall.RawConn) error {
+			return d.ControlContext(ctx, network, address, c)
+		}
+	}
+	if err := s.Control(network, address, control); err != nil {
+		return nil, &OpError{Op: "dial", Net: network, Err: err}
+	}
 	if stringslite.HasPrefix(network, "udp") {
 		local, _ := d.LocalAddr.(*UDPAddr)
 		c, err = simUDP(s.BindUDP(network, simAddress(local), address))
@@ -73,7 +82,10 @@ func simDial(s simNetwork, ctx context.Context, d *Dialer, network, address stri
 	return c, nil
 }
 
-func simListen(s simNetwork, network, address string) (Listener, error) {
+func simListen(s simNetwork, config *ListenConfig, network, address string) (Listener, error) {
+	if err := s.Control(network, address, config.Control); err != nil {
+		return nil, &OpError{Op: "listen", Net: network, Err: err}
+	}
 	l, err := simListener(s.Listen(network, address))
 	if err != nil {
 		return nil, err

@@ -10,16 +10,6 @@ import (
 // simBoot initializes this package for an isolated process. The rewriter knows its name.
 func simBoot() { Args = runtime.SimCurrent().Args }
 
-// simCapture reports whether the simulation has taken a process's standard output or error.
-func (f *File) simCapture(data []byte) bool {
-	p := runtime.SimCurrent()
-	if p == nil || f != Stdout && f != Stderr {
-		return false
-	}
-	system, is := p.System.(interface{ Capture(text string) bool })
-	return is && system.Capture(string(data))
-}
-
 type simFiles interface {
 	Opened(f *File, write bool)
 	Wrapped(descriptor int, abandon func() (open bool))
@@ -44,6 +34,9 @@ func (f *File) simOpened(flag int) {
 func (f *File) simWrapped(descriptor int) {
 	if s := simSystem(); s != nil {
 		s.Wrapped(descriptor, f.pfd.SimAbandon)
+		if descriptor <= 2 {
+			runtime.SetFinalizer(f.file, nil) // it would close a standard stream of the test
+		}
 	}
 }
 

@@ -2,6 +2,13 @@
 
 package os
 
+import "syscall"
+
+func init() {
+	e := &syscall.SimEnv
+	e.Get, e.Set, e.Unset, e.Clear, e.Environ = simGetenv, simSetenv, simUnsetenv, simClearenv, simEnviron
+}
+
 // simWrapped is that of a File. The added reference keeps the descriptor from being closed.
 func (r *root) simWrapped() {
 	if s := simSystem(); s != nil {

@@ -120,6 +120,10 @@ func (w *simWorld) kill(p *SimProcess) {
 // simDestroy makes a killed goroutine resume as if its function had returned. It runs on the
 // scheduler's stack while the goroutine counts as running, so the collector leaves its stack alone.
 func simDestroy(gp *g) {
+	if gp.asyncSafePoint { // simInterrupt has found it in a loop without calls
+		xRegRestore(gp)
+		gp.asyncSafePoint = false
+	}
 	if gp.timer != nil {
 		gp.timer.stop()
 	}

@@ -45,6 +45,7 @@ type simState struct {
 	ran            int64 // when it last had the turn
 	spins          int   // calls of Gosched at that time
 	simLeakState
+	simBusyState
 }
 
 // SimHooks is how the harness finds the overlay.
@@ -54,7 +55,7 @@ func (*Frames) SimHooks() *SimHooks {
 		Begin: simBegin, End: simEnd, Enter: SimEnter, Current: SimCurrent, Kill: simKill,
 		Blocked: simBlocked, Outside: SimOutside, Unreachable: simUnreachable, OnTest: simOnTest,
 		Packages: func() []*SimPackage { return simPackages }, Isolate: simIsolate,
-		StackTop: simStackTop,
+		StackTop: simStackTop, Bubble: simBubble, Clock: simClock, Interrupt: simInterrupt,
 	}
 	return h
 }
@@ -258,6 +259,7 @@ func SimPreempt(pc uintptr) {
 	if gp.sim.process == nil || gp != gp.m.curg || gp.m.locks > 0 {
 		return
 	}
+	simCount()
 	simReach(pc)
 	w := simOf(gp)
 	if w != nil && w.queue != 0 && w.isPreemptible(pc) && w.turn.next()%2 == 0 {
@@ -295,6 +297,7 @@ func SimPreemptAtomic(pc uintptr) {
 		p.UsedAtomics = simOf(getg()).isPreemptible(pc)
 		fallthrough
 	default:
+		simCount()
 		simReach(pc)
 	}
 }

@@ -9,7 +9,7 @@ package runtime
 func SimIntercepts() bool {
 	gp := getg()
 	p := gp.sim.process
-	return p != nil && p.Syscall != nil && !gp.sim.inKernel && gp == gp.m.curg && gp.m.locks == 0
+	return p != nil && p.Syscall != nil && !gp.sim.inKernel && gp == gp.m.curg && gp.m.locks == 0 && gp.syscallsp == 0
 }
 
 // SimIntercept calls the hook. The stack must not move before the arguments that point into it have
@@ -23,6 +23,7 @@ func SimIntercept(trap, a1, a2, a3, a4, a5, a6 uintptr) (result, errno uintptr) 
 			call.Args[i], call.OnStack[i] = gp.stack.hi-a, true
 		}
 	}
+	simCount()
 	gp.sim.inKernel = true
 	result, errno = gp.sim.process.Syscall(call)
 	gp.sim.inKernel = false

@@ -13,3 +13,9 @@ func (c *common) simReport(message string, failed, fatal bool) bool {
 	const skip = 3 // callSite, simReport, and the exported method
 	return runtime.SimReport(runtime.SimTestCall{Site: c.callSite(skip), Message: message, Failed: failed, Fatal: fatal})
 }
+
+// simInProgram reports whether the caller belongs to a program, which must behave as it is shipped.
+func simInProgram() bool {
+	p := runtime.SimCurrent()
+	return p != nil && p.Program
+}

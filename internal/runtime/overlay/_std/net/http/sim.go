@@ -69,8 +69,8 @@ func (mux *ServeMux) simFor(request *Request) *ServeMux {
 	if own == mux {
 		return mux
 	}
-	_, ownPattern := own.Handler(request)
-	if _, shared := mux.Handler(request); len(shared) > len(ownPattern) {
+	_, ownPattern := own.simHandler(request)
+	if _, shared := mux.simHandler(request); len(shared) > len(ownPattern) {
 		return mux
 	}
 	return own
