@@ -44,6 +44,7 @@ type observations struct {
 	deadline     atomic.Pointer[time.Time] // of the search
 	limits       limits                    // of all runs
 	harmless     sync.Map                  // the keys of refusals in spite of which a run has passed
+	pace         pace
 }
 
 func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) {
@@ -105,7 +106,7 @@ func (s subject) inBubble(config sim.Config, issuing func(int, []uintptr)) (outc
 	return outcome, err
 }
 
-func (s subject) run(config sim.Config, issuing func(int, []uintptr), refusals *[]limit) (_ *explore.Outcome, err error) {
+func (s subject) run(config sim.Config, issuing func(int, []uintptr), refusals *[]limit) (outcome *explore.Outcome, err error) {
 	time.Sleep(time.Until(startTime))
 	w := &World{explicitLimit: s.options.Limit, lease: s.options.Lease, autoLimit: ordinaryLimit, faults: config.Plan.Faults}
 	w.isolate, w.unknownHosts = s.options.Isolate, &s.seen.unknownHosts
@@ -113,6 +114,7 @@ func (s subject) run(config sim.Config, issuing func(int, []uintptr), refusals *
 	w.storage = storageOf(kernel)
 	defer func() { err = cmp.Or(err, w.storage.Close()) }()
 	defer kernel.End()
+	defer s.supervise(w, kernel, config.Plan, config.Seed)(&outcome)
 	w.stores = stores{world: w, kernel: kernel, seed: config.Seed}
 	defer w.stores.each((*sim.Relay).Close)
 	config.Start, config.Limit, config.Through = startTime, cmp.Or(w.explicitLimit, defaultLimit), s.options.Through

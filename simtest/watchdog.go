@@ -49,9 +49,11 @@ func advice(where string) string {
 	case strings.HasPrefix(where, "[chan "), strings.HasPrefix(where, "[select]"):
 		return "a goroutine waits for a channel from outside the simulation, such as a variable of a package. " +
 			"Create the channel in the main function of the process."
-	case strings.HasPrefix(where, "[running]"):
+	case strings.HasPrefix(where, "[running]") && strings.Contains(where, "go.mongodb.org/"):
 		return "a goroutine spins without a pause, so virtual time cannot advance. MongoDB's driver does so when a " +
 			"client in use is disconnected with a deadline: use p.Mongo, or disconnect without a deadline."
+	case strings.HasPrefix(where, "[running]"):
+		return "a goroutine spins without a pause, so virtual time cannot advance."
 	}
 	return "a goroutine waits for real I/O, so virtual time cannot advance. Reach MongoDB with p.Mongo or p.URI, " +
 		"and other systems with World.Serve. " + notSimulated()

@@ -1,0 +1,175 @@
+package everyday
+
+import (
+	"context"
+	"crypto/sha256"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+const noSpinning = "no process spins for ever"
+
+// runAlone runs one plan on a world of one process, which can call the host "feed".
+func runAlone(t *testing.T, o simtest.Options, main func(ctx context.Context, w *simtest.World)) *simtest.Report {
+	t.Helper()
+	twins.NeedRuntime(t)
+	report, err := simtest.Explore(o, func(w *simtest.World) {
+		w.Serve("feed", http.NotFoundHandler())
+		w.Finally("nothing", func() error { return nil })
+		w.Go("a", func(ctx context.Context, _ *simtest.Process) error {
+			main(ctx, w)
+			return nil
+		})
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return report
+}
+
+func wantViolation(t *testing.T, report *simtest.Report, property string, parts ...string) {
+	t.Helper()
+	if len(report.Failures) != 1 || report.Failures[0].Violation.Property != property {
+		t.Fatalf("want a violation of %q, got %v", property, report.Failures)
+	}
+	for _, part := range parts {
+		if what := report.Failures[0].Violation.What; !strings.Contains(what, part) {
+			t.Errorf("%q is missing from: %s", part, what)
+		}
+	}
+}
+
+func TestTimePassesInALoopThatPolls(t *testing.T) {
+	const wait = 5 * time.Millisecond
+	for name, start := range map[string]func() (over func() bool){
+		"a mutex": func() func() bool {
+			var mutex sync.Mutex
+			ready := false
+			time.AfterFunc(wait, func() { mutex.Lock(); ready = true; mutex.Unlock() })
+			return func() bool { mutex.Lock(); defer mutex.Unlock(); return ready }
+		},
+		"an atomic": func() func() bool {
+			var ready atomic.Bool
+			time.AfterFunc(wait, func() { ready.Store(true) })
+			return func() bool { return ready.Load() }
+		},
+		"a context": func() func() bool {
+			ctx, cancel := context.WithCancel(context.Background())
+			time.AfterFunc(wait, cancel)
+			return func() bool { return ctx.Err() != nil }
+		},
+		"the clock": func() func() bool {
+			began := time.Now()
+			return func() bool { return time.Since(began) >= wait }
+		},
+	} {
+		var took time.Duration
+		report := runAlone(t, simtest.Options{Plan: "\n"}, func(context.Context, *simtest.World) {
+			began := time.Now()
+			for over := start(); !over(); {
+			}
+			took = time.Since(began)
+		})
+		if len(report.Failures) > 0 || took < wait || took > wait+time.Millisecond {
+			t.Errorf("%s: took %v: %v", name, took, report.Failures)
+		}
+	}
+}
+
+func TestMuchWorkTakesNoTime(t *testing.T) {
+	took := time.Hour
+	runAlone(t, simtest.Options{Plan: "\n"}, func(context.Context, *simtest.World) {
+		began, counter := time.Now(), atomic.Int64{}
+		for counter.Add(1) < 1_000_000 {
+		}
+		took = time.Since(began)
+	})
+	if took != 0 {
+		t.Errorf("it took %v", took)
+	}
+}
+
+func TestAPollThatNeverEndsIsAViolation(t *testing.T) {
+	report := runAlone(t, simtest.Options{Plan: "\n"}, func(context.Context, *simtest.World) {
+		for never := new(atomic.Bool); !never.Load(); {
+		}
+	})
+	wantViolation(t, report, noSpinning, "a spins: the goroutine of spin_test.go:", "without blocking\n    spin_test.go:")
+}
+
+func TestAPollThatEndsAtShutdownOnlyExplainsAViolation(t *testing.T) {
+	spin := func(ctx context.Context, _ *simtest.World) {
+		for ctx.Err() == nil {
+		}
+	}
+	o := simtest.Options{Plan: "\n", Limit: 2 * time.Minute}
+	if report := runAlone(t, o, spin); len(report.Failures) > 0 {
+		t.Errorf("a wasteful worker is accused: %v", report.Failures)
+	}
+	wantViolation(t, runAlone(t, o, func(ctx context.Context, w *simtest.World) {
+		w.Until(func() bool { return false })
+		spin(ctx, w)
+	}), "done", "a spins: ")
+}
+
+func TestALoopWithoutAnyOperationIsAViolation(t *testing.T) {
+	defer func(old time.Duration) { simos.LeastPatience = old }(simos.LeastPatience)
+	simos.LeastPatience = 300 * time.Millisecond
+	for name, loop := range map[string]func(){
+		"no call": func() {
+			for i := 0; i >= 0; i = (i + 1) % 7 {
+			}
+		},
+		"calls, under a lock": func() {
+			var mutex sync.Mutex
+			mutex.Lock()
+			for text := "x"; text != ""; {
+				text = strings.ToUpper(strings.ToLower(text))
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := simtest.Options{Plan: "fault lose-request point=http.feed", Budget: time.Millisecond}
+			report := runAlone(t, o, func(context.Context, *simtest.World) {
+				if _, err := http.Get("http://feed/"); err != nil {
+					loop()
+				}
+			})
+			wantViolation(t, report, noSpinning, "computes without end", "\n    spin_test.go:")
+		})
+	}
+}
+
+func TestAnAbsurdAllocationEndsOnlyItsProcess(t *testing.T) {
+	var record []byte
+	length := uint64(1) << 40
+	report := runAlone(t, simtest.Options{Plan: "\n"}, func(context.Context, *simtest.World) { record = make([]byte, length) })
+	if wantViolation(t, report, "no process panics", "cannot allocate 1024 GiB", "spin_test.go:"); record != nil {
+		t.Error("the allocation has succeeded")
+	}
+}
+
+func TestASlowRunIsAbandonedAndNamed(t *testing.T) {
+	defer func(old time.Duration) { simos.LeastOverrun = old }(simos.LeastOverrun)
+	simos.LeastOverrun = 0
+	o := simtest.Options{Budget: 300 * time.Millisecond, Limit: 1000 * time.Hour}
+	report := runAlone(t, o, func(context.Context, *simtest.World) {
+		if _, err := http.Get("http://feed/"); err != nil {
+			for block := make([]byte, 1<<20); ; time.Sleep(time.Second) {
+				block[0] = sha256.Sum256(block)[0]
+			}
+		}
+	})
+	notes := strings.Join(report.NotSimulated, "\n")
+	if len(report.Failures) > 0 || !strings.Contains(notes, "a run was abandoned") || !strings.Contains(notes, `plan "fault `) {
+		t.Errorf("failures %v, notes %q", report.Failures, notes)
+	}
+}

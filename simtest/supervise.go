@@ -1,0 +1,214 @@
+package simtest
+
+// Runs that take too much real time. One that is stuck in a loop is a violation. One that is only
+// slow is abandoned once the budget is spent, and the result names it.
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/properties"
+)
+
+const noSpinning = "no process spins for ever"
+
+const (
+	supervisionTick = 100 * time.Millisecond
+	// slowFactor is how much longer than the runs before it a run may always take.
+	slowFactor = 4
+	// announceAfter is when the progress log names a run that is still going.
+	announceAfter = 10 * time.Second
+)
+
+// patience is how long a process may compute at one instant of virtual time. The limit keeps it
+// below that of the watchdog, which ends the test binary.
+func (o Options) patience() time.Duration {
+	return min(max(o.Budget/2, simos.LeastPatience), 4*watchdogInterval)
+}
+
+// overrun is how long a run may take in any case, once the budget is spent.
+func (o Options) overrun() time.Duration { return max(o.Budget/2, simos.LeastOverrun) }
+
+// pace is what the runs of one search know of each other.
+type pace struct {
+	mutex     sync.Mutex
+	faultFree time.Duration // the longest run without faults
+	longest   time.Duration // of the runs of the search that have ended by themselves
+	stuck     string        // the goroutine that was last found in an endless loop
+}
+
+// supervisor watches one run from outside its simulation.
+type supervisor struct {
+	subject
+	plan    faults.Plan
+	seed    uint64
+	monitor simos.Monitor
+	end     func()
+	began   time.Time
+
+	clock     int64         // the virtual time at the last tick
+	computing time.Duration // for how long a process has been running at that time
+	processor time.Duration // the test binary's use when that began
+	announced bool
+
+	stuck, abandoned string // the verdict, if there is one
+}
+
+// supervise is called in a run's simulation. The function that it returns is called there when the
+// run is over, and corrects its outcome, which may be nil.
+func (s subject) supervise(w *World, kernel *simos.Kernel, plan faults.Plan, seed uint64) func(**explore.Outcome) {
+	if kernel == nil {
+		return func(**explore.Outcome) {}
+	}
+	kernel.Spins = func(what string) { w.fail(noSpinning, what) }
+	v := &supervisor{subject: s, plan: plan, seed: seed, monitor: kernel.Monitor()}
+	v.end = func() {
+		if w.World != nil {
+			w.End("interrupted")
+		}
+	}
+	var stop func()
+	simos.Outside(func() { stop = v.start() })
+	return func(result **explore.Outcome) {
+		simos.Outside(stop)
+		switch outcome := *result; {
+		case outcome == nil:
+		case v.stuck != "": // the checks have seen half a run
+			outcome.Violations = []properties.Violation{{Property: noSpinning, Step: w.Journal().Steps(), Time: w.Now(), What: v.stuck}}
+		case v.abandoned != "":
+			outcome.Violations = nil
+			s.seen.limits.add([]limit{{"abandoned", v.abandoned}})
+		case kernel.Spinning() != "" && len(outcome.Violations) > 0 && outcome.Violations[0].Property != noSpinning:
+			outcome.Violations[0].What += "\n  " + kernel.Spinning()
+		}
+	}
+}
+
+func (v *supervisor) start() (stop func()) {
+	v.began = time.Now()
+	var mutex sync.Mutex // a tick must not outlast the run
+	var timer *time.Timer
+	mutex.Lock()
+	defer mutex.Unlock()
+	timer = time.AfterFunc(supervisionTick, func() {
+		mutex.Lock()
+		defer mutex.Unlock()
+		if timer != nil {
+			v.tick()
+			timer.Reset(supervisionTick)
+		}
+	})
+	return func() {
+		mutex.Lock()
+		defer mutex.Unlock()
+		timer.Stop()
+		timer = nil
+		v.withPace(v.recordDuration)
+	}
+}
+
+func (v *supervisor) withPace(use func(*pace)) {
+	p := &v.seen.pace
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	use(p)
+}
+
+func (v *supervisor) recordDuration(p *pace) {
+	if took := time.Since(v.began); v.stuck == "" && v.abandoned == "" && !v.rerun {
+		if p.longest = max(p.longest, took); isFaultFree(v.plan) {
+			p.faultFree = max(p.faultFree, took)
+		}
+	}
+}
+
+func (v *supervisor) tick() {
+	if v.stuck != "" || v.abandoned != "" {
+		v.halt() // the goroutine with the turn may have been out of reach
+		return
+	}
+	var sample simos.Sample
+	if clock := v.monitor.Clock(); clock != v.clock {
+		v.clock, v.computing, v.processor = clock, 0, simos.ProcessorTime()
+	} else if sample = v.monitor.Sample(); sample.Host != "" {
+		v.computing += supervisionTick
+	}
+	took := time.Since(v.began)
+	switch {
+	case sample.Host != "" && v.isStuck(sample):
+		v.withPace(func(p *pace) { p.stuck = sample.Goroutine() })
+		v.stuck = fmt.Sprintf("%s spins: %s computes without end, so virtual time cannot advance%s",
+			sample.Host, sample.Goroutine(), sample.Stack())
+		if sample.HugeAllocation != "" {
+			v.stuck += "\n  " + sample.HugeAllocation
+		}
+		v.halt()
+	case v.computing < time.Second && v.isOverdue(took): // otherwise it may yet turn out to be stuck
+		v.abandoned = fmt.Sprintf("a run was abandoned after %v, since the budget was spent, and has no verdict: %s",
+			took.Round(time.Second), v.describe(v.halt()))
+	case took > announceAfter && !v.announced:
+		v.announced = true
+		v.options.progress(fmt.Sprintf("a run has taken %v so far: %s", took.Round(time.Second), v.describe(v.monitor.Sample())))
+	}
+}
+
+// halt tries for a while, since a busy goroutine spends much of its time where it cannot be
+// stopped.
+func (v *supervisor) halt() (sample simos.Sample) {
+	for range 20 {
+		next, destroyed := v.monitor.Halt(v.end)
+		if sample.Host == "" {
+			sample = next
+		}
+		if destroyed || next.Host == "" {
+			break
+		}
+		time.Sleep(time.Millisecond)
+	}
+	return sample
+}
+
+// isStuck also asks for processor time, so that a loaded machine accuses nobody. A loop that was
+// found before gets less patience, or shrinking could try no plan.
+func (v *supervisor) isStuck(sample simos.Sample) bool {
+	patience := v.options.patience()
+	v.withPace(func(p *pace) {
+		if p.stuck == sample.Goroutine() {
+			patience /= 10
+		}
+	})
+	return v.computing >= patience && simos.ProcessorTime()-v.processor >= patience
+}
+
+// isOverdue never holds for a given plan or a run without faults: the test needs their verdict. A
+// run that shrinks a failure may take longer than any of the search, of which the failure is one.
+func (v *supervisor) isOverdue(took time.Duration) (overdue bool) {
+	deadline := v.seen.deadline.Load()
+	if deadline == nil || time.Now().Before(*deadline) || isFaultFree(v.plan) {
+		return false
+	}
+	v.withPace(func(p *pace) {
+		usual := p.faultFree
+		if v.rerun {
+			usual = p.longest
+		}
+		overdue = took > max(v.options.overrun(), slowFactor*usual)
+	})
+	return overdue
+}
+
+func (v *supervisor) describe(sample simos.Sample) string {
+	text := fmt.Sprintf("seed %d, plan %q", v.seed, strings.TrimSpace(v.plan.String()))
+	if sample.Host != "" {
+		text += fmt.Sprintf("; %s was computing at %s", sample.Host, sample.Line())
+	}
+	if sample.HugeAllocation != "" {
+		text += "; " + sample.HugeAllocation
+	}
+	return text
+}
