@@ -103,6 +103,13 @@ type cause struct {
 	accepted *Accepted
 }
 
+// explains reports whether the failure has the cause's violation, and all its faults.
+func (c cause) explains(failure explore.Failure) bool {
+	fired := firedIn(failure.Outcome)
+	missing := func(f Finding) bool { return !slices.ContainsFunc(fired, f.causedBy) }
+	return c.violates(failure.Violation) && !slices.ContainsFunc(c.faults, missing)
+}
+
 // triage sorts the failures of a search. Runs are concurrent.
 type triage struct {
 	subject  subject
@@ -129,10 +136,9 @@ func newTriage(s subject) *triage {
 func (t *triage) explaining(failure explore.Failure) (_ cause, without faults.Plan, known bool) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
-	without, fired := failure.Outcome.Plan, firedIn(failure.Outcome)
+	without = failure.Outcome.Plan
 	for _, c := range t.causes {
-		missing := func(f Finding) bool { return !slices.ContainsFunc(fired, f.causedBy) }
-		if c.violates(failure.Violation) && !slices.ContainsFunc(c.faults, missing) {
+		if c.explains(failure) {
 			if len(c.faults) > 0 {
 				without.Faults = slices.DeleteFunc(slices.Clone(without.Faults), c.faults[0].causedBy)
 			}
@@ -186,25 +192,46 @@ func (t *triage) onlyUnknown(failures []explore.Failure) []explore.Failure {
 	})
 }
 
+func causeOfShrunk(failure *explore.Failure) cause {
+	v := failure.Violation
+	c := cause{violates: func(other properties.Violation) bool {
+		return other.Property == v.Property && symptom(other.What) == symptom(v.What)
+	}}
+	for _, fault := range firedIn(failure.Outcome) {
+		c.faults = append(c.faults, causeOf(v, fault))
+	}
+	return c
+}
+
 // distinct shrinks each failure to learn its cause, and returns those whose cause is new.
 func (t *triage) distinct(failures []explore.Failure) (fresh []explore.Failure) {
 	for _, failure := range failures {
 		if len(failure.Outcome.Plan.Faults) > 1 {
+			whole := failure.Subject.(subject)
+			hurried := whole
+			hurried.searching = true
+			failure.Subject = hurried
 			failure = *failure.Shrink()
-			failure.Outcome.Journal = nil
+			failure.Subject, failure.Outcome.Journal = whole, nil
 		}
-		v := failure.Violation
-		c := cause{violates: func(other properties.Violation) bool {
-			return other.Property == v.Property && symptom(other.What) == symptom(v.What)
-		}}
-		for _, fault := range firedIn(failure.Outcome) {
-			c.faults = append(c.faults, causeOf(v, fault))
-		}
-		if t.learn(c, v) {
+		if t.learn(causeOfShrunk(&failure), failure.Violation) {
 			fresh = append(fresh, failure)
 		}
 	}
 	return fresh
+}
+
+// withoutRepeats drops each failure that needs all the faults of a smaller one. The search cannot
+// tell, if its budget ends while it shrinks.
+func withoutRepeats(shrunk []*explore.Failure) (kept []*explore.Failure) {
+	slices.SortStableFunc(shrunk, func(a, b *explore.Failure) int { return len(a.Outcome.Plan.Faults) - len(b.Outcome.Plan.Faults) })
+	for _, failure := range shrunk {
+		explains := func(other *explore.Failure) bool { return causeOfShrunk(other).explains(*failure) }
+		if !slices.ContainsFunc(kept, explains) {
+			kept = append(kept, failure)
+		}
+	}
+	return kept
 }
 
 // learn adds a cause, unless a concurrent run has just done so.

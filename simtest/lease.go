@@ -159,7 +159,7 @@ func (w *World) extendLimit() time.Duration {
 		if w.until == nil {
 			quiet /= 2 // such a run may always last until its limit
 		}
-		limit = max(limit, w.calmSince()+quiet)
+		limit = max(limit, w.calmSince().Round(time.Second)+quiet)
 	}
 	if limit > w.Now() {
 		w.autoLimit = limit

@@ -234,7 +234,7 @@ func (r *Report) summary(o Options) string {
 	case len(r.Failures) == 0:
 		return fmt.Sprintf("no failure in %d runs: %s tried", r.Runs, cmp.Or(tried, "no plan"))
 	case o.KeepGoing && tried != "":
-		return fmt.Sprintf("%d distinct findings in %d runs: %s tried", len(r.Failures), r.Runs, tried)
+		return fmt.Sprintf("went on after each failure, for %d runs: %s tried", r.Runs, tried)
 	case tried == "":
 		return fmt.Sprintf("stopped at the first failure, after %d runs", r.Runs)
 	}

@@ -108,7 +108,10 @@ func (h *searcher) everyCrash() {
 	o := h.subject.options
 	if o.defaultBudget {
 		h.Deadline = time.Time{}
-		defer func() { h.Deadline = time.Now().Add(o.Budget) }()
+		defer func() {
+			h.Deadline = time.Now().Add(o.Budget)
+			h.subject.seen.deadline.Store(new(h.Deadline))
+		}()
 	}
 	h.report.Windows = len(search.Windows(h.Baseline))
 	if missed := h.EveryCrash(); missed > 0 {

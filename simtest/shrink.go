@@ -38,7 +38,7 @@ func shrinkEach(o Options, failures []explore.Failure) []*explore.Failure {
 		o.progress(fmt.Sprintf("shrinking stopped after %v, so the plan may not be minimal; "+
 			"Options.Budget gives more time", limit.Round(time.Second)))
 	}
-	return smallest
+	return withoutRepeats(smallest)
 }
 
 // shrinkBudget has a minimum, so that even a very short search shrinks its failure.
@@ -47,7 +47,9 @@ func (o Options) shrinkBudget() time.Duration { return max(o.Budget/2, 5*time.Se
 // ShrinkRules implements search.Ruled.
 func (s subject) ShrinkRules() search.Rules {
 	rules := search.Rules{Budget: s.options.shrinkBudget(), Symptom: symptom}
-	if deadline := s.seen.deadline.Load(); deadline != nil && !s.options.KeepGoing { // which needs the rest itself
+	if deadline := s.seen.deadline.Load(); s.searching {
+		rules.Budget = max(time.Nanosecond, min(rules.Budget, time.Until(*deadline)))
+	} else if deadline != nil {
 		rules.Budget += max(0, time.Until(*deadline))
 	}
 	return rules

@@ -29,7 +29,9 @@ type subject struct {
 	build   func(w *World)
 	seen    *observations
 	reports *reportTracker
-	rerun   bool // to shrink or explain a failure: what it prints has been seen
+	// searching says that a failure is shrunk within the search, and so within its budget.
+	searching bool
+	rerun     bool // to shrink or explain a failure: what it prints has been seen
 }
 
 // observations are facts about the last world that its journal does not show.
