@@ -90,6 +90,18 @@ const (
 	IOError         Kind = "io-error"         // fails one operation on a file
 	DuplicatePacket Kind = "duplicate-packet" // delivers one UDP datagram twice
 
+	CutLink      Kind = "cut-link"      // cuts the process off from some of its peers
+	CutOutbound  Kind = "cut-outbound"  // cuts only what it sends to them
+	CutInbound   Kind = "cut-inbound"   // cuts only what they send to it
+	SplitNetwork Kind = "split-network" // splits processes into groups that cannot reach one another
+	SilentCrash  Kind = "silent-crash"  // kills the process, and its peers hear nothing
+
+	RateLimit     Kind = "rate-limit"     // makes an outside API answer 429 with Retry-After
+	ServerError   Kind = "server-error"   // makes it answer 500 after the request has taken effect
+	TruncateBody  Kind = "truncate-body"  // cuts the body of its response short
+	TruncateReply Kind = "truncate-reply" // ends the connection in the middle of a store's reply
+	GRPCError     Kind = "grpc-error"     // makes an outside gRPC API answer with a status code
+
 	// LoseRequest is another name for LoseCall, which matches its spelling in plans.
 	LoseRequest = LoseCall
 )
@@ -124,6 +136,8 @@ type Entry struct {
 	Signed bool
 	// Most is the largest Span, in either direction if it is Signed. Zero means any.
 	Most time.Duration
+	// Peers says that the fault needs Fault.Peers.
+	Peers bool `json:",omitempty"`
 	// Stream says that occurrences count the notifications of a process, not its calls at a point.
 	Stream bool
 	// Breaks names the guarantee that the fault breaks by itself, if any. Only scenarios that
@@ -250,6 +264,26 @@ var UserCode = []Entry{
 		Positions: []Position{Before}, Span: "for", Shrinks: "remove; shorter span"},
 	{Kind: Latency, What: "from now on, each request and reply of the process takes a random time",
 		Positions: []Position{Before}, Span: "up to", Most: time.Minute, Shrinks: "remove; shorter span"},
+	{Kind: CutLink, What: "cut the links between the process and these peers", Peers: true,
+		Positions: []Position{Before, Unanswered}, Span: "for", Shrinks: "remove; shorter span"},
+	{Kind: CutOutbound, What: "nothing gets from the process to these peers", Peers: true,
+		Positions: []Position{Before, Unanswered}, Span: "for", Shrinks: "remove; shorter span"},
+	{Kind: CutInbound, What: "nothing gets from these peers to the process", Peers: true,
+		Positions: []Position{Before, Unanswered}, Span: "for", Shrinks: "remove; shorter span"},
+	{Kind: SplitNetwork, What: "cut the links between these groups", Peers: true,
+		Positions: []Position{Before, Unanswered}, Span: "for", Shrinks: "remove; shorter span"},
+	{Kind: SilentCrash, What: "the host vanishes, and resets no connection",
+		Positions: Positions, Span: "restarts in", Zero: "never restarts", Shrinks: "remove"},
+	{Kind: RateLimit, What: "the API answers 429 with Retry-After",
+		Positions: []Position{Before}, Span: "for", Shrinks: "remove; shorter span"},
+	{Kind: ServerError, What: "the request takes effect, and the API answers 500",
+		Positions: []Position{Unanswered}, Shrinks: "remove"},
+	{Kind: TruncateBody, What: "the request takes effect, and the body of the response is cut short",
+		Positions: []Position{Unanswered}, Shrinks: "remove"},
+	{Kind: TruncateReply, What: "the command takes effect, and the connection ends in the middle of the reply",
+		Positions: []Position{Unanswered}, Shrinks: "remove"},
+	{Kind: GRPCError, What: "the API answers with the status code in count, before or after the call takes effect",
+		Positions: []Position{Before, Unanswered}, Shrinks: "remove"},
 }
 
 // Lookup returns the entry of a kind.
@@ -284,6 +318,9 @@ type Fault struct {
 	// Count is how many consecutive notifications are affected, or how many writes are lost. All
 	// means every one from Occurrence on.
 	Count int
+	// Peers names the other ends of the links that the fault cuts, with commas between them. For
+	// SplitNetwork it names the groups, as in "a,b/c,d".
+	Peers string `json:",omitempty"`
 }
 
 // SlowSpans is how many times its span a SlowDatabase fault lasts.
@@ -317,6 +354,12 @@ func (f Fault) Validate() error {
 	case f.Span == 0 && entry.Span != "" && entry.Zero == "":
 		return fmt.Errorf("%w: %s: span 0; allowed: a duration that is not zero", ErrInvalid, f.Kind)
 	}
+	if err := f.validatePeers(entry); err != nil {
+		return err
+	}
+	if f.Kind == GRPCError && (f.Count < 0 || f.Count > maxGRPCCode) {
+		return fmt.Errorf("%w: %s: count %d must be a status code from 1 to %d, or 0 for Unavailable", ErrInvalid, f.Kind, f.Count, maxGRPCCode)
+	}
 	if entry.Stream {
 		if f.Count != All && f.Count < 1 {
 			return fmt.Errorf("%w: %s: count %d; allowed: all (-1), or 1 and more", ErrInvalid, f.Kind, f.Count)
@@ -343,6 +386,23 @@ func (f Fault) Validate() error {
 		return fmt.Errorf("%w: %s: position %q; allowed: %v", ErrInvalid, f.Kind, f.Position, entry.Positions)
 	}
 	return nil
+}
+
+const maxGRPCCode = 16
+
+func (f Fault) validatePeers(entry Entry) error {
+	groups, problem := faultspec.Groups(f.Peers), ""
+	switch incomplete := slices.ContainsFunc(groups, func(group []string) bool { return len(group) == 0 }); {
+	case !entry.Peers && f.Peers != "":
+		problem = "must be empty for this kind"
+	case f.Kind == SplitNetwork && (incomplete || len(groups) < 2):
+		problem = "must name two or more groups, such as a,b/c,d"
+	case entry.Peers && f.Kind != SplitNetwork && (incomplete || len(groups) > 1):
+		problem = "must name processes, stores or hosts, such as b,c or postgres"
+	default:
+		return nil
+	}
+	return fmt.Errorf("%w: %s: peers %q %s", ErrInvalid, f.Kind, f.Peers, problem)
 }
 
 func kinds() string {

@@ -54,7 +54,7 @@ func (p *Plan) parseLine(line string) error {
 // ParseFault reads the words of a fault: its kind, and unquoted fields like process=worker-1.
 // The defaults are any process, the first occurrence, and the kind's first position.
 func ParseFault(words []string) (Fault, error) {
-	spec, err := faultspec.Parse(words, "process", "point", "position", "occurrence", "span", "count")
+	spec, err := faultspec.Parse(words, "process", "point", "position", "occurrence", "span", "count", "peers")
 	if err != nil {
 		return Fault{}, fmt.Errorf("%w: fault %w", ErrInvalid, err)
 	}
@@ -63,7 +63,7 @@ func ParseFault(words []string) (Fault, error) {
 	}
 	fault := Fault{
 		Kind: Kind(spec.Kind).Canonical(), Process: spec.Process, Point: spec.Point,
-		Position: Position(spec.Position), Occurrence: spec.Occurrence, Span: spec.Span, Count: spec.Count,
+		Position: Position(spec.Position), Occurrence: spec.Occurrence, Span: spec.Span, Count: spec.Count, Peers: spec.Peers,
 	}
 	entry, _ := Lookup(fault.Kind)
 	if !spec.Has("process") {

@@ -111,6 +111,9 @@ func (f Fault) String() string {
 	} else if f.Count > 0 {
 		field("count", strconv.Itoa(f.Count))
 	}
+	if f.Peers != "" {
+		field("peers", f.Peers)
+	}
 	if f.Span != 0 {
 		field("span", f.Span.String())
 	}

@@ -39,7 +39,7 @@ func (w *World) packetSent(t *task) {
 			continue
 		}
 		point := faultspec.PointReceive + t.process.name
-		if delay := max(t.delay, t.process.partitionedUntil-w.now, p.partitionedUntil-w.now); delay > 0 {
+		if delay := max(t.delay, t.process.partitionedUntil-w.now, p.partitionedUntil-w.now, w.cutFor(t.process.name, p.name)); delay > 0 {
 			// At the very instant of the arrival, the reader's own timer would fire first.
 			w.after(delay-1, func() { w.after(1, w.visit(p, point)) })
 		} else {

@@ -37,11 +37,11 @@ func (c *connection) Exchange(m port.Message) error {
 func (c *connection) Poll(point string, apply func()) error {
 	w, t := c.begin()
 	due, poll := w.countHit(t, point), call{w, t, database, port.Message{Point: point}}
-	if w.inject(t, due, faults.Before) || poll.unreachable() {
+	if w.inject(t, due, faults.Before) || poll.unreachable() || poll.isCut(false) {
 		return fmt.Errorf("%s: %w", lostRequest, store.ErrUnknownOutcome)
 	}
 	apply()
-	if w.inject(t, due, faults.Unanswered) || poll.unreachable() {
+	if w.inject(t, due, faults.Unanswered) || poll.unreachable() || poll.isCut(true) {
 		return fmt.Errorf("%s: %w", lostReply, store.ErrUnknownOutcome)
 	}
 	w.inject(t, due, faults.After)

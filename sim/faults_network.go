@@ -56,6 +56,13 @@ func init() {
 		{Position: before, At: processStart, Spans: in.Lasting(500 * time.Millisecond)},
 	}}, func(t *task, f faults.Fault) { t.process.setLatency(f.Span) })
 
+	// relayConn applies it.
+	relayed := func(s site, _ *setting) bool { return faultspec.Relayed(s.Point) }
+	in.Define(definition{
+		Kind: faults.TruncateReply, Needs: in.Requirement{What: "a command of Redis or PostgreSQL", Holds: relayed},
+		Tries: []try{{Position: unanswered, At: in.Early}},
+	})
+
 	// link.Send applies these to a packet.
 	in.Define(definition{Kind: faults.SplitPacket, Needs: in.AtPoint(simos.PointSend), Tries: []try{{Position: before, At: in.Call}}})
 	in.Define(definition{Kind: faults.HalfOpen, Needs: in.AtPoint(simos.PointSend), FixedSpan: true, Tries: []try{

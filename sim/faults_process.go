@@ -44,6 +44,20 @@ func init() {
 		panic(host.Killed{})
 	})
 
+	// Stores notice at once: when a real one does is a setting of its server.
+	connected := func(s site, x *setting) bool { return x.Uses(s.Process, faultspec.Network) }
+	expendable := func(s site, x *setting) bool { return x.MayLose(s.Process) }
+	either := func(s site, x *setting) bool { return connected(s, x) || expendable(s, x) }
+	define(definition{Kind: faults.SilentCrash, Outage: either, Tries: []try{
+		{Position: unanswered, At: in.And(in.Call, expendable)},
+		{Position: before, At: in.And(waiting, expendable)},
+		{Position: before, At: in.And(in.Passive, connected), Spans: restarting},
+	}}, func(t *task, f faults.Fault) {
+		t.process.instance.os.Vanish(f.Span)
+		t.process.kill("crash", f.Span)
+		panic(host.Killed{})
+	})
+
 	define(definition{Kind: faults.Freeze, Outage: in.Anywhere, Tries: []try{
 		{Position: before, At: in.Call, Spans: in.Leases},
 		{Position: unanswered, At: in.Call, Spans: in.Leases},

@@ -3,6 +3,7 @@ package sim
 // The world's side of package simos: packets, exits and SIGTERM for user code.
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/operation"
 	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 	"github.com/fencepost-sim/fencepost/sim/internal/port"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -28,6 +30,8 @@ func (l *link) Contact() *Contact { return &Contact{l.connection} }
 func (l *link) PartitionedFor() time.Duration {
 	return l.process.partitionedUntil - l.process.world.bubble.Now()
 }
+
+func (l *link) CutFor(host string) time.Duration { return l.process.world.cutFor(l.process.name, host) }
 
 // maxOutput bounds the writes that a run keeps of its programs' output.
 const maxOutput = 10_000
@@ -49,12 +53,20 @@ func (l *link) Note(text string) {
 
 // Send differs from a call in that nothing waits for the packet: a stall or a partition delays it,
 // and it arrives even if the sender has given up or died.
-func (l *link) Send(point, what string, deliver func(simos.Transit)) (err error) {
-	order, _, _ := strings.Cut(what, faultspec.Decoded)
+func (l *link) Send(packet simos.Packet, deliver func(simos.Transit)) (err error) {
+	point, what := packet.Point, packet.Text
+	if packet.Meaning != "" {
+		what += faultspec.Decoded + packet.Meaning
+	}
+	var op *operation.Op
+	if packet.CallsGRPC {
+		op = new(operation.At(point))
+		op.Does = operation.CallsGRPC
+	}
 	// the context is never done
-	_ = l.Ask(context.Background(), "", point, func() string { return order }, func() {
+	_ = l.Ask(context.Background(), "", point, func() string { return packet.Text }, func() {
 		w, t := l.begin()
-		c := call{w, t, externalPeer, port.Message{Point: point, Kind: what}}
+		c := call{w, t, externalPeer, port.Message{Point: point, Kind: what, Op: op}}
 		c.issue()
 		t.sending = true
 		due := w.countHit(t, point)
@@ -64,7 +76,13 @@ func (l *link) Send(point, what string, deliver func(simos.Transit)) (err error)
 		} else if !lost {
 			_, split := l.Injected(faults.SplitPacket)
 			_, duplicate := l.Injected(faults.DuplicatePacket)
-			deliver(simos.Transit{Delay: t.delay, Split: split, Duplicate: duplicate})
+			transit := simos.Transit{Delay: t.delay, Split: split, Duplicate: duplicate}
+			for _, planned := range due {
+				if f := planned.Fault; f.Kind == faults.GRPCError {
+					transit.GRPCStatus, transit.Refused = cmp.Or(f.Count, grpcUnavailable), f.Position == before
+				}
+			}
+			deliver(transit)
 			c.applied(0, nil)
 			lost = w.inject(t, due, faults.Unanswered)
 		}

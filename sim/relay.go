@@ -13,20 +13,23 @@ import (
 // Relay carries requests to a store, one at a time and through the faults. It is for package
 // simtest, and needs Config.Kernel.
 type Relay struct {
-	world    *World
-	store    backend.Store
-	failover faults.Kind
-	fail     func(error)
-	conns    []*relayConn
-	timeout  *timer // at the store's next timeout
-	due      time.Time
-	busy     bool                // the store is running
-	services *bubble.Incarnation // wakes the scheduler
+	world         *World
+	store         backend.Store
+	kind, address string // known once a process has sent a request
+	failover      faults.Kind
+	fail          func(error)
+	conns         []*relayConn
+	timeout       *timer // at the store's next timeout
+	due           time.Time
+	busy          bool                // the store is running
+	services      *bubble.Incarnation // wakes the scheduler
 }
 
 // Relay connects a store. fail receives protocol errors.
 func (w *World) Relay(store backend.Store, failover faults.Kind, fail func(error)) *Relay {
-	return &Relay{world: w, store: store, failover: failover, fail: fail, services: w.bubble.NewIncarnation(0)}
+	r := &Relay{world: w, store: store, failover: failover, fail: fail, services: w.bubble.NewIncarnation(0)}
+	w.relays = append(w.relays, r)
+	return r
 }
 
 // Dial opens a connection for a process. Connections of the test's own services get no faults.
@@ -35,7 +38,10 @@ func (r *Relay) Dial(from *simos.Process, to *simos.Endpoint) *simos.Socket {
 	c := &relayConn{relay: r, number: r.world.relayConns}
 	c.owner, _ = from.Link.(*link)
 	c.socket, c.session = from.Socket(to, c.write, c.close), r.store.Open(c)
-	r.conns = append(r.conns, c)
+	r.conns, r.address = append(r.conns, c), to.Address()
+	if c.owner != nil {
+		c.socket.CutFor = func() time.Duration { return c.cutFor(true) }
+	}
 	return c.socket
 }
 

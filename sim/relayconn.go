@@ -124,13 +124,17 @@ func (c *relayConn) exchange() {
 	r, due := c.queue[0], dueFaults(nil)
 	r.call = call{w, t, externalPeer, port.Message{Point: r.Point, Kind: r.Text, Op: r.Op}}
 	if t.callerStack, t.sending = r.callerStack, true; r.Point != "" {
+		c.relay.name(r.Request)
 		r.call.issue()
 		c.annotate(t, "")
 		due = w.countHit(t, r.Point)
 	}
 	if lost := c.roundTrip(r, due); lost != "" {
+		if lost == truncatedReply {
+			c.socket.Deliver(c.held[:len(c.held)/2])
+		}
 		r.errText, c.held = lost, nil
-		c.socket.End(true)
+		c.socket.End(lost != truncatedReply)
 		c.endSession()
 	} else if c.closed {
 		r.errText = clientGone
@@ -144,7 +148,10 @@ func (c *relayConn) exchange() {
 	}
 }
 
-const clientGone = "the client has closed the connection"
+const (
+	clientGone     = "the client has closed the connection"
+	truncatedReply = "the reply was cut short"
+)
 
 // roundTrip returns why there is no reply, or "".
 func (c *relayConn) roundTrip(r *relayed, due dueFaults) (lost string) {
@@ -153,7 +160,7 @@ func (c *relayConn) roundTrip(r *relayed, due dueFaults) (lost string) {
 		return lostRequest
 	}
 	r.stage = inTransit
-	if delay := c.delay(t); delay > 0 {
+	if delay := c.delay(t, false); delay > 0 {
 		w.holdRun(delay, c.arrive)
 	} else {
 		c.arrive()
@@ -169,17 +176,39 @@ func (c *relayConn) roundTrip(r *relayed, due dueFaults) (lost string) {
 	case c.inject(due, faults.Unanswered):
 		return lostReply
 	}
-	for until := w.now + c.delay(t); w.now < until; {
+	if _, truncated := t.injected(faults.TruncateReply); truncated {
+		return truncatedReply
+	}
+	for until := w.now + c.delay(t, true); w.now < until; {
 		t.sleep(context.Background(), until-w.now, nil)
 	}
 	return ""
 }
 
 // delay is how long stalls and partitions hold the next packet back.
-func (c *relayConn) delay(t *task) time.Duration {
-	delay := max(t.delay, c.owner.PartitionedFor())
+func (c *relayConn) delay(t *task, reply bool) time.Duration {
+	delay := max(t.delay, c.owner.PartitionedFor(), c.cutFor(reply))
 	t.delay = 0
 	return delay
+}
+
+// cutFor is how much longer a cut link holds back requests, or else replies. A plan names the store
+// by its kind or by its address.
+func (c *relayConn) cutFor(reply bool) time.Duration {
+	w, process := c.relay.world, c.owner.process.name
+	if reply {
+		return max(w.cutFor(c.relay.kind, process), w.cutFor(c.relay.address, process))
+	}
+	return max(w.cutFor(process, c.relay.kind), w.cutFor(process, c.relay.address))
+}
+
+// name notes the kind of the store. Of several of a kind, each is a peer of its own.
+func (r *Relay) name(request backend.Request) {
+	r.kind = string(faultspec.BackendOf(request.Point))
+	sibling := func(other *Relay) bool { return other != r && other.failover == r.failover }
+	if request.Op != nil && slices.ContainsFunc(r.world.relays, sibling) {
+		request.Op.Peer = r.address
+	}
 }
 
 // inject is World.inject plus the store's own failover.
@@ -303,7 +332,7 @@ func (c *relayConn) close() {
 
 // hangUp tells the server that the connection is closed, after the requests already sent.
 func (c *relayConn) hangUp() {
-	switch delay := c.owner.PartitionedFor(); {
+	switch delay := max(c.owner.PartitionedFor(), c.cutFor(false)); {
 	case !c.closed || c.ended || c.at(inTransit):
 	case c.at(atClient) && !c.owner.inst.dead:
 	case delay > 0:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/operation"
 	"github.com/fencepost-sim/fencepost/internal/runtime/bubble"
 	"github.com/fencepost-sim/fencepost/internal/runtime/panicked"
 	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
@@ -24,7 +25,8 @@ type userCode struct {
 	changes        int // counts writes and wakeups, to trigger Config.Always
 	checkedChanges int
 	busySystems    map[string]bool // external systems that are serving a call
-	relayConns     int             // opened so far
+	relays         []*Relay
+	relayConns     int // opened so far
 }
 
 // wake is a pending wakeup of a user goroutine.
@@ -331,7 +333,8 @@ func (w *World) setCurrent(t *task) {
 // IsCutOff reports whether the database is unreachable.
 func (c *connection) IsCutOff() bool {
 	c.IsTurn() // synchronizes with the scheduler
-	return c.process.partitions > 0 || c.process.world.leaderless
+	p, w := c.process, c.process.world
+	return p.partitions > 0 || w.leaderless || w.cutFor(p.name, operation.MongoDB) > 0 || w.cutFor(operation.MongoDB, p.name) > 0
 }
 
 // InBubble reports whether processes may run ordinary Go code; see Config.
@@ -392,7 +395,8 @@ func (c *Contact) Here() {
 // Call calls an external system, such as a bank, under the same faults as a database command. The
 // function at is the remote side and returns the reply's status. It may block, runs one call at a
 // time, and continues if the process dies. The error wraps ErrNoAnswer if the request or the reply
-// was lost, and ErrRefused if the request was rejected. If ctx is done, it is the cause.
+// was lost, and ErrRefused if the request was rejected. Other faults of an HTTP API have errors of
+// their own. If ctx is done, it is the cause.
 func (c *Contact) Call(ctx context.Context, point, what string, at func() (status int64)) error {
 	var answer struct{ err error }
 	ctxErr := c.Ask(ctx, "", point, func() string { return what }, func() {

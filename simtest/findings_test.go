@@ -32,7 +32,7 @@ func twoBugs(w *World) {
 	})
 }
 
-var noPartitions = []faults.Kind{faults.Partition}
+var noPartitions = []faults.Kind{faults.Partition, faults.CutLink, faults.CutOutbound}
 
 func causes(report *Report) (points []string) {
 	for _, failure := range report.Failures {

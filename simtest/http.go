@@ -7,12 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"strings"
+	"testing/iotest"
 
+	store "github.com/fencepost-sim/fencepost/internal/backend"
 	"github.com/fencepost-sim/fencepost/internal/runtime/panicked"
 	"github.com/fencepost-sim/fencepost/sim"
 )
@@ -97,13 +100,22 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 		aborted = t.serve(request.URL.Hostname(), server, recorder, received(request, body.String()))
 		return int64(recorder.Code)
 	})
+	failure, failed := errors.AsType[store.HTTPFailure](err)
 	switch {
+	case failed && failure.Truncated && !aborted:
+		return truncated(recorder, request), nil
+	case failed && !failure.Truncated:
+		recorder = httptest.NewRecorder()
+		if failure.RetryAfter > 0 {
+			recorder.Header().Set("Retry-After", fmt.Sprint(math.Ceil(failure.RetryAfter.Seconds())))
+		}
+		recorder.WriteHeader(failure.Status)
 	case errors.Is(err, sim.ErrRefused):
 		recorder = httptest.NewRecorder()
 		recorder.WriteHeader(http.StatusServiceUnavailable)
 	case errors.Is(err, sim.ErrNoAnswer):
 		return nil, &net.OpError{Op: "read", Net: "tcp", Err: err}
-	case err != nil:
+	case err != nil && !failed:
 		return nil, err
 	case aborted:
 		return nil, &net.OpError{Op: "read", Net: "tcp", Err: io.ErrUnexpectedEOF}
@@ -111,4 +123,15 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	response := recorder.Result()
 	response.Request = request
 	return response, nil
+}
+
+// truncated returns a response whose connection ends after half of its body. An empty body was
+// complete with the headers.
+func truncated(whole *httptest.ResponseRecorder, request *http.Request) *http.Response {
+	response := whole.Result()
+	if response.Request = request; whole.Body.Len() > 0 && request.Method != http.MethodHead {
+		half := io.LimitReader(whole.Body, int64(whole.Body.Len()/2))
+		response.Body = io.NopCloser(io.MultiReader(half, iotest.ErrReader(io.ErrUnexpectedEOF)))
+	}
+	return response
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/injection"
 	"github.com/fencepost-sim/fencepost/internal/search"
 )
 
@@ -25,6 +26,19 @@ func (w *World) Driver(processes ...string) { w.drivers = append(w.drivers, proc
 // be starting until it first waits, hears from another process, or reports to an invariant.
 func (w *World) Ready() { w.ready.CompareAndSwap(0, int64(max(1, time.Since(startTime)))) }
 
+// MayLose says that the system survives the loss of up to count of the processes, as a cluster of
+// three survives that of one. The search then loses so many for good: they never restart, and their
+// peers hear nothing. The others must finish the work, which [World.Until] or an invariant such as
+// [World.AtLeastOnce] has to demand. Without MayLose every process restarts.
+//
+// MayLose panics unless count is at least 1, and at most the number of processes.
+func (w *World) MayLose(count int, processes ...string) {
+	if count < 1 || count > len(processes) {
+		panic(fmt.Sprintf("simtest: World.MayLose: count is %d, but must be from 1 to the number of processes, %d", count, len(processes)))
+	}
+	w.expendable = append(w.expendable, injection.Expendable{Count: count, Processes: processes})
+}
+
 // Exclusion keeps the search from injecting faults in one place. A fault is left out if it matches
 // every field that is set. [Options.Without] leaves a kind out everywhere.
 type Exclusion struct {
@@ -38,7 +52,7 @@ type Exclusion struct {
 }
 
 func (e Exclusion) matches(kind faults.Kind, s search.Site) bool {
-	return (e.Process == "" || e.Process == s.Process) && (e.Peer == "" || e.Peer == s.Peer) &&
+	return (e.Process == "" || e.Process == s.Process) && (e.Peer == "" || s.IsWith(e.Peer)) &&
 		(len(e.Kinds) == 0 || slices.Contains(e.Kinds, kind))
 }
 
@@ -56,11 +70,12 @@ func (e Exclusion) check() error {
 
 // scope is what a fault-free run says about where to inject.
 type scope struct {
-	drivers []string
-	ready   time.Duration // 0 if Ready was not called
-	until   bool          // the world has that condition
-	limit   time.Duration
-	peers   []string // the hosts of World.Serve
+	drivers    []string
+	expendable []injection.Expendable
+	ready      time.Duration // 0 if Ready was not called
+	until      bool          // the world has that condition
+	limit      time.Duration
+	peers      []string // the hosts of World.Serve
 }
 
 // exclusions returns those of the options and of the drivers. A name that the world lacks is most
@@ -70,10 +85,18 @@ func (h *searcher) exclusions(in *scope) ([]Exclusion, error) {
 	for _, driver := range in.drivers {
 		all = append(all, Exclusion{Process: driver})
 	}
+	for _, group := range in.expendable {
+		if i := slices.IndexFunc(group.Processes, func(p string) bool { return !slices.Contains(h.Baseline.Processes, p) }); i >= 0 {
+			return nil, fmt.Errorf("%w: World.MayLose names the process %q, but the world has %q", ErrInvalid, group.Processes[i], h.Baseline.Processes)
+		}
+	}
 	peers := slices.Concat(h.Baseline.Processes, in.peers)
 	for _, call := range search.Calls(h.Baseline) {
 		if call.Peer != "" && !slices.Contains(peers, call.Peer) {
 			peers = append(peers, call.Peer)
+		}
+		if kind := string(call.Backend); call.IsWith(kind) && !slices.Contains(peers, kind) {
+			peers = append(peers, kind)
 		}
 	}
 	for _, e := range all {
@@ -95,6 +118,7 @@ func (h *searcher) applyScope() error {
 	h.Spares = func(kind faults.Kind, s search.Site) bool {
 		return slices.ContainsFunc(exclusions, func(e Exclusion) bool { return e.matches(kind, s) })
 	}
+	h.Drivers, h.Expendable = in.drivers, in.expendable
 	h.Ready, h.DoneAtShutdown, h.Limit = in.ready, in.until, in.limit
 	if limit := h.subject.options.Limit; limit > 0 { // which no fault extends
 		end := h.Baseline.Events[len(h.Baseline.Events)-1].Time

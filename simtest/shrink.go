@@ -80,7 +80,8 @@ func acceptedNote(plan faults.Plan) (note string) {
 		if entry, _ := faults.Lookup(fault.Kind); entry.Accepted != "" && !slices.Contains(noted, fault.Kind) {
 			noted = append(noted, fault.Kind)
 			note += fmt.Sprintf("This failure needs %s. Many programs accept %s.\n"+
-				"If yours does, leave the fault out: Options{Without: []faults.Kind{%q}}\n\n",
+				"If that is all that happens here, and yours does, leave the fault out: Options{Without: []faults.Kind{%q}}\n"+
+				"Options.Accept accepts just this finding, and keeps the fault for the others.\n\n",
 				fault.Kind, entry.Accepted, fault.Kind)
 		}
 	}

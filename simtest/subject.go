@@ -59,7 +59,7 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 	if !isFaultFree(plan) {
 		loopback = nil // a fault may have kept the process from listening
 	} else {
-		o.scope.Store(&scope{w.drivers, time.Duration(w.ready.Load()), w.until != nil, w.limit(), slices.Sorted(maps.Keys(w.servers))})
+		o.scope.Store(&scope{w.drivers, w.expendable, time.Duration(w.ready.Load()), w.until != nil, w.limit(), slices.Sorted(maps.Keys(w.servers))})
 	}
 	for _, host := range slices.Concat(hosts, loopback) {
 		o.unknownHosts.add([]limit{{host, host}})

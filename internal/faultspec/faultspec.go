@@ -24,6 +24,7 @@ const All = -1
 // Spec is a parsed fault.
 type Spec struct {
 	Kind, Process, Point, Position, Collection string
+	Peers                                      string
 	Occurrence, Count                          int
 	Span, After                                time.Duration
 	Code                                       int32
@@ -32,7 +33,7 @@ type Spec struct {
 }
 
 // synonyms maps the second spelling of a key to the first.
-var synonyms = map[string]string{"command": "point", "for": "span"}
+var synonyms = map[string]string{"command": "point", "for": "span", "peer": "peers"}
 
 func canonical(key string) string {
 	if first, ok := synonyms[key]; ok {
@@ -84,6 +85,8 @@ func (s *Spec) set(key, value string) (err error) {
 		s.Point = CommandPrefix + value
 	case "position":
 		s.Position = value
+	case "peers", "peer":
+		s.Peers = value
 	case "collection":
 		s.Collection = value
 	case "occurrence":

@@ -24,6 +24,8 @@ type Definition struct {
 	Outage Where
 	// Counts, if set, returns the values of Fault.Count to try.
 	Counts func(faults.Fault) []int
+	// Peers, if set, returns the values of Fault.Peers to try.
+	Peers func(Site, *Setting) []string
 	// FixedSpan says that the span is a setting of the environment, which shrinking leaves alone:
 	// SIGTERM without a grace period would be a crash.
 	FixedSpan bool
@@ -97,16 +99,27 @@ func (d Definition) At(try Try, s Site, x *Setting) (all []faults.Fault) {
 	if !try.At(s, x) || !d.Needs.Met(s, x) {
 		return nil
 	}
-	fault, spans := s.Fault(d.Kind, try.Position), []time.Duration{0}
+	spans := []time.Duration{0}
 	if try.Spans != nil {
 		spans = try.Spans(s, x)
 	}
-	for _, fault.Span = range spans {
-		counts := []int{0}
-		if d.Counts != nil {
-			counts = d.Counts(fault)
-		}
-		for _, fault.Count = range counts {
+	for _, span := range spans {
+		all = append(all, d.Variants(s, try.Position, span, x)...)
+	}
+	return all
+}
+
+// Variants returns the fault with each of its counts and peers.
+func (d Definition) Variants(s Site, position faults.Position, span time.Duration, x *Setting) (all []faults.Fault) {
+	fault, counts, peers := s.Fault(d.Kind, position), []int{0}, []string{""}
+	if fault.Span = span; d.Counts != nil {
+		counts = d.Counts(fault)
+	}
+	if d.Peers != nil {
+		peers = d.Peers(s, x)
+	}
+	for _, fault.Count = range counts {
+		for _, fault.Peers = range peers {
 			all = append(all, fault)
 		}
 	}

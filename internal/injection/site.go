@@ -66,8 +66,12 @@ type Setting struct {
 	Allows     func(faults.Kind) bool
 	LeaseSpans []time.Duration // of the faults that must outlast a lease; the first is ShortSpan
 	ClockSkew  time.Duration
+	Drivers    []string
+	Expendable []Expendable
 
-	uses map[use]operation.Effect
+	uses    map[use]operation.Effect
+	peers   map[string][]string
+	cluster []string
 }
 
 type use struct {
@@ -77,6 +81,7 @@ type use struct {
 
 // Observe notes which backends the processes call, and what for.
 func (x *Setting) Observe(sites []Site) {
+	x.observeLinks(sites)
 	x.uses = map[use]operation.Effect{}
 	for _, s := range sites {
 		if s.Call {

@@ -93,3 +93,9 @@ func Leases(_ Site, x *Setting) []time.Duration {
 
 // OneLease is the first of Leases.
 func OneLease(s Site, x *Setting) []time.Duration { return Leases(s, x)[:min(1, len(x.LeaseSpans))] }
+
+// LongestLease is for a fault that has to outlast a failure detector, which misses several
+// heartbeats before it acts.
+func LongestLease(_ Site, x *Setting) []time.Duration {
+	return []time.Duration{slices.Max(x.LeaseSpans)}
+}

@@ -15,7 +15,8 @@ import (
 type Op struct {
 	Backend faultspec.Backend
 	Verb    string // such as insert, send or sync
-	// Peer is the other end: a host, or the kind of store, such as postgres. Files have none.
+	// Peer is the other end: a host, or the kind of store, such as postgres. Of several stores of a
+	// kind, each is named by its address. Files have none.
 	Peer string
 	// Does is what the backend knows of it. Redis, for one, does not tell reads from writes.
 	Does Effect
@@ -40,11 +41,17 @@ const (
 	Scans                 // it returns one page of a cursor
 	Watches               // it opens a stream of notifications
 	ExpiresLate           // it sets up an expiry that a periodic sweep applies, as a TTL index does
+	CallsGRPC             // it is a packet that begins a call to an outside gRPC API
 	Unsupported           // the model of the store refuses it, although a real server would not
 )
 
 // Has reports whether the operation has the effect.
 func (o Op) Has(effect Effect) bool { return o.Does&effect != 0 }
+
+// IsWith reports whether the name is that of the peer, or of its kind of store.
+func (o Op) IsWith(name string) bool {
+	return name == o.Peer || name == string(o.Backend) && faultspec.Relayed(name)
+}
 
 // At returns what the name of an injection point says about its operations.
 func At(point string) Op {

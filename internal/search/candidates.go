@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/injection"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -35,8 +36,8 @@ func (x *Staged) candidates(sites []Site) (enumerated, sampled []candidate) {
 		for t, try := range d.Tries {
 			for i, s := range sites {
 				for n, fault := range d.At(try, s, &x.Setting) {
-					if x.spares(d.Kind, s) {
-						break
+					if x.sparesFault(fault, s) {
+						continue
 					}
 					if c := (candidate{fault, i, t, n, try.Priority}); c.priority == injection.Sampled {
 						sampled = append(sampled, c)
@@ -52,6 +53,14 @@ func (x *Staged) candidates(sites []Site) (enumerated, sampled []candidate) {
 
 func (x *Staged) spares(kind faults.Kind, s Site) bool { return x.Spares != nil && x.Spares(kind, s) }
 
+// sparesFault also spares the peers whose links a fault cuts.
+func (x *Staged) sparesFault(fault faults.Fault, s Site) bool {
+	return x.spares(fault.Kind, s) || slices.ContainsFunc(faultspec.Peers(fault.Peers), func(peer string) bool {
+		s.Peer = peer
+		return x.spares(fault.Kind, s)
+	})
+}
+
 // FaultsAt lists the single faults at the sites, in the order in which to try them.
 func (x *Staged) FaultsAt(sites []Site) []faults.Fault {
 	enumerated, _ := x.candidates(sites)
@@ -65,7 +74,10 @@ func Ineffective(j *journal.Journal, pending []faults.Fault) (reasons []string, 
 	setting.Observe(sites)
 	check := func(fault faults.Fault, s Site) (acts bool) {
 		d, _ := injection.Lookup(fault.Kind)
-		if acts = d.Needs.Met(s, setting); !acts {
+		unknown := func(peer string) bool {
+			return !slices.Contains(j.Processes, peer) && !slices.ContainsFunc(sites, func(s Site) bool { return s.IsWith(peer) })
+		}
+		if acts = d.Needs.Met(s, setting) && !slices.ContainsFunc(faultspec.Peers(fault.Peers), unknown); !acts {
 			reasons = append(reasons, fmt.Sprintf("%s; it needs %s", fault, d.Needs.What))
 		}
 		return acts

@@ -41,21 +41,16 @@ func ranks(sites []Site) []int {
 	return rank
 }
 
-// maxFirstCrashes is how many visits to a call site get their crash before the kinds take turns.
-// Later visits are most likely polls, which could take the whole budget.
-const maxFirstCrashes = 16
-
 // lead returns the group of a fault that is tried before the kinds take turns: a crash at each call
-// site, then an error at each, then crashes at later visits. It returns -1 for other faults. Runs
-// with many faults are full of crashes, so beside those only the errors lead.
+// site, then an error at each. It returns -1 for other faults. Runs with many faults are full of
+// crashes, so beside those only the errors lead.
 func (x *Staged) lead(c candidate, rank int) int {
-	switch crash := c.priority == injection.FirstCrash && !x.Sampling; {
-	case crash && rank <= 1:
+	switch {
+	case rank > 1:
+	case c.priority == injection.FirstCrash && !x.Sampling:
 		return 0
-	case c.priority == injection.FirstError && rank <= 1:
+	case c.priority == injection.FirstError:
 		return 1
-	case crash && rank <= maxFirstCrashes:
-		return 2
 	}
 	return -1
 }
@@ -64,7 +59,7 @@ func (x *Staged) lead(c candidate, rank int) int {
 // site, and each going to every call site before it returns to one.
 func (x *Staged) inOrder(candidates []candidate, sites []Site) (all []faults.Fault) {
 	rank := ranks(sites)
-	var leading [3][]candidate
+	var leading [2][]candidate
 	var queues [][]candidate // by kind; candidates of a kind are adjacent
 	for _, c := range candidates {
 		if group := x.lead(c, rank[c.site]); group >= 0 {

@@ -147,6 +147,7 @@ func (x *Staged) stage(name string, strategy Strategy[Trial], shard Shard) {
 		}
 	}
 	_, x.Err = Completed(Run(strategy, shard, func(trial Trial) (*summary, error) {
+		trial = x.survivable(trial)
 		var hooks Hooks
 		var survey *Survey
 		if len(trial.Plan.Faults) > FewFaults {

@@ -34,7 +34,7 @@ func TestEachCallSiteGetsACrashAndAnErrorBeforeAnyIsVisitedAgain(t *testing.T) {
 	for _, fault := range all {
 		order, distinct[fault] = append(order, fmt.Sprint(fault.Kind, " ", fault.Occurrence)), true
 	}
-	want := []string{"crash 1", "crash 6", "lose-request 1", "lose-request 6", "crash 2", "crash 3", "crash 4", "crash 5"}
+	want := []string{"crash 1", "crash 6", "lose-request 1", "lose-request 6"}
 	if !slices.Equal(order[:len(want)], want) {
 		t.Errorf("it begins with %q, want %q", order[:len(want)], want)
 	}

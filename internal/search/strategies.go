@@ -57,6 +57,7 @@ func (x *Staged) Standard(runs, pairs int) {
 	}
 	pairs *= min(1, len(x.Singles))
 	x.places()
+	x.losses(runs)
 	x.recoveries(pairs)
 	x.staleCrashes(pairs)
 	x.schedules("random schedules", runs, nil)

@@ -163,21 +163,25 @@ func (r *swarmRun) addOutages() {
 		if !r.afford(span) {
 			return
 		}
+		if o.Peers != nil { // which names the others itself
+			targets = targets[:1]
+		}
 		for _, process := range targets {
-			r.faults = append(r.faults, r.outageAt(o, siteAt(process, faultspec.TimePoint(at), 1, at), span))
+			r.addOutage(o, siteAt(process, faultspec.TimePoint(at), 1, at), span)
 		}
 	}
 }
 
-func (r *swarmRun) outageAt(o outage, at Site, span time.Duration) faults.Fault {
-	fault := at.Fault(o.Kind, faults.Before)
-	if fault.Span = span; o.FixedSpan {
-		fault.Span = o.Tries[0].Spans(at, &r.Setting)[0]
+func (r *swarmRun) addOutage(o outage, at Site, span time.Duration) {
+	if o.FixedSpan {
+		span = o.Tries[0].Spans(at, &r.Setting)[0]
+	} else if isLoss(faults.Fault{Kind: o.Kind}) && r.MayLose(at.Process) && r.source.Below(2, "for good") == 0 {
+		span = 0
 	}
-	if o.Counts != nil {
-		fault.Count = oneOf(r.source, "count", o.Counts(fault)...)
+	all := o.Variants(at, faults.Before, span, &r.Setting)
+	if all = slices.DeleteFunc(all, func(f faults.Fault) bool { return r.sparesFault(f, at) }); len(all) > 0 {
+		r.faults = append(r.faults, oneOf(r.source, "variant", all...))
 	}
-	return fault
 }
 
 // addAtCallSite adds a fault of an enabled kind at one of the visits. If there is none, a call site

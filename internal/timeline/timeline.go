@@ -53,6 +53,9 @@ func Fault(fault faults.Fault, explain bool) string {
 	} else if fault.Point != "" {
 		text += fmt.Sprintf(", %s %s", fault.Position, fault.Point)
 	}
+	if fault.Peers != "" {
+		text += ", peers " + fault.Peers
+	}
 	if explain {
 		text, separator = text+": "+entry.What, "; "
 	}

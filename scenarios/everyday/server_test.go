@@ -51,7 +51,7 @@ func TestAWriteOfManyDocumentsIsNotAtomic(t *testing.T) {
 				return err
 			})(w)
 			addCheck(w, "all are equal", func() error {
-				if items := simtest.Documents[item](w, "items"); items[0] != items[2] {
+				if items := simtest.Documents[item](w, "items"); items[0] != items[1] || items[1] != items[2] {
 					return fmt.Errorf("%v", items)
 				}
 				return nil

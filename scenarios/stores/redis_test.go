@@ -1,8 +1,11 @@
 package stores
 
 import (
+	"bufio"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"strings"
 	"testing"
@@ -212,4 +215,35 @@ func TestAFailureExplainsALateReplyAndAnUnfinishedRun(t *testing.T) {
 		t.Fatal(report, err)
 	}
 	contains(t, simtest.Describe(&report.Failures[0]), "it must be 1.", "World.Until never held", "INCR n → 1, 2s late")
+}
+
+// The faulty client speaks the protocol itself, and takes the end of the stream for that of a
+// value.
+func TestATruncatedReplyIsTakenForTheWhole(t *testing.T) {
+	const token = "a token that is longer than its header"
+	world := func(fixed bool) func(*simtest.World) {
+		return func(w *simtest.World) {
+			cache, wrong := simredis.New(w, simredis.Options{}), w.Never("the token is whole")
+			cache.Do("SET", "token", token)
+			w.Go("client", func(_ context.Context, p *simtest.Process) error {
+				conn, err := net.Dial("tcp", cache.Addr())
+				if err != nil {
+					return err
+				}
+				fmt.Fprint(conn, "*2\r\n$3\r\nGET\r\n$5\r\ntoken\r\n")
+				reply := bufio.NewReader(conn)
+				if header, err := reply.ReadString('\n'); err != nil || header[0] != '$' {
+					return errors.New("no value")
+				}
+				value, err := reply.ReadString('\n')
+				if err != nil && (fixed || err != io.EOF) {
+					return err
+				} else if strings.TrimSpace(value) != token {
+					wrong.Saw(p, value)
+				}
+				return nil
+			})
+		}
+	}
+	twins.Check(t, "the token is whole", world(false), world(true))
 }

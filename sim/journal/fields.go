@@ -139,6 +139,7 @@ func appendFault(line []byte, f *faults.Fault) []byte {
 	line = appendString(line, "position", string(f.Position))
 	line = appendNumber(line, "occurrence", int64(f.Occurrence))
 	line = appendNumber(line, "count", int64(f.Count))
+	line = appendString(line, "peers", f.Peers)
 	return append(appendSpan(line, "span", f.Span), '}')
 }
 

@@ -13,20 +13,23 @@ import (
 
 // conn is one end of a TCP connection. A partition holds data back and loses none.
 type conn struct {
-	owner   *Process
-	peer    *conn
-	address *net.TCPAddr
-	inbox   []segment
-	unread  int // bytes in the inbox
-	changed event
-	frames  *frameReader // of what it writes, if that is HTTP/2
-	onClose func()       // of a Socket
+	owner    *Process
+	peer     *conn
+	address  *net.TCPAddr
+	inbox    []segment
+	unread   int // bytes in the inbox
+	changed  event
+	frames   *frameReader   // of what it writes, if that is HTTP/2
+	statuses map[uint32]int // by stream: of the gRPC calls that a fault fails
+	silence  *silence       // nil unless its peer has vanished
+	onClose  func()         // of a Socket
 
 	descriptor int // for its syscall.RawConn
 
 	closed, broken              bool
 	writing                     bool // a write is between two of its parts
 	abortive                    bool // closing it resets it, as after SetLinger(0)
+	noKeepAlive                 bool
 	wasReset                    bool // and no call has failed with that yet
 	readDeadline, writeDeadline time.Time
 	timesOut                    time.Time // if it is half-open
@@ -154,7 +157,9 @@ func (c *conn) awaitRoom(first bool) error {
 }
 
 // refused reports whether the peer answers data with a reset.
-func (c *conn) refused() bool { return c.peer.closed && c.timesOut.IsZero() }
+func (c *conn) refused() bool {
+	return c.peer.closed && c.timesOut.IsZero() && (c.silence == nil || passed(c.silence.back))
+}
 
 func (c *conn) Write(data []byte) (n int, err error) {
 	if err = c.awaitRoom(true); err != nil {
@@ -181,8 +186,17 @@ func (c *conn) Write(data []byte) (n int, err error) {
 
 func (c *conn) send(data []byte) {
 	to, packet := c.peer.owner, segment{data: bytes.Clone(data)}
-	what := fmt.Sprintf("send to %s: %s", to.state.Host, preview(data)) + c.decoded(data)
-	err := c.owner.linkTo(to.host).Send(PointSend+to.state.Host, what, func(t Transit) {
+	sent := Packet{Point: PointSend + to.state.Host, Text: fmt.Sprintf("send to %s: %s", to.state.Host, preview(data)), Meaning: c.decoded(data)}
+	sent.CallsGRPC = c.frames != nil && c.frames.call != 0 && to == to.kernel.services
+	err := c.owner.linkTo(to.host).Send(sent, func(t Transit) {
+		if c.silence != nil {
+			c.sentInVain()
+		}
+		if sent.CallsGRPC && t.GRPCStatus != 0 {
+			Detached(func() { packet.data = c.failCall(packet.data, t) })
+		} else if c.statuses != nil {
+			Detached(func() { packet.data = c.withStatuses(packet.data) })
+		}
 		c.broken = c.broken || c.refused()
 		if half := len(data) / 2; t.Split && half > 0 {
 			c.transmit(segment{data: packet.data[:half]}, t.Delay)
@@ -192,7 +206,11 @@ func (c *conn) send(data []byte) {
 	})
 	if timeout, is := err.(HalfOpen); is {
 		c.timeOut(time.Duration(timeout))
-		c.peer.timeOut(min(time.Duration(timeout), keepAlive))
+		if c.peer.noKeepAlive {
+			c.peer.losePeer(time.Time{})
+		} else {
+			c.peer.timeOut(min(time.Duration(timeout), keepAlive))
+		}
 	} else if err != nil {
 		c.reset() // the write has left the buffer: the next call hears of it
 	}
@@ -203,9 +221,6 @@ func (c *conn) send(data []byte) {
 type HalfOpen time.Duration
 
 func (HalfOpen) Error() string { return "the connection is half-open" }
-
-// keepAlive is when Go's default probes give up on an idle connection.
-const keepAlive = 150 * time.Second
 
 // timeOut ends the inbox, so that nothing that is sent later can be read.
 func (c *conn) timeOut(after time.Duration) {
@@ -227,6 +242,9 @@ func preview(data []byte) string {
 }
 
 func (c *conn) transmit(s segment, delay time.Duration) {
+	if c.peer.silence != nil {
+		return
+	}
 	s.arrives = time.Now().Add(max(delay, c.owner.cutOffFrom(c.peer.owner)))
 	c.peer.inbox = append(c.peer.inbox, s)
 	c.peer.unread += len(s.data)
@@ -277,6 +295,10 @@ func (c *conn) Close() error {
 
 func (c *conn) close() {
 	c.closed, c.owner.conns = true, without(c.owner.conns, c)
+	if gone := c.owner.vanished; gone != nil && c.onClose == nil && c.peer.owner != c.owner {
+		c.peer.losePeer(gone.back)
+		return
+	}
 	end := io.EOF
 	if c.abortive || len(c.inbox) > 0 && c.inbox[0].end == nil && passed(c.inbox[0].arrives) { // unread data
 		end = c.peer.failure("read", syscall.ECONNRESET)

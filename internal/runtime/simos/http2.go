@@ -5,6 +5,7 @@ package simos
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -35,7 +36,11 @@ type frameReader struct {
 	requests map[uint32]string // by stream; both ends share it
 	headers  *hpack.Decoder
 	unread   []byte // the start of a frame
-	block    []byte // of headers that continue in the next frame
+	// Of the last write: where its first frame begins, or -1, and the stream of its first gRPC
+	// call.
+	firstFrame int
+	call       uint32
+	block      []byte // of headers that continue in the next frame
 }
 
 func newFrameReaders() (client, server *frameReader) {
@@ -49,18 +54,20 @@ func newFrameReaders() (client, server *frameReader) {
 	return reader(), reader()
 }
 
-// decoded returns what to append to the description of a write, or "" if it is not HTTP/2.
+// decoded returns what a write means, or "" if it is not HTTP/2.
 func (c *conn) decoded(data []byte) (text string) {
 	if c.frames == nil && !bytes.HasPrefix(data, []byte(clientPreface)) {
 		// A server may send its settings before the client's preface. They need no state.
 		return ""
 	}
 	Detached(func() { // or package hpack would add preemption points
+		preface := 0
 		if c.frames == nil {
 			c.frames, c.peer.frames = newFrameReaders()
-			data = data[len(clientPreface):]
+			preface = len(clientPreface)
 		}
-		text = faultspec.Decoded + c.frames.describe(data)
+		text = c.frames.describe(data[preface:])
+		c.frames.firstFrame += preface
 	})
 	return text
 }
@@ -69,6 +76,11 @@ func (c *conn) decoded(data []byte) (text string) {
 func (r *frameReader) describe(data []byte) string {
 	var parts []string
 	other := faultspec.ControlFrames
+	if r.firstFrame, r.call = 0, 0; len(r.unread) >= headerLength {
+		r.firstFrame = headerLength + int(binary.BigEndian.Uint32(r.unread)>>8) - len(r.unread)
+	} else if len(r.unread) > 0 {
+		r.firstFrame = -1
+	}
 	for r.unread = append(r.unread, data...); len(r.unread) >= headerLength; {
 		end := headerLength + int(binary.BigEndian.Uint32(r.unread)>>8)
 		kind, flags, stream := r.unread[3], r.unread[4], binary.BigEndian.Uint32(r.unread[5:])&(1<<31-1)
@@ -122,7 +134,7 @@ func (r *frameReader) describeHeaders(stream uint32, header map[string]string) s
 	grpc := strings.HasPrefix(header["content-type"], "application/grpc")
 	switch code, err := strconv.Atoi(header["grpc-status"]); {
 	case path != "" && grpc:
-		r.requests[stream] = "gRPC " + path
+		r.requests[stream], r.call = "gRPC "+path, cmp.Or(r.call, stream)
 	case path != "":
 		r.requests[stream] = header[":method"] + " " + path
 	case err == nil && code >= 0 && code < len(grpcCodes):

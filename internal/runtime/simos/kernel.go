@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/backend"
+	"github.com/fencepost-sim/fencepost/internal/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/runtime/simdisk"
 )
@@ -84,11 +85,13 @@ type Kernel struct {
 type Link interface {
 	// Send takes a packet through an injection point. Unless the packet is lost, it calls deliver
 	// with what faults do to it. An error other than HalfOpen resets the connection.
-	Send(point, what string, deliver func(Transit)) error
+	Send(packet Packet, deliver func(Transit)) error
 	// File takes an operation through an injection point of storage, as simdisk.Host.Visit.
 	File(op simdisk.Operation, apply func(fail bool) simdisk.Applied)
 	// PartitionedFor is how much longer the process's machine is cut off.
 	PartitionedFor() time.Duration
+	// CutFor is how much longer nothing gets from the process to another host.
+	CutFor(host string) time.Duration
 	// Print records what a program wrote to its standard output or error.
 	Print(text string)
 	// Note adds a remark to the journal.
@@ -98,11 +101,23 @@ type Link interface {
 	Exit(failure error, report func())
 }
 
+// Packet is what a process sends.
+type Packet struct {
+	Point string
+	// Text orders simultaneous packets. Meaning is what the packet carries, if that is known.
+	Text, Meaning string
+	CallsGRPC     bool // it begins a call to a server of the test
+}
+
 // Transit is what happens to a packet on its way.
 type Transit struct {
 	Delay     time.Duration
 	Split     bool // its second half arrives later
 	Duplicate bool // it arrives twice
+	// GRPCStatus, unless it is 0, fails the call that the packet begins. If that is Refused, it has
+	// no effect.
+	GRPCStatus int
+	Refused    bool
 }
 
 // Begin makes the caller's synctest bubble a simulation. It returns nil without the overlay.
@@ -172,12 +187,12 @@ func (k *Kernel) Services() *Process {
 	return k.services
 }
 
-const servicesHost = "localhost"
+const servicesHost = faultspec.Services
 
 // unfailing is the Link of the services, and of connections within a process.
 type unfailing struct{}
 
-func (unfailing) Send(_, _ string, deliver func(Transit)) error {
+func (unfailing) Send(_ Packet, deliver func(Transit)) error {
 	deliver(Transit{})
 	return nil
 }
@@ -185,6 +200,7 @@ func (unfailing) Send(_, _ string, deliver func(Transit)) error {
 func (unfailing) File(_ simdisk.Operation, apply func(bool) simdisk.Applied) { apply(false) }
 
 func (unfailing) Note(string)                   {}
+func (unfailing) CutFor(string) time.Duration   { return 0 }
 func (unfailing) Print(string)                  {}
 func (unfailing) PartitionedFor() time.Duration { return 0 }
 func (unfailing) Exit(_ error, report func())   { report() }

@@ -7,12 +7,13 @@ import (
 )
 
 type listener struct {
-	owner    *Process
-	address  *net.TCPAddr
-	backlog  []*conn
-	closed   bool
-	changed  event
-	deadline time.Time
+	noKeepAlive bool
+	owner       *Process
+	address     *net.TCPAddr
+	backlog     []*conn
+	closed      bool
+	changed     event
+	deadline    time.Time
 	// loopbackAt is the line that has bound it to loopback, if one has.
 	loopbackAt string
 }
@@ -72,7 +73,9 @@ func (l *listener) Close() error {
 
 func (l *listener) close() {
 	for _, c := range l.backlog {
-		c.reset()
+		if l.owner.vanished == nil {
+			c.reset()
+		}
 	}
 	l.closed, l.backlog = true, nil
 	l.owner.kernel.listeners = without(l.owner.kernel.listeners, l)

@@ -187,17 +187,20 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 	}
 	var delay time.Duration
 	what := fmt.Sprintf("connect to %s:%d", k.hosts[host], port)
-	if p.linkTo(host).Send(PointDial+k.hosts[host], what, func(t Transit) { delay = t.Delay }) != nil {
+	if p.linkTo(host).Send(Packet{Point: PointDial + k.hosts[host], Text: what}, func(t Transit) { delay = t.Delay }) != nil {
 		return nil, errRefused
 	}
 	if l := k.listenerAt(host, port); l != nil {
-		delay = max(delay, p.cutOffFrom(l.owner))
+		delay = max(delay, p.cutOffFrom(l.owner), l.owner.cutOffFrom(p))
 	}
 	if delay > 0 {
 		select {
 		case <-time.After(delay):
 		case <-ctx.Done():
 		}
+	}
+	if err := k.awaitHost(ctx, host); err != nil {
+		return nil, err
 	}
 	l := k.listenerAt(host, port)
 	if l == nil && ctx.Err() == nil {
@@ -214,7 +217,7 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 			l.loopbackAt+". In production only that host could")
 	}
 	client := &conn{owner: p, address: from}
-	client.peer = &conn{owner: l.owner, address: to, peer: client}
+	client.peer = &conn{owner: l.owner, address: to, peer: client, noKeepAlive: l.noKeepAlive}
 	p.conns = append(p.conns, client)
 	l.owner.conns = append(l.owner.conns, client.peer)
 	l.backlog = append(l.backlog, client.peer)
@@ -229,7 +232,7 @@ func (p *Process) linkTo(host int) Link {
 	return p.Link
 }
 
-// cutOffFrom is how much longer a partition separates two processes.
+// cutOffFrom is how much longer nothing gets from the process to the other.
 func (p *Process) cutOffFrom(other *Process) time.Duration {
-	return max(p.linkTo(other.host).PartitionedFor(), other.linkTo(p.host).PartitionedFor())
+	return max(p.linkTo(other.host).PartitionedFor(), other.linkTo(p.host).PartitionedFor(), p.Link.CutFor(other.state.Host))
 }

@@ -16,11 +16,12 @@ import (
 // Process is one life of a simulated process.
 type Process struct {
 	Link
-	kernel *Kernel
-	host   int
-	state  hooks.SimProcess
-	inMain bool
-	conns  []*conn
+	kernel   *Kernel
+	host     int
+	state    hooks.SimProcess
+	inMain   bool
+	conns    []*conn
+	vanished *silence // see Vanish
 	signals
 
 	terminated int64 // when it first got SIGTERM

@@ -25,6 +25,9 @@ type Endpoint struct {
 	dial    func() net.Conn
 }
 
+// Address is the host and port that processes dial.
+func (e *Endpoint) Address() string { return net.JoinHostPort(e.name, strconv.Itoa(e.address.Port)) }
+
 // Bind routes an address to dial. Nobody can dial the empty address.
 func (k *Kernel) Bind(address string, dial func() net.Conn) (*Endpoint, error) {
 	e := &Endpoint{dial: dial}
@@ -88,6 +91,8 @@ func (e *Endpoint) connect(ctx context.Context, from *Process) (net.Conn, error)
 type Socket struct {
 	*conn
 	write func([]byte) error
+	// CutFor is how much longer a cut link holds back what the store sends.
+	CutFor func() time.Duration
 }
 
 // Socket opens a connection. closed is also called when the process dies.
@@ -95,7 +100,7 @@ func (p *Process) Socket(to *Endpoint, write func([]byte) error, closed func()) 
 	c := &conn{owner: p, address: p.kernel.ephemeral(p.host), onClose: closed}
 	c.peer = &conn{owner: p.kernel.services, address: &to.address, peer: c}
 	p.conns = append(p.conns, c)
-	return &Socket{c, write}
+	return &Socket{c, write, func() time.Duration { return 0 }}
 }
 
 func (s *Socket) Write(data []byte) (int, error) {
@@ -117,7 +122,7 @@ func (s *Socket) Write(data []byte) (int, error) {
 // Deliver lets the client read data, once no partition holds it back.
 func (s *Socket) Deliver(data []byte) {
 	if len(data) > 0 {
-		s.peer.transmit(segment{data: bytes.Clone(data)}, 0)
+		s.peer.transmit(segment{data: bytes.Clone(data)}, s.CutFor())
 	}
 }
 
@@ -127,7 +132,7 @@ func (s *Socket) End(reset bool) {
 	if reset {
 		end = s.failure("read", syscall.ECONNRESET)
 	}
-	s.peer.transmit(segment{end: end}, 0)
+	s.peer.transmit(segment{end: end}, s.CutFor())
 }
 
 // Stores returns the world of the process, for a store to attach to.

@@ -74,7 +74,10 @@ func simDial(s simNetwork, ctx context.Context, d *Dialer, network, address stri
 	} else {
 		ctx, cancel := d.dialCtx(ctx)
 		defer cancel()
-		c, err = simTCP(s.Dial(ctx, network, address))
+		var tcp *TCPConn
+		if tcp, err = simTCP(s.Dial(ctx, network, address)); err == nil {
+			c, err = tcp, simSetKeepAlive(tcp.fd.sim.conn, d.KeepAlive >= 0 || d.KeepAliveConfig.Enable)
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -90,7 +93,12 @@ func simListen(s simNetwork, config *ListenConfig, network, address string) (Lis
 	if err != nil {
 		return nil, err
 	}
-	return l, nil
+	return l, simSetKeepAlive(l.fd.sim.listener, config.KeepAlive >= 0 || config.KeepAliveConfig.Enable)
+}
+
+func simSetKeepAlive(socket any, on bool) error {
+	type prober interface{ SetKeepAlive(bool) error }
+	return simOptional(socket, func(p prober) error { return p.SetKeepAlive(on) })
 }
 
 func simAddress(a interface{ opAddr() Addr }) string {
