@@ -132,6 +132,9 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 }
 
 func (s subject) runSearch() (*Report, error) {
+	if *breakStep > 0 {
+		return nil, errBreakWithoutPlan
+	}
 	baseline, warning, err := s.runBaseline()
 	if err != nil {
 		return nil, err
@@ -156,7 +159,7 @@ func (s subject) runPlan() (*Report, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: Options.Plan: %w", ErrInvalid, err)
 	}
-	outcome, err := s.Run(plan, s.options.Seed, nil)
+	outcome, err := s.runGiven(plan)
 	if err != nil {
 		return nil, err
 	}

@@ -23,6 +23,10 @@ const watchdogInterval = 10 * time.Second
 // would otherwise hang silently until the test binary times out.
 func withWatchdog(run func()) {
 	initResolver()
+	if *breakStep > 0 { // a goroutine that a debugger holds is not stuck
+		run()
+		return
+	}
 	done, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
