@@ -46,7 +46,7 @@ func open(ctx context.Context, kind, namespace string) (queue, error) {
 	case "river":
 		return openRiver(ctx, namespace)
 	}
-	return nil, fmt.Errorf("unknown queue %q; allowed: unordered, ordered, bare, river", kind)
+	return nil, fmt.Errorf("unknown queue %q; must be unordered, ordered, bare or river", kind)
 }
 
 type database struct{ *mongo.Database }

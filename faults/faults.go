@@ -340,19 +340,19 @@ func (f Fault) Validate() error {
 	entry, known := Lookup(f.Kind)
 	switch {
 	case !known:
-		return fmt.Errorf("%w: kind %q; allowed: %s", ErrInvalid, f.Kind, kinds())
+		return fmt.Errorf("%w: unknown kind %q; the kinds are %s", ErrInvalid, f.Kind, kinds())
 	case f.Process == "":
-		return fmt.Errorf("%w: %s: process is empty; allowed: a process of the world", ErrInvalid, f.Kind)
+		return fmt.Errorf("%w: %s: process must not be empty", ErrInvalid, f.Kind)
 	case f.Occurrence < 1:
-		return fmt.Errorf("%w: %s: occurrence %d; allowed: 1 and more", ErrInvalid, f.Kind, f.Occurrence)
+		return fmt.Errorf("%w: %s: occurrence %d must be positive", ErrInvalid, f.Kind, f.Occurrence)
 	case f.Span < 0 && !entry.Signed:
-		return fmt.Errorf("%w: %s: span %v; allowed: not negative", ErrInvalid, f.Kind, f.Span)
+		return fmt.Errorf("%w: %s: span %v must not be negative", ErrInvalid, f.Kind, f.Span)
 	case entry.Most > 0 && max(f.Span, -f.Span) > entry.Most:
-		return fmt.Errorf("%w: %s: span %v; allowed: up to %v", ErrInvalid, f.Kind, f.Span, entry.Most)
+		return fmt.Errorf("%w: %s: span %v must be at most %v", ErrInvalid, f.Kind, f.Span, entry.Most)
 	case f.Span != 0 && entry.Span == "":
-		return fmt.Errorf("%w: %s: span %v; allowed: none for this kind", ErrInvalid, f.Kind, f.Span)
+		return fmt.Errorf("%w: %s: span %v is given, but this kind takes none", ErrInvalid, f.Kind, f.Span)
 	case f.Span == 0 && entry.Span != "" && entry.Zero == "":
-		return fmt.Errorf("%w: %s: span 0; allowed: a duration that is not zero", ErrInvalid, f.Kind)
+		return fmt.Errorf("%w: %s: span must be a duration other than zero", ErrInvalid, f.Kind)
 	}
 	if err := f.validatePeers(entry); err != nil {
 		return err
@@ -362,28 +362,28 @@ func (f Fault) Validate() error {
 	}
 	if entry.Stream {
 		if f.Count != All && f.Count < 1 {
-			return fmt.Errorf("%w: %s: count %d; allowed: all (-1), or 1 and more", ErrInvalid, f.Kind, f.Count)
+			return fmt.Errorf("%w: %s: count %d must be positive, or all (-1)", ErrInvalid, f.Kind, f.Count)
 		}
 		return nil
 	}
 	if f.Point == "" {
-		return fmt.Errorf("%w: %s: point is empty; allowed: an injection point, such as driver.update or attempt.claim", ErrInvalid, f.Kind)
+		return fmt.Errorf("%w: %s: point must name an injection point, such as driver.update or attempt.claim", ErrInvalid, f.Kind)
 	}
 	if method, driver := strings.CutPrefix(f.Point, "driver."); driver && faultspec.Suggest(method) != "" {
-		return fmt.Errorf("%w: %s: point %q; allowed: driver. and a command of MongoDB%s",
+		return fmt.Errorf("%w: %s: point %q names no command of MongoDB%s",
 			ErrInvalid, f.Kind, f.Point, faultspec.Suggest(method))
 	}
 	if _, valid := faultspec.TimeOf(f.Point); !valid && faultspec.BackendOf(f.Point) == faultspec.Time {
-		return fmt.Errorf("%w: %s: point %q; allowed: time. and a duration since the start, such as time.1.5s",
+		return fmt.Errorf("%w: %s: point %q must end in a duration since the start, such as time.1.5s",
 			ErrInvalid, f.Kind, f.Point)
 	}
 	if backend := faultspec.BackendOf(f.Point); f.Kind == Pause && backend != faultspec.Sync ||
 		backend == faultspec.Sync && f.Position != Before {
-		return fmt.Errorf("%w: %s: %s point %q; allowed: pause only at sync.FILE, and there only the position before",
+		return fmt.Errorf("%w: %s: %s point %q: pause needs a point sync.FILE, and such a point needs the position before",
 			ErrInvalid, f.Kind, f.Position, f.Point)
 	}
 	if !slices.Contains(entry.Positions, f.Position) {
-		return fmt.Errorf("%w: %s: position %q; allowed: %v", ErrInvalid, f.Kind, f.Position, entry.Positions)
+		return fmt.Errorf("%w: %s: position %q must be one of %v", ErrInvalid, f.Kind, f.Position, entry.Positions)
 	}
 	return nil
 }

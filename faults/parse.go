@@ -48,7 +48,7 @@ func (p *Plan) parseLine(line string) error {
 		p.Choices = append(p.Choices, choice)
 		return cmp.Or(err, Plan{Choices: []Choice{choice}}.Validate())
 	}
-	return fmt.Errorf("%w: %.80q; allowed: schedule …, fault …, choose …", ErrInvalid, line)
+	return fmt.Errorf("%w: %.80q must begin with schedule, fault or choose", ErrInvalid, line)
 }
 
 // ParseFault reads the words of a fault: its kind, and unquoted fields like process=worker-1.
@@ -84,8 +84,8 @@ func parseIntFields(what string, words []string, fields map[string]*int) (err er
 		key, value, _ := strings.Cut(word, "=")
 		field := fields[key]
 		if field == nil {
-			allowed := strings.Join(slices.Sorted(maps.Keys(fields)), ", ")
-			return fmt.Errorf("%w: %s field %q; allowed: %s", ErrInvalid, what, word, allowed)
+			known := strings.Join(slices.Sorted(maps.Keys(fields)), ", ")
+			return fmt.Errorf("%w: %s field %q is unknown; the fields are %s", ErrInvalid, what, word, known)
 		}
 		if *field, err = faultspec.Number(value); err != nil {
 			return fmt.Errorf("%w: %s field %q: %w", ErrInvalid, what, word, err)

@@ -59,14 +59,14 @@ func (p Plan) Size() int { return len(p.Faults) + len(p.Choices) }
 // Validate checks every fault and choice.
 func (p Plan) Validate() error {
 	if p.Schedule != "" && !slices.Contains(Schedules, p.Schedule) {
-		return fmt.Errorf("%w: schedule %q; allowed: %s", ErrInvalid, p.Schedule, scheduleNames())
+		return fmt.Errorf("%w: schedule %q must be one of %s", ErrInvalid, p.Schedule, scheduleNames())
 	}
 	if p.Schedule == Priorities && (p.Depth < 1 || p.Depth > maxDepth || p.Steps < 1) {
-		return fmt.Errorf("%w: schedule priorities depth=%d steps=%d; allowed: depth 1 to %d, steps 1 and more",
+		return fmt.Errorf("%w: schedule priorities depth=%d steps=%d: depth must be from 1 to %d, and steps positive",
 			ErrInvalid, p.Depth, p.Steps, maxDepth)
 	}
 	if p.Schedule != Priorities && (p.Depth != 0 || p.Steps != 0) {
-		return fmt.Errorf("%w: schedule %q depth=%d steps=%d; allowed: depth and steps only for priorities",
+		return fmt.Errorf("%w: schedule %q depth=%d steps=%d: only the schedule priorities takes depth and steps",
 			ErrInvalid, p.Schedule, p.Depth, p.Steps)
 	}
 	for _, fault := range p.Faults {
@@ -76,7 +76,7 @@ func (p Plan) Validate() error {
 	}
 	for _, choice := range p.Choices {
 		if choice.Step < 1 || choice.Take < 1 {
-			return fmt.Errorf("%w: choice step=%d take=%d; allowed: 1 and more", ErrInvalid, choice.Step, choice.Take)
+			return fmt.Errorf("%w: choice step=%d take=%d: both must be positive", ErrInvalid, choice.Step, choice.Take)
 		}
 	}
 	return nil

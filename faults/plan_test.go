@@ -57,27 +57,27 @@ func TestPlanTextIsReadBackAsTheSamePlan(t *testing.T) {
 	})
 }
 
-func TestMalformedPlansNameTheLineTheFieldAndWhatIsAllowed(t *testing.T) {
+func TestMalformedPlansNameTheLineTheFieldAndTheMistake(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
-		{"fault explode process=w", `kind "explode"; allowed: crash, freeze`},
-		{"\nfault crash process= point=x position=after", "line 2: faults: invalid: crash: process is empty"},
-		{"fault crash process=w position=after", "point is empty"},
-		{"schedule priorities", "depth=0 steps=0; allowed: depth 1 to 100, steps 1 and more"},
-		{"schedule seeded depth=2", "allowed: depth and steps only for priorities"},
-		{"schedule priorities width=2", `schedule field "width=2"; allowed: depth, steps`},
-		{"fault crash process=w point=x position=sideways", `position "sideways"; allowed: [before unanswered after]`},
+		{"fault explode process=w", `unknown kind "explode"; the kinds are crash, freeze`},
+		{"\nfault crash process= point=x position=after", "line 2: faults: invalid: crash: process must not be empty"},
+		{"fault crash process=w position=after", "point must name an injection point"},
+		{"schedule priorities", "depth=0 steps=0: depth must be from 1 to 100, and steps positive"},
+		{"schedule seeded depth=2", "only the schedule priorities takes depth and steps"},
+		{"schedule priorities width=2", `schedule field "width=2" is unknown; the fields are depth, steps`},
+		{"fault crash process=w point=x position=sideways", `position "sideways" must be one of [before unanswered after]`},
 		{"fault crash process=w point=driver.findOneAndUpdate position=after",
-			`point "driver.findOneAndUpdate"; allowed: driver. and a command of MongoDB; did you mean findAndModify`},
-		{"fault crash process=w point=x position=after occurrence=0", "occurrence 0; allowed: 1 and more"},
+			`point "driver.findOneAndUpdate" names no command of MongoDB; did you mean findAndModify`},
+		{"fault crash process=w point=x position=after occurrence=0", "occurrence 0 must be positive"},
 		{"fault crash process=w point=x position=after occurrence=many", `fault field "occurrence=many"`},
-		{"fault freeze process=w point=x position=after", "span 0; allowed: a duration that is not zero"},
-		{"fault lose-reply process=w point=x position=unanswered span=1s", "span 1s; allowed: none"},
-		{"fault drop-notifications process=w count=0", "count 0; allowed: all"},
+		{"fault freeze process=w point=x position=after", "span must be a duration other than zero"},
+		{"fault lose-reply process=w point=x position=unanswered span=1s", "span 1s is given, but this kind takes none"},
+		{"fault drop-notifications process=w count=0", "count 0 must be positive, or all"},
 		{"fault crash process=w colour=red", `fault field "colour=red"`},
-		{"schedule alphabetic", `schedule "alphabetic"; allowed: listed, seeded`},
+		{"schedule alphabetic", `schedule "alphabetic" must be one of listed, seeded`},
 		{"#\nchoose step=0 take=1", "line 2: faults: invalid: choice step=0 take=1"},
 		{"choose step=x take=1", `choice field "step=x"`},
-		{"wait 5s", `"wait 5s"; allowed: schedule`},
+		{"wait 5s", `"wait 5s" must begin with schedule`},
 	} {
 		_, err := Parse(c.text)
 		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), c.want) {
@@ -117,9 +117,9 @@ func TestPointsBetweenCallsAreValidated(t *testing.T) {
 		"crash point=time.5":                            "such as time.1.5s",
 		"crash point=time.-1s":                          "such as time.1.5s",
 		"pause point=sync.pool.go span=1s":              "",
-		"pause point=driver.insert span=1s":             "pause only at sync.FILE",
-		"crash point=sync.pool.go position=after":       "only the position before",
-		"latency point=process.start span=2m":           "up to 1m0s",
+		"pause point=driver.insert span=1s":             "pause needs a point sync.FILE",
+		"crash point=sync.pool.go position=after":       "needs the position before",
+		"latency point=process.start span=2m":           "at most 1m0s",
 		"crash point=net.receive.client position=after": "",
 	} {
 		if _, err := Parse(line); (err == nil) != (problem == "") || err != nil && !strings.Contains(err.Error(), problem) {

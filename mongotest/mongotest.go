@@ -49,7 +49,7 @@ func (o Options) Start(t testing.TB) (uri string) {
 		t.Fatalf("mongotest: Options.Faults: %v", err)
 	}
 	if o.Members < 0 || o.Members > 7 {
-		t.Fatalf("mongotest: Options.Members is %d; allowed: 1 to 7, or 0 for 1", o.Members)
+		t.Fatalf("mongotest: Options.Members is %d; it must be from 1 to 7, or 0 for the default of 1", o.Members)
 	}
 	version, err := mongosim.ParseVersion(o.Version)
 	if err != nil {

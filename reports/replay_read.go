@@ -81,13 +81,13 @@ func (r *replayReader) read(number int, line string) (err error) {
 		if key == replayMagic {
 			advice = ". Another version of Fencepost wrote the file, and can replay it"
 		}
-		return fmt.Errorf(`%.60q; allowed: "%s 3" or 2%s`, line, replayMagic, advice)
+		return fmt.Errorf(`%.60q must be "%s 3", or version 2%s`, line, replayMagic, advice)
 	}
 	if err != nil {
 		return err
 	}
 	if r.seen[key] {
-		return fmt.Errorf("%s is given twice; allowed: once", key)
+		return fmt.Errorf("%s is given twice", key)
 	}
 	switch key {
 	case replayMagic:
@@ -104,7 +104,7 @@ func (r *replayReader) read(number int, line string) (err error) {
 		r.Through, err = scenarios.ParseThrough(value)
 	case "seed":
 		if r.Seed, err = strconv.ParseUint(value, 10, 64); err != nil {
-			err = fmt.Errorf("seed %q; allowed: a whole number from 0 to 18446744073709551615", value)
+			err = fmt.Errorf("seed %q must be a whole number from 0 to 18446744073709551615", value)
 		}
 	case "hash":
 		r.Hash = value

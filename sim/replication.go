@@ -51,7 +51,7 @@ func (w *World) startDatabase() error {
 		w.model = mongosim.New(options)
 		return nil
 	case w.config.Standalone:
-		return fmt.Errorf("%w: %s: a standalone has no other members; allowed: faults of a single server",
+		return fmt.Errorf("%w: %s: a standalone has no other members, so this fault needs a replica set",
 			faults.ErrInvalid, w.config.Plan.Faults[i].Kind)
 	}
 	w.set = mongosim.NewReplicaSet(options, members)

@@ -36,7 +36,7 @@ func (w *World) Disk(process string) Disk {
 // MiB. A run that writes more ends the test with an error.
 func (w *World) LimitWrites(bytes int64) {
 	if bytes <= 0 {
-		w.refuse(fmt.Errorf("World.LimitWrites(%d); allowed: a positive number of bytes", bytes))
+		w.refuse(fmt.Errorf("World.LimitWrites(%d): the number of bytes must be positive", bytes))
 	}
 	w.storage.Limit = bytes
 }

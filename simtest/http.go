@@ -25,8 +25,11 @@ import (
 // Processes reach it with any http.Client, or without the deterministic runtime with
 // [Process.HTTPClient].
 func (w *World) Serve(host string, handler http.Handler) {
-	if host == "" || handler == nil {
-		panic(fmt.Sprintf("simtest: World.Serve: host %q, handler is nil: %t; allowed: a name, and a handler", host, handler == nil))
+	if host == "" {
+		panic("simtest: World.Serve: host must not be empty")
+	}
+	if handler == nil {
+		panic(fmt.Sprintf("simtest: World.Serve(%q): handler must not be nil", host))
 	}
 	if w.servers == nil {
 		w.servers = map[string]http.Handler{}

@@ -162,7 +162,7 @@ func (w *World) AtMostOnce(invariant string) *Tally {
 // It panics if no job is listed, because the invariant could never be violated.
 func (w *World) AtLeastOnce(invariant string, jobs ...string) *Tally {
 	if len(jobs) == 0 {
-		panic(fmt.Sprintf("simtest: AtLeastOnce(%q) names no job; allowed: one job or more", invariant))
+		panic(fmt.Sprintf("simtest: AtLeastOnce(%q) names no job, so it could never be violated", invariant))
 	}
 	t := w.tally(invariant, jobs)
 	w.Finally(invariant, func() error { return t.check(func(times int) bool { return times < 1 }) })

@@ -162,7 +162,7 @@ func (o *Options) readPlan(path string) error {
 		case !seeded && len(words) == 2 && words[0] == "seed":
 			seeded = true
 			if o.Seed, err = strconv.ParseUint(words[1], 10, 64); err != nil {
-				return fmt.Errorf("%w: %s: line %d: %q; allowed: seed NUMBER", ErrInvalid, path, number, line)
+				return fmt.Errorf("%w: %s: line %d: %q must have the form seed NUMBER", ErrInvalid, path, number, line)
 			}
 		case seeded || planLine.MatchString(line): // otherwise the rest of a multi-line violation
 			if parts := unquotedProcess.FindStringSubmatch(line); parts != nil {

@@ -140,19 +140,19 @@ const (
 	ordinaryLimit = 5 * time.Minute
 )
 
-func invalid[T any](name string, value T, allowed string) error {
-	return fmt.Errorf("%w: %s: %v; allowed: %s", ErrInvalid, name, value, allowed)
+func invalid[T any](name string, value T, expected string) error {
+	return fmt.Errorf("%w: %s: %v; must be %s", ErrInvalid, name, value, expected)
 }
 
 // fromEnvironment sets a field from an environment variable, unless the field is set already.
-func fromEnvironment[T comparable](field *T, name, allowed string, parse func(string) (T, error)) error {
+func fromEnvironment[T comparable](field *T, name, expected string, parse func(string) (T, error)) error {
 	text := os.Getenv(name)
 	if text == "" {
 		return nil
 	}
 	value, err := parse(text)
 	if err != nil {
-		return invalid(name, text, allowed)
+		return invalid(name, text, expected)
 	}
 	*field = cmp.Or(*field, value)
 	return nil
@@ -183,24 +183,24 @@ func (o Options) check() error {
 	_, validShard := o.shard()
 	switch {
 	case o.Runs < NoRuns:
-		return invalid("Options.Runs", o.Runs, "1 or more, 0 for 100, NoRuns")
+		return invalid("Options.Runs", o.Runs, "positive, NoRuns, or 0 for the default of 100")
 	case o.Budget < 0:
-		return invalid("Options.Budget", o.Budget, "a positive duration, 0 for 20s")
+		return invalid("Options.Budget", o.Budget, "positive, or 0 for the default of 20s")
 	case o.Limit < 0 || o.Limit > 0 && o.Limit < time.Millisecond:
-		return invalid("Options.Limit", o.Limit, "at least 1ms, 0 for the default")
+		return invalid("Options.Limit", o.Limit, "at least 1ms, or 0 for the default")
 	case o.Lease < 0:
-		return invalid("Options.Lease", o.Lease, "a positive duration, 0 for what runs show")
+		return invalid("Options.Lease", o.Lease, "positive, or 0 to infer it from the runs")
 	case o.ClockSkew < NoSkew:
-		return invalid("Options.ClockSkew", o.ClockSkew, "a positive duration, 0 for 30s, NoSkew")
+		return invalid("Options.ClockSkew", o.ClockSkew, "positive, NoSkew, or 0 for the default of 30s")
 	case !validShard:
 		return invalid("Options.Shard or FENCEPOST_SHARD", o.Shard, "I/N with I from 0 to N-1, such as 0/8")
 	case o.Strategy != "" && search.ByName(string(o.Strategy)).Name == "":
-		names := fmt.Sprint(search.Names())
+		names := fmt.Sprint("one of ", search.Names())
 		return invalid("Options.Strategy or FENCEPOST_STRATEGY", o.Strategy, names)
 	}
 	for _, kind := range o.Without {
 		if _, known := faults.Lookup(kind); !known {
-			return invalid("Options.Without", kind, "the kinds of package faults")
+			return invalid("Options.Without", kind, "a kind of package faults")
 		}
 	}
 	var errs []error

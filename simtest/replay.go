@@ -77,7 +77,7 @@ func (c checkID) selected(t testing.TB) bool {
 	if c.number == 1 {
 		t.Cleanup(func() {
 			if count := checkCount(t).Load(); *replayCheck < 0 || count < int64(*replayCheck) {
-				t.Errorf("-simtest.check=%d selects nothing; allowed: 1 to %d, the Checks of this test", *replayCheck, count)
+				t.Errorf("-simtest.check=%d selects nothing; it must be from 1 to %d, the number of Checks in this test", *replayCheck, count)
 			}
 		})
 	}

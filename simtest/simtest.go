@@ -102,7 +102,7 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 // the search would pass vacuously.
 func Explore(options Options, build func(w *World)) (*Report, error) {
 	if build == nil {
-		return nil, fmt.Errorf("%w: build is nil; allowed: a function that adds processes to the world", ErrInvalid)
+		return nil, fmt.Errorf("%w: build is nil; it must be a function that adds processes to the world", ErrInvalid)
 	}
 	options, err := options.resolved()
 	if err != nil {

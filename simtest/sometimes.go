@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"fmt"
 	"strings"
 	"sync/atomic"
 )
@@ -17,7 +16,7 @@ type Occurrence struct{ happened atomic.Bool }
 // Sometimes panics if name is blank.
 func (w *World) Sometimes(name string) *Occurrence {
 	if strings.TrimSpace(name) == "" {
-		panic(fmt.Sprintf("simtest: World.Sometimes: name %q; allowed: what must happen, in a few words", name))
+		panic("simtest: World.Sometimes: name must not be empty")
 	}
 	o := &Occurrence{}
 	w.otherInvariants++

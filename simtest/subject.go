@@ -138,7 +138,7 @@ func (s subject) run(config sim.Config, issuing func(int, []uintptr), refusals *
 		return nil, w.misuse
 	}
 	if len(w.Journal().Processes) == 0 {
-		return nil, fmt.Errorf("%w: the world has no process; allowed: at least one, added with World.Go", ErrInvalid)
+		return nil, fmt.Errorf("%w: the world has no process; add one with World.Go or World.Exec", ErrInvalid)
 	}
 	w.interceptTest(s.rerun) // only now: t.Fatal in build is about the test's fixture
 	if w.ordinary && w.explicitLimit == 0 {

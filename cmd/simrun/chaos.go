@@ -61,7 +61,7 @@ func (s *chaosOptions) define(f *flagSet) {
 		s.Service.Events = append(s.Service.Events, chaos.Event{Topic: topic, Data: data})
 		var document bson.D
 		if err := bson.UnmarshalExtJSON([]byte(data), false, &document); err != nil || strings.TrimSpace(topic) == "" {
-			return errors.New(`allowed: a topic and an object, like order.created={"number": 1}`)
+			return errors.New(`must be a topic and a JSON object, such as order.created={"number": 1}`)
 		}
 		return nil
 	})
@@ -80,7 +80,7 @@ func (s *chaosOptions) check(c *call) (err error) {
 		s.Mutant = c.flags.mutant.Name
 	}
 	if s.Plan.Duration < time.Second {
-		return fmt.Errorf("--duration %v; allowed: a duration of a second and more", s.Plan.Duration)
+		return fmt.Errorf("--duration must be at least 1s, not %v", s.Plan.Duration)
 	}
 	if err := chaosrun.CheckMongoDB(s.MongoDB); err != nil {
 		return err
@@ -134,16 +134,16 @@ func (s *chaosOptions) checkService(given func(flag string) bool) error {
 	case given("worker") && given("mutant"):
 		return errors.New("--mutant is for the built-in worker, and does not go with --worker")
 	case s.Service.Replace && len(s.Service.Workers) < 2:
-		return errors.New("--replace needs another version; allowed: --worker OLD --worker NEW")
+		return errors.New("--replace needs two versions: give --worker OLD --worker NEW")
 	case given("worker") && given("publish") == given("load"):
-		return errors.New("--worker needs events; allowed: either --publish TOPIC=JSON, or --load COMMAND")
+		return errors.New("--worker needs events: give either --publish TOPIC=JSON or --load COMMAND")
 	}
 	return nil
 }
 
-func notBlank(text, allowed string) error {
+func notBlank(text, expected string) error {
 	if strings.TrimSpace(text) == "" {
-		return errors.New("allowed: " + allowed)
+		return errors.New("must be " + expected)
 	}
 	return nil
 }

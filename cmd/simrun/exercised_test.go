@@ -22,8 +22,8 @@ func TestGateDemandsThatInvariantsAreExercised(t *testing.T) {
 		"{all: 4, I1: 0}":  {exitViolated, "exercised: I2 uniqueness in 3 runs, required: 4; I3"},
 		"{I2: }":           {exitUsage, "exercised.I2: \"\""},
 		"":                 {exitUsage, "exercised: \"\""},
-		"{I99: 1}":         {exitUsage, "search[0].exercised.I99: unknown key; allowed: all, I1, "},
-		"-1":               {exitUsage, "allowed: a number of runs"},
+		"{I99: 1}":         {exitUsage, "search[0].exercised.I99: unknown key; the keys are all, I1, "},
+		"-1":               {exitUsage, "must be a number of runs"},
 		"{I2: frequently}": {exitUsage, "exercised.I2: \"frequently\""},
 	} {
 		exit, out, stderr := simrun("gate", writeGateFile(t, "search: [{strategy: random, runs: 3, exercised: "+minimum+"}]"))

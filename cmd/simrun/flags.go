@@ -63,7 +63,7 @@ func (f *flagSet) text(value *string, name, kind, usage string, choices ...strin
 func (f *flagSet) number(value *int, name string, low, high int, usage string) {
 	f.custom(name, "N", strconv.Itoa(*value), usage, func(text string) (err error) {
 		if *value, err = strconv.Atoi(text); err != nil || *value < low || *value > high {
-			return fmt.Errorf("allowed: a whole number from %d to %d", low, high)
+			return fmt.Errorf("must be a whole number from %d to %d", low, high)
 		}
 		return nil
 	})
@@ -72,7 +72,7 @@ func (f *flagSet) number(value *int, name string, low, high int, usage string) {
 func (f *flagSet) seed(value *uint64, usage string) {
 	f.custom("seed", "N", fmt.Sprint(*value), usage, func(text string) (err error) {
 		if *value, err = strconv.ParseUint(text, 10, 64); err != nil {
-			return errors.New("allowed: a whole number from 0 to 18446744073709551615")
+			return errors.New("must be a whole number from 0 to 18446744073709551615")
 		}
 		return nil
 	})
@@ -82,7 +82,7 @@ func (f *flagSet) duration(value *time.Duration, name, usage string) {
 	initial := strings.TrimPrefix(value.String(), "0s")
 	f.custom(name, "D", initial, usage, func(text string) (err error) {
 		if *value, err = time.ParseDuration(text); err != nil || *value <= 0 {
-			return errors.New("allowed: a duration above zero, like 60s")
+			return errors.New("must be a positive duration, such as 60s")
 		}
 		return nil
 	})
@@ -91,7 +91,7 @@ func (f *flagSet) duration(value *time.Duration, name, usage string) {
 func (f *flagSet) toggle(value *bool, name, usage string) {
 	f.custom(name, "bool", strconv.FormatBool(*value), usage, func(text string) (err error) {
 		if *value, err = strconv.ParseBool(text); err != nil {
-			return errors.New("allowed: true, false")
+			return errors.New("must be true or false")
 		}
 		return nil
 	})
@@ -104,7 +104,7 @@ func (f *flagSet) report(folder *string) {
 	const usage = "write HTML, JUnit, SARIF, JSON, CSV and Markdown reports"
 	f.custom("report", "DIR", "", usage, func(path string) error {
 		if *folder = path; path == "" {
-			return errors.New("allowed: a folder, which is made if needed")
+			return errors.New("must name a folder")
 		}
 		return nil
 	})

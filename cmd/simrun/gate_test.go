@@ -136,17 +136,17 @@ func TestGateFileInitAndValidation(t *testing.T) {
 		t.Error(err)
 	}
 	for text, want := range map[string]string{
-		"tests: {packages: [x], budgets: 1s}": `line 1: tests.budgets: unknown key; allowed: packages, budget, timeout`,
+		"tests: {packages: [x], budgets: 1s}": `line 1: tests.budgets: unknown key; the keys are packages, budget, timeout`,
 		"search:\n  - strategy: places\n    run: 3": `line 3: search[0].run: unknown key; ` +
-			`allowed: strategy, runs, seed, depth, coverage`,
+			`the keys are strategy, runs, seed, depth, coverage`,
 		"scenarios: [{names: [monday]}]":                 "line 1: scenarios[0].names[0]: ",
 		"scenarios: [{variants: all}]":                   "names is empty",
 		"# tests: {packages: [x]}":                       "lists nothing to check",
 		"search: [{strategy: guess}]":                    `--strategy "guess"; allowed: crashes`,
-		"search: [{strategy: orders, coverage: 3}]":      "allowed: places, random",
+		"search: [{strategy: orders, coverage: 3}]":      "use places, random",
 		"mutants: [none]":                                "allowed: scan-skips-first",
 		"chaos: [{scenario: wrong-clocks}]":              "allowed: no-faults",
-		"tests: {packages: [./...], budget: soon}":       `budget: "soon"; allowed: a duration`,
+		"tests: {packages: [./...], budget: soon}":       `budget: "soon" must be a positive duration`,
 		"tests: {budget: 1s}":                            "packages is empty",
 		"report: out":                                    "lists nothing to check",
 		"chaos: 7":                                       `line 1: chaos: write "key: value"`,
@@ -158,7 +158,7 @@ func TestGateFileInitAndValidation(t *testing.T) {
 		"search: {runs: [1, 2]}":                         "write a single value",
 		"search: &a [*a]":                                `write "key: value"`,
 		"search: {<<: {run: 1}}":                         `unknown merged keys ["run"]`,
-		"tests: {packages: [./...]}\nchaos: [{seed: x}]": "allowed: a whole number",
+		"tests: {packages: [./...]}\nchaos: [{seed: x}]": "must be a whole number",
 	} {
 		exit, _, stderr := simrun("gate", writeGateFile(t, text))
 		if exit != exitUsage || !strings.Contains(stderr, want) {

@@ -73,7 +73,7 @@ func lookupMutant(name string) (*mutants.Mutant, error) {
 	}
 	at := slices.Index(mutants.Names(), name)
 	if at < 0 {
-		return nil, fmt.Errorf("allowed: %s", strings.Join(mutants.Names(), ", "))
+		return nil, fmt.Errorf("must be one of %s", strings.Join(mutants.Names(), ", "))
 	}
 	return &mutants.All[at], nil
 }

@@ -10,9 +10,9 @@ func TestMutateRejectsInvalidArguments(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"--budget", "0s"}, "allowed: a duration above zero"},
-		{[]string{"--least", "101"}, "allowed: a whole number from 0 to 100"},
-		{[]string{"--only", "nonsense", "../../engine/store"}, `has "nonsense" in its name; allowed: `},
+		{[]string{"--budget", "0s"}, "must be a positive duration"},
+		{[]string{"--least", "101"}, "must be a whole number from 0 to 100"},
+		{[]string{"--only", "nonsense", "../../engine/store"}, `has "nonsense" in its name; give `},
 		{[]string{"fmt"}, "fmt is not in the module of the current folder"},
 		{[]string{"--equivalent", "nowhere", "../../engine/store"}, "--equivalent: open nowhere"},
 	} {

@@ -36,9 +36,9 @@ func (o *replayOptions) define(f *flagSet) {
 func (o *replayOptions) check(c *call) error {
 	switch given := c.flags.Changed; {
 	case given("from") != given("to"), given("at") && given("to"):
-		return errors.New("allowed: --at STEP, or --from STEP with --to STEP")
+		return errors.New("give either --at STEP, or --from STEP with --to STEP")
 	case o.To > 0 && o.From >= o.To:
-		return fmt.Errorf("--from %d --to %d; allowed: from less than to", o.From, o.To)
+		return fmt.Errorf("--from %d must be less than --to %d", o.From, o.To)
 	}
 	return nil
 }

@@ -81,7 +81,7 @@ func (o *scenarioOptions) check(*call) (err error) {
 		return err
 	}
 	if r.Runs*len(r.Variants) > maxRuns {
-		return fmt.Errorf("--runs %d in %d variants; allowed: %d in all", r.Runs, len(r.Variants), maxRuns)
+		return fmt.Errorf("--runs %d in %d variants exceeds the limit of %d runs", r.Runs, len(r.Variants), maxRuns)
 	}
 	if r.Seed+uint64(r.Runs-1) < r.Seed {
 		return fmt.Errorf("--seed %d with --runs %d goes beyond the largest seed, %d", r.Seed, r.Runs, uint64(math.MaxUint64))

@@ -130,13 +130,13 @@ func (o *serveOptions) checkTopology(named bool) error {
 	highest := 65535 - (o.members - 1) // the last member must have a port too
 	switch {
 	case o.members < 1 || o.members > 7:
-		return fmt.Errorf("--members is %d; allowed: 1 to 7", o.members)
+		return fmt.Errorf("--members must be from 1 to 7, not %d", o.members)
 	case o.port < 0 || o.port > highest:
-		return fmt.Errorf("--listen has port %d, with --members %d; allowed: ports 0 to %d", o.port, o.members, highest)
+		return fmt.Errorf("--listen has port %d, with --members %d; the port must be from 0 to %d", o.port, o.members, highest)
 	case !setName.MatchString(o.name):
-		return fmt.Errorf("--replica-set is %q; allowed: letters, digits, '.', '_' and '-', one at least", o.name)
+		return fmt.Errorf("--replica-set is %q; it must be a name of letters, digits, '.', '_' and '-'", o.name)
 	case o.standalone && named:
-		return fmt.Errorf("--standalone with --replica-set %s; allowed: one of them", o.name)
+		return fmt.Errorf("--standalone cannot be combined with --replica-set %s", o.name)
 	case o.standalone && o.members > 1:
 		return fmt.Errorf("--standalone goes with one member; got --members %d", o.members)
 	case o.standalone && slices.ContainsFunc(o.faults, func(f wire.Fault) bool { return f.Kind == wire.StepDown }):

@@ -40,7 +40,7 @@ func main() {
 
 func run(ctx context.Context, out io.Writer, uri string, demo bool, count int) (err error) {
 	if count < 1 {
-		return fmt.Errorf("--orders is %d; allowed: 1 and more", count)
+		return fmt.Errorf("--orders must be positive, not %d", count)
 	}
 	database, disconnect, err := connect(uri, demo)
 	if err != nil {
@@ -119,7 +119,7 @@ func connect(uri string, demo bool) (*mongo.Database, func() error, error) {
 		}
 		if name = parsed.Database; name == "" {
 			// The URI may contain a password, so the error omits it.
-			return nil, nil, errors.New("FENCEPOST_MONGODB_URI names no database; allowed: mongodb://HOST/DATABASE")
+			return nil, nil, errors.New("FENCEPOST_MONGODB_URI names no database; write mongodb://HOST/DATABASE")
 		}
 	}
 	client, err := mongo.Connect(settings)

@@ -59,9 +59,9 @@ func Parse(words []string, keys ...string) (Spec, error) {
 		var err error
 		switch {
 		case !slices.ContainsFunc(keys, func(k string) bool { return canonical(k) == canonical(key) }):
-			err = fmt.Errorf("allowed: %s", strings.Join(keys, ", "))
+			err = fmt.Errorf("unknown key; the keys are %s", strings.Join(keys, ", "))
 		case s.Has(key):
-			err = fmt.Errorf("%s is given twice; allowed: once", key)
+			err = fmt.Errorf("%s is given twice", key)
 		case key == word:
 			err = fmt.Errorf("write %s=VALUE, without spaces around =", key)
 		default:
@@ -95,7 +95,7 @@ func (s *Spec) set(key, value string) (err error) {
 		if value == "all" {
 			s.Count = All
 		} else if s.Count, err = Number(value); err != nil {
-			err = errors.New("allowed: all, or 1 and more")
+			err = errors.New("must be a positive number, or all")
 		}
 	case "span", "for":
 		s.Span, err = duration(value)
@@ -104,7 +104,7 @@ func (s *Spec) set(key, value string) (err error) {
 	case "code":
 		code, err := strconv.ParseInt(value, 10, 32)
 		if err != nil {
-			return errors.New("allowed: a MongoDB error code, like 13")
+			return errors.New("must be a MongoDB error code, such as 13")
 		}
 		s.Code = int32(code)
 	}
@@ -115,7 +115,7 @@ func (s *Spec) set(key, value string) (err error) {
 func Number(text string) (int, error) {
 	n, err := strconv.Atoi(text)
 	if err != nil {
-		return 0, errors.New("allowed: a whole number")
+		return 0, errors.New("must be a whole number")
 	}
 	return n, nil
 }
@@ -123,7 +123,7 @@ func Number(text string) (int, error) {
 func duration(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	if err != nil {
-		return 0, errors.New("allowed: a duration with its unit and no space, like 5s or 200ms")
+		return 0, errors.New("must be a duration with its unit and no space, such as 5s or 200ms")
 	}
 	return d, nil
 }

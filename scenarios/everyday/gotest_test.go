@@ -63,7 +63,7 @@ func TestTheReproduceLineRunsOneCheckOnce(t *testing.T) {
 		t.Errorf("want the output of one run of one Check:\n%s", out)
 	}
 	out, failed = inSubprocess("-test." + line[1] + " -simtest.check=4")
-	if !failed || !strings.Contains(out, "-simtest.check=4 selects nothing; allowed: 1 to 3") {
+	if !failed || !strings.Contains(out, "-simtest.check=4 selects nothing; it must be from 1 to 3") {
 		t.Errorf("a replay of no Check must fail:\n%s", out)
 	}
 }

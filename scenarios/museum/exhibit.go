@@ -44,7 +44,7 @@ func Lookup(name string) (*Exhibit, error) {
 			return &Exhibits[i], nil
 		}
 	}
-	return nil, fmt.Errorf("%w: name %q; allowed: %s", ErrUnknown, name, strings.Join(names, ", "))
+	return nil, fmt.Errorf("%w: name %q must be one of %s", ErrUnknown, name, strings.Join(names, ", "))
 }
 
 // Options configures a run of an exhibit. The zero value runs the faulty twin with the exhibit's

@@ -47,7 +47,7 @@ func ParseVersion(text string) (Version, error) {
 	if v := Version(text); text == "" || slices.Contains(Versions, v) {
 		return v, nil
 	}
-	return "", fmt.Errorf("MongoDB %q is not modelled; allowed: %s", text, strings.Trim(fmt.Sprint(Versions), "[]"))
+	return "", fmt.Errorf("MongoDB %q is not modelled; the versions are %s", text, strings.Trim(fmt.Sprint(Versions), "[]"))
 }
 
 // Before reports whether the version is older than another.

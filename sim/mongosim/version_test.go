@@ -114,7 +114,7 @@ func TestStreamFeaturesDependOnTheVersion(t *testing.T) {
 
 func TestAVersionThatIsNotModelledIsRefused(t *testing.T) {
 	_, err := ParseVersion("5")
-	if want := `MongoDB "5" is not modelled; allowed: 4.4 5.0 6.0 7.0 8.0`; fmt.Sprint(err) != want {
+	if want := `MongoDB "5" is not modelled; the versions are 4.4 5.0 6.0 7.0 8.0`; fmt.Sprint(err) != want {
 		t.Errorf("got %v, want %s", err, want)
 	}
 	if version, err := ParseVersion(""); err != nil || New(Options{Version: version}).Version() != V80 {

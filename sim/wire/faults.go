@@ -104,7 +104,7 @@ func parseFault(line string) (Fault, error) {
 	if !spec.Has("count") {
 		f.Count = 1
 	} else if f.Count < 1 && !slices.Contains(words, "count=all") {
-		return f, fmt.Errorf(`field "count=%d": allowed: all, or 1 and more`, f.Count)
+		return f, fmt.Errorf(`field "count=%d": must be a positive number, or all`, f.Count)
 	}
 	if f.Kind == Refuse && !spec.Has("code") {
 		f.Code = defaultCode
@@ -142,27 +142,27 @@ func (f *Fault) validate(spec *faultspec.Spec) error {
 	_, known := commands[f.Command]
 	switch timed := has("after") || has("for"); {
 	case !slices.Contains(faultKinds, f.Kind):
-		problem = fmt.Sprintf("allowed: %v", faultKinds)
+		problem = fmt.Sprintf("the kind must be one of %v", faultKinds)
 	case has("process") && spec.Process != faults.AnyProcess:
-		problem = "the server cannot tell processes apart; allowed: process=any"
+		problem = "the server cannot tell processes apart, so process must be any"
 	case has("position") && slices.Index(entry.Positions, faults.Position(spec.Position)) != 0:
 		problem = fmt.Sprintf("the server cannot inject it at position %q; leave that out", spec.Position)
 	case f.Kind == DropNotifications && (has("command") || timed):
-		problem = "command, after and for do not go with it; allowed: collection, occurrence, count"
+		problem = "command, after and for do not go with it; it takes collection, occurrence and count"
 	case f.Kind == StepDown && has("after") == has("command"):
 		problem = "it needs either command or after"
 	case f.Kind != DropNotifications && f.Kind != StepDown && f.Command == "", f.Command != "" && f.Command != AnyCommand && !known:
-		problem = fmt.Sprintf("command %q; allowed: any, or the name of a command, like insert%s", f.Command, faultspec.Suggest(f.Command))
+		problem = fmt.Sprintf("command %q must be any, or a command such as insert%s", f.Command, faultspec.Suggest(f.Command))
 	case timed && (has("occurrence") || has("count")) && f.Kind != StepDown:
 		problem = "occurrence and count do not go with after and for"
 	case timed && f.Kind != StepDown && f.For <= 0, f.For < 0:
-		problem = fmt.Sprintf("for %v; allowed: more than 0", f.For)
+		problem = fmt.Sprintf("for %v must be positive", f.For)
 	case f.After < 0:
-		problem = fmt.Sprintf("after %v; allowed: 0 and more", f.After)
+		problem = fmt.Sprintf("after %v must not be negative", f.After)
 	case f.Occurrence < 1:
-		problem = fmt.Sprintf("occurrence %d; allowed: 1 and more", f.Occurrence)
+		problem = fmt.Sprintf("occurrence %d must be positive", f.Occurrence)
 	case has("code") && (f.Kind != Refuse || f.Code < 1):
-		problem = fmt.Sprintf("code %d; allowed: 1 and more, with refuse", f.Code)
+		problem = fmt.Sprintf("code %d must be positive, and only refuse takes one", f.Code)
 	}
 	if problem != "" {
 		return fmt.Errorf("%s: %s", f.Kind, problem)

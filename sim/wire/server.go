@@ -148,7 +148,7 @@ func NewServer(options Options) *Server {
 // primary's hello does not list.
 func (s *Server) Serve(ctx context.Context, listeners ...net.Listener) error {
 	if len(listeners) != len(s.nodes) {
-		return fmt.Errorf("wire: %d listeners for %d members; allowed: one for each", len(listeners), len(s.nodes))
+		return fmt.Errorf("wire: %d listeners for %d members; each member needs one", len(listeners), len(s.nodes))
 	}
 	s.mu.Lock()
 	for i, n := range s.nodes {

@@ -72,7 +72,7 @@ func prepare() (remove func() error, err error) {
 		}
 		return set.Close, os.Setenv(URIVariable, set.URI())
 	case kind != "container":
-		return remove, errors.New("allowed: local, local=3, container, container=IMAGE")
+		return remove, errors.New("must be local, local=3, container or container=IMAGE")
 	case image == "":
 		image = Image
 	}

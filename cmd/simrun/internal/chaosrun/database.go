@@ -24,7 +24,7 @@ func CheckMongoDB(spec string) error {
 	if databases.MatchString(spec) {
 		return nil
 	}
-	return fmt.Errorf("--mongodb %q; allowed: model, mongodb://…, local, local=1, local=3, "+
+	return fmt.Errorf("--mongodb %q must be one of model, mongodb://…, local, local=1, local=3, "+
 		"env, env=NAME, container, container=IMAGE", redact.URI(spec))
 }
 

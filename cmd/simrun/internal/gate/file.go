@@ -94,7 +94,7 @@ func (r reader) read(text string) error {
 	add("tests", r.tests)
 	r.Report, r.Strict = file["report"].text(), boolean(file["strict"])
 	if *root.err == nil && len(r.stages) == 0 {
-		return errors.New("it lists nothing to check; allowed: scenarios, search, mutants, chaos, tests")
+		return errors.New("it lists nothing to check; add one of the sections scenarios, search, mutants, chaos and tests")
 	}
 	r.stages = append(r.stages, empty...)
 	return *root.err
@@ -150,7 +150,7 @@ func (r reader) scenarios(entries []value) (steps []step) {
 		delete(fields, "names")
 		delete(fields, "variants")
 		if len(names) == 0 {
-			entry.fail(`names is empty; allowed: all, or names that "simrun list" shows`)
+			entry.fail(`names is empty; write all, or names that "simrun list" shows`)
 		} else if all := names[0]; len(names) == 1 && all.text() == "all" {
 			names = nil
 			for _, s := range scenarios.All {
@@ -172,7 +172,7 @@ func (r reader) searches(entries []value) (steps []step) {
 		fields := entry.fields("strategy", "runs", "seed", "depth", "coverage", "exercised")
 		coverage := percentage(fields["coverage"])
 		if s := fields["strategy"].text(); coverage > 0 && (s == "crashes" || s == "exhaustive" || s == "orders") {
-			fields["coverage"].fail("strategy %s does not measure it; allowed: places, random, pct, coverage", s)
+			fields["coverage"].fail("strategy %s does not measure it; use places, random, pct or coverage", s)
 		}
 		minimums := campaign.Minimums{Coverage: coverage, Exercised: minimumRuns(fields["exercised"])}
 		delete(fields, "coverage")
@@ -204,7 +204,7 @@ func minimumRuns(v value) map[string]int {
 		if field := fields[key]; field.given {
 			runs, err := strconv.Atoi(field.text())
 			if err != nil || runs < 0 {
-				field.fail("%q; allowed: a number of runs, like 10", field.text())
+				field.fail("%q must be a number of runs, such as 10", field.text())
 			}
 			minimums[key] = runs
 		}
@@ -217,7 +217,7 @@ func percentage(v value) float64 {
 	text, explicit := strings.CutSuffix(cmp.Or(v.text(), "0"), "%")
 	percent, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
 	if err != nil || !(percent >= 0 && percent <= 100) {
-		v.fail("%q; allowed: 0 to 100 percent", text)
+		v.fail("%q must be a percentage from 0 to 100", text)
 	} else if !explicit && percent > 0 && percent <= 1 && text != "1" {
 		v.fail("%s looks like a fraction; write a percentage: %.4g, or %s%%", text, percent*100, text)
 	}
@@ -261,7 +261,7 @@ func (r reader) tests(entries []value) (steps []step) {
 		if len(suite.packages) > 0 {
 			steps = append(steps, func(ctx context.Context) error { return r.test(ctx, suite) })
 		} else if suite.budget+suite.timeout != "" {
-			entry.fail("packages is empty; allowed: patterns for go test, like [./...]")
+			entry.fail("packages is empty; list patterns for go test, such as [./...]")
 		}
 	}
 	return steps
@@ -282,7 +282,7 @@ func boolean(v value) bool {
 func duration(v value) string {
 	text := v.text()
 	if d, err := time.ParseDuration(text); text != "" && (err != nil || d <= 0) {
-		v.fail("%q; allowed: a duration above zero, like 20s", text)
+		v.fail("%q must be a positive duration, such as 20s", text)
 	}
 	return text
 }

@@ -58,7 +58,7 @@ func parseYAML(text string) (root value, err error) {
 
 // fields reads a mapping with these keys. All of them are in the result.
 func (v value) fields(keys ...string) map[string]value {
-	nodes, allowed := map[string]yaml.Node{}, strings.Join(keys, ", ")
+	nodes, known := map[string]yaml.Node{}, strings.Join(keys, ", ")
 	keyLines := map[string]int{}
 	if v.node != nil && v.node.Kind == yaml.MappingNode {
 		for pair := range slices.Chunk(v.node.Content, 2) {
@@ -66,13 +66,13 @@ func (v value) fields(keys ...string) map[string]value {
 			if first := keyLines[pair[0].Value]; first > 0 {
 				key.fail("already given in line %d; merge the two", first)
 			} else if !slices.Contains(keys, pair[0].Value) && pair[0].Value != "<<" {
-				key.fail("unknown key; allowed: %s", allowed)
+				key.fail("unknown key; the keys are %s", known)
 			}
 			keyLines[pair[0].Value] = key.line
 		}
 	}
 	if v.node != nil && *v.err == nil && v.node.Decode(&nodes) != nil { // resolves <<
-		v.fail(`write "key: value" lines; allowed: %s`, allowed)
+		v.fail(`write "key: value" lines; the keys are %s`, known)
 	}
 	fields := map[string]value{}
 	for _, key := range keys {
@@ -87,7 +87,7 @@ func (v value) fields(keys ...string) map[string]value {
 		delete(nodes, key)
 	}
 	if len(nodes) > 0 {
-		v.fail("unknown merged keys %q; allowed: %s", slices.Sorted(maps.Keys(nodes)), allowed)
+		v.fail("unknown merged keys %q; the keys are %s", slices.Sorted(maps.Keys(nodes)), known)
 	}
 	return fields
 }

@@ -126,7 +126,7 @@ func (m *session) choose(source *operators.Source) error {
 		return !strings.Contains(one.Name, m.Only) && m.Only != one.File && m.Only != fmt.Sprintf("%s:%d", one.File, one.Line)
 	})
 	if len(source.Mutants) == 0 {
-		return fmt.Errorf("no mutant in %s has %q in its name; allowed: a package, a function, a piece of source, "+
+		return fmt.Errorf("no mutant in %s has %q in its name; give a package, a function, a piece of source, "+
 			"or a location like engine/retry.go or engine/retry.go:51",
 			strings.Join(m.Packages, " "), m.Only)
 	}
