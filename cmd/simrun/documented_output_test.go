@@ -11,57 +11,12 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
 	"github.com/fencepost-sim/fencepost/sim/wire"
 )
 
 // These tests build the programs in the docs as written, and compare the output shown with the real
 // output.
-
-// block is a fenced code block.
-type block struct {
-	page, language, text string
-}
-
-// blocks returns a page's code blocks, in order.
-func blocks(t *testing.T, page string) (all []block) {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join("../..", page))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, match := range regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$").FindAllStringSubmatch(string(text), -1) {
-		all = append(all, block{page, match[1], match[2]})
-	}
-	return all
-}
-
-var (
-	spaces = regexp.MustCompile(`\s+`)
-	// Some pages omit a timeline's step numbers.
-	stepNumber = regexp.MustCompile(`^(\d+\.\d{3} s) \d+ `)
-)
-
-// expectIn fails the test unless the output has all lines of the block, in order. "…" matches
-// anything.
-func (b block) expectIn(t *testing.T, output string) {
-	t.Helper()
-	var got []string
-	for line := range strings.Lines(output) {
-		got = append(got, spaces.ReplaceAllString(strings.TrimSpace(line), " "))
-	}
-	next := 0
-	for line := range strings.Lines(b.text) {
-		line = spaces.ReplaceAllString(strings.TrimSpace(line), " ")
-		want := regexp.MustCompile(strings.ReplaceAll(regexp.QuoteMeta(line), "…", ".*") + "$")
-		for next < len(got) && !want.MatchString(got[next]) && !want.MatchString(stepNumber.ReplaceAllString(got[next], "$1 ")) {
-			next++
-		}
-		if next == len(got) {
-			t.Fatalf("%s shows a line that is not in the output, or not in this place:\n%s\n\nThe output:\n%s", b.page, line, output)
-		}
-		next++
-	}
-}
 
 // TestDocumentedOutputMatchesTheCommands also fails for a text block that no test checks.
 func TestDocumentedOutputMatchesTheCommands(t *testing.T) {
@@ -72,31 +27,32 @@ func TestDocumentedOutputMatchesTheCommands(t *testing.T) {
 	command := regexp.MustCompile(`(?m)^(?:go run \./cmd/|go tool )?simrun (--scenario .*)\n\z`)
 	compared := 0
 	for _, page := range append(pages, "../../README.md", "../../scenarios/README.md") {
-		before := block{}
-		for _, b := range blocks(t, strings.TrimPrefix(page, "../../")) {
-			if b.language != "text" {
+		before := documented.Block{}
+		for _, b := range documented.Blocks(t, page) {
+			if b.Language != "text" {
 				before = b
 				continue
 			}
-			_, planErr := faults.Parse(b.text)
-			_, servePlanErr := wire.ParseFaults(b.text)
-			ran := command.FindStringSubmatch(before.text)
+			_, planErr := faults.Parse(b.Text)
+			_, servePlanErr := wire.ParseFaults(b.Text)
+			ran := command.FindStringSubmatch(before.Text)
 			switch {
 			case planErr == nil, servePlanErr == nil:
-			case strings.HasPrefix(b.text, "ACL "): // tested in package redisstore
-			case strings.HasPrefix(b.text, "serving the MongoDB model on "):
+			case strings.HasSuffix(page, "/tutorial.md"): // tested in examples/wallet
+			case strings.HasPrefix(b.Text, "ACL "): // tested in package redisstore
+			case strings.HasPrefix(b.Text, "serving the MongoDB model on "):
 				uri, _ := startServer(t)
-				b.expectIn(t, "serving the MongoDB model on "+regexp.MustCompile(`:\d+/`).ReplaceAllString(uri, ":27027/"))
+				b.ExpectIn(t, "serving the MongoDB model on "+regexp.MustCompile(`:\d+/`).ReplaceAllString(uri, ":27027/"))
 			case ran != nil:
 				exit, out, stderr := simrun(shellWords(ran[1])...)
 				if exit != exitHolds {
 					t.Errorf("%s: exit %d, %s", ran[1], exit, stderr)
 				}
-				b.expectIn(t, out)
+				b.ExpectIn(t, out)
 				compared++
-			case before.language == "go": // a program, which the next test runs
+			case before.Language == "go": // a program, which the next test runs
 			default:
-				t.Errorf("%s shows text that no test compares:\n%s", b.page, b.text)
+				t.Errorf("%s shows text that no test compares:\n%s", b.Page, b.Text)
 			}
 		}
 	}
@@ -112,13 +68,13 @@ func TestProgramsOfThePageFailAsDocumented(t *testing.T) {
 	folder := t.TempDir()
 	program := map[string]string{} // the overlay: virtual path to real path
 	shown := 0
-	for _, b := range blocks(t, "docs/test-your-own-code.md") {
+	for _, b := range documented.Blocks(t, "../../docs/test-your-own-code.md") {
 		switch {
-		case strings.HasPrefix(b.text, "package "):
-			addSource(t, program, b.text)
-		case b.language == "text":
+		case strings.HasPrefix(b.Text, "package "):
+			addSource(t, program, b.Text)
+		case b.Language == "text":
 			if shown == 0 || *allCases {
-				b.expectIn(t, runFailingTests(t, folder, program))
+				b.ExpectIn(t, runFailingTests(t, folder, program))
 			}
 			program = map[string]string{}
 			shown++
@@ -132,13 +88,19 @@ func TestProgramsOfThePageFailAsDocumented(t *testing.T) {
 func TestTheProgramOfTheREADMEChargesTwice(t *testing.T) {
 	t.Parallel()
 	program := map[string]string{}
-	for _, b := range blocks(t, "README.md") {
-		if strings.HasPrefix(b.text, "package ") {
-			addSource(t, program, b.text)
+	for _, b := range documented.Blocks(t, "../../README.md") {
+		if strings.HasPrefix(b.Text, "package ") {
+			addSource(t, program, b.Text)
 		}
 	}
-	if out := runFailingTests(t, t.TempDir(), program); !strings.Contains(out, "violated: no order is charged twice") {
+	out := runFailingTests(t, t.TempDir(), program)
+	if !strings.Contains(out, "violated: no order is charged twice") {
 		t.Error(out)
+	}
+	for _, b := range documented.Blocks(t, "../../docs/concepts.md") { // it explains this failure
+		if b.Language == "text" {
+			b.ExpectIn(t, out)
+		}
 	}
 }
 

@@ -1,4 +1,5 @@
-// Package documented checks that the defaults of option fields match their doc comments.
+// Package documented checks documentation against the code: the defaults in doc comments, and the
+// programs and output that the manual shows.
 package documented
 
 import (
