@@ -90,7 +90,7 @@ func (o Options) logging(t testing.TB) Options {
 		if testing.Testing() && !testing.Verbose() {
 			fmt.Fprintf(os.Stderr, "%s: %s\n", t.Name(), line)
 		} else {
-			t.Log(line)
+			fmt.Fprintln(t.Output(), line) // t.Log would name a line of this package
 		}
 	}
 	return o

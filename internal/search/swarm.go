@@ -166,6 +166,9 @@ func (r *swarmRun) addOutages() {
 		if o.Peers != nil { // which names the others itself
 			targets = targets[:1]
 		}
+		if isLoss(faults.Fault{Kind: o.Kind}) && len(r.Expendable) > 0 && r.source.Below(2, "for good") == 0 {
+			span = 0 // survivable lets those restart that must not be lost
+		}
 		for _, process := range targets {
 			r.addOutage(o, siteAt(process, faultspec.TimePoint(at), 1, at), span)
 		}
@@ -175,8 +178,6 @@ func (r *swarmRun) addOutages() {
 func (r *swarmRun) addOutage(o outage, at Site, span time.Duration) {
 	if o.FixedSpan {
 		span = o.Tries[0].Spans(at, &r.Setting)[0]
-	} else if isLoss(faults.Fault{Kind: o.Kind}) && r.MayLose(at.Process) && r.source.Below(2, "for good") == 0 {
-		span = 0
 	}
 	all := o.Variants(at, faults.Before, span, &r.Setting)
 	if all = slices.DeleteFunc(all, func(f faults.Fault) bool { return r.sparesFault(f, at) }); len(all) > 0 {

@@ -227,7 +227,7 @@ func TestNoPlanLosesMoreProcessesThanTheTestAllows(t *testing.T) {
 	twins.NeedRuntime(t)
 	for allowed, wantFailure := range map[int]bool{2: false, 3: true} {
 		for _, strategy := range []simtest.Strategy{"", simtest.Swarm} {
-			report, err := simtest.Explore(simtest.Options{Strategy: strategy, Budget: time.Hour}, func(w *simtest.World) {
+			report, err := simtest.Explore(simtest.Options{Strategy: strategy, Runs: 300, Budget: time.Hour}, func(w *simtest.World) {
 				done, finished := w.AtLeastOnce("the job is done", "job"), false
 				w.Serve("queue.example", http.NotFoundHandler())
 				w.MayLose(allowed, "a", "b", "c")

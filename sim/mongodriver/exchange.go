@@ -152,6 +152,10 @@ func (c *client) exchangeOnTask(ctx context.Context, request []byte, cmd command
 	reply, err = e.result(err)
 	switch {
 	case e.step != nil:
+		// With a timeout the driver retries until its deadline, after it has waited for a server.
+		if _, timed := ctx.Deadline(); timed && err != nil && c.world.InBubble() && c.connection.IsCutOff() {
+			c.connection.Sleep(ctx, heartbeat)
+		}
 	case onTask:
 		c.backOff(ctx, err != nil || e.transient, minRetryDelay, maxRetryDelay)
 	case !e.transient && e.inTransaction() && e.name != "commitTransaction":

@@ -3,6 +3,7 @@ package enginemongo_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -82,7 +84,18 @@ func sharedBalance(events, workers int, hold time.Duration) func(*simtest.World)
 
 // The search crashes the worker at every step, and loses each request and reply of the guard.
 func TestGuardOutlastsADeadWorkersTransaction(t *testing.T) {
-	simtest.Check(t, simtest.Options{Runs: simtest.NoRuns}, sharedBalance(2, 2, time.Millisecond))
+	options := simtest.Options{Runs: simtest.NoRuns}
+	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
+		if !slices.Contains([]faults.Kind{faults.Crash, faults.LoseCall, faults.LoseReply}, entry.Kind) {
+			options.Without = append(options.Without, entry.Kind)
+		}
+	}
+	simtest.Check(t, options, sharedBalance(2, 2, time.Millisecond))
+}
+
+func TestEngineWithAClientTimeoutWaitsOutAPartition(t *testing.T) {
+	const plan = "fault partition process=billing point=startup.indexes.create span=8s"
+	simtest.Check(t, simtest.Options{Plan: plan}, sharedBalance(2, 2, time.Millisecond))
 }
 
 func TestContentionSpendsNoRetry(t *testing.T) {

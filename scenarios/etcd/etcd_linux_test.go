@@ -1,0 +1,117 @@
+package etcd
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"github.com/fencepost-sim/fencepost/simtest"
+	"github.com/fencepost-sim/fencepost/simtest/linearizable"
+)
+
+func TestMain(m *testing.M) { simtest.Main(m) }
+
+// cluster has three members, and a client that reads and writes one key for a minute.
+func cluster(flags ...string) func(*simtest.World) {
+	return func(w *simtest.World) {
+		var peers, endpoints []string
+		members := []string{"e1", "e2", "e3"}
+		for _, name := range members {
+			peers, endpoints = append(peers, name+"=http://"+name+":2380"), append(endpoints, name+":2379")
+		}
+		for _, name := range members {
+			w.Exec(name, simtest.Program{Package: "go.etcd.io/etcd/server/v3", Args: append([]string{
+				"--name=" + name, "--data-dir=/var/lib/etcd", "--log-level=error", "--initial-cluster=" + strings.Join(peers, ","),
+				"--listen-peer-urls=http://0.0.0.0:2380", "--initial-advertise-peer-urls=http://" + name + ":2380",
+				"--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://" + name + ":2379",
+			}, flags...)})
+		}
+		history, done := linearizable.NewRegisters[string](w, "etcd is linearizable"), false
+		w.Until(func() bool { return done })
+		w.Driver("client")
+		w.Go("client", func(ctx context.Context, p *simtest.Process) error {
+			client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()})
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			for round := range 30 {
+				time.Sleep(2 * time.Second)
+				readAndWrite(ctx, p, client, history, fmt.Sprint("value-", round))
+			}
+			done = true
+			return nil
+		})
+	}
+}
+
+// readAndWrite ignores errors: the history records that their outcome is unknown.
+func readAndWrite(ctx context.Context, p *simtest.Process, client *clientv3.Client, history *linearizable.Registers[string], value string) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	_, _ = history.Read(p, "key", func() (string, error) {
+		response, err := client.Get(ctx, "key")
+		if err != nil || len(response.Kvs) == 0 {
+			return "", err
+		}
+		return string(response.Kvs[0].Value), nil
+	})
+	_ = history.Write(p, "key", value, func() error {
+		_, err := client.Put(ctx, "key", value)
+		return err
+	})
+}
+
+var seeds = flag.Uint64("seeds", 1, "search with each seed from 1 to this")
+
+func TestWithoutFsyncAFailureIsFound(t *testing.T) {
+	for seed := uint64(1); seed <= *seeds; seed++ {
+		report, err := simtest.Explore(simtest.Options{Seed: seed}, cluster("--unsafe-no-fsync"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(report.Failures) == 0 {
+			t.Errorf("seed %d: nothing found in %v", seed, report.Stages)
+			continue
+		}
+		failure := report.Failures[0].Shrink()
+		plan := failure.Outcome.Plan
+		t.Logf("seed %d: %q in run %d\n%s", seed, failure.Violation.Property, report.FirstFailure, plan)
+		if len(plan.Faults) > 4 {
+			t.Errorf("seed %d: the plan has more than four faults", seed)
+		}
+	}
+}
+
+func TestWithFsyncNothingIsFound(t *testing.T) {
+	for seed := uint64(1); seed <= *seeds; seed++ {
+		simtest.Check(t, simtest.Options{Seed: seed}, cluster())
+	}
+}
+
+// BenchmarkSearch measures a default search of the correct cluster, with its fault-free runs.
+func BenchmarkSearch(b *testing.B) {
+	fired := 0
+	for b.Loop() {
+		report, err := simtest.Explore(simtest.Options{}, cluster())
+		if err != nil || len(report.Failures) > 0 {
+			b.Fatal(err, report)
+		}
+		for _, count := range report.InWorkload {
+			fired += count
+		}
+	}
+	var usage syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
+		b.Fatal(err)
+	}
+	b.ReportMetric(float64(fired)/b.Elapsed().Seconds(), "faults/s")
+	b.ReportMetric(float64(usage.Maxrss)/1024, "peak-MiB")
+}
