@@ -10,7 +10,7 @@ import (
 // Its page shows an excerpt.
 
 // A page shows every event up to maxEvents. Beyond that it shows the start, the end, and the events
-// around faults.
+// around faults and the evidence.
 const (
 	maxEvents   = 100_000
 	firstEvents = 8_000
@@ -19,7 +19,7 @@ const (
 )
 
 // excerpt reports for each event whether the page shows it.
-func excerpt(j *journal.Journal) []bool {
+func excerpt(j *journal.Journal, evidence []int) []bool {
 	shown := make([]bool, len(j.Events))
 	show := func(from, to int) {
 		for i := max(0, from); i < min(to, len(shown)); i++ {
@@ -32,11 +32,16 @@ func excerpt(j *journal.Journal) []bool {
 	}
 	show(0, firstEvents)
 	show(len(shown)-lastEvents, len(shown))
-	for i, faults := 0, 0; i < len(shown) && faults < 50; i++ {
-		if isFaultEvent(&j.Events[i]) || j.Events[i].Kind == journal.ProcessDied {
+	for _, i := range evidence {
+		show(i-aroundFault, i+aroundFault)
+	}
+	for i, faults := 0, 0; i < len(shown); i++ {
+		event := &j.Events[i]
+		if faults < 50 && (isFaultEvent(event) || event.Kind == journal.ProcessDied) {
 			show(i-aroundFault, i+aroundFault)
 			faults++
 		}
+		shown[i] = shown[i] || event.Kind == journal.FaultStruck
 	}
 	return shown
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/operation"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -248,7 +249,7 @@ func (l *lanes) order(s *properties.State, event *journal.Event) {
 // attempt's bars share the row of its lease.
 func (l *lanes) byProcess(j *journal.Journal, scale *scale, evidence []int) (all []lane) {
 	for process := range len(j.Processes) + 1 {
-		ln := lane{Name: j.ProcessName(process), Rows: 1}
+		ln := lane{Name: laneName(j, process), Rows: 1}
 		for _, b := range l.bars {
 			if b.process != process {
 				continue
@@ -268,6 +269,18 @@ func (l *lanes) byProcess(j *journal.Journal, scale *scale, evidence []int) (all
 		}
 	}
 	return all
+}
+
+// laneName names the lane of a process. What belongs to none is the database's, if there is one.
+func laneName(j *journal.Journal, process int) string {
+	usesMongoDB := func(event journal.Event) bool {
+		command, is := event.Data.(*journal.Command)
+		return is && command.Operation().Peer == operation.MongoDB || event.Kind == journal.Wrote || event.Kind == journal.EngineOpened
+	}
+	if process == 0 && !slices.ContainsFunc(j.Events, usesMongoDB) {
+		return "the test"
+	}
+	return j.ProcessName(process)
 }
 
 // placeEvidence moves the remarks that are evidence of a violation to their own row, where their

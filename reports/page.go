@@ -109,6 +109,7 @@ type pageData struct {
 	Status               Status
 	Verdict              string // in a few words
 	Headline, Lede       string
+	Detail               string // the rest of a violation, such as a stack
 	Window               string // the crash window, as the crash table names it
 	Checks               []Check
 	Also                 []storyEntry // further violations
@@ -118,13 +119,14 @@ type pageData struct {
 	Hash                 string
 	Steps                int
 
-	Story    []storyEntry
-	Lanes    []lane
-	Instants []instant
-	Units    float64
-	Letters  int             // length of the longest lane name
-	Kinds    map[string]bool // the kinds of bars in use
-	Data     template.JS
+	Story     []storyEntry
+	Lanes     []lane
+	Instants  []instant
+	Units     float64
+	Letters   int             // length of the longest lane name
+	Kinds     map[string]bool // the kinds of bars in use
+	Documents bool            // the run writes some
+	Data      template.JS
 }
 
 // Write writes the page.
@@ -142,8 +144,8 @@ func (p *Page) Write(out io.Writer) error {
 			sentences[i] = strings.Replace(sentences[i], ", "+names.short[write.Key]+")", ")", 1)
 		}
 	}
-	shown := excerpt(j)
-	lanes := lanesOf(j, shown, names, sentences)
+	shown := excerpt(j, p.Evidence)
+	lanes := lanesOf(j, shown, names, p.laneNotes(sentences))
 	if p.Failure != nil {
 		lanes.violation(j, p.Failure.Violation)
 	}
@@ -171,12 +173,35 @@ func (p *Page) Write(out io.Writer) error {
 	}
 	record := recordOf(j, shown, names, sentences, callers)
 	record.setPositions(j, scale, first)
+	d.Documents = len(record.Documents) > 0
 	data, err := json.Marshal(record) // escapes anything that would close the script element
 	if err != nil {
 		return err
 	}
 	d.Data = template.JS(data)
 	return pageTemplate.ExecuteTemplate(out, "run.html", &d)
+}
+
+// ofUser reports whether the page is about a violation of a user's own invariant, which names no
+// document of the engine that its story could follow.
+func (p *Page) ofUser() bool {
+	return p.Failure != nil && p.Sentence != nil && idOf(p.Failure.Violation.Property) == ""
+}
+
+// maxLaneNotes is about how many events the lanes of a user's test mark.
+const maxLaneNotes = 120
+
+// laneNotes returns the sentences of the events that the lanes mark.
+func (p *Page) laneNotes(sentences []string) []string {
+	if !p.ofUser() {
+		return sentences
+	}
+	j, notes := *p.Run.Journal, make([]string, len(sentences))
+	j.Output = nil // it has no mark, so it must take no room
+	for _, line := range timeline.Excerpt(&j, sentences, p.Evidence, maxLaneNotes) {
+		notes[line.Event] = line.Text
+	}
+	return notes
 }
 
 // maxOutputLines bounds the output on a page. The last lines are the closest to a violation.
@@ -223,8 +248,9 @@ func (p *Page) summarize(d *pageData, callers *explore.Callers, names *names, se
 		if len(d.Also) > 0 {
 			d.Verdict += fmt.Sprintf(", and %d more", len(d.Also))
 		}
-		d.Headline = sentenceOf(names.abbreviate(p.Failure.Violation.What))
-		d.Story = storyOf(p.Failure, p.Evidence, callers, names, sentences)
+		headline, detail, _ := strings.Cut(names.abbreviate(p.Failure.Violation.What), "\n")
+		d.Headline, d.Detail = sentenceOf(strings.TrimSuffix(headline, ":")), detail
+		d.Story = p.story(callers, names, sentences)
 		return
 	}
 	d.Headline = sentenceOf(describeFaults(j, names))

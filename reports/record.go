@@ -74,7 +74,7 @@ func recordOf(j *journal.Journal, shown []bool, names *names, sentences []string
 	}
 	record.text("")
 	for process := range len(j.Processes) + 1 {
-		record.Processes = append(record.Processes, j.ProcessName(process))
+		record.Processes = append(record.Processes, laneName(j, process))
 	}
 	r := &recorder{
 		record: record, names: names, callers: callers, documents: map[string]*documentHistory{}, about: map[int]string{},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+	"github.com/fencepost-sim/fencepost/internal/timeline"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -18,27 +19,50 @@ type storyEntry struct {
 	Time    string
 	Process string
 	Text    string
-	Kind    string // CSS class: trouble, turn, end, or empty
+	Kind    string // CSS class: trouble, printed, turn, end, or empty
 	Line    string // source line of a write or a fault
 }
 
 // maxStoryEvents does not count faults and the final entry.
 const maxStoryEvents = 9
 
-// storyOf returns the story of a failure.
-func storyOf(failure *explore.Failure, evidence []int, callers *explore.Callers, names *names, sentences []string) (story []storyEntry) {
+// maxUserStory is about how many lines lead to the violation of a user's invariant, besides its
+// evidence.
+const maxUserStory = 32
+
+// path returns the lines that lead to the violation.
+func (p *Page) path(names *names, sentences []string) (lines []timeline.Line) {
+	j, v := p.Failure.Outcome.Journal, p.Failure.Violation
+	if p.ofUser() {
+		return slices.DeleteFunc(timeline.Excerpt(j, sentences, p.Evidence, maxUserStory+2*len(p.Evidence)), func(line timeline.Line) bool {
+			return j.Events[line.Event].Kind == journal.RunEnded || j.Events[line.Event].Step > v.Step
+		})
+	}
+	for _, i := range leadingTo(j, v, p.Evidence, names, sentences) {
+		lines = append(lines, timeline.Line{Event: i, Process: j.Events[i].Process, Time: j.Events[i].Time, Text: sentences[i]})
+	}
+	return lines
+}
+
+// story returns the story of the failure.
+func (p *Page) story(callers *explore.Callers, names *names, sentences []string) (story []storyEntry) {
+	failure := p.Failure
 	j, v := failure.Outcome.Journal, failure.Violation
-	for _, i := range leadingTo(j, v, evidence, names, sentences) {
-		event := &j.Events[i]
-		kind := ""
-		if isFaultEvent(event) {
-			kind = "trouble"
+	for _, line := range p.path(names, sentences) {
+		event := &j.Events[line.Event]
+		entry := storyEntry{Step: event.Step, Time: formatDuration(line.Time), Process: j.ProcessName(line.Process), Text: line.Text}
+		switch {
+		case line.Printed:
+			entry.Kind = "printed"
+		case isFaultEvent(event):
+			entry.Kind = "trouble"
 		}
-		line := ""
-		if lines := callers.Behind(i); len(lines) > 0 && (event.Kind == journal.Wrote || event.Kind == journal.FaultStruck) {
-			line = fmt.Sprintf("%s:%d", lines[0].File, lines[0].Line)
+		if !line.Printed && (event.Kind == journal.Wrote || event.Kind == journal.FaultStruck) {
+			if lines := callers.Behind(line.Event); len(lines) > 0 {
+				entry.Line = fmt.Sprintf("%s:%d", lines[0].File, lines[0].Line)
+			}
 		}
-		story = append(story, storyEntry{event.Step, formatDuration(event.Time), j.ProcessName(event.Process), sentences[i], kind, line})
+		story = append(story, entry)
 	}
 	if failure.Subject != nil {
 		if turn, known := failure.NoReturn(); known {

@@ -33,14 +33,15 @@ func (l *link) PartitionedFor() time.Duration {
 
 func (l *link) CutFor(host string) time.Duration { return l.process.world.cutFor(l.process.name, host) }
 
-// maxOutput bounds the writes that a run keeps of its programs' output.
+// maxOutput bounds the writes that a run keeps of its processes' output. The oldest go first, since
+// they are the farthest from a failure.
 const maxOutput = 10_000
 
 func (l *link) Print(text string) {
 	w := l.process.world
-	if j := w.journal; len(j.Output) < maxOutput {
-		j.Output = append(j.Output, journal.Output{Before: len(j.Events), Time: w.bubble.Now(), Process: l.process.index, Text: text})
-	}
+	j := w.journal
+	j.Output = append(j.Output[max(0, len(j.Output)+1-maxOutput):],
+		journal.Output{Before: len(j.Events), Time: w.bubble.Now(), Process: l.process.index, Text: text})
 }
 
 // Note takes no step, so that it changes no schedule.

@@ -26,6 +26,8 @@ func (w *World) interceptTest(mute bool) {
 	hooks.Runtime.OnTest(func(call hooks.SimTestCall) bool {
 		if call.Failed {
 			w.assertionFailed(call)
+		} else if process := simos.Current(); process != nil {
+			process.Print(call.Site + call.Message)
 		}
 		return call.Failed || mute
 	})

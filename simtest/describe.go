@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/explore"
@@ -35,23 +36,25 @@ func Describe(failure *explore.Failure) string {
 	if err := writeFailureTimeline(&text, failure); err != nil {
 		return head + err.Error() // a strings.Builder does not fail
 	}
-	return head + abridge(text.String())
+	return head + text.String()
 }
 
 const replays = 5
 
 // countReplays returns how many replays violate the failure's invariant again.
-func countReplays(failure *explore.Failure) (repeated int) {
+func countReplays(failure *explore.Failure) int {
 	if s, ours := failure.Subject.(subject); !ours || s.options.Plan != "" {
 		return replays // a given plan is a replay itself
 	}
-	for range replays {
+	var repeated atomic.Int64
+	_ = explore.Each(replays, func(int) error { // it returns no error
 		outcome, err := failure.Subject.Run(failure.Outcome.Plan, failure.Outcome.Seed, nil)
 		if err == nil && outcome.Violates(failure.Violation.Property) {
-			repeated++
+			repeated.Add(1)
 		}
-	}
-	return repeated
+		return nil
+	})
+	return int(repeated.Load())
 }
 
 // replayOptions returns the Options that reproduce a failure as Go code, or a sentence if the
@@ -98,23 +101,15 @@ func durationLiteral(d time.Duration) string {
 	return fmt.Sprintf("%d", d)
 }
 
-// maxLines is how many lines are printed from each end of a long timeline.
-const maxLines = 60
-
-func abridge(timeline string) string {
-	lines := strings.SplitAfter(timeline, "\n")
-	omitted := len(lines) - 2*maxLines
-	if omitted <= 0 {
-		return timeline
-	}
-	return strings.Join(lines[:maxLines], "") + fmt.Sprintf("  … %d more …\n", omitted) + strings.Join(lines[len(lines)-maxLines:], "")
-}
+// maxLines is the length to which a timeline is shortened.
+const maxLines = 120
 
 // writeFailureTimeline writes the timeline of a failure, with the source line of each Redis command
 // and SQL statement.
 func writeFailureTimeline(out io.Writer, failure *explore.Failure) error {
 	j := failure.Outcome.Journal
-	texts := timeline.User(j, hasEngine(j), evidence(j, failure.Violation))
+	named := evidence(j, failure.Violation)
+	texts := timeline.User(j, hasEngine(j), named)
 	if slices.ContainsFunc(search.Calls(j), func(s search.Site) bool { return faultspec.Relayed(s.Point) }) {
 		callers := explore.CallersOf(failure.Subject, failure.Outcome)
 		pending := map[int][]explore.Line{} // by task
@@ -128,5 +123,5 @@ func writeFailureTimeline(out io.Writer, failure *explore.Failure) error {
 			}
 		}
 	}
-	return timeline.Write(out, j, texts)
+	return timeline.WriteLines(out, j, timeline.Excerpt(j, texts, named, maxLines))
 }

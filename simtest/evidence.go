@@ -7,13 +7,45 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
+// Mark identifies a line of the timeline that [Process.Mark] has added.
+type Mark struct{ event int } // a journal index, plus one
+
+// Mark is [Process.Note] for a line that a check may [World.Cite].
+func (p *Process) Mark(text string) (mark Mark) {
+	if p != nil {
+		p.contact.Report(text, func() { mark.event = len(p.world.Journal().Events) })
+	}
+	return mark
+}
+
+// Cite names the lines that a check's error is about, and returns the error. The timeline of the
+// failure always has them, and what happened around the last few. Call it in the check.
+func (w *World) Cite(err error, marks ...Mark) error {
+	if err == nil {
+		return nil
+	}
+	citation := journal.Citation{Error: err.Error()}
+	for _, mark := range marks {
+		if mark.event > 0 {
+			citation.Events = append(citation.Events, mark.event-1)
+		}
+	}
+	w.Journal().Citations = append(w.Journal().Citations, citation)
+	return err
+}
+
 // maxEvidence limits the evidence to the last reports before the violation.
 const maxEvidence = 4
 
-// evidence returns the journal indexes of the events that explain a violation: the related reports,
-// such as both executions of a job, and each reporter's preceding write, such as its claim of the
-// job.
+// evidence returns the journal indexes of the events that explain a violation: those that its check
+// has cited, or else the related reports, such as both executions of a job, and each reporter's
+// preceding write, such as its claim of the job.
 func evidence(j *journal.Journal, v properties.Violation) (events []int) {
+	for _, citation := range j.Citations {
+		if len(citation.Events) > 0 && strings.Contains(v.What, citation.Error) {
+			return citation.Events
+		}
+	}
 	lastWrite := map[int]int{} // by process
 	var reports [][]int
 	for i := range j.Events {

@@ -16,20 +16,24 @@ import (
 )
 
 // shrinkEach shrinks the first failure of each invariant, or with KeepGoing every failure, since
-// those are distinct. It announces them first, since shrinking may take long.
+// those are distinct. It announces them first, since shrinking may take long. A given plan stays
+// as it is.
 func shrinkEach(o Options, failures []explore.Failure) []*explore.Failure {
 	if resolved, _ := o.resolved(); !resolved.KeepGoing { // the search has validated them
 		failures = explore.PerProperty(failures)
 	}
+	smallest := make([]*explore.Failure, len(failures))
 	if len(failures) == 0 || o.Plan != "" {
-		return explore.ShrinkEach(failures)
+		for i := range failures {
+			smallest[i] = &failures[i]
+		}
+		return smallest
 	}
 	for _, failure := range failures {
 		headline, _, _ := strings.Cut(failure.Violation.String(), "\n")
 		o.progress("shrinking a failure: " + headline)
 	}
 	began, limit := time.Now(), failures[0].Subject.(subject).ShrinkRules().Budget
-	smallest := make([]*explore.Failure, len(failures))
 	_ = explore.Each(len(failures), func(i int) error { // it returns no error
 		smallest[i] = failures[i].Shrink()
 		return nil

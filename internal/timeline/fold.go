@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -34,7 +33,7 @@ type eventGroup struct {
 // the text of every event. events are the indexes of the process's events that have one.
 // A fault, or a call with another outcome, is never part of a repetition.
 func fold(j *journal.Journal, texts []string, events []int) {
-	if i := slices.IndexFunc(events, func(event int) bool { return strings.HasPrefix(texts[event], "✗ FAULT") }); i >= 0 {
+	if i := slices.IndexFunc(events, func(event int) bool { return isFault(&j.Events[event]) }); i >= 0 {
 		fold(j, texts, events[:i])
 		fold(j, texts, events[i+1:])
 		return
@@ -94,13 +93,16 @@ func groupEvents(texts []string, events []int) (all []eventGroup) {
 	return all
 }
 
+// foldMark begins the line that stands for repetitions.
+const foldMark = "… "
+
 // collapse replaces the texts of the events with one line that counts the repetitions.
 func collapse(j *journal.Journal, texts []string, events []int, summary string) {
 	for _, event := range events {
 		texts[event] = ""
 	}
 	until := journal.Clock(j.Events[events[len(events)-1]].Time)
-	texts[events[0]] = fmt.Sprintf("… %s, until %s", summary, until)
+	texts[events[0]] = foldMark + summary + ", until " + until
 }
 
 // leadingCycle returns the length of the cycle at the start of all, and how often it occurs in a

@@ -11,7 +11,9 @@ import (
 func folded(texts ...string) string {
 	j, events := &journal.Journal{Events: make([]journal.Event, len(texts))}, make([]int, len(texts))
 	for i := range events {
-		events[i] = i
+		if events[i] = i; strings.Contains(texts[i], "FAULT") {
+			j.Events[i].Kind = journal.FaultStruck
+		}
 	}
 	fold(j, texts, events)
 	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), " | ")

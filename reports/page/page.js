@@ -142,7 +142,7 @@ const drawDocuments = latest => {
 
 // the changes and the author of the latest write up to the step
 const drawChange = latest => {
-  if (!latest) return $('changed').replaceChildren(make('h3', { textContent: 'Nothing has been written yet' }))
+  if (!latest) return $('changed').replaceChildren(make('h3', { textContent: 'No document has been written yet' }))
   const { event } = latest.v
   const parts = [make('h3', { textContent: event.step === place.step ? 'Just changed' : `Changed last, at step ${event.step}` })]
   let at = latest.at

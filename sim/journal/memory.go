@@ -77,7 +77,7 @@ func (j *Journal) grow() {
 // be used afterwards.
 func (j *Journal) Recycle() {
 	events, m := j.Events, j.memory()
-	j.Events, j.Stalled, j.arena = nil, nil, nil
+	j.Events, j.Stalled, j.Citations, j.arena = nil, nil, nil, nil
 	if cap(events) > maxRecycledEvents {
 		return
 	}

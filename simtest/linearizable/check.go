@@ -2,7 +2,6 @@ package linearizable
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -11,6 +10,8 @@ import (
 	"sort"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/fencepost-sim/fencepost/simtest"
 )
 
 // maxSteps bounds one search. It counts steps of the model, not time, so that a history gets the
@@ -32,7 +33,7 @@ func check[S, I, O any](model Model[S, I, O], all []*operation[I, O]) (undecided
 	for _, key := range slices.Sorted(maps.Keys(byKey)) {
 		switch one := (object[S, I, O]{model, byKey[key]}); one.checkUntil(math.MaxInt64) {
 		case porcupine.Illegal:
-			return undecided, errors.New(one.explain())
+			return undecided, one.explain()
 		case porcupine.Unknown:
 			undecided = true
 		}
@@ -88,8 +89,16 @@ func (o *operation[I, O]) returnedBy(end int64) bool { return o.returned != 0 &&
 // maxShown is how many operations an explanation lists.
 const maxShown = 12
 
+// illegalHistory is a violation, with the lines of the operations that it lists.
+type illegalHistory struct {
+	text  string
+	marks []simtest.Mark
+}
+
+func (e *illegalHistory) Error() string { return e.text }
+
 // explain names the first result that no order explains, and lists the operations up to it.
-func (h object[S, I, O]) explain() string {
+func (h object[S, I, O]) explain() error {
 	returned := slices.DeleteFunc(slices.Clone(h.operations), func(o *operation[I, O]) bool { return o.returned == 0 })
 	slices.SortFunc(returned, func(a, b *operation[I, O]) int { return cmp.Compare(a.returned, b.returned) })
 	first := returned[sort.Search(len(returned)-1, func(i int) bool {
@@ -101,12 +110,15 @@ func (h object[S, I, O]) explain() string {
 	if omitted := len(earlier) - maxShown; omitted > 0 {
 		text, earlier = text+fmt.Sprintf("\n  … %d earlier operations", omitted), earlier[omitted:]
 	}
+	marks := []simtest.Mark{first.call, first.end}
 	for _, o := range earlier {
 		if o.returnedBy(first.returned) {
+			marks = append(marks, o.end)
 			text += fmt.Sprintf("\n  %3d–%-3d %s: %v → %v", o.called, o.returned, o.process, o.input, o.output)
 		} else {
+			marks = append(marks, o.call)
 			text += fmt.Sprintf("\n  %3d–    %s: %v, outcome unknown", o.called, o.process, o.input)
 		}
 	}
-	return text
+	return &illegalHistory{text, marks}
 }

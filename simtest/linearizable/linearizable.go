@@ -52,6 +52,7 @@ type operation[Input, Output any] struct {
 	called      int64
 	returned    int64 // 0 if the outcome is unknown
 	hadNoEffect bool
+	call, end   simtest.Mark // its lines of the timeline
 }
 
 // New adds the invariant that the operations of [History.Do] are linearizable under the model. A
@@ -69,6 +70,9 @@ func New[State, Input, Output any](w *simtest.World, invariant string, model Mod
 			w.Unchecked(fmt.Sprintf("a history of %q has too many concurrent or unknown operations to check; "+
 				"use fewer, or set Model.Key", invariant))
 		}
+		if illegal, is := errors.AsType[*illegalHistory](err); is {
+			return w.Cite(err, illegal.marks...)
+		}
 		return err
 	})
 	return h
@@ -77,21 +81,23 @@ func New[State, Input, Output any](w *simtest.World, invariant string, model Mod
 // Do records an operation of p, which call performs, and returns its result. Neither the input nor
 // the output may be changed later.
 func (h *History[Input, Output]) Do(p *simtest.Process, input Input, call func() (Output, error)) (Output, error) {
-	p.Note(fmt.Sprintf("▶ calls %v", input))
-	o := &operation[Input, Output]{process: p.Name(), input: input}
+	o := &operation[Input, Output]{process: p.Name(), input: input, call: p.Mark(fmt.Sprintf("▶ calls %v", input))}
 	h.record(func(now int64) { o.called, h.operations = now, append(h.operations, o) })
 	output, err := call()
+	outcome := "has an unknown outcome"
 	switch {
 	case err == nil:
 		h.record(func(now int64) { o.returned, o.output = now, output })
 		h.completed.Happened()
-		p.Note(fmt.Sprintf("■ %v → %v", input, output))
+		outcome = fmt.Sprintf("→ %v", output)
 	case errors.As(err, new(noEffect)):
 		h.record(func(int64) { o.hadNoEffect = true })
-		p.Note(fmt.Sprintf("■ %v has no effect", input))
-	default:
-		p.Note(fmt.Sprintf("■ %v has an unknown outcome", input))
+		outcome = "has no effect"
 	}
+	end := p.Mark(fmt.Sprintf("■ %v %s", input, outcome))
+	h.mutex.Lock()
+	defer h.mutex.Unlock()
+	o.end = end
 	return output, err
 }
 

@@ -146,13 +146,11 @@ func (p *Process) Panicked(value any) {
 // Capture is asked before each write to standard output or error. It reports whether the write is
 // taken care of. A test's own log never is.
 func (p *Process) Capture(text string) bool {
-	if !p.kernel.Quiet && !p.program || inTestLog() {
+	if inTestLog() {
 		return false
 	}
-	if p.state.Globals != nil {
-		p.Print(text)
-	}
-	return true
+	p.Print(text)
+	return p.kernel.Quiet || p.program
 }
 
 // inTestLog reports whether package testing is among the callers.
