@@ -78,6 +78,9 @@ func replayOptions(failure *explore.Failure) string {
 		if s.options.Through != nil {
 			through = ", and Through as it is now"
 		}
+		if s.options.Prepare != nil {
+			through += ", and Prepare as it is now"
+		}
 	}
 	switch {
 	case strings.Contains(plan, "`"):

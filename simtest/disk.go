@@ -14,8 +14,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 )
 
-// Disk is the storage of one process's host. It is empty when a run starts, outlives crashes, and
-// is deleted when the run ends.
+// Disk is the storage of one process's host. When a run starts it is empty, or as Options.Prepare
+// has left it. It outlives crashes, and is deleted when the run ends.
 //
 // A file's name is the one that a program of [World.Exec] uses: relative to its working directory,
 // or absolute. A process of [World.Go] reaches the same file under [Disk.Path].

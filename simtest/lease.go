@@ -30,10 +30,11 @@ func implausibleLease(d time.Duration) bool { return d < minLease || d > maxLeas
 
 // leases returns the lease durations that appear in the documents and commands of a run.
 func leases(j *journal.Journal) (all []time.Duration) {
+	start := startOf(j)
 	for i := range j.Events {
 		switch event := &j.Events[i]; data := event.Data.(type) {
 		case *journal.Write:
-			all = append(all, documentDurations(data.Document, startTime.Add(event.Time))...)
+			all = append(all, documentDurations(data.Document, start.Add(event.Time))...)
 		case *journal.Command:
 			all = append(all, data.Operation().Leases...)
 		}
@@ -191,7 +192,7 @@ func (w *World) limitHint() string {
 			continue
 		}
 		seen[[2]string{write.Collection, write.Key}] = true
-		for _, lease := range documentDurations(write.Document, startTime.Add(event.Time)) {
+		for _, lease := range documentDurations(write.Document, w.start.Add(event.Time)) {
 			if lease > w.limit()/3 && lease > w.Now()-event.Time && lease <= 24*time.Hour {
 				return hint + fmt.Sprintf(", and %s %s shows a time of %v: if a process waits for that, let runs last longer",
 					write.Collection, write.Key, lease.Round(time.Second))

@@ -48,6 +48,11 @@ type Options struct {
 	// includes faults that last longer. By default it is inferred from the documents and commands
 	// of a run.
 	Lease time.Duration
+	// Prepare builds a world that runs once, without faults, such as a migration or the first start
+	// of a cluster. Every run starts with the files and stores that it has left, all durable, and
+	// with the clock just past its end. A disk goes to the process of the same name, and a store to
+	// the same address. It must finish, and must not open an engine.
+	Prepare func(w *World)
 	// Through, if set, supplies the Store through which each process's engine reaches the database;
 	// see [sim.Config].
 	Through func(w *sim.World) func(p *sim.Process) Store
@@ -80,6 +85,7 @@ type Options struct {
 	Isolate bool
 
 	log           func(line string) // see logging
+	prepared      *preparation      // see sharingPreparation
 	defaultBudget bool              // neither Budget nor its variable is set
 }
 

@@ -24,7 +24,7 @@ func (w *World) Driver(processes ...string) { w.drivers = append(w.drivers, proc
 //
 // The search spends most of its budget after that moment. Without Ready, it takes each process to
 // be starting until it first waits, hears from another process, or reports to an invariant.
-func (w *World) Ready() { w.ready.CompareAndSwap(0, int64(max(1, time.Since(startTime)))) }
+func (w *World) Ready() { w.ready.CompareAndSwap(0, int64(max(1, time.Since(w.start)))) }
 
 // MayLose says that the system survives the loss of up to count of the processes, as a cluster of
 // three survives that of one. The search then loses so many for good: they never restart, and their

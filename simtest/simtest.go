@@ -60,7 +60,7 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 		return
 	}
 	defer gcpolicy.Borrow()()
-	if options = options.withReplay(); options.Plan == "" && checkKept(t, check, options, build) {
+	if options = options.withReplay().sharingPreparation(); options.Plan == "" && checkKept(t, check, options, build) {
 		return
 	}
 	options = options.logging(t)
@@ -113,7 +113,10 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 			ErrInvalid, overlay.Fallback(), overlay.Variable, needRuntime)
 	}
 	defer gcpolicy.Borrow()()
-	s := subject{options: options, build: build, seen: &observations{}, reports: newReportTracker()}
+	s, err := subject{options: options, build: build, seen: &observations{}, reports: newReportTracker()}.prepared()
+	if err != nil {
+		return nil, err
+	}
 	run := s.runSearch
 	if options.Plan != "" {
 		run = s.runPlan

@@ -20,6 +20,9 @@ type stores struct {
 	seed      uint64
 	relays    []*sim.Relay
 	failovers []faults.Kind
+	addresses []string
+	// attaching, if set, sees each store first, and returns what to attach in its place.
+	attaching func(server store.Store, address string) store.Store
 }
 
 // Stores is where packages simredis and simpostgres attach. Tests do not call it.
@@ -48,6 +51,9 @@ func (w *World) refuse(err error) {
 }
 
 func (s *stores) Attach(server store.Store, config store.Config) func() net.Conn {
+	if s.addresses = append(s.addresses, config.Address); s.attaching != nil {
+		server = s.attaching(server, config.Address)
+	}
 	relay := s.world.Relay(server, config.Failover, s.Fail)
 	if s.relays = append(s.relays, relay); config.Search {
 		s.failovers = append(s.failovers, config.Failover)

@@ -81,7 +81,8 @@ func (o *observations) dialWarning() string {
 	return ""
 }
 
-// startTime is the virtual time at which every run starts, for both the database and time.Now.
+// startTime is the virtual time at which a run starts, for both the database and time.Now. A
+// prepared one starts later.
 var startTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // Run implements explore.Subject.
@@ -109,9 +110,9 @@ func (s subject) inBubble(config sim.Config, issuing func(int, []uintptr)) (outc
 }
 
 func (s subject) run(config sim.Config, issuing func(int, []uintptr), refusals *[]limit) (outcome *explore.Outcome, err error) {
-	time.Sleep(time.Until(startTime))
+	time.Sleep(time.Until(s.options.start()))
 	w := &World{explicitLimit: s.options.Limit, lease: s.options.Lease, autoLimit: ordinaryLimit, faults: config.Plan.Faults}
-	w.isolate, w.unknownHosts = s.options.Isolate, &s.seen.unknownHosts
+	w.start, w.isolate, w.unknownHosts = s.options.start(), s.options.Isolate, &s.seen.unknownHosts
 	kernel := simos.Begin(w.kernelConfig(config.Seed, s))
 	w.storage = storageOf(kernel)
 	defer func() { err = cmp.Or(err, w.storage.Close()) }()
@@ -119,7 +120,7 @@ func (s subject) run(config sim.Config, issuing func(int, []uintptr), refusals *
 	defer s.supervise(w, kernel, config.Plan, config.Seed)(&outcome)
 	w.stores = stores{world: w, kernel: kernel, seed: config.Seed}
 	defer w.stores.each((*sim.Relay).Close)
-	config.Start, config.Limit, config.Through = startTime, cmp.Or(w.explicitLimit, defaultLimit), s.options.Through
+	config.Start, config.Limit, config.Through = w.start, cmp.Or(w.explicitLimit, defaultLimit), s.options.Through
 	config.InBubble, config.Kernel, config.Done, config.Always = true, kernel, w.done, w.checkAlways
 	config.Finally = func() { // before the remaining goroutines are released
 		w.stores.each((*sim.Relay).Disconnect)

@@ -80,13 +80,18 @@ func (c *Cluster) initialize(schema string, setup Setup) error {
 	if err != nil {
 		return fmt.Errorf("%w(under root it runs as nobody, who needs access to it and to TMPDIR)", err)
 	}
+	return c.onTemplate(func(url string) error { return c.prepare(url, schema, setup) })
+}
+
+// onTemplate changes the template, on a server that runs meanwhile.
+func (c *Cluster) onTemplate(change func(url string) error) error {
 	s, err := c.start(c.template())
 	if err != nil {
 		return err
 	}
 	address, stopForwarding, err := forward(s.path(".s.PGSQL.5432"))
 	if err == nil {
-		err = c.prepare("postgres://postgres@"+address+"/postgres?sslmode=disable", schema, setup)
+		err = change("postgres://postgres@" + address + "/postgres?sslmode=disable")
 		stopForwarding()
 	}
 	if err := errors.Join(err, s.stop(err == nil)); err != nil {
@@ -110,9 +115,15 @@ func (c *Cluster) prepare(url, schema string, setup Setup) error {
 			return fmt.Errorf("Options.Setup: %w", err)
 		}
 	}
+	return c.recordInitial(ctx, url, "")
+}
+
+// recordInitial runs a script, and then makes the data what each run starts with.
+func (c *Cluster) recordInitial(ctx context.Context, url, script string) error {
 	// Drop the unused databases, since each server copies the whole directory.
-	roles, err := execute(ctx, url, resetSQL, schemaSQL, "update pg_database set datistemplate = false",
-		"drop database template0", "drop database template1", "select fencepost.record_schema()", "vacuum freeze",
+	roles, err := execute(ctx, url, script, resetSQL, schemaSQL, "update pg_database set datistemplate = false",
+		"drop database if exists template0", "drop database if exists template1",
+		"select fencepost.record_schema()", "vacuum freeze",
 		"select fencepost.reset(true)", "select rolname from pg_roles where rolcanlogin")
 	if err != nil {
 		return fmt.Errorf("record the initial data: %w", err)

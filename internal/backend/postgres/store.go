@@ -25,10 +25,10 @@ type store struct {
 // Attach adds a server with the initial data to a world.
 func (c *Cluster) Attach(w backend.World, address string) (dial func() net.Conn, err error) {
 	s := &store{cluster: c, world: w, ordinal: w.Servers(faults.PostgresFailover), ids: map[uint32]uint32{}}
-	if hooks.Runtime.Outside(func() { s.server, err = c.acquire() }); err != nil {
-		return nil, err
-	}
-	return w.Attach(s, backend.Config{Address: address, Failover: faults.PostgresFailover, Search: true}), nil
+	// This comes first, since a prepared world gives the store another cluster.
+	dial = w.Attach(s, backend.Config{Address: address, Failover: faults.PostgresFailover, Search: true})
+	hooks.Runtime.Outside(func() { s.server, err = s.cluster.acquire() })
+	return dial, err
 }
 
 func (s *store) Open(client backend.Client) backend.Session {
@@ -65,4 +65,8 @@ func (s *store) Failover(fault faults.Fault) {
 	}
 }
 
-func (s *store) Close() { hooks.Runtime.Outside(func() { s.cluster.release(s.server) }) }
+func (s *store) Close() {
+	if s.server != nil { // or else it has not started, or Save has taken it
+		hooks.Runtime.Outside(func() { s.cluster.release(s.server) })
+	}
+}

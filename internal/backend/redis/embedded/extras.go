@@ -47,6 +47,8 @@ func (all extras) swapped(a, b int) extras {
 func (all extras) copy(from, to key) {
 	e := all[from]
 	if delete(all, to); e != nil {
-		all[to] = &extra{e.kind, slices.Clone(e.fields), e.stream.clone()}
+		all[to] = e.clone()
 	}
 }
+
+func (e *extra) clone() *extra { return &extra{e.kind, slices.Clone(e.fields), e.stream.clone()} }

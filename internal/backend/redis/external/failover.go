@@ -66,7 +66,7 @@ func (s *Server) restore(snapshot resp.Value) {
 		db, key, expiry, dump := item.Items[0].Text, item.Items[1].Text, item.Items[2].Int(), item.Items[3].Text
 		s.admin.post("SELECT", db)
 		if reply := s.admin.Do("RESTORE", key, fmt.Sprint(max(0, expiry)), dump, "ABSTTL"); reply.Failed() {
-			s.fail(fmt.Errorf("redis-failover cannot restore the data: %s", reply.Text))
+			s.fail(fmt.Errorf("the real Redis cannot restore its data: %s", reply.Text))
 		}
 	}
 }

@@ -16,6 +16,8 @@ type Server interface {
 	// Failover loses the scripts and the last writes, or all data if writes is negative. From then
 	// on the server's clock is skewed. Every connection has been closed.
 	Failover(writes int, skew time.Duration)
+	// Save keeps the keys and functions. restore gives them to a server that has just begun.
+	Save() (restore func(Server) error, err error)
 	Close()
 }
 

@@ -1,0 +1,66 @@
+package postgres
+
+// Carrying the data over to other runs. The server's files become the template of a new cluster, so
+// those runs are reset as cheaply as any other.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/backend"
+	"github.com/fencepost-sim/fencepost/internal/backend/child"
+	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
+)
+
+// Save implements backend.Saver.
+func (s *store) Save() (_ backend.Restore, err error) {
+	if s.server == nil {
+		return nil, errors.New("the server has not started")
+	}
+	var prepared *Cluster
+	hooks.Runtime.Outside(func() { prepared, err = s.cluster.derive(s.server) })
+	s.server = nil
+	return func(to backend.Store) error {
+		next, is := to.(*store)
+		if !is || next.cluster != s.cluster {
+			return errors.New("the prepared server is a PostgreSQL, and the run must add the same simpostgres.Server")
+		}
+		next.cluster = prepared
+		return nil
+	}, err
+}
+
+// derive stops a server, and returns a cluster with its data, which is closed along with c.
+func (c *Cluster) derive(s *server) (_ *Cluster, err error) {
+	for len(s.processes) > 0 && s.failure == nil {
+		s.processes[0].terminate() // they wait for a turn, and would hold up the shutdown
+	}
+	if err := cmp.Or(s.failure, s.stop(s.failure == nil)); err != nil {
+		return nil, err
+	}
+	next := &Cluster{installation: c.installation, salt: c.salt}
+	if next.dir, next.remove, err = child.TempDir("fencepost-pg"); err != nil {
+		return nil, err
+	}
+	c.mutex.Lock()
+	remove := c.remove
+	c.remove = func() error { return errors.Join(next.Close(), remove()) }
+	c.mutex.Unlock()
+	err = cmp.Or(copyFile(c.preload(), next.preload()), os.Rename(s.dir, next.template()),
+		chownToServer(next.preload()), chownToServer(next.dir))
+	if err != nil {
+		return nil, err
+	}
+	return next, next.onTemplate(func(url string) error {
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+		defer cancel()
+		return next.recordInitial(ctx, url, forgetInitialSQL)
+	})
+}
+
+// forgetInitialSQL undoes reset.sql and schema.sql, so that they can run again.
+const forgetInitialSQL = `drop event trigger fencepost_create; drop event trigger fencepost_drop;
+	drop schema fencepost cascade; create sequence information_schema.fencepost_uuids`

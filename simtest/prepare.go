@@ -1,0 +1,188 @@
+package simtest
+
+// Options.Prepare: one fault-free run, whose disks and stores every other run starts from.
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/faults"
+	store "github.com/fencepost-sim/fencepost/internal/backend"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simdisk"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/sim/mongosim"
+)
+
+// preparationSeed is fixed, so that a printed seed and plan replay whatever the search's seed was.
+// No search uses it, or else a run would generate the same random IDs as the preparation.
+const preparationSeed = 0xfe9ce9057fe9ce90
+
+// preparation is what Options.Prepare has left. After its run it is read-only.
+type preparation struct {
+	once sync.Once
+	err  error
+
+	end    time.Time
+	disks  map[string]*simdisk.Image // by process
+	oplog  []mongosim.Entry
+	stores map[string]store.Restore // by address
+	limits []limit
+}
+
+// sharingPreparation returns options whose copies all use one run of Prepare.
+func (o Options) sharingPreparation() Options {
+	if o.Prepare != nil && o.prepared == nil {
+		o.prepared = &preparation{stores: map[string]store.Restore{}}
+	}
+	return o
+}
+
+// start returns the wall clock at the beginning of a run.
+func (o Options) start() time.Time {
+	if o.prepared == nil {
+		return startTime
+	}
+	return o.prepared.end.Truncate(time.Second).Add(time.Second)
+}
+
+// startOf returns the wall clock at the beginning of a recorded run.
+func startOf(j *journal.Journal) time.Time {
+	i := slices.IndexFunc(j.Events, func(e journal.Event) bool { return e.Kind == journal.RunStarted })
+	if i < 0 {
+		return startTime
+	}
+	return time.UnixMilli(j.Events[i].Data.(*journal.Start).Clock).UTC()
+}
+
+// prepared runs Options.Prepare unless that is done, and returns the subject that starts from it.
+func (s subject) prepared() (subject, error) {
+	s.options = s.options.sharingPreparation()
+	p, build := s.options.prepared, s.build
+	if p == nil {
+		return s, nil
+	}
+	p.once.Do(func() {
+		if err := p.run(s.options); err != nil {
+			p.err = fmt.Errorf("%w: Options.Prepare: %s", ErrInvalid, strings.TrimPrefix(err.Error(), ErrInvalid.Error()+": "))
+		}
+	})
+	s.build = func(w *World) {
+		p.restore(w)
+		build(w)
+		p.checkClaimed(w)
+	}
+	return s, p.err
+}
+
+func (p *preparation) run(o Options) error {
+	options := Options{Isolate: o.Isolate, Lease: o.Lease}
+	if o.Limit > ordinaryLimit { // a shorter one is meant for the workload
+		options.Limit = o.Limit
+	}
+	plain := subject{options: options, build: o.Prepare, seen: &observations{}, reports: newReportTracker(), rerun: true}
+	saving := plain
+	var unsaved error
+	saving.build = func(w *World) {
+		w.stores.attaching = func(server store.Store, address string) store.Store {
+			return closing{server, func() { unsaved = errors.Join(unsaved, p.saveStore(server, address)) }}
+		}
+		o.Prepare(w)
+		w.Finally("the preparation can be saved", func() error {
+			unsaved = p.save(w)
+			return nil
+		})
+	}
+	outcome, err := saving.Run(faults.Plan{}, preparationSeed, nil)
+	if err != nil || len(outcome.Violations) == 0 {
+		return errors.Join(err, unsaved)
+	}
+	var text strings.Builder
+	_ = writeFailureTimeline(&text, &explore.Failure{Subject: plain, Outcome: outcome, Violation: outcome.Violations[0]}) // cannot fail
+	return fmt.Errorf("it fails without any fault: %s\n\n%s", outcome.Violations[0], &text)
+}
+
+// closing calls a function before its store is closed.
+type closing struct {
+	store.Store
+	before func()
+}
+
+func (c closing) Close() {
+	c.before()
+	c.Store.Close()
+}
+
+func (p *preparation) saveStore(server store.Store, address string) (err error) {
+	saver, can := server.(store.Saver)
+	if !can || address == "" {
+		return fmt.Errorf("the store at %q cannot be carried over to other runs; fill it in the function that builds them", address)
+	}
+	if p.stores[address], err = saver.Save(); err != nil {
+		return fmt.Errorf("the store at %s: %w", address, err)
+	}
+	return nil
+}
+
+// save keeps all but the attached stores, whose sessions are still open.
+func (p *preparation) save(w *World) (err error) {
+	j := w.Journal()
+	if slices.ContainsFunc(j.Events, func(e journal.Event) bool { return e.Kind == journal.EngineOpened || e.Kind == journal.GuardOpened }) {
+		return errors.New("it opens an engine or a guard, whose invariants must see their whole history; open them in the runs")
+	}
+	if w.until == nil && w.Now() >= w.limit() { // with Until, that is a violation
+		return fmt.Errorf("a main function had not succeeded after %v, and no World.Until says when the work is done%s",
+			w.limit(), lastError(j))
+	}
+	p.end, p.limits, p.oplog = time.Now(), w.limits, slices.Clone(w.Model().OplogSince(0))
+	p.disks, err = w.storage.Images()
+	return err
+}
+
+// restore precedes the test's build function, which can therefore change what was prepared.
+func (p *preparation) restore(w *World) {
+	w.limits = append(w.limits, p.limits...)
+	err := w.Model().Replay(p.oplog)
+	load := func() {
+		for _, host := range slices.Sorted(maps.Keys(p.disks)) {
+			err = errors.Join(err, w.storage.Disk(host).Load(p.disks[host]))
+		}
+	}
+	if simos.Available() {
+		simos.Detached(load)
+	} else {
+		load()
+	}
+	if err != nil {
+		w.refuse(fmt.Errorf("Options.Prepare: %w", err))
+	}
+	w.stores.attaching = func(server store.Store, address string) store.Store {
+		if restore := p.stores[address]; restore != nil {
+			if simos.Detached(func() { err = restore(server) }); err != nil {
+				w.refuse(fmt.Errorf("Options.Prepare: the store at %s: %w", address, err))
+			}
+		}
+		return server
+	}
+}
+
+// checkClaimed catches a misspelled name or address, by which a run would start empty.
+func (p *preparation) checkClaimed(w *World) {
+	for _, host := range slices.Sorted(maps.Keys(p.disks)) {
+		if file, names := p.disks[host].LastingFile(), w.Journal().Processes; file != "" && !slices.Contains(names, host) {
+			w.refuse(fmt.Errorf("Options.Prepare leaves %s on the disk of %q, but the world has only %q; "+
+				"use the same name, or put what no run needs into /tmp", file, host, names))
+		}
+	}
+	for _, address := range slices.Sorted(maps.Keys(p.stores)) {
+		if !slices.Contains(w.stores.addresses, address) {
+			w.refuse(fmt.Errorf("Options.Prepare has a store at %s, but the world adds none at that address", address))
+		}
+	}
+}
