@@ -37,7 +37,9 @@ func TestEngineHandlersReachBothStores(t *testing.T) {
 					}
 					return cache.Set(ctx, event.ID, 1, 0).Err()
 				}
-				if _, err = topic.Subscribe(ctx, eng, engine.SubscribeOptions{OffsetReset: engine.Earliest}, handle); err == nil {
+				// The retries must outlast a link to Redis that is cut for longer than a lease.
+				options := engine.SubscribeOptions{OffsetReset: engine.Earliest, MaxRetries: 20}
+				if _, err = topic.Subscribe(ctx, eng, options, handle); err == nil {
 					p.Wait(ctx)
 				}
 				return err

@@ -2,6 +2,7 @@ package stores
 
 import (
 	"context"
+	"crypto/tls"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -195,7 +196,13 @@ func TestPostgres(t *testing.T) {
 		}
 		contains(t, setupError(t, "", connects("replication=database")), "replication protocol is not simulated")
 		contains(t, setupError(t, "", connects("sslmode=require")), "refused TLS")
-		contains(t, setupError(t, "", connects("sslmode=require sslnegotiation=direct")), "sslmode=disable")
+		contains(t, setupError(t, "", func(w *simtest.World) { // sslnegotiation=direct, which an old pgx lacks
+			server.In(w)
+			w.Go("a", func(context.Context, *simtest.Process) error {
+				_, err := tls.Dial("tcp", "postgres.invalid:5432", &tls.Config{ServerName: "postgres.invalid"})
+				return err
+			})
+		}), "sslmode=disable")
 		contains(t, setupError(t, "", connects("no_such_setting=1")), "no_such_setting")
 		const losesCommits = "fault postgres-failover process=a point=postgres.connect position=after count=1"
 		contains(t, setupError(t, losesCommits, connects("")), "remove its count")

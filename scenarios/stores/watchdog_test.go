@@ -5,6 +5,7 @@ package stores
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -26,10 +27,11 @@ func watchdogWorld(ttl time.Duration) func(*simtest.World) {
 		w.Go("worker", func(ctx context.Context, p *simtest.Process) error {
 			owner := fmt.Sprint(p.Name(), p.Life())
 			for {
-				if ok, err := rdb.SetNX(ctx, "lock", owner, ttl).Result(); err != nil {
-					return err
-				} else if ok {
+				// Not SetNX, whose command depends on the version of go-redis.
+				if err := rdb.SetArgs(ctx, "lock", owner, redis.SetArgs{Mode: "NX", TTL: ttl}).Err(); err == nil {
 					break
+				} else if !errors.Is(err, redis.Nil) {
+					return err
 				}
 				time.Sleep(2 * time.Second)
 			}

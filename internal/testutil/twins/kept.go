@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/simtest"
@@ -35,15 +36,24 @@ func KeptPlanFails(t *testing.T, invariant string, build func(*simtest.World)) {
 	for _, path := range keptPlans(t) {
 		if needs := NeedsOtherVersion[filepath.Base(path)]; needs != "" {
 			t.Logf("%s is not required to find its bug: it was found with %s", path, needs)
-		} else if !strings.Contains(check.errors.String(), path+" fails again: ") {
-			t.Errorf("%s does not find its bug", path)
+			continue
 		}
+		if strings.Contains(check.errors.String(), path+" fails again: ") {
+			foundItsBug.Store(path, true)
+		}
+		t.Cleanup(func() { // a test may have several twins, each with a plan of its own
+			if _, found := foundItsBug.Load(path); !found {
+				t.Errorf("%s does not find its bug", path)
+			}
+		})
 	}
 	_, again, failed := strings.Cut(check.errors.String(), " fails again: ")
 	if !failed || !strings.Contains(again, invariant) {
 		t.Errorf("no kept plan violates %q; FENCEPOST_KEEP=1 writes one for a new twin:\n%s", invariant, &check.errors)
 	}
 }
+
+var foundItsBug sync.Map // by path
 
 // keptPlans lists the files that name the test.
 func keptPlans(t *testing.T) (paths []string) {

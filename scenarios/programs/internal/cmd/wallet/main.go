@@ -16,6 +16,8 @@ var fixed = flag.Bool("fixed", false, "keep keys and balances in Redis")
 
 func main() {
 	flag.Parse()
-	client := redis.NewClient(&redis.Options{Addr: os.Getenv("REDIS_ADDR")})
+	// Before 9.7.3, go-redis mixes up replies if its CLIENT SETINFO times out, and the search finds
+	// that.
+	client := redis.NewClient(&redis.Options{DisableIndentity: true, Addr: os.Getenv("REDIS_ADDR")})
 	log.Fatal(wallet.Service{Redis: client, Fixed: *fixed, Entry: rand.Text}.Serve())
 }
