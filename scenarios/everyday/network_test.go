@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -178,6 +179,25 @@ func TestAPanicOfAnHTTPHandlerIsAFinding(t *testing.T) {
 	broken := overHTTP
 	broken.serve = func(func()) error { return overHTTP.serve(func() { panic("no ledger") }) }
 	contains(t, twins.Fails(t, "no process panics", paymentWorld(broken, true)), "HTTP handler of bank", "no ledger")
+}
+
+func TestAHandlerThatHasSentItsErrorMayPanicToHangUp(t *testing.T) {
+	twins.NeedRuntime(t)
+	for _, flushes := range []bool{true, false} {
+		refusing := overHTTP
+		refusing.serve = func(func()) error {
+			return http.ListenAndServe(":8080", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				if http.Error(w, "stopping", http.StatusInternalServerError); flushes {
+					w.(http.Flusher).Flush()
+				}
+				panic(errors.New("stopping"))
+			}))
+		}
+		report, err := simtest.Explore(simtest.Options{Plan: "\n", Limit: 10 * time.Second}, paymentWorld(refusing, true))
+		if err != nil || strings.Contains(fmt.Sprint(report.Failures), "no process panics") == flushes {
+			t.Errorf("flushes %t: %v, %v", flushes, report.Failures, err)
+		}
+	}
 }
 
 func TestOneReadMayReturnPartOfAWrite(t *testing.T) {

@@ -226,7 +226,7 @@ func stdEdits(release string) map[string][]edit {
 			prologue("(mux *ServeMux) ServeHTTP", "mux = mux.simFor(r)"),
 			replace("func (mux *ServeMux) Handler(", "§r *Request) (h Handler, pattern string) "+
 				"{ return mux.simFor(r).simHandler(r) }; func (mux *ServeMux) simHandler("),
-			prologue("(sh serverHandler) ServeHTTP", "if simProcess() { defer simReportPanic() }"),
+			prologue("(sh serverHandler) ServeHTTP", "if simProcess() { defer simReportPanic(rw) }"),
 		},
 		"net/http/transport.go": {
 			replace("type Transport struct {", "§ sim simOwner"),

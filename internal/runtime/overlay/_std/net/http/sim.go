@@ -76,11 +76,17 @@ func (mux *ServeMux) simFor(request *Request) *ServeMux {
 	return own
 }
 
-// simReportPanic shows the simulation a handler's panic, which the server is about to swallow.
-func simReportPanic() {
+// simReportPanic shows the simulation a handler's panic, which the server is about to swallow. A
+// handler that has sent an error status, and then panics with an error, drops its connection on
+// purpose, as with ErrAbortHandler.
+func simReportPanic(w ResponseWriter) {
 	if value := recover(); value != nil {
 		system, is := runtime.SimCurrent().System.(interface{ Panicked(any) })
-		if is && value != ErrAbortHandler {
+		r, _ := w.(*response)
+		_, isError := value.(error)
+		_, accident := value.(runtime.Error)
+		hangsUp := isError && !accident && r != nil && r.cw.wroteHeader && r.status >= StatusBadRequest
+		if is && value != ErrAbortHandler && !hangsUp {
 			system.Panicked(value)
 		}
 		panic(value)
