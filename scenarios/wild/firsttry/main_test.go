@@ -1,0 +1,24 @@
+package firsttry
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+func TestMain(m *testing.M) { simtest.Main(m) }
+
+// retry repeats a step each second, until it succeeds or the context ends.
+func retry(ctx context.Context, p *simtest.Process, step func() error) error {
+	for ctx.Err() == nil {
+		err := step()
+		if err == nil {
+			return nil
+		}
+		p.Note(err.Error())
+		time.Sleep(time.Second)
+	}
+	return ctx.Err()
+}
