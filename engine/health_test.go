@@ -94,7 +94,7 @@ func TestTimeoutFreesTheWorkerAndSpendsARetry(t *testing.T) {
 			if cause := context.Cause(ctx); cause != engine.ErrHandlerTimeout || !errors.Is(cause, context.DeadlineExceeded) {
 				s.Errorf("cancelled by %v", cause)
 			}
-			return engine.Snooze(0) // must not escape the bound
+			return ctx.Err()
 		}))
 		id := s.publish(eng, "hangs", "next")[0]
 		s.untilSucceeded(1)

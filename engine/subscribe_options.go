@@ -73,11 +73,15 @@ type SubscribeOptions struct {
 	// MaxRetryDelay caps the backoff. It must be at least RetryDelay and 1 ms. Default: no cap.
 	MaxRetryDelay time.Duration
 	// Timeout cancels a handler's context, with the cause ErrHandlerTimeout. If the handler then
-	// fails, its attempt has CodeHandlerTimeout and is retried as usual. The context has no
-	// deadline, so its Err is context.Canceled: test context.Cause. Default: none.
+	// fails, its attempt has CodeHandlerTimeout and is retried as usual; it may snooze instead. The
+	// context has no deadline, so its Err is context.Canceled: test context.Cause. Default: none.
 	//
-	// A handler counts as stuck after four lock timeouts if there is no Timeout, and a tenth of one
-	// after its context was cancelled. That is logged and metered. It keeps its worker.
+	// The time in which a guard of engine/idempotency waits does not count, and each rerun after a
+	// write conflict starts anew.
+	//
+	// A handler counts as stuck after four lock timeouts if there is no Timeout or its guard still
+	// waits, and a tenth of one after its context was cancelled. That is logged and metered. It
+	// keeps its worker.
 	Timeout time.Duration
 	// Replaces names a consumer group from which this one takes over the topic, instead of
 	// following OffsetReset. The group's first Subscribe pauses the old group, waits two poll

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/internal/handlertime"
 )
 
 // errHandlerFailed makes Do release the key regardless of the Classifier.
@@ -25,8 +26,8 @@ const pollInterval = time.Second
 //
 // If another attempt holds the key, or the store is unreachable, the attempt polls until its
 // context is done, while the engine renews its lease. This uses up no retries; otherwise an event
-// could exhaust them before a crashed attempt's claim expires. An outage is reported to
-// Config.OnError at growing intervals.
+// could exhaust them before a crashed attempt's claim expires. Nor does it count against
+// SubscribeOptions.Timeout. An outage is reported to Config.OnError at growing intervals.
 //
 // Close the engine before the guard. A guard that is shut down fails every event, which uses up its
 // retries.
@@ -53,11 +54,13 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 
 // consumeWaiting runs the function unless the key has a result, and waits while it cannot tell.
 func (g *Guard) consumeWaiting(ctx context.Context, key Event, function func(context.Context) error) error {
+	waiting := handlertime.Begin(ctx)
+	defer waiting.End()
 	for try := 1; ; try++ {
 		called, handlerErr := false, error(nil)
 		_, err := ConsumerWorker(ctx, g, key, func(ctx context.Context) error {
 			called = true
-			if handlerErr = function(ctx); handlerErr != nil {
+			if handlerErr = waiting.Run(func() error { return function(ctx) }); handlerErr != nil {
 				return errHandlerFailed // of any class: the engine decides whether to retry
 			}
 			return nil

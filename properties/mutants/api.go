@@ -14,7 +14,7 @@ var ofAPI = []Mutant{
 	{
 		Name: "handler-of-another-topic", What: "an event is given to the handler of another topic", Caught: "I14",
 		Workload: topics(scenarios.TopicLoad{Name: "a"}, scenarios.TopicLoad{Name: "b"}),
-		Source:   []Rewrite{{`handler := x.topic.Handler`, `handler := x.topics.Topics[0].Handler`}},
+		Source:   []Rewrite{{`:= x.topic.Handler,`, `:= x.topics.Topics[0].Handler,`}},
 	},
 	{
 		Name: "limit-ignored", What: "MaxConcurrency is ignored", Caught: "I9",

@@ -28,6 +28,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/majority"
+	"github.com/fencepost-sim/fencepost/engine/internal/handlertime"
 )
 
 // Options configures a Guard. Every field has a default.
@@ -84,7 +85,8 @@ const retryDelay = time.Second
 //
 // While another transaction holds the event, or MongoDB is unreachable, the attempt waits and uses
 // up no retry. It reruns after write conflicts for five minutes, which outlasts the transaction of
-// a dead worker. The client's timeout bounds each command, not these waits.
+// a dead worker. The client's timeout bounds each command, and SubscribeOptions.Timeout each run
+// of the handler; neither bounds these waits.
 //
 // Handler panics with a *idempotency.ConfigurationError if an argument is nil.
 func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
@@ -104,8 +106,12 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 				{Key: "group", Value: group}, {Key: "topic", Value: event.Topic}, {Key: "event", Value: event.ID},
 			})
 		}
+		waiting := handlertime.Begin(ctx)
+		defer waiting.End()
 		for try := 1; ; try++ {
-			err := g.consume(ctx, event.ID, markers, func(ctx context.Context) error { return handler(ctx, event) })
+			err := g.consume(ctx, event.ID, markers, func(ctx context.Context) error {
+				return waiting.Run(func() error { return handler(ctx, event) })
+			})
 			if !errors.Is(err, errBlocked) {
 				return err
 			}

@@ -28,7 +28,7 @@ func increment(ctx context.Context, database *mongo.Database) error {
 
 // sharedBalance is a world in which every event increments one document, and holds it for a while.
 // No attempt may fail in its handler.
-func sharedBalance(events, workers int, hold time.Duration) func(*simtest.World) {
+func sharedBalance(events, workers int, hold, timeout time.Duration) func(*simtest.World) {
 	return func(w *simtest.World) {
 		w.Insert("balance", bson.M{"_id": 1, "n": 0})
 		w.Go("billing", func(ctx context.Context, p *simtest.Process) error {
@@ -42,7 +42,7 @@ func sharedBalance(events, workers int, hold time.Duration) func(*simtest.World)
 				return err
 			}
 			topic := engine.NewTopic[int]("paid")
-			_, err = topic.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true, OffsetReset: engine.Earliest},
+			_, err = topic.Subscribe(ctx, eng, engine.SubscribeOptions{Unordered: true, OffsetReset: engine.Earliest, Timeout: timeout},
 				enginemongo.Handler(guard, func(ctx context.Context, _ event) error {
 					err := increment(ctx, p.Database())
 					if err == nil {
@@ -73,7 +73,7 @@ func sharedBalance(events, workers int, hold time.Duration) func(*simtest.World)
 				Error struct{ Code, Message string }
 			}
 			for _, a := range simtest.Documents[attempt](w, "orionjs.pulse.history") {
-				if a.Error.Code == engine.CodeHandlerError {
+				if a.Error.Code == engine.CodeHandlerError || a.Error.Code == engine.CodeHandlerTimeout {
 					return fmt.Errorf("an attempt failed: %s", a.Error.Message)
 				}
 			}
@@ -90,16 +90,18 @@ func TestGuardOutlastsADeadWorkersTransaction(t *testing.T) {
 			options.Without = append(options.Without, entry.Kind)
 		}
 	}
-	simtest.Check(t, options, sharedBalance(2, 2, time.Millisecond))
+	simtest.Check(t, options, sharedBalance(2, 2, time.Millisecond, 0))
 }
 
 func TestEngineWithAClientTimeoutWaitsOutAPartition(t *testing.T) {
 	const plan = "fault partition process=billing point=startup.indexes.create span=8s"
-	simtest.Check(t, simtest.Options{Plan: plan}, sharedBalance(2, 2, time.Millisecond))
+	simtest.Check(t, simtest.Options{Plan: plan}, sharedBalance(2, 2, time.Millisecond, 0))
 }
 
 func TestContentionSpendsNoRetry(t *testing.T) {
-	simtest.Check(t, simtest.Options{Plan: "schedule listed"}, sharedBalance(40, 16, time.Second))
+	for _, timeout := range []time.Duration{0, 2 * time.Second} {
+		simtest.Check(t, simtest.Options{Plan: "schedule listed"}, sharedBalance(40, 16, time.Second, timeout))
+	}
 }
 
 func TestHandlerThatCanNeverCommitFails(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
+	"github.com/fencepost-sim/fencepost/engine/internal/handlertime"
 	"github.com/fencepost-sim/fencepost/engine/internal/lease"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
@@ -86,11 +87,15 @@ func (x *execution) finish() {
 func (x *execution) handle(event lifecycle.Event) error {
 	ctx, cancel := context.WithCancelCause(x.HandlerContext())
 	defer cancel(nil)
-	handler := x.topic.Handler
+	handler, timeout := x.topic.Handler, x.topic.Timeout
+	var clock *handlertime.Clock
+	if timeout > 0 {
+		ctx, clock = handlertime.Start(ctx, x.Host)
+	}
 	x.Go("handler "+x.attempt.ID, func() { x.call(ctx, handler, event) })
 	x.handlers++
 	began := x.Now()
-	x.await(cancel)
+	x.await(cancel, timeout, clock)
 	x.result.took = x.Now() - began
 	x.handlers--
 	return x.record(*x.result)
@@ -148,7 +153,7 @@ func (x *execution) record(r result) error {
 			Code: lifecycle.CodeWorkerLost, Name: "LeaseLost",
 			Message: "the lease was not renewed in time, and the handler was stopped",
 		})
-	case r.timedOut:
+	case r.timedOut && (!r.snoozed() || x.topic.Policy.Delivery == lifecycle.AtMostOnce):
 		r.failure.Code = lifecycle.CodeHandlerTimeout
 		r.failure.Message = "the handler timed out: " + r.failure.Message // often just "context canceled"
 	case r.snoozed() || r.interrupted:

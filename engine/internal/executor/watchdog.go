@@ -1,11 +1,11 @@
 package executor
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/handlertime"
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
 )
 
@@ -22,6 +22,7 @@ var (
 	longRunning = &stuckReason{
 		"long_running", "fencepost: handler is running very long; bound it with SubscribeOptions.Timeout",
 	}
+	longWaiting         = &stuckReason{"long_running", "fencepost: handler's guard is waiting very long for its store or a claim"}
 	ignoresCancellation = &stuckReason{
 		"ignores_cancellation", "fencepost: handler ignores the cancellation of its context, and keeps its worker",
 	}
@@ -35,10 +36,10 @@ type watchdog struct {
 }
 
 // await returns when the handler has. It cancels the handler at its timeout, and at the lease's
-// deadline, before any other worker can start.
-func (x *execution) await(cancel context.CancelCauseFunc) {
+// deadline, before any other worker can start. Without a timeout, clock is nil.
+func (x *execution) await(cancel context.CancelCauseFunc, timeout time.Duration, clock *handlertime.Clock) {
 	w := watchdog{execution: x, started: x.Now()}
-	cause := w.untilDeadline(x.topic.Timeout)
+	cause := w.untilDeadline(timeout, clock)
 	if cause != nil {
 		cancel(cause)
 		w.afterCancel()
@@ -47,21 +48,32 @@ func (x *execution) await(cancel context.CancelCauseFunc) {
 }
 
 // untilDeadline returns the cause with which to cancel the handler, or nil if that has returned.
-func (w *watchdog) untilDeadline(timeout time.Duration) error {
-	limit := w.started + cmp.Or(timeout, longRunningLeases*w.LockTimeout)
+func (w *watchdog) untilDeadline(timeout time.Duration, clock *handlertime.Clock) error {
+	tooLong := w.started + longRunningLeases*w.LockTimeout
 	for w.result == nil {
-		switch now := w.Now(); {
-		case w.lost || now >= w.deadline:
+		now, wake, reason := w.Now(), w.deadline, longRunning
+		if w.lost || now >= w.deadline {
 			return process.ErrLeaseLost
-		case now < limit:
-			w.signal.Wait(context.Background(), min(w.deadline, limit)-now)
-		case timeout > 0:
-			return process.ErrHandlerTimeout
-		case w.stuck == nil:
-			w.setStuck(longRunning)
-		default:
-			w.signal.Wait(context.Background(), w.deadline-now)
 		}
+		if clock != nil {
+			spent, waiting := clock.Read()
+			switch left := timeout - spent; {
+			case waiting: // the clock can start again at any moment
+				wake, reason = min(wake, now+max(left, min(timeout, w.LockTimeout)/10, time.Millisecond)), longWaiting
+			case left <= 0:
+				return process.ErrHandlerTimeout
+			default:
+				wake, reason = min(wake, now+left), nil
+			}
+		}
+		if reason != nil && now < tooLong {
+			wake, reason = min(wake, tooLong), nil
+		}
+		if w.stuck == nil && reason != nil {
+			w.setStuck(reason)
+			continue
+		}
+		w.signal.Wait(context.Background(), wake-now)
 	}
 	return nil
 }

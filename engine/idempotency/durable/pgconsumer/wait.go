@@ -7,16 +7,19 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
+	"github.com/fencepost-sim/fencepost/engine/internal/handlertime"
 )
 
 // consumeWaiting implements Event.Wait. It retries until function has been called, the event is a
 // duplicate, or ctx is done. It reports the wait at growing intervals.
 func (c *Consumer) consumeWaiting(ctx context.Context, e Event, function func(ctx context.Context, tx pgport.Tx) error) (Outcome, error) {
+	waiting := handlertime.Begin(ctx)
+	defer waiting.End()
 	for try := 1; ; try++ {
 		called := false
 		outcome, err := c.consume(ctx, e, func(ctx context.Context, tx pgport.Tx) error {
 			called = true
-			return function(ctx, tx)
+			return waiting.Run(func() error { return function(ctx, tx) })
 		})
 		if called || !isTransient(err) || !c.pause(ctx) {
 			return outcome, err
