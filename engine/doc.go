@@ -77,6 +77,7 @@
 //	paused*, actions*        an operator's pause, and who did what and why
 //	pauseRevision*           counts pauses and resumes, which fences a delayed one
 //	successor*               the group that replaces this one, and its first cursors and skipped
+//	pollIntervalMs*          the longest PollInterval with which a replica has subscribed
 //	predecessors*            the groups that it has replaced, newest first, and their removedAt
 //	removing*                an operator has begun to remove it
 //	updatedAt
@@ -89,6 +90,7 @@
 //	eventSequence*                 the event's first stamp, which orders the topic
 //	eventRestamped*                its current stamp, if that is another
 //	eventLegacy*                   it has none
+//	inheritedAt*                   when it was copied from the group that this one replaces
 //	notBefore*                     when its first attempt is due, if not at once
 //	retriedAfter*, actions*        the attempt after which an operator retried, and the audit trail
 //

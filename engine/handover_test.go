@@ -16,6 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
@@ -185,4 +186,70 @@ func TestTakeoverWaitsForTheOutcomeOfALateClaim(t *testing.T) {
 			}
 		})
 	}
+}
+
+// interruptedAfterCopying fails a takeover after its first page of copies.
+type interruptedAfterCopying struct{ store.Store }
+
+func (i interruptedAfterCopying) Run(ctx context.Context, command store.Command) (store.Reply, error) {
+	reply, err := i.Store.Run(ctx, command)
+	if command.Point == protocol.SubscriptionInherit {
+		return store.Reply{}, context.Canceled
+	}
+	return reply, err
+}
+
+func TestConformanceOfAnInterruptedTakeoverThatIsRolledBack(t *testing.T) {
+	for _, removed := range []bool{false, true} {
+		conformSlow(t, fmt.Sprint("removed=", removed), func(s *fixture) {
+			old, calls, operator := s.engine(s.settings("a")), s.calls(), s.operator()
+			a, b := operate.Scope{Group: "a", Topic: jobs.Name()}, operate.Scope{Group: "b", Topic: jobs.Name()}
+			s.subscribe(old, engine.SubscribeOptions{Unordered: true}, calls.handler(0))
+			ids, err := jobs.PublishAll(s.ctx, old, []engine.Message[string]{{Data: "done", Delay: time.Hour}, {Data: "left", Delay: time.Hour}})
+			if err != nil {
+				s.Fatal(err)
+			}
+			s.until("the cursor passes them", func() bool {
+				return s.count("subscriptions", bson.D{{Key: "cursorSequenceEventId", Value: ids[1]}}) == 1
+			})
+			settings, options := s.settings("b"), engine.SubscribeOptions{Unordered: true, Replaces: "a"}
+			settings.Store = interruptedAfterCopying{s.store()}
+			if _, err := jobs.Subscribe(s.ctx, s.engine(settings), options, calls.handler(0)); err == nil {
+				s.Fatal("the takeover was not interrupted")
+			}
+			if _, err := operator.Remove(s.ctx, b, oncall); !errors.Is(err, operate.ErrRefused) {
+				s.Errorf("removing the copies of a takeover that may still run: %v", err)
+			}
+			_, err = operator.Resume(s.ctx, a, oncall)
+			if err == nil {
+				_, err = operator.Retry(s.ctx, operate.Ref{Group: "a", EventID: ids[0]}, oncall)
+			}
+			if err == nil && removed {
+				_, err = operator.Remove(s.ctx, b, oncall)
+			}
+			ofB := bson.D{{Key: "consumerGroup", Value: "b"}}
+			if err != nil || removed != (s.count("deliveries", ofB) == 0) {
+				s.Fatalf("%v, with the copies %v", err, s.find("deliveries", ofB))
+			}
+			s.untilSucceeded(1)
+			s.subscribe(s.engine(s.settings("b")), options, calls.handler(0))
+			if copies := s.find("deliveries", ofB); len(copies) != 1 || document.Text(copies[0], "eventId") != ids[1] {
+				s.Errorf("the second takeover has %v, want only the unfinished event", copies)
+			}
+		})
+	}
+}
+
+func TestTakeoverWaitsForTheSlowestOldReplicaToSeeThePause(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		calls, world := s.calls(), s.platform.(*virtualPlatform).world
+		for _, poll := range []time.Duration{time.Second, 7 * time.Second, 2 * time.Second} {
+			s.subscribe(s.engine(engine.Options{ConsumerGroup: "a", PollInterval: poll}), engine.SubscribeOptions{}, calls.handler(0))
+		}
+		began := world.Now()
+		s.subscribe(s.engine(s.settings("b")), engine.SubscribeOptions{Replaces: "a"}, calls.handler(0))
+		if waited := world.Now() - began; waited < 14*time.Second || waited > 15*time.Second {
+			s.Errorf("it waited %v, want twice 7s", waited)
+		}
+	})
 }

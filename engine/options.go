@@ -125,7 +125,7 @@ func (o Options) withDefaults() (Options, error) {
 	if err := cmp.Or(
 		defaultRetention("Options.EventRetention", &o.EventRetention),
 		defaultRetention("Options.HistoryRetention", &o.HistoryRetention),
-		defaultDuration("Options.PollInterval", &o.PollInterval, 3*time.Second, time.Millisecond),
+		defaultDuration("Options.PollInterval", &o.PollInterval, lifecycle.DefaultPollInterval, time.Millisecond),
 		defaultDuration("Options.LockTimeout", &o.LockTimeout, 30*time.Second, minLockTimeout),
 		defaultDuration("Options.LegacyWindow", &o.LegacyWindow, 10*time.Minute, time.Second),
 		defaultCount("Options.Workers", &o.Workers, 4),

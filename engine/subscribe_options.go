@@ -84,9 +84,10 @@ type SubscribeOptions struct {
 	// keeps its worker.
 	Timeout time.Duration
 	// Replaces names a consumer group from which this one takes over the topic, instead of
-	// following OffsetReset. The group's first Subscribe pauses the old group, waits two poll
-	// intervals and for its running handlers, and starts with exactly the events that it has not
-	// finished. Their attempts count from 1 again. It has no effect once this group is subscribed.
+	// following OffsetReset. The group's first Subscribe pauses the old group, waits two of its
+	// poll intervals and for its running handlers, and starts with exactly the events that it has
+	// not finished. Their attempts count from 1 again, and guards know the old group's effects: see
+	// Event.ConsumerGroups. It has no effect once this group is subscribed.
 	//
 	// An old replica that does not see the pause in time can handle an event that this group gets
 	// too. If the old group has no subscription, the topic must have no events.

@@ -16,6 +16,7 @@ import (
 	"fmt"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
@@ -43,6 +44,7 @@ type Client struct {
 	store store.Store
 	host  host.Host
 
+	prefix                                     string
 	events, subscriptions, deliveries, history string
 }
 
@@ -56,8 +58,13 @@ func New(o Options) (*Client, error) {
 	}
 	prefix := cmp.Or(o.CollectionPrefix, "orionjs.pulse")
 	return &Client{
-		store: o.Store, host: o.Host,
+		store: o.Store, host: o.Host, prefix: prefix,
 		events: prefix + ".events", subscriptions: prefix + ".subscriptions",
 		deliveries: prefix + ".deliveries", history: prefix + ".history",
 	}, nil
+}
+
+// commandsOf builds the commands that operators share with a group's replicas. None takes a lease.
+func (c *Client) commandsOf(group string) *lifecycle.Commands {
+	return lifecycle.NewCommands(c.prefix, group, 0)
 }

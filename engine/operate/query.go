@@ -55,8 +55,8 @@ func among[T any](field string, items []T, value func(T) string) bson.E {
 // withNow adds the database's clock to each document. The operator's own clock decides nothing.
 var withNow = doc("$addFields", doc("now", "$$NOW"))
 
-// read runs a query, or an aggregation if it has a pipeline, and decodes the documents.
-func read[T any](ctx context.Context, c *Client, query store.Command) ([]T, error) {
+// query runs a query, or an aggregation if it has a pipeline.
+func (c *Client) query(ctx context.Context, query store.Command) ([]bson.D, error) {
 	query.Point, query.Kind = protocol.OperatorRead, store.Find
 	if query.Pipeline != nil {
 		query.Kind = store.Aggregate
@@ -69,8 +69,17 @@ func read[T any](ctx context.Context, c *Client, query store.Command) ([]T, erro
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", query.Collection, err)
 	}
-	found := make([]T, len(reply.Documents))
-	for i, stored := range reply.Documents {
+	return reply.Documents, nil
+}
+
+// read runs a query, and decodes the documents.
+func read[T any](ctx context.Context, c *Client, query store.Command) ([]T, error) {
+	documents, err := c.query(ctx, query)
+	if err != nil {
+		return nil, err
+	}
+	found := make([]T, len(documents))
+	for i, stored := range documents {
 		raw, err := bson.Marshal(stored)
 		if err == nil {
 			err = bson.Unmarshal(raw, &found[i])

@@ -41,7 +41,7 @@ func TestNewDeliveries(t *testing.T) {
 	}
 	db := newDatabase(t)
 	db.run(commands.Inherit([]Delivery{plain}, now+1))
-	db.holds(commands.Deliveries, open.with(doc{"createdAt": now, "updatedAt": now}))
+	db.holds(commands.Deliveries, open.with(doc{"createdAt": now, "updatedAt": now, "inheritedAt": now}))
 }
 
 func TestDeliveriesAreCreatedPastADuplicate(t *testing.T) {

@@ -67,11 +67,13 @@
 //	ReleaseLease          token              nothing
 //	AdvanceCursor         token              nothing
 //	SwapCursor            expired, the cursor read   nothing
+//	RecordPollInterval    none               nothing
 //	RecordScan            none               nothing
 //
 // A group that replaces another (handover.go), before its CreateSubscription:
 //
 //	Retire                the revision read   a paused group: the next Subscribe goes on
+//	DiscardCopies         not inherited since the same
 //	Inherit               unique, deadline    the same; reconciliation creates the attempts
 //
 // Events (events.go):

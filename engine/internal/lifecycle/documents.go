@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"cmp"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -74,6 +75,7 @@ type Subscription struct {
 	Removing      bool // an operator has begun to remove it
 	Successor     Successor
 	Predecessors  []Predecessor // newest first
+	PollInterval  time.Duration // zero if no replica has recorded one
 
 	Cursor       Position
 	LegacyCursor Position
@@ -96,6 +98,8 @@ func DecodeSubscription(stored bson.D) Subscription {
 			s.Removing, _ = field.Value.(bool)
 		case SuccessorField:
 			s.Successor = decodeSuccessor(field.Value)
+		case PollIntervalField:
+			s.PollInterval = time.Duration(document.Integer(field.Value)) * time.Millisecond
 		case PredecessorsField:
 			s.Predecessors = decodePredecessors(field.Value)
 		case "cursorSequence":
@@ -140,6 +144,7 @@ type Delivery struct {
 	Legacy         bool           // the event has no stamp
 	EventCreatedAt bson.DateTime
 	NotBefore      bson.DateTime // when its first attempt is due, or zero for at once
+	InheritedAt    bson.DateTime // when a takeover last copied it, or zero
 }
 
 // DecodeDelivery decodes a document of the deliveries collection.
@@ -170,6 +175,8 @@ func DecodeDelivery(stored bson.D) (d Delivery) {
 			d.Legacy, _ = field.Value.(bool)
 		case "eventCreatedAt":
 			d.EventCreatedAt, _ = field.Value.(bson.DateTime)
+		case "inheritedAt":
+			d.InheritedAt, _ = field.Value.(bson.DateTime)
 		case "notBefore":
 			d.NotBefore, _ = field.Value.(bson.DateTime)
 		}

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"math"
 	"slices"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -52,12 +53,42 @@ func (c *Commands) Retire(old Subscription, successor string) store.Command {
 	}
 }
 
-// Inherit creates deliveries that the replaced group has left unfinished.
+// Inherit creates deliveries that the replaced group has left unfinished. It dates those that an
+// interrupted takeover has left, too, which fences DiscardCopies.
 func (c *Commands) Inherit(deliveries []Delivery, deadline bson.DateTime) store.Command {
 	command := c.UpsertDeliveries(deliveries, ServerTime, deadline)
 	command.Point = protocol.SubscriptionInherit
+	for i := range command.Statements {
+		statement := &command.Statements[i]
+		statement.Pipeline = append(statement.Pipeline, setStage(is("inheritedAt", "$$NOW"))...)
+	}
 	return command
 }
+
+// DiscardCopies deletes deliveries of an interrupted takeover, unless a later one has inherited
+// them again since they were read.
+func (c *Commands) DiscardCopies(copies []Delivery) store.Command {
+	read := slices.Max(Map(copies, func(d Delivery) bson.DateTime { return d.InheritedAt }))
+	return store.Command{
+		Point: protocol.SubscriptionInherit, Kind: store.Delete, Collection: c.Deliveries, Multi: true,
+		Filter: bson.D{among("_id", copies, deliveryID), isPending, is("inheritedAt", bson.D{is("$not", bson.D{is("$gt", read)})})},
+	}
+}
+
+// PollIntervalField is the longest poll interval with which a replica has subscribed. A takeover
+// must give each of them time to see the pause.
+const PollIntervalField = "pollIntervalMs"
+
+// RecordPollInterval raises the subscription's poll interval, and returns the subscription.
+func (c *Commands) RecordPollInterval(subscription string, interval time.Duration) store.Command {
+	return store.Command{
+		Point: protocol.SubscriptionReplace, Kind: store.FindAndModify, Collection: c.Subscriptions,
+		Filter: bson.D{is("_id", subscription)}, Pipeline: setStage(extended(PollIntervalField, interval.Milliseconds())),
+	}
+}
+
+// DefaultPollInterval is that of every release, and stands in for one that was not recorded.
+const DefaultPollInterval = 3 * time.Second
 
 // RunningAttempts finds a topic's attempts that have a live lease.
 func (c *Commands) RunningAttempts(topic string) store.Command {

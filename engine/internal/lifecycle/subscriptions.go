@@ -34,6 +34,9 @@ func (c *Commands) insertSubscription(topic string, s Subscription, now bson.Dat
 		skippedField(s.Skipped),
 		predecessorsField(s.Predecessors),
 	)
+	if s.PollInterval > 0 {
+		fields = append(fields, is(PollIntervalField, s.PollInterval.Milliseconds()))
+	}
 	return store.Command{
 		Point: protocol.SubscriptionCreate, Kind: store.Insert, Collection: c.Subscriptions, Documents: []bson.D{fields},
 	}

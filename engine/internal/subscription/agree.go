@@ -1,8 +1,10 @@
 package subscription
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -55,7 +57,8 @@ func (r *Registry) findOrCreate(ctx context.Context, topic string, wanted lifecy
 		}
 		return own, err
 	}
-	created, now := lifecycle.Subscription{ID: r.Host.NewID(), Policy: wanted}, bson.NewDateTimeFromTime(r.Host.Now())
+	created := lifecycle.Subscription{ID: r.Host.NewID(), Policy: wanted, PollInterval: r.PollInterval}
+	now := bson.NewDateTimeFromTime(r.Host.Now())
 	if replaces != "" {
 		if err := r.takeOver(ctx, topic, replaces, &created); err != nil {
 			return created, err
@@ -73,6 +76,21 @@ func (r *Registry) findOrCreate(ctx context.Context, topic string, wanted lifecy
 		err = fmt.Errorf("fencepost: the subscription of group %s to topic %s vanished while it was created", r.Group, topic)
 	}
 	return lifecycle.DecodeSubscription(stored), err
+}
+
+// recordPollInterval tells a later takeover how long this process may take to see its pause. The
+// write also shows a pause that came after the subscription was read.
+func (r *Registry) recordPollInterval(ctx context.Context, stored *lifecycle.Subscription) error {
+	if stored.PollInterval >= r.PollInterval.Truncate(time.Millisecond) {
+		return nil
+	}
+	// Replicas that record nothing are assumed to have the default.
+	interval := max(r.PollInterval, cmp.Or(stored.PollInterval, lifecycle.DefaultPollInterval))
+	reply, err := r.Run(ctx, r.Commands.RecordPollInterval(stored.ID, interval))
+	if reply.Document != nil {
+		stored.Paused = lifecycle.DecodeSubscription(reply.Document).Paused
+	}
+	return err
 }
 
 // refuseNewerPulse fails if Pulse 4.5 or later (the TypeScript library that shares these

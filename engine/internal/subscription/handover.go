@@ -1,9 +1,11 @@
 package subscription
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"reflect"
 	"slices"
 	"time"
 
@@ -45,10 +47,14 @@ func (r *Registry) takeOver(ctx context.Context, topic, group string, created *l
 	if h.old.ID == "" {
 		return h.requireNoEvents(ctx)
 	}
-	if err := h.awaitIdle(ctx, pollsToObey*h.PollInterval); err != nil {
+	oldPoll := cmp.Or(h.old.PollInterval, max(h.PollInterval, lifecycle.DefaultPollInterval))
+	if err := h.awaitIdle(ctx, pollsToObey*oldPoll); err != nil {
 		return err
 	}
 	if _, err := r.confirmStamps(ctx, topic); err != nil { // no skip list hides a marked event
+		return err
+	}
+	if err := h.discardStale(ctx); err != nil {
 		return err
 	}
 	if err := h.inherit(ctx); err != nil {
@@ -65,7 +71,59 @@ func (r *Registry) takeOver(ctx context.Context, topic, group string, created *l
 		slices.Reverse(finished) // newest first
 		created.Skipped = append(finished, created.Skipped...)
 	}
+	return h.requireStillRetired(ctx)
+}
+
+// requireStillRetired fails if an operator has rolled back during the takeover: what it has read
+// of the old group is then out of date.
+func (h *handover) requireStillRetired(ctx context.Context) error {
+	found, err := h.read(ctx, h.commands.FindSubscription(h.topic))
+	if len(found) == 0 {
+		return err
+	}
+	if now := lifecycle.DecodeSubscription(found[0]); !reflect.DeepEqual(now.Successor, h.old.Successor) {
+		return fmt.Errorf("fencepost: group %s was resumed while group %s took over topic %s", h.group, h.Group, h.topic)
+	}
 	return nil
+}
+
+// discardStale deletes the copies that an interrupted takeover has left, as far as the old group
+// has finished their events since, after a rollback. The others are still right, and a concurrent
+// takeover may rely on them.
+func (h *handover) discardStale(ctx context.Context) error {
+	return h.eachPendingPage(ctx, h.Commands, func(copies []lifecycle.Delivery) error {
+		finished, err := h.finishedAmong(ctx, lifecycle.Map(copies, func(d lifecycle.Delivery) string { return d.EventID }))
+		stale := slices.DeleteFunc(copies, func(d lifecycle.Delivery) bool {
+			if done, known := finished[d.EventID]; known {
+				return !done
+			}
+			return !h.cursor(d.Legacy).Passed(d.EventPosition()) // otherwise its history has expired
+		})
+		if err != nil || len(stale) == 0 {
+			return err
+		}
+		if completed, err := h.read(ctx, h.Commands.FindSubscription(h.topic)); len(completed) > 0 || err != nil {
+			return err
+		}
+		_, err = h.Run(ctx, h.Commands.DiscardCopies(stale))
+		return err
+	})
+}
+
+// eachPendingPage visits a group's pending deliveries of the topic.
+func (h *handover) eachPendingPage(ctx context.Context, of *lifecycle.Commands, visit func([]lifecycle.Delivery) error) error {
+	page := lifecycle.PendingPage{Topics: lifecycle.NewTopics([]string{h.topic}), Limit: h.DiscoveryBatch}
+	for {
+		found, err := h.read(ctx, of.PendingDeliveries(page))
+		if len(found) == 0 {
+			return err
+		}
+		pending := lifecycle.DecodeDeliveries(found)
+		page.After = pending[len(pending)-1].EventID
+		if err := visit(pending); err != nil || len(found) < page.Limit {
+			return err
+		}
+	}
 }
 
 // checkReplaced is for a group that is subscribed already, and so takes nothing over. After a
@@ -161,22 +219,13 @@ func (h *handover) awaitIdle(ctx context.Context, toObey time.Duration) error {
 // inherit copies the unfinished deliveries that precede the cursors. Discovery finds the others, in
 // their order.
 func (h *handover) inherit(ctx context.Context) error {
-	page := lifecycle.PendingPage{Topics: lifecycle.NewTopics([]string{h.topic}), Limit: h.DiscoveryBatch}
-	for {
-		found, err := h.read(ctx, h.commands.PendingDeliveries(page))
-		if len(found) == 0 {
-			return err
-		}
-		pending := lifecycle.DecodeDeliveries(found)
+	return h.eachPendingPage(ctx, h.commands, func(pending []lifecycle.Delivery) error {
 		copies, err := h.copiesOf(ctx, pending)
-		if err == nil && len(copies) > 0 {
-			err = h.store(ctx, copies)
-		}
-		if err != nil || len(pending) < page.Limit {
+		if err != nil || len(copies) == 0 {
 			return err
 		}
-		page.After = pending[len(pending)-1].EventID
-	}
+		return h.store(ctx, copies)
+	})
 }
 
 // copiesOf returns the new group's deliveries for some of the old one's. A backoff is kept.

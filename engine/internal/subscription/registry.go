@@ -90,6 +90,9 @@ func (r *Registry) Subscribe(ctx context.Context, name string, request Request) 
 		r.EndTask()
 	}()
 	stored, err := r.agree(ctx, name, request.Policy, request.Replaces)
+	if err == nil {
+		err = r.recordPollInterval(ctx, &stored)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +178,7 @@ func (r *Registry) RestoreIfDeleted(ctx context.Context, topic *Topic) error {
 	}
 	known := lifecycle.Subscription{
 		ID: r.Host.NewID(), Policy: topic.Policy, Cursor: topic.Stamped.Cursor, LegacyCursor: topic.Legacy.Cursor,
-		Moved: topic.Stamped.Moved, Skipped: topic.skipped, Predecessors: topic.Predecessors,
+		Moved: topic.Stamped.Moved, Skipped: topic.skipped, Predecessors: topic.Predecessors, PollInterval: r.PollInterval,
 	}
 	_, err = r.Run(ctx, r.Commands.RestoreSubscription(topic.Name, known, bson.NewDateTimeFromTime(r.Host.Now())))
 	if err != nil && !store.IsDuplicateKey(err) {
