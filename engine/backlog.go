@@ -25,19 +25,21 @@ type Backlog struct {
 	// legacy Pulse library before 4.4 do not count. While this process has more to scan than
 	// Backlog checks, the count is a lower bound, and at least 1.
 	Undiscovered int
-	// Waiting events wait for a worker, for their delay or retry, or for the events before them.
+	// Waiting events wait for a worker, for a retry, or for the events before them. An event whose
+	// first attempt is delayed or snoozed does not count until that is due.
 	Waiting int
 	// Running events are leased to a worker. A dead worker counts until its attempt is reaped.
 	Running int
 	// Failed events have failed permanently. They count as long as their history is kept.
 	Failed int
 	// Age is the age of the oldest unfinished event, or zero. For undiscovered events it can be a
-	// few seconds too high. It includes delays and snoozes.
+	// few seconds too high. An event that is not due has no age, and a delayed one's counts from
+	// the end of its delay.
 	Age time.Duration
 }
 
 // Backlog returns the backlog of each topic to which this process is subscribed, in the order of
-// subscription. It costs one query per topic.
+// subscription. It costs one query per topic, and a second if the topic has attempts that are not due.
 func (e *Engine) Backlog(ctx context.Context) (all []Backlog, err error) {
 	e.process.Host.Enter(func() { all, err = e.backlog(ctx) })
 	return all, err
@@ -55,7 +57,15 @@ func (e *Engine) backlog(ctx context.Context) (all []Backlog, err error) {
 		if err != nil {
 			return all, err
 		}
-		all = append(all, backlogFrom(topic.Name, reply.Documents))
+		var due *lifecycle.DueWork
+		if now, some := hasAttemptsNotDue(reply.Documents); some {
+			counted, err := e.process.Run(ctx, e.process.Commands.CountDue(topic.Name, now, MaxBacklogCount))
+			if err != nil {
+				return all, err
+			}
+			due = new(lifecycle.DecodeDueWork(counted.Documents, now))
+		}
+		all = append(all, backlogFrom(topic.Name, reply.Documents, due))
 	}
 	return all, nil
 }
@@ -81,7 +91,11 @@ func (e *Engine) backlogQuery(topic *subscription.Topic) store.Command {
 	union(c.Events, slices.Concat(
 		firstMatches(unscanned, "sequence"), []bson.D{only("firstSequence", older)}, countUndelivered(c.Deliveries, ofGroup)))
 	union(c.Events, countStages("unscanned", "sequence", unscanned))
-	union(c.Deliveries, countStages("pending", "eventSequence", c.PendingIn(topic.Name)))
+	union(c.Deliveries, append(firstMatches(c.PendingIn(topic.Name), "eventSequence"), countStage("pending", lifecycle.OldestDue(""))))
+	union(c.History, []bson.D{
+		{is("$match", c.PendingIn(topic.Name))}, {is("$sort", bson.D{is("nextAttemptAt", int32(-1))})}, {is("$limit", int32(1))},
+		countStage("last", bson.D{is("lastDue", bson.D{is("$max", "$nextAttemptAt")})}),
+	})
 	union(c.History, countStages("running", "", append(c.PendingIn(topic.Name), is("lockToken", bson.D{is("$gt", "")}))))
 	union(c.Deliveries, countStages("failed", "", bson.D{ofGroup, ofTopic, is("status", lifecycle.Error)}))
 	return store.Command{Point: protocol.BacklogCount, Kind: store.Aggregate, Collection: c.Deliveries, Pipeline: pipeline}
@@ -90,11 +104,16 @@ func (e *Engine) backlogQuery(topic *subscription.Topic) store.Command {
 // countStages counts the matches that pass the further stages. If oldest names a field, the result
 // has its smallest value too. A restamped event counts with its first stamp.
 func countStages(name, oldest string, match bson.D, further ...bson.D) []bson.D {
-	group := bson.D{is("_id", name), is("n", bson.D{is("$sum", int32(1))}), is("now", bson.D{is("$first", "$$NOW")})}
+	var stamp bson.D
 	if oldest != "" {
-		group = append(group, is("oldest", bson.D{is("$min", bson.D{is("$ifNull", bson.A{"$firstSequence", "$" + oldest})})}))
+		stamp = bson.D{is("oldest", bson.D{is("$min", bson.D{is("$ifNull", bson.A{"$firstSequence", "$" + oldest})})})}
 	}
-	return append(append(firstMatches(match, oldest), further...), bson.D{is("$group", group)})
+	return append(append(firstMatches(match, oldest), further...), countStage(name, stamp))
+}
+
+func countStage(name string, accumulators bson.D) bson.D {
+	group := bson.D{is("_id", name), is("n", bson.D{is("$sum", int32(1))}), is("now", bson.D{is("$first", "$$NOW")})}
+	return bson.D{is("$group", append(group, accumulators...))}
 }
 
 // firstMatches finds up to MaxBacklogCount documents, sorted by a field unless that is empty.
@@ -132,15 +151,28 @@ func countUndelivered(deliveries string, ofGroup bson.E) []bson.D {
 	}
 }
 
-func backlogFrom(topic string, counts []bson.D) Backlog {
+func hasAttemptsNotDue(counts []bson.D) (now bson.DateTime, some bool) {
+	for _, count := range counts {
+		if due, ok := document.Get(count, "lastDue").(bson.DateTime); ok {
+			now, _ = document.Get(count, "now").(bson.DateTime)
+			return now, due > now
+		}
+	}
+	return 0, false
+}
+
+// backlogFrom takes nil for due if every pending delivery is.
+func backlogFrom(topic string, counts []bson.D, due *lifecycle.DueWork) Backlog {
 	n, age := map[string]int{}, map[string]time.Duration{}
 	for _, count := range counts {
 		name := document.Text(count, "_id")
 		n[name] = int(document.Integer(document.Get(count, "n")))
 		now, _ := document.Get(count, "now").(bson.DateTime)
-		if oldest, ok := document.Get(count, "oldest").(bson.Timestamp); ok {
-			age[name] = max(0, now.Time().Sub(time.Unix(int64(oldest.T), 0)))
-		}
+		age[name] = lifecycle.AgeOf(count, now)
+	}
+	if due != nil {
+		withoutNotDue := n["pending"] - due.NotDue // also those that are between two attempts
+		n["pending"], age["pending"] = min(max(due.Backlog, withoutNotDue), MaxBacklogCount), due.Age
 	}
 	b := Backlog{
 		Topic: topic, Undiscovered: max(0, n["behind"]-n["discovered"]), Running: n["running"], Failed: n["failed"],

@@ -83,7 +83,7 @@ type splitCountStore struct {
 }
 
 func (s splitCountStore) Run(ctx context.Context, c store.Command) (store.Reply, error) {
-	if c.Point != protocol.BacklogCount {
+	if c.Point != protocol.BacklogCount || c.Collection != "orionjs.pulse.deliveries" {
 		return s.Store.Run(ctx, c)
 	}
 	all := c.Pipeline
@@ -98,7 +98,7 @@ func (s splitCountStore) Run(ctx context.Context, c store.Command) (store.Reply,
 }
 
 func TestTheBacklogCountsAnEventThatIsDiscoveredDuringItsQuery(t *testing.T) {
-	for part := range 7 {
+	for part := range 8 {
 		inside(t, func(ctx context.Context, p *sim.Process) {
 			eng, err := p.Open(ctx, engine.Options{
 				ConsumerGroup: "billing", ChangeStreams: engine.ChangeStreamsDisabled,

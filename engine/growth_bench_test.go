@@ -51,6 +51,8 @@ func wantBoundedReads(t *testing.T, unordered bool) {
 		switch point {
 		case protocol.AttemptScan, protocol.AttemptRead, protocol.OrderHead, protocol.EventRead, protocol.DeliverySucceed:
 			limit = 600 // a key and a document for each of a batch
+		case protocol.ReconcileScan, protocol.ReconcileAttempts:
+			limit = 300 // pages of 25, and once a poll the 500 latest changes
 		}
 		// For LeftoverScan a real server tries several plans, and picks another than the model
 		// does.

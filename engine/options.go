@@ -71,7 +71,8 @@ type Options struct {
 	// 10,000.
 	DiscoveryBatch int
 	// ReconcileBatch is how many pending deliveries recovery checks with one query. A poll sends up
-	// to eight such queries. Default 25, at most 10,000.
+	// to eight such queries. If more deliveries are pending, it also checks those that have changed
+	// last, up to 20 times as many. Default 25, at most 10,000.
 	ReconcileBatch int
 
 	// Logger gets a line when the engine starts and stops, a warning for each failed attempt and

@@ -699,13 +699,13 @@ func TestDeliveriesFinishedByDeadWorkersGetAnExpirySoon(t *testing.T) {
 // 20 deliveries wait for their retry. The test counts the batches of two that each pass reads.
 func TestRepairPassResumesWhereTheLastStopped(t *testing.T) {
 	// The first pass runs before anything is published. A pass reads at most 8 batches, which
-	// leaves 2. An empty batch ends the round.
-	wantReads(t, faults.Plan{}, []int{1, 8, 3, 8, 3}, 0)
+	// leaves 2. An empty batch ends the round. One more read checks the new deliveries, once.
+	wantReads(t, faults.Plan{}, []int{1, 9, 3, 8, 3}, 0)
 	lost := faults.Fault{
 		Kind: faults.LoseCall, Process: "process", Point: string(protocol.ReconcileScan), Position: faults.Before,
 		Occurrence: 4,
 	}
-	wantReads(t, faults.Plan{Faults: []faults.Fault{lost}}, []int{1, 3, 8, 1, 8}, 1)
+	wantReads(t, faults.Plan{Faults: []faults.Fault{lost}}, []int{1, 3, 9, 1, 8}, 1)
 }
 
 func wantReads(t *testing.T, plan faults.Plan, want []int, wantErrors int) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -80,6 +81,7 @@ func sameAttempt(got engine.Attempt, stored bson.D) bool {
 
 func (r replica) auditBacklog(ctx context.Context, p *sim.Process, eng *engine.Engine) error {
 	before, steps := [][]bson.D{r.stored(p.World(), "deliveries"), r.stored(p.World(), "history")}, len(p.World().Journal().Events)
+	began := p.World().ServerNow()
 	backlogs, err := eng.Backlog(ctx)
 	if err != nil || slices.ContainsFunc(p.World().Journal().Events[steps:],
 		func(event journal.Event) bool { return event.Kind == journal.Wrote }) {
@@ -96,12 +98,27 @@ func (r replica) auditBacklog(ctx context.Context, p *sim.Process, eng *engine.E
 			return n
 		}
 		pending, failed, running := count(before[0], "pending", false), count(before[0], "error", false), count(before[1], "pending", true)
-		if got.Running != running || got.Waiting != max(0, pending-running) || got.Failed != failed {
+		// Time passes during the call, and a router's clock can be a second off.
+		waiting := func(at time.Time) int { return max(0, pending-running-countNotDue(before[1], got.Topic, at)) }
+		least, most := waiting(began.Add(-time.Second)), waiting(p.World().ServerNow().Add(time.Second))
+		if got.Running != running || got.Waiting < least || got.Waiting > most || got.Failed != failed {
 			p.Report(fmt.Errorf("%s: the backlog %+v, and not %d running, %d waiting, %d failed", journal.NotAsPublished,
-				got, running, max(0, pending-running), failed))
+				got, running, most, failed))
 		}
 	}
 	return nil
+}
+
+// countNotDue counts the topic's first attempts that are delayed or snoozed beyond a time.
+func countNotDue(attempts []bson.D, topic string, at time.Time) (n int) {
+	for _, attempt := range attempts {
+		due, _ := document.Get(attempt, "nextAttemptAt").(bson.DateTime)
+		if document.Text(attempt, "topic") == topic && document.Text(attempt, "status") == "pending" &&
+			attemptNumber(attempt) == 1 && due.Time().After(at) {
+			n++
+		}
+	}
+	return n
 }
 
 // stored returns the group's documents.

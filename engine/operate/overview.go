@@ -7,6 +7,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
@@ -28,7 +29,8 @@ type TopicStatus struct {
 	Retrying     int `json:"retrying"`
 	Failed       int `json:"failed"`
 	Skipped      int `json:"skipped"`
-	// OldestAge is the age of the oldest event that has not ended, in whole seconds.
+	// OldestAge is the age of the oldest event that has not ended, in whole seconds. An event whose
+	// first attempt is delayed or snoozed has no age until that is due.
 	OldestAge int64 `json:"oldestAgeSeconds"`
 	// Head is the event that an ordered topic handles next, or now.
 	Head string `json:"head,omitempty"`
@@ -75,9 +77,11 @@ func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error
 	if err != nil {
 		return t, err
 	}
-	var pending int
+	var pending, notDue int
+	later := append(waitingFilter(Queued, s.Now), is("nextAttemptAt", doc("$gt", s.Now)))
 	counters = append(counters, []counter{
 		{&pending, c.deliveries, append(matching(s.match(is("status", statusPending))), doc("$limit", int32(1)))},
+		{&notDue, c.history, append(matching(s.match(later...)), doc("$limit", int32(1)))},
 		{&t.Queued, c.history, matching(s.match(waitingFilter(Queued, s.Now)...))},
 		{&t.Running, c.history, matching(s.match(waitingFilter(Running, s.Now)...))},
 		{&t.Abandoned, c.history, matching(s.match(waitingFilter(Abandoned, s.Now)...))},
@@ -85,6 +89,8 @@ func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error
 		{&t.Failed, c.deliveries, matching(s.match(Filter{State: Failed}.conditions()...))},
 		{&t.Skipped, c.deliveries, matching(s.match(Filter{State: Skipped}.conditions()...))},
 	}...)
+	var oldest time.Duration // of the first pending delivery
+	var delayed bool
 	rows, err := read[statusRow](ctx, c, c.statusQuery(s, counters))
 	for _, row := range rows {
 		if row.Count > 0 {
@@ -97,10 +103,21 @@ func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error
 		if !row.Sequence.IsZero() {
 			since = time.Unix(int64(row.Sequence.T), 0)
 		}
-		if !since.IsZero() {
+		switch {
+		case since.IsZero():
+		case row.Count > 0:
 			t.OldestAge = max(t.OldestAge, int64(s.Now.Sub(since).Seconds()))
+		default:
+			oldest, delayed = s.Now.Sub(since), !row.NotBefore.IsZero()
 		}
 	}
+	if err == nil && (delayed || notDue > 0) {
+		now := bson.NewDateTimeFromTime(s.Now)
+		var groups []bson.D
+		groups, err = c.query(ctx, c.commandsOf(s.Group).CountDue(s.Topic, now, MaxCount))
+		oldest = lifecycle.DecodeDueWork(groups, now).Age
+	}
+	t.OldestAge = max(t.OldestAge, int64(oldest.Seconds()))
 	if t.Queued+t.Running+t.Abandoned+t.Retrying == 0 {
 		t.Queued = pending // between two writes, a delivery has no pending attempt
 	}
@@ -110,11 +127,12 @@ func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error
 // statusRow is the first pending delivery, or a count. A count of events also has their oldest
 // sequence.
 type statusRow struct {
-	Counter  int            `bson:"counter"`
-	Count    int            `bson:"count"`
-	EventID  string         `bson:"eventId"`
-	Created  time.Time      `bson:"eventCreatedAt"`
-	Sequence bson.Timestamp `bson:"eventSequence"`
+	Counter   int            `bson:"counter"`
+	Count     int            `bson:"count"`
+	EventID   string         `bson:"eventId"`
+	Created   time.Time      `bson:"eventCreatedAt"`
+	Sequence  bson.Timestamp `bson:"eventSequence"`
+	NotBefore time.Time      `bson:"notBefore"`
 }
 
 func (c *Client) statusQuery(s subscription, counters []counter) store.Command {

@@ -23,6 +23,9 @@ const (
 	IndexHead      = "pulse_deliveries_sequence_acquisition"
 	IndexAttempts  = "pulse_history_delivery_attempt_unique"
 	IndexClaimable = "fencepost_history_claimable"
+	IndexUndated   = "fencepost_deliveries_undated"
+	IndexDue       = "pulse_history_pending_acquisition"
+	IndexFailed    = "fencepost_history_failed"
 )
 
 // Commands builds the commands of one consumer group.

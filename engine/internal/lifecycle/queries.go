@@ -194,6 +194,7 @@ func (c *Commands) PendingDeliveries(page PendingPage) store.Command {
 func (c *Commands) PendingAmong(ids []string) store.Command {
 	return store.Command{
 		Point: protocol.ReconcileScan, Kind: store.Find, Collection: c.Deliveries, Filter: bson.D{in("_id", ids), isPending},
+		Hint: indexID,
 	}
 }
 

@@ -2,6 +2,7 @@
 //
 //	deliveries.go  what follows an attempt: a retry, or the end of the delivery
 //	reconcile.go   completes deliveries whose worker died between two writes
+//	recent.go      finds those first, if many deliveries wait
 //	reap.go        ends attempts whose lease has expired, and leftover attempts
 //	retention.go   sets the expiry of ended deliveries
 //
@@ -30,8 +31,9 @@ type Maintenance struct {
 
 	repairQueue []string // deliveries that this process may have left incomplete
 	round       round
-	sweptTo     string        // the attempt ID after which the next sweep continues
-	nextSweep   time.Duration // monotonic
+	recent      map[string]bool // the IDs that repairRecent saw last, and whether it has checked them
+	sweptTo     string          // the attempt ID after which the next sweep continues
+	nextSweep   time.Duration   // monotonic
 }
 
 // New returns the maintenance of the registry's topics.
@@ -45,14 +47,22 @@ func New(topics *subscription.Registry, workers *wakeup.Workers, poller *wakeup.
 // Pass runs once per poll, with the poll's page of pending deliveries. It sends further commands
 // only where that page, or a timer, calls for them. It reports whether there may be more to do.
 func (m *Maintenance) Pass(ctx context.Context, pending []lifecycle.Delivery) (more bool) {
+	resumed := m.round.after != ""
 	found, err := m.reconcile(ctx, m.round.advance(pending, m.ReconcileBatch, m.Host.NewID))
 	m.Report(err)
+	if found.partial = found.partial || resumed; found.partial {
+		recent, err := m.repairRecent(ctx)
+		m.Report(err)
+		found = found.merge(recent)
+	} else {
+		m.recent = nil
+	}
 	now, more := m.Now(), found.repaired
 	sweep := now >= m.nextSweep
-	if found.claimable {
+	if found.claimable || found.partial {
 		m.workerHints.Wake()
 	}
-	if found.leased {
+	if found.leased || found.partial {
 		reaped, err := m.reapAll(ctx)
 		m.Report(err)
 		more = more || reaped

@@ -14,7 +14,7 @@ import (
 
 const (
 	// pagesPerPass bounds one pass. Incomplete deliveries deeper in a backlog wait for a later
-	// pass, except for an ordered topic's oldest pending delivery: see RepairHead.
+	// pass, unless repairRecent or RepairHead finds them.
 	pagesPerPass = 8
 	// maxQueuedRepairs bounds the repair queue.
 	maxQueuedRepairs = 1000
@@ -74,6 +74,7 @@ type findings struct {
 	leased    bool // an attempt has a lease, live or expired
 	claimable bool // an attempt waits to be claimed, now or later
 	ready     bool // an attempt was due when it was created, or has succeeded
+	partial   bool // there are further pending deliveries, of which nothing is known
 
 	due bson.DateTime // when the last of the claimable attempts is due
 }
@@ -81,7 +82,7 @@ type findings struct {
 func (f findings) merge(other findings) findings {
 	return findings{
 		f.repaired || other.repaired, f.leased || other.leased, f.claimable || other.claimable, f.ready || other.ready,
-		max(f.due, other.due),
+		f.partial || other.partial, max(f.due, other.due),
 	}
 }
 
@@ -98,7 +99,7 @@ func (m *Maintenance) reconcile(ctx context.Context, page []lifecycle.Delivery) 
 			if m.round.after > m.round.until { // new events can arrive faster than the scan advances
 				m.round.after = ""
 			}
-			return all.merge(findings{leased: true, claimable: true}), err // the rest is unknown
+			return all.merge(findings{partial: true}), err
 		}
 		reply, scanErr := m.Run(ctx, m.Commands.PendingDeliveries(m.NextPage()))
 		if scanErr != nil {
@@ -120,11 +121,16 @@ func (m *Maintenance) repairQueued(ctx context.Context) (found findings, err err
 			m.QueueRepair(ids...)
 		}
 	}()
+	m.round.graceOver = append(m.round.graceOver, ids...) // no worker is about to end them
+	return m.repairAmong(ctx, ids)
+}
+
+// repairAmong repairs those of the deliveries that are pending.
+func (m *Maintenance) repairAmong(ctx context.Context, ids []string) (findings, error) {
 	reply, err := m.Run(ctx, m.Commands.PendingAmong(ids))
 	if err != nil {
-		return found, err
+		return findings{}, err
 	}
-	m.round.graceOver = append(m.round.graceOver, ids...) // no worker is about to end them
 	return m.repairAll(ctx, lifecycle.DecodeDeliveries(reply.Documents))
 }
 

@@ -66,7 +66,7 @@ var (
 		// Serves reconciliation's paging through pending deliveries.
 		{Name: "fencepost_deliveries_pending", Keys: keys("status", "consumerGroup", "eventId"), Partial: pendingOnly},
 		// Separates ended deliveries without an expiry from pending ones, which have none either.
-		{Name: "fencepost_deliveries_undated", Keys: keys("consumerGroup", "status", "expiresAt", "_id")},
+		{Name: lifecycle.IndexUndated, Keys: keys("consumerGroup", "status", "expiresAt", "_id")},
 		{Name: "pulse_deliveries_expires_at_ttl", Keys: keys("expiresAt"), ExpireAfterSeconds: atDate},
 	}
 	historyIndexes = []store.Index{
@@ -74,12 +74,14 @@ var (
 		{Name: "pulse_history_group_topic_created", Keys: append(keys("consumerGroup", "topic"), newestFirst, is("_id", int32(-1)))},
 		{Name: "pulse_history_event", Keys: append(keys("eventId"), newestFirst)},
 		{Name: "pulse_history_dead_locks", Keys: keys("status", "lockedUntil")},
-		{Name: "pulse_history_pending_acquisition", Keys: keys("consumerGroup", "topic", "status", "nextAttemptAt", "createdAt")},
+		{Name: lifecycle.IndexDue, Keys: keys("consumerGroup", "topic", "status", "nextAttemptAt", "createdAt")},
 		{ // separates unclaimed attempts from leased ones
 			Name: lifecycle.IndexClaimable, Keys: keys("consumerGroup", "topic", "lockToken", "nextAttemptAt", "createdAt"),
 			Partial: pendingOnly,
 		},
 		{Name: "fencepost_history_pending", Keys: keys("status", "consumerGroup", "_id"), Partial: pendingOnly},
+		// Finds the latest failures. Successes do not pay for it.
+		{Name: lifecycle.IndexFailed, Keys: keys("consumerGroup", "endedAt"), Partial: bson.D{is("status", lifecycle.Error)}},
 		{Name: "pulse_history_expires_at_ttl", Keys: keys("expiresAt"), ExpireAfterSeconds: atDate},
 	}
 )

@@ -1,0 +1,84 @@
+package lifecycle
+
+import (
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+)
+
+// An event whose first attempt is delayed or snoozed is no backlog until that is due. One that
+// waits for a retry is: it has failed.
+
+// DueWork is the part of a topic's pending deliveries that is backlog.
+type DueWork struct {
+	Backlog int // attempts that are due or running, and retries
+	NotDue  int
+	Age     time.Duration
+}
+
+// maxAged is how many attempts of each kind have their event's age looked up.
+const maxAged = 200
+
+// OldestDue are the accumulators of a $group over deliveries that AgeOf needs.
+func OldestDue(prefix string) bson.D {
+	notBefore := "$" + prefix + "notBefore"
+	stamp := bson.D{is("$cond", bson.A{bson.D{is("$gt", bson.A{notBefore, nil})}, nil, "$" + prefix + "eventSequence"})}
+	return bson.D{is("oldest", bson.D{is("$min", stamp)}), is("firstDue", bson.D{is("$min", notBefore)})}
+}
+
+// AgeOf returns for how long the oldest event of a $group has been published and due.
+func AgeOf(group bson.D, now bson.DateTime) (age time.Duration) {
+	if oldest, ok := document.Get(group, "oldest").(bson.Timestamp); ok {
+		age = max(age, now.Time().Sub(time.Unix(int64(oldest.T), 0)))
+	}
+	if due, ok := document.Get(group, "firstDue").(bson.DateTime); ok {
+		age = max(age, now.Time().Sub(due.Time()))
+	}
+	return age
+}
+
+// CountDue is the query for DueWork. It reads up to limit attempts on each side of now, the
+// earliest first.
+func (c *Commands) CountDue(topic string, now bson.DateTime, limit int) store.Command {
+	attempts := func(comparison string, further ...bson.D) []bson.D {
+		return append([]bson.D{
+			match(append(c.PendingIn(topic), is("nextAttemptAt", bson.D{is(comparison, now)}))...),
+			{is("$sort", Ascending("nextAttemptAt"))}, {is("$limit", int64(limit))},
+		}, further...)
+	}
+	count := func(name any) bson.D {
+		return bson.D{is("$group", bson.D{is("_id", name), is("n", bson.D{is("$sum", int32(1))})})}
+	}
+	age := []bson.D{
+		{is("$limit", int64(maxAged))},
+		{is("$lookup", bson.D{is("from", c.Deliveries), is("localField", "deliveryId"), is("foreignField", "_id"), is("as", "d")})},
+		{is("$unwind", "$d")},
+		{is("$group", append(bson.D{is("_id", "age")}, OldestDue("d.")...))},
+	}
+	kind := bson.D{is("$cond", bson.A{bson.D{is("$gt", bson.A{"$attempt", int32(1)})}, "backlog", "notDue"})}
+	retries := append([]bson.D{match(is("attempt", bson.D{is("$gt", int32(1))}))}, age...)
+	return store.Command{
+		Point: protocol.BacklogCount, Kind: store.Aggregate, Collection: c.History,
+		Pipeline: attempts("$lte", count("backlog"), union(c.History, attempts("$gt", count(kind))...),
+			union(c.History, attempts("$lte", age...)...), union(c.History, attempts("$gt", retries...)...)),
+	}
+}
+
+// DecodeDueWork decodes the result of CountDue.
+func DecodeDueWork(groups []bson.D, now bson.DateTime) (w DueWork) {
+	for _, group := range groups {
+		switch n := int(document.Integer(document.Get(group, "n"))); document.Text(group, "_id") {
+		case "backlog":
+			w.Backlog += n
+		case "notDue":
+			w.NotDue += n
+		default:
+			w.Age = max(w.Age, AgeOf(group, now))
+		}
+	}
+	return w
+}

@@ -1,0 +1,37 @@
+package lifecycle
+
+import (
+	"slices"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+)
+
+// A crash leaves a delivery incomplete right after it was created, or after one of its attempts has
+// ended. So recovery can find it among the latest of those, however many others wait.
+
+// topicsPerSort stays below the 200 index ranges that a server merges without sorting them.
+const topicsPerSort = 100
+
+// RecentChanges are the queries for the newest pending deliveries, and for the attempts that have
+// failed and succeeded last. Each finds up to limit.
+func (c *Commands) RecentChanges(topics []string, limit int) []store.Command {
+	latest := func(collection, index, by string, filter ...bson.E) store.Command {
+		return store.Command{
+			Point: protocol.ReconcileAttempts, Kind: store.Find, Collection: collection, Hint: index,
+			Filter: append(bson.D{c.ofGroup}, filter...), Sort: bson.D{is(by, int32(-1))}, Limit: int64(limit),
+			Projection: Ascending("deliveryId", "status"),
+		}
+	}
+	queries := []store.Command{
+		latest(c.Deliveries, IndexUndated, "_id", isPending, is("expiresAt", absent), in("topic", topics)), // a UUIDv7
+		latest(c.History, IndexFailed, "endedAt", is("status", Error), in("topic", topics)),
+	}
+	// No index has the end of successes, but attempts are claimed in the order of their due dates.
+	for some := range slices.Chunk(topics, topicsPerSort) {
+		queries = append(queries, latest(c.History, IndexDue, "nextAttemptAt", in("topic", some), is("status", Success)))
+	}
+	return queries
+}
