@@ -102,5 +102,6 @@
 //	startedAt, endedAt, durationMs
 //	error   code, name, message, stack, permanent*, retryAfterMs*
 //
-// A lockOwner that ends in fe9ce002 is a worker that obeys operators' actions.
+// A lockOwner that ends in fe9ce002 is a worker that obeys operators' actions. One that ends in
+// c0defe9ce002 also follows an event's codecs.
 package engine

@@ -12,6 +12,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim"
 )
@@ -184,5 +185,29 @@ func TestInvalidDelaysAndTimeoutsAreRefused(t *testing.T) {
 		wantConfigurationError(t, err, "Delay")
 		_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{Timeout: -1}, handle)
 		wantConfigurationError(t, err, "SubscribeOptions.Timeout")
+	})
+}
+
+func TestConformanceOfASkipStraightAfterPublish(t *testing.T) {
+	conformSlow(t, "it waits for discovery", func(s *fixture) {
+		settings, operator := s.settings("billing"), s.operator()
+		settings.PollInterval = time.Second
+		subscription, publisher := s.subscribe(s.engine(settings), engine.SubscribeOptions{}, s.calls().handler(0)), s.engine(s.settings("shop"))
+		cancel := func() (operate.Result, error) {
+			id, err := jobs.Publish(s.ctx, publisher, "a", engine.PublishOptions{Delay: time.Hour})
+			if err != nil {
+				s.Fatal(err)
+			}
+			return operator.Skip(s.ctx, operate.Ref{EventID: id}, oncall)
+		}
+		for range 3 {
+			if result, err := cancel(); err != nil || result.Changed != 1 {
+				s.Errorf("got %+v, %v", result, err)
+			}
+		}
+		subscription.Unsubscribe()
+		if _, err := cancel(); !errors.Is(err, operate.ErrNotFound) {
+			s.Errorf("without a replica: got %v", err)
+		}
 	})
 }

@@ -83,6 +83,9 @@ func printStatus(w io.Writer, topics []operate.TopicStatus) {
 			}
 			notes = append(notes, note)
 		}
+		for _, warning := range t.Warnings {
+			notes = append(notes, "Warning: "+name+" "+warning)
+		}
 		if t.Blocked() {
 			notes = append(notes, name+" is blocked by event "+t.Head)
 		}

@@ -35,7 +35,7 @@ type Options struct {
 	Store store.Store
 	// CollectionPrefix is that of the engine. Default "orionjs.pulse".
 	CollectionPrefix string
-	// Host supplies IDs. Only a simulation sets it.
+	// Host supplies IDs and timers. Only a simulation sets it.
 	Host host.Host
 }
 

@@ -36,6 +36,8 @@ type TopicStatus struct {
 	Head string `json:"head,omitempty"`
 	// Actions are the latest pauses and resumes, oldest first.
 	Actions []Action `json:"actions,omitempty"`
+	// Warnings name what an older replica at work would get wrong. Each continues the topic's name.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Blocked reports whether the topic is ordered and waits for a retry or for a lost worker.
@@ -55,6 +57,11 @@ func (c *Client) Overview(ctx context.Context, scope Scope) ([]TopicStatus, erro
 		if overview[i], err = c.status(ctx, s); err != nil {
 			return nil, err
 		}
+		claims, err := c.query(ctx, c.commandsOf(s.Group).RecentClaims(s.Topic))
+		if err != nil {
+			return nil, err
+		}
+		overview[i].Warnings = lifecycle.OldReplicaWarnings(claims)
 	}
 	return overview, nil
 }

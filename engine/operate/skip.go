@@ -1,7 +1,10 @@
 package operate
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -14,12 +17,15 @@ import (
 // Skip cancels a delivery that waits, in any topic. An ordered topic goes on with the next event.
 // The caller names the event, so a repeated call cannot skip another. [Client.Retry] undoes it.
 //
+// For an event that was just published, it waits up to two poll intervals until a replica has
+// discovered it.
+//
 // It refuses while a worker holds the attempt: the handler could overlap with the next one.
 func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (r Result, err error) {
 	if err := request.Validate(); err != nil {
 		return r, err
 	}
-	d, s, err := c.resolve(ctx, ref, 1)
+	d, s, err := c.resolveOnceDiscovered(ctx, ref)
 	if err != nil {
 		return r, err
 	}
@@ -55,6 +61,44 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (r Result, 
 		return r, refused("a worker claimed the attempt first; pause the topic, then skip")
 	}
 	return Result{Unchanged: 1}, nil
+}
+
+// resolveOnceDiscovered is resolve, but waits for a delivery or a first attempt that is about to be
+// created. To create them here would put an ordered topic's event ahead of undiscovered ones.
+func (c *Client) resolveOnceDiscovered(ctx context.Context, ref Ref) (storedDelivery, subscription, error) {
+	for waited, pause := time.Duration(0), 5*time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
+		d, s, err := c.resolve(ctx, ref, 1)
+		if !errors.Is(err, ErrNotFound) && (err != nil || d.Status != statusPending || len(d.Attempts) > 0) {
+			return d, s, err
+		}
+		limit, limitErr := c.timeToDiscover(ctx, ref)
+		if limitErr != nil || waited >= limit {
+			return d, s, cmp.Or(limitErr, err)
+		}
+		c.host.Enter(func() { err = c.host.Sleep(ctx, pause) })
+		if waited += pause; err != nil {
+			return d, s, err
+		}
+	}
+}
+
+// timeToDiscover is how long running replicas may take to discover the event. It is zero if the
+// event does not exist, or no group has yet to pass it.
+func (c *Client) timeToDiscover(ctx context.Context, ref Ref) (limit time.Duration, err error) {
+	found, err := c.query(ctx, store.Command{
+		Collection: c.events, Filter: doc("_id", ref.EventID), Projection: ascending("topic", "sequence", "unsettled"),
+	})
+	if len(found) == 0 {
+		return 0, err
+	}
+	event := lifecycle.DecodeEvent(found[0])
+	all, err := read[subscription](ctx, c, store.Command{Collection: c.subscriptions, Filter: Scope{ref.Group, event.Topic}.match()})
+	for _, s := range all {
+		if event.Marked || event.Sequence.After(s.Cursor) {
+			limit = max(limit, 2*cmp.Or(time.Duration(s.PollMs)*time.Millisecond, lifecycle.DefaultPollInterval))
+		}
+	}
+	return limit, err
 }
 
 func (d storedDelivery) skipped() bool {

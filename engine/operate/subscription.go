@@ -50,6 +50,7 @@ type subscription struct {
 	Guarantee string         `bson:"delivery"`
 	Paused    bool           `bson:"paused"`
 	Revision  int64          `bson:"pauseRevision"`
+	PollMs    int64          `bson:"pollIntervalMs"`
 	Removing  bool           `bson:"removing"`
 	Successor Scope          `bson:"successor"` // without a topic
 	UpdatedAt time.Time      `bson:"updatedAt"`

@@ -69,7 +69,7 @@ func (e *Executor) stateOf(topic *subscription.Topic) *topicState {
 // Work is one worker. It runs attempts until the process closes.
 func (e *Executor) Work() {
 	owner, failures := e.Host.NewID(), 0
-	owner = owner[:max(0, len(owner)-len(lifecycle.OwnerSuffix))] + lifecycle.OwnerSuffix
+	owner = owner[:max(0, len(owner)-len(lifecycle.CodecOwnerSuffix))] + lifecycle.CodecOwnerSuffix
 	for !e.Closing || e.hints.HasOffers() {
 		if !e.hints.HasTickets() {
 			e.pollerHints.Flush()

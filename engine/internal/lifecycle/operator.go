@@ -25,6 +25,8 @@ const (
 	// OwnerSuffix ends the lockOwner of workers that follow this protocol. It replaces the last
 	// random digits, so that the owner stays a UUIDv7, as in the legacy Pulse library.
 	OwnerSuffix = "fe9ce002"
+	// CodecOwnerSuffix ends the lockOwner of workers that also follow an event's list of codecs.
+	CodecOwnerSuffix = "c0de" + OwnerSuffix
 )
 
 // keptActions is how many actions a document records.

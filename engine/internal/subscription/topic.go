@@ -63,6 +63,7 @@ type Hints struct {
 // Timers pace periodic work on a topic.
 type Timers struct {
 	RecordScan time.Duration
+	CheckFleet time.Duration
 	RepairHead time.Duration
 	LastHead   string // the delivery that RepairHead is for
 	WarnedHead string // the last delivery that was logged for blocking the topic
