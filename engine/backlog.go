@@ -39,7 +39,8 @@ type Backlog struct {
 }
 
 // Backlog returns the backlog of each topic to which this process is subscribed, in the order of
-// subscription. It costs one query per topic, and a second if the topic has attempts that are not due.
+// subscription. It costs one query per topic, and a second if the topic has attempts that are not
+// due.
 func (e *Engine) Backlog(ctx context.Context) (all []Backlog, err error) {
 	e.process.Host.Enter(func() { all, err = e.backlog(ctx) })
 	return all, err

@@ -32,7 +32,7 @@ func TestBacklogFromCounts(t *testing.T) {
 		{[]bson.D{{is("_id", "pending"), is("n", int32(1)), is("now", bson.DateTime(now*1000)), is("oldest", bson.Timestamp{T: now + 5})}},
 			Backlog{Waiting: 1}},
 	} {
-		if got := backlogFrom("", c.counts); got != c.want {
+		if got := backlogFrom("", c.counts, nil); got != c.want {
 			t.Errorf("%v: got %+v, want %+v", c.counts, got, c.want)
 		}
 	}

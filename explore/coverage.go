@@ -23,15 +23,20 @@ type Covered struct {
 	States map[string]int
 	// Branches counts the recovery paths taken, by name.
 	Branches map[string]int
+	// Pairs counts the runs in which two features were at work; see FeaturePairs.
+	Pairs map[string]int `json:",omitempty"`
 }
 
 // NewCovered returns empty coverage.
 func NewCovered() *Covered {
-	return &Covered{Places: map[string]int{}, States: map[string]int{}, Branches: map[string]int{}}
+	return &Covered{Places: map[string]int{}, States: map[string]int{}, Branches: map[string]int{}, Pairs: map[string]int{}}
 }
 
 // Add adds the coverage of a run.
 func (c *Covered) Add(j *journal.Journal) {
+	for _, pair := range pairsIn(j) {
+		c.Pairs[pair]++
+	}
 	recovery := newBranchFinder(func(name string) { c.Branches[name]++ })
 	properties.Fold(j, func(s *properties.State, event *journal.Event) {
 		recovery.observe(s, event)
@@ -44,10 +49,10 @@ func (c *Covered) Add(j *journal.Journal) {
 	})
 }
 
-// Merge adds other to c, and returns how many places, states and branches are new.
+// Merge adds other to c, and returns how many places, states, branches and pairs are new.
 func (c *Covered) Merge(other *Covered) (fresh int) {
 	for _, cells := range [...]struct{ to, from map[string]int }{
-		{c.Places, other.Places}, {c.States, other.States}, {c.Branches, other.Branches},
+		{c.Places, other.Places}, {c.States, other.States}, {c.Branches, other.Branches}, {c.Pairs, other.Pairs},
 	} {
 		before := len(cells.to)
 		for name, n := range cells.from {

@@ -71,18 +71,10 @@ func DrawWorkload(s Source) scenarios.Workload {
 		Mixed:          oneOf(s, "mixed", false, false, false, true),
 		Prefix:         oneOf(s, "prefix", "", "", "", "shop"),
 	}
-	w.RollAt = oneOf(s, "roll at", 0, 0, 500*time.Millisecond, w.LockTimeout)
-	if w.Partial {
-		w.RollAt = 0 // a topic would be left without a consumer
-	}
-	w.Patience = oneOf(s, "patience", 0, 0, time.Millisecond, w.LockTimeout/2)
 	w.LeaveAt = oneOf(s, "leave at", 0, 0, 0, 300*time.Millisecond, w.LockTimeout)
 	w.PollInterval = oneOf(s, "poll interval", w.LockTimeout/5, 3*time.Second)
 	w.HistoryRetention = oneOf(s, "history retention", 0, engine.KeepForever, 2*time.Second)
 	w.EventRetention = oneOf(s, "event retention", 0, 0, 24*time.Hour, engine.KeepForever)
-	w.Guard = oneOf(s, "guard", append([]scenarios.Guard{scenarios.Unguarded}, scenarios.Guards...)...)
-	w.GuardLease = oneOf(s, "guard lease", w.LockTimeout, 30*time.Second)
-	w.SweepEvery = oneOf(s, "sweep every", 0, 0, 2*time.Second)
 	if w.LegacyPublishers = oneOf(s, "legacy publishers", 0, 0, 0, 0, 0, 1, 2); w.LegacyPublishers > 0 {
 		// Clocks are skewed by up to five minutes, and drift.
 		w.LegacyWindow, w.PollInterval = 15*time.Minute, 3*time.Second
@@ -106,8 +98,14 @@ func DrawWorkload(s Source) scenarios.Workload {
 	w.Keyed = oneOf(s, "keyed", false, false, false, true)
 	// Pulse's deliveries expire without regard to the cursor, so they need a long retention.
 	w.PulseLike = w.HistoryRetention <= 0 && oneOf(s, "Pulse-like", false, false, false, true)
-	drawDailyUse(s, &w)
-	if oneOf(s, "backlog", false, false, false, true) {
+	if w.LockTimeout >= 6*scenarios.RecommendedTimeout {
+		w.ClientTimeout = oneOf(s, "client timeout", 0, scenarios.RecommendedTimeout)
+	}
+	drawFeatures(s, &w)
+	switch s.Below(16, "backlog") {
+	case 11:
+		drawReminders(s, &w)
+	case 12, 13, 14, 15:
 		drawBacklog(s, &w)
 	}
 	// Some failures show only later: a report that never comes, or history that expires too early.
@@ -115,26 +113,6 @@ func DrawWorkload(s Source) scenarios.Workload {
 		w.StayFor = 4 * w.LockTimeout
 	}
 	return w
-}
-
-// drawDailyUse adds timeouts, delays, snoozes and the replacement of a group.
-func drawDailyUse(s Source, w *scenarios.Workload) {
-	if w.LockTimeout >= 6*scenarios.RecommendedTimeout {
-		w.ClientTimeout = oneOf(s, "client timeout", 0, scenarios.RecommendedTimeout)
-	}
-	for i := range w.Topics {
-		topic := &w.Topics[i]
-		topic.Delay = oneOf(s, "delay", 0, 0, 0, 0, 50*time.Millisecond, 8*time.Second)
-		topic.Do.SnoozeUntil = oneOf(s, "snooze until", 0, 0, 0, 0, time.Second, 10*time.Second, 70*time.Second)
-		if w.Guard == scenarios.Unguarded { // a timeout would also end the wait for a claim
-			topic.Options.Timeout = oneOf(s, "timeout", 0, 0, w.LockTimeout/8, w.LockTimeout)
-		}
-	}
-	// A takeover reads the old group's history, which must outlast the faults. Successors have no
-	// guard.
-	if w.HistoryRetention <= 0 && w.Guard == scenarios.Unguarded {
-		w.ReplaceAt = oneOf(s, "replace at", 0, 0, 600*time.Millisecond, 20*time.Second)
-	}
 }
 
 // DrawVersion returns a random MongoDB version that the engine supports. Half of the runs get the
@@ -191,6 +169,7 @@ func DrawPlan(s Source, w scenarios.Workload, swarm Swarm) faults.Plan {
 		return plan
 	}
 	plan.Faults = append(plan.Faults, followUps(s, terrain, swarm)...)
+	plan.Faults = append(plan.Faults, crashAtFeature(s, w, terrain, swarm)...)
 	return plan
 }
 
@@ -273,6 +252,11 @@ func terrainOf(w scenarios.Workload) Terrain {
 	t := Terrain{Processes: processesOf(w), Lock: w.LockTimeout, Poll: w.PollInterval, Store: w.Guard}
 	t.Disputed = w.Upgrade || w.ReplaceAt > 0
 	t.Points = protocolPoints()
+	if w.OperateAt > 0 || w.RollBackFor > 0 {
+		for _, step := range protocol.OperatorSteps() {
+			t.Points = append(t.Points, string(step.Point))
+		}
+	}
 	switch w.Guard {
 	case scenarios.Redis:
 		t.Points = append(t.Points, sim.RedisPoints...)
@@ -310,6 +294,12 @@ func processesOf(w scenarios.Workload) []string {
 	}
 	if w.ReplaceAt > 0 {
 		processes = append(processes, "successor-1")
+	}
+	if w.RollBackFor > 0 {
+		processes = append(processes, "rollback")
+	}
+	if w.OperateAt > 0 {
+		processes = append(processes, "operator")
 	}
 	if w.Groups > 1 {
 		processes = append(processes, "shipping-worker-1")

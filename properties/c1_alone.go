@@ -19,7 +19,7 @@ func (noOverlapChecker) Observe(s *State, event *journal.Event) {
 	}
 	now := g.ofHandler[event.Task]
 	for _, x := range g.Executions {
-		if x == now || x.Over() || !x.isFor(now.Group, now.Topic, now.EventID) {
+		if x == now || x.Over() || !x.isFor(s, now.Group, now.Topic, now.EventID) {
 			continue
 		}
 		if s.excused(byLostClaim, x.Cancelled) || s.excused(byPause, g.Frozen(s, x)) {

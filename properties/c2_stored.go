@@ -34,7 +34,7 @@ func (storedResultChecker) Observe(s *State, event *journal.Event) {
 	case journal.ExecutionStarted:
 		now := g.ofHandler[event.Task]
 		for _, x := range g.Executions {
-			if x != now && x.Completed && x.isFor(now.Group, now.Topic, now.EventID) {
+			if x != now && x.Completed && x.isFor(s, now.Group, now.Topic, now.EventID) {
 				s.Violate("expected a replay of event %s; saw a second execution",
 					now.EventID)
 			}

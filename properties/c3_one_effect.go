@@ -20,7 +20,7 @@ func (oneEffectChecker) Observe(s *State, event *journal.Event) {
 	now := g.ofHandler[event.Task]
 	repeated := false
 	for _, x := range g.Executions {
-		if x == now || x.Effects == 0 || now == nil || !x.isFor(now.Group, now.Topic, now.EventID) {
+		if x == now || x.Effects == 0 || now == nil || !x.isFor(s, now.Group, now.Topic, now.EventID) {
 			continue
 		}
 		repeated = true

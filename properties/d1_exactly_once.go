@@ -9,8 +9,8 @@ var exactlyOnce = Property{
 	New: func() Checker { return exactlyOnceChecker{} },
 }
 
-// exactlyOnceChecker counts committed effects by group and event. A commit can complete after its
-// handler died.
+// exactlyOnceChecker counts committed effects by event and succession of groups. A commit can
+// complete after its handler died.
 type exactlyOnceChecker map[[2]string]int
 
 func (committed exactlyOnceChecker) Observe(s *State, event *journal.Event) {
@@ -19,7 +19,7 @@ func (committed exactlyOnceChecker) Observe(s *State, event *journal.Event) {
 	}
 	keyOf := func(delivery string) [2]string {
 		d := s.DeliveryOf(delivery)
-		return [2]string{d.Group, d.EventID}
+		return [2]string{s.originOf(d.Group, d.Topic), d.EventID}
 	}
 	switch event.Kind {
 	case journal.EffectPerformed:

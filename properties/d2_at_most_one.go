@@ -32,12 +32,12 @@ func (atMostOneChecker) Observe(s *State, event *journal.Event) {
 
 func (atMostOneChecker) Finish(*State) {}
 
-// effectsOf counts the effects of an event in the delivery's group. They may span several
-// deliveries if the subscription was deleted.
+// effectsOf counts the effects of an event in the delivery's group and its succession. They may
+// span several deliveries of one group if the subscription was deleted.
 func (s *State) effectsOf(delivery string) (count int) {
 	this := s.DeliveryOf(delivery)
 	for _, h := range s.Handlers {
-		if h.EventID == this.EventID && h.Group == this.Group {
+		if h.EventID == this.EventID && s.originOf(h.Group, h.Topic) == s.originOf(this.Group, this.Topic) {
 			count += h.Effects
 		}
 	}

@@ -72,6 +72,10 @@ type Guards struct {
 	pausedUntil  map[int]time.Duration // until when a process, or one of its calls, was paused
 	frozenUntil  map[int]time.Duration // until when a process was frozen
 	ofHandler    map[int]*Execution    // the last execution of each task
+	waiting      map[int]bool          // by task: its last claim was neither granted nor replayed
+	// nested holds the tasks that have claimed a key within another claim, as a group does for one
+	// that it has replaced. The value says whether an inner claim was replayed.
+	nested map[int]bool
 }
 
 // Script is a script that Redis has run.
@@ -93,6 +97,7 @@ type owner struct {
 	key       string
 	idleSince time.Duration // when work under the claim stopped
 	working   bool
+	encloses  bool          // its work is a further claim
 	late      time.Duration // how long after the owner gave up the claim was granted
 }
 
@@ -120,9 +125,9 @@ type Execution struct {
 // Over reports whether the execution has returned or died.
 func (x *Execution) Over() bool { return x.Returned || x.Died }
 
-// isFor reports whether the execution handles this event for this group.
-func (x *Execution) isFor(group, topic, event string) bool {
-	return x.Group == group && x.Topic == topic && x.EventID == event
+// isFor reports whether the execution handles this event for this group, or one in its succession.
+func (x *Execution) isFor(s *State, group, topic, event string) bool {
+	return x.Topic == topic && x.EventID == event && s.originOf(x.Group, topic) == s.originOf(group, topic)
 }
 
 // newGuards returns nil if there is no store.
@@ -135,6 +140,7 @@ func newGuards(store string) *Guards {
 		records: map[string]Claim{}, owners: map[string]*owner{}, requests: map[int]*guardClaim{},
 		faultedUntil: map[int]time.Duration{}, gaveUp: map[int]time.Duration{},
 		pausedUntil: map[int]time.Duration{}, frozenUntil: map[int]time.Duration{}, ofHandler: map[int]*Execution{},
+		waiting: map[int]bool{}, nested: map[int]bool{},
 	}
 }
 
@@ -166,6 +172,7 @@ func (s *State) applyToGuards(event *journal.Event) {
 	case journal.ProcessDied:
 		g.stopReleasing(event.Process)
 		g.died(s, event)
+		g.endEnclosingClaims(s, func(o *owner) bool { return o.Process == event.Process })
 	case journal.FaultStruck:
 		g.faultInjected(event, event.Data.(*journal.Fault))
 	case journal.ScriptRan:
@@ -177,6 +184,7 @@ func (s *State) applyToGuards(event *journal.Event) {
 	case journal.Issued:
 		delete(g.gaveUp, event.Task)
 		if event.Data.(*journal.Command).Point == "redis.claim" {
+			g.noteEnclosingClaim(event.Task)
 			delete(g.requests, event.Task)
 		}
 	case journal.Answered:
@@ -187,6 +195,9 @@ func (s *State) applyToGuards(event *journal.Event) {
 		if a := g.requests[event.Task]; a != nil && (reply.Point == "redis.claim" || reply.Point == "postgres.claim") {
 			a.answered = reply.Error == ""
 		}
+		g.noteWaiting(event.Task, reply)
+	case journal.HandlerEnded:
+		g.endEnclosingClaims(s, func(o *owner) bool { return o.Task == event.Task })
 	case journal.Wrote, journal.Deleted:
 		switch write := event.Data.(*journal.Write); {
 		case write.Collection == sim.RedisCollection:
@@ -278,6 +289,9 @@ func (g *Guards) mayStoreResult(token string) bool {
 		return x.succeeded()
 	}
 	o := g.owners[token]
+	if o != nil && g.innerClaimSucceeded(o.Task) {
+		return true
+	}
 	return o != nil && slices.ContainsFunc(g.Executions, func(x *Execution) bool {
 		earlier := g.owners[x.Token]
 		return earlier != nil && earlier.key == o.key && earlier.Process == o.Process && earlier.Life == o.Life && x.succeeded()

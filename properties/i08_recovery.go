@@ -12,21 +12,26 @@ import (
 
 // The bound is the sum of what delays, snoozes, backoffs, leases, polls and handlers may take. The
 // engine then idles. An operator's action restarts the clock, and a paused topic has no bound.
+// What follows a failed attempt is written within a few polls, however many other events wait.
 var recovery = Property{
 	ID: "I8", Name: "recovery",
 	Statement:     "Once faults stop, every delivery completes within a bounded time.",
 	SkipsCommands: true,
 	New: func() Checker {
-		return &recoveryChecker{dropped: map[string]bool{}, notified: map[string]bool{}, servedSince: map[subscriptionKey]time.Duration{}}
+		return &recoveryChecker{
+			dropped: map[string]bool{}, notified: map[string]bool{}, servedSince: map[subscriptionKey]time.Duration{},
+			failedAt: map[string]time.Duration{},
+		}
 	},
 }
 
 type recoveryChecker struct {
-	longest     time.Duration   // handler run
-	postponed   time.Duration   // the sum of all delays and snoozes
-	needsPoll   bool            // a process has left, or has missed a notification and must poll
-	dropped     map[string]bool // events whose notification was dropped
-	notified    map[string]bool // late events that a change stream has delivered
+	longest     time.Duration            // handler run
+	postponed   time.Duration            // the sum of all delays and snoozes
+	needsPoll   bool                     // a process has left, or has missed a notification and must poll
+	dropped     map[string]bool          // events whose notification was dropped
+	notified    map[string]bool          // late events that a change stream has delivered
+	failedAt    map[string]time.Duration // by delivery: when an attempt failed that nothing has followed yet
 	subscribers []subscriber
 	servedSince map[subscriptionKey]time.Duration // since when a group has had a subscriber for the topic
 
@@ -47,6 +52,7 @@ func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
 		b.postponed += max(0, c.After.Due-s.earliest(s.Now))
 	}
 	b.observeSubscribers(event)
+	b.observeFailures(s)
 	switch event.Kind {
 	case journal.ProcessDied, journal.StreamFailed, journal.Withheld, journal.Unsubscribed:
 		b.needsPoll = true
@@ -63,6 +69,38 @@ func (b *recoveryChecker) Observe(s *State, event *journal.Event) {
 	}
 	if event.Kind == journal.RunEnded && s.Ended == sim.EndedStepLimit && event.Step > idleSteps(s) {
 		s.Violate("expected the run to become idle; saw a busy loop")
+	}
+}
+
+// observeFailures times the retry, or the end of the delivery, that follows each failed attempt.
+func (b *recoveryChecker) observeFailures(s *State) {
+	switch a, d := s.Attempt, s.Delivery; {
+	case a != nil && a.Before == nil:
+		b.checkFollowUp(s, a.After.DeliveryID)
+	case a != nil && a.Before.Status == "pending" && a.After.Status == "error":
+		if delivery := s.DeliveryOf(a.After.DeliveryID); delivery != nil && !delivery.Terminal() {
+			b.failedAt[delivery.ID] = s.Now
+		}
+	case d != nil && d.After.Terminal():
+		b.checkFollowUp(s, d.After.ID)
+	}
+}
+
+func (b *recoveryChecker) checkFollowUp(s *State, id string) {
+	failed, open := b.failedAt[id]
+	if delete(b.failedAt, id); !open || !s.exact() {
+		return
+	}
+	delivery, bound := s.DeliveryOf(id), time.Duration(0)
+	for _, engine := range s.Engines {
+		if engine.Group == delivery.Group {
+			bound = max(bound, 3*engine.PollInterval+time.Second)
+		}
+	}
+	since := max(failed, s.LastFault, b.servedSince[subscriptionKey{delivery.Group, delivery.Topic}])
+	if took := s.Now - since; took > bound && took > bound+s.stallTime(allProcesses, since, s.Now) {
+		s.Violate("expected a retry or the end of delivery %s within %v of its failure and the last fault; saw it take %v",
+			id, bound, took)
 	}
 }
 

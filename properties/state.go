@@ -64,6 +64,7 @@ type State struct {
 	thawed        map[int]time.Duration
 	drift         map[int]time.Duration // the most that a process's clock gains in an hour
 	frozenAt      map[int]time.Duration // when a process last froze
+	origins       map[groupTopic]string // see originOf
 }
 
 func newState(j *journal.Journal) *State {
@@ -74,7 +75,7 @@ func newState(j *journal.Journal) *State {
 		lives: map[int]int{}, tasks: map[int]int{}, claimers: map[string]Claimer{}, faulted: map[int]bool{},
 		disturbed: map[int]time.Duration{}, leases: map[int]*leaseRisk{}, deposed: -1, frozen: map[int]bool{},
 		left: map[int]bool{}, thawed: map[int]time.Duration{},
-		frozenAt: map[int]time.Duration{}, drift: map[int]time.Duration{},
+		frozenAt: map[int]time.Duration{}, drift: map[int]time.Duration{}, origins: map[groupTopic]string{},
 	}
 }
 

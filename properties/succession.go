@@ -1,6 +1,7 @@
 package properties
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -16,11 +17,20 @@ import (
 func (s *State) linkSuccessor(c *Change[Subscription], stored bson.D) {
 	successor, _ := document.Get(stored, "successor").(bson.D)
 	c.After.successor = document.Text(successor, "consumerGroup")
+	if c.After.successor != "" {
+		s.origins[groupTopic{c.After.successor, c.After.Topic}] = s.originOf(c.After.Group, c.After.Topic)
+	}
 	for _, old := range s.Subscriptions {
 		if c.Before == nil && old.Topic == c.After.Topic && old.successor == c.After.Group && old.predecessor != c.After {
 			c.After.predecessor = old
 		}
 	}
+}
+
+// originOf returns the first group of the succession that a group belongs to, or the group itself.
+// A guarded effect happens once in a whole succession.
+func (s *State) originOf(group, topic string) string {
+	return cmp.Or(s.origins[groupTopic{group, topic}], group)
 }
 
 // inherits is Deserves for a subscription that has a predecessor.
@@ -64,6 +74,6 @@ func (s *State) awaitedBySuccessor(subscription *Subscription, started time.Dura
 		return false
 	}
 	return !subscription.paused || !slices.ContainsFunc(s.Engines, func(e *Engine) bool {
-		return s.latest(started) > subscription.pauseChanged+e.PollInterval
+		return e.Group == subscription.Group && s.latest(started) > subscription.pauseChanged+e.PollInterval
 	})
 }

@@ -20,7 +20,7 @@ func (scopeChecker) Observe(s *State, event *journal.Event) {
 		return
 	}
 	s.checked()
-	if !x.isFor(h.Group, h.Topic, h.EventID) {
+	if !x.isFor(s, h.Group, h.Topic, h.EventID) {
 		s.Violate("expected the result of event %s; saw a replay of event %s",
 			h.EventID, x.EventID)
 	}

@@ -15,6 +15,12 @@ func (patienceChecker) Observe(s *State, event *journal.Event) {
 	if g != nil && g.Script != nil && g.Script.Name == "claim" && g.Script.Reply == "in flight" {
 		s.checked() // the event has to wait
 	}
+	if g != nil && event.Kind == journal.HandlerCancelled && g.waiting[event.Task] && g.ofHandler[event.Task] == nil {
+		if cancelled := event.Data.(*journal.Attempt); causeTimeout.begins(cancelled.Error) {
+			s.Violate("expected attempt %d of event %s to wait for its claim; saw that wait count against its timeout",
+				cancelled.Number, cancelled.Event)
+		}
+	}
 	if g == nil || event.Kind != journal.HandlerEnded {
 		return
 	}

@@ -38,8 +38,7 @@ const (
 	MongoDB Guard = "mongodb"
 )
 
-// Guards are those that a random workload chooses from. MongoDB is not among them, so that a seed
-// keeps naming the same workload.
+// Guards are those that a random workload chooses from. MongoDB is not among them.
 var Guards = []Guard{Unguarded, Redis, Postgres, PostgresClaimAlone}
 
 // ParseGuard parses a guard's name.

@@ -17,6 +17,7 @@ import (
 // progress survives the publisher's crashes: it models a caller that retries.
 type progress struct {
 	name      string
+	number    int // from 0
 	legacy    bool
 	first     bool
 	published []int // by topic
@@ -38,7 +39,7 @@ func (w Workload) publish(ctx context.Context, p *sim.Process, clients *mongodri
 		}
 		options.Store, publish = shared, w.inTransaction(p, transaction)
 	}
-	eng, err := p.Open(ctx, options)
+	eng, err := w.open(ctx, p, options, progress.number)
 	if err != nil {
 		return err
 	}
@@ -67,7 +68,7 @@ func (w Workload) store(ctx context.Context, eng *engine.Engine, publisher *prog
 	topic := engine.NewTopic[Order](load.Name)
 	options := func(order Order) engine.PublishOptions {
 		options := order.headers()
-		if load.Delay > 0 && order.Number%2 == 1 {
+		if load.Delay > 0 && (load.DelayAll || order.Number%2 == 1) {
 			options.Delay, options.Headers[protocol.DelayHeader] = load.Delay, load.Delay.String()
 		}
 		if w.Keyed && !publisher.legacy {
@@ -77,14 +78,14 @@ func (w Workload) store(ctx context.Context, eng *engine.Engine, publisher *prog
 		return options
 	}
 	if first == last {
-		order := Order{Number: first}
+		order := w.order(first)
 		id, err := topic.Publish(ctx, eng, order, options(order))
 		w.numbers[id] = first
 		return err
 	}
 	var messages []engine.Message[Order]
 	for number := first; number <= last; number++ {
-		order := Order{Number: number}
+		order := w.order(number)
 		o := options(order)
 		messages = append(messages, engine.Message[Order]{Data: order, Headers: o.Headers, Key: o.Key, Delay: o.Delay})
 	}

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -18,30 +19,53 @@ const successorGroup = "billing-2"
 
 // succeed is the main function of a replica of successorGroup.
 func (r replica) succeed(ctx context.Context, p *sim.Process) error {
-	for wait, ended := r.ReplaceAt-p.World().Now(), (&sim.Ended{}); ; wait = time.Second {
-		if err := p.Sleep(ctx, wait); err != nil {
-			return err
-		}
-		if r.allSubscribed(p.World(), ended, groupNames[0]) {
-			break
-		}
-	}
-	options := r.options(0)
-	options.ConsumerGroup = successorGroup
-	eng, err := p.Open(ctx, options)
+	ended := &sim.Ended{}
+	err := await(ctx, p, r.ReplaceAt, func() bool {
+		rolledBackAt := r.operators.rolledBackAt
+		return r.allSubscribed(p.World(), ended, groupNames[0]) &&
+			(!r.rollsBack() || rolledBackAt > 0 && p.World().Now() >= rolledBackAt+r.RollBackFor)
+	})
 	if err != nil {
 		return err
 	}
-	r.Topics, r.Partial, r.Upgrade, r.running = slices.Clone(r.Topics), false, false, map[string]int{}
-	for i := range r.Topics {
-		o := &r.Topics[i].Options
-		o.Replaces, o.Unordered = groupNames[0], !o.Unordered
+	eng, err := r.open(ctx, p, r.successorOptions(), r.number)
+	if err != nil {
+		return err
 	}
-	_, err = r.subscribe(ctx, p, eng, func(t task) engine.Handler[Order] { return t.with(externalEffect) })
+	guarded, err := r.guard(ctx, p)
+	if err != nil {
+		return err
+	}
+	r.Topics, r.Partial, r.Upgrade, r.running = r.successorTopics(), false, false, map[string]int{}
+	_, err = r.subscribe(ctx, p, eng, guarded)
 	if errors.Is(err, engine.ErrClosed) { // the run ended while the takeover waited
 		return nil
 	}
 	return err
+}
+
+func (w Workload) successorOptions() engine.Options {
+	options := w.options(0)
+	options.ConsumerGroup, options.PollInterval = successorGroup, cmp.Or(w.SuccessorPoll, w.PollInterval)
+	return options
+}
+
+func (w Workload) successorTopics() []TopicLoad {
+	topics := slices.Clone(w.Topics)
+	for i := range topics {
+		o := &topics[i].Options
+		o.Replaces, o.Unordered = groupNames[0], !o.Unordered
+	}
+	return topics
+}
+
+// await sleeps until a virtual time, and then checks the condition once a second.
+func await(ctx context.Context, p *sim.Process, from time.Duration, condition func() bool) error {
+	for wait := from - p.World().Now(); ; wait = time.Second {
+		if err := p.Sleep(ctx, wait); err != nil || condition() {
+			return err
+		}
+	}
 }
 
 func (w Workload) allSubscribed(world *sim.World, ended *sim.Ended, group string) bool {

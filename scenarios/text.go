@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -95,6 +96,9 @@ func (w Workload) checkLimits() (err error) {
 		if err == nil && value > maxValue {
 			err = fmt.Errorf("scenarios: workload: %s is %d; the limit is %d", name, value, maxValue)
 		}
+	}
+	if !slices.Contains([]Codec{"", Milliseconds, CodecRollout}, w.Codec) {
+		return fmt.Errorf("scenarios: workload: Codec is %q; it must be %q, %q or empty", w.Codec, Milliseconds, CodecRollout)
 	}
 	limit("Replicas", w.Replicas, 1000)
 	limit("Standby", w.Standby, 1000)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
-	"strconv"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
@@ -31,6 +30,8 @@ type Work struct {
 	RetryAfter time.Duration
 	// SnoozeUntil is the virtual time before which the handler snoozes, for at least a second.
 	SnoozeUntil time.Duration
+	// SnoozeTimeoutsUntil is the virtual time before which it snoozes when its Timeout ends it.
+	SnoozeTimeoutsUntil time.Duration
 	// Fenced effects carry the fencing token of the guard's claim, and their receiver refuses stale
 	// owners.
 	Fenced bool
@@ -62,7 +63,11 @@ func (k Work) task(world *sim.World, eng *engine.Engine) task {
 		if k.Fenced {
 			perform = fencedEffect
 		}
-		return k.handle(ctx, eng, event, perform)
+		err := k.handle(ctx, eng, event, perform)
+		if errors.Is(err, engine.ErrHandlerTimeout) && world.Now() < k.SnoozeTimeoutsUntil {
+			return engine.Snooze(time.Second)
+		}
+		return err
 	}
 }
 
@@ -88,8 +93,8 @@ func (k Work) handle(ctx context.Context, eng *engine.Engine, event engine.Event
 	if event.CreatedAt.Year() < 2000 {
 		return fmt.Errorf("%s: created at %v", journal.NotAsPublished, event.CreatedAt)
 	}
-	if event.Headers[numberHeader] != strconv.Itoa(event.Data.Number) {
-		return fmt.Errorf("%s: number %d, headers %v", journal.NotAsPublished, event.Data.Number, event.Headers)
+	if !event.Data.matches(event.Headers) {
+		return fmt.Errorf("%s: data %+v, headers %v", journal.NotAsPublished, event.Data, event.Headers)
 	}
 	if k.Later > 0 && event.Data.Number > 1 {
 		k.Time = k.Later
@@ -107,7 +112,7 @@ func (k Work) handle(ctx context.Context, eng *engine.Engine, event engine.Event
 		return err
 	}
 	if event.Data.Generation < k.Publish {
-		next := Order{event.Data.Number, event.Data.Generation + 1}
+		next := Order{event.Data.Number, event.Data.Generation + 1, event.Data.Wait}
 		if _, err := engine.NewTopic[Order](event.Topic).Publish(ctx, eng, next, next.headers()); err != nil {
 			return err
 		}

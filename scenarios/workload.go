@@ -23,13 +23,28 @@ type Order struct {
 	Number int
 	// Generation counts the handlers that led to the event: zero if a publisher published it.
 	Generation int
+	// Wait is set in a workload with a Codec, which stores it in another unit than the default.
+	Wait time.Duration `bson:",omitempty"`
 }
 
-// numberHeader repeats the number, so that a handler can check that it got what was published.
-const numberHeader = "number"
+// These headers repeat the data, so that a handler can check that it got what was published.
+const (
+	numberHeader = "number"
+	waitHeader   = "wait"
+)
+
+// matches reports whether the order is the one that the headers repeat.
+func (o Order) matches(headers map[string]string) bool {
+	want := o.headers().Headers
+	return headers[numberHeader] == want[numberHeader] && headers[waitHeader] == want[waitHeader]
+}
 
 func (o Order) headers() engine.PublishOptions {
-	return engine.PublishOptions{Headers: map[string]string{numberHeader: strconv.Itoa(o.Number)}}
+	headers := map[string]string{numberHeader: strconv.Itoa(o.Number)}
+	if o.Wait != 0 {
+		headers[waitHeader] = o.Wait.String()
+	}
+	return engine.PublishOptions{Headers: headers}
 }
 
 // Workload describes what the processes of a run do, apart from the faults. It is plain data, so
@@ -99,6 +114,18 @@ type Workload struct {
 	// ReplaceAt is when two processes of a new group start, successor-1 and successor-2. It
 	// replaces the first group, and is ordered where that is not, and the reverse. Default: never.
 	ReplaceAt time.Duration
+	// SuccessorPoll is the PollInterval of the new group. Default: that of the others.
+	SuccessorPoll time.Duration
+	// RollBackFor interrupts the takeover at ReplaceAt just before its last write. The process
+	// "rollback" then resumes the first group, which runs this long until the successors start.
+	// With RemoveCopies it also removes the new group. Default: no rollback.
+	RollBackFor  time.Duration
+	RemoveCopies bool
+	// OperateAt is when the process "operator" begins to skip, pause, resume and retry in the first
+	// topic. Default: never.
+	OperateAt time.Duration
+	// Codec is how the processes' clients encode data. Default: as package bson does.
+	Codec Codec
 	// LeaveAt is when worker-1 unsubscribes from everything, to subscribe again a lock timeout
 	// later. Default: never.
 	LeaveAt time.Duration
@@ -121,8 +148,9 @@ type Workload struct {
 	// MongoDB is the release that the database behaves as, like "5.0". Default: the newest.
 	MongoDB string
 
-	bug     Bug
-	numbers map[string]int // order number by event ID, once Publish has returned
+	bug       Bug
+	operators *operators
+	numbers   map[string]int // order number by event ID, once Publish has returned
 }
 
 // TopicLoad is the load on one topic.
@@ -136,7 +164,9 @@ type TopicLoad struct {
 	Pause time.Duration
 	// Delay is that of the events with odd numbers.
 	Delay time.Duration
-	Do    Work
+	// DelayAll gives it to the others too.
+	DelayAll bool
+	Do       Work
 }
 
 // groupNames are the consumer groups.
@@ -169,7 +199,7 @@ func (w Workload) withDefaults() Workload {
 // delivered.
 func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 	w = w.withDefaults()
-	w.numbers = map[string]int{}
+	w.numbers, w.operators = map[string]int{}, &operators{}
 	for g := range w.Groups {
 		world.Expect(groupNames[g])
 		for i := range w.Replicas {
@@ -179,9 +209,10 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 	}
 	if w.ReplaceAt > 0 {
 		for i := range 2 {
-			world.Add(fmt.Sprintf("successor-%d", i+1), replica{Workload: w}.succeed)
+			world.Add(fmt.Sprintf("successor-%d", i+1), replica{Workload: w, number: i}.succeed)
 		}
 	}
+	w.addOperators(world)
 	publishers := make([]progress, w.Publishers)
 	var clients *mongodriver.Clients
 	if w.TransactionFor > 0 { // only transactions need the driver
@@ -192,7 +223,7 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 		if i > 0 {
 			name = fmt.Sprintf("publisher-%d", i+1)
 		}
-		publishers[i].name = name
+		publishers[i].name, publishers[i].number = name, i
 		publishers[i].published = make([]int, len(w.Topics))
 		publishers[i].legacy, publishers[i].first = i < w.LegacyPublishers, i == 0
 		world.Add(name, func(ctx context.Context, p *sim.Process) error { return w.publish(ctx, p, clients, &publishers[i]) })
@@ -207,11 +238,14 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 			}
 			sum = sum.Flags(p.finished)
 		}
+		if w.OperateAt > 0 || w.rollsBack() {
+			sum = sum.Numbers(int64(w.operators.rollback), int64(w.operators.actions), int64(w.operators.rolledBackAt))
+		}
 		return uint64(sum)
 	})
 	return func(world *sim.World) bool {
 		busy := slices.ContainsFunc(publishers, func(p progress) bool { return !p.finished })
-		if !w.delivered(world, ended) || busy {
+		if !w.delivered(world, ended) || busy || w.operators.busy {
 			return false
 		}
 		if deliveredAt < 0 {
@@ -301,7 +335,7 @@ func (r replica) consume(ctx context.Context, p *sim.Process) error {
 	if r.PulseLike && r.number == 0 {
 		options.Store = pulseLike{p.Store()}
 	}
-	eng, err := p.Open(ctx, options)
+	eng, err := r.open(ctx, p, options, r.number)
 	if err != nil {
 		return err
 	}

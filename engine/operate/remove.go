@@ -163,7 +163,8 @@ func (c *Client) removeCopies(ctx context.Context, scope Scope, request Request,
 	}
 }
 
-// requireAbandoned fails unless the group's deliveries are those of a takeover that was rolled back.
+// requireAbandoned fails unless the group's deliveries are those of a takeover that was rolled
+// back.
 func (c *Client) requireAbandoned(ctx context.Context, scope Scope, notFound error) error {
 	owners, err := read[Scope](ctx, c, store.Command{Collection: c.subscriptions, Filter: bson.D{
 		is("topic", scope.Topic), is("$or", bson.A{doc("consumerGroup", scope.Group), doc("successor.consumerGroup", scope.Group)}),

@@ -49,7 +49,8 @@ func OldReplicaWarnings(claims []bson.D) (warnings []string) {
 		encoded, delayed = encoded || event.Encoding != "", delayed || event.NotBefore != 0
 		lacksCodecs = lacksCodecs || !strings.HasSuffix(owner, CodecOwnerSuffix)
 		lacksDelays = lacksDelays || !strings.HasSuffix(owner, OwnerSuffix)
-		// Release 0182653d has the suffix, and shows only by what it does. An operator may end a delay.
+		// Release 0182653d has the suffix, and shows only by what it does. An operator may end a
+		// delay.
 		early = early || attempt.Number == 1 && attempt.StartedAt < event.NotBefore && !document.Has(claim, "actions")
 	}
 	if encoded && lacksCodecs {

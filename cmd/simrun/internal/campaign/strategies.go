@@ -155,6 +155,23 @@ func branchSummary(taken func(name string) bool) string {
 	return lines
 }
 
+// pairSummary counts the pairs of features that occurred in one run, and names the rarest, or the
+// first few that did not.
+func pairSummary(runs map[string]int) string {
+	const shown = 4
+	all := explore.FeaturePairs()
+	missing := slices.DeleteFunc(slices.Clone(all), func(pair string) bool { return runs[pair] > 0 })
+	line := fmt.Sprintf("pairs of features in one run: %d of %d", len(all)-len(missing), len(all))
+	switch {
+	case len(missing) > shown:
+		return fmt.Sprintf("%s; missed: %s and %d more", line, strings.Join(missing[:shown], ", "), len(missing)-shown)
+	case len(missing) > 0:
+		return line + "; missed: " + strings.Join(missing, ", ")
+	}
+	rarest := slices.MinFunc(all, func(a, b string) int { return runs[a] - runs[b] })
+	return fmt.Sprintf("%s; the rarest, %s, in %d runs", line, rarest, runs[rarest])
+}
+
 func newSearchResult(s *explore.Search) *searchResult {
 	declared := explore.Declared()
 	reached, points, branches := 0, map[string]bool{}, map[string]bool{}
@@ -173,6 +190,7 @@ func newSearchResult(s *explore.Search) *searchResult {
 			fmt.Sprintf("fault × point × position: %d of %d declared", reached, len(declared)),
 			fmt.Sprintf("fault × state of the protocol: %d different", len(s.Covered.States)),
 			branchSummary(func(name string) bool { return branches[name] }),
+			pairSummary(s.Covered.Pairs),
 		},
 	}
 }

@@ -1,0 +1,73 @@
+package mutants
+
+import (
+	"time"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/scenarios"
+)
+
+// ofCombinations fail only where two features meet.
+var ofCombinations = []Mutant{
+	{
+		Name: "codec-mislabelled", What: "an empty registry labels its events like a real one", Caught: "I14",
+		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, Codec: scenarios.CodecRollout},
+		Source: []Rewrite{
+			{`case hasOptions || len(format.Codecs) > 0 || found.decoded:`, `case true:`},
+			{`if format.Codecs == nil {`, `if true {`},
+		},
+	},
+	{
+		Name: "codec-zeroes-payload", What: "data with a codec reaches the handler as the zero value", Caught: "I14",
+		Workload: scenarios.Workload{Codec: scenarios.Milliseconds},
+		Source:   []Rewrite{{`return decoded.Data, err`, `return data, err`}},
+	},
+	{
+		Name: "successor-ignores-guard", What: "a guard does not know the effects of the group that was replaced", Caught: "D1",
+		Workload: scenarios.Workload{Guard: scenarios.Postgres, ReplaceAt: time.Second},
+		Faults:   []faults.Fault{crash(protocol.HandlerEnd)},
+		Source:   []Rewrite{{`if p.MayHandle(event) {`, `if false {`}},
+	},
+	{
+		Name: "timeout-counts-wait", What: "a guard's wait for a claim counts against the handler's timeout", Caught: "U7",
+		Workload: scenarios.Workload{
+			Guard: scenarios.Redis, LockTimeout: 2 * time.Second, PollInterval: time.Second,
+			Topics: []scenarios.TopicLoad{{Options: engine.SubscribeOptions{Timeout: time.Second}}},
+		},
+		Faults: []faults.Fault{crash("redis.claim")},
+		Source: []Rewrite{{`if c.waiting == 0 {`, `if true {`}, {`return c.spent, c.waiting > 0`, `return c.spent, false`}},
+	},
+	{
+		Name: "timeout-fails-snooze", What: "a snooze after a timeout spends a retry", Caught: "I14",
+		Workload: topics(scenarios.TopicLoad{
+			Options: engine.SubscribeOptions{Timeout: time.Second}, Do: scenarios.Work{Time: time.Minute, SnoozeTimeoutsUntil: 2 * time.Second},
+		}),
+		Source: []Rewrite{{`case r.timedOut && (!r.snoozed() ||`, `case r.timedOut && (true ||`}},
+	},
+	{
+		Name: "stale-copies-kept", What: "a takeover runs what an interrupted one had copied before a rollback", Caught: "I11",
+		Workload: scenarios.Workload{
+			ReplaceAt: 20 * time.Second, RollBackFor: 20 * time.Second, Topics: []scenarios.TopicLoad{{Delay: 30 * time.Second}},
+		},
+		Source: []Rewrite{{`if err != nil || len(stale) == 0 {`, `if true {`}},
+	},
+	{
+		Name: "successor-waits-own-polls", What: "a takeover waits by its own poll interval, not the old group's", Caught: "I11",
+		Workload: scenarios.Workload{
+			ReplaceAt: 100 * time.Millisecond, SuccessorPoll: 500 * time.Millisecond, StayFor: 10 * time.Second,
+			Topics: []scenarios.TopicLoad{{Events: 4, Pause: 700 * time.Millisecond}},
+		},
+		Source: []Rewrite{{`pollsToObey*oldPoll`, `pollsToObey*min(oldPoll, h.PollInterval)`}},
+	},
+	{
+		Name: "recovery-waits-for-scan", What: "a missing retry is found only after all waiting events", Caught: "I8",
+		Workload: scenarios.Workload{ReconcileBatch: 1, Topics: []scenarios.TopicLoad{
+			{Name: "reminders", Options: unordered, Events: 48, Together: 48, Pause: time.Second, Delay: time.Minute, DelayAll: true},
+			{Options: unordered, Do: scenarios.Work{FailFirst: 1}},
+		}},
+		Faults: []faults.Fault{crash(string(protocol.AttemptFail))},
+		Source: []Rewrite{{`resumed; found.partial {`, `resumed; false {`}},
+	},
+}

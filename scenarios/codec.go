@@ -1,0 +1,72 @@
+package scenarios
+
+import (
+	"context"
+	"reflect"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/sim"
+)
+
+// Codec is how the clients of a workload encode data.
+type Codec string
+
+const (
+	// Milliseconds gives every client a registry that stores a time.Duration as milliseconds.
+	Milliseconds Codec = "milliseconds"
+	// CodecRollout is the middle of the recipe in docs/upgrading.md: every second process, from the
+	// first, still overrides that registry with an empty one.
+	CodecRollout Codec = "rollout"
+)
+
+var emptyRegistry, millisecondsRegistry = bson.NewRegistry(), func() *bson.Registry {
+	registry, duration := bson.NewRegistry(), reflect.TypeFor[time.Duration]()
+	registry.RegisterTypeEncoder(duration, bson.ValueEncoderFunc(func(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
+		return w.WriteInt64(time.Duration(v.Int()).Milliseconds())
+	}))
+	registry.RegisterTypeDecoder(duration, bson.ValueDecoderFunc(func(_ bson.DecodeContext, r bson.ValueReader, v reflect.Value) error {
+		milliseconds, err := r.ReadInt64()
+		v.SetInt(milliseconds * int64(time.Millisecond))
+		return err
+	}))
+	return registry
+}()
+
+// order returns the data of a publisher's event.
+func (w Workload) order(number int) Order {
+	if w.Codec == "" {
+		return Order{Number: number}
+	}
+	return Order{Number: number, Wait: time.Duration(number) * time.Second}
+}
+
+// open opens the engine of a process, which is the given one of its kind, from 0.
+func (w Workload) open(ctx context.Context, p *sim.Process, options engine.Options, number int) (*engine.Engine, error) {
+	if w.Codec != "" {
+		codec := store.Codec{Registry: millisecondsRegistry}
+		if w.Codec == CodecRollout && number%2 == 0 {
+			codec = store.Codec{Registry: emptyRegistry, Overridden: millisecondsRegistry}
+		}
+		if options.Store == nil {
+			options.Store = p.Store()
+		}
+		options.Store = withCodec{options.Store, codec}
+	}
+	return p.Open(ctx, options)
+}
+
+type withCodec struct {
+	store.Store
+	codec store.Codec
+}
+
+func (s withCodec) Codec() (store.Codec, error) { return s.codec, nil }
+
+func (s withCodec) InTransaction(ctx context.Context) bool {
+	inner, ok := s.Store.(store.Transactional)
+	return ok && inner.InTransaction(ctx)
+}
