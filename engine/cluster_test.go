@@ -69,11 +69,11 @@ func TestOpenValidatesAShardedCluster(t *testing.T) {
 	}{
 		{cluster{skew: 300 * time.Millisecond}, ""},
 		{cluster{latency: 400 * time.Millisecond}, ""},
-		{cluster{skew: 400 * time.Millisecond}, "routers' clocks differ by 400ms\"; allowed: at most 300ms"},
+		{cluster{skew: 400 * time.Millisecond}, "routers' clocks differ by 400ms\"; it must be one where they differ by at most 300ms"},
 		{cluster{noStats: true}, ""},
 		{cluster{sharded: ".events"}, "orionjs.pulse.events is sharded"},
-		{cluster{sharded: ".history", noStats: true}, "allowed: collections that are not sharded"},
-		{cluster{sharded: ".deliveries", noStats: true}, "allowed: collections that are not sharded"},
+		{cluster{sharded: ".history", noStats: true}, "it must be the prefix of collections that are not sharded"},
+		{cluster{sharded: ".deliveries", noStats: true}, "it must be the prefix of collections that are not sharded"},
 	} {
 		inside(t, func(ctx context.Context, p *sim.Process) {
 			c.cluster.Store, c.cluster.hellos, c.cluster.process = p.Store(), new(int), p

@@ -23,7 +23,7 @@ var (
 	ErrHandlerTimeout = process.ErrHandlerTimeout
 )
 
-// ConfigurationError reports an invalid option, argument or server topology, and what is allowed.
+// ConfigurationError reports an invalid option, argument or server topology, and what it must be.
 // It wraps [ErrConfiguration].
 type ConfigurationError struct {
 	Field   string // for example "Options.LockTimeout"
@@ -36,7 +36,7 @@ func (e *ConfigurationError) Error() string {
 	if readable, ok := e.Value.(fmt.Stringer); ok { // such as a duration
 		value = readable.String()
 	}
-	return fmt.Sprintf("fencepost: %s is %s; allowed: %s", e.Field, value, e.Allowed)
+	return fmt.Sprintf("fencepost: %s is %s; it must be %s", e.Field, value, e.Allowed)
 }
 
 func (e *ConfigurationError) Unwrap() error { return ErrConfiguration }

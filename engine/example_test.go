@@ -106,7 +106,7 @@ func ExampleEngine_History() {
 	// attempt 1: error, handler_error: declined
 }
 
-// An invalid option is refused with its name, its value and what is allowed.
+// An invalid option is refused with its name, its value and what it must be.
 func ExampleConfigurationError() {
 	database, stop := demoDatabase()
 	defer stop()
@@ -116,7 +116,7 @@ func ExampleConfigurationError() {
 	var invalid *engine.ConfigurationError
 	fmt.Println(errors.As(err, &invalid), invalid)
 	// Output:
-	// true fencepost: Options.LockTimeout is 1ms; allowed: 30ms to 24h0m0s
+	// true fencepost: Options.LockTimeout is 1ms; it must be 30ms to 24h0m0s
 }
 
 // demoEngine opens an engine on a demoDatabase.

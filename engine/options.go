@@ -155,7 +155,7 @@ func defaultRetention(field string, value *time.Duration) error {
 		*value = week
 	case *value == KeepForever:
 	case *value < 0 || *value > century:
-		return &ConfigurationError{field, *value, "KeepForever, or above zero and at most 100 years"}
+		return &ConfigurationError{field, *value, "positive and at most 100 years, or KeepForever"}
 	}
 	return nil
 }

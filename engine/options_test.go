@@ -66,7 +66,7 @@ func wantConfigurationError(t *testing.T, err error, field string) {
 		t.Errorf("%s: got %v, want a ConfigurationError", field, err)
 		return
 	}
-	if configuration.Field != field || configuration.Allowed == "" || !strings.Contains(err.Error(), "allowed: ") {
+	if configuration.Field != field || configuration.Allowed == "" || !strings.Contains(err.Error(), "it must be ") {
 		t.Errorf("got %q about %q, want it about %q", err, configuration.Field, field)
 	}
 }

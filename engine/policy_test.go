@@ -207,7 +207,7 @@ func TestConflictingAndImmutablePolicyChangesAreRejected(t *testing.T) {
 		second engine.SubscribeOptions
 		want   string
 	}{
-		"another number of retries": {engine.SubscribeOptions{MaxRetries: 2}, "or a higher SubscribeOptions.Version"},
+		"another number of retries": {engine.SubscribeOptions{MaxRetries: 2}, "use a higher SubscribeOptions.Version"},
 		"another order": {
 			engine.SubscribeOptions{Unordered: true, Version: 7},
 			"ordered and delivery can only change with another consumer group",
@@ -216,7 +216,7 @@ func TestConflictingAndImmutablePolicyChangesAreRejected(t *testing.T) {
 			engine.SubscribeOptions{Delivery: engine.AtMostOnce, Version: 7},
 			"ordered and delivery can only change with another consumer group",
 		},
-		"a version below zero": {engine.SubscribeOptions{Version: -1}, "allowed: 0 to 1000000000"},
+		"a version below zero": {engine.SubscribeOptions{Version: -1}, "it must be 0 to 1000000000"},
 	} {
 		_, errs, _ := subscribeEach(t, engine.SubscribeOptions{}, c.second)
 		var refused *engine.ConfigurationError

@@ -378,7 +378,7 @@ func TestMongoDB50AndLaterAreAccepted(t *testing.T) {
 			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing"})
 			if version == mongosim.V44 {
 				wantConfigurationError(t, err, "Options.Store")
-				if !strings.Contains(err.Error(), `begins with $"; allowed: MongoDB 5.0 or newer`) {
+				if !strings.Contains(err.Error(), `begins with $"; it must be MongoDB 5.0 or newer`) {
 					t.Errorf("it does not say why: %v", err)
 				}
 				return nil

@@ -28,7 +28,7 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 		return nil, &ConfigurationError{"ctx", "that of a transaction", "a context without one: a subscription outlives it"}
 	}
 	if options.Replaces == e.options.ConsumerGroup {
-		return nil, &ConfigurationError{"SubscribeOptions.Replaces", options.Replaces, "another group than the engine's own"}
+		return nil, &ConfigurationError{"SubscribeOptions.Replaces", options.Replaces, "a group other than the engine's own"}
 	}
 	options, err := options.withDefaults(e.options.Workers)
 	if err != nil {

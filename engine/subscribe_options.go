@@ -113,7 +113,7 @@ func (o SubscribeOptions) withDefaults(workers int) (SubscribeOptions, error) {
 		return o, &ConfigurationError{"SubscribeOptions.Version", o.Version, "0 to 1000000000"}
 	}
 	if o.Timeout < 0 || o.Timeout > century {
-		return o, &ConfigurationError{"SubscribeOptions.Timeout", o.Timeout, "above zero and at most 100 years, or 0 for none"}
+		return o, &ConfigurationError{"SubscribeOptions.Timeout", o.Timeout, "positive and at most 100 years, or 0 for none"}
 	}
 	if err := o.retryDefaults(); err != nil {
 		return o, err
@@ -149,11 +149,11 @@ func (o *SubscribeOptions) retryDefaults() error {
 	case o.RetryDelay == NoDelay:
 		o.RetryDelay = 0
 	case o.RetryDelay < 0:
-		return &ConfigurationError{"SubscribeOptions.RetryDelay", o.RetryDelay, "NoDelay, or above zero"}
+		return &ConfigurationError{"SubscribeOptions.RetryDelay", o.RetryDelay, "positive, or NoDelay"}
 	}
 	o.RetryMultiplier = cmp.Or(o.RetryMultiplier, 2)
 	if !(o.RetryMultiplier > 0) || math.IsInf(o.RetryMultiplier, 0) {
-		return &ConfigurationError{"SubscribeOptions.RetryMultiplier", o.RetryMultiplier, "a finite number above zero"}
+		return &ConfigurationError{"SubscribeOptions.RetryMultiplier", o.RetryMultiplier, "positive and finite"}
 	}
 	return o.validateLongestDelay()
 }
@@ -170,7 +170,7 @@ func (o *SubscribeOptions) validateLongestDelay() error {
 	wait := float64(o.RetryDelay) * math.Pow(o.RetryMultiplier, float64(exponent))
 	if o.MaxRetries > 0 && o.RetryDelay > 0 && !(wait <= float64(century)) {
 		return &ConfigurationError{"SubscribeOptions.RetryDelay and RetryMultiplier",
-			fmt.Sprintf("%v × %v^%d", o.RetryDelay, o.RetryMultiplier, exponent), "a longest wait of at most 100 years"}
+			fmt.Sprintf("%v × %v^%d", o.RetryDelay, o.RetryMultiplier, exponent), "at most 100 years, unless MaxRetryDelay caps it"}
 	}
 	return nil
 }

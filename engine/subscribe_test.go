@@ -484,7 +484,7 @@ func TestSubscribeRejectsATransactionContext(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, func(context.Context, engine.Event[int]) error { return nil })
-		if !errors.Is(err, engine.ErrConfiguration) || !strings.Contains(err.Error(), "allowed: a context without one") {
+		if !errors.Is(err, engine.ErrConfiguration) || !strings.Contains(err.Error(), "it must be a context without one") {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -49,7 +49,7 @@ type ConfigurationError struct {
 }
 
 func (e *ConfigurationError) Error() string {
-	return fmt.Sprintf("idempotency: %s is %s; allowed: %s", e.Field, formatValue(e.Value), e.Allowed)
+	return fmt.Sprintf("idempotency: %s is %s; it must be %s", e.Field, formatValue(e.Value), e.Allowed)
 }
 
 // formatValue formats an option for an error message. Strings are quoted. Composite values, which

@@ -883,7 +883,7 @@ func TestConfigurationErrorFormatsValues(t *testing.T) {
 		`["/a" "b"]`: []string{"/a", "b"}, "of type *idemtest.Memory": &idemtest.Memory{}, "of type idempotency.Event": once.Event{},
 	} {
 		err := &idempotency.ConfigurationError{Field: "Options.X", Value: value, Allowed: "another"}
-		if got := err.Error(); got != "idempotency: Options.X is "+want+"; allowed: another" {
+		if got := err.Error(); got != "idempotency: Options.X is "+want+"; it must be another" {
 			t.Errorf("%#v is written as %s", value, got)
 		}
 	}

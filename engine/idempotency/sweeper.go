@@ -49,7 +49,7 @@ func (c *SweeperConfig) applyDefaults() error {
 		c.IntervalJitterRatio = 0.2
 	case c.IntervalJitterRatio == NoJitter:
 	case !(c.IntervalJitterRatio > 0 && c.IntervalJitterRatio <= 0.9): // also rejects NaN
-		return &ConfigurationError{"Config.Sweeper.IntervalJitterRatio", c.IntervalJitterRatio, "above 0 and at most 0.9, or NoJitter"}
+		return &ConfigurationError{"Config.Sweeper.IntervalJitterRatio", c.IntervalJitterRatio, "positive and at most 0.9, or NoJitter"}
 	}
 	for _, option := range []struct {
 		field    string

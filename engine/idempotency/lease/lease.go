@@ -108,7 +108,7 @@ func Over(port redisport.Port, name string, options Options) (*Single, error) {
 		options.Margin = options.TTL / 5
 	}
 	if options.Margin < 0 || options.Margin >= options.TTL/2 {
-		return nil, &idempotency.ConfigurationError{Field: "Options.Margin", Value: options.Margin, Allowed: "above 0 and below TTL/2"}
+		return nil, &idempotency.ConfigurationError{Field: "Options.Margin", Value: options.Margin, Allowed: "positive and below TTL/2"}
 	}
 	if options.OnError == nil {
 		options.OnError = func(err error) { slog.Default().Error("fencepost: lease", slog.Any("error", err)) }

@@ -37,7 +37,7 @@ func New(client redis.UniversalClient, serviceID string, options goredis.Options
 // sweeper. config.Store must be nil.
 func Init(ctx context.Context, client redis.UniversalClient, serviceID string, config idempotency.Config) (*idempotency.Guard, error) {
 	if config.Store != nil {
-		return nil, &idempotency.ConfigurationError{Field: "Config.Store", Value: config.Store, Allowed: "nil: Init makes it"}
+		return nil, &idempotency.ConfigurationError{Field: "Config.Store", Value: config.Store, Allowed: "nil: Init creates the store"}
 	}
 	store, err := New(client, serviceID, goredis.Options{})
 	if err != nil {

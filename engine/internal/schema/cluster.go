@@ -35,7 +35,7 @@ func (s Setup) checkCluster(ctx context.Context) error {
 	skew, err := s.routerSkew(ctx)
 	if limit := s.LockTimeout / skewDivisor; err == nil && skew > limit {
 		err = s.Invalid("Options.Store", fmt.Sprintf("a cluster whose routers' clocks differ by %v", skew),
-			fmt.Sprintf("at most %v, a hundredth of Options.LockTimeout; synchronize the clocks, or use a longer timeout", limit))
+			fmt.Sprintf("one where they differ by at most %v, a hundredth of Options.LockTimeout; synchronize the clocks, or use a longer timeout", limit))
 	}
 	return err
 }
@@ -59,7 +59,7 @@ func (s Setup) checkUnsharded(ctx context.Context) error {
 }
 
 func (s Setup) errSharded() error {
-	return s.Invalid("Options.CollectionPrefix", s.CollectionPrefix, "collections that are not sharded")
+	return s.Invalid("Options.CollectionPrefix", s.CollectionPrefix, "the prefix of collections that are not sharded")
 }
 
 // probeUnsharded sends the filters of a claim and of the end of a delivery, matching nothing.

@@ -36,7 +36,7 @@ func (r *Registry) agree(ctx context.Context, topic string, wanted lifecycle.Pol
 		case wanted.Version < stored.Policy.Version, stored.Policy.Matches(wanted):
 			return stored, nil
 		case wanted.Version == stored.Policy.Version:
-			return stored, refuse("or a higher SubscribeOptions.Version, to replace it")
+			return stored, refuse("to replace that, use a higher SubscribeOptions.Version")
 		}
 		if reply, err := r.Run(ctx, r.Commands.ReplacePolicy(stored, wanted)); err != nil || reply.Matched > 0 {
 			stored.Policy = wanted

@@ -64,7 +64,7 @@ func New(client redis.UniversalClient, options Options) (*Adapter, error) {
 		return nil, &idempotency.ConfigurationError{Field: "ContextTimeoutEnabled of the go-redis client", Value: false, Allowed: "true"}
 	}
 	if maxReplicas := 16; options.Replicas < 0 || options.Replicas > maxReplicas || (cluster && options.Replicas > 0) {
-		return nil, &idempotency.ConfigurationError{Field: "Options.Replicas", Value: options.Replicas, Allowed: "0 to 16; on a cluster 0"}
+		return nil, &idempotency.ConfigurationError{Field: "Options.Replicas", Value: options.Replicas, Allowed: "0 to 16, and 0 on a cluster"}
 	}
 	a := &Adapter{client: client, options: options, scripts: map[*redisport.Script]*redis.Script{}}
 	for _, script := range redisport.Scripts {
