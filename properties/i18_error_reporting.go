@@ -150,6 +150,7 @@ func (u *errorReportingChecker) reported(s *State, process int, report string) {
 	}))
 	u.outcomes = slices.DeleteFunc(u.outcomes, func(h *Handler) bool {
 		return h.Process == process && (names(protocol.AttemptSucceed) || names(protocol.AttemptFail) ||
+			names(protocol.AttemptVerify) || // the worker could not find out whether its outcome is stored
 			causeSnoozed.in(h.Error) && (names(protocol.EventKeep) || names(protocol.AttemptSnooze)) ||
 			strings.Contains(report, fmt.Sprintf("attempt %d of delivery %s: ", h.Number, h.DeliveryID)))
 	})
