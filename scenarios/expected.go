@@ -53,7 +53,7 @@ const defaultWorkers = 4 // of engine.Options
 func (r replica) audit(ctx context.Context, p *sim.Process, eng *engine.Engine) error {
 	_ = eng.Health(ctx) // for its injection point; faults may well make it fail
 	group := groupNames[r.group]
-	before := r.stored(p.World(), "history")
+	before, steps := r.stored(p.World(), "history"), len(p.World().Journal().Events)
 	page, err := eng.History(ctx, engine.HistoryQuery{ConsumerGroup: group})
 	if err != nil {
 		return err
@@ -62,7 +62,11 @@ func (r replica) audit(ctx context.Context, p *sim.Process, eng *engine.Engine) 
 	for _, attempt := range before {
 		id := document.Text(attempt, "_id")
 		i := slices.IndexFunc(page.Attempts, func(got engine.Attempt) bool { return got.ID == id })
-		if !slices.ContainsFunc(after, func(other bson.D) bool { return reflect.DeepEqual(other, attempt) }) {
+		// A claim and its release leave the document as it was.
+		written := slices.ContainsFunc(p.World().Journal().Events[steps:], func(event journal.Event) bool {
+			return event.Kind == journal.Wrote && event.Data.(*journal.Write).Key == id
+		})
+		if written || !slices.ContainsFunc(after, func(other bson.D) bool { return reflect.DeepEqual(other, attempt) }) {
 			continue
 		}
 		if i < 0 && page.Next == "" || i >= 0 && !sameAttempt(page.Attempts[i], attempt) {
