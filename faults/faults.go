@@ -102,6 +102,13 @@ const (
 	TruncateReply Kind = "truncate-reply" // ends the connection in the middle of a store's reply
 	GRPCError     Kind = "grpc-error"     // makes an outside gRPC API answer with a status code
 
+	ReadError      Kind = "read-error"       // fails one read of a file
+	CloseError     Kind = "close-error"      // fails the Close of a file, which loses its last write
+	SlowDisk       Kind = "slow-disk"        // gives every change of a file a random latency
+	TornFirstWrite Kind = "torn-first-write" // is a power loss that also tears a file's first write
+	ReusePID       Kind = "reuse-pid"        // kills the process, which restarts with the same PID
+	MapOrder       Kind = "map-order"        // gives each range over a map its own order
+
 	// LoseRequest is another name for LoseCall, which matches its spelling in plans.
 	LoseRequest = LoseCall
 )
@@ -284,6 +291,20 @@ var UserCode = []Entry{
 		Positions: []Position{Unanswered}, Shrinks: "remove"},
 	{Kind: GRPCError, What: "the API answers with the status code in count, before or after the call takes effect",
 		Positions: []Position{Before, Unanswered}, Shrinks: "remove"},
+	{Kind: ReadError, What: "one read of a file fails with EIO",
+		Accepted:  "that a failing disk stops them until an operator acts",
+		Positions: []Position{Before}, Shrinks: "remove"},
+	{Kind: CloseError, What: "closing a file fails with EIO, and its last write, which was not synced, is lost",
+		Accepted:  "that a network file system reports a failed write only when the file is closed",
+		Positions: []Position{Before}, Shrinks: "remove"},
+	{Kind: SlowDisk, What: "from now on, each change of a file takes a random time",
+		Positions: []Position{Before}, Span: "up to", Most: time.Minute, Shrinks: "remove; shorter span"},
+	{Kind: TornFirstWrite, What: "a power loss tears each file's last write, even if the file was empty",
+		Positions: Positions, Span: "restarts in", Zero: "never restarts", Shrinks: "remove"},
+	{Kind: ReusePID, What: "crash, and from now on restart with the same PID, as in a container",
+		Positions: Positions, Span: "restarts in", Shrinks: "remove"},
+	{Kind: MapOrder, What: "from now on, each range over a map has its own order",
+		Positions: []Position{Before}, Shrinks: "remove"},
 }
 
 // Lookup returns the entry of a kind.

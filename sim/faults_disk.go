@@ -5,6 +5,7 @@ package sim
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/faults"
@@ -14,7 +15,11 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-var file = in.Of(faultspec.Files)
+// file selects the changes of files.
+var file = in.And(in.Of(faultspec.Files), in.Not(in.Point(simdisk.PointRead, simdisk.PointClose)))
+
+// diskLatency is that of a busy disk.
+const diskLatency = 50 * time.Millisecond
 
 func init() {
 	// A power loss differs from a crash only while something is unsynced. A test that leaves out
@@ -22,15 +27,27 @@ func init() {
 	leavesUnsynced := func(s site, x *setting) bool { return s.Call && s.Unsynced && x.Allows(faults.Crash) }
 	hasUnsynced := func(s site, x *setting) bool { return s.WasUnsynced && x.Allows(faults.Crash) }
 	hasFiles := func(s site, x *setting) bool { return x.Uses(s.Process, faultspec.Files) && x.Allows(faults.Crash) }
+	losePower := func(t *task, f faults.Fault) {
+		t.process.losePower(f)
+		panic(host.Killed{})
+	}
 	define(definition{Kind: faults.PowerLoss, Needs: theRuntime, Outage: hasFiles, Counts: powerLossOutcomes, Tries: []try{
 		{Position: unanswered, At: leavesUnsynced, Spans: restarting},
 		{Position: before, At: in.And(hasUnsynced, waiting), Spans: restarting},
 		{Position: before, At: in.And(hasUnsynced, file, in.Acted), Spans: restarting},
 		{Position: before, At: in.And(hasUnsynced, in.Point(faultspec.ProcessExit))},
-	}}, func(t *task, f faults.Fault) {
-		t.process.losePower(f)
-		panic(host.Killed{})
-	})
+	}}, losePower)
+	writesFiles := func(s site, x *setting) bool { return underRuntime(s, x) && x.Uses(s.Process, faultspec.Files) }
+	aWriter := in.Requirement{What: "a process that writes files, under " + runtimeAdvice, Holds: writesFiles}
+	mayLosePower := func(_ site, x *setting) bool { return x.Allows(faults.PowerLoss) }
+	define(definition{Kind: faults.TornFirstWrite, Needs: aWriter, OptIn: true, Tries: []try{
+		{Position: unanswered, At: in.And(leavesUnsynced, mayLosePower, in.Point(simdisk.PointWrite)), Spans: restarting},
+	}}, losePower)
+
+	mayBeSlow := func(_ site, x *setting) bool { return x.Allows(faults.Latency) }
+	define(definition{Kind: faults.SlowDisk, Needs: aWriter, Tries: []try{
+		{Position: before, At: in.And(processStart, mayBeSlow), Spans: in.Lasting(diskLatency)},
+	}}, func(t *task, f faults.Fault) { t.process.setDiskLatency(f.Span) })
 
 	define(definition{Kind: faults.DiskFull, Needs: theRuntime, Tries: []try{
 		{Position: before, At: in.Point(simdisk.PointOpen, simdisk.PointWrite), Spans: restarting},
@@ -45,6 +62,13 @@ func init() {
 		Kind: faults.IOError, Needs: in.Requirement{What: "an operation on a file", Holds: file},
 		Tries: []try{{Position: before, At: file, Priority: in.FirstError}},
 	})
+
+	// link.FileFails applies these. A test that leaves out a failing disk does not expect them.
+	mayFail := []try{{
+		Position: before, At: func(_ site, x *setting) bool { return x.Allows(faults.IOError) }, Priority: in.FirstError,
+	}}
+	in.Define(definition{Kind: faults.ReadError, Needs: in.AtPoint(simdisk.PointRead), Tries: mayFail})
+	in.Define(definition{Kind: faults.CloseError, Needs: in.AtPoint(simdisk.PointClose), Tries: mayFail})
 }
 
 // powerLossOutcomes returns the typical ones, and a random one that differs from site to site.
@@ -59,11 +83,11 @@ func powerLossOutcomes(f faults.Fault) []int {
 // cost little, and do not shift the schedule of a plan that has no fault there.
 func (l *link) File(op simdisk.Operation, apply func(fail bool) simdisk.Applied) {
 	p, w := l.process, l.process.world
-	record := func(kind journal.Kind, data journal.Data) {
-		w.journal.Append(journal.Event{Step: w.step, Time: max(w.now, w.bubble.Now()), Kind: kind, Process: p.index, Data: data})
+	if p.maxDiskLatency > 0 {
+		time.Sleep(p.diskLatencies.latency(p.maxDiskLatency))
 	}
 	command := w.journal.Command(journal.Command{Point: op.Point, Name: op.Verb, Detail: op.Detail})
-	record(journal.Issued, command)
+	l.recordNow(journal.Issued, command)
 	due := w.countHitOf(p, op.Point)
 	planned := func(matches func(faults.Fault) bool) bool {
 		return slices.ContainsFunc(due, func(p *faultspec.Planned[faults.Fault]) bool { return matches(p.Fault) })
@@ -82,10 +106,42 @@ func (l *link) File(op simdisk.Operation, apply func(fail bool) simdisk.Applied)
 	}
 	inject(faults.Before)
 	applied := apply(planned(func(f faults.Fault) bool { return f.Kind == faults.IOError }))
-	record(journal.Answered, w.journal.Reply(journal.Reply{
+	l.recordNow(journal.Answered, w.journal.Reply(journal.Reply{
 		Point: op.Point, Documents: int64(applied.Unsynced), Error: errorText(applied.Err),
 	}))
 	inject(faults.Unanswered, faults.After)
+}
+
+// FileFails leaves no trace in the journal unless it fails: reads are many, and change nothing.
+func (l *link) FileFails(op simdisk.Operation, callSite func() string) (fails bool) {
+	p, w := l.process, l.process.world
+	if w.config.Accessing != nil {
+		w.config.Accessing(p.name, p.incarnation, w.bubble.Now(), op.Point, callSite())
+	}
+	kind := faults.ReadError
+	if op.Point == simdisk.PointClose {
+		kind = faults.CloseError
+	}
+	for _, due := range w.countHitOf(p, op.Point) {
+		if due.Fault.Kind == kind {
+			due.Done, fails = true, true
+			w.digestFault(due.Fault)
+			l.recordNow(journal.FaultStruck, &journal.Fault{Fault: due.Fault})
+		}
+	}
+	if fails {
+		if site := callSite(); site != "" {
+			op.Verb += " at " + site
+		}
+		l.recordNow(journal.Remarked, &journal.Remark{Text: "✗ input/output error in the " + op.Verb + " of", Detail: op.Detail})
+	}
+	return fails
+}
+
+// recordNow records an event that no task carries. It takes no step.
+func (l *link) recordNow(kind journal.Kind, data journal.Data) {
+	w := l.process.world
+	w.journal.Append(journal.Event{Step: w.step, Time: max(w.now, w.bubble.Now()), Kind: kind, Process: l.process.index, Data: data})
 }
 
 // losePower kills the process, and takes back what its host has not synced.
@@ -111,8 +167,11 @@ func (p *Process) exited() {
 }
 
 func (p *Process) loseUnsynced(powerLoss faults.Fault) {
-	w := p.world
-	for _, loss := range w.config.Kernel.LosePower(p.name, powerLoss.Count) {
+	w, outcome, tearsFirst := p.world, powerLoss.Count, powerLoss.Kind == faults.TornFirstWrite
+	if tearsFirst {
+		outcome = int(simdisk.LastWriteTorn)
+	}
+	for _, loss := range w.config.Kernel.LosePower(p.name, outcome, tearsFirst) {
 		remark := &journal.Remark{Text: "✗ on its disk,", Detail: loss}
 		w.record(journal.Event{Kind: journal.Remarked, Process: p.index, Data: remark})
 	}

@@ -3,6 +3,7 @@ package sim
 // The faults of a process: its life, its clocks and its goroutines.
 
 import (
+	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
@@ -58,6 +59,18 @@ func init() {
 		panic(host.Killed{})
 	})
 
+	// What a stale PID breaks does not depend on the very call, so a few sites are enough.
+	knowsPID := func(s site, x *setting) bool { return slices.Contains(x.KnowPID, s.Process) && x.Allows(faults.Crash) }
+	early := func(s site, _ *setting) bool { return s.Call && s.Occurrence <= 2 }
+	define(definition{Kind: faults.ReusePID, Needs: theRuntime, Outage: knowsPID, Tries: []try{
+		{Position: before, At: in.And(knowsPID, waiting), Spans: restarting},
+		{Position: unanswered, At: in.And(knowsPID, early), Spans: restarting},
+	}}, func(t *task, f faults.Fault) {
+		t.process.reusedPID = t.process.instance.os.PID()
+		t.process.kill("crash", f.Span)
+		panic(host.Killed{})
+	})
+
 	define(definition{Kind: faults.Freeze, Outage: in.Anywhere, Tries: []try{
 		{Position: before, At: in.Call, Spans: in.Leases},
 		{Position: unanswered, At: in.Call, Spans: in.Leases},
@@ -93,6 +106,12 @@ func init() {
 
 	define(definition{Kind: faults.PreemptAtomics, Needs: theRuntime},
 		func(t *task, _ faults.Fault) { t.process.instance.os.PreemptAtomics() })
+
+	define(definition{Kind: faults.MapOrder, Needs: theRuntime, Tries: []try{{Position: before, At: processStart}}},
+		func(t *task, _ faults.Fault) {
+			t.process.variesMapOrder = true
+			t.process.instance.os.VaryMapOrder()
+		})
 }
 
 // skews returns fractions of the largest clock skew.

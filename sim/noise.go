@@ -20,6 +20,10 @@ type noise struct {
 	maxLatency time.Duration // of each request and each reply
 	latencies  random
 	paused     int // goroutines
+
+	maxDiskLatency time.Duration // of each change of a file
+	diskLatencies  random
+	variesMapOrder bool
 }
 
 // setLatency applies faults.Latency. It affects the machine, so it survives a restart.
@@ -28,15 +32,24 @@ func (p *Process) setLatency(most time.Duration) {
 	p.maxLatency, p.latencies = most, newRandom(p.world.config.Seed, stream|uint64(p.index))
 }
 
+// setDiskLatency applies faults.SlowDisk, which survives a restart too.
+func (p *Process) setDiskLatency(most time.Duration) {
+	const stream = 1 << 41
+	p.maxDiskLatency, p.diskLatencies = most, newRandom(p.world.config.Seed, stream|uint64(p.index))
+}
+
+// latency is mostly far below the maximum, so that a retry with a short timeout gets through.
+func (r *random) latency(most time.Duration) time.Duration {
+	return time.Duration(r.next()%uint64(most)) >> r.below(5)
+}
+
 // addLatency delays the request or reply of a task's call. It is lost if the caller gives up.
 func (t *task) addLatency() {
 	p := t.process
 	if p.maxLatency == 0 || !faultspec.IsCall(t.point) {
 		return
 	}
-	// Most latencies are far below the maximum, so that a retry with a short timeout gets through.
-	delay := time.Duration(p.latencies.next()%uint64(p.maxLatency)) >> p.latencies.below(5)
-	t.lost = p.world.stallCall(t, delay)
+	t.lost = p.world.stallCall(t, p.latencies.latency(p.maxLatency))
 }
 
 // watchOperations makes the lock, channel and atomic operations of an incarnation injection points.

@@ -45,12 +45,7 @@ func (l *link) Print(text string) {
 }
 
 // Note takes no step, so that it changes no schedule.
-func (l *link) Note(text string) {
-	w := l.process.world
-	w.journal.Append(journal.Event{
-		Step: w.step, Time: max(w.now, w.bubble.Now()), Kind: journal.Remarked, Process: l.process.index, Data: &journal.Remark{Text: text},
-	})
-}
+func (l *link) Note(text string) { l.recordNow(journal.Remarked, &journal.Remark{Text: text}) }
 
 // Send differs from a call in that nothing waits for the packet: a stall or a partition delays it,
 // and it arrives even if the sender has given up or died.

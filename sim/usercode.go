@@ -83,6 +83,10 @@ func (p *Process) userGoroutines() *bubble.Incarnation {
 	if p.instance.goroutines == nil {
 		p.instance.goroutines = p.world.bubble.NewIncarnation(p.index)
 		p.instance.os = p.world.config.Kernel.Start(p.index, p.incarnation, &link{connection{p, p.instance}})
+		p.instance.os.ReusePID(p.reusedPID)
+		if p.variesMapOrder {
+			p.instance.os.VaryMapOrder()
+		}
 		p.updateOS()
 		p.watchOperations(p.instance)
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/runtime/simdisk"
 	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 )
@@ -39,6 +40,15 @@ func (w *World) LimitWrites(bytes int64) {
 		w.refuse(fmt.Errorf("World.LimitWrites(%d): the number of bytes must be positive", bytes))
 	}
 	w.storage.Limit = bytes
+}
+
+// TearFirstWrites makes the search also try [faults.TornFirstWrite]: a power loss that leaves only
+// a part of the first write to an empty file. That can happen, but it is off by default because
+// databases such as bbolt cannot open such a file.
+func (w *World) TearFirstWrites() { w.optIns = append(w.optIns, faults.TornFirstWrite) }
+
+func losesWrites(f faults.Fault) bool {
+	return f.Kind == faults.PowerLoss || f.Kind == faults.TornFirstWrite || f.Kind == faults.CloseError
 }
 
 // Path returns where a file of the disk is on the real machine.

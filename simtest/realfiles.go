@@ -16,9 +16,11 @@ func (r *Report) discountStorage(options Options) {
 			continue
 		}
 		if r.NotTried != nil {
-			delete(r.Tried, faults.PowerLoss)
-			delete(r.InWorkload, faults.PowerLoss)
-			r.NotTried[faults.PowerLoss] = "the files are real"
+			for _, kind := range []faults.Kind{faults.PowerLoss, faults.TornFirstWrite} {
+				delete(r.Tried, kind)
+				delete(r.InWorkload, kind)
+				r.NotTried[kind] = "the files are real"
+			}
 		}
 		if testing.Testing() && !testing.Verbose() { // with -v, the log has it
 			options.progress(note)

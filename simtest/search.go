@@ -39,6 +39,7 @@ func (s subject) search(baseline *journal.Journal, report *Report) error {
 	if err := cmp.Or(h.applyScope(), h.survey()); err != nil {
 		return err
 	}
+	h.KnowPID = *s.seen.pidHosts.Load()
 	h.Begin()
 	report.Windows = len(search.Calls(baseline))
 	if h.Err = s.checkBaseline(baseline); h.engine {
@@ -82,12 +83,14 @@ func (h *searcher) allows(kind faults.Kind) bool {
 // survey repeats the fault-free run, to learn its call sites and where its goroutines synchronize.
 func (h *searcher) survey() error {
 	h.report.Runs++
-	_, err := h.subject.inBubble(sim.Config{Seed: h.Seed, Synchronizing: h.Survey.Synchronizing}, h.Survey.Issuing)
+	config := sim.Config{Seed: h.Seed, Synchronizing: h.Survey.Synchronizing, Accessing: h.Survey.Accessing}
+	_, err := h.subject.inBubble(config, h.Survey.Issuing)
 	return err
 }
 
 func (h *searcher) run(trial search.Trial, hooks search.Hooks) (j *journal.Journal, record func(), err error) {
-	outcome, err := h.subject.inBubble(sim.Config{Plan: trial.Plan, Seed: trial.Seed, Watch: hooks.Watch}, hooks.Issuing)
+	config := sim.Config{Plan: trial.Plan, Seed: trial.Seed, Watch: hooks.Watch, Accessing: hooks.Accessing}
+	outcome, err := h.subject.inBubble(config, hooks.Issuing)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -85,8 +85,8 @@ func (s *stores) each(do func(*sim.Relay)) {
 	}
 }
 
-// optedIn reports whether a store has asked the search for its failover.
+// optedIn reports whether the world has asked the search for a fault that is opt-in.
 func (o *observations) optedIn(kind faults.Kind) bool {
-	wanted := o.failovers.Load()
+	wanted := o.optIns.Load()
 	return wanted != nil && slices.Contains(*wanted, kind)
 }

@@ -40,8 +40,9 @@ type observations struct {
 	concurrent   atomic.Bool                   // a process started a goroutine
 	unusedURI    atomic.Bool                   // a URI was handed out but never dialed
 	unknownHosts limits                        // of all runs
-	failovers    atomic.Pointer[[]faults.Kind] // those that its stores opted in to
+	optIns       atomic.Pointer[[]faults.Kind] // those that it or its stores asked for
 	atomicHosts  atomic.Pointer[[]string]
+	pidHosts     atomic.Pointer[[]string]
 	scope        atomic.Pointer[scope]     // of a fault-free run
 	deadline     atomic.Pointer[time.Time] // of the search
 	limits       limits                    // of all runs
@@ -52,7 +53,8 @@ type observations struct {
 func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) {
 	o.invariants.Store(int64(len(w.always) + len(w.finalChecks) + w.otherInvariants))
 	o.concurrent.Store(kernel.Concurrent())
-	o.failovers.Store(new(w.stores.failovers))
+	o.optIns.Store(new(slices.Concat(w.stores.failovers, w.optIns)))
+	o.pidHosts.Store(new(kernel.PIDHosts()))
 	o.atomicHosts.Store(new(kernel.AtomicHosts()))
 	o.unusedURI.Store(w.clients.Unheard())
 	hosts, loopback := kernel.Missing()
@@ -198,10 +200,10 @@ func (w *World) kernelConfig(seed uint64, s subject) simos.Config {
 		Seed: seed, Quiet: s.options.Plan == "" || s.rerun,
 		Panic: finding(noPanic, s.options.AllowPanics), Deadlock: finding(noDeadlock, false),
 		Stores: &w.stores, NotSimulated: func(key, text string) { w.limits = append(w.limits, limit{key, text}) },
-		PowerLoss: slices.ContainsFunc(w.faults, func(f faults.Fault) bool { return f.Kind == faults.PowerLoss }),
-		Refused:   w.refusedCall,
-		Abort:     abort,
-		Misuse:    func(what string) { abort(what + "\n" + misuseAdvice) },
+		LosesWrites: slices.ContainsFunc(w.faults, losesWrites),
+		Refused:     w.refusedCall,
+		Abort:       abort,
+		Misuse:      func(what string) { abort(what + "\n" + misuseAdvice) },
 		Served: func(from *simos.Process, host string) http.RoundTripper {
 			if contact := contactOf(from); contact != nil && w.servers[host] != nil {
 				return &transport{w, contact}

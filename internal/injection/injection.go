@@ -29,7 +29,7 @@ type Definition struct {
 	// FixedSpan says that the span is a setting of the environment, which shrinking leaves alone:
 	// SIGTERM without a grace period would be a crash.
 	FixedSpan bool
-	// OptIn says that the search tries the fault only in a world whose store asks for it.
+	// OptIn says that the search tries the fault only in a world that asks for it.
 	OptIn bool
 }
 

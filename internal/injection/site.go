@@ -68,6 +68,7 @@ type Setting struct {
 	ClockSkew  time.Duration
 	Drivers    []string
 	Expendable []Expendable
+	KnowPID    []string // the processes that ask for their PID
 
 	uses    map[use]operation.Effect
 	peers   map[string][]string

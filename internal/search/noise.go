@@ -11,11 +11,13 @@ import (
 
 var latencies = []time.Duration{5 * time.Millisecond, 50 * time.Millisecond, 500 * time.Millisecond}
 
-// noise returns latencies for some processes, and up to three pauses.
+// noise returns latencies, slow disks and varying map orders for some processes, and up to three pauses.
 func (x *Staged) noise(source Source) (all []faults.Fault) {
 	for _, fault := range x.Singles {
 		if fault.Kind == faults.Latency && source.Below(2, "latency") == 0 {
 			fault.Span = latencies[source.Below(len(latencies), "span")]
+			all = append(all, fault)
+		} else if (fault.Kind == faults.SlowDisk || fault.Kind == faults.MapOrder) && source.Below(2, "noise") == 0 {
 			all = append(all, fault)
 		}
 	}

@@ -17,11 +17,16 @@ const maxExtraVisits = 3
 
 // aftermath is what followed a single fault.
 type aftermath struct {
-	recoveryCalls []Site // calls that the fault-free run does not have
-	next          Visit  // the faulted process's next call
+	recoveryCalls   []Site // calls that the fault-free run does not have
+	next            Visit  // the faulted process's next call
+	rereads         []Site // after a crash: where files are read again
+	afterFailedSync []Site // where a power loss would show what that has dropped
 }
 
 func (x *Staged) aftermathOf(fault faults.Fault, j *journal.Journal) (after aftermath) {
+	if failsSync(fault) {
+		after.afterFailedSync = restOfLife(fault.Process, j)
+	}
 	var previous Visit
 	phases := x.phases.endingAs(j)
 	for _, s := range Calls(j) {
@@ -44,7 +49,8 @@ func (x *Staged) aftermathOf(fault faults.Fault, j *journal.Journal) (after afte
 }
 
 // probes returns the single faults whose recovery is explored: the first ones, the first stalls,
-// and a crash at every call. Every shard must run them all, to derive the same list of plans.
+// failed syncs, and a crash at every call. Every shard must run them all, to derive the same list
+// of plans.
 func (x *Staged) probes() (all []faults.Fault) {
 	const maxProbes, maxStalls = 300, 100
 	stalls := 0
@@ -52,7 +58,7 @@ func (x *Staged) probes() (all []faults.Fault) {
 		if fault.Kind == faults.Stall {
 			stalls++
 		}
-		if i < maxProbes || fault.Kind == faults.Stall && stalls <= maxStalls ||
+		if i < maxProbes || fault.Kind == faults.Stall && stalls <= maxStalls || failsSync(fault) ||
 			fault.Kind == faults.Crash && fault.Position == faults.Unanswered {
 			all = append(all, fault)
 		}

@@ -15,10 +15,11 @@ import (
 // MaxFailures is the number of failing runs that ends a stage.
 const MaxFailures = 10
 
-// Hooks observe a run; see sim.Config.Watch and sim.World.Issuing. Either may be nil.
+// Hooks observe a run; see sim.Config and sim.World.Issuing. Each may be nil.
 type Hooks struct {
-	Watch   func(step int, ready []int)
-	Issuing func(event int, stack []uintptr)
+	Watch     func(step int, ready []int)
+	Issuing   func(event int, stack []uintptr)
+	Accessing func(process string, life int, now time.Duration, point, callSite string)
 }
 
 // Staged searches one fixed subject in stages, with faults at the sites of its fault-free run.
@@ -154,14 +155,20 @@ func (x *Staged) stage(name string, strategy Strategy[Trial], shard Shard) {
 			survey = &Survey{}
 			hooks.Issuing = survey.Issuing
 		}
+		var files fileSurvey
+		alone := len(trial.Plan.Faults) == 1 && trial.Plan.Schedule == ""
+		if alone && x.readsMayFailAfter(trial.Plan.Faults[0]) {
+			hooks.Accessing = files.accessing
+		}
 		j, record, err := x.Run(trial, hooks)
 		if err != nil {
 			return nil, err
 		}
 		defer j.Recycle()
 		run := &summary{plan: trial.Plan, record: record, injected: Injected(j), hits: x.hits(j, survey)}
-		if len(trial.Plan.Faults) == 1 && trial.Plan.Schedule == "" {
+		if alone {
 			run.after = new(x.aftermathOf(trial.Plan.Faults[0], j))
+			run.after.rereads = files.afterRestart
 		}
 		if strategy.Learn != nil {
 			run.features = features(j)

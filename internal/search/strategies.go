@@ -60,6 +60,8 @@ func (x *Staged) Standard(runs, pairs int) {
 	x.losses(runs)
 	x.recoveries(pairs)
 	x.staleCrashes(pairs)
+	x.lossesAfterFailedSyncs(pairs)
+	x.failedRereads(pairs)
 	x.schedules("random schedules", runs, nil)
 	x.AtomicSchedules(runs)
 	x.try("pairs of faults", pairs, func(i int) Trial {
@@ -105,6 +107,8 @@ func (x *Staged) places() { x.EachAlone("single faults", x.Singles) }
 func (x *Staged) allPairs(int) {
 	x.places()
 	x.recoveries(Endless)
+	x.lossesAfterFailedSyncs(Endless)
+	x.failedRereads(Endless)
 	var changes []Trial
 	if !x.Stopped() {
 		_, _, x.Err = x.Run(x.trialWith(), Hooks{Watch: func(step int, ready []int) {

@@ -24,6 +24,7 @@ type Survey struct {
 	// synchronized counts all operations, and kept those of each line that are in operations.
 	synchronized int
 	kept         map[callSite]int
+	files        fileSurvey
 }
 
 type synchronization struct {
@@ -71,7 +72,7 @@ func (s *Survey) sites(j *journal.Journal) []Site {
 	}
 	all = append(all, receipts(j, all)...)
 	activity := s.activity(j, all)
-	return slices.Concat(all, markUnsynced(append(waits(j, activity), exits(j)...), all), s.pauses(activity))
+	return slices.Concat(all, markUnsynced(append(waits(j, activity), exits(j)...), all), s.pauses(activity), s.files.first)
 }
 
 // code tells the call sites of commands apart, by their stacks.

@@ -188,7 +188,8 @@ func (r *swarmRun) addOutage(o outage, at Site, span time.Duration) {
 // addAtCallSite adds a fault of an enabled kind at one of the visits. If there is none, a call site
 // that is new gets an error.
 func (r *swarmRun) addAtCallSite(visits []Site, isNew bool) {
-	enumerated, sampled := r.candidates([]Site{oneOf(r.source, "visit", visits...)})
+	visit := oneOf(r.source, "visit", visits...)
+	enumerated, sampled := r.candidates([]Site{visit})
 	all := slices.Concat(enumerated, sampled)
 	choices := slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return !r.enabled[c.fault.Kind] })
 	if len(choices) == 0 && isNew {
@@ -212,6 +213,9 @@ func (r *swarmRun) addAtCallSite(visits []Site, isNew bool) {
 	}
 	if entry.Signed || r.afford(fault.Span) {
 		r.faults = append(r.faults, fault)
+	}
+	if failsSync(fault) && r.enabled[faults.PowerLoss] {
+		r.addLossAfter(visit)
 	}
 }
 

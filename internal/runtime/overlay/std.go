@@ -94,7 +94,7 @@ func stdEdits(release string) map[string][]edit {
 	renameLocks := edit{`(func \(\w+ \*(?:RW)?Mutex\) )((?:Try)?R?(?:Lock|Unlock)\()`, "${1}real${2}", 0}
 	keepTurn := replace("\tGosched()", "\tmcall(gosched_m)").repeated(anyTimes)
 	seeded := replace("runtime_rand runtime.rand", "runtime_rand runtime.SimRand")
-	return map[string][]edit{
+	all := map[string][]edit{
 		"runtime/runtime2.go": {
 			replace("bubble  *synctestBubble", "§; sim simState"),
 			replace("var waitReasonStrings = [...]string{",
@@ -126,7 +126,10 @@ func stdEdits(release string) map[string][]edit {
 			prologue("NumCPU", "if SimCurrent() != nil { return 4 }"),
 			prologue("NumGoroutine", "if simMortal() { return simGoroutines() }"),
 		},
-		"runtime/malloc.go": {prologue("mallocgcLarge", "simAllocating(size)")},
+		"runtime/malloc.go": {
+			prologue("mallocgcLarge", "simAllocating(size)"),
+			prologue("mallocgc", "if simOwnBlock(size, typ) { size = maxTinySize }"),
+		},
 		"runtime/mgc.go": {
 			keepTurn,
 			prologue("(gp *g) isMaybeRunnable", "if gp.bubble != nil { return gp.simMayWake() }"),
@@ -176,8 +179,9 @@ func stdEdits(release string) map[string][]edit {
 		},
 		"runtime/rand.go": {prologue("rand", "if w := simOf(getg()); w != nil { return w.maps }")},
 		// A map that was filled before the simulation must have the same layout in every program.
-		hashKeys:                       {replace("bootstrapRand()", "(uint64(i+1) * 0x9e3779b97f4a7c15)").repeated(2)},
-		"internal/runtime/maps/map.go": {replace("m.seed = uintptr(rand())", "m.seed = 1").repeated(4)},
+		hashKeys:                         {replace("bootstrapRand()", "(uint64(i+1) * 0x9e3779b97f4a7c15)").repeated(2)},
+		"internal/runtime/maps/map.go":   {replace("m.seed = uintptr(rand())", "m.seed = 1").repeated(4)},
+		"internal/runtime/maps/table.go": {replace("it.entryOffset = rand()", "it.entryOffset = simOffset(typ, m.used)")},
 
 		"sync/mutex.go": {renameLocks.repeated(3)},
 		"sync/rwmutex.go": {
@@ -236,4 +240,10 @@ func stdEdits(release string) map[string][]edit {
 			prologue("ProxyFromEnvironment", "if simProcess() { return nil, nil }"),
 		},
 	}
+	if release != "go1.26" { // the compiler bypasses mallocgc
+		all["runtime/malloc_generated.go"] = []edit{
+			prologue("mallocgcTinySC2", "if simOwnBlock(size, typ) { return mallocgc(maxTinySize, typ, true) }"),
+		}
+	}
+	return all
 }

@@ -81,7 +81,7 @@ func systemEdits() map[string][]edit {
 		},
 		"os/proc.go": {prologue("Exit", "runtime.SimDie(runtime.SimDeath{Code: code})")},
 		"os/exec.go": {
-			prologue("Getpid", "if p := runtime.SimCurrent(); p != nil { return p.PID }"),
+			prologue("Getpid", "if p := runtime.SimCurrent(); p != nil { return runtime.SimPID(p) }"),
 			prologue("StartProcess", "if runtime.SimOn() { return simStartProcess(name, argv, attr) }"),
 		},
 		"os/sys.go": {

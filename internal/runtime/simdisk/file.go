@@ -16,6 +16,8 @@ type file struct {
 	name   string
 	writer *Disk // whose changes are not synced; nil if there are none
 	mapper *Disk // which can change it through a mapping
+	// lastWrite is the open descriptor whose write is the last change, and is not synced; else 0.
+	lastWrite int
 
 	// Only in an undoable run:
 	handle  *os.File
@@ -47,7 +49,7 @@ func (d *Disk) changed(f *file, c change) {
 	if f.writer == nil {
 		s.files = append(s.files, f)
 	}
-	f.writer = d
+	f.writer, f.lastWrite = d, 0
 	if f.handle != nil {
 		f.changes = append(f.changes, c)
 	}
@@ -59,7 +61,7 @@ func (s *Storage) synced(f *file) {
 		s.snapshot(f)
 	}
 	f.durable.apply(f.changes)
-	f.changes = nil
+	f.changes, f.lastWrite = nil, 0
 	if f.mapper == nil && !f.spoiled {
 		f.writer, s.files = nil, slices.DeleteFunc(s.files, func(other *file) bool { return other == f })
 	}
@@ -73,7 +75,20 @@ func (f *file) syncFailed() {
 		size = c.sizeAfter(size)
 		f.changes[i] = change{offset: size}
 	}
-	f.spoiled = f.writer != nil
+	f.spoiled, f.lastWrite = f.writer != nil, 0
+}
+
+// loseLastWrite takes it back at once, as a network file system does when it cannot flush it.
+func (f *file) loseLastWrite() error {
+	info, statErr := f.handle.Stat()
+	before, err := readContent(f.handle)
+	if err = errors.Join(err, statErr); err != nil {
+		return err
+	}
+	f.changes = f.changes[:len(f.changes)-1]
+	after := f.durable.clone()
+	after.apply(f.changes)
+	return errors.Join(after.store(f.handle, &before), redate(procPath(int(f.handle.Fd())), info.ModTime()))
 }
 
 // losePower rewrites the file. It returns a sentence if the content has changed.
@@ -113,9 +128,10 @@ func redate(path string, to time.Time) error {
 }
 
 // LosePower takes back changes that the disk's host has not synced, and says which. Its process
-// must be dead, and the storage Undoable.
-func (d *Disk) LosePower(o Outcome) (lost []string, failed error) {
+// must be dead, and the storage Undoable. tearFirst lets the first write to an empty file be torn.
+func (d *Disk) LosePower(o Outcome, tearFirst bool) (lost []string, failed error) {
 	s, c := d.storage, newChooser(o)
+	c.tearsFirst = tearFirst
 	for _, f := range s.files {
 		if f.writer != d {
 			continue

@@ -97,6 +97,12 @@ func (s *Storage) syncFile(f *file) {
 	s.commit(func(n nameChange) bool { return n.created == f })
 }
 
+// syncRename makes the rename to a path durable. On ext4 and XFS a rename changes the inode that it
+// moves, so an fsync of that inode commits it. An fdatasync does not.
+func (s *Storage) syncRename(path string) {
+	s.commit(func(n nameChange) bool { return n.from != "" && n.to == path })
+}
+
 // renamed records a change of a name by the disk's host.
 func (d *Disk) renamed(n nameChange) {
 	s := d.storage

@@ -39,9 +39,13 @@ func (c change) sizeAfter(size int64) int64 {
 type chooser struct {
 	Outcome
 	random *rand.Rand
+	// tearsFirst lets the first write to an empty file be torn too.
+	tearsFirst bool
 }
 
-func newChooser(o Outcome) chooser { return chooser{o, rand.New(rand.NewPCG(uint64(o), 0))} }
+func newChooser(o Outcome) chooser {
+	return chooser{Outcome: o, random: rand.New(rand.NewPCG(uint64(o), 0))}
+}
 
 // names returns how many of a disk's changes of names survive. A journal commits them in order.
 func (c chooser) names(count int) int {
@@ -88,7 +92,7 @@ func (c chooser) tear(write change, size int64) []byte {
 	length := int64(len(write.data))
 	first, last := write.offset/sector+1, (write.end()-1)/sector // the boundaries inside
 	switch {
-	case size == 0 || length == 0: // databases such as bbolt rely on their first write
+	case size == 0 && !c.tearsFirst, length == 0: // databases such as bbolt rely on their first write
 		return nil
 	case first <= last && c.Outcome == LastWriteTorn:
 		return write.data[:(first+last)/2*sector-write.offset]

@@ -40,6 +40,7 @@ type descriptor struct {
 	flags   int
 	folder  bool
 	listed  bool
+	onDisk  *bool       // nil until it is read
 	stream  bool        // it is /dev/stdout or /dev/stderr
 	file    *file       // nil unless it is open for writing, or was synced
 	locked  bool        // with flock, or with a lock of the open file description
@@ -126,8 +127,9 @@ func (p *Process) Syscall(c *call) (_ result, known bool) {
 	case syscall.SYS_DUP, syscall.SYS_DUP3:
 		return p.duplicate(c, d), true
 	case syscall.SYS_CLOSE:
-		p.closed(c.Int(0))
-		return c.Real(), true
+		return p.close(c, d), true
+	case syscall.SYS_READ, syscall.SYS_PREAD64, syscall.SYS_READV, syscall.SYS_PREADV:
+		return p.read(c, d), true
 	case syscall.SYS_MMAP:
 		return p.mmap(c), true
 	case syscall.SYS_MUNMAP, syscall.SYS_MREMAP:
@@ -218,6 +220,9 @@ func (p *Process) closed(number int) {
 	d := p.descriptors[number]
 	if d == nil {
 		return
+	}
+	if d.file != nil && d.file.lastWrite == number {
+		d.file.lastWrite = 0
 	}
 	delete(p.descriptors, number)
 	holder, held := d.owner.locks[d.id]

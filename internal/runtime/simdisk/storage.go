@@ -24,6 +24,10 @@ const (
 	PointSync   = "file.sync"
 	PointRename = "file.rename"
 	PointRemove = "file.remove"
+
+	// These two can only fail, and a journal does not list their visits.
+	PointRead  = "file.read"  // of a file that is on a disk, or is open for writing
+	PointClose = "file.close" // after a write that is not synced
 )
 
 // WorkingDirectory is where a confined process starts.
@@ -183,6 +187,8 @@ type Host interface {
 	// Visit takes an operation through its injection point. It may block, or never return. apply
 	// is told whether to fail with an I/O error.
 	Visit(op Operation, apply func(fail bool) Applied)
+	// Fails reports whether a visit to PointRead or PointClose fails. It does not block.
+	Fails(op Operation) bool
 	// AwaitUnlock blocks until a lock may have been released. Unlocked says that one was.
 	AwaitUnlock()
 	Unlocked()

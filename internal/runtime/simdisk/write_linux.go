@@ -141,7 +141,8 @@ func (p *Process) writeAt(number int, d *descriptor, data []byte, offset int64) 
 		r = syscalls.Of(syscall.Pwrite(number, data, offset))
 	}
 	if r.OK() {
-		if p.modified(number, d.file, change{start, data[:r.Value]}); d.flags&syscall.O_DSYNC != 0 {
+		p.modified(number, d.file, change{start, data[:r.Value]})
+		if d.file.lastWrite = number; d.flags&syscall.O_DSYNC != 0 {
 			p.syncFile(d.file)
 		}
 	}
@@ -194,23 +195,32 @@ func (p *Process) sync(c *call, d *descriptor) result {
 	if d == nil {
 		return c.Real()
 	}
+	syncRename := func() {
+		if c.Trap == syscall.SYS_FSYNC && len(p.names) > 0 {
+			if path, err := os.Readlink(procPath(c.Int(0))); err == nil {
+				p.syncRename(path)
+			}
+		}
+	}
 	if !d.folder {
 		if d.file == nil {
 			d.file = p.known[d.id]
 		}
-		return p.syncThrough(d.file, d.name)
+		return p.syncThrough(d.file, d.name, syncRename)
 	}
 	return p.visit(PointSync, "sync", "the folder "+d.name, func() result {
 		path, err := os.Readlink(procPath(c.Int(0)))
 		if err == nil {
 			p.syncFolder(path)
+			syncRename()
 		}
 		return syscalls.Of(0, err)
 	})
 }
 
 // syncThrough syncs a file through the injection point. f is nil if no process has changed it.
-func (p *Process) syncThrough(f *file, name string) result {
+// also runs if the sync succeeds.
+func (p *Process) syncThrough(f *file, name string, also func()) result {
 	return p.visitOrFail(Operation{PointSync, "sync", name}, func(fail bool) result {
 		if fail {
 			if f != nil {
@@ -221,6 +231,7 @@ func (p *Process) syncThrough(f *file, name string) result {
 		if f != nil {
 			p.syncFile(f)
 		}
+		also()
 		return result{}
 	})
 }
@@ -228,7 +239,7 @@ func (p *Process) syncThrough(f *file, name string) result {
 func (p *Process) msync(c *call) result {
 	for _, m := range p.mappings {
 		if m.shared != nil && c.Int(2)&syscall.MS_SYNC != 0 && m.address <= c.Args[0] && c.Args[0] < m.address+m.length {
-			return p.syncThrough(m.shared, m.shared.name)
+			return p.syncThrough(m.shared, m.shared.name, func() {})
 		}
 	}
 	return result{}

@@ -42,14 +42,33 @@ func (p *Process) CheckDeadlock() {
 	}
 	stuck := p.deadlocked(true)
 	text := p.state.Host + " is deadlocked"
-	for _, g := range stuck[:min(len(stuck), mostShown)] {
+	shown := stuck[:min(len(stuck), mostShown)]
+	for i := 0; i < len(shown); i++ {
+		g := shown[i]
 		text += fmt.Sprintf("\n  goroutine %d [%s]%s", g.ID, waitOf(g), formatStack(g.Stack))
+		if g.Panic != nil {
+			text += "\n    in a deferred call, during the panic: " + p.kernel.WithoutFolders(fmt.Sprint(g.Panic))
+		}
 		if len(g.Holders) > 0 {
 			lockedAt := strings.TrimSpace(formatStack([]uintptr{g.Holders[0].LockedAt}))
 			text += fmt.Sprintf("\n    waits for goroutine %d, which locked at %s", g.Holders[0].ID, lockedAt)
+			shown = p.withHolder(shown, g.Holders[0])
 		}
 	}
 	p.kernel.Deadlock(text)
+}
+
+// withHolder adds the holder of a mutex to the goroutines of a report, if it is not among them.
+func (p *Process) withHolder(shown []goroutine, holder hooks.SimHolder) []goroutine {
+	isHolder := func(g goroutine) bool { return g.ID == holder.ID }
+	if holder.Process == nil || slices.ContainsFunc(shown, isHolder) {
+		return shown
+	}
+	all := hooks.Runtime.Blocked(holder.Process, true)
+	if i := slices.IndexFunc(all, isHolder); i >= 0 {
+		return append(slices.Clip(shown), all[i])
+	}
+	return append(slices.Clip(shown), goroutine{ID: holder.ID, Wait: "has returned"})
 }
 
 func (p *Process) deadlocked(stacks bool) []goroutine {

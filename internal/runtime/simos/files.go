@@ -18,11 +18,11 @@ import (
 func (k *Kernel) Storage() *simdisk.Storage { return &k.storage }
 
 // LosePower takes back what a host has not synced, and says what that was. k may be nil.
-func (k *Kernel) LosePower(host string, outcome int) []string {
+func (k *Kernel) LosePower(host string, outcome int, tearFirst bool) []string {
 	if k == nil {
 		return nil
 	}
-	lost, err := k.storage.Disk(host).LosePower(simdisk.Outcome(outcome))
+	lost, err := k.storage.Disk(host).LosePower(simdisk.Outcome(outcome), tearFirst)
 	if err != nil {
 		k.Abort(fmt.Sprintf("the power loss of %s cannot be applied to its files: %v", host, err))
 	}
@@ -58,6 +58,12 @@ func (h diskHost) Visit(op simdisk.Operation, apply func(fail bool) simdisk.Appl
 	})
 }
 
+func (h diskHost) Fails(op simdisk.Operation) bool {
+	fails := h.Link.FileFails(op, h.CallSite)
+	h.diskFailed = h.diskFailed || fails
+	return fails
+}
+
 // AwaitUnlock also polls, since the holder may be outside the simulation.
 func (h diskHost) AwaitUnlock()     { h.kernel.unlocked.wait(h.kernel, time.Now().Add(time.Second)) }
 func (h diskHost) Unlocked()        { h.kernel.unlocked.signal() }
@@ -65,7 +71,7 @@ func (diskHost) Now() time.Time     { return time.Now() }
 func (diskHost) TrueNow() time.Time { return trueNow() }
 func (diskHost) CallSite() string   { return ownSite(callers()) }
 
-func (h diskHost) PID() int { return h.state.PID }
+func (h diskHost) PID() int { return h.Process.PID() }
 
 func (h diskHost) Refuse(key, what string) {
 	h.kernel.Refused(key, what+", at "+callSite(callers())+". The call fails")

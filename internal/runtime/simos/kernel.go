@@ -37,8 +37,8 @@ type Config struct {
 	Refused func(key, text string)
 	// Abort ends the run with an error that is no finding.
 	Abort func(problem string)
-	// PowerLoss says that the plan has that fault.
-	PowerLoss bool
+	// LosesWrites says that the plan has a fault which takes back writes to files.
+	LosesWrites bool
 	// Served returns the transport to a host that is an http.Handler, or nil.
 	Served func(from *Process, host string) http.RoundTripper
 	// ServedHosts lists those hosts.
@@ -88,6 +88,8 @@ type Link interface {
 	Send(packet Packet, deliver func(Transit)) error
 	// File takes an operation through an injection point of storage, as simdisk.Host.Visit.
 	File(op simdisk.Operation, apply func(fail bool) simdisk.Applied)
+	// FileFails is simdisk.Host.Fails. callSite is costly.
+	FileFails(op simdisk.Operation, callSite func() string) bool
 	// PartitionedFor is how much longer the process's machine is cut off.
 	PartitionedFor() time.Duration
 	// CutFor is how much longer nothing gets from the process to another host.
@@ -128,7 +130,7 @@ func Begin(config Config) *Kernel {
 	hooks.Runtime.Begin(config.Seed, preemptible)
 	k := &Kernel{Config: config, lastPort: firstEphemeralPort, never: make(chan struct{}), unheard: map[portOf]string{}}
 	k.pipes, k.loopbackPorts = map[int]*pipeEnd{}, map[int]int{}
-	k.storage = simdisk.Storage{Undoable: config.PowerLoss, Limit: simdisk.DefaultLimit, NotSimulated: config.NotSimulated}
+	k.storage = simdisk.Storage{Undoable: config.LosesWrites, Limit: simdisk.DefaultLimit, NotSimulated: config.NotSimulated}
 	k.AddHost(servicesHost)
 	k.services = k.newProcess(0, 1, unfailing{})
 	return k
@@ -199,6 +201,8 @@ func (unfailing) Send(_ Packet, deliver func(Transit)) error {
 
 func (unfailing) File(_ simdisk.Operation, apply func(bool) simdisk.Applied) { apply(false) }
 
+func (unfailing) FileFails(simdisk.Operation, func() string) bool { return false }
+
 func (unfailing) Note(string)                   {}
 func (unfailing) CutFor(string) time.Duration   { return 0 }
 func (unfailing) Print(string)                  {}
@@ -212,12 +216,21 @@ func (k *Kernel) Concurrent() bool {
 
 // AtomicHosts lists the hosts whose goroutines could have been switched at an atomic function. k
 // may be nil.
-func (k *Kernel) AtomicHosts() (hosts []string) {
+func (k *Kernel) AtomicHosts() []string {
+	return k.hostsWhere(func(p *Process) bool { return p.state.UsedAtomics })
+}
+
+// PIDHosts lists the hosts whose processes have asked for their PID. k may be nil.
+func (k *Kernel) PIDHosts() []string {
+	return k.hostsWhere(func(p *Process) bool { return p.state.AskedPID })
+}
+
+func (k *Kernel) hostsWhere(holds func(*Process) bool) (hosts []string) {
 	if k == nil {
 		return nil
 	}
 	for _, p := range k.processes {
-		if p.state.UsedAtomics && !slices.Contains(hosts, p.state.Host) {
+		if holds(p) && !slices.Contains(hosts, p.state.Host) {
 			hosts = append(hosts, p.state.Host)
 		}
 	}

@@ -1,6 +1,7 @@
 package simos
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -164,6 +165,28 @@ func inTestLog() bool {
 func (p *Process) PreemptAtomics() {
 	if p != nil {
 		p.state.PreemptAtomics = true
+	}
+}
+
+// VaryMapOrder gives each range over a map its own order. p may be nil.
+func (p *Process) VaryMapOrder() {
+	if p != nil {
+		p.state.VaryMapOrder = true
+	}
+}
+
+// PID returns the PID that the process sees. p may be nil.
+func (p *Process) PID() int {
+	if p == nil {
+		return 0
+	}
+	return cmp.Or(p.state.ReusedPID, p.state.PID)
+}
+
+// ReusePID gives the process the PID of an earlier life, unless that is 0. p may be nil.
+func (p *Process) ReusePID(pid int) {
+	if p != nil {
+		p.state.ReusedPID = pid
 	}
 }
 

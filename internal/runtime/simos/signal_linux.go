@@ -28,7 +28,7 @@ func (p *Process) kill(c *syscalls.Call, target int, signal syscall.Signal) sysc
 	switch pid := max(target, -target); {
 	case signal < 0 || signal > 64:
 		return syscalls.Fail(syscall.EINVAL)
-	case pid == 0 || pid == p.state.PID || pid == realPID:
+	case pid == 0 || pid == p.PID() || pid == realPID:
 		return p.raise(signal)
 	case !p.program && isChild(pid):
 		return c.Real()

@@ -119,7 +119,7 @@ func (p *Process) onItself(c *syscalls.Call) (r syscalls.Result, known bool) {
 		p.died(hooks.SimDeath{Code: c.Int(0)})
 		p.halt()
 	case syscall.SYS_GETPID:
-		r.Value = uintptr(p.state.PID)
+		r.Value, p.state.AskedPID = uintptr(p.PID()), true
 	case syscall.SYS_KILL:
 		r = p.kill(c, c.Int(0), syscall.Signal(c.Int(1)))
 	case syscall.SYS_TGKILL:
@@ -133,7 +133,7 @@ func (p *Process) onItself(c *syscalls.Call) (r syscalls.Result, known bool) {
 	case syscall.SYS_SETRLIMIT:
 		r = p.resourceLimit(c, 0, 1, none)
 	case syscall.SYS_PRLIMIT64:
-		if pid := c.Int(0); pid != 0 && pid != p.state.PID {
+		if pid := c.Int(0); pid != 0 && pid != p.PID() {
 			return p.notSimulated(c), true
 		}
 		r = p.resourceLimit(c, 1, 2, 3)

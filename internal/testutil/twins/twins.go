@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 	"github.com/fencepost-sim/fencepost/simtest"
@@ -36,6 +37,22 @@ func Check(t *testing.T, invariant string, faulty, fixed func(*simtest.World)) {
 	t.Helper()
 	t.Run("faulty", func(t *testing.T) { Fails(t, invariant, faulty) })
 	t.Run("fixed", func(t *testing.T) { Passes(t, fixed) })
+}
+
+// Needs is Check, and requires that the search misses the bug without these kinds of fault.
+func Needs(t *testing.T, invariant string, world func(fixed bool) func(*simtest.World), kinds ...faults.Kind) {
+	t.Helper()
+	Check(t, invariant, world(false), world(true))
+	t.Run("without", func(t *testing.T) {
+		NeedRuntime(t)
+		report, err := simtest.Explore(simtest.Options{Without: kinds, Budget: time.Hour}, world(false))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(report.Failures) > 0 {
+			t.Error("another fault finds it:", simtest.Describe(&report.Failures[0]))
+		}
+	})
 }
 
 func search(t *testing.T, build func(*simtest.World)) *simtest.Report {

@@ -102,7 +102,7 @@ func survivesStorageFaults(t *testing.T, options simtest.Options, build func(*si
 	t.Helper()
 	report := passes(t, options, build)
 	t.Logf("%d runs: %v", report.Runs, report.Tried)
-	for _, kind := range []faults.Kind{faults.Crash, faults.PowerLoss, faults.IOError} {
+	for _, kind := range []faults.Kind{faults.Crash, faults.PowerLoss, faults.IOError, faults.SlowDisk} {
 		if report.Tried[kind] == 0 {
 			t.Errorf("%s was not tried", kind)
 		}
@@ -113,6 +113,13 @@ func TestBolt(t *testing.T) { survivesStorageFaults(t, simtest.Options{}, ticket
 
 func TestBoltWithNoSync(t *testing.T) {
 	fails(t, "power-loss", simtest.Options{}, tickets(3, inBolt(true)))
+}
+
+func TestBoltWithATornFirstWrite(t *testing.T) {
+	fails(t, "torn-first-write", simtest.Options{}, func(w *simtest.World) {
+		w.TearFirstWrites()
+		tickets(1, inBolt(false))(w)
+	})
 }
 
 func TestSQLite(t *testing.T) {

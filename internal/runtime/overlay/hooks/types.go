@@ -15,7 +15,7 @@ type SimProcess = struct {
 	Halted      bool   // the same for good: it has called Died
 	Dead        bool   // set by Kill
 	Spawned     int    // goroutines that it has started
-	TraceStarts bool   // goroutines remember the stack of their go statement
+	TraceStarts bool   // it is checked for leaks: goroutines remember the stack of their go statement
 	// Locals replaces package state of the standard library and of patched libraries.
 	Locals map[any]any
 	// System handles sockets and signals. Packages net, net/http and os/signal name its methods.
@@ -35,6 +35,13 @@ type SimProcess = struct {
 	// PreemptAtomics adds atomic functions and atomic.Pointer to the preemption points. Plans of
 	// earlier releases replay only without them. UsedAtomics says that it would have mattered.
 	PreemptAtomics, UsedAtomics bool
+	// VaryMapOrder gives each range over a map its own order. Without it, the order changes only
+	// when goroutines switch.
+	VaryMapOrder bool
+	// ReusedPID, if set, is the PID of an earlier life, which os.Getpid returns in place of PID.
+	// AskedPID says that it was called.
+	ReusedPID int
+	AskedPID  bool
 	// Reached, if set, is called before each lock, channel or atomic operation of the user's code,
 	// on its goroutine. It may block.
 	Reached func(pc uintptr)
@@ -93,6 +100,7 @@ type SimGoroutine = struct {
 	Holders  []SimHolder
 	Stack    []uintptr
 	Started  []uintptr // the stack of its go statement, under TraceStarts
+	Panic    any       // the value of a panic whose deferred calls it is running
 }
 
 // SimTestCall is a call of Log, Error, Fatal or their kin on a test.

@@ -130,3 +130,13 @@ func (c *simLeakCall) Run() {
 	caller.sim.suspect = false
 	semrelease(&c.done)
 }
+
+// simOwnBlock reports whether a small object without pointers needs a block of its own. Such
+// objects usually share one, and a neighbour would keep a leaked mutex reachable.
+func simOwnBlock(size uintptr, typ *_type) bool {
+	if size == 0 || size >= maxTinySize {
+		return false
+	}
+	p := getg().sim.process
+	return p != nil && p.TraceStarts && (typ == nil || !typ.Pointers())
+}

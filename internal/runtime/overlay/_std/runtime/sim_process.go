@@ -38,6 +38,14 @@ func SimVariable(name string) *int64 {
 	return value
 }
 
+// SimPID returns the PID that a process sees.
+func SimPID(p *SimProcess) int {
+	if p.AskedPID = true; p.ReusedPID != 0 {
+		return p.ReusedPID
+	}
+	return p.PID
+}
+
 // simNow includes a monotonic reading, so that a skewed wall clock leaves time.Since alone.
 func simNow(b *synctestBubble) (sec int64, nsec int32, mono int64) {
 	wall := b.now
@@ -206,6 +214,11 @@ func simBlocked(p *SimProcess, stacks bool) (all []SimGoroutine) {
 		}
 		if !gp.sim.queued {
 			one.Holders = w.holdersAgainst(gp)
+		}
+		for active := gp._panic; active != nil && one.Panic == nil; active = active.link {
+			if !active.goexit && !active.recovered {
+				one.Panic = active.arg
+			}
 		}
 		if stacks {
 			one.Stack, one.Started = simStack(gp), gp.sim.started

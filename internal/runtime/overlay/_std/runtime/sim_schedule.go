@@ -27,6 +27,7 @@ type simWorld struct {
 	// only, and must not shift the numbers of later turns.
 	order, turn, user simStream
 	maps              uint64
+	ranges            map[simMapShape]simRanges
 
 	all, queue, picked guintptr // queue and picked are guarded by the bubble's mutex
 	lastID             int

@@ -1,0 +1,46 @@
+package runtime
+
+// The order of a range over a map, under SimProcess.VaryMapOrder.
+
+import (
+	"internal/abi"
+	_ "unsafe" // for go:linkname
+)
+
+// simMapShape groups the maps whose ranges are counted together. With one count for all, code that
+// fills a cache in the first simulation only would shift the order of every later range.
+type simMapShape struct {
+	typ     *abi.MapType
+	entries uint64
+}
+
+// simRanges counts the ranges of one turn.
+type simRanges struct{ turn, count uint64 }
+
+// simMapOffset returns the slot at which a range starts.
+//
+//go:linkname simMapOffset internal/runtime/maps.simOffset
+func simMapOffset(typ *abi.MapType, entries uint64) uint64 {
+	gp := getg()
+	w, p := simOf(gp), gp.sim.process
+	if w == nil || p == nil || !p.VaryMapOrder {
+		return rand()
+	}
+	if w.ranges == nil {
+		w.ranges = map[simMapShape]simRanges{}
+	}
+	shape := simMapShape{typ, entries}
+	ranges := w.ranges[shape]
+	if ranges.turn != w.maps {
+		ranges = simRanges{turn: w.maps}
+	}
+	w.ranges[shape] = simRanges{w.maps, ranges.count + 1}
+	stream := simStream(w.maps + ranges.count/2)
+	if entries > abi.MapGroupSlots {
+		stream += simStream(ranges.count << 32)
+		return stream.next()
+	}
+	// Most random slots of a small map are empty, and lead to the same order. So each pair of
+	// ranges starts at two different entries.
+	return (stream.next()>>1 + ranges.count%2) % entries
+}
