@@ -111,6 +111,19 @@ func TestEachKindOfWaitCanLeak(t *testing.T) {
 			time.Sleep(time.Second)
 			go func() { p.mutex.Lock(); p.jobs <- nil; p.mutex.Unlock() }()
 		},
+		"1 goroutine [mutex]": func(context.Context) { // so small that it would share its block
+			mutex := new(sync.Mutex)
+			mutex.Lock()
+			go func() { mutex.Lock() }()
+		},
+		"1 goroutine [chan receive]": func(context.Context) { // next to a sync.Pool
+			owner := &struct {
+				buffers sync.Pool
+				jobs    chan int
+			}{jobs: make(chan int)}
+			owner.buffers.Put(new(int))
+			go func() { <-owner.jobs }()
+		},
 		"[select]": func(ctx context.Context) { // in a service that goes on
 			inner, cancel := context.WithCancel(context.Background())
 			_ = cancel

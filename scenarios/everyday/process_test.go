@@ -139,7 +139,7 @@ func TestADeadlockIsAFindingWithItsStacks(t *testing.T) {
 		"recursive read lock": {2, func(a, b *sync.RWMutex) {
 			concurrently(nested(a.RLocker(), a.RLocker()), nested(b, a))
 		}},
-		"missing unlock": {1, func(a, _ *sync.RWMutex) { concurrently(a.Lock, a.Lock) }},
+		"missing unlock": {2, func(a, _ *sync.RWMutex) { concurrently(a.Lock, a.Lock) }},
 		"no receiver":    {2, func(_, _ *sync.RWMutex) { concurrently(func() { make(chan int) <- 1 }) }},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -153,6 +153,20 @@ func TestADeadlockIsAFindingWithItsStacks(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestADeadlockInADeferredCallNamesThePanic(t *testing.T) {
+	twins.NeedRuntime(t)
+	report, err := simtest.Explore(simtest.Options{Plan: "\n"}, oneProcess(func(context.Context, *simtest.Process, *simtest.Wrong) error {
+		var mutex sync.Mutex
+		defer mutex.Lock()
+		mutex.Lock()
+		panic("the first cause")
+	}))
+	if err != nil || len(report.Failures) == 0 {
+		t.Fatal("no finding:", err)
+	}
+	contains(t, report.Failures[0].Violation.String(), "is deadlocked", "during the panic: the first cause")
 }
 
 func TestAPanicIsAFindingWithItsPlan(t *testing.T) {

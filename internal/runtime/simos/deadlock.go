@@ -45,7 +45,9 @@ func (p *Process) CheckDeadlock() {
 	shown := stuck[:min(len(stuck), mostShown)]
 	for i := 0; i < len(shown); i++ {
 		g := shown[i]
-		text += fmt.Sprintf("\n  goroutine %d [%s]%s", g.ID, waitOf(g), formatStack(g.Stack))
+		if text += fmt.Sprintf("\n  goroutine %d [%s]", g.ID, waitOf(g)); g.Stack != nil {
+			text += formatStack(g.Stack)
+		}
 		if g.Panic != nil {
 			text += "\n    in a deferred call, during the panic: " + p.kernel.WithoutFolders(fmt.Sprint(g.Panic))
 		}

@@ -5,9 +5,11 @@ package simos
 
 import (
 	"fmt"
+	"maps"
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
@@ -62,6 +64,11 @@ func (p *Process) checkLeaks(counts func(goroutine) bool) {
 	if len(suspects) == 0 {
 		return
 	}
+	// As in Go, a collection forgets pools. Each would keep the struct around it reachable.
+	maps.DeleteFunc(p.state.Locals, func(key, _ any) bool {
+		_, isPool := key.(*sync.Pool)
+		return isPool
+	})
 	unreachable := hooks.Runtime.Unreachable(&p.state)
 	leaked := slices.DeleteFunc(suspects, func(g goroutine) bool { return !slices.Contains(unreachable, g.ID) })
 	if len(leaked) > 0 {
