@@ -216,6 +216,9 @@ func (p *Process) IsAwake(inst int, within time.Duration) bool {
 	return !p.dead && p.incarnation == inst && p.frozen+p.paused == 0 && (p.thawed == 0 || p.world.now-p.thawed >= within)
 }
 
+// IsAlive reports whether the incarnation of the process has not died.
+func (p *Process) IsAlive(inst int) bool { return !p.dead && p.incarnation == inst }
+
 // End ends the run at once.
 func (w *World) End(reason string) {
 	if w.ended == "" {

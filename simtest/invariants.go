@@ -68,19 +68,30 @@ const thawGrace = time.Second
 
 // AtMostOne checks mutual exclusion: at most one process is between [Holders.Enter] and
 // [Holders.Leave] at any time. A crashed process holds nothing. A frozen one does not count until a
-// second after it thaws, which gives it time to notice its loss.
+// second after it thaws, which gives it time to notice its loss. The result counts the runs
+// that pass only for that reason, in [Report.Excused].
+//
+// Such a holder can still write, and only the resource can stop it. To check that, let the resource
+// report the fencing token of each write that it accepts to [World.NeverFalling].
 func (w *World) AtMostOne(name string) *Holders {
 	h := &Holders{invariant: name}
 	w.requireReport(name, "Enter", "where a process gets it", func() bool { return h.reported })
 	w.Always(name, func() error {
 		var awake []string
+		alive := 0
 		for _, holder := range h.current {
+			if holder.process.sim.IsAlive(holder.process.incarnation) {
+				alive++
+			}
 			if holder.process.sim.IsAwake(holder.process.incarnation, thawGrace) {
 				awake = append(awake, fmt.Sprintf("%s since %v", holder.process.Name(), holder.since.Round(time.Millisecond)))
 			}
 		}
 		if len(awake) > 1 {
 			return fmt.Errorf("%d at once: %s", len(awake), strings.Join(awake, ", "))
+		}
+		if alive > 1 && !slices.Contains(w.excused, name) {
+			w.excused = append(w.excused, name)
 		}
 		return nil
 	})

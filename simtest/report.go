@@ -54,6 +54,10 @@ type Report struct {
 	// variable that processes share. A pass says nothing about faults there.
 	NotSimulated []string `json:",omitempty"`
 
+	// Excused counts, for each invariant of [World.AtMostOne], the passing runs in which two
+	// processes held the resource while one of them was frozen or had just thawed.
+	Excused map[string]int `json:",omitempty"`
+
 	// Ineffective lists the faults of Options.Plan that fired but had no effect, with the reason.
 	Ineffective []string
 	// Tried counts the injections of each kind of fault.
@@ -139,6 +143,7 @@ func (r *Report) log(t testing.TB, options Options) {
 	} else if !simos.Available() {
 		attribute.Set(t, attribute.Incomplete, notSimulated())
 	}
+	r.logExcused(t)
 	r.logAccepted(t, options)
 	if r.Cut != "" {
 		t.Log(CutShort + r.Cut)

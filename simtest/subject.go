@@ -46,7 +46,8 @@ type observations struct {
 	scope        atomic.Pointer[scope]     // of a fault-free run
 	deadline     atomic.Pointer[time.Time] // of the search
 	limits       limits                    // of all runs
-	harmless     sync.Map                  // the keys of refusals in spite of which a run has passed
+	excused      excuses
+	harmless     sync.Map // the keys of refusals in spite of which a run has passed
 	pace         pace
 }
 
@@ -129,6 +130,9 @@ func (s subject) run(config sim.Config, issuing func(int, []uintptr), refusals *
 		w.checkFinally()
 		s.seen.record(w, kernel, config.Plan)
 		s.seen.limits.add(w.limits)
+		if !s.rerun && len(w.violations) == 0 {
+			s.seen.excused.add(w.excused)
+		}
 		s.reports.record(w.requiredReports)
 	}
 	if w.World, err = sim.New(config); err != nil {

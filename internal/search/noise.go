@@ -11,7 +11,8 @@ import (
 
 var latencies = []time.Duration{5 * time.Millisecond, 50 * time.Millisecond, 500 * time.Millisecond}
 
-// noise returns latencies, slow disks and varying map orders for some processes, and up to three pauses.
+// noise returns latencies, slow disks and varying map orders for some processes, and up to three
+// pauses.
 func (x *Staged) noise(source Source) (all []faults.Fault) {
 	for _, fault := range x.Singles {
 		if fault.Kind == faults.Latency && source.Below(2, "latency") == 0 {

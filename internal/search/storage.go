@@ -106,8 +106,8 @@ func (x *Staged) inTurns(groups [][]Trial, limit int) (all []Trial) {
 
 func failsSync(f faults.Fault) bool { return f.Kind == faults.IOError && f.Point == simdisk.PointSync }
 
-// restOfLife returns the sites of a process from the run's first fault until it dies. A process that
-// gives up on a failed sync has few or none.
+// restOfLife returns the sites of a process from the run's first fault until it dies. A process
+// that gives up on a failed sync has few or none.
 func restOfLife(process string, j *journal.Journal) []Site {
 	from := slices.IndexFunc(j.Events, func(e journal.Event) bool { return e.Kind == journal.FaultStruck })
 	if from < 0 {
@@ -147,8 +147,8 @@ func (x *Staged) lossesAfterFailedSyncs(limit int) {
 	x.stage("power losses after failed syncs", Enumerate(x.inTurns(bySync, limit)), x.Shard)
 }
 
-// addLossAfter cuts the power soon after a sync has failed, before a process that gives up on it has
-// restarted.
+// addLossAfter cuts the power soon after a sync has failed, before a process that gives up on it
+// has restarted.
 func (r *swarmRun) addLossAfter(sync Site) {
 	at := sync.Time + injection.ShortSpan/2
 	i := slices.IndexFunc(r.outages, func(o outage) bool { return o.Kind == faults.PowerLoss })
