@@ -86,7 +86,7 @@ func TestReadyEndsAStartUpThatNeverWaits(t *testing.T) {
 }
 
 func TestASearchThatMissesTheWorkloadIsNoPass(t *testing.T) {
-	options := Options{Runs: NoRuns, Without: []faults.Kind{faults.SetClock, faults.Latency}}
+	options := Options{Runs: NoRuns, Without: []faults.Kind{faults.SetClock, faults.Latency, faults.MapOrder}}
 	_, err := Explore(options, func(w *World) {
 		w.Never("anything")
 		serve(w, "setup")

@@ -97,7 +97,10 @@ func TestAFailureIsAnnouncedBeforeItIsShrunk(t *testing.T) {
 }
 
 func TestOnlyAFaultThatManyAcceptGetsANote(t *testing.T) {
-	accepted := []faults.Kind{faults.LoseHistory, faults.Rollback, faults.PowerLoss, faults.DiskFull, faults.IOError}
+	accepted := []faults.Kind{
+		faults.LoseHistory, faults.Rollback, faults.PowerLoss, faults.DiskFull, faults.IOError,
+		faults.ReadError, faults.CloseError,
+	}
 	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
 		fault := faults.Fault{Kind: entry.Kind}
 		note := acceptedNote(faults.Plan{Faults: []faults.Fault{fault, {Kind: faults.Crash}, fault}})

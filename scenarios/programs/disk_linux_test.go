@@ -25,7 +25,7 @@ import (
 
 // job returns a world whose program runs work until it succeeds. What it passes to tell reaches
 // hear, which says what is wrong with it, if anything.
-func job(work func(tell func(string)) error, hear func(w *simtest.World) func(string) error) func(*simtest.World) {
+func job(work func() error, hear func(w *simtest.World) func(string) error) func(*simtest.World) {
 	return func(w *simtest.World) {
 		wrong, judge := w.Never(nothingWrong), hear(w)
 		w.Serve("user.example", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -34,7 +34,7 @@ func job(work func(tell func(string)) error, hear func(w *simtest.World) func(st
 			}
 		}))
 		w.Exec("job", simtest.Program{Main: func() {
-			if err := work(tell); err != nil {
+			if err := work(); err != nil {
 				fmt.Println(err)
 				os.Exit(1)
 			}
@@ -81,7 +81,7 @@ func replace(name string, content []byte) error {
 
 func TestRetryingAFailedSync(t *testing.T) {
 	world := func(rewrites bool) func(*simtest.World) {
-		return job(func(tell func(string)) error {
+		return job(func() error {
 			file, err := os.OpenFile("record", os.O_CREATE|os.O_WRONLY, 0o600)
 			if err != nil {
 				return err
@@ -111,6 +111,7 @@ func TestRetryingAFailedSync(t *testing.T) {
 		contains(t, twins.Fails(t, "the record is stored", world(false)), "fault io-error", "point=file.sync", "fault power-loss")
 	})
 	t.Run("whatever the seed", func(t *testing.T) {
+		twins.NeedRuntime(t)
 		for seed := range uint64(10) {
 			report, err := simtest.Explore(simtest.Options{Seed: seed + 1, Budget: time.Hour}, world(false))
 			if err != nil || len(report.Failures) == 0 {
@@ -123,7 +124,7 @@ func TestRetryingAFailedSync(t *testing.T) {
 
 func TestTakingAFailedReadForAMissingFile(t *testing.T) {
 	twins.Needs(t, nothingWrong, func(fixed bool) func(*simtest.World) {
-		return job(func(tell func(string)) error {
+		return job(func() error {
 			content, err := os.ReadFile("count")
 			if fixed && err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
@@ -149,7 +150,7 @@ func TestTakingAFailedReadForAMissingFile(t *testing.T) {
 
 func TestIgnoringTheErrorOfClose(t *testing.T) {
 	twins.Needs(t, nothingWrong, func(fixed bool) func(*simtest.World) {
-		return job(func(tell func(string)) error {
+		return job(func() error {
 			file, err := os.Create("report")
 			if err != nil {
 				return err
@@ -177,7 +178,7 @@ func TestIgnoringTheErrorOfClose(t *testing.T) {
 func TestManyWritesThatOutlastALease(t *testing.T) {
 	const lease = 200 * time.Millisecond
 	twins.Needs(t, nothingWrong, func(fixed bool) func(*simtest.World) {
-		return job(func(tell func(string)) error {
+		return job(func() error {
 			file, err := os.Create("segment")
 			renewed, late := time.Now(), false
 			for i := 0; i < 50 && err == nil; i++ {
@@ -201,7 +202,7 @@ func TestManyWritesThatOutlastALease(t *testing.T) {
 func TestATornHeader(t *testing.T) {
 	header := bytes.Repeat([]byte("h"), 4096)
 	world := func(fixed, tears bool) func(*simtest.World) {
-		return job(func(tell func(string)) error {
+		return job(func() error {
 			content, err := os.ReadFile("db")
 			switch {
 			case err != nil && !errors.Is(err, fs.ErrNotExist):
@@ -231,7 +232,7 @@ func TestATornHeader(t *testing.T) {
 
 func TestAPIDFileThatNamesItsReader(t *testing.T) {
 	twins.Needs(t, nothingWrong, func(fixed bool) func(*simtest.World) {
-		return job(func(tell func(string)) error {
+		return job(func() error {
 			content, _ := os.ReadFile("pid")
 			if pid, _ := strconv.Atoi(string(content)); pid > 0 && (!fixed || pid != os.Getpid()) && syscall.Kill(pid, 0) == nil {
 				tell("already running")
@@ -247,7 +248,7 @@ func TestAPIDFileThatNamesItsReader(t *testing.T) {
 
 func TestTwoRangesOverOneMap(t *testing.T) {
 	twins.Needs(t, nothingWrong, func(fixed bool) func(*simtest.World) {
-		return job(func(tell func(string)) error {
+		return job(func() error {
 			signature := func() string {
 				keys := slices.Collect(maps.Keys(map[string]int{"amount": 1, "payee": 2}))
 				if fixed {

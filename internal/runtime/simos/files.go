@@ -71,8 +71,6 @@ func (diskHost) Now() time.Time     { return time.Now() }
 func (diskHost) TrueNow() time.Time { return trueNow() }
 func (diskHost) CallSite() string   { return ownSite(callers()) }
 
-func (h diskHost) PID() int { return h.Process.PID() }
-
 func (h diskHost) Refuse(key, what string) {
 	h.kernel.Refused(key, what+", at "+callSite(callers())+". The call fails")
 }
