@@ -3,7 +3,6 @@ package programs
 // Twins for the faults of storage. A server keeps notes on its disk, and a client sends it three.
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -108,11 +107,7 @@ func rewriting(note string) error {
 type log struct{ repairs, checks bool }
 
 func (l log) add(note string) error {
-	old, err := os.ReadFile("notes")
-	if err != nil {
-		return err
-	}
-	if l.repairs && !bytes.HasSuffix(old, []byte("\n")) {
+	if l.repairs { // even a record that reads show whole is lost if its sync has failed
 		note = "\n" + note
 	}
 	file, err := os.OpenFile("notes", os.O_WRONLY|os.O_APPEND, 0)
