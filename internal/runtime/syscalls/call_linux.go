@@ -28,18 +28,26 @@ func New(intercepted hooks.SimSyscall) *Call {
 	return c
 }
 
-// Real makes the call on the machine. The stack must not move once the addresses are known.
+// Real makes the call on the machine.
+func (c *Call) Real() Result {
+	args := c.Args
+	value, errno := c.enterKernel(&args)
+	return Result{value, errno}
+}
+
+// enterKernel turns offsets into addresses, after which the stack must not move. The arguments are
+// in its caller's frame, or a debug build (-N -l) would exceed the linker's limit for nosplit.
 //
 //go:nosplit
-func (c *Call) Real() Result {
-	top, a := hooks.Runtime.StackTop(), c.Args
+func (c *Call) enterKernel(a *[6]uintptr) (value uintptr, errno syscall.Errno) {
+	top := hooks.Runtime.StackTop()
 	for i := range a {
 		if c.OnStack[i] {
 			a[i] = top - a[i]
 		}
 	}
-	value, _, errno := syscall.Syscall6(c.Trap, a[0], a[1], a[2], a[3], a[4], a[5])
-	return Result{value, errno}
+	value, _, errno = syscall.Syscall6(c.Trap, a[0], a[1], a[2], a[3], a[4], a[5])
+	return value, errno
 }
 
 // Gather copies the buffers of a call such as writev. Their number is the next argument.
