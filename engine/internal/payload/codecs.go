@@ -176,7 +176,7 @@ func (c Codec) matchRegistry(into reflect.Type, jsonTags bool, codecs []string) 
 			unlisted = append(unlisted, t)
 			return true
 		case listed && decoder == nil && !hasEncoder(own, t):
-			if decoder, same = registeredDecoder(c.client.Overridden, t), false; decoder == nil {
+			if decoder, same = registeredDecoder(c.client.Overridden, t), false; decoder == nil && !hasEncoder(c.client.Overridden, t) {
 				err = fmt.Errorf("its publisher encoded %v with a registered codec; register the same codec with this client", t)
 			}
 		}

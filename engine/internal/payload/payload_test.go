@@ -151,6 +151,22 @@ func TestDataIsDecodedAsItWasEncodedOrRefused(t *testing.T) {
 	}
 }
 
+func TestAnOverriddenRegistryNeedsNoDecoderForItsEncoder(t *testing.T) {
+	type cents int64
+	registry := bson.NewRegistry()
+	registry.RegisterTypeEncoder(reflect.TypeFor[cents](), bson.ValueEncoderFunc(func(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
+		return w.WriteDouble(float64(v.Int()))
+	}))
+	stored, format, err := payload.New(store.Codec{Registry: registry}).Encode(cents(5))
+	if err != nil {
+		t.Fatal(err)
+	}
+	consumer := payload.New(store.Codec{Registry: bson.NewRegistry(), Overridden: registry})
+	if got, err := payload.Decode[cents](consumer, stored, format); got != 5 || err != nil {
+		t.Errorf("got %v, %v; want 5", got, err)
+	}
+}
+
 func TestFormatSaysWhatTheRegistryDid(t *testing.T) {
 	codec := payload.New(store.Codec{Registry: inMilliseconds()})
 	changed, unchanged := payload.Format{Encoding: payload.Client, Codecs: []string{"Duration"}}, payload.Format{Codecs: []string{}}
