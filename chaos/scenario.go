@@ -79,7 +79,7 @@ func Fits(s *scenarios.Scenario, variant scenarios.Variant) error {
 			fitting = append(fitting, scenarios.All[i].Name)
 		}
 	}
-	return fmt.Errorf("%w: %s has %s; allowed: %s", ErrUnfit, s.Name, problem, strings.Join(fitting, ", "))
+	return fmt.Errorf("%w: %s has %s; these scenarios fit: %s", ErrUnfit, s.Name, problem, strings.Join(fitting, ", "))
 }
 
 func whyUnsupported(s *scenarios.Scenario, variant scenarios.Variant) (problem string) {

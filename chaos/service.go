@@ -67,7 +67,7 @@ func Window(scenario string) (faults.Fault, error) {
 		}
 		known = append(known, w.scenario)
 	}
-	return faults.Fault{}, fmt.Errorf("%w: the injection point of %s is not visible from outside a service; allowed: %s",
+	return faults.Fault{}, fmt.Errorf("%w: the injection point of %s is not visible from outside a service; use one of: %s",
 		ErrUnfit, scenario, strings.Join(known, ", "))
 }
 

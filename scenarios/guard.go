@@ -51,7 +51,7 @@ func ParseGuard(text string) (Guard, error) {
 	for i, guard := range all {
 		names[i] = string(guard)
 	}
-	return "", fmt.Errorf("%w guard %q; allowed: %s", ErrUnknown, text, strings.Join(names, ", "))
+	return "", fmt.Errorf("%w guard %q; must be one of: %s", ErrUnknown, text, strings.Join(names, ", "))
 }
 
 // effect performs a side effect under an idempotency key.

@@ -70,7 +70,7 @@ func ParseVariant(text string) (Variant, error) {
 	for _, variant := range Variants() {
 		names = append(names, variant.String())
 	}
-	return Variant{}, fmt.Errorf("%w variant %q; allowed: %s", ErrUnknown, text, strings.Join(names, " "))
+	return Variant{}, fmt.Errorf("%w variant %q; must be one of: %s", ErrUnknown, text, strings.Join(names, " "))
 }
 
 // AtMostOnce reports whether the variant's delivery is at most once.
@@ -284,5 +284,5 @@ func Lookup(name string) (*Scenario, error) {
 	for i := range All {
 		names[i] = All[i].Name
 	}
-	return nil, fmt.Errorf("%w scenario %q; allowed: %s", ErrUnknown, name, strings.Join(names, ", "))
+	return nil, fmt.Errorf("%w scenario %q; must be one of: %s", ErrUnknown, name, strings.Join(names, ", "))
 }

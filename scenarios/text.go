@@ -76,7 +76,7 @@ func ParseWorkload(text string) (w Workload, err error) {
 		return Workload{}, fmt.Errorf("scenarios: workload: %s", explain(err))
 	}
 	if _, err := decoder.Token(); err != io.EOF {
-		return Workload{}, fmt.Errorf("scenarios: workload: something follows the object; allowed: nothing")
+		return Workload{}, fmt.Errorf("scenarios: workload: nothing may follow the object")
 	}
 	return w, w.checkLimits()
 }

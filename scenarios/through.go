@@ -36,5 +36,5 @@ func (t Through) connector() (func(*sim.World) func(*sim.Process) store.Store, e
 	case ThroughDriver:
 		return mongodriver.Through, nil
 	}
-	return nil, fmt.Errorf("%w way to the database %q; allowed: model, driver", ErrUnknown, string(t))
+	return nil, fmt.Errorf("%w way to the database %q; must be one of: model, driver", ErrUnknown, string(t))
 }

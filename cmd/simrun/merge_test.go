@@ -49,7 +49,7 @@ func TestMergedRandomShardsMatchASingleSearch(t *testing.T) {
 		"merge nothing.json":                      "nothing.json",
 		"explore --shard 3/3":                     "with I from 0 to N-1",
 		"explore --shard 0/2 --strategy coverage": "which learns from every run",
-		"explore --shard 0/2 --budget 3s":         "allowed: --runs",
+		"explore --shard 0/2 --budget 3s":         "use --runs",
 		"explore --shard 0/2 --report out":        "are for simrun merge",
 	} {
 		if exit, _, stderr := simrun(strings.Fields(args)...); exit != exitUsage || !strings.Contains(stderr, want) {

@@ -74,7 +74,7 @@ func SelectMutants(only string) (selected []*mutants.Mutant, err error) {
 		}
 	}
 	if len(selected) == 0 {
-		return nil, fmt.Errorf("mutant %q; allowed: %s", only, strings.Join(mutants.Names(), ", "))
+		return nil, fmt.Errorf("mutant %q; must be one of: %s", only, strings.Join(mutants.Names(), ", "))
 	}
 	return selected, nil
 }

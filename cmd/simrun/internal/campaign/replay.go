@@ -125,7 +125,7 @@ func (l *Replay) show(out io.Writer, run *scenarios.Run) (shown bool, err error)
 	last := run.Journal.Steps()
 	switch {
 	case max(l.At, l.To) > last:
-		return true, fmt.Errorf("step %d; allowed: up to %d, the last of this run", max(l.At, l.To), last)
+		return true, fmt.Errorf("step %d is after %d, the last of this run", max(l.At, l.To), last)
 	case l.At > 0:
 		return true, reports.Moment(out, run.Journal, l.At)
 	case l.To > 0:

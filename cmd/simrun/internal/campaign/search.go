@@ -40,7 +40,7 @@ type Search struct {
 // Check rejects invalid or conflicting settings.
 func (x *Search) Check() error {
 	if names := StrategyNames(); !slices.Contains(names, x.Strategy) {
-		return fmt.Errorf("--strategy %q; allowed: %s", x.Strategy, strings.Join(names, ", "))
+		return fmt.Errorf("--strategy %q; must be one of: %s", x.Strategy, strings.Join(names, ", "))
 	}
 	if info, err := os.Stat(x.Save); err == nil && !info.IsDir() {
 		return fmt.Errorf("--save %q is not a folder", x.Save)

@@ -38,7 +38,7 @@ func (x *Search) SetShard(text string) error {
 	_, err := fmt.Sscanf(text, "%d/%d", &x.Shard.Number, &x.Shard.Of)
 	if err != nil || text != fmt.Sprintf("%d/%d", x.Shard.Number, x.Shard.Of) ||
 		x.Shard.Of < 1 || x.Shard.Of > maxShards || x.Shard.Number < 0 || x.Shard.Number >= x.Shard.Of {
-		return fmt.Errorf("allowed: I/N, with I from 0 to N-1 and N up to %d, like 0/4", maxShards)
+		return fmt.Errorf("must be I/N, with I from 0 to N-1 and N up to %d, like 0/4", maxShards)
 	}
 	return nil
 }
@@ -49,9 +49,9 @@ func (x *Search) checkShard() error {
 	case x.Shard.Of == 0:
 		return nil
 	case x.Strategy == "coverage":
-		return errors.New("--shard with --strategy coverage, which learns from every run; allowed: all others")
+		return errors.New("--shard with --strategy coverage, which learns from every run; use another strategy")
 	case x.Limits.Budget > 0:
-		return errors.New("--shard with --budget: what a shard searches must not depend on its speed; allowed: --runs")
+		return errors.New("--shard with --budget: what a shard searches must not depend on its speed; use --runs")
 	case x.Report != "" || x.Assertions != "":
 		return errors.New("--report and --assertions are for simrun merge, which has all shards")
 	}
@@ -113,7 +113,7 @@ func ReadShards(files []string) (shards []*ShardFile, err error) {
 			return nil, fmt.Errorf("%s: %s cannot be this %s; run the shard again", path, field.Field, field.Value)
 		case err != nil || file.Version != shardVersion || (file.Search == nil) == (file.Units == nil),
 			file.Shard.Number < 0 || file.Shard.Number >= file.Shard.Of:
-			return nil, fmt.Errorf("%s is not a shard that this version has written; allowed: what explore --shard writes", path)
+			return nil, fmt.Errorf("%s is not a shard that this version has written; pass what explore --shard writes", path)
 		case !reflect.DeepEqual(file.Args, shards[0].Args) || file.Shard.Of != shards[0].Shard.Of:
 			return nil, fmt.Errorf("%s is of another search than %s: explore %s, in %d shards",
 				path, files[0], strings.Join(file.Args, " "), file.Shard.Of)
