@@ -203,9 +203,27 @@ func causeOfShrunk(failure *explore.Failure) cause {
 	return c
 }
 
+// maxCauses limits the findings of one violation. Dozens of faults can trigger the same bug, and
+// would otherwise end the search before it reaches another.
+const maxCauses = 3
+
+func (t *triage) reportedCauses(v properties.Violation) (count int) {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	for _, c := range t.causes {
+		if c.accepted == nil && c.violates(v) {
+			count++
+		}
+	}
+	return count
+}
+
 // distinct shrinks each failure to learn its cause, and returns those whose cause is new.
 func (t *triage) distinct(failures []explore.Failure) (fresh []explore.Failure) {
 	for _, failure := range failures {
+		if t.reportedCauses(failure.Violation) >= maxCauses {
+			continue
+		}
 		if len(failure.Outcome.Plan.Faults) > 1 {
 			whole := failure.Subject.(subject)
 			hurried := whole

@@ -53,6 +53,37 @@ func TestKeepGoingListsEachCauseOnce(t *testing.T) {
 	}
 }
 
+func TestABugWithManyCausesLeavesRoomForAnother(t *testing.T) {
+	const hosts, receipt = 15, "the receipt is sent"
+	report := mustExplore(t, Options{KeepGoing: true, Without: noPartitions}, func(w *World) {
+		got := map[int]bool{}
+		for i := range hosts + 1 {
+			w.Serve(fmt.Sprint("host", i), http.HandlerFunc(func(http.ResponseWriter, *http.Request) { got[i] = true }))
+		}
+		w.Go("notifier", func(_ context.Context, p *Process) error {
+			for i := range hosts + 1 {
+				_ = post(p, fmt.Sprint("host", i))
+			}
+			return nil
+		})
+		for i := range hosts + 1 {
+			w.Finally(map[bool]string{true: delivered, false: receipt}[i < hosts], func() error {
+				if !got[i] {
+					return errors.New("one is lost")
+				}
+				return nil
+			})
+		}
+	})
+	found := map[string]int{}
+	for _, failure := range report.Failures {
+		found[failure.Violation.Property]++
+	}
+	if found[receipt] != 1 || found[delivered] < maxCauses || found[delivered] >= 10 {
+		t.Errorf("found %v; want the receipt once, and a few lost messages", found)
+	}
+}
+
 func TestAnAcceptedFindingDoesNotHideAnother(t *testing.T) {
 	mail := Finding{Invariant: delivered, Point: "http.ma*", Reason: "mail is best effort"}
 	for _, strategy := range []Strategy{"", Swarm} {
