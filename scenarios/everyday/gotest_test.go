@@ -59,7 +59,7 @@ func TestTheReproduceLineRunsOneCheckOnce(t *testing.T) {
 
 	out, failed = inSubprocess("-test." + line[1])
 	contains(t, out, "a second life", "printed by second 1\nprinted by second 2\n", "faults tried: ")
-	if !failed || strings.Count(out, "printed by") != 2 || strings.Contains(out, "unknown process") {
+	if !failed || strings.Count(out, "│ printed by") != 2 || strings.Count(out, "printed by") != 4 || strings.Contains(out, "unknown process") {
 		t.Errorf("want the output of one run of one Check:\n%s", out)
 	}
 	out, failed = inSubprocess("-test." + line[1] + " -simtest.check=4")

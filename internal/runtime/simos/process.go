@@ -23,6 +23,7 @@ type Process struct {
 	inMain   bool
 	conns    []*conn
 	vanished *silence // see Vanish
+	passedOn string   // recorded output that is on its way to the real stream
 	signals
 
 	terminated int64 // when it first got SIGTERM
@@ -147,6 +148,23 @@ func (p *Process) Panicked(value any) {
 // Capture is asked before each write to standard output or error. It reports whether the write is
 // taken care of. A test's own log never is.
 func (p *Process) Capture(text string) bool {
+	taken := p.capture(text)
+	if !taken {
+		p.passedOn = text
+	}
+	return taken
+}
+
+// Capture is asked by the system call, which follows if package os has let the write pass.
+func (h diskHost) Capture(text string) bool {
+	if h.passedOn == text {
+		h.passedOn = ""
+		return false
+	}
+	return h.capture(text)
+}
+
+func (p *Process) capture(text string) bool {
 	if inTestLog() {
 		return false
 	}
