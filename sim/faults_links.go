@@ -57,14 +57,18 @@ func init() {
 
 func firstCall(s site, x *setting) bool { return in.Call(s, x) && s.Occurrence == 1 }
 
-// peersToCut returns the peer of a call. Elsewhere it returns each peer alone, and all but each: a
-// leader may keep its client, and lose its followers.
+// peersToCut returns the peer of a call. Elsewhere it returns each peer alone, all but each, and
+// the rest of the cluster: a leader may keep its clients and stores, and lose its followers.
 func peersToCut(s site, x *setting) (all []string) {
 	if s.Call {
 		return []string{s.Peer}
 	}
 	peers := x.Peers(s.Process)
-	all = slices.Clone(peers)
+	members := slices.DeleteFunc(slices.Clone(peers), func(peer string) bool { return !slices.Contains(x.Cluster(), peer) })
+	if len(members) > 1 && len(members) < len(peers)-1 {
+		all = append(all, strings.Join(members, ","))
+	}
+	all = append(all, peers...)
 	for i := 0; i < len(peers) && len(peers) > 2; i++ {
 		all = append(all, strings.Join(slices.Delete(slices.Clone(peers), i, i+1), ","))
 	}

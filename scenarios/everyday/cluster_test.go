@@ -132,6 +132,39 @@ func staleLeader(fixed bool) func(*simtest.World) {
 	}
 }
 
+func TestTheSearchCutsALeaderFromItsFollowersAlone(t *testing.T) {
+	twins.NeedRuntime(t)
+	report, err := simtest.Explore(simtest.Options{Runs: simtest.NoRuns}, func(w *simtest.World) {
+		alone, done := w.Never("the leader has a follower, or no clients"), false
+		w.Until(func() bool { return done })
+		w.Driver("c1", "c2")
+		for _, name := range []string{"f1", "f2", "c1", "c2"} {
+			w.Go(name, func(ctx context.Context, _ *simtest.Process) error {
+				_, err := listenForGossip(func(question string) string { return question + ":" + name })
+				<-ctx.Done()
+				return err
+			})
+		}
+		w.Go("leader", func(_ context.Context, p *simtest.Process) error {
+			g, err := listenForGossip(func(string) string { return "" })
+			for i := 0; err == nil && i < 2; i++ {
+				time.Sleep(time.Second)
+				if answers := g.ask(fmt.Sprint(i), "f1", "f2", "c1", "c2"); slices.Equal(slices.Sorted(slices.Values(answers)), []string{"c1", "c2"}) {
+					alone.Saw(p, "only the clients answer")
+				}
+			}
+			done = true
+			return err
+		})
+	})
+	if err != nil || len(report.Failures) == 0 {
+		t.Fatalf("no single fault has done it: %v", err)
+	}
+	if plan := report.Failures[0].Outcome.Plan; len(plan.Faults) != 1 || plan.Faults[0].Peers != "f1,f2" {
+		t.Errorf("want one cut from f1 and f2, got %v", plan)
+	}
+}
+
 func TestAStaleLeaderServesReads(t *testing.T) {
 	needs(t, "no read is stale", staleLeader, faults.CutLink, faults.CutOutbound, faults.CutInbound)
 }
