@@ -30,7 +30,8 @@ type Backlog struct {
 	Waiting int
 	// Running events are leased to a worker. A dead worker counts until its attempt is reaped.
 	Running int
-	// Failed events have failed permanently. They count as long as their history is kept.
+	// Failed events have failed permanently or were skipped. They count while their history is
+	// kept.
 	Failed int
 	// Age is the age of the oldest unfinished event, or zero. For undiscovered events it can be a
 	// few seconds too high. An event that is not due has no age, and a delayed one's counts from
