@@ -53,6 +53,9 @@ func advice(where string) string {
 	case strings.HasPrefix(where, "[chan "), strings.HasPrefix(where, "[select]"):
 		return "a goroutine waits for a channel from outside the simulation, such as a variable of a package. " +
 			"Create the channel in the main function of the process."
+	case strings.HasPrefix(where, "[running]") && strings.Contains(where, "mongo.(*Session).WithTransaction("):
+		return "a goroutine spins without a pause, so virtual time cannot advance. Older versions of MongoDB's driver do so " +
+			"in WithTransaction once its context has ended: return ctx.Err() first in the callback, or upgrade the driver."
 	case strings.HasPrefix(where, "[running]") && strings.Contains(where, "go.mongodb.org/"):
 		return "a goroutine spins without a pause, so virtual time cannot advance. MongoDB's driver does so when a " +
 			"client in use is disconnected with a deadline: use p.Mongo, or disconnect without a deadline."

@@ -34,6 +34,9 @@ func Handler(database *mongo.Database) engine.Handler[Deposit] {
 		}
 		defer session.EndSession(context.WithoutCancel(ctx))
 		_, err = session.WithTransaction(ctx, func(ctx context.Context) (any, error) {
+			if err := ctx.Err(); err != nil {
+				return nil, err // older drivers would retry in a busy loop for two minutes
+			}
 			if err := markProcessed(ctx, database, event); err != nil {
 				return nil, err
 			}

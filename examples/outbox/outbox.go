@@ -35,6 +35,9 @@ func Place(ctx context.Context, database *mongo.Database, eng *engine.Engine, or
 	}
 	defer session.EndSession(ctx)
 	_, err = session.WithTransaction(ctx, func(ctx context.Context) (any, error) {
+		if err := ctx.Err(); err != nil {
+			return nil, err // older drivers would retry in a busy loop for two minutes
+		}
 		orders := database.Collection("orders")
 		if count, err := orders.CountDocuments(ctx, bson.D{{Key: "_id", Value: order.ID}}); err != nil || count > 0 {
 			return nil, err
