@@ -191,6 +191,10 @@ func (p *Process) notSimulated(c *syscalls.Call) syscalls.Result {
 	if !named {
 		name = fmt.Sprint("number ", c.Trap)
 	}
+	const multipathTCP = 262
+	if name == "socket" && c.Int(2) == multipathTCP {
+		return syscalls.Fail(syscall.EPROTONOSUPPORT) // package net probes for it, and falls back to TCP
+	}
 	key, what := "system call "+name, "a process makes the raw system call "+name
 	if p.program || !slices.Contains(ofEvents, c.Trap) {
 		return p.refuseCall(key, what, syscall.ENOSYS)
