@@ -46,7 +46,7 @@ func init() {
 	})
 
 	// Stores notice at once: when a real one does is a setting of its server.
-	connected := func(s site, x *setting) bool { return x.Uses(s.Process, faultspec.Network) }
+	connected := func(s site, x *setting) bool { return x.Uses(s.Process, faultspec.Network) && x.Allows(faults.Crash) }
 	expendable := func(s site, x *setting) bool { return x.MayLose(s.Process) }
 	either := func(s site, x *setting) bool { return connected(s, x) || expendable(s, x) }
 	define(definition{Kind: faults.SilentCrash, Outage: either, Tries: []try{
