@@ -3,7 +3,6 @@ package sim
 // How outside APIs fail, other than by a lost connection.
 
 import (
-	"net/http"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -11,6 +10,12 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/faultspec"
 	in "github.com/fencepost-sim/fencepost/internal/injection"
 	"github.com/fencepost-sim/fencepost/internal/operation"
+)
+
+// Package sim may not import net/http.
+const (
+	statusTooManyRequests = 429
+	statusServerError     = 500
 )
 
 // The status codes of gRPC that the search tries.
@@ -30,7 +35,7 @@ func init() {
 
 	afterEffect := []try{{Position: unanswered, At: in.Call}}
 	define(definition{Kind: faults.ServerError, Needs: aRequest, Tries: afterEffect},
-		func(t *task, _ faults.Fault) { t.failure = backend.HTTPFailure{Status: http.StatusInternalServerError} })
+		func(t *task, _ faults.Fault) { t.failure = backend.HTTPFailure{Status: statusServerError} })
 	define(definition{Kind: faults.TruncateBody, Needs: aRequest, Tries: afterEffect},
 		func(t *task, _ faults.Fault) { t.failure = backend.HTTPFailure{Truncated: true} })
 
@@ -51,7 +56,7 @@ func init() {
 // rateLimited returns the refusal of a request to a point whose rate limit is exhausted, or nil.
 func (w *World) rateLimited(point string) error {
 	if left := w.rateLimits[point] - w.now; left > 0 {
-		return backend.HTTPFailure{Status: http.StatusTooManyRequests, RetryAfter: left}
+		return backend.HTTPFailure{Status: statusTooManyRequests, RetryAfter: left}
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/readpref"
 	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
 
-	"github.com/fencepost-sim/fencepost/engine/internal/mongosession"
+	"github.com/fencepost-sim/fencepost/internal/mongosession"
 )
 
 const (

@@ -39,8 +39,8 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/readpref"
 	"go.mongodb.org/mongo-driver/v2/mongo/writeconcern"
 
-	"github.com/fencepost-sim/fencepost/engine/internal/mongosession"
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/mongosession"
 )
 
 // Store runs commands on one database. It is safe for concurrent use. The caller owns the client,

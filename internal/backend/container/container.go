@@ -116,8 +116,8 @@ func initiate(ctx context.Context, uri string) (err error) {
 		case hello.Primary && hello.SetName != "":
 			return nil
 		case hello.Unready:
-			// By default the member has the container's host name. With a loopback address, a client
-			// that drops directConnection would discover the developer's own server.
+			// By default the member has the container's host name. With a loopback address, a
+			// client that drops directConnection would discover the developer's own server.
 			if err := admin.RunCommand(ctx, bson.D{{Key: "replSetInitiate", Value: bson.D{}}}).Err(); err != nil {
 				return err
 			}

@@ -21,7 +21,7 @@ var layers = [][]string{
 	{"sim"},
 	{"internal/backend", "internal/runtime", "internal/injection"},
 	{"faults", "internal/faultspec", "internal/operation"},
-	{"engine", "internal/protocol", "internal/opsformat"},
+	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession"},
 	{"internal/text", "internal/attribute"},
 }
 
