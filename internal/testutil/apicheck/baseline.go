@@ -17,6 +17,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"golang.org/x/tools/go/packages"
@@ -116,11 +117,19 @@ func read(file, source string) (public []*types.Package, err error) {
 	return public, nil
 }
 
+// newerName matches the use of a name that today's lower version of a dependency lacks. If the API
+// depends on it, the declaration is invalid and shows as a change.
+var newerName = regexp.MustCompile(`: undefined: \w+\.\w+$`)
+
 // Import implements types.Importer.
 func (b *baseline) Import(name string) (p *types.Package, err error) {
 	if b.checked[name] == nil {
-		config := types.Config{Importer: b, IgnoreFuncBodies: true}
-		if b.checked[name], err = config.Check(name, b.positions, b.files[name], nil); err != nil {
+		config := types.Config{Importer: b, IgnoreFuncBodies: true, Error: func(problem error) {
+			if err == nil && !newerName.MatchString(problem.Error()) {
+				err = problem
+			}
+		}}
+		if b.checked[name], _ = config.Check(name, b.positions, b.files[name], nil); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
