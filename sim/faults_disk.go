@@ -171,7 +171,7 @@ func (p *Process) loseUnsynced(powerLoss faults.Fault) {
 	if tearsFirst {
 		outcome = int(simdisk.LastWriteTorn)
 	}
-	for _, loss := range w.config.Kernel.LosePower(p.name, outcome, tearsFirst) {
+	for _, loss := range w.config.Kernel.CutPower(p.name, outcome, tearsFirst) {
 		remark := &journal.Remark{Text: "✗ on its disk,", Detail: loss}
 		w.record(journal.Event{Kind: journal.Remarked, Process: p.index, Data: remark})
 	}

@@ -47,9 +47,13 @@ func (l *link) Print(text string) {
 // Note takes no step, so that it changes no schedule.
 func (l *link) Note(text string) { l.recordNow(journal.Remarked, &journal.Remark{Text: text}) }
 
-// Send differs from a call in that nothing waits for the packet: a stall or a partition delays it,
-// and it arrives even if the sender has given up or died.
-func (l *link) Send(packet simos.Packet, deliver func(simos.Transit)) (err error) {
+func (l *link) Send(point, what string, deliver func(simos.Transit)) error {
+	return l.SendPacket(simos.Packet{Point: point, Text: what}, deliver)
+}
+
+// SendPacket differs from a call in that nothing waits for the packet: a stall or a partition
+// delays it, and it arrives even if the sender has given up or died.
+func (l *link) SendPacket(packet simos.Packet, deliver func(simos.Transit)) (err error) {
 	point, what := packet.Point, packet.Text
 	if packet.Meaning != "" {
 		what += faultspec.Decoded + packet.Meaning

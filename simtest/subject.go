@@ -204,10 +204,10 @@ func (w *World) kernelConfig(seed uint64, s subject) simos.Config {
 		Seed: seed, Quiet: s.options.Plan == "" || s.rerun,
 		Panic: finding(noPanic, s.options.AllowPanics), Deadlock: finding(noDeadlock, false),
 		Stores: &w.stores, NotSimulated: func(key, text string) { w.limits = append(w.limits, limit{key, text}) },
-		LosesWrites: slices.ContainsFunc(w.faults, losesWrites),
-		Refused:     w.refusedCall,
-		Abort:       abort,
-		Misuse:      func(what string) { abort(what + "\n" + misuseAdvice) },
+		PowerLoss: slices.ContainsFunc(w.faults, losesWrites),
+		Refused:   w.refusedCall,
+		Abort:     abort,
+		Misuse:    func(what string) { abort(what + "\n" + misuseAdvice) },
 		Served: func(from *simos.Process, host string) http.RoundTripper {
 			if contact := contactOf(from); contact != nil && w.servers[host] != nil {
 				return &transport{w, contact}

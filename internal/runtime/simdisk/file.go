@@ -128,8 +128,11 @@ func redate(path string, to time.Time) error {
 }
 
 // LosePower takes back changes that the disk's host has not synced, and says which. Its process
-// must be dead, and the storage Undoable. tearFirst lets the first write to an empty file be torn.
-func (d *Disk) LosePower(o Outcome, tearFirst bool) (lost []string, failed error) {
+// must be dead, and the storage Undoable.
+func (d *Disk) LosePower(o Outcome) (lost []string, failed error) { return d.CutPower(o, false) }
+
+// CutPower is LosePower, and can also tear the first write to an empty file.
+func (d *Disk) CutPower(o Outcome, tearFirst bool) (lost []string, failed error) {
 	s, c := d.storage, newChooser(o)
 	c.tearsFirst = tearFirst
 	for _, f := range s.files {

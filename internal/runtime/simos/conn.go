@@ -188,7 +188,7 @@ func (c *conn) send(data []byte) {
 	to, packet := c.peer.owner, segment{data: bytes.Clone(data)}
 	sent := Packet{Point: PointSend + to.state.Host, Text: fmt.Sprintf("send to %s: %s", to.state.Host, preview(data)), Meaning: c.decoded(data)}
 	sent.CallsGRPC = c.frames != nil && c.frames.call != 0 && to == to.kernel.services
-	err := c.owner.linkTo(to.host).Send(sent, func(t Transit) {
+	err := c.owner.linkTo(to.host).SendPacket(sent, func(t Transit) {
 		if c.silence != nil {
 			c.sentInVain()
 		}

@@ -172,7 +172,7 @@ func (s *udpSocket) send(data []byte, to portOf) {
 	box, name := k.mailboxAt(to), k.hosts[to.host]
 	what := fmt.Sprintf("datagram to %s:%d: %s", name, to.port, preview(data))
 	// The sender never learns of a loss.
-	_ = p.linkTo(to.host).Send(Packet{Point: PointDatagram + name, Text: what}, func(t Transit) {
+	_ = p.linkTo(to.host).SendPacket(Packet{Point: PointDatagram + name, Text: what}, func(t Transit) {
 		switch {
 		case p.linkTo(to.host).PartitionedFor() > 0, p.CutFor(name) > 0, box.socket != nil && p.cutOffFrom(box.socket.owner) > 0:
 		case box.socket == nil && t.Delay == 0:

@@ -18,11 +18,16 @@ import (
 func (k *Kernel) Storage() *simdisk.Storage { return &k.storage }
 
 // LosePower takes back what a host has not synced, and says what that was. k may be nil.
-func (k *Kernel) LosePower(host string, outcome int, tearFirst bool) []string {
+func (k *Kernel) LosePower(host string, outcome int) []string {
+	return k.CutPower(host, outcome, false)
+}
+
+// CutPower is LosePower, and can also tear the first write to an empty file.
+func (k *Kernel) CutPower(host string, outcome int, tearFirst bool) []string {
 	if k == nil {
 		return nil
 	}
-	lost, err := k.storage.Disk(host).LosePower(simdisk.Outcome(outcome), tearFirst)
+	lost, err := k.storage.Disk(host).CutPower(simdisk.Outcome(outcome), tearFirst)
 	if err != nil {
 		k.Abort(fmt.Sprintf("the power loss of %s cannot be applied to its files: %v", host, err))
 	}

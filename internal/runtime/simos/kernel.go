@@ -37,8 +37,8 @@ type Config struct {
 	Refused func(key, text string)
 	// Abort ends the run with an error that is no finding.
 	Abort func(problem string)
-	// LosesWrites says that the plan has a fault which takes back writes to files.
-	LosesWrites bool
+	// PowerLoss says that the plan has a fault which takes back writes to files.
+	PowerLoss bool
 	// Served returns the transport to a host that is an http.Handler, or nil.
 	Served func(from *Process, host string) http.RoundTripper
 	// ServedHosts lists those hosts.
@@ -83,9 +83,11 @@ type Kernel struct {
 
 // Link is how one life of a process reaches the simulated world.
 type Link interface {
-	// Send takes a packet through an injection point. Unless the packet is lost, it calls deliver
-	// with what faults do to it. An error other than HalfOpen resets the connection.
-	Send(packet Packet, deliver func(Transit)) error
+	// SendPacket takes a packet through an injection point. Unless the packet is lost, it calls
+	// deliver with what faults do to it. An error other than HalfOpen resets the connection.
+	SendPacket(packet Packet, deliver func(Transit)) error
+	// Send is SendPacket for a plain text. Released API reaches it.
+	Send(point, what string, deliver func(Transit)) error
 	// File takes an operation through an injection point of storage, as simdisk.Host.Visit.
 	File(op simdisk.Operation, apply func(fail bool) simdisk.Applied)
 	// FileFails is simdisk.Host.Fails. callSite is costly.
@@ -130,7 +132,7 @@ func Begin(config Config) *Kernel {
 	hooks.Runtime.Begin(config.Seed, preemptible)
 	k := &Kernel{Config: config, lastPort: firstEphemeralPort, never: make(chan struct{}), unheard: map[portOf]string{}}
 	k.pipes, k.loopbackPorts = map[int]*pipeEnd{}, map[int]int{}
-	k.storage = simdisk.Storage{Undoable: config.LosesWrites, Limit: simdisk.DefaultLimit, NotSimulated: config.NotSimulated}
+	k.storage = simdisk.Storage{Undoable: config.PowerLoss, Limit: simdisk.DefaultLimit, NotSimulated: config.NotSimulated}
 	k.AddHost(servicesHost)
 	k.services = k.newProcess(0, 1, unfailing{})
 	return k
@@ -194,7 +196,11 @@ const servicesHost = faultspec.Services
 // unfailing is the Link of the services, and of connections within a process.
 type unfailing struct{}
 
-func (unfailing) Send(_ Packet, deliver func(Transit)) error {
+func (u unfailing) Send(_, _ string, deliver func(Transit)) error {
+	return u.SendPacket(Packet{}, deliver)
+}
+
+func (unfailing) SendPacket(_ Packet, deliver func(Transit)) error {
 	deliver(Transit{})
 	return nil
 }

@@ -187,7 +187,7 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 	}
 	var delay time.Duration
 	what := fmt.Sprintf("connect to %s:%d", k.hosts[host], port)
-	if p.linkTo(host).Send(Packet{Point: PointDial + k.hosts[host], Text: what}, func(t Transit) { delay = t.Delay }) != nil {
+	if p.linkTo(host).SendPacket(Packet{Point: PointDial + k.hosts[host], Text: what}, func(t Transit) { delay = t.Delay }) != nil {
 		return nil, errRefused
 	}
 	if l := k.listenerAt(host, port); l != nil {
