@@ -36,8 +36,9 @@ func (e *excuses) counts() map[string]int {
 func (r *Report) logExcused(t testing.TB) {
 	t.Helper()
 	for _, invariant := range slices.Sorted(maps.Keys(r.Excused)) {
-		t.Log(fmt.Sprintf("excused in %d runs: %q had a second holder that was frozen or had just thawed. No lock prevents that, "+
+		text := fmt.Sprintf("excused in %d runs: %q had a second holder that was frozen or had just thawed. No lock prevents that, "+
 			"but such a holder can still write: let the resource report each write's fencing token to World.NeverFalling",
-			r.Excused[invariant], invariant))
+			r.Excused[invariant], invariant)
+		t.Log(text)
 	}
 }

@@ -67,8 +67,14 @@ func advice(where string) string {
 }
 
 // initResolver loads the machine's resolver configuration outside any simulation. If a simulated
-// process loaded it first, Go would abort with a fatal error in the next world.
-var initResolver = sync.OnceFunc(func() { _, _ = net.DefaultResolver.LookupHost(context.Background(), "localhost") })
+// process loaded it first, Go would abort with a fatal error in the next world. Package net
+// also probes the machine's protocols once, with sockets that a simulated process is refused.
+var initResolver = sync.OnceFunc(func() {
+	_, _ = net.DefaultResolver.LookupHost(context.Background(), "localhost")
+	if probe, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}); err == nil {
+		_ = probe.Close()
+	}
+})
 
 // findStuck returns the stack of a goroutine that is blocked at the same location in two
 // consecutive dumps, or is running in maxBusySamples of them. It returns "" when done is closed.

@@ -193,7 +193,7 @@ func (p *Process) notSimulated(c *syscalls.Call) syscalls.Result {
 	}
 	const multipathTCP = 262
 	if name == "socket" && c.Int(2) == multipathTCP {
-		return syscalls.Fail(syscall.EPROTONOSUPPORT) // package net probes for it, and falls back to TCP
+		return syscalls.Fail(syscall.EPROTONOSUPPORT) // package net tries it, and falls back to TCP
 	}
 	key, what := "system call "+name, "a process makes the raw system call "+name
 	if p.program || !slices.Contains(ofEvents, c.Trap) {
