@@ -69,11 +69,20 @@ func readAndWrite(ctx context.Context, p *simtest.Process, client *clientv3.Clie
 	})
 }
 
+// known are panics in etcd that the search finds, with or without fsync.
+var known = []simtest.Finding{{
+	Invariant: "no process panics", Message: "StorageVersion",
+	Reason: "the handler of /version in etcd 3.7.5 can read through a nil transaction; the member survives it",
+}, {
+	Invariant: "no process panics", Message: "wal.(*WAL).Close",
+	Reason: "etcd 3.7.5 can dereference nil when it closes a log that it failed to save",
+}}
+
 var seeds = flag.Uint64("seeds", 1, "search with each seed from 1 to this")
 
 func TestWithoutFsyncAFailureIsFound(t *testing.T) {
 	for seed := uint64(1); seed <= *seeds; seed++ {
-		report, err := simtest.Explore(simtest.Options{Seed: seed}, cluster("--unsafe-no-fsync"))
+		report, err := simtest.Explore(simtest.Options{Seed: seed, Accept: known}, cluster("--unsafe-no-fsync"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -92,7 +101,7 @@ func TestWithoutFsyncAFailureIsFound(t *testing.T) {
 
 func TestWithFsyncNothingIsFound(t *testing.T) {
 	for seed := uint64(1); seed <= *seeds; seed++ {
-		simtest.Check(t, simtest.Options{Seed: seed}, cluster())
+		simtest.Check(t, simtest.Options{Seed: seed, Accept: known}, cluster())
 	}
 }
 
@@ -100,7 +109,7 @@ func TestWithFsyncNothingIsFound(t *testing.T) {
 func BenchmarkSearch(b *testing.B) {
 	fired := 0
 	for b.Loop() {
-		report, err := simtest.Explore(simtest.Options{}, cluster())
+		report, err := simtest.Explore(simtest.Options{Accept: known}, cluster())
 		if err != nil || len(report.Failures) > 0 {
 			b.Fatal(err, report)
 		}
