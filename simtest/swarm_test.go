@@ -30,12 +30,9 @@ func replicas(w *World) {
 				lost.Saw(p, "that no replica has it")
 			}
 			for ctx.Err() == nil {
-				for range 5 {
-					_ = post(p, "monitor")
-					aliveAt[name] = w.Now()
-					time.Sleep(200 * time.Millisecond)
-				}
-				ended = w.Now() > rounds*time.Second
+				_ = post(p, "monitor") // unlike a sleep, this orders the writes below for the race detector
+				aliveAt[name], ended = w.Now(), w.Now() > rounds*time.Second
+				time.Sleep(200 * time.Millisecond)
 			}
 			return nil
 		})
