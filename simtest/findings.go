@@ -204,8 +204,9 @@ func causeOfShrunk(failure *explore.Failure) cause {
 }
 
 // maxCauses limits the findings of one violation. Dozens of faults can trigger the same bug, and
-// would otherwise end the search before it reaches another.
-const maxCauses = 3
+// would otherwise end the search before it reaches another. Fewer would hide a second bug with the
+// same symptom.
+const maxCauses = 6
 
 func (t *triage) reportedCauses(v properties.Violation) (count int) {
 	t.mutex.Lock()
