@@ -22,6 +22,21 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2 # installs MongoDB
       - run: .ci/run
 
+  # These compile everything again, so .ci/run would take over 30 minutes with them.
+  builds:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    container: golang:1.26
+    strategy:
+      matrix:
+        script: [newest, platforms]
+    steps:
+      - uses: actions/checkout@v6
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/services
+      - run: .ci/${{ matrix.script }}
+
   # Runs the published action on this repository.
   action:
     runs-on: ubuntu-latest
