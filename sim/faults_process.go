@@ -40,10 +40,7 @@ func init() {
 		{Position: before, At: in.And(file, firstVisit), Spans: restarting},
 		{Position: before, At: in.Passive, Spans: restarting},
 		{Position: after, At: in.Request, Spans: restarting},
-	}}, func(t *task, f faults.Fault) {
-		t.process.kill("crash", f.Span)
-		panic(host.Killed{})
-	})
+	}}, crash)
 
 	// Stores notice at once: when a real one does is a setting of its server.
 	connected := func(s site, x *setting) bool { return x.Uses(s.Process, faultspec.Network) && x.Allows(faults.Crash) }
@@ -55,8 +52,7 @@ func init() {
 		{Position: before, At: in.And(in.Passive, connected), Spans: restarting},
 	}}, func(t *task, f faults.Fault) {
 		t.process.instance.os.Vanish(f.Span)
-		t.process.kill("crash", f.Span)
-		panic(host.Killed{})
+		crash(t, f)
 	})
 
 	// What a stale PID breaks does not depend on the very call, so a few sites are enough.
@@ -67,8 +63,7 @@ func init() {
 		{Position: unanswered, At: in.And(knowsPID, early), Spans: restarting},
 	}}, func(t *task, f faults.Fault) {
 		t.process.reusedPID = t.process.instance.os.PID()
-		t.process.kill("crash", f.Span)
-		panic(host.Killed{})
+		crash(t, f)
 	})
 
 	define(definition{Kind: faults.Freeze, Outage: in.Anywhere, Tries: []try{
@@ -112,6 +107,12 @@ func init() {
 			t.process.variesMapOrder = true
 			t.process.instance.os.VaryMapOrder()
 		})
+}
+
+// crash kills the task's process, and does not return.
+func crash(t *task, f faults.Fault) {
+	t.process.kill("crash", f.Span)
+	panic(host.Killed{})
 }
 
 // skews returns fractions of the largest clock skew.
