@@ -123,10 +123,10 @@ func restOfLife(process string, j *journal.Journal) []Site {
 	if to < len(j.Events) && j.Events[to].Data.(*journal.End).Reason == "done" {
 		sites = markUnsynced(slices.DeleteFunc(exits(j), func(s Site) bool { return s.Process != process }), calls)
 	}
-	// A later sync may repair the loss, or a later promise may be the first that it breaks.
-	if promise := slices.IndexFunc(later, func(s Site) bool { return !s.Of(faultspec.Files) }); promise >= 0 &&
-		promise < len(later)-1 {
-		sites = append(sites, later[promise])
+	// A later sync may repair the loss, or a later call may acknowledge the lost write.
+	if ack := slices.IndexFunc(later, func(s Site) bool { return !s.Of(faultspec.Files) }); ack >= 0 &&
+		ack < len(later)-1 {
+		sites = append(sites, later[ack])
 	}
 	return append(sites, later[max(0, len(later)-1):]...)
 }
