@@ -8,7 +8,7 @@ import (
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
-// TestRunsThatOnceFoundABugHold runs every regression plan. scenarios/README.md lists their bugs.
+// TestRunsThatOnceFoundABugHold runs every regression plan. scenarios/README.md has examples.
 func TestRunsThatOnceFoundABugHold(t *testing.T) {
 	names := trials.Regressions()
 	if len(names) == 0 {

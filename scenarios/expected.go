@@ -39,7 +39,7 @@ func (r replica) withChecks(load TopicLoad, do task) task {
 			defer func() { r.running[key]-- }()
 		}
 		if r.running[load.Name] > limit || r.running[""] > workers {
-			return fmt.Errorf("%s: %d handlers of the topic, and %d in all; allowed are %d and %d", journal.TooMany,
+			return fmt.Errorf("%s: %d handlers of the topic, and %d in all; the limits are %d and %d", journal.TooMany,
 				r.running[load.Name], r.running[""], limit, workers)
 		}
 		return do(ctx, event, perform)
