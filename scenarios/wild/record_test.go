@@ -35,7 +35,7 @@ type libraryCase struct {
 	source       string // where the library gives the guarantee
 	violation    string // empty if nothing was found
 	upstream     string // what the library's issue tracker says
-	slow         bool   // it gets a tenth of the budget, except with -update
+	slow         bool   // it gets a tenth of the budget
 
 	build func(*simtest.World)
 	// A world with PostgreSQL has these instead.
@@ -50,24 +50,20 @@ var cases = slices.Concat(
 	riverCases, gueCases, watermillCases, redsyncCases, asynqCases, rueidisCases, guardCases,
 )
 
-var (
-	update = flag.Bool("update", false, "rewrite the rows of the tests that run")
-	budget = flag.Duration("budget", time.Minute, "bound the search for each row")
-)
+var budget = flag.Duration("budget", time.Minute, "bound the search for each case")
 
 const record = "README.md"
 
 // TestTheRecordIsTrue requires that exactly the guarantees that README.md lists as broken break.
 func TestTheRecordIsTrue(t *testing.T) {
 	for _, c := range cases {
-		t.Run(c.part, func(t *testing.T) { c.checkRow(t, c.search(t)) })
+		t.Run(c.part, c.search)
 	}
 }
 
-// search returns the result as README.md shows it.
-func (c libraryCase) search(t *testing.T) string {
+func (c libraryCase) search(t *testing.T) {
 	options := simtest.Options{Budget: *budget}
-	if c.slow && !*update {
+	if c.slow {
 		options.Budget /= 10
 	}
 	if c.schema != nil {
@@ -89,8 +85,7 @@ func (c libraryCase) search(t *testing.T) string {
 	if found := len(report.Failures) > 0; found != (c.violation != "") {
 		t.Errorf("found: %t; the record says: %q", found, c.violation)
 	}
-	switch {
-	case len(report.Failures) > 0:
+	if len(report.Failures) > 0 {
 		shrunk := report.Failures[0].Shrink()
 		description := simtest.Describe(shrunk)
 		if t.Log(description); strings.Contains(description, "does not repeat") {
@@ -99,11 +94,7 @@ func (c libraryCase) search(t *testing.T) string {
 		if c.schema != nil || c.buildOnRedis != nil {
 			replaysExactly(t, shrunk)
 		}
-		return fmt.Sprintf("%s `%s`", c.violation, planOf(shrunk))
-	case report.Cut != "":
-		return fmt.Sprintf("Nothing found in %d plans, when the time budget ended the search.", report.Runs)
 	}
-	return fmt.Sprintf("Nothing found in %d plans.", report.Runs)
 }
 
 // replaysExactly checks that a real server gives the same journal every time.
@@ -121,37 +112,28 @@ func replaysExactly(t *testing.T, failure *explore.Failure) {
 	}
 }
 
-func planOf(failure *explore.Failure) string {
-	var lines []string
-	for _, fault := range failure.Outcome.Plan.Faults {
-		lines = append(lines, fault.String())
-	}
-	return cmp.Or(strings.Join(lines, "; "), "no fault")
-}
-
 func moduleField(module, field string) string {
 	return strings.TrimSpace(string(must(exec.Command("go", "list", "-m", "-f", "{{."+field+"}}", module).Output())))
 }
 
-// checkRow compares everything except the plans and their count, which change with the search.
-func (c libraryCase) checkRow(t *testing.T, result string) {
+func TestEveryCaseIsListed(t *testing.T) {
+	content := string(must(os.ReadFile(record)))
+	for _, c := range cases {
+		if line := c.line(); !strings.Contains(content, line) {
+			t.Errorf("%s lacks this line:\n%s", record, line)
+		}
+	}
+}
+
+// line returns the case as the record shows it.
+func (c libraryCase) line() string {
 	library := strings.TrimPrefix(c.module, "github.com/")
 	if c.module != fencepost {
 		library += " " + moduleField(c.module, "Version")
 	}
-	head := fmt.Sprintf("| %s | %s | [%s](%s) | ", library, c.part, c.guarantee, c.source)
-	content := string(must(os.ReadFile(record)))
-	if !*update || t.Failed() {
-		if !strings.Contains(content, head+cmp.Or(c.violation, "Nothing found")) {
-			t.Errorf("%s lacks this row: write it with -update", record)
-		}
-		return
+	guarantee := fmt.Sprintf("[%s](%s)", c.guarantee, c.source)
+	if c.violation == "" {
+		return fmt.Sprintf("- %s: %s\n", library, guarantee)
 	}
-	lines, row := strings.SplitAfter(content, "\n"), head+result+" | "+cmp.Or(c.upstream, "–")+" |\n"
-	if i := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, " | "+c.part+" | ") }); i >= 0 {
-		lines[i] = row
-	} else {
-		lines = append(lines, row)
-	}
-	must(0, os.WriteFile(record, []byte(strings.Join(lines, "")), 0o600))
+	return fmt.Sprintf("| %s, %s | %s | %s | %s |\n", library, c.part, guarantee, c.violation, cmp.Or(c.upstream, "–"))
 }
