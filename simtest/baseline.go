@@ -52,7 +52,7 @@ func (s subject) checkBaseline(j *journal.Journal) error {
 		}
 	}
 	switch {
-	case s.seen.invariants.Load() == 0:
+	case !s.seen.invariants.Load() && !ownCodeAsserts():
 		return fmt.Errorf("%w: there is no invariant; "+
 			"say what must hold with World.Always, World.Finally, or a helper such as World.ExactlyOnce. "+
 			"If assertions on t are the only checks, add a World.Sometimes to show that a run reaches them",

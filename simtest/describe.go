@@ -81,6 +81,9 @@ func replayOptions(failure *explore.Failure) string {
 		if s.options.Prepare != nil {
 			through += ", and Prepare as it is now"
 		}
+		if s.seen.sdk.acceptedAny() { // the run may pass such an assertion on its way
+			through += ", and Accept as it is now"
+		}
 	}
 	switch {
 	case strings.Contains(plan, "`"):

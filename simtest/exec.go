@@ -53,6 +53,7 @@ func (w *World) Exec(name string, program Program) {
 		main = image.Main
 	}
 	w.ordinary, w.programs = true, append(w.programs, name)
+	w.sdk.linked = w.sdk.linked || image.Asserts()
 	w.World.Go(name, func(_ context.Context, p *sim.Process) error {
 		expand := func(list ...string) []string {
 			list = slices.Clone(list)

@@ -120,6 +120,7 @@ type triage struct {
 }
 
 func newTriage(s subject) *triage {
+	s.uncounted = true
 	t := &triage{subject: s, accepted: make([]Accepted, len(s.options.Accept))}
 	for i, finding := range s.options.Accept {
 		t.accepted[i].Finding = finding

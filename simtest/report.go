@@ -58,6 +58,9 @@ type Report struct {
 	// processes held the resource while one of them was frozen or had just thawed.
 	Excused map[string]int `json:",omitempty"`
 
+	// Assertions lists the assertions of the Antithesis Go SDK that the runs met, by message.
+	Assertions []Assertion `json:",omitempty"`
+
 	// Ineffective lists the faults of Options.Plan that fired but had no effect, with the reason.
 	Ineffective []string
 	// Tried counts the injections of each kind of fault.
@@ -143,6 +146,7 @@ func (r *Report) log(t testing.TB, options Options) {
 	} else if !simos.Available() {
 		attribute.Set(t, attribute.Incomplete, notSimulated())
 	}
+	r.logAssertions(t)
 	r.logExcused(t)
 	r.logAccepted(t, options)
 	if r.Cut != "" {

@@ -22,9 +22,13 @@ func (w *World) Driver(processes ...string) { w.drivers = append(w.drivers, proc
 // driver that has seen the service answer. Only the first call counts, and it changes nothing in
 // the run.
 //
-// The search spends most of its budget after that moment. Without Ready, it takes each process to
+// The search spends most of its budget after that moment. Without Ready, the first call of the
+// Antithesis SDK's lifecycle.SetupComplete stands for it. Without either, it takes each process to
 // be starting until it first waits, hears from another process, or reports to an invariant.
-func (w *World) Ready() { w.ready.CompareAndSwap(0, int64(max(1, time.Since(w.start)))) }
+func (w *World) Ready() { w.ready.CompareAndSwap(0, int64(w.elapsed())) }
+
+// elapsed is the virtual time as a process sees it. It is never 0.
+func (w *World) elapsed() time.Duration { return max(1, time.Since(w.start)) }
 
 // MayLose says that the system survives the loss of up to count of the processes, as a cluster of
 // three survives that of one. The search then loses so many for good: they never restart, and their
@@ -136,7 +140,7 @@ func (h *searcher) checkReached() error {
 			"Options.Budget gives more time, and World.Ready says where the start-up ends", ErrNothingHappens, h.subject.options.Budget)
 	case len(h.Tried) > 0:
 		return fmt.Errorf("%w: every fault fell into the start-up or the shutdown; "+
-			"does the workload make any call after World.Ready, and before World.Until holds?", ErrNothingHappens)
+			"does the workload make any call after World.Ready or lifecycle.SetupComplete, and before World.Until holds?", ErrNothingHappens)
 	}
 	return nil
 }

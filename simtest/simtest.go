@@ -126,6 +126,7 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 	if report != nil {
 		report.NotSimulated = s.seen.limits.list()
 		report.discountStorage(options)
+		s.seen.sdk.addTo(report, options)
 		report.Excused = s.seen.excused.counts()
 		report.Warning = strings.TrimSpace(unreached + "\n" + report.Warning)
 	}

@@ -32,11 +32,12 @@ type subject struct {
 	// searching says that a failure is shrunk within the search, and so within its budget.
 	searching bool
 	rerun     bool // to shrink or explain a failure: what it prints has been seen
+	uncounted bool // a run that Report.Runs leaves out
 }
 
 // observations are facts about the last world that its journal does not show.
 type observations struct {
-	invariants   atomic.Int64
+	invariants   atomic.Bool                   // it has some
 	concurrent   atomic.Bool                   // a process started a goroutine
 	unusedURI    atomic.Bool                   // a URI was handed out but never dialed
 	unknownHosts limits                        // of all runs
@@ -47,12 +48,13 @@ type observations struct {
 	deadline     atomic.Pointer[time.Time] // of the search
 	limits       limits                    // of all runs
 	excused      excuses
+	sdk          sdkTotals
 	harmless     sync.Map // the keys of refusals in spite of which a run has passed
 	pace         pace
 }
 
 func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) {
-	o.invariants.Store(int64(len(w.always) + len(w.finalChecks) + w.otherInvariants))
+	o.invariants.Store(len(w.always)+len(w.finalChecks)+w.otherInvariants > 0 || w.sdk.asserts())
 	o.concurrent.Store(kernel.Concurrent())
 	o.optIns.Store(new(slices.Concat(w.stores.failovers, w.optIns)))
 	o.pidHosts.Store(new(kernel.PIDHosts()))
@@ -62,7 +64,8 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 	if !isFaultFree(plan) {
 		loopback = nil // a fault may have kept the process from listening
 	} else {
-		o.scope.Store(&scope{w.drivers, w.expendable, time.Duration(w.ready.Load()), w.until != nil, w.limit(), slices.Sorted(maps.Keys(w.servers))})
+		ready := cmp.Or(time.Duration(w.ready.Load()), w.sdk.ready)
+		o.scope.Store(&scope{w.drivers, w.expendable, ready, w.until != nil, w.limit(), slices.Sorted(maps.Keys(w.servers))})
 	}
 	for _, host := range slices.Concat(hosts, loopback) {
 		o.unknownHosts.add([]limit{{host, host}})
@@ -141,6 +144,8 @@ func (s subject) run(config sim.Config, issuing func(int, []uintptr), refusals *
 	w.clients = mongodriver.In(w.World)
 	defer w.clients.Close()
 	w.Issuing(issuing)
+	w.sdk.accept = s.options.Accept
+	defer kernel.OnSDK(w.calledSDK)()
 	if w.populate(s.build); w.misuse != nil {
 		return nil, w.misuse
 	}
@@ -151,7 +156,9 @@ func (s subject) run(config sim.Config, issuing func(int, []uintptr), refusals *
 	if w.ordinary && w.explicitLimit == 0 {
 		w.LimitTo(w.autoLimit, w.extendLimit)
 	}
-	w.Run()
+	if w.Run(); !s.rerun && !s.uncounted {
+		s.seen.sdk.add(&w.sdk)
+	}
 	if err := cmp.Or(w.misuse, w.checkDiskHosts()); err != nil {
 		return nil, err
 	}

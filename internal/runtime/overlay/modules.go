@@ -21,7 +21,7 @@ func (b *build) patchModules(tested string, progress io.Writer) error {
 	}
 	err := b.patchLibraries(progress)
 	if err == nil && b.fallback == "" {
-		err = b.linkPrograms(tested)
+		err = errors.Join(b.patchAntithesis(), b.linkPrograms(tested))
 	}
 	if err != nil || len(b.replaced) == 0 {
 		return err

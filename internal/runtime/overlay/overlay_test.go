@@ -105,7 +105,7 @@ func enterApp(t *testing.T) {
 		must(t, os.MkdirAll(filepath.Dir(filepath.Join(folder, name)), 0o700))
 		must(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
 	}
-	for _, name := range []string{"internal/runtime/overlay", "simtest/connect"} {
+	for _, name := range []string{"internal/runtime/overlay", "internal/runtime/antithesis", "simtest/connect"} {
 		must(t, os.CopyFS(filepath.Join(folder, "fencepost", name), os.DirFS("../../../"+name)))
 	}
 	sums, err := os.ReadFile("../../../go.sum")

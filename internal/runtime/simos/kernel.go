@@ -16,6 +16,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/backend"
 	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/runtime/antithesis"
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/runtime/simdisk"
 )
@@ -59,6 +60,7 @@ type Kernel struct {
 	// Spins, if set, reports a goroutine that polls for ever.
 	Spins func(what string)
 
+	onSDK     func(antithesis.Call)
 	services  *Process
 	processes []*Process // every life
 	hosts     []string

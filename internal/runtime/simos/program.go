@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/runtime/antithesis"
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/runtime/simdisk"
 )
@@ -20,9 +21,10 @@ type Image struct {
 	Path string // of the root package
 	Main func() // nil unless that is a main package
 
-	marked []bool // by index in the runtime's list
-	steps  []func()
-	limits []string
+	marked  []bool // by index in the runtime's list
+	steps   []func()
+	limits  []string
+	asserts bool
 }
 
 // Rewritten reports whether the program was built with the source rewriter.
@@ -82,7 +84,9 @@ func LoadImage(path string, tests bool) (*Image, error) {
 	}
 	for i, p := range all {
 		if image.marked[i] {
-			if image.steps = append(image.steps, p.Steps...); p.Limit != "" {
+			image.asserts = image.asserts || p.Path == antithesis.Assert
+			idleC := antithesis.Owns(p.Path) && strings.HasPrefix(p.Limit, "uses cgo") // it runs only within Antithesis
+			if image.steps = append(image.steps, p.Steps...); p.Limit != "" && !idleC {
 				image.limits = append(image.limits, "package "+p.Path+" "+p.Limit)
 			}
 		}

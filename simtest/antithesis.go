@@ -1,0 +1,217 @@
+package simtest
+
+// The assertions that a program makes with the Antithesis SDK. docs/assertions.md has the rules.
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/runtime/antithesis"
+	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/properties"
+)
+
+// Assertion counts the runs that reached an assertion of the Antithesis Go SDK. As in the SDK,
+// calls with the same message are one assertion.
+type Assertion struct {
+	Message string
+	// Site is the file and line of a call.
+	Site string
+	// Invariant is true for Always, Unreachable and their variants, and false for Sometimes,
+	// Reachable and theirs.
+	Invariant bool
+	// Reached counts the runs that evaluated it. Held counts those of them in which an invariant
+	// was always true, or another assertion was true at least once.
+	Reached, Held int
+}
+
+type assertionKey struct {
+	message   string
+	invariant bool
+}
+
+// sdkRun is what one run has seen of the SDK.
+type sdkRun struct {
+	assertions map[assertionKey]*Assertion
+	accept     []Finding
+	accepted   []int         // indexes of accept
+	linked     bool          // a program of World.Exec has assertions
+	ready      time.Duration // the virtual time of the first SetupComplete
+}
+
+// asserts and ownCodeAsserts allow for assertions that only a fault leads to, such as Unreachable.
+func (r *sdkRun) asserts() bool { return r.linked || len(r.assertions) > 0 }
+
+func ownCodeAsserts() bool { return simos.Available() && simos.LinkedSDK().Asserts }
+
+// calledSDK neither blocks nor adds to the journal unless an invariant fails, so a program runs as
+// it does without its assertions.
+func (w *World) calledSDK(call antithesis.Call) {
+	switch call.Kind {
+	case antithesis.Unknown:
+		text := fmt.Sprintf("%s of this version of the Antithesis SDK is not understood, so its calls are not checked", call.Function)
+		if unknown := (limit{text, text}); !slices.Contains(w.limits, unknown) {
+			w.limits = append(w.limits, unknown)
+		}
+	case antithesis.SetupComplete:
+		w.sdk.ready = cmp.Or(w.sdk.ready, w.elapsed())
+	case antithesis.Invariant, antithesis.Goal:
+		if w.sdk.count(call); call.Kind == antithesis.Invariant && !call.Holds && !call.Declared {
+			w.sdkAssertionFailed(call)
+		}
+	}
+}
+
+func (r *sdkRun) count(call antithesis.Call) {
+	key := assertionKey{call.Message, call.Kind == antithesis.Invariant}
+	a := r.assertions[key]
+	if a == nil {
+		a = &Assertion{Message: call.Message, Site: call.Site, Invariant: key.invariant}
+		if a.Site == "" {
+			a.Site, _ = simos.SDKCaller()
+		}
+		if r.assertions == nil {
+			r.assertions = map[assertionKey]*Assertion{}
+		}
+		r.assertions[key] = a
+	}
+	switch {
+	case call.Declared:
+		return
+	case call.Holds && (!a.Invariant || a.Reached == 0):
+		a.Held = 1
+	case !call.Holds && a.Invariant:
+		a.Held = 0
+	}
+	a.Reached = 1
+}
+
+func (w *World) sdkAssertionFailed(call antithesis.Call) {
+	site, stack := simos.SDKCaller()
+	site = cmp.Or(call.Site, site)
+	invariant := call.Message
+	if strings.TrimSpace(invariant) == "" {
+		invariant = "the assertion at " + site
+	}
+	process, who := simos.Current(), "the test"
+	if process != nil {
+		who = (*Process)(nil).Name()
+	}
+	what := fmt.Sprintf("%s fails %s at %s", who, call.Function, site)
+	if details := call.Details(); details != "" {
+		what += ", with " + details
+	}
+	what += stack
+	if w.sdk.accepts(properties.Violation{Property: invariant, What: what}) {
+		return
+	}
+	fail := func() { w.fail(invariant, what) }
+	if process != nil && contactOf(process) != nil {
+		contactOf(process).Report(fmt.Sprintf("✗ fails the assertion %q at %s", call.Message, site), fail)
+	} else {
+		fail()
+	}
+}
+
+// accepts lets the run go on after a failure that is accepted whatever the faults, as the program
+// itself does. Otherwise a library's assertion that fails in every run would hide all else.
+func (r *sdkRun) accepts(v properties.Violation) bool {
+	i := slices.IndexFunc(r.accept, func(f Finding) bool { return !f.needsFault() && f.describes(v) })
+	if i >= 0 && !slices.Contains(r.accepted, i) {
+		r.accepted = append(r.accepted, i)
+	}
+	return i >= 0
+}
+
+// sdkTotals adds up the runs of a search, which are concurrent.
+type sdkTotals struct {
+	mutex      sync.Mutex
+	assertions map[assertionKey]Assertion
+	accepted   map[int]int // runs, by index of Options.Accept
+}
+
+func (t *sdkTotals) add(run *sdkRun) {
+	if run.assertions == nil {
+		return
+	}
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	if t.assertions == nil {
+		t.assertions, t.accepted = map[assertionKey]Assertion{}, map[int]int{}
+	}
+	for key, a := range run.assertions {
+		sum := *a
+		if before, known := t.assertions[key]; known {
+			sum.Site, sum.Reached, sum.Held = min(before.Site, a.Site), before.Reached+a.Reached, before.Held+a.Held
+		}
+		t.assertions[key] = sum
+	}
+	for _, i := range run.accepted {
+		t.accepted[i]++
+	}
+}
+
+func (t *sdkTotals) acceptedAny() bool {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	return len(t.accepted) > 0
+}
+
+// addTo completes the report of a search that is over.
+func (t *sdkTotals) addTo(r *Report, options Options) {
+	r.Assertions = slices.SortedFunc(maps.Values(t.assertions), func(a, b Assertion) int {
+		return cmp.Or(cmp.Compare(a.Message, b.Message), cmp.Compare(fmt.Sprint(a), fmt.Sprint(b)))
+	})
+	for i := range r.Accepted {
+		r.Accepted[i].Runs += t.accepted[i]
+	}
+	if text := uncheckedSDK(); text != "" {
+		r.NotSimulated = append(r.NotSimulated, text)
+		options.alsoWithoutV("not simulated: " + text)
+	}
+}
+
+// uncheckedSDK says why the assertions that the test binary has do not count. It may return "".
+func uncheckedSDK() string {
+	switch {
+	case !simos.Available() && overlay.ImportsAntithesis():
+		return "assertions of the Antithesis SDK are not checked without the deterministic runtime: " + missingRuntime()
+	case simos.Available() && len(simos.LinkedSDK().NotUnderstood) > 0:
+		return "this version of the Antithesis SDK is not understood, so calls of these packages are not checked: " +
+			strings.Join(simos.LinkedSDK().NotUnderstood, ", ")
+	}
+	return ""
+}
+
+func (r *Report) logAssertions(t testing.TB) {
+	t.Helper()
+	var lines strings.Builder
+	invariants, goals, met := 0, 0, 0
+	for _, a := range r.Assertions {
+		switch {
+		case a.Invariant && a.Reached > 0:
+			invariants++
+		case a.Reached == 0:
+			fmt.Fprintf(&lines, "\nnever reached: %q (%s)", a.Message, a.Site)
+		case a.Held == 0:
+			fmt.Fprintf(&lines, "\nnever true, though reached in %d runs: %q (%s)", a.Reached, a.Message, a.Site)
+		default:
+			met++
+			fmt.Fprintf(&lines, "\ntrue in %d runs: %q (%s)", a.Held, a.Message, a.Site)
+		}
+		if !a.Invariant {
+			goals++
+		}
+	}
+	if len(r.Assertions) > 0 {
+		t.Logf("the program's assertions: %d invariants were reached; %d of %d Sometimes and Reachable were true%s",
+			invariants, met, goals, &lines)
+	}
+}
