@@ -29,23 +29,48 @@ type Member struct {
 	client       *mongo.Client
 }
 
+// startMember starts the process. Call awaitListening before anything else.
 func startMember(program, dir string, config Config) (*Member, error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return nil, err
 	}
+	m := &Member{program: program, dir: dir, config: config}
+	return m, m.startOnFreePort()
+}
+
+func (m *Member) startOnFreePort() error {
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return nil, err
+		return err
 	}
-	m := &Member{Address: free.Addr().String(), program: program, dir: dir, config: config}
-	if err := errors.Join(free.Close(), m.Restart()); err != nil {
-		return nil, err
+	m.Address = free.Addr().String()
+	if err := free.Close(); err != nil {
+		return err
 	}
-	m.client, err = mongo.Connect(options.Client().SetHosts([]string{m.Address}).SetDirect(true))
-	if err != nil {
-		return nil, errors.Join(err, m.Kill())
+	return m.Restart()
+}
+
+// maxPorts is how many ports a new member tries.
+const maxPorts = 5
+
+// awaitListening connects once the member has its port. Another process can take that before the
+// member has bound it, and the member then starts again on a new one. The evidence is the log,
+// since a reply could come from that other process.
+func (m *Member) awaitListening(ctx context.Context) error {
+	ports := 1
+	err := poll(ctx, m.program+" to listen", func() (bool, error) {
+		exited := m.exited()
+		log, _ := os.ReadFile(m.logPath())
+		if exited != nil && ports < maxPorts && strings.Contains(string(log), "Address already in use") {
+			ports++
+			return false, m.startOnFreePort()
+		}
+		return strings.Contains(string(log), "Waiting for connections"), exited
+	})
+	if err == nil {
+		m.client, err = mongo.Connect(options.Client().SetHosts([]string{m.Address}).SetDirect(true))
 	}
-	return m, nil
+	return err
 }
 
 // Restart starts a killed member on its data and port. Set.Ready waits until it has rejoined.
@@ -70,6 +95,9 @@ func (m *Member) Restart() error {
 }
 
 func (m *Member) close() error {
+	if m.client == nil {
+		return m.Kill()
+	}
 	// Sessions on a server that is about to be deleted are not worth waiting for.
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -100,7 +128,6 @@ func firstError(log string) string {
 }
 
 type role struct {
-	Up        bool `bson:"ok"`
 	Primary   bool `bson:"isWritablePrimary"`
 	Secondary bool `bson:"secondary"`
 }

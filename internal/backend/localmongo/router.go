@@ -33,7 +33,7 @@ func RouterForTest(t testing.TB) string {
 		}
 	})
 	ctx := t.Context()
-	err = poll(ctx, "mongos", func() (bool, error) { return router.role(ctx).Up, router.exited() })
+	err = router.awaitListening(ctx)
 	if err == nil {
 		err = router.run(ctx, bson.E{Key: "addShard", Value: "shardsvr/" + shard.Address}).Err()
 	}

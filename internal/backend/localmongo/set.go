@@ -96,11 +96,11 @@ func Start(ctx context.Context, config Config) (*Set, error) {
 }
 
 func (s *Set) initiate(ctx context.Context) error {
-	if err := s.awaitAll(ctx, "listen", func(r role) bool { return r.Up }); err != nil {
-		return err
-	}
 	var members []bson.M
 	for i, m := range s.Members {
+		if err := m.awaitListening(ctx); err != nil {
+			return err
+		}
 		members = append(members, bson.M{"_id": i, "host": m.Address})
 	}
 	config := bson.M{"_id": s.name, "members": members, "settings": bson.M{
