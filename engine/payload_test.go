@@ -15,7 +15,9 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
+	"github.com/fencepost-sim/fencepost/internal/samplecodec"
 	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
 )
 
@@ -26,20 +28,8 @@ type transfer struct {
 
 // withBigInts returns the database with JSON tags, and a registry that stores a *big.Int as text.
 func withBigInts(database *mongo.Database) *mongo.Database {
-	registry, bigInt := bson.NewRegistry(), reflect.TypeFor[*big.Int]()
-	registry.RegisterTypeEncoder(bigInt, bson.ValueEncoderFunc(
-		func(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
-			return w.WriteString(v.Interface().(*big.Int).String())
-		}))
-	registry.RegisterTypeDecoder(bigInt, bson.ValueDecoderFunc(
-		func(_ bson.DecodeContext, r bson.ValueReader, v reflect.Value) error {
-			text, err := r.ReadString()
-			n, _ := new(big.Int).SetString(text, 10)
-			v.Set(reflect.ValueOf(n))
-			return err
-		}))
 	return database.Client().Database(database.Name(),
-		options.Database().SetRegistry(registry).SetBSONOptions(&options.BSONOptions{UseJSONStructTags: true}))
+		options.Database().SetRegistry(samplecodec.BigInts()).SetBSONOptions(&options.BSONOptions{UseJSONStructTags: true}))
 }
 
 func openOnDatabase(t *testing.T, database *mongo.Database) *engine.Engine {
@@ -85,9 +75,13 @@ func TestDataIsEncodedLikeTheClientsOwnDocuments(t *testing.T) {
 				t.Errorf("%s: without a codec: got %v", name, err)
 			}
 		}
+		if _, err := engine.NewTopic[string]("without codecs").Publish(ctx, custom, "a"); err != nil {
+			t.Fatal(err)
+		}
 		for want, filter := range map[int64]bson.M{
 			4: {"data.amount": "1999", "data.user_id": "u1"},
 			2: {"encoding": bson.M{"$exists": false}},
+			0: {"encoding": bson.M{"$exists": true}, "codecs": bson.M{"$exists": false}}, // like 8f79ceb7's
 		} {
 			if got, err := database.Collection("orionjs.pulse.events").CountDocuments(ctx, filter); got != want {
 				t.Errorf("%v matches %d events, %v; want %d", filter, got, err, want)
@@ -120,26 +114,23 @@ func TestLargestEventLeavesRoomForARestamp(t *testing.T) {
 	})
 }
 
-// The recipe is that of docs/upgrading.md: one deploy with the default codec, and the next without.
+// deploysOf returns a database as the two deploys of docs/upgrading.md see it: first with the
+// default codec, and then with that of a client that stores durations as milliseconds.
+func deploysOf(t *testing.T, uri string, o *options.BSONOptions) (recipe, next *mongo.Database) {
+	client, err := mongo.Connect(options.Client().ApplyURI(uri).SetRegistry(samplecodec.Milliseconds()).SetBSONOptions(o))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = client.Disconnect(context.Background()) })
+	name := testmongo.Database(t, uri).Name()
+	plain := options.Database().SetRegistry(bson.NewRegistry()).SetBSONOptions(&options.BSONOptions{})
+	return client.Database(name, plain), client.Database(name)
+}
+
 func TestUpgradeRecipeKeepsPayloads(t *testing.T) {
-	registry, duration := bson.NewRegistry(), reflect.TypeFor[time.Duration]()
-	registry.RegisterTypeEncoder(duration, bson.ValueEncoderFunc(func(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
-		return w.WriteInt64(v.Int() / 1e6)
-	}))
-	registry.RegisterTypeDecoder(duration, bson.ValueDecoderFunc(func(_ bson.DecodeContext, r bson.ValueReader, v reflect.Value) error {
-		ms, err := r.ReadInt64()
-		v.SetInt(ms * 1e6)
-		return err
-	}))
 	testmongo.Both(t, func(t *testing.T, uri string) {
-		client, err := mongo.Connect(options.Client().ApplyURI(uri).SetRegistry(registry))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = client.Disconnect(context.Background()) })
-		name := testmongo.Database(t, uri).Name()
-		plain := options.Database().SetRegistry(bson.NewRegistry()).SetBSONOptions(&options.BSONOptions{})
-		deploys := []*engine.Engine{openOnDatabase(t, client.Database(name, plain)), openOnDatabase(t, client.Database(name))}
+		recipe, next := deploysOf(t, uri, nil)
+		deploys := []*engine.Engine{openOnDatabase(t, recipe), openOnDatabase(t, next)}
 		for i := range 4 {
 			topic, got := engine.NewTopic[time.Duration](fmt.Sprint(i)), make(chan time.Duration, 1)
 			_, err := topic.Subscribe(t.Context(), deploys[i%2], engine.SubscribeOptions{},
@@ -159,5 +150,47 @@ func TestUpgradeRecipeKeepsPayloads(t *testing.T) {
 				t.Fatalf("deploy %d did not get the event of deploy %d", i%2+1, i/2+1)
 			}
 		}
+	})
+}
+
+func TestRecipeRefusesAnAmbiguousEventUntilItIsRelabelled(t *testing.T) {
+	testmongo.Both(t, func(t *testing.T, uri string) {
+		recipe, next := deploysOf(t, uri, &options.BSONOptions{UseJSONStructTags: true})
+		ctx, events := t.Context(), next.Collection("orionjs.pulse.events")
+		check := func(_ any, err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		topic, got, consumer := engine.NewTopic[time.Duration]("t"), make(chan time.Duration, 2), openOnDatabase(t, recipe)
+		// As release 8f79ceb7 stored them, in either deploy.
+		check(events.InsertMany(ctx, []bson.M{
+			{"_id": "next", "topic": "t", "data": int64(5000), "encoding": "client-json-tags", "createdAt": time.Now()},
+			{"_id": "recipe", "topic": "t", "data": int64(7e9), "encoding": "client", "createdAt": time.Now()},
+		}))
+		check(topic.Subscribe(ctx, consumer, engine.SubscribeOptions{OffsetReset: engine.Earliest, MaxRetries: engine.NoRetries},
+			func(_ context.Context, event engine.Event[time.Duration]) error { got <- event.Data; return nil }))
+		want := func(wait time.Duration) {
+			t.Helper()
+			select {
+			case data := <-got:
+				if data != wait {
+					t.Fatalf("got %v, want %v", data, wait)
+				}
+			case <-time.After(time.Minute):
+				t.Fatalf("%v was not delivered", wait)
+			}
+		}
+		want(7 * time.Second)
+		operator, err := operate.New(operate.Options{Store: mongostore.New(next)})
+		check(nil, err)
+		page, err := operator.List(ctx, operate.Query{Filter: operate.Filter{ErrorContains: `codecs to ["Duration"]`}})
+		if err != nil || len(page.Deliveries) != 1 {
+			t.Fatalf("got %+v, %v; want one refusal", page, err)
+		}
+		check(events.UpdateByID(ctx, "next", bson.M{"$set": bson.M{"codecs": bson.A{"Duration"}}}))
+		check(operator.Retry(ctx, operate.Ref{Group: "billing", EventID: "next"}, oncall))
+		want(5 * time.Second)
 	})
 }

@@ -2,13 +2,13 @@ package scenarios
 
 import (
 	"context"
-	"reflect"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/samplecodec"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
@@ -23,18 +23,7 @@ const (
 	CodecRollout Codec = "rollout"
 )
 
-var emptyRegistry, millisecondsRegistry = bson.NewRegistry(), func() *bson.Registry {
-	registry, duration := bson.NewRegistry(), reflect.TypeFor[time.Duration]()
-	registry.RegisterTypeEncoder(duration, bson.ValueEncoderFunc(func(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
-		return w.WriteInt64(time.Duration(v.Int()).Milliseconds())
-	}))
-	registry.RegisterTypeDecoder(duration, bson.ValueDecoderFunc(func(_ bson.DecodeContext, r bson.ValueReader, v reflect.Value) error {
-		milliseconds, err := r.ReadInt64()
-		v.SetInt(milliseconds * int64(time.Millisecond))
-		return err
-	}))
-	return registry
-}()
+var emptyRegistry, millisecondsRegistry = bson.NewRegistry(), samplecodec.Milliseconds()
 
 // order returns the data of a publisher's event.
 func (w Workload) order(number int) Order {

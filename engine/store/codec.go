@@ -13,6 +13,8 @@ type Codec struct {
 	// Overridden is the client's registry, if the database has another. It encodes nothing, and
 	// decodes only what a publisher has encoded with a codec that Registry lacks.
 	Overridden *bson.Registry
+	// OverriddenJSONTags is the client's own JSONTags. It matters only with Overridden.
+	OverriddenJSONTags bool
 }
 
 // WithCodec is a Store whose client has a Codec. A Store that wraps another one implements it with

@@ -19,6 +19,10 @@ var packageName = regexp.MustCompile(`[\w./-]+\.`)
 // nameOf omits packages, since each service may declare the type itself. This is a stored format.
 func nameOf(t reflect.Type) string { return packageName.ReplaceAllString(t.String(), "") }
 
+// inInterface precedes a listed name if the value was in an interface. No consumer learns its type
+// from the payload's type. This is a stored format.
+const inInterface = "any:"
+
 // differ compares two encoders or decoders of a type. Either is nil if there is none.
 func differ[C any](own, standard C) bool {
 	a, b := reflect.ValueOf(own), reflect.ValueOf(standard)
@@ -112,27 +116,33 @@ func (c Codec) surveyType(t reflect.Type) (s survey) {
 	return s
 }
 
-func (c Codec) surveyValue(v reflect.Value, into *survey) {
+// surveyValue adds what the registry does to v, with the prefix before each name.
+func (c Codec) surveyValue(v reflect.Value, prefix string, into *survey) {
 	if !v.IsValid() {
 		return
 	}
 	s := c.surveyType(v.Type())
-	into.encoded, into.decoded = append(into.encoded, s.encoded...), into.decoded || s.decoded
+	for _, name := range s.encoded {
+		into.encoded = append(into.encoded, prefix+name)
+	}
+	into.decoded = into.decoded || s.decoded
 	if !s.dynamic || (lossFinder{c.client.Registry, c.client.JSONTags}).hasOwnEncoder(v) {
 		return
 	}
 	switch v.Kind() {
-	case reflect.Pointer, reflect.Interface:
-		c.surveyValue(v.Elem(), into)
+	case reflect.Pointer:
+		c.surveyValue(v.Elem(), prefix, into)
+	case reflect.Interface:
+		c.surveyValue(v.Elem(), inInterface, into)
 	case reflect.Struct:
 		for field, value := range v.Fields() {
 			if field.IsExported() && !isSkipped(field, c.client.JSONTags) {
-				c.surveyValue(value, into)
+				c.surveyValue(value, prefix, into)
 			}
 		}
 	default:
 		for _, element := range v.Seq2() {
-			c.surveyValue(element, into)
+			c.surveyValue(element, prefix, into)
 		}
 	}
 }
@@ -154,11 +164,26 @@ func (c Codec) registryFor(into reflect.Type, format Format) (*bson.Registry, er
 	if known, ok := c.cache.registries.Load(key); ok {
 		return known.(*bson.Registry), nil
 	}
-	registry, err := c.matchRegistry(into, jsonTags, format.Codecs)
+	names := make([]string, len(format.Codecs))
+	for i, listed := range format.Codecs {
+		var hidden bool
+		if names[i], hidden = strings.CutPrefix(listed, inInterface); hidden && c.lacksCodecsFor(into) {
+			return nil, fmt.Errorf("its publisher encoded a %s in an interface with a registered codec; "+
+				"register the same codec with this client, or take the stored value as a bson.RawValue", names[i])
+		}
+	}
+	registry, err := c.matchRegistry(into, jsonTags, names)
 	if err == nil {
 		c.cache.registries.Store(key, registry)
 	}
 	return registry, err
+}
+
+// lacksCodecsFor reports whether the type has an interface, and the client no registry. An
+// interface gets the stored value, such as 5000 for 5 s, which only a program with the codec
+// expects. A registry cannot be searched by name, so any registry counts as having it.
+func (c Codec) lacksCodecsFor(into reflect.Type) bool {
+	return c.client.Registry == nil && c.client.Overridden == nil && c.surveyType(into).dynamic
 }
 
 // matchRegistry returns the client's registry if that has codecs for the same types as the

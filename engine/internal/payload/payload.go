@@ -35,7 +35,7 @@ var standardRegistry = map[bool]*bson.Registry{false: bson.NewRegistry(), true: 
 type Format struct {
 	Encoding Encoding
 	// Codecs names the types in the data that a registered encoder has written, in sorted order.
-	// It is nil if that is unknown: the publisher has no codec, or is release 8f79ceb7.
+	// It is never nil beside an Encoding, except in the events of release 8f79ceb7.
 	Codecs []string
 }
 
@@ -92,7 +92,7 @@ func (c Codec) formatOf(data reflect.Value) Format {
 	}
 	found := survey{encoded: []string{}}
 	if c.client.Registry != nil {
-		c.surveyValue(data, &found)
+		c.surveyValue(data, "", &found)
 	}
 	slices.Sort(found.encoded)
 	format := Format{Codecs: slices.Compact(found.encoded)}
@@ -106,19 +106,26 @@ func (c Codec) formatOf(data reflect.Value) Format {
 }
 
 // Decode converts the stored data of an event to a T. Null and absent data are the zero value. It
-// fails if T has a type that the publisher wrote with a codec which this client lacks.
+// fails if the publisher wrote a part of T with a codec which this client lacks, or may have.
 func Decode[T any](c Codec, stored any, format Format) (data T, err error) {
 	if stored == nil {
 		return data, nil
 	}
 	document, err := bson.Marshal(bson.D{{Key: "data", Value: stored}})
-	if err != nil {
+	switch {
+	case err != nil:
 		return data, err
+	case format.Codecs != nil:
+		return decode[T](c, document, format)
+	case format.Encoding != Default:
+		return decodeUnlisted[T](c, document, format.Encoding)
 	}
-	if format.Encoding == Default && format.Codecs == nil {
-		err = bson.Raw(document).Lookup("data").Unmarshal(&data)
-		return data, err
-	}
+	err = bson.Raw(document).Lookup("data").Unmarshal(&data)
+	return data, err
+}
+
+// decode reads the field "data" of the document.
+func decode[T any](c Codec, document bson.Raw, format Format) (data T, err error) {
 	registry, err := c.registryFor(reflect.TypeFor[T](), format)
 	if err != nil {
 		return data, err

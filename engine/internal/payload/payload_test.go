@@ -14,6 +14,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/internal/payload"
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/samplecodec"
 )
 
 // cents has a marshaler, which BSON finds only through a pointer.
@@ -102,20 +103,6 @@ func TestDecoderOptionsSpareEventsWithoutAnEncoding(t *testing.T) {
 	}
 }
 
-// inMilliseconds returns a registry that stores a time.Duration as milliseconds.
-func inMilliseconds() *bson.Registry {
-	registry, duration := bson.NewRegistry(), reflect.TypeFor[time.Duration]()
-	registry.RegisterTypeEncoder(duration, bson.ValueEncoderFunc(func(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
-		return w.WriteInt64(time.Duration(v.Int()).Milliseconds())
-	}))
-	registry.RegisterTypeDecoder(duration, bson.ValueDecoderFunc(func(_ bson.DecodeContext, r bson.ValueReader, v reflect.Value) error {
-		ms, err := r.ReadInt64()
-		v.SetInt(ms * int64(time.Millisecond))
-		return err
-	}))
-	return registry
-}
-
 func TestDataIsDecodedAsItWasEncodedOrRefused(t *testing.T) {
 	type job struct {
 		Wait  time.Duration `json:"pause"`
@@ -130,9 +117,9 @@ func TestDataIsDecodedAsItWasEncodedOrRefused(t *testing.T) {
 		"options":            {Codec: store.Codec{Encoder: (*bson.Encoder).NilMapAsEmpty}},
 		"tags":               {Codec: store.Codec{JSONTags: true}},
 		"empty registry":     {Codec: store.Codec{Registry: bson.NewRegistry()}},
-		"overridden":         {store.Codec{Registry: bson.NewRegistry(), Overridden: inMilliseconds()}, false, true},
-		"registry":           {store.Codec{Registry: inMilliseconds()}, true, true},
-		"registry with tags": {store.Codec{Registry: inMilliseconds(), JSONTags: true}, true, true},
+		"overridden":         {store.Codec{Registry: bson.NewRegistry(), Overridden: samplecodec.Milliseconds()}, false, true},
+		"registry":           {store.Codec{Registry: samplecodec.Milliseconds()}, true, true},
+		"registry with tags": {store.Codec{Registry: samplecodec.Milliseconds(), JSONTags: true}, true, true},
 	}
 	sent := job{5 * time.Second, map[string][]*time.Duration{"a": {new(time.Minute)}}}
 	for from, publisher := range clients {
@@ -168,15 +155,16 @@ func TestAnOverriddenRegistryNeedsNoDecoderForItsEncoder(t *testing.T) {
 }
 
 func TestFormatSaysWhatTheRegistryDid(t *testing.T) {
-	codec := payload.New(store.Codec{Registry: inMilliseconds()})
+	codec := payload.New(store.Codec{Registry: samplecodec.Milliseconds()})
 	changed, unchanged := payload.Format{Encoding: payload.Client, Codecs: []string{"Duration"}}, payload.Format{Codecs: []string{}}
+	hidden := payload.Format{Encoding: payload.Client, Codecs: []string{"any:Duration"}}
 	for _, c := range []struct {
 		data any
 		want payload.Format
 	}{
 		{time.Second, changed},
-		{bson.M{"a": bson.A{1, time.Second}, "b": time.Second}, changed},
-		{struct{ Any any }{bson.D{{Key: "a", Value: time.Second}}}, changed},
+		{bson.M{"a": bson.A{1, time.Second}, "b": time.Second}, hidden},
+		{struct{ Any any }{bson.D{{Key: "a", Value: time.Second}}}, hidden},
 		{bson.M{"a": int64(1), "at": time.Unix(1, 0), "none": nil}, unchanged},
 		{struct {
 			Skipped time.Duration `bson:"-"`
@@ -189,10 +177,75 @@ func TestFormatSaysWhatTheRegistryDid(t *testing.T) {
 	}
 }
 
+func TestACodecInAnInterfaceIsRefusedByAClientWithoutARegistry(t *testing.T) {
+	type job struct {
+		ID    string
+		Extra map[string]any
+	}
+	with, without := payload.New(store.Codec{Registry: samplecodec.Milliseconds()}), payload.New(store.Codec{})
+	stored, format, err := with.Encode(job{"a", map[string]any{"wait": 5 * time.Second}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := payload.Decode[job](without, stored, format); err == nil || !strings.Contains(err.Error(), "a Duration in an interface") {
+		t.Errorf("without the codec: got %v, %v", got, err)
+	}
+	if got, err := payload.Decode[job](with, stored, format); got.Extra["wait"] != int64(5000) || err != nil {
+		t.Errorf("with the codec: got %v, %v; want the stored value", got, err)
+	}
+	if got, err := payload.Decode[struct{ ID string }](without, stored, format); got.ID != "a" || err != nil {
+		t.Errorf("without the field: got %v, %v", got, err)
+	}
+	if got, err := payload.Decode[bson.RawValue](without, stored, format); !got.Equal(stored) || err != nil {
+		t.Errorf("as stored: got %v, %v", got, err)
+	}
+	if got, err := payload.Decode[struct{ Extra map[string]time.Duration }](with, stored, format); got.Extra["wait"] != 5*time.Second {
+		t.Errorf("with its type: got %v, %v", got, err)
+	}
+}
+
 // Release 8f79ceb7 stored an encoding without codecs.
-func TestEventWithoutAListOfCodecsUsesTheConsumersRegistry(t *testing.T) {
-	codec := payload.New(store.Codec{Registry: inMilliseconds()})
-	if got, err := payload.Decode[time.Duration](codec, int64(5000), payload.Format{Encoding: payload.Client}); got != 5*time.Second {
-		t.Errorf("got %v, %v", got, err)
+func TestEventsWithoutAListOfCodecsAreReadAsBeforeOrRefused(t *testing.T) {
+	const refused, plain, tags = time.Duration(-1), payload.Client, payload.ClientJSONTags
+	registry := store.Codec{Registry: samplecodec.Milliseconds()}
+	tagged := store.Codec{Registry: samplecodec.Milliseconds(), JSONTags: true}
+	recipe := store.Codec{Registry: bson.NewRegistry(), Overridden: samplecodec.Milliseconds()}
+	taggedRecipe := store.Codec{Registry: bson.NewRegistry(), Overridden: samplecodec.Milliseconds(), OverriddenJSONTags: true}
+	otherRegistry := store.Codec{Registry: samplecodec.Milliseconds(), Overridden: samplecodec.Milliseconds()}
+	for name, c := range map[string]struct {
+		consumer store.Codec
+		encoding payload.Encoding
+		stored   int64
+		want     time.Duration
+	}{
+		"the publisher's registry":         {registry, plain, 5000, 5 * time.Second},
+		"the publisher's registry, tags":   {tagged, tags, 5000, 5 * time.Second},
+		"tags, from the recipe":            {tagged, plain, 5e9, 5 * time.Second},
+		"a registry, from tags alone":      {registry, tags, 5e9, 5 * time.Second},
+		"no codec":                         {store.Codec{}, plain, 5e9, 5 * time.Second},
+		"a registry of the database":       {otherRegistry, plain, 5000, 5 * time.Second},
+		"recipe":                           {recipe, plain, 5000, refused},
+		"recipe, from tags":                {recipe, tags, 5000, refused},
+		"recipe, equal readings":           {recipe, plain, 0, 0},
+		"recipe over tags, from the next":  {taggedRecipe, tags, 5000, refused},
+		"recipe over tags, from a sibling": {taggedRecipe, plain, 5e9, 5 * time.Second},
+	} {
+		got, err := payload.Decode[time.Duration](payload.New(c.consumer), c.stored, payload.Format{Encoding: c.encoding})
+		if err != nil && strings.Contains(err.Error(), `codecs to ["Duration"]`) {
+			got, err = refused, nil
+		}
+		if got != c.want || err != nil {
+			t.Errorf("%s: got %v, %v; want %v", name, got, err, c.want)
+		}
+	}
+}
+
+func TestTheRecipeTakesTheOnlyReadingThatFits(t *testing.T) {
+	recipe := payload.New(store.Codec{Registry: bson.NewRegistry(), Overridden: samplecodec.BigInts()})
+	for want, stored := range map[int64]any{1999: "1999", 0: bson.D{}} {
+		got, err := payload.Decode[*big.Int](recipe, stored, payload.Format{Encoding: payload.Client})
+		if err != nil || got.Int64() != want {
+			t.Errorf("%v: got %v, %v", stored, got, err)
+		}
 	}
 }

@@ -22,7 +22,7 @@ var layers = [][]string{
 	{"internal/backend", "internal/runtime", "internal/injection"},
 	{"faults", "internal/faultspec", "internal/operation"},
 	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession"},
-	{"internal/text", "internal/attribute"},
+	{"internal/text", "internal/attribute", "internal/samplecodec"},
 }
 
 // upward lists the released packages whose API needs a higher layer than that of their folder.

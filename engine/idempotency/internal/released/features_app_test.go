@@ -5,16 +5,15 @@ package released
 import (
 	"context"
 	"math/big"
-	"reflect"
 	"testing"
 	"time"
 
-	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
+	"github.com/fencepost-sim/fencepost/internal/samplecodec"
 )
 
 // transfer can only be stored with the codec of openWithCodec.
@@ -40,20 +39,8 @@ var featureTopics = map[string]engine.SubscribeOptions{
 
 // openWithCodec opens an engine whose client has JSON tags, and stores a *big.Int as text.
 func openWithCodec(t *testing.T, database *mongo.Database, group string) *engine.Engine {
-	registry, bigInt := bson.NewRegistry(), reflect.TypeFor[*big.Int]()
-	registry.RegisterTypeEncoder(bigInt, bson.ValueEncoderFunc(
-		func(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
-			return w.WriteString(v.Interface().(*big.Int).String())
-		}))
-	registry.RegisterTypeDecoder(bigInt, bson.ValueDecoderFunc(
-		func(_ bson.DecodeContext, r bson.ValueReader, v reflect.Value) error {
-			text, err := r.ReadString()
-			n, _ := new(big.Int).SetString(text, 10)
-			v.Set(reflect.ValueOf(n))
-			return err
-		}))
 	database = database.Client().Database(database.Name(),
-		options.Database().SetRegistry(registry).SetBSONOptions(&options.BSONOptions{UseJSONStructTags: true}))
+		options.Database().SetRegistry(samplecodec.BigInts()).SetBSONOptions(&options.BSONOptions{UseJSONStructTags: true}))
 	eng := must(engine.Open(t.Context(), engine.Options{
 		Store: mongostore.New(database), ConsumerGroup: group, PollInterval: 100 * time.Millisecond,
 	}))

@@ -12,7 +12,10 @@ mkdir -p "$FIXTURES" "$recorder"
 cp ../app_test.go record_test.go "$recorder"
 case $1 in
 d7c17bf | 8c02526 | 0182653d) ;;
-*) cp ../features_app_test.go record_features_test.go "$recorder" ;;
+*)
+	cp ../features_app_test.go record_features_test.go "$recorder"
+	cp -r ../../../../../internal/samplecodec "$tree/internal"
+	;;
 esac
 cd "$recorder"
 if [ "$1" = 8c02526 ]; then # it has these names in subpackages only
