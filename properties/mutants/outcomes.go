@@ -228,6 +228,11 @@ var ofOutcomes = []Mutant{
 		Source:   []Rewrite{{`headers[header.Key], _ = header.Value.(string)`, `_ = header`}},
 	},
 	{
+		Name: "panic-succeeds", What: "a handler's panic is recorded as a success", Caught: "I14",
+		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{FailFirst: 1, FailBy: scenarios.ByPanic}}),
+		Source:   []Rewrite{{"\tfailure = &lifecycle", "\t_ = &lifecycle"}},
+	},
+	{
 		Name: "quiet-sweep", What: "a failed scan for leftovers is not reported", Caught: "I18",
 		Workload: topics(scenarios.TopicLoad{Options: unordered}),
 		Source:   []Rewrite{{`m.Report(m.sweepLeftovers(ctx))`, `_ = m.sweepLeftovers(ctx)`}},
