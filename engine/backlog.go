@@ -40,7 +40,7 @@ type Backlog struct {
 }
 
 // Backlog returns the backlog of each topic to which this process is subscribed, in the order of
-// subscription. It costs one query per topic, and a second if the topic has attempts that are not
+// subscription. It costs one query per topic, and a second if the topic has events that are not
 // due.
 func (e *Engine) Backlog(ctx context.Context) (all []Backlog, err error) {
 	e.process.Host.Enter(func() { all, err = e.backlog(ctx) })
@@ -60,7 +60,7 @@ func (e *Engine) backlog(ctx context.Context) (all []Backlog, err error) {
 			return all, err
 		}
 		var due *lifecycle.DueWork
-		if now, some := hasAttemptsNotDue(reply.Documents); some {
+		if now, some := hasWorkNotDue(reply.Documents); some {
 			counted, err := e.process.Run(ctx, e.process.Commands.CountDue(topic.Name, now, MaxBacklogCount))
 			if err != nil {
 				return all, err
@@ -93,7 +93,8 @@ func (e *Engine) backlogQuery(topic *subscription.Topic) store.Command {
 	union(c.Events, slices.Concat(
 		firstMatches(unscanned, "sequence"), []bson.D{only("firstSequence", older)}, countUndelivered(c.Deliveries, ofGroup)))
 	union(c.Events, countStages("unscanned", "sequence", unscanned))
-	union(c.Deliveries, append(firstMatches(c.PendingIn(topic.Name), "eventSequence"), countStage("pending", lifecycle.OldestDue(""))))
+	union(c.Deliveries, append(firstMatches(c.PendingIn(topic.Name), "eventSequence"),
+		countStage("pending", append(lifecycle.OldestDue(""), is("lastDue", bson.D{is("$max", "$notBefore")})))))
 	union(c.History, []bson.D{
 		{is("$match", c.PendingIn(topic.Name))}, {is("$sort", bson.D{is("nextAttemptAt", int32(-1))})}, {is("$limit", int32(1))},
 		countStage("last", bson.D{is("lastDue", bson.D{is("$max", "$nextAttemptAt")})}),
@@ -153,11 +154,12 @@ func countUndelivered(deliveries string, ofGroup bson.E) []bson.D {
 	}
 }
 
-func hasAttemptsNotDue(counts []bson.D) (now bson.DateTime, some bool) {
+// hasWorkNotDue reports whether an attempt or a delivery is due later.
+func hasWorkNotDue(counts []bson.D) (now bson.DateTime, some bool) {
 	for _, count := range counts {
-		if due, ok := document.Get(count, "lastDue").(bson.DateTime); ok {
-			now, _ = document.Get(count, "now").(bson.DateTime)
-			return now, due > now
+		now, _ = document.Get(count, "now").(bson.DateTime)
+		if due, ok := document.Get(count, "lastDue").(bson.DateTime); ok && due > now {
+			return now, true
 		}
 	}
 	return 0, false
@@ -173,7 +175,7 @@ func backlogFrom(topic string, counts []bson.D, due *lifecycle.DueWork) Backlog 
 		age[name] = lifecycle.AgeOf(count, now)
 	}
 	if due != nil {
-		withoutNotDue := n["pending"] - due.NotDue // also those that are between two attempts
+		withoutNotDue := n["pending"] - due.NotDue // also those that have no pending attempt
 		n["pending"], age["pending"] = min(max(due.Backlog, withoutNotDue), MaxBacklogCount), due.Age
 	}
 	b := Backlog{

@@ -13,8 +13,27 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/operate"
 )
 
+// The lock owners of Pulse, and of releases 0182653d and 8f79ceb7.
+const pulse, earlier = "01a2af88-05c6-79ef-9ea4-42e179b5ffb0", "01a2af88-05c6-79ef-9ea4-42e1fe9ce002"
+
+func TestConformanceOfTheWarningBeforeAnOldReplicaMeetsADelay(t *testing.T) {
+	conformSlow(t, "the delayed event waits", func(s *fixture) {
+		eng := s.engine(s.settings("billing"))
+		s.subscribe(eng, engine.SubscribeOptions{Unordered: true}, s.calls().handler(0))
+		if _, err := jobs.PublishAll(s.ctx, eng, []engine.Message[string]{{Data: "later", Delay: time.Hour}, {Data: "now"}}); err != nil {
+			s.Fatal(err)
+		}
+		s.untilSucceeded(1)
+		for want := range 2 {
+			if status, err := s.operator().Overview(s.ctx, operate.Scope{}); err != nil || len(status[0].Warnings) != want {
+				s.Errorf("got %+v, %v; want %d warnings", status, err, want)
+			}
+			s.update("history", withStatus("success"), bson.D{{Key: "$set", Value: bson.D{{Key: "lockOwner", Value: earlier}}}})
+		}
+	})
+}
+
 func TestConformanceOfWarningsAboutOldReplicas(t *testing.T) {
-	const pulse, earlier = "01a2af88-05c6-79ef-9ea4-42e179b5ffb0", "01a2af88-05c6-79ef-9ea4-42e1fe9ce002"
 	set := func(key string, value any) bson.D {
 		return bson.D{{Key: "$set", Value: bson.D{{Key: key, Value: value}}}}
 	}
@@ -23,12 +42,14 @@ func TestConformanceOfWarningsAboutOldReplicas(t *testing.T) {
 		event bson.D
 		want  string
 	}{
-		"codec":             {"", set("encoding", "client"), ""},
-		"codec, old":        {earlier, set("encoding", "client"), "can zero"},
-		"plain, Pulse":      {pulse, set("other", true), ""},
-		"delay, Pulse":      {pulse, set("delayMs", int64(1)), "runs them early"},
-		"delay kept, old":   {earlier, set("delayMs", int64(1)), ""},
-		"delay broken, old": {earlier, set("delayMs", int64(3_600_000)), "runs them early"},
+		"codec":                             {"", set("encoding", "client"), ""},
+		"codec, old":                        {earlier, set("encoding", "client"), "can zero"},
+		"plain, Pulse":                      {pulse, set("other", true), ""},
+		"delay, Pulse":                      {pulse, set("delayMs", int64(1)), "runs them early"},
+		"plain, old":                        {earlier, set("other", true), ""},
+		"delay kept":                        {"", set("delayMs", int64(1)), ""},
+		"delay kept, old":                   {earlier, set("delayMs", int64(1)), "runs them early"},
+		"delay broken by an old discoverer": {"", set("delayMs", int64(3_600_000)), "runs them early"},
 	} {
 		conformSlow(t, name, func(s *fixture) {
 			settings, log := s.settings("billing"), &strings.Builder{}

@@ -193,8 +193,8 @@ func TestOverviewShowsWorkThatItCannotClassify(t *testing.T) {
 		must(s.collection("history").DeleteMany(ctx, bson.M{}))
 		late := bson.M{"topic": outage.Ledger.Topic, "sequence": bson.Timestamp{T: 1}, "unsettled": true}
 		must(s.collection("events").InsertMany(ctx, slices.Repeat([]bson.M{late}, 1005)))
-		if l := must(s.Client.Overview(ctx, outage.Ledger))[0]; l.Queued != 1 || l.Undiscovered != 1001 {
-			s.Errorf("want 1 queued for deliveries without attempts, and 1001 undiscovered: %+v", l)
+		if l := must(s.Client.Overview(ctx, outage.Ledger))[0]; l.Queued != len(s.Entries) || l.Undiscovered != 1001 {
+			s.Errorf("want the deliveries without attempts as queued, and 1001 undiscovered: %+v", l)
 		}
 	})
 }

@@ -23,12 +23,13 @@ type TopicStatus struct {
 	// Undiscovered events have no delivery yet. They pile up while no replica runs.
 	// Events without a sequence, from Pulse before 4.4, do not count.
 	Undiscovered int `json:"undiscovered"`
-	Queued       int `json:"queued"`
-	Running      int `json:"running"`
-	Abandoned    int `json:"abandoned"`
-	Retrying     int `json:"retrying"`
-	Failed       int `json:"failed"`
-	Skipped      int `json:"skipped"`
+	// Queued includes the deliveries that have yet to get their next attempt, as after a takeover.
+	Queued    int `json:"queued"`
+	Running   int `json:"running"`
+	Abandoned int `json:"abandoned"`
+	Retrying  int `json:"retrying"`
+	Failed    int `json:"failed"`
+	Skipped   int `json:"skipped"`
 	// OldestAge is the age of the oldest event that has not ended, in whole seconds. An event whose
 	// first attempt is delayed or snoozed has no age until that is due.
 	OldestAge int64 `json:"oldestAgeSeconds"`
@@ -36,7 +37,8 @@ type TopicStatus struct {
 	Head string `json:"head,omitempty"`
 	// Actions are the latest pauses and resumes, oldest first.
 	Actions []Action `json:"actions,omitempty"`
-	// Warnings name what an older replica at work would get wrong. Each continues the topic's name.
+	// Warnings name what an older replica at work would get wrong, and what an unfinished takeover
+	// has left. Each continues the topic's name.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
@@ -61,7 +63,11 @@ func (c *Client) Overview(ctx context.Context, scope Scope) ([]TopicStatus, erro
 		if err != nil {
 			return nil, err
 		}
-		overview[i].Warnings = lifecycle.OldReplicaWarnings(claims)
+		copies, err := c.warnOfCopies(ctx, s)
+		if err != nil {
+			return nil, err
+		}
+		overview[i].Warnings = append(lifecycle.OldReplicaWarnings(claims), copies...)
 	}
 	return overview, nil
 }
@@ -87,12 +93,13 @@ func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error
 	var pending, notDue int
 	later := append(waitingFilter(Queued, s.Now), is("nextAttemptAt", doc("$gt", s.Now)))
 	counters = append(counters, []counter{
-		{&pending, c.deliveries, append(matching(s.match(is("status", statusPending))), doc("$limit", int32(1)))},
 		{&notDue, c.history, append(matching(s.match(later...)), doc("$limit", int32(1)))},
 		{&t.Queued, c.history, matching(s.match(waitingFilter(Queued, s.Now)...))},
 		{&t.Running, c.history, matching(s.match(waitingFilter(Running, s.Now)...))},
 		{&t.Abandoned, c.history, matching(s.match(waitingFilter(Abandoned, s.Now)...))},
 		{&t.Retrying, c.history, matching(s.match(waitingFilter(Retrying, s.Now)...))},
+		// After the attempts, so that a delivery that ends meanwhile does not seem to lack one.
+		{&pending, c.deliveries, matching(s.match(is("status", statusPending)))},
 		{&t.Failed, c.deliveries, matching(s.match(Filter{State: Failed}.conditions()...))},
 		{&t.Skipped, c.deliveries, matching(s.match(Filter{State: Skipped}.conditions()...))},
 	}...)
@@ -125,9 +132,7 @@ func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error
 		oldest = lifecycle.DecodeDueWork(groups, now).Age
 	}
 	t.OldestAge = max(t.OldestAge, int64(oldest.Seconds()))
-	if t.Queued+t.Running+t.Abandoned+t.Retrying == 0 {
-		t.Queued = pending // between two writes, a delivery has no pending attempt
-	}
+	t.Queued = max(t.Queued, pending-t.Running-t.Abandoned-t.Retrying)
 	return t, err
 }
 
@@ -175,21 +180,23 @@ func (c *Client) undiscovered(ctx context.Context, s subscription, into *int) ([
 		Collection: c.deliveries, Filter: s.match(anyStatus),
 		Sort: descending("eventSequence"), Hint: indexOrder, Limit: 1,
 	})
-	known := []bson.Timestamp{s.Cursor}
-	for _, event := range s.Excluded {
-		known = append(known, event.Sequence)
-	}
-	seen := slices.MaxFunc(known, bson.Timestamp.Compare)
+	seen := s.Cursor
 	if len(newest) > 0 && newest[0].Sequence != nil && newest[0].Sequence.After(seen) {
 		seen = *newest[0].Sequence
 	}
 	topic, older := is("topic", s.Topic), doc("$lte", seen)
+	// After a takeover, unfinished events lie between the excluded ones.
+	excluded := bson.A{}
+	for _, event := range s.Excluded {
+		excluded = append(excluded, event.ID)
+	}
+	wanted := is("_id", doc("$nin", excluded))
 	// Conditions follow the limit, so that the server cannot choose an index that grows with
 	// retention.
 	late := func(indexed, then bson.E) []counter {
 		scan := bson.A{
 			doc("$match", bson.D{topic, indexed}), doc("$sort", doc("sequence", int32(1))),
-			doc("$limit", int32(MaxCount)), doc("$match", bson.D{then}),
+			doc("$limit", int32(MaxCount)), doc("$match", bson.D{then, wanted}),
 		}
 		undelivered := bson.A{
 			doc("$limit", int32(maxLateLookups)),
@@ -205,7 +212,7 @@ func (c *Client) undiscovered(ctx context.Context, s subscription, into *int) ([
 			{into, c.events, slices.Concat(scan, undelivered)}, {into, c.events, slices.Concat(scan, rest)},
 		}
 	}
-	newer := bson.D{topic, is("sequence", doc("$gt", seen)), is("firstSequence", doc("$not", older))}
+	newer := bson.D{topic, is("sequence", doc("$gt", seen)), is("firstSequence", doc("$not", older)), wanted}
 	return slices.Concat(
 		[]counter{{into, c.events, matching(newer)}},
 		late(is("unsettled", true), is("sequence", older)),

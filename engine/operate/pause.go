@@ -2,7 +2,6 @@ package operate
 
 import (
 	"context"
-	"fmt"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -37,7 +36,9 @@ func (c *Client) setPaused(ctx context.Context, scope Scope, request Request, pa
 		return r, refused("%s is partly removed; remove it again", s.describe())
 	}
 	if s.Successor.Group != "" && !paused {
-		r.warn(s, fmt.Sprintf("was replaced by group %q: it will repeat what that has handled", s.Successor.Group))
+		if err := c.warnOfRollback(ctx, s, &r); err != nil {
+			return r, err
+		}
 	}
 	if !request.DryRun {
 		reply, err := c.write(ctx, c.pauseCommand(s, request, paused))

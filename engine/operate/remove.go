@@ -23,7 +23,8 @@ const (
 // Remove deletes a group's subscription to a topic, with its deliveries and their attempts. Events
 // stay. It cannot be undone. The topic must be paused, as it is once another group has replaced it.
 //
-// Of a group whose takeover was interrupted and rolled back, it deletes the copied deliveries.
+// Of a group whose takeover was interrupted and rolled back, it deletes the copied deliveries,
+// and changes nothing if there are none.
 //
 // Stop the group's replicas first: a running one stores the subscription again, and resumes it.
 // After an error, call it again; no replica completes this action.
@@ -59,12 +60,11 @@ func (c *Client) checkRemove(ctx context.Context, s subscription, r *Result) err
 		return refused("%s has running handlers; stop its replicas", s.describe())
 	}
 	if s.Successor.Group != "" {
-		_, err := c.subscription(ctx, Scope{s.Successor.Group, s.Topic})
-		if errors.Is(err, ErrNotFound) {
+		if exists, err := c.isSubscribed(ctx, Scope{s.Successor.Group, s.Topic}); err != nil {
+			return err
+		} else if !exists {
 			return refused("group %q has yet to take over from %s; start it, or resume and pause this one",
 				s.Successor.Group, s.describe())
-		} else if err != nil {
-			return err
 		}
 	} else if n := t.Undiscovered + t.Queued + t.Abandoned + t.Retrying; n > 0 {
 		r.warn(s, fmt.Sprintf("has unfinished events (%d), which it will never handle", n))
@@ -133,51 +133,4 @@ func (c *Client) deleteAll(ctx context.Context, s subscription, collection strin
 			return err
 		}
 	}
-}
-
-// removeCopies deletes the deliveries of a group that has no subscription and has never run. If
-// there are none, it returns notFound.
-func (c *Client) removeCopies(ctx context.Context, scope Scope, request Request, notFound error) (r Result, err error) {
-	for {
-		copies, err := c.query(ctx, store.Command{
-			Collection: c.deliveries, Filter: scope.match(is("status", statusPending)), Limit: removeBatch,
-		})
-		if len(copies) == 0 {
-			if err == nil && r.Changed == 0 {
-				err = notFound
-			}
-			return r, err
-		}
-		if err := c.requireAbandoned(ctx, scope, notFound); err != nil {
-			return r, err
-		}
-		if request.DryRun {
-			return Result{Changed: 1}, nil
-		}
-		discard := c.commandsOf(scope.Group).DiscardCopies(lifecycle.DecodeDeliveries(copies))
-		discard.Point = protocol.RemoveHistory
-		if _, err := c.write(ctx, discard); err != nil {
-			return Result{}, err
-		}
-		r.Changed = 1
-	}
-}
-
-// requireAbandoned fails unless the group's deliveries are those of a takeover that was rolled
-// back.
-func (c *Client) requireAbandoned(ctx context.Context, scope Scope, notFound error) error {
-	owners, err := read[Scope](ctx, c, store.Command{Collection: c.subscriptions, Filter: bson.D{
-		is("topic", scope.Topic), is("$or", bson.A{doc("consumerGroup", scope.Group), doc("successor.consumerGroup", scope.Group)}),
-	}})
-	if len(owners) > 0 {
-		return refused("%s is taking over; stop its replicas, and resume group %q first", scope.describe(), owners[0].Group)
-	}
-	if err != nil {
-		return err
-	}
-	ran, err := c.query(ctx, store.Command{Collection: c.history, Filter: scope.match(), Limit: 1})
-	if len(ran) > 0 { // its subscription was deleted by hand, and a replica will restore it
-		return notFound
-	}
-	return err
 }

@@ -57,9 +57,10 @@ type subscription struct {
 	Actions   []Action       `bson:"actions"`
 	Cursor    bson.Timestamp `bson:"cursorSequence"`
 	Now       time.Time      `bson:"now"`
-	// Excluded events predate a group that subscribed at Latest.
+	// Excluded events predate a group that subscribed at Latest, or were finished by the group that
+	// it has replaced.
 	Excluded []struct {
-		Sequence bson.Timestamp `bson:"sequence"`
+		ID string `bson:"_id"`
 	} `bson:"skipped"`
 }
 

@@ -22,11 +22,15 @@ func (c *Commands) CreateFirstAttempts(ids []string, deliveries []Delivery, now 
 	}
 }
 
-// RepairFirstAttempt inserts attempt 1 of a delivery that was left without one.
-func (c *Commands) RepairFirstAttempt(id string, delivery Delivery) store.Command {
+// RepairFirstAttempts is CreateFirstAttempts for deliveries that were left without one. It dates
+// each attempt like its delivery.
+func (c *Commands) RepairFirstAttempts(ids []string, deliveries []Delivery) store.Command {
+	documents := make([]bson.D, len(deliveries))
+	for i, d := range deliveries {
+		documents[i] = c.newAttempt(ids[i], d, 1, d.CreatedAt, max(d.CreatedAt, d.NotBefore))
+	}
 	return store.Command{
-		Point: protocol.AttemptCreate, Kind: store.Insert, Collection: c.History,
-		Documents: []bson.D{c.newAttempt(id, delivery, 1, delivery.CreatedAt, max(delivery.CreatedAt, delivery.NotBefore))},
+		Point: protocol.AttemptCreate, Kind: store.Insert, Collection: c.History, Documents: documents, Unordered: true,
 	}
 }
 
@@ -141,7 +145,7 @@ func (c *Commands) Succeed(attempt Held) store.Command {
 // SucceedBatch records successes, each fenced by its own token. The reply only counts them.
 func (c *Commands) SucceedBatch(attempts []Held) store.Command {
 	var statements []store.Statement
-	for _, claimed := range groupBy(attempts, func(h Held) string { return h.Token }) {
+	for _, claimed := range GroupBy(attempts, func(h Held) string { return h.Token }) {
 		ids := among("_id", claimed, func(h Held) string { return h.Attempt })
 		statements = append(statements, store.Statement{Filter: held(ids, claimed[0].Token), Pipeline: succeeded, Multi: true})
 	}

@@ -50,8 +50,8 @@ func among[T any](field string, items []T, value func(T) string) bson.E {
 	return in(field, Map(items, value))
 }
 
-// groupBy splits items by a key, in the order of first appearance.
-func groupBy[T any, K comparable](items []T, key func(T) K) (groups [][]T) {
+// GroupBy splits items by a key, in the order of first appearance.
+func GroupBy[T any, K comparable](items []T, key func(T) K) (groups [][]T) {
 	index := map[K]int{}
 	for _, item := range items {
 		i, known := index[key(item)]

@@ -118,7 +118,7 @@ func (c *Commands) FailDelivery(last Attempt) store.Command {
 // the same values. The reply only counts them.
 func (c *Commands) SucceedDeliveries(attempts []Attempt) store.Command {
 	var statements []store.Statement
-	for _, alike := range groupBy(attempts, func(a Attempt) [2]int64 { return [2]int64{a.Number, int64(a.EndedAt)} }) {
+	for _, alike := range GroupBy(attempts, func(a Attempt) [2]int64 { return [2]int64{a.Number, int64(a.EndedAt)} }) {
 		statements = append(statements, store.Statement{
 			Filter: bson.D{among("_id", alike, attemptDeliveryID), isPending},
 			Update: endedBy(alike[0], Success), Multi: len(attempts) > 1,

@@ -28,7 +28,7 @@
 // Attempts (attempts.go, claims.go):
 //
 //	CreateFirstAttempts   unique            a claimable attempt
-//	RepairFirstAttempt    unique            a claimable attempt
+//	RepairFirstAttempts   unique            claimable attempts
 //	CreateRetry           unique            an attempt that becomes claimable
 //	ClaimOldest           claimable         a lease without a worker: it expires, and is reaped
 //	ClaimBatch            claimable         the same, for each attempt

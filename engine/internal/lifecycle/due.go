@@ -11,12 +11,13 @@ import (
 )
 
 // An event whose first attempt is delayed or snoozed is no backlog until that is due. One that
-// waits for a retry is: it has failed.
+// waits for a retry is: it has failed. Attempts know best when they are due, but a delivery has
+// none for a while after a takeover or a crash, and then its own notBefore decides.
 
 // DueWork is the part of a topic's pending deliveries that is backlog.
 type DueWork struct {
 	Backlog int // attempts that are due or running, and retries
-	NotDue  int
+	NotDue  int // deliveries that are delayed or snoozed
 	Age     time.Duration
 }
 
@@ -41,13 +42,19 @@ func AgeOf(group bson.D, now bson.DateTime) (age time.Duration) {
 	return age
 }
 
-// CountDue is the query for DueWork. It reads up to limit attempts on each side of now, the
-// earliest first.
+// CountDue is the query for DueWork. It reads up to limit attempts on each side of now, and up to
+// limit deliveries, the earliest first.
 func (c *Commands) CountDue(topic string, now bson.DateTime, limit int) store.Command {
 	attempts := func(comparison string, further ...bson.D) []bson.D {
 		return append([]bson.D{
 			match(append(c.PendingIn(topic), is("nextAttemptAt", bson.D{is(comparison, now)}))...),
 			{is("$sort", Ascending("nextAttemptAt"))}, {is("$limit", int64(limit))},
+		}, further...)
+	}
+	deliveries := func(notBefore bson.D, further ...bson.D) []bson.D {
+		return append([]bson.D{
+			match(c.PendingIn(topic)...), {is("$sort", Ascending("eventSequence"))}, {is("$limit", int64(limit))},
+			match(is("notBefore", notBefore)),
 		}, further...)
 	}
 	count := func(name any) bson.D {
@@ -59,26 +66,44 @@ func (c *Commands) CountDue(topic string, now bson.DateTime, limit int) store.Co
 		{is("$unwind", "$d")},
 		{is("$group", append(bson.D{is("_id", "age")}, OldestDue("d.")...))},
 	}
-	kind := bson.D{is("$cond", bson.A{bson.D{is("$gt", bson.A{"$attempt", int32(1)})}, "backlog", "notDue"})}
+	ageWithoutAttempt := []bson.D{
+		{is("$limit", int64(maxAged))},
+		{is("$lookup", bson.D{
+			is("from", c.History), is("localField", "_id"), is("foreignField", "deliveryId"), is("as", "attempts"),
+			is("pipeline", bson.A{bson.D{is("$limit", int32(1))}}),
+		})},
+		match(is("attempts", bson.D{is("$size", int32(0))})),
+		{is("$group", append(bson.D{is("_id", "age")}, OldestDue("")...))},
+	}
+	ifAbove := func(field string, bound int32, then, otherwise any) bson.D {
+		return bson.D{is("$cond", bson.A{bson.D{is("$gt", bson.A{field, bound})}, then, otherwise})}
+	}
+	kind, later := ifAbove("$attempt", 1, "backlog", ifAbove("$snoozes", 0, "snoozed", "delayed")), bson.D{is("$gt", now)}
 	retries := append([]bson.D{match(is("attempt", bson.D{is("$gt", int32(1))}))}, age...)
 	return store.Command{
 		Point: protocol.BacklogCount, Kind: store.Aggregate, Collection: c.History,
 		Pipeline: attempts("$lte", count("backlog"), union(c.History, attempts("$gt", count(kind))...),
-			union(c.History, attempts("$lte", age...)...), union(c.History, attempts("$gt", retries...)...)),
+			union(c.History, attempts("$lte", age...)...), union(c.History, attempts("$gt", retries...)...),
+			union(c.Deliveries, deliveries(later, count("delayed"))...),
+			union(c.Deliveries, deliveries(bson.D{is("$not", later)}, ageWithoutAttempt...)...)),
 	}
 }
 
 // DecodeDueWork decodes the result of CountDue.
 func DecodeDueWork(groups []bson.D, now bson.DateTime) (w DueWork) {
+	var delayed int // counted twice: by attempts, and by deliveries
 	for _, group := range groups {
 		switch n := int(document.Integer(document.Get(group, "n"))); document.Text(group, "_id") {
 		case "backlog":
 			w.Backlog += n
-		case "notDue":
+		case "snoozed":
 			w.NotDue += n
+		case "delayed":
+			delayed = max(delayed, n)
 		default:
 			w.Age = max(w.Age, AgeOf(group, now))
 		}
 	}
+	w.NotDue += delayed
 	return w
 }

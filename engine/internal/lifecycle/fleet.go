@@ -14,22 +14,23 @@ import (
 // Replicas do not register, so the only evidence of an old one is in the attempts that it claims.
 
 const (
-	// sampledAttempts is how many running, and how many ended attempts are searched.
+	// sampledAttempts is how many running, ended and waiting attempts are searched, of each kind.
 	sampledAttempts = 50
 	// atWorkFor is how long after a claim its replica counts as being at work.
 	atWorkFor = 10 * time.Minute
 )
 
-// RecentClaims finds a topic's latest claims, each with the metadata of its event.
+// RecentClaims finds a topic's latest claims, and the attempts that are due last, which an old
+// replica has yet to meet. Each has the metadata of its event.
 func (c *Commands) RecentClaims(topic string) store.Command {
-	limit := bson.D{is("$limit", int64(sampledAttempts))}
+	limit, latest := bson.D{is("$limit", int64(sampledAttempts))}, bson.D{is("$sort", bson.D{is("nextAttemptAt", int32(-1))})}
 	return store.Command{
 		Point: protocol.HealthCheck, Kind: store.Aggregate, Collection: c.History,
 		Pipeline: []bson.D{
 			match(append(c.PendingIn(topic), is("lockToken", bson.D{is("$gt", "")}))...), limit,
-			union(c.History, match(c.ofGroup, is("topic", topic), hasEnded, reached("nextAttemptAt")),
-				bson.D{is("$sort", bson.D{is("nextAttemptAt", int32(-1))})}, limit),
+			union(c.History, match(c.ofGroup, is("topic", topic), hasEnded, reached("nextAttemptAt")), latest, limit),
 			match(is("$expr", bson.D{is("$gt", bson.A{"$startedAt", nowPlus(-atWorkFor)})})),
+			union(c.History, match(c.PendingIn(topic)...), latest, limit, match(is("lockToken", absent))),
 			{is("$lookup", bson.D{
 				is("from", c.Events), is("localField", "eventId"), is("foreignField", "_id"), is("as", "event"),
 				is("pipeline", bson.A{bson.D{is("$project", Ascending("encoding", "createdAt", "delayedAt", "delayMs"))}}),
@@ -41,25 +42,28 @@ func (c *Commands) RecentClaims(topic string) store.Command {
 }
 
 // OldReplicaWarnings reads the result of RecentClaims. Each warning continues the topic's name.
-func OldReplicaWarnings(claims []bson.D) (warnings []string) {
-	var encoded, delayed, early, lacksCodecs, lacksDelays bool
-	for _, claim := range claims {
-		stored, _ := document.Get(claim, "event").(bson.D)
-		event, attempt, owner := DecodeEvent(stored), DecodeAttempt(claim), document.Text(claim, "lockOwner")
+// The claims of 8f79ceb7 look like those of 0182653d, so both get the warning about delays.
+func OldReplicaWarnings(attempts []bson.D) (warnings []string) {
+	var encoded, delayed, early, old bool
+	for _, found := range attempts {
+		stored, _ := document.Get(found, "event").(bson.D)
+		event, attempt := DecodeEvent(stored), DecodeAttempt(found)
 		encoded, delayed = encoded || event.Encoding != "", delayed || event.NotBefore != 0
-		lacksCodecs = lacksCodecs || !strings.HasSuffix(owner, CodecOwnerSuffix)
-		lacksDelays = lacksDelays || !strings.HasSuffix(owner, OwnerSuffix)
-		// Release 0182653d has the suffix, and shows only by what it does. An operator may end a
-		// delay.
-		early = early || attempt.Number == 1 && attempt.StartedAt < event.NotBefore && !document.Has(claim, "actions")
+		if attempt.StartedAt == 0 {
+			continue
+		}
+		old = old || !strings.HasSuffix(document.Text(found, "lockOwner"), CodecOwnerSuffix)
+		// An old replica that only discovers shows by the attempts that it creates. An operator may
+		// end a delay.
+		early = early || attempt.Number == 1 && attempt.StartedAt < event.NotBefore && !document.Has(found, "actions")
 	}
-	if encoded && lacksCodecs {
+	if encoded && old {
 		warnings = append(warnings, "has events with a codec, and Pulse or an older Fencepost is handling it: "+
 			"such a replica can zero or misread their fields; upgrade it")
 	}
-	if early || delayed && lacksDelays {
+	if early || delayed && old {
 		warnings = append(warnings, "has delayed events, and Pulse or an older Fencepost is handling it: "+
-			"such a replica runs them early; upgrade it")
+			"unless it is release 8f79ceb7, such a replica runs them early; upgrade it")
 	}
 	return warnings
 }

@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -49,8 +50,18 @@ func (c *Commands) Retire(old Subscription, successor string) store.Command {
 		Point: protocol.SubscriptionRetire, Kind: store.FindAndModify, Collection: c.Subscriptions,
 		Filter: bson.D{is("_id", old.ID), CounterEquals(PauseRevision, old.PauseRevision)},
 		Pipeline: setStage(is(Paused, true), is(PauseRevision, old.PauseRevision+1), is(SuccessorField, literal(start)),
-			RecordAction("pause", "group "+successor, "it replaces this group")),
+			RecordAction("pause", retiredBy+successor, retiredReason)),
 	}
+}
+
+// The action that Retire records. This is a stored format.
+const retiredBy, retiredReason = "group ", "it replaces this group"
+
+// SuccessorIn returns the group whose takeover has recorded the action, if it is such an action.
+// Unlike SuccessorField, the record outlasts a rollback.
+func SuccessorIn(by, reason string) (group string, ok bool) {
+	group, ok = strings.CutPrefix(by, retiredBy)
+	return group, ok && reason == retiredReason
 }
 
 // Inherit creates deliveries that the replaced group has left unfinished. It dates those that an

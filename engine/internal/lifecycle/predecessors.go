@@ -55,12 +55,18 @@ func predecessorsField(all []Predecessor) bson.D {
 	})))}
 }
 
+// SubscribedTo matches the subscriptions of all groups to a topic. The bound on the group lets the
+// server use the index that begins with it.
+func SubscribedTo(topic string, conditions ...bson.E) bson.D {
+	return append(bson.D{is("consumerGroup", bson.D{is("$gte", "")}), is("topic", topic)}, conditions...)
+}
+
 // RecordRemoval tells the groups that have replaced one that it is being removed.
 func RecordRemoval(subscriptions, group, topic string) store.Command {
 	entry := bson.D{is("consumerGroup", group), is("removedAt", absent)}
 	return store.Command{
 		Point: protocol.RemoveHistory, Kind: store.Update, Collection: subscriptions, Multi: true,
-		Filter: bson.D{is("topic", topic), is(PredecessorsField, bson.D{is("$elemMatch", entry)})},
+		Filter: SubscribedTo(topic, is(PredecessorsField, bson.D{is("$elemMatch", entry)})),
 		Update: bson.D{is("$currentDate", bson.D{is(PredecessorsField+".$.removedAt", stampField.Value)})},
 	}
 }

@@ -17,7 +17,7 @@ type Expiry struct {
 // expire builds one statement per group of deliveries with equal values. field is the document
 // field that holds the delivery ID.
 func expire(expiries []Expiry, field string, condition bson.E) (statements []store.Statement) {
-	for _, alike := range groupBy(expiries, func(e Expiry) [2]int64 { return [2]int64{int64(e.At), e.RetriedAfter} }) {
+	for _, alike := range GroupBy(expiries, func(e Expiry) [2]int64 { return [2]int64{int64(e.At), e.RetriedAfter} }) {
 		ids := among(field, alike, func(e Expiry) string { return e.Delivery })
 		statements = append(statements, store.Statement{
 			Filter: bson.D{ids, condition, NotRetriedSince(alike[0].RetriedAfter + 1)},

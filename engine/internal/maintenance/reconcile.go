@@ -10,6 +10,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
+	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
 const (
@@ -187,15 +188,39 @@ func (m *Maintenance) repairAll(ctx context.Context, pending []lifecycle.Deliver
 			}
 		}
 	}
+	var unattempted []lifecycle.Delivery
 	for _, delivery := range pending {
+		if len(attempts[delivery.ID]) == 0 && !delivery.AwaitsRetry(nil) {
+			unattempted = append(unattempted, delivery)
+			continue
+		}
 		repaired, repairErr := m.repair(ctx, delivery, attempts[delivery.ID])
 		found.repaired, err = found.repaired || repaired, errors.Join(err, repairErr)
 	}
-	return found, err
+	repaired, repairErr := m.createFirstAttempts(ctx, unattempted)
+	found.repaired = found.repaired || repaired
+	return found, errors.Join(err, repairErr)
+}
+
+// createFirstAttempts sends one command for each topic. A takeover leaves all that it inherits
+// without an attempt, and discovery waits for this pass.
+func (m *Maintenance) createFirstAttempts(ctx context.Context, deliveries []lifecycle.Delivery) (created bool, err error) {
+	for _, ofTopic := range lifecycle.GroupBy(deliveries, func(d lifecycle.Delivery) string { return d.Topic }) {
+		ids := lifecycle.Map(ofTopic, func(lifecycle.Delivery) string { return m.Host.NewID() })
+		reply, insertErr := m.Run(ctx, m.Commands.RepairFirstAttempts(ids, ofTopic))
+		m.workerHints.Wake()
+		for range reply.Inserted {
+			m.Telemetry.Repaired(ctx, ofTopic[0].Topic, "first attempt")
+		}
+		if created = created || reply.Inserted > 0; !store.IsDuplicateKey(insertErr) { // another replica was faster
+			err = errors.Join(err, insertErr)
+		}
+	}
+	return created, err
 }
 
 // repair makes the write that a pending delivery is missing, if any. Its attempts are in ascending
-// order.
+// order. It has at least one, unless an operator has retried it.
 func (m *Maintenance) repair(ctx context.Context, delivery lifecycle.Delivery, attempts []lifecycle.Attempt) (repaired bool, err error) {
 	var missing string
 	success := slices.IndexFunc(attempts, func(a lifecycle.Attempt) bool { return a.Status == lifecycle.Success })
@@ -203,10 +228,6 @@ func (m *Maintenance) repair(ctx context.Context, delivery lifecycle.Delivery, a
 	case delivery.AwaitsRetry(attempts):
 		missing = "attempt after an operator's retry"
 		repaired, err = m.completeOperatorRetry(ctx, delivery)
-	case len(attempts) == 0:
-		missing = "first attempt"
-		repaired, err = m.insertAttempt(ctx, m.Commands.RepairFirstAttempt(m.Host.NewID(), delivery))
-		m.workerHints.Wake()
 	case success >= 0 && m.leaveToWorker(delivery):
 	case success >= 0:
 		missing = "end after success"

@@ -1,0 +1,160 @@
+package engine_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/sim"
+)
+
+// intercepted is a store whose commands of some steps first pass a function, which can fail them.
+type intercepted struct {
+	store.Store
+	steps  []store.Point
+	before func() error
+}
+
+func (i intercepted) Run(ctx context.Context, command store.Command) (store.Reply, error) {
+	if slices.Contains(i.steps, command.Point) {
+		if err := i.before(); err != nil {
+			return store.Reply{}, err
+		}
+	}
+	return i.Store.Run(ctx, command)
+}
+
+// failingAt returns settings with which a group never gets past the steps.
+func (s *fixture) failingAt(group string, steps ...store.Point) engine.Options {
+	settings := s.settings(group)
+	settings.Store = intercepted{s.store(), steps, func() error { return errors.New("unavailable") }}
+	settings.OnError = func(error) {}
+	return settings
+}
+
+// leaveInGroupA stops group a, once its cursor has passed events that it has yet to handle.
+func (s *fixture) leaveInGroupA(messages ...engine.Message[string]) {
+	old := s.engine(s.settings("a"))
+	s.subscribe(old, engine.SubscribeOptions{Unordered: true}, func(context.Context, engine.Event[string]) error {
+		return engine.Snooze(100 * time.Millisecond)
+	})
+	ids, err := jobs.PublishAll(s.ctx, old, messages)
+	if err != nil {
+		s.Fatal(err)
+	}
+	s.until("the cursor passes them", func() bool {
+		return s.count("subscriptions", bson.D{{Key: "cursorSequenceEventId", Value: ids[len(ids)-1]}}) == 1
+	})
+	if err := old.Close(s.ctx); err != nil {
+		s.Fatal(err)
+	}
+}
+
+func (s *fixture) statusOf(group string) operate.TopicStatus {
+	status, err := s.operator().Overview(s.ctx, operate.Scope{Group: group})
+	if err != nil {
+		s.Fatal(err)
+	}
+	return status[0]
+}
+
+var (
+	replacingA = engine.SubscribeOptions{Unordered: true, Replaces: "a"}
+	inAnHour   = engine.Message[string]{Delay: time.Hour}
+)
+
+func TestConformanceOfTheCountsBeforeInheritedEventsHaveAttempts(t *testing.T) {
+	for name, due := range map[string]int{"all are delayed": 0, "one is due": 1} {
+		conformSlow(t, name, func(s *fixture) {
+			s.leaveInGroupA(append([]engine.Message[string]{inAnHour, inAnHour, inAnHour}, make([]engine.Message[string], due)...)...)
+			successor := s.engine(s.failingAt("b", protocol.AttemptCreate))
+			s.subscribe(successor, replacingA, s.calls().handler(0))
+			_ = s.pause(s.ctx, 1500*time.Millisecond)
+			backlog, err := successor.Backlog(s.ctx)
+			if err != nil {
+				s.Fatal(err)
+			}
+			status := s.statusOf("b")
+			if backlog[0].Waiting != due || (backlog[0].Age > 0) != (due > 0) || status.Queued != 3+due || (status.OldestAge > 0) != (due > 0) {
+				s.Errorf("got %+v and %+v; want %d queued, of which %d are due and have an age", backlog, status, 3+due, due)
+			}
+		})
+	}
+}
+
+func TestConformanceOfTheStatusWithUnfinishedEventsBeforeFinishedOnes(t *testing.T) {
+	conformSlow(t, "they are undiscovered", func(s *fixture) {
+		old := s.engine(s.settings("a"))
+		s.subscribe(old, engine.SubscribeOptions{Unordered: true}, s.calls().handler(0))
+		if _, err := jobs.PublishAll(s.ctx, old, []engine.Message[string]{inAnHour, inAnHour, {}}); err != nil {
+			s.Fatal(err)
+		}
+		s.untilSucceeded(1)
+		if err := old.Close(s.ctx); err != nil {
+			s.Fatal(err)
+		}
+		s.subscribe(s.engine(s.failingAt("b", protocol.DeliveryCreate)), replacingA, s.calls().handler(0))
+		if status := s.statusOf("b"); status.Undiscovered+status.Queued != 2 {
+			s.Errorf("got %+v, want two unfinished events", status)
+		}
+	})
+}
+
+func TestInheritedEventsGetTheirAttemptsInBatches(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		const inherited = 100
+		s.leaveInGroupA(slices.Repeat([]engine.Message[string]{inAnHour}, inherited)...)
+		var commands atomic.Int64
+		settings := s.settings("b")
+		settings.Store = intercepted{s.store(), []store.Point{protocol.AttemptCreate}, func() error { commands.Add(1); return nil }}
+		s.subscribe(s.engine(settings), replacingA, s.calls().handler(0))
+		s.until("all have attempts", func() bool { return s.count("history", nil) == 2*inherited })
+		if commands.Load() > 4 {
+			s.Errorf("%d commands, want one for each page of 25", commands.Load())
+		}
+	})
+}
+
+func TestConformanceOfWhatOperatorsAreToldOfAnUnfinishedTakeover(t *testing.T) {
+	for step, copied := range map[store.Point]int{protocol.SubscriptionInherit: 0, protocol.SubscriptionCreate: 1} {
+		conformSlow(t, "stopped before "+string(step), func(s *fixture) {
+			s.leaveInGroupA(inAnHour, inAnHour)
+			if _, err := jobs.Subscribe(s.ctx, s.engine(s.failingAt("b", step)), replacingA, s.calls().handler(0)); err == nil {
+				s.Fatal("the takeover was not interrupted")
+			}
+			warns := func(times int, text string) {
+				s.Helper()
+				if got := s.statusOf("a").Warnings; len(got) != times || strings.Count(strings.Join(got, ""), text) != times {
+					s.Errorf("got the warnings %q, want %d with %q", got, times, text)
+				}
+			}
+			operator, scope := s.operator(), func(group string) operate.Scope { return operate.Scope{Group: group, Topic: jobs.Name()} }
+			warns(copied, `(2) copied to group "b", whose takeover has not finished`)
+			if _, err := operator.Remove(s.ctx, scope("b"), oncall); !errors.Is(err, operate.ErrRefused) {
+				s.Errorf("removing it before the rollback: %v", err)
+			}
+			resumed, err := operator.Resume(s.ctx, scope("a"), oncall)
+			if err != nil || !strings.Contains(strings.Join(resumed.Warnings, ""), "nothing repeats") {
+				s.Errorf("resuming: got %+v, %v", resumed, err)
+			}
+			warns(copied, "was rolled back: remove that group")
+			if removed, err := operator.Remove(s.ctx, scope("b"), oncall); err != nil || removed.Changed != copied || removed.Unchanged != 1-copied {
+				s.Errorf("removing it: got %+v, %v", removed, err)
+			}
+			warns(0, "copied")
+			if _, err := operator.Remove(s.ctx, scope("misspelt"), oncall); !errors.Is(err, operate.ErrNotFound) {
+				s.Errorf("removing a misspelt group: %v", err)
+			}
+		})
+	}
+}
