@@ -103,7 +103,7 @@ func (r replica) auditBacklog(ctx context.Context, p *sim.Process, eng *engine.E
 		}
 		pending, failed, running := count(before[0], "pending", false), count(before[0], "error", false), count(before[1], "pending", true)
 		// Time passes during the call, and a router's clock can be a second off.
-		waiting := func(at time.Time) int { return max(0, pending-running-countNotDue(before[1], got.Topic, at)) }
+		waiting := func(at time.Time) int { return max(0, pending-running-countNotDue(before[0], before[1], got.Topic, at)) }
 		least, most := waiting(began.Add(-time.Second)), waiting(p.World().ServerNow().Add(time.Second))
 		if got.Running != running || got.Waiting < least || got.Waiting > most || got.Failed != failed {
 			p.Report(fmt.Errorf("%s: the backlog %+v, and not %d running, %d waiting, %d failed", journal.NotAsPublished,
@@ -113,12 +113,28 @@ func (r replica) auditBacklog(ctx context.Context, p *sim.Process, eng *engine.E
 	return nil
 }
 
-// countNotDue counts the topic's first attempts that are delayed or snoozed beyond a time.
-func countNotDue(attempts []bson.D, topic string, at time.Time) (n int) {
+// countNotDue counts the topic's first attempts that are delayed or snoozed beyond a time, and the
+// deliveries without a pending attempt that are delayed beyond it.
+func countNotDue(deliveries, attempts []bson.D, topic string, at time.Time) (n int) {
+	pending := func(doc bson.D) bool {
+		return document.Text(doc, "topic") == topic && document.Text(doc, "status") == "pending"
+	}
+	later := func(doc bson.D, field string) bool {
+		due, _ := document.Get(doc, field).(bson.DateTime)
+		return due.Time().After(at)
+	}
+	attempted := map[string]bool{}
 	for _, attempt := range attempts {
-		due, _ := document.Get(attempt, "nextAttemptAt").(bson.DateTime)
-		if document.Text(attempt, "topic") == topic && document.Text(attempt, "status") == "pending" &&
-			attemptNumber(attempt) == 1 && due.Time().After(at) {
+		if !pending(attempt) {
+			continue
+		}
+		attempted[document.Text(attempt, "deliveryId")] = true
+		if attemptNumber(attempt) == 1 && later(attempt, "nextAttemptAt") {
+			n++
+		}
+	}
+	for _, delivery := range deliveries {
+		if pending(delivery) && !attempted[document.Text(delivery, "_id")] && later(delivery, "notBefore") {
 			n++
 		}
 	}
