@@ -2,6 +2,7 @@ package antithesis
 
 import (
 	"net/url"
+	"runtime/debug"
 	"strings"
 	"testing"
 )
@@ -47,7 +48,10 @@ func TestOnlyKnownPackagesAreUnderstood(t *testing.T) {
 func TestDetailsSurviveAnyValue(t *testing.T) {
 	cycle := map[string]any{}
 	cycle["self"] = cycle
-	call := Call{details: map[string]any{"a": cycle, "b": make(chan int), "c": (*url.Error)(nil), "d": nil, "e": "<\n", "f": strings.Repeat("é", 600)}}
+	call := Call{details: map[string]any{
+		"a": cycle, "b": make(chan int), "c": (*url.Error)(nil), "d": nil, "e": "<\n", "f": strings.Repeat("é", 600),
+		"stack": string(debug.Stack()),
+	}}
 	want := `a=(map[string]interface {}), b=(chan int), c=(*url.Error), d=null, e="<\n", f="` + strings.Repeat("é", 499) + "…"
 	if got := call.Details(); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,13 +14,19 @@ import (
 // maxValue is the length in bytes to which a value is cut: some programs attach their whole state.
 const maxValue = 1000
 
+// goroutineDump matches the result of debug.Stack, whose IDs and addresses differ in a replay. A
+// violation has its own stack.
+var goroutineDump = regexp.MustCompile(`^"goroutine \d+ \[running`)
+
 // Details formats the operands and the details as name=value. It prints no address, so that a
 // replay gives the same text. It calls methods of the program's values.
 func (c Call) Details() string {
 	var fields []string
 	for _, o := range slices.Concat(c.operands, sorted(c.details)) {
 		text := format(o.value)
-		if len(text) > maxValue {
+		if goroutineDump.MatchString(text) {
+			continue
+		} else if len(text) > maxValue {
 			text = strings.ToValidUTF8(text[:maxValue], "") + "…"
 		}
 		fields = append(fields, o.name+"="+text)
