@@ -383,7 +383,7 @@ func TestTheTimelineShowsARequestThatWasHandledButNotAnswered(t *testing.T) {
 			})
 			w.Finally("the timeline is printed", func() error { return io.EOF })
 		})
-		if err != nil || strings.Count(text, "● the server runs POST /pay → status 200") != want {
+		if err != nil || strings.Count(text, "● the server runs POST bank.example/pay → status 200") != want {
 			t.Errorf("%s: %v\n%s", position, err, text)
 		}
 	}

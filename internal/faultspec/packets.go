@@ -9,4 +9,6 @@ const (
 	ControlFrames = "HTTP/2 control frames"
 	// Refused follows the description of a dial in the remark that nothing listens there.
 	Refused = " → refused: nothing listens there"
+	// Unanswered follows it in the remark that the dial has to wait.
+	Unanswered = " → no answer yet"
 )

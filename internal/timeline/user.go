@@ -28,8 +28,10 @@ func User(j *journal.Journal, engine bool, evidence []int) []string {
 			}
 		}
 		texts[i] = own.sentence(event)
-		if dial, refused := strings.CutSuffix(texts[i], faultspec.Refused); refused {
-			byProcess[event.Process] = dropLast(texts, byProcess[event.Process], dial+" → sent")
+		for _, outcome := range []string{faultspec.Refused, faultspec.Unanswered} {
+			if dial, is := strings.CutSuffix(texts[i], outcome); is {
+				byProcess[event.Process] = dropLast(texts, byProcess[event.Process], dial+" → sent")
+			}
 		}
 		switch {
 		case texts[i] == "" || event.Process == 0:
@@ -124,6 +126,9 @@ func (s *userView) sentence(event *journal.Event) string {
 	switch data := event.Data.(type) {
 	case *journal.Command:
 		s.command[event.Task] = strings.TrimSpace(data.Collection + " " + decoded(data.Name))
+		if faultspec.BackendOf(data.Point) == faultspec.HTTP {
+			s.command[event.Task] = withHost(s.command[event.Task], data.Point)
+		}
 		if faultspec.Relayed(data.Point) {
 			s.command[event.Task] = s.session(event.Task, data.Point) + abbreviate(data.Name)
 			s.relayed[event.Task] = &relayed{prompt: s.prompt[event.Step]}
@@ -190,6 +195,15 @@ func decoded(command string) string {
 	}
 	destination, _, _ := strings.Cut(raw, ": ")
 	return destination + ": " + Printable(meaning)
+}
+
+// withHost turns "POST /pay" into "POST bank/pay". Only the injection point has the host.
+func withHost(request, point string) string {
+	if method, target, _ := strings.Cut(request, " "); strings.HasPrefix(target, "/") {
+		_, host, _ := strings.Cut(point, ".")
+		return method + " " + host + target
+	}
+	return request
 }
 
 // session names the connection of an SQL statement: transactions and locks belong to it.

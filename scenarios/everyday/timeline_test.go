@@ -66,3 +66,32 @@ func TestATimelineNamesGRPCCallsAndRefusedConnections(t *testing.T) {
 	}
 	t.Log(text)
 }
+
+func TestATimelineShowsThatADialTimedOut(t *testing.T) {
+	twins.NeedRuntime(t)
+	const cut = "cut-link process=shop peers=bank point=process.start span=30s"
+	report, err := simtest.Explore(simtest.Options{Plan: cut}, func(w *simtest.World) {
+		unreached := w.Never("the bank is reached")
+		w.Go("bank", func(ctx context.Context, p *simtest.Process) error {
+			_, err := net.Listen("tcp", ":9000")
+			p.Wait(ctx)
+			return err
+		})
+		w.Go("shop", func(_ context.Context, p *simtest.Process) error {
+			time.Sleep(time.Second)
+			if _, err := net.DialTimeout("tcp", "bank:9000", 2*time.Second); err != nil {
+				unreached.Saw(p, "an error")
+			}
+			return nil
+		})
+	})
+	if err != nil || len(report.Failures) == 0 {
+		t.Fatal(report, err)
+	}
+	text := simtest.Describe(&report.Failures[0])
+	for outcome, times := range map[string]int{"no answer yet": 1, "timed out after 2s": 1, "sent": 0} {
+		if got := strings.Count(text, "connect to bank:9000 → "+outcome); got != times {
+			t.Errorf("%q occurs %d times, want %d:\n%s", outcome, got, times, text)
+		}
+	}
+}

@@ -5,6 +5,7 @@ package simos
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -193,21 +194,13 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 	if l := k.listenerAt(host, port); l != nil {
 		delay = max(delay, p.cutOffFrom(l.owner), l.owner.cutOffFrom(p))
 	}
-	if delay > 0 {
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
-		}
-	}
-	if err := k.awaitHost(ctx, host); err != nil {
+	if err := p.awaitHandshake(ctx, what, host, delay); err != nil {
 		return nil, err
 	}
 	l := k.listenerAt(host, port)
-	if l == nil && ctx.Err() == nil {
+	if l == nil {
 		p.linkTo(host).Note(what + faultspec.Refused)
-	}
-	if l == nil || ctx.Err() != nil {
-		return nil, cmp.Or(ctx.Err(), errRefused)
+		return nil, errRefused
 	}
 	from, to := k.ephemeral(p.host), &net.TCPAddr{IP: ipOf(host), Port: port}
 	if named, _, _ := k.parse(address); named == 0 && host == p.host { // by loopback
@@ -223,6 +216,33 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 	l.backlog = append(l.backlog, client.peer)
 	l.changed.signal()
 	return client, nil
+}
+
+// slowHandshake is the delay from which the timeline shows that a dial waits. An HTTP client gives
+// up without cancelling its dial, so a remark at the end would not be enough.
+const slowHandshake = time.Second
+
+// awaitHandshake waits for the answer to the dial that what describes.
+func (p *Process) awaitHandshake(ctx context.Context, what string, host int, delay time.Duration) error {
+	began := time.Now()
+	if delay >= slowHandshake {
+		p.linkTo(host).Note(what + faultspec.Unanswered)
+	}
+	if delay > 0 {
+		select {
+		case <-time.After(delay):
+		case <-ctx.Done():
+		}
+	}
+	err := cmp.Or(p.kernel.awaitHost(ctx, host), ctx.Err())
+	if waited := time.Since(began); err != nil && waited > 0 {
+		outcome := "timed out"
+		if errors.Is(err, context.Canceled) {
+			outcome = "cancelled"
+		}
+		p.linkTo(host).Note(fmt.Sprintf("%s → %s after %v", what, outcome, waited.Round(time.Millisecond)))
+	}
+	return err
 }
 
 func (p *Process) linkTo(host int) Link {
