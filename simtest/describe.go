@@ -24,7 +24,7 @@ func Describe(failure *explore.Failure) string {
 	if failure.Outcome.Journal == nil {
 		failure = failure.Shrink()
 	}
-	head := fmt.Sprintf("%s\n\n%s\n\n", failure.Violation, replayOptions(failure)) + acceptedNote(failure.Outcome.Plan)
+	head := fmt.Sprintf("%s\n\n%s\n\n", failure.Violation, replayOptions(failure)) + acceptedNote(withoutNeedlessLosses(failure))
 	if repeated := countReplays(failure); repeated < replays || failure.Outcome.Journal == nil {
 		head += fmt.Sprintf("This failure does not repeat reliably: %d of %d replays showed it. %s\n\n",
 			repeated, replays, cmp.Or(notSimulated(), "Runs may share a package variable, such as a library's cache: see DoNotPreempt."))

@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/internal/timeline"
+	"github.com/fencepost-sim/fencepost/properties"
 )
 
 // shrinkEach shrinks the first failure of each invariant, or with KeepGoing every failure, since
@@ -74,6 +75,29 @@ func symptom(what string) string {
 		return line
 	}
 	return quantity.ReplaceAllString(timeline.RandomIDs.ReplaceAllString(what, "0"), "0")
+}
+
+// lossless has, for a fault that loses writes, the same outage without that loss.
+var lossless = map[faults.Kind]faults.Kind{faults.PowerLoss: faults.Crash, faults.Rollback: faults.Failover}
+
+// withoutNeedlessLosses returns the plan of a failure, with the lossless kind in place of each
+// whose lost writes the violation does not need.
+func withoutNeedlessLosses(failure *explore.Failure) faults.Plan {
+	plan := failure.Outcome.Plan
+	same := func(v properties.Violation) bool {
+		return v.Property == failure.Violation.Property && symptom(v.What) == symptom(failure.Violation.What)
+	}
+	for i, fault := range plan.Faults {
+		if kind, loses := lossless[fault.Kind]; loses {
+			milder := plan
+			milder.Faults = slices.Clone(plan.Faults)
+			milder.Faults[i].Kind, milder.Faults[i].Count = kind, 0
+			if outcome, err := failure.Subject.Run(milder, failure.Outcome.Seed, nil); err == nil && slices.ContainsFunc(outcome.Violations, same) {
+				plan = milder
+			}
+		}
+	}
+	return plan
 }
 
 // acceptedNote says which faults of a plan many programs choose not to survive, and how to leave
