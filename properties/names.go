@@ -20,6 +20,15 @@ var terms = map[string]string{"I2": "convergence", "I6": "exactly one next attem
 // Plain returns the display form of an ID and name, as in "I18 error reporting" for "I18 heard".
 func Plain(title string) string { return cmp.Or(plainNames[title], title) }
 
+// plainName also replaces "done", simtest's invariant of a run that reaches its limit. The text
+// tells it from a user's invariant of that name.
+func (v Violation) plainName() string {
+	if v.Property == "done" && strings.HasPrefix(v.What, "the run did not finish") {
+		return "the run finishes"
+	}
+	return Plain(v.Property)
+}
+
 // Label returns a check's display name with its standard term, as in "I2 uniqueness (convergence)".
 func Label(id, name string) string {
 	if term := terms[id]; term != "" {

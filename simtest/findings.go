@@ -58,7 +58,8 @@ func (f Finding) check() error {
 func (f Finding) needsFault() bool { return f.Fault != "" || f.Process != "" || f.Point != "" }
 
 func (f Finding) describes(v properties.Violation) bool {
-	return f.Invariant == v.Property && strings.Contains(v.What, f.Message)
+	shown := strings.HasPrefix(v.String(), f.Invariant+", at step ") // a few are shown by another name
+	return (f.Invariant == v.Property || shown) && strings.Contains(v.What, f.Message)
 }
 
 func (f Finding) causedBy(fault faults.Fault) bool {
