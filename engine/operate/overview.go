@@ -176,12 +176,13 @@ const maxLateLookups = 1000
 // group's newest delivery; the stored cursor would not do, as it trails discovery by some seconds.
 // Late events, such as those of a long transaction, are older, and are marked or restamped.
 func (c *Client) undiscovered(ctx context.Context, s subscription, into *int) ([]counter, error) {
+	discovered := is("inheritedAt", doc("$exists", false))
 	newest, err := read[position](ctx, c, store.Command{
-		Collection: c.deliveries, Filter: s.match(anyStatus),
+		Collection: c.deliveries, Filter: s.match(anyStatus, is("eventSequence", doc("$gt", s.Cursor)), discovered),
 		Sort: descending("eventSequence"), Hint: indexOrder, Limit: 1,
 	})
 	seen := s.Cursor
-	if len(newest) > 0 && newest[0].Sequence != nil && newest[0].Sequence.After(seen) {
+	if len(newest) > 0 {
 		seen = *newest[0].Sequence
 	}
 	topic, older := is("topic", s.Topic), doc("$lte", seen)

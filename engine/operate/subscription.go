@@ -57,8 +57,7 @@ type subscription struct {
 	Actions   []Action       `bson:"actions"`
 	Cursor    bson.Timestamp `bson:"cursorSequence"`
 	Now       time.Time      `bson:"now"`
-	// Excluded events predate a group that subscribed at Latest, or were finished by the group that
-	// it has replaced.
+	// Excluded events predate a group that subscribed at Latest, or were settled by its takeover.
 	Excluded []struct {
 		ID string `bson:"_id"`
 	} `bson:"skipped"`

@@ -15,7 +15,7 @@ import (
 
 // A new group replaces an old one in three steps. Retire pauses the old group, and fixes the
 // cursors at which the new one starts. Inherit copies the unfinished deliveries before them.
-// CreateSubscription commits, and lists the events after them that the old group has finished.
+// CreateSubscription commits, and lists the events after them that need no delivery any more.
 
 // SuccessorField is a field of a subscription that Retire has paused.
 const SuccessorField = "successor"

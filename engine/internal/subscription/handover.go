@@ -34,13 +34,16 @@ type handover struct {
 	topic, group string              // group is the old one
 	commands     *lifecycle.Commands // of the old group
 	old          lifecycle.Subscription
-	asOf         bson.Timestamp // of the last reply
+	asOf         bson.Timestamp  // of the last reply
+	ordered      bool            // the new group is
+	copiedAhead  map[string]bool // the events after the cursors that have a copy
 }
 
 // takeOver pauses the old group, copies its unfinished deliveries, and sets the cursors and the
 // skipped events of the new subscription.
 func (r *Registry) takeOver(ctx context.Context, topic, group string, created *lifecycle.Subscription) error {
 	h := &handover{Registry: r, topic: topic, group: group, commands: r.Commands.OfGroup(group)}
+	h.ordered, h.copiedAhead = created.Policy.Ordered, map[string]bool{}
 	if err := h.retire(ctx); err != nil {
 		return err
 	}
@@ -228,7 +231,9 @@ func (h *handover) inherit(ctx context.Context) error {
 	})
 }
 
-// copiesOf returns the new group's deliveries for some of the old one's. A backoff is kept.
+// copiesOf returns the new group's deliveries for some of the old one's. A backoff or a snooze is
+// kept. Discovery knows of neither, so such a delivery is copied even after the cursors, unless the
+// new group is ordered: it could then overtake an event that discovery has yet to find.
 func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery) (copies []lifecycle.Delivery, err error) {
 	due, err := h.unfinished(ctx, pending)
 	if err != nil {
@@ -241,7 +246,12 @@ func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery) (
 		if !event.Legacy() {
 			first.Sequence = event.OrderKey()
 		}
-		if at, unfinished := due[event.ID]; unfinished && h.cursor(event.Legacy()).Passed(first) {
+		at, unfinished := due[event.ID]
+		passed, waits := h.cursor(event.Legacy()).Passed(first), at > event.NotBefore && at.Time().After(h.ServerNow())
+		if unfinished && !passed && waits && !h.ordered {
+			h.copiedAhead[event.ID] = true
+		}
+		if unfinished && passed || h.copiedAhead[event.ID] {
 			event.NotBefore = max(event.NotBefore, at)
 			copies = append(copies, lifecycle.NewDelivery(h.Host.NewID(), event))
 		}
@@ -277,7 +287,8 @@ func (h *handover) store(ctx context.Context, deliveries []lifecycle.Delivery) e
 	return nil
 }
 
-// finishedAfterCursor lists the events after a cursor that the old group has finished.
+// finishedAfterCursor lists the events after a cursor that the old group has finished, or
+// whose delivery is copied. Discovery skips them.
 func (h *handover) finishedAfterCursor(ctx context.Context, legacy bool) (finished []lifecycle.Position, err error) {
 	for after, limit := h.cursor(legacy), indexPages*h.DiscoveryBatch; ; {
 		found, err := h.read(ctx, h.commands.EventsAfter(legacy, h.topic, after, limit))
@@ -287,7 +298,7 @@ func (h *handover) finishedAfterCursor(ctx context.Context, legacy bool) (finish
 		events := lifecycle.DecodeEvents(found)
 		done, err := h.finishedAmong(ctx, lifecycle.Map(events, func(event lifecycle.Event) string { return event.ID }))
 		for _, event := range events {
-			if after = event.Position(); done[event.ID] {
+			if after = event.Position(); done[event.ID] || h.copiedAhead[event.ID] {
 				finished = append(finished, after)
 			}
 		}
