@@ -45,8 +45,17 @@ func TestTheDefaultSearchOfALargeSubjectFindsWhatNeedsSeveralFaultsAtOnce(t *tes
 	if len(report.Failures) == 0 || !strings.Contains(report.Stages[0], "runs with many faults") {
 		t.Fatalf("%v: %d failures", report.Stages, len(report.Failures))
 	}
-	if plan := report.Failures[0].Shrink().Outcome.Plan; len(plan.Faults) != 3 {
-		t.Errorf("shrunk to:\n%s", plan)
+	// Three outages, and whatever this schedule needs to make them overlap.
+	shrunk := report.Failures[0].Shrink().Outcome
+	if len(shrunk.Plan.Faults) < 3 {
+		t.Errorf("shrunk to:\n%s", shrunk.Plan)
+	}
+	for i, fault := range shrunk.Plan.Faults {
+		without := shrunk.Plan
+		without.Faults = slices.Delete(slices.Clone(without.Faults), i, i+1)
+		if rest := mustExplore(t, Options{Plan: without.String(), Seed: shrunk.Seed}, replicas); len(rest.Failures) > 0 {
+			t.Errorf("%s is not needed in:\n%s", fault, shrunk.Plan)
+		}
 	}
 }
 
