@@ -96,8 +96,7 @@ func (l *link) File(op simdisk.Operation, apply func(fail bool) simdisk.Applied)
 		if !planned(func(f faults.Fault) bool { return slices.Contains(positions, f.Position) }) {
 			return
 		}
-		// the context is never done
-		_ = l.Ask(context.Background(), "", op.Point, func() string { return op.Verb }, func() {
+		l.pass(context.Background(), op.Point, op.Verb, func() {
 			w.current.point = op.Point
 			for _, position := range positions {
 				w.inject(w.current, due, position)

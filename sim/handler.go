@@ -187,7 +187,7 @@ func perform(ctx context.Context, name, key string, receive func(*World) error) 
 	w := r.process.world
 	if !w.inTask() { // user code
 		order, run := func() string { return name + key }, func() { err = perform(ctx, name, key, receive) }
-		if ctxErr := r.process.runAsTask(ctx, r.inst, "", "effect", order, run); ctxErr != nil {
+		if ctxErr := r.process.runOrdered(ctx, r.inst, "", "effect", order, run); ctxErr != nil {
 			return ctxErr
 		}
 		return err

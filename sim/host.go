@@ -94,7 +94,7 @@ func (h *simulatedHost) GiveWay(call func()) {
 func (h *simulatedHost) Enter(run func()) {
 	if !h.process.world.inTask() {
 		// The context is never done, so an error means the run is over. Enter cannot return it.
-		if h.process.runAsTask(context.Background(), h.inst, "", "enter", nil, run) != nil {
+		if h.process.runOrdered(context.Background(), h.inst, "", "enter", nil, run) != nil {
 			runtime.Goexit()
 		}
 		return

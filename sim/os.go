@@ -63,8 +63,7 @@ func (l *link) SendPacket(packet simos.Packet, deliver func(simos.Transit)) (err
 		op = new(operation.At(point))
 		op.Does = operation.CallsGRPC
 	}
-	// the context is never done
-	_ = l.Ask(context.Background(), "", point, func() string { return packet.Text }, func() {
+	l.pass(context.Background(), point, packet.Text, func() {
 		w, t := l.begin()
 		c := call{w, t, externalPeer, port.Message{Point: point, Kind: what, Op: op}}
 		c.issue()

@@ -120,6 +120,7 @@ func (c *relayConn) next() {
 }
 
 func (c *relayConn) exchange() {
+	c.socket.Received()
 	w, t := c.owner.begin()
 	r, due := c.queue[0], dueFaults(nil)
 	r.call = call{w, t, externalPeer, port.Message{Point: r.Point, Kind: r.Text, Op: r.Op}}
@@ -343,6 +344,7 @@ func (c *relayConn) hangUp() {
 }
 
 func (c *relayConn) endSession() {
+	c.socket.Received()
 	if !c.ended {
 		c.Drop()
 		c.relay.use(c.session.Hangup)

@@ -28,8 +28,8 @@ func (c *Contact) Report(text string, apply func()) {
 	defer cancel()
 	r := &remark{text, apply, cancel}
 	c.inst.remarks.Add(r)
-	// An error says that finishRemarks has recorded it, or that the run is over.
-	_ = c.Ask(ctx, "", "remark", func() string { return text }, func() {
+	// It returns early if finishRemarks has recorded the remark.
+	c.pass(ctx, "remark", text, func() {
 		_, t := c.begin()
 		c.inst.record(r, t.id)
 	})

@@ -232,7 +232,12 @@ func (t *task) start(run, onExit func()) (exit bubble.Exit) {
 	p, over := t.process, false
 	goroutines := p.userGoroutines()
 	p.world.wake(p.instance, func() {
-		goroutines.Start(run, panicked.Place, func(ended bubble.Exit) {
+		var finished simos.Order
+		goroutines.Start(func() {
+			defer finished.Release()
+			run()
+		}, panicked.Place, func(ended bubble.Exit) {
+			finished.Acquire()
 			exit, over = ended, true
 			onExit()
 			p.world.makeReady(t)
@@ -297,6 +302,22 @@ func (p *Process) runAsTask(ctx context.Context, inst *instance, caller, name st
 	return err
 }
 
+// runOrdered is runAsTask for a function that shares state with others, as a store does. Through
+// that state one goroutine can wait for another, so the race detector must know of it.
+func (p *Process) runOrdered(ctx context.Context, inst *instance, caller, name string, order func() string, run func()) error {
+	if !simos.WatchesRaces() {
+		return p.runAsTask(ctx, inst, caller, name, order, run)
+	}
+	var exchanged simos.Order
+	exchanged.Release()
+	defer exchanged.Acquire()
+	return p.runAsTask(ctx, inst, caller, name, order, func() {
+		exchanged.Acquire()
+		run()
+		exchanged.Release()
+	})
+}
+
 // awaitThaw blocks a user goroutine while its process is frozen.
 func (p *Process) awaitThaw(inst *instance) {
 	if p.frozen > 0 {
@@ -313,7 +334,17 @@ func (c *connection) Ask(ctx context.Context, caller, name string, order func() 
 		run()
 		return nil
 	}
-	return c.process.runAsTask(ctx, c.inst, caller, name, order, run)
+	return c.process.runOrdered(ctx, c.inst, caller, name, order, run)
+}
+
+// pass is Ask for an injection point or a remark, which orders no goroutines. If ctx is done or
+// the run is over, it returns early.
+func (c *connection) pass(ctx context.Context, name, text string, run func()) {
+	if c.IsTurn() {
+		run()
+		return
+	}
+	_ = c.process.runAsTask(ctx, c.inst, "", name, func() string { return text }, run)
 }
 
 // IsTurn reports whether the caller is a task rather than a user goroutine.

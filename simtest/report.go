@@ -168,6 +168,8 @@ func (r *Report) logAccepted(t testing.TB, options Options) {
 		key, note := attribute.Accepted, fmt.Sprintf("accepted finding, in %d runs: {%s}: %s", a.Runs, a.Finding, a.Finding.Reason)
 		switch {
 		case a.Runs > 0:
+		case a.Finding.Invariant == noRace && !simos.WatchesRaces():
+			note = fmt.Sprintf("accepted finding, not looked for without -race: {%s}: %s", a.Finding, a.Finding.Reason)
 		case r.Cut != "" || len(r.Failures) > 0:
 			note = fmt.Sprintf("accepted finding, not met in this partial search: {%s}: %s", a.Finding, a.Finding.Reason)
 		default:

@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 	"github.com/fencepost-sim/fencepost/internal/search"
 	"github.com/fencepost-sim/fencepost/internal/timeline"
 )
@@ -28,7 +29,7 @@ var ErrNothingHappens = errors.New("simtest: nothing happens")
 // TestMain.
 //
 // It rebuilds the test binary with an overlay of the installed toolchain, unless "simrun test" has
-// done that. With -race or FENCEPOST_OVERLAY=off, the tests run without it and log what is not
+// done that. With FENCEPOST_OVERLAY=off, the tests run without it and log what is not
 // simulated. If it is missing for another reason, each simulation fails.
 func Main(m *testing.M) {
 	Setup()
@@ -127,6 +128,7 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 		report.NotSimulated = s.seen.limits.list()
 		report.discountStorage(options)
 		s.seen.sdk.addTo(report, options)
+		s.seen.races.addTo(report)
 		report.Excused = s.seen.excused.counts()
 		report.Warning = strings.TrimSpace(unreached + "\n" + report.Warning)
 	}
@@ -165,6 +167,11 @@ func (s subject) runPlan() (*Report, error) {
 		return nil, fmt.Errorf("%w: Options.Plan: %w", ErrInvalid, err)
 	}
 	outcome, err := s.runGiven(plan)
+	if err == nil && len(outcome.Violations) == 0 && simos.WatchesRaces() && *replaySeed != 0 {
+		// Filling a cache of the standard library orders goroutines in a binary's first run, which
+		// may hide the race that the search found in a later one.
+		outcome, err = s.runGiven(plan)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -48,6 +48,7 @@ type observations struct {
 	deadline     atomic.Pointer[time.Time] // of the search
 	limits       limits                    // of all runs
 	excused      excuses
+	races        acceptedRaces
 	sdk          sdkTotals
 	harmless     sync.Map // the keys of refusals in spite of which a run has passed
 	pace         pace
@@ -163,7 +164,10 @@ func (s subject) run(config sim.Config, issuing func(int, []uintptr), refusals *
 		return nil, err
 	}
 	*refusals = w.refusals
-	return w.outcome(config), nil
+	outcome = w.outcome(config)
+	w.collectRaces()
+	outcome.Violations = append(outcome.Violations, s.seen.races.unaccepted(w.races, s.options.Accept)...)
+	return outcome, nil
 }
 
 func (w *World) outcome(config sim.Config) *explore.Outcome {

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -91,23 +93,26 @@ func staleLeader(fixed bool) func(*simtest.World) {
 		w.Until(func() bool { return done })
 		w.Driver("client", "follower")
 		w.Go("follower", func(ctx context.Context, _ *simtest.Process) error {
-			heard := time.Now()
+			var heard atomic.Pointer[time.Time]
+			heard.Store(new(time.Now()))
 			_, err := listenForGossip(func(question string) string {
-				if deposed = deposed || time.Since(heard) > 10*time.Second; deposed {
+				if deposed = deposed || time.Since(*heard.Load()) > 10*time.Second; deposed {
 					return ""
 				}
-				heard = time.Now()
+				heard.Store(new(time.Now()))
 				return question + ":yes"
 			})
 			for ; err == nil && ctx.Err() == nil; time.Sleep(4 * time.Second) {
-				deposed = deposed || time.Since(heard) > 10*time.Second
+				deposed = deposed || time.Since(*heard.Load()) > 10*time.Second
 			}
 			return err
 		})
 		w.Go("leader", func(ctx context.Context, p *simtest.Process) error {
-			leads, asked, confirmed := p.Life() == 1, time.Now(), time.Now()
+			leads, asked := p.Life() == 1, time.Now()
+			var confirmed atomic.Pointer[time.Time]
+			confirmed.Store(new(asked))
 			g, err := listenForGossip(func(question string) string {
-				leads = leads && time.Since(asked) < 7*time.Second && (!fixed || time.Since(confirmed) < 7*time.Second)
+				leads = leads && time.Since(asked) < 7*time.Second && (!fixed || time.Since(*confirmed.Load()) < 7*time.Second)
 				if asked = time.Now(); leads && deposed {
 					stale.Saw(p, "a read after the follower took over")
 				}
@@ -115,7 +120,7 @@ func staleLeader(fixed bool) func(*simtest.World) {
 			})
 			for ; err == nil && ctx.Err() == nil; time.Sleep(2 * time.Second) {
 				if began := time.Now(); len(g.ask(began.String(), "follower")) > 0 {
-					confirmed = began
+					confirmed.Store(&began)
 				}
 			}
 			return err
@@ -180,8 +185,16 @@ func evenQuorum(fixed bool) func(*simtest.World) {
 		for i, name := range members {
 			voted := -1 // stands for its disk
 			w.Go(name, func(_ context.Context, p *simtest.Process) error {
+				var mutex sync.Mutex
 				follows, heard := name, 0
+				followsAnother := func() bool {
+					mutex.Lock()
+					defer mutex.Unlock()
+					return follows < name && round()-heard <= 2
+				}
 				vote := func(candidate string, in int) bool {
+					mutex.Lock()
+					defer mutex.Unlock()
 					if candidate <= follows || round()-heard > 2 {
 						follows, heard = candidate, round()
 					}
@@ -200,7 +213,7 @@ func evenQuorum(fixed bool) func(*simtest.World) {
 				for err == nil && round() < 7 {
 					in := round() + 1
 					time.Sleep(time.Until(start.Add(time.Duration(in)*time.Second + time.Duration(i)*200*time.Millisecond)))
-					if follows < name && round()-heard <= 2 || !vote(name, in) {
+					if followsAnother() || !vote(name, in) {
 						continue
 					}
 					votes := 1 + len(g.ask(fmt.Sprint(name, in), slices.Delete(slices.Clone(members), i, i+1)...))

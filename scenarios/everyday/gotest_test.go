@@ -49,7 +49,7 @@ func TestTheReproduceLineRunsOneCheckOnce(t *testing.T) {
 	}
 	inputs := filepath.Join(t.TempDir(), "inputs")
 	out, failed := inSubprocess("-test.run " + t.Name() + " -test.testlogfile '" + inputs + "'")
-	line := regexp.MustCompile(`reproduce go test \S+ -(run .*)`).FindStringSubmatch(out)
+	line := regexp.MustCompile(`reproduce go test \S+ (?:-race=true )?-(run .*)`).FindStringSubmatch(out)
 	if !failed || line == nil || strings.Count(out, "a second life") > 2 || strings.Count(out, "violated: ") != 1 {
 		t.Fatalf("want one failure, with a reproduce line:\n%s", out)
 	}

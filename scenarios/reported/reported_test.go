@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -92,7 +93,7 @@ func TestFixedTwinsPassWithoutFaults(t *testing.T) {
 func TestKeptPlans(t *testing.T) {
 	twins.NeedRuntime(t)
 	for _, bug := range bugs {
-		if bug.name == "unlocked-read" { // a data race with no other symptom, which the search misses
+		if bug.name == "unlocked-read" && !simos.WatchesRaces() { // a data race with no other symptom
 			continue
 		}
 		t.Run(bug.name, func(t *testing.T) {

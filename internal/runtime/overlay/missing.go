@@ -11,7 +11,7 @@ import (
 const conflict = "it cannot be combined with -"
 
 // MissingByAccident reports whether the running test asked for the runtime overlay and lacks it,
-// although the user has neither turned it off nor chosen a flag such as -race.
+// although the user has neither turned it off nor chosen a flag such as -asan.
 //
 // Call it during a test. It reads Variable, and go test reuses a cached result only while the
 // variables that the test has read keep their values.

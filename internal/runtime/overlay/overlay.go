@@ -33,7 +33,7 @@ func Fallback() string { return os.Getenv(fallbackVariable) }
 
 // toolchain is what go env reports.
 type toolchain struct {
-	GOROOT, GOVERSION, GOMODCACHE, GOMOD, GOWORK, GOFLAGS, GOHOSTOS, GOHOSTARCH string
+	GOROOT, GOVERSION, GOMODCACHE, GOMOD, GOWORK, GOFLAGS, GOARCH, GOHOSTOS, GOHOSTARCH string
 }
 
 // build is a go command in preparation.
@@ -151,7 +151,11 @@ func (b *build) patchRuntime() (err error) {
 	if os.Getenv(Variable) == "off" {
 		return errors.New(Variable + " is off")
 	}
-	for _, name := range []string{"race", "msan", "asan", "overlay"} {
+	conflicts := []string{"msan", "asan", "overlay"}
+	if !slices.Contains(raceArchitectures, b.GOARCH) {
+		conflicts = append(conflicts, "race")
+	}
+	for _, name := range conflicts {
 		if value, given := b.flag(name); given && value != "false" {
 			return errors.New(conflict + name)
 		}

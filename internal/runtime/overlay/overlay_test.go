@@ -170,7 +170,7 @@ func TestAProductionBinaryWithTheOverlayRefusesToStart(t *testing.T) {
 
 func TestTheOverlayIsLeftOutWhereItDoesNotFit(t *testing.T) {
 	for want, b := range map[string]*build{
-		"with -race":    {given: []string{"-race", "./..."}},
+		"with -race":    {toolchain: toolchain{GOARCH: "s390x"}, given: []string{"-race", "./..."}},
 		"with -overlay": {given: []string{"--overlay=own.json"}},
 		"not go1.99.1":  {toolchain: toolchain{GOVERSION: "go1.99.1", GOROOT: "go", GOMODCACHE: "mod"}},
 	} {
@@ -197,7 +197,7 @@ func TestOnlyBuildsThatMayBeDebuggedHaveDebugInformation(t *testing.T) {
 		{arguments: []string{"-o", "sim.test", "-ldflags=-X main.version=1"}},
 		{arguments: []string{"-gcflags", "all=-N -l"}},
 		{goflags: "-gcflags=all=-l"},
-		{arguments: []string{"-race"}},
+		{arguments: []string{"-asan"}},
 	} {
 		t.Setenv("GOFLAGS", c.goflags)
 		command, err := Test(t.Context(), c.arguments, io.Discard)

@@ -31,14 +31,17 @@ func stdFiles(goroot, goVersion string) (map[string]string, error) {
 	root := filepath.Join(goroot, "src")
 	shared := strings.Replace(hooks.Source, "package hooks", "package runtime", 1)
 	files := map[string]string{
-		filepath.Join(root, "runtime", "sim_types.go"):  shared,
-		filepath.Join(root, "sync", "atomic", "sim.go"): preemptibleAtomics(),
+		filepath.Join(root, "runtime", "sim_types.go"):       shared,
+		filepath.Join(root, "sync", "atomic", "sim.go"):      preemptibleAtomics(),
+		filepath.Join(root, "sync", "atomic", "sim_race.go"): watchedAtomics(),
 	}
 	all := stdEdits(release)
 	maps.Copy(all, systemEdits())
 	maps.Copy(all, networkEdits())
-	for name, edits := range guardEdits() {
-		all[name] = slices.Concat(all[name], edits)
+	for _, more := range []map[string][]edit{guardEdits(), raceEdits()} {
+		for name, edits := range more {
+			all[name] = slices.Concat(all[name], edits)
+		}
 	}
 	for name, edits := range all {
 		text, err := patch(root, name, edits)

@@ -19,6 +19,7 @@ type conn struct {
 	inbox    []segment
 	unread   int // bytes in the inbox
 	changed  event
+	order    Order          // released by whatever can end a read or a write
 	frames   *frameReader   // of what it writes, if that is HTTP/2
 	statuses map[uint32]int // by stream: of the gRPC calls that a fault fails
 	silence  *silence       // nil unless its peer has vanished
@@ -46,6 +47,7 @@ type segment struct {
 }
 
 func (c *conn) failure(operation string, err error) error {
+	c.order.Acquire()
 	if number, is := err.(syscall.Errno); is {
 		err = os.NewSyscallError(operation, number)
 	}
@@ -66,6 +68,7 @@ func (c *conn) Read(into []byte) (int, error) {
 	if len(into) == 0 && !c.closed {
 		return 0, nil
 	}
+	defer c.order.Acquire()
 	if err := c.awaitData(); err != nil {
 		return 0, c.failure("read", err)
 	}
@@ -185,6 +188,7 @@ func (c *conn) Write(data []byte) (n int, err error) {
 }
 
 func (c *conn) send(data []byte) {
+	c.peer.order.Release()
 	to, packet := c.peer.owner, segment{data: bytes.Clone(data)}
 	sent := Packet{Point: PointSend + to.state.Host, Text: fmt.Sprintf("send to %s: %s", to.state.Host, preview(data)), Meaning: c.decoded(data)}
 	sent.CallsGRPC = c.frames != nil && c.frames.call != 0 && to == to.kernel.services
@@ -265,6 +269,7 @@ func (c *conn) CloseWrite() error {
 		return c.failure("close", net.ErrClosed)
 	}
 	c.broken = true
+	c.ending()
 	c.transmit(segment{end: io.EOF}, 0)
 	return nil
 }
@@ -274,6 +279,7 @@ func (c *conn) CloseRead() error {
 	if c.closed {
 		return c.failure("close", net.ErrClosed)
 	}
+	c.ending()
 	c.inbox = append(c.inbox, segment{arrives: time.Now(), end: io.EOF})
 	c.changed.signal()
 	return nil
@@ -293,7 +299,13 @@ func (c *conn) Close() error {
 	return nil
 }
 
+func (c *conn) ending() {
+	c.order.Release()
+	c.peer.order.Release()
+}
+
 func (c *conn) close() {
+	c.ending()
 	c.closed, c.owner.conns = true, without(c.owner.conns, c)
 	if gone := c.owner.vanished; gone != nil && c.onClose == nil && c.peer.owner != c.owner {
 		c.peer.losePeer(gone.back)
@@ -329,6 +341,7 @@ func (c *conn) set(deadline *time.Time, at time.Time) error {
 		return c.failure("set", net.ErrClosed)
 	}
 	*deadline = at
+	c.order.Release()
 	c.changed.signal()
 	return nil
 }

@@ -34,6 +34,7 @@ type portOf struct{ host, port int }
 type mailbox struct {
 	queue  []datagram // by arrival
 	socket *udpSocket
+	order  Order
 }
 
 func (k *Kernel) mailboxAt(at portOf) *mailbox {
@@ -102,6 +103,7 @@ func (p *Process) BindUDP(network, local, remote string) (net.Conn, error) {
 
 // Receive is ReadFromUDPAddrPort. The rest of a datagram that does not fit is lost.
 func (s *udpSocket) Receive(into []byte) (int, netip.AddrPort, error) {
+	defer s.box.order.Acquire()
 	for {
 		until, queue := s.readDeadline, s.box.queue
 		switch {
@@ -170,6 +172,7 @@ func (s *udpSocket) send(data []byte, to portOf) {
 		to.host = p.host
 	}
 	box, name := k.mailboxAt(to), k.hosts[to.host]
+	box.order.Release()
 	what := fmt.Sprintf("datagram to %s:%d: %s", name, to.port, preview(data))
 	// The sender never learns of a loss.
 	_ = p.linkTo(to.host).SendPacket(Packet{Point: PointDatagram + name, Text: what}, func(t Transit) {
@@ -214,6 +217,7 @@ func (s *udpSocket) Close() error {
 }
 
 func (s *udpSocket) close() {
+	s.box.order.Release()
 	s.closed, s.box.socket, s.owner.udpSockets = true, nil, without(s.owner.udpSockets, s)
 	s.changed.signal()
 }
@@ -240,6 +244,7 @@ func (s *udpSocket) set(deadline *time.Time, at time.Time) error {
 		return s.failure("set", net.ErrClosed)
 	}
 	*deadline = at
+	s.box.order.Release()
 	s.changed.signal()
 	return nil
 }

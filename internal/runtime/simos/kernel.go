@@ -78,6 +78,7 @@ type Kernel struct {
 	loopbackPorts  map[int]int
 	spinning       string // describes a goroutine that polled when its process was told to stop
 	hugeAllocation string // describes the last one
+	races          raceLog
 	// never is part of every wait for the network. It tells the deadlock check that another
 	// process can end the wait.
 	never chan struct{}
@@ -133,6 +134,9 @@ func Begin(config Config) *Kernel {
 	}
 	hooks.Runtime.Begin(config.Seed, preemptible)
 	k := &Kernel{Config: config, lastPort: firstEphemeralPort, never: make(chan struct{}), unheard: map[portOf]string{}}
+	if WatchesRaces() {
+		hooks.Runtime.Races.Watch(classify)
+	}
 	k.pipes, k.loopbackPorts = map[int]*pipeEnd{}, map[int]int{}
 	k.storage = simdisk.Storage{Undoable: config.PowerLoss, Limit: simdisk.DefaultLimit, NotSimulated: config.NotSimulated}
 	k.AddHost(servicesHost)
@@ -165,6 +169,7 @@ func (k *Kernel) Start(host, life int, link Link) *Process {
 		return nil
 	}
 	p := k.newProcess(host, life, link)
+	p.state.WatchRaces = WatchesRaces()
 	p.files = k.storage.Disk(p.state.Host).Start(diskHost{p})
 	k.processes = append(k.processes, p)
 	return p

@@ -13,6 +13,7 @@ type listener struct {
 	backlog     []*conn
 	closed      bool
 	changed     event
+	order       Order
 	deadline    time.Time
 	// loopbackAt is the line that has bound it to loopback, if one has.
 	loopbackAt string
@@ -32,6 +33,7 @@ func (l *listener) bindToLoopback(ephemeral bool) {
 }
 
 func (l *listener) Accept() (net.Conn, error) {
+	defer l.order.Acquire()
 	for {
 		switch {
 		case l.closed:
@@ -57,6 +59,7 @@ func (l *listener) SetDeadline(at time.Time) error {
 		return l.failure("set", net.ErrClosed)
 	}
 	l.deadline = at
+	l.order.Release()
 	l.changed.signal()
 	return nil
 }
@@ -72,6 +75,7 @@ func (l *listener) Close() error {
 }
 
 func (l *listener) close() {
+	l.order.Release()
 	for _, c := range l.backlog {
 		if l.owner.vanished == nil {
 			c.reset()

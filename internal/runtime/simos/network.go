@@ -214,6 +214,7 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 	p.conns = append(p.conns, client)
 	l.owner.conns = append(l.owner.conns, client.peer)
 	l.backlog = append(l.backlog, client.peer)
+	l.order.Release()
 	l.changed.signal()
 	return client, nil
 }

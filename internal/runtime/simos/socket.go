@@ -111,6 +111,7 @@ func (s *Socket) Write(data []byte) (int, error) {
 	case passed(s.writeDeadline):
 		err = os.ErrDeadlineExceeded
 	default:
+		s.peer.order.Release()
 		err = s.write(data)
 	}
 	if err != nil {
@@ -119,15 +120,20 @@ func (s *Socket) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
+// Received is called when the store acts on what the client has written, or on its closing.
+func (s *Socket) Received() { s.peer.order.Acquire() }
+
 // Deliver lets the client read data, once no partition holds it back.
 func (s *Socket) Deliver(data []byte) {
 	if len(data) > 0 {
+		s.order.Release()
 		s.peer.transmit(segment{data: bytes.Clone(data)}, s.CutFor())
 	}
 }
 
 // End follows what was delivered with the end of the stream, or with a reset.
 func (s *Socket) End(reset bool) {
+	s.order.Release()
 	end := io.EOF
 	if reset {
 		end = s.failure("read", syscall.ECONNRESET)

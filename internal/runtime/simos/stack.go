@@ -41,11 +41,13 @@ func ofUser(frame runtime.Frame) bool {
 		return strings.HasSuffix(frame.File, "_test.go") || strings.HasPrefix(inside, "examples/") ||
 			strings.HasPrefix(inside, "scenarios/programs/")
 	}
+	return !ofStd(frame) && !hasPrefix(frame.Function, infrastructure)
+}
+
+func ofStd(frame runtime.Frame) bool {
 	inside, below := strings.CutPrefix(frame.File, stdRoot)
-	if folder, _, _ := strings.Cut(inside, "/"); below && (stdRoot != "" || slices.Contains(stdFolders, folder)) {
-		return false
-	}
-	return !slices.ContainsFunc(infrastructure, func(prefix string) bool { return strings.HasPrefix(frame.Function, prefix) })
+	folder, _, _ := strings.Cut(inside, "/")
+	return below && (stdRoot != "" || slices.Contains(stdFolders, folder))
 }
 
 func callers() []uintptr {

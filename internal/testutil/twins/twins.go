@@ -23,11 +23,7 @@ var defaults = simtest.Options{Budget: time.Hour}
 // NeedRuntime stops a test that was built without the deterministic runtime.
 func NeedRuntime(t testing.TB) {
 	t.Helper()
-	switch {
-	case simos.Available():
-	case strings.Contains(overlay.Fallback(), "-race"):
-		t.Skip("needs the deterministic runtime:", overlay.Fallback())
-	default:
+	if !simos.Available() {
 		t.Fatal("needs the deterministic runtime:", overlay.Fallback())
 	}
 }

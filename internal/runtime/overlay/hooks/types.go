@@ -16,6 +16,7 @@ type SimProcess = struct {
 	Dead        bool   // set by Kill
 	Spawned     int    // goroutines that it has started
 	TraceStarts bool   // it is checked for leaks: goroutines remember the stack of their go statement
+	WatchRaces  bool   // see SimRaceHooks
 	// Locals replaces package state of the standard library and of patched libraries.
 	Locals map[any]any
 	// System handles sockets and signals. Packages net, net/http and os/signal name its methods.
@@ -127,6 +128,43 @@ const (
 	SimWouldBlock = "a blocked goroutine holds this mutex"
 )
 
+// SimCode says whose a function is.
+type SimCode = uint8
+
+const (
+	// SimPrimitive is the runtime, package sync and their like, which -race does not instrument.
+	SimPrimitive SimCode = iota
+	// SimStd is the rest of the standard library. It acts for its caller, as does SimLibrary.
+	SimStd
+	SimLibrary
+	// SimHarness relies on taking turns. Its accesses and its synchronization are ignored.
+	SimHarness
+	SimUser
+)
+
+// SimRace is two accesses to the same memory, by goroutines of one process, that nothing orders.
+type SimRace = struct {
+	Process  *SimProcess
+	Accesses [2]SimAccess // the earlier one first
+	Foreign  bool         // the memory was allocated outside the watched processes
+}
+
+// SimAccess is one side of a race. Its stack ends with the go statement.
+type SimAccess = struct {
+	Writes, Atomic bool
+	Stack          []uintptr
+}
+
+// SimRaceHooks is the race detector of simulations.
+type SimRaceHooks = struct {
+	// Watch turns it on, for processes with WatchRaces. classify must take no lock and use no map.
+	Watch func(classify func(function, file string) SimCode)
+	// Found returns the races since its last call.
+	Found func() []SimRace
+	// What precedes a Release happens before what follows a later Acquire of the same address.
+	Release, Acquire func(unsafe.Pointer)
+}
+
 // SimHooks is the interface of the patched runtime. All hooks concern the caller's synctest bubble.
 type SimHooks = struct {
 	// Begin makes the bubble a simulation: goroutines run one at a time, in a seeded order. They
@@ -157,6 +195,9 @@ type SimHooks = struct {
 	Isolate func(p *SimProcess, packages []bool)
 	// StackTop is the end of the caller's stack, until its next call that may grow the stack.
 	StackTop func() uintptr
+
+	// Races is nil without -race.
+	Races *SimRaceHooks
 
 	// Bubble identifies the caller's simulation for Clock and Interrupt, which are called outside.
 	Bubble func() unsafe.Pointer

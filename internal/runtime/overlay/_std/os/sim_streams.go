@@ -23,10 +23,11 @@ type simClosed struct{ stream *File }
 
 // simStreamOf returns the calling process if the file is one of the test's standard streams.
 func (f *File) simStreamOf() *runtime.SimProcess {
-	if f == nil || f != Stdin && f != Stdout && f != Stderr {
-		return nil
+	// Outside a process, reading the variables would race with a test that sets them.
+	if p := runtime.SimCurrent(); p != nil && f != nil && (f == Stdin || f == Stdout || f == Stderr) {
+		return p
 	}
-	return runtime.SimCurrent()
+	return nil
 }
 
 // simCapture reports whether the simulation has dealt with a write to standard output or error.

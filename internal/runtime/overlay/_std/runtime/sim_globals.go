@@ -57,7 +57,7 @@ func simGlobal(index uint32, write bool) unsafe.Pointer {
 	if isolated && p.Packages[v.owner] && !v.pinned {
 		p.Globals[index] = newobject(v.typ)
 		if v.first != nil {
-			v.first()
+			simUnwatched(v.first)
 		}
 		return p.Globals[index]
 	}

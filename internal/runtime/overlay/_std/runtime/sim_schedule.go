@@ -32,6 +32,7 @@ type simWorld struct {
 	all, queue, picked guintptr // queue and picked are guarded by the bubble's mutex
 	lastID             int
 	holds, waits       []simLockRequest
+	races              simRaceWorld
 }
 
 // simState is part of every goroutine.
@@ -45,6 +46,7 @@ type simState struct {
 	inKernel       bool  // in SimProcess.Syscall
 	ran            int64 // when it last had the turn
 	spins          int   // calls of Gosched at that time
+	race           simRaceState
 	simLeakState
 	simBusyState
 }
@@ -57,6 +59,7 @@ func (*Frames) SimHooks() *SimHooks {
 		Blocked: simBlocked, Outside: SimOutside, Unreachable: simUnreachable, OnTest: simOnTest,
 		Packages: func() []*SimPackage { return simPackages }, Isolate: simIsolate,
 		StackTop: simStackTop, Bubble: simBubble, Clock: simClock, Interrupt: simInterrupt,
+		Races: simRaceHooks(),
 	}
 	return h
 }
@@ -108,6 +111,7 @@ func simEnd() {
 	w.kill(nil)
 	synctestWait()
 	w.on = false
+	simRaceEnd(w)
 	w.ended.Store(true)
 }
 
@@ -117,7 +121,12 @@ type simCall struct {
 }
 
 func (c *simCall) Run() {
-	defer semrelease(&c.done)
+	defer func() {
+		if raceenabled {
+			racerelease(unsafe.Pointer(c))
+		}
+		semrelease(&c.done)
+	}()
 	c.run()
 }
 
@@ -129,7 +138,9 @@ func SimOutside(run func()) {
 	gp.bubble = nil
 	SimGo(call)
 	gp.bubble = bubble
-	semacquire(&call.done)
+	if semacquire(&call.done); raceenabled {
+		raceacquire(unsafe.Pointer(call))
+	}
 }
 
 // SimGo is set by package sync. A goroutine that the runtime starts itself counts as a system one.
@@ -154,9 +165,11 @@ func simAdopt(child, parent *g) {
 		w.all.ptr().sim.previous.set(child)
 	}
 	w.all.set(child)
+	simRaceAdopt(child, parent)
 }
 
 func simForget(gp *g) {
+	simRaceForget(gp)
 	if s := &gp.sim; s.id != 0 {
 		if s.previous != 0 {
 			s.previous.ptr().sim.next = s.next

@@ -114,7 +114,7 @@ func (p *Pool) sim() *simPool {
 }
 
 func (p *simPool) put(item any) {
-	if item != nil {
+	if item != nil && runtime.SimMayPool(item) {
 		p.items = append(p.items, item)
 	}
 }
@@ -122,6 +122,7 @@ func (p *simPool) put(item any) {
 func (p *simPool) get(create func() any) (item any) {
 	if last := len(p.items) - 1; last >= 0 {
 		item, p.items = p.items[last], p.items[:last]
+		runtime.SimUnpooled(item)
 	} else if create != nil {
 		item = create()
 	}

@@ -16,7 +16,7 @@ type simOwner struct {
 func (t *Transport) simOwn() *Transport {
 	p := runtime.SimCurrent()
 	t.sim.first.Do(func() {
-		if DefaultTransport != RoundTripper(t) {
+		if p != nil && DefaultTransport != RoundTripper(t) {
 			t.sim.process = p
 		}
 	})

@@ -1,0 +1,21 @@
+//go:build !race
+
+package runtime
+
+import "unsafe"
+
+type (
+	simRaceState struct{}
+	simStamps    struct{}
+	simRaceWorld struct{}
+)
+
+func simRaceHooks() *SimRaceHooks          { return nil }
+func simRaceAdopt(child, parent *g)        {}
+func simAllocated(unsafe.Pointer, uintptr) {}
+func simRaceForget(*g)                     {}
+func simRaceTimer(*g, *timer)              {}
+func simRaceEnd(*simWorld)                 {}
+func simUnwatched(run func())              { run() }
+func SimMayPool(item any) (keep bool)      { return true }
+func SimUnpooled(item any)                 {}

@@ -1,0 +1,80 @@
+package overlay
+
+// The edits that lead the calls of -race to the simulation's own detector, in
+// _std/runtime/sim_race.go. Builds without the flag compile little of this.
+
+import (
+	"fmt"
+	"strings"
+)
+
+// raceArchitectures have frame pointers, from which the detector takes stacks.
+var raceArchitectures = []string{"amd64", "arm64"}
+
+func raceEdits() map[string][]edit {
+	const entryPoints = `((?:[Rr]ace)(?:[Rr]ead|[Ww]rite)(?:[Rr]ange|pc)?|racefunc(?:enter|exit))\b`
+	synchronize := func(function, effect string) edit {
+		return prologue(function, "simSynchronize(gp, addr, "+effect+")")
+	}
+	all := map[string][]edit{
+		"runtime/race.go": {
+			{`(?m)^func ` + entryPoints, "func tsan${1}", 12},
+			{`(linkname abigen_\w+ sync/atomic\.)`, "${1}tsan", anyTimes},
+			prologue("racereadrangepc", "if simTakes(addr, sz, 0) { return }"),
+			prologue("racewriterangepc", "if simTakes(addr, sz, simWrites) { return }"),
+			synchronize("raceacquireg", "simAcquires"), synchronize("racereleaseg", "simReleases"),
+			synchronize("racereleaseacquireg", "simAcquires|simReleases"), synchronize("racereleasemergeg", "simMerges"),
+			// The goroutines of a simulation share the context of its first.
+			replace("if gp.raceignore == 0", "§ && simOf(gp) == nil").repeated(2),
+			prologue("racegoend", "if getg().sim.id != 0 { return }"),
+		},
+		"runtime/proc.go": {replace("newg.racectx = racegostart(callerpc)",
+			"if newg.sim.id != 0 { newg.racectx = simOf(newg).main.ptr().racectx } else { § }")},
+		"runtime/malloc.go": {replace("racemalloc(x, size-asanRZ)", "§; simAllocated(x, size-asanRZ)")},
+		"runtime/mheap.go":  {{`(type heapArena struct \{\s+_ sys.NotInHeap)`, "${1}; simStamps simStamps", 1}},
+		"runtime/time.go": {
+			replace("gp.sim.process = t.simProcess", "§; simRaceTimer(gp, t)"),
+			replace("gp.sim.process = nil", "§; simRaceTimer(gp, nil)"),
+		},
+		"sync/atomic/doc.go":    {{`\A//.*`, "//go:build !race", 1}},
+		"sync/atomic/doc_64.go": {replace("//go:build ", "§!race && ")},
+	}
+	for _, architecture := range raceArchitectures {
+		all["runtime/race_"+architecture+".s"] = []edit{
+			{`runtime·` + entryPoints, "runtime·tsan${1}", anyTimes},
+			replace("sync∕atomic·", "§tsan").repeated(anyTimes),
+		}
+	}
+	return all
+}
+
+// watchedAtomics returns the functions of package sync/atomic for -race. Each calls its original,
+// and then tells the simulation.
+func watchedAtomics() string {
+	var out strings.Builder
+	out.WriteString("//go:build race\n\npackage atomic\n\nimport (\"runtime\"; \"unsafe\")\n")
+	for _, f := range atomicFunctions() {
+		if f.typeName == "Pointer" && f.operation != "Load" { // the runtime's, which calls that of Uintptr
+			fmt.Fprintf(&out, "func %s%s\n", f.name(), f.signature())
+			continue
+		}
+		noescape, assign, result := "//go:noescape\n", "r := ", "r"
+		if f.typeName == "Pointer" {
+			noescape = ""
+		}
+		if f.result == "" {
+			assign, result = "", ""
+		}
+		stores := fmt.Sprint(f.operation != "Load")
+		if f.operation == "CompareAndSwap" {
+			stores = "r"
+		}
+		if f.typeName == "Uintptr" {
+			fmt.Fprintf(&out, "//go:linkname %s\n", f.name())
+		}
+		fmt.Fprintf(&out, "%sfunc tsan%s%s\n//go:nosplit\nfunc %[2]s%[3]s { %stsan%[2]s(addr, %[5]s); "+
+			"runtime.SimAtomic(unsafe.Pointer(addr), %t, %s); return %s }\n",
+			noescape, f.name(), f.signature(), assign, f.arguments(), f.operation != "Store", stores, result)
+	}
+	return out.String()
+}

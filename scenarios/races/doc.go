@@ -1,0 +1,4 @@
+// Package races tests the race detector of simulations. Its tests need the flag:
+//
+//	go run ./cmd/simrun test -race ./scenarios/races
+package races

@@ -1,0 +1,117 @@
+//go:build race
+
+package races
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+// errorPath counts its failures without a lock, so it races only if a call fails.
+func errorPath(fixed bool) func(*simtest.World) {
+	return func(w *simtest.World) {
+		done := false
+		w.Serve("bank", http.NotFoundHandler())
+		w.Go("app", func(_ context.Context, p *simtest.Process) error {
+			failures, g := 0, guarded(fixed)
+			together(func() {
+				if get("http://bank/") != nil {
+					g(func() { failures++ })
+				}
+			}, func() {
+				time.Sleep(time.Second)
+				g(func() { p.Note(fmt.Sprint(failures, " failures")) })
+			})
+			done = true
+			return nil
+		})
+		w.Until(func() bool { return done })
+		w.Finally("nothing else matters", func() error { return nil })
+	}
+}
+
+func TestARaceOnAnErrorPath(t *testing.T) {
+	description := twins.Fails(t, noRace, errorPath(false))
+	for _, want := range []string{"search_test.go:27 races with search_test.go:31, in app", "a write\n", "a read\n", "point=http.bank"} {
+		if !strings.Contains(description, want) {
+			t.Errorf("no %q in %s", want, description)
+		}
+	}
+	twins.Passes(t, errorPath(true))
+}
+
+func TestWhatProcessesRecordForChecksIsNoRace(t *testing.T) {
+	twins.Passes(t, func(w *simtest.World) {
+		count, byName, log := 0, map[int]int{}, []int(nil)
+		w.Serve("bank", http.HandlerFunc(func(http.ResponseWriter, *http.Request) { count++ }))
+		for _, name := range []string{"a", "b"} {
+			w.Go(name, func(context.Context, *simtest.Process) error {
+				inPackage++ // of two processes
+				twice(func() {
+					for i := range 20 {
+						byName[i]++
+						log = append(log, i)
+					}
+					_ = get("http://bank/")
+					count++
+				})
+				return nil
+			})
+		}
+		w.Until(func() bool { return count >= 4 })
+		w.Always("the records agree", func() error { _ = byName[len(log)]; return nil })
+	})
+}
+
+func TestMemoryThatIsReusedHasNoHistory(t *testing.T) {
+	fill := func() {
+		for range 2000 {
+			kept = append(kept[:0], new([4]int))
+			kept[0][1]++
+		}
+	}
+	races := racesOf(t, 1, app(func(*simtest.Process, string) {
+		together(fill, func() {
+			time.Sleep(time.Second)
+			runtime.GC()
+			for range 2000 {
+				escape(new([4]int))[1]++
+			}
+		})
+	}))
+	if races != nil {
+		t.Error(races)
+	}
+}
+
+var kept []*[4]int
+
+var escape = func(p *[4]int) *[4]int { return p }
+
+func TestAnAcceptedRaceHidesNoOther(t *testing.T) {
+	world := func(second bool) func(*simtest.World) {
+		return app(func(*simtest.Process, string) {
+			a, b, g := 0, 0, guarded(!second)
+			twice(func() { accepted(&a) })
+			twice(func() { g(func() { b++ }) })
+			_ = get("http://bank/")
+		})
+	}
+	accept := []simtest.Finding{{Invariant: noRace, Message: "races.accepted", Reason: "it is a statistic"}}
+	for second, want := range map[bool]int{false: 0, true: 1} {
+		report, err := simtest.Explore(simtest.Options{Accept: accept, Strategy: simtest.Swarm, Runs: 5}, world(second))
+		if err != nil || len(report.Failures) != want || !second && report.Accepted[0].Runs < 5 {
+			t.Fatal(err, report)
+		}
+	}
+}
+
+func accepted(n *int) { *n++ }
