@@ -80,15 +80,22 @@ func (x *Staged) readsMayFailAfter(f faults.Fault) bool {
 // failedRereads is a stage that fails a read after a crash. Most programs read their files only
 // when they start, and find none in the fault-free run.
 func (x *Staged) failedRereads(limit int) {
-	var byCrash [][]Trial
+	x.followUps("failed reads after crashes", limit, func(probe faults.Fault) []faults.Fault {
+		return x.FaultsAt(x.aftermath[probe].rereads)
+	})
+}
+
+// followUps is a stage that adds one of its second faults to each probe.
+func (x *Staged) followUps(name string, limit int, seconds func(faults.Fault) []faults.Fault) {
+	var byProbe [][]Trial
 	for _, probe := range x.probes() {
 		var trials []Trial
-		for _, read := range x.FaultsAt(x.aftermath[probe].rereads) {
-			trials = append(trials, x.trialWith(probe, read))
+		for _, second := range seconds(probe) {
+			trials = append(trials, x.trialWith(probe, second))
 		}
-		byCrash = append(byCrash, trials)
+		byProbe = append(byProbe, trials)
 	}
-	x.stage("failed reads after crashes", Enumerate(x.inTurns(byCrash, limit)), x.Shard)
+	x.stage(name, Enumerate(x.inTurns(byProbe, limit)), x.Shard)
 }
 
 // inTurns returns up to limit trials: the first of each group, then the second, and so on. The
@@ -134,17 +141,11 @@ func restOfLife(process string, j *journal.Journal) []Site {
 // lossesAfterFailedSyncs is a stage that cuts the power of a process which has gone on after a
 // failed sync. Until then, reads still show the writes that the sync has dropped.
 func (x *Staged) lossesAfterFailedSyncs(limit int) {
-	var bySync [][]Trial
-	for _, probe := range x.probes() {
-		var trials []Trial
-		for _, loss := range x.FaultsAt(x.aftermath[probe].afterFailedSync) {
-			if loss.Kind == faults.PowerLoss && loss.Count == int(simdisk.NamesSurvive) {
-				trials = append(trials, x.trialWith(probe, loss))
-			}
-		}
-		bySync = append(bySync, trials)
-	}
-	x.stage("power losses after failed syncs", Enumerate(x.inTurns(bySync, limit)), x.Shard)
+	x.followUps("power losses after failed syncs", limit, func(probe faults.Fault) []faults.Fault {
+		return slices.DeleteFunc(x.FaultsAt(x.aftermath[probe].afterFailedSync), func(f faults.Fault) bool {
+			return f.Kind != faults.PowerLoss || f.Count != int(simdisk.NamesSurvive)
+		})
+	})
 }
 
 // addLossAfter cuts the power soon after a sync has failed, before a process that gives up on it
