@@ -199,6 +199,9 @@ func causeOfShrunk(failure *explore.Failure) cause {
 	c := cause{violates: func(other properties.Violation) bool {
 		return other.Property == v.Property && symptom(other.What) == symptom(v.What)
 	}}
+	if v.Property == noRace { // its two lines are the bug, whatever leads to them
+		return c
+	}
 	for _, fault := range firedIn(failure.Outcome) {
 		c.faults = append(c.faults, causeOf(v, fault))
 	}
@@ -268,12 +271,14 @@ func (t *triage) learn(c cause, v properties.Violation) (isNew bool) {
 
 // acceptLine shows how to accept a shrunk failure.
 func acceptLine(failure *explore.Failure) string {
-	finding := Finding{Invariant: failure.Violation.Property}
-	if fired := search.Injected(failure.Outcome.Journal); len(fired) > 0 {
-		finding = causeOf(failure.Violation, fired[len(fired)-1])
+	v := failure.Violation
+	finding := Finding{Invariant: v.Property}
+	if fired := search.Injected(failure.Outcome.Journal); len(fired) > 0 && v.Property != noRace {
+		finding = causeOf(v, fired[len(fired)-1])
+		finding.Message = placeIn(v.What) // or it would accept every panic after that fault
 	} else {
-		firstLine, _, _ := strings.Cut(failure.Violation.What, "\n")
-		finding.Message = cmp.Or(sourceLine.FindString(failure.Violation.What), firstLine)
+		firstLine, _, _ := strings.Cut(v.What, "\n")
+		finding.Message = cmp.Or(placeIn(v.What), firstLine)
 	}
 	return fmt.Sprintf("\naccept    Options{Accept: []simtest.Finding{{%s, Reason: \"…\"}}}\n", finding)
 }

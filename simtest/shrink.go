@@ -61,21 +61,25 @@ func (s subject) ShrinkRules() search.Rules {
 }
 
 var (
-	sourceLine = regexp.MustCompile(`[\w.-]+\.go:\d+`)
+	sourceLine = regexp.MustCompile(`[\w.-]+\.go:\d+( races with [\w.-]+\.go:\d+)?`)
+	witness    = regexp.MustCompile(`^\S+ saw `)
 	quantity   = regexp.MustCompile(`-?\d[\d.hmsµn]*`)
 	// The hints that the harness appends to a violation describe the run, not the bug.
 	hints = regexp.MustCompile(`(?s)(; the last error, of |\. The run was over after ).*`)
 )
 
 // symptom returns the part of a violation's text that two runs with the same bug share: the first
-// source line of a stack, or else the text without its IDs, numbers and durations.
+// source line of a stack, or else the text without its IDs, numbers, durations and witness.
 func symptom(what string) string {
-	what = hints.ReplaceAllString(what, "")
-	if line := sourceLine.FindString(what); line != "" {
-		return line
+	if place := placeIn(what); place != "" {
+		return place
 	}
+	what = witness.ReplaceAllString(hints.ReplaceAllString(what, ""), "")
 	return quantity.ReplaceAllString(timeline.RandomIDs.ReplaceAllString(what, "0"), "0")
 }
+
+// placeIn returns the first source line in a violation's text, or the two of a race.
+func placeIn(what string) string { return sourceLine.FindString(hints.ReplaceAllString(what, "")) }
 
 // lossless has, for a fault that loses writes, the same outage without that loss.
 var lossless = map[faults.Kind]faults.Kind{faults.PowerLoss: faults.Crash, faults.Rollback: faults.Failover}

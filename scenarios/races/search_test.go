@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"os"
+	"os/exec"
 	"runtime"
 	"strings"
 	"testing"
@@ -40,7 +42,7 @@ func errorPath(fixed bool) func(*simtest.World) {
 
 func TestARaceOnAnErrorPath(t *testing.T) {
 	description := twins.Fails(t, noRace, errorPath(false))
-	for _, want := range []string{"search_test.go:27 races with search_test.go:31, in app", "a write\n", "a read\n", "point=http.bank"} {
+	for _, want := range []string{"search_test.go:29 races with search_test.go:33, in app", "a write\n", "a read\n", "point=http.bank"} {
 		if !strings.Contains(description, want) {
 			t.Errorf("no %q in %s", want, description)
 		}
@@ -115,3 +117,30 @@ func TestAnAcceptedRaceHidesNoOther(t *testing.T) {
 }
 
 func accepted(n *int) { *n++ }
+
+func TestKeepGoingListsARaceOnceWhateverItsFault(t *testing.T) {
+	report, err := simtest.Explore(simtest.Options{KeepGoing: true, Budget: time.Hour}, errorPath(false))
+	if err != nil || len(report.Failures) != 1 {
+		t.Fatal(err, report)
+	}
+}
+
+// Tests outside a simulation keep Go's detector, which the overlay's own code must not provoke.
+func TestGosDetectorStillWatchesOtherTests(t *testing.T) {
+	const variable = "FENCEPOST_TEST_RACE"
+	switch n := 0; os.Getenv(variable) {
+	case "counter":
+		twice(func() { n++ })
+	case "stream":
+		_, file, _ := os.Pipe()
+		together(func() { os.Stdin = nil }, func() { file.Close() })
+	default:
+		for name, races := range map[string]bool{"counter": true, "stream": false} {
+			test := exec.Command(os.Args[0], "-test.run", t.Name())
+			test.Env = append(os.Environ(), variable+"="+name)
+			if out, err := test.CombinedOutput(); strings.Contains(string(out), "DATA RACE") != races || (err != nil) != races {
+				t.Errorf("%s: %v\n%s", name, err, out)
+			}
+		}
+	}
+}

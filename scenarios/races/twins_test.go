@@ -148,6 +148,10 @@ var racy = map[string]func(p *simtest.Process, redis string, g guard){
 			p.Note(fmt.Sprint("after ", p.Life()))
 		})
 	},
+	"the environment between": func(_ *simtest.Process, _ string, g guard) {
+		n := 0
+		twice(func() { g(func() { n += len(os.Getenv("BEFORE")); n += len(os.Getenv("AFTER")) }) })
+	},
 	"after a recovered panic": func(_ *simtest.Process, _ string, g guard) {
 		n := 0
 		twice(func() {

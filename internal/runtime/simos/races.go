@@ -43,6 +43,8 @@ var (
 		"go.mongodb.org/mongo-driver/bson/primitive.NewObjectIDFromTimestamp",
 		"go.mongodb.org/mongo-driver/v2/bson.NewObjectIDFromTimestamp",
 	}
+	// ofTest has locks that production lacks: go test logs each os.Getenv and os.Open under one.
+	ofTest = []string{"testing.", "testing/internal/", "internal/testlog."}
 	// sharedLibraries are called by the harness as well as by programs.
 	sharedLibraries = []string{
 		module + "engine", "github.com/jackc/", "github.com/alicebob/", "github.com/yuin/gopher-lua", "golang.org/x/",
@@ -54,6 +56,8 @@ func classify(function, file string) hooks.SimCode {
 	frame := runtime.Frame{Function: function, File: file}
 	switch {
 	case hasPrefix(function, perProcess), ofScheduler(function, file):
+		return hooks.SimHarness
+	case hasPrefix(function, ofTest) && ofStd(frame):
 		return hooks.SimHarness
 	case hasPrefix(function, primitives):
 		return hooks.SimPrimitive
@@ -139,5 +143,14 @@ func describeAccess(access hooks.SimAccess) string {
 	if innermost, _ := runtime.CallersFrames(access.Stack).Next(); !ofUser(innermost) {
 		text += " in " + path.Base(innermost.Function)
 	}
-	return text + formatStack(access.Stack)
+	last := len(access.Stack) - 1
+	for line := range strings.Lines(formatStack(access.Stack[:max(1, last)]) + "\n") {
+		if !strings.Contains(line, ".gowrap") { // the compiler's wrapper of a go statement
+			text += line
+		}
+	}
+	if start, _ := runtime.CallersFrames(access.Stack[last:]).Next(); last > 0 && ofUser(start) {
+		return text + "    started at " + lineOf(start)
+	}
+	return strings.TrimSuffix(text, "\n")
 }
