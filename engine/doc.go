@@ -55,8 +55,9 @@
 //
 //	data, headers, expiresAt
 //	encoding*        client or client-json-tags, if the publisher's registry or options had an effect
-//	codecs*          the types in data that a registered codec has encoded, such as Duration, or
-//	                 any:Duration within an interface. Release 8f79ceb7 stored only an encoding
+//	codecs*          the paths at which a registered codec has written, such as data.steps.*.wait,
+//	                 after write-only: if it has no decoder. Keys percent-escape ".", "*" and "%".
+//	                 A lone * means unknown paths. Release 8f79ceb7 stored only an encoding
 //	sequence         its stamp, a cluster time. Absent in legacy events (Pulse before 4.4)
 //	firstSequence*   its first stamp, if it was restamped
 //	delayMs*, delayedAt*   its delay, and from when that counts

@@ -185,11 +185,11 @@ func TestRecipeRefusesAnAmbiguousEventUntilItIsRelabelled(t *testing.T) {
 		want(7 * time.Second)
 		operator, err := operate.New(operate.Options{Store: mongostore.New(next)})
 		check(nil, err)
-		page, err := operator.List(ctx, operate.Query{Filter: operate.Filter{ErrorContains: `codecs to ["Duration"]`}})
+		page, err := operator.List(ctx, operate.Query{Filter: operate.Filter{ErrorContains: `codecs to ["*"]`}})
 		if err != nil || len(page.Deliveries) != 1 {
 			t.Fatalf("got %+v, %v; want one refusal", page, err)
 		}
-		check(events.UpdateByID(ctx, "next", bson.M{"$set": bson.M{"codecs": bson.A{"Duration"}}}))
+		check(events.UpdateByID(ctx, "next", bson.M{"$set": bson.M{"codecs": bson.A{"*"}}}))
 		check(operator.Retry(ctx, operate.Ref{Group: "billing", EventID: "next"}, oncall))
 		want(5 * time.Second)
 	})

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
-
-	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
 // lossError names a part of a value that BSON would drop without an error.
@@ -24,10 +22,7 @@ func (e *lossError) under(step string) *lossError {
 // lossFinder walks a value as the encoder does. It looks for the two kinds of struct that the
 // encoder skips: one without exported fields, such as big.Int, and an embedded unexported one.
 // Unexported fields beside exported ones are private by Go's convention, and are no loss.
-type lossFinder struct {
-	registry *bson.Registry
-	jsonTags bool
-}
+type lossFinder dialect
 
 // plainTypes have the registry's generic encoder of each kind that can contain a struct.
 var plainTypes = map[reflect.Kind]reflect.Type{
@@ -89,17 +84,6 @@ func (f lossFinder) findInStruct(v reflect.Value) *lossError {
 			`use another type, or tag the field bson:"-"`, t)}
 	}
 	return nil
-}
-
-func isSkipped(field reflect.StructField, jsonTags bool) bool {
-	tag, tagged := field.Tag.Lookup("bson")
-	if !tagged && jsonTags {
-		tag, tagged = field.Tag.Lookup("json")
-	}
-	if !tagged && !strings.Contains(string(field.Tag), ":") { // the driver accepts a bare tag
-		tag = string(field.Tag)
-	}
-	return tag == "-"
 }
 
 // hasOwnEncoder reports whether a marshaler or a registered codec is responsible for the value.

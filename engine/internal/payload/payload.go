@@ -9,7 +9,6 @@ import (
 	"bytes"
 	"cmp"
 	"reflect"
-	"slices"
 	"sync"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -34,25 +33,19 @@ var standardRegistry = map[bool]*bson.Registry{false: bson.NewRegistry(), true: 
 // Format is how an event's data was encoded.
 type Format struct {
 	Encoding Encoding
-	// Codecs names the types in the data that a registered encoder has written, in sorted order.
+	// Codecs are the paths in the data at which a registered encoder has written, in sorted order.
 	// It is never nil beside an Encoding, except in the events of release 8f79ceb7.
 	Codecs []string
 }
 
 // Codec encodes and decodes the data of events. It is safe for concurrent use.
 type Codec struct {
-	client store.Codec
-	cache  *cache
-}
-
-// cache holds what was found out about the user's types.
-type cache struct {
-	surveys    sync.Map // reflect.Type → survey
-	registries sync.Map // decoding → *bson.Registry
+	client  store.Codec
+	surveys *sync.Map // surveyed → *survey
 }
 
 // New returns the codec for a client.
-func New(client store.Codec) Codec { return Codec{client, &cache{}} }
+func New(client store.Codec) Codec { return Codec{client, &sync.Map{}} }
 
 func (c Codec) registry(jsonTags bool) *bson.Registry {
 	if jsonTags != c.client.JSONTags {
@@ -90,12 +83,11 @@ func (c Codec) formatOf(data reflect.Value) Format {
 	if c.client.Registry == nil && !hasOptions {
 		return Format{}
 	}
-	found := survey{encoded: []string{}}
+	found := lister{Codec: c, dialect: c.own(), paths: map[string]bool{}}
 	if c.client.Registry != nil {
-		c.surveyValue(data, "", &found)
+		found.walk(data, root)
 	}
-	slices.Sort(found.encoded)
-	format := Format{Codecs: slices.Compact(found.encoded)}
+	format := Format{Codecs: found.list()}
 	switch {
 	case c.client.JSONTags:
 		format.Encoding = ClientJSONTags
@@ -106,7 +98,7 @@ func (c Codec) formatOf(data reflect.Value) Format {
 }
 
 // Decode converts the stored data of an event to a T. Null and absent data are the zero value. It
-// fails if the publisher wrote a part of T with a codec which this client lacks, or may have.
+// fails if none of the client's registries has codecs where the publisher's had, or that is in doubt.
 func Decode[T any](c Codec, stored any, format Format) (data T, err error) {
 	if stored == nil {
 		return data, nil
@@ -126,13 +118,19 @@ func Decode[T any](c Codec, stored any, format Format) (data T, err error) {
 
 // decode reads the field "data" of the document.
 func decode[T any](c Codec, document bson.Raw, format Format) (data T, err error) {
-	registry, err := c.registryFor(reflect.TypeFor[T](), format)
-	if err != nil {
-		return data, err
+	dialects, err := c.dialectsFor(reflect.TypeFor[T](), document.Lookup(root), format)
+	for _, d := range dialects {
+		if data, err = decodeAs[T](c, document, d); err == nil {
+			break
+		}
 	}
+	return data, err
+}
+
+func decodeAs[T any](c Codec, document bson.Raw, d dialect) (data T, err error) {
 	decoder := bson.NewDecoder(bson.NewDocumentReader(bytes.NewReader(document)))
-	decoder.SetRegistry(registry)
-	if format.Encoding == ClientJSONTags {
+	decoder.SetRegistry(d.registry)
+	if d.jsonTags {
 		decoder.UseJSONStructTags()
 	}
 	if c.client.Decoder != nil {

@@ -2,6 +2,7 @@ package payload_test
 
 import (
 	"errors"
+	"fmt"
 	"math/big"
 	"net/netip"
 	"reflect"
@@ -130,7 +131,8 @@ func TestDataIsDecodedAsItWasEncodedOrRefused(t *testing.T) {
 			}
 			for to, consumer := range clients {
 				got, err := payload.Decode[job](payload.New(consumer.Codec), stored, format)
-				if refused := publisher.writes && !consumer.reads; refused != (err != nil) || !refused && !reflect.DeepEqual(got, sent) {
+				refused := publisher.writes && (!consumer.reads || publisher.JSONTags != consumer.JSONTags)
+				if refused != (err != nil) || !refused && !reflect.DeepEqual(got, sent) {
 					t.Errorf("from %s to %s: got %+v, %v; want refused = %v", from, to, got, err, refused)
 				}
 			}
@@ -156,15 +158,20 @@ func TestAnOverriddenRegistryNeedsNoDecoderForItsEncoder(t *testing.T) {
 
 func TestFormatSaysWhatTheRegistryDid(t *testing.T) {
 	codec := payload.New(store.Codec{Registry: samplecodec.Milliseconds()})
-	changed, unchanged := payload.Format{Encoding: payload.Client, Codecs: []string{"Duration"}}, payload.Format{Codecs: []string{}}
-	hidden := payload.Format{Encoding: payload.Client, Codecs: []string{"any:Duration"}}
+	at := func(paths ...string) payload.Format { return payload.Format{Encoding: payload.Client, Codecs: paths} }
+	unchanged, many := payload.Format{Codecs: []string{}}, bson.M{}
+	for i := range 1000 {
+		many[fmt.Sprint(i)] = time.Second
+	}
 	for _, c := range []struct {
 		data any
 		want payload.Format
 	}{
-		{time.Second, changed},
-		{bson.M{"a": bson.A{1, time.Second}, "b": time.Second}, hidden},
-		{struct{ Any any }{bson.D{{Key: "a", Value: time.Second}}}, hidden},
+		{time.Second, at("data")},
+		{bson.M{"a": bson.A{1, time.Second}, "b.*": time.Second}, at("data.a.*", "data.b%2E%2A")},
+		{struct{ Any any }{bson.D{{Key: "a", Value: time.Second}}}, at("data.any.a")},
+		{map[string][]time.Duration{"a": {1, 2}, "b": {3}}, at("data.*.*")},
+		{many, at("*")},
 		{bson.M{"a": int64(1), "at": time.Unix(1, 0), "none": nil}, unchanged},
 		{struct {
 			Skipped time.Duration `bson:"-"`
@@ -187,7 +194,7 @@ func TestACodecInAnInterfaceIsRefusedByAClientWithoutARegistry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := payload.Decode[job](without, stored, format); err == nil || !strings.Contains(err.Error(), "a Duration in an interface") {
+	if got, err := payload.Decode[job](without, stored, format); err == nil || !strings.Contains(err.Error(), "data.extra.wait, which is an interface") {
 		t.Errorf("without the codec: got %v, %v", got, err)
 	}
 	if got, err := payload.Decode[job](with, stored, format); got.Extra["wait"] != int64(5000) || err != nil {
@@ -231,7 +238,7 @@ func TestEventsWithoutAListOfCodecsAreReadAsBeforeOrRefused(t *testing.T) {
 		"recipe over tags, from a sibling": {taggedRecipe, plain, 5e9, 5 * time.Second},
 	} {
 		got, err := payload.Decode[time.Duration](payload.New(c.consumer), c.stored, payload.Format{Encoding: c.encoding})
-		if err != nil && strings.Contains(err.Error(), `codecs to ["Duration"]`) {
+		if err != nil && strings.Contains(err.Error(), `codecs to ["*"]`) {
 			got, err = refused, nil
 		}
 		if got != c.want || err != nil {

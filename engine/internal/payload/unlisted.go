@@ -1,10 +1,8 @@
 package payload
 
 import (
-	"fmt"
+	"errors"
 	"reflect"
-	"slices"
-	"strings"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
@@ -14,45 +12,29 @@ import (
 // like themselves, and so do ours. Only a consumer with the recipe has evidence of two kinds of
 // publisher: itself, and the deploy that uses the registry which it overrides.
 
+var errAmbiguous = errors.New("release 8f79ceb7 did not record whether it used the registry that this database overrides, " +
+	`and the value depends on that; set the event's field codecs to ["` + anywhere + `"] if its publisher used it, ` +
+	"or to [] if not, and retry (see docs/upgrading.md)")
+
 // decodeUnlisted decodes an event of release 8f79ceb7. With the recipe, it reads the event as from
 // either kind of publisher, and refuses it if both readings succeed and differ.
-func decodeUnlisted[T any](c Codec, document bson.Raw, encoding Encoding) (T, error) {
+func decodeUnlisted[T any](c Codec, document bson.Raw, encoding Encoding) (none T, _ error) {
 	plain, plainErr := decode[T](c, document, Format{Encoding: encoding})
-	codecs := c.overriddenCodecs(reflect.TypeFor[T](), encoding)
-	if len(codecs) == 0 {
+	overridden, ok := c.overriddenFor(reflect.TypeFor[T]())
+	switch {
+	case !ok,
+		encoding == Client && overridden.jsonTags,           // it would have the other label
+		c.survey(c.own(), reflect.TypeFor[T]()).hasCodecs(): // the database has a real registry of its own
 		return plain, plainErr
 	}
-	switch other, err := decode[T](c, document, Format{encoding, codecs}); {
+	if _, err := c.dialectsFor(reflect.TypeFor[T](), document.Lookup(root), Format{encoding, []string{anywhere}}); err != nil {
+		return none, errAmbiguous // there is no second reading to compare
+	}
+	switch other, err := decodeAs[T](c, document, overridden); {
 	case err != nil:
 		return plain, plainErr
 	case plainErr != nil || reflect.DeepEqual(plain, other):
 		return other, nil
 	}
-	var none T
-	return none, fmt.Errorf("release 8f79ceb7 did not record whether it used the registry that this database overrides, "+
-		`and the value depends on that; set the event's field codecs to ["%s"] if its publisher used it, or to [] if not, `+
-		"and retry (see docs/upgrading.md)", strings.Join(codecs, `", "`))
-}
-
-// overriddenCodecs returns the codecs that the client's own registry would have listed for the
-// type. It returns none if that registry cannot be the one that wrote the event.
-func (c Codec) overriddenCodecs(t reflect.Type, encoding Encoding) []string {
-	switch {
-	case c.client.Overridden == nil:
-		return nil
-	case encoding == Client && c.client.OverriddenJSONTags: // it would have the other label
-		return nil
-	case len(c.surveyType(t).encoded) > 0: // the database has a real registry of its own
-		return nil
-	}
-	var names []string
-	walkTypes(t, encoding == ClientJSONTags, func(t reflect.Type) bool {
-		registered := hasEncoder(c.client.Overridden, t)
-		if registered {
-			names = append(names, nameOf(t))
-		}
-		return !registered
-	})
-	slices.Sort(names)
-	return slices.Compact(names)
+	return none, errAmbiguous
 }

@@ -1,0 +1,148 @@
+package payload
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+)
+
+// A codec can call any other codec of its registry, so a part of a registry decodes nothing
+// reliably. A consumer takes a whole one, if that has codecs exactly where the publisher's had.
+
+// dialectsFor returns the dialects that fit the data, to be tried in order. A second one is there
+// only for the decoders that an overridden registry has and the first lacks.
+func (c Codec) dialectsFor(into reflect.Type, data bson.RawValue, format Format) ([]dialect, error) {
+	jsonTags := format.Encoding == ClientJSONTags
+	if format.Codecs == nil {
+		return []dialect{{c.registry(jsonTags), jsonTags}}, nil
+	}
+	candidates := []dialect{c.own()}
+	if overridden, ok := c.overriddenFor(into); ok {
+		candidates = append(candidates, overridden)
+	}
+	f := fitter{Codec: c, publisherTags: jsonTags, unknown: slices.Contains(format.Codecs, anywhere)}
+	listed := parsePaths(format.Codecs).under(root)
+	if f.unknown {
+		listed = nil
+		if !c.hasRegistry() && !isRaw(into) {
+			return nil, errors.New("its publisher used registered codecs; give this client the same registry")
+		}
+		if !c.survey(c.own(), into).hasCodecs() {
+			candidates = candidates[len(candidates)-1:]
+		}
+	}
+	var fitting []dialect
+	var refusal error
+	for _, f.dialect = range candidates {
+		if err := f.check(into, data, listed, root); err != nil {
+			refusal = err
+			continue
+		}
+		if fitting = append(fitting, f.dialect); c.survey(f.dialect, into).hasCodecs() {
+			break
+		}
+	}
+	if len(fitting) > 0 {
+		return fitting, nil
+	}
+	f.dialect = dialect{standardRegistry[jsonTags], jsonTags}
+	if f.unknown && c.survey(candidates[0], into).hasCodecs() {
+		return nil, refusal
+	}
+	if err := f.check(into, data, listed, root); err != nil {
+		if c.survey(candidates[len(candidates)-1], into).hasCodecs() {
+			err = refusal
+		}
+		return nil, err
+	}
+	return []dialect{f.dialect}, nil
+}
+
+func (c Codec) own() dialect { return dialect{c.registry(c.client.JSONTags), c.client.JSONTags} }
+
+func (c Codec) hasRegistry() bool { return c.client.Registry != nil || c.client.Overridden != nil }
+
+// overriddenFor returns the client's dialect, if the database overrides codecs for the type.
+func (c Codec) overriddenFor(t reflect.Type) (dialect, bool) {
+	d := dialect{c.client.Overridden, c.client.OverriddenJSONTags}
+	return d, d.registry != nil && c.survey(d, t).hasCodecs()
+}
+
+func isRaw(t reflect.Type) bool {
+	return slices.Contains([]reflect.Type{
+		reflect.TypeFor[bson.RawValue](), reflect.TypeFor[bson.Raw](), reflect.TypeFor[bson.RawArray](),
+	}, pointee(t))
+}
+
+// fitter walks stored data as a dialect would decode it.
+type fitter struct {
+	Codec
+	dialect
+	publisherTags bool
+	unknown       bool // without paths, the publisher is taken to have the dialect's codecs
+}
+
+// check returns why the dialect would misread the value as a t.
+func (f fitter) check(t reflect.Type, value bson.RawValue, all places, path string) error {
+	s, sameTags := f.survey(f.dialect, t), f.jsonTags == f.publisherTags
+	listed, needsDecoder := all.here()
+	nested := value.Type == bson.TypeEmbeddedDocument || value.Type == bson.TypeArray
+	untyped := pointee(t).Kind() == reflect.Interface || isOrderedDocument(pointee(t))
+	switch {
+	case sameTags && len(all) == 0 && (f.unknown || !s.encoded), isRaw(t):
+		return nil
+	case value.Type == bson.TypeNull && (!listed || t.Kind() == reflect.Pointer):
+		return nil
+	case s.encoder && s.decoder && !listed && !f.unknown && !untyped:
+		return fmt.Errorf("its publisher encoded %s without a registered codec, but this client has one for %v, "+
+			"and needs its registry for another field; handle the event with the publisher's registry", path, t)
+	case s.decoder, s.encoder && (listed && !needsDecoder || f.unknown):
+		if nested && !sameTags { // the codec may have encoded a struct
+			return f.otherTags(path)
+		}
+		return nil
+	case untyped:
+		// It gets the stored value, such as 5000 for 5 s, which only a program with the codec
+		// expects. There is no type to look up, so any registry counts as having it.
+		if len(all) > 0 && !f.hasRegistry() {
+			return fmt.Errorf("its publisher used a registered codec in %s, which is an interface here; "+
+				"register the same codec with this client, or take the stored value as a bson.RawValue", path)
+		}
+		return nil
+	case listed:
+		return fmt.Errorf("its publisher encoded %s with a registered codec, and this client has no decoder for %v; "+
+			"register one, or take the stored value as a bson.RawValue", path, t)
+	case !nested, s.marshals && len(all) == 0 && sameTags:
+		return nil
+	}
+	return f.checkElements(pointee(t), value.Value, all, path)
+}
+
+func (f fitter) checkElements(t reflect.Type, document bson.Raw, all places, path string) error {
+	elements, err := document.Elements()
+	for _, element := range elements {
+		var into reflect.Type
+		switch key := element.Key(); t.Kind() {
+		case reflect.Map, reflect.Slice, reflect.Array:
+			into = t.Elem()
+		case reflect.Struct:
+			field, _ := f.survey(f.dialect, t).field(key)
+			meant, _ := f.survey(dialect{standardRegistry[f.publisherTags], f.publisherTags}, t).field(key)
+			if into = field.Type; !slices.Equal(field.Index, meant.Index) {
+				return f.otherTags(path + "." + key)
+			}
+		}
+		if into != nil && err == nil {
+			err = f.check(into, element.Value(), all.under(element.Key()), path+"."+element.Key())
+		}
+	}
+	return err
+}
+
+func (f fitter) otherTags(path string) error {
+	return fmt.Errorf("its publisher used registered codecs with UseJSONStructTags set to %v, on which %s can depend; "+
+		"give this client the same setting", f.publisherTags, path)
+}
