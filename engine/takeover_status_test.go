@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/opsformat"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim"
 )
@@ -148,7 +149,8 @@ func TestConformanceOfWhatOperatorsAreToldOfAnUnfinishedTakeover(t *testing.T) {
 				s.Errorf("resuming: got %+v, %v", resumed, err)
 			}
 			warns(copied, "was rolled back: remove that group")
-			if removed, err := operator.Remove(s.ctx, scope("b"), oncall); err != nil || removed.Changed != copied || removed.Unchanged != 1-copied {
+			if removed, err := operator.Remove(s.ctx, scope("b"), oncall); err != nil || removed.Changed != copied || removed.Unchanged != 1-copied ||
+				strings.Contains(opsformat.Outcome("remove", removed, false), "subscription") {
 				s.Errorf("removing it: got %+v, %v", removed, err)
 			}
 			warns(0, "copied")
@@ -183,5 +185,64 @@ func TestTakeoverKeepsASnoozeThatTheCursorHasNotPassed(t *testing.T) {
 		if _ = s.pause(s.ctx, 10*time.Second); calls.list() != "snoozed1" {
 			s.Errorf("ran %q, want the snoozed event once", calls.list())
 		}
+	})
+}
+
+func TestTakeoverKeepsAnOperatorsEndOfADelay(t *testing.T) {
+	for _, c := range []struct{ passed, unordered bool }{{false, true}, {true, true}, {true, false}} {
+		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+			old, calls := s.engine(s.settings("a")), s.calls()
+			s.subscribe(old, engine.SubscribeOptions{Unordered: true}, calls.handler(0))
+			ids, err := jobs.PublishAll(s.ctx, old, []engine.Message[string]{{Data: "retried", Delay: time.Hour}, inAnHour})
+			if err != nil {
+				s.Fatal(err)
+			}
+			s.until("both wait", func() bool {
+				return s.count("history", nil) == 2 &&
+					(!c.passed || s.count("subscriptions", bson.D{{Key: "cursorSequenceEventId", Value: ids[1]}}) == 1)
+			})
+			if err := old.Close(s.ctx); err != nil {
+				s.Fatal(err)
+			}
+			if _, err := s.operator().Retry(s.ctx, operate.Ref{Group: "a", EventID: ids[0]}, oncall); err != nil {
+				s.Fatal(err)
+			}
+			s.subscribe(s.engine(s.settings("b")), engine.SubscribeOptions{Unordered: c.unordered, Replaces: "a"}, calls.handler(0))
+			if _ = s.pause(s.ctx, 10*time.Second); calls.list() != "retried1" {
+				s.Errorf("%+v: ran %q, want only the retried event", c, calls.list())
+			}
+			if warnings := s.statusOf("b").Warnings; len(warnings) > 0 {
+				s.Errorf("%+v: got the warnings %q", c, warnings)
+			}
+		})
+	}
+}
+
+func TestConformanceOfTheWarningsOfARetryInAReplacedGroup(t *testing.T) {
+	conformSlow(t, "one is retried in time, and one too late", func(s *fixture) {
+		old, operator := s.engine(s.settings("a")), s.operator()
+		s.subscribe(old, engine.SubscribeOptions{Unordered: true}, func(context.Context, engine.Event[string]) error {
+			return engine.Permanent(errors.New("declined"))
+		})
+		ids := s.publish(old, "in time", "too late")
+		s.until("both fail", func() bool { return s.count("deliveries", withStatus("error")) == 2 })
+		if err := old.Close(s.ctx); err != nil {
+			s.Fatal(err)
+		}
+		wantWarning := func(text string, want bool) func(operate.Result, error) {
+			return func(r operate.Result, err error) {
+				s.Helper()
+				if err != nil || strings.Contains(strings.Join(r.Warnings, "\n"), text) != want {
+					s.Errorf("got %q, %v; want a warning with %q: %v", r.Warnings, err, text, want)
+				}
+			}
+		}
+		scope, dryRun := operate.Scope{Group: "a", Topic: jobs.Name()}, operate.Request{DryRun: true}
+		wantWarning("was replaced", false)(operator.Retry(s.ctx, operate.Ref{Group: "a", EventID: ids[0]}, oncall))
+		_ = s.pause(s.ctx, 10*time.Millisecond)
+		s.subscribe(s.engine(s.settings("b")), replacingA, s.calls().handler(0))
+		wantWarning("unfinished events", false)(operator.Remove(s.ctx, scope, dryRun))
+		wantWarning(`was replaced by group "b"`, true)(operator.Retry(s.ctx, operate.Ref{Group: "a", EventID: ids[1]}, oncall))
+		wantWarning("unfinished events (1)", true)(operator.Remove(s.ctx, scope, dryRun))
 	})
 }

@@ -32,6 +32,7 @@ type Event struct {
 	Expires          bson.DateTime
 	keptUntil        bson.DateTime // Expires, as retries have extended it
 	delay, notBefore time.Duration
+	waitEnded        bool   // by an operator, in some group
 	key              string // of its publication, if a workload gave it one
 	prefix           string // of its collections' names
 	author           Claimer

@@ -59,12 +59,17 @@ func (s *State) markPostponed(event *journal.Event) {
 }
 
 // checkDueDate checks when an attempt is due, other than after a backoff. A first attempt waits for
-// its event's delay. Later, only a snooze and an operator move the date.
+// its event's delay, unless an operator has ended that before a takeover. Later, only a snooze and
+// an operator move the date.
 func checkDueDate(s *State, c *Change[Attempt], event *journal.Event) {
 	now := c.After
-	switch stored := s.EventOf(now.EventID); {
+	stored := s.EventOf(now.EventID)
+	if stored != nil && (ranNow(c, event) || skipped(c, event)) { // a skipped event can be retried
+		stored.waitEnded = true
+	}
+	switch {
 	case c.Before == nil:
-		if now.Number == 1 && stored != nil && stored.delay > 0 && now.Due < stored.notBefore {
+		if now.Number == 1 && stored != nil && stored.delay > 0 && now.Due < stored.notBefore && !s.inheritsEndedWait(now, stored) {
 			s.Violate("expected delayed event %s to be due at %v; saw %v", now.EventID, stored.notBefore, now.Due)
 		}
 	case snoozed(event):
@@ -73,6 +78,11 @@ func checkDueDate(s *State, c *Change[Attempt], event *journal.Event) {
 		s.Violate("expected attempt %d of delivery %s to stay due at %v; saw %s move it to %v",
 			now.Number, now.DeliveryID, c.Before.Due, pointOf(event), now.Due)
 	}
+}
+
+func (s *State) inheritsEndedWait(attempt *Attempt, event *Event) bool {
+	subscription := s.SubscriptionOf(attempt.Group, attempt.Topic)
+	return event.waitEnded && (subscription == nil || subscription.predecessor != nil)
 }
 
 func checkSnooze(s *State, attempt *Attempt) {

@@ -52,6 +52,9 @@ type Result struct {
 	// Refused lists what RetryAll left out. The other actions return ErrRefused.
 	Refused  []Refusal `json:"refused,omitempty"`
 	Warnings []string  `json:"warnings,omitempty"`
+	// OnlyCopies is set if Remove found no subscription, only the copies of an interrupted
+	// takeover.
+	OnlyCopies bool `json:"onlyCopies,omitempty"`
 	// Until is the bound that RetryAll used.
 	Until time.Time `json:"until,omitzero"`
 }

@@ -57,7 +57,7 @@ func (c *Client) checkRemove(ctx context.Context, s subscription, r *Result) err
 		return err
 	}
 	if t.Running > 0 {
-		return refused("%s has running handlers; stop its replicas", s.describe())
+		return refused("%s has running handlers; stop its replicas, and wait until their leases have expired", s.describe())
 	}
 	if s.Successor.Group != "" {
 		if exists, err := c.isSubscribed(ctx, Scope{s.Successor.Group, s.Topic}); err != nil {
@@ -65,6 +65,9 @@ func (c *Client) checkRemove(ctx context.Context, s subscription, r *Result) err
 		} else if !exists {
 			return refused("group %q has yet to take over from %s; start it, or resume and pause this one",
 				s.Successor.Group, s.describe())
+		}
+		if err := c.warnOfLateRetries(ctx, s, r); err != nil {
+			return err
 		}
 	} else if n := t.Undiscovered + t.Queued + t.Abandoned + t.Retrying; n > 0 {
 		r.warn(s, fmt.Sprintf("has unfinished events (%d), which it will never handle", n))

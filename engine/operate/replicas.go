@@ -44,7 +44,7 @@ func (c *Client) warnOfOldReplicas(ctx context.Context, s subscription, r *Resul
 	const old = "Pulse or an older Fencepost"
 	switch {
 	case newest.IsZero():
-		r.warn(s, "has no attempts that show what its replicas run: "+old+" "+risk)
+		r.warn(s, "has no running or finished attempts, which would show what its replicas run: "+old+" "+risk)
 	case newest.Sub(newestOld) < upgradeGrace:
 		at := newestOld.UTC().Format(time.RFC3339)
 		r.warn(s, "was handled by "+old+" at "+at+": such a replica "+risk)

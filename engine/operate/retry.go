@@ -59,6 +59,7 @@ func (c *Client) runNow(ctx context.Context, s subscription, d storedDelivery, r
 	if s.Paused {
 		r.warn(s, "is paused: the attempt waits until it is resumed")
 	}
+	r.warnOfSuccessor(s)
 	reply := store.Reply{Matched: 1}
 	if attempt := d.last(); !request.DryRun {
 		reply, err = c.write(ctx, store.Command{
@@ -134,6 +135,7 @@ func (c *Client) warnOfRetry(ctx context.Context, s subscription, r *Result) err
 	if s.Paused {
 		r.warn(s, "is paused: the retry waits until it is resumed")
 	}
+	r.warnOfSuccessor(s)
 	if s.Ordered {
 		r.warn(s, "is ordered: a retried event runs next, although later ones may have run")
 	}

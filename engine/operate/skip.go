@@ -35,6 +35,7 @@ func (c *Client) Skip(ctx context.Context, ref Ref, request Request) (r Result, 
 	if err := d.checkSkip(ref); err != nil {
 		return r, err
 	}
+	r.warnOfSuccessor(s)
 	if s.atMostOnce() {
 		r.warn(s, "is at-most-once: a skipped event cannot be retried")
 	}

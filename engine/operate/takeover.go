@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -44,14 +45,11 @@ func (c *Client) warnOfCopies(ctx context.Context, s subscription) (warnings []s
 		} else if finished {
 			continue
 		}
-		copies, err := read[statusRow](ctx, c, store.Command{Collection: c.deliveries, Pipeline: []bson.D{
-			doc("$match", successor.match(is("status", statusPending))), doc("$limit", int32(MaxCount)),
-			doc("$group", bson.D{is("_id", nil), is("count", doc("$sum", int32(1)))}),
-		}})
+		copies, err := c.countPending(ctx, successor)
 		if err != nil {
 			return nil, err
 		}
-		if len(copies) == 0 {
+		if copies == 0 {
 			continue
 		}
 		remedy := "was rolled back: remove that group"
@@ -59,9 +57,46 @@ func (c *Client) warnOfCopies(ctx context.Context, s subscription) (warnings []s
 			remedy = "has not finished: keep that group running, or stop it and resume this one"
 		}
 		warnings = append(warnings,
-			fmt.Sprintf("has deliveries (%d) copied to group %q, whose takeover %s", copies[0].Count, group, remedy))
+			fmt.Sprintf("has deliveries (%d) copied to group %q, whose takeover %s", copies, group, remedy))
 	}
 	return warnings, nil
+}
+
+// countPending counts the pending deliveries that meet the conditions, up to MaxCount.
+func (c *Client) countPending(ctx context.Context, scope Scope, conditions ...bson.E) (int, error) {
+	rows, err := read[statusRow](ctx, c, store.Command{Collection: c.deliveries, Pipeline: []bson.D{
+		doc("$match", append(scope.match(is("status", statusPending)), conditions...)), doc("$limit", int32(MaxCount)),
+		doc("$group", bson.D{is("_id", nil), is("count", doc("$sum", int32(1)))}),
+	}})
+	if len(rows) == 0 {
+		return 0, err
+	}
+	return rows[0].Count, err
+}
+
+// warnOfLateRetries counts the deliveries of a replaced group that were reopened since the takeover
+// began. Its other pending ones are the successor's now.
+func (c *Client) warnOfLateRetries(ctx context.Context, s subscription, r *Result) error {
+	var began time.Time
+	for _, action := range s.Actions {
+		if _, ok := lifecycle.SuccessorIn(action.By, action.Reason); ok {
+			began = action.At
+		}
+	}
+	n, err := c.countPending(ctx, s.Scope, is(lifecycle.RetriedAfter, doc("$gt", int64(0))),
+		is("updatedAt", doc("$gte", bson.NewDateTimeFromTime(began))))
+	if n > 0 {
+		r.warn(s, fmt.Sprintf("has unfinished events (%d) that were retried after group %q began to take over, "+
+			"which it will never handle", n, s.Successor.Group))
+	}
+	return err
+}
+
+// warnOfSuccessor says that an action on a replaced group's delivery does not reach the new group.
+func (r *Result) warnOfSuccessor(s subscription) {
+	if s.Successor.Group != "" {
+		r.warn(s, fmt.Sprintf("was replaced by group %q, which does not follow this action once it has taken over", s.Successor.Group))
+	}
 }
 
 // warnOfRollback says what the resumption of a replaced group repeats.
@@ -69,7 +104,7 @@ func (c *Client) warnOfRollback(ctx context.Context, s subscription, r *Result) 
 	text := "was paused for group %q, which has no subscription: nothing repeats, unless that group ran and was removed"
 	finished, err := c.isSubscribed(ctx, Scope{s.Successor.Group, s.Topic})
 	if finished {
-		text = "was replaced by group %q: it will repeat what that has handled"
+		text = "was replaced by group %q: it will repeat what that has handled, and ignore its skips and snoozes"
 	}
 	if err == nil {
 		r.warn(s, fmt.Sprintf(text, s.Successor.Group))
@@ -93,14 +128,14 @@ func (c *Client) removeCopies(ctx context.Context, scope Scope, request Request,
 			return r, err
 		}
 		if request.DryRun {
-			return Result{Changed: 1}, nil
+			return Result{Changed: 1, OnlyCopies: true}, nil
 		}
 		discard := c.commandsOf(scope.Group).DiscardCopies(lifecycle.DecodeDeliveries(copies))
 		discard.Point = protocol.RemoveHistory
 		if _, err := c.write(ctx, discard); err != nil {
 			return Result{}, err
 		}
-		r.Changed = 1
+		r.Changed, r.OnlyCopies = 1, true
 	}
 }
 

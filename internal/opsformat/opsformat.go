@@ -86,6 +86,8 @@ func Outcome(kind string, r operate.Result, dryRun bool) string {
 	}
 	if kind == "pause" || kind == "resume" {
 		object = "the topic"
+	} else if r.OnlyCopies {
+		object = "the deliveries that an interrupted takeover had copied"
 	} else if kind == "remove" {
 		object = "the subscription and its history"
 	}

@@ -36,7 +36,11 @@ func (c *Commands) RecentClaims(topic string) store.Command {
 				is("pipeline", bson.A{bson.D{is("$project", Ascending("encoding", "createdAt", "delayedAt", "delayMs"))}}),
 			})},
 			{is("$unwind", "$event")},
-			{is("$project", Ascending("lockOwner", "startedAt", "attempt", "actions", "event"))},
+			{is("$lookup", bson.D{
+				is("from", c.Deliveries), is("localField", "deliveryId"), is("foreignField", "_id"), is("as", "inherited"),
+				is("pipeline", bson.A{match(is("inheritedAt", bson.D{is("$exists", true)})), bson.D{is("$project", byID)}}),
+			})},
+			{is("$project", Ascending("lockOwner", "startedAt", "attempt", "actions", "event", "inherited"))},
 		},
 	}
 }
@@ -54,8 +58,10 @@ func OldReplicaWarnings(attempts []bson.D) (warnings []string) {
 		}
 		old = old || !strings.HasSuffix(document.Text(found, "lockOwner"), CodecOwnerSuffix)
 		// An old replica that only discovers shows by the attempts that it creates. An operator may
-		// end a delay.
-		early = early || attempt.Number == 1 && attempt.StartedAt < event.NotBefore && !document.Has(found, "actions")
+		// end a delay, also in a group that this one has replaced.
+		inherited, _ := document.Get(found, "inherited").(bson.A)
+		mayBeEarly := document.Has(found, "actions") || len(inherited) > 0
+		early = early || attempt.Number == 1 && attempt.StartedAt < event.NotBefore && !mayBeEarly
 	}
 	if encoded && old {
 		warnings = append(warnings, "has events with a codec, and Pulse or an older Fencepost is handling it: "+

@@ -231,15 +231,20 @@ func (h *handover) inherit(ctx context.Context) error {
 	})
 }
 
-// copiesOf returns the new group's deliveries for some of the old one's. A backoff or a snooze is
-// kept. Discovery knows of neither, so such a delivery is copied even after the cursors, unless the
-// new group is ordered: it could then overtake an event that discovery has yet to find.
+// copiesOf returns the new group's deliveries for some of the old one's. Each stays due when it
+// was. Discovery knows only an event's delay, not a backoff, a snooze or an operator's end of that
+// delay. So such a delivery is copied even after the cursors, unless the new group is ordered: it
+// could then overtake an event that discovery has yet to find.
 func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery) (copies []lifecycle.Delivery, err error) {
 	due, err := h.unfinished(ctx, pending)
 	if err != nil {
 		return nil, err
 	}
 	ids := lifecycle.Map(pending, func(d lifecycle.Delivery) string { return d.EventID })
+	notBefore := map[string]bson.DateTime{} // zero if an older replica has ignored the delay
+	for _, delivery := range pending {
+		notBefore[delivery.EventID] = delivery.NotBefore
+	}
 	events, err := h.read(ctx, h.commands.EventsByID(false, ids))
 	for _, event := range lifecycle.DecodeEvents(events) {
 		first := event.Position()
@@ -247,12 +252,16 @@ func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery) (
 			first.Sequence = event.OrderKey()
 		}
 		at, unfinished := due[event.ID]
-		passed, waits := h.cursor(event.Legacy()).Passed(first), at > event.NotBefore && at.Time().After(h.ServerNow())
-		if unfinished && !passed && waits && !h.ordered {
+		if at = cmp.Or(at, notBefore[event.ID]); notBefore[event.ID] == 0 {
+			at = max(at, event.NotBefore)
+		}
+		moved := at != event.NotBefore && max(at, event.NotBefore).Time().After(h.ServerNow())
+		passed := h.cursor(event.Legacy()).Passed(first)
+		if unfinished && !passed && moved && !h.ordered {
 			h.copiedAhead[event.ID] = true
 		}
 		if unfinished && passed || h.copiedAhead[event.ID] {
-			event.NotBefore = max(event.NotBefore, at)
+			event.NotBefore = at
 			copies = append(copies, lifecycle.NewDelivery(h.Host.NewID(), event))
 		}
 	}
@@ -334,7 +343,10 @@ func (h *handover) unfinished(ctx context.Context, deliveries []lifecycle.Delive
 	last, err := h.lastAttempts(ctx, pending)
 	due := map[string]bson.DateTime{}
 	for _, delivery := range pending {
-		if attempt := last[delivery.ID]; attempt.Number <= delivery.RetriedAfter || h.old.Policy.Unfinished(attempt) {
+		switch attempt := last[delivery.ID]; {
+		case delivery.RetriedAfter > 0 && attempt.Number <= delivery.RetriedAfter: // its next attempt is missing
+			due[delivery.EventID] = delivery.UpdatedAt
+		case attempt.Number == 0 || h.old.Policy.Unfinished(attempt):
 			due[delivery.EventID] = attempt.DueAt
 		}
 	}
