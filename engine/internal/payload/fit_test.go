@@ -171,6 +171,10 @@ func TestTheAdviceForAnEventWithoutPathsWorks(t *testing.T) {
 	old, relabelled := payload.Format{Encoding: payload.Client}, payload.Format{Encoding: payload.Client, Codecs: []string{"*"}}
 	arrives(t, withOverride(), wrapped{wait}, wrapped{}, `codecs to ["*"]`, old)
 	arrives(t, withOverride(), namesakes{wait, 120}, namesakes{}, `codecs to ["*"]`, old)
+	arrives(t, withOverride(), bson.M{"n": "12", "wait": int64(wait)}, struct {
+		N    lenient
+		Wait time.Duration
+	}{}, `codecs to ["*"]`, old)
 	for _, consumer := range []store.Codec{withOverride(), {Registry: richRegistry()}} {
 		arrives(t, consumer, wrapped{wait}, wrapped{wait}, "", relabelled)
 		arrives(t, consumer, namesakes{wait, 120}, namesakes{wait, 120}, "", relabelled)

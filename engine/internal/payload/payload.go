@@ -98,7 +98,7 @@ func (c Codec) formatOf(data reflect.Value) Format {
 }
 
 // Decode converts the stored data of an event to a T. Null and absent data are the zero value. It
-// fails if none of the client's registries has codecs where the publisher's had, or that is in doubt.
+// fails unless a registry of the client has codecs exactly where the publisher's had.
 func Decode[T any](c Codec, stored any, format Format) (data T, err error) {
 	if stored == nil {
 		return data, nil

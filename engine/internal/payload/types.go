@@ -55,6 +55,7 @@ type survey struct {
 
 	// Of all types within it:
 	encoded, decoded bool // one has a registered encoder, or decoder
+	lenient          bool // one has a registered decoder, and no encoder
 	dynamic          bool // one is an interface
 
 	fields    map[string]reflect.StructField // of a struct, by key, with those that are inlined
@@ -110,8 +111,8 @@ func (s *survey) addTypes(d dialect, t reflect.Type, seen map[reflect.Type]bool)
 		return
 	}
 	seen[t] = true
-	s.encoded = s.encoded || hasEncoder(d.registry, t)
-	s.decoded = s.decoded || hasDecoder(d.registry, t)
+	encoder, decoder := hasEncoder(d.registry, t), hasDecoder(d.registry, t)
+	s.encoded, s.decoded, s.lenient = s.encoded || encoder, s.decoded || decoder, s.lenient || decoder && !encoder
 	switch t.Kind() {
 	case reflect.Interface:
 		s.dynamic = true

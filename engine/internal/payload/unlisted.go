@@ -30,9 +30,12 @@ func decodeUnlisted[T any](c Codec, document bson.Raw, encoding Encoding) (none 
 	if _, err := c.dialectsFor(reflect.TypeFor[T](), document.Lookup(root), Format{encoding, []string{anywhere}}); err != nil {
 		return none, errAmbiguous // there is no second reading to compare
 	}
+	s := c.survey(overridden, reflect.TypeFor[T]())
 	switch other, err := decodeAs[T](c, document, overridden); {
 	case err != nil:
 		return plain, plainErr
+	case plainErr != nil && s.lenient && s.encoded:
+		// The plain reading may only lack a decoder, which does not show who wrote the rest.
 	case plainErr != nil || reflect.DeepEqual(plain, other):
 		return other, nil
 	}
