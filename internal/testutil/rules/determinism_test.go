@@ -62,11 +62,10 @@ var exceptions = map[string]string{
 
 	"sim File: use of time.Sleep": "on a goroutine of the user's, in virtual time",
 
-	"engine/internal/payload type: use of sync.Map":          "a cache of what depends only on types",
-	"engine/internal/payload surveyType: use of sync.Load":   "the same",
-	"engine/internal/payload surveyType: use of sync.Store":  "the same",
-	"engine/internal/payload registryFor: use of sync.Load":  "the same",
-	"engine/internal/payload registryFor: use of sync.Store": "the same",
+	"engine/internal/payload type: use of sync.Map":     "a cache of what depends only on types",
+	"engine/internal/payload survey: use of sync.Load":  "the same",
+	"engine/internal/payload survey: use of sync.Store": "the same",
+	"engine/internal/payload New: use of sync.Map":      "the same",
 
 	"sim/journal var: use of sync.Pool":         "every pooled event is written before it is read",
 	"sim/journal memory: use of sync.Get":       "the same",
@@ -75,12 +74,12 @@ var exceptions = map[string]string{
 	"sim/mongosim preparedFor: use of sync.Get": "the same",
 	"sim/mongosim Recycle: use of sync.Put":     "the same",
 
-	"sim/journal Collections: map range":               "the names are sorted before they are returned",
-	"sim/mongosim/internal/expr init: map range":       "updates each entry independently",
-	"properties stopReleasing: map range":              "the same",
-	"properties endEnclosingClaims: map range":         "the same",
-	"engine/internal/payload matchRegistry: map range": "the same",
-	"scenarios withoutZeros: map range":                "fills another map, whose encoding is sorted",
+	"sim/journal Collections: map range":         "the names are sorted before they are returned",
+	"sim/mongosim/internal/expr init: map range": "updates each entry independently",
+	"properties stopReleasing: map range":        "the same",
+	"properties endEnclosingClaims: map range":   "the same",
+	"engine/internal/payload walk: map range":    "fills a set, which is sorted",
+	"scenarios withoutZeros: map range":          "fills another map, whose encoding is sorted",
 }
 
 // all are the packages of the module, and broken is one that breaks each rule once.
