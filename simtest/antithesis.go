@@ -211,7 +211,7 @@ func (r *Report) logAssertions(t testing.TB) {
 		}
 	}
 	if len(r.Assertions) > 0 {
-		t.Logf("the program's assertions: %d invariants were reached; %d of %d Sometimes and Reachable were true%s",
+		t.Logf("the program's assertions: %d reached as invariants; %d of %d Sometimes and Reachable were true%s",
 			invariants, met, goals, &lines)
 	}
 }

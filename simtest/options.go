@@ -74,7 +74,8 @@ type Options struct {
 	// causes. Default FENCEPOST_KEEP_GOING.
 	KeepGoing bool
 	// Accept lists known findings, which do not fail the test or end the search. The result names
-	// each, and says if it did not occur. A given Plan fails all the same.
+	// each, and says if it did not occur. A given Plan fails all the same, except for a data race
+	// or an assertion of the Antithesis SDK that is accepted by its Message alone.
 	Accept []Finding
 	// AllowPanics treats a panic as an ordinary crash, not as a violation.
 	AllowPanics bool

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/properties"
 )
 
@@ -42,9 +43,29 @@ func (a *acceptedRaces) unaccepted(races []properties.Violation, accept []Findin
 	return races
 }
 
-// addTo is called after the last run.
-func (a *acceptedRaces) addTo(report *Report) {
-	for i := range report.Accepted {
-		report.Accepted[i].Runs += a.runs[i]
+// addTo is called after the last run. Only the report of a search lists every finding already.
+func (a *acceptedRaces) addTo(report *Report, accept []Finding) {
+	listed := len(report.Accepted) == len(accept)
+	for i, finding := range accept {
+		if listed {
+			report.Accepted[i].Runs += a.runs[i]
+		} else if a.runs[i] > 0 {
+			report.Accepted = append(report.Accepted, Accepted{finding, a.runs[i]})
+		}
 	}
+}
+
+// onePerBug keeps the first failure of each invariant, and one of each race. So the replay of a
+// run's second race shows that race.
+func onePerBug(failures []explore.Failure) []explore.Failure {
+	kept := explore.PerProperty(slices.Clone(failures))
+	for _, failure := range failures {
+		same := func(other explore.Failure) bool {
+			return other.Violation.Property == noRace && placeIn(other.Violation.What) == placeIn(failure.Violation.What)
+		}
+		if failure.Violation.Property == noRace && !slices.ContainsFunc(kept, same) {
+			kept = append(kept, failure)
+		}
+	}
+	return kept
 }

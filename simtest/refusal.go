@@ -8,6 +8,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/properties"
 )
 
 func (w *World) refusedCall(key, text string) {
@@ -20,7 +21,8 @@ func (w *World) refusedCall(key, text string) {
 // refused, as it does without an optional socket for logs.
 func (s subject) blameRefusal(plan faults.Plan, outcome *explore.Outcome, refusals []limit) error {
 	faultFree := isFaultFree(plan)
-	if len(outcome.Violations) == 0 {
+	// A race is the program's own, whatever has led to it.
+	if !slices.ContainsFunc(outcome.Violations, func(v properties.Violation) bool { return v.Property != noRace }) {
 		for _, refusal := range refusals {
 			if faultFree { // so that the verdict does not depend on the order of runs
 				s.seen.harmless.Store(refusal.key, true)

@@ -21,7 +21,11 @@ import (
 // as it is.
 func shrinkEach(o Options, failures []explore.Failure) []*explore.Failure {
 	if resolved, _ := o.resolved(); !resolved.KeepGoing { // the search has validated them
-		failures = explore.PerProperty(failures)
+		if o.Plan != "" {
+			failures = onePerBug(failures)
+		} else {
+			failures = explore.PerProperty(failures)
+		}
 	}
 	smallest := make([]*explore.Failure, len(failures))
 	if len(failures) == 0 || o.Plan != "" {

@@ -128,7 +128,7 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 		report.NotSimulated = s.seen.limits.list()
 		report.discountStorage(options)
 		s.seen.sdk.addTo(report, options)
-		s.seen.races.addTo(report)
+		s.seen.races.addTo(report, options.Accept)
 		report.Excused = s.seen.excused.counts()
 		report.Warning = strings.TrimSpace(unreached + "\n" + report.Warning)
 	}

@@ -1,4 +1,4 @@
-//go:build race
+//go:build race && linux
 
 package races
 
@@ -113,6 +113,31 @@ func TestAnAcceptedRaceHidesNoOther(t *testing.T) {
 		if err != nil || len(report.Failures) != want || !second && report.Accepted[0].Runs < 5 {
 			t.Fatal(err, report)
 		}
+	}
+}
+
+// recorder takes the errors of a Check.
+type recorder struct {
+	testing.TB
+	errors []string
+}
+
+func (r *recorder) Error(text ...any) { r.errors = append(r.errors, fmt.Sprint(text...)) }
+
+func TestAGivenPlanShowsEachRaceAndNamesAnAcceptedOne(t *testing.T) {
+	world := app(func(*simtest.Process, string) {
+		a, b := 0, 0
+		twice(func() { accepted(&a) })
+		twice(func() { b++ })
+	})
+	check := &recorder{TB: t}
+	if simtest.Check(check, simtest.Options{Plan: "\n"}, world); len(check.errors) != 2 {
+		t.Error(check.errors)
+	}
+	accept := []simtest.Finding{{Invariant: noRace, Message: "races.accepted", Reason: "it is a statistic"}}
+	report, err := simtest.Explore(simtest.Options{Plan: "\n", Accept: accept}, world)
+	if err != nil || len(report.Failures) != 1 || len(report.Accepted) != 1 {
+		t.Error(err, report)
 	}
 }
 

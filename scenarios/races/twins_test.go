@@ -1,4 +1,4 @@
-//go:build race
+//go:build race && linux
 
 package races
 
@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -284,6 +285,17 @@ var ordered = map[string]func(redis string, access func()){
 		together(func() { access(); listener.Close() }, func() { _, _ = listener.Accept(); access() })
 		conn, _ := net.Dial("tcp", "echo:80")
 		together(func() { access(); conn.Close() }, func() { _, _ = conn.Read(make([]byte, 1)); access() })
+	},
+	"an answer that is read from the descriptor": func(_ string, access func()) {
+		conn, _ := net.Dial("tcp", "echo:80")
+		raw, _ := conn.(syscall.Conn).SyscallConn()
+		together(func() { access(); fmt.Fprint(conn, "GET / HTTP/1.0\r\n\r\n") }, func() {
+			_ = raw.Read(func(descriptor uintptr) bool {
+				_, err := syscall.Read(int(descriptor), make([]byte, 1))
+				return err == nil
+			})
+			access()
+		})
 	},
 	"a lock in Redis": func(address string, access func()) {
 		twice(func() {

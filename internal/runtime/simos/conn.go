@@ -68,7 +68,6 @@ func (c *conn) Read(into []byte) (int, error) {
 	if len(into) == 0 && !c.closed {
 		return 0, nil
 	}
-	defer c.order.Acquire()
 	if err := c.awaitData(); err != nil {
 		return 0, c.failure("read", err)
 	}
@@ -103,6 +102,7 @@ func (c *conn) awaitData() error {
 
 // take reads all that has arrived, across the boundaries of writes.
 func (c *conn) take(into []byte) (n int, err error) {
+	c.order.Acquire()
 	if first := &c.inbox[0]; first.end != nil {
 		if err = first.end; errors.Is(err, syscall.ECONNRESET) {
 			c.tellReset()

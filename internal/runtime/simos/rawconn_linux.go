@@ -36,6 +36,7 @@ func (c *conn) readNow(size int, peek bool) (data []byte, err error) {
 	case len(c.inbox) == 0 || !passed(c.inbox[0].arrives):
 		return nil, syscall.EAGAIN
 	case peek:
+		c.order.Acquire()
 		data, err = c.inbox[0].data, c.inbox[0].end
 	default:
 		data = make([]byte, min(size, c.unread))
