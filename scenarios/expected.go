@@ -103,7 +103,9 @@ func (r replica) auditBacklog(ctx context.Context, p *sim.Process, eng *engine.E
 		}
 		pending, failed, running := count(before[0], "pending", false), count(before[0], "error", false), count(before[1], "pending", true)
 		// Time passes during the call, and a router's clock can be a second off.
-		waiting := func(at time.Time) int { return max(0, pending-running-countNotDue(before[0], before[1], got.Topic, at)) }
+		waiting := func(at time.Time) int {
+			return max(0, pending-running-countNotDue(before[0], before[1], got.Topic, at))
+		}
 		least, most := waiting(began.Add(-time.Second)), waiting(p.World().ServerNow().Add(time.Second))
 		if got.Running != running || got.Waiting < least || got.Waiting > most || got.Failed != failed {
 			p.Report(fmt.Errorf("%s: the backlog %+v, and not %d running, %d waiting, %d failed", journal.NotAsPublished,
