@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
@@ -77,6 +78,18 @@ func isRaw(t reflect.Type) bool {
 	}, pointee(t))
 }
 
+// asStored reports whether a type asks for the stored value itself, as a service without the
+// publisher's types does: a string for a UUID, or an int64 for milliseconds.
+func asStored(t reflect.Type, stored bson.Type) bool {
+	switch t.PkgPath() {
+	case "": // predeclared, or a composite without a name
+		return t.Name() != "" || t == reflect.TypeFor[[]byte]()
+	case reflect.TypeFor[bson.Binary]().PkgPath():
+		return true
+	}
+	return t == reflect.TypeFor[time.Time]() && stored == bson.TypeDateTime
+}
+
 // fitter walks stored data as a dialect would decode it.
 type fitter struct {
 	Codec
@@ -104,17 +117,11 @@ func (f fitter) check(t reflect.Type, value bson.RawValue, all places, path stri
 			return f.otherTags(path)
 		}
 		return nil
-	case untyped:
-		// It gets the stored value, such as 5000 for 5 s, which only a program with the codec
-		// expects. There is no type to look up, so any registry counts as having it.
-		if len(all) > 0 && !f.hasRegistry() {
-			return fmt.Errorf("its publisher used a registered codec in %s, which is an interface here; "+
-				"register the same codec with this client, or take the stored value as a bson.RawValue", path)
-		}
+	case untyped, listed && asStored(pointee(t), value.Type):
 		return nil
 	case listed:
 		return fmt.Errorf("its publisher encoded %s with a registered codec, and this client has no decoder for %v; "+
-			"register one, or take the stored value as a bson.RawValue", path, t)
+			"register one, or take the stored value in a plain type such as int64, string or bson.RawValue", path, t)
 	case !nested, s.marshals && len(all) == 0 && sameTags:
 		return nil
 	}

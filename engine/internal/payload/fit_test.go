@@ -157,6 +157,15 @@ func TestARegistryThatWouldMisreadAPathIsRefused(t *testing.T) {
 	arrivesWhole(t, store.Codec{Registry: more}, Duration(120))
 }
 
+func TestAPlainTypeGetsTheStoredValue(t *testing.T) {
+	for _, consumer := range []store.Codec{{}, {Registry: richRegistry()}, withOverride()} {
+		arrives(t, consumer, Timed{wait}, struct{ Wait int64 }{5000}, "")
+		arrives(t, consumer, Timed{wait}, struct{ Wait *float64 }{new(5000.0)}, "")
+		arrives(t, consumer, Timed{wait}, bson.M{"wait": int64(5000)}, "")
+		arrives(t, consumer, Timed{wait}, struct{ Wait time.Time }{}, "no decoder for time.Time")
+	}
+}
+
 func TestARegistryWithOtherTagsIsUsedOnlyWhereTheyCannotMatter(t *testing.T) {
 	tagged := store.Codec{Registry: richRegistry(), JSONTags: true}
 	type renamed struct {

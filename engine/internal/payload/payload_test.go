@@ -184,7 +184,7 @@ func TestFormatSaysWhatTheRegistryDid(t *testing.T) {
 	}
 }
 
-func TestACodecInAnInterfaceIsRefusedByAClientWithoutARegistry(t *testing.T) {
+func TestAnInterfaceGetsTheStoredValueOfACodec(t *testing.T) {
 	type job struct {
 		ID    string
 		Extra map[string]any
@@ -194,11 +194,10 @@ func TestACodecInAnInterfaceIsRefusedByAClientWithoutARegistry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := payload.Decode[job](without, stored, format); err == nil || !strings.Contains(err.Error(), "data.extra.wait, which is an interface") {
-		t.Errorf("without the codec: got %v, %v", got, err)
-	}
-	if got, err := payload.Decode[job](with, stored, format); got.Extra["wait"] != int64(5000) || err != nil {
-		t.Errorf("with the codec: got %v, %v; want the stored value", got, err)
+	for _, consumer := range []payload.Codec{with, without} {
+		if got, err := payload.Decode[job](consumer, stored, format); got.Extra["wait"] != int64(5000) || err != nil {
+			t.Errorf("got %v, %v; want the stored value", got, err)
+		}
 	}
 	if got, err := payload.Decode[struct{ ID string }](without, stored, format); got.ID != "a" || err != nil {
 		t.Errorf("without the field: got %v, %v", got, err)
