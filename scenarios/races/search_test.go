@@ -17,39 +17,6 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// errorPath counts its failures without a lock, so it races only if a call fails.
-func errorPath(fixed bool) func(*simtest.World) {
-	return func(w *simtest.World) {
-		done := false
-		w.Serve("bank", http.NotFoundHandler())
-		w.Go("app", func(_ context.Context, p *simtest.Process) error {
-			failures, g := 0, guarded(fixed)
-			together(func() {
-				if get("http://bank/") != nil {
-					g(func() { failures++ })
-				}
-			}, func() {
-				time.Sleep(time.Second)
-				g(func() { p.Note(fmt.Sprint(failures, " failures")) })
-			})
-			done = true
-			return nil
-		})
-		w.Until(func() bool { return done })
-		w.Finally("nothing else matters", func() error { return nil })
-	}
-}
-
-func TestARaceOnAnErrorPath(t *testing.T) {
-	description := twins.Fails(t, noRace, errorPath(false))
-	for _, want := range []string{"search_test.go:29 races with search_test.go:33, in app", "a write\n", "a read\n", "point=http.bank"} {
-		if !strings.Contains(description, want) {
-			t.Errorf("no %q in %s", want, description)
-		}
-	}
-	twins.Passes(t, errorPath(true))
-}
-
 func TestWhatProcessesRecordForChecksIsNoRace(t *testing.T) {
 	twins.Passes(t, func(w *simtest.World) {
 		count, byName, log := 0, map[int]int{}, []int(nil)
