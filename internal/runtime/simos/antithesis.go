@@ -56,7 +56,7 @@ func SDKCaller() (site, stack string) {
 	for frames, more := runtime.CallersFrames(callers()), true; more; {
 		var frame runtime.Frame
 		frame, more = frames.Next()
-		switch line := fmt.Sprintf("%s:%d", path.Base(frame.File), frame.Line); {
+		switch line := lineOf(frame); {
 		case antithesis.Owns(frame.Function):
 			inSDK = true
 		case inSDK && site == "":

@@ -126,10 +126,6 @@ func userFrame(stack []uintptr) runtime.Frame {
 	return innermost
 }
 
-func lineOf(frame runtime.Frame) string {
-	return fmt.Sprintf("%s:%d", path.Base(frame.File), frame.Line)
-}
-
 func describeAccess(access hooks.SimAccess) string {
 	text := "read"
 	if access.Writes {

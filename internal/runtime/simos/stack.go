@@ -55,12 +55,16 @@ func callers() []uintptr {
 	return stack[:runtime.Callers(3, stack)]
 }
 
+func lineOf(frame runtime.Frame) string {
+	return fmt.Sprintf("%s:%d", path.Base(frame.File), frame.Line)
+}
+
 // callSite returns the innermost line of the user's code.
 func callSite(stack []uintptr) string {
 	for frames, more := runtime.CallersFrames(stack), true; more; {
 		var frame runtime.Frame
 		if frame, more = frames.Next(); ofUser(frame) && !strings.HasPrefix(frame.Function, "golang.org/x/sys/") {
-			return fmt.Sprintf("%s:%d", path.Base(frame.File), frame.Line)
+			return lineOf(frame)
 		}
 	}
 	return "an unknown line"
@@ -81,7 +85,7 @@ func placeOf(pc uintptr) (p place) {
 	for frames, more := runtime.CallersFrames([]uintptr{pc}), true; more; {
 		var frame runtime.Frame
 		frame, more = frames.Next()
-		line := fmt.Sprintf("%s:%d", path.Base(frame.File), frame.Line)
+		line := lineOf(frame)
 		switch {
 		case strings.HasPrefix(frame.Function, "testing/internal/"):
 			p.testLog = true
