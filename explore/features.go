@@ -110,6 +110,7 @@ func drawTakeover(s Source, w *scenarios.Workload) {
 	if w.PollInterval >= 3*time.Second && w.LegacyPublishers == 0 {
 		w.SuccessorPoll = oneOf(s, "successor's poll", 0, w.PollInterval/6)
 	}
+	w.ReplaceTwice = oneOf(s, "replace twice", false, false, true)
 }
 
 func drawRollback(s Source, w *scenarios.Workload) {

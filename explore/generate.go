@@ -295,6 +295,9 @@ func processesOf(w scenarios.Workload) []string {
 	if w.ReplaceAt > 0 {
 		processes = append(processes, "successor-1")
 	}
+	if w.ReplaceTwice {
+		processes = append(processes, "successor-3")
+	}
 	if w.RollBackFor > 0 {
 		processes = append(processes, "rollback")
 	}

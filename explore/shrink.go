@@ -119,6 +119,7 @@ var simplifications = []func(*scenarios.Workload) bool{
 	func(w *scenarios.Workload) bool { return lower(&w.RollAt, 0) },
 	func(w *scenarios.Workload) bool { return lower(&w.StayFor, 0) },
 	func(w *scenarios.Workload) bool { return lower(&w.RollBackFor, 0) },
+	func(w *scenarios.Workload) bool { was := w.ReplaceTwice; w.ReplaceTwice = false; return was },
 	func(w *scenarios.Workload) bool { return lower(&w.ReplaceAt, 0) },
 	func(w *scenarios.Workload) bool { return lower(&w.OperateAt, 0) },
 	func(w *scenarios.Workload) bool { was := w.Codec; w.Codec = ""; return was != "" },

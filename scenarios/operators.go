@@ -70,10 +70,7 @@ func resume(scope operate.Scope) step {
 // operate skips an event in the first group. Then, in the group that has the topic in the end, it
 // pauses, resumes, and retries what was skipped or has failed.
 func (w Workload) operate(ctx context.Context, p *sim.Process) error {
-	scope, ended := operate.Scope{Group: groupNames[0], Topic: w.Topics[0].Name}, &sim.Ended{}
-	if w.ReplaceAt > 0 {
-		scope.Group = successorGroup
-	}
+	scope, ended := operate.Scope{Group: w.finalGroup(), Topic: w.Topics[0].Name}, &sim.Ended{}
 	subscribed := func(group string) step {
 		return func(ctx context.Context, _ *operate.Client) error {
 			return await(ctx, p, w.OperateAt, func() bool { return w.allSubscribed(p.World(), ended, group) })

@@ -14,8 +14,21 @@ import (
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// successorGroup replaces the first group at Workload.ReplaceAt.
-const successorGroup = "billing-2"
+const (
+	successorGroup = "billing-2" // replaces the first group at Workload.ReplaceAt
+	thirdGroup     = "billing-3" // replaces successorGroup under Workload.ReplaceTwice
+)
+
+// finalGroup returns the group that has the first group's topics in the end.
+func (w Workload) finalGroup() string {
+	switch {
+	case w.ReplaceAt == 0:
+		return groupNames[0]
+	case w.ReplaceTwice:
+		return thirdGroup
+	}
+	return successorGroup
+}
 
 // succeed is the main function of a replica of successorGroup.
 func (r replica) succeed(ctx context.Context, p *sim.Process) error {
@@ -28,7 +41,25 @@ func (r replica) succeed(ctx context.Context, p *sim.Process) error {
 	if err != nil {
 		return err
 	}
-	eng, err := r.open(ctx, p, r.successorOptions(), r.number)
+	return r.takeOver(ctx, p, r.successorOptions(), r.successorTopics())
+}
+
+// succeedAgain is the main function of the replica of thirdGroup.
+func (r replica) succeedAgain(ctx context.Context, p *sim.Process) error {
+	ended := &sim.Ended{}
+	if err := await(ctx, p, r.ReplaceAt, func() bool { return r.allSubscribed(p.World(), ended, successorGroup) }); err != nil {
+		return err
+	}
+	options, topics := r.successorOptions(), slices.Clone(r.Topics)
+	options.ConsumerGroup = thirdGroup
+	for i := range topics {
+		topics[i].Options.Replaces = successorGroup
+	}
+	return r.takeOver(ctx, p, options, topics)
+}
+
+func (r replica) takeOver(ctx context.Context, p *sim.Process, options engine.Options, topics []TopicLoad) error {
+	eng, err := r.open(ctx, p, options, r.number)
 	if err != nil {
 		return err
 	}
@@ -36,7 +67,7 @@ func (r replica) succeed(ctx context.Context, p *sim.Process) error {
 	if err != nil {
 		return err
 	}
-	r.Topics, r.Partial, r.Upgrade, r.running = r.successorTopics(), false, false, map[string]int{}
+	r.Topics, r.Partial, r.Upgrade, r.running = topics, false, false, map[string]int{}
 	_, err = r.subscribe(ctx, p, eng, guarded)
 	if errors.Is(err, engine.ErrClosed) { // the run ended while the takeover waited
 		return nil
@@ -72,8 +103,9 @@ func (w Workload) allSubscribed(world *sim.World, ended *sim.Ended, group string
 	return !slices.ContainsFunc(w.Topics, func(topic TopicLoad) bool { return !ended.Subscribed(world, group, topic.Name) })
 }
 
-// isReplaced reports whether the delivery is one that successorGroup takes over.
+// isReplaced reports whether the delivery is one that a later group takes over.
 func (w Workload) isReplaced(delivery bson.D) bool {
-	return w.ReplaceAt > 0 && document.Text(delivery, "consumerGroup") == groupNames[0] &&
+	group := document.Text(delivery, "consumerGroup")
+	return (group == groupNames[0] || group == successorGroup) && group != w.finalGroup() &&
 		document.Text(delivery, "status") == "pending"
 }

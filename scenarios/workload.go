@@ -114,6 +114,9 @@ type Workload struct {
 	// ReplaceAt is when two processes of a new group start, successor-1 and successor-2. It
 	// replaces the first group, and is ordered where that is not, and the reverse. Default: never.
 	ReplaceAt time.Duration
+	// ReplaceTwice makes successor-3, of a third group, replace the new group as soon as that has
+	// subscribed. It is ordered where the first group is.
+	ReplaceTwice bool
 	// SuccessorPoll is the PollInterval of the new group. Default: that of the others.
 	SuccessorPoll time.Duration
 	// RollBackFor interrupts the takeover at ReplaceAt just before its last write. The process
@@ -210,6 +213,9 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 	if w.ReplaceAt > 0 {
 		for i := range 2 {
 			world.Add(fmt.Sprintf("successor-%d", i+1), replica{Workload: w, number: i}.succeed)
+		}
+		if w.ReplaceTwice {
+			world.Add("successor-3", replica{Workload: w}.succeedAgain)
 		}
 	}
 	w.addOperators(world)
@@ -438,13 +444,14 @@ func (w Workload) delivered(world *sim.World, ended *sim.Ended) bool {
 			return false
 		}
 	}
-	if w.ReplaceAt > 0 && !w.allSubscribed(world, ended, successorGroup) {
+	if w.ReplaceAt > 0 && !w.allSubscribed(world, ended, w.finalGroup()) {
 		return false
 	}
 	for _, event := range world.Documents(prefix + ".events") {
 		for g, group := range groupNames[:w.Groups] {
 			id, topic := document.Text(event, "_id"), document.Text(event, "topic")
-			if !ended.Has(world, group, id) && (g > 0 || !ended.Has(world, successorGroup, id)) &&
+			inherited := g == 0 && (ended.Has(world, successorGroup, id) || ended.Has(world, thirdGroup, id))
+			if !ended.Has(world, group, id) && !inherited &&
 				(!w.Latest || !ended.Subscribed(world, group, topic) || ended.Newer(world, group, topic, id)) {
 				return false
 			}

@@ -62,6 +62,14 @@ var ofCombinations = []Mutant{
 		Source: []Rewrite{{`pollsToObey*oldPoll`, `pollsToObey*min(oldPoll, h.PollInterval)`}},
 	},
 	{
+		Name: "successor-inherits-skips", What: "a second takeover skips the snoozed events that the first has copied", Caught: "I1",
+		Workload: scenarios.Workload{
+			ReplaceAt: time.Second, ReplaceTwice: true, PollInterval: 100 * time.Millisecond,
+			Topics: []scenarios.TopicLoad{{Do: scenarios.Work{SnoozeUntil: 20 * time.Second}}},
+		},
+		Source: []Rewrite{{`start.LegacyCursor, h.skipped`, `start.LegacyCursor, start.Skipped`}},
+	},
+	{
 		Name: "recovery-waits-for-scan", What: "a missing retry is found only after all waiting events", Caught: "I8",
 		Workload: scenarios.Workload{ReconcileBatch: 1, Topics: []scenarios.TopicLoad{
 			{Name: "reminders", Options: unordered, Events: 48, Together: 48, Pause: time.Second, Delay: time.Minute, DelayAll: true},

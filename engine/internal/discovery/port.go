@@ -50,5 +50,5 @@ type Port interface {
 type Lease struct {
 	Cursor  Position
 	Moved   Moved
-	Skipped []Position // events that predate a group that started at Latest
+	Skipped []Position // events after the cursor that need no new delivery
 }

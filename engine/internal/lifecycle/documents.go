@@ -79,7 +79,7 @@ type Subscription struct {
 
 	Cursor       Position
 	LegacyCursor Position
-	Skipped      []Position // events after the cursors that predate a group that started at Latest
+	Skipped      []Position // events after the cursors that predate the group, or that its takeover has dealt with
 	Moved        discovery.Moved
 }
 

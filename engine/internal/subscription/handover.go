@@ -37,6 +37,9 @@ type handover struct {
 	asOf         bson.Timestamp  // of the last reply
 	ordered      bool            // the new group is
 	copiedAhead  map[string]bool // the events after the cursors that have a copy
+	// skipped is the old group's skip list without its unfinished deliveries. An earlier takeover
+	// has listed those because it copied them, and this group must still get them.
+	skipped []lifecycle.Position
 }
 
 // takeOver pauses the old group, copies its unfinished deliveries, and sets the cursors and the
@@ -60,12 +63,13 @@ func (r *Registry) takeOver(ctx context.Context, topic, group string, created *l
 	if err := h.discardStale(ctx); err != nil {
 		return err
 	}
+	start := h.old.Successor
+	h.skipped = slices.Clone(start.Skipped)
 	if err := h.inherit(ctx); err != nil {
 		return err
 	}
-	start := h.old.Successor
 	created.Predecessors = h.old.Lineage(group)
-	created.Cursor, created.LegacyCursor, created.Skipped = start.Cursor, start.LegacyCursor, start.Skipped
+	created.Cursor, created.LegacyCursor, created.Skipped = start.Cursor, start.LegacyCursor, h.skipped
 	for _, legacy := range []bool{true, false} {
 		finished, err := h.finishedAfterCursor(ctx, legacy)
 		if err != nil {
@@ -223,7 +227,15 @@ func (h *handover) awaitIdle(ctx context.Context, toObey time.Duration) error {
 // their order.
 func (h *handover) inherit(ctx context.Context) error {
 	return h.eachPendingPage(ctx, h.commands, func(pending []lifecycle.Delivery) error {
-		copies, err := h.copiesOf(ctx, pending)
+		due, err := h.unfinished(ctx, pending)
+		if err != nil {
+			return err
+		}
+		h.skipped = slices.DeleteFunc(h.skipped, func(event lifecycle.Position) bool {
+			_, unfinished := due[event.EventID]
+			return unfinished
+		})
+		copies, err := h.copiesOf(ctx, pending, due)
 		if err != nil || len(copies) == 0 {
 			return err
 		}
@@ -235,11 +247,7 @@ func (h *handover) inherit(ctx context.Context) error {
 // was. Discovery knows only an event's delay, not a backoff, a snooze or an operator's end of that
 // delay. So such a delivery is copied even after the cursors, unless the new group is ordered: it
 // could then overtake an event that discovery has yet to find.
-func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery) (copies []lifecycle.Delivery, err error) {
-	due, err := h.unfinished(ctx, pending)
-	if err != nil {
-		return nil, err
-	}
+func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery, due map[string]bson.DateTime) (copies []lifecycle.Delivery, err error) {
 	ids := lifecycle.Map(pending, func(d lifecycle.Delivery) string { return d.EventID })
 	notBefore := map[string]bson.DateTime{} // zero if an older replica has ignored the delay
 	for _, delivery := range pending {
