@@ -27,28 +27,30 @@ type candidate struct {
 	priority injection.Priority
 }
 
-// candidates combines every definition with every site that fits.
-func (x *Staged) candidates(sites []Site) (enumerated, sampled []candidate) {
+func sampled(p injection.Priority) bool    { return p == injection.Sampled }
+func enumerated(p injection.Priority) bool { return p != injection.Sampled }
+
+// candidates combines the tries of every definition that have a wanted priority with every site
+// that fits.
+func (x *Staged) candidates(sites []Site, wanted func(injection.Priority) bool) (all []candidate) {
 	for _, d := range injection.All() {
 		if !x.Allows(d.Kind) {
 			continue
 		}
 		for t, try := range d.Tries {
+			if !wanted(try.Priority) {
+				continue
+			}
 			for i, s := range sites {
 				for n, fault := range d.At(try, s, &x.Setting) {
-					if x.sparesFault(fault, s) {
-						continue
-					}
-					if c := (candidate{fault, i, t, n, try.Priority}); c.priority == injection.Sampled {
-						sampled = append(sampled, c)
-					} else {
-						enumerated = append(enumerated, c)
+					if !x.sparesFault(fault, s) {
+						all = append(all, candidate{fault, i, t, n, try.Priority})
 					}
 				}
 			}
 		}
 	}
-	return enumerated, sampled
+	return all
 }
 
 func (x *Staged) spares(kind faults.Kind, s Site) bool { return x.Spares != nil && x.Spares(kind, s) }
@@ -63,8 +65,7 @@ func (x *Staged) sparesFault(fault faults.Fault, s Site) bool {
 
 // FaultsAt lists the single faults at the sites, in the order in which to try them.
 func (x *Staged) FaultsAt(sites []Site) []faults.Fault {
-	enumerated, _ := x.candidates(sites)
-	return x.inOrder(enumerated, sites)
+	return x.inOrder(x.candidates(sites, enumerated), sites)
 }
 
 // Ineffective lists the faults of a plan that reached their injection point but cannot act there,

@@ -56,20 +56,25 @@ func (x *Staged) lead(c candidate, rank int) int {
 }
 
 // inOrder returns the leading faults first. Then the kinds take turns, each starting at another
-// site, and each going to every call site before it returns to one.
+// site, and each going to every call site before it returns to one. It overwrites the candidates.
 func (x *Staged) inOrder(candidates []candidate, sites []Site) (all []faults.Fault) {
 	rank := ranks(sites)
 	var leading [2][]candidate
 	var queues [][]candidate // by kind; candidates of a kind are adjacent
+	others := candidates[:0] // a real service has 100,000, so the queues share their memory
 	for _, c := range candidates {
 		if group := x.lead(c, rank[c.site]); group >= 0 {
 			leading[group] = append(leading[group], c)
-		} else if last := len(queues) - 1; last >= 0 && queues[last][0].fault.Kind == c.fault.Kind {
-			queues[last] = append(queues[last], c)
+			continue
+		}
+		others = append(others, c)
+		if last := len(queues) - 1; last >= 0 && queues[last][0].fault.Kind == c.fault.Kind {
+			queues[last] = queues[last][:len(queues[last])+1]
 		} else {
-			queues = append(queues, []candidate{c})
+			queues = append(queues, others[len(others)-1:])
 		}
 	}
+	all = slices.Grow(all, len(candidates))
 	sort := func(queue []candidate, firstSite int) {
 		turn := func(c candidate) int { return (c.site + len(sites) - firstSite%len(sites)) % len(sites) }
 		slices.SortFunc(queue, func(a, b candidate) int {

@@ -92,9 +92,10 @@ func (x *Staged) Begin() {
 	if x.Sampling = x.Budget > 0 && !x.fits(); x.Sampling {
 		x.Singles = x.singles(sites) // in another order
 	}
-	_, sampled := x.candidates(slices.DeleteFunc(slices.Clone(sites), func(s Site) bool { return x.phases.Of(s) != Workload }))
-	for i, c := range sampled {
-		if i == 0 || c.fault.Kind != sampled[i-1].fault.Kind {
+	inWorkload := slices.DeleteFunc(slices.Clone(sites), func(s Site) bool { return x.phases.Of(s) != Workload })
+	all := x.candidates(inWorkload, sampled)
+	for i, c := range all {
+		if i == 0 || c.fault.Kind != all[i-1].fault.Kind {
 			x.sampled = append(x.sampled, nil)
 		}
 		x.sampled[len(x.sampled)-1] = append(x.sampled[len(x.sampled)-1], c.fault)

@@ -189,8 +189,7 @@ func (r *swarmRun) addOutage(o outage, at Site, span time.Duration) {
 // that is new gets an error.
 func (r *swarmRun) addAtCallSite(visits []Site, isNew bool) {
 	visit := oneOf(r.source, "visit", visits...)
-	enumerated, sampled := r.candidates([]Site{visit})
-	all := slices.Concat(enumerated, sampled)
+	all := slices.Concat(r.candidates([]Site{visit}, enumerated), r.candidates([]Site{visit}, sampled))
 	choices := slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return !r.enabled[c.fault.Kind] })
 	if len(choices) == 0 && isNew {
 		choices = slices.DeleteFunc(all, func(c candidate) bool { return c.priority != injection.FirstError })

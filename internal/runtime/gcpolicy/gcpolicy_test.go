@@ -1,29 +1,48 @@
 package gcpolicy
 
 import (
-	"math"
+	"runtime"
 	"runtime/debug"
+	"runtime/metrics"
 	"testing"
 )
 
-func settings() [2]int64 {
-	current := debug.SetGCPercent(100)
-	debug.SetGCPercent(current)
-	return [2]int64{int64(current), debug.SetMemoryLimit(-1)}
+func percent() uint64 {
+	sample := []metrics.Sample{{Name: "/gc/gogc:percent"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
 }
 
-func TestTheLastBorrowerRestoresTheSettings(t *testing.T) {
-	t.Setenv("GOGC", "")
-	t.Setenv("GOMEMLIMIT", "")
-	for own, during := range map[int64]int64{math.MaxInt64: memoryLimit, 4 << 30: 4 << 30} {
+func TestTheLastBorrowerRestoresTheSetting(t *testing.T) {
+	for variable, during := range map[string]uint64{"": mostPercent, "55": 55} {
+		t.Setenv("GOGC", variable)
 		debug.SetGCPercent(55)
-		debug.SetMemoryLimit(own)
+		runtime.GC()
 		first, second := Borrow(), Borrow()
-		if first(); settings() != [2]int64{percent, during} {
-			t.Errorf("with a borrower left: %v", settings())
+		if first(); percent() != during {
+			t.Errorf("GOGC=%s, with a borrower left: %d", variable, percent())
 		}
-		if second(); settings() != [2]int64{55, own} {
-			t.Errorf("after the last one: %v", settings())
+		if second(); percent() != 55 {
+			t.Errorf("GOGC=%s, after the last one: %d", variable, percent())
 		}
 	}
+}
+
+func TestThePercentFollowsTheLiveHeap(t *testing.T) {
+	t.Setenv("GOGC", "")
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	defer Borrow()()
+	reaches := func(want uint64) {
+		t.Helper()
+		for range 1000 { // the cleanup runs on a goroutine of its own
+			if runtime.GC(); percent() == want {
+				return
+			}
+		}
+		t.Errorf("the percent is %d, want %d", percent(), want)
+	}
+	large := make([]byte, 2*headroom)
+	reaches(leastPercent)
+	runtime.KeepAlive(large)
+	reaches(mostPercent)
 }
