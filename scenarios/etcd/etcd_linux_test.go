@@ -105,6 +105,17 @@ func TestWithFsyncNothingIsFound(t *testing.T) {
 	}
 }
 
+// Under this plan the client's gRPC retries a call without a pause, until the call's deadline.
+func TestABusyRetryOfGRPCIsNoEndlessLoop(t *testing.T) {
+	simtest.Check(t, simtest.Options{Seed: 1, Plan: `
+fault partition process=e3 point=time.9.782s position=before occurrence=1 span=45s
+fault partition process=e2 point=time.9.782s position=before occurrence=1 span=45s
+fault terminate process=e1 point=time.24.835s position=before occurrence=1 span=30s
+fault terminate process=e3 point=time.24.835s position=before occurrence=1 span=30s
+fault terminate process=e2 point=time.24.835s position=before occurrence=1 span=30s
+`}, cluster())
+}
+
 // BenchmarkSearch measures a default search of the correct cluster, with its fault-free runs.
 func BenchmarkSearch(b *testing.B) {
 	fired := 0

@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/health"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
 	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
@@ -81,6 +84,20 @@ func TestTimePassesInALoopThatPolls(t *testing.T) {
 		if len(report.Failures) > 0 || took < wait || took > wait+time.Millisecond {
 			t.Errorf("%s: took %v: %v", name, took, report.Failures)
 		}
+	}
+}
+
+// Only gRPC's code takes a lock here, as in its retry of a call on a closed connection.
+func TestTimePassesInALoopThatPollsWithinTheInfrastructure(t *testing.T) {
+	report := runAlone(t, simtest.Options{Plan: "\n", Budget: time.Hour}, func(ctx context.Context, _ *simtest.World) {
+		server, request := health.NewServer(), &healthpb.HealthCheckRequest{Service: "late"}
+		time.AfterFunc(5*time.Millisecond, func() { server.SetServingStatus("late", healthpb.HealthCheckResponse_SERVING) })
+		for _, err := server.Check(ctx, request); err != nil; {
+			_, err = server.Check(ctx, request)
+		}
+	})
+	if len(report.Failures) > 0 {
+		t.Error(report.Failures)
 	}
 }
 
