@@ -276,3 +276,16 @@ func TestSnoozedEventSurvivesTwoTakeovers(t *testing.T) {
 		})
 	}
 }
+
+func TestReplacingItsOwnSuccessorWarnsThatTheGroupStaysPaused(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		s.subscribe(s.engine(s.settings("a")), engine.SubscribeOptions{}, s.calls().handler(0))
+		s.subscribe(s.engine(s.settings("b")), engine.SubscribeOptions{Replaces: "a"}, s.calls().handler(0))
+		settings, log := s.settings("a"), &strings.Builder{}
+		settings.Logger = slog.New(slog.NewTextHandler(log, nil))
+		s.subscribe(s.engine(settings), engine.SubscribeOptions{Replaces: "b"}, s.calls().handler(0))
+		if !strings.Contains(log.String(), "this group stays paused") {
+			s.Errorf("got the log %q", log)
+		}
+	})
+}

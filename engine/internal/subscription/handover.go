@@ -140,6 +140,10 @@ func (r *Registry) checkReplaced(ctx context.Context, topic, group string, own *
 	find.Point = protocol.SubscriptionHandover
 	found, err := r.FindOne(ctx, find)
 	switch old := lifecycle.DecodeSubscription(found); {
+	case own.Paused && own.Successor.Group == group:
+		r.Log(slog.LevelWarn, "fencepost: Replaces has no effect, and this group stays paused, since the group that it "+
+			"names has replaced it; resume this group to roll back, or stop and remove it to take over again",
+			slog.String("topic", topic), slog.String("replaces", group))
 	case found != nil && !old.Paused:
 		r.Log(slog.LevelWarn, "fencepost: Replaces has no effect, since this group is subscribed already, and the old "+
 			"group is not paused: both get every event; to take over again, stop and remove this group first",
