@@ -49,8 +49,8 @@ func Setup() { overlay.Rebuild() }
 // Under the deterministic runtime, t.Error and t.Fatal in a process or a check are violations of
 // that run, and so are the assertions of libraries such as testify.
 //
-// While it searches, Check raises the program's GC percent to as much as 800, so that up to 128 MiB
-// of garbage can gather for each core. It restores the setting, and leaves it alone if GOGC is set.
+// While it searches, Check keeps the program's GC percent between 100 and 800, aiming at 128 MiB of
+// garbage for each core. It restores the setting, and leaves it alone if GOGC is set.
 //
 // Check first runs the plans that are kept for the test under testdata/simtest. It also fails the
 // test on any error of [Explore].
