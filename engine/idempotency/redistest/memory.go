@@ -11,6 +11,7 @@ package redistest
 import (
 	"context"
 	"net"
+	"time"
 
 	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
@@ -32,6 +33,10 @@ type Memory struct {
 }
 
 // NewMemory starts a server and returns its client. Close stops both.
+//
+// In real time the client waits a minute for a reply, or until its context's deadline. After the
+// few seconds that go-redis waits by default it would resend the command, so a slow machine would
+// apply it twice. In virtual time the default holds.
 func NewMemory() *Memory {
 	s := store.New()
 	options := &redis.Options{Addr: address, ContextTimeoutEnabled: true, DisableIndentity: true}
@@ -45,8 +50,17 @@ func NewMemory() *Memory {
 	if process := simos.Current(); process != nil {
 		options.Dialer = s.AttachShared(process.Stores())
 		options.PoolSize = 256 // a killed process never returns its connections
+	} else if !inBubble() {
+		options.ReadTimeout = time.Minute
 	}
 	return &Memory{redis.NewClient(options), s.Data}
+}
+
+// inBubble reports whether the caller is in a testing/synctest bubble, whose clock has no monotonic
+// reading.
+func inBubble() bool {
+	now := time.Now()
+	return now == now.Round(0)
 }
 
 // address is never dialed. It is numeric because go-redis would resolve a host name, which is not

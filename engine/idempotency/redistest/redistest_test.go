@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -146,4 +147,39 @@ func TestGuardRunsNothingDuringOutageAndRecovers(t *testing.T) {
 			t.Errorf("afterwards: %v, %d runs", err, runs)
 		}
 	}
+}
+
+// The server is held for longer than the default read timeout of go-redis, after which it resends.
+func TestSlowServerGetsACommandOnce(t *testing.T) {
+	t.Parallel()
+	client := memory(t)
+	if err := client.Ping(t.Context()).Err(); err != nil {
+		t.Fatal(err)
+	}
+	client.Server.Lock()
+	time.AfterFunc(3500*time.Millisecond, client.Server.Unlock)
+	if got, err := client.Incr(t.Context(), "n").Result(); got != 1 || err != nil {
+		t.Errorf("got %d, %v", got, err)
+	}
+	if got := client.Get(t.Context(), "n").Val(); got != "1" {
+		t.Errorf("n is %q, want 1", got)
+	}
+}
+
+func TestContextDeadlineEndsABlockingCommand(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer cancel()
+	if err := memory(t).Do(ctx, "BLPOP", "empty", 30).Err(); !os.IsTimeout(err) {
+		t.Errorf("got %v, want a timeout", err)
+	}
+}
+
+func TestTimeoutsKeepTheirDefaultsInABubble(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		plain := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1"}) // never dialed
+		defer plain.Close()
+		if got, want := memory(t).Options().ReadTimeout, plain.Options().ReadTimeout; got != want {
+			t.Errorf("the read timeout is %v, want %v", got, want)
+		}
+	})
 }
