@@ -95,8 +95,14 @@ func TestConformanceDelivery(t *testing.T) {
 	})
 	conform(t, "an unordered topic runs events concurrently", func(s *fixture) {
 		eng, seen := s.engine(s.settings("a")), s.calls()
-		s.subscribe(eng, concurrent, seen.handler(100*time.Millisecond))
+		s.subscribe(eng, concurrent, seen.handlerThat(func(ctx context.Context, _ engine.Event[string]) (err error) {
+			for err == nil && seen.count() < 2 {
+				err = s.pause(ctx, 10*time.Millisecond)
+			}
+			return err
+		}))
 		s.publish(eng, "a", "b", "c", "d")
+		s.until("a second call during the first", func() bool { return seen.count() >= 2 })
 		s.until("four calls", func() bool { return s.count("deliveries", withStatus("success")) == 4 })
 		if seen.peak < 2 {
 			s.Errorf("at most %d at once", seen.peak)

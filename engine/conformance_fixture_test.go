@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
@@ -23,10 +25,10 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/wire"
 )
 
-// A conformance test is written once and runs on three platforms: in virtual time in a simulated
-// world, with coroutines and the MongoDB model; in real time, on goroutines, through the official
-// driver and the wire protocol; and on a MongoDB, if the environment names one (see
-// internal/backend/container).
+// A conformance test is written once and runs on three platforms: in a simulated world, with
+// coroutines and the MongoDB model; on goroutines, through the official driver and the wire
+// protocol; and on a MongoDB, if the environment names one (see internal/backend/container). Only
+// the last runs in real time, where a test must survive a pause of the machine at any point.
 
 // platform is the environment that a conformance test runs in.
 type platform interface {
@@ -50,7 +52,7 @@ type fixture struct {
 	platform
 	*testing.T
 	ctx  context.Context
-	lock sync.Mutex // handlers run on goroutines in real time
+	lock sync.Mutex // handlers may run on goroutines
 }
 
 // settings returns the default options of conformance tests.
@@ -98,7 +100,7 @@ var jobs = engine.NewTopic[string]("jobs")
 // until waits for the condition, and fails the test if it does not come true.
 func (s *fixture) until(what string, condition func() bool) {
 	s.Helper()
-	for waited := time.Duration(0); waited < max(slowdown*30, 5*s.scale())*time.Second; waited += 10 * time.Millisecond {
+	for waited := time.Duration(0); waited < max(30, 5*s.scale())*time.Second; waited += 10 * time.Millisecond {
 		if condition() {
 			return
 		}
@@ -193,29 +195,33 @@ func conform(t *testing.T, name string, test func(s *fixture)) {
 // conformOnReplicaSets skips the standalone server, on which history is kept forever.
 func conformOnReplicaSets(t *testing.T, name string, test func(s *fixture)) {
 	conformSlow(t, name, test)
-	runInRealTime(t, name+"/real time", newReal, test)
+	t.Run(name+"/goroutines", func(t *testing.T) { runOnGoroutines(t, test) })
 }
 
-// conformSlow is for tests that take more than ten seconds. They run in real time only on a
+// conformSlow is for tests that poll for more than ten seconds. They use the driver only on a
 // MongoDB.
 func conformSlow(t *testing.T, name string, test func(s *fixture)) {
 	t.Run(name+"/virtual time", func(t *testing.T) { runInVirtualTime(t, sim.Config{}, test) })
 	t.Run(name+"/virtual time, oldest MongoDB", func(t *testing.T) { runInVirtualTime(t, sim.Config{Version: "5.0"}, test) })
-	runInRealTime(t, name+"/MongoDB", newMongoDB, test)
+	t.Run(name+"/MongoDB", func(t *testing.T) { runOnMongoDB(t, test) })
 }
 
-func runInRealTime(t *testing.T, name string, open func(*testing.T) *realPlatform, test func(s *fixture)) {
-	if testing.Short() {
-		return // it waits in real time
-	}
-	t.Run(name, func(t *testing.T) {
-		platform := open(t)
-		t.Parallel()
-		ctx, cancel := context.WithTimeout(context.Background(), platform.scale()*10*time.Second)
-		defer cancel()
-		defer platform.close()
-		test(&fixture{platform: platform, T: t, ctx: ctx})
+// runOnGoroutines uses the clock of a synctest bubble, so that no lease depends on the machine's
+// speed. The goroutines still run in parallel, and the race detector sees them.
+func runOnGoroutines(t *testing.T, test func(s *fixture)) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(longAgo.Time().AddDate(0, 1, 0))) // a bubble starts in 2000
+		newReal(t).run(test)
 	})
+}
+
+func runOnMongoDB(t *testing.T, test func(s *fixture)) {
+	if testing.Short() {
+		t.Skip("it waits in real time")
+	}
+	platform := newMongoDB(t)
+	t.Parallel()
+	platform.run(test)
 }
 
 func runInVirtualTime(t *testing.T, config sim.Config, test func(s *fixture)) {
@@ -279,7 +285,7 @@ func (v *virtualPlatform) scale() time.Duration { return 1 }
 
 func (v *virtualPlatform) expire() { v.world.ExpireNow() }
 
-// realPlatform runs in real time.
+// realPlatform has the real host and the official driver.
 type realPlatform struct {
 	t        *testing.T
 	server   *wire.Server // nil for a MongoDB
@@ -317,6 +323,18 @@ func newMongoDB(t *testing.T) *realPlatform {
 		}
 	})
 	return &realPlatform{t: t, database: database}
+}
+
+func (a *realPlatform) run(test func(s *fixture)) {
+	ctx, cancel := context.WithTimeout(context.Background(), max(60, 10*a.scale())*time.Second)
+	defer cancel()
+	defer func() {
+		if a.t.Failed() {
+			cancel() // a handler may wait for a step that the test has not reached
+		}
+		a.close(ctx)
+	}()
+	test(&fixture{platform: a, T: a.t, ctx: ctx})
 }
 
 func (a *realPlatform) store() store.Store { return mongostore.New(a.database) }
@@ -359,7 +377,7 @@ func (a *realPlatform) scale() time.Duration {
 	if a.server == nil {
 		return 40 // Each heartbeat waits for the disk. The shortest lease is then 3.6 s.
 	}
-	return 6 * slowdown
+	return 1
 }
 
 // expire deletes expired documents. On a MongoDB the TTL monitor would take too long.
@@ -376,11 +394,15 @@ func (a *realPlatform) expire() {
 	}
 }
 
-func (a *realPlatform) close() {
-	a.group.Wait()
-	for _, eng := range a.engines {
-		if err := eng.Close(context.Background()); err != nil {
+// close cancels the handlers that still run when ctx ends. Background tasks may wait for those.
+func (a *realPlatform) close(ctx context.Context) {
+	a.lock.Lock()
+	engines := slices.Clone(a.engines)
+	a.lock.Unlock()
+	for _, eng := range engines {
+		if err := eng.Close(ctx); err != nil && !a.t.Failed() {
 			a.t.Error(err)
 		}
 	}
+	a.group.Wait()
 }

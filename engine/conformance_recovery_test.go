@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -220,14 +221,18 @@ func TestConformanceRecovery(t *testing.T) {
 		options.HistoryRetention = 500 * time.Millisecond
 		eng, seen := s.engine(options), s.calls()
 		slow := with(earliest, func(o *engine.SubscribeOptions) { o.RetryDelay = 2 * time.Second })
-		s.subscribe(eng, slow, seen.handlerThat(func(_ context.Context, event engine.Event[string]) error {
+		var inspected atomic.Bool
+		s.subscribe(eng, slow, seen.handlerThat(func(ctx context.Context, event engine.Event[string]) (err error) {
 			if event.Attempt == 1 {
 				return errors.New("once")
 			}
-			return nil
+			for err == nil && !inspected.Load() {
+				err = s.pause(ctx, 10*time.Millisecond)
+			}
+			return err
 		}))
 		s.publish(eng, "x")
-		s.until("the failure", func() bool { return s.count("history", withStatus("error")) == 1 })
+		s.until("the retry", func() bool { return s.count("history", nil) == 2 })
 		_ = s.pause(s.ctx, time.Second)
 		s.expire()
 		for _, found := range s.find("history", nil) {
@@ -236,6 +241,7 @@ func TestConformanceRecovery(t *testing.T) {
 			}
 		}
 		s.want("attempts", s.count("history", nil), 2)
+		inspected.Store(true)
 		var dates []any
 		s.until("dates", func() bool {
 			dates = nil
@@ -288,7 +294,9 @@ func TestConformanceRecovery(t *testing.T) {
 	conform(t, "a retry outlives the restart of all consumers", func(s *fixture) {
 		options := s.settings("a")
 		options.HistoryRetention = time.Second
-		slow := with(earliest, func(o *engine.SubscribeOptions) { o.RetryDelay = 500 * time.Millisecond })
+		slow := with(earliest, func(o *engine.SubscribeOptions) {
+			o.RetryDelay = max(500, 150*s.scale()) * time.Millisecond // the first engine closes meanwhile
+		})
 		first, before := s.engine(options), s.calls()
 		s.subscribe(first, slow, before.handlerThat(func(context.Context, engine.Event[string]) error { return errors.New("once") }))
 		s.publish(first, "x")
@@ -367,14 +375,13 @@ func (s *fixture) insertPartial(event, delivery bson.D, attempts ...bson.D) {
 	}
 }
 
-// This runs in real time only. The scenario crash-during-handler covers virtual time.
+// The scenario crash-during-handler covers a simulated world.
 func TestConformanceWorkerTakesOverFromAKilledOne(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	platform := newReal(t)
-	defer platform.close()
-	s := &fixture{platform: platform, T: t, ctx: ctx}
+	t.Run("crash/goroutines", func(t *testing.T) { runOnGoroutines(t, takeOverFromAKilledWorker) })
+}
+
+func takeOverFromAKilledWorker(s *fixture) {
 	options := s.settings("a")
 	options.LockTimeout = 200 * time.Millisecond * s.scale()
 	dying, seen := &killableStore{Store: s.store()}, s.calls()

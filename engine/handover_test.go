@@ -40,13 +40,13 @@ func TestNewGroupGetsExactlyWhatTheOldOneLeft(t *testing.T) {
 					}
 					return engine.Snooze(50 * time.Millisecond)
 				}))
-			last := s.publish(old, "a", "done", "b", "failed", "c", "done")[5]
+			ids := s.publish(old, "a", "done", "b", "failed", "c", "done")
 			s.until("three deliveries end", func() bool {
 				return s.count("deliveries", withStatus("pending")) == 3 && before.count() >= 6 && s.count("deliveries", succeededIn("billing")) == 2
 			})
-			s.until("the cursor passes them", func() bool {
-				return !passed || s.count("subscriptions", bson.D{{Key: "cursorSequenceEventId", Value: last}}) == 1
-			})
+			if passed {
+				s.passCursor(ids)
+			}
 			subscription.Unsubscribe()
 			s.publish(old, "undiscovered")
 			if err := old.Close(s.ctx); err != nil {
@@ -200,6 +200,7 @@ func (i interruptedAfterCopying) Run(ctx context.Context, command store.Command)
 }
 
 func TestConformanceOfAnInterruptedTakeoverThatIsRolledBack(t *testing.T) {
+	t.Parallel()
 	for _, removed := range []bool{false, true} {
 		conformSlow(t, fmt.Sprint("removed=", removed), func(s *fixture) {
 			old, calls, operator := s.engine(s.settings("a")), s.calls(), s.operator()
@@ -209,9 +210,7 @@ func TestConformanceOfAnInterruptedTakeoverThatIsRolledBack(t *testing.T) {
 			if err != nil {
 				s.Fatal(err)
 			}
-			s.until("the cursor passes them", func() bool {
-				return s.count("subscriptions", bson.D{{Key: "cursorSequenceEventId", Value: ids[1]}}) == 1
-			})
+			s.passCursor(ids)
 			settings, options := s.settings("b"), engine.SubscribeOptions{Unordered: true, Replaces: "a"}
 			settings.Store = interruptedAfterCopying{s.store()}
 			if _, err := jobs.Subscribe(s.ctx, s.engine(settings), options, calls.handler(0)); err == nil {

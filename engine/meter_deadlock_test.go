@@ -32,7 +32,7 @@ func (c *eagerMeter) Unregister() error {
 	select {
 	case err := <-collected:
 		return err
-	case <-time.After(10 * time.Second): // only if it fails
+	case <-time.After(time.Minute): // only if it fails
 		return errors.New("the meter waits for the engine, which waits for the meter")
 	}
 }

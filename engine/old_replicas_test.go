@@ -17,6 +17,7 @@ import (
 const pulse, earlier = "01a2af88-05c6-79ef-9ea4-42e179b5ffb0", "01a2af88-05c6-79ef-9ea4-42e1fe9ce002"
 
 func TestConformanceOfTheWarningBeforeAnOldReplicaMeetsADelay(t *testing.T) {
+	t.Parallel()
 	conformSlow(t, "the delayed event waits", func(s *fixture) {
 		eng := s.engine(s.settings("billing"))
 		s.subscribe(eng, engine.SubscribeOptions{Unordered: true}, s.calls().handler(0))
@@ -34,6 +35,7 @@ func TestConformanceOfTheWarningBeforeAnOldReplicaMeetsADelay(t *testing.T) {
 }
 
 func TestConformanceOfWarningsAboutOldReplicas(t *testing.T) {
+	t.Parallel()
 	set := func(key string, value any) bson.D {
 		return bson.D{{Key: "$set", Value: bson.D{{Key: key, Value: value}}}}
 	}

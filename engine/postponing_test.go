@@ -189,9 +189,10 @@ func TestInvalidDelaysAndTimeoutsAreRefused(t *testing.T) {
 }
 
 func TestConformanceOfASkipStraightAfterPublish(t *testing.T) {
+	t.Parallel()
 	conformSlow(t, "it waits for discovery", func(s *fixture) {
 		settings, operator := s.settings("billing"), s.operator()
-		settings.PollInterval = time.Second
+		settings.PollInterval = max(1, s.scale()/16) * time.Second // a skip waits for two of them
 		subscription, publisher := s.subscribe(s.engine(settings), engine.SubscribeOptions{}, s.calls().handler(0)), s.engine(s.settings("shop"))
 		cancel := func() (operate.Result, error) {
 			id, err := jobs.Publish(s.ctx, publisher, "a", engine.PublishOptions{Delay: time.Hour})

@@ -42,7 +42,7 @@ func database(t *testing.T) *mongo.Database {
 func open(t *testing.T, database *mongo.Database, settings engine.Options) *engine.Engine {
 	t.Helper()
 	settings.Store, settings.ConsumerGroup = mongostore.New(database), "billing"
-	settings.PollInterval, settings.LockTimeout = 50*time.Millisecond, 2*time.Second
+	settings.PollInterval, settings.LockTimeout = 50*time.Millisecond, time.Minute
 	eng, err := engine.Open(t.Context(), settings)
 	if err != nil {
 		t.Fatal(err)

@@ -89,6 +89,7 @@ func TestGuardedEffectsHappenOnceAcrossGroups(t *testing.T) {
 }
 
 func TestConformanceOfMarkersAcrossGroups(t *testing.T) {
+	t.Parallel()
 	test := func(s *fixture) {
 		guard, err := enginemongo.Init(s.ctx, s.platform.(*realPlatform).database, enginemongo.Options{})
 		if err != nil {
@@ -96,11 +97,12 @@ func TestConformanceOfMarkersAcrossGroups(t *testing.T) {
 		}
 		effectsHappenOnceAlongAChain(s, func(h engine.Handler[string]) engine.Handler[string] { return enginemongo.Handler(guard, h) })
 	}
-	runInRealTime(t, "chain/real time", newReal, test)
-	runInRealTime(t, "chain/MongoDB", newMongoDB, test)
+	t.Run("chain/goroutines", func(t *testing.T) { runOnGoroutines(t, test) })
+	t.Run("chain/MongoDB", func(t *testing.T) { runOnMongoDB(t, test) })
 }
 
 func TestConformanceOfARemovedGroupsName(t *testing.T) {
+	t.Parallel()
 	conformSlow(t, "it is free for later events", func(s *fixture) {
 		old, successor, groups := s.engine(s.settings("a")), s.engine(s.settings("b")), s.calls()
 		s.subscribe(old, engine.SubscribeOptions{}, s.calls().handler(0))

@@ -16,6 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/opsformat"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
@@ -53,12 +54,29 @@ func (s *fixture) leaveInGroupA(messages ...engine.Message[string]) {
 	if err != nil {
 		s.Fatal(err)
 	}
-	s.until("the cursor passes them", func() bool {
-		return s.count("subscriptions", bson.D{{Key: "cursorSequenceEventId", Value: ids[len(ids)-1]}}) == 1
-	})
+	s.passCursor(ids)
 	if err := old.Close(s.ctx); err != nil {
 		s.Fatal(err)
 	}
+}
+
+// passCursor waits for the only group's cursor to pass the events. In real time their stamps may
+// fall into different seconds. An idle engine then moves it past the first second only, and leaves
+// the rest to the move for its next event, which this makes in its place.
+func (s *fixture) passCursor(ids []string) {
+	s.Helper()
+	last, reached := ids[len(ids)-1], bson.A{}
+	for _, id := range ids {
+		reached = append(reached, id)
+	}
+	s.until("the cursor passes them", func() bool {
+		return s.count("deliveries", forEvent(last)) == 1 &&
+			s.count("subscriptions", bson.D{{Key: "cursorSequenceEventId", Value: bson.D{{Key: "$in", Value: reached}}}}) == 1
+	})
+	stamp := document.Get(s.find("events", bson.D{{Key: "_id", Value: last}})[0], "sequence")
+	s.update("subscriptions", bson.D{}, bson.D{{Key: "$set", Value: bson.D{
+		{Key: "cursorSequence", Value: stamp}, {Key: "cursorSequenceEventId", Value: last},
+	}}})
 }
 
 func (s *fixture) statusOf(group string) operate.TopicStatus {
@@ -75,6 +93,7 @@ var (
 )
 
 func TestConformanceOfTheCountsBeforeInheritedEventsHaveAttempts(t *testing.T) {
+	t.Parallel()
 	for name, due := range map[string]int{"all are delayed": 0, "one is due": 1} {
 		conformSlow(t, name, func(s *fixture) {
 			s.leaveInGroupA(append([]engine.Message[string]{inAnHour, inAnHour, inAnHour}, make([]engine.Message[string], due)...)...)
@@ -94,6 +113,7 @@ func TestConformanceOfTheCountsBeforeInheritedEventsHaveAttempts(t *testing.T) {
 }
 
 func TestConformanceOfTheStatusWithUnfinishedEventsBeforeFinishedOnes(t *testing.T) {
+	t.Parallel()
 	conformSlow(t, "they are undiscovered", func(s *fixture) {
 		old := s.engine(s.settings("a"))
 		s.subscribe(old, engine.SubscribeOptions{Unordered: true}, s.calls().handler(0))
@@ -127,6 +147,7 @@ func TestInheritedEventsGetTheirAttemptsInBatches(t *testing.T) {
 }
 
 func TestConformanceOfWhatOperatorsAreToldOfAnUnfinishedTakeover(t *testing.T) {
+	t.Parallel()
 	for step, copied := range map[store.Point]int{protocol.SubscriptionInherit: 0, protocol.SubscriptionCreate: 1} {
 		conformSlow(t, "stopped before "+string(step), func(s *fixture) {
 			s.leaveInGroupA(inAnHour, inAnHour)
@@ -219,6 +240,7 @@ func TestTakeoverKeepsAnOperatorsEndOfADelay(t *testing.T) {
 }
 
 func TestConformanceOfTheWarningsOfARetryInAReplacedGroup(t *testing.T) {
+	t.Parallel()
 	conformSlow(t, "one is retried in time, and one too late", func(s *fixture) {
 		old, operator := s.engine(s.settings("a")), s.operator()
 		s.subscribe(old, engine.SubscribeOptions{Unordered: true}, func(context.Context, engine.Event[string]) error {

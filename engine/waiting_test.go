@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store"
@@ -61,6 +63,7 @@ func TestRecoveryDoesNotWaitBehindDelayedEvents(t *testing.T) {
 }
 
 func TestConformanceOfTheBacklogWithEventsThatAreNotDue(t *testing.T) {
+	t.Parallel()
 	conformSlow(t, "no backlog and no age", func(s *fixture) {
 		eng := s.engine(s.settings("billing"))
 		s.subscribe(eng, engine.SubscribeOptions{Unordered: true}, func(ctx context.Context, event engine.Event[string]) error {
@@ -87,6 +90,7 @@ func TestConformanceOfTheBacklogWithEventsThatAreNotDue(t *testing.T) {
 		if err = errors.Join(err, s.pause(s.ctx, 3*time.Second)); err != nil {
 			s.Fatal(err)
 		}
+		s.until("the snooze", func() bool { return s.count("history", bson.D{{Key: "snoozes", Value: 1}}) == 1 })
 		want(0, 0, 0)
 		_ = s.pause(s.ctx, 7*time.Second)
 		want(1, time.Second, 7*time.Second)
