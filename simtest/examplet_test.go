@@ -2,6 +2,7 @@ package simtest_test
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 )
@@ -12,6 +13,8 @@ type exampleT struct{ testing.TB }
 func (exampleT) Helper()      {}
 func (exampleT) Log(...any)   {}
 func (exampleT) Name() string { return "Example" }
+
+func (exampleT) Output() io.Writer { return io.Discard }
 
 func (exampleT) Error(args ...any) {
 	headline, _, _ := strings.Cut(fmt.Sprint(args...), ", at step ")

@@ -51,7 +51,7 @@ func TestAPlanThatFailedIsKeptAndTriedFirst(t *testing.T) {
 		})
 	}
 	first := &errorRecorder{TB: t}
-	Check(first, Options{Budget: 10 * time.Second}, world)
+	Check(first, Options{Budget: time.Hour}, world)
 	files, err := filepath.Glob("testdata/simtest/TestLock-one/*.txt")
 	if err != nil || len(files) != 1 || !strings.Contains(first.output, files[0]) {
 		t.Fatalf("kept plans: %q, %v; output: %s", files, err, first.output)

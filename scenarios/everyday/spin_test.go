@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
@@ -177,7 +179,14 @@ func TestAnAbsurdAllocationEndsOnlyItsProcess(t *testing.T) {
 func TestASlowRunIsAbandonedAndNamed(t *testing.T) {
 	defer func(old time.Duration) { simos.LeastOverrun = old }(simos.LeastOverrun)
 	simos.LeastOverrun = 0
-	o := simtest.Options{Budget: 300 * time.Millisecond, Limit: 1000 * time.Hour}
+	// The budget is spent at once, so the search runs only its first plan, which must be a slow
+	// one.
+	o := simtest.Options{Budget: time.Nanosecond, Runs: simtest.NoRuns, Limit: 1000 * time.Hour}
+	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
+		if entry.Kind != faults.LoseCall {
+			o.Without = append(o.Without, entry.Kind)
+		}
+	}
 	report := runAlone(t, o, func(context.Context, *simtest.World) {
 		if _, err := http.Get("http://feed/"); err != nil {
 			for block := make([]byte, 1<<20); ; time.Sleep(time.Second) {

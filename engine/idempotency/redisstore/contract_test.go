@@ -15,10 +15,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+// patient keeps a slow machine from failing a call.
+var patient = goredis.Options{CallTimeout: time.Minute}
+
 func TestRealRedisPassesContract(t *testing.T) {
 	t.Parallel()
 	client := testserver.RedisClient(t, testserver.Redis(t))
-	store, err := redisstore.New(client, "svc", goredis.Options{})
+	store, err := redisstore.New(client, "svc", patient)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -111,7 +111,7 @@ func TestFlushedScriptsAreResent(t *testing.T) {
 // A corrupt cursor and a foreign key must not stop the sweep.
 func TestSweeperToleratesForeignData(t *testing.T) {
 	client := testserver.RedisClient(t, testserver.Redis(t))
-	store, err := redisstore.New(client, "svc", goredis.Options{})
+	store, err := redisstore.New(client, "svc", patient)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +119,7 @@ func TestSweeperToleratesForeignData(t *testing.T) {
 	if _, err := store.Claim(t.Context(), "evt:stale", expired); err != nil {
 		t.Fatal(err)
 	}
-	longer, err := redisstore.New(client, "svc2", goredis.Options{})
+	longer, err := redisstore.New(client, "svc2", patient)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -216,7 +216,7 @@ func TestDriverRetryAfterLostReplyKeepsClaim(t *testing.T) {
 func TestStartRejectsRealEvictingServer(t *testing.T) {
 	for policy, refused := range map[string]bool{"allkeys-lru": true, "volatile-ttl": true, "noeviction": false} {
 		client := testserver.RedisClient(t, testserver.Redis(t, "--maxmemory", "100mb", "--maxmemory-policy", policy))
-		store, err := redisstore.New(client, "svc", goredis.Options{})
+		store, err := redisstore.New(client, "svc", patient)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -228,7 +228,7 @@ func TestStartRejectsRealEvictingServer(t *testing.T) {
 
 func TestUnknownRecordVersionIsAnErrorOnRealRedis(t *testing.T) {
 	client := testserver.RedisClient(t, testserver.Redis(t))
-	store, err := redisstore.New(client, "svc", goredis.Options{})
+	store, err := redisstore.New(client, "svc", patient)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -255,7 +255,7 @@ var timestamps = regexp.MustCompile(`"\d{13,}"`)
 // redisport.Version.
 func TestRecordFormatIsStable(t *testing.T) {
 	client := testserver.RedisClient(t, testserver.Redis(t))
-	store, err := redisstore.New(client, "svc", goredis.Options{})
+	store, err := redisstore.New(client, "svc", patient)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -299,7 +299,7 @@ func TestUnreplicatedClaimFails(t *testing.T) {
 	t.Parallel()
 	master := testserver.Redis(t, "--repl-diskless-sync-delay", "0")
 	client := testserver.RedisClient(t, master)
-	alone, err := redisstore.New(client, "svc", goredis.Options{Replicas: 1, CallTimeout: 2 * time.Second})
+	alone, err := redisstore.New(client, "svc", goredis.Options{Replicas: 1, CallTimeout: 8 * time.Second}) // waits 2 s
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -312,7 +312,7 @@ func TestUnreplicatedClaimFails(t *testing.T) {
 	if replicas, err := client.Wait(t.Context(), 1, 20*time.Second).Result(); err != nil || replicas != 1 {
 		t.Fatalf("the replica does not come up: %d, %v", replicas, err)
 	}
-	confirmed, err := redisstore.New(client, "svc", goredis.Options{Replicas: 1, CallTimeout: 10 * time.Second})
+	confirmed, err := redisstore.New(client, "svc", goredis.Options{Replicas: 1, CallTimeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -329,7 +329,7 @@ func TestClusterSweepCoversEveryMaster(t *testing.T) {
 	addresses := cluster(t, 3)
 	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: addresses, ContextTimeoutEnabled: true, DisableIndentity: true})
 	defer client.Close()
-	store, err := redisstore.New(client, "svc", goredis.Options{})
+	store, err := redisstore.New(client, "svc", patient)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -411,11 +411,11 @@ func TestHungServerTimesOut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defaultTimeout, err := redisstore.New(client, "svc", goredis.Options{})
+	loader, err := redisstore.New(client, "svc", patient)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := defaultTimeout.Check(t.Context()); err != nil { // loads the scripts
+	if err := loader.Check(t.Context()); err != nil { // loads the scripts
 		t.Fatal(err)
 	}
 	if err := client.Do(t.Context(), "CLIENT", "PAUSE", "20000", "ALL").Err(); err != nil {

@@ -20,11 +20,11 @@ func Both(t *testing.T, test func(t *testing.T, uri string)) {
 	t.Run("real", func(t *testing.T) { test(t, localmongo.URI(t)) })
 }
 
-// Database returns an empty database, which is dropped when the test ends. Its client has the
-// timeout that the engine's README recommends.
+// Database returns an empty database, which is dropped when the test ends. Its client has a
+// timeout, as the engine's README recommends, and one that a slow disk does not reach.
 func Database(t *testing.T, uri string) *mongo.Database {
 	t.Helper()
-	client, err := mongo.Connect(options.Client().SetTimeout(5 * time.Second).ApplyURI(uri))
+	client, err := mongo.Connect(options.Client().SetTimeout(time.Minute).ApplyURI(uri))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -120,7 +120,9 @@ func (r *runner) step(s step) bson.D {
 	case s.is("blocks"):
 		reply := make(chan bson.D, 1)
 		go func() { reply <- send(ctx, db, command) }()
-		time.Sleep(blockedAfter)
+		for range 10 { // a pause of the machine uses up only one part of the wait
+			time.Sleep(blockedAfter / 10)
+		}
 		r.blocked = reply
 		return doc("blocked", len(reply) == 0)
 	}

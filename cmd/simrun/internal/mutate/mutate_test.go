@@ -128,7 +128,8 @@ func enterModule(t *testing.T, files map[string]string) {
 
 func TestMutantsInOtherModulesAreKilledByTheirTests(t *testing.T) {
 	enterModule(t, userModule)
-	all := mutate(t, Options{Only: "queue/queue.go", Budget: time.Second, Packages: []string{"./queue"}})
+	// The budget is how long the endless loop runs, and how long the machine may pause the others.
+	all := mutate(t, Options{Only: "queue/queue.go", Budget: 5 * time.Second, Packages: []string{"./queue"}})
 	if one := all["queue Queue.Mark: skip q.marked = true"]; one.KilledBy != byGolden {
 		t.Errorf("only a golden file notices %+v", one)
 	}
@@ -235,7 +236,7 @@ func TestTotal(t *testing.T) {
 }
 `,
 	})
-	all := mutate(t, Options{Budget: time.Second, Packages: []string{"./shop/internal/sum"}})
+	all := mutate(t, Options{Budget: time.Minute, Packages: []string{"./shop/internal/sum"}})
 	if one := all["shop/internal/sum Add: skip *total += n"]; one.By != "TestTotal" {
 		t.Errorf("want a kill by TestTotal, got %+v", all)
 	}

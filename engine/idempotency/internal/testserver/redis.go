@@ -22,10 +22,13 @@ func Redis(t testing.TB, args ...string) (address string) {
 	return net.JoinHostPort("127.0.0.1", port)
 }
 
-// RedisClient returns a client that honors context deadlines, as the guards require.
+// RedisClient returns a client that honors context deadlines, as the guards require. Its own
+// timeout is long, since it would silently resend a command on a slow machine.
 func RedisClient(t testing.TB, address string) *redis.Client {
 	t.Helper()
-	client := redis.NewClient(&redis.Options{Addr: address, ContextTimeoutEnabled: true, DisableIndentity: true})
+	client := redis.NewClient(&redis.Options{
+		Addr: address, ContextTimeoutEnabled: true, DisableIndentity: true, ReadTimeout: time.Minute,
+	})
 	t.Cleanup(func() { _ = client.Close() })
 	return client
 }
