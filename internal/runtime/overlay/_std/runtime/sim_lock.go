@@ -10,6 +10,9 @@ type SimMutex struct {
 	Address unsafe.Pointer
 	Shared  bool
 	Unlock  func(unsafe.Pointer) // of the real mutex, for when its holder is killed
+	// IsFree asks the real mutex. A program may overwrite one that it holds, as in *cache =
+	// Cache{}, and that frees it without an Unlock.
+	IsFree func(unsafe.Pointer) bool
 }
 
 type simLockRequest struct {
@@ -17,6 +20,7 @@ type simLockRequest struct {
 	SimHolder
 	goroutine *g
 	since     int64
+	taken     bool // the real mutex too: a goroutine may be switched on its way to that
 }
 
 // simStarving is how long a waiter can be overtaken, as with the real mutex.
@@ -24,7 +28,7 @@ const simStarving = 1e6
 
 func simRequest(m SimMutex, pc uintptr) simLockRequest {
 	gp := getg()
-	return simLockRequest{m, SimHolder{gp.sim.id, gp.sim.process, pc}, gp, gp.bubble.now}
+	return simLockRequest{m, SimHolder{gp.sim.id, gp.sim.process, pc}, gp, gp.bubble.now, false}
 }
 
 func (r *simLockRequest) excludes(other *simLockRequest) bool {
@@ -66,6 +70,7 @@ func SimLock(m SimMutex, pc uintptr, wait bool) bool {
 	w, r := simOf(getg()), simRequest(m, pc)
 	switch {
 	case w.obstacles(&r) == nil:
+	case w.dropOverwritten(m) && w.obstacles(&r) == nil:
 	case !wait:
 		return false
 	case r.goroutine == w.main.ptr() && r.Process == nil:
@@ -76,6 +81,32 @@ func SimLock(m SimMutex, pc uintptr, wait bool) bool {
 		w.await(&r)
 	}
 	w.holds = append(w.holds, r)
+	return true
+}
+
+// SimLocked follows SimLock once the caller has the real mutex.
+func SimLocked() {
+	gp := getg()
+	holds := simOf(gp).holds
+	for i := len(holds) - 1; i >= 0; i-- {
+		if holds[i].goroutine == gp {
+			holds[i].taken = true
+			return
+		}
+	}
+}
+
+// dropOverwritten forgets the holders of a mutex that is free, and reports whether it is.
+func (w *simWorld) dropOverwritten(m SimMutex) bool {
+	if !m.IsFree(m.Address) {
+		return false
+	}
+	for i := len(w.holds) - 1; i >= 0; i-- {
+		if w.holds[i].Address == m.Address && w.holds[i].taken {
+			w.holds = append(w.holds[:i], w.holds[i+1:]...)
+			w.wakeWaiters(m.Address)
+		}
+	}
 	return true
 }
 
@@ -127,7 +158,9 @@ func (w *simWorld) unlockAll(p *SimProcess) {
 	for i := len(w.holds) - 1; i >= 0; i-- {
 		if r := w.holds[i]; p == nil || r.Process == p {
 			w.holds = append(w.holds[:i], w.holds[i+1:]...)
-			r.Unlock(r.Address)
+			if !r.IsFree(r.Address) {
+				r.Unlock(r.Address)
+			}
 			w.wakeWaiters(r.Address)
 		}
 	}

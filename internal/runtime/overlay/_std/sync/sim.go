@@ -13,28 +13,42 @@ type realMutex = isync.Mutex
 
 func (m *Mutex) sim() runtime.SimMutex {
 	unlock := func(p unsafe.Pointer) { (*Mutex)(p).realUnlock() }
-	return runtime.SimMutex{Address: unsafe.Pointer(m), Unlock: unlock}
+	return runtime.SimMutex{Address: unsafe.Pointer(m), Unlock: unlock, IsFree: simMutexIsFree}
 }
 
 func (rw *RWMutex) simWriter() runtime.SimMutex {
 	unlock := func(p unsafe.Pointer) { (*RWMutex)(p).realUnlock() }
-	return runtime.SimMutex{Address: unsafe.Pointer(rw), Unlock: unlock}
+	return runtime.SimMutex{Address: unsafe.Pointer(rw), Unlock: unlock, IsFree: simRWMutexIsFree}
 }
 
 func (rw *RWMutex) simReader() runtime.SimMutex {
 	unlock := func(p unsafe.Pointer) { (*RWMutex)(p).realRUnlock() }
-	return runtime.SimMutex{Address: unsafe.Pointer(rw), Shared: true, Unlock: unlock}
+	return runtime.SimMutex{Address: unsafe.Pointer(rw), Shared: true, Unlock: unlock, IsFree: simRWMutexIsFree}
 }
+
+// A free mutex equals its zero value. Trying to lock it would order goroutines under -race.
+
+func simMutexIsFree(p unsafe.Pointer) bool { return *(*Mutex)(p) == Mutex{} }
+
+func simRWMutexIsFree(p unsafe.Pointer) bool { return *(*RWMutex)(p) == RWMutex{} }
 
 func simTry(m runtime.SimMutex, pc uintptr, try func() bool) bool {
 	if runtime.SimOn() && !runtime.SimLock(m, pc, false) {
 		return false
 	}
 	locked := try()
-	if !locked {
+	if locked {
+		simLocked()
+	} else {
 		simUnlock(m.Address)
 	}
 	return locked
+}
+
+func simLocked() {
+	if runtime.SimOn() {
+		runtime.SimLocked()
+	}
 }
 
 func simUnlock(address unsafe.Pointer) {
@@ -48,6 +62,7 @@ func (m *Mutex) Lock() {
 		runtime.SimLock(m.sim(), sys.GetCallerPC(), true)
 	}
 	m.realLock()
+	simLocked()
 }
 
 func (m *Mutex) TryLock() bool { return simTry(m.sim(), sys.GetCallerPC(), m.realTryLock) }
@@ -68,6 +83,7 @@ func (rw *RWMutex) Lock() {
 	for !rw.realTryLock() {
 		runtime.SimBackOff()
 	}
+	runtime.SimLocked()
 }
 
 func (rw *RWMutex) TryLock() bool {
@@ -86,6 +102,7 @@ func (rw *RWMutex) simRLock(pc uintptr) {
 		runtime.SimLock(rw.simReader(), pc, true)
 	}
 	rw.realRLock()
+	simLocked()
 }
 
 func (rw *RWMutex) TryRLock() bool {
