@@ -40,8 +40,6 @@ type assertionKey struct {
 // sdkRun is what one run has seen of the SDK.
 type sdkRun struct {
 	assertions map[assertionKey]*Assertion
-	accept     []Finding
-	accepted   []int         // indexes of accept
 	linked     bool          // a program of World.Exec has assertions
 	ready      time.Duration // the virtual time of the first SetupComplete
 }
@@ -109,7 +107,7 @@ func (w *World) sdkAssertionFailed(call antithesis.Call) {
 		what += ", with " + details
 	}
 	what += stack
-	if w.sdk.accepts(properties.Violation{Property: invariant, What: what}) {
+	if w.accepted.accepts(properties.Violation{Property: invariant, What: what}) {
 		return
 	}
 	fail := func() { w.fail(invariant, what) }
@@ -120,21 +118,10 @@ func (w *World) sdkAssertionFailed(call antithesis.Call) {
 	}
 }
 
-// accepts lets the run go on after a failure that is accepted whatever the faults, as the program
-// itself does. Otherwise a library's assertion that fails in every run would hide all else.
-func (r *sdkRun) accepts(v properties.Violation) bool {
-	i := slices.IndexFunc(r.accept, func(f Finding) bool { return !f.needsFault() && f.describes(v) })
-	if i >= 0 && !slices.Contains(r.accepted, i) {
-		r.accepted = append(r.accepted, i)
-	}
-	return i >= 0
-}
-
 // sdkTotals adds up the runs of a search, which are concurrent.
 type sdkTotals struct {
 	mutex      sync.Mutex
 	assertions map[assertionKey]Assertion
-	accepted   map[int]int // runs, by index of Options.Accept
 }
 
 func (t *sdkTotals) add(run *sdkRun) {
@@ -144,7 +131,7 @@ func (t *sdkTotals) add(run *sdkRun) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	if t.assertions == nil {
-		t.assertions, t.accepted = map[assertionKey]Assertion{}, map[int]int{}
+		t.assertions = map[assertionKey]Assertion{}
 	}
 	for key, a := range run.assertions {
 		sum := *a
@@ -153,15 +140,6 @@ func (t *sdkTotals) add(run *sdkRun) {
 		}
 		t.assertions[key] = sum
 	}
-	for _, i := range run.accepted {
-		t.accepted[i]++
-	}
-}
-
-func (t *sdkTotals) acceptedAny() bool {
-	t.mutex.Lock()
-	defer t.mutex.Unlock()
-	return len(t.accepted) > 0
 }
 
 // addTo completes the report of a search that is over.
@@ -169,9 +147,6 @@ func (t *sdkTotals) addTo(r *Report, options Options) {
 	r.Assertions = slices.SortedFunc(maps.Values(t.assertions), func(a, b Assertion) int {
 		return cmp.Or(cmp.Compare(a.Message, b.Message), cmp.Compare(fmt.Sprint(a), fmt.Sprint(b)))
 	})
-	for i := range r.Accepted {
-		r.Accepted[i].Runs += t.accepted[i]
-	}
 	if text := uncheckedSDK(); text != "" {
 		r.NotSimulated = append(r.NotSimulated, text)
 		options.alsoWithoutV("not simulated: " + text)

@@ -81,7 +81,7 @@ func replayOptions(failure *explore.Failure) string {
 		if s.options.Prepare != nil {
 			through += ", and Prepare as it is now"
 		}
-		if s.seen.sdk.acceptedAny() { // the run may pass such an assertion on its way
+		if s.seen.accepted.any() { // the run may pass such a finding on its way
 			through += ", and Accept as it is now"
 		}
 	}
@@ -128,6 +128,9 @@ func writeFailureTimeline(out io.Writer, failure *explore.Failure) error {
 				texts[i] += fmt.Sprintf("  (%s:%d)", path.Base(lines[0].File), lines[0].Line)
 			}
 		}
+	}
+	if failure.Violation.Property == noRace {
+		return timeline.WriteLines(out, j, excerptAroundRace(j, texts, failure.Violation))
 	}
 	return timeline.WriteLines(out, j, timeline.Excerpt(j, texts, named, maxLines))
 }

@@ -31,15 +31,29 @@ func normalizeIDs(lines []string) []string {
 
 // firstDifference describes where two runs of the same plan diverge, and the likely cause. It
 // returns "" if they are the same.
-func firstDifference(first, second *journal.Journal) string {
-	one, two := normalizeIDs(canonicalLines(first)), normalizeIDs(canonicalLines(second))
+func (o *observations) firstDifference(first, second *journal.Journal) string {
+	one, two := canonicalLines(first), canonicalLines(second)
+	if slices.Equal(one, two) { // as usual under the runtime, and much cheaper than finding the IDs
+		return ""
+	}
+	one, two = normalizeIDs(one), normalizeIDs(two)
 	for i := range min(len(one), len(two)) {
 		if one[i] != two[i] {
-			return fmt.Sprintf("%s\n  first %s\n  then  %s", likelyCause(one[i], two[i]), one[i], two[i])
+			return fmt.Sprintf("%s\n  first %s\n  then  %s", o.memoryCause()+likelyCause(one[i], two[i]), one[i], two[i])
 		}
 	}
 	if len(one) != len(two) {
 		return fmt.Sprintf("one run went on for longer: %d and %d events", len(one), len(two))
+	}
+	return ""
+}
+
+// memoryCause names the processes that have read real statistics, as the first of several causes.
+// It may return "".
+func (o *observations) memoryCause() string {
+	if hosts := o.memoryHosts.Load(); hosts != nil && len(*hosts) > 0 {
+		return "runtime.ReadMemStats and runtime/metrics describe the real test binary, and are read by " +
+			strings.Join(*hosts, ", ") + "; if no such value is sent or stored, "
 	}
 	return ""
 }

@@ -2,10 +2,12 @@ package simtest
 
 import (
 	"slices"
-	"sync"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/timeline"
 	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // noRace is an invariant of every world under -race.
@@ -14,45 +16,37 @@ const noRace = "no process has a data race"
 // collectRaces does not end the run. So its journal is the same as without -race, and a race that
 // is accepted hides nothing.
 func (w *World) collectRaces() {
-	for _, what := range w.stores.kernel.NewRaces() {
-		w.races = append(w.races, w.violation(noRace, what))
+	for _, race := range w.stores.kernel.NewRaces() {
+		v := w.violation(noRace, race.What)
+		v.Time = race.At.Sub(w.start) // a goroutine may wake long before the next step
+		v.Step = w.Journal().Events[eventBefore(w.Journal(), v)].Step
+		if !w.accepted.accepts(v) {
+			w.races = append(w.races, v)
+		}
 	}
 }
 
-// acceptedRaces counts runs by the index of a finding in Options.Accept. A race needs no fault, and
-// one that is accepted by its text alone must also pass the fault-free run and every kept plan.
-type acceptedRaces struct {
-	mutex sync.Mutex
-	runs  map[int]int
+// eventBefore returns the index of the last event that precedes a race.
+func eventBefore(j *journal.Journal, race properties.Violation) int {
+	i := len(j.Events) - 1
+	for i > 0 && (j.Events[i].Step > race.Step || j.Events[i].Time > race.Time) {
+		i--
+	}
+	return i
 }
 
-// unaccepted returns the other races of a run.
-func (a *acceptedRaces) unaccepted(races []properties.Violation, accept []Finding) []properties.Violation {
-	a.mutex.Lock()
-	defer a.mutex.Unlock()
-	for i, finding := range accept {
-		if finding.needsFault() || !slices.ContainsFunc(races, finding.describes) {
-			continue
-		}
-		if a.runs == nil {
-			a.runs = map[int]int{}
-		}
-		a.runs[i]++
-		races = slices.DeleteFunc(races, finding.describes)
+// excerptAroundRace returns a timeline with a line for the race, which the journal does not have.
+func excerptAroundRace(j *journal.Journal, texts []string, race properties.Violation) []timeline.Line {
+	before := eventBefore(j, race)
+	lines := timeline.Excerpt(j, texts, []int{before}, maxLines)
+	at := slices.IndexFunc(lines, func(line timeline.Line) bool { return line.Event > before || line.Time > race.Time })
+	if at < 0 {
+		at = len(lines)
 	}
-	return races
-}
-
-// addTo is called after the last run. Only the report of a search lists every finding already.
-func (a *acceptedRaces) addTo(report *Report, accept []Finding) {
-	listed := len(report.Accepted) == len(accept)
-	for i, finding := range accept {
-		if listed {
-			report.Accepted[i].Runs += a.runs[i]
-		} else if a.runs[i] > 0 {
-			report.Accepted = append(report.Accepted, Accepted{finding, a.runs[i]})
-		}
-	}
+	summary, _, _ := strings.Cut(race.What, "\n")
+	places, host, _ := strings.Cut(summary, ", in ")
+	process := slices.Index(j.Processes, host) + 1
+	return slices.Insert(lines, at, timeline.Line{Event: before, Process: process, Time: race.Time, Text: "✗ DATA RACE: " + places})
 }
 
 // onePerBug keeps the first failure of each invariant, and one of each race. So the replay of a

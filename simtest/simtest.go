@@ -128,7 +128,7 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 		report.NotSimulated = s.seen.limits.list()
 		report.discountStorage(options)
 		s.seen.sdk.addTo(report, options)
-		s.seen.races.addTo(report, options.Accept)
+		s.seen.accepted.addTo(report, options.Accept)
 		report.Excused = s.seen.excused.counts()
 		report.Warning = strings.TrimSpace(unreached + "\n" + report.Warning)
 	}
@@ -213,7 +213,7 @@ func (s subject) runBaseline() (baseline *explore.Outcome, warning string, err e
 	if second.Violates(noPanic) && !first.Violates(noPanic) { // such as a flag or metric that is registered twice
 		return nil, "", fmt.Errorf("%w: only in the second run, %s\n%s", ErrInvalid, second.Violations[0].What, misuseAdvice)
 	}
-	if warning = firstDifference(first.Journal, second.Journal); warning == "" {
+	if warning = s.seen.firstDifference(first.Journal, second.Journal); warning == "" {
 		if one, two := fmt.Sprint(first.Violations), fmt.Sprint(second.Violations); one != two {
 			warning = fmt.Sprintf("the runs were judged in two ways, so they share something: first %s, then %s", one, two)
 		}

@@ -44,11 +44,12 @@ type observations struct {
 	optIns       atomic.Pointer[[]faults.Kind] // those that it or its stores asked for
 	atomicHosts  atomic.Pointer[[]string]
 	pidHosts     atomic.Pointer[[]string]
+	memoryHosts  atomic.Pointer[[]string]
 	scope        atomic.Pointer[scope]     // of a fault-free run
 	deadline     atomic.Pointer[time.Time] // of the search
 	limits       limits                    // of all runs
 	excused      excuses
-	races        acceptedRaces
+	accepted     acceptedTotals
 	sdk          sdkTotals
 	harmless     sync.Map // the keys of refusals in spite of which a run has passed
 	pace         pace
@@ -59,6 +60,7 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 	o.concurrent.Store(kernel.Concurrent())
 	o.optIns.Store(new(slices.Concat(w.stores.failovers, w.optIns)))
 	o.pidHosts.Store(new(kernel.PIDHosts()))
+	o.memoryHosts.Store(new(kernel.MemoryHosts()))
 	o.atomicHosts.Store(new(kernel.AtomicHosts()))
 	o.unusedURI.Store(w.clients.Unheard())
 	hosts, loopback := kernel.Missing()
@@ -145,7 +147,7 @@ func (s subject) run(config sim.Config, issuing func(int, []uintptr), refusals *
 	w.clients = mongodriver.In(w.World)
 	defer w.clients.Close()
 	w.Issuing(issuing)
-	w.sdk.accept = s.options.Accept
+	w.accepted.accept = s.options.Accept
 	defer kernel.OnSDK(w.calledSDK)()
 	if w.populate(s.build); w.misuse != nil {
 		return nil, w.misuse
@@ -157,16 +159,18 @@ func (s subject) run(config sim.Config, issuing func(int, []uintptr), refusals *
 	if w.ordinary && w.explicitLimit == 0 {
 		w.LimitTo(w.autoLimit, w.extendLimit)
 	}
-	if w.Run(); !s.rerun && !s.uncounted {
+	w.Run()
+	w.collectRaces()
+	if !s.rerun && !s.uncounted {
 		s.seen.sdk.add(&w.sdk)
+		s.seen.accepted.add(w.accepted)
 	}
 	if err := cmp.Or(w.misuse, w.checkDiskHosts()); err != nil {
 		return nil, err
 	}
 	*refusals = w.refusals
 	outcome = w.outcome(config)
-	w.collectRaces()
-	outcome.Violations = append(outcome.Violations, s.seen.races.unaccepted(w.races, s.options.Accept)...)
+	outcome.Violations = append(outcome.Violations, w.races...)
 	return outcome, nil
 }
 

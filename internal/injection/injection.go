@@ -87,8 +87,10 @@ func All() []Definition { return definitions }
 
 // Lookup returns the definition of a kind. That of a backend which is not linked can act nowhere.
 func Lookup(kind faults.Kind) (_ Definition, defined bool) {
-	if i := slices.IndexFunc(definitions, func(d Definition) bool { return d.Kind == kind }); i >= 0 {
-		return definitions[i], true
+	for i := range definitions { // by index: they are large, and -race checks each copy
+		if definitions[i].Kind == kind {
+			return definitions[i], true
+		}
 	}
 	never := func(Site, *Setting) bool { return false }
 	return Definition{Kind: kind, Needs: Requirement{"a store that this world does not have", never}}, false

@@ -9,6 +9,7 @@ import (
 	"log"
 	"os"
 	"runtime"
+	"runtime/metrics"
 	"strings"
 	"sync"
 	"testing"
@@ -94,6 +95,23 @@ func TestMutexesMayBeHeldAcrossCallsAndCrashes(t *testing.T) {
 			return nil
 		})
 	})
+}
+
+// Assigning to a struct resets its mutex too, which is then free without an Unlock.
+func TestAMutexThatIsOverwrittenIsFree(t *testing.T) {
+	twins.Passes(t, oneProcess(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
+		type cache struct {
+			plain  sync.Mutex
+			shared sync.RWMutex
+		}
+		c := new(cache)
+		for _, lock := range []sync.Locker{&c.plain, &c.plain, &c.shared, c.shared.RLocker(), &c.shared} {
+			lock.Lock()
+			*c = cache{}
+			_ = write(ctx, p) // only an injection point
+		}
+		return nil
+	}))
 }
 
 func TestARaceInsideOneProcessIsFound(t *testing.T) {
@@ -236,6 +254,32 @@ func TestEachProcessHasItsOwnIdentityAndClock(t *testing.T) {
 	for i, value := range first["a"] {
 		if value == first["b"][i] {
 			t.Errorf("both have %s", value)
+		}
+	}
+}
+
+func TestRealMemoryStatisticsAreNamedAsACauseOfNondeterminism(t *testing.T) {
+	twins.NeedRuntime(t)
+	for name, read := range map[string]func() uint64{
+		"MemStats": func() uint64 {
+			var stats runtime.MemStats
+			runtime.ReadMemStats(&stats)
+			return stats.TotalAlloc
+		},
+		"metrics": func() uint64 {
+			samples := []metrics.Sample{{Name: "/gc/cycles/forced:gc-cycles"}}
+			runtime.GC()
+			metrics.Read(samples)
+			return samples[0].Value.Uint64()
+		},
+	} {
+		world := oneProcess(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
+			p.Note(fmt.Sprint(read()))
+			return write(ctx, p)
+		})
+		report, err := simtest.Explore(simtest.Options{Runs: simtest.NoRuns, Budget: time.Hour}, world)
+		if err != nil || !strings.Contains(report.Warning, "describe the real test binary, and are read by a;") {
+			t.Error(name, report, err)
 		}
 	}
 }

@@ -5,6 +5,7 @@ package races
 import (
 	"context"
 	"net/http"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -60,5 +61,8 @@ func errorPath(fixed bool) func(*simtest.World) {
 func TestARaceOnAnErrorPath(t *testing.T) {
 	description := twins.Fails(t, noRace, errorPath(false))
 	documented.Blocks(t, "../../docs/races.md")[0].ExpectIn(t, description)
+	if !strings.Contains(description, "point=http.bank") {
+		t.Error("the plan does not fail the call:", description)
+	}
 	twins.Passes(t, errorPath(true))
 }

@@ -6,8 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
-	"os/exec"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -83,23 +82,15 @@ func TestAnAcceptedRaceHidesNoOther(t *testing.T) {
 	}
 }
 
-// recorder takes the errors of a Check.
-type recorder struct {
-	testing.TB
-	errors []string
-}
-
-func (r *recorder) Error(text ...any) { r.errors = append(r.errors, fmt.Sprint(text...)) }
-
 func TestAGivenPlanShowsEachRaceAndNamesAnAcceptedOne(t *testing.T) {
 	world := app(func(*simtest.Process, string) {
 		a, b := 0, 0
 		twice(func() { accepted(&a) })
 		twice(func() { b++ })
 	})
-	check := &recorder{TB: t}
-	if simtest.Check(check, simtest.Options{Plan: "\n"}, world); len(check.errors) != 2 {
-		t.Error(check.errors)
+	check := &twins.Recorder{TB: t}
+	if simtest.Check(check, simtest.Options{Plan: "\n"}, world); strings.Count(check.Errors.String(), "✗ DATA RACE") != 2 {
+		t.Error(&check.Errors)
 	}
 	accept := []simtest.Finding{{Invariant: noRace, Message: "races.accepted", Reason: "it is a statistic"}}
 	report, err := simtest.Explore(simtest.Options{Plan: "\n", Accept: accept}, world)
@@ -117,22 +108,19 @@ func TestKeepGoingListsARaceOnceWhateverItsFault(t *testing.T) {
 	}
 }
 
-// Tests outside a simulation keep Go's detector, which the overlay's own code must not provoke.
-func TestGosDetectorStillWatchesOtherTests(t *testing.T) {
-	const variable = "FENCEPOST_TEST_RACE"
-	switch n := 0; os.Getenv(variable) {
-	case "counter":
-		twice(func() { n++ })
-	case "stream":
-		_, file, _ := os.Pipe()
-		together(func() { os.Stdin = nil }, func() { file.Close() })
-	default:
-		for name, races := range map[string]bool{"counter": true, "stream": false} {
-			test := exec.Command(os.Args[0], "-test.run", t.Name())
-			test.Env = append(os.Environ(), variable+"="+name)
-			if out, err := test.CombinedOutput(); strings.Contains(string(out), "DATA RACE") != races || (err != nil) != races {
-				t.Errorf("%s: %v\n%s", name, err, out)
+func TestTheTimelineShowsWhenARaceHappens(t *testing.T) {
+	check := &twins.Recorder{TB: t}
+	simtest.Check(check, simtest.Options{Plan: "\n"}, app(func(p *simtest.Process, _ string) {
+		n := 0
+		for i := range 300 { // more than a timeline shows
+			if p.Note(fmt.Sprintf("note %c%c", 'a'+i/26, 'a'+i%26)); i == 100 {
+				twice(func() { time.Sleep(time.Second); n++ })
+				time.Sleep(time.Second)
 			}
 		}
+	}))
+	want := regexp.MustCompile(`note dw\n +2\.000 s +\d+ +app +✗ DATA RACE: search_test.go:\d+ races with .*\n.* note dx\n`)
+	if !want.MatchString(check.Errors.String()) {
+		t.Error(&check.Errors)
 	}
 }

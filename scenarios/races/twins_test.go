@@ -135,6 +135,22 @@ var racy = map[string]func(p *simtest.Process, redis string, g guard){
 			g(func() { n++ })
 		})
 	},
+	"after a Once": func(_ *simtest.Process, _ string, g guard) {
+		n, once := 0, new(sync.Once)
+		twice(func() {
+			once.Do(func() {})
+			g(func() { n++ })
+			once.Do(func() {})
+		})
+	},
+	"a failed CompareAndSwap between": func(_ *simtest.Process, _ string, g guard) {
+		n, flag := 0, new(atomic.Bool)
+		twice(func() {
+			flag.Load()
+			g(func() { n++ })
+			flag.CompareAndSwap(true, false)
+		})
+	},
 	"a sleep apart": func(_ *simtest.Process, _ string, g guard) {
 		n := 0
 		time.AfterFunc(time.Second, func() { g(func() { n++ }) })
@@ -250,6 +266,41 @@ var ordered = map[string]func(redis string, access func()){
 			access()
 		})
 	},
+	"a failed CompareAndSwap": func(_ string, access func()) {
+		var done atomic.Bool
+		together(func() { access(); done.Store(true) }, func() {
+			time.Sleep(time.Second)
+			done.CompareAndSwap(false, false)
+			access()
+		})
+	},
+	"Once": func(_ string, access func()) {
+		var once sync.Once
+		together(func() { once.Do(access) }, func() { time.Sleep(time.Second); once.Do(access); access() })
+	},
+	"Cond": func(_ string, access func()) {
+		ready, changed := false, sync.NewCond(new(sync.Mutex))
+		together(func() {
+			access()
+			changed.L.Lock()
+			ready = true
+			changed.L.Unlock()
+			changed.Signal()
+		}, func() {
+			for changed.L.Lock(); !ready; {
+				changed.Wait()
+			}
+			changed.L.Unlock()
+			access()
+		})
+	},
+	"RWMutex": func(_ string, access func()) {
+		var lock sync.RWMutex
+		under := func(lock sync.Locker) func() {
+			return func() { lock.Lock(); access(); lock.Unlock() }
+		}
+		together(under(&lock), under(lock.RLocker()), under(&lock))
+	},
 	"pool": func(_ string, access func()) {
 		var pool sync.Pool
 		together(func() { access(); pool.Put(new(1)) }, func() {
@@ -285,6 +336,15 @@ var ordered = map[string]func(redis string, access func()){
 		together(func() { access(); listener.Close() }, func() { _, _ = listener.Accept(); access() })
 		conn, _ := net.Dial("tcp", "echo:80")
 		together(func() { access(); conn.Close() }, func() { _, _ = conn.Read(make([]byte, 1)); access() })
+	},
+	"a datagram": func(_ string, access func()) {
+		server, _ := net.ListenPacket("udp", ":53")
+		conn, _ := net.Dial("udp", "localhost:53")
+		together(func() { access(); fmt.Fprint(conn, "x") }, func() { _, _, _ = server.ReadFrom(make([]byte, 1)); access() })
+	},
+	"a deadline that ends a read": func(_ string, access func()) {
+		conn, _ := net.Dial("tcp", "echo:80")
+		together(func() { access(); _ = conn.SetDeadline(time.Now()) }, func() { _, _ = conn.Read(make([]byte, 1)); access() })
 	},
 	"an answer that is read from the descriptor": func(_ string, access func()) {
 		conn, _ := net.Dial("tcp", "echo:80")

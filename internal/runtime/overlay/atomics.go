@@ -33,8 +33,12 @@ func (f atomicFunction) name() string { return f.operation + f.typeName }
 func (f atomicFunction) arguments() string { return strings.TrimSuffix(f.parameters, " T") }
 
 func (f atomicFunction) signature() string {
-	goType := strings.Replace(strings.ToLower(f.typeName), "pointer", "unsafe.Pointer", 1)
-	return strings.ReplaceAll("(addr *T, "+f.parameters+") "+f.result, "T", goType)
+	return f.goType("(addr *T, " + f.parameters + ") " + f.result)
+}
+
+// goType puts the function's type in place of T.
+func (f atomicFunction) goType(code string) string {
+	return strings.ReplaceAll(code, "T", strings.Replace(strings.ToLower(f.typeName), "pointer", "unsafe.Pointer", 1))
 }
 
 // preemptibleAtomics returns a file for package sync/atomic. It has a twin of each function, and of

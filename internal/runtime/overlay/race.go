@@ -14,7 +14,7 @@ var raceArchitectures = []string{"amd64", "arm64"}
 func raceEdits() map[string][]edit {
 	const entryPoints = `((?:[Rr]ace)(?:[Rr]ead|[Ww]rite)(?:[Rr]ange|pc)?|racefunc(?:enter|exit))\b`
 	synchronize := func(function, effect string) edit {
-		return prologue(function, "simSynchronize(gp, addr, "+effect+")")
+		return prologue(function, "if simSynchronize(gp, addr, "+effect+") { return }")
 	}
 	all := map[string][]edit{
 		"runtime/race.go": {
@@ -24,6 +24,9 @@ func raceEdits() map[string][]edit {
 			prologue("racewriterangepc", "if simTakes(addr, sz, simWrites) { return }"),
 			synchronize("raceacquireg", "simAcquires"), synchronize("racereleaseg", "simReleases"),
 			synchronize("racereleaseacquireg", "simAcquires|simReleases"), synchronize("racereleasemergeg", "simMerges"),
+			prologue("raceacquirectx", "simAcquireOutside(racectx, addr)"),
+			prologue("racemalloc", "if !simMustReset(p, sz) { return }"),
+			prologue("racefree", "if !simMustFree(p, sz) { return }"),
 			// The goroutines of a simulation share the context of its first.
 			replace("if gp.raceignore == 0", "§ && simOf(gp) == nil").repeated(2),
 			prologue("racegoend", "if getg().sim.id != 0 { return }"),
@@ -31,7 +34,11 @@ func raceEdits() map[string][]edit {
 		"runtime/proc.go": {replace("newg.racectx = racegostart(callerpc)",
 			"if newg.sim.id != 0 { newg.racectx = simOf(newg).main.ptr().racectx } else { § }")},
 		"runtime/malloc.go": {replace("racemalloc(x, size-asanRZ)", "§; simAllocated(x, size-asanRZ)")},
-		"runtime/mheap.go":  {{`(type heapArena struct \{\s+_ sys.NotInHeap)`, "${1}; simStamps simStamps", 1}},
+		"runtime/mheap.go":  {{`(type heapArena struct \{\s+_ sys.NotInHeap)`, "${1}; simStamps simStamps; simMarks simMarks", 1}},
+		"runtime/checkptr.go": {
+			prologue("checkptrAlignment", "if simTrustsPointer() { return }"),
+			prologue("checkptrArithmetic", "if simTrustsPointer() { return }"),
+		},
 		"runtime/time.go": {
 			replace("gp.sim.process = t.simProcess", "§; simRaceTimer(gp, t)"),
 			replace("gp.sim.process = nil", "§; simRaceTimer(gp, nil)"),
@@ -48,22 +55,23 @@ func raceEdits() map[string][]edit {
 	return all
 }
 
-// watchedAtomics returns the functions of package sync/atomic for -race. Each calls its original,
-// and then tells the simulation.
+// watchedAtomics returns the functions of package sync/atomic for -race. Each calls its original
+// or the plain operation, and then tells the simulation.
 func watchedAtomics() string {
 	var out strings.Builder
-	out.WriteString("//go:build race\n\npackage atomic\n\nimport (\"runtime\"; \"unsafe\")\n")
+	out.WriteString("//go:build race\n\npackage atomic\n\nimport (plain \"internal/runtime/atomic\"; \"runtime\"; \"unsafe\")\n")
 	for _, f := range atomicFunctions() {
 		if f.typeName == "Pointer" && f.operation != "Load" { // the runtime's, which calls that of Uintptr
 			fmt.Fprintf(&out, "func %s%s\n", f.name(), f.signature())
 			continue
 		}
-		noescape, assign, result := "//go:noescape\n", "r := ", "r"
+		noescape, assign, result := "//go:noescape\n", "r = ", "r"
 		if f.typeName == "Pointer" {
 			noescape = ""
 		}
+		declare := "var r " + f.goType(f.result) + "; "
 		if f.result == "" {
-			assign, result = "", ""
+			declare, assign, result = "", "", ""
 		}
 		stores := fmt.Sprint(f.operation != "Load")
 		if f.operation == "CompareAndSwap" {
@@ -72,9 +80,29 @@ func watchedAtomics() string {
 		if f.typeName == "Uintptr" {
 			fmt.Fprintf(&out, "//go:linkname %s\n", f.name())
 		}
-		fmt.Fprintf(&out, "%sfunc tsan%s%s\n//go:nosplit\nfunc %[2]s%[3]s { %stsan%[2]s(addr, %[5]s); "+
-			"runtime.SimAtomic(unsafe.Pointer(addr), %t, %s); return %s }\n",
-			noescape, f.name(), f.signature(), assign, f.arguments(), f.operation != "Store", stores, result)
+		fmt.Fprintf(&out, "%sfunc tsan%s%s\n//go:nosplit\n//go:nocheckptr\nfunc %[2]s%[3]s { ", noescape, f.name(), f.signature())
+		fmt.Fprintf(&out, "%sp := unsafe.Pointer(addr); if runtime.SimPlainAtomic(p, %t) { %s%s } else { %[3]stsan%[5]s(addr, %s) }; ",
+			declare, f.operation != "Load", assign, f.plainCall(), f.name(), f.arguments())
+		fmt.Fprintf(&out, "runtime.SimAtomic(p, %t, %s); return %s }\n", f.operation != "Store", stores, result)
 	}
 	return out.String()
+}
+
+// plainCall returns the operation on p as a call of internal/runtime/atomic. The race architectures
+// have 64 bits.
+func (f atomicFunction) plainCall() string {
+	if f.typeName == "Pointer" {
+		return "plain.Loadp(p)"
+	}
+	bits := "64"
+	if strings.HasSuffix(f.typeName, "32") {
+		bits = "32"
+	}
+	call := map[string]string{
+		"Load": "T((*plain.Uint§)(p).Load())", "Store": "(*plain.Uint§)(p).Store(uint§(v))",
+		"Swap": "T((*plain.Uint§)(p).Swap(uint§(v)))", "Add": "T((*plain.Uint§)(p).Add(int§(v)))",
+		"And": "T(plain.And§((*uint§)(p), uint§(v)))", "Or": "T(plain.Or§((*uint§)(p), uint§(v)))",
+		"CompareAndSwap": "(*plain.Uint§)(p).CompareAndSwap(uint§(old), uint§(v))",
+	}[f.operation]
+	return f.goType(strings.ReplaceAll(call, "§", bits))
 }

@@ -89,6 +89,7 @@ func reportToSimulation() (edits []edit) {
 
 func stdEdits(release string) map[string][]edit {
 	const preempt = "SimPreempt(sys.GetCallerPC())"
+	const askedMemory = "if p := SimCurrent(); p != nil { p.AskedMemory = true }"
 	hashKeys := "internal/runtime/maps/runtime_alg.go"
 	if release == "go1.26" {
 		hashKeys = "runtime/alg.go"
@@ -129,6 +130,8 @@ func stdEdits(release string) map[string][]edit {
 			prologue("NumCPU", "if SimCurrent() != nil { return 4 }"),
 			prologue("NumGoroutine", "if simMortal() { return simGoroutines() }"),
 		},
+		"runtime/mstats.go":  {prologue("ReadMemStats", askedMemory)},
+		"runtime/metrics.go": {prologue("readMetrics", askedMemory)},
 		"runtime/malloc.go": {
 			prologue("mallocgcLarge", "simAllocating(size)"),
 			prologue("mallocgc", "if simOwnBlock(size, typ) { size = maxTinySize }"),

@@ -238,6 +238,12 @@ func (k *Kernel) PIDHosts() []string {
 	return k.hostsWhere(func(p *Process) bool { return p.state.AskedPID })
 }
 
+// MemoryHosts lists the hosts whose processes have read the real runtime's statistics. k may be
+// nil.
+func (k *Kernel) MemoryHosts() []string {
+	return k.hostsWhere(func(p *Process) bool { return p.state.AskedMemory })
+}
+
 func (k *Kernel) hostsWhere(holds func(*Process) bool) (hosts []string) {
 	if k == nil {
 		return nil

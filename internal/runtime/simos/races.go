@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"time"
 	"unsafe"
 
 	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
@@ -91,9 +92,15 @@ type raceLog struct {
 
 func (l *raceLog) records(line string) bool { return slices.Contains(l.recording, line) }
 
-// NewRaces describes the data races since its last call, once for each pair of source lines. k may
+// Race describes a data race. The first line of What has the source lines and the process.
+type Race struct {
+	What string
+	At   time.Time // of the later access
+}
+
+// NewRaces returns the data races since its last call, once for each pair of source lines. k may
 // be nil.
-func (k *Kernel) NewRaces() (texts []string) {
+func (k *Kernel) NewRaces() (races []Race) {
 	if k == nil || !WatchesRaces() {
 		return nil
 	}
@@ -108,10 +115,11 @@ func (k *Kernel) NewRaces() (texts []string) {
 			continue
 		}
 		k.races.described = append(k.races.described, lines)
-		texts = append(texts, fmt.Sprintf("%s races with %s, in %s\n  %s\n  and then, by another goroutine, %s",
-			lines[0], lines[1], race.Process.Host, describeAccess(race.Accesses[0]), describeAccess(race.Accesses[1])))
+		what := fmt.Sprintf("%s races with %s, in %s\n  %s\n  and then, by another goroutine, %s",
+			lines[0], lines[1], race.Process.Host, describeAccess(race.Accesses[0]), describeAccess(race.Accesses[1]))
+		races = append(races, Race{what, time.Unix(0, race.At)})
 	}
-	return texts
+	return races
 }
 
 // userFrame returns the innermost frame of the user's code, or else the innermost.

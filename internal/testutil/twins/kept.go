@@ -11,14 +11,14 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// recorder collects the errors of a Check that is expected to fail.
-type recorder struct {
+// Recorder collects the errors of a Check that is expected to fail.
+type Recorder struct {
 	testing.TB
-	errors strings.Builder
+	Errors strings.Builder
 }
 
-func (r *recorder) Error(values ...any)                 { fmt.Fprintln(&r.errors, values...) }
-func (r *recorder) Errorf(format string, values ...any) { fmt.Fprintf(&r.errors, format, values...) }
+func (r *Recorder) Error(values ...any)                 { fmt.Fprintln(&r.Errors, values...) }
+func (r *Recorder) Errorf(format string, values ...any) { fmt.Fprintf(&r.Errors, format, values...) }
 
 // NeedsOtherVersion has, by file name, the kept plans that depend on a newer version of a library
 // under test than this build has. ".ci/newest -all" requires them too. Set it in an init function.
@@ -31,14 +31,14 @@ func KeptPlanFails(t *testing.T, invariant string, build func(*simtest.World)) {
 	if _, err := os.Stat("testdata/simtest"); err != nil {
 		return
 	}
-	check := &recorder{TB: t}
+	check := &Recorder{TB: t}
 	simtest.Check(check, defaults, build)
 	for _, path := range keptPlans(t) {
 		if needs := NeedsOtherVersion[filepath.Base(path)]; needs != "" {
 			t.Logf("%s is not required to find its bug: it was found with %s", path, needs)
 			continue
 		}
-		if strings.Contains(check.errors.String(), path+" fails again: ") {
+		if strings.Contains(check.Errors.String(), path+" fails again: ") {
 			foundItsBug.Store(path, true)
 		}
 		t.Cleanup(func() { // a test may have several twins, each with a plan of its own
@@ -47,9 +47,9 @@ func KeptPlanFails(t *testing.T, invariant string, build func(*simtest.World)) {
 			}
 		})
 	}
-	_, again, failed := strings.Cut(check.errors.String(), " fails again: ")
+	_, again, failed := strings.Cut(check.Errors.String(), " fails again: ")
 	if !failed || !strings.Contains(again, invariant) {
-		t.Errorf("no kept plan violates %q; FENCEPOST_KEEP=1 writes one for a new twin:\n%s", invariant, &check.errors)
+		t.Errorf("no kept plan violates %q; FENCEPOST_KEEP=1 writes one for a new twin:\n%s", invariant, &check.Errors)
 	}
 }
 

@@ -43,6 +43,8 @@ type SimProcess = struct {
 	// AskedPID says that it was called.
 	ReusedPID int
 	AskedPID  bool
+	// AskedMemory says that it has read runtime.MemStats or runtime/metrics, which are real.
+	AskedMemory bool
 	// Reached, if set, is called before each lock, channel or atomic operation of the user's code,
 	// on its goroutine. It may block.
 	Reached func(pc uintptr)
@@ -147,6 +149,7 @@ type SimRace = struct {
 	Process  *SimProcess
 	Accesses [2]SimAccess // the earlier one first
 	Foreign  bool         // the memory was allocated outside the watched processes
+	At       int64        // the virtual time of the later access, in Unix nanoseconds
 }
 
 // SimAccess is one side of a race. Its stack ends with the go statement.

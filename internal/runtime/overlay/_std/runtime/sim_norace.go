@@ -7,6 +7,7 @@ import "unsafe"
 type (
 	simRaceState struct{}
 	simStamps    struct{}
+	simMarks     struct{}
 	simRaceWorld struct{}
 )
 
@@ -15,6 +16,9 @@ func simRaceAdopt(child, parent *g)        {}
 func simAllocated(unsafe.Pointer, uintptr) {}
 func simRaceForget(*g)                     {}
 func simRaceTimer(*g, *timer)              {}
+func simRaceBegin()                        {}
+func simRaceLeave()                        {}
+func simTrustsPointer() bool               { return false }
 func simRaceEnd(*simWorld)                 {}
 func simUnwatched(run func())              { run() }
 func SimMayPool(item any) (keep bool)      { return true }

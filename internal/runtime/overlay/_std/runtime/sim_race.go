@@ -4,11 +4,11 @@ package runtime
 
 // The race detector of simulations. The compiler's calls for -race lead here, and outside a
 // simulation on to ThreadSanitizer. That one cannot judge a run: it knows no processes, reports a
-// race once for each binary, and forgets at random. To it, a simulation is one goroutine that
-// accesses nothing.
+// race once for each binary, and forgets at random.
 //
 // The entry points must not grow the stack, since their callers may hold a pointer as a uintptr.
-// The work is done on the system stack, by whoever has the turn.
+// So an access is judged by nosplit functions, which go to the system stack only to allocate. Only
+// the goroutine that has the turn uses the detector.
 
 import (
 	"internal/runtime/sys"
@@ -35,21 +35,30 @@ func simRaceHooks() *SimRaceHooks {
 	h := new(SimRaceHooks)
 	h.Watch = func(classify func(function, file string) SimCode) {
 		d := &simOf(getg()).races
-		d.classify, d.world.epoch, d.slots, d.nodes = classify, 1, 1, make([]simNode, 1)
+		d.classify, d.world.epoch, d.slots = classify, 1, 1
+		d.simStacks.init()
 	}
 	h.Found = func() []SimRace { return simOf(getg()).races.drain() }
-	h.Release = func(token unsafe.Pointer) { simSynchronize(getg(), token, simMerges|simExplicit) }
-	h.Acquire = func(token unsafe.Pointer) { simSynchronize(getg(), token, simAcquires) }
+	h.Release = func(token unsafe.Pointer) { simOrderBy(getg(), token, simMerges|simExplicit) }
+	h.Acquire = func(token unsafe.Pointer) { simOrderBy(getg(), token, simAcquires) }
 	return h
 }
 
 func simRaceEnd(w *simWorld) {
+	simRaceLeave()
 	w.races.free()
 	w.races = simRaceWorld{}
 }
 
 //go:nosplit
 func simWatched(gp *g) bool { return gp.sim.process != nil && gp.sim.process.WatchRaces }
+
+// simJudges reports whether simAccess is to be called. A goroutine's stack is its own.
+//
+//go:nosplit
+func simJudges(gp *g, addr uintptr) bool {
+	return addr-gp.stack.lo >= gp.stack.hi-gp.stack.lo && simWatched(gp)
+}
 
 // simUnwatched runs code that the simulation moves to whichever goroutine needs it first.
 func simUnwatched(run func()) {
@@ -79,19 +88,27 @@ func simCompareAndSwapUintptr(addr *uintptr, old, v uintptr) bool
 
 //go:nosplit
 func raceread(addr uintptr) {
-	if gp := getg(); simOf(gp) != nil {
-		simAccess(gp, addr, 1, 0)
-	} else if isvalidaddr(unsafe.Pointer(addr)) {
-		racecall(&__tsan_read, gp.racectx, addr, sys.GetCallerPC(), 0)
+	if gp := getg(); simOf(gp) == nil {
+		simTell(&__tsan_read, addr, sys.GetCallerPC())
+	} else if simJudges(gp, addr) {
+		simAccess(gp, getfp(), addr, 1, 0)
 	}
 }
 
 //go:nosplit
 func racewrite(addr uintptr) {
-	if gp := getg(); simOf(gp) != nil {
-		simAccess(gp, addr, 1, simWrites)
-	} else if isvalidaddr(unsafe.Pointer(addr)) {
-		racecall(&__tsan_write, gp.racectx, addr, sys.GetCallerPC(), 0)
+	if gp := getg(); simOf(gp) == nil {
+		simTell(&__tsan_write, addr, sys.GetCallerPC())
+	} else if simJudges(gp, addr) {
+		simAccess(gp, getfp(), addr, 1, simWrites)
+	}
+}
+
+//go:nosplit
+func simTell(function *byte, addr, pc uintptr) {
+	if isvalidaddr(unsafe.Pointer(addr)) {
+		simSetMark(simMarkAt(addr), simAccessedOutside)
+		racecall(function, getg().racectx, addr, pc, 0)
 	}
 }
 
@@ -119,9 +136,10 @@ func RaceWriteRange(addr unsafe.Pointer, len int) {
 
 //go:nosplit
 func simRange(addr, size uintptr, kind simKind, pc uintptr) {
-	if gp := getg(); simOf(gp) != nil {
-		simAccess(gp, addr, size, kind)
-	} else if kind == simWrites {
+	if simTakes(unsafe.Pointer(addr), size, kind) {
+		return
+	}
+	if kind == simWrites {
 		racewriterangepc1(addr, size, pc-1)
 	} else {
 		racereadrangepc1(addr, size, pc-1)
@@ -148,9 +166,12 @@ func racewritepc(addr unsafe.Pointer, callpc, pc uintptr) {
 func simTakes(addr unsafe.Pointer, size uintptr, kind simKind) bool {
 	gp := getg()
 	if simOf(gp) == nil {
+		simAccessOutside(uintptr(addr), size)
 		return false
 	}
-	simAccess(gp, uintptr(addr), size, kind)
+	if simJudges(gp, uintptr(addr)) {
+		simAccess(gp, getfp(), uintptr(addr), size, kind)
+	}
 	return true
 }
 
@@ -163,7 +184,7 @@ func racefuncenter(callpc uintptr) {
 	}
 	s := &gp.sim.race
 	if s.hidden++; len(s.frames) > 0 {
-		s.dropFrames(gp.stack.hi - *(*uintptr)(unsafe.Pointer(getfp())) - 1)
+		s.dropFrames(uint32(gp.stack.hi - *(*uintptr)(unsafe.Pointer(getfp())) - 1))
 	}
 }
 
@@ -176,28 +197,31 @@ func racefuncexit() {
 	}
 }
 
-//go:nosplit
-func simAccess(gp *g, addr, size uintptr, kind simKind) {
-	if simWatched(gp) && (addr < gp.stack.lo || addr >= gp.stack.hi) && gp == gp.m.curg && gp.syscallsp == 0 &&
-		!gp.sim.race.muted && isvalidaddr(unsafe.Pointer(addr)) {
-		fp := getfp()
-		systemstack(func() { gp.bubble.sim.races.access(gp, fp, addr, size, kind) })
-	}
-}
-
-// simSynchronize records what a lock, channel or atomic operation does for a goroutine, which is
-// the caller or one that it wakes.
+// simSynchronize records what a lock or a channel does for a goroutine, which is the caller or one
+// that it wakes. It reports whether ThreadSanitizer is to be left out.
 //
 //go:nosplit
-func simSynchronize(gp *g, addr unsafe.Pointer, effect simEffect) {
-	me := getg()
-	w := simOf(me)
-	if w == nil || w.races.classify == nil || gp.bubble != me.bubble || me.raceignore != 0 ||
-		addr == me.bubble.raceaddr() || addr == unsafe.Pointer(&labelSync) || !isvalidaddr(addr) {
-		return
+func simSynchronize(gp *g, addr unsafe.Pointer, effect simEffect) bool {
+	if getg().raceignore != 0 || !isvalidaddr(addr) {
+		return true
 	}
-	fp, address := getfp(), uintptr(addr)
-	systemstack(func() { w.races.synchronize(me, gp, fp, address, effect) })
+	simCross(gp, addr, effect)
+	if simOf(gp) == nil {
+		return false
+	}
+	if addr != gp.bubble.raceaddr() && addr != unsafe.Pointer(&labelSync) {
+		simOrderBy(gp, addr, effect)
+	}
+	return true
+}
+
+//go:nosplit
+func simOrderBy(gp *g, addr unsafe.Pointer, effect simEffect) {
+	me := getg()
+	if w := simOf(me); w != nil && w.races.classify != nil && gp.bubble == me.bubble && me.raceignore == 0 && isvalidaddr(addr) {
+		fp, address := getfp(), uintptr(addr)
+		systemstack(func() { w.races.synchronize(me, gp, fp, address, effect) })
+	}
 }
 
 // SimAtomic is called by package sync/atomic after each operation.
@@ -205,39 +229,58 @@ func simSynchronize(gp *g, addr unsafe.Pointer, effect simEffect) {
 //go:nosplit
 func SimAtomic(addr unsafe.Pointer, loads, stores bool) {
 	gp := getg()
-	if simOf(gp) == nil || gp.raceignore != 0 {
+	if gp.raceignore != 0 {
 		return
 	}
-	kind := simAtomically
 	if loads {
 		simSynchronize(gp, addr, simAcquires)
 	}
+	if simOf(gp) == nil {
+		return
+	}
+	kind := simAtomically
 	if stores {
 		kind |= simWrites
 	}
-	if simAccess(gp, uintptr(addr), 1, kind); stores {
-		simSynchronize(gp, addr, simReleases)
+	if simJudges(gp, uintptr(addr)) {
+		simAccess(gp, getfp(), uintptr(addr), 1, kind)
 	}
+	if stores {
+		simOrderBy(gp, addr, simReleases)
+	}
+}
+
+// simTrustsPointer reports whether the caller's caller need not be checked by -d=checkptr, which
+// -race turns on. Package reflect converts a pointer at every turn.
+func simTrustsPointer() bool {
+	gp := getg()
+	w := simOf(gp)
+	if w == nil || w.races.classify == nil || gp != gp.m.curg {
+		return false
+	}
+	_, _, code := w.races.callerOf(gp, getfp())
+	return code != SimUser
 }
 
 // SimMayPool reports whether a process's Pool keeps an item. Handing one over orders two
 // goroutines, so the pools of the standard library and the harness keep none: any two that format
 // a string would be ordered.
 func SimMayPool(item any) (keep bool) {
-	gp, fp := getg(), getfp()
+	gp := getg()
 	w := simOf(gp)
 	if w == nil || !simWatched(gp) {
 		return true
 	}
+	fp := getfp()
 	systemstack(func() {
-		pc, caller, code := w.races.callerOf(gp, fp)
-		keep = code != SimStd && !w.races.step(w.races.frameOf(gp, caller), pc).harness
+		_, caller, code := w.races.callerOf(gp, fp)
+		keep = code != SimStd && !w.races.frameOf(gp, caller).forHarness(code)
 	})
 	if keep {
-		simSynchronize(gp, efaceOf(&item).data, simMerges|simExplicit)
+		simOrderBy(gp, efaceOf(&item).data, simMerges|simExplicit)
 	}
 	return keep
 }
 
 // SimUnpooled is called for an item that leaves a process's Pool.
-func SimUnpooled(item any) { simSynchronize(getg(), efaceOf(&item).data, simAcquires) }
+func SimUnpooled(item any) { simOrderBy(getg(), efaceOf(&item).data, simAcquires) }

@@ -47,6 +47,7 @@ const (
 	simExplicit           // counts although the harness does it
 )
 
+//go:nosplit
 func (t *simThread) knows(slot int, epoch uint32) bool {
 	return slot == t.slot || epoch == 0 || slot < len(t.seen) && t.seen[slot] >= epoch
 }
@@ -93,6 +94,7 @@ func (o *simOrder) fork(parent *simThread) *simThread {
 	return child
 }
 
+//go:yeswritebarrierrec
 func (o *simOrder) threadOf(gp *g) *simThread {
 	s := &gp.sim.race
 	if s.thread == nil {
@@ -117,18 +119,22 @@ func (o *simOrder) lastRelease(addr uintptr) *simThread {
 //
 //go:yeswritebarrierrec
 func (d *simRaceWorld) synchronize(caller, gp *g, fp, addr uintptr, effect simEffect) {
-	t, last := d.threadOf(gp), d.lastRelease(addr)
+	t := d.threadOf(gp)
+	if effect&(simReleases|simMerges) != 0 && effect&simExplicit == 0 && caller == caller.m.curg {
+		if _, _, code := d.callerOf(caller, fp); code == SimHarness {
+			effect &= simAcquires
+		}
+	}
+	var last *simThread
+	if effect&(simAcquires|simMerges) != 0 {
+		last = d.lastRelease(addr)
+	}
 	before := *t
 	if effect&simAcquires != 0 && last != nil {
 		t.join(last)
 	}
 	if effect&(simReleases|simMerges) == 0 {
 		return
-	}
-	if effect&simExplicit == 0 && caller == caller.m.curg {
-		if _, _, code := d.callerOf(caller, fp); code == SimHarness {
-			return
-		}
 	}
 	release := before
 	if effect&simMerges != 0 && last != nil && !before.follows(last) {

@@ -18,25 +18,35 @@ const (
 
 // simCell is one access. It is empty if its epoch is 0.
 type simCell struct {
-	epoch, node uint32
-	slot        uint16
-	bytes       uint8 // one bit for each
-	kind        simKind
+	epoch   uint32
+	callers uint32 // a node
+	pc      simPC
+	slot    uint16
+	bytes   uint8 // one bit for each
+	kind    simKind
 }
 
-// simWord has accesses of one process to eight bytes of one object.
+// simWord has up to three accesses of one process to eight bytes of one object. Most need one.
 type simWord struct {
 	stamp   simStamp
 	process uint16
-	cells   [3]simCell
+	more    simBlock // of simMore, or 0
+	cell    simCell
 }
 
-type simPage [64]simWord
+type (
+	simMore [2]simCell
+	simPage [64]simWord
+)
+
+// simBlock is the place of a simPage or simMore in the chunks, in units of simBlockBytes.
+type simBlock uint32
 
 const (
-	simPageBytes = 8 * uintptr(len(simPage{}))
-	simChunkSize = 256 << 10
-	// simLongestAccess is how much of a copy is watched. Shadow memory is five times its size.
+	simPageBytes  = 8 * uintptr(len(simPage{}))
+	simBlockBytes = unsafe.Sizeof(simMore{})
+	simChunkSize  = 256 << 10
+	// simLongestAccess is how much of a copy is watched. Shadow memory is several times its size.
 	simLongestAccess = 512
 )
 
@@ -45,15 +55,17 @@ const (
 type simShadow struct {
 	pages    simTable[uintptr]
 	chunks   []uintptr
-	unused   uintptr // bytes at the beginning of the last chunk
+	used     uintptr // bytes of the chunks
 	reported simTable[struct{}]
 	found    []simConflict
 }
 
 type simConflict struct {
 	process *SimProcess
-	cells   [2]simCell
+	kinds   [2]simKind
+	stacks  [2]uint32
 	foreign bool
+	at      int64
 }
 
 // simStamp tells the objects apart that have had an address: memory is reused only after a
@@ -63,18 +75,10 @@ type simStamp uint16
 // simStamps is part of every arena of the heap.
 type simStamps [heapArenaBytes / 8]simStamp
 
-// simStampsFrom returns those from an address to the end of its arena, or nil outside the heap.
-func simStampsFrom(addr uintptr) []simStamp {
-	index := arenaIndex(addr)
-	if arenas := mheap_.arenas[index.l1()]; arenas != nil && arenas[index.l2()] != nil {
-		return arenas[index.l2()].simStamps[addr%heapArenaBytes/8:]
-	}
-	return nil
-}
-
+//go:nosplit
 func simStampAt(addr uintptr) simStamp {
-	if stamps := simStampsFrom(addr); stamps != nil {
-		return stamps[0]
+	if arena := simArenaOf(addr); arena != nil {
+		return arena.simStamps[addr%heapArenaBytes/8]
 	}
 	return 0
 }
@@ -86,7 +90,7 @@ func simAllocated(object unsafe.Pointer, size uintptr) {
 		stamp |= 1
 	}
 	for addr, end := uintptr(object)&^7, uintptr(object)+size; addr < end; {
-		stamps := simStampsFrom(addr)
+		stamps := simArenaOf(addr).simStamps[addr%heapArenaBytes/8:]
 		stamps = stamps[:min(uintptr(len(stamps)), (end-addr+7)/8)]
 		for i := range stamps {
 			stamps[i] = stamp
@@ -95,18 +99,35 @@ func simAllocated(object unsafe.Pointer, size uintptr) {
 	}
 }
 
-// pageAt has separate pages for each owner.
-func (s *simShadow) pageAt(addr uintptr, owner uint16) *simPage {
-	page := s.pages.add(uint64(addr/simPageBytes) ^ uint64(owner)<<40)
-	if *page == 0 {
-		if s.unused < unsafe.Sizeof(simPage{}) {
-			s.chunks, s.unused = append(s.chunks, simNewChunk()), simChunkSize
-		}
-		s.unused -= unsafe.Sizeof(simPage{})
-		*page = s.chunks[len(s.chunks)-1] + s.unused
-		*(*simPage)(unsafe.Pointer(*page)) = simPage{}
+// simPageKey has separate pages for each owner.
+//
+//go:nosplit
+func simPageKey(addr uintptr, owner uint16) uint64 {
+	return uint64(addr/simPageBytes) ^ uint64(owner)<<40
+}
+
+//go:yeswritebarrierrec
+func (s *simShadow) addPage(key uint64) {
+	*s.pages.add(key) = uintptr(s.at(s.allocate(unsafe.Sizeof(simPage{}))))
+}
+
+// allocate returns zeroed memory, and never block 0.
+//
+//go:yeswritebarrierrec
+func (s *simShadow) allocate(size uintptr) simBlock {
+	if end := uintptr(len(s.chunks)) * simChunkSize; s.used+size > end {
+		s.chunks, s.used = append(s.chunks, simNewChunk()), end+simBlockBytes
 	}
-	return (*simPage)(unsafe.Pointer(*page))
+	block := simBlock(s.used / simBlockBytes)
+	s.used += size
+	memclrNoHeapPointers(s.at(block), size)
+	return block
+}
+
+//go:nosplit
+func (s *simShadow) at(block simBlock) unsafe.Pointer {
+	offset := uintptr(block) * simBlockBytes
+	return unsafe.Pointer(s.chunks[offset/simChunkSize] + offset%simChunkSize)
 }
 
 // simSpareChunks saves later runs the page faults of fresh memory.
@@ -139,68 +160,121 @@ func (s *simShadow) free() {
 	}
 }
 
-//go:yeswritebarrierrec
-func (d *simRaceWorld) access(gp *g, fp, addr, size uintptr, kind simKind) {
-	pc, fp, code := d.callerOf(gp, fp)
+// simAccess judges an access by a watched goroutine, from the frame fp of an entry point.
+//
+//go:nosplit
+func simAccess(gp *g, fp, addr, size uintptr, kind simKind) {
+	d, s := &gp.bubble.sim.races, &gp.sim.race
+	if gp != gp.m.curg || gp.syscallsp != 0 || s.muted || !isvalidaddr(unsafe.Pointer(addr)) {
+		return
+	}
+	pc, caller, code := d.knownCaller(fp)
+	if code == SimPrimitive {
+		pc, caller, code = d.callerOf(gp, fp)
+	}
 	if code == SimHarness {
 		return
 	}
-	frame, t, p := d.frameOf(gp, fp), d.threadOf(gp), gp.sim.process
-	if frame.harness && code != SimUser || t.slot != int(uint16(t.slot)) {
+	var frame *simFrame
+	if n := len(s.frames); n > 0 && uintptr(s.frames[n-1].depth) == gp.stack.hi-caller {
+		frame = &s.frames[n-1]
+	} else {
+		frame = d.frameOf(gp, caller)
+	}
+	if s.thread == nil {
+		systemstack(func() { d.threadOf(gp) })
+	}
+	t := s.thread
+	if frame.forHarness(code) || t.slot != int(uint16(t.slot)) {
 		return
 	}
-	now, stamp := simCell{epoch: t.epoch, slot: uint16(t.slot), kind: kind}, simStampAt(addr)
-	owner := uint16(0)
-	if stamp&1 != 0 || simStampsFrom(addr) == nil { // other processes may use it in between
-		owner = uint16(p.PID)
-	}
-	for end := addr + min(size, simLongestAccess); addr < end; addr = addr&^7 + 8 {
-		word := &d.pageAt(addr, owner)[addr%simPageBytes/8]
-		if word.stamp != stamp || word.process != uint16(p.PID) {
-			*word = simWord{stamp: stamp, process: uint16(p.PID)}
+	process, stamp := uint16(gp.sim.process.PID), simStamp(0)
+	owner := process // other processes may use the memory in between, unless one has allocated it
+	if arena := simArenaOf(addr); arena != nil {
+		if stamp = arena.simStamps[addr%heapArenaBytes/8]; stamp&1 == 0 {
+			owner = 0
 		}
-		if now.bytes = uint8((1<<min(end-addr, 8) - 1) << (addr % 8)); word.has(now) {
+	}
+	var page *simPage
+	for end := addr + min(size, simLongestAccess); addr < end; addr = addr&^7 + 8 {
+		if page == nil || addr%simPageBytes == 0 {
+			key := simPageKey(addr, owner)
+			found := d.pages.find(key)
+			if found == nil {
+				systemstack(func() { d.addPage(key) })
+				found = d.pages.find(key)
+			}
+			page = (*simPage)(unsafe.Pointer(*found))
+		}
+		word, bytes := &page[addr%simPageBytes/8], uint8((1<<min(end-addr, 8)-1)<<(addr%8))
+		fresh := word.stamp != stamp || word.process != process
+		if !fresh && word.cell.repeats(t, bytes, kind) {
 			continue
 		}
-		if now.node == 0 {
-			now.node = d.step(frame, pc).node
+		var more *simMore
+		if word.more != 0 {
+			if more = (*simMore)(d.at(word.more)); fresh {
+				*more = simMore{}
+			} else if more[0].repeats(t, bytes, kind) || more[1].repeats(t, bytes, kind) {
+				continue
+			}
 		}
-		d.record(p, t, word, now)
+		if frame.node == 0 {
+			d.nodeOf(s.frames)
+		}
+		if fresh {
+			word.stamp, word.process = stamp, process
+			word.cell.set(t, frame.node, pc, bytes, kind)
+		} else {
+			d.record(gp, word, more, frame.node, pc, bytes, kind)
+		}
 	}
 }
 
-// covers reports whether everything that races with the other access races with this one.
-func (c simCell) covers(other simCell) bool {
-	return other.bytes&^c.bytes == 0 && other.kind&^c.kind&simWrites == 0 && c.kind&^other.kind&simAtomically == 0
+//go:nosplit
+func (c *simCell) set(t *simThread, callers uint32, pc simPC, bytes uint8, kind simKind) {
+	c.epoch, c.callers, c.pc, c.slot, c.bytes, c.kind = t.epoch, callers, pc, uint16(t.slot), bytes, kind
 }
 
-func (w *simWord) has(now simCell) bool {
-	for i := range w.cells {
-		if c := &w.cells[i]; c.epoch == now.epoch && c.slot == now.slot && c.covers(now) {
-			return true
-		}
-	}
-	return false
+// simCovers reports whether everything that races with the second access races with the first.
+//
+//go:nosplit
+func simCovers(bytes uint8, kind simKind, otherBytes uint8, otherKind simKind) bool {
+	return otherBytes&^bytes == 0 && otherKind&^kind&simWrites|kind&^otherKind&simAtomically == 0
+}
+
+// repeats reports whether an access would add nothing to the cell.
+//
+//go:nosplit
+func (c *simCell) repeats(t *simThread, bytes uint8, kind simKind) bool {
+	return c.epoch == t.epoch && c.slot == uint16(t.slot) && simCovers(c.bytes, c.kind, bytes, kind)
 }
 
 // record checks an access, and stores it in a cell that is empty or obsolete, or else has a read.
-func (s *simShadow) record(p *SimProcess, t *simThread, word *simWord, now simCell) {
+//
+//go:nosplit
+func (d *simRaceWorld) record(gp *g, word *simWord, more *simMore, callers uint32, pc simPC, bytes uint8, kind simKind) {
 	var free, read *simCell
-	for i := range word.cells {
-		c := &word.cells[i]
+	t, i := gp.sim.race.thread, 0
+	if more == nil {
+		i = len(more)
+	}
+	for ; i <= len(more); i++ {
+		c := &word.cell
+		if i < len(more) {
+			c = &more[i]
+		}
 		switch {
-		case c.epoch == now.epoch && c.slot == now.slot && c.node == now.node && c.kind == now.kind:
-			now.bytes |= c.bytes
+		case c.epoch == 0:
+		case c.epoch == t.epoch && c.pc == pc && c.slot == uint16(t.slot) && c.callers == callers && c.kind == kind:
+			bytes |= c.bytes
 			c.epoch = 0
 		case t.knows(int(c.slot), c.epoch):
-			if now.covers(*c) {
+			if simCovers(bytes, kind, c.bytes, c.kind) {
 				c.epoch = 0
 			}
-		case c.bytes&now.bytes != 0 && (c.kind|now.kind)&simWrites != 0 && c.kind&now.kind&simAtomically == 0:
-			if pair := uint64(c.node)<<32 | uint64(now.node); s.reported.find(pair) == nil {
-				s.reported.add(pair)
-				s.found = append(s.found, simConflict{p, [2]simCell{*c, now}, word.stamp&1 != 0})
-			}
+		case c.bytes&bytes != 0 && (c.kind|kind)&simWrites != 0 && c.kind&kind&simAtomically == 0:
+			systemstack(func() { d.report(gp, word, c, callers, pc, kind) })
 		}
 		if c.epoch == 0 {
 			free = c
@@ -210,68 +284,35 @@ func (s *simShadow) record(p *SimProcess, t *simThread, word *simWord, now simCe
 	}
 	switch {
 	case free != nil:
-		*free = now
+	case more == nil:
+		systemstack(func() { word.more = d.allocate(simBlockBytes) })
+		free = &(*simMore)(d.at(word.more))[1]
 	case read != nil:
-		*read = now
+		free = read
 	default:
-		word.cells[0] = now
+		free = &more[0]
+	}
+	free.set(t, callers, pc, bytes, kind)
+}
+
+//go:yeswritebarrierrec
+func (d *simRaceWorld) report(gp *g, word *simWord, earlier *simCell, callers uint32, pc simPC, kind simKind) {
+	stacks := [2]uint32{d.step(earlier.callers, earlier.pc), d.step(callers, pc)}
+	if pair := uint64(stacks[0])<<32 | uint64(stacks[1]); d.reported.find(pair) == nil {
+		d.reported.add(pair)
+		kinds := [2]simKind{earlier.kind, kind}
+		d.found = append(d.found, simConflict{gp.sim.process, kinds, stacks, word.stamp&1 != 0, gp.bubble.now})
 	}
 }
 
 func (d *simRaceWorld) drain() (races []SimRace) {
 	for _, conflict := range d.found {
-		race := SimRace{Process: conflict.process, Foreign: conflict.foreign}
-		for i, c := range conflict.cells {
-			race.Accesses[i] = SimAccess{Writes: c.kind&simWrites != 0, Atomic: c.kind&simAtomically != 0, Stack: d.stackOf(c.node)}
+		race := SimRace{Process: conflict.process, Foreign: conflict.foreign, At: conflict.at}
+		for i, kind := range conflict.kinds {
+			race.Accesses[i] = SimAccess{Writes: kind&simWrites != 0, Atomic: kind&simAtomically != 0, Stack: d.stackOf(conflict.stacks[i])}
 		}
 		races = append(races, race)
 	}
 	d.found = nil
 	return races
-}
-
-// simTable is a hash table whose keys are not 0. A map would call the race detector.
-type simTable[V any] struct {
-	entries []simEntry[V]
-	used    int
-}
-
-type simEntry[V any] struct {
-	value V
-	key   uint64
-}
-
-func (t *simTable[V]) entry(key uint64) *simEntry[V] {
-	for i := (key ^ key>>32) * 0x9e3779b97f4a7c15 >> 32; ; i++ {
-		if e := &t.entries[i&uint64(len(t.entries)-1)]; e.key == key || e.key == 0 {
-			return e
-		}
-	}
-}
-
-func (t *simTable[V]) find(key uint64) *V {
-	if t.used > 0 {
-		if e := t.entry(key); e.key != 0 {
-			return &e.value
-		}
-	}
-	return nil
-}
-
-// add returns the value of a key, which is zero at first.
-func (t *simTable[V]) add(key uint64) *V {
-	if old := t.entries; 2*t.used >= len(old) {
-		t.entries = make([]simEntry[V], max(256, 2*len(old)))
-		for _, e := range old {
-			if e.key != 0 {
-				*t.entry(e.key) = e
-			}
-		}
-	}
-	e := t.entry(key)
-	if e.key == 0 {
-		e.key = key
-		t.used++
-	}
-	return &e.value
 }

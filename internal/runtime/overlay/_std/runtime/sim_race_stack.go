@@ -10,37 +10,52 @@ import (
 	"unsafe"
 )
 
+// simPC is a return address, as its offset in the program's text. 0 is none.
+type simPC uint32
+
 // simStacks stores each stack once, as a node of a tree. Node 0 is the empty one.
 type simStacks struct {
+	codes    []SimCode // simCodes
 	nodes    []simNode
 	children simTable[uint32]
-	walked   []simUnresolved
+	walked   []simFrame
 }
 
 type simNode struct {
 	parent uint32
-	pc     uintptr
+	pc     simPC
 }
 
-// simFrame remembers the callers of a running function.
+// simFrame remembers the callers of a running function. The first of a goroutine stands for its go
+// statement.
 type simFrame struct {
-	depth   uintptr // of its frame pointer, from the end of the stack
-	node    uint32
+	depth   uint32 // of its frame pointer, from the end of the stack
+	caller  simPC
+	node    uint32 // 0 until an access needs it
+	code    SimCode
 	harness bool // the innermost caller that is no library is the harness
 }
 
-type simUnresolved struct{ depth, callerPC uintptr }
+// simCodes has the SimCode of each call plus one, or 0 until it is needed. No two return addresses
+// are closer than simCallBytes.
+var simCodes atomic.Pointer[[]SimCode]
 
-// simCodes caches codeAt: a program counter, shifted left, and the answer in the lowest byte.
-var simCodes [1 << 17]atomic.Uint64
+const simCallBytes = 4
 
-// codeAt classifies the call that returns to pc. Of inlined functions the innermost counts that is
-// the user's or the harness's.
-func (d *simRaceWorld) codeAt(pc uintptr) SimCode {
-	slot := &simCodes[pc%uintptr(len(simCodes))]
-	if known := slot.Load(); known>>8 == uint64(pc) {
-		return SimCode(known)
+func (s *simStacks) init() {
+	if simCodes.Load() == nil {
+		codes := new([]SimCode)
+		*codes = make([]SimCode, (firstmoduledata.maxpc-firstmoduledata.minpc)/simCallBytes)
+		simCodes.CompareAndSwap(nil, codes)
 	}
+	s.codes, s.nodes = *simCodes.Load(), make([]simNode, 1)
+}
+
+// learn classifies the call that returns to pc. Of inlined functions the innermost counts that is
+// the user's or the harness's.
+//
+//go:yeswritebarrierrec
+func (d *simRaceWorld) learn(pc uintptr) {
 	code, g0 := SimStd, getg()
 	was := g0.bubble
 	if was == nil {
@@ -53,72 +68,142 @@ func (d *simRaceWorld) codeAt(pc uintptr) SimCode {
 		}
 	}
 	g0.bubble = was
-	slot.Store(uint64(pc)<<8 | uint64(code))
-	return code
+	d.codes[(pc-firstmoduledata.minpc)/simCallBytes] = code + 1
+}
+
+// knownCaller is callerOf for the usual case, in which that is the frame's own. Otherwise the code
+// is SimPrimitive. It is small enough to be inlined.
+//
+//go:nosplit
+func (s *simStacks) knownCaller(fp uintptr) (pc simPC, caller uintptr, code SimCode) {
+	offset := *(*uintptr)(unsafe.Pointer(fp + goarch.PtrSize)) - firstmoduledata.minpc
+	if i := offset / simCallBytes; i < uintptr(len(s.codes)) && s.codes[i] != 0 {
+		code = s.codes[i] - 1
+	}
+	return simPC(offset), *(*uintptr)(unsafe.Pointer(fp)), code
 }
 
 // callerOf returns the nearest call above a frame that is not one of the runtime or of package
 // sync, and the frame that makes it. Both are 0 at the end of the stack.
-func (d *simRaceWorld) callerOf(gp *g, fp uintptr) (pc, caller uintptr, code SimCode) {
-	for gp.stack.lo <= fp && fp < gp.stack.hi {
-		pc, fp = *(*uintptr)(unsafe.Pointer(fp + goarch.PtrSize)), *(*uintptr)(unsafe.Pointer(fp))
-		if code = d.codeAt(pc); code != SimPrimitive {
-			return pc, fp, code
+//
+//go:nosplit
+func (d *simRaceWorld) callerOf(gp *g, fp uintptr) (pc simPC, caller uintptr, code SimCode) {
+	for ; gp.stack.lo <= fp && fp < gp.stack.hi; fp = caller {
+		address := *(*uintptr)(unsafe.Pointer(fp + goarch.PtrSize))
+		if i := (address - firstmoduledata.minpc) / simCallBytes; i < uintptr(len(d.codes)) && d.codes[i] == 0 {
+			systemstack(func() { d.learn(address) })
+		}
+		if pc, caller, code = d.knownCaller(fp); code != SimPrimitive {
+			return pc, caller, code
 		}
 	}
 	return 0, 0, SimStd
 }
 
-// step adds a call to the callers of the function that makes it.
-func (d *simRaceWorld) step(f simFrame, pc uintptr) simFrame {
-	if pc == 0 {
-		return f
-	}
-	child := d.children.add(uint64(f.node)<<32 | uint64(uint32(pc)))
-	if *child == 0 {
-		*child, d.nodes = uint32(len(d.nodes)), append(d.nodes, simNode{f.node, pc})
-	}
-	code := d.codeAt(pc)
-	return simFrame{node: *child, harness: code == SimHarness || f.harness && code != SimUser}
+// forHarness reports whether code that runs in the frame acts for the harness.
+//
+//go:nosplit
+func (f *simFrame) forHarness(code SimCode) bool {
+	return code == SimHarness || f.harness && code != SimUser
 }
 
 // dropFrames forgets the functions that have returned.
 //
 //go:nosplit
-func (s *simRaceState) dropFrames(below uintptr) {
-	for len(s.frames) > 0 && s.frames[len(s.frames)-1].depth > below {
-		s.frames = s.frames[:len(s.frames)-1]
+func (s *simRaceState) dropFrames(below uint32) {
+	n := len(s.frames)
+	for n > 0 && s.frames[n-1].depth > below {
+		n--
+	}
+	s.frames = s.frames[:n]
+}
+
+// frameOf makes a frame the last of its goroutine's, and walks the stack only as far as it has
+// changed.
+//
+//go:nosplit
+func (d *simRaceWorld) frameOf(gp *g, fp uintptr) *simFrame {
+	s, walked := &gp.sim.race, 0
+	for ; ; walked++ {
+		depth := uint32(0)
+		if gp.stack.lo <= fp && fp < gp.stack.hi {
+			depth = uint32(gp.stack.hi - fp)
+		}
+		if walked == len(d.walked) || len(s.frames)+walked >= cap(s.frames) {
+			systemstack(func() { d.growFrames(gp, walked) })
+		}
+		if s.dropFrames(depth); s.frames[len(s.frames)-1].depth == depth {
+			break
+		}
+		pc, caller, code := d.callerOf(gp, fp)
+		d.walked[walked], fp = simFrame{depth: depth, caller: pc, code: code}, caller
+	}
+	last := len(s.frames) - 1
+	s.frames = s.frames[:last+1+walked]
+	for ; walked > 0; walked, last = walked-1, last+1 {
+		f := &s.frames[last+1]
+		*f = d.walked[walked-1]
+		f.harness = s.frames[last].forHarness(f.code)
+	}
+	return &s.frames[last]
+}
+
+//go:yeswritebarrierrec
+func (s *simStacks) growFrames(gp *g, walked int) {
+	if walked == len(s.walked) {
+		s.walked = append(s.walked, simFrame{})
+	}
+	frames := &gp.sim.race.frames
+	if len(*frames)+walked >= cap(*frames) {
+		*frames = append(make([]simFrame, 0, 2*cap(*frames)+32), *frames...)
+	}
+	if len(*frames) == 0 {
+		*frames = append(*frames, simFrame{caller: simPC(gp.gopc - firstmoduledata.minpc)})
 	}
 }
 
-// frameOf walks the stack only as far as it has changed.
-func (d *simRaceWorld) frameOf(gp *g, fp uintptr) (f simFrame) {
-	s := &gp.sim.race
-	for d.walked = d.walked[:0]; fp != 0; {
-		depth := gp.stack.hi - fp
-		if s.dropFrames(depth); len(s.frames) > 0 && s.frames[len(s.frames)-1].depth == depth {
-			f = s.frames[len(s.frames)-1]
-			break
+// nodeOf returns the stack of the last frame's callers.
+//
+//go:nosplit
+func (s *simStacks) nodeOf(frames []simFrame) (node uint32) {
+	known := len(frames)
+	for ; known > 0 && node == 0; known-- {
+		node = frames[known-1].node
+	}
+	for i := known; i < len(frames); i++ {
+		if frames[i].node == 0 {
+			frames[i].node = s.step(node, frames[i].caller)
 		}
-		var pc uintptr
-		pc, fp, _ = d.callerOf(gp, fp)
-		d.walked = append(d.walked, simUnresolved{depth, pc})
+		node = frames[i].node
 	}
-	if fp == 0 {
-		s.frames, f = s.frames[:0], simFrame{node: d.step(f, gp.gopc).node}
+	return node
+}
+
+// step adds a call to the callers of the function that makes it.
+//
+//go:nosplit
+func (s *simStacks) step(node uint32, pc simPC) uint32 {
+	if pc == 0 {
+		return node
 	}
-	for i := len(d.walked) - 1; i >= 0; i-- {
-		f = d.step(f, d.walked[i].callerPC)
-		f.depth = d.walked[i].depth
-		s.frames = append(s.frames, f)
+	key := uint64(node)<<32 | uint64(pc)
+	if child := s.children.find(key); child != nil {
+		return *child
 	}
-	return f
+	systemstack(func() { s.addNode(key) })
+	return uint32(len(s.nodes) - 1)
+}
+
+//go:yeswritebarrierrec
+func (s *simStacks) addNode(key uint64) {
+	*s.children.add(key) = uint32(len(s.nodes))
+	s.nodes = append(s.nodes, simNode{uint32(key >> 32), simPC(key)})
 }
 
 func (s *simStacks) stackOf(node uint32) (stack []uintptr) {
 	const deepest = 64
 	for ; node != 0 && len(stack) < deepest; node = s.nodes[node].parent {
-		stack = append(stack, s.nodes[node].pc)
+		stack = append(stack, firstmoduledata.minpc+uintptr(s.nodes[node].pc))
 	}
 	return stack
 }

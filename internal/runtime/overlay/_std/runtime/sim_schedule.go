@@ -101,6 +101,7 @@ func simBegin(seed uint64, preemptible func(uintptr) bool) {
 	w.order, w.turn, w.user = simStream(s.next()), simStream(s.next()), simStream(s.next())
 	w.main.set(gp)
 	w.maps, w.start, w.preemptible = s.next(), gp.bubble.now, preemptible
+	simRaceBegin()
 	w.on, w.began = true, true
 }
 
@@ -134,6 +135,7 @@ func (c *simCall) Run() {
 func SimOutside(run func()) {
 	gp, call := getg(), new(simCall)
 	call.run = run
+	simRaceLeave()
 	bubble := gp.bubble
 	gp.bubble = nil
 	SimGo(call)
