@@ -29,7 +29,7 @@ jobs:
     container: golang:1.26
     strategy:
       matrix:
-        script: [newest, platforms]
+        script: [newest, platforms, race-suite]
     steps:
       - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
