@@ -116,6 +116,32 @@ func TestMuchWorkTakesNoTime(t *testing.T) {
 	}
 }
 
+// A loop with many call sites may be real work, so time passes in it much later than in a short
+// one.
+func TestALongLoopIsFirstTakenForWork(t *testing.T) {
+	var work, poll time.Duration
+	report := runAlone(t, simtest.Options{Plan: "\n", Budget: time.Hour}, func(context.Context, *simtest.World) {
+		var n atomic.Int64
+		round := func() int64 {
+			_ = n.Load() + n.Load() + n.Load() + n.Load() + n.Load() + n.Load() + n.Load() + n.Load()
+			_ = n.Load() + n.Load() + n.Load() + n.Load() + n.Load() + n.Load() + n.Load() + n.Load()
+			return n.Add(17)
+		}
+		began := time.Now()
+		for round() < 3_000_000 {
+		}
+		work = time.Since(began)
+		time.AfterFunc(20*time.Millisecond, func() { n.Store(-1 << 62) })
+		for round() > 0 {
+		}
+		poll = time.Since(began) - work
+	})
+	// In a short loop, the work would take 95 ms.
+	if len(report.Failures) > 0 || work > 10*time.Millisecond || poll < 20*time.Millisecond || poll > 22*time.Millisecond {
+		t.Errorf("the work took %v, and the poll %v: %v", work, poll, report.Failures)
+	}
+}
+
 func TestAPollThatNeverEndsIsAViolation(t *testing.T) {
 	report := runAlone(t, simtest.Options{Plan: "\n"}, func(context.Context, *simtest.World) {
 		for never := new(atomic.Bool); !never.Load(); {
