@@ -2,6 +2,7 @@ package operate_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -273,21 +274,30 @@ func TestRemoveDeletesOneSubscriptionAndCanBeRepeated(t *testing.T) {
 	})
 }
 
+// failingAt is a store that refuses the commands of one step.
+type failingAt struct {
+	store.Store
+	step store.Point
+}
+
+func (f failingAt) Run(ctx context.Context, command store.Command) (store.Reply, error) {
+	if command.Point == f.step {
+		return store.Reply{}, errors.New("unavailable")
+	}
+	return f.Store.Run(ctx, command)
+}
+
 func TestAGroupCannotBeRemovedDuringItsTakeover(t *testing.T) {
 	inShop(t, func(ctx context.Context, s shop) {
 		successor := must(engine.Open(ctx, engine.Options{
-			Store: mongostore.New(s.database), ConsumerGroup: "billing-2", PollInterval: time.Hour, Logger: slog.New(slog.DiscardHandler),
+			Store:         failingAt{mongostore.New(s.database), protocol.SubscriptionCreate},
+			ConsumerGroup: "billing-2", Logger: slog.New(slog.DiscardHandler),
 		}))
-		var subscribing sync.WaitGroup
-		subscribing.Go(func() {
-			_, _ = engine.NewTopic[any](outage.Billing.Topic).Subscribe(ctx, successor, engine.SubscribeOptions{Replaces: "billing"},
-				func(context.Context, engine.Event[any]) error { return nil })
-		})
-		for !must(s.Client.Overview(ctx, outage.Billing))[0].Paused {
-			time.Sleep(10 * time.Millisecond)
+		_, err := engine.NewTopic[any](outage.Billing.Topic).Subscribe(ctx, successor, engine.SubscribeOptions{Replaces: "billing"},
+			func(context.Context, engine.Event[any]) error { return nil })
+		if must(0, successor.Close(ctx)); err == nil || !must(s.Client.Overview(ctx, outage.Billing))[0].Paused {
+			s.Fatalf("the takeover did not stop between its pause and its end: %v", err)
 		}
-		must(0, successor.Close(ctx))
-		subscribing.Wait()
 		s.fails(operate.ErrRefused, "yet to take over")(s.Client.Remove(ctx, outage.Billing, request))
 		if r := s.changes(1, 0)(s.Client.Resume(ctx, outage.Billing, request)); !strings.Contains(fmt.Sprint(r.Warnings), "billing-2") {
 			s.Errorf("warnings: %q", r.Warnings)

@@ -87,6 +87,9 @@ func openReference(t *testing.T) *reference {
 	// The cases drop databases and set fail points, so they need a dedicated server.
 	if strings.HasPrefix(os.Getenv(localmongo.KindVariable), "local") {
 		r.live = connect(t, localmongo.ForTest(t, localmongo.Config{Members: 1}).URI())
+		// A batch of deletes also ends after 5 ms, so its size would depend on the machine. Servers
+		// before 6.1 have no batches, and refuse this.
+		send(t.Context(), r.live.Database("admin"), doc("setParameter", 1, "batchedDeletesTargetBatchTimeMS", 0))
 		build := send(t.Context(), r.live.Database("admin"), doc("buildInfo", 1))
 		r.version = regexp.MustCompile(`^\d+\.\d+`).FindString(fmt.Sprint(get(build, "version")))
 	}

@@ -19,8 +19,9 @@ const (
 )
 
 func connect(t testing.TB, uri string) *mongo.Client {
-	client, err := mongo.Connect(
-		options.Client().ApplyURI(uri).SetRetryWrites(false).SetRetryReads(false))
+	// After an error such as ShutdownInProgress, a streaming monitor needs 10 s to see the server.
+	client, err := mongo.Connect(options.Client().ApplyURI(uri).SetRetryWrites(false).SetRetryReads(false).
+		SetServerMonitoringMode(options.ServerMonitoringModePoll))
 	if err != nil {
 		t.Fatal(err)
 	}
