@@ -71,6 +71,7 @@
 //	cursorSequence, cursorSequenceEventId    the cursor
 //	cursorCreatedAt, cursorEventId           the cursor of legacy events
 //	skipped*                 events after the cursor that the group omits: see Latest, Replaces
+//	dueDates*                events after the cursor, each with its notBefore in the replaced group
 //	movedPlace*, movedAt*    up to which first stamp restamped events had deliveries, and when
 //	discoveredAt*            when the group last scanned
 //	undiscovered*            from, until, foundBy: see UndiscoveredError

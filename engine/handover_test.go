@@ -253,29 +253,6 @@ func TestTakeoverWaitsForTheSlowestOldReplicaToSeeThePause(t *testing.T) {
 	})
 }
 
-// The second takeover comes before any cursor has passed the event, so only the copy that the first
-// has made leads to it.
-func TestSnoozedEventSurvivesTwoTakeovers(t *testing.T) {
-	for _, c := range []struct {
-		unordered bool          // the third group is
-		snooze    time.Duration // the short one has ended by the second takeover
-	}{{true, time.Second}, {true, time.Minute}, {false, time.Second}, {false, time.Minute}} {
-		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
-			first, snoozed, ran := s.engine(s.settings("a")), s.calls(), s.calls()
-			s.subscribe(first, engine.SubscribeOptions{Unordered: true},
-				snoozed.handlerThat(func(context.Context, engine.Event[string]) error { return engine.Snooze(c.snooze) }))
-			s.publish(first, "snoozed")
-			s.until("it is snoozed", func() bool { return snoozed.count() == 1 })
-			s.subscribe(s.engine(s.settings("b")), engine.SubscribeOptions{Unordered: true, Replaces: "a"}, ran.handler(0)).Unsubscribe()
-			_ = s.pause(s.ctx, 2*time.Second)
-			s.subscribe(s.engine(s.settings("c")), engine.SubscribeOptions{Unordered: c.unordered, Replaces: "b"}, ran.handler(0))
-			if _ = s.pause(s.ctx, c.snooze+time.Second); ran.list() != "snoozed1" || s.count("deliveries", succeededIn("c")) != 1 {
-				s.Errorf("%+v: ran %q, want the snoozed event once, in the third group", c, ran.list())
-			}
-		})
-	}
-}
-
 func TestReplacingItsOwnSuccessorWarnsThatTheGroupStaysPaused(t *testing.T) {
 	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
 		s.subscribe(s.engine(s.settings("a")), engine.SubscribeOptions{}, s.calls().handler(0))

@@ -62,6 +62,7 @@ func TestConformanceOfWarningsAboutOldReplicas(t *testing.T) {
 			}
 			s.untilSucceeded(1)
 			s.update("events", bson.D{}, set("delayMs", int64(0)))
+			s.update("deliveries", bson.D{}, bson.D{{Key: "$unset", Value: bson.D{{Key: "notBefore", Value: ""}}}})
 			if s.update("events", bson.D{}, c.event); c.owner != "" {
 				s.update("history", bson.D{}, set("lockOwner", c.owner))
 			}

@@ -182,35 +182,8 @@ func TestConformanceOfWhatOperatorsAreToldOfAnUnfinishedTakeover(t *testing.T) {
 	}
 }
 
-func TestTakeoverKeepsASnoozeThatTheCursorHasNotPassed(t *testing.T) {
-	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
-		old, calls := s.engine(s.settings("a")), s.calls()
-		s.subscribe(old, engine.SubscribeOptions{Unordered: true}, func(context.Context, engine.Event[string]) error {
-			return engine.Snooze(10 * time.Second)
-		})
-		if _, err := jobs.PublishAll(s.ctx, old, []engine.Message[string]{inAnHour, {Data: "snoozed"}}); err != nil {
-			s.Fatal(err)
-		}
-		s.until("it is snoozed", func() bool { return s.count("history", bson.D{{Key: "snoozes", Value: 1}}) == 1 })
-		if err := old.Close(s.ctx); err != nil {
-			s.Fatal(err)
-		}
-		s.subscribe(s.engine(s.failingAt("b", protocol.DeliveryCreate)), replacingA, calls.handler(0))
-		if status := s.statusOf("b"); status.Undiscovered != 1 || status.Queued != 1 {
-			s.Errorf("got %+v, want the delayed event as undiscovered, and the snoozed one as queued", status)
-		}
-		s.subscribe(s.engine(s.settings("b")), replacingA, calls.handler(0))
-		if _ = s.pause(s.ctx, 5*time.Second); calls.count() > 0 {
-			s.Errorf("ran %q during its snooze", calls.list())
-		}
-		if _ = s.pause(s.ctx, 10*time.Second); calls.list() != "snoozed1" {
-			s.Errorf("ran %q, want the snoozed event once", calls.list())
-		}
-	})
-}
-
 func TestTakeoverKeepsAnOperatorsEndOfADelay(t *testing.T) {
-	for _, c := range []struct{ passed, unordered bool }{{false, true}, {true, true}, {true, false}} {
+	for _, c := range []struct{ passed, unordered bool }{{false, true}, {false, false}, {true, true}, {true, false}} {
 		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
 			old, calls := s.engine(s.settings("a")), s.calls()
 			s.subscribe(old, engine.SubscribeOptions{Unordered: true}, calls.handler(0))

@@ -188,7 +188,8 @@ type Attempt struct {
 	HeartbeatAt  time.Duration
 	EndedAt      time.Duration
 	advice       advice
-	lapsed       bool // expiredInTakeover was true before one of its writes
+	dueSince     time.Duration // when Due was last written
+	lapsed       bool          // expiredInTakeover was true before one of its writes
 	Took         time.Duration
 	Expires      bson.DateTime
 	Gone         bool
@@ -344,6 +345,9 @@ func (s *State) wroteAttempt(event *journal.Event, write *journal.Write) {
 	}
 	s.recordClaimer(now.Token, event)
 	now.lapsed = known.lapsed || s.expiredInTakeover(known)
+	if now.dueSince = known.dueSince; s.Attempt.Before == nil || now.Due != known.Due {
+		now.dueSince = event.Time
+	}
 	*known = now
 	s.Attempt.After = known
 }

@@ -59,8 +59,8 @@ func (s *State) markPostponed(event *journal.Event) {
 }
 
 // checkDueDate checks when an attempt is due, other than after a backoff. A first attempt waits for
-// its event's delay, unless an operator has ended that before a takeover. Later, only a snooze and
-// an operator move the date.
+// its event's delay, unless an operator has ended that before a takeover, and for what was left of
+// a wait in a replaced group. Later, only a snooze and an operator move the date.
 func checkDueDate(s *State, c *Change[Attempt], event *journal.Event) {
 	now := c.After
 	stored := s.EventOf(now.EventID)
@@ -71,6 +71,10 @@ func checkDueDate(s *State, c *Change[Attempt], event *journal.Event) {
 	case c.Before == nil:
 		if now.Number == 1 && stored != nil && stored.delay > 0 && now.Due < stored.notBefore && !s.inheritsEndedWait(now, stored) {
 			s.Violate("expected delayed event %s to be due at %v; saw %v", now.EventID, stored.notBefore, now.Due)
+		}
+		if old := s.inheritedWait(now); old != nil && now.Due < old.Due && s.latest(s.Now) < old.Due {
+			s.Violate("expected event %s to stay due at %v, as in group %s; saw its successor %s make it due at %v",
+				now.EventID, old.Due, old.Group, now.Group, now.Due)
 		}
 	case snoozed(event):
 		checkSnooze(s, now)

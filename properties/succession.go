@@ -57,6 +57,27 @@ func (s *State) finished(subscription *Subscription, d *Delivery) bool {
 	return true
 }
 
+// inheritedWait returns the attempt of a replaced group that a first attempt takes the place of, if
+// its due date was set before that group's pause. A takeover need not see a later one.
+func (s *State) inheritedWait(first *Attempt) *Attempt {
+	subscription := s.SubscriptionOf(first.Group, first.Topic)
+	if subscription == nil || first.Number != 1 || first.Status != "pending" {
+		return nil
+	}
+	for old := subscription.predecessor; old != nil; old = old.predecessor {
+		for _, last := range slices.Backward(s.Attempts) {
+			if last.Group != old.Group || last.EventID != first.EventID {
+				continue
+			}
+			if last.Status == "pending" && last.dueSince < old.pauseChanged {
+				return last
+			}
+			return nil
+		}
+	}
+	return nil
+}
+
 // expiredInTakeover reports whether the attempt holds an expired lease while its group is replaced.
 // The takeover cannot tell whether its handler has run, even if the worker releases it later.
 func (s *State) expiredInTakeover(attempt *Attempt) bool {

@@ -57,7 +57,8 @@ type subscription struct {
 	Actions   []Action       `bson:"actions"`
 	Cursor    bson.Timestamp `bson:"cursorSequence"`
 	Now       time.Time      `bson:"now"`
-	// Excluded events predate a group that subscribed at Latest, or were settled by its takeover.
+	// Excluded events predate a group that subscribed at Latest, or its predecessor has finished
+	// them.
 	Excluded []struct {
 		ID string `bson:"_id"`
 	} `bson:"skipped"`

@@ -62,12 +62,12 @@ var ofCombinations = []Mutant{
 		Source: []Rewrite{{`pollsToObey*oldPoll`, `pollsToObey*min(oldPoll, h.PollInterval)`}},
 	},
 	{
-		Name: "successor-inherits-skips", What: "a second takeover skips the snoozed events that the first has copied", Caught: "I1",
+		Name: "successor-ends-snooze", What: "a new group runs a recently snoozed event at once", Caught: "I6",
 		Workload: scenarios.Workload{
-			ReplaceAt: time.Second, ReplaceTwice: true, PollInterval: 100 * time.Millisecond,
-			Topics: []scenarios.TopicLoad{{Do: scenarios.Work{SnoozeUntil: 20 * time.Second}}},
+			ReplaceAt: time.Second, PollInterval: 100 * time.Millisecond,
+			Topics: []scenarios.TopicLoad{{Options: unordered, Do: scenarios.Work{SnoozeUntil: 20 * time.Second}}},
 		},
-		Source: []Rewrite{{`start.LegacyCursor, h.skipped`, `start.LegacyCursor, start.Skipped`}},
+		Source: []Rewrite{{`if len(p.topic.DueDates) > 0 {`, `if false {`}},
 	},
 	{
 		Name: "recovery-waits-for-scan", What: "a missing retry is found only after all waiting events", Caught: "I8",

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/explore"
@@ -68,7 +69,7 @@ func TestTheRandomSearchKillsMutantsWhereFeaturesMeet(t *testing.T) {
 		"timeout-fails-snooze":      func(w workload) bool { return w.Topics[0].Do.SnoozeTimeoutsUntil > 0 },
 		"stale-copies-kept":         func(w workload) bool { return w.RollBackFor > 0 && !w.RemoveCopies },
 		"successor-waits-own-polls": func(w workload) bool { return w.SuccessorPoll > 0 && w.RollBackFor == 0 },
-		"successor-inherits-skips":  func(w workload) bool { return w.ReplaceTwice && w.Topics[0].Do.SnoozeUntil > 0 },
+		"successor-ends-snooze":     func(w workload) bool { return w.ReplaceTwice && w.Topics[0].Do.SnoozeUntil > time.Minute },
 		"recovery-waits-for-scan":   func(w workload) bool { return w.Topics[0].DelayAll },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -32,11 +32,11 @@ func (p *Pass) Run() (again bool, err error) {
 		return s.full && dropped, p.swapCursor()
 	}
 	if p.fitsFastPath() {
-		created, inTime, err := p.Port.Start(s.fresh)
+		created, all, err := p.Port.Start(s.fresh)
 		if err != nil {
 			return false, err
 		}
-		if inTime {
+		if all {
 			p.remember(s.fresh...)
 			f.Owned = f.Owned || created > 0
 			return s.full, p.swapCursor()

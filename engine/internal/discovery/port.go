@@ -29,8 +29,9 @@ type Port interface {
 	// FreeWorkers is how many events can take the fast path.
 	FreeWorkers() int
 	// Start is the fast path: it creates deliveries without the lease, and hands them to workers.
-	// It returns inTime only if none was refused because the visibility window had ended.
-	Start(events []Event) (created int, inTime bool, err error)
+	// Unless it returns all, some need the lease: they must wait, or the visibility window has
+	// ended.
+	Start(events []Event) (created int, all bool, err error)
 
 	// Acquire takes the topic's discovery lease, or returns nil if another process has it.
 	Acquire() (*Lease, error)
@@ -50,5 +51,5 @@ type Port interface {
 type Lease struct {
 	Cursor  Position
 	Moved   Moved
-	Skipped []Position // events after the cursor that need no new delivery
+	Skipped []Position // events after the cursor that need no delivery
 }

@@ -14,14 +14,19 @@ type CursorMove struct {
 	Legacy       bool
 	To           Position
 	DropSkipped  bool // the cursors have then passed all of Subscription.Skipped
+	DropDueDates bool // the same for Subscription.DueDates
 }
 
 // removedFields lists the fields that the move unsets.
 func (m CursorMove) removedFields() []string {
+	var lists []string
 	if m.DropSkipped {
-		return append([]string{"skipped"}, DiscoveryLease.fields()...)
+		lists = append(lists, "skipped")
 	}
-	return DiscoveryLease.fields()
+	if m.DropDueDates {
+		lists = append(lists, dueDatesField)
+	}
+	return append(lists, DiscoveryLease.fields()...)
 }
 
 // AdvanceCursor moves the cursor under the discovery lease, and releases the lease.
@@ -85,8 +90,11 @@ func skippedField(events []Position) bson.D {
 	if len(events) == 0 {
 		return nil
 	}
-	return bson.D{is("skipped", bson.A(Map(events, func(event Position) any {
-		f := feedOf(event.Sequence.IsZero())
-		return bson.D{is("_id", event.EventID), is(f.field, f.value(event))}
-	})))}
+	return bson.D{is("skipped", bson.A(Map(events, func(event Position) any { return positionFields(event) })))}
+}
+
+// positionFields are named as in the event.
+func positionFields(event Position) bson.D {
+	f := feedOf(event.Sequence.IsZero())
+	return bson.D{is("_id", event.EventID), is(f.field, f.value(event))}
 }

@@ -79,7 +79,8 @@ type Subscription struct {
 
 	Cursor       Position
 	LegacyCursor Position
-	Skipped      []Position // events after the cursors that predate the group, or that its takeover has dealt with
+	Skipped      []Position // events after the cursors that predate the group, or that its predecessor has finished
+	DueDates     DueDates
 	Moved        discovery.Moved
 }
 
@@ -102,6 +103,8 @@ func DecodeSubscription(stored bson.D) Subscription {
 			s.PollInterval = time.Duration(document.Integer(field.Value)) * time.Millisecond
 		case PredecessorsField:
 			s.Predecessors = decodePredecessors(field.Value)
+		case dueDatesField:
+			s.DueDates = decodeDueDates(field.Value)
 		case "cursorSequence":
 			s.Cursor.Sequence, _ = field.Value.(bson.Timestamp)
 		case "cursorSequenceEventId":

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -37,10 +38,10 @@ func (c *Commands) RecentClaims(topic string) store.Command {
 			})},
 			{is("$unwind", "$event")},
 			{is("$lookup", bson.D{
-				is("from", c.Deliveries), is("localField", "deliveryId"), is("foreignField", "_id"), is("as", "inherited"),
-				is("pipeline", bson.A{match(is("inheritedAt", bson.D{is("$exists", true)})), bson.D{is("$project", byID)}}),
+				is("from", c.Deliveries), is("localField", "deliveryId"), is("foreignField", "_id"), is("as", "delivery"),
+				is("pipeline", bson.A{bson.D{is("$project", Ascending("notBefore"))}}),
 			})},
-			{is("$project", Ascending("lockOwner", "startedAt", "attempt", "actions", "event", "inherited"))},
+			{is("$project", Ascending("lockOwner", "startedAt", "attempt", "actions", "event", "delivery"))},
 		},
 	}
 }
@@ -59,8 +60,12 @@ func OldReplicaWarnings(attempts []bson.D) (warnings []string) {
 		old = old || !strings.HasSuffix(document.Text(found, "lockOwner"), CodecOwnerSuffix)
 		// An old replica that only discovers shows by the attempts that it creates. An operator may
 		// end a delay, also in a group that this one has replaced.
-		inherited, _ := document.Get(found, "inherited").(bson.A)
-		mayBeEarly := document.Has(found, "actions") || len(inherited) > 0
+		deliveries, _ := document.Get(found, "delivery").(bson.A)
+		mayBeEarly := document.Has(found, "actions") || slices.ContainsFunc(deliveries, func(delivery any) bool {
+			stored, _ := delivery.(bson.D)
+			due := DecodeDelivery(stored).NotBefore
+			return due != 0 && due < event.NotBefore
+		})
 		early = early || attempt.Number == 1 && attempt.StartedAt < event.NotBefore && !mayBeEarly
 	}
 	if encoded && old {

@@ -15,7 +15,8 @@ import (
 
 // A new group replaces an old one in three steps. Retire pauses the old group, and fixes the
 // cursors at which the new one starts. Inherit copies the unfinished deliveries before them.
-// CreateSubscription commits, and lists the events after them that need no delivery any more.
+// CreateSubscription commits, and lists the events after them that the old group has finished,
+// and the due dates of those that wait.
 
 // SuccessorField is a field of a subscription that Retire has paused.
 const SuccessorField = "successor"
@@ -65,13 +66,17 @@ func SuccessorIn(by, reason string) (group string, ok bool) {
 }
 
 // Inherit creates deliveries that the replaced group has left unfinished. It dates those that an
-// interrupted takeover has left, too, which fences DiscardCopies.
+// interrupted takeover has left, too, which fences DiscardCopies. They also get the current due
+// date, which a rollback may have moved.
 func (c *Commands) Inherit(deliveries []Delivery, deadline bson.DateTime) store.Command {
 	command := c.UpsertDeliveries(deliveries, ServerTime, deadline)
 	command.Point = protocol.SubscriptionInherit
 	for i := range command.Statements {
-		statement := &command.Statements[i]
-		statement.Pipeline = append(statement.Pipeline, setStage(is("inheritedAt", "$$NOW"))...)
+		statement, dates := &command.Statements[i], bson.D{is("inheritedAt", "$$NOW")}
+		if due := deliveries[i].NotBefore; due != 0 {
+			dates = append(dates, is("notBefore", due))
+		}
+		statement.Pipeline = append(statement.Pipeline, setStage(dates...)...)
 	}
 	return command
 }

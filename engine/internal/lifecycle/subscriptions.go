@@ -32,6 +32,7 @@ func (c *Commands) insertSubscription(topic string, s Subscription, now bson.Dat
 		bson.D{is("createdAt", now), is("updatedAt", now)},
 		slices.Concat(progress...),
 		skippedField(s.Skipped),
+		s.DueDates.field(),
 		predecessorsField(s.Predecessors),
 	)
 	if s.PollInterval > 0 {

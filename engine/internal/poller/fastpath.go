@@ -26,6 +26,9 @@ func (p *port) FreeWorkers() int {
 }
 
 func (p *port) Start(events []lifecycle.Event) (int, bool, error) {
+	if slices.ContainsFunc(events, p.topic.DueDates.Has) { // it would start them at once
+		return 0, false, nil
+	}
 	created, err := p.createInSlots(events)
 	offerErr := p.offer(events, created)
 	if errors.Is(err, errTooLate) {

@@ -20,6 +20,9 @@ var errTooLate = fmt.Errorf("%w: delivery.create missed its deadline; retrying o
 // Materialize creates deliveries, each with its first attempt. The unique indexes make it
 // idempotent. Reconciliation completes a delivery that is left without its attempt.
 func (p *port) Materialize(events []lifecycle.Event) (err error) {
+	if len(p.topic.DueDates) > 0 {
+		events = lifecycle.Map(events, p.topic.DueDates.Apply)
+	}
 	for batch := range slices.Chunk(events, p.DiscoveryBatch) {
 		// For one event, the write is as cheap as the query. A marked event shows that no other
 		// replica has been here, since it would have removed the mark.

@@ -34,19 +34,14 @@ type handover struct {
 	topic, group string              // group is the old one
 	commands     *lifecycle.Commands // of the old group
 	old          lifecycle.Subscription
-	asOf         bson.Timestamp  // of the last reply
-	ordered      bool            // the new group is
-	copiedAhead  map[string]bool // the events after the cursors that have a copy
-	// skipped is the old group's skip list without its unfinished deliveries. An earlier takeover
-	// has listed those because it copied them, and this group must still get them.
-	skipped []lifecycle.Position
+	asOf         bson.Timestamp     // of the last reply
+	dueDates     lifecycle.DueDates // for the new subscription
 }
 
-// takeOver pauses the old group, copies its unfinished deliveries, and sets the cursors and the
-// skipped events of the new subscription.
+// takeOver pauses the old group, copies its unfinished deliveries, and sets the cursors, the
+// skipped events and the due dates of the new subscription.
 func (r *Registry) takeOver(ctx context.Context, topic, group string, created *lifecycle.Subscription) error {
 	h := &handover{Registry: r, topic: topic, group: group, commands: r.Commands.OfGroup(group)}
-	h.ordered, h.copiedAhead = created.Policy.Ordered, map[string]bool{}
 	if err := h.retire(ctx); err != nil {
 		return err
 	}
@@ -64,12 +59,17 @@ func (r *Registry) takeOver(ctx context.Context, topic, group string, created *l
 		return err
 	}
 	start := h.old.Successor
-	h.skipped = slices.Clone(start.Skipped)
+	h.dueDates = lifecycle.DueDates{}
+	for _, event := range h.old.DueDates.Events() { // the old group may not have discovered these yet
+		if !h.cursor(event.Sequence.IsZero()).Passed(event) {
+			h.dueDates[event.EventID] = h.old.DueDates[event.EventID]
+		}
+	}
 	if err := h.inherit(ctx); err != nil {
 		return err
 	}
-	created.Predecessors = h.old.Lineage(group)
-	created.Cursor, created.LegacyCursor, created.Skipped = start.Cursor, start.LegacyCursor, h.skipped
+	created.Predecessors, created.DueDates = h.old.Lineage(group), h.dueDates
+	created.Cursor, created.LegacyCursor, created.Skipped = start.Cursor, start.LegacyCursor, start.Skipped
 	for _, legacy := range []bool{true, false} {
 		finished, err := h.finishedAfterCursor(ctx, legacy)
 		if err != nil {
@@ -231,15 +231,7 @@ func (h *handover) awaitIdle(ctx context.Context, toObey time.Duration) error {
 // their order.
 func (h *handover) inherit(ctx context.Context) error {
 	return h.eachPendingPage(ctx, h.commands, func(pending []lifecycle.Delivery) error {
-		due, err := h.unfinished(ctx, pending)
-		if err != nil {
-			return err
-		}
-		h.skipped = slices.DeleteFunc(h.skipped, func(event lifecycle.Position) bool {
-			_, unfinished := due[event.EventID]
-			return unfinished
-		})
-		copies, err := h.copiesOf(ctx, pending, due)
+		copies, err := h.copiesOf(ctx, pending)
 		if err != nil || len(copies) == 0 {
 			return err
 		}
@@ -247,11 +239,13 @@ func (h *handover) inherit(ctx context.Context) error {
 	})
 }
 
-// copiesOf returns the new group's deliveries for some of the old one's. Each stays due when it
-// was. Discovery knows only an event's delay, not a backoff, a snooze or an operator's end of that
-// delay. So such a delivery is copied even after the cursors, unless the new group is ordered: it
-// could then overtake an event that discovery has yet to find.
-func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery, due map[string]bson.DateTime) (copies []lifecycle.Delivery, err error) {
+// copiesOf returns the new group's deliveries for those of the old one's that precede the cursors.
+// Each stays due when it was. Of the others it notes the due dates that discovery cannot know.
+func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery) (copies []lifecycle.Delivery, err error) {
+	due, err := h.unfinished(ctx, pending)
+	if err != nil {
+		return nil, err
+	}
 	ids := lifecycle.Map(pending, func(d lifecycle.Delivery) string { return d.EventID })
 	notBefore := map[string]bson.DateTime{} // zero if an older replica has ignored the delay
 	for _, delivery := range pending {
@@ -267,14 +261,14 @@ func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery, d
 		if at = cmp.Or(at, notBefore[event.ID]); notBefore[event.ID] == 0 {
 			at = max(at, event.NotBefore)
 		}
-		moved := at != event.NotBefore && max(at, event.NotBefore).Time().After(h.ServerNow())
-		passed := h.cursor(event.Legacy()).Passed(first)
-		if unfinished && !passed && moved && !h.ordered {
-			h.copiedAhead[event.ID] = true
-		}
-		if unfinished && passed || h.copiedAhead[event.ID] {
+		delete(h.dueDates, event.ID)
+		switch {
+		case !unfinished:
+		case h.cursor(event.Legacy()).Passed(first):
 			event.NotBefore = at
 			copies = append(copies, lifecycle.NewDelivery(h.Host.NewID(), event))
+		case at != event.NotBefore && max(at, event.NotBefore).Time().After(h.ServerNow()):
+			h.dueDates[event.ID] = lifecycle.DueDate{Event: event.Position(), At: at}
 		}
 	}
 	return copies, err
@@ -308,8 +302,8 @@ func (h *handover) store(ctx context.Context, deliveries []lifecycle.Delivery) e
 	return nil
 }
 
-// finishedAfterCursor lists the events after a cursor that the old group has finished, or
-// whose delivery is copied. Discovery skips them.
+// finishedAfterCursor lists the events after a cursor that the old group has finished.
+// Discovery skips them.
 func (h *handover) finishedAfterCursor(ctx context.Context, legacy bool) (finished []lifecycle.Position, err error) {
 	for after, limit := h.cursor(legacy), indexPages*h.DiscoveryBatch; ; {
 		found, err := h.read(ctx, h.commands.EventsAfter(legacy, h.topic, after, limit))
@@ -319,7 +313,7 @@ func (h *handover) finishedAfterCursor(ctx context.Context, legacy bool) (finish
 		events := lifecycle.DecodeEvents(found)
 		done, err := h.finishedAmong(ctx, lifecycle.Map(events, func(event lifecycle.Event) string { return event.ID }))
 		for _, event := range events {
-			if after = event.Position(); done[event.ID] || h.copiedAhead[event.ID] {
+			if after = event.Position(); done[event.ID] {
 				finished = append(finished, after)
 			}
 		}

@@ -120,7 +120,7 @@ func (r *Registry) warnOfRisks(topic string, stored lifecycle.Subscription) {
 
 func (r *Registry) activate(topic *Topic, stored lifecycle.Subscription) {
 	topic.ID, topic.Policy, topic.Paused = stored.ID, stored.Policy, stored.Paused
-	topic.Predecessors = stored.Predecessors
+	topic.Predecessors, topic.DueDates = stored.Predecessors, stored.DueDates
 	for _, feed := range []*discovery.Feed{&topic.Stamped, &topic.Legacy} {
 		feed.Config = discovery.Config{
 			Ordered: !topic.Unordered, Page: r.DiscoveryBatch, IndexPage: indexPages * r.DiscoveryBatch,
@@ -178,7 +178,8 @@ func (r *Registry) RestoreIfDeleted(ctx context.Context, topic *Topic) error {
 	}
 	known := lifecycle.Subscription{
 		ID: r.Host.NewID(), Policy: topic.Policy, Cursor: topic.Stamped.Cursor, LegacyCursor: topic.Legacy.Cursor,
-		Moved: topic.Stamped.Moved, Skipped: topic.skipped, Predecessors: topic.Predecessors, PollInterval: r.PollInterval,
+		Moved: topic.Stamped.Moved, Skipped: topic.skipped, DueDates: topic.DueDates,
+		Predecessors: topic.Predecessors, PollInterval: r.PollInterval,
 	}
 	_, err = r.Run(ctx, r.Commands.RestoreSubscription(topic.Name, known, bson.NewDateTimeFromTime(r.Host.Now())))
 	if err != nil && !store.IsDuplicateKey(err) {

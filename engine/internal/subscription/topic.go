@@ -31,6 +31,7 @@ type Topic struct {
 	Policy       lifecycle.Policy
 	Paused       bool
 	Predecessors []lifecycle.Predecessor
+	DueDates     lifecycle.DueDates
 
 	Stamped, Legacy discovery.Feed
 	Running         int      // slots of MaxConcurrency that are taken
@@ -98,6 +99,7 @@ func (t *Topic) Learn(stored lifecycle.Policy) {
 // Follow adopts what other processes may have changed in the subscription.
 func (t *Topic) Follow(stored lifecycle.Subscription) {
 	t.Learn(stored.Policy)
+	t.DueDates = stored.DueDates
 	if stored.Predecessors != nil {
 		t.Predecessors = stored.Predecessors
 	}
@@ -133,6 +135,7 @@ func (t *Topic) CursorMove(feed *discovery.Feed, to lifecycle.Position) lifecycl
 	}
 	return lifecycle.CursorMove{
 		Subscription: t.ID, Legacy: feed.Legacy, To: to,
-		DropSkipped: len(t.skipped) > 0 && !slices.ContainsFunc(t.skipped, remains),
+		DropSkipped:  len(t.skipped) > 0 && !slices.ContainsFunc(t.skipped, remains),
+		DropDueDates: len(t.DueDates) > 0 && !slices.ContainsFunc(t.DueDates.Events(), remains),
 	}
 }
