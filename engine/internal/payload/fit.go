@@ -109,9 +109,8 @@ func (f fitter) check(t reflect.Type, value bson.RawValue, all places, path stri
 		return nil
 	case value.Type == bson.TypeNull && (!listed || t.Kind() == reflect.Pointer):
 		return nil
-	case s.encoder && s.decoder && !listed && !f.unknown && !untyped:
-		return fmt.Errorf("its publisher encoded %s without a registered codec, but this client has one for %v, "+
-			"and needs its registry for another field; handle the event with the publisher's registry", path, t)
+	case s.encoder && s.decoder && !listed && !f.unknown && !untyped && (nested || defaultMayWrite(pointee(t), value.Type)):
+		return Unapplied{path, t}
 	case s.decoder, s.encoder && (listed && !needsDecoder || f.unknown):
 		if nested && !sameTags { // the codec may have encoded a struct
 			return f.otherTags(path)

@@ -41,11 +41,12 @@ type Format struct {
 // Codec encodes and decodes the data of events. It is safe for concurrent use.
 type Codec struct {
 	client  store.Codec
-	surveys *sync.Map // surveyed → *survey
+	surveys *sync.Map       // surveyed → *survey
+	report  func(Unapplied) // or nil
 }
 
 // New returns the codec for a client.
-func New(client store.Codec) Codec { return Codec{client, &sync.Map{}} }
+func New(client store.Codec) Codec { return Codec{client: client, surveys: &sync.Map{}} }
 
 func (c Codec) registry(jsonTags bool) *bson.Registry {
 	if jsonTags != c.client.JSONTags {
@@ -121,6 +122,7 @@ func decode[T any](c Codec, document bson.Raw, format Format) (data T, err error
 	dialects, err := c.dialectsFor(reflect.TypeFor[T](), document.Lookup(root), format)
 	for _, d := range dialects {
 		if data, err = decodeAs[T](c, document, d); err == nil {
+			c.reportUnapplied(reflect.TypeFor[T](), document, format, d)
 			break
 		}
 	}

@@ -67,6 +67,9 @@ var exceptions = map[string]string{
 	"engine/internal/payload survey: use of sync.Store": "the same",
 	"engine/internal/payload New: use of sync.Map":      "the same",
 
+	"engine warnOnceOfUnapplied: use of sync/atomic.Bool": "handlers run in parallel, and it only decides whether to log",
+	"engine warnOnceOfUnapplied: use of sync/atomic.Swap": "the same",
+
 	"sim/journal var: use of sync.Pool":         "every pooled event is written before it is read",
 	"sim/journal memory: use of sync.Get":       "the same",
 	"sim/journal Recycle: use of sync.Put":      "the same",
