@@ -38,7 +38,7 @@ func (c Codec) dialectsFor(into reflect.Type, data bson.RawValue, format Format)
 	var fitting []dialect
 	var refusal error
 	for _, f.dialect = range candidates {
-		if err := f.check(into, data, listed, root); err != nil {
+		if err := f.check(into, data, listed, newTrail()); err != nil {
 			refusal = err
 			continue
 		}
@@ -53,7 +53,7 @@ func (c Codec) dialectsFor(into reflect.Type, data bson.RawValue, format Format)
 	if f.unknown && c.survey(candidates[0], into).hasCodecs() {
 		return nil, refusal
 	}
-	if err := f.check(into, data, listed, root); err != nil {
+	if err := f.check(into, data, listed, newTrail()); err != nil {
 		if c.survey(candidates[len(candidates)-1], into).hasCodecs() {
 			err = refusal
 		}
@@ -99,7 +99,7 @@ type fitter struct {
 }
 
 // check returns why the dialect would misread the value as a t.
-func (f fitter) check(t reflect.Type, value bson.RawValue, all places, path string) error {
+func (f fitter) check(t reflect.Type, value bson.RawValue, all places, path trail) error {
 	s, sameTags := f.survey(f.dialect, t), f.jsonTags == f.publisherTags
 	listed, needsDecoder := all.here()
 	nested := value.Type == bson.TypeEmbeddedDocument || value.Type == bson.TypeArray
@@ -110,7 +110,7 @@ func (f fitter) check(t reflect.Type, value bson.RawValue, all places, path stri
 	case value.Type == bson.TypeNull && (!listed || t.Kind() == reflect.Pointer):
 		return nil
 	case s.encoder && s.decoder && !listed && !f.unknown && !untyped && (nested || defaultMayWrite(pointee(t), value.Type)):
-		return Unapplied{path, t}
+		return Unapplied{string(path), t}
 	case s.decoder, s.encoder && (listed && !needsDecoder || f.unknown):
 		if nested && !sameTags { // the codec may have encoded a struct
 			return f.otherTags(path)
@@ -127,28 +127,33 @@ func (f fitter) check(t reflect.Type, value bson.RawValue, all places, path stri
 	return f.checkElements(pointee(t), value.Value, all, path)
 }
 
-func (f fitter) checkElements(t reflect.Type, document bson.Raw, all places, path string) error {
+func (f fitter) checkElements(t reflect.Type, document bson.Raw, all places, path trail) error {
 	elements, err := document.Elements()
+	own := f.survey(f.dialect, t)
 	for _, element := range elements {
 		var into reflect.Type
-		switch key := element.Key(); t.Kind() {
+		key := element.Key()
+		switch t.Kind() {
 		case reflect.Map, reflect.Slice, reflect.Array:
 			into = t.Elem()
 		case reflect.Struct:
-			field, _ := f.survey(f.dialect, t).field(key)
+			field, _ := own.field(key)
+			if into = field.Type; f.jsonTags == f.publisherTags {
+				break
+			}
 			meant, _ := f.survey(dialect{standardRegistry[f.publisherTags], f.publisherTags}, t).field(key)
-			if into = field.Type; !slices.Equal(field.Index, meant.Index) {
-				return f.otherTags(path + "." + key)
+			if !slices.Equal(field.Index, meant.Index) {
+				return f.otherTags(path.to(key))
 			}
 		}
 		if into != nil && err == nil {
-			err = f.check(into, element.Value(), all.under(element.Key()), path+"."+element.Key())
+			err = f.check(into, element.Value(), all.under(key), path.to(key))
 		}
 	}
 	return err
 }
 
-func (f fitter) otherTags(path string) error {
+func (f fitter) otherTags(path trail) error {
 	return fmt.Errorf("its publisher used registered codecs with UseJSONStructTags set to %v, on which %s can depend; "+
 		"give this client the same setting", f.publisherTags, path)
 }

@@ -47,15 +47,24 @@ func (f lossFinder) find(v reflect.Value) *lossError {
 	if plainTypes[v.Type().Elem().Kind()] == nil {
 		return nil
 	}
-	var first *lossError
+	if v.Kind() == reflect.Map {
+		return f.findInMap(v)
+	}
+	for i := range v.Len() {
+		if lost := f.find(v.Index(i)); lost != nil {
+			return lost.under(fmt.Sprintf("[%d]", i))
+		}
+	}
+	return nil
+}
+
+func (f lossFinder) findInMap(v reflect.Value) (first *lossError) {
 	for key, element := range v.Seq2() {
 		lost := f.find(element)
 		if lost == nil {
 			continue
 		}
-		if lost.under(fmt.Sprintf("[%v]", key)); v.Kind() != reflect.Map {
-			return lost
-		}
+		lost.under(fmt.Sprintf("[%v]", key))
 		if first == nil || lost.path < first.path { // the error must not depend on map order
 			first = lost
 		}

@@ -30,6 +30,13 @@ const maxListed = 3 << 10
 
 var escapeKey = strings.NewReplacer("%", "%25", ".", "%2E", "*", "%2A").Replace
 
+// trail is the path that a walk has taken. Siblings reuse its memory, so it must not be kept.
+type trail []byte
+
+func newTrail() trail { return append(make(trail, 0, 64), root...) }
+
+func (t trail) to(key string) trail { return append(append(t, '.'), key...) }
+
 // lister walks a value as the encoder does, and collects the paths.
 type lister struct {
 	Codec
@@ -46,14 +53,14 @@ func (l *lister) list() []string {
 	return append([]string{}, slices.Sorted(maps.Keys(l.paths))...)
 }
 
-func (l *lister) add(path string) {
+func (l *lister) add(path trail) {
 	const overhead = 10 // of an element of a BSON array
-	if !l.paths[path] {
-		l.paths[path], l.size = true, l.size+len(path)+overhead
+	if !l.paths[string(path)] {
+		l.paths[string(path)], l.size = true, l.size+len(path)+overhead
 	}
 }
 
-func (l *lister) walk(v reflect.Value, path string) {
+func (l *lister) walk(v reflect.Value, path trail) {
 	if !v.IsValid() || l.size > maxListed {
 		return
 	}
@@ -64,37 +71,40 @@ func (l *lister) walk(v reflect.Value, path string) {
 	case s.encoder && s.decoder:
 		l.add(path)
 	case s.encoder:
-		l.add(writeOnly + path)
+		l.add(append(trail(writeOnly), path...))
 	case s.marshals && lossFinder(l.dialect).hasOwnEncoder(v):
 	case v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface:
 		l.walk(v.Elem(), path)
 	case v.Kind() == reflect.Struct:
 		for key, field := range s.fields {
 			if value, err := v.FieldByIndexErr(field.Index); err == nil { // else a nil pointer is inlined
-				l.walk(value, path+"."+escapeKey(key))
+				l.walk(value, path.to(escapeKey(key)))
 			}
 		}
 		if s.inlineMap != nil {
 			l.walkByKey(v.FieldByIndex(s.inlineMap.Index), path)
 		}
 	case isOrderedDocument(v.Type()):
-		for _, element := range v.Seq2() {
-			e := element.Interface().(bson.E)
-			l.walk(reflect.ValueOf(e.Value), path+"."+escapeKey(e.Key))
+		for i := range v.Len() {
+			e := v.Index(i).Interface().(bson.E)
+			l.walk(reflect.ValueOf(e.Value), path.to(escapeKey(e.Key)))
 		}
 	case v.Kind() == reflect.Map && s.dynamic && v.Type().Key() == reflect.TypeFor[string]():
 		l.walkByKey(v, path) // its values differ in type
-	case v.Kind() == reflect.Map || v.Kind() == reflect.Slice || v.Kind() == reflect.Array:
-		path += "." + every
-		for _, element := range v.Seq2() {
-			l.walk(element, path)
+	case v.Kind() == reflect.Map:
+		for entry := v.MapRange(); entry.Next(); {
+			l.walk(entry.Value(), path.to(every))
+		}
+	case v.Kind() == reflect.Slice || v.Kind() == reflect.Array:
+		for i := range v.Len() {
+			l.walk(v.Index(i), path.to(every))
 		}
 	}
 }
 
-func (l *lister) walkByKey(entries reflect.Value, path string) {
+func (l *lister) walkByKey(entries reflect.Value, path trail) {
 	for key, value := range entries.Seq2() {
-		l.walk(value, path+"."+escapeKey(key.String()))
+		l.walk(value, path.to(escapeKey(key.String())))
 	}
 }
 

@@ -86,7 +86,7 @@ func (c Codec) formatOf(data reflect.Value) Format {
 	}
 	found := lister{Codec: c, dialect: c.own(), paths: map[string]bool{}}
 	if c.client.Registry != nil {
-		found.walk(data, root)
+		found.walk(data, newTrail())
 	}
 	format := Format{Codecs: found.list()}
 	switch {

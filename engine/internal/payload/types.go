@@ -66,10 +66,11 @@ func (s *survey) hasCodecs() bool { return s.encoded || s.decoded }
 
 // field finds the field that the driver decodes a key into.
 func (s *survey) field(key string) (reflect.StructField, bool) {
-	for _, name := range []string{key, strings.ToLower(key)} {
-		if field, ok := s.fields[name]; ok {
-			return field, true
-		}
+	if field, ok := s.fields[key]; ok {
+		return field, true
+	}
+	if field, ok := s.fields[strings.ToLower(key)]; ok {
+		return field, true
 	}
 	if s.inlineMap == nil {
 		return reflect.StructField{}, false

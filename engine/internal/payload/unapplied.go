@@ -40,7 +40,7 @@ func (c Codec) reportUnapplied(into reflect.Type, document bson.Raw, format Form
 		return
 	}
 	f := fitter{Codec: c, dialect: own, publisherTags: jsonTags}
-	if u, ok := errors.AsType[Unapplied](f.check(into, document.Lookup(root), parsePaths(format.Codecs).under(root), root)); ok {
+	if u, ok := errors.AsType[Unapplied](f.check(into, document.Lookup(root), parsePaths(format.Codecs).under(root), newTrail())); ok {
 		c.report(u)
 	}
 }
