@@ -5,9 +5,11 @@ package simtest
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
@@ -25,7 +27,8 @@ import (
 type Finding struct {
 	// Invariant is the name of the violated invariant.
 	Invariant string
-	// Message is a part of the violation's text, such as the source line of a panic.
+	// Message is a part of the violation's text, such as the source line of a panic. A source line
+	// matches only whole, so "pool.go:8" does not accept line 88.
 	Message string
 	// Fault is the kind of the fault.
 	Fault faults.Kind
@@ -59,8 +62,21 @@ func (f Finding) needsFault() bool { return f.Fault != "" || f.Process != "" || 
 
 func (f Finding) describes(v properties.Violation) bool {
 	shown := strings.HasPrefix(v.String(), f.Invariant+", at step ") // a few are shown by another name
-	return (f.Invariant == v.Property || shown) && strings.Contains(v.What, f.Message)
+	return (f.Invariant == v.Property || shown) && mentions(v.What, f.Message)
 }
+
+// mentions is strings.Contains, except that a source line must match whole: "s.go:6" is part of
+// neither "s.go:61" nor "stats.go:6".
+func mentions(text, part string) bool {
+	if !strings.Contains(text, part) {
+		return false
+	}
+	pattern := wholeLine.ReplaceAllString(regexp.QuoteMeta(part), `\b$0\b`)
+	return !utf8.ValidString(part) || regexp.MustCompile(pattern).MatchString(text)
+}
+
+// wholeLine finds a source line in a text that regexp.QuoteMeta has quoted.
+var wholeLine = regexp.MustCompile(`\w+\\\.go:\d+`)
 
 func (f Finding) causedBy(fault faults.Fault) bool {
 	prefix, wildcard := strings.CutSuffix(f.Point, "*")

@@ -144,3 +144,15 @@ func TestAFindingNeedsACauseAndAReason(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAcceptedSourceLineMatchesOnlyWhole(t *testing.T) {
+	const text = "client_stats.go:61 races with pool.go:8, in (app)"
+	for part, want := range map[string]bool{
+		"": true, "aces wi": true, "(app)": true, "stats.go": true, "client_stats.go:61": true, "with pool.go:8,": true,
+		"client_stats.go:6": false, "stats.go:61": false, "ool.go:8": false, "pool.go:88": false, "\xff": false,
+	} {
+		if mentions(text, part) != want {
+			t.Errorf("%q: want %t", part, want)
+		}
+	}
+}

@@ -114,6 +114,41 @@ func TestAMutexThatIsOverwrittenIsFree(t *testing.T) {
 	}))
 }
 
+func TestAMutexMayBeHandedToANewGoroutine(t *testing.T) {
+	for name, c := range map[string]struct {
+		startsUnderLock bool
+		work            time.Duration
+		deadlock        bool
+	}{
+		"which is still at work":  {true, time.Hour, false},
+		"which forgets to unlock": {true, time.Second, true},
+		"but not to an older one": {false, time.Hour, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			report := runAlone(t, simtest.Options{Plan: "\n"}, func(context.Context, *simtest.World) {
+				var mutex sync.Mutex
+				go func() {
+					if c.startsUnderLock {
+						mutex.Lock()
+					}
+					go time.Sleep(c.work)
+					if !c.startsUnderLock {
+						mutex.Lock()
+					}
+				}()
+				time.Sleep(time.Second)
+				go mutex.Lock()
+				time.Sleep(2 * time.Minute)
+			})
+			if c.deadlock {
+				wantViolation(t, report, "no process deadlocks", "has returned")
+			} else if len(report.Failures) > 0 {
+				t.Error(report.Failures)
+			}
+		})
+	}
+}
+
 func TestARaceInsideOneProcessIsFound(t *testing.T) {
 	counting := func(atomically bool) func(*simtest.World) {
 		return oneProcess(func(_ context.Context, p *simtest.Process, wrong *simtest.Wrong) error {

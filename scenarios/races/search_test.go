@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -100,6 +101,20 @@ func TestAGivenPlanShowsEachRaceAndNamesAnAcceptedOne(t *testing.T) {
 }
 
 func accepted(n *int) { *n++ }
+
+func TestAStackHasInlinedCallersAndTheCallThatStartedIt(t *testing.T) {
+	races := racesOf(t, 1, app(func(*simtest.Process, string) {
+		n, group := 0, new(sync.WaitGroup)
+		group.Go(func() { accepted(&n) })
+		group.Go(func() { accepted(&n) })
+		group.Wait()
+	}))
+	stack := regexp.MustCompile(`races.accepted\n +(search_test.go:\d+) .*\n +started at (search_test.go:\d+)`)
+	stacks := stack.FindAllStringSubmatch(fmt.Sprint(races), -1)
+	if len(stacks) != 2 || stacks[0][1] != stacks[0][2] || stacks[1][1] != stacks[1][2] || stacks[0][1] == stacks[1][1] {
+		t.Error(races)
+	}
+}
 
 func TestKeepGoingListsARaceOnceWhateverItsFault(t *testing.T) {
 	report, err := simtest.Explore(simtest.Options{KeepGoing: true, Budget: time.Hour}, errorPath(false))

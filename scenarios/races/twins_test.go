@@ -194,6 +194,23 @@ var racy = map[string]func(p *simtest.Process, redis string, g guard){
 			fmt.Fprint(conn, "HTTP/1.0")
 		})
 	},
+	"the buffer of a write to TCP":   whileSent("tcp", "echo:80"),
+	"the buffer of a write to UDP":   whileSent("udp", "echo:53"),
+	"the buffer of a write to Redis": func(p *simtest.Process, address string, g guard) { whileSent("tcp", address)(p, "", g) },
+	"the buffer of a write to standard error": func(_ *simtest.Process, _ string, g guard) {
+		whileUsed(g, []byte("text\n"), os.Stderr.Write)
+	},
+	"the buffer of a read from TCP": func(_ *simtest.Process, _ string, g guard) {
+		conn, _ := net.Dial("tcp", "echo:80")
+		fmt.Fprint(conn, "GET / HTTP/1.0\r\n\r\n")
+		whileUsed(g, make([]byte, 10), conn.Read)
+	},
+	"the buffer of a read from UDP": func(_ *simtest.Process, _ string, g guard) {
+		server, _ := net.ListenUDP("udp", &net.UDPAddr{Port: 53})
+		conn, _ := net.Dial("udp", "localhost:53")
+		fmt.Fprint(conn, "x")
+		whileUsed(g, make([]byte, 10), server.Read)
+	},
 	"between commands of Redis": func(_ *simtest.Process, address string, g guard) {
 		n := 0
 		twice(func() {
@@ -205,6 +222,18 @@ var racy = map[string]func(p *simtest.Process, redis string, g guard){
 			}
 		})
 	},
+}
+
+// whileUsed changes a buffer that another goroutine passes to use.
+func whileUsed(g guard, buffer []byte, use func([]byte) (int, error)) {
+	together(func() { g(func() { _, _ = use(buffer) }) }, func() { g(func() { buffer[0] = '*' }) })
+}
+
+func whileSent(network, address string) func(*simtest.Process, string, guard) {
+	return func(_ *simtest.Process, _ string, g guard) {
+		conn, _ := net.Dial(network, address)
+		whileUsed(g, []byte("*1\r\n$4\r\nPING\r\n"), conn.Write)
+	}
 }
 
 // A race that depends on the order of two replies shows at some seeds only.
@@ -388,5 +417,28 @@ func TestOrderedAccessesAreNoRace(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestALockOnAFileOrdersItsHolders(t *testing.T) {
+	for mode, wantRace := range map[int]bool{syscall.LOCK_EX: false, syscall.LOCK_SH: true} {
+		races := racesOf(t, 1, func(w *simtest.World) {
+			path := w.Disk("app").Path("lock")
+			app(func(*simtest.Process, string) {
+				n := 0
+				twice(func() {
+					file, _ := os.Create(path)
+					defer file.Close()
+					if syscall.Flock(int(file.Fd()), mode) == nil {
+						time.Sleep(time.Second)
+						n++
+						time.Sleep(time.Second)
+					}
+				})
+			})(w)
+		})
+		if (races != nil) != wantRace {
+			t.Errorf("mode %d: %v", mode, races)
+		}
 	}
 }

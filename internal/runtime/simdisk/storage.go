@@ -189,9 +189,10 @@ type Host interface {
 	Visit(op Operation, apply func(fail bool) Applied)
 	// Fails reports whether a visit to PointRead or PointClose fails. It does not block.
 	Fails(op Operation) bool
-	// AwaitUnlock blocks until a lock may have been released. Unlocked says that one was.
+	// AwaitUnlock blocks until a lock may have been released.
 	AwaitUnlock()
-	Unlocked()
+	// LockChanged says that a lock was taken, released or downgraded.
+	LockChanged()
 	// Now is the host's wall clock. TrueNow is that of the simulation.
 	Now() time.Time
 	TrueNow() time.Time

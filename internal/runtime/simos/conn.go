@@ -119,6 +119,7 @@ func (c *conn) take(into []byte) (n int, err error) {
 	if c.unread -= n; c.unread+n >= bufferSize {
 		c.peer.changed.signal()
 	}
+	receivedInto(into[:n])
 	return n, nil
 }
 
@@ -188,6 +189,7 @@ func (c *conn) Write(data []byte) (n int, err error) {
 }
 
 func (c *conn) send(data []byte) {
+	sentFrom(data)
 	c.peer.order.Release()
 	to, packet := c.peer.owner, segment{data: bytes.Clone(data)}
 	sent := Packet{Point: PointSend + to.state.Host, Text: fmt.Sprintf("send to %s: %s", to.state.Host, preview(data)), Meaning: c.decoded(data)}

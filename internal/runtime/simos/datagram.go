@@ -103,7 +103,13 @@ func (p *Process) BindUDP(network, local, remote string) (net.Conn, error) {
 
 // Receive is ReadFromUDPAddrPort. The rest of a datagram that does not fit is lost.
 func (s *udpSocket) Receive(into []byte) (int, netip.AddrPort, error) {
-	defer s.box.order.Acquire()
+	n, from, err := s.receive(into)
+	s.box.order.Acquire()
+	receivedInto(into[:n])
+	return n, from, err
+}
+
+func (s *udpSocket) receive(into []byte) (int, netip.AddrPort, error) {
 	for {
 		until, queue := s.readDeadline, s.box.queue
 		switch {
@@ -156,6 +162,7 @@ func (s *udpSocket) Send(data []byte, to netip.AddrPort) (int, error) {
 		s.refused = false
 		return 0, os.NewSyscallError("write", syscall.ECONNREFUSED)
 	}
+	sentFrom(data)
 	name := ""
 	if to.Addr().IsValid() {
 		name = to.Addr().Unmap().String()

@@ -108,7 +108,7 @@ func (w waitGraph) follow(chain []goroutine, visited map[int]bool) []goroutine {
 		i := slices.IndexFunc(w.goroutines, func(g goroutine) bool { return g.ID == holder.ID })
 		switch {
 		case i < 0 || holder.ID == last.ID:
-			if w.stuck(last) {
+			if w.stuck(last) && !w.handedOver(holder) {
 				return chain
 			}
 		case holder.ID == chain[0].ID:
@@ -122,6 +122,14 @@ func (w waitGraph) follow(chain []goroutine, visited map[int]bool) []goroutine {
 		}
 	}
 	return nil
+}
+
+// handedOver reports whether a goroutine that the holder has started under the lock may still
+// unlock it, as in: mu.Lock(); go func() { defer mu.Unlock(); ... }().
+func (w waitGraph) handedOver(holder hooks.SimHolder) bool {
+	return slices.ContainsFunc(w.goroutines, func(g goroutine) bool {
+		return g.Parent == holder.ID && g.ID > holder.Youngest && g.Holders == nil && !w.stuck(g)
+	})
 }
 
 // MayIdle says that the process has work that none of its goroutines waits for: an engine, or a

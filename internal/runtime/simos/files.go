@@ -71,10 +71,15 @@ func (h diskHost) Fails(op simdisk.Operation) bool {
 
 // AwaitUnlock also polls, since the holder may be outside the simulation.
 func (h diskHost) AwaitUnlock()     { h.kernel.unlocked.wait(h.kernel, time.Now().Add(time.Second)) }
-func (h diskHost) Unlocked()        { h.kernel.unlocked.signal() }
 func (diskHost) Now() time.Time     { return time.Now() }
 func (diskHost) TrueNow() time.Time { return trueNow() }
 func (diskHost) CallSite() string   { return ownSite(callers()) }
+
+func (h diskHost) LockChanged() {
+	h.kernel.locks.Acquire()
+	h.kernel.locks.Release()
+	h.kernel.unlocked.signal()
+}
 
 func (h diskHost) Refuse(key, what string) {
 	h.kernel.Refused(key, what+", at "+callSite(callers())+". The call fails")

@@ -72,6 +72,7 @@ type Kernel struct {
 	lastPort  int
 	storage   simdisk.Storage
 	unlocked  event // a lock of a file
+	locks     Order // of all files
 	pipes     map[int]*pipeEnd
 	piped     event // a pipe has changed
 	// loopbackPorts has the host of each ephemeral port that was bound to loopback.

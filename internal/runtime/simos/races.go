@@ -35,6 +35,20 @@ func (o *Order) Acquire() {
 	}
 }
 
+// sentFrom and receivedInto tell the race detector how a socket has used its caller's buffer.
+
+func sentFrom(buffer []byte) {
+	if WatchesRaces() {
+		hooks.Runtime.Races.Access(buffer, false)
+	}
+}
+
+func receivedInto(buffer []byte) {
+	if WatchesRaces() {
+		hooks.Runtime.Races.Access(buffer, true)
+	}
+}
+
 var (
 	primitives = []string{"runtime.", "sync.", "sync/atomic.", "internal/sync.", "internal/runtime/", "internal/race."}
 	// perProcess are functions of the overlay that keep a process's state without a lock.
@@ -122,10 +136,14 @@ func (k *Kernel) NewRaces() (races []Race) {
 	return races
 }
 
+// withInlined makes CallersFrames yield the functions into which the last call was inlined. It does
+// that only if another address follows, and skips an invalid one.
+func withInlined(stack []uintptr) []uintptr { return append(slices.Clip(stack), 0) }
+
 // userFrame returns the innermost frame of the user's code, or else the innermost.
 func userFrame(stack []uintptr) runtime.Frame {
 	innermost, _ := runtime.CallersFrames(stack).Next()
-	for frames, more := runtime.CallersFrames(stack), true; more; {
+	for frames, more := runtime.CallersFrames(withInlined(stack)), true; more; {
 		var frame runtime.Frame
 		if frame, more = frames.Next(); ofUser(frame) {
 			return frame
@@ -148,12 +166,12 @@ func describeAccess(access hooks.SimAccess) string {
 		text += " in " + path.Base(innermost.Function)
 	}
 	last := len(access.Stack) - 1
-	for line := range strings.Lines(formatStack(access.Stack[:max(1, last)]) + "\n") {
+	for line := range strings.Lines(formatStack(withInlined(access.Stack[:max(1, last)])) + "\n") {
 		if !strings.Contains(line, ".gowrap") { // the compiler's wrapper of a go statement
 			text += line
 		}
 	}
-	if start, _ := runtime.CallersFrames(access.Stack[last:]).Next(); last > 0 && ofUser(start) {
+	if start := userFrame(access.Stack[last:]); last > 0 && ofUser(start) {
 		return text + "    started at " + lineOf(start)
 	}
 	return strings.TrimSuffix(text, "\n")

@@ -96,7 +96,8 @@ type SimDeath = struct {
 
 // SimGoroutine describes a blocked goroutine.
 type SimGoroutine = struct {
-	ID       int
+	ID       int // grows with each go statement
+	Parent   int
 	Wait     string // as in a goroutine dump, or SimMutexWait
 	Since    int64  // Unix nanoseconds of virtual time
 	External bool   // a timer, or a channel that its process did not make, can wake it
@@ -118,6 +119,7 @@ type SimHolder = struct {
 	ID       int
 	Process  *SimProcess
 	LockedAt uintptr
+	Youngest int // the last goroutine that had been started by then
 }
 
 const (
@@ -166,6 +168,8 @@ type SimRaceHooks = struct {
 	Found func() []SimRace
 	// What precedes a Release happens before what follows a later Acquire of the same address.
 	Release, Acquire func(unsafe.Pointer)
+	// Access counts a read or a write of a buffer for the code that has called the harness.
+	Access func(buffer []byte, writes bool)
 }
 
 // SimHooks is the interface of the patched runtime. All hooks concern the caller's synctest bubble.

@@ -39,6 +39,7 @@ func (f *File) simCapture(data []byte) (n int, taken bool, err error) {
 	if p.Locals[simClosed{f}] != nil {
 		return 0, true, &PathError{Op: "write", Path: f.name, Err: ErrClosed}
 	}
+	runtime.SimAccessBuffer(data, false)
 	system, is := p.System.(interface{ Capture(text string) bool })
 	return len(data), is && system.Capture(string(data)), nil
 }

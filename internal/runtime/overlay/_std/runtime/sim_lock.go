@@ -28,7 +28,7 @@ const simStarving = 1e6
 
 func simRequest(m SimMutex, pc uintptr) simLockRequest {
 	gp := getg()
-	return simLockRequest{m, SimHolder{gp.sim.id, gp.sim.process, pc}, gp, gp.bubble.now, false}
+	return simLockRequest{m, SimHolder{gp.sim.id, gp.sim.process, pc, simOf(gp).lastID}, gp, gp.bubble.now, false}
 }
 
 func (r *simLockRequest) excludes(other *simLockRequest) bool {

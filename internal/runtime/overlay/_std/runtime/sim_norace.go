@@ -23,3 +23,4 @@ func simRaceEnd(*simWorld)                 {}
 func simUnwatched(run func())              { run() }
 func SimMayPool(item any) (keep bool)      { return true }
 func SimUnpooled(item any)                 {}
+func SimAccessBuffer([]byte, bool)         {}

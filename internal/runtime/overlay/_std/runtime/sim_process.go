@@ -207,7 +207,7 @@ func simBlocked(p *SimProcess, stacks bool) (all []SimGoroutine) {
 		if gp.sim.process != p || gp == getg() {
 			continue
 		}
-		one := SimGoroutine{ID: gp.sim.id, Wait: gp.waitreason.String(), Since: gp.sim.ran}
+		one := SimGoroutine{ID: gp.sim.id, Parent: gp.sim.parent, Wait: gp.waitreason.String(), Since: gp.sim.ran}
 		one.External = gp.sim.queued || gp.waitreason == waitReasonSleep
 		for s := gp.waiting; s != nil && s.c.get() != nil; s = s.waitlink {
 			one.External = one.External || s.c.get().timer != nil || s.c.get().simMaker != p.PID

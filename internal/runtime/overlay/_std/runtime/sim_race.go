@@ -27,7 +27,8 @@ type simRaceWorld struct {
 type simRaceState struct {
 	thread *simThread // nil for a goroutine that was never in a watched process
 	frames []simFrame
-	hidden int // calls whose beginning ThreadSanitizer has not seen
+	start  simPC // the go statement, or the call of WaitGroup.Go that stands for it
+	hidden int   // calls whose beginning ThreadSanitizer has not seen
 	muted  bool
 }
 
@@ -41,6 +42,7 @@ func simRaceHooks() *SimRaceHooks {
 	h.Found = func() []SimRace { return simOf(getg()).races.drain() }
 	h.Release = func(token unsafe.Pointer) { simOrderBy(getg(), token, simMerges|simExplicit) }
 	h.Acquire = func(token unsafe.Pointer) { simOrderBy(getg(), token, simAcquires) }
+	h.Access = SimAccessBuffer
 	return h
 }
 
@@ -173,6 +175,29 @@ func simTakes(addr unsafe.Pointer, size uintptr, kind simKind) bool {
 		simAccess(gp, getfp(), uintptr(addr), size, kind)
 	}
 	return true
+}
+
+// SimAccessBuffer stands for a system call that the harness replaces, and that would have used the
+// buffer on behalf of its caller.
+//
+//go:nosplit
+//go:noinline
+func SimAccessBuffer(buffer []byte, writes bool) {
+	gp, addr, kind := getg(), uintptr(unsafe.Pointer(unsafe.SliceData(buffer))), simKind(0)
+	if len(buffer) == 0 || simOf(gp) == nil || !simJudges(gp, addr) {
+		return
+	}
+	if writes {
+		kind = simWrites
+	}
+	for fp := getfp(); ; {
+		_, caller, code := simOf(gp).races.callerOf(gp, fp)
+		if code != SimHarness {
+			simAccess(gp, fp, addr, uintptr(len(buffer)), kind)
+			return
+		}
+		fp = caller
+	}
 }
 
 //go:nosplit

@@ -153,6 +153,9 @@ func simRaceAdopt(child, parent *g) {
 	}
 	if t := d.threadOf(parent); simWatched(child) {
 		child.sim.race.thread = d.fork(t)
+		if gp := getg(); parent != gp && parent == gp.m.curg {
+			child.sim.race.start, _, _ = d.callerOf(parent, parent.sched.bp)
+		}
 	} else if t != &d.world {
 		d.world.join(t)
 		t.epoch++

@@ -158,7 +158,11 @@ func (s *simStacks) growFrames(gp *g, walked int) {
 		*frames = append(make([]simFrame, 0, 2*cap(*frames)+32), *frames...)
 	}
 	if len(*frames) == 0 {
-		*frames = append(*frames, simFrame{caller: simPC(gp.gopc - firstmoduledata.minpc)})
+		start := gp.sim.race.start
+		if start == 0 {
+			start = simPC(gp.gopc - firstmoduledata.minpc)
+		}
+		*frames = append(*frames, simFrame{caller: start})
 	}
 }
 

@@ -38,7 +38,7 @@ type simWorld struct {
 // simState is part of every goroutine.
 type simState struct {
 	process        *SimProcess
-	id             int
+	id, parent     int
 	previous, next guintptr // in simWorld.all
 	behind         guintptr // in simWorld.queue
 	queued, killed bool
@@ -154,7 +154,7 @@ func simAdopt(child, parent *g) {
 		return
 	}
 	w.lastID++
-	child.sim = simState{process: parent.sim.process, id: w.lastID, next: w.all}
+	child.sim = simState{process: parent.sim.process, id: w.lastID, parent: parent.sim.id, next: w.all}
 	if p := child.sim.process; p != nil {
 		p.Spawned++
 		child.paniconfault = true // a bad mapping ends only its process
