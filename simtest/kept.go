@@ -15,6 +15,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/internal/attribute"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 	"github.com/fencepost-sim/fencepost/internal/text/textfile"
 )
 
@@ -115,8 +116,20 @@ func checkKept(t testing.TB, check checkID, options Options, build func(w *World
 			t.Logf("%s: this fault has no effect: %s", path, fault)
 		}
 		logIfStale(t, path, report)
+		logIfNeedsRace(t, path, options)
 	}
 	return failed
+}
+
+// logIfNeedsRace names a kept plan that would pass even if its data race were back.
+func logIfNeedsRace(t testing.TB, path string, options Options) {
+	t.Helper()
+	if text, _ := textfile.Read(path, textfile.Plan); strings.HasPrefix(text, "# "+noRace+",") && !simos.WatchesRaces() {
+		note := path + " is the plan of a data race, which is not looked for without -race"
+		t.Log(note)
+		options.alsoWithoutV(note)
+		notify(t, attribute.NeedsRace, note)
+	}
 }
 
 // plansInUse maps a running test and a kept plan to whether a Check has used the plan.

@@ -11,7 +11,12 @@ import (
 	"testing/fstest"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/scenarios"
+	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // errorRecorder is a testing.TB that records errors instead of failing.
@@ -141,6 +146,27 @@ func TestAPlanIsStaleOnlyIfNoCheckOfItsTestUsesIt(t *testing.T) {
 		})
 		if counter.logs != want {
 			t.Errorf("reported as stale %d times, want %d", counter.logs, want)
+		}
+	}
+}
+
+func TestAKeptPlanOfARaceSaysThatItNeedsTheFlag(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv(keepVariable, "yes")
+	notes := filepath.Join(t.TempDir(), "notes")
+	t.Setenv("FENCEPOST_NOTES", notes)
+	for _, invariant := range []string{"another", noRace} {
+		keep(t, &explore.Failure{
+			Violation: properties.Violation{Property: invariant, What: "a.go:1 races with a.go:2"},
+			Outcome:   &explore.Outcome{Run: &scenarios.Run{Seed: 1, Journal: new(journal.Journal)}},
+		})
+		checkKept(t, checkID{}, Options{}, func(w *World) {
+			w.Go("a", func(context.Context, *Process) error { return nil })
+			w.Finally("nothing", func() error { return nil })
+		})
+		text, _ := os.ReadFile(notes)
+		if strings.Contains(string(text), "not looked for without -race") != (invariant == noRace && !simos.WatchesRaces()) {
+			t.Errorf("%s: %q", invariant, text)
 		}
 	}
 }

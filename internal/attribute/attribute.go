@@ -17,6 +17,7 @@ const (
 	Obsolete   Key = "fencepost.obsolete"   // a kept plan that injects nothing any more
 	Accepted   Key = "fencepost.accepted"   // a finding of Options.Accept
 	Gone       Key = "fencepost.gone"       // one that a complete search did not meet
+	NeedsRace  Key = "fencepost.needs-race" // a kept plan of a data race, in a build without -race
 	Kept       Key = "fencepost.kept"       // the file of a plan that was just saved
 )
 

@@ -3,6 +3,7 @@ package simos
 // Calls of the Antithesis SDK, on their way to the simulation that makes them.
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"runtime"
@@ -59,13 +60,14 @@ func SDKCaller() (site, stack string) {
 		switch line := lineOf(frame); {
 		case antithesis.Owns(frame.Function):
 			inSDK = true
+		case strings.HasPrefix(frame.Function, "runtime."):
 		case inSDK && site == "":
 			site = line
 		case inSDK && ofUser(frame):
 			stack += fmt.Sprintf("\n    %s %s", line, path.Base(frame.Function))
 		}
 	}
-	return site, stack
+	return cmp.Or(site, "a go statement"), stack
 }
 
 // SDKUse is what the test binary links of the SDK.

@@ -179,8 +179,8 @@ func (t *testResults) add(event testEvent) {
 	for _, obsolete := range t.take(event, attribute.Obsolete) { // the search still ran
 		t.results = append(t.results, reports.Result{Kind: "go test", Name: key + outdatedPlan, Skipped: obsolete})
 	}
-	for _, accepted := range t.take(event, attribute.Accepted) {
-		t.results[i].Note = strings.TrimPrefix(t.results[i].Note+"; "+event.Test+": "+accepted, "; ")
+	for _, note := range append(t.take(event, attribute.Accepted), t.take(event, attribute.NeedsRace)...) {
+		t.results[i].Note = strings.TrimPrefix(t.results[i].Note+"; "+event.Test+": "+note, "; ")
 	}
 	for _, gone := range t.take(event, attribute.Gone) {
 		t.results = append(t.results, reports.Result{Kind: "go test", Name: key + goneFinding, Skipped: gone})
@@ -209,7 +209,7 @@ func (t *testResults) take(of testEvent, key attribute.Key) (values []string) {
 func (t *testResults) violation(event testEvent, output, rerun string) reports.Violation {
 	// The kept plan stays on the CI machine, and a shorter local search may miss the failure.
 	if replay := replayLine.FindStringSubmatch(output); replay != nil && event.Test != "" {
-		rerun += replay[1]
+		rerun += replay[1] + replay[2]
 	}
 	what := reason(output, t.folder(event.Package))
 	return reports.Violation{What: what, Story: output, Lines: t.lines(event, what), Reproduce: rerun, Page: pageIn(output)}
@@ -234,8 +234,8 @@ const (
 	goneFinding  = " (accepted finding)"
 )
 
-// replayLine captures the flags that replay a simtest failure.
-var replayLine = regexp.MustCompile(`(?m)^\s*reproduce .*?( -simtest\.seed=.*)$`)
+// replayLine captures the flags that replay a simtest failure: those of the build, and the plan's.
+var replayLine = regexp.MustCompile(`(?m)^\s*reproduce .*?(?:((?: '?-(?:race|tags)=\S+)+) .*?)?( -simtest\.seed=.*)$`)
 
 // currentModule returns the module of the working directory, or "" if there is none.
 func currentModule(ctx context.Context) string {

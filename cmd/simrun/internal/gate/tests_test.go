@@ -29,6 +29,16 @@ func TestSimtestFailureIncludesItsPlan(t *testing.T) {
 	}
 }
 
+func TestAReproduceLineKeepsTheFlagsOfTheBuild(t *testing.T) {
+	for _, build := range []string{"", " -race=true", " -race=true -tags=a,b", " '-tags=a,b'"} {
+		const plan = " -simtest.seed=7 -simtest.plan 'fault crash'"
+		got := failureOf("    a_test.go:2: raced\n        reproduce go test pay" + build + " -run '^TestPay$'" + plan + "\n")
+		if !strings.HasSuffix(got.Reproduce, "'^TestPay$'"+build+plan) {
+			t.Errorf("%q: %s", build, got.Reproduce)
+		}
+	}
+}
+
 func TestEachFailureOfATestIsPrintedWithItsPlan(t *testing.T) {
 	tested := &testResults{output: map[string][]byte{}, running: map[string][]string{}}
 	for _, output := range []string{
