@@ -20,7 +20,7 @@ func (p *Process) lock(wait bool, attempt func() error) result {
 		p.host.AwaitUnlock()
 	}
 	if err == nil {
-		p.host.LockChanged()
+		p.host.Unlocked()
 	}
 	return syscalls.Of(0, err)
 }

@@ -231,7 +231,7 @@ func (p *Process) closed(number int) {
 		_ = syscall.Close(holder) // nothing was written through it
 	}
 	if held || d.locked {
-		p.host.LockChanged()
+		p.host.Unlocked()
 	}
 }
 

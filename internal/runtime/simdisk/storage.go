@@ -191,8 +191,8 @@ type Host interface {
 	Fails(op Operation) bool
 	// AwaitUnlock blocks until a lock may have been released.
 	AwaitUnlock()
-	// LockChanged says that a lock was taken, released or downgraded.
-	LockChanged()
+	// Unlocked follows every change of a lock, since any may release or downgrade one.
+	Unlocked()
 	// Now is the host's wall clock. TrueNow is that of the simulation.
 	Now() time.Time
 	TrueNow() time.Time

@@ -75,7 +75,8 @@ func (diskHost) Now() time.Time     { return time.Now() }
 func (diskHost) TrueNow() time.Time { return trueNow() }
 func (diskHost) CallSite() string   { return ownSite(callers()) }
 
-func (h diskHost) LockChanged() {
+// Unlocked is also called for a lock that was taken, so it orders the holders.
+func (h diskHost) Unlocked() {
 	h.kernel.locks.Acquire()
 	h.kernel.locks.Release()
 	h.kernel.unlocked.signal()
