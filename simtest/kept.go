@@ -124,11 +124,11 @@ func checkKept(t testing.TB, check checkID, options Options, build func(w *World
 // logIfNeedsRace names a kept plan that would pass even if its data race were back.
 func logIfNeedsRace(t testing.TB, path string, options Options) {
 	t.Helper()
-	if text, _ := textfile.Read(path, textfile.Plan); strings.HasPrefix(text, "# "+noRace+",") && !simos.WatchesRaces() {
-		note := path + " is the plan of a data race, which is not looked for without -race"
-		t.Log(note)
-		options.alsoWithoutV(note)
-		notify(t, attribute.NeedsRace, note)
+	if simos.WatchesRaces() {
+		return
+	}
+	if text, _ := textfile.Read(path, textfile.Plan); strings.HasPrefix(text, "# "+noRace+",") {
+		options.announce(t, attribute.NeedsRace, path+" is the plan of a data race, which is not looked for without -race")
 	}
 }
 

@@ -175,9 +175,7 @@ func (r *Report) logAccepted(t testing.TB, options Options) {
 		default:
 			key, note = attribute.Gone, fmt.Sprintf("an accepted finding is gone, so remove it from Options.Accept: {%s}", a.Finding)
 		}
-		t.Log(note)
-		options.alsoWithoutV(note)
-		notify(t, key, note)
+		options.announce(t, key, note)
 	}
 }
 
@@ -271,6 +269,14 @@ func notify(t testing.TB, key attribute.Key, note string) {
 	if err != nil {
 		t.Errorf("FENCEPOST_NOTES: %v", err)
 	}
+}
+
+// announce shows a note of a passing test however it is run: by go test, simrun test or the gate.
+func (o Options) announce(t testing.TB, key attribute.Key, note string) {
+	t.Helper()
+	t.Log(note)
+	o.alsoWithoutV(note)
+	notify(t, key, note)
 }
 
 // alsoWithoutV prints a line of a passing test's log, which go test shows only with -v.
