@@ -14,7 +14,7 @@ import (
 	"unicode"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/child"
-	"github.com/fencepost-sim/fencepost/internal/text/redact"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 

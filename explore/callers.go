@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/runtime/digest"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 

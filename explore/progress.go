@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/search"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
 // Limits bounds an exploration. The zero value of a field sets no bound.

@@ -3,7 +3,7 @@ package explore
 import (
 	"fmt"
 
-	"github.com/fencepost-sim/fencepost/internal/search"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 

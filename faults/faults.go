@@ -19,7 +19,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 )
 
 // Kind names a fault.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/text/textfile"
+	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
 // Schedule is the policy that picks the next task to run.

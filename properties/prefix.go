@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/fencepost-sim/fencepost/internal/runtime/digest"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 

@@ -3,7 +3,7 @@ package reports
 import (
 	"io"
 
-	"github.com/fencepost-sim/fencepost/internal/timeline"
+	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 

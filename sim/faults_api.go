@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/backend"
-	"github.com/fencepost-sim/fencepost/internal/faultspec"
-	in "github.com/fencepost-sim/fencepost/internal/injection"
-	"github.com/fencepost-sim/fencepost/internal/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	in "github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
 
 // Package sim may not import net/http.

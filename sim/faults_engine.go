@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/faultspec"
-	in "github.com/fencepost-sim/fencepost/internal/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	in "github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 )
 
 var (

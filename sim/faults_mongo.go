@@ -8,9 +8,9 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/faultspec"
-	in "github.com/fencepost-sim/fencepost/internal/injection"
-	"github.com/fencepost-sim/fencepost/internal/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	in "github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 

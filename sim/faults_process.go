@@ -8,10 +8,10 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/faultspec"
-	in "github.com/fencepost-sim/fencepost/internal/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	in "github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
 )
 
 // gracePeriod is the time between SIGTERM and SIGKILL, as in Kubernetes.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/runtime/digest"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
 )
 
 // statePruner detects that two runs will continue identically, without reading any document. A

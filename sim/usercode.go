@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/operation"
-	"github.com/fencepost-sim/fencepost/internal/runtime/bubble"
-	"github.com/fencepost-sim/fencepost/internal/runtime/panicked"
-	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/bubble"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/panicked"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/sim/internal/port"
 )
 

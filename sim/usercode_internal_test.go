@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/bubble"
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
-	"github.com/fencepost-sim/fencepost/internal/runtime/bubble"
 )
 
 // A task cancels the handler's context and then calls runtime.Gosched. The handler must not wake

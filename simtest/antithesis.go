@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/runtime/antithesis"
-	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
-	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/antithesis"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/properties"
 )
 

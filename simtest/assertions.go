@@ -11,8 +11,8 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
-	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // errFatal is the panic that ends a check after t.Fatal.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/runtime/simdisk"
-	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // Disk is the storage of one process's host. When a run starts it is empty, or as Options.Prepare

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"testing/iotest"
 
-	store "github.com/fencepost-sim/fencepost/internal/backend"
-	"github.com/fencepost-sim/fencepost/internal/runtime/panicked"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/panicked"
+	store "github.com/fencepost-sim/fencepost/internal/core/world/backend"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 

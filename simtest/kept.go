@@ -14,9 +14,9 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/explore"
-	"github.com/fencepost-sim/fencepost/internal/attribute"
-	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
-	"github.com/fencepost-sim/fencepost/internal/text/textfile"
+	"github.com/fencepost-sim/fencepost/internal/core/attribute"
+	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // Kept plans are regression tests: "simrun gate" has a failing plan saved beside its test, and from

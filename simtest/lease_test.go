@@ -13,7 +13,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
-	"github.com/fencepost-sim/fencepost/internal/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 )
 
 // The leases last 10 minutes, and the pause 4.

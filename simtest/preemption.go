@@ -1,6 +1,6 @@
 package simtest
 
-import "github.com/fencepost-sim/fencepost/internal/runtime/simos"
+import "github.com/fencepost-sim/fencepost/internal/core/world/simos"
 
 // DoNotPreempt keeps goroutines from being switched, or paused, at the locks and channel operations
 // inside these packages and those below them. Call it in TestMain, before [Main]:

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // discountStorage keeps a search on real files from passing for a test of storage. A power loss may

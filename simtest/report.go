@@ -16,11 +16,11 @@ import (
 
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/attribute"
-	"github.com/fencepost-sim/fencepost/internal/injection"
-	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
-	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
-	"github.com/fencepost-sim/fencepost/internal/search"
+	"github.com/fencepost-sim/fencepost/internal/core/attribute"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 

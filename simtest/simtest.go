@@ -10,11 +10,11 @@ import (
 
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/runtime/gcpolicy"
-	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
-	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
-	"github.com/fencepost-sim/fencepost/internal/search"
-	"github.com/fencepost-sim/fencepost/internal/timeline"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/timeline"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // ErrInvalid is wrapped by every error about invalid options or an invalid world.

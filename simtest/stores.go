@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	store "github.com/fencepost-sim/fencepost/internal/backend"
-	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	store "github.com/fencepost-sim/fencepost/internal/core/world/backend"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 

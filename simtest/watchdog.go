@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // watchdogInterval is the real time between two goroutine dumps of a slow run. Nothing in the run

@@ -16,7 +16,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
-	"github.com/fencepost-sim/fencepost/internal/text/redact"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
 // Secrets have no flags: other users can read a command line.

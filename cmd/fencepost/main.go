@@ -17,7 +17,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/fencepost-sim/fencepost/engine/operate"
-	"github.com/fencepost-sim/fencepost/internal/text/redact"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
 // Exit codes.

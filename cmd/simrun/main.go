@@ -13,8 +13,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
-	"github.com/fencepost-sim/fencepost/internal/runtime/gcpolicy"
-	"github.com/fencepost-sim/fencepost/internal/text/redact"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
 // Exit codes.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/gate"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
-	"github.com/fencepost-sim/fencepost/internal/text/shell"
-	"github.com/fencepost-sim/fencepost/internal/text/textfile"
 )
 
 // testdata/released records what 8c02526 accepted and wrote, and a subfolder each later release.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/chaos"
-	"github.com/fencepost-sim/fencepost/internal/text/textfile"
+	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 	"github.com/fencepost-sim/fencepost/sim/dumps"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 	"github.com/fencepost-sim/fencepost/sim/wire"

@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
-	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 )
 
 var testCommand = &command{

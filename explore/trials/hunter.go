@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/mutation"
-	"github.com/fencepost-sim/fencepost/internal/search"
 )
 
 // Hunter tries to kill mutants with trials.

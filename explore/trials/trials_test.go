@@ -15,8 +15,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/internal/mutation"
-	"github.com/fencepost-sim/fencepost/internal/runtime/gcpolicy"
 )
 
 // behaviour is the environment variable that turns the test binary into a child process.

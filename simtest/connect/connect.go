@@ -8,7 +8,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 )
 
 // Main is simtest.Main. It needs the go command, and must run in the package's directory, as it

@@ -9,8 +9,8 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/backend/redis"
 	"github.com/fencepost-sim/fencepost/internal/backend/redis/external"
-	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
-	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 

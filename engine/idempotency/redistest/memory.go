@@ -17,7 +17,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	store "github.com/fencepost-sim/fencepost/internal/backend/redis"
-	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // Memory is a go-redis client with its own in-process server and no network. It runs Lua scripts,

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/operate"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/internal/opsformat"
-	"github.com/fencepost-sim/fencepost/internal/text/redact"
 )
 
 // view is the data of a page. Each template uses its own part.

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
-	"github.com/fencepost-sim/fencepost/internal/runtime/gcpolicy"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
 )
 
 // Environment variables of tests that also run on a real MongoDB.

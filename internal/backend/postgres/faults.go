@@ -4,9 +4,9 @@ package postgres
 
 import (
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/faultspec"
-	in "github.com/fencepost-sim/fencepost/internal/injection"
-	"github.com/fencepost-sim/fencepost/internal/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	in "github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 )
 
 func init() {

@@ -10,9 +10,9 @@ import (
 	"os"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/backend"
 	"github.com/fencepost-sim/fencepost/internal/backend/child"
-	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
 
 // Save implements backend.Saver.

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/backend"
-	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/backend"
 	"github.com/fencepost-sim/fencepost/internal/backend/redis/resp"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
 
 // sensitiveCommands are the commands whose arguments stay out of the journal.

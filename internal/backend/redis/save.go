@@ -3,7 +3,7 @@ package redis
 import (
 	"errors"
 
-	"github.com/fencepost-sim/fencepost/internal/backend"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
 
 // Save implements backend.Saver.

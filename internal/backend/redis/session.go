@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/backend"
 	"github.com/fencepost-sim/fencepost/internal/backend/redis/resp"
-	"github.com/fencepost-sim/fencepost/internal/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
 
 // session implements backend.Session, and is the resp.Client of its connection.

@@ -5,8 +5,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/backend"
-	"github.com/fencepost-sim/fencepost/internal/runtime/simos"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // AttachShared adds the server to a world, and returns the dialer of one RESP3 client that all

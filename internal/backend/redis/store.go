@@ -10,10 +10,10 @@ import (
 	"github.com/alicebob/miniredis/v2"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/backend"
 	"github.com/fencepost-sim/fencepost/internal/backend/redis/embedded"
 	"github.com/fencepost-sim/fencepost/internal/backend/redis/resp"
-	"github.com/fencepost-sim/fencepost/internal/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
 )
 
 // Store implements backend.Store.

@@ -30,7 +30,7 @@ var deterministic = []string{
 	"engine/idempotency/durable/pgconsumer",
 	"faults", "sim", "sim/internal/port", "sim/journal", "sim/mongosim/...", "sim/redissim/...", "sim/pgsim",
 	"scenarios", "properties", "properties/mutants",
-	"internal/protocol/...", "internal/runtime/digest", "internal/runtime/panicked",
+	"internal/protocol/...", "internal/core/runtime/digest", "internal/core/runtime/panicked",
 }
 
 // forbidden lists what reads a clock, waits, is random, or runs concurrently. "." forbids a whole

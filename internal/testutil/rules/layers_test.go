@@ -17,28 +17,28 @@ var layers = [][]string{
 	{"explore"},
 	{"properties"},
 	{"scenarios"},
-	{"internal/search", "internal/mutation", "internal/timeline"},
+	{"internal/core/search", "internal/mutation", "internal/core/timeline"},
 	{"sim"},
-	{"internal/backend", "internal/runtime", "internal/injection"},
-	{"faults", "internal/faultspec", "internal/operation"},
+	{"internal/backend", "internal/core/runtime", "internal/core/world", "internal/core/plan/injection"},
+	{"faults", "internal/core/plan/faultspec", "internal/core/plan/operation"},
 	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession"},
-	{"internal/text", "internal/attribute", "internal/samplecodec"},
+	{"internal/core/text", "internal/core/attribute", "internal/samplecodec"},
 }
 
 // upward lists the released packages whose API needs a higher layer than that of their folder.
 var upward = map[string][]string{
-	"engine/idempotency/redistest": {"internal/backend", "internal/runtime"}, // starts the simulated Redis
-	"explore/trials":               {"reports"},                              // reads saved runs
-	"scenarios/museum":             {"simtest"},                              // exhibits are simtest worlds
-	"sim/redissim/crashes":         {"internal/search"},
+	"engine/idempotency/redistest": {"internal/backend", "internal/core/runtime", "internal/core/world"}, // starts the simulated Redis
+	"explore/trials":               {"reports"},                                                          // reads saved runs
+	"scenarios/museum":             {"simtest"},                                                          // exhibits are simtest worlds
+	"sim/redissim/crashes":         {"internal/core/search"},
 }
 
 // separate lists, for a folder, the folders that it must not import, directly or not.
 var separate = map[string][]string{
-	"internal/search":           {"engine", "scenarios", "properties", "explore", "sim/mongosim", "internal/backend/redis", "internal/backend/postgres"},
+	"internal/core/search":      {"engine", "scenarios", "properties", "explore", "sim/mongosim", "internal/backend/redis", "internal/backend/postgres"},
 	"internal/backend/redis":    {"internal/backend/postgres"},
 	"internal/backend/postgres": {"internal/backend/redis"},
-	"internal/runtime":          {"engine"},
+	"internal/core/runtime":     {"engine"},
 	"faults":                    {"engine"},
 	"sim/mongosim":              {"sim/wire", "sim/journal", "faults"},
 	"engine/internal":           {"engine/idempotency", "engine/operate", "engine/store/mongostore"},

@@ -21,7 +21,7 @@ func TestTheManualNamesEachLibraryThatTheRuntimeTreatsSpecially(t *testing.T) {
 		t.Fatal(err)
 	}
 	found := 0
-	err = fs.WalkDir(root, "internal/runtime", func(name string, _ fs.DirEntry, err error) error {
+	err = fs.WalkDir(root, "internal/core", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
 			return err
 		}

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/internal/faultspec"
-	"github.com/fencepost-sim/fencepost/internal/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 )
 
 // The operations of an engine. They are shared, since a run has thousands.

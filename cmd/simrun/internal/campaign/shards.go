@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/explore"
-	"github.com/fencepost-sim/fencepost/internal/text/textfile"
+	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
 // A search can be split across machines: each writes the results of its shard, and "simrun merge"

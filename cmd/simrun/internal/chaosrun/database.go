@@ -13,7 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/chaos"
 	"github.com/fencepost-sim/fencepost/internal/backend/container"
 	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
-	"github.com/fencepost-sim/fencepost/internal/text/redact"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
 var databases = regexp.MustCompile(

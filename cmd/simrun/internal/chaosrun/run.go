@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/fencepost-sim/fencepost/chaos"
-	"github.com/fencepost-sim/fencepost/internal/text/redact"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 	"github.com/fencepost-sim/fencepost/reports"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )

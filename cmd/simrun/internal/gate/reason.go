@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/internal/text/textfile"
+	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
 const noReason = "no message"

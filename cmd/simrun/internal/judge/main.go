@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/fencepost-sim/fencepost/explore/trials"
-	"github.com/fencepost-sim/fencepost/internal/runtime/gcpolicy"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/properties/mutants/planting"
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/explore/trials"
-	"github.com/fencepost-sim/fencepost/internal/text/textfile"
+	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
 // defaultPackages are those that simulated runs go through.

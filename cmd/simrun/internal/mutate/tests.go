@@ -18,9 +18,9 @@ import (
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/mutate/operators"
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/explore/trials"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/mutation"
 	"github.com/fencepost-sim/fencepost/internal/mutation/rewrite"
-	"github.com/fencepost-sim/fencepost/internal/runtime/overlay"
 )
 
 // tests kills the mutants of one unit by the tests that testPackages selects. Each test first runs

@@ -1,0 +1,26 @@
+package overlay
+
+import (
+	"errors"
+	"io/fs"
+	"strings"
+	"testing"
+)
+
+func TestTheLowestAndNewestLibrariesTakeTheirPatches(t *testing.T) {
+	t.Chdir("../../../..")
+	for modfile, mayLackFiles := range map[string]bool{"go.mod": true, ".ci/newest.mod": false} {
+		for _, l := range libraries {
+			inside := l.module // a package, because listing one downloads its module
+			if strings.HasPrefix(l.module, driverV1) {
+				inside += "/bson"
+			}
+			root, err := goOutput("list", "-modfile="+modfile, "-find", "-f", "{{.Module.Dir}}", inside)
+			must(t, err)
+			_, err = patch(strings.TrimSpace(string(root)), l.file, l.edits)
+			if err != nil && !(mayLackFiles && errors.Is(err, fs.ErrNotExist)) {
+				t.Errorf("%s of %s: %v", l.module, modfile, err)
+			}
+		}
+	}
+}

@@ -1,0 +1,156 @@
+package overlay
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+)
+
+// Rebuilds tells whether the test has called Rebuild, and so works with plain go test.
+var Rebuilds bool
+
+// Rebuild builds the running test again with the overlay, runs it with the same arguments, and
+// exits with its status. It returns if the caller is to run the tests itself: it has the overlay
+// already, or cannot get it.
+func Rebuild() {
+	if Rebuilds = true; hooks.Runtime != nil || Fallback() != "" {
+		return
+	}
+	if flag.Parse(); flag.Lookup("test.list").Value.String() != "" {
+		return
+	}
+	status, err := rebuildAndRun()
+	if err == nil {
+		os.Exit(status)
+	}
+	fmt.Fprintln(os.Stderr, "fencepost: running without the runtime overlay:", err)
+	_ = os.Setenv(fallbackVariable, err.Error()) // the reason was just printed
+}
+
+var errTimedOut = errors.New("go test's -timeout ended the build with the deterministic runtime; no test has run. " +
+	"Go keeps what was compiled: run the test again, or with a longer -timeout")
+
+// compile runs the build. SIGQUIT is how go test ends a test binary that has run out of time.
+func compile(command func(context.Context) *exec.Cmd) error {
+	quit, stop := signal.NotifyContext(context.Background(), syscall.SIGQUIT)
+	defer stop()
+	build := command(quit)
+	build.WaitDelay = time.Second // compilers that outlive the go command hold its pipes
+	out, err := build.CombinedOutput()
+	if quit.Err() != nil {
+		return errTimedOut
+	} else if err != nil {
+		return fmt.Errorf("go test -c: %w: %s", err, out)
+	}
+	return nil
+}
+
+func rebuildAndRun() (status int, err error) {
+	info, known := debug.ReadBuildInfo()
+	if !known {
+		return 0, errors.New("the test has no build information")
+	}
+	flags := buildFlags(info.Settings, testing.CoverMode())
+	b, err := prepare(flags, ".", os.Stderr)
+	if err != nil {
+		return 0, err
+	}
+	folder, err := os.MkdirTemp("", "fencepost-test-")
+	if err != nil {
+		return 0, err
+	}
+	defer os.RemoveAll(folder)
+	program := filepath.Join(folder, filepath.Base(os.Args[0]))
+	flags = append(flags, "-c", "-o", program)
+	// Naming the package keeps a test that was copied elsewhere from running that folder's tests.
+	if name := strings.TrimSuffix(info.Path, ".test"); name != "command-line-arguments" && name != "" {
+		flags = append(flags, name)
+	}
+	err = compile(func(ctx context.Context) *exec.Cmd { return b.test(ctx, flags) })
+	if errors.Is(err, errTimedOut) {
+		fmt.Fprintln(os.Stderr, "fencepost:", err)
+		return 1, nil
+	} else if err != nil {
+		return 0, err
+	}
+	test := exec.Command(program, os.Args[1:]...)
+	// Never empty, so that the new test cannot rebuild itself again.
+	test.Env = append(os.Environ(), fallbackVariable+"="+cmp.Or(b.fallback, "the go command ignored it"))
+	test.Stdin, test.Stdout, test.Stderr = os.Stdin, os.Stdout, os.Stderr
+	if status, err = run(test); err == nil && status == 0 {
+		if err := logInputs(flag.Lookup("test.testlogfile").Value.String(), b.inputs); err != nil {
+			fmt.Fprintln(os.Stderr, "fencepost:", err)
+			return 1, nil
+		}
+	}
+	return status, err
+}
+
+// logInputs adds paths to the log by which go test decides whether a cached pass still holds. The
+// binary that go test has built does not contain the linked programs, so it stays the same when
+// they are edited.
+func logInputs(log string, paths []string) error {
+	if log == "" || len(paths) == 0 {
+		return nil
+	}
+	file, err := os.OpenFile(log, os.O_WRONLY|os.O_APPEND, 0)
+	if errors.Is(err, os.ErrNotExist) { // then nothing is cached
+		return nil
+	} else if err != nil {
+		return err
+	}
+	var text strings.Builder
+	for _, path := range slices.DeleteFunc(paths, func(path string) bool { return path == "" }) {
+		fmt.Fprintf(&text, "open %s\n", path)
+	}
+	_, err = file.WriteString(text.String())
+	return errors.Join(err, file.Close())
+}
+
+// run forwards the signals with which go test and users stop a test.
+func run(test *exec.Cmd) (status int, err error) {
+	if err := test.Start(); err != nil {
+		return 0, err
+	}
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGQUIT)
+	go func() {
+		for received := range signals {
+			_ = test.Process.Signal(received) // it may have ended already
+		}
+	}()
+	if test.Wait() != nil {
+		return max(1, test.ProcessState.ExitCode()), nil
+	}
+	return 0, nil
+}
+
+// buildFlags returns the flags with which the test was built, such as -tags and -race. Like go test
+// itself, it leaves out debug information, which takes much of the time to link.
+func buildFlags(settings []debug.BuildSetting, coverMode string) []string {
+	flags := []string{"-ldflags=-w"}
+	for _, setting := range settings {
+		// Go records a build mode even if none was asked for.
+		if strings.HasPrefix(setting.Key, "-") && setting.Key != "-buildmode" {
+			flags = append(flags, setting.Key+"="+setting.Value)
+		}
+	}
+	if coverMode != "" {
+		flags = append(flags, "-covermode="+coverMode)
+	}
+	return flags
+}

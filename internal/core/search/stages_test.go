@@ -1,0 +1,109 @@
+package search
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
+	_ "github.com/fencepost-sim/fencepost/sim" // defines the faults
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+func TestEachCallSiteGetsACrashAndAnErrorBeforeAnyIsVisitedAgain(t *testing.T) {
+	var sites []Site // five polls, and then a call from another line
+	for i, code := range []digest.Sum{1, 1, 1, 1, 1, 2} {
+		s := siteAt("a", "http.bank", i+1, 0)
+		s.Call, s.Code = true, code
+		sites = append(sites, s)
+	}
+	kinds := []faults.Kind{faults.Crash, faults.Stall, faults.LoseCall, faults.LoseReply}
+	x := Staged{Setting: injection.Setting{
+		LeaseSpans: []time.Duration{time.Second}, Allows: func(k faults.Kind) bool { return slices.Contains(kinds, k) },
+	}}
+	all := x.FaultsAt(sites)
+	var order []string
+	distinct := map[faults.Fault]bool{}
+	for _, fault := range all {
+		order, distinct[fault] = append(order, fmt.Sprint(fault.Kind, " ", fault.Occurrence)), true
+	}
+	want := []string{"crash 1", "crash 6", "lose-request 1", "lose-request 6"}
+	if !slices.Equal(order[:len(want)], want) {
+		t.Errorf("it begins with %q, want %q", order[:len(want)], want)
+	}
+	for i, fault := range all[len(want):][:2*len(kinds)] {
+		if fault.Kind != kinds[i%len(kinds)] {
+			t.Errorf("turn %d is of %s", i, fault.Kind)
+		}
+	}
+	if want := len(sites) * (3 + 2 + 1 + 1); len(all) != want || len(distinct) != want { // the positions of the kinds
+		t.Errorf("%d faults, %d distinct, want %d", len(all), len(distinct), want)
+	}
+}
+
+func TestALongStageReportsItsProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var lines []string
+		x := Staged{
+			Baseline: &journal.Journal{}, Setting: injection.Setting{Allows: func(faults.Kind) bool { return true }},
+			Progress: func(extent string) { lines = append(lines, extent) },
+			Run: func(Trial, Hooks) (*journal.Journal, func(), error) {
+				time.Sleep(progressInterval * 2 / 3)
+				return &journal.Journal{}, nil, nil
+			},
+		}
+		x.Begin()
+		for range 4 {
+			x.Random(1)
+		}
+		if want := slices.Repeat([]string{"1 of 1 random plans"}, 2); !slices.Equal(lines, want) {
+			t.Errorf("got %q, want %q", lines, want)
+		}
+	})
+}
+
+func TestShrinkingStopsAtItsBudgetWithTheSmallestFailureSoFar(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := Shrinker[int]{
+			Trial:   Trial{Plan: faults.Plan{Faults: make([]faults.Fault, 100)}},
+			Rules:   Rules{Budget: 9500 * time.Millisecond},
+			Simpler: func(int) iter.Seq[int] { return slices.Values([]int{}) },
+			Run: func(_ int, trial Trial) Verdict {
+				time.Sleep(time.Second)
+				return Verdict{Fails: true, Listed: trial.Plan}
+			},
+		}
+		if s.Shrink(); len(s.Trial.Plan.Faults) != 90 {
+			t.Errorf("%d faults are left, want 90", len(s.Trial.Plan.Faults))
+		}
+	})
+}
+
+func TestAPlanOfManyFaultsShrinksInFewRuns(t *testing.T) {
+	var plan faults.Plan
+	for i := range 36 {
+		kind := []faults.Kind{faults.Crash, faults.PowerLoss, faults.Freeze}[i/3%3]
+		at := siteAt(fmt.Sprint("member-", i%3), faultspec.TimePoint(time.Duration(i/3)*time.Second), 1, 0)
+		plan.Faults = append(plan.Faults, at.Fault(kind, faults.Before))
+	}
+	needed, runs := plan.Faults[21:23], atomic.Int64{}
+	s := Shrinker[int]{
+		Trial: Trial{Plan: plan}, Fired: plan.Faults[:30],
+		Simpler: func(int) iter.Seq[int] { return slices.Values([]int{}) },
+		Run: func(_ int, trial Trial) Verdict {
+			runs.Add(1)
+			all := trial.Plan.Faults
+			return Verdict{Fails: slices.Contains(all, needed[0]) && slices.Contains(all, needed[1]), Listed: trial.Plan}
+		},
+	}
+	if s.Shrink(); !slices.Equal(s.Trial.Plan.Faults, needed) || runs.Load() >= int64(len(plan.Faults)) {
+		t.Errorf("after %d runs:\n%s", runs.Load(), s.Trial.Plan)
+	}
+}

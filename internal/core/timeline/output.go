@@ -1,0 +1,97 @@
+package timeline
+
+import (
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// Line is a line of a timeline: the text of an event, or something that a process printed.
+type Line struct {
+	Event   int // an index of the journal; for a printed line, that of the event before it
+	Printed bool
+	Process int
+	Time    time.Duration
+	Text    string
+	Omitted int // how many lines an excerpt leaves out before this one
+}
+
+// maxAlike is how many printed lines in a row are shown that differ only in numbers and IDs.
+const maxAlike = 3
+
+// linesOf merges the texts of the events with what processes printed. Of alike printed lines it
+// keeps the first few and the last, between any two of the events that divides selects.
+func linesOf(j *journal.Journal, texts []string, divides func(event int) bool) (lines []Line) {
+	output, alike := j.Output, map[string][]int{}
+	thin := func() {
+		for _, same := range alike {
+			if len(same) > maxAlike+1 {
+				lines[same[maxAlike-1]].Text += "  (more like this are left out)"
+				for _, i := range same[maxAlike : len(same)-1] {
+					lines[i].Text = ""
+				}
+			}
+		}
+		clear(alike)
+	}
+	for i := range j.Events {
+		for ; len(output) > 0 && output[0].Before <= i; output = output[1:] {
+			for text := range strings.Lines(output[0].Text) {
+				key := fmt.Sprint(output[0].Process, pattern(text))
+				alike[key] = append(alike[key], len(lines))
+				lines = append(lines, Line{
+					Event: max(0, i-1), Printed: true, Process: output[0].Process, Time: output[0].Time, Text: "│ " + Printable(text),
+				})
+			}
+		}
+		if divides(i) {
+			thin()
+		}
+		lines = append(lines, Line{Event: i, Process: j.Events[i].Process, Time: j.Events[i].Time, Text: texts[i]})
+	}
+	thin()
+	return slices.DeleteFunc(lines, func(line Line) bool { return line.Text == "" })
+}
+
+// Write writes a whole timeline: the texts of the events, and between them what processes printed.
+func Write(out io.Writer, j *journal.Journal, texts []string) error {
+	return WriteLines(out, j, linesOf(j, texts, func(i int) bool { return isFault(&j.Events[i]) }))
+}
+
+// WriteLines writes the lines of a timeline, and marks where some are left out.
+func WriteLines(out io.Writer, j *journal.Journal, lines []Line) error {
+	for _, line := range lines {
+		if line.Omitted > 0 {
+			if _, err := fmt.Fprintf(out, "%33s… %d more …\n", "", line.Omitted); err != nil {
+				return err
+			}
+		}
+		event := j.Events[line.Event]
+		event.Time, event.Process = line.Time, line.Process
+		one := journal.Journal{Processes: j.Processes, Events: []journal.Event{event}}
+		if err := one.Tell(out, func(*journal.Event) string { return line.Text }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Printable shortens a line that a program printed, and keeps it from controlling the terminal.
+func Printable(line string) string {
+	line = colors.ReplaceAllString(strings.TrimSpace(line), "")
+	return shorten(strings.Map(func(r rune) rune {
+		if !unicode.IsGraphic(r) {
+			return ' '
+		}
+		return r
+	}, redact.Text(line)), 240)
+}
+
+var colors = regexp.MustCompile("\x1b\\[[0-9;]*m")

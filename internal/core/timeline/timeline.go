@@ -1,0 +1,75 @@
+// Package timeline describes the events of a journal in words, for terminals and report pages.
+//
+// [Describe] covers what every run has: processes, faults and the replica set. Describe a new kind
+// of event there, and every timeline shows it. Two views add what commands and writes mean:
+// [Engine] as steps of the delivery protocol, and [User] as the calls of a user's code.
+package timeline
+
+import (
+	"fmt"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/sim/journal"
+)
+
+// Describe returns the text of an event that means the same in every view, or "".
+func Describe(event *journal.Event) string {
+	switch event.Kind {
+	case journal.ProcessStarted:
+		if life := event.Data.(*journal.Life).Number; life > 1 {
+			return fmt.Sprintf("restarts (incarnation %d)", life)
+		}
+		return "starts"
+	case journal.ProcessDied:
+		return "✗ DIES (" + event.Data.(*journal.End).Reason + ")"
+	case journal.ProcessFrozen:
+		return "✗ FREEZES for " + event.Data.(*journal.Pause).Span.String()
+	case journal.ProcessThawed:
+		return "thaws"
+	case journal.ProcessClosing:
+		return "gets SIGTERM"
+	case journal.FaultStruck:
+		return "✗ FAULT: " + Fault(event.Data.(*journal.Fault).Fault, false)
+	case journal.Remarked:
+		return event.Data.(*journal.Remark).Text
+	case journal.PrimaryElected:
+		return fmt.Sprintf("member %d is elected primary", event.Data.(*journal.Member).Number)
+	case journal.WritesRolledBack:
+		member := event.Data.(*journal.Member)
+		return fmt.Sprintf("member %d rejoins as a secondary, and rolls back %d writes", member.Number, member.Undone)
+	case journal.RunEnded:
+		return "the run ends: " + event.Data.(*journal.End).Reason
+	}
+	return ""
+}
+
+// Fault describes a fault, with the catalogue's explanation if explain is set.
+func Fault(fault faults.Fault, explain bool) string {
+	entry, _ := faults.Lookup(fault.Kind)
+	text, separator := string(fault.Kind), ", "
+	if at, timed := faultspec.TimeOf(fault.Point); timed {
+		text += ", at " + at.String()
+	} else if fault.Point != "" {
+		text += fmt.Sprintf(", %s %s", fault.Position, fault.Point)
+	}
+	if fault.Peers != "" {
+		text += ", peers " + fault.Peers
+	}
+	if explain {
+		text, separator = text+": "+entry.What, "; "
+	}
+	if fault.Span != 0 {
+		text += separator + entry.Span + " " + fault.Span.String()
+	}
+	return text
+}
+
+// InOrder adapts the texts of all events to journal.Tell, which asks for them in order.
+func InOrder(texts []string) func(*journal.Event) string {
+	next := -1
+	return func(*journal.Event) string {
+		next++
+		return texts[next]
+	}
+}

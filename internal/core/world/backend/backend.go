@@ -1,0 +1,103 @@
+// Package backend is the interface between a simulated world and a store that clients reach by its
+// wire protocol. The world owns connections, time and faults. A store parses and runs requests.
+//
+// Calls never overlap, and none may wait in virtual time.
+package backend
+
+import (
+	"errors"
+	"net"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+)
+
+// Register adds a kind of store, whose injection points begin with its name and a dot, and the
+// catalogue entries of its own faults. Their definitions follow, by injection.Define. Call it while
+// the program initializes.
+func Register(name faultspec.Backend, entries ...faults.Entry) {
+	faultspec.AddStore(name)
+	faults.UserCode = append(faults.UserCode, entries...)
+}
+
+// Store is one server during one run.
+type Store interface {
+	Open(Client) Session
+	// Settle resumes the blocked requests that can proceed. It returns the next timeout, or zero.
+	Settle() (next time.Time)
+	// Failover loses the data that the fault names. Every session has been aborted.
+	Failover(faults.Fault)
+	// Close ends the run. Every session has been aborted.
+	Close()
+}
+
+// Session is the server's end of a connection. It runs one request at a time.
+type Session interface {
+	// Parse returns the first request in data and its length, or 0 if it is incomplete. An error
+	// ends the test.
+	Parse(data []byte) (Request, int, error)
+	// Hangup reports that the client has disconnected. A blocked request may still finish.
+	Hangup()
+	// Abort ends the session now. It may be called repeatedly.
+	Abort()
+}
+
+// Request is one command or statement.
+type Request struct {
+	// Point is the injection point. Protocol overhead has none.
+	Point string
+	Text  string
+	// Op is what it does, if the point does not say all. The store may complete it until the reply.
+	Op *operation.Op
+	// Run leads to one Client.Reply, now or later. A refused request gets an error.
+	Run func(refused bool)
+}
+
+// Client is the world's end of a connection.
+type Client interface {
+	// Injected returns the running request's fault of a kind that the store has to apply.
+	Injected(faults.Kind) (fault faults.Fault, found bool)
+	Reply(Reply)
+	// Push sends data that completes no request.
+	Push(data []byte)
+	// Drop closes the connection.
+	Drop()
+}
+
+// Reply is the result of a request. Text and Error go into the journal, so they must be
+// deterministic.
+type Reply struct {
+	Data        []byte
+	Rows        int64
+	Text, Error string
+	// Values is the start of a query's first row. It may differ between replays, as a transaction
+	// ID does, so it stays out of the journal's hash.
+	Values string
+}
+
+// Config describes how a store is attached to a world.
+type Config struct {
+	// Address is the host and port that processes dial. It may be empty.
+	Address string
+	// Failover is the fault that calls Store.Failover. The search tries it if Search is set.
+	Failover faults.Kind
+	Search   bool
+}
+
+// World is a run, as a store sees it.
+type World interface {
+	// Attach adds a store. dial connects the caller's process to it. Code outside the processes
+	// gets a connection without faults.
+	Attach(Store, Config) (dial func() net.Conn)
+	// Fail ends the test with an error that is not a finding.
+	Fail(error)
+	// Servers counts the attached stores whose failover of this kind is searched.
+	Servers(failover faults.Kind) int
+	Seed() uint64
+	Faults() []faults.Fault
+}
+
+// ErrWouldBlock is returned for a check's request that would block: checks run on the scheduler.
+var ErrWouldBlock = errors.New("a check cannot wait for a lock or for data")
