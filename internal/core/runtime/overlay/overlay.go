@@ -131,22 +131,6 @@ func (b *build) mayBeDebugged() bool {
 	return tuned || (compiled || saved) && !slices.Contains(strings.Fields(linker), "-w")
 }
 
-// flag returns the last value that the user gave a flag of the go command.
-func (b *build) flag(name string) (value string, given bool) {
-	for i, argument := range b.given {
-		key, text, assigned := strings.Cut(strings.Replace(argument, "--", "-", 1), "=")
-		if key == "-args" {
-			break
-		}
-		if key == "-"+name {
-			if value, given = text, true; !assigned && i+1 < len(b.given) {
-				value = b.given[i+1]
-			}
-		}
-	}
-	return value, given
-}
-
 func (b *build) patchRuntime() (err error) {
 	if os.Getenv(Variable) == "off" {
 		return errors.New(Variable + " is off")
@@ -185,6 +169,12 @@ func (b *build) downloaded(folder string) bool {
 }
 
 func (b *build) test(ctx context.Context, arguments []string) *exec.Cmd {
+	// Our values include the user's, and the go command takes the last.
+	for _, own := range b.flags {
+		if name, _, _ := strings.Cut(own[1:], "="); name == "modfile" || name == "tags" {
+			arguments = withoutFlag(arguments, name)
+		}
+	}
 	command := exec.CommandContext(ctx, b.program, slices.Concat([]string{"test"}, b.flags, arguments)...)
 	command.Env = slices.Concat(os.Environ(), b.env, []string{fallbackVariable + "=" + b.fallback})
 	return command
