@@ -29,7 +29,13 @@ jobs:
     container: golang:1.26
     strategy:
       matrix:
-        script: [newest, platforms, race-suite]
+        include:
+          - { script: newest, go: local }
+          - { script: platforms, go: local }
+          - { script: toolchain, go: go1.26.8 }
+          - { script: toolchain, go: go1.27.5 }
+    env:
+      GOTOOLCHAIN: ${{ matrix.go }}
     steps:
       - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"

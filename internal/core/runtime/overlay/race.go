@@ -18,35 +18,41 @@ func raceEdits() map[string][]edit {
 	}
 	all := map[string][]edit{
 		"runtime/race.go": {
+			// ThreadSanitizer's entry points are renamed, so that ours get the compiler's calls.
 			{`(?m)^func ` + entryPoints, "func tsan${1}", 12},
 			{`(linkname abigen_\w+ sync/atomic\.)`, "${1}tsan", anyTimes},
+			// It would take each change of turn for synchronization, so we judge a simulation.
 			prologue("racereadrangepc", "if simTakes(addr, sz, 0) { return }"),
 			prologue("racewriterangepc", "if simTakes(addr, sz, simWrites) { return }"),
 			synchronize("raceacquireg", "simAcquires"), synchronize("racereleaseg", "simReleases"),
 			synchronize("racereleaseacquireg", "simAcquires|simReleases"), synchronize("racereleasemergeg", "simMerges"),
 			prologue("raceacquirectx", "simAcquireOutside(racectx, addr)"),
+			// Resetting memory that it has never seen is wasted time.
 			prologue("racemalloc", "if !simMustReset(p, sz) { return }"),
 			prologue("racefree", "if !simMustFree(p, sz) { return }"),
 			// The goroutines of a simulation share the context of its first.
 			replace("if gp.raceignore == 0", "§ && simOf(gp) == nil").repeated(2),
 			prologue("racegoend", "if getg().sim.id != 0 { return }"),
 		},
+		// As racegoend: a simulated goroutine needs no context of its own.
 		"runtime/proc.go": {replace("newg.racectx = racegostart(callerpc)",
 			"if newg.sim.id != 0 { newg.racectx = simOf(newg).main.ptr().racectx } else { § }")},
+		// A new object must not inherit the accesses to its address, so arenas record allocations.
 		"runtime/malloc.go": {replace("racemalloc(x, size-asanRZ)", "§; simAllocated(x, size-asanRZ)")},
 		"runtime/mheap.go":  {{`(type heapArena struct \{\s+_ sys.NotInHeap)`, "${1}; simStamps simStamps; simMarks simMarks", 1}},
-		"runtime/checkptr.go": {
+		"runtime/checkptr.go": { // -race turns these checks on, and they slow reflect down
 			prologue("checkptrAlignment", "if simTrustsPointer() { return }"),
 			prologue("checkptrArithmetic", "if simTrustsPointer() { return }"),
 		},
-		"runtime/time.go": {
+		"runtime/time.go": { // what a timer does happens after it was set
 			replace("gp.sim.process = t.simProcess", "§; simRaceTimer(gp, t)"),
 			replace("gp.sim.process = nil", "§; simRaceTimer(gp, nil)"),
 		},
+		// watchedAtomics replaces these declarations.
 		"sync/atomic/doc.go":    {{`\A//.*`, "//go:build !race", 1}},
 		"sync/atomic/doc_64.go": {replace("//go:build ", "§!race && ")},
 	}
-	for _, architecture := range raceArchitectures {
+	for _, architecture := range raceArchitectures { // the same renaming as in race.go
 		all["runtime/race_"+architecture+".s"] = []edit{
 			{`runtime·` + entryPoints, "runtime·tsan${1}", anyTimes},
 			replace("sync∕atomic·", "§tsan").repeated(anyTimes),

@@ -3,7 +3,6 @@ package overlay
 import (
 	"embed"
 	"fmt"
-	"go/version"
 	"io/fs"
 	"maps"
 	"path/filepath"
@@ -18,15 +17,11 @@ import (
 //go:embed all:_std
 var added embed.FS
 
-// releases are those on which the overlay is tested. It relies on more of the runtime than its
-// patterns can check, so it refuses others.
-var releases = []string{"go1.26", "go1.27"}
-
 // stdFiles returns the overlay of a toolchain: contents by path.
 func stdFiles(goroot, goVersion string) (map[string]string, error) {
-	release := version.Lang(strings.Fields(goVersion)[0])
-	if !slices.Contains(releases, release) {
-		return nil, fmt.Errorf("it supports %s, not %s", strings.Join(releases, " and "), goVersion)
+	release, err := supported(goVersion)
+	if err != nil {
+		return nil, err
 	}
 	root := filepath.Join(goroot, "src")
 	shared := strings.Replace(hooks.Source, "package hooks", "package runtime", 1)
@@ -46,7 +41,7 @@ func stdFiles(goroot, goVersion string) (map[string]string, error) {
 	for name, edits := range all {
 		text, err := patch(root, name, edits)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("it does not fit %s: %w. %s", goVersion, err, pinAdvice(release))
 		}
 		files[filepath.Join(root, name)] = text
 	}
@@ -96,48 +91,62 @@ func stdEdits(release string) map[string][]edit {
 	}
 	// sync/sim.go wraps the renamed methods.
 	renameLocks := edit{`(func \(\w+ \*(?:RW)?Mutex\) )((?:Try)?R?(?:Lock|Unlock)\()`, "${1}real${2}", 0}
+	// The runtime yields when the collector needs it, which must not change the seeded order.
 	keepTurn := replace("\tGosched()", "\tmcall(gosched_m)").repeated(anyTimes)
 	seeded := replace("runtime_rand runtime.rand", "runtime_rand runtime.SimRand")
 	all := map[string][]edit{
 		"runtime/runtime2.go": {
-			replace("bubble  *synctestBubble", "§; sim simState"),
+			replace("bubble  *synctestBubble", "§; sim simState"), // a goroutine's process and turn
+			// Two new ways to wait. Both count as idle, or the bubble would never move on.
 			replace("var waitReasonStrings = [...]string{",
 				`§ waitReasonSimTurn: "turn", waitReasonSimLock: SimMutexWait,`),
 			replace("var isIdleInSynctest = [len(waitReasonStrings)]bool{",
 				"§ waitReasonSimTurn: true, waitReasonSimLock: true,"),
 		},
 		"runtime/synctest.go": {
-			replace("type synctestBubble struct {", "§ sim simWorld"),
+			replace("type synctestBubble struct {", "§ sim simWorld"), // the scheduler's state
+			// When the running goroutine blocks, the seed picks the next, before time advances.
 			prologue("(bubble *synctestBubble) maybeWakeLocked",
 				"if next := bubble.simPick(); bubble.sim.picked != 0 { return next }"),
 		},
 		"runtime/proc.go": {
 			keepTurn,
-			replace("fn := main_main", "simRefuseProduction(); §"),
+			replace("fn := main_main", "simRefuseProduction(); §"), // only tests may use the patch
+			// A loop that yields may be polling, so virtual time has to pass in it.
 			prologue("Gosched", "if SimOn() { simGosched(); return }"),
-			prologue("ready", "if simQueue(gp) { return }"),
+			prologue("ready", "if simQueue(gp) { return }"), // a woken goroutine awaits its turn
+			// Passing the turn on wakes no other thread, which would be slow.
 			replace("runqput(mp.p.ptr(), gp, next)", "if simHandOff(gp) { §; releasem(mp); return }; §"),
+			// A new goroutine awaits its turn too, and belongs to the process of its parent.
 			replace("newg := newproc1(fn, gp, pc, false, waitReasonZero)",
 				"if simOf(gp) != nil { ready(newproc1(fn, gp, pc, true, waitReasonSimTurn), 0, true); return }; §"),
 			replace("newg.bubble = callergp.bubble", "§; simAdopt(newg, callergp)"),
+			// A crash ends goroutines without their deferred functions.
 			{`(?s)\nfunc execute\(.*?casgstatus\(gp, _Grunnable, _Grunning\)`,
 				"${0}; if gp.sim.doomed { simDestroy(gp) }", 1},
-			prologue("gdestroy", "simForget(gp)"),
+			prologue("gdestroy", "simForget(gp)"), // Go reuses a goroutine's structure
+			// A package that only linked programs need is initialized by them, not by the test.
 			{`(?s)(\nfunc doInit1\(.*?\t\t\t)f\(\)`, "${1}simInitStep(f, i == 0)", 1},
 		},
 		"runtime/debug.go": { // pools that are sized by the cores must replay on any machine
 			prologue("GOMAXPROCS", "if SimCurrent() != nil { return 4 }"),
 			prologue("NumCPU", "if SimCurrent() != nil { return 4 }"),
+			// The real count includes other processes and parallel runs.
 			prologue("NumGoroutine", "if simMortal() { return simGoroutines() }"),
 		},
+		// Memory statistics are real, so they can explain why two runs differ.
 		"runtime/mstats.go":  {prologue("ReadMemStats", askedMemory)},
 		"runtime/metrics.go": {prologue("readMetrics", askedMemory)},
 		"runtime/malloc.go": {
+			// A huge allocation must end its process, not the test binary.
 			prologue("mallocgcLarge", "simAllocating(size)"),
+			// A neighbour in a shared block would keep a leaked mutex reachable.
 			prologue("mallocgc", "if simOwnBlock(size, typ) { size = maxTinySize }"),
 		},
 		"runtime/mgc.go": {
 			keepTurn,
+			// Here and in mgcmark.go, Go's leak detection judges only the goroutines that a
+			// simulation suspects, and leaves their status alone so that a crash can end them.
 			prologue("(gp *g) isMaybeRunnable", "if gp.bubble != nil { return gp.simMayWake() }"),
 			replace("gp.waitreason.isSyncWait()", "§ || gp.simSuspectAtSync()").repeated(2),
 			replace("gp.waitreason.isChanWait()", "§ || gp.simSuspectAtChannel()").repeated(2),
@@ -145,78 +154,95 @@ func stdEdits(release string) map[string][]edit {
 		},
 		"runtime/mgcmark.go": {prologue("(gp *g) internalBlocked", "if gp.bubble != nil { return !gp.sim.suspect }")},
 		"runtime/chan.go": {
+			// A wait for a channel that another process has made is no deadlock of this one.
 			replace("bubble   *synctestBubble", "§; simMaker int"),
 			replace("c.bubble = b", "§; if p := SimCurrent(); p != nil { c.simMaker = p.PID }"),
+			// A channel that crosses the simulation's edge must not abort or hang the test binary.
 			replace("c.bubble != nil && getg().bubble != c.bubble", "§ && simCrossing(c)").repeated(5),
 			replace("mysg := acquireSudog()", "simCheckWait(c); §").repeated(2),
+			// Schedules may switch goroutines before each operation.
 			prologue("chansend1", preempt), prologue("chanrecv1", preempt),
 			prologue("chanrecv2", preempt), prologue("closechan", preempt),
 			prologue("selectnbsend", preempt), prologue("selectnbrecv", preempt),
 		},
 		"runtime/select.go": {
 			importSys,
-			prologue("selectgo", "SimPreempt(simsys.GetCallerPC())"),
+			prologue("selectgo", "SimPreempt(simsys.GetCallerPC())"), // as in chan.go
 			replace("getg().bubble != cas.c.bubble", "§ && simCrossing(cas.c)"),
+			// The seed chooses among the cases that are ready.
 			replace("cheaprandn(uint32(norder + 1))", "simTie() % uint32(norder+1)"),
+			// Waiting for a channel from outside would stop virtual time.
 			replace("nextp = &gp.waiting",
 				"if !allSynctest && simMortal() { selunlock(scases, lockorder); SimMisuse(simForeignChannel) }; §"),
 		},
-		"runtime/sema.go": {
+		"runtime/sema.go": { // name the cause, where synctest would abort or hang
 			replace(`fatal("semaphore wake of`, `SimMisuse("a Cond that a parallel run uses too"); §`).repeated(2),
 			prologue("sync_runtime_SemacquireWaitGroup",
 				`if !synctestDurable { SimMisuse("a WaitGroup in a package variable") }`),
 		},
 		"runtime/time.go": {
+			// A timer's function runs in the process that made the timer.
 			replace("type timer struct {", "§ simProcess *SimProcess"),
 			replace("t := new(timeTimer)", "§; t.simProcess = SimCurrent()"),
 			replace("gp.bubble = bubble", "§; gp.sim.process = t.simProcess"),
 			replace("gp.bubble = nil", "§; gp.sim.process = nil"),
+			// Reads of the clock reveal a loop that polls, and each process has its own wall clock.
 			prologue("time_runtimeNano", "simCount()"),
 			replace("sec = bubble.now / ", "if bubble.sim.on { simCount(); return simNow(bubble) }; §"),
 			// A timer gets its tie-breaker when it is made: select would do it in address order.
 			replace("t.rand = cheaprand()", "if !SimOn() { § }"),
 			replace("t.isFake = true", "§; t.rand = simTie()").repeated(2),
 		},
-		"runtime/panic.go": {
+		"runtime/panic.go": { // a panic or a fatal error ends one process, not the test binary
 			replace("preprintpanics(&p)", "simPanicked(e); §"),
 			prologue("sync_fatal", "SimDie(SimDeath{Panic: s})"),
 			prologue("internal_sync_fatal", "SimDie(SimDeath{Panic: s})"),
 			prologue("maps_fatal", `SimMisuse("a map that a parallel run uses too")`),
 		},
+		// The order of a range over a map follows the seed.
 		"runtime/rand.go": {prologue("rand", "if w := simOf(getg()); w != nil { return w.maps }")},
 		// A map that was filled before the simulation must have the same layout in every program.
-		hashKeys:                         {replace("bootstrapRand()", "(uint64(i+1) * 0x9e3779b97f4a7c15)").repeated(2)},
-		"internal/runtime/maps/map.go":   {replace("m.seed = uintptr(rand())", "m.seed = 1").repeated(4)},
+		hashKeys:                       {replace("bootstrapRand()", "(uint64(i+1) * 0x9e3779b97f4a7c15)").repeated(2)},
+		"internal/runtime/maps/map.go": {replace("m.seed = uintptr(rand())", "m.seed = 1").repeated(4)},
+		// The fault map-order gives each range its own start.
 		"internal/runtime/maps/table.go": {replace("it.entryOffset = rand()", "it.entryOffset = simOffset(typ, m.used)")},
 
+		// A wait for a real mutex is not idle to synctest, and a crash could not release it.
 		"sync/mutex.go": {renameLocks.repeated(3)},
 		"sync/rwmutex.go": {
 			renameLocks.repeated(6), {`(\n\tw +)Mutex`, "${1}realMutex", 1},
 			importSys, replace("(r).RLock()", "(r).simRLock(simsys.GetCallerPC())"),
 		},
+		// Schedules may switch goroutines wherever they synchronize.
 		"sync/map.go":  preemptMethods("Map"),
 		"sync/once.go": preemptMethods("Once"),
 		"sync/cond.go": preemptMethods("Cond"),
 		"sync/waitgroup.go": append(preemptMethods("WaitGroup"),
+			// Cleanup code must not wait for goroutines that ended with their simulation.
 			replace("sema  uint32", "§; simulated bool"),
 			prologue("(wg *WaitGroup) Add", "if wg.simAbandoned() { return }"),
 			prologue("(wg *WaitGroup) Wait", "if wg.simAbandoned() { return }"),
 		),
+		// Lock-free code needs switches too.
 		"sync/atomic/type.go":  preemptMethods("Bool|U?[Ii]nt(?:32|64)"),
 		"sync/atomic/value.go": preemptMethods("Value"),
-		"sync/pool.go": {
+		"sync/pool.go": { // pooled timers and channels must stay in their process
 			prologue("(p *Pool) Put", "if own := p.sim(); own != nil { own.put(x); return }"),
 			prologue("(p *Pool) Get", "if own := p.sim(); own != nil { return own.get(p.New) }"),
 		},
+		// A process's t.Error is a finding of its run, and a program behaves as it is shipped.
 		"testing/testing.go": append(reportToSimulation(), prologue("Testing", "if simInProgram() { return false }")),
+		// The function runs in the process that registered it, whoever cancels.
 		"context/context.go": {prologue("AfterFunc", "f = simBind(f)")},
-		"time/zoneinfo.go": {
+		"time/zoneinfo.go": { // each process has its own local time zone
 			importRuntime,
 			prologue("(l *Location) get", "if p := simrt.SimCurrent(); l == &localLoc && p != nil && p.Zone != nil "+
 				"{ return p.Zone.(*Location) }"),
 		},
+		// A simulated monotonic reading must not depend on when the test binary started.
 		"time/time.go": {replace("mono -= startNano", "if !runtimeIsBubbled() { § }")},
 
+		// Random numbers follow the seed, also those of a generator that was made outside the run.
 		"math/rand/rand.go": {seeded},
 		"math/rand/rng.go": { // as math/rand/v2/sim.go
 			importRuntime, replace("type rngSource struct {", "§ simOwner uint64"),
@@ -230,19 +256,24 @@ func stdEdits(release string) map[string][]edit {
 			prologue("Read", "if simrt.SimOn() { for i := range b { b[i] = byte(simrt.SimRand()) }; return }"),
 		},
 
+		// The simulation answers for hosts that are handlers, not processes.
 		"net/http/roundtrip.go": {replace("return t.roundTrip(req)", "return t.simRoundTrip(req)")},
 		"net/http/server.go": {
+			// Each process has its own DefaultServeMux.
 			prologue("(mux *ServeMux) register", "mux = mux.simOwn()"),
 			prologue("(mux *ServeMux) ServeHTTP", "mux = mux.simFor(r)"),
 			replace("func (mux *ServeMux) Handler(", "§r *Request) (h Handler, pattern string) "+
 				"{ return mux.simFor(r).simHandler(r) }; func (mux *ServeMux) simHandler("),
+			// The server would swallow a handler's panic, which is a finding.
 			prologue("(sh serverHandler) ServeHTTP", "if simProcess() { defer simReportPanic(rw) }"),
 		},
 		"net/http/transport.go": {
+			// Processes that share a Transport must not share its connections.
 			replace("type Transport struct {", "§ sim simOwner"),
 			prologue("(t *Transport) CloseIdleConnections", "t = t.simOwn()"),
 			// HTTP/2 registers its scheme while simOwn clones the Transport.
 			prologue("(t *Transport) RegisterProtocol", `if scheme != "https" && simProcess() { t = t.simOwn() }`),
+			// The machine's proxy does not exist in a simulation.
 			prologue("ProxyFromEnvironment", "if simProcess() { return nil, nil }"),
 		},
 	}
