@@ -135,7 +135,7 @@ func (c *crashSearch) explore(base Base) error {
 			unit.Visited[Chain(windows[i].Cell())], unit.Same = 1, 1
 			return nil
 		}
-		walk := &walk{c.Exhaustive, base, c.all.Visited, map[string]bool{}, unit, c.tally, pruner}
+		walk := &walk{c.Exhaustive, base, c.all.Visited, unit, c.tally, pruner}
 		return walk.crash(nil, windows[i], depths[i])
 	})
 	if err == nil {
@@ -148,16 +148,15 @@ func (c *crashSearch) explore(base Base) error {
 // depths returns the length of the chains to start at each window, or 0 if its crash is equivalent
 // to an earlier one.
 func (x Exhaustive) depths(windows []Window, crashes *crashDedup) []int {
-	first := map[Cell]bool{}
+	first := search.FirstOfEachCell(windows, -1)
 	depths := make([]int, len(windows))
 	for i, window := range windows {
-		switch duplicate, firstOfCell := crashes.isDuplicate(window), !first[window.Cell()]; {
-		case firstOfCell && x.Depth > 1: // longer chains start only at a cell's first window
+		switch duplicate := crashes.isDuplicate(window); {
+		case x.Depth > 1 && slices.Contains(first, window):
 			depths[i] = x.Depth
 		case !duplicate:
 			depths[i] = 1
 		}
-		first[window.Cell()] = true
 	}
 	return depths
 }
@@ -175,12 +174,11 @@ func (x Exhaustive) selectWindows(base Base, j *journal.Journal) []Window {
 // walk explores the chains that start with one crash.
 type walk struct {
 	Exhaustive
-	base    Base
-	before  map[string]int  // chains that earlier bases visited; read-only
-	visited map[string]bool // chains of this unit
-	unit    *Unit
-	tally   *tally
-	pruner  *statePruner
+	base   Base
+	before map[string]int // chains that earlier bases visited; read-only
+	unit   *Unit
+	tally  *tally
+	pruner *statePruner
 }
 
 // crash runs the base with the earlier crashes and one more, and recurses until depth is used up.
@@ -218,12 +216,11 @@ func (w *walk) crash(before []Window, last Window, depth int) error {
 		return err
 	}
 	lastFault, crashes := search.LastFaultStep(outcome.Journal), w.dedupFor(w.base, outcome.Journal)
-	for _, next := range w.selectWindows(w.base, outcome.Journal) {
+	for _, next := range search.FirstOfEachCell(w.selectWindows(w.base, outcome.Journal), lastFault) {
 		longer := Chain(append(slices.Clone(chain), next.Cell())...)
-		if next.Step <= lastFault || w.before[longer] > 0 || w.visited[longer] {
+		if w.before[longer] > 0 {
 			continue
 		}
-		w.visited[longer] = true
 		if duplicate := crashes.isDuplicate(next); duplicate && depth == 2 {
 			w.unit.Visited[longer]++
 			w.unit.Same++

@@ -9,17 +9,37 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// Window is an opportunity for a crash: a site, and the position around it.
+// Window is an opportunity for a crash: a process, an injection point, the occurrence of that
+// point, and the position around it.
 type Window struct {
-	Site
+	Process    string
+	Point      string
+	Occurrence int
+	Position   faults.Position
+	Step       int // of the run in which it was found
+}
+
+// Cell is a point with a position: what the enumeration must visit.
+type Cell struct {
+	Point    string
 	Position faults.Position
 }
 
+// Cell is the window's point and position.
+func (w Window) Cell() Cell { return Cell{w.Point, w.Position} }
+
+// Crash is the fault that kills the process there, and restarts it 5 s later.
+func (w Window) Crash() faults.Fault {
+	return Visit{Process: w.Process, Point: w.Point, Occurrence: w.Occurrence}.Crash(w.Position)
+}
+
 // Windows lists every crash window of a run.
-func Windows(j *journal.Journal) (all []Window) {
-	for _, s := range Sites(j) {
+func Windows(j *journal.Journal) []Window { return windowsAt(Sites(j)) }
+
+func windowsAt(sites []Site) (all []Window) {
+	for _, s := range sites {
 		for _, position := range PositionsAt(s.Point) {
-			all = append(all, Window{s, position})
+			all = append(all, Window{s.Process, s.Point, s.Occurrence, position, s.Step})
 		}
 	}
 	return all
@@ -35,26 +55,21 @@ func PositionsAt(point string) []faults.Position {
 
 // windows lists those that the search may crash in, with the workload's first.
 func (x *Staged) windows(j *journal.Journal) []Window {
-	all, phases := slices.DeleteFunc(Windows(j), func(w Window) bool { return x.spares(faults.Crash, w.Site) }), x.phases.endingAs(j)
-	slices.SortStableFunc(all, func(a, b Window) int { return int(phases.Of(a.Site) - phases.Of(b.Site)) })
-	return all
+	sites, phases := slices.DeleteFunc(Sites(j), func(s Site) bool { return x.spares(faults.Crash, s) }), x.phases.endingAs(j)
+	slices.SortStableFunc(sites, func(a, b Site) int { return int(phases.Of(a) - phases.Of(b)) })
+	return windowsAt(sites)
 }
 
-// cell is what the visits to a window have in common.
-type cell struct {
-	point    string
-	position faults.Position
-}
-
-// firstOfEachCell returns a crash at the first window of each cell after a step.
-func (x *Staged) firstOfEachCell(j *journal.Journal, after int) (all []faults.Fault) {
-	seen := map[cell]bool{}
-	for _, w := range x.windows(j) {
-		if c := (cell{w.Point, w.Position}); w.Step > after && !seen[c] {
-			seen[c], all = true, append(all, w.Crash(w.Position))
+// FirstOfEachCell returns the windows with which a chain of crashes goes on after a step. Trying
+// every occurrence there too would multiply the runs by their length.
+func FirstOfEachCell(windows []Window, after int) (first []Window) {
+	seen := map[Cell]bool{}
+	for _, w := range windows {
+		if w.Step > after && !seen[w.Cell()] {
+			seen[w.Cell()], first = true, append(first, w)
 		}
 	}
-	return all
+	return first
 }
 
 // EveryCrash is a stage that crashes in every window of the fault-free run. Later stages leave
@@ -66,7 +81,7 @@ func (x *Staged) EveryCrash() (missed int) {
 	var all []faults.Fault
 	tried := map[faults.Fault]bool{}
 	for _, w := range x.windows(x.Baseline) {
-		all, tried[w.Crash(w.Position)] = append(all, w.Crash(w.Position)), true
+		all, tried[w.Crash()] = append(all, w.Crash()), true
 	}
 	earlier := x.Runs - x.Tried[faults.Crash]
 	x.EachAlone("crashes", all)
@@ -79,16 +94,16 @@ func (x *Staged) SecondCrashes() {
 	if x.Stopped() || !x.Allows(faults.Crash) {
 		return
 	}
-	firsts := x.firstOfEachCell(x.Baseline, 0)
+	firsts := FirstOfEachCell(x.windows(x.Baseline), 0)
 	pairs := make([][]Trial, len(firsts))
 	x.Err = Each(len(firsts), func(i int) error {
-		j, _, err := x.Run(x.trialWith(firsts[i]), Hooks{})
+		j, _, err := x.Run(x.trialWith(firsts[i].Crash()), Hooks{})
 		if err != nil {
 			return err
 		}
 		defer j.Recycle()
-		for _, second := range x.firstOfEachCell(j, LastFaultStep(j)) {
-			pairs[i] = append(pairs[i], x.trialWith(firsts[i], second))
+		for _, second := range FirstOfEachCell(x.windows(j), LastFaultStep(j)) {
+			pairs[i] = append(pairs[i], x.trialWith(firsts[i].Crash(), second.Crash()))
 		}
 		return nil
 	})

@@ -10,27 +10,22 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 )
 
-// Named is a strategy that users can choose.
-type Named struct {
-	Name  string
-	Alias string // a name from an earlier release
-	// Stages runs the strategy. runs is the number of plans in a random stage.
-	Stages func(x *Staged, runs int)
+// Named is a strategy that users can choose. Each subject has its own function in Stages.
+type Named[Func any] struct {
+	Name   string
+	Alias  string // a name from an earlier release
+	Does   string // for help
+	Stages Func
 }
 
-var strategies = []Named{
-	{"all-pairs", "exhaustive", (*Staged).allPairs},
-	{"random", "", (*Staged).Random},
-	{"pct", "", (*Staged).pct},
-	{"coverage", "", (*Staged).guided},
-	{"swarm", "", (*Staged).Swarm},
-	{"places", "", func(x *Staged, _ int) { x.places() }},
-}
+// Table lists the strategies for one kind of subject. The engine's are in simrun, because they also
+// choose workloads, and its "exhaustive" is another strategy than a test's.
+type Table[Func any] []Named[Func]
 
 // Names lists the names of the strategies, followed by their aliases.
-func Names() (names []string) {
+func (t Table[Func]) Names() (names []string) {
 	var aliases []string
-	for _, n := range strategies {
+	for _, n := range t {
 		if names = append(names, n.Name); n.Alias != "" {
 			aliases = append(aliases, n.Alias)
 		}
@@ -39,13 +34,26 @@ func Names() (names []string) {
 }
 
 // ByName returns the strategy with the name or alias, or the zero value if there is none.
-func ByName(name string) Named {
-	for _, n := range strategies {
+func (t Table[Func]) ByName(name string) (none Named[Func]) {
+	for _, n := range t {
 		if name != "" && (name == n.Name || name == n.Alias) {
 			return n
 		}
 	}
-	return Named{}
+	return none
+}
+
+// Names and ByName are those of a test's strategies.
+var Names, ByName = strategies.Names, strategies.ByName
+
+// runs is the number of plans in a random stage.
+var strategies = Table[func(x *Staged, runs int)]{
+	{Name: "all-pairs", Alias: "exhaustive", Stages: (*Staged).allPairs},
+	{Name: "random", Stages: (*Staged).Random},
+	{Name: "pct", Stages: (*Staged).pct},
+	{Name: "coverage", Stages: (*Staged).guided},
+	{Name: "swarm", Stages: (*Staged).Swarm},
+	{Name: "places", Stages: func(x *Staged, _ int) { x.places() }},
 }
 
 // Standard runs the default stages. runs is the number of random schedules, and pairs the number of

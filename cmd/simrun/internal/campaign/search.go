@@ -39,7 +39,7 @@ type Search struct {
 
 // Check rejects invalid or conflicting settings.
 func (x *Search) Check() error {
-	if names := StrategyNames(); !slices.Contains(names, x.Strategy) {
+	if names := Strategies.Names(); !slices.Contains(names, x.Strategy) {
 		return fmt.Errorf("--strategy %q; must be one of: %s", x.Strategy, strings.Join(names, ", "))
 	}
 	if info, err := os.Stat(x.Save); err == nil && !info.IsDir() {
@@ -97,7 +97,7 @@ func (x *Search) search(ctx context.Context, stderr io.Writer) (*searchResult, e
 		}
 	}
 	defer bar.Clear()
-	result, err := x.runStrategy()
+	result, err := Strategies.ByName(x.Strategy).Stages(x)
 	if err != nil {
 		return nil, err
 	}

@@ -1,46 +1,27 @@
 package campaign
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
-// Strategy is a value of --strategy.
-type Strategy struct {
-	Name, Does string
-	run        func(*Search) (*searchResult, error)
-}
-
-// Strategies lists those of the engine's search.
-var Strategies = []Strategy{
-	{"crashes", "a crash at every injection point, up to --depth crashes a run", (*Search).crashes},
-	{"orders", "every schedule with up to --preemptions preemptions", (*Search).orders},
-	{"random", "random workloads, faults and schedules", (*Search).random},
-	{"pct", "random, with priority scheduling for bugs of depth --depth", (*Search).random},
-	{"coverage", "random, mutating the runs that reached something new", (*Search).coverage},
-	{"places", "every fault at every injection point; fails if one is missed", (*Search).places},
-}
-
-// StrategyNames ends with "exhaustive", a former name of the first strategy.
-func StrategyNames() (names []string) {
-	for _, s := range Strategies {
-		names = append(names, s.Name)
-	}
-	return append(names, "exhaustive")
-}
-
-func (x *Search) runStrategy() (*searchResult, error) {
-	return Strategies[slices.Index(StrategyNames(), x.Strategy)%len(Strategies)].run(x)
+// Strategies are the values of --strategy.
+var Strategies = search.Table[func(*Search) (*searchResult, error)]{
+	{Name: "crashes", Alias: "exhaustive", Stages: (*Search).crashes, Does: "a crash at every injection point, up to --depth crashes a run"},
+	{Name: "orders", Stages: (*Search).orders, Does: "every schedule with up to --preemptions preemptions"},
+	{Name: "random", Stages: (*Search).random, Does: "random workloads, faults and schedules"},
+	{Name: "pct", Stages: (*Search).random, Does: "random, with priority scheduling for bugs of depth --depth"},
+	{Name: "coverage", Stages: (*Search).coverage, Does: "random, mutating the runs that reached something new"},
+	{Name: "places", Stages: (*Search).places, Does: "every fault at every injection point; fails if one is missed"},
 }
 
 func (x *Search) crashes() (*searchResult, error) {
-	depth := x.Depth
-	if depth == 0 {
-		depth = 2
-	}
+	depth := cmp.Or(x.Depth, 2)
 	e, err := explore.Exhaustive{
 		Bases: x.Bases, Seed: x.Seed, Bug: BugOf(x.Mutant), Depth: depth, Shard: x.Shard, Found: x.units, Limits: x.Limits,
 	}.Run()
@@ -92,12 +73,10 @@ func (x *Search) orders() (*searchResult, error) {
 func (x *Search) random() (*searchResult, error) {
 	depth := 0
 	if x.Strategy == "pct" {
-		if depth = x.Depth; depth == 0 {
-			depth = 3
-		}
+		depth = cmp.Or(x.Depth, 3)
 	}
-	search := explore.Random{Seed: x.Seed, Runs: x.Runs, Depth: depth, Shard: x.Shard, Bug: BugOf(x.Mutant), Limits: x.Limits}
-	s, err := x.runOrMerge(search)
+	random := explore.Random{Seed: x.Seed, Runs: x.Runs, Depth: depth, Shard: x.Shard, Bug: BugOf(x.Mutant), Limits: x.Limits}
+	s, err := x.runOrMerge(random)
 	if err != nil {
 		return nil, err
 	}
