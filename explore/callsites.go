@@ -99,7 +99,7 @@ func faultPerCallSite(kind faults.Kind, position faults.Position) (all []Disturb
 				tasks[event.Task] = strings.TrimRight(event.Data.(*journal.Task).Name, "0123456789")
 			}
 		}
-		for _, call := range search.Calls(run.Journal) {
+		for _, call := range search.Calls(run.Journal.Core()) {
 			from := callSite{tasks[call.Task], last[call.Task], call.Point}
 			if last[call.Task] = call.Point; !known[from] {
 				known[from] = true

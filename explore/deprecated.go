@@ -26,7 +26,7 @@ func (b Base) Crashes(seed uint64, crashes int, wanted func(Window) bool) iter.S
 			case depth >= max(1, crashes):
 				return yield(run, nil)
 			}
-			lastFault := search.LastFaultStep(run.Journal)
+			lastFault := search.LastFaultStep(run.Journal.Core())
 			for _, window := range Windows(run.Journal) {
 				if window.Step < lastFault || wanted != nil && !wanted(window) {
 					continue

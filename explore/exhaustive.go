@@ -215,7 +215,7 @@ func (w *walk) crash(before []Window, last Window, depth int) error {
 	if err := w.tally.add(outcome); err != nil {
 		return err
 	}
-	lastFault, crashes := search.LastFaultStep(outcome.Journal), w.dedupFor(w.base, outcome.Journal)
+	lastFault, crashes := search.LastFaultStep(outcome.Journal.Core()), w.dedupFor(w.base, outcome.Journal)
 	for _, next := range search.FirstOfEachCell(w.selectWindows(w.base, outcome.Journal), lastFault) {
 		longer := Chain(append(slices.Clone(chain), next.Cell())...)
 		if w.before[longer] > 0 {

@@ -1,6 +1,7 @@
 package explore
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
+	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // failsAfterTwoFaults violates an invariant if at least two faults have fired.
@@ -39,9 +41,13 @@ func TestNoReturnIsTheLastNecessaryFault(t *testing.T) {
 	if err != nil || len(outcome.Unstruck) > 0 {
 		t.Fatal(outcome, err)
 	}
+	isTheCrash := func(e journal.Event) bool {
+		fault, is := e.Data.(*journal.Fault)
+		return is && fault.Fault == crash(3)
+	}
 	failure := Failure{Subject: subject, Outcome: outcome, Violation: outcome.Violations[0]}
 	if at, known := failure.NoReturn(); !known || at.Fault == nil || *at.Fault != crash(3) || at.Later != 1 ||
-		at.Step != firedAt(outcome.Journal, crash(3)) {
+		at.Step != outcome.Journal.Events[slices.IndexFunc(outcome.Journal.Events, isTheCrash)].Step {
 		t.Errorf("%+v, %t", at, known)
 	}
 	failure.Violation.Property = "another"

@@ -70,7 +70,7 @@ func (s Schedules) explore(base Base, plan faults.Plan, bound int, all *Unit, un
 	if err := tally.add(outcome); err != nil || bound == 0 {
 		return err
 	}
-	deviations, total := search.Deviations(outcome.Journal, ready, lastChoice(plan))
+	deviations, total := search.Deviations(outcome.Journal.Core(), ready, lastChoice(plan))
 	all.Total += total
 	all.Pruned += total - len(deviations)
 	results, err := units.each(len(deviations), identity, func(i int, unit *Unit) error {

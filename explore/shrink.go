@@ -4,8 +4,6 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/fencepost-sim/fencepost/internal/core/search"
-	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
 )
 
@@ -23,50 +21,7 @@ type Simpler interface {
 //
 // A failure of package simtest keeps its seed, its injection points and the text of its violation
 // except for numbers, so that it still shows the same bug. Its spans are shortened.
-func (f *Failure) Shrink() *Failure {
-	smallest := f.Outcome
-	s := search.Shrinker[Subject]{
-		Subject: f.Subject, Trial: search.Trial{Plan: smallest.Plan, Seed: smallest.Seed},
-		Listed: smallest.Listed(), Simpler: simpler,
-	}
-	if ruled, is := f.Subject.(search.Ruled); is {
-		s.Rules = ruled.ShrinkRules()
-	}
-	same := func(v properties.Violation) bool {
-		symptom := s.Rules.Symptom
-		return v.Property == f.Violation.Property && (symptom == nil || symptom(v.What) == symptom(f.Violation.What))
-	}
-	s.Run = func(subject Subject, trial search.Trial) search.Verdict {
-		outcome, err := subject.Run(trial.Plan, trial.Seed, nil)
-		if err != nil {
-			return search.Verdict{}
-		}
-		steps := outcome.Journal.Steps()
-		if !slices.ContainsFunc(outcome.Violations, same) {
-			outcome.Journal.Recycle()
-			return search.Verdict{Steps: steps}
-		}
-		return search.Verdict{Fails: true, Steps: steps, Listed: outcome.Listed(), Adopt: func() { smallest = outcome }}
-	}
-	if smallest.Journal == nil {
-		if verdict := s.Run(s.Subject, s.Trial); verdict.Fails {
-			verdict.Adopt()
-		}
-	}
-	if smallest.Journal != nil && s.Rules.Symptom != nil {
-		s.Fired = search.Injected(smallest.Journal)
-	}
-	s.Shrink()
-	violation := smallest.Violations[slices.IndexFunc(smallest.Violations, same)]
-	return &Failure{f.Name, s.Subject, smallest, violation}
-}
-
-func simpler(subject Subject) iter.Seq[Subject] {
-	if s, is := subject.(Simpler); is {
-		return s.Simpler()
-	}
-	return func(func(Subject) bool) {}
-}
+func (f *Failure) Shrink() *Failure { return FailureOf(f.Core().Shrink()) }
 
 // ShrinkEach shrinks the first failure of each invariant, on all cores.
 func ShrinkEach(failures []Failure) []*Failure {

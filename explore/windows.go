@@ -14,7 +14,7 @@ type Window = search.Window
 type Cell = search.Cell
 
 // Windows lists every crash window of a run.
-func Windows(j *journal.Journal) []Window { return search.Windows(j) }
+func Windows(j *journal.Journal) []Window { return search.Windows(j.Core()) }
 
 // Cells lists every cell that the protocol declares, from the engine's table of points and the
 // harness's own.

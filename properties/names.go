@@ -2,8 +2,11 @@ package properties
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 )
 
 // How invariants are presented. IDs and names are stable, since result files use them.
@@ -14,20 +17,13 @@ var plainNames = map[string]string{
 	"I17 answers": "I17 API results", "I18 heard": "I18 error reporting",
 }
 
+func init() { maps.Copy(finding.PlainNames, plainNames) }
+
 // terms holds the standard terms for invariants whose stable names differ from them.
 var terms = map[string]string{"I2": "convergence", "I6": "exactly one next attempt", "I15": "linearizability"}
 
 // Plain returns the display form of an ID and name, as in "I18 error reporting" for "I18 heard".
 func Plain(title string) string { return cmp.Or(plainNames[title], title) }
-
-// plainName also replaces "done", simtest's invariant of a run that reaches its limit. The text
-// tells it from a user's invariant of that name.
-func (v Violation) plainName() string {
-	if v.Property == "done" && strings.HasPrefix(v.What, "the run did not finish") {
-		return "the run finishes"
-	}
-	return Plain(v.Property)
-}
 
 // Label returns a check's display name with its standard term, as in "I2 uniqueness (convergence)".
 func Label(id, name string) string {

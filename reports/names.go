@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/page"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
@@ -16,13 +17,14 @@ type names struct {
 	ids    []string // in order
 	counts map[string]int
 	events map[string]string // event ID by delivery ID, attempt ID or claim key
+	about  map[int]string    // by task, the event of its current Store call
 }
 
 // tokens are the fields that hold a fencing token, and the letter of their names.
 var tokens = []struct{ field, letter string }{{"lockToken", "T"}, {"orderedLockToken", "O"}, {"discoveryLockToken", "D"}}
 
 func namesOf(j *journal.Journal) *names {
-	n := &names{short: map[string]string{}, counts: map[string]int{}, events: map[string]string{}}
+	n := &names{short: map[string]string{}, counts: map[string]int{}, events: map[string]string{}, about: map[int]string{}}
 	for i := range j.Events {
 		switch data := j.Events[i].Data.(type) {
 		case *journal.Write:
@@ -44,7 +46,7 @@ func (n *names) observe(write *journal.Write) {
 		n.number(document.Text(write.Document, token.field), token.letter)
 	}
 	group, event := document.Text(write.Document, "consumerGroup"), document.Text(write.Document, "eventId")
-	switch kind := kindOf(write.Collection); {
+	switch kind := page.KindOf(write.Collection); {
 	case kind == "events":
 		n.number(write.Key, "E")
 	case kind == "deliveries":
@@ -105,8 +107,8 @@ func idIn(text string) string { return text[strings.LastIndexAny(text, " :")+1:]
 var uuid = regexp.MustCompile(`\bidem:\S+:[0-9a-f]{64}\b|` +
 	`(?:\b(?:event|delivery) )?\b[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}\b`)
 
-// abbreviate replaces the IDs in a text with their short names.
-func (n *names) abbreviate(text string) string {
+// Abbreviate replaces the IDs in a text with their short names.
+func (n *names) Abbreviate(text string) string {
 	if !uuid.MatchString(text) {
 		return text
 	}
@@ -126,5 +128,34 @@ func (n *names) abbreviate(text string) string {
 	return strings.ReplaceAll(text, " of the delivery of ", " of ")
 }
 
-// kindOf is the end of a collection's name: events, deliveries, history, subscriptions.
-func kindOf(collection string) string { return collection[strings.LastIndexByte(collection, '.')+1:] }
+// About returns the published event that a journal event concerns. A command inherits that of
+// its task's current Store call.
+func (n *names) About(event *journal.Event) string {
+	switch data := event.Data.(type) {
+	case *journal.Question:
+		n.about[event.Task] = n.event(data.Delivery)
+		if n.about[event.Task] == "" {
+			n.about[event.Task] = n.event(data.Key)
+		}
+	case *journal.Answer:
+		defer delete(n.about, event.Task)
+	case *journal.Write:
+		return n.event(data.Key)
+	case *journal.Attempt:
+		return n.short[data.Event]
+	case *journal.Effect:
+		return n.event(data.Delivery)
+	case *journal.Publication:
+		return n.short[data.Event]
+	}
+	return n.about[event.Task]
+}
+
+// IDs maps the short names to their IDs.
+func (n *names) IDs() map[string]string {
+	all := map[string]string{}
+	for _, id := range n.ids {
+		all[n.short[id]] = id
+	}
+	return all
+}

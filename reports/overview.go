@@ -1,11 +1,15 @@
 package reports
 
 import (
+	_ "embed"
 	"fmt"
+	"html/template"
 	"io"
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/page"
 )
 
 // overview is the page of many results.
@@ -80,15 +84,15 @@ func overviewOf(results []Result) *overview {
 	}
 	failures := len(o.Groups)
 	o.mergeByRun()
-	what := plural(len(results), "result")
+	what := page.Plural(len(results), "result")
 	if o.Runs > 0 {
-		what = plural(o.Runs, "run")
+		what = page.Plural(o.Runs, "run")
 	}
 	o.Verdict, o.Headline = "Everything holds", fmt.Sprintf("%s, and nothing was violated.", what)
 	switch {
 	case counts[Violated] > 0:
-		o.Status, o.Verdict = Violated, plural(failures, "check")+" violated"
-		o.Headline = fmt.Sprintf("%s: %s", o.Groups[0].First, sentenceOf(shorten(withoutLocation(&o.Groups[0].Violation))))
+		o.Status, o.Verdict = Violated, page.Plural(failures, "check")+" violated"
+		o.Headline = fmt.Sprintf("%s: %s", o.Groups[0].First, page.SentenceOf(shorten(withoutLocation(&o.Groups[0].Violation))))
 	case counts[Skipped] > 0:
 		o.Status, o.Verdict = Skipped, fmt.Sprintf("%d skipped", counts[Skipped])
 		o.Headline = fmt.Sprintf("%d of %d were not checked; nothing else was violated.", counts[Skipped], len(results))
@@ -108,7 +112,7 @@ func withoutLocation(v *Violation) string {
 }
 
 // shorten truncates the IDs in a text.
-func shorten(text string) string { return (&names{}).abbreviate(text) }
+func shorten(text string) string { return (&names{}).Abbreviate(text) }
 
 // add merges a check's violations into its group.
 func (o *overview) add(check Check, name string) {
@@ -145,8 +149,11 @@ func (o *overview) mergeByRun() {
 }
 
 func (o *overview) write(out io.Writer) error {
-	return pageTemplate.ExecuteTemplate(out, "sweep.html", o)
+	return template.Must(page.Templates().New("sweep.html").Parse(sweepTemplate)).Execute(out, o)
 }
+
+//go:embed sweep.html
+var sweepTemplate string
 
 // writeOverview writes a page about all results.
 func writeOverview(out io.Writer, results []Result) error { return overviewOf(results).write(out) }

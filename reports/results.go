@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/core/page"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -233,8 +234,8 @@ func (t *violationReporter) path(v properties.Violation) (turns []Turn) {
 	for _, i := range leadingTo(t.run.Journal, v, nil, t.names, t.sentences) {
 		event := &t.run.Journal.Events[i]
 		if lines := t.callers.At(event.Step); len(lines) > 0 {
-			what := fmt.Sprintf("%s, %s: %s", formatDuration(event.Time), t.run.Journal.ProcessName(event.Process),
-				t.names.abbreviate(t.sentences[i]))
+			what := fmt.Sprintf("%s, %s: %s", page.FormatDuration(event.Time), t.run.Journal.ProcessName(event.Process),
+				t.names.Abbreviate(t.sentences[i]))
 			turns = append(turns, Turn{what, lines[0]})
 		}
 	}

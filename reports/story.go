@@ -5,76 +5,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/explore"
-	"github.com/fencepost-sim/fencepost/internal/core/timeline"
+	"github.com/fencepost-sim/fencepost/internal/core/page"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
-// A story explains a violation: the few relevant events in order, and the point of no return.
-
-type storyEntry struct {
-	Step    int
-	Time    string
-	Process string
-	Text    string
-	Kind    string // CSS class: trouble, printed, turn, end, or empty
-	Line    string // source line of a write or a fault
-}
+// The events that lead to the violation of one of the engine's invariants.
 
 // maxStoryEvents does not count faults and the final entry.
 const maxStoryEvents = 9
-
-// maxUserStory is about how many lines lead to the violation of a user's invariant, besides its
-// evidence.
-const maxUserStory = 32
-
-// path returns the lines that lead to the violation.
-func (p *Page) path(names *names, sentences []string) (lines []timeline.Line) {
-	j, v := p.Failure.Outcome.Journal, p.Failure.Violation
-	if p.ofUser() {
-		return slices.DeleteFunc(timeline.Excerpt(j, sentences, p.Evidence, maxUserStory+2*len(p.Evidence)), func(line timeline.Line) bool {
-			return j.Events[line.Event].Kind == journal.RunEnded || j.Events[line.Event].Step > v.Step
-		})
-	}
-	for _, i := range leadingTo(j, v, p.Evidence, names, sentences) {
-		lines = append(lines, timeline.Line{Event: i, Process: j.Events[i].Process, Time: j.Events[i].Time, Text: sentences[i]})
-	}
-	return lines
-}
-
-// story returns the story of the failure.
-func (p *Page) story(callers *explore.Callers, names *names, sentences []string) (story []storyEntry) {
-	failure := p.Failure
-	j, v := failure.Outcome.Journal, failure.Violation
-	for _, line := range p.path(names, sentences) {
-		event := &j.Events[line.Event]
-		entry := storyEntry{Step: event.Step, Time: formatDuration(line.Time), Process: j.ProcessName(line.Process), Text: line.Text}
-		switch {
-		case line.Printed:
-			entry.Kind = "printed"
-		case isFaultEvent(event):
-			entry.Kind = "trouble"
-		}
-		if !line.Printed && (event.Kind == journal.Wrote || event.Kind == journal.FaultStruck) {
-			if lines := callers.Behind(line.Event); len(lines) > 0 {
-				entry.Line = fmt.Sprintf("%s:%d", lines[0].File, lines[0].Line)
-			}
-		}
-		story = append(story, entry)
-	}
-	if failure.Subject != nil {
-		if turn, known := failure.NoReturn(); known {
-			story = withNoReturn(story, turn, j)
-		}
-	}
-	end := storyEntry{
-		Step: v.Step, Time: formatDuration(v.Time),
-		Text: strings.TrimSpace(violationTitle(v.Property) + ". " + staleWrite(j, v, names)), Kind: "end",
-	}
-	return append(story, end)
-}
 
 // leadingTo returns the journal indexes of the events that lead to a violation.
 func leadingTo(j *journal.Journal, v properties.Violation, evidence []int, names *names, sentences []string) (chosen []int) {
@@ -82,7 +22,7 @@ func leadingTo(j *journal.Journal, v properties.Violation, evidence []int, names
 	for i := range j.Events[:last+1] {
 		event := &j.Events[i]
 		if sentences[i] != "" && event.Kind != journal.RunEnded &&
-			(isFaultEvent(event) || concerns(event, names, about) || slices.Contains(evidence, i)) {
+			(page.IsFaultEvent(event) || concerns(event, names, about) || slices.Contains(evidence, i)) {
 			chosen = append(chosen, i)
 		}
 	}
@@ -96,13 +36,6 @@ func idOf(property string) string {
 		return id
 	}
 	return ""
-}
-
-func violationTitle(property string) string {
-	if idOf(property) != "" {
-		return properties.Plain(property) + " is violated"
-	}
-	return "Invariant violated: " + property
 }
 
 // lastEventOfStep returns the index of the last event of the violation's step.
@@ -128,16 +61,6 @@ func relatedIDs(j *journal.Journal, v properties.Violation) (ids []string) {
 		}
 	}
 	return ids
-}
-
-// isFaultEvent reports whether the event is a fault, its direct effect or its end.
-func isFaultEvent(event *journal.Event) bool {
-	switch event.Kind {
-	case journal.FaultStruck, journal.Withheld, journal.ProcessFrozen, journal.ProcessThawed, journal.HandlerCancelled,
-		journal.StreamFailed, journal.PrimaryElected, journal.WritesRolledBack:
-		return true
-	}
-	return false
 }
 
 // concerns reports whether the event is about one of the IDs, or about the same event of a topic.
@@ -183,36 +106,8 @@ func trimStory(j *journal.Journal, chosen, evidence []int) []int {
 	n := 0
 	return slices.DeleteFunc(chosen, func(i int) bool {
 		n++
-		return n > 3 && n <= 3+left && !isFaultEvent(&j.Events[i]) && !slices.Contains(evidence, i)
+		return n > 3 && n <= 3+left && !page.IsFaultEvent(&j.Events[i]) && !slices.Contains(evidence, i)
 	})
-}
-
-// withNoReturn inserts the point of no return after the entries of its step.
-func withNoReturn(story []storyEntry, turn explore.NoReturn, j *journal.Journal) []storyEntry {
-	line := storyEntry{Step: turn.Step, Kind: "turn"}
-	switch {
-	case turn.Step == 0:
-		line.Text = "It happens without any fault, under the default schedule."
-		return slices.Insert(story, 0, line)
-	case turn.Fault != nil:
-		line.Text = "From here on nothing could prevent it. Without this fault it does not happen."
-	default:
-		line.Text = "From here on nothing could prevent it. Another task was scheduled first; in the default order it does not happen."
-	}
-	if turn.Later > 0 {
-		line.Text += " Without all that went wrong later, it still does."
-	}
-	for i := range j.Events {
-		if j.Events[i].Step == turn.Step {
-			line.Time = formatDuration(j.Events[i].Time)
-			break
-		}
-	}
-	after := slices.IndexFunc(story, func(t storyEntry) bool { return t.Step > turn.Step })
-	if after < 0 {
-		after = len(story)
-	}
-	return slices.Insert(story, after, line)
 }
 
 // staleWrite describes a write made under another worker's lease: the token that it used, and the
@@ -251,7 +146,7 @@ func staleWrite(j *journal.Journal, v properties.Violation, names *names) (sente
 			write += " came with fencing token " + names.short[token] + ". It"
 		}
 		sentence = fmt.Sprintf("%s should have been refused: %s held %s with %s until %s.",
-			write, j.ProcessName(s.Claimer(held.Token).Process), what, names.short[held.Token], formatDuration(held.Until))
+			write, j.ProcessName(s.Claimer(held.Token).Process), what, names.short[held.Token], page.FormatDuration(held.Until))
 	})
 	return sentence
 }

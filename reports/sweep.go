@@ -13,6 +13,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/page"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/scenarios"
 	"github.com/fencepost-sim/fencepost/sim"
@@ -197,14 +198,14 @@ func (s *Sweep) overview(folder string, results []Result) (*overview, error) {
 		return o, nil
 	}
 	var pages []func() error
-	page := func(name string, e example) string {
+	addPage := func(name string, e example) string {
 		pages = append(pages, func() error { return e.write(filepath.Join(folder, name), s.Bug) })
 		return name
 	}
-	o.Rows = s.rows(page)
+	o.Rows = s.rows(addPage)
 	o.Recovery = s.recovery()
 	if s.slowest != nil {
-		o.Slowest, o.SlowestPage = formatDuration(s.slowest.took), page("slowest.html", *s.slowest)
+		o.Slowest, o.SlowestPage = page.FormatDuration(s.slowest.took), addPage("slowest.html", *s.slowest)
 	}
 	for _, b := range explore.Branches {
 		o.Branches = append(o.Branches, coverageRow{Name: b.Name, What: b.What, Times: s.covered.Branches[b.Name]})
@@ -248,7 +249,7 @@ type matrixCell struct {
 }
 
 // rows returns a row for each injection point at which a process died.
-func (s *Sweep) rows(page func(string, example) string) (rows []matrixRow) {
+func (s *Sweep) rows(addPage func(string, example) string) (rows []matrixRow) {
 	cells := explore.Cells()
 	var points []string
 	for _, cell := range cells {
@@ -264,7 +265,7 @@ func (s *Sweep) rows(page func(string, example) string) (rows []matrixRow) {
 			if crashes := s.windows[column]; crashes != nil {
 				hit = true
 				one.Runs, one.Violated = crashes.runs, crashes.violated
-				one.Page = page(fmt.Sprintf("crash-%s-%s-%s.html", column.cell.Position, point, column.guarantee), crashes.example)
+				one.Page = addPage(fmt.Sprintf("crash-%s-%s-%s.html", column.cell.Position, point, column.guarantee), crashes.example)
 			}
 			row.Cells = append(row.Cells, one)
 		}
@@ -299,7 +300,7 @@ func (s *Sweep) recovery() (all []bucket) {
 		highest = max(highest, counts[i])
 	}
 	for i, bound := range bounds {
-		until := "up to " + formatDuration(bound)
+		until := "up to " + page.FormatDuration(bound)
 		if i == len(bounds)-1 {
 			until = "longer"
 		}

@@ -3,7 +3,7 @@ package reports
 import (
 	"io"
 
-	"github.com/fencepost-sim/fencepost/internal/core/timeline"
+	"github.com/fencepost-sim/fencepost/internal/core/page"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -20,10 +20,13 @@ func FullTimeline(out io.Writer, j *journal.Journal) error {
 		if text := sentence(event); text != "" {
 			return text
 		}
-		return describeMinorEvent(event, "written again", names)
+		return page.DescribeMinorEvent(event, "written again", names)
 	})
 }
 
 // Sentence returns the function that describes events for Timeline. Call it on the events in order.
 // It returns "" for those that Timeline omits.
-func Sentence(j *journal.Journal) func(*journal.Event) string { return timeline.Engine() }
+func Sentence(j *journal.Journal) func(*journal.Event) string {
+	view := &engineView{names: map[string]string{}, written: map[string]bool{}, lastReply: map[int]string{}}
+	return view.sentence
+}

@@ -4,10 +4,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/page"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -49,7 +49,7 @@ func WriteTrace(out io.Writer, j *journal.Journal) error {
 	last, step := time.Duration(0), 0
 	for i := range j.Events {
 		event := &j.Events[i]
-		sentences[i] = names.abbreviate(sentence(event))
+		sentences[i] = names.Abbreviate(sentence(event))
 		if event.Step != step {
 			last, step = last+time.Microsecond, event.Step
 		}
@@ -60,7 +60,7 @@ func WriteTrace(out io.Writer, j *journal.Journal) error {
 	for i := range j.Events {
 		t.observe(j, i, sentences[i])
 	}
-	t.bars(lanesOf(j, slices.Repeat([]bool{true}, len(j.Events)), names, sentences))
+	t.bars(page.Bars(j.Core(), drawEngine(j, names), sentences))
 	start := time.UnixMilli(0)
 	for i := range j.Events {
 		if begun, is := j.Events[i].Data.(*journal.Start); is {
@@ -114,25 +114,20 @@ func (t *tracer) observe(j *journal.Journal, i int, sentence string) {
 }
 
 // bars adds spans for leases and handlers. A handler is a child of the lease that it started under.
-func (t *tracer) bars(l *lanes) {
+func (t *tracer) bars(all []*page.Bar) {
 	leases := map[string]int{}
-	when := func(p position) time.Duration {
-		if p.event < len(t.stamps) {
-			return t.stamps[p.event]
-		}
-		return p.time
-	}
-	for _, b := range l.bars {
+	for _, b := range all {
 		if b.Kind != "lease" && b.Kind != "handler" && b.Kind != "order" {
 			continue
 		}
-		attempt := fmt.Sprint(b.process, b.delivery, b.number)
-		parent := t.incarnations[b.process]
+		process, from, to := b.Extent(t.stamps)
+		attempt := fmt.Sprint(process, " ", b.Group)
+		parent := t.incarnations[process]
 		if lease := leases[attempt]; b.Kind == "handler" && lease > 0 {
 			parent = lease
 		}
 		added := t.begin(span{
-			process: b.process, name: b.Title, parent: parent, start: when(b.from), end: max(when(b.to), when(b.from)),
+			process: process, name: b.Title, parent: parent, start: from, end: to,
 			failed:     b.Ends == "expired" || b.Ends == "error" || b.Ends == "cut",
 			attributes: []string{"fencepost.ends", b.Ends, "fencepost.step", strconv.Itoa(b.Step)},
 		})

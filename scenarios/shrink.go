@@ -1,9 +1,8 @@
 package scenarios
 
 import (
-	"slices"
-
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
@@ -23,11 +22,5 @@ func Shrink(plan faults.Plan, fails func(faults.Plan) bool) faults.Plan {
 // Listed returns the run's plan with explicit scheduling decisions, and without untriggered faults.
 // It repeats the run without a random schedule.
 func (r *Run) Listed() faults.Plan {
-	plan := faults.Plan{Choices: r.Deviations, Schedule: faults.Listed}
-	for _, fault := range r.Plan.Faults {
-		if !slices.Contains(r.Unstruck, fault) {
-			plan.Faults = append(plan.Faults, fault)
-		}
-	}
-	return plan
+	return (&finding.Outcome{Plan: r.Plan, Deviations: r.Deviations, Unstruck: r.Unstruck}).Listed()
 }

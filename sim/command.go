@@ -64,7 +64,7 @@ func (s *serverCommand) execute(between func()) (documents int64, err error) {
 // executeBatch runs a batch one document at a time.
 func (s *serverCommand) executeBatch(server *mongosim.Server, between func()) (store.Reply, error) {
 	first, left := true, -1
-	if partial, fired := s.connection.process.world.current.take(faults.PartialBatch); fired {
+	if partial, fired := s.connection.process.world.core.Current().Take(faults.PartialBatch); fired {
 		left = max(1, partial.Count)
 	}
 	return s.Gather(func(part store.Command) (store.Reply, error) {
@@ -89,7 +89,7 @@ func (s *serverCommand) executeTornFind(server *mongosim.Server, pause time.Dura
 		return first, err
 	}
 	w := s.connection.process.world
-	w.stall(w.current, pause)
+	w.core.Stall(w.core.Current(), pause)
 	rest, err := run(s.context, s.connection, server, &s.Request)
 	if err != nil {
 		return rest, err

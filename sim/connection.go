@@ -2,14 +2,12 @@ package sim
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"slices"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/sim/internal/port"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
@@ -18,7 +16,7 @@ import (
 // documented at port.Connection.
 type connection struct {
 	process *Process
-	inst    *instance
+	inst    *world.Instance
 }
 
 var (
@@ -29,53 +27,27 @@ var (
 // Connect implements port.Host.
 func (h *simulatedHost) Connect() port.Connection { return &connection{h.process, h.inst} }
 
-func (c *connection) Exchange(m port.Message) error {
-	w, t := c.begin()
-	return call{w, t, database, m}.exchange()
-}
-
+func (c *connection) Exchange(m world.Message) error { return c.inst.NewCall(database, m).Exchange() }
 func (c *connection) Poll(point string, apply func()) error {
-	w, t := c.begin()
-	due, poll := w.countHit(t, point), call{w, t, database, port.Message{Point: point}}
-	if w.inject(t, due, faults.Before) || poll.unreachable() || poll.isCut(false) {
-		return fmt.Errorf("%s: %w", lostRequest, store.ErrUnknownOutcome)
-	}
-	apply()
-	if w.inject(t, due, faults.Unanswered) || poll.unreachable() || poll.isCut(true) {
-		return fmt.Errorf("%s: %w", lostReply, store.ErrUnknownOutcome)
-	}
-	w.inject(t, due, faults.After)
-	return nil
+	return c.inst.Poll(database, point, apply)
+}
+func (c *connection) Wait(ctx context.Context, timeout time.Duration) error {
+	return c.inst.Wait(ctx, timeout)
+}
+func (c *connection) IsTurn() bool                                 { return c.inst.IsTurn() }
+func (c *connection) Hesitate(caller string, window time.Duration) { c.inst.Hesitate(caller, window) }
+func (c *connection) Ask(ctx context.Context, caller, name string, order func() string, run func()) error {
+	return c.inst.Ask(ctx, caller, name, order, run)
 }
 
-// errNoTaskToWait fails a command that has outlived its task and would have to block.
-var errNoTaskToWait = errors.New("sim: the command would have to wait, and belongs to no task any more")
-
-func (c *connection) Wait(ctx context.Context, timeout time.Duration) error {
-	w := c.process.world
-	if w.current == nil {
-		return errNoTaskToWait
-	}
-	c.Check()
-	t := w.current
-	if t.author != noAuthor {
-		w.recordWrites(t.author) // before other tasks run and are taken for the author
-	}
-	w.waiting = append(w.waiting, t)
-	defer func() { w.waiting = slices.DeleteFunc(w.waiting, func(other *task) bool { return other == t }) }()
-	after, timesOut := w.timesOut(ctx, timeout)
-	if timesOut {
-		timeout = after
-	}
-	if t.sleep(ctx, timeout, nil); timesOut && t.timedOut {
-		return errTimedOut
-	}
-	return context.Cause(ctx)
+func (c *connection) IsCutOff() bool {
+	c.IsTurn() // synchronizes with the scheduler
+	return c.process.world.leaderless || c.process.core.IsCutOff(operation.MongoDB)
 }
 
 func (c *connection) Sleep(ctx context.Context, wait time.Duration) {
 	_, t := c.begin()
-	t.sleep(ctx, max(0, wait), nil)
+	t.Sleep(ctx, max(0, wait))
 }
 
 // BetweenUpsert implements port.Connection.
@@ -85,8 +57,8 @@ func (c *connection) BetweenUpsert() func() {
 		return nil
 	}
 	return func() {
-		if torn, fired := w.current.take(faults.TornUpsert); fired { // only once per batch
-			w.stall(w.current, torn.Span)
+		if torn, fired := w.core.Current().Take(faults.TornUpsert); fired { // only once per batch
+			w.core.Stall(w.core.Current(), torn.Span)
 		}
 	}
 }
@@ -103,30 +75,26 @@ func (c *connection) Secondary() *mongosim.ReadBehind {
 
 // Injected implements port.Connection.
 func (c *connection) Injected(kind faults.Kind) (_ faults.Fault, fired bool) {
-	return c.process.world.current.injected(kind)
+	return c.process.world.core.Current().Injected(kind)
 }
 
 func (c *connection) Pause() {
 	_, t := c.begin()
-	t.pause()
+	t.Pause()
 }
 
-func (c *connection) Check() {
-	if c.inst.dead {
-		panic(host.Killed{})
-	}
-}
+func (c *connection) Check() { c.inst.Check() }
 
 func (c *connection) Decorate(inner store.Store) store.Store { return c.process.decorate(inner) }
 
 func (c *connection) Member() int { return c.server().Member() }
 
-func (c *connection) Changed() { c.process.world.changed() }
+func (c *connection) Changed() { c.process.world.core.Changed() }
 
 // server returns the member that the process believes is the primary.
 func (c *connection) server() *mongosim.Server { return c.process.world.serverOf(c.process) }
 
-func (c *connection) begin() (*World, *task) {
+func (c *connection) begin() (*World, *world.Task) {
 	c.Check()
-	return c.process.world, c.process.world.current
+	return c.process.world, c.process.world.core.Current()
 }

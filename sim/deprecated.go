@@ -75,4 +75,4 @@ func (c *Connection) NewFeed(model *mongosim.Stream, broken error) *Feed {
 // Changed wakes the commands that wait for a change in the database.
 //
 // Deprecated: the world and package mongodriver call it themselves.
-func (w *World) Changed() { w.changed() }
+func (w *World) Changed() { w.core.Changed() }

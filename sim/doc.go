@@ -15,16 +15,8 @@
 // reads a real clock, runs goroutines in parallel, uses a global random source, or depends on map
 // order.
 //
-// # Scheduling
-//
-// Tasks are coroutines (iter.Pull). A task runs until it calls the database, sleeps or waits. The
-// scheduler then resumes the task that the plan chooses, by default the one that has been ready
-// longest. When no task is ready, the clock jumps to the next timer. Database calls take no virtual
-// time: a slow call is a scheduling decision to run other tasks first, or to advance the clock
-// while a task is ready.
-//
-// A database call yields twice: before it is applied and before its reply is seen. A crash can
-// therefore be injected before, between or after.
+// The scheduler, the clock and the processes are the core's. This package plugs MongoDB, the engine
+// and the guards' stores into them.
 //
 // # The replica set
 //

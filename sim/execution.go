@@ -7,12 +7,13 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // GuardOpened records that the process guards its handlers, with that store and lease duration.
 func (p *Process) GuardOpened(store string, lease time.Duration) {
-	p.world.record(journal.Event{Kind: journal.GuardOpened, Process: p.index, Data: &journal.Guard{Store: store, Lease: lease}})
+	p.world.core.Record(journal.Event{Kind: journal.GuardOpened, Process: p.index, Data: &journal.Guard{Store: store, Lease: lease}})
 }
 
 // Guarded wraps the function that a guard protects inside a handler, so that the journal shows when
@@ -26,19 +27,19 @@ func Guarded[T any](handler engine.Handler[T]) engine.Handler[T] {
 		}
 		outer.process.world.panicInBubble("Guarded")
 		r := *outer
-		r.task, r.context, r.cancelled, r.cancel, r.claim = r.process.world.current.id, ctx, false, nil, claimOf(ctx)
+		r.task, r.context, r.cancelled, r.cancel, r.claim = r.process.world.core.Current().ID(), ctx, false, nil, claimOf(ctx)
 		w := r.process.world
-		w.record(r.event(journal.ExecutionStarted, ""))
+		w.core.Record(r.event(journal.ExecutionStarted, ""))
 		w.handlers = append(w.handlers, &r)
 		defer w.removeHandler(&r)
 		problem := "did not return"
 		defer func() {
-			if !r.inst.dead {
-				w.record(r.event(journal.ExecutionEnded, problem))
+			if !r.inst.Dead() {
+				w.core.Record(r.event(journal.ExecutionEnded, problem))
 			}
 		}()
 		err = handler(context.WithValue(ctx, handlerRunKey{}, &r), event)
-		problem = errorText(err)
+		problem = world.ErrorText(err)
 		return err
 	}
 }

@@ -23,17 +23,17 @@ func inEngine(where in.Where, spans in.Spans) try {
 
 func init() {
 	define(definition{Kind: faults.Drift, Needs: anEngine, Tries: []try{inEngine(in.Call, in.Lasting(5*time.Minute, -5*time.Minute))}},
-		func(t *task, f faults.Fault) { t.process.clock.drift(t.process.world.now, f.Span) })
+		func(p *Process, f faults.Fault) { p.core.Drift(f.Span) })
 	define(definition{Kind: faults.DropIndex, Needs: anEngine, Tries: []try{inEngine(in.Call, nil)}},
-		func(t *task, _ faults.Fault) { t.process.world.dropIndexes() })
+		func(p *Process, _ faults.Fault) { p.world.dropIndexes() })
 
 	// No handler can survive these, so only a given plan injects them.
-	define(definition{Kind: faults.Unlock, Needs: anEngine}, func(t *task, _ faults.Fault) { t.process.world.unlock(t.process) })
-	define(definition{Kind: faults.Delete, Needs: anEngine}, func(t *task, _ faults.Fault) { t.process.world.deleteEvents() })
+	define(definition{Kind: faults.Unlock, Needs: anEngine}, func(p *Process, _ faults.Fault) { p.world.unlock(p) })
+	define(definition{Kind: faults.Delete, Needs: anEngine}, func(p *Process, _ faults.Fault) { p.world.deleteEvents() })
 	define(definition{Kind: faults.DeleteSubscriptions, Needs: anEngine},
-		func(t *task, _ faults.Fault) { t.process.world.deleteSubscriptions() })
+		func(p *Process, _ faults.Fault) { p.world.deleteSubscriptions() })
 
 	// The models of the guards' stores. The stores of simtest define these faults for the search.
-	effects[faults.RedisFailover] = func(t *task, f faults.Fault) { t.process.world.failOverRedis(f.Count, f.Span) }
-	effects[faults.PostgresFailover] = func(t *task, f faults.Fault) { t.process.world.failOverPostgres(f.Count) }
+	setEffect(faults.RedisFailover, func(p *Process, f faults.Fault) { p.world.failOverRedis(f.Count, f.Span) })
+	setEffect(faults.PostgresFailover, func(p *Process, f faults.Fault) { p.world.failOverPostgres(f.Count) })
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	in "github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
@@ -49,27 +50,27 @@ func init() {
 func defineCommandFaults() {
 	transactions := func(_ site, x *setting) bool { return x.Does(faultspec.Mongo, operation.Commits) }
 	writes := in.Doing(operation.Writes)
-	defineForServer(definition{Kind: faults.Conflict, Needs: aCommand, Tries: []try{
+	world.DefineForServer(definition{Kind: faults.Conflict, Needs: aCommand, Tries: []try{
 		{Position: before, At: in.And(driverCommand, transactions)}, inEngine(writes, nil),
 	}}, database, postgresPeer)
-	defineForServer(definition{Kind: faults.LateCommand, Needs: aCommand, Tries: []try{inEngine(writes, restarting)}},
+	world.DefineForServer(definition{Kind: faults.LateCommand, Needs: aCommand, Tries: []try{inEngine(writes, restarting)}},
 		database, redisPeer)
-	defineForServer(definition{Kind: faults.VisibilityGap, Needs: aCommand, Tries: []try{
+	world.DefineForServer(definition{Kind: faults.VisibilityGap, Needs: aCommand, Tries: []try{
 		inEngine(in.Point(string(protocol.Publish)), in.Lasting(2*time.Second)), // which the server stamps
 	}}, database)
-	defineForServer(definition{
+	world.DefineForServer(definition{
 		Kind: faults.TornUpsert, Needs: in.Requirement{What: "an upsert", Holds: in.Doing(operation.Upserts)},
 		Tries: []try{{Position: before, At: driverCommand, Spans: briefly}, inEngine(writes, briefly)},
 	}, database)
-	defineForServer(definition{
+	world.DefineForServer(definition{
 		Kind: faults.Stale, Needs: in.Requirement{What: "a read from a secondary", Holds: in.Doing(operation.ReadsSecondary)},
 		Tries: []try{{Position: before, At: driverCommand, Spans: briefly}},
 	}, database)
-	defineForServer(definition{
+	world.DefineForServer(definition{
 		Kind: faults.TornFind, Needs: in.Requirement{What: "a query of the engine", Holds: engineStep},
 		Tries: []try{inEngine(in.And(in.Doing(operation.Reads), manyDocuments), briefly)},
 	}, database)
-	defineForServer(definition{
+	world.DefineForServer(definition{
 		Kind: faults.PartialBatch, Needs: in.Requirement{What: "a batch of the engine", Holds: engineStep},
 		Tries: []try{inEngine(in.And(writes, manyDocuments), nil)},
 	}, database)
@@ -103,40 +104,40 @@ func defineDeploymentFaults() {
 		{Position: unanswered, At: driverCommand, Spans: election},
 		{Position: before, At: driverCommand, Spans: election},
 		inEngine(in.Call, election),
-	}}, func(t *task, f faults.Fault) { t.process.world.failOver(f.Span) })
+	}}, func(p *Process, f faults.Fault) { p.world.failOver(f.Span) })
 
 	define(definition{Kind: faults.Rollback, Needs: aMongoDB, FixedSpan: true, Tries: []try{
 		{Position: before, At: driverCommand, Spans: election}, inEngine(in.Call, election),
-	}}, func(t *task, f faults.Fault) { t.process.world.rollBack(t.process, f.Span) })
+	}}, func(p *Process, f faults.Fault) { p.world.rollBack(p, f.Span) })
 
 	define(definition{Kind: faults.Lag, Needs: aMongoDB, Tries: []try{inEngine(in.Call, election)}},
-		func(t *task, f faults.Fault) { t.process.world.lag(f.Span) })
+		func(p *Process, f faults.Fault) { p.world.lag(f.Span) })
 
 	define(definition{Kind: faults.TTLPass, Needs: aMongoDB, Tries: []try{inEngine(in.Call, nil)}},
-		func(t *task, _ faults.Fault) { t.process.world.ExpireNow() })
+		func(p *Process, _ faults.Fault) { p.world.ExpireNow() })
 
 	define(definition{Kind: faults.TTLPause, Needs: aMongoDB, Tries: []try{inEngine(in.Call, in.OneLease)}},
-		func(t *task, f faults.Fault) {
-			w := t.process.world
+		func(p *Process, f faults.Fault) {
+			w := p.world
 			w.mongo.ttlPauses++
-			w.holdWhileAlive(f.Span, func() { w.mongo.ttlPauses-- })
+			w.core.HoldWhileAlive(f.Span, func() { w.mongo.ttlPauses-- })
 		})
 
 	define(definition{Kind: faults.ClusterTimeJump, Needs: aMongoDB, Tries: []try{inEngine(in.Call, in.Lasting(time.Minute))}},
-		func(t *task, f faults.Fault) {
-			w := t.process.world
+		func(p *Process, f faults.Fault) {
+			w := p.world
 			w.model.Gossip(bson.Timestamp{T: uint32(w.ServerNow().Add(f.Span).Unix())})
 		})
 
 	// These spans are as much as the shortest lease of an engine tolerates.
 	const slight = 10 * time.Millisecond
 	define(definition{Kind: faults.SlowDatabase, Needs: aMongoClient, Tries: []try{inEngine(in.Call, in.Lasting(slight))}},
-		func(t *task, f faults.Fault) {
-			w := t.process.world
-			setFor(&w.mongo.slowReplies, t.process, slowdown{f.Span, w.now + faults.SlowSpans*f.Span})
+		func(p *Process, f faults.Fault) {
+			w := p.world
+			setFor(&w.mongo.slowReplies, p, slowdown{f.Span, w.Now() + faults.SlowSpans*f.Span})
 		})
 	define(definition{Kind: faults.RouterClock, Needs: aMongoClient, Tries: []try{inEngine(in.Call, in.Lasting(slight, -slight))}},
-		func(t *task, f faults.Fault) { setFor(&t.process.world.mongo.routerSkews, t.process, f.Span) })
+		func(p *Process, f faults.Fault) { setFor(&p.world.mongo.routerSkews, p, f.Span) })
 }
 
 // setFor makes the map on first use: most runs need none.
@@ -147,35 +148,44 @@ func setFor[T any](values *map[*Process]T, p *Process, value T) {
 	(*values)[p] = value
 }
 
-// slowReply applies faults.SlowDatabase, and reports whether the caller gave up meanwhile.
-func (w *World) slowReply(t *task) (lost bool) {
-	slow := w.mongo.slowReplies[t.process]
-	return w.now < slow.until && w.stallCall(t, slow.latency)
+// slowReply applies faults.SlowDatabase.
+func slowReply(to *world.Process) time.Duration {
+	p := processOf(to)
+	if slow := p.world.mongo.slowReplies[p]; p.world.Now() < slow.until {
+		return slow.latency
+	}
+	return 0
 }
 
-// applyWithGap completes on the server even if the process freezes, dies or times out meanwhile.
-func (c call) applyWithGap(gap time.Duration) (err error) {
-	w, inst, visible := c.world, c.task.process.instance, false
-	server := w.serverOf(c.task.process)
+// applyWithGap applies faults.VisibilityGap: the command is timestamped now, and becomes visible
+// later, even if the process freezes, dies or times out meanwhile.
+func applyWithGap(c world.Call) (deferred bool, err error) {
+	fault, fired := c.Task.Take(faults.VisibilityGap)
+	if !fired {
+		return false, nil
+	}
+	p := processOf(c.Task.Process())
+	w, inst, gap, visible := p.world, p.instance, fault.Span, false
+	server := w.serverOf(p)
 	stamp := server.Reserve(w.ServerNow())
-	after, timesOut := w.timesOut(c.Context, gap)
-	w.holdRun(gap, func() {
+	after, timesOut := w.core.TimesOut(c.Context, gap)
+	w.core.HoldRun(gap, func() {
 		documents := int64(0)
-		if err = errSteppedDown; w.serverOf(c.task.process) == server {
+		if err = errSteppedDown; w.serverOf(p) == server {
 			server.Stamped(stamp, func() { documents, err = c.Apply(func() {}) })
 		}
-		c.applied(documents, err)
-		if visible = true; !inst.dead && !timesOut {
-			w.makeReady(c.task)
+		c.Applied(documents, err)
+		if visible = true; !inst.Dead() && !timesOut {
+			w.core.MakeReady(c.Task)
 		}
 	})
 	if timesOut {
-		c.task.command = nil // the server still uses it, so do not recycle it
-		w.stall(c.task, after)
-		return errClientTimeout
+		c.Task.Abandoned = true
+		w.core.Stall(c.Task, after)
+		return true, errClientTimeout
 	}
 	for !visible {
-		c.task.suspend()
+		c.Task.Suspend()
 	}
-	return err
+	return true, err
 }

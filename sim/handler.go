@@ -8,6 +8,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -16,17 +17,17 @@ import (
 // Published records the result of a publish.
 func (h *simulatedHost) Published(publication observe.Publication, err error) {
 	h.recordCall(journal.Published, &journal.Publication{
-		Topic: publication.Topic, Event: publication.Event, InTransaction: publication.InTransaction, Error: errorText(err),
+		Topic: publication.Topic, Event: publication.Event, InTransaction: publication.InTransaction, Error: world.ErrorText(err),
 	})
 }
 
 // recordCall records the result of an engine call, under the caller's task. User code has no task.
 func (h *simulatedHost) recordCall(kind journal.Kind, data journal.Data) {
 	w, event := h.process.world, journal.Event{Kind: kind, Process: h.process.index, Data: data}
-	if w.inTask() {
-		event.Task = w.current.id
+	if w.core.InTask() {
+		event.Task = w.core.Current().ID()
 	}
-	w.record(event)
+	w.core.Record(event)
 }
 
 // Subscribed records a subscription.
@@ -39,7 +40,7 @@ func (h *simulatedHost) Subscribed(sub observe.Subscription) {
 
 // Unsubscribed records the end of a subscription.
 func (h *simulatedHost) Unsubscribed(group, topic string) {
-	h.process.world.record(journal.Event{
+	h.process.world.core.Record(journal.Event{
 		Kind: journal.Unsubscribed, Process: h.process.index, Data: &journal.Subscription{Group: group, Topic: topic},
 	})
 }
@@ -47,7 +48,7 @@ func (h *simulatedHost) Unsubscribed(group, topic string) {
 // handlerRun is one running handler. The handler's context carries it.
 type handlerRun struct {
 	process  *Process
-	inst     *instance
+	inst     *world.Instance
 	id       string // of the event
 	topic    string
 	group    string
@@ -69,27 +70,27 @@ func (h *simulatedHost) Handle(ctx context.Context, attempt observe.Attempt, han
 	w := h.process.world
 	r := &handlerRun{
 		process: h.process, inst: h.inst, id: attempt.Event, topic: attempt.Topic, group: attempt.Group,
-		delivery: attempt.Delivery, attempt: attempt.Number, task: w.current.id, context: ctx,
+		delivery: attempt.Delivery, attempt: attempt.Number, task: w.core.Current().ID(), context: ctx,
 	}
-	due := w.countHit(w.current, protocol.HandlerStart)
-	w.inject(w.current, due, faults.Before)
-	w.record(r.event(journal.HandlerStarted, ""))
+	due := w.core.CountHit(w.core.Current(), protocol.HandlerStart)
+	w.core.Inject(w.core.Current(), due, faults.Before)
+	w.core.Record(r.event(journal.HandlerStarted, ""))
 	w.handlers = append(w.handlers, r)
 	defer w.removeHandler(r)
-	w.inject(w.current, due, faults.After)
+	w.core.Inject(w.core.Current(), due, faults.After)
 	ended := false
 	defer func() {
-		if !ended && !h.inst.dead { // a panic or runtime.Goexit
+		if !ended && !h.inst.Dead() { // a panic or runtime.Goexit
 			r.end("did not return")
 		}
 	}()
-	if w.bubble != nil {
+	if w.InBubble() {
 		ctx, r.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 		defer r.cancelUserContext(context.Canceled)
 	}
-	w.current.runUserFunc(func() { err = handler(context.WithValue(ctx, handlerRunKey{}, r)) })
+	w.core.Current().RunUserFunc(func() { err = handler(context.WithValue(ctx, handlerRunKey{}, r)) })
 	ended = true
-	r.end(errorText(err))
+	r.end(world.ErrorText(err))
 	return err
 }
 
@@ -97,7 +98,7 @@ func (h *simulatedHost) Handle(ctx context.Context, attempt observe.Attempt, han
 // cancelled while a task runs, and would wake the handler in parallel with that task.
 func (r *handlerRun) cancelUserContext(cause error) {
 	if cancel := r.cancel; cancel != nil {
-		r.process.world.wake(r.inst, func() { cancel(cause) })
+		r.process.world.core.Wake(r.inst, func() { cancel(cause) })
 	}
 }
 
@@ -113,11 +114,11 @@ func (r *handlerRun) effect(name, key string) *journal.Effect {
 
 func (r *handlerRun) end(errText string) {
 	w := r.process.world
-	due := w.countHit(w.current, protocol.HandlerEnd)
-	w.inject(w.current, due, faults.Before)
+	due := w.core.CountHit(w.core.Current(), protocol.HandlerEnd)
+	w.core.Inject(w.core.Current(), due, faults.Before)
 	r.watchContext() // it may have been cancelled in this step
-	w.record(r.event(journal.HandlerEnded, errText))
-	w.inject(w.current, due, faults.After)
+	w.core.Record(r.event(journal.HandlerEnded, errText))
+	w.core.Inject(w.core.Current(), due, faults.After)
 }
 
 // ErrNotInHandler is returned by Effect, Call and Sleep when the context is not that of a handler
@@ -129,7 +130,7 @@ func fromContext(ctx context.Context) (*handlerRun, error) {
 	if !ok {
 		return nil, ErrNotInHandler
 	}
-	if r.inst.dead && r.process.world.inTask() { // user code blocks at its next request instead
+	if r.inst.Dead() && r.process.world.core.InTask() { // user code blocks at its next request instead
 		panic(host.Killed{})
 	}
 	return r, nil
@@ -150,7 +151,7 @@ func (r *handlerRun) watchContext() {
 		if r.claim != nil {
 			kind = journal.ExecutionCancelled
 		}
-		r.process.world.record(r.event(kind, errorText(context.Cause(r.context))))
+		r.process.world.core.Record(r.event(kind, world.ErrorText(context.Cause(r.context))))
 	}
 }
 
@@ -164,10 +165,6 @@ func (w *World) removeHandler(r *handlerRun) {
 func Effect(ctx context.Context, name, key string) error {
 	return perform(ctx, name, key, func(*World) error { return nil })
 }
-
-// ErrNoAnswer is returned by Effect and Call when the request or the reply was lost, so that the
-// outcome is unknown.
-var ErrNoAnswer = errors.New("sim: no answer: the request or the reply was lost")
 
 // Call calls an external system, with an optional idempotency key. The function at is the remote
 // side: it runs atomically, may change state that survives crashes, and its error is the reply. A
@@ -185,16 +182,16 @@ func perform(ctx context.Context, name, key string, receive func(*World) error) 
 		return err
 	}
 	w := r.process.world
-	if !w.inTask() { // user code
+	if !w.core.InTask() { // user code
 		order, run := func() string { return name + key }, func() { err = perform(ctx, name, key, receive) }
-		if ctxErr := r.process.runOrdered(ctx, r.inst, "", "effect", order, run); ctxErr != nil {
+		if ctxErr := r.inst.Ask(ctx, "", "effect", order, run); ctxErr != nil {
 			return ctxErr
 		}
 		return err
 	}
-	due := w.countHit(w.current, protocol.Effect)
-	lost := w.inject(w.current, due, faults.Before)
-	w.current.pause()
+	due := w.core.CountHit(w.core.Current(), protocol.Effect)
+	lost := w.core.Inject(w.core.Current(), due, faults.Before)
+	w.core.Current().Pause()
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
@@ -202,13 +199,13 @@ func perform(ctx context.Context, name, key string, receive func(*World) error) 
 		return ErrNoAnswer
 	}
 	if err = receive(w); err == nil {
-		w.record(journal.Event{Kind: journal.EffectPerformed, Process: r.process.index, Task: r.task, Data: r.effect(name, key)})
+		w.core.Record(journal.Event{Kind: journal.EffectPerformed, Process: r.process.index, Task: r.task, Data: r.effect(name, key)})
 	}
-	if w.inject(w.current, due, faults.Unanswered) {
+	if w.core.Inject(w.core.Current(), due, faults.Unanswered) {
 		err = ErrNoAnswer
 	}
-	w.current.pause()
-	w.inject(w.current, due, faults.After)
+	w.core.Current().Pause()
+	w.core.Inject(w.core.Current(), due, faults.After)
 	return err
 }
 
@@ -222,9 +219,9 @@ func Sleep(ctx context.Context, wait time.Duration) error {
 		return context.Cause(ctx)
 	}
 	w := r.process.world
-	if !w.inTask() { // user code
-		return r.process.runAsTask(ctx, r.inst, "", "sleep", nil, func() { w.current.sleep(ctx, max(0, wait), nil) })
+	if !w.core.InTask() { // user code
+		return r.process.core.RunAsTask(ctx, r.inst, "", "sleep", nil, func() { w.core.Current().Sleep(ctx, max(0, wait)) })
 	}
-	w.current.sleep(ctx, max(0, wait), nil)
+	w.core.Current().Sleep(ctx, max(0, wait))
 	return context.Cause(ctx)
 }

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
 )
 
 // simulatedHost is the Host of one incarnation of a process.
 type simulatedHost struct {
 	process *Process
-	inst    *instance
+	inst    *world.Instance
 }
 
 var (
@@ -22,21 +23,12 @@ var (
 )
 
 // task returns the running task. It unwinds the task if the process is dead.
-func (h *simulatedHost) task() *task {
-	if h.inst.dead {
-		panic(host.Killed{})
-	}
-	return h.process.world.current
-}
+func (h *simulatedHost) task() *world.Task { return h.inst.Task() }
 
-func (h *simulatedHost) Now() time.Time {
-	p := h.process
-	return p.world.ServerNow().Add(p.clock.offset + p.clock.gained(p.world.now))
-}
+func (h *simulatedHost) Now() time.Time { return h.process.core.Now() }
 
 func (h *simulatedHost) Monotonic() time.Duration {
-	p := h.process
-	return p.world.now - p.started + p.clock.gained(p.world.now) - p.gainAtStart + time.Duration(p.index%2)*uptime
+	return h.process.core.Uptime() + time.Duration(h.process.index%2)*uptime
 }
 
 // uptime is the initial monotonic time of every second process. It exposes code that mistakes a
@@ -46,7 +38,7 @@ const uptime = 1000 * time.Hour
 // NewID returns a UUIDv7 (RFC 9562, section 5.7) from the process's clock and seeded generator.
 func (h *simulatedHost) NewID() string {
 	milliseconds := uint64(h.Now().UnixMilli())
-	low, high := h.process.ids.next(), h.process.ids.next()
+	low, high := h.process.ids.Next(), h.process.ids.Next()
 	var id [16]byte
 	for i := range 6 {
 		id[i] = byte(milliseconds >> (40 - 8*i))
@@ -69,67 +61,38 @@ func (h *simulatedHost) NewID() string {
 
 func (h *simulatedHost) Go(name string, run func()) {
 	h.task()
-	h.process.world.spawn(h.process, name, run)
+	h.process.world.core.Spawn(h.process.core, name, run)
 }
 
 func (h *simulatedHost) Sleep(ctx context.Context, wait time.Duration) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	h.task().sleep(ctx, h.process.clock.trueTime(max(0, wait)), nil)
+	h.task().Sleep(ctx, h.process.core.TrueTime(max(0, wait)))
 	return context.Cause(ctx)
 }
 
 // GiveWay yields, like the real host, unless the call has already yielded (a Store call does,
 // twice).
 func (h *simulatedHost) GiveWay(call func()) {
-	t, step := h.task(), h.process.world.step
+	t, step := h.task(), h.process.world.core.Step()
 	call()
-	if h.process.world.step == step {
-		t.pause()
+	if h.process.world.core.Step() == step {
+		t.Pause()
 	}
 }
 
 // Enter yields first, because other tasks may be running when a caller enters.
 func (h *simulatedHost) Enter(run func()) {
-	if !h.process.world.inTask() {
+	if !h.process.world.core.InTask() {
 		// The context is never done, so an error means the run is over. Enter cannot return it.
-		if h.process.runOrdered(context.Background(), h.inst, "", "enter", nil, run) != nil {
+		if h.inst.Ask(context.Background(), "", "enter", nil, run) != nil {
 			runtime.Goexit()
 		}
 		return
 	}
-	h.task().pause()
+	h.task().Pause()
 	run()
 }
 
-func (h *simulatedHost) NewSignal() host.Signal { return &signal{host: h} }
-
-// signal is a list of waiting tasks.
-type signal struct {
-	host    *simulatedHost
-	waiters []*task
-}
-
-func (s *signal) Wait(ctx context.Context, timeout time.Duration) bool {
-	t := s.host.task()
-	if ctx.Err() != nil {
-		return false
-	}
-	s.waiters = append(s.waiters, t)
-	t.sleep(ctx, s.host.process.clock.trueTime(timeout), s)
-	return t.woken
-}
-
-// Broadcast wakes the current waiters. It does nothing when called by a deferred function of a
-// killed process.
-func (s *signal) Broadcast() {
-	if s.host.inst.dead {
-		return
-	}
-	for _, t := range s.waiters {
-		t.woken = true
-		s.host.process.world.makeReady(t)
-	}
-	s.waiters = s.waiters[:0]
-}
+func (h *simulatedHost) NewSignal() host.Signal { return h.inst.NewSignal() }

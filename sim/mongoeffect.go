@@ -6,6 +6,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -25,8 +26,8 @@ func DocumentEffect(ctx context.Context, key string, insert func(bson.D) error) 
 	}
 	w := r.process.world
 	w.panicInBubble("DocumentEffect")
-	due := w.countHit(w.current, protocol.Effect)
-	if w.inject(w.current, due, faults.Before) {
+	due := w.core.CountHit(w.core.Current(), protocol.Effect)
+	if w.core.Inject(w.core.Current(), due, faults.Before) {
 		return ErrNoAnswer
 	}
 	err = insert(bson.D{
@@ -35,14 +36,14 @@ func DocumentEffect(ctx context.Context, key string, insert func(bson.D) error) 
 		{Key: "delivery", Value: r.delivery},
 		{Key: "attempt", Value: int64(r.attempt)},
 	})
-	if w.inject(w.current, due, faults.Unanswered) {
+	if w.core.Inject(w.core.Current(), due, faults.Unanswered) {
 		err = ErrNoAnswer
 	}
-	w.inject(w.current, due, faults.After)
+	w.core.Inject(w.core.Current(), due, faults.After)
 	return err
 }
 
-func (w *World) recordDocumentEffect(by author, entry *mongosim.Entry) {
+func (w *World) recordDocumentEffect(by world.Author, entry *mongosim.Entry) {
 	if entry.Collection != EffectCollection || entry.Before != nil {
 		return
 	}
@@ -51,5 +52,5 @@ func (w *World) recordDocumentEffect(by author, entry *mongosim.Entry) {
 		Key: document.Text(entry.After, "key"), Delivery: document.Text(entry.After, "delivery"),
 	}
 	effect.Number, _ = document.Get(entry.After, "attempt").(int64)
-	w.record(journal.Event{Kind: journal.EffectPerformed, Process: by.process, Task: by.task, Data: effect})
+	w.core.Record(journal.Event{Kind: journal.EffectPerformed, Process: by.Process, Task: by.Task, Data: effect})
 }

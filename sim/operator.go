@@ -81,7 +81,7 @@ func (w *World) dropIndexes() {
 			_, err := w.model.DropIndexes(mongosim.Caller{Now: w.ServerNow()}, Database, collection, names, nil)
 			// Blocked by a transaction: the operator's command waits for it.
 			if errors.Is(err, mongosim.ErrBlocked) {
-				w.holdRun(time.Second, w.dropIndexes)
+				w.core.HoldRun(time.Second, w.dropIndexes)
 				return
 			}
 			if err != nil {

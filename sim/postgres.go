@@ -10,9 +10,9 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim/internal/port"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -49,7 +49,7 @@ func (p *Process) Postgres() pgport.DB {
 	}
 	var db pgport.DB = &simulatedPostgres{p, p.instance, p.postgres}
 	if w.config.DecoratePostgres != nil {
-		db = w.config.DecoratePostgres(p.name, db)
+		db = w.config.DecoratePostgres(p.Name(), db)
 	}
 	return db
 }
@@ -64,30 +64,25 @@ func (p *Process) disconnect() {
 // simulatedPostgres is one incarnation's view of PostgreSQL.
 type simulatedPostgres struct {
 	process *Process
-	inst    *instance
+	inst    *world.Instance
 	client  *pgsim.Client
 }
 
 var _ pgport.DB = (*simulatedPostgres)(nil)
 
-var postgresPeer = &peer{lost: pgport.ErrUnknownOutcome, refused: func(kind string) error {
+var postgresPeer = &world.Peer{Lost: pgport.ErrUnknownOutcome, Refused: func(kind string) error {
 	// insufficient_privilege
 	return &pgport.Error{Code: "42501", Message: "permission denied: " + kind}
-}, conflict: func() error {
-	// serialization_failure
-	return &pgport.Error{Code: "40001", Message: "could not serialize access due to concurrent update"}
-}}
+}, Conflict: &pgport.Error{Code: "40001", Message: "could not serialize access due to concurrent update"}}
 
 func (d *simulatedPostgres) roundTrip(ctx context.Context, point string, apply func() (affected int64, err error)) error {
-	if d.inst.dead {
-		panic(host.Killed{})
-	}
+	d.inst.Check()
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return call{d.process.world, d.process.world.current, postgresPeer, port.Message{
+	return d.inst.NewCall(postgresPeer, port.Message{
 		Point: point, Kind: strings.TrimPrefix(point, "postgres."), Apply: func(func()) (int64, error) { return apply() },
-	}}.exchange()
+	}).Exchange()
 }
 
 // Begin implements pgport.DB.
@@ -179,7 +174,7 @@ func (t *simulatedTx) Commit(ctx context.Context) error {
 func (t *simulatedTx) committed(claims []pgsim.Claim) {
 	w := t.db.process.world
 	for _, claim := range claims {
-		w.record(journal.Event{Kind: journal.Wrote, Process: t.db.process.index, Task: w.current.id, Data: &journal.Write{
+		w.core.Record(journal.Event{Kind: journal.Wrote, Process: t.db.process.index, Task: w.core.Current().ID(), Data: &journal.Write{
 			Point: "postgres.commit", Collection: PostgresCollection, Key: claim.Event + " " + claim.Topic,
 			Document: bson.D{
 				{Key: "event", Value: claim.Event}, {Key: "topic", Value: claim.Topic},
@@ -188,7 +183,7 @@ func (t *simulatedTx) committed(claims []pgsim.Claim) {
 		}})
 	}
 	for _, effect := range t.effects {
-		w.record(effect)
+		w.core.Record(effect)
 		w.effects = append(w.effects, effect.Data.(*journal.Effect))
 	}
 }
@@ -200,7 +195,7 @@ func (w *World) failOverPostgres(commits int) {
 	}
 	lost := w.postgres.Failover(commits)
 	for _, claim := range lost.Claims {
-		w.record(journal.Event{
+		w.core.Record(journal.Event{
 			Kind: journal.Deleted, Data: &journal.Write{
 				Collection: PostgresCollection, Key: claim.Event + " " + claim.Topic,
 			},
@@ -213,16 +208,14 @@ func (w *World) failOverPostgres(commits int) {
 		}
 		effect := w.effects[last]
 		w.effects = slices.Delete(w.effects, last, last+1)
-		w.record(journal.Event{Kind: journal.EffectForgotten, Data: effect})
+		w.core.Record(journal.Event{Kind: journal.EffectForgotten, Data: effect})
 	}
 }
 
 // Rollback implements pgport.Tx. Like a driver it sends nothing if the connection is gone, and a
 // pool keeps no connection whose rollback failed.
 func (t *simulatedTx) Rollback(ctx context.Context) error {
-	if t.db.inst.dead {
-		panic(host.Killed{})
-	}
+	t.db.inst.Check()
 	if t.tx.Over() {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -19,7 +20,7 @@ import (
 type recordingStore struct {
 	store.Store
 	process *Process
-	inst    *instance
+	inst    *world.Instance
 }
 
 // InTransaction implements store.Transactional.
@@ -48,12 +49,12 @@ func isRecorded(point store.Point) bool {
 // Run passes the command on.
 func (s *recordingStore) Run(ctx context.Context, command store.Command) (store.Reply, error) {
 	w := s.process.world
-	if !isRecorded(command.Point) || w.current == nil || s.inst.dead {
+	if !isRecorded(command.Point) || w.core.Current() == nil || s.inst.Dead() {
 		return s.Store.Run(ctx, command)
 	}
-	task := w.current.id
+	task := w.core.Current().ID()
 	for _, question := range QuestionsOf(command) {
-		w.record(journal.Event{Kind: journal.Called, Process: s.process.index, Task: task, Data: question})
+		w.core.Record(journal.Event{Kind: journal.Called, Process: s.process.index, Task: task, Data: question})
 	}
 	reply, err := s.Store.Run(ctx, command)
 	answer := &journal.Answer{
@@ -62,7 +63,7 @@ func (s *recordingStore) Run(ctx context.Context, command store.Command) (store.
 	if len(reply.Documents) > 0 {
 		answer.Document = reply.Documents[0]
 	}
-	w.record(journal.Event{Kind: journal.Returned, Process: s.process.index, Task: task, Data: answer})
+	w.core.Record(journal.Event{Kind: journal.Returned, Process: s.process.index, Task: task, Data: answer})
 	return reply, err
 }
 

@@ -8,10 +8,10 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/record"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redisport"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/sim/internal/port"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 	"github.com/fencepost-sim/fencepost/sim/redissim"
@@ -48,36 +48,34 @@ func (p *Process) Redis() redisport.Port {
 // simulatedRedis is one incarnation's connection to Redis.
 type simulatedRedis struct {
 	process *Process
-	inst    *instance
+	inst    *world.Instance
 }
 
 var _ redisport.Port = (*simulatedRedis)(nil)
 
-var redisPeer = &peer{lost: redissim.ErrLost, refused: func(kind string) error {
+var redisPeer = &world.Peer{Lost: redissim.ErrLost, Refused: func(kind string) error {
 	return fmt.Errorf("%w: NOPERM this user has no permissions to run %s", redisport.ErrRefused, kind)
 }}
 
-func (r *simulatedRedis) roundTrip(ctx context.Context, kind string, apply func(c call, between func()) (int64, error)) error {
-	if r.inst.dead {
-		panic(host.Killed{})
-	}
+func (r *simulatedRedis) roundTrip(ctx context.Context, kind string, apply func(c world.Call, between func()) (int64, error)) error {
+	r.inst.Check()
 	if ctx.Err() != nil {
 		return context.Cause(ctx) // go-redis sends nothing under a context that is done
 	}
-	c := call{r.process.world, r.process.world.current, redisPeer, port.Message{Point: "redis." + kind, Kind: kind}}
+	c := r.inst.NewCall(redisPeer, port.Message{Point: "redis." + kind, Kind: kind})
 	c.Apply = func(between func()) (int64, error) { return apply(c, between) }
-	return c.exchange()
+	return c.Exchange()
 }
 
 // Run implements redisport.Port.
 func (r *simulatedRedis) Run(ctx context.Context, calls ...redisport.Call) (replies []redisport.Reply, err error) {
-	err = r.roundTrip(ctx, calls[0].Script.Name, func(c call, between func()) (_ int64, err error) {
+	err = r.roundTrip(ctx, calls[0].Script.Name, func(c world.Call, between func()) (_ int64, err error) {
 		for i := 0; i < len(calls) && err == nil; i++ {
 			if i > 0 {
 				between() // the calls are not atomic together
 			}
 			var reply redisport.Reply
-			reply, err = c.script(calls[i])
+			reply, err = r.process.world.script(c, calls[i])
 			replies = append(replies, reply)
 		}
 		return int64(len(replies)), err
@@ -89,8 +87,7 @@ func (r *simulatedRedis) Run(ctx context.Context, calls ...redisport.Call) (repl
 }
 
 // script runs one script on the server.
-func (c call) script(call redisport.Call) (reply redisport.Reply, err error) {
-	w := c.world
+func (w *World) script(c world.Call, call redisport.Call) (reply redisport.Reply, err error) {
 	if w.config.Script != nil {
 		reply, err = w.config.Script(w.redis.Server, w.ServerNow(), &call)
 	} else {
@@ -99,15 +96,15 @@ func (c call) script(call redisport.Call) (reply redisport.Reply, err error) {
 			reply = replies[0]
 		}
 	}
-	w.recordTask(journal.ScriptRan, c.task, &journal.Script{
-		Point: c.Point, Name: call.Script.Name, Key: call.Key, Arguments: call.Args, Reply: reply, Error: errorText(err),
+	w.core.RecordTask(journal.ScriptRan, c.Task, &journal.Script{
+		Point: c.Point, Name: call.Script.Name, Key: call.Key, Arguments: call.Args, Reply: reply, Error: world.ErrorText(err),
 	})
-	w.recordClaim(c.author(), call.Key)
+	w.recordClaim(c.Author(), call.Key)
 	return reply, err
 }
 
 // recordClaim records the claim in the journal if it has changed.
-func (w *World) recordClaim(by author, key string) {
+func (w *World) recordClaim(by world.Author, key string) {
 	found, before := w.redis.Record(w.ServerNow(), key), w.redis.known[key]
 	if equalRecords(found, before) {
 		return
@@ -116,11 +113,11 @@ func (w *World) recordClaim(by author, key string) {
 		w.redis.keys = append(w.redis.keys, key)
 	}
 	w.redis.known[key] = found
-	kind, write := journal.Deleted, &journal.Write{Point: by.point, Collection: RedisCollection, Key: key}
+	kind, write := journal.Deleted, &journal.Write{Point: by.Point, Collection: RedisCollection, Key: key}
 	if found.State != record.Absent {
 		kind, write.Document = journal.Wrote, claimDocument(found)
 	}
-	w.record(journal.Event{Kind: kind, Process: by.process, Task: by.task, Data: write})
+	w.core.Record(journal.Event{Kind: kind, Process: by.Process, Task: by.Task, Data: write})
 }
 
 func equalRecords(a, b record.Record) bool {
@@ -155,8 +152,8 @@ func (w *World) failOverRedis(writes int, clock time.Duration) {
 
 // Scan implements redisport.Port.
 func (r *simulatedRedis) Scan(ctx context.Context, scan redisport.Scan) (page redisport.Page, err error) {
-	err = r.roundTrip(ctx, "scan", func(c call, _ func()) (_ int64, err error) {
-		page, err = c.world.redis.Scan(c.world.ServerNow(), scan)
+	err = r.roundTrip(ctx, "scan", func(c world.Call, _ func()) (_ int64, err error) {
+		page, err = r.process.world.redis.Scan(r.process.world.ServerNow(), scan)
 		return int64(len(page.Keys)), err
 	})
 	if err != nil {
@@ -167,5 +164,5 @@ func (r *simulatedRedis) Scan(ctx context.Context, scan redisport.Scan) (page re
 
 // Check implements redisport.Port.
 func (r *simulatedRedis) Check(ctx context.Context) error {
-	return r.roundTrip(ctx, "check", func(c call, _ func()) (int64, error) { return 0, c.world.redis.Check() })
+	return r.roundTrip(ctx, "check", func(c world.Call, _ func()) (int64, error) { return 0, r.process.world.redis.Check() })
 }

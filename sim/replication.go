@@ -9,6 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
@@ -23,10 +24,10 @@ type replication struct {
 	leaderless     bool // clients can reach no primary
 	setFaultActive bool
 	// The incarnation that has missed an election, and the old primary that it still uses.
-	staleClient *instance
+	staleClient *world.Instance
 	deposed     *mongosim.Server
 	// authors of the writes after World.applied, which are not yet majority-committed
-	authors []author
+	authors []world.Author
 }
 
 // members is the size of the set: with three, one can be cut off, and the others are a majority.
@@ -76,10 +77,10 @@ func (w *World) caller(kind store.Kind) mongosim.Caller {
 
 // Router returns the clock offset of the database router that the running task uses.
 func (w *World) Router() time.Duration {
-	if w.current == nil {
+	if w.core.Current() == nil {
 		return 0
 	}
-	return w.mongo.routerSkews[w.current.process]
+	return w.mongo.routerSkews[processOf(w.core.Current().Process())]
 }
 
 // Documents returns the majority-committed documents of a collection, which cannot be rolled back.
@@ -101,7 +102,7 @@ func (w *World) replicate() {
 }
 
 // authorOf returns the author of the i-th write after World.applied. New writes belong to by.
-func (w *World) authorOf(i int, by author) author {
+func (w *World) authorOf(i int, by world.Author) world.Author {
 	if i < len(w.authors) {
 		return w.authors[i]
 	}
@@ -109,7 +110,7 @@ func (w *World) authorOf(i int, by author) author {
 }
 
 // trackAuthors drops the authors of committed writes and adds those of new uncommitted ones.
-func (w *World) trackAuthors(committed, uncommitted int, by author) {
+func (w *World) trackAuthors(committed, uncommitted int, by world.Author) {
 	w.authors = w.authors[min(committed, len(w.authors)):]
 	for len(w.authors) < uncommitted {
 		w.authors = append(w.authors, by)
@@ -125,7 +126,7 @@ func (w *World) failOver(span time.Duration) {
 	w.recordWrites(noAuthor)
 	w.set.StepDown(w.ServerNow(), w.model.Member())
 	w.primaryLost(nil)
-	w.holdWhileAlive(span, func() {
+	w.core.HoldWhileAlive(span, func() {
 		w.setFaultActive, w.leaderless = false, false
 		w.elect()
 	})
@@ -140,23 +141,23 @@ func (w *World) rollBack(p *Process, span time.Duration) {
 	w.setFaultActive = true
 	old := w.model
 	w.isolate(old)
-	w.holdWhileAlive(span, func() {
+	w.core.HoldWhileAlive(span, func() {
 		w.deposed, w.staleClient = old, p.instance
 		w.elect()
 		w.primaryLost(p)
-		w.holdWhileAlive(span, w.rejoin)
+		w.core.HoldWhileAlive(span, w.rejoin)
 	})
 }
 
 // rejoin reconnects the deposed primary and rolls back its unreplicated writes.
 func (w *World) rejoin() {
-	old, stale := w.deposed, w.staleClient.process
+	old, stale := w.deposed, processOf(w.staleClient.Process())
 	w.setFaultActive, w.deposed, w.staleClient = false, nil, nil
 	w.set.Heal(w.ServerNow(), old.Member())
 	_, undone := w.set.Replicate(w.ServerNow(), old.Member(), -1)
-	w.record(journal.Event{Kind: journal.WritesRolledBack, Data: &journal.Member{Number: old.Member() + 1, Undone: len(undone)}})
+	w.core.Record(journal.Event{Kind: journal.WritesRolledBack, Data: &journal.Member{Number: old.Member() + 1, Undone: len(undone)}})
 	w.failFeeds(func(p *Process) bool { return p == stale })
-	w.changed()
+	w.core.Changed()
 }
 
 // lag isolates the primary, and reconnects it before an election.
@@ -166,11 +167,11 @@ func (w *World) lag(span time.Duration) {
 	}
 	w.setFaultActive = true
 	w.isolate(w.model)
-	w.holdWhileAlive(span, func() {
+	w.core.HoldWhileAlive(span, func() {
 		w.setFaultActive = false
 		w.set.Heal(w.ServerNow(), w.model.Member())
 		w.recordWrites(noAuthor)
-		w.changed()
+		w.core.Changed()
 	})
 }
 
@@ -186,15 +187,15 @@ func (w *World) elect() {
 		panic(err) // the other two members are in sync and form a majority
 	}
 	w.model, w.authors = w.set.Primary(), nil
-	w.record(journal.Event{Kind: journal.PrimaryElected, Data: &journal.Member{Number: next + 1}})
+	w.core.Record(journal.Event{Kind: journal.PrimaryElected, Data: &journal.Member{Number: next + 1}})
 	w.recordWrites(noAuthor)
-	w.changed()
+	w.core.Changed()
 }
 
 // primaryLost breaks the connections to the old primary, except those of the unaware process.
 func (w *World) primaryLost(unaware *Process) {
 	w.failFeeds(func(p *Process) bool { return p != unaware })
-	w.changed()
+	w.core.Changed()
 }
 
 func (w *World) failFeeds(of func(p *Process) bool) {

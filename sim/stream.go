@@ -88,11 +88,11 @@ func (c *connection) StreamFailed(point string, failure error) {
 
 func (c *connection) recordStreamEvent(kind journal.Kind, point, errText string) {
 	w, t := c.begin()
-	w.recordTask(kind, t, w.journal.Reply(journal.Reply{Point: point, Error: errText}))
+	w.core.RecordTask(kind, t, w.journal.Reply(journal.Reply{Point: point, Error: errText}))
 }
 
 // Notified records that the running task has seen a change.
 func (c *connection) Notified(change store.Change) {
 	w, t := c.begin()
-	w.recordTask(journal.Notified, t, &journal.Notification{Key: notification{change: change}.key()})
+	w.core.RecordTask(journal.Notified, t, &journal.Notification{Key: notification{change: change}.key()})
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 )
 
 // acceptedInRun is what one run has passed over.
@@ -17,7 +17,7 @@ type acceptedInRun struct {
 }
 
 // accepts reports whether the run goes on as if the violation had not happened.
-func (a *acceptedInRun) accepts(v properties.Violation) (accepted bool) {
+func (a *acceptedInRun) accepts(v finding.Violation) (accepted bool) {
 	for i, finding := range a.accept {
 		if !finding.needsFault() && finding.describes(v) {
 			if accepted = true; !slices.Contains(a.met, i) {

@@ -12,10 +12,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/antithesis"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
-	"github.com/fencepost-sim/fencepost/properties"
 )
 
 // Assertion counts the runs that reached an assertion of the Antithesis Go SDK. As in the SDK,
@@ -107,12 +108,12 @@ func (w *World) sdkAssertionFailed(call antithesis.Call) {
 		what += ", with " + details
 	}
 	what += stack
-	if w.accepted.accepts(properties.Violation{Property: invariant, What: what}) {
+	if w.accepted.accepts(finding.Violation{Property: invariant, What: what}) {
 		return
 	}
 	fail := func() { w.fail(invariant, what) }
-	if process != nil && contactOf(process) != nil {
-		contactOf(process).Report(fmt.Sprintf("✗ fails the assertion %q at %s", call.Message, site), fail)
+	if world.InstanceOf(process) != nil {
+		world.InstanceOf(process).Report(fmt.Sprintf("✗ fails the assertion %q at %s", call.Message, site), fail)
 	} else {
 		fail()
 	}

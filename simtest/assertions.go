@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
@@ -64,8 +65,8 @@ func (w *World) assertionFailed(call hooks.SimTestCall) {
 	}
 	// Each line is an invariant of its own, so that shrinking keeps to it.
 	fail := func() { w.fail("the assertion at "+site, message) }
-	if process != nil && contactOf(process) != nil {
-		contactOf(process).Report("✗ fails the assertion at "+site, fail)
+	if world.InstanceOf(process) != nil {
+		world.InstanceOf(process).Report("✗ fails the assertion at "+site, fail)
 	} else {
 		fail()
 	}

@@ -6,9 +6,9 @@ import (
 	"flag"
 	"fmt"
 
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/sim"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
 var breakStep = flag.Uint("simtest.break", 0, "call simtest.breakpoint before this `step` of the plan's run, for a debugger")
@@ -28,17 +28,17 @@ var onBreak = func(int) {}
 
 // runGiven runs the user's plan. It applies -simtest.break to this run alone, and not to the
 // replays that describe its failure.
-func (s subject) runGiven(plan faults.Plan) (*explore.Outcome, error) {
-	config, last := sim.Config{Plan: plan, Seed: s.options.Seed}, 0
+func (s subject) runGiven(plan faults.Plan) (*finding.Outcome, error) {
+	hooks, last := world.Hooks{}, 0
 	if *breakStep == 0 {
-		return s.inBubble(config, nil)
+		return s.Run(plan, s.options.Seed, hooks)
 	}
-	config.BeforeStep = func(step int) {
+	hooks.BeforeStep = func(step int) {
 		if last = step; uint(step) == *breakStep {
 			breakpoint(step)
 		}
 	}
-	outcome, err := s.inBubble(config, nil)
+	outcome, err := s.Run(plan, s.options.Seed, hooks)
 	if err == nil && uint(last) < *breakStep {
 		return nil, fmt.Errorf("%w: -simtest.break=%d was not reached: the run ends at step %d", ErrInvalid, *breakStep, last)
 	}

@@ -10,17 +10,20 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
 // Describe formats a failure: the violation, the options that reproduce it, and the timeline. It
 // replays the failure first, and adds a warning if it does not recur every time. A failure without
 // a journal is shrunk first.
-func Describe(failure *explore.Failure) string {
+func Describe(failure *Failure) string { return describe(coreFailure(failure)) }
+
+func describe(failure *finding.Failure) string {
 	if failure.Outcome.Journal == nil {
 		failure = failure.Shrink()
 	}
@@ -42,13 +45,13 @@ func Describe(failure *explore.Failure) string {
 const replays = 5
 
 // countReplays returns how many replays violate the failure's invariant again.
-func countReplays(failure *explore.Failure) int {
+func countReplays(failure *finding.Failure) int {
 	if s, ours := failure.Subject.(subject); !ours || s.options.Plan != "" {
 		return replays // a given plan is a replay itself
 	}
 	var repeated atomic.Int64
-	_ = explore.Each(replays, func(int) error { // it returns no error
-		outcome, err := failure.Subject.Run(failure.Outcome.Plan, failure.Outcome.Seed, nil)
+	_ = search.Each(replays, func(int) error { // it returns no error
+		outcome, err := failure.Subject.Run(failure.Outcome.Plan, failure.Outcome.Seed, world.Hooks{})
 		if err == nil && outcome.Violates(failure.Violation.Property) {
 			repeated.Add(1)
 		}
@@ -59,7 +62,7 @@ func countReplays(failure *explore.Failure) int {
 
 // replayOptions returns the Options that reproduce a failure as Go code, or a sentence if the
 // failure needs no plan.
-func replayOptions(failure *explore.Failure) string {
+func replayOptions(failure *finding.Failure) string {
 	seed, plan := failure.Outcome.Seed, failure.Outcome.Plan.String()
 	fields, through := fmt.Sprintf("Seed: %d", seed), ""
 	if s, is := failure.Subject.(subject); is {
@@ -112,13 +115,13 @@ const maxLines = 120
 
 // writeFailureTimeline writes the timeline of a failure, with the source line of each Redis command
 // and SQL statement.
-func writeFailureTimeline(out io.Writer, failure *explore.Failure) error {
+func writeFailureTimeline(out io.Writer, failure *finding.Failure) error {
 	j := failure.Outcome.Journal
 	named := evidence(j, failure.Violation)
-	texts := timeline.User(j, hasEngine(j), named)
+	texts := timeline.User(j, engineView(j), named)
 	if slices.ContainsFunc(search.Calls(j), func(s search.Site) bool { return faultspec.Relayed(s.Point) }) {
-		callers := explore.CallersOf(failure.Subject, failure.Outcome)
-		pending := map[int][]explore.Line{} // by task
+		callers := finding.CallersOf(failure.Subject, failure.Outcome)
+		pending := map[int][]finding.Line{} // by task
 		for i, event := range j.Events {
 			if command, is := event.Data.(*journal.Command); is && faultspec.Relayed(command.Point) {
 				pending[event.Task] = callers.Lines(i)

@@ -48,7 +48,7 @@ func TestAPageShowsTheCauseAndNoDatabaseThatTheWorldLacks(t *testing.T) {
 		t.Fatal(report, err)
 	}
 	path := filepath.Join(t.TempDir(), "page.html")
-	if err := writePage(path, "TestWork", &report.Failures[0]); err != nil {
+	if err := writePage(path, "TestWork", &report.failures[0]); err != nil {
 		t.Fatal(err)
 	}
 	content, err := os.ReadFile(path)

@@ -140,7 +140,7 @@ func storageOf(kernel *simos.Kernel) *simdisk.Storage {
 // checkDiskHosts catches a misspelled name, whose disk would stay empty.
 func (w *World) checkDiskHosts() error {
 	for _, host := range w.diskHosts {
-		if names := w.Journal().Processes; !slices.Contains(names, host) {
+		if names := w.core.Journal().Processes; !slices.Contains(names, host) {
 			return fmt.Errorf("%w: World.Disk(%q) names no process; the world has %q", ErrInvalid, host, names)
 		}
 	}

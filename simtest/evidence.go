@@ -3,8 +3,8 @@ package simtest
 import (
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/properties"
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 )
 
 // Mark identifies a line of the timeline that [Process.Mark] has added.
@@ -13,7 +13,7 @@ type Mark struct{ event int } // a journal index, plus one
 // Mark is [Process.Note] for a line that a check may [World.Cite].
 func (p *Process) Mark(text string) (mark Mark) {
 	if p != nil {
-		p.contact.Report(text, func() { mark.event = len(p.world.Journal().Events) })
+		p.contact.Report(text, func() { mark.event = len(p.world.core.Journal().Events) })
 	}
 	return mark
 }
@@ -30,7 +30,7 @@ func (w *World) Cite(err error, marks ...Mark) error {
 			citation.Events = append(citation.Events, mark.event-1)
 		}
 	}
-	w.Journal().Citations = append(w.Journal().Citations, citation)
+	w.core.Journal().Citations = append(w.core.Journal().Citations, citation)
 	return err
 }
 
@@ -40,7 +40,7 @@ const maxEvidence = 4
 // evidence returns the journal indexes of the events that explain a violation: those that its check
 // has cited, or else the related reports, such as both executions of a job, and each reporter's
 // preceding write, such as its claim of the job.
-func evidence(j *journal.Journal, v properties.Violation) (events []int) {
+func evidence(j *journal.Journal, v finding.Violation) (events []int) {
 	for _, citation := range j.Citations {
 		if len(citation.Events) > 0 && strings.Contains(v.What, citation.Error) {
 			return citation.Events
@@ -54,7 +54,7 @@ func evidence(j *journal.Journal, v properties.Violation) (events []int) {
 			break
 		}
 		switch data := event.Data.(type) {
-		case *journal.Write:
+		case journal.Changer:
 			lastWrite[event.Process] = i
 		case *journal.Remark:
 			if !isAbout(data.Text, v) {
@@ -78,7 +78,7 @@ var punctuation = strings.NewReplacer(":", "", ",", "", ";", "")
 
 // isAbout reports whether a remark, such as "▶ did job-1", names the invariant or something in the
 // violation's message.
-func isAbout(remark string, v properties.Violation) bool {
+func isAbout(remark string, v finding.Violation) bool {
 	parts := strings.SplitN(remark, " ", 3)
 	if len(parts) < 3 || parts[2] == "" {
 		return false

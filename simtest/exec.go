@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
-	"github.com/fencepost-sim/fencepost/sim"
 )
 
 // Program is an unmodified Go program for [World.Exec]. Set either Main or Package.
@@ -28,10 +27,6 @@ type Program struct {
 	// Args, [MongoURI] stands for the address of the world's MongoDB.
 	Env []string
 }
-
-// MongoURI is replaced in Program.Args and Program.Env by the process's connection string, which
-// [Process.URI] returns.
-const MongoURI = "mongodb://simtest.invalid"
 
 // Exec adds a process that runs a whole program. Each incarnation starts as a real one does, with
 // its own package variables, init functions, flags, environment and default logger. That holds for
@@ -54,13 +49,11 @@ func (w *World) Exec(name string, program Program) {
 	}
 	w.ordinary, w.programs = true, append(w.programs, name)
 	w.sdk.linked = w.sdk.linked || image.Asserts()
-	w.World.Go(name, func(_ context.Context, p *sim.Process) error {
+	w.addProcess(name, func(_ context.Context, p *Process) error {
 		expand := func(list ...string) []string {
 			list = slices.Clone(list)
 			for i, text := range list {
-				if strings.Contains(text, MongoURI) {
-					list[i] = strings.ReplaceAll(text, MongoURI, w.clients.URI(p))
-				}
+				list[i] = p.expand(text)
 			}
 			return list
 		}

@@ -11,12 +11,12 @@ import (
 	"sync"
 	"unicode/utf8"
 
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
-	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
 // Finding describes a known violation by its cause, for [Options.Accept]. Invariant and Reason are
@@ -60,7 +60,7 @@ func (f Finding) check() error {
 
 func (f Finding) needsFault() bool { return f.Fault != "" || f.Process != "" || f.Point != "" }
 
-func (f Finding) describes(v properties.Violation) bool {
+func (f Finding) describes(v finding.Violation) bool {
 	shown := strings.HasPrefix(v.String(), f.Invariant+", at step ") // a few are shown by another name
 	return (f.Invariant == v.Property || shown) && mentions(v.What, f.Message)
 }
@@ -106,7 +106,7 @@ type Accepted struct {
 
 // causeOf describes one fault of a violation. An outage hits a whole process, so many points lead
 // to the same bug. Any other fault concerns one call, which fails alike whatever the error.
-func causeOf(v properties.Violation, fault faults.Fault) Finding {
+func causeOf(v finding.Violation, fault faults.Fault) Finding {
 	if d, _ := injection.Lookup(fault.Kind); d.Outage != nil || fault.Point == "" || fault.Point == faultspec.ProcessStart {
 		return Finding{Invariant: v.Property, Fault: fault.Kind}
 	}
@@ -116,12 +116,12 @@ func causeOf(v properties.Violation, fault faults.Fault) Finding {
 // cause is a finding that a search knows: accepted, or already reported.
 type cause struct {
 	faults   []Finding // all of them are needed
-	violates func(properties.Violation) bool
+	violates func(finding.Violation) bool
 	accepted *Accepted
 }
 
 // explains reports whether the failure has the cause's violation, and all its faults.
-func (c cause) explains(failure explore.Failure) bool {
+func (c cause) explains(failure finding.Failure) bool {
 	fired := firedIn(failure.Outcome)
 	missing := func(f Finding) bool { return !slices.ContainsFunc(fired, f.causedBy) }
 	return c.violates(failure.Violation) && !slices.ContainsFunc(c.faults, missing)
@@ -151,7 +151,7 @@ func newTriage(s subject) *triage {
 }
 
 // explaining returns a known cause that may be the failure's, and the plan without its first fault.
-func (t *triage) explaining(failure explore.Failure) (_ cause, without faults.Plan, known bool) {
+func (t *triage) explaining(failure finding.Failure) (_ cause, without faults.Plan, known bool) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	without = failure.Outcome.Plan
@@ -166,7 +166,7 @@ func (t *triage) explaining(failure explore.Failure) (_ cause, without faults.Pl
 	return cause{}, without, false
 }
 
-func firedIn(outcome *explore.Outcome) []faults.Fault {
+func firedIn(outcome *finding.Outcome) []faults.Fault {
 	return slices.DeleteFunc(slices.Clone(outcome.Plan.Faults), func(f faults.Fault) bool {
 		return f.Point != "" && slices.Contains(outcome.Unstruck, f) // that of a notification can stay pending
 	})
@@ -174,17 +174,17 @@ func firedIn(outcome *explore.Outcome) []faults.Fault {
 
 // unexplained returns the failures that have no known cause. Each may be of another run than the
 // given one: of its plan without the faults of known causes.
-func (t *triage) unexplained(failures []explore.Failure) (rest []explore.Failure, err error) {
+func (t *triage) unexplained(failures []finding.Failure) (rest []finding.Failure, err error) {
 	for _, failure := range failures {
 		c, without, known := t.explaining(failure)
 		for known && len(c.faults) > 0 && !isFaultFree(without) {
-			outcome, err := t.subject.Run(without, failure.Outcome.Seed, nil)
+			outcome, err := t.subject.Run(without, failure.Outcome.Seed, world.Hooks{})
 			if err != nil {
 				return nil, err
 			}
 			outcome.Journal = nil
 			again := t.subject.failures(failure.Name, outcome)
-			i := slices.IndexFunc(again, func(f explore.Failure) bool { return f.Violation.Property == failure.Violation.Property })
+			i := slices.IndexFunc(again, func(f finding.Failure) bool { return f.Violation.Property == failure.Violation.Property })
 			if i < 0 {
 				rest = append(rest, t.onlyUnknown(again)...) // the known failure hid these
 				break
@@ -203,16 +203,16 @@ func (t *triage) unexplained(failures []explore.Failure) (rest []explore.Failure
 	return rest, nil
 }
 
-func (t *triage) onlyUnknown(failures []explore.Failure) []explore.Failure {
-	return slices.DeleteFunc(failures, func(f explore.Failure) bool {
+func (t *triage) onlyUnknown(failures []finding.Failure) []finding.Failure {
+	return slices.DeleteFunc(failures, func(f finding.Failure) bool {
 		_, _, known := t.explaining(f)
 		return known
 	})
 }
 
-func causeOfShrunk(failure *explore.Failure) cause {
+func causeOfShrunk(failure *finding.Failure) cause {
 	v := failure.Violation
-	c := cause{violates: func(other properties.Violation) bool {
+	c := cause{violates: func(other finding.Violation) bool {
 		return other.Property == v.Property && symptom(other.What) == symptom(v.What)
 	}}
 	if v.Property == noRace { // its two lines are the bug, whatever leads to them
@@ -229,7 +229,7 @@ func causeOfShrunk(failure *explore.Failure) cause {
 // same symptom.
 const maxCauses = 6
 
-func (t *triage) reportedCauses(v properties.Violation) (count int) {
+func (t *triage) reportedCauses(v finding.Violation) (count int) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	for _, c := range t.causes {
@@ -241,7 +241,7 @@ func (t *triage) reportedCauses(v properties.Violation) (count int) {
 }
 
 // distinct shrinks each failure to learn its cause, and returns those whose cause is new.
-func (t *triage) distinct(failures []explore.Failure) (fresh []explore.Failure) {
+func (t *triage) distinct(failures []finding.Failure) (fresh []finding.Failure) {
 	for _, failure := range failures {
 		if t.reportedCauses(failure.Violation) >= maxCauses {
 			continue
@@ -263,10 +263,10 @@ func (t *triage) distinct(failures []explore.Failure) (fresh []explore.Failure) 
 
 // withoutRepeats drops each failure that needs all the faults of a smaller one. The search cannot
 // tell, if its budget ends while it shrinks.
-func withoutRepeats(shrunk []*explore.Failure) (kept []*explore.Failure) {
-	slices.SortStableFunc(shrunk, func(a, b *explore.Failure) int { return len(a.Outcome.Plan.Faults) - len(b.Outcome.Plan.Faults) })
+func withoutRepeats(shrunk []*finding.Failure) (kept []*finding.Failure) {
+	slices.SortStableFunc(shrunk, func(a, b *finding.Failure) int { return len(a.Outcome.Plan.Faults) - len(b.Outcome.Plan.Faults) })
 	for _, failure := range shrunk {
-		explains := func(other *explore.Failure) bool { return causeOfShrunk(other).explains(*failure) }
+		explains := func(other *finding.Failure) bool { return causeOfShrunk(other).explains(*failure) }
 		if !slices.ContainsFunc(kept, explains) {
 			kept = append(kept, failure)
 		}
@@ -275,7 +275,7 @@ func withoutRepeats(shrunk []*explore.Failure) (kept []*explore.Failure) {
 }
 
 // learn adds a cause, unless a concurrent run has just done so.
-func (t *triage) learn(c cause, v properties.Violation) (isNew bool) {
+func (t *triage) learn(c cause, v finding.Violation) (isNew bool) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	if slices.ContainsFunc(t.causes, func(known cause) bool { return known.violates(v) && slices.Equal(known.faults, c.faults) }) {
@@ -286,7 +286,7 @@ func (t *triage) learn(c cause, v properties.Violation) (isNew bool) {
 }
 
 // acceptLine shows how to accept a shrunk failure.
-func acceptLine(failure *explore.Failure) string {
+func acceptLine(failure *finding.Failure) string {
 	v := failure.Violation
 	finding := Finding{Invariant: v.Property}
 	if fired := search.Injected(failure.Outcome.Journal); len(fired) > 0 && v.Property != noRace {

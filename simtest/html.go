@@ -10,9 +10,9 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/page"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
-	"github.com/fencepost-sim/fencepost/reports"
 )
 
 // reportDir is the folder for HTML reports. The environment variable is for go test ./..., where
@@ -35,7 +35,7 @@ func fileName(name string) string {
 
 // writeReport writes the HTML report of a failure if reports are enabled, and returns a line that
 // names the file.
-func (c checkID) writeReport(failure *explore.Failure) string {
+func (c checkID) writeReport(failure *finding.Failure) string {
 	if *reportDir == "" || failure.Outcome.Journal == nil {
 		return ""
 	}
@@ -58,7 +58,7 @@ func (c checkID) writeReport(failure *explore.Failure) string {
 	return fmt.Sprintf("\nreport    %s\n", path)
 }
 
-func writePage(path, test string, failure *explore.Failure) error {
+func writePage(path, test string, failure *finding.Failure) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
 		return err
 	}
@@ -67,9 +67,8 @@ func writePage(path, test string, failure *explore.Failure) error {
 		return err
 	}
 	reproduce := strings.Replace(replayOptions(failure), "Options{", "simtest.Options{", 1)
-	page := reports.PageOfFailure(test, reports.Found{Failure: failure, Reproduce: reproduce})
-	page.Evidence = evidence(failure.Outcome.Journal, failure.Violation)
-	j := failure.Outcome.Journal
-	page.Sentence = timeline.InOrder(timeline.User(j, hasEngine(j), page.Evidence))
-	return errors.Join(page.Write(file), file.Close())
+	p, j := page.OfFailure(test, failure), failure.Outcome.Journal
+	p.Reproduce, p.Evidence = reproduce, evidence(j, failure.Violation)
+	p.Sentences = timeline.User(j, engineView(j), p.Evidence)
+	return errors.Join(renderPage(file, p), file.Close())
 }

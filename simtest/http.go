@@ -16,8 +16,8 @@ import (
 	"testing/iotest"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/panicked"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	store "github.com/fencepost-sim/fencepost/internal/core/world/backend"
-	"github.com/fencepost-sim/fencepost/sim"
 )
 
 // Serve adds an external HTTP service under a host name, such as a payment provider. It belongs to
@@ -45,7 +45,7 @@ func (p *Process) HTTPClient() *http.Client {
 
 type transport struct {
 	world   *World
-	contact *sim.Contact
+	contact *world.Instance
 }
 
 // serve calls a server's handler. A panic there is a bug in the test, not in the calling process,
@@ -56,7 +56,7 @@ func (t *transport) serve(host string, server http.Handler, out *httptest.Respon
 		t.contact.IsTurn() // synchronizes with the scheduler before the world is accessed
 		if aborted = value == http.ErrAbortHandler; value != nil && !aborted {
 			w.violate("no server panics", fmt.Sprintf("the server %s panics: %v, at %s", host, value, panicked.Place()))
-			w.End(endedByViolation)
+			w.core.End(endedByViolation)
 			out.Code = http.StatusInternalServerError
 		}
 	}()
@@ -113,10 +113,10 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 			recorder.Header().Set("Retry-After", fmt.Sprint(math.Ceil(failure.RetryAfter.Seconds())))
 		}
 		recorder.WriteHeader(failure.Status)
-	case errors.Is(err, sim.ErrRefused):
+	case errors.Is(err, world.ErrRefused):
 		recorder = httptest.NewRecorder()
 		recorder.WriteHeader(http.StatusServiceUnavailable)
-	case errors.Is(err, sim.ErrNoAnswer):
+	case errors.Is(err, world.ErrNoAnswer):
 		return nil, &net.OpError{Op: "read", Net: "tcp", Err: err}
 	case err != nil && !failed:
 		return nil, err

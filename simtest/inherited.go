@@ -1,3 +1,5 @@
+//go:build !fencepost_core
+
 package simtest
 
 // World embeds the simulator's, so it has methods that only the harness should call. These shadow

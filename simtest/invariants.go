@@ -6,47 +6,9 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
 // Common invariants. Each is declared while the world is built, and processes report to it.
-
-// Documents returns the documents of a collection in [Process.Database], in insertion order. It is
-// for checks: no fault affects it. It panics if a document does not decode into T.
-func Documents[T any](w *World, collection string) []T {
-	var all []T
-	for _, document := range w.World.Documents(collection) {
-		var one T
-		raw, err := bson.Marshal(document)
-		if err == nil {
-			err = bson.Unmarshal(raw, &one)
-		}
-		if err != nil {
-			panic(fmt.Sprintf("simtest: a document of %s does not decode into %T: %v", collection, one, err))
-		}
-		all = append(all, one)
-	}
-	return all
-}
-
-// Insert seeds a collection in [Process.Database] before the run, without faults. It panics if a
-// document cannot be inserted.
-func (w *World) Insert(collection string, documents ...any) {
-	for _, one := range documents {
-		var document bson.D
-		raw, err := bson.Marshal(one)
-		if err == nil {
-			err = bson.Unmarshal(raw, &document)
-		}
-		if err == nil {
-			err = w.World.Insert(collection, document)
-		}
-		if err != nil {
-			panic(fmt.Sprintf("simtest: World.Insert: %T into %s: %v", one, collection, err))
-		}
-	}
-}
 
 // Holders tracks which processes hold an exclusive resource, such as a lock or leadership.
 // [World.AtMostOne] creates it.
@@ -80,10 +42,10 @@ func (w *World) AtMostOne(name string) *Holders {
 		var awake []string
 		alive := 0
 		for _, holder := range h.current {
-			if holder.process.sim.IsAlive(holder.process.incarnation) {
+			if holder.process.core.IsAlive(holder.process.incarnation) {
 				alive++
 			}
-			if holder.process.sim.IsAwake(holder.process.incarnation, thawGrace) {
+			if holder.process.core.IsAwake(holder.process.incarnation, thawGrace) {
 				awake = append(awake, fmt.Sprintf("%s since %v", holder.process.Name(), holder.since.Round(time.Millisecond)))
 			}
 		}

@@ -13,8 +13,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -68,7 +68,7 @@ func isPlanOf(path, test string) bool {
 }
 
 // keep saves the plan of a failure if keepVariable is set, and returns a line that names the file.
-func keep(t testing.TB, failure *explore.Failure) string {
+func keep(t testing.TB, failure *finding.Failure) string {
 	test := t.Name()
 	if os.Getenv(keepVariable) == "" || failure.Outcome.Journal == nil {
 		return ""
@@ -102,15 +102,15 @@ func checkKept(t testing.TB, check checkID, options Options, build func(w *World
 		if err != nil {
 			t.Fatalf("%s: %v", path, err)
 		}
-		failures := report.Failures
+		failures := report.failures
 		if len(failures) > 0 { // the search counts those that are accepted
 			if failures, err = newTriage(failures[0].Subject.(subject)).unexplained(failures); err != nil {
 				t.Fatalf("%s: %v", path, err)
 			}
 		}
-		for _, failure := range explore.PerProperty(failures) {
+		for _, failure := range perInvariant(failures) {
 			failed = true
-			t.Errorf("%s fails again: %s", path, Describe(&failure)+check.replayLine(&failure)+check.writeReport(&failure))
+			t.Errorf("%s fails again: %s", path, describe(&failure)+check.replayLine(&failure)+check.writeReport(&failure))
 		}
 		for _, fault := range report.Ineffective {
 			t.Logf("%s: this fault has no effect: %s", path, fault)
@@ -139,7 +139,7 @@ var plansInUse sync.Map
 // because the plan may belong to another of its Checks.
 func logIfStale(t testing.TB, path string, report *Report) {
 	t.Helper()
-	key, used := [2]string{t.Name(), path}, len(report.NotTriggered) == 0 || len(report.Failures) > 0
+	key, used := [2]string{t.Name(), path}, len(report.NotTriggered) == 0 || len(report.failures) > 0
 	if _, known := plansInUse.LoadOrStore(key, used); known {
 		plansInUse.CompareAndSwap(key, false, used)
 		return

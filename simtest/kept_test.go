@@ -11,12 +11,10 @@ import (
 	"testing/fstest"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 	"github.com/fencepost-sim/fencepost/properties"
-	"github.com/fencepost-sim/fencepost/scenarios"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // errorRecorder is a testing.TB that records errors instead of failing.
@@ -156,9 +154,9 @@ func TestAKeptPlanOfARaceSaysThatItNeedsTheFlag(t *testing.T) {
 	notes := filepath.Join(t.TempDir(), "notes")
 	t.Setenv("FENCEPOST_NOTES", notes)
 	for _, invariant := range []string{"another", noRace} {
-		keep(t, &explore.Failure{
+		keep(t, &finding.Failure{
 			Violation: properties.Violation{Property: invariant, What: "a.go:1 races with a.go:2"},
-			Outcome:   &explore.Outcome{Run: &scenarios.Run{Seed: 1, Journal: new(journal.Journal)}},
+			Outcome:   &finding.Outcome{Seed: 1, Journal: new(Journal).Core()},
 		})
 		checkKept(t, checkID{}, Options{}, func(w *World) {
 			w.Go("a", func(context.Context, *Process) error { return nil })

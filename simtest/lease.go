@@ -2,86 +2,32 @@ package simtest
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
-	"go.mongodb.org/mongo-driver/v2/bson"
-
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // Inferring lease durations from a run. A lease is how long a crashed or frozen process can block
 // others. Faults must outlast it, and a run must continue until it has expired.
 
-// Durations outside these bounds are not leases, but for instance the timestamp of a request or the
-// end of a subscription.
-const (
-	minLease = 2 * time.Second
-	maxLease = time.Hour
-)
-
-func implausibleLease(d time.Duration) bool { return d < minLease || d > maxLease }
+func implausibleLease(d time.Duration) bool { return d < operation.MinLease || d > operation.MaxLease }
 
 // leases returns the lease durations that appear in the documents and commands of a run.
 func leases(j *journal.Journal) (all []time.Duration) {
 	start := startOf(j)
 	for i := range j.Events {
 		switch event := &j.Events[i]; data := event.Data.(type) {
-		case *journal.Write:
-			all = append(all, documentDurations(data.Document, start.Add(event.Time))...)
+		case journal.Changer:
+			all = append(all, data.Change().Durations(start.Add(event.Time))...)
 		case *journal.Command:
 			all = append(all, data.Operation().Leases...)
 		}
 	}
 	return slices.DeleteFunc(all, implausibleLease)
-}
-
-// durationFields matches the names of fields that hold durations.
-var durationFields = regexp.MustCompile(`(?i)ttl|lease|timeout|duration|expir|visib`)
-
-// documentDurations returns the durations in a document, and the time until each of its timestamps.
-func documentDurations(document bson.D, now time.Time) (all []time.Duration) {
-	for _, field := range document {
-		switch value := field.Value.(type) {
-		case bson.DateTime:
-			all = append(all, value.Time().Sub(now))
-		case bson.D:
-			all = append(all, documentDurations(value, now)...)
-		case int32, int64, float64, string:
-			text := fmt.Sprint(value)
-			number, _ := strconv.ParseFloat(text, 64) // 0 if it is not a number
-			if ahead, is := operation.UntilUnixTime(number, now); is {
-				all = append(all, ahead)
-			} else if durationFields.MatchString(field.Key) {
-				all = append(all, durationOf(field.Key, text))
-			}
-		}
-	}
-	return all
-}
-
-// durationOf guesses the unit of a number from its name and its size: a time.Duration is stored in
-// nanoseconds.
-func durationOf(name, value string) time.Duration {
-	if d, err := time.ParseDuration(value); err == nil {
-		return d
-	}
-	number, err := strconv.ParseFloat(value, 64)
-	switch name = strings.ToLower(name); {
-	case err != nil:
-		return 0
-	case number >= float64(time.Second):
-		return time.Duration(number)
-	case strings.HasSuffix(name, "ms"), strings.Contains(name, "milli"), number > maxLease.Seconds():
-		return time.Duration(number * float64(time.Millisecond))
-	}
-	return time.Duration(min(number, 2*maxLease.Seconds()) * float64(time.Second))
 }
 
 // ttlMonitorPeriod is how long an expired document can remain. Source: MongoDB's manual, "TTL
@@ -151,7 +97,7 @@ func (w *World) extendLimit() time.Duration {
 	for _, fault := range w.faults {
 		lease = max(lease, fault.Span*4/5)
 	}
-	for _, d := range leases(w.Journal()) {
+	for _, d := range leases(w.core.Journal()) {
 		lease = max(lease, d)
 	}
 	limit := 3 * lease
@@ -170,7 +116,7 @@ func (w *World) extendLimit() time.Duration {
 
 // calmSince returns when the faults that have fired so far are over.
 func (w *World) calmSince() (calm time.Duration) {
-	for _, event := range w.Journal().Events {
+	for _, event := range w.core.Journal().Events {
 		if fault, is := event.Data.(*journal.Fault); is {
 			calm = max(calm, event.Time+fault.Span)
 		}
@@ -186,13 +132,17 @@ func (w *World) limitHint() string {
 	}
 	hint := fmt.Sprintf(". The run was over after %v (Options.Limit)", w.limit())
 	seen := map[[2]string]bool{} // by collection and key
-	for _, event := range slices.Backward(w.Journal().Events) {
-		write, is := event.Data.(*journal.Write)
-		if !is || seen[[2]string{write.Collection, write.Key}] {
+	for _, event := range slices.Backward(w.core.Journal().Events) {
+		changer, is := event.Data.(journal.Changer)
+		if !is {
+			continue
+		}
+		write := changer.Change()
+		if seen[[2]string{write.Collection, write.Key}] {
 			continue
 		}
 		seen[[2]string{write.Collection, write.Key}] = true
-		for _, lease := range documentDurations(write.Document, w.start.Add(event.Time)) {
+		for _, lease := range write.Durations(w.start.Add(event.Time)) {
 			if lease > w.limit()/3 && lease > w.Now()-event.Time && lease <= 24*time.Hour {
 				return hint + fmt.Sprintf(", and %s %s shows a time of %v: if a process waits for that, let runs last longer",
 					write.Collection, write.Key, lease.Round(time.Second))

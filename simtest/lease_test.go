@@ -81,7 +81,7 @@ func TestFaultsOutlastLeasesInEveryEncoding(t *testing.T) {
 		if row.want == nil {
 			row.want = []time.Duration{injection.ShortSpan, 12*time.Minute + 30*time.Second}
 		}
-		if got := faultSpans(report.Journal, row.configured); !slices.Equal(got, row.want) {
+		if got := faultSpans(report.Journal.Core(), row.configured); !slices.Equal(got, row.want) {
 			t.Errorf("%s: got %v, want %v", name, got, row.want)
 		}
 	}

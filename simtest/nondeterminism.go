@@ -6,11 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"go.mongodb.org/mongo-driver/v2/bson"
-
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // normalizeIDs numbers the random IDs in order of appearance, so that runs that differ in nothing
@@ -63,28 +61,12 @@ func (o *observations) memoryCause() string {
 func canonicalLines(j *journal.Journal) []string {
 	written := make([]string, len(j.Events))
 	for i, event := range j.Events {
-		if write, is := event.Data.(*journal.Write); is {
-			same := *write
-			same.Document = sortFields(write.Document)
-			event.Data = &same
+		if write, is := event.Data.(journal.Changer); is {
+			event.Data = write.Change().Canonical()
 		}
 		written[i] = j.Line(&event)
 	}
 	return written
-}
-
-func sortFields(document bson.D) bson.D {
-	if document == nil {
-		return nil
-	}
-	document = slices.Clone(document)
-	for i, field := range document {
-		if inner, is := field.Value.(bson.D); is {
-			document[i].Value = sortFields(inner)
-		}
-	}
-	slices.SortStableFunc(document, func(a, b bson.E) int { return strings.Compare(a.Key, b.Key) })
-	return document
 }
 
 var (

@@ -11,10 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
-	"github.com/fencepost-sim/fencepost/sim"
 )
 
 // Options configures [Check] and [Explore].
@@ -55,7 +53,7 @@ type Options struct {
 	Prepare func(w *World)
 	// Through, if set, supplies the Store through which each process's engine reaches the database;
 	// see [sim.Config].
-	Through func(w *sim.World) func(p *sim.Process) Store
+	Through through
 
 	// Strategy replaces the default stages. Default FENCEPOST_STRATEGY.
 	Strategy Strategy
@@ -220,14 +218,14 @@ func (o Options) check() error {
 	return errors.Join(errs...)
 }
 
-func (o Options) shard() (shard explore.Shard, valid bool) {
+func (o Options) shard() (shard search.Shard, valid bool) {
 	if o.Shard == "" {
 		return shard, true
 	}
 	first, second, _ := strings.Cut(o.Shard, "/")
 	number, err := strconv.Atoi(first)
 	of, _ := strconv.Atoi(second) // 0 if it is not a number
-	return explore.Shard{Number: number, Of: of}, err == nil && number >= 0 && number < of
+	return search.Shard{Number: number, Of: of}, err == nil && number >= 0 && number < of
 }
 
 func (o Options) allows(kind faults.Kind) bool {

@@ -11,13 +11,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	store "github.com/fencepost-sim/fencepost/internal/core/world/backend"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
-	"github.com/fencepost-sim/fencepost/sim/journal"
-	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
 // preparationSeed is fixed, so that a printed seed and plan replay whatever the search's seed was.
@@ -29,11 +29,11 @@ type preparation struct {
 	once sync.Once
 	err  error
 
-	end    time.Time
-	disks  map[string]*simdisk.Image // by process
-	oplog  []mongosim.Entry
-	stores map[string]store.Restore // by address
-	limits []limit
+	end       time.Time
+	disks     map[string]*simdisk.Image // by process
+	documents func(*World) error        // restores those of MongoDB
+	stores    map[string]store.Restore  // by address
+	limits    []limit
 }
 
 // sharingPreparation returns options whose copies all use one run of Prepare.
@@ -99,12 +99,12 @@ func (p *preparation) run(o Options) error {
 			return nil
 		})
 	}
-	outcome, err := saving.Run(faults.Plan{}, preparationSeed, nil)
+	outcome, err := saving.Run(faults.Plan{}, preparationSeed, world.Hooks{})
 	if err != nil || len(outcome.Violations) == 0 {
 		return errors.Join(err, unsaved)
 	}
 	var text strings.Builder
-	_ = writeFailureTimeline(&text, &explore.Failure{Subject: plain, Outcome: outcome, Violation: outcome.Violations[0]}) // cannot fail
+	_ = writeFailureTimeline(&text, &finding.Failure{Subject: plain, Outcome: outcome, Violation: outcome.Violations[0]}) // cannot fail
 	return fmt.Errorf("it fails without any fault: %s\n\n%s", outcome.Violations[0], &text)
 }
 
@@ -132,7 +132,7 @@ func (p *preparation) saveStore(server store.Store, address string) (err error) 
 
 // save keeps all but the attached stores, whose sessions are still open.
 func (p *preparation) save(w *World) (err error) {
-	j := w.Journal()
+	j := w.core.Journal()
 	if slices.ContainsFunc(j.Events, func(e journal.Event) bool { return e.Kind == journal.EngineOpened || e.Kind == journal.GuardOpened }) {
 		return errors.New("it opens an engine or a guard, whose invariants must see their whole history; open them in the runs")
 	}
@@ -140,7 +140,7 @@ func (p *preparation) save(w *World) (err error) {
 		return fmt.Errorf("a main function had not succeeded after %v, and no World.Until says when the work is done%s",
 			w.limit(), lastError(j))
 	}
-	p.end, p.limits, p.oplog = time.Now(), w.limits, slices.Clone(w.Model().OplogSince(0))
+	p.end, p.limits, p.documents = time.Now(), w.limits, w.saveDocuments()
 	p.disks, err = w.storage.Images()
 	return err
 }
@@ -148,7 +148,7 @@ func (p *preparation) save(w *World) (err error) {
 // restore precedes the test's build function, which can therefore change what was prepared.
 func (p *preparation) restore(w *World) {
 	w.limits = append(w.limits, p.limits...)
-	err := w.Model().Replay(p.oplog)
+	err := p.documents(w)
 	load := func() {
 		for _, host := range slices.Sorted(maps.Keys(p.disks)) {
 			err = errors.Join(err, w.storage.Disk(host).Load(p.disks[host]))
@@ -175,7 +175,7 @@ func (p *preparation) restore(w *World) {
 // checkClaimed catches a misspelled name or address, by which a run would start empty.
 func (p *preparation) checkClaimed(w *World) {
 	for _, host := range slices.Sorted(maps.Keys(p.disks)) {
-		if file, names := p.disks[host].LastingFile(), w.Journal().Processes; file != "" && !slices.Contains(names, host) {
+		if file, names := p.disks[host].LastingFile(), w.core.Journal().Processes; file != "" && !slices.Contains(names, host) {
 			w.refuse(fmt.Errorf("Options.Prepare leaves %s on the disk of %q, but the world has only %q; "+
 				"use the same name, or put what no run needs into /tmp", file, host, names))
 		}

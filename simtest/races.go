@@ -4,10 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
-	"github.com/fencepost-sim/fencepost/properties"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // noRace is an invariant of every world under -race.
@@ -19,7 +18,7 @@ func (w *World) collectRaces() {
 	for _, race := range w.stores.kernel.NewRaces() {
 		v := w.violation(noRace, race.What)
 		v.Time = race.At.Sub(w.start) // a goroutine may wake long before the next step
-		v.Step = w.Journal().Events[eventBefore(w.Journal(), v)].Step
+		v.Step = w.core.Journal().Events[eventBefore(w.core.Journal(), v)].Step
 		if !w.accepted.accepts(v) {
 			w.races = append(w.races, v)
 		}
@@ -27,7 +26,7 @@ func (w *World) collectRaces() {
 }
 
 // eventBefore returns the index of the last event that precedes a race.
-func eventBefore(j *journal.Journal, race properties.Violation) int {
+func eventBefore(j *journal.Journal, race finding.Violation) int {
 	i := len(j.Events) - 1
 	for i > 0 && (j.Events[i].Step > race.Step || j.Events[i].Time > race.Time) {
 		i--
@@ -36,7 +35,7 @@ func eventBefore(j *journal.Journal, race properties.Violation) int {
 }
 
 // excerptAroundRace returns a timeline with a line for the race, which the journal does not have.
-func excerptAroundRace(j *journal.Journal, texts []string, race properties.Violation) []timeline.Line {
+func excerptAroundRace(j *journal.Journal, texts []string, race finding.Violation) []timeline.Line {
 	before := eventBefore(j, race)
 	lines := timeline.Excerpt(j, texts, []int{before}, maxLines)
 	at := slices.IndexFunc(lines, func(line timeline.Line) bool { return line.Event > before || line.Time > race.Time })
@@ -51,10 +50,10 @@ func excerptAroundRace(j *journal.Journal, texts []string, race properties.Viola
 
 // onePerBug keeps the first failure of each invariant, and one of each race. So the replay of a
 // run's second race shows that race.
-func onePerBug(failures []explore.Failure) []explore.Failure {
-	kept := explore.PerProperty(slices.Clone(failures))
+func onePerBug(failures []finding.Failure) []finding.Failure {
+	kept := perInvariant(slices.Clone(failures))
 	for _, failure := range failures {
-		same := func(other explore.Failure) bool {
+		same := func(other finding.Failure) bool {
 			return other.Violation.Property == noRace && placeIn(other.Violation.What) == placeIn(failure.Violation.What)
 		}
 		if failure.Violation.Property == noRace && !slices.ContainsFunc(kept, same) {

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
 func (w *World) refusedCall(key, text string) {
@@ -19,10 +19,10 @@ func (w *World) refusedCall(key, text string) {
 
 // blameRefusal turns a violation into an error, unless the program is known to do without what was
 // refused, as it does without an optional socket for logs.
-func (s subject) blameRefusal(plan faults.Plan, outcome *explore.Outcome, refusals []limit) error {
+func (s subject) blameRefusal(plan faults.Plan, outcome *finding.Outcome, refusals []limit) error {
 	faultFree := isFaultFree(plan)
 	// A race is the program's own, whatever has led to it.
-	if !slices.ContainsFunc(outcome.Violations, func(v properties.Violation) bool { return v.Property != noRace }) {
+	if !slices.ContainsFunc(outcome.Violations, func(v finding.Violation) bool { return v.Property != noRace }) {
 		for _, refusal := range refusals {
 			if faultFree { // so that the verdict does not depend on the order of runs
 				s.seen.harmless.Store(refusal.key, true)
@@ -35,7 +35,7 @@ func (s subject) blameRefusal(plan faults.Plan, outcome *explore.Outcome, refusa
 		return !harmless
 	}
 	if !faultFree && slices.ContainsFunc(refusals, suspect) { // a replay has no run without faults yet
-		if _, err := s.Run(faults.Plan{}, outcome.Seed, nil); err != nil {
+		if _, err := s.Run(faults.Plan{}, outcome.Seed, world.Hooks{}); err != nil {
 			return err
 		}
 	}

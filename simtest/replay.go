@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -85,7 +85,7 @@ func (c checkID) selected(t testing.TB) bool {
 }
 
 // replayLine returns the command that runs only the failure's plan, with this test's build flags.
-func (c checkID) replayLine(failure *explore.Failure) string {
+func (c checkID) replayLine(failure *finding.Failure) string {
 	words := []string{"test", "."}
 	if info, known := debug.ReadBuildInfo(); known {
 		if name := strings.TrimSuffix(info.Path, ".test"); name != "" && name != "command-line-arguments" {

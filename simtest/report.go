@@ -14,14 +14,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // Report is the result of [Explore].
@@ -35,7 +34,7 @@ type Report struct {
 	FirstFailure int `json:",omitempty"`
 	// Failures has one entry for each violation in each failing run. They are not shrunk yet.
 	// [Describe] formats one.
-	Failures []explore.Failure
+	Failures []Failure
 	// Unstruck is the same as NotTriggered.
 	//
 	// Deprecated: Use NotTriggered.
@@ -43,7 +42,7 @@ type Report struct {
 	// NotTriggered lists the faults of Options.Plan whose injection point the run never reached.
 	NotTriggered []faults.Fault `json:"-"`
 	// Journal records the run of Options.Plan. It is nil after a search.
-	Journal *journal.Journal
+	Journal *Journal
 	// Stages describes the stages that ran, such as "100 of 100 random schedules".
 	Stages []string
 	// Cut says why the search is incomplete. It is empty if the search finished.
@@ -74,6 +73,8 @@ type Report struct {
 	CallSites, CallSitesHit int `json:",omitempty"`
 	// Accepted has an entry for each of Options.Accept.
 	Accepted []Accepted `json:",omitempty"`
+
+	failures []finding.Failure
 }
 
 // CutShort is the prefix of the log line that reports an incomplete search. go test shows that line
@@ -105,7 +106,7 @@ var unsearchable = []string{noInjectionPoint, needsEngine, onlyByPlan}
 
 func (h *searcher) notTried() map[faults.Kind]string {
 	reasons, sites := map[faults.Kind]string{}, search.ProcessSites(h.Baseline)
-	engineOnly, _ := injection.Lookup(faults.Unlock)
+	engineOnly, hasEngines := injection.Lookup(faults.Unlock)
 	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
 		kind := entry.Kind
 		d, _ := injection.Lookup(kind)
@@ -119,7 +120,7 @@ func (h *searcher) notTried() map[faults.Kind]string {
 			reasons[kind] = "not reached"
 		case !simos.Available() && (kind == faults.SetClock || kind == faults.Terminate || kind == faults.Pause):
 			reasons[kind] = "not simulated"
-		case !canAct && d.Needs.What == engineOnly.Needs.What:
+		case !canAct && hasEngines && d.Needs.What == engineOnly.Needs.What:
 			reasons[kind] = needsEngine
 		case !canAct, enumerated, kind == faults.PreemptAtomics && h.UseAtomics == nil:
 			reasons[kind] = noInjectionPoint

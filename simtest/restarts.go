@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
-	"github.com/fencepost-sim/fencepost/sim"
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
 const programsRecover = "every program recovers"
@@ -19,7 +19,7 @@ const maxFailing = 2 * time.Minute
 // checkRestarts finds a program that a fault has left failing for good, such as by a damaged file.
 // A test that checks only safety would pass, since such a program does nothing wrong.
 func (w *World) checkRestarts() {
-	j := w.Journal()
+	j := w.core.Journal()
 	for i, name := range j.Processes {
 		if len(w.faults) > 0 && len(w.violations) == 0 && slices.Contains(w.programs, name) && failsForGood(j, i+1) {
 			w.violate(programsRecover, fmt.Sprintf("%s keeps failing%s%s", name, lastError(j), lastOutput(j, i+1)))
@@ -39,7 +39,7 @@ func failsForGood(j *journal.Journal, process int) bool {
 		if fault, injected := search.FaultOf(event); injected {
 			calm, exits = max(calm, event.Time+fault.Span.Abs()), nil
 		} else if event.Kind == journal.ProcessDied && event.Process == process && event.Time >= calm {
-			if event.Data.(*journal.End).Reason != sim.DiedByExit {
+			if event.Data.(*journal.End).Reason != world.DiedByExit {
 				return false
 			}
 			exits = append(exits, event.Time)

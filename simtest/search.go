@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
-	"github.com/fencepost-sim/fencepost/sim"
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
 // searcher is the state of one search.
@@ -28,7 +28,7 @@ func (s subject) search(baseline *journal.Journal, report *Report) error {
 	shard, _ := o.shard()
 	h := &searcher{subject: s, engine: hasEngine(baseline), report: report, triage: newTriage(s)}
 	h.Staged = search.Staged{
-		Run: h.run, Baseline: baseline, Seed: o.Seed, Shard: search.Shard(shard), Deadline: deadline, KeepGoing: o.KeepGoing,
+		Run: h.run, Baseline: baseline, Seed: o.Seed, Shard: shard, Deadline: deadline, KeepGoing: o.KeepGoing,
 		Setting:  injection.Setting{Allows: h.allows, LeaseSpans: faultSpans(baseline, o.Lease), ClockSkew: o.ClockSkew},
 		Progress: func(extent string) { o.progress("searching: " + extent) }, UseAtomics: *s.seen.atomicHosts.Load(),
 	}
@@ -83,14 +83,13 @@ func (h *searcher) allows(kind faults.Kind) bool {
 // survey repeats the fault-free run, to learn its call sites and where its goroutines synchronize.
 func (h *searcher) survey() error {
 	h.report.Runs++
-	config := sim.Config{Seed: h.Seed, Synchronizing: h.Survey.Synchronizing, Accessing: h.Survey.Accessing}
-	_, err := h.subject.inBubble(config, h.Survey.Issuing)
+	hooks := world.Hooks{Issuing: h.Survey.Issuing, Synchronizing: h.Survey.Synchronizing, Accessing: h.Survey.Accessing}
+	_, err := h.subject.Run(faults.Plan{}, h.Seed, hooks)
 	return err
 }
 
 func (h *searcher) run(trial search.Trial, hooks search.Hooks) (j *journal.Journal, record func(), err error) {
-	config := sim.Config{Plan: trial.Plan, Seed: trial.Seed, Watch: hooks.Watch, Accessing: hooks.Accessing}
-	outcome, err := h.subject.inBubble(config, hooks.Issuing)
+	outcome, err := h.subject.Run(trial.Plan, trial.Seed, hooks)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -100,7 +99,7 @@ func (h *searcher) run(trial search.Trial, hooks search.Hooks) (j *journal.Journ
 		failures = h.triage.distinct(failures)
 	}
 	if failures != nil {
-		record = func() { h.report.Failures = append(h.report.Failures, failures...) }
+		record = func() { h.report.failures = append(h.report.failures, failures...) }
 	}
 	return j, record, err
 }

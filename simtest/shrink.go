@@ -9,25 +9,25 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
-	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
 // shrinkEach shrinks the first failure of each invariant, or with KeepGoing every failure, since
 // those are distinct. It announces them first, since shrinking may take long. A given plan stays
 // as it is.
-func shrinkEach(o Options, failures []explore.Failure) []*explore.Failure {
+func shrinkEach(o Options, failures []finding.Failure) []*finding.Failure {
 	if resolved, _ := o.resolved(); !resolved.KeepGoing { // the search has validated them
 		if o.Plan != "" {
 			failures = onePerBug(failures)
 		} else {
-			failures = explore.PerProperty(failures)
+			failures = perInvariant(failures)
 		}
 	}
-	smallest := make([]*explore.Failure, len(failures))
+	smallest := make([]*finding.Failure, len(failures))
 	if len(failures) == 0 || o.Plan != "" {
 		for i := range failures {
 			smallest[i] = &failures[i]
@@ -39,7 +39,7 @@ func shrinkEach(o Options, failures []explore.Failure) []*explore.Failure {
 		o.progress("shrinking a failure: " + headline)
 	}
 	began, limit := time.Now(), failures[0].Subject.(subject).ShrinkRules().Budget
-	_ = explore.Each(len(failures), func(i int) error { // it returns no error
+	_ = search.Each(len(failures), func(i int) error { // it returns no error
 		smallest[i] = failures[i].Shrink()
 		return nil
 	})
@@ -90,9 +90,9 @@ var lossless = map[faults.Kind]faults.Kind{faults.PowerLoss: faults.Crash, fault
 
 // withoutNeedlessLosses returns the plan of a failure, with the lossless kind in place of each
 // whose lost writes the violation does not need.
-func withoutNeedlessLosses(failure *explore.Failure) faults.Plan {
+func withoutNeedlessLosses(failure *finding.Failure) faults.Plan {
 	plan := failure.Outcome.Plan
-	same := func(v properties.Violation) bool {
+	same := func(v finding.Violation) bool {
 		return v.Property == failure.Violation.Property && symptom(v.What) == symptom(failure.Violation.What)
 	}
 	for i, fault := range plan.Faults {
@@ -100,7 +100,7 @@ func withoutNeedlessLosses(failure *explore.Failure) faults.Plan {
 			milder := plan
 			milder.Faults = slices.Clone(plan.Faults)
 			milder.Faults[i].Kind, milder.Faults[i].Count = kind, 0
-			if outcome, err := failure.Subject.Run(milder, failure.Outcome.Seed, nil); err == nil && slices.ContainsFunc(outcome.Violations, same) {
+			if outcome, err := failure.Subject.Run(milder, failure.Outcome.Seed, world.Hooks{}); err == nil && slices.ContainsFunc(outcome.Violations, same) {
 				plan = milder
 			}
 		}
@@ -122,4 +122,14 @@ func acceptedNote(plan faults.Plan) (note string) {
 		}
 	}
 	return note
+}
+
+// perInvariant returns the first failure of each invariant.
+func perInvariant(failures []finding.Failure) (first []finding.Failure) {
+	for _, failure := range failures {
+		if !slices.ContainsFunc(first, func(f finding.Failure) bool { return f.Violation.Property == failure.Violation.Property }) {
+			first = append(first, failure)
+		}
+	}
+	return first
 }

@@ -90,7 +90,7 @@ func TestAFailureIsAnnouncedBeforeItIsShrunk(t *testing.T) {
 	options := Options{Budget: time.Hour, log: func(line string) { happened = append(happened, line) }}
 	report := mustExplore(t, options, build)
 	searched, happened = true, nil
-	shrinkEach(options, report.Failures)
+	shrinkEach(options, report.failures)
 	if len(happened) < 2 || !strings.HasPrefix(happened[0], "shrinking a failure: a complaint") || happened[1] != "a run" {
 		t.Errorf("%q", happened)
 	}

@@ -8,12 +8,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
@@ -69,12 +71,12 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, smallest := range shrinkEach(options, report.Failures) {
+	for i, smallest := range shrinkEach(options, report.failures) {
 		accept := ""
 		if s := smallest.Subject.(subject); s.options.KeepGoing && smallest.Outcome.Journal != nil {
 			check.finding, accept = i+1, acceptLine(smallest)
 		}
-		t.Error("violated: " + Describe(smallest) + check.replayLine(smallest) + accept +
+		t.Error("violated: " + describe(smallest) + check.replayLine(smallest) + accept +
 			check.writeReport(smallest) + keep(t, smallest))
 	}
 	for _, fault := range report.NotTriggered {
@@ -87,9 +89,9 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 	for _, fault := range report.Ineffective {
 		t.Errorf("this fault of Options.Plan has no effect: %s", fault)
 	}
-	if j := report.Journal; j != nil && len(j.Output) > 0 && len(report.Failures) == 0 {
+	if j := (*journal.Journal)(report.Journal); j != nil && len(j.Output) > 0 && len(report.failures) == 0 {
 		var text strings.Builder
-		_ = timeline.Write(&text, j, timeline.User(j, hasEngine(j), nil)) // a strings.Builder does not fail
+		_ = timeline.Write(&text, j, timeline.User(j, engineView(j), nil)) // a strings.Builder does not fail
 		t.Log("the timeline, with the programs' output:\n" + text.String())
 	}
 	options, _ = options.resolved() // Explore has validated them
@@ -125,6 +127,9 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 	report, err := run()
 	unreached := s.seen.dialWarning() // only now: a host may be dialed only in recovery
 	if report != nil {
+		for _, failure := range report.failures {
+			report.Failures = append(report.Failures, *publicFailure(&failure))
+		}
 		report.NotSimulated = s.seen.limits.list()
 		report.discountStorage(options)
 		s.seen.sdk.addTo(report, options)
@@ -150,12 +155,12 @@ func (s subject) runSearch() (*Report, error) {
 	if err := s.checkBaseline(baseline.Journal); err != nil && usesUnsupported(baseline.Journal) {
 		return nil, err // a command that the model lacks is not a violation
 	}
-	if report.Failures = s.failures("no fault", baseline); len(report.Failures) > 0 {
+	if report.failures = s.failures("no fault", baseline); len(report.failures) > 0 {
 		return report, nil
 	}
 	if err = s.search(baseline.Journal, report); err != nil {
 		report = nil
-	} else if len(report.Failures) == 0 {
+	} else if len(report.failures) == 0 {
 		err = s.reports.check(report, s.options.Shard != "")
 	}
 	return report, err
@@ -186,27 +191,27 @@ func (s subject) runPlan() (*Report, error) {
 		tried[fault.Kind]++
 	}
 	return &Report{
-		Runs: 1, Failures: s.failures("the plan", outcome), Journal: j, Tried: tried,
+		Runs: 1, failures: s.failures("the plan", outcome), Journal: (*Journal)(j), Tried: tried,
 		NotTriggered: pending, Unstruck: pending, Ineffective: ineffective,
 	}, nil
 }
 
-func (s subject) failures(name string, outcome *explore.Outcome) (failures []explore.Failure) {
+func (s subject) failures(name string, outcome *finding.Outcome) (failures []finding.Failure) {
 	s.rerun = true
 	for _, violation := range outcome.Violations {
-		failures = append(failures, explore.Failure{Name: name, Subject: s, Outcome: outcome, Violation: violation})
+		failures = append(failures, finding.Failure{Name: name, Subject: s, Outcome: outcome, Violation: violation})
 	}
 	return failures
 }
 
 // runBaseline runs the world twice without faults, and warns if the runs diverge, because failures
 // may then not replay. It returns the failing run, if there is one.
-func (s subject) runBaseline() (baseline *explore.Outcome, warning string, err error) {
-	first, err := s.Run(faults.Plan{}, s.options.Seed, nil)
+func (s subject) runBaseline() (baseline *finding.Outcome, warning string, err error) {
+	first, err := s.Run(faults.Plan{}, s.options.Seed, world.Hooks{})
 	if err != nil {
 		return nil, "", err
 	}
-	second, err := s.Run(faults.Plan{}, s.options.Seed, nil)
+	second, err := s.Run(faults.Plan{}, s.options.Seed, world.Hooks{})
 	if err != nil {
 		return nil, "", err
 	}

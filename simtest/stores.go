@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	store "github.com/fencepost-sim/fencepost/internal/core/world/backend"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
-	"github.com/fencepost-sim/fencepost/sim"
 )
 
 // stores are the Redis and PostgreSQL servers of a world. It implements backend.World.
@@ -18,7 +18,7 @@ type stores struct {
 	world     *World
 	kernel    *simos.Kernel
 	seed      uint64
-	relays    []*sim.Relay
+	relays    []*world.Relay
 	failovers []faults.Kind
 	addresses []string
 	// attaching, if set, sees each store first, and returns what to attach in its place.
@@ -54,7 +54,7 @@ func (s *stores) Attach(server store.Store, config store.Config) func() net.Conn
 	if s.addresses = append(s.addresses, config.Address); s.attaching != nil {
 		server = s.attaching(server, config.Address)
 	}
-	relay := s.world.Relay(server, config.Failover, s.Fail)
+	relay := s.world.core.Relay(server, config.Failover, s.Fail)
 	if s.relays = append(s.relays, relay); config.Search {
 		s.failovers = append(s.failovers, config.Failover)
 	}
@@ -69,7 +69,7 @@ func (s *stores) Attach(server store.Store, config store.Config) func() net.Conn
 
 func (s *stores) Fail(err error) {
 	s.world.misuse = cmp.Or(s.world.misuse, fmt.Errorf("%w: %w", ErrInvalid, err))
-	s.world.End("cannot be simulated")
+	s.world.core.End("cannot be simulated")
 }
 
 func (s *stores) Servers(failover faults.Kind) int {
@@ -79,7 +79,7 @@ func (s *stores) Servers(failover faults.Kind) int {
 func (s *stores) Seed() uint64           { return s.seed }
 func (s *stores) Faults() []faults.Fault { return s.world.faults }
 
-func (s *stores) each(do func(*sim.Relay)) {
+func (s *stores) each(do func(*world.Relay)) {
 	for _, relay := range s.relays {
 		do(relay)
 	}

@@ -2,10 +2,8 @@ package simtest
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -13,14 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/bubble"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
-	"github.com/fencepost-sim/fencepost/properties"
-	"github.com/fencepost-sim/fencepost/scenarios"
-	"github.com/fencepost-sim/fencepost/sim"
-	"github.com/fencepost-sim/fencepost/sim/mongodriver"
 )
 
 // subject runs the worlds that a function builds.
@@ -62,7 +57,7 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 	o.pidHosts.Store(new(kernel.PIDHosts()))
 	o.memoryHosts.Store(new(kernel.MemoryHosts()))
 	o.atomicHosts.Store(new(kernel.AtomicHosts()))
-	o.unusedURI.Store(w.clients.Unheard())
+	o.unusedURI.Store(w.hasUnusedURI())
 	hosts, loopback := kernel.Missing()
 	if !isFaultFree(plan) {
 		loopback = nil // a fault may have kept the process from listening
@@ -94,72 +89,60 @@ func (o *observations) dialWarning() string {
 // prepared one starts later.
 var startTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// Run implements explore.Subject.
-func (s subject) Run(plan faults.Plan, seed uint64, watch explore.Watch) (*explore.Outcome, error) {
-	return s.inBubble(sim.Config{Plan: plan, Seed: seed, Watch: watch}, nil)
-}
-
-// Trace implements explore.Traced.
-func (s subject) Trace(plan faults.Plan, seed uint64, issuing func(event int, stack []uintptr)) error {
-	_, err := s.inBubble(sim.Config{Plan: plan, Seed: seed}, issuing)
-	return err
-}
-
-func (s subject) inBubble(config sim.Config, issuing func(int, []uintptr)) (outcome *explore.Outcome, err error) {
+// Run implements finding.Subject.
+func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (outcome *finding.Outcome, err error) {
 	var refusals []limit
 	withWatchdog(func() {
 		bubble.Run(func() {
-			withPlanLabels(config.Plan, config.Seed, func() { outcome, err = s.run(config, issuing, &refusals) })
+			withPlanLabels(plan, seed, func() { outcome, err = s.run(plan, seed, hooks, &refusals) })
 		})
 	})
 	if err == nil && len(refusals) > 0 {
-		err = s.blameRefusal(config.Plan, outcome, refusals)
+		err = s.blameRefusal(plan, outcome, refusals)
 	}
 	return outcome, err
 }
 
-func (s subject) run(config sim.Config, issuing func(int, []uintptr), refusals *[]limit) (outcome *explore.Outcome, err error) {
+func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals *[]limit) (outcome *finding.Outcome, err error) {
 	time.Sleep(time.Until(s.options.start()))
-	w := &World{explicitLimit: s.options.Limit, lease: s.options.Lease, autoLimit: ordinaryLimit, faults: config.Plan.Faults}
+	w := &World{runState: runState{explicitLimit: s.options.Limit, lease: s.options.Lease, autoLimit: ordinaryLimit, faults: plan.Faults}}
 	w.start, w.isolate, w.unknownHosts = s.options.start(), s.options.Isolate, &s.seen.unknownHosts
-	kernel := simos.Begin(w.kernelConfig(config.Seed, s))
+	kernel := simos.Begin(w.kernelConfig(seed, s))
 	w.storage = storageOf(kernel)
 	defer func() { err = cmp.Or(err, w.storage.Close()) }()
 	defer kernel.End()
-	defer s.supervise(w, kernel, config.Plan, config.Seed)(&outcome)
-	w.stores = stores{world: w, kernel: kernel, seed: config.Seed}
-	defer w.stores.each((*sim.Relay).Close)
-	config.Start, config.Limit, config.Through = w.start, cmp.Or(w.explicitLimit, defaultLimit), s.options.Through
-	config.InBubble, config.Kernel, config.Done, config.Always = true, kernel, w.done, w.checkAlways
-	config.Finally = func() { // before the remaining goroutines are released
-		w.stores.each((*sim.Relay).Disconnect)
+	defer s.supervise(w, kernel, plan, seed)(&outcome)
+	w.stores = stores{world: w, kernel: kernel, seed: seed}
+	defer w.stores.each((*world.Relay).Close)
+	config := world.Config{Plan: plan, Seed: seed, Start: w.start, Limit: cmp.Or(w.explicitLimit, defaultLimit), InBubble: true, Kernel: kernel}
+	if err := w.open(config, s.options.Through); err != nil {
+		return nil, err
+	}
+	defer w.close()
+	w.core.Hooks, w.core.Checks.Done, w.core.Checks.Always = hooks, w.done, w.checkAlways
+	w.core.Checks.Finally = func() { // before the remaining goroutines are released
+		w.stores.each((*world.Relay).Disconnect)
 		w.checkFinally()
-		s.seen.record(w, kernel, config.Plan)
+		s.seen.record(w, kernel, plan)
 		s.seen.limits.add(w.limits)
 		if !s.rerun && len(w.violations) == 0 {
 			s.seen.excused.add(w.excused)
 		}
 		s.reports.record(w.requiredReports)
 	}
-	if w.World, err = sim.New(config); err != nil {
-		return nil, err
-	}
-	w.clients = mongodriver.In(w.World)
-	defer w.clients.Close()
-	w.Issuing(issuing)
 	w.accepted.accept = s.options.Accept
 	defer kernel.OnSDK(w.calledSDK)()
 	if w.populate(s.build); w.misuse != nil {
 		return nil, w.misuse
 	}
-	if len(w.Journal().Processes) == 0 {
+	if len(w.core.Journal().Processes) == 0 {
 		return nil, fmt.Errorf("%w: the world has no process; add one with World.Go or World.Exec", ErrInvalid)
 	}
 	w.interceptTest(s.rerun) // only now: t.Fatal in build is about the test's fixture
 	if w.ordinary && w.explicitLimit == 0 {
-		w.LimitTo(w.autoLimit, w.extendLimit)
+		w.core.LimitTo(w.autoLimit, w.extendLimit)
 	}
-	w.Run()
+	w.core.Run()
 	w.collectRaces()
 	if !s.rerun && !s.uncounted {
 		s.seen.sdk.add(&w.sdk)
@@ -169,27 +152,10 @@ func (s subject) run(config sim.Config, issuing func(int, []uintptr), refusals *
 		return nil, err
 	}
 	*refusals = w.refusals
-	outcome = w.outcome(config)
-	outcome.Violations = append(outcome.Violations, w.races...)
-	return outcome, nil
-}
-
-func (w *World) outcome(config sim.Config) *explore.Outcome {
-	j := w.Journal()
-	run := &scenarios.Run{
-		Seed: config.Seed, Plan: config.Plan, Journal: j, Deviations: w.Deviations(), Unstruck: w.Unstruck(),
-	}
-	outcome := &explore.Outcome{Run: run}
-	switch {
-	case !hasEngine(j):
-	case j.Ended() == endedByViolation: // cut short, so unfinished work is no violation
-		outcome.Violations = properties.CheckPrefix(j).Violations
-	default:
-		outcome = explore.Judge(run)
-	}
+	outcome = &finding.Outcome{Seed: seed, Plan: plan, Journal: w.core.Journal(), Deviations: w.core.Deviations(), Unstruck: w.core.Unstruck()}
 	// The user's invariants first: the rest may follow from them.
-	outcome.Violations = append(w.violations, outcome.Violations...)
-	return outcome
+	outcome.Violations = slices.Concat(w.violations, judgeEngine(outcome), w.races)
+	return outcome, nil
 }
 
 // The invariants of every world under the deterministic runtime.
@@ -204,7 +170,7 @@ const misuseAdvice = "A package variable outlives crashes, and all runs share it
 	"and use its context in place of t.Context()."
 
 func (w *World) kernelConfig(seed uint64, s subject) simos.Config {
-	finding := func(invariant string, allowed bool) func(string) {
+	violates := func(invariant string, allowed bool) func(string) {
 		return func(what string) {
 			if !allowed {
 				w.fail(invariant, what)
@@ -213,38 +179,23 @@ func (w *World) kernelConfig(seed uint64, s subject) simos.Config {
 	}
 	abort := func(problem string) {
 		w.misuse = cmp.Or(w.misuse, fmt.Errorf("%w: %s", ErrInvalid, problem))
-		w.End("cannot be simulated")
+		w.core.End("cannot be simulated")
 	}
 	return simos.Config{
 		Seed: seed, Quiet: s.options.Plan == "" || s.rerun,
-		Panic: finding(noPanic, s.options.AllowPanics), Deadlock: finding(noDeadlock, false),
+		Panic: violates(noPanic, s.options.AllowPanics), Deadlock: violates(noDeadlock, false),
 		Stores: &w.stores, NotSimulated: func(key, text string) { w.limits = append(w.limits, limit{key, text}) },
 		PowerLoss: slices.ContainsFunc(w.faults, losesWrites),
 		Refused:   w.refusedCall,
 		Abort:     abort,
 		Misuse:    func(what string) { abort(what + "\n" + misuseAdvice) },
 		Served: func(from *simos.Process, host string) http.RoundTripper {
-			if contact := contactOf(from); contact != nil && w.servers[host] != nil {
+			if contact := world.InstanceOf(from); contact != nil && w.servers[host] != nil {
 				return &transport{w, contact}
 			}
 			return nil
 		},
 		ServedHosts: func() []string { return slices.Sorted(maps.Keys(w.servers)) },
-		Connect: func(ctx context.Context, _ *simos.Process, network, address string) (net.Conn, error) {
-			return mongodriver.Dialer{Next: noBackend{}}.DialContext(ctx, network, address)
-		},
+		Connect:     dialMongo,
 	}
 }
-
-// contactOf returns nil for the test's own services.
-func contactOf(p *simos.Process) *sim.Contact {
-	if link, is := p.Link.(interface{ Contact() *sim.Contact }); is {
-		return link.Contact()
-	}
-	return nil
-}
-
-// noBackend passes every address on to the simulated network.
-type noBackend struct{}
-
-func (noBackend) DialContext(context.Context, string, string) (net.Conn, error) { return nil, nil }

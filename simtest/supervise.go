@@ -9,10 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
-	"github.com/fencepost-sim/fencepost/properties"
 )
 
 const noSpinning = "no process spins for ever"
@@ -61,25 +60,25 @@ type supervisor struct {
 
 // supervise is called in a run's simulation. The function that it returns is called there when the
 // run is over, and corrects its outcome, which may be nil.
-func (s subject) supervise(w *World, kernel *simos.Kernel, plan faults.Plan, seed uint64) func(**explore.Outcome) {
+func (s subject) supervise(w *World, kernel *simos.Kernel, plan faults.Plan, seed uint64) func(**finding.Outcome) {
 	if kernel == nil {
-		return func(**explore.Outcome) {}
+		return func(**finding.Outcome) {}
 	}
 	kernel.Spins = func(what string) { w.fail(noSpinning, what) }
 	v := &supervisor{subject: s, plan: plan, seed: seed, monitor: kernel.Monitor()}
 	v.end = func() {
-		if w.World != nil {
-			w.End("interrupted")
+		if w.core != nil {
+			w.core.End("interrupted")
 		}
 	}
 	var stop func()
 	simos.Outside(func() { stop = v.start() })
-	return func(result **explore.Outcome) {
+	return func(result **finding.Outcome) {
 		simos.Outside(stop)
 		switch outcome := *result; {
 		case outcome == nil:
 		case v.stuck != "": // the checks have seen half a run
-			outcome.Violations = []properties.Violation{{Property: noSpinning, Step: w.Journal().Steps(), Time: w.Now(), What: v.stuck}}
+			outcome.Violations = []finding.Violation{{Property: noSpinning, Step: w.core.Journal().Steps(), Time: w.Now(), What: v.stuck}}
 		case v.abandoned != "":
 			outcome.Violations = nil
 			s.seen.limits.add([]limit{{"abandoned", v.abandoned}})

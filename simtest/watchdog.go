@@ -123,7 +123,7 @@ func runningStacks(goroutines []string) map[string]string {
 			continue
 		}
 		head, stack, _ := strings.Cut(goroutine, "\n")
-		if strings.Contains(head, "synctest bubble") && !strings.Contains(stack, "/sim.(*World).Run") {
+		if strings.Contains(head, "synctest bubble") && !strings.Contains(stack, "/world.(*World).Run") {
 			id, _, _ := strings.Cut(head, " [")
 			found[id] = stack
 		}
@@ -152,7 +152,7 @@ func waitingTask(goroutines []string) string {
 		}
 		head, stack, _ := strings.Cut(goroutine, "\n")
 		bubbled, durable := strings.Contains(head, "synctest bubble"), strings.Contains(head, "(durable)")
-		if bubbled && !durable || !bubbled && strings.Contains(goroutine, "/sim.(*task).body") {
+		if bubbled && !durable || !bubbled && strings.Contains(goroutine, "/world.(*Task).body") {
 			return fmt.Sprintf("[%s]\n%s", state[1], stack)
 		}
 	}

@@ -1,81 +1,15 @@
 package journal
 
+// The payloads of the engine, the guards and MongoDB.
+
 import (
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
 )
-
-// Data is the payload of an event. Each [Kind] has one payload type, or none. It is immutable, and
-// so are the documents in it.
-type Data interface {
-	appendFields(line []byte) []byte // as in AppendLine
-}
-
-// Advance is how far the clock moved, and how many tasks were ready when it did.
-type Advance struct {
-	Span  time.Duration
-	Ready int
-}
-
-// Task is a coroutine of a process.
-type Task struct{ Name string }
-
-// Problem is an error, or empty if there was none.
-type Problem struct{ Error string }
-
-// Start is the wall clock at the start of the run, in Unix milliseconds. Slack is the uncertainty
-// of the journal's times in a run of real processes.
-type Start struct {
-	Clock int64
-	Slack time.Duration
-}
-
-// End says why something ended.
-type End struct{ Reason string }
-
-// Life is one incarnation of a process, counted from 1.
-type Life struct{ Number int }
-
-// Pause is for how long a process is frozen.
-type Pause struct{ Span time.Duration }
-
-// Command is a database operation that a task issues.
-type Command struct {
-	Point      string // its injection point
-	Name       string
-	Collection string
-	// Detail is for timelines only. It may differ between equal runs, as temporary paths do.
-	Detail string `json:",omitempty"`
-	// Op is for the search. It is nil if the point says all that is known, as in a saved run.
-	Op *operation.Op `json:"-"`
-}
-
-// Operation returns what the command does.
-func (c *Command) Operation() operation.Op {
-	if c.Op == nil {
-		return operation.At(c.Point)
-	}
-	return *c.Op
-}
-
-// Reply is the outcome of a command, at the server or at the caller.
-type Reply struct {
-	Point     string
-	Documents int64 // read or matched; the caller's reply has none
-	Error     string
-}
-
-// Script is a script that Redis has run.
-type Script struct {
-	Point, Name, Key string
-	Arguments, Reply []string
-	Error            string
-}
 
 // Write is a document that has changed.
 type Write struct {
@@ -83,15 +17,6 @@ type Write struct {
 	Collection string
 	Key        string
 	Document   bson.D // as it is now; nil if it is gone
-}
-
-// Notification is a change that a change stream delivered.
-type Notification struct{ Key string } // of the document
-
-// Obstacle is a fault injected into a notification.
-type Obstacle struct {
-	Key   string // of the document
-	Fault faults.Fault
 }
 
 // Engine holds the options that an engine was opened with.
@@ -156,18 +81,6 @@ type Guard struct {
 	Lease time.Duration
 }
 
-// Fault is a planned fault that was injected.
-type Fault struct{ faults.Fault }
-
-// Member is a replica set member, numbered from 1, and how many of its writes were rolled back.
-type Member struct{ Number, Undone int }
-
-// Remark is a note that user code adds to the journal.
-type Remark struct {
-	Text   string
-	Detail string `json:",omitempty"` // as that of a Command
-}
-
 // Question is an engine's request to its Store.
 type Question struct {
 	Point    string
@@ -194,3 +107,22 @@ const (
 	Duplicate Result = "duplicate" // duplicate key
 	Refused   Result = "refused"   // it was not applied
 )
+
+// Visited returns the injection point that an event of the kind stands for, or "".
+func (*Attempt) Visited(kind Kind) string {
+	switch kind {
+	case HandlerStarted:
+		return faultspec.HandlerStart
+	case HandlerEnded:
+		return faultspec.HandlerEnd
+	}
+	return ""
+}
+
+// Visited is as for an Attempt. The visit of a row is recorded as a command.
+func (e *Effect) Visited(kind Kind) string {
+	if kind != EffectPerformed || e.Row {
+		return ""
+	}
+	return "effect.perform"
+}

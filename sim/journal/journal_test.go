@@ -2,7 +2,6 @@ package journal
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -39,11 +38,6 @@ func TestRecycledMemoryIsCleared(t *testing.T) {
 		for _, event := range next.Events[:cap(next.Events)] {
 			if event.Data != nil {
 				t.Fatal("the data of an event is kept")
-			}
-		}
-		for _, chunk := range next.memory().writes.chunks {
-			if slices.ContainsFunc(chunk[:], func(w Write) bool { return w.Document != nil }) {
-				t.Fatal("a document is kept")
 			}
 		}
 	}
@@ -97,14 +91,6 @@ func TestTheEncodingIsStable(t *testing.T) {
 	} {
 		if got := j.Line(&c.event); got != c.want {
 			t.Errorf("got\n%s\nwant\n%s", got, c.want)
-		}
-	}
-}
-
-func TestEveryKindHasAName(t *testing.T) {
-	for kind := Resumed; kind < endOfKinds; kind++ {
-		if kind.String() == "unknown" {
-			t.Errorf("kind %d has no name", kind)
 		}
 	}
 }

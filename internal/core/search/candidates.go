@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // The names of package injection that a search uses most.

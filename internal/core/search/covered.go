@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // Covered is what a search did to the workload.

@@ -6,7 +6,8 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 )
 
 // Window is an opportunity for a crash: a process, an injection point, the occurrence of that
@@ -47,7 +48,7 @@ func windowsAt(sites []Site) (all []Window) {
 
 // PositionsAt lists the positions around a point: the start and the end of a handler have no reply.
 func PositionsAt(point string) []faults.Position {
-	if point == eventPoints[journal.HandlerStarted] || point == eventPoints[journal.HandlerEnded] {
+	if point == faultspec.HandlerStart || point == faultspec.HandlerEnd {
 		return []faults.Position{faults.Before, faults.After}
 	}
 	return faults.Positions

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 )
 
 // ChoicePoint is a step at which several tasks are ready.
@@ -49,7 +49,7 @@ func footprints(j *journal.Journal) footprintList {
 		case journal.Resumed:
 			f.task, f.process = event.Task, event.Process
 		case journal.Wrote, journal.Deleted, journal.Expired:
-			f.writes = append(f.writes, event.Data.(*journal.Write).Collection)
+			f.writes = append(f.writes, event.Data.(journal.Changer).Change().Collection)
 		case journal.Applied:
 			f.reads = append(f.reads, collection[event.Task])
 		case journal.Issued:

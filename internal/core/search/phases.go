@@ -7,8 +7,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // Phase is a part of a run.

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // maxExtraVisits is how many visits to a point, beyond those of the fault-free run, count as

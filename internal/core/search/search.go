@@ -7,9 +7,8 @@ package search
 
 import (
 	"runtime"
+	"sync"
 	"sync/atomic"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/fencepost-sim/fencepost/faults"
 )
@@ -63,19 +62,20 @@ func Run[Case, Result any](
 }
 
 // Each calls work with the numbers from 0 to n-1 on all cores, and starts none after an error.
-func Each(n int, work func(i int) error) error {
-	var workers errgroup.Group
+func Each(n int, work func(i int) error) (first error) {
+	var workers sync.WaitGroup
 	var next atomic.Int64
+	var failed sync.Once
 	for range min(n, runtime.GOMAXPROCS(0)) {
-		workers.Go(func() error {
+		workers.Go(func() {
 			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
 				if err := work(i); err != nil {
 					next.Store(int64(n))
-					return err
+					failed.Do(func() { first = err })
 				}
 			}
-			return nil
 		})
 	}
-	return workers.Wait()
+	workers.Wait()
+	return first
 }

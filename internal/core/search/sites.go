@@ -3,23 +3,15 @@ package search
 // The injection points of a run, read from its journal.
 
 import (
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
-
-// eventPoints names the injection points that send no command, by the event that records a visit.
-var eventPoints = map[journal.Kind]string{
-	journal.HandlerStarted:  "handler.start",
-	journal.EffectPerformed: "effect.perform",
-	journal.HandlerEnded:    "handler.end",
-}
 
 // Sites lists the calls and handler steps of a run, in order.
 func Sites(j *journal.Journal) (all []Site) {
@@ -31,6 +23,7 @@ func Sites(j *journal.Journal) (all []Site) {
 		return Site{Visit: at, Step: event.Step, Task: event.Task, Time: event.Time}
 	}
 	lastCall := map[int]int{}  // by task: an index of all
+	early := map[int]Visit{}   // by task: a visit that was counted at its fault
 	acted := map[int]bool{}    // by process
 	unsynced := map[int]bool{} // by process
 	for i := range j.Events {
@@ -55,16 +48,20 @@ func Sites(j *journal.Journal) (all []Site) {
 				acted[event.Process] = true
 			}
 		case *journal.Fault:
-			prevented := data.Position == faults.Before && (data.Kind == faults.Crash || data.Kind == faults.LoseCall)
-			if prevented && slices.Contains(slices.Collect(maps.Values(eventPoints)), data.Point) {
-				visit(event, data.Point) // counts as a visit, although no event records it
+			// A fault may prevent the event that would record the visit.
+			at, called := lastCall[event.Task]
+			if _, counted := early[event.Task]; !counted && data.Position == faults.Before &&
+				faultspec.BackendOf(data.Point) == faultspec.Engine && (!called || all[at].Point != data.Point) {
+				early[event.Task] = visit(event, data.Point).Visit
 			}
-		default:
-			if effect, is := data.(*journal.Effect); is && effect.Row {
-				continue // already counted with its command
-			}
-			if point := eventPoints[event.Kind]; point != "" {
-				all = append(all, visit(event, point))
+		case journal.Visitor:
+			if point := data.Visited(event.Kind); point != "" {
+				if counted := early[event.Task]; counted.Point == point {
+					all = append(all, Site{Visit: counted, Step: event.Step, Task: event.Task, Time: event.Time})
+				} else {
+					all = append(all, visit(event, point))
+				}
+				delete(early, event.Task)
 			}
 		}
 	}

@@ -7,20 +7,17 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
 // MaxFailures is the number of failing runs that ends a stage.
 const MaxFailures = 10
 
-// Hooks observe a run; see sim.Config and sim.World.Issuing. Each may be nil.
-type Hooks struct {
-	Watch     func(step int, ready []int)
-	Issuing   func(event int, stack []uintptr)
-	Accessing func(process string, life int, now time.Duration, point, callSite string)
-}
+// Hooks observe a run.
+type Hooks = world.Hooks
 
 // Staged searches one fixed subject in stages, with faults at the sites of its fault-free run.
 // Set the fields up to Deadline, call Begin, then run stages. After a failure, an error or the end

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
 	_ "github.com/fencepost-sim/fencepost/sim" // defines the faults
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 func TestEachCallSiteGetsACrashAndAnErrorBeforeAnyIsVisitedAgain(t *testing.T) {

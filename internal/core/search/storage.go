@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // exits returns a site for each process that succeeds before the run ends.

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // Survey observes a fault-free run more closely than its journal does. The zero value is ready.

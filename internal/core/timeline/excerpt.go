@@ -9,8 +9,8 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // A line costs its distance from the nearest anchor, such as a fault. The distance counts only like

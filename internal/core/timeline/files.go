@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 func isFilePoint(point string) bool { return faultspec.BackendOf(point) == faultspec.Files }

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 )
 
 // RandomIDs matches the IDs that differ between runs of any program: ObjectIDs and UUIDs, as text

@@ -9,8 +9,8 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // Line is a line of a timeline: the text of an event, or something that a process printed.

@@ -1,16 +1,15 @@
 // Package timeline describes the events of a journal in words, for terminals and report pages.
 //
 // [Describe] covers what every run has: processes, faults and the replica set. Describe a new kind
-// of event there, and every timeline shows it. Two views add what commands and writes mean:
-// [Engine] as steps of the delivery protocol, and [User] as the calls of a user's code.
+// of event there, and every timeline shows it. [User] adds what the calls of a user's code mean.
 package timeline
 
 import (
 	"fmt"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // Describe returns the text of an event that means the same in every view, or "".

@@ -6,23 +6,21 @@ import (
 	"strings"
 	"time"
 
-	"go.mongodb.org/mongo-driver/v2/bson"
-
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
-	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
 // User returns the text of every event of a user's test: each command with its writes and its
-// result, and the protocol steps of engines, if the world has any. Repetitions are folded, except
+// result, and a plugin's own steps if protocol describes them. Repetitions are folded, except
 // for the events whose indexes are in evidence.
-func User(j *journal.Journal, engine bool, evidence []int) []string {
-	own, protocol := newUserView(j), Engine()
+func User(j *journal.Journal, protocol func(*journal.Event) string, evidence []int) []string {
+	own := newUserView(j)
 	texts := make([]string, len(j.Events))
 	byProcess := make([][]int, len(j.Processes)+1) // the indexes of events that have a text
 	for i := range j.Events {
 		event := &j.Events[i]
-		if engine {
+		if protocol != nil {
 			if texts[i] = protocol(event); !isUserEvent(event) {
 				continue
 			}
@@ -67,8 +65,8 @@ func isUserEvent(event *journal.Event) bool {
 		point = data.Point
 	case *journal.Reply:
 		point = data.Point
-	case *journal.Write:
-		point = data.Point
+	case journal.Changer:
+		point = data.Change().Point
 	}
 	return faultspec.BackendOf(point) != faultspec.Engine || event.Kind == journal.ProcessDied || event.Kind == journal.Remarked
 }
@@ -150,8 +148,8 @@ func (s *userView) sentence(event *journal.Event) string {
 			return ""
 		}
 		return s.command[event.Task] + " → " + s.result(event.Task, data)
-	case *journal.Write:
-		return s.describeWrite(event.Kind, data)
+	case journal.Changer:
+		return s.describeWrite(event.Kind, data.Change())
 	case *journal.Remark:
 		command := s.relayed[event.Task]
 		if command == nil {
@@ -223,14 +221,14 @@ func (s *userView) served(task int, result string) string {
 	return "● the server runs " + shorten(s.command[task], 52) + " → " + result
 }
 
-func (s *userView) describeWrite(kind journal.Kind, write *journal.Write) string {
+func (s *userView) describeWrite(kind journal.Kind, write journal.Change) string {
 	switch kind {
 	case journal.Deleted:
 		return fmt.Sprintf("● %s %s is deleted", write.Collection, write.Key)
 	case journal.Expired:
 		return fmt.Sprintf("● %s %s expires", write.Collection, write.Key)
 	}
-	return fmt.Sprintf("● %s %s is now %s", write.Collection, write.Key, s.brief(write.Document))
+	return fmt.Sprintf("● %s %s is now %s", write.Collection, write.Key, shorten(write.Brief(s.start), 200))
 }
 
 // result formats the reply that a process received.
@@ -254,17 +252,6 @@ func (s *userView) result(task int, reply *journal.Reply) string {
 	}
 }
 
-// brief formats a document without its _id, truncated to fit a line.
-func (s *userView) brief(document bson.D) string {
-	var fields []string
-	for _, field := range document {
-		if field.Key != "_id" {
-			fields = append(fields, field.Key+": "+s.briefValue(field.Value))
-		}
-	}
-	return shorten("{"+strings.Join(fields, ", ")+"}", 200)
-}
-
 func shorten(text string, limit int) string {
 	if runes := []rune(text); len(runes) > limit {
 		return string(runes[:limit]) + "…"
@@ -278,21 +265,4 @@ func abbreviate(command string) string {
 		return shorten(statement, 160) + " -- " + shorten(parameters, 100)
 	}
 	return shorten(command, 200)
-}
-
-func (s *userView) briefValue(value any) string {
-	switch v := value.(type) {
-	case string:
-		return fmt.Sprintf("%q", v)
-	case bson.DateTime:
-		if at := v.Time().UTC(); at.Before(s.start) || at.Sub(s.start) >= 24*time.Hour {
-			return at.Format("2006-01-02 15:04:05")
-		}
-		return v.Time().UTC().Format("15:04:05.000")
-	case bson.Binary:
-		return fmt.Sprintf("%d bytes", len(v.Data))
-	case bson.D:
-		return s.brief(v)
-	}
-	return fmt.Sprint(value)
 }

@@ -4,6 +4,7 @@ package main
 // name. Such a type is compared with its new definition instead.
 
 import (
+	"fmt"
 	"go/types"
 	"regexp"
 	"slices"
@@ -25,6 +26,7 @@ func movedTypes(released, current []*types.Package) (moved moves, members []apid
 			continue
 		}
 		for _, name := range old.Scope().Names() {
+			members = append(members, changedValue(old, current[i], name)...)
 			was, isType := old.Scope().Lookup(name).(*types.TypeName)
 			target := aliasTarget(current[i], name)
 			if !isType || was.IsAlias() || target == nil {
@@ -45,6 +47,16 @@ func movedTypes(released, current []*types.Package) (moved moves, members []apid
 		}
 	}
 	return moved, append(members, compareRenamed(renamed, moved)...)
+}
+
+// changedValue compares a constant whose type has moved. apidiff stops at the change of type.
+func changedValue(old, current *types.Package, name string) []apidiff.Change {
+	was, _ := old.Scope().Lookup(name).(*types.Const)
+	is, _ := current.Scope().Lookup(name).(*types.Const)
+	if was == nil || is == nil || !was.Exported() || was.Type().String() == is.Type().String() || was.Val().ExactString() == is.Val().ExactString() {
+		return nil
+	}
+	return []apidiff.Change{{Message: fmt.Sprintf(".%s.%s: value changed from %s to %s", strings.TrimPrefix(old.Path(), module), name, was.Val(), is.Val())}}
 }
 
 func compareRenamed(renamed map[*types.TypeName]*types.Named, moved moves) (changes []apidiff.Change) {

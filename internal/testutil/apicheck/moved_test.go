@@ -98,3 +98,12 @@ func TestInternalTypesAreComparedByTheirReachableMembers(t *testing.T) {
 		}
 	}
 }
+
+func TestAMoveHidesNoNewValue(t *testing.T) {
+	for value, breaks := range map[string]int{"1": 0, "2": 1} {
+		moved := build(t, "type T = b.T; const C = b.C", "b", "type T int; const C T = "+value)
+		if broken := incompatible(build(t, "type T int; const C T = 1", "b", ""), moved); len(broken) != breaks {
+			t.Errorf("%s: incompatible changes: %v", value, broken)
+		}
+	}
+}

@@ -29,7 +29,7 @@ var deterministic = []string{
 	"engine/idempotency/once", "engine/idempotency/pgport", "engine/idempotency/record", "engine/idempotency/redisport",
 	"engine/idempotency/durable/pgconsumer",
 	"faults", "sim", "sim/internal/port", "sim/journal", "sim/mongosim/...", "sim/redissim/...", "sim/pgsim",
-	"scenarios", "properties", "properties/mutants",
+	"scenarios", "properties", "properties/mutants", "internal/core/world", "internal/core/journal",
 	"internal/protocol/...", "internal/core/runtime/digest", "internal/core/runtime/panicked",
 }
 
@@ -60,7 +60,7 @@ var offLimits = []string{
 var exceptions = map[string]string{
 	"engine/idempotency/durable Rollback: use of context.WithTimeout": "the pgx adapter, which pgsim replaces",
 
-	"sim File: use of time.Sleep": "on a goroutine of the user's, in virtual time",
+	"internal/core/world File: use of time.Sleep": "on a goroutine of the user's, in virtual time",
 
 	"engine/internal/payload type: use of sync.Map":     "a cache of what depends only on types",
 	"engine/internal/payload survey: use of sync.Load":  "the same",
@@ -70,12 +70,12 @@ var exceptions = map[string]string{
 	"engine warnOnceOfUnapplied: use of sync/atomic.Bool": "handlers run in parallel, and it only decides whether to log",
 	"engine warnOnceOfUnapplied: use of sync/atomic.Swap": "the same",
 
-	"sim/journal var: use of sync.Pool":         "every pooled event is written before it is read",
-	"sim/journal memory: use of sync.Get":       "the same",
-	"sim/journal Recycle: use of sync.Put":      "the same",
-	"sim/mongosim var: use of sync.Pool":        "compiled commands are the same in every run",
-	"sim/mongosim preparedFor: use of sync.Get": "the same",
-	"sim/mongosim Recycle: use of sync.Put":     "the same",
+	"internal/core/journal var: use of sync.Pool":    "every pooled event is written before it is read",
+	"internal/core/journal memory: use of sync.Get":  "the same",
+	"internal/core/journal Recycle: use of sync.Put": "the same",
+	"sim/mongosim var: use of sync.Pool":             "compiled commands are the same in every run",
+	"sim/mongosim preparedFor: use of sync.Get":      "the same",
+	"sim/mongosim Recycle: use of sync.Put":          "the same",
 
 	"sim/journal Collections: map range":         "the names are sorted before they are returned",
 	"sim/mongosim/internal/expr init: map range": "updates each entry independently",

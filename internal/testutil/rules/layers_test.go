@@ -1,6 +1,9 @@
 package rules
 
 import (
+	"os"
+	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -17,29 +20,28 @@ var layers = [][]string{
 	{"explore"},
 	{"properties"},
 	{"scenarios"},
-	{"internal/core/search", "internal/mutation", "internal/core/timeline"},
-	{"sim"},
-	{"internal/backend", "internal/core/runtime", "internal/core/world", "internal/core/plan/injection"},
-	{"faults", "internal/core/plan/faultspec", "internal/core/plan/operation"},
-	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession"},
-	{"internal/core/text", "internal/core/attribute", "internal/samplecodec"},
+	{"sim", "internal/mutation"},
+	{"internal/backend"},
+	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession", "internal/samplecodec"},
+	{"internal/core/page"},
+	{"internal/core/timeline", "internal/core/finding"},
+	{"internal/core/search"},
+	{"internal/core/world"},
+	{"internal/core/journal", "internal/core/runtime", "internal/core/plan", "faults"},
+	{"internal/core/text", "internal/core/attribute"},
 }
 
 // upward lists the released packages whose API needs a higher layer than that of their folder.
 var upward = map[string][]string{
-	"engine/idempotency/redistest": {"internal/backend", "internal/core/runtime", "internal/core/world"}, // starts the simulated Redis
-	"explore/trials":               {"reports"},                                                          // reads saved runs
-	"scenarios/museum":             {"simtest"},                                                          // exhibits are simtest worlds
-	"sim/redissim/crashes":         {"internal/core/search"},
+	"engine/idempotency/redistest": {"internal/backend"}, // starts the simulated Redis
+	"explore/trials":               {"reports"},          // reads saved runs
+	"scenarios/museum":             {"simtest"},          // exhibits are simtest worlds
 }
 
 // separate lists, for a folder, the folders that it must not import, directly or not.
 var separate = map[string][]string{
-	"internal/core/search":      {"engine", "scenarios", "properties", "explore", "sim/mongosim", "internal/backend/redis", "internal/backend/postgres"},
 	"internal/backend/redis":    {"internal/backend/postgres"},
 	"internal/backend/postgres": {"internal/backend/redis"},
-	"internal/core/runtime":     {"engine"},
-	"faults":                    {"engine"},
 	"sim/mongosim":              {"sim/wire", "sim/journal", "faults"},
 	"engine/internal":           {"engine/idempotency", "engine/operate", "engine/store/mongostore"},
 }
@@ -86,5 +88,37 @@ func TestPartsOfTheArchitectureStaySeparate(t *testing.T) {
 				t.Errorf("%s depends on %s", root, folder(p))
 			}
 		})
+	}
+}
+
+// What the core imports is forced on every program under test.
+func TestTheCoreImportsOnlyTheStandardLibrary(t *testing.T) {
+	allowed := regexp.MustCompile(`^(golang.org/x/sys/|` + module + `/(internal/core/|faults$|simtest$))`)
+	for _, system := range []string{"linux", "darwin", "windows"} {
+		for _, arguments := range [][]string{{"./internal/core/..."}, {"-tags=fencepost_core", "./simtest"}} {
+			list := exec.Command("go", append([]string{"list", "-deps", "-f={{if not .Standard}}{{.ImportPath}}{{end}}"}, arguments...)...)
+			list.Dir, list.Env = "../../..", append(os.Environ(), "GOOS="+system)
+			out, err := list.CombinedOutput()
+			if err != nil || len(out) == 0 {
+				t.Fatalf("%v: %s", err, out)
+			}
+			for path := range strings.FieldsSeq(string(out)) {
+				if !allowed.MatchString(path) {
+					t.Errorf("on %s, %v imports %s", system, arguments, path)
+				}
+			}
+		}
+	}
+}
+
+// The layers alone would let the engine import the core.
+func TestTheEngineImportsNothingOfTheHarness(t *testing.T) {
+	load(t)
+	for _, p := range matching("engine/...") {
+		for _, imported := range p.Imports {
+			if withinAny(imported, []string{"internal/core", "faults"}) && !within(imported, "internal/core/text") && upward[folder(p)] == nil {
+				t.Errorf("%s imports %s", folder(p), folder(imported))
+			}
+		}
 	}
 }

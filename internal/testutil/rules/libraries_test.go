@@ -30,7 +30,7 @@ func TestTheManualNamesEachLibraryThatTheRuntimeTreatsSpecially(t *testing.T) {
 			return err
 		}
 		ast.Inspect(file, func(node ast.Node) bool {
-			if literal, is := node.(*ast.BasicLit); is && !strings.Contains(literal.Value, "fencepost-sim") {
+			if literal, is := node.(*ast.BasicLit); is && !strings.Contains(literal.Value, "fencepost") {
 				if match := modulePath.FindStringSubmatch(literal.Value); match != nil {
 					if found++; !strings.Contains(string(manual), "`"+match[1]) {
 						t.Errorf("%s names %s: add it to its rule in docs/runtime.md", name, match[1])

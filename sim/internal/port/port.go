@@ -11,7 +11,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
@@ -79,21 +79,6 @@ type Connection interface {
 	Notified(store.Change)
 }
 
-// Message is one command sent to a server.
-type Message struct {
-	Point      string // the injection point
-	Kind       string
-	Collection string
-	Op         *operation.Op // nil if the point says all
-	// Context is the waiting task's context, or nil. In a world with ordinary code, which sets
-	// deadlines, a hanging call is abandoned when it ends.
-	Context context.Context
-	// Apply runs the command on the server. It is called once, unless the request is lost. It
-	// returns the reply's document count and the server's error. It calls between between the parts
-	// of a batch, to let other clients' commands interleave.
-	Apply func(between func()) (documents int64, err error)
-}
-
 // KindWatch is the Kind of a Message that opens a change stream.
 const KindWatch = "watch"
 
@@ -113,3 +98,6 @@ type Feed interface {
 	// Close ends the feed. It may be called more than once.
 	Close()
 }
+
+// Message is one command sent to a server.
+type Message = world.Message

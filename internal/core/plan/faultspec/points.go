@@ -41,6 +41,9 @@ const ProcessStart = "process.start"
 // ProcessExit is the injection point after a process has succeeded. Only a power loss fires there.
 const ProcessExit = "process.exit"
 
+// The injection points around a callback of the user's. They send nothing, so they have no reply.
+const HandlerStart, HandlerEnd = "handler.start", "handler.end"
+
 // The prefixes of the injection points at which a process makes no call.
 const (
 	PointTime    = "time."        // the virtual time since the start of the run follows

@@ -25,6 +25,10 @@ type Op struct {
 	Leases []time.Duration
 }
 
+// Durations outside these bounds are not leases, but for instance the timestamp of a request or the
+// end of a subscription.
+const MinLease, MaxLease = 2 * time.Second, time.Hour
+
 // MongoDB is the Peer of its commands.
 const MongoDB = "mongodb"
 

@@ -2,8 +2,6 @@
 // has seen. Equal states have equal sums on every machine.
 package digest
 
-import "github.com/cespare/xxhash/v2"
-
 // Sum is a running 64-bit hash. The zero value is the hash of no input.
 type Sum uint64
 
@@ -24,8 +22,14 @@ func (s Sum) mix() Sum {
 	return s ^ s>>31
 }
 
-// Text adds a string.
-func (s Sum) Text(text string) Sum { return s.Numbers(int64(xxhash.Sum64String(text))) }
+// Text adds a string, by FNV-1a.
+func (s Sum) Text(text string) Sum {
+	hash := uint64(0xCBF29CE484222325)
+	for i := range len(text) {
+		hash = (hash ^ uint64(text[i])) * 0x100000001B3
+	}
+	return s.Numbers(int64(hash))
+}
 
 // Flags adds up to 64 booleans. If their count can vary, add it as a number too.
 func (s Sum) Flags(flags ...bool) Sum {

@@ -4,15 +4,16 @@ package textfile
 
 import (
 	"bufio"
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"strings"
-
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"unicode/utf16"
+	"unicode/utf8"
 )
 
 // Limit is the maximum size of a file in bytes.
@@ -63,15 +64,45 @@ func Decode(in io.Reader, limit Limit) (string, error) {
 
 // toUTF8 also detects UTF-16 without a byte order mark: all our formats begin with ASCII.
 func toUTF8(in *bufio.Reader) io.Reader {
-	var fallback transform.Transformer = transform.Nop
 	switch head, _ := in.Peek(2); {
 	case len(head) < 2:
-	case head[0] != 0 && head[1] == 0:
-		fallback = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewDecoder()
-	case head[0] == 0 && head[1] != 0:
-		fallback = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM).NewDecoder()
+	case string(head) == "\xff\xfe", head[0] != 0 && head[1] == 0:
+		return &utf16Reader{in: in, order: binary.LittleEndian}
+	case string(head) == "\xfe\xff", head[0] == 0 && head[1] != 0:
+		return &utf16Reader{in: in, order: binary.BigEndian}
 	}
-	return transform.NewReader(in, unicode.BOMOverride(fallback))
+	return in
+}
+
+// utf16Reader converts to UTF-8. What is malformed becomes U+FFFD.
+type utf16Reader struct {
+	in      *bufio.Reader
+	order   binary.ByteOrder
+	decoded bytes.Buffer
+}
+
+func (r *utf16Reader) Read(out []byte) (int, error) {
+	for r.decoded.Len() < len(out) {
+		next, err := r.in.Peek(4)
+		if err != nil && err != io.EOF {
+			return 0, err
+		}
+		if len(next) == 0 {
+			break
+		}
+		char, size := utf8.RuneError, min(2, len(next))
+		if size == 2 {
+			char = rune(r.order.Uint16(next))
+		}
+		if len(next) == 4 {
+			if pair := utf16.DecodeRune(char, rune(r.order.Uint16(next[2:]))); pair != utf8.RuneError {
+				char, size = pair, 4
+			}
+		}
+		r.decoded.WriteRune(char)
+		_, _ = r.in.Discard(size) // they are buffered
+	}
+	return r.decoded.Read(out)
 }
 
 // Normalize removes a byte order mark and converts all line endings to LF.

@@ -6,10 +6,9 @@ package simos
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"strconv"
-
-	"golang.org/x/net/http2/hpack"
 )
 
 const flagEndStream = 0x1
@@ -22,7 +21,7 @@ func (c *conn) failCall(data []byte, t Transit) []byte {
 		c.peer.statuses = map[uint32]int{}
 	}
 	if c.peer.statuses[stream] = t.GRPCStatus; t.Refused {
-		return c.frames.withHeaders(data, stream, 0, hpack.HeaderField{Name: "grpc-encoding", Value: "refused"})
+		return c.frames.withHeaders(data, stream, 0, [2]string{"grpc-encoding", "refused"})
 	}
 	return data
 }
@@ -31,19 +30,20 @@ func (c *conn) failCall(data []byte, t Transit) []byte {
 func (c *conn) withStatuses(data []byte) []byte {
 	for stream, status := range c.statuses { // each has a frame of its own, so their order is irrelevant
 		data = c.frames.withHeaders(data, stream, flagEndStream,
-			hpack.HeaderField{Name: "grpc-status", Value: strconv.Itoa(status)},
-			hpack.HeaderField{Name: "grpc-message", Value: "injected by Fencepost"})
+			[2]string{"grpc-status", strconv.Itoa(status)},
+			[2]string{"grpc-message", "injected by Fencepost"})
 	}
 	return data
 }
 
 // withHeaders adds fields to a stream's first complete frame of headers that has the flags. data is
 // what describe was last called with.
-func (r *frameReader) withHeaders(data []byte, stream uint32, flags byte, fields ...hpack.HeaderField) []byte {
+func (r *frameReader) withHeaders(data []byte, stream uint32, flags byte, fields ...[2]string) []byte {
 	var added bytes.Buffer
 	for _, field := range fields {
-		field.Sensitive = true
-		_ = hpack.NewEncoder(&added).WriteField(field) // a bytes.Buffer does not fail
+		// A literal that is never indexed, whose name and value are short (RFC 7541, section
+		// 6.2.3).
+		fmt.Fprintf(&added, "\x10%c%s%c%s", len(field[0]), field[0], len(field[1]), field[1])
 	}
 	flags |= flagEndHeaders
 	for at := r.firstFrame; at >= 0 && at+headerLength <= len(data); {

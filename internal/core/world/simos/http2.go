@@ -8,11 +8,10 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
-
-	"golang.org/x/net/http2/hpack"
 
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 )
@@ -34,7 +33,7 @@ var grpcCodes = strings.Fields("OK Canceled Unknown InvalidArgument DeadlineExce
 // frameReader follows what one end of a connection writes.
 type frameReader struct {
 	requests map[uint32]string // by stream; both ends share it
-	headers  *hpack.Decoder
+	decode   headerDecoder
 	unread   []byte // the start of a frame
 	// Of the last write: where its first frame begins, or -1, and the stream of its first gRPC
 	// call.
@@ -43,14 +42,12 @@ type frameReader struct {
 	block      []byte // of headers that continue in the next frame
 }
 
+type headerDecoder = func(block []byte) (map[string]string, error)
+
 func newFrameReaders() (client, server *frameReader) {
-	const initialTable, largestTable = 4096, 1 << 20
+	patched := any(http.HTTP2Config{}).(interface{ SimHeaderDecoder() headerDecoder })
 	requests := map[uint32]string{}
-	reader := func() *frameReader {
-		r := &frameReader{requests: requests, headers: hpack.NewDecoder(initialTable, nil)}
-		r.headers.SetAllowedMaxDynamicTableSize(largestTable)
-		return r
-	}
+	reader := func() *frameReader { return &frameReader{requests: requests, decode: patched.SimHeaderDecoder()} }
 	return reader(), reader()
 }
 
@@ -118,13 +115,9 @@ func (r *frameReader) readHeaders(stream uint32, flags byte, payload []byte) str
 	if r.block = append(r.block, payload...); flags&flagEndHeaders == 0 {
 		return ""
 	}
-	fields, err := r.headers.DecodeFull(r.block)
+	header, err := r.decode(r.block)
 	if r.block = nil; err != nil {
 		return "HTTP/2 headers"
-	}
-	header := map[string]string{}
-	for _, field := range fields {
-		header[field.Name] = field.Value
 	}
 	return r.describeHeaders(stream, header)
 }

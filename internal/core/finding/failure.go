@@ -1,0 +1,102 @@
+package finding
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
+)
+
+// Subject is the system under test. Run runs a plan in a new world, and is called concurrently.
+type Subject interface {
+	Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*Outcome, error)
+}
+
+// Outcome is a finished run and what it violated.
+type Outcome struct {
+	Seed       uint64
+	Plan       faults.Plan
+	Journal    *journal.Journal
+	Deviations []faults.Choice // the scheduling decisions that were not the default
+	Unstruck   []faults.Fault  // the faults that were not triggered
+	Violations []Violation
+	// Source is the subject's own record of the run, if it keeps one.
+	Source interface{ Listed() faults.Plan }
+}
+
+// Violates reports whether the run violated the named invariant.
+func (o *Outcome) Violates(property string) bool {
+	return slices.ContainsFunc(o.Violations, func(v Violation) bool { return v.Property == property })
+}
+
+// Listed returns a plan that repeats the run without a random schedule, and without the faults that
+// were not triggered.
+func (o *Outcome) Listed() faults.Plan {
+	plan := faults.Plan{Choices: o.Deviations, Schedule: faults.Listed}
+	for _, fault := range o.Plan.Faults {
+		if !slices.Contains(o.Unstruck, fault) {
+			plan.Faults = append(plan.Faults, fault)
+		}
+	}
+	return plan
+}
+
+// Failure is one violation of a run.
+type Failure struct {
+	Name      string // of the run
+	Subject   Subject
+	Outcome   *Outcome
+	Violation Violation
+}
+
+func (f *Failure) String() string { return fmt.Sprintf("%s: %s", f.Name, f.Violation) }
+
+// Shrink returns a minimal failure with the same violation.
+func (f *Failure) Shrink() *Failure {
+	smallest := f.Outcome
+	s := search.Shrinker[Subject]{
+		Subject: f.Subject, Trial: search.Trial{Plan: smallest.Plan, Seed: smallest.Seed},
+		Listed: smallest.Listed(), Simpler: simpler,
+	}
+	if ruled, is := f.Subject.(search.Ruled); is {
+		s.Rules = ruled.ShrinkRules()
+	}
+	same := func(v Violation) bool {
+		symptom := s.Rules.Symptom
+		return v.Property == f.Violation.Property && (symptom == nil || symptom(v.What) == symptom(f.Violation.What))
+	}
+	s.Run = func(subject Subject, trial search.Trial) search.Verdict {
+		outcome, err := subject.Run(trial.Plan, trial.Seed, world.Hooks{})
+		if err != nil {
+			return search.Verdict{}
+		}
+		steps := outcome.Journal.Steps()
+		if !slices.ContainsFunc(outcome.Violations, same) {
+			outcome.Journal.Recycle()
+			return search.Verdict{Steps: steps}
+		}
+		return search.Verdict{Fails: true, Steps: steps, Listed: outcome.Listed(), Adopt: func() { smallest = outcome }}
+	}
+	if smallest.Journal == nil {
+		if verdict := s.Run(s.Subject, s.Trial); verdict.Fails {
+			verdict.Adopt()
+		}
+	}
+	if smallest.Journal != nil && s.Rules.Symptom != nil {
+		s.Fired = search.Injected(smallest.Journal)
+	}
+	s.Shrink()
+	violation := smallest.Violations[slices.IndexFunc(smallest.Violations, same)]
+	return &Failure{f.Name, s.Subject, smallest, violation}
+}
+
+func simpler(subject Subject) iter.Seq[Subject] {
+	if s, is := subject.(interface{ Simpler() iter.Seq[Subject] }); is {
+		return s.Simpler()
+	}
+	return func(func(Subject) bool) {}
+}

@@ -1,0 +1,89 @@
+package world
+
+// Noisy time. Without it calls take no time and timers are exact, so a schedule can reorder only
+// what happens at the same instant.
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+)
+
+// noise is the timing noise of a process.
+type noise struct {
+	maxLatency time.Duration // of each request and each reply
+	latencies  Random
+	paused     int // goroutines
+
+	maxDiskLatency time.Duration // of each change of a file
+	diskLatencies  Random
+	variesMapOrder bool
+}
+
+// setLatency applies faults.Latency. It affects the machine, so it survives a restart.
+func (p *Process) setLatency(most time.Duration) {
+	const stream = 1 << 40 // apart from the streams of IDs
+	p.maxLatency, p.latencies = most, NewRandom(p.world.config.Seed, stream|uint64(p.index))
+}
+
+// setDiskLatency applies faults.SlowDisk, which survives a restart too.
+func (p *Process) setDiskLatency(most time.Duration) {
+	const stream = 1 << 41
+	p.maxDiskLatency, p.diskLatencies = most, NewRandom(p.world.config.Seed, stream|uint64(p.index))
+}
+
+// latency is mostly far below the maximum, so that a retry with a short timeout gets through.
+func (r *Random) latency(most time.Duration) time.Duration {
+	return time.Duration(r.Next()%uint64(most)) >> r.below(5)
+}
+
+// addLatency delays the request or reply of a task's call. It is lost if the caller gives up.
+func (t *Task) addLatency() {
+	p := t.process
+	if p.maxLatency == 0 || !faultspec.IsCall(t.point) {
+		return
+	}
+	t.lost = p.world.stallCall(t, p.latencies.latency(p.maxLatency))
+}
+
+// watchOperations makes the lock, channel and atomic operations of an incarnation injection points.
+// That slows them down, so it is done only if the plan or Hooks.Synchronizing asks for it.
+func (p *Process) watchOperations(inst *Instance) {
+	w := p.world
+	planned := slices.ContainsFunc(w.config.Plan.Faults, func(f faults.Fault) bool {
+		return faultspec.BackendOf(f.Point) == faultspec.Sync
+	})
+	if !planned && w.Hooks.Synchronizing == nil {
+		return
+	}
+	inst.os.OnOperation(func(at simos.Operation) {
+		if w.Hooks.Synchronizing != nil {
+			w.Hooks.Synchronizing(p.name, w.bubble.Now(), at)
+		}
+		due := w.countHitOf(p, at.Point)
+		if len(due) == 0 {
+			return
+		}
+		// the context is never done
+		_ = p.RunAsTask(context.Background(), inst, "", at.Point, nil, func() {
+			t := w.current
+			w.Inject(t, due, faults.Before)
+			where := fmt.Sprintf("the goroutine goes on at %s:%d", at.File, at.Line)
+			w.RecordTask(journal.Remarked, t, &journal.Remark{Text: where})
+		})
+	})
+}
+
+// pauseGoroutine applies faults.Pause to the goroutine that a task serves.
+func (w *World) pauseGoroutine(t *Task, span time.Duration) {
+	p := t.process
+	p.paused++
+	defer func() { p.paused, p.thawed = p.paused-1, w.now }()
+	w.Stall(t, span)
+}

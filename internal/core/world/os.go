@@ -1,0 +1,164 @@
+package world
+
+// The world's side of package simos: packets, exits and SIGTERM for user code.
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+)
+
+// link implements simos.Link.
+type link struct{ *Instance }
+
+// InstanceOf returns the incarnation that a process of the kernel belongs to. It returns nil for
+// nil, and for the test's own services.
+func InstanceOf(p *simos.Process) *Instance {
+	if p != nil {
+		if l, is := p.Link.(*link); is {
+			return l.Instance
+		}
+	}
+	return nil
+}
+
+func (l *link) PartitionedFor() time.Duration {
+	return l.process.partitionedUntil - l.process.world.bubble.Now()
+}
+
+func (l *link) CutFor(host string) time.Duration { return l.process.world.cutFor(l.process.name, host) }
+
+// maxOutput bounds the writes that a run keeps of its processes' output. The oldest go first, since
+// they are the farthest from a failure.
+const maxOutput = 10_000
+
+func (l *link) Print(text string) {
+	w := l.process.world
+	j := w.journal
+	j.Output = append(j.Output[max(0, len(j.Output)+1-maxOutput):],
+		journal.Output{Before: len(j.Events), Time: w.bubble.Now(), Process: l.process.index, Text: text})
+}
+
+// Note takes no step, so that it changes no schedule.
+func (l *link) Note(text string) { l.recordNow(journal.Remarked, &journal.Remark{Text: text}) }
+
+func (l *link) Send(point, what string, deliver func(simos.Transit)) error {
+	return l.SendPacket(simos.Packet{Point: point, Text: what}, deliver)
+}
+
+// SendPacket differs from a call in that nothing waits for the packet: a stall or a partition
+// delays it, and it arrives even if the sender has given up or died.
+func (l *link) SendPacket(packet simos.Packet, deliver func(simos.Transit)) (err error) {
+	point, what := packet.Point, packet.Text
+	if packet.Meaning != "" {
+		what += faultspec.Decoded + packet.Meaning
+	}
+	var op *operation.Op
+	if packet.CallsGRPC {
+		op = new(operation.At(point))
+		op.Does = operation.CallsGRPC
+	}
+	l.pass(context.Background(), point, packet.Text, func() {
+		w, t := l.begin()
+		c := Call{w, t, externalPeer, Message{Point: point, Kind: what, Op: op}}
+		c.issue()
+		t.sending = true
+		due := w.CountHit(t, point)
+		lost := w.Inject(t, due, faults.Before) || slices.Contains(w.refusals, point)
+		if fault, fired := t.Injected(faults.HalfOpen); fired {
+			err = simos.HalfOpen(fault.Span)
+		} else if !lost {
+			_, split := t.Injected(faults.SplitPacket)
+			_, duplicate := t.Injected(faults.DuplicatePacket)
+			transit := simos.Transit{Delay: t.delay, Split: split, Duplicate: duplicate}
+			for _, planned := range due {
+				if f := planned.Fault; f.Kind == faults.GRPCError {
+					transit.GRPCStatus, transit.Refused = cmp.Or(f.Count, grpcUnavailable), f.Position == before
+				}
+			}
+			deliver(transit)
+			c.Applied(0, nil)
+			lost = w.Inject(t, due, faults.Unanswered)
+		}
+		errText := ""
+		if lost {
+			err, errText = ErrNoAnswer, "the connection was reset"
+			if strings.HasPrefix(point, simos.PointDatagram) {
+				errText = "the datagram was lost"
+			}
+		}
+		c.reply(journal.Answered, 0, errText)
+		w.Inject(t, due, faults.After)
+	})
+	return err
+}
+
+func (l *link) Exit(failure error, report func()) {
+	p, w := l.process, l.process.world
+	l.goroutines.Post(func() {
+		if l.dead {
+			return
+		}
+		w.Spawn(p, "exit", func() {
+			if failure != nil {
+				p.Report(failure)
+			}
+			if w.closing {
+				p.Kill(DiedByExit, 0)
+				return
+			}
+			if report(); failure != nil {
+				p.fail(DiedByExit)
+				return
+			}
+			p.finish()
+		})
+	})
+}
+
+// finish ends a process that has succeeded. After SIGTERM its replacement starts.
+func (p *Process) finish() {
+	restart := time.Duration(0)
+	if p.instance.terminated {
+		restart = restartDelay
+	}
+	p.Kill("done", restart)
+	p.exited()
+}
+
+// terminate sends SIGTERM, then SIGKILL after the grace period. After a reply the signal is delayed
+// slightly, so that it arrives while the process is acting on that reply.
+func (p *Process) terminate(position faults.Position, grace time.Duration) {
+	w, inst := p.world, p.instance
+	signal := func() {
+		switch inst.terminated = true; {
+		case inst.dead:
+		case inst.goroutines != nil:
+			p.stopUserCode()
+		default:
+			p.close()
+		}
+	}
+	if position == faults.After {
+		w.HoldRun(time.Millisecond, signal)
+	} else {
+		signal()
+	}
+	w.HoldRun(grace, func() {
+		if !inst.dead {
+			inst.os.CheckDeadlock()
+			p.Kill(string(faults.Crash), restartDelay)
+		}
+	})
+}
+
+// updateOS publishes the process's clock offset and frozen state to its user goroutines.
+func (p *Process) updateOS() { p.instance.os.Set(p.clock.offset, p.frozen > 0) }

@@ -1,0 +1,97 @@
+package world
+
+import (
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/bubble"
+	"github.com/fencepost-sim/fencepost/internal/core/world/backend"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+)
+
+// Relay carries requests to a store, one at a time and through the faults. It is for package
+// simtest, and needs Config.Kernel.
+type Relay struct {
+	world         *World
+	store         backend.Store
+	kind, address string // known once a process has sent a request
+	failover      faults.Kind
+	fail          func(error)
+	conns         []*relayConn
+	timeout       *timer // at the store's next timeout
+	due           time.Time
+	busy          bool                // the store is running
+	services      *bubble.Incarnation // wakes the scheduler
+}
+
+// Relay connects a store. fail receives protocol errors.
+func (w *World) Relay(store backend.Store, failover faults.Kind, fail func(error)) *Relay {
+	r := &Relay{world: w, store: store, failover: failover, fail: fail, services: w.bubble.NewIncarnation(0)}
+	w.relays = append(w.relays, r)
+	return r
+}
+
+// Dial opens a connection for a process. Connections of the test's own services get no faults.
+func (r *Relay) Dial(from *simos.Process, to *simos.Endpoint) *simos.Socket {
+	r.world.relayConns++
+	c := &relayConn{relay: r, number: r.world.relayConns}
+	c.owner, _ = from.Link.(*link)
+	c.socket, c.session = from.Socket(to, c.write, c.close), r.store.Open(c)
+	r.conns, r.address = append(r.conns, c), to.Address()
+	if c.owner != nil {
+		c.socket.CutFor = func() time.Duration { return c.cutFor(true) }
+	}
+	return c.socket
+}
+
+// Settle resumes the store's blocked requests that can now proceed.
+func (r *Relay) Settle() { r.use(func() {}) }
+
+// use runs a store operation, then the requests that it has unblocked.
+func (r *Relay) use(run func()) {
+	if r.busy {
+		run()
+		return
+	}
+	w := r.world
+	r.busy = true
+	run()
+	due := r.store.Settle()
+	if r.busy = false; due.Equal(r.due) {
+		return
+	}
+	w.CancelTimer(r.timeout)
+	if r.due = due; !due.IsZero() {
+		r.timeout = w.After(due.Sub(w.ServerNow()), r.Settle)
+	}
+}
+
+// useDirectly is use for a goroutine that may run while the scheduler sleeps.
+func (r *Relay) useDirectly(run func()) {
+	simos.Detached(func() {
+		w := r.world
+		ready, timeout := len(w.ready), r.timeout
+		if r.use(run); len(w.ready) != ready || r.timeout != timeout {
+			r.services.Post(func() {})
+		}
+	})
+}
+
+// Disconnect aborts the sessions of all processes, which releases their locks.
+func (r *Relay) Disconnect() {
+	for _, c := range r.conns {
+		if c.owner != nil {
+			c.abort()
+		}
+	}
+	r.conns = slices.DeleteFunc(r.conns, func(c *relayConn) bool { return c.owner != nil })
+}
+
+// Close aborts every session and closes the store.
+func (r *Relay) Close() {
+	for _, c := range r.conns {
+		c.session.Abort()
+	}
+	r.store.Close()
+}

@@ -1,0 +1,175 @@
+//go:build !fencepost_core
+
+package simtest
+
+// The engine in a test. The build tag fencepost_core leaves it out; see core_only.go.
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/page"
+	"github.com/fencepost-sim/fencepost/internal/core/timeline"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
+	"github.com/fencepost-sim/fencepost/properties"
+	"github.com/fencepost-sim/fencepost/reports"
+	"github.com/fencepost-sim/fencepost/scenarios"
+	"github.com/fencepost-sim/fencepost/sim"
+	simjournal "github.com/fencepost-sim/fencepost/sim/journal"
+	"github.com/fencepost-sim/fencepost/sim/mongodriver"
+)
+
+// World is the simulated environment of one run. Add processes to it with [World.Go], and
+// invariants with [World.Always], [World.Finally] or a helper such as [World.AtMostOnce].
+type World struct {
+	*sim.World
+	runState
+	clients *mongodriver.Clients
+	ended   sim.Ended
+}
+
+type (
+	// Failure is one violation of a run.
+	Failure = explore.Failure
+	// Journal is the record of a run.
+	Journal = simjournal.Journal
+
+	through = func(w *sim.World) func(p *sim.Process) Store
+)
+
+func publicFailure(f *finding.Failure) *Failure { return explore.FailureOf(f) }
+func coreFailure(f *Failure) *finding.Failure   { return f.Core() }
+
+func (w *World) open(c world.Config, through through) (err error) {
+	w.World, err = sim.New(sim.Config{Plan: c.Plan, Seed: c.Seed, Start: c.Start, Limit: c.Limit, InBubble: true, Kernel: c.Kernel, Through: through})
+	if err == nil {
+		w.core, w.clients = world.Of(w.World), mongodriver.In(w.World)
+	}
+	return err
+}
+
+func (w *World) close() { w.clients.Close() }
+
+func (w *World) addProcess(name string, main func(context.Context, *Process) error) {
+	w.World.Go(name, func(ctx context.Context, started *sim.Process) error {
+		p := w.newProcess(name)
+		p.sim = started
+		return main(ctx, p)
+	})
+}
+
+// Store is the interface through which an engine reaches its database.
+type Store = store.Store
+
+// Engine opens an event delivery engine on the simulated MongoDB. It is closed when the process
+// exits.
+func (p *Process) Engine(ctx context.Context, options engine.Options) (*engine.Engine, error) {
+	return p.sim.Open(ctx, options)
+}
+
+// EngineOptions returns options that connect an engine to the simulated world. Use it for a service
+// that calls [engine.Open] itself.
+func (p *Process) EngineOptions(options engine.Options) engine.Options { return p.sim.Options(options) }
+
+// Store returns an engine Store that shares the client of [Process.Mongo]. An event that is
+// published with the context of one of that client's transactions is part of the transaction.
+func (p *Process) Store() Store { return mongodriver.Store(p.sim, p.Mongo()) }
+
+// delivered reports whether every delivery that a subscription is owed has ended.
+func (w *World) delivered() bool {
+	prefixes := w.Prefixes()
+	for _, prefix := range prefixes {
+		for _, subscription := range w.Documents(prefix + ".subscriptions") {
+			if !w.settled(prefix, subscription) {
+				return false
+			}
+		}
+	}
+	return len(prefixes) > 0
+}
+
+// settled reports whether a group has finished the events that it is owed. With Latest, those are
+// the events newer than its first subscription.
+func (w *World) settled(prefix string, subscription bson.D) bool {
+	group, topic := document.Text(subscription, "consumerGroup"), document.Text(subscription, "topic")
+	latest := document.Text(subscription, "offsetReset") == "latest"
+	return !slices.ContainsFunc(w.Documents(prefix+".events"), func(event bson.D) bool {
+		id := document.Text(event, "_id")
+		owed := document.Text(event, "topic") == topic && (!latest || w.ended.Newer(w.World, group, topic, id))
+		return owed && !w.ended.Has(w.World, group, id)
+	})
+}
+
+// checkEngineBaseline rejects a fault-free run in which no handler succeeds: the search would pass
+// vacuously.
+func checkEngineBaseline(j *journal.Journal) error {
+	subscribed, published, problem := false, false, ""
+	for i := range j.Events {
+		switch event := &j.Events[i]; event.Kind {
+		case journal.Subscribed:
+			subscribed = true
+		case journal.Applied:
+			reply := event.Data.(*journal.Reply)
+			published = published || reply.Point == string(protocol.Publish) && reply.Error == ""
+		case journal.HandlerEnded:
+			failure := event.Data.(*simjournal.Attempt).Error
+			if failure == "" {
+				return nil
+			}
+			problem = "every handler failed, even without faults; the last with: " + failure
+		}
+	}
+	switch {
+	case !subscribed:
+		problem = "no process has subscribed to a topic; Subscribe in the main function of one"
+	case !published:
+		problem = "nothing was published; Publish in the main function of a process"
+	case problem == "":
+		problem = "no handler was called; is the topic that is published the one that is subscribed, and is OffsetReset Earliest?"
+	}
+	return fmt.Errorf("%w: %s", ErrNothingHappens, problem)
+}
+
+func (w *World) hasOpenEngine() bool { return len(w.Prefixes()) > 0 }
+
+// judgeEngine checks the engine's own invariants.
+func judgeEngine(outcome *finding.Outcome) []finding.Violation {
+	j := (*Journal)(outcome.Journal)
+	switch {
+	case !hasEngine(outcome.Journal):
+		return nil
+	case j.Ended() == endedByViolation: // cut short, so unfinished work is no violation
+		return properties.CheckPrefix(j).Violations
+	}
+	judged := explore.Judge(&scenarios.Run{Journal: j})
+	outcome.Source, judged.Journal = judged, nil
+	return judged.Violations
+}
+
+// engineView returns nil for a run without an engine.
+func engineView(j *journal.Journal) func(*journal.Event) string {
+	if !hasEngine(j) {
+		return nil
+	}
+	return reports.Sentence((*Journal)(j))
+}
+
+func renderPage(out io.Writer, p *page.Page) error {
+	if !hasEngine(p.Run.Journal) {
+		return p.Write(out)
+	}
+	withLeases := reports.PageOfFailure(p.Title, reports.Found{Failure: publicFailure(p.Failure), Reproduce: p.Reproduce})
+	withLeases.Evidence, withLeases.Sentence = p.Evidence, timeline.InOrder(p.Sentences)
+	return withLeases.Write(out)
+}
