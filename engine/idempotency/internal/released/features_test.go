@@ -15,8 +15,14 @@ import (
 )
 
 func TestTheEngineHonoursTheEncodingsWaitsAndReplacedGroupsOfARelease(t *testing.T) {
+	for _, release := range []string{"8f79ceb7", "9163689b"} {
+		t.Run(release, func(t *testing.T) { finishFeatures(t, must(os.ReadFile("testdata/"+release+"/features.json"))) })
+	}
+}
+
+func finishFeatures(t *testing.T, fixture []byte) {
 	testmongo.Both(t, func(t *testing.T, uri string) {
-		ctx, database := t.Context(), restore(t, uri, must(os.ReadFile("testdata/8f79ceb7/features.json")))
+		ctx, database := t.Context(), restore(t, uri, fixture)
 		legacy, eng := openWithCodec(t, database, "legacy"), openWithCodec(t, database, "billing")
 		var mu sync.Mutex
 		handled := map[string][]string{}

@@ -49,7 +49,9 @@ func TestRecordFeatures(t *testing.T) {
 		}
 	}
 	await(t, database, "deliveries", bson.M{"consumerGroup": "billing"}, 6)
-	await(t, database, "history", bson.M{"consumerGroup": "billing", "snoozes": 1}, 3)
+	waits := bson.M{"$gt": time.Now().Add(30 * time.Second)} // snoozed again, or still since the takeover
+	await(t, database, "history", bson.M{"consumerGroup": "billing", "topic": "replaced", "nextAttemptAt": waits}, 1)
+	await(t, database, "history", bson.M{"topic": bson.M{"$ne": "replaced"}, "snoozes": 1}, 2)
 	await(t, database, "history", bson.M{"attempt": 2}, 1)
 	saveDatabase(ctx, "features.json", database)
 }
