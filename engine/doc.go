@@ -81,7 +81,8 @@
 //	pauseRevision*           counts pauses and resumes, which fences a delayed one
 //	successor*               the group that replaces this one, and its first cursors and skipped
 //	pollIntervalMs*          the longest PollInterval with which a replica has subscribed
-//	predecessors*            the groups that it has replaced, newest first, and their removedAt
+//	predecessors*            the groups that it has replaced, newest first, with their removedAt, and
+//	                         separateKeys if receivers do not get that group's claim keys
 //	removing*                an operator has begun to remove it
 //	updatedAt
 //
@@ -94,6 +95,7 @@
 //	eventRestamped*                its current stamp, if that is another
 //	eventLegacy*                   it has none
 //	inheritedAt*                   when it was copied from the group that this one replaces
+//	keyGroup*                      the group whose claim key receivers get, if several share it
 //	notBefore*                     when its first attempt is due, if not at once
 //	retriedAfter*, actions*        the attempt after which an operator retried, and the audit trail
 //
@@ -106,5 +108,5 @@
 //	error   code, name, message, stack, permanent*, retryAfterMs*
 //
 // A lockOwner that ends in fe9ce002 is a worker that obeys operators' actions. One that ends in
-// c0defe9ce002 also follows an event's codecs.
+// c0defe9ce002 also knows delays and codecs. One that is a UUID of version 8 records keyGroup.
 package engine

@@ -3,6 +3,7 @@ package engine_test
 import (
 	"context"
 	"errors"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -66,7 +67,7 @@ func effectsHappenOnceAlongAChain(s *fixture, guard guardFunc) {
 		eng, ran := s.engine(s.settings(group)), s.calls()
 		s.subscribe(eng, engine.SubscribeOptions{Unordered: true, Replaces: replaces},
 			ran.handlerThat(func(ctx context.Context, event engine.Event[string]) error {
-				email := event
+				email := rebuilt(event)
 				email.ConsumerGroup += "/email"
 				err := errors.Join(guard(first.handler(0))(ctx, event), guard(second.handler(0))(ctx, email))
 				if err != nil || group == "c" {
@@ -139,4 +140,20 @@ func (s *fixture) operator() *operate.Client {
 		s.Fatal(err)
 	}
 	return client
+}
+
+// rebuilt copies the fields that a router of an earlier release knows.
+func rebuilt(e engine.Event[string]) engine.Event[string] {
+	return engine.Event[string]{ID: e.ID, Topic: e.Topic, Data: e.Data, Attempt: e.Attempt, ConsumerGroup: e.ConsumerGroup}
+}
+
+// cmp.Equal panics on an unexported field.
+func TestEventsHaveOnlyExportedFields(t *testing.T) {
+	for _, event := range []reflect.Type{reflect.TypeFor[engine.Event[int]](), reflect.TypeFor[pgconsumer.Event]()} {
+		for field := range event.Fields() {
+			if !field.IsExported() {
+				t.Errorf("%v has the unexported field %s", event, field.Name)
+			}
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/lineage"
 	"github.com/fencepost-sim/fencepost/engine/internal/payload"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
 	"github.com/fencepost-sim/fencepost/internal/protocol/observe"
@@ -61,7 +62,7 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 // untyped wraps a typed handler in one that decodes the stored event first.
 func untyped[T any](e *Engine, topic string, handler Handler[T]) subscription.Handler {
 	codec := e.codec.Reporting(e.warnOnceOfUnapplied(topic))
-	return func(ctx context.Context, stored lifecycle.Event, attempt lifecycle.Attempt, replaced []string) error {
+	return func(ctx context.Context, stored lifecycle.Event, attempt lifecycle.Attempt) error {
 		data, err := payload.Decode[T](codec, stored.Data, payload.Format{Encoding: payload.Encoding(stored.Encoding), Codecs: stored.Codecs})
 		if err != nil {
 			return fmt.Errorf("fencepost: topic %s: event %s does not fit %T: %w", stored.Topic, stored.ID, data, err)
@@ -69,9 +70,7 @@ func untyped[T any](e *Engine, topic string, handler Handler[T]) subscription.Ha
 		event := Event[T]{
 			ID: stored.ID, Topic: stored.Topic, Data: data, Headers: decodeHeaders(stored.Headers), CreatedAt: stored.CreatedAt.Time(),
 			Attempt: int(attempt.Number), DeliveryID: attempt.DeliveryID, ConsumerGroup: e.options.ConsumerGroup,
-		}
-		if replaced != nil {
-			event.lineage = &lineage{event.ConsumerGroup, replaced}
+			Lineage: lineage.Encode(lineage.From(ctx).Groups),
 		}
 		if e.observer == nil {
 			return handler(ctx, event)

@@ -2,9 +2,10 @@ package engine
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/lineage"
 )
 
 // Topic names a kind of event, and fixes the Go type of its data.
@@ -40,13 +41,9 @@ type Event[T any] struct {
 	Attempt       int
 	DeliveryID    string
 	ConsumerGroup string
-
-	lineage *lineage // nil unless the group has replaced another
-}
-
-type lineage struct {
-	group    string
-	replaced []string
+	// Lineage is opaque input to ConsumerGroups. It is empty unless the group has replaced another.
+	// The guards do not need it if they get the handler's context.
+	Lineage string `json:"-" bson:"-"`
 }
 
 // ConsumerGroups returns ConsumerGroup, followed by the groups that it has replaced (see
@@ -56,16 +53,7 @@ type lineage struct {
 // If you extend ConsumerGroup, for example to "billing/email" for a second guard, the other names
 // are extended in the same way.
 func (e Event[T]) ConsumerGroups() []string {
-	groups := []string{e.ConsumerGroup}
-	if e.lineage == nil {
-		return groups
-	}
-	for _, replaced := range e.lineage.replaced {
-		if name := strings.Replace(e.ConsumerGroup, e.lineage.group, replaced, 1); !slices.Contains(groups, name) {
-			groups = append(groups, name)
-		}
-	}
-	return groups
+	return lineage.Names(e.ConsumerGroup, lineage.Decode(e.Lineage))
 }
 
 // Handler processes one event. An error, a panic or runtime.Goexit fails the attempt, and the next

@@ -1,6 +1,7 @@
 package idempotency
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +46,7 @@ type Execution struct {
 	context  claimContext
 	cancel   context.CancelCauseFunc
 
+	receiverKey Key                // what ClaimFromContext returns in place of claim.Key, if set
 	fingerprint claims.Fingerprint // the request's, later the one to store
 	remember    bool
 	failOpen    bool
@@ -180,7 +182,9 @@ func ClaimFromContext(ctx context.Context) (Claim, bool) {
 	if !ok {
 		return Claim{}, false
 	}
-	return x.claim, true
+	claim := x.claim
+	claim.Key = cmp.Or(x.receiverKey, claim.Key)
+	return claim, true
 }
 
 // startRenewing registers the claim for renewal. The lease counts from before the request was sent.

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/internal/handlertime"
+	"github.com/fencepost-sim/fencepost/engine/internal/lineage"
 )
 
 // errHandlerFailed makes Do release the key regardless of the Classifier.
@@ -19,7 +21,8 @@ const pollInterval = time.Second
 
 // Handler wraps an engine handler so that it skips redeliveries of an event for which it has
 // returned nil. The key is made of the consumer group, the topic and the event ID. A group that
-// has replaced others claims their keys too.
+// has replaced others claims their keys too. [ClaimFromContext] returns the same Key in every
+// attempt of an event, whichever of these groups runs it.
 //
 // After an error or a crash the handler runs again. An effect that it already had then repeats,
 // unless the receiver deduplicates it: pass the event ID as an idempotency key.
@@ -41,14 +44,46 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 		panic(&ConfigurationError{Field: "handler", Value: nil, Allowed: "a handler"})
 	}
 	return func(ctx context.Context, event engine.Event[T]) error {
-		// The oldest group's claim is innermost, so that every group passes the same Key, and a
-		// growing Fence, to a receiver. All take their claims in one order, and cannot deadlock.
-		run := func(ctx context.Context) error { return handler(ctx, event) }
-		for _, group := range slices.Backward(event.ConsumerGroups()) {
+		groups, keyGroup, err := g.resolveGroups(ctx, event.ConsumerGroup, event.Lineage)
+		if err != nil {
+			return err
+		}
+		enclosing := ctx.Value(claimKey{})
+		run := func(ctx context.Context) error {
+			// Under FailOpen there may be no claim, or only that of an enclosing guard.
+			if x := ctx.Value(claimKey{}); keyGroup != "" && x != enclosing {
+				x.(*Execution).receiverKey = Event{Group: keyGroup, Topic: event.Topic, ID: event.ID}.Key()
+			}
+			return handler(ctx, event)
+		}
+		// The oldest group's claim is innermost, so that every group passes a growing Fence to a
+		// receiver. All take their claims in one order, and cannot deadlock.
+		for _, group := range slices.Backward(groups) {
 			key, inner := Event{Group: group, Topic: event.Topic, ID: event.ID}, run
 			run = func(ctx context.Context) error { return g.consumeWaiting(ctx, key, inner) }
 		}
 		return run(ctx)
+	}
+}
+
+// resolveGroups returns the groups to claim an event for, and the one whose key receivers get, if
+// the engine has a choice. It waits while the engine's database is unreachable.
+func (g *Guard) resolveGroups(ctx context.Context, name, ofEvent string) (groups []string, keyGroup string, err error) {
+	resolve := lineage.From(ctx).Resolve
+	if resolve == nil {
+		return lineage.Names(name, lineage.Decode(ofEvent)), "", nil
+	}
+	defer handlertime.Begin(ctx).End()
+	for try := 1; ; try++ {
+		if groups, keyGroup, err = resolve(ctx, ofEvent == ""); err == nil {
+			return lineage.Names(name, groups), strings.Replace(name, groups[0], keyGroup, 1), nil
+		}
+		if try&(try-1) == 0 {
+			g.Report(fmt.Errorf("idempotency: an event waits for its key: %w", err))
+		}
+		if !g.Pause(ctx, pollInterval) {
+			return nil, "", err
+		}
 	}
 }
 

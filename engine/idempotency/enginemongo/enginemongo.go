@@ -29,6 +29,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/majority"
 	"github.com/fencepost-sim/fencepost/engine/internal/handlertime"
+	"github.com/fencepost-sim/fencepost/engine/internal/lineage"
 )
 
 // Options configures a Guard. Every field has a default.
@@ -101,7 +102,7 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 			return &idempotency.ConfigurationError{Field: "Event.ID", Value: "", Allowed: "a non-empty string"}
 		}
 		var markers []bson.D
-		for _, group := range event.ConsumerGroups() {
+		for _, group := range lineage.Names(event.ConsumerGroup, lineage.Groups(ctx, event.Lineage)) {
 			markers = append(markers, bson.D{
 				{Key: "group", Value: group}, {Key: "topic", Value: event.Topic}, {Key: "event", Value: event.ID},
 			})

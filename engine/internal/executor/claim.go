@@ -23,7 +23,11 @@ func (x *execution) newClaim() lifecycle.Claim {
 	if x.order != nil {
 		x.deadline = min(x.deadline, x.order.Deadline)
 	}
-	return lifecycle.Claim{Owner: x.owner, Token: x.token, OrderEnds: x.orderEnds()}
+	owner := x.owner
+	if x.topic.Predecessors != nil {
+		owner = lifecycle.RecordingKeys(owner)
+	}
+	return lifecycle.Claim{Owner: owner, Token: x.token, OrderEnds: x.orderEnds()}
 }
 
 func (x *execution) orderEnds() bson.DateTime {

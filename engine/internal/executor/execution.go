@@ -117,7 +117,7 @@ func (x *execution) call(ctx context.Context, handler subscription.Handler, even
 	}
 	r.started = true
 	r.failure = &lifecycle.Failure{Code: lifecycle.CodeHandlerError, Name: "Goexit", Message: "the handler ended its goroutine"}
-	replaced := x.topic.Replaced(event)
+	ctx = x.withLineage(ctx, event)
 	x.Host.GiveWay(func() {
 		// Check now: by the time this task is scheduled again, the worker may have cancelled a
 		// handler that had already returned.
@@ -127,7 +127,7 @@ func (x *execution) call(ctx context.Context, handler subscription.Handler, even
 		}()
 		ctx, span := x.Telemetry.StartHandler(ctx, event, x.attempt.Number)
 		defer func() { telemetry.EndSpan(span, r.message()) }()
-		r.failure = guard(func() error { return handler(ctx, event, x.attempt, replaced) })
+		r.failure = guard(func() error { return handler(ctx, event, x.attempt) })
 	})
 }
 

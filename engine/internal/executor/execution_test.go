@@ -34,7 +34,7 @@ func TestHandlerStartsOnlyUnderItsLease(t *testing.T) {
 		x := e.newExecution(&subscription.Topic{Subscribed: c.subscribed}, "owner", nil)
 		x.signal, x.lost, x.deadline = e.Host.NewSignal(), c.lost, c.left
 		started := false
-		handler := func(context.Context, lifecycle.Event, lifecycle.Attempt, []string) error { started = true; return nil }
+		handler := func(context.Context, lifecycle.Event, lifecycle.Attempt) error { started = true; return nil }
 		if x.call(t.Context(), handler, lifecycle.Event{}); started != c.starts || x.result.started != c.starts {
 			t.Errorf("%+v: started %v, with the result %+v", c, started, *x.result)
 		}

@@ -174,7 +174,7 @@ func (r *rig) subscribe(name string, unordered bool) *subscription.Topic {
 	topic := subscription.NewTopic(name)
 	topic.ID, topic.Subscribed, topic.Unordered, topic.MaxConcurrency = name, true, unordered, 8
 	topic.Policy = lifecycle.Policy{Ordered: !unordered, MaxRetries: 3, RetryDelay: 60_000, Multiplier: 1, Retention: 3_600_000}
-	topic.Handler = func(ctx context.Context, event lifecycle.Event, _ lifecycle.Attempt, _ []string) error {
+	topic.Handler = func(ctx context.Context, event lifecycle.Event, _ lifecycle.Attempt) error {
 		if r.Host.Enter(func() { r.handled = append(r.handled, event.ID) }); r.work == nil {
 			return nil
 		}

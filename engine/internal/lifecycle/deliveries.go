@@ -40,6 +40,9 @@ func (d Delivery) identity() bson.D {
 	if d.NotBefore != 0 {
 		fields = append(fields, is("notBefore", d.NotBefore))
 	}
+	if d.KeyGroup != "" {
+		fields = append(fields, is(keyGroupField, d.KeyGroup))
+	}
 	return fields
 }
 

@@ -148,6 +148,7 @@ type Delivery struct {
 	EventCreatedAt bson.DateTime
 	NotBefore      bson.DateTime // when its first attempt is due, or zero for at once
 	InheritedAt    bson.DateTime // when a takeover last copied it, or zero
+	KeyGroup       string        // see RecordKeyGroup
 }
 
 // DecodeDelivery decodes a document of the deliveries collection.
@@ -178,6 +179,8 @@ func DecodeDelivery(stored bson.D) (d Delivery) {
 			d.Legacy, _ = field.Value.(bool)
 		case "eventCreatedAt":
 			d.EventCreatedAt, _ = field.Value.(bson.DateTime)
+		case keyGroupField:
+			d.KeyGroup, _ = field.Value.(string)
 		case "inheritedAt":
 			d.InheritedAt, _ = field.Value.(bson.DateTime)
 		case "notBefore":

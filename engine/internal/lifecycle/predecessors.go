@@ -21,6 +21,9 @@ type Predecessor struct {
 	// RemovedAt is when an operator removed its subscription, or zero. It has handled no later
 	// event, and its name may belong to an unrelated group by now.
 	RemovedAt bson.Timestamp
+	// SeparateKeys says that its successor passes claim keys of its own to receivers, as it has since
+	// release 8f79ceb7 took over.
+	SeparateKeys bool
 }
 
 // MayHandle reports whether the group can have handled the event, or still can after a rollback.
@@ -38,7 +41,7 @@ func decodePredecessors(value any) (all []Predecessor) {
 	for _, entry := range entries {
 		stored, _ := entry.(bson.D)
 		removedAt, _ := document.Get(stored, "removedAt").(bson.Timestamp)
-		all = append(all, Predecessor{document.Text(stored, "consumerGroup"), removedAt})
+		all = append(all, Predecessor{document.Text(stored, "consumerGroup"), removedAt, document.Has(stored, "separateKeys")})
 	}
 	return all
 }
@@ -48,11 +51,24 @@ func predecessorsField(all []Predecessor) bson.D {
 		return nil
 	}
 	return bson.D{is(PredecessorsField, bson.A(Map(all, func(p Predecessor) any {
-		if p.RemovedAt.IsZero() {
-			return bson.D{is("consumerGroup", p.Group)}
+		entry := bson.D{is("consumerGroup", p.Group)}
+		if !p.RemovedAt.IsZero() {
+			entry = append(entry, is("removedAt", p.RemovedAt))
 		}
-		return bson.D{is("consumerGroup", p.Group), is("removedAt", p.RemovedAt)}
+		if p.SeparateKeys {
+			entry = append(entry, is("separateKeys", true))
+		}
+		return entry
 	})))}
+}
+
+// RecordPredecessors gives a subscription predecessors unless it has some, and returns it.
+func (c *Commands) RecordPredecessors(subscription string, all []Predecessor) store.Command {
+	return store.Command{
+		Point: protocol.SubscriptionReplace, Kind: store.FindAndModify, Collection: c.Subscriptions,
+		Filter:   bson.D{is("_id", subscription)},
+		Pipeline: setStage(is(PredecessorsField, ifNull(PredecessorsField, literal(predecessorsField(all)[0].Value)))),
+	}
 }
 
 // SubscribedTo matches the subscriptions of all groups to a topic. The bound on the group lets the

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,6 +107,7 @@ func (p *Process) ServerNow() time.Time { return p.clock.base.Add(p.Now() - p.cl
 // observeClusterTime corrects the estimate once a second. The monotonic clock can stop while the
 // machine is suspended.
 func (p *Process) observeClusterTime(at bson.Timestamp) {
+	p.ClusterTime = cmp.Or(at, p.ClusterTime)
 	if at.T <= p.clock.lastSecond {
 		return
 	}

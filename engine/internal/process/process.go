@@ -13,6 +13,8 @@ import (
 	"log/slog"
 	"time"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/telemetry"
@@ -54,6 +56,8 @@ type Process struct {
 	// UntilClosing is for the change stream and for backoff. It is cancelled when Close is called.
 	UntilClosing context.Context
 	Closing      bool
+	// ClusterTime is that of the last reply that had one.
+	ClusterTime bson.Timestamp
 
 	handlers                             context.Context
 	cancel, beginClosing, cancelHandlers context.CancelCauseFunc

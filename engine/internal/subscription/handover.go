@@ -149,7 +149,11 @@ func (r *Registry) checkReplaced(ctx context.Context, topic, group string, own *
 			"group is not paused: both get every event; to take over again, stop and remove this group first",
 			slog.String("topic", topic), slog.String("replaces", group))
 	case old.Successor.Group == r.Group && own.Predecessors == nil: // release 8f79ceb7 took over
-		own.Predecessors = old.Lineage(group)
+		lineage := old.Lineage(group)
+		lineage[0].SeparateKeys = own.PollInterval == 0 // 9163689b would have recorded one
+		reply, err := r.Run(ctx, r.Commands.RecordPredecessors(own.ID, lineage))
+		own.Predecessors = lifecycle.DecodeSubscription(reply.Document).Predecessors
+		return err
 	}
 	return err
 }
@@ -247,9 +251,9 @@ func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery) (
 		return nil, err
 	}
 	ids := lifecycle.Map(pending, func(d lifecycle.Delivery) string { return d.EventID })
-	notBefore := map[string]bson.DateTime{} // zero if an older replica has ignored the delay
+	old := map[string]lifecycle.Delivery{}
 	for _, delivery := range pending {
-		notBefore[delivery.EventID] = delivery.NotBefore
+		old[delivery.EventID] = delivery
 	}
 	events, err := h.read(ctx, h.commands.EventsByID(false, ids))
 	for _, event := range lifecycle.DecodeEvents(events) {
@@ -258,7 +262,9 @@ func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery) (
 			first.Sequence = event.OrderKey()
 		}
 		at, unfinished := due[event.ID]
-		if at = cmp.Or(at, notBefore[event.ID]); notBefore[event.ID] == 0 {
+		delivery := old[event.ID]
+		at = cmp.Or(at, delivery.NotBefore)
+		if delivery.NotBefore == 0 { // an older replica may have ignored the delay
 			at = max(at, event.NotBefore)
 		}
 		delete(h.dueDates, event.ID)
@@ -266,7 +272,9 @@ func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery) (
 		case !unfinished:
 		case h.cursor(event.Legacy()).Passed(first):
 			event.NotBefore = at
-			copies = append(copies, lifecycle.NewDelivery(h.Host.NewID(), event))
+			inherited := lifecycle.NewDelivery(h.Host.NewID(), event)
+			inherited.KeyGroup = delivery.KeyGroup
+			copies = append(copies, inherited)
 		case at != event.NotBefore && max(at, event.NotBefore).Time().After(h.ServerNow()):
 			h.dueDates[event.ID] = lifecycle.DueDate{Event: event.Position(), At: at}
 		}

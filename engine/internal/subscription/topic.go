@@ -13,8 +13,8 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 )
 
-// Handler calls the user's handler. replaced is the result of Topic.Replaced.
-type Handler func(ctx context.Context, event lifecycle.Event, attempt lifecycle.Attempt, replaced []string) error
+// Handler calls the user's handler.
+type Handler func(ctx context.Context, event lifecycle.Event, attempt lifecycle.Attempt) error
 
 // Topic is a process's state for one topic. It outlives Unsubscribe, so that handlers that still
 // run keep counting against MaxConcurrency. Times are monotonic.
@@ -103,16 +103,6 @@ func (t *Topic) Follow(stored lifecycle.Subscription) {
 	if stored.Predecessors != nil {
 		t.Predecessors = stored.Predecessors
 	}
-}
-
-// Replaced lists the groups with which this one shares the event, newest first.
-func (t *Topic) Replaced(event lifecycle.Event) (groups []string) {
-	for _, p := range t.Predecessors {
-		if p.MayHandle(event) {
-			groups = append(groups, p.Group)
-		}
-	}
-	return groups
 }
 
 // Skip treats events that predate the group as seen. They are listed newest first.

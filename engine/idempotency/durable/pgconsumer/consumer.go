@@ -10,12 +10,12 @@ import (
 	"fmt"
 	"log/slog"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
+	"github.com/fencepost-sim/fencepost/engine/internal/lineage"
 )
 
 var (
@@ -38,22 +38,20 @@ type Event struct {
 	// transaction holds the event or PostgreSQL is unreachable. It holds no connection between
 	// tries. It stops waiting once the function has been called.
 	Wait bool
-
-	// shared lists the Topic that EventOf gave it, and then those of the groups that the consumer's
-	// group has replaced. They are joined by NUL, so that events stay comparable.
-	shared string
+	// Lineage is engine.Event.Lineage. If it is empty, the handler's context provides it.
+	Lineage string `json:"-" bson:"-"`
 }
 
-// claimEach claims the event under each of its topics, and reports whether all claims were new.
-func (e Event) claimEach(claim func(topic string) (bool, error)) (claimed bool, err error) {
-	claimed, err = claim(e.Topic)
-	own, others, _ := strings.Cut(e.shared, "\x00")
-	if others == "" || !strings.Contains(e.Topic, own) {
-		return claimed, err
+// claimEach claims the event for its group and for those that the group has replaced. It reports
+// whether all claims were new.
+func (e Event) claimEach(ctx context.Context, claim func(topic string) (bool, error)) (claimed bool, err error) {
+	var suffixes []string // as EventOf appends them
+	for _, group := range lineage.Groups(ctx, e.Lineage) {
+		suffixes = append(suffixes, "#"+group)
 	}
-	for other := range strings.SplitSeq(others, "\x00") {
-		if claimed && err == nil {
-			claimed, err = claim(strings.Replace(e.Topic, own, other, 1)) // the caller may have extended Topic
+	for _, topic := range lineage.Names(e.Topic, suffixes) {
+		if claimed, err = claim(topic); !claimed || err != nil {
+			break
 		}
 	}
 	return claimed, err
@@ -228,7 +226,7 @@ func (c *Consumer) consumeOnce(ctx context.Context, e Event, function func(ctx c
 // concurrent ALTER TABLE does not fail the function's statements.
 func (c *Consumer) claim(ctx context.Context, tx pgport.Tx, e Event) (claimed bool, err error) {
 	timeout := strconv.FormatInt(c.options.LockTimeout.Milliseconds(), 10)
-	return e.claimEach(func(topic string) (bool, error) {
+	return e.claimEach(ctx, func(topic string) (bool, error) {
 		before, err := tx.Text(ctx, pgport.LockTimeout, timeout)
 		if err != nil {
 			return false, classify(fmt.Errorf("durable: lock timeout: %w", err))
@@ -242,7 +240,7 @@ func Claim(ctx context.Context, tx pgport.Executor, e Event) (claimed bool, err 
 	if err := e.check(); err != nil {
 		return false, err
 	}
-	return e.claimEach(func(topic string) (bool, error) { return inserted(tx.Exec(ctx, pgport.Claim, e.ID, topic)) })
+	return e.claimEach(ctx, func(topic string) (bool, error) { return inserted(tx.Exec(ctx, pgport.Claim, e.ID, topic)) })
 }
 
 func inserted(rows int64, err error) (claimed bool, _ error) {

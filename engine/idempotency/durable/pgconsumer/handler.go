@@ -2,7 +2,6 @@ package pgconsumer
 
 import (
 	"context"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
@@ -14,11 +13,7 @@ func EventOf[T any](event engine.Event[T]) Event {
 	if event.Topic == "" || event.ConsumerGroup == "" {
 		return Event{ID: event.ID, Time: event.CreatedAt}
 	}
-	e := Event{ID: event.ID, Topic: event.Topic + "#" + event.ConsumerGroup, Time: event.CreatedAt}
-	if groups := event.ConsumerGroups(); len(groups) > 1 {
-		e.shared = event.Topic + "#" + strings.Join(groups, "\x00"+event.Topic+"#")
-	}
-	return e
+	return Event{ID: event.ID, Topic: event.Topic + "#" + event.ConsumerGroup, Time: event.CreatedAt, Lineage: event.Lineage}
 }
 
 // Handler implements durable.Handler.
