@@ -54,10 +54,9 @@
 // events, one for each publication:
 //
 //	data, headers, expiresAt
-//	encoding*        client or client-json-tags, if the publisher's registry or options had an effect
-//	codecs*          the paths at which a registered codec has written, such as data.steps.*.wait,
-//	                 after write-only: if it has no decoder. Keys percent-escape ".", "*" and "%".
-//	                 A lone * means unknown paths. Release 8f79ceb7 stored only an encoding
+//	encoding*        client or client-json-tags, if the publisher has a registry or BSON options
+//	registry*        true if it has a registry
+//	codecs*          empty if it has none. In older events, a list of paths stands for registry
 //	sequence         its stamp, a cluster time. Absent in legacy events (Pulse before 4.4)
 //	firstSequence*   its first stamp, if it was restamped
 //	delayMs*, delayedAt*   its delay, and from when that counts

@@ -43,6 +43,10 @@ type Options struct {
 	// CollectionPrefix precedes ".events", ".subscriptions", ".deliveries" and ".history".
 	// Default "orionjs.pulse".
 	CollectionPrefix string
+	// PublishWithDefaults encodes the data of events with the defaults of package bson, and not with
+	// the database's registry and BSON options. Those still decode the events of other publishers.
+	// Set it while some consumers lack them.
+	PublishWithDefaults bool
 
 	// EventRetention is how long an event is kept after its publication and delay. A retry or a
 	// snooze keeps it for at least half as long after it is due. Default 7 days; KeepForever turns

@@ -15,7 +15,6 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/engine"
-	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
 	"github.com/fencepost-sim/fencepost/internal/samplecodec"
 	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
@@ -81,7 +80,7 @@ func TestDataIsEncodedLikeTheClientsOwnDocuments(t *testing.T) {
 		for want, filter := range map[int64]bson.M{
 			4: {"data.amount": "1999", "data.user_id": "u1"},
 			2: {"encoding": bson.M{"$exists": false}},
-			0: {"encoding": bson.M{"$exists": true}, "codecs": bson.M{"$exists": false}}, // like 8f79ceb7's
+			0: {"encoding": bson.M{"$exists": true}, "registry": bson.M{"$exists": false}}, // like 8f79ceb7's
 		} {
 			if got, err := database.Collection("orionjs.pulse.events").CountDocuments(ctx, filter); got != want {
 				t.Errorf("%v matches %d events, %v; want %d", filter, got, err, want)
@@ -116,8 +115,8 @@ func TestLargestEventLeavesRoomForARestamp(t *testing.T) {
 
 // deploysOf returns a database as the two deploys of docs/upgrading.md see it: first with the
 // default codec, and then with that of a client that stores durations as milliseconds.
-func deploysOf(t *testing.T, uri string, o *options.BSONOptions) (recipe, next *mongo.Database) {
-	client, err := mongo.Connect(options.Client().ApplyURI(uri).SetRegistry(samplecodec.Milliseconds()).SetBSONOptions(o))
+func deploysOf(t *testing.T, uri string) (recipe, next *mongo.Database) {
+	client, err := mongo.Connect(options.Client().ApplyURI(uri).SetRegistry(samplecodec.Milliseconds()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,14 +128,19 @@ func deploysOf(t *testing.T, uri string, o *options.BSONOptions) (recipe, next *
 
 func TestUpgradeRecipeKeepsPayloads(t *testing.T) {
 	testmongo.Both(t, func(t *testing.T, uri string) {
-		recipe, next := deploysOf(t, uri, nil)
-		deploys := []*engine.Engine{openOnDatabase(t, recipe), openOnDatabase(t, next)}
-		for i := range 4 {
+		recipe, next := deploysOf(t, uri)
+		withOption, err := engine.Open(t.Context(), engine.Options{Store: mongostore.New(next), ConsumerGroup: "billing", PublishWithDefaults: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer withOption.Close(t.Context())
+		deploys := []*engine.Engine{openOnDatabase(t, recipe), withOption, openOnDatabase(t, next)}
+		for i := range 9 {
 			topic, got := engine.NewTopic[time.Duration](fmt.Sprint(i)), make(chan time.Duration, 1)
-			_, err := topic.Subscribe(t.Context(), deploys[i%2], engine.SubscribeOptions{},
+			_, err := topic.Subscribe(t.Context(), deploys[i%3], engine.SubscribeOptions{},
 				func(_ context.Context, event engine.Event[time.Duration]) error { got <- event.Data; return nil })
 			if err == nil {
-				_, err = topic.Publish(t.Context(), deploys[i/2], 5*time.Second)
+				_, err = topic.Publish(t.Context(), deploys[i/3], 5*time.Second)
 			}
 			if err != nil {
 				t.Fatal(err)
@@ -144,53 +148,11 @@ func TestUpgradeRecipeKeepsPayloads(t *testing.T) {
 			select {
 			case wait := <-got:
 				if wait != 5*time.Second {
-					t.Errorf("from deploy %d to deploy %d, 5s became %v", i/2+1, i%2+1, wait)
+					t.Errorf("from deploy %d to deploy %d, 5s became %v", i/3+1, i%3+1, wait)
 				}
 			case <-time.After(time.Minute):
-				t.Fatalf("deploy %d did not get the event of deploy %d", i%2+1, i/2+1)
+				t.Fatalf("deploy %d did not get the event of deploy %d", i%3+1, i/3+1)
 			}
 		}
-	})
-}
-
-func TestRecipeRefusesAnAmbiguousEventUntilItIsRelabelled(t *testing.T) {
-	testmongo.Both(t, func(t *testing.T, uri string) {
-		recipe, next := deploysOf(t, uri, &options.BSONOptions{UseJSONStructTags: true})
-		ctx, events := t.Context(), next.Collection("orionjs.pulse.events")
-		check := func(_ any, err error) {
-			t.Helper()
-			if err != nil {
-				t.Fatal(err)
-			}
-		}
-		topic, got, consumer := engine.NewTopic[time.Duration]("t"), make(chan time.Duration, 2), openOnDatabase(t, recipe)
-		// As release 8f79ceb7 stored them, in either deploy.
-		check(events.InsertMany(ctx, []bson.M{
-			{"_id": "next", "topic": "t", "data": int64(5000), "encoding": "client-json-tags", "createdAt": time.Now()},
-			{"_id": "recipe", "topic": "t", "data": int64(7e9), "encoding": "client", "createdAt": time.Now()},
-		}))
-		check(topic.Subscribe(ctx, consumer, engine.SubscribeOptions{OffsetReset: engine.Earliest, MaxRetries: engine.NoRetries},
-			func(_ context.Context, event engine.Event[time.Duration]) error { got <- event.Data; return nil }))
-		want := func(wait time.Duration) {
-			t.Helper()
-			select {
-			case data := <-got:
-				if data != wait {
-					t.Fatalf("got %v, want %v", data, wait)
-				}
-			case <-time.After(time.Minute):
-				t.Fatalf("%v was not delivered", wait)
-			}
-		}
-		want(7 * time.Second)
-		operator, err := operate.New(operate.Options{Store: mongostore.New(next)})
-		check(nil, err)
-		page, err := operator.List(ctx, operate.Query{Filter: operate.Filter{ErrorContains: `codecs to ["*"]`}})
-		if err != nil || len(page.Deliveries) != 1 {
-			t.Fatalf("got %+v, %v; want one refusal", page, err)
-		}
-		check(events.UpdateByID(ctx, "next", bson.M{"$set": bson.M{"codecs": bson.A{"*"}}}))
-		check(operator.Retry(ctx, operate.Ref{Group: "billing", EventID: "next"}, oncall))
-		want(5 * time.Second)
 	})
 }

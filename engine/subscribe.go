@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -40,7 +39,7 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 	e.process.Host.Enter(func() {
 		s.topic, err = e.topics.Subscribe(ctx, t.name, subscription.Request{
 			Policy: options.policy(e.options.HistoryRetention), Replaces: options.Replaces,
-			MaxConcurrency: options.MaxConcurrency, Timeout: options.Timeout, Handler: untyped(e, t.name, handler),
+			MaxConcurrency: options.MaxConcurrency, Timeout: options.Timeout, Handler: untyped(e, handler),
 		})
 		if err == nil {
 			s.options.adopt(s.topic.Policy)
@@ -60,10 +59,9 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 }
 
 // untyped wraps a typed handler in one that decodes the stored event first.
-func untyped[T any](e *Engine, topic string, handler Handler[T]) subscription.Handler {
-	codec := e.codec.Reporting(e.warnOnceOfUnapplied(topic))
+func untyped[T any](e *Engine, handler Handler[T]) subscription.Handler {
 	return func(ctx context.Context, stored lifecycle.Event, attempt lifecycle.Attempt) error {
-		data, err := payload.Decode[T](codec, stored.Data, payload.Format{Encoding: payload.Encoding(stored.Encoding), Codecs: stored.Codecs})
+		data, err := payload.Decode[T](e.codec, stored.Data, payload.Format{Encoding: payload.Encoding(stored.Encoding), Registry: stored.Registry})
 		if err != nil {
 			return fmt.Errorf("fencepost: topic %s: event %s does not fit %T: %w", stored.Topic, stored.ID, data, err)
 		}
@@ -78,21 +76,6 @@ func untyped[T any](e *Engine, topic string, handler Handler[T]) subscription.Ha
 		return e.observer.Handle(ctx, observe.Attempt{
 			Event: event.ID, Topic: event.Topic, Group: event.ConsumerGroup, Delivery: event.DeliveryID, Number: event.Attempt,
 		}, func(ctx context.Context) error { return handler(ctx, event) })
-	}
-}
-
-// warnOnceOfUnapplied returns a function that logs at its first call. The value is not refused,
-// since it is right whenever publisher and consumer share the type, as while a codec is rolled out.
-func (e *Engine) warnOnceOfUnapplied(topic string) func(payload.Unapplied) {
-	var warned atomic.Bool
-	return func(u payload.Unapplied) {
-		if warned.Swap(true) {
-			return
-		}
-		e.options.Logger.Warn("fencepost: a value was published without a codec, so this client's codec is not applied to it; "+
-			"handlers get a wrong value if the publisher wrote a plain one that was meant for the codec, such as an int64 of "+
-			"milliseconds for a time.Duration; if so, publish the type that has the codec",
-			"group", e.options.ConsumerGroup, "topic", topic, "path", u.Path, "type", u.Type.String())
 	}
 }
 

@@ -38,7 +38,7 @@ var features = []feature{
 	}), wroteField("snoozes")},
 	{"codecs", 3, func(s Source, w *scenarios.Workload) {
 		w.Codec = oneOf(s, "codec", scenarios.Milliseconds, scenarios.CodecRollout)
-	}, wroteField("codecs")},
+	}, wroteField("encoding")},
 	{"deploys", 3, drawDeploy, func(seen *featureFinder, e *journal.Event) bool {
 		seen.closed = seen.closed || e.Kind == journal.ProcessClosing
 		return seen.closed && e.Kind == journal.HandlerStarted // work goes on after a process has left

@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"go.mongodb.org/mongo-driver/v2/bson"
-
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/samplecodec"
@@ -19,11 +17,11 @@ const (
 	// Milliseconds gives every client a registry that stores a time.Duration as milliseconds.
 	Milliseconds Codec = "milliseconds"
 	// CodecRollout is the middle of the recipe in docs/upgrading.md: every second process, from the
-	// first, still overrides that registry with an empty one.
+	// first, still publishes with the defaults.
 	CodecRollout Codec = "rollout"
 )
 
-var emptyRegistry, millisecondsRegistry = bson.NewRegistry(), samplecodec.Milliseconds()
+var millisecondsRegistry = samplecodec.Milliseconds()
 
 // order returns the data of a publisher's event.
 func (w Workload) order(number int) Order {
@@ -37,9 +35,7 @@ func (w Workload) order(number int) Order {
 func (w Workload) open(ctx context.Context, p *sim.Process, options engine.Options, number int) (*engine.Engine, error) {
 	if w.Codec != "" {
 		codec := store.Codec{Registry: millisecondsRegistry}
-		if w.Codec == CodecRollout && number%2 == 0 {
-			codec = store.Codec{Registry: emptyRegistry, Overridden: millisecondsRegistry}
-		}
+		options.PublishWithDefaults = w.Codec == CodecRollout && number%2 == 0
 		if options.Store == nil {
 			options.Store = p.Store()
 		}

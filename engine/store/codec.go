@@ -11,7 +11,7 @@ type Codec struct {
 	Encoder func(*bson.Encoder)
 	Decoder func(*bson.Decoder)
 	// Overridden is the client's registry, if the database has another. It encodes nothing, and
-	// decodes only events that need a codec which Registry lacks.
+	// decodes only if Registry is empty.
 	Overridden *bson.Registry
 	// OverriddenJSONTags is the client's own JSONTags. It matters only with Overridden.
 	OverriddenJSONTags bool

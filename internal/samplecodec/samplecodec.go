@@ -3,7 +3,6 @@
 package samplecodec
 
 import (
-	"fmt"
 	"math/big"
 	"reflect"
 	"time"
@@ -14,36 +13,29 @@ import (
 // Milliseconds stores a time.Duration as milliseconds. The default codec reads that without an
 // error, as nanoseconds.
 func Milliseconds() *bson.Registry {
-	return registryOf(
-		func(w bson.ValueWriter, d time.Duration) error { return w.WriteInt64(d.Milliseconds()) },
-		func(r bson.ValueReader) (time.Duration, error) {
-			milliseconds, err := r.ReadInt64()
-			return time.Duration(milliseconds) * time.Millisecond, err
-		})
+	return Convert(bson.NewRegistry(), time.Duration.Milliseconds, func(n int64) time.Duration { return time.Duration(n) * time.Millisecond })
 }
 
 // BigInts stores a *big.Int as text. The default codec can neither store nor read one.
 func BigInts() *bson.Registry {
-	return registryOf(
-		func(w bson.ValueWriter, n *big.Int) error { return w.WriteString(n.String()) },
-		func(r bson.ValueReader) (*big.Int, error) {
-			text, err := r.ReadString()
-			n, ok := new(big.Int).SetString(text, 10)
-			if err == nil && !ok {
-				err = fmt.Errorf("%q is not an integer", text)
-			}
-			return n, err
-		})
+	return Convert(bson.NewRegistry(), (*big.Int).String, func(text string) *big.Int {
+		n, _ := new(big.Int).SetString(text, 10)
+		return n
+	})
 }
 
-func registryOf[T any](write func(bson.ValueWriter, T) error, read func(bson.ValueReader) (T, error)) *bson.Registry {
-	registry, t := bson.NewRegistry(), reflect.TypeFor[T]()
-	registry.RegisterTypeEncoder(t, bson.ValueEncoderFunc(func(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
-		return write(w, v.Interface().(T))
+// Convert registers a codec that stores a T as an S, and returns the registry.
+func Convert[T, S any](registry *bson.Registry, store func(T) S, load func(S) T) *bson.Registry {
+	t := reflect.TypeFor[T]()
+	encoder, _ := registry.LookupEncoder(reflect.TypeFor[S]())
+	decoder, _ := registry.LookupDecoder(reflect.TypeFor[S]())
+	registry.RegisterTypeEncoder(t, bson.ValueEncoderFunc(func(c bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
+		return encoder.EncodeValue(c, w, reflect.ValueOf(store(v.Interface().(T))))
 	}))
-	registry.RegisterTypeDecoder(t, bson.ValueDecoderFunc(func(_ bson.DecodeContext, r bson.ValueReader, v reflect.Value) error {
-		value, err := read(r)
-		v.Set(reflect.ValueOf(value))
+	registry.RegisterTypeDecoder(t, bson.ValueDecoderFunc(func(c bson.DecodeContext, r bson.ValueReader, v reflect.Value) error {
+		var stored S
+		err := decoder.DecodeValue(c, r, reflect.ValueOf(&stored).Elem())
+		v.Set(reflect.ValueOf(load(stored)))
 		return err
 	}))
 	return registry

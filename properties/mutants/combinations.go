@@ -12,12 +12,9 @@ import (
 // ofCombinations fail only where two features meet.
 var ofCombinations = []Mutant{
 	{
-		Name: "codec-mislabelled", What: "an empty registry labels its events like a real one", Caught: "I14",
+		Name: "codec-mislabelled", What: "events with the default encoding are labelled like those of a registry", Caught: "I14",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, Codec: scenarios.CodecRollout},
-		Source: []Rewrite{
-			{`case hasOptions || len(format.Codecs) > 0 || found.decoded:`, `case true:`},
-			{`if format.Codecs == nil {`, `if true {`},
-		},
+		Source:   []Rewrite{{`c.writer = dialect{}`, `c.writer, c.format = dialect{}, Format{Client, new(true)}`}},
 	},
 	{
 		Name: "codec-zeroes-payload", What: "data with a codec reaches the handler as the zero value", Caught: "I14",

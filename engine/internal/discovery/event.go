@@ -37,8 +37,8 @@ type Event struct {
 	ID        string
 	Topic     string
 	Data      any
-	Encoding  string   // of Data
-	Codecs    []string // of Data; nil if it lists none
+	Encoding  string // of Data
+	Registry  *bool  // whether its publisher had one; nil if it does not say
 	Headers   bson.D
 	Whole     bool // Data and Headers were read
 	CreatedAt bson.DateTime

@@ -38,8 +38,10 @@ func DecodeEvent(stored bson.D) (event Event) {
 		case "encoding":
 			event.Encoding, _ = field.Value.(string)
 		case "codecs":
-			names, _ := field.Value.(bson.A)
-			event.Codecs = Map(names, func(name any) string { text, _ := name.(string); return text })
+			paths, _ := field.Value.(bson.A)
+			event.Registry = new(len(paths) > 0)
+		case "registry":
+			event.Registry = new(field.Value == true)
 		case "headers":
 			event.Headers, _ = field.Value.(bson.D)
 		case "createdAt":

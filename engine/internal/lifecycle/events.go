@@ -17,7 +17,7 @@ type NewEvent struct {
 	ID, Topic string
 	Data      bson.RawValue
 	Encoding  string
-	Codecs    []string // stored unless nil
+	Registry  *bool // stored unless nil
 	Headers   map[string]string
 	CreatedAt bson.DateTime
 	ExpiresAt bson.DateTime // zero for never
@@ -43,8 +43,10 @@ func (e NewEvent) upsert() store.Statement {
 	if e.Encoding != "" {
 		fields = append(fields, is("encoding", e.Encoding))
 	}
-	if e.Codecs != nil {
-		fields = append(fields, is("codecs", array(e.Codecs)))
+	if e.Registry != nil && *e.Registry {
+		fields = append(fields, is("registry", true))
+	} else if e.Registry != nil {
+		fields = append(fields, is("codecs", bson.A{})) // which release 9163689b understands too
 	}
 	if len(e.Headers) > 0 {
 		header := func(name string) bson.E { return is(name, e.Headers[name]) }

@@ -25,7 +25,7 @@ const (
 	// OwnerSuffix ends the lockOwner of workers that follow this protocol. It replaces the last
 	// random digits, so that the owner stays a UUIDv7, as in the legacy Pulse library.
 	OwnerSuffix = "fe9ce002"
-	// CodecOwnerSuffix ends the lockOwner of workers that also follow an event's list of codecs.
+	// CodecOwnerSuffix ends the lockOwner of workers that are known to follow delays and codecs.
 	CodecOwnerSuffix = "c0de" + OwnerSuffix
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/samplecodec"
 )
 
-// BenchmarkCodec shows what it costs to list the paths of a codec, and to check them.
+// BenchmarkCodec shows what it costs to encode and decode with a registry.
 func BenchmarkCodec(b *testing.B) {
 	type line struct {
 		SKU   string
@@ -27,7 +27,7 @@ func BenchmarkCodec(b *testing.B) {
 	}
 	sent := order{"o", "c", time.Unix(1, 0), wait, []line{{"a", 1, wait}, {"b", 2, wait}, {"c", 3, wait}}, map[string]string{"k": "v"}}
 	for name, client := range map[string]store.Codec{"default": {}, "registry": {Registry: samplecodec.Milliseconds()}} {
-		codec := payload.New(client)
+		codec := codecOf(client)
 		encoded, format, err := codec.Encode(sent)
 		var stored bson.D // as the store returns it
 		if err != nil || encoded.Unmarshal(&stored) != nil {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
 // lossError names a part of a value that BSON would drop without an error.
@@ -22,7 +24,10 @@ func (e *lossError) under(step string) *lossError {
 // lossFinder walks a value as the encoder does. It looks for the two kinds of struct that the
 // encoder skips: one without exported fields, such as big.Int, and an embedded unexported one.
 // Unexported fields beside exported ones are private by Go's convention, and are no loss.
-type lossFinder dialect
+type lossFinder struct {
+	registry *bson.Registry
+	jsonTags bool
+}
 
 // plainTypes have the registry's generic encoder of each kind that can contain a struct.
 var plainTypes = map[reflect.Kind]reflect.Type{
@@ -78,7 +83,7 @@ func (f lossFinder) findInStruct(v reflect.Value) *lossError {
 		field := t.Field(i)
 		opaque = opaque && !field.IsExported()
 		switch {
-		case isSkipped(field, f.jsonTags):
+		case f.isSkipped(field):
 			opaque = false
 		case field.IsExported():
 			if lost := f.find(v.Field(i)); lost != nil {
@@ -95,6 +100,14 @@ func (f lossFinder) findInStruct(v reflect.Value) *lossError {
 	return nil
 }
 
+func (f lossFinder) isSkipped(field reflect.StructField) bool {
+	tag, tagged := field.Tag.Lookup("bson")
+	if !tagged && f.jsonTags {
+		tag = field.Tag.Get("json")
+	}
+	return tag == "-" || field.Tag == "-" // the driver accepts a bare tag
+}
+
 // hasOwnEncoder reports whether a marshaler or a registered codec is responsible for the value.
 func (f lossFinder) hasOwnEncoder(v reflect.Value) bool {
 	own, err := f.registry.LookupEncoder(v.Type())
@@ -105,7 +118,7 @@ func (f lossFinder) hasOwnEncoder(v reflect.Value) bool {
 		return v.CanAddr()
 	}
 	generic, _ := f.registry.LookupEncoder(plainTypes[v.Kind()])
-	return differ(own, generic)
+	return differ(reflect.ValueOf(own), reflect.ValueOf(generic))
 }
 
 // pointerMethodEncoder is the type of the encoder for a type whose marshaler has a pointer

@@ -1,15 +1,13 @@
 // Package payload converts the data of events to and from BSON, as the user's client does.
 //
-// An event records its [Format], so that consumers read it as it was written, or refuse it. Events
-// without one use the defaults of package bson. That includes all events from releases up to
-// 0182653d and from the legacy Pulse library.
+// A consumer decodes with its own registry, unless the event's [Format] says that the defaults of
+// package bson encoded it.
 package payload
 
 import (
 	"bytes"
 	"cmp"
 	"reflect"
-	"sync"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -30,113 +28,110 @@ const (
 // must never be used both with and without JSON tags.
 var standardRegistry = map[bool]*bson.Registry{false: bson.NewRegistry(), true: bson.NewRegistry()}
 
-// Format is how an event's data was encoded.
+// Format is how an event's data was encoded. The zero value stands for the defaults.
 type Format struct {
 	Encoding Encoding
-	// Codecs are the paths in the data at which a registered encoder has written, in sorted order.
-	// It is never nil beside an Encoding, except in the events of release 8f79ceb7.
-	Codecs []string
+	// Registry says whether the publisher had a registry of its own. It is nil in the zero value,
+	// and in the events of release 8f79ceb7.
+	Registry *bool
 }
 
 // Codec encodes and decodes the data of events. It is safe for concurrent use.
 type Codec struct {
-	client  store.Codec
-	surveys *sync.Map       // surveyed → *survey
-	report  func(Unapplied) // or nil
+	writer, reader dialect
+	format         Format
+	// overridden says that the database hides the client's registry behind an empty one, which was
+	// the way to publish with the defaults before there was an option.
+	overridden bool
 }
 
-// New returns the codec for a client.
-func New(client store.Codec) Codec { return Codec{client: client, surveys: &sync.Map{}} }
-
-func (c Codec) registry(jsonTags bool) *bson.Registry {
-	if jsonTags != c.client.JSONTags {
-		return standardRegistry[jsonTags]
+// New returns the codec for a client. With writeDefaults, the client's settings only decode.
+func New(client store.Codec, writeDefaults bool) Codec {
+	if client.Registry != nil && isEmpty(client.Registry) {
+		client.Registry = nil
 	}
-	return cmp.Or(c.client.Registry, standardRegistry[jsonTags])
+	c := Codec{writer: dialect(client), reader: dialect(client), overridden: client.Registry == nil && client.Overridden != nil}
+	if c.overridden {
+		c.reader.Registry, c.reader.JSONTags = client.Overridden, client.OverriddenJSONTags
+	}
+	switch {
+	case writeDefaults:
+		c.writer = dialect{}
+	case client.JSONTags:
+		c.format = Format{ClientJSONTags, new(client.Registry != nil)}
+	case client.Registry != nil || client.Encoder != nil || client.Decoder != nil:
+		c.format = Format{Client, new(client.Registry != nil)}
+	}
+	return c
 }
 
 // Encode returns data as BSON. It refuses a value whose content BSON would drop.
 func (c Codec) Encode(data any) (bson.RawValue, Format, error) {
-	var buffer bytes.Buffer
-	registry := c.registry(c.client.JSONTags)
-	encoder := bson.NewEncoder(bson.NewDocumentWriter(&buffer))
-	encoder.SetRegistry(registry)
-	if c.client.JSONTags {
-		encoder.UseJSONStructTags()
-	}
-	if c.client.Encoder != nil {
-		c.client.Encoder(encoder)
-	}
-	if err := encoder.Encode(bson.D{{Key: "data", Value: data}}); err != nil {
+	document, err := c.writer.encode(data)
+	if err != nil {
 		return bson.RawValue{}, Format{}, err
 	}
-	if lost := (lossFinder{registry, c.client.JSONTags}).find(reflect.ValueOf(data)); lost != nil {
+	if lost := (lossFinder{c.writer.registry(), c.writer.JSONTags}).find(reflect.ValueOf(data)); lost != nil {
 		return bson.RawValue{}, Format{}, lost
 	}
-	encoded, err := bson.Raw(buffer.Bytes()).LookupErr("data")
-	return encoded, c.formatOf(reflect.ValueOf(data)), err
+	encoded, err := document.LookupErr("data")
+	return encoded, c.format, err
 }
 
-// formatOf labels data by what the codec does to it. A registry that changes nothing gets the
-// default encoding: release 8f79ceb7 reads only that field, and would apply its own registry.
-func (c Codec) formatOf(data reflect.Value) Format {
-	hasOptions := c.client.JSONTags || c.client.Encoder != nil || c.client.Decoder != nil
-	if c.client.Registry == nil && !hasOptions {
-		return Format{}
-	}
-	found := lister{Codec: c, dialect: c.own(), paths: map[string]bool{}}
-	if c.client.Registry != nil {
-		found.walk(data, newTrail())
-	}
-	format := Format{Codecs: found.list()}
-	switch {
-	case c.client.JSONTags:
-		format.Encoding = ClientJSONTags
-	case hasOptions || len(format.Codecs) > 0 || found.decoded:
-		format.Encoding = Client
-	}
-	return format
-}
-
-// Decode converts the stored data of an event to a T. Null and absent data are the zero value. It
-// fails unless a registry of the client has codecs exactly where the publisher's had.
+// Decode converts the stored data of an event to a T. Null and absent data are the zero value.
 func Decode[T any](c Codec, stored any, format Format) (data T, err error) {
 	if stored == nil {
 		return data, nil
 	}
 	document, err := bson.Marshal(bson.D{{Key: "data", Value: stored}})
-	switch {
-	case err != nil:
+	if err != nil {
 		return data, err
-	case format.Codecs != nil:
-		return decode[T](c, document, format)
-	case format.Encoding != Default:
-		return decodeUnlisted[T](c, document, format.Encoding)
 	}
-	err = bson.Raw(document).Lookup("data").Unmarshal(&data)
-	return data, err
+	if format == (Format{}) {
+		err = bson.Raw(document).Lookup("data").Unmarshal(&data)
+		return data, err
+	}
+	standard := dialect{JSONTags: format.Encoding == ClientJSONTags, Decoder: c.reader.Decoder}
+	sameTags := standard.JSONTags == c.reader.JSONTags
+	// Release 8f79ceb7 did not say, and took every publisher to be set up like the consumer.
+	hadRegistry := *cmp.Or(format.Registry, new(!c.overridden || standard.JSONTags))
+	switch {
+	case c.reader.Registry == nil, format.Registry == nil && !sameTags:
+		return decode[T](standard, document)
+	case hadRegistry && sameTags:
+		return decode[T](c.reader, document)
+	}
+	return decodeMismatched[T](c.reader, standard, document, hadRegistry)
 }
 
-// decode reads the field "data" of the document.
-func decode[T any](c Codec, document bson.Raw, format Format) (data T, err error) {
-	dialects, err := c.dialectsFor(reflect.TypeFor[T](), document.Lookup(root), format)
-	for _, d := range dialects {
-		if data, err = decodeAs[T](c, document, d); err == nil {
-			c.reportUnapplied(reflect.TypeFor[T](), document, format, d)
-			break
-		}
+// dialect is a registry with its options.
+type dialect store.Codec
+
+func (d dialect) registry() *bson.Registry { return cmp.Or(d.Registry, standardRegistry[d.JSONTags]) }
+
+// encode returns a document with the field "data".
+func (d dialect) encode(data any) (bson.Raw, error) {
+	var buffer bytes.Buffer
+	encoder := bson.NewEncoder(bson.NewDocumentWriter(&buffer))
+	encoder.SetRegistry(d.registry())
+	if d.JSONTags {
+		encoder.UseJSONStructTags()
 	}
-	return data, err
+	if d.Encoder != nil {
+		d.Encoder(encoder)
+	}
+	err := encoder.Encode(bson.D{{Key: "data", Value: data}})
+	return buffer.Bytes(), err
 }
 
-func decodeAs[T any](c Codec, document bson.Raw, d dialect) (data T, err error) {
+func decode[T any](d dialect, document bson.Raw) (data T, err error) {
 	decoder := bson.NewDecoder(bson.NewDocumentReader(bytes.NewReader(document)))
-	decoder.SetRegistry(d.registry)
-	if d.jsonTags {
+	decoder.SetRegistry(d.registry())
+	if d.JSONTags {
 		decoder.UseJSONStructTags()
 	}
-	if c.client.Decoder != nil {
-		c.client.Decoder(decoder)
+	if d.Decoder != nil {
+		d.Decoder(decoder)
 	}
 	var decoded struct {
 		Data T `bson:"data"`

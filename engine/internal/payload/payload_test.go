@@ -26,6 +26,10 @@ func (c *cents) MarshalBSONValue() (byte, []byte, error) {
 	return byte(kind), value, err
 }
 
+const wait = 5 * time.Second
+
+func codecOf(client store.Codec) payload.Codec { return payload.New(client, false) }
+
 type base struct{ ID string }
 
 func TestEncodeRefusesContentThatBSONWouldDrop(t *testing.T) {
@@ -43,7 +47,7 @@ func TestEncodeRefusesContentThatBSONWouldDrop(t *testing.T) {
 		"data.Price would be lost":      struct{ Price cents }{cents{5}},
 		"data.base would be lost: BSON": struct{ base }{base{"a"}},
 	} {
-		if _, _, err := payload.New(store.Codec{}).Encode(data); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := codecOf(store.Codec{}).Encode(data); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%T: got %v, want %q", data, err, want)
 		}
 	}
@@ -64,7 +68,7 @@ func TestEncodeAcceptsWhatLosesNothing(t *testing.T) {
 			Cache *big.Int `bson:"-"`
 		}{big.NewInt(1)},
 	} {
-		got, _, err := payload.New(store.Codec{}).Encode(data)
+		got, _, err := codecOf(store.Codec{}).Encode(data)
 		want, _ := bson.Marshal(bson.D{{Key: "data", Value: data}})
 		if err != nil || !got.Equal(bson.Raw(want).Lookup("data")) {
 			t.Errorf("%T: got %v, %v", data, got, err)
@@ -77,10 +81,10 @@ func TestConsumersDecodeAsThePublisherEncoded(t *testing.T) {
 		UserID string `json:"user_id"`
 	}
 	codecs := []payload.Codec{
-		payload.New(store.Codec{}),
-		payload.New(store.Codec{JSONTags: true}),
-		payload.New(store.Codec{Registry: bson.NewRegistry()}),
-		payload.New(store.Codec{Registry: bson.NewRegistry(), JSONTags: true}),
+		codecOf(store.Codec{}),
+		codecOf(store.Codec{JSONTags: true}),
+		codecOf(store.Codec{Registry: bson.NewRegistry()}),
+		codecOf(store.Codec{Registry: bson.NewRegistry(), JSONTags: true}),
 	}
 	for i, publisher := range codecs {
 		stored, format, err := publisher.Encode(user{"u1"})
@@ -96,7 +100,7 @@ func TestConsumersDecodeAsThePublisherEncoded(t *testing.T) {
 }
 
 func TestDecoderOptionsSpareEventsWithoutAnEncoding(t *testing.T) {
-	codec, stored := payload.New(store.Codec{Decoder: (*bson.Decoder).DefaultDocumentM}), bson.D{{Key: "a", Value: "b"}}
+	codec, stored := codecOf(store.Codec{Decoder: (*bson.Decoder).DefaultDocumentM}), bson.D{{Key: "a", Value: "b"}}
 	for encoding, want := range map[payload.Encoding]any{payload.Default: stored, payload.Client: bson.M{"a": "b"}} {
 		if got, err := payload.Decode[any](codec, stored, payload.Format{Encoding: encoding}); !reflect.DeepEqual(got, want) || err != nil {
 			t.Errorf("%q: got %#v, %v", encoding, got, err)
@@ -104,7 +108,7 @@ func TestDecoderOptionsSpareEventsWithoutAnEncoding(t *testing.T) {
 	}
 }
 
-func TestDataIsDecodedAsItWasEncodedOrRefused(t *testing.T) {
+func TestConsumersUseTheirRegistryUnlessTheDefaultsEncoded(t *testing.T) {
 	type job struct {
 		Wait  time.Duration `json:"pause"`
 		Later map[string][]*time.Duration
@@ -125,13 +129,16 @@ func TestDataIsDecodedAsItWasEncodedOrRefused(t *testing.T) {
 	sent := job{5 * time.Second, map[string][]*time.Duration{"a": {new(time.Minute)}}}
 	for from, publisher := range clients {
 		for _, data := range []any{sent, &sent} {
-			stored, format, err := payload.New(publisher.Codec).Encode(data)
+			stored, format, err := codecOf(publisher.Codec).Encode(data)
 			if err != nil {
 				t.Fatal(err)
 			}
 			for to, consumer := range clients {
-				got, err := payload.Decode[job](payload.New(consumer.Codec), stored, format)
-				refused := publisher.writes && (!consumer.reads || publisher.JSONTags != consumer.JSONTags)
+				got, err := payload.Decode[job](codecOf(consumer.Codec), stored, format)
+				if publisher.writes && !consumer.reads {
+					continue // it gets the stored numbers
+				}
+				refused := publisher.writes && publisher.JSONTags != consumer.JSONTags
 				if refused != (err != nil) || !refused && !reflect.DeepEqual(got, sent) {
 					t.Errorf("from %s to %s: got %+v, %v; want refused = %v", from, to, got, err, refused)
 				}
@@ -146,41 +153,41 @@ func TestAnOverriddenRegistryNeedsNoDecoderForItsEncoder(t *testing.T) {
 	registry.RegisterTypeEncoder(reflect.TypeFor[cents](), bson.ValueEncoderFunc(func(_ bson.EncodeContext, w bson.ValueWriter, v reflect.Value) error {
 		return w.WriteDouble(float64(v.Int()))
 	}))
-	stored, format, err := payload.New(store.Codec{Registry: registry}).Encode(cents(5))
+	stored, format, err := codecOf(store.Codec{Registry: registry}).Encode(cents(5))
 	if err != nil {
 		t.Fatal(err)
 	}
-	consumer := payload.New(store.Codec{Registry: bson.NewRegistry(), Overridden: registry})
+	consumer := codecOf(store.Codec{Registry: bson.NewRegistry(), Overridden: registry})
 	if got, err := payload.Decode[cents](consumer, stored, format); got != 5 || err != nil {
 		t.Errorf("got %v, %v; want 5", got, err)
 	}
 }
 
-func TestFormatSaysWhatTheRegistryDid(t *testing.T) {
-	codec := payload.New(store.Codec{Registry: samplecodec.Milliseconds()})
-	at := func(paths ...string) payload.Format { return payload.Format{Encoding: payload.Client, Codecs: paths} }
-	unchanged, many := payload.Format{Codecs: []string{}}, bson.M{}
-	for i := range 1000 {
-		many[fmt.Sprint(i)] = time.Second
-	}
-	for _, c := range []struct {
-		data any
-		want payload.Format
-	}{
-		{time.Second, at("data")},
-		{bson.M{"a": bson.A{1, time.Second}, "b.*": time.Second}, at("data.a.*", "data.b%2E%2A")},
-		{struct{ Any any }{bson.D{{Key: "a", Value: time.Second}}}, at("data.any.a")},
-		{map[string][]time.Duration{"a": {1, 2}, "b": {3}}, at("data.*.*")},
-		{many, at("*")},
-		{bson.M{"a": int64(1), "at": time.Unix(1, 0), "none": nil}, unchanged},
-		{struct {
-			Skipped time.Duration `bson:"-"`
-		}{}, unchanged},
-		{nil, unchanged},
+func TestOnlyAnEmptyRegistryCountsAsTheDefaults(t *testing.T) {
+	encoder := bson.ValueEncoderFunc(func(_ bson.EncodeContext, w bson.ValueWriter, _ reflect.Value) error { return w.WriteNull() })
+	decoder := bson.ValueDecoderFunc(func(_ bson.DecodeContext, r bson.ValueReader, _ reflect.Value) error { return r.Skip() })
+	for name, register := range map[string]func(*bson.Registry){
+		"nothing":   func(r *bson.Registry) { _, _ = r.LookupEncoder(reflect.TypeFor[cents]()) },
+		"encoder":   func(r *bson.Registry) { r.RegisterTypeEncoder(reflect.TypeFor[time.Time](), encoder) },
+		"decoder":   func(r *bson.Registry) { r.RegisterTypeDecoder(reflect.TypeFor[base](), decoder) },
+		"kind":      func(r *bson.Registry) { r.RegisterKindEncoder(reflect.Float64, encoder) },
+		"interface": func(r *bson.Registry) { r.RegisterInterfaceEncoder(reflect.TypeFor[error](), encoder) },
+		"type map":  func(r *bson.Registry) { r.RegisterTypeMapEntry(bson.TypeDateTime, reflect.TypeFor[time.Time]()) },
 	} {
-		if _, got, err := codec.Encode(c.data); err != nil || !reflect.DeepEqual(got, c.want) {
-			t.Errorf("%v: got %#v, %v; want %#v", c.data, got, err, c.want)
+		registry := bson.NewRegistry()
+		register(registry)
+		_, format, err := codecOf(store.Codec{Registry: registry}).Encode(1)
+		if err != nil || (format == payload.Format{}) != (name == "nothing") {
+			t.Errorf("%s: got %+v, %v", name, format, err)
 		}
+	}
+}
+
+func TestRelayedDataIsDecodedWithTheConsumersRegistry(t *testing.T) {
+	codec := codecOf(store.Codec{Registry: samplecodec.Milliseconds()})
+	stored, format, err := codec.Encode(bson.M{"wait": int64(5000)})
+	if got, _ := payload.Decode[struct{ Wait time.Duration }](codec, stored, format); got.Wait != wait || err != nil {
+		t.Errorf("got %v, %v", got, err)
 	}
 }
 
@@ -189,7 +196,7 @@ func TestAnInterfaceGetsTheStoredValueOfACodec(t *testing.T) {
 		ID    string
 		Extra map[string]any
 	}
-	with, without := payload.New(store.Codec{Registry: samplecodec.Milliseconds()}), payload.New(store.Codec{})
+	with, without := codecOf(store.Codec{Registry: samplecodec.Milliseconds()}), codecOf(store.Codec{})
 	stored, format, err := with.Encode(job{"a", map[string]any{"wait": 5 * time.Second}})
 	if err != nil {
 		t.Fatal(err)
@@ -211,8 +218,8 @@ func TestAnInterfaceGetsTheStoredValueOfACodec(t *testing.T) {
 }
 
 // Release 8f79ceb7 stored an encoding without codecs.
-func TestEventsWithoutAListOfCodecsAreReadAsBeforeOrRefused(t *testing.T) {
-	const refused, plain, tags = time.Duration(-1), payload.Client, payload.ClientJSONTags
+func TestEventsWithoutAListOfCodecsAreReadAsBefore(t *testing.T) {
+	const plain, tags = payload.Client, payload.ClientJSONTags
 	registry := store.Codec{Registry: samplecodec.Milliseconds()}
 	tagged := store.Codec{Registry: samplecodec.Milliseconds(), JSONTags: true}
 	recipe := store.Codec{Registry: bson.NewRegistry(), Overridden: samplecodec.Milliseconds()}
@@ -230,16 +237,13 @@ func TestEventsWithoutAListOfCodecsAreReadAsBeforeOrRefused(t *testing.T) {
 		"a registry, from tags alone":      {registry, tags, 5e9, 5 * time.Second},
 		"no codec":                         {store.Codec{}, plain, 5e9, 5 * time.Second},
 		"a registry of the database":       {otherRegistry, plain, 5000, 5 * time.Second},
-		"recipe":                           {recipe, plain, 5000, refused},
-		"recipe, from tags":                {recipe, tags, 5000, refused},
+		"recipe":                           {recipe, plain, 5e9, wait},
+		"recipe, from tags":                {recipe, tags, 5e9, wait},
 		"recipe, equal readings":           {recipe, plain, 0, 0},
-		"recipe over tags, from the next":  {taggedRecipe, tags, 5000, refused},
+		"recipe over tags, from the next":  {taggedRecipe, tags, 5000, wait},
 		"recipe over tags, from a sibling": {taggedRecipe, plain, 5e9, 5 * time.Second},
 	} {
-		got, err := payload.Decode[time.Duration](payload.New(c.consumer), c.stored, payload.Format{Encoding: c.encoding})
-		if err != nil && strings.Contains(err.Error(), `codecs to ["*"]`) {
-			got, err = refused, nil
-		}
+		got, err := payload.Decode[time.Duration](codecOf(c.consumer), c.stored, payload.Format{Encoding: c.encoding})
 		if got != c.want || err != nil {
 			t.Errorf("%s: got %v, %v; want %v", name, got, err, c.want)
 		}
@@ -247,7 +251,7 @@ func TestEventsWithoutAListOfCodecsAreReadAsBeforeOrRefused(t *testing.T) {
 }
 
 func TestTheRecipeTakesTheOnlyReadingThatFits(t *testing.T) {
-	recipe := payload.New(store.Codec{Registry: bson.NewRegistry(), Overridden: samplecodec.BigInts()})
+	recipe := codecOf(store.Codec{Registry: bson.NewRegistry(), Overridden: samplecodec.BigInts()})
 	for want, stored := range map[int64]any{1999: "1999", 0: bson.D{}} {
 		got, err := payload.Decode[*big.Int](recipe, stored, payload.Format{Encoding: payload.Client})
 		if err != nil || got.Int64() != want {
