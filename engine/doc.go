@@ -94,6 +94,7 @@
 //	eventRestamped*                its current stamp, if that is another
 //	eventLegacy*                   it has none
 //	inheritedAt*                   when it was copied from the group that this one replaces
+//	inherited*                     its last error in that group, and dueSince, for its age
 //	keyGroup*                      the group whose claim key receivers get, if several share it
 //	notBefore*                     when its first attempt is due, if not at once
 //	retriedAfter*, actions*        the attempt after which an operator retried, and the audit trail
@@ -101,7 +102,7 @@
 // history, one for each attempt:
 //
 //	deliveryId, eventId, attempt, status, nextAttemptAt, retriedAfter*, snoozes*, actions*,
-//	expiresAt
+//	inherited*, expiresAt
 //	lockOwner, lockToken, lockedAt, lockedUntil, heartbeatAt   the lease; a batch shares a token
 //	startedAt, endedAt, durationMs
 //	error   code, name, message, stack, permanent*, retryAfterMs*

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -87,7 +88,11 @@ func printStatus(w io.Writer, topics []operate.TopicStatus) {
 			notes = append(notes, "Warning: "+name+" "+warning)
 		}
 		if t.Blocked() {
-			notes = append(notes, name+" is blocked by event "+t.Head)
+			note := name + " is blocked by event " + t.Head
+			if !t.HeadDueAt.IsZero() {
+				note += ", which is due at " + opsformat.Time(t.HeadDueAt)
+			}
+			notes = append(notes, note)
 		}
 	}
 	for i, note := range notes {
@@ -126,6 +131,12 @@ func printDetail(w io.Writer, d operate.Detail) {
 	row(w, "Published", opsformat.Time(d.PublishedAt))
 	if d.Paused {
 		row(w, "Note", "the topic is paused")
+	}
+	if d.ReplacedBy != "" {
+		row(w, "Note", "this group was replaced by "+d.ReplacedBy+", which takes over its unfinished events")
+	}
+	if d.Error != nil && !slices.ContainsFunc(d.Attempts, func(a operate.Attempt) bool { return a.Error != nil }) {
+		row(w, "Last error", d.Error.Code+": "+d.Error.Message) // as in a replaced group
 	}
 	if d.Head == d.EventID {
 		row(w, "Note", "head of an ordered topic: later events wait for it")

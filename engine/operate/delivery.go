@@ -6,6 +6,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
@@ -16,7 +17,7 @@ const (
 	Queued    State = "queued"    // waits for its first attempt, which may be delayed or snoozed
 	Running   State = "running"   // a worker holds its lease
 	Abandoned State = "abandoned" // its lease has expired, and no replica has reaped it yet
-	Retrying  State = "retrying"  // waits for a later attempt
+	Retrying  State = "retrying"  // waits after a failure, also one in a replaced group
 	Failed    State = "failed"    // ended with an error
 	Skipped   State = "skipped"   // ended by an operator
 	Succeeded State = "succeeded"
@@ -77,6 +78,7 @@ type storedAttempt struct {
 	LockedUntil  time.Time `bson:"lockedUntil"`
 	RetriedAfter int       `bson:"retriedAfter"`
 	Actions      []Action  `bson:"actions"`
+	Inherited    bool      `bson:"inherited"`
 }
 
 func (a storedAttempt) state(now time.Time) State {
@@ -87,7 +89,7 @@ func (a storedAttempt) state(now time.Time) State {
 		return Running
 	case a.Token != "":
 		return Abandoned
-	case a.Number > 1:
+	case a.Number > 1 || a.Inherited:
 		return Retrying
 	}
 	return Queued
@@ -109,9 +111,9 @@ func waitingFilter(state State, now time.Time) bson.D {
 	case Abandoned:
 		return bson.D{pending, leased, is("lockedUntil", doc("$lte", now))}
 	case Retrying:
-		return bson.D{pending, free, is("attempt", doc("$gt", int32(1)))}
+		return bson.D{pending, free, lifecycle.IsRetry}
 	case Queued:
-		return bson.D{pending, free, is("attempt", int32(1))}
+		return bson.D{pending, free, is("attempt", int32(1)), is(lifecycle.Inherited, doc("$exists", false))}
 	}
 	return nil
 }
@@ -143,6 +145,8 @@ type storedDelivery struct {
 	Actions      []Action        `bson:"actions"`
 	Attempts     []storedAttempt `bson:"latestAttempts"` // newest first
 	Now          time.Time       `bson:"now"`
+
+	Inherited struct{ Error *Failure } `bson:"inherited"`
 }
 
 func (d storedDelivery) last() storedAttempt {
@@ -169,6 +173,7 @@ func (d storedDelivery) summary() Delivery {
 	for _, attempt := range d.Attempts {
 		s.Error = cmp.Or(s.Error, attempt.Error)
 	}
+	s.Error = cmp.Or(s.Error, d.Inherited.Error)
 	return s
 }
 

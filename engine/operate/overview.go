@@ -35,6 +35,8 @@ type TopicStatus struct {
 	OldestAge int64 `json:"oldestAgeSeconds"`
 	// Head is the event that an ordered topic handles next, or now.
 	Head string `json:"head,omitempty"`
+	// HeadDueAt is when the head is due, if later events wait for its delay or snooze.
+	HeadDueAt time.Time `json:"headDueAt,omitzero"`
 	// Actions are the latest pauses and resumes, oldest first.
 	Actions []Action `json:"actions,omitempty"`
 	// Warnings name what an older replica at work would get wrong, and what an unfinished takeover
@@ -42,9 +44,10 @@ type TopicStatus struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// Blocked reports whether the topic is ordered and waits for a retry or for a lost worker.
+// Blocked reports whether the topic is ordered and waits for a retry, for a lost worker, or for a
+// head that is not due.
 func (t TopicStatus) Blocked() bool {
-	return t.Head != "" && t.Running == 0 && t.Retrying+t.Abandoned > 0
+	return t.Head != "" && t.Running == 0 && (t.Retrying+t.Abandoned > 0 || !t.HeadDueAt.IsZero())
 }
 
 // Overview returns the subscriptions in the scope, sorted by group and topic. Its cost grows with
@@ -133,6 +136,13 @@ func (c *Client) status(ctx context.Context, s subscription) (TopicStatus, error
 	}
 	t.OldestAge = max(t.OldestAge, int64(oldest.Seconds()))
 	t.Queued = max(t.Queued, pending-t.Running-t.Abandoned-t.Retrying)
+	if err == nil && t.Head != "" && notDue > 0 && pending+t.Undiscovered > 1 {
+		var head []Attempt
+		head, err = read[Attempt](ctx, c, store.Command{Collection: c.history, Filter: s.match(append(later, is("eventId", t.Head))...)})
+		if len(head) > 0 {
+			t.HeadDueAt = head[0].DueAt
+		}
+	}
 	return t, err
 }
 

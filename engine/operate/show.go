@@ -34,6 +34,8 @@ type Event struct {
 type Detail struct {
 	Delivery
 	Paused bool `json:"paused"`
+	// ReplacedBy is the group that has replaced this one, or is taking over.
+	ReplacedBy string `json:"replacedBy,omitempty"`
 	// Head is the event that its topic handles next, if that is ordered and the delivery is
 	// pending.
 	Head     string    `json:"head,omitempty"`
@@ -50,7 +52,7 @@ func (c *Client) Show(ctx context.Context, ref Ref) (Detail, error) {
 	if err != nil {
 		return Detail{}, err
 	}
-	detail := Detail{Delivery: d.summary(), Paused: s.Paused, Attempts: []Attempt{}}
+	detail := Detail{Delivery: d.summary(), Paused: s.Paused, ReplacedBy: s.Successor.Group, Attempts: []Attempt{}}
 	for _, attempt := range slices.Backward(d.Attempts) {
 		attempt.State = attempt.state(d.Now)
 		detail.Attempts = append(detail.Attempts, attempt.Attempt)

@@ -47,6 +47,7 @@ type Event struct {
 	Restamped bson.Timestamp // its new stamp, if this process restamped it after the read
 	Marked    bool
 	NotBefore bson.DateTime // when a delayed event is due, or zero
+	Inherited bson.D        // not stored: what its delivery gets from a replaced group in which it failed
 
 	moved bool // found by its order key; a later scan will reach its position
 }

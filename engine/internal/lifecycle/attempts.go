@@ -54,6 +54,9 @@ func (c *Commands) attemptFields(delivery Delivery, number int64) bson.D {
 		is("deliveryId", delivery.ID), is("eventId", delivery.EventID), c.ofGroup, is("topic", delivery.Topic),
 		is("attempt", number), isPending,
 	}
+	if number == 1 && delivery.Inherited != nil {
+		fields = append(fields, is(Inherited, true))
+	}
 	if delivery.RetriedAfter != 0 {
 		fields = append(fields, is(RetriedAfter, delivery.RetriedAfter))
 	}

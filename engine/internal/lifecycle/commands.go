@@ -25,7 +25,6 @@ const (
 	IndexClaimable = "fencepost_history_claimable"
 	IndexUndated   = "fencepost_deliveries_undated"
 	IndexDue       = "pulse_history_pending_acquisition"
-	IndexFailed    = "fencepost_history_failed"
 )
 
 // Commands builds the commands of one consumer group.

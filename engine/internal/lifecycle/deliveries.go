@@ -19,7 +19,7 @@ func NewDelivery(id string, event Event) Delivery {
 	return Delivery{
 		ID: id, EventID: event.ID, Topic: event.Topic, Status: Pending,
 		OrderKey: event.OrderKey(), Restamped: event.NewStamp(), EventCreatedAt: event.CreatedAt, Legacy: event.Legacy(),
-		NotBefore: event.NotBefore,
+		NotBefore: event.NotBefore, Inherited: event.Inherited,
 	}
 }
 
@@ -39,6 +39,9 @@ func (d Delivery) identity() bson.D {
 	}
 	if d.NotBefore != 0 {
 		fields = append(fields, is("notBefore", d.NotBefore))
+	}
+	if d.Inherited != nil {
+		fields = append(fields, is(Inherited, d.Inherited))
 	}
 	if d.KeyGroup != "" {
 		fields = append(fields, is(keyGroupField, d.KeyGroup))

@@ -75,6 +75,8 @@
 //	Retire                the revision read   a paused group: the next Subscribe goes on
 //	DiscardCopies         not inherited since the same
 //	Inherit               unique, deadline    the same; reconciliation creates the attempts
+//	RecordPredecessors    the first stays     nothing
+//	RecordKeyGroup        the first stays     nothing
 //
 // Events (events.go):
 //

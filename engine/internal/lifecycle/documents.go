@@ -151,6 +151,7 @@ type Delivery struct {
 	NotBefore      bson.DateTime // when its first attempt is due, or zero for at once
 	InheritedAt    bson.DateTime // when a takeover last copied it, or zero
 	KeyGroup       string        // see RecordKeyGroup
+	Inherited      bson.D        // see InheritedFailure
 }
 
 // DecodeDelivery decodes a document of the deliveries collection.
@@ -181,6 +182,8 @@ func DecodeDelivery(stored bson.D) (d Delivery) {
 			d.Legacy, _ = field.Value.(bool)
 		case "eventCreatedAt":
 			d.EventCreatedAt, _ = field.Value.(bson.DateTime)
+		case Inherited:
+			d.Inherited, _ = field.Value.(bson.D)
 		case keyGroupField:
 			d.KeyGroup, _ = field.Value.(string)
 		case "inheritedAt":

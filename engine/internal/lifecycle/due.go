@@ -21,12 +21,21 @@ type DueWork struct {
 	Age     time.Duration
 }
 
-// maxAged is how many attempts of each kind have their event's age looked up.
+// maxAged is how many attempts of each kind have their event's age looked up. They stand in for
+// deliveries that too many delayed or snoozed ones precede.
 const maxAged = 200
+
+// maxSnoozed is how many snoozed deliveries the search for the oldest due one passes.
+const maxSnoozed = 2000
+
+// dueSince is when a delivery became due, if not at once. An inherited retry has been due before.
+func dueSince(prefix string) bson.D {
+	return ifNull(prefix+Inherited+".dueSince", "$"+prefix+"notBefore")
+}
 
 // OldestDue are the accumulators of a $group over deliveries that AgeOf needs.
 func OldestDue(prefix string) bson.D {
-	notBefore := "$" + prefix + "notBefore"
+	notBefore := dueSince(prefix)
 	stamp := bson.D{is("$cond", bson.A{bson.D{is("$gt", bson.A{notBefore, nil})}, nil, "$" + prefix + "eventSequence"})}
 	return bson.D{is("oldest", bson.D{is("$min", stamp)}), is("firstDue", bson.D{is("$min", notBefore)})}
 }
@@ -51,10 +60,10 @@ func (c *Commands) CountDue(topic string, now bson.DateTime, limit int) store.Co
 			{is("$sort", Ascending("nextAttemptAt"))}, {is("$limit", int64(limit))},
 		}, further...)
 	}
-	deliveries := func(notBefore bson.D, further ...bson.D) []bson.D {
+	deliveries := func(due any, further ...bson.D) []bson.D {
 		return append([]bson.D{
 			match(c.PendingIn(topic)...), {is("$sort", Ascending("eventSequence"))}, {is("$limit", int64(limit))},
-			match(is("notBefore", notBefore)),
+			{is("$project", bson.D{is("eventSequence", int32(1)), is("notBefore", dueSince(""))})}, match(is("notBefore", due)),
 		}, further...)
 	}
 	count := func(name any) bson.D {
@@ -66,26 +75,31 @@ func (c *Commands) CountDue(topic string, now bson.DateTime, limit int) store.Co
 		{is("$unwind", "$d")},
 		{is("$group", append(bson.D{is("_id", "age")}, OldestDue("d.")...))},
 	}
-	ageWithoutAttempt := []bson.D{
-		{is("$limit", int64(maxAged))},
+	later := bson.D{is("$gt", now)}
+	notDue := match(is("attempt", int32(1)), isPending, is("nextAttemptAt", later), is(Inherited, absent))
+	ageOfFirstDue := []bson.D{
+		{is("$limit", int64(maxSnoozed))},
 		{is("$lookup", bson.D{
-			is("from", c.History), is("localField", "_id"), is("foreignField", "deliveryId"), is("as", "attempts"),
-			is("pipeline", bson.A{bson.D{is("$limit", int32(1))}}),
+			is("from", c.History), is("localField", "_id"), is("foreignField", "deliveryId"), is("as", "notDue"),
+			is("pipeline", bson.A{bson.D{is("$sort", Ascending("attempt"))}, bson.D{is("$limit", int32(1))}, notDue}),
 		})},
-		match(is("attempts", bson.D{is("$size", int32(0))})),
+		match(is("notDue", bson.D{is("$size", int32(0))})), {is("$limit", int32(1))},
 		{is("$group", append(bson.D{is("_id", "age")}, OldestDue("")...))},
 	}
-	ifAbove := func(field string, bound int32, then, otherwise any) bson.D {
+	byDueDate := append([]bson.D{{is("$sort", Ascending("notBefore"))}}, ageOfFirstDue...)
+	ifAbove := func(field string, bound, then, otherwise any) bson.D {
 		return bson.D{is("$cond", bson.A{bson.D{is("$gt", bson.A{field, bound})}, then, otherwise})}
 	}
-	kind, later := ifAbove("$attempt", 1, "backlog", ifAbove("$snoozes", 0, "snoozed", "delayed")), bson.D{is("$gt", now)}
-	retries := append([]bson.D{match(is("attempt", bson.D{is("$gt", int32(1))}))}, age...)
+	waits := ifAbove("$snoozes", int32(0), "snoozed", "delayed")
+	kind := ifAbove("$attempt", int32(1), "backlog", ifAbove("$"+Inherited, nil, "backlog", waits))
+	retries := append([]bson.D{match(IsRetry), {is("$sort", byEventID)}}, age...) // most IDs grow with time
 	return store.Command{
 		Point: protocol.BacklogCount, Kind: store.Aggregate, Collection: c.History,
 		Pipeline: attempts("$lte", count("backlog"), union(c.History, attempts("$gt", count(kind))...),
 			union(c.History, attempts("$lte", age...)...), union(c.History, attempts("$gt", retries...)...),
 			union(c.Deliveries, deliveries(later, count("delayed"))...),
-			union(c.Deliveries, deliveries(bson.D{is("$not", later)}, ageWithoutAttempt...)...)),
+			union(c.Deliveries, deliveries(absent, ageOfFirstDue...)...),
+			union(c.Deliveries, deliveries(bson.D{is("$lte", now)}, byDueDate...)...)),
 	}
 }
 

@@ -17,10 +17,14 @@ import (
 
 const dueDatesField = "dueDates"
 
+// maxListedFailures keeps the subscription small. A longer list has only the dates.
+const maxListedFailures = 1000
+
 // DueDate is when the first attempt of an undiscovered event is due.
 type DueDate struct {
-	Event Position
-	At    bson.DateTime
+	Event     Position
+	At        bson.DateTime
+	Inherited bson.D
 }
 
 // DueDates are indexed by event ID.
@@ -35,7 +39,7 @@ func (d DueDates) Has(event Event) bool {
 // Apply returns the event with its date in place of its delay, if it has one.
 func (d DueDates) Apply(event Event) Event {
 	if date, listed := d[event.ID]; listed {
-		event.NotBefore = date.At
+		event.NotBefore, event.Inherited = date.At, date.Inherited
 	}
 	return event
 }
@@ -50,7 +54,11 @@ func (d DueDates) field() bson.D {
 		return nil
 	}
 	return bson.D{is(dueDatesField, bson.A(Map(d.Events(), func(event Position) any {
-		return append(positionFields(event), is("notBefore", d[event.EventID].At))
+		entry := append(positionFields(event), is("notBefore", d[event.EventID].At))
+		if failure := d[event.EventID].Inherited; failure != nil && len(d) <= maxListedFailures {
+			entry = append(entry, is(Inherited, failure))
+		}
+		return entry
 	})))}
 }
 
@@ -61,7 +69,8 @@ func decodeDueDates(value any) DueDates {
 		stored, _ := entry.(bson.D)
 		event := DecodeEvent(stored).Position()
 		at, _ := document.Get(stored, "notBefore").(bson.DateTime)
-		dates[event.EventID] = DueDate{event, at}
+		failure, _ := document.Get(stored, Inherited).(bson.D)
+		dates[event.EventID] = DueDate{event, at, failure}
 	}
 	return dates
 }

@@ -1,6 +1,8 @@
 package lifecycle
 
 import (
+	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -79,6 +81,24 @@ func (c *Commands) Inherit(deliveries []Delivery, deadline bson.DateTime) store.
 		statement.Pipeline = append(statement.Pipeline, setStage(dates...)...)
 	}
 	return command
+}
+
+// Inherited is a field of a delivery whose event has failed in a replaced group. Its first attempt
+// has the field too, as true: that attempt is a retry, although its number is 1.
+const Inherited = "inherited"
+
+// IsRetry matches the attempts that follow a failure.
+var IsRetry = is("$or", bson.A{bson.D{is("attempt", bson.D{is("$gt", int32(1))})}, bson.D{is(Inherited, true)}})
+
+// InheritedFailure returns the value of Inherited for the successor of the delivery. failure is
+// that of its latest failed attempt, or nil.
+func (d Delivery) InheritedFailure(failure bson.D) bson.D {
+	if failure == nil {
+		return d.Inherited
+	}
+	since, _ := document.Get(d.Inherited, "dueSince").(bson.DateTime)
+	brief := bson.D{is("code", document.Text(failure, "code")), is("message", fmt.Sprintf("%.200s", document.Text(failure, "message")))}
+	return bson.D{is("error", brief), is("dueSince", cmp.Or(since, d.FirstDue()))}
 }
 
 // DiscardCopies deletes deliveries of an interrupted takeover, unless a later one has inherited

@@ -27,11 +27,13 @@ func (c *Commands) RecentChanges(topics []string, limit int) []store.Command {
 	}
 	queries := []store.Command{
 		latest(c.Deliveries, IndexUndated, "_id", isPending, is("expiresAt", absent), in("topic", topics)), // a UUIDv7
-		latest(c.History, IndexFailed, "endedAt", is("status", Error), in("topic", topics)),
 	}
-	// No index has the end of successes, but attempts are claimed in the order of their due dates.
+	// No index has the end of attempts, but they are claimed in the order of their due dates. Only a
+	// skipped one ends before it is due.
 	for some := range slices.Chunk(topics, topicsPerSort) {
-		queries = append(queries, latest(c.History, IndexDue, "nextAttemptAt", in("topic", some), is("status", Success)))
+		queries = append(queries,
+			latest(c.History, IndexDue, "nextAttemptAt", in("topic", some), is("status", Error), reached("nextAttemptAt")),
+			latest(c.History, IndexDue, "nextAttemptAt", in("topic", some), is("status", Success)))
 	}
 	return queries
 }

@@ -11,6 +11,7 @@ package maintenance
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
@@ -48,6 +49,9 @@ func New(topics *subscription.Registry, workers *wakeup.Workers, poller *wakeup.
 // only where that page, or a timer, calls for them. It reports whether there may be more to do.
 func (m *Maintenance) Pass(ctx context.Context, pending []lifecycle.Delivery) (more bool) {
 	resumed := m.round.after != ""
+	if !resumed {
+		m.round.scanned, m.round.topics = m.round.topics, len(m.topics.Subscribed())
+	}
 	found, err := m.reconcile(ctx, m.round.advance(pending, m.ReconcileBatch, m.Host.NewID))
 	m.Report(err)
 	if found.partial = found.partial || resumed; found.partial {
@@ -57,7 +61,11 @@ func (m *Maintenance) Pass(ctx context.Context, pending []lifecycle.Delivery) (m
 	} else {
 		m.recent = nil
 	}
-	now, more := m.Now(), found.repaired
+	// A takeover leaves it to the scan to create attempts. If a restart has interrupted that, the
+	// first scan of the topic must not rest on the deliveries that already have theirs.
+	inherited := slices.ContainsFunc(pending, func(d lifecycle.Delivery) bool { return d.InheritedAt != 0 })
+	hurry := inherited && err == nil && m.round.after != "" && m.round.scanned < len(m.topics.Subscribed())
+	now, more := m.Now(), found.repaired || hurry
 	sweep := now >= m.nextSweep
 	if found.claimable || found.partial {
 		m.workerHints.Wake()

@@ -3,9 +3,9 @@ package maintenance
 import (
 	"cmp"
 	"context"
-	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
+	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
 )
 
 // A full scan of the pending deliveries takes a poll for every few hundred, most of which only

@@ -46,6 +46,8 @@ type round struct {
 	// Deliveries with a successful attempt that were left for their worker to end: graceOver by the
 	// previous scan, inGrace by this one.
 	graceOver, inGrace []string
+	// How many topics this scan covers, and how many the last complete one did.
+	topics, scanned int
 }
 
 // advance moves the scan past a page, and returns the page.

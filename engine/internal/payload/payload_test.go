@@ -2,7 +2,6 @@ package payload_test
 
 import (
 	"errors"
-	"fmt"
 	"math/big"
 	"net/netip"
 	"reflect"

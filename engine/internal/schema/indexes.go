@@ -80,8 +80,6 @@ var (
 			Partial: pendingOnly,
 		},
 		{Name: "fencepost_history_pending", Keys: keys("status", "consumerGroup", "_id"), Partial: pendingOnly},
-		// Finds the latest failures. Successes do not pay for it.
-		{Name: lifecycle.IndexFailed, Keys: keys("consumerGroup", "endedAt"), Partial: bson.D{is("status", lifecycle.Error)}},
 		{Name: "pulse_history_expires_at_ttl", Keys: keys("expiresAt"), ExpireAfterSeconds: atDate},
 	}
 )
@@ -103,6 +101,10 @@ func (s Setup) ensureIndexes(ctx context.Context, c collection) error {
 		_, cause = s.Run(ctx, store.Command{
 			Point: protocol.CreateIndexes, Kind: store.CreateIndexes, Collection: c.name, Indexes: missing,
 		})
+		if cause != nil && ctx.Err() != nil {
+			cause = fmt.Errorf("the context ended during the build, which the server continues; open again later: %w", ctx.Err())
+			break
+		}
 		// Another replica may have built the indexes meanwhile, so check again despite the error.
 		if missing, err = s.missingIndexes(ctx, c); !errors.Is(cause, store.ErrUnknownOutcome) {
 			break

@@ -261,9 +261,10 @@ func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery) (
 		if !event.Legacy() {
 			first.Sequence = event.OrderKey()
 		}
-		at, unfinished := due[event.ID]
+		next, unfinished := due[event.ID]
 		delivery := old[event.ID]
-		at = cmp.Or(at, delivery.NotBefore)
+		event.Inherited = delivery.InheritedFailure(next.Error)
+		at := cmp.Or(next.DueAt, delivery.NotBefore)
 		if delivery.NotBefore == 0 { // an older replica may have ignored the delay
 			at = max(at, event.NotBefore)
 		}
@@ -276,7 +277,7 @@ func (h *handover) copiesOf(ctx context.Context, pending []lifecycle.Delivery) (
 			inherited.KeyGroup = delivery.KeyGroup
 			copies = append(copies, inherited)
 		case at != event.NotBefore && max(at, event.NotBefore).Time().After(h.ServerNow()):
-			h.dueDates[event.ID] = lifecycle.DueDate{Event: event.Position(), At: at}
+			h.dueDates[event.ID] = lifecycle.DueDate{Event: event.Position(), At: at, Inherited: event.Inherited}
 		}
 	}
 	return copies, err
@@ -347,21 +348,21 @@ func (h *handover) finishedAmong(ctx context.Context, events []string) (map[stri
 	return finished, err
 }
 
-// unfinished returns, by event ID, when the deliveries are due that the old group would still run.
-// A pending one may only lack the write that ends it.
-func (h *handover) unfinished(ctx context.Context, deliveries []lifecycle.Delivery) (map[string]bson.DateTime, error) {
+// unfinished returns, by event ID, the last attempts of the deliveries that the old group would
+// still run. A pending one may only lack the write that ends it.
+func (h *handover) unfinished(ctx context.Context, deliveries []lifecycle.Delivery) (map[string]lifecycle.Attempt, error) {
 	pending := slices.DeleteFunc(slices.Clone(deliveries), func(d lifecycle.Delivery) bool { return d.Status != lifecycle.Pending })
 	if len(pending) == 0 {
 		return nil, nil
 	}
 	last, err := h.lastAttempts(ctx, pending)
-	due := map[string]bson.DateTime{}
+	due := map[string]lifecycle.Attempt{}
 	for _, delivery := range pending {
 		switch attempt := last[delivery.ID]; {
 		case delivery.RetriedAfter > 0 && attempt.Number <= delivery.RetriedAfter: // its next attempt is missing
-			due[delivery.EventID] = delivery.UpdatedAt
+			due[delivery.EventID] = lifecycle.Attempt{DueAt: delivery.UpdatedAt, Error: attempt.Error}
 		case attempt.Number == 0 || h.old.Policy.Unfinished(attempt):
-			due[delivery.EventID] = attempt.DueAt
+			due[delivery.EventID] = attempt
 		}
 	}
 	return due, err
@@ -376,6 +377,9 @@ func (h *handover) lastAttempts(ctx context.Context, pending []lifecycle.Deliver
 		found, err := h.read(ctx, h.commands.LastAttempts(pending))
 		last := map[string]lifecycle.Attempt{}
 		for _, attempt := range lifecycle.DecodeAttempts(found) {
+			if attempt.Status == lifecycle.Pending { // a retry takes along the error that it follows
+				attempt.Error = last[attempt.DeliveryID].Error
+			}
 			last[attempt.DeliveryID] = attempt
 		}
 		claimed := slices.ContainsFunc(pending, func(d lifecycle.Delivery) bool {

@@ -277,15 +277,22 @@ func (s *Store) createIndexes(ctx context.Context, c store.Command) (store.Reply
 		specifications[i] = indexSpec(index)
 	}
 	command := bson.D{{Key: "createIndexes", Value: c.Collection}, {Key: "indexes", Value: specifications}}
-	if _, bounded := ctx.Deadline(); !bounded { // else the client's timeout would end a long build
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, indexBuildTimeout)
-		defer cancel()
+	// The driver passes a deadline, or else the client's timeout, to the server, which would abort a
+	// long build at every start. A cancellation only closes the connection, and the build goes on.
+	caller := ctx
+	if _, bounded := ctx.Deadline(); bounded && ctx.Err() == nil {
+		ctx = context.WithoutCancel(ctx)
 	}
+	ctx, cancel := context.WithTimeout(ctx, indexBuildTimeout)
+	defer cancel()
+	defer context.AfterFunc(caller, cancel)()
 	err := s.runDDL(ctx, c.Point, append(command, bson.E{Key: "commitQuorum", Value: "majority"}))
 	var serverErr mongo.ServerError
 	if errors.As(err, &serverErr) && (serverErr.HasErrorCode(codeBadValue) || serverErr.HasErrorCode(codeNotSupported)) {
 		err = s.runDDL(ctx, c.Point, command) // a standalone has no quorum
+	}
+	if errors.Is(err, context.Canceled) && errors.Is(caller.Err(), context.DeadlineExceeded) {
+		err = caller.Err()
 	}
 	return store.Reply{}, err
 }

@@ -483,7 +483,13 @@ func TestCreateIndexesFallsBackWithoutCommitQuorum(t *testing.T) {
 		}
 		s := mongostore.New(client.Database("d"))
 		index := store.Index{Name: "x_1", Keys: bson.D{{Key: "x", Value: int32(1)}}}
-		_, err := s.Run(t.Context(), store.Command{Kind: store.CreateIndexes, Collection: "c", Indexes: []store.Index{index}})
+		ctx := t.Context()
+		if !c.standalone { // neither a start-up deadline nor the client's timeout may limit the build
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, time.Hour)
+			defer cancel()
+		}
+		_, err := s.Run(ctx, store.Command{Kind: store.CreateIndexes, Collection: "c", Indexes: []store.Index{index}})
 		if (err != nil) != c.fails || !slices.Equal(quorums, c.want) {
 			t.Errorf("%s: asked for %q, want %q; %v", name, quorums, c.want, err)
 		}
