@@ -67,6 +67,10 @@ func drawFeatures(s Source, w *scenarios.Workload) {
 			f.enable(s, w)
 		}
 	}
+	if w.Guard == scenarios.Redis && w.ReplaceAt > 0 && !w.ReplaceTwice && w.RollBackFor == 0 && w.OperateAt == 0 {
+		w.Aftermath = oneOf(s, "aftermath", "", scenarios.Removal, scenarios.ReleaseUpgrade)
+		w.Topics[0].Do.FailFirst = max(1, w.Topics[0].Do.FailFirst) // a key can change only at a retry
+	}
 }
 
 func inTopics(enable func(Source, *scenarios.Workload, *scenarios.TopicLoad)) func(Source, *scenarios.Workload) {

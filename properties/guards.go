@@ -16,8 +16,8 @@ import (
 // Guarded lists the invariants of guarded handlers. U and D always hold; C holds unless a fault
 // that its statement excludes is injected.
 var Guarded = []Property{
-	owned, replayed, scoped, unwedged, releasedLate, confirmed, patient, exactlyOnce, atMostOne, noOverlap, storedResult,
-	oneEffect,
+	owned, replayed, scoped, unwedged, releasedLate, confirmed, patient, oneKey, exactlyOnce, atMostOne, noOverlap,
+	storedResult, oneEffect,
 }
 
 // The stores of guards, as scenarios name them.

@@ -84,8 +84,10 @@ func (r replica) guard(ctx context.Context, p *sim.Process) (guardFunc, error) {
 	case MongoDB:
 		return r.mongoGuard(ctx, p)
 	}
-	return func(t task) engine.Handler[Order] { return t.with(externalEffect) }, nil
+	return unguarded, nil
 }
+
+func unguarded(t task) engine.Handler[Order] { return t.with(externalEffect) }
 
 func (r replica) redisGuard(ctx context.Context, p *sim.Process) (guardFunc, error) {
 	store, err := redisport.NewStore(p.Redis(), groupNames[r.group])

@@ -18,9 +18,10 @@ import (
 // operators is the progress of the processes that stand for people. It survives their crashes: a
 // person repeats a command until it has an answer.
 type operators struct {
-	rollback, actions int // the next step of each
-	rolledBackAt      time.Duration
-	busy              bool // the process "operator" has steps left
+	rollback, actions, retirement int // the next step of each
+	rolledBackAt                  time.Duration
+	busy                          bool // the process "operator" has steps left
+	retired                       bool // the process "retirement" has none
 }
 
 // step is something that an operator does until it returns nil.
@@ -31,6 +32,9 @@ var onCall = operate.Request{By: "oncall", Reason: "workload"}
 func (w Workload) rollsBack() bool { return w.ReplaceAt > 0 && w.RollBackFor > 0 }
 
 func (w Workload) addOperators(world *sim.World) {
+	if w.Aftermath != "" {
+		world.Add("retirement", w.retire)
+	}
 	if w.rollsBack() {
 		world.Add("rollback", w.rollBack)
 	}

@@ -43,7 +43,7 @@ func (w Workload) publish(ctx context.Context, p *sim.Process, clients *mongodri
 	if err != nil {
 		return err
 	}
-	if err := p.Sleep(ctx, w.PublishAt-p.World().Now()); err != nil {
+	if err := await(ctx, p, w.PublishAt, func() bool { return w.Aftermath == "" || w.operators.retired }); err != nil {
 		return err
 	}
 	for i, topic := range w.Topics {

@@ -35,11 +35,14 @@ func (r replica) succeed(ctx context.Context, p *sim.Process) error {
 	ended := &sim.Ended{}
 	err := await(ctx, p, r.ReplaceAt, func() bool {
 		rolledBackAt := r.operators.rolledBackAt
-		return r.allSubscribed(p.World(), ended, groupNames[0]) &&
+		return r.operators.retirement > 0 || r.allSubscribed(p.World(), ended, groupNames[0]) &&
 			(!r.rollsBack() || rolledBackAt > 0 && p.World().Now() >= rolledBackAt+r.RollBackFor)
 	})
 	if err != nil {
 		return err
+	}
+	if r.Aftermath == ReleaseUpgrade {
+		return r.upgradeRelease(ctx, p)
 	}
 	return r.takeOver(ctx, p, r.successorOptions(), r.successorTopics())
 }

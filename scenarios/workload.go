@@ -117,6 +117,9 @@ type Workload struct {
 	// ReplaceTwice makes successor-3, of a third group, replace the new group as soon as that has
 	// subscribed. It is ordered where the first group is.
 	ReplaceTwice bool
+	// Aftermath follows the takeover. It needs ReplaceAt, and excludes ReplaceTwice, RollBackFor and
+	// OperateAt. Default: none.
+	Aftermath Aftermath
 	// SuccessorPoll is the PollInterval of the new group. Default: that of the others.
 	SuccessorPoll time.Duration
 	// RollBackFor interrupts the takeover at ReplaceAt just before its last write. The process
@@ -204,6 +207,10 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 	w = w.withDefaults()
 	w.numbers, w.operators = map[string]int{}, &operators{}
 	for g := range w.Groups {
+		if g == 0 && w.Aftermath != "" {
+			world.Expect(successorGroup)
+			continue
+		}
 		world.Expect(groupNames[g])
 		for i := range w.Replicas {
 			r := replica{Workload: w, group: g, number: i}
@@ -246,6 +253,9 @@ func (w Workload) Build(world *sim.World) (done func(*sim.World) bool) {
 		}
 		if w.OperateAt > 0 || w.rollsBack() {
 			sum = sum.Numbers(int64(w.operators.rollback), int64(w.operators.actions), int64(w.operators.rolledBackAt))
+		}
+		if w.Aftermath != "" {
+			sum = sum.Numbers(int64(w.operators.retirement))
 		}
 		return uint64(sum)
 	})
@@ -450,6 +460,9 @@ func (w Workload) delivered(world *sim.World, ended *sim.Ended) bool {
 	for _, event := range world.Documents(prefix + ".events") {
 		for g, group := range groupNames[:w.Groups] {
 			id, topic := document.Text(event, "_id"), document.Text(event, "topic")
+			if g == 0 && w.Aftermath != "" {
+				group = successorGroup
+			}
 			inherited := g == 0 && (ended.Has(world, successorGroup, id) || ended.Has(world, thirdGroup, id))
 			if !ended.Has(world, group, id) && !inherited &&
 				(!w.Latest || !ended.Subscribed(world, group, topic) || ended.Newer(world, group, topic, id)) {

@@ -28,6 +28,16 @@ var ofCombinations = []Mutant{
 		Source:   []Rewrite{{`if p.MayHandle(event) {`, `if false {`}},
 	},
 	{
+		Name: "key-changes-at-removal", What: "a claim's key depends on whether the process knows of a removal yet", Caught: "U8",
+		Workload: retriedAfter(scenarios.Removal),
+		Source:   []Rewrite{{`if x.delivery.KeyGroup == "" {`, `if false {`}},
+	},
+	{
+		Name: "key-changes-at-upgrade", What: "a retry passes the oldest group's key, whatever an earlier release passed", Caught: "U8",
+		Workload: retriedAfter(scenarios.ReleaseUpgrade),
+		Source:   []Rewrite{{`for i, sharer := range s {`, `for i, sharer := range s[:0] {`}, {` && !s[1].SeparateKeys {`, ` {`}},
+	},
+	{
 		Name: "timeout-counts-wait", What: "a guard's wait for a claim counts against the handler's timeout", Caught: "U7",
 		Workload: scenarios.Workload{
 			Guard: scenarios.Redis, LockTimeout: 2 * time.Second, PollInterval: time.Second,
@@ -75,4 +85,11 @@ var ofCombinations = []Mutant{
 		Faults: []faults.Fault{crash(string(protocol.AttemptFail))},
 		Source: []Rewrite{{`resumed; found.partial {`, `resumed; false {`}},
 	},
+}
+
+func retriedAfter(aftermath scenarios.Aftermath) scenarios.Workload {
+	return scenarios.Workload{
+		Guard: scenarios.Redis, ReplaceAt: time.Second, Aftermath: aftermath,
+		Topics: []scenarios.TopicLoad{{Options: engine.SubscribeOptions{RetryDelay: 5 * time.Second}, Do: scenarios.Work{FailFirst: 1}}},
+	}
 }

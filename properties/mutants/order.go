@@ -19,8 +19,8 @@ var ofOrder = []Mutant{
 		Name: "loss-by-error", What: "a handler that returns ErrLeaseLost counts as a lost lease", Caught: "I8",
 		Workload: topics(scenarios.TopicLoad{Do: scenarios.Work{FailFirst: 1, Misleading: true}}),
 		Source: []Rewrite{{
-			`return handler(ctx, event, x.attempt, replaced)`,
-			`err := handler(ctx, event, x.attempt, replaced); x.lost = x.lost || errors.Is(err, process.ErrLeaseLost); return err`,
+			`return handler(ctx, event, x.attempt)`,
+			`err := handler(ctx, event, x.attempt); x.lost = x.lost || errors.Is(err, process.ErrLeaseLost); return err`,
 		}},
 	},
 	{
