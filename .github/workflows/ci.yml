@@ -18,6 +18,8 @@ jobs:
       FENCEPOST_MONGODB_IMAGE: mongo:8
     steps:
       - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # earlier releases are built and compared
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2 # installs MongoDB
       - run: .ci/run

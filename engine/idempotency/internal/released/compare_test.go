@@ -1,0 +1,118 @@
+package released
+
+import (
+	"context"
+	"flag"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
+)
+
+var compare = flag.Bool("compare", false, "build testdata/observer with earlier releases, which needs the Git history")
+
+const (
+	checkout = "checkout"
+	observer = "engine/idempotency/internal/released/testdata/observer"
+)
+
+// observed is what the application must see, whichever releases run it.
+var observed = []string{
+	"same type: {5s}", "relayed duration: {5s}", "relayed money: {1999}", "text for a codec: 1999",
+	"codec to named string: 1999", "codec to struct: {1999}",
+	"within the override: {5s}", "from the override: {5s}", "to the override: {5s}",
+	"keys, plain: 1", "keys, takeover: 1", "keys, inherited: 1", "keys, snoozed: 1", "keys, removal: 1", "keys, rebuilt: 1",
+	"the key: [evt:8f9ef28c4be06c3b60acf7d6d21200c60f904651199f8b4d66cf4b091013e4b9]",
+	"outage: 202 waiting, as old as the first event: true", "reminders: 0 waiting, as old as the first event: false",
+}
+
+// corrected are the wrong results of releases. One that a release causes in its first run, by what
+// it stores or sends, remains after an upgrade.
+var corrected = map[string]struct{ inFirstRun, inSecondRun []string }{
+	"8f79ceb7": {
+		inFirstRun: []string{
+			"from the override: {1388h53m20s}", "to the override: {5µs}", // it labelled both deploys' events alike
+			"keys, inherited: 2",
+		},
+		inSecondRun: []string{"reminders: 1 waiting, as old as the first event: true"},
+	},
+	"9163689b": {
+		inFirstRun: []string{
+			"relayed duration: {5µs}", // it labelled the event as encoded by the defaults
+			"keys, removal: 2",
+		},
+		inSecondRun: []string{
+			"relayed money: {0}", "codec to named string: refused", "codec to struct: refused",
+			"outage: 202 waiting, as old as the first event: false",
+		},
+	},
+}
+
+func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {
+	if !*compare {
+		t.Skip("needs -compare")
+	}
+	programs := map[string]string{checkout: buildObserver(t, checkout)}
+	deploys := [][2]string{{checkout, checkout}}
+	for release := range corrected {
+		programs[release] = buildObserver(t, release)
+		deploys = append(deploys, [2]string{release, release}, [2]string{release, checkout})
+	}
+	testmongo.Both(t, func(t *testing.T, uri string) {
+		for _, deploy := range deploys {
+			first, second := deploy[0], deploy[1]
+			t.Run(first+" then "+second, func(t *testing.T) {
+				t.Parallel()
+				database := testmongo.Database(t, uri).Name()
+				output(t, ".", programs[first], uri, database, "first")
+				lines := strings.Split(output(t, ".", programs[second], uri, database, "second"), "\n")
+				if len(lines) != len(observed) {
+					t.Errorf("got %d observations, want %d", len(lines), len(observed))
+				}
+				for _, line := range lines {
+					if slices.Contains(corrected[first].inFirstRun, line) || slices.Contains(corrected[second].inSecondRun, line) {
+						t.Log("corrected since:", line)
+					} else if !slices.Contains(observed, line) {
+						t.Error("differs:", line)
+					}
+				}
+			})
+		}
+	})
+}
+
+// extract puts release $1 into folder $2, with the observer $3. It gets the checkout's versions of
+// dependencies, which are compiled already. 8f79ceb7 has two lines that need a newer driver.
+const extract = `set -e
+git archive "$1" | tar -xC "$2"
+tar -c "$3" internal/samplecodec go.mod go.sum | tar -xC "$2"
+sed -i.orig '/{o.DefaultDocumentMap,/d; s/session.TransactionRunning/session.ClientSession().TransactionRunning/' \
+	"$2"/engine/store/mongostore/*.go`
+
+func buildObserver(t *testing.T, release string) string {
+	tree, program := output(t, ".", "git", "rev-parse", "--show-toplevel"), filepath.Join(t.TempDir(), "observer")
+	if release != checkout {
+		old := t.TempDir()
+		output(t, tree, "sh", "-c", extract, "sh", release, old, observer)
+		tree = old
+	}
+	output(t, tree, "go", "build", "-ldflags=-w", "-o", program, "./"+observer)
+	return program
+}
+
+func output(t *testing.T, folder, name string, arguments ...string) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	command := exec.CommandContext(ctx, name, arguments...)
+	command.Dir, command.Stderr = folder, t.Output()
+	text, err := command.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", name, err, text)
+	}
+	return strings.TrimSpace(string(text))
+}
