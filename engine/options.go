@@ -43,7 +43,7 @@ type Options struct {
 	// CollectionPrefix precedes ".events", ".subscriptions", ".deliveries" and ".history".
 	// Default "orionjs.pulse".
 	CollectionPrefix string
-	// PublishWithDefaults encodes the data of events with the defaults of package bson, and not with
+	// PublishWithDefaults encodes the data of events with the defaults of package bson, not with
 	// the database's registry and BSON options. Those still decode the events of other publishers.
 	// Set it while some consumers lack them.
 	PublishWithDefaults bool

@@ -117,8 +117,8 @@ type Workload struct {
 	// ReplaceTwice makes successor-3, of a third group, replace the new group as soon as that has
 	// subscribed. It is ordered where the first group is.
 	ReplaceTwice bool
-	// Aftermath follows the takeover. It needs ReplaceAt, and excludes ReplaceTwice, RollBackFor and
-	// OperateAt. Default: none.
+	// Aftermath follows the takeover. It needs ReplaceAt, and excludes ReplaceTwice, RollBackFor
+	// and OperateAt. Default: none.
 	Aftermath Aftermath
 	// SuccessorPoll is the PollInterval of the new group. Default: that of the others.
 	SuccessorPoll time.Duration

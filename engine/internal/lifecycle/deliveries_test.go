@@ -21,12 +21,12 @@ func TestNewDeliveries(t *testing.T) {
 		"upsert": commands.UpsertDeliveries, "insert": commands.InsertDeliveries,
 	} {
 		t.Run(name, func(t *testing.T) {
-			for delivery, changes := range map[Delivery]doc{
-				plain: nil, moved: {"eventRestamped": stamp(6), "notBefore": bson.DateTime(1)},
-				legacy: {"eventLegacy": true, "eventCreatedAt": bson.DateTime(5000)},
+			for delivery, changes := range map[*Delivery]doc{
+				&plain: nil, &moved: {"eventRestamped": stamp(6), "notBefore": bson.DateTime(1)},
+				&legacy: {"eventLegacy": true, "eventCreatedAt": bson.DateTime(5000)},
 			} {
 				db := newDatabase(t)
-				db.run(create([]Delivery{delivery}, now-9, now+1))
+				db.run(create([]Delivery{*delivery}, now-9, now+1))
 				db.holds(commands.Deliveries, open.with(changes))
 			}
 			// The first misses the deadline. The second exists, and only gets what it lacks.

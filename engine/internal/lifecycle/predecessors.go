@@ -21,8 +21,8 @@ type Predecessor struct {
 	// RemovedAt is when an operator removed its subscription, or zero. It has handled no later
 	// event, and its name may belong to an unrelated group by now.
 	RemovedAt bson.Timestamp
-	// SeparateKeys says that its successor passes claim keys of its own to receivers, as it has since
-	// release 8f79ceb7 took over.
+	// SeparateKeys says that its successor passes claim keys of its own to receivers, as it has
+	// since release 8f79ceb7 took over.
 	SeparateKeys bool
 }
 

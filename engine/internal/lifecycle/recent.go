@@ -28,8 +28,8 @@ func (c *Commands) RecentChanges(topics []string, limit int) []store.Command {
 	queries := []store.Command{
 		latest(c.Deliveries, IndexUndated, "_id", isPending, is("expiresAt", absent), in("topic", topics)), // a UUIDv7
 	}
-	// No index has the end of attempts, but they are claimed in the order of their due dates. Only a
-	// skipped one ends before it is due.
+	// No index has the end of attempts, but they are claimed in the order of their due dates. Only
+	// a skipped one ends before it is due.
 	for some := range slices.Chunk(topics, topicsPerSort) {
 		queries = append(queries,
 			latest(c.History, IndexDue, "nextAttemptAt", in("topic", some), is("status", Error), reached("nextAttemptAt")),

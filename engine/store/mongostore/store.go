@@ -277,7 +277,7 @@ func (s *Store) createIndexes(ctx context.Context, c store.Command) (store.Reply
 		specifications[i] = indexSpec(index)
 	}
 	command := bson.D{{Key: "createIndexes", Value: c.Collection}, {Key: "indexes", Value: specifications}}
-	// The driver passes a deadline, or else the client's timeout, to the server, which would abort a
+	// The driver passes a deadline, or the client's timeout, to the server, which would abort a
 	// long build at every start. A cancellation only closes the connection, and the build goes on.
 	caller := ctx
 	if _, bounded := ctx.Deadline(); bounded && ctx.Err() == nil {

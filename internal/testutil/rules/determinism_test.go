@@ -62,13 +62,11 @@ var exceptions = map[string]string{
 
 	"internal/core/world File: use of time.Sleep": "on a goroutine of the user's, in virtual time",
 
-	"engine/internal/payload type: use of sync.Map":     "a cache of what depends only on types",
-	"engine/internal/payload survey: use of sync.Load":  "the same",
-	"engine/internal/payload survey: use of sync.Store": "the same",
-	"engine/internal/payload New: use of sync.Map":      "the same",
-
-	"engine warnOnceOfUnapplied: use of sync/atomic.Bool": "handlers run in parallel, and it only decides whether to log",
-	"engine warnOnceOfUnapplied: use of sync/atomic.Swap": "the same",
+	"engine/internal/payload isEmpty: use of sync.Map":            "reads the driver's registry; any order gives one result",
+	"engine/internal/payload isEmpty: use of sync.Range":          "the same",
+	"engine/internal/payload isEmpty: map range":                  "the same",
+	"engine/internal/payload kindCodec: use of sync/atomic.Value": "the same",
+	"engine/internal/payload kindCodec: use of sync/atomic.Load":  "the same",
 
 	"internal/core/journal var: use of sync.Pool":    "every pooled event is written before it is read",
 	"internal/core/journal memory: use of sync.Get":  "the same",
@@ -81,7 +79,7 @@ var exceptions = map[string]string{
 	"sim/mongosim/internal/expr init: map range": "updates each entry independently",
 	"properties stopReleasing: map range":        "the same",
 	"properties endEnclosingClaims: map range":   "the same",
-	"engine/internal/payload walk: map range":    "fills a set, which is sorted",
+	"engine/internal/payload foundIn: map range": "counts",
 	"scenarios withoutZeros: map range":          "fills another map, whose encoding is sorted",
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
 	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
 )
 
@@ -56,33 +57,32 @@ func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {
 	if !*compare {
 		t.Skip("needs -compare")
 	}
+	uri := localmongo.URI(t)
 	programs := map[string]string{checkout: buildObserver(t, checkout)}
 	deploys := [][2]string{{checkout, checkout}}
 	for release := range corrected {
 		programs[release] = buildObserver(t, release)
 		deploys = append(deploys, [2]string{release, release}, [2]string{release, checkout})
 	}
-	testmongo.Both(t, func(t *testing.T, uri string) {
-		for _, deploy := range deploys {
-			first, second := deploy[0], deploy[1]
-			t.Run(first+" then "+second, func(t *testing.T) {
-				t.Parallel()
-				database := testmongo.Database(t, uri).Name()
-				output(t, ".", programs[first], uri, database, "first")
-				lines := strings.Split(output(t, ".", programs[second], uri, database, "second"), "\n")
-				if len(lines) != len(observed) {
-					t.Errorf("got %d observations, want %d", len(lines), len(observed))
+	for _, deploy := range deploys {
+		first, second := deploy[0], deploy[1]
+		t.Run(first+" then "+second, func(t *testing.T) {
+			t.Parallel()
+			database := testmongo.Database(t, uri).Name()
+			output(t, ".", programs[first], uri, database, "first")
+			lines := strings.Split(output(t, ".", programs[second], uri, database, "second"), "\n")
+			if len(lines) != len(observed) {
+				t.Errorf("got %d observations, want %d", len(lines), len(observed))
+			}
+			for _, line := range lines {
+				if slices.Contains(corrected[first].inFirstRun, line) || slices.Contains(corrected[second].inSecondRun, line) {
+					t.Log("corrected since:", line)
+				} else if !slices.Contains(observed, line) {
+					t.Error("differs:", line)
 				}
-				for _, line := range lines {
-					if slices.Contains(corrected[first].inFirstRun, line) || slices.Contains(corrected[second].inSecondRun, line) {
-						t.Log("corrected since:", line)
-					} else if !slices.Contains(observed, line) {
-						t.Error("differs:", line)
-					}
-				}
-			})
-		}
-	})
+			}
+		})
+	}
 }
 
 // extract puts release $1 into folder $2, with the observer $3. It gets the checkout's versions of
