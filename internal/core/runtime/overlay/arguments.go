@@ -54,3 +54,16 @@ func withoutFlag(words []string, name string) (rest []string) {
 	}
 	return rest
 }
+
+// packagesOf returns the patterns of the packages that are built. Operands after the first list of
+// them are for the test.
+func packagesOf(words []string) (patterns []string) {
+	for _, a := range parseArguments(words) {
+		if a.name == "" {
+			patterns = append(patterns, a.value)
+		} else if len(patterns) > 0 {
+			break
+		}
+	}
+	return patterns
+}

@@ -58,6 +58,9 @@ func Test(ctx context.Context, arguments []string, progress io.Writer) (*exec.Cm
 	if err != nil {
 		return nil, err
 	}
+	if packages := packagesOf(arguments); b.needsOnlyCore(ctx, packages) && b.compilesWithCore(ctx, packages) {
+		b.flags = append(b.flags, b.coreFlag())
+	}
 	return b.test(ctx, arguments), nil
 }
 
@@ -116,8 +119,7 @@ func prepare(arguments []string, tested string, progress io.Writer) (*build, err
 	if b.fallback == "" && !b.mayBeDebugged() {
 		b.flags = append(b.flags, "-gcflags=all=-dwarf=false") // a tenth of the compiler's time
 	}
-	// Vet would analyze the whole patched standard library again.
-	b.flags = append(b.flags, "-overlay="+file, "-vet=off")
+	b.flags = append(b.flags, "-overlay="+file)
 	return b, err
 }
 
@@ -169,15 +171,29 @@ func (b *build) downloaded(folder string) bool {
 }
 
 func (b *build) test(ctx context.Context, arguments []string) *exec.Cmd {
+	if _, own := b.flag("overlay"); !own { // vet would analyze the whole patched standard library again
+		arguments = append([]string{"-vet=off"}, arguments...)
+	}
+	return b.command(ctx, "test", arguments)
+}
+
+func (b *build) command(ctx context.Context, verb string, arguments []string) *exec.Cmd {
 	// Our values include the user's, and the go command takes the last.
 	for _, own := range b.flags {
 		if name, _, _ := strings.Cut(own[1:], "="); name == "modfile" || name == "tags" {
 			arguments = withoutFlag(arguments, name)
 		}
 	}
-	command := exec.CommandContext(ctx, b.program, slices.Concat([]string{"test"}, b.flags, arguments)...)
+	command := exec.CommandContext(ctx, b.program, slices.Concat([]string{verb}, b.flags, arguments)...)
 	command.Env = slices.Concat(os.Environ(), b.env, []string{fallbackVariable + "=" + b.fallback})
 	return command
+}
+
+// collectLess raises GOGC for a command that only builds, unless the user has set it. That saves
+// the compiler about a fifth of its time. A command that runs tests would pass it on to them.
+func collectLess(build *exec.Cmd) *exec.Cmd {
+	build.Env = append([]string{"GOGC=400"}, build.Environ()...)
+	return build
 }
 
 func goOutput(arguments ...string) ([]byte, error) {

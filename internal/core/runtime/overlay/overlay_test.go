@@ -162,9 +162,7 @@ func TestAProductionBinaryWithTheOverlayRefusesToStart(t *testing.T) {
 	enterApp(t)
 	b, err := prepare(nil, ".", io.Discard)
 	must(t, err)
-	command := b.test(t.Context(), []string{"./server"})
-	command.Args[1] = "run"
-	command.Args = slices.DeleteFunc(command.Args, func(flag string) bool { return flag == "-vet=off" })
+	command := b.command(t.Context(), "run", []string{"./server"})
 	expect(t, command, "for tests only", "exit status 2")
 }
 

@@ -25,6 +25,8 @@ const linkedMain = "fencepostmain"
 type listed struct {
 	ImportPath, Name, Dir                        string
 	GoFiles, CgoFiles, TestGoFiles, XTestGoFiles []string
+	IgnoredGoFiles                               []string
+	DepOnly                                      bool
 	Module                                       struct{ Path, Dir string }
 }
 

@@ -48,7 +48,7 @@ var errTimedOut = errors.New("go test's -timeout ended the build with the determ
 func compile(command func(context.Context) *exec.Cmd) error {
 	quit, stop := signal.NotifyContext(context.Background(), syscall.SIGQUIT)
 	defer stop()
-	build := command(quit)
+	build := collectLess(command(quit))
 	build.WaitDelay = time.Second // compilers that outlive the go command hold its pipes
 	out, err := build.CombinedOutput()
 	if quit.Err() != nil {
@@ -80,7 +80,16 @@ func rebuildAndRun() (status int, err error) {
 	if name := strings.TrimSuffix(info.Path, ".test"); name != "command-line-arguments" && name != "" {
 		flags = append(flags, name)
 	}
-	err = compile(func(ctx context.Context) *exec.Cmd { return b.test(ctx, flags) })
+	attempts := [][]string{flags}
+	if b.needsOnlyCore(context.Background(), packagesOf(flags)) {
+		attempts = [][]string{append(withoutFlag(flags, "tags"), b.coreFlag()), flags}
+	}
+	for _, flags := range attempts {
+		err = compile(func(ctx context.Context) *exec.Cmd { return b.test(ctx, flags) })
+		if err == nil || errors.Is(err, errTimedOut) {
+			break
+		}
+	}
 	if errors.Is(err, errTimedOut) {
 		fmt.Fprintln(os.Stderr, "fencepost:", err)
 		return 1, nil

@@ -42,7 +42,7 @@ func (b *build) useRewriter() error {
 		// An empty value would leave the user's "go env -w" in force.
 		command.Env = append(os.Environ(), "GOFLAGS=-buildvcs=false", "GOWORK=off", "GOTOOLCHAIN=local",
 			"GOOS="+b.GOHOSTOS, "GOARCH="+b.GOHOSTARCH)
-		if out, err := command.CombinedOutput(); err != nil {
+		if out, err := collectLess(command).CombinedOutput(); err != nil {
 			return fmt.Errorf("building the source rewriter: %w: %s", err, out)
 		}
 		return nil

@@ -1,0 +1,78 @@
+package overlay
+
+// Leaving the engine and MongoDB out of tests that use neither. They are most of a build.
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const (
+	// coreTag makes package simtest drop the names of the engine and MongoDB.
+	coreTag = "fencepost_core"
+	harness = "github.com/fencepost-sim/fencepost"
+	simtest = harness + "/simtest"
+)
+
+// beyondCore matches the packages of the engine and of MongoDB's drivers.
+var beyondCore = regexp.MustCompile(`^` + harness + `/engine\b|\b(mongo-driver|mongo-go-driver|mgo)\b`)
+
+// coreFlag adds the tag to the user's.
+func (b *build) coreFlag() string {
+	tags, _ := b.flag("tags")
+	return "-tags=" + strings.Join(append(strings.Fields(tags), coreTag), ",")
+}
+
+// needsOnlyCore reports whether the tests, if they compile with the tag, do the same as without it.
+// A program that only dials MongoDB compiles, so its driver has to give it away.
+func (b *build) needsOnlyCore(ctx context.Context, packages []string) (simulates bool) {
+	if tags, _ := b.flag("tags"); strings.Contains(tags, coreTag) {
+		return false
+	}
+	const fields = "-json=ImportPath,Dir,DepOnly,IgnoredGoFiles"
+	out, err := b.listBuild(ctx, packages, b.coreFlag(), "-test", "-deps", fields).Output()
+	for decoder := json.NewDecoder(bytes.NewReader(out)); err == nil && decoder.More(); {
+		var p listed
+		if decoder.Decode(&p) != nil || beyondCore.MatchString(p.ImportPath) || !p.DepOnly && p.losesFiles() {
+			return false
+		}
+		simulates = simulates || p.ImportPath == simtest
+	}
+	return simulates
+}
+
+// losesFiles reports whether the tag has excluded files, whose tests would silently not run.
+func (p listed) losesFiles() bool {
+	return slices.ContainsFunc(p.IgnoredGoFiles, func(name string) bool {
+		text, _ := os.ReadFile(filepath.Join(p.Dir, name)) // go list has just read it
+		return bytes.Contains(text, []byte(coreTag))
+	})
+}
+
+// compilesWithCore asks the compiler, and go test finds that work in the cache. Tests with an error
+// are built without the tag, which then cannot be its cause, unless the engine does not compile in
+// this module: its errors would hide the user's.
+func (b *build) compilesWithCore(ctx context.Context, packages []string) bool {
+	const quiet = "-f={{.Export}}"
+	return b.listBuild(ctx, packages, b.coreFlag(), "-test", "-export", quiet).Run() == nil ||
+		b.listBuild(ctx, []string{simtest}, "-export", quiet).Run() != nil
+}
+
+// listBuild returns a go list that sees and compiles what go test will, linked programs included.
+func (b *build) listBuild(ctx context.Context, packages []string, flags ...string) *exec.Cmd {
+	const shared = "asan asmflags buildmode gcflags installsuffix mod modfile msan overlay p pgo race tags toolexec trimpath"
+	given := []string{"-buildvcs=false"}
+	for _, a := range parseArguments(b.given) {
+		if slices.Contains(strings.Fields(shared), a.name) {
+			given = append(given, a.words...)
+		}
+	}
+	return collectLess(b.command(ctx, "list", slices.Concat(given, flags, packages)))
+}
