@@ -181,7 +181,8 @@ func TestRedisExplainsWhatItLacks(t *testing.T) {
 			})
 		})
 	}
-	contains(t, sends("cache:1", "PING\r\n"), "TLS and inline commands")
+	contains(t, sends("cache:1", "\x16\x03\x01"), "TLS, which is not simulated")
+	contains(t, sends("cache:1", "ECHO 'a b'\r\n"), "quotes in an inline command")
 	contains(t, sends("cache:1", "*1\r\n$8\r\nJSON.GET\r\n"), "no command JSON.GET", "simredis.Start")
 	contains(t, sends("cache:1", "*3\r\n$4\r\nEVAL\r\n$15\r\nredis.call('x')\r\n$1\r\n0\r\n"), "a script calls")
 	contains(t, sends("cache:1", "*2\r\n$10\r\nPSUBSCRIBE\r\n$12\r\n__keyevent@*\r\n"), "no keyspace")

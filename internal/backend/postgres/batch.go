@@ -3,7 +3,6 @@ package postgres
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -45,10 +44,16 @@ func (b *batch) endsTransaction() bool {
 	return slices.Contains([]string{"commit", "end", "rollback", "abort"}, strings.ToLower(strings.TrimRight(b.text, "; ")))
 }
 
-// cutBatch returns nil for an incomplete batch.
+// cutBatch returns nil for an incomplete batch. A batch ends before an invalid header.
 func cutBatch(data []byte) (messages []message, size int) {
-	executes := false
-	for m := cut(data); m != nil; m = cut(data[size:]) {
+	for executes := false; ; {
+		if _, reason := checkHeader(data[size:]); reason != "" {
+			return messages, size
+		}
+		m := cut(data[size:])
+		if m == nil {
+			return nil, 0
+		}
 		if executes && m[0] != 'S' && m[0] != 'H' {
 			return messages, size
 		}
@@ -57,19 +62,19 @@ func cutBatch(data []byte) (messages []message, size int) {
 			return messages, size
 		}
 	}
-	return nil, 0
 }
 
 func (c *session) Parse(data []byte) (backend.Request, int, error) {
 	if !c.started {
 		return c.parseStartup(data)
 	}
+	if code, reason := checkHeader(data); reason != "" {
+		return c.closing(code, reason), len(data), nil
+	}
 	messages, size := cutBatch(data)
 	b := &batch{data: bytes.Clone(data[:size])}
 	for _, m := range messages {
-		if err := c.add(b, m); err != nil {
-			return backend.Request{}, 0, fmt.Errorf("a PostgreSQL client sent a malformed message: %w", err)
-		}
+		c.add(b, m)
 	}
 	if b.last == 'E' {
 		b.data = append(b.data, encode(&pgproto3.Flush{})...)
@@ -79,13 +84,16 @@ func (c *session) Parse(data []byte) (backend.Request, int, error) {
 	return backend.Request{Point: b.point, Text: b.text, Op: &b.op, Run: func(refused bool) { c.run(b, refused) }}, size, nil
 }
 
-func (c *session) add(b *batch, m message) (err error) {
+// add describes a message in its batch. A malformed one is for the server to refuse.
+func (c *session) add(b *batch, m message) {
 	switch b.last = m[0]; m[0] {
 	case 'Q':
 		b.bound = newStatement(m.text(), nil).bind(&pgproto3.Bind{})
 	case 'P':
 		var parse pgproto3.Parse
-		err = parse.Decode(m.body())
+		if !m.decodes(&parse) {
+			return
+		}
 		prepared := newStatement(parse.Query, parse.ParameterOIDs)
 		c.statements[parse.Name], b.text = prepared, prepared.text
 	case 'D':
@@ -94,7 +102,9 @@ func (c *session) add(b *batch, m message) (err error) {
 		}
 	case 'B':
 		var bind pgproto3.Bind
-		err = bind.Decode(m.body())
+		if !m.decodes(&bind) {
+			return
+		}
 		c.portals[bind.DestinationPortal] = c.statement(bind.PreparedStatement).bind(&bind)
 	case 'E':
 		b.bound = c.portals[m.text()]
@@ -104,7 +114,6 @@ func (c *session) add(b *batch, m message) (err error) {
 	case 'F':
 		b.portal = portal{"postgres.call", "function call"}
 	}
-	return err
 }
 
 func (c *session) statement(name string) *statement {

@@ -23,12 +23,37 @@ func (m message) text() string {
 	return text
 }
 
+// decodes reports whether a client's message is well-formed.
+func (m message) decodes(into pgproto3.Message) (valid bool) {
+	defer func() { _ = recover() }() // older versions of pgproto3 panic at a negative length
+	return into.Decode(m.body()) == nil
+}
+
+// checkHeader returns why the server would close the connection at the start of a client's message,
+// without waiting for the rest, or "".
+func checkHeader(data []byte) (code, reason string) {
+	limit := uint32(10000)
+	switch {
+	case len(data) == 0:
+	case strings.IndexByte("QFBPd", data[0]) >= 0:
+		limit = 1<<30 - 2
+	case strings.IndexByte("XCDEHScf", data[0]) < 0:
+		return protocolViolation, "invalid frontend message type " + strconv.Itoa(int(data[0]))
+	}
+	if len(data) >= headerSize {
+		if size := binary.BigEndian.Uint32(data[1:]); size < 4 || size > limit {
+			return "", "invalid message length"
+		}
+	}
+	return "", ""
+}
+
 // cut returns the first message, or nil if it is incomplete.
 func cut(data []byte) message {
 	if len(data) < headerSize {
 		return nil
 	}
-	size := max(headerSize, 1+int(binary.BigEndian.Uint32(data[1:]))) // the server rejects shorter ones
+	size := 1 + int(binary.BigEndian.Uint32(data[1:]))
 	if len(data) < size {
 		return nil
 	}

@@ -21,19 +21,21 @@ const (
 	cancelRequest = 80877102
 	sslRequest    = 80877103
 	gssRequest    = 80877104
-)
 
-var errStartup = errors.New("a PostgreSQL client does not speak plain protocol 3: " +
-	"TLS is not simulated, so connect with sslmode=disable")
+	tlsHandshake = "\x16\x03" // the start of a TLS connection
+)
 
 func (c *session) parseStartup(data []byte) (request backend.Request, size int, err error) {
 	const minSize, maxSize = 8, 10000
-	if len(data) < minSize {
+	if len(data) < 4 {
 		return request, 0, nil
 	}
-	if size = int(binary.BigEndian.Uint32(data)); size < minSize || size > maxSize {
-		return request, 0, errStartup
-	} else if len(data) < size {
+	switch size = int(binary.BigEndian.Uint32(data)); {
+	case string(data[:2]) == tlsHandshake: // valid since PostgreSQL 17
+		return request, 0, errors.New("a PostgreSQL client uses TLS, which is not simulated: connect with sslmode=disable")
+	case size < minSize, size > maxSize:
+		return c.closing("", "invalid length of startup packet"), len(data), nil
+	case len(data) < size:
 		return request, 0, nil
 	}
 	code := binary.BigEndian.Uint32(data[4:])
@@ -44,11 +46,15 @@ func (c *session) parseStartup(data []byte) (request backend.Request, size int, 
 		request.Run = func(bool) {
 			c.client.Reply(backend.Reply{Data: []byte("N"), Error: "not simulated: use sslmode=disable"})
 		}
-	case code == cancelRequest && size >= 16:
+	case code == cancelRequest && size < 16: // pgx sends one if a handshake fails before it has a key
+		request = c.closing("", "cancel request without a key")
+	case code == cancelRequest:
 		request.Point, request.Text = "postgres.cancel", "cancel request"
 		request.Run = func(refused bool) { c.cancel(binary.BigEndian.Uint32(data[8:]), refused) }
-	case code>>16 != protocol30>>16, !valid:
-		err = errStartup
+	case code>>16 != protocol30>>16:
+		request = c.closing("0A000", fmt.Sprintf("unsupported frontend protocol %d.%d", code>>16, code&0xffff))
+	case !valid:
+		request = c.closing(protocolViolation, "invalid startup packet layout")
 	case parameters["replication"] != "":
 		err = errors.New("PostgreSQL's replication protocol is not simulated: poll a table, or use LISTEN")
 	default:
@@ -111,6 +117,22 @@ func (c *session) connect(version uint32, parameters map[string]string, refused 
 		greeting = append(greeting, m)
 	}
 	c.client.Reply(replyOf(greeting))
+}
+
+const protocolViolation = "08P01"
+
+// closing is the request for bytes that the server answers by closing the connection. The reason
+// is in the timeline. As with the real server, the client hears it only if it has an error code.
+func (c *session) closing(code, reason string) backend.Request {
+	return backend.Request{Text: "PostgreSQL closes the connection", Run: func(bool) {
+		reply := backend.Reply{Error: reason}
+		if code != "" {
+			reply.Data = errorMessage("FATAL", code, reason)
+		}
+		c.Abort()
+		c.client.Reply(reply)
+		c.client.Drop()
+	}}
 }
 
 func (c *session) reject(reason ...message) {

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -24,12 +25,19 @@ type session struct {
 	db      int
 	inMulti bool
 	loading bool // a refusal at MULTI lasts for the whole transaction
+	invalid bool // the client has violated the protocol, so the rest of its bytes is not read
 }
 
 func (c *session) Parse(data []byte) (backend.Request, int, error) {
+	if c.invalid {
+		return backend.Request{}, 0, nil
+	}
 	command, length, err := resp.ParseCommand(data)
-	if length == 0 {
-		return backend.Request{}, 0, err
+	switch _, c.invalid = errors.AsType[resp.ProtocolError](err); {
+	case c.invalid:
+		return backend.Request{Text: "Redis closes the connection", Run: func(bool) { c.reject(err) }}, len(data), nil
+	case len(command) == 0:
+		return backend.Request{Run: func(bool) { c.Client.Reply(backend.Reply{}) }}, length, err
 	}
 	command[0] = strings.ToUpper(command[0])
 	point := "redis." + strings.ToLower(command[0])
@@ -45,6 +53,16 @@ func (c *session) Parse(data []byte) (backend.Request, int, error) {
 		request.Point, request.Text = point, describeCommand(command)
 	}
 	return request, length, nil
+}
+
+func (c *session) reject(reason error) {
+	reply := backend.Reply{Error: reason.Error()}
+	if reason != resp.ErrHTTP {
+		reply.Data = resp.Errorf("%v", reason).Encode(false)
+	}
+	c.Abort()
+	c.Client.Reply(reply)
+	c.Drop()
 }
 
 func (c *session) run(command []string, refused bool) {

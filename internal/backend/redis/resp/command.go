@@ -3,46 +3,72 @@ package resp
 import (
 	"bytes"
 	"errors"
+	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
 )
 
-var errProtocol = errors.New("a Redis client sent something other than a RESP array: " +
-	"TLS and inline commands are not simulated, so connect with redis://")
+// ProtocolError is for bytes that Redis answers by closing the connection.
+type ProtocolError string
 
-// ParseCommand returns the length 0 for an incomplete command.
+func (e ProtocolError) Error() string { return "ERR Protocol error: " + string(e) }
+
+// ErrHTTP is the ProtocolError that Redis sends no reply for.
+const ErrHTTP = ProtocolError("an HTTP request")
+
+// ParseCommand returns the length 0 for an incomplete command. A command may be empty, and Redis
+// then ignores it. An error other than a ProtocolError names what is not simulated.
 func ParseCommand(data []byte) (command []string, length int, err error) {
-	count, rest, err := parseLength('*', data)
-	if count == 0 {
-		err = errProtocol
+	const maxBulk = 512 << 20
+	if len(data) > 0 && data[0] != '*' {
+		return parseInline(data)
 	}
-	if count <= 0 {
-		return nil, 0, err
+	line, rest, complete := bytes.Cut(data, []byte("\r\n"))
+	if !complete {
+		return nil, 0, nil
+	}
+	count, err := strconv.Atoi(string(line[1:]))
+	if err != nil || count > math.MaxInt32 {
+		return nil, 0, ProtocolError("invalid multibulk length")
 	}
 	for range count {
-		var size int
-		if size, rest, err = parseLength('$', rest); size < 0 || len(rest)-2 < size {
-			return nil, 0, err
+		line, body, complete := bytes.Cut(rest, []byte("\r\n"))
+		if !complete {
+			return nil, 0, nil
+		} else if rest[0] != '$' {
+			return nil, 0, ProtocolError("expected '$', got '" + string(rest[:1]) + "'")
 		}
-		command, rest = append(command, string(rest[:size])), rest[size+2:]
+		size, err := strconv.Atoi(string(line[1:]))
+		if err != nil || size < 0 || size > maxBulk {
+			return nil, 0, ProtocolError("invalid bulk length")
+		} else if len(body) < size+2 {
+			return nil, 0, nil
+		}
+		command, rest = append(command, string(body[:size])), body[size+2:]
 	}
 	return command, len(data) - len(rest), nil
 }
 
-// parseLength returns -1 for a header that is incomplete or malformed.
-func parseLength(kind byte, data []byte) (length int, rest []byte, err error) {
-	line, rest, complete := bytes.Cut(data, []byte("\r\n"))
-	if len(data) > 0 && data[0] != kind {
-		return -1, nil, errProtocol
+var balancedQuotes = regexp.MustCompile(`^([^"']|("(\\.|[^"\\])*"|'(\\'|[^'])*')(\s|$))*$`)
+
+// parseInline parses a line of words, which is what Redis takes anything but an array for.
+func parseInline(data []byte) (command []string, length int, err error) {
+	line, _, complete := strings.Cut(string(data), "\n")
+	switch command = strings.Fields(line); {
+	case strings.HasPrefix(line, "\x16\x03"): // a server without TLS would leave the client waiting
+		return nil, 0, errors.New("a Redis client uses TLS, which is not simulated: connect with redis://")
+	case !complete:
+		return nil, 0, nil
+	case !balancedQuotes.MatchString(line):
+		return nil, 0, ProtocolError("unbalanced quotes in request")
+	case len(command) > 0 && (strings.EqualFold(command[0], "POST") || strings.EqualFold(command[0], "Host:")):
+		return nil, 0, ErrHTTP
+	case strings.ContainsAny(line, `"'`):
+		return nil, 0, errors.New("quotes in an inline command of Redis are not simulated: send a RESP array")
 	}
-	if !complete {
-		return -1, nil, nil
-	}
-	if length, err = strconv.Atoi(string(line[1:])); err != nil || length < 0 {
-		return -1, nil, errProtocol
-	}
-	return length, rest, nil
+	return command, len(line) + 1, nil
 }
 
 // Timeout returns how long a command may block; 0 means forever. A malformed timeout is 0, too:

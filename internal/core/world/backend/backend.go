@@ -36,7 +36,8 @@ type Store interface {
 // Session is the server's end of a connection. It runs one request at a time.
 type Session interface {
 	// Parse returns the first request in data and its length, or 0 if it is incomplete. An error
-	// ends the test.
+	// ends the test, so it is for what is not simulated. Malformed data is a request that drops the
+	// connection.
 	Parse(data []byte) (Request, int, error)
 	// Hangup reports that the client has disconnected. A blocked request may still finish.
 	Hangup()
