@@ -22,9 +22,10 @@ func replace(anchor, text string) edit {
 	return edit{regexp.QuoteMeta(anchor), strings.ReplaceAll(text, "§", "${0}"), 1}
 }
 
-// prologue puts statements at the start of a function, named as in its declaration.
+// prologue puts statements at the start of a function, named as in its declaration. The pattern
+// begins with a literal, which makes it many times faster than one with ^.
 func prologue(function, statements string) edit {
-	return edit{`(?m)^func ` + regexp.QuoteMeta(function) + `\(.*?\{`, "${0} " + statements + ";", 1}
+	return edit{`\nfunc ` + regexp.QuoteMeta(function) + `\(.*?\{`, "${0} " + statements + ";", 1}
 }
 
 // imports adds an import under a name that the file does not use.
@@ -48,10 +49,15 @@ func patch(root, name string, edits []edit) (string, error) {
 	text := string(source)
 	for _, e := range edits {
 		pattern := regexp.MustCompile(e.pattern)
-		if n := len(pattern.FindAllStringIndex(text, -1)); n == 0 || n != e.times && e.times != anyTimes {
+		matches := pattern.FindAllStringSubmatchIndex(text, -1)
+		if n := len(matches); n == 0 || n != e.times && e.times != anyTimes {
 			return "", fmt.Errorf("%s has changed: %d matches of %#q", name, n, e.pattern)
 		}
-		text = pattern.ReplaceAllString(text, e.text)
+		edited, end := make([]byte, 0, len(text)), 0
+		for _, match := range matches {
+			edited, end = pattern.ExpandString(append(edited, text[end:match[0]]...), e.text, text, match), match[1]
+		}
+		text = string(edited) + text[end:]
 	}
 	return text, nil
 }
