@@ -61,6 +61,12 @@ func (a ackWorker) world(w *simtest.World) {
 	})
 }
 
+func init() {
+	if redis.Version() != "9.7.0" { // the newest waits 5 s for a reply, which outlasts the plan's freeze
+		twins.NeedsOtherVersion["2d0370f9.txt"] = "go-redis 9.7.0 and its read timeout of 3 s"
+	}
+}
+
 func TestRedisAck(t *testing.T) {
 	twins.Fails(t, "no task stays active", ackWorker{}.world) // it has the next bug too
 	refusedAck := simtest.Options{Plan: "refuse point=redis.lrem span=5s"}

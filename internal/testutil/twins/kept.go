@@ -20,8 +20,8 @@ type Recorder struct {
 func (r *Recorder) Error(values ...any)                 { fmt.Fprintln(&r.Errors, values...) }
 func (r *Recorder) Errorf(format string, values ...any) { fmt.Fprintf(&r.Errors, format, values...) }
 
-// NeedsOtherVersion has, by file name, the kept plans that depend on a newer version of a library
-// under test than this build has. ".ci/newest -all" requires them too. Set it in an init function.
+// NeedsOtherVersion has, by file name, the kept plans that depend on another version of a library
+// under test than this build has. The lowest or the newest has it. Set it in an init function.
 var NeedsOtherVersion = map[string]string{}
 
 // KeptPlanFails requires, in a package that keeps plans, that each of the test's plans still finds
