@@ -86,12 +86,13 @@ func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {
 }
 
 // extract puts release $1 into folder $2, with the observer $3. It gets the checkout's versions of
-// dependencies, which are compiled already. 8f79ceb7 has two lines that need a newer driver.
+// dependencies, which are compiled already. 8f79ceb7 has three lines that need newer ones.
 const extract = `set -e
 git archive "$1" | tar -xC "$2"
 tar -c "$3" internal/samplecodec go.mod go.sum | tar -xC "$2"
 sed -i.orig '/{o.DefaultDocumentMap,/d; s/session.TransactionRunning/session.ClientSession().TransactionRunning/' \
-	"$2"/engine/store/mongostore/*.go`
+	"$2"/engine/store/mongostore/*.go
+sed -i.orig 's/trace.FlagsRandom/trace.TraceFlags(2)/' "$2"/engine/internal/telemetry/tracecontext.go`
 
 func buildObserver(t *testing.T, release string) string {
 	tree, program := output(t, ".", "git", "rev-parse", "--show-toplevel"), filepath.Join(t.TempDir(), "observer")
