@@ -71,7 +71,7 @@ func TestTheEncodingIsStable(t *testing.T) {
 				`"yes":true,"list":[1,{}],"bytes":{"$binary":{"hex":"01ff","subType":"04"}}}}`,
 		},
 		{
-			Event{Kind: FaultStruck, Process: 1, Data: &Fault{faults.Fault{
+			Event{Kind: FaultStruck, Process: 1, Data: &Fault{Fault: faults.Fault{
 				Kind: faults.Crash, Process: faults.AnyProcess, Point: "attempt.claim", Position: faults.After,
 				Occurrence: 2, Span: time.Second,
 			}}},
