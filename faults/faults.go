@@ -82,6 +82,7 @@ const (
 	RepeatScan Kind = "repeat-scan" // makes a Redis scan return the elements of a page twice
 
 	PreemptAtomics Kind = "preempt-atomics" // also switches goroutines at atomic functions
+	Prioritize     Kind = "prioritize"      // schedules goroutines by random priorities
 	Pause          Kind = "pause"           // stops one goroutine at a lock, channel or atomic
 	Latency        Kind = "latency"         // gives every call of the process a random latency
 
@@ -304,6 +305,8 @@ var UserCode = []Entry{
 	{Kind: ReusePID, What: "crash, and from now on restart with the same PID, as in a container",
 		Positions: Positions, Span: "restarts in", Shrinks: "remove"},
 	{Kind: MapOrder, What: "from now on, each range over a map has its own order",
+		Positions: []Position{Before}, Shrinks: "remove"},
+	{Kind: Prioritize, What: "from now on, goroutines run by random priorities, so some starve; count selects the priorities",
 		Positions: []Position{Before}, Shrinks: "remove"},
 }
 

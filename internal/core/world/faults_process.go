@@ -100,6 +100,11 @@ func init() {
 	define(definition{Kind: faults.PreemptAtomics, Needs: theRuntime},
 		func(t *Task, _ faults.Fault) { t.process.instance.os.PreemptAtomics() })
 
+	define(definition{Kind: faults.Prioritize, Needs: theRuntime}, func(t *Task, f faults.Fault) {
+		t.process.priorities = &f.Count
+		t.process.instance.os.Prioritize(f.Count)
+	})
+
 	define(definition{Kind: faults.MapOrder, Needs: theRuntime, Tries: []try{{Position: before, At: processStart}}},
 		func(t *Task, _ faults.Fault) {
 			t.process.variesMapOrder = true

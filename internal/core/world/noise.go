@@ -24,6 +24,7 @@ type noise struct {
 	maxDiskLatency time.Duration // of each change of a file
 	diskLatencies  Random
 	variesMapOrder bool
+	priorities     *int // the variant of faults.Prioritize
 }
 
 // setLatency applies faults.Latency. It affects the machine, so it survives a restart.
@@ -73,9 +74,10 @@ func (p *Process) watchOperations(inst *Instance) {
 		// the context is never done
 		_ = p.RunAsTask(context.Background(), inst, "", at.Point, nil, func() {
 			t := w.current
+			where := fmt.Sprintf("%s:%d", at.File, at.Line)
+			w.RecordTask(journal.Remarked, t, &journal.Remark{Text: "a goroutine reaches " + where + ", in " + at.Function})
 			w.Inject(t, due, faults.Before)
-			where := fmt.Sprintf("the goroutine goes on at %s:%d", at.File, at.Line)
-			w.RecordTask(journal.Remarked, t, &journal.Remark{Text: where})
+			w.RecordTask(journal.Remarked, t, &journal.Remark{Text: "the goroutine goes on at " + where})
 		})
 	})
 }

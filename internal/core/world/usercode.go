@@ -86,6 +86,9 @@ func (p *Process) userGoroutines() *bubble.Incarnation {
 		if p.variesMapOrder {
 			p.instance.os.VaryMapOrder()
 		}
+		if p.priorities != nil {
+			p.instance.os.Prioritize(*p.priorities)
+		}
 		p.updateOS()
 		p.watchOperations(p.instance)
 	}

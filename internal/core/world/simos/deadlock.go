@@ -1,6 +1,7 @@
 package simos
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -33,7 +34,7 @@ func (p *Process) CheckDeadlock() {
 		return
 	}
 	if what := p.describeSpinning(); what != "" && p.kernel.Spins != nil {
-		p.kernel.Spins(what)
+		p.report(p.kernel.Spins, nil, what)
 		return
 	}
 	if p.deadlocked(false) == nil {
@@ -57,7 +58,22 @@ func (p *Process) CheckDeadlock() {
 			shown = p.withHolder(shown, g.Holders[0])
 		}
 	}
-	p.kernel.Deadlock(text)
+	// Each goroutine of a cycle may be the oldest, so the lowest line stands for all.
+	blocked := slices.MinFunc(stuck, func(a, b goroutine) int {
+		return cmp.Or(cmp.Compare(idleness(a), idleness(b)), cmp.Compare(callSite(a.Stack), callSite(b.Stack)))
+	})
+	p.report(p.kernel.Deadlock, blocked.Stack, text)
+}
+
+// idleness puts the goroutines that are stuck in the user's code before those that wait for work.
+func idleness(g goroutine) (rank int) {
+	if idle(g) {
+		rank++
+	}
+	if callSite(g.Stack) == unknownLine {
+		rank += 2
+	}
+	return rank
 }
 
 // withHolder adds the holder of a mutex to the goroutines of a report, if it is not among them.

@@ -59,6 +59,8 @@ type Kernel struct {
 	Leaks *LeakWatch
 	// Spins, if set, reports a goroutine that polls for ever.
 	Spins func(what string)
+	// Culprit is that of the violation that is being reported.
+	Culprit Culprit
 
 	onSDK     func(antithesis.Call)
 	services  *Process

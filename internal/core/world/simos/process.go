@@ -113,7 +113,8 @@ func (p *Process) halt() {
 }
 
 func (p *Process) died(death hooks.SimDeath) {
-	k, stack, text := p.kernel, formatStack(callers()), p.kernel.WithoutFolders(fmt.Sprint(death.Panic))
+	frames := callers()
+	k, stack, text := p.kernel, formatStack(frames), p.kernel.WithoutFolders(fmt.Sprint(death.Panic))
 	if strings.Contains(text, "synctest") { // a fatal error of package sync
 		death.Misuse = "a WaitGroup that was made in another run"
 	}
@@ -125,11 +126,11 @@ func (p *Process) died(death hooks.SimDeath) {
 		headline, _, _ := strings.Cut(text, "\n")
 		p.Exit(errors.New("panic: "+headline), func() {
 			if !p.stopsOnPurpose(death.Panic) {
-				k.Panic(fmt.Sprintf("%s panics: %s%s", p.state.Host, text, stack))
+				p.report(k.Panic, frames, fmt.Sprintf("%s panics: %s%s", p.state.Host, text, stack))
 			}
 		})
 	case p == k.services:
-		k.Panic(fmt.Sprintf("a server of the test calls os.Exit(%d)%s", death.Code, stack))
+		p.report(k.Panic, frames, fmt.Sprintf("a server of the test calls os.Exit(%d)%s", death.Code, stack))
 	case death.Code != 0:
 		p.Exit(fmt.Errorf("exit status %d", death.Code), p.CheckDeadlock)
 	default:
@@ -142,7 +143,7 @@ func (p *Process) Panicked(value any) {
 	if p.stopsOnPurpose(value) {
 		return
 	}
-	p.kernel.Panic(fmt.Sprintf("an HTTP handler of %s panics: %v%s", p.state.Host, value, formatStack(callers())))
+	p.report(p.kernel.Panic, callers(), fmt.Sprintf("an HTTP handler of %s panics: %v%s", p.state.Host, value, formatStack(callers())))
 }
 
 // Capture is asked before each write to standard output or error. It reports whether the write is

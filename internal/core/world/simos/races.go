@@ -106,8 +106,9 @@ type raceLog struct {
 
 func (l *raceLog) records(line string) bool { return slices.Contains(l.recording, line) }
 
-// Race describes a data race. The first line of What has the source lines and the process.
+// Race describes a data race. Its Site names both lines.
 type Race struct {
+	Culprit
 	What string
 	At   time.Time // of the later access
 }
@@ -129,9 +130,10 @@ func (k *Kernel) NewRaces() (races []Race) {
 			continue
 		}
 		k.races.described = append(k.races.described, lines)
-		what := fmt.Sprintf("%s races with %s, in %s\n  %s\n  and then, by another goroutine, %s",
-			lines[0], lines[1], race.Process.Host, describeAccess(race.Accesses[0]), describeAccess(race.Accesses[1]))
-		races = append(races, Race{what, time.Unix(0, race.At)})
+		at := Culprit{race.Process.Host, lines[0] + " races with " + lines[1]}
+		what := fmt.Sprintf("%s, in %s\n  %s\n  and then, by another goroutine, %s",
+			at.Site, at.Host, describeAccess(race.Accesses[0]), describeAccess(race.Accesses[1]))
+		races = append(races, Race{at, what, time.Unix(0, race.At)})
 	}
 	return races
 }

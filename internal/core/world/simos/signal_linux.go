@@ -65,7 +65,7 @@ func (p *Process) raise(signal syscall.Signal) syscalls.Result {
 func (p *Process) dieOf(signal syscall.Signal) {
 	switch {
 	case p == p.kernel.services:
-		p.kernel.Panic(fmt.Sprintf("a server of the test ends itself with the signal %q%s", signal, formatStack(callers())))
+		p.report(p.kernel.Panic, callers(), fmt.Sprintf("a server of the test ends itself with the signal %q%s", signal, formatStack(callers())))
 	case signal == syscall.SIGTERM && p.terminated != 0:
 		p.Exit(nil, p.CheckDeadlock)
 	default:

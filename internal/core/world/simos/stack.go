@@ -67,8 +67,10 @@ func callSite(stack []uintptr) string {
 			return lineOf(frame)
 		}
 	}
-	return "an unknown line"
+	return unknownLine
 }
+
+const unknownLine = "an unknown line"
 
 // place is what a program counter stands for. With inlining that is several frames.
 type place struct {

@@ -39,6 +39,9 @@ type SimProcess = struct {
 	// VaryMapOrder gives each range over a map its own order. Without it, the order changes only
 	// when goroutines switch.
 	VaryMapOrder bool
+	// Priorities, unless it is 0, schedules its goroutines by random priorities. One changes about
+	// once in so many preemption points. Shuffle varies the priorities of a seed.
+	Priorities, Shuffle uint64
 	// ReusedPID, if set, is the PID of an earlier life, which os.Getpid returns in place of PID.
 	// AskedPID says that it was called.
 	ReusedPID int

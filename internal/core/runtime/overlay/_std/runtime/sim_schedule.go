@@ -42,10 +42,11 @@ type simState struct {
 	previous, next guintptr // in simWorld.all
 	behind         guintptr // in simWorld.queue
 	queued, killed bool
-	doomed         bool  // killed and picked: the next resumption is its last
-	inKernel       bool  // in SimProcess.Syscall
-	ran            int64 // when it last had the turn
-	spins          int   // calls of Gosched at that time
+	doomed         bool   // killed and picked: the next resumption is its last
+	inKernel       bool   // in SimProcess.Syscall
+	ran            int64  // when it last had the turn
+	spins          int    // calls of Gosched at that time
+	priority       uint64 // 0 until it is needed
 	race           simRaceState
 	simLeakState
 	simBusyState
@@ -239,6 +240,9 @@ func (b *synctestBubble) simPick() *g {
 	if chosen == nil {
 		return nil
 	}
+	if p := chosen.ptr().sim.process; p != nil && p.Priorities != 0 && !chosen.ptr().sim.killed {
+		chosen = w.highest(p)
+	}
 	gp := chosen.ptr()
 	w.picked, *chosen = *chosen, gp.sim.behind
 	gp.sim.queued, gp.sim.doomed = false, gp.sim.killed
@@ -248,6 +252,42 @@ func (b *synctestBubble) simPick() *g {
 	w.turn = simStream(w.order.next())
 	w.maps = w.turn.next()
 	return gp
+}
+
+// highest returns the queued goroutine of a process that has the highest priority, or nil.
+func (w *simWorld) highest(p *SimProcess) (top *guintptr) {
+	for at := &w.queue; *at != 0; at = &at.ptr().sim.behind {
+		if gp := at.ptr(); gp.sim.process == p && (top == nil || w.priorityOf(gp) > w.priorityOf(top.ptr())) {
+			top = at
+		}
+	}
+	return top
+}
+
+func (w *simWorld) priorityOf(gp *g) uint64 {
+	if gp.sim.priority == 0 {
+		mixed := simStream(w.order.next() + gp.sim.process.Shuffle)
+		gp.sim.priority = mixed.next() | 1
+	}
+	return gp.sim.priority
+}
+
+// preempts reports whether a goroutine gives up its turn at a preemption point. A uniform choice
+// rarely keeps one goroutine waiting for a hundred operations of another; a low priority does. The
+// priorities change at random, as in PCT, so a loop that polls cannot starve what it waits for.
+func (w *simWorld) preempts(gp *g) bool {
+	p := gp.sim.process
+	if p.Priorities == 0 {
+		return w.turn.next()%2 == 0
+	}
+	if w.turn.next()%p.Priorities == 0 {
+		gp.sim.priority = 0
+	}
+	lock(&gp.bubble.mu)
+	top := w.highest(p)
+	yields := top == nil || w.priorityOf(top.ptr()) > w.priorityOf(gp)
+	unlock(&gp.bubble.mu)
+	return yields
 }
 
 func simYield() {
@@ -263,6 +303,7 @@ func simGosched() {
 		timeSleep(pause)
 		return
 	}
+	gp.sim.priority = 0
 	simYield()
 }
 
@@ -278,7 +319,7 @@ func SimPreempt(pc uintptr) {
 	simCount()
 	simReach(pc)
 	w := simOf(gp)
-	if w != nil && w.queue != 0 && w.isPreemptible(pc) && w.turn.next()%2 == 0 {
+	if w != nil && w.queue != 0 && w.isPreemptible(pc) && w.preempts(gp) {
 		simYield()
 	}
 }
