@@ -13,7 +13,7 @@ import (
 
 // layers lists the top-level folders, highest first. A package imports its own layer or lower ones.
 var layers = [][]string{
-	{"cmd", "examples"},
+	{"cmd", "examples", "."},
 	{"internal/testutil"},
 	{"simtest", "mongotest", "chaos"},
 	{"reports"},
@@ -23,7 +23,7 @@ var layers = [][]string{
 	{"sim", "internal/mutation"},
 	{"internal/backend"},
 	{"engine", "internal/protocol", "internal/opsformat", "internal/mongosession", "internal/samplecodec"},
-	{"internal/core/page"},
+	{"internal/core/page", "internal/core/stress"},
 	{"internal/core/timeline", "internal/core/finding"},
 	{"internal/core/search"},
 	{"internal/core/world"},

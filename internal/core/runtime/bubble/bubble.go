@@ -63,6 +63,9 @@ func Run(run func()) {
 
 // Bubble is one scheduler's view of user code. It must be created and used inside the bubble.
 type Bubble struct {
+	// Prompt makes each request arrive at once, without arrivalQuantum.
+	Prompt bool
+
 	start        time.Time
 	submitted    chan struct{} // holds a token while requests are pending
 	mutex        sync.Mutex
@@ -147,6 +150,9 @@ func (b *Bubble) nextArrival(latest time.Duration) time.Duration {
 
 // arrival returns when a request submitted now reaches the scheduler.
 func (l *Incarnation) arrival(caller string, now time.Duration) time.Duration {
+	if l.bubble.Prompt {
+		return now
+	}
 	paused := now - l.resumedAt
 	until, own := l.backoffByCaller[caller]
 	if !own {

@@ -247,7 +247,7 @@ func (p *Process) awaitHandshake(ctx context.Context, what string, host int, del
 }
 
 func (p *Process) linkTo(host int) Link {
-	if host == p.host {
+	if host == p.host && !p.loopbackFails {
 		return unfailing{}
 	}
 	return p.Link

@@ -32,6 +32,7 @@ type Process struct {
 
 	diskFailed       bool // it has seen EIO or ENOSPC
 	program, booting bool
+	loopbackFails    bool             // see TestSetting
 	files            *simdisk.Process // nil for the services
 	reusesPorts      bool             // it has set SO_REUSEPORT
 	pollers          []*poller

@@ -72,7 +72,7 @@ func classify(function, file string) hooks.SimCode {
 	switch {
 	case hasPrefix(function, perProcess), ofScheduler(function, file):
 		return hooks.SimHarness
-	case hasPrefix(function, ofTest) && ofStd(frame):
+	case hasPrefix(function, ofTest) && !hasPrefix(function, runsTests) && ofStd(frame):
 		return hooks.SimHarness
 	case hasPrefix(function, primitives):
 		return hooks.SimPrimitive

@@ -47,7 +47,8 @@ func ofUser(frame runtime.Frame) bool {
 func ofStd(frame runtime.Frame) bool {
 	inside, below := strings.CutPrefix(frame.File, stdRoot)
 	folder, _, _ := strings.Cut(inside, "/")
-	return below && (stdRoot != "" || slices.Contains(stdFolders, folder))
+	// simrun stress compiles the harness as a part of the standard library.
+	return below && !strings.HasPrefix(frame.Function, module) && (stdRoot != "" || slices.Contains(stdFolders, folder))
 }
 
 func callers() []uintptr {

@@ -58,6 +58,12 @@ type SimProcess = struct {
 	Confined bool
 	// Program says that it runs a whole program, which must not see that it is under test.
 	Program bool
+	// Test says that it runs an ordinary test. Reading the clock then takes time, and synctest
+	// works. Synctests counts the calls of synctest.Test that have not returned.
+	Test      bool
+	Synctests int
+	// NoPreemption lets each goroutine run until it blocks, except in synctest.Test.
+	NoPreemption bool
 	// Zone, if set, is the *time.Location that time.Local stands for.
 	Zone any
 

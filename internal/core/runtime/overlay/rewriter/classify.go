@@ -45,7 +45,7 @@ func classify(s *source) *classifier {
 	c.own = !s.std && !s.shared && (!isDependency(folder) || s.pkg.Name() == linkedMain)
 	pins := s.pinnedNames(folder)
 	for _, f := range s.files {
-		if !s.shared && !isTest(f.name) && !isToolFile(f.name) {
+		if !s.shared && !s.sharesFile(f.name) && !isToolFile(f.name) {
 			c.declare(f, pins)
 		}
 	}

@@ -20,8 +20,9 @@ import (
 
 // compilation is one call of the compiler.
 type compilation struct {
-	flags, files []string
-	path         string // of the package
+	flags, files  []string
+	path          string // of the package
+	isolatesTests bool
 }
 
 func parseCompilation(arguments []string) *compilation {

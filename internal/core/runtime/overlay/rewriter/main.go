@@ -44,7 +44,10 @@ func run(tool string, arguments []string) error {
 		fmt.Printf("%s fencepost=%s\n", bytes.TrimSpace(out), version)
 		return err
 	}
+	isolates := slices.Contains(arguments, isolateTests)
+	arguments = slices.DeleteFunc(arguments, func(a string) bool { return a == isolateTests })
 	c := parseCompilation(arguments)
+	c.isolatesTests = isolates
 	if c.path == unixPackage {
 		hooked, err := hookUnix(c)
 		if err != nil {

@@ -73,6 +73,13 @@ func (p policy) ignores(files []string) bool {
 
 func isTest(name string) bool { return strings.HasSuffix(name, "_test.go") }
 
+// isolateTests is a compiler flag for the rewriter alone. simrun stress sets it for the tested
+// packages, so that Go's build cache keeps the two results apart.
+const isolateTests = "-fencepost-isolate-tests"
+
+// sharesFile reports whether all processes share the variables of a file, as those of a test.
+func (c *compilation) sharesFile(name string) bool { return isTest(name) && !c.isolatesTests }
+
 // isToolFile reports whether cgo, the coverage tool or simrun mutate made the file. Its variables
 // are theirs.
 func isToolFile(name string) bool {

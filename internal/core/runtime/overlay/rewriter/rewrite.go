@@ -70,7 +70,7 @@ func (r *rewriter) rewriteDeclaration(f *file, declaration ast.Decl) {
 	}
 	f.edits = append(f.edits, r.redirect(function.Body)...)
 	switch name := function.Name; {
-	case function.Recv != nil || isTest(f.name):
+	case function.Recv != nil || r.sharesFile(f.name):
 	case r.std && name.Name == "simBoot":
 		r.steps = append(r.steps, name.Name)
 	case name.Name == "init" && r.only == nil:
@@ -88,7 +88,7 @@ func (r *rewriter) newFunction() string {
 // repeatInitializer adds a function that evaluates an initializer again.
 func (r *rewriter) repeatInitializer(step *types.Initializer) {
 	f, v := r.fileAt(step.Rhs.Pos()), step.Lhs[0]
-	if r.shared || isTest(f.name) || isToolFile(f.name) {
+	if r.shared || r.sharesFile(f.name) || isToolFile(f.name) {
 		return
 	}
 	add := func(targets ...string) string {

@@ -17,6 +17,7 @@ type simBusyState struct {
 	operations int   // since its process lost patience
 	polled     int64 // when it last woke in SimProcess.Busy
 	inBusy     bool
+	settling   bool // in SimSettle
 }
 
 // simCount is called before each operation with which a loop may poll.

@@ -17,6 +17,7 @@ func simAllocated(unsafe.Pointer, uintptr) {}
 func simRaceForget(*g)                     {}
 func simRaceTimer(*g, *timer)              {}
 func simRaceBegin()                        {}
+func simRaceSettle(*g)                     {}
 func simRaceLeave()                        {}
 func simTrustsPointer() bool               { return false }
 func simRaceEnd(*simWorld)                 {}

@@ -277,6 +277,9 @@ func (w *simWorld) priorityOf(gp *g) uint64 {
 // priorities change at random, as in PCT, so a loop that polls cannot starve what it waits for.
 func (w *simWorld) preempts(gp *g) bool {
 	p := gp.sim.process
+	if p.NoPreemption && p.Synctests == 0 {
+		return false
+	}
 	if p.Priorities == 0 {
 		return w.turn.next()%2 == 0
 	}
@@ -327,7 +330,7 @@ func SimPreempt(pc uintptr) {
 // simReach tells the harness of a preemption point, if it has asked.
 func simReach(pc uintptr) {
 	gp := getg()
-	if p := gp.sim.process; p.Reached != nil && simMortal() && gp.m.locks == 0 && simOf(gp).isPreemptible(pc) {
+	if p := gp.sim.process; p.Reached != nil && p.Synctests == 0 && simMortal() && gp.m.locks == 0 && simOf(gp).isPreemptible(pc) {
 		p.Reached(pc)
 	}
 }

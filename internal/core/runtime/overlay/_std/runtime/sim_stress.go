@@ -1,0 +1,69 @@
+package runtime
+
+// An ordinary test as a process: its main function, its clock, and synctest inside a simulation.
+
+// SimInTest reports whether the caller belongs to a process that runs an ordinary test.
+func SimInTest() bool {
+	p := SimCurrent()
+	return p != nil && p.Test
+}
+
+// SimMain calls the main function of the test binary.
+func SimMain() {
+	main := main_main // indirectly, as the runtime does
+	main()
+}
+
+// SimWork lets a little time pass when a test reads the clock, so that no duration is zero. A loop
+// that polls the clock still counts as one instant, and is left to simCount.
+func SimWork(pc uintptr) {
+	const nanoseconds = 100
+	gp := getg()
+	p := gp.sim.process
+	if p == nil || !p.Test || p.Synctests > 0 || !simMayCallHarness() || !simOf(gp).isPreemptible(pc) {
+		return
+	}
+	if simCount(); p.Operations <= simPatience && gp.sim.polled != gp.bubble.now {
+		gp.bubble.now += nanoseconds
+		p.Instant = gp.bubble.now
+	}
+}
+
+// SimSynctest stands in for a bubble, since bubbles do not nest. The simulation's time is virtual
+// already, so it only sets the date, and turns off what would make durations inexact.
+func SimSynctest(run func()) {
+	const year2000 = 946684800e9
+	p := SimCurrent()
+	if p.Synctests++; p.Synctests == 1 {
+		p.ClockOffset = year2000 - getg().bubble.now
+	}
+	defer func() {
+		if p.Synctests--; p.Synctests == 0 {
+			p.ClockOffset = 0
+		}
+	}()
+	run()
+	SimSettle()
+}
+
+// SimSettle is synctest.Wait: it returns when the other goroutines of the process are blocked.
+func SimSettle() {
+	gp := getg()
+	w, p := simOf(gp), gp.sim.process
+	for {
+		gp.sim.settling = true
+		busy := false
+		lock(&gp.bubble.mu)
+		for other := w.queue.ptr(); other != nil; other = other.sim.behind.ptr() {
+			busy = busy || other.sim.process == p && !other.sim.settling
+		}
+		unlock(&gp.bubble.mu)
+		if !busy {
+			break
+		}
+		gp.sim.priority = 1 // the lowest
+		simYield()
+	}
+	gp.sim.settling, gp.sim.priority = false, 0
+	simRaceSettle(gp)
+}

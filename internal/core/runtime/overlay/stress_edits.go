@@ -1,0 +1,29 @@
+package overlay
+
+// stressEdits let an ordinary test run as a process. The code that they call is in
+// _std/runtime/sim_stress.go and _std/testing/sim_stress.go.
+func stressEdits() map[string][]edit {
+	const work = "simstress.SimWork(simsys.GetCallerPC())"
+	return map[string][]edit{
+		// SimWork may have moved the clock past a timer.
+		"runtime/synctest.go": {replace("if next < bubble.now {", "if bubble.sim.on { next = max(next, bubble.now) }; §")},
+		// Leak checks read the stacks of all goroutines, and must not see those of the harness.
+		"runtime/traceback.go": {
+			prologue("tracebackothers", "if p := me.sim.process; p != nil && p.Test "+
+				"{ tracebacksomeothers(me, func(gp *g) bool { return gp.sim.process == p }); return }"),
+		},
+		"time/time.go": {imports("simstress", "runtime"), importSys, prologue("Now", work), prologue("Since", work)},
+		"testing/testing.go": {
+			replace("registerCover(deps.InitRuntimeCoverage())", "if simInTest() { return simStart(tests) }; "+
+				"if SimWrap != nil { simWrapAll(deps, tests) }; §"),
+			prologue("(m *M) Run", "if simInTest() { return m.simRun() }"),
+		},
+		"testing/allocs.go":    {prologue("AllocsPerRun", `simRefuse("testing.AllocsPerRun")`)},
+		"testing/benchmark.go": {prologue("Benchmark", `simRefuse("testing.Benchmark")`)},
+		"testing/synctest/synctest.go": {
+			importRuntime,
+			replace("synctest.Run(func() {", "simRun(t, func() {"),
+			prologue("Wait", "if simrt.SimInTest() { simrt.SimSettle(); return }"),
+		},
+	}
+}

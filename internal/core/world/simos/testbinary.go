@@ -1,0 +1,124 @@
+package simos
+
+// An ordinary test as a process.
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
+)
+
+// runsTests are the functions of package testing whose synchronization orders a test's goroutines.
+var runsTests = []string{
+	"testing.tRunner", "testing.(*T).Run", "testing.(*T).Parallel", "testing.testingSynctestTest",
+	"testing.(*testState).", "testing.(*common).runCleanup",
+}
+
+// TestSetting describes a process that runs an ordinary test.
+type TestSetting struct {
+	Args, Env []string
+	Dir       string
+	// NoPreemption lets each goroutine run until it blocks.
+	NoPreemption bool
+	// LoopbackFails makes the connections within the process injection points.
+	LoopbackFails bool
+	// Timeout is the virtual time after which Stuck is called. A deadlock leaves no goroutine of a
+	// test running.
+	Timeout time.Duration
+	Stuck   func(what string, deadlock bool)
+	// Failed is called if the process exits with a status other than 0.
+	Failed func(status int)
+}
+
+// wholeBinary has every package.
+var wholeBinary = sync.OnceValue(func() *Image {
+	image := &Image{}
+	for _, p := range hooks.Runtime.Packages() {
+		image.marked, image.steps = append(image.marked, true), append(image.steps, p.Steps...)
+		if p.Limit != "" {
+			image.limits = append(image.limits, "package "+p.Path+" "+p.Limit)
+		}
+	}
+	return image
+})
+
+// ExecTest is Exec for the test binary. The process sees the machine's files, and changes copies.
+func (p *Process) ExecTest(s TestSetting) error {
+	p.program, p.loopbackFails = true, s.LoopbackFails
+	p.state.Test, p.state.Confined, p.state.NoPreemption = true, simdisk.Supported, s.NoPreemption
+	p.state.Died = func(death hooks.SimDeath) {
+		if death.Panic != nil || death.Misuse != "" || death.Code == 0 {
+			p.died(death)
+			return
+		}
+		p.Exit(fmt.Errorf("exit status %d", death.Code), func() { s.Failed(death.Code) })
+	}
+	p.watchTest(s, s.Timeout)
+	if p.files.Confine(); simdisk.Supported {
+		if err := os.Chdir(s.Dir); err != nil {
+			return err
+		}
+	}
+	p.Boot(wholeBinary(), s.Args, s.Env)
+	return nil
+}
+
+// watchTest is patient within synctest.Test, where a sleep of days is usual. Its timer belongs to
+// the services, so that the test does not count its goroutine.
+func (p *Process) watchTest(s TestSetting, timeout time.Duration) {
+	const longest = 10 * 365 * 24 * time.Hour
+	p.kernel.services.Run(func() {
+		time.AfterFunc(timeout, func() {
+			if p.state.Dead {
+				return
+			}
+			if p.state.Synctests > 0 && timeout < longest {
+				p.watchTest(s, 2*timeout)
+				return
+			}
+			what, deadlock := p.describeStuckTest()
+			p.Exit(fmt.Errorf("timed out after %v", timeout), func() { s.Stuck(what, deadlock) })
+		})
+	})
+}
+
+// describeStuckTest lists the goroutines that are in the user's code, those of tests first.
+func (p *Process) describeStuckTest() (what string, deadlock bool) {
+	graph := waitGraph{&p.state, hooks.Runtime.Blocked(&p.state, true), time.Now().UnixNano()}
+	slices.Reverse(graph.goroutines) // oldest first
+	var tests, others []string
+	deadlock = true
+	for _, g := range graph.goroutines {
+		text := fmt.Sprintf("\n  [%s]%s", waitOf(g), formatStack(g.Stack))
+		ofTest := slices.ContainsFunc(framesOf(g.Stack), func(f runtime.Frame) bool { return f.Function == "testing.tRunner" })
+		deadlock = deadlock && (!ofTest || graph.stuck(g))
+		switch {
+		case callSite(g.Stack) == unknownLine || waitsForSubtest(g):
+		case ofTest:
+			tests = append(tests, text)
+		case !slices.Contains(others, text):
+			others = append(others, text)
+		}
+	}
+	all := append(tests, others...)
+	return strings.Join(all[:min(len(all), mostShown)], ""), deadlock
+}
+
+func waitsForSubtest(g goroutine) bool {
+	frames := framesOf(g.Stack)
+	i := slices.IndexFunc(frames, func(f runtime.Frame) bool { return !strings.HasPrefix(f.Function, "runtime.") })
+	return i >= 0 && frames[i].Function == "testing.(*T).Run"
+}
+
+// InTest reports whether the caller belongs to a process of ExecTest, also one that another copy of
+// the harness has started.
+func InTest() bool {
+	return Available() && hooks.Runtime.Current() != nil && hooks.Runtime.Current().Test
+}
