@@ -1,0 +1,75 @@
+// Package stress searches the schedules of an ordinary test, and tells its bugs from its
+// assumptions about time. It also defines what simrun stress and a test binary tell each other.
+package stress
+
+import "time"
+
+// Variable holds a Request as JSON, or Off.
+const Variable = "FENCEPOST_STRESS"
+
+// Off makes a binary of simrun stress run its tests as go test does.
+const Off = "off"
+
+// Listed begins a line with the name of a test.
+const Listed = "fencepost lists "
+
+// Request says how to search one test.
+type Request struct {
+	List   bool // only print its name, after Listed
+	Budget time.Duration
+	Seed   uint64
+	Faults bool          // also inject errors of files and sockets
+	Margin time.Duration // a shorter margin fails the test
+	Replay bool          // run only Seed and Plan
+	Plan   string
+	Debug  bool     // a debugger may hold the run
+	Keep   bool     // save a failing plan beside the test
+	Report string   // the folder for the page of a failure
+	Args   []string // for the test's own flags
+	Output string   // the file for the Result
+}
+
+// Class is the verdict on a test.
+type Class string
+
+// The classes.
+const (
+	Passes       Class = "passes"
+	Fails        Class = "fails"
+	Timing       Class = "depends on timing"
+	NotSimulated Class = "not simulated"
+	Skipped      Class = "skipped"
+	// AlwaysFails is not final: whether the test or the simulation is at fault, only a run outside
+	// the simulation can tell.
+	AlwaysFails Class = "always fails"
+)
+
+// Result is what the search of one test has found.
+type Result struct {
+	Class  Class
+	Runs   int
+	Margin time.Duration `json:",omitempty"` // the shortest pause that fails the test
+	// Reason is one line, and Story has the whole message, the switches and the timeline.
+	Reason, Story string `json:",omitempty"`
+	Seed          uint64 `json:",omitempty"`
+	Plan          string `json:",omitempty"`
+	Page, Kept    string `json:",omitempty"` // files
+	// Incomplete says what the runs have left out. Accepted lists the known findings that they met.
+	Incomplete, Accepted []string `json:",omitempty"`
+	// Error says why there was no search, such as a broken kept plan.
+	Error string `json:",omitempty"`
+}
+
+// OnlyWhenSimulated begins the reason for a test that always fails, but passes in go test.
+const OnlyWhenSimulated = "it fails in every simulated run, but not in go test: "
+
+// Files returns a line for each file that was written.
+func (r Result) Files() (lines string) {
+	if r.Page != "" {
+		lines += "report    " + r.Page + "\n"
+	}
+	if r.Kept != "" {
+		lines += "kept      " + r.Kept + ": commit it, and it is tried first from now on\n"
+	}
+	return lines
+}
