@@ -21,7 +21,6 @@ Commands:
 {{- range .Commands}}{{if .IsAvailableCommand}}
   {{rpad .Name 11}} {{.Short}}
 {{- end}}{{end}}
-
 "simrun help COMMAND" shows flags and examples.
 {{- else}}{{if .HasExample}}
 
