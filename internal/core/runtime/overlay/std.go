@@ -33,7 +33,7 @@ func stdFiles(goroot, goVersion string) (map[string]string, error) {
 	all := stdEdits(release)
 	maps.Copy(all, systemEdits())
 	maps.Copy(all, networkEdits())
-	for _, more := range []map[string][]edit{guardEdits(), raceEdits(), stressEdits()} {
+	for _, more := range []map[string][]edit{guardEdits(), raceEdits(), linknameEdits(), stressEdits()} {
 		for name, edits := range more {
 			all[name] = slices.Concat(all[name], edits)
 		}
@@ -80,6 +80,34 @@ func reportToSimulation() (edits []edit) {
 			"if c.simulated() && c.simReport(%s, %t, %t) { return }", method.message, method.failed, method.fatal)))
 	}
 	return edits
+}
+
+// linknameEdits cover the clocks and random numbers that libraries reach with go:linkname. The
+// runtime needs the real functions, so these get other symbols, and sim_linkname.go takes theirs.
+func linknameEdits() map[string][]edit {
+	moved := func(function string) edit {
+		return edit{`(?m)^//go:linkname ` + function + `$`, "${0} runtime.real_" + function, 1}
+	}
+	now := []edit{replace("linkname time_now time.now", "linkname time_now time.realNow")}
+	all := map[string][]edit{
+		"runtime/rand.go": {
+			moved("cheaprand"), moved("cheaprand64"), moved("cheaprandn"),
+			prologue("legacy_fastrand", "if SimOn() { return simLinkedRand32() }"),
+			prologue("legacy_fastrandn", "if SimOn() { return simLinkedRandN(n) }"),
+			prologue("legacy_fastrand64", "if SimOn() { return simLinkedRand() }"),
+		},
+		"runtime/time_nofake.go": {moved("nanotime")},
+		"runtime/timeasm.go":     now,
+		"runtime/timestub.go":    now,
+		// These two would bypass the hook for system calls, through the vDSO.
+		"runtime/vgetrandom_linux.go":    {prologue("vgetrandom", "if SimIntercepts() { return -1, false }")},
+		"syscall/asm_linux_amd64.s":      {replace("TEXT ·gettimeofday(", "TEXT ·realGettimeofday(")},
+		"syscall/syscall_linux_amd64.go": {replace("func gettimeofday(", "func realGettimeofday(")},
+	}
+	for _, platform := range []string{"linux_amd64", "windows_386", "windows_amd64", "windows_arm64"} {
+		all["runtime/time_"+platform+".s"] = []edit{replace("TEXT time·now", "TEXT time·realNow")}
+	}
+	return all
 }
 
 func stdEdits(release string) map[string][]edit {
@@ -245,10 +273,10 @@ func stdEdits(release string) map[string][]edit {
 		// Random numbers follow the seed, also those of a generator that was made outside the run.
 		"math/rand/rand.go": {seeded},
 		"math/rand/rng.go": { // as math/rand/v2/sim.go
-			importRuntime, replace("type rngSource struct {", "§ simOwner uint64"),
+			importRuntime, replace("type rngSource struct {", "§ simOwner uint64; simState [1]byte"),
 			prologue("(rng *rngSource) Seed", "rng.simOwner = simrt.SimID()"),
-			prologue("(rng *rngSource) Uint64",
-				"if simrt.SimOn() && simrt.SimID() != rng.simOwner { return simrt.SimRand() }"),
+			prologue("(rng *rngSource) Uint64", "if simrt.SimOn() && simrt.SimID() != rng.simOwner "+
+				"{ simrt.SimAccessBuffer(rng.simState[:], true); return simrt.SimRand() }"),
 		},
 		"math/rand/v2/rand.go": {seeded, prologue("New", "src = simWrap(src)")},
 		"crypto/internal/sysrand/rand.go": {

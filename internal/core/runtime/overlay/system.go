@@ -82,6 +82,11 @@ func systemEdits() map[string][]edit {
 			prologue("(c *Cmd) Start", "if p := simrt.SimCurrent(); p != nil && c.Err != nil { "+
 				"p.System.(interface{ Subprocess(string) error }).Subprocess(c.Path) }"),
 		},
+		"os/exec/lookpath.go": { // a command for which the test has a program needs no file
+			importRuntime,
+			prologue("LookPath", "if p := simrt.SimCurrent(); p != nil { "+
+				`if path := p.System.(interface{ CommandPath(string) string }).CommandPath(file); path != "" { return path, nil } }`),
+		},
 		"os/env.go": { // as env_unix.go, but on every system
 			replace("syscall.Getenv(", "simGetenv(").repeated(2), replace("syscall.Setenv(", "simSetenv("),
 			replace("syscall.Unsetenv(", "simUnsetenv("), replace("syscall.Clearenv(", "simClearenv("),
@@ -157,15 +162,15 @@ func networkEdits() map[string][]edit {
 			forward("(c *TCPConn) CloseRead", "c.simCloseRead()"),
 			forward("(c *TCPConn) CloseWrite", "c.simCloseWrite()"),
 			forward("(c *TCPConn) SetLinger", "c.simSetLinger(sec)"),
-			forward("(c *TCPConn) SetKeepAlive", "simSetKeepAlive(c.fd.sim.conn, keepalive)"),
-			forward("(c *TCPConn) SetKeepAlivePeriod", "nil"),
+			forward("(c *TCPConn) SetKeepAlive", "simSetKeepAlive(c.fd.sim.conn, KeepAliveConfig{keepalive, -1, -1, -1})"),
+			forward("(c *TCPConn) SetKeepAlivePeriod", "c.simSetKeepAlivePeriod(d)"),
 			forward("(c *TCPConn) SetNoDelay", "nil"), forward("(c *TCPConn) MultipathTCP", "false, nil"),
 			forward("(l *TCPListener) SyscallConn", "simRaw(nil)"),
 			forward("(l *TCPListener) Close", "l.fd.sim.listener.Close()"),
 			forward("(l *TCPListener) SetDeadline", "l.simSetDeadline(t)"),
 			forward("(l *TCPListener) File", "nil, simNoFile()"),
 		},
-		"net/tcpsock_unix.go": {forward("(c *TCPConn) SetKeepAliveConfig", "simSetKeepAlive(c.fd.sim.conn, config.Enable)")},
+		"net/tcpsock_unix.go": {forward("(c *TCPConn) SetKeepAliveConfig", "simSetKeepAlive(c.fd.sim.conn, config)")},
 		"net/tcpsock_posix.go": {
 			forward("(c *TCPConn) readFrom", "genericReadFrom(c, r)"),
 			forward("(c *TCPConn) writeTo", "genericWriteTo(c, w)"),
@@ -174,6 +179,24 @@ func networkEdits() map[string][]edit {
 			prologue("(sd *sysDialer) dialTCP", inProcess+"{ return simCause(simTCP(s.Dial(ctx, sd.network, raddr.String()))) }"),
 			prologue("(sl *sysListener) listenTCP",
 				inProcess+"{ return simCause(simListener(s.Listen(sl.network, simAddress(laddr)))) }"),
+		},
+		"net/unixsock.go": {
+			forward("(c *UnixConn) SyscallConn", "simRaw(c.fd.sim.conn)"),
+			forward("(c *UnixConn) CloseRead", "c.simCloseRead()"),
+			forward("(c *UnixConn) CloseWrite", "c.simCloseWrite()"),
+			forward("(l *UnixListener) SyscallConn", "simRaw(nil)"),
+			forward("(l *UnixListener) SetDeadline", "(&TCPListener{fd: l.fd}).simSetDeadline(t)"),
+			forward("(l *UnixListener) File", "nil, simNoFile()"),
+		},
+		"net/unixsock_posix.go": {
+			prologue("(c *UnixConn) readFrom", "if c.simulated() { n, err := simCause(c.Read(b)); return n, nil, err }"),
+			prologue("(c *UnixConn) readMsg", "if c.simulated() { n, err = simCause(c.Read(b)); return }"),
+			forward("(c *UnixConn) writeTo", "0, ErrWriteToConnected"),
+			forward("(c *UnixConn) writeMsg", "c.simWriteMessage(b, oob)"),
+			prologue("(ln *UnixListener) accept", "if ln.simulated() { return simCause(simUnix(ln.fd.sim.listener.Accept())) }"),
+			replace("return ln.fd.Close()", "if ln.simulated() { _, err := simCause(0, ln.fd.sim.listener.Close()); return err }; §"),
+			prologue("(sd *sysDialer) dialUnix", inProcess+"{ return simCause(simUnix(s.Dial(ctx, sd.network, raddr.String()))) }"),
+			prologue("(sl *sysListener) listenUnix", inProcess+"{ return simCause(simUnixListener(s.Listen(sl.network, laddr.Name))) }"),
 		},
 		"net/udpsock.go": {forward("(c *UDPConn) SyscallConn", "simRaw(nil)")},
 		"net/udpsock_posix.go": {

@@ -17,6 +17,10 @@ type SimProcess = struct {
 	Spawned     int    // goroutines that it has started
 	TraceStarts bool   // it is checked for leaks: goroutines remember the stack of their go statement
 	WatchRaces  bool   // see SimRaceHooks
+	// LinkedRandom is the state of runtime.fastrand and its kin.
+	LinkedRandom uint64
+	// ClockFloor, if set, is the earliest time that the wall clock shows, before ClockOffset.
+	ClockFloor *int64
 	// Locals replaces package state of the standard library and of patched libraries.
 	Locals map[any]any
 	// System handles sockets and signals. Packages net, net/http and os/signal name its methods.

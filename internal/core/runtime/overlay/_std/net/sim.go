@@ -11,8 +11,9 @@ type simNetwork interface {
 	Listen(network, address string) (Listener, error)
 	// BindUDP opens a socket, which is connected unless remote is empty.
 	BindUDP(network, local, remote string) (Conn, error)
-	// Control calls the function of a Dialer or ListenConfig with the resolved address.
-	Control(network, address string, control func(network, address string, c syscall.RawConn) error) error
+	// Control calls the function of a Dialer or ListenConfig with the resolved address. inherit
+	// gives a socket the options that the function has set.
+	Control(network, address string, control func(string, string, syscall.RawConn) error) (inherit func(socket any), err error)
 	Lookup(host string) (IP, error)
 	// Interfaces lists the process's network interfaces, with one address for each.
 	Interfaces() ([]Interface, []Addr)

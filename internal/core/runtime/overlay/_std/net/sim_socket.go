@@ -1,6 +1,6 @@
 package net
 
-// TCPConn, TCPListener and UDPConn as shells around the sockets of a simulation.
+// The connections and listeners of this package as shells around the sockets of a simulation.
 
 import (
 	"context"
@@ -16,8 +16,9 @@ type simSocket struct {
 	listener Listener
 }
 
-func (c *conn) simulated() bool        { return c.ok() && c.fd.sim.conn != nil }
-func (l *TCPListener) simulated() bool { return l.ok() && l.fd.sim.listener != nil }
+func (c *conn) simulated() bool         { return c.ok() && c.fd.sim.conn != nil }
+func (l *TCPListener) simulated() bool  { return l.ok() && l.fd.sim.listener != nil }
+func (l *UnixListener) simulated() bool { return l.ok() && l.fd.sim.listener != nil }
 
 // simFD has no descriptor, so an operation that is not forwarded fails.
 func simFD(network string, socket simSocket, local, remote Addr) *netFD {
@@ -50,6 +51,28 @@ func simListener(l Listener, err error) (*TCPListener, error) {
 	return &TCPListener{fd: simFD("tcp", simSocket{listener: l}, l.Addr(), nil)}, nil
 }
 
+func simUnix(c Conn, err error) (*UnixConn, error) {
+	if err != nil {
+		return nil, err
+	}
+	return &UnixConn{conn{simFD("unix", simSocket{conn: c}, c.LocalAddr(), c.RemoteAddr())}}, nil
+}
+
+func simUnixListener(l Listener, err error) (*UnixListener, error) {
+	if err != nil {
+		return nil, err
+	}
+	return &UnixListener{fd: simFD("unix", simSocket{listener: l}, l.Addr(), nil), path: l.Addr().String(), unlink: true}, nil
+}
+
+func (c *UnixConn) simWriteMessage(data, control []byte) (n, controlBytes int, err error) {
+	if len(control) > 0 {
+		return 0, 0, simNoFile()
+	}
+	n, err = simCause(c.Write(data))
+	return n, 0, err
+}
+
 // simCause removes the OpError that the caller is going to add again.
 func simCause[T any](value T, err error) (T, error) {
 	if outer, is := err.(*OpError); is {
@@ -65,7 +88,8 @@ func simDial(s simNetwork, ctx context.Context, d *Dialer, network, address stri
 			return d.ControlContext(ctx, network, address, c)
 		}
 	}
-	if err := s.Control(network, address, control); err != nil {
+	inherit, err := s.Control(network, address, control)
+	if err != nil {
 		return nil, &OpError{Op: "dial", Net: network, Err: err}
 	}
 	if stringslite.HasPrefix(network, "udp") {
@@ -74,10 +98,15 @@ func simDial(s simNetwork, ctx context.Context, d *Dialer, network, address stri
 	} else {
 		ctx, cancel := d.dialCtx(ctx)
 		defer cancel()
-		var tcp *TCPConn
-		if tcp, err = simTCP(s.Dial(ctx, network, address)); err == nil {
-			c, err = tcp, simSetKeepAlive(tcp.fd.sim.conn, d.KeepAlive >= 0 || d.KeepAliveConfig.Enable)
+		if c, err = s.Dial(ctx, network, address); err != nil {
+			return nil, err
 		}
+		if _, is := c.LocalAddr().(*UnixAddr); is && network == "unix" {
+			return simUnix(c, nil)
+		}
+		tcp, _ := simTCP(c, nil)
+		inherit(tcp.fd.sim.conn)
+		c, err = tcp, simStartKeepAlive(tcp.fd.sim.conn, d.KeepAlive, d.KeepAliveConfig)
 	}
 	if err != nil {
 		return nil, err
@@ -86,19 +115,44 @@ func simDial(s simNetwork, ctx context.Context, d *Dialer, network, address stri
 }
 
 func simListen(s simNetwork, config *ListenConfig, network, address string) (Listener, error) {
-	if err := s.Control(network, address, config.Control); err != nil {
+	inherit, err := s.Control(network, address, config.Control)
+	if err != nil {
 		return nil, &OpError{Op: "listen", Net: network, Err: err}
+	}
+	if network == "unix" {
+		l, err := simUnixListener(s.Listen(network, address))
+		if err != nil {
+			return nil, err
+		}
+		return l, nil
 	}
 	l, err := simListener(s.Listen(network, address))
 	if err != nil {
 		return nil, err
 	}
-	return l, simSetKeepAlive(l.fd.sim.listener, config.KeepAlive >= 0 || config.KeepAliveConfig.Enable)
+	inherit(l.fd.sim.listener)
+	return l, simStartKeepAlive(l.fd.sim.listener, config.KeepAlive, config.KeepAliveConfig)
 }
 
-func simSetKeepAlive(socket any, on bool) error {
-	type prober interface{ SetKeepAlive(bool) error }
-	return simOptional(socket, func(p prober) error { return p.SetKeepAlive(on) })
+// simStartKeepAlive combines the two fields of a Dialer or ListenConfig, as newTCPConn does.
+func simStartKeepAlive(socket any, idle time.Duration, config KeepAliveConfig) error {
+	if !config.Enable {
+		if idle < 0 {
+			return nil
+		}
+		config = KeepAliveConfig{Enable: true, Idle: idle}
+	}
+	return simSetKeepAlive(socket, config)
+}
+
+func simSetKeepAlive(socket any, config KeepAliveConfig) error {
+	type prober interface{ SetKeepAliveConfig(KeepAliveConfig) error }
+	return simOptional(socket, func(p prober) error { return p.SetKeepAliveConfig(config) })
+}
+
+func (c *conn) simSetKeepAlivePeriod(idle time.Duration) error {
+	type prober interface{ SetKeepAlivePeriod(time.Duration) error }
+	return simOptional(c.fd.sim.conn, func(p prober) error { return p.SetKeepAlivePeriod(idle) })
 }
 
 func simAddress(a interface{ opAddr() Addr }) string {

@@ -14,6 +14,8 @@ type simFiles interface {
 	Opened(f *File, write bool)
 	Wrapped(descriptor int, abandon func() (open bool))
 	Subprocess(name string) error
+	CommandPath(name string) string
+	Spawn(name string, argv []string, attr *ProcAttr) (pid int, err error)
 }
 
 func simSystem() (system simFiles) {
@@ -43,6 +45,13 @@ func (f *File) simWrapped(descriptor int) {
 // simStartProcess leaves the simulation, because all runs share the locks around a fork.
 func simStartProcess(name string, argv []string, attr *ProcAttr) (p *Process, err error) {
 	if s := simSystem(); s != nil {
+		if s.CommandPath(name) != "" {
+			pid, err := s.Spawn(name, argv, attr)
+			if err != nil {
+				return nil, &PathError{Op: "fork/exec", Path: name, Err: err}
+			}
+			return newPIDProcess(pid), nil
+		}
 		if err := s.Subprocess(name); err != nil {
 			return nil, &PathError{Op: "fork/exec", Path: name, Err: err}
 		}

@@ -50,6 +50,9 @@ func SimPID(p *SimProcess) int {
 func simNow(b *synctestBubble) (sec int64, nsec int32, mono int64) {
 	wall := b.now
 	if p := SimCurrent(); p != nil {
+		if p.ClockFloor != nil {
+			wall = max(wall, *p.ClockFloor)
+		}
 		wall += p.ClockOffset
 	}
 	return wall / 1e9, int32(wall % 1e9), b.now - b.sim.start + 1e9
