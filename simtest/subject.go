@@ -39,7 +39,7 @@ type observations struct {
 	optIns       atomic.Pointer[[]faults.Kind] // those that it or its stores asked for
 	atomicHosts  atomic.Pointer[[]string]
 	pidHosts     atomic.Pointer[[]string]
-	memoryHosts  atomic.Pointer[[]string]
+	likelyCause  atomic.Pointer[string]    // of nondeterminism
 	scope        atomic.Pointer[scope]     // of a fault-free run
 	deadline     atomic.Pointer[time.Time] // of the search
 	limits       limits                    // of all runs
@@ -55,7 +55,7 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 	o.concurrent.Store(kernel.Concurrent())
 	o.optIns.Store(new(slices.Concat(w.stores.failovers, w.optIns)))
 	o.pidHosts.Store(new(kernel.PIDHosts()))
-	o.memoryHosts.Store(new(kernel.MemoryHosts()))
+	o.likelyCause.Store(new(kernel.LikelyNondeterminism()))
 	o.atomicHosts.Store(new(kernel.AtomicHosts()))
 	o.unusedURI.Store(w.hasUnusedURI())
 	hosts, loopback := kernel.Missing()
