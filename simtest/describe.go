@@ -118,7 +118,7 @@ const maxLines = 120
 func writeFailureTimeline(out io.Writer, failure *finding.Failure) error {
 	j := failure.Outcome.Journal
 	named := evidence(j, failure.Violation)
-	texts := timeline.User(j, engineView(j), named)
+	texts := timeline.UserWithOrigins(j, engineView(j), named, originsOfSends(failure))
 	if slices.ContainsFunc(search.Calls(j), func(s search.Site) bool { return faultspec.Relayed(s.Point) }) {
 		callers := finding.CallersOf(failure.Subject, failure.Outcome)
 		pending := map[int][]finding.Line{} // by task
@@ -136,4 +136,18 @@ func writeFailureTimeline(out io.Writer, failure *finding.Failure) error {
 		return timeline.WriteLines(out, j, excerptAroundRace(j, texts, failure.Violation))
 	}
 	return timeline.WriteLines(out, j, timeline.Excerpt(j, texts, named, maxLines))
+}
+
+// originsOfSends replays a failure to name the code behind each packet, by its journal index.
+func originsOfSends(failure *finding.Failure) map[int]string {
+	outcome, origins := failure.Outcome, map[int]string{}
+	sends := func(s search.Site) bool { return faultspec.BackendOf(s.Point) == faultspec.Network }
+	if failure.Subject == nil || !slices.ContainsFunc(search.Calls(outcome.Journal), sends) {
+		return nil
+	}
+	replay, err := failure.Subject.Run(outcome.Plan, outcome.Seed, world.Hooks{Sending: func(event int, origin string) { origins[event] = origin }})
+	if err != nil || replay.Journal == nil || len(replay.Journal.Events) != len(outcome.Journal.Events) {
+		return nil // the indexes would be those of another run
+	}
+	return origins
 }

@@ -10,10 +10,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
-// Program is an unmodified Go program for [World.Exec]. Set either Main or Package.
+// Program is an unmodified Go program for [World.Exec] or [World.Command]. Set either Main or Package.
 type Program struct {
 	// Main is the program's main function, if the test can name it.
 	Main func()
@@ -23,8 +24,8 @@ type Program struct {
 	Package string
 	// Args are the command-line arguments, without the program's name.
 	Args []string
-	// Env is the environment, as KEY=VALUE. Nothing is inherited from the test. In a value, and in
-	// Args, [MongoURI] stands for the address of the world's MongoDB.
+	// Env is the environment, as KEY=VALUE. Nothing is inherited from the test. Under World.Exec,
+	// [MongoURI] in a value or in Args stands for the address of the world's MongoDB.
 	Env []string
 }
 
@@ -62,6 +63,31 @@ func (w *World) Exec(name string, program Program) {
 		main()
 		return nil
 	})
+}
+
+// Command lets a Go program stand for a command that processes start with os/exec, such as "git".
+// The name is that of the file, in any folder. The program gets the caller's arguments after
+// Program.Args, and its environment, folder, standard streams and signals. The caller gets the exit
+// status. As under [World.Exec], each start has its own package variables.
+//
+// A subprocess shares the host, the files and the faults of its process, and ends with it.
+// Command needs Linux and the deterministic runtime.
+func (w *World) Command(name string, program Program) {
+	image, err := program.image()
+	switch {
+	case name == "" || strings.Contains(name, "/"):
+		err = errors.New("name must be a file name without a folder")
+	case err == nil && !simdisk.Supported:
+		err = errors.New("subprocesses are simulated on Linux only")
+	}
+	if err != nil {
+		w.refuse(fmt.Errorf("World.Command(%q): %w", name, err))
+	}
+	command := simos.Command{Image: image, Main: program.Main, Args: program.Args, Env: program.Env}
+	if command.Main == nil {
+		command.Main = image.Main
+	}
+	w.stores.kernel.AddCommand(name, command)
 }
 
 func (p Program) image() (*simos.Image, error) {

@@ -1,6 +1,8 @@
 package simtest
 
 import (
+	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -11,19 +13,23 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
+	"strconv"
 	"strings"
 	"testing/iotest"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/panicked"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	store "github.com/fencepost-sim/fencepost/internal/core/world/backend"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // Serve adds an external HTTP service under a host name, such as a payment provider. It belongs to
 // no process, so it survives crashes. It handles one request at a time, and the handler may sleep.
 // Processes reach it with any http.Client, or without the deterministic runtime with
 // [Process.HTTPClient].
+//
+// A request for an upgrade, such as to a websocket, gets a TCP connection with the faults of one,
+// as does a client that dials the host itself, without TLS. Their handlers run concurrently.
 func (w *World) Serve(host string, handler http.Handler) {
 	if host == "" {
 		panic("simtest: World.Serve: host must not be empty")
@@ -35,6 +41,7 @@ func (w *World) Serve(host string, handler http.Handler) {
 		w.servers = map[string]http.Handler{}
 	}
 	w.servers[host] = handler
+	w.stores.kernel.AddHandler(host, handler)
 }
 
 // HTTPClient returns a client for the servers of [World.Serve]. Each request is an injection point:
@@ -68,21 +75,68 @@ func (t *transport) serve(host string, server http.Handler, out *httptest.Respon
 // for use in plans.
 func PointOfHost(host string) string { return "http." + host }
 
-// received returns a client's request as a real server hands it to a handler.
-func received(sent *http.Request, body string) *http.Request {
-	r := sent.Clone(context.WithoutCancel(sent.Context()))
-	r.Body, r.ContentLength = io.NopCloser(strings.NewReader(body)), int64(len(body))
-	r.RequestURI, r.RemoteAddr, r.Host = sent.URL.RequestURI(), "192.0.2.1:1234", cmp.Or(sent.Host, sent.URL.Host)
-	r.URL = &url.URL{Path: cmp.Or(sent.URL.Path, "/"), RawPath: sent.URL.RawPath, RawQuery: sent.URL.RawQuery}
-	r.Proto, r.ProtoMajor, r.ProtoMinor = "HTTP/1.1", 1, 1 // a redirected request has none
-	if sent.URL.Scheme == "https" {
+// received returns a client's request as a real server hands it to a handler, by way of the bytes
+// that would be sent.
+func received(sent *http.Request, body string) (*http.Request, error) {
+	out := sent.Clone(context.Background())
+	if out.Body = nil; body != "" {
+		out.Body = io.NopCloser(strings.NewReader(body))
+	}
+	var wire bytes.Buffer
+	if err := out.Write(&wire); err != nil {
+		return nil, err
+	}
+	r, err := http.ReadRequest(bufio.NewReader(&wire))
+	if err != nil {
+		return nil, err
+	}
+	if r.RemoteAddr = "192.0.2.1:1234"; sent.URL.Scheme == "https" {
 		r.TLS = &tls.ConnectionState{HandshakeComplete: true, ServerName: sent.URL.Hostname()}
+	}
+	return r.WithContext(context.WithoutCancel(sent.Context())), nil
+}
+
+// unchunked is the largest body whose length an http.Server works out by itself.
+const unchunked = 2048
+
+// responseOf returns what a handler has written as a real client would see it.
+func responseOf(written *httptest.ResponseRecorder, request *http.Request) *http.Response {
+	r, size := written.Result(), written.Body.Len()
+	r.Request = request
+	switch head := request.Method == http.MethodHead; {
+	case r.StatusCode == http.StatusNoContent || r.StatusCode == http.StatusNotModified:
+		r.Header.Del("Content-Length")
+		r.Body, r.ContentLength = http.NoBody, 0
+	case r.ContentLength >= 0:
+	case !written.Flushed && size <= unchunked && len(r.Trailer) == 0 && (size > 0 || !head):
+		r.Header.Set("Content-Length", strconv.Itoa(size))
+		r.ContentLength = int64(size)
+	case !head:
+		r.TransferEncoding = []string{"chunked"}
+	}
+	if request.Method == http.MethodHead {
+		r.Body = http.NoBody
 	}
 	return r
 }
 
+// upgrade sends a request over a connection of its own, which the handler can take over.
+func (t *transport) upgrade(request *http.Request) (*http.Response, error) {
+	out := request.Clone(request.Context())
+	out.Host = cmp.Or(request.Host, request.URL.Host)
+	out.URL.Scheme, out.URL.Host = "http", t.world.stores.kernel.HandlerAddress(request.URL.Hostname())
+	response, err := new(http.Transport).RoundTrip(out)
+	if err == nil {
+		response.Request = request
+	}
+	return response, err
+}
+
 // RoundTrip implements http.RoundTripper.
 func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
+	if request.Header.Get("Upgrade") != "" && simos.Current() != nil && t.world.servers[request.URL.Hostname()] != nil {
+		return t.upgrade(request)
+	}
 	var body strings.Builder
 	if request.Body != nil {
 		defer request.Body.Close()
@@ -98,9 +152,13 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 		}
 	}
 	what, recorder := fmt.Sprintf("%s %s %s", request.Method, request.URL.RequestURI(), body.String()), httptest.NewRecorder()
+	arrived, err := received(request, body.String())
+	if err != nil {
+		return nil, err
+	}
 	aborted := false
-	err := t.contact.Call(request.Context(), PointOfHost(request.URL.Hostname()), what, func() int64 {
-		aborted = t.serve(request.URL.Hostname(), server, recorder, received(request, body.String()))
+	err = t.contact.Call(request.Context(), PointOfHost(request.URL.Hostname()), what, func() int64 {
+		aborted = t.serve(request.URL.Hostname(), server, recorder, arrived)
 		return int64(recorder.Code)
 	})
 	failure, failed := errors.AsType[store.HTTPFailure](err)
@@ -123,16 +181,14 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	case aborted:
 		return nil, &net.OpError{Op: "read", Net: "tcp", Err: io.ErrUnexpectedEOF}
 	}
-	response := recorder.Result()
-	response.Request = request
-	return response, nil
+	return responseOf(recorder, request), nil
 }
 
 // truncated returns a response whose connection ends after half of its body. An empty body was
 // complete with the headers.
 func truncated(whole *httptest.ResponseRecorder, request *http.Request) *http.Response {
-	response := whole.Result()
-	if response.Request = request; whole.Body.Len() > 0 && request.Method != http.MethodHead {
+	response := responseOf(whole, request)
+	if whole.Body.Len() > 0 && request.Method != http.MethodHead {
 		half := io.LimitReader(whole.Body, int64(whole.Body.Len()/2))
 		response.Body = io.NopCloser(io.MultiReader(half, iotest.ErrReader(io.ErrUnexpectedEOF)))
 	}

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -8,7 +9,6 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
-	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // normalizeIDs numbers the random IDs in order of appearance, so that runs that differ in nothing
@@ -37,21 +37,19 @@ func (o *observations) firstDifference(first, second *journal.Journal) string {
 	one, two = normalizeIDs(one), normalizeIDs(two)
 	for i := range min(len(one), len(two)) {
 		if one[i] != two[i] {
-			return fmt.Sprintf("%s\n  first %s\n  then  %s", o.memoryCause()+likelyCause(one[i], two[i]), one[i], two[i])
+			return fmt.Sprintf("%s\n  first %s\n  then  %s", cmp.Or(o.causeUnderRuntime(), likelyCause(one[i], two[i])), one[i], two[i])
 		}
 	}
 	if len(one) != len(two) {
-		return fmt.Sprintf("one run went on for longer: %d and %d events", len(one), len(two))
+		return strings.TrimSuffix(fmt.Sprintf("one run went on for longer: %d and %d events; %s", len(one), len(two), o.causeUnderRuntime()), "; ")
 	}
 	return ""
 }
 
-// memoryCause names the processes that have read real statistics, as the first of several causes.
-// It may return "".
-func (o *observations) memoryCause() string {
-	if hosts := o.memoryHosts.Load(); hosts != nil && len(*hosts) > 0 {
-		return "runtime.ReadMemStats and runtime/metrics describe the real test binary, and are read by " +
-			strings.Join(*hosts, ", ") + "; if no such value is sent or stored, "
+// causeUnderRuntime returns what the kernel suspects, or "" without the deterministic runtime.
+func (o *observations) causeUnderRuntime() string {
+	if cause := o.likelyCause.Load(); cause != nil {
+		return *cause
 	}
 	return ""
 }
@@ -82,8 +80,6 @@ func likelyCause(one, two string) string {
 		return kind
 	}
 	switch {
-	case simos.Available():
-		return "runs share something, such as a file, or a package variable that Options.Isolate would separate"
 	case numbers.ReplaceAllString(one, "0") == numbers.ReplaceAllString(two, "0") && kind(one) == `"advanced"`:
 		return "a goroutine waits for a random time, or runs share something"
 	case dates.ReplaceAllString(one, "") == dates.ReplaceAllString(two, ""):

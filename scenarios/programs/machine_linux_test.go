@@ -86,7 +86,7 @@ func TestWhatReachesTheMachineIsNamed(t *testing.T) {
 			_ = syscall.Close(int(descriptor))
 		},
 		"a file that no process has opened": func() { _, _ = foreign.WriteString("x") },
-		"uses a Unix socket":                func() { _, _ = net.Listen("unix", filepath.Join(filepath.Dir(foreign.Name()), "socket")) },
+		"uses a Unix socket":                func() { _, _ = net.Listen("unixpacket", filepath.Join(filepath.Dir(foreign.Name()), "socket")) },
 	} {
 		if notes := inProcess(t, run).NotSimulated; len(notes) != 1 || !strings.Contains(notes[0], want) {
 			t.Errorf("want %q, got %q", want, notes)
@@ -110,7 +110,7 @@ func TestARefusedCallIsNotTheUsersViolation(t *testing.T) {
 	twins.NeedRuntime(t)
 	socket := filepath.Join(t.TempDir(), "socket")
 	listen := func() error {
-		_, err := net.Listen("unix", socket)
+		_, err := net.Listen("unixpacket", socket)
 		return err
 	}
 	for want, need := range map[string]func() error{

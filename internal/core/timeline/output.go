@@ -65,10 +65,19 @@ func Write(out io.Writer, j *journal.Journal, texts []string) error {
 	return WriteLines(out, j, linesOf(j, texts, func(i int) bool { return isFault(&j.Events[i]) }))
 }
 
+// In a timeline with more than maxGapLines gaps, as of a cluster, only a long gap gets a line.
+const maxGapLines, longGap = 15, 100
+
 // WriteLines writes the lines of a timeline, and marks where some are left out.
 func WriteLines(out io.Writer, j *journal.Journal, lines []Line) error {
+	gaps := 0
 	for _, line := range lines {
-		if line.Omitted > 0 {
+		gaps += min(1, line.Omitted)
+	}
+	for _, line := range lines {
+		if gaps > maxGapLines && 0 < line.Omitted && line.Omitted < longGap {
+			line.Text += fmt.Sprintf("  [after %d more]", line.Omitted)
+		} else if line.Omitted > 0 {
 			if _, err := fmt.Fprintf(out, "%33s… %d more …\n", "", line.Omitted); err != nil {
 				return err
 			}
@@ -86,12 +95,17 @@ func WriteLines(out io.Writer, j *journal.Journal, lines []Line) error {
 // Printable shortens a line that a program printed, and keeps it from controlling the terminal.
 func Printable(line string) string {
 	line = colors.ReplaceAllString(strings.TrimSpace(line), "")
-	return shorten(strings.Map(func(r rune) rune {
+	return shorten(withoutControls(redact.Text(line)), 240)
+}
+
+// withoutControls keeps a text on its line.
+func withoutControls(text string) string {
+	return strings.Map(func(r rune) rune {
 		if !unicode.IsGraphic(r) {
 			return ' '
 		}
 		return r
-	}, redact.Text(line)), 240)
+	}, text)
 }
 
 var colors = regexp.MustCompile("\x1b\\[[0-9;]*m")

@@ -15,7 +15,14 @@ import (
 // result, and a plugin's own steps if protocol describes them. Repetitions are folded, except
 // for the events whose indexes are in evidence.
 func User(j *journal.Journal, protocol func(*journal.Event) string, evidence []int) []string {
+	return UserWithOrigins(j, protocol, evidence, nil)
+}
+
+// UserWithOrigins is User, and names the code behind the commands at some indexes of the journal.
+// Commands of different origins are not folded together.
+func UserWithOrigins(j *journal.Journal, protocol func(*journal.Event) string, evidence []int, origins map[int]string) []string {
 	own := newUserView(j)
+	unnamed := map[int]string{} // by task: the origin of a command that has no line yet
 	texts := make([]string, len(j.Events))
 	byProcess := make([][]int, len(j.Processes)+1) // the indexes of events that have a text
 	for i := range j.Events {
@@ -25,7 +32,13 @@ func User(j *journal.Journal, protocol func(*journal.Event) string, evidence []i
 				continue
 			}
 		}
-		texts[i] = own.sentence(event)
+		if texts[i] = own.sentence(event); event.Kind == journal.Issued {
+			unnamed[event.Task] = origins[i]
+		}
+		if origin := unnamed[event.Task]; origin != "" && texts[i] != "" && !isFault(event) {
+			delete(unnamed, event.Task)
+			texts[i] += "  (" + origin + ")"
+		}
 		for _, outcome := range []string{faultspec.Refused, faultspec.Unanswered} {
 			if dial, is := strings.CutSuffix(texts[i], outcome); is {
 				byProcess[event.Process] = dropLast(texts, byProcess[event.Process], dial+" → sent")
@@ -125,7 +138,7 @@ func (s *userView) sentence(event *journal.Event) string {
 	case *journal.Command:
 		s.command[event.Task] = strings.TrimSpace(data.Collection + " " + decoded(data.Name))
 		if faultspec.BackendOf(data.Point) == faultspec.HTTP {
-			s.command[event.Task] = withHost(s.command[event.Task], data.Point)
+			s.command[event.Task] = withHost(withoutControls(s.command[event.Task]), data.Point)
 		}
 		if faultspec.Relayed(data.Point) {
 			s.command[event.Task] = s.session(event.Task, data.Point) + abbreviate(data.Name)

@@ -66,8 +66,15 @@ func (l *link) SendPacket(packet simos.Packet, deliver func(simos.Transit)) (err
 		op = new(operation.At(point))
 		op.Does = operation.CallsGRPC
 	}
+	origin, sending := "", l.process.world.Hooks.Sending
+	if p := simos.Current(); sending != nil && p != nil && packet.Meaning == "" && strings.HasSuffix(what, " bytes") {
+		origin = p.Origin()
+	}
 	l.pass(context.Background(), point, packet.Text, func() {
 		w, t := l.begin()
+		if origin != "" {
+			sending(len(w.journal.Events), origin)
+		}
 		c := Call{w, t, externalPeer, Message{Point: point, Kind: what, Op: op}}
 		c.issue()
 		t.sending = true

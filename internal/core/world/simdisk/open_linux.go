@@ -131,6 +131,11 @@ func (p *Process) workingDirectory(c *call) result {
 func (p *Process) open(c *call) result {
 	flags := c.Int(2)
 	write := flags&(syscall.O_ACCMODE|syscall.O_CREAT|syscall.O_TRUNC) != 0
+	if !write {
+		if r, known := p.openStatistics(c.Text(1)); known {
+			return r
+		}
+	}
 	if !write && !p.confined() {
 		return p.opened(c.Real(), place{name: filepath.Base(c.Text(1))}, flags)
 	}

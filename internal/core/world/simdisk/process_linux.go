@@ -79,6 +79,9 @@ func (p *Process) Isolate() { p.isolated = true }
 // Confine makes the disk the process's root. It can still read the machine's files.
 func (p *Process) Confine() { p.cwd, p.umask = WorkingDirectory, usualUmask }
 
+// Inherit gives a subprocess the root, the working directory and the umask of its parent.
+func (p *Process) Inherit(parent *Process) { p.cwd, p.umask = parent.cwd, parent.umask }
+
 // Wrapped is told of each os.File. abandon keeps it from closing the descriptor.
 func (p *Process) Wrapped(number int, abandon func() (open bool)) {
 	if d := p.descriptors[number]; d != nil {

@@ -12,6 +12,9 @@ import (
 )
 
 func (p *Process) read(c *call, d *descriptor) result {
+	if d == nil && (c.Trap == syscall.SYS_READ || c.Trap == syscall.SYS_PREAD64) && isRandomDevice(c.Int(0)) {
+		return c.FillRandom(1)
+	}
 	if p.holdsData(c.Int(0), d) && p.host.Fails(Operation{PointRead, "read", d.name}) {
 		return syscalls.Fail(syscall.EIO)
 	}

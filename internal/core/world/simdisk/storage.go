@@ -204,6 +204,8 @@ type Host interface {
 	Capture(text string) bool
 	// Refuse reports a call that fails only because it is not simulated.
 	Refuse(key, what string)
+	// ReadsMachine notes a source of values that may differ between runs.
+	ReadsMachine(source string)
 	// Abort ends the run with an error that is no finding. It does not return.
 	Abort(problem string)
 }

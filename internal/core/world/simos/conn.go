@@ -2,6 +2,7 @@ package simos
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -11,11 +12,11 @@ import (
 	"time"
 )
 
-// conn is one end of a TCP connection. A partition holds data back and loses none.
+// conn is one end of a TCP or Unix connection. A partition holds data back and loses none.
 type conn struct {
 	owner    *Process
 	peer     *conn
-	address  *net.TCPAddr
+	address  net.Addr
 	inbox    []segment
 	unread   int // bytes in the inbox
 	changed  event
@@ -23,14 +24,15 @@ type conn struct {
 	frames   *frameReader   // of what it writes, if that is HTTP/2
 	statuses map[uint32]int // by stream: of the gRPC calls that a fault fails
 	silence  *silence       // nil unless its peer has vanished
+	outage   *outage        // nil until a partition cuts it
 	onClose  func()         // of a Socket
 
+	tcpTimers
 	descriptor int // for its syscall.RawConn
 
 	closed, broken              bool
 	writing                     bool // a write is between two of its parts
 	abortive                    bool // closing it resets it, as after SetLinger(0)
-	noKeepAlive                 bool
 	wasReset                    bool // and no call has failed with that yet
 	readDeadline, writeDeadline time.Time
 	timesOut                    time.Time // if it is half-open
@@ -51,7 +53,7 @@ func (c *conn) failure(operation string, err error) error {
 	if number, is := err.(syscall.Errno); is {
 		err = os.NewSyscallError(operation, number)
 	}
-	return &net.OpError{Op: operation, Net: "tcp", Source: c.address, Addr: c.peer.address, Err: err}
+	return &net.OpError{Op: operation, Net: c.address.Network(), Source: c.address, Addr: c.peer.address, Err: err}
 }
 
 func passed(at time.Time) bool { return !at.IsZero() && time.Until(at) <= 0 }
@@ -198,6 +200,7 @@ func (c *conn) send(data []byte) {
 		if c.silence != nil {
 			c.sentInVain()
 		}
+		c.watchOutage(true)
 		if sent.CallsGRPC && t.GRPCStatus != 0 {
 			Detached(func() { packet.data = c.failCall(packet.data, t) })
 		} else if c.statuses != nil {
@@ -211,11 +214,11 @@ func (c *conn) send(data []byte) {
 		c.transmit(packet, t.Delay)
 	})
 	if timeout, is := err.(HalfOpen); is {
-		c.timeOut(time.Duration(timeout))
-		if c.peer.noKeepAlive {
+		c.timeOut(cmp.Or(c.userTimeout, time.Duration(timeout)))
+		if !c.peer.keepAlive {
 			c.peer.losePeer(time.Time{})
 		} else {
-			c.peer.timeOut(min(time.Duration(timeout), keepAlive))
+			c.peer.timeOut(min(time.Duration(timeout), c.peer.idleTimeout()))
 		}
 	} else if err != nil {
 		c.reset() // the write has left the buffer: the next call hears of it
@@ -309,7 +312,7 @@ func (c *conn) ending() {
 func (c *conn) close() {
 	c.ending()
 	c.closed, c.owner.conns = true, without(c.owner.conns, c)
-	if gone := c.owner.vanished; gone != nil && c.onClose == nil && c.peer.owner != c.owner {
+	if gone := c.owner.vanished; gone != nil && c.onClose == nil && c.peer.owner.host != c.owner.host {
 		c.peer.losePeer(gone.back)
 		return
 	}

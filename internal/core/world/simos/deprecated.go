@@ -1,7 +1,25 @@
 package simos
 
+import "syscall"
+
 // Muted reports whether the process's output is discarded. It stays because the signature of
 // sim.Relay.Dial exposes Process.
 //
 // Deprecated: Use [Process.Capture].
 func (p *Process) Muted() bool { return p.kernel.Quiet && !inTestLog() }
+
+// Control calls the function of a Dialer or ListenConfig, and discards the options that it sets.
+//
+// Deprecated: Dial with a net.Dialer.
+func (p *Process) Control(network, address string, control func(network, address string, c syscall.RawConn) error) error {
+	_, err := system{p}.Control(network, address, control)
+	return err
+}
+
+// SetKeepAlive turns the probes on or off.
+//
+// Deprecated: Use SetKeepAliveConfig.
+func (c *conn) SetKeepAlive(on bool) error {
+	c.keepAlive = on
+	return nil
+}

@@ -49,6 +49,10 @@ func trueNow() (now time.Time) {
 	return time.Now()
 }
 
+// syncTime passes on the wall clocks during a sync, so that names made from the time differ.
+// Virtual time catches up later: a real sleep would change the schedule, and every timer.
+const syncTime = time.Microsecond
+
 // diskHost implements simdisk.Host.
 type diskHost struct{ *Process }
 
@@ -58,6 +62,9 @@ func (h diskHost) Visit(op simdisk.Operation, apply func(fail bool) simdisk.Appl
 	}
 	h.Link.File(op, func(fail bool) simdisk.Applied {
 		applied := apply(fail)
+		if op.Point == simdisk.PointSync {
+			h.kernel.clockFloor = trueNow().Add(syncTime).UnixNano()
+		}
 		h.diskFailed = h.diskFailed || applied.Err == syscall.EIO || applied.Err == syscall.ENOSPC
 		return applied
 	})
@@ -158,8 +165,10 @@ func (p *Process) RefuseSocket(network string) error {
 	switch network {
 	case "tcp", "tcp4", "tcp6": // package net tries multipath TCP, and falls back
 		return errNotSimulated
-	case "unix", "unixgram", "unixpacket":
+	case "unix":
 		kind = "a Unix socket"
+	case "unixgram", "unixpacket":
+		kind = "a Unix socket for datagrams or packets"
 	case "multicast":
 		kind = "a multicast socket"
 	case "inherited":

@@ -82,6 +82,11 @@ type Kernel struct {
 	spinning       string // describes a goroutine that polled when its process was told to stop
 	hugeAllocation string // describes the last one
 	races          raceLog
+	clockFloor     int64 // see syncTime
+	realSources    []string
+	unixSockets    []*unixSocket
+	handlers       map[string]*servedHandler
+	commands       map[string]Command
 	// never is part of every wait for the network. It tells the deadlock check that another
 	// process can end the wait.
 	never chan struct{}
@@ -141,6 +146,7 @@ func Begin(config Config) *Kernel {
 		hooks.Runtime.Races.Watch(classify)
 	}
 	k.pipes, k.loopbackPorts = map[int]*pipeEnd{}, map[int]int{}
+	k.handlers, k.commands = map[string]*servedHandler{}, map[string]Command{}
 	k.storage = simdisk.Storage{Undoable: config.PowerLoss, Limit: simdisk.DefaultLimit, NotSimulated: config.NotSimulated}
 	k.AddHost(servicesHost)
 	k.services = k.newProcess(0, 1, unfailing{})
@@ -185,9 +191,10 @@ func (k *Kernel) newProcess(host, life int, link Link) *Process {
 	p, pid := &Process{kernel: k, host: host, Link: link}, firstPID+100_000*host+life
 	p.state = hooks.SimProcess{
 		Host: k.hosts[host], PID: pid, Random: rand.NewPCG(k.Seed, uint64(pid)).Uint64(),
-		Locals: map[any]any{}, System: p, Died: p.died, WroteShared: p.wroteShared, TraceStarts: k.Leaks != nil,
-		Busy: p.busy, Allocating: p.allocating,
+		Locals: map[any]any{}, System: system{p}, Died: p.died, WroteShared: p.wroteShared, TraceStarts: k.Leaks != nil,
+		Busy: p.busy, Allocating: p.allocating, ClockFloor: &k.clockFloor,
 	}
+	p.state.LinkedRandom = ^p.state.Random
 	p.interceptSyscalls()
 	return p
 }

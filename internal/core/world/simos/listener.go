@@ -7,14 +7,15 @@ import (
 )
 
 type listener struct {
-	noKeepAlive bool
-	owner       *Process
-	address     *net.TCPAddr
-	backlog     []*conn
-	closed      bool
-	changed     event
-	order       Order
-	deadline    time.Time
+	tcpTimers
+	owner    *Process
+	address  *net.TCPAddr
+	unix     *unixSocket // if it is one; its address then has no port that can be dialed
+	backlog  []*conn
+	closed   bool
+	changed  event
+	order    Order
+	deadline time.Time
 	// loopbackAt is the line that has bound it to loopback, if one has.
 	loopbackAt string
 }
@@ -50,7 +51,7 @@ func (l *listener) Accept() (net.Conn, error) {
 }
 
 func (l *listener) failure(operation string, err error) error {
-	return &net.OpError{Op: operation, Net: "tcp", Addr: l.address, Err: err}
+	return &net.OpError{Op: operation, Net: l.Addr().Network(), Addr: l.Addr(), Err: err}
 }
 
 // SetDeadline is that of a *net.TCPListener.
@@ -64,7 +65,24 @@ func (l *listener) SetDeadline(at time.Time) error {
 	return nil
 }
 
-func (l *listener) Addr() net.Addr { return l.address }
+func (l *listener) Addr() net.Addr {
+	if l.unix != nil {
+		return l.unix.name
+	}
+	return l.address
+}
+
+// connect returns the client's end of a new connection, and queues the other for Accept.
+func (l *listener) connect(p *Process, from, to net.Addr) *conn {
+	client := &conn{owner: p, address: from, tcpTimers: goTimers}
+	client.peer = &conn{owner: l.owner, address: to, peer: client, tcpTimers: l.tcpTimers}
+	p.conns = append(p.conns, client)
+	l.owner.conns = append(l.owner.conns, client.peer)
+	l.backlog = append(l.backlog, client.peer)
+	l.order.Release()
+	l.changed.signal()
+	return client
+}
 
 func (l *listener) Close() error {
 	if l.closed {

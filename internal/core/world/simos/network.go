@@ -124,6 +124,9 @@ func (p *Process) Lookup(name string) (net.IP, error) {
 // Listen is net.Listen. Every listener is reachable under its process's name, and the result says
 // so if that takes another host to one on loopback.
 func (p *Process) Listen(network, address string) (net.Listener, error) {
+	if network == "unix" {
+		return p.listenUnix(address)
+	}
 	k := p.kernel
 	host, port, err := p.parseTCP(network, address)
 	switch {
@@ -135,7 +138,7 @@ func (p *Process) Listen(network, address string) (net.Listener, error) {
 			diskHost{p}.Refuse("SO_REUSEPORT", "a process listens twice on one port, with SO_REUSEPORT")
 		}
 	default:
-		l := &listener{owner: p, address: k.ephemeral(p.host)}
+		l := &listener{owner: p, address: k.ephemeral(p.host), tcpTimers: goTimers}
 		l.address.Port = cmp.Or(port, l.address.Port)
 		if p != k.services && isLoopback(address) {
 			l.bindToLoopback(port == 0)
@@ -155,6 +158,9 @@ func (p *Process) Dial(ctx context.Context, network, address string) (net.Conn, 
 	if backend, err := p.kernel.Connect(ctx, p, network, address); backend != nil || err != nil {
 		return backend, err
 	}
+	if network == "unix" {
+		return p.dialUnix(address)
+	}
 	c, err := p.dial(ctx, network, address)
 	if err != nil {
 		return nil, &net.OpError{Op: "dial", Net: network, Addr: namedAddress(address), Err: err}
@@ -173,6 +179,9 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 	k := p.kernel
 	if err := k.wrongPortOfStore(address); err != nil {
 		return nil, err
+	}
+	if name, port, _ := net.SplitHostPort(address); k.handlers[name] != nil && port != "443" { // it has no certificate
+		address = k.HandlerAddress(name)
 	}
 	host, port, err := p.parseTCP(network, address)
 	switch {
@@ -209,14 +218,7 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 		k.NotSimulated("loopback "+l.loopbackAt, "a process reaches a listener that "+k.hosts[host]+" has bound to loopback, at "+
 			l.loopbackAt+". In production only that host could")
 	}
-	client := &conn{owner: p, address: from}
-	client.peer = &conn{owner: l.owner, address: to, peer: client, noKeepAlive: l.noKeepAlive}
-	p.conns = append(p.conns, client)
-	l.owner.conns = append(l.owner.conns, client.peer)
-	l.backlog = append(l.backlog, client.peer)
-	l.order.Release()
-	l.changed.signal()
-	return client, nil
+	return l.connect(p, from, to), nil
 }
 
 // slowHandshake is the delay from which the timeline shows that a dial waits. An HTTP client gives

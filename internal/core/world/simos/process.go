@@ -25,6 +25,7 @@ type Process struct {
 	vanished *silence // see Vanish
 	passedOn string   // recorded output that is on its way to the real stream
 	signals
+	family
 
 	terminated int64 // when it first got SIGTERM
 	population int   // of goroutines, at that time
@@ -40,11 +41,15 @@ type Process struct {
 	written          []string // shared variables that were reported
 }
 
+// system is a process as the patched standard library calls it. Released API reaches Process, so
+// a method whose signature has changed since is defined here.
+type system struct{ *Process }
+
 // Current returns the process of the calling goroutine, or nil.
 func Current() *Process {
 	if Available() {
 		if state := hooks.Runtime.Current(); state != nil {
-			return state.System.(*Process)
+			return state.System.(system).Process
 		}
 	}
 	return nil
@@ -66,6 +71,9 @@ func (p *Process) Run(run func()) {
 func (p *Process) Set(clockOffset time.Duration, frozen bool) {
 	if p != nil {
 		p.state.ClockOffset, p.state.Frozen = int64(clockOffset), frozen
+		for _, child := range p.descendants {
+			child.Set(clockOffset, frozen)
+		}
 	}
 }
 
@@ -75,6 +83,10 @@ func (p *Process) Kill() {
 		return
 	}
 	hooks.Runtime.Kill(&p.state)
+	for _, child := range p.descendants {
+		child.vanished = p.vanished
+		child.Kill()
+	}
 	for _, l := range slices.Clone(p.kernel.listeners) {
 		if l.owner == p {
 			l.close()
@@ -118,6 +130,9 @@ func (p *Process) died(death hooks.SimDeath) {
 	k, stack, text := p.kernel, formatStack(frames), p.kernel.WithoutFolders(fmt.Sprint(death.Panic))
 	if strings.Contains(text, "synctest") { // a fatal error of package sync
 		death.Misuse = "a WaitGroup that was made in another run"
+	}
+	if p.status = exitStatus(death.Code); death.Panic != nil || death.Misuse != "" {
+		p.status = exitStatus(2)
 	}
 	switch {
 	case death.Misuse != "":

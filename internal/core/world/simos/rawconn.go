@@ -10,9 +10,20 @@ import (
 
 // Control calls the function of a Dialer or ListenConfig, which may be nil. It gets the resolved
 // address, since such functions often check it. An address that does not resolve never gets there.
-func (p *Process) Control(network, address string, control func(network, address string, c syscall.RawConn) error) error {
+// inherit gives a socket the options that the function has set.
+func (s system) Control(network, address string, control func(string, string, syscall.RawConn) error) (inherit func(socket any), err error) {
+	p := s.Process
+	unconnected := &conn{owner: p, address: new(net.TCPAddr), tcpTimers: linuxTimers}
+	inherit = func(socket any) {
+		if timers, has := socket.(interface{ inherit(tcpTimers) }); has {
+			timers.inherit(unconnected.tcpTimers)
+		}
+	}
+	if control != nil && network == "unix" {
+		return inherit, control(network, address, unconnected.raw())
+	}
 	if control == nil || !strings.HasPrefix(network, "tcp") && !strings.HasPrefix(network, "udp") {
-		return nil
+		return inherit, nil
 	}
 	name, port, err := net.SplitHostPort(address)
 	ip := p.kernel.storeIP(name)
@@ -22,12 +33,12 @@ func (p *Process) Control(network, address string, control func(network, address
 		ip = ipOf(host)
 	}
 	if err != nil || ip == nil {
-		return nil
+		return inherit, nil
 	}
 	if network = network[:3] + "4"; ip.To4() == nil {
 		network = network[:3] + "6"
 	}
-	return control(network, net.JoinHostPort(ip.String(), port), (&conn{owner: p}).raw())
+	return inherit, control(network, net.JoinHostPort(ip.String(), port), unconnected.raw())
 }
 
 // SyscallConn is that of a *net.TCPConn. Its descriptor exists only in the simulation.

@@ -5,13 +5,13 @@ package simos
 import (
 	"io"
 	"syscall"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/world/syscalls"
 )
 
 // syscall serves the calls that code makes in the callbacks of a syscall.RawConn.
 func (c *conn) syscall(call *syscalls.Call) (_ syscalls.Result, known bool) {
-	const reusePort = 15 // SO_REUSEPORT
 	if c.peer == nil && call.Trap != syscall.SYS_SETSOCKOPT && call.Trap != syscall.SYS_GETSOCKOPT {
 		return syscalls.Result{}, false // in a Control function
 	}
@@ -21,13 +21,42 @@ func (c *conn) syscall(call *syscalls.Call) (_ syscalls.Result, known bool) {
 		return syscalls.Of(call.Fill(1, data), err), true
 	case syscall.SYS_WRITE, syscall.SYS_SENDTO:
 		return syscalls.Of(c.Write(call.Bytes(1, int(call.Args[2])))), true
-	case syscall.SYS_SETSOCKOPT, syscall.SYS_GETSOCKOPT: // options have no effect, and read as zero
-		if call.Trap == syscall.SYS_SETSOCKOPT && call.Int(1) == syscall.SOL_SOCKET && call.Int(2) == reusePort {
-			c.owner.reusesPorts = true
+	case syscall.SYS_SETSOCKOPT:
+		if call.Args[4] >= 4 {
+			c.setOption(option{call.Int(1), call.Int(2)}, int(syscalls.Load[int32](call, 3)))
+		}
+		return syscalls.Result{}, true
+	case syscall.SYS_GETSOCKOPT: // other options read as zero
+		if c.peer != nil && (option{call.Int(1), call.Int(2)}) == peerCredentials && syscalls.Load[uint32](call, 4) >= syscall.SizeofUcred {
+			syscalls.Store(call, 3, syscall.Ucred{Pid: int32(c.peer.owner.PID()), Uid: uint32(syscall.Geteuid()), Gid: uint32(syscall.Getegid())})
 		}
 		return syscalls.Result{}, true
 	}
 	return syscalls.Result{}, false
+}
+
+type option struct{ level, name int }
+
+var peerCredentials = option{syscall.SOL_SOCKET, syscall.SO_PEERCRED}
+
+// setOption ignores the options that only tune the kernel.
+func (c *conn) setOption(o option, value int) {
+	const reusePort, userTimeout = 15, 18 // SO_REUSEPORT, TCP_USER_TIMEOUT
+	seconds := time.Duration(max(1, value)) * time.Second
+	switch o {
+	case option{syscall.SOL_SOCKET, reusePort}:
+		c.owner.reusesPorts = true
+	case option{syscall.SOL_SOCKET, syscall.SO_KEEPALIVE}:
+		c.keepAlive = value != 0
+	case option{syscall.IPPROTO_TCP, syscall.TCP_KEEPIDLE}:
+		c.idle = seconds
+	case option{syscall.IPPROTO_TCP, syscall.TCP_KEEPINTVL}:
+		c.interval = seconds
+	case option{syscall.IPPROTO_TCP, syscall.TCP_KEEPCNT}:
+		c.probes = max(1, value)
+	case option{syscall.IPPROTO_TCP, userTimeout}:
+		c.userTimeout = time.Duration(max(0, value)) * time.Millisecond
+	}
 }
 
 // readNow is a read that does not block. At the end of the stream it returns no data.

@@ -23,13 +23,15 @@ var (
 	stopping = setOf(syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
 )
 
-// kill treats a process as alone on its host, and as the leader of its group.
+// kill treats a process as the only member of its group.
 func (p *Process) kill(c *syscalls.Call, target int, signal syscall.Signal) syscalls.Result {
 	switch pid := max(target, -target); {
 	case signal < 0 || signal > 64:
 		return syscalls.Fail(syscall.EINVAL)
 	case pid == 0 || pid == p.PID() || pid == realPID:
 		return p.raise(signal)
+	case p.subprocess(pid) != nil:
+		return p.subprocess(pid).signalFrom(p, signal)
 	case !p.program && isChild(pid):
 		return c.Real()
 	case signal != 0 && pid < firstPID:
@@ -63,6 +65,7 @@ func (p *Process) raise(signal syscall.Signal) syscalls.Result {
 // dieOf does not return. A program that has cleaned up after SIGTERM often sends it again, so that
 // its parent sees why it ended. That is an orderly exit.
 func (p *Process) dieOf(signal syscall.Signal) {
+	p.status = uint32(signal)
 	switch {
 	case p == p.kernel.services:
 		p.report(p.kernel.Panic, callers(), fmt.Sprintf("a server of the test ends itself with the signal %q%s", signal, formatStack(callers())))

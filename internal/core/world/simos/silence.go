@@ -10,11 +10,9 @@ import (
 	"time"
 )
 
-// The defaults of Go and of Linux.
+// The defaults of Linux.
 const (
-	probeInterval  = 15 * time.Second
-	keepAlive      = 150 * time.Second // when the probes give up on an idle connection
-	retransmission = 15 * time.Minute  // when data is given up
+	retransmission = 15 * time.Minute // when data is given up
 	connectTimeout = 127 * time.Second
 )
 
@@ -36,23 +34,11 @@ func (p *Process) Vanish(span time.Duration) {
 	}
 }
 
-// SetKeepAlive is that of a *net.TCPConn. The periods are always Go's defaults.
-func (c *conn) SetKeepAlive(on bool) error {
-	c.noKeepAlive = !on
-	return nil
-}
-
-// SetKeepAlive applies to the connections that are accepted from now on.
-func (l *listener) SetKeepAlive(on bool) error {
-	l.noKeepAlive = !on
-	return nil
-}
-
 // losePeer lets nothing more arrive.
 func (c *conn) losePeer(back time.Time) {
 	if c.silence == nil {
-		if c.silence = (&silence{back: back}); !c.noKeepAlive {
-			c.expectFailure(probeInterval, keepAlive)
+		if c.silence = (&silence{back: back}); c.keepAlive {
+			c.expectFailure(c.idle, c.idleTimeout())
 		}
 	}
 }
@@ -62,7 +48,7 @@ func (c *conn) losePeer(back time.Time) {
 func (c *conn) sentInVain() {
 	if !c.silence.unacked {
 		c.silence.unacked = true
-		c.expectFailure(0, retransmission)
+		c.expectFailure(0, c.sendTimeout())
 	}
 }
 
@@ -86,7 +72,7 @@ func (c *conn) expectFailure(firstTry, patience time.Duration) {
 func (k *Kernel) awaitHost(ctx context.Context, host int) error {
 	var s *silence
 	for _, p := range k.processes {
-		if p.host == host {
+		if p.host == host && p.parent == nil {
 			s = p.vanished // of its last life
 		}
 	}

@@ -97,7 +97,7 @@ type Socket struct {
 
 // Socket opens a connection. closed is also called when the process dies.
 func (p *Process) Socket(to *Endpoint, write func([]byte) error, closed func()) *Socket {
-	c := &conn{owner: p, address: p.kernel.ephemeral(p.host), onClose: closed}
+	c := &conn{owner: p, address: p.kernel.ephemeral(p.host), onClose: closed, tcpTimers: goTimers}
 	c.peer = &conn{owner: p.kernel.services, address: &to.address, peer: c}
 	p.conns = append(p.conns, c)
 	return &Socket{c, write, func() time.Duration { return 0 }}

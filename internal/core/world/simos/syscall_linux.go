@@ -24,7 +24,7 @@ var harmless = append([]uintptr{
 	syscall.SYS_GETPPID, syscall.SYS_GETTID, syscall.SYS_GETUID, syscall.SYS_GETEUID, syscall.SYS_GETGID, syscall.SYS_GETEGID,
 	syscall.SYS_GETRESUID, syscall.SYS_GETRESGID, syscall.SYS_GETGROUPS, syscall.SYS_CAPGET, syscall.SYS_GETPRIORITY,
 	syscall.SYS_GETPGID, syscall.SYS_GETSID, syscall.SYS_UNAME, syscall.SYS_SYSINFO, syscall.SYS_GETRUSAGE, syscall.SYS_TIMES,
-	syscall.SYS_CLOCK_GETRES, syscall.SYS_SCHED_GETAFFINITY, syscall.SYS_SCHED_YIELD, syscalls.Getrandom,
+	syscall.SYS_CLOCK_GETRES, syscall.SYS_SCHED_GETAFFINITY, syscall.SYS_SCHED_YIELD,
 }, syscalls.OldReads...)
 
 // ofSubprocesses are the calls with which a process of World.Go handles its real subprocesses.
@@ -101,7 +101,14 @@ func (p *Process) syscall(c *syscalls.Call) syscalls.Result {
 		span := syscalls.Load[syscall.Timespec](c, 0)
 		time.Sleep(time.Duration(span.Nano()))
 	case syscall.SYS_CLOCK_GETTIME:
-		syscalls.Store(c, 1, syscall.NsecToTimespec(time.Now().UnixNano()))
+		const realtime, realtimeCoarse, realtimeAlarm, tai = 0, 5, 8, 11
+		now := trueNow() // a step of the wall clock moves no other
+		if clock := c.Int(0); clock == realtime || clock == realtimeCoarse || clock == realtimeAlarm || clock == tai {
+			now = time.Now()
+		}
+		syscalls.Store(c, 1, syscall.NsecToTimespec(now.UnixNano()))
+	case syscalls.Getrandom:
+		return c.FillRandom(0)
 	case syscall.SYS_GETTIMEOFDAY:
 		if c.Args[0] != 0 {
 			syscalls.Store(c, 0, syscall.NsecToTimeval(time.Now().UnixNano()))
@@ -120,6 +127,8 @@ func (p *Process) onItself(c *syscalls.Call) (r syscalls.Result, known bool) {
 		p.halt()
 	case syscall.SYS_GETPID:
 		r.Value, p.state.AskedPID = uintptr(p.PID()), true
+	case syscall.SYS_WAITID, syscall.SYS_WAIT4:
+		return p.wait(c)
 	case syscall.SYS_KILL:
 		r = p.kill(c, c.Int(0), syscall.Signal(c.Int(1)))
 	case syscall.SYS_TGKILL:
@@ -183,7 +192,15 @@ func (p *Process) ioctl(c *syscalls.Call) syscalls.Result {
 	return c.Real()
 }
 
+// statistics are the harmless calls whose results differ from run to run.
+var statistics = map[uintptr]string{
+	syscall.SYS_GETRUSAGE: "getrusage", syscall.SYS_SYSINFO: "sysinfo", syscall.SYS_TIMES: "times", syscall.SYS_GETTID: "gettid",
+}
+
 func (p *Process) notSimulated(c *syscalls.Call) syscalls.Result {
+	if name, varies := statistics[c.Trap]; varies {
+		diskHost{p}.ReadsMachine("the system call " + name)
+	}
 	if slices.Contains(harmless, c.Trap) || !p.program && slices.Contains(ofSubprocesses, c.Trap) {
 		return c.Real()
 	}

@@ -3,6 +3,7 @@
 package syscalls
 
 import (
+	"math/rand/v2"
 	"syscall"
 	"unsafe"
 
@@ -90,6 +91,15 @@ func (c *Call) Fill(i int, data []byte) int {
 		return 0
 	}
 	return copy(unsafe.Slice((*byte)(c.pointer(i)), c.Args[i+1]), data)
+}
+
+// FillRandom is Fill with bytes that follow the seed, as math/rand does in a process.
+func (c *Call) FillRandom(i int) Result {
+	data := make([]byte, min(c.Args[i+1], 32<<20)) // Linux has such a limit too
+	for k := range data {
+		data[k] = byte(rand.Uint32())
+	}
+	return Of(c.Fill(i, data), nil)
 }
 
 // Text copies the C string that an argument points to.

@@ -1,0 +1,64 @@
+package simos
+
+// The code behind a send, for timelines. Bytes of an unknown protocol, or under TLS, say nothing.
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+)
+
+// Origin names the user's line and the library call behind what the caller sends. Many clients send
+// on a goroutine of their own: the origin is then the call in which the user's code has begun to
+// wait last, or else the library's goroutine. Origin is costly.
+func (p *Process) Origin() string {
+	stack := callers()
+	if line, call := ownCall(stack); line != "" {
+		return strings.TrimSuffix(line+" "+call, " ")
+	}
+	sender := outermostLibraryCall(stack)
+	blocked := hooks.Runtime.Blocked(&p.state, true)
+	slices.SortStableFunc(blocked, func(a, b hooks.SimGoroutine) int { return cmp.Compare(b.Since, a.Since) })
+	for _, g := range blocked {
+		if line, call := ownCall(g.Stack); line != "" && libraryOf(call) == libraryOf(sender) {
+			return "while " + line + " waits in " + call
+		}
+	}
+	return "in the background: " + sender
+}
+
+func libraryOf(call string) string {
+	name, _, _ := strings.Cut(call, ".")
+	return name
+}
+
+// ownCall returns the innermost line of the user's module, and the function that it calls.
+func ownCall(stack []uintptr) (line, call string) {
+	for _, frame := range framesOf(stack) {
+		if ofUser(frame) && !ofLibrary(frame.Function) {
+			return lineOf(frame), call
+		}
+		if !strings.HasPrefix(frame.Function, module) {
+			call = shortName(frame.Function)
+		}
+	}
+	return "", ""
+}
+
+// outermostLibraryCall returns the function that a goroutine was started for.
+func outermostLibraryCall(stack []uintptr) (call string) {
+	for _, frame := range framesOf(stack) {
+		if !hasPrefix(frame.Function, []string{module, "runtime.", "sync."}) {
+			call = shortName(frame.Function)
+		}
+	}
+	return call
+}
+
+var receiverMarks = strings.NewReplacer("(*", "", ")", "", "%2e", ".")
+
+// shortName turns "example.com/kgo.(*Client).Commit" into "kgo.Client.Commit".
+func shortName(function string) string { return receiverMarks.Replace(path.Base(function)) }
