@@ -106,7 +106,9 @@ func responseOf(written *httptest.ResponseRecorder, request *http.Request) *http
 	switch head := request.Method == http.MethodHead; {
 	case r.StatusCode == http.StatusNoContent || r.StatusCode == http.StatusNotModified:
 		r.Header.Del("Content-Length")
-		r.Body, r.ContentLength = http.NoBody, 0
+		if r.Body = http.NoBody; !head {
+			r.ContentLength = 0
+		}
 	case r.ContentLength >= 0:
 	case !written.Flushed && size <= unchunked && len(r.Trailer) == 0 && (size > 0 || !head):
 		r.Header.Set("Content-Length", strconv.Itoa(size))
