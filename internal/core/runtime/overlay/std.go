@@ -100,9 +100,11 @@ func linknameEdits() map[string][]edit {
 		"runtime/timeasm.go":     now,
 		"runtime/timestub.go":    now,
 		// These two would bypass the hook for system calls, through the vDSO.
-		"runtime/vgetrandom_linux.go":    {prologue("vgetrandom", "if SimIntercepts() { return -1, false }")},
-		"syscall/asm_linux_amd64.s":      {replace("TEXT ·gettimeofday(", "TEXT ·realGettimeofday(")},
-		"syscall/syscall_linux_amd64.go": {replace("func gettimeofday(", "func realGettimeofday(")},
+		"runtime/vgetrandom_linux.go": {prologue("vgetrandom", "if SimIntercepts() { return -1, false }")},
+		"syscall/asm_linux_amd64.s":   {replace("TEXT ·gettimeofday(", "TEXT ·realGettimeofday(")},
+		"syscall/syscall_linux_amd64.go": { // since Go 1.27 it has the directive that ours has
+			{`(?:(//)go:linkname gettimeofday(\n))?func gettimeofday\(`, "${1}${2}func realGettimeofday(", 1},
+		},
 	}
 	for _, platform := range []string{"linux_amd64", "windows_386", "windows_amd64", "windows_arm64"} {
 		all["runtime/time_"+platform+".s"] = []edit{replace("TEXT time·now", "TEXT time·realNow")}
