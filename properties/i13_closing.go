@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/journal"
@@ -47,7 +48,12 @@ func (d *closingChecker) Observe(s *State, event *journal.Event) {
 	case journal.FaultStruck:
 		d.faulty = true
 	case journal.TaskStarted:
-		d.tasks = append(d.tasks, liveTask{event.Process, event.Task, event.Data.(*journal.Task).Name})
+		// Close cannot wait for the application's own goroutines, whose tasks have the names of
+		// their injection points.
+		name := event.Data.(*journal.Task).Name
+		if of := faultspec.BackendOf(name); of == faultspec.Engine || of == faultspec.Mongo {
+			d.tasks = append(d.tasks, liveTask{event.Process, event.Task, name})
+		}
 	case journal.TaskEnded:
 		d.tasks = slices.DeleteFunc(d.tasks, func(t liveTask) bool { return t.task == event.Task })
 	case journal.ProcessDied:
