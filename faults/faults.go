@@ -108,6 +108,8 @@ const (
 	SlowDisk       Kind = "slow-disk"        // gives every change of a file a random latency
 	TornFirstWrite Kind = "torn-first-write" // is a power loss that also tears a file's first write
 	ReusePID       Kind = "reuse-pid"        // kills the process, which restarts with the same PID
+	FlipBit        Kind = "flip-bit"         // kills the process, and flips a bit of one of its files
+	TruncateFile   Kind = "truncate-file"    // kills the process, and cuts one of its files off
 	MapOrder       Kind = "map-order"        // gives each range over a map its own order
 
 	// LoseRequest is another name for LoseCall, which matches its spelling in plans.
@@ -308,6 +310,10 @@ var UserCode = []Entry{
 		Positions: []Position{Before}, Shrinks: "remove"},
 	{Kind: Prioritize, What: "from now on, goroutines run by random priorities, so some starve; count selects the priorities",
 		Positions: []Position{Before}, Shrinks: "remove"},
+	{Kind: FlipBit, What: "crash, and flip a bit of a file; count selects the place",
+		Positions: Positions, Span: "restarts in", Shrinks: "remove; shorter span"},
+	{Kind: TruncateFile, What: "crash, and cut a file off; count selects the place",
+		Positions: Positions, Span: "restarts in", Shrinks: "remove; shorter span"},
 }
 
 // Lookup returns the entry of a kind.

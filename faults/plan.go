@@ -51,6 +51,8 @@ type Plan struct {
 	// long the run is expected to be.
 	Depth, Steps int
 	Choices      []Choice
+	// Workload chooses the operations of a test that generates them. nil is its default workload.
+	Workload *Workload `json:",omitempty"`
 }
 
 // Size returns the number of faults and choices, which shrinking minimizes.
@@ -79,7 +81,7 @@ func (p Plan) Validate() error {
 			return fmt.Errorf("%w: choice step=%d take=%d: both must be positive", ErrInvalid, choice.Step, choice.Take)
 		}
 	}
-	return nil
+	return p.Workload.validate()
 }
 
 // maxDepth bounds Plan.Depth. Bugs rarely need more than three constraints.
@@ -136,5 +138,6 @@ func (p Plan) String() string {
 	for _, choice := range p.Choices {
 		fmt.Fprintf(&b, "choose step=%d take=%d\n", choice.Step, choice.Take)
 	}
+	b.WriteString(p.Workload.String())
 	return b.String()
 }

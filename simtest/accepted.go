@@ -1,47 +1,169 @@
 package simtest
 
-// A race or a failed assertion that is accepted whatever the faults does not fail its run. It may
-// occur in every run, also in the fault-free one and in kept plans, and would hide all else.
+// Known findings. A run goes on after one, since it may occur in every run and would hide all else.
 
 import (
+	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"sync"
+	"unicode/utf8"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 )
+
+// Finding describes a known violation, for [Options.Accept]. Invariant and Reason are required, and
+// so is at least one other field. With Options.KeepGoing, each failure prints its Finding.
+//
+// Fault, Process and Point narrow it to runs in which the violation needs such a fault. A run that
+// fails with that fault is repeated without it: if it still fails, that is reported.
+type Finding struct {
+	// Invariant is the name of the violated invariant.
+	Invariant string
+	// Message is a part of the violation's text, such as the source line of a panic. A source line
+	// matches only whole, so "pool.go:8" does not accept line 88.
+	Message string
+	// Fault is the kind of the fault.
+	Fault faults.Kind
+	// Process is the process that it hits.
+	Process string
+	// Point is its injection point, or a prefix of that with a final *, such as "postgres.*".
+	Point string
+	// Reason says why the finding is accepted, such as a link to its bug report.
+	Reason string
+	// Subject is the job, key or answer that the violation is about; see [About]. Write * for each
+	// of its numbers to accept all of them, as in "order-*".
+	Subject string `json:",omitempty"`
+}
+
+func (f Finding) check() error {
+	_, known := faults.Lookup(f.Fault)
+	problem := ""
+	switch {
+	case strings.TrimSpace(f.Invariant) == "":
+		problem = "Invariant must not be empty"
+	case strings.TrimSpace(f.Reason) == "":
+		problem = "Reason must say why the finding is accepted"
+	case !f.needsFault() && f.Message == "" && f.Subject == "":
+		problem = "set Subject, Message, Fault, Process or Point, or it would accept every violation of the invariant"
+	case f.Fault != "" && !known:
+		problem = fmt.Sprintf("%q is not a kind of package faults", f.Fault)
+	default:
+		return nil
+	}
+	return fmt.Errorf("%w: Options.Accept, for %q: %s", ErrInvalid, f.Invariant, problem)
+}
+
+func (f Finding) needsFault() bool { return f.Fault != "" || f.Process != "" || f.Point != "" }
+
+func (f Finding) describes(v finding.Violation) bool {
+	shown := strings.HasPrefix(v.String(), f.Invariant+", at step ") // a few are shown by another name
+	return (f.Invariant == v.Property || shown) && mentions(v.What, f.Message) &&
+		(f.Subject == "" || f.Subject == v.Subject || f.Subject == finding.Pattern(v.Subject))
+}
+
+// mentions is strings.Contains, except that a source line must match whole: "s.go:6" is part of
+// neither "s.go:61" nor "stats.go:6".
+func mentions(text, part string) bool {
+	if !strings.Contains(text, part) {
+		return false
+	}
+	pattern := wholeLine.ReplaceAllString(regexp.QuoteMeta(part), `\b$0\b`)
+	return !utf8.ValidString(part) || regexp.MustCompile(pattern).MatchString(text)
+}
+
+// wholeLine finds a source line in a text that regexp.QuoteMeta has quoted.
+var wholeLine = regexp.MustCompile(`\w+\\\.go:\d+`)
+
+func (f Finding) causedBy(fault faults.Fault) bool {
+	prefix, wildcard := strings.CutSuffix(f.Point, "*")
+	return (f.Fault == "" || f.Fault == fault.Kind) && (f.Process == "" || f.Process == fault.Process) &&
+		(f.Point == "" || f.Point == fault.Point || wildcard && strings.HasPrefix(fault.Point, prefix))
+}
+
+// String returns the fields that are set, except Reason, as in Go code.
+func (f Finding) String() string {
+	var fields []string
+	for _, field := range [][2]string{
+		{"Invariant", f.Invariant}, {"Subject", f.Subject}, {"Message", f.Message},
+		{"Fault", string(f.Fault)}, {"Process", f.Process}, {"Point", f.Point},
+	} {
+		if field[1] != "" {
+			fields = append(fields, fmt.Sprintf("%s: %q", field[0], field[1]))
+		}
+	}
+	return strings.Join(fields, ", ")
+}
+
+// Accepted says how often a search met a finding of [Options.Accept].
+type Accepted struct {
+	Finding Finding
+	// Runs counts the runs that failed for that cause. If it is 0, the finding may be fixed.
+	Runs int
+}
+
+// acceptLine shows how to accept a failure. It names the finding and not the fault, which may lead
+// to other bugs too.
+func acceptLine(v finding.Violation) string {
+	f := Finding{Invariant: v.Property, Subject: finding.Pattern(v.Subject)}
+	switch {
+	case f.Subject != "":
+	case v.Site != "" && mentions(v.What, v.Site):
+		f.Message = v.Site
+	default:
+		headline, _, _ := strings.Cut(headlineOf(v.What), "; ")
+		parts := strings.Split(finding.Pattern(headline), "*")
+		f.Message = slices.MaxFunc(parts, func(a, b string) int { return len(a) - len(b) })
+		if strings.TrimSpace(f.Message) == "" {
+			f.Message = headline
+		}
+	}
+	return fmt.Sprintf("\naccept    Options{Accept: []simtest.Finding{{%s, Reason: \"…\"}}}\n", f)
+}
 
 // acceptedInRun is what one run has passed over.
 type acceptedInRun struct {
 	accept []Finding
-	met    []int // indexes of accept
+	met    map[int]finding.Violation // the first, by index of accept
 }
 
-// accepts reports whether the run goes on as if the violation had not happened.
+// accepts reports whether a violation is accepted whatever the faults.
 func (a *acceptedInRun) accepts(v finding.Violation) (accepted bool) {
-	for i, finding := range a.accept {
-		if !finding.needsFault() && finding.describes(v) {
-			if accepted = true; !slices.Contains(a.met, i) {
-				a.met = append(a.met, i)
-			}
+	for i, f := range a.accept {
+		if f.needsFault() || !f.describes(v) {
+			continue
 		}
+		if a.met == nil {
+			a.met = map[int]finding.Violation{}
+		}
+		if _, known := a.met[i]; !known {
+			a.met[i] = v
+		}
+		accepted = true
 	}
 	return accepted
 }
 
 // acceptedTotals adds up the runs of a search, which are concurrent.
 type acceptedTotals struct {
-	mutex sync.Mutex
-	runs  map[int]int // by index of Options.Accept
+	mutex    sync.Mutex
+	runs     map[int]int                 // by index of Options.Accept
+	findings map[int][]finding.Violation // the distinct ones
 }
 
-func (t *acceptedTotals) add(run acceptedInRun) {
+func (t *acceptedTotals) add(entry int, all ...finding.Violation) {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
-	for _, i := range run.met {
-		if t.runs == nil {
-			t.runs = map[int]int{}
+	if t.runs == nil {
+		t.runs, t.findings = map[int]int{}, map[int][]finding.Violation{}
+	}
+	t.runs[entry]++
+	for _, v := range all {
+		if len(t.findings[entry]) < 2 && !slices.ContainsFunc(t.findings[entry], v.SameFinding) {
+			t.findings[entry] = append(t.findings[entry], v)
 		}
-		t.runs[i]++
 	}
 }
 
@@ -51,14 +173,21 @@ func (t *acceptedTotals) any() bool {
 	return len(t.runs) > 0
 }
 
-// addTo is called after the last run. Only the report of a search lists every finding already.
-func (t *acceptedTotals) addTo(report *Report, accept []Finding) {
-	listed := len(report.Accepted) == len(accept)
-	for i, finding := range accept {
-		if listed {
-			report.Accepted[i].Runs += t.runs[i]
-		} else if t.runs[i] > 0 {
-			report.Accepted = append(report.Accepted, Accepted{finding, t.runs[i]})
+// addTo is called after the last run. It warns of an entry that names only a fault and has covered
+// several findings: one of them may be new.
+func (t *acceptedTotals) addTo(report *Report, o Options) {
+	for i, f := range o.Accept {
+		if o.Plan == "" || t.runs[i] > 0 {
+			report.Accepted = append(report.Accepted, Accepted{f, t.runs[i]})
+		}
+		if met := t.findings[i]; len(met) > 1 && f.Message == "" && f.Subject == "" {
+			report.warn(fmt.Sprintf("{%s} of Options.Accept covers several findings, such as %q and %q; give it a Subject or a Message",
+				f, headlineOf(met[0].What), headlineOf(met[1].What)))
 		}
 	}
+}
+
+func headlineOf(text string) string {
+	headline, _, _ := strings.Cut(text, "\n")
+	return headline
 }

@@ -45,9 +45,7 @@ type sdkRun struct {
 	ready      time.Duration // the virtual time of the first SetupComplete
 }
 
-// asserts and ownCodeAsserts allow for assertions that only a fault leads to, such as Unreachable.
-func (r *sdkRun) asserts() bool { return r.linked || len(r.assertions) > 0 }
-
+// ownCodeAsserts allows for assertions that only a fault leads to.
 func ownCodeAsserts() bool { return simos.Available() && simos.LinkedSDK().Asserts }
 
 // calledSDK neither blocks nor adds to the journal unless an invariant fails, so a program runs as
@@ -108,10 +106,11 @@ func (w *World) sdkAssertionFailed(call antithesis.Call) {
 		what += ", with " + details
 	}
 	what += stack
-	if w.accepted.accepts(finding.Violation{Property: invariant, What: what}) {
+	v := finding.Violation{Property: invariant, What: what, Process: who, Site: site}
+	if w.accepted.accepts(v) {
 		return
 	}
-	fail := func() { w.fail(invariant, what) }
+	fail := func() { w.raise(v) }
 	if world.InstanceOf(process) != nil {
 		world.InstanceOf(process).Report(fmt.Sprintf("✗ fails the assertion %q at %s", call.Message, site), fail)
 	} else {
@@ -143,14 +142,41 @@ func (t *sdkTotals) add(run *sdkRun) {
 	}
 }
 
+func (t *sdkTotals) has(invariant string) bool {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	_, known := t.assertions[assertionKey{invariant, true}]
+	return known
+}
+
+func (t *sdkTotals) evaluated() bool {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	return slices.ContainsFunc(slices.Collect(maps.Values(t.assertions)), func(a Assertion) bool { return a.Reached > 0 })
+}
+
+// declaredAssertions lists those in the source of the user's packages that the test links.
+var declaredAssertions = sync.OnceValue(func() []antithesis.Call {
+	if !simos.Available() {
+		return nil
+	}
+	return antithesis.Scan(simos.LinkedSDK().Packages)
+})
+
 // addTo completes the report of a search that is over.
 func (t *sdkTotals) addTo(r *Report, options Options) {
+	var unreached sdkRun
+	for _, call := range declaredAssertions() {
+		if _, met := t.assertions[assertionKey{call.Message, true}]; !met && !call.MayBeUnreached() && options.Plan == "" {
+			unreached.count(call)
+		}
+	}
+	t.add(&unreached)
 	r.Assertions = slices.SortedFunc(maps.Values(t.assertions), func(a, b Assertion) int {
 		return cmp.Or(cmp.Compare(a.Message, b.Message), cmp.Compare(fmt.Sprint(a), fmt.Sprint(b)))
 	})
 	if text := uncheckedSDK(); text != "" {
 		r.NotSimulated = append(r.NotSimulated, text)
-		options.alsoWithoutV("not simulated: " + text)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -57,14 +58,15 @@ func (w *World) assertionFailed(call hooks.SimTestCall) {
 	message := cmp.Or(tidyMessage(call.Message), "it failed without a message")
 	process := simos.Current()
 	if process == nil && w.checking {
-		w.failedAssertion = cmp.Or(w.failedAssertion, errors.New(call.Site+message))
+		w.failedAssertion = cmp.Or(w.failedAssertion, About(site, errors.New(call.Site+message)))
 		if call.Fatal {
 			panic(errFatal)
 		}
 		return
 	}
 	// Each line is an invariant of its own, so that shrinking keeps to it.
-	fail := func() { w.fail("the assertion at "+site, message) }
+	v := finding.Violation{Property: "the assertion at " + site, What: message, Process: (*Process)(nil).Name(), Site: site}
+	fail := func() { w.raise(v) }
 	if world.InstanceOf(process) != nil {
 		world.InstanceOf(process).Report("✗ fails the assertion at "+site, fail)
 	} else {

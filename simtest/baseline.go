@@ -8,9 +8,28 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/antithesis"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 )
+
+var errNoInvariant = fmt.Errorf("%w: there is no invariant; "+
+	"say what must hold with World.Always, World.Finally, or a helper such as World.ExactlyOnce. "+
+	"If assertions on t are the only checks, add a World.Sometimes to show that a run reaches them", ErrNothingHappens)
+
+// checkEvaluated rejects a search that relied on the SDK's assertions, and met none. Code whose
+// assertions are meant to stay unreached passes, but only in part.
+func (s subject) checkEvaluated(report *Report) error {
+	if s.seen.invariants.Load() || s.seen.sdk.evaluated() || report.engine {
+		return nil
+	}
+	const none = "no run evaluated an assertion of the Antithesis SDK"
+	if len(declaredAssertions()) > 0 && !slices.ContainsFunc(declaredAssertions(), antithesis.Call.MayBeUnreached) {
+		return fmt.Errorf("%w; %s", errNoInvariant, none)
+	}
+	report.warn(none + ", and there is no other invariant")
+	return nil
+}
 
 // checkBaseline rejects a world without an engine whose search would pass vacuously.
 func (s subject) checkBaseline(j *journal.Journal) error {
@@ -21,11 +40,8 @@ func (s subject) checkBaseline(j *journal.Journal) error {
 		}
 	}
 	switch {
-	case !s.seen.invariants.Load() && !ownCodeAsserts():
-		return fmt.Errorf("%w: there is no invariant; "+
-			"say what must hold with World.Always, World.Finally, or a helper such as World.ExactlyOnce. "+
-			"If assertions on t are the only checks, add a World.Sometimes to show that a run reaches them",
-			ErrNothingHappens)
+	case !s.seen.invariants.Load() && !s.seen.linksAssertions.Load() && !s.seen.sdk.evaluated() && !ownCodeAsserts():
+		return errNoInvariant
 	case len(search.Calls(j)) == 0 && (!s.seen.concurrent.Load() || s.seen.dialWarning() != ""):
 		return fmt.Errorf("%w: no process called a database or a server, so no fault can be injected%s", ErrNothingHappens, lastError(j))
 	}

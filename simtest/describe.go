@@ -75,6 +75,9 @@ func replayOptions(failure *finding.Failure) string {
 		if s.options.Isolate {
 			fields += ", Isolate: true"
 		}
+		if followsAnother(failure) {
+			fields += ", KeepGoing: true"
+		}
 		if s.options.AllowPanics {
 			fields += ", AllowPanics: true"
 		}

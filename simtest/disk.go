@@ -47,6 +47,11 @@ func (w *World) LimitWrites(bytes int64) {
 // databases such as bbolt cannot open such a file.
 func (w *World) TearFirstWrites() { w.optIns = append(w.optIns, faults.TornFirstWrite) }
 
+// DamageFiles makes the search also try [faults.FlipBit] and [faults.TruncateFile], at the
+// processes of [World.MayLose] and at no more of them than it allows. Such a process may refuse to
+// start, but the system must lose no data, and serve none that is wrong.
+func (w *World) DamageFiles() { w.optIns = append(w.optIns, faults.FlipBit, faults.TruncateFile) }
+
 func losesWrites(f faults.Fault) bool {
 	return f.Kind == faults.PowerLoss || f.Kind == faults.TornFirstWrite || f.Kind == faults.CloseError
 }

@@ -18,6 +18,16 @@
 //		})
 //	}
 //
+// # A first test
+//
+// It needs ten names:
+//
+//   - [Main] goes into TestMain, and [Check] runs the search;
+//   - [World.Exec] runs a program, [World.Go] a function, and [World.Client] the test's own client;
+//   - [World.Serve] stands for an outside API;
+//   - [Process.Run] lets the search choose the calls of a [Workload];
+//   - [World.Always] and [World.AtMostOnce] say what must hold.
+//
 // # Runs and plans
 //
 // The function passed to [Check] builds a [World]: its processes, its data and its invariants. A
@@ -55,6 +65,7 @@
 //   - [World.ExactlyOnce], [World.AtMostOnce], [World.AtLeastOnce]: how often a job is done;
 //   - [World.NoLostUpdate]: a stored total includes every acknowledged update;
 //   - [World.Growing], [World.NeverFalling]: numbers are monotonic;
+//   - [World.Durable], [World.Ordered], [World.Converge]: records, streams and replicas;
 //   - [World.Never]: a result that no process may get;
 //   - [World.NoLeaks]: no goroutine stays blocked for ever;
 //   - [World.Sometimes]: something happens in at least one run;

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 )
@@ -44,43 +45,36 @@ func causes(report *Report) (points []string) {
 	return points
 }
 
-func TestKeepGoingListsEachCauseOnce(t *testing.T) {
-	for _, strategy := range []Strategy{"", Swarm} {
-		report := mustExplore(t, Options{KeepGoing: true, Strategy: strategy, Without: noPartitions}, twoBugs)
-		if got := causes(report); !slices.Equal(got, []string{"http.mail", "http.sms"}) {
-			t.Errorf("%q: %q", strategy, got)
-		}
-	}
-}
-
-func TestABugWithManyCausesLeavesRoomForAnother(t *testing.T) {
-	const hosts, receipt = 15, "the receipt is sent"
-	report := mustExplore(t, Options{KeepGoing: true, Without: noPartitions}, func(w *World) {
-		got := map[int]bool{}
-		for i := range hosts + 1 {
-			w.Serve(fmt.Sprint("host", i), http.HandlerFunc(func(http.ResponseWriter, *http.Request) { got[i] = true }))
-		}
-		w.Go("notifier", func(_ context.Context, p *Process) error {
-			for i := range hosts + 1 {
-				_ = post(p, fmt.Sprint("host", i))
+// sixteenCalls ignores the errors of its calls. The last one's loss breaks another invariant.
+func sixteenCalls(w *World) {
+	const hosts = 16
+	got := map[int]bool{}
+	for i := range hosts {
+		w.Serve(fmt.Sprint("host", i), http.HandlerFunc(func(http.ResponseWriter, *http.Request) { got[i] = true }))
+		w.Finally(map[bool]string{true: delivered, false: "the receipt is sent"}[i < hosts-1], func() error {
+			if !got[i] {
+				return About(fmt.Sprint("message-", i), fmt.Errorf("message %d is lost", i))
 			}
 			return nil
 		})
-		for i := range hosts + 1 {
-			w.Finally(map[bool]string{true: delivered, false: receipt}[i < hosts], func() error {
-				if !got[i] {
-					return errors.New("one is lost")
-				}
-				return nil
-			})
-		}
-	})
-	found := map[string]int{}
-	for _, failure := range report.Failures {
-		found[failure.Violation.Property]++
 	}
-	if found[receipt] != 1 || found[delivered] < maxCauses || found[delivered] >= 10 {
-		t.Errorf("found %v; want the receipt once, and a few lost messages", found)
+	w.Go("notifier", func(_ context.Context, p *Process) error {
+		for i := range hosts {
+			_ = post(p, fmt.Sprint("host", i))
+		}
+		return nil
+	})
+}
+
+func TestABugIsOneFindingHoweverManyFaultsLeadToIt(t *testing.T) {
+	for _, strategy := range []Strategy{"", Swarm} {
+		var found []string
+		for _, failure := range mustExplore(t, Options{KeepGoing: true, Strategy: strategy, Runs: 20}, sixteenCalls).Failures {
+			found = append(found, failure.Violation.Property)
+		}
+		if slices.Sort(found); !slices.Equal(found, []string{delivered, "the receipt is sent"}) {
+			t.Errorf("%q: %q", strategy, found)
+		}
 	}
 }
 
@@ -122,13 +116,43 @@ func TestAcceptedFindingsStayVisibleAndAreReportedWhenGone(t *testing.T) {
 	}
 }
 
-func TestKeepGoingShowsHowToAcceptEachFinding(t *testing.T) {
+// payments repeats each call that fails, although none is idempotent.
+func payments(paths ...string) func(*World) {
+	return func(w *World) {
+		moves := w.AtMostOnce("no money moves twice")
+		w.Serve("bank", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { moves.Did(nil, strings.Trim(r.URL.Path, "/")) }))
+		w.Go("billing", func(ctx context.Context, p *Process) error {
+			for _, path := range paths {
+				for ctx.Err() == nil && post(p, "bank/"+path) != nil {
+					time.Sleep(time.Second)
+				}
+			}
+			return nil
+		})
+	}
+}
+
+func TestThePrintedAcceptLineCoversItsFindingAndNoOther(t *testing.T) {
 	test := &logRecorder{TB: t}
-	Check(test, Options{KeepGoing: true, Without: noPartitions, Runs: NoRuns}, twoBugs)
-	for _, host := range []string{"mail", "sms"} {
-		if want := fmt.Sprintf(`{{Invariant: %q, Point: "http.%s", Reason: `, delivered, host); !strings.Contains(test.errors.String(), want) {
-			t.Errorf("want %s in:\n%s", want, &test.errors)
-		}
+	Check(test, Options{KeepGoing: true, Runs: NoRuns}, payments("charge-1", "charge-2"))
+	printed := Finding{Invariant: "no money moves twice", Subject: "charge-*", Reason: "known"}
+	if text := test.errors.String(); strings.Count(text, "\naccept ") != 1 || !strings.Contains(text, "{{"+printed.String()+", Reason: ") {
+		t.Fatalf("want only %s in:\n%s", printed, text)
+	}
+	options := Options{Runs: NoRuns, Accept: []Finding{printed}}
+	if report := mustExplore(t, options, payments("charge-1", "charge-2")); len(report.Failures) > 0 || report.Accepted[0].Runs == 0 {
+		t.Errorf("%+v", report)
+	}
+	if report := mustExplore(t, options, payments("charge-1", "refund")); len(report.Failures) == 0 || report.Failures[0].Violation.Subject != "refund" {
+		t.Errorf("the refund is hidden: %+v", report)
+	}
+}
+
+func TestAcceptingOnlyAFaultWarnsOfTheFindingsThatItCovers(t *testing.T) {
+	options := Options{Runs: NoRuns, Accept: []Finding{{Invariant: "no money moves twice", Process: "billing", Reason: "known"}}}
+	report := mustExplore(t, options, payments("charge", "refund"))
+	if report.Status != PassedInPart || !strings.Contains(report.Warning, "covers several findings") {
+		t.Errorf("%+v", report)
 	}
 }
 

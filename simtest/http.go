@@ -62,8 +62,7 @@ func (t *transport) serve(host string, server http.Handler, out *httptest.Respon
 		value, w := recover(), t.world
 		t.contact.IsTurn() // synchronizes with the scheduler before the world is accessed
 		if aborted = value == http.ErrAbortHandler; value != nil && !aborted {
-			w.violate("no server panics", fmt.Sprintf("the server %s panics: %v, at %s", host, value, panicked.Place()))
-			w.core.End(endedByViolation)
+			w.serverPanicked(host, value, panicked.Place())
 			out.Code = http.StatusInternalServerError
 		}
 	}()

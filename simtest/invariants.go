@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -79,18 +80,22 @@ func (h *Holders) Leave(p *Process) {
 // Tally counts how often each job is done. [World.ExactlyOnce], [World.AtMostOnce] and
 // [World.AtLeastOnce] create it.
 type Tally struct {
-	mutex sync.Mutex
-	names []string
-	times map[string]int
+	mutex   sync.Mutex
+	names   []string
+	times   map[string]int
+	repeats []*breach // since the last check
 }
 
 // Did reports that p has done the named job. A handler of [World.Serve] passes nil for p.
 func (t *Tally) Did(p *Process, name string) {
+	from := originOf(p)
 	p.report(&t.mutex, "▶ did "+name, func() {
 		if t.times[name] == 0 && !slices.Contains(t.names, name) {
 			t.names = append(t.names, name)
 		}
-		t.times[name]++
+		if t.times[name]++; t.times[name] == 2 {
+			t.repeats = append(t.repeats, &breach{subject: name, origin: from})
+		}
 	})
 }
 
@@ -104,30 +109,42 @@ func (w *World) tally(invariant string, names []string) *Tally {
 	return t
 }
 
-func (t *Tally) check(violates func(times int) bool) error {
+// repeated returns each job that was done again, once.
+func (t *Tally) repeated() (err error) {
 	t.mutex.Lock() // servers report without waiting for the scheduler
 	defer t.mutex.Unlock()
+	for _, b := range t.repeats {
+		b.error = fmt.Errorf("%s: %d times", b.subject, t.times[b.subject])
+		err = errors.Join(err, b)
+	}
+	t.repeats = nil
+	return err
+}
+
+func (t *Tally) missing() (err error) {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
 	for _, name := range t.names {
-		if times := t.times[name]; violates(times) {
-			return fmt.Errorf("%s: %d times", name, times)
+		if t.times[name] == 0 {
+			err = errors.Join(err, About("missing "+name, fmt.Errorf("%s: 0 times", name)))
 		}
 	}
-	return nil
+	return err
 }
 
 // ExactlyOnce checks that no job is reported to [Tally.Did] twice, and that each of the listed jobs
 // has been reported by the end of the run.
 func (w *World) ExactlyOnce(invariant string, jobs ...string) *Tally {
 	t := w.tally(invariant, jobs)
-	w.Always(invariant, func() error { return t.check(func(times int) bool { return times > 1 }) })
-	w.Finally(invariant, func() error { return t.check(func(times int) bool { return times != 1 }) })
+	w.Always(invariant, t.repeated)
+	w.Finally(invariant, func() error { return errors.Join(t.repeated(), t.missing()) })
 	return t
 }
 
 // AtMostOnce checks that no job is reported to [Tally.Did] twice.
 func (w *World) AtMostOnce(invariant string) *Tally {
 	t := w.tally(invariant, nil)
-	w.Always(invariant, func() error { return t.check(func(times int) bool { return times > 1 }) })
+	w.Always(invariant, t.repeated)
 	return t
 }
 
@@ -138,7 +155,7 @@ func (w *World) AtLeastOnce(invariant string, jobs ...string) *Tally {
 		panic(fmt.Sprintf("simtest: AtLeastOnce(%q) names no job, so it could never be violated", invariant))
 	}
 	t := w.tally(invariant, jobs)
-	w.Finally(invariant, func() error { return t.check(func(times int) bool { return times < 1 }) })
+	w.Finally(invariant, t.missing)
 	return t
 }
 
@@ -148,11 +165,12 @@ type Sequence struct {
 	last       int64
 	reported   bool
 	allowEqual bool
-	violation  error
+	breaches
 }
 
 // Growing checks that the numbers reported to [Sequence.Saw] strictly increase, as fencing tokens
-// or the positions of ordered messages must.
+// or the positions of ordered messages must. Each is compared with the last one that any process
+// has reported, so declare one Sequence for each process that has its own order.
 func (w *World) Growing(invariant string) *Sequence { return w.sequence(invariant, false) }
 
 // NeverFalling checks that the numbers reported to [Sequence.Saw] never decrease, such as the
@@ -162,15 +180,16 @@ func (w *World) NeverFalling(invariant string) *Sequence { return w.sequence(inv
 func (w *World) sequence(invariant string, allowEqual bool) *Sequence {
 	s := &Sequence{allowEqual: allowEqual}
 	w.requireReport(invariant, "Saw", "with each number", func() bool { return s.reported })
-	w.Always(invariant, func() error { return s.violation })
+	w.Always(invariant, s.take)
 	return s
 }
 
 // Saw reports the next number that p has received or read.
 func (s *Sequence) Saw(p *Process, number int64) {
+	from := originOf(p)
 	p.report(&s.mutex, fmt.Sprintf("▶ saw %d", number), func() {
-		if s.reported && s.violation == nil && (number < s.last || number == s.last && !s.allowEqual) {
-			s.violation = fmt.Errorf("%d came after %d", number, s.last)
+		if s.reported && (number < s.last || number == s.last && !s.allowEqual) {
+			s.add(from, "", fmt.Errorf("%d came after %d", number, s.last))
 		}
 		s.last, s.reported = number, true
 	})
@@ -228,24 +247,38 @@ func (s *Sum) record(p *Process, sum *int64, amount int64, remark string) {
 // Wrong receives reports of things that must never happen. [World.Never] creates it.
 type Wrong struct {
 	mutex sync.Mutex
-	first error
+	breaches
 }
 
 // Never declares an invariant that any call of [Wrong.Saw] violates. Use it for results that a
 // process must never get, such as reading a value that was never written.
 func (w *World) Never(invariant string) *Wrong {
 	wrong := &Wrong{}
-	w.Always(invariant, func() error { return wrong.first })
+	w.Always(invariant, wrong.take)
 	return wrong
 }
 
-// Saw reports that p has seen something forbidden, which what describes.
+// Saw reports that p has seen something forbidden. what is the subject of the finding.
 func (w *Wrong) Saw(p *Process, what string) {
-	p.report(&w.mutex, "▶ saw "+what, func() {
-		if w.first == nil {
-			w.first = fmt.Errorf("%s saw %s", p.Name(), what)
-		}
-	})
+	from := originOf(p)
+	p.report(&w.mutex, "▶ saw "+what, func() { w.add(from, what, fmt.Errorf("%s saw %s", p.Name(), what)) })
+}
+
+// breaches are the violations that reports have shown since an invariant was last checked.
+type breaches struct{ pending *[]error } // a pointer keeps the invariants comparable
+
+func (b *breaches) add(from origin, subject string, err error) {
+	if b.pending == nil {
+		b.pending = new([]error)
+	}
+	*b.pending = append(*b.pending, &breach{err, subject, from})
+}
+
+func (b *breaches) take() (err error) {
+	if b.pending != nil {
+		err, b.pending = errors.Join(*b.pending...), nil
+	}
+	return err
 }
 
 // report adds the remark to the timeline, and updates an invariant under its mutex. Other

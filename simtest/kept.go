@@ -75,7 +75,7 @@ func keep(t testing.TB, failure *finding.Failure) string {
 	}
 	path := filepath.Join(keptFolderOf(test), failure.Outcome.Journal.Hash()[:8]+".txt")
 	comment := strings.ReplaceAll(strings.Join(strings.Fields(failure.Violation.String()), " "), "\x00", "")
-	text := fmt.Sprintf("# %s\n# test: %s\nseed %d\n%s", comment, test, failure.Outcome.Seed, failure.Outcome.Plan)
+	text := fmt.Sprintf("# %s\n# test: %s\n%sseed %d\n%s", comment, test, callComments(failure.Outcome), failure.Outcome.Seed, failure.Outcome.Plan)
 	err := os.MkdirAll(filepath.Dir(path), 0o777)
 	if err == nil {
 		err = os.WriteFile(path, []byte(text), 0o666)
@@ -87,8 +87,8 @@ func keep(t testing.TB, failure *finding.Failure) string {
 	return fmt.Sprintf("\nkept      %s: commit it, and it is tried first from now on\n", path)
 }
 
-// checkKept runs the test's kept plans, and reports whether any fails.
-func checkKept(t testing.TB, check checkID, options Options, build func(w *World)) (failed bool) {
+// checkKept runs the test's kept plans. It reports whether any fails, and which are stale.
+func checkKept(t testing.TB, check checkID, options Options, build func(w *World)) (stale []string, failed bool) {
 	t.Helper()
 	paths, err := keptPlans(t.Name())
 	if err != nil {
@@ -98,19 +98,21 @@ func checkKept(t testing.TB, check checkID, options Options, build func(w *World
 		if err := options.readPlan(path); err != nil {
 			t.Fatal(err)
 		}
-		report, err := Explore(options, build)
+		report, err := runKept(options, build)
 		if err != nil {
 			t.Fatalf("%s: %v", path, err)
 		}
-		failures := report.failures
-		if len(failures) > 0 { // the search counts those that are accepted
-			if failures, err = newTriage(failures[0].Subject.(subject)).unexplained(failures); err != nil {
-				t.Fatalf("%s: %v", path, err)
+		moved := ""
+		if len(report.failures) == 0 {
+			if report, moved = followCalls(path, options, build, report); moved != "" && len(report.failures) == 0 {
+				stale = append(stale, path+" is stale: "+moved)
+			} else if moved != "" {
+				moved = " (" + moved + ")"
 			}
 		}
-		for _, failure := range perInvariant(failures) {
+		for _, failure := range perInvariant(report.failures) {
 			failed = true
-			t.Errorf("%s fails again: %s", path, describe(&failure)+check.replayLine(&failure)+check.writeReport(&failure))
+			t.Errorf("%s%s fails again: %s", path, moved, describe(&failure)+check.replayLine(&failure)+check.writeReport(&failure))
 		}
 		for _, fault := range report.Ineffective {
 			t.Logf("%s: this fault has no effect: %s", path, fault)
@@ -118,7 +120,17 @@ func checkKept(t testing.TB, check checkID, options Options, build func(w *World
 		logIfStale(t, path, report)
 		logIfNeedsRace(t, path, options)
 	}
-	return failed
+	return stale, failed
+}
+
+// runKept leaves out the accepted failures, which the search counts.
+func runKept(options Options, build func(w *World)) (*Report, error) {
+	options.kept = true
+	report, err := Explore(options, build)
+	if err == nil && len(report.failures) > 0 {
+		report.failures, err = report.failures[0].Subject.(subject).unaccepted(report.failures)
+	}
+	return report, err
 }
 
 // logIfNeedsRace names a kept plan that would pass even if its data race were back.

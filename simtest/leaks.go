@@ -30,11 +30,11 @@ func (w *World) NoLeaks(exceptions ...LeakException) {
 	}
 	w.leakExceptions = append(w.leakExceptions, exceptions...)
 	w.stores.kernel.Leaks = &simos.LeakWatch{
-		Wanted: func() bool { return len(w.violations) == 0 && w.misuse == nil },
+		Wanted: func() bool { return !w.stopped && w.misuse == nil },
 		Ignore: func(stack, started []string) bool {
 			return slices.ContainsFunc(w.leakExceptions, func(e LeakException) bool { return e.matches(stack, started) })
 		},
-		Report: func(what string) { w.fail(noLeaks, what) },
+		Report: func(what string) { w.failInKernel(noLeaks, what) },
 	}
 }
 

@@ -17,20 +17,22 @@ import (
 
 // Options configures [Check] and [Explore].
 //
-// The zero value injects the default faults at each call and between calls, then tries 100 faults
-// in recovery code, 100 random schedules and 100 pairs of faults. In a world with an engine it
-// first injects a crash at every step. If the single faults would not fit the budget, it spends
-// three runs in four on plans with many faults instead.
-// [Report.NotTried] lists the faults that were left out.
+// Most tests need at most Budget, Exclude and Accept. The zero value searches for 20 s: single
+// faults, second faults in their recoveries, random schedules and runs with many faults take turns.
+// In a world with an engine it first injects a crash at every step. [Report.NotTried] lists the
+// faults that were left out.
 //
 // Where a field names an environment variable, that variable applies if the field is zero.
 type Options struct {
 	// Seed is the random seed. Default 1, or FENCEPOST_SEED.
 	Seed uint64
-	// Runs is the number of plans in each random stage. Default 100; NoRuns for none.
+	// Runs scales how many random plans and follow-ups complete a search. Default 100, for about
+	// 500 in all; NoRuns for none.
 	Runs int
 	// Pairs tries a hundred times as many pairs of faults. With an engine it also injects a second
 	// crash after each first one, which takes minutes.
+	//
+	// Deprecated: Use Long and Budget. Random plans have pairs of faults too.
 	Pairs bool
 	// Plan, if set, is the only plan to run. Paste it from a failure, or write it in the syntax of
 	// [faults.Parse]. Check fails if one of its faults is not triggered or has no effect.
@@ -40,7 +42,8 @@ type Options struct {
 	// the search has left, and half a budget or 5 s on top.
 	Budget time.Duration
 	// Limit is the virtual time at which a run is shut down, at least 1 ms. Default 4 hours with an
-	// engine. Without one it is 5 minutes, or three times the longest lease, up to 3 hours.
+	// engine. Without one it is 5 minutes, or three times the longest lease or fault. A run with
+	// many faults, or with a [Workload], gets time to recover on top.
 	Limit time.Duration
 	// Lease is how long a crashed process can keep holding a resource, such as a lock. The search
 	// includes faults that last longer. By default it is inferred from the documents and commands
@@ -55,25 +58,28 @@ type Options struct {
 	// see [sim.Config].
 	Through through
 
-	// Strategy replaces the default stages. Default FENCEPOST_STRATEGY.
+	// Strategy tries only one kind of plan. Default FENCEPOST_STRATEGY.
+	//
+	// Deprecated: The default sequence interleaves them. Use Budget and Long to search harder.
 	Strategy Strategy
-	// Long continues with random, PCT, coverage-guided and swarm plans until Budget is spent.
+	// Long continues a complete search with random plans until Budget is spent.
 	// Default FENCEPOST_LONG.
 	Long bool
 	// Shard runs one part of the search, such as "0/8" to "7/8". Default FENCEPOST_SHARD.
 	Shard string
 	// ClockSkew is the largest offset of a process's wall clock. Default 30 s; NoSkew for none.
 	ClockSkew time.Duration
-	// Without lists the kinds of fault that the search must not inject.
+	// Without is short for an entry of Exclude that has only Kinds.
 	Without []faults.Kind
-	// Exclude leaves faults out for one process or one peer. See also [World.Driver].
+	// Exclude leaves faults out: for a process, for a peer, or everywhere. See also [World.Client].
 	Exclude []Exclusion
-	// KeepGoing goes on after the first failure, and reports up to ten findings with distinct
-	// causes. Default FENCEPOST_KEEP_GOING.
+	// KeepGoing lets runs and the search go on after a violation, and reports up to ten findings.
+	// Default FENCEPOST_KEEP_GOING.
 	KeepGoing bool
-	// Accept lists known findings, which do not fail the test or end the search. The result names
-	// each, and says if it did not occur. A given Plan fails all the same, except for a data race
-	// or an assertion of the Antithesis SDK that is accepted by its Message alone.
+	// Accept lists known findings, which do not fail the test or end a run. The result names each,
+	// and says if it did not occur. A given Plan that has no other finding fails all the same,
+	// except for a data race or an assertion of the Antithesis SDK that is accepted whatever the
+	// faults.
 	Accept []Finding
 	// AllowPanics treats a panic as an ordinary crash, not as a violation.
 	AllowPanics bool
@@ -85,6 +91,7 @@ type Options struct {
 
 	log           func(line string) // see logging
 	prepared      *preparation      // see sharingPreparation
+	kept          bool              // Plan is a kept one, for which Accept holds as in a search
 	defaultBudget bool              // neither Budget nor its variable is set
 }
 
@@ -229,5 +236,6 @@ func (o Options) shard() (shard search.Shard, valid bool) {
 }
 
 func (o Options) allows(kind faults.Kind) bool {
-	return !slices.Contains(o.Without, kind) && (kind != faults.SetClock || o.ClockSkew != NoSkew)
+	everywhere := func(e Exclusion) bool { return e.Process == "" && e.Peer == "" && slices.Contains(e.Kinds, kind) }
+	return !slices.Contains(o.Without, kind) && !slices.ContainsFunc(o.Exclude, everywhere) && (kind != faults.SetClock || o.ClockSkew != NoSkew)
 }

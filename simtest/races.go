@@ -2,7 +2,6 @@ package simtest
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
@@ -16,7 +15,7 @@ const noRace = "no process has a data race"
 // is accepted hides nothing.
 func (w *World) collectRaces() {
 	for _, race := range w.stores.kernel.NewRaces() {
-		v := w.violation(noRace, race.What)
+		v := finding.Violation{Property: noRace, What: race.What, Process: race.Host, Site: race.Site, Step: w.core.Journal().Steps()}
 		v.Time = race.At.Sub(w.start) // a goroutine may wake long before the next step
 		v.Step = w.core.Journal().Events[eventBefore(w.core.Journal(), v)].Step
 		if !w.accepted.accepts(v) {
@@ -42,23 +41,6 @@ func excerptAroundRace(j *journal.Journal, texts []string, race finding.Violatio
 	if at < 0 {
 		at = len(lines)
 	}
-	summary, _, _ := strings.Cut(race.What, "\n")
-	places, host, _ := strings.Cut(summary, ", in ")
-	process := slices.Index(j.Processes, host) + 1
-	return slices.Insert(lines, at, timeline.Line{Event: before, Process: process, Time: race.Time, Text: "✗ DATA RACE: " + places})
-}
-
-// onePerBug keeps the first failure of each invariant, and one of each race. So the replay of a
-// run's second race shows that race.
-func onePerBug(failures []finding.Failure) []finding.Failure {
-	kept := perInvariant(slices.Clone(failures))
-	for _, failure := range failures {
-		same := func(other finding.Failure) bool {
-			return other.Violation.Property == noRace && placeIn(other.Violation.What) == placeIn(failure.Violation.What)
-		}
-		if failure.Violation.Property == noRace && !slices.ContainsFunc(kept, same) {
-			kept = append(kept, failure)
-		}
-	}
-	return kept
+	process := slices.Index(j.Processes, race.Process) + 1
+	return slices.Insert(lines, at, timeline.Line{Event: before, Process: process, Time: race.Time, Text: "✗ DATA RACE: " + race.Site})
 }

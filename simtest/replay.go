@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"reflect"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,9 +20,10 @@ import (
 )
 
 var (
-	replaySeed  = flag.Uint64("simtest.seed", 0, "run only one plan, with this `seed`")
-	replayCheck = flag.Int("simtest.check", 0, "run only the test's Check with this `number`, from 1")
-	replayPlan  string
+	replaySeed   = flag.Uint64("simtest.seed", 0, "run only one plan, with this `seed`")
+	replayCheck  = flag.Int("simtest.check", 0, "run only the test's Check with this `number`, from 1")
+	replayGoesOn = flag.Bool("simtest.keepgoing", false, "go on after a violation, as Options.KeepGoing does")
+	replayPlan   string
 )
 
 func init() {
@@ -36,6 +38,7 @@ func (o Options) withReplay() Options {
 	if *replaySeed != 0 || replayPlan != "" {
 		o.Seed, o.Plan = *replaySeed, replayPlan+"\n"
 	}
+	o.KeepGoing = o.KeepGoing || *replayGoesOn
 	return o
 }
 
@@ -99,6 +102,9 @@ func (c checkID) replayLine(failure *finding.Failure) string {
 	}
 	words = append(words, "-run", shell.RunPattern(c.test),
 		fmt.Sprint("-simtest.seed=", failure.Outcome.Seed), fmt.Sprint("-simtest.check=", c.number))
+	if followsAnother(failure) {
+		words = append(words, "-simtest.keepgoing")
+	}
 	for line := range strings.Lines(failure.Outcome.Plan.String()) {
 		words = append(words, "-simtest.plan", strings.TrimSpace(line))
 	}
@@ -107,4 +113,12 @@ func (c checkID) replayLine(failure *finding.Failure) string {
 		command = shell.Simrun(words...)
 	}
 	return "\nreproduce " + command + "\n"
+}
+
+// followsAnother reports whether a run reaches its failure only by going on after another.
+func followsAnother(failure *finding.Failure) bool {
+	s, ours := failure.Subject.(subject)
+	return ours && s.options.KeepGoing && slices.ContainsFunc(failure.Outcome.Violations, func(v finding.Violation) bool {
+		return v.Property != noRace && v.Step <= failure.Violation.Step && !v.SameFinding(failure.Violation)
+	})
 }

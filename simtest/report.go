@@ -25,6 +25,11 @@ import (
 
 // Report is the result of [Explore].
 type Report struct {
+	// Status is the verdict. go test and the gate show the same.
+	Status Status `json:",omitempty"`
+	// Reasons says why a pass is one in part. It includes Cut, Warning and NotSimulated.
+	Reasons []string `json:",omitempty"`
+
 	// Windows is the number of injection points in the fault-free run.
 	Windows int
 	// Runs is the number of runs of the search.
@@ -43,11 +48,12 @@ type Report struct {
 	NotTriggered []faults.Fault `json:"-"`
 	// Journal records the run of Options.Plan. It is nil after a search.
 	Journal *Journal
-	// Stages describes the stages that ran, such as "100 of 100 random schedules".
+	// Stages describes the kinds of plan that ran, such as "300 of 300 random schedules".
 	Stages []string
 	// Cut says why the search is incomplete. It is empty if the search finished.
 	Cut string
-	// Warning describes nondeterminism, or an address that a process could not reach.
+	// Warning describes nondeterminism, an address that a process could not reach, or a likely
+	// mistake in the test.
 	Warning string
 	// NotSimulated names what the runs used that is outside the simulation, such as a package
 	// variable that processes share. A pass says nothing about faults there.
@@ -74,7 +80,9 @@ type Report struct {
 	// Accepted has an entry for each of Options.Accept.
 	Accepted []Accepted `json:",omitempty"`
 
-	failures []finding.Failure
+	failures   []finding.Failure
+	engine     bool // the world has one
+	concurrent bool // a process starts goroutines
 }
 
 // CutShort is the prefix of the log line that reports an incomplete search. go test shows that line
@@ -111,7 +119,7 @@ func (h *searcher) notTried() map[faults.Kind]string {
 		kind := entry.Kind
 		d, _ := injection.Lookup(kind)
 		canAct := slices.ContainsFunc(sites, func(s search.Site) bool { return d.Needs.Met(s, &h.Setting) })
-		enumerated := slices.ContainsFunc(d.Tries, func(t injection.Try) bool { return t.Priority != injection.Sampled })
+		enumerated := slices.ContainsFunc(d.Tries, func(t injection.Try) bool { return t.Priority < injection.Sampled })
 		switch {
 		case h.Tried[kind] > 0:
 		case !h.subject.options.allows(kind), canAct && !h.allows(kind):
@@ -122,7 +130,7 @@ func (h *searcher) notTried() map[faults.Kind]string {
 			reasons[kind] = "not simulated"
 		case !canAct && hasEngines && d.Needs.What == engineOnly.Needs.What:
 			reasons[kind] = needsEngine
-		case !canAct, enumerated, kind == faults.PreemptAtomics && h.UseAtomics == nil:
+		case !canAct, enumerated, d.Harmless:
 			reasons[kind] = noInjectionPoint
 		default:
 			reasons[kind] = onlyByPlan
@@ -133,33 +141,28 @@ func (h *searcher) notTried() map[faults.Kind]string {
 
 func (r *Report) log(t testing.TB, options Options) {
 	t.Helper()
-	for _, line := range []string{notSimulated(), r.faultSummary(), r.summary(options), r.Warning} {
-		if line != "" {
-			t.Log(line)
-		}
-	}
-	for _, text := range r.NotSimulated {
-		t.Log("not simulated: " + text)
-		notify(t, attribute.Incomplete, "not simulated: "+text)
-	}
-	if overlay.Fallback() != "" && !simos.Available() {
-		notify(t, attribute.Incomplete, notSimulated())
-	} else if !simos.Available() {
-		attribute.Set(t, attribute.Incomplete, notSimulated())
+	if text := r.faultSummary(); text != "" {
+		t.Log(text)
 	}
 	r.logAssertions(t)
 	r.logExcused(t)
 	r.logAccepted(t, options)
-	if r.Cut != "" {
-		t.Log(CutShort + r.Cut)
-		notify(t, attribute.Incomplete, CutShort+r.Cut)
-		if len(r.Failures) == 0 { // such a pass must not look like any other
-			options.alsoWithoutV("passed a partial search; faults tried: " + r.coverage())
+	for _, reason := range r.Reasons {
+		t.Log(reason)
+		if !simos.Available() && overlay.Fallback() == "" && reason == notSimulated() { // nobody has asked for the runtime
+			attribute.Set(t, attribute.Incomplete, reason)
+		} else if r.Status == PassedInPart {
+			notify(t, attribute.Incomplete, reason)
+			options.alsoWithoutV(string(r.Status) + ": " + headlineOf(reason))
 		}
 	}
-	if r.Warning != "" && len(r.Failures) == 0 {
-		notify(t, attribute.Incomplete, r.Warning)
+	if r.Status == PassedInPart && r.Cut != "" {
+		options.alsoWithoutV("faults tried: " + r.coverage())
 	}
+	if r.Status == Passed && options.Plan == "" && r.concurrent && simos.Available() && !simos.WatchesRaces() {
+		t.Log("the search was complete, so there is time for -race, which also finds data races; -cover shows what no run reached")
+	}
+	t.Log(string(r.Status) + ": " + r.summary(options))
 }
 
 // logAccepted keeps accepted findings in view. One that a complete search does not meet is gone.

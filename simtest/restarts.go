@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
@@ -21,8 +22,10 @@ const maxFailing = 2 * time.Minute
 func (w *World) checkRestarts() {
 	j := w.core.Journal()
 	for i, name := range j.Processes {
-		if len(w.faults) > 0 && len(w.violations) == 0 && slices.Contains(w.programs, name) && failsForGood(j, i+1) {
-			w.violate(programsRecover, fmt.Sprintf("%s keeps failing%s%s", name, lastError(j), lastOutput(j, i+1)))
+		if len(w.faults) > 0 && !w.stopped && slices.Contains(w.programs, name) && !w.storage.Disk(name).Damaged && failsForGood(j, i+1) {
+			own := lastErrorOf(j, func(event int) bool { return j.Events[event].Process == i+1 })
+			what := fmt.Sprintf("%s keeps failing%s%s", name, own, lastOutput(j, i+1))
+			w.stopped = !w.record(finding.Violation{Property: programsRecover, What: what, Process: name})
 		}
 	}
 }

@@ -23,8 +23,8 @@ func (w *World) Driver(processes ...string) { w.drivers = append(w.drivers, proc
 // the run.
 //
 // The search spends most of its budget after that moment. Without Ready, the first call of the
-// Antithesis SDK's lifecycle.SetupComplete stands for it. Without either, it takes each process to
-// be starting until it first waits, hears from another process, or reports to an invariant.
+// Antithesis SDK's lifecycle.SetupComplete stands for it. Without either, a start-up is a burst of
+// nine or more calls before a process first waits, hears from another, or reports to an invariant.
 func (w *World) Ready() { w.ready.CompareAndSwap(0, int64(w.elapsed())) }
 
 // elapsed is the virtual time as a process sees it. It is never 0.
@@ -44,7 +44,7 @@ func (w *World) MayLose(count int, processes ...string) {
 }
 
 // Exclusion keeps the search from injecting faults in one place. A fault is left out if it matches
-// every field that is set. [Options.Without] leaves a kind out everywhere.
+// every field that is set, so Kinds alone leaves those out everywhere.
 type Exclusion struct {
 	// Process is the name of a process.
 	Process string
@@ -61,8 +61,8 @@ func (e Exclusion) matches(kind faults.Kind, s search.Site) bool {
 }
 
 func (e Exclusion) check() error {
-	if e.Process == "" && e.Peer == "" {
-		return fmt.Errorf("%w: an entry of Options.Exclude must name a Process or a Peer; Options.Without leaves out whole kinds", ErrInvalid)
+	if e.Process == "" && e.Peer == "" && len(e.Kinds) == 0 {
+		return fmt.Errorf("%w: an entry of Options.Exclude must name a Process, a Peer or Kinds", ErrInvalid)
 	}
 	for _, kind := range e.Kinds {
 		if _, known := faults.Lookup(kind); !known {
@@ -79,7 +79,9 @@ type scope struct {
 	ready      time.Duration // 0 if Ready was not called
 	until      bool          // the world has that condition
 	limit      time.Duration
-	peers      []string // the hosts of World.Serve
+	peers      []string      // the hosts of World.Serve
+	healed     time.Duration // when no more faults were injected, or 0
+	varies     bool          // the workload has choices
 }
 
 // exclusions returns those of the options and of the drivers. A name that the world lacks is most
@@ -120,9 +122,9 @@ func (h *searcher) applyScope() error {
 	in := h.subject.seen.scope.Load()
 	exclusions, err := h.exclusions(in)
 	h.Spares = func(kind faults.Kind, s search.Site) bool {
-		return slices.ContainsFunc(exclusions, func(e Exclusion) bool { return e.matches(kind, s) })
+		return in.healed > 0 && s.Time >= in.healed || slices.ContainsFunc(exclusions, func(e Exclusion) bool { return e.matches(kind, s) })
 	}
-	h.Drivers, h.Expendable = in.drivers, in.expendable
+	h.Drivers, h.Expendable, h.Varies = in.drivers, in.expendable, in.varies
 	h.Ready, h.DoneAtShutdown, h.Limit = in.ready, in.until, in.limit
 	if limit := h.subject.options.Limit; limit > 0 { // which no fault extends
 		end := h.Baseline.Events[len(h.Baseline.Events)-1].Time
@@ -134,7 +136,11 @@ func (h *searcher) applyScope() error {
 // checkReached rejects a search whose faults all missed the workload: its pass would say nothing.
 func (h *searcher) checkReached() error {
 	switch {
-	case h.Failed, len(h.Covered.Faults) > 0, h.Shard.Of > 1:
+	case h.Failed, len(h.Covered.Faults) > 0:
+	case !slices.ContainsFunc(h.Baseline.Processes, func(p string) bool { return !h.sparesWholly(p) }):
+		return fmt.Errorf("%w: every process is a client, a driver or excluded, so no fault can be injected; "+
+			"add the code under test with World.Go or World.Exec", ErrNothingHappens)
+	case h.Shard.Of > 1:
 	case h.Cut != "":
 		return fmt.Errorf("%w: the budget of %v was spent before any fault hit the workload; "+
 			"Options.Budget gives more time, and World.Ready says where the start-up ends", ErrNothingHappens, h.subject.options.Budget)
@@ -143,4 +149,10 @@ func (h *searcher) checkReached() error {
 			"does the workload make any call after World.Ready or lifecycle.SetupComplete, and before World.Until holds?", ErrNothingHappens)
 	}
 	return nil
+}
+
+func (h *searcher) sparesWholly(process string) bool {
+	return slices.Contains(h.Drivers, process) || slices.ContainsFunc(h.subject.options.Exclude, func(e Exclusion) bool {
+		return e.Process == process && e.Peer == "" && len(e.Kinds) == 0
+	})
 }

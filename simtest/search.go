@@ -11,56 +11,48 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
-	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
 
 // searcher is the state of one search.
 type searcher struct {
-	search.Staged
+	search.Searcher
 	subject subject
-	engine  bool // the world has one
 	report  *Report
-	triage  *triage
 }
 
-func (s subject) search(baseline *journal.Journal, report *Report) error {
+func (h *searcher) search(baseline *journal.Journal) error {
+	s, report := h.subject, h.report
 	o, deadline := s.options, time.Now().Add(s.options.Budget)
 	shard, _ := o.shard()
-	h := &searcher{subject: s, engine: hasEngine(baseline), report: report, triage: newTriage(s)}
-	h.Staged = search.Staged{
-		Run: h.run, Baseline: baseline, Seed: o.Seed, Shard: shard, Deadline: deadline, KeepGoing: o.KeepGoing,
-		Setting:  injection.Setting{Allows: h.allows, LeaseSpans: faultSpans(baseline, o.Lease), ClockSkew: o.ClockSkew},
-		Progress: func(extent string) { o.progress("searching: " + extent) }, UseAtomics: *s.seen.atomicHosts.Load(),
-	}
-	if o.Strategy == "" && o.Runs > 0 {
-		h.Budget = o.Budget
+	report.engine, report.concurrent = hasEngine(baseline), s.seen.concurrent.Load()
+	h.Searcher = search.Searcher{
+		Run: h.run, Baseline: baseline, Survey: h.Survey, Seed: o.Seed, Shard: shard, Deadline: deadline,
+		KeepGoing: o.KeepGoing, Long: o.Long, Progress: func(extent string) { o.progress("searching: " + extent) },
+		Setting: injection.Setting{
+			Allows: h.allows, LeaseSpans: faultSpans(baseline, o.Lease), ClockSkew: o.ClockSkew,
+			KnowPID: *s.seen.pidHosts.Load(), UseAtomics: *s.seen.atomicHosts.Load(), Concurrent: report.concurrent,
+		},
 	}
 	s.seen.deadline.Store(&deadline)
-	if err := cmp.Or(h.applyScope(), h.survey()); err != nil {
+	if err := h.applyScope(); err != nil {
 		return err
 	}
-	h.KnowPID = *s.seen.pidHosts.Load()
 	h.Begin()
 	report.Windows = len(search.Calls(baseline))
-	if h.Err = s.checkBaseline(baseline); h.engine {
+	if h.Err = s.checkBaseline(baseline); report.engine {
 		h.Err = checkEngineBaseline(baseline)
 	}
 	named := search.ByName(string(o.Strategy))
-	if h.engine && named.Stages == nil {
+	if report.engine && named.Stages == nil {
 		h.everyCrash()
 	}
 	switch {
-	case named.Stages != nil && o.Long:
-		named.Stages(&h.Staged, search.Endless)
 	case named.Stages != nil:
-		named.Stages(&h.Staged, o.Runs)
+		named.Stages(&h.Searcher, o.Runs)
 	case o.Pairs:
 		h.Standard(o.Runs, 100*o.Runs)
 	default:
-		h.Standard(o.Runs, o.Runs)
-	}
-	if o.Long {
-		h.SpendBudget(deadline)
+		h.Standard(o.Runs, 0)
 	}
 	if h.Cut != "" {
 		report.Cut = fmt.Sprintf("the budget of %v was spent after %s. World.Until ends runs earlier, "+
@@ -70,7 +62,7 @@ func (s subject) search(baseline *journal.Journal, report *Report) error {
 		report.FirstFailure = report.Runs + h.FirstFailure
 	}
 	report.Runs, report.Stages, report.Tried, report.NotTried = report.Runs+h.Runs, h.Stages, h.Tried, h.notTried()
-	report.InWorkload, report.Accepted = h.Covered.Faults, h.triage.accepted
+	report.InWorkload = h.Covered.Faults
 	report.CallSitesHit, report.CallSites = h.Covered.CallSites()
 	return cmp.Or(h.Err, h.checkReached())
 }
@@ -80,28 +72,22 @@ func (h *searcher) allows(kind faults.Kind) bool {
 	return h.subject.options.allows(kind) && (!d.OptIn || h.subject.seen.optedIn(kind))
 }
 
-// survey repeats the fault-free run, to learn its call sites and where its goroutines synchronize.
-func (h *searcher) survey() error {
-	h.report.Runs++
-	hooks := world.Hooks{Issuing: h.Survey.Issuing, Synchronizing: h.Survey.Synchronizing, Accessing: h.Survey.Accessing}
-	_, err := h.subject.Run(faults.Plan{}, h.Seed, hooks)
-	return err
-}
-
-func (h *searcher) run(trial search.Trial, hooks search.Hooks) (j *journal.Journal, record func(), err error) {
+func (h *searcher) run(trial search.Trial, hooks search.Hooks) (j *journal.Journal, record func() bool, err error) {
 	outcome, err := h.subject.Run(trial.Plan, trial.Seed, hooks)
 	if err != nil {
 		return nil, nil, err
 	}
 	j, outcome.Journal = outcome.Journal, nil // Shrink recreates it
-	failures, err := h.triage.unexplained(h.subject.failures(fmt.Sprintf("seed %d", trial.Seed), outcome))
-	if h.KeepGoing {
-		failures = h.triage.distinct(failures)
-	}
-	if failures != nil {
-		record = func() { h.report.failures = append(h.report.failures, failures...) }
-	}
-	return j, record, err
+	failures, err := h.subject.unaccepted(h.subject.failures(fmt.Sprintf("seed %d", trial.Seed), outcome))
+	return j, func() (news bool) {
+		known := len(h.report.failures)
+		if h.KeepGoing {
+			h.report.failures = addFindings(h.report.failures, failures...)
+		} else {
+			h.report.failures = append(h.report.failures, failures...)
+		}
+		return len(h.report.failures) > known
+	}, err
 }
 
 // everyCrash crashes an engine in every window, since it promises to survive each. That is bounded

@@ -3,30 +3,27 @@ package simtest
 // From a failing run to one that is worth reading.
 
 import (
+	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
-	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
-// shrinkEach shrinks the first failure of each invariant, or with KeepGoing every failure, since
-// those are distinct. It announces them first, since shrinking may take long. A given plan stays
-// as it is.
+// shrinkEach shrinks the first failure of each invariant, or with KeepGoing of each finding. It
+// prints their plans first, since a timeout may end the test meanwhile. A given plan stays as it
+// is.
 func shrinkEach(o Options, failures []finding.Failure) []*finding.Failure {
-	if resolved, _ := o.resolved(); !resolved.KeepGoing { // the search has validated them
-		if o.Plan != "" {
-			failures = onePerBug(failures)
-		} else {
-			failures = perInvariant(failures)
-		}
+	if resolved, _ := o.resolved(); !resolved.KeepGoing && o.Plan == "" { // the search has validated them
+		failures = perInvariant(failures)
 	}
+	failures = addFindings(nil, failures...)
 	smallest := make([]*finding.Failure, len(failures))
 	if len(failures) == 0 || o.Plan != "" {
 		for i := range failures {
@@ -35,8 +32,8 @@ func shrinkEach(o Options, failures []finding.Failure) []*finding.Failure {
 		return smallest
 	}
 	for _, failure := range failures {
-		headline, _, _ := strings.Cut(failure.Violation.String(), "\n")
-		o.progress("shrinking a failure: " + headline)
+		o.progress(fmt.Sprintf("shrinking a failure: %s; unshrunk, it replays with Seed: %d, Plan: %q",
+			headlineOf(failure.Violation.String()), failure.Outcome.Seed, cmp.Or(failure.Outcome.Plan.String(), "\n")))
 	}
 	began, limit := time.Now(), failures[0].Subject.(subject).ShrinkRules().Budget
 	_ = search.Each(len(failures), func(i int) error { // it returns no error
@@ -47,7 +44,7 @@ func shrinkEach(o Options, failures []finding.Failure) []*finding.Failure {
 		o.progress(fmt.Sprintf("shrinking stopped after %v, so the plan may not be minimal; "+
 			"Options.Budget gives more time", limit.Round(time.Second)))
 	}
-	return withoutRepeats(smallest)
+	return smallest
 }
 
 // shrinkBudget has a minimum, so that even a very short search shrinks its failure.
@@ -55,35 +52,12 @@ func (o Options) shrinkBudget() time.Duration { return max(o.Budget/2, 5*time.Se
 
 // ShrinkRules implements search.Ruled.
 func (s subject) ShrinkRules() search.Rules {
-	rules := search.Rules{Budget: s.options.shrinkBudget(), Symptom: symptom}
-	if deadline := s.seen.deadline.Load(); s.searching {
-		rules.Budget = max(time.Nanosecond, min(rules.Budget, time.Until(*deadline)))
-	} else if deadline != nil {
+	rules := search.Rules{Budget: s.options.shrinkBudget(), KeepsBug: true}
+	if deadline := s.seen.deadline.Load(); deadline != nil {
 		rules.Budget += max(0, time.Until(*deadline))
 	}
 	return rules
 }
-
-var (
-	sourceLine = regexp.MustCompile(`[\w.-]+\.go:\d+( races with [\w.-]+\.go:\d+)?`)
-	witness    = regexp.MustCompile(`^\S+ saw `)
-	quantity   = regexp.MustCompile(`-?\d[\d.hmsµn]*`)
-	// The hints that the harness appends to a violation describe the run, not the bug.
-	hints = regexp.MustCompile(`(?s)(; the last error, of |\. The run was over after ).*`)
-)
-
-// symptom returns the part of a violation's text that two runs with the same bug share: the first
-// source line of a stack, or else the text without its IDs, numbers, durations and witness.
-func symptom(what string) string {
-	if place := placeIn(what); place != "" {
-		return place
-	}
-	what = witness.ReplaceAllString(hints.ReplaceAllString(what, ""), "")
-	return quantity.ReplaceAllString(timeline.RandomIDs.ReplaceAllString(what, "0"), "0")
-}
-
-// placeIn returns the first source line in a violation's text, or the two of a race.
-func placeIn(what string) string { return sourceLine.FindString(hints.ReplaceAllString(what, "")) }
 
 // lossless has, for a fault that loses writes, the same outage without that loss.
 var lossless = map[faults.Kind]faults.Kind{faults.PowerLoss: faults.Crash, faults.Rollback: faults.Failover}
@@ -92,20 +66,45 @@ var lossless = map[faults.Kind]faults.Kind{faults.PowerLoss: faults.Crash, fault
 // whose lost writes the violation does not need.
 func withoutNeedlessLosses(failure *finding.Failure) faults.Plan {
 	plan := failure.Outcome.Plan
-	same := func(v finding.Violation) bool {
-		return v.Property == failure.Violation.Property && symptom(v.What) == symptom(failure.Violation.What)
-	}
 	for i, fault := range plan.Faults {
 		if kind, loses := lossless[fault.Kind]; loses {
 			milder := plan
 			milder.Faults = slices.Clone(plan.Faults)
 			milder.Faults[i].Kind, milder.Faults[i].Count = kind, 0
-			if outcome, err := failure.Subject.Run(milder, failure.Outcome.Seed, world.Hooks{}); err == nil && slices.ContainsFunc(outcome.Violations, same) {
+			if outcome, err := failure.Subject.Run(milder, failure.Outcome.Seed, world.Hooks{}); err == nil && slices.ContainsFunc(outcome.Violations, failure.Violation.SameFinding) {
 				plan = milder
 			}
 		}
 	}
 	return plan
+}
+
+// isolationNote replays a failure with Options.Isolate. Processes that share a library's package
+// variables fail in ways that real ones cannot.
+func isolationNote(failure *finding.Failure) string {
+	s, ours := failure.Subject.(subject)
+	j := failure.Outcome.Journal
+	if !ours || s.options.Isolate || !simos.Rewritten() || j == nil || hasEngine(j) || s.seen.sharing.Load() == 0 {
+		return ""
+	}
+	if restarted := slices.ContainsFunc(j.Events, isRestart); !restarted && s.seen.sharing.Load() == 1 {
+		return ""
+	}
+	s.options.Isolate, s.seen = true, &observations{}
+	// Isolation shifts the schedule, on which the failure may depend.
+	const seeds = 3
+	for seed := range uint64(seeds) {
+		outcome, err := s.Run(failure.Outcome.Plan, failure.Outcome.Seed+seed, world.Hooks{})
+		if err != nil || outcome.Violates(failure.Violation.Property) {
+			return ""
+		}
+	}
+	return "\nnote      This plan passes with Options{Isolate: true}, which gives each process its own package variables. " +
+		"Search with it: the failure may come from a shared one.\n"
+}
+
+func isRestart(e journal.Event) bool {
+	return e.Kind == journal.ProcessStarted && e.Data.(*journal.Life).Number > 1
 }
 
 // acceptedNote says which faults of a plan many programs choose not to survive, and how to leave
@@ -116,7 +115,7 @@ func acceptedNote(plan faults.Plan) (note string) {
 		if entry, _ := faults.Lookup(fault.Kind); entry.Accepted != "" && !slices.Contains(noted, fault.Kind) {
 			noted = append(noted, fault.Kind)
 			note += fmt.Sprintf("This failure needs %s. Many programs accept %s.\n"+
-				"If that is all that happens here, and yours does, leave the fault out: Options{Without: []faults.Kind{%q}}\n"+
+				"If that is all that happens here, and yours does, leave the fault out: Options{Exclude: []simtest.Exclusion{{Kinds: []faults.Kind{%q}}}}\n"+
 				"Options.Accept accepts just this finding, and keeps the fault for the others.\n\n",
 				fault.Kind, entry.Accepted, fault.Kind)
 		}

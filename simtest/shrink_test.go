@@ -64,20 +64,6 @@ func TestShrinkingShortensSpansAndKeepsTheBug(t *testing.T) {
 	}
 }
 
-func TestSymptomsIgnoreNumbersButNotSourceLines(t *testing.T) {
-	for pair, same := range map[[2]string]bool{
-		{"2 at once: b since 31s", "2 at once: b since 1m2.5s"}:                       true,
-		{"j1: 0 times", "j2: 0 times. The run was over after 5m0s (Options.Limit)"}:   true,
-		{"a panics: 3\n    a.go:10 f\n    b.go:5 g", "b panics: 4\n    a.go:10 f"}:    true,
-		{"a panics: nil\n    a.go:10 f", "a panics: nil\n    a.go:20 f"}:              false,
-		{"a saw a stale read", "a saw a lost write; the last error, of a: cancelled"}: false,
-	} {
-		if got := symptom(pair[0]) == symptom(pair[1]); got != same {
-			t.Errorf("%q: the same: %t", pair, got)
-		}
-	}
-}
-
 func TestAFailureIsAnnouncedBeforeItIsShrunk(t *testing.T) {
 	var happened []string
 	searched := false
@@ -91,7 +77,8 @@ func TestAFailureIsAnnouncedBeforeItIsShrunk(t *testing.T) {
 	report := mustExplore(t, options, build)
 	searched, happened = true, nil
 	shrinkEach(options, report.failures)
-	if len(happened) < 2 || !strings.HasPrefix(happened[0], "shrinking a failure: a complaint") || happened[1] != "a run" {
+	if len(happened) < 2 || !strings.HasPrefix(happened[0], "shrinking a failure: a complaint") || !strings.Contains(happened[0], `Plan: "fault `) ||
+		happened[1] != "a run" {
 		t.Errorf("%q", happened)
 	}
 }
@@ -108,7 +95,7 @@ func TestOnlyAFaultThatManyAcceptGetsANote(t *testing.T) {
 		if slices.Contains(accepted, entry.Kind) {
 			want = 1
 		}
-		if strings.Count(note, `Options{Without: []faults.Kind{"`+string(entry.Kind)+`"}}`) != want {
+		if strings.Count(note, `{{Kinds: []faults.Kind{"`+string(entry.Kind)+`"}}}}`) != want {
 			t.Errorf("%s: %q", entry.Kind, note)
 		}
 	}

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -33,9 +34,12 @@ var ErrNothingHappens = errors.New("simtest: nothing happens")
 // It rebuilds the test binary with an overlay of the installed toolchain, unless "simrun test" has
 // done that. With FENCEPOST_OVERLAY=off, the tests run without it and log what is not
 // simulated. If it is missing for another reason, each simulation fails.
+//
+// With go test -cover, a pass ends by naming the exported functions that no run has called, and the
+// share of error branches that runs have reached.
 func Main(m *testing.M) {
 	Setup()
-	os.Exit(m.Run())
+	os.Exit(runCovered(m))
 }
 
 // Setup is [Main] for a TestMain that calls m.Run itself. Call it first: it returns only in the
@@ -63,10 +67,15 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 		return
 	}
 	defer gcpolicy.Borrow()()
-	if options = options.withReplay().sharingPreparation(); options.Plan == "" && checkKept(t, check, options, build) {
-		return
+	var stale []string
+	if options = options.withReplay().sharingPreparation(); options.Plan == "" {
+		var failed bool
+		if stale, failed = checkKept(t, check, options, build); failed {
+			return
+		}
 	}
 	options = options.logging(t)
+	searched.Store(true)
 	report, err := Explore(options, build)
 	if err != nil {
 		t.Fatal(err)
@@ -74,9 +83,9 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 	for i, smallest := range shrinkEach(options, report.failures) {
 		accept := ""
 		if s := smallest.Subject.(subject); s.options.KeepGoing && smallest.Outcome.Journal != nil {
-			check.finding, accept = i+1, acceptLine(smallest)
+			check.finding, accept = i+1, acceptLine(smallest.Violation)
 		}
-		t.Error("violated: " + describe(smallest) + check.replayLine(smallest) + accept +
+		t.Error("violated: " + describe(smallest) + isolationNote(smallest) + check.replayLine(smallest) + accept +
 			check.writeReport(smallest) + keep(t, smallest))
 	}
 	for _, fault := range report.NotTriggered {
@@ -94,6 +103,7 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 		_ = timeline.Write(&text, j, timeline.User(j, engineView(j), nil)) // a strings.Builder does not fail
 		t.Log("the timeline, with the programs' output:\n" + text.String())
 	}
+	report.doubt(stale...)
 	options, _ = options.resolved() // Explore has validated them
 	report.log(t, options)          // last, so that failures are printed first
 }
@@ -133,9 +143,11 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 		report.NotSimulated = s.seen.limits.list()
 		report.discountStorage(options)
 		s.seen.sdk.addTo(report, options)
-		s.seen.accepted.addTo(report, options.Accept)
 		report.Excused = s.seen.excused.counts()
 		report.Warning = strings.TrimSpace(unreached + "\n" + report.Warning)
+		report.warn(s.seen.warnings.list()...)
+		s.seen.accepted.addTo(report, options)
+		report.conclude(options, err)
 	}
 	if err != nil && unreached != "" {
 		err = fmt.Errorf("%w\n%s", err, unreached)
@@ -147,21 +159,28 @@ func (s subject) runSearch() (*Report, error) {
 	if *breakStep > 0 {
 		return nil, errBreakWithoutPlan
 	}
-	baseline, warning, err := s.runBaseline()
+	h := &searcher{subject: s, report: &Report{Runs: 2}}
+	baseline, err := h.runBaseline()
 	if err != nil {
 		return nil, err
 	}
-	report := &Report{Runs: 2, Warning: warning}
 	if err := s.checkBaseline(baseline.Journal); err != nil && usesUnsupported(baseline.Journal) {
 		return nil, err // a command that the model lacks is not a violation
 	}
-	if report.failures = s.failures("no fault", baseline); len(report.failures) > 0 {
+	report, found := h.report, s.failures("no fault", baseline)
+	if report.failures, err = s.unaccepted(found); err != nil {
+		return nil, err
+	}
+	if len(report.failures) > 0 && (!s.options.KeepGoing || baseline.Journal.Ended() == interrupted) {
 		return report, nil
 	}
-	if err = s.search(baseline.Journal, report); err != nil {
-		report = nil
-	} else if len(report.failures) == 0 {
-		err = s.reports.check(report, s.options.Shard != "")
+	if err = h.search(baseline.Journal); len(report.failures) > 0 && errors.Is(err, ErrNothingHappens) {
+		return report, nil // the failure may be why
+	} else if err != nil {
+		return nil, err
+	}
+	if len(report.failures) == 0 {
+		err = cmp.Or(s.reports.check(report, s.options.Shard != ""), s.checkEvaluated(report))
 	}
 	return report, err
 }
@@ -176,6 +195,9 @@ func (s subject) runPlan() (*Report, error) {
 		// Filling a cache of the standard library orders goroutines in a binary's first run, which
 		// may hide the race that the search found in a later one.
 		outcome, err = s.runGiven(plan)
+	}
+	if err == nil && !s.options.kept {
+		outcome, err = s.showAccepted(outcome)
 	}
 	if err != nil {
 		return nil, err
@@ -196,38 +218,68 @@ func (s subject) runPlan() (*Report, error) {
 	}, nil
 }
 
+// showAccepted lets a given plan fail with an accepted finding, if it has no other: that is how a
+// user looks at one. Races and the SDK's assertions that are accepted outright stay so.
+func (s subject) showAccepted(outcome *finding.Outcome) (*finding.Outcome, error) {
+	isNew := func(f finding.Failure) bool { return s.acceptedBy(f) < 0 }
+	if failures := s.failures("", outcome); slices.ContainsFunc(failures, isNew) {
+		outcome.Violations = slices.DeleteFunc(outcome.Violations, func(v finding.Violation) bool {
+			return !isNew(finding.Failure{Outcome: outcome, Violation: v})
+		})
+		return outcome, nil
+	}
+	accept := s.options.Accept
+	s.options.Accept = slices.DeleteFunc(slices.Clone(accept), func(f Finding) bool {
+		return f.needsFault() || f.Invariant != noRace && !s.seen.sdk.has(f.Invariant)
+	})
+	if len(accept) == len(s.options.Accept) || len(outcome.Violations) == 0 && !s.seen.accepted.any() {
+		return outcome, nil
+	}
+	s.rerun = true
+	return s.Run(outcome.Plan, outcome.Seed, world.Hooks{})
+}
+
 func (s subject) failures(name string, outcome *finding.Outcome) (failures []finding.Failure) {
 	s.rerun = true
 	for _, violation := range outcome.Violations {
+		s.stopAt = &violation
 		failures = append(failures, finding.Failure{Name: name, Subject: s, Outcome: outcome, Violation: violation})
 	}
 	return failures
 }
 
 // runBaseline runs the world twice without faults, and warns if the runs diverge, because failures
-// may then not replay. It returns the failing run, if there is one.
-func (s subject) runBaseline() (baseline *finding.Outcome, warning string, err error) {
-	first, err := s.Run(faults.Plan{}, s.options.Seed, world.Hooks{})
+// may then not replay. The second run is surveyed. It returns the failing run, if there is one.
+func (h *searcher) runBaseline() (baseline *finding.Outcome, err error) {
+	s := h.subject
+	first, err := s.runFaultFree(world.Hooks{})
 	if err != nil {
-		return nil, "", err
+		return nil, err
 	}
-	second, err := s.Run(faults.Plan{}, s.options.Seed, world.Hooks{})
+	second, err := s.runFaultFree(world.Hooks{Issuing: h.Survey.Issuing, Synchronizing: h.Survey.Synchronizing, Accessing: h.Survey.Accessing})
 	if err != nil {
-		return nil, "", err
+		return nil, err
 	}
 	if second.Violates(noPanic) && !first.Violates(noPanic) { // such as a flag or metric that is registered twice
-		return nil, "", fmt.Errorf("%w: only in the second run, %s\n%s", ErrInvalid, second.Violations[0].What, misuseAdvice)
+		return nil, fmt.Errorf("%w: only in the second run, %s\n%s", ErrInvalid, second.Violations[0].What, misuseAdvice)
 	}
-	if warning = s.seen.firstDifference(first.Journal, second.Journal); warning == "" {
-		if one, two := fmt.Sprint(first.Violations), fmt.Sprint(second.Violations); one != two {
-			warning = fmt.Sprintf("the runs were judged in two ways, so they share something: first %s, then %s", one, two)
-		}
+	warning := s.seen.firstDifference(first.Journal, second.Journal)
+	if one, two := fmt.Sprint(first.Violations), fmt.Sprint(second.Violations); warning == "" && one != two {
+		warning = fmt.Sprintf("the runs were judged in two ways, so they share something: first %s, then %s", one, two)
 	}
 	if warning != "" {
-		warning = "nondeterminism: two runs without faults differ, so a failure may not repeat: " + warning
+		h.report.warn("nondeterminism: two runs without faults differ, so a failure may not repeat: " + warning)
 	}
 	if len(first.Violations) == 0 && len(second.Violations) > 0 {
-		return second, warning, nil
+		return second, nil
 	}
-	return first, warning, nil
+	return first, nil
+}
+
+func (s subject) runFaultFree(hooks world.Hooks) (*finding.Outcome, error) {
+	outcome, err := s.Run(faults.Plan{}, s.options.Seed, hooks)
+	if slow := s.seen.tooSlow.Load(); err == nil && slow != nil {
+		err = fmt.Errorf("%w: %s", ErrNothingHappens, *slow)
+	}
+	return outcome, err
 }

@@ -98,8 +98,12 @@ func TestTwoShardsTogetherTryThePlansOfOneSearch(t *testing.T) {
 		if len(first) == len(whole) || len(second) == len(whole) {
 			t.Errorf("%q: a shard ran all %d plans", strategy, len(whole))
 		}
-		if maps.Copy(first, second); !maps.Equal(first, whole) {
-			t.Errorf("%q: the shards ran %d plans, the whole search %d", strategy, len(first), len(whole))
+		maps.Copy(first, second)
+		// Each shard follows up its own single faults.
+		for plan := range whole {
+			if isFollowUp := strategy == "" && strings.Count(plan, "occurrence=") == 2; !first[plan] && !isFollowUp {
+				t.Errorf("%q: no shard ran %s", strategy, plan)
+			}
 		}
 	}
 }

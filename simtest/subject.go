@@ -24,34 +24,42 @@ type subject struct {
 	build   func(w *World)
 	seen    *observations
 	reports *reportTracker
-	// searching says that a failure is shrunk within the search, and so within its budget.
-	searching bool
-	rerun     bool // to shrink or explain a failure: what it prints has been seen
-	uncounted bool // a run that Report.Runs leaves out
+	// stopAt is the finding at which a run ends in spite of Options.KeepGoing.
+	stopAt    *finding.Violation
+	rerun     bool      // to shrink or explain a failure: what it prints has been seen
+	clock     *runClock // of the run, for its watchdog
+	uncounted bool      // a run that Report.Runs leaves out
 }
 
 // observations are facts about the last world that its journal does not show.
 type observations struct {
-	invariants   atomic.Bool                   // it has some
-	concurrent   atomic.Bool                   // a process started a goroutine
-	unusedURI    atomic.Bool                   // a URI was handed out but never dialed
-	unknownHosts limits                        // of all runs
-	optIns       atomic.Pointer[[]faults.Kind] // those that it or its stores asked for
-	atomicHosts  atomic.Pointer[[]string]
-	pidHosts     atomic.Pointer[[]string]
-	likelyCause  atomic.Pointer[string]    // of nondeterminism
-	scope        atomic.Pointer[scope]     // of a fault-free run
-	deadline     atomic.Pointer[time.Time] // of the search
-	limits       limits                    // of all runs
-	excused      excuses
-	accepted     acceptedTotals
-	sdk          sdkTotals
-	harmless     sync.Map // the keys of refusals in spite of which a run has passed
-	pace         pace
+	invariants      atomic.Bool                   // it has some
+	linksAssertions atomic.Bool                   // a program of World.Exec has some of the SDK's
+	sharing         atomic.Int64                  // the processes of World.Go
+	concurrent      atomic.Bool                   // a process started a goroutine
+	unusedURI       atomic.Bool                   // a URI was handed out but never dialed
+	warnings        limits                        // likely mistakes in the test
+	unknownHosts    limits                        // of all runs
+	optIns          atomic.Pointer[[]faults.Kind] // those that it or its stores asked for
+	atomicHosts     atomic.Pointer[[]string]
+	pidHosts        atomic.Pointer[[]string]
+	likelyCause     atomic.Pointer[string]    // of nondeterminism
+	scope           atomic.Pointer[scope]     // of a fault-free run
+	deadline        atomic.Pointer[time.Time] // of the search
+	limits          limits                    // of all runs
+	excused         excuses
+	accepted        acceptedTotals
+	sdk             sdkTotals
+	harmless        sync.Map // the keys of refusals in spite of which a run has passed
+	pace            pace
+	tooSlow         atomic.Pointer[string] // why the fault-free run was abandoned
 }
 
 func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) {
-	o.invariants.Store(len(w.always)+len(w.finalChecks)+w.otherInvariants > 0 || w.sdk.asserts())
+	o.invariants.Store(len(w.always)+len(w.finalChecks)+w.otherInvariants+len(w.scripts) > 0)
+	o.linksAssertions.Store(w.sdk.linked)
+	o.warnings.add(w.warnings)
+	o.sharing.Store(int64(len(w.core.Journal().Processes) - len(w.programs)))
 	o.concurrent.Store(kernel.Concurrent())
 	o.optIns.Store(new(slices.Concat(w.stores.failovers, w.optIns)))
 	o.pidHosts.Store(new(kernel.PIDHosts()))
@@ -63,14 +71,16 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 		loopback = nil // a fault may have kept the process from listening
 	} else {
 		ready := cmp.Or(time.Duration(w.ready.Load()), w.sdk.ready)
-		o.scope.Store(&scope{w.drivers, w.expendable, ready, w.until != nil, w.limit(), slices.Sorted(maps.Keys(w.servers))})
+		o.scope.Store(&scope{w.drivers, w.expendable, ready, w.until != nil, w.limit(), slices.Sorted(maps.Keys(w.servers)), w.healedAt, w.chosen != nil})
 	}
 	for _, host := range slices.Concat(hosts, loopback) {
 		o.unknownHosts.add([]limit{{host, host}})
 	}
 }
 
-func isFaultFree(plan faults.Plan) bool { return plan.Size() == 0 && plan.Schedule == "" }
+func isFaultFree(plan faults.Plan) bool {
+	return plan.Size() == 0 && plan.Schedule == "" && plan.Workload == nil
+}
 
 // dialWarning returns a warning if a process could not reach its database or server.
 func (o *observations) dialWarning() string {
@@ -92,7 +102,8 @@ var startTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 // Run implements finding.Subject.
 func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (outcome *finding.Outcome, err error) {
 	var refusals []limit
-	withWatchdog(func() {
+	withWatchdog(func(clock *runClock) {
+		s.clock = clock
 		bubble.Run(func() {
 			withPlanLabels(plan, seed, func() { outcome, err = s.run(plan, seed, hooks, &refusals) })
 		})
@@ -130,13 +141,17 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 		}
 		s.reports.record(w.requiredReports)
 	}
-	w.accepted.accept = s.options.Accept
+	w.accepted.accept, w.goesOn = s.options.Accept, s.goesOn
+	w.beginWorkloads(plan.Workload, seed)
 	defer kernel.OnSDK(w.calledSDK)()
 	if w.populate(s.build); w.misuse != nil {
 		return nil, w.misuse
 	}
 	if len(w.core.Journal().Processes) == 0 {
 		return nil, fmt.Errorf("%w: the world has no process; add one with World.Go or World.Exec", ErrInvalid)
+	}
+	if w.untilClientsReturn(); slices.Contains(w.optIns, faults.FlipBit) && w.expendable == nil {
+		w.warn("World.DamageFiles has no effect without World.MayLose")
 	}
 	w.interceptTest(s.rerun) // only now: t.Fatal in build is about the test's fixture
 	if w.ordinary && w.explicitLimit == 0 {
@@ -146,12 +161,14 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	w.collectRaces()
 	if !s.rerun && !s.uncounted {
 		s.seen.sdk.add(&w.sdk)
-		s.seen.accepted.add(w.accepted)
+		for entry, v := range w.accepted.met {
+			s.seen.accepted.add(entry, v)
+		}
 	}
 	if err := cmp.Or(w.misuse, w.checkDiskHosts()); err != nil {
 		return nil, err
 	}
-	*refusals = w.refusals
+	*refusals, w.core.Journal().Workload = w.refusals, w.listed()
 	outcome = &finding.Outcome{Seed: seed, Plan: plan, Journal: w.core.Journal(), Deviations: w.core.Deviations(), Unstruck: w.core.Unstruck()}
 	// The user's invariants first: the rest may follow from them.
 	outcome.Violations = slices.Concat(w.violations, judgeEngine(outcome), w.races)
@@ -173,7 +190,7 @@ func (w *World) kernelConfig(seed uint64, s subject) simos.Config {
 	violates := func(invariant string, allowed bool) func(string) {
 		return func(what string) {
 			if !allowed {
-				w.fail(invariant, what)
+				w.failInKernel(invariant, what)
 			}
 		}
 	}

@@ -28,11 +28,11 @@ func TestLastLogLineSummarizesTheSearch(t *testing.T) {
 		plan  string
 		lives int // the most that are allowed
 	}{
-		`^no failure in \d+ runs: (\d+) of \d+ single faults, 2 of 2 faults in recoveries, ` +
-			`2 of 2 random schedules, 2 of 2 pairs of faults tried$`: {"", 9},
-		`^stopped at the first failure, after \d+ runs \(\d+ of \d+ single faults tried\)$`: {"", 1},
-		`^stopped at the first failure, after 2 runs$`:                                      {"", 0},
-		`^only the given plan was run$`:                                                     {crash, 1},
+		`^passed( in part)?: no failure in \d+ runs: (\d+) of \d+ single faults, \d+ follow-ups, ` +
+			`4 of 4 random schedules, \d of \d runs with many faults tried$`: {"", 99},
+		`^failed: stopped at the first failure, after \d+ runs \(\d+ of \d+ single faults.* tried\)$`: {"", 1},
+		`^failed: stopped at the first failure, after 2 runs$`:                                        {"", 0},
+		`^failed: only the given plan was run$`:                                                       {crash, 1},
 	} {
 		test := &lastLogRecorder{TB: t}
 		Check(test, Options{Runs: 2, Plan: row.plan, Budget: time.Minute}, func(w *World) {

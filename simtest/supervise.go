@@ -16,10 +16,15 @@ import (
 
 const noSpinning = "no process spins for ever"
 
+// interrupted is the end reason of a run that is stuck or abandoned.
+const interrupted = "interrupted"
+
 const (
 	supervisionTick = 100 * time.Millisecond
 	// slowFactor is how much longer than the runs before it a run may always take.
 	slowFactor = 4
+	// slowestBaseline is how long the run without faults may take, however small the budget is.
+	slowestBaseline = 5 * time.Second
 	// announceAfter is when the progress log names a run that is still going.
 	announceAfter = 10 * time.Second
 )
@@ -44,13 +49,14 @@ type pace struct {
 // supervisor watches one run from outside its simulation.
 type supervisor struct {
 	subject
-	plan    faults.Plan
-	seed    uint64
-	monitor simos.Monitor
-	end     func()
-	began   time.Time
+	plan             faults.Plan
+	seed             uint64
+	monitor          simos.Monitor
+	end              func()
+	began            time.Time
+	processorAtStart time.Duration
 
-	clock     int64         // the virtual time at the last tick
+	now       int64         // the virtual time at the last tick
 	computing time.Duration // for how long a process has been running at that time
 	processor time.Duration // the test binary's use when that began
 	announced bool
@@ -64,11 +70,11 @@ func (s subject) supervise(w *World, kernel *simos.Kernel, plan faults.Plan, see
 	if kernel == nil {
 		return func(**finding.Outcome) {}
 	}
-	kernel.Spins = func(what string) { w.fail(noSpinning, what) }
+	kernel.Spins = func(what string) { w.failInKernel(noSpinning, what) }
 	v := &supervisor{subject: s, plan: plan, seed: seed, monitor: kernel.Monitor()}
 	v.end = func() {
 		if w.core != nil {
-			w.core.End("interrupted")
+			w.core.End(interrupted)
 		}
 	}
 	var stop func()
@@ -79,6 +85,10 @@ func (s subject) supervise(w *World, kernel *simos.Kernel, plan faults.Plan, see
 		case outcome == nil:
 		case v.stuck != "": // the checks have seen half a run
 			outcome.Violations = []finding.Violation{{Property: noSpinning, Step: w.core.Journal().Steps(), Time: w.Now(), What: v.stuck}}
+		case v.abandoned != "" && s.seen.deadline.Load() == nil:
+			s.seen.tooSlow.Store(new(fmt.Sprintf("the run without faults is too slow for a budget of %v. It reached %v of virtual time: %s. "+
+				"Look for a very short ticker or sleep, shorten the workload, or raise Options.Budget",
+				s.options.Budget, time.Duration(v.now-w.start.UnixNano()), v.abandoned)))
 		case v.abandoned != "":
 			outcome.Violations = nil
 			s.seen.limits.add([]limit{{"abandoned", v.abandoned}})
@@ -89,7 +99,7 @@ func (s subject) supervise(w *World, kernel *simos.Kernel, plan faults.Plan, see
 }
 
 func (v *supervisor) start() (stop func()) {
-	v.began = time.Now()
+	v.began, v.processorAtStart = time.Now(), simos.ProcessorTime()
 	var mutex sync.Mutex // a tick must not outlast the run
 	var timer *time.Timer
 	mutex.Lock()
@@ -132,8 +142,9 @@ func (v *supervisor) tick() {
 		return
 	}
 	var sample simos.Sample
-	if clock := v.monitor.Clock(); clock != v.clock {
-		v.clock, v.computing, v.processor = clock, 0, simos.ProcessorTime()
+	if clock := v.monitor.Clock(); clock != v.now {
+		v.now, v.computing, v.processor = clock, 0, simos.ProcessorTime()
+		v.clock.Store(clock)
 	} else if sample = v.monitor.Sample(); sample.Host != "" {
 		v.computing += supervisionTick
 	}
@@ -184,10 +195,14 @@ func (v *supervisor) isStuck(sample simos.Sample) bool {
 	return v.computing >= patience && simos.ProcessorTime()-v.processor >= patience
 }
 
-// isOverdue never holds for a given plan or a run without faults: the test needs their verdict. A
-// run that shrinks a failure may take longer than any of the search, of which the failure is one.
+// isOverdue never holds for a given plan: the test needs its verdict. A search needs that of the
+// run without faults, but cannot wait for ever. A run that shrinks a failure may take longer than
+// any of the search, of which the failure is one.
 func (v *supervisor) isOverdue(took time.Duration) (overdue bool) {
 	deadline := v.seen.deadline.Load()
+	if deadline == nil && v.options.Plan == "" && !v.rerun { // processor time, as in isStuck
+		return min(took, simos.ProcessorTime()-v.processorAtStart) > max(2*v.options.Budget, slowestBaseline)
+	}
 	if deadline == nil || time.Now().Before(*deadline) || isFaultFree(v.plan) {
 		return false
 	}

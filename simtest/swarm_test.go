@@ -42,7 +42,7 @@ func replicas(w *World) {
 
 func TestTheDefaultSearchOfALargeSubjectFindsWhatNeedsSeveralFaultsAtOnce(t *testing.T) {
 	report := mustExplore(t, Options{Budget: 30 * time.Second}, replicas)
-	if len(report.Failures) == 0 || !strings.Contains(report.Stages[0], "runs with many faults") {
+	if len(report.Failures) == 0 || len(report.Failures[0].Outcome.Plan.Faults) < 3 {
 		t.Fatalf("%v: %d failures", report.Stages, len(report.Failures))
 	}
 	// Three outages, and whatever this schedule needs to make them overlap.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -21,16 +22,17 @@ const watchdogInterval = 10 * time.Second
 // withWatchdog runs a world, and panics with the stack of a goroutine that is stuck. Code that
 // waits for something outside the simulation, such as the real network, stops virtual time, and
 // would otherwise hang silently until the test binary times out.
-func withWatchdog(run func()) {
+func withWatchdog(run func(*runClock)) {
 	initResolver()
+	clock := &runClock{}
 	if *breakStep > 0 { // a goroutine that a debugger holds is not stuck
-		run()
+		run(clock)
 		return
 	}
 	done, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
-		if where := findStuck(done, watchdogInterval); where != "" {
+		if where := findStuck(done, watchdogInterval, clock); where != "" {
 			panic("simtest: " + advice(where) + " Its stack:\n\n" + where)
 		}
 	}()
@@ -38,8 +40,11 @@ func withWatchdog(run func()) {
 		close(done)
 		<-stopped
 	}()
-	run()
+	run(clock)
 }
+
+// runClock is the virtual time of a run, as its supervisor last saw it.
+type runClock = atomic.Int64
 
 // advice says how to fix the stuck goroutine with the given stack.
 func advice(where string) string {
@@ -78,15 +83,19 @@ var initResolver = sync.OnceFunc(func() {
 
 // findStuck returns the stack of a goroutine that is blocked at the same location in two
 // consecutive dumps, or is running in maxBusySamples of them. It returns "" when done is closed.
-func findStuck(done <-chan struct{}, interval time.Duration) string {
+func findStuck(done <-chan struct{}, interval time.Duration, clock *runClock) string {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	busy := map[string]int{} // by goroutine: consecutive dumps in which it was running
-	for before := ""; ; {
+	for before, last := "", int64(0); ; {
 		select {
 		case <-done:
 			return ""
 		case <-ticker.C:
+		}
+		if now := clock.Load(); now != last { // the run is slow, but not stuck
+			before, last, busy = "", now, nil
+			continue
 		}
 		goroutines := dumpGoroutines()
 		where := waitingTask(goroutines)
@@ -147,7 +156,7 @@ func waitingTask(goroutines []string) string {
 		if state == nil || slices.Contains(activeStates, state[1]) || strings.Contains(goroutine, "/internal/backend/") {
 			continue
 		}
-		if strings.Contains(goroutine, "/simos.(*Process).checkLeaks(") && state[1] == "semacquire" {
+		if strings.Contains(goroutine, "\nruntime.GC(") || strings.Contains(goroutine, "/simos.(*Process).checkLeaks(") && state[1] == "semacquire" {
 			continue // it waits for the garbage collector
 		}
 		head, stack, _ := strings.Cut(goroutine, "\n")

@@ -28,14 +28,14 @@ func TestWatchdogFindsBlockedTask(t *testing.T) {
 		defer close(done)
 		w.Run()
 	}()
-	where := findStuck(done, 20*time.Millisecond)
+	where := findStuck(done, 20*time.Millisecond, &runClock{})
 	close(elsewhere)
 	<-done
 	if !strings.HasPrefix(where, "[chan receive]\n") || !strings.Contains(where, "TestWatchdogFindsBlockedTask") ||
 		strings.Contains(where, "p.Sleep") {
 		t.Errorf("found %q", where)
 	}
-	if where := findStuck(done, 20*time.Millisecond); where != "" {
+	if where := findStuck(done, 20*time.Millisecond, &runClock{}); where != "" {
 		t.Errorf("nothing runs, and %q was found", where)
 	}
 }
@@ -54,7 +54,7 @@ func TestWatchdogFindsMutexWait(t *testing.T) {
 			defer close(done)
 			bubble.Run(wait)
 		}()
-		where := findStuck(done, 20*time.Millisecond)
+		where := findStuck(done, 20*time.Millisecond, &runClock{})
 		mutex.Unlock()
 		shared.Unlock()
 		<-done
@@ -80,7 +80,7 @@ func TestWatchdogFindsBusyLoop(t *testing.T) {
 			}
 		})
 	}()
-	where := findStuck(done, 20*time.Millisecond)
+	where := findStuck(done, 20*time.Millisecond, &runClock{})
 	stop.Store(true)
 	<-done
 	if !strings.HasPrefix(where, "[running]\n") || !strings.Contains(where, "TestWatchdogFindsBusyLoop") ||

@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/linearizable"
 )
@@ -33,10 +34,8 @@ func cluster(flags ...string) func(*simtest.World) {
 				"--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://" + name + ":2379",
 			}, flags...)})
 		}
-		history, done := linearizable.NewRegisters[string](w, "etcd is linearizable"), false
-		w.Until(func() bool { return done })
-		w.Driver("client")
-		w.Go("client", func(ctx context.Context, p *simtest.Process) error {
+		history := linearizable.NewRegisters[string](w, linearizes)
+		w.Client("client", func(ctx context.Context, p *simtest.Process) error {
 			client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()})
 			if err != nil {
 				return err
@@ -46,7 +45,6 @@ func cluster(flags ...string) func(*simtest.World) {
 				time.Sleep(2 * time.Second)
 				readAndWrite(ctx, p, client, history, fmt.Sprint("value-", round))
 			}
-			done = true
 			return nil
 		})
 	}
@@ -75,14 +73,23 @@ var known = []simtest.Finding{{
 	Reason: "the handler of /version in etcd 3.7.5 can read through a nil transaction; the member survives it",
 }, {
 	Invariant: "no process panics", Message: "wal.(*WAL).Close",
-	Reason: "etcd 3.7.5 can dereference nil when it closes a log that it failed to save",
+	Reason: "wal.Create of etcd 3.7.5 returns two nils after a failed sync of its folder, and the nil log is closed",
 }}
 
 var seeds = flag.Uint64("seeds", 1, "search with each seed from 1 to this")
 
-func TestWithoutFsyncAFailureIsFound(t *testing.T) {
+const linearizes = "etcd is linearizable"
+
+// Without fsync, a member may also panic on its damaged files, and the cluster may stay down.
+var damaged = []simtest.Finding{
+	{Invariant: "no process panics", Fault: faults.PowerLoss, Reason: "not the bug that this test is about"},
+	{Invariant: "every program recovers", Fault: faults.PowerLoss, Reason: "likewise"},
+}
+
+func TestWithoutFsyncAWriteIsLost(t *testing.T) {
 	for seed := uint64(1); seed <= *seeds; seed++ {
-		report, err := simtest.Explore(simtest.Options{Seed: seed, Accept: known}, cluster("--unsafe-no-fsync"))
+		options := simtest.Options{Seed: seed, Accept: append(damaged, known...), Budget: 10 * time.Minute}
+		report, err := simtest.Explore(options, cluster("--unsafe-no-fsync"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -93,8 +100,8 @@ func TestWithoutFsyncAFailureIsFound(t *testing.T) {
 		failure := report.Failures[0].Shrink()
 		plan := failure.Outcome.Plan
 		t.Logf("seed %d: %q in run %d\n%s", seed, failure.Violation.Property, report.FirstFailure, plan)
-		if len(plan.Faults) > 4 {
-			t.Errorf("seed %d: the plan has more than four faults", seed)
+		if failure.Violation.Property != linearizes {
+			t.Errorf("seed %d: want a lost write; got %s", seed, failure.Violation)
 		}
 	}
 }

@@ -85,6 +85,6 @@ func TestACheckpointByClusterTimeLosesEvents(t *testing.T) {
 			}
 			return err
 		})
-	})
+	}, faults.LoseHistory)
 	contains(t, description, "y: 0 times", "fault crash process=consumer")
 }

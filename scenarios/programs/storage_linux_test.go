@@ -132,7 +132,7 @@ func contains(t *testing.T, text string, parts ...string) {
 
 func TestReplacingAFile(t *testing.T) {
 	t.Run("in place", func(t *testing.T) {
-		contains(t, twins.Fails(t, notesSurvive, notes(rewriting)),
+		contains(t, twins.Fails(t, notesSurvive, notes(rewriting), faults.DiskFull, faults.IOError, faults.PowerLoss),
 			"fault crash", "open and truncate notes → ok (storage_linux_test.go:")
 	})
 	t.Run("without a sync", func(t *testing.T) {
@@ -167,7 +167,7 @@ func only(t *testing.T, kind faults.Kind, build func(*simtest.World)) string {
 
 func TestAppendingToALog(t *testing.T) {
 	t.Run("ignoring errors", func(t *testing.T) {
-		contains(t, twins.Fails(t, notesSurvive, notes(log{repairs: true}.add)), "fault io-error", "input/output error")
+		contains(t, twins.Fails(t, notesSurvive, notes(log{repairs: true}.add), faults.DiskFull), "fault io-error", "input/output error")
 	})
 	t.Run("after a partial record", func(t *testing.T) {
 		contains(t, twins.Fails(t, notesSurvive, notes(log{checks: true}.add)), "write")

@@ -36,7 +36,10 @@ func (o *Outcome) Violates(property string) bool {
 // Listed returns a plan that repeats the run without a random schedule, and without the faults that
 // were not triggered.
 func (o *Outcome) Listed() faults.Plan {
-	plan := faults.Plan{Choices: o.Deviations, Schedule: faults.Listed}
+	plan := faults.Plan{Choices: o.Deviations, Schedule: faults.Listed, Workload: o.Plan.Workload}
+	if o.Journal != nil && o.Journal.Workload != nil {
+		plan.Workload = o.Journal.Workload
+	}
 	for _, fault := range o.Plan.Faults {
 		if !slices.Contains(o.Unstruck, fault) {
 			plan.Faults = append(plan.Faults, fault)
@@ -66,8 +69,7 @@ func (f *Failure) Shrink() *Failure {
 		s.Rules = ruled.ShrinkRules()
 	}
 	same := func(v Violation) bool {
-		symptom := s.Rules.Symptom
-		return v.Property == f.Violation.Property && (symptom == nil || symptom(v.What) == symptom(f.Violation.What))
+		return v.Property == f.Violation.Property && (!s.Rules.KeepsBug || v.SameFinding(f.Violation))
 	}
 	s.Run = func(subject Subject, trial search.Trial) search.Verdict {
 		outcome, err := subject.Run(trial.Plan, trial.Seed, world.Hooks{})
@@ -86,8 +88,8 @@ func (f *Failure) Shrink() *Failure {
 			verdict.Adopt()
 		}
 	}
-	if smallest.Journal != nil && s.Rules.Symptom != nil {
-		s.Fired = search.Injected(smallest.Journal)
+	if smallest.Journal != nil && s.Rules.KeepsBug {
+		s.Fired, s.Listed = search.Injected(smallest.Journal), smallest.Listed()
 	}
 	s.Shrink()
 	violation := smallest.Violations[slices.IndexFunc(smallest.Violations, same)]

@@ -5,6 +5,7 @@ package finding
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -14,8 +15,30 @@ type Violation struct {
 	Property string // the invariant
 	Step     int
 	Time     time.Duration
-	What     string
+	What     string // for people; nothing is decided by it
+
+	// Process, Site and Subject identify the finding, together with Property. Each may be empty.
+	Process string `json:",omitempty"`
+	Site    string `json:",omitempty"` // the line of the user's code, such as "pool.go:81"
+	Subject string `json:",omitempty"` // what it is about, such as a job or a key
 }
+
+// SameFinding reports whether two violations show one bug, whatever faults have led to them.
+// Subjects are compared without their numbers. Replicas that fail at one line share a bug, so the
+// process counts only if the line is unknown.
+func (v Violation) SameFinding(other Violation) bool {
+	return v.Property == other.Property && v.Site == other.Site && samePattern(v.Subject, other.Subject) &&
+		(v.Site != "" || samePattern(v.Process, other.Process))
+}
+
+func samePattern(a, b string) bool { return a == b || Pattern(a) == Pattern(b) }
+
+// variable matches what differs from run to run: UUIDs, other random IDs, numbers and durations.
+var variable = regexp.MustCompile(`\b[0-9a-f]{8}(-[0-9a-f]{4}){4}[0-9a-f]{8}\b|\b[0-9a-f]{16,}\b|\b[A-Z2-7]{26}\b` +
+	`|(\B-)?\d+(\.\d+)?((ns|µs|ms|s|m|h)(\d+(\.\d+)?[ms])*\b)?`)
+
+// Pattern returns a name with * in place of each number and ID: "order-*" for "order-17".
+func Pattern(name string) string { return variable.ReplaceAllString(name, "*") }
 
 func (v Violation) String() string {
 	return fmt.Sprintf("%s, at step %d (%v): %s", v.plainName(), v.Step, v.Time, v.What)

@@ -13,6 +13,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
 )
 
 // EndedByViolation is the end reason of a run that a violation cut short.
@@ -147,6 +149,8 @@ type Journal struct {
 	Stalled map[int][]int
 	// Citations tie the errors of checks to events. They are not hashed.
 	Citations []Citation
+	// Workload lists the choices of a generated workload. Its operations are events too.
+	Workload *faults.Workload `json:"-"`
 
 	arena *memory
 }

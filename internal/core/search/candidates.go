@@ -28,11 +28,12 @@ type candidate struct {
 }
 
 func sampled(p injection.Priority) bool    { return p == injection.Sampled }
-func enumerated(p injection.Priority) bool { return p != injection.Sampled }
+func enumerated(p injection.Priority) bool { return p < injection.Sampled }
+func noisy(p injection.Priority) bool      { return p == injection.Noise }
 
 // candidates combines the tries of every definition that have a wanted priority with every site
 // that fits.
-func (x *Staged) candidates(sites []Site, wanted func(injection.Priority) bool) (all []candidate) {
+func (x *Searcher) candidates(sites []Site, wanted func(injection.Priority) bool) (all []candidate) {
 	for _, d := range injection.All() {
 		if !x.Allows(d.Kind) {
 			continue
@@ -53,10 +54,15 @@ func (x *Staged) candidates(sites []Site, wanted func(injection.Priority) bool) 
 	return all
 }
 
-func (x *Staged) spares(kind faults.Kind, s Site) bool { return x.Spares != nil && x.Spares(kind, s) }
+func (x *Searcher) spares(kind faults.Kind, s Site) bool { return x.Spares != nil && x.Spares(kind, s) }
+
+// permits is for a fault that does not come from candidates.
+func (x *Searcher) permits(f faults.Fault, s Site) bool {
+	return x.Allows(f.Kind) && !x.sparesFault(f, s)
+}
 
 // sparesFault also spares the peers whose links a fault cuts.
-func (x *Staged) sparesFault(fault faults.Fault, s Site) bool {
+func (x *Searcher) sparesFault(fault faults.Fault, s Site) bool {
 	return x.spares(fault.Kind, s) || slices.ContainsFunc(faultspec.Peers(fault.Peers), func(peer string) bool {
 		s.Peer = peer
 		return x.spares(fault.Kind, s)
@@ -64,7 +70,7 @@ func (x *Staged) sparesFault(fault faults.Fault, s Site) bool {
 }
 
 // FaultsAt lists the single faults at the sites, in the order in which to try them.
-func (x *Staged) FaultsAt(sites []Site) []faults.Fault {
+func (x *Searcher) FaultsAt(sites []Site) []faults.Fault {
 	return x.inOrder(x.candidates(sites, enumerated), sites)
 }
 

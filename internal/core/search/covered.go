@@ -20,7 +20,7 @@ type Covered struct {
 	atVisit   map[Visit]callSite
 }
 
-func (x *Staged) newCovered() Covered {
+func (x *Searcher) newCovered() Covered {
 	c := Covered{map[faults.Kind]int{}, map[callSite]bool{}, map[Visit]callSite{}}
 	for _, s := range x.sites {
 		if s.Call && x.phases.Of(s) == Workload && x.hasFaults(s) {
@@ -50,7 +50,7 @@ type hit struct {
 
 // hits lists those of a run. After its first fault a run leaves the path of the fault-free one, so
 // the call sites of later faults are known only from the run's own survey, which may be nil.
-func (x *Staged) hits(j *journal.Journal, survey *Survey) (all []hit) {
+func (x *Searcher) hits(j *journal.Journal, survey *Survey) (all []hit) {
 	phases, first := x.phases.endingAs(j), true
 	for i := range j.Events {
 		fault, fired := FaultOf(&j.Events[i])

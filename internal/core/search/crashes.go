@@ -55,8 +55,8 @@ func PositionsAt(point string) []faults.Position {
 }
 
 // windows lists those that the search may crash in, with the workload's first.
-func (x *Staged) windows(j *journal.Journal) []Window {
-	sites, phases := slices.DeleteFunc(Sites(j), func(s Site) bool { return x.spares(faults.Crash, s) }), x.phases.endingAs(j)
+func (x *Searcher) windows(j *journal.Journal) []Window {
+	sites, phases := slices.DeleteFunc(Sites(j), func(s Site) bool { return !x.permits(s.Crash(faults.Before), s) }), x.phases.endingAs(j)
 	slices.SortStableFunc(sites, func(a, b Site) int { return int(phases.Of(a) - phases.Of(b)) })
 	return windowsAt(sites)
 }
@@ -73,26 +73,26 @@ func FirstOfEachCell(windows []Window, after int) (first []Window) {
 	return first
 }
 
-// EveryCrash is a stage that crashes in every window of the fault-free run. Later stages leave
+// EveryCrash crashes in every window of the fault-free run. The sequence leaves
 // those crashes out. It returns how many did not fire, which happens only if runs differ.
-func (x *Staged) EveryCrash() (missed int) {
-	if !x.Allows(faults.Crash) {
-		return 0
-	}
+func (x *Searcher) EveryCrash() (missed int) {
 	var all []faults.Fault
 	tried := map[faults.Fault]bool{}
 	for _, w := range x.windows(x.Baseline) {
 		all, tried[w.Crash()] = append(all, w.Crash()), true
 	}
-	earlier := x.Runs - x.Tried[faults.Crash]
-	x.EachAlone("crashes", all)
+	if len(all) == 0 {
+		return 0
+	}
+	earlier := x.Runs - x.Tried[all[0].Kind]
+	x.interleave(x.alone("crashes", all))
 	x.Singles = slices.DeleteFunc(x.Singles, func(f faults.Fault) bool { return tried[f] })
-	return x.Runs - x.Tried[faults.Crash] - earlier
+	return x.Runs - x.Tried[all[0].Kind] - earlier
 }
 
-// SecondCrashes is a stage that follows the first crash of each cell with one in each later cell.
-func (x *Staged) SecondCrashes() {
-	if x.Stopped() || !x.Allows(faults.Crash) {
+// SecondCrashes follows the first crash of each cell with one in each later cell.
+func (x *Searcher) SecondCrashes() {
+	if x.Stopped() {
 		return
 	}
 	firsts := FirstOfEachCell(x.windows(x.Baseline), 0)
@@ -108,7 +108,7 @@ func (x *Staged) SecondCrashes() {
 		}
 		return nil
 	})
-	x.stage("pairs of crashes", Enumerate(slices.Concat(pairs...)), x.Shard)
+	x.interleave(listed("pairs of crashes", slices.Concat(pairs...)))
 }
 
 // LastFaultStep returns the step at which the last fault of a run fired, or 0.

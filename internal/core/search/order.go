@@ -42,12 +42,11 @@ func ranks(sites []Site) []int {
 }
 
 // lead returns the group of a fault that is tried before the kinds take turns: a crash at each call
-// site, then an error at each. It returns -1 for other faults. Runs with many faults are full of
-// crashes, so beside those only the errors lead.
-func (x *Staged) lead(c candidate, rank int) int {
+// site, then an error at each. It returns -1 for other faults.
+func (x *Searcher) lead(c candidate, rank int) int {
 	switch {
 	case rank > 1:
-	case c.priority == injection.FirstCrash && !x.Sampling:
+	case c.priority == injection.FirstCrash:
 		return 0
 	case c.priority == injection.FirstError:
 		return 1
@@ -57,7 +56,7 @@ func (x *Staged) lead(c candidate, rank int) int {
 
 // inOrder returns the leading faults first. Then the kinds take turns, each starting at another
 // site, and each going to every call site before it returns to one. It overwrites the candidates.
-func (x *Staged) inOrder(candidates []candidate, sites []Site) (all []faults.Fault) {
+func (x *Searcher) inOrder(candidates []candidate, sites []Site) (all []faults.Fault) {
 	rank := ranks(sites)
 	var leading [2][]candidate
 	var queues [][]candidate // by kind; candidates of a kind are adjacent
@@ -100,18 +99,8 @@ func (x *Staged) inOrder(candidates []candidate, sites []Site) (all []faults.Fau
 	return all
 }
 
-const (
-	// maxFileVisits bounds the single faults of one line of code in each phase. A log can have
-	// thousands of writes that are all alike.
-	maxFileVisits = 16
-	// workloadShare is how many faults go to the workload for each one elsewhere.
-	workloadShare = 3
-	// maxInShutdown bounds the faults after the workload is done, which few invariants can notice.
-	maxInShutdown = 12
-)
-
 // singles lists the faults to try alone, with the workload's first.
-func (x *Staged) singles(sites []Site) (all []faults.Fault) {
+func (x *Searcher) singles(sites []Site) (all []faults.Fault) {
 	var byPhase [3][]Site
 	var visits [3]map[callSite]int
 	for _, s := range sites {

@@ -28,10 +28,6 @@ type Phases struct {
 	closingStep int
 }
 
-// minStartUp is the fewest calls that count as a start-up. Fewer cost a search nothing, and are as
-// likely the work itself.
-const minStartUp = 9
-
 // PhasesOf infers the phases of a run. A process starts up until it first waits, hears from another
 // process, or reports to an invariant, provided that it does anything later. If ready is positive,
 // all start-up ends then instead.

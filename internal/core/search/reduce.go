@@ -20,7 +20,7 @@ func (s *Shrinker[Subject]) reduce() {
 		return
 	}
 	fired := s.keeping(func(f faults.Fault) bool { return slices.Contains(s.Fired, f) })
-	inDefaultOrder := faults.Plan{Faults: fired.Faults}
+	inDefaultOrder := faults.Plan{Faults: fired.Faults, Workload: fired.Workload}
 	if random(fired) {
 		s.tryEach(inDefaultOrder, fired)
 	} else {
@@ -70,6 +70,7 @@ func (s *Shrinker[Subject]) dropGroups(groupOf func(faults.Fault) string) {
 // tryEach adopts the first of the plans that fails. It runs them on all cores, which does not
 // change the result.
 func (s *Shrinker[Subject]) tryEach(plans ...faults.Plan) bool {
+	plans = slices.DeleteFunc(plans, func(p faults.Plan) bool { return s.passed[Trial{p, s.Trial.Seed}.key()] })
 	for batch := range slices.Chunk(plans, runtime.GOMAXPROCS(0)) {
 		if s.spent() {
 			break

@@ -1,8 +1,19 @@
-// Package search chooses, shards and shrinks plans. It knows nothing of what they run on: the
-// caller runs a case, and reports a journal and a verdict.
+// Package search chooses, shards and shrinks plans. It knows nothing of what they run on, and names
+// no kind of fault: the caller runs a plan, and package injection says where each fault applies.
 //
-// A [Strategy] numbers its cases, and [Run] runs them on all cores. Which cases are tried depends
-// on the seed alone, not on the number of cores, unless a [Budget] ends the search.
+// A [Searcher] tries one sequence of plans for a seed. Four sources take turns in it:
+//
+//   - single faults: each one at each site of the fault-free run, the likeliest first (order.go);
+//   - follow-ups: a second fault where a single one has led (followups.go);
+//   - random schedules, with up to two faults and with noise (random.go);
+//   - runs with many faults, of a random subset of the kinds (swarm.go).
+//
+// Their shares follow the size of the fault-free run, and never the budget, which only says where
+// to stop. So more time only finds more. The search is complete when the single faults are tried
+// and each other source has had its quota. Shards take the plans of each source in turn, and follow
+// up their own single faults. tuning.go has the constants.
+//
+// The engine's search also chooses workloads. It numbers its cases as a [Strategy], for [Run].
 package search
 
 import (

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"fmt"
 	"iter"
 	"slices"
 	"time"
@@ -13,7 +14,7 @@ const (
 	reseeds    = 6         // seeds per simplification, which changes a seed's schedule
 	otherSeeds = 40        // seeds tried in place of a PCT schedule
 	maxChoices = 2000      // scheduling decisions of a test that are worth dropping one by one
-	maxSteps   = 3_000_000 // scheduler steps
+	maxSteps   = 3_000_000 // scheduler steps, if there is no budget
 )
 
 // Verdict is what the shrinker needs to know about a run.
@@ -30,10 +31,9 @@ type Verdict struct {
 type Rules struct {
 	// Budget bounds the real time, if it is positive.
 	Budget time.Duration
-	// Symptom, if set, asks to keep the bug, since a user's invariant may be broken by several. It
-	// maps the text of a violation to what must stay the same. The seed and the injection points
-	// then stay too, and spans are shortened.
-	Symptom func(what string) string
+	// KeepsBug asks for the same finding, since a user's invariant may be broken by several bugs.
+	// The seed and the injection points then stay too, and spans are shortened.
+	KeepsBug bool
 }
 
 // Ruled is a subject with its own Rules.
@@ -52,16 +52,17 @@ type Shrinker[Subject any] struct {
 	Simpler func(Subject) iter.Seq[Subject]
 	Rules   Rules
 
-	steps int
-	began time.Time
+	passed map[string]bool // by trial; the passes propose many twice
+	steps  int
+	began  time.Time
 }
 
 // Shrink first simplifies the subject and drops faults, under the original kind of schedule. Then
 // it makes the scheduling decisions explicit, and drops the unneeded ones.
 func (s *Shrinker[Subject]) Shrink() {
-	s.began = time.Now()
+	s.began, s.passed = time.Now(), map[string]bool{}
 	s.reduce()
-	for s.simplifySubject() || s.dropFault() || s.simplifySchedule() {
+	for s.simplifySubject() || s.dropFault() || s.simplifySchedule() || s.simplifyWorkload() {
 	}
 	allowed := passes
 	if s.conservative() {
@@ -76,17 +77,26 @@ func (s *Shrinker[Subject]) Shrink() {
 	}
 }
 
-func (s *Shrinker[Subject]) conservative() bool { return s.Rules.Symptom != nil }
+func (s *Shrinker[Subject]) conservative() bool { return s.Rules.KeepsBug }
 
 func (s *Shrinker[Subject]) spent() bool {
-	return s.steps > maxSteps || s.Rules.Budget > 0 && time.Since(s.began) > s.Rules.Budget
+	if s.Rules.Budget > 0 {
+		return time.Since(s.began) > s.Rules.Budget
+	}
+	return s.steps > maxSteps
 }
 
 func (s *Shrinker[Subject]) try(subject Subject, plan faults.Plan, seed uint64) bool {
-	return !s.spent() && s.adopt(subject, Trial{plan, seed}, s.Run(subject, Trial{plan, seed}))
+	trial := Trial{plan, seed}
+	return !s.spent() && !s.passed[trial.key()] && s.adopt(subject, trial, s.Run(subject, trial))
 }
 
+func (t Trial) key() string { return fmt.Sprint(t.Seed, " ", t.Plan) }
+
 func (s *Shrinker[Subject]) adopt(subject Subject, trial Trial, verdict Verdict) bool {
+	if s.conservative() && !verdict.Fails { // otherwise the subject changes too
+		s.passed[trial.key()] = true
+	}
 	if s.steps += verdict.Steps; verdict.Fails {
 		if s.Subject, s.Trial, s.Listed = subject, trial, verdict.Listed; verdict.Adopt != nil {
 			verdict.Adopt()

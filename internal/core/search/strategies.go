@@ -1,13 +1,11 @@
 package search
 
-// The named strategies, and the stages that they run.
+// The named strategies, which try one kind of plan in place of the standard sequence.
 
 import (
-	"slices"
-	"time"
-
 	"github.com/fencepost-sim/fencepost/faults"
-	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
 )
 
 // Named is a strategy that users can choose. Each subject has its own function in Stages.
@@ -46,146 +44,112 @@ func (t Table[Func]) ByName(name string) (none Named[Func]) {
 // Names and ByName are those of a test's strategies.
 var Names, ByName = strategies.Names, strategies.ByName
 
-// runs is the number of plans in a random stage.
-var strategies = Table[func(x *Staged, runs int)]{
-	{Name: "all-pairs", Alias: "exhaustive", Stages: (*Staged).allPairs},
-	{Name: "random", Stages: (*Staged).Random},
-	{Name: "pct", Stages: (*Staged).pct},
-	{Name: "coverage", Stages: (*Staged).guided},
-	{Name: "swarm", Stages: (*Staged).Swarm},
-	{Name: "places", Stages: func(x *Staged, _ int) { x.places() }},
+// runs is the number of random plans.
+var strategies = Table[func(x *Searcher, runs int)]{
+	{Name: "all-pairs", Alias: "exhaustive", Stages: (*Searcher).allPairs},
+	{Name: "random", Stages: func(x *Searcher, runs int) { x.only("random plans", x.space().Random(runs)) }},
+	// Up to three ordering constraints cover nearly all bugs.
+	{Name: "pct", Stages: func(x *Searcher, runs int) { x.only("PCT schedules", x.space().PCT(runs, 3, x.Baseline.Steps())) }},
+	{Name: "coverage", Stages: (*Searcher).guided},
+	{Name: "swarm", Stages: func(x *Searcher, runs int) {
+		x.only(manyFaults, Strategy[Trial]{Count: runs, Case: x.newSwarm().trial})
+	}},
+	{Name: "places", Stages: func(x *Searcher, _ int) { x.Standard(0, 0) }},
 }
 
-// Standard runs the default stages. runs is the number of random schedules, and pairs the number of
-// plans in each two-fault stage. If the single faults do not fit the budget, it samples instead.
-func (x *Staged) Standard(runs, pairs int) {
-	if x.Sampling {
-		x.sample()
-		return
+func (x *Searcher) only(name string, s Strategy[Trial]) {
+	random := &source{name: name, weight: 1, quota: s.Count, trial: s.Case}
+	if x.Long {
+		random.extra = Endless
 	}
-	pairs *= min(1, len(x.Singles))
-	x.places()
-	x.losses(runs)
-	x.recoveries(pairs)
-	x.staleCrashes(pairs)
-	x.lossesAfterFailedSyncs(pairs)
-	x.failedRereads(pairs)
-	x.schedules("random schedules", runs, nil)
-	x.AtomicSchedules(runs)
-	x.try("pairs of faults", pairs, func(i int) Trial {
-		source := Seeded(x.Seed, i)
-		return x.trialWith(x.randomFault(source), x.randomFault(source))
-	})
+	x.interleave(random)
 }
 
-// schedules is a stage of random schedules with the given faults. Every second run adds a random
-// fault, and half of each sort have noisy time.
-func (x *Staged) schedules(name string, runs int, given []faults.Fault) {
-	x.try(name, runs, func(i int) Trial {
-		plan := faults.Plan{Schedule: faults.Seeded, Faults: given}
-		source := Seeded(x.Seed, i)
-		if i%2 == 1 && len(x.Singles) > 0 {
-			plan.Faults = append(slices.Clip(given), x.randomFault(source))
-		}
-		if i%4 >= 2 {
-			plan.Faults = slices.Concat(plan.Faults, x.noise(source))
-		}
-		return Trial{Plan: plan, Seed: x.Seed + uint64(i)}
-	})
-}
-
-// AtomicSchedules is a stage of random schedules that also switch at atomic functions.
-func (x *Staged) AtomicSchedules(runs int) {
-	if preempt := x.preemptAtomics(); preempt != nil {
-		x.schedules("schedules that switch at atomic functions", runs, preempt)
-	}
-}
-
-func (x *Staged) preemptAtomics() (all []faults.Fault) {
-	for _, process := range x.UseAtomics {
-		if start := siteAt(process, faultspec.ProcessStart, 1, 0); x.Allows(faults.PreemptAtomics) && !x.spares(faults.PreemptAtomics, start) {
-			all = append(all, start.Fault(faults.PreemptAtomics, faults.Before))
-		}
-	}
-	return all
-}
-
-func (x *Staged) places() { x.EachAlone("single faults", x.Singles) }
-
-func (x *Staged) allPairs(int) {
-	x.places()
-	x.recoveries(Endless)
-	x.lossesAfterFailedSyncs(Endless)
-	x.failedRereads(Endless)
+func (x *Searcher) allPairs(int) {
 	var changes []Trial
-	if !x.Stopped() {
-		_, _, x.Err = x.Run(x.trialWith(), Hooks{Watch: func(step int, ready []int) {
-			for take := 1; take < len(ready); take++ {
-				trial := x.trialWith()
-				trial.Plan.Choices = []faults.Choice{{Step: step, Take: take}}
-				changes = append(changes, trial)
-			}
-		}})
-	}
-	x.stage("changes of the schedule", Enumerate(changes), x.Shard)
-	x.try("pairs of faults", len(x.Singles)*(len(x.Singles)-1)/2, func(i int) Trial {
+	_, _, x.Err = x.Run(x.trialWith(), Hooks{Watch: func(step int, ready []int) {
+		for take := 1; take < len(ready); take++ {
+			trial := x.trialWith()
+			trial.Plan.Choices = []faults.Choice{{Step: step, Take: take}}
+			changes = append(changes, trial)
+		}
+	}})
+	singles := x.alone("single faults", x.Singles)
+	x.interleave(singles, x.followUps(singles, Endless), listed("changes of the schedule", changes))
+	x.interleave(&source{name: "pairs of faults", weight: 1, quota: len(x.Singles) * (len(x.Singles) - 1) / 2, trial: func(i int) Trial {
 		second := 1
 		for ; i >= second; second++ {
 			i -= second
 		}
 		return x.trialWith(x.Singles[i], x.Singles[second])
-	})
+	}})
 }
 
-// Random is a stage of random plans.
-func (x *Staged) Random(count int) { x.stage("random plans", x.space().Random(count), x.Shard) }
-
-// pct targets bugs that need up to three ordering constraints, which covers nearly all.
-func (x *Staged) pct(count int) {
-	x.stage("PCT schedules", x.space().PCT(count, 3, x.Baseline.Steps()), x.Shard)
-}
-
-func (x *Staged) guided(count int) {
-	strategy := x.space().Guided(count)
-	if len(x.Singles) == 0 {
-		strategy = x.space().Random(count) // there is no fault to mutate with
+// guided mutates the plans that have led to new sequences of calls.
+func (x *Searcher) guided(runs int) {
+	if len(x.Singles) == 0 { // there is no fault to mutate with
+		x.only("random plans", x.space().Random(runs))
+		return
 	}
-	x.stage("coverage-guided plans", strategy, x.Shard)
-}
-
-// SpendBudget divides the rest of the budget among the random strategies.
-func (x *Staged) SpendBudget(deadline time.Time) {
-	stages := []func(int){x.Random, x.pct, x.guided, x.Swarm}
-	for i, stage := range stages {
-		if left := time.Until(deadline); left > 0 {
-			x.Deadline = time.Now().Add(left / time.Duration(len(stages)-i))
-			x.Seed++ // avoid repeating the previous stage's plans
-			stage(Endless)
+	strategy, seen, number := x.space().Guided(runs), map[digest.Sum]bool{}, x.Shard.Number
+	s := &source{name: "coverage-guided plans", weight: 1}
+	s.adaptive = func() func() Trial {
+		if number >= runs && !x.Long {
+			return nil
+		}
+		return func() Trial {
+			defer func() { number += max(1, x.Shard.Of) }()
+			return strategy.Case(number)
 		}
 	}
-}
-
-// randomFault returns a single fault, or as often a sampled one.
-func (x *Staged) randomFault(source Source) faults.Fault {
-	if len(x.sampled) > 0 && source.Below(2, "sampled") == 0 {
-		ofKind := x.sampled[source.Below(len(x.sampled), "kind")]
-		return ofKind[source.Below(len(ofKind), "fault")]
+	s.observe = func(trial Trial, _ *Hooks) func(*journal.Journal) func() {
+		return func(j *journal.Journal) func() {
+			reached := features(j)
+			return func() {
+				known := len(seen)
+				for _, feature := range reached {
+					seen[feature] = true
+				}
+				if len(seen) > known {
+					strategy.Learn(trial)
+				}
+			}
+		}
 	}
-	return x.Singles[source.Below(len(x.Singles), "fault")]
+	if x.interleave(s); x.Long {
+		x.Cut = "" // only the budget ends it
+	}
 }
 
-func (x *Staged) space() Space[Trial] {
+// features returns the coverage of a run: a digest of every three consecutive replies or faults of
+// a process.
+func features(j *journal.Journal) (all []digest.Sum) {
+	recent := make([][3]int64, len(j.Processes)+1)
+	for i := range j.Events {
+		event, step := &j.Events[i], digest.Sum(0)
+		switch data := event.Data.(type) {
+		case *journal.Reply:
+			step = step.Text(data.Point).Numbers(min(data.Documents, 2), int64(min(len(data.Error), 1)))
+		case *journal.Fault:
+			step = step.Text(string(data.Kind))
+		default:
+			continue
+		}
+		last := &recent[event.Process]
+		*last = [3]int64{last[1], last[2], int64(step)}
+		all = append(all, digest.Sum(0).Numbers(last[:]...))
+	}
+	return all
+}
+
+func (x *Searcher) space() Space[Trial] {
 	return Trials(x.Seed, func(source Source) faults.Plan {
-		plan := faults.Plan{Schedule: faults.Seeded}
+		var all []faults.Fault
 		for range min(len(x.Singles), source.Below(4, "faults")) {
 			fault := x.randomFault(source)
-			fault.Occurrence += source.Below(len(plan.Faults)+1, "later") // retries add visits
-			plan.Faults = append(plan.Faults, fault)
+			fault.Occurrence += source.Below(len(all)+1, "later") // retries add visits
+			all = append(all, fault)
 		}
-		if source.Below(2, "noisy") == 0 {
-			plan.Faults = append(plan.Faults, x.noise(source)...)
-		}
-		plan.Faults = append(plan.Faults, x.preemptAtomics()...)
-		return plan
+		return x.varied(source, all, source.Below(2, "noisy") == 0).Plan
 	}, x.randomFault)
 }

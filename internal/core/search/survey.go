@@ -18,23 +18,23 @@ import (
 
 // Survey observes a fault-free run more closely than its journal does. The zero value is ready.
 type Survey struct {
-	stacks     map[int]digest.Sum // by the journal index of a command
-	operations []synchronization
-	visits     map[Visit]int
-	// synchronized counts all operations, and kept those of each line that are in operations.
-	synchronized int
-	kept         map[callSite]int
-	files        fileSurvey
+	stacks  map[int]digest.Sum // by the journal index of a command
+	lines   []*line            // in the order of their first visits
+	byCode  map[callSite]*line
+	visits  map[Visit]*int
+	moments map[string][]moment // by process: its last operation at each instant
+	files   fileSurvey
 }
 
-type synchronization struct {
-	Site
+// line is a lock, channel or atomic operation in the source, as one process visits it.
+type line struct {
 	library bool
+	first   []Site // the first visits that differ in their time
+	// spread has every stride-th visit. The stride doubles when there are too many.
+	spread        []Site
+	count, stride int
+	visits        *int // to its injection point
 }
-
-// maxOperations bounds the memory of a survey. Beyond it, only lines that are new are kept: a
-// start-up alone can have that many.
-const maxOperations = 50_000
 
 // Issuing is the hook of sim.World.Issuing.
 func (s *Survey) Issuing(event int, stack []uintptr) {
@@ -48,18 +48,65 @@ func (s *Survey) Issuing(event int, stack []uintptr) {
 
 // Synchronizing is the hook of sim.Config.
 func (s *Survey) Synchronizing(process string, now time.Duration, at simos.Operation) {
-	if s.synchronized++; s.visits == nil {
-		s.visits, s.kept = map[Visit]int{}, map[callSite]int{}
+	if s.visits == nil {
+		s.visits, s.byCode, s.moments = map[Visit]*int{}, map[callSite]*line{}, map[string][]moment{}
 	}
-	point := Visit{Process: process, Point: at.Point}
-	s.visits[point]++
-	line := callSite{process, at.Point, digest.Sum(at.Line)}
-	if s.kept[line]++; len(s.operations) >= maxOperations && s.kept[line] > 1 {
-		return
+	code := callSite{process, at.Point, digest.Sum(at.Line)}
+	l := s.byCode[code]
+	if l == nil {
+		point := Visit{Process: process, Point: at.Point}
+		s.visits[point] = cmp.Or(s.visits[point], new(int))
+		l = &line{library: at.Library, stride: 1, visits: s.visits[point]}
+		s.byCode[code], s.lines = l, append(s.lines, l)
 	}
-	site := siteAt(process, at.Point, s.visits[point], now)
-	site.Code = line.code
-	s.operations = append(s.operations, synchronization{site, at.Library})
+	moments := s.moments[process]
+	if n := len(moments); n > 0 && moments[n-1].time == now {
+		moments = moments[:n-1]
+	}
+	s.moments[process] = append(moments, moment{time: now, code: code.code.Text(at.Point)})
+
+	*l.visits++
+	site := func() Site {
+		site := siteAt(process, at.Point, *l.visits, now)
+		site.Code = code.code
+		return site
+	}
+	if n := len(l.first); n == 0 || n < maxVisitsOfLine && now-l.first[n-1].Time >= minWait {
+		l.first = append(l.first, site())
+	}
+	if l.count%l.stride == 0 {
+		l.spread = append(l.spread, site())
+	}
+	if l.count++; len(l.spread) == 2*sampledVisits {
+		l.spread, l.stride = evenly(l.spread, sampledVisits), 2*l.stride
+	}
+}
+
+// evenly returns up to limit sites, at equal distances.
+func evenly(sites []Site, limit int) (some []Site) {
+	limit = min(limit, len(sites))
+	for i := range limit {
+		some = append(some, sites[i*len(sites)/limit])
+	}
+	return some
+}
+
+// pausable returns the visits that random pauses choose from. A line that runs a million times
+// counts no more than one that runs for each request, and the libraries get an eighth.
+func (s *Survey) pausable(wanted func(Site) bool) []Site {
+	var own, library []Site
+	for _, l := range s.lines {
+		visits := evenly(slices.DeleteFunc(slices.Clone(l.spread), func(s Site) bool { return !wanted(s) }), sampledVisits)
+		if l.library {
+			library = append(library, visits...)
+		} else {
+			own = append(own, visits...)
+		}
+	}
+	if len(own) == 0 {
+		return library
+	}
+	return append(own, evenly(library, 1+len(own)/7)...)
 }
 
 // sites lists every site of the surveyed run.
@@ -119,8 +166,8 @@ func (s *Survey) activity(j *journal.Journal, sites []Site) map[string][]moment 
 	for _, site := range sites {
 		add(site.Process, moment{time: site.Time, code: site.Code.Text(site.Point)})
 	}
-	for _, o := range s.operations {
-		add(o.Process, moment{time: o.Time, code: o.Code.Text(o.Point)})
+	for process, moments := range s.moments {
+		all[process] = append(all[process], moments...)
 	}
 	for i := range j.Events {
 		switch event := &j.Events[i]; event.Kind {
@@ -135,12 +182,6 @@ func (s *Survey) activity(j *journal.Journal, sites []Site) map[string][]moment 
 }
 
 const minWait = injection.MinWait
-
-// Bounds on the waits that are sites: a loop would yield hundreds that are all alike.
-const (
-	maxSimilarWaits   = 3
-	maxWaitsOfProcess = 12
-)
 
 // waits returns a site in the middle of each time in which a process sleeps or is idle.
 func waits(j *journal.Journal, activity map[string][]moment) (all []Site) {
@@ -165,47 +206,31 @@ func waits(j *journal.Journal, activity map[string][]moment) (all []Site) {
 	return all
 }
 
-// Bounds on the operations that are sites. Random plans reach the others. Libraries have many more
-// operations than the code under test, and fewer bugs.
-const (
-	maxVisitsOfLine  = 3
-	maxOwnPauses     = 120
-	maxLibraryPauses = 8
-)
-
-// pauses returns the operations at which a goroutine is paused: of each line, the first visits
-// that differ in their time.
+// pauses returns the operations at which a single fault pauses a goroutine: each line of the
+// subject, some later visits to those, and a few lines from all over its libraries.
 func (s *Survey) pauses(activity map[string][]moment) []Site {
-	var own, library []Site
-	times := map[callSite][]time.Duration{}
-	for _, o := range s.operations {
-		seen := times[callSiteOf(o.Site)]
-		if n := len(seen); n == maxVisitsOfLine || n > 0 && o.Time-seen[n-1] < minWait {
-			continue
+	var own, later, library []Site
+	seen := map[callSite]bool{}
+	for _, l := range s.lines {
+		switch code := callSiteOf(l.first[0]).inAnyProcess(); {
+		case l.library && seen[code]:
+		case l.library:
+			seen[code], library = true, append(library, l.first[0])
+		case seen[code]:
+			later = append(later, l.first...)
+		default:
+			seen[code], own, later = true, append(own, l.first[0]), append(later, l.first[1:]...)
 		}
-		times[callSiteOf(o.Site)] = append(seen, o.Time)
+	}
+	all := slices.Concat(own, evenly(later, max(0, maxOwnPauses-len(own))), evenly(library, maxLibraryPauses))
+	for i, o := range all {
 		moments := activity[o.Process]
 		next, _ := slices.BinarySearchFunc(moments, o.Time+minWait, func(m moment, at time.Duration) int {
 			return cmp.Compare(m.time, at)
 		})
 		if next < len(moments) {
-			o.Quiet = moments[next].time - o.Time
-		}
-		if o.library {
-			library = append(library, o.Site)
-		} else {
-			own = append(own, o.Site)
+			all[i].Quiet = moments[next].time - o.Time
 		}
 	}
-	return append(firstVisits(own, maxOwnPauses), firstVisits(library, maxLibraryPauses)...)
-}
-
-// firstVisits returns up to limit sites, and prefers the first visits to each call site.
-func firstVisits(sites []Site, limit int) []Site {
-	rank := map[Visit]int{}
-	for i, r := range ranks(sites) {
-		rank[sites[i].Visit] = r
-	}
-	slices.SortStableFunc(sites, func(a, b Site) int { return cmp.Compare(rank[a.Visit], rank[b.Visit]) })
-	return sites[:min(limit, len(sites))]
+	return all
 }

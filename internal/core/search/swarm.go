@@ -5,8 +5,6 @@ package search
 // (Groce, Zhang, Eide, Chen and Regehr, "Swarm Testing", ISSTA 2012).
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -17,7 +15,7 @@ import (
 
 // swarm generates the plans. It is read-only, and a plan depends only on the seed and its number.
 type swarm struct {
-	*Staged
+	*Searcher
 	from, to  time.Duration // when faults may fire; the rest of the workload is left to recover in
 	callSites [][]Site      // the visits to each, in a random order of the call sites
 	outages   []outage
@@ -29,8 +27,8 @@ type outage struct {
 	targets []string
 }
 
-func (x *Staged) newSwarm() *swarm {
-	s := &swarm{Staged: x}
+func (x *Searcher) newSwarm() *swarm {
+	s := &swarm{Searcher: x}
 	s.from, s.to = x.phases.workload()
 	s.to -= (s.to - s.from) / 5
 	if x.Limit > 0 {
@@ -38,7 +36,7 @@ func (x *Staged) newSwarm() *swarm {
 	}
 	index := map[callSite]int{}
 	for _, site := range x.sites {
-		if x.phases.Of(site) != Workload || site.Of(faultspec.Time) || !x.hasFaults(site) {
+		if x.phases.Of(site) != Workload || site.Of(faultspec.Time, faultspec.Sync) || !x.hasFaults(site) {
 			continue
 		}
 		code := callSiteOf(site).inAnyProcess()
@@ -62,7 +60,7 @@ func (x *Staged) newSwarm() *swarm {
 }
 
 // hasFaults is a quick test that leaves out the sites of a process that gets none.
-func (x *Staged) hasFaults(s Site) bool {
+func (x *Searcher) hasFaults(s Site) bool {
 	return slices.ContainsFunc(injection.All(), func(d injection.Definition) bool { return !x.spares(d.Kind, s) })
 }
 
@@ -76,10 +74,6 @@ func shuffle[T any](source Source, all []T) {
 func oneOf[T any](source Source, name string, values ...T) T {
 	return values[source.Below(len(values), name)]
 }
-
-// callSitesPerRun is how many call sites get a fault in consecutive runs. Runs with few let the
-// workload get far, and runs with many cover the code sooner.
-var callSitesPerRun = []int{8, 2, 16, 0, 4, 12}
 
 // trial returns the run with the number.
 func (s *swarm) trial(number int) Trial {
@@ -100,12 +94,11 @@ func (s *swarm) trial(number int) Trial {
 		run.addAtCallSite(s.callSites[i%len(s.callSites)], i < len(s.callSites))
 	}
 
-	trial := Trial{Plan: faults.Plan{Faults: run.faults}, Seed: s.Seed}
-	if source.Below(3, "another schedule") == 0 {
-		trial.Plan.Schedule, trial.Seed = faults.Seeded, s.Seed+uint64(number)
-		trial.Plan.Faults = slices.Concat(s.preemptAtomics(), trial.Plan.Faults, s.noise(source))
+	// With the seed of the fault-free run, more of the faults find their calls.
+	if source.Below(4, "same schedule") == 0 {
+		return s.trialWith(run.faults...)
 	}
-	return trial
+	return s.varied(source, run.faults, source.Below(4, "delays") > 0)
 }
 
 func sum(numbers []int) (total int) {
@@ -122,14 +115,8 @@ type swarmRun struct {
 	enabled   map[faults.Kind]bool
 	faults    []faults.Fault
 	longSpans int           // how many more faults may outlast a lease
-	slack     time.Duration // what is left of Staged.Slack
+	slack     time.Duration // what is left of Searcher.Slack
 }
-
-// An outage lasts a few seconds, and the workload must make progress between two of them.
-const (
-	maxOutages    = 12
-	outageSpacing = 4 * time.Second
-)
 
 func (r *swarmRun) shortSpan() time.Duration {
 	return time.Duration(1+r.source.Below(3, "span")) * time.Second
@@ -166,7 +153,7 @@ func (r *swarmRun) addOutages() {
 		if o.Peers != nil { // which names the others itself
 			targets = targets[:1]
 		}
-		if isLoss(faults.Fault{Kind: o.Kind}) && len(r.Expendable) > 0 && r.source.Below(2, "for good") == 0 {
+		if o.Loses && len(r.Expendable) > 0 && r.source.Below(2, "for good") == 0 {
 			span = 0 // survivable lets those restart that must not be lost
 		}
 		for _, process := range targets {
@@ -213,9 +200,6 @@ func (r *swarmRun) addAtCallSite(visits []Site, isNew bool) {
 	if entry.Signed || r.afford(fault.Span) {
 		r.faults = append(r.faults, fault)
 	}
-	if failsSync(fault) && r.enabled[faults.PowerLoss] {
-		r.addLossAfter(visit)
-	}
 }
 
 // afford reports whether the run has time for another fault. It always has for the first.
@@ -228,33 +212,4 @@ func (r *swarmRun) afford(span time.Duration) bool {
 	return true
 }
 
-// Swarm is a stage of runs with many faults.
-func (x *Staged) Swarm(count int) {
-	x.stage(manyFaults, Strategy[Trial]{Count: count, Case: x.newSwarm().trial}, x.Shard)
-}
-
 const manyFaults = "runs with many faults"
-
-// sample spends the budget on runs with many faults, and every fourth run on a single fault. Shards
-// take their runs in turn, so the pattern advances once for all of them.
-func (x *Staged) sample() {
-	if x.Stopped() {
-		return
-	}
-	const period = 4
-	many, shards, runs, alone := x.newSwarm(), max(1, x.Shard.Of), x.Runs, x.ranAlone
-	x.stage("runs", Strategy[Trial]{Count: Endless, Case: func(i int) Trial {
-		turn := i / shards
-		singles := turn / period * shards // in earlier turns
-		if next := singles + i%shards; turn%period == period-1 && next < len(x.Singles) {
-			return x.trialWith(x.Singles[next])
-		}
-		return many.trial(i - min(singles, len(x.Singles)))
-	}}, x.Shard)
-	runs, alone = x.Runs-runs, x.ranAlone-alone
-	stages := []string{fmt.Sprint(runs-alone, " ", manyFaults), fmt.Sprintf("%d of %d single faults", alone, x.Shard.Share(len(x.Singles)))}
-	x.Stages = append(x.Stages[:len(x.Stages)-1], stages...)
-	if !x.Stopped() {
-		x.Cut = cmp.Or(x.Cut, stages[0]+" and "+stages[1])
-	}
-}

@@ -44,11 +44,12 @@ func init() {
 	}}, losePower)
 
 	mayBeSlow := func(_ site, x *setting) bool { return x.Allows(faults.Latency) }
-	define(definition{Kind: faults.SlowDisk, Needs: aWriter, Tries: []try{
+	define(definition{Kind: faults.SlowDisk, Needs: aWriter, Lasts: in.UntilHealed, Tries: []try{
 		{Position: before, At: in.And(processStart, mayBeSlow), Spans: in.Lasting(diskLatency)},
+		{Position: before, At: in.And(processStart, mayBeSlow), Spans: in.Lasting(diskLatency), Priority: in.Noise},
 	}}, func(t *Task, f faults.Fault) { t.process.setDiskLatency(f.Span) })
 
-	define(definition{Kind: faults.DiskFull, Needs: theRuntime, Tries: []try{
+	define(definition{Kind: faults.DiskFull, Needs: theRuntime, Lasts: in.UntilRestart, Tries: []try{
 		{Position: before, At: in.Point(simdisk.PointOpen, simdisk.PointWrite), Spans: restarting},
 	}}, func(t *Task, f faults.Fault) {
 		w := t.process.world
@@ -59,15 +60,20 @@ func init() {
 	// link.File applies it.
 	in.Define(definition{
 		Kind: faults.IOError, Needs: in.Requirement{What: "an operation on a file", Holds: file},
-		Tries: []try{{Position: before, At: file, Priority: in.FirstError}},
+		Tries: []try{{Position: before, At: file, Priority: in.FirstError}}, Lasts: in.UntilRestart,
+		// Until a power loss, reads still show the writes that a failed sync has dropped.
+		FollowUps: []in.FollowUp{{
+			At: in.LaterInLife, After: func(f faults.Fault) bool { return f.Point == simdisk.PointSync },
+			Faults: in.Tried(faults.PowerLoss, func(f faults.Fault) bool { return f.Count == int(simdisk.NamesSurvive) }),
+		}},
 	})
 
 	// link.FileFails applies these. A test that leaves out a failing disk does not expect them.
 	mayFail := []try{{
 		Position: before, At: func(_ site, x *setting) bool { return x.Allows(faults.IOError) }, Priority: in.FirstError,
 	}}
-	in.Define(definition{Kind: faults.ReadError, Needs: in.AtPoint(simdisk.PointRead), Tries: mayFail})
-	in.Define(definition{Kind: faults.CloseError, Needs: in.AtPoint(simdisk.PointClose), Tries: mayFail})
+	in.Define(definition{Kind: faults.ReadError, Needs: in.AtPoint(simdisk.PointRead), Tries: mayFail, Lasts: in.UntilRestart})
+	in.Define(definition{Kind: faults.CloseError, Needs: in.AtPoint(simdisk.PointClose), Tries: mayFail, Lasts: in.UntilRestart})
 }
 
 // powerLossOutcomes returns the typical ones, and a random one that differs from site to site.

@@ -35,7 +35,7 @@ func init() {
 		{Position: before, At: in.Call, Spans: in.Leases},
 		{Position: before, At: file, Spans: in.OneLease},
 		{Position: unanswered, At: in.Request, Spans: in.Leases},
-	}}, func(t *Task, f faults.Fault) {
+	}, FollowUps: []in.FollowUp{{At: in.NextCall, Faults: in.CrashBefore}}}, func(t *Task, f faults.Fault) {
 		if !t.detached && t.process.world.stallCall(t, f.Span) {
 			t.lost = true
 		}
@@ -52,8 +52,9 @@ func init() {
 		t.lost = t.lost || !t.sending
 	})
 
-	define(definition{Kind: faults.Latency, Needs: in.Requirement{What: "a process that makes calls", Holds: aCaller}, Tries: []try{
+	define(definition{Kind: faults.Latency, Needs: in.Requirement{What: "a process that makes calls", Holds: aCaller}, Lasts: in.UntilHealed, Tries: []try{
 		{Position: before, At: processStart, Spans: in.Lasting(500 * time.Millisecond)},
+		{Position: before, At: processStart, Spans: in.Lasting(5*time.Millisecond, 50*time.Millisecond, 500*time.Millisecond), Priority: in.Noise},
 	}}, func(t *Task, f faults.Fault) { t.process.setLatency(f.Span) })
 
 	// relayConn applies it.

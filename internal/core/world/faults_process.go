@@ -38,14 +38,18 @@ func init() {
 		{Position: before, At: in.And(file, firstVisit), Spans: restarting},
 		{Position: before, At: in.Passive, Spans: restarting},
 		{Position: after, At: in.Request, Spans: restarting},
+	}, FollowUps: []in.FollowUp{
+		// Most programs read their files only when they start, and find none in the fault-free run.
+		{At: in.Reread, Faults: in.Tried(faults.ReadError, nil)},
 	}}, crash)
 
 	// Stores notice at once: when a real one does is a setting of its server.
 	connected := func(s site, x *setting) bool { return x.Uses(s.Process, faultspec.Network) && x.Allows(faults.Crash) }
 	expendable := func(s site, x *setting) bool { return x.MayLose(s.Process) }
 	either := func(s site, x *setting) bool { return connected(s, x) || expendable(s, x) }
-	define(definition{Kind: faults.SilentCrash, Outage: either, Tries: []try{
+	define(definition{Kind: faults.SilentCrash, Outage: either, Loses: true, Tries: []try{
 		{Position: unanswered, At: in.And(in.Call, expendable)},
+		{Position: before, At: in.And(in.Early, expendable)},
 		{Position: before, At: in.And(waiting, expendable)},
 		{Position: before, At: in.And(in.Passive, connected), Spans: restarting},
 	}}, func(t *Task, f faults.Fault) {
@@ -84,10 +88,11 @@ func init() {
 	}}, func(t *Task, f faults.Fault) { t.process.terminate(f.Position, f.Span) })
 
 	aClock := func(s site, x *setting) bool { return simos.Available() || x.Uses("", faultspec.Engine) }
-	define(definition{Kind: faults.SetClock, Needs: in.Requirement{What: runtimeAdvice, Holds: aClock}, Tries: []try{
+	define(definition{Kind: faults.SetClock, Needs: in.Requirement{What: runtimeAdvice, Holds: aClock}, Lasts: in.UntilHealed, Tries: []try{
 		{Position: before, At: processStart, Spans: skews(1, -1, 10, -10)},
 		{Position: after, At: in.Early, Spans: skews(1, -1)}, // a step, as NTP makes one
 		{Position: after, At: handlerStart, Spans: skews(1, -1)},
+		{Position: before, At: in.And(waiting, underRuntime), Spans: skews(1, -1)},
 	}}, func(t *Task, f faults.Fault) {
 		t.process.clock.offset = f.Span
 		t.process.updateOS()
@@ -95,21 +100,32 @@ func init() {
 
 	define(definition{Kind: faults.Pause, Needs: theRuntime, Tries: []try{
 		{Position: before, At: in.Of(faultspec.Sync), Spans: pauses},
+	}, FollowUps: []in.FollowUp{
+		// A background commit can get ahead of the code that it belongs to.
+		{At: in.During, After: func(f faults.Fault) bool { return f.Span == in.MaxPause }, Faults: in.CrashBefore},
 	}}, func(t *Task, f faults.Fault) { t.process.world.pauseGoroutine(t, f.Span) })
 
-	define(definition{Kind: faults.PreemptAtomics, Needs: theRuntime},
-		func(t *Task, _ faults.Fault) { t.process.instance.os.PreemptAtomics() })
+	usesAtomics := func(s site, x *setting) bool { return slices.Contains(x.UseAtomics, s.Process) }
+	define(definition{Kind: faults.PreemptAtomics, Needs: theRuntime, Harmless: true, Tries: []try{
+		{Position: before, At: in.And(processStart, usesAtomics), Priority: in.Noise},
+	}}, func(t *Task, _ faults.Fault) { t.process.instance.os.PreemptAtomics() })
 
-	define(definition{Kind: faults.Prioritize, Needs: theRuntime}, func(t *Task, f faults.Fault) {
+	concurrent := func(_ site, x *setting) bool { return x.Concurrent }
+	periods := func(faults.Fault) []int { return []int{0, 1, 2} }
+	define(definition{Kind: faults.Prioritize, Needs: theRuntime, Harmless: true, Counts: periods, Tries: []try{
+		{Position: before, At: in.And(processStart, concurrent), Priority: in.Noise},
+	}}, func(t *Task, f faults.Fault) {
 		t.process.priorities = &f.Count
 		t.process.instance.os.Prioritize(f.Count)
 	})
 
-	define(definition{Kind: faults.MapOrder, Needs: theRuntime, Tries: []try{{Position: before, At: processStart}}},
-		func(t *Task, _ faults.Fault) {
-			t.process.variesMapOrder = true
-			t.process.instance.os.VaryMapOrder()
-		})
+	define(definition{Kind: faults.MapOrder, Needs: theRuntime, Harmless: true, Tries: []try{
+		{Position: before, At: processStart},
+		{Position: before, At: processStart, Priority: in.Noise},
+	}}, func(t *Task, _ faults.Fault) {
+		t.process.variesMapOrder = true
+		t.process.instance.os.VaryMapOrder()
+	})
 }
 
 // crash kills the task's process, and does not return.

@@ -60,6 +60,9 @@ func (w *World) CountHit(t *Task, point string) dueFaults {
 }
 
 func (w *World) countHitOf(p *Process, point string) dueFaults {
+	if w.disruption.healed {
+		return nil
+	}
 	return w.faults.Due(func(f *faults.Fault) bool {
 		return f.Point == point && (f.Process == p.name ||
 			f.Process == faults.AnyProcess && !slices.Contains(w.journal.Processes, faults.AnyProcess)) // unless one has that name

@@ -135,7 +135,7 @@ func (p *Process) Incarnation() int { return p.incarnation }
 func (p *Process) start() {
 	w := p.world
 	p.incarnation++
-	p.dead, p.frozen = false, 0
+	p.dead, p.frozen, p.restart = false, 0, nil
 	p.spawned, p.history = 0, digest.Sum(0).Numbers(int64(p.index), int64(p.incarnation))
 	p.gainAtStart = p.clock.gained(w.now)
 	p.started, p.tasks, p.parked = w.now, nil, nil

@@ -212,6 +212,9 @@ func (p *Process) IsAwake(inst int, within time.Duration) bool {
 // IsAlive reports whether the incarnation of the process has not died.
 func (p *Process) IsAlive(inst int) bool { return !p.dead && p.incarnation == inst }
 
+// IsGone reports whether the process has died, and will not restart.
+func (p *Process) IsGone() bool { return p.dead && p.restart == nil }
+
 // End ends the run at once.
 func (w *World) End(reason string) {
 	if w.ended == "" {

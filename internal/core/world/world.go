@@ -103,6 +103,7 @@ type World struct {
 	waiting      []*Task // for a change in a backend
 	hasDeadlines bool    // see WithTimeout
 	contexts     []*Task
+	disruption   disruption
 	statePruner
 	userCode
 	coroutines *coroutine.Pool

@@ -51,10 +51,12 @@ func Needs(t *testing.T, invariant string, world func(fixed bool) func(*simtest.
 	})
 }
 
-func search(t *testing.T, build func(*simtest.World)) *simtest.Report {
+func search(t *testing.T, build func(*simtest.World), without ...faults.Kind) *simtest.Report {
 	t.Helper()
 	NeedRuntime(t)
-	report, err := simtest.Explore(defaults, build)
+	options := defaults
+	options.Without = without
+	report, err := simtest.Explore(options, build)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,6 +68,7 @@ func search(t *testing.T, build func(*simtest.World)) *simtest.Report {
 
 // Passes requires that the default search finds nothing.
 func Passes(t *testing.T, build func(*simtest.World)) *simtest.Report {
+	benchmark(t, nil)
 	t.Helper()
 	report := search(t, build)
 	if len(report.Failures) > 0 {
@@ -77,9 +80,11 @@ func Passes(t *testing.T, build func(*simtest.World)) *simtest.Report {
 
 // Fails requires that the default search violates the invariant whose name begins so, and that the
 // printed plan gives the same journal in every replay. It returns the failure's description.
-func Fails(t *testing.T, invariant string, build func(*simtest.World)) string {
+// without leaves out other faults that lead to the bug.
+func Fails(t *testing.T, invariant string, build func(*simtest.World), without ...faults.Kind) string {
+	benchmark(t, build)
 	t.Helper()
-	report := search(t, build)
+	report := search(t, build, without...)
 	if len(report.Failures) == 0 {
 		t.Fatalf("not found in %d runs", report.Runs)
 	}

@@ -31,6 +31,63 @@ type Definition struct {
 	FixedSpan bool
 	// OptIn says that the search tries the fault only in a world that asks for it.
 	OptIn bool
+	// FollowUps are the second faults that are worth trying after it, besides those in its
+	// recovery.
+	FollowUps []FollowUp
+	// Lasts says how long it can make calls fail.
+	Lasts Duration
+	// Harmless says that it only chooses among the schedules of a healthy machine.
+	Harmless bool
+	// Loses says that its process is gone for good if the span is zero. Damages says that the
+	// process restarts, but counts as lost.
+	Loses, Damages bool
+}
+
+// Duration says how long a fault is active.
+type Duration int
+
+// The durations.
+const (
+	ForItsSpan   Duration = iota
+	UntilRestart          // a program may give up on its disk, and wait for an operator
+	UntilHealed           // it has no end of its own
+)
+
+// FollowUp is a second fault that shows what the first has caused.
+type FollowUp struct {
+	At Moment
+	// After, if set, selects the first faults.
+	After func(faults.Fault) bool
+	// Faults returns the second faults at a site of the moment.
+	Faults func(Site, *Setting) []faults.Fault
+}
+
+// Moment is a part of a run with one fault.
+type Moment int
+
+// The moments.
+const (
+	Recovery    Moment = iota // the calls that the fault-free run does not make
+	During                    // the fault's own visit: a second fault there fires as the first ends
+	NextCall                  // of the same process
+	Reread                    // the reads of files after a restart
+	LaterInLife               // the next call to a peer, and the last call before the process ends
+	Moments                   // how many there are
+)
+
+// CrashBefore is the follow-up of a delay. What the process has left half done shows only if it
+// dies before it catches up.
+func CrashBefore(s Site, _ *Setting) []faults.Fault { return []faults.Fault{s.Crash(faults.Before)} }
+
+// Tried returns the follow-up that injects a kind where its own definition would.
+func Tried(kind faults.Kind, keep func(faults.Fault) bool) func(Site, *Setting) []faults.Fault {
+	return func(s Site, x *Setting) (all []faults.Fault) {
+		d, _ := Lookup(kind)
+		for _, try := range d.Tries {
+			all = append(all, d.At(try, s, x)...)
+		}
+		return slices.DeleteFunc(all, func(f faults.Fault) bool { return keep != nil && !keep(f) })
+	}
 }
 
 // Try is a set of sites at which the search injects a fault, once with each span.
@@ -55,6 +112,8 @@ const (
 	FirstError
 	// Sampled faults occur only in random plans, since they rarely matter alone.
 	Sampled
+	// Noise is added to random plans by the toss of a coin, for each process.
+	Noise
 )
 
 // Requirement is the condition under which a fault has an effect. The zero value always holds.

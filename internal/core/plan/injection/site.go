@@ -69,6 +69,8 @@ type Setting struct {
 	Drivers    []string
 	Expendable []Expendable
 	KnowPID    []string // the processes that ask for their PID
+	UseAtomics []string // those whose goroutines call atomic functions
+	Concurrent bool     // a process starts goroutines
 
 	uses    map[use]operation.Effect
 	peers   map[string][]string

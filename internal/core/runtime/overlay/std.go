@@ -216,6 +216,8 @@ func stdEdits(release string) map[string][]edit {
 			replace("t := new(timeTimer)", "§; t.simProcess = SimCurrent()"),
 			replace("gp.bubble = bubble", "§; gp.sim.process = t.simProcess"),
 			replace("gp.bubble = nil", "§; gp.sim.process = nil"),
+			// A very short ticker would keep a run from ending after its process was halted.
+			replace("// Leave in heap but adjust next time to fire.", "if p := t.simProcess; p != nil && p.Halted { t.period = 1e15 }; §"),
 			// Reads of the clock reveal a loop that polls, and each process has its own wall clock.
 			prologue("time_runtimeNano", "simCount()"),
 			replace("sec = bubble.now / ", "if bubble.sim.on { simCount(); return simNow(bubble) }; §"),

@@ -55,6 +55,8 @@ type Storage struct {
 
 // Disk is the storage of one host. It outlives the host's processes.
 type Disk struct {
+	Damaged bool // see Damage
+
 	storage   *Storage
 	root      string          // empty until it is used
 	removed   map[string]bool // paths that no longer lead to the machine's files

@@ -73,7 +73,8 @@ func SDKCaller() (site, stack string) {
 // SDKUse is what the test binary links of the SDK.
 type SDKUse struct {
 	// Asserts says that a package of the user's own imports the assertions.
-	Asserts bool
+	Asserts  bool
+	Packages []string // those that do
 	// NotUnderstood lists the packages whose calls do not reach the simulation.
 	NotUnderstood []string
 }
@@ -84,7 +85,9 @@ var LinkedSDK = sync.OnceValue(func() (use SDKUse) {
 		if antithesis.Owns(p.Path) && !antithesis.Understood(p.Path) {
 			use.NotUnderstood = append(use.NotUnderstood, p.Path)
 		}
-		use.Asserts = use.Asserts || p.Own && slices.Contains(strings.Fields(p.Imports), antithesis.Assert)
+		if p.Own && slices.Contains(strings.Fields(p.Imports), antithesis.Assert) {
+			use.Asserts, use.Packages = true, append(use.Packages, p.Path)
+		}
 	}
 	return use
 })

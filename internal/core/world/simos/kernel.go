@@ -180,6 +180,7 @@ func (k *Kernel) Start(host, life int, link Link) *Process {
 	p := k.newProcess(host, life, link)
 	p.state.WatchRaces = WatchesRaces()
 	p.files = k.storage.Disk(p.state.Host).Start(diskHost{p})
+	p.diskFailed = k.storage.Disk(p.state.Host).Damaged
 	k.processes = append(k.processes, p)
 	return p
 }

@@ -3,6 +3,7 @@ package search
 import (
 	"fmt"
 	"iter"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -25,7 +26,7 @@ func TestEachCallSiteGetsACrashAndAnErrorBeforeAnyIsVisitedAgain(t *testing.T) {
 		sites = append(sites, s)
 	}
 	kinds := []faults.Kind{faults.Crash, faults.Stall, faults.LoseCall, faults.LoseReply}
-	x := Staged{Setting: injection.Setting{
+	x := Searcher{Setting: injection.Setting{
 		LeaseSpans: []time.Duration{time.Second}, Allows: func(k faults.Kind) bool { return slices.Contains(kinds, k) },
 	}}
 	all := x.FaultsAt(sites)
@@ -48,25 +49,55 @@ func TestEachCallSiteGetsACrashAndAnErrorBeforeAnyIsVisitedAgain(t *testing.T) {
 	}
 }
 
-func TestALongStageReportsItsProgress(t *testing.T) {
+// idle returns a search whose runs do nothing for a while.
+func idle(took func(Trial) time.Duration) *Searcher {
+	x := &Searcher{
+		Baseline: &journal.Journal{}, Setting: injection.Setting{Allows: func(faults.Kind) bool { return true }},
+		Run: func(trial Trial, _ Hooks) (*journal.Journal, func() bool, error) {
+			time.Sleep(took(trial))
+			return &journal.Journal{}, nil, nil
+		},
+	}
+	x.Begin()
+	return x
+}
+
+func TestALongSearchReportsItsProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var lines []string
-		x := Staged{
-			Baseline: &journal.Journal{}, Setting: injection.Setting{Allows: func(faults.Kind) bool { return true }},
-			Progress: func(extent string) { lines = append(lines, extent) },
-			Run: func(Trial, Hooks) (*journal.Journal, func(), error) {
-				time.Sleep(progressInterval * 2 / 3)
-				return &journal.Journal{}, nil, nil
-			},
-		}
-		x.Begin()
+		x := idle(func(Trial) time.Duration { return progressInterval * 2 / 3 })
+		x.Progress = func(extent string) { lines = append(lines, extent) }
 		for range 4 {
-			x.Random(1)
+			ByName("random").Stages(x, 1)
 		}
 		if want := slices.Repeat([]string{"1 of 1 random plans"}, 2); !slices.Equal(lines, want) {
 			t.Errorf("got %q, want %q", lines, want)
 		}
 	})
+}
+
+// The adaptive source's plans say how many results it had seen when it chose them.
+func TestTheSequenceDependsNeitherOnTheCoresNorOnTheBudget(t *testing.T) {
+	sequence := func(cores int, budget time.Duration) (seeds []uint64) {
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(cores))
+		synctest.Test(t, func(*testing.T) {
+			x := idle(func(trial Trial) time.Duration { return time.Duration(1+trial.Seed*7%13) * time.Second })
+			observe := func(trial Trial, _ *Hooks) func(*journal.Journal) func() {
+				return func(*journal.Journal) func() { return func() { seeds = append(seeds, trial.Seed) } }
+			}
+			x.Deadline = time.Now().Add(budget)
+			x.interleave(
+				&source{weight: 2, quota: Endless, observe: observe, trial: func(i int) Trial { return Trial{Seed: uint64(i)} }},
+				&source{weight: 1, observe: observe, adaptive: func() func() Trial {
+					return func() Trial { return Trial{Seed: 1000 + uint64(len(seeds))} }
+				}})
+		})
+		return seeds
+	}
+	short, long := sequence(1, 10*time.Minute), sequence(6, time.Hour)
+	if len(short) < 50 || len(long) <= len(short) || !slices.Equal(short, long[:len(short)]) {
+		t.Errorf("one core: %v\nsix: %v", short, long)
+	}
 }
 
 func TestShrinkingStopsAtItsBudgetWithTheSmallestFailureSoFar(t *testing.T) {

@@ -1,0 +1,65 @@
+package search
+
+// The constants that steer a search. .ci/search-benchmark measures a change of one.
+
+import "time"
+
+// shares returns the weights of the single faults and of the runs with many faults. The two other
+// sources weigh 1 each. A run with many faults reaches a dozen call sites, so it pays even in a
+// small world. In a large one, a budget covers only a sliver of the single faults.
+func shares(singles int) (single, many float64) {
+	const middle = 2000 // single faults: about what a default budget can try
+	size := float64(singles) / float64(singles+middle)
+	return 3 - 2*size, 3 + size
+}
+
+// quotas returns how many plans of the random sources and of the follow-ups make a search complete.
+func quotas(runs, singles int) (schedules, many, followUps int) {
+	return 2 * runs, min(runs, 1) * max(runs/2, singles/16), 2 * runs
+}
+
+// lag returns how many plans may be running when the next is chosen. A plan depends only on the
+// results before those, so the sequence is the same on any number of cores.
+func lag(started int) int { return min(8+started/4, 128) }
+
+const (
+	// MaxFailures is the number of failing runs, or of findings, that ends a search.
+	MaxFailures = 10
+	// After the first failure the search goes on briefly, since other invariants may fail too.
+	runsAfterFailure, timeAfterFailure = 64, time.Second
+	// variedFactor multiplies the quotas for a generated workload: no enumeration covers its
+	// choices.
+	variedFactor = 20
+
+	// workloadShare is how many single faults go to the workload for each one in the start-up. Most
+	// calls of a service are handshakes and migrations, but its users' data is at risk later.
+	workloadShare = 3
+	// maxInShutdown bounds the faults after the workload is done, which few invariants can notice.
+	maxInShutdown = 12
+	// minStartUp is the fewest calls that count as a start-up. Fewer cost a search nothing, and are
+	// as likely the work itself.
+	minStartUp = 9
+
+	// A loop yields hundreds of sites that are all alike. These bound the visits to one line that
+	// get single faults; random plans reach the others.
+	maxFileVisits     = 16
+	maxAccessesOfLine = 4
+	maxSimilarWaits   = 3
+	maxWaitsOfProcess = 12
+	maxVisitsOfLine   = 3 // to a lock, channel or atomic
+	// Every such line of the subject gets a pause, and later visits while there are fewer than
+	// maxOwnPauses. Its libraries have many more lines, and fewer bugs.
+	maxOwnPauses, maxLibraryPauses = 120, 8
+	// sampledVisits is how many visits to a line, spread over the run, random pauses choose from.
+	sampledVisits = 16
+	// maxExtraVisits is how many visits to a point, beyond those of the fault-free run, count as
+	// recovery. Later ones are most likely polls.
+	maxExtraVisits = 3
+
+	// An outage lasts a few seconds, and the workload must make progress between two of them.
+	maxOutages, outageSpacing = 12, 4 * time.Second
+)
+
+// callSitesPerRun is how many call sites get a fault in consecutive runs with many faults. Runs
+// with few let the workload get far, and runs with many cover the code sooner.
+var callSitesPerRun = []int{8, 2, 16, 0, 4, 12}

@@ -1,0 +1,133 @@
+package simtest
+
+// How a run records its violations, and whether one ends it.
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+)
+
+// About names what the error of a check concerns, such as a key or a job. Errors of one invariant
+// with different subjects are different findings, so accepting one does not hide the other. A check
+// may return several with [errors.Join]. About returns nil for a nil error.
+func About(subject string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &breach{error: err, subject: subject}
+}
+
+// breach is the error of a check, with the identity of its finding.
+type breach struct {
+	error
+	subject string
+	origin
+}
+
+func (b *breach) Unwrap() error { return b.error }
+
+// origin is who has reported to an invariant, and from which line.
+type origin struct {
+	process string
+	pc      uintptr
+}
+
+// originOf is called by the method that the user's code has called.
+func originOf(p *Process) origin {
+	var pc [1]uintptr
+	runtime.Callers(3, pc[:])
+	return origin{p.Name(), pc[0]}
+}
+
+func (o origin) site() string {
+	if o.pc == 0 {
+		return ""
+	}
+	frame, _ := runtime.CallersFrames([]uintptr{o.pc}).Next()
+	return fmt.Sprintf("%s:%d", path.Base(frame.File), frame.Line)
+}
+
+// violationsOf returns one violation for each subject that the error of a check names.
+func violationsOf(invariant string, err error) (all []finding.Violation) {
+	b, identified := errors.AsType[*breach](err)
+	if joined, is := err.(interface{ Unwrap() []error }); is && identified {
+		for _, one := range joined.Unwrap() {
+			all = append(all, violationsOf(invariant, one)...)
+		}
+	} else if identified {
+		all = append(all, finding.Violation{Property: invariant, What: err.Error(), Process: b.process, Site: b.site(), Subject: b.subject})
+	} else if err != nil {
+		all = append(all, finding.Violation{Property: invariant, What: err.Error()})
+	}
+	return all
+}
+
+// verdict is what a run has violated so far.
+type verdict struct {
+	violations []finding.Violation // those that the options do not accept outright
+	races      []finding.Violation
+	accepted   acceptedInRun
+	// goesOn selects the violations after which the run continues, besides the accepted ones.
+	goesOn     func(finding.Violation) bool
+	stopped    bool           // by a violation
+	violatedAt *time.Duration // the time of the last one, accepted or not
+}
+
+// record adds a violation, and reports whether the run may go on.
+func (w *World) record(v finding.Violation) (goesOn bool) {
+	v.Step, v.Time = w.core.Journal().Steps(), w.Now()
+	if w.violatedAt = &v.Time; w.accepted.accepts(v) {
+		return true
+	}
+	// Whether the violation needs the accepted fault shows only in a run without that fault.
+	mayBeAccepted := func(v finding.Violation) bool {
+		return slices.ContainsFunc(w.accepted.accept, func(f Finding) bool {
+			return f.needsFault() && f.describes(v) && slices.ContainsFunc(search.Injected(w.core.Journal()), f.causedBy)
+		})
+	}
+	excusable := mayBeAccepted(v)
+	if !slices.ContainsFunc(w.violations, func(known finding.Violation) bool {
+		return known.SameFinding(v) && mayBeAccepted(known) == excusable
+	}) {
+		w.violations = append(w.violations, v)
+	}
+	return excusable || w.goesOn(v)
+}
+
+// raise ends the run with a violation, unless that is accepted or known: it would hide the others.
+func (w *World) raise(v finding.Violation) {
+	if !w.stopped && !w.record(v) {
+		w.stopped = true
+		w.core.End(endedByViolation)
+	}
+}
+
+// fail raises a violation that its invariant alone identifies.
+func (w *World) fail(property, what string) {
+	w.raise(finding.Violation{Property: property, What: what})
+}
+
+// failInKernel raises a violation that the kernel is reporting.
+func (w *World) failInKernel(property, what string) {
+	at := w.stores.kernel.Culprit
+	w.raise(finding.Violation{Property: property, What: what, Process: at.Host, Site: at.Site})
+}
+
+// endedByViolation is the end reason of a run that a violation cut short.
+const endedByViolation = journal.EndedByViolation
+
+// serverPanicked raises the panic of a handler of World.Serve, at a place of package panicked.
+func (w *World) serverPanicked(host string, value any, place string) {
+	site, _, _ := strings.Cut(place, " ")
+	what := fmt.Sprintf("the server %s panics: %v, at %s", host, value, place)
+	w.raise(finding.Violation{Property: "no server panics", What: what, Process: host, Site: site})
+}

@@ -1,0 +1,222 @@
+package simtest
+
+// Generated workloads, and the invariant that their operations succeed while nothing is wrong.
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+)
+
+// Op calls the code under test once, with arguments from d, and returns its error. It must pass ctx
+// on, which is sometimes cancelled or expired.
+type Op func(ctx context.Context, d *Draw) error
+
+// Workload describes what a process can do. [Process.Run] lets the search decide what it does:
+// which operations, in which order, from how many goroutines, and with which gaps between them.
+type Workload struct {
+	// Ops are the operations by name, such as "get" and "put".
+	Ops map[string]Op
+	// Expected selects the errors that are answers, such as "not found". Any other error is a
+	// violation, unless a fault or the call's context explains it.
+	Expected func(error) bool
+	// Healed, if set, is a last check that may make calls. It runs after all faults are healed.
+	Healed func(ctx context.Context) error
+	// Close, if set, is called at the end, and in some runs while operations are in progress.
+	// Afterwards they may fail, but must neither hang nor panic.
+	Close func() error
+
+	// Goroutines is the most that call at once. Default 4.
+	Goroutines int
+	// Calls is the most in a run. Default 32.
+	Calls int
+	// Timeout is how long a call may take. Default 30 s.
+	Timeout time.Duration
+	// Recovery is how long after a fault calls may still fail. Default 30 s.
+	Recovery time.Duration
+}
+
+const opsSucceed = "operations succeed without faults"
+
+// Run calls operations of the workload, as the plan says. After a crash, the next life's Run goes
+// on with the remaining calls. Then it heals all faults, waits for Workload.Recovery, and calls
+// each operation once more, and Workload.Healed.
+//
+// It returns an error only if ctx ends. It panics if the workload is invalid. Call it once in a
+// life.
+func (p *Process) Run(ctx context.Context, load Workload) error {
+	if load = load.resolved(); !simos.Available() {
+		p.contact.Report("cannot run its workload", func() {
+			p.world.misuse = fmt.Errorf("%w: Process.Run needs the deterministic runtime: %s", ErrInvalid, missingRuntime())
+		})
+		return nil
+	}
+	r := &runner{Workload: load, p: p, w: p.world, ctx: ctx, script: p.world.scriptOf(p, load)}
+	var goroutines sync.WaitGroup
+	numbers := map[int]bool{}
+	for _, c := range r.calls {
+		numbers[c.Goroutine] = true
+	}
+	delete(numbers, 0)
+	for _, number := range slices.Sorted(maps.Keys(numbers)) {
+		goroutines.Go(func() { r.callAll(number) })
+	}
+	goroutines.Wait()
+	if r.heal() {
+		r.callAll(0)
+	}
+	if r.Healed != nil && r.heal() {
+		r.judge(ctx, "Healed", r.Healed)
+	}
+	if r.Close != nil && !r.closed {
+		_ = r.Close() // what an error here means is the subject's own business
+	}
+	return context.Cause(ctx)
+}
+
+func (l Workload) resolved() Workload {
+	if len(l.Ops) == 0 || min(l.Goroutines, l.Calls) < 0 || min(l.Timeout, l.Recovery) < 0 {
+		panic("simtest: a Workload needs Ops, and none of its numbers may be negative")
+	}
+	for name, op := range l.Ops {
+		if checkName("an operation", name); op == nil || name == closeOp {
+			panic(fmt.Sprintf("simtest: the operation %q is nil, or has the name of Workload.Close", name))
+		}
+	}
+	l.Goroutines, l.Calls = cmp.Or(l.Goroutines, 4), cmp.Or(l.Calls, 32)
+	l.Timeout, l.Recovery = cmp.Or(l.Timeout, 30*time.Second), cmp.Or(l.Recovery, 30*time.Second)
+	return l
+}
+
+// runner runs a script in one life of its process.
+type runner struct {
+	Workload
+	*script
+	p      *Process
+	w      *World
+	ctx    context.Context
+	closed bool
+}
+
+func (r *runner) callAll(goroutine int) {
+	for _, c := range r.calls {
+		if c.Goroutine != goroutine || c.turn > 0 || r.ctx.Err() != nil {
+			continue
+		}
+		if r.takeTurn(c); c.Idle > 0 && !r.sleep(c.Idle) {
+			return
+		}
+		r.takeTurn(c)
+		switch op := r.Ops[c.Name]; {
+		case c.Name == closeOp && r.Close != nil && !r.closed:
+			r.closed = true
+			r.judge(r.ctx, closeOp, func(context.Context) error { return r.Close() })
+		case op != nil:
+			ctx, cancel := contextOf(r.ctx, c.Context)
+			r.judge(ctx, c.Name, func(ctx context.Context) error { return op(ctx, &c.draw) })
+			cancel()
+		case c.Name != closeOp:
+			r.w.warn(fmt.Sprintf("the plan calls the operation %q, which the workload of %s lacks", c.Name, c.Process))
+		}
+	}
+}
+
+func (r *runner) takeTurn(c *call) {
+	r.w.turns++
+	c.turn = r.w.turns
+}
+
+func contextOf(parent context.Context, kind string) (context.Context, context.CancelFunc) {
+	if timeout, err := time.ParseDuration(kind); err == nil {
+		return context.WithTimeout(parent, timeout)
+	} else if kind == "expired" {
+		return context.WithTimeout(parent, -time.Second)
+	}
+	ctx, cancel := context.WithCancel(parent)
+	if kind == "cancelled" {
+		cancel()
+	} else if kind == "racing" {
+		go cancel()
+	}
+	return ctx, cancel
+}
+
+func (r *runner) sleep(span time.Duration) (awake bool) {
+	select {
+	case <-time.After(span):
+		return true
+	case <-r.ctx.Done():
+		return false
+	}
+}
+
+// recovered returns from when calls have to succeed, as far as the faults so far go.
+func (r *runner) recovered() time.Duration {
+	if end := r.w.core.Disrupted(); end >= 0 {
+		return end + r.Recovery
+	}
+	return 0
+}
+
+// judge makes a call. A fault excuses its error, but no fault excuses a call that never returns.
+func (r *runner) judge(given context.Context, name string, call func(context.Context) error) {
+	ctx, cancel := context.WithTimeout(given, r.Timeout)
+	defer cancel()
+	began, returned := r.w.elapsed(), false
+	var watch *time.Timer
+	watch = time.AfterFunc(2*r.Timeout, func() {
+		if returned || r.ctx.Err() != nil {
+			return
+		} else if r.w.elapsed() >= r.recovered()+2*r.Timeout {
+			r.violate(name+" hangs", fmt.Sprintf("%s has not returned after %v", name, (r.w.elapsed()-began).Round(time.Second)))
+		} else if r.heal(); r.ctx.Err() == nil {
+			watch.Reset(2 * r.Timeout)
+		}
+	})
+	err := call(ctx)
+	returned = true
+	watch.Stop()
+	switch took := r.w.elapsed() - began; {
+	case given.Err() != nil, r.closed, began < r.recovered():
+	case err != nil && (r.Expected == nil || !r.Expected(err)):
+		r.violate(name, fmt.Sprintf("%s fails, although no fault is active: %v", name, err))
+	case took > r.Timeout && err == nil:
+		r.violate(name+" is slow", fmt.Sprintf("%s takes %v, although no fault is active", name, took.Round(time.Millisecond)))
+	}
+}
+
+func (r *runner) violate(subject, what string) {
+	r.p.contact.Report("✗ "+headlineOf(what), func() {
+		r.w.raise(finding.Violation{Property: opsSucceed, Process: r.p.Name(), Subject: subject, What: r.p.Name() + ": " + strings.TrimSpace(what)})
+	})
+}
+
+// heal waits for the other workloads, ends the faults, and gives the system time to recover. It
+// reports whether the last phase can begin.
+func (r *runner) heal() bool {
+	r.finished = true
+	busy := func(s *script) bool { return !s.finished && !s.process.core.IsGone() }
+	for slices.ContainsFunc(r.w.scripts, busy) {
+		if !r.sleep(100 * time.Millisecond) {
+			return false
+		}
+	}
+	if r.w.healedAt == 0 && r.ctx.Err() == nil {
+		r.w.healedAt = r.w.elapsed()
+		r.p.contact.Report("all faults are healed", r.w.core.Heal)
+	}
+	for r.w.elapsed() < r.recovered() {
+		if !r.sleep(min(r.recovered()-r.w.elapsed(), r.Recovery)) {
+			return false
+		}
+	}
+	return !r.closed && r.ctx.Err() == nil
+}
