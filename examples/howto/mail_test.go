@@ -57,12 +57,13 @@ func TestExcludedFaultsAreNotTried(t *testing.T) {
 	options := simtest.Options{Exclude: []simtest.Exclusion{
 		{Peer: "mail.example"}, // a process, a host of w.Serve, "mongodb", "postgres" or "redis"
 		{Process: "mailer", Kinds: []faults.Kind{faults.Freeze}},
+		{Kinds: []faults.Kind{faults.SetClock}},
 	}}
 	report := search(t, options, mailer)
 	if len(report.Failures) > 0 {
 		t.Fatal(simtest.Describe(&report.Failures[0]))
 	}
-	if report.Tried[faults.Freeze] > 0 || report.Tried[faults.Crash] == 0 {
+	if report.Tried[faults.Freeze]+report.Tried[faults.SetClock] > 0 || report.Tried[faults.Crash] == 0 {
 		t.Errorf("want crashes and no freezes, got %v", report.Tried)
 	}
 }

@@ -13,14 +13,14 @@ func TestMain(m *testing.M) { simtest.Main(m) }
 
 func TestEverySnippetIsTested(t *testing.T) {
 	var source string
-	for _, name := range []string{"stock_test.go", "../../scenarios/etcd/etcd_linux_test.go", "mail_test.go", "program_test.go"} {
+	for _, name := range []string{"stock_test.go", "../../scenarios/etcd/etcd_linux_test.go", "mail_test.go", "program_test.go", "cache_test.go"} {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
 		source += strings.ReplaceAll(string(text), "github.com/fencepost-sim/fencepost/examples/", "example.com/")
 	}
-	for _, page := range []string{"how-to.md", "search.md"} {
+	for _, page := range []string{"how-to.md", "search.md", "workloads.md"} {
 		for _, block := range documented.Blocks(t, "../../docs/"+page) {
 			if block.Language == "go" {
 				block.ExpectIn(t, source)

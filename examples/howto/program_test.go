@@ -20,16 +20,14 @@ func TestAProgramOfAnotherPackageLosesADeposit(t *testing.T) {
 	twins.Fails(t, "the deposit is stored", func(w *simtest.World) {
 		db, acknowledged := server.In(w), false
 		w.Exec("wallet", simtest.Program{Package: "github.com/fencepost-sim/fencepost/examples/wallet", Env: []string{"DATABASE_URL=" + db.URL()}})
-		w.Driver("client") // gets no faults
-		w.Go("client", func(ctx context.Context, _ *simtest.Process) error {
+		w.Client("client", func(ctx context.Context, _ *simtest.Process) error {
 			retry(ctx, "GET", "http://wallet:8080/")
 			w.Ready() // the service has answered, so its start-up is over
 			acknowledged = retry(ctx, "PUT", "http://wallet:8080/deposits/1")
 			return nil
 		})
-		w.Until(func() bool { return acknowledged })
 		w.Finally("the deposit is stored", func() error {
-			if balance := simpostgres.Values[int](db, "select balance from account")[0]; balance != 10 {
+			if balance := simpostgres.Values[int](db, "select balance from account")[0]; acknowledged && balance != 10 {
 				return fmt.Errorf("the balance is %d", balance)
 			}
 			return nil
