@@ -2,6 +2,8 @@ name: ci
 on:
   push:
   pull_request:
+  schedule:
+    - cron: "17 3 * * 1"
 
 permissions:
   contents: read
@@ -63,3 +65,18 @@ jobs:
         with:
           version: "~> v2"
           args: check
+
+  # Real programs with known bugs, which take too long for each push.
+  track-record:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    container: golang:1.26
+    steps:
+      - uses: actions/checkout@v6
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/services
+      - run: go -C scenarios/etcd test -timeout 1h .
+      # Its tests fail where the search finds a bug.
+      - run: test "$(scenarios/wild/firsttry/search faulty | grep -c '^--- FAIL')" -ge 8
