@@ -13,8 +13,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/unreached"
 )
 
-// searched says that a Check has run a search.
-var searched atomic.Bool
+// hasSearched says that a Check has run a search.
+var hasSearched atomic.Bool
 
 // runCovered is m.Run. Under go test -cover, a pass then says what no run has reached.
 func runCovered(m *testing.M) (status int) {
@@ -30,7 +30,7 @@ func runCovered(m *testing.M) (status int) {
 		defer os.RemoveAll(folder)
 		_ = profile.Set(filepath.Join(folder, "cover.out")) // any string is valid
 	}
-	if status = m.Run(); status != 0 || !searched.Load() {
+	if status = m.Run(); status != 0 || !hasSearched.Load() {
 		return status
 	}
 	text, err := os.ReadFile(profile.String())

@@ -75,7 +75,7 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 		}
 	}
 	options = options.logging(t)
-	searched.Store(true)
+	hasSearched.Store(true)
 	report, err := Explore(options, build)
 	if err != nil {
 		t.Fatal(err)

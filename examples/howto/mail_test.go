@@ -41,7 +41,7 @@ func TestAnAcceptedFindingDoesNotFailTheTest(t *testing.T) {
 	twins.Fails(t, "every mail is sent", mailer)
 	options := simtest.Options{Accept: []simtest.Finding{{
 		Invariant: "every mail is sent",
-		Point:     "http.mail.example",
+		Subject:   "missing /welcome",
 		Reason:    "the mail API has no idempotency key, so we do not retry",
 	}}}
 	report := search(t, options, mailer)

@@ -24,7 +24,8 @@ func start(ctx context.Context, options engine.Options, charge engine.Handler[Or
 	if err != nil {
 		return nil, err
 	}
-	if _, err := orders.Subscribe(ctx, eng, engine.SubscribeOptions{}, charge); err != nil {
+	// The default of three retries gives up after 7 s, which is shorter than many outages.
+	if _, err := orders.Subscribe(ctx, eng, engine.SubscribeOptions{MaxRetries: 30}, charge); err != nil {
 		return nil, errors.Join(err, eng.Close(ctx))
 	}
 	return eng, nil

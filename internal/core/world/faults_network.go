@@ -43,7 +43,7 @@ func init() {
 
 	aCaller := func(s site, x *setting) bool { return x.Uses(s.Process, faultspec.Remote()...) }
 	connected := func(s site, x *setting) bool { return aCaller(s, x) || x.Uses(s.Process, faultspec.Engine) }
-	define(definition{Kind: faults.Partition, Outage: connected, Tries: []try{
+	define(definition{Kind: faults.Partition, Outage: connected, Isolates: true, Tries: []try{
 		{Position: before, At: in.Call, Spans: in.Leases},
 		{Position: unanswered, At: in.Call, Spans: in.Leases},
 		{Position: before, At: waiting, Spans: in.OneLease},

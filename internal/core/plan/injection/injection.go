@@ -22,6 +22,8 @@ type Definition struct {
 	// Outage, if set, selects the processes that the fault can hit at any time, alone or together
 	// with others. Runs with many faults inject it so.
 	Outage Where
+	// Isolates says that it cuts the process off from all its peers.
+	Isolates bool
 	// Counts, if set, returns the values of Fault.Count to try.
 	Counts func(faults.Fault) []int
 	// Peers, if set, returns the values of Fault.Peers to try.
