@@ -4,6 +4,9 @@ inputs:
   file:
     description: What to check, as "simrun gate --init" writes it
     default: fencepost.yaml
+  stress:
+    description: Packages for "simrun stress", such as ./..., in place of the file. The module needs no Fencepost.
+    default: ""
   report:
     description: The folder for the reports
     default: fencepost-report
@@ -16,7 +19,18 @@ runs:
     - uses: actions/setup-go@v6
       with:
         go-version-file: go.mod
+    - name: Stress
+      if: inputs.stress != ''
+      shell: bash
+      env:
+        PACKAGES: ${{ inputs.stress }}
+        REPORT: ${{ inputs.report }}
+      run: |
+        set -f
+        GOTOOLCHAIN=auto go -C "$GITHUB_ACTION_PATH" build -o "$RUNNER_TEMP/simrun" ./cmd/simrun
+        GOTOOLCHAIN=$(GOTOOLCHAIN=auto go -C "$GITHUB_ACTION_PATH" env GOVERSION)+auto "$RUNNER_TEMP/simrun" stress --report "$REPORT" $PACKAGES
     - name: Check
+      if: inputs.stress == ''
       shell: bash
       env:
         FILE: ${{ inputs.file }}

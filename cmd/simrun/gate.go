@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/chaosrun"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/gate"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 )
 
@@ -57,6 +60,14 @@ var gateCommands = gate.Commands{
 	Scenario: func(line []string) (*campaign.Scenario, error) {
 		o, err := parse[*scenarioOptions](scenarioCommand, line)
 		return &o.Scenario, err
+	},
+	Stress: func(line []string) (*stress.Config, error) {
+		var joined []string // a switch takes its value only after "="
+		for pair := range slices.Chunk(line, 2) {
+			joined = append(joined, strings.Join(pair, "="))
+		}
+		o, err := parse[*stressOptions](stressCommand, joined)
+		return &o.Config, err
 	},
 	Chaos: func(line []string) (*chaosrun.Config, error) {
 		o, err := parse[*chaosOptions](chaosCommand, line)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/campaign"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/chaosrun"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 	"github.com/fencepost-sim/fencepost/properties"
 	"github.com/fencepost-sim/fencepost/properties/mutants"
@@ -46,6 +47,7 @@ func Init(path string) error {
 type Commands struct {
 	Scenario func(args []string) (*campaign.Scenario, error)
 	Search   func(args []string) (*campaign.Search, error)
+	Stress   func(args []string) (*stress.Config, error)
 	Chaos    func(args []string) (*chaosrun.Config, error)
 }
 
@@ -74,7 +76,7 @@ func (r reader) read(text string) error {
 	if err != nil {
 		return err
 	}
-	file := root.fields("scenarios", "search", "mutants", "chaos", "tests", "report", "strict")
+	file := root.fields("scenarios", "search", "mutants", "chaos", "tests", "report", "strict", "stress")
 	var empty []stage
 	add := func(name string, read func([]value) []step) {
 		if entries := file[name].items(); len(entries) > 0 {
@@ -92,9 +94,10 @@ func (r reader) read(text string) error {
 	add("mutants", r.mutants)
 	add("chaos", r.chaos)
 	add("tests", r.tests)
+	add("stress", r.stress)
 	r.Report, r.Strict = file["report"].text(), boolean(file["strict"])
 	if *root.err == nil && len(r.stages) == 0 {
-		return errors.New("it lists nothing to check; add one of the sections scenarios, search, mutants, chaos and tests")
+		return errors.New("it lists nothing to check; add one of the sections scenarios, search, mutants, chaos, tests and stress")
 	}
 	r.stages = append(r.stages, empty...)
 	return *root.err

@@ -8,6 +8,11 @@ tests:
   timeout: 10m
   keep-going: false # true lists every distinct finding of a test, not only the first
 
+# Your ordinary tests, unchanged, under many schedules. The budget is for all of them.
+# stress:
+#   packages: [./...]
+#   budget: 1m
+
 # Your service as real processes, with faults injected. Give it short leases.
 # chaos:
 #   - duration: 1m                    # or scenario: crash-after-side-effect

@@ -12,6 +12,10 @@ func stressEdits() map[string][]edit {
 			prologue("tracebackothers", "if p := me.sim.process; p != nil && p.Test "+
 				"{ tracebacksomeothers(me, func(gp *g) bool { return gp.sim.process == p }); return }"),
 		},
+		"net/dial.go": {
+			prologue("(d *Dialer) DialContext",
+				"if trace := simTraceOf(ctx); trace != nil { return d.simTracedDial(ctx, trace, network, address) }"),
+		},
 		"time/time.go": {imports("simstress", "runtime"), importSys, prologue("Now", work), prologue("Since", work)},
 		"testing/testing.go": {
 			replace("registerCover(deps.InitRuntimeCoverage())", "if simInTest() { return simStart(tests) }; "+

@@ -1,0 +1,36 @@
+package gate
+
+// The section "stress".
+
+import (
+	"context"
+	"path/filepath"
+
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
+)
+
+func (r reader) stress(entries []value) (steps []step) {
+	for _, entry := range entries {
+		fields := entry.fields("packages", "budget", "timeout", "margin", "faults", "race", "short", "run", "skip", "tags", "seed")
+		var packages []string
+		for _, pattern := range fields["packages"].items() {
+			packages = append(packages, pattern.text())
+		}
+		if len(packages) == 0 {
+			entry.fail("packages is empty; list patterns for go test, such as [./...]")
+		}
+		delete(fields, "packages")
+		config := parseEntry(entry, fields, r.parse.Stress)
+		steps = append(steps, func(ctx context.Context) error {
+			config.Packages, config.Report, config.Keep = packages, r.Report, true
+			tests, err := config.Search(ctx, r.stderr, func(t *stress.Test, _, _ int) {
+				if t.Kept != "" {
+					r.kept = append(r.kept, filepath.Join(t.Dir, t.Kept))
+				}
+			})
+			r.findings.Results = append(r.findings.Results, stress.Results(tests)...)
+			return err
+		})
+	}
+	return steps
+}
