@@ -10,7 +10,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -97,15 +96,14 @@ func firstTrials(test string, request stress.Request) (trials []stress.Trial, er
 
 // headline is one line about a violation, with its source line.
 func headline(v finding.Violation) string {
-	first, place := headlineOf(v.What), cmp.Or(v.Site, firstLine.FindString(v.What))
-	if place != "" && !strings.Contains(first, place) {
+	first, _, _ := strings.Cut(v.What, "\n")
+	if site, is := strings.CutPrefix(v.Property, "the assertion at "); is {
+		return site + ": " + first
+	} else if place := stress.Place(v); place != "" && !strings.Contains(first, place) {
 		return place + ": " + first
 	}
 	return first
 }
-
-// firstLine finds the innermost source line in the stacks of a test that hangs.
-var firstLine = regexp.MustCompile(`[\w.-]+\.go:\d+`)
 
 // explain describes a failure, and writes the files that the request asks for.
 func explain(result *stress.Result, test string, failure *finding.Failure, request stress.Request) (err error) {

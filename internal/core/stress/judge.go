@@ -76,7 +76,13 @@ func panicsInTest(v finding.Violation) bool {
 	return top != nil && (strings.HasSuffix(top[1], "_test.go") || strings.HasPrefix(top[2], "mock."))
 }
 
+// Place returns the innermost source line in the violation's first stack, or "".
+func Place(v finding.Violation) string {
+	place, _, _ := strings.Cut(strings.TrimSpace(frame.FindString(v.What)), " ")
+	return place
+}
+
 // same reports whether two violations are of the same invariant, at the same line.
 func same(a, b finding.Violation) bool {
-	return a.Property == b.Property && frame.FindString(a.What) == frame.FindString(b.What)
+	return a.Property == b.Property && Place(a) == Place(b)
 }

@@ -1,0 +1,129 @@
+package stress
+
+import (
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+var (
+	started = make(chan bool, 1)
+	inits   int
+)
+
+func init() { inits++ }
+
+func TestFreshVariables(t *testing.T) {
+	started <- true
+	if calls++; calls != 1 || inits != 1 || !testing.Testing() || testing.Short() {
+		t.Error(calls, inits)
+	}
+	if err := os.WriteFile("written", nil, 0o600); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestSynctestIsExact(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began, steps := time.Now(), make(chan int, 3)
+		go func() {
+			for i := range 3 {
+				steps <- i
+			}
+		}()
+		synctest.Wait()
+		time.Sleep(48 * time.Hour)
+		if len(steps) != 3 || time.Since(began) != 48*time.Hour || began.UTC().Year() != 2000 {
+			t.Error(len(steps), time.Since(began), began)
+		}
+	})
+}
+
+func TestSubtestsAreOrdered(t *testing.T) {
+	var order []string
+	t.Cleanup(func() {
+		if strings.Join(order, "") != "abc" {
+			t.Error(order)
+		}
+	})
+	t.Run("c", func(t *testing.T) {
+		t.Parallel()
+		order = append(order, "c")
+	})
+	for _, name := range []string{"a", "b"} {
+		t.Run(name, func(*testing.T) { order = append(order, name) })
+	}
+}
+
+func TestSeesOnlyItsGoroutines(t *testing.T) {
+	stacks := make([]byte, 1<<16)
+	if text := string(stacks[:runtime.Stack(stacks, true)]); strings.Count(text, "\n\ngoroutine ") != 1 {
+		t.Error(text)
+	}
+}
+
+func TestFaultyExpiry(*testing.T) { newCache().get() }
+
+func TestPanicsIfSlow(*testing.T) {
+	result := make(chan *int, 1)
+	go func() { result <- new(1) }()
+	var value *int
+	select {
+	case value = <-result:
+	case <-time.After(20 * time.Millisecond):
+	}
+	*value++
+}
+
+func TestFaultyEverywhere(t *testing.T) { t.Error("always") }
+
+func TestSubprocess(t *testing.T) {
+	if err := exec.Command("go", "version").Run(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestOnlyOnARealMachine(t *testing.T) {
+	if os.Getpid() > 1<<23 {
+		t.Error("no such process")
+	}
+}
+
+func TestErrorPathOfFile(t *testing.T) {
+	var s store
+	defer s.close()
+	if err := s.save(filepath.Join(t.TempDir(), "file")); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestErrorPathOfSocket(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	go func() {
+		if conn, err := listener.Accept(); err == nil {
+			conn.Write([]byte("x"))
+			conn.Close()
+		}
+	}()
+	if _, err := firstByte(listener.Addr().String()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRace(*testing.T) {
+	var group sync.WaitGroup
+	group.Go(func() { calls++ })
+	group.Go(func() { calls++ })
+	group.Wait()
+}
