@@ -61,7 +61,9 @@ func (o *ordinaryTest) build(w *World) {
 	w.Go(stress.Process, func(context.Context, *Process) error {
 		if stress.InjectsErrors(plan) { // the test goes on to its cleanups, where error paths often end
 			hooks.Runtime.OnTest(func(call hooks.SimTestCall) bool {
-				simos.Current().Print(call.Site + call.Message)
+				if call.Message != "" {
+					simos.Current().Print(call.Site + call.Message)
+				}
 				return false
 			})
 		}

@@ -92,7 +92,7 @@ func TestStressClassifiesUnchangedTests(t *testing.T) {
 func TestStressFindsBugsOfErrorPathsAndShortMargins(t *testing.T) {
 	inStressModule(t)
 	results, _ := stressResults(t, exitViolated, "--faults", "--margin=100ms", "-run", "ErrorPath|Files|Slow|Generous")
-	wantClass(t, results, "TestErrorPathOfFile", stress.Fails, "error     io-error")
+	wantClass(t, results, "TestErrorPathOfFile", stress.Fails, "code.go:58: the test is deadlocked")
 	wantClass(t, results, "TestErrorPathOfSocket", stress.Fails, "index out of range")
 	wantClass(t, results, "TestFiles", stress.Passes, "")
 	wantClass(t, results, "TestPanicsIfSlow", stress.Fails, "is below 100ms")

@@ -20,6 +20,8 @@ func stressEdits() map[string][]edit {
 		"testing/testing.go": {
 			replace("registerCover(deps.InitRuntimeCoverage())", "if simInTest() { return simStart(tests) }; "+
 				"if SimWrap != nil { simWrapAll(deps, tests) }; §"),
+			// Its call of Fail would end the run as a failed assertion, and hide the panic.
+			replace("doPanic := func(err any) {", "§ if simInTest() { didPanic = true; panic(err) };"),
 			prologue("(m *M) Run", "if simInTest() { return m.simRun() }"),
 		},
 		"testing/allocs.go":    {prologue("AllocsPerRun", `simRefuse("testing.AllocsPerRun")`)},
