@@ -46,7 +46,7 @@ func Stress(t *testing.T, test func(t *testing.T)) {
 		Budget: options.Budget, Seed: options.Seed, Plan: options.Plan, Replay: options.Plan != "",
 		Keep: os.Getenv(keepVariable) != "", Report: *reportDir,
 	}
-	result, failure, err := searchTest(t, test, request)
+	result, err := searchTest(t, test, request)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func Stress(t *testing.T, test func(t *testing.T)) {
 		if result.Kept != "" {
 			attribute.Set(t, attribute.Kept, result.Kept)
 		}
-		t.Error("violated: " + result.Story + nextCheck(t).replayLine(failure) + result.Files())
+		t.Error("violated: " + result.Story + "\n" + result.Footer())
 	case stress.NotSimulated, stress.Skipped:
 		t.Skipf("%s: %s", result.Class, result.Reason)
 	case stress.Timing:
@@ -122,7 +122,7 @@ func stressWrapper() func(*testing.T) {
 		if request.Debug {
 			*breakStep = 1 // turns the watchdog off
 		}
-		result, _, err := searchTest(t, nil, request)
+		result, err := searchTest(t, nil, request)
 		if err != nil {
 			result = stress.Result{Error: err.Error()}
 		}

@@ -3,6 +3,7 @@ package simtest
 // The search of an ordinary test: its kept plans, its accepted findings, and its result.
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -19,25 +20,28 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/page"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
+	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 )
 
-// searchTest returns an error only for bad input. The failure is nil if the test passes.
-func searchTest(t *testing.T, body func(*testing.T), request stress.Request) (stress.Result, *finding.Failure, error) {
+// searchTest returns an error only for bad input.
+func searchTest(t *testing.T, body func(*testing.T), request stress.Request) (stress.Result, error) {
 	defer gcpolicy.Borrow()()
 	test, err := newOrdinaryTest(t, body, request.Args)
 	if err != nil {
-		return stress.Result{}, nil, err
+		return stress.Result{}, err
 	}
 	accepted, err := readAccepted(t.Name())
 	if err != nil {
-		return stress.Result{}, nil, err
+		return stress.Result{}, err
 	}
 	trials, err := firstTrials(t.Name(), request)
 	if err != nil {
-		return stress.Result{}, nil, err
+		return stress.Result{}, err
 	}
 	options := Options{Seed: request.Seed, Budget: request.Budget, Limit: testLimit}
 	s := subject{options: options, build: test.build, seen: &observations{}, reports: newReportTracker(), rerun: true}
@@ -57,12 +61,13 @@ func searchTest(t *testing.T, body func(*testing.T), request stress.Request) (st
 		result.Class, result.Reason = stress.NotSimulated, "a failure does not replay, so the test depends on "+
 			"something outside the simulation: "+headline(failure.Violation)
 	case failure != nil:
+		result.Reproduce = stressReplayLine(t, failure, request.Command)
 		err := explain(&result, t.Name(), failure, request)
-		return result, failure, err
+		return result, err
 	case test.skipped.Load() != nil:
 		result.Class, result.Reason = stress.Skipped, cmp.Or(*test.skipped.Load(), "it calls SkipNow")
 	}
-	return result, nil, nil
+	return result, nil
 }
 
 // refusalOf returns the cause in the error of a run, without the advice for simtest's users.
@@ -125,7 +130,7 @@ func explain(result *stress.Result, test string, failure *finding.Failure, reque
 	if request.Report != "" {
 		tests := strings.TrimSuffix(filepath.Base(os.Args[0]), ".test")
 		result.Page = filepath.Join(request.Report, fileName(tests+"-"+test)+".html")
-		err = writePage(result.Page, test, failure)
+		err = writeStressPage(result, test, failure)
 	}
 	if request.Keep && !request.Replay {
 		result.Kept = filepath.Join(keptFolderOf(test), outcome.Journal.Hash()[:8]+".txt")
@@ -133,6 +138,25 @@ func explain(result *stress.Result, test string, failure *finding.Failure, reque
 		err = errors.Join(err, os.MkdirAll(keptFolderOf(test), 0o777), os.WriteFile(result.Kept, []byte(text), 0o666))
 	}
 	return err
+}
+
+// stressReplayLine adds a failure's run to the command of simrun stress, if there is one.
+func stressReplayLine(t *testing.T, failure *finding.Failure, command string) string {
+	if command == "" {
+		return strings.TrimPrefix(strings.TrimSpace(nextCheck(t).replayLine(failure)), "reproduce ")
+	}
+	words := []string{"--replay", fmt.Sprint(failure.Outcome.Seed)}
+	for line := range strings.Lines(failure.Outcome.Plan.String()) {
+		words = append(words, "--plan", strings.TrimSpace(line))
+	}
+	return command + " " + shell.Join(words...)
+}
+
+func writeStressPage(result *stress.Result, test string, failure *finding.Failure) error {
+	p := page.OfFailure(test, failure)
+	p.Reproduce, p.Sentences = result.Reproduce, timeline.User(failure.Outcome.Journal, nil, nil)
+	var html bytes.Buffer
+	return errors.Join(renderPage(&html, p), os.MkdirAll(filepath.Dir(result.Page), 0o777), os.WriteFile(result.Page, html.Bytes(), 0o666))
 }
 
 // switchesOf lists what the plan has done to the run.

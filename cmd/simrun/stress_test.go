@@ -111,7 +111,7 @@ func TestTheGateKeepsAndAcceptsFindingsOfStress(t *testing.T) {
 		t.Fatal(exit, out, stderr)
 	}
 	for pattern, want := range map[string]string{
-		"out/*.sarif": `"ordinary_test.go"`, "out/*.xml": "total is 1", "out/*LostUpdate.html": "total is 1",
+		"out/*.sarif": `"ordinary_test.go"`, "out/*.xml": "total is 1", "out/*LostUpdate.html": " --replay ",
 	} {
 		files, _ := filepath.Glob(pattern)
 		if text, _ := os.ReadFile(strings.Join(files, "")); !strings.Contains(string(text), want) {

@@ -15,18 +15,19 @@ const Listed = "fencepost lists "
 
 // Request says how to search one test.
 type Request struct {
-	List   bool // only print its name, after Listed
-	Budget time.Duration
-	Seed   uint64
-	Faults bool          // also inject errors of files and sockets
-	Margin time.Duration // a shorter margin fails the test
-	Replay bool          // run only Seed and Plan
-	Plan   string
-	Debug  bool     // a debugger may hold the run
-	Keep   bool     // save a failing plan beside the test
-	Report string   // the folder for the page of a failure
-	Args   []string // for the test's own flags
-	Output string   // the file for the Result
+	List    bool // only print its name, after Listed
+	Budget  time.Duration
+	Seed    uint64
+	Faults  bool          // also inject errors of files and sockets
+	Margin  time.Duration // a shorter margin fails the test
+	Replay  bool          // run only Seed and Plan
+	Plan    string
+	Debug   bool     // a debugger may hold the run
+	Keep    bool     // save a failing plan beside the test
+	Report  string   // the folder for the page of a failure
+	Args    []string // for the test's own flags
+	Command string   // selects the test; with a seed and a plan it replays a failure
+	Output  string   // the file for the Result
 }
 
 // Class is the verdict on a test.
@@ -53,6 +54,7 @@ type Result struct {
 	Reason, Story string `json:",omitempty"`
 	Seed          uint64 `json:",omitempty"`
 	Plan          string `json:",omitempty"`
+	Reproduce     string `json:",omitempty"`
 	Page, Kept    string `json:",omitempty"` // files
 	// Incomplete says what the runs have left out. Accepted lists the known findings that they met.
 	Incomplete, Accepted []string `json:",omitempty"`
@@ -63,8 +65,9 @@ type Result struct {
 // OnlyWhenSimulated begins the reason for a test that always fails, but passes in go test.
 const OnlyWhenSimulated = "it fails in every simulated run, but not in go test: "
 
-// Files returns a line for each file that was written.
-func (r Result) Files() (lines string) {
+// Footer returns the command that replays a failure, and the files that were written.
+func (r Result) Footer() string {
+	lines := "reproduce " + r.Reproduce + "\n"
 	if r.Page != "" {
 		lines += "report    " + r.Page + "\n"
 	}

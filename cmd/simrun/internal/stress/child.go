@@ -55,7 +55,7 @@ func (c *Config) selecting(t *Test) string {
 func (c *Config) search(ctx context.Context, t *Test, share time.Duration, cores int) error {
 	began, request := time.Now(), c.Request
 	defer func() { t.Took = time.Since(began) }()
-	request.Budget, request.Output = share, t.binary+"."+t.Name+".json"
+	request.Budget, request.Command, request.Output = share, c.commandLine(t), t.binary+"."+t.Name+".json"
 	encoded, _ := json.Marshal(request) // it has only numbers and strings
 	limited, cancel := context.WithTimeout(ctx, share+c.Timeout)
 	defer cancel()
@@ -84,9 +84,6 @@ func (c *Config) search(ctx context.Context, t *Test, share time.Duration, cores
 	}
 	if t.Error != "" {
 		return errors.New(t.Error)
-	}
-	if t.Story != "" {
-		t.Reproduce = c.replayLine(t)
 	}
 	if t.Class == core.AlwaysFails {
 		c.compareWithGoTest(ctx, t)
@@ -124,7 +121,8 @@ func (c *Config) compareWithGoTest(ctx context.Context, t *Test) {
 	}
 }
 
-func (c *Config) replayLine(t *Test) string {
+// commandLine selects the test, with the flags that change its runs or their verdict.
+func (c *Config) commandLine(t *Test) string {
 	words := append(append([]string{"stress", t.ImportPath}, c.buildFlags()...), "-run", c.selecting(t))
 	if c.Short {
 		words = append(words, "-short")
@@ -132,15 +130,11 @@ func (c *Config) replayLine(t *Test) string {
 	if c.Skip != "" {
 		words = append(words, "-skip", c.Skip)
 	}
-	if t.Margin > 0 && c.Margin > 0 {
+	if c.Margin > 0 {
 		words = append(words, "--margin", c.Margin.String())
 	}
-	words = append(words, "--replay", fmt.Sprint(t.Seed))
-	for line := range strings.Lines(t.Plan) {
-		words = append(words, "--plan", strings.TrimSpace(line))
-	}
 	for _, arg := range c.Args {
-		words = append(words, "--arg", arg)
+		words = append(words, "--arg="+arg)
 	}
 	return shell.Simrun(words...)
 }

@@ -28,7 +28,7 @@ func (t *Test) Text(verbose bool) (text string) {
 	name := t.ImportPath + " " + t.Name
 	switch {
 	case t.Class == core.Fails:
-		body := fmt.Sprintf("%s\n%s\nreproduce %s\n%s", t.Reason, afterFirstLine(t.Story), t.Reproduce, t.Files())
+		body := fmt.Sprintf("%s\n%s\n%s", t.Reason, afterFirstLine(t.Story), t.Footer())
 		text = fmt.Sprintf("--- FAIL: %s (run %d, %.2fs)\n    %s\n\n", name, t.Runs, t.Took.Seconds(),
 			strings.ReplaceAll(strings.TrimSpace(body), "\n", "\n    "))
 	case t.Class == core.Timing:

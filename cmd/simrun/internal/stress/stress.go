@@ -36,8 +36,7 @@ type Test struct {
 	overlay.TestedPackage
 	Name string
 	core.Result
-	Took      time.Duration
-	Reproduce string
+	Took time.Duration
 
 	binary string
 }
