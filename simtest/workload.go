@@ -184,8 +184,9 @@ func (r *runner) judge(given context.Context, name string, call func(context.Con
 	err := call(ctx)
 	returned = true
 	watch.Stop()
+	deadline, limited := given.Deadline() // a socket's timer may fire before that of the context
 	switch took := r.w.elapsed() - began; {
-	case given.Err() != nil, r.closed, began < r.recovered():
+	case given.Err() != nil, limited && !time.Now().Before(deadline), r.closed, began < r.recovered():
 	case err != nil && (r.Expected == nil || !r.Expected(err)):
 		r.violate(name, fmt.Sprintf("%s fails, although no fault is active: %v", name, err))
 	case took > r.Timeout && err == nil:
