@@ -14,7 +14,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
-// Program is an unmodified Go program for [World.Exec] or [World.Command]. Set either Main or Package.
+// Program is an unmodified Go program for [World.Exec] or [World.Command]. Set either Main or
+// Package.
 type Program struct {
 	// Main is the program's main function, if the test can name it.
 	Main func()
