@@ -52,7 +52,10 @@ func gapWorld(fixed bool) func(*simtest.World) {
 				} else {
 					_, err = add(ctx)
 				}
-				if mongo.IsDuplicateKeyError(err) {
+				if mongo.IsDuplicateKeyError(err) && fixed { // a failover may still roll that event back
+					events := p.Database().Collection("events", options.Collection().SetReadConcern(readconcern.Majority()))
+					return events.FindOne(ctx, bson.M{"_id": name}).Err()
+				} else if mongo.IsDuplicateKeyError(err) {
 					return nil
 				}
 				return err

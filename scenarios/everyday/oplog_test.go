@@ -85,7 +85,7 @@ func oplogWorld(fixed bool) func(*simtest.World) {
 
 func TestOplogLoss(t *testing.T) {
 	t.Run("faulty", func(t *testing.T) {
-		contains(t, twins.Fails(t, "each item is mirrored", oplogWorld(false)), `Without: []faults.Kind{"lose-history"}`)
+		contains(t, twins.Fails(t, "each item is mirrored", oplogWorld(false)), `Kinds: []faults.Kind{"lose-history"}`)
 	})
 	t.Run("fixed", func(t *testing.T) { twins.Passes(t, oplogWorld(true)) })
 }

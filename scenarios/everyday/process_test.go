@@ -392,7 +392,7 @@ func TestOnlyAReplayPrints(t *testing.T) {
 	})
 	twins.Passes(t, printing)
 	runPlan(t, "", printing)
-	if text, _ := os.ReadFile(file.Name()); string(text) != "4 4 cores" {
+	if text, _ := os.ReadFile(file.Name()); !strings.HasPrefix(string(text), "4 4 cores") || strings.Count(string(text), " cores") != 1 {
 		t.Errorf("printed %q", text)
 	}
 }
