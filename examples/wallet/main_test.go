@@ -26,8 +26,7 @@ func world(server *simpostgres.Server, args ...string) func(*simtest.World) {
 		w.Exec("wallet", simtest.Program{Main: main, Args: args, Env: []string{"DATABASE_URL=" + db.URL()}})
 
 		acknowledged := 0
-		w.Driver("client")
-		w.Go("client", func(ctx context.Context, _ *simtest.Process) error {
+		w.Client("client", func(ctx context.Context, _ *simtest.Process) error {
 			for acknowledged < 2 && ctx.Err() == nil {
 				time.Sleep(time.Second)
 				if put(fmt.Sprint("http://wallet:8080/deposits/", acknowledged+1)) {
@@ -36,7 +35,6 @@ func world(server *simpostgres.Server, args ...string) func(*simtest.World) {
 			}
 			return nil
 		})
-		w.Until(func() bool { return acknowledged == 2 })
 
 		w.Always("the balance has each acknowledged deposit once", func() error {
 			balance := simpostgres.Values[int](db, "select balance from account")[0]
