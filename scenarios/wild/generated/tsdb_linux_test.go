@@ -31,7 +31,11 @@ func seriesOf(db *tsdb.DB) (ids []string, err error) {
 func TestTSDB(t *testing.T) {
 	// A commit is written but not synced.
 	unsynced := []simtest.Exclusion{{Kinds: []faults.Kind{faults.PowerLoss, faults.CloseError}}}
-	search(t, simtest.Options{Exclude: unsynced}, func(w *simtest.World) {
+	torn := []simtest.Finding{{
+		Invariant: "a query gives the committed samples", Subject: "lost",
+		Reason: "another bug, also in v0.10.0: after a failed write, the next start drops commits that were acknowledged",
+	}}
+	search(t, simtest.Options{Exclude: unsynced, Accept: torn}, func(w *simtest.World) {
 		records := w.Durable("a query gives the committed samples")
 		w.Go("prometheus", func(ctx context.Context, p *simtest.Process) error {
 			options := &tsdb.Options{WALSegmentSize: simtest.Setting(w, "segment", 0, 128<<10), BlockRanges: []int64{1000}}
