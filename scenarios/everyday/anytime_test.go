@@ -68,7 +68,7 @@ func TestAServerExitsBeforeItHasDrained(t *testing.T) {
 func failsBy(t *testing.T, kind faults.Kind, build func(*simtest.World)) *explore.Failure {
 	t.Helper()
 	twins.NeedRuntime(t)
-	options := simtest.Options{Strategy: simtest.Places, Budget: time.Hour}
+	options := simtest.Options{Runs: simtest.NoRuns, Budget: time.Hour}
 	for _, entry := range slices.Concat(faults.Catalogue, faults.UserCode) {
 		if entry.Kind != kind {
 			options.Without = append(options.Without, entry.Kind)

@@ -273,6 +273,7 @@ func TestNoPlanLosesMoreProcessesThanTheTestAllows(t *testing.T) {
 	twins.NeedRuntime(t)
 	for allowed, wantFailure := range map[int]bool{2: false, 3: true} {
 		for _, strategy := range []simtest.Strategy{"", simtest.Swarm} {
+			//lint:ignore SA1019 the named strategies must keep working
 			report, err := simtest.Explore(simtest.Options{Strategy: strategy, Runs: 300, Budget: time.Hour}, func(w *simtest.World) {
 				done, finished := w.AtLeastOnce("the job is done", "job"), false
 				w.Serve("queue.example", http.NotFoundHandler())

@@ -191,7 +191,7 @@ func TestAPausedHolderDoesNotCount(t *testing.T) {
 
 func TestEveryLineOfTheModuleGetsAPause(t *testing.T) {
 	twins.NeedRuntime(t)
-	report, err := simtest.Explore(simtest.Options{Strategy: simtest.Places}, oneProcess(
+	report, err := simtest.Explore(simtest.Options{Runs: simtest.NoRuns}, oneProcess(
 		func(context.Context, *simtest.Process, *simtest.Wrong) error {
 			var counter atomic.Int32
 			for range 3 { // three lines, each at three times: more than a library's would get

@@ -12,7 +12,6 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	corejournal "github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/operation"
 )
@@ -65,7 +64,7 @@ func (c clock) value(value any) string {
 		return v
 	case bson.DateTime:
 		if since := v.Time().Sub(c.start); since > -24*time.Hour && since < 24*time.Hour {
-			return "at " + journal.Clock(since)
+			return "at " + corejournal.Clock(since)
 		}
 		return v.Time().UTC().Format("2006-01-02 15:04:05")
 	case bson.Timestamp:
