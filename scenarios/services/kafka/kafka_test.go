@@ -1,0 +1,86 @@
+// Package kafka tests a consumer against kfake, the in-memory broker of franz-go.
+package kafka
+
+import (
+	"context"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+func TestMain(m *testing.M) { simtest.Main(m) }
+
+// broker serves the topic "orders", which has one record.
+func broker(ctx context.Context, _ *simtest.Process) error {
+	everywhere := func(network, _ string) (net.Listener, error) { return net.Listen(network, ":9092") }
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ListenFn(everywhere), kfake.SeedTopics(1, "orders"))
+	if err != nil {
+		return err
+	}
+	defer cluster.Close()
+	producer, err := kgo.NewClient(kgo.SeedBrokers("kafka:9092"))
+	if err != nil {
+		return err
+	}
+	err = producer.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("order-1")}).FirstErr()
+	if producer.Close(); err == nil {
+		<-ctx.Done()
+	}
+	return err
+}
+
+// consume loses an order if it commits the offset first, and then crashes.
+func consume(ctx context.Context, commitFirst bool, ship func(order string)) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers("kafka:9092"), kgo.ConsumeTopics("orders"),
+		kgo.ConsumerGroup("shipping"), kgo.DisableAutoCommit(), kgo.SessionTimeout(10*time.Second))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for ctx.Err() == nil {
+		for _, record := range client.PollFetches(ctx).Records() {
+			if commitFirst {
+				if err := client.CommitRecords(ctx, record); err != nil {
+					return err
+				}
+			}
+			ship(string(record.Value))
+			if err := client.CommitRecords(ctx, record); err != nil && ctx.Err() == nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func shipping(commitFirst bool) func(*simtest.World) {
+	return func(w *simtest.World) {
+		shipped, done := w.AtLeastOnce("every order is shipped", "order-1"), false
+		w.Until(func() bool { return done })
+		w.Driver("kafka") // a crash would lose its memory
+		w.Go("kafka", broker)
+		w.Go("shipping", func(ctx context.Context, p *simtest.Process) error {
+			return consume(ctx, commitFirst, func(order string) {
+				time.Sleep(time.Second)
+				shipped.Did(p, order)
+				done = true
+			})
+		})
+	}
+}
+
+var singleFaults = simtest.Options{Runs: simtest.NoRuns, Budget: time.Hour}
+
+func TestCommittingFirstLosesAnOrder(t *testing.T) {
+	report, err := simtest.Explore(singleFaults, shipping(true))
+	if err != nil || len(report.Failures) == 0 || report.Failures[0].Outcome.Plan.String() == "" {
+		t.Fatal("want a failure that needs a fault, got", report, err)
+	}
+}
+
+func TestCommittingLastLosesNone(t *testing.T) { simtest.Check(t, singleFaults, shipping(false)) }
