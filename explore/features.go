@@ -38,7 +38,7 @@ var features = []feature{
 	}), wroteField("snoozes")},
 	{"codecs", 3, func(s Source, w *scenarios.Workload) {
 		w.Codec = oneOf(s, "codec", scenarios.Milliseconds, scenarios.CodecRollout)
-	}, wroteField("registry", "codecs")},
+	}, wroteField("registry")},
 	{"deploys", 3, drawDeploy, func(seen *featureFinder, e *journal.Event) bool {
 		seen.closed = seen.closed || e.Kind == journal.ProcessClosing
 		return seen.closed && e.Kind == journal.HandlerStarted // work goes on after a process has left
@@ -167,11 +167,9 @@ type featureFinder struct {
 	retired []string // subscriptions that a takeover has paused
 }
 
-func wroteField(fields ...string) func(*featureFinder, *journal.Event) bool {
+func wroteField(field string) func(*featureFinder, *journal.Event) bool {
 	return func(_ *featureFinder, e *journal.Event) bool {
-		return e.Kind == journal.Wrote && slices.ContainsFunc(fields, func(field string) bool {
-			return document.Has(e.Data.(*journal.Write).Document, field)
-		})
+		return e.Kind == journal.Wrote && document.Has(e.Data.(*journal.Write).Document, field)
 	}
 }
 

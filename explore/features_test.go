@@ -12,7 +12,7 @@ import (
 
 func TestPairsCountWhatWasAtWork(t *testing.T) {
 	everything := scenarios.Workload{
-		Replicas: 2, Guard: scenarios.Redis, Codec: scenarios.CodecRollout, RollAt: time.Second, OperateAt: time.Second,
+		Replicas: 2, Guard: scenarios.Redis, Codec: scenarios.Milliseconds, RollAt: time.Second, OperateAt: time.Second,
 		ReplaceAt: 5 * time.Second, RollBackFor: 5 * time.Second,
 		Topics: []scenarios.TopicLoad{{
 			Events: 2, Delay: time.Second, Options: engine.SubscribeOptions{Timeout: time.Second},

@@ -63,7 +63,7 @@ func TestAQueueThatDoesAJobTwiceIsExplained(t *testing.T) {
 	*reportDir = t.TempDir()
 	defer func() { *reportDir = folder }()
 	test := &errorRecorder{TB: t}
-	Check(test, Options{Budget: time.Minute}, queue)
+	Check(test, Options{Budget: time.Minute, Runs: NoRuns}, queue)
 	if !strings.Contains(test.output, "\nfault crash ") {
 		t.Errorf("want a plan with a crash, got %s", test.output)
 	}

@@ -157,9 +157,9 @@ func TestDriversAndExclusionsGetNoFaultsInAnyStrategy(t *testing.T) {
 func TestAMisspelledExclusionIsRefused(t *testing.T) {
 	for want, exclusion := range map[string]Exclusion{
 		`the process "c", but the world has ["a" "b" "client"]`: {Process: "c"},
-		`the peer "bnak"`:         {Peer: "bnak"},
-		`"crush" is not a kind`:   {Process: "a", Kinds: []faults.Kind{"crush"}},
-		"must name a Process or ": {Kinds: []faults.Kind{faults.Crash}},
+		`the peer "bnak"`:       {Peer: "bnak"},
+		`"crush" is not a kind`: {Process: "a", Kinds: []faults.Kind{"crush"}},
+		"must name a Process, ": {},
 	} {
 		if _, err := Explore(Options{Exclude: []Exclusion{exclusion}}, threeCallers); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %s; got %v", want, err)

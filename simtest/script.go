@@ -20,6 +20,7 @@ type workloads struct {
 	workloadSeed uint64
 	chosen       *faults.Workload // nil unless the test draws something
 	scripts      []*script
+	succeeded    map[string]bool // by each operation that was called
 	turns        int
 	healedAt     time.Duration
 	idle         time.Duration // the longest that a script may wait, which the run's limit must allow
@@ -71,7 +72,9 @@ func (w *World) scriptOf(p *Process, load Workload) *script {
 		w.scripts[i].process = p
 		return w.scripts[i]
 	}
-	w.choices()
+	if w.choices(); w.succeeded == nil {
+		w.succeeded = map[string]bool{}
+	}
 	s, isListed := &script{process: p}, w.given != nil && !w.given.Random
 	var ops []faults.Op
 	if isListed {

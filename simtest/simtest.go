@@ -180,6 +180,7 @@ func (s subject) runSearch() (*Report, error) {
 		return nil, err
 	}
 	if len(report.failures) == 0 {
+		s.warnOfFailingOperations(report)
 		err = cmp.Or(s.reports.check(report, s.options.Shard != ""), s.checkEvaluated(report))
 	}
 	return report, err

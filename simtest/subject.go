@@ -51,6 +51,7 @@ type observations struct {
 	accepted        acceptedTotals
 	sdk             sdkTotals
 	harmless        sync.Map // the keys of refusals in spite of which a run has passed
+	operations      sync.Map // by name: whether a call has succeeded
 	pace            pace
 	tooSlow         atomic.Pointer[string] // why the fault-free run was abandoned
 }
@@ -59,6 +60,11 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 	o.invariants.Store(len(w.always)+len(w.finalChecks)+w.otherInvariants+len(w.scripts) > 0)
 	o.linksAssertions.Store(w.sdk.linked)
 	o.warnings.add(w.warnings)
+	for name, succeeded := range w.succeeded {
+		if _, known := o.operations.LoadOrStore(name, succeeded); known && succeeded {
+			o.operations.Store(name, true)
+		}
+	}
 	o.sharing.Store(int64(len(w.core.Journal().Processes) - len(w.programs)))
 	o.concurrent.Store(kernel.Concurrent())
 	o.optIns.Store(new(slices.Concat(w.stores.failovers, w.optIns)))

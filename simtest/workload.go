@@ -184,6 +184,7 @@ func (r *runner) judge(given context.Context, name string, call func(context.Con
 	err := call(ctx)
 	returned = true
 	watch.Stop()
+	r.w.succeeded[name] = r.w.succeeded[name] || err == nil
 	deadline, limited := given.Deadline() // a socket's timer may fire before that of the context
 	switch took := r.w.elapsed() - began; {
 	case given.Err() != nil, limited && !time.Now().Before(deadline), r.closed, began < r.recovered():
@@ -220,4 +221,18 @@ func (r *runner) heal() bool {
 		}
 	}
 	return !r.closed && r.ctx.Err() == nil
+}
+
+// warnOfFailingOperations names those that only ever returned errors. Workload.Expected would hide
+// that the code behind them is not tested.
+func (s subject) warnOfFailingOperations(report *Report) {
+	var names []string
+	for name, succeeded := range s.seen.operations.Range {
+		if succeeded == false {
+			names = append(names, name.(string))
+		}
+	}
+	if slices.Sort(names); len(names) > 0 {
+		report.warn("no call of these operations succeeded in any run: " + strings.Join(names, ", "))
+	}
 }

@@ -131,7 +131,7 @@ func TestGateFileInitAndValidation(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := strings.NewReplacer("# chaos:", "chaos:", "# scenarios:", "scenarios:", "# search:", "search:",
-		"# mutants:", "mutants:", "\n#   ", "\n  ").Replace(string(text))
+		"# mutants:", "mutants:", "# stress:", "stress:", "\n#   ", "\n  ").Replace(string(text))
 	if _, err := gate.Read(writeGateFile(t, all), gateCommands); err != nil {
 		t.Error(err)
 	}

@@ -160,6 +160,20 @@ func TestRandomWorkloadsReachWhatAScriptOmits(t *testing.T) {
 	}
 }
 
+func TestAnOperationThatNeverSucceedsIsNamed(t *testing.T) {
+	report := explore(t, simtest.Options{Runs: simtest.NoRuns}, func(w *simtest.World) {
+		w.Go("app", func(ctx context.Context, p *simtest.Process) error {
+			return p.Run(ctx, simtest.Workload{Expected: func(error) bool { return true }, Ops: map[string]simtest.Op{
+				"full":  func(context.Context, *simtest.Draw) error { return errFailed },
+				"works": func(context.Context, *simtest.Draw) error { return nil },
+			}})
+		})
+	})
+	if report.Status != simtest.PassedInPart || !strings.HasSuffix(report.Warning, "in any run: full") {
+		t.Error(report.Status, report.Reasons)
+	}
+}
+
 func TestTheRunEndsWhenAllClientsHaveReturned(t *testing.T) {
 	report := twins.Passes(t, func(w *simtest.World) {
 		quiet(w)

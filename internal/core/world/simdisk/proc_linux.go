@@ -6,17 +6,18 @@ package simdisk
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"syscall"
-
-	"golang.org/x/sys/unix"
+	"unsafe"
 
 	"github.com/fencepost-sim/fencepost/internal/core/world/syscalls"
 )
 
 func isRandomDevice(number int) bool {
+	const random, urandom = 1<<8 | 8, 1<<8 | 9 // major and minor
 	s := status(number)
-	return s.Mode&syscall.S_IFMT == syscall.S_IFCHR && (s.Rdev == unix.Mkdev(1, 8) || s.Rdev == unix.Mkdev(1, 9))
+	return s.Mode&syscall.S_IFMT == syscall.S_IFCHR && (s.Rdev == random || s.Rdev == urandom)
 }
 
 // The memory that a process seems to use, in pages.
@@ -39,11 +40,22 @@ func (p *Process) openStatistics(path string) (_ result, known bool) {
 		p.host.ReadsMachine(path)
 		return result{}, false
 	}
-	number, err := unix.MemfdCreate("statistics", unix.MFD_CLOEXEC)
+	number, err := memoryFile()
 	if err == nil {
 		if _, err = syscall.Pwrite(number, []byte(content), 0); err != nil {
 			_ = syscall.Close(number) // it is empty
 		}
 	}
 	return p.opened(syscalls.Of(number, err), place{name: path}, syscall.O_RDONLY), true
+}
+
+// memoryFile is memfd_create. simrun stress compiles the core into modules that lack x/sys.
+func memoryFile() (number int, err error) {
+	const closeOnExec = 1
+	trap, name := map[string]uintptr{"amd64": 319, "arm64": 279}[runtime.GOARCH], []byte("statistics\x00")
+	result, _, errno := syscall.Syscall(trap, uintptr(unsafe.Pointer(&name[0])), closeOnExec, 0)
+	if errno != 0 {
+		return -1, errno
+	}
+	return int(result), nil
 }
