@@ -109,7 +109,14 @@ func survivesStorageFaults(t *testing.T, options simtest.Options, build func(*si
 	}
 }
 
-func TestBolt(t *testing.T) { survivesStorageFaults(t, simtest.Options{}, tickets(3, inBolt(false))) }
+func TestBolt(t *testing.T) {
+	// The restarted process trusts the cached pages, so a later power loss leaves zeros.
+	firstSync := simtest.Finding{
+		Invariant: "the run finishes", Message: "invalid database", Fault: faults.IOError, Point: "file.sync",
+		Reason: "Open keeps a new file whose first sync has failed",
+	}
+	survivesStorageFaults(t, simtest.Options{Accept: []simtest.Finding{firstSync}}, tickets(3, inBolt(false)))
+}
 
 func TestBoltWithNoSync(t *testing.T) {
 	fails(t, "power-loss", simtest.Options{}, tickets(3, inBolt(true)))
