@@ -19,13 +19,14 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/page"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // searchTest returns an error only for bad input.
@@ -44,7 +45,7 @@ func searchTest(t *testing.T, body func(*testing.T), request stress.Request) (st
 		return stress.Result{}, err
 	}
 	options := Options{Seed: request.Seed, Budget: request.Budget, Limit: testLimit}
-	s := subject{options: options, build: test.build, seen: &observations{}, reports: newReportTracker(), rerun: true}
+	s := subject{options: options, build: test.build, seen: &observations{}, reports: newReportTracker(), rerun: true, start: testStart}
 	s.seen.deadline.Store(new(time.Now().Add(request.Budget)))
 	search := &stress.Search{Request: request, Subject: s, Accepts: accepted.accepts}
 	verdict, err := search.Run(trials)
@@ -116,7 +117,7 @@ func explain(result *stress.Result, test string, failure *finding.Failure, reque
 	result.Reason, result.Seed, result.Plan = headline(failure.Violation), outcome.Seed, outcome.Plan.String()
 	_, rest, _ := strings.Cut(failure.Violation.What, "\n")
 	var story strings.Builder
-	fmt.Fprintf(&story, "%s\n\n%s\n\n", strings.TrimSpace(result.Reason+"\n"+rest), switchesOf(outcome))
+	fmt.Fprintf(&story, "%s\n\n%s\n\n", strings.TrimSpace(result.Reason+"\n"+rest), switchesOf(failure))
 	if err := writeFailureTimeline(&story, failure); err != nil {
 		return err
 	}
@@ -159,25 +160,30 @@ func writeStressPage(result *stress.Result, test string, failure *finding.Failur
 	return errors.Join(renderPage(&html, p), os.MkdirAll(filepath.Dir(result.Page), 0o777), os.WriteFile(result.Page, html.Bytes(), 0o666))
 }
 
-// switchesOf lists what the plan has done to the run.
-func switchesOf(outcome *finding.Outcome) string {
+// switchesOf lists what the plan has done to the run. The journal would lack a pause that makes
+// the test fail in the same step, so this watches a replay.
+func switchesOf(failure *finding.Failure) string {
 	var lines []string
-	place := ""
-	for _, event := range outcome.Journal.Events {
-		switch data := event.Data.(type) {
-		case *journal.Remark:
-			if at, is := strings.CutPrefix(data.Text, "a goroutine reaches "); is {
-				place = at
+	outcome, visits := failure.Outcome, map[string]int{}
+	watch := func(_ string, _ time.Duration, at simos.Operation) {
+		visits[at.Point]++
+		for _, f := range outcome.Plan.Faults {
+			if f.Point != at.Point || f.Occurrence != visits[at.Point] {
+				continue
 			}
-		case *journal.Fault:
-			switch {
-			case data.Kind == faults.Pause && data.Span <= stress.Switch:
-				lines = append(lines, "switch    at "+place)
-			case data.Kind == faults.Pause:
-				lines = append(lines, fmt.Sprintf("pause     of %v at %s", data.Span, place))
-			case stress.InjectsErrors(faults.Plan{Faults: []faults.Fault{data.Fault}}):
-				lines = append(lines, fmt.Sprintf("error     %s at %s", data.Kind, data.Point))
+			what := "switch   "
+			if f.Span > stress.Switch {
+				what = fmt.Sprint("pause     of ", f.Span)
 			}
+			lines = append(lines, fmt.Sprintf("%s at %s:%d, in %s", what, at.File, at.Line, at.Function))
+		}
+	}
+	if slices.ContainsFunc(outcome.Plan.Faults, func(f faults.Fault) bool { return f.Kind == faults.Pause }) {
+		_, _ = failure.Subject.Run(outcome.Plan, outcome.Seed, world.Hooks{Synchronizing: watch}) // it has run before
+	}
+	for _, f := range outcome.Plan.Faults {
+		if stress.InjectsErrors(faults.Plan{Faults: []faults.Fault{f}}) {
+			lines = append(lines, fmt.Sprintf("error     %s at %s", f.Kind, f.Point))
 		}
 	}
 	if stress.Preempts(outcome.Plan) {

@@ -24,6 +24,10 @@ const (
 	testLimit = 100 * 365 * 24 * time.Hour
 )
 
+// testStart is an unremarkable instant. Tests of schedulers assume that no year, day or minute is
+// just beginning.
+var testStart = time.Date(2026, 2, 11, 10, 17, 23, 456e6, time.UTC)
+
 // testRunner is the method that the overlay adds to testing.T.
 type testRunner interface {
 	SimRun(body func(*testing.T), match func(pattern, name string) (bool, error), skipped func(why string))

@@ -29,6 +29,7 @@ type subject struct {
 	rerun     bool      // to shrink or explain a failure: what it prints has been seen
 	clock     *runClock // of the run, for its watchdog
 	uncounted bool      // a run that Report.Runs leaves out
+	start     time.Time // if set, in place of that of the options
 }
 
 // observations are facts about the last world that its journal does not show.
@@ -121,9 +122,10 @@ func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (outcome 
 }
 
 func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals *[]limit) (outcome *finding.Outcome, err error) {
-	time.Sleep(time.Until(s.options.start()))
+	start := cmp.Or(s.start, s.options.start())
+	time.Sleep(time.Until(start))
 	w := &World{runState: runState{explicitLimit: s.options.Limit, lease: s.options.Lease, autoLimit: ordinaryLimit, faults: plan.Faults}}
-	w.start, w.isolate, w.unknownHosts = s.options.start(), s.options.Isolate, &s.seen.unknownHosts
+	w.start, w.isolate, w.unknownHosts = start, s.options.Isolate, &s.seen.unknownHosts
 	kernel := simos.Begin(w.kernelConfig(seed, s))
 	w.storage = storageOf(kernel)
 	defer func() { err = cmp.Or(err, w.storage.Close()) }()

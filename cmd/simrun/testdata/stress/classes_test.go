@@ -69,6 +69,30 @@ func TestSeesOnlyItsGoroutines(t *testing.T) {
 	}
 }
 
+func TestNoMinuteBegins(t *testing.T) {
+	if time.Now().Second() == 0 {
+		t.Error("a job for the full minute runs too")
+	}
+}
+
+// The failure comes in the step of the switch.
+func TestFaultyRelease(t *testing.T) {
+	var mutex sync.Mutex
+	busy, done := true, make(chan bool)
+	go func() {
+		close(done)
+		mutex.Lock()
+		busy = false
+		mutex.Unlock()
+	}()
+	<-done
+	mutex.Lock()
+	defer mutex.Unlock()
+	if busy {
+		t.Error("still busy")
+	}
+}
+
 func TestFaultyExpiry(*testing.T) { newCache().get() }
 
 func TestPanicsIfSlow(*testing.T) {
