@@ -72,8 +72,8 @@ var known = []simtest.Finding{{
 	Invariant: "no process panics", Message: "StorageVersion",
 	Reason: "the handler of /version in etcd 3.7.5 can read through a nil transaction; the member survives it",
 }, {
-	Invariant: "no process panics", Message: "wal.(*WAL).Close",
-	Reason: "wal.Create of etcd 3.7.5 returns two nils after a failed sync of its folder, and the nil log is closed",
+	Invariant: "no process panics", Message: "wal.(*WAL).", Fault: faults.IOError,
+	Reason: "wal.Create of etcd 3.7.5 returns two nils after a failed sync of its folder, and the nil log is used",
 }}
 
 var seeds = flag.Uint64("seeds", 1, "search with each seed from 1 to this")
