@@ -17,7 +17,7 @@ import (
 	"github.com/fencepost-sim/fencepost/sim/mongodriver"
 )
 
-// plans is how many random plans are run on both paths; .ci/run uses more. For a long sweep:
+// plans is how many random plans are run on both paths; .ci/long uses more. For a long sweep:
 //
 //	go test ./scenarios -run Driver -through-plans 1000
 var plans = flag.Int("through-plans", 5, "random plans to run straight to the model and through the driver")

@@ -29,11 +29,12 @@ jobs:
   # These compile everything again, so .ci/run would take over 30 minutes with them.
   builds:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 90
     container: golang:1.26
     strategy:
       matrix:
         include:
+          - { script: long, go: local }
           - { script: newest, go: local }
           - { script: platforms, go: local }
           - { script: toolchain, go: go1.26.8 }
