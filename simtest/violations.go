@@ -59,7 +59,11 @@ func (o origin) site() string {
 // violationsOf returns one violation for each subject that the error of a check names.
 func violationsOf(invariant string, err error) (all []finding.Violation) {
 	b, identified := errors.AsType[*breach](err)
-	if joined, is := err.(interface{ Unwrap() []error }); is && identified {
+	inner := err
+	for identified && inner != error(b) && errors.Unwrap(inner) != nil {
+		inner = errors.Unwrap(inner)
+	}
+	if joined, is := inner.(interface{ Unwrap() []error }); is && identified {
 		for _, one := range joined.Unwrap() {
 			all = append(all, violationsOf(invariant, one)...)
 		}

@@ -220,3 +220,39 @@ func TestAHangNamesTheProcessThatIsStuck(t *testing.T) {
 		t.Error(what)
 	}
 }
+
+func TestAcceptingOneOfSeveralWrappedErrorsHidesNoOther(t *testing.T) {
+	accept := []simtest.Finding{{Invariant: "audit", Subject: "stock", Reason: "known"}}
+	report := explore(t, simtest.Options{Accept: accept, Plan: "\n"}, func(w *simtest.World) {
+		w.Finally("audit", func() error {
+			return fmt.Errorf("at the end: %w", errors.Join(simtest.About("stock", errFailed), simtest.About("money", errFailed)))
+		})
+		w.Go("app", func(context.Context, *simtest.Process) error { return nil })
+	})
+	if len(report.Failures) != 1 || report.Failures[0].Violation.Subject != "money" {
+		t.Errorf("want the finding about money, got %v", report.Failures)
+	}
+}
+
+func TestAnAcceptedFinalCheckDoesNotHideAHang(t *testing.T) {
+	build := func(w *simtest.World) {
+		done := false
+		w.Serve("bank", http.NotFoundHandler())
+		w.Until(func() bool { return done })
+		w.Finally("audit", func() error { return simtest.About("footer", errFailed) })
+		w.Go("app", func(ctx context.Context, _ *simtest.Process) error {
+			if done = post("bank") != http.StatusInternalServerError; !done {
+				<-ctx.Done()
+			}
+			return nil
+		})
+	}
+	options := simtest.Options{Budget: time.Hour, Accept: []simtest.Finding{{Invariant: "audit", Subject: "footer", Reason: "known"}}}
+	if report := explore(t, options, build); !strings.Contains(fmt.Sprint(report.Reasons), "did not finish") {
+		t.Errorf("%s, because of %q", report.Status, report.Reasons)
+	}
+	options.Accept = append(options.Accept, simtest.Finding{Invariant: "the run finishes", Message: "World.Until", Reason: "known"})
+	if report := explore(t, options, build); len(report.Failures)+len(report.Reasons) > 0 {
+		t.Errorf("with both accepted: %s, because of %q", report.Status, report.Reasons)
+	}
+}
