@@ -36,6 +36,9 @@ type Finding struct {
 	// Subject is the job, key or answer that the violation is about; see [About]. Write * for each
 	// of its numbers to accept all of them, as in "order-*".
 	Subject string `json:",omitempty"`
+	// Site is the line that has reported to the invariant, such as "pay.go:31". It is needed only
+	// where several lines violate the invariant for one subject.
+	Site string `json:",omitempty"`
 }
 
 func (f Finding) check() error {
@@ -60,7 +63,7 @@ func (f Finding) needsFault() bool { return f.Fault != "" || f.Process != "" || 
 
 func (f Finding) describes(v finding.Violation) bool {
 	shown := strings.HasPrefix(v.String(), f.Invariant+", at step ") // a few are shown by another name
-	return (f.Invariant == v.Property || shown) && mentions(v.What, f.Message) &&
+	return (f.Invariant == v.Property || shown) && mentions(v.What, f.Message) && (f.Site == "" || f.Site == v.Site) &&
 		(f.Subject == "" || f.Subject == v.Subject || f.Subject == finding.Pattern(v.Subject))
 }
 
@@ -87,7 +90,7 @@ func (f Finding) causedBy(fault faults.Fault) bool {
 func (f Finding) String() string {
 	var fields []string
 	for _, field := range [][2]string{
-		{"Invariant", f.Invariant}, {"Subject", f.Subject}, {"Message", f.Message},
+		{"Invariant", f.Invariant}, {"Subject", f.Subject}, {"Message", f.Message}, {"Site", f.Site},
 		{"Fault", string(f.Fault)}, {"Process", f.Process}, {"Point", f.Point},
 	} {
 		if field[1] != "" {
@@ -114,6 +117,7 @@ func acceptLine(v finding.Violation) string {
 		f.Message = v.Site
 	default:
 		headline, _, _ := strings.Cut(headlineOf(v.What), "; ")
+		headline, _, _ = strings.Cut(headline, limitHintStart)
 		parts := strings.Split(finding.Pattern(headline), "*")
 		f.Message = slices.MaxFunc(parts, func(a, b string) int { return len(a) - len(b) })
 		if strings.TrimSpace(f.Message) == "" {
@@ -126,7 +130,7 @@ func acceptLine(v finding.Violation) string {
 // acceptedInRun is what one run has passed over.
 type acceptedInRun struct {
 	accept []Finding
-	met    map[int]finding.Violation // the first, by index of accept
+	met    map[int][]finding.Violation // the distinct ones, by index of accept
 }
 
 // accepts reports whether a violation is accepted whatever the faults.
@@ -136,10 +140,10 @@ func (a *acceptedInRun) accepts(v finding.Violation) (accepted bool) {
 			continue
 		}
 		if a.met == nil {
-			a.met = map[int]finding.Violation{}
+			a.met = map[int][]finding.Violation{}
 		}
-		if _, known := a.met[i]; !known {
-			a.met[i] = v
+		if len(a.met[i]) < 2 && !slices.ContainsFunc(a.met[i], v.SameFinding) {
+			a.met[i] = append(a.met[i], v)
 		}
 		accepted = true
 	}
@@ -173,14 +177,19 @@ func (t *acceptedTotals) any() bool {
 	return len(t.runs) > 0
 }
 
-// addTo is called after the last run. It warns of an entry that names only a fault and has covered
-// several findings: one of them may be new.
+// addTo is called after the last run. It warns of an entry that has covered several findings: one
+// of them may be new.
 func (t *acceptedTotals) addTo(report *Report, o Options) {
 	for i, f := range o.Accept {
 		if o.Plan == "" || t.runs[i] > 0 {
 			report.Accepted = append(report.Accepted, Accepted{f, t.runs[i]})
 		}
-		if met := t.findings[i]; len(met) > 1 && f.Message == "" && f.Subject == "" {
+		switch met := t.findings[i]; {
+		case len(met) < 2 || f.Message != "":
+		case f.Subject != "" && met[0].Site != met[1].Site:
+			report.warn(fmt.Sprintf("{%s} of Options.Accept covers findings at %s and at %s; give it a Site",
+				f, min(met[0].Site, met[1].Site), max(met[0].Site, met[1].Site)))
+		case f.Subject == "":
 			report.warn(fmt.Sprintf("{%s} of Options.Accept covers several findings, such as %q and %q; give it a Subject or a Message",
 				f, headlineOf(met[0].What), headlineOf(met[1].What)))
 		}

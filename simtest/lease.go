@@ -127,13 +127,15 @@ func (w *World) calmSince() (calm time.Duration) {
 	return calm
 }
 
+const limitHintStart = ". The run was over after "
+
 // limitHint returns a remark for a violation that a longer run might have avoided: the run reached
 // its limit, and a lease had not expired, Until did not hold, or there was no fault.
 func (w *World) limitHint() string {
 	if w.Now() < w.limit() {
 		return ""
 	}
-	hint := fmt.Sprintf(". The run was over after %v (Options.Limit)", w.limit())
+	hint := fmt.Sprintf("%s%v (Options.Limit)", limitHintStart, w.limit())
 	seen := map[[2]string]bool{} // by collection and key
 	for _, event := range slices.Backward(w.core.Journal().Events) {
 		changer, is := event.Data.(journal.Changer)

@@ -64,7 +64,13 @@ func (h *searcher) search(baseline *journal.Journal) error {
 	report.Runs, report.Stages, report.Tried, report.NotTried = report.Runs+h.Runs, h.Stages, h.Tried, h.notTried()
 	report.InWorkload = h.Covered.Faults
 	report.CallSitesHit, report.CallSites = h.Covered.CallSites()
-	return cmp.Or(h.Err, h.checkReached())
+	if err := cmp.Or(h.Err, h.checkReached()); err != nil {
+		return err
+	}
+	if len(h.Drivers) > 0 && report.CallSites == 0 && len(h.Tried) > 0 && h.Tried[faults.Pause] == 0 && !h.Failed {
+		report.warn("only clients and drivers make calls, and they get no faults; add the code under test with World.Go or World.Exec")
+	}
+	return nil
 }
 
 func (h *searcher) allows(kind faults.Kind) bool {

@@ -169,8 +169,8 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 	w.collectRaces()
 	if !s.rerun && !s.uncounted {
 		s.seen.sdk.add(&w.sdk)
-		for entry, v := range w.accepted.met {
-			s.seen.accepted.add(entry, v)
+		for entry, met := range w.accepted.met {
+			s.seen.accepted.add(entry, met...)
 		}
 	}
 	if err := cmp.Or(w.misuse, w.checkDiskHosts()); err != nil {

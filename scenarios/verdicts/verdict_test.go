@@ -256,3 +256,50 @@ func TestAnAcceptedFinalCheckDoesNotHideAHang(t *testing.T) {
 		t.Errorf("with both accepted: %s, because of %q", report.Status, report.Reasons)
 	}
 }
+
+func TestAnAcceptedSubjectIsNamedAtASecondLine(t *testing.T) {
+	build := func(w *simtest.World) {
+		once := w.AtMostOnce(twice)
+		w.Go("app", func(_ context.Context, p *simtest.Process) error {
+			once.Did(p, "order-1")
+			once.Did(p, "order-1")
+			once.Did(p, "order-2")
+			once.Did(p, "order-2")
+			return nil
+		})
+	}
+	options := simtest.Options{Plan: "\n", Accept: []simtest.Finding{{Invariant: twice, Subject: "order-*", Reason: "known"}}}
+	_, sites, _ := strings.Cut(explore(t, options, build).Warning, "covers findings at ")
+	first, _, found := strings.Cut(sites, " and at ")
+	if !found {
+		t.Fatal("no warning names the two lines")
+	}
+	options.Accept[0].Site = first
+	if report := explore(t, options, build); len(report.Failures) != 1 || report.Failures[0].Violation.Site == first {
+		t.Errorf("want the other line, got %v", report.Failures)
+	}
+}
+
+func TestAnIdleProcessBesideAClientIsNoCompletePass(t *testing.T) {
+	for _, serves := range []bool{false, true} {
+		report := explore(t, simtest.Options{Budget: time.Hour}, func(w *simtest.World) {
+			w.Always("nothing", func() error { return nil })
+			w.Serve("bank", http.NotFoundHandler())
+			w.Client("client", func(context.Context, *simtest.Process) error {
+				time.Sleep(time.Second)
+				post(map[bool]string{false: "bank", true: "app"}[serves])
+				return nil
+			})
+			w.Go("app", func(ctx context.Context, p *simtest.Process) error {
+				if serves {
+					go http.ListenAndServe(":80", http.NotFoundHandler())
+				}
+				p.Wait(ctx)
+				return nil
+			})
+		})
+		if strings.Contains(report.Warning, "only clients") == serves {
+			t.Errorf("serves is %t, and the warning is %q", serves, report.Warning)
+		}
+	}
+}
