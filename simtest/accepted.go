@@ -142,12 +142,17 @@ func (a *acceptedInRun) accepts(v finding.Violation) (accepted bool) {
 		if a.met == nil {
 			a.met = map[int][]finding.Violation{}
 		}
-		if len(a.met[i]) < 2 && !slices.ContainsFunc(a.met[i], v.SameFinding) {
-			a.met[i] = append(a.met[i], v)
-		}
-		accepted = true
+		a.met[i], accepted = withDistinct(a.met[i], v), true
 	}
 	return accepted
+}
+
+// withDistinct keeps two findings at most, which is enough to show that an entry covers several.
+func withDistinct(met []finding.Violation, v finding.Violation) []finding.Violation {
+	if len(met) < 2 && !slices.ContainsFunc(met, v.SameFinding) {
+		return append(met, v)
+	}
+	return met
 }
 
 // acceptedTotals adds up the runs of a search, which are concurrent.
@@ -165,9 +170,7 @@ func (t *acceptedTotals) add(entry int, all ...finding.Violation) {
 	}
 	t.runs[entry]++
 	for _, v := range all {
-		if len(t.findings[entry]) < 2 && !slices.ContainsFunc(t.findings[entry], v.SameFinding) {
-			t.findings[entry] = append(t.findings[entry], v)
-		}
+		t.findings[entry] = withDistinct(t.findings[entry], v)
 	}
 }
 
