@@ -113,7 +113,7 @@ func TestAClientCanDialAHostOfServe(t *testing.T) {
 	}
 }
 
-func TestATimelineNamesTheCodeBehindOpaqueSends(t *testing.T) {
+func TestATimelineNamesTheCodeBehindSends(t *testing.T) {
 	report := once(t, simtest.Options{}, func(w *simtest.World) {
 		w.Serve("api.example", http.HandlerFunc(mirror))
 		wrong := w.Never("the end")
@@ -122,11 +122,16 @@ func TestATimelineNamesTheCodeBehindOpaqueSends(t *testing.T) {
 			time.Sleep(time.Minute)
 			return err
 		})
+		w.Go("web", func(context.Context, *simtest.Process) error {
+			return http.ListenAndServe(":8080", http.NotFoundHandler())
+		})
 		w.Go("a", func(_ context.Context, p *simtest.Process) error {
 			time.Sleep(time.Second)
 			if conn, err := net.Dial("tcp", "server:7000"); err == nil {
 				_, _ = conn.Write([]byte{0, 1})
+				_, _ = conn.Write([]byte("PING\r\n"))
 			}
+			_, _ = http.Get("http://web:8080/")
 			_, _ = http.Post("http://api.example/", "", strings.NewReader("two\nlines"))
 			_, _ = (&http.Client{Timeout: time.Second}).Get("https://server:7000/")
 			wrong.Saw(p, "it")
@@ -134,7 +139,10 @@ func TestATimelineNamesTheCodeBehindOpaqueSends(t *testing.T) {
 		})
 	})
 	text := simtest.Describe(&report.Failures[0])
-	for _, part := range []string{"2 bytes → sent  (serve_test.go:", " net.conn.Write)", "two lines", "(while serve_test.go:", "waits in http.Client.Get)"} {
+	for _, part := range []string{
+		"2 bytes → sent  (serve_test.go:", " net.conn.Write)", "two lines", "(while serve_test.go:", "waits in http.Client.Get)",
+		"PING → sent  (serve_test.go:", "GET / HTTP/1.1 → sent  (while serve_test.go:", "404 Not Found → sent\n", "web:8080 → sent\n",
+	} {
 		if !strings.Contains(text, part) {
 			t.Errorf("%q is missing in\n%s", part, text)
 		}

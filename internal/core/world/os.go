@@ -67,8 +67,8 @@ func (l *link) SendPacket(packet simos.Packet, deliver func(simos.Transit)) (err
 		op.Does = operation.CallsGRPC
 	}
 	origin, sending := "", l.process.world.Hooks.Sending
-	if p := simos.Current(); sending != nil && p != nil && packet.Meaning == "" && strings.HasSuffix(what, " bytes") {
-		origin = p.Origin()
+	if p := simos.Current(); sending != nil && p != nil {
+		origin = p.Origin(packet)
 	}
 	l.pass(context.Background(), point, packet.Text, func() {
 		w, t := l.begin()

@@ -30,6 +30,7 @@ type conn struct {
 	tcpTimers
 	descriptor int // for its syscall.RawConn
 
+	accepted                    bool
 	closed, broken              bool
 	writing                     bool // a write is between two of its parts
 	abortive                    bool // closing it resets it, as after SetLinger(0)
@@ -195,6 +196,7 @@ func (c *conn) send(data []byte) {
 	c.peer.order.Release()
 	to, packet := c.peer.owner, segment{data: bytes.Clone(data)}
 	sent := Packet{Point: PointSend + to.state.Host, Text: fmt.Sprintf("send to %s: %s", to.state.Host, preview(data)), Meaning: c.decoded(data)}
+	sent.fromServer = c.accepted
 	sent.CallsGRPC = c.frames != nil && c.frames.call != 0 && to == to.kernel.services
 	err := c.owner.linkTo(to.host).SendPacket(sent, func(t Transit) {
 		if c.silence != nil {

@@ -122,6 +122,7 @@ type Packet struct {
 	// Text orders simultaneous packets. Meaning is what the packet carries, if that is known.
 	Text, Meaning string
 	CallsGRPC     bool // it begins a call to a server of the test
+	fromServer    bool // its sender has accepted the connection
 }
 
 // Transit is what happens to a packet on its way.

@@ -75,7 +75,7 @@ func (l *listener) Addr() net.Addr {
 // connect returns the client's end of a new connection, and queues the other for Accept.
 func (l *listener) connect(p *Process, from, to net.Addr) *conn {
 	client := &conn{owner: p, address: from, tcpTimers: goTimers}
-	client.peer = &conn{owner: l.owner, address: to, peer: client, tcpTimers: l.tcpTimers}
+	client.peer = &conn{owner: l.owner, address: to, peer: client, tcpTimers: l.tcpTimers, accepted: true}
 	p.conns = append(p.conns, client)
 	l.owner.conns = append(l.owner.conns, client.peer)
 	l.backlog = append(l.backlog, client.peer)

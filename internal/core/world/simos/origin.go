@@ -1,6 +1,6 @@
 package simos
 
-// The code behind a send, for timelines. Bytes of an unknown protocol, or under TLS, say nothing.
+// The code behind a send, for timelines.
 
 import (
 	"cmp"
@@ -14,10 +14,19 @@ import (
 // Origin names the user's line and the library call behind what the caller sends. Many clients send
 // on a goroutine of their own: the origin is then the call in which the user's code has begun to
 // wait last, or else the library's goroutine. Origin is costly.
-func (p *Process) Origin() string {
+func (p *Process) Origin(packet Packet) string {
+	if strings.HasPrefix(packet.Point, PointDial) {
+		return ""
+	}
 	stack := callers()
 	if line, call := ownCall(stack); line != "" {
 		return strings.TrimSuffix(line+" "+call, " ")
+	}
+	// Bytes of an unknown protocol, or under TLS, say nothing, so any hint helps. Beside readable
+	// text, a library's goroutine or the line that has started a server would only be noise.
+	readable := packet.Meaning != "" || !strings.HasSuffix(packet.Text, " bytes")
+	if readable && packet.fromServer {
+		return ""
 	}
 	sender := outermostLibraryCall(stack)
 	blocked := hooks.Runtime.Blocked(&p.state, true)
@@ -26,6 +35,9 @@ func (p *Process) Origin() string {
 		if line, call := ownCall(g.Stack); line != "" && libraryOf(call) == libraryOf(sender) {
 			return "while " + line + " waits in " + call
 		}
+	}
+	if readable {
+		return ""
 	}
 	return "in the background: " + sender
 }
