@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -146,5 +147,49 @@ func TestATimelineNamesTheCodeBehindSends(t *testing.T) {
 		if !strings.Contains(text, part) {
 			t.Errorf("%q is missing in\n%s", part, text)
 		}
+	}
+}
+
+// ipVersions listens on one port in several ways, and says which work and which ends of a
+// connection see mapped addresses.
+func ipVersions() (got []string) {
+	for _, pair := range [][4]string{
+		{"tcp6", "::", "tcp4", "0.0.0.0"}, {"tcp", "::1", "tcp", "127.0.0.1"},
+		{"tcp4", "", "tcp4", ""}, {"tcp6", "", "tcp", ""}, {"tcp", "0.0.0.0", "tcp6", ""},
+	} {
+		first, err := net.Listen(pair[0], net.JoinHostPort(pair[1], "7000"))
+		if err != nil {
+			panic(err)
+		}
+		last, err := net.Listen(pair[2], net.JoinHostPort(pair[3], "7000"))
+		if err != nil {
+			last = first
+		}
+		result := fmt.Sprint("shared:", err == nil)
+		if pair[0] != "tcp6" || err == nil {
+			client, _ := net.Dial("tcp", "127.0.0.1:7000")
+			server, _ := last.Accept()
+			for _, end := range []net.Conn{client, server} {
+				result += " " + end.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().String()
+				end.Close()
+			}
+		}
+		got = append(got, result)
+		first.Close()
+		last.Close()
+	}
+	return got
+}
+
+func TestEachIPVersionHasItsOwnPortsAndAddresses(t *testing.T) {
+	var got []string
+	once(t, simtest.Options{}, func(w *simtest.World) {
+		w.Finally("nothing", func() error { return nil })
+		w.Go("a", func(context.Context, *simtest.Process) error { got = ipVersions(); return nil })
+	})
+	const plain = " 127.0.0.1 127.0.0.1"
+	onLinux := []string{"shared:true" + plain, "shared:true" + plain, "shared:false" + plain, "shared:false", "shared:false 127.0.0.1 ::ffff:127.0.0.1"}
+	if !slices.Equal(got, onLinux) {
+		t.Errorf("got %q, want %q", got, onLinux)
 	}
 }

@@ -30,7 +30,7 @@ type conn struct {
 	tcpTimers
 	descriptor int // for its syscall.RawConn
 
-	accepted                    bool
+	accepted, ipv6              bool
 	closed, broken              bool
 	writing                     bool // a write is between two of its parts
 	abortive                    bool // closing it resets it, as after SetLinger(0)
@@ -332,8 +332,17 @@ func (c *conn) close() {
 	}
 }
 
-func (c *conn) LocalAddr() net.Addr  { return c.address }
-func (c *conn) RemoteAddr() net.Addr { return c.peer.address }
+func (c *conn) LocalAddr() net.Addr  { return c.reported(c.address) }
+func (c *conn) RemoteAddr() net.Addr { return c.reported(c.peer.address) }
+
+// reported follows Linux, where only a socket of IPv6 maps IPv4 addresses to 16 bytes. Package
+// netip tells the two forms apart.
+func (c *conn) reported(address net.Addr) net.Addr {
+	if tcp, is := address.(*net.TCPAddr); is && !c.ipv6 && tcp.IP.To4() != nil {
+		return &net.TCPAddr{IP: tcp.IP.To4(), Port: tcp.Port}
+	}
+	return address
+}
 
 func (c *conn) SetDeadline(at time.Time) error {
 	c.writeDeadline = at

@@ -10,6 +10,7 @@ type listener struct {
 	tcpTimers
 	owner    *Process
 	address  *net.TCPAddr
+	family   int         // as familyOf returns it
 	unix     *unixSocket // if it is one; its address then has no port that can be dialed
 	backlog  []*conn
 	closed   bool
@@ -75,7 +76,7 @@ func (l *listener) Addr() net.Addr {
 // connect returns the client's end of a new connection, and queues the other for Accept.
 func (l *listener) connect(p *Process, from, to net.Addr) *conn {
 	client := &conn{owner: p, address: from, tcpTimers: goTimers}
-	client.peer = &conn{owner: l.owner, address: to, peer: client, tcpTimers: l.tcpTimers, accepted: true}
+	client.peer = &conn{owner: l.owner, address: to, peer: client, tcpTimers: l.tcpTimers, accepted: true, ipv6: l.family != 4}
 	p.conns = append(p.conns, client)
 	l.owner.conns = append(l.owner.conns, client.peer)
 	l.backlog = append(l.backlog, client.peer)

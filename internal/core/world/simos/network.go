@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -103,13 +104,27 @@ func (k *Kernel) ephemeral(host int) *net.TCPAddr {
 	return &net.TCPAddr{IP: ipOf(host), Port: k.lastPort}
 }
 
-func (k *Kernel) listenerAt(host, port int) *listener {
+// listenerAt prefers IPv4, since hosts have no other addresses.
+func (k *Kernel) listenerAt(host, port int) (found *listener) {
 	for _, l := range k.listeners {
-		if l.owner.host == host && l.address.Port == port {
-			return l
+		if l.owner.host == host && l.address.Port == port && (found == nil || found.family == 6) {
+			found = l
 		}
 	}
-	return nil
+	return found
+}
+
+// familyOf returns the one IP version that a listener takes its port for, or 0 for both.
+func familyOf(network, address string) int {
+	name, _, _ := net.SplitHostPort(address)
+	ip := net.ParseIP(name)
+	switch specific := ip != nil && !ip.IsUnspecified(); {
+	case network == "tcp4", specific && ip.To4() != nil:
+		return 4
+	case network == "tcp6", specific:
+		return 6
+	}
+	return 0
 }
 
 // Lookup is net.LookupHost.
@@ -129,16 +144,20 @@ func (p *Process) Listen(network, address string) (net.Listener, error) {
 	}
 	k := p.kernel
 	host, port, err := p.parseTCP(network, address)
+	family := familyOf(network, address)
+	conflicts := func(l *listener) bool {
+		return l.owner.host == p.host && l.address.Port == port && (family == 0 || l.family == 0 || family == l.family)
+	}
 	switch {
 	case err != nil:
 	case host != 0 && host != p.host:
 		err = os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)
-	case k.listenerAt(p.host, port) != nil:
+	case slices.ContainsFunc(k.listeners, conflicts):
 		if err = os.NewSyscallError("bind", syscall.EADDRINUSE); p.reusesPorts {
 			diskHost{p}.Refuse("SO_REUSEPORT", "a process listens twice on one port, with SO_REUSEPORT")
 		}
 	default:
-		l := &listener{owner: p, address: k.ephemeral(p.host), tcpTimers: goTimers}
+		l := &listener{owner: p, address: k.ephemeral(p.host), family: family, tcpTimers: goTimers}
 		l.address.Port = cmp.Or(port, l.address.Port)
 		if p != k.services && isLoopback(address) {
 			l.bindToLoopback(port == 0)
