@@ -12,6 +12,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // Finding describes a known violation, for [Options.Accept]. Invariant and Reason are required, and
@@ -62,8 +63,7 @@ func (f Finding) check() error {
 func (f Finding) needsFault() bool { return f.Fault != "" || f.Process != "" || f.Point != "" }
 
 func (f Finding) describes(v finding.Violation) bool {
-	shown := strings.HasPrefix(v.String(), f.Invariant+", at step ") // a few are shown by another name
-	return (f.Invariant == v.Property || shown) && mentions(v.What, f.Message) && (f.Site == "" || f.Site == v.Site) &&
+	return (f.Invariant == v.Property || f.Invariant == v.PlainName()) && mentions(v.What, f.Message) && (f.Site == "" || f.Site == v.Site) &&
 		(f.Subject == "" || f.Subject == v.Subject || f.Subject == finding.Pattern(v.Subject))
 }
 
@@ -110,7 +110,7 @@ type Accepted struct {
 // acceptLine shows how to accept a failure. It names the finding and not the fault, which may lead
 // to other bugs too.
 func acceptLine(v finding.Violation) string {
-	f := Finding{Invariant: v.Property, Subject: finding.Pattern(v.Subject)}
+	f := Finding{Invariant: v.PlainName(), Subject: finding.Pattern(v.Subject)}
 	switch {
 	case f.Subject != "":
 	case v.Site != "" && mentions(v.What, v.Site):
@@ -197,6 +197,20 @@ func (t *acceptedTotals) addTo(report *Report, o Options) {
 				f, headlineOf(met[0].What), headlineOf(met[1].What)))
 		}
 	}
+}
+
+const goneStart = "an accepted finding is gone, so remove it from Options.Accept: "
+
+// unmet says why a search may have missed an accepted finding. It returns "" if that is gone.
+func (r *Report) unmet(f Finding, o Options) string {
+	shard, _ := o.shard()
+	switch {
+	case f.Invariant == noRace && !simos.WatchesRaces():
+		return "not looked for without -race"
+	case r.Cut != "" || len(r.Failures) > 0 || shard.Of > 1:
+		return "not met in this partial search"
+	}
+	return ""
 }
 
 func headlineOf(text string) string {

@@ -117,7 +117,7 @@ func checkKept(t testing.TB, check checkID, options Options, build func(w *World
 		for _, fault := range report.Ineffective {
 			t.Logf("%s: this fault has no effect: %s", path, fault)
 		}
-		logIfStale(t, path, report)
+		logIfObsolete(t, path, report, options.logging(t))
 		logIfNeedsRace(t, path, options)
 	}
 	return stale, failed
@@ -147,9 +147,9 @@ func logIfNeedsRace(t testing.TB, path string, options Options) {
 // plansInUse maps a running test and a kept plan to whether a Check has used the plan.
 var plansInUse sync.Map
 
-// logIfStale logs a kept plan whose faults no longer fire. It waits for the end of the test,
+// logIfObsolete logs a kept plan whose faults no longer fire. It waits for the end of the test,
 // because the plan may belong to another of its Checks.
-func logIfStale(t testing.TB, path string, report *Report) {
+func logIfObsolete(t testing.TB, path string, report *Report, options Options) {
 	t.Helper()
 	key, used := [2]string{t.Name(), path}, len(report.NotTriggered) == 0 || len(report.failures) > 0
 	if _, known := plansInUse.LoadOrStore(key, used); known {
@@ -161,8 +161,11 @@ func logIfStale(t testing.TB, path string, report *Report) {
 		if used, _ := plansInUse.LoadAndDelete(key); used == false {
 			note := fmt.Sprintf("%s is obsolete: its injection point is no longer reached, as after a fix that replaces the call. "+
 				"The search covers the new code, so delete the plan, or edit its line: %s", path, report.NotTriggered[0])
+			if notify(t, attribute.Obsolete, note); !t.Failed() {
+				note = string(PassedInPart) + ": " + note
+				options.alsoWithoutV(note)
+			}
 			t.Logf("%s", note)
-			attribute.Set(t, attribute.Obsolete, note)
 		}
 	})
 }

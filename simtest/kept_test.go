@@ -139,7 +139,7 @@ func TestAPlanIsStaleOnlyIfNoCheckOfItsTestUsesIt(t *testing.T) {
 		t.Run("", func(t *testing.T) {
 			counter.TB = t
 			for _, report := range checks {
-				logIfStale(&counter, "plan.txt", report)
+				logIfObsolete(&counter, "plan.txt", report, Options{})
 			}
 		})
 		if counter.logs != want {

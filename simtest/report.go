@@ -152,7 +152,11 @@ func (r *Report) log(t testing.TB, options Options) {
 		if !simos.Available() && overlay.Fallback() == "" && reason == notSimulated() { // nobody has asked for the runtime
 			attribute.Set(t, attribute.Incomplete, reason)
 		} else if r.Status == PassedInPart {
-			notify(t, attribute.Incomplete, reason)
+			key := attribute.Incomplete
+			if strings.HasPrefix(reason, goneStart) {
+				key = attribute.Gone
+			}
+			notify(t, key, reason)
 			options.alsoWithoutV(string(r.Status) + ": " + headlineOf(reason))
 		}
 	}
@@ -165,21 +169,17 @@ func (r *Report) log(t testing.TB, options Options) {
 	t.Log(string(r.Status) + ": " + r.summary(options))
 }
 
-// logAccepted keeps accepted findings in view. One that a complete search does not meet is gone.
+// logAccepted keeps accepted findings in view. One that is gone is among the reasons.
 func (r *Report) logAccepted(t testing.TB, options Options) {
 	t.Helper()
 	for _, a := range r.Accepted {
-		key, note := attribute.Accepted, fmt.Sprintf("accepted finding, in %d runs: {%s}: %s", a.Runs, a.Finding, a.Finding.Reason)
-		switch {
-		case a.Runs > 0:
-		case a.Finding.Invariant == noRace && !simos.WatchesRaces():
-			note = fmt.Sprintf("accepted finding, not looked for without -race: {%s}: %s", a.Finding, a.Finding.Reason)
-		case r.Cut != "" || len(r.Failures) > 0:
-			note = fmt.Sprintf("accepted finding, not met in this partial search: {%s}: %s", a.Finding, a.Finding.Reason)
-		default:
-			key, note = attribute.Gone, fmt.Sprintf("an accepted finding is gone, so remove it from Options.Accept: {%s}", a.Finding)
+		how := fmt.Sprintf("in %d runs", a.Runs)
+		if a.Runs == 0 {
+			how = r.unmet(a.Finding, options)
 		}
-		options.announce(t, key, note)
+		if how != "" {
+			options.announce(t, attribute.Accepted, fmt.Sprintf("accepted finding, %s: {%s}: %s", how, a.Finding, a.Finding.Reason))
+		}
 	}
 }
 
@@ -241,6 +241,9 @@ func (r *Report) notTriedSummary(full bool) (text string) {
 
 func (r *Report) summary(o Options) string {
 	tried := strings.Join(r.Stages, ", ")
+	if shard, _ := o.shard(); shard.Of > 1 && tried != "" {
+		tried = "shard " + o.Shard + ", " + tried
+	}
 	switch {
 	case o.Plan != "":
 		return "only the given plan was run"

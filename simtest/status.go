@@ -18,7 +18,7 @@ const (
 	// Passed says that the whole search found nothing.
 	Passed Status = "passed"
 	// PassedInPart says that nothing was found, but something was not searched, simulated or
-	// checked. Report.Reasons says what. A strict gate fails on it.
+	// checked, or the test is out of date. Report.Reasons says what. A strict gate fails on it.
 	PassedInPart Status = "passed in part"
 )
 
@@ -37,6 +37,11 @@ func (r *Report) conclude(o Options, err error) {
 		r.doubt(CutShort + r.Cut)
 	} else if o.Plan == "" && r.Status != Failed && len(r.Tried) == 0 {
 		r.doubt("no fault was injected")
+	}
+	for _, a := range r.Accepted {
+		if a.Runs == 0 && r.unmet(a.Finding, o) == "" {
+			r.doubt(goneStart + "{" + a.Finding.String() + "}")
+		}
 	}
 	if r.Warning != "" {
 		r.doubt(r.Warning)

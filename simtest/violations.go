@@ -56,16 +56,17 @@ func (o origin) site() string {
 	return fmt.Sprintf("%s:%d", path.Base(frame.File), frame.Line)
 }
 
-// violationsOf returns one violation for each subject that the error of a check names.
-func violationsOf(invariant string, err error) (all []finding.Violation) {
+// violationsOf returns one violation for each subject that the error of a check names. Other joined
+// errors stay one violation, unless accepting one of them would hide the rest.
+func (w *World) violationsOf(invariant string, err error) (all []finding.Violation) {
 	b, identified := errors.AsType[*breach](err)
 	inner := err
-	for identified && inner != error(b) && errors.Unwrap(inner) != nil {
+	for (!identified || inner != error(b)) && errors.Unwrap(inner) != nil {
 		inner = errors.Unwrap(inner)
 	}
-	if joined, is := inner.(interface{ Unwrap() []error }); is && identified {
+	if joined, is := inner.(interface{ Unwrap() []error }); is && (identified || w.acceptsOneOf(invariant, inner, joined.Unwrap())) {
 		for _, one := range joined.Unwrap() {
-			all = append(all, violationsOf(invariant, one)...)
+			all = append(all, w.violationsOf(invariant, one)...)
 		}
 	} else if identified {
 		all = append(all, finding.Violation{Property: invariant, What: err.Error(), Process: b.process, Site: b.site(), Subject: b.subject})
@@ -73,6 +74,17 @@ func violationsOf(invariant string, err error) (all []finding.Violation) {
 		all = append(all, finding.Violation{Property: invariant, What: err.Error()})
 	}
 	return all
+}
+
+func (w *World) acceptsOneOf(invariant string, whole error, parts []error) bool {
+	if rejoined := errors.Join(parts...); rejoined == nil || rejoined.Error() != whole.Error() {
+		return false // one error with several causes, as from fmt.Errorf
+	}
+	return slices.ContainsFunc(w.accepted.accept, func(f Finding) bool {
+		return f.Message != "" && slices.ContainsFunc(parts, func(part error) bool {
+			return part != nil && f.describes(finding.Violation{Property: invariant, What: part.Error()})
+		})
+	})
 }
 
 // verdict is what a run has violated so far.

@@ -128,6 +128,7 @@ func quiet(w *simtest.World) {
 
 func TestAResultHasOneStatus(t *testing.T) {
 	always := func() bool { return true }
+	fixed := []simtest.Finding{{Invariant: twice, Subject: "/order", Reason: "known"}}
 	for reason, c := range map[string]struct {
 		options simtest.Options
 		more    func(*simtest.World)
@@ -135,6 +136,7 @@ func TestAResultHasOneStatus(t *testing.T) {
 		"":                       {more: func(*simtest.World) {}},
 		"Until was called twice": {more: func(w *simtest.World) { w.Until(always); w.Until(always) }},
 		"not simulated: a check": {more: func(w *simtest.World) { w.Unchecked("a check") }},
+		"finding is gone":        {simtest.Options{Accept: fixed}, func(*simtest.World) {}},
 		simtest.CutShort:         {simtest.Options{Budget: time.Nanosecond}, func(*simtest.World) {}},
 	} {
 		report := explore(t, c.options, func(w *simtest.World) { quiet(w); c.more(w) })
@@ -145,6 +147,11 @@ func TestAResultHasOneStatus(t *testing.T) {
 	}
 	if report := explore(t, simtest.Options{}, forgetful); report.Status != simtest.Failed {
 		t.Error(report.Status)
+	}
+	shard := &logs{Recorder: twins.Recorder{TB: t}}
+	simtest.Check(shard, simtest.Options{Accept: fixed, Shard: "1/2"}, quiet)
+	if got := shard.Errors.String(); !strings.Contains(got, "not met in this partial search") || !strings.Contains(got, "shard 1/2") {
+		t.Errorf("a shard cannot know that a finding is gone, and names itself:\n%s", got)
 	}
 }
 
@@ -231,6 +238,42 @@ func TestAcceptingOneOfSeveralWrappedErrorsHidesNoOther(t *testing.T) {
 	})
 	if len(report.Failures) != 1 || report.Failures[0].Violation.Subject != "money" {
 		t.Errorf("want the finding about money, got %v", report.Failures)
+	}
+}
+
+func TestAcceptingTheMessageOfOneJoinedErrorHidesNoOther(t *testing.T) {
+	errStock := errors.New("the stock is negative")
+	accept := []simtest.Finding{{Invariant: "audit", Message: errStock.Error(), Reason: "known"}}
+	for want, err := range map[int]error{
+		0: fmt.Errorf("%w: %w", errStock, errFailed), // one error with two causes
+		1: fmt.Errorf("at the end: %w", errors.Join(errStock, errFailed)),
+	} {
+		report := explore(t, simtest.Options{Accept: accept, Runs: simtest.NoRuns}, func(w *simtest.World) {
+			quiet(w)
+			w.Finally("audit", func() error { return err })
+		})
+		if len(report.Failures) != want || want > 0 && report.Failures[0].Violation.What != errFailed.Error() {
+			t.Errorf("%q: got %v", err, report.Failures)
+		}
+	}
+}
+
+func TestPrintedAcceptLinesAcceptTheirFindingsUnderAnotherLimit(t *testing.T) {
+	twins.NeedRuntime(t)
+	for want, more := range map[simtest.Finding]func(*simtest.World){
+		{Invariant: "audit", Message: errFailed.Error()}:                                                            func(w *simtest.World) { w.Finally("audit", func() error { return errFailed }) },
+		{Invariant: "the run finishes", Message: " (Options.Limit), since the condition of World.Until never held"}: func(*simtest.World) {},
+	} {
+		build := func(w *simtest.World) { quiet(w); more(w); w.Until(func() bool { return false }) }
+		printed := &logs{Recorder: twins.Recorder{TB: t}}
+		simtest.Check(printed, simtest.Options{KeepGoing: true, Runs: simtest.NoRuns}, build)
+		if got := printed.Errors.String(); !strings.Contains(got, "{{"+want.String()+", Reason") {
+			t.Errorf("want the line for {%s} in:\n%s", want, got)
+		}
+		want.Reason = "known"
+		if report := explore(t, simtest.Options{Accept: []simtest.Finding{want}, Limit: time.Hour, Runs: simtest.NoRuns}, build); report.Status == simtest.Failed {
+			t.Errorf("{%s} leaves %v", want, report.Failures)
+		}
 	}
 }
 

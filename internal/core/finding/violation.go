@@ -41,16 +41,16 @@ var variable = regexp.MustCompile(`\b[0-9a-f]{8}(-[0-9a-f]{4}){4}[0-9a-f]{8}\b|\
 func Pattern(name string) string { return variable.ReplaceAllString(name, "*") }
 
 func (v Violation) String() string {
-	return fmt.Sprintf("%s, at step %d (%v): %s", v.plainName(), v.Step, v.Time, v.What)
+	return fmt.Sprintf("%s, at step %d (%v): %s", v.PlainName(), v.Step, v.Time, v.What)
 }
 
 // PlainNames replace, in text for people, the stable names of invariants that say little. A subject
 // adds its own while the program initializes.
 var PlainNames = map[string]string{}
 
-// plainName also replaces "done", simtest's invariant of a run that reaches its limit. The text
-// tells it from a user's invariant of that name.
-func (v Violation) plainName() string {
+// PlainName is the invariant as people see it. It also replaces "done", simtest's invariant of a
+// run that reaches its limit. The text tells that from a user's invariant of the same name.
+func (v Violation) PlainName() string {
 	if v.Property == "done" && strings.HasPrefix(v.What, "the run did not finish") {
 		return "the run finishes"
 	}
