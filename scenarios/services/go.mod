@@ -10,6 +10,7 @@ require (
 )
 
 require (
+	example.com/meter v0.0.0
 	github.com/anishathalye/porcupine v1.3.0 // indirect
 	github.com/dlclark/regexp2/v2 v2.13.3 // indirect
 	github.com/golang/snappy v1.0.0 // indirect
@@ -38,3 +39,7 @@ require (
 )
 
 replace github.com/fencepost-sim/fencepost => ../..
+
+replace example.com/meter => ./subject/testdata/meter
+
+tool example.com/meter/cmd

@@ -63,7 +63,7 @@ func (p *Process) watchOperations(inst *Instance) {
 	if !planned && w.Hooks.Synchronizing == nil {
 		return
 	}
-	inst.os.OnOperation(func(at simos.Operation) {
+	reach := func(at simos.Operation) {
 		if w.Hooks.Synchronizing != nil {
 			w.Hooks.Synchronizing(p.name, w.bubble.Now(), at)
 		}
@@ -79,6 +79,12 @@ func (p *Process) watchOperations(inst *Instance) {
 			w.Inject(t, due, faults.Before)
 			w.RecordTask(journal.Remarked, t, &journal.Remark{Text: "the goroutine goes on at " + where})
 		})
+	}
+	inst.os.OnOperation(func(at simos.Operation) func() {
+		if w.Hooks.Synchronizing == nil && !slices.ContainsFunc(w.config.Plan.Faults, func(f faults.Fault) bool { return f.Point == at.Point }) {
+			return nil
+		}
+		return func() { reach(at) }
 	})
 }
 

@@ -3,13 +3,8 @@ package simos
 import (
 	"path"
 	"runtime"
-	"runtime/debug"
-	"slices"
-	"strings"
-	"sync"
 
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
-	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 )
 
 // Operation is a lock, channel or atomic operation in the code under test.
@@ -22,20 +17,22 @@ type Operation struct {
 	Library  bool // the file belongs to a dependency of the subject
 }
 
-// OnOperation sets a function that each goroutine of the process calls before an Operation. It may
-// block. p may be nil.
-func (p *Process) OnOperation(reached func(Operation)) {
+// OnOperation asks watch, once for each Operation, for a function that each goroutine of the
+// process calls before it. That function may block, or be nil. p may be nil.
+func (p *Process) OnOperation(watch func(Operation) func()) {
 	if p == nil {
 		return
 	}
-	known := map[uintptr]Operation{}
+	known := map[uintptr]func(){}
 	p.state.Reached = func(pc uintptr) {
-		operation, is := known[pc]
+		reached, is := known[pc]
 		if !is {
-			operation = operationAt(pc)
-			known[pc] = operation
+			reached = watch(operationAt(pc))
+			known[pc] = reached
 		}
-		reached(operation)
+		if reached != nil {
+			reached()
+		}
 	}
 }
 
@@ -44,39 +41,8 @@ func operationAt(pc uintptr) Operation {
 	file := path.Base(frame.File)
 	return Operation{
 		Point: faultspec.PointSync + file, File: file, Line: frame.Line, Function: path.Base(frame.Function),
-		Library: ofLibrary(frame.Function) && !IsSubject(packageOf(frame.Function)),
+		Library: !underTest(frame.Function),
 	}
-}
-
-// IsSubject reports whether a package is under test, whatever module the test is in: its module has
-// a program that the test runs, or a package that a test file imports.
-func IsSubject(importPath string) bool { return subjectModules()[moduleOf(importPath)] }
-
-var subjectModules = sync.OnceValue(func() map[string]bool {
-	all := map[string]bool{mainModule: true}
-	for _, p := range hooks.Runtime.Packages() {
-		if p.Main != nil {
-			all[moduleOf(p.Path)] = true
-		}
-		for imported := range strings.FieldsSeq(p.TestImports) {
-			all[moduleOf(imported)] = true
-		}
-	}
-	delete(all, "") // the standard library
-	return all
-})
-
-var buildInfo = sync.OnceValues(debug.ReadBuildInfo)
-
-func moduleOf(importPath string) (longest string) {
-	if info, known := buildInfo(); known {
-		for _, m := range append(slices.Clip(info.Deps), &info.Main) {
-			if strings.HasPrefix(importPath+"/", m.Path+"/") && len(m.Path) > len(longest) {
-				longest = m.Path
-			}
-		}
-	}
-	return longest
 }
 
 // Prioritize schedules the goroutines of the process by random priorities. The variant selects
@@ -86,20 +52,4 @@ func (p *Process) Prioritize(variant int) {
 		periods := []uint64{64, 8, 512}
 		p.state.Priorities, p.state.Shuffle = periods[uint(variant)%uint(len(periods))], uint64(variant)
 	}
-}
-
-// mainModule is the path of the module under test, or "" if it is not known.
-var mainModule = func() string {
-	if info, known := debug.ReadBuildInfo(); known {
-		return info.Main.Path
-	}
-	return ""
-}()
-
-// ofLibrary goes by the name of a function. Its file says nothing: a dependency may be vendored, or
-// copied for the rewriter.
-func ofLibrary(function string) bool {
-	return mainModule != "" && !slices.ContainsFunc([]string{"/", ".", "_test."}, func(next string) bool {
-		return strings.HasPrefix(function, mainModule+next)
-	})
 }

@@ -1,0 +1,19 @@
+package library
+
+import (
+	"context"
+	"testing"
+
+	"example.com/meter"
+
+	"github.com/fencepost-sim/fencepost/scenarios/services/subject"
+	"github.com/fencepost-sim/fencepost/simtest"
+)
+
+func TestMain(m *testing.M) { simtest.Main(m) }
+
+func TestAnImportedLibraryIsUnderTest(t *testing.T) {
+	subject.FindsTheBug(t, func(w *simtest.World) {
+		w.Go("meter", func(context.Context, *simtest.Process) error { meter.Run(); return nil })
+	})
+}

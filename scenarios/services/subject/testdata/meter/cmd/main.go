@@ -1,0 +1,5 @@
+package main
+
+import "example.com/meter"
+
+func main() { meter.Run() }
