@@ -59,8 +59,7 @@ func searchTest(t *testing.T, body func(*testing.T), request stress.Request) (st
 	case verdict.Class == stress.AlwaysFails && len(unknown) > 0:
 		result.Class, result.Reason = stress.NotSimulated, "it needs a real server at "+strings.Join(unknown, ", ")
 	case failure != nil && verdict.Class == stress.Fails && !request.Replay && countReplays(failure) < replays:
-		result.Class, result.Reason = stress.NotSimulated, "a failure does not replay, so the test depends on "+
-			"something outside the simulation: "+headline(failure.Violation)
+		result.Class, result.Reason = stress.NotSimulated, stress.DoesNotReplay+headline(failure.Violation)
 	case failure != nil:
 		result.Reproduce = stressReplayLine(t, failure, request.Command)
 		err := explain(&result, t.Name(), failure, request)

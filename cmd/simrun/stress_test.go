@@ -68,13 +68,15 @@ func TestStressClassifiesUnchangedTests(t *testing.T) {
 	wantClass(t, results, "TestFaultyLostUpdate", stress.Fails, "total is 1\n\nswitch    at ordinary_test.go:37")
 	wantClass(t, results, "TestFaultyRelease", stress.Fails, "still busy\n\nswitch    at classes_test.go:")
 	wantClass(t, results, "TestFaultyLostWakeUp", stress.Fails, "the test is deadlocked")
+	wantClass(t, results, "TestFaultyParallelWait", stress.Fails, "classes_test.go:150: the test is deadlocked")
 	wantClass(t, results, "TestFaultyExpiry", stress.Fails, "nil pointer dereference")
 	wantClass(t, results, "TestFaultyEverywhere", stress.Fails, "it fails in go test too")
 	wantClass(t, results, "TestSubprocess", stress.NotSimulated, "subprocess")
 	wantClass(t, results, "TestOnlyOnARealMachine", stress.NotSimulated, stress.OnlyWhenSimulated)
+	wantClass(t, results, "TestLeavesStateBehind", stress.NotSimulated, stress.DoesNotReplay)
 	wantClass(t, results, "TestSkipped", stress.Skipped, "not today")
-	if len(results) != 13 {
-		t.Errorf("%d other tests, want 13", len(results))
+	if len(results) != 14 {
+		t.Errorf("%d other tests, want 14", len(results))
 	}
 	for test := range results {
 		wantClass(t, results, test, stress.Passes, "")
@@ -138,6 +140,12 @@ func TestStressFindsDataRaces(t *testing.T) {
 	for test := range results {
 		wantClass(t, results, test, stress.Passes, "")
 	}
+}
+
+func TestStressPausesInsideATestedStandardPackage(t *testing.T) {
+	inStressModule(t)
+	results, _ := stressResults(t, exitHolds, "-run", "^TestTxContextWait$", "database/sql")
+	wantClass(t, results, "TestTxContextWait", stress.Timing, ", in sql.")
 }
 
 func TestStressRefusesBadFlags(t *testing.T) {

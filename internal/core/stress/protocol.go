@@ -65,6 +65,9 @@ type Result struct {
 // OnlyWhenSimulated begins the reason for a test that always fails, but passes in go test.
 const OnlyWhenSimulated = "it fails in every simulated run, but not in go test: "
 
+// DoesNotReplay begins the reason for a test whose failure cannot be repeated.
+const DoesNotReplay = "a failure does not replay, so the test depends on something outside the simulation: "
+
 // Footer returns the command that replays a failure, and the files that were written.
 func (r Result) Footer() string {
 	lines := "reproduce " + r.Reproduce + "\n"

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"time"
@@ -56,6 +57,7 @@ func (c *Config) search(ctx context.Context, t *Test, share time.Duration, cores
 	began, request := time.Now(), c.Request
 	defer func() { t.Took = time.Since(began) }()
 	request.Budget, request.Command, request.Output = share, c.commandLine(t), t.binary+"."+t.Name+".json"
+	defer os.Remove(request.Output)
 	encoded, _ := json.Marshal(request) // it has only numbers and strings
 	limited, cancel := context.WithTimeout(ctx, share+c.Timeout)
 	defer cancel()
@@ -63,6 +65,9 @@ func (c *Config) search(ctx context.Context, t *Test, share time.Duration, cores
 		limited = context.WithoutCancel(ctx) // Ctrl-C is for the debugger
 	}
 	command := c.command(limited, t, string(encoded), "-test.run="+c.selecting(t))
+	if t.Standard {
+		cores = 1 // its runs share their variables
+	}
 	command.Env = append(command.Env, fmt.Sprint("GOMAXPROCS=", cores))
 	var out []byte
 	var ended error
@@ -85,9 +90,28 @@ func (c *Config) search(ctx context.Context, t *Test, share time.Duration, cores
 	if t.Error != "" {
 		return errors.New(t.Error)
 	}
-	if t.Class == core.AlwaysFails {
+	switch {
+	case t.Class == core.AlwaysFails:
 		c.compareWithGoTest(ctx, t)
+	case t.Class == core.Fails && !c.Replay:
+		return c.confirm(ctx, t)
 	}
+	return nil
+}
+
+// confirm replays a failure in a new process, as the user will. Within the search it may replay
+// only because an earlier run has left something behind, such as a running tracer.
+func (c *Config) confirm(ctx context.Context, t *Test) error {
+	replay, again := *c, &Test{TestedPackage: t.TestedPackage, Name: t.Name, binary: t.binary}
+	replay.Replay, replay.Seed, replay.Plan, replay.Report = true, t.Seed, t.Plan, ""
+	if err := replay.search(ctx, again, c.Timeout, 1); err != nil || again.Class == core.Fails {
+		return err
+	}
+	if t.Kept != "" {
+		_ = os.Remove(filepath.Join(t.Dir, t.Kept)) // if it stays, it costs a run
+	}
+	_ = os.Remove(t.Page) // there may be none
+	t.Result = core.Result{Class: core.NotSimulated, Runs: t.Runs, Reason: core.DoesNotReplay + t.Reason}
 	return nil
 }
 

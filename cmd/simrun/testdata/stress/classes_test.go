@@ -1,7 +1,10 @@
 package stress
 
 import (
+	"mime"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -118,6 +121,33 @@ func TestOnlyOnARealMachine(t *testing.T) {
 	if os.Getpid() > 1<<23 {
 		t.Error("no such process")
 	}
+}
+
+// The table of package mime outlives a run.
+func TestLeavesStateBehind(t *testing.T) {
+	if mime.TypeByExtension(".left") != "" || mime.AddExtensionType(".left", "a/b") != nil {
+		t.Error("set already")
+	}
+}
+
+func TestHandlerPanicsOnPurpose(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("on purpose") }))
+	defer server.Close()
+	if _, err := server.Client().Get(server.URL); err == nil {
+		t.Error("the connection survives")
+	}
+}
+
+func TestFaultyParallelWait(t *testing.T) {
+	t.Parallel()
+	ready := make(chan bool)
+	go func() {
+		select {
+		case ready <- true:
+		default:
+		}
+	}()
+	<-ready
 }
 
 func TestErrorPathOfFile(t *testing.T) {

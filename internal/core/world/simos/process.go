@@ -154,9 +154,10 @@ func (p *Process) died(death hooks.SimDeath) {
 	}
 }
 
-// Panicked reports the panic of an HTTP handler. The process survives it.
+// Panicked reports the panic of an HTTP handler. The process survives it, so an ordinary test may
+// provoke one.
 func (p *Process) Panicked(value any) {
-	if p.stopsOnPurpose(value) {
+	if _, accident := value.(runtime.Error); p.stopsOnPurpose(value) || p.state.Test && !accident {
 		return
 	}
 	p.report(p.kernel.Panic, callers(), fmt.Sprintf("an HTTP handler of %s panics: %v%s", p.state.Host, value, formatStack(callers())))

@@ -111,10 +111,11 @@ func (p *Process) describeStuckTest() (what string, deadlock bool) {
 	return strings.Join(all[:min(len(all), mostShown)], ""), deadlock
 }
 
+// waitsForSubtest includes a parent of parallel tests, which waits after its function has returned.
 func waitsForSubtest(g goroutine) bool {
 	frames := framesOf(g.Stack)
 	i := slices.IndexFunc(frames, func(f runtime.Frame) bool { return !strings.HasPrefix(f.Function, "runtime.") })
-	return i >= 0 && frames[i].Function == "testing.(*T).Run"
+	return i >= 0 && hasPrefix(frames[i].Function, runsTests)
 }
 
 // InTest reports whether the caller belongs to a process of ExecTest, also one that another copy of
