@@ -130,6 +130,26 @@ func TestTheGateKeepsAndAcceptsFindingsOfStress(t *testing.T) {
 	}
 }
 
+func TestStressKeepsPlansOnlyInTheUsersModule(t *testing.T) {
+	inStressModule(t)
+	folder, _ := os.Getwd()
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("go.mod", []byte("module user\ngo 1.26\nrequire example.com/stress v0.0.0\nreplace example.com/stress => "+folder), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	kept := func() string {
+		results, _ := stressResults(t, exitViolated, "--keep", "-run", "LostUpdate", "example.com/stress")
+		return results["TestFaultyLostUpdate"].Kept
+	}
+	if path := kept(); path != "" {
+		t.Errorf("it has written %s into a dependency", path)
+	}
+	t.Chdir(folder)
+	if path := kept(); !strings.HasPrefix(path, folder) {
+		t.Errorf("%q is not in %s", path, folder)
+	}
+}
+
 func TestStressFindsDataRaces(t *testing.T) {
 	if !*allCases {
 		t.Skip("with -all it builds the standard library with -race")

@@ -4,7 +4,6 @@ package gate
 
 import (
 	"context"
-	"path/filepath"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
 )
@@ -25,7 +24,7 @@ func (r reader) stress(entries []value) (steps []step) {
 			config.Packages, config.Report, config.Keep = packages, r.Report, true
 			tests, err := config.Search(ctx, r.stderr, func(t *stress.Test, _, _ int) {
 				if t.Kept != "" {
-					r.kept = append(r.kept, filepath.Join(t.Dir, t.Kept))
+					r.kept = append(r.kept, t.Kept)
 				}
 			})
 			r.findings.Results = append(r.findings.Results, stress.Results(tests)...)

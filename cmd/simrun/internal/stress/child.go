@@ -57,6 +57,7 @@ func (c *Config) search(ctx context.Context, t *Test, share time.Duration, cores
 	began, request := time.Now(), c.Request
 	defer func() { t.Took = time.Since(began) }()
 	request.Budget, request.Command, request.Output = share, c.commandLine(t), t.binary+"."+t.Name+".json"
+	request.Keep = c.Keep && t.Own // a dependency's folder is not the user's to change
 	defer os.Remove(request.Output)
 	encoded, _ := json.Marshal(request) // it has only numbers and strings
 	limited, cancel := context.WithTimeout(ctx, share+c.Timeout)
@@ -90,6 +91,9 @@ func (c *Config) search(ctx context.Context, t *Test, share time.Duration, cores
 	if t.Error != "" {
 		return errors.New(t.Error)
 	}
+	if t.Kept != "" {
+		t.Kept = filepath.Join(t.Dir, t.Kept)
+	}
 	switch {
 	case t.Class == core.AlwaysFails:
 		c.compareWithGoTest(ctx, t)
@@ -107,10 +111,7 @@ func (c *Config) confirm(ctx context.Context, t *Test) error {
 	if err := replay.search(ctx, again, c.Timeout, 1); err != nil || again.Class == core.Fails {
 		return err
 	}
-	if t.Kept != "" {
-		_ = os.Remove(filepath.Join(t.Dir, t.Kept)) // if it stays, it costs a run
-	}
-	_ = os.Remove(t.Page) // there may be none
+	_, _ = os.Remove(t.Kept), os.Remove(t.Page) // there may be neither
 	t.Result = core.Result{Class: core.NotSimulated, Runs: t.Runs, Reason: core.DoesNotReplay + t.Reason}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/core/page"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/reports"
 )
@@ -64,7 +65,8 @@ func Summary(tests []*Test) string {
 		count[t.Class]++
 		runs += t.Runs
 	}
-	return fmt.Sprintf("%d tests in %d runs: %d fail, %d depend on timing, %d not simulated, %d skipped, %d pass", len(tests), runs,
+	return fmt.Sprintf("%s in %s: %d fail, %d depend on timing, %d not simulated, %d skipped, %d pass",
+		page.Plural(len(tests), "test"), page.Plural(runs, "run"),
 		count[core.Fails], count[core.Timing], count[core.NotSimulated], count[core.Skipped], count[core.Passes])
 }
 

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	_ "github.com/fencepost-sim/fencepost" // the source of the harness
+	"github.com/fencepost-sim/fencepost/internal/core/page"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 )
@@ -62,7 +63,7 @@ func (c *Config) Search(ctx context.Context, progress io.Writer, done func(t *Te
 	}
 	workers := min(runtime.GOMAXPROCS(0), len(tests))
 	if !c.Replay {
-		fmt.Fprintf(progress, "searching %d tests for %v, %d at a time\n", len(tests), c.Budget, workers)
+		fmt.Fprintf(progress, "searching %s for %v, %d at a time\n", page.Plural(len(tests), "test"), c.Budget, workers)
 	}
 	deadline, finished := time.Now().Add(c.Budget), 0
 	var mutex sync.Mutex

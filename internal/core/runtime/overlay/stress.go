@@ -42,7 +42,7 @@ type StressBuild struct {
 // TestedPackage is a package that has tests.
 type TestedPackage struct {
 	ImportPath, Dir string
-	Standard        bool
+	Standard, Own   bool // of the standard library; of a main module
 }
 
 // PrepareStress sets up builds with the given flags of the go command.
@@ -100,18 +100,19 @@ func (b *build) addHarness() error {
 
 // Packages returns those that match the patterns and have tests.
 func (s *StressBuild) Packages(patterns []string) (tested []TestedPackage, err error) {
-	out, err := s.list(append([]string{"-find", "-json=ImportPath,Dir,Standard,TestGoFiles,XTestGoFiles,Error"}, patterns...)...)
+	out, err := s.list(append([]string{"-find", "-json=ImportPath,Dir,Standard,Module,TestGoFiles,XTestGoFiles,Error"}, patterns...)...)
 	for decoder := json.NewDecoder(bytes.NewReader(out)); err == nil && decoder.More(); {
 		var p struct {
 			listed
 			Standard bool
+			Module   struct{ Main bool }
 			Error    *struct{ Err string }
 		}
 		switch err = decoder.Decode(&p); {
 		case p.Error != nil:
 			err = errors.New(p.Error.Err)
 		case len(p.TestGoFiles)+len(p.XTestGoFiles) > 0:
-			tested = append(tested, TestedPackage{p.ImportPath, p.Dir, p.Standard})
+			tested = append(tested, TestedPackage{p.ImportPath, p.Dir, p.Standard, p.Module.Main})
 		}
 	}
 	return tested, err
