@@ -121,7 +121,17 @@ const maxLines = 120
 func writeFailureTimeline(out io.Writer, failure *finding.Failure) error {
 	j := failure.Outcome.Journal
 	named := evidence(j, failure.Violation)
-	texts := timeline.UserWithOrigins(j, engineView(j), named, originsOfSends(failure))
+	origins, differs := originsOfSends(failure)
+	if differs {
+		cause := "runs share something"
+		if s, ours := failure.Subject.(subject); ours {
+			cause = cmp.Or(s.seen.causeUnderRuntime(), cause)
+		}
+		if _, err := fmt.Fprintf(out, "The timeline does not name the code behind each send, because a replay differed: %s.\n\n", cause); err != nil {
+			return err
+		}
+	}
+	texts := timeline.UserWithOrigins(j, engineView(j), named, origins)
 	if slices.ContainsFunc(search.Calls(j), func(s search.Site) bool { return faultspec.Relayed(s.Point) }) {
 		callers := finding.CallersOf(failure.Subject, failure.Outcome)
 		pending := map[int][]finding.Line{} // by task
@@ -142,15 +152,15 @@ func writeFailureTimeline(out io.Writer, failure *finding.Failure) error {
 }
 
 // originsOfSends replays a failure to name the code behind each packet, by its journal index.
-func originsOfSends(failure *finding.Failure) map[int]string {
+func originsOfSends(failure *finding.Failure) (_ map[int]string, differs bool) {
 	outcome, origins := failure.Outcome, map[int]string{}
 	sends := func(s search.Site) bool { return faultspec.BackendOf(s.Point) == faultspec.Network }
 	if failure.Subject == nil || !slices.ContainsFunc(search.Calls(outcome.Journal), sends) {
-		return nil
+		return nil, false
 	}
 	replay, err := failure.Subject.Run(outcome.Plan, outcome.Seed, world.Hooks{Sending: func(event int, origin string) { origins[event] = origin }})
 	if err != nil || replay.Journal == nil || len(replay.Journal.Events) != len(outcome.Journal.Events) {
-		return nil // the indexes would be those of another run
+		return nil, true // the indexes would be those of another run
 	}
-	return origins
+	return origins, false
 }

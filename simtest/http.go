@@ -4,22 +4,17 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"compress/gzip"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"net/http"
-	"net/http/httptest"
-	"strconv"
 	"strings"
-	"testing/iotest"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/panicked"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
-	store "github.com/fencepost-sim/fencepost/internal/core/world/backend"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
@@ -27,6 +22,13 @@ import (
 // no process, so it survives crashes. It handles one request at a time, and the handler may sleep.
 // Processes reach it with any http.Client, or without the deterministic runtime with
 // [Process.HTTPClient].
+//
+// A handler that flushes streams its response: the client gets it so far, and the next request is
+// handled meanwhile. A request's context is cancelled if its client leaves while the handler runs.
+//
+// A request needs no connection. So a Transport's dialer, proxy and TLS settings and package
+// httptrace have no effect, a handler starts once the whole body is sent, 1xx responses are
+// dropped, and an http.ResponseController can only flush.
 //
 // A request for an upgrade, such as to a websocket, gets a TCP connection with the faults of one,
 // as does a client that dials the host itself, without TLS. Their handlers run concurrently.
@@ -57,17 +59,17 @@ type transport struct {
 
 // serve calls a server's handler. A panic there is a bug in the test, not in the calling process,
 // so it ends the run with a violation of its own. http.ErrAbortHandler only drops the connection.
-func (t *transport) serve(host string, server http.Handler, out *httptest.ResponseRecorder, request *http.Request) (aborted bool) {
+func (t *transport) serve(host string, e *exchange, request *http.Request) {
 	defer func() {
 		value, w := recover(), t.world
 		t.contact.IsTurn() // synchronizes with the scheduler before the world is accessed
-		if aborted = value == http.ErrAbortHandler; value != nil && !aborted {
+		if value != nil && value != http.ErrAbortHandler {
 			w.serverPanicked(host, value, panicked.Place())
-			out.Code = http.StatusInternalServerError
+			e.written.Code = http.StatusInternalServerError
 		}
+		e.finish(value == http.ErrAbortHandler)
 	}()
-	server.ServeHTTP(out, request)
-	return false
+	t.world.servers[host].ServeHTTP(responseWriter{e}, request)
 }
 
 // PointOfHost returns the name of the injection point for requests to a server of [World.Serve],
@@ -92,41 +94,15 @@ func received(sent *http.Request, body string) (*http.Request, error) {
 	if r.RemoteAddr = "192.0.2.1:1234"; sent.URL.Scheme == "https" {
 		r.TLS = &tls.ConnectionState{HandshakeComplete: true, ServerName: sent.URL.Hostname()}
 	}
-	return r.WithContext(context.WithoutCancel(sent.Context())), nil
-}
-
-// unchunked is the largest body whose length an http.Server works out by itself.
-const unchunked = 2048
-
-// responseOf returns what a handler has written as a real client would see it.
-func responseOf(written *httptest.ResponseRecorder, request *http.Request) *http.Response {
-	r, size := written.Result(), written.Body.Len()
-	r.Request = request
-	switch head := request.Method == http.MethodHead; {
-	case r.StatusCode == http.StatusNoContent || r.StatusCode == http.StatusNotModified:
-		r.Header.Del("Content-Length")
-		if r.Body = http.NoBody; !head {
-			r.ContentLength = 0
-		}
-	case r.ContentLength >= 0:
-	case !written.Flushed && size <= unchunked && len(r.Trailer) == 0 && (size > 0 || !head):
-		r.Header.Set("Content-Length", strconv.Itoa(size))
-		r.ContentLength = int64(size)
-	case !head:
-		r.TransferEncoding = []string{"chunked"}
-	}
-	if request.Method == http.MethodHead {
-		r.Body = http.NoBody
-	}
-	return r
+	return r, nil
 }
 
 // upgrade sends a request over a connection of its own, which the handler can take over.
-func (t *transport) upgrade(request *http.Request) (*http.Response, error) {
+func (t *transport) upgrade(client *http.Transport, request *http.Request) (*http.Response, error) {
 	out := request.Clone(request.Context())
 	out.Host = cmp.Or(request.Host, request.URL.Host)
 	out.URL.Scheme, out.URL.Host = "http", t.world.stores.kernel.HandlerAddress(request.URL.Hostname())
-	response, err := new(http.Transport).RoundTrip(out)
+	response, err := (&http.Transport{ResponseHeaderTimeout: client.ResponseHeaderTimeout}).RoundTrip(out)
 	if err == nil {
 		response.Request = request
 	}
@@ -135,8 +111,14 @@ func (t *transport) upgrade(request *http.Request) (*http.Response, error) {
 
 // RoundTrip implements http.RoundTripper.
 func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
-	if request.Header.Get("Upgrade") != "" && simos.Current() != nil && t.world.servers[request.URL.Hostname()] != nil {
-		return t.upgrade(request)
+	return t.RoundTripAs(&http.Transport{DisableCompression: true}, request, nil)
+}
+
+// RoundTripAs is called by the patched http.Transport, with its error for ResponseHeaderTimeout.
+func (t *transport) RoundTripAs(client *http.Transport, request *http.Request, headerTimeout error) (*http.Response, error) {
+	host := request.URL.Hostname()
+	if request.Header.Get("Upgrade") != "" && simos.Current() != nil && t.world.servers[host] != nil {
+		return t.upgrade(client, request)
 	}
 	var body strings.Builder
 	if request.Body != nil {
@@ -145,53 +127,63 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 	}
-	server := t.world.servers[request.URL.Hostname()]
-	if server == nil {
-		t.world.unknownHosts.add([]limit{{request.URL.Hostname(), request.URL.Hostname()}})
+	if t.world.servers[host] == nil {
+		t.world.unknownHosts.add([]limit{{host, host}})
 		return nil, &net.DNSError{
 			Err: "no such host in the simulated world; World.Serve adds one", Name: request.URL.Host, IsNotFound: true,
 		}
 	}
-	what, recorder := fmt.Sprintf("%s %s %s", request.Method, request.URL.RequestURI(), body.String()), httptest.NewRecorder()
 	arrived, err := received(request, body.String())
 	if err != nil {
 		return nil, err
 	}
-	aborted := false
-	err = t.contact.Call(request.Context(), PointOfHost(request.URL.Hostname()), what, func() int64 {
-		aborted = t.serve(request.URL.Hostname(), server, recorder, arrived)
-		return int64(recorder.Code)
-	})
-	failure, failed := errors.AsType[store.HTTPFailure](err)
-	switch {
-	case failed && failure.Truncated && !aborted:
-		return truncated(recorder, request), nil
-	case failed && !failure.Truncated:
-		recorder = httptest.NewRecorder()
-		if failure.RetryAfter > 0 {
-			recorder.Header().Set("Retry-After", fmt.Sprint(math.Ceil(failure.RetryAfter.Seconds())))
-		}
-		recorder.WriteHeader(failure.Status)
-	case errors.Is(err, world.ErrRefused):
-		recorder = httptest.NewRecorder()
-		recorder.WriteHeader(http.StatusServiceUnavailable)
-	case errors.Is(err, world.ErrNoAnswer):
-		return nil, &net.OpError{Op: "read", Net: "tcp", Err: err}
-	case err != nil && !failed:
-		return nil, err
-	case aborted:
-		return nil, &net.OpError{Op: "read", Net: "tcp", Err: io.ErrUnexpectedEOF}
+	unzips := !client.DisableCompression && request.Method != http.MethodHead &&
+		request.Header.Get("Accept-Encoding")+request.Header.Get("Range") == ""
+	if unzips {
+		arrived.Header.Add("Accept-Encoding", "gzip")
 	}
-	return responseOf(recorder, request), nil
+	ctx := request.Context()
+	if client.ResponseHeaderTimeout > 0 {
+		var cancel func()
+		ctx, cancel = context.WithTimeoutCause(ctx, client.ResponseHeaderTimeout, headerTimeout)
+		defer cancel()
+	}
+	e := newExchange(t.contact, request)
+	what := fmt.Sprintf("%s %s %s", request.Method, request.URL.RequestURI(), body.String())
+	response, err := e.outcome(t.contact.CallDetachable(ctx, PointOfHost(host), what, func(detach func(int64)) int64 {
+		e.detach = detach
+		t.serve(host, e, arrived.WithContext(e.ctx))
+		return int64(e.written.Code)
+	}))
+	if err == nil && unzips {
+		unzip(response)
+	}
+	return response, err
 }
 
-// truncated returns a response whose connection ends after half of its body. An empty body was
-// complete with the headers.
-func truncated(whole *httptest.ResponseRecorder, request *http.Request) *http.Response {
-	response := responseOf(whole, request)
-	if whole.Body.Len() > 0 && request.Method != http.MethodHead {
-		half := io.LimitReader(whole.Body, int64(whole.Body.Len()/2))
-		response.Body = io.NopCloser(io.MultiReader(half, iotest.ErrReader(io.ErrUnexpectedEOF)))
+// unzip decompresses a response as an http.Transport does if it has asked for gzip by itself.
+func unzip(r *http.Response) {
+	if r.ContentLength == 0 || !strings.EqualFold(r.Header.Get("Content-Encoding"), "gzip") {
+		return
 	}
-	return response
+	r.Header.Del("Content-Encoding")
+	r.Header.Del("Content-Length")
+	r.Body, r.ContentLength, r.Uncompressed = &gzipBody{ReadCloser: r.Body}, -1, true
+}
+
+// gzipBody reads the header of gzip late, since a stream may not have sent it yet.
+type gzipBody struct {
+	io.ReadCloser
+	plain *gzip.Reader
+	err   error
+}
+
+func (b *gzipBody) Read(into []byte) (int, error) {
+	if b.plain == nil && b.err == nil {
+		b.plain, b.err = gzip.NewReader(b.ReadCloser)
+	}
+	if b.err != nil {
+		return 0, b.err
+	}
+	return b.plain.Read(into)
 }

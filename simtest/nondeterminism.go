@@ -12,13 +12,15 @@ import (
 )
 
 // normalizeIDs numbers the random IDs in order of appearance, so that runs that differ in nothing
-// else compare equal.
-func normalizeIDs(lines []string) []string {
+// else compare equal. With keepUUIDs it leaves those as they are.
+func normalizeIDs(lines []string, keepUUIDs bool) []string {
 	names := map[string]string{}
 	renamed := make([]string, len(lines))
 	for i, line := range lines {
 		renamed[i] = timeline.RandomIDs.ReplaceAllStringFunc(line, func(id string) string {
-			if names[id] == "" {
+			if keepUUIDs && strings.Count(id, "-") == 4 {
+				return id
+			} else if names[id] == "" {
 				names[id] = fmt.Sprintf("ID%d", len(names)+1)
 			}
 			return names[id]
@@ -34,7 +36,10 @@ func (o *observations) firstDifference(first, second *journal.Journal) string {
 	if slices.Equal(one, two) { // as usual under the runtime, and much cheaper than finding the IDs
 		return ""
 	}
-	one, two = normalizeIDs(one), normalizeIDs(two)
+	// A real server's UUIDs differ harmlessly. Those that a process has read from the kernel do not
+	// follow the seed, and it may act on them.
+	fromKernel := strings.Contains(o.causeUnderRuntime(), "/proc/sys/kernel/random/uuid")
+	one, two = normalizeIDs(one, fromKernel), normalizeIDs(two, fromKernel)
 	for i := range min(len(one), len(two)) {
 		if one[i] != two[i] {
 			return fmt.Sprintf("%s\n  first %s\n  then  %s", cmp.Or(o.causeUnderRuntime(), likelyCause(one[i], two[i])), one[i], two[i])

@@ -3,9 +3,14 @@ package programs
 // Clocks, random numbers and statistics that do not pass through packages time and rand.
 
 import (
+	"bytes"
+	"context"
 	"fmt"
+	"hash/maphash"
+	"net/http"
 	"os"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -13,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -32,6 +38,14 @@ func TestRawRandomNumbersVaryAndReplay(t *testing.T) {
 	for name, source := range map[string]func() any{
 		"fastrand":  func() any { return fastrand() },
 		"cheaprand": func() any { return cheaprand() },
+		"maphash":   func() any { return maphash.MakeSeed() },
+		"readv": func() any {
+			var data [8]byte
+			device := must(os.Open("/dev/urandom"))
+			defer device.Close()
+			must(unix.Readv(int(device.Fd()), [][]byte{data[:4], data[4:]}))
+			return data
+		},
 		"getrandom": func() any {
 			var data [8]byte
 			must(unix.Getrandom(data[:], 0))
@@ -45,12 +59,36 @@ func TestRawRandomNumbersVaryAndReplay(t *testing.T) {
 			return data
 		},
 	} {
-		var first, again [2]any
-		inProcess(t, func() { first = [2]any{source(), source()} })
-		inProcess(t, func() { again = [2]any{source(), source()} })
-		if first != again || first[0] == first[1] {
-			t.Errorf("%s gave %v, then %v", name, first, again)
+		for _, in := range []func(*testing.T, func()) *simtest.Report{inProcess, inHandler} {
+			var first, again [2]any
+			in(t, func() { first = [2]any{source(), source()} })
+			in(t, func() { again = [2]any{source(), source()} })
+			if first != again || first[0] == first[1] {
+				t.Errorf("%s gave %v, then %v", name, first, again)
+			}
 		}
+	}
+}
+
+func inHandler(t *testing.T, run func()) *simtest.Report {
+	return once(t, simtest.Options{}, func(w *simtest.World) {
+		w.Serve("api.example", http.HandlerFunc(func(http.ResponseWriter, *http.Request) { run() }))
+		w.Go("a", func(context.Context, *simtest.Process) error { return errorOf(http.Get("http://api.example")) })
+	})
+}
+
+func TestAHandlersRawClockIsVirtual(t *testing.T) {
+	var raw unix.Timeval
+	var now time.Time
+	if inHandler(t, func() { now = must(time.Now(), unix.Gettimeofday(&raw)) }); raw.Sec != now.Unix() {
+		t.Error(raw, now)
+	}
+}
+
+func TestACPUClockStartsWithItsProcess(t *testing.T) {
+	var used unix.Timespec
+	if program(t, "", func() { must(0, unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &used)) }); used.Sec != 0 {
+		t.Error(used)
 	}
 }
 
@@ -130,5 +168,26 @@ func TestAWarningOfNondeterminismNamesItsSource(t *testing.T) {
 	})
 	if err != nil || !strings.Contains(report.Warning, "/proc/sys/kernel/random/uuid (read by a)") || strings.Contains(report.Warning, "Isolate") {
 		t.Error(err, report.Warning)
+	}
+}
+
+func TestOnlyAUUIDOfTheKernelCountsAsNondeterminism(t *testing.T) {
+	twins.NeedRuntime(t)
+	for _, fromKernel := range []bool{true, false} {
+		var serial atomic.Int64 // as a real database's IDs
+		report, err := simtest.Explore(simtest.Options{Runs: simtest.NoRuns}, func(w *simtest.World) {
+			id := fmt.Appendf(nil, "00000000-0000-4000-8000-%012d", serial.Add(1))
+			w.Finally("nothing", func() error { return nil })
+			w.Serve("api.example", http.NotFoundHandler())
+			w.Go("a", func(context.Context, *simtest.Process) error {
+				if fromKernel {
+					id, _ = os.ReadFile("/proc/sys/kernel/random/uuid")
+				}
+				return errorOf(http.Post("http://api.example", "", bytes.NewReader(id)))
+			})
+		})
+		if err != nil || strings.Contains(report.Warning, "nondeterminism") != fromKernel {
+			t.Error(fromKernel, err, report.Warning)
+		}
 	}
 }

@@ -2,7 +2,10 @@ package programs
 
 import (
 	"bufio"
+	"compress/gzip"
 	"context"
+	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -10,9 +13,11 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -39,20 +44,50 @@ func mirror(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(conn, line)
 	case "/text":
 		fmt.Fprint(w, "<html>")
+	case "/short", "/long":
+		w.Header().Set("Content-Length", "4")
+		if fmt.Fprint(w, "abc"); r.URL.Path == "/long" {
+			fmt.Fprint(w, "def")
+		}
+	case "/hints":
+		w.WriteHeader(http.StatusEarlyHints)
+		w.WriteHeader(http.StatusCreated)
+	case "/gzip":
+		w.Header().Set("Content-Encoding", "gzip")
+		w.Header().Set("Content-Type", "text/plain")
+		zipped := gzip.NewWriter(w)
+		fmt.Fprint(zipped, "text")
+		zipped.Close()
+	case "/stream", "/abort":
+		w.Header().Set("Trailer", "Sum")
+		for range 3 {
+			fmt.Fprint(w, strings.Repeat("x", 1<<20))
+			_ = http.NewResponseController(w).Flush()
+		}
+		if w.Header().Set("Sum", "3"); r.URL.Path == "/abort" {
+			panic(http.ErrAbortHandler)
+		}
+	case "/slow":
+		select {
+		case <-r.Context().Done():
+		case <-time.After(time.Minute):
+		}
 	}
 }
 
 func exchanges(base string) (lines []string) {
-	client := http.Client{Transport: &http.Transport{DisableCompression: true}}
+	client := http.Client{Transport: new(http.Transport)}
 	defer client.CloseIdleConnections()
 	send := func(method, path string, body io.Reader) {
 		request, _ := http.NewRequest(method, base+path, body)
 		if path == "/upgrade" {
 			request.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {"echo"}}
+		} else if path == "/invalid" {
+			request.Header.Set("Name", "two\nlines")
 		}
 		r, err := client.Do(request)
 		if err != nil {
-			lines = append(lines, err.Error())
+			lines = append(lines, fmt.Sprint(errors.Unwrap(err), errors.Is(err, context.DeadlineExceeded)))
 			return
 		}
 		defer r.Body.Close()
@@ -61,16 +96,25 @@ func exchanges(base string) (lines []string) {
 		}
 		text, err := io.ReadAll(r.Body)
 		r.Header.Del("Date")
-		lines = append(lines, fmt.Sprintf("%s %v %d %v %d %.9q %v", r.Status, r.Header, r.ContentLength, r.TransferEncoding, len(text), text, err))
+		lines = append(lines, fmt.Sprintf("%s %v %d %v %d %.9q %v %s",
+			r.Status, r.Header, r.ContentLength, r.TransferEncoding, len(text), text, err, r.Trailer.Get("Sum")))
 	}
-	for _, path := range []string{"/", "/text?a=b%20c", "/none", "/large", "/flush"} {
+	for _, path := range []string{"/", "/text?a=b%20c", "/none", "/large", "/flush", "/short", "/long", "/hints", "/gzip", "/invalid"} {
 		send("GET", path, nil)
 		send("HEAD", path, nil)
 		send("POST", path, nil)
 		send("PUT", path, strings.NewReader("one"))
 		send("PUT", path, io.MultiReader(strings.NewReader("of unknown length")))
 	}
-	send("GET", "/upgrade", nil)
+	for _, path := range []string{"/upgrade", "/stream", "/abort"} {
+		send("GET", path, nil)
+	}
+	client.CloseIdleConnections()
+	client.Transport = &http.Transport{DisableCompression: true}
+	send("GET", "/gzip", nil)
+	client.CloseIdleConnections()
+	client.Transport = &http.Transport{ResponseHeaderTimeout: 50 * time.Millisecond}
+	send("GET", "/slow", nil)
 	return lines
 }
 
@@ -92,6 +136,128 @@ func TestServeBehavesAsARealServer(t *testing.T) {
 		if got[i] != want[i] {
 			t.Errorf("\n got %s\nwant %s", got[i], want[i])
 		}
+	}
+}
+
+// ticks streams a line each second, and records when its client has left.
+func ticks(left *time.Duration) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		began := time.Now()
+		for r.URL.Path != "/other" {
+			if r.URL.Path == "/watch" {
+				fmt.Fprintln(w, "tick")
+				_ = http.NewResponseController(w).Flush()
+			}
+			select {
+			case <-time.After(time.Second):
+			case <-r.Context().Done():
+				*left = time.Since(began).Round(time.Second / 2)
+				return
+			}
+		}
+	}
+}
+
+func TestAHandlerStreamsUntilItsClientLeaves(t *testing.T) {
+	const fault = " process=a point=time.1500ms span=1h"
+	for name, c := range map[string]struct {
+		path, plan string
+		closes     bool // at the second line
+		lines      int
+		err        error
+		left       time.Duration
+	}{
+		"close":     {"/watch", "", true, 2, nil, time.Second},
+		"deadline":  {"/watch", "", false, 4, context.DeadlineExceeded, 3500 * time.Millisecond},
+		"no flush":  {"/poll", "", false, 0, context.DeadlineExceeded, 3500 * time.Millisecond},
+		"crash":     {"/watch", "fault crash" + fault, false, 2, nil, 1500 * time.Millisecond},
+		"partition": {"/watch", "fault partition" + fault, false, 2, context.DeadlineExceeded, 3500 * time.Millisecond},
+		"truncated": {"/watch", "fault truncate-body process=a point=http.api.example position=unanswered", false, 1, io.ErrUnexpectedEOF, 0},
+	} {
+		lines, left, err := 0, time.Duration(-1), error(nil)
+		once(t, simtest.Options{Plan: c.plan, Limit: time.Minute}, func(w *simtest.World) {
+			w.Serve("api.example", ticks(&left))
+			w.Go("a", func(ctx context.Context, _ *simtest.Process) error {
+				defer time.Sleep(time.Second)
+				ctx, cancel := context.WithTimeout(ctx, 3500*time.Millisecond)
+				defer cancel()
+				request, _ := http.NewRequestWithContext(ctx, "GET", "http://api.example"+c.path, nil)
+				var r *http.Response
+				if r, err = http.DefaultClient.Do(request); err != nil {
+					return nil
+				}
+				if _, err = http.Get("http://api.example/other"); err != nil { // a stream delays no other request
+					return nil
+				}
+				scanner := bufio.NewScanner(r.Body)
+				for scanner.Scan() {
+					if lines++; c.closes && lines == 2 {
+						r.Body.Close()
+						time.Sleep(time.Second)
+						return nil
+					}
+				}
+				err = scanner.Err()
+				return nil
+			})
+		})
+		if lines != c.lines || !errors.Is(err, c.err) || left != c.left {
+			t.Errorf("%s: %d lines, then %v; the handler saw the end after %v", name, lines, err, left)
+		}
+	}
+}
+
+func TestACorrectWatchPassesTheSearch(t *testing.T) {
+	twins.NeedRuntime(t)
+	simtest.Check(t, simtest.Options{Runs: 20}, func(w *simtest.World) {
+		seen := w.AtLeastOnce("the event is seen", "tick\n")
+		w.Serve("api.example", ticks(new(time.Duration)))
+		w.Go("a", func(_ context.Context, p *simtest.Process) error {
+			r, err := http.Get("http://api.example/watch")
+			if err != nil {
+				return err
+			}
+			defer r.Body.Close()
+			line, err := bufio.NewReader(r.Body).ReadString('\n')
+			if err == nil {
+				seen.Did(p, line)
+			}
+			return err
+		})
+	})
+}
+
+func TestDialingAHostOfServeWithTLSIsRefused(t *testing.T) {
+	for _, address := range []string{"api.example:443", "api.example:8443"} {
+		var err error
+		report := once(t, simtest.Options{}, func(w *simtest.World) {
+			w.Serve("api.example", http.HandlerFunc(mirror))
+			w.Go("a", func(context.Context, *simtest.Process) error {
+				_, err = tls.Dial("tcp", address, nil)
+				return nil
+			})
+		})
+		if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(fmt.Sprint(report.NotSimulated), "uses TLS") {
+			t.Errorf("%s: %v, %q", address, err, report.NotSimulated)
+		}
+	}
+}
+
+func TestATimelineSaysWhyItNamesNoCodeBehindSends(t *testing.T) {
+	var runs atomic.Int64
+	report := once(t, simtest.Options{}, func(w *simtest.World) {
+		wrong, dials := w.Never("the end"), runs.Add(1)
+		w.Serve("api.example", http.HandlerFunc(mirror))
+		w.Go("a", func(_ context.Context, p *simtest.Process) error {
+			for range dials {
+				_, _ = net.Dial("tcp", "api.example:80")
+			}
+			wrong.Saw(p, "it")
+			return nil
+		})
+	})
+	if text := simtest.Describe(&report.Failures[0]); !strings.Contains(text, "because a replay differed: runs share") {
+		t.Error(text)
 	}
 }
 
@@ -135,7 +301,8 @@ func TestATimelineNamesTheCodeBehindSends(t *testing.T) {
 			_, _ = http.Get("http://web:8080/")
 			_, _ = http.Post("http://api.example/", "", strings.NewReader("two\nlines"))
 			_, _ = (&http.Client{Timeout: time.Second}).Get("https://server:7000/")
-			wrong.Saw(p, "it")
+			p.Note("a long\nnote")
+			wrong.Saw(p, "the\nlast")
 			return nil
 		})
 	})
@@ -143,6 +310,7 @@ func TestATimelineNamesTheCodeBehindSends(t *testing.T) {
 	for _, part := range []string{
 		"2 bytes → sent  (serve_test.go:", " net.conn.Write)", "two lines", "(while serve_test.go:", "waits in http.Client.Get)",
 		"PING → sent  (serve_test.go:", "GET / HTTP/1.1 → sent  (while serve_test.go:", "404 Not Found → sent\n", "web:8080 → sent\n",
+		"a long note", "the last",
 	} {
 		if !strings.Contains(text, part) {
 			t.Errorf("%q is missing in\n%s", part, text)

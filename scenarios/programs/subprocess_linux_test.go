@@ -2,6 +2,7 @@ package programs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	stdlog "log"
@@ -35,6 +36,24 @@ func tool() {
 	case "late":
 		time.Sleep(3 * time.Second)
 		must(0, create("late", "x"))
+	case "nest":
+		inner := exec.Command("tool", os.Args[3:]...)
+		inner.Stdout, inner.SysProcAttr = os.Stdout, new(syscall.SysProcAttr)
+		if os.Args[2] == "bound" {
+			inner.SysProcAttr.Pdeathsig = syscall.SIGKILL
+		}
+		_ = inner.Run()
+	case "raw":
+		first := make([]byte, 2)
+		must(syscall.Read(0, first))
+		must(syscall.Write(1, first))
+		must(must(os.OpenFile("/dev/stdout", os.O_WRONLY, 0)).Write(must(os.ReadFile("/dev/stdin"))))
+	case "yes":
+		for range 1000 {
+			fmt.Println(strings.Repeat("y", 1000))
+		}
+	case "wake":
+		fmt.Print(syscall.Kill(os.Getppid(), syscall.SIGUSR1))
 	}
 }
 
@@ -89,5 +108,74 @@ func TestASubprocessEndsWithItsProcess(t *testing.T) {
 		if (err == nil) != writes {
 			t.Errorf("plan %q: %v", plan, err)
 		}
+	}
+}
+
+// The expected results are those of Linux.
+func TestSubprocessesHaveGroupsParentsAndStreams(t *testing.T) {
+	// killed reports whether a grandchild outlives the kill.
+	killed := func(tie string, sign int) string {
+		shell := exec.Command("tool", "nest", tie, "late")
+		shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+		must(0, shell.Start())
+		time.Sleep(time.Second)
+		group, _ := syscall.Getpgid(shell.Process.Pid)
+		must(0, syscall.Kill(sign*shell.Process.Pid, syscall.SIGKILL))
+		time.Sleep(3 * time.Second)
+		return fmt.Sprint(group == shell.Process.Pid, shell.Wait(), errorOf(os.Stat("late")) == nil)
+	}
+	for name, c := range map[string]struct {
+		run  func() string
+		want string
+	}{
+		"kill the group":  {func() string { return killed("free", -1) }, "true signal: killed false"},
+		"kill the leader": {func() string { return killed("free", 1) }, "true signal: killed true"},
+		"Pdeathsig":       {func() string { return killed("bound", 1) }, "true signal: killed false"},
+		"descriptors": {func() string {
+			raw := exec.Command("tool", "raw")
+			raw.Stdin = strings.NewReader("input")
+			return string(must(raw.Output()))
+		}, "input"},
+		"SIGPIPE": {func() string {
+			yes := exec.Command("tool", "yes")
+			output := must(yes.StdoutPipe())
+			must(0, yes.Start())
+			must(0, output.Close())
+			return fmt.Sprint(yes.Wait())
+		}, "signal: broken pipe"},
+		"signals to the parent": {func() string {
+			got := make(chan os.Signal, 2)
+			signal.Notify(got, syscall.SIGUSR1, syscall.SIGCHLD)
+			return fmt.Sprintf("%s, %v, %v", must(exec.Command("tool", "wake").Output()), <-got, <-got)
+		}, "<nil>, user defined signal 1, child exited"},
+		"Chroot": {func() string {
+			jailed := exec.Command("tool", "late")
+			jailed.SysProcAttr = &syscall.SysProcAttr{Chroot: "jail"}
+			return fmt.Sprint(errors.Is(jailed.Run(), errors.ErrUnsupported))
+		}, "true"},
+	} {
+		var got string
+		report := once(t, simtest.Options{Limit: time.Minute}, func(w *simtest.World) {
+			w.Command("tool", simtest.Program{Main: tool})
+			w.Exec("a", simtest.Program{Main: func() { got = c.run() }})
+		})
+		if got != c.want || len(report.Failures) > 0 || (len(report.NotSimulated) > 0) != (name == "Chroot") {
+			t.Errorf("%s: got %q, want %q; %q %v", name, got, c.want, report.NotSimulated, report.Failures)
+		}
+	}
+}
+
+func TestATimelineShowsTheArgumentsOfASubprocess(t *testing.T) {
+	report := once(t, simtest.Options{}, func(w *simtest.World) {
+		wrong := w.Never("the end")
+		w.Command("tool", simtest.Program{Main: tool})
+		w.Go("a", func(_ context.Context, p *simtest.Process) error {
+			_ = exec.Command("tool", "fail", "two\nlines").Run()
+			wrong.Saw(p, "it")
+			return nil
+		})
+	})
+	if text := simtest.Describe(&report.Failures[0]); !strings.Contains(text, "+ tool fail two lines") {
+		t.Error(text)
 	}
 }

@@ -1,11 +1,13 @@
 package programs
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -23,6 +25,10 @@ func useUnixSockets() (log string) {
 	note(client.RemoteAddr(), server.LocalAddr(), server.LocalAddr().Network())
 	note(client.Write([]byte("status")))
 	note(client.CloseWrite(), string(must(io.ReadAll(server))), server.Close(), errorOf(client.Read(make([]byte, 1))), client.Close())
+	for _, end := range []func(*net.UnixConn) error{(*net.UnixConn).Close, (*net.UnixConn).CloseRead} {
+		writer, reader := must(net.Dial("unix", "moved.sock")), must(l.Accept()).(*net.UnixConn)
+		note(end(reader), errors.Is(errorOf(writer.Write([]byte("x"))), syscall.EPIPE), writer.Close(), reader.Close() == nil)
+	}
 	note(l.Close(), errorOf(l.Accept()), errorOf(net.Dial("unix", "moved.sock")))
 	note(must(net.Listen("unix", "other.sock")).Close(), errorOf(os.Stat("other.sock")))
 	note(errorOf(net.Listen("unix", "missing/admin.sock")), errorOf(net.Listen("unix", strings.Repeat("x", 120))))

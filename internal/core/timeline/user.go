@@ -166,7 +166,7 @@ func (s *userView) sentence(event *journal.Event) string {
 	case *journal.Remark:
 		command := s.relayed[event.Task]
 		if command == nil {
-			return data.Text
+			return withoutControls(data.Text)
 		}
 		command.result = data.Text
 		if values := s.statements[event.Task].Values; values != "" {

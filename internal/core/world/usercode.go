@@ -58,7 +58,7 @@ func (w *World) Go(name string, main Main) *Process {
 		}
 		ctx, inst := p.userGoroutines().Context, p.instance
 		w.Inject(w.current, w.CountHit(w.current, faultspec.ProcessStart), faults.Before)
-		exit := w.current.start(func() {
+		exit := w.current.start(func(func()) {
 			inst.os.Run(func() { inst.os.Main(func() { err = main(ctx, p) }) })
 		}, func() {})
 		inst.os.CheckDeadlock()
@@ -223,21 +223,23 @@ func (w *World) End(reason string) {
 }
 
 // start runs user code on a new goroutine and suspends the task until it ends. onExit is called
-// then, even if the task is gone.
-func (t *Task) start(run, onExit func()) (exit bubble.Exit) {
+// then, even if the task is gone. If the code calls detach, that counts as its end, and it goes on.
+func (t *Task) start(run func(detach func()), onExit func()) (exit bubble.Exit) {
 	p, over := t.process, false
 	goroutines := p.userGoroutines()
 	p.world.Wake(p.instance, func() {
 		var finished simos.Order
+		end := func(ended bubble.Exit) {
+			if finished.Acquire(); !over {
+				exit, over = ended, true
+				onExit()
+				p.world.MakeReady(t)
+			}
+		}
 		goroutines.Start(func() {
 			defer finished.Release()
-			run()
-		}, panicked.Place, func(ended bubble.Exit) {
-			finished.Acquire()
-			exit, over = ended, true
-			onExit()
-			p.world.MakeReady(t)
-		})
+			run(func() { goroutines.Post(func() { end(bubble.Exit{}) }) })
+		}, panicked.Place, end)
 	})
 	for !over {
 		t.Suspend()
@@ -253,11 +255,11 @@ func (t *Task) RunUserFunc(run func()) {
 		return
 	}
 	inst := t.process.instance
-	t.runOnGoroutine(func() { inst.os.Run(run) }, func() {})
+	t.runOnGoroutine(func(func()) { inst.os.Run(run) }, func() {})
 }
 
 // runOnGoroutine is start, but propagates panics and runtime.Goexit.
-func (t *Task) runOnGoroutine(run, onExit func()) {
+func (t *Task) runOnGoroutine(run func(detach func()), onExit func()) {
 	switch exit := t.start(run, onExit); {
 	case exit.Panic != nil:
 		panic(exit.Panic)
@@ -371,6 +373,13 @@ func (p *Process) IsCutOff(peer string) bool {
 	return p.partitions > 0 || p.world.cutFor(p.name, peer) > 0 || p.world.cutFor(peer, p.name) > 0
 }
 
+// CutOffFrom is how much longer nothing gets from a peer to the process.
+func (inst *Instance) CutOffFrom(peer string) time.Duration {
+	p, w := inst.process, inst.process.world
+	w.bubble.Sync()
+	return max(0, p.partitionedUntil-w.trueNow(), w.cutFor(peer, p.name))
+}
+
 // InBubble reports whether processes may run ordinary Go code; see Config.
 func (w *World) InBubble() bool { return w.bubble != nil }
 
@@ -411,11 +420,26 @@ func (inst *Instance) Here() {
 // was lost, and ErrRefused if the request was rejected. Other faults of an HTTP API have errors of
 // their own. If ctx is done, it is the cause.
 func (inst *Instance) Call(ctx context.Context, point, what string, at func() (status int64)) error {
+	return inst.CallDetachable(ctx, point, what, func(func(int64)) int64 { return at() })
+}
+
+// CallDetachable is Call for a remote side that may reply before it returns, by calling detach.
+// The system then serves its next call.
+func (inst *Instance) CallDetachable(ctx context.Context, point, what string, at func(detach func(status int64)) int64) error {
 	var answer struct{ err error }
 	ctxErr := inst.Ask(ctx, "", point, func() string { return what }, func() {
 		w, t := inst.begin()
 		answer.err = Call{w, t, externalPeer, Message{Point: point, Kind: what, Apply: func(func()) (status int64, _ error) {
-			inst.runExternal(point, func() { status = at() })
+			inst.runExternal(point, func(detach func()) {
+				detached := false
+				last := at(func(early int64) {
+					status, detached = early, true
+					detach()
+				})
+				if !detached {
+					status = last
+				}
+			})
 			return status, nil
 		}}}.Exchange()
 	})
@@ -426,7 +450,7 @@ func (inst *Instance) Call(ctx context.Context, point, what string, at func() (s
 }
 
 // runExternal runs the remote side of a call. Each system serves one call at a time.
-func (inst *Instance) runExternal(system string, run func()) {
+func (inst *Instance) runExternal(system string, run func(detach func())) {
 	w, t := inst.begin()
 	for w.busySystems[system] {
 		_ = inst.Wait(context.Background(), -1) // the context is never done
@@ -435,7 +459,7 @@ func (inst *Instance) runExternal(system string, run func()) {
 		w.busySystems = map[string]bool{}
 	}
 	w.busySystems[system] = true
-	t.runOnGoroutine(func() { w.config.Kernel.Services().Run(run) }, func() {
+	t.runOnGoroutine(func(detach func()) { w.config.Kernel.Services().Run(func() { run(detach) }) }, func() {
 		w.busySystems[system] = false
 		w.Changed()
 	})

@@ -282,7 +282,8 @@ func stdEdits(release string) map[string][]edit {
 			prologue("(rng *rngSource) Uint64", "if simrt.SimOn() && simrt.SimID() != rng.simOwner "+
 				"{ simrt.SimAccessBuffer(rng.simState[:], true); return simrt.SimRand() }"),
 		},
-		"math/rand/v2/rand.go": {seeded, prologue("New", "src = simWrap(src)")},
+		"math/rand/v2/rand.go":    {seeded, prologue("New", "src = simWrap(src)")},
+		"hash/maphash/maphash.go": {importRuntime, replace("s = randUint64()", "s = simrt.SimSeed(randUint64())")},
 		"crypto/internal/sysrand/rand.go": {
 			importRuntime,
 			prologue("Read", "if simrt.SimOn() { for i := range b { b[i] = byte(simrt.SimRand()) }; return }"),

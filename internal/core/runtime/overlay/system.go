@@ -74,8 +74,12 @@ func systemEdits() map[string][]edit {
 		},
 		// A process that closes its standard output must not close the test's.
 		"os/file_posix.go": {prologue("(f *File) Close", "if p := f.simStreamOf(); p != nil { return f.simCloseStream(p) }")},
-		// A crash closes descriptors, and a finalizer must not close their numbers again.
-		"os/file_unix.go": {replace("runtime.SetFinalizer(f.file, (*file).close)", "§; f.simWrapped(fd)")},
+		"os/file_unix.go": {
+			// A crash closes descriptors, and a finalizer must not close their numbers again.
+			replace("runtime.SetFinalizer(f.file, (*file).close)", "§; f.simWrapped(fd)"),
+			// SIGPIPE ends a subprocess, not the test binary.
+			prologue("epipecheck", "if e == syscall.EPIPE && file.simBrokenPipe() { return }"),
+		},
 		"os/root_unix.go": {replace("runtime.SetFinalizer(r.root, (*root).Close)", "§; r.root.simWrapped()")},
 		"os/exec/exec.go": {
 			importRuntime, // a program has no PATH, so its look-up fails first

@@ -11,9 +11,20 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/world/syscalls"
 )
 
+// RealUnlessRandom makes a call on the machine, except a read of a random device.
+func RealUnlessRandom(c *syscalls.Call) syscalls.Result {
+	switch vector := c.Trap == syscall.SYS_READV || c.Trap == syscall.SYS_PREADV; {
+	case !vector && c.Trap != syscall.SYS_READ && c.Trap != syscall.SYS_PREAD64, !isRandomDevice(c.Int(0)):
+		return c.Real()
+	case vector:
+		return c.ScatterRandom(1)
+	}
+	return c.FillRandom(1)
+}
+
 func (p *Process) read(c *call, d *descriptor) result {
-	if d == nil && (c.Trap == syscall.SYS_READ || c.Trap == syscall.SYS_PREAD64) && isRandomDevice(c.Int(0)) {
-		return c.FillRandom(1)
+	if d == nil {
+		return RealUnlessRandom(c)
 	}
 	if p.holdsData(c.Int(0), d) && p.host.Fails(Operation{PointRead, "read", d.name}) {
 		return syscalls.Fail(syscall.EIO)
@@ -24,7 +35,7 @@ func (p *Process) read(c *call, d *descriptor) result {
 // holdsData leaves out the machine's files. Libraries read those once and cache them, as with time
 // zones, so runs would count their reads differently.
 func (p *Process) holdsData(number int, d *descriptor) bool {
-	if d == nil || d.folder || d.stream || d.flags&syscall.O_ACCMODE == syscall.O_WRONLY {
+	if d.folder || d.stream || d.flags&syscall.O_ACCMODE == syscall.O_WRONLY {
 		return false
 	}
 	if d.file != nil {

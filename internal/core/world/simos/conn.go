@@ -28,16 +28,21 @@ type conn struct {
 	onClose  func()         // of a Socket
 
 	tcpTimers
-	descriptor int // for its syscall.RawConn
+	descriptor int            // for its syscall.RawConn
+	options    map[option]int // that were set there, and have no effect
 
 	accepted, ipv6              bool
 	closed, broken              bool
 	writing                     bool // a write is between two of its parts
 	abortive                    bool // closing it resets it, as after SetLinger(0)
+	refusesTLS                  bool // its peer is a handler, which has no certificate; until the first write
 	wasReset                    bool // and no call has failed with that yet
 	readDeadline, writeDeadline time.Time
 	timesOut                    time.Time // if it is half-open
 }
+
+// option is one of setsockopt.
+type option struct{ level, name int }
 
 // stream is a conn between two processes, which package net wraps in a TCPConn.
 type stream struct{ *conn }
@@ -142,10 +147,16 @@ const bufferSize = 1 << 20
 
 // awaitRoom returns when the next part of a write can be sent. Only the first waits for others.
 func (c *conn) awaitRoom(first bool) error {
-	for {
+	var givesUp time.Time // on a peer that reads nothing
+	for unread := -1; ; {
+		if c.userTimeout > 0 && c.peer.unread != unread {
+			unread, givesUp = c.peer.unread, time.Now().Add(c.userTimeout)
+		}
 		switch {
 		case c.closed:
 			return net.ErrClosed
+		case c.isUnix() && c.peer.closed:
+			return syscall.EPIPE
 		case c.wasReset:
 			c.tellReset()
 			return syscall.ECONNRESET
@@ -159,9 +170,17 @@ func (c *conn) awaitRoom(first bool) error {
 		case c.peer.unread < bufferSize || c.refused():
 			return nil
 		}
-		c.changed.wait(c.owner.kernel, earlier(c.writeDeadline, c.timesOut))
+		if passed(givesUp) {
+			c.timeOut(0)
+			c.peer.losePeer(givesUp)
+			continue
+		}
+		c.changed.wait(c.owner.kernel, earlier(givesUp, earlier(c.writeDeadline, c.timesOut)))
 	}
 }
+
+// isUnix selects the sockets whose writer sees the state of its peer at once.
+func (c *conn) isUnix() bool { return c.address.Network() == "unix" }
 
 // refused reports whether the peer answers data with a reset.
 func (c *conn) refused() bool {
@@ -169,6 +188,10 @@ func (c *conn) refused() bool {
 }
 
 func (c *conn) Write(data []byte) (n int, err error) {
+	if c.refusesTLS && bytes.HasPrefix(data, []byte{22, 3}) { // a handshake record
+		return 0, c.failure("write", c.owner.refuse("TLS to a handler", "a client other than net/http uses TLS with a host of World.Serve"))
+	}
+	c.refusesTLS = false
 	if err = c.awaitRoom(true); err != nil {
 		return 0, c.failure("write", err)
 	}
@@ -287,6 +310,7 @@ func (c *conn) CloseRead() error {
 		return c.failure("close", net.ErrClosed)
 	}
 	c.ending()
+	c.peer.broken = c.peer.broken || c.isUnix()
 	c.inbox = append(c.inbox, segment{arrives: time.Now(), end: io.EOF})
 	c.changed.signal()
 	return nil

@@ -190,7 +190,7 @@ func (k *Kernel) Start(host, life int, link Link) *Process {
 const firstPID = 10_000_000
 
 func (k *Kernel) newProcess(host, life int, link Link) *Process {
-	p, pid := &Process{kernel: k, host: host, Link: link}, firstPID+100_000*host+life
+	p, pid := &Process{kernel: k, host: host, Link: link, began: trueNow()}, firstPID+100_000*host+life
 	p.state = hooks.SimProcess{
 		Host: k.hosts[host], PID: pid, Random: rand.NewPCG(k.Seed, uint64(pid)).Uint64(),
 		Locals: map[any]any{}, System: system{p}, Died: p.died, WroteShared: p.wroteShared, TraceStarts: k.Leaks != nil,

@@ -45,7 +45,7 @@ func (k *Kernel) noSuchHost(name string) error {
 	described := name
 	for _, host := range k.ServedHosts() {
 		if known = append(known, host+" (for net/http)"); strings.EqualFold(host, name) {
-			described += " (World.Serve answers only the clients of net/http)"
+			described += " (World.Serve answers only dials by name, not look-ups)"
 		}
 	}
 	k.addUnknown(described)

@@ -199,7 +199,10 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 	if err := k.wrongPortOfStore(address); err != nil {
 		return nil, err
 	}
-	if name, port, _ := net.SplitHostPort(address); k.handlers[name] != nil && port != "443" { // it has no certificate
+	name, _, _ := net.SplitHostPort(address)
+	_, isProcess := k.hostNamed(name)
+	served := k.handlers[name] != nil && !isProcess
+	if served {
 		address = k.HandlerAddress(name)
 	}
 	host, port, err := p.parseTCP(network, address)
@@ -237,7 +240,9 @@ func (p *Process) dial(ctx context.Context, network, address string) (*conn, err
 		k.NotSimulated("loopback "+l.loopbackAt, "a process reaches a listener that "+k.hosts[host]+" has bound to loopback, at "+
 			l.loopbackAt+". In production only that host could")
 	}
-	return l.connect(p, from, to), nil
+	c := l.connect(p, from, to)
+	c.refusesTLS = served
+	return c, nil
 }
 
 // slowHandshake is the delay from which the timeline shows that a dial waits. An HTTP client gives

@@ -16,7 +16,7 @@ type pipeEnd struct {
 
 // Pipe returns how an os.File waits for a descriptor, or nil if that is no pipe of the simulation.
 func (p *Process) Pipe(descriptor int) (await func(write bool, until time.Time), wake func()) {
-	if end := p.kernel.pipes[descriptor]; end != nil {
+	if end := p.kernel.pipes[p.descriptor(descriptor)]; end != nil {
 		return end.await, p.kernel.piped.signal
 	}
 	return nil, nil

@@ -20,6 +20,7 @@ type Process struct {
 	kernel   *Kernel
 	host     int
 	state    hooks.SimProcess
+	began    time.Time
 	inMain   bool
 	conns    []*conn
 	vanished *silence // see Vanish
@@ -39,6 +40,7 @@ type Process struct {
 	pollers          []*poller
 	udpSockets       []*udpSocket
 	written          []string // shared variables that were reported
+	onKill           []*func()
 }
 
 // system is a process as the patched standard library calls it. Released API reaches Process, so
@@ -101,6 +103,20 @@ func (p *Process) Kill() {
 	for len(p.conns) > 0 {
 		p.conns[0].close()
 	}
+	for _, call := range slices.Clone(p.onKill) {
+		(*call)()
+	}
+}
+
+// OnKill calls a function when the calling process ends, unless stop is called first. It stands for
+// the closing of a connection that the kernel does not have.
+func OnKill(call func()) (stop func()) {
+	p := Current()
+	if p == nil {
+		return func() {}
+	}
+	p.onKill = append(p.onKill, &call)
+	return func() { p.onKill = without(p.onKill, &call) }
 }
 
 // Main runs the main function, whose panic is like that of any other goroutine. p may be nil.

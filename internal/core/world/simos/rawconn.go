@@ -18,6 +18,9 @@ func (s system) Control(network, address string, control func(string, string, sy
 		if timers, has := socket.(interface{ inherit(tcpTimers) }); has {
 			timers.inherit(unconnected.tcpTimers)
 		}
+		if s, is := socket.(stream); is {
+			s.options = unconnected.options
+		}
 	}
 	if control != nil && network == "unix" {
 		return inherit, control(network, address, unconnected.raw())

@@ -26,8 +26,10 @@ func (c *conn) syscall(call *syscalls.Call) (_ syscalls.Result, known bool) {
 			c.setOption(option{call.Int(1), call.Int(2)}, int(syscalls.Load[int32](call, 3)))
 		}
 		return syscalls.Result{}, true
-	case syscall.SYS_GETSOCKOPT: // other options read as zero
-		if c.peer != nil && (option{call.Int(1), call.Int(2)}) == peerCredentials && syscalls.Load[uint32](call, 4) >= syscall.SizeofUcred {
+	case syscall.SYS_GETSOCKOPT:
+		if o, size := (option{call.Int(1), call.Int(2)}), syscalls.Load[uint32](call, 4); size == 4 {
+			syscalls.Store(call, 3, int32(c.getOption(o)))
+		} else if c.peer != nil && o == peerCredentials && size >= syscall.SizeofUcred {
 			syscalls.Store(call, 3, syscall.Ucred{Pid: int32(c.peer.owner.PID()), Uid: uint32(syscall.Geteuid()), Gid: uint32(syscall.Getegid())})
 		}
 		return syscalls.Result{}, true
@@ -35,13 +37,34 @@ func (c *conn) syscall(call *syscalls.Call) (_ syscalls.Result, known bool) {
 	return syscalls.Result{}, false
 }
 
-type option struct{ level, name int }
-
 var peerCredentials = option{syscall.SOL_SOCKET, syscall.SO_PEERCRED}
 
-// setOption ignores the options that only tune the kernel.
+const reusePort, userTimeout = 15, 18 // SO_REUSEPORT, TCP_USER_TIMEOUT
+
+// getOption returns 0 for an option that has no effect and was not set.
+func (c *conn) getOption(o option) int {
+	switch o {
+	case option{syscall.SOL_SOCKET, syscall.SO_KEEPALIVE}:
+		return map[bool]int{true: 1}[c.keepAlive]
+	case option{syscall.IPPROTO_TCP, syscall.TCP_KEEPIDLE}:
+		return int(c.idle.Seconds())
+	case option{syscall.IPPROTO_TCP, syscall.TCP_KEEPINTVL}:
+		return int(c.interval.Seconds())
+	case option{syscall.IPPROTO_TCP, syscall.TCP_KEEPCNT}:
+		return c.probes
+	case option{syscall.IPPROTO_TCP, userTimeout}:
+		return int(c.userTimeout.Milliseconds())
+	}
+	return c.options[o]
+}
+
+// setOption only remembers the options that tune the kernel.
 func (c *conn) setOption(o option, value int) {
-	const reusePort, userTimeout = 15, 18 // SO_REUSEPORT, TCP_USER_TIMEOUT
+	defer c.timersChanged(c.tcpTimers)
+	if c.options == nil {
+		c.options = map[option]int{}
+	}
+	c.options[o] = value
 	seconds := time.Duration(max(1, value)) * time.Second
 	switch o {
 	case option{syscall.SOL_SOCKET, reusePort}:

@@ -5,6 +5,7 @@ package simos
 // The system calls that send signals.
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"syscall"
@@ -23,21 +24,38 @@ var (
 	stopping = setOf(syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
 )
 
-// kill treats a process as the only member of its group.
+// kill takes a PID, or the number of a process group negated, or 0 for the caller's group.
 func (p *Process) kill(c *syscalls.Call, target int, signal syscall.Signal) syscalls.Result {
 	switch pid := max(target, -target); {
 	case signal < 0 || signal > 64:
 		return syscalls.Fail(syscall.EINVAL)
-	case pid == 0 || pid == p.PID() || pid == realPID:
+	case target == p.PID() || pid == realPID:
 		return p.raise(signal)
-	case p.subprocess(pid) != nil:
-		return p.subprocess(pid).signalFrom(p, signal)
+	case target == 0 || target <= -firstPID:
+		return p.killGroup(cmp.Or(pid, p.processGroup()), signal)
+	case p.relative(target) != nil:
+		return p.relative(target).signalFrom(p, signal)
 	case !p.program && isChild(pid):
 		return c.Real()
 	case signal != 0 && pid < firstPID:
 		return p.refuseCall("signal", "a process sends a signal to a process outside the simulation", syscall.ESRCH)
 	}
 	return syscalls.Fail(syscall.ESRCH)
+}
+
+// killGroup signals the caller last, since that may not return.
+func (p *Process) killGroup(group int, signal syscall.Signal) syscalls.Result {
+	r, root := syscalls.Fail(syscall.ESRCH), p.root()
+	for _, member := range append([]*Process{root}, root.descendants...) {
+		gone := member.reaped || member.state.Dead && member.parent != nil && member.parent.state.Dead // init has reaped it
+		if member != p && member.processGroup() == group && !gone {
+			r = member.signalFrom(p, signal)
+		}
+	}
+	if p.processGroup() == group {
+		return p.raise(signal)
+	}
+	return r
 }
 
 // isChild reports whether the test binary has started a process, and not yet waited for it.

@@ -6,6 +6,7 @@ package simos
 import (
 	"path"
 	"strings"
+	"syscall"
 )
 
 // Command is the program that stands for a command of os/exec.
@@ -18,12 +19,23 @@ type Command struct {
 
 // family relates a process to its subprocesses.
 type family struct {
-	parent      *Process
-	descendants []*Process    // only the first process of a host has any
-	ending      chan struct{} // of a subprocess: it gets a value when the process is to be killed
-	status      uint32        // as wait4 returns it
-	reaped      bool
-	ended       event
+	parent       *Process
+	descendants  []*Process     // only the first process of a host has any
+	ending       chan struct{}  // of a subprocess: it gets a value when the process is to be killed
+	status       uint32         // as wait4 returns it
+	group        int            // of a subprocess; 0 for that of the first process
+	orphanSignal syscall.Signal // Pdeathsig
+	streams      map[int]int    // the real descriptors behind 0, 1 and 2, where those are redirected
+	reaped       bool
+	ended        event
+}
+
+// descriptor returns the real descriptor for one that the process uses.
+func (f *family) descriptor(number int) int {
+	if real, redirected := f.streams[number]; redirected {
+		return real
+	}
+	return number
 }
 
 func exitStatus(code int) uint32 { return uint32(code&0xff) << 8 }

@@ -9,7 +9,9 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"reflect"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -30,7 +32,11 @@ func (p *Process) root() *Process {
 // Spawn is os.StartProcess for a name that CommandPath knows.
 func (p *Process) Spawn(name string, argv []string, attr *os.ProcAttr) (pid int, err error) {
 	k, root, command := p.kernel, p.root(), p.kernel.commands[path.Base(name)]
-	switch attr = cmp.Or(attr, new(os.ProcAttr)); {
+	attr = cmp.Or(attr, new(os.ProcAttr))
+	sys := *cmp.Or(attr.Sys, new(syscall.SysProcAttr))
+	switch simulated := (syscall.SysProcAttr{Setsid: sys.Setsid, Setpgid: sys.Setpgid, Pgid: sys.Pgid, Pdeathsig: sys.Pdeathsig}); {
+	case !reflect.DeepEqual(sys, simulated):
+		return 0, p.refuse("SysProcAttr", "a process sets a SysProcAttr other than Setsid, Setpgid, Pgid or Pdeathsig for the subprocess "+path.Base(name))
 	case len(attr.Files) > 3:
 		return 0, p.refuse("extra files", "a process passes more than three files to the subprocess "+path.Base(name))
 	case attr.Dir != "" && !p.state.Confined:
@@ -40,6 +46,9 @@ func (p *Process) Spawn(name string, argv []string, attr *os.ProcAttr) (pid int,
 	child.parent, child.ending, root.descendants = p, make(chan struct{}, 1), append(root.descendants, child)
 	child.program, child.state.Program, child.state.Confined = true, true, p.state.Confined
 	child.state.ClockOffset, child.state.PreemptAtomics, child.state.VaryMapOrder = p.state.ClockOffset, p.state.PreemptAtomics, p.state.VaryMapOrder
+	if child.group, child.orphanSignal, child.streams = p.group, sys.Pdeathsig, map[int]int{}; sys.Setpgid || sys.Setsid {
+		child.group = cmp.Or(sys.Pgid, child.PID())
+	}
 	child.files.Inherit(p.files)
 	if child.Run(func() { err = child.inherit(attr) }); err != nil {
 		child.Kill()
@@ -52,6 +61,9 @@ func (p *Process) Spawn(name string, argv []string, attr *os.ProcAttr) (pid int,
 	first := min(1, len(argv))
 	args, env := slices.Concat(argv[:first], command.Args, argv[first:]), slices.Concat(inherited, command.Env)
 	p.Note("starts the subprocess " + path.Base(name))
+	if len(argv) > 1 { // output, unlike a note, is redacted, and may differ between runs
+		p.Print("+ " + strings.Join(strings.Fields(strings.Join(argv, " ")), " ") + "\n")
+	}
 	child.Run(func() {
 		go child.Main(func() {
 			child.setZone(env)
@@ -77,13 +89,51 @@ func (p *Process) inherit(attr *os.ProcAttr) error {
 		if file == nil || file == os.Stdin || file == os.Stdout || file == os.Stderr {
 			continue
 		}
-		descriptor, err := syscall.Dup(int(file.Fd()))
+		descriptor, err := syscall.Dup(p.parent.descriptor(int(file.Fd())))
 		if err != nil {
 			return err
 		}
 		p.state.Locals[streams[i]] = new(os.NewFile(uintptr(descriptor), (*streams[i]).Name()))
+		p.streams[i] = descriptor
 	}
 	return nil
+}
+
+// streamPaths has the names of descriptors 0, 1 and 2, in turns.
+var streamPaths = strings.Fields(`/dev/stdin /dev/stdout /dev/stderr /dev/fd/0 /dev/fd/1 /dev/fd/2
+	/proc/self/fd/0 /proc/self/fd/1 /proc/self/fd/2`)
+
+// redirectStreams rewrites a call of a subprocess that names a standard stream by number or path.
+func (p *Process) redirectStreams(c *syscalls.Call) {
+	switch c.Trap {
+	case syscall.SYS_OPENAT:
+		if real, redirected := p.streams[slices.Index(streamPaths, c.Text(1))%3]; redirected {
+			c.Trap = syscall.SYS_DUP
+			c.Set(0, real)
+		}
+	case syscall.SYS_CLOSE:
+		for stream := range p.streams {
+			if p.streams[stream] == c.Int(0) {
+				p.streams[stream] = -1 // the number may be reused
+			}
+		}
+	case syscall.SYS_READ, syscall.SYS_READV, syscall.SYS_WRITE, syscall.SYS_WRITEV, syscall.SYS_LSEEK, syscall.SYS_FSTAT, syscall.SYS_DUP:
+		c.Set(0, p.descriptor(c.Int(0)))
+	}
+}
+
+// BrokenPipe is called after each EPIPE of an os.File. It raises SIGPIPE in a subprocess, which
+// ends a Go program only for standard output or error.
+func (s system) BrokenPipe(number int) (simulated bool) {
+	p, real := s.Process, s.descriptor(number)
+	if p.parent == nil {
+		return false
+	}
+	if !p.handles(syscall.SIGPIPE) && !p.Ignored(syscall.SIGPIPE) && (real == p.descriptor(1) || real == p.descriptor(2)) {
+		p.dieOf(syscall.SIGPIPE)
+	}
+	p.deliver(syscall.SIGPIPE)
+	return true
 }
 
 // awaitEnd runs outside any process, since a goroutine cannot destroy its own.
@@ -100,6 +150,22 @@ func (p *Process) awaitEnd(name string) {
 	p.Note("its subprocess " + name + " " + outcome)
 	p.Kill()
 	p.ended.signal()
+	p.parent.deliver(syscall.SIGCHLD)
+	for _, child := range p.root().descendants {
+		if child.parent == p && child.orphanSignal != 0 {
+			child.signalFrom(p, child.orphanSignal)
+		}
+	}
+}
+
+func (p *Process) processGroup() int { return cmp.Or(p.group, p.root().PID()) }
+
+// relative is subprocess, and also finds the first process of the host.
+func (p *Process) relative(pid int) *Process {
+	if root := p.root(); root.PID() == pid {
+		return root
+	}
+	return p.subprocess(pid)
 }
 
 // subprocess returns a subprocess on the host that nobody has waited for, or nil.
@@ -137,15 +203,15 @@ func (p *Process) wait(c *syscalls.Call) (_ syscalls.Result, known bool) {
 	return syscalls.Result{Value: uintptr(pid)}, true
 }
 
-// signalFrom delivers a signal that another process sends to a subprocess.
+// signalFrom delivers a signal that another process of the host sends.
 func (p *Process) signalFrom(sender *Process, signal syscall.Signal) syscalls.Result {
 	switch caught := p.handles(signal) || p.Ignored(signal); {
 	case p.state.Dead || p.state.Halted:
 	case signal == syscall.SIGKILL, !caught && deadly&setOf(signal) != 0:
 		p.status, p.state.Halted = uint32(signal), true
-		p.Exit(nil, nil)
+		p.Exit(fmt.Errorf("signal: %v", signal), func() {})
 	case signal == syscall.SIGSTOP, !caught && stopping&setOf(signal) != 0:
-		return sender.refuseCall("stop", "a process suspends its subprocess with a signal", syscall.ENOSYS)
+		return sender.refuseCall("stop", "a process suspends another with a signal", syscall.ENOSYS)
 	default:
 		p.deliver(signal)
 	}

@@ -5,6 +5,7 @@ package simos
 // The boundary of a process. Each of its system calls is simulated, harmless, or refused and named.
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"runtime"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simdisk"
 	"github.com/fencepost-sim/fencepost/internal/core/world/syscalls"
 )
 
@@ -73,6 +75,9 @@ func (p *Process) interceptSyscalls() {
 }
 
 func (p *Process) syscall(c *syscalls.Call) syscalls.Result {
+	if p.parent != nil {
+		p.redirectStreams(c)
+	}
 	if socket := p.kernel.socketOf(c.Int(0)); socket != nil {
 		if r, known := socket.syscall(c); known {
 			return r
@@ -86,8 +91,11 @@ func (p *Process) syscall(c *syscalls.Call) syscalls.Result {
 	if r, known := p.onItself(c); known {
 		return r
 	}
+	if r, known := p.onSources(c); known {
+		return r
+	}
 	if p == p.kernel.services { // the test's own files are real
-		return c.Real()
+		return simdisk.RealUnlessRandom(c)
 	}
 	if r, known := p.files.Syscall(c); known {
 		return r
@@ -97,26 +105,36 @@ func (p *Process) syscall(c *syscalls.Call) syscalls.Result {
 		return p.makePipe(c)
 	case syscall.SYS_IOCTL:
 		return p.ioctl(c)
+	}
+	return p.notSimulated(c)
+}
+
+// onSources serves the calls for the time and for random numbers.
+func (p *Process) onSources(c *syscalls.Call) (r syscalls.Result, known bool) {
+	switch c.Trap {
 	case syscall.SYS_NANOSLEEP:
 		span := syscalls.Load[syscall.Timespec](c, 0)
 		time.Sleep(time.Duration(span.Nano()))
 	case syscall.SYS_CLOCK_GETTIME:
-		const realtime, realtimeCoarse, realtimeAlarm, tai = 0, 5, 8, 11
-		now := trueNow() // a step of the wall clock moves no other
-		if clock := c.Int(0); clock == realtime || clock == realtimeCoarse || clock == realtimeAlarm || clock == tai {
-			now = time.Now()
+		const realtime, processCPU, threadCPU, realtimeCoarse, realtimeAlarm, tai = 0, 2, 3, 5, 8, 11
+		now := trueNow().UnixNano() // a step of the wall clock moves no other
+		switch c.Int(0) {
+		case realtime, realtimeCoarse, realtimeAlarm, tai:
+			now = time.Now().UnixNano()
+		case processCPU, threadCPU: // they advance, since a loop may wait for that
+			now -= p.began.UnixNano()
 		}
-		syscalls.Store(c, 1, syscall.NsecToTimespec(now.UnixNano()))
-	case syscalls.Getrandom:
-		return c.FillRandom(0)
+		syscalls.Store(c, 1, syscall.NsecToTimespec(now))
 	case syscall.SYS_GETTIMEOFDAY:
 		if c.Args[0] != 0 {
 			syscalls.Store(c, 0, syscall.NsecToTimeval(time.Now().UnixNano()))
 		}
+	case syscalls.Getrandom:
+		r = c.FillRandom(0)
 	default:
-		return p.notSimulated(c)
+		return r, false
 	}
-	return syscalls.Result{}
+	return r, true
 }
 
 // onItself serves the calls that would act on the whole test binary.
@@ -127,6 +145,18 @@ func (p *Process) onItself(c *syscalls.Call) (r syscalls.Result, known bool) {
 		p.halt()
 	case syscall.SYS_GETPID:
 		r.Value, p.state.AskedPID = uintptr(p.PID()), true
+	case syscall.SYS_GETPPID:
+		if p.parent == nil {
+			return r, false
+		} else if r.Value = uintptr(p.parent.PID()); p.parent.state.Dead {
+			r.Value = 1 // init adopts an orphan
+		}
+	case syscall.SYS_GETPGID:
+		of := p.relative(cmp.Or(c.Int(0), p.PID()))
+		if of == nil {
+			return r, false
+		}
+		r.Value = uintptr(of.processGroup())
 	case syscall.SYS_WAITID, syscall.SYS_WAIT4:
 		return p.wait(c)
 	case syscall.SYS_KILL:
@@ -134,7 +164,7 @@ func (p *Process) onItself(c *syscalls.Call) (r syscalls.Result, known bool) {
 	case syscall.SYS_TGKILL:
 		r = p.kill(c, c.Int(0), syscall.Signal(c.Int(2)))
 	case syscall.SYS_TKILL:
-		r = p.kill(c, 0, syscall.Signal(c.Int(1)))
+		r = p.kill(c, p.PID(), syscall.Signal(c.Int(1)))
 	case syscalls.PidfdOpen:
 		r = syscalls.Fail(syscall.ENOSYS) // package os falls back to kill
 	case syscall.SYS_GETRLIMIT:

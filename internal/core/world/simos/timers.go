@@ -42,6 +42,28 @@ func (t *tcpTimers) SetKeepAlivePeriod(idle time.Duration) error {
 	return nil
 }
 
+// SetKeepAliveConfig also applies to an outage that has begun.
+func (c *conn) SetKeepAliveConfig(config net.KeepAliveConfig) error {
+	defer c.timersChanged(c.tcpTimers)
+	return c.tcpTimers.SetKeepAliveConfig(config)
+}
+
+// SetKeepAlivePeriod also applies to an outage that has begun.
+func (c *conn) SetKeepAlivePeriod(idle time.Duration) error {
+	defer c.timersChanged(c.tcpTimers)
+	return c.tcpTimers.SetKeepAlivePeriod(idle)
+}
+
+// timersChanged restarts the probes of an outage. The time that has passed counts as idle.
+func (c *conn) timersChanged(old tcpTimers) {
+	if o := c.outage; o != nil && !passed(o.until) && !o.unacked && c.tcpTimers != old {
+		if o.givesUp = (time.Time{}); c.keepAlive {
+			o.givesUp = time.Now().Add(c.idleTimeout() - min(c.idle, time.Since(o.began)))
+		}
+		c.watchOutage(false)
+	}
+}
+
 func wholeSeconds(d time.Duration) time.Duration { return (d + time.Second - 1).Truncate(time.Second) }
 
 func (t *tcpTimers) inherit(from tcpTimers) { *t = from }
@@ -61,9 +83,9 @@ func (t *tcpTimers) sendTimeout() time.Duration { return cmp.Or(t.userTimeout, r
 
 // outage is a partition as one end of a connection sees it.
 type outage struct {
-	until, givesUp time.Time
-	unacked        bool // data has been sent, which stops the probes
-	timer          *time.Timer
+	began, until, givesUp time.Time
+	unacked               bool // data has been sent, which stops the probes
+	timer                 *time.Timer
 }
 
 // LinksCut starts the timers of the connections that a new partition cuts. k may be nil.
@@ -89,7 +111,7 @@ func (c *conn) watchOutage(sent bool) {
 	}
 	now := time.Now()
 	if c.outage == nil || passed(c.outage.until) {
-		if c.outage = new(outage); c.keepAlive {
+		if c.outage = (&outage{began: now}); c.keepAlive {
 			c.outage.givesUp = now.Add(c.idleTimeout())
 		}
 	}

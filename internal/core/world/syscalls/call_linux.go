@@ -3,6 +3,7 @@
 package syscalls
 
 import (
+	"math/rand/v2"
 	"syscall"
 	"unsafe"
 
@@ -59,4 +60,15 @@ func (c *Call) Gather(i int) (data []byte) {
 		data = append(data, unsafe.Slice(part.Base, part.Len)...)
 	}
 	return data
+}
+
+// ScatterRandom is FillRandom for the buffers of a call such as readv.
+func (c *Call) ScatterRandom(i int) (r Result) {
+	for _, part := range unsafe.Slice((*syscall.Iovec)(c.pointer(i)), max(0, c.Int(i+1))) {
+		for k := range part.Len {
+			unsafe.Slice(part.Base, part.Len)[k] = byte(rand.Uint32())
+		}
+		r.Value += uintptr(part.Len)
+	}
+	return r
 }

@@ -19,3 +19,9 @@ func (r *root) simWrapped() {
 		})
 	}
 }
+
+// simBrokenPipe reports whether the simulation has dealt with the SIGPIPE of a write.
+func (f *File) simBrokenPipe() bool {
+	s, is := simSystem().(interface{ BrokenPipe(descriptor int) bool })
+	return is && s.BrokenPipe(f.pfd.Sysfd)
+}

@@ -29,6 +29,23 @@ func SimRand() uint64 {
 	return (*simStream)(&gp.sim.process.Random).next()
 }
 
+// SimSeed tells apart the seeds of package maphash, which come from rand and so would be equal
+// within a turn. The count restarts at each turn, since a library may make a seed in the first
+// simulation only.
+func SimSeed(random uint64) uint64 {
+	w := simOf(getg())
+	if w == nil {
+		return random
+	}
+	if w.seeds.turn != w.maps {
+		w.seeds = simRanges{turn: w.maps}
+		return random
+	}
+	w.seeds.count++
+	stream := simStream(random + w.seeds.count)
+	return stream.next()
+}
+
 // SimID identifies the caller's simulation. It is 0 outside.
 func SimID() uint64 {
 	if gp := getg(); simOf(gp) != nil {

@@ -28,6 +28,7 @@ type simWorld struct {
 	order, turn, user simStream
 	maps              uint64
 	ranges            map[simMapShape]simRanges
+	seeds             simRanges // calls of maphash.MakeSeed
 
 	all, queue, picked guintptr // queue and picked are guarded by the bubble's mutex
 	lastID             int
@@ -311,7 +312,7 @@ func simGosched() {
 }
 
 // simSites caches preemptible: a program counter, shifted left, and the answer in the lowest bit.
-var simSites [1 << 12]atomic.Uint64
+var simSites [1 << 15]atomic.Uint64
 
 // SimPreempt may switch goroutines before the lock or channel operation that pc calls.
 func SimPreempt(pc uintptr) {

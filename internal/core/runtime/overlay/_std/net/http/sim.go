@@ -35,14 +35,20 @@ func (t *Transport) simOwn() *Transport {
 	return own
 }
 
-// simRoundTrip lets the simulation answer for hosts that are handlers, not processes.
+// simServed sends a request with the settings of a Transport.
+type simServed interface {
+	RoundTripAs(t *Transport, request *Request, headerTimeout error) (*Response, error)
+}
+
+// simRoundTrip lets the simulation answer for hosts that are handlers, not processes. A request
+// with an invalid header is left to roundTrip, which rejects it before it dials.
 func (t *Transport) simRoundTrip(request *Request) (*Response, error) {
-	if p := runtime.SimCurrent(); p != nil && request.URL != nil {
+	if p := runtime.SimCurrent(); p != nil && request.URL != nil && validateHeaders(request.Header)+validateHeaders(request.Trailer) == "" {
 		if system, is := p.System.(interface {
 			Served(host string) RoundTripper
 		}); is {
-			if served := system.Served(request.URL.Hostname()); served != nil {
-				return served.RoundTrip(request)
+			if served, is := system.Served(request.URL.Hostname()).(simServed); is {
+				return served.RoundTripAs(t, request, errTimeout)
 			}
 		}
 	}
