@@ -74,7 +74,8 @@ func shipping(commitFirst bool) func(*simtest.World) {
 	}
 }
 
-var singleFaults = simtest.Options{Runs: simtest.NoRuns, Budget: time.Hour}
+// Without Isolate all runs would share kfake's pool of random bytes, and failures would not replay.
+var singleFaults = simtest.Options{Isolate: true, Runs: simtest.NoRuns, Budget: time.Hour}
 
 func TestCommittingFirstLosesAnOrder(t *testing.T) {
 	report, err := simtest.Explore(singleFaults, shipping(true))
@@ -84,3 +85,32 @@ func TestCommittingFirstLosesAnOrder(t *testing.T) {
 }
 
 func TestCommittingLastLosesNone(t *testing.T) { simtest.Check(t, singleFaults, shipping(false)) }
+
+// The broker's random member IDs decide which consumer gets which partition.
+func TestMemberIDsReplay(t *testing.T) {
+	options, ids := singleFaults, map[string]bool{}
+	options.Plan = "schedule seeded"
+	for range 3 {
+		_, err := simtest.Explore(options, func(w *simtest.World) {
+			w.Finally("nothing", func() error { return nil })
+			w.Go("kafka", broker)
+			w.Client("shipping", func(ctx context.Context, _ *simtest.Process) error {
+				client, err := kgo.NewClient(kgo.SeedBrokers("kafka:9092"), kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("shipping"))
+				if err != nil {
+					return err
+				}
+				defer client.Close()
+				client.PollFetches(ctx)
+				id, _ := client.GroupMetadata()
+				ids[id] = true
+				return nil
+			})
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(ids) != 1 || ids[""] {
+		t.Error("one seed and plan gave the member IDs", ids)
+	}
+}
