@@ -80,7 +80,7 @@ func (p *Process) watchOperations(inst *Instance) {
 			w.RecordTask(journal.Remarked, t, &journal.Remark{Text: "the goroutine goes on at " + where})
 		})
 	}
-	inst.os.OnOperation(func(at simos.Operation) func() {
+	inst.os.WatchOperations(func(at simos.Operation) func() {
 		if w.Hooks.Synchronizing == nil && !slices.ContainsFunc(w.config.Plan.Faults, func(f faults.Fault) bool { return f.Point == at.Point }) {
 			return nil
 		}
