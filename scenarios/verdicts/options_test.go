@@ -17,10 +17,11 @@ import (
 // planted is a world in which each worker repeats a call that is not idempotent, or gives up on one
 // that must happen. The words of its messages vary with wording.
 type planted struct {
-	repeats []bool // by worker; otherwise it gives up
-	shared  bool   // the workers' bugs break one invariant, with different subjects
-	drivers []string
-	mayLose bool
+	repeats   []bool // by worker; otherwise it gives up
+	shared    bool   // the workers' bugs break one invariant, with different subjects
+	drivers   []string
+	faultless []string // workers whose bug shows in every run, where it could hide the other
+	mayLose   bool
 }
 
 var workers = []string{"left", "right"}
@@ -40,6 +41,9 @@ func (g planted) build(wording string) func(*simtest.World) {
 			name, calls := workers[i], 0
 			w.Serve(name+".example", http.HandlerFunc(func(http.ResponseWriter, *http.Request) { calls++ }))
 			w.Go(name, func(ctx context.Context, _ *simtest.Process) error {
+				if slices.Contains(g.faultless, name) {
+					post(name + ".example")
+				}
 				for post(name+".example") != http.StatusOK && repeats && ctx.Err() == nil {
 					time.Sleep(time.Second)
 				}
@@ -71,6 +75,9 @@ func randomCase(r *rand.Rand) (g planted, o simtest.Options, open []string) {
 			o.Exclude = append(o.Exclude, simtest.Exclusion{Process: name})
 		case 2:
 			accepted.Subject = name
+			if g.repeats[i] {
+				g.faultless = append(g.faultless, name)
+			}
 			o.Accept = append(o.Accept, accepted)
 		case 3: // which leaves the other faults that lead to the bug
 			accepted.Fault = faults.Crash
