@@ -16,7 +16,7 @@ const (
 // suspendMeter measures how long the machine has been suspended since the meter was created. It is
 // safe for concurrent use.
 //
-// Querying the kernel takes two system calls, which cost many times as much as time.Now. So the
+// Querying the kernel takes three system calls, which cost many times as much as time.Now. So the
 // meter queries only after readingTTL, or when the wall clock has jumped against Go's monotonic
 // clock, which stops during a suspension. Linux adds suspended time to both the wall clock and
 // CLOCK_BOOTTIME, so a suspension shows at once. Setting the wall clock causes a harmless query.

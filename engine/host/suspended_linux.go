@@ -9,7 +9,21 @@ import (
 // suspended returns how long the machine has been suspended since boot. CLOCK_BOOTTIME counts that
 // time, and CLOCK_MONOTONIC, on which Go's timers run, does not (clock_gettime(2)).
 func suspended() time.Duration {
-	return readClock(unix.CLOCK_BOOTTIME) - readClock(unix.CLOCK_MONOTONIC)
+	return clockLead(
+		func() time.Duration { return readClock(unix.CLOCK_BOOTTIME) },
+		func() time.Duration { return readClock(unix.CLOCK_MONOTONIC) },
+	)
+}
+
+// clockLead returns how far one clock is ahead of another. A thread that is preempted between two
+// readings would mistake the delay for a suspension, so slow readings are repeated.
+func clockLead(ahead, behind func() time.Duration) time.Duration {
+	for {
+		before, reading, after := behind(), ahead(), behind()
+		if after-before <= clockJitter/2 {
+			return reading - after
+		}
+	}
 }
 
 func readClock(clock int32) time.Duration {
