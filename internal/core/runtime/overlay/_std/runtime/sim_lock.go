@@ -158,12 +158,18 @@ func (w *simWorld) unlockAll(p *SimProcess) {
 	for i := len(w.holds) - 1; i >= 0; i-- {
 		if r := w.holds[i]; p == nil || r.Process == p {
 			w.holds = append(w.holds[:i], w.holds[i+1:]...)
-			if !r.IsFree(r.Address) {
+			if simIsGoMemory(r.Address) && !r.IsFree(r.Address) {
 				r.Unlock(r.Address)
 			}
 			w.wakeWaiters(r.Address)
 		}
 	}
+}
+
+// simIsGoMemory is false for mapped memory, where a port of C, such as SQLite's, may free a locked
+// mutex. The address may then hold other data, or be unmapped.
+func simIsGoMemory(p unsafe.Pointer) bool {
+	return inHeapOrStack(uintptr(p)) || isGoPointerWithoutSpan(p)
 }
 
 // SimBackOff lets other threads run, and keeps the turn.
