@@ -17,15 +17,22 @@ const programsRecover = "every program recovers"
 // that is a way to wait for a peer or a lease.
 const maxFailing = 2 * time.Minute
 
-// checkRestarts finds a program that a fault has left failing for good, such as by a damaged file.
-// A test that checks only safety would pass, since such a program does nothing wrong.
+// checkRestarts finds a process that a fault has left failing for good, such as by a damaged file.
+// A test that checks only safety would pass, since such a process does nothing wrong. A function of
+// World.Go promises to recover only if it runs a Workload; otherwise the test passes in part.
 func (w *World) checkRestarts() {
 	j := w.core.Journal()
 	for i, name := range j.Processes {
-		if len(w.faults) > 0 && !w.stopped && slices.Contains(w.programs, name) && !w.storage.Disk(name).Damaged && failsForGood(j, i+1) {
-			own := lastErrorOf(j, func(event int) bool { return j.Events[event].Process == i+1 })
+		if len(w.faults) == 0 || w.stopped || w.storage.Disk(name).Damaged || !failsForGood(j, i+1) {
+			continue
+		}
+		own := lastErrorOf(j, func(event int) bool { return j.Events[event].Process == i+1 })
+		if slices.Contains(w.programs, name) || slices.ContainsFunc(w.scripts, func(s *script) bool { return s.process.Name() == name }) {
 			what := fmt.Sprintf("%s keeps failing%s%s", name, own, lastOutput(j, i+1))
 			w.stopped = !w.record(finding.Violation{Property: programsRecover, What: what, Process: name})
+		} else if w.violatedAt == nil && w.completed() {
+			key := name + " keeps failing after a fault"
+			w.warnings = append(w.warnings, limit{key, key + ", and no invariant notices that; add one with World.Finally" + own})
 		}
 	}
 }

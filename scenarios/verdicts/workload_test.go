@@ -237,3 +237,32 @@ func TestTheReadyMadeChecks(t *testing.T) {
 		}
 	}
 }
+
+// The store never opens again after a crash, so no check of its workload runs.
+func TestAProcessThatNeverStartsAgainIsNoPass(t *testing.T) {
+	world := func(work func(context.Context, *simtest.Process) error) func(*simtest.World) {
+		return func(w *simtest.World) {
+			w.Serve("disk", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+			w.Never("something wrong")
+			w.Go("store", func(ctx context.Context, p *simtest.Process) error {
+				if p.Life() > 1 {
+					return errors.New("the lock file exists")
+				}
+				return work(ctx, p)
+			})
+		}
+	}
+	put := func(context.Context, *simtest.Draw) error { post("disk/"); return nil }
+
+	report := explore(t, simtest.Options{}, world(func(ctx context.Context, p *simtest.Process) error {
+		return p.Run(ctx, simtest.Workload{Ops: map[string]simtest.Op{"put": put}})
+	}))
+	if len(report.Failures) == 0 || report.Failures[0].Violation.Property != "every program recovers" {
+		t.Errorf("with a workload: %v, %v", report.Status, report.Failures)
+	}
+
+	report = explore(t, simtest.Options{}, world(func(ctx context.Context, _ *simtest.Process) error { return put(ctx, nil) }))
+	if reasons := strings.Join(report.Reasons, "\n"); report.Status != simtest.PassedInPart || !strings.Contains(reasons, "the lock file exists") {
+		t.Errorf("without a workload: %v: %s", report.Status, reasons)
+	}
+}
