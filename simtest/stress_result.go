@@ -74,6 +74,7 @@ func searchTest(t *testing.T, body func(*testing.T), request stress.Request) (st
 func refusalOf(err error) string {
 	text := strings.TrimPrefix(strings.TrimPrefix(err.Error(), ErrInvalid.Error()+": "), "not simulated: ")
 	text, _, _ = strings.Cut(text, ". The run cannot be judged")
+	text, _, _ = strings.Cut(text, "; write less")
 	lines := strings.Split(strings.TrimSuffix(text, "\n"+misuseAdvice), "\n")
 	return strings.Join(strings.Fields(strings.Join(lines[:min(2, len(lines))], " ")), " ")
 }

@@ -90,7 +90,7 @@ func (s subject) supervise(w *World, kernel *simos.Kernel, plan faults.Plan, see
 				"Look for a very short ticker or sleep, shorten the workload, or raise Options.Budget",
 				s.options.Budget, time.Duration(v.now-w.start.UnixNano()), v.abandoned)))
 		case v.abandoned != "":
-			outcome.Violations = nil
+			outcome.Violations, outcome.Abandoned = nil, v.abandoned
 			s.seen.limits.add([]limit{{"abandoned", v.abandoned}})
 		case kernel.Spinning() != "" && len(outcome.Violations) > 0 && outcome.Violations[0].Property != noSpinning:
 			outcome.Violations[0].What += "\n  " + kernel.Spinning()

@@ -24,6 +24,8 @@ type Outcome struct {
 	Deviations []faults.Choice // the scheduling decisions that were not the default
 	Unstruck   []faults.Fault  // the faults that were not triggered
 	Violations []Violation
+	// Abandoned says why a run was cut off before it had a verdict.
+	Abandoned string
 	// Source is the subject's own record of the run, if it keeps one.
 	Source interface{ Listed() faults.Plan }
 }

@@ -4,6 +4,7 @@ package stress
 // points that this run has passed.
 
 import (
+	"errors"
 	"math"
 	"math/rand/v2"
 	"runtime"
@@ -37,6 +38,7 @@ type Search struct {
 	runs   int
 	points int // the most that a run has passed
 	passed bool
+	cutOff string // why a run was abandoned
 	bug    *finding.Failure
 	timing *finding.Failure // with the shortest pause
 }
@@ -73,6 +75,8 @@ func (s *Search) Run(first []Trial) (Verdict, error) {
 		}
 	}
 	switch {
+	case s.bug == nil && !s.passed && s.cutOff != "":
+		return Verdict{Class: NotSimulated, Runs: s.runs}, errors.New(s.cutOff)
 	case s.bug == nil && s.timing == nil:
 		return Verdict{Class: Passes, Runs: s.runs}, nil
 	case s.bug == nil:
@@ -129,7 +133,7 @@ func (s *Search) round(number uint64, deadline time.Time) error {
 		plans = append(plans, failing...)
 	}
 	for _, plan := range plans {
-		if number > 0 && time.Now().After(deadline) {
+		if s.foundBug() || number > 0 && time.Now().After(deadline) {
 			break
 		}
 		if _, err := s.try(plan, seed, world.Hooks{}); err != nil {
@@ -170,12 +174,21 @@ func (s *Search) locked(change func()) {
 	change()
 }
 
-// try runs a plan, and records what it shows.
+func (s *Search) foundBug() (found bool) {
+	s.locked(func() { found = s.bug != nil })
+	return found
+}
+
+// try runs a plan, and records what it shows. An abandoned run counts as failed, but is no bug.
 func (s *Search) try(plan faults.Plan, seed uint64, hooks world.Hooks, observers ...func(*finding.Outcome)) (failed bool, err error) {
 	outcome, err := s.Subject.Run(plan, seed, hooks)
 	s.locked(func() { s.runs++ })
 	if err != nil {
 		return false, err
+	}
+	if outcome.Abandoned != "" {
+		s.locked(func() { s.cutOff = outcome.Abandoned })
+		return true, nil
 	}
 	for _, observe := range observers {
 		observe(outcome)

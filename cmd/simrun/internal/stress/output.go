@@ -30,15 +30,18 @@ func (t *Test) Text(verbose bool) (text string) {
 	switch {
 	case t.Class == core.Fails:
 		body := fmt.Sprintf("%s\n%s\n%s", t.Reason, afterFirstLine(t.Story), t.Footer())
-		text = fmt.Sprintf("--- FAIL: %s (run %d, %.2fs)\n    %s\n\n", name, t.Runs, t.Took.Seconds(),
-			strings.ReplaceAll(strings.TrimSpace(body), "\n", "\n    "))
+		text = fmt.Sprintf("--- FAIL: %s (run %d, %.2fs)\n%s\n", name, t.Runs, t.Took.Seconds(), indented(body))
 	case t.Class == core.Timing:
 		text = fmt.Sprintf("--- TIMING: %s: margin %v: %s\n", name, t.Margin, t.Reason)
 		if verbose {
 			text += "    reproduce " + t.Reproduce + "\n"
 		}
 	case t.Class == core.NotSimulated:
-		return fmt.Sprintf("--- NOT SIMULATED: %s: %s\n", name, t.Reason)
+		text = fmt.Sprintf("--- NOT SIMULATED: %s: %s\n", name, t.Reason)
+		if verbose && t.Story != "" { // it fails only when simulated
+			text += indented(afterFirstLine(t.Story) + "\n" + t.Footer())
+		}
+		return text
 	case t.Class == core.Skipped && verbose:
 		text = fmt.Sprintf("--- SKIP: %s: %s\n", name, t.Reason)
 	case t.Class == core.Passes && (verbose || len(t.Incomplete)+len(t.Accepted) > 0):
@@ -51,6 +54,10 @@ func (t *Test) Text(verbose bool) (text string) {
 		text += "    " + note + "\n"
 	}
 	return text
+}
+
+func indented(text string) string {
+	return "    " + strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n    ") + "\n"
 }
 
 func afterFirstLine(text string) string {
