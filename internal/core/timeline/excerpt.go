@@ -91,15 +91,19 @@ type stream struct {
 	process int
 	role    role
 	weight  int
+	polls   bool // only the last one before an anchor says something
 }
 
 type role int
 
 const (
-	call role = iota
+	call     role = iota
+	fileCall      // apart from the others, so that a busy disk does not hide the last message
 	printed
 	milestone // a report to an invariant, a death, a restart, or what a power loss took
 )
+
+func (r role) isCall() bool { return r == call || r == fileCall }
 
 func (e *excerpter) roleOf(line Line) role {
 	event := &e.j.Events[line.Event]
@@ -109,6 +113,8 @@ func (e *excerpter) roleOf(line Line) role {
 	case event.Kind == journal.ProcessDied, event.Kind == journal.ProcessThawed, event.Kind == journal.ErrorReported, isRestart(event),
 		remark != nil && (remark.Detail != "" || event.Task != 0 && remark.Text == line.Text):
 		return milestone
+	case ofFile(event):
+		return fileCall
 	}
 	return call
 }
@@ -133,10 +139,8 @@ func (e *excerpter) streams(anchors []anchor) map[stream][]int {
 	}
 	all := map[stream][]int{}
 	for i, line := range e.lines {
-		s := stream{line.Process, e.roleOf(line), 1}
-		if s.role == call && times[repeats[i]] >= minPolls {
-			s.weight *= backgroundCost
-		}
+		s := stream{process: line.Process, role: e.roleOf(line), weight: 1}
+		s.polls = s.role.isCall() && times[repeats[i]] >= minPolls
 		if !relevant[phases.At(e.j.ProcessName(line.Process), e.j.Events[line.Event].Step, line.Time)] {
 			s.weight *= backgroundCost
 		}
@@ -161,7 +165,10 @@ func (e *excerpter) costs() []int {
 			at, reach := sort.SearchInts(some, center), maxCost/weight
 			for k := max(0, at-reach); k < min(len(some), at+reach); k++ {
 				i, cost := some[k], weight*max(at-k, k-at+1)
-				if s.role == call {
+				if s.polls && k != at-1 {
+					cost *= backgroundCost
+				}
+				if s.role.isCall() {
 					cost += callCost + max(i-center, center-i)/callReach
 				}
 				costs[i] = min(costs[i], cost)

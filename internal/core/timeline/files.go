@@ -51,3 +51,13 @@ func fileOperation(c *journal.Command, result string) string {
 	}
 	return text
 }
+
+func ofFile(event *journal.Event) bool {
+	switch data := event.Data.(type) {
+	case *journal.Command:
+		return isFilePoint(data.Point)
+	case *journal.Reply:
+		return isFilePoint(data.Point)
+	}
+	return false
+}
