@@ -256,7 +256,7 @@ func (r *Report) summary(o Options) string {
 	case tried == "":
 		return fmt.Sprintf("stopped at the first failure, after %d runs", r.Runs)
 	}
-	return fmt.Sprintf("stopped at the first failure, after %d runs (%s tried)", r.Runs, tried)
+	return fmt.Sprintf("stopped at the first failure, after %d runs (%s tried)", cmp.Or(r.FirstFailure, r.Runs), tried)
 }
 
 // notify tells the gate, and appends to the file that simrun test prints, since go test hides a
