@@ -6,7 +6,6 @@ import (
 	"path"
 	"reflect"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -25,17 +24,6 @@ var stdRoot = func() string {
 var stdFolders = strings.Fields("archive bufio compress context crypto database encoding expvar fmt hash " +
 	"html image internal io iter log math mime net os reflect regexp runtime strings sync syscall " +
 	"testing text time unique vendor")
-
-// tested begins the names of the functions of the package whose tests the binary has. That is the
-// user's code even if it is in the standard library.
-var tested = func() []string {
-	if info, known := debug.ReadBuildInfo(); known {
-		if name, is := strings.CutSuffix(info.Path, ".test"); is {
-			return []string{name + ".", name + "_test."}
-		}
-	}
-	return nil
-}()
 
 // infrastructure fills caches under locks in the first run only, so preempting it would break
 // replay. It is also not what the user is testing. docs/runtime.md has the rule.

@@ -12,12 +12,18 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 )
 
-// mainModule is the path of the test's module, or "" if it is not known.
-var mainModule = func() string {
-	if info, known := debug.ReadBuildInfo(); known {
-		return info.Main.Path
+// mainModule is the path of the test's module, or "" if it is not known. tested begins the names of
+// the functions of the package whose tests the binary has. That is the user's code even if it is in
+// the standard library.
+var mainModule, tested = func() (string, []string) {
+	info, known := debug.ReadBuildInfo()
+	if !known {
+		return "", nil
 	}
-	return ""
+	if name, is := strings.CutSuffix(info.Path, ".test"); is {
+		return info.Main.Path, []string{name + ".", name + "_test."}
+	}
+	return info.Main.Path, nil
 }()
 
 // ofLibrary reports whether a function belongs neither to the test's module nor to a program that

@@ -96,10 +96,14 @@ func (c *Call) Fill(i int, data []byte) int {
 // FillRandom is Fill with bytes that follow the seed, as math/rand does in a process.
 func (c *Call) FillRandom(i int) Result {
 	data := make([]byte, min(c.Args[i+1], 32<<20)) // Linux has such a limit too
+	randomize(data)
+	return Of(c.Fill(i, data), nil)
+}
+
+func randomize(data []byte) {
 	for k := range data {
 		data[k] = byte(rand.Uint32())
 	}
-	return Of(c.Fill(i, data), nil)
 }
 
 // Text copies the C string that an argument points to.

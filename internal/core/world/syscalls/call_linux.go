@@ -3,7 +3,6 @@
 package syscalls
 
 import (
-	"math/rand/v2"
 	"syscall"
 	"unsafe"
 
@@ -65,9 +64,7 @@ func (c *Call) Gather(i int) (data []byte) {
 // ScatterRandom is FillRandom for the buffers of a call such as readv.
 func (c *Call) ScatterRandom(i int) (r Result) {
 	for _, part := range unsafe.Slice((*syscall.Iovec)(c.pointer(i)), max(0, c.Int(i+1))) {
-		for k := range part.Len {
-			unsafe.Slice(part.Base, part.Len)[k] = byte(rand.Uint32())
-		}
+		randomize(unsafe.Slice(part.Base, part.Len))
 		r.Value += uintptr(part.Len)
 	}
 	return r
