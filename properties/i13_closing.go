@@ -35,7 +35,10 @@ type closingChecker struct {
 const maxIdleClose = time.Second
 
 // closeRequest is when Close was called, and its timeout (zero for none).
-type closeRequest struct{ since, timeout time.Duration }
+type closeRequest struct {
+	since, timeout time.Duration
+	early          bool // an engine was opened afterwards, and has not heard of it
+}
 
 // liveTask is a task that has not ended.
 type liveTask struct {
@@ -62,7 +65,7 @@ func (d *closingChecker) Observe(s *State, event *journal.Event) {
 		delete(d.requests, event.Process)
 	case journal.ProcessClosing:
 		if given, is := event.Data.(*journal.Pause); is {
-			d.requests[event.Process] = closeRequest{event.Time, given.Span}
+			d.requests[event.Process] = closeRequest{since: event.Time, timeout: given.Span}
 		} else if d.requests[event.Process].timeout == 0 { // a repeated Close keeps the first one's timeout
 			d.requests[event.Process] = closeRequest{since: event.Time}
 		}
@@ -86,7 +89,13 @@ func (d *closingChecker) Observe(s *State, event *journal.Event) {
 					s.Journal.ProcessName(event.Process), h.EventID)
 			}
 		}
-	case journal.HandlerEnded, journal.EngineOpened: // an engine can be opened after the close request
+	case journal.EngineOpened:
+		if request, closing := d.requests[event.Process]; closing {
+			request.early = true
+			d.requests[event.Process] = request
+		}
+		d.idleSince[event.Process] = event.Time
+	case journal.HandlerEnded:
 		d.idleSince[event.Process] = event.Time
 	case journal.HandlerStarted:
 		d.checkNotClosed(s, event.Process, "a handler start")
@@ -176,7 +185,7 @@ func (d *closingChecker) checkNoNewWork(s *State, process int, started *journal.
 			"saw %s start event %s of topic %s, which it left at %v",
 			name, started.Event, started.Topic, at)
 	}
-	if request, closing := d.requests[process]; closing && startsTooLate(s, process, request.since) {
+	if request, closing := d.requests[process]; closing && !request.early && startsTooLate(s, process, request.since) {
 		s.Violate("expected no new work after Close; saw %s start event %s after the request at %v",
 			name, started.Event, request.since)
 	}
