@@ -93,6 +93,9 @@ func hasTTL(j *journal.Journal) bool {
 // lease to expire three times. A long fault implies a lease too: its span was derived from one that
 // this run may not show.
 func (w *World) extendLimit() time.Duration {
+	if w.finished && w.violatedAt != nil && w.Now()-*w.violatedAt < time.Minute && w.core.OnlyRestartsHoldRun() {
+		return 0 // a process is in a loop of accepted panics, and more time would only repeat them
+	}
 	lease := w.lease
 	for _, fault := range w.faults {
 		lease = max(lease, fault.Span*4/5)

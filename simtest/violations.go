@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
@@ -96,6 +97,7 @@ type verdict struct {
 	goesOn     func(finding.Violation) bool
 	stopped    bool           // by a violation
 	violatedAt *time.Duration // the time of the last one, accepted or not
+	fired      firedFaults
 }
 
 // record adds a violation, and reports whether the run may go on.
@@ -107,7 +109,7 @@ func (w *World) record(v finding.Violation) (goesOn bool) {
 	// Whether the violation needs the accepted fault shows only in a run without that fault.
 	mayBeAccepted := func(v finding.Violation) bool {
 		return slices.ContainsFunc(w.accepted.accept, func(f Finding) bool {
-			return f.needsFault() && f.describes(v) && slices.ContainsFunc(search.Injected(w.core.Journal()), f.causedBy)
+			return f.needsFault() && f.describes(v) && slices.ContainsFunc(w.injected(), f.causedBy)
 		})
 	}
 	excusable := mayBeAccepted(v)
@@ -117,6 +119,23 @@ func (w *World) record(v finding.Violation) (goesOn bool) {
 		w.violations = append(w.violations, v)
 	}
 	return excusable || w.goesOn(v)
+}
+
+// firedFaults are those among the first events of a journal.
+type firedFaults struct {
+	faults []faults.Fault
+	events int
+}
+
+// injected returns the faults that have fired so far. It scans each event once, since a process
+// with an accepted panic may raise it thousands of times.
+func (w *World) injected() []faults.Fault {
+	for events := w.core.Journal().Events; w.fired.events < len(events); w.fired.events++ {
+		if fault, is := search.FaultOf(&events[w.fired.events]); is {
+			w.fired.faults = append(w.fired.faults, fault)
+		}
+	}
+	return w.fired.faults
 }
 
 // raise ends the run with a violation, unless that is accepted or known: it would hide the others.

@@ -127,6 +127,17 @@ func (w *World) HoldRun(span time.Duration, onEnd func()) *timer {
 	return w.startFaultTimer(&w.activeFaults, span, onEnd)
 }
 
+// OnlyRestartsHoldRun reports whether no fault is active, apart from pending restarts.
+func (w *World) OnlyRestartsHoldRun() bool {
+	held := w.activeFaults + w.ambientFaults
+	for _, p := range w.processes {
+		if p.restart != nil {
+			held--
+		}
+	}
+	return held == 0
+}
+
 // HoldWhileAlive is holdRun for a fault of the environment, which matters only while a process is
 // alive.
 func (w *World) HoldWhileAlive(span time.Duration, onEnd func()) {

@@ -6,6 +6,7 @@ package simos
 import (
 	"context"
 	"os"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -71,9 +72,10 @@ func (c *conn) expectFailure(firstTry, patience time.Duration) {
 // awaitHost blocks a dial for as long as the host has vanished.
 func (k *Kernel) awaitHost(ctx context.Context, host int) error {
 	var s *silence
-	for _, p := range k.processes {
+	for _, p := range slices.Backward(k.processes) {
 		if p.host == host && p.parent == nil {
 			s = p.vanished // of its last life
+			break
 		}
 	}
 	if s == nil || passed(s.back) {
