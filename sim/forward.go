@@ -36,7 +36,8 @@ func (w *World) Now() time.Duration { return w.core.Now() }
 // ServerNow is the database's wall clock.
 func (w *World) ServerNow() time.Time { return w.core.ServerNow() }
 
-// LastFault returns when the last fault with a duration ended.
+// LastFault returns when the last fault with a duration ended. Under faults.Latency each delayed
+// call counts as one, so do not wait for calm while a process polls.
 func (w *World) LastFault() time.Duration { return w.core.LastFault() }
 
 // Deviations returns the scheduling decisions of the run that were not the default: with them, the

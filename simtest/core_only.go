@@ -37,7 +37,8 @@ func (w *World) Now() time.Duration { return w.core.Now() }
 // ServerNow is the true wall clock.
 func (w *World) ServerNow() time.Time { return w.core.ServerNow() }
 
-// LastFault returns when the last fault with a duration ended.
+// LastFault returns when the last fault with a duration ended. Under faults.Latency each delayed
+// call counts as one, so do not wait for calm while a process polls.
 func (w *World) LastFault() time.Duration { return w.core.LastFault() }
 
 // Journal returns the record of the run.

@@ -5,6 +5,7 @@ package everyday
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -64,6 +65,28 @@ func TestAWriteOfManyDocumentsIsNotAtomic(t *testing.T) {
 	}
 }
 
+// A run that is not done is extended to three leases. One that only repeats a known panic is done.
+func TestALoopOfAcceptedPanicsDoesNotExtendTheRun(t *testing.T) {
+	var longest atomic.Int64
+	_, err := simtest.Explore(simtest.Options{
+		Plan: "crash process=a point=time.1s span=1s", Lease: 10 * time.Minute,
+		Accept: []simtest.Finding{{Invariant: "no process panics", Message: "damaged", Reason: "known"}},
+	}, func(w *simtest.World) {
+		w.Finally("nothing", func() error { longest.Store(max(longest.Load(), int64(w.Now()))); return nil })
+		w.Client("client", func(context.Context, *simtest.Process) error { time.Sleep(time.Minute); return nil })
+		w.Go("a", func(ctx context.Context, p *simtest.Process) error {
+			if _ = write(ctx, p); p.Life() > 1 {
+				panic("damaged")
+			}
+			<-ctx.Done()
+			return nil
+		})
+	})
+	if took := time.Duration(longest.Load()); err != nil || took < 2*time.Minute || took > 6*time.Minute {
+		t.Errorf("the run took %v, %v", took, err)
+	}
+}
+
 func TestACheckpointByClusterTimeLosesEvents(t *testing.T) {
 	description := twins.Fails(t, "each event", func(w *simtest.World) {
 		seen, next := w.AtLeastOnce("each event is seen", "x", "y"), &bson.Timestamp{T: 1}
@@ -85,6 +108,6 @@ func TestACheckpointByClusterTimeLosesEvents(t *testing.T) {
 			}
 			return err
 		})
-	}, faults.LoseHistory)
-	contains(t, description, "y: 0 times", "fault crash process=consumer")
+	}, faults.LoseHistory, faults.Latency) // under latency, LastFault follows the polls
+	contains(t, description, "y: 0 times", "consumer    restarts")
 }
