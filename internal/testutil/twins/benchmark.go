@@ -12,9 +12,9 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// benchmark replaces a test if FENCEPOST_BENCHMARK has a number of seeds. For a faulty twin, it
+// Benchmark replaces a test if FENCEPOST_BENCHMARK has a number of seeds. For a faulty twin, it
 // prints the runs to the first failure with default options, or 0 for a miss.
-func benchmark(t *testing.T, faulty func(*simtest.World)) {
+func Benchmark(t *testing.T, faulty func(*simtest.World)) {
 	seeds, _ := strconv.ParseUint(os.Getenv("FENCEPOST_BENCHMARK"), 10, 64)
 	for seed := uint64(1); seed <= seeds && faulty != nil; seed++ {
 		report, err := simtest.Explore(simtest.Options{Seed: seed}, faulty)

@@ -68,7 +68,7 @@ func search(t *testing.T, build func(*simtest.World), without ...faults.Kind) *s
 
 // Passes requires that the default search finds nothing.
 func Passes(t *testing.T, build func(*simtest.World)) *simtest.Report {
-	benchmark(t, nil)
+	Benchmark(t, nil)
 	t.Helper()
 	report := search(t, build)
 	if len(report.Failures) > 0 {
@@ -82,7 +82,7 @@ func Passes(t *testing.T, build func(*simtest.World)) *simtest.Report {
 // printed plan gives the same journal in every replay. It returns the failure's description.
 // without leaves out other faults that lead to the bug.
 func Fails(t *testing.T, invariant string, build func(*simtest.World), without ...faults.Kind) string {
-	benchmark(t, build)
+	Benchmark(t, build)
 	t.Helper()
 	report := search(t, build, without...)
 	if len(report.Failures) == 0 {

@@ -57,7 +57,7 @@ func orders(open func(path string) (store, error)) func(*simtest.World) {
 
 // With the sync policy Always, a committed transaction is durable.
 func TestBuntDB(t *testing.T) {
-	simtest.Check(t, simtest.Options{}, orders(func(path string) (store, error) {
+	check(t, orders(func(path string) (store, error) {
 		db, err := buntdb.Open(path)
 		if err != nil {
 			return store{}, err
@@ -86,7 +86,7 @@ func TestBuntDB(t *testing.T) {
 // A committed transaction is durable, also with NoFreelistSync, and a failed one returns an error.
 func TestBolt(t *testing.T) {
 	name := []byte("orders")
-	simtest.Check(t, simtest.Options{}, orders(func(path string) (store, error) {
+	check(t, orders(func(path string) (store, error) {
 		db, err := bolt.Open(path, 0o600, &bolt.Options{Timeout: time.Second, NoFreelistSync: true})
 		return store{
 			Closer: db,

@@ -5,10 +5,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
 func TestMain(m *testing.M) { simtest.Main(m) }
+
+// check is the default search, and a part of .ci/search-benchmark.
+func check(t *testing.T, build func(*simtest.World)) {
+	t.Helper()
+	twins.Benchmark(t, build)
+	simtest.Check(t, simtest.Options{}, build)
+}
 
 // retry repeats a step each second, until it succeeds or the context ends.
 func retry(ctx context.Context, p *simtest.Process, step func() error) error {

@@ -19,7 +19,7 @@ import (
 
 // Close returns once all resources are back, and has then destroyed each of them.
 func TestPuddle(t *testing.T) {
-	simtest.Check(t, simtest.Options{}, func(w *simtest.World) {
+	check(t, func(w *simtest.World) {
 		left, done := w.Never("a connection is open after Close"), false
 		w.Until(func() bool { return done })
 		w.Go("echo", serveEcho)
@@ -97,7 +97,7 @@ func echo(resource *puddle.Resource[net.Conn], err error) error {
 
 // Each submitted task runs, and Release ends the pool's goroutines.
 func TestAnts(t *testing.T) {
-	simtest.Check(t, simtest.Options{}, func(w *simtest.World) {
+	check(t, func(w *simtest.World) {
 		done := false
 		w.NoLeaks()
 		w.Until(func() bool { return done })
@@ -124,7 +124,7 @@ func TestAnts(t *testing.T) {
 // An item stays in a cache without a capacity until its TTL has passed.
 func TestTTLCache(t *testing.T) {
 	const ttl = 5 * time.Second
-	simtest.Check(t, simtest.Options{}, func(w *simtest.World) {
+	check(t, func(w *simtest.World) {
 		early := w.Never("an item is gone before its TTL has passed")
 		w.Serve("rates.example", http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(50 * time.Millisecond) }))
 		w.Go("web", func(_ context.Context, p *simtest.Process) error {

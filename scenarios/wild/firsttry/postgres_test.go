@@ -22,7 +22,7 @@ import (
 // A query returns all its rows or an error, and database/sql replaces a broken connection.
 func TestPQ(t *testing.T) {
 	server := simpostgres.Start(t, simpostgres.Options{Schema: "create table notes (id int primary key, body text)"})
-	simtest.Check(t, simtest.Options{}, func(w *simtest.World) {
+	check(t, func(w *simtest.World) {
 		url, done := server.In(w).URL(), false
 		partial := w.Never("a query without an error lacks rows")
 		w.Until(func() bool { return done })
@@ -99,7 +99,7 @@ func newRiver(ctx context.Context, url string, config river.Config) (*river.Clie
 // JobCancel cancels the context of a running job.
 func TestRiver(t *testing.T) {
 	server := simpostgres.Start(t, simpostgres.Options{Setup: migrateRiver})
-	simtest.Check(t, simtest.Options{}, func(w *simtest.World) {
+	check(t, func(w *simtest.World) {
 		url, pages, stopped := server.In(w).URL(), 0, false
 		interrupted := w.Sometimes("a running job is cancelled")
 		w.Until(func() bool { return stopped })

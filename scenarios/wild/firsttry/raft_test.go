@@ -22,7 +22,7 @@ var nodes = []string{"n1", "n2", "n3"}
 // writes. The first leader hands over after five entries, as before maintenance, while clients
 // write.
 func TestRaft(t *testing.T) {
-	simtest.Check(t, simtest.Options{}, func(w *simtest.World) {
+	check(t, func(w *simtest.World) {
 		diverged := w.Never("two nodes apply different entries at one index")
 		late := w.Never("a leader accepts a write after it has transferred its leadership")
 		entries, applied := map[uint64]string{}, map[string]int{}

@@ -18,7 +18,7 @@ import (
 // A pool lends up to MaxActive connections, and a closed connection makes room for another.
 func TestRedigo(t *testing.T) {
 	const maxActive = 2
-	simtest.Check(t, simtest.Options{}, func(w *simtest.World) {
+	check(t, func(w *simtest.World) {
 		address, done := simredis.New(w, simredis.Options{}).Addr(), false
 		tooMany := w.Never("the pool has more than MaxActive connections")
 		w.Until(func() bool { return done })
@@ -81,7 +81,7 @@ func borrowAll(ctx context.Context, pool *redigo.Pool) error {
 
 // A command, alone or in a pipeline, returns its own reply or an error.
 func TestGoRedis(t *testing.T) {
-	simtest.Check(t, simtest.Options{}, func(w *simtest.World) {
+	check(t, func(w *simtest.World) {
 		address, done := simredis.New(w, simredis.Options{}).Addr(), false
 		wrong := w.Never("GET returns something other than the key's value")
 		w.Until(func() bool { return done })
