@@ -13,7 +13,6 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency/redistest"
-	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -77,6 +76,6 @@ func TestRedisAck(t *testing.T) {
 		}
 	}
 	// go-redis retries an LMOVE whose reply was lost, so the worker never receives the first task.
-	contains(t, twins.Fails(t, "no task stays active", ackWorker{checksAck: true}.world, faults.Pause), "point=redis.lmove")
+	contains(t, twins.Fails(t, "no task stays active", ackWorker{checksAck: true}.world), "point=redis.lmove")
 	twins.Passes(t, ackWorker{checksAck: true, rescans: true}.world)
 }

@@ -20,40 +20,32 @@ type (
 
 // candidate is a fault, with what decides its place in the order.
 type candidate struct {
-	fault   faults.Fault
-	site    int // an index of the sites
-	try     int // an index of its definition's tries
-	variant int // among the faults of that try at the site
-	first   bool
+	fault    faults.Fault
+	site     int // an index of the sites
+	try      int // an index of its definition's tries
+	variant  int // among the faults of that try at the site
+	priority injection.Priority
 }
 
-func sameKind(a, b faults.Fault) bool { return a.Kind == b.Kind }
+func sampled(p injection.Priority) bool    { return p == injection.Sampled }
+func enumerated(p injection.Priority) bool { return p < injection.Sampled }
+func noisy(p injection.Priority) bool      { return p == injection.Noise }
 
-// runsOf divides candidates into runs of adjacent ones that belong together, without copying them:
-// a real service has 100,000.
-func runsOf(all []candidate, together func(a, b faults.Fault) bool) (runs [][]candidate) {
-	for from, i := 0, 1; i <= len(all); i++ {
-		if i == len(all) || !together(all[i].fault, all[i-1].fault) {
-			runs, from = append(runs, all[from:i]), i
-		}
-	}
-	return runs
-}
-
-// candidates combines each try that has the priority with every site that fits.
-func (x *Searcher) candidates(sites []Site, priority injection.Priority) (all []candidate) {
+// candidates combines the tries of every definition that have a wanted priority with every site
+// that fits.
+func (x *Searcher) candidates(sites []Site, wanted func(injection.Priority) bool) (all []candidate) {
 	for _, d := range injection.All() {
 		if !x.Allows(d.Kind) {
 			continue
 		}
 		for t, try := range d.Tries {
-			if try.Priority != priority {
+			if !wanted(try.Priority) {
 				continue
 			}
 			for i, s := range sites {
 				for n, fault := range d.At(try, s, &x.Setting) {
 					if !x.sparesFault(fault, s) {
-						all = append(all, candidate{fault, i, t, n, try.First})
+						all = append(all, candidate{fault, i, t, n, try.Priority})
 					}
 				}
 			}
@@ -79,7 +71,7 @@ func (x *Searcher) sparesFault(fault faults.Fault, s Site) bool {
 
 // FaultsAt lists the single faults at the sites, in the order in which to try them.
 func (x *Searcher) FaultsAt(sites []Site) []faults.Fault {
-	return inOrder(x.candidates(sites, injection.Enumerated), sites)
+	return x.inOrder(x.candidates(sites, enumerated), sites)
 }
 
 // Ineffective lists the faults of a plan that reached their injection point but cannot act there,

@@ -84,6 +84,7 @@ func (x *Searcher) observeSingle(all *leads, trial Trial, hooks *Hooks) func(*jo
 		var seconds [injection.Moments][]faults.Fault
 		for _, f := range followUps {
 			seconds[f.At] = x.secondFaults(f, sitesAt(f.At, first, j, calls, files))
+			shuffle(Seeded(x.Seed, first.Occurrence), seconds[f.At]) // a lead may get only one turn
 		}
 		return func() {
 			for at, some := range seconds {

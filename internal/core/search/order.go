@@ -9,6 +9,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/digest"
 )
 
@@ -27,28 +28,66 @@ func callSiteOf(s Site) callSite {
 
 func (c callSite) inAnyProcess() callSite { return callSite{"", c.point, c.code} }
 
-// inOrder begins with the tries that are marked First. Then the kinds take turns, and each goes to
-// every call site before it returns to one. It overwrites the candidates.
-func inOrder(candidates []candidate, sites []Site) (all []faults.Fault) {
-	visit, visits := make([]int, len(sites)), map[callSite]int{}
+// ranks orders sites by how little they add: 0 for code that no process has run, 1 for code that
+// only another process has run, 2 for a second visit, and so on.
+func ranks(sites []Site) []int {
+	rank, visits := make([]int, len(sites)), map[callSite]int{}
 	for i, s := range sites {
-		visit[i] = visits[callSiteOf(s)]
-		visits[callSiteOf(s)]++
+		own := callSiteOf(s)
+		rank[i] = visits[own] + min(1, visits[own.inAnyProcess()])
+		visits[own]++
+		visits[own.inAnyProcess()]++
 	}
-	all = slices.Grow(all, len(candidates))
-	others := candidates[:0]
+	return rank
+}
+
+// lead returns the group of a fault that is tried before the kinds take turns: a crash at each call
+// site, then an error at each. It returns -1 for other faults.
+func (x *Searcher) lead(c candidate, rank int) int {
+	switch {
+	case rank > 1:
+	case c.priority == injection.FirstCrash:
+		return 0
+	case c.priority == injection.FirstError:
+		return 1
+	}
+	return -1
+}
+
+// inOrder returns the leading faults first. Then the kinds take turns, each starting at another
+// site, and each going to every call site before it returns to one. It overwrites the candidates.
+func (x *Searcher) inOrder(candidates []candidate, sites []Site) (all []faults.Fault) {
+	rank := ranks(sites)
+	var leading [2][]candidate
+	var queues [][]candidate // by kind; candidates of a kind are adjacent
+	others := candidates[:0] // a real service has 100,000, so the queues share their memory
 	for _, c := range candidates {
-		if c.first && visit[c.site] == 0 {
-			all = append(all, c.fault)
+		if group := x.lead(c, rank[c.site]); group >= 0 {
+			leading[group] = append(leading[group], c)
+			continue
+		}
+		others = append(others, c)
+		if last := len(queues) - 1; last >= 0 && queues[last][0].fault.Kind == c.fault.Kind {
+			queues[last] = queues[last][:len(queues[last])+1]
 		} else {
-			others = append(others, c)
+			queues = append(queues, others[len(others)-1:])
 		}
 	}
-	queues := runsOf(others, sameKind)
-	for _, queue := range queues {
+	all = slices.Grow(all, len(candidates))
+	sort := func(queue []candidate, firstSite int) {
+		turn := func(c candidate) int { return (c.site + len(sites) - firstSite%len(sites)) % len(sites) }
 		slices.SortFunc(queue, func(a, b candidate) int {
-			return cmp.Or(visit[a.site]-visit[b.site], a.variant-b.variant, a.try-b.try, a.site-b.site)
+			return cmp.Or(rank[a.site]-rank[b.site], a.variant-b.variant, a.try-b.try, turn(a)-turn(b))
 		})
+	}
+	for _, group := range leading {
+		sort(group, 0)
+		for _, c := range group {
+			all = append(all, c.fault)
+		}
+	}
+	for i, queue := range queues {
+		sort(queue, i+1)
 	}
 	for turn := 0; len(all) < len(candidates); turn++ {
 		for _, queue := range queues {

@@ -28,7 +28,7 @@ func (x *Searcher) pair(number int) Trial {
 // randomFault returns a single fault, or as often a sampled one.
 func (x *Searcher) randomFault(source Source) faults.Fault {
 	if len(x.sampled) > 0 && source.Below(2, "sampled") == 0 {
-		return oneOf(source, "fault", oneOf(source, "kind", x.sampled...)...).fault
+		return oneOf(source, "fault", oneOf(source, "kind", x.sampled...)...)
 	}
 	return oneOf(source, "fault", x.Singles...)
 }
@@ -42,8 +42,8 @@ func (x *Searcher) varied(source Source, all []faults.Fault, delays bool) Trial 
 		trial.Plan.Workload = &faults.Workload{Random: true}
 	}
 	for _, variants := range x.noise {
-		if d, _ := injection.Lookup(variants[0].fault.Kind); (delays || d.Harmless) && source.Below(2, "noise") == 0 {
-			trial.Plan.Faults = append(trial.Plan.Faults, oneOf(source, "variant", variants...).fault)
+		if d, _ := injection.Lookup(variants[0].Kind); (delays || d.Harmless) && source.Below(2, "noise") == 0 {
+			trial.Plan.Faults = append(trial.Plan.Faults, oneOf(source, "variant", variants...))
 		}
 	}
 	if delays && len(x.pausable) > 0 {
@@ -57,7 +57,7 @@ func (x *Searcher) varied(source Source, all []faults.Fault, delays bool) Trial 
 // pause stops a goroutine for a random time, or for the longest and with what follows up on that.
 func (x *Searcher) pause(source Source) []faults.Fault {
 	at := []Site{oneOf(source, "operation", x.pausable...)}
-	candidates := x.candidates(at, injection.Enumerated)
+	candidates := x.candidates(at, enumerated)
 	if len(candidates) == 0 {
 		return nil
 	}

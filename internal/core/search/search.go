@@ -3,7 +3,7 @@
 //
 // A [Searcher] tries one sequence of plans for a seed. Four sources take turns in it:
 //
-//   - single faults: each one at each site of the fault-free run, crashes first (order.go);
+//   - single faults: each one at each site of the fault-free run, the likeliest first (order.go);
 //   - follow-ups: a second fault where a single one has led (followups.go);
 //   - random schedules, with up to two faults and with noise (random.go);
 //   - runs with many faults, of a random subset of the kinds (swarm.go).

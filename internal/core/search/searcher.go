@@ -50,7 +50,7 @@ type Searcher struct {
 
 	sites          []Site
 	phases         Phases
-	sampled, noise [][]candidate // by kind, and by kind and process
+	sampled, noise [][]faults.Fault // by kind, and by kind and process
 	pausable       []Site
 	baselineVisits map[Visit]int // by process and point
 	reported       time.Time     // when Progress was last due
@@ -81,16 +81,27 @@ func (x *Searcher) Begin() {
 	x.Observe(x.sites)
 	x.Singles, x.Covered = x.singles(x.sites), x.newCovered()
 	inWorkload := slices.DeleteFunc(slices.Clone(x.sites), func(s Site) bool { return x.phases.Of(s) != Workload })
-	x.sampled = runsOf(x.candidates(inWorkload, injection.Sampled), sameKind)
-	x.noise = runsOf(x.candidates(inWorkload, injection.Noise), func(a, b faults.Fault) bool { return sameKind(a, b) && a.Process == b.Process })
+	x.sampled = grouped(x.candidates(inWorkload, sampled), func(a, b faults.Fault) bool { return a.Kind == b.Kind })
+	x.noise = grouped(x.candidates(inWorkload, noisy), func(a, b faults.Fault) bool { return a.Kind == b.Kind && a.Process == b.Process })
 	x.pausable = x.Survey.pausable(func(s Site) bool { return x.phases.Of(s) == Workload && x.hasFaults(s) })
+}
+
+func grouped(all []candidate, together func(a, b faults.Fault) bool) (groups [][]faults.Fault) {
+	for i, c := range all {
+		if i == 0 || !together(c.fault, all[i-1].fault) {
+			groups = append(groups, nil)
+		}
+		groups[len(groups)-1] = append(groups[len(groups)-1], c.fault)
+	}
+	return groups
 }
 
 // Offers reports whether the search has a fault of the kind to try.
 func (x *Searcher) Offers(kind faults.Kind) bool {
-	has := func(run []candidate) bool { return run[0].fault.Kind == kind }
-	return slices.ContainsFunc(x.Singles, func(f faults.Fault) bool { return f.Kind == kind }) ||
-		slices.ContainsFunc(x.sampled, has) || slices.ContainsFunc(x.noise, has)
+	has := func(all []faults.Fault) bool {
+		return slices.ContainsFunc(all, func(f faults.Fault) bool { return f.Kind == kind })
+	}
+	return has(x.Singles) || slices.ContainsFunc(x.sampled, has) || slices.ContainsFunc(x.noise, has)
 }
 
 // Standard runs the default sequence. runs scales the quotas, and pairs adds so many pairs of

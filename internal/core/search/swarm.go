@@ -84,14 +84,30 @@ func (s *swarm) trial(number int) Trial {
 	for _, d := range injection.All() {
 		run.enabled[d.Kind] = source.Below(2, "kind") == 0
 	}
-	if source.Below(4, "outages") > 0 {
+	run.longSpans = oneOf(source, "long spans", 0, 0, 1, 2)
+
+	// The runs take the call sites in turn, so each gets a fault before any gets a second.
+	cycle, position := number/len(callSitesPerRun), number%len(callSitesPerRun)
+	first, count := cycle*sum(callSitesPerRun)+sum(callSitesPerRun[:position]), callSitesPerRun[position]
+	if count == 0 || source.Below(4, "outages") > 0 {
 		run.addOutages()
 	}
-	// The runs take the call sites in turn, so each gets a fault before any gets a second.
-	for i := range min(callSitesPerRun, len(s.callSites)) {
-		run.addAtCallSite(s.callSites[(number*callSitesPerRun+i)%len(s.callSites)])
+	for i := first; i < first+min(count, len(s.callSites)); i++ {
+		run.addAtCallSite(s.callSites[i%len(s.callSites)], i < len(s.callSites))
+	}
+
+	// With the seed of the fault-free run, more of the faults find their calls.
+	if source.Below(4, "same schedule") == 0 {
+		return s.trialWith(run.faults...)
 	}
 	return s.varied(source, run.faults, source.Below(4, "delays") > 0)
+}
+
+func sum(numbers []int) (total int) {
+	for _, n := range numbers {
+		total += n
+	}
+	return total
 }
 
 // swarmRun is a plan that is being generated.
@@ -100,7 +116,7 @@ type swarmRun struct {
 	source    Source
 	enabled   map[faults.Kind]bool
 	faults    []faults.Fault
-	outlasted bool          // one fault may outlast a lease, and has
+	longSpans int           // how many more faults may outlast a lease
 	slack     time.Duration // what is left of Searcher.Slack
 }
 
@@ -130,8 +146,8 @@ func (r *swarmRun) addOutages() {
 		shuffle(r.source, targets)
 		targets = targets[:oneOf(r.source, "processes", 1, 1, len(targets)/2+1, len(targets))]
 		span := r.shortSpan()
-		if !r.outlasted && r.source.Below(count, "long") == 0 {
-			r.outlasted, span = true, oneOf(r.source, "lease", r.LeaseSpans...)
+		if r.longSpans > 0 && r.source.Below(count, "long") == 0 {
+			r.longSpans, span = r.longSpans-1, oneOf(r.source, "lease", r.LeaseSpans...)
 		}
 		if !r.afford(span) {
 			return
@@ -158,22 +174,28 @@ func (r *swarmRun) addOutage(o outage, at Site, span time.Duration) {
 	}
 }
 
-// addAtCallSite adds a fault of an enabled kind at one of the visits.
-func (r *swarmRun) addAtCallSite(visits []Site) {
-	at := []Site{oneOf(r.source, "visit", visits...)}
-	all := slices.Concat(r.candidates(at, injection.Enumerated), r.candidates(at, injection.Sampled))
-	// Choose the kind first: one with many variants would crowd out the rest.
-	kinds := runsOf(slices.DeleteFunc(all, func(c candidate) bool { return !r.enabled[c.fault.Kind] }), sameKind)
-	if len(kinds) == 0 {
+// addAtCallSite adds a fault of an enabled kind at one of the visits. If there is none, a call site
+// that is new gets an error.
+func (r *swarmRun) addAtCallSite(visits []Site, isNew bool) {
+	visit := oneOf(r.source, "visit", visits...)
+	all := slices.Concat(r.candidates([]Site{visit}, enumerated), r.candidates([]Site{visit}, sampled))
+	choices := slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return !r.enabled[c.fault.Kind] })
+	if len(choices) == 0 && isNew {
+		choices = slices.DeleteFunc(all, func(c candidate) bool { return c.priority != injection.FirstError })
+	}
+	if len(choices) == 0 {
 		return
 	}
-	fault := oneOf(r.source, "fault", oneOf(r.source, "kind", kinds...)...).fault
-	entry, _ := faults.Lookup(fault.Kind)
-	d, _ := injection.Lookup(fault.Kind)
+	// Choose the kind first: one with many variants would crowd out the rest.
+	kinds := slices.CompactFunc(slices.Clone(choices), func(a, b candidate) bool { return a.fault.Kind == b.fault.Kind })
+	kind := oneOf(r.source, "kind", kinds...).fault.Kind
+	fault := oneOf(r.source, "fault", slices.DeleteFunc(choices, func(c candidate) bool { return c.fault.Kind != kind })...).fault
+	entry, _ := faults.Lookup(kind)
+	d, _ := injection.Lookup(kind)
 	switch lasts := !entry.Signed && !d.FixedSpan; {
 	case !lasts, fault.Span <= injection.MaxPause:
-	case !r.outlasted:
-		r.outlasted = true
+	case r.longSpans > 0:
+		r.longSpans--
 	default:
 		fault.Span = r.shortSpan()
 	}

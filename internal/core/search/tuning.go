@@ -1,12 +1,12 @@
 package search
 
-// The constants that steer a search. .ci/search-benchmark measures a change of one. It counts the
-// runs to the first failure, so it cannot see the bounds that keep a complete search short.
+// The constants that steer a search. .ci/search-benchmark measures a change of one. Its small
+// worlds hardly notice the rules for runs with many faults, so try scenarios/etcd with -seeds too.
 
 import "time"
 
 // shares returns the weights of the single faults and of the runs with many faults. The two other
-// sources weigh 1 each. A run with many faults reaches several call sites, so it pays even in a
+// sources weigh 1 each. A run with many faults reaches a dozen call sites, so it pays even in a
 // small world. In a large one, a budget covers only a sliver of the single faults.
 func shares(singles int) (single, many float64) {
 	const middle = 2000 // single faults: about what a default budget can try
@@ -59,6 +59,8 @@ const (
 
 	// An outage lasts a few seconds, and the workload must make progress between two of them.
 	maxOutages, outageSpacing = 12, 4 * time.Second
-	// callSitesPerRun get a fault in a run with many faults. With more, the workload gets nowhere.
-	callSitesPerRun = 8
 )
+
+// callSitesPerRun is how many call sites get a fault in consecutive runs with many faults. Runs
+// with few let the workload get far, and runs with many cover the code sooner.
+var callSitesPerRun = []int{8, 2, 16, 0, 4, 12}

@@ -60,7 +60,7 @@ func init() {
 	// link.File applies it.
 	in.Define(definition{
 		Kind: faults.IOError, Needs: in.Requirement{What: "an operation on a file", Holds: file},
-		Tries: []try{{Position: before, At: file}}, Lasts: in.UntilRestart,
+		Tries: []try{{Position: before, At: file, Priority: in.FirstError}}, Lasts: in.UntilRestart,
 		// Until a power loss, reads still show the writes that a failed sync has dropped.
 		FollowUps: []in.FollowUp{{
 			At: in.LaterInLife, After: func(f faults.Fault) bool { return f.Point == simdisk.PointSync },
@@ -70,7 +70,7 @@ func init() {
 
 	// link.FileFails applies these. A test that leaves out a failing disk does not expect them.
 	mayFail := []try{{
-		Position: before, At: func(_ site, x *setting) bool { return x.Allows(faults.IOError) },
+		Position: before, At: func(_ site, x *setting) bool { return x.Allows(faults.IOError) }, Priority: in.FirstError,
 	}}
 	in.Define(definition{Kind: faults.ReadError, Needs: in.AtPoint(simdisk.PointRead), Tries: mayFail, Lasts: in.UntilRestart})
 	in.Define(definition{Kind: faults.CloseError, Needs: in.AtPoint(simdisk.PointClose), Tries: mayFail, Lasts: in.UntilRestart})

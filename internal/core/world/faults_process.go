@@ -30,10 +30,10 @@ func underRuntime(site, *setting) bool { return simos.Available() }
 func init() {
 	firstVisit := func(s site, _ *setting) bool { return s.Occurrence == 1 && !s.Acted }
 	define(definition{Kind: faults.Crash, Outage: in.Anywhere, Tries: []try{
-		{Position: unanswered, At: in.Call, Spans: restarting, First: true},
-		{Position: unanswered, At: file, Spans: restarting, First: true},
+		{Position: unanswered, At: in.Call, Spans: restarting, Priority: in.FirstCrash},
+		{Position: unanswered, At: file, Spans: restarting, Priority: in.FirstCrash},
 		// between an effect and the call that would record it
-		{Position: before, At: in.Acted, Spans: restarting, First: true},
+		{Position: before, At: in.Acted, Spans: restarting, Priority: in.FirstCrash},
 		{Position: before, At: in.And(in.Call, in.Not(in.Acted)), Spans: restarting},
 		{Position: before, At: in.And(file, firstVisit), Spans: restarting},
 		{Position: before, At: in.Passive, Spans: restarting},
@@ -99,7 +99,7 @@ func init() {
 	})
 
 	define(definition{Kind: faults.Pause, Needs: theRuntime, Tries: []try{
-		{Position: before, At: in.Of(faultspec.Sync), Spans: in.Lasting(in.MaxPause)},
+		{Position: before, At: in.Of(faultspec.Sync), Spans: pauses},
 	}, FollowUps: []in.FollowUp{
 		// A background commit can get ahead of the code that it belongs to.
 		{At: in.During, After: func(f faults.Fault) bool { return f.Span == in.MaxPause }, Faults: in.CrashBefore},
@@ -142,4 +142,12 @@ func skews(divisors ...time.Duration) in.Spans {
 		}
 		return all
 	}
+}
+
+// pauses end just after the process's next timer or reply, or outlast all of a few seconds.
+func pauses(s site, _ *setting) []time.Duration {
+	if short := (s.Quiet + in.MinWait).Round(time.Millisecond); s.Quiet > 0 && short < in.MaxPause {
+		return []time.Duration{in.MaxPause, short}
+	}
+	return []time.Duration{in.MaxPause}
 }

@@ -98,9 +98,6 @@ type Try struct {
 	At       Where
 	Spans    Spans // nil if the fault has none
 	Priority Priority
-	// First puts it ahead of the other single faults at each call site, so that a bug which several
-	// faults lead to is explained by the plainest.
-	First bool
 }
 
 // Priority says when the search gets to a Try.
@@ -110,6 +107,11 @@ type Priority int
 const (
 	// Enumerated faults are each tried alone.
 	Enumerated Priority = iota
+	// FirstCrash selects one crash for each state that a process can leave behind. These come
+	// first.
+	FirstCrash
+	// FirstError selects the one error that every call site gets before any gets a second fault.
+	FirstError
 	// Sampled faults occur only in random plans, since they rarely matter alone.
 	Sampled
 	// Noise is added to random plans by the toss of a coin, for each process.
