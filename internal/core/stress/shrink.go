@@ -41,22 +41,18 @@ func (s *Search) shrink(f *finding.Failure) *finding.Failure {
 	return s.shortestPause(f)
 }
 
-// dropFaults drops them in ever smaller chunks, down to single ones.
 func (s *Search) dropFaults(f *finding.Failure) *finding.Failure {
-	for size := (len(f.Outcome.Plan.Faults) + 1) / 2; size > 0; size /= 2 {
-		for end := len(f.Outcome.Plan.Faults); end > 0; end -= size {
-			fewer := faults.Plan{Faults: slices.Delete(slices.Clone(f.Outcome.Plan.Faults), max(0, end-size), end)}
-			if smaller := s.again(f, fewer, f.Outcome.Seed); smaller != nil {
-				f = smaller
-			}
+	for i := len(f.Outcome.Plan.Faults) - 1; i >= 0; i-- {
+		fewer := faults.Plan{Faults: slices.Delete(slices.Clone(f.Outcome.Plan.Faults), i, i+1)}
+		if smaller := s.again(f, fewer, f.Outcome.Seed); smaller != nil {
+			f = smaller
 		}
 	}
 	return f
 }
 
-// listSwitches looks for the failure without random switches, with up to 128 pauses in their place:
-// many pauses hit the few that matter sooner, and the others are cheap to drop. Dropping switches
-// from the failing schedule would not work, because each switch changes all that follows.
+// listSwitches looks for the failure without random switches, with up to three pauses in their
+// place. Dropping switches from the failing schedule would not work: each changes all that follows.
 func (s *Search) listSwitches(f *finding.Failure) *finding.Failure {
 	const maxSeeds, triesPerSeed = 300, 12
 	deadline, long := time.Now().Add(s.shrinkBudget()), longestPause(f.Outcome.Plan)
@@ -66,7 +62,7 @@ func (s *Search) listSwitches(f *finding.Failure) *finding.Failure {
 			return found
 		}
 		for i := 0; i < triesPerSeed && points.visited > 0 && time.Now().Before(deadline); i++ {
-			plan := faults.Plan{Faults: points.pauses(1<<(i%8), Switch)}
+			plan := faults.Plan{Faults: points.pauses(1+i%3, Switch)}
 			plan.Faults[0].Span = max(Switch, long)
 			if found := s.again(f, plan, seed); found != nil {
 				return found
