@@ -19,11 +19,12 @@ const maxFailing = 2 * time.Minute
 
 // checkRestarts finds a process that a fault has left failing for good, such as by a damaged file.
 // A test that checks only safety would pass, since such a process does nothing wrong. A function of
-// World.Go promises to recover only if it runs a Workload; otherwise the test passes in part.
+// World.Go must recover only if it runs a Workload; otherwise the test passes in part.
 func (w *World) checkRestarts() {
 	j := w.core.Journal()
 	for i, name := range j.Processes {
-		if len(w.faults) == 0 || w.stopped || w.storage.Disk(name).Damaged || !failsForGood(j, i+1) {
+		restarted := w.core.Process(name).Incarnation() > 1 // which spares most runs a scan of the journal
+		if !restarted || len(w.faults) == 0 || w.stopped || w.storage.Disk(name).Damaged || !failsForGood(j, i+1) {
 			continue
 		}
 		own := lastErrorOf(j, func(event int) bool { return j.Events[event].Process == i+1 })
