@@ -11,7 +11,7 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-// modernc.org/sqlite frees locked mutexes. The end of the process must not unlock what is there.
+// anyproto/go-sqlite frees locked mutexes. The end of the process must not unlock what is there.
 func TestALockedMutexInMappedMemoryMayBeFreed(t *testing.T) {
 	twins.Passes(t, oneProcess(func(ctx context.Context, p *simtest.Process, _ *simtest.Wrong) error {
 		memory, err := syscall.Mmap(-1, 0, 4096, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)

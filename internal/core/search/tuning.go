@@ -1,7 +1,7 @@
 package search
 
 // The constants that steer a search. .ci/search-benchmark measures a change of one. Its small
-// worlds hardly notice the rules for runs with many faults, so try scenarios/etcd with -seeds too.
+// worlds can miss a loss on a large one, so try scenarios/etcd with -seeds too.
 
 import "time"
 
