@@ -3,30 +3,25 @@
 //
 //	func TestMain(m *testing.M) { simtest.Main(m) }
 //
-//	func TestOneHolderAtATime(t *testing.T) {
+//	func TestChargesOnce(t *testing.T) {
 //		simtest.Check(t, simtest.Options{}, func(w *simtest.World) {
-//			holders := w.AtMostOne("one process holds the lock")
-//			for _, name := range []string{"a", "b"} {
-//				w.Go(name, func(ctx context.Context, p *simtest.Process) error {
-//					return yours.WithLock(ctx, p.Mongo(), func() {
-//						holders.Enter(p)
-//						time.Sleep(10 * time.Second) // work, in virtual time
-//						holders.Leave(p)
-//					})
-//				})
-//			}
+//			charges := w.AtMostOnce("no order is charged twice")
+//			w.Serve("bank.example", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+//				charges.Did(nil, r.URL.Path)
+//			}))
+//			w.Exec("billing", simtest.Program{Main: main})
 //		})
 //	}
 //
-// # A first test
-//
-// It needs ten names:
+// Ten names cover most first tests:
 //
 //   - [Main] goes into TestMain, and [Check] runs the search;
 //   - [World.Exec] runs a program, [World.Go] a function, and [World.Client] the test's own client;
 //   - [World.Serve] stands for an outside API;
 //   - [Process.Run] lets the search choose the calls of a [Workload];
 //   - [World.Always] and [World.AtMostOnce] say what must hold.
+//
+// Of the [Options], most tests need only Budget, Exclude and Accept.
 //
 // # Runs and plans
 //
@@ -43,7 +38,7 @@
 // [World.Go] adds a process that runs ordinary Go code. It can use:
 //
 //   - MongoDB, through [Process.Mongo] or [Process.URI];
-//   - HTTP services of [World.Serve], through [Process.HTTPClient];
+//   - HTTP services of [World.Serve], through any http.Client;
 //   - Redis and PostgreSQL, from the subpackages simredis and simpostgres;
 //   - the event delivery engine, through [Process.Engine].
 //
@@ -51,10 +46,10 @@
 // environment. Options.Isolate gives the processes of World.Go the same.
 //
 // Call [Main] from TestMain to get the deterministic runtime, which also simulates mutexes,
-// goroutine order, randomness, clock skew, signals and sockets.
+// goroutine order, randomness, clock skew, signals, sockets and, on Linux, files.
 //
-// World.Add, by contrast, is for code that is written for package sim. Such code must not use the
-// clock or goroutines, nor wait for anything but the simulated world.
+// World.Add is only for code that is written for package sim. Such code must not use the clock or
+// goroutines, nor wait for anything but the simulated world.
 //
 // # Invariants
 //
