@@ -63,10 +63,12 @@ func (w *World) countHitOf(p *Process, point string) dueFaults {
 	if w.disruption.healed {
 		return nil
 	}
-	return w.faults.Due(func(f *faults.Fault) bool {
-		return f.Point == point && (f.Process == p.name ||
-			f.Process == faults.AnyProcess && !slices.Contains(w.journal.Processes, faults.AnyProcess)) // unless one has that name
-	})
+	return w.faults.Due(func(f *faults.Fault) bool { return f.Point == point && w.targets(f, p) })
+}
+
+func (w *World) targets(f *faults.Fault, p *Process) bool {
+	return f.Process == p.name ||
+		f.Process == faults.AnyProcess && !slices.Contains(w.journal.Processes, faults.AnyProcess) // unless one has that name
 }
 
 func (w *World) hasPendingFaults() bool {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -54,13 +55,15 @@ func (t *Task) addLatency() {
 }
 
 // watchOperations makes the lock, channel and atomic operations of an incarnation injection points.
-// That slows them down, so it is done only if the plan or Hooks.Synchronizing asks for it.
+// That slows them down, so it is done only while the plan or Hooks.Synchronizing asks for it.
 func (p *Process) watchOperations(inst *Instance) {
 	w := p.world
-	planned := slices.ContainsFunc(w.config.Plan.Faults, func(f faults.Fault) bool {
-		return faultspec.BackendOf(f.Point) == faultspec.Sync
-	})
-	if !planned && w.Hooks.Synchronizing == nil {
+	wanted := func(prefix string) bool {
+		return w.Hooks.Synchronizing != nil || slices.ContainsFunc(w.faults, func(f *faultspec.Planned[faults.Fault]) bool {
+			return !f.Done && strings.HasPrefix(f.Fault.Point, prefix) && w.targets(&f.Fault, p)
+		})
+	}
+	if !wanted(faultspec.PointSync) {
 		return
 	}
 	reach := func(at simos.Operation) {
@@ -79,9 +82,12 @@ func (p *Process) watchOperations(inst *Instance) {
 			w.Inject(t, due, faults.Before)
 			w.RecordTask(journal.Remarked, t, &journal.Remark{Text: "the goroutine goes on at " + where})
 		})
+		if !wanted(faultspec.PointSync) {
+			inst.os.WatchOperations(nil)
+		}
 	}
 	inst.os.WatchOperations(func(at simos.Operation) func() {
-		if w.Hooks.Synchronizing == nil && !slices.ContainsFunc(w.config.Plan.Faults, func(f faults.Fault) bool { return f.Point == at.Point }) {
+		if !wanted(at.Point) {
 			return nil
 		}
 		return func() { reach(at) }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"runtime"
 	"slices"
 	"time"
 
@@ -60,8 +59,7 @@ func (c *relayConn) write(data []byte) error {
 	}
 	var callerStack []uintptr
 	if c.relay.world.Hooks.Issuing != nil {
-		callerStack = make([]uintptr, 64)
-		callerStack = callerStack[:runtime.Callers(2, callerStack)]
+		callerStack = simos.Callers(1)
 	}
 	idle := len(c.queue) == 0
 	for c.unparsed = append(c.unparsed, data...); len(c.unparsed) > 0; {

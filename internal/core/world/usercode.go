@@ -278,8 +278,7 @@ func (p *Process) RunAsTask(ctx context.Context, inst *Instance, caller, name st
 	}
 	var callerStack []uintptr
 	if w.Hooks.Issuing != nil {
-		callerStack = make([]uintptr, 64)
-		callerStack = callerStack[:runtime.Callers(2, callerStack)]
+		callerStack = simos.Callers(1)
 	}
 	if inst.goroutines == nil { // connected after the run, to an incarnation that never began
 		return bubble.ErrRunOver

@@ -173,6 +173,8 @@ func stdEdits(release string) map[string][]edit {
 			// A neighbour in a shared block would keep a leaked mutex reachable.
 			prologue("mallocgc", "if simOwnBlock(size, typ) { size = maxTinySize }"),
 		},
+		// Runs touch a large heap at random, so with small pages they miss the TLB all the time.
+		"runtime/mem_linux.go": {{`(?s)(\nfunc sysMapOS\(.*?)(if debug.disablethp != 0)`, "${1}sysHugePageOS(v, n); ${2}", 1}},
 		"runtime/mgc.go": {
 			keepTurn,
 			// Here and in mgcmark.go, Go's leak detection judges only the goroutines that a

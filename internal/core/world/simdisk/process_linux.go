@@ -239,6 +239,7 @@ func (p *Process) closed(number int) {
 }
 
 func (p *Process) mmap(c *call) result {
+	c.Args[3] &^= syscall.MAP_POPULATE // only a hint, and slow for the gigabytes that databases map
 	r, d := c.Real(), p.descriptors[c.Int(4)]
 	if c.Int(3)&syscall.MAP_ANONYMOUS != 0 {
 		d = nil

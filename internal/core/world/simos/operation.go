@@ -25,9 +25,14 @@ func (p *Process) OnOperation(reached func(Operation)) {
 }
 
 // WatchOperations asks watch, once for each Operation, for a function that each goroutine of the
-// process calls before it. That function may block, or be nil. p may be nil.
+// process calls before it. That function may block, or be nil. A nil watch ends the watching.
+// p may be nil.
 func (p *Process) WatchOperations(watch func(Operation) func()) {
 	if p == nil {
+		return
+	}
+	if watch == nil {
+		p.state.Reached = nil
 		return
 	}
 	known := map[uintptr]func(){}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 )
 
 const module = "github.com/fencepost-sim/fencepost/"
@@ -52,10 +54,16 @@ func ofStd(frame runtime.Frame) bool {
 		(stdRoot != "" || slices.Contains(stdFolders, folder))
 }
 
-func callers() []uintptr {
-	stack := make([]uintptr, 64)
-	return stack[:runtime.Callers(3, stack)]
+// Callers returns the stack of its caller, without the innermost skip frames.
+func Callers(skip int) []uintptr {
+	unwind, stack := runtime.Callers, make([]uintptr, 64)
+	if Available() {
+		unwind = hooks.Runtime.Callers
+	}
+	return stack[:unwind(skip+2, stack)]
 }
+
+func callers() []uintptr { return Callers(2) }
 
 func lineOf(frame runtime.Frame) string {
 	return fmt.Sprintf("%s:%d", path.Base(frame.File), frame.Line)

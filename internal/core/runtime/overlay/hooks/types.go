@@ -215,6 +215,8 @@ type SimHooks = struct {
 	Isolate func(p *SimProcess, packages []bool)
 	// StackTop is the end of the caller's stack, until its next call that may grow the stack.
 	StackTop func() uintptr
+	// Callers is runtime.Callers, but faster for a stack that it has seen before.
+	Callers func(skip int, into []uintptr) int
 
 	// Races is nil without -race.
 	Races *SimRaceHooks

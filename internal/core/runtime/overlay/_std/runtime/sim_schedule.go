@@ -61,7 +61,7 @@ func (*Frames) SimHooks() *SimHooks {
 		Blocked: simBlocked, Outside: SimOutside, Unreachable: simUnreachable, OnTest: simOnTest,
 		Packages: func() []*SimPackage { return simPackages }, Isolate: simIsolate,
 		StackTop: simStackTop, Bubble: simBubble, Clock: simClock, Interrupt: simInterrupt,
-		Races: simRaceHooks(),
+		Callers: simCallers, Races: simRaceHooks(),
 	}
 	return h
 }
