@@ -13,27 +13,34 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/testutil/searchbench"
 	"github.com/fencepost-sim/fencepost/simtest"
 	"github.com/fencepost-sim/fencepost/simtest/linearizable"
 )
 
 func TestMain(m *testing.M) { simtest.Main(m) }
 
+// addMembers adds three, and returns their endpoints.
+func addMembers(w *simtest.World, flags ...string) (endpoints []string) {
+	var peers []string
+	members := []string{"e1", "e2", "e3"}
+	for _, name := range members {
+		peers, endpoints = append(peers, name+"=http://"+name+":2380"), append(endpoints, name+":2379")
+	}
+	for _, name := range members {
+		w.Exec(name, simtest.Program{Package: "go.etcd.io/etcd/server/v3", Args: append([]string{
+			"--name=" + name, "--data-dir=/var/lib/etcd", "--log-level=error", "--initial-cluster=" + strings.Join(peers, ","),
+			"--listen-peer-urls=http://0.0.0.0:2380", "--initial-advertise-peer-urls=http://" + name + ":2380",
+			"--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://" + name + ":2379",
+		}, flags...)})
+	}
+	return endpoints
+}
+
 // cluster has three members, and a client that reads and writes one key for a minute.
 func cluster(flags ...string) func(*simtest.World) {
 	return func(w *simtest.World) {
-		var peers, endpoints []string
-		members := []string{"e1", "e2", "e3"}
-		for _, name := range members {
-			peers, endpoints = append(peers, name+"=http://"+name+":2380"), append(endpoints, name+":2379")
-		}
-		for _, name := range members {
-			w.Exec(name, simtest.Program{Package: "go.etcd.io/etcd/server/v3", Args: append([]string{
-				"--name=" + name, "--data-dir=/var/lib/etcd", "--log-level=error", "--initial-cluster=" + strings.Join(peers, ","),
-				"--listen-peer-urls=http://0.0.0.0:2380", "--initial-advertise-peer-urls=http://" + name + ":2380",
-				"--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://" + name + ":2379",
-			}, flags...)})
-		}
+		endpoints := addMembers(w, flags...)
 		history := linearizable.NewRegisters[string](w, linearizes)
 		w.Client("client", func(ctx context.Context, p *simtest.Process) error {
 			client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()})
@@ -87,9 +94,14 @@ var damaged = []simtest.Finding{
 }
 
 func TestWithoutFsyncAWriteIsLost(t *testing.T) {
+	finds(t, linearizes, append(damaged, known...), cluster("--unsafe-no-fsync"))
+}
+
+// finds requires that the first finding which is not accepted violates the invariant.
+func finds(t *testing.T, invariant string, accept []simtest.Finding, build func(*simtest.World)) {
+	searchbench.Measure(t, simtest.Options{Accept: accept, Budget: time.Minute}, build)
 	for seed := uint64(1); seed <= *seeds; seed++ {
-		options := simtest.Options{Seed: seed, Accept: append(damaged, known...), Budget: 10 * time.Minute}
-		report, err := simtest.Explore(options, cluster("--unsafe-no-fsync"))
+		report, err := simtest.Explore(simtest.Options{Seed: seed, Accept: accept, Budget: 10 * time.Minute}, build)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -100,8 +112,8 @@ func TestWithoutFsyncAWriteIsLost(t *testing.T) {
 		failure := report.Failures[0].Shrink()
 		plan := failure.Outcome.Plan
 		t.Logf("seed %d: %q in run %d\n%s", seed, failure.Violation.Property, report.FirstFailure, plan)
-		if failure.Violation.Property != linearizes {
-			t.Errorf("seed %d: want a lost write; got %s", seed, failure.Violation)
+		if failure.Violation.Property != invariant {
+			t.Errorf("seed %d: want a violation of %q; got %s", seed, invariant, failure.Violation)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+	"github.com/fencepost-sim/fencepost/internal/testutil/searchbench"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -68,7 +69,7 @@ func search(t *testing.T, build func(*simtest.World), without ...faults.Kind) *s
 
 // Passes requires that the default search finds nothing.
 func Passes(t *testing.T, build func(*simtest.World)) *simtest.Report {
-	Benchmark(t, nil)
+	searchbench.Measure(t, simtest.Options{}, nil)
 	t.Helper()
 	report := search(t, build)
 	if len(report.Failures) > 0 {
@@ -82,7 +83,7 @@ func Passes(t *testing.T, build func(*simtest.World)) *simtest.Report {
 // printed plan gives the same journal in every replay. It returns the failure's description.
 // without leaves out other faults that lead to the bug.
 func Fails(t *testing.T, invariant string, build func(*simtest.World), without ...faults.Kind) string {
-	Benchmark(t, build)
+	searchbench.Measure(t, simtest.Options{}, build)
 	t.Helper()
 	report := search(t, build, without...)
 	if len(report.Failures) == 0 {

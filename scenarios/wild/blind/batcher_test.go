@@ -11,7 +11,7 @@ import (
 )
 
 func TestBatcher(t *testing.T) {
-	simtest.Check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
+	check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
 		once := w.AtMostOnce("an item is processed once")
 		early := w.Never("Run returns before its work is done")
 		w.NoLeaks()

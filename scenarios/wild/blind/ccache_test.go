@@ -12,7 +12,7 @@ import (
 )
 
 func TestCcache(t *testing.T) {
-	simtest.Check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
+	check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
 		wrong := w.Never("the size differs from the item count")
 		w.Go("app", func(ctx context.Context, p *simtest.Process) error {
 			c := ccache.New(ccache.Configure[string]().MaxSize(simtest.Setting[int64](w, "max", 100, 2)).ItemsToPrune(1).GetsPerPromote(1))

@@ -12,7 +12,7 @@ import (
 )
 
 func TestDiskqueue(t *testing.T) {
-	simtest.Check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
+	check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
 		wrong := w.Never("a message is invented or lost")
 		sent := map[string]bool{}
 		w.Go("app", func(ctx context.Context, p *simtest.Process) error {

@@ -13,7 +13,7 @@ import (
 )
 
 func TestFailsafe(t *testing.T) {
-	simtest.Check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
+	check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
 		w.NoLeaks()
 		wrong := w.Never("the bulkhead miscounts permits")
 		w.Go("app", func(ctx context.Context, p *simtest.Process) error {

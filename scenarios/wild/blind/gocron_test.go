@@ -11,7 +11,7 @@ import (
 )
 
 func TestGocron(t *testing.T) {
-	simtest.Check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
+	check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
 		w.NoLeaks()
 		overlap := w.Never("a singleton job overlaps")
 		w.Go("app", func(ctx context.Context, p *simtest.Process) error {

@@ -11,7 +11,7 @@ import (
 )
 
 func TestPogreb(t *testing.T) {
-	simtest.Check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
+	check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
 		history := linearizable.NewRegisters[string](w, "synced writes are linearizable")
 		w.Go("app", func(ctx context.Context, p *simtest.Process) error {
 			db, err := pogreb.Open(w.Disk("app").Path("db"), nil)

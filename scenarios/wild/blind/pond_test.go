@@ -12,7 +12,7 @@ import (
 )
 
 func TestPond(t *testing.T) {
-	simtest.Check(t, simtest.Options{KeepGoing: true, Isolate: true}, func(w *simtest.World) {
+	check(t, simtest.Options{KeepGoing: true, Isolate: true}, func(w *simtest.World) {
 		once := w.AtMostOnce("a task runs once")
 		over := w.Never("the concurrency limit is exceeded")
 		w.NoLeaks()

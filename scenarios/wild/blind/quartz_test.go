@@ -12,7 +12,7 @@ import (
 )
 
 func TestQuartz(t *testing.T) {
-	simtest.Check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
+	check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
 		w.NoLeaks()
 		once := w.AtMostOnce("a one-shot job runs once")
 		w.Go("app", func(ctx context.Context, p *simtest.Process) error {

@@ -12,7 +12,7 @@ import (
 )
 
 func TestRatelimit(t *testing.T) {
-	simtest.Check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
+	check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
 		over := w.Never("the rate plus slack is exceeded")
 		w.Go("app", func(ctx context.Context, p *simtest.Process) error {
 			rate, slack := simtest.Setting(w, "rate", 10, 100), simtest.Setting(w, "slack", 10, 0, 1)

@@ -12,7 +12,7 @@ import (
 )
 
 func TestWAL(t *testing.T) {
-	simtest.Check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
+	check(t, simtest.Options{KeepGoing: true}, func(w *simtest.World) {
 		lost := w.Never("an acknowledged entry is lost")
 		acked := map[uint64]string{}
 		w.Go("app", func(ctx context.Context, p *simtest.Process) error {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
+	"github.com/fencepost-sim/fencepost/internal/testutil/searchbench"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -14,7 +14,7 @@ func TestMain(m *testing.M) { simtest.Main(m) }
 // check is the default search, and a part of .ci/search-benchmark.
 func check(t *testing.T, build func(*simtest.World)) {
 	t.Helper()
-	twins.Benchmark(t, build)
+	searchbench.Measure(t, simtest.Options{}, build)
 	simtest.Check(t, simtest.Options{}, build)
 }
 

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"testing"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/searchbench"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -13,6 +14,7 @@ var seeds = flag.Uint64("seeds", 1, "search with each seed from 1 to this")
 
 // search fails at each seed that finds a violation.
 func search(t *testing.T, options simtest.Options, build func(*simtest.World)) {
+	searchbench.Measure(t, options, build)
 	for options.Seed = 1; options.Seed <= *seeds; options.Seed++ {
 		report, err := simtest.Explore(options, build)
 		if err != nil {
