@@ -79,5 +79,6 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: .ci/services
       - run: go -C scenarios/etcd test -timeout 1h .
+      - run: scenarios/etcd/test-v3.5.0
       # Its tests fail where the search finds a bug.
       - run: test "$(scenarios/wild/firsttry/search faulty | grep -c '^--- FAIL')" -ge 8

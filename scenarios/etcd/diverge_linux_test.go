@@ -71,6 +71,7 @@ func positions(ctx context.Context, client *clientv3.Client) []position {
 }
 
 // etcd 3.5.0 can commit an entry's index before its write. A crash between the two skips the entry.
+// ./test-v3.5.0 runs this test on that release.
 func TestMembersDivergeOnlyIn350(t *testing.T) {
 	if version.Version == "3.5.0" {
 		finds(t, agree, []simtest.Finding{

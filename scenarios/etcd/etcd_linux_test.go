@@ -137,12 +137,13 @@ fault terminate process=e2 point=time.24.835s position=before occurrence=1 span=
 
 // BenchmarkSearch measures a default search of the correct cluster, with its fault-free runs.
 func BenchmarkSearch(b *testing.B) {
-	fired := 0
+	fired, runs := 0, 0
 	for b.Loop() {
 		report, err := simtest.Explore(simtest.Options{Accept: known}, cluster())
 		if err != nil || len(report.Failures) > 0 {
 			b.Fatal(err, report)
 		}
+		runs += report.Runs
 		for _, count := range report.InWorkload {
 			fired += count
 		}
@@ -151,6 +152,7 @@ func BenchmarkSearch(b *testing.B) {
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
 		b.Fatal(err)
 	}
+	b.ReportMetric(float64(runs)/b.Elapsed().Seconds(), "runs/s")
 	b.ReportMetric(float64(fired)/b.Elapsed().Seconds(), "faults/s")
 	b.ReportMetric(float64(usage.Maxrss)/1024, "peak-MiB")
 }
