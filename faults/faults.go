@@ -6,7 +6,7 @@
 // That line crashes the process named worker just before its first MongoDB insert, and restarts it
 // five seconds later. A [Kind] also names a fault that a search must leave out:
 //
-//	simtest.Options{Without: []faults.Kind{faults.SetClock}}
+//	simtest.Options{Exclude: []simtest.Exclusion{{Kinds: []faults.Kind{faults.SetClock}}}}
 //
 // Plans are plain data: they can be enumerated, generated, shrunk, printed, saved beside a test and
 // replayed. The simulator (package sim) injects the faults.

@@ -16,7 +16,7 @@ import (
 )
 
 // Finding describes a known violation, for [Options.Accept]. Invariant and Reason are required, and
-// so is at least one other field. With Options.KeepGoing, each failure prints its Finding.
+// so is another field besides Site. With Options.KeepGoing, each failure prints its Finding.
 //
 // Fault, Process and Point narrow it to runs in which the violation needs such a fault. A run that
 // fails with that fault is repeated without it: if it still fails, that is reported.

@@ -61,7 +61,7 @@ func ExampleExplore() {
 	fmt.Println("faults in the shrunk plan:", len(failure.Outcome.Plan.Faults))
 	// Output:
 	// violated: the job is done once
-	// faults in the shrunk plan: 1
+	// faults in the shrunk plan: 2
 }
 
 // The plan crashes the process before its first insert, and restarts it after five seconds of

@@ -139,7 +139,7 @@ const (
 )
 
 const (
-	// NoRuns, as Options.Runs, skips the random stages.
+	// NoRuns, as Options.Runs, leaves only the single faults.
 	NoRuns = -1
 	// NoSkew, as Options.ClockSkew, disables clock skew.
 	NoSkew time.Duration = -1

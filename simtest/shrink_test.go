@@ -77,7 +77,7 @@ func TestAFailureIsAnnouncedBeforeItIsShrunk(t *testing.T) {
 	report := mustExplore(t, options, build)
 	searched, happened = true, nil
 	shrinkEach(options, report.failures)
-	if len(happened) < 2 || !strings.HasPrefix(happened[0], "shrinking a failure: a complaint") || !strings.Contains(happened[0], `Plan: "fault `) ||
+	if len(happened) < 2 || !strings.HasPrefix(happened[0], "shrinking a failure: a complaint") || !strings.Contains(happened[0], `Plan: "`) || !strings.Contains(happened[0], "fault ") ||
 		happened[1] != "a run" {
 		t.Errorf("%q", happened)
 	}

@@ -10,6 +10,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.uber.org/goleak"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -55,7 +56,9 @@ func TestLockInTimeIsExclusiveDespiteFaults(t *testing.T) {
 
 func TestLateReplyGivesLockTwoHolders(t *testing.T) {
 	unlock := func(ctx context.Context, locks *mongo.Collection, _ string) error { return Unlock(ctx, locks) }
-	report, err := simtest.Explore(simtest.Options{}, workers(Lock, unlock))
+	// A skewed clock breaks this lock too.
+	options := simtest.Options{Exclude: []simtest.Exclusion{{Kinds: []faults.Kind{faults.SetClock}}}}
+	report, err := simtest.Explore(options, workers(Lock, unlock))
 	if err != nil || len(report.Failures) == 0 {
 		t.Fatalf("%+v, %v", report, err)
 	}

@@ -108,6 +108,6 @@ func TestACheckpointByClusterTimeLosesEvents(t *testing.T) {
 			}
 			return err
 		})
-	}, faults.LoseHistory)
-	contains(t, description, "y: 0 times", "fault crash process=consumer")
+	}, faults.LoseHistory, faults.Latency) // under latency, LastFault follows the polls
+	contains(t, description, "y: 0 times", "consumer    restarts")
 }

@@ -73,7 +73,7 @@ func lazyWorkerWorld(fixed bool) func(*simtest.World) {
 func TestAWorkerExitsAsAJobArrives(t *testing.T) {
 	twins.Check(t, "every job is done", lazyWorkerWorld(false), lazyWorkerWorld(true))
 	description := simtest.Describe(failsBy(t, faults.Pause, lazyWorkerWorld(false)))
-	contains(t, description, "fault pause process=a point=sync.timing_test.go", "span=2s", "goes on at timing_test.go:")
+	contains(t, description, "fault pause process=a point=sync.timing_test.go", "span=1.5s", "goes on at timing_test.go:")
 }
 
 // importWorld writes ten documents. The faulty twin has one deadline for all of them, and then

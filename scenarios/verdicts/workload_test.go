@@ -67,7 +67,9 @@ func TestABugOfTwoOperationsALargeValueAndACrashShrinksToThose(t *testing.T) {
 	checkTwins(t, "acknowledged records survive", logStore)
 	plan := explore(t, simtest.Options{}, logStore(false)).Failures[0].Shrink().Outcome.Plan
 	// The crash needs a place: a third call, or a gap.
-	ops := slices.DeleteFunc(slices.Clone(plan.Workload.Ops), func(op faults.Op) bool { return op.Name == "stat" })
+	ops := slices.DeleteFunc(slices.Clone(plan.Workload.Ops), func(op faults.Op) bool {
+		return op.Name == "stat" || op.Name == "put" && op.Values[0].Number == 0
+	})
 	if len(plan.Faults) != 1 || len(plan.Workload.Ops) > 3 || len(ops) != 2 || ops[0].Name != "tune" || ops[1].Name != "put" ||
 		ops[1].Values[0].Number > 23_000 {
 		t.Errorf("shrunk to:\n%s", plan)

@@ -18,60 +18,42 @@ type (
 	Visit = injection.Visit
 )
 
-// candidate is a fault, with what decides its place in the order.
-type candidate struct {
-	fault    faults.Fault
-	site     int // an index of the sites
-	try      int // an index of its definition's tries
-	variant  int // among the faults of that try at the site
-	priority injection.Priority
-}
-
-func sampled(p injection.Priority) bool    { return p == injection.Sampled }
-func enumerated(p injection.Priority) bool { return p < injection.Sampled }
-func noisy(p injection.Priority) bool      { return p == injection.Noise }
-
-// candidates combines the tries of every definition that have a wanted priority with every site
-// that fits.
-func (x *Searcher) candidates(sites []Site, wanted func(injection.Priority) bool) (all []candidate) {
-	for _, d := range injection.All() {
-		if !x.Allows(d.Kind) {
+// faultsOf combines each try of a definition that has one of the priorities with every site that
+// fits.
+func (x *Searcher) faultsOf(d injection.Definition, sites []Site, priorities ...injection.Priority) (all []faults.Fault) {
+	for _, try := range d.Tries {
+		if !slices.Contains(priorities, try.Priority) || !x.Allows(d.Kind) {
 			continue
 		}
-		for t, try := range d.Tries {
-			if !wanted(try.Priority) {
-				continue
-			}
-			for i, s := range sites {
-				for n, fault := range d.At(try, s, &x.Setting) {
-					if !x.sparesFault(fault, s) {
-						all = append(all, candidate{fault, i, t, n, try.Priority})
-					}
-				}
-			}
+		for _, s := range sites {
+			all = append(all, x.permitted(d.At(try, s, &x.Setting), s)...)
 		}
 	}
 	return all
 }
 
-func (x *Searcher) spares(kind faults.Kind, s Site) bool { return x.Spares != nil && x.Spares(kind, s) }
-
-// permits is for a fault that does not come from candidates.
-func (x *Searcher) permits(f faults.Fault, s Site) bool {
-	return x.Allows(f.Kind) && !x.sparesFault(f, s)
+// byKind is faultsOf for each kind that has any.
+func (x *Searcher) byKind(sites []Site, priorities ...injection.Priority) (kinds [][]faults.Fault) {
+	for _, d := range injection.All() {
+		if all := x.faultsOf(d, sites, priorities...); len(all) > 0 {
+			kinds = append(kinds, all)
+		}
+	}
+	return kinds
 }
 
-// sparesFault also spares the peers whose links a fault cuts.
-func (x *Searcher) sparesFault(fault faults.Fault, s Site) bool {
-	return x.spares(fault.Kind, s) || slices.ContainsFunc(faultspec.Peers(fault.Peers), func(peer string) bool {
+func (x *Searcher) spares(kind faults.Kind, s Site) bool { return x.Spares != nil && x.Spares(kind, s) }
+
+// permits also spares the peers whose links a fault cuts.
+func (x *Searcher) permits(f faults.Fault, s Site) bool {
+	return x.Allows(f.Kind) && !x.spares(f.Kind, s) && !slices.ContainsFunc(faultspec.Peers(f.Peers), func(peer string) bool {
 		s.Peer = peer
-		return x.spares(fault.Kind, s)
+		return x.spares(f.Kind, s)
 	})
 }
 
-// FaultsAt lists the single faults at the sites, in the order in which to try them.
-func (x *Searcher) FaultsAt(sites []Site) []faults.Fault {
-	return x.inOrder(x.candidates(sites, enumerated), sites)
+func (x *Searcher) permitted(all []faults.Fault, s Site) []faults.Fault {
+	return slices.DeleteFunc(all, func(f faults.Fault) bool { return !x.permits(f, s) })
 }
 
 // Ineffective lists the faults of a plan that reached their injection point but cannot act there,

@@ -63,7 +63,7 @@ func (x *Searcher) followUps(singles *source, quota int) *source {
 			return nil
 		}
 		return func() Trial {
-			if singles.offer(x.Shard, false) == nil {
+			if !singles.hasNext(x.Shard, false) {
 				quota--
 			}
 			return x.trialWith(take()...)
@@ -83,8 +83,8 @@ func (x *Searcher) observeSingle(all *leads, trial Trial, hooks *Hooks) func(*jo
 		recovery := x.recoveryCalls(calls, x.phases.endingAs(j))
 		var seconds [injection.Moments][]faults.Fault
 		for _, f := range followUps {
-			seconds[f.At] = x.secondFaults(f, sitesAt(f.At, first, j, calls, files))
-			shuffle(Seeded(x.Seed, first.Occurrence), seconds[f.At]) // a lead may get only one turn
+			some := x.secondFaults(f, sitesAt(f.At, first, j, calls, files))
+			seconds[f.At] = shuffled(Seeded(x.Seed, first.Occurrence), some) // a lead may get only one turn
 		}
 		return func() {
 			for at, some := range seconds {
@@ -107,7 +107,7 @@ func followUpsOf(first faults.Fault) []injection.FollowUp {
 
 func (x *Searcher) secondFaults(f injection.FollowUp, sites []Site) (all []faults.Fault) {
 	for _, s := range sites {
-		all = append(all, slices.DeleteFunc(f.Faults(s, &x.Setting), func(second faults.Fault) bool { return !x.permits(second, s) })...)
+		all = append(all, x.permitted(f.Faults(s, &x.Setting), s)...)
 	}
 	return all
 }

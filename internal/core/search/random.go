@@ -7,17 +7,18 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 )
 
-// schedule returns a random schedule with up to two faults. Every second one has noisy time.
+// schedule returns a random schedule with up to two faults.
 func (x *Searcher) schedule(number int) Trial {
 	source := Seeded(x.Seed, -2-number)
 	var all []faults.Fault
 	for range min(len(x.Singles), source.Below(3, "faults")) {
 		all = append(all, x.randomFault(source))
 	}
-	return x.varied(source, all, source.Below(2, "noisy") == 0)
+	return x.varied(source, all)
 }
 
 func (x *Searcher) pair(number int) Trial {
@@ -27,48 +28,72 @@ func (x *Searcher) pair(number int) Trial {
 
 // randomFault returns a single fault, or as often a sampled one.
 func (x *Searcher) randomFault(source Source) faults.Fault {
-	if len(x.sampled) > 0 && source.Below(2, "sampled") == 0 {
+	if len(x.sampled) > 0 && coin(source, "sampled") {
 		return oneOf(source, "fault", oneOf(source, "kind", x.sampled...)...)
 	}
 	return oneOf(source, "fault", x.Singles...)
 }
 
-// varied gives faults another seed, which changes the order of goroutines and the workload, and
-// noise. With delays, it also slows down links, disks and goroutines.
-func (x *Searcher) varied(source Source, all []faults.Fault, delays bool) Trial {
+// varied gives faults another seed, which changes the order of goroutines and the workload. It may
+// also slow down links and disks, and pause goroutines.
+func (x *Searcher) varied(source Source, all []faults.Fault) Trial {
+	delays := coin(source, "delays")
+	for _, variants := range x.noise {
+		if d, _ := injection.Lookup(variants[0].Kind); (delays || d.Harmless) && coin(source, "noise") {
+			all = append(all, oneOf(source, "variant", variants...))
+		}
+	}
+	if len(x.pausable) > 0 {
+		followed := coin(source, "follow-ups")
+		for range source.Below(1+maxPauses(len(x.pausable)), "pauses") {
+			all = append(all, x.pause(source, followed)...)
+		}
+	}
+	// A cluster whose members all suffer serves nothing, and so does nothing wrong. Faults at a
+	// point in time stay, since an outage has chosen how many members to hit.
+	if members := x.Cluster(); len(members) >= 3 && len(all) > 0 && source.Below(4, "all members") > 0 {
+		victim := oneOf(source, "victim", all...).Process
+		all = slices.DeleteFunc(all, func(f faults.Fault) bool {
+			return f.Process != victim && slices.Contains(members, f.Process) && faultspec.BackendOf(f.Point) != faultspec.Time
+		})
+	}
 	const seeds = 1_000_000 // short enough to read
 	trial := Trial{faults.Plan{Schedule: faults.Seeded, Faults: all}, 1 + uint64(source.Below(seeds, "seed"))}
 	if x.Varies {
 		trial.Plan.Workload = &faults.Workload{Random: true}
 	}
-	for _, variants := range x.noise {
-		if d, _ := injection.Lookup(variants[0].Kind); (delays || d.Harmless) && source.Below(2, "noise") == 0 {
-			trial.Plan.Faults = append(trial.Plan.Faults, oneOf(source, "variant", variants...))
-		}
-	}
-	if delays && len(x.pausable) > 0 {
-		for range 1 + source.Below(3, "pauses") {
-			trial.Plan.Faults = append(trial.Plan.Faults, x.pause(source)...)
-		}
-	}
 	return trial
 }
 
-// pause stops a goroutine for a random time, or for the longest and with what follows up on that.
-func (x *Searcher) pause(source Source) []faults.Fault {
+// pause stops a goroutine for a random time. If followed, a second fault fires as the pause ends.
+func (x *Searcher) pause(source Source, followed bool) (all []faults.Fault) {
 	at := []Site{oneOf(source, "operation", x.pausable...)}
-	candidates := x.candidates(at, enumerated)
-	if len(candidates) == 0 {
-		return nil
-	}
-	pause := candidates[0].fault
-	for _, f := range followUpsOf(pause) {
-		if seconds := x.secondFaults(f, at); f.At == injection.During && len(seconds) > 0 && source.Below(3, "follow-up") == 0 {
-			return []faults.Fault{pause, oneOf(source, "second", seconds...)}
+	for _, variants := range x.byKind(at, injection.Enumerated) {
+		pause := variants[0]
+		pause.Span = (pause.Span >> source.Below(pauseHalvings, "span")).Round(time.Millisecond)
+		all = append(all, pause)
+		for _, f := range followUpsOf(pause) {
+			if followed && f.At == injection.During {
+				all = append(all, x.secondFaults(f, at)...)
+			}
 		}
 	}
-	pause.Span = (pause.Span >> source.Below(10, "span")).Round(time.Millisecond)
-	return []faults.Fault{pause}
+	return all
+}
+
+func coin(source Source, name string) bool { return source.Below(2, name) == 0 }
+
+func oneOf[T any](source Source, name string, values ...T) T {
+	return values[source.Below(len(values), name)]
+}
+
+// shuffled works in place.
+func shuffled[T any](source Source, all []T) []T {
+	for i := range all {
+		other := source.Below(i+1, "order")
+		all[i], all[other] = all[other], all[i]
+	}
+	return all
 }
 
 // survivable keeps a plan from losing more processes than the test allows: no system survives the

@@ -3,15 +3,15 @@
 //
 // A [Searcher] tries one sequence of plans for a seed. Four sources take turns in it:
 //
-//   - single faults: each one at each site of the fault-free run, the likeliest first (order.go);
+//   - single faults: each one at each site of the fault-free run, crashes first (order.go);
 //   - follow-ups: a second fault where a single one has led (followups.go);
 //   - random schedules, with up to two faults and with noise (random.go);
 //   - runs with many faults, of a random subset of the kinds (swarm.go).
 //
-// Their shares follow the size of the fault-free run, and never the budget, which only says where
-// to stop. So more time only finds more. The search is complete when the single faults are tried
-// and each other source has had its quota. Shards take the plans of each source in turn, and follow
-// up their own single faults. tuning.go has the constants.
+// Their shares are fixed, and the budget only says where to stop. So more time only finds more. The
+// search is complete when the single faults are tried and each other source has had its quota.
+// Shards take the plans of each source in turn, and follow up their own single faults. tuning.go
+// has the constants.
 //
 // The engine's search also chooses workloads. It numbers its cases as a [Strategy], for [Run].
 package search

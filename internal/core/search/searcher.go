@@ -6,6 +6,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 )
@@ -81,27 +82,18 @@ func (x *Searcher) Begin() {
 	x.Observe(x.sites)
 	x.Singles, x.Covered = x.singles(x.sites), x.newCovered()
 	inWorkload := slices.DeleteFunc(slices.Clone(x.sites), func(s Site) bool { return x.phases.Of(s) != Workload })
-	x.sampled = grouped(x.candidates(inWorkload, sampled), func(a, b faults.Fault) bool { return a.Kind == b.Kind })
-	x.noise = grouped(x.candidates(inWorkload, noisy), func(a, b faults.Fault) bool { return a.Kind == b.Kind && a.Process == b.Process })
-	x.pausable = x.Survey.pausable(func(s Site) bool { return x.phases.Of(s) == Workload && x.hasFaults(s) })
-}
-
-func grouped(all []candidate, together func(a, b faults.Fault) bool) (groups [][]faults.Fault) {
-	for i, c := range all {
-		if i == 0 || !together(c.fault, all[i-1].fault) {
-			groups = append(groups, nil)
-		}
-		groups[len(groups)-1] = append(groups[len(groups)-1], c.fault)
+	x.sampled = x.byKind(inWorkload, injection.Sampled)
+	for _, process := range x.Baseline.Processes {
+		x.noise = append(x.noise, x.byKind([]Site{siteAt(process, faultspec.ProcessStart, 1, 0)}, injection.Noise)...)
 	}
-	return groups
+	x.pausable = x.Survey.pausable(func(s Site) bool { return x.phases.Of(s) == Workload && x.hasFaults(s) })
 }
 
 // Offers reports whether the search has a fault of the kind to try.
 func (x *Searcher) Offers(kind faults.Kind) bool {
-	has := func(all []faults.Fault) bool {
-		return slices.ContainsFunc(all, func(f faults.Fault) bool { return f.Kind == kind })
-	}
-	return has(x.Singles) || slices.ContainsFunc(x.sampled, has) || slices.ContainsFunc(x.noise, has)
+	has := func(all []faults.Fault) bool { return all[0].Kind == kind }
+	return slices.ContainsFunc(x.Singles, func(f faults.Fault) bool { return f.Kind == kind }) ||
+		slices.ContainsFunc(x.sampled, has) || slices.ContainsFunc(x.noise, has)
 }
 
 // Standard runs the default sequence. runs scales the quotas, and pairs adds so many pairs of
@@ -111,9 +103,9 @@ func (x *Searcher) Standard(runs, pairs int) {
 	singles := x.alone("single faults", x.Singles)
 	random := []*source{
 		{name: "random schedules", weight: 1, quota: schedules, trial: x.schedule},
-		{name: manyFaults, quota: many, trial: x.newSwarm().trial},
+		{name: manyFaults, weight: manyFaultsWeight, quota: many, trial: x.newSwarm().trial},
 	}
-	singles.weight, random[1].weight = shares(len(x.Singles))
+	singles.weight = singlesWeight
 	sources := []*source{singles, x.followUps(singles, followUps+pairs), random[0], random[1]}
 	if len(x.Singles) == 0 {
 		random[1].quota, random = 0, random[:1]

@@ -18,7 +18,7 @@ import (
 	_ "github.com/fencepost-sim/fencepost/sim" // defines the faults
 )
 
-func TestEachCallSiteGetsACrashAndAnErrorBeforeAnyIsVisitedAgain(t *testing.T) {
+func TestCrashesComeFirstAndEachKindVisitsEveryCallSiteBeforeAnyAgain(t *testing.T) {
 	var sites []Site // five polls, and then a call from another line
 	for i, code := range []digest.Sum{1, 1, 1, 1, 1, 2} {
 		s := siteAt("a", "http.bank", i+1, 0)
@@ -30,18 +30,16 @@ func TestEachCallSiteGetsACrashAndAnErrorBeforeAnyIsVisitedAgain(t *testing.T) {
 		LeaseSpans: []time.Duration{time.Second}, Allows: func(k faults.Kind) bool { return slices.Contains(kinds, k) },
 	}}
 	all := x.FaultsAt(sites)
-	var order []string
-	distinct := map[faults.Fault]bool{}
-	for _, fault := range all {
-		order, distinct[fault] = append(order, fmt.Sprint(fault.Kind, " ", fault.Occurrence)), true
-	}
-	want := []string{"crash 1", "crash 6", "lose-request 1", "lose-request 6"}
-	if !slices.Equal(order[:len(want)], want) {
-		t.Errorf("it begins with %q, want %q", order[:len(want)], want)
-	}
-	for i, fault := range all[len(want):][:2*len(kinds)] {
-		if fault.Kind != kinds[i%len(kinds)] {
+	turns := slices.Concat([]faults.Kind{faults.Crash, faults.Crash}, kinds, kinds)
+	distinct, polls := map[faults.Fault]bool{}, map[faults.Kind]bool{}
+	for i, fault := range all {
+		if distinct[fault] = true; i < len(turns) && fault.Kind != turns[i] {
 			t.Errorf("turn %d is of %s", i, fault.Kind)
+		}
+		if first := fault.Occurrence == 1 || fault.Occurrence == 6; !first {
+			polls[fault.Kind] = true
+		} else if polls[fault.Kind] {
+			t.Errorf("%s comes after a repeated poll", fault)
 		}
 	}
 	if want := len(sites) * (3 + 2 + 1 + 1); len(all) != want || len(distinct) != want { // the positions of the kinds

@@ -17,7 +17,7 @@ import (
 // source generates plans: by their number, or from the results of earlier runs.
 type source struct {
 	name   string
-	weight float64
+	weight int
 	// quota is how many plans a complete search has, over all shards. Then come up to extra more.
 	quota, extra int
 	trial        func(number int) Trial // called concurrently
@@ -27,27 +27,27 @@ type source struct {
 	// reads the journal, and the one that this returns is called in the order of the plans.
 	observe func(Trial, *Hooks) func(*journal.Journal) (learn func())
 
-	credit     float64
-	taken, ran int
+	credit, taken, ran int
 }
 
-// offer returns the source's next plan without taking it, or nil.
-func (s *source) offer(shard Shard, beyondQuota bool) (take func() (generate func() Trial)) {
+func (s *source) number(shard Shard) int { return s.taken*max(1, shard.Of) + shard.Number }
+
+func (s *source) hasNext(shard Shard, beyondQuota bool) bool {
 	if s.adaptive != nil {
-		next := s.adaptive()
-		if next == nil {
-			return nil
-		}
-		return func() func() Trial {
-			trial := next()
-			return func() Trial { return trial }
-		}
+		return s.adaptive() != nil
 	}
-	number := s.taken*max(1, shard.Of) + shard.Number
-	if number >= s.quota && (!beyondQuota || number >= s.quota+s.extra) {
-		return nil
+	return s.number(shard) < s.quota || beyondQuota && s.number(shard) < s.quota+s.extra
+}
+
+// take returns a function for the next plan, so that numbered ones are generated on all cores.
+func (s *source) take(shard Shard) (generate func() Trial) {
+	number := s.number(shard)
+	s.taken++
+	if s.adaptive != nil {
+		trial := s.adaptive()()
+		return func() Trial { return trial }
 	}
-	return func() func() Trial { return func() Trial { return s.trial(number) } }
+	return func() Trial { return s.trial(number) }
 }
 
 // run is a plan that was started, and then what the search retains of it: journals are too large.
@@ -117,13 +117,12 @@ func (q *sequence) next() *run {
 				learn()
 			}
 		}
-		chosen, take := q.choose()
-		switch {
+		switch chosen := q.choose(); {
 		case chosen != nil && q.isOver():
 			return nil
 		case chosen != nil:
-			r := &run{source: chosen, generate: take(), done: make(chan struct{})}
-			q.pending, q.started, chosen.taken = append(q.pending, r), q.started+1, chosen.taken+1
+			r := &run{source: chosen, generate: chosen.take(q.Shard), done: make(chan struct{})}
+			q.pending, q.started = append(q.pending, r), q.started+1
 			return r
 		case len(q.pending) > 0: // their results may give a source more to try
 		case q.complete:
@@ -136,20 +135,20 @@ func (q *sequence) next() *run {
 }
 
 // choose is a smooth weighted round robin among the sources that have a plan.
-func (q *sequence) choose() (chosen *source, take func() func() Trial) {
-	total := 0.0
+func (q *sequence) choose() (chosen *source) {
+	total := 0
 	for _, s := range q.sources {
-		if offer := s.offer(q.Shard, q.complete); offer != nil {
+		if s.hasNext(q.Shard, q.complete) {
 			s.credit, total = s.credit+s.weight, total+s.weight
 			if chosen == nil || s.credit > chosen.credit {
-				chosen, take = s, offer
+				chosen = s
 			}
 		}
 	}
 	if chosen != nil {
 		chosen.credit -= total
 	}
-	return chosen, take
+	return chosen
 }
 
 func (q *sequence) isOver() bool {

@@ -150,6 +150,6 @@ func (x *Searcher) space() Space[Trial] {
 			fault.Occurrence += source.Below(len(all)+1, "later") // retries add visits
 			all = append(all, fault)
 		}
-		return x.varied(source, all, source.Below(2, "noisy") == 0).Plan
+		return x.varied(source, all).Plan
 	}, x.randomFault)
 }

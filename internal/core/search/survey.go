@@ -118,8 +118,7 @@ func (s *Survey) sites(j *journal.Journal) []Site {
 		}
 	}
 	all = append(all, receipts(j, all)...)
-	activity := s.activity(j, all)
-	return slices.Concat(all, markUnsynced(append(waits(j, activity), exits(j)...), all), s.pauses(activity), s.files.first)
+	return slices.Concat(all, markUnsynced(append(waits(j, s.activity(j, all)), exits(j)...), all), s.pauses(), s.files.first)
 }
 
 // code tells the call sites of commands apart, by their stacks.
@@ -208,7 +207,7 @@ func waits(j *journal.Journal, activity map[string][]moment) (all []Site) {
 
 // pauses returns the operations at which a single fault pauses a goroutine: each line of the
 // subject, some later visits to those, and a few lines from all over its libraries.
-func (s *Survey) pauses(activity map[string][]moment) []Site {
+func (s *Survey) pauses() []Site {
 	var own, later, library []Site
 	seen := map[callSite]bool{}
 	for _, l := range s.lines {
@@ -222,15 +221,5 @@ func (s *Survey) pauses(activity map[string][]moment) []Site {
 			seen[code], own, later = true, append(own, l.first[0]), append(later, l.first[1:]...)
 		}
 	}
-	all := slices.Concat(own, evenly(later, max(0, maxOwnPauses-len(own))), evenly(library, maxLibraryPauses))
-	for i, o := range all {
-		moments := activity[o.Process]
-		next, _ := slices.BinarySearchFunc(moments, o.Time+minWait, func(m moment, at time.Duration) int {
-			return cmp.Compare(m.time, at)
-		})
-		if next < len(moments) {
-			all[i].Quiet = moments[next].time - o.Time
-		}
-	}
-	return all
+	return slices.Concat(own, evenly(later, max(0, maxOwnPauses-len(own))), evenly(library, maxLibraryPauses))
 }

@@ -1,18 +1,17 @@
 package search
 
-// The constants that steer a search. .ci/search-benchmark measures a change of one. Its small
-// worlds can miss a loss on a large one, so try scenarios/etcd with -seeds too.
+// The constants that steer a search. .ci/search-benchmark measures a change of one. It counts the
+// runs to the first failure, so it cannot see the bounds that keep a complete search short.
 
 import "time"
 
-// shares returns the weights of the single faults and of the runs with many faults. The two other
-// sources weigh 1 each. A run with many faults reaches a dozen call sites, so it pays even in a
-// small world. In a large one, a budget covers only a sliver of the single faults.
-func shares(singles int) (single, many float64) {
-	const middle = 2000 // single faults: about what a default budget can try
-	size := float64(singles) / float64(singles+middle)
-	return 3 - 2*size, 3 + size
-}
+// The weights of two sources; the others weigh 1 each. A run with many faults reaches several call
+// sites, so it pays even in a small world.
+const singlesWeight, manyFaultsWeight = 3, 6
+
+// maxPauses bounds the pauses of a random plan, by the number of visits that it can choose from. A
+// large program has hundreds of lines to try, and few runs.
+func maxPauses(visits int) int { return min(3+visits/256, 24) }
 
 // quotas returns how many plans of the random sources and of the follow-ups make a search complete.
 func quotas(runs, singles int) (schedules, many, followUps int) {
@@ -53,14 +52,16 @@ const (
 	maxOwnPauses, maxLibraryPauses = 120, 8
 	// sampledVisits is how many visits to a line, spread over the run, random pauses choose from.
 	sampledVisits = 16
+	// A random pause is the longest one, halved fewer times than this. That reaches down to 23 ms,
+	// so a pause can end between two ticks or timeouts.
+	pauseHalvings = 9
 	// maxExtraVisits is how many visits to a point, beyond those of the fault-free run, count as
 	// recovery. Later ones are most likely polls.
 	maxExtraVisits = 3
 
 	// An outage lasts a few seconds, and the workload must make progress between two of them.
 	maxOutages, outageSpacing = 12, 4 * time.Second
+	// faultsPerRun is up to how many a run is filled with faults at call sites. With more, the
+	// workload gets nowhere.
+	faultsPerRun = 8
 )
-
-// callSitesPerRun is how many call sites get a fault in consecutive runs with many faults. Runs
-// with few let the workload get far, and runs with many cover the code sooner.
-var callSitesPerRun = []int{8, 2, 16, 0, 4, 12}

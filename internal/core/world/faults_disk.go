@@ -60,7 +60,7 @@ func init() {
 	// link.File applies it.
 	in.Define(definition{
 		Kind: faults.IOError, Needs: in.Requirement{What: "an operation on a file", Holds: file},
-		Tries: []try{{Position: before, At: file, Priority: in.FirstError}}, Lasts: in.UntilRestart,
+		Tries: []try{{Position: before, At: file}}, Lasts: in.UntilRestart,
 		// Until a power loss, reads still show the writes that a failed sync has dropped.
 		FollowUps: []in.FollowUp{{
 			At: in.LaterInLife, After: func(f faults.Fault) bool { return f.Point == simdisk.PointSync },
@@ -70,7 +70,7 @@ func init() {
 
 	// link.FileFails applies these. A test that leaves out a failing disk does not expect them.
 	mayFail := []try{{
-		Position: before, At: func(_ site, x *setting) bool { return x.Allows(faults.IOError) }, Priority: in.FirstError,
+		Position: before, At: func(_ site, x *setting) bool { return x.Allows(faults.IOError) },
 	}}
 	in.Define(definition{Kind: faults.ReadError, Needs: in.AtPoint(simdisk.PointRead), Tries: mayFail, Lasts: in.UntilRestart})
 	in.Define(definition{Kind: faults.CloseError, Needs: in.AtPoint(simdisk.PointClose), Tries: mayFail, Lasts: in.UntilRestart})
@@ -78,9 +78,10 @@ func init() {
 
 // powerLossOutcomes returns the typical ones, and a random one that differs from site to site.
 func powerLossOutcomes(f faults.Fault) []int {
+	at, _ := faultspec.TimeOf(f.Point) // a point in time has only one occurrence
 	return []int{
 		int(simdisk.NamesSurvive), int(simdisk.NothingSurvives), int(simdisk.LastWriteTorn),
-		int(simdisk.RandomOutcomes) + f.Occurrence,
+		int(simdisk.RandomOutcomes) + f.Occurrence + int(at.Milliseconds()%997),
 	}
 }
 

@@ -22,7 +22,7 @@ var aCall = in.Requirement{
 func init() {
 	lose := func(t *Task, _ faults.Fault) { t.lost = true }
 	define(definition{Kind: faults.LoseCall, Needs: aCall, Tries: []try{
-		{Position: before, At: in.Call, Priority: in.FirstError},
+		{Position: before, At: in.Call},
 	}}, lose)
 	define(definition{Kind: faults.LoseReply, Needs: aCall, Tries: []try{
 		{Position: unanswered, At: in.And(in.Call, in.Not(in.Point(simos.PointDatagram)))},

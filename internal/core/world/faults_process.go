@@ -30,10 +30,10 @@ func underRuntime(site, *setting) bool { return simos.Available() }
 func init() {
 	firstVisit := func(s site, _ *setting) bool { return s.Occurrence == 1 && !s.Acted }
 	define(definition{Kind: faults.Crash, Outage: in.Anywhere, Tries: []try{
-		{Position: unanswered, At: in.Call, Spans: restarting, Priority: in.FirstCrash},
-		{Position: unanswered, At: file, Spans: restarting, Priority: in.FirstCrash},
+		{Position: unanswered, At: in.Call, Spans: restarting, Priority: in.First},
+		{Position: unanswered, At: file, Spans: restarting, Priority: in.First},
 		// between an effect and the call that would record it
-		{Position: before, At: in.Acted, Spans: restarting, Priority: in.FirstCrash},
+		{Position: before, At: in.Acted, Spans: restarting, Priority: in.First},
 		{Position: before, At: in.And(in.Call, in.Not(in.Acted)), Spans: restarting},
 		{Position: before, At: in.And(file, firstVisit), Spans: restarting},
 		{Position: before, At: in.Passive, Spans: restarting},
@@ -99,10 +99,10 @@ func init() {
 	})
 
 	define(definition{Kind: faults.Pause, Needs: theRuntime, Tries: []try{
-		{Position: before, At: in.Of(faultspec.Sync), Spans: pauses},
+		{Position: before, At: in.Of(faultspec.Sync), Spans: in.Lasting(in.MaxPause)},
 	}, FollowUps: []in.FollowUp{
 		// A background commit can get ahead of the code that it belongs to.
-		{At: in.During, After: func(f faults.Fault) bool { return f.Span == in.MaxPause }, Faults: in.CrashBefore},
+		{At: in.During, Faults: in.CrashBefore},
 	}}, func(t *Task, f faults.Fault) { t.process.world.pauseGoroutine(t, f.Span) })
 
 	usesAtomics := func(s site, x *setting) bool { return slices.Contains(x.UseAtomics, s.Process) }
@@ -142,12 +142,4 @@ func skews(divisors ...time.Duration) in.Spans {
 		}
 		return all
 	}
-}
-
-// pauses end just after the process's next timer or reply, or outlast all of a few seconds.
-func pauses(s site, _ *setting) []time.Duration {
-	if short := (s.Quiet + in.MinWait).Round(time.Millisecond); s.Quiet > 0 && short < in.MaxPause {
-		return []time.Duration{in.MaxPause, short}
-	}
-	return []time.Duration{in.MaxPause}
 }

@@ -105,6 +105,8 @@ func load(t *testing.T) {
 		for _, problem := range p.Errors {
 			t.Fatalf("%s: %v", p.PkgPath, problem)
 		}
+	}
+	for _, p := range loaded {
 		if p.Name == "broken" {
 			broken = p
 		} else {

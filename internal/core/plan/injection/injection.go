@@ -16,8 +16,7 @@ type Definition struct {
 	Kind faults.Kind
 	// Needs says where the fault can act. A plan that puts it elsewhere is reported.
 	Needs Requirement
-	// Tries lists where the search injects it, the most promising first. Without any, only a given
-	// plan does.
+	// Tries lists where the search injects it. Without any, only a given plan does.
 	Tries []Try
 	// Outage, if set, selects the processes that the fault can hit at any time, alone or together
 	// with others. Runs with many faults inject it so.
@@ -107,14 +106,12 @@ type Priority int
 const (
 	// Enumerated faults are each tried alone.
 	Enumerated Priority = iota
-	// FirstCrash selects one crash for each state that a process can leave behind. These come
-	// first.
-	FirstCrash
-	// FirstError selects the one error that every call site gets before any gets a second fault.
-	FirstError
+	// First is Enumerated, but comes before the other single faults at each call site. A bug that
+	// several faults lead to is then more often explained by the plainest, a crash.
+	First
 	// Sampled faults occur only in random plans, since they rarely matter alone.
 	Sampled
-	// Noise is added to random plans by the toss of a coin, for each process.
+	// Noise is added to random plans by the toss of a coin, at the start of each process.
 	Noise
 )
 

@@ -48,7 +48,6 @@ type Site struct {
 	Event int           // its index in the journal
 	Time  time.Duration // virtual
 	Code  digest.Sum    // tells call sites apart, if a survey has seen them
-	Quiet time.Duration // after a lock, channel or atomic: until its process next does something
 }
 
 // SiteAt returns a site of which only the visit and the time are known.
