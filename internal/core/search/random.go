@@ -102,7 +102,8 @@ func (x *Searcher) survivable(t Trial) Trial {
 	var lost []string
 	var kept []faults.Fault
 	for _, fault := range t.Plan.Faults {
-		switch d, _ := injection.Lookup(fault.Kind); {
+		d, _ := injection.Lookup(fault.Kind)
+		switch {
 		case !d.Damages && (!d.Loses || fault.Span != 0), slices.Contains(lost, fault.Process):
 		case x.MayLose(append(lost, fault.Process)...):
 			lost = append(lost, fault.Process)
@@ -111,7 +112,10 @@ func (x *Searcher) survivable(t Trial) Trial {
 		default:
 			fault.Span = injection.RestartDelay
 		}
-		kept = append(kept, fault)
+		// A loss after which the process restarts is a crash, which the test may have excluded.
+		if !d.Loses || fault.Span == 0 || x.Allows(injection.VisitOf(fault).Crash(fault.Position).Kind) {
+			kept = append(kept, fault)
+		}
 	}
 	t.Plan.Faults = kept
 	return t

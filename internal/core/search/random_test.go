@@ -59,6 +59,20 @@ func TestAnotherSeedTriesTheSameSingleFaultsInAnotherOrder(t *testing.T) {
 	}
 }
 
+func TestWithoutCrashesNoLostProcessRestarts(t *testing.T) {
+	x, sends := ring("a", "b", "c")
+	x.Allows = func(kind faults.Kind) bool { return kind != faults.Crash }
+	x.Expendable = []injection.Expendable{{Count: 1, Processes: []string{"a", "b", "c"}}}
+	var all []faults.Fault
+	for _, send := range sends {
+		all = append(all, send.Fault(faults.SilentCrash, faults.Before))
+	}
+	all[0].Span = time.Second
+	if got := x.survivable(x.trialWith(all...)).Plan.Faults; !slices.Equal(got, all[1:2]) {
+		t.Errorf("got %v, want only the loss of b", got)
+	}
+}
+
 func TestPowerLossesAtTwoTimesHaveOtherRandomOutcomes(t *testing.T) {
 	d, _ := injection.Lookup(faults.PowerLoss)
 	outcomes := func(at time.Duration) []int {
