@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
@@ -97,7 +98,8 @@ func TestDatagramsRepeatAndOvertake(t *testing.T) {
 		"latency":          func(last, next byte) bool { return next != last },
 	} {
 		t.Run(fault, func(t *testing.T) {
-			if description := twins.Fails(t, invariant, counter(accepts)); !strings.Contains(description, "fault "+fault) {
+			// A stall reorders datagrams too.
+			if description := twins.Fails(t, invariant, counter(accepts), faults.Stall); !strings.Contains(description, "fault "+fault) {
 				t.Error(description)
 			}
 		})
