@@ -35,7 +35,8 @@ func ExampleCheck() {
 // Explore returns the failures instead of failing a test. Here a job is done again if the worker
 // fails before it has recorded the job as done.
 func ExampleExplore() {
-	report, err := simtest.Explore(simtest.Options{}, func(w *simtest.World) {
+	singleFaults := simtest.Options{Runs: simtest.NoRuns}
+	report, err := simtest.Explore(singleFaults, func(w *simtest.World) {
 		times := 0 // declared outside the process, so it survives a crash
 		w.Go("worker", func(ctx context.Context, p *simtest.Process) error {
 			jobs := p.Database().Collection("jobs")
@@ -61,7 +62,7 @@ func ExampleExplore() {
 	fmt.Println("faults in the shrunk plan:", len(failure.Outcome.Plan.Faults))
 	// Output:
 	// violated: the job is done once
-	// faults in the shrunk plan: 2
+	// faults in the shrunk plan: 1
 }
 
 // The plan crashes the process before its first insert, and restarts it after five seconds of

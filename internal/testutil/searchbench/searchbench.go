@@ -1,5 +1,5 @@
 // Package searchbench turns the tests of known bugs into a benchmark of the search; see
-// .ci/search-benchmark. That script copies it into earlier releases, so it uses only released names.
+// .ci/search-benchmark. That script copies it into old releases, so it uses only released names.
 package searchbench
 
 import (
