@@ -75,11 +75,22 @@ func (x *Searcher) singles(sites []Site) (all []faults.Fault) {
 	}
 	workload, shutdown := x.FaultsAt(byPhase[Workload]), x.FaultsAt(byPhase[Shutdown])
 	if x.DoneAtShutdown {
-		shutdown = shutdown[:min(len(shutdown), maxInShutdown)]
+		shutdown = firstOfEachKind(shutdown, maxInShutdown)
 	}
 	others := slices.Concat(x.FaultsAt(byPhase[StartUp]), shutdown)
 	for ; len(workload) > workloadShare && len(others) > 0; workload, others = workload[workloadShare:], others[1:] {
 		all = append(append(all, workload[:workloadShare]...), others[0])
 	}
 	return slices.Concat(all, workload, others)
+}
+
+// firstOfEachKind returns up to limit faults: the first of each kind, then the second, and so on.
+func firstOfEachKind(all []faults.Fault, limit int) []faults.Fault {
+	seen, rank := map[faults.Kind]int{}, map[faults.Fault]int{}
+	for _, fault := range all {
+		rank[fault] = seen[fault.Kind]
+		seen[fault.Kind]++
+	}
+	slices.SortStableFunc(all, func(a, b faults.Fault) int { return rank[a] - rank[b] })
+	return all[:min(limit, len(all))]
 }

@@ -51,7 +51,7 @@ func (x *Searcher) varied(source Source, all []faults.Fault) Trial {
 	}
 	// A cluster whose members all suffer serves nothing, and so does nothing wrong. Faults at a
 	// point in time stay, since an outage has chosen how many members to hit.
-	if members := x.Cluster(); len(members) >= 3 && len(all) > 0 && source.Below(4, "all members") > 0 {
+	if members := x.Cluster(); len(members) >= 3 && len(all) > 0 && source.Below(allMembersOneIn, "all members") > 0 {
 		victim := oneOf(source, "victim", all...).Process
 		all = slices.DeleteFunc(all, func(f faults.Fault) bool {
 			return f.Process != victim && slices.Contains(members, f.Process) && faultspec.BackendOf(f.Point) != faultspec.Time

@@ -69,7 +69,7 @@ func (x *Searcher) hasFaults(s Site) bool {
 // trial returns the run with the number.
 func (s *swarm) trial(number int) Trial {
 	run := &swarmRun{swarm: s, source: Seeded(s.Seed, number), coins: map[faults.Kind]bool{}, slack: s.Slack}
-	if run.source.Below(3, "outages") > 0 {
+	if run.source.Below(noOutagesOneIn, "outages") > 0 {
 		run.addOutages()
 	}
 	// The call sites get the room that the outages leave. The runs take them in turn.

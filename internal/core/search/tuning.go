@@ -61,7 +61,10 @@ const (
 
 	// An outage lasts a few seconds, and the workload must make progress between two of them.
 	maxOutages, outageSpacing = 12, 4 * time.Second
-	// faultsPerRun is up to how many a run is filled with faults at call sites. With more, the
-	// workload gets nowhere.
+	// Faults at call sites fill a run up to faultsPerRun. With more, the workload gets nowhere.
 	faultsPerRun = 8
+	// Outages alone fill a long run, so some runs have none.
+	noOutagesOneIn = 3
+	// Most random plans hit one member of a cluster, but some bugs need faults at several.
+	allMembersOneIn = 4
 )
