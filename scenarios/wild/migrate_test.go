@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/golang-migrate/migrate/v4"
+	"github.com/golang-migrate/migrate/v4/database"
 	"github.com/golang-migrate/migrate/v4/database/mongodb"
 	"github.com/golang-migrate/migrate/v4/source/iofs"
 
@@ -30,6 +31,9 @@ var migrateCases = []libraryCase{
 				err := up(p)
 				if errors.Is(err, migrate.ErrNoChange) || errors.As(err, &migrate.ErrDirty{}) {
 					return nil // nothing to do, or an operator must repair it
+				}
+				if errors.Is(err, database.ErrLocked) {
+					return nil // the finding of "lock after a crash"
 				}
 				return err
 			})

@@ -123,7 +123,9 @@ func TestBoltWithNoSync(t *testing.T) {
 }
 
 func TestBoltWithATornFirstWrite(t *testing.T) {
-	fails(t, "torn-first-write", simtest.Options{}, func(w *simtest.World) {
+	// A failed first sync leaves an invalid file too.
+	options := simtest.Options{Exclude: []simtest.Exclusion{{Kinds: []faults.Kind{faults.IOError}}}}
+	fails(t, "torn-first-write", options, func(w *simtest.World) {
 		w.TearFirstWrites()
 		tickets(1, inBolt(false))(w)
 	})
