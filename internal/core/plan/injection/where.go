@@ -85,7 +85,7 @@ func Lasting(spans ...time.Duration) Spans {
 	return func(Site, *Setting) []time.Duration { return spans }
 }
 
-// Leases puts the short span last: a long one finds more, and shrinking shortens it.
+// Leases puts the short span last, so that OneLease is a long one, which finds more.
 func Leases(_ Site, x *Setting) []time.Duration {
 	short := min(1, len(x.LeaseSpans))
 	return slices.Concat(x.LeaseSpans[short:], x.LeaseSpans[:short])
