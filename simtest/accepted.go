@@ -105,6 +105,8 @@ type Accepted struct {
 	Finding Finding
 	// Runs counts the runs that failed for that cause. If it is 0, the finding may be fixed.
 	Runs int
+	// Note is set if a Finding with a Fault, Process or Point has covered several findings.
+	Note string `json:",omitempty"`
 }
 
 // acceptLine shows how to accept a failure. It names the finding and not the fault, which may lead
@@ -180,23 +182,37 @@ func (t *acceptedTotals) any() bool {
 	return len(t.runs) > 0
 }
 
-// addTo is called after the last run. It warns of an entry that has covered several findings: one
-// of them may be new.
+// addTo is called after the last run. If an entry has covered several findings, one of them may be
+// new. That is a warning, unless the entry names the fault that they all need.
 func (t *acceptedTotals) addTo(report *Report, o Options) {
 	for i, f := range o.Accept {
-		if o.Plan == "" || t.runs[i] > 0 {
-			report.Accepted = append(report.Accepted, Accepted{f, t.runs[i]})
+		accepted := Accepted{Finding: f, Runs: t.runs[i]}
+		switch several := f.coversSeveral(t.findings[i]); {
+		case several == "":
+		case f.needsFault():
+			accepted.Note = several
+			o.progress("note: " + several)
+		default:
+			report.warn(several)
 		}
-		switch met := t.findings[i]; {
-		case len(met) < 2 || f.Message != "":
-		case f.Subject != "" && met[0].Site != met[1].Site:
-			report.warn(fmt.Sprintf("{%s} of Options.Accept covers findings at %s and at %s; give it a Site",
-				f, min(met[0].Site, met[1].Site), max(met[0].Site, met[1].Site)))
-		case f.Subject == "":
-			report.warn(fmt.Sprintf("{%s} of Options.Accept covers several findings, such as %q and %q; give it a Subject or a Message",
-				f, headlineOf(met[0].What), headlineOf(met[1].What)))
+		if o.Plan == "" || accepted.Runs > 0 {
+			report.Accepted = append(report.Accepted, accepted)
 		}
 	}
+}
+
+// coversSeveral says how to narrow an entry that has met distinct findings, or returns "".
+func (f Finding) coversSeveral(met []finding.Violation) string {
+	switch {
+	case len(met) < 2 || f.Message != "":
+	case f.Subject == "":
+		return fmt.Sprintf("{%s} of Options.Accept covers several findings, such as %q and %q; a Subject or a Message narrows it",
+			f, headlineOf(met[0].What), headlineOf(met[1].What))
+	case met[0].Site != met[1].Site:
+		return fmt.Sprintf("{%s} of Options.Accept covers findings at %s and at %s; give it a Site",
+			f, min(met[0].Site, met[1].Site), max(met[0].Site, met[1].Site))
+	}
+	return ""
 }
 
 const goneStart = "an accepted finding is gone, so remove it from Options.Accept: "

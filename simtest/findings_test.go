@@ -148,10 +148,10 @@ func TestThePrintedAcceptLineCoversItsFindingAndNoOther(t *testing.T) {
 	}
 }
 
-func TestAcceptingOnlyAFaultWarnsOfTheFindingsThatItCovers(t *testing.T) {
+func TestAcceptingOnlyAFaultNotesTheFindingsThatItCovers(t *testing.T) {
 	options := Options{Runs: NoRuns, Accept: []Finding{{Invariant: "no money moves twice", Process: "billing", Reason: "known"}}}
 	report := mustExplore(t, options, payments("charge", "refund"))
-	if report.Status != PassedInPart || !strings.Contains(report.Warning, "covers several findings") {
+	if len(report.Failures) > 0 || report.Warning != "" || !strings.Contains(report.Accepted[0].Note, "covers several findings") {
 		t.Errorf("%+v", report)
 	}
 }
