@@ -51,6 +51,7 @@ var corrected = map[string]struct{ inFirstRun, inSecondRun []string }{
 			"outage: 202 waiting, as old as the first event: false",
 		},
 	},
+	"e135b990": {},
 }
 
 func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {
