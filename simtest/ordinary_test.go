@@ -63,7 +63,7 @@ func TestUnfencedLockViolatesExclusion(t *testing.T) {
 	t.Log(report.Runs, report.Stages, time.Since(began), report.Warning)
 	smallest := report.Failures[0].Shrink()
 	t.Log(simtest.Describe(smallest))
-	if len(smallest.Outcome.Plan.Faults) > 2 {
+	if len(smallest.Outcome.Plan.Faults) != 1 {
 		t.Error("the plan is not small")
 	}
 }

@@ -99,10 +99,16 @@ func TestTwoShardsTogetherTryThePlansOfOneSearch(t *testing.T) {
 			t.Errorf("%q: a shard ran all %d plans", strategy, len(whole))
 		}
 		maps.Copy(first, second)
-		// Each shard follows up its own single faults.
 		for plan := range whole {
-			if isFollowUp := strategy == "" && strings.Count(plan, "occurrence=") == 2; !first[plan] && !isFollowUp {
+			if !first[plan] {
 				t.Errorf("%q: no shard ran %s", strategy, plan)
+			}
+		}
+		// Only follow-ups may be added. A search follows up a recovery call after the first fault
+		// that leads to it, and a shard cannot know that the other has met that call already.
+		for plan := range first {
+			if isFollowUp := strategy == "" && strings.Count(plan, "occurrence=") == 2; !whole[plan] && !isFollowUp {
+				t.Errorf("%q: only a shard ran %s", strategy, plan)
 			}
 		}
 	}

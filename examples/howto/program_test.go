@@ -26,8 +26,9 @@ func TestAProgramOfAnotherPackageLosesADeposit(t *testing.T) {
 			acknowledged = retry(ctx, "PUT", "http://wallet:8080/deposits/1")
 			return nil
 		})
+		w.Until(func() bool { return acknowledged })
 		w.Finally("the deposit is stored", func() error {
-			if balance := simpostgres.Values[int](db, "select balance from account")[0]; acknowledged && balance != 10 {
+			if balance := simpostgres.Values[int](db, "select balance from account")[0]; balance != 10 {
 				return fmt.Errorf("the balance is %d", balance)
 			}
 			return nil

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,10 +18,15 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func TestRecycledMemoryIsCleared(t *testing.T) {
 	for range 3 { // a sync.Pool may drop items at any time
 		old := &Journal{}
-		for range 700 {
-			old.Append(Event{Kind: Wrote, Data: old.Write(Write{Key: "old", Document: bson.D{{Key: "a", Value: 1}}})})
+		var writes []*Write
+		for i := range 700 {
+			writes = append(writes, old.Write(Write{Key: "old", Document: bson.D{{Key: "a", Value: 1}}}))
+			old.Append(Event{Kind: Wrote, Data: writes[i]})
 		}
 		old.Recycle()
+		if slices.ContainsFunc(writes, func(w *Write) bool { return w.Document != nil }) {
+			t.Fatal("a document is kept")
+		}
 		if len(old.Events) != 0 {
 			t.Errorf("%d events are left", len(old.Events))
 		}
