@@ -105,6 +105,20 @@ func TestTheProgramOfTheREADMEChargesTwice(t *testing.T) {
 	}
 }
 
+// repository returns the root without symbolic links. The go command compares the paths of an
+// overlay as text, so they and its folder must be spelled alike.
+func repository(t *testing.T) string {
+	t.Helper()
+	root, err := filepath.Abs("../..")
+	if err == nil {
+		root, err = filepath.EvalSymlinks(root)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return root
+}
+
 // addSource adds a file to the overlay of a program.
 func addSource(t *testing.T, program map[string]string, text string) {
 	t.Helper()
@@ -112,10 +126,7 @@ func addSource(t *testing.T, program map[string]string, text string) {
 	if strings.Contains(text, "*testing.T") {
 		name = "program_test.go"
 	}
-	path, err := filepath.Abs(filepath.Join("../../docs/program", name))
-	if err != nil {
-		t.Fatal(err)
-	}
+	path := filepath.Join(repository(t), "docs/program", name)
 	program[path] = filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(program[path], []byte(text), 0o600); err != nil {
 		t.Fatal(err)
@@ -138,7 +149,8 @@ func runFailingTests(t *testing.T, folder string, program map[string]string) str
 		t.Fatal(err)
 	}
 	build.Args = append(build.Args, "-ldflags=-w", "-overlay", files, "-o", binary, "./docs/program")
-	build.Dir = "../.."
+	build.Dir = repository(t)
+	build.Env = append(build.Env, "PWD="+build.Dir)
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -98,9 +99,13 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// enterApp writes the workspace into a folder with a space in its name.
+// enterApp writes the workspace into a folder with a space in its name, which is a symbolic link
+// where the system allows one.
 func enterApp(t *testing.T) {
 	folder := filepath.Join(t.TempDir(), "my work")
+	if runtime.GOOS != "windows" {
+		must(t, os.Symlink(t.TempDir(), folder))
+	}
 	for name, text := range app {
 		must(t, os.MkdirAll(filepath.Dir(filepath.Join(folder, name)), 0o700))
 		must(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
