@@ -1,4 +1,4 @@
-# What every change of this repository must pass; .ci/run calls it. It takes less than a minute on two cores.
+# What every change of this repository must pass; .ci/long calls it. It takes less than a minute on two cores.
 scenarios:
   - names: [all]
     variants: all

@@ -9,13 +9,45 @@ permissions:
   contents: read
 
 jobs:
-  # The full CI script, as developers run it locally.
-  everything:
+  # What every change must pass, as developers run it locally.
+  run:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 45
+    container: golang:1.26
+    steps:
+      - uses: actions/checkout@v6
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2 # installs MongoDB
+      - uses: actions/cache@v4
+        with:
+          path: |
+            /go/pkg/mod
+            ~/.cache/go-build
+            ~/.cache/fencepost/overlay
+          key: go-${{ github.sha }}
+          restore-keys: go-
+      - run: .ci/run
+
+  list:
+    runs-on: ubuntu-latest
+    outputs:
+      jobs: ${{ steps.list.outputs.jobs }}
+    steps:
+      - uses: actions/checkout@v6
+      - id: list
+        run: echo "jobs=$(.ci/long | cut -d ' ' -f 1 | jq -Rnc '[inputs]')" >> "$GITHUB_OUTPUT"
+
+  long:
+    needs: list
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
     container:
       image: golang:1.26
       options: --privileged # the tests start containers of their own
+    strategy:
+      fail-fast: false
+      matrix:
+        job: ${{ fromJSON(needs.list.outputs.jobs) }}
     env:
       FENCEPOST_MONGODB_IMAGE: mongo:8
     steps:
@@ -23,30 +55,17 @@ jobs:
         with:
           fetch-depth: 0 # earlier releases are built and compared
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2 # installs MongoDB
-      - run: .ci/run
-
-  # These compile everything again, so .ci/run would take over 30 minutes with them.
-  builds:
-    runs-on: ubuntu-latest
-    timeout-minutes: 90
-    container: golang:1.26
-    strategy:
-      matrix:
-        include:
-          - { script: long, go: local }
-          - { script: newest, go: local }
-          - { script: platforms, go: local }
-          - { script: toolchain, go: go1.26.8 }
-          - { script: toolchain, go: go1.27.5 }
-    env:
-      GOTOOLCHAIN: ${{ matrix.go }}
-    steps:
-      - uses: actions/checkout@v6
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
-      - run: .ci/services
-      - run: .ci/${{ matrix.script }}
+      # All start from the cache of the job "run". One for each would exceed the repository's quota.
+      - uses: actions/cache/restore@v4
+        with:
+          path: |
+            /go/pkg/mod
+            ~/.cache/go-build
+            ~/.cache/fencepost/overlay
+          key: go-${{ github.sha }}
+          restore-keys: go-
+      - run: .ci/long ${{ matrix.job }}
 
   # Runs the published action on this repository.
   action:
@@ -66,19 +85,3 @@ jobs:
         with:
           version: "~> v2"
           args: check
-
-  # Real programs with known bugs, which take too long for each push.
-  track-record:
-    if: github.event_name == 'schedule'
-    runs-on: ubuntu-latest
-    timeout-minutes: 180
-    container: golang:1.26
-    steps:
-      - uses: actions/checkout@v6
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2
-      - run: .ci/services
-      - run: go -C scenarios/etcd test -timeout 1h .
-      - run: scenarios/etcd/test-v3.5.0
-      # Its tests fail where the search finds a bug.
-      - run: test "$(scenarios/wild/firsttry/search faulty | grep -c '^--- FAIL')" -ge 8

@@ -13,15 +13,19 @@ import (
 type testCommand struct {
 	text     string
 	packages []string          // relative to the repository; may end in "..."
+	except   []string          // packages that all_but leaves out
 	flags    map[string]string // by name, without "-" or "-test."
+	// variables are those that the command's line sets, as NAME=VALUE.
+	variables string
 }
 
 var (
 	// "suite" is the wrapper of "go test" in .ci/mongodb. "-test.v" follows a compiled test binary.
-	commandLine = regexp.MustCompile(`(?:\(cd (\S+) && \S*)?` +
-		"(?:\\bgo (?:-C (\\S+) )?test |simrun\"? test |\\bsuite \"[^\"]*\" | (-test\\.v) )([^`\n]*)")
+	commandLine = regexp.MustCompile(`(?:\(cd (\S+) && )?((?:\w+=\S+ )*)` +
+		"(?:\\bgo (?:-C (\\S+) )?test |(?:go run )?\\S*simrun\"? test |\\bsuite \"[^\"]*\" | (-test\\.v) )([^`\n]*)")
 	assignment = regexp.MustCompile(`(?m)^(\w+)='([^']*)'$`)
 	shellWord  = regexp.MustCompile(`'[^']*'|"[^"]*"|[^\s'"()]+`)
+	allBut     = regexp.MustCompile(`\$\(all_but ([^)]*)\)`)
 	braces     = regexp.MustCompile(`^(.*)\{(.*)\}$`)
 )
 
@@ -29,20 +33,26 @@ var (
 // beside a go.mod runs all of its commands there.
 func testCommands(repository fs.FS, file, text string) (commands []testCommand) {
 	text = strings.ReplaceAll(text, "\\\n", " ")
-	for _, variable := range assignment.FindAllStringSubmatch(text, -1) {
-		text = strings.ReplaceAll(text, "$"+variable[1], variable[2])
+	common, _ := fs.ReadFile(repository, ".ci/common") // a repository in a test may lack it
+	for _, variable := range assignment.FindAllStringSubmatch(text+"\n"+string(common), -1) {
+		text = strings.ReplaceAll(text, "$"+variable[1], strings.ReplaceAll(variable[2], "\n", " "))
 	}
 	var compiled []string
 	for _, match := range commandLine.FindAllStringSubmatch(text, -1) {
-		folder, here := match[1]+match[2], path.Dir(file)
-		if folder != "" {
+		folder, here := match[1]+match[3], path.Dir(file)
+		if strings.Contains(folder, "$") { // a module that the script has written
+			continue
+		} else if folder != "" {
 			here = folder
 		} else if _, err := fs.Stat(repository, path.Join(here, "go.mod")); err == nil && here != "." {
 			folder = here
 		}
-		command := parseArguments(match[4], folder, here)
-		command.text = strings.TrimSpace(match[0])
-		if match[3] != "" {
+		command := parseArguments(allBut.ReplaceAllString(match[5], "./..."), folder, here)
+		command.text, command.variables = strings.TrimSpace(match[0]), match[2]
+		if except := allBut.FindStringSubmatch(match[5]); except != nil {
+			command.except = parseArguments(except[1], folder, here).packages
+		}
+		if match[4] != "" {
 			command.packages = compiled
 		} else if len(command.packages) == 0 && folder != "" {
 			command.packages = []string{folder}

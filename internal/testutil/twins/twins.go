@@ -2,8 +2,11 @@
 package twins
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"os"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -16,7 +19,14 @@ import (
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
-const replays = 100
+// replays returns how often a plan must replay. The jobs of .ci/long set FENCEPOST_REPLAYS.
+func replays(t *testing.T) int {
+	count, err := strconv.Atoi(cmp.Or(os.Getenv("FENCEPOST_REPLAYS"), "4"))
+	if err != nil || count < 1 {
+		t.Fatal("FENCEPOST_REPLAYS must be a positive number")
+	}
+	return count
+}
 
 // defaults lifts only the budget, so that the result does not depend on the machine's load.
 var defaults = simtest.Options{Budget: time.Hour}
@@ -96,7 +106,7 @@ func Fails(t *testing.T, invariant string, build func(*simtest.World), without .
 	}
 	printed := simtest.Options{Seed: failure.Outcome.Seed, Plan: "\n" + failure.Outcome.Plan.String()}
 	hash := failure.Outcome.Journal.Hash()
-	err := explore.Each(replays, func(i int) error {
+	err := explore.Each(replays(t), func(i int) error {
 		again, err := simtest.Explore(printed, build)
 		if err != nil || len(again.Failures) == 0 || again.Journal.Hash() != hash {
 			return errors.Join(fmt.Errorf("replay %d differs", i), err)
