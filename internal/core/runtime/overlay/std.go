@@ -33,7 +33,7 @@ func stdFiles(goroot, goVersion string) (map[string]string, error) {
 	all := stdEdits(release)
 	maps.Copy(all, systemEdits())
 	maps.Copy(all, networkEdits())
-	for _, more := range []map[string][]edit{guardEdits(), raceEdits(), linknameEdits(), stressEdits()} {
+	for _, more := range []map[string][]edit{mapEdits(release), guardEdits(), raceEdits(), linknameEdits(), stressEdits()} {
 		for name, edits := range more {
 			all[name] = slices.Concat(all[name], edits)
 		}
@@ -115,10 +115,6 @@ func linknameEdits() map[string][]edit {
 func stdEdits(release string) map[string][]edit {
 	const preempt = "SimPreempt(sys.GetCallerPC())"
 	const askedMemory = "if p := SimCurrent(); p != nil { p.AskedMemory = true }"
-	hashKeys := "internal/runtime/maps/runtime_alg.go"
-	if release == "go1.26" {
-		hashKeys = "runtime/alg.go"
-	}
 	// sync/sim.go wraps the renamed methods.
 	renameLocks := edit{`(func \(\w+ \*(?:RW)?Mutex\) )((?:Try)?R?(?:Lock|Unlock)\()`, "${1}real${2}", 0}
 	// The runtime yields when the collector needs it, which must not change the seeded order.
@@ -233,13 +229,6 @@ func stdEdits(release string) map[string][]edit {
 			prologue("internal_sync_fatal", "SimDie(SimDeath{Panic: s})"),
 			prologue("maps_fatal", `SimMisuse("a map that a parallel run uses too")`),
 		},
-		// The order of a range over a map follows the seed.
-		"runtime/rand.go": {prologue("rand", "if w := simOf(getg()); w != nil { return w.maps }")},
-		// A map that was filled before the simulation must have the same layout in every program.
-		hashKeys:                       {replace("bootstrapRand()", "(uint64(i+1) * 0x9e3779b97f4a7c15)").repeated(2)},
-		"internal/runtime/maps/map.go": {replace("m.seed = uintptr(rand())", "m.seed = 1").repeated(4)},
-		// The fault map-order gives each range its own start.
-		"internal/runtime/maps/table.go": {replace("it.entryOffset = rand()", "it.entryOffset = simOffset(typ, m.used)")},
 
 		// A wait for a real mutex is not idle to synctest, and a crash could not release it.
 		"sync/mutex.go": {renameLocks.repeated(3)},

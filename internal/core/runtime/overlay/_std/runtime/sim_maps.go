@@ -1,6 +1,6 @@
 package runtime
 
-// The order of a range over a map, under SimProcess.VaryMapOrder.
+// The seeds of ranges over maps.
 
 import (
 	"internal/abi"
@@ -43,4 +43,23 @@ func simMapOffset(typ *abi.MapType, entries uint64) uint64 {
 	// Most random slots of a small map are empty, and lead to the same order. So each pair of
 	// ranges starts at two different entries.
 	return (stream.next()>>1 + ranges.count%2) % entries
+}
+
+// simSharedSeed lists the seeds that a simulation has for instances of sync.Map from outside it.
+// They are few, and the race detector would watch a map.
+type simSharedSeed struct {
+	address, seed uintptr
+	next          *simSharedSeed
+}
+
+// SimSharedSeed returns the running simulation's seed for a sync.Map, which it draws at first use.
+func SimSharedSeed(address uintptr) uintptr {
+	bubble := getg().bubble
+	for s := bubble.simSeeds; s != nil; s = s.next {
+		if s.address == address {
+			return s.seed
+		}
+	}
+	bubble.simSeeds = &simSharedSeed{address, uintptr(rand()), bubble.simSeeds}
+	return bubble.simSeeds.seed
 }
