@@ -112,6 +112,9 @@ func finds(t *testing.T, invariant string, accept []simtest.Finding, build func(
 		failure := report.Failures[0].Shrink()
 		plan := failure.Outcome.Plan
 		t.Logf("seed %d: %q in run %d\n%s", seed, failure.Violation.Property, report.FirstFailure, plan)
+		if len(plan.Faults) > 4 {
+			t.Errorf("seed %d: the plan has more than four faults", seed)
+		}
 		if failure.Violation.Property != invariant {
 			t.Errorf("seed %d: want a violation of %q; got %s", seed, invariant, failure.Violation)
 		}
