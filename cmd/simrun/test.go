@@ -3,8 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
@@ -24,7 +26,11 @@ ran out of budget are listed at the end.`,
 }
 
 func goTest(ctx context.Context, c *call) error {
-	child, err := overlay.Test(ctx, c.args, c.stderr)
+	arguments, err := changeFolder(c.args)
+	if err != nil {
+		return err
+	}
+	child, err := overlay.Test(ctx, arguments, c.stderr)
 	if err != nil {
 		return err
 	}
@@ -41,4 +47,21 @@ func goTest(ctx context.Context, c *call) error {
 	status := c.runChild(child)
 	_, err = io.Copy(c.stderr, notes) // stdout may be JSON
 	return cmp.Or(status, err)
+}
+
+// changeFolder applies a leading -C, as the go command does before it reads any other argument.
+func changeFolder(arguments []string) (rest []string, err error) {
+	if len(arguments) == 0 {
+		return nil, nil
+	}
+	flag, folder, assigned := strings.Cut(arguments[0], "=")
+	if rest = arguments[1:]; flag != "-C" && flag != "--C" || !assigned && len(rest) == 0 {
+		return arguments, nil // the go command says that a folder is missing
+	} else if !assigned {
+		folder, rest = rest[0], rest[1:]
+	}
+	if err := os.Chdir(folder); err != nil {
+		return nil, fmt.Errorf("-C: %w", err)
+	}
+	return rest, nil
 }

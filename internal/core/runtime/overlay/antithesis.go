@@ -73,7 +73,7 @@ func (b *build) forwardPackage(folder string) error {
 		if filepath.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
 			continue
 		}
-		source, err := os.ReadFile(name)
+		source, err := os.ReadFile(b.source(name))
 		if err != nil {
 			return err
 		}

@@ -67,3 +67,18 @@ func packagesOf(words []string) (patterns []string) {
 	}
 	return patterns
 }
+
+// splitQuoted splits as the go command does GOFLAGS: a word that begins with a quote goes on to the
+// next such quote, and nothing is escaped.
+func splitQuoted(text string) (words []string) {
+	for text = strings.TrimSpace(text); text != ""; text = strings.TrimSpace(text) {
+		word := strings.Fields(text)[0]
+		if quote := text[:1]; quote == `"` || quote == "'" {
+			word, text, _ = strings.Cut(text[1:], quote)
+		} else {
+			text = text[len(word):]
+		}
+		words = append(words, word)
+	}
+	return words
+}

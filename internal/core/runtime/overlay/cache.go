@@ -76,6 +76,10 @@ func (c cache) link(folder string) (string, error) {
 // store saves the files, and maps each original path to its replacement.
 func (c cache) store(files, replace map[string]string) error {
 	for original, text := range files {
+		if text == deleted {
+			replace[original] = ""
+			continue
+		}
 		name := filepath.Base(original)
 		folder, _, err := c.folder(map[string]string{name: text})
 		if err != nil {
@@ -88,10 +92,14 @@ func (c cache) store(files, replace map[string]string) error {
 
 // overlay stores the files, and returns the argument of -overlay.
 func (c cache) overlay(files map[string]string) (path string, created bool, err error) {
-	index := struct{ Replace map[string]string }{map[string]string{}}
+	index := overlayIndex{map[string]string{}}
 	if err := c.store(files, index.Replace); err != nil {
 		return "", false, err
 	}
+	return c.index(index)
+}
+
+func (c cache) index(index overlayIndex) (path string, created bool, err error) {
 	text, err := json.Marshal(index)
 	if err != nil {
 		return "", false, err

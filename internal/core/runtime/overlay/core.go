@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -40,7 +39,7 @@ func (b *build) needsOnlyCore(ctx context.Context, packages []string) (simulates
 	out, err := b.listBuild(ctx, packages, b.coreFlag(), "-test", "-deps", fields).Output()
 	for decoder := json.NewDecoder(bytes.NewReader(out)); err == nil && decoder.More(); {
 		var p listed
-		if decoder.Decode(&p) != nil || beyondCore.MatchString(p.ImportPath) || !p.DepOnly && p.losesFiles() {
+		if decoder.Decode(&p) != nil || beyondCore.MatchString(p.ImportPath) || !p.DepOnly && b.losesFiles(p) {
 			return false
 		}
 		simulates = simulates || p.ImportPath == simtest
@@ -49,9 +48,9 @@ func (b *build) needsOnlyCore(ctx context.Context, packages []string) (simulates
 }
 
 // losesFiles reports whether the tag has excluded files, whose tests would silently not run.
-func (p listed) losesFiles() bool {
+func (b *build) losesFiles(p listed) bool {
 	return slices.ContainsFunc(p.IgnoredGoFiles, func(name string) bool {
-		text, _ := os.ReadFile(filepath.Join(p.Dir, name)) // go list has just read it
+		text, _ := os.ReadFile(b.source(p.Dir, name)) // go list has just read it
 		return bytes.Contains(text, []byte(coreTag))
 	})
 }

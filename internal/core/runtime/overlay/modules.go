@@ -37,7 +37,7 @@ func (b *build) patchLibraries(progress io.Writer) error {
 		if root == "" || b.fallback != "" && !l.dialer {
 			continue
 		}
-		text, err := patch(root, l.file, l.edits)
+		text, err := patch("", b.source(root, l.file), l.edits)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // this version lacks the feature
 		} else if err != nil {
@@ -67,7 +67,7 @@ func (b *build) list(arguments ...string) ([]byte, error) {
 	if mode, given := b.flag("mod"); given { // -mod=mod would add to go.mod
 		command = append(command, "-mod="+strings.Replace(mode, "mod", "readonly", 1))
 	}
-	for _, name := range []string{"tags", "modfile"} {
+	for _, name := range []string{"tags", "modfile", "overlay"} {
 		if value, given := b.flag(name); given {
 			command = append(command, "-"+name+"="+value)
 		}
@@ -107,11 +107,11 @@ func (b *build) replace(edits []string) error {
 		}
 		edits = append(absolute, edits...)
 	}
-	edited, err := goOutput(slices.Concat([]string{kind, "edit", "-print"}, edits, []string{original})...)
+	edited, err := goOutput(slices.Concat([]string{kind, "edit", "-print"}, edits, []string{b.source(original)})...)
 	if err != nil {
 		return err
 	}
-	checksums, err := os.ReadFile(strings.TrimSuffix(original, ".mod") + ".sum")
+	checksums, err := os.ReadFile(b.source(strings.TrimSuffix(original, ".mod") + ".sum"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -13,11 +13,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"testing"
 )
 
 const (
@@ -41,7 +43,8 @@ type build struct {
 	toolchain
 	cache    cache
 	program  string
-	given    []string // the user's flags, GOFLAGS first
+	own      overlayIndex // the user's
+	given    []string     // the user's flags, GOFLAGS first
 	flags    []string
 	env      []string
 	files    map[string]string // of the overlay: contents by path
@@ -79,6 +82,9 @@ func Compile(ctx context.Context, replace map[string]string) (*exec.Cmd, error) 
 // would lose the caller's overlay.
 const NoRebuild = fallbackVariable + "=it was not available when the test was built"
 
+// noDebugInfo leaves out what takes much of the time to link, as go test itself does.
+const noDebugInfo = "-ldflags=-w"
+
 // allPackages is the go command's pattern for the main module, or those of the workspace.
 const allPackages = "work"
 
@@ -92,21 +98,19 @@ func prepare(arguments []string, tested string, progress io.Writer) (*build, err
 	if err := json.Unmarshal(settings, &b.toolchain); err != nil {
 		return nil, fmt.Errorf("go env: %w", err)
 	}
-	b.given = append(strings.Fields(b.GOFLAGS), arguments...)
+	b.given = append(splitQuoted(b.GOFLAGS), arguments...)
 	if b.cache, err = openCache(); err != nil {
+		return nil, err
+	}
+	if err := b.readOwnOverlay(); err != nil {
 		return nil, err
 	}
 	if err := b.patchRuntime(); err != nil {
 		b.fallback = err.Error()
 		fmt.Fprintf(progress, "fencepost: building without the runtime overlay: %s\n", b.fallback)
 	}
-	if _, own := b.flag("overlay"); own {
-		return b, nil
-	}
-	// Before the modules are added: a linked program changes the overlay with each edit.
-	if _, first, _ := b.cache.overlay(b.files); first && b.fallback == "" { // an error recurs below
-		fmt.Fprintf(progress, "fencepost: compiling %s with the deterministic runtime. "+
-			"The first build can take a few minutes; Go caches it.\n", b.GOVERSION)
+	if err := b.addOwnFiles(); err != nil {
+		return nil, err
 	}
 	if err := b.patchModules(tested, progress); err != nil {
 		return nil, err
@@ -120,7 +124,22 @@ func prepare(arguments []string, tested string, progress io.Writer) (*build, err
 		b.flags = append(b.flags, "-gcflags=all=-dwarf=false") // a tenth of the compiler's time
 	}
 	b.flags = append(b.flags, "-overlay="+file)
+	if err == nil && b.fallback == "" && b.compilesStd() {
+		notice := fmt.Sprintf("fencepost: compiling the standard library of %s with the deterministic runtime, "+
+			"and then your tests. The first build can take a few minutes; Go caches it.\n", b.GOVERSION)
+		if testing.Testing() && progress == os.Stderr {
+			tellUser(notice)
+		} else {
+			fmt.Fprint(progress, notice)
+		}
+	}
 	return b, err
+}
+
+// compilesStd asks Go's build cache, which may lack what an earlier build with this overlay made.
+func (b *build) compilesStd() bool {
+	out, _ := b.listBuild(context.Background(), []string{"runtime"}, "-f={{.Stale}}").Output() // an error recurs in the build
+	return strings.TrimSpace(string(out)) == "true"
 }
 
 // mayBeDebugged reports whether the user sets compiler flags, or keeps a binary that is linked with
@@ -137,7 +156,7 @@ func (b *build) patchRuntime() (err error) {
 	if os.Getenv(Variable) == "off" {
 		return errors.New(Variable + " is off")
 	}
-	conflicts := []string{"msan", "asan", "overlay"}
+	conflicts := []string{"msan", "asan"}
 	if !slices.Contains(raceArchitectures, b.GOARCH) {
 		conflicts = append(conflicts, "race")
 	}
@@ -156,6 +175,11 @@ func (b *build) patchRuntime() (err error) {
 	if err != nil {
 		return err
 	}
+	for _, path := range slices.Sorted(maps.Keys(b.own.Replace)) {
+		if _, patched := files[path]; patched {
+			return fmt.Errorf("%soverlay, which replaces %s too", conflict, path)
+		}
+	}
 	if b.files = files; root != b.GOROOT {
 		b.program = filepath.Join(root, "bin", "go"+b.hostExe())
 		b.env = append(b.env, "GOROOT="+root, "GOTOOLCHAIN=local")
@@ -171,16 +195,18 @@ func (b *build) downloaded(folder string) bool {
 }
 
 func (b *build) test(ctx context.Context, arguments []string) *exec.Cmd {
-	if _, own := b.flag("overlay"); !own { // vet would analyze the whole patched standard library again
-		arguments = append([]string{"-vet=off"}, arguments...)
+	// Our -ldflags=-w only saves time. It would replace the user's, since Go takes the last.
+	if _, own := b.flag("ldflags"); own && !slices.Contains(b.given, noDebugInfo) {
+		arguments = slices.DeleteFunc(slices.Clone(arguments), func(word string) bool { return word == noDebugInfo })
 	}
-	return b.command(ctx, "test", arguments)
+	// vet would analyze the whole patched standard library again.
+	return b.command(ctx, "test", append([]string{"-vet=off"}, arguments...))
 }
 
 func (b *build) command(ctx context.Context, verb string, arguments []string) *exec.Cmd {
 	// Our values include the user's, and the go command takes the last.
 	for _, own := range b.flags {
-		if name, _, _ := strings.Cut(own[1:], "="); name == "modfile" || name == "tags" {
+		if name, _, _ := strings.Cut(own[1:], "="); name == "modfile" || name == "overlay" || name == "tags" {
 			arguments = withoutFlag(arguments, name)
 		}
 	}

@@ -173,9 +173,8 @@ func TestAProductionBinaryWithTheOverlayRefusesToStart(t *testing.T) {
 
 func TestTheOverlayIsLeftOutWhereItDoesNotFit(t *testing.T) {
 	for want, b := range map[string]*build{
-		"with -race":    {toolchain: toolchain{GOARCH: "s390x"}, given: []string{"-race", "./..."}},
-		"with -overlay": {given: []string{"--overlay=own.json"}},
-		"not go1.99.1":  {toolchain: toolchain{GOVERSION: "go1.99.1", GOROOT: "go", GOMODCACHE: "mod"}},
+		"with -race":   {toolchain: toolchain{GOARCH: "s390x"}, given: []string{"-race", "./..."}},
+		"not go1.99.1": {toolchain: toolchain{GOVERSION: "go1.99.1", GOROOT: "go", GOMODCACHE: "mod"}},
 	} {
 		if err := b.patchRuntime(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
@@ -217,7 +216,115 @@ func TestARebuildKeepsTheFlags(t *testing.T) {
 		{Key: "-tags", Value: "a,b"}, {Key: "GOOS", Value: "linux"},
 	}
 	want := []string{"-ldflags=-w", "-race=true", "-tags=a,b", "-covermode=atomic"}
-	if got := buildFlags(settings, "atomic"); !slices.Equal(got, want) {
+	if got := buildFlags(settings, "atomic"); !slices.Equal(got, append(want, parentFlags(false)...)) {
 		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+// ownApp has a value in each place that a build flag can change.
+var ownApp = map[string]string{
+	"own/own.go":     "package own\n\nvar Source, Linked = \"disk\", \"unset\"\n",
+	"own/removed.go": "package own\n\nfunc init() { Source += \"+\" }\n",
+	"own/own_test.go": `package own
+
+import (
+	"reflect"
+	"runtime"
+	"testing"
+
+	"example.com/lib"
+	"github.com/fencepost-sim/fencepost/simtest/connect"
+)
+
+func TestMain(m *testing.M) { connect.Main(m) }
+
+func TestBuild(t *testing.T) {
+	t.Log("built:", Source, lib.Version, Linked, reflect.ValueOf(new(runtime.Frames)).MethodByName("SimHooks").IsValid())
+}
+`,
+	"edited.txt":   "package own\n\nvar Source, Linked = \"overlay\", \"unset\"\n",
+	"overlay.json": `{"Replace": {"own/own.go": "edited.txt", "own/removed.go": ""}}`,
+	"go.mod":       app["app/go.mod"] + "require example.com/lib v0.0.0\nreplace example.com/lib => ./lib1\n",
+	"other.mod":    app["app/go.mod"] + "require example.com/lib v0.0.0\nreplace example.com/lib => ./lib2\n",
+	"lib1/go.mod":  "module example.com/lib\n",
+	"lib1/lib.go":  "package lib\n\nconst Version = 1\n",
+	"lib2/go.mod":  "module example.com/lib\n",
+	"lib2/lib.go":  "package lib\n\nconst Version = 2\n",
+}
+
+func TestTheRuntimeIsAddedToWhatTheUserHasBuilt(t *testing.T) {
+	enterApp(t)
+	t.Setenv("GOWORK", "off")
+	for name, text := range ownApp {
+		must(t, os.MkdirAll(filepath.Dir(name), 0o700))
+		must(t, os.WriteFile(name, []byte(text), 0o600))
+	}
+	sums, err := os.ReadFile("go.sum")
+	must(t, err)
+	must(t, os.WriteFile("other.sum", sums, 0o600))
+
+	flags := []string{"-overlay=overlay.json", "-modfile=other.mod", "-ldflags=-X 'example.com/app/own.Linked=a b'"}
+	const want = "built: overlay 2 a b true"
+	for _, c := range []struct {
+		goflags string
+		flags   []string
+	}{{flags: flags}, {goflags: `"` + strings.Join(flags, `" "`) + `"`}} {
+		t.Setenv("GOFLAGS", c.goflags)
+		arguments := append(slices.Clip(c.flags), "-vet=off", "-v", "-count=1", "./own")
+		expect(t, exec.Command("go", append([]string{"test"}, arguments...)...), want)
+		b, err := prepare(arguments, allPackages, io.Discard)
+		must(t, err)
+		expect(t, b.test(t.Context(), append([]string{noDebugInfo}, arguments...)), want) // as simrun stress does
+	}
+
+	// The go command may be in another folder than the one that it was started in.
+	t.Setenv("GOFLAGS", "")
+	expect(t, exec.Command("go", "test", "-C", "own", "-vet=off", "-v", "-modfile", "../other.mod"), "built: disk+ 2 unset true")
+}
+
+// -trimpath would compile the standard library twice more, so this does not build with it.
+func TestLinkerFlagsThatTrimpathHidesComeFromTheCommand(t *testing.T) {
+	arguments := splitQuoted(` -trimpath '-ldflags=-X a.b=c'  -run x -mod=mod . -args -modfile=mine`)
+	for trimmed, want := range map[bool][]string{true: {"-ldflags=-X a.b=c", "-mod=mod"}, false: {"-mod=mod"}} {
+		if got := unrecordedFlags(arguments, nil, trimmed); !slices.Equal(got, want) {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+func TestAnOverlayThatCannotBeIncludedIsNamed(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if _, err := prepare([]string{"-overlay=missing.json"}, ".", io.Discard); err == nil || !strings.Contains(err.Error(), "-overlay=missing.json: ") {
+		t.Error(err)
+	}
+	b, err := prepare(nil, ".", io.Discard)
+	must(t, err)
+	patched := filepath.Join(b.GOROOT, "src", "time", "time.go")
+	if b.downloaded(b.GOROOT) { // Go itself refuses an overlay there
+		return
+	}
+	b.own.Replace = map[string]string{patched: "mine.go"}
+	if err := b.patchRuntime(); err == nil || !strings.Contains(err.Error(), "with -overlay, which replaces "+patched) {
+		t.Error(err)
+	}
+}
+
+func TestABuildWithAnEmptyCacheSaysWhatItDoes(t *testing.T) {
+	t.Chdir(t.TempDir())
+	notice := func() string {
+		var progress strings.Builder
+		_, err := prepare(nil, ".", &progress)
+		must(t, err)
+		return progress.String()
+	}
+	b, err := prepare(nil, ".", io.Discard)
+	must(t, err)
+	must(t, b.listBuild(t.Context(), []string{"runtime"}, "-export").Run())
+	if got := notice(); got != "" {
+		t.Errorf("with a warm cache: %s", got)
+	}
+	t.Setenv("GOCACHE", t.TempDir())
+	if got := notice(); !strings.Contains(got, "compiling the standard library") {
+		t.Errorf("with an empty cache: %q", got)
 	}
 }

@@ -46,7 +46,7 @@ func (b *build) linkPrograms(tested string) error {
 	tests, renamed := b.find(tested), map[string]listed{}
 	linked := make([][]string, len(tests))
 	for i, test := range tests {
-		for _, name := range test.programNames() {
+		for _, name := range b.programNames(test) {
 			for _, program := range b.find(name) {
 				if program.Name == "main" && program.ImportPath != test.ImportPath {
 					renamed[program.ImportPath], linked[i] = program, append(linked[i], program.ImportPath)
@@ -76,10 +76,10 @@ var importPath = regexp.MustCompile(`^[a-z0-9-]+(\.[a-z0-9-]+)+(/[\w~-][\w.~-]*)
 
 // programNames returns the string literals of the package's tests that may be import paths, if the
 // tests mention Program and its field Package.
-func (p listed) programNames() (names []string) {
+func (b *build) programNames(p listed) (names []string) {
 	var texts [][]byte
 	for _, name := range slices.Concat(p.TestGoFiles, p.XTestGoFiles) {
-		text, _ := os.ReadFile(filepath.Join(p.Dir, name)) // the compiler reports what is wrong
+		text, _ := os.ReadFile(b.source(p.Dir, name)) // the compiler reports what is wrong
 		texts = append(texts, text)
 	}
 	if all := bytes.Join(texts, nil); !bytes.Contains(all, []byte("Program")) || !bytes.Contains(all, []byte("Package")) {
@@ -137,7 +137,7 @@ func (b *build) rename(p listed) error {
 		folder = root + strings.TrimPrefix(p.Dir, p.Module.Dir)
 	}
 	for _, name := range slices.Concat(p.GoFiles, p.CgoFiles, p.TestGoFiles, p.XTestGoFiles) {
-		text, err := os.ReadFile(filepath.Join(p.Dir, name))
+		text, err := os.ReadFile(b.source(p.Dir, name))
 		if err != nil {
 			return err
 		}

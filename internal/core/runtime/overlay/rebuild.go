@@ -148,10 +148,8 @@ func run(test *exec.Cmd) (status int, err error) {
 	return 0, nil
 }
 
-// buildFlags returns the flags with which the test was built, such as -tags and -race. Like go test
-// itself, it leaves out debug information, which takes much of the time to link.
-func buildFlags(settings []debug.BuildSetting, coverMode string) []string {
-	flags := []string{"-ldflags=-w"}
+// buildFlags returns the flags with which the running test was built, such as -tags and -race.
+func buildFlags(settings []debug.BuildSetting, coverMode string) (flags []string) {
 	for _, setting := range settings {
 		// Go records a build mode even if none was asked for.
 		if strings.HasPrefix(setting.Key, "-") && setting.Key != "-buildmode" {
@@ -160,6 +158,10 @@ func buildFlags(settings []debug.BuildSetting, coverMode string) []string {
 	}
 	if coverMode != "" {
 		flags = append(flags, "-covermode="+coverMode)
+	}
+	flags = append(flags, parentFlags(slices.Contains(flags, "-trimpath=true"))...)
+	if len(withoutFlag(flags, "ldflags")) == len(flags) {
+		flags = append([]string{noDebugInfo}, flags...)
 	}
 	return flags
 }
