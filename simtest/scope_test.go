@@ -144,13 +144,25 @@ func TestDriversAndExclusionsGetNoFaultsInAnyStrategy(t *testing.T) {
 		_, planned := searched(t, Options{Strategy: strategy, Runs: 30, Exclude: exclude, Budget: time.Hour}, threeCallers)
 		hit := map[string]bool{}
 		for _, f := range planned {
-			if hit[f.Process] = true; f.Point == "http.mail" || f.Process == "b" && f.Kind == faults.Crash {
+			if hit[f.Process] = true; f.Point == "http.mail" || f.Kind == faults.Partition || strings.Contains(f.Peers, "mail") ||
+				f.Process == "b" && f.Kind == faults.Crash {
 				t.Fatalf("%q injected %s", strategy, f)
 			}
 		}
 		if got := slices.Sorted(maps.Keys(hit)); !slices.Equal(got, []string{"a", "b"}) {
 			t.Errorf("%q hit %v", strategy, got)
 		}
+	}
+}
+
+func TestOnlyTheCallersOfAnExcludedPeerGetNoPartition(t *testing.T) {
+	_, planned := searched(t, Options{Runs: 10, Exclude: []Exclusion{{Process: "a", Peer: "mail"}}, Budget: time.Hour}, threeCallers)
+	cut := map[string]bool{}
+	for _, f := range planned {
+		cut[fmt.Sprint(f.Process, " ", f.Kind, " ", f.Peers)] = true
+	}
+	if cut["a partition "] || cut["a cut-link mail"] || !cut["a cut-link bank"] || !cut["b partition "] {
+		t.Error(slices.Sorted(maps.Keys(cut)))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"regexp"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -29,17 +30,21 @@ type session struct {
 	output  []message // of the running batch
 	synced  bool      // the backend is ready for a query
 	hungUp  bool      // the client has hung up
+
+	inTransaction bool
+	mentionsLocks bool // a statement has had the word, so it may hold advisory locks
 }
 
 func (c *session) run(b *batch, refused bool) {
 	switch {
 	case b.last == 'X':
-		c.Abort()
+		c.end()
 		c.reject()
 	case refused:
 		c.refuse(b)
 	default:
 		c.running, c.synced, c.process.committed = b, false, false
+		c.mentionsLocks = c.mentionsLocks || strings.Contains(strings.ToLower(b.text), "lock")
 		if slow, is := c.client.Injected(faults.SlowCommit); is {
 			c.process.commitDelay = slow.Span
 		}
@@ -93,7 +98,7 @@ func (c *session) turn(data []byte, signal syscall.Signal) {
 		c.client.Push(replyOf(c.output).Data)
 	}
 	if c.running, c.output = nil, nil; p.exited || c.hungUp {
-		c.Abort()
+		c.end()
 		c.client.Drop()
 	}
 }
@@ -105,7 +110,7 @@ var irreversible = regexp.MustCompile(`^(ANALYZE|VACUUM|CLUSTER|REINDEX|\w+ (SYS
 func (c *session) inspect(m message) message {
 	switch b := c.running; {
 	case m[0] == 'Z':
-		c.synced = true
+		c.synced, c.inTransaction = true, m.body()[0] == 'T'
 	case m[0] == 'A':
 		binary.BigEndian.PutUint32(m.body(), c.store.ids[binary.BigEndian.Uint32(m.body())])
 	case m[0] == 'C' && irreversible.Match(m.body()):
@@ -130,8 +135,22 @@ func (c *session) inspect(m message) message {
 // Hangup leaves a waiting statement alone: PostgreSQL notices only when it next reads or writes.
 func (c *session) Hangup() {
 	if c.hungUp = true; c.running == nil {
-		c.Abort()
+		c.end()
 	}
+}
+
+// end is Abort for a session that its client or the server has ended. It tells the timeline of the
+// locks that others can now get.
+func (c *session) end() {
+	const advisoryLocks = "rollback; select 'held' from pg_locks where locktype = 'advisory' and pid = pg_backend_pid()"
+	switch p := c.process; {
+	case p == nil:
+	case c.synced && c.mentionsLocks && !p.exited && p.query(advisoryLocks) != "":
+		c.client.Note("PostgreSQL ends its session, and releases its advisory locks")
+	case c.inTransaction:
+		c.client.Note("PostgreSQL ends its session, rolls back its transaction and releases its locks")
+	}
+	c.Abort()
 }
 
 func (c *session) Abort() {

@@ -46,10 +46,25 @@ func (x *Searcher) spares(kind faults.Kind, s Site) bool { return x.Spares != ni
 
 // permits also spares the peers whose links a fault cuts.
 func (x *Searcher) permits(f faults.Fault, s Site) bool {
-	return x.Allows(f.Kind) && !x.spares(f.Kind, s) && !slices.ContainsFunc(faultspec.Peers(f.Peers), func(peer string) bool {
+	return x.Allows(f.Kind) && !x.spares(f.Kind, s) && !slices.ContainsFunc(x.cutPeers(f.Kind, f.Peers, s.Process), func(peer string) bool {
 		s.Peer = peer
 		return x.spares(f.Kind, s)
 	})
+}
+
+// cutPeers returns the listed peers, or all of a process that the fault isolates. Of several stores
+// of one kind each is a peer under its address, so their kind is added.
+func (x *Searcher) cutPeers(kind faults.Kind, listed, process string) []string {
+	if d, _ := injection.Lookup(kind); !d.Isolates {
+		return faultspec.Peers(listed)
+	}
+	peers := slices.Clone(x.Peers(process))
+	for _, store := range faultspec.Remote() {
+		if faultspec.Relayed(string(store)) && x.Uses(process, store) {
+			peers = append(peers, string(store))
+		}
+	}
+	return peers
 }
 
 func (x *Searcher) permitted(all []faults.Fault, s Site) []faults.Fault {

@@ -160,7 +160,7 @@ type moment struct {
 
 // activity returns the moments of each process, in order.
 func (s *Survey) activity(j *journal.Journal, sites []Site) map[string][]moment {
-	all := map[string][]moment{}
+	all, dead := map[string][]moment{}, map[int]bool{}
 	add := func(process string, m moment) { all[process] = append(all[process], m) }
 	for _, site := range sites {
 		add(site.Process, moment{time: site.Time, code: site.Code.Text(site.Point)})
@@ -171,7 +171,9 @@ func (s *Survey) activity(j *journal.Journal, sites []Site) map[string][]moment 
 	for i := range j.Events {
 		switch event := &j.Events[i]; event.Kind {
 		case journal.Remarked, journal.Answered, journal.ProcessStarted, journal.ProcessClosing, journal.ProcessDied:
-			add(j.ProcessName(event.Process), moment{event.Time, digest.Sum(0), event.Kind == journal.ProcessDied})
+			// A store may remark on the sessions of a dead process.
+			dead[event.Process] = event.Kind == journal.ProcessDied || event.Kind == journal.Remarked && dead[event.Process]
+			add(j.ProcessName(event.Process), moment{event.Time, digest.Sum(0), dead[event.Process]})
 		}
 	}
 	for _, moments := range all {

@@ -6,7 +6,6 @@ package search
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
@@ -51,8 +50,7 @@ func (x *Searcher) newSwarm() *swarm {
 	for _, d := range injection.All() {
 		targets := slices.DeleteFunc(slices.Clone(x.Baseline.Processes), func(process string) bool {
 			at := siteAt(process, faultspec.TimePoint(s.from), 1, s.from)
-			cutsSpared := d.Isolates && !x.permits(faults.Fault{Kind: d.Kind, Peers: strings.Join(x.Peers(process), ",")}, at)
-			return cutsSpared || d.Outage == nil || !d.Outage(at, &x.Setting) || !d.Needs.Met(at, &x.Setting) || x.spares(d.Kind, at)
+			return d.Outage == nil || !d.Outage(at, &x.Setting) || !d.Needs.Met(at, &x.Setting) || !x.permits(faults.Fault{Kind: d.Kind}, at)
 		})
 		if len(targets) > 0 && x.Allows(d.Kind) {
 			s.outages = append(s.outages, outage{d, targets})

@@ -88,6 +88,16 @@ func (r *Relay) Disconnect() {
 	r.conns = slices.DeleteFunc(r.conns, func(c *relayConn) bool { return c.owner != nil })
 }
 
+// processEnded ends the sessions that a process had closed before its last request left. They wait
+// for a task that will never run, and the kernel has no socket left to close.
+func (r *Relay) processEnded(inst *Instance) {
+	for _, c := range r.conns {
+		if c.owner != nil && c.owner.Instance == inst && c.closed && !c.ended {
+			inst.goroutines.Post(c.hangUp)
+		}
+	}
+}
+
 // Close aborts every session and closes the store.
 func (r *Relay) Close() {
 	for _, c := range r.conns {

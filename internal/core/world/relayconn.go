@@ -302,6 +302,13 @@ func (c *relayConn) Push(data []byte) {
 	}
 }
 
+// Note implements backend.Client.
+func (c *relayConn) Note(text string) {
+	if c.owner != nil && c.relay.world.ended == "" {
+		c.owner.Note(text)
+	}
+}
+
 // Drop implements backend.Client.
 func (c *relayConn) Drop() {
 	if !c.ended && !c.at(replied) {

@@ -107,6 +107,9 @@ func (p *Process) stopUserCode() {
 func (p *Process) killUserCode() {
 	if goroutines := p.instance.goroutines; goroutines != nil {
 		p.instance.os.Kill()
+		for _, r := range p.world.relays {
+			r.processEnded(p.instance)
+		}
 		p.world.Wake(p.instance, goroutines.End)
 	}
 }

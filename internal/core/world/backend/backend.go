@@ -63,6 +63,8 @@ type Client interface {
 	Reply(Reply)
 	// Push sends data that completes no request.
 	Push(data []byte)
+	// Note adds a deterministic line to the timeline of the client's process.
+	Note(text string)
 	// Drop closes the connection.
 	Drop()
 }
