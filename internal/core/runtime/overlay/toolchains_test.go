@@ -16,7 +16,8 @@ func TestEachSupportedReleaseIsTestedAndDocumented(t *testing.T) {
 		}
 	}
 	for _, tested := range toolchains {
-		mentions(".github/workflows/ci.yml", "script: toolchain, go: "+tested)
+		mentions(".ci/long", "GOTOOLCHAIN="+tested+" .ci/toolchain plain")
+		mentions(".ci/long", "GOTOOLCHAIN="+tested+" .ci/toolchain race")
 		for _, page := range []string{"README.md", "docs/tutorial.md", "docs/runtime.md"} {
 			mentions(page, strings.Replace(version.Lang(tested), "go", " ", 1))
 		}
