@@ -88,7 +88,7 @@ func handlerResource(w *simtest.World) resource {
 	}, func() bool { return open }}
 }
 
-// endings end the first life of the process "app", by its own code or by a fault after five seconds.
+// endings end the first life of the process "app", by its own code or by a fault at 5 s.
 var endings = map[string]func(ctx context.Context) error{
 	"return": func(context.Context) error { return nil },
 	"error":  func(context.Context) error { return errors.New("it gives up") },

@@ -1,7 +1,7 @@
 package maps
 
-// The order of a large map follows its hashes, which Go computes differently on each family of CPUs.
-// Every 64-bit CPU therefore gets the results of amd64 with AES, on which most plans were kept.
+// The order of a large map follows its hashes, which Go computes differently on each family of
+// CPUs. Every 64-bit CPU gets the results of amd64 with AES here, on which most plans were kept.
 
 import (
 	"internal/byteorder"
