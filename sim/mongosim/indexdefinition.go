@@ -258,6 +258,9 @@ func (s *Server) listIndexes(database string, command *Request) (store.Reply, er
 	reply := store.Reply{Documents: make([]bson.D, len(c.indexes))}
 	for i, x := range c.indexes {
 		reply.Documents[i] = x.description
+		if x.isID() && c.settings.collation != nil {
+			reply.Documents[i] = append(x.description, bson.E{Key: "collation", Value: c.settings.collation})
+		}
 	}
 	return reply, nil
 }
