@@ -57,6 +57,7 @@
 //	encoding*        client or client-json-tags, if the publisher has a registry or BSON options
 //	registry*        true if it has a registry
 //	codecs*          empty if it has none. In older events, a list of paths stands for registry
+//	uncoded*         type=path of the values of defined types that no codec has written
 //	sequence         its stamp, a cluster time. Absent in legacy events (Pulse before 4.4)
 //	firstSequence*   its first stamp, if it was restamped
 //	delayMs*, delayedAt*   its delay, and from when that counts

@@ -41,8 +41,8 @@ func (e *ConfigurationError) Error() string {
 
 func (e *ConfigurationError) Unwrap() error { return ErrConfiguration }
 
-// IndexError reports an index that differs from the expected one, or cannot be built. The engine
-// never drops or replaces an index; that is left to you. It wraps [ErrIndex] and Cause.
+// IndexError reports an index that differs from the expected one, is lost, or cannot be built. The
+// engine never drops or replaces an index; that is left to you. It wraps [ErrIndex] and Cause.
 type IndexError struct {
 	Collection string
 	Index      string

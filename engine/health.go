@@ -13,9 +13,10 @@ import (
 )
 
 // Health returns nil if the engine can do its work, and otherwise the reason: it is closing
-// ([ErrClosed]), the database does not answer, the last poll has failed, or every worker has a
-// stuck handler (see SubscribeOptions.Timeout). It costs one small query, and suits a readiness
-// probe. A paused topic or a backlog is not unhealthy.
+// ([ErrClosed]), the database does not answer, an index is lost ([*IndexError]), the last poll has
+// failed, or every worker has a stuck handler (see SubscribeOptions.Timeout). It costs one small
+// query, and four more at most every ten seconds, and suits a readiness probe. A paused topic or a
+// backlog is not unhealthy.
 //
 // Health also logs a warning if a replica of an older release handles events with a codec or a
 // delay. That is no error, or new replicas would never become ready in a rolling deploy. A call
@@ -35,6 +36,9 @@ func (e *Engine) health(ctx context.Context) error {
 		return fmt.Errorf("fencepost: all %d workers have handlers that run very long or ignore their cancellation", stuck)
 	}
 	if _, err := e.process.FindOne(ctx, e.process.Commands.HealthCheck()); err != nil {
+		return err
+	}
+	if err := e.indexes.Health(ctx); err != nil {
 		return err
 	}
 	return cmp.Or(e.warnOfOldReplicas(ctx), e.poller.LastError())

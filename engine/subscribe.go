@@ -6,6 +6,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/internal/lineage"
 	"github.com/fencepost-sim/fencepost/engine/internal/payload"
@@ -60,17 +61,21 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 
 // untyped wraps a typed handler in one that decodes the stored event first.
 func untyped[T any](e *Engine, handler Handler[T]) subscription.Handler {
-	return func(ctx context.Context, stored lifecycle.Event, attempt lifecycle.Attempt) error {
-		data, err := payload.Decode[T](e.codec, stored.Data, payload.Format{Encoding: payload.Encoding(stored.Encoding), Registry: stored.Registry})
+	return func(ctx context.Context, stored lifecycle.Event, running lifecycle.Attempt) error {
+		value, format := stored.Data, payload.Format{
+			Encoding: payload.Encoding(stored.Encoding), Registry: stored.Registry, Uncoded: stored.Uncoded, Codecs: stored.Codecs,
+		}
+		decode := func() (T, error) { return payload.Decode[T](e.codec, value, format) }
+		data, err := decode()
 		if err != nil {
 			return fmt.Errorf("fencepost: topic %s: event %s does not fit %T: %w", stored.Topic, stored.ID, data, err)
 		}
 		event := Event[T]{
 			ID: stored.ID, Topic: stored.Topic, Data: data, Headers: decodeHeaders(stored.Headers), CreatedAt: stored.CreatedAt.Time(),
-			Attempt: int(attempt.Number), DeliveryID: attempt.DeliveryID, ConsumerGroup: e.options.ConsumerGroup,
+			Attempt: int(running.Number), DeliveryID: running.DeliveryID, ConsumerGroup: e.options.ConsumerGroup,
 			Lineage: lineage.Encode(lineage.From(ctx).Groups),
 		}
-		if e.observer == nil {
+		if ctx = attempt.With(ctx, decode); e.observer == nil {
 			return handler(ctx, event)
 		}
 		return e.observer.Handle(ctx, observe.Attempt{

@@ -30,15 +30,9 @@ var features = []feature{
 	{"timeouts", 3, inTopics(drawTimeout), func(_ *featureFinder, e *journal.Event) bool {
 		return e.Kind == journal.HandlerCancelled && e.Data.(*journal.Attempt).Error == engine.ErrHandlerTimeout.Error()
 	}},
-	{"delays", 3, inTopics(func(s Source, _ *scenarios.Workload, topic *scenarios.TopicLoad) {
-		topic.Delay = oneOf(s, "delay", 50*time.Millisecond, 8*time.Second, 30*time.Second)
-	}), wroteField("delayMs")},
-	{"snoozes", 3, inTopics(func(s Source, _ *scenarios.Workload, topic *scenarios.TopicLoad) {
-		topic.Do.SnoozeUntil = oneOf(s, "snooze until", time.Second, 10*time.Second, 70*time.Second)
-	}), wroteField("snoozes")},
-	{"codecs", 3, func(s Source, w *scenarios.Workload) {
-		w.Codec = oneOf(s, "codec", scenarios.Milliseconds, scenarios.CodecRollout)
-	}, wroteField("registry")},
+	{"delays", 3, inTopics(drawDelay), wroteField("delayMs")},
+	{"snoozes", 3, inTopics(drawSnooze), wroteField("snoozes")},
+	{"codecs", 3, drawCodec, wroteField("encoding")},
 	{"deploys", 3, drawDeploy, func(seen *featureFinder, e *journal.Event) bool {
 		seen.closed = seen.closed || e.Kind == journal.ProcessClosing
 		return seen.closed && e.Kind == journal.HandlerStarted // work goes on after a process has left
@@ -71,6 +65,33 @@ func drawFeatures(s Source, w *scenarios.Workload) {
 		w.Aftermath = oneOf(s, "aftermath", "", scenarios.Removal, scenarios.ReleaseUpgrade)
 		w.Topics[0].Do.FailFirst = max(1, w.Topics[0].Do.FailFirst) // a key can change only at a retry
 	}
+}
+
+// drawCrowd adds the features that leave state with an event, which a takeover must carry over: a
+// delay, a snooze, a retry, a guard's key and a codec's label. By their own odds, they would all
+// meet in one run of a thousand.
+func drawCrowd(s Source, w *scenarios.Workload) {
+	w.Aftermath, w.Latest, w.Topics = "", false, w.Topics[:1]
+	topic := &w.Topics[0]
+	topic.Options.Delivery, topic.Options.MaxRetries = engine.AtLeastOnce, 3
+	topic.Do.FailFirst, topic.Do.Permanent, topic.Do.Publish = 1, false, 0
+	drawDelay(s, w, topic)
+	drawSnooze(s, w, topic)
+	drawGuard(s, w)
+	drawCodec(s, w)
+	drawTakeover(s, w)
+}
+
+func drawDelay(s Source, _ *scenarios.Workload, topic *scenarios.TopicLoad) {
+	topic.Delay = oneOf(s, "delay", 50*time.Millisecond, 8*time.Second, 30*time.Second)
+}
+
+func drawSnooze(s Source, _ *scenarios.Workload, topic *scenarios.TopicLoad) {
+	topic.Do.SnoozeUntil = oneOf(s, "snooze until", time.Second, 10*time.Second, 70*time.Second)
+}
+
+func drawCodec(s Source, w *scenarios.Workload) {
+	w.Codec = oneOf(s, "codec", scenarios.Milliseconds, scenarios.CodecRollout, scenarios.CodecInConsumers)
 }
 
 func inTopics(enable func(Source, *scenarios.Workload, *scenarios.TopicLoad)) func(Source, *scenarios.Workload) {

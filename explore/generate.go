@@ -103,6 +103,8 @@ func DrawWorkload(s Source) scenarios.Workload {
 	}
 	drawFeatures(s, &w)
 	switch s.Below(16, "backlog") {
+	case 10:
+		drawCrowd(s, &w)
 	case 11:
 		drawReminders(s, &w)
 	case 12, 13, 14, 15:

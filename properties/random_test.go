@@ -48,6 +48,26 @@ func TestRandomPlansKeepEveryInvariant(t *testing.T) {
 	}
 }
 
+// The search is that of "simrun explore". Few of its cases have this many features, so the test
+// above seldom meets one.
+func TestCrowdedWorkloadsKeepEveryInvariant(t *testing.T) {
+	for number, left := 0, 60; left > 0; number++ {
+		c := explore.Random{Seed: 1}.Case(number)
+		w, topic := c.Workload, c.Workload.Topics[0]
+		if w.ReplaceAt == 0 || w.Guard == scenarios.Unguarded || w.Codec == "" || topic.Delay == 0 || topic.Do.SnoozeUntil == 0 {
+			continue
+		}
+		left--
+		run, err := c.Run(scenarios.Bug{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if found := properties.Violations(run.Journal); len(found) > 0 {
+			t.Errorf("run %d: %s", number+1, found[0])
+		}
+	}
+}
+
 func set(t *testing.T, option *flag.Flag, value string) {
 	if err := option.Value.Set(value); err != nil {
 		t.Fatal(err)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/samplecodec"
@@ -19,6 +21,9 @@ const (
 	// CodecRollout is the middle of the recipe in docs/upgrading.md: every second process, from the
 	// first, still publishes with the defaults.
 	CodecRollout Codec = "rollout"
+	// CodecInConsumers gives the consumers the registry of Milliseconds. The publishers have only
+	// BSON options, so nothing but their events' label keeps the consumers from applying it.
+	CodecInConsumers Codec = "consumers"
 )
 
 var millisecondsRegistry = samplecodec.Milliseconds()
@@ -41,6 +46,18 @@ func (w Workload) open(ctx context.Context, p *sim.Process, options engine.Optio
 		}
 		options.Store = withCodec{options.Store, codec}
 	}
+	return p.Open(ctx, options)
+}
+
+// openPublisher is open for a process that only publishes.
+func (w Workload) openPublisher(ctx context.Context, p *sim.Process, options engine.Options, number int) (*engine.Engine, error) {
+	if w.Codec != CodecInConsumers {
+		return w.open(ctx, p, options, number)
+	}
+	if options.Store == nil {
+		options.Store = p.Store()
+	}
+	options.Store = withCodec{options.Store, store.Codec{Encoder: (*bson.Encoder).NilMapAsEmpty}}
 	return p.Open(ctx, options)
 }
 

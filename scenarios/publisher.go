@@ -39,7 +39,7 @@ func (w Workload) publish(ctx context.Context, p *sim.Process, clients *mongodri
 		}
 		options.Store, publish = shared, w.inTransaction(p, transaction)
 	}
-	eng, err := w.open(ctx, p, options, progress.number)
+	eng, err := w.openPublisher(ctx, p, options, progress.number)
 	if err != nil {
 		return err
 	}

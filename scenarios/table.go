@@ -473,8 +473,8 @@ var deliveries = []Scenario{
 		Name:  "indexes-dropped",
 		Title: "an operator drops the indexes while the engine works",
 		Story: "Only the unique indexes remain, on which the guarantees rest. Queries scan whole " +
-			"collections and nothing expires, but every event is delivered. The next engine " +
-			"to start rebuilds the indexes.",
+			"collections, and every event is delivered. An engine that misses an index reports " +
+			"that, and builds them all again.",
 		Faults: []faults.Fault{{
 			Kind: faults.DropIndex, Process: faults.AnyProcess, Point: string(protocol.Publish), Position: faults.After, Occurrence: 1,
 		}},

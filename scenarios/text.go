@@ -97,8 +97,9 @@ func (w Workload) checkLimits() (err error) {
 			err = fmt.Errorf("scenarios: workload: %s is %d; the limit is %d", name, value, maxValue)
 		}
 	}
-	if !slices.Contains([]Codec{"", Milliseconds, CodecRollout}, w.Codec) {
-		return fmt.Errorf("scenarios: workload: Codec is %q; it must be %q, %q or empty", w.Codec, Milliseconds, CodecRollout)
+	if !slices.Contains([]Codec{"", Milliseconds, CodecRollout, CodecInConsumers}, w.Codec) {
+		return fmt.Errorf("scenarios: workload: Codec is %q; it must be %q, %q, %q or empty",
+			w.Codec, Milliseconds, CodecRollout, CodecInConsumers)
 	}
 	limit("Replicas", w.Replicas, 1000)
 	limit("Standby", w.Standby, 1000)

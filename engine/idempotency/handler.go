@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/engine/internal/handlertime"
 	"github.com/fencepost-sim/fencepost/engine/internal/lineage"
 )
@@ -32,6 +33,9 @@ const pollInterval = time.Second
 // could exhaust them before a crashed attempt's claim expires. Nor does it count against
 // SubscribeOptions.Timeout. An outage is reported to Config.OnError at growing intervals.
 //
+// An event has one key in a guard. A second handler under the same guard is therefore skipped,
+// which is reported to Config.OnError; see [engine.Event.ConsumerGroups] for a key of its own.
+//
 // Close the engine before the guard. A guard that is shut down fails every event, which uses up its
 // retries.
 //
@@ -43,47 +47,68 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 	case handler == nil:
 		panic(&ConfigurationError{Field: "handler", Value: nil, Allowed: "a handler"})
 	}
+	step := &attempt.Step{Report: g.Report}
 	return func(ctx context.Context, event engine.Event[T]) error {
-		groups, keyGroup, err := g.resolveGroups(ctx, event.ConsumerGroup, event.Lineage)
-		if err != nil {
-			return err
-		}
-		enclosing := ctx.Value(claimKey{})
-		run := func(ctx context.Context) error {
-			// Under FailOpen there may be no claim, or only that of an enclosing guard.
-			if x := ctx.Value(claimKey{}); keyGroup != "" && x != enclosing {
-				x.(*Execution).receiverKey = Event{Group: keyGroup, Topic: event.Topic, ID: event.ID}.Key()
-			}
-			return handler(ctx, event)
-		}
-		// The oldest group's claim is innermost, so that every group passes a growing Fence to a
-		// receiver. All take their claims in one order, and cannot deadlock.
-		for _, group := range slices.Backward(groups) {
-			key, inner := Event{Group: group, Topic: event.Topic, ID: event.ID}, run
-			run = func(ctx context.Context) error { return g.consumeWaiting(ctx, key, inner) }
-		}
-		return run(ctx)
+		key := attempt.Key{Records: g, Group: event.ConsumerGroup, Topic: event.Topic, Event: event.ID}
+		return step.Run(ctx, key, func(ctx context.Context) (skipped bool, err error) {
+			skipped = true
+			err = consume(ctx, g, event, func(ctx context.Context) error {
+				skipped = false
+				return handler(ctx, event)
+			})
+			return skipped, err
+		})
 	}
 }
 
+// consume calls handle under the claims of all groups that share the event.
+func consume[T any](ctx context.Context, g *Guard, event engine.Event[T], handle func(context.Context) error) error {
+	// A router that converts the data may copy Lineage by reflection. Release 9163689b had no such
+	// field, and so passed the key of a rebuilt event.
+	rebuilt := event.Lineage == "" || !attempt.HasType[T](ctx)
+	groups, keyGroup, err := g.resolveGroups(ctx, event.ConsumerGroup, event.Lineage, rebuilt)
+	if err != nil {
+		return err
+	}
+	enclosing := ctx.Value(claimKey{})
+	run := func(ctx context.Context) error {
+		// Under FailOpen there may be no claim, or only that of an enclosing guard.
+		if x := ctx.Value(claimKey{}); keyGroup != "" && x != enclosing {
+			x.(*Execution).receiverKey = Event{Group: keyGroup, Topic: event.Topic, ID: event.ID}.Key()
+		}
+		return handle(ctx)
+	}
+	// The oldest group's claim is innermost, so that every group passes a growing Fence to a
+	// receiver. All take their claims in one order, and cannot deadlock.
+	for _, group := range slices.Backward(groups) {
+		key, inner := Event{Group: group, Topic: event.Topic, ID: event.ID}, run
+		run = func(ctx context.Context) error { return g.consumeWaiting(ctx, key, inner) }
+	}
+	return run(ctx)
+}
+
 // resolveGroups returns the groups to claim an event for, and the one whose key receivers get, if
-// the engine has a choice. It waits while the engine's database is unreachable.
-func (g *Guard) resolveGroups(ctx context.Context, name, ofEvent string) (groups []string, keyGroup string, err error) {
-	resolve := lineage.From(ctx).Resolve
-	if resolve == nil {
+// the engine has a choice. It retries while the engine's database fails. At the handler's timeout it
+// snoozes the event, which frees the worker and spends no retry.
+func (g *Guard) resolveGroups(ctx context.Context, name, ofEvent string, rebuilt bool) (groups []string, keyGroup string, err error) {
+	shared := lineage.From(ctx)
+	if shared.Resolve == nil {
 		return lineage.Names(name, lineage.Decode(ofEvent)), "", nil
 	}
-	defer handlertime.Begin(ctx).End()
 	for try := 1; ; try++ {
-		if groups, keyGroup, err = resolve(ctx, ofEvent == ""); err == nil {
+		if groups, keyGroup, err = shared.Resolve(rebuilt); err == nil {
 			return lineage.Names(name, groups), strings.Replace(name, groups[0], keyGroup, 1), nil
 		}
 		if try&(try-1) == 0 {
 			g.Report(fmt.Errorf("idempotency: an event waits for its key: %w", err))
 		}
-		if !g.Pause(ctx, pollInterval) {
-			return nil, "", err
+		if shared.Attempt.Err() == nil && g.Pause(ctx, pollInterval) {
+			continue
 		}
+		if context.Cause(shared.Attempt) == engine.ErrHandlerTimeout {
+			err = engine.Snooze(pollInterval)
+		}
+		return nil, "", err
 	}
 }
 

@@ -197,6 +197,15 @@ var steps = []Step{
 // modify the slice.
 func Steps() []Step { return slices.Clone(steps) }
 
+// JoinsTransaction reports whether a command belongs in a transaction of the engine's caller. Only
+// a publication does: other steps could abort it, and their writes must outlast it. A command that
+// is no step is the caller's own.
+func JoinsTransaction(point store.Point) bool {
+	isPoint := func(step Step) bool { return step.Point == point }
+	return point == Publish || point == PublishStamps ||
+		!slices.ContainsFunc(steps, isPoint) && !slices.ContainsFunc(OperatorSteps(), isPoint)
+}
+
 // The steps around user code.
 const (
 	HandlerStart = "handler.start" // a crash before it: the handler did not start

@@ -14,7 +14,7 @@ var ofCombinations = []Mutant{
 	{
 		Name: "codec-mislabelled", What: "events with the default encoding are labelled like those of a registry", Caught: "I14",
 		Workload: scenarios.Workload{Replicas: 2, Publishers: 2, Codec: scenarios.CodecRollout},
-		Source:   []Rewrite{{`c.writer = dialect{}`, `c.writer, c.format = dialect{}, Format{Client, new(true)}`}},
+		Source:   []Rewrite{{`c.writer = dialect{}`, `c.writer, c.format = dialect{}, Format{Encoding: Client, Registry: new(true)}`}},
 	},
 	{
 		Name: "codec-zeroes-payload", What: "data with a codec reaches the handler as the zero value", Caught: "I14",
@@ -77,6 +77,22 @@ var ofCombinations = []Mutant{
 		Source: []Rewrite{{`if len(p.topic.DueDates) > 0 {`, `if false {`}},
 	},
 	{
+		Name: "retry-loses-lineage", What: "a retry does not know the groups that its own has replaced", Caught: "U8",
+		Workload: crowded,
+		Source:   []Rewrite{{`if len(sharers) == 1 && x.delivery.KeyGroup == "" {`, `if x.attempt.Number > 1 || len(sharers) == 1 && x.delivery.KeyGroup == "" {`}},
+	},
+	{
+		Name: "successor-ends-delayed-snooze", What: "a takeover keeps the delay of an event, and forgets its snooze", Caught: "I6",
+		Workload: crowded,
+		Source:   []Rewrite{{`cmp.Or(next.DueAt, delivery.NotBefore)`, `cmp.Or(delivery.NotBefore, next.DueAt)`}},
+	},
+	{
+		Name: "fast-path-omits-codecs", What: "the fast path reads an event without the label of its codecs", Caught: "I14",
+		Workload: crowded,
+		Source: []Rewrite{{`return wholeEvent`,
+			`return slices.DeleteFunc(slices.Clone(wholeEvent), func(field bson.E) bool { return field.Key == "codecs" })`}},
+	},
+	{
 		Name: "recovery-waits-for-scan", What: "a missing retry is found only after all waiting events", Caught: "I8",
 		Workload: scenarios.Workload{ReconcileBatch: 1, Topics: []scenarios.TopicLoad{
 			{Name: "reminders", Options: unordered, Events: 48, Together: 48, Pause: time.Second, Delay: time.Minute, DelayAll: true},
@@ -85,6 +101,14 @@ var ofCombinations = []Mutant{
 		Faults: []faults.Fault{crash(string(protocol.AttemptFail))},
 		Source: []Rewrite{{`resumed; found.partial {`, `resumed; false {`}},
 	},
+}
+
+// crowded has a takeover while a delayed event is snoozed, and each event then fails once.
+var crowded = scenarios.Workload{
+	Guard: scenarios.Redis, Codec: scenarios.CodecInConsumers, PublishAt: time.Second, ReplaceAt: 20 * time.Second,
+	Topics: []scenarios.TopicLoad{{
+		Options: unordered, Events: 2, Pause: time.Second, Delay: time.Second, Do: scenarios.Work{SnoozeUntil: time.Minute, FailFirst: 1},
+	}},
 }
 
 func retriedAfter(aftermath scenarios.Aftermath) scenarios.Workload {

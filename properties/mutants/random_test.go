@@ -72,7 +72,12 @@ func TestTheRandomSearchKillsMutantsWhereFeaturesMeet(t *testing.T) {
 		"stale-copies-kept":         func(w workload) bool { return w.RollBackFor > 0 && !w.RemoveCopies },
 		"successor-waits-own-polls": func(w workload) bool { return w.SuccessorPoll > 0 && w.RollBackFor == 0 },
 		"successor-ends-snooze":     func(w workload) bool { return w.ReplaceTwice && w.Topics[0].Do.SnoozeUntil > time.Minute },
-		"recovery-waits-for-scan":   func(w workload) bool { return w.Topics[0].DelayAll },
+		"retry-loses-lineage":       func(w workload) bool { return w.Guard == scenarios.Redis && w.ReplaceAt > 0 },
+		"successor-ends-delayed-snooze": func(w workload) bool {
+			return w.ReplaceAt > 0 && w.Topics[0].Delay > 0 && w.Topics[0].Do.SnoozeUntil > 0
+		},
+		"fast-path-omits-codecs":  func(w workload) bool { return w.Codec == scenarios.CodecInConsumers },
+		"recovery-waits-for-scan": func(w workload) bool { return w.Topics[0].DelayAll },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

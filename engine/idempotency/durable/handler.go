@@ -22,6 +22,10 @@ func EventOf[T any](event engine.Event[T]) Event { return pgconsumer.EventOf(eve
 // An attempt waits (see Event.Wait) while another attempt's transaction is open or PostgreSQL is
 // unreachable. Once handler has been called, the attempt returns the error of Consumer.Consume.
 //
+// A rerun after a serialization failure gets the event as it was before the first run. A second
+// handler under the same consumer is skipped, which is reported to Options.OnError; see
+// [engine.Event.ConsumerGroups] for a claim of its own.
+//
 // Handler panics with an [*idempotency.ConfigurationError] if c or handler is nil.
 func Handler[T any](c *Consumer, handler func(ctx context.Context, tx pgport.Tx, event engine.Event[T]) error) engine.Handler[T] {
 	return pgconsumer.Handler(c, handler)
@@ -35,10 +39,7 @@ func PgxHandler[T any](x *Executor, handler func(ctx context.Context, tx pgx.Tx,
 	case handler == nil:
 		panic(&idempotency.ConfigurationError{Field: "handler", Value: nil, Allowed: "a handler"})
 	}
-	return func(ctx context.Context, event engine.Event[T]) error {
-		e := EventOf(event)
-		e.Wait = true
-		_, err := x.Consume(ctx, e, func(ctx context.Context, tx pgx.Tx) error { return handler(ctx, tx, event) })
-		return err
-	}
+	return Handler(x.Consumer, func(ctx context.Context, tx pgport.Tx, event engine.Event[T]) error {
+		return serverError(handler(ctx, tx.(*pgxTx).Tx, event))
+	})
 }

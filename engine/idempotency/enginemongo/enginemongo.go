@@ -28,6 +28,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/majority"
+	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 	"github.com/fencepost-sim/fencepost/engine/internal/handlertime"
 	"github.com/fencepost-sim/fencepost/engine/internal/lineage"
 )
@@ -39,8 +40,8 @@ type Options struct {
 	// Retention is how long a marker is kept. An event that is redelivered later is handled again.
 	// Default 30 days, at least 1 hour.
 	Retention time.Duration
-	// OnError receives the errors that make an attempt wait. It must not block. Default: log them
-	// to slog.Default.
+	// OnError receives the errors that make an attempt wait, and reports of a skipped second
+	// handler. It must not block. Default: log them to slog.Default.
 	OnError func(error)
 	// Host provides timers. Default host.New.
 	Host host.Host
@@ -53,7 +54,8 @@ type Guard struct {
 }
 
 // Init creates the marker collection and its TTL index, unless they exist. Transactions need a
-// replica set or a sharded cluster.
+// replica set or a sharded cluster. Init refuses a collection whose collation would merge the
+// markers of different events, such as one that ignores case.
 func Init(ctx context.Context, database *mongo.Database, o Options) (*Guard, error) {
 	if o.Retention = cmp.Or(o.Retention, 30*24*time.Hour); o.Retention < time.Hour {
 		return nil, &idempotency.ConfigurationError{
@@ -73,6 +75,15 @@ func Init(ctx context.Context, database *mongo.Database, o Options) (*Guard, err
 	if err := majority.EnsureTTL(ctx, markers); err != nil {
 		return nil, err
 	}
+	switch merges, err := majority.MergesKeys(ctx, markers); {
+	case err != nil:
+		return nil, err
+	case merges:
+		return nil, &idempotency.ConfigurationError{
+			Field: "Options.Collection", Value: markers.Name() + ", whose collation takes different keys for equal",
+			Allowed: "a collection without a collation; copy the markers into one, and rename it or name it here",
+		}
+	}
 	return &Guard{markers, o}, nil
 }
 
@@ -81,13 +92,16 @@ const retryDelay = time.Second
 
 // Handler runs the handler in a transaction, unless its consumer group, or one that it has
 // replaced, has committed the event before. An error or a panic aborts the transaction. After a
-// transient error, such as a write conflict, the handler runs again: return database errors, or
-// wrap them with %w.
+// transient error, such as a write conflict, the handler runs again, with the event as it was
+// before the first run: return database errors, or wrap them with %w.
 //
 // While another transaction holds the event, or MongoDB is unreachable, the attempt waits and uses
 // up no retry. It reruns after write conflicts for five minutes, which outlasts the transaction of
 // a dead worker. The client's timeout bounds each command, and SubscribeOptions.Timeout each run
 // of the handler; neither bounds these waits.
+//
+// An event has one marker. A second handler under the same guard is therefore skipped, which is
+// reported to Options.OnError; see [engine.Event.ConsumerGroups] for a marker of its own.
 //
 // Handler panics with a *idempotency.ConfigurationError if an argument is nil.
 func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
@@ -97,6 +111,8 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 	case handler == nil:
 		panic(&idempotency.ConfigurationError{Field: "handler", Allowed: "a handler"})
 	}
+	step := &attempt.Step{Report: g.options.OnError}
+	records := namespace{g.markers.Database().Client(), g.markers.Database().Name(), g.markers.Name()}
 	return func(ctx context.Context, event engine.Event[T]) error {
 		if event.ID == "" {
 			return &idempotency.ConfigurationError{Field: "Event.ID", Value: "", Allowed: "a non-empty string"}
@@ -107,21 +123,42 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 				{Key: "group", Value: group}, {Key: "topic", Value: event.Topic}, {Key: "event", Value: event.ID},
 			})
 		}
-		waiting := handlertime.Begin(ctx)
-		defer waiting.End()
-		for try := 1; ; try++ {
-			err := g.consume(ctx, event.ID, markers, func(ctx context.Context) error {
-				return waiting.Run(func() error { return handler(ctx, event) })
+		key := attempt.Key{Records: records, Group: event.ConsumerGroup, Topic: event.Topic, Event: event.ID}
+		return step.Run(ctx, key, func(ctx context.Context) (skipped bool, err error) {
+			fresh := attempt.Reruns(ctx, event.Data, event.Headers)
+			skipped = true
+			err = g.consumeWaiting(ctx, event.ID, markers, func(ctx context.Context) error {
+				skipped = false
+				event.Data, event.Headers = fresh()
+				return handler(ctx, event)
 			})
-			if !errors.Is(err, errBlocked) {
-				return err
-			}
-			if err := g.sleep(ctx, retryDelay); err != nil {
-				return err
-			}
-			if try&(try-1) == 0 { // powers of two keep a long outage out of the log
-				g.options.OnError(fmt.Errorf("enginemongo: event %s is waiting: %w", event.ID, err))
-			}
+			return skipped, err
+		})
+	}
+}
+
+// namespace identifies a collection of markers, which several guards may share.
+type namespace struct {
+	client               *mongo.Client
+	database, collection string
+}
+
+// consumeWaiting repeats consume while it is blocked.
+func (g *Guard) consumeWaiting(ctx context.Context, event string, markers []bson.D, handle func(context.Context) error) error {
+	waiting := handlertime.Begin(ctx)
+	defer waiting.End()
+	for try := 1; ; try++ {
+		err := g.consume(ctx, event, markers, func(ctx context.Context) error {
+			return waiting.Run(func() error { return handle(ctx) })
+		})
+		if !errors.Is(err, errBlocked) {
+			return err
+		}
+		if err := g.sleep(ctx, retryDelay); err != nil {
+			return err
+		}
+		if try&(try-1) == 0 { // powers of two keep a long outage out of the log
+			g.options.OnError(fmt.Errorf("enginemongo: event %s is waiting: %w", event, err))
 		}
 	}
 }

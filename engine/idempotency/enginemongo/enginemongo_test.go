@@ -9,6 +9,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
@@ -118,4 +119,45 @@ func TestInvalidArgumentsAreNamed(t *testing.T) {
 			t.Errorf("%s: got %v", field, err)
 		}
 	}
+}
+
+func TestACollationThatMergesMarkersIsRefused(t *testing.T) {
+	testmongo.Both(t, func(t *testing.T, uri string) {
+		for strength, refused := range map[int]bool{2: true, 3: false} {
+			database := testmongo.Database(t, uri)
+			collation := options.CreateCollection().SetCollation(&options.Collation{Locale: "en", Strength: strength})
+			if err := database.CreateCollection(t.Context(), "consumed_events", collation); err != nil {
+				t.Fatal(err)
+			}
+			_, err := enginemongo.Init(t.Context(), database, enginemongo.Options{})
+			if errors.Is(err, idempotency.ErrConfiguration) != refused || !refused && err != nil {
+				t.Errorf("strength %d: %v", strength, err)
+			}
+		}
+	})
+}
+
+func TestARerunGetsAFreshEvent(t *testing.T) {
+	testmongo.Both(t, func(t *testing.T, uri string) {
+		database, runs := testmongo.Database(t, uri), 0
+		accounts := database.Collection("accounts")
+		guard, err := enginemongo.Init(t.Context(), database, enginemongo.Options{})
+		if _, insertErr := accounts.InsertOne(t.Context(), bson.M{"_id": 1}); err != nil || insertErr != nil {
+			t.Fatal(err, insertErr)
+		}
+		err = enginemongo.Handler(guard, func(ctx context.Context, e engine.Event[[]int]) (err error) {
+			e.Data[0] -= 100
+			e.Headers["route"] += ">billing"
+			if runs++; runs == 1 { // another service writes the account
+				_, err = accounts.UpdateByID(t.Context(), 1, bson.M{"$set": bson.M{"seen": true}})
+			}
+			if err == nil {
+				_, err = accounts.UpdateByID(ctx, 1, bson.M{"$set": bson.M{"due": e.Data[0], "route": e.Headers["route"]}})
+			}
+			return err
+		})(t.Context(), engine.Event[[]int]{ID: "1", Topic: "orders", ConsumerGroup: "billing", Data: []int{1000}, Headers: map[string]string{"route": "shop"}})
+		if right, _ := accounts.CountDocuments(t.Context(), bson.M{"due": 900, "route": "shop>billing"}); right != 1 || runs != 2 || err != nil {
+			t.Errorf("%d accounts are right after %d runs: %v", right, runs, err)
+		}
+	})
 }

@@ -6,6 +6,7 @@ package mongoclaims
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"time"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/claims"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/internal/framed"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/record"
 )
 
@@ -26,6 +28,7 @@ const version = 1
 const freeKeyRetention = time.Hour
 
 type document struct {
+	ID      string    `bson:"_id"`
 	Version int       `bson:"version"`
 	Value   bson.Raw  `bson:"value"`
 	ReadAt  time.Time `bson:"readAt"`
@@ -71,7 +74,7 @@ func modify[T storedRecord | storedLease](ctx context.Context, s *Store, id stri
 	ctx, cancel := s.operation(ctx)
 	defer cancel()
 	for {
-		current, err := s.read(ctx, id)
+		current, err := s.readExactly(ctx, id)
 		if err != nil {
 			return fmt.Errorf("mongodb: reading %s: %w", id, err)
 		}
@@ -88,7 +91,7 @@ func modify[T storedRecord | storedLease](ctx context.Context, s *Store, id stri
 			return err
 		}
 		swapped, err := s.collection.UpdateOne(ctx,
-			bson.D{{Key: "_id", Value: id}, {Key: "value", Value: current.Value}},
+			bson.D{{Key: "_id", Value: current.ID}, {Key: "value", Value: current.Value}},
 			bson.M{"$set": bson.D{
 				{Key: "value", Value: bson.Raw(next)}, {Key: "expiresAt", Value: bson.DateTime(expires)},
 			}})
@@ -99,6 +102,35 @@ func modify[T storedRecord | storedLease](ctx context.Context, s *Store, id stri
 			return nil
 		}
 	}
+}
+
+// readExactly is read, but never returns the document of another key. Under a collation that merges
+// keys, such as "abc" and "ABC", the first keeps the usual _id, where earlier releases look for it.
+// The others get hashed ones, and keep them when the first expires.
+func (s *Store) readExactly(ctx context.Context, id string) (document, error) {
+	hashed := func() string { return s.service + ":exact:" + framed.Digest("fencepost.idempotency.collation.v1", id) }
+	if s.mergesKeys.Load() {
+		if err := s.collection.FindOne(ctx, bson.M{"_id": hashed()}).Err(); err == nil {
+			return s.read(ctx, hashed())
+		} else if !errors.Is(err, mongo.ErrNoDocuments) {
+			return document{}, err
+		}
+	}
+	current, err := s.read(ctx, id)
+	if err != nil || current.ID == id {
+		return current, err
+	}
+	s.mergesKeys.Store(true)
+	// The first must not expire now: a concurrent caller would take its _id for this key.
+	keep := bson.M{"$max": bson.M{"expiresAt": current.ReadAt.Add(freeKeyRetention)}}
+	kept, err := s.collection.UpdateByID(ctx, current.ID, keep)
+	switch {
+	case err != nil:
+		return document{}, err
+	case kept.MatchedCount == 0:
+		return s.readExactly(ctx, id)
+	}
+	return s.read(ctx, hashed())
 }
 
 // read is a write, for two reasons: it returns the server's time, and w:majority then proves that

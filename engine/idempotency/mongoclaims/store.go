@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"context"
 	"regexp"
+	"sync/atomic"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/mongo"
@@ -34,6 +35,8 @@ type Store struct {
 	collection *mongo.Collection
 	service    string
 	timeout    time.Duration
+	// mergesKeys says that the collection's collation takes some different keys for equal.
+	mergesKeys atomic.Bool
 }
 
 var _ claims.Checker = (*Store)(nil)
@@ -59,7 +62,7 @@ func New(database *mongo.Database, serviceID string, o Options) (*Store, error) 
 	if err != nil {
 		return nil, err
 	}
-	return &Store{collection, serviceID, cmp.Or(o.CallTimeout, 5*time.Second)}, nil
+	return &Store{collection: collection, service: serviceID, timeout: cmp.Or(o.CallTimeout, 5*time.Second)}, nil
 }
 
 // Init returns a started guard on a store with default options. config.Store must be nil.
@@ -76,11 +79,19 @@ func Init(ctx context.Context, database *mongo.Database, serviceID string,
 	return idempotency.Init(ctx, config)
 }
 
-// Check creates the TTL index, unless it exists. The guard calls it before its first claim.
+// Check creates the TTL index, unless it exists, and reads the collection's collation. The guard
+// calls it before its first claim.
 func (s *Store) Check(ctx context.Context) error {
 	ctx, cancel := s.operation(ctx)
 	defer cancel()
-	return majority.EnsureTTL(ctx, s.collection)
+	if err := majority.EnsureTTL(ctx, s.collection); err != nil {
+		return err
+	}
+	merges, err := majority.MergesKeys(ctx, s.collection)
+	if merges {
+		s.mergesKeys.Store(true)
+	}
+	return err
 }
 
 // Claim implements claims.Store.

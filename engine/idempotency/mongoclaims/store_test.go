@@ -12,6 +12,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
+	"go.mongodb.org/mongo-driver/v2/mongo/options"
 
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/idemtest"
@@ -147,5 +148,23 @@ func TestInvalidArgumentsAreNamed(t *testing.T) {
 		if !errors.Is(err, idempotency.ErrConfiguration) || !strings.Contains(err.Error(), field) {
 			t.Errorf("%s: got %v", field, err)
 		}
+	}
+}
+
+// The model has no text in the _id of a collection with a collation.
+func TestKeysThatACollationMergesStayDifferent(t *testing.T) {
+	database, ctx := testmongo.Database(t, localmongo.URI(t)), t.Context()
+	check(t, database.CreateCollection(ctx, "idempotency_claims",
+		options.CreateCollection().SetCollation(&options.Collation{Locale: "en", Strength: 2})))
+	s := start(t, database)
+	for _, key := range []idempotency.Key{"abc", "ABC", "Abc"} {
+		_, err := s.charge(ctx, key, "first")
+		check(t, err)
+		s.expectReplay(t, key)
+	}
+	expired, err := database.Collection("idempotency_claims").DeleteOne(ctx, bson.M{"_id": "billing:abc"})
+	check(t, err)
+	if got, err := start(t, database).charge(ctx, "ABC", "second"); got != "first" || err != nil || expired.DeletedCount != 1 {
+		t.Errorf("after the first key has expired: got %q, %v", got, err)
 	}
 }

@@ -37,8 +37,10 @@ type Event struct {
 	ID        string
 	Topic     string
 	Data      any
-	Encoding  string // of Data
-	Registry  *bool  // whether its publisher had one; nil if it does not say
+	Encoding  string   // of Data
+	Registry  *bool    // whether its publisher had one; nil if it does not say
+	Uncoded   []string // see payload.Format
+	Codecs    []string // likewise
 	Headers   bson.D
 	Whole     bool // Data and Headers were read
 	CreatedAt bson.DateTime

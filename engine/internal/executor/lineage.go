@@ -14,7 +14,7 @@ func (x *execution) withLineage(ctx context.Context, event lifecycle.Event) cont
 	if len(sharers) == 1 && x.delivery.KeyGroup == "" {
 		return ctx
 	}
-	resolve := func(ctx context.Context, rebuilt bool) (groups []string, keyGroup string, err error) {
+	resolve := func(rebuilt bool) (groups []string, keyGroup string, err error) {
 		x.Host.Enter(func() {
 			if x.delivery.KeyGroup == "" {
 				err = x.recordKeyGroup(ctx, event, rebuilt)
@@ -23,7 +23,7 @@ func (x *execution) withLineage(ctx context.Context, event lifecycle.Event) cont
 		})
 		return groups, keyGroup, err
 	}
-	return lineage.With(ctx, lineage.Lineage{Groups: sharers.Groups(), Resolve: resolve})
+	return lineage.With(ctx, lineage.Lineage{Groups: sharers.Groups(), Resolve: resolve, Attempt: ctx})
 }
 
 func (x *execution) sharers(event lifecycle.Event) lifecycle.Sharers {

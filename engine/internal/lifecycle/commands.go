@@ -27,6 +27,11 @@ const (
 	IndexDue       = "pulse_history_pending_acquisition"
 )
 
+// CanInsert reports whether a command can add a document.
+func CanInsert(c *store.Command) bool {
+	return c.Kind == store.Insert || c.Upsert || len(c.Statements) > 0 && c.Statements[0].Upsert
+}
+
 // Commands builds the commands of one consumer group.
 type Commands struct {
 	Collections

@@ -24,6 +24,16 @@ type (
 	Position = discovery.Position
 )
 
+// decodeTexts never returns nil, which stands for an absent field.
+func decodeTexts(value any) []string {
+	elements, _ := value.(bson.A)
+	texts := make([]string, len(elements))
+	for i, element := range elements {
+		texts[i], _ = element.(string)
+	}
+	return texts
+}
+
 // DecodeEvent, like the other decoders, returns the zero value for nil.
 func DecodeEvent(stored bson.D) (event Event) {
 	var delayedAt, delay bson.DateTime
@@ -38,8 +48,10 @@ func DecodeEvent(stored bson.D) (event Event) {
 		case "encoding":
 			event.Encoding, _ = field.Value.(string)
 		case "codecs":
-			paths, _ := field.Value.(bson.A)
-			event.Registry = new(len(paths) > 0)
+			event.Codecs = decodeTexts(field.Value)
+			event.Registry = new(len(event.Codecs) > 0)
+		case "uncoded":
+			event.Uncoded = decodeTexts(field.Value)
 		case "registry":
 			event.Registry = new(field.Value == true)
 		case "headers":

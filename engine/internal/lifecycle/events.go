@@ -18,6 +18,7 @@ type NewEvent struct {
 	Data      bson.RawValue
 	Encoding  string
 	Registry  *bool // stored unless nil
+	Uncoded   []string
 	Headers   map[string]string
 	CreatedAt bson.DateTime
 	ExpiresAt bson.DateTime // zero for never
@@ -47,6 +48,10 @@ func (e NewEvent) upsert() store.Statement {
 		fields = append(fields, is("registry", true))
 	} else if e.Registry != nil {
 		fields = append(fields, is("codecs", bson.A{})) // which release 9163689b understands too
+	}
+	// Without the field, codecs: [] would say of relayed values too that no codec has written them.
+	if len(e.Uncoded) > 0 || e.Registry != nil && !*e.Registry {
+		fields = append(fields, is("uncoded", array(e.Uncoded)))
 	}
 	if len(e.Headers) > 0 {
 		header := func(name string) bson.E { return is(name, e.Headers[name]) }

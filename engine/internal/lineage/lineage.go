@@ -13,8 +13,11 @@ type Lineage struct {
 	// Groups is the engine's group, and then those that it has replaced, newest first.
 	Groups []string
 	// Resolve asks the database for the current Groups, and for the group whose claim key receivers
-	// get. rebuilt says that the guard's event lacks its Lineage field.
-	Resolve func(ctx context.Context, rebuilt bool) (groups []string, keyGroup string, err error)
+	// get. rebuilt says that the guard's event was built field by field.
+	Resolve func(rebuilt bool) (groups []string, keyGroup string, err error)
+	// Attempt is the context that the engine gave the handler, and that Resolve uses. The one that
+	// reaches a guard may carry a transaction, or never end.
+	Attempt context.Context
 }
 
 type contextKey struct{}

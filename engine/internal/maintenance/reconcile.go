@@ -207,6 +207,12 @@ func (m *Maintenance) repairAll(ctx context.Context, pending []lifecycle.Deliver
 // createFirstAttempts sends one command for each topic. A takeover leaves all that it inherits
 // without an attempt, and discovery waits for this pass.
 func (m *Maintenance) createFirstAttempts(ctx context.Context, deliveries []lifecycle.Delivery) (created bool, err error) {
+	if len(deliveries) == 0 {
+		return false, nil
+	}
+	if err := m.Indexes.Check(ctx, m.Commands.History); err != nil { // a drop makes all replicas repair at once
+		return false, err
+	}
 	for _, ofTopic := range lifecycle.GroupBy(deliveries, func(d lifecycle.Delivery) string { return d.Topic }) {
 		ids := lifecycle.Map(ofTopic, func(lifecycle.Delivery) string { return m.Host.NewID() })
 		reply, insertErr := m.Run(ctx, m.Commands.RepairFirstAttempts(ids, ofTopic))

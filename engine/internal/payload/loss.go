@@ -83,7 +83,7 @@ func (f lossFinder) findInStruct(v reflect.Value) *lossError {
 		field := t.Field(i)
 		opaque = opaque && !field.IsExported()
 		switch {
-		case f.isSkipped(field):
+		case tagOf(field, f.jsonTags) == "-":
 			opaque = false
 		case field.IsExported():
 			if lost := f.find(v.Field(i)); lost != nil {
@@ -100,12 +100,15 @@ func (f lossFinder) findInStruct(v reflect.Value) *lossError {
 	return nil
 }
 
-func (f lossFinder) isSkipped(field reflect.StructField) bool {
+func tagOf(field reflect.StructField, jsonTags bool) string {
 	tag, tagged := field.Tag.Lookup("bson")
-	if !tagged && f.jsonTags {
-		tag = field.Tag.Get("json")
+	if !tagged && jsonTags {
+		tag, tagged = field.Tag.Lookup("json")
 	}
-	return tag == "-" || field.Tag == "-" // the driver accepts a bare tag
+	if !tagged && !strings.Contains(string(field.Tag), ":") { // the driver accepts a bare tag
+		return string(field.Tag)
+	}
+	return tag
 }
 
 // hasOwnEncoder reports whether a marshaler or a registered codec is responsible for the value.

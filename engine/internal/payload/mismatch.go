@@ -13,11 +13,11 @@ var errOtherTags = errors.New("its publisher has a registry and another UseJSONS
 // decodeMismatched is for a consumer with a registry whose publisher had none, or had other tags.
 // Release 9163689b also said "none" of data that it relayed. The event's label decides, unless the
 // other reading accounts for more of the stored values, as a codec does for text in a big.Int.
-func decodeMismatched[T any](own, standard dialect, document bson.Raw, hadRegistry bool) (T, error) {
+func decodeMismatched[T any](own, standard dialect, document bson.Raw, hadRegistry bool) (data T, usedOwn bool, err error) {
 	withOwn, ownErr := decode[T](own, document)
 	plain, plainErr := decode[T](standard, document)
 	if plainErr != nil && own.JSONTags == standard.JSONTags {
-		return withOwn, ownErr
+		return withOwn, true, ownErr
 	}
 	agree := func(a, b dialect) bool {
 		return maps.Equal(a.leavesOf(&withOwn), b.leavesOf(&withOwn)) && maps.Equal(a.leavesOf(&plain), b.leavesOf(&plain))
@@ -28,11 +28,11 @@ func decodeMismatched[T any](own, standard dialect, document bson.Raw, hadRegist
 	fitsBetter := stored.foundIn(own.leavesOf(&withOwn)) > stored.foundIn(standard.leavesOf(&plain))
 	switch {
 	case ownErr == nil && (hadRegistry || fitsBetter || !hasCodecs) && agree(ownTags, standard):
-		return withOwn, nil
+		return withOwn, true, nil
 	case hadRegistry && hasCodecs:
-		return *new(T), errOtherTags
+		return data, false, errOtherTags
 	}
-	return plain, plainErr
+	return plain, false, plainErr
 }
 
 // leaves are the scalar values of a document, by path. Unlike its bytes, they do not depend on the

@@ -34,6 +34,12 @@ type Format struct {
 	// Registry says whether the publisher had a registry of its own. It is nil in the zero value,
 	// and in the events of release 8f79ceb7.
 	Registry *bool
+	// Uncoded lists the defined types that were written without a codec, each with a path, as in
+	// "time.Duration=data.steps.*.wait". It is nil in the events of earlier releases.
+	Uncoded []string
+	// Codecs is what those have instead: the paths at which a codec has written, or nil if the event
+	// does not say. Only release 9163689b stored a list that is not empty.
+	Codecs []string
 }
 
 // Codec encodes and decodes the data of events. It is safe for concurrent use.
@@ -58,9 +64,9 @@ func New(client store.Codec, writeDefaults bool) Codec {
 	case writeDefaults:
 		c.writer = dialect{}
 	case client.JSONTags:
-		c.format = Format{ClientJSONTags, new(client.Registry != nil)}
+		c.format = Format{Encoding: ClientJSONTags, Registry: new(client.Registry != nil)}
 	case client.Registry != nil || client.Encoder != nil || client.Decoder != nil:
-		c.format = Format{Client, new(client.Registry != nil)}
+		c.format = Format{Encoding: Client, Registry: new(client.Registry != nil)}
 	}
 	return c
 }
@@ -75,10 +81,15 @@ func (c Codec) Encode(data any) (bson.RawValue, Format, error) {
 		return bson.RawValue{}, Format{}, lost
 	}
 	encoded, err := document.LookupErr("data")
-	return encoded, c.format, err
+	format := c.format
+	if format.Encoding != Default {
+		format.Uncoded = c.writer.uncoded(data, encoded)
+	}
+	return encoded, format, err
 }
 
 // Decode converts the stored data of an event to a T. Null and absent data are the zero value.
+// It fails if a codec would change a value that the event shows was written without one.
 func Decode[T any](c Codec, stored any, format Format) (data T, err error) {
 	if stored == nil {
 		return data, nil
@@ -87,7 +98,7 @@ func Decode[T any](c Codec, stored any, format Format) (data T, err error) {
 	if err != nil {
 		return data, err
 	}
-	if format == (Format{}) {
+	if format.Encoding == Default && format.Registry == nil {
 		err = bson.Raw(document).Lookup("data").Unmarshal(&data)
 		return data, err
 	}
@@ -99,9 +110,17 @@ func Decode[T any](c Codec, stored any, format Format) (data T, err error) {
 	case c.reader.Registry == nil, format.Registry == nil && !sameTags:
 		return decode[T](standard, document)
 	case hadRegistry && sameTags:
-		return decode[T](c.reader, document)
+		data, err = decode[T](c.reader, document)
+	default:
+		var usedCodecs bool
+		if data, usedCodecs, err = decodeMismatched[T](c.reader, standard, document, hadRegistry); !usedCodecs {
+			return data, err
+		}
 	}
-	return decodeMismatched[T](c.reader, standard, document, hadRegistry)
+	if err != nil {
+		return data, err
+	}
+	return data, c.reader.checkDrift(data, bson.Raw(document).Lookup("data"), format)
 }
 
 // dialect is a registry with its options.

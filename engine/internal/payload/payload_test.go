@@ -176,7 +176,7 @@ func TestOnlyAnEmptyRegistryCountsAsTheDefaults(t *testing.T) {
 		registry := bson.NewRegistry()
 		register(registry)
 		_, format, err := codecOf(store.Codec{Registry: registry}).Encode(1)
-		if err != nil || (format == payload.Format{}) != (name == "nothing") {
+		if err != nil || reflect.DeepEqual(format, payload.Format{}) != (name == "nothing") {
 			t.Errorf("%s: got %+v, %v", name, format, err)
 		}
 	}

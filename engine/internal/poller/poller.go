@@ -86,6 +86,7 @@ func (p *Poller) Loop() {
 		p.hints.ScanNow, p.hints.Announced = false, nil
 		if full {
 			p.nextPoll = p.Now() + p.PollInterval
+			p.Indexes.Poll()
 		}
 		_ = p.Supervise(func() error { return p.pass(full, announced) })
 	}

@@ -9,6 +9,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/internal/protocol/document"
@@ -21,9 +22,32 @@ const (
 	hintPause = 10 * time.Minute
 )
 
+// IndexKeeper notices lost indexes and restores them; see schema.Keeper.
+type IndexKeeper interface {
+	// Check reads the indexes of a collection now. Call it before a write that only a unique index
+	// makes idempotent, if a dropped collection would explain the need for that write.
+	Check(ctx context.Context, collection string) error
+	// Suspect starts a check in the background, and Poll does so when one is due.
+	Suspect()
+	Poll()
+	// Unprotected returns an error while the collection is known to lack a unique index.
+	Unprotected(collection string) error
+}
+
+type noKeeper struct{}
+
+func (noKeeper) Check(context.Context, string) error { return nil }
+func (noKeeper) Suspect()                            {}
+func (noKeeper) Poll()                               {}
+func (noKeeper) Unprotected(string) error            { return nil }
+
 // Run sends one command, and yields the turn meanwhile. If the hinted index was dropped, or has
-// another name, it sends the command again without the hint.
+// another name, it sends the command again without the hint. But a command that relies on a unique
+// index fails while that is lost.
 func (p *Process) Run(ctx context.Context, command store.Command) (store.Reply, error) {
+	if err := p.Indexes.Unprotected(command.Collection); err != nil && lifecycle.CanInsert(&command) {
+		return store.Reply{}, fmt.Errorf("fencepost: %s is not sent: %w", command.Point, err)
+	}
 	if until, missing := p.missingIndexes[command.Hint]; missing && p.Now() < until {
 		command.Hint = ""
 	}
@@ -31,9 +55,18 @@ func (p *Process) Run(ctx context.Context, command store.Command) (store.Reply, 
 	if command.Hint == "" || !store.HasCode(err, codeBadValue) || errors.Is(err, store.ErrUnknownOutcome) {
 		return reply, err
 	}
+	if !p.RenamedIndexes[command.Hint] {
+		p.Indexes.Suspect()
+		if command.Hint == lifecycle.IndexDelivery || command.Hint == lifecycle.IndexAttempts {
+			return reply, err
+		}
+	}
 	p.missingIndexes[command.Hint], command.Hint = p.Now()+hintPause, ""
 	return p.roundTrip(ctx, command)
 }
+
+// ResumeHints is for when indexes have been restored.
+func (p *Process) ResumeHints() { clear(p.missingIndexes) }
 
 // FindOne returns the first document of a query, or nil.
 func (p *Process) FindOne(ctx context.Context, query store.Command) (bson.D, error) {

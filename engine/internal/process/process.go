@@ -58,6 +58,10 @@ type Process struct {
 	Closing      bool
 	// ClusterTime is that of the last reply that had one.
 	ClusterTime bson.Timestamp
+	// Indexes does nothing until the database is prepared.
+	Indexes IndexKeeper
+	// RenamedIndexes says, by our name of an index, whether it exists under another.
+	RenamedIndexes map[string]bool
 
 	handlers                             context.Context
 	cancel, beginClosing, cancelHandlers context.CancelCauseFunc
@@ -75,6 +79,8 @@ func New(config Config) *Process {
 		Config:         config,
 		Commands:       lifecycle.NewCommands(config.CollectionPrefix, config.Group, config.LockTimeout),
 		taskEnded:      config.Host.NewSignal(),
+		Indexes:        noKeeper{},
+		RenamedIndexes: map[string]bool{},
 		missingIndexes: map[string]time.Duration{},
 	}
 	p.Context, p.cancel = context.WithCancelCause(context.Background())

@@ -43,7 +43,7 @@ func (emptyStore) Run(context.Context, store.Command) (store.Reply, error) { ret
 
 // A call can sit unused in the pool for an hour, so it must not retain memory.
 func TestPooledCallRetainsNothing(t *testing.T) {
-	p := &Process{Config: Config{Host: inlineHost{}, Store: emptyStore{}}}
+	p := &Process{Config: Config{Host: inlineHost{}, Store: emptyStore{}}, Indexes: noKeeper{}}
 	if _, err := p.Run(t.Context(), store.Command{Documents: make([]bson.D, 1)}); err != nil {
 		t.Error(err)
 	}

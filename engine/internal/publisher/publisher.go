@@ -75,7 +75,7 @@ func (p *Publisher) isClosedFor(ctx context.Context) bool {
 func (p *Publisher) newEvent(topic string, message Message) lifecycle.NewEvent {
 	event := lifecycle.NewEvent{
 		ID: p.eventID(topic, message.Key), Topic: topic, Data: message.Data, Headers: message.Headers,
-		Encoding: string(message.Format.Encoding), Registry: message.Format.Registry,
+		Encoding: string(message.Format.Encoding), Registry: message.Format.Registry, Uncoded: message.Format.Uncoded,
 		CreatedAt: bson.NewDateTimeFromTime(p.Host.Now()), Delay: message.Delay,
 	}
 	if p.EventRetention > 0 {

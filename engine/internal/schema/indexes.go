@@ -113,6 +113,10 @@ func (s Setup) ensureIndexes(ctx context.Context, c collection) error {
 	if len(missing) == 0 {
 		return err
 	}
+	return s.missingError(c, missing, cause)
+}
+
+func (s Setup) missingError(c collection, missing []store.Index, cause error) error {
 	names := lifecycle.Map(missing, func(index store.Index) string { return index.Name })
 	return s.IndexError(IndexProblem{
 		c.name, strings.Join(names, ", "), strings.Join(lifecycle.Map(missing, describeWanted), ", "), "no such index", cause,
@@ -126,14 +130,11 @@ func (s Setup) missingIndexes(ctx context.Context, c collection) (missing []stor
 	if err != nil {
 		return nil, err
 	}
-	for _, index := range c.indexes {
-		if slices.ContainsFunc(reply.Documents, func(other bson.D) bool { return sameIndex(index, other) }) {
-			continue
-		}
+	missing = s.absent(c, reply.Documents)
+	for _, index := range missing {
 		if actual := findByName(reply.Documents, index.Name); actual != nil {
 			return nil, s.IndexError(IndexProblem{c.name, index.Name, describeWanted(index), describe(actual), nil})
 		}
-		missing = append(missing, index)
 	}
 	for _, other := range reply.Documents {
 		if isTooStrict(other, c.indexes) {

@@ -176,6 +176,9 @@ func (r *Registry) RestoreIfDeleted(ctx context.Context, topic *Topic) error {
 	if found != nil || err != nil {
 		return err
 	}
+	if err := r.Indexes.Check(ctx, r.Commands.Subscriptions); err != nil {
+		return err
+	}
 	known := lifecycle.Subscription{
 		ID: r.Host.NewID(), Policy: topic.Policy, Cursor: topic.Stamped.Cursor, LegacyCursor: topic.Legacy.Cursor,
 		Moved: topic.Stamped.Moved, Skipped: topic.skipped, DueDates: topic.DueDates,

@@ -41,6 +41,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/mongosession"
+	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
 
 // Store runs commands on one database. It is safe for concurrent use. The caller owns the client,
@@ -93,6 +94,7 @@ var operations = map[store.Kind]func(*Store, context.Context, store.Command) (st
 }
 
 // Run runs one command. A server error is a *store.Error, whose Cause is the driver's error.
+// Of the engine's commands, only those that publish join a transaction that ctx carries.
 //
 // After an error that wraps store.ErrUnknownOutcome, the command may or may not have been applied.
 // That covers network errors, timeouts, write concern errors and a primary that stepped down, so it
@@ -103,7 +105,7 @@ func (s *Store) Run(ctx context.Context, command store.Command) (store.Reply, er
 	if !known {
 		return store.Reply{}, fmt.Errorf("mongostore: unknown kind of command %q", command.Kind)
 	}
-	if s.InTransaction(ctx) {
+	if s.InTransaction(ctx) && protocol.JoinsTransaction(command.Point) {
 		reply, err := run(s, ctx, command)
 		return reply, translate(err)
 	}

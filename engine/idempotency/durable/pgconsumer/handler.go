@@ -6,6 +6,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/pgport"
+	"github.com/fencepost-sim/fencepost/engine/internal/attempt"
 )
 
 // EventOf implements durable.EventOf.
@@ -24,10 +25,18 @@ func Handler[T any](c *Consumer, handler func(ctx context.Context, tx pgport.Tx,
 	case handler == nil:
 		panic(&idempotency.ConfigurationError{Field: "handler", Value: nil, Allowed: "a handler"})
 	}
+	step := &attempt.Step{Report: c.report}
 	return func(ctx context.Context, event engine.Event[T]) error {
 		e := EventOf(event)
 		e.Wait = true // only the handler's own failures use up retries
-		_, err := c.Consume(ctx, e, func(ctx context.Context, tx pgport.Tx) error { return handler(ctx, tx, event) })
-		return err
+		key := attempt.Key{Records: c, Group: event.ConsumerGroup, Topic: event.Topic, Event: event.ID}
+		return step.Run(ctx, key, func(ctx context.Context) (skipped bool, err error) {
+			fresh := attempt.Reruns(ctx, event.Data, event.Headers)
+			outcome, err := c.Consume(ctx, e, func(ctx context.Context, tx pgport.Tx) error {
+				event.Data, event.Headers = fresh()
+				return handler(ctx, tx, event)
+			})
+			return outcome == Duplicate, err
+		})
 	}
 }

@@ -1,0 +1,57 @@
+package attempt
+
+// A guard's key names the event and not the handler. So of two handlers under one guard, the second
+// finds the first one's record and is skipped. Other keys would repeat the effects that are already
+// recorded, so the mistake is reported instead.
+
+import (
+	"context"
+	"fmt"
+	"slices"
+)
+
+// Key is what a guard records.
+type Key struct {
+	// Records identifies where the guard keeps them. It must be comparable.
+	Records             any
+	Group, Topic, Event string
+}
+
+// Step is one guarded handler. Its address tells it from the others.
+type Step struct {
+	// Report passes an error to the guard's OnError.
+	Report func(error)
+}
+
+type guardedCall struct {
+	key  Key
+	step *Step
+}
+
+const remedy = `guard both steps as one handler, or give the second its own key, as with event.ConsumerGroup += "/email"`
+
+// Run calls guard, which returns whether it has skipped its handler as a duplicate. Run reports a
+// skip if another step of the attempt has used the key. It refuses a key that an enclosing guard
+// holds, since guard would wait for itself.
+func (s *Step) Run(ctx context.Context, key Key, guard func(context.Context) (skipped bool, err error)) error {
+	if ctx.Value(key) != nil {
+		return fmt.Errorf("fencepost: event %s of topic %s is guarded again inside its guard; %s", key.Event, key.Topic, remedy)
+	}
+	a := from(ctx)
+	a.mutex.Lock()
+	a.guarded = append(a.guarded, guardedCall{key, s})
+	a.mutex.Unlock()
+
+	skipped, err := guard(context.WithValue(ctx, key, s))
+	if skipped && err == nil && a.sharesKey(key, s) {
+		s.Report(fmt.Errorf("fencepost: a handler is skipped for event %s of topic %s, because another one has the same guard and key; %s",
+			key.Event, key.Topic, remedy))
+	}
+	return err
+}
+
+func (a *attempt) sharesKey(key Key, step *Step) bool {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	return slices.ContainsFunc(a.guarded, func(call guardedCall) bool { return call.key == key && call.step != step })
+}

@@ -1,0 +1,182 @@
+package payload
+
+// The stored value does not show which codec wrote it: 5000 can be a time.Duration in milliseconds
+// or in nanoseconds. So a publisher lists where it has written a defined type without a codec, and
+// a consumer refuses an event if its own codec for that type would change such a value. A value of
+// another type, such as an int64 that the consumer reads as a time.Duration, may be meant for the
+// codec.
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+)
+
+// maxUncoded bounds the bytes of Format.Uncoded, which must fit beside the largest data and headers.
+const maxUncoded = 2 << 10
+
+// uncoded returns Format.Uncoded for the data, which the dialect has encoded.
+func (d dialect) uncoded(data any, stored bson.RawValue) []string {
+	found := map[string]bool{}
+	d.walk(part{reflect.ValueOf(data), stored, root, root}, func(p part, coded bool) {
+		if !coded && p.value.Type().PkgPath() != "" {
+			found[typeName(p.value.Type())+"="+p.pattern] = true
+		}
+	})
+	const overhead = 10 // of an element of a BSON array
+	entries, size := []string{}, 0
+	for _, entry := range slices.Sorted(maps.Keys(found)) {
+		if size += len(entry) + overhead; size <= maxUncoded {
+			entries = append(entries, entry)
+		}
+	}
+	return entries
+}
+
+func typeName(t reflect.Type) string { return t.PkgPath() + "." + t.Name() }
+
+// showsUncoded reports whether the event says that no codec has written the part.
+func (f Format) showsUncoded(p part) bool {
+	if f.Uncoded != nil {
+		name := typeName(p.value.Type()) + "="
+		return slices.ContainsFunc(f.Uncoded, func(entry string) bool {
+			pattern, sameType := strings.CutPrefix(entry, name)
+			return sameType && covers(pattern, p.path)
+		})
+	}
+	return f.Codecs != nil && !slices.ContainsFunc(f.Codecs, func(pattern string) bool {
+		return covers(strings.TrimPrefix(pattern, "write-only:"), p.path)
+	})
+}
+
+// covers reports whether the pattern matches the path, or a value that contains it.
+func covers(pattern, path string) bool {
+	want, have := strings.Split(pattern, "."), strings.Split(path, ".")
+	return len(want) <= len(have) && slices.EqualFunc(want, have[:len(want)], func(w, h string) bool { return w == h || w == every })
+}
+
+// checkDrift returns an error if a codec of the dialect has changed a value that was written
+// without one. Only a type with a registered encoder counts: a decoder alone is meant to read what
+// the defaults write.
+func (d dialect) checkDrift(data any, stored bson.RawValue, format Format) error {
+	if len(format.Uncoded) == 0 && (format.Uncoded != nil || format.Codecs == nil) {
+		return nil
+	}
+	var changed []string
+	d.walk(part{reflect.ValueOf(data), stored, root, root}, func(p part, coded bool) {
+		if coded && format.showsUncoded(p) && p.isChanged() {
+			changed = append(changed, fmt.Sprintf("%s was written without a codec, and this client's codec for %v would change it", p.path, p.value.Type()))
+		}
+	})
+	if len(changed) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s; give the publisher and the consumer the same codec for that type", slices.Min(changed))
+}
+
+// The parts of a path, such as data.steps.*.wait. This is a stored format.
+const (
+	root  = "data"
+	every = "*" // stands for each key of an array or a map
+)
+
+var escapeKey = strings.NewReplacer("%", "%25", ".", "%2E", "*", "%2A").Replace
+
+// part is a part of an event's data, and what is stored for it.
+type part struct {
+	value  reflect.Value
+	stored bson.RawValue
+	// pattern is the path with every in place of the keys whose values all have one type.
+	path, pattern string
+}
+
+// isChanged reports whether the defaults could have written the stored value, and read another.
+func (p part) isChanged() bool {
+	plain := reflect.New(p.value.Type())
+	if p.stored.Unmarshal(plain.Interface()) != nil {
+		return false
+	}
+	kind, want, err := bson.MarshalValue(plain.Elem().Interface())
+	_, got, _ := bson.MarshalValue(p.value.Interface())
+	isInteger := func(t bson.Type) bool { return t == bson.TypeInt32 || t == bson.TypeInt64 }
+	return err == nil && (kind == p.stored.Type || isInteger(kind) && isInteger(p.stored.Type)) && !bytes.Equal(got, want)
+}
+
+func isScalar(t reflect.Type) bool {
+	return reflect.Bool <= t.Kind() && t.Kind() <= reflect.Float64 || t.Kind() == reflect.String
+}
+
+func (d dialect) hasCodec(t reflect.Type) bool {
+	own, _ := d.registry().LookupEncoder(t)
+	standard, _ := standardRegistry[d.JSONTags].LookupEncoder(t)
+	return differ(reflect.ValueOf(own), reflect.ValueOf(standard))
+}
+
+// walk visits the numbers, strings and booleans that are stored, and says whether the registry has
+// an encoder for each. It does not enter a value that has an encoder of its own.
+func (d dialect) walk(p part, visit func(p part, coded bool)) {
+	v := p.value
+	switch kind := v.Kind(); {
+	case !v.IsValid() || p.stored.IsZero():
+	case isScalar(v.Type()):
+		visit(p, d.hasCodec(v.Type()))
+	case kind == reflect.Pointer && !v.IsNil() && isScalar(v.Type().Elem()) && d.hasCodec(v.Type()):
+		p.value = v.Elem()
+		visit(p, true)
+	case plainTypes[kind] == nil:
+	case v.Type() != reflect.TypeFor[bson.D]() && (lossFinder{d.registry(), d.JSONTags}).hasOwnEncoder(v):
+	case kind == reflect.Pointer || kind == reflect.Interface:
+		p.value = v.Elem()
+		d.walk(p, visit)
+	case p.stored.Type == bson.TypeEmbeddedDocument || p.stored.Type == bson.TypeArray:
+		d.walkElements(p, visit)
+	}
+}
+
+func (d dialect) walkElements(p part, visit func(p part, coded bool)) {
+	v := p.value
+	if v.Kind() != reflect.Struct && isScalar(v.Type().Elem()) && v.Type().Elem().PkgPath() == "" && !d.hasCodec(v.Type().Elem()) {
+		return // no visitor needs these, and there can be millions
+	}
+	stored := map[string]bson.RawValue{}
+	elements, _ := bson.Raw(p.stored.Value).Elements() // it was just encoded or decoded
+	for _, element := range elements {
+		stored[element.Key()] = element.Value()
+	}
+	enter := func(key string, value reflect.Value, alike bool) {
+		child := part{value, stored[key], p.path + "." + escapeKey(key), p.pattern + "." + every}
+		if !alike {
+			child.pattern = p.pattern + "." + escapeKey(key)
+		}
+		d.walk(child, visit)
+	}
+	if v.Kind() == reflect.Struct {
+		for field, value := range v.Fields() {
+			switch tag := strings.Split(tagOf(field, d.JSONTags), ","); {
+			case !field.IsExported() || len(tag) == 1 && tag[0] == "-":
+			case slices.Contains(tag, "inline"):
+				d.walk(part{value, p.stored, p.path, p.pattern}, visit)
+			default:
+				enter(cmp.Or(tag[0], strings.ToLower(field.Name)), value, false)
+			}
+		}
+		return
+	}
+	for key, value := range v.Seq2() {
+		switch {
+		case value.Type() == reflect.TypeFor[bson.E]():
+			enter(value.Field(0).String(), value.Field(1), false)
+		case key.Kind() == reflect.String:
+			enter(key.String(), value, value.Kind() != reflect.Interface)
+		case key.CanInt():
+			enter(strconv.FormatInt(key.Int(), 10), value, value.Kind() != reflect.Interface)
+		}
+	}
+}

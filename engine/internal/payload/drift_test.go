@@ -1,0 +1,105 @@
+package payload_test
+
+import (
+	"math/big"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"github.com/fencepost-sim/fencepost/engine/internal/payload"
+	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/samplecodec"
+)
+
+// relay publishes with a registry that has no codec of richRegistry, and consumes with that one.
+func relay[T any](t *testing.T, sent any) (T, error) {
+	t.Helper()
+	stored, format, err := codecOf(store.Codec{Registry: samplecodec.BigInts()}).Encode(sent)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return payload.Decode[T](codecOf(store.Codec{Registry: richRegistry()}), stored, format)
+}
+
+func refused[T any](t *testing.T, sent any, want string) {
+	t.Helper()
+	if got, err := relay[T](t, sent); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("%+v arrives as %+v, %v; want an error with %q", sent, got, err, want)
+	}
+}
+
+func TestACodecMayNotChangeWhatWasWrittenWithoutOne(t *testing.T) {
+	type (
+		Step struct {
+			Wait *time.Duration `bson:"a.b"`
+		}
+		job struct {
+			Step  `bson:",inline"`
+			Steps map[int][]Step
+			Share percent
+		}
+	)
+	refused[time.Duration](t, wait, "data was written without a codec, and this client's codec for time.Duration")
+	refused[job](t, job{Step: Step{new(wait)}}, "data.a%2Eb was")
+	refused[job](t, &job{Steps: map[int][]Step{7: {{}, {new(wait)}}}}, "data.steps.7.1.a%2Eb was")
+	refused[job](t, bson.M{"share": percent(700)}, "payload_test.percent")
+	refused[map[string]time.Duration](t, bson.D{{Key: "wait", Value: wait}}, "data.wait was")
+}
+
+func TestACodecReadsWhatItLeavesAloneOrMayBeMeantForIt(t *testing.T) {
+	type (
+		millis int64
+		job    struct {
+			Wait, Zero time.Duration
+			Name       lower
+		}
+	)
+	for _, meant := range []any{int64(5000), millis(5000)} {
+		sent := bson.M{"wait": meant, "zero": time.Duration(0), "name": lower("ADA"), "ignored": wait}
+		if got, err := relay[job](t, sent); got != (job{wait, 0, "ada"}) || err != nil {
+			t.Errorf("%T: got %+v, %v", meant, got, err)
+		}
+	}
+}
+
+func TestThePathsOfRelease9163689bShowWhatHadNoCodec(t *testing.T) {
+	consumer := codecOf(store.Codec{Registry: samplecodec.Milliseconds()})
+	for path, fits := range map[string]bool{
+		"data.waits.*": true, "write-only:data.waits.*": true, "data.waits": true, "*": true, "data.ref": false, "data.waits.1": false,
+	} {
+		format := payload.Format{Encoding: payload.Client, Registry: new(true), Codecs: []string{path}}
+		got, err := payload.Decode[struct{ Waits []time.Duration }](consumer, bson.M{"waits": bson.A{int64(5000)}}, format)
+		if fits && (err != nil || got.Waits[0] != wait) || !fits && (err == nil || !strings.Contains(err.Error(), "time.Duration")) {
+			t.Errorf("%s: got %v, %v", path, got, err)
+		}
+	}
+}
+
+// The text needs the consumer's registry, although the publisher had none.
+func TestACodecThatOneValueNeedsMayNotChangeAnother(t *testing.T) {
+	type invoice struct {
+		Amount *big.Int
+		Wait   time.Duration
+	}
+	registry := samplecodec.Convert(samplecodec.BigInts(), time.Duration.Milliseconds, func(n int64) time.Duration { return time.Duration(n) * time.Millisecond })
+	for sent, fits := range map[any]bool{wait: false, int64(5000): true} {
+		stored, format, _ := codecOf(store.Codec{Encoder: (*bson.Encoder).NilMapAsEmpty}).Encode(bson.M{"amount": "1999", "wait": sent})
+		if got, err := payload.Decode[invoice](codecOf(store.Codec{Registry: registry}), stored, format); (err == nil) != fits || fits && got.Wait != wait {
+			t.Errorf("%T: got %+v, %v", sent, got, err)
+		}
+	}
+}
+
+func TestTheListOfUncodedValuesIsBounded(t *testing.T) {
+	data := bson.M{}
+	for i := range 1000 {
+		data[strconv.Itoa(i)] = wait
+	}
+	_, format, err := codecOf(store.Codec{Registry: samplecodec.BigInts()}).Encode(data)
+	if size := len(strings.Join(format.Uncoded, "")); size == 0 || size > 2<<10 || err != nil {
+		t.Errorf("%d bytes, %v", size, err)
+	}
+}
