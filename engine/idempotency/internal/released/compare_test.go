@@ -27,31 +27,47 @@ var observed = []string{
 	"codec to named string: 1999", "codec to struct: {1999}",
 	"within the override: {5s}", "from the override: {5s}", "to the override: {5s}",
 	"keys, plain: 1", "keys, takeover: 1", "keys, inherited: 1", "keys, snoozed: 1", "keys, removal: 1", "keys, rebuilt: 1",
+	"keys, reflected: 1", "from another registry: refused", "beside another registry's codec: refused",
+	"guard in a transaction: committed true, mails 1", "due after a rerun: 900", "a second guard is reported: true",
+	"without case: claims [abc ABC], markers refused true", "a dropped index is restored: true",
 	"the key: [evt:8f9ef28c4be06c3b60acf7d6d21200c60f904651199f8b4d66cf4b091013e4b9]",
 	"outage: 202 waiting, as old as the first event: true", "reminders: 0 waiting, as old as the first event: false",
 }
+
+// silent are the wrong results of all releases up to e135b990.
+var silent = []string{
+	"due after a rerun: 800", "a second guard is reported: false",
+	"without case: claims [abc abc], markers refused false", "a dropped index is restored: false",
+}
+
+// drifted are the readings of events that do not show where their publisher used a codec.
+var drifted = []string{"from another registry: {1388h53m20s}", "beside another registry's codec: {1999 1388h53m20s}"}
 
 // corrected are the wrong results of releases. One that a release causes in its first run, by what
 // it stores or sends, remains after an upgrade.
 var corrected = map[string]struct{ inFirstRun, inSecondRun []string }{
 	"8f79ceb7": {
-		inFirstRun: []string{
+		inFirstRun: append([]string{
 			"from the override: {1388h53m20s}", "to the override: {5µs}", // it labelled both deploys' events alike
 			"keys, inherited: 2",
-		},
-		inSecondRun: []string{"reminders: 1 waiting, as old as the first event: true"},
+		}, drifted...),
+		inSecondRun: append([]string{"reminders: 1 waiting, as old as the first event: true"}, silent...),
 	},
 	"9163689b": {
 		inFirstRun: []string{
-			"relayed duration: {5µs}", // it labelled the event as encoded by the defaults
+			"relayed duration: {5µs}",     // it labelled the event as encoded by the defaults
+			"from another registry: {5s}", // likewise, which is right here
 			"keys, removal: 2",
 		},
-		inSecondRun: []string{
+		inSecondRun: append([]string{
 			"relayed money: {0}", "codec to named string: refused", "codec to struct: refused",
 			"outage: 202 waiting, as old as the first event: false",
-		},
+		}, silent...),
 	},
-	"e135b990": {},
+	"e135b990": {
+		inFirstRun:  drifted,
+		inSecondRun: append([]string{"guard in a transaction: committed false, mails 0"}, silent...),
+	},
 }
 
 func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {
@@ -87,12 +103,12 @@ func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {
 }
 
 // extract puts release $1 into folder $2, with the observer $3. It gets the checkout's versions of
-// dependencies, which are compiled already. 8f79ceb7 has three lines that need newer ones.
+// dependencies, which are compiled already. 8f79ceb7 has a few lines that need newer ones.
 const extract = `set -e
 git archive "$1" | tar -xC "$2"
 tar -c "$3" internal/samplecodec go.mod go.sum | tar -xC "$2"
 sed -i.orig '/{o.DefaultDocumentMap,/d; s/session.TransactionRunning/session.ClientSession().TransactionRunning/' \
-	"$2"/engine/store/mongostore/*.go
+	"$2"/engine/store/mongostore/*.go "$2"/engine/idempotency/enginemongo/*.go
 sed -i.orig 's/trace.FlagsRandom/trace.TraceFlags(2)/' "$2"/engine/internal/telemetry/tracecontext.go`
 
 func buildObserver(t *testing.T, release string) string {

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"math/big"
 	"os"
+	"reflect"
 	"sync"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
+	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/mongoclaims"
 	"github.com/fencepost-sim/fencepost/engine/operate"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
@@ -31,6 +33,10 @@ type (
 	money   struct{ cents int64 }
 	inCents struct{ Cents int64 }
 	label   string
+	invoice struct {
+		Amount *big.Int
+		Wait   time.Duration
+	}
 )
 
 var (
@@ -71,8 +77,16 @@ func main() {
 	var all sync.WaitGroup
 	all.Go(func() { payloads(eng) })
 	all.Go(func() { ages(eng) })
-	for _, story := range []string{"plain", "takeover", "inherited", "snoozed", "removal", "rebuilt"} {
+	for _, story := range []string{"plain", "takeover", "inherited", "snoozed", "removal", "rebuilt", "reflected"} {
 		all.Go(func() { keys(eng, guard, story) })
+	}
+	if !first {
+		markers := must(enginemongo.Init(ctx, database, enginemongo.Options{}))
+		all.Go(func() { guardInTransaction(guard, markers) })
+		all.Go(func() { rerun(markers) })
+		all.Go(func() { secondGuard(eng) })
+		all.Go(collation)
+		all.Go(droppedCollection)
 	}
 	all.Wait()
 	must(0, eng.Close(ctx))
@@ -91,6 +105,9 @@ func payloads(eng *engine.Engine) {
 	payload[job]("within the override", override, override, sent)
 	payload[job]("from the override", override, eng, sent)
 	payload[job]("to the override", eng, override, sent)
+	other := open(database.Client().Database(database.Name(), options.Database().SetRegistry(samplecodec.BigInts())), "other")
+	payload[job]("from another registry", other, eng, sent)
+	payload[invoice]("beside another registry's codec", other, eng, invoice{big.NewInt(1999), sent.Wait})
 }
 
 func payload[T any](name string, from, to *engine.Engine, sent any) {
@@ -111,7 +128,7 @@ func payload[T any](name string, from, to *engine.Engine, sent any) {
 // keys charges for an event in each run. The provider's first reply is lost.
 func keys(eng *engine.Engine, guard *idempotency.Guard, story string) {
 	topic, charges := engine.NewTopic[int](story), database.Collection("charges")
-	charge := idempotency.Handler(guard, func(ctx context.Context, _ engine.Event[int]) error {
+	pay := func(ctx context.Context) error {
 		claim, _ := idempotency.ClaimFromContext(ctx)
 		must(charges.InsertOne(ctx, bson.M{"story": story, "key": claim.Key}))
 		switch {
@@ -121,10 +138,15 @@ func keys(eng *engine.Engine, guard *idempotency.Guard, story string) {
 			return engine.Snooze(time.Hour)
 		}
 		return engine.RetryAfter(errors.New("no reply"), time.Hour)
-	})
+	}
+	charge := idempotency.Handler(guard, func(ctx context.Context, _ engine.Event[int]) error { return pay(ctx) })
+	chargeLabel := idempotency.Handler(guard, func(ctx context.Context, _ engine.Event[label]) error { return pay(ctx) })
 	handler := func(ctx context.Context, e engine.Event[int]) error {
-		if story == "rebuilt" {
+		switch story {
+		case "rebuilt":
 			e = engine.Event[int]{ID: e.ID, Topic: e.Topic, ConsumerGroup: e.ConsumerGroup}
+		case "reflected":
+			return chargeLabel(ctx, mapped(e))
 		}
 		return charge(ctx, e)
 	}
@@ -161,6 +183,16 @@ func keys(eng *engine.Engine, guard *idempotency.Guard, story string) {
 	if story == "plain" {
 		fmt.Println("the key:", seen)
 	}
+}
+
+// mapped copies the exported fields by reflection, as a mapping library does.
+func mapped(from engine.Event[int]) (to engine.Event[label]) {
+	for field, value := range reflect.ValueOf(from).Fields() {
+		if field.IsExported() && field.Name != "Data" {
+			reflect.ValueOf(&to).Elem().FieldByName(field.Name).Set(value)
+		}
+	}
+	return to
 }
 
 // ages has an outage in which the oldest event is due last, and a reminder that is not due.
