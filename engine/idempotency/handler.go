@@ -88,8 +88,8 @@ func consume[T any](ctx context.Context, g *Guard, event engine.Event[T], handle
 }
 
 // resolveGroups returns the groups to claim an event for, and the one whose key receivers get, if
-// the engine has a choice. It retries while the engine's database fails. At the handler's timeout it
-// snoozes the event, which frees the worker and spends no retry.
+// the engine has a choice. It retries while the engine's database fails. At the handler's timeout
+// it snoozes the event, which frees the worker and spends no retry.
 func (g *Guard) resolveGroups(ctx context.Context, name, ofEvent string, rebuilt bool) (groups []string, keyGroup string, err error) {
 	shared := lineage.From(ctx)
 	if shared.Resolve == nil {

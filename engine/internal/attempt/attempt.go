@@ -11,7 +11,7 @@ import (
 type attempt struct {
 	data any // a func() (T, error), for the T of the topic
 
-	mutex   sync.Mutex // a handler may call guards concurrently
+	mutex   sync.Mutex
 	guarded []guardedCall
 }
 
@@ -28,6 +28,14 @@ func from(ctx context.Context) *attempt {
 		return a
 	}
 	return &attempt{}
+}
+
+// locked is needed since a handler may call guards concurrently. The host's turn would do too, but
+// taking it is a step of a simulation, which would change the course of saved schedules.
+func (a *attempt) locked(run func()) {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	run()
 }
 
 // HasType reports whether the engine has called a handler of T. If not, a guard's Event[T] was

@@ -17,17 +17,14 @@ import (
 func Reruns[T any](ctx context.Context, data T, headers map[string]string) func() (T, map[string]string) {
 	a, first := from(ctx), true
 	freshData, original := snapshot(a, data), maps.Clone(headers)
-	a.mutex.Lock()
-	defer a.mutex.Unlock()
-	before := len(a.guarded)
+	var before int
+	a.locked(func() { before = len(a.guarded) })
 	return func() (T, map[string]string) {
 		if first {
 			first = false
 			return data, headers
 		}
-		a.mutex.Lock()
-		a.guarded = slices.Delete(a.guarded, min(before, len(a.guarded)), len(a.guarded))
-		a.mutex.Unlock()
+		a.locked(func() { a.guarded = a.guarded[:min(before, len(a.guarded))] })
 		return freshData(), maps.Clone(original)
 	}
 }

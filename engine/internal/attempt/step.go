@@ -38,10 +38,7 @@ func (s *Step) Run(ctx context.Context, key Key, guard func(context.Context) (sk
 		return fmt.Errorf("fencepost: event %s of topic %s is guarded again inside its guard; %s", key.Event, key.Topic, remedy)
 	}
 	a := from(ctx)
-	a.mutex.Lock()
-	a.guarded = append(a.guarded, guardedCall{key, s})
-	a.mutex.Unlock()
-
+	a.locked(func() { a.guarded = append(a.guarded, guardedCall{key, s}) })
 	skipped, err := guard(context.WithValue(ctx, key, s))
 	if skipped && err == nil && a.sharesKey(key, s) {
 		s.Report(fmt.Errorf("fencepost: a handler is skipped for event %s of topic %s, because another one has the same guard and key; %s",
@@ -50,8 +47,9 @@ func (s *Step) Run(ctx context.Context, key Key, guard func(context.Context) (sk
 	return err
 }
 
-func (a *attempt) sharesKey(key Key, step *Step) bool {
-	a.mutex.Lock()
-	defer a.mutex.Unlock()
-	return slices.ContainsFunc(a.guarded, func(call guardedCall) bool { return call.key == key && call.step != step })
+func (a *attempt) sharesKey(key Key, step *Step) (shares bool) {
+	a.locked(func() {
+		shares = slices.ContainsFunc(a.guarded, func(call guardedCall) bool { return call.key == key && call.step != step })
+	})
+	return shares
 }

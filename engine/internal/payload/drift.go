@@ -19,7 +19,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// maxUncoded bounds the bytes of Format.Uncoded, which must fit beside the largest data and headers.
+// maxUncoded bounds the bytes of Format.Uncoded, which must fit beside the largest event.
 const maxUncoded = 2 << 10
 
 // uncoded returns Format.Uncoded for the data, which the dialect has encoded.

@@ -37,8 +37,8 @@ type Format struct {
 	// Uncoded lists the defined types that were written without a codec, each with a path, as in
 	// "time.Duration=data.steps.*.wait". It is nil in the events of earlier releases.
 	Uncoded []string
-	// Codecs is what those have instead: the paths at which a codec has written, or nil if the event
-	// does not say. Only release 9163689b stored a list that is not empty.
+	// Codecs is what those have instead: the paths at which a codec has written, or nil if the
+	// event does not say. Only release 9163689b stored a list that is not empty.
 	Codecs []string
 }
 

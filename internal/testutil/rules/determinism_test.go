@@ -62,6 +62,10 @@ var exceptions = map[string]string{
 
 	"internal/core/world File: use of time.Sleep": "on a goroutine of the user's, in virtual time",
 
+	"engine/internal/attempt type: use of sync.Mutex":    "for a handler's own goroutines; no holder yields the turn",
+	"engine/internal/attempt locked: use of sync.Lock":   "the same",
+	"engine/internal/attempt locked: use of sync.Unlock": "the same",
+
 	"engine/internal/payload isEmpty: use of sync.Map":            "reads the driver's registry; any order gives one result",
 	"engine/internal/payload isEmpty: use of sync.Range":          "the same",
 	"engine/internal/payload isEmpty: map range":                  "the same",

@@ -41,8 +41,8 @@ func EnsureTTL(ctx context.Context, c *mongo.Collection) error {
 const codeUnauthorized = 13
 
 // MergesKeys reports whether the collection's collation takes different keys for equal, such as
-// "abc" and "ABC". Its _id index then does too, whatever a command asks for. A user who may not list
-// indexes gets false, since the guards need that right for nothing else.
+// "abc" and "ABC". Its _id index then does too, whatever a command asks for. A user who may not
+// list indexes gets false, since the guards need that right for nothing else.
 func MergesKeys(ctx context.Context, c *mongo.Collection) (bool, error) {
 	var indexes []struct {
 		Name      string
