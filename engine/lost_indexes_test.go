@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"slices"
 	"strings"
@@ -43,7 +44,16 @@ func TestConformanceOfADroppedCollection(t *testing.T) {
 				s.Fatal(err)
 			}
 			for _, eng := range replicas {
-				s.background(func(context.Context) { s.publish(eng, slices.Repeat([]string{"a"}, 10)...) })
+				s.background(func(ctx context.Context) {
+					var keyed []engine.Message[string]
+					for range 5 {
+						keyed = append(keyed, engine.Message[string]{Data: "a", Key: rand.Text()})
+					}
+					if _, err := jobs.PublishAll(ctx, eng, keyed); err != nil {
+						s.Error(err)
+					}
+					s.publish(eng, slices.Repeat([]string{"a"}, 5)...)
+				})
 			}
 			s.until("all succeed", func() bool { return s.count("deliveries", succeededIn("billing")) >= 30 })
 			s.until("the indexes are back", func() bool { return len(s.indexesOf(collection)) == indexes })

@@ -26,7 +26,8 @@ func (p *port) Materialize(events []lifecycle.Event) (err error) {
 	for batch := range slices.Chunk(events, p.DiscoveryBatch) {
 		// For one event, the write is as cheap as the query. A marked event shows that no other
 		// replica has been here, since it would have removed the mark.
-		if len(batch) > 1 && !slices.ContainsFunc(batch, func(event lifecycle.Event) bool { return event.Marked }) {
+		queried := len(batch) > 1 && !slices.ContainsFunc(batch, func(event lifecycle.Event) bool { return event.Marked })
+		if queried {
 			if batch, err = p.withoutDeliveries(batch); err != nil {
 				return err
 			}
@@ -37,8 +38,10 @@ func (p *port) Materialize(events []lifecycle.Event) (err error) {
 		if err := p.renewIfHalfOver(); err != nil {
 			return err
 		}
+		// The query and the upsert name the unique index, and so fail if it is lost. An insert alone
+		// would create duplicates.
 		write := p.Commands.UpsertDeliveries
-		if len(batch) > 1 {
+		if queried && len(batch) > 1 {
 			write = p.Commands.InsertDeliveries
 		}
 		created, err := p.createDeliveries(write, batch, p.granted, p.held.Ends)
