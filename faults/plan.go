@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -53,6 +54,8 @@ type Plan struct {
 	Choices      []Choice
 	// Workload chooses the operations of a test that generates them. nil is its default workload.
 	Workload *Workload `json:",omitempty"`
+	// Goroutines says where the goroutines of processes switch. With nil they do so at random.
+	Goroutines *Interleaving `json:",omitempty"`
 }
 
 // Size returns the number of faults and choices, which shrinking minimizes.
@@ -81,7 +84,7 @@ func (p Plan) Validate() error {
 			return fmt.Errorf("%w: choice step=%d take=%d: both must be positive", ErrInvalid, choice.Step, choice.Take)
 		}
 	}
-	return p.Workload.validate()
+	return cmp.Or(p.Workload.validate(), p.Goroutines.validate())
 }
 
 // maxDepth bounds Plan.Depth. Bugs rarely need more than three constraints.
@@ -138,6 +141,6 @@ func (p Plan) String() string {
 	for _, choice := range p.Choices {
 		fmt.Fprintf(&b, "choose step=%d take=%d\n", choice.Step, choice.Take)
 	}
-	b.WriteString(p.Workload.String())
+	b.WriteString(p.Goroutines.String() + p.Workload.String())
 	return b.String()
 }

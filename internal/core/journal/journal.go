@@ -151,8 +151,25 @@ type Journal struct {
 	Citations []Citation
 	// Workload lists the choices of a generated workload. Its operations are events too.
 	Workload *faults.Workload `json:"-"`
+	// Settings has the values of the workload's settings, as "name = value".
+	Settings []string `json:"-"`
+	// Goroutines is how the goroutines of processes were scheduled.
+	Goroutines Scheduling `json:"-"`
 
 	arena *memory
+}
+
+// Scheduling is what a run's goroutines have done, which no event shows.
+type Scheduling struct {
+	// Checksum is a hash of which goroutine ran next, when, and from which line.
+	Checksum uint64
+	// Switches are those that have had an effect. Missed counts those of the plan that were not
+	// reached.
+	Switches []faults.Switch
+	Missed   int
+	// Overtaken is the line of a test's own sleep or deadline that expired in or after a pause.
+	Overtaken string
+	Spawned   int // the goroutines that processes have started
 }
 
 // Citation lists the indexes of the events that the error of a check is about.
@@ -173,6 +190,9 @@ type Output struct {
 	Time    time.Duration
 	Process int
 	Text    string
+	// Note says that the harness has added the line, such as for a call of a workload. An event
+	// would change the run.
+	Note bool `json:",omitempty"`
 }
 
 // Append adds an event.

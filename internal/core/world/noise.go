@@ -82,6 +82,9 @@ func (p *Process) watchOperations(inst *Instance) {
 			w.Inject(t, due, faults.Before)
 			w.RecordTask(journal.Remarked, t, &journal.Remark{Text: "the goroutine goes on at " + where})
 		})
+		if i := slices.IndexFunc(due, func(f *faultspec.Planned[faults.Fault]) bool { return f.Fault.Kind == faults.Pause }); i >= 0 {
+			inst.os.Paused(due[i].Fault.Span)
+		}
 		if !wanted(faultspec.PointSync) {
 			inst.os.WatchOperations(nil)
 		}
@@ -92,6 +95,28 @@ func (p *Process) watchOperations(inst *Instance) {
 		}
 		return func() { reach(at) }
 	})
+}
+
+// interleave applies the plan's switches. The function that it returns records how the goroutines
+// were scheduled.
+func (w *World) interleave() (record func()) {
+	k := w.config.Kernel
+	if k == nil {
+		return func() {}
+	}
+	in := k.Interleave(w.config.Plan.Goroutines, w.Hooks.Visiting)
+	if w.Hooks.Turns != nil {
+		k.TraceTurns()
+	}
+	return func() {
+		w.journal.Goroutines = journal.Scheduling{Checksum: k.Checksum(), Overtaken: k.Overtaken(), Spawned: k.Spawned()}
+		if in != nil {
+			w.journal.Goroutines.Switches, w.journal.Goroutines.Missed = in.Fired(), in.Missed
+		}
+		if w.Hooks.Turns != nil {
+			w.Hooks.Turns(k.Turns())
+		}
+	}
 }
 
 // pauseGoroutine applies faults.Pause to the goroutine that a task serves.

@@ -41,10 +41,19 @@ func (l *link) CutFor(host string) time.Duration { return l.process.world.cutFor
 const maxOutput = 10_000
 
 func (l *link) Print(text string) {
-	w := l.process.world
+	l.process.world.print(journal.Output{Process: l.process.index, Text: text})
+}
+
+// Narrate adds a line to the timeline, for the process with that number. It is no event, so it
+// changes neither the schedule nor the hash of the run.
+func (w *World) Narrate(process int, text string) {
+	w.print(journal.Output{Process: process, Text: text, Note: true})
+}
+
+func (w *World) print(output journal.Output) {
 	j := w.journal
-	j.Output = append(j.Output[max(0, len(j.Output)+1-maxOutput):],
-		journal.Output{Before: len(j.Events), Time: w.bubble.Now(), Process: l.process.index, Text: text})
+	output.Before, output.Time = len(j.Events), w.bubble.Now()
+	j.Output = append(j.Output[max(0, len(j.Output)+1-maxOutput):], output)
 }
 
 // Note takes no step, so that it changes no schedule.

@@ -45,6 +45,10 @@ type Hooks struct {
 	Synchronizing func(process string, now time.Duration, at simos.Operation)
 	// Accessing gets each visit to file.read or file.close, which the journal does not list.
 	Accessing func(process string, life int, now time.Duration, point, callSite string)
+	// Visiting precedes each line at which a goroutine may switch, on that goroutine.
+	Visiting func(*simos.Visit)
+	// Turns gets the scheduling decisions behind the journal's checksum, when the run is over.
+	Turns func([]simos.Turn)
 }
 
 // Checks judge a run. Each may be nil.
@@ -177,10 +181,12 @@ func (w *World) Run() *journal.Journal {
 		limit = w.shortLimit
 	}
 	w.limit = w.After(limit, w.limitReached)
+	recordGoroutines := w.interleave()
 	for _, p := range w.processes {
 		p.start()
 	}
 	w.schedule()
+	recordGoroutines()
 	w.Record(journal.Event{Kind: journal.RunEnded, Data: &journal.End{Reason: w.ended}})
 	w.config.Kernel.Shutdown()
 	if w.Checks.Finally != nil {

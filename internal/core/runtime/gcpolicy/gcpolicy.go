@@ -73,8 +73,11 @@ func (t *tuner) retune() {
 	t.awaitCollection()
 }
 
-func wantedPercent() int {
+func wantedPercent() int { return percentFor(LiveHeap(), runtime.GOMAXPROCS(0)) }
+
+// LiveHeap returns the bytes that the last collection has found in use.
+func LiveHeap() uint64 {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(live)
-	return percentFor(live[0].Value.Uint64(), runtime.GOMAXPROCS(0))
+	return live[0].Value.Uint64()
 }

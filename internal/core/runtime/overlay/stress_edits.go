@@ -19,7 +19,9 @@ func stressEdits() map[string][]edit {
 		"time/time.go": {imports("simstress", "runtime"), importSys, prologue("Now", work), prologue("Since", work)},
 		"testing/testing.go": {
 			replace("registerCover(deps.InitRuntimeCoverage())", "if simInTest() { return simStart(tests) }; "+
-				"if SimWrap != nil { simWrapAll(deps, tests) }; §"),
+				"if SimWrap != nil { simWrapAll(deps, tests, examples) }; §"),
+			prologue("tRunner", "runtime.SimTestBegins(t.name)"),
+			prologue("(t *T) report", "if t.level == 1 { defer runtime.SimTestEnds(t.name, t.Failed()) }"),
 			// Its call of Fail would end the run as a failed assertion, and hide the panic.
 			replace("doPanic := func(err any) {", "§ if simInTest() { didPanic = true; panic(err) };"),
 			prologue("(m *M) Run", "if simInTest() { return m.simRun() }"),
@@ -31,5 +33,24 @@ func stressEdits() map[string][]edit {
 			replace("synctest.Run(func() {", "simRun(t, func() {"),
 			prologue("Wait", "if simrt.SimInTest() { simrt.SimSettle(); return }"),
 		},
+	}
+}
+
+// switchEdits serve listed switches, and the supervisor. The code that they call is in
+// _std/runtime/sim_switch.go and sim_supervised.go.
+func switchEdits() map[string][]edit {
+	return map[string][]edit{
+		"runtime/proc.go": {prologue("newproc", "simVisit(sys.GetCallerPC(), SimGoStatement)")},
+		"runtime/time.go": {
+			replace("type timer struct {", "§ sim simTimerState;"),
+			prologue("timeSleep", "simVisit(sys.GetCallerPC(), SimSleep)"),
+			replace("gp.sleepWhen = when", "§; simSetSleep(t)"),
+			replace("t.modify(when, period, f, arg, 0)", "simMakeTimer(&t.timer); simSetTimer(&t.timer); §"),
+			prologue("resetTimer", "simSetTimer(&t.timer)"),
+			replace("bubble.changegstatus(gp, _Gdead, _Grunning)", "simFireTimer(gp, t); §"),
+		},
+		"runtime/panic.go":   {prologue("throw", "simCrashing = true"), prologue("fatal", "simCrashing = true")},
+		"runtime/mbitmap.go": {prologue("badPointer", "simCrashing = true")}, // it dumps memory first
+		"runtime/runtime.go": {prologue("writeErrData", "if simDivert(data, n) { return }")},
 	}
 }

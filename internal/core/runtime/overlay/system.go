@@ -202,7 +202,7 @@ func networkEdits() map[string][]edit {
 			prologue("(sd *sysDialer) dialUnix", inProcess+"{ return simCause(simUnix(s.Dial(ctx, sd.network, raddr.String()))) }"),
 			prologue("(sl *sysListener) listenUnix", inProcess+"{ return simCause(simUnixListener(s.Listen(sl.network, laddr.Name))) }"),
 		},
-		"net/udpsock.go": {forward("(c *UDPConn) SyscallConn", "simRaw(nil)")},
+		"net/udpsock.go": {forward("(c *UDPConn) SyscallConn", "simRaw(c.fd.sim.conn)")},
 		"net/udpsock_posix.go": {
 			forward("(c *UDPConn) readFrom", "c.simReadFrom(b)"),
 			prologue("(c *UDPConn) readFromAddrPort", datagrams), prologue("(c *UDPConn) readMsg", datagrams),

@@ -134,6 +134,9 @@ func (p *Process) allocating(bytes uintptr) {
 		p.halt()
 	}
 	p.kernel.hugeAllocation = fmt.Sprintf("%s has allocated %d MiB at once, at %s", p.state.Host, bytes>>20, callSite(callers()))
+	if k := p.kernel; k.MayAllocate != nil && !k.MayAllocate(bytes, k.hugeAllocation) {
+		p.halt()
+	}
 }
 
 // outOfMemory is a runtime.Error, so a failed disk does not excuse it.

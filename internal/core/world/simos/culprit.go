@@ -4,13 +4,29 @@ package simos
 type Culprit struct {
 	Host string
 	Site string // the file and line of the user's code, if it is known
+	// InTest says that the line is a test's. Test is the test or subtest that was running it.
+	InTest bool
+	Test   string
+	Lock   string // see Wait
 }
 
 // report calls Panic, Deadlock or their like, which find the culprit in Kernel.Culprit.
 func (p *Process) report(to func(what string), stack []uintptr, what string) {
-	p.kernel.Culprit = Culprit{Host: p.state.Host}
+	p.kernel.Culprit = p.culprit(stack)
+	to(what)
+}
+
+func (p *Process) culprit(stack []uintptr) Culprit {
+	at := Culprit{Host: p.state.Host}
 	if site := callSite(stack); site != unknownLine {
-		p.kernel.Culprit.Site = site
+		at.Site, at.InTest = site, Sources(stack)[0].InTest
 	}
+	return at
+}
+
+// reportWait is report for a goroutine that waits for ever.
+func (p *Process) reportWait(to func(what string), g goroutine, what string) {
+	p.kernel.Culprit = p.culprit(g.Stack)
+	p.kernel.Culprit.Test, p.kernel.Culprit.Lock = g.Test, heldLock(g)
 	to(what)
 }

@@ -2,7 +2,6 @@ package simos
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"syscall"
@@ -42,27 +41,11 @@ func (p *Process) CheckDeadlock() {
 		return
 	}
 	stuck := p.deadlocked(true)
-	text := p.state.Host + " is deadlocked"
-	shown := stuck[:min(len(stuck), mostShown)]
-	for i := 0; i < len(shown); i++ {
-		g := shown[i]
-		if text += fmt.Sprintf("\n  goroutine %d [%s]", g.ID, waitOf(g)); g.Stack != nil {
-			text += formatStack(g.Stack)
-		}
-		if g.Panic != nil {
-			text += "\n    in a deferred call, during the panic: " + p.kernel.WithoutFolders(fmt.Sprint(g.Panic))
-		}
-		if len(g.Holders) > 0 {
-			lockedAt := strings.TrimSpace(formatStack([]uintptr{g.Holders[0].LockedAt}))
-			text += fmt.Sprintf("\n    waits for goroutine %d, which locked at %s", g.Holders[0].ID, lockedAt)
-			shown = p.withHolder(shown, g.Holders[0])
-		}
-	}
 	// Each goroutine of a cycle may be the oldest, so the lowest line stands for all.
 	blocked := slices.MinFunc(stuck, func(a, b goroutine) int {
 		return cmp.Or(cmp.Compare(idleness(a), idleness(b)), cmp.Compare(callSite(a.Stack), callSite(b.Stack)))
 	})
-	p.report(p.kernel.Deadlock, blocked.Stack, text)
+	p.reportWait(p.kernel.Deadlock, blocked, p.state.Host+" is deadlocked"+p.describeWaits(stuck))
 }
 
 // idleness puts the goroutines that are stuck in the user's code before those that wait for work.
@@ -74,19 +57,6 @@ func idleness(g goroutine) (rank int) {
 		rank += 2
 	}
 	return rank
-}
-
-// withHolder adds the holder of a mutex to the goroutines of a report, if it is not among them.
-func (p *Process) withHolder(shown []goroutine, holder hooks.SimHolder) []goroutine {
-	isHolder := func(g goroutine) bool { return g.ID == holder.ID }
-	if holder.Process == nil || slices.ContainsFunc(shown, isHolder) {
-		return shown
-	}
-	all := hooks.Runtime.Blocked(holder.Process, true)
-	if i := slices.IndexFunc(all, isHolder); i >= 0 {
-		return append(slices.Clip(shown), all[i])
-	}
-	return append(slices.Clip(shown), goroutine{ID: holder.ID, Wait: "has returned"})
 }
 
 func (p *Process) deadlocked(stacks bool) []goroutine {

@@ -46,6 +46,8 @@ type Config struct {
 	ServedHosts func() []string
 	// Connect dials a backend. It returns nil, nil for an address that is not a backend's.
 	Connect func(ctx context.Context, from *Process, network, address string) (net.Conn, error)
+	// Noted gets what Note is told.
+	Noted func(by *Process, text string)
 	// Stores is where Redis and PostgreSQL attach.
 	Stores backend.World
 }
@@ -59,24 +61,27 @@ type Kernel struct {
 	Leaks *LeakWatch
 	// Spins, if set, reports a goroutine that polls for ever.
 	Spins func(what string)
+	// MayAllocate, if set, is asked before a huge allocation. A refusal halts the process.
+	MayAllocate func(bytes uintptr, what string) bool
 	// Culprit is that of the violation that is being reported.
 	Culprit Culprit
 
-	onSDK     func(antithesis.Call)
-	services  *Process
-	processes []*Process // every life
-	hosts     []string
-	listeners []*listener
-	endpoints []*Endpoint
-	unheard   map[portOf]string // see dialedInVain
-	mailboxes map[portOf]*mailbox
-	sockets   []*conn // that have a descriptor
-	lastPort  int
-	storage   simdisk.Storage
-	unlocked  event // a lock of a file
-	locks     Order // of all files
-	pipes     map[int]*pipeEnd
-	piped     event // a pipe has changed
+	interleaver *Interleaver
+	onSDK       func(antithesis.Call)
+	services    *Process
+	processes   []*Process // every life
+	hosts       []string
+	listeners   []*listener
+	endpoints   []*Endpoint
+	unheard     map[portOf]string // see dialedInVain
+	mailboxes   map[portOf]*mailbox
+	sockets     []*conn // that have a descriptor
+	lastPort    int
+	storage     simdisk.Storage
+	unlocked    event // a lock of a file
+	locks       Order // of all files
+	pipes       map[int]*pipeEnd
+	piped       event // a pipe has changed
 	// loopbackPorts has the host of each ephemeral port that was bound to loopback.
 	loopbackPorts  map[int]int
 	spinning       string // describes a goroutine that polled when its process was told to stop
@@ -198,6 +203,7 @@ func (k *Kernel) newProcess(host, life int, link Link) *Process {
 	}
 	p.state.LinkedRandom = ^p.state.Random
 	p.interceptSyscalls()
+	p.interleave()
 	return p
 }
 
@@ -233,6 +239,13 @@ func (unfailing) CutFor(string) time.Duration   { return 0 }
 func (unfailing) Print(string)                  {}
 func (unfailing) PartitionedFor() time.Duration { return 0 }
 func (unfailing) Exit(_ error, report func())   { report() }
+
+// Note adds a line to the timeline of the caller's run, if it has one.
+func Note(text string) {
+	if p := Current(); p != nil && p.kernel.Noted != nil {
+		p.kernel.Noted(p, text)
+	}
+}
 
 // Concurrent reports whether a process has started a goroutine. k may be nil.
 func (k *Kernel) Concurrent() bool {

@@ -41,6 +41,10 @@ func Outside(run func()) { hooks.Runtime.Outside(run) }
 // Clock changes whenever virtual time advances.
 func (m Monitor) Clock() int64 { return hooks.Runtime.Clock(m.bubble) }
 
+// Turn changes when goroutines switch, if the plan lists its switches. Time passes with work there,
+// so goroutines that take turns at one instant are slow, and do not spin.
+func (m Monitor) Turn() uint64 { return hooks.Runtime.Turn(m.bubble) }
+
 // Sample is what a simulation was doing at one moment.
 type Sample struct {
 	// Host is empty unless a goroutine of a process was running.

@@ -142,7 +142,10 @@ func (p *Process) halt() {
 }
 
 func (p *Process) died(death hooks.SimDeath) {
-	frames := callers()
+	frames, test := callers(), hooks.Runtime.Switches.Self().Test
+	if p.state.Test { // a library that passes a test's panic on is not its cause
+		frames = firstPanic(frames)
+	}
 	k, stack, text := p.kernel, formatStack(frames), p.kernel.WithoutFolders(fmt.Sprint(death.Panic))
 	if strings.Contains(text, "synctest") { // a fatal error of package sync
 		death.Misuse = "a WaitGroup that was made in another run"
@@ -158,7 +161,9 @@ func (p *Process) died(death hooks.SimDeath) {
 		headline, _, _ := strings.Cut(text, "\n")
 		p.Exit(errors.New("panic: "+headline), func() {
 			if !p.stopsOnPurpose(death.Panic) {
-				p.report(k.Panic, frames, fmt.Sprintf("%s panics: %s%s", p.state.Host, text, stack))
+				k.Culprit = p.culprit(frames)
+				k.Culprit.Test = test
+				k.Panic(fmt.Sprintf("%s panics: %s%s", p.state.Host, text, stack))
 			}
 		})
 	case p == k.services:
@@ -199,7 +204,7 @@ func (h diskHost) Capture(text string) bool {
 }
 
 func (p *Process) capture(text string) bool {
-	if inTestLog() {
+	if !p.state.Test && inTestLog() { // an ordinary test logs through hooks.SimHooks.OnTest
 		return false
 	}
 	p.Print(text)

@@ -85,6 +85,7 @@ const unknownLine = "an unknown line"
 // place is what a program counter stands for. With inlining that is several frames.
 type place struct {
 	own, library string // the innermost line of the user's module, and of a dependency
+	test         bool   // it has a line of a test
 	testLog      bool   // package testing records file accesses for Go's cache
 }
 
@@ -98,6 +99,7 @@ func placeOf(pc uintptr) (p place) {
 		var frame runtime.Frame
 		frame, more = frames.Next()
 		line := lineOf(frame)
+		p.test = p.test || ofUser(frame) && sourceOf(frame).InTest
 		switch {
 		case strings.HasPrefix(frame.Function, "testing/internal/"):
 			p.testLog = true

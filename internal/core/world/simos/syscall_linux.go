@@ -83,6 +83,9 @@ func (p *Process) syscall(c *syscalls.Call) syscalls.Result {
 			return r
 		}
 	}
+	if r, known := p.datagramCall(c); known {
+		return r
+	}
 	if end := p.kernel.pipes[c.Int(0)]; end != nil {
 		if r, known := p.pipeCall(c, end); known {
 			return r

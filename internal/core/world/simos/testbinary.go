@@ -83,32 +83,33 @@ func (p *Process) watchTest(s TestSetting, timeout time.Duration) {
 				p.watchTest(s, 2*timeout)
 				return
 			}
-			what, deadlock := p.describeStuckTest()
-			p.Exit(fmt.Errorf("timed out after %v", timeout), func() { s.Stuck(what, deadlock) })
+			stuck, deadlock := p.stuckInTest()
+			what, first := p.describeWaits(stuck), append(stuck, goroutine{})[0]
+			p.Exit(fmt.Errorf("timed out after %v", timeout), func() {
+				p.reportWait(func(what string) { s.Stuck(what, deadlock) }, first, what)
+			})
 		})
 	})
 }
 
-// describeStuckTest lists the goroutines that are in the user's code, those of tests first.
-func (p *Process) describeStuckTest() (what string, deadlock bool) {
+// stuckInTest lists the goroutines that are in the user's code, those of tests first.
+func (p *Process) stuckInTest() (stuck []goroutine, deadlock bool) {
 	graph := waitGraph{&p.state, hooks.Runtime.Blocked(&p.state, true), time.Now().UnixNano()}
 	slices.Reverse(graph.goroutines) // oldest first
-	var tests, others []string
+	var others []goroutine
 	deadlock = true
 	for _, g := range graph.goroutines {
-		text := fmt.Sprintf("\n  [%s]%s", waitOf(g), formatStack(g.Stack))
 		ofTest := slices.ContainsFunc(framesOf(g.Stack), func(f runtime.Frame) bool { return f.Function == "testing.tRunner" })
 		deadlock = deadlock && (!ofTest || graph.stuck(g))
 		switch {
 		case callSite(g.Stack) == unknownLine || waitsForSubtest(g):
 		case ofTest:
-			tests = append(tests, text)
-		case !slices.Contains(others, text):
-			others = append(others, text)
+			stuck = append(stuck, g)
+		case !slices.ContainsFunc(others, func(other goroutine) bool { return slices.Equal(other.Stack, g.Stack) }):
+			others = append(others, g)
 		}
 	}
-	all := append(tests, others...)
-	return strings.Join(all[:min(len(all), mostShown)], ""), deadlock
+	return append(stuck, others...), deadlock
 }
 
 // waitsForSubtest includes a parent of parallel tests, which waits after its function has returned.

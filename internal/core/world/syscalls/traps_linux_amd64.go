@@ -8,6 +8,7 @@ const (
 	Syncfs        = 306
 	Renameat2     = 316
 	Getrandom     = 318
+	Sendmmsg      = 307
 	CopyFileRange = 326
 	Pwritev2      = 328
 	Statx         = 332

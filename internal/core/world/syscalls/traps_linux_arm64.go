@@ -8,6 +8,7 @@ const (
 	Syncfs        = 267
 	Renameat2     = 276
 	Getrandom     = 278
+	Sendmmsg      = 269
 	CopyFileRange = 285
 	Pwritev2      = 287
 	Statx         = 291

@@ -55,6 +55,15 @@ type SimProcess = struct {
 	// Reached, if set, is called before each lock, channel or atomic operation of the user's code,
 	// on its goroutine. It may block.
 	Reached func(pc uintptr)
+	// Visiting is Reached, and is also called before go statements and sleeps, and in synctest.Test.
+	Visiting func(pc uintptr, kind SimVisit)
+	// Entered counts the goroutines of the harness that have entered it.
+	Entered uint64
+	// SettingTimer, if set, is called before a timer is set. It returns the line of the test that
+	// sets it, or 0. Overtaken is the first such timer that was pending in a pause, and then fired.
+	SettingTimer             func() uintptr
+	Overtaken                uintptr
+	PausesBegun, PausesEnded int
 
 	// Syscall, if set, replaces the system calls of its goroutines on Linux.
 	Syscall func(SimSyscall) (result, errno uintptr)
@@ -78,6 +87,59 @@ type SimProcess = struct {
 	Operations, Instant int64
 	// Allocating is called before an allocation of SimHugeAllocation bytes or more.
 	Allocating func(bytes uintptr)
+}
+
+// SimVisit is what a goroutine is about to do.
+type SimVisit = uint8
+
+const (
+	// SimOperation is one on a lock, a channel or an atomic.
+	SimOperation SimVisit = iota
+	SimGoStatement
+	SimSleep
+)
+
+// SimSelf describes the calling goroutine.
+type SimSelf = struct {
+	ID int // as in SimGoroutine
+	// Lineage identifies it by its ancestors, whatever the schedule. NextChild is that of the next
+	// goroutine that it starts.
+	Lineage, NextChild uint64
+	Turns              int    // how often it has started or woken
+	Test               string // the test or subtest that it belongs to
+}
+
+// SimTurn is a scheduling decision: a goroutine starts or resumes, after its operation at PC.
+type SimTurn = struct {
+	Goroutine uint64 // its lineage
+	Time      int64  // nanoseconds since Begin
+	PC        uintptr
+}
+
+// SimSwitchHooks let the harness decide where goroutines switch.
+type SimSwitchHooks = struct {
+	// List ends random switches. A goroutine runs until it blocks or is held back.
+	List func()
+	Self func() SimSelf
+	// Hold holds the caller back until the others are blocked, or held back with a higher rank. It
+	// reports whether any other could run. HoldNext does that to the caller's next wakeup, or at a
+	// go statement to the new goroutine.
+	Hold     func(rank int) bool
+	HoldNext func(rank int)
+	// NextTimer returns the nanoseconds until a timer of the caller's process fires, or 0.
+	NextTimer func() int64
+	// Trace records the turns from now on, as many as the slice has capacity for.
+	Trace func(into []SimTurn)
+	// Checksum returns a hash of all turns so far, and those that were traced.
+	Checksum func() (uint64, []SimTurn)
+}
+
+// SimTestRun says which tests a process runs, and gets what becomes of them.
+type SimTestRun = struct {
+	Pattern string // as of -test.run; empty for that of the test binary
+	Match   func(pattern, name string) (bool, error)
+	Linger  int64                                    // nanoseconds for which goroutines go on if the package has a later test
+	Ended   func(parallel, skipped bool, log string) // of a top-level test
 }
 
 // SimSyscall is a system call. An argument that points into the caller's stack, which may move, is
@@ -117,13 +179,14 @@ type SimGoroutine = struct {
 	Holders  []SimHolder
 	Stack    []uintptr
 	Started  []uintptr // the stack of its go statement, under TraceStarts
-	Panic    any       // the value of a panic whose deferred calls it is running
+	Test     string
+	Panic    any // the value of a panic whose deferred calls it is running
 }
 
 // SimTestCall is a call of Log, Error, Fatal or their kin on a test.
 type SimTestCall = struct {
 	Site          string // as the test's log shows it: "file:line: "
-	Message       string
+	Message, Test string
 	Failed, Fatal bool
 }
 
@@ -219,12 +282,19 @@ type SimHooks = struct {
 	Callers func(skip int, into []uintptr) int
 
 	// Races is nil without -race.
-	Races *SimRaceHooks
+	Races    *SimRaceHooks
+	Switches SimSwitchHooks
+
+	// Supervise sends the report of a fatal error to a file, and announces the end of each
+	// top-level test. It concerns the whole test binary.
+	Supervise func(crashFD uintptr, testEnds func(name string, failed bool))
 
 	// Bubble identifies the caller's simulation for Clock and Interrupt, which are called outside.
 	Bubble func() unsafe.Pointer
 	// Clock returns the virtual time.
 	Clock func(bubble unsafe.Pointer) int64
+	// Turn changes whenever another goroutine runs under listed switches.
+	Turn func(bubble unsafe.Pointer) uint64
 	// Interrupt stops the world, and shows inspect the goroutine that has the turn. The process is
 	// nil unless a goroutine of a process is running. inspect must take no lock. If it returns
 	// true, the goroutine is destroyed.

@@ -89,3 +89,10 @@ func simGoroutines() (count int) {
 	}
 	return count
 }
+
+func simTurn(bubble unsafe.Pointer) uint64 {
+	if w := &(*synctestBubble)(bubble).sim; w.listed {
+		return w.checksum
+	}
+	return 0
+}

@@ -36,15 +36,16 @@ func (r *simLockRequest) excludes(other *simLockRequest) bool {
 }
 
 // obstacles lists who keeps a request waiting: holders, and earlier waiters with precedence.
-func (w *simWorld) obstacles(r *simLockRequest) (all []SimHolder) {
-	for i := range w.holds {
+// It stops after the most that are wanted, since thousands may wait.
+func (w *simWorld) obstacles(r *simLockRequest, wanted int) (all []SimHolder) {
+	for i := 0; i < len(w.holds) && len(all) < wanted; i++ {
 		if held := &w.holds[i]; held.excludes(r) {
 			all = append(all, held.SimHolder)
 		}
 	}
 	for i := range w.waits {
 		earlier := &w.waits[i]
-		if earlier.goroutine == r.goroutine {
+		if earlier.goroutine == r.goroutine || len(all) == wanted {
 			break
 		}
 		precedes := r.Shared || earlier.Shared || getg().bubble.now-earlier.since > simStarving
@@ -58,7 +59,7 @@ func (w *simWorld) obstacles(r *simLockRequest) (all []SimHolder) {
 func (w *simWorld) holdersAgainst(gp *g) []SimHolder {
 	for i := range w.waits {
 		if w.waits[i].goroutine == gp {
-			return w.obstacles(&w.waits[i])
+			return w.obstacles(&w.waits[i], 64)
 		}
 	}
 	return nil
@@ -69,12 +70,12 @@ func SimLock(m SimMutex, pc uintptr, wait bool) bool {
 	SimPreempt(pc)
 	w, r := simOf(getg()), simRequest(m, pc)
 	switch {
-	case w.obstacles(&r) == nil:
-	case w.dropOverwritten(m) && w.obstacles(&r) == nil:
+	case w.obstacles(&r, 1) == nil:
+	case w.dropOverwritten(m) && w.obstacles(&r, 1) == nil:
 	case !wait:
 		return false
 	case r.goroutine == w.main.ptr() && r.Process == nil:
-		if synctestWait(); w.obstacles(&r) != nil {
+		if synctestWait(); w.obstacles(&r, 1) != nil {
 			panic(SimWouldBlock)
 		}
 	default:
@@ -112,7 +113,7 @@ func (w *simWorld) dropOverwritten(m SimMutex) bool {
 
 func (w *simWorld) await(r *simLockRequest) {
 	w.waits = append(w.waits, *r)
-	for w.obstacles(r) != nil {
+	for w.obstacles(r, 1) != nil {
 		gopark(nil, nil, waitReasonSimLock, traceBlockSync, 3)
 	}
 	for i := range w.waits {
@@ -139,10 +140,22 @@ func SimUnlock(address unsafe.Pointer) {
 }
 
 func (w *simWorld) wakeWaiters(address unsafe.Pointer) {
+	woken := false
 	for i := range w.waits {
-		if w.waits[i].Address == address {
-			simQueue(w.waits[i].goroutine)
+		r := &w.waits[i]
+		if r.Address != address {
+			continue
 		}
+		// With listed switches, only those wake that are next in line, as with the real mutex.
+		if frozen := r.Process != nil && r.Process.Frozen; w.listed && !frozen && !r.Shared {
+			if !woken {
+				simQueue(r.goroutine)
+			}
+			return
+		} else if !frozen {
+			woken = true
+		}
+		simQueue(r.goroutine)
 	}
 }
 
@@ -158,7 +171,7 @@ func (w *simWorld) unlockAll(p *SimProcess) {
 	for i := len(w.holds) - 1; i >= 0; i-- {
 		if r := w.holds[i]; p == nil || r.Process == p {
 			w.holds = append(w.holds[:i], w.holds[i+1:]...)
-			if simIsGoMemory(r.Address) && !r.IsFree(r.Address) {
+			if r.taken && simIsGoMemory(r.Address) && !r.IsFree(r.Address) {
 				r.Unlock(r.Address)
 			}
 			w.wakeWaiters(r.Address)

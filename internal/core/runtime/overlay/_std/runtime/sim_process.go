@@ -17,6 +17,10 @@ func SimEnter(p *SimProcess) {
 		return
 	}
 	gp.paniconfault = gp.paniconfault || p != nil
+	if p != nil && gp.sim.lineage == 0 {
+		p.Entered++
+		gp.sim.lineage = simMix(uint64(p.PID), p.Entered)
+	}
 	if gp.sim.process = p; p != nil && (p.Frozen || p.Halted || p.Dead) {
 		gp.sim.killed = p.Dead
 		simYield()
@@ -210,7 +214,7 @@ func simBlocked(p *SimProcess, stacks bool) (all []SimGoroutine) {
 		if gp.sim.process != p || gp == getg() {
 			continue
 		}
-		one := SimGoroutine{ID: gp.sim.id, Parent: gp.sim.parent, Wait: gp.waitreason.String(), Since: gp.sim.ran}
+		one := SimGoroutine{ID: gp.sim.id, Parent: gp.sim.parent, Wait: gp.waitreason.String(), Since: gp.sim.ran, Test: gp.sim.test}
 		one.External = gp.sim.queued || gp.waitreason == waitReasonSleep
 		for s := gp.waiting; s != nil && s.c.get() != nil; s = s.waitlink {
 			one.External = one.External || s.c.get().timer != nil || s.c.get().simMaker != p.PID

@@ -34,6 +34,10 @@ type simWorld struct {
 	lastID             int
 	holds, waits       []simLockRequest
 	races              simRaceWorld
+
+	listed         bool // see sim_switch.go
+	seed, checksum uint64
+	turns          []SimTurn // has spare capacity while they are traced
 }
 
 // simState is part of every goroutine.
@@ -51,6 +55,7 @@ type simState struct {
 	race           simRaceState
 	simLeakState
 	simBusyState
+	simSwitchState
 }
 
 // SimHooks is how the harness finds the overlay.
@@ -60,8 +65,8 @@ func (*Frames) SimHooks() *SimHooks {
 		Begin: simBegin, End: simEnd, Enter: SimEnter, Current: SimCurrent, Kill: simKill,
 		Blocked: simBlocked, Outside: SimOutside, Unreachable: simUnreachable, OnTest: simOnTest,
 		Packages: func() []*SimPackage { return simPackages }, Isolate: simIsolate,
-		StackTop: simStackTop, Bubble: simBubble, Clock: simClock, Interrupt: simInterrupt,
-		Callers: simCallers, Races: simRaceHooks(),
+		StackTop: simStackTop, Bubble: simBubble, Clock: simClock, Turn: simTurn, Interrupt: simInterrupt,
+		Callers: simCallers, Races: simRaceHooks(), Switches: simSwitchHooks(), Supervise: simSupervise,
 	}
 	return h
 }
@@ -102,6 +107,7 @@ func simBegin(seed uint64, preemptible func(uintptr) bool) {
 	w, s := &gp.bubble.sim, simStream(seed)
 	w.order, w.turn, w.user = simStream(s.next()), simStream(s.next()), simStream(s.next())
 	w.main.set(gp)
+	w.seed = seed
 	w.maps, w.start, w.preemptible = s.next(), gp.bubble.now, preemptible
 	simRaceBegin()
 	w.on, w.began = true, true
@@ -165,6 +171,7 @@ func simAdopt(child, parent *g) {
 			child.sim.started = simStarter(parent)
 		}
 	}
+	simInherit(child, parent)
 	if w.all != 0 {
 		w.all.ptr().sim.previous.set(child)
 	}
@@ -199,6 +206,7 @@ func simQueue(gp *g) bool {
 	if !gp.sim.queued {
 		gp.sim.queued, gp.sim.behind = true, w.queue
 		w.queue.set(gp)
+		gp.sim.due, gp.sim.late = gp.sim.late, 0
 	}
 	unlock(&gp.bubble.mu)
 	return true
@@ -225,24 +233,13 @@ func (b *synctestBubble) simPick() *g {
 		return nil
 	}
 	var chosen *guintptr
-	candidates := uint64(0)
-	for at := &w.queue; *at != 0; at = &at.ptr().sim.behind {
-		s := &at.ptr().sim
-		if s.killed {
-			chosen = at
-			break
-		}
-		if p := s.process; p == nil || !p.Frozen && !p.Halted {
-			if candidates++; candidates == 1 || w.order.next()%candidates == 0 {
-				chosen = at
-			}
-		}
+	if w.listed {
+		chosen = w.pickListed()
+	} else {
+		chosen = w.pickRandom()
 	}
 	if chosen == nil {
 		return nil
-	}
-	if p := chosen.ptr().sim.process; p != nil && p.Priorities != 0 && !chosen.ptr().sim.killed {
-		chosen = w.highest(p)
 	}
 	gp := chosen.ptr()
 	w.picked, *chosen = *chosen, gp.sim.behind
@@ -250,9 +247,35 @@ func (b *synctestBubble) simPick() *g {
 	if gp.sim.ran != b.now {
 		gp.sim.ran, gp.sim.spins = b.now, 0
 	}
+	if w.recordTurn(gp, b.now); w.listed {
+		w.beginListedTurn(gp)
+		return gp
+	}
 	w.turn = simStream(w.order.next())
 	w.maps = w.turn.next()
 	return gp
+}
+
+// pickRandom chooses a process at random, and in it a goroutine at random or by priority.
+func (w *simWorld) pickRandom() (chosen *guintptr) {
+	candidates := uint64(0)
+	for at := &w.queue; *at != 0; at = &at.ptr().sim.behind {
+		s := &at.ptr().sim
+		if s.killed {
+			return at
+		}
+		if p := s.process; p == nil || !p.Frozen && !p.Halted {
+			if candidates++; candidates == 1 || w.order.next()%candidates == 0 {
+				chosen = at
+			}
+		}
+	}
+	if chosen != nil {
+		if p := chosen.ptr().sim.process; p != nil && p.Priorities != 0 {
+			return w.highest(p)
+		}
+	}
+	return chosen
 }
 
 // highest returns the queued goroutine of a process that has the highest priority, or nil.
@@ -278,7 +301,7 @@ func (w *simWorld) priorityOf(gp *g) uint64 {
 // priorities change at random, as in PCT, so a loop that polls cannot starve what it waits for.
 func (w *simWorld) preempts(gp *g) bool {
 	p := gp.sim.process
-	if p.NoPreemption && p.Synctests == 0 {
+	if w.listed || p.NoPreemption && p.Synctests == 0 {
 		return false
 	}
 	if p.Priorities == 0 {
@@ -307,7 +330,7 @@ func simGosched() {
 		timeSleep(pause)
 		return
 	}
-	gp.sim.priority = 0
+	gp.sim.priority, gp.sim.late = 0, simLast
 	simYield()
 }
 
@@ -334,6 +357,7 @@ func simReach(pc uintptr) {
 	if p := gp.sim.process; p.Reached != nil && p.Synctests == 0 && simMortal() && gp.m.locks == 0 && simOf(gp).isPreemptible(pc) {
 		p.Reached(pc)
 	}
+	simVisit(pc, SimOperation)
 }
 
 func (w *simWorld) isPreemptible(pc uintptr) bool {

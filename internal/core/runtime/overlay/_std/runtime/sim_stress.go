@@ -61,7 +61,7 @@ func SimSettle() {
 		if !busy {
 			break
 		}
-		gp.sim.priority = 1 // the lowest
+		gp.sim.priority, gp.sim.late = 1, simLast // after all others
 		simYield()
 	}
 	gp.sim.settling, gp.sim.priority = false, 0

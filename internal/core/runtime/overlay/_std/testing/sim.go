@@ -11,7 +11,7 @@ func (c *common) simulated() bool { return c.name != "" && runtime.SimOn() }
 // it was taken.
 func (c *common) simReport(message string, failed, fatal bool) bool {
 	const skip = 3 // callSite, simReport, and the exported method
-	return runtime.SimReport(runtime.SimTestCall{Site: c.callSite(skip), Message: message, Failed: failed, Fatal: fatal})
+	return runtime.SimReport(runtime.SimTestCall{Site: c.callSite(skip), Message: message, Test: c.name, Failed: failed, Fatal: fatal})
 }
 
 // simInProgram reports whether the caller belongs to a program, which must behave as it is shipped.

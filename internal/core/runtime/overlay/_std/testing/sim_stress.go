@@ -9,18 +9,12 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"time"
 )
 
 // SimWrap, if set, runs in place of each test, and TestMain runs only in simulations. The harness
 // of simrun stress sets it.
 var SimWrap func(t *T)
-
-// simTest is the test that a process is to run, and what became of it.
-type simTest struct {
-	outer   *T
-	match   func(pattern, name string) (bool, error)
-	skipped func(why string)
-}
 
 // simOuterFlags are the flags of the real test binary.
 var simOuterFlags *flag.FlagSet
@@ -35,30 +29,33 @@ func simRefuse(what string) {
 	}
 }
 
-func simWrapAll(deps testDeps, tests []InternalTest) {
-	wrapped := make([]InternalTest, len(tests))
-	for i, test := range tests {
-		wrapped[i] = InternalTest{test.Name, SimWrap}
+// simWrapAll passes examples off as tests, so that the harness can list them.
+func simWrapAll(deps testDeps, tests []InternalTest, examples []InternalExample) {
+	var wrapped []InternalTest
+	for _, test := range tests {
+		wrapped = append(wrapped, InternalTest{test.Name, SimWrap})
+	}
+	for _, example := range examples {
+		wrapped = append(wrapped, InternalTest{example.Name, SimWrap})
 	}
 	SimWrap = nil
 	os.Exit(MainStart(deps, wrapped, nil, nil, nil).Run())
 }
 
 // SimRun runs body as a test with t's name, in the calling process. With a nil body it runs the
-// test binary from its main function, with that test alone, and does not return.
-func (t *T) SimRun(body func(*T), match func(pattern, name string) (bool, error), skipped func(why string)) {
-	test := &simTest{t, match, skipped}
+// test binary from its main function, and does not return.
+func (t *T) SimRun(body func(*T), run runtime.SimTestRun) {
 	simOuterFlags.VisitAll(func(f *flag.Flag) {
 		if strings.HasPrefix(f.Name, "test.") {
 			flag.Var(f.Value, f.Name, f.Usage)
 		}
 	})
+	runtime.SimCurrent().Locals["testing"] = &run
 	if body != nil {
 		_ = flag.CommandLine.Parse(nil) // there is nothing to reject
-		test.run(body)
+		simRunTests([]InternalTest{{t.name, body}})
 		return
 	}
-	runtime.SimCurrent().Locals["testing"] = test
 	runtime.SimMain()
 }
 
@@ -68,33 +65,39 @@ func (m *M) simRun() int {
 	if !flag.Parsed() {
 		flag.Parse()
 	}
-	wanted := runtime.SimCurrent().Locals["testing"].(*simTest)
-	for _, test := range m.tests {
-		if test.Name == wanted.outer.name && !wanted.run(test.F) {
-			m.exitCode = 1
-		}
+	if !simRunTests(m.tests) {
+		m.exitCode = 1
 	}
 	return m.exitCode
 }
 
-// run is runTests for one test, without the state that all runs would share.
-func (s *simTest) run(body func(*T)) (passed bool) {
+// simRunTests is runTests without the state that all runs would share.
+func simRunTests(tests []InternalTest) (passed bool) {
 	const parallel = 4 // as many as the process has cores
+	run, pattern := runtime.SimCurrent().Locals["testing"].(*runtime.SimTestRun), *match
+	if run.Pattern != "" {
+		pattern = run.Pattern
+	}
 	var log strings.Builder
 	ctx, cancel := context.WithCancel(context.Background())
 	root := &T{
 		common: common{signal: make(chan bool, 1), barrier: make(chan bool), w: &log, ctx: ctx, cancelCtx: cancel},
-		tstate: newTestState(parallel, newMatcher(s.match, *match, "-test.run", *skip)),
+		tstate: newTestState(parallel, newMatcher(run.Match, pattern, "-test.run", *skip)),
 	}
-	var inner *T
+	var ran []*T
 	tRunner(root, func(root *T) {
-		root.Run(s.outer.name, func(t *T) {
-			inner = t
-			body(t)
-		})
+		for _, test := range tests {
+			root.Run(test.Name, func(t *T) {
+				ran = append(ran, t)
+				test.F(t)
+			})
+		}
 	})
-	if inner != nil && inner.skipped {
-		s.skipped(strings.TrimSpace(string(inner.output)))
+	for _, t := range ran {
+		run.Ended(t.isParallel, t.skipped, strings.TrimSpace(string(t.output)))
+	}
+	if len(ran) > 0 && !ran[0].skipped && ran[len(ran)-1].name != tests[len(tests)-1].Name {
+		time.Sleep(time.Duration(run.Linger))
 	}
 	return !root.Failed()
 }

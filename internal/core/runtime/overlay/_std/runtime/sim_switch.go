@@ -1,0 +1,189 @@
+package runtime
+
+// Listed switches. In this mode a goroutine runs until it blocks, and the next is the one that has
+// waited longest, unless the harness has held it back. No decision draws from a stream that
+// goroutines share, so removing one switch from a plan leaves the others meaningful.
+
+// simLast is the rank of a goroutine that yields to all others.
+const simLast = 1 << 30
+
+// simSwitchState is part of every goroutine.
+type simSwitchState struct {
+	lineage  uint64    // a hash of its ancestors, which is the same under any schedule
+	children uint64    // that it has started, and timers that it has made
+	turns    int       // how often it has started or woken
+	pc       uintptr   // its last operation in the user's code
+	late     int       // the rank with which its next wakeup, or its next child, is held back
+	due      int       // its rank in the queue; 0 unless it is held back
+	ties     simStream // simWorld.turn, while it is held back in the middle of a turn
+	visit    SimVisit  // SimOperation, unless it is about to run a go statement or a sleep
+	test     string
+}
+
+// simTimerState is part of every timer.
+type simTimerState struct {
+	lineage, fired uint64
+	test           string
+	setter         *SimProcess
+	ownSite        uintptr // see SimProcess.SettingTimer
+	pausesEnded    int     // when it was set
+}
+
+//go:nosplit
+func simMix(a, b uint64) uint64 {
+	s := simStream(a)
+	s = simStream(s.next() + b)
+	return s.next()
+}
+
+func (s *simSwitchState) nextChild() uint64 {
+	s.children++
+	return simMix(s.lineage, s.children)
+}
+
+// simInherit names a new goroutine. Those of the harness get their names when they enter a process.
+func simInherit(child, parent *g) {
+	if child.sim.process != nil {
+		child.sim.lineage, child.sim.test = parent.sim.nextChild(), parent.sim.test
+		if parent.sim.visit == SimGoStatement {
+			child.sim.late, child.sim.pc = parent.sim.late, parent.sim.pc
+			parent.sim.late, parent.sim.visit = 0, SimOperation
+		}
+	}
+}
+
+// pickListed returns the goroutine that has waited longest. One that is held back comes last.
+func (w *simWorld) pickListed() (chosen *guintptr) {
+	for at := &w.queue; *at != 0; at = &at.ptr().sim.behind {
+		s := &at.ptr().sim
+		if s.killed {
+			return at
+		}
+		if p := s.process; (p == nil || !p.Frozen && !p.Halted) && (chosen == nil || s.due <= chosen.ptr().sim.due) {
+			chosen = at
+		}
+	}
+	return chosen
+}
+
+// beginListedTurn gives a goroutine random numbers that depend only on its own history.
+func (w *simWorld) beginListedTurn(gp *g) {
+	s := &gp.sim
+	s.due = 0
+	w.turn = simStream(simMix(w.seed+s.lineage, uint64(s.turns)))
+	if w.maps = w.turn.next(); s.ties != 0 {
+		w.turn, s.ties = s.ties, 0
+	}
+}
+
+// recordTurn adds a scheduling decision to the checksum.
+func (w *simWorld) recordTurn(gp *g, now int64) {
+	s := &gp.sim
+	if s.ties == 0 {
+		s.turns++
+	}
+	if s.process == nil || s.killed {
+		return
+	}
+	turn := SimTurn{Goroutine: s.lineage, Time: now - w.start, PC: s.pc}
+	offset := uint64(0)
+	if s.pc != 0 { // the program may be loaded anywhere
+		offset = uint64(s.pc - firstmoduledata.text)
+	}
+	w.checksum = simMix(simMix(w.checksum+turn.Goroutine, uint64(turn.Time)), offset)
+	if n := len(w.turns); n < cap(w.turns) {
+		w.turns = w.turns[:n+1]
+		w.turns[n] = turn
+	}
+}
+
+func simVisit(pc uintptr, kind SimVisit) {
+	gp := getg()
+	p := gp.sim.process
+	if p == nil || gp.m.locks > 0 || !simMortal() || !simOf(gp).isPreemptible(pc) {
+		return
+	}
+	if gp.sim.pc, gp.sim.late, gp.sim.visit = pc, 0, SimOperation; p.Visiting != nil && !gp.sim.inKernel {
+		p.Visiting(pc, kind)
+		gp.sim.visit = kind
+	}
+}
+
+func simSelf() SimSelf {
+	gp := getg()
+	s := &gp.sim
+	return SimSelf{ID: s.id, Lineage: s.lineage, NextChild: simMix(s.lineage, s.children+1), Turns: s.turns, Test: s.test}
+}
+
+// simHold holds the caller back, and reports whether another goroutine has run.
+func simHold(rank int) bool {
+	gp := getg()
+	w := simOf(gp)
+	lock(&gp.bubble.mu)
+	next := w.pickListed()
+	stays := next == nil || next.ptr().sim.due > rank
+	unlock(&gp.bubble.mu)
+	if stays {
+		return false
+	}
+	gp.sim.late, gp.sim.ties = rank, w.turn
+	simYield()
+	return true
+}
+
+func simSwitchHooks() SimSwitchHooks {
+	return SimSwitchHooks{
+		List: func() { simOf(getg()).listed = true }, Self: simSelf, Hold: simHold, NextTimer: simNextTimer,
+		HoldNext: func(rank int) { getg().sim.late = rank },
+		Trace:    func(into []SimTurn) { simOf(getg()).turns = into[:0] },
+		Checksum: func() (uint64, []SimTurn) { w := simOf(getg()); return w.checksum, w.turns },
+	}
+}
+
+// simMakeTimer names the goroutines that a timer will start.
+func simMakeTimer(t *timer) {
+	if s := &getg().sim; s.process != nil {
+		t.sim.lineage, t.sim.test = s.nextChild(), s.test
+	}
+}
+
+// simSetSleep counts only the user's sleeps as timers, and not the pauses of the harness.
+func simSetSleep(t *timer) {
+	if gp := getg(); gp.sim.visit == SimSleep {
+		gp.sim.visit = SimOperation
+		simSetTimer(t)
+	} else {
+		t.sim.setter, t.sim.ownSite = nil, 0
+	}
+}
+
+// simSetTimer is called before a timer is set or reset.
+func simSetTimer(t *timer) {
+	gp := getg()
+	p := gp.sim.process
+	if t.sim.setter, t.sim.ownSite = p, 0; p != nil && p.SettingTimer != nil && simMayCallHarness() {
+		t.sim.ownSite, t.sim.pausesEnded = p.SettingTimer(), p.PausesEnded
+	}
+}
+
+// simFireTimer runs on the scheduler's stack, before the timer's function.
+func simFireTimer(gp *g, t *timer) {
+	t.sim.fired++
+	gp.sim.lineage, gp.sim.children, gp.sim.test = t.sim.lineage, t.sim.fired, t.sim.test
+	if p := t.sim.setter; t.sim.ownSite != 0 && t.period == 0 && p.PausesBegun > t.sim.pausesEnded && p.Overtaken == 0 {
+		p.Overtaken = t.sim.ownSite
+	}
+}
+
+// simNextTimer returns how long it is until a timer of the caller's process fires, or 0.
+func simNextTimer() (wait int64) {
+	gp := getg()
+	b := gp.bubble
+	for _, pending := range b.timers.heap {
+		t := pending.timer
+		if left := t.when - b.now; t.sim.setter == gp.sim.process && t.state&timerZombie == 0 && left > 0 && (wait == 0 || left < wait) {
+			wait = left
+		}
+	}
+	return wait
+}

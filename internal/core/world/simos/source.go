@@ -1,0 +1,64 @@
+package simos
+
+// Lines of the user's code as typed records, so that nothing has to parse a printed stack.
+
+import (
+	"path"
+	"runtime"
+	"slices"
+	"strings"
+)
+
+// Source is a line of the user's code.
+type Source struct {
+	Path     string // of its file
+	Line     int
+	Function string // with the last element of its import path
+	// InTest says that its file is a test's. UnderTest says that it is another file of the tested
+	// module, or of a library that a test imports.
+	InTest, UnderTest bool `json:",omitempty"`
+}
+
+// testHelpers are the libraries that act for the test which calls them.
+var testHelpers = []string{
+	"github.com/stretchr/testify/", "github.com/onsi/", "go.uber.org/mock/", "github.com/golang/mock/", "go.uber.org/goleak",
+}
+
+func sourceOf(frame runtime.Frame) Source {
+	inTest := strings.HasSuffix(frame.File, "_test.go") || hasPrefix(frame.Function, testHelpers) && ofLibrary(frame.Function)
+	return Source{frame.File, frame.Line, path.Base(frame.Function), inTest, !inTest && underTest(frame.Function)}
+}
+
+// File returns the name of the file, without its folder.
+func (s Source) File() string { return path.Base(s.Path) }
+
+// String returns the file and the line, or "" for the zero value.
+func (s Source) String() string {
+	if s.Line == 0 {
+		return ""
+	}
+	return lineOf(runtime.Frame{File: s.Path, Line: s.Line})
+}
+
+// Sources returns the lines of the user's code in a stack, from the innermost.
+func Sources(stack []uintptr) (lines []Source) {
+	for _, frame := range framesOf(stack) {
+		if ofUser(frame) {
+			lines = append(lines, sourceOf(frame))
+		}
+	}
+	return lines
+}
+
+// firstPanic drops the frames of the deferred calls that have passed a panic on.
+func firstPanic(stack []uintptr) []uintptr {
+	for i, pc := range slices.Backward(stack) {
+		if f := runtime.FuncForPC(pc - 1); f != nil && f.Name() == "runtime.gopanic" {
+			return stack[i:]
+		}
+	}
+	return stack
+}
+
+// OfUser reports whether a function in a file is of the code under test, or of its libraries.
+func OfUser(function, file string) bool { return ofUser(runtime.Frame{Function: function, File: file}) }
