@@ -4,11 +4,9 @@ package simtest
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
-	"unicode/utf8"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
@@ -63,22 +61,12 @@ func (f Finding) check() error {
 func (f Finding) needsFault() bool { return f.Fault != "" || f.Process != "" || f.Point != "" }
 
 func (f Finding) describes(v finding.Violation) bool {
-	return (f.Invariant == v.Property || f.Invariant == v.PlainName()) && mentions(v.What, f.Message) && (f.Site == "" || f.Site == v.Site) &&
+	if f.Invariant == "" { // of a file; see readAccepted
+		return finding.Mentions(headline(v)+"\n"+v.What, f.Message)
+	}
+	return (f.Invariant == v.Property || f.Invariant == v.PlainName()) && finding.Mentions(v.What, f.Message) && (f.Site == "" || f.Site == v.Site) &&
 		(f.Subject == "" || f.Subject == v.Subject || f.Subject == finding.Pattern(v.Subject))
 }
-
-// mentions is strings.Contains, except that a source line must match whole: "s.go:6" is part of
-// neither "s.go:61" nor "stats.go:6".
-func mentions(text, part string) bool {
-	if !strings.Contains(text, part) {
-		return false
-	}
-	pattern := wholeLine.ReplaceAllString(regexp.QuoteMeta(part), `\b$0\b`)
-	return !utf8.ValidString(part) || regexp.MustCompile(pattern).MatchString(text)
-}
-
-// wholeLine finds a source line in a text that regexp.QuoteMeta has quoted.
-var wholeLine = regexp.MustCompile(`\w+\\\.go:\d+`)
 
 func (f Finding) causedBy(fault faults.Fault) bool {
 	prefix, wildcard := strings.CutSuffix(f.Point, "*")
@@ -114,8 +102,10 @@ type Accepted struct {
 func acceptLine(v finding.Violation) string {
 	f := Finding{Invariant: v.PlainName(), Subject: finding.Pattern(v.Subject)}
 	switch {
+	case v.Lock != "":
+		f.Subject, f.Message = "", v.Lock
 	case f.Subject != "":
-	case v.Site != "" && mentions(v.What, v.Site):
+	case v.Site != "" && finding.Mentions(v.What, v.Site):
 		f.Message = v.Site
 	default:
 		headline, _, _ := strings.Cut(headlineOf(v.What), "; ")

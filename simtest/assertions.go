@@ -13,6 +13,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -50,12 +51,26 @@ func tidyMessage(message string) string {
 	if headline := testifyError.FindStringSubmatch(message); headline != nil && strings.HasPrefix(message, "\n") {
 		message = strings.TrimRight(headline[1], ": ") + harnessFrames.ReplaceAllString(message, "")
 	}
-	return strings.TrimRight(message, "\n")
+	return strings.Trim(message, "\n")
+}
+
+// withLastOutput explains a failure that has no message of its own by what was printed last.
+func withLastOutput(w *World, what string) string {
+	const maxLines = 24
+	output := w.core.Journal().Output
+	if len(output) == 0 || output[len(output)-1].Note || strings.TrimSpace(output[len(output)-1].Text) == "" {
+		return what
+	}
+	var lines []string
+	for line := range strings.Lines(strings.TrimSpace(output[len(output)-1].Text)) {
+		lines = append(lines, timeline.Printable(line))
+	}
+	return what + ", after printing: " + strings.Join(lines[:min(len(lines), maxLines)], "\n    ")
 }
 
 func (w *World) assertionFailed(call hooks.SimTestCall) {
 	site := strings.TrimSuffix(call.Site, ": ")
-	message := cmp.Or(tidyMessage(call.Message), "it failed without a message")
+	message := cmp.Or(tidyMessage(call.Message), withLastOutput(w, "it failed without a message"))
 	process := simos.Current()
 	if process == nil && w.checking {
 		w.failedAssertion = cmp.Or(w.failedAssertion, About(site, errors.New(call.Site+message)))
@@ -66,6 +81,9 @@ func (w *World) assertionFailed(call hooks.SimTestCall) {
 	}
 	// Each line is an invariant of its own, so that shrinking keeps to it.
 	v := finding.Violation{Property: "the assertion at " + site, What: message, Process: (*Process)(nil).Name(), Site: site}
+	if simos.InTest() {
+		v.Test = call.Test
+	}
 	fail := func() { w.raise(v) }
 	if world.InstanceOf(process) != nil {
 		world.InstanceOf(process).Report("✗ fails the assertion at "+site, fail)

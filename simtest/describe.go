@@ -27,7 +27,20 @@ func describe(failure *finding.Failure) string {
 	if failure.Outcome.Journal == nil {
 		failure = failure.Shrink()
 	}
-	head := fmt.Sprintf("%s\n\n%s\n\n", failure.Violation, replayOptions(failure)) + acceptedNote(withoutNeedlessLosses(failure))
+	return describeWith(failure, finding.StoryOf(failure))
+}
+
+func describeWith(failure *finding.Failure, story finding.Story) string {
+	head := fmt.Sprintf("%s\n\n%s\n\n", failure.Violation, replayOptions(failure))
+	if j := failure.Outcome.Journal; j != nil && len(j.Settings) > 0 {
+		head += "settings  " + timeline.Printable(strings.Join(j.Settings, ", ")) + "\n\n"
+	}
+	if race := story.Text(failure.Violation); race != "" {
+		head += race + "\n"
+	}
+	if !breaksOwnGuarantee(failure) {
+		head += acceptedNote(withoutNeedlessLosses(failure))
+	}
 	if repeated := countReplays(failure); repeated < replays || failure.Outcome.Journal == nil {
 		head += fmt.Sprintf("This failure does not repeat reliably: %d of %d replays showed it. %s\n\n",
 			repeated, replays, cmp.Or(notSimulated(), "Runs may share a package variable, such as a library's cache: see DoNotPreempt."))

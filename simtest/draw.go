@@ -4,6 +4,7 @@ package simtest
 // the search varies it, the shrinker lowers it, and a replay repeats it.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -23,6 +24,7 @@ type Draw struct {
 	given  []faults.Value // of a listed plan, which are left
 	random *rand.Rand     // nil for a listed plan
 	id     string
+	shown  []string // the arguments, as the timeline has them
 }
 
 var validName = regexp.MustCompile(`^[\pL\d_./-]+$`)
@@ -44,6 +46,9 @@ func (d *Draw) number(name string, low, high int64, generate func(*rand.Rand) in
 	}
 	n = min(max(n, low), high)
 	d.op.Values = append(d.op.Values, faults.Value{Name: name, Number: n})
+	if d.script.narrated {
+		d.shown = append(d.shown, fmt.Sprint(name, "=", n))
+	}
 	return n
 }
 
@@ -60,7 +65,7 @@ func (d *Draw) Int(name string, low, high int) int {
 
 // Key returns one of the run's few keys, from "k0" on, so that operations collide.
 func (d *Draw) Key() string {
-	return fmt.Sprint("k", d.number("key", 0, maxKeys-1, func(r *rand.Rand) int64 { return r.Int64N(d.script.keys) }))
+	return showAs(d, "key", fmt.Sprint("k", d.number("key", 0, maxKeys-1, func(r *rand.Rand) int64 { return r.Int64N(d.script.keys) })))
 }
 
 const maxKeys, maxSize = 8, 1 << 18
@@ -101,7 +106,7 @@ func Pick[T any](d *Draw, name string, values ...T) T {
 	if len(values) == 0 {
 		panic(fmt.Sprintf("simtest: Pick(%q) has no values", name))
 	}
-	return values[d.number(name, 0, int64(len(values)-1), func(r *rand.Rand) int64 { return r.Int64N(int64(len(values))) })]
+	return showAs(d, name, values[d.number(name, 0, int64(len(values)-1), func(r *rand.Rand) int64 { return r.Int64N(int64(len(values))) })])
 }
 
 // From returns a value of a generator, such as one of pgregory.net/rapid. The plan has its seed, so
@@ -115,7 +120,7 @@ func From[T any](d *Draw, name string, generator interface{ Example(seed ...int)
 		return value
 	}
 	simos.Detached(generate) // it fills caches in the first run only
-	return value
+	return showAs(d, name, value)
 }
 
 // Setting returns one of the values for a whole run, such as the size of a pool. The fault-free run
@@ -138,6 +143,9 @@ func Setting[T any](w *World, name string, values ...T) T {
 		setting.Number = min(max(0, w.given.Settings[slices.IndexFunc(w.given.Settings, isIt)].Number), int64(len(values)-1))
 	}
 	chosen.Settings = append(chosen.Settings, setting)
+	if j := w.core.Journal(); w.narrated {
+		j.Settings = append(j.Settings, name+" = "+cmp.Or(valueText(values[setting.Number]), fmt.Sprint("value ", setting.Number)))
+	}
 	return values[setting.Number]
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 )
 
 const delivered = "every message is delivered"
@@ -175,7 +176,7 @@ func TestAnAcceptedSourceLineMatchesOnlyWhole(t *testing.T) {
 		"": true, "aces wi": true, "(app)": true, "stats.go": true, "client_stats.go:61": true, "with pool.go:8,": true,
 		"client_stats.go:6": false, "stats.go:61": false, "ool.go:8": false, "pool.go:88": false, "\xff": false,
 	} {
-		if mentions(text, part) != want {
+		if finding.Mentions(text, part) != want {
 			t.Errorf("%q: want %t", part, want)
 		}
 	}

@@ -53,6 +53,7 @@ type Records struct {
 // whatever has crashed since, and none that was never written. Records are never overwritten or
 // deleted; for those that are, use package linearizable.
 func (w *World) Durable(invariant string) *Records {
+	w.guarantees = append(w.guarantees, invariant)
 	r := &Records{}
 	w.requireReport(invariant, "Scan", "after an acknowledged Write", func() bool { return r.scanned })
 	w.Always(invariant, r.take)
@@ -98,6 +99,7 @@ type Stream struct {
 // they were published, and in the same order as the other consumers. The listed consumers must have
 // received every acknowledged message by the end of the run. Others may begin and stop anywhere.
 func (w *World) Ordered(invariant string, consumers ...string) *Stream {
+	w.guarantees = append(w.guarantees, invariant)
 	s := &Stream{received: map[string][]string{}}
 	w.requireReport(invariant, "Received", "for each message", func() bool { return len(s.received) > 0 })
 	w.Always(invariant, s.take)
@@ -166,6 +168,7 @@ type Replicas struct {
 // Converge checks that the last states which [Replicas.Has] reports are equal at the end of the
 // run. Report them once the writes have had time to spread, such as in Workload.Healed.
 func (w *World) Converge(invariant string) *Replicas {
+	w.guarantees = append(w.guarantees, invariant)
 	r := &Replicas{states: map[string]string{}}
 	w.requireReport(invariant, "Has", "for two or more replicas", func() bool { return len(r.states) > 1 })
 	w.Finally(invariant, func() error {

@@ -35,7 +35,7 @@ func fileName(name string) string {
 
 // writeReport writes the HTML report of a failure if reports are enabled, and returns a line that
 // names the file.
-func (c checkID) writeReport(failure *finding.Failure) string {
+func (c checkID) writeReport(failure *finding.Failure, story finding.Story) string {
 	if *reportDir == "" || failure.Outcome.Journal == nil {
 		return ""
 	}
@@ -50,7 +50,7 @@ func (c checkID) writeReport(failure *finding.Failure) string {
 	name := fileName(tests+"-"+test+"-"+failure.Violation.Property) + ".html"
 	path, err := filepath.Abs(filepath.Join(*reportDir, name))
 	if err == nil {
-		err = writePage(path, test, failure)
+		err = writePage(path, test, failure, story, strings.Replace(replayOptions(failure), "Options{", "simtest.Options{", 1))
 	}
 	if err != nil {
 		return fmt.Sprintf("\nno report: %v\n", err)
@@ -58,7 +58,7 @@ func (c checkID) writeReport(failure *finding.Failure) string {
 	return fmt.Sprintf("\nreport    %s\n", path)
 }
 
-func writePage(path, test string, failure *finding.Failure) error {
+func writePage(path, test string, failure *finding.Failure, story finding.Story, reproduce string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
 		return err
 	}
@@ -66,9 +66,8 @@ func writePage(path, test string, failure *finding.Failure) error {
 	if err != nil {
 		return err
 	}
-	reproduce := strings.Replace(replayOptions(failure), "Options{", "simtest.Options{", 1)
 	p, j := page.OfFailure(test, failure), failure.Outcome.Journal
-	p.Reproduce, p.Evidence = reproduce, evidence(j, failure.Violation)
+	p.Reproduce, p.Evidence, p.Race = reproduce, evidence(j, failure.Violation), story.Text(failure.Violation)
 	p.Sentences = timeline.User(j, engineView(j), p.Evidence)
 	return errors.Join(renderPage(file, p), file.Close())
 }

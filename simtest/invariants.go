@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // Common invariants. Each is declared while the world is built, and processes report to it.
@@ -290,6 +292,7 @@ func (p *Process) report(mutex *sync.Mutex, remark string, update func()) {
 		update()
 	}
 	if p == nil {
+		simos.Note(remark)
 		locked()
 		return
 	}

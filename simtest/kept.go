@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -69,22 +70,30 @@ func isPlanOf(path, test string) bool {
 
 // keep saves the plan of a failure if keepVariable is set, and returns a line that names the file.
 func keep(t testing.TB, failure *finding.Failure) string {
-	test := t.Name()
 	if os.Getenv(keepVariable) == "" || failure.Outcome.Journal == nil {
 		return ""
 	}
-	path := filepath.Join(keptFolderOf(test), failure.Outcome.Journal.Hash()[:8]+".txt")
-	comment := strings.ReplaceAll(strings.Join(strings.Fields(failure.Violation.String()), " "), "\x00", "")
-	text := fmt.Sprintf("# %s\n# test: %s\n%sseed %d\n%s", comment, test, callComments(failure.Outcome), failure.Outcome.Seed, failure.Outcome.Plan)
-	err := os.MkdirAll(filepath.Dir(path), 0o777)
-	if err == nil {
-		err = os.WriteFile(path, []byte(text), 0o666)
-	}
+	path, err := writeKept(t.Name(), failure)
 	if err != nil {
 		return fmt.Sprintf("\nnot kept: %v\n", err)
 	}
 	attribute.Set(t, attribute.Kept, path)
 	return fmt.Sprintf("\nkept      %s: commit it, and it is tried first from now on\n", path)
+}
+
+func writeKept(test string, failure *finding.Failure) (path string, err error) {
+	outcome, plan := failure.Outcome, failure.Outcome.Plan
+	name := outcome.Journal.Hash()[:8]
+	if plan.Goroutines != nil { // the journal does not show its switches
+		plan, name = finding.Portable(failure), fmt.Sprintf("%.4x", sha256.Sum256([]byte(name+plan.String())))
+	}
+	path = filepath.Join(keptFolderOf(test), name+".txt")
+	comment := strings.ReplaceAll(strings.Join(strings.Fields(failure.Violation.String()), " "), "\x00", "")
+	text := fmt.Sprintf("# %s\n# test: %s\n%sseed %d\n%s", comment, test, callComments(outcome), outcome.Seed, plan)
+	if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
+		return "", err
+	}
+	return path, os.WriteFile(path, []byte(text), 0o666)
 }
 
 // checkKept runs the test's kept plans. It reports whether any fails, and which are stale.
@@ -112,7 +121,8 @@ func checkKept(t testing.TB, check checkID, options Options, build func(w *World
 		}
 		for _, failure := range perInvariant(report.failures) {
 			failed = true
-			t.Errorf("%s%s fails again: %s", path, moved, describe(&failure)+check.replayLine(&failure)+check.writeReport(&failure))
+			story := finding.StoryOf(&failure)
+			t.Errorf("%s%s fails again: %s", path, moved, describeWith(&failure, story)+check.replayLine(&failure)+check.writeReport(&failure, story))
 		}
 		for _, fault := range report.Ineffective {
 			t.Logf("%s: this fault has no effect: %s", path, fault)
@@ -128,7 +138,7 @@ func runKept(options Options, build func(w *World)) (*Report, error) {
 	options.kept = true
 	report, err := Explore(options, build)
 	if err == nil && len(report.failures) > 0 {
-		report.failures, err = report.failures[0].Subject.(subject).unaccepted(report.failures)
+		report.failures, err = report.searched.unaccepted(report.failures)
 	}
 	return report, err
 }
@@ -151,7 +161,7 @@ var plansInUse sync.Map
 // because the plan may belong to another of its Checks.
 func logIfObsolete(t testing.TB, path string, report *Report, options Options) {
 	t.Helper()
-	key, used := [2]string{t.Name(), path}, len(report.NotTriggered) == 0 || len(report.failures) > 0
+	key, used := [2]string{t.Name(), path}, report.unreached() == "" || len(report.failures) > 0
 	if _, known := plansInUse.LoadOrStore(key, used); known {
 		plansInUse.CompareAndSwap(key, false, used)
 		return
@@ -160,7 +170,7 @@ func logIfObsolete(t testing.TB, path string, report *Report, options Options) {
 		t.Helper()
 		if used, _ := plansInUse.LoadAndDelete(key); used == false {
 			note := fmt.Sprintf("%s is obsolete: its injection point is no longer reached, as after a fix that replaces the call. "+
-				"The search covers the new code, so delete the plan, or edit its line: %s", path, report.NotTriggered[0])
+				"The search covers the new code, so delete the plan, or edit its line: %s", path, report.unreached())
 			if notify(t, attribute.Obsolete, note); !t.Failed() {
 				note = string(PassedInPart) + ": " + note
 				options.alsoWithoutV(note)
@@ -204,4 +214,14 @@ func (o *Options) readPlan(path string) error {
 	}
 	o.Plan = strings.Join(lines, "\n")
 	return nil
+}
+
+// unreached returns a line of the given plan that the run did not reach, or "".
+func (r *Report) unreached() string {
+	if len(r.NotTriggered) > 0 {
+		return r.NotTriggered[0].String()
+	} else if r.Journal != nil && r.Journal.Goroutines.Missed > 0 {
+		return "a switch"
+	}
+	return ""
 }

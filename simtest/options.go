@@ -38,8 +38,8 @@ type Options struct {
 	// [faults.Parse]. Check fails if one of its faults is not triggered or has no effect.
 	Plan string
 	// Budget bounds the search, in real time. Default 20 s, or FENCEPOST_BUDGET. In a world with an
-	// engine, the default begins only after the crash at every step. Shrinking a failure gets what
-	// the search has left, and half a budget or 5 s on top.
+	// engine, the default begins only after the crash at every step. Shrinking all failures gets
+	// what the search has left, and half a budget or 5 s on top.
 	Budget time.Duration
 	// Limit is the virtual time at which a run is shut down, at least 1 ms. Default 4 hours with an
 	// engine. Without one it is 5 minutes, or three times the longest lease or fault. A run with
@@ -90,6 +90,7 @@ type Options struct {
 	Isolate bool
 
 	log           func(line string) // see logging
+	testEnds      time.Time         // by go test -timeout
 	prepared      *preparation      // see sharingPreparation
 	kept          bool              // Plan is a kept one, for which Accept holds as in a search
 	defaultBudget bool              // neither Budget nor its variable is set
@@ -98,6 +99,9 @@ type Options struct {
 // logging makes a search report its progress to a test. Without -v the test's log is held back
 // until its end, so the lines go to standard error.
 func (o Options) logging(t testing.TB) Options {
+	if test, is := t.(*testing.T); is && t.Name() != "" {
+		o.testEnds, _ = test.Deadline()
+	}
 	o.log = func(line string) {
 		if testing.Testing() && !testing.Verbose() {
 			fmt.Fprintf(os.Stderr, "%s: %s\n", t.Name(), line)

@@ -35,7 +35,7 @@ func (s subject) blameRefusal(plan faults.Plan, outcome *finding.Outcome, refusa
 		return !harmless
 	}
 	if !faultFree && slices.ContainsFunc(refusals, suspect) { // a replay has no run without faults yet
-		if _, err := s.Run(faults.Plan{}, outcome.Seed, world.Hooks{}); err != nil {
+		if _, err := s.simulate(faults.Plan{}, outcome.Seed, world.Hooks{}); err != nil {
 			return err
 		}
 	}

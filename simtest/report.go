@@ -20,6 +20,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
@@ -80,6 +81,7 @@ type Report struct {
 	// Accepted has an entry for each of Options.Accept.
 	Accepted []Accepted `json:",omitempty"`
 
+	searched   subject
 	failures   []finding.Failure
 	engine     bool // the world has one
 	concurrent bool // a process starts goroutines
@@ -178,7 +180,8 @@ func (r *Report) logAccepted(t testing.TB, options Options) {
 			how = r.unmet(a.Finding, options)
 		}
 		if how != "" {
-			options.announce(t, attribute.Accepted, fmt.Sprintf("accepted finding, %s: {%s}: %s", how, a.Finding, a.Finding.Reason))
+			note := fmt.Sprintf("accepted finding, %s: {%s}: %s", how, a.Finding, a.Finding.Reason)
+			options.announce(t, attribute.Accepted, strings.TrimSuffix(note+"; "+a.Note, "; "))
 		}
 	}
 }
@@ -253,10 +256,12 @@ func (r *Report) summary(o Options) string {
 		return fmt.Sprintf("stopped at the limit of %d findings, after %d runs (%s tried)", search.MaxFailures, r.Runs, tried)
 	case o.KeepGoing && tried != "":
 		return fmt.Sprintf("went on after each failure, for %d runs: %s tried", r.Runs, tried)
+	case tried == "" && r.Failures[0].Violation.Property == stress.NoFatal:
+		return "stopped at a fatal error, which ended the first search"
 	case tried == "":
 		return fmt.Sprintf("stopped at the first failure, after %d runs", r.Runs)
 	}
-	return fmt.Sprintf("stopped at the first failure, after %d runs (%s tried)", cmp.Or(r.FirstFailure, r.Runs), tried)
+	return fmt.Sprintf("stopped at the first failure, in run %d of %d (2 without faults, %s tried)", cmp.Or(r.FirstFailure, r.Runs), r.Runs, tried)
 }
 
 // notify tells the gate, and appends to the file that simrun test prints, since go test hides a

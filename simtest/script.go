@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
 )
 
 // workloads is the part of a run that concerns generated workloads.
@@ -53,6 +54,7 @@ type script struct {
 	process     *Process // its latest life
 	calls       []*call
 	keys, large int64 // how many keys there are, and how many sizes in four are large
+	narrated    bool  // see World.narrated
 	finished    bool  // all but the last phase
 }
 
@@ -60,6 +62,7 @@ type call struct {
 	faults.Op
 	turn int // among the calls of the run; 0 until its goroutine gets to it
 	draw Draw
+	line journal.Output // in the timeline
 }
 
 const closeOp = "Close"
@@ -75,7 +78,7 @@ func (w *World) scriptOf(p *Process, load Workload) *script {
 	if w.choices(); w.succeeded == nil {
 		w.succeeded = map[string]bool{}
 	}
-	s, isListed := &script{process: p}, w.given != nil && !w.given.Random
+	s, isListed := &script{process: p, narrated: w.narrated}, w.given != nil && !w.given.Random
 	var ops []faults.Op
 	if isListed {
 		ops = slices.DeleteFunc(slices.Clone(w.given.Ops), func(op faults.Op) bool { return op.Process != p.Name() })

@@ -27,7 +27,7 @@ func (h *searcher) search(baseline *journal.Journal) error {
 	report.engine, report.concurrent = hasEngine(baseline), s.seen.concurrent.Load()
 	h.Searcher = search.Searcher{
 		Run: h.run, Baseline: baseline, Survey: h.Survey, Seed: o.Seed, Shard: shard, Deadline: deadline,
-		KeepGoing: o.KeepGoing, Long: o.Long, Progress: func(extent string) { o.progress("searching: " + extent) },
+		KeepGoing: o.KeepGoing, Long: o.Long, Progress: func(extent string) { o.progress(fitted("searching: " + extent)) },
 		Setting: injection.Setting{
 			Allows: h.allows, LeaseSpans: faultSpans(baseline, o.Lease), ClockSkew: o.ClockSkew,
 			KnowPID: *s.seen.pidHosts.Load(), UseAtomics: *s.seen.atomicHosts.Load(), Concurrent: report.concurrent,

@@ -5,20 +5,22 @@ package simtest
 import (
 	"cmp"
 	"fmt"
+	"runtime"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // shrinkEach shrinks the first failure of each invariant, or with KeepGoing of each finding. It
-// prints their plans first, since a timeout may end the test meanwhile. A given plan stays as it
-// is.
+// prints their plans first if a timeout may end the test meanwhile. A given plan stays as it is.
 func shrinkEach(o Options, failures []finding.Failure) []*finding.Failure {
 	if resolved, _ := o.resolved(); !resolved.KeepGoing && o.Plan == "" { // the search has validated them
 		failures = perInvariant(failures)
@@ -31,16 +33,32 @@ func shrinkEach(o Options, failures []finding.Failure) []*finding.Failure {
 		}
 		return smallest
 	}
-	for _, failure := range failures {
-		o.progress(fmt.Sprintf("shrinking a failure: %s; unshrunk, it replays with Seed: %d, Plan: %q",
-			headlineOf(failure.Violation.String()), failure.Outcome.Seed, cmp.Or(failure.Outcome.Plan.String(), "\n")))
+	s, ours := failures[0].Subject.(subject)
+	if !ours { // a fatal error
+		return []*finding.Failure{&failures[0]}
 	}
-	began, limit := time.Now(), failures[0].Subject.(subject).ShrinkRules().Budget
+	limit := s.ShrinkRules().Budget
+	end := time.Now().Add(limit)
+	for _, failure := range failures {
+		o.progress(fitted("shrinking a failure: " + headlineOf(failure.Violation.String())))
+		if !o.testEnds.IsZero() && o.testEnds.Before(end.Add(limit)) {
+			o.progress(fmt.Sprintf("-timeout is near; unshrunk, it replays with Seed: %d, Plan: %q",
+				failure.Outcome.Seed, cmp.Or(failure.Outcome.Plan.String(), "\n")))
+		}
+	}
+	var cut atomic.Bool
+	cores := runtime.GOMAXPROCS(0)
 	_ = search.Each(len(failures), func(i int) error { // it returns no error
-		smallest[i] = failures[i].Shrink()
+		// The failures share one budget. What an earlier one leaves goes to the later ones.
+		own, began := failures[i].Subject.(subject), time.Now()
+		own.shrinkFor = max(time.Until(end)/time.Duration((len(failures)-i+cores-1)/cores), time.Nanosecond)
+		failures[i].Subject = own
+		if smallest[i] = failures[i].Shrink(); time.Since(began) > own.shrinkFor {
+			cut.Store(true)
+		}
 		return nil
 	})
-	if time.Since(began) > limit {
+	if cut.Load() {
 		o.progress(fmt.Sprintf("shrinking stopped after %v, so the plan may not be minimal; "+
 			"Options.Budget gives more time", limit.Round(time.Second)))
 	}
@@ -53,7 +71,9 @@ func (o Options) shrinkBudget() time.Duration { return max(o.Budget/2, 5*time.Se
 // ShrinkRules implements search.Ruled.
 func (s subject) ShrinkRules() search.Rules {
 	rules := search.Rules{Budget: s.options.shrinkBudget(), KeepsBug: true}
-	if deadline := s.seen.deadline.Load(); deadline != nil {
+	if s.shrinkFor > 0 {
+		rules.Budget = s.shrinkFor
+	} else if deadline := s.seen.deadline.Load(); deadline != nil {
 		rules.Budget += max(0, time.Until(*deadline))
 	}
 	return rules
@@ -105,6 +125,17 @@ func isolationNote(failure *finding.Failure) string {
 
 func isRestart(e journal.Event) bool {
 	return e.Kind == journal.ProcessStarted && e.Data.(*journal.Life).Number > 1
+}
+
+// breaksOwnGuarantee reports whether a failure is one that no program accepts, whatever the fault.
+func breaksOwnGuarantee(failure *finding.Failure) bool {
+	invariant := failure.Violation.Property
+	if s, ours := failure.Subject.(subject); ours {
+		if _, own := s.seen.guarantees.Load(invariant); own || s.seen.sdk.has(invariant) {
+			return true
+		}
+	}
+	return slices.Contains([]string{noPanic, noDeadlock, noRace, noSpinning, stress.NoFatal}, invariant) || failure.Violation.Lock != ""
 }
 
 // acceptedNote says which faults of a plan many programs choose not to survive, and how to leave

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -73,12 +74,12 @@ func TestAFailureIsAnnouncedBeforeItIsShrunk(t *testing.T) {
 		}
 		slowNotes(func(_ int, took time.Duration) string { return strings.Repeat("delay", int(min(took/time.Second, 1))) })(w)
 	}
-	options := Options{Budget: time.Hour, log: func(line string) { happened = append(happened, line) }}
+	options := Options{Budget: time.Hour, testEnds: time.Now().Add(time.Minute), log: func(line string) { happened = append(happened, line) }}
 	report := mustExplore(t, options, build)
 	searched, happened = true, nil
 	shrinkEach(options, report.failures)
-	if len(happened) < 2 || !strings.HasPrefix(happened[0], "shrinking a failure: a complaint") || !strings.Contains(happened[0], `Plan: "`) || !strings.Contains(happened[0], "fault ") ||
-		happened[1] != "a run" {
+	if len(happened) < 3 || !strings.HasPrefix(happened[0], "shrinking a failure: a complaint") || !strings.Contains(happened[1], `Plan: "`) || !strings.Contains(happened[1], "fault ") ||
+		happened[2] != "a run" {
 		t.Errorf("%q", happened)
 	}
 }
@@ -98,5 +99,19 @@ func TestOnlyAFaultThatManyAcceptGetsANote(t *testing.T) {
 		if strings.Count(note, `{{Kinds: []faults.Kind{"`+string(entry.Kind)+`"}}}}`) != want {
 			t.Errorf("%s: %q", entry.Kind, note)
 		}
+	}
+}
+
+func TestFailuresShareOneBudgetForShrinking(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	options := Options{KeepGoing: true, Budget: time.Hour}
+	failures := mustExplore(t, options, twoBugs).failures
+	whole := failures[0].Subject.(subject).ShrinkRules().Budget
+	shrunk := shrinkEach(options, failures)
+	if len(shrunk) < 2 {
+		t.Fatalf("%d findings", len(shrunk))
+	}
+	if first := shrunk[0].Subject.(subject).ShrinkRules().Budget; first > whole/time.Duration(len(shrunk)) {
+		t.Errorf("the first of %d failures gets %v of %v", len(shrunk), first, whole)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/timeline"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
@@ -35,6 +36,9 @@ var ErrNothingHappens = errors.New("simtest: nothing happens")
 // done that. With FENCEPOST_OVERLAY=off, the tests run without it and log what is not
 // simulated. If it is missing for another reason, each simulation fails.
 //
+// The tests run in a worker process. If a simulated process has a fatal error, such as a stack
+// overflow, that is a finding, and the other tests go on in a new worker.
+//
 // With go test -cover, a pass ends by naming the exported functions that no run has called, and the
 // share of error branches that runs have reached.
 func Main(m *testing.M) {
@@ -44,7 +48,10 @@ func Main(m *testing.M) {
 
 // Setup is [Main] for a TestMain that calls m.Run itself. Call it first: it returns only in the
 // binary that will run the tests.
-func Setup() { overlay.Rebuild() }
+func Setup() {
+	overlay.Rebuild()
+	superviseTests()
+}
 
 // Check searches for a run that violates an invariant. If it finds one, it fails the test with the
 // shrunk plan, a timeline, and the command that replays it. It logs what the search covered.
@@ -58,6 +65,9 @@ func Setup() { overlay.Rebuild() }
 // While it searches, Check keeps the program's GC percent between 100 and 800, aiming at 128 MiB of
 // garbage for each core. It restores the setting, and leaves it alone if GOGC is set.
 //
+// Check replays each failure, or else a few passing runs, in a fresh OS process. That process runs
+// the test from its start up to this call. FENCEPOST_FRESH_REPLAY=off turns it off.
+//
 // Check first runs the plans that are kept for the test under testdata/simtest. It also fails the
 // test on any error of [Explore].
 func Check(t testing.TB, options Options, build func(w *World)) {
@@ -67,6 +77,16 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 		return
 	}
 	defer gcpolicy.Borrow()()
+	if worker.Replaying() {
+		check.answerReplays(t, func() (subject, error) {
+			options, err := options.resolved()
+			if err != nil {
+				return subject{}, err
+			}
+			return newSubject(options, build).prepared()
+		})
+		return
+	}
 	var stale []string
 	if options = options.withReplay().sharingPreparation(); options.Plan == "" {
 		var failed bool
@@ -80,14 +100,7 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, smallest := range shrinkEach(options, report.failures) {
-		accept := ""
-		if s := smallest.Subject.(subject); s.options.KeepGoing && smallest.Outcome.Journal != nil {
-			check.finding, accept = i+1, acceptLine(smallest.Violation)
-		}
-		t.Error("violated: " + describe(smallest) + isolationNote(smallest) + check.replayLine(smallest) + accept +
-			check.writeReport(smallest) + keep(t, smallest))
-	}
+	causes := check.reportCauses(t, shrinkEach(options, report.failures))
 	for _, fault := range report.NotTriggered {
 		if names := report.Journal.Processes; fault.Process != faults.AnyProcess && !slices.Contains(names, fault.Process) {
 			t.Errorf("this fault of Options.Plan names an unknown process: %s; the world has %q", fault, names)
@@ -95,17 +108,29 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 		}
 		t.Errorf("the run never reached the injection point of this fault of Options.Plan: %s", fault)
 	}
+	if len(report.NotTriggered) == 0 && report.unreached() != "" {
+		t.Error("the run never reached a switch of Options.Plan")
+	}
 	for _, fault := range report.Ineffective {
 		t.Errorf("this fault of Options.Plan has no effect: %s", fault)
 	}
-	if j := (*journal.Journal)(report.Journal); j != nil && len(j.Output) > 0 && len(report.failures) == 0 {
+	if j := (*journal.Journal)(report.Journal); j != nil && slices.ContainsFunc(j.Output, func(o journal.Output) bool { return !o.Note }) && len(report.failures) == 0 {
 		var text strings.Builder
 		_ = timeline.Write(&text, j, timeline.User(j, engineView(j), nil)) // a strings.Builder does not fail
 		t.Log("the timeline, with the programs' output:\n" + text.String())
 	}
-	report.doubt(stale...)
+	if report.doubt(stale...); options.Plan == "" && report.Status != Failed && report.Warning == "" {
+		if warning, err := check.checkSamples(t, report.searched); warning != "" {
+			report.doubt(warning)
+		} else if err != nil {
+			t.Log(err)
+		}
+	}
 	options, _ = options.resolved() // Explore has validated them
 	report.log(t, options)          // last, so that failures are printed first
+	if causes != "" {
+		t.Log(causes)
+	}
 }
 
 // Explore runs the search of [Check] and returns the result instead of failing a test. A violation
@@ -120,13 +145,15 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 	options, err := options.resolved()
 	if err != nil {
 		return nil, err
+	} else if worker.Replaying() {
+		return nil, errReplaying
 	}
 	if overlay.MissingByAccident() {
 		return nil, fmt.Errorf("%w: the deterministic runtime is missing: %s\nTo test without it, set %s=off. %s then",
 			ErrInvalid, overlay.Fallback(), overlay.Variable, needRuntime)
 	}
 	defer gcpolicy.Borrow()()
-	s, err := subject{options: options, build: build, seen: &observations{}, reports: newReportTracker()}.prepared()
+	s, err := newSubject(options, build).prepared()
 	if err != nil {
 		return nil, err
 	}
@@ -134,9 +161,13 @@ func Explore(options Options, build func(w *World)) (*Report, error) {
 	if options.Plan != "" {
 		run = s.runPlan
 	}
+	if fatal := s.fatalFailure(); fatal != nil {
+		run = func() (*Report, error) { return &Report{Runs: 1, failures: []finding.Failure{*fatal}}, nil }
+	}
 	report, err := run()
 	unreached := s.seen.dialWarning() // only now: a host may be dialed only in recovery
 	if report != nil {
+		report.searched = s
 		for _, failure := range report.failures {
 			report.Failures = append(report.Failures, *publicFailure(&failure))
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/attribute"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
@@ -53,6 +54,10 @@ func Stress(t *testing.T, test func(t *testing.T)) {
 	for _, note := range result.Incomplete {
 		t.Log("not simulated: " + note)
 		notify(t, attribute.Incomplete, "not simulated: "+note)
+	}
+	for _, note := range result.Obsolete {
+		t.Log(note)
+		notify(t, attribute.Obsolete, note)
 	}
 	for _, note := range result.Accepted {
 		t.Log(note)
@@ -118,6 +123,9 @@ func stressWrapper() func(*testing.T) {
 		if request.List {
 			fmt.Println("\n" + stress.Listed + t.Name())
 			return
+		}
+		if _, err := worker.Join(); err != nil {
+			t.Fatal(err)
 		}
 		if request.Debug {
 			*breakStep = 1 // turns the watchdog off

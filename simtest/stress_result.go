@@ -1,74 +1,99 @@
 package simtest
 
-// The search of an ordinary test: its kept plans, its accepted findings, and its result.
+// The search of an ordinary test, and its result.
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
-	"github.com/fencepost-sim/fencepost/internal/core/page"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
-	"github.com/fencepost-sim/fencepost/internal/core/timeline"
-	"github.com/fencepost-sim/fencepost/internal/core/world"
-	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
-// searchTest returns an error only for bad input.
-func searchTest(t *testing.T, body func(*testing.T), request stress.Request) (stress.Result, error) {
-	defer gcpolicy.Borrow()()
-	test, err := newOrdinaryTest(t, body, request.Args)
-	if err != nil {
-		return stress.Result{}, err
-	}
-	accepted, err := readAccepted(t.Name())
-	if err != nil {
-		return stress.Result{}, err
-	}
-	trials, err := firstTrials(t.Name(), request)
-	if err != nil {
-		return stress.Result{}, err
-	}
-	options := Options{Seed: request.Seed, Budget: request.Budget, Limit: testLimit}
-	s := subject{options: options, build: test.build, seen: &observations{}, reports: newReportTracker(), rerun: true, start: testStart}
-	s.seen.deadline.Store(new(time.Now().Add(request.Budget)))
-	search := &stress.Search{Request: request, Subject: s, Accepts: accepted.accepts}
-	verdict, err := search.Run(trials)
+// testSearch is the search of one ordinary test.
+type testSearch struct {
+	subject
+	stress.Request
+	t     *testing.T
+	check checkID
+	test  *ordinaryTest
+}
 
-	result := stress.Result{Class: verdict.Class, Runs: verdict.Runs, Margin: verdict.Margin}
-	result.Incomplete, result.Accepted = s.seen.limits.list(), accepted.notes()
-	unknown, failure := s.seen.unknownHosts.list(), verdict.Failure
-	switch {
+// searchTest returns an error only for bad input.
+func searchTest(t *testing.T, body func(*testing.T), request stress.Request) (result stress.Result, err error) {
+	defer gcpolicy.Borrow()()
+	s := testSearch{Request: request, t: t, check: nextCheck(t)}
+	if s.test, err = newOrdinaryTest(t, body, request); err != nil {
+		return result, err
+	}
+	s.subject = newSubject(Options{Seed: request.Seed, Budget: request.Budget, Limit: testLimit}, s.test.build)
+	s.rerun, s.start, s.ofTest, s.shrinkFor = true, testStart, true, stress.ShrinkBudget(request.Budget)
+	if worker.Replaying() {
+		s.check.answerReplays(t, func() (subject, error) { return s.subject, nil })
+		return stress.Result{Class: stress.Skipped}, nil
+	}
+	for _, test := range append([]string{t.Name()}, request.Together[min(1, len(request.Together)):]...) {
+		accepted, err := readAccepted(test)
+		if s.options.Accept = append(s.options.Accept, accepted...); err != nil {
+			return result, err
+		}
+	}
+	trials, paths, err := s.firstTrials()
+	if err != nil {
+		return result, err
+	}
+	began := time.Now()
+	s.seen.deadline.Store(new(began.Add(request.Budget)))
+	verdict := stress.Verdict{Class: stress.Fails, Failure: s.fatalFailure()}
+	if verdict.Failure == nil {
+		accepts := func(f finding.Failure) bool {
+			rest, err := s.unaccepted([]finding.Failure{f})
+			return err == nil && len(rest) == 0
+		}
+		verdict, err = (&stress.Search{Request: request, Subject: s.subject, Accepts: accepts}).Run(trials)
+	}
+	result = stress.Result{Class: verdict.Class, Extent: verdict.Extent, Margin: verdict.Margin, Parallel: s.test.parallel.Load()}
+	result.Incomplete, result.Accepted = s.seen.limits.list(), s.acceptedNotes()
+	for _, i := range verdict.Obsolete {
+		if !s.Replay {
+			result.Obsolete = append(result.Obsolete, paths[i]+" is obsolete: the test does not reach its switch or fault, as after a fix. Delete the plan")
+		}
+	}
+	switch unknown := s.seen.unknownHosts.list(); {
 	case err != nil:
 		result.Reason = refusalOf(err)
 	case verdict.Class == stress.AlwaysFails && len(unknown) > 0:
 		result.Class, result.Reason = stress.NotSimulated, "it needs a real server at "+strings.Join(unknown, ", ")
-	case failure != nil && verdict.Class == stress.Fails && !request.Replay && countReplays(failure) < replays:
-		result.Class, result.Reason = stress.NotSimulated, stress.DoesNotReplay+headline(failure.Violation)
-	case failure != nil:
-		result.Reproduce = stressReplayLine(t, failure, request.Command)
-		err := explain(&result, t.Name(), failure, request)
-		return result, err
-	case test.skipped.Load() != nil:
-		result.Class, result.Reason = stress.Skipped, cmp.Or(*test.skipped.Load(), "it calls SkipNow")
+	case verdict.Failure != nil:
+		return result, s.describe(&result, verdict.Failure)
+	case s.test.skipped.Load() != nil && len(s.Together) == 0:
+		result.Class, result.Reason = stress.Skipped, cmp.Or(*s.test.skipped.Load(), "it calls SkipNow")
+	case s.FirstRound == 0 && !s.Replay:
+		// A test that cannot be checked alone has been searched alone all the same.
+		if warning, _ := s.check.checkSamples(t, s.subject); warning != "" {
+			result.Incomplete = append(result.Incomplete, warning)
+		}
+	}
+	if body == nil && !s.Replay && len(s.Together) == 0 && (result.Class == stress.NotSimulated || !result.Complete && time.Since(began) > time.Duration(result.Runs)*slowRun) {
+		result.Subtests = s.test.subtests(s.subject, t.Name())
 	}
 	return result, nil
 }
+
+// slowRun is the length of a run from which a test's subtests are better searched one by one.
+const slowRun = 500 * time.Millisecond
 
 // refusalOf returns the cause in the error of a run, without the advice for simtest's users.
 func refusalOf(err error) string {
@@ -79,161 +104,146 @@ func refusalOf(err error) string {
 	return strings.Join(strings.Fields(strings.Join(lines[:min(2, len(lines))], " ")), " ")
 }
 
-// firstTrials returns the plan to replay, or else the kept ones.
-func firstTrials(test string, request stress.Request) (trials []stress.Trial, err error) {
-	if request.Replay {
-		plan, err := faults.Parse(request.Plan)
-		return []stress.Trial{{Plan: plan, Seed: request.Seed}}, err
+// name is that of the test or subtest that is searched.
+func (s *testSearch) name() string { return cmp.Or(s.Subtest, s.t.Name()) }
+
+// firstTrials returns the plan to replay, or else the kept ones with their files.
+func (s *testSearch) firstTrials() (trials []stress.Trial, paths []string, err error) {
+	if s.Replay {
+		plan, err := faults.Parse(s.Plan)
+		return []stress.Trial{{Plan: plan, Seed: s.Seed}}, nil, err
+	} else if s.FirstRound > 0 || len(s.Together) > 0 {
+		return nil, nil, nil
 	}
-	paths, err := keptPlans(test)
+	paths, err = keptPlans(s.name())
 	for _, path := range paths {
 		var kept Options
 		if err := kept.readPlan(path); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		plan, err := faults.Parse(kept.Plan)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
+			return nil, nil, fmt.Errorf("%s: %w", path, err)
 		}
 		trials = append(trials, stress.Trial{Plan: plan, Seed: kept.Seed})
 	}
-	return trials, err
+	return trials, paths, err
 }
 
-// headline is one line about a violation, with its source line.
-func headline(v finding.Violation) string {
-	first, _, _ := strings.Cut(v.What, "\n")
-	if site, is := strings.CutPrefix(v.Property, "the assertion at "); is {
-		return site + ": " + first
-	} else if place := stress.Place(v); place != "" && !strings.Contains(first, place) {
-		return place + ": " + first
+// describe adds a failure to the result, and writes the files that the request asks for.
+func (s *testSearch) describe(result *stress.Result, failure *finding.Failure) (err error) {
+	v, outcome := failure.Violation, failure.Outcome
+	result.Reason, result.Violation, result.Seed, result.Plan = headline(v), v, outcome.Seed, outcome.Plan.String()
+	if v.Test != "" && v.Test != s.name() {
+		result.Reason = v.Test + ": " + result.Reason
 	}
-	return first
-}
-
-// explain describes a failure, and writes the files that the request asks for.
-func explain(result *stress.Result, test string, failure *finding.Failure, request stress.Request) (err error) {
-	outcome := failure.Outcome
-	result.Reason, result.Seed, result.Plan = headline(failure.Violation), outcome.Seed, outcome.Plan.String()
-	_, rest, _ := strings.Cut(failure.Violation.What, "\n")
-	var story strings.Builder
-	fmt.Fprintf(&story, "%s\n\n%s\n\n", strings.TrimSpace(result.Reason+"\n"+rest), switchesOf(failure))
-	if err := writeFailureTimeline(&story, failure); err != nil {
+	if v.Late {
+		result.Reason += " (after the test has returned)"
+	}
+	if result.Class == stress.Timing && result.Margin < s.Margin {
+		result.Class = stress.Fails
+		result.Reason += fmt.Sprintf(" (its margin of %v is below %v)", result.Margin, s.Margin)
+	}
+	e := explained{Failure: failure}
+	if result.Class == stress.Fails && !s.Replay {
+		all, unchecked := s.check.explain(s.t, []*finding.Failure{failure})
+		if e = all[0]; unchecked != nil {
+			result.Incomplete = append(result.Incomplete, unchecked.Error())
+		}
+	} else {
+		e.story = finding.StoryOf(failure)
+		e.cause = finding.CauseOf(failure, e.story)
+	}
+	if e.replay.lost {
+		result.Class, result.Reason = stress.NotSimulated, stress.DoesNotReplay+result.Reason+"; "+strings.Join(strings.Fields(e.replay.difference), " ")
+		return nil
+	}
+	_, rest, _ := strings.Cut(v.What, "\n")
+	var text strings.Builder
+	fmt.Fprintf(&text, "%s\n\n%s", strings.TrimSpace(result.Reason+"\n"+rest), scheduleOf(e))
+	if err := writeTestTimeline(&text, failure); err != nil {
 		return err
 	}
-	if result.Story = story.String(); result.Class == stress.Timing && result.Margin < request.Margin {
-		result.Class = stress.Fails
-		result.Reason += fmt.Sprintf(" (its margin of %v is below %v)", result.Margin, request.Margin)
-	}
+	result.Story, result.Race, result.Cause, result.Reproduce = text.String()+e.replay.note(), e.story, e.cause, s.replayLine(failure)
 	if result.Class != stress.Fails {
 		return nil
 	}
-	if request.Report != "" {
+	if s.Report != "" {
 		tests := strings.TrimSuffix(filepath.Base(os.Args[0]), ".test")
-		result.Page = filepath.Join(request.Report, fileName(tests+"-"+test)+".html")
-		err = writeStressPage(result, test, failure)
+		result.Page = filepath.Join(s.Report, fileName(tests+"-"+s.name()+strings.Repeat("-together", min(1, len(s.Together))))+".html")
+		err = writePage(result.Page, s.name(), failure, e.story, result.Reproduce)
 	}
-	if request.Keep && !request.Replay {
-		result.Kept = filepath.Join(keptFolderOf(test), outcome.Journal.Hash()[:8]+".txt")
-		text := fmt.Sprintf("# %s\n# test: %s\nseed %d\n%s", strings.ReplaceAll(result.Reason, "\x00", ""), test, result.Seed, result.Plan)
-		err = errors.Join(err, os.MkdirAll(keptFolderOf(test), 0o777), os.WriteFile(result.Kept, []byte(text), 0o666))
+	if s.Keep && !s.Replay && len(s.Together) == 0 && err == nil {
+		result.Kept, err = writeKept(s.name(), failure)
 	}
 	return err
 }
 
-// stressReplayLine adds a failure's run to the command of simrun stress, if there is one.
-func stressReplayLine(t *testing.T, failure *finding.Failure, command string) string {
-	if command == "" {
-		return strings.TrimPrefix(strings.TrimSpace(nextCheck(t).replayLine(failure)), "reproduce ")
+// scheduleOf says what the plan has done to the run.
+func scheduleOf(e explained) string {
+	text := e.story.Text(e.Violation)
+	for _, f := range e.Outcome.Plan.Faults {
+		if stress.InjectsErrors(faults.Plan{Faults: []faults.Fault{f}}) {
+			text += fmt.Sprintf("error     %s at %s\n", f.Kind, f.Point)
+		}
+	}
+	if plan := e.Outcome.Plan; e.story.Random && (plan.Goroutines != nil || stress.Preempts(plan)) {
+		text += "schedule  random switches, which the seed selects\n"
+	}
+	return cmp.Or(text, "schedule  no goroutine is interrupted: each runs until it blocks, in the order in which they became ready\n")
+}
+
+// writeTestTimeline leaves out a timeline that has nothing but the start and the end of the test.
+func writeTestTimeline(text *strings.Builder, failure *finding.Failure) error {
+	const trivial = 3
+	var timeline strings.Builder
+	err := writeFailureTimeline(&timeline, failure)
+	if len(failure.Outcome.Journal.Output) > 0 || strings.Count(timeline.String(), "\n") > trivial+1 {
+		text.WriteString("\n" + timeline.String())
+	}
+	return err
+}
+
+// replayLine adds a failure's run to the command of simrun stress, if there is one.
+func (s *testSearch) replayLine(failure *finding.Failure) string {
+	if s.Command == "" {
+		return strings.TrimPrefix(strings.TrimSpace(s.check.replayLine(failure)), "reproduce ")
 	}
 	words := []string{"--replay", fmt.Sprint(failure.Outcome.Seed)}
 	for line := range strings.Lines(failure.Outcome.Plan.String()) {
 		words = append(words, "--plan", strings.TrimSpace(line))
 	}
-	return command + " " + shell.Join(words...)
-}
-
-func writeStressPage(result *stress.Result, test string, failure *finding.Failure) error {
-	p := page.OfFailure(test, failure)
-	p.Reproduce, p.Sentences = result.Reproduce, timeline.User(failure.Outcome.Journal, nil, nil)
-	var html bytes.Buffer
-	return errors.Join(renderPage(&html, p), os.MkdirAll(filepath.Dir(result.Page), 0o777), os.WriteFile(result.Page, html.Bytes(), 0o666))
-}
-
-// switchesOf lists what the plan has done to the run. The journal would lack a pause that makes
-// the test fail in the same step, so this watches a replay.
-func switchesOf(failure *finding.Failure) string {
-	var lines []string
-	outcome, visits := failure.Outcome, map[string]int{}
-	watch := func(_ string, _ time.Duration, at simos.Operation) {
-		visits[at.Point]++
-		for _, f := range outcome.Plan.Faults {
-			if f.Point != at.Point || f.Occurrence != visits[at.Point] {
-				continue
-			}
-			what := "switch   "
-			if f.Span > stress.Switch {
-				what = fmt.Sprint("pause     of ", f.Span)
-			}
-			lines = append(lines, fmt.Sprintf("%s at %s:%d, in %s", what, at.File, at.Line, at.Function))
-		}
-	}
-	if slices.ContainsFunc(outcome.Plan.Faults, func(f faults.Fault) bool { return f.Kind == faults.Pause }) {
-		_, _ = failure.Subject.Run(outcome.Plan, outcome.Seed, world.Hooks{Synchronizing: watch}) // it has run before
-	}
-	for _, f := range outcome.Plan.Faults {
-		if stress.InjectsErrors(faults.Plan{Faults: []faults.Fault{f}}) {
-			lines = append(lines, fmt.Sprintf("error     %s at %s", f.Kind, f.Point))
-		}
-	}
-	if stress.Preempts(outcome.Plan) {
-		lines = append(lines, "schedule  random switches, which the seed selects")
-	}
-	return cmp.Or(strings.Join(lines, "\n"), "schedule  no goroutine is interrupted: only the seed matters")
+	return s.Command + " " + shell.Join(words...)
 }
 
 // acceptedFile lists a test's known findings, beside its kept plans. Each line has a part of the
 // failure's message, such as a source line, and then the reason.
 const acceptedFile = "accepted"
 
-type acceptedMessages struct {
-	reasons map[string]string // by message
-	met     sync.Map
-}
-
-func readAccepted(test string) (*acceptedMessages, error) {
-	a, path := &acceptedMessages{reasons: map[string]string{}}, filepath.Join(keptFolderOf(test), acceptedFile)
+// readAccepted returns findings without an Invariant, which stands for any.
+func readAccepted(test string) (accepted []Finding, err error) {
+	path := filepath.Join(keptFolderOf(test), acceptedFile)
 	text, err := textfile.Read(path, textfile.Plan)
 	if errors.Is(err, fs.ErrNotExist) {
-		return a, nil
+		return nil, nil
 	}
 	for number, line := range textfile.Lines(text) {
 		words, err := textfile.Words(line)
 		if err != nil || len(words) < 2 || words[0] == "" {
 			return nil, fmt.Errorf(`%s: line %d must have a part of the message, and then a reason: "pool.go:88" fixed upstream`, path, number)
 		}
-		a.reasons[words[0]] = strings.Join(words[1:], " ")
+		accepted = append(accepted, Finding{Message: words[0], Reason: strings.Join(words[1:], " ")})
 	}
-	return a, err
+	return accepted, err
 }
 
-func (a *acceptedMessages) accepts(v finding.Violation) (accepted bool) {
-	for message := range a.reasons {
-		if mentions(headline(v)+"\n"+v.What, message) {
-			a.met.Store(message, true)
-			accepted = true
-		}
-	}
-	return accepted
-}
-
-func (a *acceptedMessages) notes() (notes []string) {
-	for _, message := range slices.Sorted(maps.Keys(a.reasons)) {
+func (s *testSearch) acceptedNotes() (notes []string) {
+	for i, f := range s.options.Accept {
 		note := "accepted finding"
-		if _, met := a.met.Load(message); !met {
-			note += ", not met in this search"
+		if s.seen.accepted.runs[i] == 0 {
+			note += stress.NotMet
 		}
-		notes = append(notes, fmt.Sprintf("%s: %q: %s", note, message, a.reasons[message]))
+		notes = append(notes, fmt.Sprintf("%s: %q: %s", note, f.Message, f.Reason))
 	}
 	return notes
 }

@@ -3,23 +3,31 @@ package simtest
 // An ordinary test as a subject.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 const (
 	// testTimeout is that of go test, in virtual time.
 	testTimeout = 10 * time.Minute
+	// linger is for how long the goroutines that a test leaves go on, as they do in the next test.
+	linger = 100 * time.Millisecond
 	// testLimit is never reached: the process watches its own time, and allows synctest years.
 	testLimit = 100 * 365 * 24 * time.Hour
 )
@@ -30,35 +38,64 @@ var testStart = time.Date(2026, 2, 11, 10, 17, 23, 456e6, time.UTC)
 
 // testRunner is the method that the overlay adds to testing.T.
 type testRunner interface {
-	SimRun(body func(*testing.T), match func(pattern, name string) (bool, error), skipped func(why string))
+	SimRun(body func(*testing.T), run hooks.SimTestRun)
 }
 
 // ordinaryTest builds the world of a test. Without a body, that runs the test binary.
 type ordinaryTest struct {
-	runner  testRunner
-	body    func(*testing.T)
-	setting simos.TestSetting
-	skipped atomic.Pointer[string]
+	runner   testRunner
+	body     func(*testing.T)
+	setting  simos.TestSetting
+	run      hooks.SimTestRun
+	skipped  atomic.Pointer[string]
+	parallel atomic.Bool
 }
 
-func newOrdinaryTest(t *testing.T, body func(*testing.T), args []string) (*ordinaryTest, error) {
+func newOrdinaryTest(t *testing.T, body func(*testing.T), request stress.Request) (*ordinaryTest, error) {
 	if err := needRewriter(); err != nil {
 		return nil, fmt.Errorf("%w: Stress: %w", ErrInvalid, err)
 	}
 	folder, err := os.Getwd()
-	setting := simos.TestSetting{Args: append([]string{os.Args[0]}, args...), Env: os.Environ(), Dir: folder, Timeout: testTimeout}
-	return &ordinaryTest{runner: any(t).(testRunner), body: body, setting: setting}, err
+	setting := simos.TestSetting{Args: append([]string{os.Args[0]}, request.Args...), Env: os.Environ(), Dir: folder, Timeout: testTimeout}
+	o := &ordinaryTest{runner: any(t).(testRunner), body: body, setting: setting}
+	o.run = hooks.SimTestRun{Pattern: cmp.Or(shell.RunPattern(request.Together...), worker.AskedPattern()), Match: regexp.MatchString, Linger: int64(linger)}
+	o.run.Ended = func(parallel, skipped bool, log string) {
+		if o.parallel.Store(parallel); skipped {
+			o.skipped.Store(&log)
+		}
+	}
+	return o, err
+}
+
+// subtests lists those of a top-level test, by a run in which none matches.
+func (o *ordinaryTest) subtests(s subject, test string) (names []string) {
+	const none = "^no subtest$"
+	listing := &ordinaryTest{runner: o.runner, setting: o.setting, run: o.run}
+	listing.run.Pattern, listing.run.Ended = shell.RunPattern(test)+"/"+none, func(bool, bool, string) {}
+	listing.run.Match = func(pattern, name string) (bool, error) {
+		if !strings.HasPrefix(pattern, "^no") {
+			return regexp.MatchString(pattern, name)
+		} else if name != "non-empty" { // package testing tries each pattern on that
+			names = append(names, test+"/"+name)
+		}
+		return false, nil
+	}
+	s.build = listing.build
+	_, _ = s.Run(faults.Plan{Goroutines: &faults.Interleaving{}}, 1, world.Hooks{}) // then it has listed fewer
+	return slices.Compact(names)
 }
 
 func (o *ordinaryTest) build(w *World) {
 	plan, setting := faults.Plan{Faults: w.faults}, o.setting
 	setting.NoPreemption, setting.LoopbackFails = !stress.Preempts(plan), stress.BreaksSockets(plan)
-	setting.Failed = func(status int) { w.fail(stress.Succeeds, fmt.Sprintf("it exits with status %d", status)) }
+	setting.Failed = func(status int) {
+		w.fail(stress.Succeeds, withLastOutput(w, fmt.Sprintf("it exits with status %d", status)))
+	}
 	setting.Stuck = func(stacks string, deadlock bool) {
 		if deadlock {
-			w.fail(stress.NoDeadlock, "the test is deadlocked"+stacks)
+			w.failInKernel(stress.NoDeadlock, "the test is deadlocked"+stacks)
 		} else {
-			w.fail(stress.Ends, fmt.Sprintf("the test still runs after %v of virtual time%s", testTimeout, stacks))
+			w.failInKernel(stress.Ends, fmt.Sprintf("the test still runs after %v of virtual time%s", testTimeout, stacks))
 		}
 	}
 	w.core.ServePromptly()
@@ -75,7 +112,12 @@ func (o *ordinaryTest) build(w *World) {
 			w.misuse = fmt.Errorf("%w: %w", ErrInvalid, err)
 			return nil
 		}
-		o.runner.SimRun(o.body, regexp.MatchString, func(why string) { o.skipped.Store(&why) })
+		run := o.run
+		run.Ended = func(parallel, skipped bool, log string) {
+			o.run.Ended(parallel, skipped, log)
+			w.testEnded = true
+		}
+		o.runner.SimRun(o.body, run)
 		return nil
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/bubble"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -26,10 +27,17 @@ type subject struct {
 	reports *reportTracker
 	// stopAt is the finding at which a run ends in spite of Options.KeepGoing.
 	stopAt    *finding.Violation
-	rerun     bool      // to shrink or explain a failure: what it prints has been seen
-	clock     *runClock // of the run, for its watchdog
-	uncounted bool      // a run that Report.Runs leaves out
-	start     time.Time // if set, in place of that of the options
+	rerun     bool          // to shrink or explain a failure: what it prints has been seen
+	clock     *runClock     // of the run, for its watchdog
+	uncounted bool          // a run that Report.Runs leaves out
+	start     time.Time     // if set, in place of that of the options
+	search    string        // its name for the supervisor
+	ofTest    bool          // it is an ordinary test, whose runs end at accepted findings too
+	shrinkFor time.Duration // if set, the time for shrinking a failure
+}
+
+func newSubject(options Options, build func(*World)) subject {
+	return subject{options: options, build: build, seen: &observations{}, reports: newReportTracker(), search: worker.NextSearch()}
 }
 
 // observations are facts about the last world that its journal does not show.
@@ -54,6 +62,9 @@ type observations struct {
 	harmless        sync.Map // the keys of refusals in spite of which a run has passed
 	operations      sync.Map // by name: whether a call has succeeded
 	pace            pace
+	samples         samples
+	waits           limits                 // each mutex that a violation has waited for, with that symptom
+	guarantees      sync.Map               // the invariants that the code under test claims for itself
 	tooSlow         atomic.Pointer[string] // why the fault-free run was abandoned
 }
 
@@ -61,6 +72,9 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 	o.invariants.Store(len(w.always)+len(w.finalChecks)+w.otherInvariants+len(w.scripts) > 0)
 	o.linksAssertions.Store(w.sdk.linked)
 	o.warnings.add(w.warnings)
+	for _, invariant := range w.guarantees {
+		o.guarantees.Store(invariant, true)
+	}
 	for name, succeeded := range w.succeeded {
 		if _, known := o.operations.LoadOrStore(name, succeeded); known && succeeded {
 			o.operations.Store(name, true)
@@ -86,7 +100,7 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 }
 
 func isFaultFree(plan faults.Plan) bool {
-	return plan.Size() == 0 && plan.Schedule == "" && plan.Workload == nil
+	return plan.Size() == 0 && plan.Schedule == "" && plan.Workload == nil && plan.Goroutines == nil
 }
 
 // dialWarning returns a warning if a process could not reach its database or server.
@@ -107,7 +121,24 @@ func (o *observations) dialWarning() string {
 var startTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // Run implements finding.Subject.
-func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (outcome *finding.Outcome, err error) {
+func (s subject) Run(plan faults.Plan, seed uint64, hooks world.Hooks) (*finding.Outcome, error) {
+	defer worker.Announce(worker.Run{Search: s.search, Seed: seed, Plan: plan.String()})()
+	outcome, err := s.simulate(plan, seed, hooks)
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range outcome.Violations {
+		if wait := v.Lock + "\n" + symptomOf(v); v.Lock != "" {
+			s.seen.waits.add([]limit{{wait, wait}})
+		}
+	}
+	if len(outcome.Violations) == 0 && outcome.Journal.Ended() != interrupted && (!s.rerun || s.ofTest) {
+		s.seen.samples.add(outcome)
+	}
+	return outcome, nil
+}
+
+func (s subject) simulate(plan faults.Plan, seed uint64, hooks world.Hooks) (outcome *finding.Outcome, err error) {
 	var refusals []limit
 	withWatchdog(func(clock *runClock) {
 		s.clock = clock
@@ -149,7 +180,10 @@ func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals 
 		}
 		s.reports.record(w.requiredReports)
 	}
-	w.accepted.accept, w.goesOn = s.options.Accept, s.goesOn
+	if w.goesOn = s.goesOn; !s.ofTest {
+		w.accepted.accept = s.options.Accept
+	}
+	w.narrated = s.rerun || s.options.Plan != "" || isFaultFree(plan)
 	w.beginWorkloads(plan.Workload, seed)
 	defer kernel.OnSDK(w.calledSDK)()
 	if w.populate(s.build); w.misuse != nil {
@@ -222,5 +256,6 @@ func (w *World) kernelConfig(seed uint64, s subject) simos.Config {
 		},
 		ServedHosts: func() []string { return slices.Sorted(maps.Keys(w.servers)) },
 		Connect:     dialMongo,
+		Noted:       w.noteOfServer,
 	}
 }

@@ -30,9 +30,9 @@ func TestLastLogLineSummarizesTheSearch(t *testing.T) {
 	}{
 		`^passed( in part)?: no failure in \d+ runs: (\d+) of \d+ single faults, \d+ follow-ups, ` +
 			`4 of 4 random schedules, \d of \d runs with many faults tried$`: {"", 99},
-		`^failed: stopped at the first failure, after \d+ runs \(\d+ of \d+ single faults.* tried\)$`: {"", 1},
-		`^failed: stopped at the first failure, after 2 runs$`:                                        {"", 0},
-		`^failed: only the given plan was run$`:                                                       {crash, 1},
+		`^failed: stopped at the first failure, in run \d+ of \d+ \(2 without faults, \d+ of \d+ single faults.* tried\)$`: {"", 1},
+		`^failed: stopped at the first failure, after 2 runs$`:                                                             {"", 0},
+		`^failed: only the given plan was run$`:                                                                            {crash, 1},
 	} {
 		test := &lastLogRecorder{TB: t}
 		Check(test, Options{Runs: 2, Plan: row.plan, Budget: time.Minute}, func(w *World) {

@@ -4,6 +4,7 @@ package simtest
 // slow is abandoned once the budget is spent, and the result names it.
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/gcpolicy"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
@@ -25,8 +27,13 @@ const (
 	slowFactor = 4
 	// slowestBaseline is how long the run without faults may take, however small the budget is.
 	slowestBaseline = 5 * time.Second
+	// slowestTest is the same for any run of an ordinary test.
+	slowestTest = 2 * time.Second
 	// announceAfter is when the progress log names a run that is still going.
 	announceAfter = 10 * time.Second
+	// A run of a search may take so much in huge allocations, as for a length that a fault has
+	// torn, and the live heap may grow by so much while it runs.
+	maxHugeAllocations, maxHeapGrowth = 1 << 30, 4 << 30
 )
 
 // patience is how long a process may compute at one instant of virtual time. The limit keeps it
@@ -44,6 +51,13 @@ type pace struct {
 	faultFree time.Duration // the longest run without faults
 	longest   time.Duration // of the runs of the search that have ended by themselves
 	stuck     string        // the goroutine that was last found in an endless loop
+	allocated uintptr       // the most that a run without faults has taken in huge allocations
+}
+
+func (p *pace) longestRun() time.Duration {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	return p.longest
 }
 
 // supervisor watches one run from outside its simulation.
@@ -56,10 +70,15 @@ type supervisor struct {
 	began            time.Time
 	processorAtStart time.Duration
 
-	now       int64         // the virtual time at the last tick
+	now       int64 // the virtual time at the last tick
+	turn      uint64
 	computing time.Duration // for how long a process has been running at that time
 	processor time.Duration // the test binary's use when that began
 	announced bool
+
+	heap      uint64  // of the test binary, at the first tick
+	allocated uintptr // in huge allocations; this and tooLarge belong to the simulation
+	tooLarge  string
 
 	stuck, abandoned string // the verdict, if there is one
 }
@@ -78,9 +97,21 @@ func (s subject) supervise(w *World, kernel *simos.Kernel, plan faults.Plan, see
 		}
 	}
 	var stop func()
-	simos.Outside(func() { stop = v.start() })
+	var usual uintptr
+	simos.Outside(func() {
+		stop = v.start()
+		v.withPace(func(p *pace) { usual = p.allocated })
+	})
+	kernel.MayAllocate = func(bytes uintptr, what string) bool {
+		if v.allocated += bytes; len(plan.Faults) > 0 && v.mayAbandon() && v.allocated > max(maxHugeAllocations, slowFactor*usual) {
+			v.tooLarge = "a run was abandoned for its memory, and has no verdict: " + v.describe(simos.Sample{HugeAllocation: what})
+			v.end()
+		}
+		return v.tooLarge == ""
+	}
 	return func(result **finding.Outcome) {
 		simos.Outside(stop)
+		v.abandoned = cmp.Or(v.tooLarge, v.abandoned)
 		switch outcome := *result; {
 		case outcome == nil:
 		case v.stuck != "": // the checks have seen half a run
@@ -131,7 +162,7 @@ func (v *supervisor) withPace(use func(*pace)) {
 func (v *supervisor) recordDuration(p *pace) {
 	if took := time.Since(v.began); v.stuck == "" && v.abandoned == "" && !v.rerun {
 		if p.longest = max(p.longest, took); isFaultFree(v.plan) {
-			p.faultFree = max(p.faultFree, took)
+			p.faultFree, p.allocated = max(p.faultFree, took), max(p.allocated, v.allocated)
 		}
 	}
 }
@@ -142,9 +173,9 @@ func (v *supervisor) tick() {
 		return
 	}
 	var sample simos.Sample
-	if clock := v.monitor.Clock(); clock != v.now {
-		v.now, v.computing, v.processor = clock, 0, simos.ProcessorTime()
-		v.clock.Store(clock)
+	if clock, turn := v.monitor.Clock(), v.monitor.Turn(); clock != v.now || turn != v.turn {
+		v.now, v.turn, v.computing, v.processor = clock, turn, 0, simos.ProcessorTime()
+		v.clock.Store(clock + int64(turn))
 	} else if sample = v.monitor.Sample(); sample.Host != "" {
 		v.computing += supervisionTick
 	}
@@ -161,10 +192,21 @@ func (v *supervisor) tick() {
 	case v.computing < time.Second && v.isOverdue(took): // otherwise it may yet turn out to be stuck
 		v.abandoned = fmt.Sprintf("a run was abandoned after %v, since the budget was spent, and has no verdict: %s",
 			took.Round(time.Second), v.describe(v.halt()))
+	case v.mayAbandon() && v.hasOutgrownItsHeap():
+		v.abandoned = "a run was abandoned for its memory, and has no verdict: " + v.describe(v.halt())
 	case took > announceAfter && !v.announced:
 		v.announced = true
 		v.options.progress(fmt.Sprintf("a run has taken %v so far: %s", took.Round(time.Second), v.describe(v.monitor.Sample())))
 	}
+}
+
+// mayAbandon reports whether the run is one of many, whose verdict the test can do without.
+func (v *supervisor) mayAbandon() bool { return v.seen.deadline.Load() != nil && !isFaultFree(v.plan) }
+
+func (v *supervisor) hasOutgrownItsHeap() bool {
+	live := gcpolicy.LiveHeap()
+	v.heap = cmp.Or(v.heap, live)
+	return live > v.heap+maxHeapGrowth
 }
 
 // halt tries for a while, since a busy goroutine spends much of its time where it cannot be
@@ -212,6 +254,9 @@ func (v *supervisor) isOverdue(took time.Duration) (overdue bool) {
 			usual = p.longest
 		}
 		overdue = took > max(v.options.overrun(), slowFactor*usual)
+		if v.ofTest { // other tests are waiting for their turn
+			overdue = min(took, simos.ProcessorTime()-v.processorAtStart) > max(v.options.Budget, slowestTest)
+		}
 	})
 	return overdue
 }

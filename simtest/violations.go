@@ -15,6 +15,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/stress"
 )
 
 // About names what the error of a check concerns, such as a key or a job. Errors of one invariant
@@ -102,7 +103,7 @@ type verdict struct {
 
 // record adds a violation, and reports whether the run may go on.
 func (w *World) record(v finding.Violation) (goesOn bool) {
-	v.Step, v.Time = w.core.Journal().Steps(), w.Now()
+	v.Step, v.Time, v.Late = w.core.Journal().Steps(), w.Now(), w.testEnded && v.Property != stress.Succeeds
 	if w.violatedAt = &v.Time; w.accepted.accepts(v) {
 		return true
 	}
@@ -154,7 +155,16 @@ func (w *World) fail(property, what string) {
 // failInKernel raises a violation that the kernel is reporting.
 func (w *World) failInKernel(property, what string) {
 	at := w.stores.kernel.Culprit
-	w.raise(finding.Violation{Property: property, What: what, Process: at.Host, Site: at.Site})
+	v := finding.Violation{Property: property, What: what, Process: at.Host, Site: at.Site, Test: at.Test, InCode: !at.InTest}
+	w.raise(behindLock(v, at.Lock))
+}
+
+// behindLock attributes a hang or a deadlock to a mutex, unless lock is "".
+func behindLock(v finding.Violation, lock string) finding.Violation {
+	if v.Lock = lock; lock != "" {
+		v.What, v.InCode = v.What+"\n  "+lock, !strings.Contains(lock, "_test.go:")
+	}
+	return v
 }
 
 // endedByViolation is the end reason of a run that a violation cut short.

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -74,7 +75,7 @@ func (p *Process) Run(ctx context.Context, load Workload) error {
 		r.callAll(0)
 	}
 	if r.Healed != nil && r.heal() {
-		r.judge(ctx, "Healed", r.Healed)
+		r.judge(ctx, &call{Op: faults.Op{Name: "Healed"}}, r.Healed)
 	}
 	if r.Close != nil && !r.closed {
 		_ = r.Close() // what an error here means is the subject's own business
@@ -118,10 +119,10 @@ func (r *runner) callAll(goroutine int) {
 		switch op := r.Ops[c.Name]; {
 		case c.Name == closeOp && r.Close != nil && !r.closed:
 			r.closed = true
-			r.judge(r.ctx, closeOp, func(context.Context) error { return r.Close() })
+			r.judge(r.ctx, c, func(context.Context) error { return r.Close() })
 		case op != nil:
 			ctx, cancel := contextOf(r.ctx, c.Context)
-			r.judge(ctx, c.Name, func(ctx context.Context) error { return op(ctx, &c.draw) })
+			r.judge(ctx, c, func(ctx context.Context) error { return op(ctx, &c.draw) })
 			cancel()
 		case c.Name != closeOp:
 			r.w.warn(fmt.Sprintf("the plan calls the operation %q, which the workload of %s lacks", c.Name, c.Process))
@@ -167,7 +168,8 @@ func (r *runner) recovered() time.Duration {
 }
 
 // judge makes a call. A fault excuses its error, but no fault excuses a call that never returns.
-func (r *runner) judge(given context.Context, name string, call func(context.Context) error) {
+func (r *runner) judge(given context.Context, c *call, call func(context.Context) error) {
+	name, caller := c.Name, simos.CurrentGoroutine()
 	ctx, cancel := context.WithTimeout(given, r.Timeout)
 	defer cancel()
 	began, returned := r.w.elapsed(), false
@@ -176,28 +178,33 @@ func (r *runner) judge(given context.Context, name string, call func(context.Con
 		if returned || r.ctx.Err() != nil {
 			return
 		} else if r.w.elapsed() >= r.recovered()+2*r.Timeout {
-			r.violate(name+" hangs", fmt.Sprintf("%s has not returned after %v", name, (r.w.elapsed()-began).Round(time.Second)))
+			wait := simos.Current().WaitOf(caller)
+			r.narrateHang(c)
+			r.violate(name+" hangs", fmt.Sprintf("%s has not returned after %v%s", name, (r.w.elapsed()-began).Round(time.Second), wait.Stacks), wait.Lock)
 		} else if r.heal(); r.ctx.Err() == nil {
 			watch.Reset(2 * r.Timeout)
 		}
 	})
+	r.narrateStart(c)
 	err := call(ctx)
 	returned = true
 	watch.Stop()
+	r.narrateResult(c, err, began)
 	r.w.succeeded[name] = r.w.succeeded[name] || err == nil
 	deadline, limited := given.Deadline() // a socket's timer may fire before that of the context
 	switch took := r.w.elapsed() - began; {
 	case given.Err() != nil, limited && !time.Now().Before(deadline), r.closed, began < r.recovered():
 	case err != nil && (r.Expected == nil || !r.Expected(err)):
-		r.violate(name, fmt.Sprintf("%s fails, although no fault is active: %v", name, err))
+		r.violate(name, fmt.Sprintf("%s fails, although no fault is active: %v", name, err), "")
 	case took > r.Timeout && err == nil:
-		r.violate(name+" is slow", fmt.Sprintf("%s takes %v, although no fault is active", name, took.Round(time.Millisecond)))
+		r.violate(name+" is slow", fmt.Sprintf("%s takes %v, although no fault is active", name, took.Round(time.Millisecond)), "")
 	}
 }
 
-func (r *runner) violate(subject, what string) {
+func (r *runner) violate(subject, what, lock string) {
 	r.p.contact.Report("✗ "+headlineOf(what), func() {
-		r.w.raise(finding.Violation{Property: opsSucceed, Process: r.p.Name(), Subject: subject, What: r.p.Name() + ": " + strings.TrimSpace(what)})
+		v := finding.Violation{Property: opsSucceed, Process: r.p.Name(), Subject: subject, What: r.p.Name() + ": " + strings.TrimSpace(what)}
+		r.w.raise(behindLock(v, lock))
 	})
 }
 

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,13 +15,15 @@ import (
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/stress"
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/terminal"
 	"github.com/fencepost-sim/fencepost/faults"
+	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 )
 
 var stressCommand = &command{
 	use:     "stress [packages]",
 	summary: "Run your unchanged tests under many schedules",
 	details: `It needs no import and changes no file. A test fails, depends on timing, or
-is not simulated. Only the first makes the exit status 1.`,
+is not simulated. Only the first makes the exit status 1. A test that fails
+also runs for real, as in go test, to confirm that.`,
 	examples: `  simrun stress ./...
   simrun stress -race -run TestPool --budget 5m ./pool
   simrun stress --faults --report out ./...`,
@@ -34,7 +35,7 @@ is not simulated. Only the first makes the exit status 1.`,
 
 type stressOptions struct {
 	stress.Config
-	json, verbose bool
+	json, verbose, timing bool
 }
 
 func (o *stressOptions) define(f *flagSet) {
@@ -47,7 +48,12 @@ func (o *stressOptions) define(f *flagSet) {
 	f.text(&o.Run, "run", "REGEXP", "as in go test")
 	f.text(&o.Skip, "skip", "REGEXP", "as in go test")
 	f.text(&o.Tags, "tags", "LIST", "as in go test")
-	f.toggle(&o.Race, "race", "also find data races")
+	f.toggle(&o.Race, "race", "look for data races in every run")
+	f.toggle(&o.NoRace, "no-race", "do not build again to look for data races")
+	f.toggle(&o.NoRealRuns, "no-real-runs", "never run a test outside the simulation")
+	f.toggle(&o.timing, "timing", "list every test that depends on timing")
+	f.text(&o.Patches, "patches", "FOLDER", "write a reproducer for each cause")
+	f.toggle(&o.AllTogether, "together", "run the tests of a package in one process")
 	f.toggle(&o.Short, "short", "as in go test")
 	f.toggle(&o.json, "json", "print the events of go test -json")
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "list every test")
@@ -79,6 +85,9 @@ func (o *stressOptions) check(c *call) error {
 	if !o.Replay && (o.Plan != "" || o.Debug) {
 		return errors.New("--plan and --delve need --replay: copy the command from a failure")
 	}
+	if o.Race && o.NoRace {
+		return errors.New("--race and --no-race exclude each other")
+	}
 	for _, pattern := range []string{o.Run, o.Skip} {
 		if _, err := regexp.Compile(pattern); err != nil {
 			return fmt.Errorf("--run and --skip take regular expressions: %w", err)
@@ -88,40 +97,40 @@ func (o *stressOptions) check(c *call) error {
 }
 
 func (o *stressOptions) run(ctx context.Context, c *call) error {
-	out, live := c.out, terminal.Columns(c.out) > 0 && !o.json && !o.Replay
+	out, live := c.out, terminal.Columns(c.stderr) > 0 && !o.Replay
 	if terminal.Columns(c.out) > 0 {
 		out = os.Stdout // wrapping would break the commands that users copy
 	}
-	var written error
 	lastProgress := time.Now()
-	tests, err := o.Search(ctx, c.stderr, func(t *stress.Test, finished, of int) {
-		text := t.Text(o.verbose || o.Replay)
-		switch progress := fmt.Sprintf("%d of %d tests searched", finished, of); {
-		case o.json:
-			written = cmp.Or(written, t.WriteEvents(out))
-			return
-		case live:
-			text = "\r" + strings.Repeat(" ", len(progress)) + "\r" + text
-			if finished < of {
-				text += progress
-			}
-		case time.Since(lastProgress) > 10*time.Second:
+	outcome, err := o.Search(ctx, c.stderr, func(t *stress.Test, finished, of int) {
+		progress := fmt.Sprintf("%d of %d tests searched", finished, of)
+		if live {
+			fmt.Fprint(c.stderr, "\r"+strings.Repeat(" ", len(progress))+"\r")
+		}
+		if t.Class == core.Fails && !o.Replay {
+			fmt.Fprintln(c.stderr, t.Name, "fails; its report follows at the end")
+		}
+		if live && finished < of {
+			fmt.Fprint(c.stderr, progress+"\r")
+		} else if !live && time.Since(lastProgress) > 10*time.Second {
 			lastProgress = time.Now()
 			fmt.Fprintln(c.stderr, progress)
 		}
-		_, err := io.WriteString(out, text)
-		written = cmp.Or(written, err)
 	})
-	if err = cmp.Or(err, written); err != nil {
+	if outcome == nil {
 		return err
 	}
+	text := outcome.Text(o.verbose || o.Replay, o.timing)
 	if o.json {
-		err, out = stress.WritePackageEvents(out, tests), c.stderr
+		err, out, text = errors.Join(err, outcome.WriteEvents(out)), c.stderr, outcome.Summary()
 	}
-	fmt.Fprintln(out, stress.Summary(tests))
-	if o.Report != "" {
-		findings := campaign.Findings{Results: stress.Results(tests)}
-		err = errors.Join(err, findings.Write(o.Report), campaign.PrintReportFiles(out, o.Report))
+	if o.Report != "" && err == nil {
+		findings := campaign.Findings{Results: outcome.Results()}
+		err = errors.Join(findings.Write(o.Report), campaign.PrintReportFiles(out, o.Report))
 	}
-	return verdict(!stress.Failed(tests), err)
+	_, written := io.WriteString(out, text)
+	if err = errors.Join(err, written); err == nil && outcome.Broken() != nil {
+		err = errors.New("a package does not build")
+	}
+	return verdict(len(outcome.Causes) == 0, err)
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,12 +14,14 @@ import (
 )
 
 // inStressModule changes into a copy of a module that does not require Fencepost.
-func inStressModule(t *testing.T) {
+func inStressModule(t *testing.T) { inModule(t, "testdata/stress") }
+
+func inModule(t *testing.T, source string) {
 	if runtime.GOOS != "linux" {
 		t.Skip("files are simulated on Linux only")
 	}
 	folder := t.TempDir()
-	if err := os.CopyFS(folder, os.DirFS("testdata/stress")); err != nil {
+	if err := os.CopyFS(folder, os.DirFS(source)); err != nil {
 		t.Fatal(err)
 	}
 	t.Chdir(folder)
@@ -27,6 +30,9 @@ func inStressModule(t *testing.T) {
 // stressResults gives a budget that is never spent: each search ends by its number of runs.
 func stressResults(t *testing.T, wantExit int, flags ...string) (results map[string]stress.Result, output map[string]string) {
 	t.Helper()
+	if !slices.Contains(flags, "-race") && !slices.Contains(flags, "--no-race=false") {
+		flags = append(flags, "--no-race") // that build takes minutes
+	}
 	exit, out, stderr := simrun(append([]string{"stress", "-json", "--budget=10h", "--timeout=10m"}, flags...)...)
 	if exit != wantExit {
 		t.Fatalf("exit %d\n%s%s", exit, out, stderr)
@@ -109,7 +115,7 @@ func TestTheGateKeepsAndAcceptsFindingsOfStress(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	write("fencepost.yaml", "stress: {packages: [.], run: LostUpdate, budget: 10h, short: true}\nreport: out\n")
+	write("fencepost.yaml", "stress: {packages: [.], run: LostUpdate, budget: 10h, short: true, no-race: true}\nreport: out\n")
 	if exit, out, stderr := simrun("gate"); exit != exitViolated || !strings.Contains(out, "kept ") {
 		t.Fatal(exit, out, stderr)
 	}
@@ -160,6 +166,14 @@ func TestStressFindsDataRaces(t *testing.T) {
 	for test := range results {
 		wantClass(t, results, test, stress.Passes, "")
 	}
+
+	results, output := stressResults(t, exitViolated, "--no-race=false", "-run", "Race") // the default
+	wantClass(t, results, "TestRace", stress.Fails, "races with")
+	for _, want := range []string{" -race -run ", "confirmed with the stock Go runtime"} {
+		if !strings.Contains(output["TestRace"], want) {
+			t.Errorf("want %q in:\n%s", want, output["TestRace"])
+		}
+	}
 }
 
 func TestStressPausesInsideATestedStandardPackage(t *testing.T) {
@@ -171,6 +185,7 @@ func TestStressPausesInsideATestedStandardPackage(t *testing.T) {
 func TestStressRefusesBadFlags(t *testing.T) {
 	for line, want := range map[string]string{
 		"--plan nonsense": "--plan", "--delve": "need --replay", "--run (": "regular expressions", "--budget 0": "positive duration",
+		"--race --no-race": "exclude each other",
 	} {
 		if exit, _, stderr := simrun(strings.Fields("stress " + line)...); exit != exitUsage || !strings.Contains(stderr, want) {
 			t.Errorf("%s: exit %d, %s", line, exit, stderr)

@@ -38,7 +38,10 @@ func (o *Outcome) Violates(property string) bool {
 // Listed returns a plan that repeats the run without a random schedule, and without the faults that
 // were not triggered.
 func (o *Outcome) Listed() faults.Plan {
-	plan := faults.Plan{Choices: o.Deviations, Schedule: faults.Listed, Workload: o.Plan.Workload}
+	plan := faults.Plan{Choices: o.Deviations, Schedule: faults.Listed, Workload: o.Plan.Workload, Goroutines: o.Plan.Goroutines}
+	if o.Journal != nil && plan.Goroutines != nil {
+		plan.Goroutines = &faults.Interleaving{Switches: o.Journal.Goroutines.Switches}
+	}
 	if o.Journal != nil && o.Journal.Workload != nil {
 		plan.Workload = o.Journal.Workload
 	}
@@ -92,8 +95,13 @@ func (f *Failure) Shrink() *Failure {
 	}
 	if smallest.Journal != nil && s.Rules.KeepsBug {
 		s.Fired, s.Listed = search.Injected(smallest.Journal), smallest.Listed()
+		s.Concurrent = smallest.Journal.Goroutines.Spawned > 0
 	}
 	s.Shrink()
+	// Dozens of switches explain no more than the variant that has chosen them.
+	if listed := smallest.Plan.Goroutines; listed != nil && len(listed.Switches) > 4*search.FewSwitches && f.Outcome.Journal != nil {
+		return f
+	}
 	violation := smallest.Violations[slices.IndexFunc(smallest.Violations, same)]
 	return &Failure{f.Name, s.Subject, smallest, violation}
 }

@@ -33,7 +33,7 @@ type decision struct {
 func (f *Failure) NoReturn() (NoReturn, bool) {
 	decisions := decisionsOf(f.Outcome)
 	violated := func(first int) bool {
-		plan := faults.Plan{Schedule: faults.Listed}
+		plan := faults.Plan{Schedule: faults.Listed, Workload: f.Outcome.Plan.Workload, Goroutines: f.Outcome.Plan.Goroutines}
 		for _, t := range decisions[:first] {
 			if t.fault != nil {
 				plan.Faults = append(plan.Faults, *t.fault)
@@ -44,7 +44,8 @@ func (f *Failure) NoReturn() (NoReturn, bool) {
 		outcome, err := f.Subject.Run(plan, f.Outcome.Seed, world.Hooks{})
 		return err == nil && outcome.Violates(f.Violation.Property)
 	}
-	if !violated(len(decisions)) {
+	// A switch of goroutines has no step.
+	if switches := f.Outcome.Plan.Goroutines; switches != nil && len(switches.Switches) > 0 || !violated(len(decisions)) {
 		return NoReturn{}, false
 	}
 	if len(decisions) == 0 || violated(0) {

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 // Violation is a broken invariant.
@@ -21,12 +22,22 @@ type Violation struct {
 	Process string `json:",omitempty"`
 	Site    string `json:",omitempty"` // the line of the user's code, such as "pool.go:81"
 	Subject string `json:",omitempty"` // what it is about, such as a job or a key
+	// Lock, for a hang or a deadlock behind a mutex, replaces all those: whichever calls wait for
+	// that mutex, they show one bug.
+	Lock string `json:",omitempty"`
+
+	Test   string `json:",omitempty"` // the test or subtest of an ordinary test that has failed
+	InCode bool   `json:",omitempty"` // Site or Lock is outside the test's own files
+	Late   bool   `json:",omitempty"` // that test had returned already
 }
 
 // SameFinding reports whether two violations show one bug, whatever faults have led to them.
 // Subjects are compared without their numbers. Replicas that fail at one line share a bug, so the
 // process counts only if the line is unknown.
 func (v Violation) SameFinding(other Violation) bool {
+	if v.Lock != "" || other.Lock != "" {
+		return v.Lock == other.Lock
+	}
 	return v.Property == other.Property && v.Site == other.Site && samePattern(v.Subject, other.Subject) &&
 		(v.Site != "" || samePattern(v.Process, other.Process))
 }
@@ -56,3 +67,16 @@ func (v Violation) PlainName() string {
 	}
 	return cmp.Or(PlainNames[v.Property], v.Property)
 }
+
+// Mentions is strings.Contains, except that a source line must match whole: "s.go:6" is part of
+// neither "s.go:61" nor "stats.go:6".
+func Mentions(text, part string) bool {
+	if !strings.Contains(text, part) {
+		return false
+	}
+	pattern := wholeLine.ReplaceAllString(regexp.QuoteMeta(part), `\b$0\b`)
+	return !utf8.ValidString(part) || regexp.MustCompile(pattern).MatchString(text)
+}
+
+// wholeLine finds a source line in a text that regexp.QuoteMeta has quoted.
+var wholeLine = regexp.MustCompile(`\w+\\\.go:\d+`)

@@ -28,6 +28,7 @@ type Page struct {
 	Checks                    []Check
 	Sentences                 []string // for each event; empty for a minor one
 	Evidence                  []int    // the journal indexes of the events that the story must include
+	Race                      string   // the switches of goroutines, with their source
 	Protocol
 }
 
@@ -111,6 +112,7 @@ type pageData struct {
 	Verdict              string // in a few words
 	Headline, Lede       string
 	Detail               string // the rest of a violation, such as a stack
+	Race                 string
 	Window               string // the crash window, as the crash table names it
 	Checks               []Check
 	Also                 []storyEntry // further violations
@@ -148,7 +150,7 @@ func (p *Page) Write(out io.Writer) error {
 		Plan:      strings.FieldsFunc(p.Run.Plan.String(), func(r rune) bool { return r == '\n' }),
 		Reproduce: p.Reproduce, Hash: cmp.Or(p.Hash, j.Hash()), Steps: j.Steps(), Units: scale.units,
 		Kinds: map[string]bool{}, Output: outputOf(j),
-		Lanes: lanes.byProcess(j, scale, p.Evidence), Instants: scale.instants(), Window: p.Window,
+		Lanes: lanes.byProcess(j, scale, p.Evidence), Instants: scale.instants(), Window: p.Window, Race: p.Race,
 	}
 	for _, lane := range d.Lanes {
 		d.Letters = max(d.Letters, len(lane.Name))
@@ -194,6 +196,9 @@ const maxOutputLines = 2000
 
 func outputOf(j *journal.Journal) (lines []storyEntry) {
 	for _, output := range j.Output {
+		if output.Note {
+			continue
+		}
 		step := j.Events[max(0, output.Before-1)].Step
 		for line := range strings.Lines(output.Text) {
 			lines = append(lines, storyEntry{

@@ -47,7 +47,7 @@ func (p *Page) story(callers *finding.Callers, sentences []string) (story []stor
 		event := &j.Events[line.Event]
 		entry := storyEntry{Step: event.Step, Time: FormatDuration(line.Time), Process: j.ProcessName(line.Process), Text: line.Text}
 		switch {
-		case line.Printed:
+		case line.Printed && !line.Note:
 			entry.Kind = "printed"
 		case IsFaultEvent(event):
 			entry.Kind = "trouble"

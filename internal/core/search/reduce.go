@@ -19,47 +19,57 @@ func (s *Shrinker[Subject]) reduce() {
 	if len(s.Trial.Plan.Faults) <= FewFaults || len(s.Fired) == 0 {
 		return
 	}
-	fired := s.keeping(func(f faults.Fault) bool { return slices.Contains(s.Fired, f) })
-	inDefaultOrder := faults.Plan{Faults: fired.Faults, Workload: fired.Workload}
+	fired := s.withFaults(slices.DeleteFunc(slices.Clone(s.Trial.Plan.Faults), func(f faults.Fault) bool { return !slices.Contains(s.Fired, f) }))
+	inDefaultOrder := faults.Plan{Faults: fired.Faults, Workload: fired.Workload, Goroutines: fired.Goroutines}
 	if random(fired) {
 		s.tryEach(inDefaultOrder, fired)
 	} else {
 		s.tryEach(fired)
 	}
-	s.dropGroups(func(f faults.Fault) string { return string(f.Kind) })
-	s.dropGroups(func(f faults.Fault) string {
+	current := func() []faults.Fault { return s.Trial.Plan.Faults }
+	dropGroups(s, current, FewFaults, func(f faults.Fault) string { return string(f.Kind) }, s.withFaults)
+	dropGroups(s, current, FewFaults, func(f faults.Fault) string {
 		if faultspec.BackendOf(f.Point) == faultspec.Time {
 			return f.Point
 		}
 		return f.String()
-	})
+	}, s.withFaults)
 }
 
-func (s *Shrinker[Subject]) keeping(keep func(faults.Fault) bool) faults.Plan {
+func (s *Shrinker[Subject]) withFaults(all []faults.Fault) faults.Plan {
 	plan := s.Trial.Plan
-	plan.Faults = slices.DeleteFunc(slices.Clone(plan.Faults), func(f faults.Fault) bool { return !keep(f) })
+	plan.Faults = all
 	return plan
 }
 
 // dropGroups is delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating
-// Failure-Inducing Input", 2002) on groups of faults: it drops half of them, or else a quarter, and
-// so on.
-func (s *Shrinker[Subject]) dropGroups(groupOf func(faults.Fault) string) {
-	for parts := 2; len(s.Trial.Plan.Faults) > FewFaults; {
-		var groups []string
-		for _, fault := range s.Trial.Plan.Faults {
-			if !slices.Contains(groups, groupOf(fault)) {
-				groups = append(groups, groupOf(fault))
+// Failure-Inducing Input", 2002) on groups of faults or switches: it drops half of them, or else a
+// quarter, and so on, until only few are left.
+func dropGroups[Subject, T any](s *Shrinker[Subject], current func() []T, few int, groupOf func(T) string, with func([]T) faults.Plan) {
+	for parts := 2; len(current()) > few && !s.spent(); {
+		all, numbers := current(), map[string]int{}
+		groups := make([]int, len(all))
+		for i, item := range all {
+			name := groupOf(item)
+			if _, known := numbers[name]; !known {
+				numbers[name] = len(numbers)
 			}
+			groups[i] = numbers[name]
 		}
 		var plans []faults.Plan
-		for dropped := range slices.Chunk(groups, (len(groups)+parts-1)/parts) {
-			plans = append(plans, s.keeping(func(f faults.Fault) bool { return !slices.Contains(dropped, groupOf(f)) }))
+		for first, size := 0, (len(numbers)+parts-1)/parts; first < len(numbers); first += size {
+			var rest []T
+			for i, item := range all {
+				if groups[i] < first || groups[i] >= first+size {
+					rest = append(rest, item)
+				}
+			}
+			plans = append(plans, with(rest))
 		}
 		switch {
-		case len(groups) > 1 && s.tryEach(plans...):
+		case len(numbers) > 1 && s.tryEach(plans...):
 			parts = max(2, parts-1)
-		case parts >= len(groups):
+		case parts >= len(numbers):
 			return
 		default:
 			parts *= 2

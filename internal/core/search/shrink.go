@@ -46,6 +46,8 @@ type Shrinker[Subject any] struct {
 	Trial   Trial
 	Listed  faults.Plan
 	Fired   []faults.Fault // in the first of them; without it, faults are dropped one at a time
+	// Concurrent says that the failing run has goroutines, whose switches may matter.
+	Concurrent bool
 
 	// Run may be called concurrently.
 	Run     func(Subject, Trial) Verdict
@@ -55,6 +57,7 @@ type Shrinker[Subject any] struct {
 	passed map[string]bool // by trial; the passes propose many twice
 	steps  int
 	began  time.Time
+	hold   *Verdict // if set, gets the smallest failure in place of Verdict.Adopt
 }
 
 // Shrink first simplifies the subject and drops faults, under the original kind of schedule. Then
@@ -62,6 +65,7 @@ type Shrinker[Subject any] struct {
 func (s *Shrinker[Subject]) Shrink() {
 	s.began, s.passed = time.Now(), map[string]bool{}
 	s.reduce()
+	s.reduceSwitches()
 	for s.simplifySubject() || s.dropFault() || s.simplifySchedule() || s.simplifyWorkload() {
 	}
 	allowed := passes
@@ -74,6 +78,12 @@ func (s *Shrinker[Subject]) Shrink() {
 		shorterSpans(s.Trial.Plan, fails)
 	case fails(listed): // true unless the subject is nondeterministic
 		applyPasses(allowed, listed, fails)
+	}
+	if s.Trial.Plan.Goroutines == nil && s.Concurrent {
+		s.nameSwitches()
+	} else if plan := s.Trial.Plan.Goroutines; plan != nil && plan.Variant != 0 && len(s.switches()) <= FewSwitches {
+		s.began = time.Now() // the budget is spent, but listing takes only one run
+		fails(s.Listed)
 	}
 }
 
@@ -98,7 +108,9 @@ func (s *Shrinker[Subject]) adopt(subject Subject, trial Trial, verdict Verdict)
 		s.passed[trial.key()] = true
 	}
 	if s.steps += verdict.Steps; verdict.Fails {
-		if s.Subject, s.Trial, s.Listed = subject, trial, verdict.Listed; verdict.Adopt != nil {
+		if s.Subject, s.Trial, s.Listed = subject, trial, verdict.Listed; s.hold != nil {
+			*s.hold = verdict
+		} else if verdict.Adopt != nil {
 			verdict.Adopt()
 		}
 	}

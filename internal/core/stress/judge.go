@@ -1,15 +1,16 @@
 package stress
 
-// Whether a failing run shows a bug.
+// Whether a failing run shows a bug, or only that the test assumes a fast machine.
 
 import (
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // Process is the name of the test's process in plans.
@@ -20,19 +21,16 @@ const (
 	NoPanic    = "no process panics"
 	NoDeadlock = "no process deadlocks"
 	NoRace     = "no process has a data race"
+	NoFatal    = "no process has a fatal error"
 	Ends       = "the test ends"
 	Succeeds   = "the test binary succeeds"
 )
-
-// Switch is the span of a pause that only lets the other goroutines run until they block.
-const Switch = time.Microsecond
 
 func has(plan faults.Plan, kinds ...faults.Kind) bool {
 	return slices.ContainsFunc(plan.Faults, func(f faults.Fault) bool { return slices.Contains(kinds, f.Kind) })
 }
 
-// Preempts reports whether goroutines switch at random. Under other plans each runs until it blocks
-// or is paused, so the plan lists every switch.
+// Preempts reports whether a plan without listed switches lets goroutines switch at random.
 func Preempts(plan faults.Plan) bool { return has(plan, faults.PreemptAtomics, faults.Prioritize) }
 
 // BreaksSockets reports whether the test's connections to itself are injection points.
@@ -43,46 +41,114 @@ func InjectsErrors(plan faults.Plan) bool {
 	return has(plan, faults.LoseCall, faults.IOError, faults.ReadError, faults.CloseError)
 }
 
-// longestPause returns 0 for a plan that only changes the schedule.
+func switchesOf(plan faults.Plan) []faults.Switch {
+	if plan.Goroutines == nil {
+		return nil
+	}
+	return plan.Goroutines.Switches
+}
+
+// longestPause returns 0 for a plan that only changes the schedule. In a kept plan, that may be a
+// pause fault of a microsecond.
 func longestPause(plan faults.Plan) (longest time.Duration) {
 	for _, f := range plan.Faults {
-		if f.Kind == faults.Pause && f.Span > Switch {
+		if f.Kind == faults.Pause && f.Span > time.Microsecond {
 			longest = max(longest, f.Span)
 		}
+	}
+	for _, s := range switchesOf(plan) {
+		longest = max(longest, s.Span)
 	}
 	return longest
 }
 
-// Judge returns the class of a violation under a plan. An error that the test merely reports
-// passes.
-func Judge(plan faults.Plan, v finding.Violation) Class {
-	bug := v.Property == NoDeadlock || v.Property == NoRace || v.Property == NoPanic && !panicsInTest(v)
+// undecided is the class of a failure that only further runs can judge.
+const undecided Class = ""
+
+// classOf judges a failure by its own run. An error that the test merely reports passes.
+func classOf(plan faults.Plan, v finding.Violation, overtaken bool) Class {
 	switch {
-	case bug, InjectsErrors(plan) && v.Property == Ends:
+	case v.Property == NoRace, v.Property == NoFatal, v.Property == NoPanic && v.InCode:
 		return Fails
+	case v.Property == NoDeadlock && (v.InCode || !overtaken), v.Property == Ends && InjectsErrors(plan):
+		return Fails
+	case v.Property == NoDeadlock:
+		return undecided
 	case InjectsErrors(plan):
 		return Passes
-	case longestPause(plan) > 0:
+	case longestPause(plan) == 0:
+		return Fails
+	case overtaken, v.Property == NoPanic, plan.Goroutines == nil:
 		return Timing
+	}
+	return undecided
+}
+
+func classOfFailure(f *finding.Failure) Class {
+	return classOf(f.Outcome.Plan, f.Violation, f.Outcome.Journal.Goroutines.Overtaken != "")
+}
+
+// judge returns the class of a shrunk failure. It is a bug if it needs a goroutine to stop in a
+// certain window, and timing if it is enough that one is slow.
+func judge(f *finding.Failure) Class {
+	if class := classOfFailure(f); class != undecided {
+		return class
+	} else if f.Violation.Property == NoDeadlock {
+		return map[bool]Class{true: Timing, false: Fails}[failsIfLate(f)]
+	}
+	// No timer of the test has expired, but the code may have compared the clock with a duration
+	// from the test, such as a time to live. Then any pause that is long enough will do.
+	if withSpan(f, injection.MaxPause) != nil {
+		return Timing
+	}
+	for _, s := range switchesOf(f.Outcome.Plan) {
+		if s.Span == 0 {
+			s.Span, s.After = injection.MaxPause, false
+		}
+		if slow := again(f, only(f, s), world.Hooks{}); slow != nil && slow.Outcome.Journal.Goroutines.Overtaken == "" {
+			return Timing
+		}
 	}
 	return Fails
 }
 
-var frame = regexp.MustCompile(`(?m)^    (\S+\.go):\d+ (\S+)`)
-
-// panicsInTest reports whether the innermost frame is of a test, or of a library of mocks.
-func panicsInTest(v finding.Violation) bool {
-	top := frame.FindStringSubmatch(v.What)
-	return top != nil && (strings.HasSuffix(top[1], "_test.go") || strings.HasPrefix(top[2], "mock."))
+// failsIfLate reports whether a failure recurs when its paused goroutine stops as soon as it has
+// started or woken. Then it does not matter where that goroutine stops.
+func failsIfLate(f *finding.Failure) bool {
+	type turn struct {
+		lineage uint64
+		number  int
+	}
+	first, earlier := map[turn]faults.Switch{}, []faults.Switch(nil)
+	again(f, f.Outcome.Plan, world.Hooks{Visiting: func(v *simos.Visit) {
+		this := turn{v.Self.Lineage, v.Self.Turns}
+		if _, known := first[this]; !known {
+			first[this] = v.Here
+		}
+		if s := first[this]; v.Before != nil && v.Before.Span > 0 && !v.Resumed {
+			s.Span = injection.MaxPause
+			earlier = append(earlier, s)
+		}
+	}})
+	return again(f, only(f, earlier...), world.Hooks{}) != nil
 }
 
-// Place returns the innermost source line in the violation's first stack, or "".
-func Place(v finding.Violation) string {
-	place, _, _ := strings.Cut(strings.TrimSpace(frame.FindString(v.What)), " ")
-	return place
+// only returns the plan of a failure with other switches.
+func only(f *finding.Failure, switches ...faults.Switch) faults.Plan {
+	plan := f.Outcome.Plan
+	plan.Goroutines = &faults.Interleaving{Switches: switches}
+	return plan
 }
 
-// same reports whether two violations are of the same invariant, at the same line.
-func same(a, b finding.Violation) bool {
-	return a.Property == b.Property && Place(a) == Place(b)
+// again returns the same failure under another plan, or nil.
+func again(f *finding.Failure, plan faults.Plan, hooks world.Hooks) *finding.Failure {
+	outcome, err := f.Subject.Run(plan, f.Outcome.Seed, hooks)
+	if err != nil {
+		return nil
+	}
+	i := slices.IndexFunc(outcome.Violations, f.Violation.SameFinding)
+	if i < 0 {
+		return nil
+	}
+	return &finding.Failure{Name: f.Name, Subject: f.Subject, Outcome: outcome, Violation: outcome.Violations[i]}
 }

@@ -8,23 +8,35 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 )
 
-func TestJudgeBlamesTheCodeOnlyForWhatNoDelayOrErrorExcuses(t *testing.T) {
-	plans := []faults.Fault{{Kind: faults.Pause, Span: Switch}, {Kind: faults.Pause, Span: time.Second}, {Kind: faults.IOError}}
-	for _, c := range []struct {
-		property, what string
-		want           [3]Class // under each plan
+func TestTheCodeIsBlamedOnlyForWhatNoDelayOrErrorExcuses(t *testing.T) {
+	pause := faults.Plan{Goroutines: &faults.Interleaving{Switches: []faults.Switch{{Span: time.Second}}}}
+	runs := []struct {
+		plan      faults.Plan
+		overtaken bool
 	}{
-		{"the assertion at a_test.go:1", "", [3]Class{Fails, Timing, Passes}},
-		{NoPanic, "test panics: x\n    a_test.go:1 a.f\n    a.go:2 a.g", [3]Class{Fails, Timing, Passes}},
-		{NoPanic, "test panics: x\n    a.go:2 a.g\n    a_test.go:1 a.f", [3]Class{Fails, Fails, Fails}},
-		{NoDeadlock, "", [3]Class{Fails, Fails, Fails}},
-		{NoRace, "", [3]Class{Fails, Fails, Fails}},
-		{Ends, "", [3]Class{Fails, Timing, Fails}},
+		{plan: faults.Plan{Faults: []faults.Fault{{Kind: faults.Pause, Span: time.Microsecond}}}},
+		{plan: faults.Plan{Faults: []faults.Fault{{Kind: faults.Pause, Span: time.Second}}}},
+		{plan: faults.Plan{Faults: []faults.Fault{{Kind: faults.IOError}}}},
+		{plan: pause},
+		{plan: pause, overtaken: true},
+	}
+	for _, c := range []struct {
+		property string
+		inCode   bool
+		want     [5]Class // in each run
+	}{
+		{"the assertion at a_test.go:1", false, [5]Class{Fails, Timing, Passes, undecided, Timing}},
+		{NoPanic, false, [5]Class{Fails, Timing, Passes, Timing, Timing}},
+		{NoPanic, true, [5]Class{Fails, Fails, Fails, Fails, Fails}},
+		{NoDeadlock, false, [5]Class{Fails, Fails, Fails, Fails, undecided}},
+		{NoDeadlock, true, [5]Class{Fails, Fails, Fails, Fails, Fails}},
+		{NoRace, false, [5]Class{Fails, Fails, Fails, Fails, Fails}},
+		{Ends, false, [5]Class{Fails, Timing, Fails, undecided, Timing}},
 	} {
-		for i, fault := range plans {
-			v := finding.Violation{Property: c.property, What: c.what}
-			if got := Judge(faults.Plan{Faults: []faults.Fault{fault}}, v); got != c.want[i] {
-				t.Errorf("%v under %v: %s, want %s", v, fault, got, c.want[i])
+		for i, run := range runs {
+			v := finding.Violation{Property: c.property, InCode: c.inCode}
+			if got := classOf(run.plan, v, run.overtaken); got != c.want[i] {
+				t.Errorf("%+v in run %d: %q, want %q", v, i, got, c.want[i])
 			}
 		}
 	}

@@ -1,7 +1,7 @@
 package stress
 
-// The search goes in rounds. Each runs one schedule, and then repeats it with pauses and errors at
-// points that this run has passed.
+// The search goes in rounds. Each runs one schedule, and then repeats it with switches, pauses and
+// errors at points that this run has passed.
 
 import (
 	"errors"
@@ -21,26 +21,36 @@ import (
 )
 
 const (
-	// roundsPerPoint ends the search of a small test early, which leaves its time to the others.
-	roundsPerPoint = 40
+	// roundsPerLine ends the search of a test that has stopped reaching new pairs of lines, which
+	// leaves its time to the others.
+	roundsPerLine = 40
 	// attempts is how many schedules must fail for a test to fail always.
 	attempts = 30
+	// maxJudged is how often one symptom is shrunk to tell a bug from timing.
+	maxJudged = 6
 )
 
 // Search is that of one test.
 type Search struct {
 	Request
 	Subject finding.Subject
-	// Accepts reports whether a violation is a known finding.
-	Accepts func(finding.Violation) bool
+	// Accepts reports whether a failure is a known finding.
+	Accepts func(finding.Failure) bool
 
-	mutex  sync.Mutex
-	runs   int
-	points int // the most that a run has passed
-	passed bool
-	cutOff string // why a run was abandoned
-	bug    *finding.Failure
-	timing *finding.Failure // with the shortest pause
+	mutex            sync.Mutex
+	runs             int
+	lines            int             // the most that a run has passed
+	pairs            map[[2]line]int // the round that first reached each
+	paused, switched map[line]int    // how often each line has been tried
+	lastPair         int
+	alone            bool // the test has one goroutine and no timer
+	concurrent       bool
+	passed           bool
+	cutOff           string // why a run was abandoned
+	judged           map[[2]string]int
+	bug              *finding.Failure
+	shrunk           bool
+	timing           *finding.Failure // with the shortest pause
 }
 
 // Verdict is the end of a search. Failure is nil if the test passes.
@@ -48,7 +58,9 @@ type Verdict struct {
 	Class   Class
 	Failure *finding.Failure
 	Margin  time.Duration
-	Runs    int
+	Extent
+	// Obsolete has the indexes of the given runs that passed without reaching their whole plan.
+	Obsolete []int
 }
 
 // Trial is a run.
@@ -56,55 +68,71 @@ type Trial = search.Trial
 
 // Run tries the given runs, and unless it is a replay, searches until the budget is spent or the
 // test fails. An error says that a run could not be simulated.
-func (s *Search) Run(first []Trial) (Verdict, error) {
-	for _, trial := range first {
-		if _, err := s.try(trial.Plan, trial.Seed, world.Hooks{}); err != nil {
-			return Verdict{Class: NotSimulated, Runs: s.runs}, err
+func (s *Search) Run(first []Trial) (v Verdict, err error) {
+	s.pairs, s.judged = map[[2]line]int{}, map[[2]string]int{}
+	s.paused, s.switched = map[line]int{}, map[line]int{}
+	defer func() {
+		if v.Runs = s.runs; err != nil {
+			v.Class = NotSimulated
 		}
-		if s.bug != nil {
-			return Verdict{Class: Fails, Failure: s.bug, Runs: s.runs}, nil
+	}()
+	for i, trial := range first {
+		outcome, err := s.try(trial.Plan, trial.Seed, world.Hooks{}, true)
+		if err != nil || s.bug != nil {
+			return Verdict{Class: Fails, Failure: s.bug}, err
+		}
+		if outcome != nil && len(outcome.Unstruck)+outcome.Journal.Goroutines.Missed > 0 {
+			v.Obsolete = append(v.Obsolete, i)
 		}
 	}
-	deadline, width := time.Now().Add(s.Budget), runtime.GOMAXPROCS(0)
-	more := func(done int) bool {
-		return done == 0 || done < roundsPerPoint*(1+s.points) && time.Now().Before(deadline)
-	}
-	for done := 0; !s.Replay && s.bug == nil && more(done); done += width {
-		if err := search.Each(width, func(i int) error { return s.round(uint64(done+i), deadline) }); err != nil {
-			return Verdict{Class: NotSimulated, Runs: s.runs}, err
+	if !s.Replay {
+		if v.Extent, err = s.rounds(); err != nil {
+			return v, err
 		}
 	}
 	switch {
 	case s.bug == nil && !s.passed && s.cutOff != "":
-		return Verdict{Class: NotSimulated, Runs: s.runs}, errors.New(s.cutOff)
+		err = errors.New(s.cutOff)
 	case s.bug == nil && s.timing == nil:
-		return Verdict{Class: Passes, Runs: s.runs}, nil
+		v.Class = Passes
 	case s.bug == nil:
-		return Verdict{Timing, s.timing, longestPause(s.timing.Outcome.Plan), s.runs}, nil
+		v.Class, v.Failure, v.Margin = Timing, s.timing, longestPause(s.timing.Outcome.Plan)
 	case s.bug.Violation.Property != NoRace && !s.canPass():
-		return Verdict{Class: AlwaysFails, Failure: s.bug, Runs: s.runs}, nil
+		v.Class, v.Failure = AlwaysFails, s.bug
+	case s.shrunk:
+		v.Class, v.Failure = Fails, s.bug
+	default:
+		v.Class, v.Failure = Fails, s.bug.Shrink()
 	}
-	return Verdict{Class: Fails, Runs: s.runs, Failure: s.shrink(s.bug)}, nil
+	plain := func(s faults.Switch) bool { return s.Span > 0 && !s.UntilTimer }
+	if v.Class == Fails && slices.ContainsFunc(switchesOf(v.Failure.Outcome.Plan), plain) {
+		v.Failure = shortestPause(v.Failure)
+	}
+	return v, err
 }
 
-// schedule takes turns among random switches, priorities, and no switch but those of the plan.
-func schedule(round uint64) faults.Plan {
-	start := func(kind faults.Kind, count int) faults.Fault {
-		f := faultAt(kind, faultspec.ProcessStart, 1)
-		f.Count = count
-		return f
+func (s *Search) rounds() (e Extent, err error) {
+	deadline, width, done := time.Now().Add(s.Budget), runtime.GOMAXPROCS(0), 0
+	for err == nil && s.bug == nil && !e.Complete && (done == 0 || time.Now().Before(deadline)) {
+		count := min(width, 1+done) // the first round may show that one is enough
+		err = search.Each(count, func(i int) error { return s.round(s.FirstRound+done+i, deadline) })
+		done += count
+		e.Complete = s.alone || done >= max(roundsPerLine*s.lines, attempts/3, 2*(s.lastPair-s.FirstRound))
 	}
-	switch round % 3 {
-	case 0:
-		return faults.Plan{Faults: []faults.Fault{start(faults.PreemptAtomics, 0)}}
-	case 1:
-		return faults.Plan{}
+	e.Rounds, e.Concurrent = done, s.concurrent
+	for _, round := range s.pairs {
+		if round-s.FirstRound >= done/2 {
+			e.NewPairs++
+		}
 	}
-	return faults.Plan{Faults: []faults.Fault{start(faults.PreemptAtomics, 0), start(faults.Prioritize, int(round/3%3))}}
+	return e, err
 }
 
-func faultAt(kind faults.Kind, point string, occurrence int) faults.Fault {
-	return faults.Fault{Kind: kind, Process: Process, Point: point, Occurrence: occurrence, Position: faults.Before}
+const variants = 4
+
+// schedule has random switches in three rounds of four. The first has none, as in most real runs.
+func schedule(round int) faults.Plan {
+	return faults.Plan{Goroutines: &faults.Interleaving{Variant: round % variants}}
 }
 
 func with(plan faults.Plan, more ...faults.Fault) faults.Plan {
@@ -112,18 +140,27 @@ func with(plan faults.Plan, more ...faults.Fault) faults.Plan {
 	return plan
 }
 
-func (s *Search) round(number uint64, deadline time.Time) error {
-	seed, base := s.Seed+number, schedule(number)
+func (s *Search) round(number int, deadline time.Time) error {
+	seed, base := s.Seed+uint64(number), schedule(number)
 	random := rand.New(rand.NewPCG(seed, 0))
-	points := newPoints(random)
-	if failed, err := s.try(base, seed, world.Hooks{Synchronizing: points.synchronizing}); err != nil || failed {
+	seen := &survey{points: newPoints[faults.Switch](random), pairs: map[[2]line]bool{}}
+	outcome, err := s.try(base, seed, world.Hooks{Visiting: seen.visiting}, false)
+	if outcome == nil {
 		return err
 	}
-	s.locked(func() { s.points = max(s.points, points.visited) })
+	s.locked(func() {
+		s.lines = max(s.lines, len(seen.samples))
+		s.concurrent = s.concurrent || outcome.Journal.Goroutines.Spawned > 1
+		s.alone = number == 0 && outcome.Journal.Goroutines.Spawned <= 1 && !seen.timers && !s.Faults
+		for pair := range seen.pairs {
+			if _, known := s.pairs[pair]; !known {
+				s.pairs[pair], s.lastPair = number, max(s.lastPair, number)
+			}
+		}
+	})
 	var plans []faults.Plan
-	if points.visited > 0 {
-		plans = append(plans, with(base, points.pauses(1+random.IntN(3), Switch)...),
-			with(base, points.pauses(1, randomSpan(random))...), with(base, points.pauses(1, injection.MaxPause)...))
+	if seen.visited > 0 && (outcome.Journal.Goroutines.Spawned > 1 || seen.timers) {
+		s.locked(func() { plans = s.switchPlans(base, seen, number) })
 	}
 	if s.Faults {
 		failing, err := s.errorPlans(base, seed, random)
@@ -133,14 +170,46 @@ func (s *Search) round(number uint64, deadline time.Time) error {
 		plans = append(plans, failing...)
 	}
 	for _, plan := range plans {
-		if s.foundBug() || number > 0 && time.Now().After(deadline) {
+		if s.foundBug() || number > s.FirstRound && time.Now().After(deadline) {
 			break
 		}
-		if _, err := s.try(plan, seed, world.Hooks{}); err != nil {
+		if _, err := s.try(plan, seed, world.Hooks{}, false); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// switchPlans returns the other plans of a round: with a few switches or other random ones, and
+// with a pause.
+func (s *Search) switchPlans(base faults.Plan, seen *survey, round int) (plans []faults.Plan) {
+	add := func(switches ...faults.Switch) {
+		plans = append(plans, faults.Plan{Goroutines: &faults.Interleaving{Variant: base.Goroutines.Variant, Switches: switches}})
+	}
+	pause := func(span time.Duration, untilTimer bool) faults.Switch {
+		at := seen.pick()
+		if span == injection.MaxPause && !untilTimer {
+			at = seen.leastTried(s.paused)
+		}
+		at.After, at.Span, at.UntilTimer = false, span, untilTimer
+		return at
+	}
+	variant := base.Goroutines.Variant
+	if variant == 0 {
+		add(seen.leastTried(s.switched))
+		add([]faults.Switch{seen.pick(), seen.pick(), seen.pick()}[:2+round/variants%2]...)
+	} else {
+		for more := 1; more <= 2; more++ {
+			plans = append(plans, faults.Plan{Goroutines: &faults.Interleaving{Variant: variant + more*variants}})
+		}
+	}
+	switch add(pause(injection.MaxPause, false)); {
+	case seen.timers && variant%2 == 1: // with random switches, since the timer's goroutine needs one
+		add(pause(injection.MaxPause, true))
+	case variant == 0:
+		add(pause(randomSpan(seen.random), false))
+	}
+	return plans
 }
 
 // randomSpan is as likely to be near 1 ms as near 1 s.
@@ -150,17 +219,19 @@ func randomSpan(random *rand.Rand) time.Duration {
 }
 
 // errorPlans surveys the calls of a run, and returns plans that fail one each.
-func (s *Search) errorPlans(base faults.Plan, seed uint64, random *rand.Rand) ([]faults.Plan, error) {
-	// A fault that never fires makes the connections injection points, as they are in the plans.
-	surveyed := with(base, faultAt(faults.LoseCall, "net.send."+Process, math.MaxInt32))
-	files, sockets := newPoints(random), newPoints(random)
-	if _, err := s.try(base, seed, world.Hooks{Accessing: files.accessing}, files.calls(faultspec.Files, faults.IOError)); err != nil {
+func (s *Search) errorPlans(base faults.Plan, seed uint64, random *rand.Rand) (plans []faults.Plan, err error) {
+	files, sockets := newErrorPoints(random), newErrorPoints(random)
+	outcome, err := s.try(base, seed, world.Hooks{Accessing: files.accessing}, false)
+	if outcome == nil {
 		return nil, err
 	}
-	_, err := s.try(surveyed, seed, world.Hooks{}, sockets.calls(faultspec.Network, faults.LoseCall))
-	s.locked(func() { s.points = max(s.points, files.visited+sockets.visited) })
-	var plans []faults.Plan
-	for _, points := range []*points{files, files, sockets, sockets} {
+	files.addCalls(outcome, faultspec.Files, faults.IOError)
+	// A fault that never fires makes the connections injection points, as they are in the plans.
+	if outcome, err = s.try(with(base, faultAt(faults.LoseCall, "net.send."+Process, math.MaxInt32)), seed, world.Hooks{}, false); outcome != nil {
+		sockets.addCalls(outcome, faultspec.Network, faults.LoseCall)
+	}
+	s.locked(func() { s.lines = max(s.lines, len(files.samples)+len(sockets.samples)) })
+	for _, points := range []errorPoints{files, files, sockets, sockets} {
 		if points.visited > 0 {
 			plans = append(plans, with(base, points.pick()))
 		}
@@ -179,35 +250,60 @@ func (s *Search) foundBug() (found bool) {
 	return found
 }
 
-// try runs a plan, and records what it shows. An abandoned run counts as failed, but is no bug.
-func (s *Search) try(plan faults.Plan, seed uint64, hooks world.Hooks, observers ...func(*finding.Outcome)) (failed bool, err error) {
+// try runs a plan, and records what it shows. It returns no outcome if the run fails or is
+// abandoned. A given plan is judged as it is.
+func (s *Search) try(plan faults.Plan, seed uint64, hooks world.Hooks, given bool) (*finding.Outcome, error) {
 	outcome, err := s.Subject.Run(plan, seed, hooks)
 	s.locked(func() { s.runs++ })
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	if outcome.Abandoned != "" {
 		s.locked(func() { s.cutOff = outcome.Abandoned })
-		return true, nil
-	}
-	for _, observe := range observers {
-		observe(outcome)
-	}
-	violations := slices.DeleteFunc(slices.Clone(outcome.Violations), s.Accepts)
-	for _, v := range violations {
-		s.record(&finding.Failure{Name: Process, Subject: s.Subject, Outcome: outcome, Violation: v})
+		return nil, nil
 	}
 	if len(outcome.Violations) == 0 && !InjectsErrors(plan) {
 		s.locked(func() { s.passed = true })
 	}
-	return len(violations) > 0, nil
+	failed := false
+	for _, v := range outcome.Violations {
+		f := &finding.Failure{Name: Process, Subject: s.Subject, Outcome: outcome, Violation: v}
+		if classOfFailure(f) == Passes || s.Accepts(*f) {
+			continue
+		}
+		if failed = true; given {
+			s.keep(f, judge(f), true)
+		} else {
+			s.record(f)
+		}
+	}
+	if failed {
+		return nil, nil
+	}
+	return outcome, nil
 }
 
+// record judges a failure with as few runs as it can, since most are of timing.
 func (s *Search) record(f *finding.Failure) {
-	shorter := func() bool {
-		return s.timing == nil || longestPause(f.Outcome.Plan) < longestPause(s.timing.Outcome.Plan)
+	class := classOfFailure(f)
+	if class == undecided && f.Violation.Property != NoDeadlock {
+		pauses := slices.DeleteFunc(slices.Clone(switchesOf(f.Outcome.Plan)), func(s faults.Switch) bool { return s.Span == 0 })
+		if slow := again(f, only(f, pauses...), world.Hooks{}); slow != nil {
+			f, class = slow, Timing
+		}
 	}
-	if Judge(f.Outcome.Plan, f.Violation) == Timing && !s.Replay {
+	if class == undecided {
+		symptom, judged := [2]string{f.Violation.Property, f.Violation.Site}, 0
+		if s.locked(func() { s.judged[symptom]++; judged = s.judged[symptom] }); judged > maxJudged {
+			return
+		}
+		f = f.Shrink()
+		if class = judge(f); class == Fails {
+			s.keep(f, class, true)
+			return
+		}
+	}
+	if class == Timing {
 		var margin time.Duration
 		s.locked(func() {
 			if s.timing != nil {
@@ -216,17 +312,23 @@ func (s *Search) record(f *finding.Failure) {
 		})
 		// One run tells whether this point beats the margin.
 		if margin > 0 && margin <= longestPause(f.Outcome.Plan) {
-			if f = s.again(f, withSpans(f.Outcome.Plan, margin*4/5), f.Outcome.Seed); f == nil {
+			if f = withSpan(f, margin*4/5); f == nil {
 				return
 			}
 		}
-		f = s.shortestPause(f)
+		if f = shortestPause(f); longestPause(f.Outcome.Plan) == 0 {
+			class = Fails
+		}
 	}
+	s.keep(f, class, false)
+}
+
+func (s *Search) keep(f *finding.Failure, class Class, shrunk bool) {
 	s.locked(func() {
-		switch class := Judge(f.Outcome.Plan, f.Violation); {
+		switch {
 		case class == Fails && s.bug == nil:
-			s.bug = f
-		case class == Timing && shorter():
+			s.bug, s.shrunk = f, shrunk
+		case class == Timing && (s.timing == nil || longestPause(f.Outcome.Plan) < longestPause(s.timing.Outcome.Plan)):
 			s.timing = f
 		}
 	})
@@ -234,9 +336,16 @@ func (s *Search) record(f *finding.Failure) {
 
 // canPass looks for a schedule under which the test passes.
 func (s *Search) canPass() bool {
-	deadline := time.Now().Add(s.shrinkBudget())
-	for i := uint64(0); i < attempts && !s.passed && (i < 3 || time.Now().Before(deadline)); i++ {
-		_, _ = s.try(schedule(i+1), s.Seed+attempts+i, world.Hooks{}) // an error is no pass
+	deadline := time.Now().Add(ShrinkBudget(s.Budget))
+	for i := 0; i < attempts && !s.passed && s.FirstRound == 0 && (i < 3 || time.Now().Before(deadline)); i++ {
+		outcome, err := s.Subject.Run(schedule(i+1), s.Seed+attempts+uint64(i), world.Hooks{})
+		s.runs++
+		s.passed = err == nil && outcome.Abandoned == "" && len(outcome.Violations) == 0
 	}
-	return s.passed
+	return s.passed || s.FirstRound > 0
+}
+
+// ShrinkBudget is the time for shrinking a failure of a test that has the given share.
+func ShrinkBudget(share time.Duration) time.Duration {
+	return min(max(share/2, 5*time.Second), 20*time.Second)
 }

@@ -108,6 +108,8 @@ func (r role) isCall() bool { return r == call || r == fileCall }
 func (e *excerpter) roleOf(line Line) role {
 	event := &e.j.Events[line.Event]
 	switch remark, _ := event.Data.(*journal.Remark); {
+	case line.Note:
+		return milestone
 	case line.Printed:
 		return printed
 	case event.Kind == journal.ProcessDied, event.Kind == journal.ProcessThawed, event.Kind == journal.ErrorReported, isRestart(event),
@@ -185,6 +187,12 @@ func (e *excerpter) costs() []int {
 			costs[i] = max(costs[i], previous[line.Process]+1)
 		}
 		previous[line.Process] = costs[i]
+	}
+	// The last calls and reports include the one that has violated the invariant.
+	for i, left := len(costs)-1, maxAnchors; i >= 0 && left > 0; i-- {
+		if e.lines[i].Note {
+			costs[i], left = 0, left-1
+		}
 	}
 	return costs
 }

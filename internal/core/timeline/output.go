@@ -17,6 +17,7 @@ import (
 type Line struct {
 	Event   int // an index of the journal; for a printed line, that of the event before it
 	Printed bool
+	Note    bool // the harness has printed it
 	Process int
 	Time    time.Duration
 	Text    string
@@ -43,6 +44,10 @@ func linesOf(j *journal.Journal, texts []string, divides func(event int) bool) (
 	}
 	for i := range j.Events {
 		for ; len(output) > 0 && output[0].Before <= i; output = output[1:] {
+			if o := output[0]; o.Note {
+				lines = append(lines, Line{Event: max(0, i-1), Printed: true, Note: true, Process: o.Process, Time: o.Time, Text: Printable(o.Text)})
+				continue
+			}
 			for text := range strings.Lines(output[0].Text) {
 				key := fmt.Sprint(output[0].Process, pattern(text))
 				alike[key] = append(alike[key], len(lines))

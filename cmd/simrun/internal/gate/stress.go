@@ -10,7 +10,7 @@ import (
 
 func (r reader) stress(entries []value) (steps []step) {
 	for _, entry := range entries {
-		fields := entry.fields("packages", "budget", "timeout", "margin", "faults", "race", "short", "run", "skip", "tags", "seed")
+		fields := entry.fields("packages", "budget", "timeout", "margin", "faults", "race", "no-race", "no-real-runs", "short", "run", "skip", "tags", "seed")
 		var packages []string
 		for _, pattern := range fields["packages"].items() {
 			packages = append(packages, pattern.text())
@@ -22,13 +22,16 @@ func (r reader) stress(entries []value) (steps []step) {
 		config := parseEntry(entry, fields, r.parse.Stress)
 		steps = append(steps, func(ctx context.Context) error {
 			config.Packages, config.Report, config.Keep = packages, r.Report, true
-			tests, err := config.Search(ctx, r.stderr, func(t *stress.Test, _, _ int) {
+			outcome, err := config.Search(ctx, r.stderr, func(t *stress.Test, _, _ int) {
 				if t.Kept != "" {
 					r.kept = append(r.kept, t.Kept)
 				}
 			})
-			r.findings.Results = append(r.findings.Results, stress.Results(tests)...)
-			return err
+			if err != nil {
+				return err
+			}
+			r.findings.Results = append(r.findings.Results, outcome.Results()...)
+			return outcome.Broken()
 		})
 	}
 	return steps

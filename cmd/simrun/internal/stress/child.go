@@ -3,6 +3,8 @@ package stress
 // Running a test binary.
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,13 +17,14 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 )
 
 // command returns the test's binary, with a request or core.Off.
-func (c *Config) command(ctx context.Context, t *Test, request string, flags ...string) *exec.Cmd {
-	command := exec.CommandContext(ctx, t.binary, append(flags, fmt.Sprint("-test.short=", c.Short), "-test.skip="+c.Skip)...)
+func (c *Config) command(ctx context.Context, t *Test, binary, request string, flags ...string) *exec.Cmd {
+	command := exec.CommandContext(ctx, binary, append(flags, fmt.Sprint("-test.short=", c.Short), "-test.skip="+c.Skip)...)
 	command.Args = append(command.Args, c.Args...)
 	command.Dir, command.WaitDelay = t.Dir, time.Second
 	// A module for Go 1.22 or older would get timers that virtual time cannot serve.
@@ -30,10 +33,10 @@ func (c *Config) command(ctx context.Context, t *Test, request string, flags ...
 	return command
 }
 
-// list returns the top-level tests that --run and --skip select.
+// list returns the top-level tests and the examples that --run and --skip select.
 func (c *Config) list(ctx context.Context, t *Test) (names []string, err error) {
 	request, _ := json.Marshal(core.Request{List: true}) // it has only numbers and strings
-	out, err := c.command(ctx, t, string(request), "-test.run="+c.Run).CombinedOutput()
+	out, err := c.command(ctx, t, t.binary.path, string(request), "-test.run="+c.Run).CombinedOutput()
 	if err != nil {
 		return nil, fmt.Errorf("the tests of %s do not start: %w\n%s", t.ImportPath, err, out)
 	}
@@ -45,74 +48,116 @@ func (c *Config) list(ctx context.Context, t *Test) (names []string, err error) 
 	return names, nil
 }
 
-// selecting returns the flag that selects the test, and those of its subtests that --run names.
+// selecting returns the pattern that selects the test, and those of its subtests that --run names.
 func (c *Config) selecting(t *Test) string {
-	if _, subtests, has := strings.Cut(c.Run, "/"); has && !strings.Contains(c.Run, "|") {
-		return shell.RunPattern(t.Name) + "/" + subtests
+	if t.together != nil {
+		return shell.RunPattern(t.together...)
 	}
-	return shell.RunPattern(t.Name)
+	var patterns []string
+	for _, subtests := range c.subtestPattern(t.Name) {
+		patterns = append(patterns, shell.RunPattern(t.Name)+"/"+subtests)
+	}
+	return cmp.Or(strings.Join(patterns, "|"), shell.RunPattern(t.Name))
 }
 
-func (c *Config) search(ctx context.Context, t *Test, share time.Duration, cores int) error {
-	began, request := time.Now(), c.Request
-	defer func() { t.Took = time.Since(began) }()
-	request.Budget, request.Command, request.Output = share, c.commandLine(t), t.binary+"."+t.Name+".json"
-	request.Keep = c.Keep && t.Own // a dependency's folder is not the user's to change
-	defer os.Remove(request.Output)
-	encoded, _ := json.Marshal(request) // it has only numbers and strings
-	limited, cancel := context.WithTimeout(ctx, share+c.Timeout)
-	defer cancel()
-	if c.Debug {
-		limited = context.WithoutCancel(ctx) // Ctrl-C is for the debugger
+// subtestPattern returns what the alternatives of --run ask of a test's subtests, or nil for all.
+func (c *Config) subtestPattern(test string) (patterns []string) {
+	for _, alternative := range splitPattern(c.Run, '|') {
+		levels := splitPattern(alternative, '/')
+		if matches, _ := regexp.MatchString(levels[0], test); matches && len(levels) == 1 { // it was checked
+			return nil
+		} else if matches {
+			patterns = append(patterns, strings.Join(levels[1:], "/"))
+		}
 	}
-	command := c.command(limited, t, string(encoded), "-test.run="+c.selecting(t))
+	return patterns
+}
+
+// splitPattern splits a pattern as package testing does: not in brackets, nor after a backslash.
+func splitPattern(pattern string, separator byte) (parts []string) {
+	start, brackets, parentheses := 0, 0, 0
+	for i := 0; i < len(pattern); i++ {
+		switch c := pattern[i]; {
+		case c == '\\':
+			i++
+		case c == '[':
+			brackets++
+		case c == ']':
+			brackets = max(0, brackets-1)
+		case brackets > 0:
+		case c == '(':
+			parentheses++
+		case c == ')':
+			parentheses--
+		case c == separator && parentheses == 0:
+			parts, start = append(parts, pattern[start:i]), i+1
+		}
+	}
+	return append(parts, pattern[start:])
+}
+
+// search goes on with the search of a test, in a supervised process.
+func (s *session) search(ctx context.Context, t *Test, share time.Duration, cores int, race bool) error {
+	began, request, binary, selected := time.Now(), s.Request, t.binary.path, s.selecting(t)
+	defer func() { t.Took += time.Since(began) }()
+	if race {
+		binary = t.binary.racePath
+	}
+	if t.together != nil {
+		selected = shell.RunPattern(t.together[0])
+	} else if strings.Contains(t.Name, "/") {
+		request.Subtest = t.Name
+	}
 	if t.Standard {
 		cores = 1 // its runs share their variables
 	}
-	command.Env = append(command.Env, fmt.Sprint("GOMAXPROCS=", cores))
-	var out []byte
-	var ended error
-	if c.Debug {
-		if err := debug(command); err != nil {
-			return err
-		}
-	} else if out, ended = command.CombinedOutput(); ctx.Err() != nil {
-		return errors.New("interrupted")
-	}
-	switch text, err := os.ReadFile(request.Output); {
-	case err == nil && json.Unmarshal(text, &t.Result) == nil:
-	case c.Debug:
-		t.Class, t.Reason = core.Skipped, "the debugger ended the run"
-	case limited.Err() != nil:
-		t.Class, t.Reason = core.NotSimulated, fmt.Sprintf("its runs took over %v of real time (--timeout)", c.Timeout)
-	default:
-		t.Class, t.Reason = core.NotSimulated, fmt.Sprintf("the simulation ended with %v: %s", ended, crashOf(out))
-	}
-	if t.Error != "" {
-		return errors.New(t.Error)
-	}
-	if t.Kept != "" {
-		t.Kept = filepath.Join(t.Dir, t.Kept)
-	}
-	switch {
-	case t.Class == core.AlwaysFails:
-		c.compareWithGoTest(ctx, t)
-	case t.Class == core.Fails && !c.Replay:
-		return c.confirm(ctx, t)
-	}
-	return nil
-}
-
-// confirm replays a failure in a new process, as the user will. Within the search it may replay
-// only because an earlier run has left something behind, such as a running tracer.
-func (c *Config) confirm(ctx context.Context, t *Test) error {
-	replay, again := *c, &Test{TestedPackage: t.TestedPackage, Name: t.Name, binary: t.binary}
-	replay.Replay, replay.Seed, replay.Plan, replay.Report = true, t.Seed, t.Plan, ""
-	if err := replay.search(ctx, again, c.Timeout, 1); err != nil || again.Class == core.Fails {
+	output, err := os.MkdirTemp(s.folder, "result-")
+	if err != nil {
 		return err
 	}
-	_, _ = os.Remove(t.Kept), os.Remove(t.Page) // there may be neither
-	t.Result = core.Result{Class: core.NotSimulated, Runs: t.Runs, Reason: core.DoesNotReplay + t.Reason}
+	request.Budget, request.Command, request.Output = share, s.commandLine(t, race), filepath.Join(output, "result.json")
+	request.FirstRound, request.Together = t.Rounds, t.together
+	request.Keep = s.Keep && t.Own      // a dependency's folder is not the user's to change
+	encoded, _ := json.Marshal(request) // it has only numbers and strings
+	limited, cancel := context.WithTimeout(ctx, share+s.Timeout)
+	defer cancel()
+	if s.Debug {
+		limited = context.WithoutCancel(ctx) // Ctrl-C is for the debugger
+	}
+	var out bytes.Buffer
+	next := func([]string) *exec.Cmd {
+		command := s.command(limited, t, binary, string(encoded), "-test.run="+selected)
+		command.Env, command.Stdout, command.Stderr = append(command.Env, fmt.Sprint("GOMAXPROCS=", cores)), &out, &out
+		return command
+	}
+	status := 0
+	if s.Debug {
+		err = debug(next(nil))
+	} else if status, err = worker.Supervise(&out, next); ctx.Err() != nil {
+		return errors.New("interrupted")
+	}
+	var r core.Result
+	switch text, missing := os.ReadFile(request.Output); {
+	case limited.Err() != nil && missing != nil:
+		r.Class, r.Reason = core.NotSimulated, fmt.Sprintf("its runs took over %v of real time (--timeout)", s.Timeout)
+	case err != nil:
+		return err
+	case missing == nil && json.Unmarshal(text, &r) == nil:
+	case s.Debug:
+		r.Class, r.Reason = core.Skipped, "the debugger ended the run"
+	default:
+		r.Class, r.Reason = core.NotSimulated, fmt.Sprintf("the simulation ended with exit status %d: %s", status, crashOf(out.Bytes()))
+	}
+	if r.Error != "" {
+		return errors.New(r.Error)
+	}
+	if r.Kept != "" {
+		r.Kept = filepath.Join(t.Dir, r.Kept)
+	}
+	if r.Class == core.AlwaysFails {
+		s.compareWithGoTest(ctx, t, &r)
+	}
+	t.add(r, race)
 	return nil
 }
 
@@ -136,19 +181,12 @@ func crashOf(output []byte) string {
 	return first
 }
 
-// compareWithGoTest blames the simulation for a test that fails only there.
-func (c *Config) compareWithGoTest(ctx context.Context, t *Test) {
-	plain := c.command(ctx, t, core.Off, "-test.run="+c.selecting(t), fmt.Sprint("-test.timeout=", c.Timeout))
-	if plain.Run() == nil {
-		t.Class, t.Reason = core.NotSimulated, core.OnlyWhenSimulated+t.Reason
-	} else {
-		t.Class, t.Reason = core.Fails, t.Reason+" (it fails in go test too)"
-	}
-}
-
 // commandLine selects the test, with the flags that change its runs or their verdict.
-func (c *Config) commandLine(t *Test) string {
-	words := append(append([]string{"stress", t.ImportPath}, c.buildFlags()...), "-run", c.selecting(t))
+func (c *Config) commandLine(t *Test, race bool) string {
+	words := append(append([]string{"stress", t.ImportPath}, c.buildFlags(race)...), "-run", c.selecting(t))
+	if t.together != nil {
+		words = append(words, "--together")
+	}
 	if c.Short {
 		words = append(words, "-short")
 	}

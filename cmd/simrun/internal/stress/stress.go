@@ -3,21 +3,18 @@
 package stress
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
-	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	_ "github.com/fencepost-sim/fencepost" // the source of the harness
-	"github.com/fencepost-sim/fencepost/internal/core/page"
+	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 )
@@ -29,21 +26,48 @@ type Config struct {
 	Run, Skip    string
 	Tags         string
 	Race, Short  bool
-	Timeout      time.Duration // of one test, beyond its share of the budget
+	// NoRace leaves out the part of the search that looks for data races.
+	NoRace bool
+	// NoRealRuns keeps every test from running outside the simulation.
+	NoRealRuns bool
+	// AllTogether runs the selected tests of a package in one process, to replay their failure.
+	AllTogether bool
+	Patches     string        // the folder for reproducers
+	Timeout     time.Duration // of one test, beyond its share of the budget
 }
 
-// Test is a top-level test, and its result.
+// Test is a top-level test, a subtest that is searched alone, or the parallel tests of a package.
 type Test struct {
 	overlay.TestedPackage
 	Name string
 	core.Result
 	Took time.Duration
+	// Real is the result on the stock runtime, of a test that stands for its cause.
+	Real *confirm.Result
 
-	binary string
+	binary       *binary
+	together     []string
+	race         bool   // its result is of the binary with the race detector
+	patch, issue string // files
 }
 
-// Search builds the tests and searches each. It calls done after each, never concurrently.
-func (c *Config) Search(ctx context.Context, progress io.Writer, done func(t *Test, finished, of int)) ([]*Test, error) {
+// binary has the tests of a package.
+type binary struct {
+	path, racePath string
+}
+
+// Outcome is the result of simrun stress.
+type Outcome struct {
+	Tests []*Test
+	// Causes groups the failing tests, in the order of their rank.
+	Causes [][]*Test
+	// Examples counts those that were left out. Notes say what else was.
+	Examples int
+	Notes    []string
+}
+
+// Search builds the tests and searches each. It calls done after each search, never concurrently.
+func (c *Config) Search(ctx context.Context, progress io.Writer, done func(t *Test, finished, of int)) (*Outcome, error) {
 	folder, err := os.MkdirTemp("", "fencepost-stress-")
 	if err != nil {
 		return nil, err
@@ -54,78 +78,100 @@ func (c *Config) Search(ctx context.Context, progress io.Writer, done func(t *Te
 			return nil, err
 		}
 	}
-	tests, err := c.build(ctx, folder, progress)
-	if err != nil {
+	s := &session{Config: c, folder: folder, progress: progress, done: done}
+	if err := s.build(ctx); err != nil {
 		return nil, err
 	}
-	if c.Replay && len(tests) > 1 {
-		return nil, fmt.Errorf("--replay needs one test, but %d match; select it with --run", len(tests))
-	}
-	workers := min(runtime.GOMAXPROCS(0), len(tests))
-	if !c.Replay {
-		fmt.Fprintf(progress, "searching %s for %v, %d at a time\n", page.Plural(len(tests), "test"), c.Budget, workers)
-	}
-	deadline, finished := time.Now().Add(c.Budget), 0
-	var mutex sync.Mutex
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(workers)
-	for i, test := range tests {
-		group.Go(func() error {
-			// What earlier tests have left over goes to the later ones.
-			turns := (len(tests) - i + workers - 1) / workers
-			share := max(time.Until(deadline)/time.Duration(turns), time.Millisecond)
-			if err := c.search(ctx, test, share, runtime.GOMAXPROCS(0)/workers); err != nil {
-				return fmt.Errorf("%s %s: %w", test.ImportPath, test.Name, err)
-			}
-			mutex.Lock()
-			defer mutex.Unlock()
-			finished++
-			done(test, finished, len(tests))
-			return nil
-		})
-	}
-	return tests, group.Wait()
+	err = s.searchAll(ctx) // an interrupted search still shows what it has found
+	s.Tests = s.where(func(t *Test) bool { return t.Class != "" || t.Name == buildFailure })
+	return &s.Outcome, cmp.Or(err, s.rank(ctx))
 }
 
-func (c *Config) buildFlags() (flags []string) {
+// session is the state of Search.
+type session struct {
+	*Config
+	Outcome
+	folder   string
+	progress io.Writer
+	done     func(t *Test, finished, of int)
+	real     realRuns
+}
+
+func (c *Config) buildFlags(race bool) (flags []string) {
 	if c.Tags != "" {
 		flags = append(flags, "-tags="+c.Tags)
 	}
-	if c.Race {
+	if c.Race || race {
 		flags = append(flags, "-race")
 	}
 	return flags
 }
 
-func (c *Config) build(ctx context.Context, folder string, progress io.Writer) (tests []*Test, err error) {
-	flags := c.buildFlags()
-	if c.Debug {
+// buildFailure stands in for the tests of a package that does not build, or does not start.
+const buildFailure = "[build]"
+
+func (s *session) build(ctx context.Context) error {
+	flags := s.buildFlags(false)
+	if s.Debug {
 		flags = append(flags, "-gcflags=all=-N -l")
 	}
-	build, err := overlay.PrepareStress(flags, progress)
+	build, err := overlay.PrepareStress(flags, s.progress)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	packages, err := build.Packages(c.Packages)
+	packages, err := build.Packages(s.Packages)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	for i, p := range packages {
-		fmt.Fprintf(progress, "building %s (%d of %d)\n", p.ImportPath, i+1, len(packages))
-		binary := filepath.Join(folder, strings.ReplaceAll(p.ImportPath, "/", "-")+".test")
-		if err := build.Compile(ctx, p.ImportPath, binary); err != nil {
-			return nil, err
+		fmt.Fprintf(s.progress, "building %s (%d of %d)\n", p.ImportPath, i+1, len(packages))
+		b := &binary{path: filepath.Join(s.folder, fmt.Sprint(i), strings.ReplaceAll(p.ImportPath, "/", "-")+".test")}
+		var names []string
+		if err = build.Compile(ctx, p.ImportPath, b.path); err == nil {
+			names, err = s.list(ctx, &Test{TestedPackage: p, binary: b})
 		}
-		names, err := c.list(ctx, &Test{TestedPackage: p, binary: binary})
-		if err != nil {
-			return nil, err
+		if err != nil && (len(packages) == 1 || ctx.Err() != nil) {
+			return err
+		} else if err != nil {
+			s.Tests = append(s.Tests, &Test{TestedPackage: p, Name: buildFailure, Result: core.Result{Error: err.Error()}})
 		}
+		var tests []*Test
 		for _, name := range names {
-			tests = append(tests, &Test{TestedPackage: p, Name: name, binary: binary})
+			if strings.HasPrefix(name, "Example") {
+				s.Examples++
+			} else {
+				tests = append(tests, &Test{TestedPackage: p, Name: name, binary: b})
+			}
+		}
+		if s.AllTogether && len(tests) > 1 {
+			tests = []*Test{together(tests)}
+		}
+		s.Tests = append(s.Tests, tests...)
+	}
+	switch {
+	case len(s.Tests) == 0:
+		return errors.New("no test matches in " + strings.Join(s.Packages, " "))
+	case s.Replay && len(s.Tests) > 1:
+		return fmt.Errorf("--replay needs one test, but %d match; select it with --run", len(s.Tests))
+	}
+	return nil
+}
+
+// together returns the tests of one package as one.
+func together(tests []*Test) *Test {
+	all := &Test{TestedPackage: tests[0].TestedPackage, Name: "[together]", binary: tests[0].binary}
+	for _, t := range tests {
+		all.together = append(all.together, t.Name)
+	}
+	return all
+}
+
+// Broken returns the errors of the packages that do not build.
+func (o *Outcome) Broken() (err error) {
+	for _, t := range o.Tests {
+		if t.Name == buildFailure {
+			err = errors.Join(err, errors.New(t.Error))
 		}
 	}
-	if len(tests) == 0 {
-		return nil, errors.New("no test matches in " + strings.Join(c.Packages, " "))
-	}
-	return tests, nil
+	return err
 }

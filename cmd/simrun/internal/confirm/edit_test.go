@@ -1,0 +1,74 @@
+package confirm
+
+import (
+	"go/parser"
+	"go/token"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+)
+
+const sample = `package p
+
+func f() {
+	mu.Lock()
+	defer group.Done()
+	n.Store(n.Load() + 1)
+	go func() { close(a); b.Store(1) }()
+	select {
+	case <-a:
+	default:
+	}
+	for range a {
+	}
+	if ok && // 14
+		b.Load() {
+	}
+}`
+
+func TestADelayGoesBeforeItsOperationAndAddsNoLine(t *testing.T) {
+	for _, c := range []struct {
+		from, to int
+		want     string
+	}{
+		{0, 4, "\tD; mu.Lock()"},
+		{4, 5, "defer group.Done(); defer D"},
+		{6, 6, "n.Store(fencepostPass(n.Load(), 0, 1, 1, 0) + 1)"},
+		{7, 7, "{ close(a); D; b.Store(1) }"},
+		{7, 0, "go func() { D; close(a)"},
+		{4, 9, "\tD; select {"},
+		{8, 0, "case <-a: D;"},
+		{4, 12, "D; for range a {\n\t; D }"},
+		{4, 15, "\tD; if ok"},
+		{4, 0, "mu.Lock(); D"},
+	} {
+		folder := t.TempDir()
+		path := filepath.Join(folder, "p.go")
+		if err := os.WriteFile(path, []byte(sample), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		line := func(n int) finding.Source {
+			return map[bool]finding.Source{true: {Path: path, Line: n}}[n > 0]
+		}
+		files, err := edited([]delay{{finding.Hold{From: line(c.from), To: line(c.to)}, 1, 1, 0}})
+		got := strings.ReplaceAll(files[path], "fencepostDelay(0, 1, 1, 0)", "D")
+		if err != nil || !strings.Contains(got, c.want) || strings.Count(got, "\n") != strings.Count(sample, "\n") {
+			t.Fatalf("lines %d to %d: %v; want %q in\n%s", c.from, c.to, err, c.want, got)
+		}
+		apply := exec.Command("git", "apply")
+		apply.Dir, apply.Stdin = folder, strings.NewReader(files.patch(folder))
+		if out, err := apply.CombinedOutput(); err != nil {
+			t.Fatal(err, string(out))
+		}
+		for name, content := range files {
+			patched, _ := os.ReadFile(name)
+			if _, err := parser.ParseFile(token.NewFileSet(), name, patched, 0); err != nil || string(patched) != content {
+				t.Errorf("%v: the patch makes\n%s\nand not\n%s", err, patched, content)
+			}
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/core/stress"
+)
+
+func wantParts(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("%q is missing from:\n%s", part, text)
+		}
+	}
+}
+
+func TestStressRanksCausesAndConfirmsThemWithAPatch(t *testing.T) {
+	inModule(t, "testdata/causes")
+	folder, _ := os.Getwd()
+	exit, out, stderr := simrun("stress", "--no-race", "--budget=10h", "--timeout=10m", "--report=out", "-run", "Paced|Busy|Rows|Timing|Example", ".")
+	if exit != exitViolated {
+		t.Fatal(exit, out, stderr)
+	}
+	wantParts(t, stderr, "with delays for real")
+	wantParts(t, out, "stops between", "m.mutex.Lock() // to read", "m.mutex.Lock() // to clear", "meanwhile goroutine ", "    also      Test",
+		"TestRows/torn fails at", "--- TIMING: 1 more", "left out: 1 example", "3 fail, 4 depend on timing")
+	ranked := regexp.MustCompile(`\n2 causes:\n 1. in the code, confirmed: a switch between meter.go:36 and meter.go:39.* and 1 more\)\n 2. flaky test, confirmed: .*\(TestRows\)\n$`)
+	if !ranked.MatchString(out) {
+		t.Error("the output does not end with its causes:\n" + out)
+	}
+	junit, _ := os.ReadFile("out/junit.xml")
+	if strings.Index(string(junit), "TestBusy") > strings.Index(string(junit), "TestRows") {
+		t.Error("JUnit has another order")
+	}
+	pages, _ := filepath.Glob("out/*TestRows.html")
+	html, _ := os.ReadFile(strings.Join(pages, ""))
+	wantParts(t, string(html), "How the goroutines meet", "n.Store(n.Load() &#43; 1)")
+
+	issue, _ := os.ReadFile("out/cause-2.md")
+	if wantParts(t, string(issue), "example.com/causes", "````text\ncauses_test.go:", "```diff\n", "git apply delay.patch"); strings.Contains(string(issue), folder) {
+		t.Errorf("the page names %s:\n%s", folder, issue)
+	}
+	_, command, _ := strings.Cut(regexp.MustCompile(`(?m)^go test .*`).FindString(string(issue)), "go ")
+	if passed, err := exec.Command("go", shellWords(command)...).CombinedOutput(); err != nil {
+		t.Fatalf("it fails without the patch:\n%s", passed)
+	}
+	if applied, err := exec.Command("git", "apply", "out/cause-2.patch").CombinedOutput(); err != nil {
+		t.Fatal(err, string(applied))
+	}
+	failed, _ := exec.Command("go", append(shellWords(command), "-count=20")...).CombinedOutput()
+	wantParts(t, string(failed), "--- FAIL: TestRows/torn")
+}
+
+func TestStressTellsTimingFromBugsAndWorkFromHangs(t *testing.T) {
+	inModule(t, "testdata/causes")
+	results, _ := stressResults(t, exitHolds, "--no-real-runs", "-run", "Timing|Polling|OneGoroutine|RawDatagrams", ".")
+	if runs := results["TestOneGoroutine"].Runs; runs != 1 {
+		t.Errorf("%d runs of a test with one goroutine", runs)
+	}
+	for test, text := range map[string]string{
+		"TestTimingOfALease": ": expired", "TestTimingOfAJob": "causes_test.go:", "TestTimingOfASleep": "deadlocked", "TestTimingWithAPrint": "still working",
+	} {
+		wantClass(t, results, test, stress.Timing, text)
+	}
+	for _, test := range []string{"TestPolling", "TestOneGoroutine", "TestRawDatagrams"} {
+		wantClass(t, results, test, stress.Passes, "")
+	}
+}
+
+func TestStressFindsWhatTestsDoToEachOther(t *testing.T) {
+	inModule(t, "testdata/causes")
+	results, output := stressResults(t, exitViolated, "./late")
+	wantClass(t, results, "TestUse", stress.NotSimulated, "it needs an earlier test")
+	wantClass(t, results, "TestLeavesATimer", stress.Fails, "after the test has returned")
+	wantClass(t, results, "[together]", stress.Fails, "another test has changed the level")
+	_, line, _ := strings.Cut(reproduceLine.FindString(output["[together]"]), " stress ")
+	replayed, _ := stressResults(t, exitViolated, shellWords(line)...)
+	wantClass(t, replayed, "[together]", stress.Fails, "another test has changed the level")
+
+	exit, out, stderr := simrun("stress", "--no-race", "--no-real-runs", "-run", "TestUse", "./late")
+	if wantParts(t, out, "was not compared with go test", "WARNING: nothing was searched"); exit != exitHolds || strings.Contains(stderr, "for real") {
+		t.Error(exit, stderr)
+	}
+}
+
+func TestStressSelectsAndBuildsAsGoTestDoes(t *testing.T) {
+	inModule(t, "testdata/causes")
+	results, _ := stressResults(t, exitHolds, "-run", "TestRows/(atomic|none)", ".")
+	wantClass(t, results, "TestRows", stress.Passes, "")
+
+	for path, body := range map[string]string{"a/b-c": "", "a-b/c": `t.Skip("the second")`, "a/broken": "missing()"} {
+		source := "package x\nimport \"testing\"\nfunc TestX(t *testing.T) {" + body + "}\n"
+		if os.MkdirAll(path, 0o777) != nil || os.WriteFile(path+"/x_test.go", []byte(source), 0o600) != nil {
+			t.Fatal("cannot write", path)
+		}
+	}
+	exit, out, stderr := simrun("stress", "--no-race", "-json", "./a/...", "./a-b/...")
+	wantParts(t, out, `{"Action":"start","Package":"example.com/causes/a/b-c"}`, `"Action":"pass","Package":"example.com/causes/a/b-c","Test":"TestX"`,
+		`"Action":"skip","Package":"example.com/causes/a-b/c"`, `"Action":"fail","Package":"example.com/causes/a/broken"`, "undefined: missing")
+	if exit == exitHolds || exit == exitViolated {
+		t.Error(exit, stderr)
+	}
+}

@@ -1,0 +1,134 @@
+package finding
+
+// A story as text, with the source of its lines.
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
+)
+
+// find returns the source of a site such as "pool.go:81". A site names no folder, so find tries the
+// files that the run has visited, and the test's folder.
+func (n *narrator) find(site string) Source {
+	file, number, _ := strings.Cut(site, ":")
+	line, err := strconv.Atoi(number)
+	found := ""
+	for visited := range n.hits {
+		if path.Base(visited.Path) == file {
+			found = max(found, visited.Path)
+		}
+	}
+	if _, missing := os.Stat(file); found == "" && missing == nil {
+		found, _ = filepath.Abs(file) // without it there is no source
+	}
+	if err != nil || found == "" {
+		return Source{}
+	}
+	return Source{Path: filepath.ToSlash(found), Line: line, InTest: strings.HasSuffix(file, "_test.go")}
+}
+
+// Text tells the story that ends with a violation. It is "" without a hold.
+func (s Story) Text(v Violation) string {
+	var text strings.Builder
+	say := func(label, format string, values ...any) {
+		fmt.Fprintf(&text, "%-10s"+format+"\n", append([]any{label}, values...)...)
+	}
+	show := func(lines ...Source) {
+		for _, line := range lines {
+			if line.Line > 0 {
+				text.WriteString(strings.TrimRight(fmt.Sprintf("%12s%-22s %s", "", line, sourceText(line)), " ") + "\n")
+			}
+		}
+	}
+	earlier := max(0, len(s.Holds)-search.FewSwitches)
+	if earlier > 0 {
+		say("switches", "%d come first, and then these:", earlier)
+	}
+	for _, h := range s.Holds[earlier:] {
+		if h.Span > switchSpan {
+			say("pause", "of %v at %s, in %s", h.Span, h.At(), h.At().Function)
+		} else {
+			say("switch", "at %s, in %s", h.At(), h.At().Function)
+		}
+		say("", "%s %s", h.Goroutine, h.how())
+		if show(h.From, h.To); len(h.Callers) > 0 {
+			var callers []string
+			for _, caller := range h.Callers[:min(len(h.Callers), maxCallers)] {
+				callers = append(callers, caller.String())
+			}
+			say("", "called from %s", strings.Join(callers, ", "))
+		}
+		for _, other := range h.Meanwhile {
+			if other.Omitted > 0 {
+				say("meanwhile", "%s runs these lines, and %d more", other.Goroutine, other.Omitted)
+			} else {
+				say("meanwhile", "%s runs", other.Goroutine)
+			}
+			show(other.Lines...)
+		}
+	}
+	if len(s.Holds) > 0 && s.Failed.Line > 0 {
+		say("then", "%s fails at", cmp.Or(v.Test, v.Process, "the run"))
+		show(s.Failed)
+	}
+	return text.String()
+}
+
+const (
+	// switchSpan is the longest pause that only lets the other goroutines run.
+	switchSpan = 1000 // nanoseconds
+	maxCallers = 4
+)
+
+func (h Hold) how() string {
+	switch {
+	case h.Late && h.To.Line == 0:
+		return "is late to run after"
+	case h.Late:
+		return "is late to run between"
+	case h.From.Line == 0:
+		return "starts, and stops before"
+	}
+	return "stops between"
+}
+
+// sourceText returns a line as it is in its file, or "". A select says nothing without its cases.
+func sourceText(at Source) string {
+	const width = 100
+	content, _ := os.ReadFile(at.Path) // a build with -trimpath has no such file
+	lines := strings.Split(string(content), "\n")
+	if at.Line > len(lines) {
+		return ""
+	}
+	text := strings.TrimSpace(lines[at.Line-1])
+	if indent, is := strings.CutSuffix(strings.TrimRight(lines[at.Line-1], "\r"), "select {"); is {
+		for _, line := range lines[at.Line:] {
+			if rest, level := strings.CutPrefix(line, indent); level && (strings.HasPrefix(rest, "case ") || strings.HasPrefix(rest, "default:")) {
+				rest, _, _ = strings.Cut(rest, "//")
+				text += " " + strings.TrimSpace(rest)
+			} else if level && strings.HasPrefix(rest, "}") {
+				text += " }"
+				break
+			}
+		}
+	}
+	runes := []rune(strings.Map(func(r rune) rune {
+		if !unicode.IsGraphic(r) {
+			return ' '
+		}
+		return r
+	}, redact.Text(text)))
+	if len(runes) > width {
+		return string(runes[:width]) + "…"
+	}
+	return string(runes)
+}

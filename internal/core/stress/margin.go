@@ -1,0 +1,51 @@
+package stress
+
+// The margin of a test: the shortest pause that makes it fail.
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
+)
+
+// withSpan returns the same failure with pauses of another length, or nil.
+func withSpan(f *finding.Failure, span time.Duration) *finding.Failure {
+	plan := f.Outcome.Plan
+	if plan.Goroutines == nil {
+		return nil
+	}
+	plan.Goroutines = &faults.Interleaving{Variant: plan.Goroutines.Variant, Switches: slices.Clone(plan.Goroutines.Switches)}
+	for i, s := range plan.Goroutines.Switches {
+		if s.Span > 0 {
+			plan.Goroutines.Switches[i].Span, plan.Goroutines.Switches[i].UntilTimer = span, false
+		}
+	}
+	return again(f, plan, world.Hooks{})
+}
+
+// shortestPause bisects the span of a failure's pauses, to two digits.
+func shortestPause(f *finding.Failure) *finding.Failure {
+	if mere := withSpan(f, 0); mere != nil {
+		return mere
+	}
+	for passes, fails := time.Microsecond, longestPause(f.Outcome.Plan); ; {
+		span := rounded(math.Sqrt(float64(passes) * float64(fails)))
+		if span <= passes || span >= fails {
+			return f
+		}
+		if shorter := withSpan(f, span); shorter != nil {
+			f, fails = shorter, span
+		} else {
+			passes = span
+		}
+	}
+}
+
+// rounded keeps two digits of a number of nanoseconds.
+func rounded(span float64) time.Duration {
+	return time.Duration(span).Round(time.Duration(math.Pow10(int(math.Log10(span)) - 1)))
+}

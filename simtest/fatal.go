@@ -1,0 +1,118 @@
+package simtest
+
+// Fatal errors, such as a stack overflow, end the whole test binary. Package worker starts another,
+// in which the run that caused one is a finding.
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
+	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/world"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
+)
+
+// superviseTests returns only in the process that is to run the tests.
+func superviseTests() {
+	joined, err := worker.Join()
+	if !joined && worker.Wanted() {
+		var status int
+		if status, err = worker.Supervise(os.Stderr, worker.Again); err == nil {
+			os.Exit(status)
+		}
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "fencepost: a fatal error will end all tests, since they cannot be supervised:", err)
+	}
+}
+
+// fatalFailure returns the failure of a search that has ended an earlier worker, or nil.
+func (s subject) fatalFailure() *finding.Failure {
+	death := worker.Fatal(s.search, s.trySuspects)
+	if death == nil {
+		return nil
+	}
+	run := fatalRun{death.Runs[0], fatalViolation(death.Report)}
+	plan, _ := faults.Parse(run.announced.Plan)
+	outcome, _ := run.Run(plan, run.announced.Seed, world.Hooks{})
+	return &finding.Failure{Name: fmt.Sprint("seed ", outcome.Seed), Subject: run, Outcome: outcome, Violation: run.violation}
+}
+
+// trySuspects repeats the runs that were under way when a worker died. Each death costs a process,
+// so there is no shrinking, but each single fault is tried before its whole plan.
+func (s subject) trySuspects(suspects []worker.Run) {
+	const maxSingles = 32
+	var all []worker.Run
+	for _, suspect := range suspects {
+		plan, _ := faults.Parse(suspect.Plan) // this binary has printed it
+		all = append(all, suspect)
+		for i := 0; i < min(len(plan.Faults), maxSingles) && s.options.Plan == ""; i++ {
+			suspect.Plan = faults.Plan{Faults: plan.Faults[i : i+1], Workload: plan.Workload, Goroutines: plan.Goroutines}.String()
+			all = append(all, suspect)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b worker.Run) int { return strings.Count(a.Plan, "\n") - strings.Count(b.Plan, "\n") })
+	s.rerun = true
+	for _, run := range all {
+		plan, _ := faults.Parse(run.Plan)
+		done := worker.Announce(run)
+		_, _ = s.simulate(plan, run.Seed, world.Hooks{}) // only its death would say something
+		done()
+	}
+}
+
+// fatalRun stands in for a subject that must not run again. It cannot be shrunk, and has no events.
+type fatalRun struct {
+	announced worker.Run
+	violation finding.Violation
+}
+
+// Run implements finding.Subject.
+func (f fatalRun) Run(plan faults.Plan, seed uint64, _ world.Hooks) (*finding.Outcome, error) {
+	if seed != f.announced.Seed || plan.String() != f.announced.Plan {
+		return nil, errors.New("simtest: another plan might end the test binary again")
+	}
+	j := &journal.Journal{}
+	j.Append(journal.Event{Kind: journal.RunStarted, Data: &journal.Start{Clock: startTime.UnixMilli()}})
+	j.Append(journal.Event{Kind: journal.RunEnded, Data: &journal.End{Reason: "a fatal error"}})
+	if plan.Goroutines != nil {
+		j.Goroutines.Switches = plan.Goroutines.Switches
+	}
+	return &finding.Outcome{Seed: seed, Plan: plan, Journal: j, Violations: []finding.Violation{f.violation}}, nil
+}
+
+// printedFrame matches a function and its line in a traceback.
+var printedFrame = regexp.MustCompile(`(?m)^(?:created by )?(\S+?)(?:\([^()]*\))?(?: in goroutine \d+)?\n\t(.*\.go:\d+)`)
+
+// fatalViolation shortens the runtime's report to its message and to the stack of the run. The
+// report is all that a dead process leaves, so here text has to be parsed.
+func fatalViolation(report string) finding.Violation {
+	const maxFrames = 12
+	_, message, _ := strings.Cut(report, "fatal error: ")
+	v := finding.Violation{Property: stress.NoFatal, What: headlineOf(message), InCode: true}
+	for goroutine := range strings.SplitSeq(report, "\n\n") {
+		if header := headlineOf(goroutine); !strings.Contains(header, "synctest bubble") || v.Site != "" {
+			continue
+		}
+		shown, last := 0, ""
+		for _, frame := range printedFrame.FindAllStringSubmatch(goroutine, -1) {
+			site := path.Base(frame[2])
+			if site != last && shown < maxFrames && simos.OfUser(frame[1], frame[2][:strings.LastIndex(frame[2], ":")]) {
+				if shown++; shown == 1 {
+					v.Site, v.InCode = site, !strings.Contains(site, "_test.go:")
+				}
+				v.What, last = v.What+"\n    "+site+" "+path.Base(frame[1]), site
+			}
+		}
+	}
+	return v
+}
