@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 )
 
 // longWork notes 400 steps, one a second. Its check cites the 50th and the 200th.
@@ -48,7 +50,7 @@ func TestAPageShowsTheCauseAndNoDatabaseThatTheWorldLacks(t *testing.T) {
 		t.Fatal(report, err)
 	}
 	path := filepath.Join(t.TempDir(), "page.html")
-	if err := writePage(path, "TestWork", &report.failures[0]); err != nil {
+	if err := writePage(path, "TestWork", &report.failures[0], finding.Story{}, ""); err != nil {
 		t.Fatal(err)
 	}
 	content, err := os.ReadFile(path)

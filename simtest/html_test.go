@@ -10,6 +10,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/sim/journal"
 )
 
@@ -35,7 +36,7 @@ func TestAFailureNamesItsPage(t *testing.T) {
 	}
 	failure := report.Failures[0].Shrink()
 	failure.Outcome.Journal.Output = []journal.Output{{Before: 1, Process: 1, Text: "<b>dials mongodb://a:secret@db\n"}}
-	output := checkID{test: "TestOrders/one", number: 1}.writeReport(failure.Core())
+	output := checkID{test: "TestOrders/one", number: 1}.writeReport(failure.Core(), finding.Story{})
 	path := strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(output), "report"))
 	if !strings.HasSuffix(path, "TestOrders-one-nothing-is-ordered.html") {
 		t.Errorf("got %q", output)

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"context"
+	"io"
 	"runtime"
 	"slices"
 	"strings"
@@ -105,7 +106,10 @@ func TestOnlyAFaultThatManyAcceptGetsANote(t *testing.T) {
 func TestFailuresShareOneBudgetForShrinking(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	options := Options{KeepGoing: true, Budget: time.Hour}
-	failures := mustExplore(t, options, twoBugs).failures
+	failures := mustExplore(t, options, func(w *World) {
+		twoBugs(w)
+		w.Finally("another invariant", func() error { return io.EOF })
+	}).failures
 	whole := failures[0].Subject.(subject).ShrinkRules().Budget
 	shrunk := shrinkEach(options, failures)
 	if len(shrunk) < 2 {

@@ -83,7 +83,7 @@ func TestStressFindsWhatTestsDoToEachOther(t *testing.T) {
 	replayed, _ := stressResults(t, exitViolated, shellWords(line)...)
 	wantClass(t, replayed, "[together]", stress.Fails, "another test has changed the level")
 
-	exit, out, stderr := simrun("stress", "--no-race", "--no-real-runs", "-run", "TestUse", "./late")
+	exit, out, stderr := simrun("stress", "--no-race", "--no-real-runs", "-run", "TestUse", "./late") // without TestCreate
 	if wantParts(t, out, "was not compared with go test", "WARNING: nothing was searched"); exit != exitHolds || strings.Contains(stderr, "for real") {
 		t.Error(exit, stderr)
 	}

@@ -16,7 +16,7 @@ var modulePath = regexp.MustCompile(`^"([a-z.]+\.(?:com|org|io|net|in|dev)(?:/[\
 
 func TestTheManualNamesEachLibraryThatTheRuntimeTreatsSpecially(t *testing.T) {
 	root := os.DirFS("../../..")
-	manual, err := fs.ReadFile(root, "docs/runtime.md")
+	manual, err := fs.ReadFile(root, "internal/core/runtime/overlay/README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func TestTheManualNamesEachLibraryThatTheRuntimeTreatsSpecially(t *testing.T) {
 			if literal, is := node.(*ast.BasicLit); is && !strings.Contains(literal.Value, "fencepost") {
 				if match := modulePath.FindStringSubmatch(literal.Value); match != nil {
 					if found++; !strings.Contains(string(manual), "`"+match[1]) {
-						t.Errorf("%s names %s: add it to its rule in docs/runtime.md", name, match[1])
+						t.Errorf("%s names %s: add it to its rule in internal/core/runtime/overlay/README.md", name, match[1])
 					}
 				}
 			}

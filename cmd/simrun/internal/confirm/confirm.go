@@ -106,7 +106,7 @@ func (r *Result) confirm(ctx context.Context, f Finding, limit time.Duration) (e
 	problem := errors.New("no delay at its lines has made the test fail in that way")
 	for _, delays := range attempts(f.Story.Holds) {
 		if err := r.try(ctx, t, delays); ctx.Err() != nil {
-			return fmt.Errorf("the time of %v is spent (--timeout)", limit)
+			return fmt.Errorf("the time of %v is spent (--timeout)", limit.Round(time.Second))
 		} else if err != nil {
 			return err
 		} else if r.Failed >= runs-1 {

@@ -154,9 +154,6 @@ func (s *session) search(ctx context.Context, t *Test, share time.Duration, core
 	if r.Kept != "" {
 		r.Kept = filepath.Join(t.Dir, r.Kept)
 	}
-	if r.Class == core.AlwaysFails {
-		s.compareWithGoTest(ctx, t, &r)
-	}
 	t.add(r, race)
 	return nil
 }

@@ -105,14 +105,14 @@ func (s *session) withRaceDetector(ctx context.Context) []*Test {
 func (t *Test) weight() float64 { return 1 + math.Log2(float64(1+t.NewPairs)) }
 
 // phase searches tests for some time, on all cores.
-func (s *session) phase(ctx context.Context, tests []*Test, budget time.Duration, race bool) error {
+func (s *session) phase(outer context.Context, tests []*Test, budget time.Duration, race bool) error {
 	workers, weights := max(1, min(runtime.GOMAXPROCS(0), len(tests))), 0.0
 	for _, t := range tests {
 		weights += t.weight()
 	}
 	deadline, finished := time.Now().Add(budget), 0
 	var mutex sync.Mutex
-	group, ctx := errgroup.WithContext(ctx)
+	group, ctx := errgroup.WithContext(outer)
 	group.SetLimit(workers)
 	for _, test := range tests {
 		// What earlier tests have left over goes to the later ones.
@@ -130,7 +130,10 @@ func (s *session) phase(ctx context.Context, tests []*Test, budget time.Duration
 			return nil
 		})
 	}
-	return group.Wait()
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	return s.judgeAlwaysFailing(outer)
 }
 
 // add merges the result of a further search into that of the test.

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
+	"time"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
 	"github.com/fencepost-sim/fencepost/faults"
@@ -23,48 +23,75 @@ import (
 // maxConfirmed bounds the time of confirmations: each may take --timeout.
 const maxConfirmed = 10
 
-// realRuns takes turns, since tests of one package may share a port or a file.
-type realRuns struct {
-	sync.Mutex
-	whole map[*binary][]byte // the output of all tests of a package
+func (s *session) announceRealRun(t *Test, how string) {
+	what := t.Name
+	if t.Violation.Late {
+		what = "the tests of " + t.ImportPath
+	}
+	fmt.Fprintf(s.progress, "running %s%s for real (--no-real-runs prevents that)\n", what, how)
 }
 
-func (s *session) announceRealRun(what string) {
-	fmt.Fprintf(s.progress, "running %s for real, as go test does (--no-real-runs prevents that)\n", what)
+// judgeAlwaysFailing settles the tests that fail in every simulated run. Real runs take turns,
+// since the tests of a package may share a port or a file.
+func (s *session) judgeAlwaysFailing(ctx context.Context) error {
+	for _, t := range s.where(func(t *Test) bool { return t.Class == core.AlwaysFails }) {
+		needsEarlier, err := s.passesAfterEarlierTests(ctx, t)
+		switch t.Class = core.NotSimulated; {
+		case err != nil:
+			return err
+		case needsEarlier:
+			t.Reason = "it needs an earlier test, and alone it fails: " + t.Reason
+		case s.NoRealRuns:
+			t.Reason = "it fails in every simulated run, and was not compared with go test: " + t.Reason
+		case s.failsForReal(ctx, t):
+			t.Class, t.Reason = core.Fails, t.Reason+" (it fails in go test too)"
+		default:
+			t.Reason = core.OnlyWhenSimulated + t.Reason
+		}
+	}
+	return nil
 }
 
-// compareWithGoTest judges a test that fails in every simulated run.
-func (s *session) compareWithGoTest(ctx context.Context, t *Test, r *core.Result) {
-	if s.NoRealRuns {
-		r.Class, r.Reason = core.NotSimulated, "it fails in every simulated run, and was not compared with go test: "+r.Reason
-		return
+// passesAfterEarlierTests simulates a test once after those that go test would run before it.
+func (s *session) passesAfterEarlierTests(ctx context.Context, t *Test) (bool, error) {
+	earlier := slices.DeleteFunc(slices.Clone(s.Tests[:slices.Index(s.Tests, t)]), func(other *Test) bool {
+		return other.binary != t.binary || !other.isOpen() || other.together != nil
+	})
+	if len(earlier) == 0 || t.together != nil || s.Replay {
+		return false, nil
 	}
-	s.real.Lock()
-	defer s.real.Unlock()
-	run := func(pattern string) ([]byte, error) {
-		return s.command(ctx, t, t.binary.path, core.Off, "-test.v", "-test.run="+pattern, fmt.Sprint("-test.timeout=", s.Timeout)).CombinedOutput()
+	once, config, all := *s, *s.Config, together(append(earlier, t))
+	config.Replay, config.Plan, config.Report, once.Config = true, "goroutines listed", "", &config
+	err := once.search(ctx, all, s.Timeout/2, 1, false)
+	return all.Class == core.Passes, err
+}
+
+func (s *session) failsForReal(ctx context.Context, t *Test) bool {
+	s.announceRealRun(t, "")
+	out, err := s.command(ctx, t, t.binary.path, core.Off, "-test.run="+s.realPattern(t), fmt.Sprint("-test.timeout=", s.Timeout)).CombinedOutput()
+	return err != nil && (!t.Violation.Late || confirm.Shows(string(out), t.Violation))
+}
+
+// realPattern selects the test. What it leaves behind needs later tests to keep the process alive.
+func (s *session) realPattern(t *Test) string {
+	if t.Violation.Late {
+		return cmp.Or(s.Run, ".")
 	}
-	if !r.Violation.Late { // alone, the test would end its process first
-		s.announceRealRun(t.Name)
-		if _, err := run(s.selecting(t)); err == nil {
-			r.Class, r.Reason = core.NotSimulated, core.OnlyWhenSimulated+r.Reason
+	return s.selecting(t)
+}
+
+// confirm tries the first few tests of a cause, and puts one that is confirmed first.
+func (s *session) confirm(ctx context.Context, tests []*Test) {
+	const maxTests = 3
+	deadline := time.Now().Add(s.Timeout)
+	for i, t := range tests[:min(len(tests), maxTests)] {
+		s.announceRealRun(t, " with delays")
+		if t.Real = confirm.Run(ctx, s.findingOf(t), time.Until(deadline)); t.Real.Confirmed() {
+			tests[0], tests[i] = t, tests[0]
+		}
+		if t.Real.Confirmed() || time.Until(deadline) < s.Timeout/2 {
 			return
 		}
-	}
-	if _, known := s.real.whole[t.binary]; !known && t.together == nil {
-		if s.real.whole == nil {
-			s.real.whole = map[*binary][]byte{}
-		}
-		s.announceRealRun("the tests of " + t.ImportPath)
-		s.real.whole[t.binary], _ = run(s.Run) // another test may fail
-	}
-	switch whole := string(s.real.whole[t.binary]); {
-	case r.Violation.Late && !confirm.Shows(whole, r.Violation):
-		r.Class, r.Reason = core.NotSimulated, core.OnlyWhenSimulated+r.Reason
-	case !r.Violation.Late && strings.Contains(whole, "--- PASS: "+t.Name+" ("):
-		r.Class, r.Reason = core.NotSimulated, "it needs an earlier test, and fails alone in go test too: "+r.Reason
-	default:
-		r.Class, r.Reason = core.Fails, r.Reason+" (it fails in go test too)"
 	}
 }
 
@@ -82,8 +109,7 @@ func (s *session) rank(ctx context.Context) (err error) {
 		case i >= maxConfirmed:
 			t.Real = &confirm.Result{Why: fmt.Sprintf("only the first %d causes are tried", maxConfirmed)}
 		default:
-			s.announceRealRun(t.Name + " with delays")
-			t.Real = confirm.Run(ctx, s.findingOf(t), s.Timeout)
+			s.confirm(ctx, tests)
 		}
 	}
 	rank := func(t *Test) (n int) {
@@ -103,10 +129,7 @@ func (s *session) rank(ctx context.Context) (err error) {
 }
 
 func (s *session) findingOf(t *Test) confirm.Finding {
-	flags := []string{"-run=" + s.selecting(t)}
-	if t.Violation.Late { // it needs a later test to keep the process alive
-		flags[0] = "-run=" + cmp.Or(s.Run, ".")
-	}
+	flags := []string{"-run=" + s.realPattern(t)}
 	if s.Short {
 		flags = append(flags, "-short")
 	}

@@ -83,7 +83,7 @@ func (c *Config) Search(ctx context.Context, progress io.Writer, done func(t *Te
 		return nil, err
 	}
 	err = s.searchAll(ctx) // an interrupted search still shows what it has found
-	s.Tests = s.where(func(t *Test) bool { return t.Class != "" || t.Name == buildFailure })
+	s.Tests = s.where(func(t *Test) bool { return t.Class != "" && t.Class != core.AlwaysFails || t.Name == buildFailure })
 	return &s.Outcome, cmp.Or(err, s.rank(ctx))
 }
 
@@ -94,7 +94,6 @@ type session struct {
 	folder   string
 	progress io.Writer
 	done     func(t *Test, finished, of int)
-	real     realRuns
 }
 
 func (c *Config) buildFlags(race bool) (flags []string) {

@@ -125,7 +125,7 @@ func TestOnlyOnARealMachine(t *testing.T) {
 
 // The table of package mime outlives a run.
 func TestLeavesStateBehind(t *testing.T) {
-	if mime.TypeByExtension(".left") != "" || mime.AddExtensionType(".left", "a/b") != nil {
+	if t.Run("more than one goroutine", func(*testing.T) {}); mime.TypeByExtension(".left") != "" || mime.AddExtensionType(".left", "a/b") != nil {
 		t.Error("set already")
 	}
 }
