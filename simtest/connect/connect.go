@@ -1,5 +1,5 @@
-// Package connect is for tests of code that connects to MongoDB with nothing but a connection
-// string. It does the same as simtest.Main, which new tests should call.
+// Package connect exists only for compatibility. New tests call simtest.Main, which also survives a
+// fatal error of the code under test, and reports its plan.
 //
 //	func TestMain(m *testing.M) { connect.Main(m) }
 package connect

@@ -1,6 +1,6 @@
 // Package crashes model-checks the idempotency guards on Redis: every interleaving of a few
-// requests and a sweeper, with one or two faults at every injection point. It is the harness's own;
-// users want [simtest].
+// requests and a sweeper, with one or two faults at every injection point. It is public only for
+// compatibility; users want [simtest].
 //
 // The guards, their store and the scripts' transitions are the real code (engine/idempotency,
 // redisport, redissim). A [Case] sets the requests and the faults. Explore visits each reachable
