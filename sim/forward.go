@@ -36,8 +36,8 @@ func (w *World) Now() time.Duration { return w.core.Now() }
 // ServerNow is the database's wall clock.
 func (w *World) ServerNow() time.Time { return w.core.ServerNow() }
 
-// LastFault returns when the last fault with a duration ended. Under faults.Latency each delayed
-// call counts as one, so do not wait for calm while a process polls.
+// LastFault returns when the last fault with a duration ended. The delays of faults.Latency count
+// only in the condition that ends the run, so do not wait for calm there while a process polls.
 func (w *World) LastFault() time.Duration { return w.core.LastFault() }
 
 // Deviations returns the scheduling decisions of the run that were not the default: with them, the

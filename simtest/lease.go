@@ -111,8 +111,8 @@ func (w *World) extendLimit() time.Duration {
 		}
 		limit = max(limit, w.calmSince().Round(time.Second)+quiet)
 	}
-	if len(w.scripts) > 0 { // its gaps, and the time in which a call may hang, come on top
-		limit = max(limit, min(w.core.Disrupted(), 2*w.calmSince()).Round(time.Second)+ordinaryLimit) + w.idle
+	if len(w.scripts) > 0 { // its gaps, and the time that its calls take, come on top
+		limit = max(limit, min(w.core.Disrupted(), 2*w.calmSince()).Round(time.Second)+ordinaryLimit, w.lastCallEnd()) + w.idle
 	}
 	if limit > w.Now() {
 		w.autoLimit = limit

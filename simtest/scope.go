@@ -82,6 +82,8 @@ type scope struct {
 	peers      []string      // the hosts of World.Serve
 	healed     time.Duration // when no more faults were injected, or 0
 	varies     bool          // the workload has choices
+	scripts    []search.Script
+	operations []uintptr // see functionsOf
 }
 
 // exclusions returns those of the options and of the drivers. A name that the world lacks is most
@@ -124,7 +126,7 @@ func (h *searcher) applyScope() error {
 	h.Spares = func(kind faults.Kind, s search.Site) bool {
 		return in.healed > 0 && s.Time >= in.healed || slices.ContainsFunc(exclusions, func(e Exclusion) bool { return e.matches(kind, s) })
 	}
-	h.Drivers, h.Expendable, h.Varies = in.drivers, in.expendable, in.varies
+	h.Drivers, h.Expendable, h.Varies, h.Scripts = in.drivers, in.expendable, in.varies, in.scripts
 	h.Ready, h.DoneAtShutdown, h.Limit = in.ready, in.until, in.limit
 	if limit := h.subject.options.Limit; limit > 0 { // which no fault extends
 		end := h.Baseline.Events[len(h.Baseline.Events)-1].Time

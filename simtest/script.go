@@ -12,6 +12,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
 // workloads is the part of a run that concerns generated workloads.
@@ -22,6 +23,7 @@ type workloads struct {
 	chosen       *faults.Workload // nil unless the test draws something
 	scripts      []*script
 	succeeded    map[string]bool // by each operation that was called
+	operations   []uintptr       // see functionsOf
 	turns        int
 	healedAt     time.Duration
 	idle         time.Duration // the longest that a script may wait, which the run's limit must allow
@@ -50,12 +52,28 @@ func (w *workloads) listed() *faults.Workload {
 	return w.chosen
 }
 
+func (w *workloads) lastCallEnd() (end time.Duration) {
+	for _, s := range w.scripts {
+		end = max(end, s.callsEnd)
+	}
+	return end.Round(time.Second)
+}
+
+func (w *workloads) shapes() (all []search.Script) {
+	for _, s := range w.scripts {
+		all = append(all, s.shape)
+	}
+	return all
+}
+
 type script struct {
 	process     *Process // its latest life
 	calls       []*call
 	keys, large int64 // how many keys there are, and how many sizes in four are large
-	narrated    bool  // see World.narrated
-	finished    bool  // all but the last phase
+	shape       search.Script
+	callsEnd    time.Duration // by when its calls so far have returned, or count as hanging
+	narrated    bool          // see World.narrated
+	finished    bool          // all but the last phase
 }
 
 type call struct {
@@ -63,6 +81,8 @@ type call struct {
 	turn int // among the calls of the run; 0 until its goroutine gets to it
 	draw Draw
 	line journal.Output // in the timeline
+
+	isHealed bool // it is Workload.Healed
 }
 
 const closeOp = "Close"
@@ -79,11 +99,15 @@ func (w *World) scriptOf(p *Process, load Workload) *script {
 		w.succeeded = map[string]bool{}
 	}
 	s, isListed := &script{process: p, narrated: w.narrated}, w.given != nil && !w.given.Random
+	s.shape = search.Script{Process: p.Name(), Began: time.Since(w.start), Goroutines: load.Goroutines, Calls: load.Calls, MaxIdle: w.explicitLimit / 4}
+	if load.Close != nil {
+		s.shape.Close = closeOp
+	}
 	var ops []faults.Op
 	if isListed {
 		ops = slices.DeleteFunc(slices.Clone(w.given.Ops), func(op faults.Op) bool { return op.Process != p.Name() })
 	} else {
-		ops = w.generate(s, load)
+		ops, w.operations = w.generate(s, load), append(w.operations, functionsOf(load)...)
 	}
 	var idle time.Duration
 	for i, op := range ops {

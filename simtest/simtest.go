@@ -126,6 +126,9 @@ func Check(t testing.TB, options Options, build func(w *World)) {
 			t.Log(err)
 		}
 	}
+	if options.Plan == "" && report.Status != Failed {
+		report.searched.logOmissions(t)
+	}
 	options, _ = options.resolved() // Explore has validated them
 	report.log(t, options)          // last, so that failures are printed first
 	if causes != "" {

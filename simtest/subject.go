@@ -92,7 +92,7 @@ func (o *observations) record(w *World, kernel *simos.Kernel, plan faults.Plan) 
 		loopback = nil // a fault may have kept the process from listening
 	} else {
 		ready := cmp.Or(time.Duration(w.ready.Load()), w.sdk.ready)
-		o.scope.Store(&scope{w.drivers, w.expendable, ready, w.until != nil, w.limit(), slices.Sorted(maps.Keys(w.servers)), w.healedAt, w.chosen != nil})
+		o.scope.Store(&scope{w.drivers, w.expendable, ready, w.until != nil, w.limit(), slices.Sorted(maps.Keys(w.servers)), w.healedAt, w.chosen != nil, w.shapes(), w.operations})
 	}
 	for _, host := range slices.Concat(hosts, loopback) {
 		o.unknownHosts.add([]limit{{host, host}})

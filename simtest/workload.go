@@ -5,6 +5,7 @@ package simtest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -26,13 +27,15 @@ type Op func(ctx context.Context, d *Draw) error
 type Workload struct {
 	// Ops are the operations by name, such as "get" and "put".
 	Ops map[string]Op
-	// Expected selects the errors that are answers, such as "not found". Any other error is a
-	// violation, unless a fault or the call's context explains it.
+	// Expected selects the errors of Ops and Close that are answers, such as "not found". Any other
+	// error is a violation, unless a fault or the call's context explains it.
 	Expected func(error) bool
-	// Healed, if set, is a last check that may make calls. It runs after all faults are healed.
+	// Healed, if set, is a last check that may make calls. It runs after all faults are healed,
+	// and may take 20 times Timeout, so it can wait for a recurring job.
 	Healed func(ctx context.Context) error
 	// Close, if set, is called at the end, and in some runs while operations are in progress.
-	// Afterwards they may fail, but must neither hang nor panic.
+	// Afterwards they may fail, but must neither panic nor wait until Timeout. An error of Close is
+	// a violation in a run without faults.
 	Close func() error
 
 	// Goroutines is the most that call at once. Default 4.
@@ -75,10 +78,10 @@ func (p *Process) Run(ctx context.Context, load Workload) error {
 		r.callAll(0)
 	}
 	if r.Healed != nil && r.heal() {
-		r.judge(ctx, &call{Op: faults.Op{Name: "Healed"}}, r.Healed)
+		r.judge(ctx, &call{Op: faults.Op{Name: "Healed"}, isHealed: true}, r.Healed)
 	}
 	if r.Close != nil && !r.closed {
-		_ = r.Close() // what an error here means is the subject's own business
+		r.judgeClose(r.Close())
 	}
 	return context.Cause(ctx)
 }
@@ -167,14 +170,27 @@ func (r *runner) recovered() time.Duration {
 	return 0
 }
 
+// timeoutOf returns how long a call may take. Healed may wait, but a hang in it has to show before
+// Options.Limit ends the run.
+func (r *runner) timeoutOf(c *call) time.Duration {
+	const healedTimeouts = 20
+	if !c.isHealed {
+		return r.Timeout
+	} else if limit := r.w.explicitLimit; limit > 0 {
+		return min(max(limit-r.w.elapsed()-2*r.Timeout, r.Timeout), healedTimeouts*r.Timeout)
+	}
+	return healedTimeouts * r.Timeout
+}
+
 // judge makes a call. A fault excuses its error, but no fault excuses a call that never returns.
 func (r *runner) judge(given context.Context, c *call, call func(context.Context) error) {
-	name, caller := c.Name, simos.CurrentGoroutine()
-	ctx, cancel := context.WithTimeout(given, r.Timeout)
+	name, caller, timeout := c.Name, simos.CurrentGoroutine(), r.timeoutOf(c)
+	ctx, cancel := context.WithTimeout(given, timeout)
 	defer cancel()
 	began, returned := r.w.elapsed(), false
+	r.callsEnd = began + timeout + 5*r.Timeout // the watch may need three rounds
 	var watch *time.Timer
-	watch = time.AfterFunc(2*r.Timeout, func() {
+	watch = time.AfterFunc(timeout+r.Timeout, func() {
 		if returned || r.ctx.Err() != nil {
 			return
 		} else if r.w.elapsed() >= r.recovered()+2*r.Timeout {
@@ -189,15 +205,41 @@ func (r *runner) judge(given context.Context, c *call, call func(context.Context
 	err := call(ctx)
 	returned = true
 	watch.Stop()
+	r.callsEnd = r.w.elapsed() + 6*r.Timeout // another goroutine may just have begun a call
 	r.narrateResult(c, err, began)
 	r.w.succeeded[name] = r.w.succeeded[name] || err == nil
-	deadline, limited := given.Deadline() // a socket's timer may fire before that of the context
-	switch took := r.w.elapsed() - began; {
-	case given.Err() != nil, limited && !time.Now().Before(deadline), r.closed, began < r.recovered():
-	case err != nil && (r.Expected == nil || !r.Expected(err)):
+	failed, took := err != nil && (c.isHealed || !r.expects(err)), r.w.elapsed()-began
+	switch {
+	case name == closeOp:
+		r.judgeClose(err)
+	case isOver(given), began < r.recovered():
+	case r.closed && failed && isOver(ctx):
+		r.violate(name+" hangs", fmt.Sprintf("%s still waits after Close, until its context ends after %v: %v", name, timeout, err), "")
+	case r.closed:
+	case failed:
 		r.violate(name, fmt.Sprintf("%s fails, although no fault is active: %v", name, err), "")
-	case took > r.Timeout && err == nil:
+	case took > timeout && err == nil:
 		r.violate(name+" is slow", fmt.Sprintf("%s takes %v, although no fault is active", name, took.Round(time.Millisecond)), "")
+	}
+}
+
+// isOver also reads the clock, since a socket's timer may fire before that of the context.
+func isOver(ctx context.Context) bool {
+	deadline, limited := ctx.Deadline()
+	return ctx.Err() != nil || limited && !time.Now().Before(deadline)
+}
+
+func (r *runner) expects(err error) bool { return r.Expected != nil && r.Expected(err) }
+
+// judgeClose lets any earlier fault or ended context explain an error, since Close often reports
+// what has failed in the background.
+func (r *runner) judgeClose(err error) {
+	if err == nil || r.expects(err) || r.ctx.Err() != nil || r.w.core.Disrupted() >= 0 {
+		return
+	}
+	ofContext := errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
+	if !ofContext || !slices.ContainsFunc(r.calls, func(c *call) bool { return c.turn > 0 && c.Context != "" }) {
+		r.violate(closeOp, fmt.Sprintf("Close fails, although the run has had no fault: %v", err), "")
 	}
 }
 
@@ -223,6 +265,9 @@ func (r *runner) heal() bool {
 		r.p.contact.Report("all faults are healed", r.w.core.Heal)
 	}
 	for r.w.elapsed() < r.recovered() {
+		if r.ctx.Err() == nil && r.w.core.NeedsHealing() {
+			r.p.contact.Report("all faults are healed", r.w.core.Heal)
+		}
 		if !r.sleep(min(r.recovered()-r.w.elapsed(), r.Recovery)) {
 			return false
 		}

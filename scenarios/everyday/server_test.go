@@ -108,6 +108,6 @@ func TestACheckpointByClusterTimeLosesEvents(t *testing.T) {
 			}
 			return err
 		})
-	}, faults.LoseHistory, faults.Latency) // under latency, LastFault follows the polls
+	}, faults.LoseHistory, faults.Latency) // under latency, LastFault in Until follows the polls
 	contains(t, description, "y: 0 times", "consumer    restarts")
 }

@@ -28,6 +28,8 @@ type Searcher struct {
 	Spares func(faults.Kind, Site) bool
 	// Varies says that the subject draws its workload, so that random plans can ask for another.
 	Varies bool
+	// Scripts describes the generated workloads of the baseline.
+	Scripts []Script
 
 	Ready time.Duration // see PhasesOf
 	// DoneAtShutdown says that the workload is complete when the shutdown begins.
@@ -107,6 +109,9 @@ func (x *Searcher) Standard(runs, pairs int) {
 	}
 	singles.weight = singlesWeight
 	sources := []*source{singles, x.followUps(singles, followUps+pairs), random[0], random[1]}
+	if len(x.Scripts) > 0 {
+		sources = append(sources, x.overlaps(random[0], overlapsPerRun*runs)...)
+	}
 	if len(x.Singles) == 0 {
 		random[1].quota, random = 0, random[:1]
 	} else if pairs > 0 {

@@ -27,6 +27,9 @@ type source struct {
 	// reads the journal, and the one that this returns is called in the order of the plans.
 	observe func(Trial, *Hooks) func(*journal.Journal) (learn func())
 
+	// probes marks runs that only gather facts. Their failures do not count.
+	probes bool
+
 	credit, taken, ran int
 }
 
@@ -210,7 +213,7 @@ func (x *Searcher) add(r *run) {
 		return
 	}
 	x.Runs, r.source.ran = x.Runs+1, r.source.ran+1
-	if r.record != nil && r.record() {
+	if r.record != nil && !r.source.probes && r.record() {
 		if x.failures++; !x.Failed {
 			x.Failed, x.FirstFailure, x.failedAt = true, x.Runs, time.Now()
 		}

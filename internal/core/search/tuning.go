@@ -31,6 +31,17 @@ const (
 	// choices.
 	variedFactor = 20
 
+	// An overlap is cheap and aimed, so there are overlapsPerRun for each of Options.Runs.
+	overlapsWeight, overlapsPerRun = 3, 10
+	// One in rebaseEvery random workloads is probed too, since its settings and arguments may start
+	// other goroutines. Of the overlaps that an earlier one has had, it gets only maxRepeated.
+	rebaseEvery, maxRepeated = 12, 8
+	// A probe idles for shortProbe. If that takes fewer than maxProbeVisits, another idles for
+	// longProbe. They reach timers of a minute and of ten.
+	shortProbe, longProbe, maxProbeVisits = 65 * time.Second, 605 * time.Second, 5000
+	// maxTimers bounds the instants of one probe at which operations meet a timer.
+	maxTimers = 3
+
 	// workloadShare is how many single faults go to the workload for each one in the start-up. Most
 	// calls of a service are handshakes and migrations, but its users' data is at risk later.
 	workloadShare = 3

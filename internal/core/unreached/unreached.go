@@ -1,5 +1,5 @@
 // Package unreached says what a passing test never did to its subject. It reads Go's own coverage
-// profile, which adds up all the runs of a search.
+// profile, which adds up all the runs of a search, or the source of a workload.
 package unreached
 
 import (
@@ -111,14 +111,19 @@ func checksError(condition ast.Expr) bool {
 
 // String returns a line for each of the two findings.
 func (s Summary) String() (text string) {
-	const mostNames = 40
-	if n := len(s.Uncalled); n > mostNames {
-		text = fmt.Sprintf("no run called %s, and %d more\n", strings.Join(s.Uncalled[:mostNames], ", "), n-mostNames)
-	} else if n > 0 {
-		text = "no run called " + strings.Join(s.Uncalled, ", ") + "\n"
-	}
-	if s.ErrorBranches > 0 {
+	if text = listing("no run called ", s.Uncalled); s.ErrorBranches > 0 {
 		text += fmt.Sprintf("runs reached %d of %d error branches (%d%%)\n", s.Reached, s.ErrorBranches, 100*s.Reached/s.ErrorBranches)
 	}
 	return text
+}
+
+// listing returns "" if there is no name.
+func listing(start string, names []string) string {
+	const maxNames = 40
+	if n := len(names); n > maxNames {
+		return fmt.Sprintf("%s%s, and %d more\n", start, strings.Join(names[:maxNames], ", "), n-maxNames)
+	} else if n > 0 {
+		return start + strings.Join(names, ", ") + "\n"
+	}
+	return ""
 }

@@ -182,7 +182,7 @@ func (c Call) slowReply() (lost bool) {
 		return false
 	}
 	latency := c.peer.Latency(c.Task.process)
-	return latency > 0 && c.world.stallCall(c.Task, latency)
+	return latency > 0 && c.world.stallCall(c.Task, latency, c.world.HoldRun)
 }
 
 // recordWrites precedes a yield within a command, or another task would be taken for the author.

@@ -36,7 +36,7 @@ func init() {
 		{Position: before, At: file, Spans: in.OneLease},
 		{Position: unanswered, At: in.Request, Spans: in.Leases},
 	}, FollowUps: []in.FollowUp{{At: in.NextCall, Faults: in.CrashBefore}}}, func(t *Task, f faults.Fault) {
-		if !t.detached && t.process.world.stallCall(t, f.Span) {
+		if !t.detached && t.process.world.stallCall(t, f.Span, t.process.world.HoldRun) {
 			t.lost = true
 		}
 	})
@@ -76,30 +76,32 @@ func init() {
 
 // stallCall stalls a call whose context may end first, in which case the message is lost. Outside a
 // bubble, callers wait until their client's timeout.
-func (w *World) stallCall(t *Task, span time.Duration) (lost bool) {
+func (w *World) stallCall(t *Task, span time.Duration, hold holder) (lost bool) {
 	if t.sending {
 		t.delay += span
-		w.HoldRun(span, func() {})
+		hold(span, func() {})
 		return false
 	}
 	if after, timesOut := w.TimesOut(t.callContext, span); timesOut {
-		w.HoldRun(span, func() {})
-		w.Stall(t, after)
+		hold(span, func() {})
+		w.stall(t, after, hold)
 		return true
 	}
 	if w.bubble == nil || t.callContext == nil {
-		w.Stall(t, span)
+		w.stall(t, span, hold)
 		return false
 	}
-	w.HoldRun(span, func() {})
+	hold(span, func() {})
 	t.sleep(t.callContext, span, nil)
 	return t.callContext.Err() != nil
 }
 
 // Stall blocks one call. The run does not end before it returns.
-func (w *World) Stall(t *Task, span time.Duration) {
+func (w *World) Stall(t *Task, span time.Duration) { w.stall(t, span, w.HoldRun) }
+
+func (w *World) stall(t *Task, span time.Duration, hold holder) {
 	inst := t.process.instance
-	w.HoldRun(span, func() {
+	hold(span, func() {
 		if !inst.dead {
 			w.MakeReady(t)
 		}

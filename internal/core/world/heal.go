@@ -21,6 +21,7 @@ type disruption struct {
 	lasting bool          // a fault without an end has fired
 	failing map[int]bool  // the processes whose disk has failed in their current life
 	healed  bool
+	unended bool // a fault that only Heal ends has fired since the last Heal
 }
 
 // Disrupted returns when the last fault so far ends, or -1 if there was none. A fault counts for
@@ -55,21 +56,28 @@ func (d *disruption) add(event *journal.Event, kind faults.Kind, span time.Durat
 	case definition.Harmless:
 		return
 	case definition.Lasts == injection.UntilHealed:
-		d.lasting = true
+		d.lasting, d.unended = true, true
 	case definition.Lasts == injection.UntilRestart:
-		d.failing[event.Process] = true
+		d.failing[event.Process], d.unended = true, true
 	}
 	d.until = max(d.until, event.Time+2*span.Abs())
+}
+
+// NeedsHealing reports whether Heal has something to do. That can be so again after it, since a
+// call that was in flight still gets its faults.
+func (w *World) NeedsHealing() bool {
+	w.Disrupted()
+	return !w.disruption.healed || w.disruption.unended
 }
 
 // Heal injects no more faults, ends those that have no end of their own, and restarts the processes
 // whose disks have failed, as an operator would. A task calls it.
 func (w *World) Heal() {
 	d := &w.disruption
-	if w.Disrupted(); d.healed {
+	if !w.NeedsHealing() {
 		return
 	}
-	if d.healed = true; d.lasting {
+	if d.healed, d.unended = true, false; d.lasting {
 		d.lasting, d.until = false, max(d.until, w.now)
 	}
 	for _, p := range w.processes {

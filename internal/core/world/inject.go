@@ -129,6 +129,19 @@ func (w *World) HoldRun(span time.Duration, onEnd func()) *timer {
 	return w.startFaultTimer(&w.activeFaults, span, onEnd)
 }
 
+// holder is HoldRun or holdForLatency.
+type holder func(span time.Duration, onEnd func()) *timer
+
+// holdForLatency is HoldRun for a delay that is no fault of its own; see LastFault.
+func (w *World) holdForLatency(span time.Duration, onEnd func()) *timer {
+	w.activeFaults++
+	return w.After(span, func() {
+		w.activeFaults--
+		w.lastDelayEnd = w.now
+		onEnd()
+	})
+}
+
 // OnlyRestartsHoldRun reports whether no fault is active, apart from pending restarts.
 func (w *World) OnlyRestartsHoldRun() bool {
 	held := w.activeFaults + w.ambientFaults

@@ -51,7 +51,7 @@ func (t *Task) addLatency() {
 	if p.maxLatency == 0 || !faultspec.IsCall(t.point) {
 		return
 	}
-	t.lost = p.world.stallCall(t, p.latencies.latency(p.maxLatency))
+	t.lost = p.world.stallCall(t, p.latencies.latency(p.maxLatency), p.world.holdForLatency)
 }
 
 // watchOperations makes the lock, channel and atomic operations of an incarnation injection points.

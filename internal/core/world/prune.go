@@ -78,7 +78,7 @@ func (w *World) stateDigest() (sum digest.Sum, complete bool) {
 	if !w.config.Plugin.Digestible() || !w.listed() || len(w.choices) > 0 || len(w.waiting) > 0 {
 		return 0, false
 	}
-	sum = w.writes.Numbers(int64(w.now), int64(w.lastFaultEnd), int64(w.config.Plugin.Writes()))
+	sum = w.writes.Numbers(int64(w.now), int64(max(w.lastFaultEnd, w.lastDelayEnd)), int64(w.config.Plugin.Writes()))
 	for _, state := range w.externalState {
 		sum = sum.Numbers(int64(state()))
 	}

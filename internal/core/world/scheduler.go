@@ -62,11 +62,17 @@ func (w *World) checkIdle() (over bool) {
 		w.ended = EndedClosed
 		return true
 	}
-	if !w.closing && w.Checks.Done != nil && w.Checks.Done() && w.activeFaults+w.ambientFaults == 0 {
+	if !w.closing && w.isDone() && w.activeFaults+w.ambientFaults == 0 {
 		w.closeAll()
 		return true // tasks are ready now
 	}
 	return false
+}
+
+func (w *World) isDone() bool {
+	w.askingDone = true
+	defer func() { w.askingDone = false }()
+	return w.Checks.Done != nil && w.Checks.Done()
 }
 
 // resumeInline continues a yielding task at once if no other is ready and the plan makes no choice.

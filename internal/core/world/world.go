@@ -100,6 +100,8 @@ type World struct {
 	activeFaults  int // pending restarts, thaws and stalls
 	ambientFaults int // active refusals and partitions
 	lastFaultEnd  time.Duration
+	lastDelayEnd  time.Duration // of faults.Latency
+	askingDone    bool          // Checks.Done is running
 
 	refusals     []string                 // injection points whose calls are refused
 	rateLimits   map[string]time.Duration // by injection point: when it ends
@@ -159,8 +161,14 @@ func (w *World) Faults() faultspec.Matcher[faults.Fault] { return w.faults }
 // Now is the true virtual time since the start.
 func (w *World) Now() time.Duration { return w.now }
 
-// LastFault returns when the last fault with a duration ended.
-func (w *World) LastFault() time.Duration { return w.lastFaultEnd }
+// LastFault returns when the last fault with a duration ended. Latency excuses no violation, so its
+// delays count only inside Checks.Done, where they give slow work the time to finish.
+func (w *World) LastFault() time.Duration {
+	if w.askingDone {
+		return max(w.lastFaultEnd, w.lastDelayEnd)
+	}
+	return w.lastFaultEnd
+}
 
 // Deviations returns the scheduling decisions of the run that were not the default: with them, the
 // same faults and the same seed, a Listed plan repeats the run.
