@@ -13,8 +13,7 @@ import (
 
 func init() { cobra.EnableCommandSorting = false }
 
-const usageTemplate = `Usage:
-  {{.UseLine}}
+const usageTemplate = `Usage: {{.UseLine}}
 {{- if .HasAvailableSubCommands}}
 
 Commands:

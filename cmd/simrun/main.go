@@ -26,7 +26,7 @@ const (
 
 // commands are the subcommands, in the order of the help.
 var commands = []*command{
-	stressCommand, testCommand, gateCommand, chaosCommand, serveCommand, mutateCommand,
+	stressCommand, initCommand, testCommand, gateCommand, chaosCommand, serveCommand, mutateCommand,
 	listCommand, scenarioCommand, exploreCommand, mergeCommand, mutantsCommand, museumCommand,
 	selfcheckCommand, replayCommand, viewCommand, reportCommand, versionCommand,
 	workCommand, modelCommand, mutantChildCommand, selfcheckChildCommand,
