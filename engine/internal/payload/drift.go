@@ -23,13 +23,13 @@ import (
 const maxUncoded = 2 << 10
 
 // uncoded returns Format.Uncoded for the data, which the dialect has encoded.
-func (d dialect) uncoded(data any, stored bson.RawValue) []string {
+func (d dialect) uncoded(data any) []string {
 	found := map[string]bool{}
-	d.walk(part{reflect.ValueOf(data), stored, root, root}, func(p part, coded bool) {
-		if !coded && p.value.Type().PkgPath() != "" {
-			found[typeName(p.value.Type())+"="+p.pattern] = true
-		}
-	})
+	walker{
+		dialect: d, patternsOnly: true, reaches: map[reflect.Type]reach{},
+		wants: func(t reflect.Type, coded bool) bool { return !coded && t.PkgPath() != "" },
+		visit: func(p part) { found[typeName(p.value.Type())+"="+p.pattern] = true },
+	}.walk(part{value: reflect.ValueOf(data), pattern: root})
 	const overhead = 10 // of an element of a BSON array
 	entries, size := []string{}, 0
 	for _, entry := range slices.Sorted(maps.Keys(found)) {
@@ -70,11 +70,15 @@ func (d dialect) checkDrift(data any, stored bson.RawValue, format Format) error
 		return nil
 	}
 	var changed []string
-	d.walk(part{reflect.ValueOf(data), stored, root, root}, func(p part, coded bool) {
-		if coded && format.showsUncoded(p) && p.isChanged() {
+	wants := func(t reflect.Type, coded bool) bool {
+		names := func(entry string) bool { return strings.HasPrefix(entry, typeName(t)+"=") }
+		return coded && (format.Uncoded == nil || slices.ContainsFunc(format.Uncoded, names))
+	}
+	walker{dialect: d, reaches: map[reflect.Type]reach{}, wants: wants, visit: func(p part) {
+		if format.showsUncoded(p) && p.isChanged() {
 			changed = append(changed, fmt.Sprintf("%s was written without a codec, and this client's codec for %v would change it", p.path, p.value.Type()))
 		}
-	})
+	}}.walk(part{reflect.ValueOf(data), stored, root, root})
 	if len(changed) == 0 {
 		return nil
 	}
@@ -119,34 +123,81 @@ func (d dialect) hasCodec(t reflect.Type) bool {
 	return differ(reflect.ValueOf(own), reflect.ValueOf(standard))
 }
 
-// walk visits the numbers, strings and booleans that are stored, and says whether the registry has
-// an encoder for each. It does not enter a value that has an encoder of its own.
-func (d dialect) walk(p part, visit func(p part, coded bool)) {
+// walker visits numbers, strings and booleans. It does not enter a value that has an encoder of its
+// own, or one whose type cannot contain what it wants.
+type walker struct {
+	dialect
+	// wants is told whether the registry has an encoder for the type.
+	wants func(t reflect.Type, coded bool) bool
+	visit func(part)
+	// patternsOnly ignores what is stored, and may visit only one part for each pattern.
+	patternsOnly bool
+	reaches      map[reflect.Type]reach
+}
+
+// reach says where the values of a type have parts that a walker wants.
+type reach uint8
+
+const (
+	nowhere  reach = iota
+	fixed          // at the same paths in every value
+	variable       // behind a reference
+)
+
+func (w walker) reach(t reflect.Type) (r reach) {
+	if known, ok := w.reaches[t]; ok {
+		return known
+	}
+	w.reaches[t] = variable // for a type that contains itself
+	switch kind := t.Kind(); {
+	case isScalar(t):
+		if w.wants(t, w.hasCodec(t)) {
+			r = fixed
+		}
+	case w.isCodedPointer(t):
+		if w.wants(t.Elem(), true) {
+			r = variable
+		}
+	case kind == reflect.Struct:
+		for field := range t.Fields() {
+			if field.IsExported() {
+				r = max(r, w.reach(field.Type))
+			}
+		}
+	case kind == reflect.Interface, plainTypes[kind] != nil && w.reach(t.Elem()) != nowhere:
+		r = variable
+	}
+	w.reaches[t] = r
+	return r
+}
+
+func (d dialect) isCodedPointer(t reflect.Type) bool {
+	return t.Kind() == reflect.Pointer && isScalar(t.Elem()) && d.hasCodec(t)
+}
+
+func (w walker) walk(p part) {
 	v := p.value
 	switch kind := v.Kind(); {
-	case !v.IsValid() || p.stored.IsZero():
+	case !v.IsValid() || !w.patternsOnly && p.stored.IsZero() || w.reach(v.Type()) == nowhere:
 	case isScalar(v.Type()):
-		visit(p, d.hasCodec(v.Type()))
-	case kind == reflect.Pointer && !v.IsNil() && isScalar(v.Type().Elem()) && d.hasCodec(v.Type()):
-		p.value = v.Elem()
-		visit(p, true)
-	case plainTypes[kind] == nil:
-	case v.Type() != reflect.TypeFor[bson.D]() && (lossFinder{d.registry(), d.JSONTags}).hasOwnEncoder(v):
+		w.visit(p)
+	case w.isCodedPointer(v.Type()):
+		if p.value = v.Elem(); !v.IsNil() {
+			w.visit(p)
+		}
+	case v.Type() != reflect.TypeFor[bson.D]() && (lossFinder{w.registry(), w.JSONTags}).hasOwnEncoder(v):
 	case kind == reflect.Pointer || kind == reflect.Interface:
 		p.value = v.Elem()
-		d.walk(p, visit)
-	case p.stored.Type == bson.TypeEmbeddedDocument || p.stored.Type == bson.TypeArray:
-		d.walkElements(p, visit)
+		w.walk(p)
+	case w.patternsOnly || p.stored.Type == bson.TypeEmbeddedDocument || p.stored.Type == bson.TypeArray:
+		w.walkElements(p)
 	}
 }
 
-func (d dialect) walkElements(p part, visit func(p part, coded bool)) {
+func (w walker) walkElements(p part) {
 	v := p.value
-	if v.Kind() != reflect.Struct && isScalar(v.Type().Elem()) && v.Type().Elem().PkgPath() == "" && !d.hasCodec(v.Type().Elem()) {
-		return // no visitor needs these, and there can be millions
-	}
 	stored := map[string]bson.RawValue{}
-	elements, _ := bson.Raw(p.stored.Value).Elements() // it was just encoded or decoded
+	elements, _ := bson.Raw(p.stored.Value).Elements() // it was just decoded, or is empty
 	for _, element := range elements {
 		stored[element.Key()] = element.Value()
 	}
@@ -155,14 +206,14 @@ func (d dialect) walkElements(p part, visit func(p part, coded bool)) {
 		if !alike {
 			child.pattern = p.pattern + "." + escapeKey(key)
 		}
-		d.walk(child, visit)
+		w.walk(child)
 	}
 	if v.Kind() == reflect.Struct {
 		for field, value := range v.Fields() {
-			switch tag := strings.Split(tagOf(field, d.JSONTags), ","); {
+			switch tag := strings.Split(tagOf(field, w.JSONTags), ","); {
 			case !field.IsExported() || len(tag) == 1 && tag[0] == "-":
 			case slices.Contains(tag, "inline"):
-				d.walk(part{value, p.stored, p.path, p.pattern}, visit)
+				w.walk(part{value, p.stored, p.path, p.pattern})
 			default:
 				enter(cmp.Or(tag[0], strings.ToLower(field.Name)), value, false)
 			}
@@ -177,6 +228,9 @@ func (d dialect) walkElements(p part, visit func(p part, coded bool)) {
 			enter(key.String(), value, value.Kind() != reflect.Interface)
 		case key.CanInt():
 			enter(strconv.FormatInt(key.Int(), 10), value, value.Kind() != reflect.Interface)
+		}
+		if w.patternsOnly && w.reach(value.Type()) == fixed {
+			return
 		}
 	}
 }

@@ -2,6 +2,7 @@ package payload_test
 
 import (
 	"math/big"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -101,5 +102,27 @@ func TestTheListOfUncodedValuesIsBounded(t *testing.T) {
 	_, format, err := codecOf(store.Codec{Registry: samplecodec.BigInts()}).Encode(data)
 	if size := len(strings.Join(format.Uncoded, "")); size == 0 || size > 2<<10 || err != nil {
 		t.Errorf("%d bytes, %v", size, err)
+	}
+}
+
+func TestTheCheckOfDriftDoesNotVisitEachLine(t *testing.T) {
+	type line struct {
+		Wait time.Duration
+		Tags []string
+	}
+	lines := slices.Repeat([]line{{wait, []string{"a"}}}, 500)
+	codec := codecOf(store.Codec{Registry: samplecodec.BigInts()})
+	stored, format, _ := codec.Encode(lines)
+	unlisted := format
+	unlisted.Uncoded = nil
+	decoding := func(f payload.Format) float64 {
+		return testing.AllocsPerRun(1, func() { _, _ = payload.Decode[[]line](codec, stored, f) })
+	}
+	encoding := func(c payload.Codec) float64 { return testing.AllocsPerRun(1, func() { _, _, _ = c.Encode(lines) }) }
+	if extra := decoding(format) - decoding(unlisted) + encoding(codec) - encoding(codecOf(store.Codec{})); extra > 250 {
+		t.Errorf("%v more allocations for 500 lines", extra)
+	}
+	if !slices.Equal(format.Uncoded, []string{"time.Duration=data.*.wait"}) {
+		t.Errorf("lists %q", format.Uncoded)
 	}
 }

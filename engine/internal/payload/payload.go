@@ -83,7 +83,7 @@ func (c Codec) Encode(data any) (bson.RawValue, Format, error) {
 	encoded, err := document.LookupErr("data")
 	format := c.format
 	if format.Encoding != Default {
-		format.Uncoded = c.writer.uncoded(data, encoded)
+		format.Uncoded = c.writer.uncoded(data)
 	}
 	return encoded, format, err
 }
