@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/process"
+	"github.com/fencepost-sim/fencepost/engine/store"
 )
 
 var (
@@ -56,6 +57,9 @@ func (e *IndexError) Error() string {
 		e.Index, e.Collection, e.Expected, e.Actual)
 	if e.Cause != nil {
 		text += ": " + e.Cause.Error()
+	}
+	if store.IsDuplicateKey(e.Cause) {
+		text += "; keep one document for each such key, and delete the others"
 	}
 	return text
 }

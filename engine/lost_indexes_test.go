@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -67,7 +68,7 @@ func TestConformanceOfADroppedCollection(t *testing.T) {
 	}
 }
 
-func TestNothingIsDeliveredOrHealthyUntilAUniqueIndexIsBack(t *testing.T) {
+func TestDeliveryGoesOnAndHealthFailsIfARebuildIsRefused(t *testing.T) {
 	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
 		options, reported := s.reporting("billing")
 		refused, calls := store.Point("none"), s.calls()
@@ -77,14 +78,41 @@ func TestNothingIsDeliveredOrHealthyUntilAUniqueIndexIsBack(t *testing.T) {
 		refused = protocol.CreateIndexes
 		s.dropIndex("deliveries", lifecycle.IndexDelivery)
 		s.publish(eng, "a")
-		_ = s.pause(s.ctx, time.Second)
+		s.untilSucceeded(1)
 		lost, ok := errors.AsType[*engine.IndexError](eng.Health(s.ctx))
-		if !ok || lost.Index != lifecycle.IndexDelivery || !reported("Unauthorized") || calls.count() > 0 {
+		if !ok || lost.Index != lifecycle.IndexDelivery || !reported("Unauthorized") || lost.Cause == nil || calls.count() != 1 {
 			s.Errorf("Health says %v, after %d calls", lost, calls.count())
 		}
 		refused = "none"
-		if s.untilSucceeded(1); eng.Health(s.ctx) != nil {
+		if _ = s.pause(s.ctx, time.Minute); eng.Health(s.ctx) != nil {
 			s.Error(eng.Health(s.ctx))
+		}
+	})
+}
+
+func TestHealthNamesTheDuplicateThatPreventsARebuild(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		options, _ := s.reporting("billing")
+		eng := s.engine(options)
+		s.subscribe(eng, engine.SubscribeOptions{}, s.calls().handler(0))
+		s.dropIndex("history", lifecycle.IndexAttempts)
+		twin := func(id string) bson.D {
+			return bson.D{{Key: "_id", Value: id}, {Key: "deliveryId", Value: "twins"}, {Key: "attempt", Value: 1}}
+		}
+		_, err := s.store().Run(s.ctx, store.Command{
+			Kind: store.Insert, Collection: "orionjs.pulse.history", Documents: []bson.D{twin("a"), twin("b")},
+		})
+		if err != nil {
+			s.Fatal(err)
+		}
+		for delivered := range 3 { // each Health reads the indexes again
+			_ = s.pause(s.ctx, 11*time.Second)
+			_ = eng.Health(s.ctx)
+			s.publish(eng, "a")
+			s.untilSucceeded(delivered + 1)
+		}
+		if text := fmt.Sprint(eng.Health(s.ctx)); !strings.Contains(text, "E11000") || !strings.Contains(text, "delete the others") {
+			s.Errorf("Health says %s", text)
 		}
 	})
 }

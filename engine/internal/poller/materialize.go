@@ -38,8 +38,8 @@ func (p *port) Materialize(events []lifecycle.Event) (err error) {
 		if err := p.renewIfHalfOver(); err != nil {
 			return err
 		}
-		// The query and the upsert name the unique index, and so fail if it is lost. An insert alone
-		// would create duplicates.
+		// The query and the upsert name the unique index, and so fail if it is lost. An insert
+		// alone would create duplicates.
 		write := p.Commands.UpsertDeliveries
 		if queried && len(batch) > 1 {
 			write = p.Commands.InsertDeliveries

@@ -30,8 +30,10 @@ type IndexKeeper interface {
 	// Suspect starts a check in the background, and Poll does so when one is due.
 	Suspect()
 	Poll()
-	// Unprotected returns an error while the collection is known to lack a unique index.
+	// Unprotected returns an error while the collection waits for the build of a unique index.
 	Unprotected(collection string) error
+	// Refused reports whether the server has refused that build.
+	Refused(collection string) bool
 }
 
 type noKeeper struct{}
@@ -40,10 +42,11 @@ func (noKeeper) Check(context.Context, string) error { return nil }
 func (noKeeper) Suspect()                            {}
 func (noKeeper) Poll()                               {}
 func (noKeeper) Unprotected(string) error            { return nil }
+func (noKeeper) Refused(string) bool                 { return false }
 
 // Run sends one command, and yields the turn meanwhile. If the hinted index was dropped, or has
 // another name, it sends the command again without the hint. But a command that relies on a unique
-// index fails while that is lost.
+// index fails until that is rebuilt, or its build is refused.
 func (p *Process) Run(ctx context.Context, command store.Command) (store.Reply, error) {
 	if err := p.Indexes.Unprotected(command.Collection); err != nil && lifecycle.CanInsert(&command) {
 		return store.Reply{}, fmt.Errorf("fencepost: %s is not sent: %w", command.Point, err)
@@ -55,7 +58,7 @@ func (p *Process) Run(ctx context.Context, command store.Command) (store.Reply, 
 	if command.Hint == "" || !store.HasCode(err, codeBadValue) || errors.Is(err, store.ErrUnknownOutcome) {
 		return reply, err
 	}
-	if !p.RenamedIndexes[command.Hint] {
+	if !p.RenamedIndexes[command.Hint] && !p.Indexes.Refused(command.Collection) {
 		p.Indexes.Suspect()
 		if command.Hint == lifecycle.IndexDelivery || command.Hint == lifecycle.IndexAttempts {
 			return reply, err

@@ -2,7 +2,9 @@ package schema
 
 // MongoDB creates a dropped collection again at the next write, without its indexes. Replicas then
 // stop converging on one record, and the duplicates prevent the unique index from being built. So a
-// running engine watches its indexes, and adds nothing to a collection that lacks a unique one.
+// running engine watches its indexes, and adds nothing to a collection while it rebuilds a unique
+// one. If the server refuses the build, the engine goes on without the index: an event that runs
+// twice is better than none that runs.
 
 import (
 	"context"
@@ -38,8 +40,9 @@ type Keeper struct {
 }
 
 type loss struct {
-	err    error
-	unique bool
+	err     error
+	unique  bool
+	refused bool // err is why the last build failed
 }
 
 // NewKeeper returns the keeper of indexes that Prepare has just checked.
@@ -47,13 +50,16 @@ func NewKeeper(s Setup) *Keeper {
 	return &Keeper{Setup: s, lost: map[string]loss{}, checkedAt: s.Now()}
 }
 
-// Unprotected returns an error while the collection is known to lack a unique index.
+// Unprotected returns an error while the collection waits for the build of a unique index.
 func (k *Keeper) Unprotected(collection string) error {
-	if lost := k.lost[collection]; lost.unique {
+	if lost := k.lost[collection]; lost.unique && !lost.refused {
 		return lost.err
 	}
 	return nil
 }
+
+// Refused reports whether the server has refused to restore the collection's indexes.
+func (k *Keeper) Refused(collection string) bool { return k.lost[collection].refused }
 
 // Health returns an error while an index is missing.
 func (k *Keeper) Health(ctx context.Context) error {
@@ -82,13 +88,22 @@ func (k *Keeper) Check(ctx context.Context, name string) error {
 	}
 	all := k.collections()
 	c := all[slices.IndexFunc(all, func(c collection) bool { return c.name == name })]
-	if missing := k.absent(c, reply.Documents); len(missing) > 0 {
-		k.lost[name] = loss{k.missingError(c, missing, nil), slices.ContainsFunc(missing, func(i store.Index) bool { return i.Unique })}
+	missing := k.absent(c, reply.Documents)
+	switch lost, known := k.lost[name]; {
+	case len(missing) == 0 && known:
+		k.restored(name)
+	case len(missing) > 0 && !lost.refused:
+		unique := slices.ContainsFunc(missing, func(i store.Index) bool { return i.Unique })
+		k.lost[name] = loss{err: k.missingError(c, missing, nil), unique: unique}
 		k.Suspect()
-	} else {
-		delete(k.lost, name)
 	}
 	return nil
+}
+
+func (k *Keeper) restored(collection string) {
+	delete(k.lost, collection)
+	k.ResumeHints()
+	k.Log(slog.LevelInfo, "fencepost: indexes restored", slog.String("collection", collection))
 }
 
 // absent lists the wanted indexes that do not exist under any name. It tells the process which
@@ -145,15 +160,19 @@ func (k *Keeper) restoreIn(ctx context.Context, c collection) error {
 	if !ok {
 		return nil
 	}
-	k.Report(fmt.Errorf("%w; it was lost while the engine ran, which builds it again", lost.err))
-	if err := k.createCollections(ctx); err != nil {
-		return err
+	if !lost.refused {
+		k.Report(fmt.Errorf("%w; it was lost while the engine ran, which builds it again", lost.err))
 	}
-	if err := k.ensureIndexes(ctx, c); err != nil {
-		return err
+	err := k.createCollections(ctx)
+	if err == nil {
+		err = k.ensureIndexes(ctx, c)
+	} else {
+		err = k.missingError(c, c.indexes, err)
 	}
-	delete(k.lost, c.name)
-	k.ResumeHints()
-	k.Log(slog.LevelInfo, "fencepost: indexes restored", slog.String("collection", c.name))
-	return nil
+	if err == nil {
+		k.restored(c.name)
+	} else if !errors.Is(err, store.ErrUnknownOutcome) {
+		k.lost[c.name] = loss{err: err, refused: true}
+	}
+	return err
 }
