@@ -3,11 +3,13 @@ package engine_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+	"go.mongodb.org/mongo-driver/v2/mongo"
 
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
@@ -112,6 +114,56 @@ func TestConformanceOfASecondGuard(t *testing.T) {
 			if ran.count() != 1 || reports.count() != before+1 || !strings.Contains(reports.list(), "event.ConsumerGroup +=") {
 				s.Errorf("%s: %d steps ran, with the reports %q", group, ran.count(), reports.list())
 			}
+		}
+	})
+}
+
+func TestConformanceOfARerun(t *testing.T) {
+	withMongoGuards(t, func(s *fixture, _, _ guardFunc, _ *calls) {
+		type bill struct{ Lines []int }
+		database, runs, seen := s.platform.(*realPlatform).database, 0, s.calls()
+		guard, err := enginemongo.Init(s.ctx, database, enginemongo.Options{})
+		if err != nil {
+			s.Fatal(err)
+		}
+		discount := enginemongo.Handler(guard, func(_ context.Context, event engine.Event[*bill]) error {
+			event.Data.Lines[0] -= 100
+			event.Headers["route"] += ">billing"
+			if runs++; runs < 3 {
+				return mongo.CommandError{Labels: []string{"TransientTransactionError"}}
+			}
+			event.Data.Lines = append(event.Data.Lines, runs)
+			return nil
+		})
+		eng, bills := s.engine(s.settings("a")), engine.NewTopic[*bill]("bills")
+		_, err = bills.Subscribe(s.ctx, eng, engine.SubscribeOptions{}, func(ctx context.Context, event engine.Event[*bill]) error {
+			event.Data.Lines[0] *= 2
+			err := discount(ctx, event)
+			seen.locked(func() { seen.all = append(seen.all, fmt.Sprint(event.Data.Lines, event.Headers)) })
+			return err
+		})
+		_, publishErr := bills.Publish(s.ctx, eng, &bill{[]int{500}}, engine.PublishOptions{Headers: map[string]string{"route": "shop"}})
+		if err != nil || publishErr != nil {
+			s.Fatal(err, publishErr)
+		}
+		if s.until("it runs", func() bool { return seen.count() > 0 }); seen.list() != "[900 3] map[route:shop>billing]" {
+			s.Errorf("the router sees %s", seen.list())
+		}
+	})
+}
+
+func TestConformanceOfAWaitForAnEnclosingClaim(t *testing.T) {
+	withMongoGuards(t, func(s *fixture, claims, _ guardFunc, _ *calls) {
+		ctx, cancel := context.WithCancelCause(s.ctx)
+		defer time.AfterFunc(time.Minute, func() { cancel(nil) }).Stop()
+		inner, err := mongoclaims.Init(s.ctx, s.platform.(*realPlatform).database, "billing", idempotency.Config{OnError: cancel})
+		if err != nil {
+			s.Fatal(err)
+		}
+		defer inner.Shutdown(s.ctx)
+		err = claims(engineidem.Handler(inner, s.calls().handler(0)))(ctx, engine.Event[string]{ID: "1", Topic: "jobs", ConsumerGroup: "a"})
+		if report := context.Cause(ctx); !strings.Contains(fmt.Sprint(report), "event.ConsumerGroup +=") {
+			s.Errorf("%v; reported: %v", err, report)
 		}
 	})
 }

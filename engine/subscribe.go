@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"reflect"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -62,11 +63,9 @@ func (t Topic[T]) Subscribe(ctx context.Context, e *Engine, options SubscribeOpt
 // untyped wraps a typed handler in one that decodes the stored event first.
 func untyped[T any](e *Engine, handler Handler[T]) subscription.Handler {
 	return func(ctx context.Context, stored lifecycle.Event, running lifecycle.Attempt) error {
-		value, format := stored.Data, payload.Format{
+		data, err := payload.Decode[T](e.codec, stored.Data, payload.Format{
 			Encoding: payload.Encoding(stored.Encoding), Registry: stored.Registry, Uncoded: stored.Uncoded, Codecs: stored.Codecs,
-		}
-		decode := func() (T, error) { return payload.Decode[T](e.codec, value, format) }
-		data, err := decode()
+		})
 		if err != nil {
 			return fmt.Errorf("fencepost: topic %s: event %s does not fit %T: %w", stored.Topic, stored.ID, data, err)
 		}
@@ -75,7 +74,8 @@ func untyped[T any](e *Engine, handler Handler[T]) subscription.Handler {
 			Attempt: int(running.Number), DeliveryID: running.DeliveryID, ConsumerGroup: e.options.ConsumerGroup,
 			Lineage: lineage.Encode(lineage.From(ctx).Groups),
 		}
-		if ctx = attempt.With(ctx, decode); e.observer == nil {
+		allocations := append(e.codec.Allocations(data), reflect.ValueOf(event.Headers))
+		if ctx = attempt.With[T](ctx, allocations); e.observer == nil {
 			return handler(ctx, event)
 		}
 		return e.observer.Handle(ctx, observe.Attempt{

@@ -31,7 +31,8 @@ const pollInterval = time.Second
 // If another attempt holds the key, or the store is unreachable, the attempt polls until its
 // context is done, while the engine renews its lease. This uses up no retries; otherwise an event
 // could exhaust them before a crashed attempt's claim expires. Nor does it count against
-// SubscribeOptions.Timeout. An outage is reported to Config.OnError at growing intervals.
+// SubscribeOptions.Timeout. An outage or a long wait is reported to Config.OnError at growing
+// intervals.
 //
 // An event has one key in a guard. A second handler under the same guard is therefore skipped,
 // which is reported to Config.OnError; see [engine.Event.ConsumerGroups] for a key of its own.
@@ -82,7 +83,7 @@ func consume[T any](ctx context.Context, g *Guard, event engine.Event[T], handle
 	// receiver. All take their claims in one order, and cannot deadlock.
 	for _, group := range slices.Backward(groups) {
 		key, inner := Event{Group: group, Topic: event.Topic, ID: event.ID}, run
-		run = func(ctx context.Context) error { return g.consumeWaiting(ctx, key, inner) }
+		run = func(ctx context.Context) error { return g.consumeWaiting(ctx, key, enclosing != nil, inner) }
 	}
 	return run(ctx)
 }
@@ -112,8 +113,12 @@ func (g *Guard) resolveGroups(ctx context.Context, name, ofEvent string, rebuilt
 	}
 }
 
+// The tries from which a wait for another's claim is reported. That of a dead worker has expired
+// by then, with the default lease. That of an enclosing guard never does.
+const firstReport, firstNestedReport = 64, 4
+
 // consumeWaiting runs the function unless the key has a result, and waits while it cannot tell.
-func (g *Guard) consumeWaiting(ctx context.Context, key Event, function func(context.Context) error) error {
+func (g *Guard) consumeWaiting(ctx context.Context, key Event, nested bool, function func(context.Context) error) error {
 	waiting := handlertime.Begin(ctx)
 	defer waiting.End()
 	for try := 1; ; try++ {
@@ -132,7 +137,12 @@ func (g *Guard) consumeWaiting(ctx context.Context, key Event, function func(con
 		if called || wait == 0 || !g.Pause(ctx, wait) {
 			return err
 		}
-		if errors.Is(err, ErrUnavailable) && try&(try-1) == 0 {
+		switch unavailable := errors.Is(err, ErrUnavailable); {
+		case try&(try-1) != 0: // powers of two keep a long wait out of the log
+		case nested && !unavailable && try >= firstNestedReport:
+			g.Report(fmt.Errorf("idempotency: event %s waits inside another guard, for good if both have one service name: %w; %s",
+				key.ID, err, attempt.Remedy))
+		case unavailable || try >= firstReport:
 			g.Report(fmt.Errorf("idempotency: event %s waits: %w", key.ID, err))
 		}
 	}

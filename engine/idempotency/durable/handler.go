@@ -22,9 +22,9 @@ func EventOf[T any](event engine.Event[T]) Event { return pgconsumer.EventOf(eve
 // An attempt waits (see Event.Wait) while another attempt's transaction is open or PostgreSQL is
 // unreachable. Once handler has been called, the attempt returns the error of Consumer.Consume.
 //
-// A rerun after a serialization failure gets the event as it was before the first run. A second
-// handler under the same consumer is skipped, which is reported to Options.OnError; see
-// [engine.Event.ConsumerGroups] for a claim of its own.
+// A rerun after a serialization failure gets the engine's event as it was before the first run;
+// docs/idempotency.md has the limits. A second handler on the same table is skipped, which is
+// reported to Options.OnError; see [engine.Event.ConsumerGroups] for a claim of its own.
 //
 // Handler panics with an [*idempotency.ConfigurationError] if c or handler is nil.
 func Handler[T any](c *Consumer, handler func(ctx context.Context, tx pgport.Tx, event engine.Event[T]) error) engine.Handler[T] {

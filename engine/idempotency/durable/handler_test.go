@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -209,17 +210,18 @@ func TestOldOrIncompleteEventFailsImmediately(t *testing.T) {
 }
 
 func TestARerunGetsAFreshEventAndASecondHandlerIsReported(t *testing.T) {
-	ctx, reports := attempt.With(t.Context(), func() ([]int, error) { return []int{1000}, nil }), ""
+	data, reports := []int{1000}, ""
+	ctx := attempt.With[[]int](t.Context(), []reflect.Value{reflect.ValueOf(data)})
 	pool, err := pgxpool.New(ctx, testserver.Postgres(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer pool.Close()
-	x, err := durable.NewPgxExecutor(pool, durable.Options{
-		Isolation: pgport.RepeatableRead, OnError: func(err error) { reports += err.Error() },
-	})
-	if err != nil {
-		t.Fatal(err)
+	options := durable.Options{Isolation: pgport.RepeatableRead, OnError: func(err error) { reports += err.Error() }}
+	x, err := durable.NewPgxExecutor(pool, options)
+	second, secondErr := durable.NewPgxExecutor(pool, options)
+	if err != nil || secondErr != nil {
+		t.Fatal(err, secondErr)
 	}
 	if _, err := pool.Exec(ctx, "CREATE TABLE accounts AS SELECT 0 AS due"); errors.Join(err, x.Migrate(ctx)) != nil {
 		t.Fatal("no tables:", err)
@@ -235,12 +237,12 @@ func TestARerunGetsAFreshEventAndASecondHandlerIsReported(t *testing.T) {
 		}
 		return err
 	}
-	event := engine.Event[[]int]{ID: "E1", Topic: "orders", ConsumerGroup: "billing", Data: []int{1000}}
+	event := engine.Event[[]int]{ID: "E1", Topic: "orders", ConsumerGroup: "billing", Data: data}
 	err = errors.Join(enginepg.PgxHandler(x, bill)(ctx, event), pool.QueryRow(ctx, "SELECT due FROM accounts").Scan(&due))
-	if due != 900 || runs != 2 || reports != "" || err != nil {
+	if due != 900 || data[0] != 900 || runs != 2 || reports != "" || err != nil {
 		t.Errorf("%d is due after %d runs: %v; reported %q", due, runs, err, reports)
 	}
-	if err := enginepg.PgxHandler(x, bill)(ctx, event); runs != 2 || !strings.Contains(reports, "is skipped") || err != nil {
+	if err := enginepg.PgxHandler(second, bill)(ctx, event); runs != 2 || !strings.Contains(reports, "is skipped") || err != nil {
 		t.Errorf("a second handler: %d runs, %v; reported %q", runs, err, reports)
 	}
 }

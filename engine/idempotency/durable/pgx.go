@@ -98,6 +98,12 @@ func Port(pool *pgxpool.Pool) pgport.DB { return pgxDB{pool} }
 
 type pgxDB struct{ pool *pgxpool.Pool }
 
+// Address is the same for pools whose settings lead to one table of claims.
+func (d pgxDB) Address() string {
+	c := d.pool.Config().ConnConfig
+	return fmt.Sprintf("%q:%d %q", c.Host, c.Port, []string{c.Database, c.User, c.RuntimeParams["search_path"], c.RuntimeParams["options"]})
+}
+
 func (d pgxDB) Begin(ctx context.Context, isolation pgport.Isolation) (pgport.Tx, error) {
 	tx, err := d.pool.BeginTx(ctx, pgx.TxOptions{IsoLevel: pgx.TxIsoLevel(isolation)})
 	if err != nil {

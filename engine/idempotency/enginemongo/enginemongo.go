@@ -92,8 +92,9 @@ const retryDelay = time.Second
 
 // Handler runs the handler in a transaction, unless its consumer group, or one that it has
 // replaced, has committed the event before. An error or a panic aborts the transaction. After a
-// transient error, such as a write conflict, the handler runs again, with the event as it was
-// before the first run: return database errors, or wrap them with %w.
+// transient error, such as a write conflict, the handler runs again: return database errors, or
+// wrap them with %w. The event that the engine delivered is first restored to what it was before
+// the first run; docs/idempotency.md has the limits.
 //
 // While another transaction holds the event, or MongoDB is unreachable, the attempt waits and uses
 // up no retry. It reruns after write conflicts for five minutes, which outlasts the transaction of
@@ -125,11 +126,11 @@ func Handler[T any](g *Guard, handler engine.Handler[T]) engine.Handler[T] {
 		}
 		key := attempt.Key{Records: records, Group: event.ConsumerGroup, Topic: event.Topic, Event: event.ID}
 		return step.Run(ctx, key, func(ctx context.Context) (skipped bool, err error) {
-			fresh := attempt.Reruns(ctx, event.Data, event.Headers)
+			resetEvent := attempt.Reruns[T](ctx)
 			skipped = true
 			err = g.consumeWaiting(ctx, event.ID, markers, func(ctx context.Context) error {
 				skipped = false
-				event.Data, event.Headers = fresh()
+				resetEvent()
 				return handler(ctx, event)
 			})
 			return skipped, err

@@ -14,6 +14,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/idempotency"
 	"github.com/fencepost-sim/fencepost/engine/idempotency/enginemongo"
+	"github.com/fencepost-sim/fencepost/internal/backend/localmongo"
 	"github.com/fencepost-sim/fencepost/internal/testutil/testmongo"
 )
 
@@ -137,27 +138,15 @@ func TestACollationThatMergesMarkersIsRefused(t *testing.T) {
 	})
 }
 
-func TestARerunGetsAFreshEvent(t *testing.T) {
-	testmongo.Both(t, func(t *testing.T, uri string) {
-		database, runs := testmongo.Database(t, uri), 0
-		accounts := database.Collection("accounts")
-		guard, err := enginemongo.Init(t.Context(), database, enginemongo.Options{})
-		if _, insertErr := accounts.InsertOne(t.Context(), bson.M{"_id": 1}); err != nil || insertErr != nil {
-			t.Fatal(err, insertErr)
-		}
-		err = enginemongo.Handler(guard, func(ctx context.Context, e engine.Event[[]int]) (err error) {
-			e.Data[0] -= 100
-			e.Headers["route"] += ">billing"
-			if runs++; runs == 1 { // another service writes the account
-				_, err = accounts.UpdateByID(t.Context(), 1, bson.M{"$set": bson.M{"seen": true}})
-			}
-			if err == nil {
-				_, err = accounts.UpdateByID(ctx, 1, bson.M{"$set": bson.M{"due": e.Data[0], "route": e.Headers["route"]}})
-			}
-			return err
-		})(t.Context(), engine.Event[[]int]{ID: "1", Topic: "orders", ConsumerGroup: "billing", Data: []int{1000}, Headers: map[string]string{"route": "shop"}})
-		if right, _ := accounts.CountDocuments(t.Context(), bson.M{"due": 900, "route": "shop>billing"}); right != 1 || runs != 2 || err != nil {
-			t.Errorf("%d accounts are right after %d runs: %v", right, runs, err)
-		}
+func TestInitWorksInsideATransaction(t *testing.T) {
+	database := testmongo.Database(t, localmongo.URI(t))
+	err := database.Client().UseSession(t.Context(), func(ctx context.Context) error {
+		_, err := mongo.SessionFromContext(ctx).WithTransaction(ctx, func(ctx context.Context) (any, error) {
+			return enginemongo.Init(ctx, database, enginemongo.Options{})
+		})
+		return err
 	})
+	if err != nil {
+		t.Error(err)
+	}
 }

@@ -4,22 +4,26 @@ package attempt
 
 import (
 	"context"
+	"reflect"
 	"sync"
 )
 
 // attempt is one call of a subscription's handler.
 type attempt struct {
-	data any // a func() (T, error), for the T of the topic
+	dataType    reflect.Type    // of the topic
+	allocations []reflect.Value // the pointers, slices and maps that the engine created for the event
 
-	mutex   sync.Mutex
-	guarded []guardedCall
+	mutex      sync.Mutex
+	guarded    []guardedCall
+	running    int  // guards
+	concurrent bool // two guards have run side by side
 }
 
 type contextKey struct{}
 
-// With returns the context of a handler. Each call of data decodes the event's data anew.
-func With[T any](ctx context.Context, data func() (T, error)) context.Context {
-	return context.WithValue(ctx, contextKey{}, &attempt{data: data})
+// With returns the context of a handler of T.
+func With[T any](ctx context.Context, allocations []reflect.Value) context.Context {
+	return context.WithValue(ctx, contextKey{}, &attempt{dataType: reflect.TypeFor[T](), allocations: allocations})
 }
 
 // from returns a new, empty attempt if the engine has not called the handler.
@@ -41,6 +45,5 @@ func (a *attempt) locked(run func()) {
 // HasType reports whether the engine has called a handler of T. If not, a guard's Event[T] was
 // built field by field.
 func HasType[T any](ctx context.Context) bool {
-	_, same := from(ctx).data.(func() (T, error))
-	return same
+	return from(ctx).dataType == reflect.TypeFor[T]()
 }

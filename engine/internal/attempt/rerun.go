@@ -1,133 +1,114 @@
 package attempt
 
 // A transactional guard reruns its handler after a conflict. The database rolls back, but what the
-// handler has changed in its event would remain.
+// handler has changed in its event would remain. So the guard rolls back the memory that the engine
+// allocated for the event. It follows no reference, and so never meets an object of the
+// application. Decoding the event again would undo the work of a router, and hide the last run's
+// changes from it.
 
 import (
+	"bytes"
 	"context"
-	"maps"
 	"math/big"
 	"reflect"
-	"slices"
+	"unsafe"
 )
 
-// Reruns returns a function to call before each run of a guarded handler. Its first call returns
-// the data and the headers, and later ones return copies of what these are now. A later call also
-// forgets the steps of the run before, which the handler may create again.
-func Reruns[T any](ctx context.Context, data T, headers map[string]string) func() (T, map[string]string) {
+// Reruns returns a function to call before each run of a guarded handler of T. From its second
+// call on, it restores the engine's event to what it is now, and forgets the steps of the run
+// before, which the handler may create again. It leaves the event alone if a router has converted
+// it, or if guards share it concurrently.
+func Reruns[T any](ctx context.Context) func() {
 	a, first := from(ctx), true
-	freshData, original := snapshot(a, data), maps.Clone(headers)
 	var before int
-	a.locked(func() { before = len(a.guarded) })
-	return func() (T, map[string]string) {
+	var saved []reflect.Value
+	a.locked(func() {
+		if before = len(a.guarded); HasType[T](ctx) && !a.concurrent {
+			for _, allocation := range a.allocations {
+				saved = append(saved, shallowCopy(allocation))
+			}
+		}
+	})
+	return func() {
 		if first {
 			first = false
-			return data, headers
+			return
 		}
-		a.locked(func() { a.guarded = a.guarded[:min(before, len(a.guarded))] })
-		return freshData(), maps.Clone(original)
-	}
-}
-
-// snapshot prefers to decode the event again, which also renews the unexported fields that a codec
-// fills. That would undo the work of a router that has changed the data.
-func snapshot[T any](a *attempt, data T) func() T {
-	original := deepCopy(data)
-	decode, sameType := a.data.(func() (T, error))
-	if sameType {
-		decoded, err := decode()
-		sameType = err == nil && reflect.DeepEqual(decoded, data)
-	}
-	return func() T {
-		if sameType {
-			if decoded, err := decode(); err == nil {
-				return decoded
+		a.locked(func() {
+			a.guarded = a.guarded[:min(before, len(a.guarded))]
+			for i := 0; i < len(saved) && !a.concurrent; i++ {
+				restore(a.allocations[i], saved[i])
 			}
-		}
-		return deepCopy(original)
+		})
 	}
 }
 
-// deepCopy copies what exported fields reach. Unexported ones stay shared: they can hold locks and
-// connections, or be compared by address.
-func deepCopy[T any](data T) T {
-	copier{}.unshare(reflect.ValueOf(&data).Elem())
-	return data
-}
-
-// copier has the copy of each pointer, map and slice, which ends cycles.
-type copier map[reference]reflect.Value
-
-type reference struct {
-	t       reflect.Type
-	address uintptr
-	length  int
-}
-
-// unshare replaces the references in a settable value by copies.
-func (c copier) unshare(v reflect.Value) {
-	switch v.Kind() {
-	case reflect.Struct:
-		for field, value := range v.Fields() {
-			if value.CanSet() || field.Anonymous && value.Kind() == reflect.Struct {
-				c.unshare(value)
-			}
-		}
-	case reflect.Array:
-		for i := range v.Len() {
-			c.unshare(v.Index(i))
-		}
-	case reflect.Interface:
-		if !v.IsNil() {
-			v.Set(c.copyOf(v.Elem()))
-		}
-	case reflect.Pointer, reflect.Map, reflect.Slice:
-		if !v.IsNil() {
-			c.unshareReference(v)
-		}
+// shallowCopy copies what a pointer, a slice or a map refers to.
+func shallowCopy(v reflect.Value) (copied reflect.Value) {
+	switch number, isNumber := v.Interface().(*big.Int); {
+	case isNumber:
+		return reflect.ValueOf(new(big.Int).Set(number))
+	case v.Kind() == reflect.Pointer:
+		copied = reflect.New(v.Type().Elem())
+	case v.Kind() == reflect.Slice:
+		copied = reflect.MakeSlice(v.Type(), v.Len(), v.Len())
+	default:
+		copied = reflect.MakeMapWithSize(v.Type(), v.Len())
 	}
-}
-
-func (c copier) copyOf(v reflect.Value) reflect.Value {
-	copied := reflect.New(v.Type()).Elem()
-	copied.Set(v)
-	c.unshare(copied)
+	assign(copied, v)
 	return copied
 }
 
-func (c copier) unshareReference(v reflect.Value) {
-	t, shared := v.Type(), reflect.ValueOf(v.Interface())
-	id := reference{t: t, address: v.Pointer()}
-	if t.Kind() == reflect.Slice {
-		id.length = v.Len()
-	}
-	if copied, ok := c[id]; ok {
-		v.Set(copied)
-		return
-	}
-	switch number, isNumber := shared.Interface().(*big.Int); {
-	case isNumber:
-		c[id] = reflect.ValueOf(new(big.Int).Set(number))
-	case t.Kind() == reflect.Map:
-		c[id] = reflect.MakeMapWithSize(t, v.Len())
-		for key, element := range shared.Seq2() {
-			c[id].SetMapIndex(key, c.copyOf(element))
+// restore writes only to an allocation that has changed, since other goroutines may read the rest.
+func restore(v, saved reflect.Value) {
+	if number, isNumber := v.Interface().(*big.Int); isNumber {
+		if was := saved.Interface().(*big.Int); number.Cmp(was) != 0 {
+			number.Set(was)
 		}
-	case t.Kind() == reflect.Slice:
-		c[id] = reflect.AppendSlice(reflect.MakeSlice(t, 0, v.Len()), shared)
-		for _, element := range c[id].Seq2() {
-			c.unshare(element)
-		}
-	case isOpaque(t.Elem()):
-		return
-	default:
-		c[id] = reflect.New(t.Elem())
-		c[id].Elem().Set(shared.Elem())
-		c.unshare(c[id].Elem())
+	} else if differs(v, saved) {
+		assign(v, saved)
 	}
-	v.Set(c[id])
 }
 
-func isOpaque(t reflect.Type) bool {
-	return t.Kind() == reflect.Struct && !slices.ContainsFunc(reflect.VisibleFields(t), reflect.StructField.IsExported)
+func assign(to, from reflect.Value) {
+	switch to.Kind() {
+	case reflect.Pointer:
+		to.Elem().Set(from.Elem())
+	case reflect.Slice:
+		reflect.Copy(to, from)
+	default:
+		to.Clear()
+		for key, element := range from.Seq2() {
+			to.SetMapIndex(key, element)
+		}
+	}
+}
+
+// differs compares memory, because reflect.DeepEqual would follow references.
+func differs(v, saved reflect.Value) bool {
+	if v.Kind() != reflect.Map {
+		return !bytes.Equal(memory(v), memory(saved))
+	}
+	is, was := reflect.New(v.Type().Elem()), reflect.New(v.Type().Elem())
+	for key, element := range saved.Seq2() {
+		current := v.MapIndex(key)
+		if !current.IsValid() {
+			return true
+		}
+		is.Elem().Set(current)
+		was.Elem().Set(element)
+		if differs(is, was) {
+			return true
+		}
+	}
+	return v.Len() != saved.Len()
+}
+
+// memory returns the bytes that a pointer or a slice refers to.
+func memory(v reflect.Value) []byte {
+	size := int(v.Type().Elem().Size())
+	if v.Kind() == reflect.Slice {
+		size *= v.Len()
+	}
+	return unsafe.Slice((*byte)(v.UnsafePointer()), size)
 }

@@ -21,6 +21,9 @@ type Key struct {
 type Step struct {
 	// Report passes an error to the guard's OnError.
 	Report func(error)
+	// Address, if set, says where the guard seems to keep its records. Two guards with one address
+	// can still have different ones, so it leads to a report, and never to a refusal.
+	Address string
 }
 
 type guardedCall struct {
@@ -28,21 +31,35 @@ type guardedCall struct {
 	step *Step
 }
 
-const remedy = `guard both steps as one handler, or give the second its own key, as with event.ConsumerGroup += "/email"`
+// depthKey is the context's key for the number of enclosing guards.
+type depthKey struct{}
+
+// Remedy is the advice for two steps that share a key.
+const Remedy = `guard both steps as one handler, or give the second its own key, as with event.ConsumerGroup += "/email"`
 
 // Run calls guard, which returns whether it has skipped its handler as a duplicate. Run reports a
 // skip if another step of the attempt has used the key. It refuses a key that an enclosing guard
 // holds, since guard would wait for itself.
 func (s *Step) Run(ctx context.Context, key Key, guard func(context.Context) (skipped bool, err error)) error {
 	if ctx.Value(key) != nil {
-		return fmt.Errorf("fencepost: event %s of topic %s is guarded again inside its guard; %s", key.Event, key.Topic, remedy)
+		return fmt.Errorf("fencepost: event %s of topic %s is guarded again inside its guard; %s", key.Event, key.Topic, Remedy)
 	}
 	a := from(ctx)
-	a.locked(func() { a.guarded = append(a.guarded, guardedCall{key, s}) })
-	skipped, err := guard(context.WithValue(ctx, key, s))
+	depth, _ := ctx.Value(depthKey{}).(int)
+	ctx = context.WithValue(context.WithValue(ctx, key, s), depthKey{}, depth+1)
+	if s.Address != "" {
+		key.Records = s.Address
+	}
+	a.locked(func() {
+		a.guarded = append(a.guarded, guardedCall{key, s})
+		a.concurrent = a.concurrent || a.running > depth
+		a.running++
+	})
+	defer a.locked(func() { a.running-- })
+	skipped, err := guard(ctx)
 	if skipped && err == nil && a.sharesKey(key, s) {
 		s.Report(fmt.Errorf("fencepost: a handler is skipped for event %s of topic %s, because another one has the same guard and key; %s",
-			key.Event, key.Topic, remedy))
+			key.Event, key.Topic, Remedy))
 	}
 	return err
 }

@@ -26,14 +26,17 @@ func Handler[T any](c *Consumer, handler func(ctx context.Context, tx pgport.Tx,
 		panic(&idempotency.ConfigurationError{Field: "handler", Value: nil, Allowed: "a handler"})
 	}
 	step := &attempt.Step{Report: c.report}
+	if db, ok := c.db.(interface{ Address() string }); ok {
+		step.Address = db.Address()
+	}
 	return func(ctx context.Context, event engine.Event[T]) error {
 		e := EventOf(event)
 		e.Wait = true // only the handler's own failures use up retries
 		key := attempt.Key{Records: c, Group: event.ConsumerGroup, Topic: event.Topic, Event: event.ID}
 		return step.Run(ctx, key, func(ctx context.Context) (skipped bool, err error) {
-			fresh := attempt.Reruns(ctx, event.Data, event.Headers)
+			resetEvent := attempt.Reruns[T](ctx)
 			outcome, err := c.Consume(ctx, e, func(ctx context.Context, tx pgport.Tx) error {
-				event.Data, event.Headers = fresh()
+				resetEvent()
 				return handler(ctx, tx, event)
 			})
 			return outcome == Duplicate, err

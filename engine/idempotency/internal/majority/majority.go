@@ -52,6 +52,7 @@ func MergesKeys(ctx context.Context, c *mongo.Collection) (bool, error) {
 			NumericOrdering bool `bson:"numericOrdering"`
 		}
 	}
+	ctx = mongo.NewSessionContext(ctx, nil) // a transaction cannot list indexes
 	cursor, err := c.Indexes().List(ctx)
 	if err == nil {
 		err = cursor.All(ctx, &indexes)

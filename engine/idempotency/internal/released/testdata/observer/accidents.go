@@ -54,17 +54,20 @@ func guardInTransaction(guard *idempotency.Guard, markers *enginemongo.Guard) {
 }
 
 // rerun takes a discount off its event in place, and meets a write conflict in its first run.
-func rerun(markers *enginemongo.Guard) {
+func rerun(eng *engine.Engine, markers *enginemongo.Guard) {
 	accounts, runs := database.Collection("accounts"), 0
 	must(accounts.InsertOne(ctx, bson.M{"_id": 1}))
-	must(0, enginemongo.Handler(markers, func(inside context.Context, e engine.Event[[]int]) error {
+	topic := engine.NewTopic[[]int]("rerun")
+	must(topic.Subscribe(ctx, eng, engine.SubscribeOptions{}, enginemongo.Handler(markers, func(inside context.Context, e engine.Event[[]int]) error {
 		e.Data[0] -= 100
 		if runs++; runs == 1 {
 			must(accounts.UpdateByID(ctx, 1, bson.M{"$set": bson.M{"seen": true}}))
 		}
 		_, err := accounts.UpdateByID(inside, 1, bson.M{"$set": bson.M{"due": e.Data[0]}})
 		return err
-	})(ctx, engine.Event[[]int]{ID: "1", Topic: "rerun", ConsumerGroup: "new", Data: []int{1000}}))
+	})))
+	must(topic.Publish(ctx, eng, []int{1000}))
+	await("deliveries", bson.M{"topic": "rerun", "status": "success"}, 1)
 	var account struct{ Due int }
 	must(0, accounts.FindOne(ctx, bson.M{}).Decode(&account))
 	fmt.Println("due after a rerun:", account.Due)

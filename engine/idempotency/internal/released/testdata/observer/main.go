@@ -83,7 +83,7 @@ func main() {
 	if !first {
 		markers := must(enginemongo.Init(ctx, database, enginemongo.Options{}))
 		all.Go(func() { guardInTransaction(guard, markers) })
-		all.Go(func() { rerun(markers) })
+		all.Go(func() { rerun(eng, markers) })
 		all.Go(func() { secondGuard(eng) })
 		all.Go(collation)
 		all.Go(droppedCollection)
