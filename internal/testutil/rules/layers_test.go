@@ -93,7 +93,7 @@ func TestPartsOfTheArchitectureStaySeparate(t *testing.T) {
 
 // What the core imports is forced on every program under test.
 func TestTheCoreImportsOnlyTheStandardLibrary(t *testing.T) {
-	allowed := regexp.MustCompile(`^(golang.org/x/sys/|` + module + `/(internal/core/|faults$|simtest$))`)
+	allowed := regexp.MustCompile(`^` + module + `/(internal/core/|faults$|simtest$)`)
 	for _, system := range []string{"linux", "darwin", "windows"} {
 		for _, arguments := range [][]string{{"./internal/core/..."}, {"-tags=fencepost_core", "./simtest"}} {
 			list := exec.Command("go", append([]string{"list", "-deps", "-f={{if not .Standard}}{{.ImportPath}}{{end}}"}, arguments...)...)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/fencepost-sim/fencepost/internal/testutil/checksums"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -115,4 +116,8 @@ func TestACrashTakesNone(t *testing.T) {
 	if report := run(t, "crash", ""); len(report.Failures) > 0 {
 		t.Error(simtest.Describe(&report.Failures[0]))
 	}
+}
+
+func TestPlansReplayInOtherProcesses(t *testing.T) {
+	checksums.Compare(t, simtest.Options{Isolate: true}, cluster(""), 160*time.Second, members...)
 }
