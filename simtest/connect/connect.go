@@ -11,8 +11,8 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
 )
 
-// Main is simtest.Main. It needs the go command, and must run in the package's directory, as it
-// does under go test.
+// Main runs the tests under the deterministic runtime, and exits. It needs the go command, and must
+// run in the package's directory, as it does under go test.
 func Main(m *testing.M) {
 	overlay.Rebuild()
 	os.Exit(m.Run())

@@ -142,7 +142,7 @@ func (t *Test) add(next core.Result, race bool) {
 	switch {
 	case last.Class == "", next.Class == core.Fails, next.Class == core.Timing && (last.Class != core.Timing || next.Margin < last.Margin):
 		t.Result, t.race = next, race
-	case next.Class == core.NotSimulated:
+	case next.Class == core.NotSimulated && !slices.Contains(next.Incomplete, next.Reason):
 		next.Incomplete = append(next.Incomplete, "a later part of the search stopped: "+next.Reason)
 	}
 	t.Runs, t.Rounds, t.NewPairs = last.Runs+next.Runs, last.Rounds+next.Rounds, next.NewPairs

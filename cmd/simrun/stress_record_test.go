@@ -1,0 +1,48 @@
+package main
+
+import (
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/fencepost-sim/fencepost/internal/testutil/documented"
+)
+
+// recordedCause matches a row of the track record of stress: a module, a test and a line.
+var recordedCause = regexp.MustCompile("(?m)^\\| `(\\S+)@(\\S+)` \\| `(Test\\w+)` \\| `(\\S+)`")
+
+// The modules stay in the module cache, so this also confirms findings in a dependency.
+func TestStressFindsAndConfirmsItsTrackRecord(t *testing.T) {
+	if !*allCases {
+		t.Skip("with -all it downloads public modules")
+	}
+	blocks := documented.Blocks(t, "../../README.md")
+	rows := recordedCause.FindAllStringSubmatch(readFile(t, "../../scenarios/wild/README.md"), -1)
+	if len(rows) == 0 {
+		t.Fatal("the track record has no row")
+	}
+	shown := false
+	for _, row := range rows {
+		module, version, test, line := row[1], row[2], row[3], row[4]
+		t.Chdir(t.TempDir())
+		for _, arguments := range [][]string{{"mod", "init", "example.com/record"}, {"get", "-t", module + "@" + version}} {
+			if out, err := exec.Command("go", arguments...).CombinedOutput(); err != nil {
+				t.Fatal(err, string(out))
+			}
+		}
+		exit, out, stderr := simrun("stress", "--no-race", "--budget=10m", "--timeout=3m", "-run", "^"+test+"$", module)
+		if exit != exitViolated || !strings.Contains(out, " 1. in the code, confirmed: ") || !strings.Contains(out, " at "+line+", in ") {
+			t.Errorf("%s: want a confirmed cause at %s, got exit %d:\n%s%s", module, line, exit, out, stderr)
+		}
+		for _, b := range blocks {
+			if strings.HasPrefix(b.Text, "--- FAIL: "+module+" ") {
+				b.ExpectIn(t, out)
+				shown = true
+			}
+		}
+	}
+	if !shown {
+		t.Error("the README's finding is not in the track record")
+	}
+}
