@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -18,9 +19,10 @@ func TestStressFindsAndConfirmsItsTrackRecord(t *testing.T) {
 		t.Skip("with -all it downloads public modules")
 	}
 	blocks := documented.Blocks(t, "../../README.md")
-	rows := recordedCause.FindAllStringSubmatch(readFile(t, "../../scenarios/wild/README.md"), -1)
+	record, err := os.ReadFile("../../scenarios/wild/README.md")
+	rows := recordedCause.FindAllStringSubmatch(string(record), -1)
 	if len(rows) == 0 {
-		t.Fatal("the track record has no row")
+		t.Fatal("the track record has no row:", err)
 	}
 	shown := false
 	for _, row := range rows {

@@ -21,16 +21,20 @@ import (
 // innerVariable selects the case that TestInner runs in a test binary of its own.
 const innerVariable = "VERDICTS_INNER"
 
-func recurse(depth int) int { return recurse(depth+1) + 1 }
+func recurse(depth int) int {
+	if depth < 0 {
+		return 0
+	}
+	return recurse(depth+1) + 1
+}
 
 var fatalErrors = map[string]func(){
 	"recursion": func() { recurse(0) },
 	"nil go": func() {
-		var callback func()
-		go callback()
+		go map[bool]func(){}[true]()
 	},
 	"wild pointer": func() {
-		address := uintptr(unsafe.Pointer(&make([]byte, 8<<20)[0]))
+		address := uintptr(unsafe.Pointer(&make([]byte, 96<<20)[64<<20])) // far from what is allocated next
 		runtime.GC()
 		wild := *(**byte)(unsafe.Pointer(&address))
 		runtime.GC()

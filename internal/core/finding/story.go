@@ -62,12 +62,13 @@ const maxStretches, maxStretchLines = 3, 8
 
 // track follows one goroutine through a replay.
 type track struct {
-	name  string
-	last  Source
-	stack []uintptr
-	step  int            // of its last visit
-	lines map[Source]int // the step of its last visit to each
-	hold  *openHold
+	name    string
+	started Source // its go statement
+	last    Source
+	stack   []uintptr
+	step    int            // of its last visit
+	lines   map[Source]int // the step of its last visit to each
+	hold    *openHold
 }
 
 type openHold struct {
@@ -140,6 +141,9 @@ func (n *narrator) visit(v *simos.Visit) {
 
 // proceed is called when a goroutine goes on with the operation of a visit.
 func (n *narrator) proceed(t *track, v *simos.Visit) {
+	if v.Kind == hooks.SimGoStatement {
+		n.track(v.Self.NextChild).started, n.track(v.Self.NextChild).step = v.Source, n.step
+	}
 	if t.lines[v.Source] = n.step; v.After != nil {
 		hold := Hold{Goroutine: t.name, From: v.Source, Late: true, InFile: portable(v, v.After)}
 		if v.Kind == hooks.SimGoStatement {
@@ -207,7 +211,9 @@ func (n *narrator) resume(t *track, now time.Duration) {
 // then those that run in the same files.
 func (n *narrator) stretchesSince(start int, held *track, h *Hold) (chosen []Stretch) {
 	relevance := func(line Source) (score int) {
-		if line.Path == h.From.Path || line.Path == h.To.Path ||
+		if line.Path == h.To.Path {
+			score += 4
+		} else if line.Path == h.From.Path ||
 			slices.ContainsFunc(n.switches, func(s faults.Switch) bool { return s.File == line.File() }) {
 			score += 2
 		}
@@ -244,6 +250,16 @@ func (n *narrator) stretchesSince(start int, held *track, h *Hold) (chosen []Str
 	slices.SortFunc(all, func(a, b candidate) int { return a.step - b.step })
 	for _, c := range all {
 		chosen = append(chosen, c.Stretch)
+	}
+	// What has run may not have synchronized at all, as a goroutine that only cancels a context.
+	var newest *track
+	for _, other := range n.tracks {
+		if other != held && other.name == "" && other.started.Line > 0 && (newest == nil || other.step > newest.step) {
+			newest = other
+		}
+	}
+	if len(chosen) == 0 && newest != nil {
+		return []Stretch{{Goroutine: "the goroutine of this go statement", Lines: []Source{newest.started}}}
 	}
 	return chosen
 }

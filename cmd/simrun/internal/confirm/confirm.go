@@ -1,6 +1,6 @@
-// Package confirm repeats a finding of simrun stress on the stock Go runtime. It turns the finding's
-// switches into sleeps, applies them by a build overlay, and runs the real test. That shows that the
-// failure can happen, and gives a reproducer that needs nothing of Fencepost.
+// Package confirm repeats a finding of simrun stress on the stock Go runtime. It turns the switches
+// of the finding into sleeps, applies them by a build overlay, and runs the real test. That shows
+// that the failure can happen, and gives a reproducer that needs nothing of Fencepost.
 package confirm
 
 import (
@@ -95,8 +95,10 @@ func (r *Result) confirm(ctx context.Context, f Finding, limit time.Duration) (e
 	same, other := t.repeat(ctx, runs)
 	if r.Failed = same; same > 0 {
 		return nil
-	} else if other > 0 || ctx.Err() != nil {
-		return errors.New("the control without delays does not pass in time")
+	} else if ctx.Err() != nil {
+		return errors.New("the test is too slow for --timeout")
+	} else if other > 0 {
+		return fmt.Errorf("without delays, it fails in another way or times out in %d of %d runs", other, runs)
 	}
 	usual := time.Since(began) / runs
 	t.timeout = 3*time.Second + 2*usual

@@ -71,8 +71,8 @@ func NextSearch() string {
 	return fmt.Sprint(test, " ", searches[test])
 }
 
-// Fatal returns the death that a run of the search has caused, or nil. First it passes the runs that
-// are suspected of one to try, which must announce them, or simpler ones. So Fatal may not return.
+// Fatal returns the death that a run of the search has caused, or nil. First it passes the
+// suspected runs to try, which must announce them, or simpler ones. So Fatal may not return.
 func Fatal(search string, try func(suspects []Run)) *Death {
 	ofSearch := func(run Run) bool { return run.Search == search }
 	if i := slices.IndexFunc(deaths, func(d Death) bool { return d.Confirmed && ofSearch(d.Runs[0]) }); i >= 0 {

@@ -28,7 +28,7 @@ var stdFolders = strings.Fields("archive bufio compress context crypto database 
 	"testing text time unique vendor")
 
 // infrastructure fills caches under locks in the first run only, so preempting it would break
-// replay. It is also not what the user is testing. docs/runtime.md has the rule.
+// replay. It is also not what the user is testing. The overlay's README has the rule.
 var infrastructure = []string{
 	"go.mongodb.org/", "google.golang.org/", "go.opentelemetry.io/",
 	"github.com/hashicorp/go-msgpack/", "github.com/ugorji/go/codec",

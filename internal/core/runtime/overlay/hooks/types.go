@@ -55,7 +55,7 @@ type SimProcess = struct {
 	// Reached, if set, is called before each lock, channel or atomic operation of the user's code,
 	// on its goroutine. It may block.
 	Reached func(pc uintptr)
-	// Visiting is Reached, and is also called before go statements and sleeps, and in synctest.Test.
+	// Visiting is Reached, but also for go statements and sleeps, and also in synctest.Test.
 	Visiting func(pc uintptr, kind SimVisit)
 	// Entered counts the goroutines of the harness that have entered it.
 	Entered uint64

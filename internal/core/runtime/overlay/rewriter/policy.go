@@ -44,7 +44,7 @@ var std = map[string]policy{
 var httpDefaults = []string{"DefaultClient", "DefaultTransport", "DefaultServeMux", "defaultServeMux"}
 
 // sharedModules hold no state of a program: they describe the machine, belong to the test, or are
-// patched. docs/runtime.md lists them with that rule.
+// patched. ../README.md lists them with that rule.
 var sharedModules = []string{
 	harness,
 	"go.mongodb.org/mongo-driver", // the harness installs its dialer there
