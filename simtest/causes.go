@@ -64,7 +64,8 @@ func (c checkID) reportCauses(t testing.TB, failures []*finding.Failure) (list s
 			text.WriteString(c.replayLine(e.Failure) + accept + c.writeReport(e.Failure, e.story) + keep(t, e.Failure))
 		}
 		t.Error(text.String())
-		list += "\n" + fitted(fmt.Sprintf("%2d. %s: %s", i+1, cmp.Or(group[0].cause.Title, "without a fault"), headline(group[0].Violation)))
+		title, v := cmp.Or(group[0].cause.Title, "without a fault"), group[0].Violation
+		list += "\n" + fitted(fmt.Sprintf("%2d. %s: violates %q: %s", i+1, title, v.PlainName(), headline(v)))
 	}
 	if len(groups) < 2 {
 		return ""

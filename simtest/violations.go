@@ -155,7 +155,7 @@ func (w *World) fail(property, what string) {
 // failInKernel raises a violation that the kernel is reporting.
 func (w *World) failInKernel(property, what string) {
 	at := w.stores.kernel.Culprit
-	v := finding.Violation{Property: property, What: what, Process: at.Host, Site: at.Site, Test: at.Test, InCode: !at.InTest}
+	v := finding.Violation{Property: property, What: what, Process: at.Host, Site: at.Site, Test: at.Test, InCode: !at.InTest, Caller: at.Caller}
 	w.raise(behindLock(v, at.Lock))
 }
 

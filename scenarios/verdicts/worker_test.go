@@ -29,7 +29,7 @@ func recurse(depth int) int {
 }
 
 var fatalErrors = map[string]func(){
-	"recursion": func() { recurse(0) },
+	"recursion": func() { runtime.KeepAlive(recurse(0)) },
 	"nil go": func() {
 		go map[bool]func(){}[true]()
 	},

@@ -31,7 +31,9 @@ func CauseOf(f *Failure, story Story) Cause {
 	// The earlier switches usually just lead up to the last window in the code under test.
 	decisive := -1
 	for i, h := range story.Holds {
-		lines, functions = append(lines, fmt.Sprint(h.At().Function, " ", h.At())), append(functions, h.At().Function)
+		// Two functions can misuse the same correct accessors.
+		function := h.Via.Function + " " + h.At().Function
+		lines, functions = append(lines, fmt.Sprint(function, " ", h.At())), append(functions, function)
 		if h.Inside || !c.InCode || decisive < 0 {
 			decisive = i
 		}
@@ -51,14 +53,14 @@ func CauseOf(f *Failure, story Story) Cause {
 	key := func(parts []string) string {
 		return strings.Join(slices.Compact(slices.Sorted(slices.Values(parts))), "\n") + "\n" + rest.String()
 	}
-	symptom := fmt.Sprintf("%s\n%s\n%s\n", v.Property, story.Failed.Path, cmp.Or(v.Site, v.Test, Pattern(v.Process)))
+	symptom := fmt.Sprintf("%s\n%s\n%s\n%s\n", v.Property, story.Failed.Path, cmp.Or(v.Site, v.Test, Pattern(v.Process)), v.Caller)
 	if len(lines) > 0 {
 		// A window may span several lines of a function, and each of them shows the same symptom.
 		c.Keys = append(c.Keys, key(lines), symptom+Pattern(v.Subject)+key(functions))
 	} else if len(rest.Faults) > 0 && plan.Workload == nil && v.Site != "" {
 		c.Keys = append(c.Keys, v.Site+key(nil))
 	}
-	if v.Site != "" && (v.InCode || c.Size == 0) && v.Lock == "" {
+	if v.Site != "" && (v.InCode || !c.InCode) && v.Lock == "" {
 		c.Keys = append(c.Keys, symptom+Pattern(v.Subject))
 	}
 	if decisive >= 0 && story.Holds[decisive].Inside {
@@ -68,16 +70,20 @@ func CauseOf(f *Failure, story Story) Cause {
 	case v.Lock != "":
 		c.Title, c.Keys = v.Lock, append(c.Keys, v.Lock)
 	case c.Size > min(2, len(needs)) && len(needs) > 0:
-		c.Title += fmt.Sprintf(", and %d more", c.Size-min(2, len(needs)))
+		c.Title += fmt.Sprintf(", and %d more in its plan", c.Size-min(2, len(needs)))
 	}
 	return c
 }
 
 func (h Hold) window() string {
+	text := fmt.Sprintf("a switch between %s and %s", h.From, h.To)
 	if h.From.Line == 0 || h.To.Line == 0 || h.From == h.To {
-		return "a switch at " + h.At().String()
+		text = "a switch at " + h.At().String()
 	}
-	return fmt.Sprintf("a switch between %s and %s", h.From, h.To)
+	if h.Via.Line > 0 {
+		text += ", in " + h.Via.Function
+	}
+	return text
 }
 
 // ByCause groups items, and ranks the groups: causes in the code under test come first, and of

@@ -39,6 +39,9 @@ type Hold struct {
 	Late bool `json:",omitempty"`
 	// Inside says that From and To are in one call of the code under test.
 	Inside bool `json:",omitempty"`
+	// Via is set if that call reaches To through other functions. It is the line at which the
+	// innermost function that spans the window does so.
+	Via Source `json:",omitzero"`
 	// Hit numbers this visit to To among those of all goroutines, from 1.
 	Hit       int           `json:",omitempty"`
 	Span      time.Duration `json:",omitempty"` // the virtual time that passed
@@ -82,7 +85,6 @@ type narrator struct {
 	tracks   map[uint64]*track
 	hits     map[Source]int
 	step     int
-	named    int
 }
 
 // StoryOf replays a failure to tell its story.
@@ -121,7 +123,7 @@ func (n *narrator) visit(v *simos.Visit) {
 	n.hits[v.Source]++
 	stack := simos.Callers(0)
 	if t.name == "" {
-		t.name = n.nameOf(v, stack)
+		t.name = nameOf(v, stack)
 	}
 	if t.hold != nil { // it was late
 		n.reach(&n.Holds[t.hold.index], t, v, stack)
@@ -159,11 +161,10 @@ func portable(v *simos.Visit, s *faults.Switch) faults.Switch {
 	return p
 }
 
-// nameOf numbers the goroutines in the order in which they first synchronize.
-func (n *narrator) nameOf(v *simos.Visit, stack []uintptr) string {
-	n.named++
+// nameOf gives a goroutine the number that it has in the stacks of a hang.
+func nameOf(v *simos.Visit, stack []uintptr) string {
 	lines := append([]Source{v.Source}, simos.Sources(stack)...)
-	name := fmt.Sprintf("goroutine %d (%s)", n.named, lines[len(lines)-1].Function)
+	name := fmt.Sprintf("goroutine %d (%s)", v.Self.ID, lines[len(lines)-1].Function)
 	if v.Self.Test == "" {
 		name += " of " + v.Process
 	}
@@ -179,7 +180,25 @@ func (n *narrator) open(t *track, hold Hold, step int, now time.Duration) *Hold 
 func (n *narrator) reach(h *Hold, t *track, v *simos.Visit, stack []uintptr) {
 	lines := simos.Sources(stack)
 	h.Goroutine, h.To, h.Hit, h.Callers = t.name, v.Source, n.hits[v.Source], lines[min(1, len(lines)):]
-	h.Inside = !h.From.InTest && !v.InTest && t.stack != nil && entryOf(lines) == entryOf(simos.Sources(t.stack))
+	earlier := simos.Sources(t.stack)
+	if h.Inside = !h.From.InTest && !v.InTest && t.stack != nil && entryOf(lines) == entryOf(earlier); h.Inside {
+		h.Via = via(earlier, lines)
+	}
+}
+
+// via returns the line of the later stack in the innermost call that both stacks share, unless that
+// is its first line.
+func via(earlier, later []Source) (line Source) {
+	i, k := len(earlier)-1, len(later)-1
+	for ; i >= 0 && k >= 0 && earlier[i].Function == later[k].Function; i, k = i-1, k-1 {
+		if line = later[k]; earlier[i] != line {
+			break
+		}
+	}
+	if len(later) == 0 || line == later[0] || line.InTest {
+		return Source{}
+	}
+	return line
 }
 
 // entryOf returns the line at which a test has called the code that a stack is in.

@@ -29,6 +29,9 @@ type Violation struct {
 	Test   string `json:",omitempty"` // the test or subtest of an ordinary test that has failed
 	InCode bool   `json:",omitempty"` // Site or Lock is outside the test's own files
 	Late   bool   `json:",omitempty"` // that test had returned already
+	// Caller has called the function whose panic statement is at Site, which may be a helper that
+	// checks many things. It is empty if a test has.
+	Caller string `json:",omitempty"`
 }
 
 // SameFinding reports whether two violations show one bug, whatever faults have led to them.

@@ -83,9 +83,8 @@ func (r *Result) confirm(ctx context.Context, f Finding, limit time.Duration) (e
 		return err
 	}
 	defer os.RemoveAll(t.folder)
-	home, _ := os.UserHomeDir() // without one, no path has it
 	r.Tested = t.modules[f.Dir]
-	r.Command, r.local = t.command(), []string{r.Tested.Dir, t.folder, t.GOMODCACHE, t.GOROOT, filepath.Dir(t.GOMOD), home}
+	r.Command, r.local = t.command(), []string{r.Tested.Dir, t.folder, t.GOMODCACHE, t.GOROOT, filepath.Dir(t.GOMOD)}
 	if err := t.build(ctx, nil); err != nil {
 		return err
 	}

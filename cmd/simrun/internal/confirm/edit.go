@@ -105,6 +105,12 @@ func place(lines *token.File, file *ast.File, h finding.Hold, arguments string) 
 	if len(candidates) == 0 {
 		return nil, false
 	}
+	switch branch := laterBranch(lines, candidates[0], h.To.Line).(type) {
+	case *ast.IfStmt:
+		return []insertion{{at(branch.Pos()), "{ " + call + "; "}, {at(branch.End()), " }"}}, false
+	case ast.Expr:
+		return []insertion{{at(branch.Pos()), "fencepostPass(true, " + arguments + ") && ("}, {at(branch.End()), ")"}}, true
+	}
 	if h.To.Line == 0 { // it never got to another line
 		return after(lines, candidates, call), false
 	}
@@ -122,8 +128,29 @@ func place(lines *token.File, file *ast.File, h finding.Hold, arguments string) 
 		return []insertion{{at(s.End()), "; defer " + call}}, false
 	case *ast.RangeStmt: // each round receives anew
 		return []insertion{{at(s.Pos()), call + "; "}, {at(s.Body.Rbrace), "; " + call + " "}}, false
+	case *ast.ForStmt: // each round runs its header anew
+		return []insertion{{at(s.Pos()), call + "; "}, {at(s.Body.Rbrace), "; " + call + " "}}, false
 	}
 	return []insertion{{at(statement.Pos()), call + "; "}}, false
+}
+
+// laterBranch returns the else if, or the condition of a case, that a statement has on a line, or
+// nil. A delay before the whole statement would miss the window after its earlier conditions.
+func laterBranch(lines *token.File, statement ast.Stmt, line int) ast.Node {
+	switch s := statement.(type) {
+	case *ast.IfStmt:
+		if next, is := s.Else.(*ast.IfStmt); is && lines.Line(next.Pos()) == line {
+			return next
+		}
+		return laterBranch(lines, s.Else, line)
+	case *ast.SwitchStmt:
+		for _, clause := range s.Body.List {
+			if list := clause.(*ast.CaseClause).List; s.Tag == nil && list != nil && lines.Line(clause.Pos()) == line {
+				return list[0]
+			}
+		}
+	}
+	return nil
 }
 
 // after delays what follows an operation: the start of a goroutine, or the return from a wait.

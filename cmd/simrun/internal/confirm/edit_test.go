@@ -27,6 +27,13 @@ func f() {
 	}
 	if ok && // 14
 		b.Load() {
+	} else if m := n.Add(1); m > 0 {
+	}
+	switch {
+	case b.Load():
+	case n.Add(1) > 5 || ok: // 20
+	}
+	for ; b.Load(); n.Add(1) {
 	}
 }`
 
@@ -44,6 +51,9 @@ func TestADelayGoesBeforeItsOperationAndAddsNoLine(t *testing.T) {
 		{8, 0, "case <-a: D;"},
 		{4, 12, "D; for range a {\n\t; D }"},
 		{4, 15, "\tD; if ok"},
+		{15, 16, "} else { D; if m := n.Add(1); m > 0 {\n\t} }"},
+		{19, 20, "case fencepostPass(true, 0, 1, 1, 0) && (n.Add(1) > 5 || ok):"},
+		{22, 22, "n.Add(1) {\n\t; D }"},
 		{4, 0, "mu.Lock(); D"},
 	} {
 		folder := t.TempDir()

@@ -5,6 +5,7 @@ package confirm
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"regexp"
 	"runtime"
 	"strings"
@@ -54,6 +55,9 @@ func (r *Result) withoutLocalPaths(text string) string {
 		if len(folder) > 1 {
 			text = strings.ReplaceAll(strings.ReplaceAll(text, folder+"/", ""), folder, ".")
 		}
+	}
+	if home, _ := os.UserHomeDir(); len(home) > 1 { // without one, no path has it
+		return strings.ReplaceAll(text, home, "~")
 	}
 	return text
 }

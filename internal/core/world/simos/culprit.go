@@ -8,6 +8,7 @@ type Culprit struct {
 	InTest bool
 	Test   string
 	Lock   string // see Wait
+	Caller string // see finding.Violation
 }
 
 // report calls Panic, Deadlock or their like, which find the culprit in Kernel.Culprit.
@@ -29,4 +30,12 @@ func (p *Process) reportWait(to func(what string), g goroutine, what string) {
 	p.kernel.Culprit = p.culprit(g.Stack)
 	p.kernel.Culprit.Test, p.kernel.Culprit.Lock = g.Test, heldLock(g)
 	to(what)
+}
+
+// callerInCode returns the second line of the user's code in a stack, unless it is a test's.
+func callerInCode(stack []uintptr) string {
+	if lines := Sources(stack); len(lines) > 1 && !lines[1].InTest {
+		return lines[1].String()
+	}
+	return ""
 }

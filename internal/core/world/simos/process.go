@@ -163,6 +163,9 @@ func (p *Process) died(death hooks.SimDeath) {
 			if !p.stopsOnPurpose(death.Panic) {
 				k.Culprit = p.culprit(frames)
 				k.Culprit.Test = test
+				if _, accident := death.Panic.(runtime.Error); !accident {
+					k.Culprit.Caller = callerInCode(frames)
+				}
 				k.Panic(fmt.Sprintf("%s panics: %s%s", p.state.Host, text, stack))
 			}
 		})
