@@ -3,6 +3,7 @@ package storetest
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
@@ -235,7 +236,10 @@ func currentDateIsWritten(f *fixture) {
 	if date <= past || date >= future {
 		f.Errorf("the server's clock says %v", date.Time())
 	}
-	f.wantFields(document, d("also", date))
+	// MongoDB reads its clock again for each field, so the two may be a millisecond apart.
+	if also := f.date(document, "also"); also.Time().Sub(date.Time()).Abs() > time.Second {
+		f.Errorf("one update has written the dates %v and %v", date.Time(), also.Time())
+	}
 	value, _ := lookup(document, "stamp")
 	if stamp, ok := value.(bson.Timestamp); !ok || stamp.T == 0 {
 		f.Errorf("the stamp is %#v", value)

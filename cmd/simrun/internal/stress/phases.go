@@ -102,7 +102,7 @@ func (s *session) withRaceDetector(ctx context.Context) []*Test {
 }
 
 // weight is a test's claim on the budget. Without new pairs it has the least.
-func (t *Test) weight() float64 { return 1 + math.Log2(float64(1+t.NewPairs)) }
+func (t *Test) weight() float64 { return 0.1 + math.Log2(float64(1+t.NewPairs)) }
 
 // phase searches tests for some time, on all cores.
 func (s *session) phase(outer context.Context, tests []*Test, budget time.Duration, race bool) error {
@@ -114,7 +114,8 @@ func (s *session) phase(outer context.Context, tests []*Test, budget time.Durati
 	var mutex sync.Mutex
 	group, ctx := errgroup.WithContext(outer)
 	group.SetLimit(workers)
-	for _, test := range tests {
+	// Each test overruns its share a little. The last ones pay for that, so they promise the least.
+	for _, test := range slices.SortedStableFunc(slices.Values(tests), func(a, b *Test) int { return b.NewPairs - a.NewPairs }) {
 		// What earlier tests have left over goes to the later ones.
 		part := min(1, float64(workers)*test.weight()/weights)
 		weights -= test.weight()

@@ -55,7 +55,7 @@ func (s *session) judgeAlwaysFailing(ctx context.Context) error {
 // passesAfterEarlierTests simulates a test once after those that go test would run before it.
 func (s *session) passesAfterEarlierTests(ctx context.Context, t *Test) (bool, error) {
 	earlier := slices.DeleteFunc(slices.Clone(s.Tests[:slices.Index(s.Tests, t)]), func(other *Test) bool {
-		return other.binary != t.binary || !other.isOpen() || other.together != nil
+		return other.binary != t.binary || !other.isOpen() || other.together != nil || other.Parallel // those run last
 	})
 	if len(earlier) == 0 || t.together != nil || s.Replay {
 		return false, nil
