@@ -13,10 +13,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/fencepost-sim/fencepost/explore"
 	"github.com/fencepost-sim/fencepost/internal/testutil/twins"
@@ -75,6 +77,29 @@ func TestFinalizersOfASimulationNeverRun(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAnExplicitCollectionClearsWeakPointers(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(1))
+	inProcess(t, func() {
+		used := new([64]byte)
+		early, late := weak.Make(new([64]byte)), weak.Make(used)
+		churn := func() {
+			for range 256 {
+				garbage = make([]byte, 1<<20)
+			}
+		}
+		if churn(); early.Value() == nil {
+			t.Error("a collection in the background has cleared a weak pointer")
+		}
+		runtime.GC()
+		runtime.KeepAlive(used)
+		if churn(); early.Value() != nil || late.Value() == nil {
+			t.Errorf("after runtime.GC, the unused object is at %p, and the used one at %p", early.Value(), late.Value())
+		}
+	})
+}
+
+var garbage []byte
 
 func TestWhatReachesTheMachineIsNamed(t *testing.T) {
 	foreign := must(os.Create(filepath.Join(t.TempDir(), "log")))

@@ -173,6 +173,7 @@ func stdEdits(release string) map[string][]edit {
 		"runtime/mem_linux.go": {{`(?s)(\nfunc sysMapOS\(.*?)(if debug.disablethp != 0)`, "${1}sysHugePageOS(v, n); ${2}", 1}},
 		"runtime/mgc.go": {
 			keepTurn,
+			prologue("GC", "if w := simOf(getg()); w != nil { w.weaken(); defer w.strengthen() }"),
 			// Here and in mgcmark.go, Go's leak detection judges only the goroutines that a
 			// simulation suspects, and leaves their status alone so that a crash can end them.
 			prologue("(gp *g) isMaybeRunnable", "if gp.bubble != nil { return gp.simMayWake() }"),

@@ -117,6 +117,7 @@ func systemEdits() map[string][]edit {
 		"runtime/mfinal.go": { // finalizers and cleanups would run at a time that no seed decides
 			prologue("SetFinalizer", "if finalizer != nil && simDropsFinalizer(sys.GetCallerPC()) { return }"),
 		},
+		"runtime/mheap.go": {replace("return unsafe.Pointer(getOrAddWeakHandle(p))", "return simKeepWeak(unsafe.Pointer(getOrAddWeakHandle(p)), p)")},
 		"runtime/mcleanup.go": {
 			{`(?m)^func AddCleanup\[.*\{`, "${0} if simDropsFinalizer(sys.GetCallerPC()) { return Cleanup{} };", 1},
 		},

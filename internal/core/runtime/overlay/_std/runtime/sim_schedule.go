@@ -34,6 +34,7 @@ type simWorld struct {
 	lastID             int
 	holds, waits       []simLockRequest
 	races              simRaceWorld
+	weak               *simWeak
 
 	listed         bool // see sim_switch.go
 	seed, checksum uint64
@@ -121,6 +122,7 @@ func simEnd() {
 	synctestWait()
 	w.on = false
 	simRaceEnd(w)
+	w.weak = nil
 	w.ended.Store(true)
 }
 
