@@ -11,7 +11,7 @@ import (
 )
 
 // recordedCause matches a row of the track record of stress: a module, a test and a line.
-var recordedCause = regexp.MustCompile("(?m)^\\| `(\\S+)@(\\S+)` \\| `(Test\\w+)` \\| `(\\S+)`")
+var recordedCause = regexp.MustCompile("(?m)^\\| `(\\S+)@(\\S+)` \\| `(Test\\S+)` \\| `(\\S+)`")
 
 // The modules stay in the module cache, so this also confirms findings in a dependency.
 func TestStressFindsAndConfirmsItsTrackRecord(t *testing.T) {

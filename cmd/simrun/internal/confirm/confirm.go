@@ -96,7 +96,7 @@ func (r *Result) confirm(ctx context.Context, f Finding, limit time.Duration) (e
 		return nil
 	} else if ctx.Err() != nil {
 		return errors.New("the test is too slow for --timeout")
-	} else if other > 0 {
+	} else if other > runs/2 { // a test may also be flaky for another reason
 		return fmt.Errorf("without delays, it fails in another way or times out in %d of %d runs", other, runs)
 	}
 	usual := time.Since(began) / runs
