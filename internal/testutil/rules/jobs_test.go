@@ -58,6 +58,8 @@ func TestTestsThatNoJobRunsAreReported(t *testing.T) {
 		{"a", `func TestOne(t *T) { if simos.Available() { t.Skip() } }`, "simrun test ./a", "it needs go test"},
 		{"a", `func TestOne(t *T) { if today() { t.Skip() } }`, "go test ./a", "it needs an entry in harmlessSkips"},
 		{"a", `func TestOne(t *T) { t.Skip() }`, "go test ./a", "it needs an entry in harmlessSkips"},
+		{"a", `func TestOne(t *T) { if testing.Short() { } else { t.Skip() } }`, "go test ./a", "it needs an entry in harmlessSkips"},
+		{"a", `func FuzzOne(f *F) { if os.Getenv("B") == "" { f.Skip() } }`, "A_B=1 go test ./a", "it needs B="},
 		{"a", plain, "go test ./a\nlint .", "no job lints module"},
 	} {
 		constraint, source, _ := strings.Cut(c.source, "\n")
@@ -165,7 +167,7 @@ func (d declaredTest) problem(repository fs.FS, commands []testCommand) string {
 		commands = slices.DeleteFunc(commands, func(c testCommand) bool {
 			_, hasFlag := c.flags[strings.TrimPrefix(need, "-")]
 			isPlain := need == "go test" && !simrunTest.MatchString(c.text)
-			return !hasFlag && !isPlain && !strings.Contains(c.variables, need)
+			return !hasFlag && !isPlain && !regexp.MustCompile(`\b`+regexp.QuoteMeta(need)).MatchString(c.variables)
 		})
 		if len(commands) == 0 {
 			return "it skips in every job: it needs " + need
@@ -251,7 +253,7 @@ func linuxBuilds(file string, text []byte, tags ...string) bool {
 }
 
 var (
-	skipCall = regexp.MustCompile(`^t\.Skip(f|Now)?$`)
+	skipCall = regexp.MustCompile(`^(t|tb|f)\.Skip(f|Now)?$`)
 	// realMongoDB are the helpers of other packages that skip without a server.
 	realMongoDB = []string{"container.URI", "localmongo.ForTest", "localmongo.URI", "testmongo.Both"}
 	// harmlessSkips are conditions that do not hold in CI.
@@ -286,8 +288,10 @@ func (p testPackage) needs(name string, seen map[string]bool) (all []string) {
 }
 
 func conditionOf(stack []ast.Node) string {
-	for _, node := range slices.Backward(stack) {
-		if branch, is := node.(*ast.IfStmt); is {
+	for i, node := range slices.Backward(stack) {
+		if branch, is := node.(*ast.IfStmt); is && i+1 < len(stack) && stack[i+1] == branch.Else {
+			return "the opposite of a condition"
+		} else if is {
 			return types.ExprString(branch.Cond)
 		}
 	}
