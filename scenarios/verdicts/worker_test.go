@@ -103,7 +103,12 @@ func runInner(t *testing.T, name string, flags ...string) (output string, failed
 func TestAFatalErrorIsAFindingAndOtherTestsRunOnce(t *testing.T) {
 	for name, message := range map[string]string{"recursion": "stack overflow", "nil go": "go of nil func", "wild pointer": "found bad pointer"} {
 		out, failed := runInner(t, name)
-		wantAll(t, out, "violated: no process has a fatal error", message, "worker_test.go:", ".afterFailedCall.", "-simtest.plan")
+		wantAll(t, out, "violated: no process has a fatal error", message, "worker_test.go:", "-simtest.plan")
+		// The collector finds a wild pointer on a thread of its own, and then Go's report does not
+		// always have the stack of the run.
+		if name != "wild pointer" {
+			wantAll(t, out, ".afterFailedCall.")
+		}
 		if !failed || strings.Count(out, "\n        fault ") != 1 || strings.Count(out, "--- PASS: TestBeforeInner") != 1 || strings.Count(out, "--- PASS: TestAfterInner") != 1 {
 			t.Errorf("%s: want a failure with one fault, and one pass of each other test:\n%s", name, out)
 		}
