@@ -4,18 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"strings"
 	"testing"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
-	otel "go.opentelemetry.io/otel/metric"
-	"go.opentelemetry.io/otel/metric/noop"
-	"go.opentelemetry.io/otel/sdk/metric"
-	"go.opentelemetry.io/otel/sdk/metric/metricdata"
+	"go.opentelemetry.io/otel/metric"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/internal/telemetry/telemetrytest"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim"
@@ -69,73 +66,6 @@ func TestBacklogCountsEventsBehindAFailingHead(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestMeterObservesBacklogUntilClose(t *testing.T) {
-	inside(t, func(ctx context.Context, p *sim.Process) {
-		reader := metric.NewManualReader()
-		collect := func() map[string]float64 {
-			var collected metricdata.ResourceMetrics
-			if err := reader.Collect(ctx, &collected); err != nil {
-				t.Error(err)
-			}
-			seen := map[string]float64{}
-			for _, scope := range collected.ScopeMetrics {
-				for _, m := range scope.Metrics {
-					switch data := m.Data.(type) {
-					case metricdata.Gauge[int64]:
-						for _, point := range data.DataPoints {
-							topic, _ := point.Attributes.Value("fencepost.topic")
-							state, _ := point.Attributes.Value("fencepost.state")
-							seen[topic.AsString()+" "+state.AsString()] = float64(point.Value)
-						}
-					case metricdata.Gauge[float64]:
-						seen[m.Name] = data.DataPoints[0].Value
-					}
-				}
-			}
-			return seen
-		}
-		meter := metric.NewMeterProvider(metric.WithReader(reader)).Meter("test")
-		eng, err := p.Open(ctx, engine.Options{
-			ConsumerGroup: "billing", Workers: 2, ChangeStreams: engine.ChangeStreamsDisabled, PollInterval: time.Hour, Meter: meter,
-		})
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		options := engine.SubscribeOptions{Unordered: true, MaxRetries: engine.NoRetries}
-		_, err = orders.Subscribe(ctx, eng, options, func(ctx context.Context, event engine.Event[int]) error {
-			if event.Data == 0 {
-				return errors.New("declined")
-			}
-			return sim.Sleep(ctx, 30*time.Second)
-		})
-		for n := range 6 {
-			_, failure := orders.Publish(ctx, eng, n)
-			err = errors.Join(err, failure)
-		}
-		other, failure := p.Open(ctx, engine.Options{ConsumerGroup: "another"})
-		if err = errors.Join(err, failure); err == nil {
-			_, err = orders.PublishAll(ctx, other, make([]engine.Message[int], 4)) // the first engine is not notified
-		}
-		if err = errors.Join(err, p.Sleep(ctx, 10*time.Second)); err != nil {
-			t.Error(err)
-		}
-		want := map[string]float64{
-			"order.created undiscovered": 4, "order.created waiting": 3, "order.created running": 2, "order.created failed": 1,
-			"fencepost.backlog.age": 10,
-		}
-		if seen := collect(); !maps.Equal(seen, want) {
-			t.Errorf("got %v, want %v", seen, want)
-		}
-		if err := eng.Close(ctx); err != nil {
-			t.Error(err)
-		}
-		if seen := collect(); len(seen) != 0 {
-			t.Errorf("a closed engine reports %v", seen)
-		}
-	})
 }
 
 // The backlog is read right after subscribing, before discovery has caught up.
@@ -246,12 +176,11 @@ func TestBacklogCountsEventsDiscoveredByOtherReplicas(t *testing.T) {
 
 // stickyMeter is a meter that fails to unregister its callback.
 type stickyMeter struct {
-	noop.Meter
-	noop.Registration
-	collect otel.Callback
+	telemetrytest.Meter
+	collect metric.Callback
 }
 
-func (c *stickyMeter) RegisterCallback(f otel.Callback, _ ...otel.Observable) (otel.Registration, error) {
+func (c *stickyMeter) RegisterCallback(f metric.Callback, _ ...metric.Observable) (metric.Registration, error) {
 	c.collect = f
 	return c, nil
 }
@@ -291,13 +220,13 @@ func TestBacklogErrorsReachTheCaller(t *testing.T) {
 		}
 		for caller, query := range map[string]func() error{
 			"Backlog":   func() error { _, err := eng.Backlog(ctx); return err },
-			"the meter": func() error { return meter.collect(ctx, noop.Observer{}) },
+			"the meter": func() error { return meter.collect(ctx, telemetrytest.Observer{}) },
 		} {
 			if refusals = 1; !store.HasCode(query(), 13) {
 				t.Errorf("%s does not return the database's error", caller)
 			}
 		}
-		err = errors.Join(eng.Close(ctx), eng.Close(ctx), meter.collect(ctx, noop.Observer{}))
+		err = errors.Join(eng.Close(ctx), eng.Close(ctx), meter.collect(ctx, telemetrytest.Observer{}))
 		if err != nil || len(reported) != 1 || !strings.Contains(reported[0].Error(), "never") {
 			t.Errorf("closed with %v; %v was reported, want one Unregister error", err, reported)
 		}

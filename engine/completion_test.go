@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/internal/telemetry/telemetrytest"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -24,7 +25,7 @@ func TestCloseCompletesSucceededDeliveries(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	meter, handled := &sumMeter{sums: map[string]float64{}}, 0
+	meter, handled := &telemetrytest.Meter{}, 0
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: meter})
 		if err != nil {
@@ -51,7 +52,7 @@ func TestCloseCompletesSucceededDeliveries(t *testing.T) {
 	if handled < 150 || handled == 300 || ended != handled {
 		t.Errorf("%d of 300 events were handled, and %d deliveries ended", handled, ended)
 	}
-	if recorded := meter.sums["deliveries.ended success"]; recorded != float64(ended) {
+	if recorded := meter.Sums["deliveries.ended success"]; recorded != float64(ended) {
 		t.Errorf("the meter recorded %v ended deliveries, want %d", recorded, ended)
 	}
 }
@@ -130,7 +131,7 @@ func (f completionRaceStore) Run(ctx context.Context, c store.Command) (store.Re
 
 func TestMeterCountsOnlyOwnCompletions(t *testing.T) {
 	inside(t, func(ctx context.Context, p *sim.Process) {
-		meter := &sumMeter{sums: map[string]float64{}}
+		meter := &telemetrytest.Meter{}
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: meter, Store: completionRaceStore{p.Store()}})
 		for _, unordered := range []bool{false, true} {
 			topic := engine.NewTopic[int](fmt.Sprint(unordered))
@@ -150,8 +151,8 @@ func TestMeterCountsOnlyOwnCompletions(t *testing.T) {
 		}
 		err = errors.Join(err, p.Sleep(ctx, 10*time.Second))
 		want := map[string]float64{"events.published": 4, "attempts.duration success": 0, "attempts.duration handler_error": 0}
-		if err != nil || !maps.Equal(meter.sums, want) {
-			t.Errorf("recorded %v, want %v; %v", meter.sums, want, err)
+		if err != nil || !maps.Equal(meter.Sums, want) {
+			t.Errorf("recorded %v, want %v; %v", meter.Sums, want, err)
 		}
 	})
 }

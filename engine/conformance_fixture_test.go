@@ -19,7 +19,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
-	"github.com/fencepost-sim/fencepost/internal/backend/container"
+	"github.com/fencepost-sim/fencepost/internal/testutil/realmongo"
 	"github.com/fencepost-sim/fencepost/sim"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 	"github.com/fencepost-sim/fencepost/sim/wire"
@@ -27,7 +27,7 @@ import (
 
 // A conformance test is written once and runs on three platforms: in a simulated world, with
 // coroutines and the MongoDB model; on goroutines, through the official driver and the wire
-// protocol; and on a MongoDB, if the environment names one (see internal/backend/container). Only
+// protocol; and on a MongoDB, if the environment names one (see internal/testutil/realmongo). Only
 // the last runs in real time, where a test must survive a pause of the machine at any point.
 
 // platform is the environment that a conformance test runs in.
@@ -312,7 +312,7 @@ func newReal(t *testing.T) *realPlatform {
 // newMongoDB creates a fresh database on the MongoDB that the environment names.
 func newMongoDB(t *testing.T) *realPlatform {
 	t.Helper()
-	client, err := mongo.Connect(options.Client().ApplyURI(container.URI(t)).SetMaxPoolSize(20))
+	client, err := mongo.Connect(options.Client().ApplyURI(realmongo.URI(t)).SetMaxPoolSize(20))
 	if err != nil {
 		t.Fatal(err)
 	}

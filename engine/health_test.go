@@ -8,41 +8,12 @@ import (
 	"testing"
 	"time"
 
-	otel "go.opentelemetry.io/otel/metric"
-	"go.opentelemetry.io/otel/metric/noop"
-	"go.opentelemetry.io/otel/sdk/metric"
-	"go.opentelemetry.io/otel/sdk/metric/metricdata"
-
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/internal/telemetry/telemetrytest"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim"
 )
-
-// stuckHandlers reads the metric, by reason.
-func stuckHandlers(t *testing.T, reader *metric.ManualReader) map[string]int64 {
-	var all metricdata.ResourceMetrics
-	if err := reader.Collect(t.Context(), &all); err != nil {
-		t.Fatal(err)
-	}
-	stuck := map[string]int64{}
-	for _, m := range all.ScopeMetrics[0].Metrics {
-		if sum, _ := m.Data.(metricdata.Sum[int64]); m.Name == "fencepost.handlers.stuck" {
-			for _, point := range sum.DataPoints {
-				reason, _ := point.Attributes.Value("fencepost.reason")
-				stuck[reason.AsString()] = point.Value
-			}
-		}
-	}
-	return stuck
-}
-
-// withoutGauges is a Meter whose collection sends no query, which only a task could.
-type withoutGauges struct{ otel.Meter }
-
-func (withoutGauges) RegisterCallback(otel.Callback, ...otel.Observable) (otel.Registration, error) {
-	return noop.Registration{}, nil
-}
 
 func TestStuckHandlerIsLoggedMeteredAndUnhealthy(t *testing.T) {
 	for _, c := range []struct {
@@ -52,12 +23,12 @@ func TestStuckHandlerIsLoggedMeteredAndUnhealthy(t *testing.T) {
 		{0, 40 * time.Second, "long_running", "running very long"},
 		{50 * time.Second, 51 * time.Second, "ignores_cancellation", "ignores the cancellation"},
 	} {
-		reader, log := metric.NewManualReader(), &strings.Builder{}
+		meter, log := &telemetrytest.Meter{}, &strings.Builder{}
 		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
 			eng := s.engine(engine.Options{
 				ConsumerGroup: "billing", Workers: 1, LockTimeout: 10 * time.Second,
 				Logger: slog.New(slog.NewTextHandler(log, nil)),
-				Meter:  withoutGauges{metric.NewMeterProvider(metric.WithReader(reader)).Meter("test")},
+				Meter:  meter,
 			})
 			s.subscribe(eng, engine.SubscribeOptions{Timeout: c.timeout}, func(ctx context.Context, _ engine.Event[string]) error {
 				return s.pause(context.WithoutCancel(ctx), time.Minute)
@@ -65,10 +36,10 @@ func TestStuckHandlerIsLoggedMeteredAndUnhealthy(t *testing.T) {
 			id := s.publish(eng, "a")[0]
 			for _, step := range []struct {
 				after time.Duration
-				stuck int64
+				stuck float64
 			}{{c.stuckAt - time.Millisecond, 0}, {2 * time.Millisecond, 1}, {time.Minute, 0}} {
 				_ = s.pause(s.ctx, step.after)
-				if err, stuck := eng.Health(s.ctx), stuckHandlers(t, reader); stuck[c.reason] != step.stuck || (err != nil) != (step.stuck > 0) {
+				if err, stuck := eng.Health(s.ctx), meter.Sums["handlers.stuck "+c.reason]; stuck != step.stuck || (err != nil) != (step.stuck > 0) {
 					t.Errorf("%s, %v later: %v, %v", c.reason, step.after, stuck, err)
 				}
 			}

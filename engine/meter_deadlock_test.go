@@ -8,16 +8,15 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
-	"go.opentelemetry.io/otel/metric/noop"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/internal/telemetry/telemetrytest"
 )
 
 // eagerMeter collects whenever a callback is registered or unregistered. Like OpenTelemetry's
 // meter, it blocks the caller until the collection is done.
 type eagerMeter struct {
-	noop.Meter
-	noop.Registration
+	telemetrytest.Meter
 	collect metric.Callback
 }
 
@@ -28,7 +27,7 @@ func (c *eagerMeter) RegisterCallback(f metric.Callback, _ ...metric.Observable)
 
 func (c *eagerMeter) Unregister() error {
 	collected := make(chan error, 1)
-	go func() { collected <- c.collect(context.Background(), noop.Observer{}) }()
+	go func() { collected <- c.collect(context.Background(), telemetrytest.Observer{}) }()
 	select {
 	case err := <-collected:
 		return err

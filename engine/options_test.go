@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/engine"
-	"github.com/fencepost-sim/fencepost/internal/backend/container"
+	"github.com/fencepost-sim/fencepost/internal/testutil/realmongo"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-func TestMain(m *testing.M) { container.TestMain(m) }
+func TestMain(m *testing.M) { realmongo.TestMain(m) }
 
 // inside runs main in a simulated process, and returns when the run has ended.
 func inside(t *testing.T, main func(ctx context.Context, p *sim.Process)) {

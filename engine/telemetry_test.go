@@ -12,64 +12,19 @@ import (
 
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/metric"
-	metricnoop "go.opentelemetry.io/otel/metric/noop"
 	"go.opentelemetry.io/otel/trace"
-	tracenoop "go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/fencepost-sim/fencepost/engine"
+	"github.com/fencepost-sim/fencepost/engine/internal/telemetry/telemetrytest"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 	"github.com/fencepost-sim/fencepost/sim"
 )
 
-// sumMeter is a Meter that sums measurements by instrument and outcome.
-type sumMeter struct {
-	metricnoop.Meter
-	sums map[string]float64
-}
-
-func (r *sumMeter) add(name string, value float64, labels metric.MeasurementOption) {
-	attributes := metric.NewAddConfig([]metric.AddOption{labels}).Attributes()
-	for _, label := range attributes.ToSlice() {
-		if label.Key == "fencepost.outcome" || label.Key == "fencepost.missing" {
-			name += " " + label.Value.AsString()
-		}
-	}
-	r.sums[name] += value
-}
-
-type counter struct {
-	metricnoop.Int64Counter
-	r    *sumMeter
-	name string
-}
-
-func (c counter) Add(_ context.Context, n int64, options ...metric.AddOption) {
-	c.r.add(c.name, float64(n), options[0].(metric.MeasurementOption))
-}
-
-type histogram struct {
-	metricnoop.Float64Histogram
-	r    *sumMeter
-	name string
-}
-
-func (h histogram) Record(_ context.Context, value float64, options ...metric.RecordOption) {
-	h.r.add(h.name, value, options[0].(metric.MeasurementOption))
-}
-
-func (r *sumMeter) Int64Counter(name string, _ ...metric.Int64CounterOption) (metric.Int64Counter, error) {
-	return counter{r: r, name: strings.TrimPrefix(name, "fencepost.")}, nil
-}
-
-func (r *sumMeter) Float64Histogram(name string, _ ...metric.Float64HistogramOption) (metric.Float64Histogram, error) {
-	return histogram{r: r, name: strings.TrimPrefix(name, "fencepost.")}, nil
-}
-
 // spans is a Tracer that numbers its spans, and records their names and parents.
 type spans struct {
-	tracenoop.Tracer
+	trace.Tracer
 	seen   []string
 	failed []string
 }
@@ -103,7 +58,7 @@ func TestMetricsAndSpansAreRecorded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	meter, tracer := &sumMeter{sums: map[string]float64{}}, &spans{}
+	meter, tracer := &telemetrytest.Meter{}, &spans{}
 	traced := ""
 	w.Add("worker", func(ctx context.Context, p *sim.Process) error {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: meter, Tracer: tracer})
@@ -134,8 +89,8 @@ func TestMetricsAndSpansAreRecorded(t *testing.T) {
 	w.Run()
 
 	var got []string
-	for _, name := range slices.Sorted(maps.Keys(meter.sums)) {
-		got = append(got, fmt.Sprintf("%s: %v", name, meter.sums[name]))
+	for _, name := range slices.Sorted(maps.Keys(meter.Sums)) {
+		got = append(got, fmt.Sprintf("%s: %v", name, meter.Sums[name]))
 	}
 	want := []string{
 		"attempts.duration handler_error: 0", "attempts.duration success: 2", "attempts.duration worker_lost: 31", "attempts.reaped: 1",
@@ -165,7 +120,7 @@ func TestMeterCountsALostLease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	meter := &sumMeter{sums: map[string]float64{}}
+	meter := &telemetrytest.Meter{}
 	w.Add("process", func(ctx context.Context, p *sim.Process) error {
 		eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: meter})
 		if err == nil {
@@ -178,8 +133,8 @@ func TestMeterCountsALostLease(t *testing.T) {
 		}
 		return err
 	})
-	if w.Run(); meter.sums["leases.lost"] != 1 {
-		t.Errorf("recorded %v, want one lost lease", meter.sums)
+	if w.Run(); meter.Sums["leases.lost"] != 1 {
+		t.Errorf("recorded %v, want one lost lease", meter.Sums)
 	}
 }
 
@@ -195,7 +150,7 @@ func TestLateOutcomeCountsAsALostLease(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		meter := &sumMeter{sums: map[string]float64{}}
+		meter := &telemetrytest.Meter{}
 		w.Add("process", func(ctx context.Context, p *sim.Process) error {
 			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: meter, LockTimeout: 30 * time.Second})
 			if err == nil {
@@ -216,8 +171,8 @@ func TestLateOutcomeCountsAsALostLease(t *testing.T) {
 			}
 			return err
 		})
-		if w.Run(); meter.sums["leases.lost"] != 1 {
-			t.Errorf("%s: recorded %v, want one lost lease", point, meter.sums)
+		if w.Run(); meter.Sums["leases.lost"] != 1 {
+			t.Errorf("%s: recorded %v, want one lost lease", point, meter.Sums)
 		}
 	}
 }
@@ -234,7 +189,7 @@ func TestMeterCountsRepairsByMissingStep(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		meter := &sumMeter{sums: map[string]float64{}}
+		meter := &telemetrytest.Meter{}
 		w.Add("worker", func(ctx context.Context, p *sim.Process) error {
 			eng, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: meter})
 			if err == nil {
@@ -255,15 +210,15 @@ func TestMeterCountsRepairsByMissingStep(t *testing.T) {
 			}
 			return err
 		})
-		if w.Run(); meter.sums["deliveries.repaired "+missing] != 1 {
-			t.Errorf("after %s: recorded %v, want that the %s was missing", point, meter.sums, missing)
+		if w.Run(); meter.Sums["deliveries.repaired "+missing] != 1 {
+			t.Errorf("after %s: recorded %v, want that the %s was missing", point, meter.Sums, missing)
 		}
 	}
 }
 
 // failingMeter fails to create one instrument.
 type failingMeter struct {
-	metricnoop.Meter
+	*telemetrytest.Meter
 	instrument string
 }
 
@@ -275,23 +230,23 @@ func (b failingMeter) refuse(name string) error {
 }
 
 func (b failingMeter) Int64Counter(name string, _ ...metric.Int64CounterOption) (metric.Int64Counter, error) {
-	return metricnoop.Int64Counter{}, b.refuse(name)
+	return nil, b.refuse(name)
 }
 
 func (b failingMeter) Float64Histogram(name string, _ ...metric.Float64HistogramOption) (metric.Float64Histogram, error) {
-	return metricnoop.Float64Histogram{}, b.refuse(name)
+	return nil, b.refuse(name)
 }
 
 func (b failingMeter) Int64ObservableGauge(name string, _ ...metric.Int64ObservableGaugeOption) (metric.Int64ObservableGauge, error) {
-	return metricnoop.Int64ObservableGauge{}, b.refuse(name)
+	return nil, b.refuse(name)
 }
 
 func (b failingMeter) Float64ObservableGauge(name string, _ ...metric.Float64ObservableGaugeOption) (metric.Float64ObservableGauge, error) {
-	return metricnoop.Float64ObservableGauge{}, b.refuse(name)
+	return nil, b.refuse(name)
 }
 
 func (b failingMeter) RegisterCallback(metric.Callback, ...metric.Observable) (metric.Registration, error) {
-	return metricnoop.Registration{}, b.refuse("a callback")
+	return b.Meter, b.refuse("a callback")
 }
 
 func TestOpenFailsIfTheMeterRejectsAnInstrument(t *testing.T) {
@@ -300,7 +255,7 @@ func TestOpenFailsIfTheMeterRejectsAnInstrument(t *testing.T) {
 		"fencepost.backlog.events", "fencepost.backlog.age", "a callback",
 	} {
 		inside(t, func(ctx context.Context, p *sim.Process) {
-			_, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: failingMeter{instrument: instrument}})
+			_, err := p.Open(ctx, engine.Options{ConsumerGroup: "billing", Meter: failingMeter{&telemetrytest.Meter{}, instrument}})
 			if err == nil || !strings.Contains(err.Error(), "Options.Meter: no such instrument") {
 				t.Errorf("without %s: %v", instrument, err)
 			}

@@ -15,7 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/fencepost-sim/fencepost/engine/store"
-	"github.com/fencepost-sim/fencepost/internal/backend/container"
+	"github.com/fencepost-sim/fencepost/internal/testutil/realmongo"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
@@ -312,7 +312,7 @@ func TestDriverOverWireMatchesModel(t *testing.T) {
 
 // MongoDB returns unsorted results in insertion order, as the model does with seed zero.
 func TestMongoDBMatchesModel(t *testing.T) {
-	compareRandomly(t, connectDriver(t, options.Client().ApplyURI(container.URI(t))),
+	compareRandomly(t, connectDriver(t, options.Client().ApplyURI(realmongo.URI(t))),
 		func() mongosim.Options { return mongosim.Options{} }, time.Now())
 }
 

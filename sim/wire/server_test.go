@@ -17,11 +17,11 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
-	"github.com/fencepost-sim/fencepost/internal/backend/container"
+	"github.com/fencepost-sim/fencepost/internal/testutil/realmongo"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
-func TestMain(m *testing.M) { container.TestMain(m) }
+func TestMain(m *testing.M) { realmongo.TestMain(m) }
 
 // client is the other end of a connection.
 type client struct {

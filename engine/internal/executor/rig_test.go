@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
-	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
-	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"github.com/fencepost-sim/fencepost/engine/host"
 	"github.com/fencepost-sim/fencepost/engine/internal/lease"
@@ -24,6 +22,7 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/process/processtest"
 	"github.com/fencepost-sim/fencepost/engine/internal/subscription"
 	"github.com/fencepost-sim/fencepost/engine/internal/telemetry"
+	"github.com/fencepost-sim/fencepost/engine/internal/telemetry/telemetrytest"
 	"github.com/fencepost-sim/fencepost/engine/internal/wakeup"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
@@ -70,7 +69,7 @@ type rig struct {
 	t       *testing.T
 	topic   *subscription.Topic
 	server  *mongosim.Server
-	meter   *sdkmetric.ManualReader
+	meter   telemetrytest.Meter
 	faults  map[store.Point][]fault
 	sent    []store.Command
 	reports []error
@@ -120,8 +119,8 @@ func with(t *testing.T, name string, unordered bool, test func(r *rig)) {
 }
 
 func newRig(t *testing.T, h host.Host) *rig {
-	r := &rig{t: t, server: mongosim.New(mongosim.Options{}), meter: sdkmetric.NewManualReader(), faults: map[store.Point][]fault{}}
-	instruments, _ := telemetry.New("group", sdkmetric.NewMeterProvider(sdkmetric.WithReader(r.meter)).Meter(""), nil)
+	r := &rig{t: t, server: mongosim.New(mongosim.Options{}), faults: map[store.Point][]fault{}}
+	instruments, _ := telemetry.New("group", &r.meter, nil)
 	p := process.New(process.Config{
 		Store: processtest.Store(r.answer), Host: h, Group: "group", CollectionPrefix: "p",
 		EventRetention: lifecycle.KeepForever, HistoryRetention: time.Hour, PollInterval: 6400 * ms, LockTimeout: lockTimeout,
@@ -312,20 +311,4 @@ func (r *rig) claims() int {
 }
 
 // metric is the sum of a counter, or the count of a histogram.
-func (r *rig) metric(name string) (total int64) {
-	var all metricdata.ResourceMetrics
-	_ = r.meter.Collect(context.Background(), &all)
-	for _, scope := range all.ScopeMetrics {
-		for _, m := range slices.DeleteFunc(scope.Metrics, func(m metricdata.Metrics) bool { return m.Name != "fencepost."+name }) {
-			sum, _ := m.Data.(metricdata.Sum[int64])
-			for _, point := range sum.DataPoints {
-				total += point.Value
-			}
-			histogram, _ := m.Data.(metricdata.Histogram[float64])
-			for _, point := range histogram.DataPoints {
-				total += int64(point.Count)
-			}
-		}
-	}
-	return total
-}
+func (r *rig) metric(name string) int64 { return r.meter.Totals[name] }

@@ -1,5 +1,6 @@
 // Package telemetry records the engine's metrics and spans. It uses only OpenTelemetry's API: the
-// user brings a Meter and a Tracer.
+// user brings a Meter and a Tracer. It does without the noop packages, which old versions lack:
+// simtest imports this package, and go mod tidy fails on an import that no module provides.
 package telemetry
 
 import (
@@ -10,9 +11,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/metric"
-	metricnoop "go.opentelemetry.io/otel/metric/noop"
 	"go.opentelemetry.io/otel/trace"
-	tracenoop "go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 )
@@ -32,21 +31,18 @@ type Telemetry struct {
 func New(group string, meter metric.Meter, tracer trace.Tracer) (t *Telemetry, err error) {
 	t = &Telemetry{group: group, metered: meter != nil, tracer: tracer}
 	if meter == nil {
-		meter = metricnoop.Meter{}
+		return t, nil
 	}
-	if tracer == nil {
-		t.tracer = tracenoop.Tracer{}
-	}
-	counter := func(name, unit, description string) metric.Int64Counter {
+	create := func(name, unit, description string) metric.Int64Counter {
 		c, failure := meter.Int64Counter(name, metric.WithDescription(description), metric.WithUnit(unit))
 		err = errors.Join(err, failure)
 		return c
 	}
-	t.published = counter("fencepost.events.published", "{event}", "Events that this process has published.")
-	t.ended = counter("fencepost.deliveries.ended", "{delivery}", "Deliveries that this process has ended, by outcome.")
-	t.lost = counter("fencepost.leases.lost", "{lease}", "Leases of attempts that this process has lost.")
-	t.reaped = counter("fencepost.attempts.reaped", "{attempt}", "Attempts of lost workers that this process has ended.")
-	t.repaired = counter("fencepost.deliveries.repaired", "{delivery}",
+	t.published = create("fencepost.events.published", "{event}", "Events that this process has published.")
+	t.ended = create("fencepost.deliveries.ended", "{delivery}", "Deliveries that this process has ended, by outcome.")
+	t.lost = create("fencepost.leases.lost", "{lease}", "Leases of attempts that this process has lost.")
+	t.reaped = create("fencepost.attempts.reaped", "{attempt}", "Attempts of lost workers that this process has ended.")
+	t.repaired = create("fencepost.deliveries.repaired", "{delivery}",
 		"Partly written deliveries that this process has repaired, by what was missing.")
 	var failure error
 	t.stuck, failure = meter.Int64UpDownCounter("fencepost.handlers.stuck", metric.WithUnit("{handler}"),
@@ -57,24 +53,33 @@ func New(group string, meter metric.Meter, tracer trace.Tracer) (t *Telemetry, e
 	return t, errors.Join(err, failure)
 }
 
-var noLabels = metric.WithAttributeSet(*attribute.EmptySet())
-
 // Labels returns the attributes of a measurement.
 func (t *Telemetry) Labels(topic string, more ...attribute.KeyValue) metric.MeasurementOption {
-	if !t.metered {
-		return noLabels
-	}
 	more = append(more, attribute.String("fencepost.topic", topic), attribute.String("fencepost.group", t.group))
 	return metric.WithAttributes(more...)
 }
 
+// counter is a metric.Int64Counter or a metric.Int64UpDownCounter.
+type counter interface {
+	Add(context.Context, int64, ...metric.AddOption)
+}
+
+func (t *Telemetry) add(ctx context.Context, c counter, n int64, topic string, more ...attribute.KeyValue) {
+	if t.metered {
+		c.Add(ctx, n, t.Labels(topic, more...))
+	}
+}
+
 // Published counts events.
 func (t *Telemetry) Published(ctx context.Context, topic string, events int) {
-	t.published.Add(ctx, int64(events), t.Labels(topic))
+	t.add(ctx, t.published, int64(events), topic)
 }
 
 // AttemptEnded records an attempt's duration. Its outcome is "success" or the code of its failure.
 func (t *Telemetry) AttemptEnded(ctx context.Context, attempt lifecycle.Attempt) {
+	if !t.metered {
+		return
+	}
 	took := attempt.EndedAt.Time().Sub(attempt.StartedAt.Time())
 	outcome := attribute.String("fencepost.outcome", cmp.Or(attempt.ErrorCode, attempt.Status))
 	t.attempts.Record(ctx, took.Seconds(), t.Labels(attempt.Topic, outcome))
@@ -82,28 +87,40 @@ func (t *Telemetry) AttemptEnded(ctx context.Context, attempt lifecycle.Attempt)
 
 // DeliveryEnded counts a delivery by its status.
 func (t *Telemetry) DeliveryEnded(ctx context.Context, topic, status string) {
-	t.ended.Add(ctx, 1, t.Labels(topic, attribute.String("fencepost.outcome", status)))
+	t.add(ctx, t.ended, 1, topic, attribute.String("fencepost.outcome", status))
 }
 
 // LeaseLost counts an attempt whose lease this process has lost.
-func (t *Telemetry) LeaseLost(ctx context.Context, topic string) { t.lost.Add(ctx, 1, t.Labels(topic)) }
+func (t *Telemetry) LeaseLost(ctx context.Context, topic string) { t.add(ctx, t.lost, 1, topic) }
 
 // Stuck changes the number of stuck handlers.
 func (t *Telemetry) Stuck(ctx context.Context, topic, reason string, change int64) {
-	t.stuck.Add(ctx, change, t.Labels(topic, attribute.String("fencepost.reason", reason)))
+	t.add(ctx, t.stuck, change, topic, attribute.String("fencepost.reason", reason))
 }
 
 // Reaped counts an attempt of a lost worker.
-func (t *Telemetry) Reaped(ctx context.Context, topic string) { t.reaped.Add(ctx, 1, t.Labels(topic)) }
+func (t *Telemetry) Reaped(ctx context.Context, topic string) { t.add(ctx, t.reaped, 1, topic) }
 
 // Repaired counts a delivery by what it was missing.
 func (t *Telemetry) Repaired(ctx context.Context, topic, missing string) {
-	t.repaired.Add(ctx, 1, t.Labels(topic, attribute.String("fencepost.missing", missing)))
+	t.add(ctx, t.repaired, 1, topic, attribute.String("fencepost.missing", missing))
+}
+
+// start starts a span. Without a tracer it passes on the parent's identity, in a span that does not
+// record, so that ending it leaves the parent open.
+func (t *Telemetry) start(ctx context.Context, name string, options ...trace.SpanStartOption) (context.Context, trace.Span) {
+	if t.tracer != nil {
+		return t.tracer.Start(ctx, name, options...)
+	}
+	if parent := trace.SpanFromContext(ctx); parent.IsRecording() {
+		ctx = trace.ContextWithSpanContext(ctx, parent.SpanContext())
+	}
+	return ctx, trace.SpanFromContext(ctx)
 }
 
 // StartPublish starts the span of a publication, and injects its context into the headers.
 func (t *Telemetry) StartPublish(ctx context.Context, topic string, headers map[string]string) (context.Context, trace.Span) {
-	ctx, span := t.tracer.Start(ctx, "publish "+topic, trace.WithSpanKind(trace.SpanKindProducer),
+	ctx, span := t.start(ctx, "publish "+topic, trace.WithSpanKind(trace.SpanKindProducer),
 		trace.WithAttributes(
 			attribute.String("messaging.system", "fencepost"),
 			attribute.String("messaging.destination.name", topic)))
@@ -113,7 +130,7 @@ func (t *Telemetry) StartPublish(ctx context.Context, topic string, headers map[
 
 // StartHandler starts the span of an attempt, as a child of the publication's.
 func (t *Telemetry) StartHandler(ctx context.Context, event lifecycle.Event, attempt int64) (context.Context, trace.Span) {
-	return t.tracer.Start(extractTrace(ctx, event.Headers), "process "+event.Topic, trace.WithSpanKind(trace.SpanKindConsumer),
+	return t.start(extractTrace(ctx, event.Headers), "process "+event.Topic, trace.WithSpanKind(trace.SpanKindConsumer),
 		trace.WithAttributes(
 			attribute.String("messaging.system", "fencepost"),
 			attribute.String("messaging.destination.name", event.Topic),

@@ -12,12 +12,12 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
 	"github.com/fencepost-sim/fencepost/engine/store/storetest"
-	"github.com/fencepost-sim/fencepost/internal/backend/container"
+	"github.com/fencepost-sim/fencepost/internal/testutil/realmongo"
 	"github.com/fencepost-sim/fencepost/sim/mongosim"
 	"github.com/fencepost-sim/fencepost/sim/wire"
 )
 
-func TestMain(m *testing.M) { container.TestMain(m) }
+func TestMain(m *testing.M) { realmongo.TestMain(m) }
 
 func TestDriverOverTheModelKeepsTheContract(t *testing.T) {
 	storetest.Run(t, func(t *testing.T) store.Store {
@@ -27,7 +27,7 @@ func TestDriverOverTheModelKeepsTheContract(t *testing.T) {
 }
 
 func TestMongoDBKeepsTheContract(t *testing.T) {
-	uri, name := container.URI(t), "fencepost_contract_"+bson.NewObjectID().Hex()
+	uri, name := realmongo.URI(t), "fencepost_contract_"+bson.NewObjectID().Hex()
 	client := connect(t, options.Client().ApplyURI(uri))
 	t.Cleanup(func() {
 		if err := client.Database(name).Drop(context.WithoutCancel(t.Context())); err != nil {

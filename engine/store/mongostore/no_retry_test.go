@@ -15,7 +15,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/engine/store/mongostore"
-	"github.com/fencepost-sim/fencepost/internal/backend/container"
+	"github.com/fencepost-sim/fencepost/internal/testutil/realmongo"
 )
 
 func TestOnlyNoRetryRevealsADelayedWriteOnTheModel(t *testing.T) {
@@ -24,7 +24,7 @@ func TestOnlyNoRetryRevealsADelayedWriteOnTheModel(t *testing.T) {
 }
 
 func TestOnlyNoRetryRevealsADelayedWriteOnMongoDB(t *testing.T) {
-	checkDelayedWrite(t, options.Client().ApplyURI(container.URI(t)), &net.Dialer{})
+	checkDelayedWrite(t, options.Client().ApplyURI(realmongo.URI(t)), &net.Dialer{})
 }
 
 // checkDelayedWrite holds a write back until it has a match. The server applies it even if its

@@ -8,7 +8,8 @@ import (
 
 // Environment variables of tests that also run on a real MongoDB.
 const (
-	// KindVariable is "local" (one member) or "local=3". See also package container.
+	// KindVariable is "local" (one member) or "local=3". Package realmongo also accepts "container"
+	// and "container=IMAGE".
 	KindVariable = "FENCEPOST_MONGODB"
 	// URIVariable names an existing test server, and wins over KindVariable. It is not the variable
 	// of the fencepost command, which operators point at production.

@@ -255,7 +255,7 @@ func linuxBuilds(file string, text []byte, tags ...string) bool {
 var (
 	skipCall = regexp.MustCompile(`^(t|tb|f)\.Skip(f|Now)?$`)
 	// realMongoDB are the helpers of other packages that skip without a server.
-	realMongoDB = []string{"container.URI", "localmongo.ForTest", "localmongo.URI", "testmongo.Both"}
+	realMongoDB = []string{"realmongo.URI", "localmongo.ForTest", "localmongo.URI", "testmongo.Both"}
 	// harmlessSkips are conditions that do not hold in CI.
 	harmlessSkips = regexp.MustCompile(`"CI"\) != "true"$|^runtime.GOOS != "linux"$|^testing.Short\(\)$|^err != nil$|^!simdisk\.`)
 	unsetVariable = regexp.MustCompile(`^os.Getenv\("(\w+)"\) == ""$`)

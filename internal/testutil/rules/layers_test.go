@@ -122,3 +122,33 @@ func TestTheEngineImportsNothingOfTheHarness(t *testing.T) {
 		}
 	}
 }
+
+// A user's go mod tidy loads what the user's packages import, under every build tag, and then what
+// the tests of all those import. It fails if the user has pinned a version that lacks one package.
+func TestTidyingNeedsOnlyPackagesThatOldVersionsHave(t *testing.T) {
+	pinned := regexp.MustCompile(`^(go\.opentelemetry\.io|google\.golang\.org|github\.com/testcontainers)/`)
+	old := []string{ // in OpenTelemetry 0.20 and gRPC 1.26; .ci/users tries both
+		"go.opentelemetry.io/otel/attribute", "go.opentelemetry.io/otel/codes", "go.opentelemetry.io/otel/metric",
+		"go.opentelemetry.io/otel/propagation", "go.opentelemetry.io/otel/trace",
+		"google.golang.org/genproto/googleapis/rpc/status", "google.golang.org/grpc/codes", "google.golang.org/grpc/status",
+		"google.golang.org/protobuf/proto",
+	}
+	const name = `{{if and .Module .Module.Main}}{{.ImportPath}}{{end}}`
+	const imports = `{{if and .Module .Module.Main}}{{range .Imports}}{{$.ImportPath}} imports {{.}}{{"\n"}}{{end}}{{end}}`
+	list := func(arguments ...string) string {
+		command := exec.Command("go", append([]string{"list", "-deps"}, arguments...)...)
+		command.Dir, command.Stderr = "../../..", t.Output()
+		out, err := command.Output()
+		if err != nil || len(out) == 0 {
+			t.Fatalf("go list printed %q: %v", out, err)
+		}
+		return string(out)
+	}
+	reached := strings.Fields(list("-f", name, "./simtest/...", "./mongotest"))
+	for line := range strings.Lines(list(append([]string{"-test", "-f", imports}, reached...)...)) {
+		line = strings.TrimSpace(line)
+		if _, path, _ := strings.Cut(line, " imports "); pinned.MatchString(path) && !slices.Contains(old, path) {
+			t.Error(line)
+		}
+	}
+}
