@@ -25,30 +25,30 @@ func openCache() (cache, error) {
 }
 
 // entry returns the path of an entry. If it is missing, create makes it at a temporary path.
-func (c cache) entry(key string, create func(path string) error) (path string, created bool, err error) {
+func (c cache) entry(key string, create func(path string) error) (string, error) {
 	sum := sha256.Sum256([]byte(key))
-	path = filepath.Join(string(c), fmt.Sprintf("%x", sum[:10]))
+	path := filepath.Join(string(c), fmt.Sprintf("%x", sum[:10]))
 	if _, err := os.Stat(path); err == nil {
-		return path, false, nil
+		return path, nil
 	}
 	temporary, err := os.MkdirTemp(string(c), "unfinished-")
 	if err != nil {
-		return "", false, err
+		return "", err
 	}
 	defer os.RemoveAll(temporary)
 	unfinished := filepath.Join(temporary, "entry")
 	if err := create(unfinished); err != nil {
-		return "", false, err
+		return "", err
 	}
 	renaming := os.Rename(unfinished, path) // fails if a parallel build was faster
 	if _, err := os.Stat(path); err != nil {
-		return "", false, errors.Join(renaming, err)
+		return "", errors.Join(renaming, err)
 	}
-	return path, true, nil
+	return path, nil
 }
 
 // folder stores files side by side.
-func (c cache) folder(files map[string]string) (path string, created bool, err error) {
+func (c cache) folder(files map[string]string) (string, error) {
 	key := ""
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		key += name + "\x00" + files[name] + "\x00"
@@ -64,13 +64,12 @@ func (c cache) folder(files map[string]string) (path string, created bool, err e
 
 // link returns another path for a folder that never changes. Without symbolic links it is a copy.
 func (c cache) link(folder string) (string, error) {
-	path, _, err := c.entry(folder, func(path string) error {
+	return c.entry(folder, func(path string) error {
 		if os.Symlink(folder, path) == nil {
 			return nil
 		}
 		return os.CopyFS(path, os.DirFS(folder))
 	})
-	return path, err
 }
 
 // store saves the files, and maps each original path to its replacement.
@@ -81,7 +80,7 @@ func (c cache) store(files, replace map[string]string) error {
 			continue
 		}
 		name := filepath.Base(original)
-		folder, _, err := c.folder(map[string]string{name: text})
+		folder, err := c.folder(map[string]string{name: text})
 		if err != nil {
 			return err
 		}
@@ -91,19 +90,19 @@ func (c cache) store(files, replace map[string]string) error {
 }
 
 // overlay stores the files, and returns the argument of -overlay.
-func (c cache) overlay(files map[string]string) (path string, created bool, err error) {
+func (c cache) overlay(files map[string]string) (string, error) {
 	index := overlayIndex{map[string]string{}}
 	if err := c.store(files, index.Replace); err != nil {
-		return "", false, err
+		return "", err
 	}
 	return c.index(index)
 }
 
-func (c cache) index(index overlayIndex) (path string, created bool, err error) {
+func (c cache) index(index overlayIndex) (string, error) {
 	text, err := json.Marshal(index)
 	if err != nil {
-		return "", false, err
+		return "", err
 	}
-	path, created, err = c.folder(map[string]string{"overlay.json": string(text)})
-	return filepath.Join(path, "overlay.json"), created, err
+	path, err := c.folder(map[string]string{"overlay.json": string(text)})
+	return filepath.Join(path, "overlay.json"), err
 }

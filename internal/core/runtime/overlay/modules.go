@@ -115,7 +115,7 @@ func (b *build) replace(edits []string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	folder, _, err := b.cache.folder(map[string]string{"go." + kind: string(edited), sums: string(checksums)})
+	folder, err := b.cache.folder(map[string]string{"go." + kind: string(edited), sums: string(checksums)})
 	if file := filepath.Join(folder, "go."+kind); b.workspace() {
 		b.env = append(b.env, "GOWORK="+file)
 	} else {

@@ -115,7 +115,7 @@ func prepare(arguments []string, tested string, progress io.Writer) (*build, err
 	if err := b.patchModules(tested, progress); err != nil {
 		return nil, err
 	}
-	file, _, err := b.cache.overlay(b.files)
+	file, err := b.cache.overlay(b.files)
 	if _, own := b.flag("toolexec"); err == nil && !own && b.fallback == "" {
 		err = b.useRewriter()
 	}

@@ -80,7 +80,7 @@ func unrecordedFlags(arguments []string, folder func() string, trimmed bool) (fl
 func absoluteOverlay(file, folder string) string {
 	if index, err := readOverlay(file, folder); err == nil {
 		if c, err := openCache(); err == nil {
-			if copied, _, err := c.index(index); err == nil {
+			if copied, err := c.index(index); err == nil {
 				return copied
 			}
 		}

@@ -59,7 +59,7 @@ func PrepareStress(flags []string, progress io.Writer) (*StressBuild, error) {
 	if err := b.addHarness(); err != nil {
 		return nil, err
 	}
-	file, _, err := b.cache.overlay(b.files)
+	file, err := b.cache.overlay(b.files)
 	b.flags = append(withoutFlag(b.flags, "overlay"), "-overlay="+file)
 	// Without a pattern the flags apply to the tested package, and replace those for all packages.
 	own, _ := b.flag("gcflags")

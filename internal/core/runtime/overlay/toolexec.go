@@ -30,12 +30,12 @@ func (b *build) useRewriter() error {
 			files[path.Base(name)] = string(text)
 		}
 	}
-	source, _, err := b.cache.folder(files)
+	source, err := b.cache.folder(files)
 	if err != nil {
 		return err
 	}
 	program := "rewriter" + b.hostExe()
-	folder, _, err := b.cache.entry(source+b.GOROOT+b.GOVERSION, func(folder string) error {
+	folder, err := b.cache.entry(source+b.GOROOT+b.GOVERSION, func(folder string) error {
 		command := exec.Command(filepath.Join(b.GOROOT, "bin", "go"+b.hostExe()), "build",
 			"-ldflags=-w -X main.version="+filepath.Base(source), "-o", filepath.Join(folder, program))
 		command.Dir = source
