@@ -126,10 +126,8 @@ func place(lines *token.File, file *ast.File, h finding.Hold, arguments string) 
 	switch s := statement.(type) {
 	case *ast.DeferStmt:
 		return []insertion{{at(s.End()), "; defer " + call}}, false
-	case *ast.RangeStmt: // each round receives anew
-		return []insertion{{at(s.Pos()), call + "; "}, {at(s.Body.Rbrace), "; " + call + " "}}, false
-	case *ast.ForStmt: // each round runs its header anew
-		return []insertion{{at(s.Pos()), call + "; "}, {at(s.Body.Rbrace), "; " + call + " "}}, false
+	case *ast.RangeStmt, *ast.ForStmt: // each round runs the header anew, so the body ends with a delay too
+		return []insertion{{at(s.Pos()), call + "; "}, {at(s.End() - 1), "; " + call + " "}}, false
 	}
 	return []insertion{{at(statement.Pos()), call + "; "}}, false
 }
