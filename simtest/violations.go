@@ -16,6 +16,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // About names what the error of a check concerns, such as a key or a job. Errors of one invariant
@@ -156,13 +157,13 @@ func (w *World) fail(property, what string) {
 func (w *World) failInKernel(property, what string) {
 	at := w.stores.kernel.Culprit
 	v := finding.Violation{Property: property, What: what, Process: at.Host, Site: at.Site, Test: at.Test, InCode: !at.InTest, Caller: at.Caller}
-	w.raise(behindLock(v, at.Lock))
+	w.raise(waiting(v, at.Wait))
 }
 
-// behindLock attributes a hang or a deadlock to a mutex, unless lock is "".
-func behindLock(v finding.Violation, lock string) finding.Violation {
-	if v.Lock = lock; lock != "" {
-		v.What, v.InCode = v.What+"\n  "+lock, !strings.Contains(lock, "_test.go:")
+// waiting adds where a hang, a leak or a deadlock waits, and for which mutex. wait may be zero.
+func waiting(v finding.Violation, wait simos.Wait) finding.Violation {
+	if v.WaitsAt, v.Lock = wait.At, wait.Lock; v.Lock != "" {
+		v.What, v.InCode = v.What+"\n  "+v.Lock, !strings.Contains(v.Lock, "_test.go:")
 	}
 	return v
 }

@@ -196,7 +196,7 @@ func (r *runner) judge(given context.Context, c *call, call func(context.Context
 		} else if r.w.elapsed() >= r.recovered()+2*r.Timeout {
 			wait := simos.Current().WaitOf(caller)
 			r.narrateHang(c)
-			r.violate(name+" hangs", fmt.Sprintf("%s has not returned after %v%s", name, (r.w.elapsed()-began).Round(time.Second), wait.Stacks), wait.Lock)
+			r.violate(name+" hangs", fmt.Sprintf("%s has not returned after %v%s", name, (r.w.elapsed()-began).Round(time.Second), wait.Stacks), wait)
 		} else if r.heal(); r.ctx.Err() == nil {
 			watch.Reset(2 * r.Timeout)
 		}
@@ -214,12 +214,12 @@ func (r *runner) judge(given context.Context, c *call, call func(context.Context
 		r.judgeClose(err)
 	case isOver(given), began < r.recovered():
 	case r.closed && failed && isOver(ctx):
-		r.violate(name+" hangs", fmt.Sprintf("%s still waits after Close, until its context ends after %v: %v", name, timeout, err), "")
+		r.violate(name+" hangs", fmt.Sprintf("%s still waits after Close, until its context ends after %v: %v", name, timeout, err), simos.Wait{})
 	case r.closed:
 	case failed:
-		r.violate(name, fmt.Sprintf("%s fails, although no fault is active: %v", name, err), "")
+		r.violate(name, fmt.Sprintf("%s fails, although no fault is active: %v", name, err), simos.Wait{})
 	case took > timeout && err == nil:
-		r.violate(name+" is slow", fmt.Sprintf("%s takes %v, although no fault is active", name, took.Round(time.Millisecond)), "")
+		r.violate(name+" is slow", fmt.Sprintf("%s takes %v, although no fault is active", name, took.Round(time.Millisecond)), simos.Wait{})
 	}
 }
 
@@ -239,14 +239,14 @@ func (r *runner) judgeClose(err error) {
 	}
 	ofContext := errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 	if !ofContext || !slices.ContainsFunc(r.calls, func(c *call) bool { return c.turn > 0 && c.Context != "" }) {
-		r.violate(closeOp, fmt.Sprintf("Close fails, although the run has had no fault: %v", err), "")
+		r.violate(closeOp, fmt.Sprintf("Close fails, although the run has had no fault: %v", err), simos.Wait{})
 	}
 }
 
-func (r *runner) violate(subject, what, lock string) {
+func (r *runner) violate(subject, what string, wait simos.Wait) {
 	r.p.contact.Report("✗ "+headlineOf(what), func() {
 		v := finding.Violation{Property: opsSucceed, Process: r.p.Name(), Subject: subject, What: r.p.Name() + ": " + strings.TrimSpace(what)}
-		r.w.raise(behindLock(v, lock))
+		r.w.raise(waiting(v, wait))
 	})
 }
 

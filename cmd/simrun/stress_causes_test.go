@@ -29,8 +29,8 @@ func TestStressRanksCausesAndConfirmsThemWithAPatch(t *testing.T) {
 	}
 	wantParts(t, stderr, "with delays for real")
 	wantParts(t, out, "stops between", "m.mutex.Lock() // to read", "m.mutex.Lock() // to clear", "meanwhile goroutine ", "    also      Test",
-		"TestRows/torn fails at", "--- TIMING: 1 more", "left out: 1 example", "3 fail, 4 depend on timing")
-	ranked := regexp.MustCompile(`\n2 causes:\n 1. in the code, confirmed: a switch between meter.go:36 and meter.go:39.* and 1 more\)\n 2. flaky test, confirmed: .*\(TestRows\)\n$`)
+		"TestRows/torn fails at", "--- TIMING: 2 more", "left out: 1 example", "3 fail, 5 depend on timing")
+	ranked := regexp.MustCompile(`\n2 causes:\n 1. in the code, confirmed: a switch between meter.go:38 and meter.go:41.* and 1 more\)\n 2. flaky test, confirmed: .*\(TestRows\)\n$`)
 	if !ranked.MatchString(out) {
 		t.Error("the output does not end with its causes:\n" + out)
 	}
@@ -64,13 +64,22 @@ func TestStressTellsTimingFromBugsAndWorkFromHangs(t *testing.T) {
 		t.Errorf("%d runs of a test with one goroutine", runs)
 	}
 	for test, text := range map[string]string{
-		"TestTimingOfALease": ": expired", "TestTimingOfAJob": "causes_test.go:", "TestTimingOfASleep": "deadlocked", "TestTimingWithAPrint": "still working",
+		"TestTimingOfALease": ": expired", "TestTimingOfAJob": "causes_test.go:", "TestTimingOfALoggedJob": "causes_test.go:",
+		"TestTimingOfASleep": "deadlocked", "TestTimingWithAPrint": "still working",
 	} {
 		wantClass(t, results, test, stress.Timing, text)
 	}
 	for _, test := range []string{"TestPolling", "TestOneGoroutine", "TestRawDatagrams"} {
 		wantClass(t, results, test, stress.Passes, "")
 	}
+}
+
+func TestStressKeepsThePanicsOfSynctest(t *testing.T) {
+	inModule(t, "testdata/causes")
+	results, output := stressResults(t, exitViolated, "--no-real-runs", "-run", "Synctest", ".")
+	wantClass(t, results, "TestSynctestPanicsAsUsual", stress.Passes, "")
+	wantClass(t, results, "TestSynctestLeak", stress.Fails, "blocked goroutines remain")
+	wantParts(t, output["TestSynctestLeak"], "[chan send]", "causes.Either")
 }
 
 func TestStressFindsWhatTestsDoToEachOther(t *testing.T) {

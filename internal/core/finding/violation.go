@@ -26,6 +26,9 @@ type Violation struct {
 	// that mutex, they show one bug.
 	Lock string `json:",omitempty"`
 
+	// WaitsAt is the line at which a hang, a leak or a deadlock waits.
+	WaitsAt string `json:",omitempty"`
+
 	Test   string `json:",omitempty"` // the test or subtest of an ordinary test that has failed
 	InCode bool   `json:",omitempty"` // Site or Lock is outside the test's own files
 	Late   bool   `json:",omitempty"` // that test had returned already

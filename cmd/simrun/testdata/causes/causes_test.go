@@ -59,6 +59,13 @@ func TestTimingOfAJob(*testing.T) {
 	close(stop)
 }
 
+func TestTimingOfALoggedJob(*testing.T) {
+	ran, stop := make(chan struct{}), make(chan struct{})
+	go RepeatAndLog(func() { close(ran) }, stop)
+	<-ran
+	close(stop)
+}
+
 func TestTimingOfASleep(*testing.T) {
 	var listens atomic.Bool
 	events := make(chan int, 1)

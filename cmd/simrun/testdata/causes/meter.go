@@ -2,7 +2,9 @@
 package causes
 
 import (
+	"log"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -86,4 +88,34 @@ func Repeat(job func(), stop chan struct{}) {
 			job()
 		}
 	}
+}
+
+// RepeatAndLog is Repeat, but it raises a job's panic again only when it has logged it.
+func RepeatAndLog(job func(), stop chan struct{}) {
+	var value any
+	func() {
+		defer func() { value = recover() }()
+		Repeat(job, stop)
+	}()
+	if value != nil {
+		log.Print(value)
+		panic(value)
+	}
+}
+
+// Either returns one of two results, and leaks a goroutine if both are ready in time.
+func Either(a, b func() int) int {
+	result, done := make(chan int), make(chan struct{})
+	var taken atomic.Bool
+	for _, compute := range []func() int{a, b} {
+		go func() {
+			if value := compute(); !taken.Load() {
+				result <- value
+			}
+			<-done
+		}()
+	}
+	defer close(done)
+	defer taken.Store(true)
+	return <-result
 }

@@ -12,6 +12,7 @@ func stressEdits() map[string][]edit {
 			prologue("tracebackothers", "if p := me.sim.process; p != nil && p.Test "+
 				"{ tracebacksomeothers(me, func(gp *g) bool { return gp.sim.process == p }); return }"),
 		},
+		"runtime/panic.go": {prologue("gopanic", "simPanicking(e)")},
 		"net/dial.go": {
 			prologue("(d *Dialer) DialContext",
 				"if trace := simTraceOf(ctx); trace != nil { return d.simTracedDial(ctx, trace, network, address) }"),
@@ -24,6 +25,7 @@ func stressEdits() map[string][]edit {
 			prologue("(t *T) report", "if t.level == 1 { defer runtime.SimTestEnds(t.name, t.Failed()) }"),
 			// Its call of Fail would end the run as a failed assertion, and hide the panic.
 			replace("doPanic := func(err any) {", "§ if simInTest() { didPanic = true; panic(err) };"),
+			replace("if !<-t2.signal {", "if !simAwait(t2.signal) {"),
 			prologue("(m *M) Run", "if simInTest() { return m.simRun() }"),
 		},
 		"testing/allocs.go":    {prologue("AllocsPerRun", `simRefuse("testing.AllocsPerRun")`)},

@@ -7,7 +7,7 @@ type Culprit struct {
 	// InTest says that the line is a test's. Test is the test or subtest that was running it.
 	InTest bool
 	Test   string
-	Lock   string // see Wait
+	Wait   Wait   // for a goroutine that waits for ever, without its stacks
 	Caller string // see finding.Violation
 }
 
@@ -25,10 +25,19 @@ func (p *Process) culprit(stack []uintptr) Culprit {
 	return at
 }
 
-// reportWait is report for a goroutine that waits for ever.
-func (p *Process) reportWait(to func(what string), g goroutine, what string) {
-	p.kernel.Culprit = p.culprit(g.Stack)
-	p.kernel.Culprit.Test, p.kernel.Culprit.Lock = g.Test, heldLock(g)
+// reportWait is report for goroutines that wait for ever, of which g stands for all. A test's own
+// line may only be waiting for one of the others.
+func (p *Process) reportWait(to func(what string), g goroutine, all []goroutine, what string) {
+	at := &p.kernel.Culprit
+	*at = p.culprit(g.Stack)
+	at.Test, at.Wait = g.Test, Wait{Lock: heldLock(g), At: at.Site}
+	for _, other := range all {
+		if line := p.culprit(other.Stack); at.InTest && mayLeak(other) {
+			if at.Wait.At = line.Site; !line.InTest {
+				break
+			}
+		}
+	}
 	to(what)
 }
 

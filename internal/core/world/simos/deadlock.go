@@ -45,7 +45,7 @@ func (p *Process) CheckDeadlock() {
 	blocked := slices.MinFunc(stuck, func(a, b goroutine) int {
 		return cmp.Or(cmp.Compare(idleness(a), idleness(b)), cmp.Compare(callSite(a.Stack), callSite(b.Stack)))
 	})
-	p.reportWait(p.kernel.Deadlock, blocked, p.state.Host+" is deadlocked"+p.describeWaits(stuck))
+	p.reportWait(p.kernel.Deadlock, blocked, stuck, p.state.Host+" is deadlocked"+p.describeWaits(stuck))
 }
 
 // idleness puts the goroutines that are stuck in the user's code before those that wait for work.

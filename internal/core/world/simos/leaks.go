@@ -72,7 +72,9 @@ func (p *Process) checkLeaks(counts func(goroutine) bool) {
 	unreachable := hooks.Runtime.Unreachable(&p.state)
 	leaked := slices.DeleteFunc(suspects, func(g goroutine) bool { return !slices.Contains(unreachable, g.ID) })
 	if len(leaked) > 0 {
-		p.report(watch.Report, leaked[0].Stack, describeLeaks(p.state.Host, leaked))
+		p.kernel.Culprit = p.culprit(leaked[0].Stack)
+		p.kernel.Culprit.Wait.At = p.kernel.Culprit.Site
+		watch.Report(describeLeaks(p.state.Host, leaked))
 	}
 }
 

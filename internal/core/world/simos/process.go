@@ -34,7 +34,8 @@ type Process struct {
 
 	diskFailed       bool // it has seen EIO or ENOSPC
 	program, booting bool
-	loopbackFails    bool             // see TestSetting
+	loopbackFails    bool // see TestSetting
+	testPanic        testPanic
 	files            *simdisk.Process // nil for the services
 	reusesPorts      bool             // it has set SO_REUSEPORT
 	pollers          []*poller
@@ -143,8 +144,8 @@ func (p *Process) halt() {
 
 func (p *Process) died(death hooks.SimDeath) {
 	frames, test := callers(), hooks.Runtime.Switches.Self().Test
-	if p.state.Test { // a library that passes a test's panic on is not its cause
-		frames = firstPanic(frames)
+	if p.state.Test {
+		frames = p.testPanic.origin(death.Panic, frames)
 	}
 	k, stack, text := p.kernel, formatStack(frames), p.kernel.WithoutFolders(fmt.Sprint(death.Panic))
 	if strings.Contains(text, "synctest") { // a fatal error of package sync

@@ -5,7 +5,6 @@ package simos
 import (
 	"path"
 	"runtime"
-	"slices"
 	"strings"
 )
 
@@ -48,16 +47,6 @@ func Sources(stack []uintptr) (lines []Source) {
 		}
 	}
 	return lines
-}
-
-// firstPanic drops the frames of the deferred calls that have passed a panic on.
-func firstPanic(stack []uintptr) []uintptr {
-	for i, pc := range slices.Backward(stack) {
-		if f := runtime.FuncForPC(pc - 1); f != nil && f.Name() == "runtime.gopanic" {
-			return stack[i:]
-		}
-	}
-	return stack
 }
 
 // OfUser reports whether a function in a file is of the code under test, or of its libraries.

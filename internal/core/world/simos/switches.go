@@ -262,7 +262,7 @@ func (p *Process) holdBefore(s faults.Switch) {
 // the caller can run in the middle of that timer's work.
 func (p *Process) sleep(span time.Duration, untilTimer bool, rank int) {
 	if untilTimer {
-		hooks.Runtime.Switches.Hold(maxRank) // the others may be about to set their timers
+		hooks.Runtime.Switches.Hold(MaxRank) // the others may be about to set their timers
 		span = min(span, cmp.Or(time.Duration(hooks.Runtime.Switches.NextTimer()), span))
 	}
 	hooks.Runtime.Switches.HoldNext(rank)
@@ -295,7 +295,7 @@ func (p *Process) work(w *worker) {
 	}
 	began := virtualNow()
 	if p.state.Synctests > 0 {
-		hooks.Runtime.Switches.Hold(maxRank)
+		hooks.Runtime.Switches.Hold(MaxRank)
 	} else {
 		p.sleep(span, true, 1)
 	}

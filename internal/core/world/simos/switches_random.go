@@ -22,7 +22,8 @@ const (
 	evenVisits = 16
 	// maxRandomSwitches keeps a plan small enough to shrink.
 	maxRandomSwitches = 20_000
-	maxRank           = 1000
+	// MaxRank holds a goroutine back for longer than any random switch does.
+	MaxRank = 1000
 )
 
 func newRandomSwitches(seed uint64, variant int) (r randomSwitches) {
@@ -44,7 +45,7 @@ func newRandomSwitches(seed uint64, variant int) (r randomSwitches) {
 	return r
 }
 
-func rankOf(draw digest.Sum) int { return 1 + int(uint64(draw.Numbers(0))%maxRank) }
+func rankOf(draw digest.Sum) int { return 1 + int(uint64(draw.Numbers(0))%MaxRank) }
 
 // choose returns the ranks of a visit's switches before and after its operation, or 0 for none.
 func (r *randomSwitches) choose(v *Visit, line digest.Sum, w *worker) (before, after int) {

@@ -3,6 +3,7 @@ package simos
 // An ordinary test as a process.
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -18,7 +19,7 @@ import (
 // runsTests are the functions of package testing whose synchronization orders a test's goroutines.
 var runsTests = []string{
 	"testing.tRunner", "testing.(*T).Run", "testing.(*T).Parallel", "testing.testingSynctestTest",
-	"testing.(*testState).", "testing.(*common).runCleanup",
+	"testing.(*testState).", "testing.(*common).runCleanup", "testing.simAwait",
 }
 
 // TestSetting describes a process that runs an ordinary test.
@@ -54,12 +55,16 @@ func (p *Process) ExecTest(s TestSetting) error {
 	p.program, p.loopbackFails = true, s.LoopbackFails
 	p.state.Test, p.state.Confined, p.state.NoPreemption = true, simdisk.Supported, s.NoPreemption
 	p.state.Died = func(death hooks.SimDeath) {
-		if death.Panic != nil || death.Misuse != "" || death.Code == 0 {
+		switch text := fmt.Sprint(death.Panic); {
+		case text == hooks.SimSynctestBlocked || text == hooks.SimSynctestLeaks:
+			p.exitStuck(s, errors.New("panic: "+text), ", and synctest.Test panics: "+strings.TrimPrefix(text, "deadlock: "))
+		case death.Panic != nil || death.Misuse != "" || death.Code == 0:
 			p.died(death)
-			return
+		default:
+			p.Exit(fmt.Errorf("exit status %d", death.Code), func() { s.Failed(death.Code) })
 		}
-		p.Exit(fmt.Errorf("exit status %d", death.Code), func() { s.Failed(death.Code) })
 	}
+	p.state.Panicking = p.testPanic.note
 	p.watchTest(s, s.Timeout)
 	if p.files.Confine(); simdisk.Supported {
 		if err := os.Chdir(s.Dir); err != nil {
@@ -83,12 +88,17 @@ func (p *Process) watchTest(s TestSetting, timeout time.Duration) {
 				p.watchTest(s, 2*timeout)
 				return
 			}
-			stuck, deadlock := p.stuckInTest()
-			what, first := p.describeWaits(stuck), append(stuck, goroutine{})[0]
-			p.Exit(fmt.Errorf("timed out after %v", timeout), func() {
-				p.reportWait(func(what string) { s.Stuck(what, deadlock) }, first, what)
-			})
+			p.exitStuck(s, fmt.Errorf("go test times out after %v", timeout), "")
 		})
+	})
+}
+
+// exitStuck ends a test that does not go on. A reason says that it is known to be deadlocked.
+func (p *Process) exitStuck(s TestSetting, err error, reason string) {
+	stuck, deadlock := p.stuckInTest()
+	what, first := reason+p.describeWaits(stuck), append(stuck, goroutine{})[0]
+	p.Exit(err, func() {
+		p.reportWait(func(what string) { s.Stuck(what, deadlock || reason != "") }, first, stuck, what)
 	})
 }
 

@@ -17,6 +17,8 @@ type Wait struct {
 	// Lock identifies the mutex behind the wait by the line that has locked it, and by what its
 	// holder does. It is the same for all that wait for it, and "" for any other wait.
 	Lock string
+	// At is the line at which it waits.
+	At string
 }
 
 // CurrentGoroutine returns the number by which WaitOf finds the calling goroutine.
@@ -25,7 +27,7 @@ func CurrentGoroutine() int { return hooks.Runtime.Switches.Self().ID }
 // WaitOf describes a goroutine of the process.
 func (p *Process) WaitOf(id int) Wait {
 	g := goroutineOfHolder(hooks.SimHolder{ID: id, Process: &p.state})
-	return Wait{p.describeWaits([]goroutine{g}), heldLock(g)}
+	return Wait{p.describeWaits([]goroutine{g}), heldLock(g), callSite(g.Stack)}
 }
 
 // describeWaits returns the stacks of goroutines, and of the holders of their mutexes.

@@ -75,6 +75,8 @@ type SimProcess = struct {
 	// works. Synctests counts the calls of synctest.Test that have not returned.
 	Test      bool
 	Synctests int
+	// Panicking, if set, is called when a panic begins, on its goroutine.
+	Panicking func(value any)
 	// NoPreemption lets each goroutine run until it blocks, except in synctest.Test.
 	NoPreemption bool
 	// Zone, if set, is the *time.Location that time.Local stands for.
@@ -201,6 +203,9 @@ type SimHolder = struct {
 const (
 	// SimMutexWait is the state of a goroutine that waits for a Mutex, RWMutex or Once.
 	SimMutexWait = "mutex"
+	// SimSynctestBlocked and SimSynctestLeaks are the panics of synctest.Test.
+	SimSynctestBlocked = "deadlock: all goroutines in bubble are blocked"
+	SimSynctestLeaks   = "deadlock: main bubble goroutine has exited but blocked goroutines remain"
 	// SimHugeAllocation is the size from which SimProcess.Allocating is called.
 	SimHugeAllocation = 256 << 20
 	// SimWouldBlock is the panic of the goroutine that called Begin, if it needs a mutex whose

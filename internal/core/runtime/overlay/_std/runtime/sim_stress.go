@@ -33,17 +33,50 @@ func SimWork(pc uintptr) {
 // already, so it only sets the date, and turns off what would make durations inexact.
 func SimSynctest(run func()) {
 	const year2000 = 946684800e9
-	p := SimCurrent()
+	gp, p := getg(), SimCurrent()
 	if p.Synctests++; p.Synctests == 1 {
-		p.ClockOffset = year2000 - getg().bubble.now
+		p.ClockOffset = year2000 - gp.bubble.now
 	}
+	gp.sim.synctest = new(byte)
 	defer func() {
+		gp.sim.synctest = nil
 		if p.Synctests--; p.Synctests == 0 {
 			p.ClockOffset = 0
 		}
 	}()
 	run()
 	SimSettle()
+	for other := simOf(gp).all.ptr(); other != nil; other = other.sim.next.ptr() {
+		if other != gp && other.sim.process == p && other.sim.synctest == gp.sim.synctest {
+			panic(synctestDeadlockError{reason: SimSynctestLeaks})
+		}
+	}
+}
+
+// SimCheckSynctest panics as synctest.Test does, if the goroutines of the caller's SimSynctest are
+// blocked, and no timer can wake them.
+func SimCheckSynctest(ended chan bool) {
+	gp := getg()
+	for other := simOf(gp).all.ptr(); other != nil; other = other.sim.next.ptr() {
+		if other.sim.queued && other.sim.synctest == gp.sim.synctest {
+			return
+		}
+	}
+	for _, pending := range gp.bubble.timers.heap {
+		if t := pending.timer; t.sim.synctest == gp.sim.synctest && t.state&timerZombie == 0 {
+			return
+		}
+	}
+	if len(ended) == 0 {
+		panic(synctestDeadlockError{reason: SimSynctestBlocked})
+	}
+}
+
+// simPanicking tells the harness of each panic of a test, also of one that will be recovered.
+func simPanicking(value any) {
+	if p := getg().sim.process; p != nil && p.Panicking != nil && simMayCallHarness() {
+		p.Panicking(value)
+	}
 }
 
 // SimSettle is synctest.Wait: it returns when the other goroutines of the process are blocked.

@@ -17,16 +17,22 @@ type simSwitchState struct {
 	due      int       // its rank in the queue; 0 unless it is held back
 	ties     simStream // simWorld.turn, while it is held back in the middle of a turn
 	visit    SimVisit  // SimOperation, unless it is about to run a go statement or a sleep
+	simOrigin
+}
+
+// simOrigin is what a goroutine passes on to the goroutines and timers that it makes.
+type simOrigin struct {
 	test     string
+	synctest *byte // identifies a call of SimSynctest
 }
 
 // simTimerState is part of every timer.
 type simTimerState struct {
 	lineage, fired uint64
-	test           string
-	setter         *SimProcess
-	ownSite        uintptr // see SimProcess.SettingTimer
-	pausesEnded    int     // when it was set
+	simOrigin
+	setter      *SimProcess
+	ownSite     uintptr // see SimProcess.SettingTimer
+	pausesEnded int     // when it was set
 }
 
 //go:nosplit
@@ -44,7 +50,7 @@ func (s *simSwitchState) nextChild() uint64 {
 // simInherit names a new goroutine. Those of the harness get their names when they enter a process.
 func simInherit(child, parent *g) {
 	if child.sim.process != nil {
-		child.sim.lineage, child.sim.test = parent.sim.nextChild(), parent.sim.test
+		child.sim.lineage, child.sim.simOrigin = parent.sim.nextChild(), parent.sim.simOrigin
 		if parent.sim.visit == SimGoStatement {
 			child.sim.late, child.sim.pc = parent.sim.late, parent.sim.pc
 			parent.sim.late, parent.sim.visit = 0, SimOperation
@@ -143,13 +149,14 @@ func simSwitchHooks() SimSwitchHooks {
 // simMakeTimer names the goroutines that a timer will start.
 func simMakeTimer(t *timer) {
 	if s := &getg().sim; s.process != nil {
-		t.sim.lineage, t.sim.test = s.nextChild(), s.test
+		t.sim.lineage, t.sim.simOrigin = s.nextChild(), s.simOrigin
 	}
 }
 
 // simSetSleep counts only the user's sleeps as timers, and not the pauses of the harness.
 func simSetSleep(t *timer) {
-	if gp := getg(); gp.sim.visit == SimSleep {
+	gp := getg()
+	if t.sim.simOrigin = gp.sim.simOrigin; gp.sim.visit == SimSleep {
 		gp.sim.visit = SimOperation
 		simSetTimer(t)
 	} else {
@@ -169,7 +176,7 @@ func simSetTimer(t *timer) {
 // simFireTimer runs on the scheduler's stack, before the timer's function.
 func simFireTimer(gp *g, t *timer) {
 	t.sim.fired++
-	gp.sim.lineage, gp.sim.children, gp.sim.test = t.sim.lineage, t.sim.fired, t.sim.test
+	gp.sim.lineage, gp.sim.children, gp.sim.simOrigin = t.sim.lineage, t.sim.fired, t.sim.simOrigin
 	if p := t.sim.setter; t.sim.ownSite != 0 && t.period == 0 && p.PausesBegun > t.sim.pausesEnded && p.Overtaken == 0 {
 		p.Overtaken = t.sim.ownSite
 	}

@@ -29,6 +29,20 @@ func simRefuse(what string) {
 	}
 }
 
+// simAwait waits for the function of synctest.Test. It looks for a deadlock only after a long wait,
+// since the function may also wait for a socket or a goroutine outside its bubble.
+func simAwait(ended chan bool) bool {
+	for patience := time.Hour; simInTest(); patience *= 2 {
+		select {
+		case ok := <-ended:
+			return ok
+		case <-time.After(patience):
+			runtime.SimCheckSynctest(ended)
+		}
+	}
+	return <-ended
+}
+
 // simWrapAll passes examples off as tests, so that the harness can list them.
 func simWrapAll(deps testDeps, tests []InternalTest, examples []InternalExample) {
 	var wrapped []InternalTest
