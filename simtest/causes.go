@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 )
 
 // explained is a shrunk failure with what is known about it.
@@ -64,7 +65,7 @@ func (c checkID) reportCauses(t testing.TB, failures []*finding.Failure) (list s
 			text.WriteString(c.replayLine(e.Failure) + accept + c.writeReport(e.Failure, e.story) + keep(t, e.Failure))
 		}
 		t.Error(text.String())
-		title, v := cmp.Or(group[0].cause.Title, "without a fault"), group[0].Violation
+		title, v := cmp.Or(group[0].cause.Title, "no fault or named switch"), group[0].Violation
 		list += "\n" + fitted(fmt.Sprintf("%2d. %s: violates %q: %s", i+1, title, v.PlainName(), headline(v)))
 	}
 	if len(groups) < 2 {
@@ -103,10 +104,4 @@ func headline(v finding.Violation) string {
 }
 
 // fitted cuts a line to the width of a terminal.
-func fitted(line string) string {
-	const width = 120
-	if runes := []rune(line); len(runes) > width {
-		return string(runes[:width-1]) + "…"
-	}
-	return line
-}
+func fitted(line string) string { return clip.To(line, 119) }

@@ -4,6 +4,7 @@ package simtest
 // Only a run that someone may read gets them, so making them must not change its schedule.
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -55,12 +57,7 @@ func valueText[T any](value T) (text string) {
 	} else {
 		text = fmt.Sprintf("%+v", value)
 	}
-	if runes := []rune(text); len(runes) > maxLength {
-		return string(runes[:maxLength]) + "…"
-	} else if text == "" {
-		return `""`
-	}
-	return text
+	return cmp.Or(clip.To(text, maxLength), `""`)
 }
 
 func isPlain(t reflect.Type, depth int) bool {

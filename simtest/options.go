@@ -73,7 +73,7 @@ type Options struct {
 	Without []faults.Kind
 	// Exclude leaves faults out: for a process, for a peer, or everywhere. See also [World.Client].
 	Exclude []Exclusion
-	// KeepGoing lets runs and the search go on after a violation, and reports up to ten findings.
+	// KeepGoing lets runs and the search go on after a violation, until it has ten causes.
 	// Default FENCEPOST_KEEP_GOING.
 	KeepGoing bool
 	// Accept lists known findings, which do not fail the test or end a run. The result names each,

@@ -85,6 +85,7 @@ type Report struct {
 	failures   []finding.Failure
 	engine     bool // the world has one
 	concurrent bool // a process starts goroutines
+	atLimit    bool // KeepGoing has found all the causes that it may
 }
 
 // CutShort is the prefix of the log line that reports an incomplete search. go test shows that line
@@ -252,8 +253,8 @@ func (r *Report) summary(o Options) string {
 		return "only the given plan was run"
 	case len(r.Failures) == 0:
 		return fmt.Sprintf("no failure in %d runs: %s tried", r.Runs, cmp.Or(tried, "no plan"))
-	case o.KeepGoing && tried != "" && len(r.Failures) >= search.MaxFailures:
-		return fmt.Sprintf("stopped at the limit of %d findings, after %d runs (%s tried)", search.MaxFailures, r.Runs, tried)
+	case r.atLimit:
+		return fmt.Sprintf("stopped at the limit of %d causes, after %d runs (%s tried)", search.MaxFailures, r.Runs, tried)
 	case o.KeepGoing && tried != "":
 		return fmt.Sprintf("went on after each failure, for %d runs: %s tried", r.Runs, tried)
 	case tried == "" && r.Failures[0].Violation.Property == stress.NoFatal:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/injection"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
@@ -18,6 +19,7 @@ type searcher struct {
 	search.Searcher
 	subject subject
 	report  *Report
+	causes  []finding.Cause // of the first failures, which have been shrunk
 }
 
 func (h *searcher) search(baseline *journal.Journal) error {
@@ -32,6 +34,9 @@ func (h *searcher) search(baseline *journal.Journal) error {
 			Allows: h.allows, LeaseSpans: faultSpans(baseline, o.Lease), ClockSkew: o.ClockSkew,
 			KnowPID: *s.seen.pidHosts.Load(), UseAtomics: *s.seen.atomicHosts.Load(), Concurrent: report.concurrent,
 		},
+	}
+	if o.KeepGoing {
+		h.Causes = h.countCauses
 	}
 	s.seen.deadline.Store(&deadline)
 	if err := h.applyScope(); err != nil {
@@ -94,6 +99,17 @@ func (h *searcher) run(trial search.Trial, hooks search.Hooks) (j *journal.Journ
 		}
 		return len(h.report.failures) > known
 	}, err
+}
+
+// countCauses shrinks the failures that are new, since only a shrunk plan shows its cause.
+func (h *searcher) countCauses() int {
+	for _, f := range shrinkEach(h.subject.options, h.report.failures[len(h.causes):]) {
+		h.report.failures[len(h.causes)] = *f
+		h.causes = append(h.causes, finding.CauseOf(f, finding.StoryOf(f)))
+	}
+	count := len(finding.ByCause(h.causes, func(c finding.Cause) finding.Cause { return c }))
+	h.report.atLimit = count >= search.MaxFailures
+	return count
 }
 
 // everyCrash crashes an engine in every window, since it promises to survive each. That is bounded

@@ -277,7 +277,9 @@ func (s subject) showAccepted(outcome *finding.Outcome) (*finding.Outcome, error
 func (s subject) failures(name string, outcome *finding.Outcome) (failures []finding.Failure) {
 	s.rerun = true
 	for _, violation := range outcome.Violations {
-		s.stopAt = &violation
+		if s.options.Plan == "" { // a given plan is shown whole
+			s.stopAt = &violation
+		}
 		failures = append(failures, finding.Failure{Name: name, Subject: s, Outcome: outcome, Violation: violation})
 	}
 	return failures

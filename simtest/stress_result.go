@@ -168,7 +168,7 @@ func (s *testSearch) describe(result *stress.Result, failure *finding.Failure) (
 	if result.Class != stress.Fails {
 		return nil
 	}
-	if s.Report != "" {
+	if result.Cause.Place = stress.PlaceOf(failure, e.cause); s.Report != "" {
 		tests := strings.TrimSuffix(filepath.Base(os.Args[0]), ".test")
 		result.Page = filepath.Join(s.Report, fileName(tests+"-"+s.name()+strings.Repeat("-together", min(1, len(s.Together))))+".html")
 		err = writePage(result.Page, s.name(), failure, e.story, result.Reproduce)

@@ -29,7 +29,8 @@ func TestStressRanksCausesAndConfirmsThemWithAPatch(t *testing.T) {
 	}
 	wantParts(t, stderr, "with delays for real")
 	wantParts(t, out, "stops between", "m.mutex.Lock() // to read", "m.mutex.Lock() // to clear", "meanwhile goroutine ", "    also      Test",
-		"TestRows/torn fails at", "--- TIMING: 2 more", "left out: 1 example", "3 fail, 5 depend on timing")
+		"TestRows/torn fails at", "verdict   in the code: the test fails if a call stops in that window",
+		"--- TIMING: 2 more", "left out: 1 example", "3 fail, 5 depend on timing")
 	ranked := regexp.MustCompile(`\n2 causes:\n 1. in the code, confirmed: a switch between meter.go:38 and meter.go:41.* and 1 more\)\n 2. flaky test, confirmed: .*\(TestRows\)\n$`)
 	if !ranked.MatchString(out) {
 		t.Error("the output does not end with its causes:\n" + out)
@@ -72,6 +73,21 @@ func TestStressTellsTimingFromBugsAndWorkFromHangs(t *testing.T) {
 	for _, test := range []string{"TestPolling", "TestOneGoroutine", "TestRawDatagrams"} {
 		wantClass(t, results, test, stress.Passes, "")
 	}
+}
+
+func TestStressFindsABugBehindATickerAtEverySeed(t *testing.T) {
+	inModule(t, "testdata/causes")
+	for _, seed := range []string{"2000", "4000", "6000"} {
+		results, _ := stressResults(t, exitViolated, "--no-real-runs", "--seed", seed, "-run", "TestPaced", ".")
+		wantClass(t, results, "TestPaced", stress.Fails, "// to clear")
+	}
+}
+
+func TestStressTellsAWindowInTheCodeFromALateGoroutine(t *testing.T) {
+	inModule(t, "testdata/causes")
+	_, output := stressResults(t, exitViolated, "--no-real-runs", "-run", "TestRelay|TestBranch", ".")
+	wantParts(t, output["TestRelay"], "verdict   code or test")
+	wantParts(t, output["TestBranch"], "verdict   in the code", "// the buffer was empty")
 }
 
 func TestStressKeepsThePanicsOfSynctest(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -70,6 +71,46 @@ func TestAMutexThatStaysLockedIsOneCause(t *testing.T) {
 	wantAll(t, text, "2 causes:", "stays locked", "which locked at cause_test.go:", "behind the same mutex: ", "overfull")
 	if count := strings.Count(text, "violated: "); count != 2 {
 		t.Errorf("%d reports, want 2:\n%s", count, text)
+	}
+}
+
+// ledger has one window, which each of many operations reports under a name of its own.
+func ledger(*simtest.World) simtest.Workload {
+	var busy atomic.Int32
+	enter := func() bool {
+		defer busy.Add(-1)
+		return busy.Add(1) == 1
+	}
+	load := simtest.Workload{Ops: map[string]simtest.Op{}}
+	for name := 'a'; name < 'a'+14; name++ {
+		load.Ops["book-"+string(name)] = func(context.Context, *simtest.Draw) error {
+			if !enter() {
+				return errors.New("busy")
+			}
+			return nil
+		}
+	}
+	return load
+}
+
+func TestTheLimitOfKeepGoingCountsCauses(t *testing.T) {
+	text := checked(t, simtest.Options{KeepGoing: true}, running(ledger))
+	if causes := strings.Count(text, "violated: "); causes >= 10 || causes+strings.Count(text, "the same cause violates") != 14 {
+		t.Errorf("want all 14 symptoms, under fewer than ten causes:\n%s", text)
+	}
+}
+
+func TestOneBlockedCallIsOneCause(t *testing.T) {
+	text := checked(t, simtest.Options{KeepGoing: true, Runs: 10}, running(func(*simtest.World) simtest.Workload {
+		return simtest.Workload{Ops: map[string]simtest.Op{"wait": func(_ context.Context, d *simtest.Draw) error {
+			if simtest.Pick(d, "answered", true, false) {
+				return nil
+			}
+			return <-make(chan error)
+		}}}
+	}))
+	if strings.Count(text, "violated: ") != 1 || !strings.Contains(text, "the same cause violates no process deadlocks") {
+		t.Errorf("want one cause with several symptoms:\n%s", text)
 	}
 }
 

@@ -16,37 +16,47 @@ type Cause struct {
 	// Title names it in a few words, with its lines.
 	Title string
 	// Keys identify it: two failures that share any key have the same cause.
-	Keys []string
-	// InCode says that it lies in the code under test, and not in a test.
-	InCode bool `json:",omitempty"`
+	Keys  []string
+	Place Place
 	// Size counts the switches and faults.
 	Size int `json:",omitempty"`
 }
 
+// Place says whose fault a failure probably is. Causes are ranked by it.
+type Place int
+
+const (
+	// InCode is a failure inside the code under test, or one that needs a window in a call of it.
+	InCode Place = iota
+	// CodeOrTest only needs the code to be slow. Its contract decides whether the test may rely on
+	// the usual order.
+	CodeOrTest
+	// InTest needs no goroutine to stop in the code under test.
+	InTest
+)
+
 // CauseOf returns the cause of a shrunk failure.
 func CauseOf(f *Failure, story Story) Cause {
 	v, plan := f.Violation, f.Outcome.Plan
-	c := Cause{InCode: v.InCode, Size: len(story.Holds)}
+	c, decisive := Cause{Place: InTest, Size: len(story.Holds)}, story.Decisive()
+	if v.InCode {
+		c.Place = InCode
+	}
 	var lines, functions, needs []string
-	// The earlier switches usually just lead up to the last window in the code under test.
-	decisive := -1
-	for i, h := range story.Holds {
+	for _, h := range story.Holds {
 		// Two functions can misuse the same correct accessors.
 		function := h.Via.Function + " " + h.At().Function
 		lines, functions = append(lines, fmt.Sprint(function, " ", h.At())), append(functions, function)
-		if h.Inside || !c.InCode || decisive < 0 {
-			decisive = i
-		}
-		c.InCode = c.InCode || h.Inside
+		c.Place = min(c.Place, h.place())
 	}
 	if decisive >= 0 {
 		needs = append(needs, story.Holds[decisive].window())
 	}
 	// Without the lines of its calls, only the very same fault and operations are surely one cause.
-	rest := faults.Plan{Workload: plan.Workload}
+	var rest faults.Plan
 	for _, fault := range plan.Faults {
 		if fault.Kind != faults.Pause {
-			c.Size++
+			c.Size, rest.Workload = c.Size+1, plan.Workload
 			rest.Faults, needs = append(rest.Faults, fault), append(needs, strings.TrimSuffix(fmt.Sprint(fault.Kind, " at ", fault.Point), " at "))
 		}
 	}
@@ -60,19 +70,51 @@ func CauseOf(f *Failure, story Story) Cause {
 	} else if len(rest.Faults) > 0 && plan.Workload == nil && v.Site != "" {
 		c.Keys = append(c.Keys, v.Site+key(nil))
 	}
-	if v.Site != "" && (v.InCode || !c.InCode) && v.Lock == "" {
+	if v.Site != "" && (v.InCode || c.Place != InCode) && v.Lock == "" {
 		c.Keys = append(c.Keys, symptom+Pattern(v.Subject))
 	}
 	if decisive >= 0 && story.Holds[decisive].Inside {
 		c.Keys = append(c.Keys, key(needs))
 	}
+	// One blocked call shows as a hang, then as a leak, and at last as a deadlock.
+	if v.WaitsAt != "" && plan.Workload != nil {
+		parts := append([]string{"a wait at " + v.WaitsAt}, needs...)
+		for _, op := range plan.Workload.Ops {
+			parts = append(parts, op.Name)
+		}
+		c.Keys = append(c.Keys, key(parts))
+	}
 	switch c.Title = strings.Join(needs[:min(2, len(needs))], ", and "); {
 	case v.Lock != "":
 		c.Title, c.Keys = v.Lock, append(c.Keys, v.Lock)
+	case c.Size == 0 && v.WaitsAt != "" && plan.Workload != nil:
+		c.Title = "a wait at " + v.WaitsAt
 	case c.Size > min(2, len(needs)) && len(needs) > 0:
 		c.Title += fmt.Sprintf(", and %d more in its plan", c.Size-min(2, len(needs)))
 	}
 	return c
+}
+
+func (h Hold) place() Place {
+	switch {
+	case h.Inside:
+		return InCode
+	case h.At().UnderTest && entryOf(h.Callers).Line == 0: // a goroutine that the code has started
+		return CodeOrTest
+	}
+	return InTest
+}
+
+// Decisive returns the index of the last hold that is most clearly in the code under test, or -1.
+// The others usually just lead up to it.
+func (s Story) Decisive() int {
+	best := -1
+	for i, h := range s.Holds {
+		if best < 0 || h.place() <= s.Holds[best].place() {
+			best = i
+		}
+	}
+	return best
 }
 
 func (h Hold) window() string {
@@ -90,11 +132,7 @@ func (h Hold) window() string {
 // those the simplest. Each group begins with its best example.
 func ByCause[T any](items []T, causeOf func(T) Cause) (groups [][]T) {
 	rank := func(a, b T) int {
-		one, other := causeOf(a), causeOf(b)
-		if one.InCode != other.InCode {
-			return map[bool]int{true: -1, false: 1}[one.InCode]
-		}
-		return one.Size - other.Size
+		return cmp.Or(cmp.Compare(causeOf(a).Place, causeOf(b).Place), causeOf(a).Size-causeOf(b).Size)
 	}
 	for _, item := range slices.SortedStableFunc(slices.Values(items), rank) {
 		// Only the best example counts, so that a chain of partial matches merges nothing.

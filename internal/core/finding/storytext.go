@@ -10,15 +10,18 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/fencepost-sim/fencepost/internal/core/search"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
 // find returns the source of a site such as "pool.go:81". A site names no folder, so find tries the
 // files that the run has visited, and the test's folder.
 func (n *narrator) find(site string) Source {
+	site, _, _ = strings.Cut(site, " ") // that of a data race has two lines
 	file, number, _ := strings.Cut(site, ":")
 	line, err := strconv.Atoi(number)
 	found := ""
@@ -53,8 +56,11 @@ func (s Story) Text(v Violation) string {
 	if earlier > 0 {
 		say("switches", "%d come first, and then these:", earlier)
 	}
-	for _, h := range s.Holds[earlier:] {
-		if h.Span > switchSpan {
+	for i, h := range s.Holds[earlier:] {
+		if earlier+i < s.Decisive() {
+			h = h.inBrief()
+		}
+		if h.Span > MereSwitch {
 			say("pause", "of %v at %s, in %s", h.Span, h.At(), h.At().Function)
 		} else {
 			say("switch", "at %s, in %s", h.At(), h.At().Function)
@@ -84,10 +90,21 @@ func (s Story) Text(v Violation) string {
 }
 
 const (
-	// switchSpan is the longest pause that only lets the other goroutines run.
-	switchSpan = 1000 // nanoseconds
+	// MereSwitch is the longest pause that only lets the other goroutines run.
+	MereSwitch = time.Microsecond
 	maxCallers = 4
 )
+
+// inBrief keeps only where the last goroutine has got to, for a hold that leads up to another.
+func (h Hold) inBrief() Hold {
+	const maxLines = 2
+	if len(h.Meanwhile) > 0 {
+		last := h.Meanwhile[len(h.Meanwhile)-1]
+		dropped := max(0, len(last.Lines)-maxLines)
+		h.Meanwhile = []Stretch{{last.Goroutine, last.Lines[dropped:], last.Omitted + dropped}}
+	}
+	return h
+}
 
 func (h Hold) how() string {
 	switch {
@@ -96,7 +113,7 @@ func (h Hold) how() string {
 	case h.Late:
 		return "is late to run between"
 	case h.From.Line == 0:
-		return "starts, and stops before"
+		return "has not synchronized yet, and stops before"
 	}
 	return "stops between"
 }
@@ -121,14 +138,10 @@ func sourceText(at Source) string {
 			}
 		}
 	}
-	runes := []rune(strings.Map(func(r rune) rune {
+	return clip.To(strings.Map(func(r rune) rune {
 		if !unicode.IsGraphic(r) {
 			return ' '
 		}
 		return r
-	}, redact.Text(text)))
-	if len(runes) > width {
-		return string(runes[:width]) + "…"
-	}
-	return string(runes)
+	}, redact.Text(text)), width)
 }

@@ -42,6 +42,8 @@ type Searcher struct {
 	Shard Shard
 	// KeepGoing lets the search go on after a failure, up to MaxFailures.
 	KeepGoing bool
+	// Causes, if set, counts the causes of the failures so far. Only those count for MaxFailures.
+	Causes func() int
 	// Long lets the random sources go on until the deadline, once the search is complete.
 	Long bool
 	// Progress, if set, is told now and then how far the search has come.

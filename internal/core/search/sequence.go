@@ -217,6 +217,9 @@ func (x *Searcher) add(r *run) {
 		if x.failures++; !x.Failed {
 			x.Failed, x.FirstFailure, x.failedAt = true, x.Runs, time.Now()
 		}
+		if x.failures >= MaxFailures && x.Causes != nil {
+			x.failures = x.Causes()
+		}
 	}
 	for _, fault := range r.injected {
 		x.Tried[fault.Kind]++

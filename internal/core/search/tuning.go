@@ -23,7 +23,7 @@ func quotas(runs, singles int) (schedules, many, followUps int) {
 func lag(started int) int { return min(8+started/4, 128) }
 
 const (
-	// MaxFailures is the number of failing runs, or of findings, that ends a search.
+	// MaxFailures is the number of failing runs, or of causes, that ends a search.
 	MaxFailures = 10
 	// After the first failure the search goes on briefly, since other invariants may fail too.
 	runsAfterFailure, timeAfterFailure = 64, time.Second

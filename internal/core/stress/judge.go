@@ -52,7 +52,7 @@ func switchesOf(plan faults.Plan) []faults.Switch {
 // pause fault of a microsecond.
 func longestPause(plan faults.Plan) (longest time.Duration) {
 	for _, f := range plan.Faults {
-		if f.Kind == faults.Pause && f.Span > time.Microsecond {
+		if f.Kind == faults.Pause && f.Span > finding.MereSwitch {
 			longest = max(longest, f.Span)
 		}
 	}
@@ -115,22 +115,48 @@ func judge(f *finding.Failure) Class {
 // failsIfLate reports whether a failure recurs when its paused goroutine stops as soon as it has
 // started or woken. Then it does not matter where that goroutine stops.
 func failsIfLate(f *finding.Failure) bool {
+	pauses := slices.DeleteFunc(atTurnStarts(f), func(s faults.Switch) bool { return s.Span == 0 })
+	for i := range pauses {
+		pauses[i].Span, pauses[i].UntilTimer = injection.MaxPause, false
+	}
+	return again(f, only(f, pauses...), world.Hooks{}) != nil
+}
+
+// atTurnStarts returns the switches of a failure, each moved back to the first visit that its
+// goroutine has made since it last started or woke.
+func atTurnStarts(f *finding.Failure) (moved []faults.Switch) {
 	type turn struct {
 		lineage uint64
 		number  int
 	}
-	first, earlier := map[turn]faults.Switch{}, []faults.Switch(nil)
+	first := map[turn]faults.Switch{}
 	again(f, f.Outcome.Plan, world.Hooks{Visiting: func(v *simos.Visit) {
+		if v.Resumed {
+			return
+		}
 		this := turn{v.Self.Lineage, v.Self.Turns}
 		if _, known := first[this]; !known {
 			first[this] = v.Here
 		}
-		if s := first[this]; v.Before != nil && v.Before.Span > 0 && !v.Resumed {
-			s.Span = injection.MaxPause
-			earlier = append(earlier, s)
+		if s := first[this]; v.Before != nil {
+			s.Rank, s.Span, s.UntilTimer = v.Before.Rank, v.Before.Span, v.Before.UntilTimer
+			moved = append(moved, s)
+		}
+		if v.After != nil {
+			moved = append(moved, *v.After)
 		}
 	}})
-	return again(f, only(f, earlier...), world.Hooks{}) != nil
+	return moved
+}
+
+// PlaceOf corrects the place of a test's failure. A window in the code proves nothing if the test
+// also fails when the goroutines are just late.
+func PlaceOf(f *finding.Failure, cause finding.Cause) finding.Place {
+	if cause.Place == finding.InCode && !f.Violation.InCode && len(switchesOf(f.Outcome.Plan)) > 0 &&
+		again(f, only(f, atTurnStarts(f)...), world.Hooks{}) != nil {
+		return finding.CodeOrTest
+	}
+	return cause.Place
 }
 
 // only returns the plan of a failure with other switches.

@@ -32,7 +32,7 @@ func shortestPause(f *finding.Failure) *finding.Failure {
 	if mere := withSpan(f, 0); mere != nil {
 		return mere
 	}
-	for passes, fails := time.Microsecond, longestPause(f.Outcome.Plan); ; {
+	for passes, fails := finding.MereSwitch, longestPause(f.Outcome.Plan); ; {
 		span := rounded(math.Sqrt(float64(passes) * float64(fails)))
 		if span <= passes || span >= fails {
 			return f

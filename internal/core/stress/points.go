@@ -30,6 +30,7 @@ type points[T any] struct {
 type line struct {
 	point, site string
 	number      int
+	next        int // the line that the goroutine has reached after it, if that is told apart
 }
 
 // sample has a few visits of a line, chosen by reservoir sampling.
@@ -76,14 +77,48 @@ func (p *points[T]) leastTried(tries map[line]int) T {
 	return s.kept[p.random.IntN(min(s.visits, len(s.kept)))]
 }
 
+// rarest returns the kept visits of a few lines. A line that fewer runs have passed is chosen more
+// often, since a run that passes it is a rarer chance. It counts the choices and the runs.
+func (p *points[T]) rarest(tries, runs map[line]int) (visits []T) {
+	const count = 4
+	for _, s := range p.samples {
+		runs[s.line]++
+	}
+	p.random.Shuffle(len(p.samples), func(i, k int) { p.samples[i], p.samples[k] = p.samples[k], p.samples[i] })
+	slices.SortStableFunc(p.samples, func(a, b *sample[T]) int {
+		return (1+tries[a.line])*runs[a.line] - (1+tries[b.line])*runs[b.line]
+	})
+	for _, s := range p.samples[:min(count, len(p.samples))] {
+		tries[s.line]++
+		visits = append(visits, s.kept[:min(s.visits, len(s.kept))]...)
+	}
+	return visits
+}
+
 // survey is what a run shows of its goroutines.
 type survey struct {
 	*points[faults.Switch]
-	timers bool // one was pending at a visit
+	// branches tells the visits to a line of the code under test apart by where they have led, such
+	// as a read that finds its buffer empty from one that does not.
+	branches *points[faults.Switch]
+	previous map[uint64]faults.Switch // by goroutine
+	// overlaps pairs a visit that a timer has led to with another goroutine's last one before that
+	// timer.
+	overlaps            *points[[2]faults.Switch]
+	latest, beforeTimer faults.Switch
+	instant             time.Duration
+	timers              bool // one was pending at a visit
 	// pairs has the lines in the code under test between which the turn has passed on.
 	pairs     map[[2]line]bool
 	last      line
 	goroutine uint64
+}
+
+func newSurvey(random *rand.Rand) *survey {
+	return &survey{
+		points: newPoints[faults.Switch](random), branches: newPoints[faults.Switch](random),
+		overlaps: newPoints[[2]faults.Switch](random), previous: map[uint64]faults.Switch{}, pairs: map[[2]line]bool{},
+	}
 }
 
 func (s *survey) visiting(v *simos.Visit) {
@@ -93,11 +128,31 @@ func (s *survey) visiting(v *simos.Visit) {
 	}
 	here.After = v.Kind == hooks.SimGoStatement
 	s.add(at, here)
+	s.follow(v, at, here)
 	if s.timers = s.timers || hooks.Runtime.Switches.NextTimer() > 0; v.UnderTest {
 		if s.goroutine != v.Self.Lineage && s.goroutine != 0 {
 			s.pairs[[2]line{s.last, at}] = true
 		}
 		s.last, s.goroutine = at, v.Self.Lineage
+	}
+}
+
+// follow adds a visit to the branches and the overlaps.
+func (s *survey) follow(v *simos.Visit, at line, here faults.Switch) {
+	if from := s.previous[v.Self.Lineage]; from.Line > 0 {
+		s.branches.add(line{point: from.File, number: from.Line, next: v.Line}, from)
+	}
+	if v.Time-s.instant > finding.MereSwitch { // reading the clock takes a little time too
+		s.beforeTimer = s.latest
+	}
+	// A test that reaches no other file has its subject in its own.
+	if s.instant = v.Time; !v.UnderTest && s.goroutine != 0 || v.Kind == hooks.SimSleep {
+		delete(s.previous, v.Self.Lineage)
+		return
+	}
+	here.Rank = simos.MaxRank // it has to outlast the random switches
+	if s.previous[v.Self.Lineage], s.latest = here, v.Here; s.beforeTimer.Line > 0 && s.beforeTimer.Goroutine != here.Goroutine {
+		s.overlaps.add(at, [2]faults.Switch{s.beforeTimer, here})
 	}
 }
 

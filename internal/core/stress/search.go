@@ -26,8 +26,9 @@ const (
 	roundsPerLine = 40
 	// attempts is how many schedules must fail for a test to fail always.
 	attempts = 30
-	// maxJudged is how often one symptom is shrunk to tell a bug from timing.
-	maxJudged = 6
+	// alwaysJudged is how often one symptom is shrunk to tell a bug from timing. After that, only each
+	// doubling of its count is.
+	alwaysJudged = 4
 )
 
 // Search is that of one test.
@@ -37,20 +38,21 @@ type Search struct {
 	// Accepts reports whether a failure is a known finding.
 	Accepts func(finding.Failure) bool
 
-	mutex            sync.Mutex
-	runs             int
-	lines            int             // the most that a run has passed
-	pairs            map[[2]line]int // the round that first reached each
-	paused, switched map[line]int    // how often each line has been tried
-	lastPair         int
-	alone            bool // the test has one goroutine and no timer
-	concurrent       bool
-	passed           bool
-	cutOff           string // why a run was abandoned
-	judged           map[[2]string]int
-	bug              *finding.Failure
-	shrunk           bool
-	timing           *finding.Failure // with the shortest pause
+	mutex                        sync.Mutex
+	runs                         int
+	lines                        int             // the most that a run has passed
+	pairs                        map[[2]line]int // the round that first reached each
+	paused, switched, overlapped map[line]int    // how often each line has been tried
+	held, passedBy               map[line]int    // how often each branch has been tried, and by how many rounds it was passed
+	lastPair                     int
+	alone                        bool // the test has one goroutine and no timer
+	concurrent                   bool
+	passed                       bool
+	cutOff                       string // why a run was abandoned
+	judged                       map[[2]string]int
+	bug                          *finding.Failure
+	shrunk                       bool
+	timing                       *finding.Failure // with the shortest pause
 }
 
 // Verdict is the end of a search. Failure is nil if the test passes.
@@ -70,7 +72,8 @@ type Trial = search.Trial
 // test fails. An error says that a run could not be simulated.
 func (s *Search) Run(first []Trial) (v Verdict, err error) {
 	s.pairs, s.judged = map[[2]line]int{}, map[[2]string]int{}
-	s.paused, s.switched = map[line]int{}, map[line]int{}
+	s.held, s.passedBy = map[line]int{}, map[line]int{}
+	s.paused, s.switched, s.overlapped = map[line]int{}, map[line]int{}, map[line]int{}
 	defer func() {
 		if v.Runs = s.runs; err != nil {
 			v.Class = NotSimulated
@@ -143,7 +146,7 @@ func with(plan faults.Plan, more ...faults.Fault) faults.Plan {
 func (s *Search) round(number int, deadline time.Time) error {
 	seed, base := s.Seed+uint64(number), schedule(number)
 	random := rand.New(rand.NewPCG(seed, 0))
-	seen := &survey{points: newPoints[faults.Switch](random), pairs: map[[2]line]bool{}}
+	seen := newSurvey(random)
 	outcome, err := s.try(base, seed, world.Hooks{Visiting: seen.visiting}, false)
 	if outcome == nil {
 		return err
@@ -180,8 +183,9 @@ func (s *Search) round(number int, deadline time.Time) error {
 	return nil
 }
 
-// switchPlans returns the other plans of a round: with a few switches or other random ones, and
-// with a pause.
+// switchPlans returns the other plans of a round: two with other switches, and those with a pause.
+// A bug that needs two switches rarely gets both by chance. So one plan keeps the round's random
+// switches, and adds some at the rare branches to which they have led.
 func (s *Search) switchPlans(base faults.Plan, seen *survey, round int) (plans []faults.Plan) {
 	add := func(switches ...faults.Switch) {
 		plans = append(plans, faults.Plan{Goroutines: &faults.Interleaving{Variant: base.Goroutines.Variant, Switches: switches}})
@@ -199,9 +203,14 @@ func (s *Search) switchPlans(base faults.Plan, seen *survey, round int) (plans [
 		add(seen.leastTried(s.switched))
 		add([]faults.Switch{seen.pick(), seen.pick(), seen.pick()}[:2+round/variants%2]...)
 	} else {
-		for more := 1; more <= 2; more++ {
-			plans = append(plans, faults.Plan{Goroutines: &faults.Interleaving{Variant: variant + more*variants}})
-		}
+		add(seen.branches.rarest(s.held, s.passedBy)...)
+		plans = append(plans, faults.Plan{Goroutines: &faults.Interleaving{Variant: variant + variants}})
+	}
+	if seen.overlaps.visited > 0 && variant%2 == 0 {
+		// One goroutine is delayed until the timer fires, and goes on in the middle of the timer's work.
+		both := seen.overlaps.leastTried(s.overlapped)
+		both[0].Span, both[0].UntilTimer = injection.MaxPause, true
+		add(both[:]...)
 	}
 	switch add(pause(injection.MaxPause, false)); {
 	case seen.timers && variant%2 == 1: // with random switches, since the timer's goroutine needs one
@@ -294,7 +303,7 @@ func (s *Search) record(f *finding.Failure) {
 	}
 	if class == undecided {
 		symptom, judged := [2]string{f.Violation.Property, f.Violation.Site}, 0
-		if s.locked(func() { s.judged[symptom]++; judged = s.judged[symptom] }); judged > maxJudged {
+		if s.locked(func() { s.judged[symptom]++; judged = s.judged[symptom] }); judged > alwaysJudged && judged&(judged-1) != 0 {
 			return
 		}
 		f = f.Shrink()

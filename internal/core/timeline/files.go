@@ -6,6 +6,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 )
 
 func isFilePoint(point string) bool { return faultspec.BackendOf(point) == faultspec.Files }
@@ -45,7 +46,7 @@ func fileTexts(j *journal.Journal) map[*journal.Event]string {
 
 func fileOperation(c *journal.Command, result string) string {
 	verb, site, known := strings.Cut(c.Name, " at ")
-	text := verb + " " + Printable(shorten(c.Detail, 120)) + result
+	text := verb + " " + Printable(clip.To(c.Detail, 120)) + result
 	if known {
 		text += " (" + site + ")"
 	}

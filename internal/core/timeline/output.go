@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/text/redact"
 )
 
@@ -100,7 +101,7 @@ func WriteLines(out io.Writer, j *journal.Journal, lines []Line) error {
 // Printable shortens a line that a program printed, and keeps it from controlling the terminal.
 func Printable(line string) string {
 	line = colors.ReplaceAllString(strings.TrimSpace(line), "")
-	return shorten(withoutControls(redact.Text(line)), 240)
+	return clip.To(withoutControls(redact.Text(line)), 240)
 }
 
 // withoutControls keeps a text on its line.

@@ -9,6 +9,7 @@ import (
 	"github.com/fencepost-sim/fencepost/faults"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
 	"github.com/fencepost-sim/fencepost/internal/core/plan/faultspec"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 )
 
 // User returns the text of every event of a user's test: each command with its writes and its
@@ -191,6 +192,9 @@ func (s *userView) sentence(event *journal.Event) string {
 			return "its main function has returned"
 		}
 	case *journal.Problem:
+		if event.Kind == journal.ErrorReported && strings.HasPrefix(data.Error, "panic: ") { // of any goroutine
+			return "✗ " + data.Error
+		}
 		if event.Kind == journal.ErrorReported {
 			return "✗ its main function returns: " + data.Error
 		}
@@ -231,7 +235,7 @@ func (s *userView) session(task int, point string) string {
 
 // served shows that a command took effect, although its caller has no reply yet.
 func (s *userView) served(task int, result string) string {
-	return "● the server runs " + shorten(s.command[task], 52) + " → " + result
+	return "● the server runs " + clip.To(s.command[task], 52) + " → " + result
 }
 
 func (s *userView) describeWrite(kind journal.Kind, write journal.Change) string {
@@ -241,14 +245,14 @@ func (s *userView) describeWrite(kind journal.Kind, write journal.Change) string
 	case journal.Expired:
 		return fmt.Sprintf("● %s %s expires", write.Collection, write.Key)
 	}
-	return fmt.Sprintf("● %s %s is now %s", write.Collection, write.Key, shorten(write.Brief(s.start), 200))
+	return fmt.Sprintf("● %s %s is now %s", write.Collection, write.Key, clip.To(write.Brief(s.start), 200))
 }
 
 // result formats the reply that a process received.
 func (s *userView) result(task int, reply *journal.Reply) string {
 	switch number := s.number[task]; {
 	case reply.Error != "":
-		return shorten(reply.Error, 80)
+		return clip.To(reply.Error, 80)
 	case s.relayed[task] != nil && s.relayed[task].stalled >= time.Second:
 		// A client can read a reply at its deadline, and discard it.
 		return fmt.Sprintf("%s, %v late: the client may have timed out", s.relayed[task].result, s.relayed[task].stalled)
@@ -265,17 +269,10 @@ func (s *userView) result(task int, reply *journal.Reply) string {
 	}
 }
 
-func shorten(text string, limit int) string {
-	if runes := []rune(text); len(runes) > limit {
-		return string(runes[:limit]) + "…"
-	}
-	return text
-}
-
 // abbreviate shortens a long statement, and keeps its first parameters.
 func abbreviate(command string) string {
 	if statement, parameters, has := strings.Cut(command, " -- "); has {
-		return shorten(statement, 160) + " -- " + shorten(parameters, 100)
+		return clip.To(statement, 160) + " -- " + clip.To(parameters, 100)
 	}
-	return shorten(command, 200)
+	return clip.To(command, 200)
 }

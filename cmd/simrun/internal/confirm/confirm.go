@@ -153,9 +153,9 @@ func attempts(holds []finding.Hold) (all [][]delay) {
 		var delays []delay
 		for i, h := range holds {
 			d := delay{h, 1, s.visits, max(short, s.span+time.Duration(i)*s.step)}
-			if h.Span > time.Microsecond && !s.pauses {
+			if h.Span > finding.MereSwitch && !s.pauses {
 				continue
-			} else if h.Span > time.Microsecond || s.visits == 0 {
+			} else if h.Span > finding.MereSwitch || s.visits == 0 {
 				d.first, d.last, d.span = max(1, h.Hit), max(1, h.Hit), d.span+h.Span*time.Duration(11+5*len(all))/10
 			}
 			delays = append(delays, d)
@@ -210,7 +210,8 @@ func Shows(output string, v finding.Violation) bool {
 	hangs := strings.Contains(output, "panic: test timed out") || strings.Contains(output, "all goroutines are asleep")
 	switch v.Property {
 	case stress.NoRace:
-		return strings.Contains(output, "WARNING: DATA RACE")
+		one, other, _ := strings.Cut(v.Site, " races with ")
+		return strings.Contains(output, "WARNING: DATA RACE") && (finding.Mentions(output, one) || finding.Mentions(output, other))
 	case stress.NoDeadlock, stress.Ends:
 		return hangs && finding.Mentions(output, v.Site)
 	case stress.NoPanic, stress.NoFatal:

@@ -9,13 +9,12 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/fencepost-sim/fencepost/cmd/simrun/internal/confirm"
 	"github.com/fencepost-sim/fencepost/explore"
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 	"github.com/fencepost-sim/fencepost/reports"
 )
@@ -63,7 +62,7 @@ func (o *Outcome) Results() (results []reports.Result) {
 		check, notes := reports.Check{Name: t.Name}, slices.Concat(t.Accepted, t.Obsolete)
 		switch {
 		case t.Class == core.Fails:
-			v := reports.Violation{What: t.Reason, Story: t.Story + t.realText(), Reproduce: t.Reproduce, Lines: t.lines()}
+			v := reports.Violation{What: t.Reason, Story: t.Story + t.verdict() + t.realText(), Reproduce: t.Reproduce, Lines: t.lines()}
 			if t.Page != "" {
 				v.Page = filepath.Base(t.Page)
 			}
@@ -84,17 +83,16 @@ func (o *Outcome) Results() (results []reports.Result) {
 	return results
 }
 
-var sourceLine = regexp.MustCompile(`([\w.-]+\.go):(\d+)`)
-
-// lines returns the first line in the story that is of the test's package, relative to the working
-// directory.
+// lines returns the line to look at first, if its file is under the working directory.
 func (t *Test) lines() []explore.Line {
+	sources := []finding.Source{t.Race.Failed}
+	if i := t.Race.Decisive(); i >= 0 && t.Cause.Place != finding.InTest {
+		sources = slices.Insert(sources, 0, t.Race.Holds[i].At())
+	}
 	here, _ := os.Getwd() // without it, Rel fails
-	for _, match := range sourceLine.FindAllStringSubmatch(t.Story, -1) {
-		file, err := filepath.Rel(here, filepath.Join(t.Dir, match[1]))
-		if _, missing := os.Stat(file); err == nil && missing == nil && filepath.IsLocal(file) {
-			number, _ := strconv.Atoi(match[2]) // it has only digits
-			return []explore.Line{{File: filepath.ToSlash(file), Line: number, Function: t.Name}}
+	for _, source := range sources {
+		if file, err := filepath.Rel(here, source.Path); err == nil && filepath.IsLocal(file) {
+			return []explore.Line{{File: filepath.ToSlash(file), Line: source.Line, Function: t.Name}}
 		}
 	}
 	return nil

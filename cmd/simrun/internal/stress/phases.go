@@ -33,16 +33,15 @@ func (s *session) searchAll(ctx context.Context) error {
 	if s.Race || s.NoRace {
 		raceTime = 0
 	}
-	began, first := time.Now(), time.Duration(firstLook*float64(s.Budget))
+	first := time.Duration(firstLook * float64(s.Budget))
 	if err := s.phase(ctx, tests, first, false); err != nil {
 		return err
 	}
 	s.regroup()
-	// A slow test may have overrun the first look, but the others are owed their second.
-	left := max(s.Budget-raceTime-time.Since(began), (s.Budget-raceTime-first)/2)
-	if err := s.phase(ctx, s.where(func(t *Test) bool { return t.binary != nil && t.Class == "" || t.isOpen() && !t.Complete }), left, false); err != nil || raceTime == 0 {
+	if err := s.phase(ctx, s.where(func(t *Test) bool { return t.binary != nil && t.Class == "" || t.isOpen() && !t.Complete }), s.Budget-raceTime-first, false); err != nil || raceTime == 0 {
 		return err
 	}
+	s.left = 0 // the race detector gains little from more than its part
 	return s.phase(ctx, s.withRaceDetector(ctx), raceTime, true)
 }
 
@@ -104,28 +103,32 @@ func (s *session) withRaceDetector(ctx context.Context) []*Test {
 // weight is a test's claim on the budget. Without new pairs it has the least.
 func (t *Test) weight() float64 { return 0.1 + math.Log2(float64(1+t.NewPairs)) }
 
-// phase searches tests for some time, on all cores.
+// phase searches tests on all cores, for some time and for what earlier phases have left. A run that
+// is too slow for its test's share comes on top, so that it takes nothing from the other tests.
 func (s *session) phase(outer context.Context, tests []*Test, budget time.Duration, race bool) error {
 	workers, weights := max(1, min(runtime.GOMAXPROCS(0), len(tests))), 0.0
 	for _, t := range tests {
 		weights += t.weight()
 	}
-	deadline, finished := time.Now().Add(budget), 0
+	finished := 0
+	s.left += budget
 	var mutex sync.Mutex
 	group, ctx := errgroup.WithContext(outer)
 	group.SetLimit(workers)
 	// Each test overruns its share a little. The last ones pay for that, so they promise the least.
 	for _, test := range slices.SortedStableFunc(slices.Values(tests), func(a, b *Test) int { return b.NewPairs - a.NewPairs }) {
 		// What earlier tests have left over goes to the later ones.
-		part := min(1, float64(workers)*test.weight()/weights)
-		weights -= test.weight()
 		group.Go(func() error {
-			share := max(time.Duration(part*float64(time.Until(deadline))), time.Millisecond)
+			mutex.Lock()
+			share := max(time.Duration(min(1, float64(workers)*test.weight()/weights)*float64(s.left)), time.Millisecond)
+			began := time.Now()
+			mutex.Unlock()
 			if err := s.search(ctx, test, share, runtime.GOMAXPROCS(0)/workers, race); err != nil {
 				return fmt.Errorf("%s %s: %w", test.ImportPath, test.Name, err)
 			}
 			mutex.Lock()
 			defer mutex.Unlock()
+			s.left, weights = s.left-min(time.Since(began), 2*share)/time.Duration(workers), weights-test.weight()
 			finished++
 			s.done(test, finished, len(tests))
 			return nil

@@ -112,16 +112,10 @@ func (s *session) rank(ctx context.Context) (err error) {
 			s.confirm(ctx, tests)
 		}
 	}
-	rank := func(t *Test) (n int) {
-		if !t.Cause.InCode {
-			n += 2
-		}
-		if !t.Real.Confirmed() {
-			n++
-		}
-		return n
-	}
-	slices.SortStableFunc(s.Causes, func(a, b []*Test) int { return cmp.Or(rank(a[0])-rank(b[0]), len(b)-len(a)) })
+	unconfirmed := func(t *Test) int { return map[bool]int{false: 1}[t.Real.Confirmed()] }
+	slices.SortStableFunc(s.Causes, func(a, b []*Test) int {
+		return cmp.Or(cmp.Compare(a[0].Cause.Place, b[0].Cause.Place), unconfirmed(a[0])-unconfirmed(b[0]), len(b)-len(a))
+	})
 	for i, tests := range s.Causes {
 		err = errors.Join(err, s.writeFiles(i+1, tests))
 	}

@@ -91,6 +91,7 @@ func (c *Config) Search(ctx context.Context, progress io.Writer, done func(t *Te
 type session struct {
 	*Config
 	Outcome
+	left     time.Duration // of the budget
 	folder   string
 	progress io.Writer
 	done     func(t *Test, finished, of int)

@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/page"
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/text/clip"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 )
 
@@ -20,7 +22,7 @@ func (t *Test) Text(verbose bool) (text string) {
 	case t.Name == buildFailure:
 		return fmt.Sprintf("--- FAIL: %s\n%s", name, indented(t.Error))
 	case t.Class == core.Fails:
-		body := fmt.Sprintf("%s\n%s\n%s%s", t.Reason, afterFirstLine(t.Story), t.realText(), t.Footer())
+		body := fmt.Sprintf("%s\n%s\n%s%s%s", t.Reason, afterFirstLine(t.Story), t.verdict(), t.realText(), t.Footer())
 		text = fmt.Sprintf("--- FAIL: %s (run %d, %.2fs)\n%s", name, t.Runs, t.Took.Seconds(), indented(body))
 	case t.Class == core.Timing:
 		text = fmt.Sprintf("--- TIMING: %s: margin %v: %s\n", name, t.Margin, t.Reason)
@@ -101,7 +103,7 @@ func (o *Outcome) Text(verbose, allTiming bool) string {
 	for _, tests := range o.Causes {
 		text.WriteString("\n" + tests[0].Text(verbose))
 		for _, t := range tests[1:] {
-			fmt.Fprintf(&text, "    also      %s\n", fitted(t.Name+": "+t.Reason, 110))
+			fmt.Fprintf(&text, "    also      %s\n", clip.To(t.Name+": "+t.Reason, 110))
 			if verbose || t.Kept != "" {
 				text.WriteString(indented(t.Footer()))
 			}
@@ -111,13 +113,6 @@ func (o *Outcome) Text(verbose, allTiming bool) string {
 		text.WriteString("\n")
 	}
 	return text.String() + o.Summary()
-}
-
-func fitted(line string, width int) string {
-	if runes := []rune(line); len(runes) > width {
-		return string(runes[:width-1]) + "…"
-	}
-	return line
 }
 
 // Summary counts the tests of each class, says how much was searched, and lists the causes.
@@ -158,19 +153,42 @@ func (o *Outcome) Summary() string {
 	return text
 }
 
-func causeLine(tests []*Test) string {
-	t, kind := tests[0], "flaky test"
-	if t.Cause.InCode {
-		kind = "in the code"
-	} else if t.Cause.Size == 0 {
-		kind = "failing test"
+// kind says whose fault a failure probably is, and why.
+func (t *Test) kind() (name, why string) {
+	switch {
+	case t.Violation.InCode:
+		return "in the code", "the failure itself is there"
+	case t.Cause.Place == finding.InCode:
+		return "in the code", "the test fails if a call stops in that window, and passes if it is only late"
+	case t.Cause.Place == finding.CodeOrTest:
+		return "code or test", "the code only has to be late. That is a bug if it promises the order that the test expects"
+	case t.Cause.Size == 0:
+		return "failing test", "it needs no switch"
 	}
+	return "flaky test", "no goroutine has to stop in the middle of the code under test"
+}
+
+func (t *Test) verdict() string {
+	name, why := t.kind()
+	return fmt.Sprintf("verdict   %s: %s\n", name, why)
+}
+
+var symptoms = map[string]string{
+	core.NoPanic: "a panic", core.NoDeadlock: "a deadlock", core.NoRace: "a data race", core.NoFatal: "a fatal error", core.Ends: "a hang",
+}
+
+func causeLine(tests []*Test) string {
+	t := tests[0]
+	kind, _ := t.kind()
 	if t.Real.Confirmed() {
 		kind += ", confirmed"
 	}
-	names := t.Name
+	what, names := clip.To(cmp.Or(t.Cause.Title, t.Reason), 90), t.Name
+	if symptom := symptoms[t.Violation.Property]; symptom != "" && t.Cause.Title != "" {
+		what += ", then " + symptom
+	}
 	if len(tests) > 1 {
 		names += fmt.Sprintf(" and %d more", len(tests)-1)
 	}
-	return fmt.Sprintf("%s: %s (%s)", kind, fitted(cmp.Or(t.Cause.Title, t.Reason), 90), names)
+	return fmt.Sprintf("%s: %s (%s)", kind, what, names)
 }

@@ -1,0 +1,32 @@
+package causes
+
+import (
+	"runtime"
+	"sync/atomic"
+	"testing"
+)
+
+func TestRelay(t *testing.T) {
+	var count atomic.Int32
+	events, other := make(chan int, 1), make(chan struct{})
+	defer close(events)
+	go Relay(events, &count)
+	runtime.Gosched()
+	events <- 1
+	go close(other)
+	if <-other; count.Load() != 1 {
+		t.Error("not counted yet")
+	}
+}
+
+func TestBranch(t *testing.T) {
+	var pipe Pipe
+	go pipe.WriteAndClose(1)
+	for more := true; more; runtime.Gosched() {
+		var data []int
+		if data, more = pipe.Read(); len(data) > 0 {
+			return
+		}
+	}
+	t.Error("the data is lost")
+}
