@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -67,6 +68,90 @@ func Dial(address string) *Remote { return nil }
 func (r *Remote) Ping() error     { return r.conn.Close() }
 `
 
+// demanding is correct, and each of its types panics or leaks if it is used against its manual.
+const demanding = `package queue
+
+import "os"
+
+type Builder struct{ options Options }
+
+type Options struct {
+	Locate func(string) *Cache
+	Less   func(a, b string) bool
+}
+
+func NewBuilder(o Options) *Builder { return &Builder{o} }
+
+func (b *Builder) Build() (*Cache, error) {
+	if b.options.Locate != nil && b.options.Locate("") == nil || b.options.Less("a", "a") {
+		panic("bad callback")
+	}
+	return &Cache{items: map[string]bool{}}, nil
+}
+
+type Cache struct {
+	items  map[string]bool
+	closed bool
+}
+
+func (c *Cache) Load(keys <-chan string) {
+	for key := range keys {
+		c.items[key] = true
+	}
+}
+
+func (c *Cache) Watch(cancel <-chan struct{}) { go func() { <-cancel }() }
+func (c *Cache) Cursor() *Cursor              { return &Cursor{cache: c} }
+func (c *Cache) Close()                       { c.closed = true }
+
+func (c *Cache) Reset() { c.closed = false }
+
+// Touch panics if the cache is closed.
+func (c *Cache) Touch() {
+	if c.closed {
+		panic("closed")
+	}
+}
+
+type Cursor struct {
+	Position int
+	cache    *Cache
+}
+
+func (c *Cursor) Len() int { return len(c.cache.items) }
+
+type Log struct {
+	Filename string
+	busy     chan bool
+}
+
+func (l *Log) Write(p []byte) (int, error) {
+	if l.busy != nil || l.Filename == "" {
+		panic("bad use")
+	}
+	l.busy = make(chan bool)
+	defer func() { l.busy = nil }()
+	return len(p), os.WriteFile(l.Filename, p, 0o600)
+}
+
+type Store interface{ Len() int }
+
+type Pipe struct{ out chan int }
+
+func NewPipe() (*Pipe, <-chan int) { p := &Pipe{make(chan int)}; return p, p.out }
+func (p *Pipe) Fill()              { p.out <- 1 }
+`
+
+const memoryStore = `package memory
+
+import "example.com/user/queue"
+
+type store struct{}
+
+func New() queue.Store { return store{} }
+func (store) Len() int { return 0 }
+`
+
 // inModuleOf changes into a module that uses this checkout, with all its requirements.
 func inModuleOf(t *testing.T, source string) {
 	if runtime.GOOS != "linux" {
@@ -93,9 +178,9 @@ func writeLibrary(t *testing.T, source string) {
 	}
 }
 
-func TestInitWritesATestThatFindsABug(t *testing.T) {
-	inModuleOf(t, library)
-	expect := func(wantExit int, line string, wanted ...string) {
+// expecting returns a function that runs a command line, and checks its exit code and output.
+func expecting(t *testing.T) func(wantExit int, line string, wanted ...string) {
+	return func(wantExit int, line string, wanted ...string) {
 		t.Helper()
 		exit, out, stderr := simrun(strings.Fields(line)...)
 		for _, want := range wanted {
@@ -104,6 +189,28 @@ func TestInitWritesATestThatFindsABug(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestInitDoesNotMisuseALibrary(t *testing.T) {
+	inModuleOf(t, demanding)
+	if err := errors.Join(os.Mkdir("memory", 0o777), os.WriteFile("memory/memory.go", []byte(memoryStore), 0o666)); err != nil {
+		t.Fatal(err)
+	}
+	expect := expecting(t)
+	expect(exitHolds, "init ./queue.Cache", "operations: 3", "gap: Touch may panic after Close", "gap: Reset may revive")
+	expect(exitHolds, "init ./queue.Cursor", "gap: queue.Cursor has no constructor, so the test is skipped")
+	expect(exitHolds, "init ./queue.Log", "the values of its fields are guesses", "is a stream, so one goroutine calls it")
+	expect(exitHolds, "init ./queue.Store", "operations: 1")
+	expect(exitHolds, "init ./queue.Pipe", "gap: queue.NewPipe returns a channel")
+
+	t.Setenv("FENCEPOST_BUDGET", "1h")
+	expect(exitHolds, "test -v ./queue", "--- PASS: TestCacheWorkload", "--- PASS: TestLogWorkload", "--- PASS: TestStoreWorkload",
+		"--- SKIP: TestCursorWorkload", "--- SKIP: TestPipeWorkload")
+}
+
+func TestInitWritesATestThatFindsABug(t *testing.T) {
+	inModuleOf(t, library)
+	expect := expecting(t)
 	expect(exitHolds, "init ./queue.Queue", "queue/queue_workload_test.go; operations: 2", "gap: Export needs a value for conn", "gap: Take may block")
 	expect(exitHolds, "init ./queue.Remote", "queue.Dial needs a value for address")
 	expect(exitUsage, "init ./queue.Queue", "queue_workload_test.go exists")

@@ -1,9 +1,8 @@
 package draft
 
-// Which functions a draft calls: a constructor, an operation for each method, and Close.
+// Which functions a draft calls: an operation for each method, and Close.
 
 import (
-	"cmp"
 	"fmt"
 	"go/ast"
 	"go/types"
@@ -18,6 +17,12 @@ var (
 	// Some methods hang or panic by design unless they are called in a certain order.
 	ordered = regexp.MustCompile(`^((Try)?R?(Lock|Unlock|Acquire)|Release|Done|Wait|Run|Init|Serve|ListenAndServe.*|Must.*)$`)
 	panics  = regexp.MustCompile(`\bpanics?\b`)
+	// panicsAfterEnd matches a sentence such as "It panics if the pool is stopped".
+	panicsAfterEnd = regexp.MustCompile(`(?i)\bpanics?\b[^.]*\b(clos|stop|shut|releas)|\b(clos|stop|shut|releas)[^.]*\bpanics?\b`)
+	// The comment of a stream has to promise concurrent use, since its locks may serve only its
+	// own goroutines.
+	shared    = regexp.MustCompile(`(?i)\bsafe\b[^.]*\b(concurrent|goroutines)|(thread|goroutine|concurrency).safe|multiple\s+goroutines`)
+	notShared = regexp.MustCompile(`(?i)(\bnot|n't)\b[^.]*\b(safe|goroutines)\b`)
 	// blocks matches a comment whose first sentences say so.
 	blocks = regexp.MustCompile(`^([^.]*\.)?[^.]*\b([Bb]locks|will block|waits)\b`)
 )
@@ -26,6 +31,9 @@ func (g *generator) fill(d *Draft, subject *types.TypeName) error {
 	t, err := g.construct(d, subject)
 	if err != nil {
 		return err
+	}
+	if d.Skip != "" {
+		d.Gaps = append(d.Gaps, d.Skip+", so the test is skipped")
 	}
 	methods := methodsOf(t)
 	closer := closerOf(methods)
@@ -45,6 +53,10 @@ func (g *generator) fill(d *Draft, subject *types.TypeName) error {
 			d.Construct += "\ngo " + call + "\ntime.Sleep(time.Millisecond)"
 		case ordered.MatchString(name) && release(signature) == "" || waits:
 			d.Gaps = append(d.Gaps, name+" may block or panic unless other calls come before or after it")
+		case closer != nil && slices.Contains([]string{"Reset", "Reopen", "Restart"}, name):
+			d.Gaps = append(d.Gaps, name+" may revive the value after "+closer.Name()+", but a workload has one Close")
+		case closer != nil && panicsAfterEnd.MatchString(doc):
+			d.Gaps = append(d.Gaps, name+" may panic after "+closer.Name()+", which a workload calls at any time")
 		case panics.MatchString(doc) && strings.Contains(call, "d.Int("):
 			d.Gaps = append(d.Gaps, name+" needs numbers for which it does not panic")
 		case err != nil:
@@ -56,38 +68,19 @@ func (g *generator) fill(d *Draft, subject *types.TypeName) error {
 	if len(d.Ops) == 0 {
 		return fmt.Errorf("%s has no exported method that a draft can call%s", d.Type, strings.Join(append([]string{""}, d.Gaps...), "\n\t"))
 	}
-	d.Sequential = !synchronizes(t, map[types.Type]bool{}) && !types.IsInterface(t)
+	if doc := g.docs[subject.Pos()]; slices.ContainsFunc(methods, streams) && (!shared.MatchString(doc) || notShared.MatchString(doc)) {
+		d.Sequential = "the type is a stream"
+		d.Gaps = append(d.Gaps, d.Type+" is a stream, so one goroutine calls it; remove Goroutines if it is safe for concurrent use")
+	} else if !synchronizes(t, map[types.Type]bool{}) && !types.IsInterface(t) {
+		d.Sequential = "the type has no lock, channel or atomic"
+	}
 	return nil
 }
 
-// construct declares the variable subject, and returns its type.
-func (g *generator) construct(d *Draft, subject *types.TypeName) (types.Type, error) {
-	t, err := instantiate(subject.Type())
-	if err != nil {
-		return nil, fmt.Errorf("%s needs %w", d.Type, err)
-	}
-	var missing error
-	for _, c := range g.constructors(t) {
-		call, err := g.call(c.name, c.Signature, set)
-		if err != nil {
-			missing = cmp.Or(missing, fmt.Errorf("%s needs %w", c.name, err))
-			continue
-		}
-		results := c.Results()
-		variables := append([]string{"subject"}, slices.Repeat([]string{"_"}, results.Len()-1)...)
-		if returnsError(c.Signature) {
-			variables[len(variables)-1], call = "err", call+"\nif err != nil {\nreturn err\n}"
-		}
-		d.Construct = strings.Join(variables, ", ") + " := " + call
-		return pointerTo(results.At(0).Type()), nil
-	}
-	if _, isStruct := t.Underlying().(*types.Struct); isStruct && missing == nil {
-		d.Construct = "subject := new(" + g.name(t) + ")"
-		return pointerTo(t), nil
-	}
-	d.Skip = cmp.Or(missing, fmt.Errorf("%s has no constructor", d.Type)).Error()
-	d.Gaps, d.Construct = append(d.Gaps, d.Skip+", so the test is skipped"), "var subject "+g.name(pointerTo(t))+" // TODO: construct it."
-	return pointerTo(t), nil
+// streams reports whether a method is that of io.Reader or io.Writer.
+func streams(m *types.Func) bool {
+	parameters := m.Signature().Params()
+	return (m.Name() == "Read" || m.Name() == "Write") && parameters.Len() == 1 && parameters.At(0).Type().String() == "[]byte"
 }
 
 // pointerTo returns the type that has all the methods of a variable of type t.
@@ -96,39 +89,6 @@ func pointerTo(t types.Type) types.Type {
 		return t
 	}
 	return types.NewPointer(t)
-}
-
-type function struct {
-	name string // with its package and type arguments
-	*types.Signature
-}
-
-// constructors lists the functions that return a t, from the most usual name to the least.
-func (g *generator) constructors(t types.Type) (all []function) {
-	named, is := types.Unalias(elementOf(t)).(*types.Named)
-	if !is || named.Obj().Pkg() == nil {
-		return nil
-	}
-	scope := named.Obj().Pkg().Scope()
-	for _, name := range append([]string{"Default" + named.Obj().Name(), "New" + named.Obj().Name(), "New", "Open"}, scope.Names()...) {
-		f, is := scope.Lookup(name).(*types.Func)
-		if !is || !f.Exported() || f.Signature().Results().Len() == 0 || strings.Contains(g.docs[f.Pos()], "Deprecated:") {
-			continue
-		}
-		signature, err := instantiate(f.Type())
-		if err != nil || !types.Identical(elementOf(signature.(*types.Signature).Results().At(0).Type()), named) {
-			continue
-		}
-		if name = g.qualify(f.Pkg()) + "." + name; f.Signature().TypeParams().Len() > 0 {
-			var arguments []string
-			for _, argument := range typeArguments(f.Signature().TypeParams()) {
-				arguments = append(arguments, g.name(argument))
-			}
-			name += "[" + strings.Join(arguments, ", ") + "]"
-		}
-		all = append(all, function{name, signature.(*types.Signature)})
-	}
-	return all
 }
 
 func elementOf(t types.Type) types.Type {

@@ -16,6 +16,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"text/template"
@@ -31,7 +32,8 @@ type Draft struct {
 
 	Package, Type, Construct, Close string
 	Imports                         []string
-	NeedsMain, Sequential           bool
+	NeedsMain                       bool
+	Sequential                      string // why only one goroutine calls
 	Skip                            string // why the test cannot run yet
 }
 
@@ -43,9 +45,16 @@ var layout string
 
 // Write creates the test for a target such as "./cache.Cache".
 func Write(ctx context.Context, target string) (*Draft, error) {
-	p, subject, err := load(ctx, target)
+	p, subject, g, err := load(ctx, target)
 	if err != nil {
 		return nil, err
+	}
+	// The rest of the module is slow to load, so it is the last place to look for a constructor.
+	// If it does not load, the draft names the missing constructor as a gap.
+	if t, _ := instantiate(subject.Type()); t != nil && p.Module != nil && len(g.constructors(t)) == 0 {
+		if again, same, wider, err := load(ctx, p.PkgPath+"."+subject.Name(), p.Module.Path+"/..."); err == nil {
+			p, subject, g = again, same, wider
+		}
 	}
 	d := &Draft{Folder: ".", Type: p.Name + "." + subject.Name(), Test: "Test" + subject.Name() + "Workload"}
 	name := strings.ToLower(subject.Name())
@@ -56,7 +65,6 @@ func Write(ctx context.Context, target string) (*Draft, error) {
 		name, d.Test = p.Name+"_"+name, "Test"+strings.ToUpper(p.Name[:1])+p.Name[1:]+d.Test[len("Test"):]
 	}
 	d.Path = filepath.Join(d.Folder, name+"_workload_test.go")
-	g := newGenerator(p)
 	if err := cmp.Or(d.fitFolder(), g.fill(d, subject)); err != nil {
 		return nil, err
 	}
@@ -72,29 +80,43 @@ func Write(ctx context.Context, target string) (*Draft, error) {
 	return d, errors.Join(err, file.Close())
 }
 
-// load reads the source, since the export data of a newer Go may be unreadable.
-func load(ctx context.Context, target string) (*packages.Package, *types.TypeName, error) {
+// unfit matches the name of a package that is a program or holds stand-ins.
+var unfit = regexp.MustCompile(`^main$|noop|mock|fake|test`)
+
+// load reads the source, since the export data of a newer Go may be unreadable. If more patterns
+// follow, the target must have an import path.
+func load(ctx context.Context, target string, more ...string) (*packages.Package, *types.TypeName, *generator, error) {
 	at := strings.LastIndex(target, ".")
 	pattern, name := cmp.Or(target[:max(at, 0)], "."), target[at+1:]
 	if !token.IsIdentifier(name) || !token.IsExported(name) {
-		return nil, nil, fmt.Errorf("%q must end in an exported type, as in ./cache.Cache", target)
+		return nil, nil, nil, fmt.Errorf("%q must end in an exported type, as in ./cache.Cache", target)
 	}
-	loaded, err := packages.Load(&packages.Config{Context: ctx, Mode: packages.LoadAllSyntax | packages.NeedModule}, pattern)
+	loaded, err := packages.Load(&packages.Config{Context: ctx, Mode: packages.LoadAllSyntax | packages.NeedModule}, append(more, pattern)...)
+	g := newGenerator(loaded)
+	if len(more) > 0 {
+		loaded = slices.DeleteFunc(loaded, func(p *packages.Package) bool {
+			if p.PkgPath != pattern && len(p.Errors) == 0 && !unfit.MatchString(p.Name) && !strings.Contains(p.PkgPath+"/", "/internal/") {
+				g.others = append(g.others, p.Types)
+			}
+			return p.PkgPath != pattern
+		})
+		slices.SortFunc(g.others, func(a, b *types.Package) int { return cmp.Compare(a.Path(), b.Path()) })
+	}
 	switch {
 	case err != nil:
-		return nil, nil, err
+		return nil, nil, nil, err
 	case len(loaded) != 1:
-		return nil, nil, fmt.Errorf("%s matches %d packages, but must name one", pattern, len(loaded))
+		return nil, nil, nil, fmt.Errorf("%s matches %d packages, but must name one", pattern, len(loaded))
 	case len(loaded[0].Errors) > 0:
-		return nil, nil, fmt.Errorf("cannot load %s: %s", pattern, loaded[0].Errors[0].Msg)
+		return nil, nil, nil, fmt.Errorf("cannot load %s: %s", pattern, loaded[0].Errors[0].Msg)
 	case loaded[0].Name == "main":
-		return nil, nil, fmt.Errorf("%s is a program, which a test runs with World.Exec", pattern)
+		return nil, nil, nil, fmt.Errorf("%s is a program, which a test runs with World.Exec", pattern)
 	}
 	subject, is := loaded[0].Types.Scope().Lookup(name).(*types.TypeName)
 	if !is {
-		return nil, nil, fmt.Errorf("package %s has no type %s", loaded[0].PkgPath, name)
+		return nil, nil, nil, fmt.Errorf("package %s has no type %s", loaded[0].PkgPath, name)
 	}
-	return loaded[0], subject, nil
+	return loaded[0], subject, g, nil
 }
 
 // fitFolder adapts the draft to the files that it joins.

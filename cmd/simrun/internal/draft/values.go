@@ -18,20 +18,30 @@ import (
 )
 
 type generator struct {
-	docs    map[token.Pos]string // of functions
+	docs    map[token.Pos]string // of functions and types
+	others  []*types.Package     // the rest of the module, if it is loaded
 	imports map[string]string    // names by path
 	depth   int                  // of the value that is being written
 }
 
-func newGenerator(p *packages.Package) *generator {
+func newGenerator(loaded []*packages.Package) *generator {
 	g := &generator{docs: map[token.Pos]string{}, imports: map[string]string{}}
-	for _, used := range []string{"context", "errors", "io", "strings", "testing", "time", "github.com/fencepost-sim/fencepost/simtest"} {
+	for _, used := range []string{"cmp", "context", "errors", "io", "strings", "testing", "time", "github.com/fencepost-sim/fencepost/simtest"} {
 		g.imports[used] = path.Base(used)
 	}
-	for _, file := range p.Syntax {
-		for _, declaration := range file.Decls {
-			if f, is := declaration.(*ast.FuncDecl); is {
-				g.docs[f.Name.Pos()] = f.Doc.Text()
+	for _, p := range loaded {
+		for _, file := range p.Syntax {
+			for _, declaration := range file.Decls {
+				switch declaration := declaration.(type) {
+				case *ast.FuncDecl:
+					g.docs[declaration.Name.Pos()] = declaration.Doc.Text()
+				case *ast.GenDecl:
+					for _, spec := range declaration.Specs {
+						if t, is := spec.(*ast.TypeSpec); is {
+							g.docs[t.Name.Pos()] = cmp.Or(t.Doc, declaration.Doc).Text()
+						}
+					}
+				}
 			}
 		}
 	}
@@ -39,7 +49,7 @@ func newGenerator(p *packages.Package) *generator {
 }
 
 func (g *generator) qualify(p *types.Package) string {
-	taken := append(slices.Collect(maps.Values(g.imports)), "t", "w", "p", "d", "ctx", "err", "subject", "result")
+	taken := append(slices.Collect(maps.Values(g.imports)), "c", "t", "w", "p", "d", "ctx", "err", "subject", "result")
 	for name := p.Name(); g.imports[p.Path()] == ""; name += "pkg" {
 		if !slices.Contains(taken, name) {
 			g.imports[p.Path()] = name
@@ -96,6 +106,7 @@ func (g *generator) call(function string, s *types.Signature, c choice) (string,
 var (
 	namesData    = regexp.MustCompile(`(?i)^([bpvx]|.*(val|value|data|msg|message|body|payload|item|entry))s?$`)
 	namesFile    = regexp.MustCompile(`(?i)(dir|directory|folder|path|file|filename|fname)$`)
+	namesOrder   = regexp.MustCompile(`(?i)less|compar|cmp`)
 	namesAddress = regexp.MustCompile(`(?i)(addr|address|url|uri|host|dsn|endpoint|sourcename|^fd)s?$`)
 )
 
@@ -108,7 +119,7 @@ func (g *generator) value(t types.Type, name string, c choice) (string, error) {
 	if known := map[string]string{
 		"context.Context": "ctx", "time.Duration": durations, "time.Time": "time.Now().Add(" + durations + ")",
 		"error": `errors.New("failed")`, "io.Writer": "io.Discard", "io.Reader": `strings.NewReader("data")`,
-		"io/fs.FileMode": "0o700",
+		"io/fs.FileMode": "0o700", "<-chan struct{}": "ctx.Done()",
 	}[types.Unalias(t).String()]; known != "" {
 		return known, nil
 	} else if g.depth > maxDepth || hidden.MatchString(t.String()) || namesAddress.MatchString(name) {
@@ -142,8 +153,13 @@ func (g *generator) value(t types.Type, name string, c choice) (string, error) {
 		element, err := g.value(u.Elem(), "value", c)
 		return g.name(t) + "{" + key + ": " + element + "}", cmp.Or(keyErr, err)
 	case *types.Signature:
-		if !hidden.MatchString(u.String()) {
-			return g.callback(u), nil
+		if function := g.callback(u, name); function != "" && !hidden.MatchString(u.String()) {
+			return function, nil
+		}
+	case *types.Chan:
+		// A channel that the callee may send on needs a reader, and only the manual says for how long.
+		if element, err := g.value(u.Elem(), "value", c); err == nil && u.Dir() == types.RecvOnly {
+			return fmt.Sprintf("func() %s {\nc := make(chan %s, 1)\nc <- %s\nclose(c)\nreturn c\n}()", g.name(t), g.name(u.Elem()), element), nil
 		}
 	case *types.Pointer, *types.Struct:
 		if _, is := elementOf(t).(*types.Basic); is {
@@ -185,8 +201,16 @@ func (g *generator) basic(t types.Type, name, text string, c choice) string {
 	return g.name(t) + "(" + text + ")"
 }
 
-// callback returns a function that succeeds.
-func (g *generator) callback(s *types.Signature) string {
+// callback returns a function that succeeds, or "" if it cannot make a sound result.
+func (g *generator) callback(s *types.Signature, name string) string {
+	if namesOrder.MatchString(name) && s.Params().Len() == 2 && s.Results().Len() == 1 { // a constant is no order
+		element, is := s.Params().At(0).Type().Underlying().(*types.Basic)
+		order := map[string]string{"bool": "cmp.Less", "int": "cmp.Compare"}[s.Results().At(0).Type().String()]
+		if !is || element.Info()&types.IsOrdered == 0 || order == "" || !types.Identical(s.Params().At(0).Type(), s.Params().At(1).Type()) {
+			return ""
+		}
+		return order + "[" + g.name(s.Params().At(0).Type()) + "]"
+	}
 	var parameters, results, values []string
 	for i := range s.Params().Len() {
 		if name := g.name(s.Params().At(i).Type()); s.Variadic() && i == s.Params().Len()-1 {
@@ -201,6 +225,8 @@ func (g *generator) callback(s *types.Signature) string {
 			value = "nil"
 		} else if value == "false" { // which would end an iteration
 			value = "true"
+		} else if err != nil && isReference(result.Type()) {
+			return ""
 		} else if err != nil {
 			value = "*new(" + g.name(result.Type()) + ")"
 		}
@@ -215,7 +241,7 @@ func (g *generator) callback(s *types.Signature) string {
 // structure returns the package's default for a struct, or else a literal. It returns "" for one
 // that only the package can fill in.
 func (g *generator) structure(t types.Type, c choice) string {
-	for _, f := range g.constructors(t) {
+	for _, f := range g.functionsBeside(t) {
 		if strings.Contains(f.name, "Default") && f.Results().Len() == 1 && types.Identical(f.Results().At(0).Type(), t) {
 			if call, err := g.call(f.name, f.Signature, c); err == nil {
 				return call
@@ -226,14 +252,23 @@ func (g *generator) structure(t types.Type, c choice) string {
 	if !is || slices.ContainsFunc(slices.Collect(fields.Fields()), func(f *types.Var) bool { return !f.Exported() }) {
 		return ""
 	}
+	return g.literal(t, fields, c)
+}
+
+// literal sets the exported fields of a struct, or of the one that t points to.
+func (g *generator) literal(t types.Type, fields *types.Struct, c choice) string {
 	literal := strings.Replace("^"+g.name(t), "^*", "^&", 1)[1:] + "{\n"
 	for field := range fields.Fields() {
 		// The zero value is the default for what is no number, switch or callback, and it keeps a
 		// lower bound below the upper one.
 		_, isBasic := field.Type().Underlying().(*types.Basic)
 		_, isFunction := field.Type().Underlying().(*types.Signature)
-		if value, err := g.value(field.Type(), field.Name(), c); err == nil && (c == drawn || isBasic || isFunction) && !strings.HasPrefix(field.Name(), "Min") {
+		switch value, err := g.value(field.Type(), field.Name(), c); {
+		case !field.Exported() || strings.HasPrefix(field.Name(), "Min"):
+		case err == nil && (c == drawn || isBasic || isFunction):
 			literal += field.Name() + ": " + value + ",\n"
+		case isFunction:
+			literal += "// TODO: set " + field.Name() + ", unless it is optional.\n"
 		}
 	}
 	return literal + "}"
