@@ -125,7 +125,8 @@ func From[T any](d *Draw, name string, generator interface{ Example(seed ...int)
 
 // Setting returns one of the values for a whole run, such as the size of a pool. The fault-free run
 // and single faults get the first, and random plans any. Call it while the world is built, or in a
-// process. It panics if there is no value.
+// process. The name goes into plans, so it may have only letters, digits and _ . / -. Setting
+// panics on any other name, or if there is no value.
 func Setting[T any](w *World, name string, values ...T) T {
 	if checkName("a setting", name); len(values) == 0 {
 		panic(fmt.Sprintf("simtest: Setting(%q) has no values", name))

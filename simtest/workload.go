@@ -24,6 +24,7 @@ type Op func(ctx context.Context, d *Draw) error
 
 // Workload describes what a process can do. [Process.Run] lets the search decide what it does:
 // which operations, in which order, from how many goroutines, and with which gaps between them.
+// To debug a workload, run it once without faults: go test -v -simtest.seed=1.
 type Workload struct {
 	// Ops are the operations by name, such as "get" and "put".
 	Ops map[string]Op
@@ -31,14 +32,17 @@ type Workload struct {
 	// error is a violation, unless a fault or the call's context explains it.
 	Expected func(error) bool
 	// Healed, if set, is a last check that may make calls. It runs after all faults are healed,
-	// and may take 20 times Timeout, so it can wait for a recurring job.
+	// and may take 20 times Timeout, so it can wait for a recurring job. A run with an early Close
+	// skips it, and the last call of each operation.
 	Healed func(ctx context.Context) error
-	// Close, if set, is called at the end, and in some runs while operations are in progress.
-	// Afterwards they may fail, but must neither panic nor wait until Timeout. An error of Close is
-	// a violation in a run without faults.
+	// Close, if set, is called once: at the end, or in some runs early, when it may overlap
+	// operations and others follow it. They may fail, but must neither panic nor wait until Timeout.
+	// If the code forbids such calls, leave Close nil and close after Run. An error of Close is a
+	// violation in a run without faults.
 	Close func() error
 
-	// Goroutines is the most that call at once. Default 4.
+	// Goroutines is the most that call at once. Default 4. Set 1 for code that is not safe for
+	// concurrent use: then no calls overlap, not even with Close.
 	Goroutines int
 	// Calls is the most in a run. Default 32.
 	Calls int
