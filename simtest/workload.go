@@ -36,9 +36,9 @@ type Workload struct {
 	// skips it, and the last call of each operation.
 	Healed func(ctx context.Context) error
 	// Close, if set, is called once: at the end, or in some runs early, when it may overlap
-	// operations and others follow it. They may fail, but must neither panic nor wait until Timeout.
-	// If the code forbids such calls, leave Close nil and close after Run. An error of Close is a
-	// violation in a run without faults.
+	// operations and others follow it. They may fail, but must neither panic nor wait until
+	// Timeout. If the code forbids such calls, leave Close nil and close after Run. An error of
+	// Close is a violation in a run without faults.
 	Close func() error
 
 	// Goroutines is the most that call at once. Default 4. Set 1 for code that is not safe for

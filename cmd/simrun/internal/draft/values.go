@@ -157,7 +157,7 @@ func (g *generator) value(t types.Type, name string, c choice) (string, error) {
 			return function, nil
 		}
 	case *types.Chan:
-		// A channel that the callee may send on needs a reader, and only the manual says for how long.
+		// A channel that the callee may send on needs a reader, which a draft cannot guess.
 		if element, err := g.value(u.Elem(), "value", c); err == nil && u.Dir() == types.RecvOnly {
 			return fmt.Sprintf("func() %s {\nc := make(chan %s, 1)\nc <- %s\nclose(c)\nreturn c\n}()", g.name(t), g.name(u.Elem()), element), nil
 		}
