@@ -203,7 +203,7 @@ func TestInitDoesNotMisuseALibrary(t *testing.T) {
 	expect(exitHolds, "init ./queue.Store", "operations: 1")
 	expect(exitHolds, "init ./queue.Pipe", "gap: queue.NewPipe returns a channel")
 
-	t.Setenv("FENCEPOST_BUDGET", "1h")
+	t.Setenv("FENCEPOST_BUDGET", "2s") // a misuse shows in the first runs
 	expect(exitHolds, "test -v ./queue", "--- PASS: TestCacheWorkload", "--- PASS: TestLogWorkload", "--- PASS: TestStoreWorkload",
 		"--- SKIP: TestCursorWorkload", "--- SKIP: TestPipeWorkload")
 }
