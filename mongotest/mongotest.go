@@ -6,6 +6,28 @@
 //
 // The server is a replica set with transactions and change streams, and can inject faults.
 // Unsupported features, such as text search, fail with the error NotImplemented (238).
+//
+// # Known differences from MongoDB
+//
+//   - A 2dsphere index accepts invalid geometry.
+//   - Where several indexes fit, the model may choose another, so unsorted results come in another
+//     order.
+//   - An expression that fails for some documents may be evaluated for others than on the server.
+//     Some type errors have other codes.
+//   - Validation, write concern and collation errors have fewer details.
+//   - A transaction that reads a collection dropped or renamed since its snapshot gets a transient
+//     error.
+//   - Later batches see new writes only for find without a collation, and for pipelines of $match
+//     and $sort.
+//   - An upsert that fails does not always create its collection. One whose filter can never match
+//     still copies the filter's equalities.
+//   - $pow and sums of doubles can differ in the last digits. Negative zero, date overflow and
+//     infinity as a string differ.
+//   - A $push of no elements with $sort can count as a change where the server sees none.
+//   - Update events omit a field that was rewritten with the same value. Their removedFields, and
+//     the fields of an upserted document, can come in another order.
+//
+// sim/internal/fidelity/testdata/known.txt lists the cases of the differential test that differ.
 package mongotest
 
 import (

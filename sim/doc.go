@@ -1,6 +1,6 @@
 // Package sim runs real engines in a simulated world: processes that can be killed, frozen and
 // restarted, a MongoDB model, one virtual clock, and one scheduler. It is the harness's own; users
-// want [simtest].
+// want [simtest], which is built on it and runs ordinary Go code.
 //
 //	w, err := sim.New(sim.Config{Seed: 7, Plan: plan})
 //	...

@@ -52,7 +52,13 @@ type Options struct {
 	// Prepare builds a world that runs once, without faults, such as a migration or the first start
 	// of a cluster. Every run starts with the files and stores that it has left, all durable, and
 	// with the clock just past its end. A disk goes to the process of the same name, and a store to
-	// the same address. It must finish, and must not open an engine.
+	// the same address. PostgreSQL must be the same Server, and Redis loses its cached scripts and
+	// settings. The preparation has a fixed seed and also precedes a given or kept plan, so
+	// failures replay. A plan's times count from the start of its run.
+	//
+	// The test fails if the preparation fails or does not finish, or if the runs lack one of its
+	// stores, or one of its processes that has left files outside /tmp. It must not open an engine
+	// or a guard, since their invariants judge a whole history.
 	Prepare func(w *World)
 	// Through, if set, supplies the Store through which each process's engine reaches the database;
 	// see [sim.Config].

@@ -12,6 +12,21 @@
 // Any driver works. now() and the server's timeouts follow virtual time, and every statement is an
 // injection point, such as postgres.insert.orders. The package needs Linux, PostgreSQL 14 to 18, a
 // C compiler and the deterministic runtime; see simtest.Main.
+//
+// # Limits
+//
+//   - After each run, new tables, indexes, functions and the like are dropped. Any other change
+//     that remains, such as a column or a role, restarts the server, as do ANALYZE and large
+//     objects. That is slow, so make such changes in Options.Setup.
+//   - A statement is interleaved with others where it waits, and under the fault slow-commit.
+//     Computing takes no virtual time, so it never meets statement_timeout; 15 s of it end the
+//     test. An error in COPY arrives when the copy ends.
+//   - Transaction IDs, pg_backend_pid(), the pg_stat views and the random functions of extensions,
+//     except uuid_generate_v4(), differ between runs. A notification's process ID is not
+//     pg_backend_pid(). random() has no seed in Options.Setup.
+//   - There is one database, in UTC and the C locale. Passwords are ignored, and an unknown user is
+//     the superuser.
+//   - TLS, replication connections and prepared transactions are refused.
 package simpostgres
 
 import (

@@ -11,6 +11,24 @@
 //
 // [New] adds an embedded server, which needs only Go, and ends the test at a command that it lacks.
 // [Start] runs the real redis-server or valkey-server instead.
+//
+// # The embedded server
+//
+// A redistest.NewMemory that is made inside a world is the same server. Its data types,
+// transactions and Lua are tested against Redis 7.0, except for the text of errors. It differs in
+// this:
+//
+//   - Scores are printed with the fewest digits, as by later versions.
+//   - Lua's pairs and large collections have another order.
+//   - Outside scripts, a scan without COUNT pages only under a fault.
+//   - A key expires up to 1 ms earlier, and nothing is evicted.
+//   - CONFIG returns an error, as on managed servers.
+//   - A failover drops the expiry of hash fields.
+//
+// # The real server
+//
+// Random commands follow the seed, but the figures of INFO differ between runs. A command that
+// computes for 15 s ends the test.
 package simredis
 
 import (

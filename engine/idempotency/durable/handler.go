@@ -23,7 +23,7 @@ func EventOf[T any](event engine.Event[T]) Event { return pgconsumer.EventOf(eve
 // unreachable. Once handler has been called, the attempt returns the error of Consumer.Consume.
 //
 // A rerun after a serialization failure gets the engine's event as it was before the first run;
-// docs/idempotency.md has the limits. A second handler on the same table is skipped, which is
+// enginemongo.Handler has the limits. A second handler on the same table is skipped, which is
 // reported to Options.OnError; see [engine.Event.ConsumerGroups] for a claim of its own.
 //
 // Handler panics with an [*idempotency.ConfigurationError] if c or handler is nil.

@@ -5,6 +5,15 @@
 //
 // If the handler only writes to MongoDB or PostgreSQL, use enginemongo or enginepg, which are
 // exactly-once.
+//
+// # When a group is replaced
+//
+// After SubscribeOptions.Replaces, the guard also claims each event for every earlier group.
+// Claim.Key is the same in every attempt of an event, also across a takeover, a rollback and a
+// removal. Until you remove the old group, each event therefore costs one more claim, and two more
+// MongoDB commands to record its key. If those keep failing, the event is snoozed at its Timeout.
+//
+// A router may build another Event for a guarded handler, as long as it passes on its context.
 package engineidem
 
 import (

@@ -55,7 +55,11 @@ type Guard struct {
 
 // Init creates the marker collection and its TTL index, unless they exist. Transactions need a
 // replica set or a sharded cluster. Init refuses a collection whose collation would merge the
-// markers of different events, such as one that ignores case.
+// markers of different events, such as one that ignores case. That check needs listIndexes.
+//
+// Collations of strength 3 to 5 are accepted, although they merge composed and decomposed accents,
+// and 3 and 4 ignore control and zero-width characters. With those, keep names and event IDs to
+// visible ASCII.
 func Init(ctx context.Context, database *mongo.Database, o Options) (*Guard, error) {
 	if o.Retention = cmp.Or(o.Retention, 30*24*time.Hour); o.Retention < time.Hour {
 		return nil, &idempotency.ConfigurationError{
@@ -93,13 +97,21 @@ const retryDelay = time.Second
 // Handler runs the handler in a transaction, unless its consumer group, or one that it has
 // replaced, has committed the event before. An error or a panic aborts the transaction. After a
 // transient error, such as a write conflict, the handler runs again: return database errors, or
-// wrap them with %w. The event that the engine delivered is first restored to what it was before
-// the first run; docs/idempotency.md has the limits.
+// wrap them with %w.
+//
+// Before a rerun, the event that the engine delivered is restored, in place, to what it was before
+// the first run, so no other goroutine may change it meanwhile. These are not restored, and a
+// handler must copy them before it changes them:
+//
+//   - your own objects that a router has put into the event, and an event that it has converted to
+//     another type;
+//   - what a codec or an UnmarshalBSON method has decoded, except a *big.Int;
+//   - Data that holds a lock, and an event whose guards run concurrently.
 //
 // While another transaction holds the event, or MongoDB is unreachable, the attempt waits and uses
 // up no retry. It reruns after write conflicts for five minutes, which outlasts the transaction of
-// a dead worker. The client's timeout bounds each command, and SubscribeOptions.Timeout each run
-// of the handler; neither bounds these waits.
+// a dead worker, and after other transient errors for one minute. The client's timeout bounds each
+// command, and SubscribeOptions.Timeout each run of the handler; neither bounds these waits.
 //
 // An event has one marker. A second handler under the same guard is therefore skipped, which is
 // reported to Options.OnError; see [engine.Event.ConsumerGroups] for a marker of its own.

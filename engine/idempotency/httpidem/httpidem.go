@@ -12,6 +12,10 @@
 // it is sent, and is replayed to every retry within the guard's TTL, with Idempotency-Replayed:
 // true. Any other status, or a panic, releases the key, so a retry runs the handler again.
 //
+// Keys are scoped by tenant, actor, method and path. A retry must have the same query, media type,
+// body and uploads. Options.Scope and Options.PerHost are part of the key, so all servers of a
+// route need the same.
+//
 // Errors are problem+json (RFC 9457). Their "code" member is the message of an error in package
 // idempotency:
 //
@@ -37,6 +41,7 @@
 // A response counts as a stream if it has a streaming media type, such as text/event-stream or
 // application/x-ndjson, or if the handler sets "X-Accel-Buffering: no". Any other response is
 // buffered until the handler returns or Options.DrainTimeout passes, even if the handler flushes.
+// A handler for gRPC-Web must therefore set that header.
 //
 // Put [http.TimeoutHandler] outside this middleware. Inside, its 503 releases the key while the
 // wrapped handler is still running, and a retry runs concurrently.

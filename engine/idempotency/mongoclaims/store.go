@@ -5,6 +5,9 @@
 //
 // Writes use w:majority, so claims and results survive a failover. Leases use the server's clock.
 // A result above 15 MiB does not fit a document: its retries get idempotency.ErrResultNotStored.
+//
+// If the collection's collation merges keys, such as abc and ABC, the store hashes the keys that
+// would collide. It needs listIndexes to notice that; enginemongo.Init says which collations pass.
 package mongoclaims
 
 import (

@@ -1,5 +1,5 @@
-// Package worker provides aliases for package [lease], under the names that compatible libraries
-// use.
+// Package worker exists only for compatibility: it has aliases for package [lease], under the names
+// that compatible libraries use. New code imports that package.
 //
 //	nightly, err := worker.NewSingleActiveLease(client, "nightly-report", worker.LeaseOptions{})
 package worker
