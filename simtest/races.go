@@ -2,7 +2,6 @@ package simtest
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/journal"
@@ -17,7 +16,7 @@ const noRace = "no process has a data race"
 func (w *World) collectRaces() {
 	for _, race := range w.stores.kernel.NewRaces() {
 		v := finding.Violation{Property: noRace, What: race.What, Process: race.Host, Site: race.Site, Step: w.core.Journal().Steps()}
-		v.InCode = !strings.Contains(race.Site, "_test.go:")
+		v.InCode = !race.InTest
 		v.Time = race.At.Sub(w.start) // a goroutine may wake long before the next step
 		v.Step = w.core.Journal().Events[eventBefore(w.core.Journal(), v)].Step
 		if !w.accepted.accepts(v) {

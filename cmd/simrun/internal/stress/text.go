@@ -165,7 +165,7 @@ func (t *Test) kind() (name, why string) {
 	case t.Cause.Size == 0:
 		return "failing test", "it needs no switch"
 	}
-	return "flaky test", "no goroutine has to stop in the middle of the code under test"
+	return "flaky test", "it is enough that one of the test's own goroutines is late"
 }
 
 func (t *Test) verdict() string {

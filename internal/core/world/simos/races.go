@@ -130,7 +130,7 @@ func (k *Kernel) NewRaces() (races []Race) {
 			continue
 		}
 		k.races.described = append(k.races.described, lines)
-		at := Culprit{Host: race.Process.Host, Site: lines[0] + " races with " + lines[1]}
+		at := Culprit{Host: race.Process.Host, Site: lines[0] + " races with " + lines[1], InTest: sourceOf(earlier).InTest || sourceOf(later).InTest}
 		what := fmt.Sprintf("%s, in %s\n  %s\n  and then, by another goroutine, %s",
 			at.Site, at.Host, describeAccess(race.Accesses[0]), describeAccess(race.Accesses[1]))
 		races = append(races, Race{at, what, time.Unix(0, race.At)})

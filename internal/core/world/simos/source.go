@@ -21,6 +21,7 @@ type Source struct {
 // testHelpers are the libraries that act for the test which calls them.
 var testHelpers = []string{
 	"github.com/stretchr/testify/", "github.com/onsi/", "go.uber.org/mock/", "github.com/golang/mock/", "go.uber.org/goleak",
+	"github.com/davecgh/go-spew/", "github.com/google/go-cmp/",
 }
 
 func sourceOf(frame runtime.Frame) Source {
