@@ -85,8 +85,10 @@ func TestStressFindsABugBehindATickerAtEverySeed(t *testing.T) {
 
 func TestStressTellsAWindowInTheCodeFromALateGoroutine(t *testing.T) {
 	inModule(t, "testdata/causes")
-	_, output := stressResults(t, exitViolated, "--no-real-runs", "-run", "TestRelay|TestBranch", ".")
+	_, output := stressResults(t, exitViolated, "--no-real-runs", "-run", "TestRelay|TestBranch|TestBlockedCallback", ".")
 	wantParts(t, output["TestRelay"], "verdict   code or test")
+	wantParts(t, output["TestRelayUnbuffered"], "verdict   code or test")
+	wantParts(t, output["TestBlockedCallback"], "is deadlocked", "verdict   flaky test")
 	wantParts(t, output["TestBranch"], "verdict   in the code", "// the buffer was empty")
 }
 

@@ -96,10 +96,10 @@ func CauseOf(f *Failure, story Story) Cause {
 }
 
 func (h Hold) place() Place {
-	switch {
-	case h.Inside:
+	switch ofCode := h.At().UnderTest && entryOf(h.Callers).Line == 0; { // no test has called it
+	case h.Inside && !(ofCode && h.Received): // to handle a message late is no window
 		return InCode
-	case h.At().UnderTest && entryOf(h.Callers).Line == 0: // a goroutine that the code has started
+	case ofCode:
 		return CodeOrTest
 	}
 	return InTest

@@ -39,6 +39,8 @@ type Hold struct {
 	Late bool `json:",omitempty"`
 	// Inside says that From and To are in one call of the code under test.
 	Inside bool `json:",omitempty"`
+	// Received says that From is a receive or a select.
+	Received bool `json:",omitempty"`
 	// Via is set if that call reaches To through other functions. It is the line at which the
 	// innermost function that spans the window does so.
 	Via Source `json:",omitzero"`
@@ -181,6 +183,7 @@ func (n *narrator) reach(h *Hold, t *track, v *simos.Visit, stack []uintptr) {
 	lines := simos.Sources(stack)
 	h.Goroutine, h.To, h.Hit, h.Callers = t.name, v.Source, n.hits[v.Source], lines[min(1, len(lines)):]
 	earlier := simos.Sources(t.stack)
+	h.Received = simos.Receives(t.stack)
 	if h.Inside = !h.From.InTest && !v.InTest && t.stack != nil && entryOf(lines) == entryOf(earlier); h.Inside {
 		h.Via = via(earlier, lines)
 	}

@@ -26,8 +26,8 @@ const (
 	roundsPerLine = 40
 	// attempts is how many schedules must fail for a test to fail always.
 	attempts = 30
-	// alwaysJudged is how often one symptom is shrunk to tell a bug from timing. After that, only each
-	// doubling of its count is.
+	// alwaysJudged is how often one symptom is shrunk to tell a bug from timing. After that, only
+	// each doubling of its count is.
 	alwaysJudged = 4
 )
 

@@ -68,7 +68,9 @@ type trial struct {
 // Run takes about the given time, besides the first build of the test.
 func Run(ctx context.Context, f Finding, limit time.Duration) *Result {
 	r := &Result{}
-	if err := r.confirm(ctx, f, limit); err != nil && !r.Confirmed() {
+	if err := r.confirm(ctx, f, limit); ctx.Err() != nil && !r.Confirmed() {
+		r.Why = "it was interrupted"
+	} else if err != nil && !r.Confirmed() {
 		r.Why = r.withoutLocalPaths(err.Error())
 	}
 	return r

@@ -134,7 +134,7 @@ func (s *session) search(ctx context.Context, t *Test, share time.Duration, core
 	if s.Debug {
 		err = debug(next(nil))
 	} else if status, err = worker.Supervise(&out, next); ctx.Err() != nil {
-		return errors.New("interrupted")
+		return errInterrupted
 	}
 	var r core.Result
 	switch text, missing := os.ReadFile(request.Output); {

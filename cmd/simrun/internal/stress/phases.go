@@ -38,7 +38,10 @@ func (s *session) searchAll(ctx context.Context) error {
 		return err
 	}
 	s.regroup()
-	if err := s.phase(ctx, s.where(func(t *Test) bool { return t.binary != nil && t.Class == "" || t.isOpen() && !t.Complete }), s.Budget-raceTime-first, false); err != nil || raceTime == 0 {
+	if tests = s.where(func(t *Test) bool { return t.binary != nil && t.Class == "" || t.isOpen() && !t.Complete }); len(tests) > 0 {
+		fmt.Fprintf(s.progress, "going on with %s\n", page.Plural(len(tests), "test"))
+	}
+	if err := s.phase(ctx, tests, s.Budget-raceTime-first, false); err != nil || raceTime == 0 {
 		return err
 	}
 	s.left = 0 // the race detector gains little from more than its part
@@ -103,8 +106,8 @@ func (s *session) withRaceDetector(ctx context.Context) []*Test {
 // weight is a test's claim on the budget. Without new pairs it has the least.
 func (t *Test) weight() float64 { return 0.1 + math.Log2(float64(1+t.NewPairs)) }
 
-// phase searches tests on all cores, for some time and for what earlier phases have left. A run that
-// is too slow for its test's share comes on top, so that it takes nothing from the other tests.
+// phase searches tests on all cores, for some time and for what earlier phases have left. A run
+// that is too slow for its test's share comes on top, so that it takes little from the other tests.
 func (s *session) phase(outer context.Context, tests []*Test, budget time.Duration, race bool) error {
 	workers, weights := max(1, min(runtime.GOMAXPROCS(0), len(tests))), 0.0
 	for _, t := range tests {

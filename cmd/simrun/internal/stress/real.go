@@ -20,6 +20,8 @@ import (
 	core "github.com/fencepost-sim/fencepost/internal/core/stress"
 )
 
+var errInterrupted = errors.New("interrupted")
+
 // maxConfirmed bounds the time of confirmations: each may take --timeout.
 const maxConfirmed = 10
 
@@ -89,7 +91,7 @@ func (s *session) confirm(ctx context.Context, tests []*Test) {
 		if t.Real = confirm.Run(ctx, s.findingOf(t), time.Until(deadline)); t.Real.Confirmed() {
 			tests[0], tests[i] = t, tests[0]
 		}
-		if t.Real.Confirmed() || time.Until(deadline) < s.Timeout/2 {
+		if t.Real.Confirmed() || ctx.Err() != nil || time.Until(deadline) < s.Timeout/2 {
 			return
 		}
 	}
@@ -119,7 +121,10 @@ func (s *session) rank(ctx context.Context) (err error) {
 	for i, tests := range s.Causes {
 		err = errors.Join(err, s.writeFiles(i+1, tests))
 	}
-	return errors.Join(err, ctx.Err())
+	if ctx.Err() != nil {
+		return errors.Join(err, errInterrupted)
+	}
+	return err
 }
 
 func (s *session) findingOf(t *Test) confirm.Finding {

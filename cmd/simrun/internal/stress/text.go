@@ -183,7 +183,7 @@ func causeLine(tests []*Test) string {
 	if t.Real.Confirmed() {
 		kind += ", confirmed"
 	}
-	what, names := clip.To(cmp.Or(t.Cause.Title, t.Reason), 90), t.Name
+	what, names := clip.To(cmp.Or(t.Cause.Title, t.Reason), 120), t.Name
 	if symptom := symptoms[t.Violation.Property]; symptom != "" && t.Cause.Title != "" {
 		what += ", then " + symptom
 	}

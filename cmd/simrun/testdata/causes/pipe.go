@@ -12,6 +12,16 @@ func Relay(events <-chan int, count *atomic.Int32) {
 	}
 }
 
+// Await is correct too: it waits for a job that runs in the background.
+func Await(job func()) {
+	done := make(chan struct{})
+	go func() {
+		job()
+		close(done)
+	}()
+	<-done
+}
+
 // Pipe loses its data if that and Close arrive in the middle of a Read.
 type Pipe struct {
 	mutex  sync.Mutex

@@ -19,6 +19,26 @@ func TestRelay(t *testing.T) {
 	}
 }
 
+func TestRelayUnbuffered(t *testing.T) {
+	var count atomic.Int32
+	events := make(chan int)
+	defer close(events)
+	go Relay(events, &count)
+	if events <- 1; count.Load() != 1 {
+		t.Error("not counted yet")
+	}
+}
+
+func TestBlockedCallback(*testing.T) {
+	var late atomic.Bool
+	go func() { late.Store(true) }()
+	Await(func() {
+		if !late.Load() {
+			<-make(chan int)
+		}
+	})
+}
+
 func TestBranch(t *testing.T) {
 	var pipe Pipe
 	go pipe.WriteAndClose(1)

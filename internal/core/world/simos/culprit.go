@@ -1,5 +1,7 @@
 package simos
 
+import "slices"
+
 // Culprit says where the kernel has seen a violation, so that nobody has to parse its text.
 type Culprit struct {
 	Host string
@@ -38,7 +40,14 @@ func (p *Process) reportWait(to func(what string), g goroutine, all []goroutine,
 			}
 		}
 	}
+	at.InTest = at.InTest || p.state.Test && slices.ContainsFunc(all, waitsInCallback)
 	to(what)
+}
+
+// waitsInCallback reports whether a test blocks the code under test that has called it.
+func waitsInCallback(g goroutine) bool {
+	lines := Sources(g.Stack)
+	return len(lines) > 0 && lines[0].InTest && slices.ContainsFunc(lines, func(s Source) bool { return s.UnderTest })
 }
 
 // callerInCode returns the second line of the user's code in a stack, unless it is a test's.

@@ -5,6 +5,7 @@ package simos
 import (
 	"path"
 	"runtime"
+	"slices"
 	"strings"
 )
 
@@ -24,9 +25,18 @@ var testHelpers = []string{
 	"github.com/davecgh/go-spew/", "github.com/google/go-cmp/",
 }
 
+// shortName drops the folders of a function's import path, and a major version at its end.
+func shortName(function string) string {
+	folder, name := path.Split(function)
+	if rest := strings.TrimLeft(name[min(1, len(name)):], "0123456789"); strings.HasPrefix(name, "v") && strings.HasPrefix(rest, ".") && folder != "" {
+		return path.Base(folder) + rest
+	}
+	return name
+}
+
 func sourceOf(frame runtime.Frame) Source {
 	inTest := strings.HasSuffix(frame.File, "_test.go") || hasPrefix(frame.Function, testHelpers) && ofLibrary(frame.Function)
-	return Source{frame.File, frame.Line, path.Base(frame.Function), inTest, !inTest && underTest(frame.Function)}
+	return Source{frame.File, frame.Line, shortName(frame.Function), inTest, !inTest && underTest(frame.Function)}
 }
 
 // File returns the name of the file, without its folder.
@@ -48,6 +58,13 @@ func Sources(stack []uintptr) (lines []Source) {
 		}
 	}
 	return lines
+}
+
+// Receives reports whether the stack of a visit is in a receive or a select.
+func Receives(stack []uintptr) bool {
+	return slices.ContainsFunc(stack, func(pc uintptr) bool {
+		return hasPrefix(runtime.FuncForPC(pc-1).Name(), []string{"runtime.chanrecv", "runtime.selectgo"})
+	})
 }
 
 // OfUser reports whether a function in a file is of the code under test, or of its libraries.
