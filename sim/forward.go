@@ -30,7 +30,8 @@ var (
 	ErrNoAnswer = world.ErrNoAnswer
 )
 
-// Now is the true virtual time since the start.
+// Now is the virtual time of the last step, since the start. It may lag in a process that a timer
+// has woken, so measure durations there with package time.
 func (w *World) Now() time.Duration { return w.core.Now() }
 
 // ServerNow is the database's wall clock.

@@ -31,7 +31,8 @@ type (
 	clients struct{}
 )
 
-// Now is the true virtual time since the start.
+// Now is the virtual time of the last step, since the start. It may lag in a process that a timer
+// has woken, so measure durations there with package time.
 func (w *World) Now() time.Duration { return w.core.Now() }
 
 // ServerNow is the true wall clock.

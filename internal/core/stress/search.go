@@ -207,7 +207,7 @@ func (s *Search) switchPlans(base faults.Plan, seen *survey, round int) (plans [
 		plans = append(plans, faults.Plan{Goroutines: &faults.Interleaving{Variant: variant + variants}})
 	}
 	if seen.overlaps.visited > 0 && variant%2 == 0 {
-		// One goroutine is delayed until the timer fires, and goes on in the middle of the timer's work.
+		// One goroutine waits until the timer fires, and goes on in the middle of the timer's work.
 		both := seen.overlaps.leastTried(s.overlapped)
 		both[0].Span, both[0].UntilTimer = injection.MaxPause, true
 		add(both[:]...)
