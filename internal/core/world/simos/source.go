@@ -25,8 +25,8 @@ var testHelpers = []string{
 	"github.com/davecgh/go-spew/", "github.com/google/go-cmp/",
 }
 
-// shortName drops the folders of a function's import path, and a major version at its end.
-func shortName(function string) string {
+// functionName drops the folders of a function's import path, and a major version at its end.
+func functionName(function string) string {
 	folder, name := path.Split(function)
 	if rest := strings.TrimLeft(name[min(1, len(name)):], "0123456789"); strings.HasPrefix(name, "v") && strings.HasPrefix(rest, ".") && folder != "" {
 		return path.Base(folder) + rest
@@ -36,7 +36,7 @@ func shortName(function string) string {
 
 func sourceOf(frame runtime.Frame) Source {
 	inTest := strings.HasSuffix(frame.File, "_test.go") || hasPrefix(frame.Function, testHelpers) && ofLibrary(frame.Function)
-	return Source{frame.File, frame.Line, shortName(frame.Function), inTest, !inTest && underTest(frame.Function)}
+	return Source{frame.File, frame.Line, functionName(frame.Function), inTest, !inTest && underTest(frame.Function)}
 }
 
 // File returns the name of the file, without its folder.
