@@ -52,7 +52,8 @@ func (s *Shrinker[Subject]) reduceSwitches() {
 }
 
 // tryAlone is for switches that only pass the turn to and fro, where one would do. None of them
-// can be dropped singly.
+// can be dropped singly. An early switch may also just decide which of two like goroutines gets to
+// a later one, so that is tried on the other goroutine.
 func (s *Shrinker[Subject]) tryAlone(all []faults.Switch) {
 	var plans []faults.Plan
 	for i := range all {
@@ -61,6 +62,10 @@ func (s *Shrinker[Subject]) tryAlone(all []faults.Switch) {
 	for i := 0; i < len(all) && len(all) <= 2*FewSwitches; i++ {
 		for k := range i {
 			plans = append(plans, s.withSwitches(slices.Concat(all[:k], all[k+1:i], all[i+1:])))
+			if moved := all[i]; moved.Goroutine != all[k].Goroutine {
+				moved.Goroutine = all[k].Goroutine
+				plans = append(plans, s.withSwitches(slices.Concat(all[:k], all[k+1:i], []faults.Switch{moved}, all[i+1:])))
+			}
 		}
 	}
 	s.tryEach(plans...)
