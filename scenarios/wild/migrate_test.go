@@ -55,7 +55,8 @@ var migrateCases = []libraryCase{
 		source:    "https://github.com/golang-migrate/migrate/blob/master/database/mongodb/README.md",
 		build: func(w *simtest.World) {
 			holders := w.AtMostOne("one process migrates at a time")
-			goWithLock(w, func(p *simtest.Process) {
+			// A lock that stays held is the finding of "lock after a crash".
+			goWithLock(w, database.ErrLocked, func(p *simtest.Process) {
 				holders.Enter(p)
 				time.Sleep(4 * time.Second)
 				holders.Leave(p)
@@ -70,7 +71,7 @@ var migrateCases = []libraryCase{
 		upstream:  "[#902](https://github.com/golang-migrate/migrate/issues/902) expects it, after a time-out",
 		build: func(w *simtest.World) {
 			locked := w.AtLeastOnce("every process has had the lock", "a", "b", "c")
-			goWithLock(w, func(p *simtest.Process) { locked.Did(p, p.Name()) })
+			goWithLock(w, nil, func(p *simtest.Process) { locked.Did(p, p.Name()) })
 		},
 	},
 }
@@ -93,15 +94,17 @@ func up(p *simtest.Process) error {
 }
 
 // goWithLock adds three processes that call do under the lock. One that fails to get it restarts
-// and retries.
-func goWithLock(w *simtest.World, do func(p *simtest.Process)) {
+// and retries, unless its error is giveUp.
+func goWithLock(w *simtest.World, giveUp error, do func(p *simtest.Process)) {
 	for _, name := range []string{"a", "b", "c"} {
 		w.Go(name, func(_ context.Context, p *simtest.Process) error {
 			driver, err := (&mongodb.Mongo{}).Open(p.URI())
 			if err != nil {
 				return err
 			}
-			if err := driver.Lock(); err != nil {
+			if err := driver.Lock(); err != nil && errors.Is(err, giveUp) {
+				return nil
+			} else if err != nil {
 				return err
 			}
 			do(p)
