@@ -19,6 +19,7 @@ var missed = map[string]string{
 	"TestRaceFin":             "finalizers never run",
 	"TestRaceBetweenCleanups": "cleanups never run",
 	"TestRaceNestedArrayCopy": "only the start of a copy is watched",
+	"TestRaceIssue82771":      "the runtime reads time.Local as it fires a ticker, which is not watched",
 }
 
 // hasRace runs one of Go's tests as a process. Some panic at some seeds, on purpose.
