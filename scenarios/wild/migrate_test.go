@@ -98,11 +98,11 @@ func up(p *simtest.Process) error {
 func goWithLock(w *simtest.World, giveUp error, do func(p *simtest.Process)) {
 	for _, name := range []string{"a", "b", "c"} {
 		w.Go(name, func(_ context.Context, p *simtest.Process) error {
-			driver, err := (&mongodb.Mongo{}).Open(p.URI())
-			if err != nil {
-				return err
+			driver, err := (&mongodb.Mongo{}).Open(p.URI()) // it takes the lock for a moment too
+			if err == nil {
+				err = driver.Lock()
 			}
-			if err := driver.Lock(); err != nil && errors.Is(err, giveUp) {
+			if err != nil && errors.Is(err, giveUp) {
 				return nil
 			} else if err != nil {
 				return err
