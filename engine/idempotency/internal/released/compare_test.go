@@ -68,6 +68,7 @@ var corrected = map[string]struct{ inFirstRun, inSecondRun []string }{
 		inFirstRun:  drifted,
 		inSecondRun: append([]string{"guard in a transaction: committed false, mails 0"}, silent...),
 	},
+	"1858921c": {},
 }
 
 func TestAnApplicationSeesTheSameInEveryRelease(t *testing.T) {
