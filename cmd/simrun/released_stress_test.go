@@ -8,22 +8,23 @@ import (
 	"testing"
 
 	"github.com/fencepost-sim/fencepost/internal/core/stress"
+	"github.com/fencepost-sim/fencepost/internal/core/text/textfile"
 )
 
-// inReleasedModule changes into a copy of the module in which e135b990 ran "simrun stress --keep".
-func inReleasedModule(t *testing.T) {
+// inReleasedModule changes into a copy of the module in which a release ran "simrun stress --keep".
+func inReleasedModule(t *testing.T, release string) {
 	if runtime.GOOS != "linux" {
 		t.Skip("files are simulated on Linux only")
 	}
 	folder := t.TempDir()
-	if err := os.CopyFS(folder, os.DirFS("testdata/released/e135b990/stress")); err != nil {
+	if err := os.CopyFS(folder, os.DirFS("testdata/released/"+release+"/stress")); err != nil {
 		t.Fatal(err)
 	}
 	t.Chdir(folder)
 }
 
 func TestReleasedPlansOfStressFindTheirBugs(t *testing.T) {
-	inReleasedModule(t)
+	inReleasedModule(t, "e135b990")
 	plans, _ := filepath.Glob("testdata/simtest/*/*.txt") // the pattern is valid
 	results, _ := stressResults(t, exitViolated, "-skip", "Accepted")
 	if len(plans) != 7 || len(results) != len(plans) {
@@ -35,15 +36,12 @@ func TestReleasedPlansOfStressFindTheirBugs(t *testing.T) {
 			t.Fatal(err)
 		}
 		bug, _, _ := strings.Cut(strings.TrimPrefix(string(text), "# "), "\n")
-		r := results[filepath.Base(filepath.Dir(path))]
-		if r.Class != stress.Fails || r.Runs != 1 || !strings.Contains(r.Reason, bug) {
-			t.Errorf("%s: want %q in the first run, got %+v", path, bug, r)
-		}
+		wantBugInFirstRun(t, results, filepath.Base(filepath.Dir(path)), bug)
 	}
 }
 
 func TestReleasedFileOfAcceptedFindings(t *testing.T) {
-	inReleasedModule(t)
+	inReleasedModule(t, "e135b990")
 	results, _ := stressResults(t, exitHolds, "-run", "Accepted")
 	notes := strings.Join(results["TestAccepted"].Accepted, "\n")
 	for _, want := range []string{
@@ -52,6 +50,58 @@ func TestReleasedFileOfAcceptedFindings(t *testing.T) {
 	} {
 		if !strings.Contains(notes, want) {
 			t.Errorf("want %s, got:\n%s", want, notes)
+		}
+	}
+}
+
+func TestReleasedPlansWithSwitchesFindTheirBugs(t *testing.T) {
+	inReleasedModule(t, "1858921c")
+	results, _ := stressResults(t, exitViolated, "--no-real-runs", "-skip", "Alternation|DataRace")
+	for test, bug := range map[string]string{
+		"TestErrorPathOfFile":   "code.go:57: the test is deadlocked",
+		"TestErrorPathOfSocket": "code.go:69: test panics",
+		"TestFaultyExpiry":      "code.go:41: test panics",
+		"TestFaultyLostUpdate":  "total is 1",
+		"TestFaultyLostWakeUp":  "the test is deadlocked",
+		"TestFaultyRelease":     "still busy",
+		"TestFaultyStartOrder":  "the goroutines run in reverse order",
+	} {
+		wantBugInFirstRun(t, results, test, bug)
+	}
+}
+
+func TestReleasedPlanOfADataRaceFindsIt(t *testing.T) {
+	if !*allCases {
+		t.Skip("with -all it builds the standard library with -race")
+	}
+	inReleasedModule(t, "1858921c")
+	results, _ := stressResults(t, exitViolated, "-race", "--no-real-runs", "-run", "DataRace")
+	wantBugInFirstRun(t, results, "TestDataRace", "kept_test.go:143 races with kept_test.go:153")
+}
+
+// wantBugInFirstRun requires that the kept plan itself has found the bug, and not the search.
+func wantBugInFirstRun(t *testing.T, results map[string]stress.Result, test, bug string) {
+	t.Helper()
+	if r := results[test]; r.Class != stress.Fails || r.Runs != 1 || !strings.Contains(r.Reason, bug) {
+		t.Errorf("%s: want %q in the first run, got %+v", test, bug, r)
+	}
+}
+
+func TestReleasedJSONFieldsOfStress(t *testing.T) {
+	fields, err := textfile.Read("testdata/released/1858921c/stress-json.txt", textfile.Plan)
+	if err != nil {
+		t.Fatal(err)
+	}
+	inReleasedModule(t, "1858921c")
+	exit, out, problems := simrun("stress", "--json", "--no-race", "--budget=10h", "--timeout=10m",
+		"--keep", "--report=out", "--patches=patches", "-run", "Expiry|LostUpdate|LostWakeUp|OfFile")
+	if exit != exitViolated {
+		t.Fatalf("exit %d: %s", exit, problems)
+	}
+	events := "[" + strings.ReplaceAll(strings.TrimSpace(out), "\n", ",") + "]"
+	for _, field := range textfile.Lines(fields) {
+		if !hasField([]byte(events), strings.Split(field, ".")[1:]) {
+			t.Errorf("the field %s is gone", field)
 		}
 	}
 }

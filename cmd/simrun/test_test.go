@@ -6,7 +6,7 @@ import (
 )
 
 func TestTestChangesItsFolderFirst(t *testing.T) {
-	inReleasedModule(t)
+	inReleasedModule(t, "e135b990")
 	t.Chdir("testdata")
 	if exit, _, stderr := simrun("test", "-C=missing"); exit == exitHolds || !strings.Contains(stderr, "-C: chdir missing") {
 		t.Errorf("exit %d, %s", exit, stderr)

@@ -1,5 +1,5 @@
-// The worlds of this package stay as they are, because release e135b990 wrote the plans in
-// testdata for them. Never regenerate a plan.
+// The worlds of this package stay as they are, because releases wrote the plans in testdata for
+// them: e135b990, unless a file says otherwise. Never regenerate a plan.
 package kept
 
 import (
