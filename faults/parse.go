@@ -48,13 +48,16 @@ func (p *Plan) parseLine(line string) error {
 	case words[0] == "goroutines", words[0] == "switch":
 		p.Goroutines = cmp.Or(p.Goroutines, &Interleaving{})
 		return p.Goroutines.parseLine(words)
+	case words[0] == "machine":
+		p.Machine = &Machine{}
+		return p.Machine.parseLine(words)
 	case words[0] == "choose":
 		var choice Choice
 		err := parseIntFields("choice", words[1:], map[string]*int{"step": &choice.Step, "take": &choice.Take})
 		p.Choices = append(p.Choices, choice)
 		return cmp.Or(err, Plan{Choices: []Choice{choice}}.Validate())
 	}
-	return fmt.Errorf("%w: %.80q must begin with schedule, fault, choose, workload, setting or op, or with goroutines or switch", ErrInvalid, line)
+	return fmt.Errorf("%w: %.80q must begin with schedule, fault, choose, workload, setting or op, or with goroutines, switch or machine", ErrInvalid, line)
 }
 
 // ParseFault reads the words of a fault: its kind, and unquoted fields like process=worker-1.

@@ -56,6 +56,8 @@ type Plan struct {
 	Workload *Workload `json:",omitempty"`
 	// Goroutines says where the goroutines of processes switch. With nil they do so at random.
 	Goroutines *Interleaving `json:",omitempty"`
+	// Machine describes the machine of an ordinary test. With nil it is an ideal one.
+	Machine *Machine `json:",omitempty"`
 }
 
 // Size returns the number of faults and choices, which shrinking minimizes.
@@ -84,7 +86,7 @@ func (p Plan) Validate() error {
 			return fmt.Errorf("%w: choice step=%d take=%d: both must be positive", ErrInvalid, choice.Step, choice.Take)
 		}
 	}
-	return cmp.Or(p.Workload.validate(), p.Goroutines.validate())
+	return cmp.Or(p.Workload.validate(), p.Goroutines.validate(), p.Machine.validate())
 }
 
 // maxDepth bounds Plan.Depth. Bugs rarely need more than three constraints.
@@ -141,6 +143,6 @@ func (p Plan) String() string {
 	for _, choice := range p.Choices {
 		fmt.Fprintf(&b, "choose step=%d take=%d\n", choice.Step, choice.Take)
 	}
-	b.WriteString(p.Goroutines.String() + p.Workload.String())
+	b.WriteString(p.Machine.String() + p.Goroutines.String() + p.Workload.String())
 	return b.String()
 }

@@ -81,6 +81,7 @@ func (w *World) assertionFailed(call hooks.SimTestCall) {
 	}
 	// Each line is an invariant of its own, so that shrinking keeps to it.
 	v := finding.Violation{Property: "the assertion at " + site, What: message, Process: (*Process)(nil).Name(), Site: site}
+	v.Assertion, v.Fatal, v.Bare = true, call.Fatal, call.Message == ""
 	if simos.InTest() {
 		v.Test = call.Test
 	}

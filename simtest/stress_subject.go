@@ -59,9 +59,11 @@ func newOrdinaryTest(t *testing.T, body func(*testing.T), request stress.Request
 	setting := simos.TestSetting{Args: append([]string{os.Args[0]}, request.Args...), Env: os.Environ(), Dir: folder, Timeout: testTimeout}
 	o := &ordinaryTest{runner: any(t).(testRunner), body: body, setting: setting}
 	o.run = hooks.SimTestRun{Pattern: cmp.Or(shell.RunPattern(request.Together...), worker.AskedPattern()), Match: regexp.MatchString, Linger: int64(linger)}
-	o.run.Ended = func(parallel, skipped bool, log string) {
-		if o.parallel.Store(parallel); skipped {
-			o.skipped.Store(&log)
+	o.run.Parallel = 4
+	o.run.Ended = func(end hooks.SimTestEnd) {
+		o.parallel.Store(end.Parallel)
+		if end.Skipped {
+			o.skipped.Store(&end.Log)
 		}
 	}
 	return o, err
@@ -71,7 +73,7 @@ func newOrdinaryTest(t *testing.T, body func(*testing.T), request stress.Request
 func (o *ordinaryTest) subtests(s subject, test string) (names []string) {
 	const none = "^no subtest$"
 	listing := &ordinaryTest{runner: o.runner, setting: o.setting, run: o.run}
-	listing.run.Pattern, listing.run.Ended = shell.RunPattern(test)+"/"+none, func(bool, bool, string) {}
+	listing.run.Pattern, listing.run.Ended = shell.RunPattern(test)+"/"+none, func(hooks.SimTestEnd) {}
 	listing.run.Match = func(pattern, name string) (bool, error) {
 		if !strings.HasPrefix(pattern, "^no") {
 			return regexp.MatchString(pattern, name)
@@ -87,6 +89,7 @@ func (o *ordinaryTest) subtests(s subject, test string) (names []string) {
 
 func (o *ordinaryTest) build(w *World) {
 	plan, setting := faults.Plan{Faults: w.faults}, o.setting
+	setting.Realistic = w.machine != nil
 	setting.NoPreemption, setting.LoopbackFails = !stress.Preempts(plan), stress.BreaksSockets(plan)
 	setting.Failed = func(status int) {
 		w.fail(stress.Succeeds, withLastOutput(w, fmt.Sprintf("it exits with status %d", status)))
@@ -113,8 +116,8 @@ func (o *ordinaryTest) build(w *World) {
 			return nil
 		}
 		run := o.run
-		run.Ended = func(parallel, skipped bool, log string) {
-			o.run.Ended(parallel, skipped, log)
+		run.Ended = func(end hooks.SimTestEnd) {
+			o.run.Ended(end)
 			w.testEnded = true
 		}
 		o.runner.SimRun(o.body, run)

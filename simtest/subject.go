@@ -154,9 +154,16 @@ func (s subject) simulate(plan faults.Plan, seed uint64, hooks world.Hooks) (out
 
 func (s subject) run(plan faults.Plan, seed uint64, hooks world.Hooks, refusals *[]limit) (outcome *finding.Outcome, err error) {
 	start := cmp.Or(s.start, s.options.start())
+	if plan.Machine != nil {
+		if !s.ofTest {
+			return nil, fmt.Errorf("%w: the plan's line \"machine\" is only for stress", ErrInvalid)
+		}
+		start = cmp.Or(plan.Machine.Start, start)
+	}
 	time.Sleep(time.Until(start))
 	w := &World{runState: runState{explicitLimit: s.options.Limit, lease: s.options.Lease, autoLimit: ordinaryLimit, faults: plan.Faults}}
 	w.start, w.isolate, w.unknownHosts = start, s.options.Isolate, &s.seen.unknownHosts
+	w.machine = plan.Machine
 	kernel := simos.Begin(w.kernelConfig(seed, s))
 	w.storage = storageOf(kernel)
 	defer func() { err = cmp.Or(err, w.storage.Close()) }()

@@ -105,6 +105,7 @@ type verdict struct {
 // record adds a violation, and reports whether the run may go on.
 func (w *World) record(v finding.Violation) (goesOn bool) {
 	v.Step, v.Time, v.Late = w.core.Journal().Steps(), w.Now(), w.testEnded && v.Property != stress.Succeeds
+	v.Expired = w.stores.kernel.Expired()
 	if w.violatedAt = &v.Time; w.accepted.accepts(v) {
 		return true
 	}
@@ -157,6 +158,7 @@ func (w *World) fail(property, what string) {
 func (w *World) failInKernel(property, what string) {
 	at := w.stores.kernel.Culprit
 	v := finding.Violation{Property: property, What: what, Process: at.Host, Site: at.Site, Test: at.Test, InCode: !at.InTest, Caller: at.Caller}
+	v.Explicit = at.Explicit
 	w.raise(waiting(v, at.Wait))
 }
 

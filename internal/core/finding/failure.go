@@ -38,7 +38,8 @@ func (o *Outcome) Violates(property string) bool {
 // Listed returns a plan that repeats the run without a random schedule, and without the faults that
 // were not triggered.
 func (o *Outcome) Listed() faults.Plan {
-	plan := faults.Plan{Choices: o.Deviations, Schedule: faults.Listed, Workload: o.Plan.Workload, Goroutines: o.Plan.Goroutines}
+	plan := search.WithoutFaults(o.Plan)
+	plan.Choices, plan.Schedule = o.Deviations, faults.Listed
 	if o.Journal != nil && plan.Goroutines != nil {
 		plan.Goroutines = &faults.Interleaving{Switches: o.Journal.Goroutines.Switches}
 	}

@@ -33,7 +33,8 @@ type decision struct {
 func (f *Failure) NoReturn() (NoReturn, bool) {
 	decisions := decisionsOf(f.Outcome)
 	violated := func(first int) bool {
-		plan := faults.Plan{Schedule: faults.Listed, Workload: f.Outcome.Plan.Workload, Goroutines: f.Outcome.Plan.Goroutines}
+		plan := search.WithoutFaults(f.Outcome.Plan)
+		plan.Schedule = faults.Listed
 		for _, t := range decisions[:first] {
 			if t.fault != nil {
 				plan.Faults = append(plan.Faults, *t.fault)

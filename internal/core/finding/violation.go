@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
 // Violation is a broken invariant.
@@ -35,6 +37,14 @@ type Violation struct {
 	// Caller has called the function whose panic statement is at Site, which may be a helper that
 	// checks many things. It is empty if a test has.
 	Caller string `json:",omitempty"`
+	// Explicit says that a panic comes from a panic statement, and is no runtime error.
+	Explicit bool `json:",omitempty"`
+
+	// Assertion marks a call of t.Error, t.Fatal or their kin. Fatal says that the call ends its
+	// test, and Bare that the call has no message, as t.Fail has none.
+	Assertion, Fatal, Bare bool `json:",omitempty"`
+	// Expired is the last timer that a pause had outlasted by then. It is zero without a pause.
+	Expired simos.Timer `json:",omitzero"`
 }
 
 // SameFinding reports whether two violations show one bug, whatever faults have led to them.

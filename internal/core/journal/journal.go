@@ -167,9 +167,14 @@ type Scheduling struct {
 	// reached.
 	Switches []faults.Switch
 	Missed   int
-	// Overtaken is the line of a test's own sleep or deadline that expired in or after a pause.
+	// Overtaken is always empty.
+	//
+	// Deprecated: A violation names the timer that has expired.
 	Overtaken string
 	Spawned   int // the goroutines that processes have started
+	// Visits counts the operations at which a goroutine could have been switched. It measures the
+	// cost of a run independently of the machine's load.
+	Visits int `json:",omitempty"`
 }
 
 // Citation lists the indexes of the events that the error of a check is about.

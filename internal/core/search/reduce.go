@@ -20,7 +20,8 @@ func (s *Shrinker[Subject]) reduce() {
 		return
 	}
 	fired := s.withFaults(slices.DeleteFunc(slices.Clone(s.Trial.Plan.Faults), func(f faults.Fault) bool { return !slices.Contains(s.Fired, f) }))
-	inDefaultOrder := faults.Plan{Faults: fired.Faults, Workload: fired.Workload, Goroutines: fired.Goroutines}
+	inDefaultOrder := WithoutFaults(fired)
+	inDefaultOrder.Faults = fired.Faults
 	if random(fired) {
 		s.tryEach(inDefaultOrder, fired)
 	} else {
@@ -97,4 +98,10 @@ func (s *Shrinker[Subject]) tryEach(plans ...faults.Plan) bool {
 		}
 	}
 	return false
+}
+
+// WithoutFaults returns a plan with the same workload, goroutine switches and machine, but without
+// faults and with the default order of tasks.
+func WithoutFaults(plan faults.Plan) faults.Plan {
+	return faults.Plan{Workload: plan.Workload, Goroutines: plan.Goroutines, Machine: plan.Machine}
 }

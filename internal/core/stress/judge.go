@@ -85,7 +85,7 @@ func classOf(plan faults.Plan, v finding.Violation, overtaken bool) Class {
 }
 
 func classOfFailure(f *finding.Failure) Class {
-	return classOf(f.Outcome.Plan, f.Violation, f.Outcome.Journal.Goroutines.Overtaken != "")
+	return classOf(f.Outcome.Plan, f.Violation, f.Violation.Expired.OfTest)
 }
 
 // judge returns the class of a shrunk failure. It is a bug if it needs a goroutine to stop in a
@@ -105,7 +105,7 @@ func judge(f *finding.Failure) Class {
 		if s.Span == 0 {
 			s.Span, s.After = injection.MaxPause, false
 		}
-		if slow := again(f, only(f, s), world.Hooks{}); slow != nil && slow.Outcome.Journal.Goroutines.Overtaken == "" {
+		if slow := again(f, only(f, s), world.Hooks{}); slow != nil && !slow.Violation.Expired.OfTest {
 			return Timing
 		}
 	}

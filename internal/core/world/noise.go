@@ -109,9 +109,10 @@ func (w *World) interleave() (record func()) {
 		k.TraceTurns()
 	}
 	return func() {
-		w.journal.Goroutines = journal.Scheduling{Checksum: k.Checksum(), Overtaken: k.Overtaken(), Spawned: k.Spawned()}
+		w.journal.Goroutines = journal.Scheduling{Checksum: k.Checksum(), Spawned: k.Spawned()}
 		if in != nil {
 			w.journal.Goroutines.Switches, w.journal.Goroutines.Missed = in.Fired(), in.Missed
+			w.journal.Goroutines.Visits = in.Visits
 		}
 		if w.Hooks.Turns != nil {
 			w.Hooks.Turns(k.Turns())

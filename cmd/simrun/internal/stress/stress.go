@@ -137,7 +137,7 @@ func (s *session) build(ctx context.Context) error {
 		}
 		var tests []*Test
 		for _, name := range names {
-			if strings.HasPrefix(name, "Example") {
+			if !strings.HasPrefix(name, "Test") {
 				s.Examples++
 			} else {
 				tests = append(tests, &Test{TestedPackage: p, Name: name, binary: b})

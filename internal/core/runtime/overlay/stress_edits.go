@@ -20,7 +20,7 @@ func stressEdits() map[string][]edit {
 		"time/time.go": {imports("simstress", "runtime"), importSys, prologue("Now", work), prologue("Since", work)},
 		"testing/testing.go": {
 			replace("registerCover(deps.InitRuntimeCoverage())", "if simInTest() { return simStart(tests) }; "+
-				"if SimWrap != nil { simWrapAll(deps, tests, examples) }; §"),
+				"if SimWrap != nil { simWrapAll(deps, tests, fuzzTargets, examples) }; §"),
 			prologue("tRunner", "runtime.SimTestBegins(t.name)"),
 			prologue("(t *T) report", "if t.level == 1 { defer runtime.SimTestEnds(t.name, t.Failed()) }"),
 			// Its call of Fail would end the run as a failed assertion, and hide the panic.

@@ -11,6 +11,8 @@ type Culprit struct {
 	Test   string
 	Wait   Wait   // for a goroutine that waits for ever, without its stacks
 	Caller string // see finding.Violation
+	// Explicit says that a panic comes from a panic statement, and is no runtime error.
+	Explicit bool
 }
 
 // report calls Panic, Deadlock or their like, which find the culprit in Kernel.Culprit.

@@ -166,6 +166,7 @@ func (p *Process) died(death hooks.SimDeath) {
 				k.Culprit.Test = test
 				if _, accident := death.Panic.(runtime.Error); !accident {
 					k.Culprit.Caller = callerInCode(frames)
+					k.Culprit.Explicit = true
 				}
 				k.Panic(fmt.Sprintf("%s panics: %s%s", p.state.Host, text, stack))
 			}

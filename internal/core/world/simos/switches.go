@@ -39,6 +39,8 @@ type Interleaver struct {
 	Watch func(*Visit)
 	// Missed counts the switches of the plan that were not reached.
 	Missed int
+	// Visits counts all visits of the run.
+	Visits int
 
 	fired        []faults.Switch
 	listed       bool
@@ -173,6 +175,7 @@ func (p *Process) visiting(pc uintptr, kind hooks.SimVisit) {
 		w.visits = append(w.visits, 0)
 	}
 	w.visits[line.number]++
+	in.Visits++
 	v := &w.visit
 	*v = Visit{Source: line.Source, Process: p.state.Host, Self: self, Kind: kind, Paused: w.paused}
 	v.Here, w.paused = faults.Switch{File: line.file, Line: line.Line, Goroutine: GoroutineID(self.Lineage), Occurrence: w.visits[line.number]}, 0
@@ -303,34 +306,10 @@ func (p *Process) work(w *worker) {
 	in.busy += w.instant - began
 }
 
-// settingTimer is hooks.SimProcess.SettingTimer. A timer is the test's own if a line of the test is
-// among its callers: a deadline that the test has given to the code is the test's too.
-func (p *Process) settingTimer() uintptr {
-	for _, pc := range callers() {
-		if placeOf(pc).test {
-			return pc
-		}
-	}
-	return 0
-}
-
 // Spawned counts the goroutines that processes have started.
 func (k *Kernel) Spawned() (count int) {
 	for _, p := range k.processes {
 		count += p.state.Spawned
 	}
 	return count
-}
-
-// Overtaken returns the line of the test's first sleep or deadline that was pending during a pause,
-// and then expired. It is "" if there is none. k may be nil.
-func (k *Kernel) Overtaken() string {
-	if k != nil {
-		for _, p := range k.processes {
-			if pc := p.state.Overtaken; pc != 0 {
-				return callSite([]uintptr{pc})
-			}
-		}
-	}
-	return ""
 }

@@ -28,6 +28,8 @@ type TestSetting struct {
 	Dir       string
 	// NoPreemption lets each goroutine run until it blocks.
 	NoPreemption bool
+	// Realistic selects the machine of faults.Machine, in place of the ideal one.
+	Realistic bool
 	// LoopbackFails makes the connections within the process injection points.
 	LoopbackFails bool
 	// Timeout is the virtual time after which Stuck is called. A deadlock leaves no goroutine of a
@@ -54,6 +56,7 @@ var wholeBinary = sync.OnceValue(func() *Image {
 func (p *Process) ExecTest(s TestSetting) error {
 	p.program, p.loopbackFails = true, s.LoopbackFails
 	p.state.Test, p.state.Confined, p.state.NoPreemption = true, simdisk.Supported, s.NoPreemption
+	p.state.Realistic = s.Realistic
 	p.state.Died = func(death hooks.SimDeath) {
 		switch text := fmt.Sprint(death.Panic); {
 		case text == hooks.SimSynctestBlocked || text == hooks.SimSynctestLeaks:

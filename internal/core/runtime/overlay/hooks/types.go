@@ -59,10 +59,14 @@ type SimProcess = struct {
 	Visiting func(pc uintptr, kind SimVisit)
 	// Entered counts the goroutines of the harness that have entered it.
 	Entered uint64
-	// SettingTimer, if set, is called before a timer is set. It returns the line of the test that
-	// sets it, or 0. Overtaken is the first such timer that was pending in a pause, and then fired.
-	SettingTimer             func() uintptr
-	Overtaken                uintptr
+	// SettingTimer, if set, is called before a timer is set. It returns the user's line that sets
+	// it, or 0, and whether that line is a test's.
+	SettingTimer func() (site uintptr, ofTest bool)
+	// ExpiredOfTest is the line of the test's last sleep or deadline that was pending in a pause,
+	// and then fired. ExpiredOther is the same for tickers, and for the timers of other code.
+	ExpiredOfTest, ExpiredOther uintptr
+	// ExpiredInPause says that a timer of either kind has fired while a pause lasted.
+	ExpiredInPause           bool
 	PausesBegun, PausesEnded int
 
 	// Syscall, if set, replaces the system calls of its goroutines on Linux.
@@ -75,6 +79,8 @@ type SimProcess = struct {
 	// works. Synctests counts the calls of synctest.Test that have not returned.
 	Test      bool
 	Synctests int
+	// Realistic says that the test runs on the realistic machine of faults.Machine.
+	Realistic bool
 	// Panicking, if set, is called when a panic begins, on its goroutine.
 	Panicking func(value any)
 	// NoPreemption lets each goroutine run until it blocks, except in synctest.Test.
@@ -140,8 +146,21 @@ type SimSwitchHooks = struct {
 type SimTestRun = struct {
 	Pattern string // as of -test.run; empty for that of the test binary
 	Match   func(pattern, name string) (bool, error)
-	Linger  int64                                    // nanoseconds for which goroutines go on if the package has a later test
-	Ended   func(parallel, skipped bool, log string) // of a top-level test
+	Linger  int64 // nanoseconds for which goroutines go on if the package has a later test
+	// Shuffle, unless it is 0, orders the tests as that value of -test.shuffle does.
+	Shuffle int64
+	// Parallel is the value of -test.parallel.
+	Parallel int
+	// Ended is called for each top-level test that has run.
+	Ended func(SimTestEnd)
+}
+
+// SimTestEnd describes a top-level test that has ended.
+type SimTestEnd = struct {
+	Parallel, Skipped bool
+	// Matched is false if the pattern asks for a subtest that the test does not have.
+	Matched bool
+	Log     string
 }
 
 // SimSyscall is a system call. An argument that points into the caller's stack, which may move, is

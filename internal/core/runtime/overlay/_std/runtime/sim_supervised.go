@@ -26,7 +26,18 @@ func simDivert(data *byte, n int32) bool {
 }
 
 // SimTestBegins names the test of the calling goroutine. In a simulation its children inherit that.
-func SimTestBegins(name string) { getg().sim.test = name }
+func SimTestBegins(name string) {
+	s := &getg().sim
+	s.test = name
+	if s.process == nil || !s.process.Realistic || name == "" || s.synctest != nil {
+		return
+	}
+	// A test's goroutines are named after the test, so a plan holds whichever other tests run.
+	s.lineage = uint64(len(name))
+	for i := range len(name) {
+		s.lineage = simMix(s.lineage, uint64(name[i]))
+	}
+}
 
 // SimTestEnds is called when the result of a top-level test has been printed.
 func SimTestEnds(name string, failed bool) {

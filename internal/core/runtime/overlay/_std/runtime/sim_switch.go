@@ -31,8 +31,9 @@ type simTimerState struct {
 	lineage, fired uint64
 	simOrigin
 	setter      *SimProcess
-	ownSite     uintptr // see SimProcess.SettingTimer
-	pausesEnded int     // when it was set
+	site        uintptr // see SimProcess.SettingTimer
+	ofTest      bool
+	pausesEnded int // when it was set
 }
 
 //go:nosplit
@@ -160,7 +161,7 @@ func simSetSleep(t *timer) {
 		gp.sim.visit = SimOperation
 		simSetTimer(t)
 	} else {
-		t.sim.setter, t.sim.ownSite = nil, 0
+		t.sim.setter, t.sim.site = nil, 0
 	}
 }
 
@@ -168,8 +169,10 @@ func simSetSleep(t *timer) {
 func simSetTimer(t *timer) {
 	gp := getg()
 	p := gp.sim.process
-	if t.sim.setter, t.sim.ownSite = p, 0; p != nil && p.SettingTimer != nil && simMayCallHarness() {
-		t.sim.ownSite, t.sim.pausesEnded = p.SettingTimer(), p.PausesEnded
+	t.sim.setter, t.sim.site = p, 0
+	if p != nil && p.SettingTimer != nil && simMayCallHarness() {
+		t.sim.site, t.sim.ofTest = p.SettingTimer()
+		t.sim.pausesEnded = p.PausesEnded
 	}
 }
 
@@ -177,8 +180,17 @@ func simSetTimer(t *timer) {
 func simFireTimer(gp *g, t *timer) {
 	t.sim.fired++
 	gp.sim.lineage, gp.sim.children, gp.sim.simOrigin = t.sim.lineage, t.sim.fired, t.sim.simOrigin
-	if p := t.sim.setter; t.sim.ownSite != 0 && t.period == 0 && p.PausesBegun > t.sim.pausesEnded && p.Overtaken == 0 {
-		p.Overtaken = t.sim.ownSite
+	p := t.sim.setter
+	if t.sim.site == 0 || p.PausesBegun <= t.sim.pausesEnded {
+		return
+	}
+	if p.PausesBegun > p.PausesEnded {
+		p.ExpiredInPause = true
+	}
+	if t.sim.ofTest && t.period == 0 {
+		p.ExpiredOfTest = t.sim.site
+	} else {
+		p.ExpiredOther = t.sim.site
 	}
 }
 

@@ -11,6 +11,9 @@ func (c *common) simulated() bool { return c.name != "" && runtime.SimOn() }
 // it was taken.
 func (c *common) simReport(message string, failed, fatal bool) bool {
 	const skip = 3 // callSite, simReport, and the exported method
+	if failed && simInTest() {
+		c.simFail(fatal)
+	}
 	return runtime.SimReport(runtime.SimTestCall{Site: c.callSite(skip), Message: message, Test: c.name, Failed: failed, Fatal: fatal})
 }
 

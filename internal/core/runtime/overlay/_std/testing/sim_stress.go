@@ -6,8 +6,10 @@ package testing
 import (
 	"context"
 	"flag"
+	"math/rand"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 )
@@ -21,11 +23,34 @@ var simOuterFlags *flag.FlagSet
 
 func init() { simOuterFlags = flag.CommandLine }
 
+// simRootKey is the key of a simulated process's root test in its locals.
+const simRootKey = "testing.root"
+
 func simInTest() bool { return runtime.SimInTest() }
 
 func simRefuse(what string) {
 	if simInTest() {
 		runtime.SimMisuse(what + ", which measures the real machine")
+	}
+}
+
+// simFail records a failure that the simulation takes, since the test may go on after it.
+// The real test that has started the simulation stays as it is.
+func (c *common) simFail(fatal bool) {
+	root := c
+	for root.parent != nil {
+		root = root.parent
+	}
+	if root != runtime.SimCurrent().Locals[simRootKey] {
+		return
+	}
+	for test := c; test != nil; test = test.parent {
+		test.mu.Lock()
+		test.failed = true
+		if test == c && fatal {
+			test.finished = true
+		}
+		test.mu.Unlock()
 	}
 }
 
@@ -43,10 +68,13 @@ func simAwait(ended chan bool) bool {
 	return <-ended
 }
 
-// simWrapAll passes examples off as tests, so that the harness can list them.
-func simWrapAll(deps testDeps, tests []InternalTest, examples []InternalExample) {
+// simWrapAll passes fuzz tests and examples off as tests, so that the harness can list them.
+func simWrapAll(deps testDeps, tests []InternalTest, fuzzTests []InternalFuzzTarget, examples []InternalExample) {
 	var wrapped []InternalTest
 	for _, test := range tests {
+		wrapped = append(wrapped, InternalTest{test.Name, SimWrap})
+	}
+	for _, test := range fuzzTests {
 		wrapped = append(wrapped, InternalTest{test.Name, SimWrap})
 	}
 	for _, example := range examples {
@@ -87,17 +115,23 @@ func (m *M) simRun() int {
 
 // simRunTests is runTests without the state that all runs would share.
 func simRunTests(tests []InternalTest) (passed bool) {
-	const parallel = 4 // as many as the process has cores
 	run, pattern := runtime.SimCurrent().Locals["testing"].(*runtime.SimTestRun), *match
 	if run.Pattern != "" {
 		pattern = run.Pattern
+	}
+	if run.Shuffle != 0 {
+		tests = slices.Clone(tests)
+		rand.New(rand.NewSource(run.Shuffle)).Shuffle(len(tests), func(i, k int) {
+			tests[i], tests[k] = tests[k], tests[i]
+		})
 	}
 	var log strings.Builder
 	ctx, cancel := context.WithCancel(context.Background())
 	root := &T{
 		common: common{signal: make(chan bool, 1), barrier: make(chan bool), w: &log, ctx: ctx, cancelCtx: cancel},
-		tstate: newTestState(parallel, newMatcher(run.Match, pattern, "-test.run", *skip)),
+		tstate: newTestState(run.Parallel, newMatcher(run.Match, pattern, "-test.run", *skip)),
 	}
+	runtime.SimCurrent().Locals[simRootKey] = &root.common
 	var ran []*T
 	tRunner(root, func(root *T) {
 		for _, test := range tests {
@@ -108,7 +142,8 @@ func simRunTests(tests []InternalTest) (passed bool) {
 		}
 	})
 	for _, t := range ran {
-		run.Ended(t.isParallel, t.skipped, strings.TrimSpace(string(t.output)))
+		log := strings.TrimSpace(string(t.output))
+		run.Ended(runtime.SimTestEnd{Parallel: t.isParallel, Skipped: t.skipped, Matched: t.ran, Log: log})
 	}
 	if len(ran) > 0 && !ran[0].skipped && ran[len(ran)-1].name != tests[len(tests)-1].Name {
 		time.Sleep(time.Duration(run.Linger))
