@@ -21,8 +21,8 @@ type explained struct {
 	replay freshReplay
 }
 
-// explain tells the story of each failure, and replays those of a search in a fresh process. An
-// error says why that was impossible.
+// explain tells the story of each failure, and replays those of a search in a fresh process: see
+// replayFailures. An error says why that was impossible.
 func (c checkID) explain(t testing.TB, failures []*finding.Failure) (all []explained, err error) {
 	var runs []recordedRun
 	var replayed []int
@@ -34,7 +34,7 @@ func (c checkID) explain(t testing.TB, failures []*finding.Failure) (all []expla
 			searched, runs, replayed = s, append(runs, recordFailure(f)), append(replayed, i)
 		}
 	}
-	verdicts, err := c.replayFresh(t, searched, runs)
+	verdicts, err := c.replayFailures(t, searched, runs)
 	for i, v := range verdicts {
 		all[replayed[i]].replay = v
 	}

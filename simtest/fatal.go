@@ -6,7 +6,6 @@ package simtest
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -20,20 +19,6 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/world"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
-
-// superviseTests returns only in the process that is to run the tests.
-func superviseTests() {
-	joined, err := worker.Join()
-	if !joined && worker.Wanted() {
-		var status int
-		if status, err = worker.Supervise(os.Stderr, worker.Again); err == nil {
-			os.Exit(status)
-		}
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "fencepost: a fatal error will end all tests, since they cannot be supervised:", err)
-	}
-}
 
 // fatalFailure returns the failure of a search that has ended an earlier worker, or nil.
 func (s subject) fatalFailure() *finding.Failure {

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"testing"
@@ -19,7 +20,7 @@ import (
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
 
-// errReplaying keeps a fresh process from repeating the searches before the one that it is for.
+// errReplaying keeps a fresh process from repeating searches.
 var errReplaying = errors.New("simtest: this process only replays the runs of a later Check")
 
 // recordedRun is a run of this process that another is to repeat.
@@ -31,9 +32,9 @@ type recordedRun struct {
 }
 
 type freshQuestion struct {
-	Test  string
-	Check int
-	Runs  []recordedRun
+	Test    string
+	Callers string
+	Runs    []recordedRun
 }
 
 // replayedRun is what the fresh process has seen.
@@ -73,28 +74,41 @@ func (s subject) replay(run recordedRun) (r replayedRun) {
 	return r
 }
 
-// answerReplays is all that a Check does in a fresh process. The one that is asked ends the test.
+// repeats reports whether the replay is the recorded run, with its failure if it has one.
+func (r replayedRun) repeats(run recordedRun) bool {
+	return r.Checksum == run.Checksum && r.Fails == (run.StopAt != nil)
+}
+
+func (q freshQuestion) isRepeatedBy(replays []replayedRun) bool {
+	return slices.EqualFunc(replays, q.Runs, replayedRun.repeats)
+}
+
+// answerReplays is all that a Check does in a fresh process. A loop may call Check with its worlds
+// in another order here, so each call from the right lines replies, until one repeats all the runs.
 func (c checkID) answerReplays(t testing.TB, prepare func() (subject, error)) {
-	answered, err := worker.Answer(func(q freshQuestion) (replies []replayedRun, _ bool) {
-		if q.Test != c.test || q.Check != c.number {
-			return nil, false
-		}
-		s, err := prepare()
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, run := range q.Runs {
-			r := s.replay(run)
-			if r.Checksum == run.Checksum {
-				r.Turns = nil
-			}
-			replies = append(replies, r)
-		}
-		return replies, true
-	})
+	q, err := worker.Question[freshQuestion]()
 	if err != nil {
 		t.Fatal(err)
-	} else if answered {
+	}
+	if q.Test != c.test || q.Callers != c.callers {
+		return
+	}
+	s, err := prepare()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var replays []replayedRun
+	for _, run := range q.Runs {
+		r := s.replay(run)
+		if r.Checksum == run.Checksum {
+			r.Turns = nil
+		}
+		replays = append(replays, r)
+	}
+	if err := worker.Reply(replays); err != nil {
+		t.Fatal(err)
+	}
+	if q.isRepeatedBy(replays) {
 		t.SkipNow()
 	}
 }
@@ -105,40 +119,109 @@ type freshReplay struct {
 	difference string // "" if the run was the same
 }
 
-// replayFresh returns a verdict for each run. An error says why they could not be checked.
-func (c checkID) replayFresh(t testing.TB, s subject, runs []recordedRun) ([]freshReplay, error) {
-	verdicts := make([]freshReplay, len(runs))
-	if _, real := t.(*testing.T); !real || c.test == "" || len(runs) == 0 || !simos.Available() || !worker.MayAsk() {
-		return verdicts, nil
+// freshRequest has all that a replay needs, so that it can follow the end of the test.
+type freshRequest struct {
+	freshQuestion
+	turns [][]simos.Turn // of each run, in this process
+	limit time.Duration
+}
+
+// requestReplay returns nil if there is nothing that a fresh process could replay.
+func (c checkID) requestReplay(t testing.TB, s subject, runs []recordedRun) *freshRequest {
+	if _, ok := t.(*testing.T); !ok || c.test == "" || len(runs) == 0 || !simos.Available() {
+		return nil
 	}
-	limit := max(s.options.shrinkBudget(), time.Duration(2*len(runs))*s.seen.pace.longestRun())
-	replies, err := worker.Ask[freshQuestion, []replayedRun](c.test, freshQuestion{c.test, c.number, runs}, limit)
-	if err != nil {
-		return verdicts, fmt.Errorf("no run was replayed in a fresh process: %w", err)
+	request := &freshRequest{freshQuestion: freshQuestion{c.test, c.callers, slices.Clone(runs)}}
+	for _, run := range request.Runs {
+		request.turns = append(request.turns, s.replay(run).Turns)
 	}
-	for i, there := range replies {
-		if verdicts[i].lost = runs[i].StopAt != nil && !there.Fails; there.Checksum != runs[i].Checksum {
-			verdicts[i].difference = firstDifferentTurn(s.replay(runs[i]).Turns, there.Turns)
-		} else if verdicts[i].lost {
-			verdicts[i].difference = "its goroutines run in the same order, so a value differs"
+	request.limit = max(s.options.shrinkBudget(), time.Duration(2*len(runs))*s.seen.pace.longestRun())
+	return request
+}
+
+// send returns a verdict for each run. An error says why they could not be checked.
+func (r *freshRequest) send() (verdicts []freshReplay, err error) {
+	replies, err := worker.Ask[freshQuestion, []replayedRun](r.Test, r.freshQuestion, r.limit)
+	if err != nil && !slices.ContainsFunc(replies, r.isRepeatedBy) {
+		return nil, fmt.Errorf("no run was replayed in a fresh process: %w", err)
+	}
+	for i, run := range r.Runs {
+		closest := slices.MaxFunc(replies, func(a, b []replayedRun) int {
+			return cmp.Compare(r.agreement(i, a[i]), r.agreement(i, b[i]))
+		})[i]
+		verdict := freshReplay{lost: run.StopAt != nil && !closest.Fails}
+		if closest.Checksum != run.Checksum {
+			verdict.difference = firstDifferentTurn(r.turns[i], closest.Turns)
+		} else if verdict.lost {
+			verdict.difference = "its goroutines run in the same order, so a value differs"
 		}
+		verdicts = append(verdicts, verdict)
 	}
 	return verdicts, nil
 }
 
+// agreement ranks the replays of the run with that index. The highest is taken to be of its world.
+func (r *freshRequest) agreement(index int, replay replayedRun) int {
+	run := r.Runs[index]
+	switch {
+	case replay.repeats(run):
+		return math.MaxInt
+	case replay.Checksum == run.Checksum:
+		return math.MaxInt - 1
+	default:
+		return commonTurns(r.turns[index], replay.Turns)
+	}
+}
+
+// replayFailures returns a verdict for each failure if the test runs alone. Otherwise it prints
+// them after all tests, since the fresh process runs the setup and the teardown of TestMain.
+func (c checkID) replayFailures(t testing.TB, s subject, runs []recordedRun) ([]freshReplay, error) {
+	if !worker.ReplaysFailures() {
+		return nil, nil
+	}
+	request := c.requestReplay(t, s, runs)
+	if request == nil {
+		return nil, nil
+	}
+	if c.alone {
+		return request.send()
+	}
+	worker.AfterTests(request.printVerdicts)
+	return nil, nil
+}
+
+func (r *freshRequest) printVerdicts() {
+	verdicts, err := r.send()
+	if err != nil {
+		fmt.Printf("%s: %v\n", r.Test, err)
+	}
+	for i, verdict := range verdicts {
+		if note := verdict.note(); note != "" {
+			fmt.Printf("%s violated %q%s", r.Test, r.Runs[i].StopAt.PlainName(), note)
+		}
+	}
+}
+
+// commonTurns returns the length of the common prefix.
+func commonTurns(here, there []simos.Turn) (count int) {
+	for count < min(len(here), len(there)) && here[count] == there[count] {
+		count++
+	}
+	return count
+}
+
 func firstDifferentTurn(here, there []simos.Turn) string {
-	at := func(turns []simos.Turn, i int) string {
-		if i < len(turns) {
-			return turns[i].String()
+	if slices.Equal(here, there) {
+		return "it differs in this process too, from one time to the next"
+	}
+	step := commonTurns(here, there)
+	at := func(turns []simos.Turn) string {
+		if step < len(turns) {
+			return turns[step].String()
 		}
 		return "the run is over"
 	}
-	for i := range max(len(here), len(there)) {
-		if at(here, i) != at(there, i) {
-			return fmt.Sprintf("scheduling step %d is the first that differs\n  in the search: %s\n  in the replay: %s", i+1, at(here, i), at(there, i))
-		}
-	}
-	return "it differs in this process too, from one time to the next"
+	return fmt.Sprintf("scheduling step %d is the first that differs\n  in the search: %s\n  in the replay: %s", step+1, at(here), at(there))
 }
 
 // note returns what the report of a failure says of its replay.
@@ -151,10 +234,18 @@ func (r freshReplay) note() string {
 	return "\nreplay    This failure recurs in a fresh process, but " + r.difference + "\n"
 }
 
-// checkSamples returns a warning if a passing run of the search does not replay.
+// checkSamples returns a warning if a passing run of the search does not replay. It checks that
+// only on request, since the fresh process runs TestMain beside the other tests.
 func (c checkID) checkSamples(t testing.TB, s subject) (warning string, err error) {
-	runs := s.seen.samples.runs
-	verdicts, err := c.replayFresh(t, s, runs)
+	if !worker.ReplaysPasses() {
+		return "", nil
+	}
+	request := c.requestReplay(t, s, s.seen.samples.runs)
+	if request == nil {
+		return "", nil
+	}
+	runs := request.Runs
+	verdicts, err := request.send()
 	for i, v := range verdicts {
 		if v.difference != "" {
 			return fmt.Sprintf("nondeterminism: a run differs in a fresh process, so a failure may not repeat: %s\n  Options{Seed: %d, Plan: %q}",

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fencepost-sim/fencepost/faults"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/search"
 )
 
@@ -195,6 +196,9 @@ func (o Options) resolved() (Options, error) {
 		fromEnvironment(&o.KeepGoing, "FENCEPOST_KEEP_GOING", "true or false", strconv.ParseBool),
 	)
 	err = cmp.Or(err, o.check())
+	if wrong := worker.CheckSettings(); wrong != nil && err == nil {
+		err = fmt.Errorf("%w: %w", ErrInvalid, wrong)
+	}
 	o.Seed, o.Runs = cmp.Or(o.Seed, 1), max(0, cmp.Or(o.Runs, 100))
 	o.defaultBudget = o.defaultBudget || o.Budget == 0
 	o.Budget, o.ClockSkew = cmp.Or(o.Budget, 20*time.Second), cmp.Or(o.ClockSkew, 30*time.Second)

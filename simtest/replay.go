@@ -15,6 +15,7 @@ import (
 
 	"github.com/fencepost-sim/fencepost/internal/core/finding"
 	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay"
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 	"github.com/fencepost-sim/fencepost/internal/core/world/simos"
 )
@@ -46,6 +47,11 @@ func (o Options) withReplay() Options {
 type checkID struct {
 	test   string
 	number int // among those of the test, from 1
+	// callers is the stack of the call. Unlike number, it holds in a process that makes the test's
+	// calls in another order.
+	callers string
+	// alone says that a fresh process cannot disturb another test, and so may start at once.
+	alone bool
 	// finding numbers the failures of Options.KeepGoing, which may violate the same invariant.
 	finding int
 }
@@ -63,7 +69,7 @@ func checkCount(t testing.TB) *atomic.Int64 {
 }
 
 func nextCheck(t testing.TB) checkID {
-	return checkID{test: t.Name(), number: int(checkCount(t).Add(1))}
+	return checkID{test: t.Name(), number: int(checkCount(t).Add(1)), callers: worker.Callers()}
 }
 
 // selected applies -simtest.check. It is meant for the test that -run names, although go test also

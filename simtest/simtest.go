@@ -36,8 +36,9 @@ var ErrNothingHappens = errors.New("simtest: nothing happens")
 // done that. With FENCEPOST_OVERLAY=off, the tests run without it and log what is not
 // simulated. If it is missing for another reason, each simulation fails.
 //
-// The tests run in a worker process. If a simulated process has a fatal error, such as a stack
-// overflow, that is a finding, and the other tests go on in a new worker.
+// If a simulated process has a fatal error, such as a stack overflow, that is a finding. The test
+// binary then starts again, with TestMain, for the tests that remain. FENCEPOST_SUPERVISOR=off
+// prevents that.
 //
 // With go test -cover, a pass ends by naming the exported functions that no run has called, and the
 // share of error branches that runs have reached.
@@ -50,7 +51,7 @@ func Main(m *testing.M) {
 // binary that will run the tests.
 func Setup() {
 	overlay.Rebuild()
-	superviseTests()
+	worker.Start()
 }
 
 // Check searches for a run that violates an invariant. If it finds one, it fails the test with the
@@ -65,8 +66,9 @@ func Setup() {
 // While it searches, Check keeps the program's GC percent between 100 and 800, aiming at 128 MiB of
 // garbage for each core. It restores the setting, and leaves it alone if GOGC is set.
 //
-// Check replays each failure, or else a few passing runs, in a fresh OS process. That process runs
-// the test from its start up to this call. FENCEPOST_FRESH_REPLAY=off turns it off.
+// When all tests have ended, a fresh OS process runs TestMain and a failed test again, to replay
+// its failure. FENCEPOST_FRESH_REPLAY=off prevents that. With FENCEPOST_FRESH_REPLAY=all, a Check
+// that passes replays a few runs in that way at once, while other tests may be running.
 //
 // Check first runs the plans that are kept for the test under testdata/simtest. It also fails the
 // test on any error of [Explore].

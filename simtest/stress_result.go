@@ -40,8 +40,12 @@ func searchTest(t *testing.T, body func(*testing.T), request stress.Request) (re
 	}
 	s.subject = newSubject(Options{Seed: request.Seed, Budget: request.Budget, Limit: testLimit}, s.test.build)
 	s.rerun, s.start, s.ofTest, s.shrinkFor = true, testStart, true, stress.ShrinkBudget(request.Budget)
+	s.check.alone = body == nil || worker.RunsOnly(t.Name()) // simrun stress simulates TestMain
 	if worker.Replaying() {
 		s.check.answerReplays(t, func() (subject, error) { return s.subject, nil })
+		if body == nil {
+			t.SkipNow() // the file of the result belongs to the process that asks
+		}
 		return stress.Result{Class: stress.Skipped}, nil
 	}
 	for _, test := range append([]string{t.Name()}, request.Together[min(1, len(request.Together)):]...) {

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"unsafe"
 
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/worker"
 	"github.com/fencepost-sim/fencepost/simtest"
 )
 
@@ -57,7 +58,7 @@ func afterFailedCall(bug func()) func(*simtest.World) {
 
 // dependsOnItsProcess starts one more goroutine in the process that searches.
 func dependsOnItsProcess(fails bool) func(*simtest.World) {
-	searches := os.Getenv("FENCEPOST_FRESH_REPLAY") == ""
+	searches := !worker.Replaying()
 	return func(w *simtest.World) {
 		w.Always("the process does not matter", func() error { return map[bool]error{true: errors.New("it does")}[fails && searches] })
 		w.Go("app", func(context.Context, *simtest.Process) error {
@@ -127,12 +128,14 @@ func TestAFatalErrorThatDoesNotRecurStillFails(t *testing.T) {
 }
 
 func TestARunThatDiffersInAFreshProcessIsNamed(t *testing.T) {
+	t.Setenv("FENCEPOST_FRESH_REPLAY", "all")
 	out, failed := runInner(t, "passes differently")
 	if wantAll(t, out, "passed in part", "differs in a fresh process", "is the first that differs", "in the search: goroutine ", "in the replay: "); failed {
 		t.Error(out)
 	}
+	t.Setenv("FENCEPOST_FRESH_REPLAY", "")
 	out, _ = runInner(t, "fails differently")
-	wantAll(t, out, "This failure does not recur in a fresh process")
+	wantAll(t, out, `TestInner violated "the process does not matter"`, "This failure does not recur in a fresh process")
 }
 
 func TestARunThatAllocatesGigabytesIsAbandonedAndNamed(t *testing.T) {

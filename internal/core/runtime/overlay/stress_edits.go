@@ -51,8 +51,13 @@ func switchEdits() map[string][]edit {
 			prologue("resetTimer", "simSetTimer(&t.timer)"),
 			replace("bubble.changegstatus(gp, _Gdead, _Grunning)", "simFireTimer(gp, t); §"),
 		},
-		"runtime/panic.go":   {prologue("throw", "simCrashing = true"), prologue("fatal", "simCrashing = true")},
-		"runtime/mbitmap.go": {prologue("badPointer", "simCrashing = true")}, // it dumps memory first
-		"runtime/runtime.go": {prologue("writeErrData", "if simDivert(data, n) { return }")},
+		"runtime/panic.go": {
+			prologue("throw", "simCrashing = true"), prologue("fatal", "simCrashing = true"),
+			replace("exit(4)", "simCrashed(); §"), // printing the stacks has failed twice
+		},
+		// Both a throw and a fatal signal end their report with this function.
+		"runtime/debuglog.go": {prologue("printDebugLog", "simCrashed()")},
+		"runtime/mbitmap.go":  {prologue("badPointer", "simCrashing = true")}, // it dumps memory first
+		"runtime/runtime.go":  {prologue("writeErrData", "if simDivert(data, n) { return }")},
 	}
 }

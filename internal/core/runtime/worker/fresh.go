@@ -3,6 +3,7 @@ package worker
 // Asking a fresh process. It runs the test from its start, up to the search that is asked for.
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,90 +11,150 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/fencepost-sim/fencepost/internal/core/runtime/overlay/hooks"
 	"github.com/fencepost-sim/fencepost/internal/core/text/shell"
 )
 
-// FreshVariable turns fresh processes off if it is "off". In a fresh process it names the file of
-// the question.
-const FreshVariable = "FENCEPOST_FRESH_REPLAY"
-
-// How the test binary was started. A test may change both.
-var (
-	startEnvironment = os.Environ()
-	startFolder, _   = os.Getwd()
-	question         = os.Getenv(FreshVariable)
+// These variables are set only for a fresh process.
+const (
+	questionVariable = "FENCEPOST_FRESH_QUESTION" // the file of the question
+	askerVariable    = "FENCEPOST_FRESH_ASKER"    // the pid of the process that asks
+	patternVariable  = "FENCEPOST_FRESH_PATTERN"
 )
 
-const patternVariable = "FENCEPOST_FRESH_PATTERN"
+// How the test binary was started. A test may change all three.
+var (
+	startArgs        = slices.Clone(os.Args)
+	startEnvironment = os.Environ()
+	startFolder, _   = os.Getwd()
+)
+
+// question is the file of the question for this process, or "".
+var question = ownQuestion()
+
+// ownQuestion ignores the variables in a child of a fresh process, which inherits them.
+func ownQuestion() string {
+	if asker := os.Getenv(askerVariable); asker == "" || asker != strconv.Itoa(os.Getppid()) {
+		return ""
+	}
+	return os.Getenv(questionVariable)
+}
 
 // AskedPattern returns, in a fresh process, the -test.run of the process that asks.
 func AskedPattern() string { return os.Getenv(patternVariable) }
 
-// MayAsk reports whether fresh processes are to be started.
-func MayAsk() bool { return question == "" && !debugged() }
-
 // Replaying reports whether this is a fresh process.
-func Replaying() bool { return question != "" && question != "off" }
+func Replaying() bool { return question != "" }
+
+// RunsOnly reports whether -test.run selects exactly the named test.
+func RunsOnly(test string) bool {
+	pattern, _ := flagValue(startArgs[1:], "test.run")
+	return pattern == shell.RunPattern(test)
+}
+
+// AfterTests calls f when this process exits, and so after the teardown in TestMain. A fresh
+// process that starts then cannot disturb a test.
+func AfterTests(f func()) { hooks.Runtime.AtExit(f) }
+
+// Callers returns the lines on the caller's stack, which are the same in a fresh process.
+func Callers() string {
+	counters := make([]uintptr, 64)
+	frames := runtime.CallersFrames(counters[:runtime.Callers(2, counters)])
+	var lines strings.Builder
+	for {
+		frame, more := frames.Next()
+		fmt.Fprintf(&lines, "%s:%d\n", frame.File, frame.Line)
+		if !more {
+			return lines.String()
+		}
+	}
+}
 
 func self(args ...string) *exec.Cmd {
 	program, err := os.Executable()
 	if err != nil {
-		program = os.Args[0]
+		program = startArgs[0]
 	}
-	env := slices.DeleteFunc(slices.Clone(startEnvironment), func(v string) bool { return strings.HasPrefix(v, folderVariable+"=") })
-	return &exec.Cmd{Path: program, Args: append([]string{os.Args[0]}, args...), Env: env, Dir: startFolder}
+	env := slices.DeleteFunc(slices.Clone(startEnvironment), func(v string) bool {
+		return strings.HasPrefix(v, folderVariable+"=") || strings.HasPrefix(v, takeoverVariable+"=")
+	})
+	return &exec.Cmd{Path: program, Args: append([]string{startArgs[0]}, args...), Env: env, Dir: startFolder}
 }
 
-// Ask runs a test in a fresh process, in which it must call Answer.
-func Ask[Question, Reply any](test string, q Question, limit time.Duration) (reply Reply, err error) {
+// Ask runs a test in a fresh process, and returns each reply that the test gives there. With an
+// error there are none, or only those that preceded the time limit.
+func Ask[Q, R any](test string, q Q, limit time.Duration) (replies []R, err error) {
 	folder, err := os.MkdirTemp("", "fencepost-replay-")
 	if err != nil {
-		return reply, err
+		return nil, err
 	}
 	defer os.RemoveAll(folder)
 	path := filepath.Join(folder, "question")
 	encoded, err := json.Marshal(q)
 	if err = errors.Join(err, os.WriteFile(path, encoded, 0o600)); err != nil {
-		return reply, err
+		return nil, err
 	}
-	// These flags write files that belong to this process, or run more than the test.
-	args := withoutFlags(os.Args[1:], "test.run", "test.count", "test.cpu", "test.bench", "test.testlogfile", "test.gocoverdir",
-		"test.coverprofile", "test.cpuprofile", "test.memprofile", "test.blockprofile", "test.mutexprofile", "test.trace")
-	pattern, _ := flagValue(os.Args[1:], "test.run")
-	template := self(append([]string{"-test.run=" + shell.RunPattern(test)}, args...)...)
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	command := exec.CommandContext(ctx, template.Path)
-	command.Args, command.Dir, command.Env = template.Args, template.Dir, append(template.Env, FreshVariable+"="+path, patternVariable+"="+pattern)
+	command := freshCommand(ctx, test, path)
 	defer dieWithParent(command)()
 	ended := command.Run()
-	if encoded, err = os.ReadFile(path + ".reply"); err == nil {
-		return reply, json.Unmarshal(encoded, &reply)
-	} else if ctx.Err() != nil {
-		return reply, fmt.Errorf("it took over %v", limit.Round(time.Second))
-	} else if ended != nil {
-		return reply, fmt.Errorf("run alone, the test ends with %w before this search", ended)
+	encoded, _ = os.ReadFile(path + ".replies") // it is missing if there are none
+	for line := range bytes.Lines(encoded) {
+		var reply R
+		if json.Unmarshal(line, &reply) == nil { // a kill may have cut the last one off
+			replies = append(replies, reply)
+		}
 	}
-	return reply, errors.New("run alone, the test does not reach this search")
+	switch {
+	case ctx.Err() != nil:
+		return replies, fmt.Errorf("it took over %v", limit.Round(time.Second))
+	case len(replies) > 0:
+		return replies, nil
+	case ended != nil:
+		return nil, fmt.Errorf("run alone, the test ends with %w before this search", ended)
+	default:
+		return nil, errors.New("run alone, the test does not reach this search")
+	}
 }
 
-// Answer passes the question of this fresh process to reply, and reports whether that has answered.
-func Answer[Question, Reply any](reply func(Question) (_ Reply, answered bool)) (bool, error) {
-	var q Question
+func freshCommand(ctx context.Context, test, question string) *exec.Cmd {
+	// These flags write files that belong to this process, or run more than the test.
+	args := withoutFlags(startArgs[1:], "test.run", "test.count", "test.cpu", "test.bench", "test.testlogfile", "test.gocoverdir",
+		"test.coverprofile", "test.cpuprofile", "test.memprofile", "test.blockprofile", "test.mutexprofile", "test.trace")
+	pattern, _ := flagValue(startArgs[1:], "test.run")
+	template := self(append([]string{"-test.run=" + shell.RunPattern(test)}, args...)...)
+	command := exec.CommandContext(ctx, template.Path)
+	command.Args = template.Args
+	command.Dir = template.Dir
+	command.Env = append(template.Env,
+		questionVariable+"="+question, askerVariable+"="+strconv.Itoa(os.Getpid()), patternVariable+"="+pattern)
+	return command
+}
+
+// Question returns what this fresh process is asked.
+func Question[Q any]() (q Q, err error) {
 	encoded, err := os.ReadFile(question)
-	if err = errors.Join(err, json.Unmarshal(encoded, &q)); err != nil {
-		return false, err
+	if err != nil {
+		return q, err
 	}
-	r, answered := reply(q)
-	if !answered {
-		return false, nil
+	err = json.Unmarshal(encoded, &q)
+	return q, err
+}
+
+// Reply adds to the replies of this fresh process.
+func Reply[R any](reply R) error {
+	file, err := os.OpenFile(question+".replies", os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
 	}
-	encoded, err = json.Marshal(r)
-	return true, errors.Join(err, os.WriteFile(question+".reply", encoded, 0o600))
+	return errors.Join(json.NewEncoder(file).Encode(reply), file.Close())
 }
 
 // flagAt returns the name of the flag that begins the arguments, its value, and how many they take.

@@ -4,6 +4,9 @@
 // A worker announces each run in a file before it begins. If the worker dies, the supervisor starts
 // another, without the tests that have ended. That one repeats the announced runs one at a time. A
 // run that kills it again is fatal, and the third worker reports it without running it.
+//
+// Under simrun stress, simrun is the supervisor. Any other test binary is its own first worker, and
+// becomes the supervisor only when it dies: see takeover.go.
 package worker
 
 import (
@@ -23,6 +26,8 @@ import (
 
 // folderVariable names the folder that a worker shares with its supervisor.
 const folderVariable = "FENCEPOST_WORKER"
+
+const folderPrefix = "fencepost-worker-"
 
 // The files in that folder.
 const (
@@ -53,47 +58,68 @@ const maxUnconfirmed = 2
 // Supervise runs the commands that next returns until one survives, and returns its exit status.
 // next gets the tests that need not run again. What cannot be a finding is written to out.
 func Supervise(out io.Writer, next func(ended []string) *exec.Cmd) (status int, err error) {
-	folder, err := os.MkdirTemp("", "fencepost-worker-")
+	folder, err := os.MkdirTemp("", folderPrefix)
 	if err != nil {
 		return 0, err
 	}
 	defer os.RemoveAll(folder)
-	var confirmed, open []Death
+	s := supervisor{folder: folder, out: out}
+	return s.run(next)
+}
+
+// supervisor knows how the workers so far have died.
+type supervisor struct {
+	folder    string
+	out       io.Writer
+	confirmed []Death
+	open      []Death // no run has repeated these yet
+}
+
+func (s *supervisor) run(next func(ended []string) *exec.Cmd) (status int, err error) {
 	for {
-		known, _ := json.Marshal(slices.Concat(confirmed, open)) // it has only numbers and strings
-		if err := os.WriteFile(filepath.Join(folder, deathsFile), known, 0o600); err != nil {
+		known, _ := json.Marshal(slices.Concat(s.confirmed, s.open)) // it has only numbers and strings
+		if err := os.WriteFile(filepath.Join(s.folder, deathsFile), known, 0o600); err != nil {
 			return 0, err
 		}
-		ended, failed := endedTests(folder)
+		ended, failed := endedTests(s.folder)
 		command := next(ended)
-		command.Env = append(command.Environ(), folderVariable+"="+folder)
+		command.Env = append(command.Environ(), folderVariable+"="+s.folder)
 		interrupted, err := forwardingSignals(command)
 		if err != nil {
 			return 0, err
 		}
-		death := deathIn(folder)
-		if status = command.ProcessState.ExitCode(); status < 0 && death.Report == "" && !interrupted && command.Cancel == nil {
+		status = command.ProcessState.ExitCode()
+		death := deathIn(s.folder)
+		if status < 0 && death.Report == "" && !interrupted && command.Cancel == nil {
 			death.Report = "fatal error: " + command.ProcessState.String() + ", perhaps for lack of memory\n"
 		}
-		switch {
-		case death.Report == "" || len(death.Runs) == 0:
-			fmt.Fprint(out, death.Report)
-		case death.Runs[0].alone:
-			death.Confirmed = true
-			confirmed, open = append(confirmed, death), nil
+		if s.goesOnAfter(death) {
 			continue
-		default:
-			if open = append(open, death); len(open) <= maxUnconfirmed {
-				continue
-			}
 		}
-		if len(open) > 0 {
-			fmt.Fprint(out, open[0].unexplained())
+		if len(s.open) > 0 {
+			fmt.Fprint(s.out, s.open[0].unexplained())
 		}
-		if status < 0 || status == 0 && (failed || len(open) > 0) {
+		if status < 0 || (status == 0 && (failed || len(s.open) > 0)) {
 			status = 1
 		}
 		return status, nil
+	}
+}
+
+// goesOnAfter records the end of a worker, and reports whether another is to start.
+func (s *supervisor) goesOnAfter(death Death) bool {
+	switch {
+	case death.Report == "" || len(death.Runs) == 0:
+		fmt.Fprint(s.out, death.Report)
+		return false
+	case death.Runs[0].alone:
+		death.Confirmed = true
+		s.confirmed = append(s.confirmed, death)
+		s.open = nil
+		return true
+	default:
+		s.open = append(s.open, death)
+		return len(s.open) <= maxUnconfirmed
 	}
 }
 
@@ -158,12 +184,12 @@ func endedTests(folder string) (names []string, failed bool) {
 	return names, failed
 }
 
-// Again returns the command that runs this test binary as it was started, but for the tests that
+// again returns the command that runs this test binary as it was started, but for the tests that
 // have ended.
-func Again(ended []string) *exec.Cmd {
-	command := self(os.Args[1:]...)
+func again(ended []string) *exec.Cmd {
+	command := self(startArgs[1:]...)
 	if len(ended) > 0 {
-		skip, _ := flagValue(os.Args[1:], "test.skip")
+		skip, _ := flagValue(startArgs[1:], "test.skip")
 		command.Args = append(withoutFlags(command.Args, "test.skip"), "-test.skip="+strings.TrimPrefix(skip+"|"+shell.RunPattern(ended...), "|"))
 	}
 	command.Stdin, command.Stdout, command.Stderr = os.Stdin, os.Stdout, os.Stderr

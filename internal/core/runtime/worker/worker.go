@@ -17,14 +17,17 @@ import (
 )
 
 var (
-	folder string // "" without a supervisor
+	folder string // "" while no supervisor could read it
 	deaths []Death
 	crash  *os.File // the runtime has its descriptor, so it must stay open
 
-	mutex    sync.Mutex
-	idle     []*os.File // for announcements
-	opened   int
-	searches = map[string]int{} // by test
+	mutex  sync.Mutex
+	idle   []*os.File // for announcements
+	opened int
+	ended  *os.File
+	// unwritten has the lines for ended that precede its creation.
+	unwritten []byte
+	searches  = map[string]int{} // by test
 	// exclusive keeps other runs from being under way while a suspect is.
 	exclusive sync.RWMutex
 )
@@ -34,33 +37,54 @@ func Join() (bool, error) {
 	if folder != "" || os.Getenv(folderVariable) == "" {
 		return folder != "", nil
 	}
-	folder = os.Getenv(folderVariable)
+	shared := os.Getenv(folderVariable)
 	_ = os.Unsetenv(folderVariable) // a test may start its binary again
-	known, err := os.ReadFile(filepath.Join(folder, deathsFile))
+	known, err := os.ReadFile(filepath.Join(shared, deathsFile))
 	if err != nil {
 		return true, err
 	}
-	ended, err := os.OpenFile(filepath.Join(folder, endedFile), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
-	if err != nil {
+	if err := json.Unmarshal(known, &deaths); err != nil {
 		return true, err
 	}
-	if crash, err = os.Create(filepath.Join(folder, crashFile)); err != nil {
-		return true, err
-	}
-	hooks.Runtime.Supervise(crash.Fd(), func(name string, failed bool) { fmt.Fprintln(ended, name, failed) })
-	return true, json.Unmarshal(known, &deaths)
+	hooks.Runtime.OnTestEnd(recordEnd)
+	return true, writeTo(shared, nil)
 }
 
-// Wanted reports whether this process should start a worker, and only supervise that. A debugger
-// and a fuzzer need the tests in the process that they have started.
-func Wanted() bool {
-	_, fuzzes := flagValue(os.Args[1:], "test.fuzz")
-	_, lists := flagValue(os.Args[1:], "test.list")
-	return hooks.Runtime != nil && hooks.Runtime.Current() == nil && !fuzzes && !lists && !Replaying() && !debugged()
+// writeTo makes this process record its runs, its ended tests and its fatal error in a folder. The
+// runtime calls afterCrash, unless it is nil, when it has written the report.
+func writeTo(shared string, afterCrash func()) (err error) {
+	mutex.Lock()
+	defer mutex.Unlock()
+	ended, err = os.OpenFile(filepath.Join(shared, endedFile), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	if _, err := ended.Write(unwritten); err != nil {
+		return err
+	}
+	crash, err = os.Create(filepath.Join(shared, crashFile))
+	if err != nil {
+		return err
+	}
+	folder = shared
+	hooks.Runtime.OnCrash(crash.Fd(), afterCrash)
+	return nil
+}
+
+// recordEnd notes a top-level test that the next worker need not run.
+func recordEnd(name string, failed bool) {
+	mutex.Lock()
+	defer mutex.Unlock()
+	if ended == nil {
+		unwritten = fmt.Appendln(unwritten, name, failed)
+		return
+	}
+	fmt.Fprintln(ended, name, failed)
 }
 
 // NextSearch names the caller's next search in a way that holds in the next worker too.
 func NextSearch() string {
+	beforeSearch()
 	if folder == "" {
 		return ""
 	}

@@ -309,9 +309,13 @@ type SimHooks = struct {
 	Races    *SimRaceHooks
 	Switches SimSwitchHooks
 
-	// Supervise sends the report of a fatal error to a file, and announces the end of each
-	// top-level test. It concerns the whole test binary.
-	Supervise func(crashFD uintptr, testEnds func(name string, failed bool))
+	// These three concern the whole test binary. OnCrash sends the report of a fatal error to a
+	// file. It then calls after, unless that is nil, on the system stack of the dying process.
+	OnCrash func(report uintptr, after func())
+	// OnTestEnd announces the end of each top-level test.
+	OnTestEnd func(ended func(name string, failed bool))
+	// AtExit adds a function that os.Exit calls, as does the return from main.
+	AtExit func(f func())
 
 	// Bubble identifies the caller's simulation for Clock and Interrupt, which are called outside.
 	Bubble func() unsafe.Pointer

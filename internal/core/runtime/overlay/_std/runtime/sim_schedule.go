@@ -67,7 +67,8 @@ func (*Frames) SimHooks() *SimHooks {
 		Blocked: simBlocked, Outside: SimOutside, Unreachable: simUnreachable, OnTest: simOnTest,
 		Packages: func() []*SimPackage { return simPackages }, Isolate: simIsolate,
 		StackTop: simStackTop, Bubble: simBubble, Clock: simClock, Turn: simTurn, Interrupt: simInterrupt,
-		Callers: simCallers, Races: simRaceHooks(), Switches: simSwitchHooks(), Supervise: simSupervise,
+		Callers: simCallers, Races: simRaceHooks(), Switches: simSwitchHooks(),
+		OnCrash: simOnCrash, OnTestEnd: simOnTestEnd, AtExit: simAtExit,
 	}
 	return h
 }

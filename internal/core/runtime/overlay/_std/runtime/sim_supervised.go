@@ -2,16 +2,36 @@ package runtime
 
 // What a supervised worker needs: the names of its tests, and the report of its fatal error.
 
-import "unsafe"
-
-var (
-	simCrashFD  uintptr // 0 without a supervisor
-	simCrashing bool    // a fatal error is being printed
-	simTestEnds func(name string, failed bool)
+import (
+	"internal/runtime/exithook"
+	"unsafe"
 )
 
-func simSupervise(crashFD uintptr, testEnds func(name string, failed bool)) {
-	simCrashFD, simTestEnds = crashFD, testEnds
+var (
+	simCrashFD    uintptr // 0 without a supervisor
+	simCrashing   bool    // a fatal error is being printed
+	simAfterCrash func()
+	simTestEnds   func(name string, failed bool)
+)
+
+func simOnCrash(report uintptr, after func()) {
+	simAfterCrash = after
+	simCrashFD = report
+}
+
+func simOnTestEnd(ended func(name string, failed bool)) { simTestEnds = ended }
+
+func simAtExit(f func()) { exithook.Add(exithook.Hook{F: f, RunOnFailure: true}) }
+
+// simCrashed is called when the report of a crash is complete, just before the process exits.
+func simCrashed() {
+	if !simCrashing || simAfterCrash == nil {
+		return
+	}
+	if prof.hz.Load() != 0 {
+		setProcessCPUProfiler(0) // the timer would outlive an exec, and its signal kill the new program
+	}
+	simAfterCrash()
 }
 
 // simDivert writes the report of a fatal error to the supervisor, which decides what to show.
