@@ -1,6 +1,8 @@
-// Package testmain checks what a test binary can observe of simtest's other OS processes. Its tests
-// start their own binary, which then runs the tests of this file.
+//go:build linux || darwin
+
 package testmain
+
+// The other tests start their own binary, which then runs the tests of this file.
 
 import (
 	"context"

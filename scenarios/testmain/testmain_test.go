@@ -1,3 +1,5 @@
+//go:build linux || darwin
+
 package testmain
 
 import (
@@ -5,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 )
@@ -19,9 +20,6 @@ type result struct {
 
 // innerCommand selects inner tests by the rest of their names. Its environment has only settings.
 func innerCommand(t *testing.T, folder, tests string, settings ...string) *exec.Cmd {
-	if runtime.GOOS == "windows" {
-		t.Skip("on Windows the supervisor starts first")
-	}
 	command := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^TestInner("+tests+")$")
 	command.Env = append(settings, "INNER_FOLDER="+folder, "TMPDIR="+folder, "PATH="+os.Getenv("PATH"))
 	return command
