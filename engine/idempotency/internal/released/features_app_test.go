@@ -20,9 +20,11 @@ import (
 type transfer struct {
 	Amount *big.Int
 	UserID string `json:"user_id"`
+	// Hold has no codec, which an event records since release 1858921c.
+	Hold time.Duration
 }
 
-func transferOf(amount int64) transfer { return transfer{big.NewInt(amount), "ada"} }
+func transferOf(amount int64) transfer { return transfer{big.NewInt(amount), "ada", time.Hour} }
 
 // featureTopics has the options of the group "billing". Each topic is named after the state in
 // which the release left its event 1.
