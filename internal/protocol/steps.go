@@ -5,7 +5,10 @@ package protocol
 import (
 	"slices"
 
+	"go.mongodb.org/mongo-driver/v2/bson"
+
 	"github.com/fencepost-sim/fencepost/engine/store"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 )
 
 // The steps of the protocol. Each Store call carries the one that it performs.
@@ -197,13 +200,17 @@ var steps = []Step{
 // modify the slice.
 func Steps() []Step { return slices.Clone(steps) }
 
-// JoinsTransaction reports whether a command belongs in a transaction of the engine's caller. Only
-// a publication does: other steps could abort it, and their writes must outlast it. A command that
-// is no step is the caller's own.
-func JoinsTransaction(point store.Point) bool {
-	isPoint := func(step Step) bool { return step.Point == point }
-	return point == Publish || point == PublishStamps ||
-		!slices.ContainsFunc(steps, isPoint) && !slices.ContainsFunc(OperatorSteps(), isPoint)
+// JoinsTransaction reports whether a command belongs in a transaction of the engine's caller. A
+// publication does, and so does a command that is no step of a replica: it is an operator's, or the
+// caller's own. Other steps could abort the transaction, and their writes must outlast it.
+func JoinsTransaction(command store.Command) bool {
+	switch command.Point {
+	case Publish, PublishStamps:
+		return true
+	case OperatorRead: // A transaction refuses $unionWith, which only the overview needs.
+		return !slices.ContainsFunc(command.Pipeline, func(stage bson.D) bool { return document.Has(stage, "$unionWith") })
+	}
+	return !slices.ContainsFunc(steps, func(step Step) bool { return step.Point == command.Point })
 }
 
 // The steps around user code.
