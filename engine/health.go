@@ -13,10 +13,13 @@ import (
 )
 
 // Health returns nil if the engine can do its work, and otherwise the reason: it is closing
-// ([ErrClosed]), the database does not answer, an index is lost ([*IndexError]), the last poll has
-// failed, or every worker has a stuck handler (see SubscribeOptions.Timeout). It costs one small
-// query, and four more at most every ten seconds, and suits a readiness probe. A paused topic or a
-// backlog is not unhealthy.
+// ([ErrClosed]), the database does not answer, a unique index is lost ([*IndexError]), the last
+// poll has failed, or every worker has a stuck handler (see SubscribeOptions.Timeout). It waits for
+// one small query, and suits a readiness probe. A paused topic, a backlog, or a change to any other
+// index is not unhealthy.
+//
+// The indexes are checked in the background. A call answers from the last check, and starts the
+// next if that one is ten seconds old.
 //
 // Health also logs a warning if a replica of an older release handles events with a codec or a
 // delay. That is no error, or new replicas would never become ready in a rolling deploy. A call
@@ -38,7 +41,7 @@ func (e *Engine) health(ctx context.Context) error {
 	if _, err := e.process.FindOne(ctx, e.process.Commands.HealthCheck()); err != nil {
 		return err
 	}
-	if err := e.indexes.Health(ctx); err != nil {
+	if err := e.indexes.Health(); err != nil {
 		return err
 	}
 	return cmp.Or(e.warnOfOldReplicas(ctx), e.poller.LastError())

@@ -16,7 +16,9 @@ import (
 	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
+	"github.com/fencepost-sim/fencepost/internal/protocol/document"
 	"github.com/fencepost-sim/fencepost/sim"
+	"github.com/fencepost-sim/fencepost/sim/mongosim"
 )
 
 func (s *fixture) indexesOf(collection string) []bson.D {
@@ -24,10 +26,11 @@ func (s *fixture) indexesOf(collection string) []bson.D {
 	return reply.Documents
 }
 
+func isTTL(index bson.D) bool { return document.Has(index, "expireAfterSeconds") }
+
 // reporting returns the settings of a replica, and a function that finds a text in its reports.
 func (s *fixture) reporting(group string) (engine.Options, func(text string) bool) {
-	options, reports := s.settings(group), s.calls()
-	options.OnError = func(err error) { reports.locked(func() { reports.all = append(reports.all, err.Error()) }) }
+	options, reports := s.collecting(group)
 	return options, func(text string) bool { return strings.Contains(reports.list(), text) }
 }
 
@@ -40,7 +43,7 @@ func TestConformanceOfADroppedCollection(t *testing.T) {
 			for _, eng := range replicas {
 				s.subscribe(eng, engine.SubscribeOptions{Unordered: true}, calls.handler(0))
 			}
-			indexes := len(s.indexesOf(collection))
+			indexes := len(slices.DeleteFunc(s.indexesOf(collection), isTTL))
 			if err := s.platform.(*realPlatform).database.Collection("orionjs.pulse." + collection).Drop(s.ctx); err != nil {
 				s.Fatal(err)
 			}
@@ -57,7 +60,7 @@ func TestConformanceOfADroppedCollection(t *testing.T) {
 				})
 			}
 			s.until("all succeed", func() bool { return s.count("deliveries", succeededIn("billing")) >= 30 })
-			s.until("the indexes are back", func() bool { return len(s.indexesOf(collection)) == indexes })
+			s.until("all but the TTL index are back", func() bool { return len(s.indexesOf(collection)) == indexes })
 			s.engine(options)
 			if calls.count() != 30 || s.count("deliveries", nil) != 30 || !reported("lost while the engine ran") {
 				s.Errorf("%d calls and %d deliveries of 30 events; reported: %v", calls.count(), s.count("deliveries", nil), reported("lost"))
@@ -90,12 +93,14 @@ func TestDeliveryGoesOnAndHealthFailsIfARebuildIsRefused(t *testing.T) {
 	})
 }
 
-func TestHealthNamesTheDuplicateThatPreventsARebuild(t *testing.T) {
+func TestADuplicatePreventsOnlyItsIndexAndHealthNamesIt(t *testing.T) {
 	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
 		options, _ := s.reporting("billing")
 		eng := s.engine(options)
 		s.subscribe(eng, engine.SubscribeOptions{}, s.calls().handler(0))
+		indexes := len(s.indexesOf("history"))
 		s.dropIndex("history", lifecycle.IndexAttempts)
+		s.dropIndex("history", "pulse_history_event")
 		twin := func(id string) bson.D {
 			return bson.D{{Key: "_id", Value: id}, {Key: "deliveryId", Value: "twins"}, {Key: "attempt", Value: 1}}
 		}
@@ -114,6 +119,9 @@ func TestHealthNamesTheDuplicateThatPreventsARebuild(t *testing.T) {
 		if text := fmt.Sprint(eng.Health(s.ctx)); !strings.Contains(text, "E11000") || !strings.Contains(text, "delete the others") {
 			s.Errorf("Health says %s", text)
 		}
+		if got := len(s.indexesOf("history")); got != indexes-1 {
+			s.Errorf("%d of %d indexes exist, want all but one", got, indexes)
+		}
 	})
 }
 
@@ -122,10 +130,11 @@ func TestAnIndexThatNoCommandNamesIsRestored(t *testing.T) {
 		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
 			eng := s.engine(engine.Options{ConsumerGroup: "billing", OnError: func(error) {}})
 			indexes, wait := len(s.indexesOf("events")), 6*time.Minute
-			s.dropIndex("events", "pulse_events_expires_at_ttl")
+			s.dropIndex("events", "pulse_events_topic_created_id")
 			if _ = s.pause(s.ctx, 10*time.Second); probed {
-				if wait = time.Second; !errors.Is(eng.Health(s.ctx), engine.ErrIndex) {
-					s.Error("Health does not notice")
+				wait = time.Second
+				if err := eng.Health(s.ctx); err != nil {
+					s.Error(err)
 				}
 			}
 			if _ = s.pause(s.ctx, wait); len(s.indexesOf("events")) != indexes || eng.Health(s.ctx) != nil {
@@ -146,6 +155,108 @@ func TestAUniqueIndexUnderAnotherNameIsNotLost(t *testing.T) {
 		s.publish(eng, "a")
 		if s.untilSucceeded(1); err != nil || reported("fencepost") {
 			s.Errorf("%v; reported: %v", err, reported("fencepost"))
+		}
+	})
+}
+
+// probeFor calls Health at each check of the indexes, and expects it to pass.
+func (s *fixture) probeFor(eng *engine.Engine, checks int) {
+	for range checks {
+		_ = s.pause(s.ctx, 11*time.Second)
+		if err := eng.Health(s.ctx); err != nil {
+			s.Error(err)
+		}
+	}
+}
+
+// collecting returns the settings of a replica, and its reports.
+func (s *fixture) collecting(group string) (engine.Options, *calls) {
+	options, reports := s.settings(group), s.calls()
+	options.OnError = func(err error) { reports.locked(func() { reports.all = append(reports.all, err.Error()) }) }
+	return options, reports
+}
+
+func TestADroppedTTLIndexIsReportedOnceAndReturnsOnlyAtOpen(t *testing.T) {
+	for _, collection := range []string{"events", "deliveries", "history"} {
+		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+			options, reports := s.collecting("billing")
+			eng, name := s.engine(options), "pulse_"+collection+"_expires_at_ttl"
+			s.dropIndex(collection, name)
+			s.probeFor(eng, 3)
+			_ = s.pause(s.ctx, 6*time.Minute)
+			if slices.ContainsFunc(s.indexesOf(collection), isTTL) {
+				s.Errorf("%s is restored", name)
+			}
+			if reports.count() != 1 || !strings.Contains(reports.list(), name) {
+				s.Errorf("want one report of %s, got %q", name, reports.list())
+			}
+			s.engine(options)
+			if !slices.ContainsFunc(s.indexesOf(collection), isTTL) {
+				s.Errorf("Open has not restored %s", name)
+			}
+		})
+	}
+}
+
+func TestATunedIndexIsReportedOnceAndIsHealthy(t *testing.T) {
+	for _, c := range []struct {
+		collection string
+		change     mongosim.Modification
+	}{
+		{"subscriptions", mongosim.Modification{IndexName: "pulse_subscriptions_ordered_lease", Hidden: new(true)}},
+		{"deliveries", mongosim.Modification{IndexName: lifecycle.IndexDelivery, Hidden: new(true)}}, // it stays unique
+		{"events", mongosim.Modification{IndexName: "pulse_events_expires_at_ttl", ExpireAfterSeconds: new(int32(86400))}},
+	} {
+		runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+			options, reports := s.collecting("billing")
+			eng := s.engine(options)
+			s.subscribe(eng, engine.SubscribeOptions{}, s.calls().handler(0))
+			world := s.platform.(*virtualPlatform).world
+			_, _, err := world.Model().CollMod(mongosim.Caller{Now: world.ServerNow()}, sim.Database, "orionjs.pulse."+c.collection, c.change)
+			if err != nil {
+				s.Fatal(err)
+			}
+			s.probeFor(eng, 3)
+			s.publish(eng, "a")
+			s.untilSucceeded(1)
+			if reports.count() != 1 || !strings.Contains(reports.list(), c.change.IndexName) {
+				s.Errorf("want one report of %s, got %q", c.change.IndexName, reports.list())
+			}
+		})
+	}
+}
+
+// slowListing is a store that calls wait before it lists indexes for a running engine.
+type slowListing struct {
+	store.Store
+	wait func(context.Context) error
+}
+
+func (l slowListing) Run(ctx context.Context, c store.Command) (store.Reply, error) {
+	if c.Kind == store.ListIndexes && c.Point == protocol.HealthCheck {
+		if err := l.wait(ctx); err != nil {
+			return store.Reply{}, err
+		}
+	}
+	return l.Store.Run(ctx, c)
+}
+
+func TestHealthDoesNotWaitForTheCheckOfIndexes(t *testing.T) {
+	runInVirtualTime(t, sim.Config{}, func(s *fixture) {
+		options, listed := s.settings("billing"), 0
+		options.Store = slowListing{s.store(), func(ctx context.Context) error {
+			err := s.pause(ctx, time.Second)
+			listed++
+			return err
+		}}
+		eng := s.engine(options)
+		s.probeFor(eng, 1)
+		if listed > 0 {
+			s.Errorf("Health has waited for %d lists", listed)
+		}
+		_ = s.pause(s.ctx, 5*time.Second)
+		if listed != 4 {
+			s.Errorf("%d of 4 collections were checked", listed)
 		}
 	})
 }

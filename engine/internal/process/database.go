@@ -32,8 +32,8 @@ type IndexKeeper interface {
 	Poll()
 	// Unprotected returns an error while the collection waits for the build of a unique index.
 	Unprotected(collection string) error
-	// Refused reports whether the server has refused that build.
-	Refused(collection string) bool
+	// Unavailable reports whether that index is missing or changed, and no build is awaited.
+	Unavailable(collection string) bool
 }
 
 type noKeeper struct{}
@@ -42,7 +42,7 @@ func (noKeeper) Check(context.Context, string) error { return nil }
 func (noKeeper) Suspect()                            {}
 func (noKeeper) Poll()                               {}
 func (noKeeper) Unprotected(string) error            { return nil }
-func (noKeeper) Refused(string) bool                 { return false }
+func (noKeeper) Unavailable(string) bool             { return false }
 
 // Run sends one command, and yields the turn meanwhile. If the hinted index was dropped, or has
 // another name, it sends the command again without the hint. But a command that relies on a unique
@@ -58,7 +58,7 @@ func (p *Process) Run(ctx context.Context, command store.Command) (store.Reply, 
 	if command.Hint == "" || !store.HasCode(err, codeBadValue) || errors.Is(err, store.ErrUnknownOutcome) {
 		return reply, err
 	}
-	if !p.RenamedIndexes[command.Hint] && !p.Indexes.Refused(command.Collection) {
+	if !p.RenamedIndexes[command.Hint] && !p.Indexes.Unavailable(command.Collection) {
 		p.Indexes.Suspect()
 		if command.Hint == lifecycle.IndexDelivery || command.Hint == lifecycle.IndexAttempts {
 			return reply, err

@@ -90,6 +90,8 @@ type IndexProblem struct {
 	Cause                               error
 }
 
+const noSuchIndex = "no such index"
+
 // createTries is how many times index creation is tried. A primary that steps down continues the
 // build, and a request to its successor waits for it.
 const createTries = 3
@@ -119,7 +121,7 @@ func (s Setup) ensureIndexes(ctx context.Context, c collection) error {
 func (s Setup) missingError(c collection, missing []store.Index, cause error) error {
 	names := lifecycle.Map(missing, func(index store.Index) string { return index.Name })
 	return s.IndexError(IndexProblem{
-		c.name, strings.Join(names, ", "), strings.Join(lifecycle.Map(missing, describeWanted), ", "), "no such index", cause,
+		c.name, strings.Join(names, ", "), strings.Join(lifecycle.Map(missing, describeWanted), ", "), noSuchIndex, cause,
 	})
 }
 
@@ -143,6 +145,19 @@ func (s Setup) missingIndexes(ctx context.Context, c collection) (missing []stor
 		}
 	}
 	return missing, nil
+}
+
+// absent lists the wanted indexes that do not exist under any name. It tells the process which
+// exist under another.
+func (s Setup) absent(c collection, existing []bson.D) (missing []store.Index) {
+	for _, index := range c.indexes {
+		exists := slices.ContainsFunc(existing, func(other bson.D) bool { return sameIndex(index, other) })
+		s.RenamedIndexes[index.Name] = exists && findByName(existing, index.Name) == nil
+		if !exists {
+			missing = append(missing, index)
+		}
+	}
+	return missing
 }
 
 // isTooStrict reports whether an index could refuse the engine's writes: it is unique, and includes

@@ -14,8 +14,7 @@ import (
 	"slices"
 	"time"
 
-	"go.mongodb.org/mongo-driver/v2/bson"
-
+	"github.com/fencepost-sim/fencepost/engine/internal/lifecycle"
 	"github.com/fencepost-sim/fencepost/engine/store"
 	"github.com/fencepost-sim/fencepost/internal/protocol"
 )
@@ -23,7 +22,7 @@ import (
 const (
 	// idleInterval is how often the indexes are checked without a sign of trouble.
 	idleInterval = 5 * time.Minute
-	// healthInterval is how long Health relies on the last check.
+	// healthInterval is how often they are checked while Health is being called.
 	healthInterval = 10 * time.Second
 	// maxRebuildPause limits the backoff between builds that fail.
 	maxRebuildPause = time.Minute
@@ -31,91 +30,58 @@ const (
 	codeNamespaceNotFound = 26
 )
 
-// Keeper notices lost indexes and restores them. It implements process.IndexKeeper.
+// Keeper reports lost and changed indexes, and builds those again that it safely can. It implements
+// process.IndexKeeper.
 type Keeper struct {
 	Setup
-	lost      map[string]loss // by collection
-	checkedAt time.Duration   // monotonic
-	running   bool            // its task
-}
-
-type loss struct {
-	err     error
-	unique  bool
-	refused bool // err is why the last build failed
+	defects   map[string][]defect // by collection, as of its last check
+	reported  map[string]bool     // by index name
+	refusals  map[string]error    // by index name: why the server refused the last build
+	checkedAt time.Duration       // monotonic
+	running   bool                // its task
 }
 
 // NewKeeper returns the keeper of indexes that Prepare has just checked.
 func NewKeeper(s Setup) *Keeper {
-	return &Keeper{Setup: s, lost: map[string]loss{}, checkedAt: s.Now()}
+	return &Keeper{
+		Setup: s, defects: map[string][]defect{}, reported: map[string]bool{}, refusals: map[string]error{},
+		checkedAt: s.Now(),
+	}
 }
 
 // Unprotected returns an error while the collection waits for the build of a unique index.
 func (k *Keeper) Unprotected(collection string) error {
-	if lost := k.lost[collection]; lost.unique && !lost.refused {
-		return lost.err
+	for _, d := range k.defects[collection] {
+		if k.awaited(d) {
+			return k.errorOf(d)
+		}
 	}
 	return nil
 }
 
-// Refused reports whether the server has refused to restore the collection's indexes.
-func (k *Keeper) Refused(collection string) bool { return k.lost[collection].refused }
+// Unavailable reports whether commands must do without the collection's unique index, because the
+// server has refused its build, or an operator has changed it.
+func (k *Keeper) Unavailable(collection string) bool {
+	return slices.ContainsFunc(k.defects[collection], func(d defect) bool { return d.wanted.Unique && !k.awaited(d) })
+}
 
-// Health returns an error while an index is missing.
-func (k *Keeper) Health(ctx context.Context) error {
+// awaited reports whether writes wait for the build of the index.
+func (k *Keeper) awaited(d defect) bool {
+	return d.wanted.Unique && d.rebuildable() && k.refusals[d.wanted.Name] == nil
+}
+
+// Health returns an error if the last check found that duplicates are possible. It never waits for
+// the database, but starts the next check if one is due.
+func (k *Keeper) Health() error {
 	if k.Now() >= k.checkedAt+healthInterval {
-		for _, c := range k.collections() {
-			if err := k.Check(ctx, c.name); err != nil {
-				return err
-			}
-		}
-		k.checkedAt = k.Now()
-	}
-	for _, c := range k.collections() {
-		if lost, ok := k.lost[c.name]; ok {
-			return lost.err
-		}
-	}
-	return nil
-}
-
-// Check reads the indexes of a collection, and starts to restore those that are lost. It returns
-// only the database's error.
-func (k *Keeper) Check(ctx context.Context, name string) error {
-	reply, err := k.Run(ctx, store.Command{Point: protocol.HealthCheck, Kind: store.ListIndexes, Collection: name})
-	if err != nil && !store.HasCode(err, codeNamespaceNotFound) {
-		return err
-	}
-	all := k.collections()
-	c := all[slices.IndexFunc(all, func(c collection) bool { return c.name == name })]
-	missing := k.absent(c, reply.Documents)
-	switch lost, known := k.lost[name]; {
-	case len(missing) == 0 && known:
-		k.restored(name)
-	case len(missing) > 0 && !lost.refused:
-		unique := slices.ContainsFunc(missing, func(i store.Index) bool { return i.Unique })
-		k.lost[name] = loss{err: k.missingError(c, missing, nil), unique: unique}
 		k.Suspect()
 	}
-	return nil
-}
-
-func (k *Keeper) restored(collection string) {
-	delete(k.lost, collection)
-	k.ResumeHints()
-	k.Log(slog.LevelInfo, "fencepost: indexes restored", slog.String("collection", collection))
-}
-
-// absent lists the wanted indexes that do not exist under any name. It tells the process which
-// exist under another.
-func (s Setup) absent(c collection, existing []bson.D) (missing []store.Index) {
-	for _, index := range c.indexes {
-		exists := slices.ContainsFunc(existing, func(other bson.D) bool { return sameIndex(index, other) })
-		if s.RenamedIndexes[index.Name] = exists && findByName(existing, index.Name) == nil; !exists {
-			missing = append(missing, index)
+	for _, d := range k.allDefects() {
+		if d.allowsDuplicates() {
+			return k.errorOf(d)
 		}
 	}
-	return missing
+	return nil
 }
 
 // Poll calls Suspect if the last check is long ago.
@@ -125,7 +91,38 @@ func (k *Keeper) Poll() {
 	}
 }
 
-// Suspect checks and restores all indexes in a task of its own, since a build can take long.
+// Check reads the indexes of a collection, and starts to restore a unique one that is lost. It
+// returns only the database's error.
+func (k *Keeper) Check(ctx context.Context, name string) error {
+	reply, err := k.Run(ctx, store.Command{Point: protocol.HealthCheck, Kind: store.ListIndexes, Collection: name})
+	if err != nil && !store.HasCode(err, codeNamespaceNotFound) {
+		return err
+	}
+	all := k.collections()
+	c := all[slices.IndexFunc(all, func(c collection) bool { return c.name == name })]
+	before := k.defects[name]
+	after := k.defectsOf(c, reply.Documents)
+	k.defects[name] = after
+	if slices.ContainsFunc(after, k.awaited) {
+		k.Suspect()
+	}
+	for _, old := range before {
+		if !slices.ContainsFunc(after, func(d defect) bool { return d.wanted.Name == old.wanted.Name }) {
+			k.restored(old)
+		}
+	}
+	return nil
+}
+
+func (k *Keeper) restored(d defect) {
+	delete(k.reported, d.wanted.Name)
+	delete(k.refusals, d.wanted.Name)
+	k.ResumeHints()
+	k.Log(slog.LevelInfo, "fencepost: index restored",
+		slog.String("collection", d.collection), slog.String("index", d.wanted.Name))
+}
+
+// Suspect checks and restores the indexes in a task of its own, since a build can take long.
 func (k *Keeper) Suspect() {
 	if k.running || k.Closing {
 		return
@@ -133,7 +130,11 @@ func (k *Keeper) Suspect() {
 	k.running = true
 	k.Go("indexes", func() {
 		defer func() { k.running = false }()
-		for pause := k.PollInterval; k.Supervise(k.restore) != nil || len(k.lost) > 0; pause = min(2*pause, maxRebuildPause) {
+		for pause := k.PollInterval; ; pause = min(2*pause, maxRebuildPause) {
+			err := k.Supervise(k.restore)
+			if err == nil && !slices.ContainsFunc(k.allDefects(), defect.needsWatching) {
+				return
+			}
 			if k.Host.Sleep(k.UntilClosing, pause) != nil {
 				return
 			}
@@ -141,38 +142,77 @@ func (k *Keeper) Suspect() {
 	})
 }
 
+// restore builds the unique indexes first, because writes wait for them. They also get commands of
+// their own, because a command builds all of its indexes or none, and one duplicate makes it fail.
 func (k *Keeper) restore() error {
 	k.checkedAt = k.Now()
 	var errs []error
 	for _, c := range k.collections() {
-		if err := k.restoreIn(k.UntilClosing, c); !k.Closing {
-			errs = append(errs, err)
+		errs = append(errs, k.Check(k.UntilClosing, c.name))
+	}
+	k.reportDefects()
+	for _, unique := range []bool{true, false} {
+		for _, c := range k.collections() {
+			errs = append(errs, k.rebuild(k.UntilClosing, c, unique))
 		}
+	}
+	if k.Closing {
+		return nil
 	}
 	return errors.Join(errs...)
 }
 
-func (k *Keeper) restoreIn(ctx context.Context, c collection) error {
-	if err := k.Check(ctx, c.name); err != nil {
-		return err
+// reportDefects reports each defect once for as long as it lasts.
+func (k *Keeper) reportDefects() {
+	for _, d := range k.allDefects() {
+		if !k.reported[d.wanted.Name] {
+			k.reported[d.wanted.Name] = true
+			k.Report(fmt.Errorf("%w; %s", k.errorOf(d), d.consequence()))
+		}
 	}
-	lost, ok := k.lost[c.name]
-	if !ok {
+}
+
+// rebuild builds either the unique or the other indexes that the collection has lost.
+func (k *Keeper) rebuild(ctx context.Context, c collection, unique bool) error {
+	lost := k.rebuildable(c, unique)
+	if len(lost) == 0 {
 		return nil
 	}
-	if !lost.refused {
-		k.Report(fmt.Errorf("%w; it was lost while the engine ran, which builds it again", lost.err))
+	_, cause := k.Run(ctx, store.Command{Point: protocol.CreateIndexes, Kind: store.CreateIndexes, Collection: c.name, Indexes: lost})
+	// Another replica may have built the indexes meanwhile, so check again despite the error.
+	err := k.Check(ctx, c.name)
+	lost = k.rebuildable(c, unique)
+	if cause == nil || len(lost) == 0 {
+		return err
 	}
-	err := k.createCollections(ctx)
-	if err == nil {
-		err = k.ensureIndexes(ctx, c)
-	} else {
-		err = k.missingError(c, c.indexes, err)
+	if !errors.Is(cause, store.ErrUnknownOutcome) {
+		for _, index := range lost {
+			k.refusals[index.Name] = cause
+		}
 	}
-	if err == nil {
-		k.restored(c.name)
-	} else if !errors.Is(err, store.ErrUnknownOutcome) {
-		k.lost[c.name] = loss{err: err, refused: true}
+	return errors.Join(k.missingError(c, lost, cause), err)
+}
+
+func (k *Keeper) rebuildable(c collection, unique bool) (lost []store.Index) {
+	for _, d := range k.defects[c.name] {
+		if d.rebuildable() && d.wanted.Unique == unique {
+			lost = append(lost, d.wanted)
+		}
 	}
-	return err
+	return lost
+}
+
+func (k *Keeper) allDefects() []defect {
+	return slices.Concat(lifecycle.Map(k.collections(), func(c collection) []defect { return k.defects[c.name] })...)
+}
+
+func (k *Keeper) errorOf(d defect) error {
+	problem := IndexProblem{
+		Collection: d.collection, Index: d.wanted.Name, Expected: describeWanted(d.wanted), Actual: noSuchIndex,
+		Cause: k.refusals[d.wanted.Name],
+	}
+	if d.actual != nil {
+		problem.Actual = describe(d.actual)
+	}
+	return k.IndexError(problem)
 }

@@ -1,6 +1,6 @@
 // Package schema prepares the database when an engine opens: it creates collections and indexes,
 // and checks that the server can run the protocol. Every step first reads what exists, so the next
-// start completes one that crashed. While the engine runs, a Keeper restores lost indexes.
+// start completes one that crashed. While the engine runs, a Keeper watches the indexes.
 package schema
 
 import (
